@@ -42,6 +42,10 @@ func (q *Quorum) readLog() error {
 	if err != nil {
 		return err
 	}
+	if q.alone() && q.raft.missing > 0 {
+		return q.refuse(fmt.Errorf("the metadata log ends at offset %d although offset %d was committed, so the end of the log is missing",
+			q.raft.last+1, q.raft.missing))
+	}
 	if !q.alone() && (mended || len(q.opt.Log.Damage()) > 0) {
 		return q.refuse(errors.New("the metadata log is damaged"))
 	}
@@ -56,7 +60,7 @@ func (q *Quorum) readLog() error {
 		}
 		q.snaps.grown = 0
 	}
-	q.commit = max(q.commit, q.applied)
+	q.commit, q.raft.delivered = max(q.commit, q.applied), q.applied
 	q.raft.hard.Commit = new(q.commit)
 	return nil
 }

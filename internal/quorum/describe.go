@@ -21,7 +21,11 @@ func (q *Quorum) state() *wire.DescribeQuorumResponse {
 	progress := q.rn.Status().Progress
 	now := time.Now().UnixMilli()
 	var nodes []wire.DescribeQuorumResponseNode
-	for _, v := range q.members.voters {
+	voters := q.members.voters
+	if q.members.old != nil {
+		voters = q.members.old // the quorum needs them until the change has ended
+	}
+	for _, v := range voters {
 		r := wire.DescribeQuorumResponseReplicaState{ReplicaId: v.ID, ReplicaDirectoryId: v.Directory, LogEndOffset: -1, LastFetchTimestamp: -1, LastCaughtUpTimestamp: -1}
 		if p, ok := progress[v.raftID()]; ok && q.leading {
 			r.LogEndOffset = int64(p.Match) + 1
@@ -43,7 +47,7 @@ func (q *Quorum) state() *wire.DescribeQuorumResponse {
 		nodes = append(nodes, n)
 	}
 	if q.leading {
-		for _, o := range q.observers.list(q.members.voters, time.Now().Add(-forgetObservers*q.opt.ElectionTimeout)) {
+		for _, o := range q.observers.list(voters, time.Now().Add(-forgetObservers*q.opt.ElectionTimeout)) {
 			r := wire.DescribeQuorumResponseReplicaState{ReplicaId: o.id, ReplicaDirectoryId: o.directory, LogEndOffset: o.end, LastFetchTimestamp: o.at.UnixMilli(), LastCaughtUpTimestamp: -1}
 			if !o.caughtUpAt.IsZero() {
 				r.LastCaughtUpTimestamp = o.caughtUpAt.UnixMilli()

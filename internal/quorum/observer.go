@@ -396,6 +396,14 @@ func (q *Quorum) replace(s snapshot, data []byte) error {
 			return err
 		}
 	}
+	// The term comes first, as in persist. The commit index must not cover entries that are about to go.
+	hard := &raftpb.HardState{Term: new(max(q.raft.hard.GetTerm(), s.term)), Commit: new(min(q.commit, s.index))}
+	if hard.GetTerm() == q.raft.hard.GetTerm() {
+		hard.Vote = q.raft.hard.Vote
+	}
+	if err := writeState(q.opt.FS, q.opt.Path, hard); err != nil {
+		return err
+	}
 	if s.index <= q.applied {
 		err := q.opt.Log.ResetTo(int64(s.index) + 1)
 		if err == nil {
@@ -409,10 +417,8 @@ func (q *Quorum) replace(s snapshot, data []byte) error {
 		return err
 	}
 	q.commit = s.index
-	q.raft.hard = &raftpb.HardState{Term: new(max(q.raft.hard.GetTerm(), s.term)), Vote: q.raft.hard.Vote, Commit: &s.index}
-	if err := writeState(q.opt.FS, q.opt.Path, q.raft.hard); err != nil {
-		return err
-	}
+	hard.Commit = &s.index // a start takes it from the snapshot
+	q.raft.hard = hard
 	q.term, q.lead = q.raft.hard.GetTerm(), 0
 	return q.join()
 }

@@ -36,7 +36,7 @@ type Quorum struct {
 	metrics *metrics
 	inbox   inbox
 	status  atomic.Pointer[status]
-	current atomic.Pointer[[]Voter] // for callers of Voters
+	current atomic.Pointer[members] // for callers of Voters and AwaitsVote
 
 	// What other nodes follow, and what the goroutine that follows them knows.
 	served    atomic.Pointer[served]
@@ -62,6 +62,8 @@ type Quorum struct {
 	snaps   *snapshots
 	encode  encoder
 	decider decider
+
+	coldStart coldStart
 
 	changes  changes
 	election election
@@ -110,6 +112,7 @@ type leftovers struct {
 	fetched   *fetched
 	clash     error // see Options.Clash
 	handOver  bool  // see HandOver
+	damage    []damage
 }
 
 // status is what callers may know at any time.
@@ -178,7 +181,7 @@ func (q *Quorum) open() error {
 	if err != nil {
 		return err
 	}
-	if q.raft, err = openLog(o.Log, q.snaps, hard, m.confState(), votes); err != nil {
+	if q.raft, err = openLog(o, q.snaps, hard, m.confState(), votes); err != nil {
 		return q.refuse(err)
 	}
 	newest := q.snaps.newest()
@@ -244,7 +247,15 @@ func (q *Quorum) latest() *status {
 }
 
 // Voters returns the members of the quorum, ordered by node id. The caller must not change them.
-func (q *Quorum) Voters() []Voter { return *q.current.Load() }
+func (q *Quorum) Voters() []Voter { return q.current.Load().voters }
+
+// AwaitsVote reports whether this node has replaced the disk of a voter and does not fully vote in its place yet. Until then,
+// the quorum counts it as a voter that is down.
+func (q *Quorum) AwaitsVote() bool {
+	return slices.ContainsFunc(q.current.Load().all(), func(v Voter) bool {
+		return v.ID == q.opt.NodeID && v.Directory != q.opt.Directory
+	})
+}
 
 func (q *Quorum) setMembers(m members) {
 	q.members = m
@@ -255,7 +266,7 @@ func (q *Quorum) setMembers(m members) {
 	for _, v := range m.all() {
 		q.peers[v.raftID()] = v
 	}
-	q.current.Store(&m.voters)
+	q.current.Store(&m)
 	if q.ticker != nil {
 		q.ticker.Reset(q.tick())
 	}
@@ -388,7 +399,13 @@ func (q *Quorum) Run(ctx context.Context) error {
 	}
 }
 
-func (q *Quorum) loop(ctx context.Context) error {
+func (q *Quorum) loop(ctx context.Context) (err error) {
+	defer func() {
+		if q.raft.failed != nil { // raft panics when its storage fails
+			_ = recover()
+			err = q.raft.failed
+		}
+	}()
 	q.lastTick = time.Now()
 	q.alien = q.lastTick
 	if q.alone() {
@@ -437,6 +454,9 @@ func (q *Quorum) loop(ctx context.Context) error {
 				return err
 			}
 		}
+		for _, d := range left.damage {
+			q.raft.report(d)
+		}
 		if len(left.dead) > 0 {
 			if err := q.forget(left.dead, now); err != nil {
 				return fmt.Errorf("quorum: forget the leader: %w", err)
@@ -470,6 +490,9 @@ func (q *Quorum) loop(ctx context.Context) error {
 				if err := q.expire(now); err != nil {
 					return err
 				}
+			}
+			if err := q.raft.skipDamage(); err != nil {
+				return err
 			}
 			q.maybeSnapshot(now)
 			if err := q.retryMembers(now); err != nil {
@@ -551,25 +574,30 @@ func (q *Quorum) voted(took time.Duration) {
 	}
 }
 
-// step hands a message of another voter to raft. The error says that this voter has lost what it had confirmed.
+// step hands a message of another voter to raft. The error says that this voter's log contradicts the leader's.
 func (q *Quorum) step(m *raftpb.Message, now time.Time) error {
 	if q.late(m, now) {
 		return nil
 	}
-	if m.GetTerm() > math.MaxInt32 { // epochs have 32 bits, and nobody could go on after that
-		q.log.Warn("refused a message of raft", "event", "raft_message_refused", "from", m.GetFrom(), "type", m.GetType().String(), "err", "its epoch is too large")
+	refused := func(err error) {
+		q.log.Warn("refused a message of raft", "event", "raft_message_refused", "from", m.GetFrom(), "type", m.GetType().String(), "err", err)
+	}
+	if err := q.validate(m); err != nil {
+		refused(err)
 		return nil
 	}
-	if m.GetType() == raftpb.MsgHeartbeat && m.GetTerm() >= q.term && m.GetCommit() > q.raft.last {
-		return q.refuse(fmt.Errorf("the log ends at offset %d, but this node had confirmed everything up to offset %d", q.raft.last, m.GetCommit()))
+	if err := q.checkHistory(m); err != nil {
+		return err
 	}
 	q.seen[m.GetFrom()] = now
 	if m.GetFrom() == q.lead {
 		q.heardAt.Store(int64(now.Sub(q.born)))
 	}
 	q.heard(m, now)
-	if err := q.rn.Step(m); err != nil && !errors.Is(err, raft.ErrStepPeerNotFound) && !errors.Is(err, raft.ErrProposalDropped) {
-		q.log.Warn("refused a message of raft", "event", "raft_message_refused", "from", m.GetFrom(), "type", m.GetType().String(), "err", err)
+	for _, m := range q.admit(m, now) {
+		if err := q.rn.Step(m); err != nil && !errors.Is(err, raft.ErrStepPeerNotFound) && !errors.Is(err, raft.ErrProposalDropped) {
+			refused(err)
+		}
 	}
 	return nil
 }
@@ -725,7 +753,9 @@ func (q *Quorum) persist(rd raft.Ready) error {
 	defer q.storing()()
 	begin := time.Now()
 	if h := rd.HardState; h != nil && (h.GetTerm() != q.raft.hard.GetTerm() || h.GetVote() != q.raft.hard.GetVote()) {
-		// The next start checks that the log has everything that quorum-state calls committed.
+		// The term comes before the entries, because a start refuses a log that is ahead of it. The new commit index may
+		// cover entries that are not stored yet, so the file gets the previous one.
+		h = &raftpb.HardState{Term: h.Term, Vote: h.Vote, Commit: new(q.commit)}
 		if err := q.raft.sync(); err != nil {
 			return err
 		}
@@ -765,6 +795,7 @@ func (q *Quorum) persist(rd raft.Ready) error {
 // role notes who leads.
 func (q *Quorum) role(s *raft.SoftState) {
 	q.lead = s.Lead
+	q.coldStart.over = q.coldStart.over || s.Lead != 0
 	if n := q.newer.Load(); q.lead == 0 && n != nil && uint64(n.epoch) <= q.term {
 		q.newer.CompareAndSwap(n, nil) // that leader was given up
 	}
@@ -1013,8 +1044,11 @@ func (q *Quorum) snapshotWritten(w written) error {
 	if w.err != nil {
 		return w.err
 	}
+	if w.snap == q.snaps.damaged {
+		q.snaps.damaged = snapshot{}
+	}
 	if w.snap.index <= q.snaps.newest().index {
-		return nil // the leader sent a newer one meanwhile
+		return nil // it replaced a damaged one, or the leader sent a newer one meanwhile
 	}
 	q.snaps.grown -= w.bytes
 	q.metrics.snapshots.Inc()
@@ -1022,7 +1056,7 @@ func (q *Quorum) snapshotWritten(w written) error {
 	if err := q.snaps.add(w.snap); err != nil {
 		return err
 	}
-	return q.raft.compact()
+	return q.raft.compact(q.snaps.list[0])
 }
 
 // install replaces the image and the log by a snapshot that the leader sent.

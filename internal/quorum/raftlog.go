@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -16,8 +17,10 @@ const tailEntries = 1024
 // raftLog is raft's storage: a snapshot and a partition log that continues it. Offsets are raft's indexes. It
 // belongs to the quorum's loop.
 type raftLog struct {
-	log   Log
-	snaps *snapshots
+	log     Log
+	snaps   *snapshots
+	cluster string
+	logger  *slog.Logger
 	// first is the first index that raft may ask for; firstTerm is the term before it.
 	first     uint64
 	firstTerm uint64
@@ -31,6 +34,11 @@ type raftLog struct {
 	voters  *raftpb.ConfState
 	changed uint64 // where the voters changed last
 
+	missing   uint64 // the commit index in quorum-state, if the log did not reach it at the start
+	delivered uint64 // the last index that was applied, and that a new snapshot would cover
+	damaged   uint64 // the last applied entry that could not be read back; 0 for none
+	failed    error  // why an entry that is not applied yet could not be read
+
 	unsynced bool
 	buf      []byte
 	empty    []byte
@@ -38,8 +46,9 @@ type raftLog struct {
 
 // openLog fits the log to the snapshots: it continues behind the newest, or holds its last record. A node that
 // does not vote gets again what it has lost.
-func openLog(log Log, snaps *snapshots, hard *raftpb.HardState, voters *raftpb.ConfState, votes bool) (*raftLog, error) {
-	l := &raftLog{log: log, snaps: snaps, hard: hard, voters: voters}
+func openLog(o *Options, snaps *snapshots, hard *raftpb.HardState, voters *raftpb.ConfState, votes bool) (*raftLog, error) {
+	log := o.Log
+	l := &raftLog{log: log, snaps: snaps, cluster: o.ClusterID, logger: o.Logger, hard: hard, voters: voters}
 	l.empty = new(encoder).empty()
 	start, end := log.Bounds()
 	newest := snaps.newest()
@@ -55,7 +64,14 @@ func openLog(log Log, snaps *snapshots, hard *raftpb.HardState, voters *raftpb.C
 		}
 		start, end = behind, behind
 	}
-	if start > behind && !votes {
+	if hard.GetCommit() >= uint64(end) {
+		// Release 0.3 stored the commit index before the entries. The end of the log may be one that they were to replace.
+		l.missing, hard.Commit = hard.GetCommit(), new(newest.index)
+	}
+	// The process ended after it had stored a leader's snapshot, and before it had dropped the log that conflicts with it.
+	stale := len(voters.GetVoters()) > 1 && hard.GetCommit() == newest.index && start < behind &&
+		uint64(log.EpochAt(behind-1)) != newest.term
+	if stale || start > behind && !votes {
 		if err := log.ResetTo(behind); err != nil {
 			return nil, err
 		}
@@ -63,12 +79,6 @@ func openLog(log Log, snaps *snapshots, hard *raftpb.HardState, voters *raftpb.C
 	}
 	if start > behind {
 		return nil, fmt.Errorf("the metadata log begins at offset %d and its newest snapshot ends at %d, so the records between them are missing", start, behind)
-	}
-	if hard.GetCommit() >= uint64(end) && !votes {
-		hard.Commit = new(uint64(end - 1))
-	}
-	if hard.GetCommit() >= uint64(end) {
-		return nil, fmt.Errorf("the metadata log ends at offset %d although offset %d was committed, so the end of the log is missing", end, hard.GetCommit())
 	}
 	base := newest
 	for _, s := range snaps.list {
@@ -78,7 +88,7 @@ func openLog(log Log, snaps *snapshots, hard *raftpb.HardState, voters *raftpb.C
 		}
 	}
 	l.first, l.firstTerm, l.last = base.index+1, base.term, uint64(end-1)
-	l.written = l.last
+	l.written, l.delivered = l.last, newest.index
 	return l, nil
 }
 
@@ -116,6 +126,20 @@ func (l *raftLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	case hi > l.last+1:
 		return nil, raft.ErrUnavailable
 	}
+	entries, err := l.read(lo, hi, maxSize)
+	switch {
+	case len(entries) > 0 || err == nil: // raft asks again for the rest
+		return entries, nil
+	case lo > l.delivered:
+		l.failed = err
+		return nil, err
+	}
+	l.report(damage{index: lo, err: err})
+	return nil, raft.ErrCompacted // the follower gets a snapshot instead
+}
+
+// read does the work of Entries. With an error, it returns the entries before the one that it could not read.
+func (l *raftLog) read(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	inTail := l.last + 1 - uint64(len(l.tail)) // index of tail[0]
 	var entries []*raftpb.Entry
 	size := uint64(0)
@@ -131,22 +155,22 @@ func (l *raftLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 		max := int(min(maxSize-min(size, maxSize), 1<<20))
 		b, err := l.log.Read(nil, int64(lo), int64(min(hi, inTail)), max)
 		if err != nil {
-			return nil, fmt.Errorf("quorum: read the metadata log at %d: %w", lo, err)
+			return entries, fmt.Errorf("quorum: read the metadata log at %d: %w", lo, err)
 		}
 		for len(b) > 0 {
 			batch, rest, err := record.Next(b)
-			if err != nil || batch.BaseOffset() > int64(lo) {
-				return nil, fmt.Errorf("quorum: the metadata log has no entry at %d: %w", lo, err)
+			if err == nil {
+				err = checkStored(l.log, batch, int64(lo))
+			}
+			if err != nil {
+				return entries, fmt.Errorf("quorum: the metadata log is damaged at offset %d: %w", lo, err)
 			}
 			b = rest
-			if batch.BaseOffset() < int64(lo) {
-				continue
-			}
 			term := uint64(batch.LeaderEpoch())
 			place(batch, 0, 0)
 			e, err := newEntry(lo, term, batch)
 			if err != nil {
-				return nil, err
+				return entries, err
 			}
 			if !fits(e) {
 				return entries, nil
@@ -167,19 +191,21 @@ func (l *raftLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 
 // Snapshot implements raft.Storage. It returns the newest snapshot, for a follower that is too far behind. One
 // that does not know yet that the follower votes would be refused, so there has to be a newer one first.
+// Raft panics on any other error than ErrSnapshotTemporarilyUnavailable.
 func (l *raftLog) Snapshot() (*raftpb.Snapshot, error) {
 	s := l.snaps.newest()
-	if s.index < l.changed {
-		l.snaps.wanted = true
+	if s.index < max(l.changed, l.damaged) || s == l.snaps.damaged {
+		l.snaps.wanted = !l.snaps.writing
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
+	var m members
 	b, err := l.snaps.bytes(s)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		_, m, err = parseSnapshot(b, s, l.cluster)
 	}
-	m, err := snapshotMembers(b)
 	if err != nil {
-		return nil, fmt.Errorf("quorum: snapshot %s: %w", s.name(), err)
+		l.report(damage{snap: s, err: err})
+		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	return &raftpb.Snapshot{Data: b, Metadata: &raftpb.SnapshotMetadata{ConfState: m.confState(), Index: &s.index, Term: &s.term}}, nil
 }
@@ -243,6 +269,15 @@ func (l *raftLog) write(entries []*raftpb.Entry) error {
 	return nil
 }
 
+// stored returns the batch that is written for an entry, or nil if the entry is malformed.
+func (l *raftLog) stored(e *raftpb.Entry) []byte {
+	data, err := batchOf(e)
+	if err == nil && len(data) == 0 {
+		return l.empty
+	}
+	return data
+}
+
 // truncate removes the entries from index to on.
 func (l *raftLog) truncate(to uint64) error {
 	if err := l.log.Truncate(int64(to)); err != nil {
@@ -271,6 +306,7 @@ func (l *raftLog) sync() error {
 
 // applied drops entries from memory that raft will hardly ask for again.
 func (l *raftLog) applied(index uint64) {
+	l.delivered = index
 	inTail := l.last + 1 - uint64(len(l.tail))
 	if index < inTail {
 		return
@@ -290,12 +326,12 @@ func (l *raftLog) install(s snapshot) error {
 		return fmt.Errorf("quorum: reset the metadata log to %d: %w", s.index+1, err)
 	}
 	l.first, l.firstTerm, l.last, l.written, l.tail = s.index+1, s.term, s.index, s.index, nil
+	l.delivered, l.damaged = s.index, 0
 	return nil
 }
 
-// compact removes entries that are in the older of the two snapshots.
-func (l *raftLog) compact() error {
-	base := l.snaps.list[0]
+// compact removes the entries that are in a snapshot.
+func (l *raftLog) compact(base snapshot) error {
 	if base.index+1 <= l.first {
 		return nil
 	}

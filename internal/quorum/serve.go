@@ -174,7 +174,11 @@ func (q *Quorum) Fetch(r *wire.FetchRequest, last bool) *wire.FetchResponse {
 	case asked.FetchOffset < s.high:
 		size := int(min(asked.PartitionMaxBytes, r.MaxBytes, maxFetch))
 		b, err := q.opt.Log.Read(nil, asked.FetchOffset, s.high, size)
+		if err == nil {
+			b, err = intact(q.opt.Log, b, asked.FetchOffset)
+		}
 		if err != nil { // also when the log was replaced by a snapshot just now
+			q.reportDamage(damage{index: uint64(asked.FetchOffset), err: err})
 			q.log.Warn("could not read the metadata log for another node", "event", "metadata_fetch_unreadable", "offset", asked.FetchOffset, "err", err)
 			p.ErrorCode = int16(code.KafkaStorageError)
 			break
@@ -220,7 +224,14 @@ func (q *Quorum) FetchSnapshot(r *wire.FetchSnapshotRequest) *wire.FetchSnapshot
 	default:
 		snap := snapshot{uint64(asked.SnapshotId.EndOffset - 1), uint64(asked.SnapshotId.Epoch)}
 		var err error
-		p.Size, p.UnalignedRecords, err = q.piece(snap, asked.Position, int(max(1, min(r.MaxBytes, maxFetch))))
+		if asked.Position == 0 && snap == s.snap { // or the other node would fetch the same damage again and again
+			if _, _, err = q.snaps.load(snap, q.opt.ClusterID); err != nil {
+				q.reportDamage(damage{snap: snap, err: err})
+			}
+		}
+		if err == nil {
+			p.Size, p.UnalignedRecords, err = q.piece(snap, asked.Position, int(max(1, min(r.MaxBytes, maxFetch))))
+		}
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			p.ErrorCode = int16(code.SnapshotNotFound)

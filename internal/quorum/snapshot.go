@@ -60,7 +60,8 @@ type snapshots struct {
 	grown   int64     // bytes of records applied since the newest
 	begun   time.Time // when the newest was begun, or the process
 	writing bool
-	wanted  bool // a follower needs one that is newer than the latest change of the voters
+	wanted  bool     // a follower needs one, and the newest is too old
+	damaged snapshot // the latest one that could not be read back, until it is written again
 	done    chan written
 }
 
@@ -119,7 +120,8 @@ func (s *snapshots) load(snap snapshot, clusterID string) (*metadata.Image, memb
 // due says whether it is time for another snapshot.
 func (s *snapshots) due(o *Options, now time.Time) bool {
 	old := o.SnapshotInterval > 0 && now.Sub(s.begun) >= o.SnapshotInterval
-	return !s.writing && (s.wanted || s.grown >= o.SnapshotBytes || s.grown > 0 && old)
+	broken := len(s.list) > 0 && s.damaged == s.newest()
+	return !s.writing && (s.wanted || broken || s.grown >= o.SnapshotBytes || s.grown > 0 && old)
 }
 
 func (s *snapshots) begin(now time.Time) { s.writing, s.wanted, s.begun = true, false, now }
@@ -290,23 +292,6 @@ func parseSnapshot(b []byte, snap snapshot, clusterID string) (*metadata.Image, 
 	}
 	image, _, err := metadata.New(clusterID).Apply(recs, int64(snap.index), int32(snap.term))
 	return image, m, err
-}
-
-// snapshotMembers returns the voters in a snapshot that was read before.
-func snapshotMembers(b []byte) (members, error) {
-	header, _, err := record.Next(b)
-	if err != nil {
-		return members{}, err
-	}
-	var m members
-	err = header.Each(nil, 0, func(r record.Record) error {
-		t, err := record.ParseControl(r.Key)
-		if err == nil && t == record.ControlKRaftVoters {
-			m, _, err = parseVoters(r.Value)
-		}
-		return err
-	})
-	return m, err
 }
 
 func decodeControl(b []byte, m wire.Message) error {
