@@ -8,8 +8,9 @@ import (
 )
 
 // condition returns whether the node is ready, and all that is wrong with it. It is ready if it serves clients, if every log
-// directory accepts records, and if its replicas have been in sync since it started, so that the next node may stop. Partitions
-// that are offline or lack replicas do not make the node unready, as clients could not go to another node for them.
+// directory accepts records, if its replicas have been in sync since it started, and if it votes again after it replaced a
+// voter's disk, so that the next node may stop. Partitions that are offline or lack replicas do not make the node unready, as
+// clients could not go to another node for them.
 func (n *Node) condition() (ready bool, wrong []string) {
 	if !n.built.Load() {
 		if text := n.waiting.Load(); text != nil {
@@ -35,7 +36,12 @@ func (n *Node) condition() (ready bool, wrong []string) {
 		if behind := n.behind(); len(behind) > 0 {
 			ready = false
 			wrong = append(wrong, fmt.Sprintf("replicas that are not in sync again since the start: %d (%s)", len(behind), strings.Join(behind[:min(3, len(behind))], ", ")))
-		} else {
+		}
+		if n.cfg.Controller && n.quorum.AwaitsVote() {
+			ready = false
+			wrong = append(wrong, n.voteAdvice())
+		}
+		if ready {
 			n.caughtUp.Store(true)
 		}
 	}
@@ -66,6 +72,15 @@ func (n *Node) condition() (ready bool, wrong []string) {
 		wrong = append(wrong, fmt.Sprintf("partitions that accept no records with acks=all, as too few replicas are in sync: %d (%s)", len(few), strings.Join(few[:min(3, len(few))], ", ")))
 	}
 	return ready, wrong
+}
+
+// voteAdvice says what a node waits for that has replaced the disk of a voter.
+func (n *Node) voteAdvice() string {
+	const waits = "the node has a new disk and does not vote again yet"
+	if n.cfg.AutoJoin {
+		return waits
+	}
+	return waits + "; set controller.quorum.auto.join.enable=true, or use remove-controller and add-controller of kafka-metadata-quorum"
 }
 
 // noController is what is wrong when the quorum has no leader.

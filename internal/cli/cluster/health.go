@@ -41,7 +41,7 @@ func health(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "health", Short: "Check the health of the cluster", Args: app.Exactly(),
 		Long: "Check the health of the cluster. The exit code is 6 if a check fails. A warning does not fail.\n\n" +
-			"With --wait, the command ends when the cluster is healthy: all nodes serve clients and all replicas\nare in sync. In a rolling restart, the next node may stop then.",
+			"With --wait, the command ends when the cluster is healthy: all nodes serve clients, all voters vote\nand all replicas are in sync. In a rolling restart, the next node may stop then.",
 		Example: "  klamm cluster health\n  klamm cluster health --wait --timeout 5m              # then the next node may stop\n  klamm cluster health --exit-when ready --timeout 1m   # the same\n  klamm cluster health --watch",
 	}
 	form := app.OutputFlag(c)

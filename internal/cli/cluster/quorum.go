@@ -21,7 +21,10 @@ type quorum struct {
 	lost   bool  // no leader answers, so the rest is unknown
 	leader int32 // -1 if there is none
 	voters []voter
-	addrs  map[int32]string // of the controllers, where they are known
+	epoch  int32 // of the leader
+	// replaced are the voters whose nodes follow the metadata log with a new disk, and do not vote again yet.
+	replaced []int32
+	addrs    map[int32]string // of the controllers, where they are known
 }
 
 // voter is a node that votes in the quorum.
@@ -75,14 +78,24 @@ func askOnce(ctx context.Context, cl *kgo.Client) (q quorum, err error) {
 	if err != nil {
 		return q, err
 	}
+	return quorumOf(resp)
+}
+
+func quorumOf(resp *kmsg.DescribeQuorumResponse) (q quorum, err error) {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 				return q, err
 			}
-			q.known, q.leader = true, p.LeaderID
+			q.known, q.leader, q.epoch = true, p.LeaderID, p.LeaderEpoch
 			for _, v := range p.CurrentVoters {
 				q.voters = append(q.voters, voter{v.ReplicaID, v.ReplicaDirectoryID, v.LogEndOffset, time.UnixMilli(v.LastFetchTimestamp)})
+			}
+			for _, o := range p.Observers {
+				// A disk that was replaced earlier stays in the list for a while, but has fallen silent.
+				if v, ok := q.voter(o.ReplicaID); ok && v.dir != o.ReplicaDirectoryID && o.LastFetchTimestamp >= v.seen.UnixMilli() {
+					q.replaced = append(q.replaced, o.ReplicaID)
+				}
 			}
 		}
 	}
@@ -136,6 +149,9 @@ func (q quorum) check(fenced []int32) check {
 	switch {
 	case q.leader < 0 || may < 0:
 		return check{name, statusBad, withoutMajority, startVoters}
+	case len(q.replaced) > 0:
+		return check{name, statusBad, fmt.Sprintf("node %d has a new disk and does not vote again yet", q.replaced[0]),
+			"klamm cluster health --wait, before you stop another node"}
 	case len(silent) > 0 && may == 0:
 		return check{name, statusBad, fmt.Sprintf("%s of %d silent: %s; if another one fails, nothing in the cluster can change", app.CountText(len(silent), "voter"), n, app.IDsText(silent)), fmt.Sprintf("start node %d again", silent[0])}
 	case len(silent) > 0:
