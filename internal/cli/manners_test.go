@@ -50,7 +50,7 @@ func TestEveryCommandThatChangesSomethingHasADryRun(t *testing.T) {
 var printNothing = []string{
 	"dev", "demo", "server", "init", "produce", "config init", "config users", "completion", "man", "generate prometheus", "generate alerts", "profile use", "profile create",
 	"profile edit", "profile delete", "debug bundle", "topic import", "topic replay", "topic delete", "topic purge",
-	"group delete", "group forget", "group export", "share delete", "share forget", "share redrive", "txn abort", "quota set", "quota clear", "acl grant", "acl revoke",
+	"group delete", "group forget", "group export", "share delete", "share forget", "share redrive", "txn abort", "txn commit", "quota set", "quota clear", "acl grant", "acl revoke",
 	"local up", "local kill", "local pause", "local resume", "local split", "local heal", "local logs", "local down", "user add", "user passwd", "user delete", "token renew", "token delete",
 }
 

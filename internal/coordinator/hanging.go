@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"log/slog"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -187,9 +188,12 @@ func (w *Watchdog) look(ctx context.Context, before map[openKey]*sighting) map[o
 		log := w.Logger.With("topic", t.Topic, "partition", t.Index, "producer", t.Producer, "offset", t.First)
 		if s.unknown++; s.unknown >= 2 && !s.hangs() {
 			s.since = found
-			log.Warn("a transaction hangs: no coordinator knows it, and readers of committed records wait for it. klamm txn abort --hanging ends it", "event", "transaction_hanging")
+			log.Warn("a transaction hangs: no coordinator knows it, and readers of committed records wait for it. klamm txn hanging says how to end it", "event", "transaction_hanging")
 		}
 		if !s.hangs() || w.After == 0 || found.Sub(s.since) < w.After {
+			continue
+		}
+		if w.maybeCommitted(ctx, t) {
 			continue
 		}
 		if err := w.Abort(ctx, t, found); err != nil {
@@ -199,6 +203,30 @@ func (w *Watchdog) look(ctx context.Context, before map[openKey]*sighting) map[o
 		log.Warn("a hanging transaction was aborted", "event", "transaction_aborted")
 	}
 	return seen
+}
+
+// maybeCommitted reports whether a hanging transaction may have been committed and lost its marker, so that only a person
+// may end it: its producer's last transaction was committed, or it is in the last epoch, in which release 0.3 lost markers.
+func (w *Watchdog) maybeCommitted(ctx context.Context, t replica.OpenTransaction) bool {
+	topic := w.Image().Topic(TransactionsTopic)
+	if t.Epoch == math.MaxInt16 || topic == nil {
+		return t.Epoch == math.MaxInt16
+	}
+	asked := map[int32]bool{}
+	for i := range topic.Partitions {
+		leader := topic.Partitions[i].Leader
+		if asked[leader] {
+			continue
+		}
+		asked[leader] = true
+		q := wire.NewListTransactionsRequest()
+		q.StateFilters, q.ProducerIdFilters = []string{txn.CompleteCommit.String()}, []int64{t.Producer}
+		response, err := w.Send(ctx, leader, q)
+		if a, ok := response.(*wire.ListTransactionsResponse); err != nil || !ok || a.ErrorCode != 0 || len(a.TransactionStates) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // ask asks all coordinators which of some transactions they know. It fails unless each partition of TransactionsTopic has a

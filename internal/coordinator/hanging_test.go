@@ -38,13 +38,14 @@ func transactionState(t *testing.T, leaders ...int32) *metadata.Image {
 // certain counts: a transaction may have just begun, and a coordinator may be loading, moving or away.
 func TestATransactionHangsOnlyIfNobodyKnowsItTwice(t *testing.T) {
 	const (
-		gone    = iota // the partition has no open transaction
-		known          // the coordinator knows it
-		unknown        // no coordinator knows it
-		away           // a coordinator does not answer
-		moving         // a coordinator is not the one that the image names
-		offline        // a partition of __transaction_state has no leader
-		other          // the partition has another one open, which nobody knows
+		gone      = iota // the partition has no open transaction
+		known            // the coordinator knows it
+		unknown          // no coordinator knows it
+		away             // a coordinator does not answer
+		moving           // a coordinator is not the one that the image names
+		offline          // a partition of __transaction_state has no leader
+		other            // the partition has another one open, which nobody knows
+		committed        // no coordinator knows it, but its producer's last transaction was committed
 	)
 	for name, c := range map[string]struct {
 		looks   []int
@@ -56,6 +57,7 @@ func TestATransactionHangsOnlyIfNobodyKnowsItTwice(t *testing.T) {
 		"known":                                  {[]int{known, known, known, known}, 0, 0},
 		"nobody knows it":                        {[]int{unknown, unknown, unknown}, 1, 0},
 		"and for a minute":                       {[]int{unknown, unknown, unknown, unknown, unknown}, 1, 1},
+		"it may have been committed":             {[]int{committed, committed, committed, committed, committed}, 1, 0},
 		"the coordinator moved once":             {[]int{unknown, unknown, known, unknown}, 0, 0},
 		"a coordinator is loading":               {[]int{unknown, moving, moving, moving, moving, moving}, 0, 0},
 		"a coordinator does not answer":          {[]int{unknown, away, away, away, away, away}, 0, 0},
@@ -92,6 +94,13 @@ func TestATransactionHangsOnlyIfNobodyKnowsItTwice(t *testing.T) {
 						return image
 					},
 					Send: func(_ context.Context, node int32, request wire.Message) (wire.Message, error) {
+						if _, ok := request.(*wire.ListTransactionsRequest); ok {
+							a := &wire.ListTransactionsResponse{}
+							if at() == committed && node == 2 {
+								a.TransactionStates = make([]wire.ListTransactionsResponseTransactionState, 1)
+							}
+							return a, nil
+						}
 						q := request.(*wire.FindTransactionsRequest)
 						if len(q.Shards) != 1 || q.Shards[0].PartitionIndex != node-1 || q.Shards[0].LeaderEpoch != 7 {
 							t.Errorf("broker %d was asked about %+v", node, q.Shards)

@@ -46,9 +46,17 @@ func End(q *wire.EndTxnRequest, version int16, spare int64) Decision {
 					e.next = spare
 				}
 				t.lastEpoch = t.epoch
-				e.epoch++
+				e.bump()
 			}
 			r.finish(t, &e)
+		} else if version >= EpochPerTransaction && e.epoch == lastEpoch {
+			// The coordinator aborted the transaction, and used up the last epoch for it.
+			if spare == noID {
+				r.reply(NeedID{})
+				return
+			}
+			e.previous, e.producer, e.epoch = e.producer, spare, 0
+			r.store(t, &e)
 		}
 		if e.next != noID { // it is the client's from now on
 			e.producer, e.epoch = e.next, 0
@@ -68,7 +76,7 @@ func (t *transaction) mayEnd(p Producer, version int16, commit bool) (done bool,
 	}
 	// After a transaction of the newer protocol, the producer has another epoch. A request with the old one is a retry.
 	retry := version >= EpochPerTransaction && t.version >= EpochPerTransaction &&
-		(t.producer == p.ID && t.epoch == p.Epoch+1 || t.previous == p.ID && p.Epoch == lastEpoch-1 && t.epoch == 0)
+		(t.producer == p.ID && t.epoch == p.Epoch+1 || t.previous == p.ID && p.Epoch >= lastEpoch-1 && t.epoch == 0)
 	switch {
 	case t.producer != p.ID && !retry:
 		return false, code.InvalidProducerIdMapping
@@ -144,6 +152,11 @@ func (r *run) mark(t *transaction, e *entry) {
 	for _, leader := range slices.Sorted(maps.Keys(at)) {
 		marker := wire.WriteTxnMarkersRequestWritableTxnMarker{ProducerId: e.producer, ProducerEpoch: e.epoch, TransactionResult: e.state == PrepareCommit,
 			CoordinatorEpoch: r.env.Epoch, TransactionVersion: int8(e.version)}
+		if e.epoch == lastEpoch {
+			// Release 0.3 let clients write in this epoch, and a partition would take the marker for a late one. No transaction
+			// follows with this producer id, so none needs that protection.
+			marker.TransactionVersion = int8(Classic)
+		}
 		for _, p := range at[leader] {
 			if n := len(marker.Topics); n == 0 || marker.Topics[n-1].Name != p.Topic {
 				marker.Topics = append(marker.Topics, wire.WriteTxnMarkersRequestWritableTxnMarkerTopic{Name: p.Topic})

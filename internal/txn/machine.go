@@ -143,6 +143,9 @@ const (
 // exhausted reports whether the producer id has no epochs left for its client.
 func (e *entry) exhausted() bool { return e.epoch >= lastEpoch-1 }
 
+// bump moves to the next epoch, if there is one.
+func (e *entry) bump() { e.epoch = min(e.epoch, lastEpoch-1) + 1 }
+
 // Loaded implements machine.Machine. Markers that may be missing are written again.
 func (m *Machine) Loaded(env machine.Env) (machine.Output, error) {
 	r := run{m: m, env: env}

@@ -28,7 +28,7 @@ func ConfigKeys() []config.Key {
 		{Name: "transaction.max.timeout.ms", Scope: config.Broker, Kind: config.Int, Default: "900000", Check: config.Positive(),
 			Doc: "The longest transaction.timeout.ms that a producer may ask for, in milliseconds. A transaction that takes longer than its timeout is aborted."},
 		{Name: KeyAbortHanging, Scope: config.Broker, Kind: config.Long, Default: "0", Check: config.AtLeast(0),
-			Doc: "How long in milliseconds after it was found a transaction that its coordinator does not know is aborted. With 0, it stays until klamm txn abort --hanging ends it, and readers of committed records wait."},
+			Doc: "How long in milliseconds after it was found a transaction that its coordinator does not know is aborted, unless it may have been committed. With 0, it stays until klamm txn abort --hanging ends it, and readers of committed records wait."},
 		{Name: KeyVerify, Scope: config.Broker, Kind: config.Boolean, Default: "true", Update: config.ClusterWide,
 			Doc: "Whether a broker asks the transaction coordinator if a partition belongs to the transaction, before it accepts the first records. Without that, late records of clients before Kafka 4.0 can begin a transaction that nobody ends."},
 		{Name: "transactional.id.expiration.ms", Scope: config.Broker, Kind: config.Int, Default: "604800000", Check: config.Positive(),

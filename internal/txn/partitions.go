@@ -82,7 +82,7 @@ func (r *run) use(p Producer) (*transaction, code.Error) {
 		return nil, code.InvalidRequest
 	case t == nil, t.producer != p.ID:
 		return nil, code.InvalidProducerIdMapping
-	case t.epoch != p.Epoch:
+	case t.epoch != p.Epoch, t.epoch == lastEpoch && t.state != Ongoing: // nothing could fence a transaction in the last epoch
 		return nil, code.ProducerFenced
 	case t.state.preparing():
 		return nil, code.ConcurrentTransactions

@@ -67,7 +67,7 @@ func (r *run) init(t *transaction, producer int64, epoch int16, spare int64) (*e
 	e := t.entry
 	retry := known && epoch != t.epoch || known && producer != t.producer
 	switch {
-	case retry && producer == t.producer && epoch != t.lastEpoch:
+	case retry && epoch != t.lastEpoch:
 		return nil, code.ProducerFenced
 	case retry && t.epoch < lastEpoch:
 		return &e, code.None // its response was lost
@@ -82,7 +82,7 @@ func (r *run) init(t *transaction, producer int64, epoch int16, spare int64) (*e
 		e.epoch++
 	}
 	if t.lastEpoch = noEpoch; known {
-		t.lastEpoch = t.epoch
+		t.lastEpoch = epoch
 	}
 	return &e, code.None
 }
@@ -91,7 +91,7 @@ func (r *run) init(t *transaction, producer int64, epoch int16, spare int64) (*e
 func (r *run) fence(t *transaction) {
 	e := t.entry
 	e.state = PrepareAbort
-	e.epoch++ // below lastEpoch before, or it would not be ongoing
+	e.bump()
 	t.lastEpoch = noEpoch
 	if e.version >= EpochPerTransaction {
 		t.lastEpoch = t.epoch // its client may learn the next epoch, as after any abort

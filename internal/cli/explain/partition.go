@@ -229,6 +229,10 @@ func (p *facts) held() cause {
 	o := slices.MinFunc(p.open, func(x, y txn.Open) int { return int(min(max(x.Start-y.Start, -1), 1)) })
 	switch o.Finding {
 	case txn.Hanging:
+		if o.MaybeCommitted {
+			return cause{State: stuck, Try: o.Remedy(),
+				Why: fmt.Sprintf("%s, for a transaction of producer %d that may have been committed and lost its marker.", wait, o.ProducerID)}
+		}
 		return cause{State: stuck, Why: fmt.Sprintf("%s, for a transaction of producer %d that no coordinator knows. It began at offset %d, and nobody will end it.", wait, o.ProducerID, o.Start),
 			Try: fmt.Sprintf("klamm txn abort --hanging %s:%d", p.Topic, p.Partition)}
 	case txn.Unknown:

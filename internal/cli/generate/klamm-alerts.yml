@@ -285,4 +285,4 @@ groups:
         annotations:
           summary: "{{ $value }} transactions in partitions of {{ $labels.instance }} have no coordinator that will end them."
           description: "Readers of committed records wait for them."
-          runbook: "`klamm txn hanging` shows them, and `klamm txn abort --hanging` ends them."
+          runbook: "`klamm txn hanging` shows them, and says how to end them."

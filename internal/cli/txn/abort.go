@@ -20,7 +20,7 @@ func abort(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "abort ID... | --hanging [TOPIC[:PARTITIONS]...]", Short: "Abort transactions, and shut out their producers",
 		Long: "Abort the open transactions of transactional ids. Their producers are fenced: they fail, and have to start\nagain. Readers of committed records never see what the transactions have written.\n\n" +
-			"With --hanging, abort the transactions that klamm txn hanging shows as hanging.",
+			"With --hanging, abort the transactions that klamm txn hanging shows as hanging. One that may have been\ncommitted is aborted only if you name its topic.",
 		Example: "  klamm txn abort payments-1 --dry-run\n  klamm txn abort payments-1 --confirm payments-1\n  klamm txn abort --hanging                 # in all partitions\n  klamm txn abort --hanging orders:3 -y",
 	}
 	lost := c.Flags().Bool("hanging", false, "abort transactions that no coordinator knows")
@@ -36,7 +36,7 @@ func abort(a *app.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return abortHanging(ctx, a, cl, adm, harm, set, fails)
+				return endHanging(ctx, a, cl, adm, harm, set, fails, ending{named: len(args) > 0})
 			}
 			return abortByID(ctx, a, cl, adm, harm, args)
 		})
@@ -117,14 +117,36 @@ func Fence(ctx context.Context, cl *kgo.Client, id string, timeout int32) error 
 	return kerr.ErrorForCode(resp.ErrorCode)
 }
 
-// abortHanging aborts the transactions in partitions that no coordinator knows.
-func abortHanging(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client, harm *app.Harm, set kadm.TopicsSet, fails []*app.Failure) error {
+// ending is how hanging transactions are to end.
+type ending struct {
+	commit bool
+	named  bool // the user has chosen the partitions
+}
+
+// endHanging ends the transactions in partitions that no coordinator knows.
+func endHanging(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client, harm *app.Harm, set kadm.TopicsSet,
+	fails []*app.Failure, how ending) error {
+	verb, past, confirm := "abort", "aborted", ask
+	if how.commit {
+		verb, past, confirm = "commit", "committed", askCommit
+	}
 	open, more := Examine(ctx, a, cl, adm, set)
 	fails = append(fails, failures(more)...)
-	open = slices.DeleteFunc(open, func(o Open) bool { return o.Finding != Hanging })
+	open = slices.DeleteFunc(open, func(o Open) bool {
+		spared := o.MaybeCommitted && !how.named
+		if spared {
+			fails = append(fails, &app.Failure{Exit: app.ExitRefused, Code: app.CodeRefused,
+				What: "the transaction in " + o.name() + " was not aborted", Why: o.why(), Try: o.Remedy()})
+		}
+		return spared || o.Finding != Hanging
+	})
 	var names []string
 	for _, o := range open {
-		a.Say("%s abort the transaction of producer %d in %s, open from offset %d, last record %s ago", harm.Will(), o.ProducerID, o.name(), o.Start, secondsText(o.IdleSeconds))
+		a.Say("%s %s the transaction of producer %d in %s, open from offset %d, last record %s ago",
+			harm.Will(), verb, o.ProducerID, o.name(), o.Start, secondsText(o.IdleSeconds))
+		if o.MaybeCommitted && !how.commit {
+			a.Say("warning: its producer may have committed it")
+		}
 		if !slices.Contains(names, o.name()) {
 			names = append(names, o.name())
 		}
@@ -135,26 +157,29 @@ func abortHanging(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Cli
 	if *harm.DryRun || len(open) == 0 {
 		return app.Partly(a, len(open), fails)
 	}
-	if err := ask(a, harm, names); err != nil {
+	if err := confirm(a, harm, names); err != nil {
 		return err
 	}
 	done := 0
 	for _, o := range open {
-		if err := Mark(ctx, adm, o.Producer); err != nil {
-			fails = append(fails, app.Failed(err, "could not abort the transaction of producer %d in %s", o.ProducerID, o.name()))
+		if err := mark(ctx, adm, o.Producer, how.commit); err != nil {
+			fails = append(fails, app.Failed(err, "could not %s the transaction of producer %d in %s", verb, o.ProducerID, o.name()))
 			continue
 		}
 		done++
-		a.Say("aborted the transaction of producer %d in %s", o.ProducerID, o.name())
+		a.Say("%s the transaction of producer %d in %s", past, o.ProducerID, o.name())
 	}
 	return app.Partly(a, done, fails)
 }
 
-// Mark ends a producer's open transaction in one partition, without its coordinator: it has the leader write a marker (KIP-664).
-func Mark(ctx context.Context, adm *kadm.Client, p Producer) error {
+// Mark aborts a producer's open transaction in one partition, without its coordinator: it has the leader write a marker (KIP-664).
+func Mark(ctx context.Context, adm *kadm.Client, p Producer) error { return mark(ctx, adm, p, false) }
+
+func mark(ctx context.Context, adm *kadm.Client, p Producer, commit bool) error {
 	set := kadm.TopicsSet{}
 	set.Add(p.Topic, p.Partition)
-	got, err := adm.WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: p.ProducerID, ProducerEpoch: int16(p.ProducerEpoch), CoordinatorEpoch: max(p.CoordinatorEpoch, 0), Topics: set})
+	got, err := adm.WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: p.ProducerID, ProducerEpoch: int16(p.ProducerEpoch), Commit: commit,
+		CoordinatorEpoch: max(p.CoordinatorEpoch, 0), Topics: set})
 	if err != nil {
 		return err
 	}

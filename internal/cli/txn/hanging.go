@@ -72,8 +72,10 @@ func hanging(a *app.App) *cobra.Command {
 				return err
 			}
 			f := &app.Failure{Exit: app.ExitUnhealthy, Code: app.CodeUnhealthy, What: app.CountText(len(bad), "transaction") + " should have ended", Why: bad[0].why(), Try: "klamm explain " + app.Quote(bad[0].name())}
-			if slices.ContainsFunc(bad, func(o Open) bool { return o.Finding == Hanging }) {
-				f.Try = "klamm txn abort --hanging"
+			if i := slices.IndexFunc(bad, func(o Open) bool { return o.MaybeCommitted }); i >= 0 {
+				f.Why, f.Try = bad[i].why(), bad[i].Remedy()
+			} else if slices.ContainsFunc(bad, func(o Open) bool { return o.Finding == Hanging }) {
+				f.Try = "klamm txn abort --hanging   # unless the application committed it; then klamm txn commit"
 			}
 			return f
 		})
@@ -92,8 +94,20 @@ func areText(n int) string {
 // name returns the partition as orders/3.
 func (o Open) name() string { return fmt.Sprintf("%s/%d", o.Topic, o.Partition) }
 
+// Remedy returns the command that ends a hanging transaction.
+func (o Open) Remedy() string {
+	if o.MaybeCommitted {
+		return fmt.Sprintf("klamm txn commit %s:%d   # once the application confirms that it committed these records", o.Topic, o.Partition)
+	}
+	return fmt.Sprintf("klamm txn abort --hanging %s:%d", o.Topic, o.Partition)
+}
+
 // why says what is wrong with the transaction.
 func (o Open) why() string {
+	if o.MaybeCommitted {
+		return fmt.Sprintf("%s has had an open transaction of producer %d since offset %d, which may have been committed and lost its marker",
+			o.name(), o.ProducerID, o.Start)
+	}
 	if o.Finding == Hanging {
 		return fmt.Sprintf("%s has had an open transaction of producer %d since offset %d, which no coordinator knows", o.name(), o.ProducerID, o.Start)
 	}

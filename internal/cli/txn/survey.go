@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -202,6 +203,8 @@ type Open struct {
 	Finding         string   `json:"finding"`          // ok, hanging, late or unknown
 	OpenSeconds     *float64 `json:"open_seconds"`     // since the transaction began; null if unknown
 	IdleSeconds     *float64 `json:"idle_seconds"`     // since its last record in this partition
+	// MaybeCommitted says of a hanging transaction that there are signs that its producer has committed it.
+	MaybeCommitted bool `json:"maybe_committed"`
 
 	Timeout time.Duration `json:"-"` // 0 if unknown
 }
@@ -277,6 +280,9 @@ func newOpen(p Producer, id string, d kadm.DescribedTransaction, complete bool, 
 		o.Finding = Unknown
 	case id == "", d.Err != nil, !IsOpen(d.State) || d.ProducerID != p.ProducerID || !d.Topics.Lookup(p.Topic, p.Partition):
 		o.Finding = Hanging
+		// A coordinator keeps only the outcome of the last transaction, not its partitions. In the last epoch, release 0.3 lost the
+		// markers of committed transactions.
+		o.MaybeCommitted = p.ProducerEpoch == math.MaxInt16 || d.State == completeCommit && d.ProducerID == p.ProducerID
 	default:
 		o.Timeout, o.OpenSeconds = time.Duration(d.TimeoutMillis)*time.Millisecond, since(d.StartTimestamp, now)
 		if o.OpenSeconds != nil && *o.OpenSeconds > (o.Timeout+lateAfter).Seconds() {

@@ -15,18 +15,19 @@ func Noun(a *app.App) *cobra.Command {
   klamm txn describe payments-1
   klamm txn hanging
   klamm txn abort payments-1`,
-		list(a), describe(a), producers(a), hanging(a), abort(a))
+		list(a), describe(a), producers(a), hanging(a), abort(a), commit(a))
 }
 
 // The states of a transactional id that this package treats in a special way.
 const (
-	Ongoing       = "Ongoing"
-	prepareCommit = "PrepareCommit"
-	prepareAbort  = "PrepareAbort"
+	Ongoing        = "Ongoing"
+	prepareCommit  = "PrepareCommit"
+	prepareAbort   = "PrepareAbort"
+	completeCommit = "CompleteCommit"
 )
 
 // states are the values that --state completes.
-var states = []string{"Empty", Ongoing, prepareCommit, prepareAbort, "CompleteCommit", "CompleteAbort"}
+var states = []string{"Empty", Ongoing, prepareCommit, prepareAbort, completeCommit, "CompleteAbort"}
 
 // IsOpen reports whether a transactional id in a state has a transaction that has not ended everywhere.
 func IsOpen(state string) bool {
