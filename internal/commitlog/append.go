@@ -539,6 +539,7 @@ func (a *appending) follow(batches []byte) error {
 		return err
 	}
 	next, epoch := l.end, l.eps.last()
+	var gaps purges
 	for rest := batches; len(rest) > 0; {
 		b, r, err := record.Next(rest)
 		if err != nil {
@@ -554,7 +555,13 @@ func (a *appending) follow(batches []byte) error {
 		case b.LeaderEpoch() < epoch:
 			return code.Errorf(code.CorruptMessage, "the batch at offset %d of %s has leader epoch %d, after epoch %d", b.BaseOffset(), l.name(), b.LeaderEpoch(), epoch)
 		}
+		gaps.observe(b, next)
 		next, epoch, rest = b.NextOffset(), b.LeaderEpoch(), r
+	}
+	if gaps.end > 0 {
+		l.st.Lock()
+		l.purges.end = max(l.purges.end, gaps.end)
+		l.st.Unlock()
 	}
 	for rest := batches; len(rest) > 0; {
 		b, r, _ := record.Next(rest)

@@ -298,7 +298,7 @@ func (c *cleaning) rewrite(i, n int) error {
 	} else if err := out.create(); err != nil {
 		return err
 	}
-	c.gone = c.gone[:0]
+	c.gone, c.purged, c.pinned = c.gone[:0], 0, l.pinned()
 	for k, s := range old {
 		err := c.each(s, s.base, c.next(i+k), func(b record.Batch, end bool) (bool, error) {
 			left, err := c.filter(b, last && end && k+1 == len(old))
@@ -317,16 +317,16 @@ func (c *cleaning) rewrite(i, n int) error {
 	if err := out.finish(); err != nil {
 		return err
 	}
-	err := l.replaceCleaned(old, out.with, c.cuts, c.gone)
+	err := l.replaceCleaned(old, out.with, c.cuts, c.gone, c.purged)
 	if err != nil {
 		_ = l.d.fs.Remove(out.name())
 	}
 	return err
 }
 
-// replaceCleaned puts with in the place of old. gone are the markers of transactions that with lacks. If the log has changed there
-// since the cleaning began, the error is errDropped.
-func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []int64) error {
+// replaceCleaned puts with in the place of old. gone are the markers of transactions that with lacks, and purged is the offset
+// after the last tombstone or marker that it lacks. If the log has changed there since the cleaning began, the error is errDropped.
+func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []int64, purged int64) error {
 	l.change.Lock()
 	defer l.change.Unlock()
 	if err := l.Failed(); err != nil {
@@ -346,6 +346,7 @@ func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []
 		defer l.st.Unlock()
 		l.segs, l.hints, l.stale = l.swap(old, with), nil, true
 		l.gen = max(l.gen, with.gen)
+		l.purges.purged(purged)
 		l.keepDamage()
 		if len(gone) > 0 {
 			l.aborted = slices.DeleteFunc(slices.Clone(l.aborted), func(t abortedTxn) bool {

@@ -21,12 +21,15 @@ import (
 //   - The last batch of each active producer stays, even without records, because it has the last sequence number. So does the last
 //     batch of the log, because it has the last offset.
 //   - Batches keep their offsets, and records too.
+//
+// Unlike in Kafka, tombstones and markers also stay while a copy of the log has yet to read them; see purges.
 type compaction struct {
 	codecs    *record.Codecs
 	limit     int   // of a batch in bytes, when it is decompressed
 	now       int64 // ms
 	retention int64 // of tombstones and markers in ms
 	first     int64 // records before this offset are clean, and not indexed
+	pinned    int64 // tombstones and markers from this offset on stay
 	keys      *offsetMap
 	producers map[int64]lastBatch
 	aborted   map[int64][]abortedTxn // by producer, in the order of their markers
@@ -35,6 +38,7 @@ type compaction struct {
 	open    map[int64]bool // producers with batches of the current transaction
 	end     int64          // offset after the last batch that stays
 	gone    []int64        // offsets of markers that do not stay
+	purged  int64          // offset after the last tombstone or marker that has expired
 
 	builder record.Builder
 	stay    []record.Record
@@ -118,7 +122,11 @@ func (c *compaction) records(b record.Batch) (record.Batch, error) {
 	horizon, tombstones := b.DeleteHorizon(), false
 	for it.Next(&r) {
 		if r.Offset < c.indexed {
-			if r.Key == nil || r.Offset < c.keys.last(r.Key) || r.Value == nil && b.HasDeleteHorizon() && horizon <= c.now {
+			if r.Key == nil || r.Offset < c.keys.last(r.Key) {
+				continue
+			}
+			if r.Value == nil && c.expired(b) {
+				c.purged = r.Offset + 1
 				continue
 			}
 			tombstones = tombstones || r.Value == nil
@@ -151,10 +159,10 @@ func (c *compaction) marker(b record.Batch) (record.Batch, error) {
 	open := c.open[b.ProducerID()]
 	delete(c.open, b.ProducerID())
 	switch {
-	case open, b.HasDeleteHorizon() && b.DeleteHorizon() > c.now:
+	case open, b.HasDeleteHorizon() && !c.expired(b):
 		return b, nil
 	case b.HasDeleteHorizon():
-		c.gone = append(c.gone, b.BaseOffset())
+		c.gone, c.purged = append(c.gone, b.BaseOffset()), b.NextOffset()
 		return nil, nil
 	}
 	c.stay = c.stay[:0]
@@ -166,6 +174,11 @@ func (c *compaction) marker(b record.Batch) (record.Batch, error) {
 		return nil, err
 	}
 	return c.rebuild(b, c.stay, c.horizon())
+}
+
+// expired reports whether the tombstones or the marker in b can be purged.
+func (c *compaction) expired(b record.Batch) bool {
+	return b.HasDeleteHorizon() && b.DeleteHorizon() <= c.now && b.NextOffset() <= c.pinned
 }
 
 // horizon returns the delete horizon of what is found to be deletable now.

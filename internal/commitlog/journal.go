@@ -72,7 +72,12 @@ type unit struct {
 	aborted []abortedTxn
 
 	cleaned, cleanedAt int64 // see Log
+	purged             int64 // see purges.end
 }
+
+// purgedBias is added to unit.purged, which shares a field with unit.void. Klamm 0.3 refuses units with more fields, but
+// ignores all values of this one except 1.
+const purgedBias = 2
 
 // unitDamage is a Damage; file is its segment's name.
 type unitDamage struct {
@@ -388,7 +393,11 @@ func appendUnit(b []byte, u *unit) []byte {
 	b = binary.AppendUvarint(b, uint64(u.start))
 	b = binary.AppendUvarint(b, uint64(u.hw))
 	b = binary.AppendUvarint(b, uint64(u.point))
-	b = append(b, 0) // Klamm 0.2 wrote 1 here while it emptied a log
+	if u.purged == u.cleaned && (u.cleanedAt != 0 || u.purged == 0) {
+		b = append(b, 0)
+	} else {
+		b = binary.AppendUvarint(b, uint64(u.purged+purgedBias))
+	}
 	b = binary.AppendUvarint(b, uint64(len(u.segs)))
 	for _, s := range u.segs {
 		b = binary.AppendUvarint(b, uint64(s.base))
@@ -537,7 +546,8 @@ func parseUnit(b []byte) (*unit, error) {
 	}
 	r := unitReader{b: b}
 	u.start, u.hw, u.point = r.uint(), r.uint(), r.uint()
-	u.void = r.uint() == 1
+	purged := r.uint()
+	u.void = purged == 1
 	for range r.count(6) {
 		u.segs = append(u.segs, unitSegment{segmentID: segmentID{base: r.uint()}, size: r.uint(),
 			greatest: stamp{r.int(), r.int()}, firstTime: r.int(), appended: r.int()})
@@ -580,6 +590,9 @@ func parseUnit(b []byte) (*unit, error) {
 	}
 	if len(r.b) > 0 {
 		u.cleaned, u.cleanedAt = r.uint(), r.uint()
+	}
+	if u.purged = purged - purgedBias; purged < purgedBias {
+		u.purged = u.cleaned
 	}
 	if r.bad || len(r.b) != 0 || u.start > u.point {
 		return nil, errUnit

@@ -57,6 +57,7 @@ type Log struct {
 	cleaned   int64        // a cleaner has seen all records before this offset
 	cleanedAt int64        // in ms, or 0 for never
 	unclean   error        // why a cleaner has given up, or nil
+	purges    purges
 	eps       epochs
 	segs      []*segment // replaced, never changed; the last one is appended to
 	tail      *tail

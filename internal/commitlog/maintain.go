@@ -206,7 +206,7 @@ func (l *Log) unit() *unit {
 	u.eps = append(u.eps, l.eps...)
 	u.ended = append(u.ended, l.ended...)
 	u.aborted = append(u.aborted, l.aborted...)
-	u.cleaned, u.cleanedAt = l.cleaned, l.cleanedAt
+	u.cleaned, u.cleanedAt, u.purged = l.cleaned, l.cleanedAt, l.purges.end
 	for _, d := range l.damage {
 		u.bad = append(u.bad, unitDamage{path.Base(d.Path), d.Position, d.Bytes, d.From, d.To, d.tail})
 	}

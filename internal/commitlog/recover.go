@@ -45,7 +45,7 @@ func (l *Log) adopt(u *unit) {
 	}
 	l.firstOpen = l.prod.firstOpen()
 	l.ended, l.aborted = u.ended, u.aborted
-	l.cleaned, l.cleanedAt = u.cleaned, u.cleanedAt
+	l.cleaned, l.cleanedAt, l.purges.end = u.cleaned, u.cleanedAt, u.purged
 	var bad []*Damage
 	for _, b := range u.bad {
 		d := &Damage{From: b.from, To: b.to, Path: l.path(b.file), Position: b.pos, Bytes: b.bytes, tail: b.tail}
@@ -210,7 +210,7 @@ func (l *Log) recover(u, recent *unit) error {
 	l.keepDamage()
 	l.st.Unlock()
 	l.eps = l.eps.cut(l.end + 1)
-	l.cleaned = min(l.cleaned, l.end)
+	l.cleaned, l.purges.end = min(l.cleaned, l.end), min(l.purges.end, l.end)
 	l.firstOpen = l.prod.firstOpen()
 	l.ended = append(l.ended, l.prod.ended...)
 	l.aborted = append(l.aborted, l.prod.aborted...)
@@ -254,8 +254,9 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 	if n := len(l.segs); n > 0 && l.segs[n-1].segmentID == file.segmentID {
 		s = l.segs[n-1]
 	} else {
-		if n > 0 {
-			l.end = max(l.end, min(l.segs[n-1].until, file.base)) // a cleaner may have removed the last batches
+		if n > 0 && min(l.segs[n-1].until, file.base) > l.end { // a cleaner has removed the last batches
+			l.end = min(l.segs[n-1].until, file.base)
+			l.purges.purged(l.end)
 		}
 		if l.end < file.base {
 			reason := fmt.Errorf("%w: the next segment begins at offset %d, and %d was expected", errBad, file.base, l.end)
@@ -339,6 +340,7 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 			l.eps = l.eps.note(e, b.BaseOffset())
 		}
 		l.prod.apply(b, now, nil)
+		l.purges.observe(b, l.end)
 		w.next(b)
 		s.size, s.appended = w.pos, now
 		l.end = w.off

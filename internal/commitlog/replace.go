@@ -148,7 +148,7 @@ func (l *Log) truncate(to int64) error {
 func (l *Log) endAt(at int64) {
 	l.end, l.flushed, l.hw, l.direct = at, min(l.flushed, at), min(l.hw, at), at
 	l.cuts++
-	l.cleaned = min(l.cleaned, at)
+	l.cleaned, l.purges = min(l.cleaned, at), purges{end: min(l.purges.end, at)}
 	l.eps = l.eps.cut(at)
 	l.ended = slices.DeleteFunc(l.ended, func(t endedTxn) bool { return t.marker >= at })
 	l.aborted = slices.DeleteFunc(slices.Clone(l.aborted), func(t abortedTxn) bool { return t.marker >= at })

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 
+	"github.com/klamm/klamm/internal/commitlog"
 	"github.com/klamm/klamm/internal/wire"
 )
 
@@ -16,3 +17,6 @@ type SlowDisk = slowDisk
 func Connect(s *Set, dial func(ctx context.Context, addr string) (Link, error), call func(ctx context.Context, addr string, q wire.Message) (wire.Message, error)) {
 	s.replicator.dial, s.replicator.call = dial, call
 }
+
+// Dirs returns the log directories of s.
+func Dirs(s *Set) []*commitlog.Dir { return s.cfg.Dirs }

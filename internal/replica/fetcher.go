@@ -523,6 +523,10 @@ func (f *fetcher) apply(c *copied, d *wire.FetchResponsePartitionData) {
 	var err error
 	changed := true
 	switch e := code.Error(d.ErrorCode); {
+	case e == code.OffsetOutOfRange && d.LogStartOffset >= 0 && d.HighWatermark > c.at.watermark:
+		f.log.Info("the leader has compacted records that this replica needs; copying its log again", "event", "replica_resync",
+			"topic", c.partition.topic, "partition", c.partition.index, "end", c.at.end, "compacted_to", d.HighWatermark)
+		err = c.partition.resync(c.at, d.LogStartOffset)
 	case e == code.OffsetOutOfRange && d.LogStartOffset >= 0:
 		f.log.Info("the log is behind its leader's start, and begins anew there", "event", "replica_restarted", "topic", c.partition.topic, "partition", c.partition.index, "start", d.LogStartOffset)
 		err = c.partition.restart(c.at, d.LogStartOffset)
@@ -530,7 +534,7 @@ func (f *fetcher) apply(c *copied, d *wire.FetchResponsePartitionData) {
 		err = e
 	case d.DivergingEpoch.EndOffset >= 0:
 		before := c.partition.Log().Bounds()
-		err = c.partition.diverged(c.at, d.DivergingEpoch.Epoch, d.DivergingEpoch.EndOffset)
+		err = c.partition.truncate(c.at, d.DivergingEpoch.Epoch, d.DivergingEpoch.EndOffset)
 		after := c.partition.Log().Bounds()
 		if after.End == before.End { // only an epoch without records was forgotten
 			break

@@ -246,11 +246,12 @@ func (m *mover) next(ctx context.Context) error {
 		return nil
 	}
 	err := m.move(ctx, p, to)
-	if leader, epoch := p.Leader(); leader < 0 && epoch < 0 || errors.Is(err, errGone) {
+	redirected := errors.Is(err, errRedirected)
+	if leader, epoch := p.Leader(); leader < 0 && epoch < 0 || errors.Is(err, errGone) || redirected {
 		err = nil // nothing is left to move
 	}
 	m.mu.Lock()
-	if err == nil && m.wanted[p] == to {
+	if err == nil && m.wanted[p] == to && !redirected {
 		delete(m.wanted, p)
 	}
 	left := len(m.wanted)
@@ -317,28 +318,16 @@ func (m *mover) copy(ctx context.Context, p *Partition, from, c *place) error {
 			return err
 		}
 	}
-	for from.log.Bounds().End-c.log.Bounds().End > 0 {
-		if _, epoch := p.Leader(); epoch < 0 || p.at.Load() != from {
-			return errGone
-		}
-		if d := m.s.moving.wait(time.Now()); d > 0 {
-			select {
-			case <-time.After(d):
-				continue
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		}
-		n, err := transfer(from.log, c.log)
-		if err != nil {
-			return err
-		}
-		m.s.moving.add(n, time.Now())
-		if n < chunk {
-			break
-		}
+	from.log.PinEmpty(moveCopy, start, movePinTTL)
+	defer from.log.Unpin(moveCopy.ID)
+	if err := m.catchUp(ctx, p, from, c); err != nil {
+		return err
 	}
 	if err := c.log.Sync(); err != nil {
+		return err
+	}
+	// Appends wait for reflect, so it must not have to copy all that arrived during the fsync.
+	if err := m.catchUp(ctx, p, from, c); err != nil {
 		return err
 	}
 	if err := p.reflect(from, c, cuts); err != nil {
@@ -350,6 +339,52 @@ func (m *mover) copy(ctx context.Context, p *Partition, from, c *place) error {
 	return c.log.Sync()
 }
 
+// catchUp copies at the configured rate, until one chunk is enough to reach the end of the log.
+func (m *mover) catchUp(ctx context.Context, p *Partition, from, c *place) error {
+	for ctx.Err() == nil {
+		if _, epoch := p.Leader(); epoch < 0 || p.at.Load() != from {
+			return errGone
+		}
+		end := from.log.Bounds().End
+		if c.log.Bounds().End >= end {
+			return nil
+		}
+		if d := m.s.moving.wait(time.Now()); d > 0 {
+			if m.redirected(p, c.dir) {
+				return errRedirected
+			}
+			select {
+			case <-time.After(d):
+			case <-ctx.Done():
+			}
+			continue
+		}
+		n, err := transfer(from.log, c.log)
+		if err != nil {
+			return err
+		}
+		m.s.moving.add(n, time.Now())
+		if n == 0 || c.log.Bounds().End >= end {
+			return nil
+		}
+	}
+	return ctx.Err()
+}
+
+var errRedirected = errors.New("the move was canceled, or has another destination")
+
+// redirected reports whether a partition that is being copied to a directory is wanted in another one now.
+func (m *mover) redirected(p *Partition, to *commitlog.Dir) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.wanted[p] != to
+}
+
+// moveCopy is the copy that a move makes. It is unpinned when the move ends, so its pin need not expire.
+var moveCopy = commitlog.Copy{ID: -1}
+
+const movePinTTL = 365 * 24 * time.Hour
+
 // transfer copies up to a chunk from the end of one log to another, and returns the number of bytes.
 func transfer(from, to *commitlog.Log) (int, error) {
 	at, end := to.Bounds().End, from.Bounds().End
@@ -360,6 +395,9 @@ func transfer(from, to *commitlog.Log) (int, error) {
 	defer s.Release()
 	if err := from.Read(&s, at, end, chunk, true, commitlog.ReadBytes); err != nil {
 		return 0, err
+	}
+	if !from.Pin(moveCopy, at, movePinTTL) {
+		return 0, errors.New("the log was truncated during the move, or compacted as it began")
 	}
 	if first := s.FirstOffset(); first < at { // the log starts within a batch, and so will the copy
 		if err := to.ResetTo(first); err != nil {

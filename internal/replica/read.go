@@ -38,7 +38,8 @@ type ReadResult struct {
 // leader.
 //
 //	code.NotLeaderOrFollower, code.FencedLeaderEpoch, code.UnknownLeaderEpoch
-//	code.OffsetOutOfRange    before the log's start, beyond its end, or FetchedEpoch is unknown here
+//	code.OffsetOutOfRange    before the log's start, beyond its end, FetchedEpoch is unknown here, or the follower has to resync
+//	code.ReplicaNotAvailable the follower has to resync, but is still in the ISR
 //	code.KafkaStorageError   the log directory has failed
 func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 	out.Diverging = false
@@ -63,7 +64,17 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 		if epoch < 0 || end < 0 {
 			return code.OffsetOutOfRange
 		}
-		if epoch < q.FetchedEpoch || end < q.Offset {
+		diverging := epoch < q.FetchedEpoch || end < q.Offset
+		switch {
+		case !q.Follower:
+		case b.Start > 0 && end <= b.Start && q.FetchedEpoch < l.EpochAt(b.Start) && !p.inSync(q.FollowerID):
+			// Its log may diverge before the start of this one. Truncating would leave the transactions there open.
+			out.tellStart(q, b)
+			return code.OffsetOutOfRange
+		case diverging && end < l.Purged() && !p.inSync(q.FollowerID): // compaction may have removed whole epochs
+			return orderResync(l, out)
+		}
+		if diverging {
 			out.Diverging, out.DivergingEpoch, out.DivergingEnd = true, epoch, end
 			out.setOffsets(b)
 			return nil
@@ -77,6 +88,11 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 	switch {
 	case q.Follower:
 		limit = b.End
+		if q.empty() {
+			l.PinEmpty(q.copy(), q.Offset, p.pinTTL())
+		} else if err := p.pin(l, q, out); err != nil {
+			return err
+		}
 	case q.Committed:
 		limit = lastStable(b)
 	}
@@ -93,6 +109,12 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 				return p.Read(q, out)
 			}
 			return p.unlessGone(err)
+		}
+		if q.Follower {
+			if err := p.pin(l, q, out); err != nil {
+				out.Data.Release()
+				return err
+			}
 		}
 	} else if err := l.Failed(); err != nil {
 		return p.unlessGone(err)
