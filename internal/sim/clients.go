@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,8 +32,10 @@ type load struct {
 	values     atomic.Int64
 	acked      atomic.Int64
 	clocks     [producers]atomic.Int64 // how far each producer's clock is ahead, in ms
+	progress   progress
 
 	mu      sync.Mutex // guards the fields below
+	clients []*kgo.Client
 	ops     []history.Op
 	read    map[int64]bool // values that members of the group have polled
 	done    map[int64]bool // values that members of the share group have accepted, perhaps in vain
@@ -66,13 +70,32 @@ func (l *load) client(name string, opts ...kgo.Opt) *kgo.Client {
 	if err != nil {
 		panic(err) // the options are wrong
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.clients = append(slices.DeleteFunc(l.clients, func(o *kgo.Client) bool { return o.Context().Err() != nil }), cl)
 	return cl
+}
+
+// closeClients ends the calls of all clients. A record that may have been written is sent again without end otherwise, if the cluster
+// never recovers.
+func (l *load) closeClients() {
+	l.mu.Lock()
+	open := slices.Clone(l.clients)
+	l.mu.Unlock()
+	for _, cl := range open {
+		cl.Close()
+	}
 }
 
 // options are what all clients have in common.
 func (l *load) options(name string) []kgo.Opt {
-	life := l.c.Net.boot(name)
-	return []kgo.Opt{kgo.SeedBrokers(l.c.Servers()...), kgo.Dialer(l.c.Net.dialer(name, life)), kgo.ClientID(name),
+	connect := l.c.Net.dialer(name, l.c.Net.boot(name))
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // a machine without power never answers
+		defer cancel()
+		return connect(ctx, network, addr)
+	}
+	return []kgo.Opt{kgo.SeedBrokers(l.c.Servers()...), kgo.Dialer(dial), kgo.ClientID(name),
 		kgo.MetadataMinAge(100 * time.Millisecond), kgo.RetryBackoffFn(func(n int) time.Duration { return time.Duration(min(n, 10)) * 20 * time.Millisecond }),
 		kgo.RequestTimeoutOverhead(5 * time.Second), kgo.RetryTimeout(20 * time.Second)}
 }
@@ -92,6 +115,7 @@ func (l *load) produce(ctx, patience context.Context, process int) {
 			if o.Type = history.Info; err == nil {
 				o.Type, sent.Offset = history.OK, rec.Offset
 				l.acked.Add(1)
+				l.progress.note(sent.Key, o.Start)
 			}
 			o.Send = []history.Record{sent}
 			l.note(o)
@@ -175,6 +199,8 @@ func (l *load) group(ctx context.Context, process int) {
 		offsets.Add(kadm.Offset{Topic: l.topic, Partition: 0, At: at, LeaderEpoch: -1})
 		if err := adm.CommitAllOffsets(once, name, offsets); err != nil {
 			o.Type = history.Info
+		} else {
+			l.progress.note(offsetCommits, o.Start)
 		}
 		l.note(o)
 		o = history.Op{Process: process, F: "offsets", Type: history.OK, Start: l.now()}
@@ -261,7 +287,7 @@ func (l *load) readAll(ctx context.Context, process int) error {
 	return nil
 }
 
-// inSync reports which partitions do not have three replicas, all in sync, or which voter is missing or behind. An empty
+// inSync reports which partition is moving or has a replica that is not in sync, or which voter is missing or behind. An empty
 // string means that everything is well.
 func (l *load) inSync(ctx context.Context, cl *kgo.Client) string {
 	once, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -272,10 +298,17 @@ func (l *load) inSync(ctx context.Context, cl *kgo.Client) string {
 	}
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			if p.Err != nil || p.Leader < 0 || len(p.ISR) < len(p.Replicas) || len(p.Replicas) != 3 {
+			if p.Err != nil || p.Leader < 0 || len(p.ISR) < len(p.Replicas) {
 				return fmt.Sprintf("%s-%d has the leader %d and the ISR %v of %v: %v", t.Topic, p.Partition, p.Leader, p.ISR, p.Replicas, p.Err)
 			}
 		}
+	}
+	moves, err := kadm.NewClient(cl).ListPartitionReassignments(once, topics.TopicsSet())
+	if err != nil {
+		return "nobody lists the moves: " + err.Error()
+	}
+	if pending := moves.Sorted(); len(pending) > 0 {
+		return fmt.Sprintf("%s-%d is still moving: %+v", pending[0].Topic, pending[0].Partition, pending[0])
 	}
 	all, err := voters(once, cl)
 	if err != nil {
@@ -295,6 +328,15 @@ func (l *load) inSync(ctx context.Context, cl *kgo.Client) string {
 
 // voters returns the nodes that vote, with the directories that they vote with.
 func voters(ctx context.Context, cl *kgo.Client) ([]kmsg.DescribeQuorumResponseTopicPartitionReplicaState, error) {
+	q, err := describeQuorum(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	return q.CurrentVoters, nil
+}
+
+// describeQuorum returns the state of the metadata log.
+func describeQuorum(ctx context.Context, cl *kgo.Client) (*kmsg.DescribeQuorumResponseTopicPartition, error) {
 	q, topic := kmsg.NewPtrDescribeQuorumRequest(), kmsg.NewDescribeQuorumRequestTopic()
 	topic.Topic, topic.Partitions = "__cluster_metadata", []kmsg.DescribeQuorumRequestTopicPartition{kmsg.NewDescribeQuorumRequestTopicPartition()}
 	q.Topics = append(q.Topics, topic)
@@ -308,5 +350,5 @@ func voters(ctx context.Context, cl *kgo.Client) ([]kmsg.DescribeQuorumResponseT
 		return nil, errors.New("the response is not about the metadata log")
 	}
 	p := &a.Topics[0].Partitions[0]
-	return p.CurrentVoters, kerr.ErrorForCode(p.ErrorCode)
+	return p, kerr.ErrorForCode(p.ErrorCode)
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"io"
-	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -14,12 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/commitlog"
-	"github.com/klamm/klamm/internal/disk"
 	"github.com/klamm/klamm/internal/record"
 )
 
 // kept is a compacted topic with one partition.
 const kept = "kept"
+
+// compacted configures a topic that is compacted all the time, and keeps tombstones and markers for less time than a fault takes.
+var compacted = []string{"cleanup.policy=compact", "segment.ms=1000", "min.cleanable.dirty.ratio=0.1", "delete.retention.ms=3000"}
 
 // state is what a client has written to the compacted topic.
 type state struct {
@@ -117,26 +117,16 @@ type keptReplica struct {
 	last    map[string]entry // by key
 }
 
-// replicaOfKept reads the compacted topic from a disk on which no node runs. It returns nil if it is not there.
-func replicaOfKept(d disk.FS) (*keptReplica, error) {
-	meta, err := commitlog.ReadMeta(d, dataDir)
-	if err != nil {
-		return nil, err
-	}
-	dir, err := commitlog.OpenDir(d, dataDir, commitlog.DirOptions{Logger: slog.New(slog.NewTextHandler(io.Discard, nil)), ClusterID: meta.ClusterID, NodeID: meta.NodeID})
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = dir.Close() }()
-	found := dir.Found()
-	i := slices.IndexFunc(found, func(id commitlog.ID) bool { return id.Topic == kept })
-	if i < 0 {
-		return nil, nil
-	}
-	l, err := dir.Open(found[i], commitlog.DefaultOptions(), nil)
-	if err != nil {
-		return nil, err
-	}
+// replicaOfKept reads the compacted topic from a machine on which no node runs. It returns nil if it is not there.
+func replicaOfKept(m *Machine) (r *keptReplica, err error) {
+	err = eachLog(m, []string{kept}, func(l *commitlog.Log) error {
+		r, err = readKeptReplica(l)
+		return err
+	})
+	return r, err
+}
+
+func readKeptReplica(l *commitlog.Log) (_ *keptReplica, err error) {
 	r := &keptReplica{high: l.Bounds().HighWatermark, last: map[string]entry{}}
 	var s commitlog.Slice
 	defer s.Release()
@@ -165,7 +155,7 @@ func replicaOfKept(d disk.FS) (*keptReplica, error) {
 func (r *run) checkKept() {
 	all := map[int32]*keptReplica{}
 	for _, m := range r.c.Running() {
-		one, err := replicaOfKept(m.Disk())
+		one, err := replicaOfKept(m)
 		if err != nil {
 			r.problem("the compacted topic on %s: %v", m.Name, err)
 		} else if one != nil {

@@ -19,6 +19,7 @@ type device struct {
 	mu      sync.Mutex    // guards the fields below
 	delay   time.Duration // of each sync
 	release chan struct{} // not nil while the disk hangs
+	trap    *trap         // may be nil
 }
 
 // slow delays each sync; 0 ends it.
@@ -44,10 +45,53 @@ func (d *device) resume() {
 		close(d.release)
 		d.release = nil
 	}
+	if d.trap != nil {
+		close(d.trap.removed)
+		d.trap = nil
+	}
 }
 
+// trap stops a node between two changes to the files of its quorum.
+type trap struct {
+	left    int           // changes that still pass
+	sprung  chan struct{} // closed when a change is held back
+	removed chan struct{} // closed by resume
+}
+
+// setTrap lets some changes to the files of the quorum pass, and holds back all later ones until resume. The channel is closed
+// when the first is held back. The node may hold a lock then, so the caller must kill it before virtual time can advance.
+func (d *device) setTrap(changes int) <-chan struct{} {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.trap = &trap{left: changes, sprung: make(chan struct{}), removed: make(chan struct{})}
+	return d.trap.sprung
+}
+
+// beforeChange returns when a file may be changed.
+func (d *device) beforeChange(path string) {
+	if !strings.Contains(path, metadataDir) {
+		return
+	}
+	d.mu.Lock()
+	t := d.trap
+	held := t != nil && t.left <= 0
+	if t != nil {
+		if t.left == 0 {
+			close(t.sprung)
+		}
+		t.left--
+	}
+	d.mu.Unlock()
+	if held {
+		<-t.removed
+	}
+}
+
+// metadataDir holds the files of the quorum, in the first log directory.
+const metadataDir = "__cluster_metadata-0"
+
 // awaited has parts of the names of files whose syncs can be slow.
-var awaited = []string{"klamm.wal/", "__cluster_metadata-", "write-probe"}
+var awaited = []string{"klamm.wal/", metadataDir, "write-probe"}
 
 // wait returns when a file can be synced.
 func (d *device) wait(path string) {
@@ -66,7 +110,28 @@ func (d *device) wait(path string) {
 }
 
 // Create implements disk.FS.
-func (d *device) Create(path string) (disk.File, error) { return d.file(d.FS.Create(path)) }
+func (d *device) Create(path string) (disk.File, error) {
+	d.beforeChange(path)
+	return d.file(d.FS.Create(path))
+}
+
+// Rename implements disk.FS.
+func (d *device) Rename(from, to string) error {
+	d.beforeChange(from)
+	return d.FS.Rename(from, to)
+}
+
+// Remove implements disk.FS.
+func (d *device) Remove(path string) error {
+	d.beforeChange(path)
+	return d.FS.Remove(path)
+}
+
+// SyncDir implements disk.FS.
+func (d *device) SyncDir(path string) error {
+	d.beforeChange(path)
+	return d.FS.SyncDir(path)
+}
 
 // Open implements disk.FS.
 func (d *device) Open(path string) (disk.File, error) { return d.file(d.FS.Open(path)) }
@@ -83,8 +148,27 @@ type deviceFile struct {
 	d *device
 }
 
+// WriteAt implements disk.File.
+func (f deviceFile) WriteAt(p []byte, off int64) (int, error) {
+	f.d.beforeChange(f.Name())
+	return f.File.WriteAt(p, off)
+}
+
+// WriteVecAt implements disk.File.
+func (f deviceFile) WriteVecAt(pieces [][]byte, off int64) (int, error) {
+	f.d.beforeChange(f.Name())
+	return f.File.WriteVecAt(pieces, off)
+}
+
+// Truncate implements disk.File.
+func (f deviceFile) Truncate(size int64) error {
+	f.d.beforeChange(f.Name())
+	return f.File.Truncate(size)
+}
+
 // Sync implements disk.File.
 func (f deviceFile) Sync() error {
+	f.d.beforeChange(f.Name())
 	f.d.wait(f.Name())
 	if f.d.lies != "" && strings.Contains(f.Name(), f.d.lies) {
 		return nil

@@ -1,17 +1,9 @@
 package sim
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/disk"
 )
@@ -24,7 +16,8 @@ func nothing() {}
 // pick returns a machine that has a node.
 func (r *run) pick() *Machine {
 	running := r.c.Running()
-	return running[r.rand.IntN(len(running))]
+	r.victim = running[r.rand.IntN(len(running))]
+	return r.victim
 }
 
 // upTo returns a random time.
@@ -200,139 +193,6 @@ func clock(r *run) (string, func()) {
 	i, ahead := r.rand.IntN(producers), r.rand.Int64N(100*60_000)-50*60_000
 	r.load.clocks[i].Store(ahead)
 	return fmt.Sprintf("the clock of producer %d is %s ahead", i, time.Duration(ahead)*time.Millisecond), nothing
-}
-
-// wipe replaces a machine's disk by an empty one. All replicas must be in sync, because one copy of everything is lost.
-func wipe(r *run) (string, func()) {
-	r.calm()
-	r.recover()
-	m := r.pick()
-	m.Kill()
-	m.replaceDisk()
-	return "an empty disk for " + m.Name, m.revive
-}
-
-// move gives a partition other replicas, or the same ones in another order.
-func move(r *run) (string, func()) {
-	cl := r.load.client("operator")
-	defer cl.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	partition := r.rand.Int32N(r.load.partitions)
-	var to []int32
-	running := r.c.Running()
-	for _, i := range r.rand.Perm(len(running))[:3] {
-		to = append(to, running[i].ID)
-	}
-	var q kadm.AlterPartitionAssignmentsReq
-	q.Assign(r.load.topic, partition, to)
-	all, err := kadm.NewClient(cl).AlterPartitionAssignments(ctx, q)
-	if err == nil {
-		err = all.Error()
-	}
-	return fmt.Sprintf("move %s to %v: %v", r.load.key(partition), to, err), nothing
-}
-
-// resize takes a node out of the cluster for good, or starts one on an empty machine, which joins the cluster.
-func resize(r *run) (string, func()) {
-	for _, m := range r.c.Machines {
-		if m.node == nil {
-			m.revive()
-			return m.Name + " joins", nothing
-		}
-	}
-	if len(r.c.Machines) == 3 {
-		return move(r)
-	}
-	r.calm()
-	r.recover()
-	m := r.pick()
-	if err := r.remove(m); err != nil {
-		r.problem("%s cannot leave: %v", m.Name, err)
-	}
-	return m.Name + " has left", nothing
-}
-
-// remove does what an operator does: it moves all partitions elsewhere, stops the node, and takes back its vote and its
-// registration.
-func (r *run) remove(m *Machine) error {
-	if r.revived != nil {
-		r.revived.away <- struct{}{}
-		defer func() { <-r.revived.away }()
-	}
-	cl := r.load.client("operator")
-	defer cl.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	adm := kadm.NewClient(cl)
-	for {
-		topics, err := adm.ListTopicsWithInternal(ctx)
-		if ctx.Err() != nil {
-			return fmt.Errorf("its partitions stay: %w", ctx.Err())
-		}
-		var q kadm.AlterPartitionAssignmentsReq
-		left := false
-		for _, t := range topics {
-			for _, p := range t.Partitions {
-				i := slices.Index(p.Replicas, m.ID)
-				if left = left || i >= 0; i < 0 || len(p.Replicas) > 3 { // a move is under way
-					continue
-				}
-				to := slices.Clone(p.Replicas)
-				for _, o := range r.c.Running() {
-					if o != m && !slices.Contains(to, o.ID) {
-						to[i] = o.ID
-						break
-					}
-				}
-				q.Assign(t.Topic, p.Partition, to)
-			}
-		}
-		if err == nil && !left {
-			break
-		}
-		if len(q) > 0 {
-			_, _ = adm.AlterPartitionAssignments(ctx, q)
-		}
-		time.Sleep(time.Second)
-	}
-	m.Stop()
-	if err := unregister(ctx, cl, m.ID); err != nil {
-		return err
-	}
-	m.node = nil
-	m.replaceDisk()
-	return nil
-}
-
-// unregister takes back a stopped node's vote and registration.
-func unregister(ctx context.Context, cl *kgo.Client, id int32) error {
-	for {
-		all, err := voters(ctx, cl)
-		done := err == nil
-		for _, v := range all {
-			if v.ReplicaID == id {
-				remove := kmsg.NewPtrRemoveRaftVoterRequest()
-				remove.VoterID, remove.VoterDirectoryID = id, v.ReplicaDirectoryID
-				_, err = remove.RequestWith(ctx, cl)
-				done = false
-			}
-		}
-		if done {
-			gone := kmsg.NewPtrUnregisterBrokerRequest()
-			gone.BrokerID = id
-			var a *kmsg.UnregisterBrokerResponse
-			if a, err = gone.RequestWith(ctx, cl); err == nil {
-				if err = kerr.ErrorForCode(a.ErrorCode); err == nil || errors.Is(err, kerr.BrokerIDNotRegistered) {
-					return nil
-				}
-			}
-		}
-		if ctx.Err() != nil {
-			return fmt.Errorf("unregister node %d: %w, lately because of %v", id, ctx.Err(), err)
-		}
-		time.Sleep(200 * time.Millisecond)
-	}
 }
 
 // faultsOf returns what happens to a cluster; what is listed more often happens more often. A topic that is not durable

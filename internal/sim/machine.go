@@ -16,8 +16,11 @@ import (
 	"github.com/klamm/klamm/internal/node"
 )
 
-// dataDir is where nodes keep their data.
-const dataDir = "data"
+// dataDir is where nodes keep their data, and secondDir is their other log directory if Cluster.LogDirs has two.
+const (
+	dataDir   = "data"
+	secondDir = "data2"
+)
 
 // Machine is a host with a disk that runs one node at a time.
 type Machine struct {
@@ -27,18 +30,21 @@ type Machine struct {
 	// Empty means none.
 	Lies string
 
-	c       *Cluster
-	disk    *disk.Mem
-	device  *device // the running node's way to disk
-	seeds   uint64
-	node    *node.Node
-	stop    context.CancelFunc
-	end     *ending
-	wanted  bool  // the node was started, and neither stopped nor killed since
-	sick    bool  // its disk has had a fault since all replicas were in sync, so that it may end by itself
-	refused error // why the node could not start
-	starts  []time.Time
-	said    *journal
+	c        *Cluster
+	disk     *disk.Mem
+	backup   *disk.Mem // an earlier copy of disk; may be nil
+	backedUp int       // how many starts there had been when backup was made
+	device   *device   // the running node's way to disk
+	seeds    uint64
+	node     *node.Node
+	stop     context.CancelFunc
+	end      *ending
+	wanted   bool  // the node was started, and neither stopped nor killed since
+	sick     bool  // its disk has had a fault since all replicas were in sync, so that it may end by itself
+	suspect  bool  // its disk is an old copy or was damaged, so that the node may refuse it
+	refused  error // why the node could not start
+	starts   []time.Time
+	said     *journal
 }
 
 // ending is how a node ends.
@@ -123,8 +129,7 @@ func (m *Machine) kill(power bool) {
 		return
 	}
 	m.wanted = false
-	m.seeds++
-	m.disk = m.disk.Move(m.c.seed<<16 + uint64(m.ID)<<8 + m.seeds)
+	m.disk = m.disk.Move(m.nextSeed())
 	m.device.resume()
 	if power {
 		m.disk.Crash()
@@ -135,8 +140,25 @@ func (m *Machine) kill(power bool) {
 
 // replaceDisk gives a machine without a running node an empty disk.
 func (m *Machine) replaceDisk() {
+	m.disk, m.suspect = disk.NewMem(m.nextSeed()), false
+}
+
+// backUp copies the machine's disk at one instant, as a volume snapshot does.
+func (m *Machine) backUp() {
+	m.backup, m.backedUp = m.disk.Clone(m.nextSeed()), len(m.starts)
+	m.backup.SetCapacity(0)
+	m.backup.Crash() // a snapshot does not include the page cache
+}
+
+// restore gives a machine without a running node its backup as its disk.
+func (m *Machine) restore() {
+	m.disk, m.suspect = m.backup.Clone(m.nextSeed()), true
+}
+
+// nextSeed returns the seed for another disk.
+func (m *Machine) nextSeed() uint64 {
 	m.seeds++
-	m.disk = disk.NewMem(m.c.seed<<16 + uint64(m.ID)<<8 + m.seeds)
+	return m.c.seed<<16 + uint64(m.ID)<<8 + m.seeds
 }
 
 // Disk returns the machine's disk. Another one takes its place when the machine stops uncleanly.
@@ -156,6 +178,8 @@ type Cluster struct {
 	// Logins lets clients also log in with SCRAM, on port 9095, where they need permissions. NodesLogIn makes nodes log in at each other.
 	// Set them before the nodes start.
 	Logins, NodesLogIn bool
+	// LogDirs are the log directories of each node. Set them before the nodes start.
+	LogDirs []string
 
 	seed    uint64
 	keys    []string
@@ -164,7 +188,7 @@ type Cluster struct {
 
 // NewCluster returns n machines whose nodes form a cluster when they start. config has further keys, as key=value.
 func NewCluster(seed uint64, n int, config ...string) *Cluster {
-	c := &Cluster{Net: NewNetwork(seed), seed: seed, keys: config}
+	c := &Cluster{Net: NewNetwork(seed), LogDirs: []string{dataDir}, seed: seed, keys: config}
 	for i := range n {
 		m := &Machine{Name: fmt.Sprintf("n%d", i+1), ID: int32(i + 1), c: c, disk: disk.NewMem(seed<<8 + uint64(i)), said: &journal{began: time.Now()}}
 		c.Machines = append(c.Machines, m)
@@ -191,7 +215,8 @@ func (c *Cluster) config(m *Machine) []string {
 		}
 	}
 	return slices.Concat([]string{
-		fmt.Sprintf("node.id=%d", m.ID), "process.roles=broker,controller", "log.dirs=" + dataDir, "admin.listener=", "listeners=" + listeners,
+		fmt.Sprintf("node.id=%d", m.ID), "process.roles=broker,controller", "listeners=" + listeners,
+		"log.dirs=" + strings.Join(c.LogDirs, ","), "admin.listener=" + m.adminAddr(),
 		fmt.Sprintf("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,INTERNAL:%s,CONTROLLER:%[1]s,CLIENTS:SASL_PLAINTEXT", nodes),
 		"inter.broker.listener.name=INTERNAL", "controller.listener.names=CONTROLLER",
 		"controller.quorum.bootstrap.servers=" + strings.Join(voters, ","),

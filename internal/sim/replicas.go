@@ -3,7 +3,6 @@ package sim
 import (
 	"fmt"
 	"hash/crc64"
-	"io"
 	"log/slog"
 	"slices"
 
@@ -13,15 +12,24 @@ import (
 	"github.com/klamm/klamm/internal/sim/history"
 )
 
-// replicas reads the logs of topics from a disk on which no node runs.
-func replicas(d disk.FS, broker int32, topics ...string) (all []history.Replica, err error) {
-	meta, err := commitlog.ReadMeta(d, dataDir)
-	if err != nil {
-		return nil, err
+// eachLog calls visit for the logs of some topics on a machine on which no node runs.
+func eachLog(m *Machine, topics []string, visit func(*commitlog.Log) error) error {
+	for _, path := range m.c.LogDirs {
+		if err := eachLogIn(m.Disk(), path, topics, visit); err != nil {
+			return fmt.Errorf("%s on broker %d: %w", path, m.ID, err)
+		}
 	}
-	dir, err := commitlog.OpenDir(d, dataDir, commitlog.DirOptions{Logger: slog.New(slog.NewTextHandler(io.Discard, nil)), ClusterID: meta.ClusterID, NodeID: meta.NodeID})
+	return nil
+}
+
+func eachLogIn(d disk.FS, path string, topics []string, visit func(*commitlog.Log) error) error {
+	meta, err := commitlog.ReadMeta(d, path)
 	if err != nil {
-		return nil, err
+		return err
+	}
+	dir, err := commitlog.OpenDir(d, path, commitlog.DirOptions{Logger: slog.New(slog.DiscardHandler), ClusterID: meta.ClusterID, NodeID: meta.NodeID})
+	if err != nil {
+		return err
 	}
 	defer func() { _ = dir.Close() }()
 	for _, id := range dir.Found() {
@@ -29,16 +37,27 @@ func replicas(d disk.FS, broker int32, topics ...string) (all []history.Replica,
 			continue
 		}
 		l, err := dir.Open(id, commitlog.DefaultOptions(), nil)
-		if err != nil {
-			return nil, err
+		if err == nil {
+			err = visit(l)
 		}
-		r := history.Replica{Key: keyOf(id.Topic, id.Partition), Broker: broker, High: l.Bounds().HighWatermark, Sums: map[int64]uint64{}}
+		if err != nil {
+			return fmt.Errorf("%s: %w", keyOf(id.Topic, id.Partition), err)
+		}
+	}
+	return nil
+}
+
+// replicas reads the logs of topics from a machine on which no node runs.
+func replicas(m *Machine, topics ...string) (all []history.Replica, err error) {
+	err = eachLog(m, topics, func(l *commitlog.Log) error {
+		r := history.Replica{Key: keyOf(l.ID().Topic, l.ID().Partition), Broker: m.ID, High: l.Bounds().HighWatermark, Sums: map[int64]uint64{}}
 		if err := sum(l, &r); err != nil {
-			return nil, fmt.Errorf("%s on broker %d: %w", r.Key, broker, err)
+			return err
 		}
 		all = append(all, r)
-	}
-	return all, nil
+		return nil
+	})
+	return all, err
 }
 
 var table = crc64.MakeTable(crc64.ECMA)

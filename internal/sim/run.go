@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -37,6 +38,13 @@ type run struct {
 	state    *state       // of the compacted topic; nil in runs without it
 	rights   *rights      // of clients that log in; nil in runs without them
 	revived  *restoration // a topic that is deleted and restored; nil in runs without it
+	accounts *accounts    // nil in runs without an operator
+	thin     *thin        // nil in runs without an operator
+	// degraded says that a copy of the data or a vote was lost, and that the cluster has not been seen in sync since.
+	degraded bool
+	// cautious says that a partition waits for a second log to compare with, however long that takes.
+	cautious bool
+	victim   *Machine // the one that was picked last
 	faults   []fault
 	heal     []func() // ends the present faults
 	said     []string
@@ -55,10 +63,7 @@ func newRun(seed uint64, durable bool) *run {
 	c := NewCluster(seed, [...]int{3, 4, 3, 5}[seed%4], keys...)
 	var kept *state
 	if seed%2 == 0 {
-		kept = &state{acked: map[string]entry{}, doubtful: map[string]bool{}, config: []string{"cleanup.policy=compact", "segment.ms=1000", "min.cleanable.dirty.ratio=0.1"}}
-		if !durable { // no replica is away for long, so that none can miss a deletion
-			kept.config = append(kept.config, "delete.retention.ms=25000")
-		}
+		kept = &state{acked: map[string]entry{}, doubtful: map[string]bool{}, config: slices.Clone(compacted)}
 	}
 	var guests *rights
 	if seed%4 < 2 {
@@ -70,7 +75,7 @@ func newRun(seed uint64, durable bool) *run {
 		gone = newRestoration()
 		faults = append(faults, lag, lag, lag) // a slow disk has a broker learn of a deletion and a restoration at once
 	}
-	return &run{c: c, state: kept, rights: guests, revived: gone, durable: durable, careful: !durable, transactions: seed%2 == 1, members: int(seed % 3), sharers: max(0, int(seed%7)-3), counters: [...]int{0, 0, 3, 0, 0}[seed%5], faults: faults, rand: rand.New(rand.NewPCG(seed, 8)),
+	return &run{c: c, state: kept, rights: guests, revived: gone, durable: durable, careful: !durable, degraded: true, transactions: seed%2 == 1, members: int(seed % 3), sharers: max(0, int(seed%7)-3), counters: [...]int{0, 0, 3, 0, 0}[seed%5], faults: faults, rand: rand.New(rand.NewPCG(seed, 8)),
 		load: &load{c: c, seed: seed, topic: "t", partitions: 3, began: time.Now(), read: map[int64]bool{}, done: map[int64]bool{}, counted: map[int64]bool{}}}
 }
 
@@ -119,6 +124,11 @@ func (r *run) run(length time.Duration) []string {
 			return []string{"no topic: " + err.Error()}
 		}
 	}
+	if r.operated() {
+		if err := r.prepareOperator(); err != nil {
+			return []string{"no topic: " + err.Error()}
+		}
+	}
 	r.say("seed %d: %d machines, durable=%t", r.c.seed, len(r.c.Machines), r.durable)
 	ctx, cancel := context.WithCancel(context.Background())
 	late, giveUp := context.WithCancel(context.Background())
@@ -131,6 +141,11 @@ func (r *run) run(length time.Duration) []string {
 	}
 	if r.state != nil {
 		sending.Go(func() { r.load.keep(ctx, late, 120, r.state) })
+	}
+	if r.operated() {
+		sending.Go(func() { r.accounts.write(ctx, late, r.load) })
+		sending.Go(func() { r.load.commitAndDelete(ctx) })
+		sending.Go(func() { r.thin.write(ctx, late, r.load) })
 	}
 	if r.rights != nil {
 		first := root()
@@ -215,8 +230,14 @@ func (r *run) run(length time.Duration) []string {
 		}
 	}
 	giveUp()
+	if len(r.problems) > 0 {
+		r.load.closeClients()
+	}
 	sending.Wait()
 	others.Wait()
+	if len(r.problems) == 0 {
+		r.checkAgreement()
+	}
 	r.c.Close()
 	r.check()
 	return r.problems
@@ -261,10 +282,17 @@ func (r *run) calm() {
 	r.supervise()
 }
 
+// settle ends all faults, and waits until all replicas are in sync.
+func (r *run) settle() {
+	r.calm()
+	r.recover()
+}
+
 // supervise starts nodes again that have ended by themselves, as an operating system does. They may end only because of
 // their disks.
 func (r *run) supervise() {
 	for _, m := range r.c.Machines {
+		r.followAdvice(m)
 		if err := m.refused; err != nil {
 			r.say("%s could not start, and tries again: %v", m.Name, err)
 			if !m.sick {
@@ -317,7 +345,7 @@ func (r *run) recover() {
 	began := time.Now()
 	cl := r.load.client("admin")
 	defer cl.Close()
-	for {
+	for len(r.problems) == 0 {
 		r.supervise()
 		why := r.load.inSync(context.Background(), cl)
 		if r.revived != nil && len(r.revived.away) > 0 {
@@ -328,11 +356,16 @@ func (r *run) recover() {
 			for _, m := range r.c.Machines {
 				m.sick = false
 			}
+			r.degraded = false
+			r.thin.healed(r.load.now())
 			return
 		}
 		if time.Since(began) > patience {
-			r.problem("%s after the last fault, %s", patience, why)
+			r.problem("not-healed: %s after the last fault, %s", patience, why)
 			return
+		}
+		if time.Since(began) > 20*time.Second {
+			r.electUnclean(cl)
 		}
 		time.Sleep(200 * time.Millisecond)
 	}
@@ -346,7 +379,7 @@ func (r *run) check() {
 		if r.revived != nil {
 			topics = append(topics, r.revived.topic)
 		}
-		all, err := replicas(m.Disk(), m.ID, topics...)
+		all, err := replicas(m, topics...)
 		if err != nil {
 			r.problem("%v", err)
 		}

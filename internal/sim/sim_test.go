@@ -22,6 +22,7 @@ var (
 	eachTime  = flag.Duration("each", time.Minute, "how long each cluster runs")
 	verbose   = flag.Bool("say", false, "print faults as they happen")
 	plain     = flag.Bool("plain", false, "leave out transactions, share groups and streams groups, which take most of the time")
+	only      = flag.String("faults", "", "only these faults of operators, separated by commas, such as oldCopy,absence")
 	keep      = flag.Bool("keep", false, "save histories and logs also when nothing fails")
 )
 
@@ -54,6 +55,9 @@ func TestClustersKeepWhatTheyAcknowledged(t *testing.T) {
 // simulate runs one cluster.
 func simulate(t *testing.T, seed uint64) {
 	r := newRun(seed, seed%3 != 0)
+	if err := r.chooseOperator(*only); err != nil {
+		t.Fatal(err)
+	}
 	if *verbose {
 		r.tell = os.Stderr
 	}
@@ -65,7 +69,7 @@ func simulate(t *testing.T, seed uint64) {
 		t.Errorf("seed %d: %s", seed, p)
 	}
 	if len(problems) > 0 {
-		t.Logf("the same faults again: make sim SIMTIME=%s SEED=%d SIMFLAGS=-plain=%t", *eachTime, seed, *plain)
+		t.Logf("the same faults again: make sim SIMTIME=%s SEED=%d SIMFLAGS='-plain=%t -faults=%s'", *eachTime, seed, *plain, *only)
 	}
 	if len(problems) > 0 || *keep {
 		dir, err := r.save()
