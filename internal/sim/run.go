@@ -191,7 +191,9 @@ func (r *run) run(length time.Duration) []string {
 				r.spread()
 			}
 		}
-		r.disturb()
+		if len(r.problems) == 0 {
+			r.disturb()
+		}
 	}
 	cancel()
 	if r.recover(); len(r.problems) == 0 {
@@ -347,7 +349,10 @@ func (r *run) recover() {
 	defer cl.Close()
 	for len(r.problems) == 0 {
 		r.supervise()
-		why := r.load.inSync(context.Background(), cl)
+		why := r.notReady()
+		if why == "" {
+			why = r.load.inSync(context.Background(), cl)
+		}
 		if r.revived != nil && len(r.revived.away) > 0 {
 			why = "a deleted topic is not restored"
 		}
@@ -369,6 +374,16 @@ func (r *run) recover() {
 		}
 		time.Sleep(200 * time.Millisecond)
 	}
+}
+
+// notReady says which node is not ready, or returns "". The metadata alone may still list a node as in sync that has just failed.
+func (r *run) notReady() string {
+	for _, m := range r.c.Running() {
+		if ready, why := m.readiness(); !ready {
+			return fmt.Sprintf("%s is not ready: %s", m.Name, why)
+		}
+	}
+	return ""
 }
 
 // check looks for anomalies in what clients saw and in what is on the disks. No node runs.
