@@ -25,7 +25,7 @@ const (
 // The kinds of frames.
 const (
 	frameBegin byte = 1 // the format; the first frame of a file
-	frameOpen  byte = 2 // a process opened the directory; with the result of disk.FS.Boot
+	frameOpen  byte = 2 // a process opened the directory; with the result of disk.FS.CacheID
 	frameClean byte = 3 // the directory was stopped cleanly; only as the last frame
 	frameGroup byte = 4 // frames of the next two kinds, written and synced together
 	frameUnit  byte = 5 // everything about one partition
@@ -36,7 +36,7 @@ const (
 type journal struct {
 	fs   disk.FS
 	name string
-	boot string // the run of the machine in which the logs were written
+	boot string // identifies the page cache to which the logs were written
 	lost error  // why the last journal could not be used, or nil
 	// volatile means that nothing is synced, because it is about what is not synced either.
 	volatile bool
@@ -231,7 +231,7 @@ func openJournal(f disk.FS, dir string) (j *journal, clean bool, err error) {
 	}
 	// If the machine went down, the start after a crash during recovery has to know it too.
 	if j.boot = l.boot; l.clean {
-		j.boot = f.Boot()
+		j.boot = f.CacheID(dir)
 	}
 	if !l.whole {
 		if j.lost = missing; j.lost == nil {
@@ -259,19 +259,19 @@ func openJournal(f disk.FS, dir string) (j *journal, clean bool, err error) {
 	return j, l.clean, err
 }
 
-// rebooted reports whether the machine went down after the logs were written. What was not synced may
-// be missing then.
+// rebooted reports whether the machine went down after the logs were written, or their file system may have been
+// mounted again. What was not synced may be missing then.
 func (j *journal) rebooted() bool {
-	now := j.fs.Boot()
+	now := j.fs.CacheID(path.Dir(j.name))
 	return j.boot != "" && now != "" && j.boot != now
 }
 
 // recovered notes that recovery is complete.
 func (j *journal) recovered() error {
-	if j.boot == j.fs.Boot() {
+	if j.boot == j.fs.CacheID(path.Dir(j.name)) {
 		return nil
 	}
-	j.boot = j.fs.Boot()
+	j.boot = j.fs.CacheID(path.Dir(j.name))
 	return j.append(j.appendOpen(nil))
 }
 

@@ -11,13 +11,13 @@ import (
 
 // recentFile is a second journal, which says what logs contain even if it is not durable yet. A process
 // that is killed loses nothing that it wrote, so the next one needs to read only what was appended after
-// a log's last unit. The file is never synced, and means nothing once the machine has gone down.
+// a log's last unit. The file is never synced, and means nothing once the page cache may have been lost.
 const recentFile = "klamm.recent"
 
 // openRecent opens what the last process has noted. That is nothing if the machine went down since, or if
 // the system cannot tell.
 func (d *Dir) openRecent() {
-	j := &journal{fs: d.fs, name: path.Join(d.path, recentFile), boot: d.fs.Boot(), volatile: true, units: map[string]unitRef{}}
+	j := &journal{fs: d.fs, name: path.Join(d.path, recentFile), boot: d.fs.CacheID(d.path), volatile: true, units: map[string]unitRef{}}
 	d.recent = j
 	b, err := readSmall(j.fs, j.name, maxJournal)
 	if err != nil || j.boot == "" {

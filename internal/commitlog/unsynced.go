@@ -19,10 +19,10 @@ func (d *Dir) noteUnsynced() {
 	}
 }
 
-// unsynced reports whether an fsync has failed since the machine started.
+// unsynced reports whether an fsync has failed. Dir.rebooted does not prove that the pages are gone.
 func (d *Dir) unsynced() bool {
 	_, err := d.fs.Stat(path.Join(d.path, unsyncedFile))
-	return err == nil && !d.rebooted
+	return err == nil
 }
 
 // forgetUnsynced removes the file once all logs are durable again.

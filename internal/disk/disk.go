@@ -30,11 +30,11 @@ type FS interface {
 	// SyncDir makes creations, renames and removals in a directory durable.
 	SyncDir(path string) error
 	// SyncAll makes everything durable that was written to the file system of path (syncfs).
-	// It returns errors.ErrUnsupported if the system has no such call.
+	// It returns errors.ErrUnsupported unless that is known to work there.
 	SyncAll(path string) error
-	// Boot names the machine's current run. What was written in the same run can be read,
-	// synced or not. It is empty where the system does not tell.
-	Boot() string
+	// CacheID identifies the page cache of path's file system. As long as it stays the same, what was written can be
+	// read, synced or not. A reboot changes it, and so does a new mount. It is empty where the system does not tell.
+	CacheID(path string) string
 	// Free returns the size of path's file system, and how many bytes of it this process can still use.
 	Free(path string) (total, free int64, err error)
 	// Lock locks an existing directory for its caller alone, also against others in this process.

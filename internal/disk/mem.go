@@ -548,8 +548,8 @@ func (m *Mem) SyncAll(p string) error {
 	return nil
 }
 
-// Boot is [FS]: another one after each Crash.
-func (m *Mem) Boot() string {
+// CacheID is [FS]: another one after each Crash.
+func (m *Mem) CacheID(string) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return strconv.Itoa(m.epoch)

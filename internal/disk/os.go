@@ -60,7 +60,7 @@ func (s osFS) SyncAll(path string) error {
 	return mark(s.d.syncAll(path, func() error { return syncAll(path) }))
 }
 
-func (osFS) Boot() string { return boot() }
+func (osFS) CacheID(path string) string { return cacheID(path) }
 
 func (osFS) Free(path string) (total, free int64, err error) { return freeSpace(path) }
 

@@ -17,7 +17,7 @@ func allocate(f *osFile, off, n int64, keepSize bool) error {
 	return fmt.Errorf("allocate %s: %w", f.Name(), errors.ErrUnsupported)
 }
 
-func boot() string { return "" }
+func cacheID(string) string { return "" }
 
 func syncAll(path string) error {
 	return fmt.Errorf("sync all of %s: %w", path, errors.ErrUnsupported)

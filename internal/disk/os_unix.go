@@ -82,5 +82,5 @@ func freeSpace(path string) (total, free int64, err error) {
 	if err := unix.Statfs(path, &s); err != nil {
 		return 0, 0, &os.PathError{Op: "statfs", Path: path, Err: err}
 	}
-	return int64(s.Blocks) * int64(s.Bsize), int64(s.Bavail) * int64(s.Bsize), nil
+	return int64(s.Blocks) * blockSize(&s), int64(s.Bavail) * blockSize(&s), nil
 }

@@ -191,8 +191,8 @@ func (r *RAM) SyncDir(p string) error {
 // SyncAll is [FS].
 func (r *RAM) SyncAll(p string) error { return r.SyncDir(p) }
 
-// Boot is [FS]: it never changes.
-func (r *RAM) Boot() string { return "ram" }
+// CacheID is [FS]: it never changes.
+func (r *RAM) CacheID(string) string { return "ram" }
 
 // Free is [FS]. Space is memory: as much as this process may use, or as Go's memory limit
 // allows. The collector would never rest once live data came close to that limit.
