@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
+	"syscall"
 	"time"
 
 	"github.com/klamm/klamm/internal/code"
@@ -397,7 +398,10 @@ func (l *Log) put(s *segment, pieces [][]byte, n int, o *Options, buf *[]byte) e
 		return err
 	}
 	if terr := f.Truncate(s.size); terr != nil {
-		l.fail(fmt.Errorf("a write failed, and its incomplete records could not be removed: %w (%w)", err, terr))
+		if errors.Is(err, syscall.EROFS) { // no other log of the directory can be written to either
+			l.d.fail(fmt.Errorf("write to the log of %s: %w", l.name(), err))
+		}
+		l.fail(retryable{fmt.Errorf("a write failed, and its incomplete records could not be removed: %w (%w)", err, terr)})
 		return err
 	}
 	s.alloc = s.size

@@ -94,10 +94,7 @@ type Dir struct {
 	codecs  *record.Codecs
 	hooks   hooks
 
-	// shared has the entries of the last process's write-ahead log during recovery.
-	shared map[string][]sharedEntry
-
-	// rebooted reports that the machine went down after the logs were written.
+	// rebooted reports that the page cache may have been lost after the logs were written.
 	rebooted bool
 
 	flushes   flushQueue
@@ -112,6 +109,7 @@ type Dir struct {
 	syncAllFrom atomic.Int64
 	wake        chan struct{} // there is work for maintain
 	failed      chan struct{}
+	logFailed   chan struct{} // see LogFailures
 
 	mu      sync.Mutex
 	logs    map[string]*Log
@@ -168,7 +166,7 @@ func OpenDir(f disk.FS, dir string, o DirOptions) (*Dir, error) {
 	}
 	d := &Dir{began: time.Now(), fs: f, path: dir, opt: o, meta: meta, lock: lock, cache: o.TailCache, hooks: o.hooks,
 		logs: map[string]*Log{}, options: map[Options]*Options{}, found: map[string]*Log{}, former: map[string]former{},
-		wake: make(chan struct{}, 1), failed: make(chan struct{}), codecs: record.NewCodecs(1)}
+		wake: make(chan struct{}, 1), failed: make(chan struct{}), logFailed: make(chan struct{}, 1), codecs: record.NewCodecs(1)}
 	d.metrics = newMetrics(dir)
 	d.flushes.cond.L = &d.flushes.mu
 	d.scratch.New = func() any { return &scratch{} }
@@ -333,8 +331,6 @@ func (d *Dir) recoverAll(ids []ID) error {
 		return err
 	}
 	defer old.Close()
-	d.shared = shared
-	defer func() { d.shared = nil }()
 	unsynced := d.unsynced()
 	var wg sync.WaitGroup
 	var mu sync.Mutex
@@ -359,6 +355,7 @@ func (d *Dir) recoverAll(ids []ID) error {
 						l.id = u.id
 					}
 					recent, _ := d.recent.unit(id.dir()) // it can be done without
+					l.unreplayed = shared[id.dir()]
 					err = l.recover(u, recent)
 				}
 				if err == nil && unsynced {
@@ -367,6 +364,8 @@ func (d *Dir) recoverAll(ids []ID) error {
 				none := errors.Is(err, disk.ErrNoDescriptor) || errors.Is(err, disk.ErrFull)
 				if err != nil && !none {
 					l.fail(fmt.Errorf("recover %s: %w", id.dir(), err))
+					err = l.keepShared(shared[id.dir()])
+					none = err != nil
 				}
 				mu.Lock()
 				if none {
@@ -444,6 +443,9 @@ func (d *Dir) Err() error {
 	}
 	return nil
 }
+
+// Fail stops the directory because somebody else has found that its disk does not work.
+func (d *Dir) Fail(err error) { _ = d.fail(err) }
 
 // fail stops the directory and returns its first error.
 func (d *Dir) fail(err error) error {
@@ -531,8 +533,8 @@ var ErrOpen = errors.New("the log is already open")
 // Open returns the log of a partition. Nothing is created on disk before the first append.
 // onFlush may be nil. It is called with the flushed end whenever that has moved, without
 // locks, and calls for one log may overlap. Files that were written under another topic id
-// are set aside first. A log that cannot be recovered is a KAFKA_STORAGE_ERROR, and Delete
-// removes it.
+// are set aside first. A log that cannot be recovered is a KAFKA_STORAGE_ERROR. Open tries
+// again when it is called again, and Delete removes the log.
 func (d *Dir) Open(id ID, o Options, onFlush func(flushedEnd int64)) (*Log, error) {
 	if err := d.Err(); err != nil {
 		return nil, storageError(err)
@@ -563,13 +565,15 @@ func (d *Dir) Open(id ID, o Options, onFlush func(flushedEnd int64)) (*Log, erro
 		} else if back, err = d.takeBack(l); err != nil {
 			l.err = err
 		}
+	} else if l.err != nil {
+		l = d.recoverAgain(l)
 	}
 	if l.err != nil {
 		return nil, d.unusable(l)
 	}
 	if l.id.TopicID != id.TopicID && l.id.TopicID != ([16]byte{}) && id.TopicID != ([16]byte{}) {
-		if err := d.moveAside(l, unknown); err != nil {
-			return nil, storageError(err)
+		if l.err = d.moveAside(l, unknown); l.err != nil {
+			return nil, d.unusable(l)
 		}
 		l = d.newLog(id)
 		if back, l.err = d.takeBack(l); l.err != nil {
@@ -577,10 +581,12 @@ func (d *Dir) Open(id ID, o Options, onFlush func(flushedEnd int64)) (*Log, erro
 		}
 	}
 	if len(l.damage) > 0 {
-		var err error
-		if l, err = d.lookAtDamage(l); err != nil {
-			return nil, storageError(err)
+		checked, err := d.lookAtDamage(l)
+		if err != nil {
+			l.err = err
+			return nil, d.unusable(l)
 		}
+		l = checked
 	}
 	l.id.Topic, l.id.Partition = id.Topic, id.Partition
 	if id.TopicID != ([16]byte{}) {
@@ -603,8 +609,8 @@ func (d *Dir) Open(id ID, o Options, onFlush func(flushedEnd int64)) (*Log, erro
 	return l, nil
 }
 
-// unusable keeps a log that has failed, and returns its error. Until the next start, Open returns the same, and Delete finds the log.
-// Otherwise, the next Open would begin a new log where the old one is.
+// unusable keeps a log that has failed, and returns its error. Delete finds it, and the next Open recovers it.
+// Otherwise, that would begin a new log where the old one is.
 func (d *Dir) unusable(l *Log) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

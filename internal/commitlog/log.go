@@ -38,6 +38,8 @@ type Log struct {
 	// sinceRecent is the same for klamm.recent.
 	sinceRecent int64
 	unread      []unread // for Dir.readUnread
+	// unreplayed are its entries in the last process's write-ahead log, until it is recovered.
+	unreplayed []sharedEntry
 
 	inWAL wal.Place // guarded by the directory's write-ahead log
 
@@ -299,6 +301,10 @@ func (l *Log) fail(err error) error {
 	l.st.Unlock()
 	if first {
 		l.logger().Error("partition is offline", "event", "log_offline", "err", err)
+		select {
+		case l.d.logFailed <- struct{}{}:
+		default:
+		}
 	}
 	return storageError(err)
 }
@@ -462,7 +468,7 @@ func (l *Log) unopened(s *segment, size int64, err error) error {
 	case errors.Is(err, disk.ErrNoDescriptor):
 		return storageError(err)
 	case !sealed:
-		return l.lost(l.path(s.logName()), err)
+		return l.lost(l.path(s.logName()), retryable{err})
 	}
 	if err := l.d.reachable(); err != nil {
 		return err

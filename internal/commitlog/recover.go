@@ -120,7 +120,7 @@ func (l *Log) recover(u, recent *unit) error {
 			}
 		}
 	}
-	if entries := l.d.shared[l.name()]; len(entries) > 0 {
+	if entries := l.unreplayed; len(entries) > 0 {
 		topic := have.mark.topic
 		if topic == ([16]byte{}) {
 			topic = u.id.TopicID
@@ -217,7 +217,7 @@ func (l *Log) recover(u, recent *unit) error {
 	l.prod.ended, l.prod.aborted = nil, nil
 	l.forgetAborted()
 	l.stale = true
-	l.sinceUnit = 0
+	l.sinceUnit, l.unreplayed = 0, nil
 	for _, s := range l.segs {
 		l.sinceUnit += s.size - s.synced
 	}

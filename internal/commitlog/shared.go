@@ -145,8 +145,11 @@ type sharedEntry struct {
 	end   int64 // offset after the last batch
 	// durable is the offset below which everything was durable.
 	durable int64
-	batches wal.Entry
-	head    int64 // size of what precedes the batches
+	batches interface {
+		io.ReaderAt
+		Len() int
+	}
+	head int64 // size of what precedes the batches
 }
 
 // readShared reads the write-ahead log that a crash has left, and sorts its entries by the

@@ -309,6 +309,9 @@ func (d *Dir) takeBack(l *Log) (bool, error) {
 	d.strays = slices.Delete(d.strays, i, i+1)
 	d.mu.Unlock()
 	if err := d.fs.Rename(path.Join(d.path, s.name), l.path("")); err != nil {
+		d.mu.Lock()
+		d.strays = append(d.strays, s) // for the next attempt
+		d.mu.Unlock()
 		return false, err
 	}
 	if err := d.fs.SyncDir(d.path); err != nil {
@@ -325,7 +328,7 @@ func (d *Dir) takeBack(l *Log) (bool, error) {
 		}
 	}
 	err := l.recover(u, nil)
-	if err == nil && u == nil && !d.rebooted { // an fsync may have failed when it was set aside
+	if err == nil && u == nil { // an fsync may have failed when it was set aside
 		err = l.rewrite()
 	}
 	return true, err

@@ -218,8 +218,8 @@ func TestWhatIsNoLongerKeptIsRemoved(t *testing.T) {
 	}
 }
 
-// A log cannot be read after a crash, or when it comes back after it was set aside. It waits for a restart, and loses nothing.
-func TestALogThatCannotBeReadWaitsForARestart(t *testing.T) {
+// A log cannot be read after a crash, or when it comes back after it was set aside. It stays offline, and a restart loses nothing.
+func TestALogThatCannotBeReadIsKeptForTheNextStart(t *testing.T) {
 	for name, aside := range map[string]bool{"after a crash": false, "set aside": true} {
 		m, d, l, id := oneLog(t)
 		appendOne(t, l, batch(t, plain(), 1, 1, 100), true)
@@ -243,8 +243,8 @@ func TestALogThatCannotBeReadWaitsForARestart(t *testing.T) {
 			if _, err := d.Open(id, DefaultOptions(), nil); !errors.Is(err, disk.ErrIO) {
 				t.Errorf("%s: Open: %v", name, err)
 			}
-			m.Fail(nil)
 		}
+		m.Fail(nil)
 		if err := errors.Join(d.stop(), d.Close()); err != nil {
 			t.Fatal(err)
 		}

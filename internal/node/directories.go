@@ -24,7 +24,7 @@ func (n *Node) assignDirectories(ctx context.Context) error {
 	q.BrokerId, q.BrokerEpoch = n.cfg.NodeID, n.epoch.Load()
 	for _, p := range n.replicas.All() {
 		t := image.TopicByID(p.TopicID())
-		if t == nil || int(p.Index()) >= len(t.Partitions) {
+		if t == nil || int(p.Index()) >= len(t.Partitions) || p.LogFailed() { // that one is reported as lost
 			continue
 		}
 		m := t.Partitions[p.Index()]

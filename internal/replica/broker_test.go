@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,6 +36,8 @@ type broker struct {
 type slowDisk struct {
 	*disk.Mem
 	Stall stall
+	// Immutable lets changes of segments fail.
+	Immutable atomic.Bool
 }
 
 // stall is a lock. Virtual time goes on while somebody waits for it, as it does not for a sync.Mutex.

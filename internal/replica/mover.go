@@ -29,7 +29,10 @@ type place struct {
 // So whichever directory the metadata names has all records that were acknowledged.
 type mover struct {
 	s    *Set
-	wake chan struct{}
+	wake chan struct{} // wanted has changed
+	news chan struct{} // untold has changed
+
+	asking chan struct{} // a semaphore for one request at a time, so that an older directory cannot overwrite a newer one
 
 	mu        sync.Mutex // guards the fields below
 	wanted    map[*Partition]*commitlog.Dir
@@ -38,7 +41,10 @@ type mover struct {
 }
 
 func newMover(s *Set) *mover {
-	return &mover{s: s, wake: make(chan struct{}, 1), wanted: make(map[*Partition]*commitlog.Dir), untold: make(map[commitlog.ID]wire.UUID), preferred: make(map[commitlog.ID]*commitlog.Dir)}
+	return &mover{
+		s: s, wake: make(chan struct{}, 1), news: make(chan struct{}, 1), asking: make(chan struct{}, 1),
+		wanted: make(map[*Partition]*commitlog.Dir), untold: make(map[commitlog.ID]wire.UUID), preferred: make(map[commitlog.ID]*commitlog.Dir),
+	}
 }
 
 // chunk is how much of a log is copied at a time.
@@ -58,7 +64,7 @@ func (s *Set) Move(p *Partition, path string) error {
 	m.mu.Lock()
 	m.wanted[p] = d
 	m.mu.Unlock()
-	m.stir()
+	notify(m.wake)
 	return nil
 }
 
@@ -115,19 +121,24 @@ func (s *Set) Moving(p *Partition) (dir *commitlog.Dir, lag, size int64, ok bool
 	return dir, max(lag, 0), size, true
 }
 
-func (m *mover) stir() {
+// notify signals c, unless it has a signal already.
+func notify(c chan<- struct{}) {
 	select {
-	case m.wake <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }
 
-// placed tells the controller where a partition is, if the metadata says something else.
+// placed tells the controller where a partition is, or that its log has failed, if the metadata says something else.
 func (m *mover) placed(p *Partition, d *metadata.Partition) {
+	if p.LogFailed() {
+		m.lost(p.logID(), d)
+		return
+	}
 	m.note(p, p.logID(), p.Directory(), d)
 }
 
-// lost tells the controller that this broker cannot open the log of a partition, so that another replica leads it.
+// lost tells the controller that this broker cannot use the log of a partition, so that another replica leads it.
 func (m *mover) lost(id commitlog.ID, d *metadata.Partition) {
 	m.note(nil, id, metadata.LostDirectory, d)
 }
@@ -142,7 +153,7 @@ func (m *mover) note(p *Partition, id commitlog.ID, now wire.UUID, d *metadata.P
 	only := len(m.s.cfg.Dirs) == 1 && now != metadata.LostDirectory && was != metadata.LostDirectory
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if _, moving := m.wanted[p]; moving {
+	if _, moving := m.wanted[p]; moving && was != metadata.LostDirectory {
 		return // the move tells the controller
 	}
 	if was == now || only {
@@ -150,21 +161,27 @@ func (m *mover) note(p *Partition, id commitlog.ID, now wire.UUID, d *metadata.P
 		return
 	}
 	m.untold[id] = now
-	m.stir()
+	notify(m.news)
 }
 
-// run moves partitions, one at a time, until ctx ends.
+// run moves partitions, one at a time, and keeps the controller up to date, until ctx ends. A slow move must not delay
+// the news that a log has failed.
 func (m *mover) run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { m.repeat(ctx, m.news, m.tell) })
+	m.repeat(ctx, m.wake, m.next)
+}
+
+// repeat calls step after each signal on wake until it succeeds.
+func (m *mover) repeat(ctx context.Context, wake chan struct{}, step func(context.Context) error) {
 	for failures := 0; ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-m.wake:
+		case <-wake:
 		}
-		err := m.tell(ctx)
-		if err == nil {
-			err = m.next(ctx)
-		}
+		err := step(ctx)
 		if err == nil {
 			failures = 0
 			continue
@@ -178,13 +195,15 @@ func (m *mover) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-time.After(m.s.replicator.delay(failures)):
-			m.stir()
+			notify(wake)
 		}
 	}
 }
 
 // tell tells the controller where partitions are that it does not know of.
 func (m *mover) tell(ctx context.Context) error {
+	m.asking <- struct{}{}
+	defer func() { <-m.asking }()
 	m.mu.Lock()
 	told := maps.Clone(m.untold)
 	m.mu.Unlock()
@@ -257,7 +276,7 @@ func (m *mover) next(ctx context.Context) error {
 	left := len(m.wanted)
 	m.mu.Unlock()
 	if err == nil && left > 0 {
-		m.stir()
+		notify(m.wake)
 	}
 	if err != nil {
 		return fmt.Errorf("move %s-%d to %s: %w", p.topic, p.index, to.Path(), err)
@@ -286,7 +305,12 @@ func (m *mover) move(ctx context.Context, p *Partition, to *commitlog.Dir) error
 	defer p.copying.Store(nil)
 	err = m.copy(ctx, p, from, c)
 	if err == nil {
+		m.asking <- struct{}{}
+		m.mu.Lock()
+		delete(m.untold, id)
+		m.mu.Unlock()
 		err = m.assign(ctx, map[wire.UUID][]commitlog.ID{to.Meta().DirectoryID: {id}})
+		<-m.asking
 	}
 	if err == nil && p.replace(c) {
 		m.s.replicator.assign(p)
@@ -306,6 +330,7 @@ func (m *mover) move(ctx context.Context, p *Partition, to *commitlog.Dir) error
 		m.mu.Lock()
 		m.untold[id] = from.dir.Meta().DirectoryID // the controller has noted a directory that does not have everything
 		m.mu.Unlock()
+		notify(m.news)
 	}
 	return errors.Join(err, to.Delete(id))
 }

@@ -16,11 +16,13 @@ import (
 
 // Observe applies a change of the metadata: it opens new partitions, makes this
 // broker their leader or a follower, deletes those it no longer has, and passes on
-// new options. A partition that cannot be opened is offline; the others go on.
+// new options. A partition that cannot be opened is offline until a retry succeeds; the others go on.
 // Calls must not overlap. The first one must have everything that was committed before
 // the broker started: an older image may name it the leader of an epoch that has ended,
 // and directories of partitions that are not in it are set aside.
 func (s *Set) Observe(delta *metadata.Delta, image *metadata.Image) {
+	s.observing.Lock()
+	defer s.observing.Unlock()
 	// The image comes first, so that whoever is woken below finds it.
 	s.mu.Lock()
 	first := s.image == nil
@@ -123,7 +125,7 @@ func (s *Set) review(image *metadata.Image) {
 				return false
 			}
 			p, err := s.PartitionByID(t.ID, id.Partition)
-			return p == nil && errors.Is(err, code.KafkaStorageError) // it could not be opened, and may be after a restart
+			return p == nil && errors.Is(err, code.KafkaStorageError) // it could not be opened, and may be later
 		})
 	}
 }
@@ -157,14 +159,20 @@ func (s *Set) assign(m *metadata.Topic, changed []int32, image *metadata.Image) 
 		}
 		if t.partitions[i] == nil {
 			p, err := s.open(m, i, homes[k], opts, t.stats)
+			retried := t.offline[i]
 			if t.offline[i] = err != nil; err != nil {
-				s.log.Error("partition is offline because its log cannot be opened", "event", "partition_offline", "topic", m.Name, "partition", i, "error", err)
+				if !retried {
+					s.log.Error("partition is offline because its log cannot be opened", "event", "partition_offline", "topic", m.Name, "partition", i, "error", err)
+					notify(s.wentOffline)
+				}
 				if homes[k].Err() == nil { // else the heartbeat tells it
 					s.mover.lost(commitlog.ID{Topic: m.Name, TopicID: m.ID, Partition: i}, d)
 				}
 				return
 			}
-			t.partitions[i] = p
+			if t.partitions[i] = p; retried {
+				s.logOnline(m.Name, i)
+			}
 		}
 		decision := isr.Partition{Replicas: d.Replicas, ISR: d.ISR, Leader: d.Leader, LeaderEpoch: d.LeaderEpoch, PartitionEpoch: d.PartitionEpoch}
 		switch {

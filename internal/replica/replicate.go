@@ -110,6 +110,7 @@ func (s *Set) Replicate(ctx context.Context) error {
 	r.mu.Unlock()
 	r.assign(s.unsorted()...)
 	wg.Go(func() { s.mover.run(ctx) })
+	wg.Go(func() { s.watchOffline(ctx) })
 	s.proposer.run(ctx)
 	r.mu.Lock()
 	r.start = nil

@@ -243,6 +243,7 @@ func TestReplicaThatDivergesBeforeTheLeadersStartLeavesNoTransactionOpen(t *test
 		until(t, leader, "the high watermark", func() bool { return leader.HighWatermark() == 4 })
 		_, err := leader.DeleteRecords(3)
 		must(t, err)
+		must(t, leader.AwaitStart(t.Context(), 3))
 		c.brokers[1].start()
 		c.agree("[stays]")
 	})

@@ -62,12 +62,14 @@ type Set struct {
 	cfg Config
 	log *slog.Logger
 
+	// observing is held by Observe, and while logs are opened again. It guards the next three fields.
+	observing sync.Mutex
 	// found says which directories held each log at the start. There are several if a move between them
-	// was interrupted. It is nil if there is only one directory, and belongs to the goroutine that calls Observe.
+	// was interrupted. It is nil if there is only one directory.
 	found map[commitlog.ID][]*commitlog.Dir
-	// compared is the present delta's. It belongs to the same goroutine.
+	// compared is the present delta's.
 	compared bool
-	// heirs are the restored topics by their former ids, if the present delta needs them. They belong to the same goroutine.
+	// heirs are the restored topics by their former ids, if the present delta needs them.
 	heirs map[wire.UUID]*metadata.Topic
 
 	mu     sync.RWMutex // guards the fields below, never held while the disk is used
@@ -82,6 +84,8 @@ type Set struct {
 	replicator *replicator
 	proposer   *proposer
 	mover      *mover
+
+	wentOffline chan struct{} // has a value after a log has failed or could not be opened
 
 	retired          TopicTotals // of deleted topics
 	shrinks, expands atomic.Int64
@@ -103,6 +107,7 @@ func New(cfg Config) *Set {
 		cfg.Logger = slog.Default()
 	}
 	s := &Set{cfg: cfg, log: cfg.Logger, byName: make(map[string]*topic), byID: make(map[wire.UUID]*topic)}
+	s.wentOffline = make(chan struct{}, 1)
 	s.contact.timeout = cfg.SessionTimeout
 	s.replicator, s.proposer, s.mover = newReplicator(s), newProposer(s), newMover(s)
 	s.limit(Limits{cfg.Fetch.Fetchers, math.MaxInt64, math.MaxInt64, math.MaxInt64})

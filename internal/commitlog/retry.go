@@ -1,0 +1,85 @@
+package commitlog
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+)
+
+// retryable marks the failure of a log whose state in memory is still right: its last segment could not be opened or
+// written to. A failed fsync never is, and neither is a file that has disappeared with records in it.
+type retryable struct{ error }
+
+func (e retryable) Unwrap() error { return e.error }
+
+// LogFailures receives a value after a log of the directory has failed. It is for a single receiver.
+func (d *Dir) LogFailures() <-chan struct{} { return d.logFailed }
+
+// Retry brings a log back online whose last segment could not be opened or written to, if that works now. Otherwise it
+// returns why the log is offline. Other failures last until the next start.
+func (l *Log) Retry() error {
+	l.mu.Lock()
+	l.st.Lock()
+	retry := errors.As(l.err, new(retryable)) && !l.gone && !l.sealed && len(l.segs) > 0
+	l.st.Unlock()
+	if retry && l.d.Err() == nil && l.writable() {
+		l.st.Lock()
+		l.err = nil
+		l.st.Unlock()
+	}
+	l.mu.Unlock()
+	return l.settle() // the write-ahead log has dropped its entries meanwhile
+}
+
+// writable reports whether the last segment accepts writes, and removes what a failed one has left. mu is held.
+func (l *Log) writable() bool {
+	s := l.segs[len(l.segs)-1]
+	h, err := l.acquire(s)
+	if err != nil {
+		return false
+	}
+	defer h.release()
+	if h.f.Gone() {
+		return false
+	}
+	if _, err := h.f.WriteAt([]byte{0}, s.size); err != nil || h.f.Truncate(s.size) != nil {
+		return false
+	}
+	s.alloc = s.size
+	return true
+}
+
+// keepShared keeps the write-ahead log's entries for a log that could not be recovered, for recoverAgain.
+func (l *Log) keepShared(entries []sharedEntry) error {
+	l.unreplayed = nil
+	for _, e := range entries {
+		b := make([]byte, e.batches.Len())
+		if n, err := e.batches.ReadAt(b, 0); n < len(b) {
+			return fmt.Errorf("read the write-ahead log: %w", err)
+		}
+		e.batches = bytes.NewReader(b)
+		l.unreplayed = append(l.unreplayed, e)
+	}
+	return nil
+}
+
+// recoverAgain returns a new log in the place of one that could not be opened. It has an error too if the cause remains.
+func (d *Dir) recoverAgain(failed *Log) *Log {
+	failed.close()
+	l := d.newLog(failed.id)
+	l.unreplayed = failed.unreplayed
+	u, err := d.journal.unit(l.name())
+	if err == nil {
+		err = l.recover(u, nil)
+	}
+	if err == nil && !l.made {
+		_, err = d.takeBack(l)
+	}
+	if err == nil {
+		err = l.rewrite() // the start has forgotten whether an fsync had failed
+	}
+	if err != nil {
+		l.err = fmt.Errorf("recover %s: %w", l.name(), err)
+	}
+	return l
+}
