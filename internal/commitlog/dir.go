@@ -164,6 +164,9 @@ func OpenDir(f disk.FS, dir string, o DirOptions) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
+	if f, err = caseSensitive(f, dir); err != nil {
+		return nil, errors.Join(fmt.Errorf("open log directory %s: %w", dir, err), lock.Unlock())
+	}
 	d := &Dir{began: time.Now(), fs: f, path: dir, opt: o, meta: meta, lock: lock, cache: o.TailCache, hooks: o.hooks,
 		logs: map[string]*Log{}, options: map[Options]*Options{}, found: map[string]*Log{}, former: map[string]former{},
 		wake: make(chan struct{}, 1), failed: make(chan struct{}), logFailed: make(chan struct{}, 1), codecs: record.NewCodecs(1)}
