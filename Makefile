@@ -28,8 +28,9 @@ interop:
 	interop/run
 
 nemesis: build # a cluster of three processes under every fault, then random pairs of faults; needs root for most of them
-	interop/install nemesis
+	interop/install nemesis new-clients
 	$(GO) run ./interop/nemesis -klamm ./$(OUT) -pairs $(PAIRS)
+	$(GO) run ./interop/nemesis -klamm ./$(OUT) -pairs $(PAIRS) -clients java,librdkafka,franz-go
 
 bench:
 	CGO_ENABLED=0 $(GO) test -p 1 -run '^$$' -bench . -benchmem -benchtime $(BENCHTIME) ./internal/...

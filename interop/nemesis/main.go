@@ -42,6 +42,7 @@ type options struct {
 	secure     bool
 	deadline   time.Duration
 	command    string
+	clients    string
 }
 
 func main() {
@@ -64,6 +65,7 @@ func main() {
 	flag.BoolVar(&o.loopback, "loopback", false, "use no network namespaces and mount no disks, even with the rights to do so")
 	flag.BoolVar(&o.secure, "secure", false, "all nodes and half of the clients log in over TLS, and users get and lose permissions and passwords during each fault; Klamm only")
 	flag.StringVar(&o.command, "command", "", "instead of our own load, run this shell command, with BOOTSTRAP, NODES and RF set; the faults happen in turn while it runs")
+	flag.StringVar(&o.clients, "clients", "", "instead of our own load, these clients produce, consume and run transactions while each fault happens once: java,librdkafka,franz-go")
 	flag.DurationVar(&o.deadline, "deadline", 2*time.Hour, "time that all may take")
 	flag.Parse()
 	ctx, cancel := context.WithTimeoutCause(ctx, o.deadline, errors.New("the -deadline has passed"))
@@ -96,6 +98,12 @@ func run(ctx context.Context, o options) (err error) {
 	only, err := regexp.Compile("^(" + o.only + ")$")
 	if err != nil {
 		return fmt.Errorf("-faults: %w", err)
+	}
+	var clients []client
+	if o.clients != "" {
+		if clients, err = chooseClients(o.clients); err != nil {
+			return err
+		}
 	}
 	if o.dir == "" {
 		if o.dir, err = os.MkdirTemp("", "nemesis-"); err != nil {
@@ -154,6 +162,13 @@ func run(ctx context.Context, o options) (err error) {
 	plan = append(plan, pairs(plan, o.pairs, rand.New(rand.NewPCG(o.seed, 9)))...)
 	if o.pairs > 0 {
 		fmt.Printf("the pairs are those of -seed %d\n", o.seed)
+	}
+	if len(clients) > 0 {
+		if err := runPipelines(ctx, c, clients, plan); err != nil {
+			c.dump("clients")
+			return fmt.Errorf("%w; logs and goroutines are in %s", err, o.dir)
+		}
+		return nil
 	}
 	if o.command != "" {
 		n, err := runCommand(ctx, c, o.command, plan)
