@@ -65,12 +65,10 @@ func reassign(img *metadata.Image, env *Env, t *metadata.Topic, n int32, target 
 		return nil, code.Errorf(code.InvalidReplicationFactor, "Partition %s-%d has %d replica(s), and the request gives it %d but does not allow another replication factor.", t.Name, n, len(base), len(target))
 	}
 	c := newChange(img, env, t.ID, n, p, env.minISR(img, t.Name))
-	// What an earlier reassignment was about to add, and this one does not want, leaves at once, unless no other replica is
-	// in sync.
+	// What an earlier reassignment was about to add, and this one does not want, leaves at once, unless no other replica has
+	// all committed records.
 	unwanted := without(p.Adding, target)
-	if isr := without(p.ISR, unwanted); len(isr) > 0 || len(p.ISR) == 0 {
-		c.ISR = isr
-	} else {
+	if onlyComplete(p, unwanted) {
 		base = slices.Concat(base, unwanted)
 	}
 	c.Removing = without(base, target)
@@ -116,14 +114,33 @@ func cancelReassignment(img *metadata.Image, env *Env, t *metadata.Topic, n int3
 	if len(p.Adding)+len(p.Removing) == 0 {
 		return nil, code.Errorf(code.NoReassignmentInProgress, "Partition %s-%d is not being reassigned.", t.Name, n)
 	}
-	c := newChange(img, env, t.ID, n, p, env.minISR(img, t.Name))
-	c.ISR = without(p.ISR, p.Adding)
-	if len(c.ISR) == 0 && len(p.ISR) > 0 {
-		return nil, code.Errorf(code.InvalidReplicaAssignment, "The reassignment of %s-%d cannot be cancelled now, because only replicas that it adds are in sync. Start the brokers %v first.", t.Name, n, without(p.Replicas, p.Adding))
+	if onlyComplete(p, p.Adding) {
+		toStart := without(p.Replicas, p.Adding)
+		if p.Leader == metadata.NoLeader { // they need a leader to catch up with
+			toStart = slices.Concat(completeReplicas(p), toStart)
+		}
+		return nil, code.Errorf(code.InvalidReplicaAssignment, "The reassignment of %s-%d cannot be cancelled now, because only replicas that it adds are in sync. Start the brokers %v first.", t.Name, n, toStart)
 	}
+	c := newChange(img, env, t.ID, n, p, env.minISR(img, t.Name))
 	c.Adding, c.Removing = nil, nil
 	c.place(without(p.Replicas, p.Adding))
 	return c.record(), nil
+}
+
+// completeReplicas returns the replicas that a leader can be elected from without giving up committed records.
+func completeReplicas(p metadata.Partition) []int32 {
+	switch {
+	case len(p.ISR) > 0:
+		return p.ISR
+	case len(p.ELR) > 0:
+		return p.ELR
+	}
+	return p.LastKnownELR
+}
+
+// onlyComplete reports whether the partition has complete replicas, but none outside the given ones.
+func onlyComplete(p metadata.Partition, replicas []int32) bool {
+	return len(completeReplicas(p)) > 0 && len(without(completeReplicas(p), replicas)) == 0
 }
 
 // place changes the replicas. Those that stay keep their log directories, and those that go leave no trace.
@@ -145,17 +162,18 @@ func (c *change) place(replicas []int32) {
 }
 
 // finishReassignment ends a reassignment once the replicas that it adds are in sync, and enough are without those that it
-// removes.
-func (c *change) finishReassignment() {
+// removes. It reports whether it did.
+func (c *change) finishReassignment() bool {
 	if len(c.Adding)+len(c.Removing) == 0 || len(without(c.Adding, c.ISR)) > 0 {
-		return
+		return false
 	}
 	replicas, isr := without(c.Replicas, c.Removing), without(c.ISR, c.Removing)
 	if len(isr) < min(c.minISR, len(replicas)) {
-		return
+		return false
 	}
 	c.Adding, c.Removing = nil, nil
 	c.place(replicas)
+	return true
 }
 
 // without returns the elements of list that are not in gone.

@@ -19,6 +19,7 @@ import (
 // Partition is the controller's latest decision about a partition.
 type Partition struct {
 	Replicas, ISR               []int32
+	Adding                      []int32 // the replicas that a reassignment is adding
 	Leader                      int32
 	LeaderEpoch, PartitionEpoch int32
 }
@@ -109,6 +110,9 @@ func (s *State) Leader() int32 { return s.part.Leader }
 // LeaderEpoch returns the current leader epoch, or -1 before the first decision.
 func (s *State) LeaderEpoch() int32 { return s.part.LeaderEpoch }
 
+// PartitionEpoch returns the partition epoch of the latest decision, or -1 before the first.
+func (s *State) PartitionEpoch() int32 { return s.part.PartitionEpoch }
+
 // Watermark returns the high watermark. Every in-sync replica has the log up to there.
 func (s *State) Watermark() int64 { return s.watermark }
 
@@ -128,7 +132,10 @@ func (s *State) Replicas() int { return len(s.part.Replicas) }
 func (s *State) SetMinISR(n int) { s.minISR = n }
 
 // EffectiveMinISR returns min.insync.replicas, or the number of replicas if that is smaller.
-func (s *State) EffectiveMinISR() int { return min(s.minISR, max(1, len(s.part.Replicas))) }
+// As in the controller, replicas that are being added do not count yet.
+func (s *State) EffectiveMinISR() int {
+	return min(s.minISR, max(1, len(s.part.Replicas)-len(s.part.Adding)))
+}
 
 // UnderMinISR reports whether there are too few in-sync replicas for acks=all.
 func (s *State) UnderMinISR() bool { return len(s.part.ISR) < s.EffectiveMinISR() }
@@ -146,7 +153,7 @@ func (s *State) Become(p Partition, end int64, now time.Time) (newLeadership boo
 	if epochMoved || !slices.Equal(p.ISR, s.part.ISR) {
 		s.pause, s.refusals = time.Time{}, 0
 	}
-	s.part = Partition{Replicas: p.Replicas, ISR: p.ISR, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
+	s.part = p
 	s.pending = nil
 	if p.Leader != s.self {
 		s.followers = nil
