@@ -171,8 +171,8 @@ func apply(img *metadata.Image, recs ...metadata.Record) *metadata.Image {
 // registration. What its replicas are worth depends on how it stopped:
 //
 //   - After a clean stop they have everything that they had.
-//   - After an unclean stop, only replicas of durable topics do. The others leave the ISR and the ELR, because a
-//     power failure may have taken the ends of their logs (KAFKA-15586).
+//   - After an unclean stop, only replicas of durable topics do, unless they are old copies: see electByLogs. The others
+//     leave the ISR and the ELR, because a power failure may have taken the ends of their logs (KAFKA-15586).
 //   - Where the log directory is missing, there is nothing. The replica gets another directory and starts anew, unless
 //     no other replica has what was committed: then the partition waits for the directory.
 //
@@ -209,7 +209,7 @@ func restart(img *metadata.Image, env *Env, old *metadata.Broker, clean, pageCac
 				c.lost = old.ID
 			}
 			if gone && hasOthers(p, old.ID) {
-				c.lost = old.ID
+				c.lost, c.emptied = old.ID, true
 				c.Directories = slices.Clone(p.Directories)
 				c.Directories[slices.Index(p.Replicas, old.ID)] = newDirectory(b)
 			}
@@ -393,7 +393,18 @@ func fenceBrokers(img *metadata.Image, env *Env, gone []*metadata.Broker) (recs 
 func Survive(img *metadata.Image, env *Env, survivor, epoch int32) *metadata.Image {
 	gone := slices.DeleteFunc(img.Brokers(), func(b *metadata.Broker) bool { return b.ID == survivor || b.Fenced })
 	offset, _ := img.Offset()
-	after, _, err := img.Apply(fenceBrokers(img, env, gone), offset+1, epoch)
+	recs := fenceBrokers(img, env, gone)
+	// The lost voters may have known of later elections, so these partitions may lack records that other replicas have.
+	for t := range apply(img, recs...).Topics() {
+		for n, p := range t.Partitions {
+			if len(p.Replicas) > 1 && slices.Contains(slices.Concat(p.ISR, p.ELR), survivor) {
+				r := wire.NewPartitionChangeRecord()
+				r.TopicId, r.PartitionId, r.Leader, r.LeaderRecoveryState = t.ID, int32(n), p.Leader, metadata.Recovering
+				recs = append(recs, r)
+			}
+		}
+	}
+	after, _, err := img.Apply(recs, offset+1, epoch)
 	if err != nil {
 		panic(fmt.Sprintf("controller: the records about a broker do not fit the image: %v", err))
 	}

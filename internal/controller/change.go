@@ -11,13 +11,15 @@ import (
 type election int8
 
 const (
-	// online replaces a leader that cannot lead: by a replica in the ISR, else one in the ELR, else the last
-	// known leader.
+	// online replaces a leader that cannot lead: by a replica in the ISR, else one in the ELR or the last known
+	// ELR.
 	online election = iota
 	// preferred elects the first replica if it is in sync.
 	preferred
 	// unclean elects as online does, or else any replica that is alive.
 	unclean
+	// forced is an unclean election by command. It waits for nothing, and also ends a follower's refusal to truncate.
+	forced
 	// stay keeps a leader that can lead, even if its disk is full.
 	stay
 )
@@ -27,7 +29,7 @@ const (
 // ISR is empty.
 type change struct {
 	img       *metadata.Image // says which brokers are alive
-	sessions  *Sessions       // and which log directories are full
+	env       *Env
 	topic     wire.UUID
 	partition int32
 	old       metadata.Partition
@@ -36,13 +38,15 @@ type change struct {
 
 	metadata.Placement       // the next one
 	lost               int32 // broker that lost its log's tail and may not stay in the ELR; -1 for none
+	emptied            bool  // that broker has lost the whole log
 	leader             int32
 	recover            int8 // -1 unchanged
 	anew               bool // the leadership ends, even when the same broker leads again
+	lossy              bool // the election may lose committed records
 }
 
 func newChange(img *metadata.Image, env *Env, topic wire.UUID, n int32, p metadata.Partition, minISR int) *change {
-	return &change{img: img, sessions: env.Sessions, topic: topic, partition: n, old: p, minISR: minISR, Placement: *p.Placement,
+	return &change{img: img, env: env, topic: topic, partition: n, old: p, minISR: minISR, Placement: *p.Placement,
 		lost: -1, leader: p.Leader, recover: -1}
 }
 
@@ -52,6 +56,12 @@ func (c *change) without(brokers ...int32) {
 		c.ISR = remove(c.ISR, id)
 	}
 	c.anew = slices.Contains(brokers, c.old.Leader)
+	// After a crash of all nodes the rest of the ISR may be dead too. Left to itself it could commit records alone, so the
+	// brokers that leave now could not lead without it. With an empty ISR, all of them are eligible.
+	mayRun := func(id int32) bool { return !c.env.Sessions.unheard[id] || !c.compares(id) }
+	if len(c.ISR) < len(c.old.ISR) && !slices.ContainsFunc(c.ISR, mayRun) && c.img.Feature(metadata.ELRFeature) > 0 {
+		c.ISR = nil
+	}
 }
 
 // record returns the change, or nil when there is none.
@@ -59,6 +69,10 @@ func (c *change) record() *wire.PartitionChangeRecord {
 	c.finishReassignment()
 	c.settleELR()
 	c.elect()
+	if c.old.Leader == metadata.NoLeader && c.finishReassignment() { // the new leader may be all that it waited for
+		c.settleELR()
+		c.elect()
+	}
 	r := wire.NewPartitionChangeRecord()
 	r.TopicId, r.PartitionId = c.topic, c.partition
 	changed := false
@@ -76,10 +90,10 @@ func (c *change) record() *wire.PartitionChangeRecord {
 	if !slices.Equal(c.old.Directories, c.Directories) {
 		r.Directories, changed = append([]wire.UUID{}, c.Directories...), true
 	}
-	if c.leader != c.old.Leader || c.anew && c.leader >= 0 {
+	if c.leader != c.old.Leader || c.anew && c.leader >= 0 || c.lossy {
 		r.Leader, changed = c.leader, true
 	}
-	if c.recover >= 0 && c.recover != c.old.RecoveryState {
+	if c.recover >= 0 && c.recover != c.old.RecoveryState || c.lossy {
 		r.LeaderRecoveryState, changed = c.recover, true
 	}
 	if !changed {
@@ -114,8 +128,21 @@ func (c *change) settleELR() {
 		elr = c.old.ELR
 	}
 	c.ELR = elr
-	if len(c.ISR)+len(elr) == 0 && (slices.Contains(c.old.ISR, c.lost) || slices.Contains(c.old.ELR, c.lost)) {
+	wasComplete := slices.Contains(c.old.ISR, c.lost) || slices.Contains(c.old.ELR, c.lost)
+	switch {
+	case c.emptied:
+		c.LastKnownELR = remove(c.LastKnownELR, c.lost)
+	case wasComplete && c.compares(c.lost):
+		c.noteLastKnown(c.lost)
+	case wasComplete && len(c.ISR)+len(elr) == 0:
 		c.LastKnownELR = []int32{c.lost} // it had everything for longer than a leader that was lost before
+	}
+}
+
+// noteLastKnown adds a replica to the last known ELR.
+func (c *change) noteLastKnown(id int32) {
+	if !slices.Contains(c.LastKnownELR, id) {
+		c.LastKnownELR = append(slices.Clone(c.LastKnownELR), id)
 	}
 }
 
@@ -137,15 +164,20 @@ func missing(b *metadata.Broker, p *metadata.Placement) bool {
 	return d == metadata.LostDirectory || metadata.IsRealDirectory(d) && !slices.Contains(b.Directories, d)
 }
 
+// fit reports whether a replica can lead without a look at its log.
 func (c *change) fit(id int32) bool {
-	return c.alive(id) && (slices.Contains(c.ISR, id) || len(c.ISR) == 0 && slices.Contains(c.ELR, id))
+	return c.alive(id) && (slices.Contains(c.ISR, id) || len(c.ISR) == 0 && slices.Contains(c.ELR, id) && !c.compares(id))
 }
 
 // full reports whether a replica cannot be written to, so that another one should lead.
-func (c *change) full(id int32) bool { return c.sessions.isFull(c.img.Broker(id), &c.Placement) }
+func (c *change) full(id int32) bool { return c.env.Sessions.isFull(c.img.Broker(id), &c.Placement) }
 
 func (c *change) elect() {
 	if c.election == stay && c.fit(c.leader) {
+		return
+	}
+	if c.election == forced && c.old.Leader != metadata.NoLeader && len(c.diverged()) > 0 {
+		c.leadUnclean(slices.MaxFunc(c.diverged(), compareLogs).broker)
 		return
 	}
 	candidates := make([]int32, 0, 8)
@@ -162,14 +194,18 @@ func (c *change) elect() {
 		}
 	}
 	if len(c.ISR) == 0 && c.old.Leader >= 0 && c.lost < 0 {
-		c.LastKnownELR = []int32{c.old.Leader}
+		if !c.compares(c.old.Leader) {
+			c.LastKnownELR = nil
+		}
+		c.noteLastKnown(c.old.Leader)
 	}
-	if !c.electUnclean() {
-		c.leader = metadata.NoLeader
+	c.leader = metadata.NoLeader
+	if len(c.ISR) > 0 || !c.electByLogs() {
+		c.electUnclean()
 	}
 }
 
-// lead makes a fit replica the leader. A leader from the ELR is the only member of the new ISR.
+// lead makes a replica the leader that has all committed records. If the ISR was empty, it becomes the only member.
 func (c *change) lead(id int32) {
 	c.leader = id
 	if len(c.ISR) == 0 {
@@ -179,25 +215,6 @@ func (c *change) lead(id int32) {
 			c.ELR, c.LastKnownELR = nil, nil
 		}
 	}
-}
-
-// electUnclean elects a replica that may lack records: the last known leader if no other replica is known to
-// have them, or in an unclean election the first replica that is alive.
-func (c *change) electUnclean() bool {
-	id := int32(-1)
-	if len(c.ISR)+len(c.ELR) == 0 && len(c.LastKnownELR) == 1 && c.alive(c.LastKnownELR[0]) && slices.Contains(c.Replicas, c.LastKnownELR[0]) {
-		id = c.LastKnownELR[0]
-	} else if c.election == unclean {
-		if i := slices.IndexFunc(c.Replicas, c.alive); i >= 0 {
-			id = c.Replicas[i]
-		}
-	}
-	if id < 0 {
-		return false
-	}
-	c.leader, c.ISR, c.ELR, c.LastKnownELR = id, []int32{id}, nil, nil
-	c.recover, c.anew = metadata.Recovering, true
-	return true
 }
 
 func remove(list []int32, id int32) []int32 {

@@ -42,6 +42,9 @@ func Decide(q wire.Message, by Asker) (Decision, error) {
 	case *wire.AlterPartitionReassignmentsRequest:
 		return alterPartitionReassignments(q), nil
 	case *wire.AlterPartitionRequest:
+		if reports, ok := q.ReplicaReports(); ok {
+			return reportReplicas(q, reports), nil
+		}
 		return alterPartition(q, by.Version), nil
 	case *wire.AlterUserScramCredentialsRequest:
 		return alterUserScramCredentials(q), nil

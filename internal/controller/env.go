@@ -44,6 +44,7 @@ type Defaults struct {
 	ReplicationFactor       int16         // default.replication.factor
 	DeleteTopicEnable       bool          // delete.topic.enable
 	SessionTimeout          time.Duration // broker.session.timeout.ms
+	RecoveryTimeout         time.Duration // klamm.unclean.recovery.timeout.ms
 	AutoRebalance           bool          // auto.leader.rebalance.enable
 	MutationWindow          quota.Window  // controller.quota.window.num and .size.seconds
 	MaxPartitionsPerRequest int           // ours: how many partitions one request may create
@@ -51,7 +52,8 @@ type Defaults struct {
 
 // DefaultDefaults returns the configs of a controller that was not configured.
 func DefaultDefaults() Defaults {
-	return Defaults{NumPartitions: 1, ReplicationFactor: 1, DeleteTopicEnable: true, SessionTimeout: 9 * time.Second, AutoRebalance: true, MaxPartitionsPerRequest: 200_000}
+	return Defaults{NumPartitions: 1, ReplicationFactor: 1, DeleteTopicEnable: true, SessionTimeout: 9 * time.Second, AutoRebalance: true,
+		RecoveryTimeout: 15 * time.Second, MaxPartitionsPerRequest: 200_000}
 }
 
 // DefaultsFrom reads Defaults from effective config values; get returns the value of one of ConfigKeys.
@@ -67,6 +69,7 @@ func DefaultsFrom(get func(name string) string) Defaults {
 	d.ReplicationFactor = int16(number("default.replication.factor", int64(d.ReplicationFactor)))
 	d.DeleteTopicEnable = get("delete.topic.enable") != "false"
 	d.SessionTimeout = time.Duration(number("broker.session.timeout.ms", d.SessionTimeout.Milliseconds())) * time.Millisecond
+	d.RecoveryTimeout = time.Duration(number(recoveryTimeout, d.RecoveryTimeout.Milliseconds())) * time.Millisecond
 	d.AutoRebalance = get("auto.leader.rebalance.enable") != "false"
 	d.MutationWindow = quota.Window{Samples: int(number(quotaSamples, 11)), Size: time.Duration(number(quotaSampleSize, 1)) * time.Second}
 	return d

@@ -20,6 +20,9 @@ const durableSince = "klamm.durable.since"
 // defaultReplicationFactor is the broker config that counts if it is set in the controller's file.
 const defaultReplicationFactor = "default.replication.factor"
 
+// recoveryTimeout is the broker config that says how long an election waits for more logs to compare.
+const recoveryTimeout = "klamm.unclean.recovery.timeout.ms"
+
 // Configs that say over which time clients' quotas for creating and deleting partitions are measured.
 const (
 	quotaSamples    = "controller.quota.window.num"
@@ -44,6 +47,9 @@ func ConfigKeys() []config.Key {
 			Doc: "Whether a replica that is not in sync may become the leader if no other replica is available, which can lose records."},
 		{Name: "broker.session.timeout.ms", Scope: config.Broker, Kind: config.Int, Default: "9000", Check: config.Range(1, math.MaxInt32),
 			Doc: "How long the controller waits for a broker's heartbeat before it fences the broker, in milliseconds."},
+		{Name: recoveryTimeout, Scope: config.Broker, Kind: config.Int, Default: "15000", Check: config.Range(0, math.MaxInt32),
+			Doc: "How long a partition without a leader waits for its other replicas when only one has returned from a crash, in milliseconds. " +
+				"That one may have been restored from a snapshot, which only a comparison of the logs shows."},
 		{Name: "auto.leader.rebalance.enable", Scope: config.Broker, Kind: config.Boolean, Default: "true",
 			Doc: "Whether leadership returns to the preferred replicas by itself, a few seconds after they are in sync again."},
 		{Name: quotaSamples, Scope: config.Broker, Kind: config.Int, Default: "11", Check: config.Positive(),

@@ -76,13 +76,13 @@ func electOne(img *metadata.Image, env *Env, name string, n int32, kind int8) (*
 		return nil, code.Errorf(code.UnknownTopicOrPartition, "Topic '%s' has no partition %d.", name, n)
 	}
 	p := t.Partitions[n]
-	if kind == electPreferred && p.Leader == p.Replicas[0] || kind == electUnclean && p.Leader != metadata.NoLeader {
+	c := newChange(img, env, t.ID, n, p, env.minISR(img, name))
+	if kind == electPreferred && p.Leader == p.Replicas[0] || kind == electUnclean && p.Leader != metadata.NoLeader && len(c.diverged()) == 0 {
 		return nil, code.Errorf(code.ElectionNotNeeded, "Leader election not needed: partition %s-%d is led by broker %d.", name, n, p.Leader)
 	}
-	c := newChange(img, env, t.ID, n, p, env.minISR(img, name))
 	c.election = preferred
 	if kind == electUnclean {
-		c.election = unclean
+		c.election = forced
 	}
 	r := c.record()
 	if kind == electPreferred && c.leader != p.Replicas[0] {

@@ -58,6 +58,7 @@ type cluster struct {
 	dirs          []int32     // that brokers register; 200 if nil
 	offline, full []wire.UUID // that heartbeats report
 	cordoned      []wire.UUID
+	reporting     bool // brokers register with metadata.ReportsFeature
 }
 
 func newCluster(t testing.TB, seed uint64) *cluster {
@@ -135,6 +136,9 @@ func (c *cluster) register(id int32, incarnation byte, previous int64, serving b
 		Listeners: []wire.BrokerRegistrationRequestListener{{Name: "PLAINTEXT", Host: "h", Port: 9092}}}
 	if rack != "" {
 		req.Rack = &rack
+	}
+	if c.reporting {
+		req.Features = append(req.Features, wire.BrokerRegistrationRequestFeature{Name: metadata.ReportsFeature, MaxSupportedVersion: 1})
 	}
 	if serving {
 		Serving(req)

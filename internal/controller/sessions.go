@@ -17,6 +17,9 @@ type Sessions struct {
 	since map[int32]time.Time // when brokers became active
 	lost  map[int32]bool
 	full  map[int32][]wire.UUID // log directories that brokers cannot write to, by their latest heartbeats
+	// unheard are the brokers that were not fenced when the cluster went down, and have sent no heartbeat since.
+	unheard map[int32]bool
+	reports reports
 }
 
 type session struct {
@@ -41,6 +44,17 @@ func (s *Sessions) Reset(img *metadata.Image, now time.Time) {
 	}
 }
 
+// TakeOver prepares the sessions of a new active controller. If its node is still starting, the other nodes have probably
+// been down as well, so no broker is assumed to be alive until it is heard.
+func (s *Sessions) TakeOver(img *metadata.Image, starting bool) {
+	s.unheard, s.reports = map[int32]bool{}, nil
+	for _, b := range img.Brokers() {
+		if starting && !b.Fenced {
+			s.unheard[b.ID] = true
+		}
+	}
+}
+
 // activated notes that a broker is no longer fenced.
 func (s *Sessions) activated(id int32, now time.Time) {
 	if s.since == nil {
@@ -59,6 +73,7 @@ func (s *Sessions) Renew(id int32, epoch int64, at time.Time) {
 		return
 	}
 	s.last[id] = session{epoch, at}
+	delete(s.unheard, id)
 }
 
 // NextExpiry returns when the next session ends, if its broker sends no heartbeat before; false when there

@@ -263,6 +263,7 @@ func (b *builder) partition(r *wire.PartitionRecord) error {
 	p := Partition{Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch, RecoveryState: r.LeaderRecoveryState,
 		Placement: b.share(&Placement{Replicas: r.Replicas, Directories: r.Directories, ISR: r.Isr, ELR: r.EligibleLeaderReplicas,
 			LastKnownELR: r.LastKnownElr, Adding: r.AddingReplicas, Removing: r.RemovingReplicas})}
+	p.readTags(r.Tags)
 	if int(r.PartitionId) == have {
 		t.after.Partitions = append(t.after.Partitions, p)
 		b.next.partitions++
@@ -321,6 +322,9 @@ func (p Partition) Merge(r *wire.PartitionChangeRecord) Partition {
 	if r.Leader != LeaderUnchanged {
 		p.Leader = r.Leader
 		p.LeaderEpoch++
+		if r.LeaderRecoveryState == Recovering {
+			p.UncleanEpoch = p.LeaderEpoch
+		}
 	}
 	if r.LeaderRecoveryState >= 0 {
 		p.RecoveryState = r.LeaderRecoveryState

@@ -213,6 +213,7 @@ func (p *Partition) record(topic wire.UUID, n int32) *wire.PartitionRecord {
 	r := &wire.PartitionRecord{PartitionId: n, TopicId: topic, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
 		LeaderRecoveryState: p.RecoveryState, Replicas: slices.Clone(p.Replicas), Isr: slices.Clone(p.ISR),
 		RemovingReplicas: slices.Clone(p.Removing), AddingReplicas: slices.Clone(p.Adding), Directories: slices.Clone(p.Directories)}
+	r.Tags = p.tags()
 	if len(p.ELR) > 0 {
 		r.EligibleLeaderReplicas = slices.Clone(p.ELR)
 	}

@@ -63,6 +63,7 @@ type Partition struct {
 	Leader         int32 // broker id, NoLeader when there is none
 	LeaderEpoch    int32 // one more at each election
 	PartitionEpoch int32 // one more at each change
+	UncleanEpoch   int32 // the leader epoch of the latest election that was allowed to lose records; 0 for none
 	RecoveryState  int8  // Recovered, or Recovering after an unclean election
 }
 
@@ -73,7 +74,7 @@ type Placement struct {
 	Directories  []wire.UUID // the log directory of each replica, in the order of Replicas
 	ISR          []int32     // in-sync replicas
 	ELR          []int32     // eligible leader replicas: left the ISR while it was below min.insync.replicas (KIP-966)
-	LastKnownELR []int32     // the last leader when the ISR became empty (KIP-966)
+	LastKnownELR []int32     // the last leader, and former members of the ELR that may have lost their ends (KIP-966)
 	Adding       []int32     // replicas that a reassignment adds; part of Replicas
 	Removing     []int32     // replicas that a reassignment removes; still part of Replicas
 }
@@ -360,5 +361,5 @@ func (p *Placement) Equal(q *Placement) bool {
 // Equal reports whether two partitions are in the same state.
 func (p Partition) Equal(q Partition) bool {
 	return p.Leader == q.Leader && p.LeaderEpoch == q.LeaderEpoch && p.PartitionEpoch == q.PartitionEpoch &&
-		p.RecoveryState == q.RecoveryState && p.Placement.Equal(q.Placement)
+		p.UncleanEpoch == q.UncleanEpoch && p.RecoveryState == q.RecoveryState && p.Placement.Equal(q.Placement)
 }

@@ -67,6 +67,7 @@ func leaveCleanStop(d disk.FS, dir string, epoch int64) error {
 // register registers the broker with the controller, and tries again as long as that may help. Its logs and listeners are open
 // already. The broker is fenced until its first heartbeat, so that clients turn to it only when it knows its partitions.
 func (n *Node) register(ctx context.Context) error {
+	n.noteStart()
 	for began := time.Now(); ; {
 		err := n.tryRegister(ctx)
 		patience := n.duration("broker.session.timeout.ms") + registerSlack
@@ -113,6 +114,7 @@ func (n *Node) tryRegister(ctx context.Context) error {
 		req.Features = append(req.Features, wire.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
 	}
 	req.Features = append(req.Features, wire.BrokerRegistrationRequestFeature{Name: metadata.DeletedFeature, MaxSupportedVersion: 1})
+	req.Features = append(req.Features, wire.BrokerRegistrationRequestFeature{Name: metadata.ReportsFeature, MaxSupportedVersion: 1})
 	req.Rack = nil // if broker.rack is not set; the message's default is an empty name
 	if rack := n.cfg.Static["broker.rack"]; rack != "" {
 		req.Rack = &rack
@@ -191,6 +193,7 @@ func (n *Node) registerController(ctx context.Context) error {
 	for _, f := range metadata.SupportedFeatures() {
 		req.Features = append(req.Features, wire.ControllerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
 	}
+	req.Features = append(req.Features, wire.ControllerRegistrationRequestFeature{Name: metadata.ReportsFeature, MaxSupportedVersion: 1})
 	for ctx.Err() == nil {
 		response, err := n.ask(ctx, req)
 		if err == nil {

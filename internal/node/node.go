@@ -438,6 +438,7 @@ func (n *Node) buildQuorum(ctx context.Context) error {
 	if n.quorum, err = open(o); err != nil {
 		return err
 	}
+	n.quorum.StartingUntil(n.ready)
 	n.link = newLink(linkOptions{
 		ClusterID: n.clusterID, NodeID: n.cfg.NodeID, Local: n.quorum, Leader: n.quorum.Leader, Voters: n.quorum.Voters, Servers: o.Servers,
 		Listeners: []string{n.cfg.nodeListener()}, Peers: n.peers, Meet: n.meetRequest,

@@ -19,6 +19,7 @@ type decider struct {
 	log   *slog.Logger
 	env   controller.Env
 	pulse pulse
+	ready <-chan struct{} // see StartingUntil; nil for a node that is ready
 
 	image   *metadata.Image // after everything that was decided; nil unless this is the active controller
 	pending []*decision     // in the order of the log
@@ -57,7 +58,21 @@ type decision struct {
 func (d *decider) activate(image *metadata.Image, now time.Time) {
 	d.image = image
 	d.env.Sessions.Reset(image, now)
+	d.env.Sessions.TakeOver(image, d.starting())
 	d.pulse.follow(image)
+}
+
+// StartingUntil says that the node is starting until ready is closed. If it becomes the active controller before then, the
+// whole cluster has probably been down. Call it before Run.
+func (q *Quorum) StartingUntil(ready <-chan struct{}) { q.decider.ready = ready }
+
+func (d *decider) starting() bool {
+	select {
+	case <-d.ready:
+		return false
+	default:
+		return d.ready != nil
+	}
 }
 
 // resign answers everybody who still waits: with err, which says that nothing was changed, or with

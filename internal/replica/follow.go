@@ -22,7 +22,7 @@ func (p *Partition) follow(d isr.Partition, now time.Time) {
 		p.mu.Unlock()
 		return
 	}
-	p.state.Become(d, p.Log().Bounds().End, now)
+	p.become(d, now)
 	p.setLeader(p.state.Leader(), p.state.LeaderEpoch())
 	p.mu.Unlock()
 	p.wakeAll(false)
@@ -152,6 +152,14 @@ func (p *Partition) makeStart(at position, first record.Batch) (position, error)
 // tells whether the logs agree now. If several epochs diverge, it takes several fetches
 // (KIP-101, KIP-279, KIP-595).
 func (p *Partition) diverged(at position, e int32, end int64) error {
+	common := end
+	// Compaction can remove a whole epoch from the leader's log. What is cut for that reason is fetched again.
+	if _, own := p.Log().EndOffsetFor(e); own >= 0 && !p.Log().Options().Compact {
+		common = min(end, own)
+	}
+	if err := p.checkTruncation(at, common); err != nil {
+		return err
+	}
 	return p.shorten(at, func(l *commitlog.Log) error {
 		if _, own := l.EndOffsetFor(e); own >= 0 {
 			end = min(end, own)
@@ -167,6 +175,9 @@ func (p *Partition) diverged(at position, e int32, end int64) error {
 // restart empties the log, which continues at the leader's start: it ends before that, or
 // has no records in common with the leader.
 func (p *Partition) restart(at position, start int64) error {
+	if err := p.checkTruncation(at, start); err != nil {
+		return err
+	}
 	return p.shorten(at, func(l *commitlog.Log) error { return l.ResetTo(start) })
 }
 
@@ -194,7 +205,7 @@ func (p *Partition) shorten(at position, f func(l *commitlog.Log) error) error {
 	p.setHighWatermark()
 	p.cuts.Add(1)
 	next := p.postponed
-	p.shortening, p.postponed = false, nil
+	p.shortening, p.postponed, p.keepsCommitted = false, nil, false
 	p.mu.Unlock()
 	p.wakeAll(false) // whoever waits for the records that were removed
 	switch {

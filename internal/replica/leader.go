@@ -22,7 +22,7 @@ func (p *Partition) lead(d isr.Partition, now time.Time) (err error) {
 		p.mu.Unlock()
 		return nil
 	}
-	if p.state.Become(d, p.Log().Bounds().End, now) {
+	if p.become(d, now) {
 		if err = p.Log().StartEpoch(d.LeaderEpoch); err != nil {
 			err = fmt.Errorf("note the start of leader epoch %d: %w", d.LeaderEpoch, err)
 		}

@@ -174,7 +174,7 @@ func (s *Set) assign(m *metadata.Topic, changed []int32, image *metadata.Image) 
 				s.logOnline(m.Name, i)
 			}
 		}
-		decision := isr.Partition{Replicas: d.Replicas, ISR: d.ISR, Leader: d.Leader, LeaderEpoch: d.LeaderEpoch, PartitionEpoch: d.PartitionEpoch}
+		decision := decisionOf(d)
 		switch {
 		case d.Leader != s.cfg.NodeID:
 			t.partitions[i].follow(decision, now)

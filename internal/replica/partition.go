@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/code"
 	"github.com/klamm/klamm/internal/commitlog"
 	"github.com/klamm/klamm/internal/isr"
+	"github.com/klamm/klamm/internal/metadata"
 	"github.com/klamm/klamm/internal/record"
 	"github.com/klamm/klamm/internal/wire"
 )
@@ -38,6 +39,7 @@ type Partition struct {
 	leader     atomic.Int64 // leader epoch << 32 | leader id, so that one load reads both
 
 	followed atomic.Bool // has other replicas; set while this broker leads
+	verified atomic.Bool // has been in sync since the broker registered
 	// cuts counts how often records were removed from the log's end. Producers whose records
 	// were appended before the last time may have lost them.
 	cuts atomic.Uint32
@@ -55,6 +57,8 @@ type Partition struct {
 	rolled     func()         // see OnRoll
 	postponed  *isr.Partition // the latest decision of the controller since then
 	refused    time.Time      // when the controller last refused a change of the ISR
+	// keepsCommitted says that checkTruncation has refused a truncation in this leader epoch.
+	keepsCommitted bool
 
 	fetcher *fetcher // copies the partition in the leader epoch fetched; both are guarded by the replicator's mu
 	fetched int32
@@ -120,6 +124,27 @@ func (p *Partition) ISR() []int32 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.state.ISR()
+}
+
+// decisionOf returns what replication needs to know about a partition's metadata.
+func decisionOf(m *metadata.Partition) isr.Partition {
+	return isr.Partition{
+		Replicas: m.Replicas, ISR: m.ISR, Adding: m.Adding,
+		Leader: m.Leader, LeaderEpoch: m.LeaderEpoch, PartitionEpoch: m.PartitionEpoch,
+	}
+}
+
+// become applies a decision of the controller to the state, and reports whether a new leadership of this broker starts. mu is held.
+func (p *Partition) become(d isr.Partition, now time.Time) (newLeadership bool) {
+	if d.LeaderEpoch > p.state.LeaderEpoch() {
+		p.keepsCommitted = false
+	}
+	newLeadership = p.state.Become(d, p.Log().Bounds().End, now)
+	p.noteInSync()
+	if d.Leader < 0 {
+		p.reportSoon()
+	}
+	return newLeadership
 }
 
 // inSync reports whether a broker's replica is in sync, as far as this broker knows.

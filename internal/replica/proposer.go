@@ -17,8 +17,9 @@ import (
 // controller has refused it. Until then it is sent again after each failure, as the
 // controller may have made it although its response was lost.
 type proposer struct {
-	s    *Set
-	wake chan struct{}
+	s        *Set
+	wake     chan struct{}
+	reporter *reporter
 
 	mu  sync.Mutex // guards due
 	due []*Partition
@@ -32,7 +33,9 @@ const (
 	askTimeout = 10 * time.Second
 )
 
-func newProposer(s *Set) *proposer { return &proposer{s: s, wake: make(chan struct{}, 1)} }
+func newProposer(s *Set) *proposer {
+	return &proposer{s: s, wake: make(chan struct{}, 1), reporter: newReporter(s)}
+}
 
 // look has the proposer look at a partition soon.
 func (r *proposer) look(p *Partition) {
@@ -48,8 +51,11 @@ func (r *proposer) look(p *Partition) {
 	}
 }
 
-// run proposes changes until ctx ends.
+// run proposes changes, and runs the reporter, until ctx ends.
 func (r *proposer) run(ctx context.Context) {
+	var reporting sync.WaitGroup
+	defer reporting.Wait()
+	reporting.Go(func() { r.reporter.run(ctx) })
 	lag := time.NewTicker(max(r.s.cfg.MaxLag/4, time.Millisecond))
 	defer lag.Stop()
 	contact := time.NewTicker(time.Second)
@@ -179,9 +185,10 @@ func alterRequest(self int32, epoch int64, list []proposal) *wire.AlterPartition
 
 // propose returns the change of the partition that is due or not yet decided, or nil.
 func (p *Partition) propose(s *Set, epoch int64, now time.Time) *isr.Change {
-	s.mu.RLock()
-	image := s.image
-	s.mu.RUnlock()
+	if p.Log().Failed() != nil {
+		return nil // its followers lag because they cannot read from it
+	}
+	image := s.latestImage()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if c := p.state.Pending(); c != nil {

@@ -93,7 +93,8 @@ func elect(a *app.App) *cobra.Command {
 		Use: "elect [TOPIC[:PARTITIONS]...]", Short: "Give partitions their preferred leaders, or force a leader where there is none",
 		Example: "  klamm partition elect --dry-run\n  klamm partition elect orders\n  klamm partition elect orders:2 --unclean --confirm orders/2",
 		Long: "Make the preferred leader, which is the first replica, lead again wherever it is in sync.\n\n" +
-			"With --unclean, partitions without a leader get one that may lack acknowledged records. Those\nrecords are lost for good, so use it only if their other replicas never come back.\n\n" + SelectionHelp,
+			"With --unclean, partitions without a leader get one that may lack acknowledged records. Those\nrecords are lost for good, so use it only if their other replicas never come back.\n" +
+			"If you name partitions by number, it also elects a follower that has logged\nreplica_truncation_refused, and the present leader's newer records are lost.\n\n" + SelectionHelp,
 	}
 	form := app.OutputFlag(c)
 	unclean := c.Flags().Bool("unclean", false, "let a replica that is not in sync lead, which loses the records that it lacks")
@@ -117,7 +118,11 @@ func elect(a *app.App) *cobra.Command {
 			if *unclean {
 				state, how = stateOffline, kadm.ElectLiveReplica
 			}
+			byNumber := !slices.ContainsFunc(want, func(s Selection) bool { return len(s.ranges) == 0 })
 			found = slices.DeleteFunc(found, func(p kadm.PartitionDetail) bool {
+				if *unclean && byNumber && len(p.ISR) < len(p.Replicas) {
+					return false // only the controller knows whether a follower refuses to truncate
+				}
 				r := newRow(p)
 				// The preferred leader can be in sync although others are not.
 				ready := p.Leader >= 0 && p.Leader != p.Replicas[0] && slices.Contains(p.ISR, p.Replicas[0])
@@ -182,7 +187,7 @@ func elected(ctx context.Context, adm *kadm.Client, how kadm.ElectLeadersHow, pa
 			fails = append(fails, app.Refusal(p.Err, p.ErrMessage, "could not elect a leader for %s", name(r.Topic, r.Partition)))
 			return true
 		}
-		return false
+		return p.Err != nil && how == kadm.ElectLiveReplica && r.Old >= 0
 	})
 	return rows, fails, nil
 }
