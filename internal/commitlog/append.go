@@ -314,6 +314,7 @@ func (a *appending) write() error {
 	point := l.flushed
 	l.eps = l.eps.note(a.epoch, a.from)
 	l.publish(s, a.sc.pieces, a.now, a.next)
+	l.queueDirty(s, dirtyLimit(a.o))
 	if l.records == 0 {
 		l.since = a.clock
 	}
@@ -462,6 +463,11 @@ func (l *Log) roll(base int64) error {
 	}
 	if _, err := l.begin(base); err != nil {
 		return l.wrote(err)
+	}
+	if !l.opts.Load().FlushBeforeAck {
+		l.st.Lock()
+		l.queueDirty(s, 1)
+		l.st.Unlock()
 	}
 	l.d.opened(l, s)
 	return nil

@@ -371,6 +371,7 @@ type copyOf struct {
 	f        disk.File
 	buf      []byte
 	pos      int64 // of buf in the file
+	paced    int64 // bytes that were handed to the disk
 }
 
 func (o *copyOf) name() string { return o.c.l.path(o.with.logName() + ".tmp") }
@@ -439,6 +440,10 @@ func (o *copyOf) write() error {
 	o.pos += int64(n)
 	o.buf = o.buf[:0]
 	o.c.stats.Written += int64(n)
+	if err == nil && o.pos-o.paced >= writebackStep {
+		err = o.c.l.d.writeBack(o.f, o.paced, o.pos)
+		o.paced = o.pos
+	}
 	if err != nil {
 		return err
 	}

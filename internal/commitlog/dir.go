@@ -98,6 +98,7 @@ type Dir struct {
 	rebooted bool
 
 	flushes   flushQueue
+	writeback writeback
 	scratch   sync.Pool
 	buffers   buffers
 	failure   atomic.Pointer[error]
@@ -171,6 +172,7 @@ func OpenDir(f disk.FS, dir string, o DirOptions) (*Dir, error) {
 		logs: map[string]*Log{}, options: map[Options]*Options{}, found: map[string]*Log{}, former: map[string]former{},
 		wake: make(chan struct{}, 1), failed: make(chan struct{}), logFailed: make(chan struct{}, 1), codecs: record.NewCodecs(1)}
 	d.metrics = newMetrics(dir)
+	d.writeback.init()
 	d.flushes.cond.L = &d.flushes.mu
 	d.scratch.New = func() any { return &scratch{} }
 	d.wal = d.newWAL()
@@ -762,6 +764,9 @@ func (d *Dir) Run(ctx context.Context) error {
 	others.Go(func() { d.maintain(inner) })
 	others.Go(func() { d.readUnread(inner) })
 	others.Go(func() { d.wal.Run(inner) })
+	for range writebackWorkers {
+		others.Go(func() { d.writeRanges(inner) })
+	}
 	select {
 	case <-ctx.Done():
 	case <-d.failed:

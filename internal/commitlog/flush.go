@@ -279,7 +279,12 @@ func (l *Log) syncSegments() (int64, error) {
 				return -1, l.fail(err) // its records may not be durable
 			}
 			began := time.Now()
-			err = h.f.Sync()
+			if size-synced > writebackFlush {
+				err = l.d.writeBack(h.f, synced, size)
+			}
+			if err == nil {
+				err = h.f.Sync()
+			}
 			h.release()
 			if err != nil && l.d.hooks.retrySync {
 				if h, err = l.acquire(segs[i]); err == nil {
@@ -291,6 +296,7 @@ func (l *Log) syncSegments() (int64, error) {
 				return -1, l.d.fail(fmt.Errorf("fsync %s: %w; some of what was written is lost, so check the disk before you restart the broker", l.path(s.logName()), err))
 			}
 			l.d.metrics.flushed(time.Since(began))
+			l.d.noteProgress(size - synced)
 		}
 		l.st.Lock()
 		s.synced, s.dirSynced = max(s.synced, size), true
@@ -376,13 +382,14 @@ func (d *Dir) flushAll(g *group) bool {
 			d.syncAllFrom.Store(d.clock(time.Now().Add(100 * took)))
 		}
 	}
-	sizes := g.sizes
+	sizes, written := g.sizes, int64(0)
 	for i, l := range g.logs {
 		moved := int64(-1)
 		m := &g.marks[i]
 		if err == nil && l.reachable() == nil {
 			l.st.Lock()
 			for k, s := range m.segs {
+				written += max(sizes[k]-s.synced, 0)
 				s.synced, s.dirSynced = max(s.synced, sizes[k]), true
 			}
 			l.durable = true
@@ -394,6 +401,7 @@ func (d *Dir) flushAll(g *group) bool {
 		l.fmu.Unlock()
 		l.tell(moved)
 	}
+	d.noteProgress(written)
 	return !unsupported
 }
 

@@ -41,6 +41,8 @@ type Log struct {
 	// unreplayed are its entries in the last process's write-ahead log, until it is recovered.
 	unreplayed []sharedEntry
 
+	dirtyRanges atomic.Int32 // in the queue of the directory's writeback
+
 	inWAL wal.Place // guarded by the directory's write-ahead log
 
 	// fmu allows one fsync of this log at a time: of two, the kernel tells only one that a

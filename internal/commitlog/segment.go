@@ -14,6 +14,7 @@ type segment struct {
 	size   int64 // of the batches, in bytes
 	last   int64 // position of the last batch
 	synced int64 // bytes that are durable
+	queued int64 // bytes that were queued for writeback
 	alloc  int64 // length of the file; guarded by the log's mu
 
 	// greatest is the greatest timestamp, with the base offset of its batch. They are one

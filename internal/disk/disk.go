@@ -79,6 +79,13 @@ type Sender interface {
 	SendTo(socket uintptr, off int64, n int) (int, error)
 }
 
+// WriteBacker is a File that can write a part of its dirty pages.
+type WriteBacker interface {
+	// WriteBack hands n bytes from off on to the disk, and waits until it has them (sync_file_range). They are not
+	// durable before Sync. After an error other than errors.ErrUnsupported, Sync fails too.
+	WriteBack(off, n int64) error
+}
+
 // Sparse is a File that knows where nothing was written.
 type Sparse interface {
 	// DataEnd returns a position at or after off from which on nothing was written, so that the rest of the

@@ -57,6 +57,29 @@ func (f *osFile) SendTo(socket uintptr, off int64, n int) (int, error) {
 	return syscall.Sendfile(int(socket), int(f.fd), &off, n)
 }
 
+// WriteBack implements WriteBacker.
+func (f *osFile) WriteBack(off, n int64) error {
+	if err := f.use(); err != nil {
+		return err
+	}
+	defer f.done()
+	f.syncing.Lock() // like an fsync, it may be the only call that learns of a lost write
+	defer f.syncing.Unlock()
+	for f.failed == nil {
+		switch err := unix.SyncFileRange(int(f.fd), off, n, unix.SYNC_FILE_RANGE_WRITE_AND_WAIT); err {
+		case nil:
+			return nil
+		case unix.EINTR:
+		case unix.ENOSYS, unix.EOPNOTSUPP, unix.EINVAL, unix.ESPIPE, unix.EPERM:
+			return errors.ErrUnsupported
+		default:
+			f.failed = &os.PathError{Op: "sync_file_range", Path: f.Name(), Err: err}
+			f.wrote.Store(neverDurable)
+		}
+	}
+	return f.failed
+}
+
 // DataEnd implements Sparse. Only the descriptor's own position moves, which nobody uses.
 func (f *osFile) DataEnd(off int64) (int64, error) {
 	if err := f.use(); err != nil {

@@ -153,6 +153,7 @@ func (p *Partition) Append(entries []*Produced, o AppendOptions) error {
 	if good == 0 {
 		return nil
 	}
+	p.Log().Throttle()
 	p.mu.Lock()
 	wrote, err := p.write(entries, &o)
 	moved := wrote && p.advance()

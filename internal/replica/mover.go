@@ -384,6 +384,7 @@ func (m *mover) catchUp(ctx context.Context, p *Partition, from, c *place) error
 			}
 			continue
 		}
+		c.log.Throttle()
 		n, err := transfer(from.log, c.log)
 		if err != nil {
 			return err
