@@ -37,7 +37,7 @@ func benchmarkDecisions(b *testing.B, brokers, partitions int32) {
 			b.ReportAllocs()
 			start := cpu()
 			for b.Loop() {
-				*c.env.Sessions = Sessions{last: maps.Clone(before.last), since: maps.Clone(before.since), lost: maps.Clone(before.lost), full: maps.Clone(before.full)}
+				*c.env.Sessions = Sessions{last: maps.Clone(before.last), since: maps.Clone(before.since), lost: maps.Clone(before.lost), disks: maps.Clone(before.disks)}
 				var err error
 				if recs, _, err = decide(c.img, c.env); err != nil {
 					b.Fatal(err)

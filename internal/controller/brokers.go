@@ -27,6 +27,7 @@ const (
 	servingTag    = 0x6b6c
 	unwritableTag = 0x6b6d
 	pageCacheTag  = 0x6b6e
+	slowTag       = 0x6b6f
 )
 
 // Serving marks the registration of a broker that is alone in its cluster, and whose logs are open and listeners accept. It
@@ -49,25 +50,6 @@ func mark(q *wire.BrokerRegistrationRequest, tag uint32) {
 func marked(q *wire.BrokerRegistrationRequest, tag uint32) bool {
 	_, ok := q.Tags.Field(tag)
 	return ok
-}
-
-// Unwritable says in a heartbeat which log directories the broker cannot write to at present, because they are full or
-// do not answer. It still reads from them. Once they can be written to again, the broker has to say so by an empty list.
-// Directories that have failed for good belong into OfflineLogDirs.
-func Unwritable(q *wire.BrokerHeartbeatRequest, dirs []wire.UUID) {
-	data := []byte{}
-	for _, d := range dirs {
-		data = append(data, d[:]...)
-	}
-	q.Tags = wire.OneTag(unwritableTag, data)
-}
-
-func unwritable(q *wire.BrokerHeartbeatRequest) (dirs []wire.UUID) {
-	data, _ := q.Tags.Field(unwritableTag)
-	for ; len(data) >= 16; data = data[16:] {
-		dirs = append(dirs, wire.UUID(data[:16]))
-	}
-	return dirs
 }
 
 // registerBroker decides on a registration (KIP-631); the response is a
@@ -107,6 +89,9 @@ func registerBroker(req *wire.BrokerRegistrationRequest) Decision {
 			return recs, resp, nil
 		}
 		after := apply(img, r)
+		if old != nil && !old.Fenced && req.PreviousBrokerEpoch != old.Epoch { // it is back before its failure was noticed
+			env.Sessions.failed(old.ID, env.Now)
+		}
 		if old != nil {
 			recs = append(recs, restart(after, env, old, req.PreviousBrokerEpoch == old.Epoch, marked(req, pageCacheTag))...)
 		} else if serving {
@@ -204,6 +189,7 @@ func restart(img *metadata.Image, env *Env, old *metadata.Broker, clean, pageCac
 			if env.unclean(img, t.Name) {
 				c.election = unclean
 			}
+			c.restarted = old.ID
 			c.without(old.ID)
 			if !clean && !durable && !sole {
 				c.lost = old.ID
@@ -245,7 +231,7 @@ func brokerHeartbeat(req *wire.BrokerHeartbeatRequest) Decision {
 		resp.IsCaughtUp = req.CurrentMetadataOffset >= b.Epoch
 		resp.IsFenced = b.Fenced
 		env.Sessions.Renew(b.ID, b.Epoch, env.Now)
-		env.Sessions.cannotWrite(b.ID, unwritable(req))
+		env.Sessions.noteDisks(req, env.Now)
 		change := wire.BrokerRegistrationChangeRecord{BrokerId: b.ID, BrokerEpoch: b.Epoch, LogDirs: []wire.UUID{}}
 		online := slices.DeleteFunc(slices.Clone(b.Directories), func(d wire.UUID) bool { return slices.Contains(req.OfflineLogDirs, d) })
 		failed := len(online) == 0 && len(b.Directories) > 0
@@ -289,16 +275,15 @@ func brokerHeartbeat(req *wire.BrokerHeartbeatRequest) Decision {
 }
 
 // withoutDirectories returns the changes of the partitions that a broker has in log directories which have failed,
-// or cannot be written to. It leaves their ISR and leads them no longer. If it is the only one in sync, it keeps a
-// partition that can still be read.
+// or cannot be written to. It leaves their ISR and leads them no longer. It keeps a partition that can still be
+// read if no other in-sync replica is doing better.
 func withoutDirectories(img *metadata.Image, env *Env, broker int32) []metadata.Record {
 	b := img.Broker(broker)
-	full := env.Sessions.full[broker]
-	if len(full) == 0 && len(b.Directories) == 0 {
+	if len(env.Sessions.disks[broker].unwritable) == 0 && len(b.Directories) == 0 {
 		return nil
 	}
 	return everyPartition(img, env, func(p metadata.Partition) bool {
-		return slices.Contains(p.ISR, broker) && (missing(b, p.Placement) || len(p.ISR) > 1 && env.Sessions.isFull(b, p.Placement))
+		return slices.Contains(p.ISR, broker) && (missing(b, p.Placement) || env.outdone(img, b, p.Placement))
 	}, func(c *change) { c.without(broker) })
 }
 
@@ -382,6 +367,7 @@ func fenceBrokers(img *metadata.Image, env *Env, gone []*metadata.Broker) (recs 
 	ids := make([]int32, len(gone))
 	for i, b := range gone {
 		ids[i] = b.ID
+		env.Sessions.failed(b.ID, env.Now)
 		recs = append(recs, &wire.BrokerRegistrationChangeRecord{BrokerId: b.ID, BrokerEpoch: b.Epoch, Fenced: fence, LogDirs: []wire.UUID{}})
 	}
 	return append(recs, withoutBrokers(apply(img, recs...), env, ids...)...)

@@ -39,15 +39,18 @@ type change struct {
 	metadata.Placement       // the next one
 	lost               int32 // broker that lost its log's tail and may not stay in the ELR; -1 for none
 	emptied            bool  // that broker has lost the whole log
+	restarted          int32 // broker whose registration causes the change; -1 for none
 	leader             int32
 	recover            int8 // -1 unchanged
 	anew               bool // the leadership ends, even when the same broker leads again
 	lossy              bool // the election may lose committed records
+	handover           bool // the leader has to hand over before it is replaced
+	drained            bool // it has done so
 }
 
 func newChange(img *metadata.Image, env *Env, topic wire.UUID, n int32, p metadata.Partition, minISR int) *change {
 	return &change{img: img, env: env, topic: topic, partition: n, old: p, minISR: minISR, Placement: *p.Placement,
-		lost: -1, leader: p.Leader, recover: -1}
+		lost: -1, restarted: -1, leader: p.Leader, recover: -1, handover: p.Handover}
 }
 
 // without removes brokers from the ISR. As members of the ISR they had everything that was committed.
@@ -95,6 +98,14 @@ func (c *change) record() *wire.PartitionChangeRecord {
 	}
 	if c.recover >= 0 && c.recover != c.old.RecoveryState || c.lossy {
 		r.LeaderRecoveryState, changed = c.recover, true
+	}
+	if c.leader != c.old.Leader {
+		c.handover = false
+		c.noteMove()
+	}
+	if kept := c.old.Handover && r.Leader == metadata.LeaderUnchanged; c.handover != kept {
+		metadata.SetHandover(r, c.handover)
+		changed = true
 	}
 	if !changed {
 		return nil
@@ -170,7 +181,11 @@ func (c *change) fit(id int32) bool {
 }
 
 // full reports whether a replica cannot be written to, so that another one should lead.
-func (c *change) full(id int32) bool { return c.env.Sessions.isFull(c.img.Broker(id), &c.Placement) }
+func (c *change) full(id int32) bool { return c.diskHealth(id) >= diskStalled }
+
+func (c *change) diskHealth(id int32) diskHealth {
+	return c.env.diskHealth(c.img.Broker(id), &c.Placement)
+}
 
 func (c *change) elect() {
 	if c.election == stay && c.fit(c.leader) {
@@ -180,14 +195,22 @@ func (c *change) elect() {
 		c.leadUnclean(slices.MaxFunc(c.diverged(), compareLogs).broker)
 		return
 	}
-	candidates := make([]int32, 0, 8)
-	if c.leader >= 0 && (c.election != preferred || len(c.Replicas) == 0) {
-		candidates = append(candidates, c.leader)
+	switch {
+	case c.election != preferred:
+		if c.fit(c.leader) && !c.env.outdone(c.img, c.img.Broker(c.leader), &c.Placement) {
+			c.lead(c.leader)
+			return
+		}
+	case c.mustDrain():
+		c.handover = c.handover || c.preferredCanLead()
+		return
+	case c.preferredCanLead():
+		c.lead(c.Replicas[0])
+		return
 	}
-	candidates = append(candidates, c.Replicas...)
-	for _, full := range []bool{false, true} {
-		for _, id := range candidates {
-			if c.fit(id) && c.full(id) == full {
+	for health := diskHealthy; health <= diskUnwritable; health++ {
+		for _, id := range c.Replicas {
+			if c.fit(id) && c.diskHealth(id) == health {
 				c.lead(id)
 				return
 			}

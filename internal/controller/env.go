@@ -36,6 +36,8 @@ type Env struct {
 	Sessions *Sessions
 	// Mutations is what clients have used of their quotas.
 	Mutations Mutations
+	// Moves collects why decisions change leaders. The host logs and clears it.
+	Moves []LeaderMove
 }
 
 // Defaults are the controller's own configs. DefaultDefaults returns Kafka's values.

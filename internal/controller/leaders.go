@@ -11,8 +11,8 @@ import (
 
 // The types of ElectLeaders.
 const (
-	electPreferred = 0
-	electUnclean   = 1
+	ElectPreferred = 0
+	ElectUnclean   = 1
 )
 
 // electLeaders decides on an ElectLeaders request (KIP-460). The response is a *wire.ElectLeadersResponse. A
@@ -28,7 +28,7 @@ func electLeaders(req *wire.ElectLeadersRequest) Decision {
 			}
 			return wire.ElectLeadersResponsePartitionResult{PartitionId: n, ErrorCode: int16(code.Of(err)), ErrorMessage: code.Message(err)}
 		}
-		if req.ElectionType != electPreferred && req.ElectionType != electUnclean {
+		if req.ElectionType != ElectPreferred && req.ElectionType != ElectUnclean {
 			resp.ErrorCode = int16(code.InvalidRequest)
 		}
 		if req.TopicPartitions == nil {
@@ -65,7 +65,7 @@ func electLeaders(req *wire.ElectLeadersRequest) Decision {
 }
 
 func electOne(img *metadata.Image, env *Env, name string, n int32, kind int8) (*wire.PartitionChangeRecord, error) {
-	if kind != electPreferred && kind != electUnclean {
+	if kind != ElectPreferred && kind != ElectUnclean {
 		return nil, code.Errorf(code.InvalidRequest, "Unknown election type %d; preferred is 0, unclean is 1.", kind)
 	}
 	t := img.Topic(name)
@@ -77,15 +77,15 @@ func electOne(img *metadata.Image, env *Env, name string, n int32, kind int8) (*
 	}
 	p := t.Partitions[n]
 	c := newChange(img, env, t.ID, n, p, env.minISR(img, name))
-	if kind == electPreferred && p.Leader == p.Replicas[0] || kind == electUnclean && p.Leader != metadata.NoLeader && len(c.diverged()) == 0 {
+	if kind == ElectPreferred && p.Leader == p.Replicas[0] || kind == ElectUnclean && p.Leader != metadata.NoLeader && len(c.diverged()) == 0 {
 		return nil, code.Errorf(code.ElectionNotNeeded, "Leader election not needed: partition %s-%d is led by broker %d.", name, n, p.Leader)
 	}
 	c.election = preferred
-	if kind == electUnclean {
+	if kind == ElectUnclean {
 		c.election = forced
 	}
 	r := c.record()
-	if kind == electPreferred && c.leader != p.Replicas[0] {
+	if kind == ElectPreferred && (c.leader != p.Replicas[0] && !(c.handover && c.preferredCanLead())) {
 		return r, code.Errorf(code.PreferredLeaderNotAvailable, "Broker %d, the preferred leader of %s-%d, is not alive or not in sync.", p.Replicas[0], name, n)
 	}
 	if c.leader == metadata.NoLeader {
@@ -190,7 +190,7 @@ func alterOne(img *metadata.Image, env *Env, t *metadata.Topic, broker int32, rp
 			epoch := rp.NewIsrWithEpochs[i].BrokerEpoch
 			stale = epoch != b.Epoch && (epoch != -1 || !slices.Contains(p.ISR, id))
 		}
-		if !alive(img, p.Placement, id) || stale || !slices.Contains(p.ISR, id) && env.Sessions.isFull(b, p.Placement) {
+		if !alive(img, p.Placement, id) || stale || !slices.Contains(p.ISR, id) && env.diskHealth(b, p.Placement) >= diskStalled {
 			if version > 1 {
 				return outdate(t.ID, rp.PartitionIndex, p), code.IneligibleReplica
 			}

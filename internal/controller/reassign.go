@@ -171,6 +171,10 @@ func (c *change) finishReassignment() bool {
 	if len(isr) < min(c.minISR, len(replicas)) {
 		return false
 	}
+	if slices.Contains(c.Removing, c.leader) && c.mustDrain() {
+		c.handover = true
+		return false
+	}
 	c.Adding, c.Removing = nil, nil
 	c.place(replicas)
 	return true

@@ -176,7 +176,7 @@ func TestLoneCandidateWaitsForTheOthers(t *testing.T) {
 		s.report(1, status, 10)
 		s.wantLeader(want)
 		s.wantLossy(false)
-		s.elect(electUnclean)
+		s.elect(ElectUnclean)
 		s.wantLeader(1)
 		s.wantLossy(status == wire.ReplicaRestored)
 	}
@@ -246,12 +246,12 @@ func TestPageCacheTopicWaitsForItsLastEligibleReplica(t *testing.T) {
 func TestUncleanElectionOfADivergedFollower(t *testing.T) {
 	s := newScenario(t, []int32{1, 2})
 	s.setISR(1)
-	if e := s.elect(electUnclean); e != code.ElectionNotNeeded {
+	if e := s.elect(ElectUnclean); e != code.ElectionNotNeeded {
 		t.Fatalf("an unclean election with a sound leader: %v", e)
 	}
 	s.report(2, wire.ReplicaDiverged, 20)
 	s.wantLeader(1)
-	s.elect(electUnclean)
+	s.elect(ElectUnclean)
 	s.wantLeader(2)
 	s.wantLossy(true)
 
@@ -295,7 +295,7 @@ func TestUncleanElectionAfterTheOnlyReplicaIsLost(t *testing.T) {
 		s.restart(false, 1)
 		s.move(to)
 		s.wantLeader(metadata.NoLeader)
-		s.elect(electUnclean)
+		s.elect(ElectUnclean)
 		s.wantLeader(to)
 		if p := s.partition(); !slices.Equal(p.Replicas, []int32{to}) || !alive(s.img, p.Placement, to) {
 			t.Errorf("the partition is %s; want it on broker %d alone", show(p), to)

@@ -66,11 +66,14 @@ func reportReplicas(req *wire.AlterPartitionRequest, list []wire.ReplicaReport) 
 			}
 			seen[id] = true
 			p := t.Partitions[r.Partition]
-			if p.Leader != metadata.NoLeader {
+			drained := r.Status == wire.ReplicaDrained && p.Handover && p.Leader == req.BrokerId && r.PartitionEpoch == p.PartitionEpoch
+			if p.Leader != metadata.NoLeader && !drained {
 				continue
 			}
 			c := newChange(img, env, t.ID, r.Partition, p, env.minISR(img, t.Name))
-			if env.unclean(img, t.Name) {
+			if drained {
+				c.finishHandover()
+			} else if env.unclean(img, t.Name) {
 				c.election = unclean
 			}
 			if rec := c.record(); rec != nil {

@@ -1,11 +1,9 @@
 package controller
 
 import (
-	"slices"
 	"time"
 
 	"github.com/klamm/klamm/internal/metadata"
-	"github.com/klamm/klamm/internal/wire"
 )
 
 // Sessions remember when each broker last sent a heartbeat, which brokers the failure detector has given up, and which
@@ -16,10 +14,12 @@ type Sessions struct {
 	last  map[int32]session
 	since map[int32]time.Time // when brokers became active
 	lost  map[int32]bool
-	full  map[int32][]wire.UUID // log directories that brokers cannot write to, by their latest heartbeats
+	disks map[int32]disks // of brokers with slow or unwritable log directories
 	// unheard are the brokers that were not fenced when the cluster went down, and have sent no heartbeat since.
-	unheard map[int32]bool
-	reports reports
+	unheard   map[int32]bool
+	reports   reports
+	handovers map[handoverID]time.Time // when those under way are overdue
+	failures  map[int32]failures
 }
 
 type session struct {
@@ -32,7 +32,7 @@ type session struct {
 // full, until its broker says so again.
 func (s *Sessions) Reset(img *metadata.Image, now time.Time) {
 	old := s.since
-	s.last, s.since, s.lost, s.full = map[int32]session{}, map[int32]time.Time{}, nil, nil
+	s.last, s.since, s.lost, s.disks = map[int32]session{}, map[int32]time.Time{}, nil, nil
 	for _, b := range img.Brokers() {
 		if !b.Fenced {
 			s.last[b.ID] = session{b.Epoch, now}
@@ -47,7 +47,7 @@ func (s *Sessions) Reset(img *metadata.Image, now time.Time) {
 // TakeOver prepares the sessions of a new active controller. If its node is still starting, the other nodes have probably
 // been down as well, so no broker is assumed to be alive until it is heard.
 func (s *Sessions) TakeOver(img *metadata.Image, starting bool) {
-	s.unheard, s.reports = map[int32]bool{}, nil
+	s.unheard, s.reports, s.handovers = map[int32]bool{}, nil, nil
 	for _, b := range img.Brokers() {
 		if starting && !b.Fenced {
 			s.unheard[b.ID] = true
@@ -96,33 +96,8 @@ func (s *Sessions) begin(id int32, epoch int64, now time.Time) {
 
 func (s *Sessions) end(id int32) {
 	delete(s.last, id)
-	delete(s.full, id)
+	delete(s.disks, id)
 	delete(s.since, id)
-}
-
-// cannotWrite notes which log directories the broker cannot write to.
-func (s *Sessions) cannotWrite(id int32, dirs []wire.UUID) {
-	if len(dirs) == 0 {
-		delete(s.full, id)
-		return
-	}
-	if s.full == nil {
-		s.full = map[int32][]wire.UUID{}
-	}
-	s.full[id] = dirs
-}
-
-// isFull reports whether the broker cannot write to its replica of a partition. If it has not said where the replica
-// is, all its directories count.
-func (s *Sessions) isFull(b *metadata.Broker, p *metadata.Placement) bool {
-	full := s.full[b.ID]
-	if len(full) == 0 {
-		return false
-	}
-	if i := slices.Index(p.Replicas, b.ID); i >= 0 && i < len(p.Directories) && metadata.IsRealDirectory(p.Directories[i]) {
-		return slices.Contains(full, p.Directories[i])
-	}
-	return !slices.ContainsFunc(b.Directories, func(d wire.UUID) bool { return !slices.Contains(full, d) })
 }
 
 // valid reports whether the broker sent a heartbeat in that epoch within the timeout.

@@ -34,6 +34,10 @@ func Upkeep(img *metadata.Image, env *Env) (recs []metadata.Record, next time.Ti
 	if recs, next = append(recs, forgotten...), sooner(next, over); len(recs) > 0 {
 		return recs, env.Now
 	}
+	recs, overdue := overdueHandovers(img, env)
+	if next = sooner(next, overdue); len(recs) > 0 {
+		return recs, env.Now
+	}
 	brokers := img.Brokers()
 	if len(brokers) < 2 {
 		return nil, next
@@ -59,7 +63,18 @@ func Upkeep(img *metadata.Image, env *Env) (recs []metadata.Record, next time.Ti
 	if len(recs) > 0 || !env.Defaults.AutoRebalance {
 		return recs, next
 	}
-	return returnLeaders(img, env, ready), next
+	for id := range ready {
+		since := env.Sessions.since[id]
+		if at := since.Add(env.Sessions.backoff(id, since)); env.Now.Before(at) {
+			delete(ready, id)
+			next = sooner(next, at)
+		}
+	}
+	recs, postponed := returnLeaders(img, env, ready)
+	if postponed { // a disk recovers without a change of the image
+		next = sooner(next, env.Now.Add(UpkeepInterval))
+	}
+	return recs, next
 }
 
 // sooner returns the earlier one of two times. Zero stands for never.
@@ -70,19 +85,23 @@ func sooner(a, b time.Time) time.Time {
 	return a
 }
 
-// returnLeaders elects preferred leaders that are ready and in sync.
-func returnLeaders(img *metadata.Image, env *Env, ready map[int32]bool) (recs []metadata.Record) {
+// returnLeaders elects preferred leaders that are ready and in sync. postponed says that some have to wait for their disks.
+func returnLeaders(img *metadata.Image, env *Env, ready map[int32]bool) (recs []metadata.Record, postponed bool) {
 	for t := range img.Topics() {
 		minISR := 0
 		for n, p := range t.Partitions {
 			if p.Leader == p.Replicas[0] || p.Leader == metadata.NoLeader || !ready[p.Replicas[0]] || !slices.Contains(p.ISR, p.Replicas[0]) {
 				continue
 			}
+			if p.Handover {
+				continue
+			}
 			if minISR == 0 {
 				minISR = env.minISR(img, t.Name)
 			}
 			c := newChange(img, env, t.ID, int32(n), p, minISR)
-			if c.full(p.Replicas[0]) {
+			if c.full(p.Replicas[0]) || c.alive(p.Leader) && c.diskHealth(p.Replicas[0]) > c.diskHealth(p.Leader) {
+				postponed = true
 				continue
 			}
 			c.election = preferred
@@ -90,11 +109,11 @@ func returnLeaders(img *metadata.Image, env *Env, ready map[int32]bool) (recs []
 				recs = append(recs, r)
 			}
 			if len(recs) == returnedAtOnce {
-				return recs
+				return recs, postponed
 			}
 		}
 	}
-	return recs
+	return recs, postponed
 }
 
 // grow gives the partitions of an internal topic as many replicas as there are ready brokers, up to three. The new ones

@@ -22,6 +22,7 @@ type Partition struct {
 	Adding                      []int32 // the replicas that a reassignment is adding
 	Leader                      int32
 	LeaderEpoch, PartitionEpoch int32
+	Handover                    bool // the leader is about to be replaced on purpose
 }
 
 // Member is a member of a proposed ISR. BrokerEpoch is the one it last fetched with,
@@ -112,6 +113,9 @@ func (s *State) LeaderEpoch() int32 { return s.part.LeaderEpoch }
 
 // PartitionEpoch returns the partition epoch of the latest decision, or -1 before the first.
 func (s *State) PartitionEpoch() int32 { return s.part.PartitionEpoch }
+
+// Handover reports whether the controller has asked the leader to hand over.
+func (s *State) Handover() bool { return s.part.Handover }
 
 // Watermark returns the high watermark. Every in-sync replica has the log up to there.
 func (s *State) Watermark() int64 { return s.watermark }
@@ -235,6 +239,16 @@ func (s *State) Start(own int64) int64 {
 // counts reports whether a follower is in sync, or may be soon.
 func (s *State) counts(f *follower) bool {
 	return slices.Contains(s.part.ISR, f.id) || s.pending.has(f.id)
+}
+
+// Replicated reports whether all in-sync followers have the log up to end, even if they are too few to commit it.
+func (s *State) Replicated(end int64) bool {
+	for i := range s.followers {
+		if f := &s.followers[i]; s.counts(f) && max(f.end, s.watermark) < end {
+			return false
+		}
+	}
+	return true
 }
 
 // Reach returns how far Advance would move the high watermark.

@@ -322,6 +322,7 @@ func (p Partition) Merge(r *wire.PartitionChangeRecord) Partition {
 	if r.Leader != LeaderUnchanged {
 		p.Leader = r.Leader
 		p.LeaderEpoch++
+		p.Handover = false
 		if r.LeaderRecoveryState == Recovering {
 			p.UncleanEpoch = p.LeaderEpoch
 		}
@@ -329,6 +330,7 @@ func (p Partition) Merge(r *wire.PartitionChangeRecord) Partition {
 	if r.LeaderRecoveryState >= 0 {
 		p.RecoveryState = r.LeaderRecoveryState
 	}
+	p.readTags(r.Tags)
 	p.PartitionEpoch++
 	return p
 }

@@ -11,8 +11,20 @@ import (
 // keep Partition.UncleanEpoch. It is never finalized.
 const ReportsFeature = "klamm.replica.reports"
 
-// uncleanEpochTag is the tagged field of a PartitionRecord that holds Partition.UncleanEpoch. Release 0.3 ignores it.
-const uncleanEpochTag = 0x6b75
+// Tagged fields of our own, which release 0.3 ignores.
+const (
+	uncleanEpochTag = 0x6b75 // in PartitionRecord: Partition.UncleanEpoch
+	handoverTag     = 0x6b76 // in PartitionRecord and PartitionChangeRecord: Partition.Handover
+)
+
+// SetHandover makes a record set Partition.Handover. Other records keep it, unless they start a new leader epoch.
+func SetHandover(r *wire.PartitionChangeRecord, on bool) {
+	data := []byte{0}
+	if on {
+		data[0] = 1
+	}
+	r.Tags = wire.OneTag(handoverTag, data)
+}
 
 // Reports reports whether the broker's release has ReportsFeature.
 func (b *Broker) Reports() bool {
@@ -37,15 +49,25 @@ func (i *Image) TracksUncleanElections() bool {
 
 // tags returns the fields of a partition that Kafka's PartitionRecord lacks, or nil if they have their zero values.
 func (p *Partition) tags() *wire.Tags {
-	if p.UncleanEpoch == 0 {
+	var fields []wire.Tag
+	if p.UncleanEpoch != 0 {
+		fields = append(fields, wire.Tag{ID: uncleanEpochTag, Data: binary.BigEndian.AppendUint32(nil, uint32(p.UncleanEpoch))})
+	}
+	if p.Handover {
+		fields = append(fields, wire.Tag{ID: handoverTag, Data: []byte{1}})
+	}
+	if fields == nil {
 		return nil
 	}
-	return wire.OneTag(uncleanEpochTag, binary.BigEndian.AppendUint32(nil, uint32(p.UncleanEpoch)))
+	return &wire.Tags{Fields: fields}
 }
 
 // readTags is the reverse of tags.
 func (p *Partition) readTags(tags *wire.Tags) {
 	if data, _ := tags.Field(uncleanEpochTag); len(data) == 4 {
 		p.UncleanEpoch = int32(binary.BigEndian.Uint32(data))
+	}
+	if data, _ := tags.Field(handoverTag); len(data) == 1 {
+		p.Handover = data[0] != 0
 	}
 }

@@ -65,6 +65,7 @@ type Partition struct {
 	PartitionEpoch int32 // one more at each change
 	UncleanEpoch   int32 // the leader epoch of the latest election that was allowed to lose records; 0 for none
 	RecoveryState  int8  // Recovered, or Recovering after an unclean election
+	Handover       bool  // the leader is about to be replaced, and lets its followers catch up first
 }
 
 // Placement says which brokers have a partition, and which of them are in sync. Partitions with equal lists
@@ -361,5 +362,5 @@ func (p *Placement) Equal(q *Placement) bool {
 // Equal reports whether two partitions are in the same state.
 func (p Partition) Equal(q Partition) bool {
 	return p.Leader == q.Leader && p.LeaderEpoch == q.LeaderEpoch && p.PartitionEpoch == q.PartitionEpoch &&
-		p.UncleanEpoch == q.UncleanEpoch && p.RecoveryState == q.RecoveryState && p.Placement.Equal(q.Placement)
+		p.UncleanEpoch == q.UncleanEpoch && p.Handover == q.Handover && p.RecoveryState == q.RecoveryState && p.Placement.Equal(q.Placement)
 }

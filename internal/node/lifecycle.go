@@ -230,10 +230,11 @@ func (n *Node) ask(ctx context.Context, q wire.Message) (wire.Message, error) {
 	return response, err
 }
 
-// resign waits until the controller has moved the broker's leaderships away, or ctx ends. The first heartbeat moves them, and
-// the second one finds that none are left, unless there are very many. If there is no controller, the whole cluster is probably
-// being stopped, and resign gives up early.
+// resign lets the followers catch up, and waits until the controller has moved the broker's leaderships away, or ctx ends.
+// The first heartbeat moves them, and the second one finds that none are left, unless there are very many.
+// If there is no controller, the whole cluster is probably being stopped, and resign gives up early.
 func (n *Node) resign(ctx context.Context) {
+	n.replicas.Drain(ctx)
 	for pause := time.Duration(0); ; pause = min(2*pause+time.Millisecond, 100*time.Millisecond) {
 		try, cancel := context.WithTimeout(ctx, resignPatience)
 		mayStop, err := n.beat(try, true, dirState{}, false)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/code"
 	"github.com/klamm/klamm/internal/controller"
+	"github.com/klamm/klamm/internal/feed"
 	"github.com/klamm/klamm/internal/metadata"
 	"github.com/klamm/klamm/internal/peer"
 	"github.com/klamm/klamm/internal/quorum"
@@ -59,6 +60,8 @@ type linkOptions struct {
 	// Peers calls other nodes, and Meet is what this node says about itself.
 	Peers *peer.Client
 	Meet  func() *wire.MeetRequest
+	// Feed is the metadata as this node has it.
+	Feed *feed.Feed
 }
 
 // link is the way to the active controller, wherever it runs. It implements api.Controller. It finds a new leader by itself,
@@ -133,6 +136,9 @@ func (l *link) Ask(ctx context.Context, by controller.Asker, q wire.Message) (re
 			response, at, err = l.forward(ctx, to, by, q)
 		}
 		if err == nil {
+			if e, ok := q.(*wire.ElectLeadersRequest); ok && e.ElectionType == controller.ElectPreferred {
+				at = awaitHandovers(ctx, l.o.Feed, response.(*wire.ElectLeadersResponse), at)
+			}
 			return response, at, nil
 		}
 		again := errors.Is(err, peer.ErrNotSent) && !errors.Is(err, code.UnsupportedVersion) || repeatable(q) && code.Of(err) == code.UnknownServerError && ctx.Err() == nil

@@ -441,7 +441,7 @@ func (n *Node) buildQuorum(ctx context.Context) error {
 	n.quorum.StartingUntil(n.ready)
 	n.link = newLink(linkOptions{
 		ClusterID: n.clusterID, NodeID: n.cfg.NodeID, Local: n.quorum, Leader: n.quorum.Leader, Voters: n.quorum.Voters, Servers: o.Servers,
-		Listeners: []string{n.cfg.nodeListener()}, Peers: n.peers, Meet: n.meetRequest,
+		Listeners: []string{n.cfg.nodeListener()}, Peers: n.peers, Meet: n.meetRequest, Feed: n.feed,
 	})
 	if n.hasCompany(n.feed.Image()) {
 		close(n.company)

@@ -156,6 +156,7 @@ func (d *decider) at(last uint64) {
 // add lets a decision wait for its records, which it returns as one transaction (KIP-868). The loop
 // says by written what became of them.
 func (d *decider) add(p *decision, recs []metadata.Record, last, term uint64) []metadata.Record {
+	d.logMoves(len(recs) > 0)
 	d.pending = append(d.pending, p)
 	p.first, p.last = last+1, last
 	if len(recs) == 0 {
@@ -175,6 +176,17 @@ func (d *decider) add(p *decision, recs []metadata.Record, last, term uint64) []
 	}
 	p.last, p.image, p.delta = end, image, delta
 	return recs
+}
+
+// logMoves logs why the latest decision changes leaders, if it is carried out, and forgets the moves.
+func (d *decider) logMoves(carriedOut bool) {
+	for _, m := range d.env.Moves {
+		if t := d.image.TopicByID(m.Topic); carriedOut && t != nil {
+			d.log.Info("changing the leader of partitions", "event", "leaders_moved", "from", m.From, "to", m.To, "reason", m.Reason,
+				"partitions", m.Partitions, "first", fmt.Sprintf("%s-%d", t.Name, m.Partition))
+		}
+	}
+	d.env.Moves = nil
 }
 
 // written says that the records of the latest decision are in the log, or why they were refused.

@@ -135,7 +135,7 @@ type AppendOptions struct {
 // other replicas, and waits for the disk only with FlushAlone. It allocates nothing
 // for v2 batches that need no change.
 //
-//	code.NotLeaderOrFollower, code.FencedLeaderEpoch  another broker leads, or this one is cut off from all others
+//	code.NotLeaderOrFollower, code.FencedLeaderEpoch  another broker leads or is about to, or this one is cut off from all others
 //	code.NotEnoughReplicas                            acks=all, and the ISR is smaller than min.insync.replicas
 //	code.KafkaStorageError                            the log directory has failed or is full
 func (p *Partition) Append(entries []*Produced, o AppendOptions) error {
@@ -196,6 +196,8 @@ func (p *Partition) write(entries []*Produced, o *AppendOptions) (wrote bool, er
 		return false, code.FencedLeaderEpoch
 	case o.Acks == -1 && p.state.UnderMinISR():
 		return false, code.NotEnoughReplicas
+	case o.Acks == 1 && !o.Internal && p.handover.active():
+		return false, code.NotLeaderOrFollower
 	}
 	var few [16]*commitlog.Entry // on the stack, large enough for most calls
 	list := few[:0]
@@ -211,6 +213,9 @@ func (p *Partition) write(entries []*Produced, o *AppendOptions) (wrote bool, er
 		if errors.Is(e.Err, code.OutOfOrderSequenceNumber) && p.doubtful(o.Now) {
 			e.Err = code.NotLeaderOrFollower // the next leader may have what is missing
 		}
+	}
+	if wrote && o.Acks != -1 && !o.Internal {
+		p.handover.acked = p.Log().Bounds().End
 	}
 	if p.mirror != nil {
 		p.copyTo(list)
@@ -273,6 +278,7 @@ func (p *Partition) Followed(q *ReadQuery, now time.Time) error {
 	moved := err == nil && p.advance()
 	moved = err == nil && p.state.Starts(q.FollowerID, q.FollowerStart) || moved
 	joins := err == nil && p.state.Joins(q.FollowerID, now) && now.Sub(p.refused) > patience
+	p.checkDrained()
 	p.mu.Unlock()
 	if moved {
 		p.wake(OnWatermark, nil)

@@ -59,6 +59,7 @@ type Partition struct {
 	refused    time.Time      // when the controller last refused a change of the ISR
 	// keepsCommitted says that checkTruncation has refused a truncation in this leader epoch.
 	keepsCommitted bool
+	handover       handover
 
 	fetcher *fetcher // copies the partition in the leader epoch fetched; both are guarded by the replicator's mu
 	fetched int32
@@ -129,7 +130,7 @@ func (p *Partition) ISR() []int32 {
 // decisionOf returns what replication needs to know about a partition's metadata.
 func decisionOf(m *metadata.Partition) isr.Partition {
 	return isr.Partition{
-		Replicas: m.Replicas, ISR: m.ISR, Adding: m.Adding,
+		Replicas: m.Replicas, ISR: m.ISR, Adding: m.Adding, Handover: m.Handover,
 		Leader: m.Leader, LeaderEpoch: m.LeaderEpoch, PartitionEpoch: m.PartitionEpoch,
 	}
 }
@@ -137,10 +138,11 @@ func decisionOf(m *metadata.Partition) isr.Partition {
 // become applies a decision of the controller to the state, and reports whether a new leadership of this broker starts. mu is held.
 func (p *Partition) become(d isr.Partition, now time.Time) (newLeadership bool) {
 	if d.LeaderEpoch > p.state.LeaderEpoch() {
-		p.keepsCommitted = false
+		p.keepsCommitted, p.handover = false, handover{}
 	}
 	newLeadership = p.state.Become(d, p.Log().Bounds().End, now)
 	p.noteInSync()
+	p.updateHandover()
 	if d.Leader < 0 {
 		p.reportSoon()
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/klamm/klamm/internal/code"
@@ -20,6 +21,7 @@ type proposer struct {
 	s        *Set
 	wake     chan struct{}
 	reporter *reporter
+	stopping atomic.Bool // see Set.Drain
 
 	mu  sync.Mutex // guards due
 	due []*Partition

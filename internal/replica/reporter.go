@@ -19,7 +19,7 @@ const (
 )
 
 // reporter tells the controller about the logs of partitions that need an election, so that it can compare the
-// replicas.
+// replicas, and about leaders that are ready to hand over.
 type reporter struct {
 	s    *Set
 	wake chan struct{}
@@ -116,6 +116,8 @@ func (p *Partition) report(unverified wire.ReplicaStatus) (r wire.ReplicaReport,
 	switch {
 	case p.shortening || r.LeaderEpoch < 0 || p.state.Replicas() < 2:
 		return r, false
+	case p.state.Handover() && p.handover.active() && p.drained():
+		r.Status = wire.ReplicaDrained
 	case p.keepsCommitted:
 		r.Status = wire.ReplicaDiverged
 	case p.state.Leader() != metadata.NoLeader:

@@ -18,6 +18,8 @@ const (
 	ReplicaRestored
 	// ReplicaDiverged is a follower that has committed records which its leader lacks.
 	ReplicaDiverged
+	// ReplicaDrained is a leader that is ready to hand over.
+	ReplicaDrained
 )
 
 // ReplicaReport tells the controller what it needs to know about a replica to elect a leader. It plays the part of

@@ -1,0 +1,86 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+const (
+	// drainTimeout is how long a leader that hands over waits for its followers.
+	drainTimeout = 2 * time.Second
+	// handoverTimeout is how long it refuses records if no successor is elected, for example without a controller.
+	handoverTimeout = 6 * time.Second
+	// drainPoll is how often Drain looks at the followers.
+	drainPoll = time.Millisecond
+)
+
+// handover is the state of a leader that is about to be replaced on purpose. It refuses records with acks=1, which its
+// successor might not get, and waits until the in-sync replicas have the earlier ones. Records with acks=all need no
+// such care, and refusing those with acks=0 would lose them for certain. The partition's mu guards it.
+type handover struct {
+	// acked is the end of the last records in this leader epoch whose producer did not wait for the followers.
+	acked int64
+	// began is zero unless a handover is under way.
+	began time.Time
+	// waiting says that the reporter has to be woken when the followers have caught up.
+	waiting bool
+}
+
+// active reports whether a handover is under way, and has not been given up.
+func (h *handover) active() bool { return !h.began.IsZero() && time.Since(h.began) < handoverTimeout }
+
+// updateHandover starts or ends a handover after a decision of the controller. mu is held.
+func (p *Partition) updateHandover() {
+	stopping := p.proposer != nil && p.proposer.stopping.Load()
+	if !p.state.Leading() || !p.state.Handover() && !(stopping && len(p.state.ISR()) > 1) {
+		p.handover.began, p.handover.waiting = time.Time{}, false
+		return
+	}
+	if p.handover.began.IsZero() {
+		p.handover.began = time.Now()
+	}
+	if !p.state.Handover() {
+		return
+	}
+	if p.handover.waiting = !p.drained(); p.handover.waiting {
+		time.AfterFunc(drainTimeout-time.Since(p.handover.began), p.reportSoon)
+	}
+	p.reportSoon()
+}
+
+// checkDrained wakes the reporter if a fetch has ended the wait for the followers. mu is held.
+func (p *Partition) checkDrained() {
+	if p.handover.waiting && p.drained() {
+		p.handover.waiting = false
+		p.reportSoon()
+	}
+}
+
+// drained reports whether a leader that hands over has nothing left to wait for. mu is held.
+func (p *Partition) drained() bool {
+	return p.state.Replicated(p.handover.acked) || time.Since(p.handover.began) >= drainTimeout
+}
+
+// Drain prepares a clean stop. The partitions that this broker leads refuse records with acks=1 from now on, unless
+// nobody could take over. Drain returns when their in-sync replicas have the earlier ones, or after two seconds.
+func (s *Set) Drain(ctx context.Context) {
+	s.proposer.stopping.Store(true)
+	poll := time.NewTicker(drainPoll)
+	defer poll.Stop()
+	done := func(p *Partition) bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.handover.began.IsZero() {
+			p.updateHandover()
+		}
+		return p.handover.began.IsZero() || p.drained()
+	}
+	for left := slices.DeleteFunc(s.unsorted(), done); len(left) > 0; left = slices.DeleteFunc(left, done) {
+		select {
+		case <-poll.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
