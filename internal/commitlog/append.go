@@ -314,7 +314,7 @@ func (a *appending) write() error {
 	point := l.flushed
 	l.eps = l.eps.note(a.epoch, a.from)
 	l.publish(s, a.sc.pieces, a.now, a.next)
-	l.queueDirty(s, dirtyLimit(a.o))
+	l.queueDirty(s, s.size-s.size%writebackStep, dirtyLimit(a.o)) // the next append must not touch pages that are being written
 	if l.records == 0 {
 		l.since = a.clock
 	}
@@ -466,7 +466,7 @@ func (l *Log) roll(base int64) error {
 	}
 	if !l.opts.Load().FlushBeforeAck {
 		l.st.Lock()
-		l.queueDirty(s, 1)
+		l.queueDirty(s, s.size, 1)
 		l.st.Unlock()
 	}
 	l.d.opened(l, s)

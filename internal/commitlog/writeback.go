@@ -86,18 +86,18 @@ func (w *writeback) signal() {
 	}
 }
 
-// queueDirty queues the end of a segment if it has at least that many dirty bytes. st is held.
-func (l *Log) queueDirty(s *segment, atLeast int64) {
+// queueDirty queues a segment up to position to, if that has at least that many dirty bytes. st is held.
+func (l *Log) queueDirty(s *segment, to, atLeast int64) {
 	w := &l.d.writeback
 	from := max(s.queued, s.synced)
-	if s.size-from < atLeast || !w.enabled.Load() {
+	if to-from < atLeast || !w.enabled.Load() {
 		return
 	}
 	select {
-	case w.queue <- dirtyRange{l, s, from, s.size}:
+	case w.queue <- dirtyRange{l, s, from, to}:
 		l.dirtyRanges.Add(1)
-		w.backlog.Add(s.size - from)
-		s.queued = s.size
+		w.backlog.Add(to - from)
+		s.queued = to
 	default: // the next range includes it
 	}
 }
