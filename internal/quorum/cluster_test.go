@@ -82,7 +82,7 @@ func (w wires) Send(to Voter, m *raftpb.Message) {
 			q = c.nodes[to.ID].q
 		}
 		c.mu.Unlock()
-		if q != nil {
+		if q != nil && q.opt.Directory == to.Directory { // as the real transport checks
 			q.Step(m)
 		}
 	})

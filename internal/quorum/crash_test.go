@@ -289,3 +289,27 @@ func TestAVoterKeepsCommittedMetadataThatTheOthersHaveLost(t *testing.T) {
 		})
 	}
 }
+
+func TestAVoterThatReturnsWithItsFormerDiskGetsItsVoteBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.short()
+		c.configure(func(o *Options) { o.AutoJoin = true })
+		c.start(1, 2, 3)
+		c.ask(register(1))
+		c.same(3)
+		c.stop(3)
+		n, former := c.nodes[3], *c.nodes[3]
+		votes := func() bool { return !n.q.AwaitsVote() && c.leader().q.Voters()[2].Directory == n.directory }
+		n.fs, n.watch = disk.NewMem(9), true
+		n.directory[1] = 9
+		n.format()
+		c.start(3)
+		c.until("the new disk votes", votes)
+		c.stop(3)
+		n.fs, n.directory, n.watch = former.fs, former.directory, false
+		c.start(3)
+		c.until("the former disk votes", votes)
+		c.stop(1, 2, 3)
+	})
+}

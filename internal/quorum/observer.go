@@ -59,7 +59,7 @@ func (q *Quorum) publish() {
 		return
 	}
 	p := position{next: int64(q.applied) + 1, epoch: int32(q.appliedTerm), leader: s.leader, leaderEpoch: s.epoch, voters: q.members.voters,
-		follow: !votes || q.lost, join: q.opt.AutoJoin && !votes && q.live && !q.removed && len(q.opt.Endpoints) > 0,
+		follow: !votes || q.lost, join: q.opt.AutoJoin && !votes && q.live && (!q.removed || q.AwaitsVote()) && len(q.opt.Endpoints) > 0,
 		moved: votes && !q.leading && s.known && q.moved()}
 	if old := q.position.Load(); old != nil && old.follow == p.follow && old.moved == p.moved {
 		q.position.Store(&p)

@@ -69,7 +69,7 @@ type Quorum struct {
 	election election
 	told     status               // of a node that does not vote: what a voter says about the leader
 	muted    bool                 // raft's messages are not sent
-	removed  bool                 // had a vote and lost it, so it does not ask for another one
+	removed  bool                 // had a vote and lost it, so it asks for another one only if a lost disk of its own has it
 	alien    time.Time            // since when no known voter leads; zero if one does
 	lost     bool                 // it has to ask what has become of the voters, because they may have changed while it was down
 	readAt   uint64               // everything that was committed when this process started is before this index, or at it; 0 if unknown
