@@ -269,7 +269,8 @@ func (g *consumerGroup) join(r *run, q *joinRequest) {
 	}
 	g.reconcile(r, mem, changed, has.sorted(), true)
 	if holder != nil && g.downgrade(r, nil) {
-		refuse(code.RebalanceInProgress) // a static member took the place of the last one with the new protocol
+		// A static member took the place of the last one with the new protocol, and joins the rebalance that this has begun.
+		r.joinExisting(find[*classic](r.m, g.id), q)
 		return
 	}
 	g.keepAlive(r, mem)
