@@ -61,6 +61,7 @@ func (api *fetchAPI) fetch(_ context.Context, c *rpc.Call, r *rpc.Reply) {
 		failPartitions(c, r, &q, e)
 		return
 	}
+	r.Follower = q.ReplicaID >= 0
 	if q.ClusterID != "" && q.ClusterID != api.clusterID {
 		api.log.Warn("a node of another cluster was refused", "event", "foreign_node_refused", "node", q.ReplicaID, "its_cluster", q.ClusterID, "remote", c.Conn.Remote)
 		api.errors.count(keyFetch, int16(code.InconsistentClusterId))

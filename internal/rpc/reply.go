@@ -20,6 +20,8 @@ type Reply struct {
 	// sent. Reason is logged.
 	Close  bool
 	Reason string
+	// Follower means that the call was a Fetch of another node, which has metrics of its own.
+	Follower bool
 	// Throttle is how long the connection is muted after the reply is sent (KIP-219).
 	Throttle time.Duration
 	// Room limits how many bytes the reply keeps in memory until the client has received them, not counting

@@ -44,8 +44,9 @@ type servedAPIs struct {
 // servedAPI is a row of the table with its metrics.
 type servedAPI struct {
 	*rpc.API
-	stats  *requestStats
-	oldest int16 // version that Apache Kafka 4 serves
+	stats     *requestStats
+	followers *requestStats // of the Fetch requests of other nodes; nil for other APIs
+	oldest    int16         // version that Apache Kafka 4 serves
 	// largest is the size of the largest reply so far, if that is more than largeReply and the API
 	// does not keep to Reply.Room.
 	largest atomic.Int64
@@ -80,7 +81,10 @@ func (l *listener) serves(table rpc.Table, final bool) {
 			key = int16(i - kafkaKeys + wire.FirstPrivate)
 		}
 		if a := table.Lookup(l.Name, key); a != nil {
-			apis.list[i] = &servedAPI{API: a, stats: l.s.metrics.requests.stats(a, l.Internal), oldest: oldest(key)}
+			apis.list[i] = &servedAPI{API: a, stats: l.s.metrics.requests.stats(a, false), oldest: oldest(key)}
+			if a.Name == fetchName {
+				apis.list[i].followers = l.s.metrics.requests.stats(a, true)
+			}
 		}
 	}
 	if before := l.apis.Swap(apis); before != nil && before.next != nil {

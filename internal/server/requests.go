@@ -39,6 +39,9 @@ var quantiles = []struct {
 	label string
 }{{0.5, "0.50"}, {0.75, "0.75"}, {0.95, "0.95"}, {0.98, "0.98"}, {0.99, "0.99"}, {0.999, "0.999"}}
 
+// fetchName is the API whose calls are counted by their sender.
+const fetchName = "Fetch"
+
 // windowTurn is how often the window of the quantiles moves forward. They cover one to two such periods.
 const windowTurn = 150 * time.Second
 
@@ -48,6 +51,7 @@ type timing struct {
 	who               *identity
 	waits             string // what it waited for, if that is known
 	version           int16
+	follower          bool // see rpc.Reply.Follower
 	arrived, began    int64
 	handled, answered int64
 	allowed           int64 // until when the client lets it wait; 0 if there is no such time
@@ -66,10 +70,10 @@ type outgoing struct {
 	kept int // bytes that count in the budget while it is queued
 }
 
-// requestStats are the metrics of one API, either on the listeners for clients or on those for brokers.
+// requestStats are the metrics of one API. Fetch has two: one for consumers and one for followers.
 type requestStats struct {
 	name     string
-	internal bool
+	follower bool
 	versions []atomic.Uint64 // calls, by version; the last one counts versions that are not served
 	phases   atomic.Pointer[[phases]latency]
 }
@@ -117,15 +121,15 @@ func newRequests() *requests {
 }
 
 // stats returns where the calls of an API are counted.
-func (r *requests) stats(api *rpc.API, internal bool) *requestStats {
+func (r *requests) stats(api *rpc.API, follower bool) *requestStats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, s := range r.list {
-		if s.name == api.Name && s.internal == internal {
+		if s.name == api.Name && s.follower == follower {
 			return s
 		}
 	}
-	s := &requestStats{name: api.Name, internal: internal, versions: make([]atomic.Uint64, int(api.Max)+2)}
+	s := &requestStats{name: api.Name, follower: follower, versions: make([]atomic.Uint64, int(api.Max)+2)}
 	r.list = append(r.list, s)
 	return s
 }
@@ -155,10 +159,10 @@ func (r *requests) record(sent []outgoing, began, ended int64) {
 	for i := 0; i < len(sent); {
 		t := &sent[i].t
 		n := 1
-		for i+n < len(sent) && sent[i+n].t.api == t.api && sent[i+n].t.handled == t.handled && sent[i+n].t.answered == t.answered && sent[i+n].t.arrived == t.arrived {
+		for i+n < len(sent) && sent[i+n].t.stats() == t.stats() && sent[i+n].t.handled == t.handled && sent[i+n].t.answered == t.answered && sent[i+n].t.arrived == t.arrived {
 			n++
 		}
-		p := t.api.stats.times()
+		p := t.stats().times()
 		for ph, d := range t.phases(began, ended) {
 			// Phases without a duration are counted only in inAll.
 			if d > 0 || phase(ph) == inAll {
@@ -167,6 +171,14 @@ func (r *requests) record(sent []outgoing, began, ended int64) {
 		}
 		i += n
 	}
+}
+
+// stats returns where the request is counted.
+func (t *timing) stats() *requestStats {
+	if t.follower {
+		return t.api.followers
+	}
+	return t.api.stats
 }
 
 // phases returns how long each phase took, for a reply that was written between began and ended.
@@ -186,7 +198,9 @@ func (c *conn) timing(api *servedAPI) timing {
 		for i+n < len(calls) && calls[i+n].Header.Version == v {
 			n++
 		}
-		api.stats.called(v, n)
+		if api.followers == nil { // only the handler of a Fetch knows who sent it
+			api.stats.called(v, n)
+		}
 		if v < api.oldest || len(c.defects) > 0 {
 			c.judge(who, api, v)
 		}
@@ -217,8 +231,12 @@ func (c *conn) tick() int64 {
 	return c.clock
 }
 
-// until returns the timing of one reply, including how long it may wait.
+// until returns the timing of one reply, including how long it may wait. It counts a Fetch.
 func (t timing) until(r *rpc.Reply) timing {
+	if t.api.followers != nil {
+		t.follower = r.Follower
+		t.stats().called(t.version, 1)
+	}
 	t.answered = t.handled
 	if p := r.Parked(); p != nil && t.api.LongPoll {
 		if d := p.Deadline(); !d.IsZero() {
@@ -259,9 +277,9 @@ func (r *requests) Collect(ch chan<- prometheus.Metric) {
 	named := map[string][]*requestStats{}
 	for _, s := range r.list {
 		named[s.name] = append(named[s.name], s)
-		if s.name == "Fetch" {
+		if s.name == fetchName {
 			name := "FetchConsumer"
-			if s.internal {
+			if s.follower {
 				name = "FetchFollower"
 			}
 			named[name] = append(named[name], s)

@@ -105,6 +105,24 @@ func TestRequestsAreCountedAndTimedByAPIAndPhase(t *testing.T) {
 	}
 }
 
+func TestFetchesAreCountedByTheirSenderOnAnyListener(t *testing.T) {
+	r := start(t, nil)
+	c := r.dial()
+	for id, version := range []int16{1, 3, 1} { // the toy takes version 1 for a follower's
+		c.send(frame(toyRanges, version, int32(id), nil))
+		c.expect(int32(id), nil)
+	}
+	for name, want := range map[string]float64{
+		"requests_total request=FetchFollower version=1": 2,
+		"requests_total request=FetchConsumer version=3": 1,
+		"totaltimems_count request=FetchFollower":        2,
+		"totaltimems_count request=FetchConsumer":        1,
+		"totaltimems_count request=Fetch":                3,
+	} {
+		eventually(t, name, func() bool { return r.figures()["kafka_network_requestmetrics_"+name].GetCounter().GetValue() == want })
+	}
+}
+
 func TestPhasesAddUpToTheWhole(t *testing.T) {
 	r := start(t, nil)
 	c := r.dial()

@@ -97,6 +97,7 @@ func newToys() *toys {
 			echo(ctx, c, r)
 		}},
 		toyRanges: {Key: toyRanges, Name: "Fetch", Min: 0, Max: 4, Handle: func(_ context.Context, c *rpc.Call, r *rpc.Reply) {
+			r.Follower = c.Header.Version == 1
 			// Body: n times (kind, offset, length), big endian; every range stands between two marks.
 			for b := c.Body; len(b) >= 9; b = b[9:] {
 				off, n := int(binary.BigEndian.Uint32(b[1:])), int(binary.BigEndian.Uint32(b[5:]))
