@@ -6,6 +6,7 @@ import (
 
 	"github.com/klamm/klamm/internal/code"
 	"github.com/klamm/klamm/internal/record"
+	"github.com/klamm/klamm/internal/rpc"
 	"github.com/klamm/klamm/internal/wire"
 )
 
@@ -44,8 +45,8 @@ func originOf(l *slot) (o batchOrigin, sequence int32, ok bool) {
 	return batchOrigin{l.topic, l.id, l.index, b.ProducerID(), b.ProducerEpoch()}, b.BaseSequence(), true
 }
 
-// note remembers that a slot was refused with an error after which its client sends the batch again.
-func (r *refusals) note(l *slot, now time.Time) {
+// noteRefusal remembers that a slot was refused with an error after which its client sends the batch again.
+func noteRefusal(c *rpc.Call, l *slot) {
 	if !code.Of(l.err).Retriable() {
 		return
 	}
@@ -53,6 +54,7 @@ func (r *refusals) note(l *slot, now time.Time) {
 	if !ok {
 		return
 	}
+	r, now := &stateOf(c.Conn).refusals, c.Arrived
 	if before, known := (*r)[o]; known && follows(sequence, before.sequence) && now.Sub(before.at) < refusalMatter {
 		return
 	}
@@ -66,11 +68,13 @@ func (r *refusals) note(l *slot, now time.Time) {
 	(*r)[o] = refusal{sequence, now}
 }
 
-// missed reports whether a batch comes after one that was refused and has not been sent again.
-func (r refusals) missed(l *slot, now time.Time) bool {
-	if len(r) == 0 {
+// followsRefusal reports whether a batch comes after one that was refused and has not been sent again.
+func followsRefusal(c *rpc.Call, l *slot) bool {
+	s, _ := c.Conn.Attach.(*connState)
+	if s == nil || len(s.refusals) == 0 {
 		return false
 	}
+	r, now := s.refusals, c.Arrived
 	o, sequence, ok := originOf(l)
 	before, known := r[o]
 	if !ok || !known {

@@ -20,6 +20,7 @@ func TestABatchIsNotTakenBeforeTheOneThatWasRefused(t *testing.T) {
 		r := new(rpc.Reply)
 		body := b.produceCall(5, record.BuilderOptions{Producer: &record.Producer{ID: producer, Sequence: sequence}})
 		b.apis[keyProduce].Run(context.Background(), []rpc.Call{{Conn: b.conn, Header: wire.Header{Key: keyProduce, Version: 13}, Body: body, Arrived: time.Now()}}, []*rpc.Reply{r})
+		b.conn.Scratch = nil // as the server does when the connection is idle
 		a, d := wire.NewProduceResponse(), wire.NewDecoder(r.Buf)
 		if a.Decode(&d, 13); d.Done() != nil {
 			t.Fatal(d.Done())

@@ -29,7 +29,8 @@ type produceAPI struct {
 	parked       sync.Pool // *parkedProduce
 }
 
-// scratch is working memory for the requests of a connection. It grows with the runs of Produce
+// scratch is working memory for the requests of a connection. It moves between connections, so what has to outlast a
+// request belongs in connState. It grows with the runs of Produce
 // requests that the client sends, and is released after an unusually large one.
 type scratch struct {
 	member        *memberCall // the last one, or nil
@@ -40,7 +41,6 @@ type scratch struct {
 	slots         []slot
 	pieces        []*replica.Produced
 	groups        map[*replica.Partition]int32
-	refusals      refusals  // of the connection
 	transactional bool      // a request of the run has transactional records
 	began         time.Time // when the time began that the next response is charged for; zero if it is not measured
 }
@@ -144,9 +144,9 @@ func (api *produceAPI) readProduce(s *scratch, i int32, c *rpc.Call, r *rpc.Repl
 			l.err = api.admit(c, l)
 		}
 		if l.err != nil {
-			s.refusals.note(l, c.Arrived)
+			noteRefusal(c, l)
 		} else {
-			l.produced.Entry.FromZero = s.refusals.missed(l, c.Arrived)
+			l.produced.Entry.FromZero = followsRefusal(c, l)
 		}
 	}
 }
@@ -280,7 +280,7 @@ func (api *produceAPI) answerProduce(s *scratch, h *produceHead, slots []slot, c
 				park.waits = append(park.waits, produceWait{partition: l.partition, last: e.LastOffset, cuts: l.produced.Cuts, place: i, code: w.Len() + 4})
 			}
 		} else {
-			s.refusals.note(l, c.Arrived)
+			noteRefusal(c, l)
 			endpoints = api.failProduce(a, l, c, endpoints)
 		}
 		w.Partition(a)

@@ -288,7 +288,7 @@ func TestMembersOfAShareGroupShareAPartition(t *testing.T) {
 	}
 	one.wants(one.fetch(long), "1-1(4)") // the session's end releases it
 	two.wants(two.fetch(0), "SHARE_SESSION_NOT_FOUND")
-	_ = one.conn.Attach.(closers).Close()
+	_ = one.conn.Attach.(*connState).Close()
 	three := b.join("three")
 	three.wants(three.fetch(long), "1-1(5)")
 	if e := three.acknowledge(three.epoch, 1, 1, 1); e != code.None {
