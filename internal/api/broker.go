@@ -129,7 +129,7 @@ type domains struct {
 
 // newDomains gives each domain what it needs of d.
 func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
-	p, f, e := d.permissions(), failures{d.Logger}, endpoints{d.Feed, d.Endpoint}
+	p, f, e := d.permissions(), failures{d.Logger}, endpoints{d.Feed, d.Endpoint, d.NodeID, d.Replicas.CutOff}
 	s := settings{d.NodeID, d.Keys, d.Static}
 	cc := &controllerClient{d.Controller, d.Feed, d.NodeID, d.ControllerListeners, d.Quorum, d.Authorizer.Enabled(), d.permissions().audit}
 	t := newThrottles(d.Nodes)
@@ -141,7 +141,7 @@ func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 			sessions: newSessions(s.int("max.incremental.fetch.session.cache.slots"), d.Registerer), maxBytes: int(s.int("fetch.max.bytes")), nearest: s.string("replica.selector.class") == replica.RackAware},
 		partitions: &partitionAPIs{permissions: p, failures: f, replicas: d.Replicas},
 		metadata:   &metadataAPI{permissions: p, failures: f, endpoints: e, settings: s, controller: cc, clusterID: d.ClusterID},
-		topics:     &topicAPIs{permissions: p, failures: f, settings: s, feed: d.Feed, controller: cc},
+		topics:     &topicAPIs{permissions: p, failures: f, endpoints: e, settings: s, feed: d.Feed, controller: cc},
 		configs:    &configAPIs{permissions: p, failures: f, endpoints: e, settings: s, controller: cc, loggers: d.Loggers},
 		groups: &groupAPIs{permissions: p, failures: f, endpoints: e, settings: s, controller: cc, groups: d.Groups, transactions: d.Transactions, shares: d.Shares, delivery: d.Delivery, errors: errors,
 			protocols: strings.FieldsFunc(s.string(keyGroupProtocols), func(c rune) bool { return c == ',' || c == ' ' })},

@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/config"
 	"github.com/klamm/klamm/internal/controller"
 	"github.com/klamm/klamm/internal/metadata"
+	"github.com/klamm/klamm/internal/replica"
 	"github.com/klamm/klamm/internal/rpc"
 	"github.com/klamm/klamm/internal/wire"
 )
@@ -50,7 +51,7 @@ func newCluster(t *testing.T, topics map[string]int) (*cluster, *domains) {
 }
 
 func (f *cluster) apis() *domains {
-	f.Registerer = prometheus.NewRegistry()
+	f.Registerer, f.Replicas = prometheus.NewRegistry(), new(replica.Set)
 	return newDomains(&f.Deps, nil, newErrorCounts(f.Registerer))
 }
 

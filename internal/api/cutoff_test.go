@@ -63,3 +63,19 @@ func TestClientsOfALeaderThatIsCutOffAreSentAway(t *testing.T) {
 		t.Errorf("after the network works again, a fetch is answered with %v", e)
 	}
 }
+
+func TestConsumersOfAFollowerThatIsCutOffAreSentAway(t *testing.T) {
+	const version = 17
+	h := newHolder(t)
+	id, replicas := wire.UUID{gone.id}, []int32{2, 1}
+	h.apply(&wire.TopicRecord{Name: gone.name, TopicId: id},
+		&wire.PartitionRecord{TopicId: id, Replicas: replicas, Isr: replicas, Leader: 2, Directories: make([]wire.UUID, 2)})
+	for silence, want := range map[time.Duration]code.Error{0: code.None, time.Hour: code.NotLeaderOrFollower} {
+		h.replicas.HeardController(time.Now().Add(-silence))
+		q := fetchOf(gone)
+		q.MaxWaitMs = 0
+		if got := errorOf(h.answered(h.ask(q, version), version), gone, version); got != want {
+			t.Errorf("after %s of silence, a fetch is answered with %v", silence, got)
+		}
+	}
+}

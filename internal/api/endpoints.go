@@ -2,6 +2,7 @@ package api
 
 import (
 	"slices"
+	"time"
 
 	"github.com/klamm/klamm/internal/metadata"
 	"github.com/klamm/klamm/internal/replica"
@@ -13,6 +14,8 @@ import (
 type endpoints struct {
 	feed       Feed
 	advertised func(b *metadata.Broker, conn *rpc.Conn) (host string, port int32, ok bool) // see Deps.Endpoint
+	self       int32
+	cutOff     func(now time.Time) bool // see replica.Set.CutOff
 }
 
 // endpoint is a broker's address as a client sees it.

@@ -485,14 +485,11 @@ func (f *fetch) due(now time.Time) bool {
 	return false
 }
 
-// sendAway refuses partitions without news that this broker leads as far as it knows, while it hears from nobody. Consumers would wait here
-// for records that the next leader gets, until they look for the leader by themselves.
+// sendAway refuses partitions without news while this broker hears from nobody. Consumers would wait here for records that
+// only the other brokers get.
 func (f *fetch) sendAway(now time.Time) {
 	for slot, p := range f.parts {
-		if !p.live || p.partition == nil || p.err != nil || !p.partition.CutOff(now) {
-			continue
-		}
-		if _, leads := p.partition.Leading(); leads {
+		if p.live && p.partition != nil && p.err == nil && p.partition.Stranded(now) {
 			p.err = code.NotLeaderOrFollower
 			f.given = append(f.given, int32(slot))
 		}

@@ -550,7 +550,7 @@ const (
 
 // findCoordinator returns the coordinators of groups, transactions or the state of share groups. It creates the topic that keeps them if necessary.
 func (api *groupAPIs) findCoordinator(ctx context.Context, c *rpc.Call, q *wire.FindCoordinatorRequest, r *rpc.Reply) wire.Message {
-	if tooMany(r, len(q.CoordinatorKeys)) {
+	if tooMany(r, len(q.CoordinatorKeys)) || api.dismiss(c, r) {
 		return nil
 	}
 	a := wire.NewFindCoordinatorResponse()
@@ -626,7 +626,7 @@ func (api *groupAPIs) coordinatorAt(c *rpc.Call, index int32, topic func() (*met
 	}
 	p := &t.Partitions[int(index)%len(t.Partitions)]
 	e, ok := api.leaderEndpoint(p.Leader, c.Conn)
-	if !ok {
+	if !ok || api.cutOff(c.Arrived) && api.leaders(api.feed.Image(), c).check(p) != code.None {
 		return none, code.CoordinatorNotAvailable
 	}
 	return coordinatorAddress{p.Leader, e}, nil

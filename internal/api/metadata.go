@@ -13,6 +13,9 @@ import (
 	"github.com/klamm/klamm/internal/wire"
 )
 
+// listenerErrorVersion is the first version of Metadata whose clients know LISTENER_NOT_FOUND.
+const listenerErrorVersion = 6
+
 // metadataAPI answers Metadata.
 type metadataAPI struct {
 	permissions
@@ -25,7 +28,10 @@ type metadataAPI struct {
 
 // metadata returns the brokers, and topics with their leaders. It creates requested topics that do not exist, if the
 // configuration and the request allow that.
-func (api *metadataAPI) metadata(ctx context.Context, c *rpc.Call, q *wire.MetadataRequest, _ *rpc.Reply) wire.Message {
+func (api *metadataAPI) metadata(ctx context.Context, c *rpc.Call, q *wire.MetadataRequest, r *rpc.Reply) wire.Message {
+	if api.dismiss(c, r) {
+		return nil
+	}
 	if c.Header.Version < 12 && slices.ContainsFunc(q.Topics, func(t wire.MetadataRequestMetadataRequestTopic) bool {
 		return t.Name == nil || t.TopicId != wire.UUID{}
 	}) {
@@ -34,6 +40,7 @@ func (api *metadataAPI) metadata(ctx context.Context, c *rpc.Call, q *wire.Metad
 	q.Topics = askedTopics(q.Topics)
 	refused := api.autoCreate(ctx, c, q)
 	image := api.feed.Image()
+	leaders := api.leaders(image, c)
 	a := &wire.MetadataResponse{}
 	a.Default()
 	a.ClusterId = &api.clusterID
@@ -49,13 +56,13 @@ func (api *metadataAPI) metadata(ctx context.Context, c *rpc.Call, q *wire.Metad
 	if q.Topics == nil || c.Header.Version == 0 && len(q.Topics) == 0 {
 		for t := range image.Topics() {
 			if api.sees(c, auth.Describe, auth.Topic, t.Name) {
-				a.Topics = append(a.Topics, api.describeTopic(image, c, q, t))
+				a.Topics = append(a.Topics, api.describeTopic(leaders, c, q, t))
 			}
 		}
 		return a
 	}
 	for i := range q.Topics {
-		a.Topics = append(a.Topics, api.metadataOf(image, c, q, &q.Topics[i], refused))
+		a.Topics = append(a.Topics, api.metadataOf(leaders, c, q, &q.Topics[i], refused))
 	}
 	return a
 }
@@ -107,7 +114,7 @@ func askedTopics(topics []wire.MetadataRequestMetadataRequestTopic) []wire.Metad
 }
 
 // metadataOf describes one requested topic, by name or id. refused are those that the client may not create.
-func (api *metadataAPI) metadataOf(image *metadata.Image, c *rpc.Call, q *wire.MetadataRequest, asked *wire.MetadataRequestMetadataRequestTopic, refused []string) wire.MetadataResponseMetadataResponseTopic {
+func (api *metadataAPI) metadataOf(leaders *leaderView, c *rpc.Call, q *wire.MetadataRequest, asked *wire.MetadataRequestMetadataRequestTopic, refused []string) wire.MetadataResponseMetadataResponseTopic {
 	fail := func(e code.Error) wire.MetadataResponseMetadataResponseTopic {
 		t := wire.MetadataResponseMetadataResponseTopic{}
 		t.Default()
@@ -118,7 +125,7 @@ func (api *metadataAPI) metadataOf(image *metadata.Image, c *rpc.Call, q *wire.M
 		return t
 	}
 	if asked.Name == nil {
-		switch t := image.TopicByID(asked.TopicId); {
+		switch t := leaders.image.TopicByID(asked.TopicId); {
 		case asked.TopicId == wire.UUID{}:
 			return fail(code.InvalidRequest)
 		case t == nil:
@@ -126,15 +133,15 @@ func (api *metadataAPI) metadataOf(image *metadata.Image, c *rpc.Call, q *wire.M
 		case !api.allowed(c, auth.Describe, auth.Topic, t.Name): // a client that knows the id knows that the topic exists; its name stays secret
 			return fail(code.TopicAuthorizationFailed)
 		default:
-			return api.describeTopic(image, c, q, t)
+			return api.describeTopic(leaders, c, q, t)
 		}
 	}
 	name := *asked.Name
-	switch t := image.Topic(name); {
+	switch t := leaders.image.Topic(name); {
 	case !api.allowed(c, auth.Describe, auth.Topic, name) || t == nil && slices.Contains(refused, name):
 		return fail(code.TopicAuthorizationFailed)
 	case t != nil:
-		return api.describeTopic(image, c, q, t)
+		return api.describeTopic(leaders, c, q, t)
 	case controller.ValidateTopicName(name) != nil:
 		return fail(code.InvalidTopicException)
 	default:
@@ -144,7 +151,7 @@ func (api *metadataAPI) metadataOf(image *metadata.Image, c *rpc.Call, q *wire.M
 	}
 }
 
-func (api *metadataAPI) describeTopic(image *metadata.Image, c *rpc.Call, q *wire.MetadataRequest, t *metadata.Topic) wire.MetadataResponseMetadataResponseTopic {
+func (api *metadataAPI) describeTopic(leaders *leaderView, c *rpc.Call, q *wire.MetadataRequest, t *metadata.Topic) wire.MetadataResponseMetadataResponseTopic {
 	a := wire.MetadataResponseMetadataResponseTopic{
 		Name: &t.Name, TopicId: t.ID, IsInternal: isInternal(t.Name),
 		TopicAuthorizedOperations: api.operations(q.IncludeTopicAuthorizedOperations, c, auth.Topic, t.Name),
@@ -154,29 +161,21 @@ func (api *metadataAPI) describeTopic(image *metadata.Image, c *rpc.Call, q *wir
 		p := &t.Partitions[i]
 		d := &a.Partitions[i]
 		d.PartitionIndex, d.LeaderId, d.LeaderEpoch = int32(i), p.Leader, p.LeaderEpoch
-		d.ReplicaNodes, d.IsrNodes, d.OfflineReplicas = p.Replicas, p.ISR, offline(image, p)
-		if leader := image.Broker(p.Leader); leader == nil || !leader.Active() {
-			d.ErrorCode, d.LeaderId = int16(code.LeaderNotAvailable), -1
+		d.ReplicaNodes, d.IsrNodes, d.OfflineReplicas = p.Replicas, p.ISR, leaders.offline(p)
+		if e := leaders.check(p); e != code.None {
+			if c.Header.Version < listenerErrorVersion {
+				e = code.LeaderNotAvailable
+			}
+			d.ErrorCode, d.LeaderId = int16(e), -1
 		}
 	}
 	return a
 }
 
-// offline returns the replicas on brokers that are down.
-func offline(image *metadata.Image, p *metadata.Partition) []int32 {
-	var list []int32
-	for _, id := range p.Replicas {
-		if broker := image.Broker(id); broker == nil || !broker.Active() {
-			list = append(list, id)
-		}
-	}
-	return list
-}
-
 // autoCreate creates requested topics that do not exist, and returns those that the client may not create. The response that
 // follows reports other failures.
 func (api *metadataAPI) autoCreate(ctx context.Context, c *rpc.Call, q *wire.MetadataRequest) (refused []string) {
-	if !q.AllowAutoTopicCreation || len(q.Topics) == 0 {
+	if !q.AllowAutoTopicCreation || len(q.Topics) == 0 || api.cutOff(c.Arrived) { // it would wait for the controller in vain
 		return nil
 	}
 	image := api.feed.Image()

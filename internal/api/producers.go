@@ -2,7 +2,9 @@ package api
 
 import (
 	"context"
+	"errors"
 	"sync"
+	"time"
 
 	"github.com/klamm/klamm/internal/auth"
 	"github.com/klamm/klamm/internal/code"
@@ -70,6 +72,9 @@ func (api *producerAPIs) newProducerID(ctx context.Context, c *rpc.Call) (int64,
 	}
 }
 
+// producerIDTimeout is how long an idempotent producer waits for this broker to get ids. An election takes less.
+const producerIDTimeout = 5 * time.Second
+
 // producerAPIs serves the API that gives producers their ids.
 type producerAPIs struct {
 	permissions
@@ -82,7 +87,7 @@ type producerAPIs struct {
 }
 
 // initProducerID returns an id and epoch for an idempotent or transactional producer.
-func (api *producerAPIs) initProducerID(ctx context.Context, c *rpc.Call, q *wire.InitProducerIdRequest, _ *rpc.Reply) wire.Message {
+func (api *producerAPIs) initProducerID(ctx context.Context, c *rpc.Call, q *wire.InitProducerIdRequest, r *rpc.Reply) wire.Message {
 	a := &wire.InitProducerIdResponse{}
 	a.Default()
 	a.ProducerId, a.ProducerEpoch = -1, -1
@@ -96,7 +101,17 @@ func (api *producerAPIs) initProducerID(ctx context.Context, c *rpc.Call, q *wir
 		a.ErrorCode = int16(code.ClusterAuthorizationFailed)
 		return a
 	}
+	ctx, cancel := context.WithTimeout(ctx, producerIDTimeout)
+	defer cancel()
 	id, err := api.newProducerID(ctx, c)
+	if errors.Is(err, code.RequestTimedOut) && ctx.Err() == nil { // the controller has changed, or has lost its majority
+		id, err = api.newProducerID(ctx, c)
+	}
+	if err != nil && ctx.Err() != nil {
+		// After an error, the producer would ask this broker again, although any other one can give it an id.
+		r.Close, r.Reason = true, "this broker gets no producer ids from the controller, so the client has to ask another one"
+		return nil
+	}
 	if err != nil {
 		a.ErrorCode = int16(code.CoordinatorLoadInProgress) // producers retry after this error
 		api.log.Warn("the controller did not allocate producer ids", "event", "producer_id_failed", "error", err)

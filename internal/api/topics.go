@@ -39,6 +39,7 @@ func isInternal(name string) bool {
 type topicAPIs struct {
 	permissions
 	failures
+	endpoints
 	settings
 	feed       Feed
 	controller *controllerClient
@@ -303,6 +304,7 @@ func (api *topicAPIs) describeTopicPartitions(c *rpc.Call, q *wire.DescribeTopic
 
 // topicPage returns one page, with the number of partitions that the request and the broker allow, and a cursor to the next.
 func (api *topicAPIs) topicPage(image *metadata.Image, c *rpc.Call, q *wire.DescribeTopicPartitionsRequest) *wire.DescribeTopicPartitionsResponse {
+	leaders := api.leaders(image, c)
 	a := &wire.DescribeTopicPartitionsResponse{}
 	room := max(1, min(int(q.ResponsePartitionLimit), int(api.int("max.request.partition.size.limit"))))
 	names := make([]string, 0, len(q.Topics))
@@ -358,7 +360,7 @@ func (api *topicAPIs) topicPage(image *metadata.Image, c *rpc.Call, q *wire.Desc
 			continue
 		}
 		n := max(0, min(len(t.Partitions)-int(first), room))
-		a.Topics = append(a.Topics, api.describePage(image, c, t, int(first), n))
+		a.Topics = append(a.Topics, api.describePage(leaders, c, t, int(first), n))
 		room -= n
 		if int(first)+n < len(t.Partitions) {
 			a.NextCursor = &wire.DescribeTopicPartitionsResponseCursor{TopicName: name, PartitionIndex: first + int32(n)}
@@ -376,7 +378,7 @@ func failedDescription(name string, e code.Error) wire.DescribeTopicPartitionsRe
 	return d
 }
 
-func (api *topicAPIs) describePage(image *metadata.Image, c *rpc.Call, t *metadata.Topic, first, n int) wire.DescribeTopicPartitionsResponseDescribeTopicPartitionsResponseTopic {
+func (api *topicAPIs) describePage(leaders *leaderView, c *rpc.Call, t *metadata.Topic, first, n int) wire.DescribeTopicPartitionsResponseDescribeTopicPartitionsResponseTopic {
 	d := wire.DescribeTopicPartitionsResponseDescribeTopicPartitionsResponseTopic{
 		Name: &t.Name, TopicId: t.ID, IsInternal: isInternal(t.Name), TopicAuthorizedOperations: api.operations(true, c, auth.Topic, t.Name),
 	}
@@ -384,9 +386,9 @@ func (api *topicAPIs) describePage(image *metadata.Image, c *rpc.Call, t *metada
 		p := &t.Partitions[i]
 		r := wire.DescribeTopicPartitionsResponseDescribeTopicPartitionsResponsePartition{
 			PartitionIndex: int32(i), LeaderId: p.Leader, LeaderEpoch: p.LeaderEpoch, ReplicaNodes: p.Replicas, IsrNodes: p.ISR,
-			EligibleLeaderReplicas: orEmpty(p.ELR), LastKnownElr: orEmpty(p.LastKnownELR), OfflineReplicas: offline(image, p),
+			EligibleLeaderReplicas: orEmpty(p.ELR), LastKnownElr: orEmpty(p.LastKnownELR), OfflineReplicas: leaders.offline(p),
 		}
-		if leader := image.Broker(p.Leader); leader == nil || !leader.Active() {
+		if leaders.check(p) != code.None {
 			r.ErrorCode, r.LeaderId = int16(code.LeaderNotAvailable), -1
 		}
 		d.Partitions = append(d.Partitions, r)

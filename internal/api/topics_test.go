@@ -46,7 +46,8 @@ func openTopics(t *testing.T) *topicAPIs {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &topicAPIs{permissions: permissions{authorizer: auth.Open{}}, settings: settings{nodeID: 1, keys: keys}}
+	_, apis := newCluster(t, nil)
+	return &topicAPIs{endpoints: apis.metadata.endpoints, permissions: permissions{authorizer: auth.Open{}}, settings: settings{nodeID: 1, keys: keys}}
 }
 
 // The pages of DescribeTopicPartitions, each begun where the one before ended, name every partition once

@@ -9,8 +9,8 @@ import (
 // controller and from all followers has probably been replaced. It must not accept records that
 // the next leader will not have. If only the controllers are gone, everybody else keeps working.
 type contact struct {
-	timeout              time.Duration
-	controller, follower atomic.Int64 // times in ns, 0 for never
+	timeout                      time.Duration
+	controller, follower, leader atomic.Int64 // times in ns, 0 for never
 }
 
 // HeardController notes that the controller has answered this broker, for example a heartbeat.
@@ -18,6 +18,16 @@ func (s *Set) HeardController(now time.Time) { s.contact.controller.Store(now.Un
 
 // HeardFollower notes that another broker has fetched from this one.
 func (s *Set) HeardFollower(now time.Time) { s.contact.follower.Store(now.UnixNano()) }
+
+// heardLeader notes that a leader has answered this fetcher. All its partitions share the broker's contact.
+func (f *fetcher) heardLeader() {
+	for _, c := range f.parts {
+		if contact := c.partition.contact; contact != nil {
+			contact.leader.Store(time.Now().UnixNano())
+		}
+		return
+	}
+}
 
 // lost reports whether nobody was heard for the timeout. A broker whose controller has never
 // answered is still starting.
@@ -33,6 +43,16 @@ func (s *Set) CutOff(now time.Time) bool { return s.contact.lost(now) }
 // controller were heard for the session timeout.
 func (p *Partition) CutOff(now time.Time) bool {
 	return p.followed.Load() && p.contact != nil && p.contact.lost(now)
+}
+
+// Stranded reports whether this replica can get no more records. A leader is stranded when it is cut off, and a follower
+// when no leader has answered this broker for the session timeout either.
+func (p *Partition) Stranded(now time.Time) bool {
+	if _, leads := p.Leading(); leads {
+		return p.CutOff(now)
+	}
+	c := p.contact
+	return c != nil && c.lost(now) && now.UnixNano()-c.leader.Load() > int64(c.timeout)
 }
 
 // followerSilence is the time after which a leader doubts that it still leads. Followers fetch at least twice in that time.

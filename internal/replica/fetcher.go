@@ -491,6 +491,7 @@ func (f *fetcher) answered(version int16, body []byte) error {
 	switch e := code.Error(r.ErrorCode); e {
 	case code.None:
 		f.refused = 0
+		f.heardLeader()
 	case code.FetchSessionIdNotFound, code.InvalidFetchSessionEpoch, code.FetchSessionTopicIdError:
 		f.begin(0)
 		return nil
