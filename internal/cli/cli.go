@@ -71,6 +71,7 @@ func Run(ctx context.Context, a *app.App, args []string) int {
 		return app.ExitOK
 	}
 	f := app.Explain(err)
+	a.Diagnose(ctx, f)
 	f.Print(a.Err)
 	return f.Exit
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unicode"
 
@@ -62,6 +63,7 @@ type target struct {
 	protect bool
 	colour  string
 	conn    *connection
+	reached atomic.Bool // one of addrs has accepted a connection
 }
 
 // String returns the addresses and what named them, for messages.
@@ -232,8 +234,16 @@ func (a *App) Client(ctx context.Context, c *cobra.Command, opts ...kgo.Opt) (*k
 	}
 	if err := a.ping(ctx, t.addrs); err != nil {
 		cl.Close()
-		return nil, Failed(err, "no broker answers at %s", t)
+		f := Failed(err, "no broker answers at %s", t)
+		if f.Code == CodeUnreachable {
+			f.Try = "start the brokers, or name others with -b HOST:PORT"
+			if len(t.addrs) == 1 { // several addresses mean a cluster
+				f.Try = "klamm dev   # or name another broker with -b HOST:PORT"
+			}
+		}
+		return nil, f
 	}
+	t.reached.Store(true)
 	return cl, nil
 }
 

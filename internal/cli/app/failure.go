@@ -164,7 +164,7 @@ func Explain(err error) *Failure {
 	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &op) && op.Timeout(), errors.As(err, &dns) && dns.Timeout():
 		return &Failure{Exit: ExitTimeout, Code: CodeTimeout, What: "no answer in time", Why: lastLine(err), Try: tryTimeout}
 	case errors.As(err, &dns), errors.As(err, &op), errors.Is(err, kgo.ErrClientClosed):
-		return &Failure{Exit: ExitFailed, Code: CodeUnreachable, What: "no broker answers", Why: lastLine(err), Try: "klamm dev   # or name another broker with -b HOST:PORT"}
+		return &Failure{Exit: ExitFailed, Code: CodeUnreachable, What: "no broker answers", Why: lastLine(err), Try: "klamm cluster health"}
 	case errors.Is(err, context.Canceled):
 		return &Failure{Exit: ExitFailed, Code: CodeStopped, What: "interrupted"}
 	}

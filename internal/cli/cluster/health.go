@@ -284,7 +284,7 @@ func (s *survey) checkBrokers(versions map[int32]version) check {
 		switch err := versions[m.ID].err; {
 		case m.Fenced:
 			wrong = append(wrong, fmt.Sprintf("broker %d is fenced", m.ID))
-			try = fmt.Sprintf("start node %d again; if it never comes back, klamm node drain %d", m.ID, m.ID)
+			try = fmt.Sprintf("%s; if it never comes back, klamm node drain %d", s.quorum.startAdvice(m.ID), m.ID)
 		case err != nil:
 			wrong = append(wrong, fmt.Sprintf("broker %d at %s does not answer: %s", m.ID, m.addr(), errorText(err)))
 			try = fmt.Sprintf("start node %d again, or look at its log", m.ID)

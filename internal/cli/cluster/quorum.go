@@ -164,6 +164,15 @@ func (q quorum) check(fenced []int32) check {
 	return check{name, statusOK, fmt.Sprintf("%s, of which %d may fail", app.CountText(n, "voter"), may), ""}
 }
 
+// startAdvice says how to bring back a node that is down.
+func (q quorum) startAdvice(id int32) string {
+	v := app.Voters{Epoch: q.epoch}
+	for _, voter := range q.voters {
+		v.IDs = append(v.IDs, voter.id)
+	}
+	return v.StartAdvice(id, fmt.Sprintf("start node %d again", id))
+}
+
 // voter returns a voter by id.
 func (q quorum) voter(id int32) (voter, bool) {
 	i := slices.IndexFunc(q.voters, func(v voter) bool { return v.id == id })

@@ -32,3 +32,12 @@ func TestAQuorumIsUnhealthyUntilAReplacedVoterVotes(t *testing.T) {
 		}
 	}
 }
+
+func TestHealthWarnsBeforeANodeRevivesTheOldCluster(t *testing.T) {
+	for epoch, warns := range map[int32]bool{3: false, 1004: true} {
+		s := &survey{members: []member{{ID: 1}, {ID: 2, Fenced: true}}, quorum: quorum{known: true, epoch: epoch, voters: []voter{{id: 1}}}}
+		if try := s.checkBrokers(nil).Try; strings.Contains(try, "first delete its __cluster_metadata-0") != warns {
+			t.Errorf("in epoch %d: %s", epoch, try)
+		}
+	}
+}

@@ -24,6 +24,7 @@ type facts struct {
 	stable int64          // last stable offset; -1 if unknown
 	sizes  map[int32]int64
 	open   []txn.Open
+	voters app.Voters // known only if replicas are out of sync or without a leader
 }
 
 func (p *facts) name() string { return fmt.Sprintf("%s/%d", p.Topic, p.Partition) }
@@ -76,6 +77,14 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 			thin.Add(d.Topic, d.Partition)
 		}
 		all[i] = p
+	}
+	if len(thin) > 0 || slices.ContainsFunc(list, func(d kadm.PartitionDetail) bool { return d.Leader < 0 }) {
+		ctx, cancel := context.WithTimeout(ctx, patience)
+		defer cancel()
+		voters := app.AskVoters(ctx, e.cl)
+		for _, p := range all {
+			p.voters = voters
+		}
 	}
 	if len(held) > 0 {
 		open, _ := txn.Examine(ctx, e.a, e.cl, e.adm, held) // without it, nobody is blamed
@@ -167,12 +176,17 @@ func (p *facts) headless() cause {
 		k.Try = "klamm cluster health"
 	case len(back) == 0:
 		k.Why = "It has no leader: " + brokersText(down, "is", "are") + " down, and no other replica has everything that was acknowledged."
-		k.Try = fmt.Sprintf("start node %d", down[0])
+		k.Try = p.start(down[0])
 	default:
 		k.Why = "It has no leader: " + brokersText(back, "is", "are") + " down, and only there is everything that was acknowledged."
-		k.Try = fmt.Sprintf("start node %d; if it never comes back: klamm partition elect %s:%d --unclean, which can lose records", back[0], p.Topic, p.Partition)
+		k.Try = fmt.Sprintf("%s; if it never comes back: klamm partition elect %s:%d --unclean, which can lose records", p.start(back[0]), p.Topic, p.Partition)
 	}
 	return k
+}
+
+// start says how to bring back a node that is down.
+func (p *facts) start(id int32) string {
+	return p.voters.StartAdvice(id, fmt.Sprintf("start node %d", id))
 }
 
 // brokersText names brokers with a verb in the singular or the plural.
@@ -214,7 +228,7 @@ func (p *facts) replicas(away []int32) string {
 func (p *facts) tryBrokers(away []int32) string {
 	for _, id := range away {
 		if !p.up[id] {
-			return fmt.Sprintf("start node %d; if it never comes back: klamm node drain %[1]d", id)
+			return fmt.Sprintf("%s; if it never comes back: klamm node drain %d", p.start(id), id)
 		}
 	}
 	return "klamm partition list --problems --watch"

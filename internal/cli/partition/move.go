@@ -129,8 +129,13 @@ type moving struct {
 	Rate *float64 `json:"bytes_per_second"` // null if unknown
 }
 
-// left returns the time that a move still needs, for people.
-func (r moving) left() string { return reassign.LeftText(r.Total-r.Copied, app.Deref(r.Rate)) }
+// left returns the time that a move still needs, or why it waits, for people.
+func (r moving) left() string {
+	if r.Obstacle != "" {
+		return "waits: " + r.Obstacle
+	}
+	return reassign.LeftText(r.Total-r.Copied, app.Deref(r.Rate))
+}
 
 // moves returns klamm partition moves.
 func moves(a *app.App) *cobra.Command {

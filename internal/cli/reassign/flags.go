@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -117,10 +118,20 @@ func (f *Flags) CarryOut(ctx context.Context, c *cobra.Command, m *Mover, moves 
 			}
 		}
 		m.App.Say("moved %s in %s", app.CountText(len(started), "partition"), app.DurationText(m.App.Time().Sub(began)))
-	case total == 0 && rate == 0:
-		m.App.Say("moved %s", app.CountText(len(started), "partition"))
 	default:
+		wait := time.Duration(0)
+		if total == 0 {
+			wait = emptyMoveTime
+		}
+		moving, err := m.unfinished(ctx, started, wait)
+		if err == nil && len(moving) == 0 && total == 0 {
+			m.App.Say("moved %s", app.CountText(len(started), "partition"))
+			break
+		}
 		m.App.Say("moving %s; klamm partition moves shows the progress", what)
+		if stuck := stuckText(moving); stuck != "" {
+			m.App.Say("%s", stuck)
+		}
 		if rate > 0 {
 			m.App.Say("klamm partition verify removes the limit of %s/s afterwards", app.BytesText(rate))
 		}

@@ -24,6 +24,7 @@ type Moving struct {
 	Removing  []int32 `json:"removing_replicas"`
 	Copied    int64   `json:"bytes_copied"` // to all new replicas together
 	Total     int64   `json:"bytes_total"`
+	Obstacle  string  `json:"obstacle"` // why it cannot go on; empty if nothing is known to hold it up
 }
 
 // Ongoing lists the reassignments of the partitions in a set, or all of them if it is nil, for which kadm lists none.
@@ -68,6 +69,7 @@ func (m *Mover) Moving(ctx context.Context, of kadm.TopicsSet) ([]Moving, error)
 	if len(moving) == 0 {
 		return moving, nil
 	}
+	m.findObstacles(ctx, moving)
 	sizes := m.sizes(ctx)
 	for i := range moving {
 		mv := &moving[i]
@@ -102,7 +104,7 @@ func (m *Mover) Follow(ctx context.Context, moves []placement.Move) error {
 	}
 	line := m.App.Progress("", 0)
 	defer line.Done()
-	began, first := m.App.Time(), int64(-1)
+	began, first, said := m.App.Time(), int64(-1), ""
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		moving, err := m.Moving(ctx, set)
 		if err != nil {
@@ -112,6 +114,12 @@ func (m *Mover) Follow(ctx context.Context, moves []placement.Move) error {
 			line.Done()
 			_, err := m.Elect(ctx, moves)
 			return err
+		}
+		if stuck := stuckText(moving); stuck != said {
+			if said = stuck; stuck != "" {
+				line.Done()
+				m.App.Say("%s", stuck)
+			}
 		}
 		left := int64(0)
 		for _, mv := range moving {

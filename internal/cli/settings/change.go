@@ -189,7 +189,7 @@ func (o Outcome) Failure(format string, args ...any) *app.Failure {
 	if o.Err == nil {
 		return nil
 	}
-	f := Unanswered(app.Refusal(o.Err, o.Message, format, args...))
+	f := app.Refusal(o.Err, o.Message, format, args...)
 	// Kafka uses the first for bad values of topics, and the second for those of brokers.
 	if errors.Is(o.Err, kerr.InvalidConfig) || errors.Is(o.Err, kerr.InvalidRequest) {
 		f.Code = app.CodeConfig

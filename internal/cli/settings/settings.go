@@ -234,15 +234,7 @@ func (r *Resource) Failure(format string, args ...any) *app.Failure {
 	if r.Err == nil {
 		return nil
 	}
-	return Unanswered(app.Refusal(r.Err, r.Message, format, args...))
-}
-
-// Unanswered corrects the advice if one broker does not answer, because others did.
-func Unanswered(f *app.Failure) *app.Failure {
-	if f.Code == app.CodeUnreachable {
-		f.Try = "klamm cluster health"
-	}
-	return f
+	return app.Refusal(r.Err, r.Message, format, args...)
 }
 
 // Columns returns the columns for a list of items that have a Row, after the caller's own columns.

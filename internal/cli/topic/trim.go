@@ -160,16 +160,16 @@ func (to trimTo) plan(ctx context.Context, adm *kadm.Client, t kadm.TopicDetail)
 	}
 	starts, err := offsets(ctx, adm, one, atStart)
 	if err != nil {
-		return nil, settings.Unanswered(app.Failed(err, "could not read the start offsets of topic %s", t.Topic))
+		return nil, app.Failed(err, "could not read the start offsets of topic %s", t.Topic)
 	}
 	ends, err := offsets(ctx, adm, one, atEnd)
 	if err != nil {
-		return nil, settings.Unanswered(app.Failed(err, "could not read the end offsets of topic %s", t.Topic))
+		return nil, app.Failed(err, "could not read the end offsets of topic %s", t.Topic)
 	}
 	var times map[kadm.Partition]kadm.ListedOffset
 	if to.time != nil {
 		if times, err = offsets(ctx, adm, one, to.time.UnixMilli()); err != nil {
-			return nil, settings.Unanswered(app.Failed(err, "could not read the offsets of topic %s at %s", t.Topic, app.TimeText(to.time.UnixMilli())))
+			return nil, app.Failed(err, "could not read the offsets of topic %s at %s", t.Topic, app.TimeText(to.time.UnixMilli()))
 		}
 	}
 	var cuts []cutRow
