@@ -216,6 +216,12 @@ func (c *creation) restorePartition(old *metadata.DeletedTopic, n int) (*wire.Pa
 			r.Isr = append(r.Isr, k.id)
 		}
 	}
+	silent := func(id int32) bool { return !c.img.Broker(id).Reports() }
+	if best == restarted && len(r.Replicas) > 1 && !slices.ContainsFunc(r.Isr, silent) {
+		// Any of them may have lost records since, or run on an old copy, so their logs are compared first.
+		r.Leader, r.Isr, r.LastKnownElr = metadata.NoLeader, nil, r.Isr
+		return r, nil
+	}
 	if len(was.ISR) == 0 { // eligible replicas have what was committed, but may differ in the rest
 		r.Isr = r.Isr[:1]
 	}

@@ -302,3 +302,15 @@ func TestUncleanElectionAfterTheOnlyReplicaIsLost(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoredTopicComparesReplicasThatHaveRestarted(t *testing.T) {
+	s := newScenario(t, []int32{1, 2})
+	name := "t"
+	s.ask(&wire.DeleteTopicsRequest{Topics: []wire.DeleteTopicsRequestDeleteTopicState{{Name: &name}}})
+	s.restart(false, 1, 2)
+	s.restore(name, name)
+	s.report(1, wire.ReplicaIntact, 0)
+	s.wantLeader(metadata.NoLeader)
+	s.report(2, wire.ReplicaIntact, 20)
+	s.wantLeader(2)
+}
