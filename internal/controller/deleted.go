@@ -217,10 +217,15 @@ func (c *creation) restorePartition(old *metadata.DeletedTopic, n int) (*wire.Pa
 		}
 	}
 	silent := func(id int32) bool { return !c.img.Broker(id).Reports() }
-	if best == restarted && len(r.Replicas) > 1 && !slices.ContainsFunc(r.Isr, silent) {
-		// Any of them may have lost records since, or run on an old copy, so their logs are compared first.
-		r.Leader, r.Isr, r.LastKnownElr = metadata.NoLeader, nil, r.Isr
-		return r, nil
+	if len(r.Replicas) > 1 && !slices.ContainsFunc(r.Isr, silent) {
+		switch {
+		case best == restarted: // any of them may have lost records since, or run on an old copy
+			r.Leader, r.Isr, r.LastKnownElr = metadata.NoLeader, nil, r.Isr
+			return r, nil
+		case len(was.ISR) == 0: // their logs had yet to be compared when the topic was deleted
+			r.Leader, r.Isr, r.EligibleLeaderReplicas = metadata.NoLeader, nil, r.Isr
+			return r, nil
+		}
 	}
 	if len(was.ISR) == 0 { // eligible replicas have what was committed, but may differ in the rest
 		r.Isr = r.Isr[:1]

@@ -304,13 +304,21 @@ func TestUncleanElectionAfterTheOnlyReplicaIsLost(t *testing.T) {
 }
 
 func TestRestoredTopicComparesReplicasThatHaveRestarted(t *testing.T) {
-	s := newScenario(t, []int32{1, 2})
-	name := "t"
-	s.ask(&wire.DeleteTopicsRequest{Topics: []wire.DeleteTopicsRequestDeleteTopicState{{Name: &name}}})
-	s.restart(false, 1, 2)
-	s.restore(name, name)
-	s.report(1, wire.ReplicaIntact, 0)
-	s.wantLeader(metadata.NoLeader)
-	s.report(2, wire.ReplicaIntact, 20)
-	s.wantLeader(2)
+	for _, beforeDeletion := range []bool{false, true} {
+		s := newScenario(t, []int32{1, 2})
+		if beforeDeletion {
+			s.fail(1, 2)
+			s.restart(false, 1, 2)
+		}
+		name := "t"
+		s.ask(&wire.DeleteTopicsRequest{Topics: []wire.DeleteTopicsRequestDeleteTopicState{{Name: &name}}})
+		if !beforeDeletion {
+			s.restart(false, 1, 2)
+		}
+		s.restore(name, name)
+		s.report(1, wire.ReplicaUnverified, 0)
+		s.wantLeader(metadata.NoLeader)
+		s.report(2, wire.ReplicaUnverified, 20)
+		s.wantLeader(2)
+	}
 }

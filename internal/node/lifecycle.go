@@ -67,7 +67,6 @@ func leaveCleanStop(d disk.FS, dir string, epoch int64) error {
 // register registers the broker with the controller, and tries again as long as that may help. Its logs and listeners are open
 // already. The broker is fenced until its first heartbeat, so that clients turn to it only when it knows its partitions.
 func (n *Node) register(ctx context.Context) error {
-	n.noteStart()
 	for began := time.Now(); ; {
 		err := n.tryRegister(ctx)
 		patience := n.duration("broker.session.timeout.ms") + registerSlack

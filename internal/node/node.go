@@ -561,6 +561,7 @@ func (n *Node) start(ctx context.Context, g *stages) error {
 	}
 	if n.cfg.Broker {
 		n.settle()
+		n.noteStart()
 		if err := n.register(ctx); err != nil {
 			if ctx.Err() != nil {
 				return nil
