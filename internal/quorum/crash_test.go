@@ -68,7 +68,9 @@ func crashBetweenWrites(t *testing.T, seed uint64) {
 	}
 	c.start(1, 2, 3)
 	c.ask(register(1))
+	c.same(1, 2, 3)
 	victim, a, b := c.roles()
+	shared, _ := victim.feed.Image().Offset()
 	c.mu.Lock()
 	c.lose = func(from, to int32, _ *raftpb.Message) bool { return from == victim.id || to == victim.id }
 	c.mu.Unlock()
@@ -84,25 +86,17 @@ func crashBetweenWrites(t *testing.T, seed uint64) {
 		defer mu.Unlock()
 		copies = append(copies, clone(rng.Uint64()))
 	})
-	c.mu.Lock()
-	c.lose = func(_, to int32, m *raftpb.Message) bool { // so that the term arrives with the entries
-		return to == victim.id && m.GetType() == raftpb.MsgHeartbeat
-	}
-	c.mu.Unlock()
+	first := c.appendAfter(shared, victim)
 	c.start(victim.id)
-	c.stop(c.leaderOf(a, b).id)
-	time.Sleep(50 * time.Millisecond)
+	if first != nil {
+		victim.q.Step(first)
+	}
 	c.mu.Lock()
 	c.lose = nil
 	c.mu.Unlock()
 	c.same(victim.id)
 	mem.OnChange(nil)
 	c.kill(victim.id)
-	for _, n := range []*node{a, b} {
-		if !n.running() {
-			c.start(n.id)
-		}
-	}
 
 	for i, copied := range copies {
 		for _, powerCut := range []bool{false, true} {
@@ -114,6 +108,10 @@ func crashBetweenWrites(t *testing.T, seed uint64) {
 			if state, _ := readState(disk, metadataDir); victim.open() == nil {
 				if victim.q.raft.missing > 0 {
 					t.Errorf("write %d: offset %d is committed, but the log ends at %d", i, state.GetCommit(), victim.q.raft.last)
+				}
+				s := victim.q.snaps.newest()
+				if term, _ := victim.q.raft.Term(s.index); term != s.term {
+					t.Errorf("write %d: the log has term %d where snapshot %s ends", i, term, s.name())
 				}
 				_ = victim.d.Close()
 			}
@@ -131,11 +129,54 @@ func crashBetweenWrites(t *testing.T, seed uint64) {
 	c.stop(a.id, b.id)
 }
 
-func (c *cluster) leaderOf(a, b *node) *node {
-	if a.q.Leading() {
-		return a
+// appendAfter returns the leader's append of everything behind an offset, or nil if its log has been compacted.
+func (c *cluster) appendAfter(offset int64, to *node) *raftpb.Message {
+	q := c.leader().q
+	s := q.served.Load()
+	if offset < s.start {
+		return nil
 	}
-	return b
+	b, err := q.opt.Log.Read(nil, offset+1, s.high, maxFetch)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	entries, err := entriesOf(b, offset+1)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return &raftpb.Message{
+		Type: raftpb.MsgApp.Enum(), From: new(q.self), To: new(to.q.self), Term: new(uint64(s.epoch)),
+		Index: new(uint64(offset)), LogTerm: new(uint64(q.opt.Log.EpochAt(offset))), Entries: entries, Commit: new(uint64(s.high - 1)),
+	}
+}
+
+func TestAVoterWithADamagedFirstSnapshotDoesNotTakeItselfForTheOnlyOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.start(1, 2, 3)
+		c.ask(register(1))
+		c.same(3)
+		c.stop(1, 2, 3)
+		n, name := c.nodes[3], path.Join(metadataDir, snapshot{1, 1}.name())
+		n.voters = nil // a node knows them only when it creates the cluster
+		whole := n.fs.(*disk.Mem)
+		for at := range (files{t, whole}).read(name) {
+			n.fs = whole.Clone(1)
+			files{t, n.fs}.change(name, at, byte(1+at%255))
+			if err := n.open(); err != nil {
+				t.Fatalf("byte %d: %v", at, err)
+			}
+			if voters := n.q.Voters(); len(voters) != 3 {
+				t.Errorf("byte %d: the voters are %v", at, votersString(voters))
+			}
+			_ = n.d.Close()
+		}
+		n.fs = whole
+		files{t, whole}.change(name, 70, 1, 2, 3, 4, 5)
+		if err := n.open(); err == nil || !strings.Contains(err.Error(), "empty log directories") {
+			t.Errorf("with more damage, it starts with %v", err)
+		}
+	})
 }
 
 func TestAVoterStartsWithACommitIndexBeyondItsLog(t *testing.T) {

@@ -1,6 +1,8 @@
 package quorum
 
 import (
+	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -111,6 +113,43 @@ func (q *Quorum) walk(visit func([]*raftpb.Entry) error) (mended bool, err error
 		}
 	}
 	return mended, nil
+}
+
+// mendFirstSnapshot repairs one changed byte in the snapshot that the cluster began with, and reports whether it could. There
+// is no older snapshot to fall back on, and nothing else says who votes.
+func (q *Quorum) mendFirstSnapshot(s snapshot, reason error) bool {
+	b, err := q.snaps.bytes(s)
+	if err != nil || len(b) > 4*maxMend {
+		return false
+	}
+	for rest, offset := b, int64(0); len(rest) > 0; {
+		batch := mendBatch(rest)
+		if batch == nil {
+			return false
+		}
+		place(batch, uint64(offset), s.term)
+		rest, offset = rest[len(batch):], batch.NextOffset()
+	}
+	if _, _, err := parseSnapshot(b, s, q.opt.ClusterID); err != nil || q.snaps.write(s, b) != nil {
+		return false
+	}
+	q.log.Warn("one byte of the first snapshot of the metadata had changed on the disk; the checksum told what it was",
+		"event", "metadata_log_mended", "path", q.opt.Path, "err", reason)
+	return true
+}
+
+// mendBatch repairs one changed byte of the batch that b begins with, in place, and returns the batch, or nil.
+func mendBatch(b []byte) record.Batch {
+	for size := record.HeaderSize; size <= len(b); size++ { // the length field may be what has changed
+		batch := record.Batch(slices.Clone(b[:size]))
+		binary.BigEndian.PutUint32(batch[record.LogOverhead-4:], uint32(size-record.LogOverhead))
+		stated := bytes.Equal(batch, b[:size])
+		if stated && batch.Mend() || !stated && batch.Check() == nil {
+			copy(b, batch)
+			return b[:size]
+		}
+	}
+	return nil
 }
 
 // mend returns the entry at an offset as it was before one of its bytes changed. term is that of the entry before.

@@ -29,6 +29,9 @@ func (q *Quorum) load(used bool) (*metadata.Image, members, error) {
 	for len(q.snaps.list) > 0 {
 		newest := q.snaps.newest()
 		image, m, err := q.snaps.load(newest, q.opt.ClusterID)
+		if err != nil && newest.index < firstOffset && q.mendFirstSnapshot(newest, err) {
+			image, m, err = q.snaps.load(newest, q.opt.ClusterID)
+		}
 		if err == nil && (damage == nil || start <= int64(newest.index)+1) {
 			return image, m, q.setAside(all[len(q.snaps.list):], damage)
 		}
@@ -44,6 +47,10 @@ func (q *Quorum) load(used bool) (*metadata.Image, members, error) {
 		return metadata.New(q.opt.ClusterID), members{}, q.setAside(all, damage)
 	}
 	if used && len(q.opt.Voters) > 1 || end > firstOffset && start != firstOffset {
+		return nil, members{}, q.refuse(damage)
+	}
+	if (used || end > firstOffset) && len(q.opt.Servers) > 0 {
+		// Only the snapshot knew the voters. If this node took itself for the only one, there could be two clusters.
 		return nil, members{}, q.refuse(damage)
 	}
 	if end > firstOffset {
@@ -63,6 +70,8 @@ func (q *Quorum) refuse(reason error) error {
 	remedy := "restore what is missing or damaged from a backup that is no older than your newest topic"
 	if len(q.voters) > 1 || len(q.opt.Voters) > 1 {
 		remedy = "start this node with empty log directories, and it copies everything from the others, except partitions whose only replica is here"
+	} else if len(q.voters) == 0 && len(q.opt.Servers) > 0 {
+		remedy = "if other controllers have the metadata, start this node with empty log directories; otherwise, " + remedy
 	}
 	return fmt.Errorf("quorum: the cluster's metadata in %s cannot be used: %w. Nothing was changed; %s", q.opt.Path, reason, remedy)
 }
