@@ -59,7 +59,7 @@ func (n *Node) heartbeat(ctx context.Context) error {
 			last = time.Time{}
 		case <-t.C:
 		}
-		if now = n.dirState(probes); time.Since(last) < interval*9/10 && now.equal(&before) && len(now.unwritable) == 0 {
+		if now = n.dirState(probes); time.Since(last) < interval*9/10 && now.equal(&before) && !now.impaired() {
 			continue
 		}
 		if i := slices.Index(n.dirs, n.metadata); i >= 0 && probes[i].stalled() >= hopeless && n.replaced() {
@@ -85,21 +85,31 @@ func (n *Node) heartbeat(ctx context.Context) error {
 	}
 }
 
-// dirState says which log directories have failed, which cannot be written to at present, and which take no new replicas.
-type dirState struct{ failed, unwritable, cordoned []wire.UUID }
+// dirState says which log directories have failed, which cannot be written to at present, which are slow, and which take no
+// new replicas.
+type dirState struct{ failed, unwritable, slow, cordoned []wire.UUID }
+
+// impaired reports whether there is something to repeat in every heartbeat, because a new controller does not know it.
+func (s *dirState) impaired() bool { return len(s.unwritable) > 0 || len(s.slow) > 0 }
 
 func (s *dirState) equal(o *dirState) bool {
-	return slices.Equal(s.failed, o.failed) && slices.Equal(s.unwritable, o.unwritable) && slices.Equal(s.cordoned, o.cordoned)
+	return slices.Equal(s.failed, o.failed) && slices.Equal(s.unwritable, o.unwritable) &&
+		slices.Equal(s.slow, o.slow) && slices.Equal(s.cordoned, o.cordoned)
 }
 
 // dirState returns the present state. probes are those of the log directories.
 func (n *Node) dirState(probes []diskProbe) (s dirState) {
 	for i, d := range n.dirs {
-		switch id := wire.UUID(d.Meta().DirectoryID); {
-		case d.Err() != nil:
+		id := wire.UUID(d.Meta().DirectoryID)
+		if d.Err() != nil {
 			s.failed = append(s.failed, id)
-		case d.Full(), probes[i].stalled() >= hung:
+			continue
+		}
+		if d.Full() || probes[i].stalled() >= hung {
 			s.unwritable = append(s.unwritable, id)
+		}
+		if probes[i].slow() {
+			s.slow = append(s.slow, id)
 		}
 	}
 	s.cordoned = n.cordoned()
@@ -117,8 +127,9 @@ func (n *Node) replaced() bool {
 func (n *Node) beat(ctx context.Context, stopping bool, dirs dirState, news bool) (mayStop bool, err error) {
 	offset, _ := n.feed.Image().Offset()
 	q := &wire.BrokerHeartbeatRequest{BrokerId: n.cfg.NodeID, BrokerEpoch: n.epoch.Load(), CurrentMetadataOffset: offset, WantShutDown: stopping, OfflineLogDirs: dirs.failed, CordonedLogDirs: dirs.cordoned}
-	if news || len(dirs.unwritable) > 0 {
+	if news || dirs.impaired() {
 		controller.Unwritable(q, dirs.unwritable)
+		controller.Slow(q, dirs.slow)
 	}
 	_, version := q.Versions()
 	response, at, err := n.link.Ask(ctx, controller.Asker{Version: version, Broker: n.cfg.NodeID}, q)

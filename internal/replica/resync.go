@@ -63,7 +63,7 @@ func (p *Partition) truncate(at position, epoch int32, end int64) error {
 		return err
 	}
 	at, err := p.position(at.leaderEpoch)
-	if err != nil || at.end >= compacted || at.end == at.start {
+	if err != nil || at.end >= compacted || at.end == at.start || p.inSync(p.self) {
 		return err
 	}
 	return p.resync(at, at.start)
