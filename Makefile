@@ -61,6 +61,7 @@ crash:
 	$(GO) test -v ./internal/commitlog -run CrashPoints -crash.points=1000000 -crash.seed=$(SEED) -timeout 0
 
 # Clusters under random faults in virtual time: `make sim SIMTIME=100h SEED=1`. It ends at the first failure, and says where the history is.
+# SIMFLAGS=-faults=oldCopy,absence chooses among the faults in internal/sim/operator.go.
 # SIMFLAGS=-plain leaves out transactions, share groups and streams groups, and is three times as fast.
 .PHONY: sim
 SIMTIME ?= 10m

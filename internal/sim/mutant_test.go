@@ -273,25 +273,28 @@ func TestTheSimulatorCatchesMutantsOfRights(t *testing.T) {
 
 // TestTheSimulatorCatchesMutantsOfCompaction has nodes that compact a topic, and lose what the compaction should have left.
 func TestTheSimulatorCatchesMutantsOfCompaction(t *testing.T) {
-	away := func(r *run) (string, func()) {
-		m := r.pick()
-		m.Kill()
-		time.Sleep(15 * time.Second)
-		return m.Name + " was away for long", m.revive
-	}
-	for name, c := range map[string]struct{ config, anomaly string }{
-		"deletions are forgotten before all replicas know them": {"delete.retention.ms=0", "kept-returned"},
-		"the last value of a key is removed, too":               {"cleanup.policy=compact,delete retention.ms=1000", "kept-lost"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			catch(t, []string{c.anomaly}, func(seed uint64) []string {
-				r := newRun(2*seed, true) // with a compacted topic
-				r.faults, r.careful, r.transactions, r.sharers, r.members, r.counters, r.rights = []fault{away}, true, false, 0, 0, 0, nil
-				r.state.config = append(r.state.config, strings.Fields(c.config)...)
-				return r.run(20 * time.Second)
-			})
+	catch(t, []string{"kept-lost"}, func(seed uint64) []string {
+		return runWithAbsences(seed, "cleanup.policy=compact,delete", "retention.ms=1000")
+	})
+}
+
+// TestAReplicaThatWasAwayMissesNoDeletion purges tombstones at once, while one node after another is away.
+func TestAReplicaThatWasAwayMissesNoDeletion(t *testing.T) {
+	for seed := range uint64(5) {
+		synctest.Test(t, func(t *testing.T) {
+			for _, problem := range runWithAbsences(seed, "delete.retention.ms=0") {
+				t.Errorf("seed %d: %s", seed, problem)
+			}
 		})
 	}
+}
+
+// runWithAbsences returns the problems of a run whose compacted topic has more settings.
+func runWithAbsences(seed uint64, config ...string) []string {
+	r := newRun(2*seed, true) // with a compacted topic
+	r.faults, r.careful, r.transactions, r.sharers, r.members, r.counters, r.rights = []fault{absence}, true, false, 0, 0, 0, nil
+	r.state.config = append(r.state.config, config...)
+	return r.run(20 * time.Second)
 }
 
 // forgetful is a disk on which a broker removes the log of a deleted topic at once, and keeps only its directory.

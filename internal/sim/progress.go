@@ -83,17 +83,25 @@ func (r *run) expectProgress(what string, topics kadm.TopicDetails, down *Machin
 	if len(r.problems) > 0 {
 		return
 	}
-	keys := []string{offsetCommits}
+	lacking := func(p kadm.PartitionDetail, minISR int) bool {
+		left := len(p.Replicas)
+		if slices.Contains(p.Replicas, down.ID) {
+			left--
+		}
+		return left < min(max(minISR, atLeast), len(p.Replicas))
+	}
+	var keys []string
 	for topic, minISR := range map[string]int{r.load.topic: 2, thinTopic: 1} {
 		for _, p := range topics[topic].Partitions {
-			left := len(p.Replicas)
-			if slices.Contains(p.Replicas, down.ID) {
-				left--
-			}
-			if left >= min(max(minISR, atLeast), len(p.Replicas)) {
+			if !lacking(p, minISR) {
 				keys = append(keys, keyOf(topic, p.Partition))
 			}
 		}
+	}
+	// The offsets have only two replicas at first if the third node was late.
+	offsets := topics["__consumer_offsets"].Partitions.Sorted()
+	if !slices.ContainsFunc(offsets, func(p kadm.PartitionDetail) bool { return lacking(p, 2) }) {
+		keys = append(keys, offsetCommits)
 	}
 	began, since := time.Now(), r.load.now()
 	for len(r.load.progress.stalled(keys, since)) > 0 {
