@@ -1,0 +1,259 @@
+package released
+
+import (
+	"archive/zip"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// releases maps each release to its commit.
+var releases = map[string]string{"0.2": "74a86f7", "0.3": "75e7403"}
+
+// endings are the ways in which a recorded node was stopped.
+var endings = map[string]os.Signal{"stopped": syscall.SIGTERM, "killed": os.Kill}
+
+// contentsFile, in an archive beside the log directory, has what the release itself served.
+const contentsFile = "contents.txt"
+
+// TestTheDataOfEachReleaseOpensWhole starts a node on what each release left, and expects to be served what that release served.
+func TestTheDataOfEachReleaseOpensWhole(t *testing.T) {
+	t.Parallel()
+	for release, commit := range releases {
+		for ending, signal := range endings {
+			archive := fmt.Sprintf("testdata/data/%s-%s-%s.zip", release, commit, ending)
+			t.Run(release+"-"+ending, func(t *testing.T) {
+				switch *record {
+				case "":
+					openData(t, archive)
+				case release:
+					recordData(t, archive, signal)
+				}
+			})
+		}
+	}
+}
+
+func openData(t *testing.T, archive string) {
+	p := newProgram(t)
+	files, err := zip.OpenReader(archive)
+	must(t, err)
+	defer files.Close()
+	must(t, os.CopyFS(p.dir, files))
+	want, err := os.ReadFile(filepath.Join(p.dir, contentsFile))
+	must(t, err)
+	for _, when := range []string{"at the first start", "after this version was killed"} {
+		stop := p.start()
+		got := p.contents()
+		for line := range strings.Lines(string(want)) {
+			if i := slices.Index(got, strings.TrimSuffix(line, "\n")); i >= 0 {
+				got = slices.Delete(got, i, i+1)
+			} else {
+				t.Errorf("%s, this is missing: %s", when, line)
+			}
+		}
+		if len(got) > 0 {
+			t.Errorf("%s, there is more: %q", when, got)
+		}
+		stop(os.Kill)
+	}
+	p.start()
+	written, err := p.client().ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("new")}).First()
+	if err != nil || written.Offset != ordersPerPartition {
+		t.Errorf("the next record has offset %d: %v", written.Offset, err)
+	}
+}
+
+func recordData(t *testing.T, archive string, signal os.Signal) {
+	p := newProgram(t)
+	stop := p.start()
+	p.fill()
+	contents := p.contents()
+	stop(signal)
+	p.write(contentsFile, strings.Join(contents, "\n")+"\n")
+	// The ballast only reserves space, and a node creates it again.
+	if err := os.Remove(filepath.Join(p.dir, "data", "klamm.ballast")); !errors.Is(err, os.ErrNotExist) {
+		must(t, err)
+	}
+	must(t, os.MkdirAll(filepath.Dir(archive), 0o755))
+	f, err := os.Create(archive)
+	must(t, err)
+	w := zip.NewWriter(f)
+	must(t, errors.Join(w.AddFS(os.DirFS(p.dir)), w.Close(), f.Close()))
+}
+
+const ordersPerPartition = 50
+
+// fill gives a node some of everything that it can store.
+func (p *program) fill() {
+	t, ctx := p.t, p.t.Context()
+	adm := kadm.NewClient(p.client())
+	for topic, configs := range map[string]map[string]*string{
+		"orders":   {"segment.bytes": new("1048576"), "max.message.bytes": new("2000000")},
+		"users":    {"cleanup.policy": new("compact"), "min.compaction.lag.ms": new("9000000000000")},
+		"payments": {"flush.before.ack": new("false")},
+		"empty":    nil,
+		"deleted":  nil,
+	} {
+		_, err := adm.CreateTopic(ctx, 2, 1, configs, topic)
+		must(t, err)
+	}
+	codecs := []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}
+	for c, codec := range codecs {
+		cl := p.client(kgo.ProducerBatchCompression(codec))
+		for i := range 2 * ordersPerPartition / len(codecs) {
+			size := 200
+			if c == 0 {
+				size = 300_000 // so that the log has several segments
+			}
+			order := &kgo.Record{
+				Topic:     "orders",
+				Partition: int32(i % 2),
+				Value:     fmt.Appendf(nil, "order %d %d%s", c, i, strings.Repeat(" ", size)),
+				Headers:   []kgo.RecordHeader{{Key: "codec", Value: []byte{byte(c)}}},
+			}
+			user := &kgo.Record{Topic: "users", Key: fmt.Append(nil, "user", i%7)}
+			if i%3 > 0 {
+				user.Value = fmt.Append(nil, c, i)
+			}
+			must(t, cl.ProduceSync(ctx, order, user).FirstErr())
+		}
+	}
+	var offsets kadm.Offsets
+	offsets.Add(kadm.Offset{Topic: "orders", At: 5, LeaderEpoch: -1, Metadata: "note"})
+	trimmed, err := adm.DeleteRecords(ctx, offsets)
+	must(t, errors.Join(err, trimmed.Error()))
+	must(t, adm.CommitAllOffsets(ctx, "billing", offsets))
+	must(t, adm.CommitAllOffsets(ctx, "deleted", offsets))
+	_, err = adm.DeleteGroup(ctx, "deleted")
+	must(t, err)
+	_, err = adm.DeleteTopic(ctx, "deleted")
+	must(t, err)
+	if *record == "0.2" {
+		return
+	}
+	cl := p.client(kgo.TransactionalID("payer"))
+	for i := range 4 {
+		must(t, cl.BeginTransaction())
+		must(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "payments", Value: fmt.Append(nil, "payment ", i)}).FirstErr())
+		must(t, cl.EndTransaction(ctx, i%2 == 1))
+	}
+	p.write("password", "correct horse battery")
+	for _, line := range []string{
+		"acl grant alice read topic:orders group:billing",
+		"quota set --user alice --produce 10MB",
+		"user add alice --password file:password",
+		"share seek jobs --topic orders --to 7 --apply",
+		"cluster config --set log.cleaner.backoff.ms=12345",
+	} {
+		_, err := p.run("", strings.Fields(line)...)
+		must(t, err)
+	}
+}
+
+// contents returns a line for everything that a node serves.
+func (p *program) contents() (lines []string) {
+	t, ctx := p.t, p.t.Context()
+	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	adm := kadm.NewClient(p.client())
+	cluster, err := adm.Metadata(ctx)
+	must(t, err)
+	add("cluster %s", cluster.Cluster)
+	cluster.Topics.FilterInternal()
+	for _, topic := range cluster.Topics.Sorted() {
+		add("topic %s %s with %d partitions", topic.Topic, topic.ID, len(topic.Partitions))
+		for _, r := range p.records(adm, topic.Topic) {
+			add("record %s-%d@%d %d %q %q (%d bytes, null: %t) %q", r.Topic, r.Partition, r.Offset, r.Timestamp.UnixMilli(),
+				r.Key, strings.TrimSpace(string(r.Value)), len(r.Value), r.Value == nil, r.Headers)
+		}
+	}
+	topicConfigs, err := adm.DescribeTopicConfigs(ctx, cluster.Topics.Names()...)
+	must(t, err)
+	brokerConfigs, err := adm.DescribeBrokerConfigs(ctx)
+	must(t, err)
+	for _, resource := range append(topicConfigs, brokerConfigs...) {
+		for _, c := range resource.Configs {
+			if source := c.Source.String(); source == "DYNAMIC_TOPIC_CONFIG" || resource.Name == "" {
+				add("config of %q: %s=%s", resource.Name, c.Key, c.MaybeValue())
+			}
+		}
+	}
+	for _, group := range []string{"billing", "deleted"} {
+		offsets, err := adm.FetchOffsets(ctx, group)
+		if !errors.Is(err, kerr.GroupIDNotFound) {
+			must(t, err)
+		}
+		for _, o := range offsets.Sorted() {
+			add("offset of %s in %s-%d: %d %q", group, o.Topic, o.Partition, o.At, o.Metadata)
+		}
+	}
+	if *record == "0.2" {
+		return lines
+	}
+	for _, line := range []string{
+		"acl list -o template={{.principal}},{{.operation}},{{.permission}},{{.resource}}",
+		"quota list -o name",
+		"user list -o name",
+		"txn list -o name",
+		"share list -o name",
+	} {
+		out, err := p.run("", append(strings.Fields(line), "--timeout=5m")...)
+		must(t, err)
+		for item := range strings.Lines(out) {
+			add("%s %s", strings.Fields(line)[0], strings.TrimSpace(item))
+		}
+	}
+	return lines
+}
+
+// records returns the committed records of a topic.
+func (p *program) records(adm *kadm.Client, topic string) (all []*kgo.Record) {
+	ctx, cancel := context.WithCancel(p.t.Context())
+	defer cancel()
+	ends, err := adm.ListEndOffsets(ctx, topic)
+	must(p.t, errors.Join(err, ends.Error()))
+	left := map[int32]int64{}
+	ends.Each(func(end kadm.ListedOffset) {
+		if end.Offset > 0 {
+			left[end.Partition] = end.Offset
+		}
+	})
+	cl := p.client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	for len(left) > 0 {
+		fetches := cl.PollFetches(ctx)
+		must(p.t, fetches.Err())
+		fetches.EachRecord(func(r *kgo.Record) {
+			if !r.Attrs.IsControl() {
+				all = append(all, r)
+			}
+			if r.Offset+1 >= left[r.Partition] {
+				delete(left, r.Partition)
+			}
+		})
+	}
+	return all
+}
+
+func (p *program) client(opts ...kgo.Opt) *kgo.Client {
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(p.broker), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))...)
+	must(p.t, err)
+	p.t.Cleanup(cl.Close)
+	return cl
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
