@@ -9,7 +9,7 @@ import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.*;
 
-/** The checks of ./new-clients for the Java client. Prints a line "ok NAME" or "FAIL NAME: why" for each. The arguments are the client's version and its log file. */
+/** The checks of ./suite for the Java client. Prints a line "ok NAME" or "FAIL NAME: why" for each. The arguments are the client's version and its log file. */
 public class NewClient {
   interface Check { void run() throws Exception; }
 

@@ -1,4 +1,4 @@
-module github.com/klamm/klamm/interop/kerberos.shim
+module github.com/klamm/klamm/interop/logins/kerberos.shim
 
 go 1.26.0
 

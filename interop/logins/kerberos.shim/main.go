@@ -1,4 +1,4 @@
-// Command kerberos.shim is the login of ../logins with Kerberos for franz-go: it writes a record and prints "ok franz-go/GSSAPI".
+// Command kerberos.shim is the login of ../suite with Kerberos for franz-go: it writes a record and prints "ok franz-go/GSSAPI".
 package main
 
 import (

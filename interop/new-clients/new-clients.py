@@ -1,4 +1,4 @@
-"""The cells of ./new-clients for one Python client: one line `ok NAME` or `FAIL NAME: why` each."""
+"""The cells of ./suite for one Python client: one line `ok NAME` or `FAIL NAME: why` each."""
 import asyncio
 import json
 import logging

@@ -1,4 +1,4 @@
-"""The logins of ./logins for one Python client: one line `ok NAME` or `FAIL NAME: why` each."""
+"""The logins of ./suite for one Python client: one line `ok NAME` or `FAIL NAME: why` each."""
 import os
 import sys
 import uuid

@@ -8,7 +8,7 @@ import org.apache.kafka.common.errors.*;
 import org.apache.kafka.common.security.token.delegation.DelegationToken;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** The logins of ./logins for the Java client. Prints a line "ok NAME" or "FAIL NAME: why" for each. */
+/** The logins of ./suite for the Java client. Prints a line "ok NAME" or "FAIL NAME: why" for each. */
 public class Logins {
   static final String security = "org.apache.kafka.common.security.";
 

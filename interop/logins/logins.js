@@ -1,4 +1,4 @@
-// The logins of ./logins for kafkajs: one line "ok NAME" or "FAIL NAME: why" each.
+// The logins of ./suite for kafkajs: one line "ok NAME" or "FAIL NAME: why" each.
 const { Kafka, logLevel } = require('kafkajs')
 const fs = require('fs')
 const token = fs.readFileSync('token', 'utf8')
