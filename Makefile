@@ -10,11 +10,9 @@ PAIRS ?= 10
 
 .PHONY: build test race interop nemesis bench fuzz lint cross release
 
-# Packages that the broker does not need to handle requests are compiled without inlining. This makes the binary 10 % smaller.
-COLD = cel.dev/... github.com/antlr4-go/... github.com/twmb/franz-go/pkg/kmsg github.com/twmb/franz-go/pkg/kadm google.golang.org/protobuf/... go.yaml.in/... go.etcd.io/... github.com/spf13/... encoding/json text/... github.com/prometheus/common/... github.com/jcmturner/... github.com/go-jose/... $(addprefix github.com/klamm/klamm/internal/,cli/... node quorum controller bootstrap detector auth telemetry)
 OUT ?= klamm
 build:
-	CGO_ENABLED=0 $(GO) build -trimpath $(foreach p,$(COLD),-gcflags='$(p)=-l') -ldflags '-s -w' -o $(OUT) ./cmd/klamm
+	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o $(OUT) ./cmd/klamm
 
 test:
 	CGO_ENABLED=0 $(GO) test -p $(PARALLEL) $(TESTFLAGS) ./...
