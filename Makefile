@@ -56,12 +56,12 @@ long: crash race
 
 # The full crash test of the log: a million crash points, about seven minutes on two idle cores. SEED=N continues where another run ended.
 crash:
-	$(GO) test -v ./internal/commitlog -run CrashPoints -crash.points=1000000 -crash.seed=$(SEED) -timeout 0
+	$(GO) test -v ./internal/storage/commitlog -run CrashPoints -crash.points=1000000 -crash.seed=$(SEED) -timeout 0
 
 # Clusters under random faults in virtual time: `make sim SIMTIME=100h SEED=1`. It ends at the first failure, and says where the history is.
-# SIMFLAGS=-faults=oldCopy,absence chooses among the faults in internal/sim/operator.go.
+# SIMFLAGS=-faults=oldCopy,absence chooses among the faults in internal/testing/sim/operator.go.
 # SIMFLAGS=-plain leaves out transactions, share groups and streams groups, and is three times as fast.
 .PHONY: sim
 SIMTIME ?= 10m
 sim:
-	CGO_ENABLED=0 $(GO) test -tags synctests ./internal/sim -v -count=1 -timeout 0 -simtime $(SIMTIME) -seed $(SEED) $(SIMFLAGS)
+	CGO_ENABLED=0 $(GO) test -tags synctests ./internal/testing/sim -v -count=1 -timeout 0 -simtime $(SIMTIME) -seed $(SEED) $(SIMFLAGS)

@@ -21,9 +21,9 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/klamm/klamm/internal/faults"
-	"github.com/klamm/klamm/internal/memnet"
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/faults"
+	"github.com/klamm/klamm/internal/node/memnet"
 )
 
 // Broker is a running broker. It forms a cluster by itself. Its methods are safe for concurrent use.

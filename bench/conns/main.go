@@ -28,7 +28,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/klamm/klamm/internal/scram"
+	"github.com/klamm/klamm/internal/security/scram"
 )
 
 // The APIs that are used, each in a version without tagged fields.

@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/klamm/klamm/internal/acl"
 	"github.com/klamm/klamm/internal/cli/transcript"
+	"github.com/klamm/klamm/internal/security/acl"
 )
 
 // updatePages makes TestPagesAreTrue write the output of the commands into the pages instead of comparing it.

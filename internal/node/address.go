@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/klamm/klamm/internal/metadata"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // lookupTimeout is how long it may take to look up the name of another node.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/klamm/klamm/internal/server"
+	"github.com/klamm/klamm/internal/broker/server"
 )
 
 // routed is a UDP connection that only knows its two addresses.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/klamm/klamm/internal/memnet"
+	"github.com/klamm/klamm/internal/node/memnet"
 )
 
 func TestTheAdminListenerHasEndedWhenItsPagesHave(t *testing.T) {

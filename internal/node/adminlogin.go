@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/klamm/klamm/internal/auth"
-	"github.com/klamm/klamm/internal/config"
-	"github.com/klamm/klamm/internal/sasl"
-	"github.com/klamm/klamm/internal/scram"
+	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/security/sasl"
+	"github.com/klamm/klamm/internal/security/scram"
 )
 
 // adminName is the name under which the admin listener has settings of its own, such as listener.name.admin.ssl.keystore.location.

@@ -20,10 +20,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/acl"
-	"github.com/klamm/klamm/internal/disk"
 	"github.com/klamm/klamm/internal/node"
-	"github.com/klamm/klamm/internal/scram"
+	"github.com/klamm/klamm/internal/security/acl"
+	"github.com/klamm/klamm/internal/security/scram"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // selfSigned writes a private key and a certificate of its own for a name, and returns the file.

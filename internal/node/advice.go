@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/klamm/klamm/internal/bootstrap"
+	"github.com/klamm/klamm/internal/cluster/bootstrap"
 )
 
 // Advice returns what is probably a mistake in the configuration of a node that belongs to a cluster, although the node starts with

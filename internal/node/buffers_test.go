@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/klamm/klamm/internal/disk"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // Case 53 of the failure catalogue (CVE-2026-35554): a buffer is not used again while a request that was abandoned still needs it, or

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/klamm/klamm/internal/rpc"
+	"github.com/klamm/klamm/internal/broker/rpc"
 )
 
 func TestRareLibrariesAreCountedTogether(t *testing.T) {

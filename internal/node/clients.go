@@ -10,9 +10,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/klamm/klamm/internal/rpc"
-	"github.com/klamm/klamm/internal/server"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/broker/rpc"
+	"github.com/klamm/klamm/internal/broker/server"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // mostLibraries is the maximum number of library versions that klamm_clients lists.

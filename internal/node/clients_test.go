@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/klamm/klamm/internal/code"
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/protocol/code"
 )
 
 // start runs a node on a directory of its own and returns the address for clients.
@@ -103,7 +103,7 @@ func refusedToken(e int16, err error) error {
 }
 
 // clientCalls is one call of every API that is served, by franz-go, in an order in
-// which each finds what it needs. internal/tidy checks that no API is missing.
+// which each finds what it needs. internal/testing/tidy checks that no API is missing.
 var clientCalls = []struct {
 	api  string
 	call func(ctx context.Context, s *session) error

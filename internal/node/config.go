@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/klamm/klamm/internal/auth"
-	"github.com/klamm/klamm/internal/bootstrap"
-	"github.com/klamm/klamm/internal/config"
-	"github.com/klamm/klamm/internal/sasl"
+	"github.com/klamm/klamm/internal/cluster/bootstrap"
+	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/security/sasl"
 )
 
 // The defaults of a node.

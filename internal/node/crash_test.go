@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/disk"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // place is where a record lies.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/klamm/klamm/internal/controller"
-	"github.com/klamm/klamm/internal/metadata"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // TestANodeNeedsNoDescriptorForEachPartition writes to more partitions than the process may have open files, while

@@ -2,7 +2,7 @@
 
 package node
 
-import "github.com/klamm/klamm/internal/disk"
+import "github.com/klamm/klamm/internal/storage/disk"
 
 // device is only known on Unix.
 func device(disk.FS, string) uint64 { return 0 }

@@ -5,7 +5,7 @@ package node
 import (
 	"syscall"
 
-	"github.com/klamm/klamm/internal/disk"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // device returns the number of the file system that a path is on, or 0 if it is not known.

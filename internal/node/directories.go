@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/config"
-	"github.com/klamm/klamm/internal/controller"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // assignDirectories tells the controller in which log directories this broker has put its replicas (KIP-858). With one

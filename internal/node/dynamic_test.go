@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/config"
-	"github.com/klamm/klamm/internal/disk"
-	"github.com/klamm/klamm/internal/metadata"
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // other returns an allowed value of a key that differs from the default.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/klamm/klamm/internal/controller"
-	"github.com/klamm/klamm/internal/txn"
+	"github.com/klamm/klamm/internal/broker/txn"
+	"github.com/klamm/klamm/internal/cluster/controller"
 )
 
 // InForce describes what the running node obeys at this moment of all that may change while it runs: what

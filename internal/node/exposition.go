@@ -13,10 +13,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 
-	"github.com/klamm/klamm/internal/commitlog"
-	"github.com/klamm/klamm/internal/metadata"
-	"github.com/klamm/klamm/internal/replica"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/broker/replica"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
 // The admin listener serves metrics on two pages:

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/klamm/klamm/internal/disk"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // watched is a node in memory with its admin listener.

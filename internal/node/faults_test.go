@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/klamm/klamm/internal/api"
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/disk"
-	"github.com/klamm/klamm/internal/faults"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/broker/api"
+	"github.com/klamm/klamm/internal/node/faults"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // faulty starts a node in memory that has faults.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/klamm/klamm/internal/metadata"
+	"github.com/klamm/klamm/internal/protocol/metadata"
 )
 
 // fences end requests to brokers that the cluster has given up. Such a broker may hang and never answer, while others lead what it led

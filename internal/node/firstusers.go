@@ -8,11 +8,11 @@ import (
 	"path"
 	"strings"
 
-	"github.com/klamm/klamm/internal/controller"
-	"github.com/klamm/klamm/internal/disk"
-	"github.com/klamm/klamm/internal/metadata"
-	"github.com/klamm/klamm/internal/scram"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/security/scram"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // firstUsers is the file with the users that the active controller of a new cluster creates before anything else. Format leaves it in

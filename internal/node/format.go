@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/klamm/klamm/internal/commitlog"
+	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
 // Formatted describes a directory that Format has prepared.

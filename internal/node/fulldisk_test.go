@@ -3,7 +3,7 @@ package node_test
 import (
 	"testing"
 
-	"github.com/klamm/klamm/internal/disk"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // The ballast that a log directory keeps for a full disk serves a start too, and comes back.

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 func joinRequest(group, member string) *wire.JoinGroupRequest {

@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/feed"
-	"github.com/klamm/klamm/internal/metadata"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/cluster/feed"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // handoverWait is how long the response to a preferred election waits for the leaders to hand over.

@@ -16,11 +16,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/disk"
 	"github.com/klamm/klamm/internal/node"
-	"github.com/klamm/klamm/internal/record"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // patience is how long a test waits for what has to come. It is long enough for a machine that is busy with

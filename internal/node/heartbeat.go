@@ -8,11 +8,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/controller"
-	"github.com/klamm/klamm/internal/metadata"
-	"github.com/klamm/klamm/internal/quorum"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/cluster/quorum"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/klamm/klamm/internal/disk"
-	"github.com/klamm/klamm/internal/rpc"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/broker/rpc"
+	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // Host is the machine that a node runs on, or a substitute for it.

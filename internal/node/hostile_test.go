@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/klamm/klamm/internal/wire"
-	"github.com/klamm/klamm/internal/wire/hostile"
+	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/protocol/wire/hostile"
 )
 
 // healthy produces and fetches on one connection until its context ends, and fails

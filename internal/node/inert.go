@@ -1,6 +1,6 @@
 package node
 
-import "github.com/klamm/klamm/internal/config"
+import "github.com/klamm/klamm/internal/protocol/config"
 
 // The reasons why keys have no effect, as they follow "it has no effect:" in messages.
 const (

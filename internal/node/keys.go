@@ -1,22 +1,22 @@
 package node
 
 import (
-	"github.com/klamm/klamm/internal/acl"
-	"github.com/klamm/klamm/internal/api"
-	"github.com/klamm/klamm/internal/auth"
-	"github.com/klamm/klamm/internal/commitlog"
-	"github.com/klamm/klamm/internal/config"
-	"github.com/klamm/klamm/internal/controller"
-	"github.com/klamm/klamm/internal/coordinator"
-	"github.com/klamm/klamm/internal/delivery"
-	"github.com/klamm/klamm/internal/group"
-	"github.com/klamm/klamm/internal/quorum"
-	"github.com/klamm/klamm/internal/replica"
-	"github.com/klamm/klamm/internal/sasl"
-	"github.com/klamm/klamm/internal/server"
-	"github.com/klamm/klamm/internal/sharestate"
-	"github.com/klamm/klamm/internal/telemetry"
-	"github.com/klamm/klamm/internal/txn"
+	"github.com/klamm/klamm/internal/broker/api"
+	"github.com/klamm/klamm/internal/broker/coordinator"
+	"github.com/klamm/klamm/internal/broker/delivery"
+	"github.com/klamm/klamm/internal/broker/group"
+	"github.com/klamm/klamm/internal/broker/replica"
+	"github.com/klamm/klamm/internal/broker/server"
+	"github.com/klamm/klamm/internal/broker/sharestate"
+	"github.com/klamm/klamm/internal/broker/telemetry"
+	"github.com/klamm/klamm/internal/broker/txn"
+	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/cluster/quorum"
+	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/security/acl"
+	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/security/sasl"
+	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
 // Keys returns all configuration keys: those that a package of Klamm obeys, and all others that Apache Kafka

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/klamm/klamm/internal/group"
-	"github.com/klamm/klamm/internal/replica"
+	"github.com/klamm/klamm/internal/broker/group"
+	"github.com/klamm/klamm/internal/broker/replica"
 )
 
 // The limits of a survey.

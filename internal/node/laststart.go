@@ -7,9 +7,9 @@ import (
 	"io/fs"
 	"path"
 
-	"github.com/klamm/klamm/internal/disk"
-	"github.com/klamm/klamm/internal/metadata"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // lastStartFile is the file in the directory of the metadata log that holds a lastStart.

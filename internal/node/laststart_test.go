@@ -3,9 +3,9 @@ package node
 import (
 	"testing"
 
-	"github.com/klamm/klamm/internal/disk"
-	"github.com/klamm/klamm/internal/metadata"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 func TestReplicaStatus(t *testing.T) {

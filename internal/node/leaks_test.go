@@ -5,8 +5,8 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/klamm/klamm/internal/auth"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // A user without permissions for topics, or for groups and transactions, gets the same answer whether the resource exists or not.

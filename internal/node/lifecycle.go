@@ -12,11 +12,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/controller"
-	"github.com/klamm/klamm/internal/disk"
-	"github.com/klamm/klamm/internal/metadata"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // cleanStop is the file that a clean stop leaves in the directory of the metadata log.

@@ -3,7 +3,7 @@ package node
 import (
 	"testing"
 
-	"github.com/klamm/klamm/internal/disk"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // KAFKA-10471: once a node starts, the proof of its last clean stop must be gone for good.

@@ -14,14 +14,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/controller"
-	"github.com/klamm/klamm/internal/memnet"
-	"github.com/klamm/klamm/internal/peer"
-	"github.com/klamm/klamm/internal/quorum"
-	"github.com/klamm/klamm/internal/rpc"
-	"github.com/klamm/klamm/internal/server"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/broker/rpc"
+	"github.com/klamm/klamm/internal/broker/server"
+	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/cluster/peer"
+	"github.com/klamm/klamm/internal/cluster/quorum"
+	"github.com/klamm/klamm/internal/node/memnet"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // voting is a quorum without logs: whoever is set leads. Its voters are 1, 2 and 3.

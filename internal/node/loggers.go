@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/klamm/klamm/internal/api"
+	"github.com/klamm/klamm/internal/broker/api"
 )
 
 // levels are Kafka's names for log levels, with the levels that they stand for. The least verbose comes first.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // The type of resource that stands for a broker's loggers, and what may be done to one.

@@ -10,11 +10,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/klamm/klamm/internal/auth"
-	"github.com/klamm/klamm/internal/config"
-	"github.com/klamm/klamm/internal/controller"
-	"github.com/klamm/klamm/internal/sasl"
-	"github.com/klamm/klamm/internal/scram"
+	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/security/sasl"
+	"github.com/klamm/klamm/internal/security/scram"
 )
 
 // ofListener reports whether a key can have another value for a single listener (listener.name.NAME.KEY).

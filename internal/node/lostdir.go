@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/klamm/klamm/internal/commitlog"
+	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
 // markText is for people who find a mark and wonder what it is.

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/klamm/klamm/internal/disk"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // mounted is a disk with another one mounted at /srv.

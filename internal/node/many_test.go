@@ -3,7 +3,7 @@ package node_test
 import (
 	"testing"
 
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // TestARequestThatNamesTooMuchIsRefused sends a few hundred kilobytes whose answer would take a hundred times as much.

@@ -10,15 +10,15 @@ import (
 	"sync"
 	"time"
 
-	"github.com/klamm/klamm/internal/bootstrap"
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/commitlog"
-	"github.com/klamm/klamm/internal/controller"
-	"github.com/klamm/klamm/internal/detector"
-	"github.com/klamm/klamm/internal/metadata"
-	"github.com/klamm/klamm/internal/quorum"
-	"github.com/klamm/klamm/internal/rpc"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/broker/rpc"
+	"github.com/klamm/klamm/internal/cluster/bootstrap"
+	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/cluster/detector"
+	"github.com/klamm/klamm/internal/cluster/quorum"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
 // hasMetadata reports whether the directory of the metadata log has any of the cluster's metadata.

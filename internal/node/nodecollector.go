@@ -12,8 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
-	"github.com/klamm/klamm/internal/commitlog"
-	"github.com/klamm/klamm/internal/metadata"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
 // nodeCollector has the metrics of the node as a whole: its state, log directories and process, and those of the

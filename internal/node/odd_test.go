@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/klamm/klamm/internal/api"
-	"github.com/klamm/klamm/internal/wire/hostile"
+	"github.com/klamm/klamm/internal/broker/api"
+	"github.com/klamm/klamm/internal/protocol/wire/hostile"
 )
 
 // Client ids, names and commit metadata that are not UTF-8, and bytes after the last field, get an answer from every

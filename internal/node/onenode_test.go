@@ -3,7 +3,7 @@ package node_test
 import (
 	"testing"
 
-	"github.com/klamm/klamm/internal/disk"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // Kafka's own defaults work on a single node, three copies of the offsets' topic among them.

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/klamm/klamm/internal/commitlog"
-	"github.com/klamm/klamm/internal/disk"
+	"github.com/klamm/klamm/internal/storage/commitlog"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/klamm/klamm/internal/commitlog"
-	"github.com/klamm/klamm/internal/disk"
-	"github.com/klamm/klamm/internal/record"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // probedFS calls open before a probe opens its file.

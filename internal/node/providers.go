@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/config"
+	"github.com/klamm/klamm/internal/protocol/config"
 )
 
 // keyProviders is the key with the names of the providers. Others that begin with it say what they are.

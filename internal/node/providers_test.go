@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/klamm/klamm/internal/config"
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/protocol/config"
 )
 
 func TestSecretsCanBeInOtherPlacesThanTheConfigurationFile(t *testing.T) {

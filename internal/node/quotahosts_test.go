@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/klamm/klamm/internal/metadata"
-	"github.com/klamm/klamm/internal/quota"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/security/quota"
 )
 
 // TestQuotasOfHostsHoldUpNothing gives a host a quota while no name can be looked up.

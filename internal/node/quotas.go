@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/klamm/klamm/internal/api"
-	"github.com/klamm/klamm/internal/metadata"
-	"github.com/klamm/klamm/internal/quota"
+	"github.com/klamm/klamm/internal/broker/api"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/security/quota"
 )
 
 // lookupPatience is how long the addresses of a host with a quota may take to look up.

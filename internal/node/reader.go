@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/klamm/klamm/internal/acl"
-	"github.com/klamm/klamm/internal/auth"
-	"github.com/klamm/klamm/internal/config"
+	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/security/acl"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // Source is what Read makes a Config of.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/klamm/klamm/internal/bootstrap"
-	"github.com/klamm/klamm/internal/mutate"
+	"github.com/klamm/klamm/internal/cluster/bootstrap"
+	"github.com/klamm/klamm/internal/testing/mutate"
 )
 
 func TestParsePropertiesAsJavaDoes(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/klamm/klamm/internal/disk"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // readyz returns the status and the text of /readyz.

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/controller"
-	"github.com/klamm/klamm/internal/feed"
-	"github.com/klamm/klamm/internal/metadata"
-	"github.com/klamm/klamm/internal/server"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/broker/server"
+	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/cluster/feed"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // newer is the controller of a cluster with a later release, whose metadata is image.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/klamm/klamm/internal/auth"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 const (

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/commitlog"
-	"github.com/klamm/klamm/internal/disk"
-	"github.com/klamm/klamm/internal/record"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/storage/commitlog"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // commit notes an offset of partition 0 for a group without members.

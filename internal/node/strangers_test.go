@@ -19,10 +19,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/record"
-	"github.com/klamm/klamm/internal/wire"
-	"github.com/klamm/klamm/internal/wire/hostile"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/protocol/wire/hostile"
 )
 
 // guarded is a node where clients have to log in. admin may do everything, and mallory nothing.

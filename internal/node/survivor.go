@@ -6,9 +6,9 @@ import (
 	"path"
 	"time"
 
-	"github.com/klamm/klamm/internal/commitlog"
-	"github.com/klamm/klamm/internal/controller"
-	"github.com/klamm/klamm/internal/quorum"
+	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/cluster/quorum"
+	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
 // Survivor is a stopped controller of a cluster that has lost the majority of its voters for good. It can become the

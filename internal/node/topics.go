@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // Topic is a topic to create.

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/record"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 func TestADeletedTopicIsGoneAtOnce(t *testing.T) {

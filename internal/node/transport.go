@@ -14,11 +14,11 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/metadata"
-	"github.com/klamm/klamm/internal/peer"
-	"github.com/klamm/klamm/internal/quorum"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/cluster/peer"
+	"github.com/klamm/klamm/internal/cluster/quorum"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 const (

@@ -14,13 +14,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/klamm/klamm/internal/memnet"
-	"github.com/klamm/klamm/internal/metadata"
-	"github.com/klamm/klamm/internal/peer"
-	"github.com/klamm/klamm/internal/quorum"
-	"github.com/klamm/klamm/internal/rpc"
-	"github.com/klamm/klamm/internal/server"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/broker/rpc"
+	"github.com/klamm/klamm/internal/broker/server"
+	"github.com/klamm/klamm/internal/cluster/peer"
+	"github.com/klamm/klamm/internal/cluster/quorum"
+	"github.com/klamm/klamm/internal/node/memnet"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // voterAt returns voter n, which is reached at the address n:1.

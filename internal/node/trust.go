@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/klamm/klamm/internal/auth"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // trusted returns who is a node of the cluster: the principals in super.users, and without TLS whoever connects to a

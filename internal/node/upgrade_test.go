@@ -11,7 +11,7 @@ func TestANodeStartsOnTheDataOfVersion02(t *testing.T) {
 	for _, how := range []string{"clean", "killed"} {
 		t.Run(how, func(t *testing.T) {
 			dir := t.TempDir()
-			if err := os.CopyFS(dir, os.DirFS("../commitlog/testdata/0.2/"+how)); err != nil {
+			if err := os.CopyFS(dir, os.DirFS("../storage/commitlog/testdata/0.2/"+how)); err != nil {
 				t.Fatal(err)
 			}
 			n := boot(t, plan{dir: dir, overrides: []string{"offsets.topic.num.partitions=1"}})

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/klamm/klamm/internal/bootstrap"
-	"github.com/klamm/klamm/internal/config"
+	"github.com/klamm/klamm/internal/cluster/bootstrap"
+	"github.com/klamm/klamm/internal/protocol/config"
 )
 
 // voters sets where the node finds its cluster.

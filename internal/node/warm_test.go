@@ -7,7 +7,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // TestWarmProduceAndFetchAllocateNothing sends the same frames over and over to a

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // patience is how long an answer may take.

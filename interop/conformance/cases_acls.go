@@ -3,7 +3,7 @@ package main
 import (
 	"slices"
 
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // The codes of ACLs.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // own keeps the elements of an answer that this run made: brokers that keep their data have others too.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/record"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // keyed makes a batch of records. Each is written key=value, and a tombstone as key alone. They begin ms after the time of day.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // describe asks for configs. Which keys of a broker there are is told by a case of its own.

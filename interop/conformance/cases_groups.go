@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // join joins a group and waits; a member without an id first asks for one where the version wants that. The

@@ -6,8 +6,8 @@ import (
 	"hash/crc32"
 	"strings"
 
-	"github.com/klamm/klamm/internal/record"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // to is one partition's records in a Produce request.

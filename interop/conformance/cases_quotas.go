@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // quota sets quotas of one entity. Its name is a list of types and names, where nil means the default.

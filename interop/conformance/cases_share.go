@@ -3,8 +3,8 @@ package main
 import (
 	"fmt"
 
-	"github.com/klamm/klamm/internal/record"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // shareMember is a member of a share group that has its assignment.

@@ -3,7 +3,7 @@ package main
 import (
 	"fmt"
 
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // streamsMember is a member of a streams group.

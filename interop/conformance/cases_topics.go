@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // settleAuto waits for a topic that was made by being asked for.

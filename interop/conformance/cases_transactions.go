@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/record"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // later are the errors after which a client asks again: how often they come depends on the broker's speed.

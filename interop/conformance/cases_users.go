@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 func userCases() []kase {

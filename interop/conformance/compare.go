@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/record"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // field is one value of an answer by its path, masked.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // o is a message's fields by name, a an array: what is not named keeps its default.

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/klamm/klamm/internal/code"
-	"github.com/klamm/klamm/internal/record"
-	"github.com/klamm/klamm/internal/wire"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 // kase is a row of the table: a name, and what is asked in order.

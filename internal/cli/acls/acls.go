@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/acl"
-	"github.com/klamm/klamm/internal/auth"
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/security/acl"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // Noun returns klamm acl.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/acl"
-	"github.com/klamm/klamm/internal/auth"
+	"github.com/klamm/klamm/internal/security/acl"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // operationNames returns the names of all operations that an entry can have.

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/acl"
+	"github.com/klamm/klamm/internal/security/acl"
 )
 
 // Filter finds entries.

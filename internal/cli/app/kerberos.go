@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	logins "github.com/klamm/klamm/internal/sasl"
+	logins "github.com/klamm/klamm/internal/security/sasl"
 )
 
 // kerberos logs in to brokers with Kerberos tickets. It is a sasl.Mechanism.

@@ -18,7 +18,7 @@ import (
 	saslplain "github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	logins "github.com/klamm/klamm/internal/sasl"
+	logins "github.com/klamm/klamm/internal/security/sasl"
 )
 
 // connection is the result of client properties: how to connect to brokers.

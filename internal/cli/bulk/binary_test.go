@@ -9,7 +9,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/klamm/klamm/internal/mutate"
+	"github.com/klamm/klamm/internal/testing/mutate"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"

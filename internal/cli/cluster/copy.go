@@ -15,11 +15,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/acl"
 	"github.com/klamm/klamm/internal/cli/acls"
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/quota"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/security/acl"
 )
 
 // copyCluster returns klamm cluster copy.

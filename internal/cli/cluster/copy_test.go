@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/klamm/klamm/internal/acl"
 	"github.com/klamm/klamm/internal/cli/acls"
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
@@ -14,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/records"
 	"github.com/klamm/klamm/internal/cli/topic"
 	"github.com/klamm/klamm/internal/cli/user"
+	"github.com/klamm/klamm/internal/security/acl"
 )
 
 func TestCopyBringsEverythingButRecordsToAnotherCluster(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/disk"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // The limits of the disk measurement.

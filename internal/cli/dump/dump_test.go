@@ -13,7 +13,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
-	"github.com/klamm/klamm/internal/record"
+	"github.com/klamm/klamm/internal/protocol/record"
 )
 
 // klammDump runs klamm log dump.

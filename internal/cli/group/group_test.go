@@ -15,7 +15,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
-	"github.com/klamm/klamm/internal/mutate"
+	"github.com/klamm/klamm/internal/testing/mutate"
 )
 
 // nouns is the tree that these tests run.

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/acl"
-	"github.com/klamm/klamm/internal/auth"
 	"github.com/klamm/klamm/internal/cli/acls"
+	"github.com/klamm/klamm/internal/security/acl"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // aclsTool shows and changes access control lists.

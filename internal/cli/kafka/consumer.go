@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/config"
+	"github.com/klamm/klamm/internal/protocol/config"
 )
 
 // consoleConsumerTool prints records.

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/record"
+	"github.com/klamm/klamm/internal/protocol/record"
 )
 
 // decoder returns a record's key and value as text, or nil for one that is missing.

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/klamm/klamm/internal/cli/dump"
-	"github.com/klamm/klamm/internal/record"
+	"github.com/klamm/klamm/internal/protocol/record"
 )
 
 // dumpLogTool shows what is in the files of a log.

@@ -22,9 +22,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/acl"
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
+	"github.com/klamm/klamm/internal/security/acl"
 )
 
 // casesDir has the command lines, in cases and cluster-cases, and the output of Java's tools for them, in golden.txtar and cluster.txtar.

@@ -16,9 +16,9 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
-	"github.com/klamm/klamm/internal/config"
-	"github.com/klamm/klamm/internal/mutate"
-	"github.com/klamm/klamm/internal/record"
+	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/testing/mutate"
 )
 
 // runTool runs one command line with an environment, and returns its result.

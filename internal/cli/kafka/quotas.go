@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/config"
+	"github.com/klamm/klamm/internal/protocol/config"
 )
 
 // scramMechanisms are the keys for credentials in a user's configuration.

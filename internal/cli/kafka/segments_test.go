@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/record"
+	"github.com/klamm/klamm/internal/protocol/record"
 )
 
 // segments writes log files to a directory: batches of every kind, messages in the old formats, records of

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/klamm/klamm/internal/acl"
 	"github.com/klamm/klamm/internal/cli/apptest"
 	"github.com/klamm/klamm/internal/node"
-	"github.com/klamm/klamm/internal/scram"
+	"github.com/klamm/klamm/internal/security/acl"
+	"github.com/klamm/klamm/internal/security/scram"
 )
 
 // lines returns the lines of a text.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/secure"
-	"github.com/klamm/klamm/internal/config"
+	"github.com/klamm/klamm/internal/protocol/config"
 )
 
 // section is a part of an initial server.properties.

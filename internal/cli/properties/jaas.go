@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/config"
-	"github.com/klamm/klamm/internal/sasl"
+	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/security/sasl"
 )
 
 // jaasPart matches what a JAAS file consists of. Quoted texts and comments can contain any of the others.

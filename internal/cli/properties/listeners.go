@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/config"
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/protocol/config"
 )
 
 // rewrite is a new value for a key of the old file, or for one that it lacks.

@@ -9,11 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/klamm/klamm/internal/acl"
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/run"
-	"github.com/klamm/klamm/internal/config"
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/security/acl"
 )
 
 // farewell says why a key that Kafka has removed is not needed.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/run"
-	"github.com/klamm/klamm/internal/config"
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/protocol/config"
 )
 
 // Noun returns klamm config.

@@ -21,8 +21,8 @@ import (
 	"github.com/klamm/klamm/internal/cli/dump"
 	"github.com/klamm/klamm/internal/cli/run"
 	"github.com/klamm/klamm/internal/node"
-	"github.com/klamm/klamm/internal/record"
-	"github.com/klamm/klamm/internal/scram"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/security/scram"
 )
 
 // users returns klamm config users.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/klamm/klamm/internal/mutate"
+	"github.com/klamm/klamm/internal/testing/mutate"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"

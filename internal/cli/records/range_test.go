@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/mutate"
+	"github.com/klamm/klamm/internal/testing/mutate"
 )
 
 // at resolves a range for a partition that has the offsets 100 to 199, in which every time lookup gives from and to.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/node"
-	"github.com/klamm/klamm/internal/scram"
+	"github.com/klamm/klamm/internal/security/scram"
 )
 
 // Format returns klamm format, which prepares data directories with ids of the user's choice.

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
-	"github.com/klamm/klamm/internal/disk"
+	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // limitMemory has the collector work harder before this process takes more than three quarters of the memory

@@ -18,9 +18,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/klamm/klamm/internal/acl"
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/scram"
+	"github.com/klamm/klamm/internal/security/acl"
+	"github.com/klamm/klamm/internal/security/scram"
 )
 
 // DefaultDir is the directory of klamm init --secure and klamm dev --secure, in the working directory.

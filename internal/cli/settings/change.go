@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/config"
+	"github.com/klamm/klamm/internal/protocol/config"
 )
 
 // Flags holds the flags of a command that changes configuration: --set, --unset, --append and --subtract.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
-	"github.com/klamm/klamm/internal/record"
+	"github.com/klamm/klamm/internal/protocol/record"
 )
 
 // strand writes a record of a transaction that its coordinator does not have, as clients before Kafka 4.0 can if the broker does

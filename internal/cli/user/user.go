@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/scram"
+	"github.com/klamm/klamm/internal/security/scram"
 )
 
 // Noun returns klamm user.

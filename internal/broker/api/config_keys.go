@@ -1,0 +1,12 @@
+package api
+
+import (
+	"slices"
+
+	"github.com/klamm/klamm/internal/protocol/config"
+)
+
+// ConfigKeys returns the configuration keys of this package.
+func ConfigKeys() []config.Key {
+	return slices.Concat(configKeysOfFetch(), configKeysOfQuotas(), configKeysOfShareSessions(), configKeysOfTopics())
+}

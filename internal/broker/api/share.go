@@ -1,0 +1,523 @@
+package api
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/internal/broker/delivery"
+	"github.com/klamm/klamm/internal/broker/replica"
+	"github.com/klamm/klamm/internal/broker/rpc"
+	"github.com/klamm/klamm/internal/broker/share"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/security/quota"
+)
+
+// shareAPIs serves the APIs by which members of share groups get records and acknowledge them (KIP-932).
+type shareAPIs struct {
+	permissions
+	failures
+	endpoints
+	shares    *delivery.Set
+	sessions  *shareSessions
+	errors    *errorCounts
+	maxBytes  int // fetch.max.bytes
+	throttles *throttles
+}
+
+// storePatience is how long a member waits until its acknowledgements are stored.
+const storePatience = 10 * time.Second
+
+// longestMember limits the ids of members. Clients use UUIDs.
+const longestMember = 36
+
+// shareFetch stores the acknowledgements in the request, and returns records, or parks the reply until there are some.
+func (api *shareAPIs) shareFetch(c *rpc.Call, q *wire.ShareFetchRequest, r *rpc.Reply) wire.Message {
+	f := api.begin(c, q.GroupId, q.MemberId)
+	renew := c.Header.Version >= 2 && q.IsRenewAck
+	acks := slices.ContainsFunc(q.Topics, func(t wire.ShareFetchRequestFetchTopic) bool {
+		return slices.ContainsFunc(t.Partitions, func(p wire.ShareFetchRequestFetchPartition) bool { return len(p.AcknowledgementBatches) > 0 })
+	})
+	err := api.check(c, f, renew)
+	if err == nil && renew && (q.MaxBytes != 0 || q.MinBytes != 0 || q.MaxRecords != 0 || q.MaxWaitMs != 0) {
+		err = code.Errorf(code.InvalidRequest, "a request that renews locks gets no records; set its maximum bytes, minimum bytes, maximum records and maximum wait to 0")
+	}
+	if err == nil {
+		err = api.sessions.fetch(c, f, q, acks)
+	}
+	if err != nil {
+		return f.refused(err)
+	}
+	f.fetches = !renew && q.ShareSessionEpoch != finalFetchEpoch
+	f.want = share.Want{Member: f.member, Records: int(q.MaxRecords), BatchSize: int(q.BatchSize), Exact: q.ShareAcquireMode == 1}
+	f.minBytes, f.maxBytes = int(q.MinBytes), min(int(q.MaxBytes), api.maxBytes)
+	f.until = c.Arrived.Add(time.Duration(max(q.MaxWaitMs, 0)) * time.Millisecond)
+	if f.deadline = f.until; acks {
+		f.deadline = c.Arrived.Add(storePatience)
+		for i := range q.Topics {
+			t := &q.Topics[i]
+			for k := range t.Partitions {
+				batches := make(share.Acks, len(t.Partitions[k].AcknowledgementBatches))
+				for n, b := range t.Partitions[k].AcknowledgementBatches {
+					batches[n] = wire.ShareAcknowledgeRequestAcknowledgementBatch(b)
+				}
+				if len(batches) > 0 {
+					f.acknowledge(c, t.TopicId, t.Partitions[k].PartitionIndex, batches, renew)
+				}
+			}
+		}
+	}
+	return f.submit(c, r)
+}
+
+// shareAcknowledge stores acknowledgements.
+func (api *shareAPIs) shareAcknowledge(c *rpc.Call, q *wire.ShareAcknowledgeRequest, r *rpc.Reply) wire.Message {
+	f := api.begin(c, q.GroupId, q.MemberId)
+	f.acknowledges = true
+	renew := c.Header.Version >= 2 && q.IsRenewAck
+	err := api.check(c, f, renew)
+	if err == nil {
+		err = api.sessions.acknowledge(f, q.ShareSessionEpoch)
+	}
+	if err != nil {
+		return f.refused(err)
+	}
+	f.deadline = c.Arrived.Add(storePatience)
+	for i := range q.Topics {
+		for _, p := range q.Topics[i].Partitions {
+			if len(p.AcknowledgementBatches) > 0 {
+				f.acknowledge(c, q.Topics[i].TopicId, p.PartitionIndex, p.AcknowledgementBatches, renew)
+			}
+		}
+	}
+	return f.submit(c, r)
+}
+
+// begin returns a shareCall for a request. The request's memory is reused before a parked reply is sent.
+func (api *shareAPIs) begin(c *rpc.Call, group, member *string) *shareCall {
+	f := &shareCall{api: api, version: c.Header.Version, conn: c.Conn, waiter: replica.NewWaiter()}
+	if f.nameless = group == nil; !f.nameless {
+		f.group = strings.Clone(*group)
+	}
+	if member != nil {
+		f.member = strings.Clone(*member)
+	}
+	return f
+}
+
+// check returns an error if the caller may not do this, or is no member.
+func (api *shareAPIs) check(c *rpc.Call, f *shareCall, renew bool) error {
+	switch {
+	case f.nameless:
+		return code.Errorf(code.InvalidRequest, "the request names no group")
+	case !api.allowed(c, auth.Read, auth.Group, f.group):
+		return code.GroupAuthorizationFailed
+	case f.member == "" || len(f.member) > longestMember:
+		return code.Errorf(code.InvalidRequest, "the request has no valid member id")
+	case renew && !api.shares.Settings(f.group).Renew:
+		return code.Errorf(code.InvalidRequest, "the group does not let its members renew locks; see share.renew.acknowledge.enable")
+	}
+	c.Conn.Did.Member(f.group)
+	return nil
+}
+
+// shareCall is a ShareFetch or ShareAcknowledge request. It is parked until its acknowledgements are stored, and until
+// there are records.
+type shareCall struct {
+	api           *shareAPIs
+	version       int16
+	conn          *rpc.Conn
+	group, member string
+	nameless      bool // it names no group
+	acknowledges  bool // it is a ShareAcknowledge
+	fetches       bool
+	last          bool // it ends the session
+	want          share.Want
+	minBytes      int
+	maxBytes      int
+	room          int       // how many bytes the response may keep in memory
+	until         time.Time // how long the member wants to wait for records
+	deadline      time.Time
+	polled        bool        // for records
+	filled        bool        // there are some, or an error
+	parts         []sharePart // to fetch, in this order
+	acks          []shareAck
+	waiter        *replica.Waiter
+	waits         bool // registered with its partitions
+	moved         []int32
+	bytes         *quota.Account // that the response is charged to; nil if the client has no quota
+	owes          time.Duration  // how long the client still has to wait for records that it got before
+}
+
+// sharePart is a partition to fetch from.
+type sharePart struct {
+	key       delivery.Key
+	partition *delivery.Partition // nil if this broker does not have it
+	watch     replica.Watch
+	records   delivery.Records
+	got       []share.Acquisition
+	data      []byte
+	err       error
+}
+
+// shareAck is the outcome of the acknowledgements for one partition.
+type shareAck struct {
+	topic     wire.UUID
+	index     int32
+	partition *delivery.Partition // nil once there is an outcome
+	write     uint64
+	err       error
+}
+
+// acknowledge hands the acknowledgements for one partition to its share partition.
+func (f *shareCall) acknowledge(c *rpc.Call, topic wire.UUID, index int32, batches share.Acks, renew bool) {
+	a := shareAck{topic: topic, index: index}
+	t := f.api.feed.Image().TopicByID(topic)
+	switch {
+	case t == nil:
+		a.err = code.UnknownTopicId
+	case !f.api.allowed(c, auth.Read, auth.Topic, t.Name):
+		a.err = code.TopicAuthorizationFailed
+	case index < 0 || int(index) >= len(t.Partitions):
+		a.err = code.UnknownTopicOrPartition
+	default:
+		a.err = share.Check(batches, renew)
+	}
+	if a.err == nil {
+		if p := f.api.shares.Find(delivery.Key{Group: f.group, Topic: topic, Index: index}); p == nil {
+			a.err = code.UnknownTopicOrPartition
+		} else if a.write, a.err = p.Acknowledge(c.Arrived, f.member, batches); a.err == nil && a.write > 0 {
+			a.partition = p
+		}
+	}
+	f.acks = append(f.acks, a)
+}
+
+// submit answers a request, or parks it.
+func (f *shareCall) submit(c *rpc.Call, r *rpc.Reply) wire.Message {
+	f.room = cmp.Or(r.Room, math.MaxInt)
+	if f.fetches {
+		f.bytes, f.owes = f.api.throttles.fetched.open(c)
+		f.fetches = f.owes == 0
+	}
+	if f.ready(c.Arrived) || f.await(c.Arrived) {
+		f.send(r)
+	} else {
+		r.Park(f)
+	}
+	return nil
+}
+
+// await registers the request with everything that it waits for, and reports whether it is ready by now.
+func (f *shareCall) await(now time.Time) bool {
+	f.waits = true
+	for i := range f.acks {
+		if p := f.acks[i].partition; p != nil {
+			p.Watch(delivery.OnStored, f.waiter)
+		}
+	}
+	for i := range f.parts {
+		f.watch(int32(i))
+	}
+	return f.ready(now)
+}
+
+func (f *shareCall) watch(i int32) {
+	if p := f.parts[i].partition; p != nil {
+		p.Watch(delivery.OnRecords, f.waiter)
+		f.parts[i].watch.Start(p.Replica(), f.waiter, i, replica.OnWatermark)
+	}
+}
+
+// ready reports whether the response can be sent. Records are acquired while acknowledgements are being stored. A member
+// that has acknowledged something learns how that ended at once, even if there are no new records; Apache Kafka lets it
+// wait for them.
+func (f *shareCall) ready(now time.Time) bool {
+	if f.waits {
+		f.moved = f.waiter.Moved(f.moved[:0], func(slot int32) *replica.Watch { return &f.parts[slot].watch })
+	}
+	late := !now.Before(f.deadline)
+	stored := f.stored(late)
+	if f.fetches && !f.filled && (!f.polled || now.Before(f.until)) {
+		f.polled, f.filled = true, f.poll(now)
+	}
+	return stored && (!f.fetches || f.filled || len(f.acks) > 0 || late)
+}
+
+// stored reports whether all acknowledgements have an outcome. If it is late, they get one.
+func (f *shareCall) stored(late bool) bool {
+	for i := range f.acks {
+		a := &f.acks[i]
+		if a.partition == nil {
+			continue
+		}
+		stored, err := a.partition.Stored(a.write)
+		if !stored && !late {
+			return false
+		}
+		if a.err = err; !stored {
+			a.err = code.Errorf(code.CoordinatorNotAvailable, "the share coordinator has not stored the acknowledgements in time")
+		}
+		a.partition.Unwatch(f.waiter)
+		a.partition = nil
+	}
+	return true
+}
+
+// poll acquires records. It returns true if there are any, or an error that the member has to know at once.
+func (f *shareCall) poll(now time.Time) bool {
+	failed := false
+	for i := range f.parts {
+		f.open(int32(i))
+		err := f.parts[i].err
+		failed = failed || err != nil && !errors.Is(err, code.UnknownTopicId) && !errors.Is(err, code.UnknownTopicOrPartition)
+	}
+	if f.minBytes > 1 && !failed && now.Before(f.until) && !f.enough(now) {
+		return false
+	}
+	left, room := f.want.Records, min(f.maxBytes, f.room)
+	for i := range f.parts {
+		if left <= 0 || room <= 0 {
+			break
+		}
+		p := &f.parts[i]
+		f.take(now, p, left, room)
+		for _, g := range p.got {
+			left -= int(g.Last - g.First + 1)
+		}
+		room -= len(p.data)
+	}
+	return failed || left < f.want.Records
+}
+
+// open finds the share partition of a part, again if it was dropped.
+func (f *shareCall) open(i int32) {
+	p := &f.parts[i]
+	if p.err = nil; p.partition != nil && f.api.shares.Find(p.key) == p.partition {
+		return
+	}
+	if p.partition != nil {
+		if err := p.partition.Err(); err != nil && err != delivery.ErrLeft {
+			p.err = err
+			return
+		}
+		p.partition.Unwatch(f.waiter)
+		p.watch.Stop()
+	}
+	t := f.api.feed.Image().TopicByID(p.key.Topic)
+	switch {
+	case t == nil:
+		p.err = code.UnknownTopicId
+	case !f.api.authorizer.Allowed(f.conn.Principal, f.conn.Remote, auth.Read, auth.Topic, t.Name):
+		f.api.refused(f.conn, keyShareFetch, auth.Read, auth.Topic, t.Name)
+		p.err = code.TopicAuthorizationFailed
+	default:
+		if p.partition, p.err = f.api.shares.Open(p.key); p.err == nil && f.waits {
+			f.watch(i)
+		}
+	}
+}
+
+// shareRead is how many bytes are read at once for one partition. Members get at most some hundred records.
+const shareRead = 1 << 20
+
+// enough reports whether there are as many bytes as the request asks for.
+func (f *shareCall) enough(now time.Time) bool {
+	var r delivery.Records
+	total := 0
+	for i := range f.parts {
+		if p := &f.parts[i]; p.err == nil && total < f.minBytes {
+			p.err = p.partition.Read(now, shareRead, &r)
+			total += r.Len()
+			r.Release()
+		}
+	}
+	return total >= f.minBytes
+}
+
+// take acquires up to left records of a partition.
+func (f *shareCall) take(now time.Time, p *sharePart, left, room int) {
+	for p.err == nil {
+		p.err = p.partition.Read(now, min(shareRead, room), &p.records)
+		if p.err != nil || p.records.Len() == 0 {
+			return
+		}
+		want := f.want
+		want.Records = left
+		if p.got, p.data = p.partition.Acquire(now, &want, &p.records); len(p.got) > 0 {
+			return
+		}
+		p.records.Release() // others were faster, or it was nothing but markers
+	}
+}
+
+// refused responds to a request that fails as a whole.
+func (f *shareCall) refused(err error) wire.Message {
+	if f.acknowledges {
+		a := wire.NewShareAcknowledgeResponse()
+		a.ErrorCode, a.ErrorMessage = f.api.failure(err)
+		return a
+	}
+	a := wire.NewShareFetchResponse()
+	a.ErrorCode, a.ErrorMessage = f.api.failure(err)
+	return a
+}
+
+// answer ends the request and returns the response.
+func (f *shareCall) answer() wire.Message {
+	if f.last {
+		f.api.sessions.end(f.group, f.member, 0)
+	}
+	if f.acknowledges {
+		return f.acknowledged()
+	}
+	return f.fetched()
+}
+
+// acknowledged returns the response to ShareAcknowledge.
+func (f *shareCall) acknowledged() *wire.ShareAcknowledgeResponse {
+	a := wire.NewShareAcknowledgeResponse()
+	a.AcquisitionLockTimeoutMs = int32(f.api.shares.Settings(f.group).Lock.Milliseconds())
+	for i := range f.acks {
+		k := &f.acks[i]
+		if n := len(a.Responses); n == 0 || a.Responses[n-1].TopicId != k.topic {
+			a.Responses = append(a.Responses, wire.ShareAcknowledgeResponseShareAcknowledgeTopicResponse{TopicId: k.topic})
+		}
+		p := wire.ShareAcknowledgeResponsePartitionData{}
+		p.Default()
+		p.PartitionIndex = k.index
+		if k.err != nil {
+			p.ErrorCode, p.ErrorMessage = f.api.failure(k.err)
+			if e, id, epoch, ok := f.leader(k.err, k.topic, k.index); ok {
+				p.CurrentLeader.LeaderId, p.CurrentLeader.LeaderEpoch = id, epoch
+				a.NodeEndpoints = addEndpoint(a.NodeEndpoints, id, e)
+			}
+		}
+		t := &a.Responses[len(a.Responses)-1]
+		t.Partitions = append(t.Partitions, p)
+	}
+	return a
+}
+
+// fetched returns the response to ShareFetch: partitions with records, errors or acknowledgements.
+func (f *shareCall) fetched() *wire.ShareFetchResponse {
+	a := wire.NewShareFetchResponse()
+	a.AcquisitionLockTimeoutMs = int32(f.api.shares.Settings(f.group).Lock.Milliseconds())
+	partition := func(topic wire.UUID, index int32) *wire.ShareFetchResponsePartitionData {
+		i := slices.IndexFunc(a.Responses, func(t wire.ShareFetchResponseShareFetchableTopicResponse) bool { return t.TopicId == topic })
+		if i < 0 {
+			i = len(a.Responses)
+			a.Responses = append(a.Responses, wire.ShareFetchResponseShareFetchableTopicResponse{TopicId: topic})
+		}
+		t := &a.Responses[i]
+		k := slices.IndexFunc(t.Partitions, func(p wire.ShareFetchResponsePartitionData) bool { return p.PartitionIndex == index })
+		if k < 0 {
+			k = len(t.Partitions)
+			p := wire.ShareFetchResponsePartitionData{}
+			p.Default()
+			p.PartitionIndex, p.Records = index, noRecords
+			t.Partitions = append(t.Partitions, p)
+		}
+		return &t.Partitions[k]
+	}
+	for i := range f.acks {
+		p := partition(f.acks[i].topic, f.acks[i].index)
+		p.AcknowledgeErrorCode, p.AcknowledgeErrorMessage = f.api.failure(f.acks[i].err)
+	}
+	for i := range f.parts {
+		part := &f.parts[i]
+		if part.err == nil && len(part.got) == 0 {
+			continue
+		}
+		p := partition(part.key.Topic, part.key.Index)
+		if part.err != nil {
+			p.ErrorCode, p.ErrorMessage = f.api.failure(part.err)
+			if e, id, epoch, ok := f.leader(part.err, part.key.Topic, part.key.Index); ok {
+				p.CurrentLeader.LeaderId, p.CurrentLeader.LeaderEpoch = id, epoch
+				a.NodeEndpoints = addEndpoint(a.NodeEndpoints, id, e)
+			}
+			continue
+		}
+		p.Records = part.data
+		for _, g := range part.got {
+			p.AcquiredRecords = append(p.AcquiredRecords, wire.ShareFetchResponseAcquiredRecords{FirstOffset: g.First, LastOffset: g.Last, DeliveryCount: g.Deliveries})
+		}
+	}
+	return a
+}
+
+// leader returns where a client should go that came to the wrong broker (KIP-951).
+func (f *shareCall) leader(err error, topic wire.UUID, index int32) (e endpoint, id, epoch int32, ok bool) {
+	if c := code.Of(err); c != code.NotLeaderOrFollower && c != code.FencedLeaderEpoch {
+		return e, 0, 0, false
+	}
+	t := f.api.feed.Image().TopicByID(topic)
+	if t == nil || int(index) >= len(t.Partitions) {
+		return e, 0, 0, false
+	}
+	p := &t.Partitions[index]
+	e, ok = f.api.leaderEndpoint(p.Leader, f.conn)
+	return e, p.Leader, p.LeaderEpoch, ok
+}
+
+// Await implements rpc.Parked.
+func (f *shareCall) Await(w rpc.Waker) { f.waiter.Await(w) }
+
+// Deadline implements rpc.Parked.
+func (f *shareCall) Deadline() time.Time { return f.deadline }
+
+// Finish implements rpc.Parked.
+func (f *shareCall) Finish(r *rpc.Reply, now time.Time) bool {
+	if f.room = cmp.Or(r.Room, math.MaxInt); !f.ready(now) {
+		return false
+	}
+	f.send(r)
+	return true
+}
+
+// End implements rpc.Ending: it responds without records, but not before acknowledgements are stored.
+func (f *shareCall) End(r *rpc.Reply) bool {
+	if !f.stored(false) {
+		return false
+	}
+	return f.Finish(r, f.deadline)
+}
+
+// send writes the response of a parked request.
+func (f *shareCall) send(r *rpc.Reply) {
+	key := int16(keyShareFetch)
+	if f.acknowledges {
+		key = keyShareAcknowledge
+	}
+	size := 0
+	for i := range f.parts {
+		size += len(f.parts[i].data)
+	}
+	response := f.answer()
+	throttled(r, response, max(f.owes, f.api.throttles.fetched.charge(f.bytes, float64(size))))
+	f.api.errors.answered(key, response)
+	r.Buf = response.Append(r.Buf, f.version)
+	f.Drop()
+}
+
+// Drop implements rpc.Parked. What was acquired and not sent is released when the session ends, or its lock.
+func (f *shareCall) Drop() {
+	for i := range f.acks {
+		if p := f.acks[i].partition; p != nil {
+			p.Unwatch(f.waiter)
+		}
+	}
+	for i := range f.parts {
+		p := &f.parts[i]
+		if p.partition != nil {
+			p.partition.Unwatch(f.waiter)
+		}
+		p.watch.Stop()
+		p.records.Release()
+	}
+}

@@ -1,0 +1,101 @@
+package api
+
+import (
+	"context"
+	"slices"
+
+	"github.com/klamm/klamm/internal/broker/rpc"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/security/auth"
+)
+
+// userAPIs serves the APIs about users and their passwords.
+type userAPIs struct {
+	permissions
+	failures
+	feed       Feed
+	controller *controllerClient
+}
+
+// alterUserScramCredentials sets and deletes passwords (KIP-554). They arrive salted.
+func (api *userAPIs) alterUserScramCredentials(ctx context.Context, c *rpc.Call, q *wire.AlterUserScramCredentialsRequest, r *rpc.Reply) wire.Message {
+	if tooMany(r, len(q.Deletions)+len(q.Upsertions)) {
+		return nil
+	}
+	var response wire.Message
+	err := error(code.ClusterAuthorizationFailed)
+	if api.allowed(c, auth.Alter, auth.Cluster, auth.ClusterName) {
+		response, err = api.controller.ask(ctx, c, q)
+	}
+	if err == nil {
+		return response
+	}
+	a := &wire.AlterUserScramCredentialsResponse{Results: []wire.AlterUserScramCredentialsResponseAlterUserScramCredentialsResult{}}
+	e, message := api.failure(err)
+	add := func(name string) {
+		if !slices.ContainsFunc(a.Results, func(r wire.AlterUserScramCredentialsResponseAlterUserScramCredentialsResult) bool {
+			return r.User == name
+		}) {
+			a.Results = append(a.Results, wire.AlterUserScramCredentialsResponseAlterUserScramCredentialsResult{User: name, ErrorCode: e, ErrorMessage: message})
+		}
+	}
+	for _, d := range q.Deletions {
+		add(d.Name)
+	}
+	for _, u := range q.Upsertions {
+		add(u.Name)
+	}
+	return a
+}
+
+// describeUserScramCredentials tells which users have passwords, but nothing about these.
+func (api *userAPIs) describeUserScramCredentials(c *rpc.Call, q *wire.DescribeUserScramCredentialsRequest, r *rpc.Reply) wire.Message {
+	if tooMany(r, len(q.Users)) {
+		return nil
+	}
+	a := &wire.DescribeUserScramCredentialsResponse{Results: []wire.DescribeUserScramCredentialsResponseDescribeUserScramCredentialsResult{}}
+	if !api.allowed(c, auth.Describe, auth.Cluster, auth.ClusterName) {
+		a.ErrorCode, a.ErrorMessage = api.failure(code.ClusterAuthorizationFailed)
+		for range q.Users { // without their names, as in Kafka
+			a.Results = append(a.Results, wire.DescribeUserScramCredentialsResponseDescribeUserScramCredentialsResult{ErrorCode: a.ErrorCode, ErrorMessage: a.ErrorMessage})
+		}
+		return a
+	}
+	type result = wire.DescribeUserScramCredentialsResponseDescribeUserScramCredentialsResult
+	found := map[string]*result{}
+	var names []string // in the order of the response
+	for s := range api.feed.Image().SCRAM() {
+		if found[s.Name] == nil {
+			found[s.Name] = &result{User: s.Name}
+			names = append(names, s.Name)
+		}
+		found[s.Name].CredentialInfos = append(found[s.Name].CredentialInfos, wire.DescribeUserScramCredentialsResponseCredentialInfo{Mechanism: s.Mechanism, Iterations: s.Iterations})
+	}
+	if len(q.Users) > 0 {
+		names = nil
+		times := map[string]int{}
+		for _, u := range q.Users {
+			if times[u.Name]++; times[u.Name] == 1 {
+				names = append(names, u.Name)
+			}
+		}
+		for _, name := range names {
+			var err error
+			switch {
+			case times[name] > 1:
+				err = code.Errorf(code.DuplicateResource, "User %q comes more than once; name each user once.", name)
+			case found[name] == nil:
+				err = code.Errorf(code.ResourceNotFound, "User %q has no password for SCRAM.", name)
+			default:
+				continue
+			}
+			found[name] = &result{User: name}
+			found[name].ErrorCode, found[name].ErrorMessage = api.failure(err)
+		}
+	}
+	for _, name := range names {
+		a.Results = append(a.Results, *found[name])
+	}
+	return a
+}

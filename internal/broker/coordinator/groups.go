@@ -1,0 +1,62 @@
+package coordinator
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/klamm/klamm/internal/broker/group"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+)
+
+// OffsetsTopic is the topic that keeps groups and their committed offsets.
+const OffsetsTopic = "__consumer_offsets"
+
+// OffsetsTopicConfig returns the names and values of the configuration that
+// OffsetsTopic is created with. segmentBytes is offsets.topic.segment.bytes.
+func OffsetsTopicConfig(segmentBytes int) [][2]string {
+	return [][2]string{
+		{"cleanup.policy", "compact"},
+		{"compression.type", "producer"},
+		{"segment.bytes", strconv.Itoa(segmentBytes)},
+	}
+}
+
+// Groups coordinates consumer groups: it runs package group on OffsetsTopic.
+type Groups struct{ *Shards[*group.Machine] }
+
+// NewGroups returns a coordinator that does not lead any partition yet.
+func NewGroups(o group.Options, cfg Config) *Groups {
+	m := newGroupMetrics(cfg.Registerer)
+	return &Groups{newShards(kind[*group.Machine]{
+		topic:    OffsetsTopic,
+		create:   func() *group.Machine { return group.New(o) },
+		meter:    func() meter[*group.Machine] { return &groupMeter{m: m} },
+		loads:    m.loads,
+		signless: true,
+		changed: func(delta *metadata.Delta) group.Decision {
+			var gone []group.DeletedTopic
+			for _, t := range delta.Deleted {
+				gone = append(gone, group.DeletedTopic{Name: t.Name, ID: t.ID})
+			}
+			switch {
+			case len(gone) > 0:
+				return group.TopicsDeleted(gone)
+			case delta.Kept:
+				return group.DeletedTopicsChanged()
+			}
+			return group.Decision{}
+		},
+	}, cfg)}
+}
+
+// Summaries returns all groups that this broker coordinates, with their offsets, in
+// no particular order. Groups of shards that are being loaded, or that do not answer
+// before ctx ends, are missing.
+func (g *Groups) Summaries(ctx context.Context) []group.Summary {
+	var all []group.Summary
+	replies, _ := g.Each(ctx, group.Summarize())
+	for _, r := range replies {
+		all = append(all, r.([]group.Summary)...)
+	}
+	return all
+}

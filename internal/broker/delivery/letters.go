@@ -1,0 +1,245 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/internal/broker/replica"
+	"github.com/klamm/klamm/internal/broker/share"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+// headerPrefix begins the names of the headers that say where a dead letter comes from (KIP-1191).
+const headerPrefix = "__dlq.errors."
+
+// lettersAtOnce is how many dead letters are written with one request, and letterBytes how many bytes of copied records.
+const (
+	lettersAtOnce = 500
+	letterBytes   = 512 << 10
+)
+
+// bury writes the records that the group has given up on to the dead letter topic. If that fails for good, they are only
+// logged, as in Kafka, so that a wrong configuration does not stop the group.
+func (p *Partition) bury(ctx context.Context) {
+	for {
+		p.mu.Lock()
+		var l share.Letter
+		ok := p.state != nil
+		if ok {
+			l, ok = p.state.Dead()
+		}
+		if !ok {
+			p.burying = false
+			p.mu.Unlock()
+			p.tidy()
+			return
+		}
+		s := p.settings
+		p.mu.Unlock()
+		l.Last = min(l.Last, l.First+lettersAtOnce-1)
+		if s.LetterTopic != "" {
+			if err := p.send(ctx, &s, l); ctx.Err() != nil {
+				return
+			} else if err == nil {
+				p.set.metrics.letters.Add(float64(l.Last - l.First + 1))
+			} else {
+				p.log.Error("records that the group has given up on could not be written to its dead letter topic", "event", "dead_letters_lost",
+					"dead_letter_topic", s.LetterTopic, "first_offset", l.First, "last_offset", l.Last, "error", err)
+			}
+		}
+		p.mu.Lock()
+		if p.state != nil {
+			p.state.Buried(l)
+			p.changed()
+		}
+		p.mu.Unlock()
+	}
+}
+
+// send writes dead letters, and tries again after errors that may pass.
+func (p *Partition) send(ctx context.Context, s *Settings, l share.Letter) error {
+	pause := firstPause
+	for attempt := 1; ; attempt++ {
+		topic, err := p.set.letterTopic(ctx, s.LetterTopic)
+		for err == nil && l.First <= l.Last {
+			var next int64
+			if next, err = p.produce(ctx, topic, s, l); err == nil {
+				l.First = next
+			}
+		}
+		if err == nil || attempt == attempts || code.Of(err) == code.InvalidConfig {
+			return err
+		}
+		select {
+		case <-time.After(pause):
+		case <-p.life.Done():
+			return nil // the next leader does it
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		pause = min(2*pause, lastPause)
+	}
+}
+
+// LetterRules say which topics may be dead letter topics.
+type LetterRules struct {
+	// Prefix begins their names.
+	Prefix string
+	// Create says that the broker creates them.
+	Create bool
+	// Enabled says that the topic allows it.
+	Enabled bool
+}
+
+// LetterRules returns the rules in force for a topic.
+func (s *Set) LetterRules(topic string) LetterRules {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l := s.layers()
+	r := LetterRules{Prefix: s.cfg.Keys.String(config.Broker, "errors.deadletterqueue.topic.name.prefix", l), Create: s.cfg.Keys.Bool(config.Broker, "errors.deadletterqueue.auto.create.topics.enable", l)}
+	l.Resource = s.image.Config(metadata.TopicResource, topic)
+	r.Enabled = s.cfg.Keys.Bool(config.Topic, "errors.deadletterqueue.group.enable", l)
+	return r
+}
+
+// letterTopic returns a dead letter topic that share groups may use, and creates it if the brokers are told to.
+func (s *Set) letterTopic(ctx context.Context, name string) (*metadata.Topic, error) {
+	t, err := s.usableLetterTopic(name)
+	if t != nil || err != nil {
+		return t, err
+	}
+	q := wire.NewCreateTopicsRequest()
+	c := wire.CreateTopicsRequestCreatableTopic{Name: name, NumPartitions: -1, ReplicationFactor: -1}
+	for key, value := range map[string]string{"errors.deadletterqueue.group.enable": "true", "message.timestamp.type": "CreateTime"} {
+		c.Configs = append(c.Configs, wire.CreateTopicsRequestCreatableTopicConfig{Name: key, Value: &value})
+	}
+	q.Topics = append(q.Topics, c)
+	if _, err := s.cfg.Ask(ctx, q); err != nil {
+		return nil, err
+	}
+	if t = s.latest().Topic(name); t != nil {
+		return t, nil
+	}
+	return nil, code.UnknownTopicOrPartition
+}
+
+// produce writes as many dead letters as fit into a request, and returns the offset of the next one.
+func (p *Partition) produce(ctx context.Context, topic *metadata.Topic, s *Settings, l share.Letter) (next int64, err error) {
+	b := record.NewBuilder(p.set.cfg.Codecs, record.BuilderOptions{LeaderEpoch: record.NoLeaderEpoch})
+	next = l.First
+	if s.CopyLetters {
+		err = p.copies(l, func(r *record.Record) bool {
+			for ; next < r.Offset; next++ {
+				p.letter(b, l, next, nil)
+			}
+			if b.Count() > 0 && b.Size()+len(r.Key)+len(r.Value)+len(r.Headers) > letterBytes {
+				return false
+			}
+			p.letter(b, l, next, r)
+			next++
+			return true
+		})
+		if err != nil && b.Count() == 0 {
+			return 0, err
+		}
+	}
+	if !s.CopyLetters || b.Count() == 0 {
+		for ; next <= l.Last; next++ {
+			p.letter(b, l, next, nil)
+		}
+	}
+	batch, err := b.Finish()
+	if err != nil {
+		return 0, err
+	}
+	index := p.key.Index % int32(len(topic.Partitions))
+	q := wire.NewProduceRequest()
+	q.Acks, q.TimeoutMs = -1, 10_000
+	q.TopicData = []wire.ProduceRequestTopicProduceData{{Name: topic.Name, TopicId: topic.ID, PartitionData: []wire.ProduceRequestPartitionProduceData{{Index: index, Records: batch}}}}
+	m, err := p.set.cfg.Send(ctx, topic.Partitions[index].Leader, q)
+	if err != nil {
+		return 0, err
+	}
+	a, ok := m.(*wire.ProduceResponse)
+	if !ok || len(a.Responses) != 1 || len(a.Responses[0].PartitionResponses) != 1 {
+		return 0, fmt.Errorf("unexpected response %T", m)
+	}
+	if e := code.Error(a.Responses[0].PartitionResponses[0].ErrorCode); e != code.None {
+		return 0, e
+	}
+	return next, nil
+}
+
+// copies calls f for the records that the log still has, until f returns false.
+func (p *Partition) copies(l share.Letter, f func(*record.Record) bool) error {
+	var read replica.ReadResult
+	defer read.Data.Release()
+	q := replica.ReadQuery{Offset: l.First, MaxBytes: 1 << 20, MinOne: true, LeaderEpoch: -1, FetchedEpoch: -1}
+	if err := p.replica.Read(&q, &read); errors.Is(err, code.OffsetOutOfRange) {
+		return nil // deleted in the meantime
+	} else if err != nil {
+		return err
+	}
+	limit := record.OutputLimit(p.replica.Log().Options().MaxMessageBytes)
+	for rest := read.Data.Bytes(); len(rest) > 0; {
+		b, next, err := record.Next(rest)
+		if err != nil {
+			return err
+		}
+		rest = next
+		if b.BaseOffset() > l.Last {
+			return nil
+		}
+		more := true
+		err = b.Each(p.set.cfg.Codecs, limit, func(r record.Record) error {
+			if more && r.Offset >= l.First && r.Offset <= l.Last {
+				more = f(&r)
+			}
+			return nil
+		})
+		if err != nil || !more {
+			return err
+		}
+	}
+	return nil
+}
+
+// letter adds one dead letter. r is the record, or nil if it is not copied.
+func (p *Partition) letter(b *record.Builder, l share.Letter, offset int64, r *record.Record) {
+	message := "Offset delivery count exceeded the threshold."
+	if l.Rejected {
+		message = "Offset rejected by client."
+	}
+	number := func(n int64) string { return strconv.FormatInt(n, 10) }
+	var headers []record.Header
+	if r != nil {
+		for it := r.Headers.Iter(); ; {
+			h, ok := it.Next()
+			if !ok {
+				break
+			}
+			if !strings.HasPrefix(string(h.Key), headerPrefix) {
+				headers = append(headers, h)
+			}
+		}
+	}
+	for _, h := range [][2]string{
+		{"topic", p.replica.Topic()}, {"partition", number(int64(p.key.Index))}, {"offset", number(offset)}, {"group", p.key.Group},
+		{"delivery.count", number(int64(l.Deliveries))}, {"message", message},
+	} {
+		headers = append(headers, record.Header{Key: []byte(headerPrefix + h[0]), Value: []byte(h[1])})
+	}
+	if r == nil {
+		b.Append(time.Now().UnixMilli(), nil, nil, headers...)
+		return
+	}
+	b.Append(time.Now().UnixMilli(), r.Key, r.Value, headers...)
+}

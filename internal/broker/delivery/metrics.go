@@ -1,0 +1,58 @@
+package delivery
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/klamm/klamm/internal/broker/share"
+)
+
+// metrics count what share groups do on this broker.
+type metrics struct {
+	delivered, redelivered, letters prometheus.Counter
+	acks                            [share.Renew + 1]prometheus.Counter // by type
+}
+
+func newMetrics(s *Set, r prometheus.Registerer) *metrics {
+	counter := func(name, help string) prometheus.Counter {
+		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
+	}
+	m := &metrics{
+		delivered:   counter("klamm_share_records_delivered_total", "Records that members of share groups got, each time they did."),
+		redelivered: counter("klamm_share_records_redelivered_total", "Records that members of share groups got again."),
+		letters:     counter("klamm_share_dead_letters_total", "Records that were written to dead letter topics."),
+	}
+	acks := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "klamm_share_acknowledgements_total", Help: "Records that members of share groups acknowledged, by type."}, []string{"type"})
+	for t, name := range map[int]string{share.Gap: "gap", share.Accept: "accept", share.Release: "release", share.Reject: "reject", share.Renew: "renew"} {
+		m.acks[t] = acks.WithLabelValues(name)
+	}
+	r.MustRegister(m.delivered, m.redelivered, m.letters, acks, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "klamm_share_partitions_open", Help: "Partitions that share groups read from this broker, counted for each group."}, func() float64 {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return float64(len(s.partitions))
+	}))
+	return m
+}
+
+// got counts records that a member has acquired.
+func (m *metrics) got(list []share.Acquisition) {
+	for _, a := range list {
+		n := float64(a.Last - a.First + 1)
+		if m.delivered.Add(n); a.Deliveries > 1 {
+			m.redelivered.Add(n)
+		}
+	}
+}
+
+// answered counts acknowledgements.
+func (m *metrics) answered(acks share.Acks) {
+	for _, a := range acks {
+		n := a.LastOffset - a.FirstOffset + 1
+		if len(a.AcknowledgeTypes) == 1 {
+			m.acks[a.AcknowledgeTypes[0]].Add(float64(n))
+			continue
+		}
+		for _, t := range a.AcknowledgeTypes {
+			m.acks[t].Inc()
+		}
+	}
+}

@@ -1,0 +1,187 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+	"hash/maphash"
+	"time"
+
+	"github.com/klamm/klamm/internal/broker/replica"
+	"github.com/klamm/klamm/internal/broker/share"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog"
+)
+
+// Records is what was read for a member. It can be reused after Release.
+type Records struct {
+	read   replica.ReadResult
+	span   share.Read
+	places []place
+}
+
+// place is where a batch is within the bytes that were read.
+type place struct {
+	share.Span
+	from, to int
+}
+
+// Len returns the number of bytes.
+func (r *Records) Len() int { return r.read.Data.Len() }
+
+// Release releases the memory.
+func (r *Records) Release() {
+	r.read.Data.Release()
+	r.span = share.Read{Batches: r.span.Batches[:0], Keys: r.span.Keys[:0]}
+	r.places = r.places[:0]
+}
+
+// Read reads what could be acquired, up to max bytes but at least one batch. There may be nothing.
+func (p *Partition) Read(now time.Time, max int, out *Records) error {
+	p.mu.Lock()
+	if p.state == nil {
+		defer p.mu.Unlock()
+		return p.err // while it loads there is nothing
+	}
+	p.leaving = false
+	p.refresh(now)
+	offset, ok := p.state.Next(now, &p.settings.Options)
+	settings := p.settings
+	p.mu.Unlock()
+	if !ok {
+		return nil
+	}
+	q := replica.ReadQuery{Offset: offset, MaxBytes: max, MinOne: true, Committed: settings.Committed, LeaderEpoch: p.epoch, FetchedEpoch: -1}
+	if err := p.replica.Read(&q, &out.read); errors.Is(err, code.OffsetOutOfRange) {
+		return nil // deleted in the meantime, or the log has lost its end; both are noticed by the next read
+	} else if err != nil {
+		return err
+	}
+	return out.index(p.replica.Log(), offset, &settings, p.set.cfg.Codecs)
+}
+
+// index notes where the batches are, and which of them hold records for the group.
+func (r *Records) index(l *commitlog.Log, offset int64, s *Settings, codecs *record.Codecs) error {
+	data := r.read.Data.Bytes()
+	r.span.First, r.span.Last = offset, offset-1
+	var aborted []commitlog.AbortedTxn
+	if s.Committed && len(data) > 0 {
+		aborted = l.Aborted(r.read.Data.FirstOffset(), r.read.Data.NextOffset())
+	}
+	for rest := data; len(rest) > 0; {
+		b, next, err := record.Next(rest)
+		if err != nil {
+			return err
+		}
+		from := len(data) - len(rest)
+		rest = next
+		span := share.Span{First: b.BaseOffset(), Last: b.LastOffset()}
+		r.places = append(r.places, place{span, from, from + b.Size()})
+		r.span.Last = span.Last
+		if b.IsControl() {
+			aborted = ended(aborted, b)
+			continue
+		}
+		if b.IsTransactional() && isAborted(aborted, b) {
+			continue
+		}
+		r.span.Batches = append(r.span.Batches, span)
+		if s.Ordered {
+			err := b.Each(codecs, record.OutputLimit(l.Options().MaxMessageBytes), func(rec record.Record) error {
+				r.span.Keys = append(r.span.Keys, share.Key{Offset: rec.Offset, Hash: hash(rec.Key)})
+				return nil
+			})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// isAborted reports whether a batch belongs to one of the aborted transactions.
+func isAborted(list []commitlog.AbortedTxn, b record.Batch) bool {
+	for _, t := range list {
+		if t.Producer == b.ProducerID() && t.First <= b.BaseOffset() {
+			return true
+		}
+	}
+	return false
+}
+
+// ended removes the aborted transaction that a marker ends. A later one of the same producer begins after the marker.
+func ended(list []commitlog.AbortedTxn, marker record.Batch) []commitlog.AbortedTxn {
+	for i, t := range list {
+		if t.Producer == marker.ProducerID() && t.First <= marker.BaseOffset() {
+			return append(list[:i:i], list[i+1:]...)
+		}
+	}
+	return list
+}
+
+var seed = maphash.MakeSeed()
+
+// hash returns the hash of a record's key; 0 if it has none.
+func hash(key []byte) uint64 {
+	if key == nil {
+		return 0
+	}
+	return max(maphash.Bytes(seed, key), 1)
+}
+
+// Acquire gives a member what is still available of the records that were read for it, and returns them with the bytes
+// of their batches, which are valid until r is released.
+func (p *Partition) Acquire(now time.Time, w *share.Want, r *Records) ([]share.Acquisition, []byte) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.state == nil || r.span.Last < r.span.First {
+		return nil, nil
+	}
+	got := p.state.Acquire(now, &p.settings.Options, w, &r.span)
+	p.changed()
+	if len(got) == 0 {
+		return nil, nil
+	}
+	p.set.metrics.got(got)
+	from, to := 0, 0
+	for _, b := range r.places {
+		if b.Last < got[0].First {
+			from = b.to
+		}
+		if b.First <= got[len(got)-1].Last {
+			to = b.to
+		}
+	}
+	return got, r.read.Data.Bytes()[from:to]
+}
+
+// reset returns where a group begins in a partition that it has never read.
+func (p *Partition) reset(ctx context.Context) (int64, error) {
+	s := p.set.Settings(p.key.Group)
+	l := p.replica.Log()
+	if s.Reset == Earliest {
+		return l.Bounds().Start, nil
+	}
+	life, drop := context.WithCancel(ctx)
+	defer drop()
+	defer context.AfterFunc(p.life, drop)()
+	for p.replica.CatchUp(life); !p.replica.CaughtUp(); p.replica.CatchUp(life) { // the group would get records that were there before it began
+		select {
+		case <-time.After(firstPause):
+		case <-life.Done():
+			return 0, code.NotLeaderOrFollower
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	p.replica.AwaitFlush(ctx) // a producer may have been told of records that are not on disk yet
+	end := p.replica.HighWatermark()
+	if s.Reset == Latest {
+		return end, nil
+	}
+	offset, _, _, err := l.OffsetForTime(time.Now().Add(-s.Back).UnixMilli(), end)
+	if err != nil || offset < 0 {
+		return end, err
+	}
+	return offset, nil
+}

@@ -1,0 +1,212 @@
+// Package delivery hands out the records of this broker's partitions to the members of share groups (KIP-932). It runs
+// the state machine of internal/broker/share for each share partition: a share group's view of a partition that this broker
+// leads.
+//
+// A share partition is loaded from the share coordinator when the first member asks for it, and dropped when the broker
+// stops leading the partition, when the group's last member has left, or when the coordinator refuses a write. It has a
+// goroutine only while something is written.
+package delivery
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/klamm/klamm/internal/broker/replica"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+// Config is what share partitions need. Every field must be set.
+type Config struct {
+	NodeID   int32
+	Replicas *replica.Set
+	// Persist makes a request about the state of share partitions (keys 83 to 87) to the brokers that keep it, and returns
+	// the response, which has an error for each partition.
+	Persist func(ctx context.Context, request wire.Message) wire.Message
+	// Send makes a request to a broker, which may be this one, and Ask to the controller. Dead letters need them.
+	Send func(ctx context.Context, node int32, request wire.Message) (wire.Message, error)
+	Ask  func(ctx context.Context, request wire.Message) (wire.Message, error)
+	// Keys are all configuration keys, and Static the values from the configuration file.
+	Keys       *config.Set
+	Static     map[string]string
+	Codecs     *record.Codecs
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer
+}
+
+// Key names a share partition.
+type Key struct {
+	Group string
+	Topic wire.UUID
+	Index int32
+}
+
+// ErrLeft says that a share partition was dropped because the group's last member had left. It can be opened again.
+var ErrLeft = errors.New("delivery: the group has left")
+
+// Set is the share partitions on this broker. Its methods are safe for concurrent use.
+type Set struct {
+	cfg     Config
+	log     *slog.Logger
+	metrics *metrics
+
+	mu         sync.Mutex // guards the rest; taken after a Partition's mu
+	partitions map[Key]*Partition
+	image      *metadata.Image
+	settings   map[string]Settings // by group, until a configuration changes
+	ctx        context.Context
+	stopped    bool
+	workers    sync.WaitGroup
+}
+
+// New returns a Set without share partitions.
+func New(cfg Config) *Set {
+	s := &Set{cfg: cfg, log: cfg.Logger, partitions: make(map[Key]*Partition), settings: make(map[string]Settings)}
+	s.metrics = newMetrics(s, cfg.Registerer)
+	return s
+}
+
+// Run lets the share partitions write until ctx ends, and returns when all their goroutines have ended.
+func (s *Set) Run(ctx context.Context) error {
+	s.mu.Lock()
+	s.ctx = ctx
+	s.mu.Unlock()
+	for _, p := range s.matching(func(*Partition) bool { return true }) {
+		p.begin()
+	}
+	<-ctx.Done()
+	s.mu.Lock()
+	s.stopped = true
+	s.mu.Unlock()
+	s.drop(func(*Partition) bool { return true }, code.NotLeaderOrFollower)
+	s.workers.Wait()
+	return nil
+}
+
+// spawn runs f in a goroutine that Run waits for. It returns false while the Set does not run.
+func (s *Set) spawn(f func(ctx context.Context)) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ctx == nil || s.stopped {
+		return false
+	}
+	ctx := s.ctx
+	s.workers.Go(func() { f(ctx) })
+	return true
+}
+
+// Observe drops the share partitions that this broker does not lead any more. It must run after the observer that
+// changes the replicas' roles.
+func (s *Set) Observe(delta *metadata.Delta, image *metadata.Image) {
+	s.mu.Lock()
+	s.image = image
+	if len(delta.Configs) > 0 {
+		clear(s.settings)
+	}
+	s.mu.Unlock()
+	if len(delta.Changed) > 0 || len(delta.Deleted) > 0 {
+		s.drop(func(p *Partition) bool {
+			epoch, leading := p.replica.Leading()
+			return !leading || epoch != p.epoch
+		}, code.NotLeaderOrFollower)
+	}
+}
+
+func (s *Set) latest() *metadata.Image {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.image
+}
+
+// Open returns a share partition, and begins to load it if nobody has asked for it yet.
+//
+//	code.NotLeaderOrFollower, code.UnknownTopicId, code.UnknownTopicOrPartition, code.KafkaStorageError
+func (s *Set) Open(k Key) (*Partition, error) {
+	r, err := s.cfg.Replicas.PartitionByID(k.Topic, k.Index)
+	if err != nil {
+		return nil, err
+	}
+	epoch, leading := r.Leading()
+	if !leading {
+		return nil, code.NotLeaderOrFollower
+	}
+	s.mu.Lock()
+	p := s.partitions[k]
+	if p != nil && p.epoch == epoch {
+		s.mu.Unlock()
+		return p, nil
+	}
+	created := newPartition(s, k, r, epoch)
+	if s.stopped {
+		s.mu.Unlock()
+		return nil, code.NotLeaderOrFollower
+	}
+	s.partitions[k] = created
+	s.mu.Unlock()
+	if p != nil {
+		p.end(code.NotLeaderOrFollower)
+	}
+	created.begin()
+	return created, nil
+}
+
+// Find returns a share partition that somebody has opened, or nil.
+func (s *Set) Find(k Key) *Partition {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.partitions[k]
+}
+
+// Release makes everything that a member of a group holds available again, because its session has ended.
+func (s *Set) Release(now time.Time, group, member string) {
+	for _, p := range s.matching(func(p *Partition) bool { return p.key.Group == group }) {
+		p.release(now, member)
+	}
+}
+
+// Leave drops the share partitions of a group that has no members on this broker any more, once they have written
+// everything.
+func (s *Set) Leave(group string) {
+	for _, p := range s.matching(func(p *Partition) bool { return p.key.Group == group }) {
+		p.leave()
+	}
+}
+
+func (s *Set) matching(f func(*Partition) bool) []*Partition {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(func(yield func(*Partition) bool) {
+		for p := range maps.Values(s.partitions) {
+			if f(p) && !yield(p) {
+				return
+			}
+		}
+	})
+}
+
+// drop drops the share partitions for which f returns true.
+func (s *Set) drop(f func(*Partition) bool, err error) {
+	for _, p := range s.matching(f) {
+		s.remove(p, err)
+	}
+}
+
+// remove drops a share partition. Those who wait for it learn why.
+func (s *Set) remove(p *Partition, err error) {
+	s.mu.Lock()
+	if s.partitions[p.key] == p {
+		delete(s.partitions, p.key)
+	}
+	s.mu.Unlock()
+	p.end(err)
+}

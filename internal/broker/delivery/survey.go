@@ -1,0 +1,89 @@
+package delivery
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/internal/broker/share"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+)
+
+// Survey is what a share group has not finished on this broker. klamm explain gets it as JSON.
+type Survey struct {
+	Records []Unfinished `json:"records"`
+	// LetterTopic is the group's dead letter topic, and LetterProblem why it cannot be used, or empty.
+	LetterTopic   string `json:"letter_topic"`
+	LetterProblem string `json:"letter_problem"`
+}
+
+// Unfinished is neighbouring records of a partition that were delivered and are not done.
+type Unfinished struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	First     int64  `json:"first_offset"`
+	Last      int64  `json:"last_offset"`
+	// Deliveries is how often the records were delivered.
+	Deliveries int16 `json:"deliveries"`
+	// Member holds the records; without one, they wait for the next member that asks.
+	Member string `json:"member"`
+	// GivenUp says that the records wait until they are on the dead letter topic.
+	GivenUp bool `json:"given_up"`
+	// Until is when the member's lock ends or when the records are available again, in ms since 1970; 0 if there is no
+	// such time.
+	Until int64 `json:"until"`
+}
+
+// mostUnfinished limits the entries of a Survey for each partition.
+const mostUnfinished = 200
+
+// Survey returns what a share group has not finished in the partitions that this broker leads, ordered by partition. It leaves out topics that
+// the caller may not see.
+func (s *Set) Survey(group string, sees func(topic string) bool) Survey {
+	a := Survey{Records: []Unfinished{}}
+	for _, p := range s.matching(func(p *Partition) bool { return p.key.Group == group && sees(p.replica.Topic()) }) {
+		p.mu.Lock()
+		var list []share.Unfinished
+		if p.state != nil {
+			list = p.state.Unfinished(mostUnfinished)
+		}
+		p.mu.Unlock()
+		for _, u := range list {
+			r := Unfinished{Topic: p.replica.Topic(), Partition: p.key.Index, First: u.First, Last: u.Last, Deliveries: u.Deliveries, Member: u.Member, GivenUp: u.State == share.Archiving}
+			if !u.Until.IsZero() {
+				r.Until = u.Until.UnixMilli()
+			}
+			a.Records = append(a.Records, r)
+		}
+	}
+	slices.SortFunc(a.Records, func(x, y Unfinished) int {
+		return cmp.Or(strings.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition), cmp.Compare(x.First, y.First))
+	})
+	if topic := s.Settings(group).LetterTopic; topic != "" && sees(topic) {
+		a.LetterTopic = topic
+		if _, err := s.usableLetterTopic(a.LetterTopic); err != nil {
+			a.LetterProblem = err.Error()
+			if message := code.Message(err); message != nil {
+				a.LetterProblem = *message
+			}
+		}
+	}
+	return a
+}
+
+// usableLetterTopic returns a topic that share groups may use for dead letters. It is nil if the broker may create it.
+func (s *Set) usableLetterTopic(name string) (*metadata.Topic, error) {
+	rules, t := s.LetterRules(name), s.latest().Topic(name)
+	switch {
+	case strings.HasPrefix(name, "__"):
+		return nil, code.Errorf(code.InvalidConfig, "the name of a dead letter topic must not begin with __")
+	case !strings.HasPrefix(name, rules.Prefix):
+		return nil, code.Errorf(code.InvalidConfig, "the name of a dead letter topic must begin with %s, which is errors.deadletterqueue.topic.name.prefix", rules.Prefix)
+	case t != nil && !rules.Enabled:
+		return nil, code.Errorf(code.InvalidConfig, "the topic is no dead letter topic; set errors.deadletterqueue.group.enable=true on it")
+	case t == nil && !rules.Create:
+		return nil, code.Errorf(code.InvalidConfig, "the topic does not exist; create it with errors.deadletterqueue.group.enable=true, or set errors.deadletterqueue.auto.create.topics.enable=true on the brokers")
+	}
+	return t, nil
+}

@@ -1,0 +1,150 @@
+package group
+
+import (
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+// DeleteOffsets returns the decision on an OffsetDelete (KIP-496). The reply is a
+// *wire.OffsetDeleteResponse. Offsets of topics that the group's consumers subscribe to
+// are kept, and so are all offsets while the group has members of another protocol
+// type.
+func DeleteOffsets(req *wire.OffsetDeleteRequest) Decision {
+	group := owned(req.GroupId)
+	resp := &wire.OffsetDeleteResponse{Topics: make([]wire.OffsetDeleteResponseOffsetDeleteResponseTopic, len(req.Topics))}
+	for i := range req.Topics {
+		from, to := &req.Topics[i], &resp.Topics[i]
+		to.Name = owned(from.Name)
+		to.Partitions = make([]wire.OffsetDeleteResponseOffsetDeleteResponsePartition, len(from.Partitions))
+		for j := range from.Partitions {
+			to.Partitions[j].PartitionIndex = from.Partitions[j].PartitionIndex
+		}
+	}
+	return decide(func(r *run) {
+		if c := r.deleteOffsets(group, resp); c != code.None {
+			resp.ErrorCode, resp.Topics = int16(c), []wire.OffsetDeleteResponseOffsetDeleteResponseTopic{}
+		}
+		r.reply(resp)
+	})
+}
+
+func (r *run) deleteOffsets(group string, resp *wire.OffsetDeleteResponse) code.Error {
+	if group == "" {
+		return code.InvalidGroupId
+	}
+	g := r.m.groups[group]
+	switch {
+	case g == nil, g.kind() == Share: // it has no committed offsets
+		return code.GroupIdNotFound
+	case g.kind() == Classic && g.status() != Empty && g.listedType() != consumerProtocol:
+		return code.NonEmptyGroup
+	}
+	offsets := r.m.offsets.groups[group]
+	for i := range resp.Topics {
+		t := &resp.Topics[i]
+		subscribed := g.subscribes(t.Name)
+		for j := range t.Partitions {
+			p := &t.Partitions[j]
+			at := partition{t.Name, p.PartitionIndex}
+			if subscribed {
+				p.ErrorCode = int16(code.GroupSubscribedToTopic)
+			} else if _, ok := offsets.get(at); ok || offsets.unstable(at) {
+				r.dropOffset(place{group, at})
+				r.m.stats.OffsetDeletes++
+			}
+		}
+	}
+	return code.None
+}
+
+// dropOffset records that a partition has no offset any more.
+func (r *run) dropOffset(at place) {
+	r.record(offsetKey(at.group, at.topic, at.index), nil)
+}
+
+// DeletedTopic is a topic that was deleted.
+type DeletedTopic struct {
+	Name string
+	ID   wire.UUID
+}
+
+// TopicsDeleted returns the decision to drop the offsets of deleted topics, and what share groups know of them. Offsets
+// that were committed for a newer topic of the same name stay. If a topic can be restored, its offsets are put by. There is no reply.
+func TopicsDeleted(topics []DeletedTopic) Decision {
+	return decide(func(r *run) {
+		for _, id := range sortedKeys(r.m.groups) {
+			if g := find[*shareGroup](r.m, id); g != nil {
+				g.topicsDeleted(r, topics)
+			}
+		}
+		for _, id := range sortedKeys(r.m.offsets.groups) {
+			g := r.m.offsets.groups[id]
+			for _, at := range g.partitions() {
+				o, ok := g.get(at)
+				if !ok {
+					o = g.pending[at][0].offset
+				}
+				for _, t := range topics {
+					if t.Name == at.topic && (o.topicID.IsZero() || o.topicID == t.ID) {
+						if ok && (r.env.Image.DeletedTopic(t.ID) != nil || r.restored()[t.ID] != nil) {
+							r.keepOffset(t, place{id, at}, o)
+						}
+						r.dropOffset(place{id, at})
+						r.m.stats.OffsetDeletes++
+					}
+				}
+			}
+		}
+		r.settleKept()
+	})
+}
+
+// cleanup removes expired offsets, and empty groups that have none left (KIP-211).
+func (r *run) cleanup() {
+	for _, id := range sortedKeys(r.m.groups) {
+		g := r.m.groups[id]
+		if r.expireOffsets(g) && g.expired(r) {
+			g.delete(r)
+		}
+	}
+	r.settleKept()
+	r.m.forgetJournals()
+	for producer, last := range r.m.ended {
+		if r.env.Now.Sub(last.at) >= r.m.o.CheckInterval { // no request takes that long
+			delete(r.m.ended, producer)
+		}
+	}
+	if len(r.m.groups)+len(r.m.kept) > 0 {
+		r.m.deadlines.Set(&r.m.cleanup, r.env.Now.Add(r.m.o.CheckInterval))
+	}
+}
+
+// expireOffsets drops the offsets that nobody has used for offsets.retention.minutes,
+// and reports whether none are left.
+func (r *run) expireOffsets(g anyGroup) bool {
+	id := g.common().id
+	offsets := r.m.offsets.groups[id]
+	if offsets == nil {
+		return true
+	}
+	unusedSince, ok := g.unused()
+	if !ok {
+		return false
+	}
+	now, all := r.nowMs(), true
+	for _, at := range offsets.partitions() {
+		o, _ := offsets.get(at)
+		from := o.committed
+		if unusedSince != -1 {
+			from = unusedSince
+		}
+		if g.subscribes(at.topic) || offsets.unstable(at) ||
+			o.expires >= 0 && now < o.expires || o.expires < 0 && now-from < r.m.o.Retention.Milliseconds() {
+			all = false
+			continue
+		}
+		r.dropOffset(place{id, at})
+		r.m.stats.OffsetsExpired++
+	}
+	return all
+}

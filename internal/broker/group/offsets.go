@@ -1,0 +1,197 @@
+package group
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/internal/broker/machine"
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+// offsets are the committed offsets of a shard. They belong to groups of every
+// protocol, and to groups that have none and only keep offsets.
+type offsets struct {
+	groups map[string]*groupOffsets
+	count  int // committed, of all groups
+	// transactions are the places where each producer's open transaction has offsets. A
+	// later record may have settled some of them since.
+	transactions map[int64]map[place]struct{}
+}
+
+// groupOffsets are the offsets of one group. A nil one has none.
+type groupOffsets struct {
+	committed map[string]map[int32]offset // by topic and partition
+	pending   map[partition][]pending     // of open transactions, in the order of the log
+}
+
+// offset is a committed offset.
+type offset struct {
+	offset      int64
+	committed   int64 // when, in ms since 1970
+	expires     int64 // ms since 1970, or -1 to follow offsets.retention.minutes
+	leaderEpoch int32 // -1 when unknown
+	topicID     wire.UUID
+	metadata    string
+}
+
+// pending is an offset that counts once its transaction commits.
+type pending struct {
+	offset
+	producer machine.Producer
+}
+
+// partition is a topic's partition.
+type partition struct {
+	topic string
+	index int32
+}
+
+// place is a partition in a group.
+type place struct {
+	group string
+	partition
+}
+
+// set commits o. It copies the strings that it keeps.
+func (s *offsets) set(at place, o offset) {
+	g := s.of(at.group)
+	parts := g.committed[at.topic]
+	if parts == nil {
+		parts = make(map[int32]offset, 1)
+		if g.committed == nil {
+			g.committed = make(map[string]map[int32]offset, 1)
+		}
+		g.committed[strings.Clone(at.topic)] = parts
+	}
+	before := len(parts)
+	if last := parts[at.index].metadata; last == o.metadata { // which is what most clients do
+		o.metadata = last
+	} else {
+		o.metadata = strings.Clone(o.metadata)
+	}
+	parts[at.index] = o
+	s.count += len(parts) - before
+	delete(g.pending, at.partition) // they are older
+}
+
+// of returns the offsets of a group, to add to them.
+func (s *offsets) of(group string) *groupOffsets {
+	g := s.groups[group]
+	if g == nil {
+		g = &groupOffsets{}
+		s.groups[strings.Clone(group)] = g
+	}
+	return g
+}
+
+// remove forgets what is known about a partition. at does not have to exist.
+func (s *offsets) remove(at place) {
+	g := s.groups[at.group]
+	if g == nil {
+		return
+	}
+	delete(g.pending, at.partition)
+	parts := g.committed[at.topic]
+	if _, ok := parts[at.index]; ok {
+		s.count--
+		if delete(parts, at.index); len(parts) == 0 {
+			delete(g.committed, at.topic)
+		}
+	}
+	s.tidy(at.group, g)
+}
+
+// tidy removes a group that has no offsets left.
+func (s *offsets) tidy(group string, g *groupOffsets) {
+	if len(g.committed)+len(g.pending) == 0 {
+		delete(s.groups, group)
+	}
+}
+
+// setPending adds an offset of an open transaction. It replaces an earlier one of the
+// same transaction.
+func (s *offsets) setPending(at place, o offset, producer machine.Producer) {
+	at.group, at.topic = strings.Clone(at.group), strings.Clone(at.topic)
+	g := s.of(at.group)
+	if g.pending == nil {
+		g.pending = make(map[partition][]pending, 1)
+	}
+	list := slices.DeleteFunc(g.pending[at.partition], func(p pending) bool { return p.producer.ID == producer.ID })
+	g.pending[at.partition] = append(list, pending{o, producer})
+	places := s.transactions[producer.ID]
+	if places == nil {
+		places = make(map[place]struct{}, 1)
+		s.transactions[producer.ID] = places
+	}
+	places[at] = struct{}{}
+}
+
+// end commits or discards the offsets of a producer's transaction. Of several offsets
+// for one partition the last record counts, not the last transaction to end: that is
+// also what compaction leaves.
+func (s *offsets) end(producer int64, commit bool) {
+	for at := range s.transactions[producer] {
+		g := s.groups[at.group]
+		if g == nil {
+			continue
+		}
+		list := g.pending[at.partition]
+		i := slices.IndexFunc(list, func(p pending) bool { return p.producer.ID == producer })
+		if i < 0 {
+			continue // a later record has settled it
+		}
+		later := list[i+1:]
+		if commit {
+			s.set(at, list[i].offset)
+		} else {
+			later = slices.Delete(list, i, i+1)
+		}
+		if len(later) > 0 {
+			g.pending[at.partition] = later
+		} else {
+			delete(g.pending, at.partition)
+		}
+		s.tidy(at.group, g)
+	}
+	delete(s.transactions, producer)
+}
+
+// get returns a partition's committed offset.
+func (g *groupOffsets) get(at partition) (o offset, ok bool) {
+	if g != nil {
+		o, ok = g.committed[at.topic][at.index]
+	}
+	return o, ok
+}
+
+// unstable reports whether an open transaction may change the partition's offset.
+func (g *groupOffsets) unstable(at partition) bool {
+	return g != nil && len(g.pending[at]) > 0
+}
+
+// partitions returns all partitions with an offset, committed or pending, in order.
+func (g *groupOffsets) partitions() []partition {
+	if g == nil {
+		return nil
+	}
+	n := len(g.pending)
+	for _, parts := range g.committed {
+		n += len(parts)
+	}
+	all := make([]partition, 0, n)
+	for topic, parts := range g.committed {
+		for index := range parts {
+			all = append(all, partition{topic, index})
+		}
+	}
+	for at := range g.pending {
+		if _, ok := g.committed[at.topic][at.index]; !ok {
+			all = append(all, at)
+		}
+	}
+	slices.SortFunc(all, func(a, b partition) int {
+		return cmp.Or(strings.Compare(a.topic, b.topic), cmp.Compare(a.index, b.index))
+	})
+	return all
+}

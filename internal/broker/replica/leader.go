@@ -1,0 +1,351 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/klamm/klamm/internal/broker/isr"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/storage/commitlog"
+)
+
+// lead applies a decision of the controller that makes this broker the leader or
+// keeps it. A partition whose log has failed is led all the same, and answers
+// with that failure; the error is for the broker's log.
+func (p *Partition) lead(d isr.Partition, now time.Time) (err error) {
+	p.mu.Lock()
+	if p.shortening {
+		p.postponed = &d
+		p.mu.Unlock()
+		return nil
+	}
+	if p.become(d, now) {
+		if err = p.Log().StartEpoch(d.LeaderEpoch); err != nil {
+			err = fmt.Errorf("note the start of leader epoch %d: %w", d.LeaderEpoch, err)
+		}
+		p.mirrored(func(l *commitlog.Log) error { return l.StartEpoch(d.LeaderEpoch) })
+	}
+	p.setLeader(p.state.Leader(), p.state.LeaderEpoch())
+	p.followed.Store(p.state.Replicas() > 1)
+	p.advance()
+	if p.Log().Options().FlushBeforeAck { // what this broker got as a follower may not be on disk yet
+		p.Log().RequestFlush()
+		p.mirrored(func(l *commitlog.Log) error { l.RequestFlush(); return nil })
+	}
+	p.mu.Unlock()
+	p.wakeAll(false)
+	return err
+}
+
+// advance moves the high watermark as far as the log and the in-sync replicas
+// allow, and reports whether it moved. mu is held.
+func (p *Partition) advance() bool {
+	o, b := p.Log().Options(), p.Log().Bounds()
+	own := b.End
+	if o.FlushBeforeAck || p.flushEvery.Load() == 1 {
+		own = p.flushedEnd(b)
+	}
+	if !p.state.Advance(own) {
+		return false
+	}
+	p.setHighWatermark()
+	return true
+}
+
+// Upcoming returns the high watermark as it will be once the disk has everything
+// appended so far. With Apache Kafka, which does not wait for the disk, consumers
+// would already see the records below it.
+func (p *Partition) Upcoming() int64 {
+	if b := p.Log().Bounds(); b.HighWatermark >= b.End {
+		return b.HighWatermark
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.Reach(p.Log().Bounds().End)
+}
+
+// AwaitFlush waits until the high watermark has reached what Upcoming returned at the
+// time of the call. It gives up if ctx ends, the log fails or another broker leads.
+func (p *Partition) AwaitFlush(ctx context.Context) { p.awaitWatermark(ctx, p.Upcoming()) }
+
+// CatchUp waits until CaughtUp, or until ctx ends or another broker leads. While there are too
+// few in-sync replicas, the high watermark does not move, and CatchUp does not wait.
+func (p *Partition) CatchUp(ctx context.Context) {
+	p.mu.Lock()
+	to, stands := p.state.EpochStart(), p.state.UnderMinISR()
+	p.mu.Unlock()
+	if !stands {
+		p.awaitWatermark(ctx, to)
+	}
+}
+
+// CaughtUp reports whether the high watermark has reached the start of the leader's epoch.
+// Below, it may be less than what the last leader has told consumers (KIP-207).
+func (p *Partition) CaughtUp() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.Watermark() >= p.state.EpochStart()
+}
+
+// awaitWatermark waits until the high watermark has reached an offset. It gives up as AwaitFlush does.
+func (p *Partition) awaitWatermark(ctx context.Context, to int64) {
+	if p.hw.Load() >= to {
+		return
+	}
+	w := NewWaiter()
+	var h Watch
+	h.Start(p, w, 0, OnWatermark)
+	defer h.Stop()
+	for p.hw.Load() < to && p.leads() && p.Log().Failed() == nil {
+		select {
+		case <-w.Ready():
+			w.Moved(nil, func(int32) *Watch { return &h })
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// AppendOptions tell Append how to treat its entries.
+type AppendOptions struct {
+	// Acks is the producers' acks. With -1 (all), Append writes nothing if there are
+	// too few in-sync replicas.
+	Acks int16
+	// Internal marks batches of the broker's own, written by a coordinator. They may
+	// hold control records, and their sequence numbers are not checked.
+	Internal bool
+	// FlushAlone lets Append flush the log by itself if nobody else is flushing. A
+	// single producer that waits for the disk gets its response sooner that way.
+	FlushAlone bool
+	// Woken, if not nil, receives those who wait for the records instead of Append waking
+	// them. The caller has to do that soon.
+	Woken *[]Waker
+	// Epoch is the leader epoch that the caller knows, or -1.
+	Epoch int32
+	Now   time.Time
+}
+
+// Append checks the entries' batches and writes all the good ones with one write.
+// Entries fail one by one, each with its own error. Append itself fails for all of
+// them, because of the leadership, the in-sync replicas or the disk. Use Committed
+// to find out when the producers may get their responses. Append never waits for
+// other replicas, and waits for the disk only with FlushAlone. It allocates nothing
+// for v2 batches that need no change.
+//
+//	code.NotLeaderOrFollower, code.FencedLeaderEpoch  another broker leads or is about to, or this one is cut off from all others
+//	code.NotEnoughReplicas                            acks=all, and the ISR is smaller than min.insync.replicas
+//	code.KafkaStorageError                            the log directory has failed or is full
+func (p *Partition) Append(entries []*Produced, o AppendOptions) error {
+	if !p.leads() || p.CutOff(o.Now) { // write checks again under the lock; this saves checking batches in vain
+		return code.NotLeaderOrFollower
+	}
+	opts := p.Log().Options()
+	good := 0
+	for _, e := range entries {
+		p.prepare(e, &opts, &o)
+		if e.good() {
+			good++
+		}
+	}
+	if good == 0 {
+		return nil
+	}
+	p.Log().Throttle()
+	p.mu.Lock()
+	wrote, err := p.write(entries, &o)
+	moved := wrote && p.advance()
+	p.mu.Unlock()
+	if !wrote {
+		return err
+	}
+	woken := o.Woken
+	if opts.FlushBeforeAck && p.followed.Load() {
+		woken = nil // the followers write to their disks while this broker writes to its own
+	}
+	if moved {
+		p.wake(OnEnd|OnWatermark, woken)
+	} else {
+		p.wake(OnEnd, woken)
+	}
+	switch {
+	case opts.FlushBeforeAck && o.FlushAlone && (o.Acks == -1 || p.flushEvery.Load() == 1):
+		p.Log().FlushAlone()
+	case opts.FlushBeforeAck:
+		p.Log().RequestFlush()
+	default:
+		if every := p.flushEvery.Load(); every != math.MaxInt64 {
+			if b := p.Log().Bounds(); b.End-b.Flushed >= every {
+				p.Log().RequestFlush()
+			}
+		}
+	}
+	return err
+}
+
+// write appends the good entries to the log. mu is held. If the disk fills up
+// after some of them were written, those count, and only the others fail.
+func (p *Partition) write(entries []*Produced, o *AppendOptions) (wrote bool, err error) {
+	epoch := p.state.LeaderEpoch()
+	switch {
+	case !p.state.Leading():
+		return false, code.NotLeaderOrFollower
+	case o.Epoch >= 0 && o.Epoch != epoch:
+		return false, code.FencedLeaderEpoch
+	case o.Acks == -1 && p.state.UnderMinISR():
+		return false, code.NotEnoughReplicas
+	case o.Acks == 1 && !o.Internal && p.handover.active():
+		return false, code.NotLeaderOrFollower
+	}
+	var few [16]*commitlog.Entry // on the stack, large enough for most calls
+	list := few[:0]
+	cuts := p.cuts.Load()
+	for _, e := range entries {
+		if e.Cuts = cuts; e.good() {
+			list = append(list, &e.Entry)
+		}
+	}
+	err = p.Log().Append(list, epoch, o.Now)
+	for _, e := range list {
+		wrote = wrote || e.Err == nil && !e.Duplicate
+		if errors.Is(e.Err, code.OutOfOrderSequenceNumber) && p.doubtful(o.Now) {
+			e.Err = code.NotLeaderOrFollower // the next leader may have what is missing
+		}
+	}
+	if wrote && o.Acks != -1 && !o.Internal {
+		p.handover.acked = p.Log().Bounds().End
+	}
+	if p.mirror != nil {
+		p.copyTo(list)
+	}
+	if err != nil && wrote && p.Log().Failed() == nil {
+		err = nil
+	}
+	return wrote, err
+}
+
+// copyTo appends to the mirror what was just appended to the log. mu is held.
+func (p *Partition) copyTo(list []*commitlog.Entry) {
+	p.mirrored(func(l *commitlog.Log) error {
+		for _, e := range list {
+			if e.Err != nil || e.Duplicate || e.LastOffset < 0 {
+				continue
+			}
+			if err := l.AppendAsFollower(e.Records); err != nil {
+				return err
+			}
+		}
+		l.RequestFlush()
+		return nil
+	})
+}
+
+// Committed reports whether a producer may get its response for records up to
+// offset last. With acks=1 it may at once, and with -1 (all) when the high
+// watermark has passed them. Either way, flush.messages may hold it back until the
+// disk has them. If this broker no longer leads, acks=all stays unanswered, since
+// another leader may have written other records at these offsets.
+func (p *Partition) Committed(acks int16, last int64) bool {
+	if acks == -1 && (p.hw.Load() <= last || !p.leads()) {
+		return false
+	}
+	every := p.flushEvery.Load()
+	return every == math.MaxInt64 || last+1-p.Log().Bounds().Flushed < every
+}
+
+// Cuts returns how often records were removed from the log's end, which happens only
+// while another broker leads. Records that were appended when it had another value may
+// have been replaced by others, even if this broker leads again.
+func (p *Partition) Cuts() uint32 { return p.cuts.Load() }
+
+// UnderMinISR reports whether this broker leads the partition and has fewer in-sync
+// replicas than acks=all requires.
+func (p *Partition) UnderMinISR() bool {
+	r, ok := p.Replication()
+	return ok && r.ISR < r.MinISR
+}
+
+// Followed notes that a follower fetched at q.Offset, which proves that it has
+// everything before, and moves the high watermark accordingly. Call it after Read
+// has accepted q. The errors are those of isr.State.Fetched, as an election may
+// have happened since.
+func (p *Partition) Followed(q *ReadQuery, now time.Time) error {
+	f := isr.Fetch{Replica: q.FollowerID, LeaderEpoch: q.LeaderEpoch, BrokerEpoch: q.FollowerEpoch, Offset: q.Offset}
+	p.mu.Lock()
+	err := p.state.Fetched(f, p.Log().Bounds().End, now)
+	moved := err == nil && p.advance()
+	moved = err == nil && p.state.Starts(q.FollowerID, q.FollowerStart) || moved
+	joins := err == nil && p.state.Joins(q.FollowerID, now) && now.Sub(p.refused) > patience
+	p.checkDrained()
+	p.mu.Unlock()
+	if moved {
+		p.wake(OnWatermark, nil)
+	}
+	if joins {
+		p.proposer.look(p)
+	}
+	return err
+}
+
+// DeleteRecords moves the log's start to offset, or to the high watermark if
+// offset is -1, and returns the new start (KIP-107). An offset before the start
+// changes nothing. Until AwaitStart returns, the records can come back with another leader.
+//
+//	code.NotLeaderOrFollower  another broker leads
+//	code.PolicyViolation      cleanup.policy is compact without delete
+//	code.OffsetOutOfRange     offset is beyond the high watermark
+//	code.KafkaStorageError    the log directory has failed
+func (p *Partition) DeleteRecords(offset int64) (start int64, err error) {
+	if !p.leads() {
+		return -1, code.NotLeaderOrFollower
+	}
+	if o := p.Log().Options(); o.Compact && !o.Delete {
+		return -1, code.Errorf(code.PolicyViolation, "cannot delete records of %s-%d by offset: its cleanup.policy is compact; add delete to it", p.topic, p.index)
+	}
+	hw := p.hw.Load()
+	if offset == -1 {
+		offset = hw
+	}
+	if offset < 0 || offset > hw {
+		return -1, code.Errorf(code.OffsetOutOfRange, "cannot delete records of %s-%d before offset %d: the high watermark is %d; use a smaller offset, or -1 to delete everything up to it", p.topic, p.index, offset, hw)
+	}
+	if err := p.Log().AdvanceStart(offset); err != nil {
+		return -1, p.unlessGone(err)
+	}
+	p.wake(OnEnd|OnWatermark, nil)
+	return p.Log().Bounds().Start, nil
+}
+
+// AwaitStart waits until the logs of all in-sync replicas start at offset or later.
+//
+//	code.NotLeaderOrFollower  another broker leads
+//	code.KafkaStorageError    the log directory has failed
+//	code.RequestTimedOut      ctx has ended
+func (p *Partition) AwaitStart(ctx context.Context, offset int64) error {
+	return p.until(ctx, func() (bool, error) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return p.state.Start(p.Log().Bounds().Start) >= offset, nil
+	})
+}
+
+// Replication describes the replicas of a partition that this broker leads.
+type Replication struct {
+	// Replicas and ISR count all replicas and those in sync.
+	Replicas, ISR int
+	// MinISR is min.insync.replicas, at most Replicas.
+	MinISR int
+}
+
+// Replication returns the state of the partition's replicas. ok is false if this
+// broker does not lead it.
+func (p *Partition) Replication() (r Replication, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.state.Leading() {
+		return Replication{}, false
+	}
+	return Replication{Replicas: p.state.Replicas(), ISR: len(p.state.ISR()), MinISR: p.state.EffectiveMinISR()}, true
+}

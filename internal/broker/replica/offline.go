@@ -1,0 +1,131 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/klamm/klamm/internal/protocol/metadata"
+)
+
+// Offline partitions are retried after retryOfflineMin, and then after twice as long each time, up to retryOfflineMax.
+const (
+	retryOfflineMin = time.Second
+	retryOfflineMax = 30 * time.Second
+)
+
+// watchOffline tells the controller about logs that fail, so that other replicas take over, and retries those that have
+// failed or could not be opened, until ctx ends.
+func (s *Set) watchOffline(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	for _, d := range s.cfg.Dirs {
+		wg.Go(func() {
+			for {
+				select {
+				case <-ctx.Done():
+					return
+				case <-d.LogFailures():
+					s.reportFailed()
+				}
+			}
+		})
+	}
+	var due <-chan time.Time // nil while nothing is offline
+	for delay := retryOfflineMin; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.wentOffline:
+			if due == nil {
+				delay = retryOfflineMin
+				due = time.After(delay)
+			}
+		case <-due:
+			if due = nil; s.retryOffline() {
+				delay = min(2*delay, retryOfflineMax)
+				due = time.After(delay)
+			}
+		}
+	}
+}
+
+// LogFailed reports whether the partition's log has failed although its log directory works.
+func (p *Partition) LogFailed() bool {
+	at := p.at.Load()
+	return at.log.Failed() != nil && at.dir.Err() == nil && p.at.Load() == at
+}
+
+// reportFailed reports the partitions whose logs have failed.
+func (s *Set) reportFailed() {
+	for _, p := range s.unsorted() {
+		if p.LogFailed() {
+			s.report(p)
+			p.wakeAll(false)
+			notify(s.wentOffline)
+		}
+	}
+}
+
+// report tells the controller whether a partition is online.
+func (s *Set) report(p *Partition) {
+	if m := s.latest().TopicByID(p.id); m != nil && int(p.index) < len(m.Partitions) {
+		s.mover.placed(p, &m.Partitions[p.index])
+	}
+}
+
+// latest returns the latest metadata.
+func (s *Set) latest() *metadata.Image {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.image
+}
+
+// retryOffline retries all offline partitions, and reports whether any are left.
+func (s *Set) retryOffline() (left bool) {
+	for _, p := range s.unsorted() {
+		switch {
+		case !p.LogFailed():
+		case p.Log().Retry() != nil:
+			left = true
+		default:
+			s.logOnline(p.topic, p.index)
+			s.report(p)
+		}
+	}
+	return s.reopen() || left
+}
+
+// reopen opens the logs that could not be opened, and reports whether any are left.
+func (s *Set) reopen() (left bool) {
+	s.observing.Lock()
+	defer s.observing.Unlock()
+	for _, t := range s.unopened() {
+		var indexes []int32
+		for i, offline := range t.offline {
+			if offline {
+				indexes = append(indexes, int32(i))
+			}
+		}
+		image := s.latest()
+		s.assign(image.TopicByID(t.id), indexes, image)
+	}
+	return len(s.unopened()) > 0
+}
+
+// unopened returns the topics that have partitions whose logs could not be opened.
+func (s *Set) unopened() (topics []*topic) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for _, t := range s.byID {
+		if slices.Contains(t.offline, true) && s.image.TopicByID(t.id) != nil {
+			topics = append(topics, t)
+		}
+	}
+	return topics
+}
+
+func (s *Set) logOnline(topic string, index int32) {
+	s.log.Info("partition is online again", "event", "partition_online", "topic", topic, "partition", index)
+}

@@ -1,0 +1,155 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+const (
+	// reportInterval is how often reports are repeated, for a new controller and for one that waits for a timeout.
+	reportInterval = time.Second
+	// reportRetry is the pause after a report that the controller did not get.
+	reportRetry = 50 * time.Millisecond
+	// reportTimeout is how long the controller may take to answer.
+	reportTimeout = 3 * time.Second
+)
+
+// reporter tells the controller about the logs of partitions that need an election, so that it can compare the
+// replicas, and about leaders that are ready to hand over.
+type reporter struct {
+	s    *Set
+	wake chan struct{}
+
+	// status is that of replicas that have not been in sync since the broker started.
+	status wire.ReplicaStatus
+	// verified is called once when none of these can be elected any more. It may be nil.
+	verified func()
+}
+
+func newReporter(s *Set) *reporter { return &reporter{s: s, wake: make(chan struct{}, 1)} }
+
+// Distrust gives all replicas a status other than wire.ReplicaIntact until they are in sync again. verified is called
+// when every replica either has been in sync or is no candidate for an election. Call Distrust before Replicate.
+func (s *Set) Distrust(status wire.ReplicaStatus, verified func()) {
+	s.proposer.reporter.status, s.proposer.reporter.verified = status, verified
+}
+
+// reportSoon makes the reporter look at all partitions.
+func (p *Partition) reportSoon() {
+	if p.proposer == nil {
+		return
+	}
+	select {
+	case p.proposer.reporter.wake <- struct{}{}:
+	default:
+	}
+}
+
+// run sends reports until ctx ends.
+func (r *reporter) run(ctx context.Context) {
+	defer r.checkVerified()
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for reported := false; ; {
+		woken := false // a partition that was just opened may not be in the Set yet, so it takes another look
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.wake:
+			woken = true
+		case <-timer.C:
+		}
+		r.checkVerified()
+		reports := r.collect()
+		if (len(reports) > 0 || reported) && !r.send(ctx, reports) {
+			timer.Reset(reportRetry)
+			continue
+		}
+		if reported = len(reports) > 0; reported || woken || r.verified != nil {
+			timer.Reset(reportInterval)
+		}
+	}
+}
+
+func (r *reporter) collect() (reports []wire.ReplicaReport) {
+	for _, p := range r.s.unsorted() {
+		if report, due := p.report(r.status); due {
+			reports = append(reports, report)
+		}
+	}
+	return reports
+}
+
+// send reports whether the controller has answered. Heartbeats already log that it cannot be reached.
+func (r *reporter) send(ctx context.Context, reports []wire.ReplicaReport) bool {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	_, err := r.s.cfg.Ask(ctx, wire.NewReplicaReports(r.s.cfg.NodeID, r.s.cfg.Epoch(), reports))
+	return err == nil
+}
+
+func (r *reporter) checkVerified() {
+	if r.verified == nil {
+		return
+	}
+	image := r.s.latestImage()
+	for _, p := range r.s.unsorted() {
+		m, ok := p.in(image)
+		if ok && !p.verified.Load() && len(m.Replicas) > 1 && slices.Contains(slices.Concat(m.ISR, m.ELR, m.LastKnownELR), p.self) {
+			return
+		}
+	}
+	r.verified()
+	r.verified = nil
+}
+
+// report describes the replica, and says whether the controller needs to know. unverified is its status if it has not
+// been in sync since the broker started.
+func (p *Partition) report(unverified wire.ReplicaStatus) (r wire.ReplicaReport, due bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r = wire.ReplicaReport{Topic: p.id, Partition: p.index, LeaderEpoch: p.state.LeaderEpoch(), PartitionEpoch: p.state.PartitionEpoch()}
+	switch {
+	case p.shortening || r.LeaderEpoch < 0 || p.state.Replicas() < 2:
+		return r, false
+	case p.state.Handover() && p.handover.active() && p.drained():
+		r.Status = wire.ReplicaDrained
+	case p.keepsCommitted:
+		r.Status = wire.ReplicaDiverged
+	case p.state.Leader() != metadata.NoLeader:
+		return r, false
+	case !p.verified.Load():
+		r.Status = unverified
+	}
+	r.LastEpoch, r.End, r.HighWatermark = p.Log().LastEpoch(), p.Log().Bounds().End, p.state.Watermark()
+	return r, p.Log().Failed() == nil
+}
+
+// noteInSync marks the replica as verified if it is in the ISR. Before the broker has registered, the ISR is about its
+// previous process. mu is held.
+func (p *Partition) noteInSync() {
+	if p.proposer == nil || !slices.Contains(p.state.ISR(), p.self) {
+		return
+	}
+	if epoch := p.proposer.s.cfg.Epoch; epoch != nil && epoch() >= 0 {
+		p.verified.Store(true)
+	}
+}
+
+// in returns the partition's state in an image.
+func (p *Partition) in(image *metadata.Image) (m metadata.Partition, ok bool) {
+	if t := image.TopicByID(p.id); t != nil && int(p.index) < len(t.Partitions) {
+		return t.Partitions[p.index], true
+	}
+	return m, false
+}
+
+func (s *Set) latestImage() *metadata.Image {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.image
+}

@@ -1,0 +1,195 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"runtime/debug"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/klamm/klamm/internal/security/auth"
+)
+
+const (
+	// handshakeTimeout is how long a client may take for the TLS handshake.
+	handshakeTimeout = 10 * time.Second
+	// farewell is how long a client that does not read may delay the end of its connection.
+	farewell = 10 * time.Millisecond
+)
+
+// Security makes the connections of a listener secure.
+type Security interface {
+	// Server returns the configuration of TLS. It is asked once, and can choose another one for each connection.
+	Server() *tls.Config
+	// Principal returns who has authenticated, or an error if the connection is to be refused.
+	Principal(s tls.ConnectionState) (auth.Principal, error)
+}
+
+// secureConn is a connection with TLS.
+type secureConn struct {
+	*tls.Conn
+	under *hurried
+}
+
+// Close closes the connection. Unlike that of tls.Conn, it does not wait for clients that do not read.
+func (c *secureConn) Close() error {
+	c.under.closing.Store(true)
+	return c.Conn.Close()
+}
+
+// hurried is the connection below TLS. TLS says goodbye before it closes and allows 5 seconds for that. It also waits for the next record
+// with a buffer in its hands, so once a client is served, Read does not wait, and await does.
+type hurried struct {
+	net.Conn
+	closing atomic.Bool
+
+	raw      syscall.RawConn // nil until serve
+	tryFn    func(fd uintptr) bool
+	readyFn  func(fd uintptr) bool
+	p        []byte // what Read reads into, n bytes
+	n        int
+	err      error
+	awaiting bool
+	first    [1]byte
+}
+
+// notYet is the error of Read if nothing has arrived. It is temporary, or TLS would give up.
+type notYet struct{}
+
+func (notYet) Error() string   { return "nothing has arrived yet" }
+func (notYet) Timeout() bool   { return true }
+func (notYet) Temporary() bool { return true }
+
+// serve makes Read return notYet instead of waiting.
+func (h *hurried) serve(raw syscall.RawConn) { h.raw, h.tryFn, h.readyFn = raw, h.tryRead, h.ready }
+
+// Read reads what has arrived.
+func (h *hurried) Read(p []byte) (int, error) {
+	if h.raw == nil {
+		return h.Conn.Read(p)
+	}
+	h.p = p
+	err := h.raw.Read(h.tryFn)
+	h.p = nil
+	if err != nil {
+		return 0, err
+	}
+	return h.n, h.err
+}
+
+// await waits until there is something to read.
+func (h *hurried) await() error {
+	h.awaiting = false
+	return h.raw.Read(h.readyFn)
+}
+
+// SetWriteDeadline sets the deadline, or a short one if the connection is about to be closed.
+func (h *hurried) SetWriteDeadline(t time.Time) error {
+	if h.closing.Load() {
+		t = time.Now().Add(farewell)
+	}
+	return h.Conn.SetWriteDeadline(t)
+}
+
+// greet does what a connection that was admitted has to do before it is served: the TLS handshake and the login. Other connections
+// need not wait for it.
+func (l *listener) greet(nc net.Conn, raw syscall.RawConn, from candidate) {
+	s := l.s
+	ctx, cancel := context.WithTimeout(s.greeting, handshakeTimeout)
+	defer cancel()
+	g, wait := l.gate.enter(from.ip, time.Now(), func() { nc.Close() })
+	if g == nil {
+		s.metrics.refused.perIP.Inc()
+		if s.warnings.allow(time.Now()) {
+			s.log.Warn("a connection was refused, because too many from its address have not authenticated", "event", "connection_refused", "listener", l.Name, "remote", nc.RemoteAddr().String())
+		}
+		nc.Close()
+		s.admission.leave(from)
+		return
+	}
+	if wait > 0 {
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+		}
+	}
+	c := l.welcome(ctx, nc, raw, from, g)
+	l.gate.leave(g, c != nil)
+	if c == nil {
+		s.admission.leave(from)
+		return
+	}
+	s.enter(c)
+}
+
+// welcome does the work of greet. It returns nil if it has closed the connection.
+func (l *listener) welcome(ctx context.Context, nc net.Conn, raw syscall.RawConn, from candidate, g *guest) (ready *conn) {
+	s := l.s
+	defer func() {
+		if p := recover(); p != nil { // or a stranger could end the process
+			s.metrics.panics.Inc()
+			s.log.Error("a login panicked; its connection is closed", "event", "handler_panicked", "listener", l.Name, "remote", nc.RemoteAddr().String(), "panic", p, "stack", string(debug.Stack()))
+			nc.Close()
+			ready = nil
+		}
+	}()
+	who := auth.Anonymous
+	var under *hurried
+	socket := raw
+	if l.tls != nil {
+		under = &hurried{Conn: nc}
+		secure := &secureConn{tls.Server(under, l.tls), under}
+		err := secure.HandshakeContext(ctx)
+		if err == nil && l.Login == nil {
+			who, err = l.Security.Principal(secure.ConnectionState())
+		}
+		if err != nil {
+			secure.Close()
+			if ctx.Err() == nil || s.greeting.Err() == nil {
+				s.metrics.refused.tls.Inc()
+				// Whoever only looks whether the port is open leaves at once.
+				if !errors.Is(err, io.EOF) && s.warnings.allow(time.Now()) {
+					s.log.Warn("a connection was refused, because TLS could not be established", "event", "tls_failed", "listener", l.Name, "remote", nc.RemoteAddr().String(), "error", handshakeError(err))
+				}
+			}
+			return nil
+		}
+		nc, raw = secure, nil
+	}
+	c := l.connection(nc, raw, from, who)
+	var err error
+	if l.Login != nil {
+		err = c.login(ctx, g)
+	}
+	if err == nil {
+		if under != nil && socket != nil {
+			under.serve(socket)
+			c.under = under
+			c.want = c.least()
+		}
+		return c
+	}
+	if s.greeting.Err() != nil {
+		reset(nc)
+	} else if err != io.EOF {
+		l.loginFailed(c, err)
+	}
+	nc.Close()
+	return nil
+}
+
+// handshakeError explains errors whose text does not say what to do.
+func handshakeError(err error) string {
+	var plain tls.RecordHeaderError
+	switch {
+	case errors.As(err, &plain):
+		return "the client does not use TLS; set security.protocol=SSL in the client"
+	case errors.Is(err, context.DeadlineExceeded):
+		return "the client did not complete the handshake in " + handshakeTimeout.String()
+	}
+	return err.Error()
+}

@@ -1,0 +1,285 @@
+// Package share is the state of one share partition: which records of a partition a share group still has to process,
+// who holds them, and how often they were delivered (KIP-932, KIP-1191).
+//
+// A Partition decides and does nothing else. It is told the time, what members ask and what was read from the log. The
+// share coordinator keeps its durable part: Write says what to send there, and Written how that ended. Deliveries that
+// are under way are soft state. After a failover, records that a member held are available again.
+//
+// The records from the start offset on are kept as runs: neighbours in the same state. An offset that the coordinator
+// knows nothing about was never delivered, so a new leader reads it again.
+package share
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+// State is the delivery state of a record, as the share coordinator stores it.
+type State int8
+
+// The states of a record.
+const (
+	Available    State = 0 // to be delivered
+	Acquired     State = 1 // held by a member; never stored
+	Acknowledged State = 2 // processed
+	Archiving    State = 3 // given up on, but not yet on the dead letter topic
+	Archived     State = 4 // given up on, or never a record
+)
+
+// Options are the settings of a share group. They may change between calls.
+type Options struct {
+	// MaxDeliveries is how often a record is delivered before the group gives up on it.
+	MaxDeliveries int16
+	// Lock is how long a member may hold a record.
+	Lock time.Duration
+	// MaxLocks is how many records after the start offset may be under way.
+	MaxLocks int
+	// Delay is how long a record that a member released is held back. It doubles with each delivery.
+	Delay time.Duration
+	// DeadLetters says that records which the group gives up on go to a dead letter topic.
+	DeadLetters bool
+	// Ordered says that no two members hold records of the same key, and that each key's records are delivered in order.
+	Ordered bool
+}
+
+// Partition is the state of a share partition. It is not safe for concurrent use.
+type Partition struct {
+	start int64 // the first record that is not done
+	end   int64 // where records begin that nobody has asked for yet
+	runs  []run // all records from start to end, in order
+
+	written int64  // start, as the coordinator has it
+	sending int64  // start, in the write that is under way
+	writing bool   // a write is under way
+	writes  uint64 // how many were begun
+
+	soonest time.Time        // when Expire has something to do, or earlier; zero for never
+	keys    map[int64]uint64 // what a record's key hashes to, if the group is ordered; 0 means that it has none
+}
+
+// run is neighbouring records in the same state.
+type run struct {
+	first, last int64
+	state       State
+	deliveries  int16
+	member      string    // who holds it
+	until       time.Time // when the member's lock ends, or when the record is available again
+	phase       phase
+	settling    bool // acknowledged, which counts once it is written; the member holds the records until then
+	then        State
+	rejected    bool // the member said that the records cannot be processed
+}
+
+// phase says how far the coordinator knows of a run's state.
+type phase uint8
+
+const (
+	stored phase = iota // or nothing to store
+	queued              // for the next write
+	sent                // in the write that is under way
+)
+
+// done reports whether the group has finished with the records.
+func (r *run) done() bool { return r.state == Acknowledged || r.state == Archived }
+
+// free reports whether a member can acquire the records.
+func (r *run) free(now time.Time) bool { return r.state == Available && !r.until.After(now) }
+
+func (r *run) len() int { return int(r.last - r.first + 1) }
+
+// like reports whether both runs have everything in common except their place.
+func (r run) like(o run) bool {
+	o.first, o.last = r.first, r.last
+	return r == o
+}
+
+// New returns a share partition of which nothing was delivered before start. The coordinator has no start offset yet.
+func New(start int64) *Partition {
+	return &Partition{start: start, end: start, written: -1}
+}
+
+// Load returns a share partition as the coordinator has stored it.
+func Load(start int64, batches []wire.ReadShareGroupStateResponseStateBatch) (*Partition, error) {
+	p := &Partition{start: start, end: start, written: start}
+	for _, b := range batches {
+		state := State(b.DeliveryState)
+		switch {
+		case b.FirstOffset > b.LastOffset, b.FirstOffset < p.end:
+			return nil, fmt.Errorf("share: the stored records %d to %d do not follow on %d", b.FirstOffset, b.LastOffset, p.end)
+		case state != Available && state != Acknowledged && state != Archiving && state != Archived:
+			return nil, fmt.Errorf("share: the stored records %d to %d have an unknown state %d", b.FirstOffset, b.LastOffset, state)
+		}
+		p.extend(b.FirstOffset-1, run{})
+		p.extend(b.LastOffset, run{state: state, deliveries: b.DeliveryCount})
+	}
+	p.settle()
+	return p, nil
+}
+
+// Start returns the start offset: the group is done with everything before it.
+func (p *Partition) Start() int64 { return p.start }
+
+// InFlight returns how many records after the start offset have been delivered or looked at.
+func (p *Partition) InFlight() int { return int(p.end - p.start) }
+
+// Unfinished is neighbouring records that were delivered and are not done.
+type Unfinished struct {
+	First, Last int64
+	State       State // Available, Acquired or Archiving
+	Deliveries  int16
+	// Member is who holds the records, or empty.
+	Member string
+	// Until is when the member's lock ends or when the records are available again; zero if there is no such time.
+	Until time.Time
+}
+
+// Unfinished returns the records that were delivered and are not done, in the order of their offsets. There are at most
+// most entries.
+func (p *Partition) Unfinished(most int) (list []Unfinished) {
+	for _, r := range p.runs {
+		if !r.done() && r.deliveries > 0 && len(list) < most {
+			list = append(list, Unfinished{r.first, r.last, r.state, r.deliveries, r.member, r.until})
+		}
+	}
+	return list
+}
+
+// NextExpiry returns when Expire should be called next; zero means never. It may be too early.
+func (p *Partition) NextExpiry() time.Time { return p.soonest }
+
+// Expire releases the records whose lock has run out, and reports whether there are records to acquire that were not
+// available before.
+func (p *Partition) Expire(now time.Time, o *Options) (more bool) {
+	if p.soonest.IsZero() || p.soonest.After(now) {
+		return false
+	}
+	p.soonest = time.Time{}
+	for i := range p.runs {
+		r := &p.runs[i]
+		switch {
+		case r.until.IsZero() || r.settling:
+		case r.until.After(now):
+			p.expect(r.until)
+		case r.state == Available:
+			r.until, more = time.Time{}, true
+		default:
+			p.release(r, o)
+			more = true
+		}
+	}
+	p.settle()
+	return more
+}
+
+// Leave releases everything that a member holds, because its session has ended.
+func (p *Partition) Leave(member string, o *Options) {
+	for i := range p.runs {
+		if r := &p.runs[i]; r.state == Acquired && r.member == member && !r.settling {
+			p.release(r, o)
+		}
+	}
+	p.settle()
+}
+
+// StartMoved drops the records before start, where the log now begins, even if a member holds them.
+func (p *Partition) StartMoved(start int64) {
+	if start <= p.start {
+		return
+	}
+	if start >= p.end {
+		p.runs, p.end = nil, start
+	} else {
+		p.runs = slices.Delete(p.runs, 0, p.cut(start))
+	}
+	p.start = start
+	maps.DeleteFunc(p.keys, func(at int64, _ uint64) bool { return at < start })
+	p.settle()
+}
+
+// release ends the delivery of records that a member holds without an answer.
+func (p *Partition) release(r *run, o *Options) {
+	r.state, r.member, r.until, r.phase = p.after(r, o), "", time.Time{}, queued
+}
+
+// after returns the state of records that were delivered and not processed.
+func (p *Partition) after(r *run, o *Options) State {
+	switch {
+	case r.deliveries < o.MaxDeliveries:
+		return Available
+	case o.DeadLetters:
+		return Archiving
+	}
+	return Archived
+}
+
+// expect makes NextExpiry return at or earlier.
+func (p *Partition) expect(at time.Time) {
+	if p.soonest.IsZero() || at.Before(p.soonest) {
+		p.soonest = at
+	}
+}
+
+// extend appends the records from end to last, if there are any.
+func (p *Partition) extend(last int64, r run) {
+	if last >= p.end {
+		r.first, r.last = p.end, last
+		p.runs = append(p.runs, r)
+		p.end = last + 1
+	}
+}
+
+// cut makes a run begin at an offset, and returns its index. The offset is between start and end; at the end, the index
+// is the number of runs.
+func (p *Partition) cut(at int64) int {
+	i, exact := slices.BinarySearchFunc(p.runs, at, func(r run, at int64) int {
+		switch {
+		case r.last < at:
+			return -1
+		case r.first > at:
+			return 1
+		}
+		return 0
+	})
+	if !exact || p.runs[i].first == at {
+		return i
+	}
+	p.runs = slices.Insert(p.runs, i+1, p.runs[i])
+	p.runs[i].last, p.runs[i+1].first = at-1, at
+	return i + 1
+}
+
+// between returns the runs from first to last, as far as there are any. They are cut to begin and end there.
+func (p *Partition) between(first, last int64) []run {
+	first, last = max(first, p.start), min(last, p.end-1)
+	if first > last {
+		return nil
+	}
+	from := p.cut(first)
+	return p.runs[from:p.cut(last+1)]
+}
+
+// settle moves the start offset past everything that is done, and joins neighbours. Every change ends with it.
+func (p *Partition) settle() {
+	start := p.start
+	kept := p.runs[:0]
+	for _, r := range p.runs {
+		n := len(kept)
+		switch {
+		case n == 0 && r.done():
+			p.start = r.last + 1
+		case n > 0 && kept[n-1].like(r):
+			kept[n-1].last = r.last
+		default:
+			kept = append(kept, r)
+		}
+	}
+	clear(p.runs[len(kept):])
+	p.runs = kept
+	if p.start > start {
+		maps.DeleteFunc(p.keys, func(at int64, _ uint64) bool { return at < p.start })
+	}
+}

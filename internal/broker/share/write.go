@@ -1,0 +1,115 @@
+package share
+
+import (
+	"time"
+
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+// Write begins a write to the coordinator, with everything that it does not know yet. ok is false if there is nothing to
+// write, or if a write is under way. The caller sets the partition and the epochs.
+func (p *Partition) Write() (w wire.WriteShareGroupStateRequestPartitionData, ok bool) {
+	if p.writing {
+		return w, false
+	}
+	w.Default()
+	w.StartOffset, w.DeliveryCompleteCount = p.start, 0
+	for i := range p.runs {
+		r := &p.runs[i]
+		state, deliveries := r.durable()
+		done := state == Acknowledged || state == Archived
+		news := r.phase == queued
+		if news {
+			r.phase, ok = sent, true
+		}
+		if done && r.first == w.StartOffset { // the start offset says it
+			w.StartOffset = r.last + 1
+			continue
+		}
+		if done {
+			w.DeliveryCompleteCount += int32(r.len())
+		}
+		if !news {
+			continue
+		}
+		if n := len(w.StateBatches); n > 0 {
+			if b := &w.StateBatches[n-1]; b.LastOffset+1 == r.first && b.DeliveryState == int8(state) && b.DeliveryCount == deliveries {
+				b.LastOffset = r.last
+				continue
+			}
+		}
+		w.StateBatches = append(w.StateBatches, wire.WriteShareGroupStateRequestStateBatch{FirstOffset: r.first, LastOffset: r.last, DeliveryState: int8(state), DeliveryCount: deliveries})
+	}
+	if !ok && w.StartOffset == p.written {
+		return w, false
+	}
+	p.writing, p.sending = true, w.StartOffset
+	p.writes++
+	return w, true
+}
+
+// durable returns what the coordinator should know of a run. Of records that a member holds, it knows the deliveries
+// that have ended.
+func (r *run) durable() (State, int16) {
+	switch {
+	case r.settling:
+		return r.then, r.deliveries
+	case r.state == Acquired:
+		return Available, r.deliveries - 1
+	}
+	return r.state, r.deliveries
+}
+
+// Writes returns the number of the latest write that was begun.
+func (p *Partition) Writes() uint64 { return p.writes }
+
+// Written tells that the write under way has succeeded. There is no way back from a write that may have arrived: it has
+// to be repeated until it succeeds, or the share partition has to be loaded again.
+func (p *Partition) Written(now time.Time, o *Options) {
+	p.writing, p.written = false, p.sending
+	for i := range p.runs {
+		r := &p.runs[i]
+		if r.phase != sent {
+			continue
+		}
+		r.phase = stored
+		if !r.settling {
+			continue
+		}
+		r.state, r.settling, r.then, r.member, r.until = r.then, false, 0, "", time.Time{}
+		if r.state == Available && o.Delay > 0 {
+			r.until = now.Add(o.Delay << min(max(r.deliveries-1, 0), 20))
+			p.expect(r.until)
+		}
+	}
+	p.settle()
+}
+
+// Letter is neighbouring records that belong on the dead letter topic.
+type Letter struct {
+	First, Last int64
+	Deliveries  int16
+	// Rejected says that a member rejected the records. Otherwise, they were delivered too often.
+	Rejected bool
+}
+
+// Dead returns the first records that belong on the dead letter topic. They stay there until Buried.
+func (p *Partition) Dead() (l Letter, ok bool) {
+	for i := range p.runs {
+		if r := &p.runs[i]; r.state == Archiving && r.phase == stored {
+			return Letter{r.first, r.last, r.deliveries, r.rejected}, true
+		}
+	}
+	return l, false
+}
+
+// Buried tells that the records of a Letter are on the dead letter topic, or that this has failed for good.
+func (p *Partition) Buried(l Letter) {
+	runs := p.between(l.First, l.Last)
+	for i := range runs {
+		if r := &runs[i]; r.state == Archiving {
+			r.state, r.phase = Archived, queued
+		}
+	}
+	p.settle()
+}

@@ -1,0 +1,240 @@
+package controller
+
+import (
+	"cmp"
+	"encoding/binary"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+// KeyDeleteRetention is the key that says how long deleted topics can be restored.
+const KeyDeleteRetention = "klamm.delete.retention.ms"
+
+// mostDeleted is how many partitions the deleted topics may have together. Beyond that, the oldest topics go earlier.
+const mostDeleted = 10_000
+
+// Tagged fields of our own in the requests of clients, and in the responses to them.
+const (
+	// restoreTag in a topic of CreateTopics is the name of the deleted topic to restore, or name/id.
+	restoreTag = 0x6b72
+	// deletionTag in DeleteTopics asks how long the topics can be restored. Each result then has the time in ms since 1970, or 0.
+	// With the value "now", they cannot be restored, and a topic may be the id of one that was deleted earlier.
+	deletionTag = 0x6b73
+)
+
+// Restores returns the deleted topic that a client wants to have restored instead of a new one.
+func Restores(t *wire.CreateTopicsRequestCreatableTopic) (name string, ok bool) {
+	data, ok := t.Tags.Field(restoreTag)
+	return string(data), ok
+}
+
+// ForGood reports whether topics are to be deleted in such a way that they cannot be restored.
+func ForGood(q *wire.DeleteTopicsRequest) bool {
+	how, _ := q.Tags.Field(deletionTag)
+	return string(how) == "now"
+}
+
+// Forget returns the request to delete topics for good that were deleted before.
+func Forget(ids []wire.UUID) *wire.DeleteTopicsRequest {
+	q := &wire.DeleteTopicsRequest{Tags: wire.OneTag(deletionTag, []byte("now"))}
+	for _, id := range ids {
+		q.Topics = append(q.Topics, wire.DeleteTopicsRequestDeleteTopicState{TopicId: id})
+	}
+	return q
+}
+
+// deletionRecord returns the record that deletes a topic, and until when the topic can be restored: 0 if it cannot.
+func deletionRecord(img *metadata.Image, env *Env, t *metadata.Topic, by string, forGood bool) (*wire.RemoveTopicRecord, int64) {
+	keep := env.Keys.Int64(config.Broker, KeyDeleteRetention, env.layers(img, nil))
+	if forGood || keep <= 0 || isGrowing(t.Name) || !everyReplica(img, t, keepsDeleted) {
+		return &wire.RemoveTopicRecord{TopicId: t.ID}, 0
+	}
+	now := env.Now.UnixMilli()
+	d := metadata.Deletion{At: now, Until: now + min(keep, math.MaxInt64-now), Offset: env.NextOffset, By: by}
+	return metadata.KeepDeleted(t.ID, d), d.Until
+}
+
+// isGrowing reports whether a topic is internal. Those are not kept: the state of a coordinator must not come back.
+func isGrowing(topic string) bool {
+	for _, g := range growing {
+		if g.topic == topic {
+			return true
+		}
+	}
+	return false
+}
+
+func everyReplica(img *metadata.Image, t *metadata.Topic, is func(*metadata.Broker) bool) bool {
+	for _, p := range t.Partitions {
+		for _, id := range p.Replicas {
+			if b := img.Broker(id); b != nil && !is(b) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// keepsDeleted reports whether the broker's release keeps the logs of deleted topics.
+func keepsDeleted(b *metadata.Broker) bool {
+	return rangeOf(b.Features, metadata.DeletedFeature).Max > 0
+}
+
+// unrestorable returns the record that forgets deleted topics whose time is over, or that are too many. next is when the time of another
+// one is over.
+func unrestorable(img *metadata.Image, env *Env) (recs []metadata.Record, next time.Time) {
+	var list []*metadata.DeletedTopic
+	for d := range img.DeletedTopics() {
+		list = append(list, d)
+	}
+	slices.SortFunc(list, func(a, b *metadata.DeletedTopic) int { return cmp.Compare(b.Offset, a.Offset) })
+	var gone []wire.UUID
+	partitions := 0
+	for _, d := range list {
+		if partitions += len(d.Partitions); d.Until <= env.Now.UnixMilli() || partitions > mostDeleted {
+			gone = append(gone, d.ID)
+		} else {
+			next = sooner(next, time.UnixMilli(d.Until))
+		}
+	}
+	if len(gone) > 0 {
+		recs = append(recs, metadata.ForgetDeleted(gone...))
+	}
+	return recs, next
+}
+
+// restore creates a topic with the logs and the configuration of a deleted one. It gets a new id, as releases that cannot restore
+// topics take it for a new one.
+func (c *creation) restore(t *wire.CreateTopicsRequestCreatableTopic, from string, result *wire.CreateTopicsResponseCreatableTopicResult) error {
+	old := c.img.FindDeleted(from)
+	if old == nil {
+		return code.Errorf(code.UnknownTopicOrPartition, "No deleted topic '%s' can be restored; klamm topic list --deleted shows those that can.", from)
+	}
+	if slices.Contains(c.restored, old.ID) {
+		return code.Errorf(code.InvalidRequest, "The deleted topic '%s' comes more than once in the request; name it once.", from)
+	}
+	epoch := int32(0)
+	for _, p := range old.Partitions {
+		epoch = max(epoch, p.LeaderEpoch+1)
+	}
+	id := c.unusedID()
+	recs := []metadata.Record{metadata.RestoredTopic(t.Name, id, old.From(epoch, c.env.Now.UnixMilli()))}
+	recs = append(recs, metadata.ConfigRecords(metadata.ConfigResource{Type: metadata.TopicResource, Name: t.Name}, old.Configs)...)
+	for n := range old.Partitions {
+		p, err := c.restorePartition(old, n)
+		if err != nil {
+			return err
+		}
+		p.TopicId, p.PartitionId, p.LeaderEpoch = id, int32(n), epoch
+		recs = append(recs, p)
+	}
+	if err := c.quota.take(len(old.Partitions)); err != nil {
+		return err
+	}
+	c.restored = append(c.restored, old.ID)
+	c.created(t.Name, recs)
+	result.TopicId = id
+	result.NumPartitions = int32(len(old.Partitions))
+	if len(old.Partitions) > 0 {
+		result.ReplicationFactor = int16(len(old.Partitions[0].Replicas))
+	}
+	result.Configs = c.effective(old.Configs)
+	return nil
+}
+
+// keptReplica is a replica whose log may be kept, and what it is good for.
+type keptReplica struct {
+	id    int32
+	dir   wire.UUID
+	added bool // by a move that was under way when the topic was deleted
+	rank  int
+}
+
+// The ranks of a keptReplica.
+const (
+	incomplete = iota // it has to catch up
+	restarted         // it had everything when the topic was deleted, but a power failure may have cut its log, unless the topic is durable
+	complete
+)
+
+// restorePartition returns the record of a partition whose log is kept. Only a replica that had everything when the topic was deleted
+// can lead it, preferably one that has not restarted since. All other replicas catch up. A move that was under way is undone,
+// unless only a new replica has everything.
+func (c *creation) restorePartition(old *metadata.DeletedTopic, n int) (*wire.PartitionRecord, error) {
+	was := &old.Partitions[n]
+	var list []keptReplica
+	best := incomplete
+	for i, id := range was.Replicas {
+		b := c.img.Broker(id)
+		k := keptReplica{id: id, added: slices.Contains(was.Adding, id)}
+		if b == nil || k.added && !slices.Contains(was.ISR, id) {
+			continue
+		}
+		lost := missing(b, was.Placement)
+		if i < len(was.Directories) && !lost {
+			k.dir = was.Directories[i]
+		} else {
+			k.dir = newDirectory(b)
+		}
+		in := slices.Contains(was.ISR, id) || len(was.ISR) == 0 && slices.Contains(was.ELR, id)
+		switch {
+		case !in || lost || !b.Active() || !keepsDeleted(b):
+		case b.Epoch < old.Offset:
+			k.rank = complete
+		default:
+			k.rank = restarted
+		}
+		best = max(best, k.rank)
+		list = append(list, k)
+	}
+	if best == incomplete {
+		return nil, code.Errorf(code.ReplicaNotAvailable, "Partition %d of the deleted topic '%s' was complete on the brokers %v, and none of them is up with its disk; start one of them, then restore the topic.", n, old.Name, append(slices.Clone(was.ISR), was.ELR...))
+	}
+	for len(list) > len(was.Replicas)-len(was.Adding) {
+		leaders := 0
+		for _, k := range list {
+			if k.rank == best {
+				leaders++
+			}
+		}
+		i := slices.IndexFunc(list, func(k keptReplica) bool { return k.added && (k.rank < best || leaders > 1) })
+		if i < 0 {
+			i = slices.IndexFunc(list, func(k keptReplica) bool { return k.rank < best })
+		}
+		list = slices.Delete(list, i, i+1)
+	}
+	r := &wire.PartitionRecord{}
+	for _, k := range list {
+		r.Replicas, r.Directories = append(r.Replicas, k.id), append(r.Directories, k.dir)
+		if k.rank == best {
+			r.Isr = append(r.Isr, k.id)
+		}
+	}
+	silent := func(id int32) bool { return !c.img.Broker(id).Reports() }
+	if len(r.Replicas) > 1 && !slices.ContainsFunc(r.Isr, silent) {
+		switch {
+		case best == restarted: // any of them may have lost records since, or run on an old copy
+			r.Leader, r.Isr, r.LastKnownElr = metadata.NoLeader, nil, r.Isr
+			return r, nil
+		case len(was.ISR) == 0: // their logs had yet to be compared when the topic was deleted
+			r.Leader, r.Isr, r.EligibleLeaderReplicas = metadata.NoLeader, nil, r.Isr
+			return r, nil
+		}
+	}
+	if len(was.ISR) == 0 { // eligible replicas have what was committed, but may differ in the rest
+		r.Isr = r.Isr[:1]
+	}
+	r.Leader = r.Isr[0]
+	return r, nil
+}
+
+// untilTag is the answer to deletionTag.
+func untilTag(until int64) *wire.Tags {
+	return wire.OneTag(deletionTag, binary.BigEndian.AppendUint64(nil, uint64(until)))
+}

@@ -1,0 +1,73 @@
+package quorum
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+// pulse answers heartbeats beside the raft loop, which may wait for a slow disk, and remembers them for the
+// sessions of the brokers.
+type pulse struct {
+	mu    sync.Mutex      // guards what follows
+	image *metadata.Image // what the active controller has decided; nil on other nodes
+	heard map[int32]heartbeat
+}
+
+type heartbeat struct {
+	epoch int64
+	at    time.Time
+}
+
+// follow replaces the image; nil means that this node is not the active controller.
+func (p *pulse) follow(image *metadata.Image) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.image = image
+	if image == nil {
+		p.heard = nil
+	}
+}
+
+// answer returns the response to a heartbeat of a broker that just goes on. It returns nil if the controller has
+// something to decide, but has noted the heartbeat also then.
+func (p *pulse) answer(q *wire.BrokerHeartbeatRequest, now time.Time) *wire.BrokerHeartbeatResponse {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.image == nil {
+		return nil
+	}
+	b := p.image.Broker(q.BrokerId)
+	if b == nil || b.Epoch != q.BrokerEpoch {
+		return nil
+	}
+	if p.heard == nil {
+		p.heard = map[int32]heartbeat{}
+	}
+	p.heard[b.ID] = heartbeat{b.Epoch, now}
+	if !controller.Idle(b, q) {
+		return nil
+	}
+	return &wire.BrokerHeartbeatResponse{IsCaughtUp: q.CurrentMetadataOffset >= b.Epoch}
+}
+
+// renew notes in the sessions what was heard since the last call.
+func (p *pulse) renew(s *controller.Sessions) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for id, h := range p.heard {
+		s.Renew(id, h.epoch, h.at)
+	}
+	clear(p.heard)
+}
+
+// Observe tells the active controller what the failure detector has found out about brokers. It does not wait for
+// the controller, which skips what it has not decided on when ctx ends. Other nodes ignore it.
+func (q *Quorum) Observe(ctx context.Context, found []controller.Health) {
+	ask := &question{ctx: ctx, decide: controller.Observe(found), done: make(chan answer, 1)}
+	q.inbox.put(func(i *inbox) { i.questions = append(i.questions, ask) })
+}

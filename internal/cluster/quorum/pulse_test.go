@@ -1,0 +1,129 @@
+package quorum
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/storage/disk"
+)
+
+// hungLog waits in Sync while there is a gate.
+type hungLog struct {
+	Log
+	gate, inside chan struct{}
+}
+
+func (l *hungLog) Sync() error {
+	select {
+	case l.inside <- struct{}{}:
+		<-l.gate
+	default: // nobody waits for the disk to hang
+	}
+	return l.Log.Sync()
+}
+
+func TestHeartbeatsWaitForNoDisk(t *testing.T) {
+	n := newNode(t, disk.NewMem(1), "data", 1)
+	hung := &hungLog{gate: make(chan struct{}), inside: make(chan struct{})}
+	n.wrap = func(l Log) Log { hung.Log = l; return hung }
+	n.mustStart()
+	n.wait()
+	response, err := n.ask(register(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	epoch := response.(*wire.BrokerRegistrationResponse).BrokerEpoch
+	done := make(chan error)
+	go func() {
+		_, err := n.ask(create("t", 1))
+		done <- err
+	}()
+	<-hung.inside
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	beat, _, err := n.q.Ask(ctx, controller.Asker{Version: 2, Broker: 1}, &wire.BrokerHeartbeatRequest{BrokerId: 1, BrokerEpoch: epoch, CurrentMetadataOffset: epoch})
+	if err != nil {
+		t.Fatalf("a heartbeat while the disk hangs: %v", err)
+	}
+	if r := beat.(*wire.BrokerHeartbeatResponse); r.ErrorCode != 0 || r.IsFenced || !r.IsCaughtUp || r.ShouldShutDown {
+		t.Errorf("%+v", r)
+	}
+	close(hung.gate)
+	if err := <-done; err != nil {
+		t.Error(err)
+	}
+	n.stop()
+}
+
+func TestAHeartbeatBesideTheLoopRenewsTheSession(t *testing.T) {
+	image, _, err := metadata.New("c").Apply([]metadata.Record{&wire.RegisterBrokerRecord{BrokerId: 1, BrokerEpoch: 5}}, 5, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var p pulse
+	var s controller.Sessions
+	now := time.Unix(1000, 0)
+	beat := func(epoch int64) *wire.BrokerHeartbeatResponse {
+		return p.answer(&wire.BrokerHeartbeatRequest{BrokerId: 1, BrokerEpoch: epoch, CurrentMetadataOffset: 7}, now)
+	}
+	if beat(5) != nil {
+		t.Error("a node that is not the controller answered")
+	}
+	p.follow(image)
+	if beat(4) != nil {
+		t.Error("a heartbeat of an old epoch was answered")
+	}
+	s.Reset(image, now)
+	now = now.Add(5 * time.Second)
+	if beat(5) == nil {
+		t.Error("no answer")
+	}
+	p.renew(&s)
+	if at, ok := s.NextExpiry(9 * time.Second); !ok || !at.Equal(now.Add(9*time.Second)) {
+		t.Errorf("the session ends at %v", at)
+	}
+}
+
+func TestAGivenUpBrokerIsFencedUntilItAnswers(t *testing.T) {
+	n := newNode(t, disk.NewMem(1), "data", 1)
+	n.mustStart()
+	n.wait()
+	response, err := n.ask(register(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	epoch := response.(*wire.BrokerRegistrationResponse).BrokerEpoch
+	fenced := func() bool {
+		response, err := n.ask(&wire.BrokerHeartbeatRequest{BrokerId: 1, BrokerEpoch: epoch, CurrentMetadataOffset: epoch + 100})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return response.(*wire.BrokerHeartbeatResponse).IsFenced
+	}
+	health := controller.Health{Broker: 1, Epoch: epoch}
+	late, cancel := context.WithCancel(t.Context())
+	cancel()
+	n.q.Observe(late, []controller.Health{health}) // it has answered meanwhile
+	if fenced() {
+		t.Error("fenced by a verdict that was taken back")
+	}
+	n.q.Observe(t.Context(), []controller.Health{health})
+	for range 2 {
+		if _, err := n.ask(create("t", 1)); err != nil { // the loop has decided on what came before
+			t.Fatal(err)
+		}
+		if !fenced() {
+			t.Error("a broker that was given up is not fenced")
+		}
+	}
+	health.Alive = true
+	n.q.Observe(t.Context(), []controller.Health{health})
+	if fenced() {
+		t.Error("a broker that answers again stays fenced")
+	}
+	n.stop()
+}

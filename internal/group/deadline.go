@@ -1,6 +1,0 @@
-package group
-
-import "github.com/klamm/klamm/internal/machine"
-
-// deadline is a point in time at which the machine does something, Of.
-type deadline = machine.Deadline[func(*run)]

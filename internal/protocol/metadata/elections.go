@@ -1,0 +1,73 @@
+package metadata
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+// ReportsFeature is the name by which nodes say in their registration that they send and use wire.ReplicaReport, and
+// keep Partition.UncleanEpoch. It is never finalized.
+const ReportsFeature = "klamm.replica.reports"
+
+// Tagged fields of our own, which release 0.3 ignores.
+const (
+	uncleanEpochTag = 0x6b75 // in PartitionRecord: Partition.UncleanEpoch
+	handoverTag     = 0x6b76 // in PartitionRecord and PartitionChangeRecord: Partition.Handover
+)
+
+// SetHandover makes a record set Partition.Handover. Other records keep it, unless they start a new leader epoch.
+func SetHandover(r *wire.PartitionChangeRecord, on bool) {
+	data := []byte{0}
+	if on {
+		data[0] = 1
+	}
+	r.Tags = wire.OneTag(handoverTag, data)
+}
+
+// Reports reports whether the broker's release has ReportsFeature.
+func (b *Broker) Reports() bool {
+	return slices.ContainsFunc(b.Features, func(f FeatureRange) bool { return f.Name == ReportsFeature })
+}
+
+// TracksUncleanElections reports whether all nodes keep Partition.UncleanEpoch. Otherwise it may miss an election.
+func (i *Image) TracksUncleanElections() bool {
+	for b := range i.brokers.all() {
+		if !b.Reports() {
+			return false
+		}
+	}
+	isReports := func(f wire.RegisterControllerRecordControllerFeature) bool { return f.Name == ReportsFeature }
+	for c := range i.controllers.all() {
+		if !slices.ContainsFunc(c.Features, isReports) {
+			return false
+		}
+	}
+	return true
+}
+
+// tags returns the fields of a partition that Kafka's PartitionRecord lacks, or nil if they have their zero values.
+func (p *Partition) tags() *wire.Tags {
+	var fields []wire.Tag
+	if p.UncleanEpoch != 0 {
+		fields = append(fields, wire.Tag{ID: uncleanEpochTag, Data: binary.BigEndian.AppendUint32(nil, uint32(p.UncleanEpoch))})
+	}
+	if p.Handover {
+		fields = append(fields, wire.Tag{ID: handoverTag, Data: []byte{1}})
+	}
+	if fields == nil {
+		return nil
+	}
+	return &wire.Tags{Fields: fields}
+}
+
+// readTags is the reverse of tags.
+func (p *Partition) readTags(tags *wire.Tags) {
+	if data, _ := tags.Field(uncleanEpochTag); len(data) == 4 {
+		p.UncleanEpoch = int32(binary.BigEndian.Uint32(data))
+	}
+	if data, _ := tags.Field(handoverTag); len(data) == 1 {
+		p.Handover = data[0] != 0
+	}
+}

@@ -1,0 +1,30 @@
+package metadata
+
+import (
+	"iter"
+
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+// SCRAMCredential returns what is known of a user's password for a mechanism, or nil.
+func (i *Image) SCRAMCredential(user string, mechanism int8) *wire.UserScramCredentialRecord {
+	s, _ := i.scrams.get(scramKey{user, mechanism})
+	return s.UserScramCredentialRecord
+}
+
+// Token returns the delegation token of that id, or nil (KIP-48).
+func (i *Image) Token(id string) *wire.DelegationTokenRecord {
+	t, _ := i.tokens.get(id)
+	return t.DelegationTokenRecord
+}
+
+// Tokens yields the delegation tokens, sorted by id.
+func (i *Image) Tokens() iter.Seq[*wire.DelegationTokenRecord] {
+	return func(yield func(*wire.DelegationTokenRecord) bool) {
+		for t := range i.tokens.all() {
+			if !yield(t.DelegationTokenRecord) {
+				return
+			}
+		}
+	}
+}

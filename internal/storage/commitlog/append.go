@@ -1,0 +1,619 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"syscall"
+	"time"
+
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/disk"
+)
+
+// Entry is what one request appends to a log, and the result.
+type Entry struct {
+	// Records holds one or more batches of magic 2 whose bytes have been checked. Append
+	// writes the base offset and the leader epoch into them.
+	Records []byte
+	// Guard is what Log.Transaction returned before the coordinator confirmed that the producer's transaction has the
+	// partition. Only the first records of a transaction need it. With 0, they need no coordinator.
+	// A marker can have the one from Log.OpenTransactions: then it only counts if the producer has written nothing since.
+	Guard Guard
+	// Client marks records of a producer, whose sequence numbers and size are checked.
+	Client bool
+	// FromZero says that a producer which the log does not know has to begin with sequence number 0. Otherwise it may begin with any,
+	// as its records may have been deleted.
+	FromZero bool
+	// Marker marks the control batch that ends a transaction, whose epochs are checked. NewEpoch says that it brings the
+	// producer another epoch (KIP-890), so that it counts only once.
+	Marker, NewEpoch bool
+
+	// Duplicate reports that the log already had the records, and nothing was written.
+	Duplicate bool
+	// BaseOffset and LastOffset are the offsets of the first and the last record. A
+	// duplicate gets those of the original.
+	BaseOffset, LastOffset int64
+	// AppendTime is the timestamp in ms that the broker gave the records, or -1.
+	AppendTime int64
+	// Err is why this entry was refused. It does not affect the others.
+	Err error
+}
+
+// Sizes for appending.
+const (
+	// allocStep is how much fallocate reserves ahead of the end of a busy log.
+	allocStep = 8 << 20
+	// copyPieces is the size up to which many pieces are copied into one buffer. Larger ones
+	// are written as a vector.
+	copyPieces = 64 << 10
+)
+
+// scratch is memory for one append. A Dir reuses it.
+type scratch struct {
+	pieces [][]byte
+	buf    []byte
+	head   []byte
+	undo   []undo
+	run    []*Entry
+}
+
+// Append assigns the next offsets and the leader's epoch to the entries' records, and writes
+// them with one call. An entry that is refused has its own Err. The returned error is a
+// storage error or a full disk (KAFKA_STORAGE_ERROR), and every entry that was not written
+// has it too. When Append returns, the records are in the page cache. They are durable when
+// Bounds.Flushed has passed them, which Append has requested for a durable log.
+//
+// Append allocates nothing, and keeps neither the entries nor their bytes.
+func (l *Log) Append(entries []*Entry, epoch int32, now time.Time) error {
+	o := l.opts.Load()
+	if err := l.refuses(o); err != nil {
+		for _, e := range entries {
+			e.Err = err
+		}
+		return err
+	}
+	sc := l.d.scratch.Get().(*scratch)
+	l.mu.Lock()
+	a := appending{l: l, o: o, sc: sc, epoch: epoch, now: now.UnixMilli(), clock: l.d.clock(now)}
+	err := a.all(entries)
+	l.mu.Unlock()
+	sc.reset()
+	l.d.scratch.Put(sc)
+	if err != nil {
+		for _, e := range entries {
+			if e.LastOffset < 0 && e.Err == nil {
+				e.Err = err
+			}
+		}
+	}
+	if ferr := a.finish(); err == nil {
+		err = ferr
+	}
+	return err
+}
+
+func (sc *scratch) reset() {
+	clear(sc.pieces)
+	clear(sc.undo)
+	clear(sc.run)
+	sc.pieces, sc.undo, sc.run = sc.pieces[:0], sc.undo[:0], sc.run[:0]
+}
+
+// refuses returns the reason why the log accepts no appends now: it failed, it is damaged,
+// or the disk is full.
+func (l *Log) refuses(o *Options) error {
+	if err := l.Failed(); err != nil {
+		return err
+	}
+	if l.d.full.Load() && !o.Reserved {
+		return errFull
+	}
+	return l.refusal(o)
+}
+
+// shut returns an error if the directory is stopping. mu is held.
+func (l *Log) shut() error {
+	l.st.Lock()
+	defer l.st.Unlock()
+	if l.sealed || l.gone {
+		return code.Errorf(code.KafkaStorageError, "log %s is being closed", l.name())
+	}
+	return nil
+}
+
+// errFull is shared, so that refusing appends costs nothing.
+var errFull = code.Errorf(code.KafkaStorageError, "the disk of the log directory is full; delete data, shorten retention or add space, and appends are accepted again")
+
+// appending is one running call of Append. The log's mu is held.
+type appending struct {
+	l      *Log
+	o      *Options
+	sc     *scratch
+	epoch  int32
+	now    int64 // ms
+	clock  int64 // now, by the directory's clock
+	next   int64 // offset of the next record
+	bytes  int   // to be written with the next write
+	from   int64 // first offset of these
+	wrote  int64 // bytes written so far
+	rolled bool
+	flush  bool // Options.FlushMessages is reached
+	due    bool // the journal is too far behind
+	recent bool // klamm.recent is
+}
+
+func (a *appending) all(entries []*Entry) error {
+	for _, e := range entries {
+		e.Err, e.Duplicate, e.BaseOffset, e.LastOffset, e.AppendTime = nil, false, -1, -1, -1
+	}
+	if err := a.l.shut(); err != nil {
+		return err
+	}
+	a.next = a.l.end // changes only under mu
+	a.from = a.next
+	for _, e := range entries {
+		mark, next := len(a.sc.undo), a.next
+		first, ok := a.prepare(e)
+		if !ok {
+			a.l.prod.revert(a.sc.undo[mark:])
+			a.sc.undo, a.next = a.sc.undo[:mark], next
+			continue
+		}
+		if a.must(e, first) {
+			// The entry starts a new segment. What comes before it is written first, so the entry
+			// is taken out of the producers' state and prepared again.
+			a.l.prod.revert(a.sc.undo[mark:])
+			a.sc.undo, a.next = a.sc.undo[:mark], next
+			err := a.write()
+			if err == nil {
+				err = a.roll(next)
+			}
+			if err != nil {
+				a.l.prod.revert(a.sc.undo)
+				return err
+			}
+			a.prepare(e)
+		}
+		a.sc.pieces = append(a.sc.pieces, e.Records)
+		a.sc.run = append(a.sc.run, e)
+		a.bytes += len(e.Records)
+	}
+	if err := a.write(); err != nil {
+		a.l.prod.revert(a.sc.undo)
+		return err
+	}
+	return nil
+}
+
+// prepare writes offsets into the entry's batches and adds them to the producers' state. It
+// returns the first batch, and false if the entry must not be written.
+func (a *appending) prepare(e *Entry) (first record.Batch, ok bool) {
+	base := a.next
+	for rest := e.Records; ; {
+		var b record.Batch
+		var err error
+		b, rest, err = record.Next(rest)
+		if err != nil {
+			e.Err = err
+			if errors.Is(err, record.ErrShort) {
+				e.Err = code.Errorf(code.CorruptMessage, "the %d bytes for %s do not end with a complete batch", len(e.Records), a.l.name())
+			}
+			return nil, false
+		}
+		if b.LastOffsetDelta() < 0 {
+			e.Err = code.Errorf(code.CorruptMessage, "a batch for %s has the last offset delta %d", a.l.name(), b.LastOffsetDelta())
+			return nil, false
+		}
+		if e.Client {
+			if a.o.MaxMessageBytes > 0 && len(b) > a.o.MaxMessageBytes {
+				e.Err = code.Errorf(code.MessageTooLarge, "a batch of %d bytes for %s is larger than max.message.bytes=%d", len(b), a.l.name(), a.o.MaxMessageBytes)
+				return nil, false
+			}
+			if b.ProducerID() >= 0 {
+				dup, err := a.l.prod.check(e, b)
+				if err != nil {
+					e.Err = err
+					return nil, false
+				}
+				if dup != nil {
+					e.Duplicate, e.BaseOffset, e.LastOffset = true, dup.offset-int64(dup.delta), dup.offset
+					return nil, false
+				}
+			}
+		}
+		if e.Marker {
+			at, err := a.l.prod.checkMarker(e, b)
+			if err != nil {
+				e.Err = err
+				return nil, false
+			}
+			if at >= 0 {
+				e.Duplicate, e.BaseOffset, e.LastOffset = true, at, at
+				return nil, false
+			}
+		}
+		b.SetBaseOffset(a.next)
+		b.SetLeaderEpoch(a.epoch)
+		if b.ProducerID() >= 0 {
+			a.l.prod.apply(b, a.now, &a.sc.undo)
+		}
+		if first == nil {
+			first = b
+		}
+		a.next += int64(b.LastOffsetDelta()) + 1
+		if len(rest) == 0 {
+			break
+		}
+	}
+	if int64(len(e.Records)) > a.o.SegmentBytes {
+		e.Err = code.Errorf(code.RecordListTooLarge, "%d bytes for %s are more than segment.bytes=%d", len(e.Records), a.l.name(), a.o.SegmentBytes)
+		return nil, false
+	}
+	e.BaseOffset = base
+	if first.TimestampType() == record.LogAppendTime {
+		e.AppendTime = first.MaxTimestamp()
+	}
+	return first, true
+}
+
+// must reports whether the entry, whose first batch is first, has to start a new segment.
+func (a *appending) must(e *Entry, first record.Batch) bool {
+	segs := a.l.segs
+	if len(segs) == 0 {
+		return false
+	}
+	return a.l.mustRoll(segs[len(segs)-1], a.o, int64(a.bytes), int64(len(e.Records)), a.next-1, first.MaxTimestamp(), a.now)
+}
+
+// mustRoll reports whether n more bytes after pending ones have to start a new segment. The
+// rules are Kafka's: size, age by the batches' timestamps, and offsets that an index entry
+// could not hold (KAFKA-5413). mu is held.
+func (l *Log) mustRoll(s *segment, o *Options, pending, n, last, time, now int64) bool {
+	if s.size+pending == 0 {
+		return false
+	}
+	if s.full || s.size+pending+n > o.SegmentBytes || last-s.base > math.MaxInt32 {
+		return true
+	}
+	if o.SegmentMs == math.MaxInt64 || s.size == 0 {
+		return false
+	}
+	age := now - s.appended
+	if s.firstTime >= 0 {
+		age = time - s.firstTime
+	}
+	return age > o.SegmentMs-min(s.jitter, o.SegmentMs)
+}
+
+// write appends the prepared entries to the last segment and publishes them.
+func (a *appending) write() error {
+	if len(a.sc.pieces) == 0 {
+		return nil
+	}
+	l := a.l
+	s, err := l.ensure()
+	if err == nil {
+		err = l.put(s, a.sc.pieces, a.bytes, a.o, &a.sc.buf)
+	}
+	if err != nil {
+		for _, e := range a.sc.run {
+			e.BaseOffset, e.LastOffset = -1, -1
+		}
+		return l.wrote(err)
+	}
+	l.cacheAppend(a.sc.pieces, a.bytes, a.from, a.next)
+	pos := s.size
+	l.st.Lock()
+	shared := l.sharing(s, a.bytes, a.o)
+	if !shared {
+		l.direct = a.next
+	}
+	point := l.flushed
+	l.eps = l.eps.note(a.epoch, a.from)
+	l.publish(s, a.sc.pieces, a.now, a.next)
+	l.queueDirty(s, s.size-s.size%writebackStep, dirtyLimit(a.o)) // the next append must not touch pages that are being written
+	if l.records == 0 {
+		l.since = a.clock
+	}
+	l.records += a.next - a.from
+	a.flush = l.records >= a.o.FlushMessages
+	l.st.Unlock()
+	if shared {
+		l.share(a, s, pos, point)
+	}
+	for i, e := range a.sc.run {
+		end := a.next
+		if i+1 < len(a.sc.run) {
+			end = a.sc.run[i+1].BaseOffset
+		}
+		e.LastOffset = end - 1
+	}
+	a.wrote += int64(a.bytes)
+	l.appended += int64(a.bytes)
+	l.sinceUnit += int64(a.bytes)
+	a.due = a.due || l.sinceUnit >= l.checkpointStep(a.o)
+	l.sinceRecent += int64(a.bytes)
+	a.recent = a.recent || l.sinceRecent >= l.recentStep()
+	a.sc.undo = a.sc.undo[:0]
+	a.sc.pieces, a.sc.run = a.sc.pieces[:0], a.sc.run[:0]
+	a.from, a.bytes = a.next, 0
+	return nil
+}
+
+// publish shows readers the written batches. mu and st are held.
+func (l *Log) publish(s *segment, pieces [][]byte, now, end int64) {
+	interval := l.opts.Load().IndexIntervalBytes
+	pos := s.size
+	for _, p := range pieces {
+		for len(p) > 0 {
+			b := record.Batch(p)
+			n := b.Size()
+			s.note(pos, b.BaseOffset(), b.MaxTimestamp(), interval)
+			pos += int64(n)
+			p = p[n:]
+		}
+	}
+	s.size, s.appended = pos, now
+	l.end = end
+	l.stale = true
+	if len(l.prod.ended) > 0 {
+		l.ended = append(l.ended, l.prod.ended...)
+		l.prod.ended = l.prod.ended[:0]
+		l.aborted = append(l.aborted, l.prod.aborted...)
+		l.prod.aborted = l.prod.aborted[:0]
+	}
+	if l.prod.open > 0 || l.firstOpen >= 0 {
+		l.firstOpen = l.prod.firstOpen()
+	}
+}
+
+// put writes the pieces to the end of the segment. After an error nothing of them is left,
+// or the log is offline. mu is held.
+func (l *Log) put(s *segment, pieces [][]byte, n int, o *Options, buf *[]byte) error {
+	f := s.h.f
+	l.makeRoom(s, n, o)
+	var done int
+	var err error
+	switch {
+	case len(pieces) == 1:
+		done, err = f.WriteAt(pieces[0], s.size)
+	case n <= copyPieces:
+		b := (*buf)[:0]
+		for _, p := range pieces {
+			b = append(b, p...)
+		}
+		*buf = b
+		done, err = f.WriteAt(b, s.size)
+	default:
+		done, err = f.WriteVecAt(pieces, s.size)
+	}
+	if err == nil {
+		s.alloc = max(s.alloc, s.size+int64(done))
+		return nil
+	}
+	if l.d.hooks.keepHalf {
+		s.size += int64(done)
+		return err
+	}
+	if terr := f.Truncate(s.size); terr != nil {
+		if errors.Is(err, syscall.EROFS) { // no other log of the directory can be written to either
+			l.d.fail(fmt.Errorf("write to the log of %s: %w", l.name(), err))
+		}
+		l.fail(retryable{fmt.Errorf("a write failed, and its incomplete records could not be removed: %w (%w)", err, terr)})
+		return err
+	}
+	s.alloc = s.size
+	return err
+}
+
+// makeRoom prepares space at the end of a busy log, in steps that double.
+func (l *Log) makeRoom(s *segment, n int, o *Options) {
+	need := s.size + int64(n)
+	if need <= s.alloc || l.appended < l.d.opt.hot || l.d.opt.NoPreallocation {
+		return
+	}
+	to := min(need+min(l.appended, allocStep), o.SegmentBytes)
+	if to <= need || l.d.noAlloc.Load() {
+		return
+	}
+	switch err := s.h.f.Allocate(s.size, to-s.size, false); {
+	case err == nil:
+		s.alloc = to
+	case errors.Is(err, errors.ErrUnsupported):
+		l.d.noAlloc.Store(true)
+	}
+}
+
+// wrote handles the error of a write. On a full disk, appends are refused until there is
+// space. Without a file descriptor, this one is refused. If a file is missing, or exists
+// where it should not, this log goes offline. Anything else stops the directory.
+func (l *Log) wrote(err error) error {
+	switch {
+	case l.Failed() != nil:
+		return storageError(err)
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrExist):
+		return l.lost(l.path(""), err)
+	case errors.Is(err, disk.ErrFull):
+		l.d.setFull(err)
+		return errFull
+	case errors.Is(err, disk.ErrNoDescriptor):
+		return storageError(err)
+	}
+	l.d.fail(fmt.Errorf("write to the log of %s: %w", l.name(), err))
+	return storageError(err)
+}
+
+// roll starts a new segment at base.
+func (a *appending) roll(base int64) error {
+	a.rolled = true
+	return a.l.roll(base)
+}
+
+// roll seals the last segment and starts a new one at base. mu is held.
+func (l *Log) roll(base int64) error {
+	s := l.segs[len(l.segs)-1]
+	if s.alloc > s.size && s.h != nil {
+		if err := s.h.f.Truncate(s.size); err != nil {
+			return l.wrote(err)
+		}
+		s.alloc = s.size
+	}
+	if _, err := l.begin(base); err != nil {
+		return l.wrote(err)
+	}
+	if !l.opts.Load().FlushBeforeAck {
+		l.st.Lock()
+		l.queueDirty(s, s.size, 1)
+		l.st.Unlock()
+	}
+	l.d.opened(l, s)
+	return nil
+}
+
+// finish does what follows an append and needs no locks.
+func (a *appending) finish() error {
+	l := a.l
+	if a.wrote == 0 {
+		return nil
+	}
+	l.d.metrics.appends.Inc()
+	l.d.metrics.bytes.Add(float64(a.wrote))
+	var err error
+	if a.o.FlushBeforeAck {
+		if !a.o.FlushByCaller {
+			l.RequestFlush()
+		}
+	} else if a.flush {
+		err = l.Sync()
+	}
+	// In a durable log this costs next to nothing. In others it would be an fsync of the
+	// whole segment.
+	if a.due || a.rolled && a.o.FlushBeforeAck {
+		l.d.checkpoint(l)
+	}
+	if a.recent {
+		l.noteRecent(1)
+	}
+	if a.rolled {
+		l.st.Lock()
+		f := l.onRoll
+		l.st.Unlock()
+		if f != nil {
+			f()
+		}
+	}
+	return err
+}
+
+// checkpointStep is how far the journal may fall behind. A checkpoint syncs a log of the
+// page-cache class, which otherwise is never synced. This costs 0.1 CPU-s/GiB for data that
+// retention might have deleted before the system wrote it, so there are fewer.
+func (l *Log) checkpointStep(o *Options) int64 {
+	if o.FlushBeforeAck {
+		return l.d.opt.CheckpointBytes
+	}
+	return 4 * l.d.opt.CheckpointBytes
+}
+
+// AppendAsFollower appends batches with the offsets and epochs that the leader gave them.
+// Offsets must increase, and epochs must not decrease. A log cleaner on the leader may have
+// left gaps between batches. The caller has checked the bytes.
+func (l *Log) AppendAsFollower(batches []byte) error {
+	if len(batches) == 0 {
+		return nil
+	}
+	o := l.opts.Load()
+	if err := l.refuses(o); err != nil {
+		return err
+	}
+	now := l.Now()
+	sc := l.d.scratch.Get().(*scratch)
+	l.mu.Lock()
+	a := appending{l: l, o: o, sc: sc, now: now.UnixMilli(), clock: l.d.clock(now)}
+	err := a.follow(batches)
+	l.mu.Unlock()
+	sc.reset()
+	l.d.scratch.Put(sc)
+	if ferr := a.finish(); err == nil {
+		err = ferr
+	}
+	return err
+}
+
+func (a *appending) follow(batches []byte) error {
+	l := a.l
+	if err := l.shut(); err != nil {
+		return err
+	}
+	next, epoch := l.end, l.eps.last()
+	var gaps purges
+	for rest := batches; len(rest) > 0; {
+		b, r, err := record.Next(rest)
+		if err != nil {
+			return fmt.Errorf("replicate to %s: %w", l.name(), err)
+		}
+		switch {
+		case b.BaseOffset() < next:
+			return code.Errorf(code.CorruptMessage, "the batch at offset %d overlaps %s, which ends at %d", b.BaseOffset(), l.name(), next)
+		case b.LastOffset()-next > math.MaxInt32:
+			return code.Errorf(code.CorruptMessage, "the batch at offset %d is too far from the end of %s at %d", b.BaseOffset(), l.name(), next)
+		case b.LastOffsetDelta() < 0:
+			return code.Errorf(code.CorruptMessage, "the batch at offset %d has the last offset delta %d", b.BaseOffset(), b.LastOffsetDelta())
+		case b.LeaderEpoch() < epoch:
+			return code.Errorf(code.CorruptMessage, "the batch at offset %d of %s has leader epoch %d, after epoch %d", b.BaseOffset(), l.name(), b.LeaderEpoch(), epoch)
+		}
+		gaps.observe(b, next)
+		next, epoch, rest = b.NextOffset(), b.LeaderEpoch(), r
+	}
+	if gaps.end > 0 {
+		l.st.Lock()
+		l.purges.end = max(l.purges.end, gaps.end)
+		l.st.Unlock()
+	}
+	for rest := batches; len(rest) > 0; {
+		b, r, _ := record.Next(rest)
+		if n := len(l.segs); n > 0 && l.mustRoll(l.segs[n-1], a.o, 0, int64(len(b)), b.LastOffset(), b.MaxTimestamp(), a.now) {
+			// The new segment begins where the last one ends, even if a gap follows.
+			if err := a.roll(l.end); err != nil {
+				return err
+			}
+		}
+		// One write takes as many batches as fit into the segment.
+		n := len(b)
+		epoch := b.LeaderEpoch()
+		end := b.NextOffset()
+		for len(r) > 0 {
+			c, r2, _ := record.Next(r)
+			if l.mustRoll(l.lastSegment(), a.o, int64(n), int64(len(c)), c.LastOffset(), c.MaxTimestamp(), a.now) || c.LeaderEpoch() != epoch {
+				break
+			}
+			n, r, end = n+len(c), r2, c.NextOffset()
+		}
+		for p := rest[:n]; len(p) > 0; {
+			c, p2, _ := record.Next(p)
+			if c.ProducerID() >= 0 {
+				l.prod.apply(c, a.now, &a.sc.undo)
+			}
+			p = p2
+		}
+		a.sc.pieces = append(a.sc.pieces, rest[:n])
+		a.bytes, a.from, a.next, a.epoch = n, b.BaseOffset(), end, epoch
+		if err := a.write(); err != nil {
+			l.prod.revert(a.sc.undo)
+			return err
+		}
+		rest = r
+	}
+	return nil
+}
+
+// lastSegment returns the segment to append to, or what it will be if there is none. mu is held.
+func (l *Log) lastSegment() *segment {
+	if n := len(l.segs); n > 0 {
+		return l.segs[n-1]
+	}
+	return newSegment(segmentID{base: l.end})
+}

@@ -1,0 +1,266 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"slices"
+
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/record"
+)
+
+// Damage is a part of a log whose records cannot be read. Read returns it as its error, a
+// CORRUPT_MESSAGE. Records before and after it can be read.
+type Damage struct {
+	// From and To are its first offset and the one after its last: reading can continue at To.
+	From, To int64
+	// Path is the segment's file. Bytes are damaged from Position on, or everything from there
+	// on is missing if Bytes is 0.
+	Path            string
+	Position, Bytes int64
+
+	reason error
+	seg    *segment
+	// tail means that recovery found it, among records that may have been acknowledged
+	// shortly before a crash. Appends are refused then.
+	tail bool
+}
+
+// Error says what is damaged, and where reading can continue.
+func (d *Damage) Error() string {
+	if d.From == d.To {
+		return fmt.Sprintf("%s has %d damaged bytes at byte %d, where no record is missing", d.Path, d.Bytes, d.Position)
+	}
+	s := fmt.Sprintf("offsets %d to %d cannot be read: %s is damaged at byte %d", d.From, d.To-1, d.Path, d.Position)
+	if d.reason != nil {
+		s += fmt.Sprintf(" (%v)", d.reason)
+	}
+	return s + fmt.Sprintf("; continue at offset %d, or restore the file from a copy and restart the broker", d.To)
+}
+
+// Unwrap returns CORRUPT_MESSAGE.
+func (d *Damage) Unwrap() error { return code.CorruptMessage }
+
+// Next returns To. Packages that do not import this one can use it to skip the damage.
+func (d *Damage) Next() int64 { return d.To }
+
+// Damage returns what is known to be damaged in the log, sorted by offset: what recovery found, and
+// what readers have found since.
+func (l *Log) Damage() []*Damage {
+	l.st.Lock()
+	defer l.st.Unlock()
+	return l.damage
+}
+
+// setDamage replaces the list. st is held.
+func (l *Log) setDamage(list []*Damage) {
+	l.d.metrics.damaged.Add(float64(len(list) - len(l.damage)))
+	l.damage = list
+	for _, d := range list {
+		for i, s := range slices.Backward(l.segs) {
+			if s.base <= d.From {
+				l.segs[i].full = l.segs[i].full || d.tail
+				break
+			}
+		}
+	}
+	var held *Damage
+	if i := slices.IndexFunc(list, func(d *Damage) bool { return d.tail }); i >= 0 {
+		held = list[i]
+	}
+	l.held.Store(held)
+}
+
+// addDamage adds d to the list, and reports false if it was known.
+func (l *Log) addDamage(d *Damage) bool {
+	l.st.Lock()
+	defer l.st.Unlock()
+	at := len(l.damage)
+	for i, k := range slices.Backward(l.damage) {
+		if k.seg == d.seg && k.Position == d.Position {
+			return false
+		}
+		if k.From >= d.From {
+			at = i
+		}
+	}
+	l.setDamage(slices.Insert(slices.Clone(l.damage), at, d))
+	l.stale = true
+	return true
+}
+
+// keepDamage removes from the list what is no longer in the log. st is held.
+func (l *Log) keepDamage() {
+	if len(l.damage) == 0 {
+		return
+	}
+	l.setDamage(slices.DeleteFunc(slices.Clone(l.damage), func(d *Damage) bool {
+		return max(d.To, d.From+1) <= l.start || d.From >= l.end || d.seg != nil && !slices.Contains(l.segs, d.seg)
+	}))
+}
+
+// damageIn returns the damage in a segment. st is held.
+func (l *Log) damageIn(s *segment) (in []*Damage) {
+	for _, d := range l.damage {
+		if d.seg == s {
+			in = append(in, d)
+		}
+	}
+	return in
+}
+
+// damageFrom returns the first damage that ends after offset, or nil. st is held.
+func (l *Log) damageFrom(offset int64) *Damage {
+	for _, d := range l.damage {
+		if offset < d.To && d.From < d.To {
+			return d
+		}
+	}
+	return nil
+}
+
+// damaged returns the damage at the walker's position in s, where there is no batch for the given
+// reason. It looks for the next batch and remembers the result. If reason is not about the bytes, it
+// is returned as the error. If the segment was replaced or truncated, the error is errDropped.
+func (l *Log) damaged(s *segment, w *walker, reason error) (*Damage, error) {
+	l.st.Lock()
+	i := slices.Index(l.segs, s)
+	if i < 0 || s.size < w.end || !isBad(reason) {
+		l.st.Unlock()
+		if isBad(reason) {
+			reason = errDropped
+		}
+		return nil, reason
+	}
+	for _, d := range l.damage {
+		if d.seg == s && d.Position <= w.pos && w.pos < d.Position+d.Bytes {
+			l.st.Unlock()
+			return d, nil
+		}
+	}
+	d := &Damage{From: w.off, To: l.endOf(l.segs, i), Path: l.path(s.logName()), Position: w.pos, reason: reason, seg: s}
+	v := l.d.walk(w.f, w.pos, w.off, s.size, 64<<10)
+	l.st.Unlock()
+	defer v.close()
+	if w.last >= 0 {
+		// Only the header of the previous batch was read, and its length may be wrong.
+		v.pos, v.off = w.last, w.lastOff
+		if b, err := v.batch(); err != nil || b.Check() != nil {
+			d.From, d.Position = w.lastOff, w.last
+		} else {
+			v.pos, v.off = w.pos, w.off
+		}
+	}
+	if found, err := v.seek(d.To); err != nil {
+		return nil, err
+	} else if found {
+		b, err := v.header()
+		if err != nil {
+			return nil, err
+		}
+		d.To = b.BaseOffset()
+	}
+	d.Bytes = v.pos - d.Position
+	l.report(d)
+	return d, nil
+}
+
+// report adds damage to the list, and logs it if it is new.
+func (l *Log) report(d *Damage) {
+	if l.addDamage(d) {
+		l.logger().Error("records are damaged on disk", "event", "damaged_batch", "from_offset", d.From, "to_offset", d.To, "err", d)
+	}
+}
+
+// over moves the walker past the damage that it has found, or returns the error.
+func (l *Log) over(s *segment, w *walker, err error) error {
+	d, err := l.damaged(s, w, err)
+	if err != nil {
+		return err
+	}
+	w.pos, w.off = d.Position+d.Bytes, d.To
+	return nil
+}
+
+// restored reports whether a damaged file was replaced by a good copy since the last start.
+func (l *Log) restored() (bool, error) {
+	for _, d := range l.damage {
+		if ok, err := l.healed(d); ok || err != nil {
+			return ok, err
+		}
+	}
+	return false, nil
+}
+
+// healed reports whether there is a batch where the damage began.
+func (l *Log) healed(d *Damage) (bool, error) {
+	f, err := l.d.fs.Open(d.Path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return false, err
+	}
+	w := l.d.walk(f, d.Position, d.From, size, 64<<10)
+	defer w.close()
+	b, err := w.batch()
+	if err != nil && err != io.EOF && !isBad(err) {
+		return false, err
+	}
+	return err == nil && b.Check() == nil && b.NextOffset() <= d.To &&
+		b.LeaderEpoch() >= l.EpochAt(d.From-1) && b.LeaderEpoch() <= l.EpochAt(d.To), nil
+}
+
+// refusal returns the reason why a damaged log refuses appends, or nil.
+// unclean.leader.election.enable=true means that the topic may continue without lost records.
+func (l *Log) refusal(o *Options) error {
+	d := l.held.Load()
+	if d == nil || o.UncleanLeaderElection {
+		return nil
+	}
+	return code.Errorf(code.KafkaStorageError, "%s accepts no records, because some that may have been acknowledged are damaged: %v. To continue without them, run klamm topic alter %s --set unclean.leader.election.enable=true",
+		l.name(), d, l.id.Topic)
+}
+
+// interrupted reports whether the bytes from the walker's position to written can be the beginning
+// of a batch whose write was interrupted. Such a write ends at the end of the file or of a page.
+func (w *walker) interrupted(written int64) (bool, error) {
+	if written-w.pos < record.HeaderSize {
+		return true, nil
+	}
+	h, err := w.window(record.HeaderSize)
+	if err != nil {
+		return false, err
+	}
+	size, err := record.Peek(h)
+	if err != nil {
+		return !slices.ContainsFunc(h, func(b byte) bool { return b != 0 }), nil // only zeros: nothing was written here
+	}
+	const page = 4 << 10
+	if min(w.end, (written+page-1)/page*page) >= w.pos+int64(size) {
+		return false, nil
+	}
+	// The length itself may be damaged. Then the batch ends where the written bytes end, or a
+	// few zeros later.
+	want := record.Batch(h).CRC()
+	b, err := w.window(int(written - w.pos))
+	if err != nil {
+		return false, err
+	}
+	sum := crc32.Checksum(b[record.HeaderSize-40:], castagnoli)
+	for n := len(b); n < len(b)+16 && n != size; n++ {
+		if sum == want {
+			return false, nil
+		}
+		sum = crc32.Update(sum, castagnoli, []byte{0})
+	}
+	return true, nil
+}

@@ -1,0 +1,854 @@
+package commitlog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"log/slog"
+	"math"
+	"path"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/wal"
+)
+
+// DirOptions configure a log directory. The zero value suits a broker.
+type DirOptions struct {
+	// Logger logs what happens to the directory; nil means slog.Default.
+	Logger *slog.Logger
+	// Registerer registers the metrics; nil means none.
+	Registerer prometheus.Registerer
+	// ClusterID and NodeID say who must own the directory. With an empty ClusterID, anybody
+	// may.
+	ClusterID string
+	NodeID    int32
+	// Flushers is how many fsyncs may run at a time; 0 means 4.
+	Flushers int
+	// SyncAllMin is the number of dirty logs from which one syncfs replaces an fdatasync for
+	// each; 0 means 8. Measured on ext4 with 4 KB dirty in each log, one round took this many
+	// us with syncfs, and with four fdatasyncs at a time: 1 log 155 and 124, 4 logs 204 and
+	// 390, 8 logs 377 and 527, 16 logs 373 and 1,093, 128 logs 1,719 and 14,804, 500 logs
+	// 27,814 and 47,081 (BenchmarkDirtyLogs).
+	SyncAllMin int
+	// TailCache keeps the newest records of logs for their readers; nil means one of 16 MiB.
+	TailCache *TailCache
+	// CheckpointBytes is how much is appended to a log before the journal is updated, and so
+	// about how much is read after a crash; 0 means 64 MiB. For logs of the page-cache class
+	// it is four times as much.
+	CheckpointBytes int64
+	// MinFree is how many bytes must be free for appends to be accepted; 0 means 64 MiB, or
+	// 1 % of a smaller disk; negative means any.
+	MinFree int64
+	// BallastBytes is the size of a file that is removed when the disk is full, so that the
+	// journal can still be written; 0 means 4 MiB, negative means no file.
+	BallastBytes int64
+	// ReserveBytes is what a Reserved log allocates for each segment; 0 means 1 MiB, negative
+	// means nothing.
+	ReserveBytes int64
+	// RetentionCheckInterval is the time between two checks of retention; 0 means 5 minutes
+	// (log.retention.check.interval.ms).
+	RetentionCheckInterval time.Duration
+	// MaxOpenSealed is how many sealed segments are kept open for readers; 0 means 512.
+	MaxOpenSealed int
+	// NoPreallocation keeps files exactly as long as their batches.
+	NoPreallocation bool
+	// Now is the clock of the machine; nil means time.Now. Only what outlives the process depends on it.
+	Now func() time.Time
+
+	hooks hooks
+	hot   int64 // bytes appended that make a log busy; 0 means 16 KiB
+	wal   int64 // size of the files of the write-ahead log; 0 means wal's
+	small int   // size up to which appends go there; 0 means maxSmall
+	// recent is how many bytes are appended to a log between two of its units in klamm.recent; 0
+	// means 1 MiB.
+	recent int64
+}
+
+// hooks are bugs that tests switch on, to check that the crash suite finds them.
+type hooks struct {
+	ackBeforeSync, noDirSync, noCRC, retrySync, keepHalf, noNameSync, noGenerations, noMark, cutAll, reuseEarly, keepGone, replayNewer, oldRecent, noCleanSync bool
+}
+
+func (h hooks) any() bool { return h != hooks{} }
+
+// Dir is one log directory. Run runs its goroutines. DESIGN.md has an overview.
+type Dir struct {
+	fs      disk.FS
+	path    string
+	opt     DirOptions
+	meta    Meta
+	lock    disk.Unlocker
+	journal *journal
+	wal     *wal.Log
+	recent  *journal // see recentFile
+	metrics *metrics
+	cache   *TailCache
+	codecs  *record.Codecs
+	hooks   hooks
+
+	// rebooted reports that the page cache may have been lost after the logs were written.
+	rebooted bool
+
+	flushes   flushQueue
+	writeback writeback
+	scratch   sync.Pool
+	buffers   buffers
+	failure   atomic.Pointer[error]
+	full      atomic.Bool
+	noAlloc   atomic.Bool
+	noSyncAll atomic.Bool
+	began     time.Time // where clock starts
+	// syncAllFrom is the time, by clock, before which syncfs is not tried again.
+	syncAllFrom atomic.Int64
+	wake        chan struct{} // there is work for maintain
+	failed      chan struct{}
+	logFailed   chan struct{} // see LogFailures
+
+	mu      sync.Mutex
+	logs    map[string]*Log
+	options map[Options]*Options
+	found   map[string]*Log // recovered and not opened yet
+	unread  []*Log          // with parts that recovery has not read
+	former  map[string]former
+	due     []*Log // to be checkpointed
+	trash   []trash
+	strays  []stray
+	sealed  []sealed // sealed segments with open files, oldest first
+	clean   bool     // the last stop was clean, and the journal is complete
+	closed  bool
+	ballast atomic.Bool // the ballast file exists
+	timed   atomic.Bool // some log has flush.ms
+}
+
+// trash is a file or directory that is removed at a certain time.
+type trash struct {
+	path string
+	at   time.Time
+}
+
+type sealed struct {
+	l *Log
+	s *segment
+}
+
+const (
+	ballastFile = "klamm.ballast"
+)
+
+// OpenDir locks a log directory that InitDir has created, and reads its journal. If the last
+// stop was not clean, it recovers all logs, several at a time. It refuses a directory that
+// is locked, that belongs to another cluster or node, that has a newer format, or that is
+// Apache Kafka's, and leaves it unchanged.
+//
+// The logs can be used before Run, but nothing is flushed in the background.
+func OpenDir(f disk.FS, dir string, o DirOptions) (*Dir, error) {
+	o = o.normal()
+	meta, err := ReadMeta(f, dir)
+	if err != nil {
+		return nil, err
+	}
+	if o.ClusterID != "" && o.ClusterID != meta.ClusterID {
+		return nil, fmt.Errorf("%w: %s belongs to cluster %s, and this node to cluster %s", ErrForeign, dir, meta.ClusterID, o.ClusterID)
+	}
+	if o.ClusterID != "" && o.NodeID != meta.NodeID {
+		return nil, fmt.Errorf("%w: %s belongs to node %d, and this is node %d", ErrForeign, dir, meta.NodeID, o.NodeID)
+	}
+	lock, err := f.Lock(dir)
+	if err != nil {
+		return nil, err
+	}
+	if f, err = caseSensitive(f, dir); err != nil {
+		return nil, errors.Join(fmt.Errorf("open log directory %s: %w", dir, err), lock.Unlock())
+	}
+	d := &Dir{began: time.Now(), fs: f, path: dir, opt: o, meta: meta, lock: lock, cache: o.TailCache, hooks: o.hooks,
+		logs: map[string]*Log{}, options: map[Options]*Options{}, found: map[string]*Log{}, former: map[string]former{},
+		wake: make(chan struct{}, 1), failed: make(chan struct{}), logFailed: make(chan struct{}, 1), codecs: record.NewCodecs(1)}
+	d.metrics = newMetrics(dir)
+	d.writeback.init()
+	d.flushes.cond.L = &d.flushes.mu
+	d.scratch.New = func() any { return &scratch{} }
+	d.wal = d.newWAL()
+	d.makeRoomToStart()
+	if err = d.metrics.register(o.Registerer); err == nil {
+		if d.journal, d.clean, err = openJournal(f, dir); err == nil {
+			d.rebooted = d.journal.rebooted()
+			err = d.begin()
+		}
+	}
+	if err == nil && meta.format < metaFormat {
+		err = d.upgrade()
+	}
+	if err != nil {
+		d.Close()
+		return nil, fmt.Errorf("open log directory %s: %w", dir, err)
+	}
+	return d, nil
+}
+
+func (o DirOptions) normal() DirOptions {
+	def := func(v *int64, to int64) {
+		if *v == 0 {
+			*v = to
+		}
+		*v = max(*v, 0)
+	}
+	if o.Logger == nil {
+		o.Logger = slog.Default()
+	}
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	if o.Flushers <= 0 {
+		o.Flushers = 4
+	}
+	if o.SyncAllMin <= 0 {
+		o.SyncAllMin = 8
+	}
+	if o.TailCache == nil {
+		o.TailCache = NewTailCache(16 << 20)
+	}
+	def(&o.CheckpointBytes, 64<<20)
+	def(&o.BallastBytes, 4<<20)
+	def(&o.ReserveBytes, 1<<20)
+	def(&o.hot, 16<<10)
+	if o.small == 0 {
+		o.small = maxSmall
+	}
+	def(&o.recent, 1<<20)
+	if o.RetentionCheckInterval <= 0 {
+		o.RetentionCheckInterval = 5 * time.Minute
+	}
+	if o.MaxOpenSealed <= 0 {
+		o.MaxOpenSealed = 512
+	}
+	return o
+}
+
+// upgrade gives a directory the format of this version: every log gets the file that marks
+// its start. Then meta.properties makes older versions refuse the directory, before anything
+// is written that they would not understand.
+func (d *Dir) upgrade() error {
+	var made []*Log
+	for _, id := range d.Found() {
+		l := d.found[id.dir()]
+		if l == nil {
+			u, err := d.journal.unit(id.dir())
+			if err != nil {
+				return err
+			}
+			if u == nil { // not a partition of ours
+				continue
+			}
+			l = d.newLog(u.id)
+			l.adopt(u)
+		}
+		if l.made {
+			if err := l.putMark(l.start, 0); err != nil {
+				return err
+			}
+			made = append(made, l)
+		}
+	}
+	if err := d.fs.SyncAll(d.path); err != nil {
+		for _, l := range made { // where there is no syncfs
+			if err := d.fs.SyncDir(l.path("")); err != nil {
+				return err
+			}
+		}
+	}
+	if err := writeMeta(d.fs, d.path, d.meta); err != nil {
+		return err
+	}
+	d.opt.Logger.Info("log directory upgraded; older versions of Klamm can no longer open it", "event", "log_dir_upgraded", "directory", d.path, "from_format", d.meta.format, "to_format", metaFormat)
+	d.meta.format = metaFormat
+	return nil
+}
+
+// begin finds the logs, recovers them after a crash, and creates the ballast.
+func (d *Dir) begin() error {
+	if d.opt.MinFree == 0 {
+		total, _, err := d.fs.Free(d.path)
+		if err != nil {
+			return err
+		}
+		d.opt.MinFree = min(64<<20, total/100)
+	}
+	if err := d.findStrays(); err != nil {
+		return err
+	}
+	d.openRecent()
+	if !d.clean {
+		list, err := d.fs.List(d.path)
+		if err != nil {
+			return err
+		}
+		var ids []ID
+		for _, e := range list {
+			if !e.IsDir() {
+				continue
+			}
+			if isDeleted(e.Name()) {
+				d.trash = append(d.trash, trash{path.Join(d.path, e.Name()), time.Now()})
+			} else if id, ok := parseDir(e.Name()); ok {
+				ids = append(ids, id)
+			}
+		}
+		seen := map[string]bool{}
+		for _, id := range ids {
+			seen[id.dir()] = true
+		}
+		for name := range d.journal.units {
+			if id, ok := parseDir(name); ok && !seen[name] {
+				ids = append(ids, id)
+			}
+		}
+		if why := d.journal.lost; why != nil && len(ids) > 0 {
+			d.opt.Logger.Error("the journal of the log directory is lost; every log is read from its start, and no records are lost", "event", "journal_lost", "directory", d.path, "logs", len(ids), "err", why)
+		}
+		if err := d.recoverAll(ids); err != nil {
+			return err
+		}
+	}
+	if err := d.forgetUnsynced(); err != nil {
+		return err
+	}
+	if err := d.renewRecent(); err != nil {
+		return err
+	}
+	d.lookAtSpace()
+	return nil
+}
+
+// recoverAll recovers logs, several at a time. A log that fails is offline, and the others
+// continue. Only a lack of file descriptors ends the start, because it says nothing about
+// the log.
+func (d *Dir) recoverAll(ids []ID) error {
+	old, shared, err := d.readShared()
+	if err != nil {
+		return err
+	}
+	defer old.Close()
+	unsynced := d.unsynced()
+	var wg sync.WaitGroup
+	var mu sync.Mutex
+	var lacking error
+	next := 0
+	began := time.Now()
+	for range min(len(ids), 2*runtime.GOMAXPROCS(0)) {
+		wg.Go(func() {
+			for {
+				mu.Lock()
+				if next == len(ids) {
+					mu.Unlock()
+					return
+				}
+				id := ids[next]
+				next++
+				mu.Unlock()
+				l := d.newLog(id)
+				u, err := d.journal.unit(id.dir())
+				if err == nil {
+					if u != nil {
+						l.id = u.id
+					}
+					recent, _ := d.recent.unit(id.dir()) // it can be done without
+					l.unreplayed = shared[id.dir()]
+					err = l.recover(u, recent)
+				}
+				if err == nil && unsynced {
+					err = l.rewrite()
+				}
+				none := errors.Is(err, disk.ErrNoDescriptor) || errors.Is(err, disk.ErrFull)
+				if err != nil && !none {
+					l.fail(fmt.Errorf("recover %s: %w", id.dir(), err))
+					err = l.keepShared(shared[id.dir()])
+					none = err != nil
+				}
+				mu.Lock()
+				if none {
+					lacking, next = err, len(ids)
+				}
+				d.found[id.dir()] = l
+				mu.Unlock()
+			}
+		})
+	}
+	wg.Wait()
+	if lacking != nil {
+		return lacking
+	}
+	if len(ids) > 0 {
+		d.opt.Logger.Info("recovered logs after an unclean stop", "event", "logs_recovered", "directory", d.path, "logs", len(ids), "took_ms", time.Since(began).Milliseconds())
+	}
+	if err := d.Err(); err != nil {
+		return err
+	}
+	if err := d.journal.recovered(); err != nil {
+		return err
+	}
+	for name := range shared {
+		if l := d.found[name]; l != nil && l.err != nil {
+			kept, err := old.Keep()
+			if err == nil {
+				d.opt.Logger.Error("a partition could not be recovered, so the write-ahead log is kept: it may have records that the partition's files lack", "event", "wal_kept", "partition", name, "kept_as", kept)
+			}
+			return err
+		}
+	}
+	return old.Remove()
+}
+
+// clock returns a time in ns that changes of the system's clock do not affect.
+func (d *Dir) clock(t time.Time) int64 { return int64(t.Sub(d.began)) }
+
+func (d *Dir) newLog(id ID) *Log {
+	l := &Log{d: d, id: id, firstOpen: -1, fmu: disk.NewTurn()}
+	l.opts.Store(d.intern(Options{}))
+	return l
+}
+
+// intern returns one shared copy of equal options.
+func (d *Dir) intern(o Options) *Options {
+	o = o.normal()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if p := d.options[o]; p != nil {
+		return p
+	}
+	if len(d.options) > 1000 { // most are no longer used
+		clear(d.options)
+	}
+	if o.FlushMs != math.MaxInt64 {
+		d.timed.Store(true)
+	}
+	p := &o
+	d.options[o] = p
+	return p
+}
+
+// Meta returns the content of meta.properties.
+func (d *Dir) Meta() Meta { return d.meta }
+
+// Path returns the path of the directory.
+func (d *Dir) Path() string { return d.path }
+
+// Err returns the reason why the directory has stopped, or nil. All its logs return
+// KAFKA_STORAGE_ERROR then.
+func (d *Dir) Err() error {
+	if e := d.failure.Load(); e != nil {
+		return *e
+	}
+	return nil
+}
+
+// Fail stops the directory because somebody else has found that its disk does not work.
+func (d *Dir) Fail(err error) { _ = d.fail(err) }
+
+// fail stops the directory and returns its first error.
+func (d *Dir) fail(err error) error {
+	if d.failure.CompareAndSwap(nil, &err) {
+		d.noteUnsynced()
+		d.opt.Logger.Error("log directory failed; its partitions are offline", "event", "log_dir_failed", "directory", d.path, "err", err)
+		close(d.failed)
+	}
+	return storageError(d.Err())
+}
+
+// Full reports whether the disk is so full that appends are refused, except to Reserved logs.
+func (d *Dir) Full() bool { return d.full.Load() }
+
+// Usage returns the size of the directory's disk and its free space in bytes, or -1, -1.
+func (d *Dir) Usage() (total, free int64) {
+	total, free, err := d.fs.Free(d.path)
+	if err != nil {
+		return -1, -1
+	}
+	return total, free
+}
+
+// Found returns the partitions that have files or an entry in the journal, whether they are
+// open or not. A topic id is zero if nothing tells it.
+func (d *Dir) Found() []ID {
+	seen := map[string]ID{}
+	d.journal.mu.Lock()
+	for name := range d.journal.units {
+		if id, ok := parseDir(name); ok {
+			seen[name] = id
+		}
+	}
+	d.journal.mu.Unlock()
+	if list, err := d.fs.List(d.path); err == nil {
+		for _, e := range list {
+			if id, ok := parseDir(e.Name()); ok && e.IsDir() {
+				seen[e.Name()] = id
+			}
+		}
+	}
+	var out []ID
+	for name, id := range seen {
+		d.mu.Lock()
+		l := d.logs[name]
+		if l == nil {
+			l = d.found[name]
+		}
+		d.mu.Unlock()
+		if l != nil {
+			id = l.id
+		} else if u, err := d.journal.unit(name); err == nil && u != nil {
+			id = u.id
+		}
+		out = append(out, id)
+	}
+	return out
+}
+
+// Has reports whether the partition is open, or has files or an entry in the journal.
+func (d *Dir) Has(id ID) bool {
+	name := id.dir()
+	d.mu.Lock()
+	known := d.logs[name] != nil || d.found[name] != nil
+	d.mu.Unlock()
+	if known {
+		return true
+	}
+	d.journal.mu.Lock()
+	_, known = d.journal.units[name]
+	d.journal.mu.Unlock()
+	return known
+}
+
+// Len returns the number of open logs.
+func (d *Dir) Len() int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.logs)
+}
+
+// ErrOpen is returned by Open if the partition is open already.
+var ErrOpen = errors.New("the log is already open")
+
+// Open returns the log of a partition. Nothing is created on disk before the first append.
+// onFlush may be nil. It is called with the flushed end whenever that has moved, without
+// locks, and calls for one log may overlap. Files that were written under another topic id
+// are set aside first. A log that cannot be recovered is a KAFKA_STORAGE_ERROR. Open tries
+// again when it is called again, and Delete removes the log.
+func (d *Dir) Open(id ID, o Options, onFlush func(flushedEnd int64)) (*Log, error) {
+	if err := d.Err(); err != nil {
+		return nil, storageError(err)
+	}
+	if p, ok := parseDir(id.dir()); !ok || p.Topic != id.Topic {
+		return nil, fmt.Errorf("open log: %q is not the name of a topic with a partition %d", id.Topic, id.Partition)
+	}
+	name := id.dir()
+	opts := d.intern(o)
+	d.mu.Lock()
+	if d.logs[name] != nil {
+		d.mu.Unlock()
+		return nil, fmt.Errorf("%w: %s", ErrOpen, name)
+	}
+	l := d.found[name]
+	delete(d.found, name)
+	d.mu.Unlock()
+	back := false
+	if l == nil {
+		l = d.newLog(id)
+		u, err := d.journal.unit(name)
+		if err != nil {
+			return nil, storageError(err)
+		}
+		if u != nil {
+			l.id = u.id
+			l.adopt(u)
+		} else if back, err = d.takeBack(l); err != nil {
+			l.err = err
+		}
+	} else if l.err != nil {
+		l = d.recoverAgain(l)
+	}
+	if l.err != nil {
+		return nil, d.unusable(l)
+	}
+	if l.id.TopicID != id.TopicID && l.id.TopicID != ([16]byte{}) && id.TopicID != ([16]byte{}) {
+		if l.err = d.moveAside(l, unknown); l.err != nil {
+			return nil, d.unusable(l)
+		}
+		l = d.newLog(id)
+		if back, l.err = d.takeBack(l); l.err != nil {
+			return nil, d.unusable(l)
+		}
+	}
+	if len(l.damage) > 0 {
+		checked, err := d.lookAtDamage(l)
+		if err != nil {
+			l.err = err
+			return nil, d.unusable(l)
+		}
+		l = checked
+	}
+	l.id.Topic, l.id.Partition = id.Topic, id.Partition
+	if id.TopicID != ([16]byte{}) {
+		l.id.TopicID = id.TopicID
+	}
+	l.opts.Store(opts)
+	l.onFlush = onFlush
+	d.mu.Lock()
+	l.gen = max(l.gen, d.former[name].gen)
+	d.logs[name] = l
+	d.mu.Unlock()
+	if opts.FlushBeforeAck || d.rebooted {
+		// What was recovered may not be durable. Otherwise that can wait: after a kill, it could be
+		// gigabytes, and the metadata log would wait for the same disk.
+		l.RequestFlush()
+	}
+	if back {
+		d.checkpoint(l) // so that nobody reads all of it if the process is killed
+	}
+	return l, nil
+}
+
+// unusable keeps a log that has failed, and returns its error. Delete finds it, and the next Open recovers it.
+// Otherwise, that would begin a new log where the old one is.
+func (d *Dir) unusable(l *Log) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.found[l.name()] = l
+	return storageError(l.err)
+}
+
+// lookAtDamage logs what is damaged in l and returns l. If damaged files were restored, it
+// returns a new log that was read from them.
+func (d *Dir) lookAtDamage(l *Log) (*Log, error) {
+	ok, err := l.restored()
+	if err != nil {
+		return nil, err
+	}
+	if ok {
+		l.mu.Lock()
+		u := l.capture()
+		l.mu.Unlock()
+		l.close()
+		l = d.newLog(u.id)
+		u.segs = nil // so that everything is read again
+		if err := l.recover(u, nil); err != nil {
+			return nil, err
+		}
+	}
+	for _, bad := range l.damage {
+		l.logger().Error("records are damaged on disk", "event", "damaged_batch", "from_offset", bad.From, "to_offset", bad.To, "err", bad)
+	}
+	return l, nil
+}
+
+// all returns the open logs.
+func (d *Dir) all() iter.Seq[*Log] {
+	d.mu.Lock()
+	logs := make([]*Log, 0, len(d.logs))
+	for _, l := range d.logs {
+		logs = append(logs, l)
+	}
+	d.mu.Unlock()
+	return func(yield func(*Log) bool) {
+		for _, l := range logs {
+			if !yield(l) {
+				return
+			}
+		}
+	}
+}
+
+// Delete removes a partition's log, whether it is open or not. Its directory is renamed
+// immediately, and removed after Options.FileDeleteDelayMs. Deleting a partition that does not
+// exist is not an error.
+func (d *Dir) Delete(id ID) error { return d.leave(id, deleted) }
+
+// leave ends a log and renames its directory.
+func (d *Dir) leave(id ID, why string) error {
+	l, err := d.detach(id)
+	if err == nil {
+		err = d.moveAside(l, why)
+	}
+	if err != nil {
+		return storageError(fmt.Errorf("move %s aside: %w", id.dir(), err))
+	}
+	return nil
+}
+
+// detach forgets a log, which may not be open, and returns it.
+func (d *Dir) detach(id ID) (*Log, error) {
+	name := id.dir()
+	d.mu.Lock()
+	l := d.logs[name]
+	if l == nil {
+		l = d.found[name]
+	}
+	delete(d.logs, name)
+	delete(d.found, name)
+	d.mu.Unlock()
+	if l == nil {
+		l = d.newLog(id)
+		u, err := d.journal.unit(name)
+		if err != nil {
+			return nil, err
+		}
+		l.made = u != nil && len(u.segs) > 0
+	}
+	return l, nil
+}
+
+// Close closes the directory without marking it clean. Run does it by itself.
+func (d *Dir) Close() error {
+	d.mu.Lock()
+	if d.closed {
+		d.mu.Unlock()
+		return nil
+	}
+	d.closed = true
+	logs := make([]*Log, 0, len(d.logs)+len(d.found))
+	for _, l := range d.logs {
+		logs = append(logs, l)
+	}
+	for _, l := range d.found {
+		logs = append(logs, l)
+	}
+	d.mu.Unlock()
+	for _, l := range logs {
+		l.close()
+	}
+	d.wal.Close()
+	if d.journal != nil && d.journal.f != nil {
+		d.journal.f.Close()
+	}
+	d.closeRecent()
+	d.metrics.unregister()
+	return d.lock.Unlock()
+}
+
+// close closes the log's files. Every call returns an error from then on.
+func (l *Log) close() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.dropTail(false)
+	l.st.Lock()
+	l.gone = true
+	l.setDamage(nil)
+	var open []*handle
+	for _, s := range l.segs {
+		if s.h != nil {
+			open = append(open, s.h)
+			s.h = nil
+		}
+	}
+	l.st.Unlock()
+	for _, h := range open {
+		h.release()
+	}
+}
+
+// Run flushes, checkpoints and deletes in the background until ctx ends. Then it flushes
+// everything, marks the directory clean and closes it. If the directory fails, Run returns the
+// error immediately.
+func (d *Dir) Run(ctx context.Context) error {
+	var flushers, others sync.WaitGroup
+	for range d.opt.Flushers {
+		flushers.Go(d.flusher)
+	}
+	inner, cancel := context.WithCancel(ctx)
+	others.Go(func() { d.maintain(inner) })
+	others.Go(func() { d.readUnread(inner) })
+	others.Go(func() { d.wal.Run(inner) })
+	for range writebackWorkers {
+		others.Go(func() { d.writeRanges(inner) })
+	}
+	select {
+	case <-ctx.Done():
+	case <-d.failed:
+	}
+	cancel()
+	others.Wait()
+	d.flushes.shut()
+	flushers.Wait()
+	err := d.Err()
+	if err == nil {
+		err = d.stop()
+	}
+	if cerr := d.Close(); err == nil {
+		err = cerr
+	}
+	return err
+}
+
+// stop makes everything durable and marks the directory clean.
+func (d *Dir) stop() error {
+	if err := d.reachable(); err != nil {
+		return err
+	}
+	d.takeOut(time.Time{})
+	var logs []*Log
+	whole := true
+	d.mu.Lock()
+	for _, l := range d.logs {
+		logs = append(logs, l)
+	}
+	for _, l := range d.found {
+		logs = append(logs, l)
+	}
+	d.mu.Unlock()
+	var stale []*Log
+	for _, l := range logs {
+		l.seal()
+		l.st.Lock()
+		if l.err != nil {
+			whole = false // it has to be recovered
+		} else if l.stale && (l.made || l.end > 0) {
+			stale = append(stale, l)
+		}
+		l.st.Unlock()
+	}
+	if len(stale) >= d.opt.SyncAllMin {
+		d.flushAll(&group{logs: stale}) // the checkpoint flushes the rest one by one
+	}
+	if err := d.checkpointNow(stale); err != nil {
+		return err
+	}
+	if !whole {
+		return nil
+	}
+	if err := d.wal.Remove(); err != nil {
+		return fmt.Errorf("remove the write-ahead log of %s: %w", d.path, err)
+	}
+	d.journal.mu.Lock()
+	defer d.journal.mu.Unlock()
+	if err := d.journal.append(appendFrame(nil, frameClean, nil)); err != nil {
+		return fmt.Errorf("mark %s clean: %w", d.path, err)
+	}
+	return nil
+}
+
+// seal refuses appends from now on, releases prepared space and writes the indexes. The files of a log that has failed stay as they are:
+// if they could not be read to the end, what follows would look like prepared space.
+func (l *Log) seal() {
+	l.mu.Lock()
+	l.st.Lock()
+	l.sealed = true
+	failed := l.err != nil
+	l.st.Unlock()
+	if failed {
+		l.mu.Unlock()
+		return
+	}
+	if n := len(l.segs); n > 0 {
+		if s := l.segs[n-1]; s.alloc > s.size && s.h != nil && s.h.f.Truncate(s.size) == nil {
+			s.alloc = s.size
+		}
+	}
+	l.mu.Unlock()
+	l.writeIndexes(true)
+}

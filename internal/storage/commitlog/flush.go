@@ -1,0 +1,425 @@
+package commitlog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/klamm/klamm/internal/storage/disk"
+)
+
+// flushQueue holds the dirty logs, each once.
+type flushQueue struct {
+	mu   sync.Mutex
+	cond sync.Cond
+	logs []*Log
+	busy int  // running flushes
+	all  bool // a syncfs is running, and logs that become dirty wait for its end
+	done bool
+}
+
+// gatherTime is how long a group commit of many logs waits for the next one at most.
+const gatherTime = 50 * time.Microsecond
+
+// gatherTurns is how often it looks for the next one at most. In a testing/synctest bubble, the time stands still while anybody
+// looks.
+const gatherTurns = 2000
+
+// syncAllSlow is the duration of a syncfs from which on fdatasync is preferred for a while.
+// syncfs also waits for other programs' writes.
+const syncAllSlow = 25 * time.Millisecond
+
+// RequestFlush requests that everything is made durable that is appended now. onFlush is
+// called then.
+func (l *Log) RequestFlush() {
+	l.st.Lock()
+	if l.flushed >= l.end {
+		l.st.Unlock()
+		return
+	}
+	if l.direct <= l.flushed {
+		l.st.Unlock()
+		l.d.wal.Request()
+		return
+	}
+	queued := l.queued
+	l.queued = true
+	l.st.Unlock()
+	if !queued {
+		l.d.flushes.put(l)
+	}
+}
+
+// FlushAlone makes everything durable that is appended now, in the caller's goroutine, and
+// reports true. This saves a single writer two changes of goroutine. If other logs are being
+// flushed, or were a moment ago, it only requests a flush, so that writers share it.
+func (l *Log) FlushAlone() bool {
+	l.st.Lock()
+	shared := l.direct <= l.flushed
+	l.st.Unlock()
+	if shared {
+		return l.d.wal.CommitAlone()
+	}
+	l.RequestFlush()
+	return false
+}
+
+// Flushing reports whether any log of the directory is being flushed or waits for it.
+func (d *Dir) Flushing() bool {
+	if d.wal.Busy() {
+		return true
+	}
+	q := &d.flushes
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.busy > 0 || len(q.logs) > 0
+}
+
+func (q *flushQueue) put(l *Log) {
+	q.mu.Lock()
+	q.logs = append(q.logs, l)
+	q.mu.Unlock()
+	q.cond.Signal()
+}
+
+// take waits for dirty logs and moves them to into: one, or all if there are at least most.
+// In the second case, nobody else gets any before taken. It returns nil when the queue is
+// shut and empty. into holds what the caller has flushed before.
+func (q *flushQueue) take(into []*Log, most int) []*Log {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(into) > 0 {
+		q.busy--
+	}
+	for len(q.logs) == 0 || q.all {
+		if q.done && len(q.logs) == 0 {
+			return nil
+		}
+		q.cond.Wait()
+	}
+	n := 1
+	if len(q.logs) >= most {
+		n = len(q.logs)
+		q.all = n > 1
+	}
+	q.busy++
+	into = append(into[:0], q.logs[:n]...)
+	rest := copy(q.logs, q.logs[n:])
+	clear(q.logs[rest:])
+	q.logs = q.logs[:rest]
+	return into
+}
+
+// taken ends a take of n logs. Their writers have just been answered and will append again, so
+// it waits a moment for them. Otherwise the next take would start with a single log.
+func (q *flushQueue) taken(n int) {
+	until := time.Now().Add(gatherTime)
+	for turns := 0; turns < gatherTurns && time.Now().Before(until); turns++ {
+		runtime.Gosched()
+		q.mu.Lock()
+		enough := len(q.logs) >= n-n/4
+		q.mu.Unlock()
+		if enough {
+			break
+		}
+	}
+	q.mu.Lock()
+	q.all = false
+	q.mu.Unlock()
+	q.cond.Broadcast()
+}
+
+// shut makes the flushers return when the queue is empty.
+func (q *flushQueue) shut() {
+	q.mu.Lock()
+	q.done = true
+	q.mu.Unlock()
+	q.cond.Broadcast()
+}
+
+// flusher makes dirty logs durable. There are several.
+func (d *Dir) flusher() {
+	var g group
+	for {
+		if g.logs = d.flushes.take(g.logs, d.opt.SyncAllMin); g.logs == nil {
+			return
+		}
+		if len(g.logs) > 1 {
+			done := d.flushAll(&g)
+			d.flushes.taken(len(g.logs))
+			if done {
+				continue
+			}
+		}
+		for _, l := range g.logs {
+			l.st.Lock()
+			l.queued = false
+			l.st.Unlock()
+			// Callers learn the error from the log.
+			_ = l.settle()
+		}
+	}
+}
+
+// group is what one syncfs makes durable. Its flusher reuses the memory.
+type group struct {
+	logs  []*Log
+	marks []groupMark
+	sizes []int64 // of the segments of all marks, in their order
+}
+
+type groupMark struct {
+	end  int64
+	segs []*segment
+}
+
+// Sync makes everything durable that was appended before the call, and calls onFlush.
+// Concurrent callers share an fsync. The error is a KAFKA_STORAGE_ERROR, and the log is
+// offline.
+func (l *Log) Sync() error { return l.flush() }
+
+// flush makes everything durable that is appended now.
+func (l *Log) flush() error {
+	l.st.Lock()
+	want := l.end
+	l.st.Unlock()
+	for {
+		if err := l.Failed(); err != nil {
+			return err
+		}
+		l.st.Lock()
+		want = min(want, l.end) // the log may have been truncated
+		done, shared := l.flushed >= want, l.direct <= l.flushed
+		l.st.Unlock()
+		switch {
+		case done:
+			return nil
+		case shared:
+			l.mu.Lock() // an append reaches the write-ahead log a moment after readers see it
+			l.mu.Unlock()
+			l.d.wal.Commit()
+		default:
+			if err := l.settle(); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// SyncAll makes everything durable that logs of one directory have now, with as few fsyncs as possible.
+// If that fails, Bounds and Failed tell for which of them.
+func SyncAll(logs []*Log) {
+	for _, l := range logs {
+		l.st.Lock()
+		alone := l.direct > l.flushed
+		l.st.Unlock()
+		if alone && len(logs) > 1 {
+			l.RequestFlush() // the directory flushes several at a time
+		}
+	}
+	for _, l := range logs {
+		_ = l.Sync()
+	}
+}
+
+// settle makes everything durable in the log's segments that is appended now.
+func (l *Log) settle() error {
+	l.fmu.Lock()
+	moved, err := l.syncSegments()
+	l.fmu.Unlock()
+	l.tell(moved)
+	return err
+}
+
+// tell calls onFlush if the flushed end has moved.
+func (l *Log) tell(moved int64) {
+	if moved >= 0 && l.onFlush != nil {
+		l.onFlush(moved)
+	}
+}
+
+// syncSegments fsyncs what is not durable in the segments. It returns the flushed end, or -1 if
+// that has not moved. fmu is held.
+func (l *Log) syncSegments() (int64, error) {
+	if err := l.Failed(); err != nil {
+		return -1, err
+	}
+	l.st.Lock()
+	end, segs := l.end, l.segs
+	l.st.Unlock()
+	if l.d.hooks.ackBeforeSync {
+		return l.noteFlushed(end), nil
+	}
+	for i, s := range segs {
+		l.st.Lock()
+		size, synced, named := s.size, s.synced, s.dirSynced
+		l.st.Unlock()
+		if synced >= size && named {
+			continue
+		}
+		if !named && !l.d.hooks.noDirSync {
+			if err := l.syncNames(); err != nil {
+				return -1, err
+			}
+		}
+		if synced < size {
+			h, err := l.acquire(segs[i])
+			if errors.Is(err, errDropped) {
+				continue
+			}
+			if errors.Is(err, disk.ErrNoDescriptor) {
+				return -1, err
+			}
+			if err != nil {
+				return -1, l.fail(err) // its records may not be durable
+			}
+			began := time.Now()
+			if size-synced > writebackFlush {
+				err = l.d.writeBack(h.f, synced, size)
+			}
+			if err == nil {
+				err = h.f.Sync()
+			}
+			h.release()
+			if err != nil && l.d.hooks.retrySync {
+				if h, err = l.acquire(segs[i]); err == nil {
+					err = h.f.Sync()
+					h.release()
+				}
+			}
+			if err != nil {
+				return -1, l.d.fail(fmt.Errorf("fsync %s: %w; some of what was written is lost, so check the disk before you restart the broker", l.path(s.logName()), err))
+			}
+			l.d.metrics.flushed(time.Since(began))
+			l.d.noteProgress(size - synced)
+		}
+		l.st.Lock()
+		s.synced, s.dirSynced = max(s.synced, size), true
+		l.st.Unlock()
+	}
+	if err := l.reachable(); err != nil {
+		return -1, err
+	}
+	return l.noteFlushed(end), nil
+}
+
+// noteFlushed moves the flushed end.
+func (l *Log) noteFlushed(end int64) int64 {
+	l.st.Lock()
+	defer l.st.Unlock()
+	if end <= l.flushed {
+		return -1
+	}
+	l.flushed = end
+	l.records = l.end - end
+	l.since = l.d.clock(time.Now())
+	return end
+}
+
+// syncNames makes the partition's directory and the names of its files durable.
+func (l *Log) syncNames() error {
+	l.st.Lock()
+	durable := l.durable
+	l.st.Unlock()
+	if !durable {
+		if err := l.d.fs.SyncDir(l.d.path); err != nil {
+			return l.d.fail(fmt.Errorf("fsync directory %s: %w", l.d.path, err))
+		}
+		l.st.Lock()
+		l.durable = true
+		l.st.Unlock()
+	}
+	if err := l.d.fs.SyncDir(path.Join(l.d.path, l.name())); errors.Is(err, fs.ErrNotExist) {
+		return l.lost(l.path(""), err)
+	} else if err != nil {
+		return l.d.fail(fmt.Errorf("fsync directory %s: %w", l.path(""), err))
+	}
+	return nil
+}
+
+// flushAll makes many logs durable with one syncfs. It returns false if the system has no
+// syncfs, and each log has to be flushed.
+func (d *Dir) flushAll(g *group) bool {
+	if d.noSyncAll.Load() || d.hooks.any() || d.clock(time.Now()) < d.syncAllFrom.Load() {
+		return false
+	}
+	g.marks, g.sizes = g.marks[:0], g.sizes[:0]
+	for _, l := range g.logs {
+		l.fmu.Lock()
+		l.st.Lock()
+		l.queued = false
+		first := len(l.segs)
+		for first > 0 && (l.segs[first-1].synced < l.segs[first-1].size || !l.segs[first-1].dirSynced) {
+			first--
+		}
+		g.marks = append(g.marks, groupMark{l.end, l.segs[first:]})
+		for _, s := range l.segs[first:] {
+			g.sizes = append(g.sizes, s.size)
+		}
+		l.st.Unlock()
+	}
+	began := time.Now()
+	err := d.Err()
+	unsupported := false
+	if err == nil {
+		if err = d.fs.SyncAll(d.path); errors.Is(err, errors.ErrUnsupported) {
+			d.noSyncAll.Store(true)
+			unsupported = true
+		} else if err != nil {
+			d.fail(fmt.Errorf("syncfs %s: %w; some of what was written is lost, so check the disk before you restart the broker", d.path, err))
+		}
+	}
+	if err == nil {
+		took := time.Since(began)
+		d.metrics.flushed(took)
+		if most := max(syncAllSlow, time.Duration(len(g.logs))*time.Millisecond); took > most {
+			// It had to write more than our logs: other programs use this disk.
+			d.syncAllFrom.Store(d.clock(time.Now().Add(100 * took)))
+		}
+	}
+	sizes, written := g.sizes, int64(0)
+	for i, l := range g.logs {
+		moved := int64(-1)
+		m := &g.marks[i]
+		if err == nil && l.reachable() == nil {
+			l.st.Lock()
+			for k, s := range m.segs {
+				written += max(sizes[k]-s.synced, 0)
+				s.synced, s.dirSynced = max(s.synced, sizes[k]), true
+			}
+			l.durable = true
+			l.st.Unlock()
+			moved = l.noteFlushed(m.end)
+		}
+		sizes = sizes[len(m.segs):]
+		*m = groupMark{}
+		l.fmu.Unlock()
+		l.tell(moved)
+	}
+	d.noteProgress(written)
+	return !unsupported
+}
+
+// flushOverdue requests flushes of logs whose records have waited for flush.ms.
+func (d *Dir) flushOverdue(ctx context.Context, now time.Time) {
+	if !d.timed.Load() {
+		return
+	}
+	clock := d.clock(now)
+	for l := range d.all() {
+		if ctx.Err() != nil {
+			return
+		}
+		l.st.Lock()
+		due := l.flushed < l.end && (clock-l.since)/int64(time.Millisecond) >= l.opts.Load().FlushMs
+		l.st.Unlock()
+		if due {
+			l.RequestFlush()
+		}
+	}
+}

@@ -1,0 +1,611 @@
+package commitlog
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"math"
+	"path"
+	"sync"
+
+	"github.com/klamm/klamm/internal/storage/disk"
+)
+
+// The journal consists of frames. docs/format/journal.md has the format.
+const (
+	journalFile  = "klamm.journal"
+	frameHead    = 8
+	maxUnit      = 256 << 20 // longer frames are damaged
+	maxJournal   = 4 << 30
+	journalLevel = 1 // format of the journal
+)
+
+// The kinds of frames.
+const (
+	frameBegin byte = 1 // the format; the first frame of a file
+	frameOpen  byte = 2 // a process opened the directory; with the result of disk.FS.CacheID
+	frameClean byte = 3 // the directory was stopped cleanly; only as the last frame
+	frameGroup byte = 4 // frames of the next two kinds, written and synced together
+	frameUnit  byte = 5 // everything about one partition
+	frameGone  byte = 6 // a partition was deleted
+)
+
+// journal is the journal of a log directory.
+type journal struct {
+	fs   disk.FS
+	name string
+	boot string // identifies the page cache to which the logs were written
+	lost error  // why the last journal could not be used, or nil
+	// volatile means that nothing is synced, because it is about what is not synced either.
+	volatile bool
+
+	mu    sync.Mutex
+	f     disk.File
+	end   int64
+	live  int64              // size of the newest units
+	units map[string]unitRef // by the name of the partition's directory
+}
+
+// unitRef is the place of a partition's newest unit.
+type unitRef struct {
+	pos int64
+	n   int32
+}
+
+// unit is what the journal says about one partition, at one moment.
+type unit struct {
+	id    ID
+	start int64
+	hw    int64
+	point int64 // recovery point: everything below is durable
+	void  bool  // Klamm 0.2 was emptying the log, and no file counts
+	gen   uint32
+	last  int64 // position of the last batch, in the last segment
+	segs  []unitSegment
+	eps   epochs
+	prod  []producer
+	ended []endedTxn
+	bad   []unitDamage
+
+	aborted []abortedTxn
+
+	cleaned, cleanedAt int64 // see Log
+	purged             int64 // see purges.end
+}
+
+// purgedBias is added to unit.purged, which shares a field with unit.void. Klamm 0.3 refuses units with more fields, but
+// ignores all values of this one except 1.
+const purgedBias = 2
+
+// unitDamage is a Damage; file is its segment's name.
+type unitDamage struct {
+	file                 string
+	pos, bytes, from, to int64
+	tail                 bool
+}
+
+// unitSegment is a segment up to the recovery point. The last one may have grown.
+type unitSegment struct {
+	segmentID
+	size                int64
+	greatest            stamp
+	firstTime, appended int64
+}
+
+// appendFrame appends a frame whose payload is kind and what fill appends.
+func appendFrame(b []byte, kind byte, fill func([]byte) []byte) []byte {
+	at := len(b)
+	b = append(b, 0, 0, 0, 0, 0, 0, 0, 0, kind)
+	if fill != nil {
+		b = fill(b)
+	}
+	binary.BigEndian.PutUint32(b[at:], uint32(len(b)-at-frameHead))
+	binary.BigEndian.PutUint32(b[at+4:], crc32.Checksum(b[at+frameHead:], castagnoli))
+	return b
+}
+
+// nextFrame returns the payload and the size of the first frame of b, or 0 if it is not complete.
+func nextFrame(b []byte) (payload []byte, size int) {
+	if len(b) < frameHead+1 {
+		return nil, 0
+	}
+	n := int64(binary.BigEndian.Uint32(b))
+	if n < 1 || n > maxUnit || n > int64(len(b)-frameHead) {
+		return nil, 0
+	}
+	p := b[frameHead : frameHead+n]
+	if crc32.Checksum(p, castagnoli) != binary.BigEndian.Uint32(b[4:]) {
+		return nil, 0
+	}
+	return p, frameHead + int(n)
+}
+
+// appendHead appends the first frames of a journal.
+func (j *journal) appendHead(b []byte) []byte {
+	b = appendFrame(b, frameBegin, func(b []byte) []byte { return append(b, journalLevel) })
+	return j.appendOpen(b)
+}
+
+func (j *journal) appendOpen(b []byte) []byte {
+	return appendFrame(b, frameOpen, func(b []byte) []byte { return append(b, j.boot...) })
+}
+
+// loaded is the content of a journal.
+type loaded struct {
+	end   int64 // position after the last complete frame
+	units map[string]unitRef
+	live  int64
+	boot  string // from the last frameOpen
+	clean bool   // the last frame is frameClean
+	whole bool   // nothing is missing or damaged, except for what a crash may tear off
+}
+
+// loadJournal reads the content of a journal. A crash can tear off its end, which was not durable. If
+// a complete frame follows a damaged one, something else damaged the file, and nothing in it counts.
+func loadJournal(b []byte) (loaded, error) {
+	l := loaded{units: map[string]unitRef{}}
+	p, n := nextFrame(b)
+	if n == 0 || p[0] != frameBegin || len(p) < 2 {
+		return l, nil
+	}
+	if p[1] > journalLevel {
+		return l, fmt.Errorf("%w: the journal has format %d and this version reads up to %d; start the newer version of klamm", ErrForeign, p[1], journalLevel)
+	}
+	pos := n
+	for {
+		p, n := nextFrame(b[pos:])
+		if n == 0 || p[0] >= frameUnit {
+			break
+		}
+		if l.clean = p[0] == frameClean; p[0] == frameOpen {
+			l.boot = string(p[1:])
+		}
+		if p[0] == frameGroup && !l.group(p[1:], int64(pos+frameHead+1)) {
+			return loaded{units: map[string]unitRef{}}, nil
+		}
+		pos += n
+	}
+	// The search gives up after so many bytes.
+	budget := int64(64 << 20)
+	for at := pos + 1; at+frameHead < len(b) && budget > 0; at++ {
+		if k := b[at+frameHead]; k < frameBegin || k > frameGroup {
+			continue
+		}
+		if _, n := nextFrame(b[at:]); n > 0 {
+			return loaded{units: map[string]unitRef{}}, nil
+		}
+		if n := int64(binary.BigEndian.Uint32(b[at:])); n <= int64(len(b)-at-frameHead) {
+			budget -= n
+		}
+	}
+	l.end, l.whole = int64(pos), true
+	if pos < len(b) {
+		l.clean = false
+	}
+	return l, nil
+}
+
+// group reads the frames of a group, which begins at pos in the file. It returns false if one of them
+// is malformed.
+func (l *loaded) group(b []byte, pos int64) bool {
+	for len(b) > 0 {
+		p, n := nextFrame(b)
+		if n == 0 {
+			return false
+		}
+		switch p[0] {
+		case frameUnit:
+			id, _, ok := parseUnitID(p[1:])
+			if !ok {
+				return false
+			}
+			name := id.dir()
+			l.live += int64(n) - int64(l.units[name].n)
+			l.units[name] = unitRef{pos, int32(n)}
+		case frameGone:
+			name := string(p[1:])
+			l.live -= int64(l.units[name].n)
+			delete(l.units, name)
+		default:
+			return false
+		}
+		b, pos = b[n:], pos+int64(n)
+	}
+	return true
+}
+
+// openJournal opens the directory's journal, or creates one. clean reports that the last stop was
+// clean, and the journal is complete. Otherwise the logs have to be recovered, followed by a call of
+// recovered.
+func openJournal(f disk.FS, dir string) (j *journal, clean bool, err error) {
+	j = &journal{fs: f, name: path.Join(dir, journalFile), units: map[string]unitRef{}}
+	b, missing := readSmall(f, j.name, maxJournal)
+	if missing != nil && !errors.Is(missing, fs.ErrNotExist) {
+		return nil, false, missing
+	}
+	l, err := loadJournal(b)
+	if err != nil {
+		return nil, false, err
+	}
+	// If the machine went down, the start after a crash during recovery has to know it too.
+	if j.boot = l.boot; l.clean {
+		j.boot = f.CacheID(dir)
+	}
+	if !l.whole {
+		if j.lost = missing; j.lost == nil {
+			j.lost = fmt.Errorf("%s is damaged", j.name)
+		}
+		if err := replaceFile(f, j.name, j.appendHead(nil)); err != nil {
+			return nil, false, err
+		}
+		if j.f, err = f.Open(j.name); err == nil {
+			j.end, err = j.f.Size()
+		}
+		return j, false, err
+	}
+	if j.f, err = f.Open(j.name); err != nil {
+		return nil, false, err
+	}
+	j.end, j.units, j.live = l.end, l.units, l.live
+	// From now on the directory is not clean, before anything is read (KAFKA-10471).
+	if err = j.f.Truncate(j.end); err == nil && !l.clean {
+		err = j.f.Sync() // a process that was killed may not have done so, and nothing complete may follow a gap
+	}
+	if err == nil {
+		err = j.append(j.appendOpen(nil))
+	}
+	return j, l.clean, err
+}
+
+// rebooted reports whether the machine went down after the logs were written, or their file system may have been
+// mounted again. What was not synced may be missing then.
+func (j *journal) rebooted() bool {
+	now := j.fs.CacheID(path.Dir(j.name))
+	return j.boot != "" && now != "" && j.boot != now
+}
+
+// recovered notes that recovery is complete.
+func (j *journal) recovered() error {
+	if j.boot == j.fs.CacheID(path.Dir(j.name)) {
+		return nil
+	}
+	j.boot = j.fs.CacheID(path.Dir(j.name))
+	return j.append(j.appendOpen(nil))
+}
+
+// note writes frames as one group and syncs it. units are the places of the units in frames, by
+// partition; a zero unitRef removes the partition. mu is held.
+func (j *journal) note(frames []byte, units map[string]unitRef) error {
+	at := j.end + frameHead + 1
+	if err := j.append(appendFrame(nil, frameGroup, func(b []byte) []byte { return append(b, frames...) })); err != nil {
+		return err
+	}
+	for name, r := range units {
+		j.live += int64(r.n) - int64(j.units[name].n)
+		if r.n == 0 {
+			delete(j.units, name)
+			continue
+		}
+		j.units[name] = unitRef{at + r.pos, r.n}
+	}
+	return nil
+}
+
+// append writes and syncs a frame. If the write fails, nothing of it is left.
+func (j *journal) append(b []byte) error {
+	if _, err := j.f.WriteAt(b, j.end); err != nil {
+		return errors.Join(err, j.f.Truncate(j.end))
+	}
+	if !j.volatile {
+		if err := j.f.Sync(); err != nil {
+			return &syncError{err}
+		}
+	}
+	j.end += int64(len(b))
+	return nil
+}
+
+// syncError is the error of an fsync. It stops the directory.
+type syncError struct{ err error }
+
+func (e *syncError) Error() string { return "fsync: " + e.err.Error() }
+func (e *syncError) Unwrap() error { return e.err }
+
+// bloated reports whether most of the file is old.
+func (j *journal) bloated() bool { return j.end > 1<<20 && j.end > 4*j.live }
+
+// compact replaces the file by one with only the newest units.
+func (j *journal) compact() error {
+	b := make([]byte, 0, j.live)
+	units := make(map[string]unitRef, len(j.units))
+	for name, r := range j.units {
+		at := len(b)
+		b = append(b, make([]byte, r.n)...)
+		if n, err := j.f.ReadAt(b[at:], r.pos); n < int(r.n) {
+			return fmt.Errorf("read %s: %w", j.name, err)
+		}
+		units[name] = unitRef{int64(at), r.n}
+	}
+	return j.replace(b, units)
+}
+
+// replace replaces the file by one with only these units, which are like those of note. mu is held.
+func (j *journal) replace(frames []byte, units map[string]unitRef) error {
+	b := j.appendHead(make([]byte, 0, len(frames)+128))
+	at := int64(len(b)) + frameHead + 1
+	if len(frames) > 0 {
+		b = appendFrame(b, frameGroup, func(b []byte) []byte { return append(b, frames...) })
+	}
+	var err error
+	if j.volatile {
+		err = putFile(j.fs, j.name, b, func(disk.File) error { return nil })
+	} else {
+		err = replaceFile(j.fs, j.name, b)
+	}
+	if err != nil {
+		return err
+	}
+	f, err := j.fs.Open(j.name)
+	if err != nil {
+		return fmt.Errorf("open %s, which was just replaced: %v", j.name, err) // not to be tried again, whatever it is
+	}
+	if j.f != nil {
+		j.f.Close()
+	}
+	j.f, j.end, j.live, j.units = f, int64(len(b)), int64(len(frames)), make(map[string]unitRef, len(units))
+	for name, r := range units {
+		j.units[name] = unitRef{at + r.pos, r.n}
+	}
+	return nil
+}
+
+// unit returns the newest unit of a partition, or nil.
+func (j *journal) unit(name string) (*unit, error) {
+	j.mu.Lock()
+	r, ok := j.units[name]
+	f := j.f
+	j.mu.Unlock()
+	if !ok {
+		return nil, nil
+	}
+	b := make([]byte, r.n)
+	if n, err := f.ReadAt(b, r.pos); n < len(b) {
+		return nil, fmt.Errorf("read %s: %w", j.name, err)
+	}
+	p, n := nextFrame(b)
+	if n == 0 {
+		return nil, fmt.Errorf("%s is damaged at byte %d; restart the broker, which then reads the logs instead", j.name, r.pos)
+	}
+	u, err := parseUnit(p[1:])
+	if err != nil {
+		return nil, fmt.Errorf("%s at byte %d: %w", j.name, r.pos, err)
+	}
+	return u, nil
+}
+
+func appendUnit(b []byte, u *unit) []byte {
+	b = binary.AppendUvarint(b, uint64(len(u.id.Topic)))
+	b = append(b, u.id.Topic...)
+	b = binary.AppendUvarint(b, uint64(u.id.Partition))
+	b = append(b, u.id.TopicID[:]...)
+	b = binary.AppendUvarint(b, uint64(u.start))
+	b = binary.AppendUvarint(b, uint64(u.hw))
+	b = binary.AppendUvarint(b, uint64(u.point))
+	if u.purged == u.cleaned && (u.cleanedAt != 0 || u.purged == 0) {
+		b = append(b, 0)
+	} else {
+		b = binary.AppendUvarint(b, uint64(u.purged+purgedBias))
+	}
+	b = binary.AppendUvarint(b, uint64(len(u.segs)))
+	for _, s := range u.segs {
+		b = binary.AppendUvarint(b, uint64(s.base))
+		b = binary.AppendUvarint(b, uint64(s.size))
+		for _, v := range [...]int64{s.greatest.time, s.greatest.offset, s.firstTime, s.appended} {
+			b = binary.AppendVarint(b, v)
+		}
+	}
+	b = binary.AppendUvarint(b, uint64(len(u.eps)))
+	for _, e := range u.eps {
+		b = binary.AppendUvarint(b, uint64(e.epoch))
+		b = binary.AppendUvarint(b, uint64(e.start))
+	}
+	b = binary.AppendUvarint(b, uint64(len(u.prod)))
+	for i := range u.prod {
+		p := &u.prod[i]
+		for _, v := range [...]int64{p.id, int64(p.epoch), p.first, p.lastTime, p.appended, p.txnStart, p.lastMarker, int64(p.coordinator)} {
+			b = binary.AppendVarint(b, v)
+		}
+		b = append(b, p.n)
+		for _, s := range p.batches[:p.n] {
+			b = binary.AppendUvarint(b, uint64(s.offset))
+			b = binary.AppendUvarint(b, uint64(s.delta))
+			b = binary.AppendUvarint(b, uint64(s.seq))
+		}
+	}
+	b = binary.AppendUvarint(b, uint64(len(u.ended)))
+	for _, t := range u.ended {
+		b = binary.AppendUvarint(b, uint64(t.start))
+		b = binary.AppendUvarint(b, uint64(t.marker))
+	}
+	b = binary.AppendUvarint(b, uint64(u.gen))
+	for _, s := range u.segs {
+		b = binary.AppendUvarint(b, uint64(s.gen))
+		b = binary.AppendUvarint(b, uint64(s.until))
+	}
+	b = binary.AppendUvarint(b, uint64(len(u.bad)))
+	for _, d := range u.bad {
+		b = binary.AppendUvarint(b, uint64(len(d.file)))
+		b = append(b, d.file...)
+		tail := int64(0)
+		if d.tail {
+			tail = 1
+		}
+		for _, v := range [...]int64{d.pos, d.bytes, d.from, d.to, tail} {
+			b = binary.AppendUvarint(b, uint64(v))
+		}
+	}
+	b = binary.AppendUvarint(b, uint64(u.last))
+	if len(u.aborted) == 0 && u.cleanedAt == 0 {
+		return b
+	}
+	b = binary.AppendUvarint(b, uint64(len(u.aborted)))
+	for _, t := range u.aborted {
+		for _, v := range [...]int64{t.producer, t.start, t.marker, t.stable} {
+			b = binary.AppendUvarint(b, uint64(v))
+		}
+	}
+	if u.cleanedAt == 0 {
+		return b
+	}
+	b = binary.AppendUvarint(b, uint64(u.cleaned))
+	return binary.AppendUvarint(b, uint64(u.cleanedAt))
+}
+
+// unitReader reads what appendUnit has written. bad is set if the bytes end too early.
+type unitReader struct {
+	b   []byte
+	bad bool
+}
+
+// uint31 reads a number that fits into an int32.
+func (r *unitReader) uint31() int32 {
+	v := r.uint()
+	if v > math.MaxInt32 {
+		r.bad, r.b = true, nil
+		return 0
+	}
+	return int32(v)
+}
+
+// within reads a signed number between lo and hi.
+func (r *unitReader) within(lo, hi int64) int64 {
+	v := r.int()
+	if v < lo || v > hi {
+		r.bad, r.b = true, nil
+		return 0
+	}
+	return v
+}
+
+func (r *unitReader) uint() int64 {
+	v, n := binary.Uvarint(r.b)
+	if n <= 0 || int64(v) < 0 {
+		r.bad, r.b = true, nil
+		return 0
+	}
+	r.b = r.b[n:]
+	return int64(v)
+}
+
+func (r *unitReader) int() int64 {
+	v, n := binary.Varint(r.b)
+	if n <= 0 {
+		r.bad, r.b = true, nil
+		return 0
+	}
+	r.b = r.b[n:]
+	return v
+}
+
+func (r *unitReader) bytes(n int64) []byte {
+	if n > int64(len(r.b)) {
+		r.bad, r.b = true, nil
+		return nil
+	}
+	v := r.b[:n]
+	r.b = r.b[n:]
+	return v
+}
+
+// count reads the number of elements that follow, each of at least size bytes.
+func (r *unitReader) count(size int64) int64 {
+	n := r.uint()
+	if n > int64(len(r.b))/size {
+		r.bad, r.b = true, nil
+		return 0
+	}
+	return n
+}
+
+func parseUnitID(b []byte) (ID, []byte, bool) {
+	r := unitReader{b: b}
+	id := ID{Topic: string(r.bytes(r.uint())), Partition: r.uint31()}
+	copy(id.TopicID[:], r.bytes(16))
+	return id, r.b, !r.bad && id.Topic != "" && id.Partition >= 0
+}
+
+var errUnit = errors.New("the journal's entry is malformed")
+
+func parseUnit(b []byte) (*unit, error) {
+	u := &unit{}
+	var ok bool
+	if u.id, b, ok = parseUnitID(b); !ok {
+		return nil, errUnit
+	}
+	r := unitReader{b: b}
+	u.start, u.hw, u.point = r.uint(), r.uint(), r.uint()
+	purged := r.uint()
+	u.void = purged == 1
+	for range r.count(6) {
+		u.segs = append(u.segs, unitSegment{segmentID: segmentID{base: r.uint()}, size: r.uint(),
+			greatest: stamp{r.int(), r.int()}, firstTime: r.int(), appended: r.int()})
+	}
+	for range r.count(2) {
+		u.eps = append(u.eps, epochStart{r.uint31(), r.uint()})
+	}
+	for range r.count(9) {
+		p := producer{id: r.int(), epoch: int16(r.within(math.MinInt16, math.MaxInt16)), first: r.int(), lastTime: r.int(), appended: r.int(),
+			txnStart: r.int(), lastMarker: r.int(), coordinator: int32(r.within(math.MinInt32, math.MaxInt32))}
+		n := r.bytes(1)
+		if r.bad || n[0] > rememberedBatches {
+			return nil, errUnit
+		}
+		p.n = n[0]
+		for i := range p.batches[:p.n] {
+			p.batches[i] = sent{offset: r.uint(), delta: r.uint31(), seq: r.uint31()}
+		}
+		u.prod = append(u.prod, p)
+	}
+	for range r.count(2) {
+		u.ended = append(u.ended, endedTxn{r.uint(), r.uint()})
+	}
+	if len(r.b) > 0 { // format 1 ends here
+		u.gen = uint32(r.uint31())
+		for i := range u.segs {
+			u.segs[i].gen, u.segs[i].until = uint32(r.uint31()), r.uint()
+		}
+		for range r.count(6) {
+			u.bad = append(u.bad, unitDamage{string(r.bytes(r.uint())), r.uint(), r.uint(), r.uint(), r.uint(), r.uint() == 1})
+		}
+	}
+	if len(r.b) > 0 {
+		u.last = r.uint()
+	}
+	if len(r.b) > 0 {
+		for range r.count(4) {
+			u.aborted = append(u.aborted, abortedTxn{r.uint(), r.uint(), r.uint(), r.uint()})
+		}
+	}
+	if len(r.b) > 0 {
+		u.cleaned, u.cleanedAt = r.uint(), r.uint()
+	}
+	if u.purged = purged - purgedBias; purged < purgedBias {
+		u.purged = u.cleaned
+	}
+	if r.bad || len(r.b) != 0 || u.start > u.point {
+		return nil, errUnit
+	}
+	for i, s := range u.segs {
+		if i > 0 && s.base <= u.segs[i-1].base || s.base > u.point || s.size > maxSegmentBytes {
+			return nil, errUnit
+		}
+	}
+	for i, e := range u.eps {
+		if i > 0 && (e.epoch <= u.eps[i-1].epoch || e.start <= u.eps[i-1].start) {
+			return nil, errUnit
+		}
+	}
+	return u, nil
+}

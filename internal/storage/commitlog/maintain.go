@@ -1,0 +1,478 @@
+package commitlog
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/internal/storage/disk"
+)
+
+// maintain does what is due every second, every few minutes, or when somebody asks, until ctx
+// ends.
+func (d *Dir) maintain(ctx context.Context) {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	retention := time.Now().Add(d.opt.RetentionCheckInterval)
+	remind := time.Now().Add(checkpointEvery)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-d.wake:
+		case <-tick.C:
+			now := d.opt.Now()
+			d.lookForFiles(now)
+			d.lookAtSpace()
+			d.takeOut(now)
+			d.removeStrays(now)
+			d.flushOverdue(ctx, now)
+			d.noteRecents()
+			if !now.Before(remind) {
+				remind = now.Add(checkpointEvery)
+				d.checkpointFlushed()
+			}
+			if !now.Before(retention) {
+				retention = now.Add(d.opt.RetentionCheckInterval)
+				d.Retain(ctx, now)
+			}
+		}
+		d.mu.Lock()
+		due := d.due
+		d.due = nil
+		d.mu.Unlock()
+		if len(due) > 0 {
+			// If the disk is full, the journal falls behind, and a crash costs more reading.
+			if err := d.checkpointNow(due); err != nil && d.Err() == nil {
+				d.opt.Logger.Warn("the journal could not be updated", "event", "checkpoint_failed", "directory", d.path, "err", err)
+			}
+		}
+	}
+}
+
+// checkpointEvery is how far the journal may fall behind what is flushed. After a power
+// failure, nothing else distinguishes damage from unfinished writes.
+const checkpointEvery = 30 * time.Second
+
+// checkpointFlushed requests a checkpoint of every log that has changed and needs no fsync for
+// it.
+func (d *Dir) checkpointFlushed() {
+	for l := range d.all() {
+		l.st.Lock()
+		due := l.stale && l.made && l.flushed == l.end
+		l.st.Unlock()
+		if due {
+			d.checkpoint(l)
+		}
+	}
+}
+
+// Retain applies retention to every log, and forgets expired producers. Run calls it every
+// RetentionCheckInterval.
+func (d *Dir) Retain(ctx context.Context, now time.Time) {
+	for l := range d.all() {
+		if ctx.Err() != nil {
+			return
+		}
+		l.ExpireProducers(now)
+		if err := l.retain(now); err != nil && d.Err() == nil {
+			// One log must not keep the others from being cleaned up (KAFKA-7215).
+			l.logger().Warn("old segments could not be deleted", "event", "retention_failed", "err", err)
+		}
+	}
+}
+
+// checkpoint requests a checkpoint of a log.
+func (d *Dir) checkpoint(l *Log) {
+	l.st.Lock()
+	told := l.pending
+	l.pending = true
+	l.st.Unlock()
+	if told {
+		return
+	}
+	d.mu.Lock()
+	d.due = append(d.due, l)
+	d.mu.Unlock()
+	d.poke()
+}
+
+func (d *Dir) poke() {
+	select {
+	case d.wake <- struct{}{}:
+	default:
+	}
+}
+
+// maxGroup limits how many bytes of units are written together.
+const maxGroup = 16 << 20
+
+// captured is a unit that is not in the journal yet.
+type captured struct {
+	l *Log
+	u *unit
+}
+
+// checkpointNow makes logs durable and writes their units to the journal.
+func (d *Dir) checkpointNow(logs []*Log) error {
+	var units []captured
+	var failed error
+	for _, l := range logs {
+		l.mu.Lock()
+		u := l.capture()
+		l.sinceUnit = 0
+		l.mu.Unlock()
+		err := l.settle()
+		if err == nil {
+			err = l.nameAll()
+		}
+		if err != nil {
+			if d.Err() != nil {
+				return err
+			}
+			if l.deleted() {
+				continue
+			}
+			failed = err
+			l.markStale()
+			continue
+		}
+		l.writeIndexes(false)
+		units = append(units, captured{l, u})
+	}
+	if err := d.write(units); err != nil {
+		return err
+	}
+	return failed
+}
+
+// markStale notes that the journal is behind.
+func (l *Log) markStale() {
+	l.st.Lock()
+	l.stale = true
+	l.st.Unlock()
+}
+
+// nameAll makes the names of all segments durable, even of empty ones.
+func (l *Log) nameAll() error {
+	l.fmu.Lock()
+	defer l.fmu.Unlock()
+	l.st.Lock()
+	named, segs := l.durable || len(l.segs) == 0, l.segs
+	for _, s := range segs {
+		named = named && s.dirSynced
+	}
+	l.st.Unlock()
+	if named || l.d.hooks.noDirSync {
+		return nil
+	}
+	if err := l.syncNames(); err != nil {
+		return err
+	}
+	l.st.Lock()
+	for _, s := range segs {
+		s.dirSynced = true
+	}
+	l.st.Unlock()
+	return nil
+}
+
+// capture returns a unit for the log as it is now, which will go into the journal. mu is held.
+func (l *Log) capture() *unit {
+	l.st.Lock()
+	l.pending, l.stale = false, false
+	l.st.Unlock()
+	return l.unit()
+}
+
+// unit returns a unit for the log as it is now. mu is held.
+func (l *Log) unit() *unit {
+	u := &unit{id: l.id}
+	for _, p := range l.prod.m {
+		u.prod = append(u.prod, *p)
+	}
+	l.st.Lock()
+	defer l.st.Unlock()
+	u.start, u.hw, u.point, u.gen = l.start, l.hw, l.end, l.gen
+	for _, s := range l.segs {
+		u.segs = append(u.segs, unitSegment{s.segmentID, s.size, s.greatest, s.firstTime, s.appended})
+		u.last = s.last
+	}
+	u.eps = append(u.eps, l.eps...)
+	u.ended = append(u.ended, l.ended...)
+	u.aborted = append(u.aborted, l.aborted...)
+	u.cleaned, u.cleanedAt, u.purged = l.cleaned, l.cleanedAt, l.purges.end
+	for _, d := range l.damage {
+		u.bad = append(u.bad, unitDamage{path.Base(d.Path), d.Position, d.Bytes, d.From, d.To, d.tail})
+	}
+	return u
+}
+
+// write writes units to the journal, except for logs that were deleted, and compacts the journal
+// if most of it is old.
+func (d *Dir) write(units []captured) error {
+	j := d.journal
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	all := units
+	for len(units) > 0 {
+		var b []byte
+		refs := map[string]unitRef{}
+		for len(units) > 0 && len(b) < maxGroup {
+			c := units[0]
+			units = units[1:]
+			if c.l.deleted() {
+				continue
+			}
+			at := len(b)
+			b = appendFrame(b, frameUnit, func(b []byte) []byte { return appendUnit(b, c.u) })
+			refs[c.u.id.dir()] = unitRef{int64(at), int32(len(b) - at)}
+		}
+		if len(b) == 0 {
+			continue
+		}
+		if err := d.noteJournal(b, refs); err != nil {
+			for _, c := range all {
+				c.l.markStale()
+			}
+			return err
+		}
+		d.metrics.checkpoints.Add(float64(len(refs)))
+	}
+	if j.bloated() {
+		if err := j.compact(); err != nil {
+			if errors.Is(err, disk.ErrFull) || errors.Is(err, disk.ErrNoDescriptor) {
+				return nil // later
+			}
+			return d.fail(fmt.Errorf("rewrite the journal: %w", err))
+		}
+	}
+	return nil
+}
+
+// noteJournal writes a group to the journal. On a full disk it uses the space of the ballast.
+// The journal's mu is held.
+func (d *Dir) noteJournal(b []byte, refs map[string]unitRef) error {
+	err := d.journal.note(b, refs)
+	if errors.Is(err, disk.ErrFull) {
+		d.setFull(err)
+		d.ballast.Store(false)
+		if d.fs.Remove(path.Join(d.path, ballastFile)) == nil {
+			err = d.journal.note(b, refs)
+		}
+	}
+	var s *syncError
+	if errors.As(err, &s) || err != nil && !errors.Is(err, disk.ErrFull) {
+		return d.fail(fmt.Errorf("write the journal: %w", err))
+	}
+	return err
+}
+
+// moveAside renames a log's directory.
+func (d *Dir) moveAside(l *Log, why string) error {
+	name := l.name()
+	var u *unit
+	if why != deleted {
+		u = d.finish(l)
+	}
+	l.close()
+	d.remember(l)
+	// A running flush still finds its files under their names. The next one finds the log
+	// closed.
+	l.fmu.Lock()
+	defer l.fmu.Unlock()
+	l.st.Lock()
+	made := l.made
+	l.st.Unlock()
+	if !made { // or the log could not be recovered
+		_, err := d.fs.Stat(path.Join(d.path, name))
+		made = err == nil
+	}
+	d.journal.mu.Lock()
+	_, known := d.journal.units[name]
+	var err error
+	if known {
+		gone := appendFrame(nil, frameGone, func(b []byte) []byte { return append(b, name...) })
+		err = d.noteJournal(gone, map[string]unitRef{name: {}})
+	}
+	d.journal.mu.Unlock()
+	d.forgetRecent(name)
+	if err != nil || !made {
+		return err
+	}
+	since := time.Now()
+	tag, suffix := strayTag(l.id, since), unknown
+	if why == deleted {
+		tag, suffix = make([]byte, 8), deleted
+		_, _ = rand.Read(tag)
+	}
+	if u != nil { // it can be done without
+		b := appendFrame(nil, frameUnit, func(b []byte) []byte { return appendUnit(b, u) })
+		_ = putFile(d.fs, l.path(unitFile), b, func(disk.File) error { return nil })
+	}
+	aside := path.Join(d.path, l.id.asideName(tag, suffix))
+	if err := d.fs.Rename(path.Join(d.path, name), aside); err != nil {
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		return err
+	}
+	if err := d.fs.SyncDir(d.path); err != nil {
+		return d.fail(fmt.Errorf("fsync directory %s: %w", d.path, err))
+	}
+	if why == deleted {
+		delay := min(l.opts.Load().FileDeleteDelayMs, maxDelay)
+		d.discard(aside, since.Add(time.Duration(delay)*time.Millisecond))
+		return nil
+	}
+	d.keepStray(stray{name: path.Base(aside), id: l.id, since: since, kept: why == kept})
+	return nil
+}
+
+// isDeleted reports whether a directory was deleted, by its name.
+func isDeleted(name string) bool {
+	rest, ok := strings.CutSuffix(name, "-delete")
+	i := strings.LastIndexByte(rest, '.')
+	return ok && i > 0 && len(rest)-i == 17
+}
+
+// discard removes a path later.
+func (d *Dir) discard(name string, at time.Time) {
+	d.mu.Lock()
+	d.trash = append(d.trash, trash{name, at})
+	d.mu.Unlock()
+}
+
+// takeOut removes what is due at now, or everything if now is zero.
+func (d *Dir) takeOut(now time.Time) {
+	d.mu.Lock()
+	var due []trash
+	kept := d.trash[:0]
+	for _, t := range d.trash {
+		if now.IsZero() || !t.at.After(now) {
+			due = append(due, t)
+		} else {
+			kept = append(kept, t)
+		}
+	}
+	clear(d.trash[len(kept):])
+	d.trash = kept
+	d.mu.Unlock()
+	for _, t := range due {
+		if err := d.removeAll(t.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			d.opt.Logger.Warn("a deleted file could not be removed", "event", "file_not_removed", "path", t.path, "err", err)
+		}
+	}
+}
+
+// removeAll removes a file, or a directory and the files in it.
+func (d *Dir) removeAll(name string) error {
+	if list, err := d.fs.List(name); err == nil {
+		for _, e := range list {
+			if err := d.fs.Remove(path.Join(name, e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+		}
+	}
+	return d.fs.Remove(name)
+}
+
+// setFull refuses appends until there is space.
+func (d *Dir) setFull(err error) {
+	if !d.full.Swap(true) {
+		d.metrics.full.Set(1)
+		d.opt.Logger.Error("the disk is full; appends are refused until there is space", "event", "disk_full", "directory", d.path, "floor_bytes", d.opt.MinFree, "err", err)
+	}
+}
+
+// makeRoomToStart removes the ballast if the disk is so full that the small files of a start may
+// not fit. Appends are refused until lookAtSpace finds space for more than a new ballast.
+func (d *Dir) makeRoomToStart() {
+	if _, free, err := d.fs.Free(d.path); err == nil && free < d.opt.BallastBytes {
+		d.setFull(fmt.Errorf("%d bytes are free", free))
+		_ = d.fs.Remove(path.Join(d.path, ballastFile)) // if it does not exist, the start has to fit
+	}
+}
+
+// lookAtSpace refuses appends when there is too little free space, accepts them again when
+// there is enough, and keeps the ballast.
+func (d *Dir) lookAtSpace() {
+	_, free, err := d.fs.Free(d.path)
+	if err != nil {
+		return
+	}
+	if d.opt.MinFree > 0 && free < d.opt.MinFree {
+		d.setFull(fmt.Errorf("%d bytes are free", free))
+		return
+	}
+	if d.full.Load() {
+		if free <= d.opt.MinFree+d.opt.BallastBytes {
+			return
+		}
+		d.full.Store(false)
+		d.metrics.full.Set(0)
+		d.opt.Logger.Info("the disk has space again; appends are accepted", "event", "disk_room_again", "directory", d.path, "free_bytes", free)
+	}
+	if d.opt.BallastBytes > 0 && !d.ballast.Load() && free > d.opt.MinFree+2*d.opt.BallastBytes {
+		f, err := d.fs.Create(path.Join(d.path, ballastFile))
+		d.ballast.Store(err == nil || errors.Is(err, fs.ErrExist))
+		if err != nil {
+			return
+		}
+		_ = f.Allocate(0, d.opt.BallastBytes, false) // without fallocate the file is empty
+		_ = f.Close()
+	}
+}
+
+// roomForDeleted is how often the minimum of free space has to be free while deleted topics are kept.
+const roomForDeleted = 16
+
+// Short returns how many bytes should be free and are not, so that deleted topics have to go before appends are refused.
+func (d *Dir) Short() int64 {
+	_, free, err := d.fs.Free(d.path)
+	if err != nil || d.opt.MinFree <= 0 {
+		return 0
+	}
+	return max(0, roomForDeleted*d.opt.MinFree-free)
+}
+
+// opened notes that a sealed segment's file is open. If there are too many, it closes the one
+// that has been open longest.
+func (d *Dir) opened(l *Log, s *segment) {
+	d.mu.Lock()
+	d.sealed = append(d.sealed, sealed{l, s})
+	var old sealed
+	if len(d.sealed) > d.opt.MaxOpenSealed {
+		old = d.sealed[0]
+		d.sealed = d.sealed[1:]
+	}
+	d.mu.Unlock()
+	if old.l == nil {
+		return
+	}
+	old.l.st.Lock()
+	h := old.s.h
+	back := h != nil && old.s.synced < old.s.size // it still needs an fsync
+	if back || h == nil {
+		h = nil
+	} else {
+		old.s.h = nil
+		if old.s.indexFile {
+			old.s.index, old.s.indexed = nil, false
+		}
+	}
+	old.l.st.Unlock()
+	if h != nil {
+		h.release()
+	}
+	if back {
+		d.mu.Lock()
+		d.sealed = append(d.sealed, old)
+		d.mu.Unlock()
+	}
+}

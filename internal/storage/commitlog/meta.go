@@ -1,0 +1,267 @@
+package commitlog
+
+import (
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"strconv"
+	"strings"
+
+	"github.com/klamm/klamm/internal/storage/disk"
+)
+
+// Meta is what meta.properties says of a log directory: whose it is.
+type Meta struct {
+	// ClusterID is the cluster's id, as a client sees it; empty while the directory is in none.
+	ClusterID string
+	// NodeID is the node's number.
+	NodeID int32
+	// DirectoryID tells this directory from every other, also from itself after it
+	// was wiped.
+	DirectoryID [16]byte
+
+	format int
+}
+
+const (
+	metaFile = "meta.properties"
+	// metaFormat is the format of everything in the directory. Klamm 0.2 has 1, and takes
+	// a gap between offsets for the end of a log.
+	metaFormat = 2
+	maxMeta    = 64 << 10
+)
+
+// kafkaFiles are what Apache Kafka leaves in its log directories.
+var kafkaFiles = []string{
+	"recovery-point-offset-checkpoint", "replication-offset-checkpoint", "log-start-offset-checkpoint",
+	"cleaner-offset-checkpoint", ".kafka_cleanshutdown", "bootstrap.checkpoint",
+}
+
+// ErrForeign is wrapped when a directory belongs to somebody else: another cluster,
+// another node, a newer format, or Apache Kafka. Nothing in it has been touched.
+var ErrForeign = errors.New("the log directory is not ours")
+
+// NewDirectoryID draws a directory id. Its text (base64url) never begins with a dash: a command line
+// would take that for a flag.
+func NewDirectoryID() (id [16]byte) {
+	const dash = 62 // in base64url
+	for id == ([16]byte{}) || id[0]>>2 == dash {
+		_, _ = rand.Read(id[:])
+		id[6] = id[6]&0x0f | 0x40
+		id[8] = id[8]&0x3f | 0x80
+	}
+	return id
+}
+
+// InitDir makes dir a log directory and writes its meta.properties durably. The directory
+// has an id from then on, and may join a cluster later. One that has a meta.properties
+// already, or holds Apache Kafka's files or partitions of unknown origin, is refused and
+// left as it is.
+func InitDir(f disk.FS, dir string, m Meta) error {
+	switch _, err := ReadMeta(f, dir); {
+	case err == nil:
+		return fmt.Errorf("format %s: it has a %s already; remove the directory's content to start anew", dir, metaFile)
+	case !errors.Is(err, fs.ErrNotExist):
+		return err
+	}
+	if err := f.MkdirAll(dir); err != nil {
+		return err
+	}
+	if err := f.SyncDir(path.Dir(path.Clean(dir))); err != nil && !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	if m.DirectoryID == ([16]byte{}) {
+		m.DirectoryID = NewDirectoryID()
+	}
+	return writeMeta(f, dir, m)
+}
+
+// JoinCluster makes a directory part of a cluster, durably and for good.
+func JoinCluster(f disk.FS, dir, clusterID string) error {
+	m, err := ReadMeta(f, dir)
+	switch {
+	case err != nil:
+		return err
+	case clusterID == "":
+		return fmt.Errorf("%s cannot join a cluster without an id", dir)
+	case m.ClusterID != "" && m.ClusterID != clusterID:
+		return fmt.Errorf("%w: %s belongs to cluster %s and cannot join %s", ErrForeign, dir, m.ClusterID, clusterID)
+	}
+	m.ClusterID = clusterID
+	return writeMeta(f, dir, m)
+}
+
+func writeMeta(f disk.FS, dir string, m Meta) error {
+	if strings.ContainsAny(m.ClusterID, "\r\n") {
+		return fmt.Errorf("format %s: the cluster id %q is not one line of text", dir, m.ClusterID)
+	}
+	return replaceFile(f, path.Join(dir, metaFile), m.text())
+}
+
+// text returns the content of meta.properties.
+func (m Meta) text() []byte {
+	b := fmt.Appendf(nil, "# Written by klamm. Do not edit.\nklamm.format=%d\n", metaFormat)
+	if m.ClusterID != "" {
+		b = fmt.Appendf(b, "cluster.id=%s\n", m.ClusterID)
+	}
+	return fmt.Appendf(b, "node.id=%d\ndirectory.id=%s\n", m.NodeID, base64.RawURLEncoding.EncodeToString(m.DirectoryID[:]))
+}
+
+// replaceFile writes a file beside its name, makes it durable, and renames it.
+func replaceFile(f disk.FS, name string, b []byte) error {
+	if err := putFile(f, name, b, disk.File.Sync); err != nil {
+		return err
+	}
+	return f.SyncDir(path.Dir(name))
+}
+
+// putFile writes a file beside its name, calls written, and renames it.
+func putFile(f disk.FS, name string, b []byte, written func(disk.File) error) error {
+	tmp := name + ".tmp"
+	if err := f.Remove(tmp); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	w, err := f.Create(tmp)
+	if err != nil {
+		return err
+	}
+	if _, err = w.WriteAt(b, 0); err == nil {
+		err = written(w)
+	}
+	if cerr := w.Close(); err == nil {
+		err = cerr
+	}
+	if err == nil {
+		err = f.Rename(tmp, name)
+	}
+	return err
+}
+
+// ReadMeta reads a log directory's meta.properties. The error is fs.ErrNotExist for
+// a directory that is absent or empty, and ErrForeign for one that is not ours.
+func ReadMeta(f disk.FS, dir string) (Meta, error) {
+	name := path.Join(dir, metaFile)
+	b, err := readSmall(f, name, maxMeta)
+	if err != nil {
+		if !errors.Is(err, fs.ErrNotExist) {
+			return Meta{}, err
+		}
+		if err := refuseUnknown(f, dir); err != nil {
+			return Meta{}, err
+		}
+		return Meta{}, fmt.Errorf("%s: %w", name, fs.ErrNotExist)
+	}
+	m, err := parseMeta(b, name, dir)
+	if err == nil && m.ClusterID == "" {
+		err = refuseUnknown(f, dir) // a directory holds no logs before it joins a cluster
+	}
+	return m, err
+}
+
+func parseMeta(b []byte, name, dir string) (Meta, error) {
+	p := map[string]string{}
+	for line := range strings.Lines(string(b)) {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
+			continue
+		}
+		k, v, ok := strings.Cut(line, "=")
+		if !ok {
+			return Meta{}, fmt.Errorf("%s: the line %q is not key=value; restore the file", name, line)
+		}
+		p[strings.TrimSpace(k)] = strings.TrimSpace(v)
+	}
+	if p["klamm.format"] == "" {
+		if p["version"] != "" {
+			return Meta{}, fmt.Errorf("%w: %s is Apache Kafka's data directory (its %s has version=%s); give klamm a directory of its own", ErrForeign, dir, metaFile, p["version"])
+		}
+		return Meta{}, fmt.Errorf("%w: %s has no klamm.format", ErrForeign, name)
+	}
+	format, err := strconv.Atoi(p["klamm.format"])
+	if err != nil || format < 1 {
+		return Meta{}, fmt.Errorf("%s: klamm.format=%s is no number from 1 on; restore the file", name, p["klamm.format"])
+	}
+	if format > metaFormat {
+		return Meta{}, fmt.Errorf("%w: %s has format %d and this version reads up to %d; start the newer version of klamm", ErrForeign, name, format, metaFormat)
+	}
+	m := Meta{ClusterID: p["cluster.id"], format: format}
+	id, err := strconv.ParseInt(p["node.id"], 10, 32)
+	if err != nil || id < 0 {
+		return Meta{}, fmt.Errorf("%s: node.id=%s is no node's number; restore the file", name, p["node.id"])
+	}
+	m.NodeID = int32(id)
+	d, err := base64.RawURLEncoding.DecodeString(p["directory.id"])
+	if err != nil || len(d) != 16 {
+		return Meta{}, fmt.Errorf("%s: directory.id=%s is no id; restore the file", name, p["directory.id"])
+	}
+	m.DirectoryID = [16]byte(d)
+	return m, nil
+}
+
+// refuseUnknown refuses a directory that holds logs of an unknown cluster.
+func refuseUnknown(f disk.FS, dir string) error {
+	list, err := f.List(dir)
+	if err != nil {
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		return err
+	}
+	for _, e := range list {
+		for _, k := range kafkaFiles {
+			if e.Name() == k {
+				return fmt.Errorf("%w: %s is Apache Kafka's data directory (it holds %s); give klamm a directory of its own", ErrForeign, dir, k)
+			}
+		}
+		if _, ok := parseDir(e.Name()); ok && e.IsDir() {
+			return fmt.Errorf("%w: %s holds %s, and no %s says which cluster that belongs to; restore that file, or give klamm an empty directory", ErrForeign, dir, e.Name(), metaFile)
+		}
+	}
+	return nil
+}
+
+// parseDir splits a partition's directory name.
+func parseDir(name string) (ID, bool) {
+	i := strings.LastIndexByte(name, '-')
+	if i <= 0 || i+1 == len(name) {
+		return ID{}, false
+	}
+	for _, c := range []byte(name[i+1:]) {
+		if c < '0' || c > '9' {
+			return ID{}, false
+		}
+	}
+	n, err := strconv.ParseInt(name[i+1:], 10, 32)
+	if err != nil {
+		return ID{}, false
+	}
+	id := ID{Topic: name[:i], Partition: int32(n)}
+	return id, id.dir() == name
+}
+
+// readSmall reads a file of at most limit bytes.
+func readSmall(f disk.FS, name string, limit int64) ([]byte, error) {
+	r, err := f.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	n, err := r.Size()
+	if err != nil {
+		return nil, err
+	}
+	if n > limit {
+		return nil, fmt.Errorf("%s has %d bytes where at most %d belong; restore the file", name, n, limit)
+	}
+	b := make([]byte, n)
+	if m, err := r.ReadAt(b, 0); m < len(b) && !errors.Is(err, io.EOF) {
+		return nil, err
+	} else {
+		b = b[:m]
+	}
+	return b, nil
+}

@@ -1,0 +1,123 @@
+package commitlog
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/protocol/record"
+)
+
+// Copy identifies a copy that is being made of a log: a follower's, or one in another log directory.
+type Copy struct {
+	// ID is the follower's broker id, or negative for a copy on this broker.
+	ID int32
+	// LeaderEpoch and BrokerEpoch change whenever the copy may have got records from somewhere else.
+	LeaderEpoch int32
+	BrokerEpoch int64
+}
+
+// purges tracks the tombstones and transaction markers that compaction has purged from a log. A copy that has a
+// record and misses its tombstone or marker would keep a deleted key, or an open transaction, forever. So the cleaner
+// purges nothing that an active copy has yet to read, and any other copy that ends before a purge has to start over.
+// The log's st guards it.
+type purges struct {
+	// end is an offset from which on nothing was purged, here or in the logs that this one was copied from.
+	end  int64
+	pins []pin
+}
+
+// pin is the position of a copy.
+type pin struct {
+	Copy
+	offset  int64 // the copy has everything before it
+	expires int64 // by the directory's clock; from then on, the cleaner does not wait for the copy
+	stale   bool  // something was purged that the copy needs
+}
+
+// Purged returns an offset from which on the log lacks no tombstone and no transaction marker. All records before it
+// are committed.
+func (l *Log) Purged() int64 {
+	l.st.Lock()
+	defer l.st.Unlock()
+	return l.purges.end
+}
+
+// PinEmpty is Pin for a copy that has no records yet, and so cannot have missed anything.
+func (l *Log) PinEmpty(c Copy, offset int64, ttl time.Duration) {
+	l.st.Lock()
+	defer l.st.Unlock()
+	if l.purgeable() {
+		*l.purges.pin(c.ID) = pin{Copy: c, offset: offset, expires: l.d.clock(time.Now().Add(ttl))}
+	}
+}
+
+// Pin keeps the tombstones and markers from offset on for a copy that ends there, until the next call or for ttl. It
+// reports false if the copy may have missed some, and has to start over. Call it before a read for the copy, and again
+// afterwards, because a cleaning that was already running ignores a new pin.
+func (l *Log) Pin(c Copy, offset int64, ttl time.Duration) bool {
+	l.st.Lock()
+	defer l.st.Unlock()
+	if !l.purgeable() {
+		return true
+	}
+	p := l.purges.pin(c.ID)
+	ok := offset >= l.purges.end || p.Copy == c && !p.stale && offset >= p.offset
+	if !ok {
+		offset = l.start // where it will start over
+	}
+	*p = pin{Copy: c, offset: offset, expires: l.d.clock(time.Now().Add(ttl)), stale: !ok}
+	return ok
+}
+
+// Unpin forgets the copy with that id.
+func (l *Log) Unpin(id int32) {
+	l.st.Lock()
+	defer l.st.Unlock()
+	l.purges.pins = slices.DeleteFunc(l.purges.pins, func(p pin) bool { return p.ID == id })
+}
+
+// purgeable reports whether the log is compacted, or once was. st is held.
+func (l *Log) purgeable() bool { return l.purges.end > l.start || l.opts.Load().Compact }
+
+// pinned returns the offset from which on active copies need the tombstones and markers.
+func (l *Log) pinned() int64 {
+	now := l.d.clock(time.Now())
+	l.st.Lock()
+	defer l.st.Unlock()
+	offset := int64(math.MaxInt64)
+	for _, p := range l.purges.pins {
+		if p.expires > now {
+			offset = min(offset, p.offset)
+		}
+	}
+	return offset
+}
+
+// pin returns the pin of a copy. A new one is stale.
+func (s *purges) pin(id int32) *pin {
+	for i := range s.pins {
+		if s.pins[i].ID == id {
+			return &s.pins[i]
+		}
+	}
+	s.pins = append(s.pins, pin{Copy: Copy{ID: id}, stale: true})
+	return &s.pins[len(s.pins)-1]
+}
+
+// purged notes that the cleaner has purged something before end.
+func (s *purges) purged(end int64) {
+	s.end = max(s.end, end)
+	for i := range s.pins {
+		p := &s.pins[i]
+		p.stale = p.stale || p.offset < end
+	}
+}
+
+// observe notes a batch that was copied or recovered, and was expected at offset next. Nothing tells what the records
+// were that are missing before it or in it, so they count as purged.
+func (s *purges) observe(b record.Batch, next int64) {
+	if b.BaseOffset() > next || b.Count() <= b.LastOffsetDelta() {
+		s.end = max(s.end, b.NextOffset())
+	}
+}

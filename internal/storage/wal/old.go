@@ -1,0 +1,279 @@
+package wal
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"math/bits"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/disk"
+)
+
+// Old is what an earlier process has left of its log.
+type Old struct {
+	// Damaged says which part of the log cannot be read, or is nil. What was only there is
+	// lost. An unfinished last commit is not damage.
+	Damaged error
+
+	fs    disk.FS
+	dir   string
+	files []*oldFile
+}
+
+// oldFile is one file. Its rounds have increasing numbers.
+type oldFile struct {
+	f      disk.File
+	id     uint64 // of the log
+	rounds []oldRound
+}
+
+type oldRound struct {
+	number, first uint64
+	pos           int64
+	n             int
+}
+
+// Entry is the place of an entry in an old log.
+type Entry struct {
+	f   disk.File
+	pos int64
+	n   int
+}
+
+// Len returns the entry's size in bytes.
+func (e Entry) Len() int { return e.n }
+
+// ReadAt reads from the entry, as io.ReaderAt does.
+func (e Entry) ReadAt(p []byte, off int64) (int, error) {
+	return io.NewSectionReader(e.f, e.pos, int64(e.n)).ReadAt(p, off)
+}
+
+// OpenOld opens what is left of a log in dir. Every commit that an owner was told about is in
+// it, unless the files are damaged. A single byte that has changed is repaired. whole says whether an
+// entry can be what an owner has added, to distinguish such a byte from an unfinished commit.
+func OpenOld(f disk.FS, dir string, whole func(entry []byte) bool) (*Old, error) {
+	o := &Old{fs: f, dir: dir}
+	list, err := f.List(path.Join(dir, dirName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return o, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	buf := []byte(nil)
+	for _, e := range list {
+		var number, id uint64
+		if _, err := fmt.Sscanf(e.Name(), "%d-%x", &number, &id); err != nil {
+			continue // not ours
+		}
+		file := &oldFile{id: id}
+		if file.f, err = f.Open(path.Join(dir, dirName, e.Name())); err == nil {
+			o.files = append(o.files, file)
+			buf, err = file.read(buf, whole)
+		}
+		if err != nil {
+			o.Close()
+			return nil, err
+		}
+	}
+	o.order()
+	return o, nil
+}
+
+// read finds the file's complete rounds. After the newest there may be some from an earlier
+// use of the file, which have lower numbers.
+func (f *oldFile) read(buf []byte, whole func([]byte) bool) ([]byte, error) {
+	size, err := f.f.Size()
+	if err != nil {
+		return buf, err
+	}
+	size = min(size, maxFile)
+	if int64(cap(buf)) < size {
+		buf = make([]byte, size)
+	}
+	b := buf[:size]
+	if n, err := f.f.ReadAt(b, 0); n < len(b) {
+		return buf, fmt.Errorf("read %s: %w", f.f.Name(), err)
+	}
+	last := uint64(0)
+	for at := 0; at+roundHead <= len(b); {
+		r, ok := parseRound(b[at:], f.id)
+		if !ok {
+			if i := mend(b[at:], f.id, whole); i >= 0 {
+				if _, err := f.f.WriteAt(b[at+i:at+i+1], int64(at+i)); err != nil {
+					return buf, fmt.Errorf("repair %s: %w", f.f.Name(), err)
+				}
+				continue
+			}
+			at += align
+			continue
+		}
+		if r.number > last {
+			last = r.number
+			r.pos = int64(at)
+			f.rounds = append(f.rounds, r)
+		}
+		at += (r.n + align - 1) / align * align
+	}
+	return buf, nil
+}
+
+// parseRound reads the round that b begins with.
+func parseRound(b []byte, id uint64) (r oldRound, ok bool) {
+	n := binary.BigEndian.Uint32(b)
+	if binary.BigEndian.Uint64(b[8:]) != id || n < roundHead || n > maxRound || int(n) > len(b) ||
+		crc32.Checksum(b[8:n], castagnoli) != binary.BigEndian.Uint32(b[4:]) {
+		return r, false
+	}
+	return oldRound{number: binary.BigEndian.Uint64(b[16:]), first: binary.BigEndian.Uint64(b[24:]), n: int(n)}, true
+}
+
+// mend repairs the round that b begins with, if a single byte of it has changed, and returns the
+// position of that byte or -1.
+func mend(b []byte, id uint64, whole func([]byte) bool) int {
+	for i, was := range binary.BigEndian.AppendUint64(nil, id) {
+		if b[8+i] != was { // it can only be this byte
+			was, b[8+i] = b[8+i], was
+			if r, ok := parseRound(b, id); ok && eachEntry(b[:r.n], whole) {
+				return 8 + i
+			}
+			b[8+i] = was
+			return -1
+		}
+	}
+	if n := int(binary.BigEndian.Uint32(b)); n >= roundHead && n <= min(maxRound, len(b)) {
+		diff := binary.BigEndian.Uint32(b[4:]) ^ crc32.Checksum(b[8:n], castagnoli)
+		if bits.LeadingZeros32(diff)/8+bits.TrailingZeros32(diff)/8 == 3 && eachEntry(b[:n], whole) { // the checksum itself
+			at := 4 + bits.LeadingZeros32(diff)/8
+			b[at] ^= byte(diff >> (8 * (7 - at)))
+			return at
+		}
+		for at, by := range record.Changed(b[8:n], diff) {
+			if b[8+at] ^= by; eachEntry(b[:n], whole) {
+				return 8 + at
+			}
+			b[8+at] ^= by
+		}
+	}
+	for i := range 4 { // the length
+		was := b[i]
+		for x := range 256 {
+			b[i] = byte(x)
+			if r, ok := parseRound(b, id); ok && eachEntry(b[:r.n], whole) {
+				return i
+			}
+		}
+		b[i] = was
+	}
+	return -1
+}
+
+// eachEntry calls do for each entry of a round until it returns false. It returns false then too, or if
+// the round is malformed.
+func eachEntry(b []byte, do func([]byte) bool) bool {
+	for at := roundHead; at < len(b); {
+		n := 0
+		if at += entryHead; at <= len(b) {
+			n = int(binary.BigEndian.Uint32(b[at-entryHead:]))
+		}
+		if n <= 0 || n > len(b)-at || !do(b[at:at+n]) {
+			return false
+		}
+		at += n
+	}
+	return true
+}
+
+// order sorts the files by age, and drops the rounds that no longer count.
+func (o *Old) order() {
+	var last oldRound
+	for _, f := range o.files {
+		if n := len(f.rounds); n > 0 && f.rounds[n-1].number > last.number {
+			last = f.rounds[n-1]
+		}
+	}
+	for _, f := range o.files {
+		f.rounds = slices.DeleteFunc(f.rounds, func(r oldRound) bool { return r.number < last.first })
+	}
+	slices.SortFunc(o.files, func(a, b *oldFile) int { return cmp.Compare(a.oldest(), b.oldest()) })
+	next := last.first
+	for _, f := range o.files {
+		for _, r := range f.rounds {
+			if r.number != next && o.Damaged == nil {
+				o.Damaged = fmt.Errorf("commits %d to %d are missing before byte %d of %s", next, r.number-1, r.pos, f.f.Name())
+			}
+			next = r.number + 1
+		}
+	}
+}
+
+func (f *oldFile) oldest() uint64 {
+	if len(f.rounds) == 0 {
+		return 0
+	}
+	return f.rounds[0].number
+}
+
+// Each calls do for each entry, in the order in which they were added. b is the entry, and
+// valid until do returns; e reads it again until Close. last says that it belongs to the last
+// commit, of which nobody may have been told.
+func (o *Old) Each(do func(b []byte, e Entry, last bool) error) error {
+	var buf []byte
+	for i, f := range o.files {
+		for k, r := range f.rounds {
+			buf = slices.Grow(buf[:0], r.n)[:r.n]
+			if n, err := f.f.ReadAt(buf, r.pos); n < r.n {
+				return fmt.Errorf("read %s: %w", f.f.Name(), err)
+			}
+			at := r.pos + roundHead
+			var err error
+			ok := eachEntry(buf, func(b []byte) bool {
+				at += entryHead
+				err = do(b, Entry{f.f, at, len(b)}, i+1 == len(o.files) && k+1 == len(f.rounds))
+				at += int64(len(b))
+				return err == nil
+			})
+			if err != nil {
+				return err
+			}
+			if !ok {
+				return fmt.Errorf("%s has a malformed commit at byte %d", f.f.Name(), r.pos)
+			}
+		}
+	}
+	return nil
+}
+
+// Close closes the files.
+func (o *Old) Close() {
+	for _, f := range o.files {
+		if f.f != nil {
+			_ = f.f.Close()
+		}
+	}
+}
+
+// Keep closes the files and sets them aside, so that nobody reads them at the next start. It
+// returns their new path.
+func (o *Old) Keep() (string, error) {
+	o.Close()
+	kept := path.Join(o.dir, fmt.Sprint(dirName, ".kept-", time.Now().Unix()))
+	if err := o.fs.Rename(path.Join(o.dir, dirName), kept); err != nil {
+		return "", err
+	}
+	return kept, o.fs.SyncDir(o.dir)
+}
+
+// Remove closes and removes the files. Everything in them has to be durable elsewhere.
+func (o *Old) Remove() error {
+	o.Close()
+	return remove(o.fs, o.dir)
+}

@@ -1,0 +1,533 @@
+// Package wal is a write-ahead log that many files share. Making a hundred files
+// durable costs the disk a hundred requests. Writing what was added to them to one
+// log as well costs one, and the files themselves can be synced later.
+//
+// The log lives as long as the process that writes it. The next process reads what is
+// left after a crash, brings the files up to date, and removes the log.
+// docs/format/write-ahead-log.md has the format.
+package wal
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/klamm/klamm/internal/storage/disk"
+)
+
+// Owner is who adds entries: the log of one partition.
+type Owner interface {
+	// Committed is called after a commit, with the owner's last mark in it. Everything that
+	// was added before is durable too. Calls for one owner are in order.
+	Committed(m Mark)
+	// Settle makes everything durable without the log that was added before the call. It is
+	// called before the log forgets entries, and instead of Committed if it could not keep
+	// them.
+	Settle() error
+}
+
+// Mark is what an owner wants to know about the last of its entries in a commit: the offset
+// after it, and how often the owner had removed entries by then.
+type Mark struct {
+	Offset int64
+	Epoch  uint32
+}
+
+// Place is what the log remembers of an owner. Each owner has one, which begins as the
+// zero value. The log guards it.
+type Place struct {
+	round uint64 // the owner has entries in this round
+	part  int    // and there, this is its part
+	since uint64 // the first round with entries that the owner has not settled, or 0
+}
+
+// Options configure a log.
+type Options struct {
+	// MaxBytes limits the size of all files together. Without it, Add refuses everything.
+	MaxBytes int64
+	// FirstFile and LastFile are the sizes of the first and the largest file, multiples of 4 KiB;
+	// 0 means 1 MiB and 16 MiB. Each new file is twice as large as the one before.
+	FirstFile, LastFile int64
+	// Space reports whether the file system has space for a file of so many bytes.
+	Space func(bytes int64) bool
+	// Written is called after each commit, with the size of what was written and the time that
+	// it took to make it durable. It may be nil.
+	Written func(bytes int, took time.Duration)
+	// Fail is called when what the log has accepted may be lost, because an fsync has failed.
+	// Nothing is answered from then on.
+	Fail func(error)
+
+	// ReuseEarly is a bug that crash tests switch on, to check that they find it: files are used
+	// again before their owners have settled.
+	ReuseEarly bool
+}
+
+// Sizes of the format and of the files.
+const (
+	align     = 512 // rounds begin at multiples of a sector, so that no write touches an older one
+	roundHead = 32  // length, checksum, the log's id, number of this round, number of the first one that counts
+	entryHead = 4   // length
+
+	maxRound = 4 << 20 // the most that one commit writes; entries that do not fit are refused
+	maxFile  = 16 << 20
+
+	keptBuffer = 1 << 20 // larger buffers of rounds are not used again
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Log is a write-ahead log. It is safe for concurrent use.
+type Log struct {
+	fs  disk.FS
+	dir string
+	opt Options
+	// id is random and in the files' names and in each round. It distinguishes rounds from records
+	// that look like one, because a client has made them so.
+	id uint64
+
+	mu      sync.Mutex
+	wanted  sync.Cond // a commit was requested, or the log is closed
+	asked   bool
+	closed  bool
+	running int       // commits whose owners have not been told yet
+	crowded time.Time // when somebody last requested a commit while another was running
+	open    *round    // takes entries
+	spare   []*round
+
+	cur     *file         // is written to; nil if there is no free one
+	full    []*file       // oldest first; owners have to settle before they are free
+	free    []*file       // are used next, once it is durable that their rounds no longer count
+	first   uint64        // the last commit made durable that only rounds from this one on count
+	files   uint64        // created so far
+	bytes   int64         // size of all files
+	largest int64         // size of the last one that was created
+	later   time.Time     // no file is created before, because the last attempt failed
+	work    chan struct{} // there is work for keep
+
+	aged     sync.Cond   // it is an owner's turn to settle, or the log is closed
+	dirty    []unsettled // oldest first
+	settling []uint64    // since when the owners were dirty that are settling now
+	written  int64       // bytes, in all commits
+	settled  int64       // the value of written up to which owners had their turn
+	stuck    bool        // a file is wanted and cannot be created, so others have to become free
+	again    time.Time   // nobody settles before, because somebody could not
+
+	// writing lets one commit write at a time, and telling lets one tell the owners, in the
+	// same order. Both are held across a wait: that is what they are for.
+	writing disk.Turn
+	telling disk.Turn
+	failed  bool // nobody may learn anything any more; guarded by writing
+}
+
+// round is what one commit makes durable.
+type round struct {
+	number uint64
+	buf    []byte // begins with space for the head
+	parts  []part
+	next   *file // begins with this round; nil if that continues the current file
+	n      int   // entries
+	file   *file
+	pos    int64
+	first  uint64
+}
+
+// part is what a round has of one owner.
+type part struct {
+	owner Owner
+	place *Place
+	mark  Mark
+}
+
+// unsettled is an owner whose entries the log still needs.
+type unsettled struct {
+	owner Owner
+	place *Place
+	since uint64 // first round with such an entry
+}
+
+// file is one file of the log. Its size never changes, and every byte has been written, so
+// that an fsync after a write changes no metadata.
+type file struct {
+	disk.File
+	number   uint64
+	size, at int64  // at is where the next round begins
+	last     uint64 // round in it
+	bad      bool   // a write has failed
+}
+
+// New returns a log that keeps its files in dir. There must be none yet: see Old. The
+// first one is created by Keep after the first call of Add.
+func New(fs disk.FS, dir string, o Options) *Log {
+	if o.FirstFile == 0 {
+		o.FirstFile, o.LastFile = 1<<20, maxFile
+	}
+	var id [8]byte
+	_, _ = rand.Read(id[:]) // never fails
+	w := &Log{fs: fs, dir: dir, opt: o, id: binary.BigEndian.Uint64(id[:]), work: make(chan struct{}, 1), first: 1, writing: disk.NewTurn(), telling: disk.NewTurn()}
+	w.wanted.L, w.aged.L = &w.mu, &w.mu
+	w.open = &round{number: 1, buf: make([]byte, roundHead)}
+	return w
+}
+
+// Add adds an entry that consists of head and pieces, which have n bytes together. It
+// copies them. It reports false if the log has no space, and the owner has to make them
+// durable itself. Entries are written by the next commit. Add allocates nothing once its
+// buffers have grown.
+func (w *Log) Add(o Owner, p *Place, m Mark, head []byte, pieces [][]byte, n int) bool {
+	n += len(head)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	r := w.open
+	if !w.fits(r, len(r.buf)+entryHead+n) {
+		w.poke()
+		return false
+	}
+	r.buf = binary.BigEndian.AppendUint32(r.buf, uint32(n))
+	r.n++
+	r.buf = append(r.buf, head...)
+	for _, b := range pieces {
+		r.buf = append(r.buf, b...)
+	}
+	if p.round == r.number {
+		r.parts[p.part].mark = m
+		return true
+	}
+	p.round, p.part = r.number, len(r.parts)
+	r.parts = append(r.parts, part{o, p, m})
+	return true
+}
+
+// fits reports whether the open round can grow to size, if necessary in the next file. Each
+// file keeps its last sector for an empty round (see forget). mu is held.
+func (w *Log) fits(r *round, size int) bool {
+	if size > maxRound || w.closed {
+		return false
+	}
+	need := int64(size+align-1)/align*align + align
+	if r.next != nil {
+		return need <= r.next.size
+	}
+	if w.cur != nil && need <= w.cur.size-w.cur.at {
+		return true
+	}
+	i := w.next()
+	if i < 0 || need > w.free[i].size {
+		return false
+	}
+	r.next = w.free[i]
+	w.free = slices.Delete(w.free, i, i+1)
+	return true
+}
+
+// next returns the index of the free file that is used next, or -1. A file may only be
+// overwritten when it is durable that its rounds no longer count. mu is held.
+func (w *Log) next() int {
+	return slices.IndexFunc(w.free, func(f *file) bool { return f.last < w.first && !f.bad })
+}
+
+// Last returns the number of the last commit with entries of the owner with this place, or 0 if it
+// has none.
+func (w *Log) Last(p *Place) uint64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return p.round
+}
+
+// First returns the number of the first commit that the next process reads if this one ends now, or a
+// lower one.
+func (w *Log) First() uint64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.first
+}
+
+// Request requests a commit by Run.
+func (w *Log) Request() {
+	w.mu.Lock()
+	w.asked = true
+	if w.running > 0 {
+		w.crowded = time.Now()
+	}
+	w.mu.Unlock()
+	w.wanted.Signal()
+}
+
+// crowdTime is how long commits are left to Run after two were wanted at the same time.
+const crowdTime = 20 * time.Millisecond
+
+// CommitAlone commits in the caller's goroutine and reports true, which saves a single owner
+// two changes of goroutine. If somebody else was committing a moment ago, it only requests a
+// commit, so that owners share it.
+func (w *Log) CommitAlone() bool {
+	w.mu.Lock()
+	alone := w.running == 0 && len(w.open.parts) == 1 && time.Since(w.crowded) > crowdTime
+	w.mu.Unlock()
+	if !alone || !w.writing.TryLock() {
+		w.Request()
+		return false
+	}
+	w.mu.Lock()
+	r := w.take(false)
+	w.mu.Unlock()
+	w.finish(r)
+	return true
+}
+
+// Busy reports whether there are entries that no commit has made durable yet.
+func (w *Log) Busy() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.running > 0 || len(w.open.parts) > 0
+}
+
+// Commit makes everything durable that was added before the call, and returns after the
+// owners were told.
+func (w *Log) Commit() {
+	w.writing.Lock()
+	w.mu.Lock()
+	r := w.take(false)
+	w.mu.Unlock()
+	w.finish(r)
+}
+
+// finish writes a round, or none if r is nil, and tells its owners. writing is held, and
+// released.
+func (w *Log) finish(r *round) {
+	var err error
+	if r != nil {
+		err = w.write(r)
+	}
+	w.telling.Lock()
+	w.writing.Unlock()
+	defer w.telling.Unlock()
+	if r != nil {
+		w.tell(r, err)
+	}
+}
+
+// take returns the open round and begins another, or returns nil if the round is empty
+// and need not be written. mu is held.
+func (w *Log) take(empty bool) *round {
+	r := w.open
+	w.asked = false
+	if len(r.parts) == 0 && !empty {
+		return nil
+	}
+	w.running++
+	if r.next != nil {
+		if w.cur != nil {
+			w.full = append(w.full, w.cur)
+		}
+		w.cur = r.next
+		w.cur.at = 0
+		w.poke()
+	}
+	if f := w.cur; f != nil {
+		size := int64(len(r.buf)+align-1) / align * align
+		r.file, r.pos = f, f.at
+		f.at += size
+		f.last = r.number
+		w.written += size
+	}
+	for i := range r.parts {
+		if p := &r.parts[i]; p.place.since == 0 {
+			p.place.since = r.number
+			w.dirty = append(w.dirty, unsettled{p.owner, p.place, r.number})
+		}
+	}
+	r.first = w.oldest(r.number)
+	if w.due() {
+		w.aged.Signal()
+	}
+	if n := len(w.spare); n > 0 {
+		w.open, w.spare = w.spare[n-1], w.spare[:n-1]
+	} else {
+		w.open = &round{buf: make([]byte, roundHead)}
+	}
+	w.open.number = r.number + 1
+	return r
+}
+
+// write writes a round and makes it durable. If that fails, its file is not written to again, and
+// the owners settle before anybody else writes: the next round says that everything before it is
+// durable. writing is held.
+func (w *Log) write(r *round) error {
+	if w.failed {
+		return errFailed
+	}
+	err := errNoFile
+	if r.file != nil {
+		err = w.sync(r)
+	}
+	if err == nil {
+		return nil
+	}
+	if r.file != nil {
+		w.mu.Lock()
+		w.abandon(r.file)
+		w.mu.Unlock()
+	}
+	for i := 0; i < len(r.parts) && err != errFailed; i++ {
+		if serr := r.parts[i].owner.Settle(); serr != nil {
+			w.opt.Fail(fmt.Errorf("write the write-ahead log: %w; and without it: %w", err, serr))
+			err = errFailed
+		}
+	}
+	if err == errFailed {
+		w.failed = true
+		w.mu.Lock()
+		w.closed = true
+		w.mu.Unlock()
+	}
+	return err
+}
+
+// abandon stops using a file. mu is held.
+func (w *Log) abandon(f *file) {
+	f.bad = true
+	if w.cur == f {
+		w.full, w.cur = append(w.full, f), nil
+	}
+	w.poke()
+	w.aged.Broadcast()
+}
+
+// Look checks that the files are still where the next start will look for them. If somebody has
+// removed one, all owners settle at once. Call it every second.
+func (w *Log) Look() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, f := range append(w.full[:len(w.full):len(w.full)], w.cur) {
+		if f != nil && !f.bad && f.Gone() {
+			w.abandon(f)
+		}
+	}
+}
+
+func (w *Log) sync(r *round) error {
+	b := r.buf
+	binary.BigEndian.PutUint32(b, uint32(len(b)))
+	binary.BigEndian.PutUint64(b[8:], w.id)
+	binary.BigEndian.PutUint64(b[16:], r.number)
+	binary.BigEndian.PutUint64(b[24:], r.first)
+	binary.BigEndian.PutUint32(b[4:], crc32.Checksum(b[8:], castagnoli))
+	if _, err := r.file.WriteAt(b, r.pos); err != nil {
+		return err
+	}
+	began := time.Now()
+	if err := r.file.Sync(); err != nil {
+		w.opt.Fail(fmt.Errorf("fsync %s: %w; some of what was written is lost, so check the disk before you restart the broker", r.file.Name(), err))
+		return errFailed
+	}
+	if w.opt.Written != nil {
+		w.opt.Written(len(b), time.Since(began))
+	}
+	return nil
+}
+
+var (
+	// errFailed says that nobody may learn anything any more.
+	errFailed = errors.New("the write-ahead log has failed")
+	errNoFile = errors.New("the write-ahead log has no file")
+)
+
+// tell tells the owners that the commit has ended, unless err says why they may not know or have
+// settled instead. It keeps the round's memory for another. telling is held.
+func (w *Log) tell(r *round, err error) {
+	if err == nil {
+		w.mu.Lock()
+		w.first = max(w.first, r.first)
+		w.mu.Unlock()
+		for i := range r.parts {
+			p := &r.parts[i]
+			p.owner.Committed(p.mark)
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.running--
+	clear(r.parts)
+	if cap(r.buf) > keptBuffer {
+		r.buf = make([]byte, roundHead)
+	}
+	*r = round{buf: r.buf[:roundHead], parts: r.parts[:0]}
+	w.spare = append(w.spare, r)
+}
+
+// Run commits what is requested, and looks after the files, until ctx ends. What was added
+// until then is committed.
+func (w *Log) Run(ctx context.Context) {
+	var all sync.WaitGroup
+	all.Go(w.commits)
+	for range settlers {
+		all.Go(w.settles)
+	}
+	all.Go(func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-w.work:
+			}
+			for ctx.Err() == nil && w.keep() {
+			}
+		}
+	})
+	<-ctx.Done()
+	w.mu.Lock()
+	w.closed = true
+	w.mu.Unlock()
+	w.wanted.Broadcast()
+	w.aged.Broadcast()
+	all.Wait()
+	w.Commit()
+}
+
+// gatherTime is how long a commit waits at most for as many entries as the last one had. The
+// writers that were told by the last one are likely to add something at once, and each commit costs
+// two processors as much as several entries. With 128 writers, 30 % more entries are committed in
+// the same time.
+const gatherTime = 100 * time.Microsecond
+
+// commits commits whenever somebody requests it.
+func (w *Log) commits() {
+	for last := 0; ; {
+		w.mu.Lock()
+		for !w.asked && !w.closed {
+			w.wanted.Wait()
+			last = 0
+		}
+		closed := w.closed
+		w.mu.Unlock()
+		if closed {
+			return
+		}
+		last = w.gather(last)
+		w.Commit()
+	}
+}
+
+// gatherTurns is how often gather looks at most. On a quiet machine that takes longer than gatherTime. In a
+// testing/synctest bubble the time stands still while anybody looks.
+const gatherTurns = 2000
+
+// gather waits until the open round has n entries, or for gatherTime. It returns how many there are.
+func (w *Log) gather(n int) int {
+	until := time.Now().Add(gatherTime)
+	for turns := 0; ; turns++ {
+		w.mu.Lock()
+		have := w.open.n
+		w.mu.Unlock()
+		if have >= n || n == 1 || turns == gatherTurns || !time.Now().Before(until) {
+			return have
+		}
+		runtime.Gosched()
+	}
+}

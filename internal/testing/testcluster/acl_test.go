@@ -1,0 +1,73 @@
+package testcluster_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/security/acl"
+	"github.com/klamm/klamm/internal/testing/testcluster"
+)
+
+// A client may do what an ACL allows, on every broker and after a restart, and nothing else.
+func TestACLsDecideWhatClientsMayDo(t *testing.T) {
+	c, as := mutualTLS(t, "authorizer.class.name="+acl.StandardAuthorizer, "super.users=User:node1;User:node2;User:node3;User:admin")
+	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Patience)
+	defer cancel()
+	admin := kadm.NewClient(c.Client(t, as("admin")))
+	if _, err := admin.CreateTopic(ctx, 3, 3, nil, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	alice := c.Client(t, as("alice"), kgo.DefaultProduceTopic("orders"), kgo.DisableIdempotentWrite())
+	produce := func() error { return alice.ProduceSync(ctx, &kgo.Record{Value: []byte("x")}).FirstErr() }
+	if err := produce(); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		t.Errorf("without an ACL, producing is answered with %v", err)
+	}
+	if r, err := kadm.NewClient(alice).DescribeACLs(ctx, kadm.NewACLs().Topics("orders").Allow().AllowHosts().Operations(kadm.OpAny).ResourcePatternType(kadm.ACLPatternAny)); err != nil || len(r) != 1 || !errors.Is(r[0].Err, kerr.ClusterAuthorizationFailed) {
+		t.Errorf("who may not describe the cluster asks for ACLs and gets %v, %v", r, err)
+	}
+	create(t, ctx, admin, kadm.NewACLs().Topics("ord").Allow("User:alice").AllowHosts("*").Operations(kadm.OpWrite).ResourcePatternType(kadm.ACLPatternPrefixed))
+	c.Until(t, "the leaders know the ACL", func(context.Context) bool { return produce() == nil })
+
+	// Several people change the lists at the same time, through different brokers (case 54, KAFKA-3328).
+	var all sync.WaitGroup
+	for n := range 6 {
+		all.Go(func() {
+			mine := kadm.NewClient(c.Client(t, as("admin")))
+			for i := range 5 {
+				b := kadm.NewACLs().Topics("shared").Allow(fmt.Sprintf("User:%d-%d", n, i)).AllowHosts("*").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
+				create(t, ctx, mine, b)
+				if i%2 == 0 {
+					continue
+				}
+				if r, err := mine.DeleteACLs(ctx, b); err != nil || len(r) != 1 || len(r[0].Deleted) != 1 {
+					t.Errorf("deleting an ACL: %v, %v", r, err)
+				}
+			}
+		})
+	}
+	all.Wait()
+	c.Stop(1, 2, 3)
+	c.Start()
+	r, err := admin.DescribeACLs(ctx, kadm.NewACLs().Topics("shared").Allow().AllowHosts().Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral))
+	if err != nil || len(r) != 1 || len(r[0].Described) != 6*3 {
+		t.Errorf("%v, %v; want 18 ACLs", r, err)
+	}
+	if err := produce(); err != nil {
+		t.Errorf("after a restart, producing is answered with %v", err)
+	}
+}
+
+func create(t *testing.T, ctx context.Context, admin *kadm.Client, b *kadm.ACLBuilder) {
+	t.Helper()
+	r, err := admin.CreateACLs(ctx, b)
+	if err != nil || len(r) != 1 || r[0].Err != nil {
+		t.Errorf("creating an ACL: %v, %v", r, err)
+	}
+}

@@ -1,0 +1,375 @@
+// Package testcluster runs whole clusters in one process, for tests: each node has a disk in memory, and nodes and clients
+// talk over a network in memory. Nodes can be stopped, killed and started again:
+//
+//	c := testcluster.Start(t, 3)
+//	client := c.Client(t, kgo.DefaultProduceTopic("events"))
+//	…
+//	c.Kill(c.Leader(t, "events", 0))
+package testcluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/storage/disk"
+)
+
+// Patience is how long tests wait for what must happen. Only a test that fails takes that long.
+const Patience = 2 * time.Minute
+
+// Cluster is a cluster in this process.
+type Cluster struct {
+	// Nodes are the nodes by id, from 1 on.
+	Nodes map[int32]*Node
+
+	tb      testing.TB
+	net     *network
+	clients *machine
+}
+
+// Node is a node of a Cluster.
+type Node struct {
+	// ID is the node's id.
+	ID int32
+	// Addr is the address for clients.
+	Addr string
+	// Disk is the node's disk. A killed node continues with a copy of it.
+	Disk *disk.Mem
+	// Config are lines for the node's properties file, which are read at its next start. They override the defaults.
+	Config []string
+	// Dial, if it is not nil, connects the node to others from its next start on. connect is how it is done otherwise.
+	Dial func(ctx context.Context, addr string, connect func() (net.Conn, error)) (net.Conn, error)
+	// Log has everything that the node has logged, over all of its lives.
+	Log *Log
+
+	c       *Cluster
+	machine *machine
+	clock   clock
+	node    *node.Node // of the current life; nil if it is not running
+	stop    context.CancelFunc
+	ended   chan struct{}
+	err     error // what Run returned
+}
+
+// New returns a cluster whose nodes 1 to n are not running yet. config are lines for the properties files of all nodes. When the
+// test ends, all nodes are stopped.
+func New(tb testing.TB, n int, config ...string) *Cluster {
+	c := &Cluster{Nodes: map[int32]*Node{}, tb: tb, net: newNetwork()}
+	c.clients = c.net.machine()
+	var servers []string
+	for id := range int32(n) {
+		servers = append(servers, fmt.Sprintf("node%d:9093", id+1))
+	}
+	for id := range int32(n) {
+		c.Add(id+1, append([]string{"controller.quorum.bootstrap.servers=" + strings.Join(servers, ",")}, config...)...)
+	}
+	tb.Cleanup(func() {
+		var wg sync.WaitGroup
+		for _, n := range c.Nodes {
+			wg.Go(func() { n.end() })
+		}
+		wg.Wait()
+		if tb.Failed() {
+			for _, n := range c.Nodes {
+				tb.Logf("node %d said:\n%s", n.ID, n.Log)
+			}
+		}
+	})
+	return c
+}
+
+// Start returns a cluster of n nodes that are ready.
+func Start(tb testing.TB, n int, config ...string) *Cluster {
+	tb.Helper()
+	c := New(tb, n, config...)
+	c.Start()
+	return c
+}
+
+// Add adds a node with an empty disk, which is not running yet. Clients reach it at nodeID:9092, and other nodes at nodeID:9093.
+func (c *Cluster) Add(id int32, config ...string) *Node {
+	n := &Node{ID: id, Addr: fmt.Sprintf("node%d:9092", id), Disk: disk.NewMem(uint64(id)), Log: new(Log), c: c}
+	n.Config = append([]string{
+		fmt.Sprintf("node.id=%d", id),
+		"process.roles=broker,controller",
+		fmt.Sprintf("listeners=PLAINTEXT://node%d:9092,CONTROLLER://node%d:9093,REPLICATION://node%d:9094", id, id, id),
+		"inter.broker.listener.name=REPLICATION",
+		"controller.listener.names=CONTROLLER",
+		"log.dirs=/data",
+		"admin.listener=",
+		"group.initial.rebalance.delay.ms=0",
+	}, config...)
+	c.Nodes[id] = n
+	return n
+}
+
+// Start starts the given nodes, or all that are not running, at the same time, and returns when they are ready.
+func (c *Cluster) Start(ids ...int32) {
+	c.tb.Helper()
+	if len(ids) == 0 {
+		for id, n := range c.Nodes {
+			if n.node == nil {
+				ids = append(ids, id)
+			}
+		}
+	}
+	for _, id := range ids {
+		if err := c.Nodes[id].Start(); err != nil {
+			c.tb.Fatalf("node %d: %v", id, err)
+		}
+	}
+	for _, id := range ids {
+		c.Nodes[id].Await()
+	}
+}
+
+// Start starts a node and does not wait until it is ready.
+func (n *Node) Start() error {
+	cfg, err := node.Read(node.Source{File: fmt.Sprintf("node%d.properties", n.ID), Overrides: n.Config, InsecureListen: true})
+	if err != nil {
+		return err
+	}
+	n.machine = n.c.net.machine()
+	host := node.Host{Listen: n.machine.listen, Dial: n.machine.dial, Disk: n.Disk, Now: n.clock.now}
+	if dial, machine := n.Dial, n.machine; dial != nil {
+		host.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return dial(ctx, addr, func() (net.Conn, error) { return machine.dial(ctx, network, addr) })
+		}
+	}
+	if n.node, err = node.New(cfg, host, slog.New(n.Log), prometheus.NewRegistry()); err != nil {
+		n.node = nil
+		return err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	run, machine, ended := n.node, n.machine, make(chan struct{})
+	n.stop, n.ended = cancel, ended
+	go func() {
+		defer close(ended)
+		n.err = run.Run(ctx)
+		machine.die() // as the end of a process closes its connections
+	}()
+	return nil
+}
+
+// Await returns when a node that was started is ready. The test fails if it ends instead.
+func (n *Node) Await() {
+	n.c.tb.Helper()
+	select {
+	case <-n.node.Ready():
+	case <-n.ended:
+		n.c.tb.Fatalf("node %d ended with %v", n.ID, n.err)
+	case <-time.After(Patience):
+		n.c.tb.Fatalf("node %d is not ready after %s", n.ID, Patience)
+	}
+}
+
+// Ended waits until a node that was started has ended by itself, and returns its error.
+func (n *Node) Ended() error {
+	n.c.tb.Helper()
+	select {
+	case <-n.ended:
+		n.machine.die()
+		n.node = nil
+		return n.err
+	case <-time.After(Patience):
+		n.c.tb.Fatalf("node %d has not ended after %s", n.ID, Patience)
+		return nil
+	}
+}
+
+// Cancel asks a node that was started to stop, and does not wait for it.
+func (n *Node) Cancel() { n.stop() }
+
+// Run returns the running node.
+func (n *Node) Run() *node.Node { return n.node }
+
+// Stop stops nodes cleanly, one after another.
+func (c *Cluster) Stop(ids ...int32) {
+	c.tb.Helper()
+	for _, id := range ids {
+		n := c.Nodes[id]
+		n.end()
+		if n.err != nil {
+			c.tb.Fatalf("node %d ended with %v", id, n.err)
+		}
+	}
+}
+
+// end stops the node if it is running.
+func (n *Node) end() {
+	if n.node == nil {
+		return
+	}
+	n.stop()
+	select {
+	case <-n.ended:
+	case <-time.After(Patience):
+		all := make([]byte, 1<<20)
+		n.c.tb.Errorf("node %d does not stop within %s:\n%s", n.ID, Patience, all[:runtime.Stack(all, true)])
+	}
+	n.machine.die()
+	n.node = nil
+}
+
+// Kill kills the process of a node, like kill -9: its connections are closed, and its disk keeps everything that was written.
+func (c *Cluster) Kill(id int32) { c.Nodes[id].kill(false) }
+
+// PowerOff is like Kill, but the disk also loses a part of what was not synced.
+func (c *Cluster) PowerOff(id int32) { c.Nodes[id].kill(true) }
+
+func (n *Node) kill(lose bool) {
+	n.machine.die()
+	old := n.Disk
+	n.Disk = old.Clone(uint64(old.Ops()))
+	if lose {
+		n.Disk.Crash()
+	}
+	old.PowerOffAfter(1)
+	n.stop()
+	ended := n.ended
+	n.c.tb.Cleanup(func() { <-ended }) // it no longer reaches anybody, and ends by itself
+	n.node = nil
+}
+
+// Client returns a client of the cluster, which is closed when the test ends.
+func (c *Cluster) Client(tb testing.TB, opts ...kgo.Opt) *kgo.Client {
+	tb.Helper()
+	cl, err := kgo.NewClient(append(c.Options(), opts...)...)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	tb.Cleanup(cl.Close)
+	return cl
+}
+
+// Options returns what a client needs to reach the cluster.
+func (c *Cluster) Options() []kgo.Opt {
+	var seeds []string
+	for _, n := range c.Nodes {
+		seeds = append(seeds, n.Addr)
+	}
+	return []kgo.Opt{
+		kgo.SeedBrokers(seeds...), kgo.Dialer(c.Dial), kgo.MetadataMinAge(100 * time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }),
+	}
+}
+
+// Dial connects a client to an address such as node1:9092.
+func (c *Cluster) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	return c.clients.dial(ctx, network, addr)
+}
+
+// CreateTopic creates a topic with the given number of replicas.
+func (c *Cluster) CreateTopic(tb testing.TB, name string, partitions int32, replicas int16, configs ...string) {
+	tb.Helper()
+	ctx, cancel := context.WithTimeout(tb.Context(), Patience)
+	defer cancel()
+	values := map[string]*string{}
+	for _, kv := range configs {
+		k, v, _ := strings.Cut(kv, "=")
+		values[k] = &v
+	}
+	r, err := kadm.NewClient(c.Client(tb)).CreateTopic(ctx, partitions, replicas, values, name)
+	if err = errors.Join(err, r.Err); err != nil {
+		tb.Fatalf("create topic %s: %v", name, err)
+	}
+}
+
+// Leader waits until a partition has a leader, and returns its id.
+func (c *Cluster) Leader(tb testing.TB, topic string, partition int32) (id int32) {
+	tb.Helper()
+	adm := kadm.NewClient(c.Client(tb))
+	c.Until(tb, fmt.Sprintf("%s-%d has a leader", topic, partition), func(ctx context.Context) bool {
+		m, err := adm.Metadata(ctx, topic)
+		if err != nil {
+			return false
+		}
+		p, ok := m.Topics[topic].Partitions[partition]
+		id = p.Leader
+		return ok && p.Err == nil && id >= 0 && c.Nodes[id].node != nil
+	})
+	return id
+}
+
+// InSync waits until all replicas of a topic are in sync.
+func (c *Cluster) InSync(tb testing.TB, topic string) {
+	tb.Helper()
+	adm := kadm.NewClient(c.Client(tb))
+	c.Until(tb, "all replicas of "+topic+" are in sync", func(ctx context.Context) bool {
+		m, err := adm.Metadata(ctx, topic)
+		if err != nil || len(m.Topics[topic].Partitions) == 0 {
+			return false
+		}
+		for _, p := range m.Topics[topic].Partitions {
+			if p.Err != nil || len(p.ISR) < len(p.Replicas) {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// Until waits for a condition.
+func (c *Cluster) Until(tb testing.TB, what string, holds func(ctx context.Context) bool) {
+	tb.Helper()
+	ctx, cancel := context.WithTimeout(tb.Context(), Patience)
+	defer cancel()
+	tick := time.NewTicker(10 * time.Millisecond)
+	defer tick.Stop()
+	for !holds(ctx) {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			tb.Fatalf("after %s it is still not so that %s", Patience, what)
+		}
+	}
+}
+
+// Log keeps what a node logs.
+type Log struct {
+	mu    sync.Mutex
+	lines []string
+}
+
+// Enabled implements slog.Handler.
+func (l *Log) Enabled(context.Context, slog.Level) bool { return true }
+
+// WithAttrs implements slog.Handler.
+func (l *Log) WithAttrs([]slog.Attr) slog.Handler { return l }
+
+// WithGroup implements slog.Handler.
+func (l *Log) WithGroup(string) slog.Handler { return l }
+
+// Handle implements slog.Handler.
+func (l *Log) Handle(_ context.Context, r slog.Record) error {
+	var s strings.Builder
+	fmt.Fprintf(&s, "%s %s %s", r.Time.Format("05.000"), r.Level, r.Message)
+	r.Attrs(func(a slog.Attr) bool {
+		fmt.Fprintf(&s, " %s", a)
+		return true
+	})
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lines = append(l.lines, s.String())
+	return nil
+}
+
+// String returns all lines.
+func (l *Log) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.Join(l.lines, "\n")
+}

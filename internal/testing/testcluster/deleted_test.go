@@ -1,0 +1,236 @@
+package testcluster_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/testing/testcluster"
+)
+
+// restoreTopic brings a deleted topic back, as klamm topic restore does.
+func restoreTopic(t *testing.T, c *testcluster.Cluster, from, name string) {
+	t.Helper()
+	client := c.Client(t)
+	c.Until(t, from+" is restored", func(ctx context.Context) bool {
+		topic := kmsg.NewCreateTopicsRequestTopic()
+		topic.Topic = name
+		topic.UnknownTags.Set(0x6b72, []byte(from))
+		q := kmsg.NewPtrCreateTopicsRequest()
+		q.TimeoutMillis, q.Topics = 5000, append(q.Topics, topic)
+		a, err := q.RequestWith(ctx, client)
+		if err != nil || len(a.Topics) != 1 {
+			return false
+		}
+		err = kerr.ErrorForCode(a.Topics[0].ErrorCode)
+		return err == nil || errors.Is(err, kerr.TopicAlreadyExists) // the response to an earlier attempt was lost
+	})
+}
+
+// A topic is deleted while producers write to it, a transaction is open and a node is dead. Another topic gets its name. Restored under
+// a new name, it has everything that was acknowledged, and the offsets of its consumers.
+func TestADeletedTopicIsRestoredWithRecordsAndOffsets(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			c := testcluster.Start(t, nodes)
+			c.CreateTopic(t, "orders", 3, int16(nodes), "retention.ms=7200000")
+			ctx, cancel := context.WithTimeout(t.Context(), testcluster.Patience)
+			defer cancel()
+			admin := kadm.NewClient(c.Client(t))
+			open := c.Client(t, kgo.TransactionalID("open"), kgo.DefaultProduceTopic("orders"))
+			if err := open.BeginTransaction(); err != nil {
+				t.Fatal(err)
+			}
+			if err := open.ProduceSync(ctx, kgo.StringRecord("never committed")).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+			committed := kadm.Offsets{}
+			for p := range int32(3) {
+				committed.Add(kadm.Offset{Topic: "orders", Partition: p, At: 5 + int64(p), LeaderEpoch: -1})
+			}
+			if _, err := admin.CommitOffsets(ctx, "billing", committed); err != nil {
+				t.Fatal(err)
+			}
+
+			var acked []string
+			enough, ended := make(chan struct{}), make(chan struct{})
+			producer := c.Client(t, kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+			go func() {
+				defer close(ended)
+				for i := 0; ; i++ {
+					if producer.ProduceSync(ctx, kgo.StringRecord(fmt.Sprint(i))).FirstErr() != nil {
+						return
+					}
+					if acked = append(acked, fmt.Sprint(i)); i == 200 {
+						close(enough)
+					}
+				}
+			}()
+			select {
+			case <-enough:
+			case <-ended:
+				t.Fatal("the producer failed too early")
+			}
+			dead := c.Leader(t, "orders", 0)
+			if nodes > 1 {
+				c.Kill(dead)
+			}
+			c.Until(t, "the topic is deleted", func(ctx context.Context) bool {
+				r, err := admin.DeleteTopic(ctx, "orders")
+				return err == nil && (r.Err == nil || errors.Is(r.Err, kerr.UnknownTopicOrPartition))
+			})
+			producer.Close() // it would try for ever
+			<-ended
+			c.CreateTopic(t, "orders", 1, 1)
+			restoreTopic(t, c, "orders", "restored")
+			if nodes > 1 {
+				c.Start(dead)
+			}
+			c.InSync(t, "restored")
+			verify(t, c, "restored", acked)
+			committedValues := c.Client(t, kgo.ConsumeTopics("restored"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+			for n := 0; n < len(acked) && ctx.Err() == nil; {
+				committedValues.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+					if n++; string(r.Value) == "never committed" {
+						t.Error("a record of the open transaction is committed")
+					}
+				})
+			}
+			if ctx.Err() != nil {
+				t.Error("the open transaction holds readers up")
+			}
+			c.Until(t, "the restored topic has the group's offsets, and the new one has none", func(ctx context.Context) bool {
+				offsets, err := admin.FetchOffsets(ctx, "billing")
+				for p := range int32(3) {
+					o, ok := offsets.Lookup("restored", p)
+					_, other := offsets.Lookup("orders", p)
+					if err != nil || !ok || o.At != 5+int64(p) || other {
+						return false
+					}
+				}
+				return true
+			})
+			configs, err := admin.DescribeTopicConfigs(ctx, "restored")
+			if err != nil || len(configs) != 1 {
+				t.Fatal(err)
+			}
+			for _, kv := range configs[0].Configs {
+				if kv.Key == "retention.ms" && kv.MaybeValue() != "7200000" {
+					t.Errorf("retention.ms is %s", kv.MaybeValue())
+				}
+			}
+		})
+	}
+}
+
+// A broker cannot read the logs of a topic when it is restored. The others lead it, until the broker has restarted and can.
+func TestARestoredLogThatCannotBeReadIsLedElsewhere(t *testing.T) {
+	c := testcluster.Start(t, 3)
+	c.CreateTopic(t, "t", 3, 3)
+	acked, stop := load(t, c, "t")
+	more(t, c, acked, 30)
+	all := stop()
+	admin := kadm.NewClient(c.Client(t))
+	if _, err := admin.DeleteTopic(t.Context(), "t"); err != nil {
+		t.Fatal(err)
+	}
+	const victim = 2
+	c.Nodes[victim].Disk.Fail(func(op disk.Op, path string) error {
+		if op == disk.OpRead && strings.Contains(path, "/t-") {
+			return disk.ErrIO
+		}
+		return nil
+	})
+	restoreTopic(t, c, "t", "t")
+	for n := range int32(3) {
+		partition(t, c, "t", n, "the others lead", func(p kadm.PartitionDetail) bool { return p.Leader >= 0 && !slices.Contains(p.ISR, victim) })
+	}
+	c.Nodes[victim].Disk.Fail(nil)
+	c.Stop(victim)
+	c.Start(victim)
+	c.InSync(t, "t")
+	verify(t, c, "t", all)
+}
+
+// Records that were deleted do not come back when the leader dies at once.
+func TestDeletedRecordsStayDeletedWhenTheLeaderDies(t *testing.T) {
+	c := testcluster.Start(t, 3)
+	c.CreateTopic(t, "t", 1, 3, "min.insync.replicas=2")
+	client := c.Client(t, kgo.DefaultProduceTopic("t"))
+	for range 10 {
+		if err := client.ProduceSync(t.Context(), &kgo.Record{Value: []byte("x")}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	adm, old := kadm.NewClient(client), c.Leader(t, "t", 0)
+	before := kadm.Offsets{}
+	before.AddOffset("t", 0, 7, -1)
+	r, err := adm.DeleteRecords(t.Context(), before)
+	if err = errors.Join(err, r.Error()); err != nil {
+		t.Fatal(err)
+	}
+	c.Kill(old)
+	c.Until(t, "another node leads", func(ctx context.Context) bool {
+		starts, err := adm.ListStartOffsets(ctx, "t")
+		o, ok := starts.Lookup("t", 0)
+		if err != nil || !ok || o.Err != nil {
+			return false
+		}
+		if o.Offset != 7 {
+			t.Errorf("the log starts at %d again", o.Offset)
+		}
+		return true
+	})
+}
+
+// A share group has processed some records, and others out of turn, when its topic is deleted. It continues there once the topic is restored.
+func TestAShareGroupGoesOnWhereItWasInARestoredTopic(t *testing.T) {
+	c := testcluster.Start(t, 1)
+	c.CreateTopic(t, "jobs", 1, 1)
+	const group = "workers"
+	configureGroup(t, c, group, "share.auto.offset.reset", "earliest")
+	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Patience)
+	defer cancel()
+	producer := c.Client(t, kgo.DefaultProduceTopic("jobs"))
+	for i := range 6 {
+		if err := producer.ProduceSync(ctx, kgo.StringRecord(fmt.Sprint(i))).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// work polls until a member has got n different records. It processes those for which do returns true, and gives back the others.
+	work := func(topic string, n int, do func(r *kgo.Record) bool) []string {
+		member := c.Client(t, kgo.ConsumeTopics(topic), kgo.ShareGroup(group))
+		defer member.Close()
+		seen := map[string]bool{}
+		for len(seen) < n && ctx.Err() == nil {
+			member.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+				seen[string(r.Value)] = true
+				if do(r) {
+					r.Ack(kgo.AckAccept)
+				} else {
+					r.Ack(kgo.AckRelease)
+				}
+			})
+			_ = member.FlushAcks(ctx)
+		}
+		return slices.Sorted(maps.Keys(seen))
+	}
+	work("jobs", 6, func(r *kgo.Record) bool { return r.Offset < 2 || r.Offset == 4 })
+	if _, err := kadm.NewClient(c.Client(t)).DeleteTopic(ctx, "jobs"); err != nil {
+		t.Fatal(err)
+	}
+	restoreTopic(t, c, "jobs", "again")
+	if got := work("again", 3, func(*kgo.Record) bool { return true }); !slices.Equal(got, []string{"2", "3", "5"}) {
+		t.Errorf("the group gets %v, want [2 3 5]", got)
+	}
+}
