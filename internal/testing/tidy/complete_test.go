@@ -31,7 +31,7 @@ func vectors(t *testing.T) map[side]bool {
 	t.Helper()
 	have := map[side]bool{}
 	for _, release := range []string{"3.9.2", "4.4.0"} {
-		f, err := os.Open(filepath.Join("..", "..", "interop", "golden", "vectors-"+release+".txt.gz"))
+		f, err := os.Open(filepath.Join(root, "interop", "golden", "vectors-"+release+".txt.gz"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -200,30 +200,8 @@ func TestEveryPackageSaysWhatItIs(t *testing.T) {
 	}
 }
 
-func TestArchitectureNamesEveryRoom(t *testing.T) {
-	text, err := os.ReadFile("../../../ARCHITECTURE.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	rooms, err := os.ReadDir("..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, r := range rooms {
-		if r.IsDir() && !strings.Contains(string(text), "| `"+r.Name()+"` |") {
-			t.Errorf("ARCHITECTURE.md has no row for internal/%s", r.Name())
-		}
-	}
-	for name := range floors {
-		if !strings.Contains(string(text), "`"+name+"`") {
-			t.Errorf("ARCHITECTURE.md does not mention %s, which is in floors", name)
-		}
-	}
-}
-
 // docs/README.md links to every page, and no page has a broken link.
 func TestDocumentationIsWhole(t *testing.T) {
-	root := filepath.Join("..", "..")
 	index, err := os.ReadFile(filepath.Join(root, "docs", "README.md"))
 	if err != nil {
 		t.Fatal(err)

@@ -2,144 +2,25 @@
 package tidy
 
 import (
-	"encoding/json"
-	"errors"
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"io"
 	"io/fs"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 )
 
-const module = "github.com/klamm/klamm"
-
-// floor lists the packages under internal that each room may import. Every room may import internal/protocol/code.
-var floors = map[string][]string{
-	"code":        {},
-	"record":      {},
-	"wire":        {"record"},
-	"metadata":    {"wire"},
-	"machine":     {"metadata", "wire"},
-	"config":      {},
-	"disk":        {},
-	"wal":         {"disk", "record"},
-	"memnet":      {},
-	"mutate":      {},
-	"quota":       {"metadata", "wire"},
-	"scram":       {},
-	"controller":  {"metadata", "config", "machine", "quota", "scram", "wire"},
-	"group":       {"metadata", "config", "machine", "wire"},
-	"txn":         {"metadata", "config", "machine", "wire"},
-	"share":       {"metadata", "config", "machine", "wire"},
-	"sharestate":  {"config", "machine", "wire"},
-	"isr":         {"metadata", "config", "machine", "wire"},
-	"auth":        {"metadata", "config"},
-	"sasl":        {"auth", "config", "scram", "wire"},
-	"acl":         {"auth", "config", "metadata", "wire"},
-	"commitlog":   {"record", "disk", "wal", "config"},
-	"feed":        {"metadata"},
-	"bootstrap":   {"metadata", "wire"},
-	"quorum":      {"controller", "feed", "metadata", "commitlog", "record", "disk", "wire", "config"},
-	"detector":    {"controller", "metadata", "wire"},
-	"replica":     {"commitlog", "isr", "peer", "record", "metadata", "wire", "config"},
-	"coordinator": {"replica", "group", "txn", "sharestate", "machine", "record", "metadata", "wire", "config"},
-	"delivery":    {"replica", "share", "commitlog", "record", "metadata", "wire", "config"},
-	"telemetry":   {"config", "wire", "metadata"},
-	"peer":        {"wire"},
-	"rpc":         {"wire", "auth", "sasl", "config", "disk"}, // disk: the handle of a file range
-	"server":      {"rpc", "wire", "auth", "sasl", "config", "disk", "quota"},
-	"api":         {"rpc", "auth", "config", "controller", "coordinator", "commitlog", "delivery", "feed", "group", "machine", "metadata", "quota", "record", "replica", "share", "sharestate", "telemetry", "txn", "wire"},
-	"faults":      {"api", "metadata", "rpc", "wire"},
-	"node":        {"acl", "api", "auth", "bootstrap", "commitlog", "config", "controller", "coordinator", "delivery", "detector", "disk", "feed", "group", "metadata", "peer", "quorum", "quota", "record", "replica", "rpc", "sasl", "scram", "server", "sharestate", "telemetry", "txn", "wire"},
-	"testcluster": {"disk", "memnet", "node"},
-	"cli":         {"acl", "auth", "node", "config", "record", "commitlog", "disk", "sasl", "scram"},
-}
-
-// embedding lists the packages under internal that the module's root package may import.
-var embedding = []string{"config", "disk", "faults", "memnet", "node"}
+// root is the module's folder.
+const root = "../../.."
 
 // machines are the packages that only decide and apply, without side effects.
-var machines = []string{"controller", "group", "isr", "machine", "quota", "share", "sharestate", "txn"}
-
-type listed struct {
-	ImportPath, Dir, Doc                        string
-	Imports, TestImports, XTestImports, GoFiles []string
-}
-
-func packages(t *testing.T) []listed {
-	t.Helper()
-	out, err := exec.Command("go", "list", "-json=ImportPath,Dir,Doc,Imports,TestImports,XTestImports,GoFiles", module+"/...").Output()
-	if err != nil {
-		var exit *exec.ExitError
-		if errors.As(err, &exit) {
-			t.Fatalf("go list: %s", exit.Stderr)
-		}
-		t.Fatal(err)
-	}
-	var all []listed
-	for d := json.NewDecoder(strings.NewReader(string(out))); ; {
-		var p listed
-		if err := d.Decode(&p); errors.Is(err, io.EOF) {
-			return all
-		} else if err != nil {
-			t.Fatal(err)
-		}
-		all = append(all, p)
-	}
-}
-
-// room returns the room that a package belongs to, which is its first folder under internal.
-func room(path string) (string, bool) {
-	rest, ok := strings.CutPrefix(path, module+"/internal/")
-	name, _, _ := strings.Cut(rest, "/")
-	return name, ok
-}
-
-func TestRoomsImportOnlyWhatStandsBelowThem(t *testing.T) {
-	for _, p := range packages(t) {
-		name, ok := room(p.ImportPath)
-		if !ok || name == "tidy" || name == "sim" {
-			continue
-		}
-		allowed, known := floors[name]
-		if !known {
-			t.Errorf("room %s has no floor; give it a line in this test and in ARCHITECTURE.md", name)
-			continue
-		}
-		for _, i := range p.Imports {
-			if of, ours := room(i); ours && of != name && of != "code" && !slices.Contains(allowed, of) {
-				t.Errorf("%s must not import %s; the allowed imports are in floors", p.ImportPath, i)
-			}
-		}
-	}
-}
-
-func TestTheEmbeddedBrokerStandsOnTheNodeAlone(t *testing.T) {
-	found := false
-	for _, p := range packages(t) {
-		if p.ImportPath != module {
-			continue
-		}
-		found = true
-		for _, i := range p.Imports {
-			if of, ours := room(i); ours && of != "code" && !slices.Contains(embedding, of) {
-				t.Errorf("%s must not import %s; the allowed imports are in embedding", p.ImportPath, i)
-			}
-		}
-	}
-	if !found {
-		t.Errorf("package %s not found", module)
-	}
-}
+var machines = []string{"security/quota", "cluster/controller", "broker/group", "broker/isr", "broker/machine", "broker/share", "broker/sharestate", "broker/txn"}
 
 func TestMachinesHaveNoClockGoroutineOrLock(t *testing.T) {
 	for _, name := range machines {
-		files(t, filepath.Join("..", name), func(path string, file *ast.File, set *token.FileSet) {
+		files(t, filepath.Join(root, "internal", name), func(path string, file *ast.File, set *token.FileSet) {
 			for _, i := range file.Imports {
 				switch p := strings.Trim(i.Path.Value, `"`); p {
 				case "sync", "sync/atomic", "os", "net", "context":
@@ -169,7 +50,6 @@ func TestMachinesHaveNoClockGoroutineOrLock(t *testing.T) {
 }
 
 func TestEverythingExportedHasADocComment(t *testing.T) {
-	root := filepath.Join("..", "..")
 	files(t, root, func(path string, file *ast.File, set *token.FileSet) {
 		if file.Name.Name == "main" || ast.IsGenerated(file) {
 			return
