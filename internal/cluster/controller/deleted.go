@@ -183,9 +183,10 @@ func (c *creation) restorePartition(old *metadata.DeletedTopic, n int) (*wire.Pa
 			k.dir = newDirectory(b)
 		}
 		in := slices.Contains(was.ISR, id) || len(was.ISR) == 0 && slices.Contains(was.ELR, id)
+		lastKnown := len(was.ISR)+len(was.ELR) == 0 && slices.Contains(was.LastKnownELR, id) && b.Reports() // its log can be compared
 		switch {
-		case !in || lost || !b.Active() || !keepsDeleted(b):
-		case b.Epoch < old.Offset:
+		case !in && !lastKnown || lost || !b.Active() || !keepsDeleted(b):
+		case in && b.Epoch < old.Offset:
 			k.rank = complete
 		default:
 			k.rank = restarted
@@ -194,7 +195,7 @@ func (c *creation) restorePartition(old *metadata.DeletedTopic, n int) (*wire.Pa
 		list = append(list, k)
 	}
 	if best == incomplete {
-		return nil, code.Errorf(code.ReplicaNotAvailable, "Partition %d of the deleted topic '%s' was complete on the brokers %v, and none of them is up with its disk; start one of them, then restore the topic.", n, old.Name, append(slices.Clone(was.ISR), was.ELR...))
+		return nil, code.Errorf(code.ReplicaNotAvailable, "Partition %d of the deleted topic '%s' was complete on the brokers %v, and none of them is up with its disk; start one of them, then restore the topic.", n, old.Name, slices.Concat(was.ISR, was.ELR, was.LastKnownELR))
 	}
 	for len(list) > len(was.Replicas)-len(was.Adding) {
 		leaders := 0

@@ -322,3 +322,20 @@ func TestRestoredTopicComparesReplicasThatHaveRestarted(t *testing.T) {
 		s.wantLeader(2)
 	}
 }
+
+func TestATopicDeletedBeforeItsLogsWereComparedCanBeRestored(t *testing.T) {
+	s := newScenario(t, []int32{1, 2})
+	name := "t"
+	remove := func() {
+		s.ask(&wire.DeleteTopicsRequest{Topics: []wire.DeleteTopicsRequestDeleteTopicState{{Name: &name}}})
+	}
+	remove()
+	s.restart(false, 1, 2)
+	s.restore(name, name)
+	s.wantLeader(metadata.NoLeader)
+	remove()
+	s.restore(name, name)
+	s.report(1, wire.ReplicaUnverified, 0)
+	s.report(2, wire.ReplicaUnverified, 20)
+	s.wantLeader(2)
+}
