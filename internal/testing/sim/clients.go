@@ -91,7 +91,7 @@ func (l *load) closeClients() {
 func (l *load) options(name string) []kgo.Opt {
 	connect := l.c.Net.dialer(name, l.c.Net.boot(name))
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // a machine without power never answers
+		ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // a machine without power never answers, and requests queue up
 		defer cancel()
 		return connect(ctx, network, addr)
 	}
