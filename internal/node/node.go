@@ -290,16 +290,18 @@ func (n *Node) build(ctx context.Context) error {
 		return err
 	}
 	options.Value = n.groupValue
+	router := coordinator.NewRouter(coordinator.RouterConfig{
+		NodeID: n.cfg.NodeID, Replicas: n.replicas, Image: func() *metadata.Image { return n.feed.Image() }, Call: n.send, Ask: n.ask,
+		Keys: n.cfg.Keys, Static: n.file, Logger: n.loggers.of("api"),
+	})
 	n.groups = coordinator.NewGroups(options, coordinator.Config{
 		NodeID: n.cfg.NodeID, Partitions: int32(n.int("offsets.topic.num.partitions")),
-		Send: func(ctx context.Context, _ int32, q wire.Message) (wire.Message, error) {
-			return n.broker.ShareState(ctx, q), nil
-		},
+		Send:          router.Send,
 		CommitTimeout: n.duration("offsets.commit.timeout.ms"), LoadBytes: int(n.int("offsets.load.buffer.size")), BatchBytes: int(n.int("message.max.bytes")),
 		Source: coordinator.Replicas(n.replicas, coordinator.OffsetsTopic), Codecs: codecs, Now: n.host.Now, Logger: n.loggers.of("coordinator"), Registerer: n.reg,
 	})
 	n.transactions = coordinator.NewTransactions(txn.OptionsFrom(n.value), coordinator.Config{
-		NodeID: n.cfg.NodeID, Partitions: int32(n.int("transaction.state.log.num.partitions")), Send: n.send,
+		NodeID: n.cfg.NodeID, Partitions: int32(n.int("transaction.state.log.num.partitions")), Send: router.Send,
 		Source: coordinator.Replicas(n.replicas, coordinator.TransactionsTopic), Codecs: codecs, Now: n.host.Now, Logger: n.loggers.of("coordinator"), Registerer: n.reg,
 	})
 	n.shares = coordinator.NewShares(sharestate.OptionsFrom(n.value), coordinator.Config{
@@ -307,9 +309,10 @@ func (n *Node) build(ctx context.Context) error {
 		CommitTimeout: n.duration("share.coordinator.write.timeout.ms"), LoadBytes: int(n.int("share.coordinator.load.buffer.size")),
 		Source: coordinator.Replicas(n.replicas, coordinator.SharesTopic), Codecs: codecs, Now: n.host.Now, Logger: n.loggers.of("coordinator"), Registerer: n.reg,
 	})
+	router.Connect(n.groups, n.transactions, n.shares)
 	n.delivery = delivery.New(delivery.Config{
 		NodeID: n.cfg.NodeID, Replicas: n.replicas, Send: n.send, Ask: n.ask, Keys: n.cfg.Keys, Static: n.file, Codecs: codecs, Logger: n.loggers.of("delivery"), Registerer: n.reg,
-		Persist: func(ctx context.Context, q wire.Message) wire.Message { return n.broker.ShareState(ctx, q) },
+		Persist: router.ShareState,
 	})
 	n.clients = telemetry.NewManager(telemetry.Options{MaxBytes: int(n.int("telemetry.max.bytes")), Always: n.value(telemetry.KeyOffer) == telemetry.OfferAlways, Logger: n.loggers.of("telemetry"), Registerer: n.reg})
 	n.detail.MustRegister(n.clients.Pushed())
@@ -318,7 +321,7 @@ func (n *Node) build(ctx context.Context) error {
 	}
 	broker := api.New(api.Deps{
 		NodeID: n.cfg.NodeID, ClusterID: n.clusterID, Authorizer: n.authorizer, Nodes: n.cfg.trusted(),
-		Replicas: n.replicas, Dirs: n.dirs, Controller: n.link, Quorum: n.quorum, Feed: n.feed, Groups: n.groups, Transactions: n.transactions, Shares: n.shares, Delivery: n.delivery, Send: n.send,
+		Replicas: n.replicas, Dirs: n.dirs, Controller: n.link, Quorum: n.quorum, Feed: n.feed, Groups: n.groups, Transactions: n.transactions, Shares: n.shares, Router: router, Delivery: n.delivery, Send: n.send,
 		Codecs: codecs, Telemetry: n.clients, Keys: n.cfg.Keys, Static: n.file,
 		Endpoint: n.endpoint, ControllerListeners: n.controllerListeners(), InterBroker: n.cfg.InterBroker,
 		MetadataLog: n.quorum, Meet: n.meet, Raft: n.receive,
@@ -326,7 +329,7 @@ func (n *Node) build(ctx context.Context) error {
 	})
 	n.table, n.broker = broker, broker
 	n.watchdog = coordinator.NewWatchdog(coordinator.WatchdogConfig{
-		Open: n.replicas.OpenTransactions, Image: n.feed.Image, Send: n.send, Abort: broker.AbortHanging,
+		Open: n.replicas.OpenTransactions, Image: n.feed.Image, Send: router.Send, Abort: router.AbortHanging,
 		After: n.duration(txn.KeyAbortHanging), MaxTimeout: n.duration("transaction.max.timeout.ms"), Logger: n.loggers.of("coordinator"), Registerer: n.reg,
 	})
 	if n.host.Interceptor != nil {
@@ -855,17 +858,8 @@ func (n *Node) brokerAddress(b *metadata.Broker) (addr string, ok bool) {
 	return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))), ok
 }
 
-// send makes a request to a broker for the coordinator of transactions. This one gets it without a connection. The request fails when the
-// broker is fenced.
+// send makes a request to a broker. It fails when the broker is fenced.
 func (n *Node) send(ctx context.Context, node int32, q wire.Message) (wire.Message, error) {
-	if node == n.cfg.NodeID {
-		switch q := q.(type) {
-		case *wire.WriteTxnMarkersRequest:
-			return n.broker.WriteMarkers(ctx, q), nil
-		case *wire.FindTransactionsRequest:
-			return n.transactions.Find(ctx, q), nil
-		}
-	}
 	b := n.feed.Image().Broker(node)
 	if b == nil {
 		return nil, fmt.Errorf("broker %d is not registered", node)

@@ -40,6 +40,8 @@ type Deps struct {
 	Groups       *coordinator.Groups
 	Transactions *coordinator.Transactions
 	Shares       *coordinator.Shares
+	// Router takes markers and the state of share groups to where they belong.
+	Router *coordinator.Router
 	// Delivery is the share partitions of this broker.
 	Delivery *delivery.Set
 	// Send makes a request to another broker.
@@ -80,8 +82,6 @@ type Broker struct {
 	private             []*rpc.API // Klamm's own, by key minus wire.FirstPrivate
 	controllerListeners []string
 	interBroker         string
-	transactions        *transactionAPIs
-	shareState          *shareStateAPIs
 	throttles           *throttles
 }
 
@@ -93,7 +93,7 @@ func New(d Deps) *Broker {
 	b := &Broker{apis: make([]*rpc.API, maxKey+1), controllerListeners: d.ControllerListeners, interBroker: d.InterBroker}
 	errors := newErrorCounts(d.Registerer)
 	domains := newDomains(&d, b, errors)
-	b.transactions, b.shareState, b.throttles = domains.transactions, domains.shareState, domains.throttles
+	b.throttles = domains.throttles
 	for _, r := range domains.rows(errors) {
 		b.apis[r.Key] = &r.API
 		errors.names[r.Key] = r.Name
@@ -114,7 +114,6 @@ type domains struct {
 	groups       *groupAPIs
 	producers    *producerAPIs
 	transactions *transactionAPIs
-	shareState   *shareStateAPIs
 	shares       *shareAPIs
 	shareGroups  *shareGroupAPIs
 	cluster      *clusterAPIs
@@ -143,7 +142,7 @@ func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 		metadata:   &metadataAPI{permissions: p, failures: f, endpoints: e, settings: s, controller: cc, clusterID: d.ClusterID},
 		topics:     &topicAPIs{permissions: p, failures: f, endpoints: e, settings: s, feed: d.Feed, controller: cc},
 		configs:    &configAPIs{permissions: p, failures: f, endpoints: e, settings: s, controller: cc, loggers: d.Loggers},
-		groups: &groupAPIs{permissions: p, failures: f, endpoints: e, settings: s, controller: cc, groups: d.Groups, transactions: d.Transactions, shares: d.Shares, delivery: d.Delivery, errors: errors,
+		groups: &groupAPIs{permissions: p, failures: f, endpoints: e, settings: s, controller: cc, groups: d.Groups, transactions: d.Transactions, shares: d.Shares, router: d.Router, delivery: d.Delivery, errors: errors,
 			protocols: strings.FieldsFunc(s.string(keyGroupProtocols), func(c rune) bool { return c == ',' || c == ' ' })},
 		shares: &shareAPIs{throttles: t, permissions: p, failures: f, endpoints: e, shares: d.Delivery, errors: errors, maxBytes: int(s.int("fetch.max.bytes")),
 			sessions: newShareSessions(d.Delivery, s.int("group.share.max.share.sessions"), d.Registerer)},
@@ -158,23 +157,10 @@ func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 		users:      &userAPIs{permissions: p, failures: f, feed: d.Feed, controller: cc},
 		telemetry:  &telemetryAPIs{log: d.Logger, clients: d.Telemetry, codecs: d.Codecs},
 	}
-	all.transactions = &transactionAPIs{groupAPIs: all.groups, producers: all.producers, replicas: d.Replicas, send: d.Send}
-	all.shareState = &shareStateAPIs{groupAPIs: all.groups, send: d.Send}
-	all.shareGroups = &shareGroupAPIs{shareStateAPIs: all.shareState, replicas: d.Replicas}
+	all.transactions = &transactionAPIs{groupAPIs: all.groups, producers: all.producers}
+	all.shareGroups = &shareGroupAPIs{groupAPIs: all.groups, replicas: d.Replicas, send: d.Send}
 	all.producers.transactions, all.produce.transactions = all.transactions, all.transactions
 	return all
-}
-
-// WriteMarkers answers a request that the coordinator of transactions makes to its own broker.
-func (b *Broker) WriteMarkers(ctx context.Context, q *wire.WriteTxnMarkersRequest) *wire.WriteTxnMarkersResponse {
-	return b.transactions.writeMarkers(ctx, q, code.None)
-}
-
-// ShareState makes one of the five requests about the state of share groups to the brokers that keep it, possibly this one,
-// and returns the response. It creates the topic of the state if necessary, and tries again for up to 30 seconds while a
-// coordinator is moving. Then the response has the last error of each partition.
-func (b *Broker) ShareState(ctx context.Context, q wire.Message) wire.Message {
-	return b.shareState.ask(ctx, q)
 }
 
 // maxKey is the greatest key of Kafka 4.4.

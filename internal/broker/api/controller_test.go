@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/klamm/klamm/internal/broker/coordinator"
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/cluster/controller"
@@ -52,6 +53,13 @@ func newCluster(t *testing.T, topics map[string]int) (*cluster, *domains) {
 
 func (f *cluster) apis() *domains {
 	f.Registerer, f.Replicas = prometheus.NewRegistry(), new(replica.Set)
+	f.Router = coordinator.NewRouter(coordinator.RouterConfig{
+		NodeID: f.NodeID, Replicas: f.Replicas, Image: f.Image, Call: f.Send, Keys: f.Keys, Static: f.Static, Logger: f.Logger,
+		Ask: func(ctx context.Context, q wire.Message) (wire.Message, error) {
+			return (&controllerClient{Controller: f, feed: f, nodeID: f.NodeID}).ask(ctx, nil, q)
+		},
+	})
+	f.Router.Connect(f.Groups, f.Transactions, f.Shares)
 	return newDomains(&f.Deps, nil, newErrorCounts(f.Registerer))
 }
 

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -33,13 +32,11 @@ type groupAPIs struct {
 	groups       *coordinator.Groups
 	transactions *coordinator.Transactions
 	shares       *coordinator.Shares
+	router       *coordinator.Router
 	delivery     *delivery.Set
 	errors       *errorCounts
 	protocols    []string  // that are served
 	idle         sync.Pool // *memberCall
-	// uncreated is why the topic of groups could not be created the last time. Clients ask again and again, and
-	// each reason is logged once.
-	uncreated atomic.Pointer[string]
 }
 
 // parkedGroup is a reply that waits for the coordinator: for other members to join, or for records to be committed.
@@ -566,7 +563,7 @@ func (api *groupAPIs) findCoordinator(ctx context.Context, c *rpc.Call, q *wire.
 	case shareCoordinator:
 		name, partition = coordinator.SharesTopic, api.shares.PartitionFor
 	}
-	topic := sync.OnceValues(func() (*metadata.Topic, error) { return api.coordinatorTopic(ctx, c, name) })
+	topic := sync.OnceValues(func() (*metadata.Topic, error) { return api.router.Topic(ctx, name) })
 	for _, key := range keys {
 		var found coordinatorAddress
 		err := api.mayFind(c, q.KeyType, key)
@@ -632,39 +629,5 @@ func (api *groupAPIs) coordinatorAt(c *rpc.Call, index int32, topic func() (*met
 	return coordinatorAddress{p.Leader, e}, nil
 }
 
-// creationTimeout limits how long a client waits for the topic of a coordinator to be created before it is told to ask again.
+// creationTimeout limits how long a client waits for the topics of its group to be created before it is told to ask again.
 const creationTimeout = 5 * time.Second
-
-// coordinatorTopic returns the topic of a kind of coordinators, and creates it if it does not exist. c is nil if the broker
-// itself needs it. Errors are code.CoordinatorNotAvailable with the reason, as clients retry after that.
-func (api *groupAPIs) coordinatorTopic(ctx context.Context, c *rpc.Call, name string) (*metadata.Topic, error) {
-	image := api.feed.Image()
-	if t := image.Topic(name); t != nil {
-		return t, nil
-	}
-	if image.NumActive() == 0 { // this broker is still starting
-		return nil, code.CoordinatorNotAvailable
-	}
-	ctx, cancel := context.WithTimeout(ctx, creationTimeout)
-	defer cancel()
-	create := &wire.CreateTopicsRequest{}
-	create.Default()
-	create.Topics = append(create.Topics, api.newTopic(image, name))
-	response, err := api.controller.ask(ctx, nil, create) // the broker needs it, so it does not count against the client's quota
-	if t := api.feed.Image().Topic(name); t != nil {      // created now, or by somebody else at the same time
-		return t, nil
-	}
-	reason := "the controller did not create it"
-	if err != nil {
-		reason = err.Error()
-	} else if t := &response.(*wire.CreateTopicsResponse).Topics[0]; code.Error(t.ErrorCode) == code.InvalidReplicationFactor {
-		reason = fmt.Sprintf("%s is %d, but the cluster has only %d running broker(s); start the others, or lower it in the configuration file and restart",
-			replicationFactorOf[name], create.Topics[0].ReplicationFactor, image.NumActive())
-	} else if t.ErrorMessage != nil {
-		reason = *t.ErrorMessage
-	}
-	if last := api.uncreated.Swap(&reason); last == nil || *last != reason {
-		api.log.Warn("groups or transactions have no coordinator: the topic that keeps them cannot be created", "event", "offsets_topic_not_created", "topic", name, "reason", reason)
-	}
-	return nil, code.Errorf(code.CoordinatorNotAvailable, "%s cannot be created: %s", name, reason)
-}

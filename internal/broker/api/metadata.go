@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/klamm/klamm/internal/broker/coordinator"
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/protocol/code"
@@ -197,7 +198,7 @@ func (api *metadataAPI) autoCreate(ctx context.Context, c *rpc.Call, q *wire.Met
 		if !all && !api.allowed(c, auth.Create, auth.Topic, name) {
 			refused = append(refused, name)
 		} else if controller.ValidateTopicName(name) == nil {
-			create.Topics = append(create.Topics, api.newTopic(image, name))
+			create.Topics = append(create.Topics, coordinator.NewTopic(api.keys, api.static, image, name))
 		}
 	}
 	if len(create.Topics) == 0 {

@@ -17,8 +17,10 @@ import (
 
 // shareGroupAPIs serves the APIs about share groups: their members, and where they are in each partition.
 type shareGroupAPIs struct {
-	*shareStateAPIs
+	*groupAPIs
 	replicas *replica.Set
+	// send makes a request to another broker.
+	send func(ctx context.Context, node int32, q wire.Message) (wire.Message, error)
 }
 
 // maxMemberID is how long a member id may be, which newer clients choose themselves.
@@ -148,7 +150,7 @@ func (api *shareGroupAPIs) shareOffsets(ctx context.Context, c *rpc.Call, q *wir
 		return nil
 	}
 	ends := api.endOffsets(ctx, image, ask)
-	for _, t := range api.ask(ctx, ask).(*wire.ReadShareGroupStateSummaryResponse).Results {
+	for _, t := range api.router.ShareState(ctx, ask).(*wire.ReadShareGroupStateSummaryResponse).Results {
 		d := wire.DescribeShareGroupOffsetsResponseDescribeShareGroupOffsetsResponseTopic{TopicName: image.TopicByID(t.TopicId).Name, TopicId: t.TopicId}
 		for _, s := range t.Partitions {
 			p := wire.DescribeShareGroupOffsetsResponseDescribeShareGroupOffsetsResponsePartition{PartitionIndex: s.Partition, StartOffset: -1, Lag: -1}

@@ -23,13 +23,6 @@ const (
 	sharesTopic       = coordinator.SharesTopic
 )
 
-// replicationFactorOf are the configuration keys with the replication factors of coordinators' topics.
-var replicationFactorOf = map[string]string{
-	offsetsTopic:      "offsets.topic.replication.factor",
-	transactionsTopic: "transaction.state.log.replication.factor",
-	sharesTopic:       "share.coordinator.state.topic.replication.factor",
-}
-
 // isInternal reports whether a topic is internal.
 func isInternal(name string) bool {
 	return name == offsetsTopic || name == transactionsTopic || name == sharesTopic
@@ -43,40 +36,6 @@ type topicAPIs struct {
 	settings
 	feed       Feed
 	controller *controllerClient
-}
-
-// newTopic returns the settings for a topic that is created automatically: the broker's defaults, or those of an internal
-// topic.
-func (s *settings) newTopic(image *metadata.Image, name string) wire.CreateTopicsRequestCreatableTopic {
-	t := wire.CreateTopicsRequestCreatableTopic{Name: name, NumPartitions: -1, ReplicationFactor: -1}
-	var configs [][2]string
-	switch name {
-	case offsetsTopic:
-		t.NumPartitions = int32(s.int("offsets.topic.num.partitions"))
-		configs = coordinator.OffsetsTopicConfig(int(s.int("offsets.topic.segment.bytes")))
-	case transactionsTopic:
-		t.NumPartitions = int32(s.int("transaction.state.log.num.partitions"))
-		configs = coordinator.TransactionsTopicConfig(int(s.int("transaction.state.log.segment.bytes")))
-		if min, set := s.static["transaction.state.log.min.isr"]; set {
-			configs = append(configs, [2]string{"min.insync.replicas", min})
-		}
-	case sharesTopic:
-		t.NumPartitions = int32(s.int("share.coordinator.state.topic.num.partitions"))
-		configs = coordinator.SharesTopicConfig(int(s.int("share.coordinator.state.topic.segment.bytes")))
-		if min, set := s.static["share.coordinator.state.topic.min.isr"]; set {
-			configs = append(configs, [2]string{"min.insync.replicas", min})
-		}
-	default:
-		return t
-	}
-	t.ReplicationFactor = int16(min(3, image.NumActive()))
-	if factor := replicationFactorOf[name]; s.static[factor] != "" {
-		t.ReplicationFactor = int16(s.int(factor))
-	}
-	for _, kv := range configs {
-		t.Configs = append(t.Configs, wire.CreateTopicsRequestCreatableTopicConfig{Name: kv[0], Value: &kv[1]})
-	}
-	return t
 }
 
 // createTopics creates topics.

@@ -6,11 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/klamm/klamm/internal/broker/group"
 	"github.com/klamm/klamm/internal/broker/machine"
-	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/broker/txn"
 	"github.com/klamm/klamm/internal/protocol/code"
@@ -24,9 +21,6 @@ import (
 type transactionAPIs struct {
 	*groupAPIs
 	producers *producerAPIs
-	replicas  *replica.Set
-	// send makes a request to another broker.
-	send func(ctx context.Context, node int32, q wire.Message) (wire.Message, error)
 }
 
 // Versions from which on a request comes from a client of the newer protocol of transactions (KIP-890).
@@ -60,7 +54,7 @@ func (api *transactionAPIs) initProducerID(ctx context.Context, c *rpc.Call, q *
 		a.ErrorCode = int16(code.TransactionalIdAuthorizationFailed)
 		return a
 	}
-	patiently(ctx, func() code.Error {
+	api.transactions.AfterMarkers(ctx, *q.TransactionalId, func() code.Error {
 		reply, err := api.withID(ctx, c, *q.TransactionalId, func(spare int64) txn.Decision { return txn.Init(q, spare) })
 		if err != nil {
 			a.ErrorCode = int16(code.Of(err))
@@ -85,7 +79,7 @@ func (api *transactionAPIs) addPartitionsToTxn(ctx context.Context, c *rpc.Call,
 		p := txn.Producer{TransactionalID: q.V3AndBelowTransactionalId, ID: q.V3AndBelowProducerId, Epoch: q.V3AndBelowProducerEpoch}
 		parts, errs := api.mayWrite(c, p, q.V3AndBelowTopics)
 		if errs == nil {
-			errs = api.add(ctx, p, txn.Classic, parts)
+			errs = api.transactions.Add(ctx, p, txn.Classic, parts)
 		}
 		a.ResultsByTopicV3AndBelow = topicResults(parts, errs, c.Header.Version, 2)
 		return a
@@ -103,7 +97,7 @@ func (api *transactionAPIs) addPartitionsToTxn(ctx context.Context, c *rpc.Call,
 		p, parts := txn.Producer{TransactionalID: t.TransactionalId, ID: t.ProducerId, Epoch: t.ProducerEpoch}, partitionsOf(t.Topics)
 		errs := api.unknown(parts)
 		if errs == nil {
-			errs = api.enlistHere(ctx, p, !t.VerifyOnly, parts)
+			errs = api.transactions.Enlist(ctx, p, !t.VerifyOnly, parts)
 		}
 		a.ResultsByTransaction = append(a.ResultsByTransaction, wire.AddPartitionsToTxnResponseAddPartitionsToTxnResult{
 			TransactionalId: t.TransactionalId, TopicResults: topicResults(parts, errs, c.Header.Version, 2)})
@@ -131,7 +125,7 @@ func (api *transactionAPIs) unknown(parts []txn.Partition) (errs []code.Error) {
 			continue
 		}
 		if errs == nil {
-			errs = allFail(len(parts), code.OperationNotAttempted)
+			errs = slices.Repeat([]code.Error{code.OperationNotAttempted}, len(parts))
 		}
 		errs[i] = code.UnknownTopicOrPartition
 	}
@@ -145,7 +139,7 @@ func (api *transactionAPIs) mayWrite(c *rpc.Call, p txn.Producer, topics []wire.
 	errs = api.unknown(parts)
 	failed := errs != nil
 	if !failed {
-		errs = allFail(len(parts), code.OperationNotAttempted)
+		errs = slices.Repeat([]code.Error{code.OperationNotAttempted}, len(parts))
 	}
 	for i := range parts {
 		switch {
@@ -177,92 +171,6 @@ func topicResults(parts []txn.Partition, errs []code.Error, version, since int16
 	return list
 }
 
-// add adds partitions to a transaction that this broker coordinates.
-func (api *transactionAPIs) add(ctx context.Context, p txn.Producer, version int16, parts []txn.Partition) []code.Error {
-	var err error
-	patiently(ctx, func() code.Error {
-		_, err = api.transactions.Call(ctx, p.TransactionalID, txn.Add(p, version, parts))
-		return code.Of(err)
-	})
-	return allFail(len(parts), err)
-}
-
-// patiently asks a coordinator again while the producer's last transaction still gets its markers. Waiting for them costs less than
-// an error: the client would ask again later, send its records in flight anew, and perhaps log a warning.
-func patiently(ctx context.Context, ask func() code.Error) {
-	until := time.Now().Add(markerPatience)
-	for wait := time.Millisecond; ask() == code.ConcurrentTransactions && time.Now().Add(wait).Before(until) && sleep(ctx, wait); {
-		wait = min(2*wait, 50*time.Millisecond)
-	}
-}
-
-// markerPatience is how long a broker waits for the markers of the last transaction before its client has to ask again.
-const markerPatience = time.Second
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-func allFail(n int, err error) []code.Error { return slices.Repeat([]code.Error{code.Of(err)}, n) }
-
-// enlist makes sure that a transaction has partitions, before they get its first records. Producers of the newer protocol rely
-// on the brokers to add them, and others have done so themselves. It asks the coordinator, wherever that is.
-func (api *transactionAPIs) enlist(ctx context.Context, p txn.Producer, newer bool, parts []txn.Partition) []code.Error {
-	t := api.feed.Image().Topic(transactionsTopic)
-	if t == nil {
-		return allFail(len(parts), code.InvalidProducerIdMapping)
-	}
-	leader := t.Partitions[int(api.transactions.PartitionFor(p.TransactionalID))%len(t.Partitions)].Leader
-	if leader == api.nodeID {
-		return api.enlistHere(ctx, p, newer, parts)
-	}
-	if leader < 0 {
-		return allFail(len(parts), code.CoordinatorNotAvailable)
-	}
-	ask := wire.AddPartitionsToTxnRequestAddPartitionsToTxnTransaction{TransactionalId: p.TransactionalID, ProducerId: p.ID, ProducerEpoch: p.Epoch, VerifyOnly: !newer}
-	for _, part := range parts {
-		ask.Topics = append(ask.Topics, wire.AddPartitionsToTxnRequestAddPartitionsToTxnTopic{Name: part.Topic, Partitions: []int32{part.Index}})
-	}
-	response, err := api.send(ctx, leader, &wire.AddPartitionsToTxnRequest{Transactions: []wire.AddPartitionsToTxnRequestAddPartitionsToTxnTransaction{ask}})
-	a, _ := response.(*wire.AddPartitionsToTxnResponse)
-	switch {
-	case err != nil || a == nil:
-		return allFail(len(parts), code.CoordinatorNotAvailable)
-	case a.ErrorCode != 0:
-		return allFail(len(parts), code.Error(a.ErrorCode))
-	}
-	errs := allFail(len(parts), code.CoordinatorNotAvailable)
-	for i := range a.ResultsByTransaction {
-		for _, t := range a.ResultsByTransaction[i].TopicResults {
-			for _, done := range t.ResultsByPartition {
-				if k := slices.Index(parts, txn.Partition{Topic: t.Name, Index: done.PartitionIndex}); k >= 0 {
-					errs[k] = code.Error(done.PartitionErrorCode)
-				}
-			}
-		}
-	}
-	return errs
-}
-
-// enlistHere is enlist for a transaction that this broker coordinates.
-func (api *transactionAPIs) enlistHere(ctx context.Context, p txn.Producer, newer bool, parts []txn.Partition) []code.Error {
-	if newer {
-		return api.add(ctx, p, txn.EpochPerTransaction, parts)
-	}
-	reply, err := api.transactions.Call(ctx, p.TransactionalID, txn.Verify(p, parts))
-	if err != nil {
-		return allFail(len(parts), err)
-	}
-	return reply.([]code.Error)
-}
-
 // addOffsetsToTxn adds a group's offsets to a transaction.
 func (api *transactionAPIs) addOffsetsToTxn(ctx context.Context, c *rpc.Call, q *wire.AddOffsetsToTxnRequest, _ *rpc.Reply) wire.Message {
 	a := &wire.AddOffsetsToTxnResponse{}
@@ -272,12 +180,12 @@ func (api *transactionAPIs) addOffsetsToTxn(ctx context.Context, c *rpc.Call, q 
 	case !api.allowed(c, auth.Read, auth.Group, q.GroupId):
 		a.ErrorCode = int16(code.GroupAuthorizationFailed)
 	default:
-		if _, err := api.coordinatorTopic(ctx, c, offsetsTopic); err != nil {
+		if _, err := api.router.Topic(ctx, offsetsTopic); err != nil {
 			a.ErrorCode = int16(code.Of(err))
 			return a
 		}
 		p := txn.Producer{TransactionalID: q.TransactionalId, ID: q.ProducerId, Epoch: q.ProducerEpoch}
-		a.ErrorCode = fenced(int16(api.add(ctx, p, txn.Classic, []txn.Partition{api.partitionOfGroup(q.GroupId)})[0]), c.Header.Version, 2)
+		a.ErrorCode = fenced(int16(api.transactions.Add(ctx, p, txn.Classic, []txn.Partition{api.partitionOfGroup(q.GroupId)})[0]), c.Header.Version, 2)
 	}
 	return a
 }
@@ -317,7 +225,7 @@ func (api *transactionAPIs) txnOffsetCommit(ctx context.Context, c *rpc.Call, q 
 	case len(ask.Topics) > 0:
 		since := time.Now()
 		newer := c.Header.Version >= newerTxnOffsetCommit
-		all = api.enlist(ctx, txn.Producer{TransactionalID: q.TransactionalId, ID: q.ProducerId, Epoch: q.ProducerEpoch}, newer, []txn.Partition{api.partitionOfGroup(q.GroupId)})[0]
+		all = api.router.Enlist(ctx, txn.Producer{TransactionalID: q.TransactionalId, ID: q.ProducerId, Epoch: q.ProducerEpoch}, newer, []txn.Partition{api.partitionOfGroup(q.GroupId)})[0]
 		switch {
 		case all == code.TransactionAbortable && c.Header.Version < 4:
 			all = code.InvalidTxnState
@@ -381,80 +289,7 @@ func (api *transactionAPIs) writeTxnMarkers(ctx context.Context, c *rpc.Call, q 
 	if !api.isNode(c) && !api.allowed(c, auth.Alter, auth.Cluster, auth.ClusterName) { // operators end hanging transactions (KIP-664)
 		refused = code.ClusterAuthorizationFailed
 	}
-	return api.writeMarkers(ctx, q, refused)
-}
-
-// markersAtOnce is how many markers of a request are written concurrently. Each waits for its replicas.
-const markersAtOnce = 256
-
-// markerTimeout is how long the markers of one request may take. The coordinator writes those that failed again.
-const markerTimeout = 30 * time.Second
-
-func (api *transactionAPIs) writeMarkers(ctx context.Context, q *wire.WriteTxnMarkersRequest, refused code.Error) *wire.WriteTxnMarkersResponse {
-	ctx, cancel := context.WithTimeout(ctx, markerTimeout)
-	defer cancel()
-	a := &wire.WriteTxnMarkersResponse{Markers: make([]wire.WriteTxnMarkersResponseWritableTxnMarkerResult, len(q.Markers))}
-	var some errgroup.Group
-	some.SetLimit(markersAtOnce)
-	for i := range q.Markers {
-		m := &q.Markers[i]
-		a.Markers[i].ProducerId = m.ProducerId
-		a.Markers[i].Topics = make([]wire.WriteTxnMarkersResponseWritableTxnMarkerTopicResult, len(m.Topics))
-		for k, t := range m.Topics {
-			result := &a.Markers[i].Topics[k]
-			result.Name = t.Name
-			result.Partitions = make([]wire.WriteTxnMarkersResponseWritableTxnMarkerPartitionResult, len(t.PartitionIndexes))
-			for j, index := range t.PartitionIndexes {
-				p := &result.Partitions[j]
-				p.PartitionIndex, p.ErrorCode = index, int16(refused)
-				if refused != code.None {
-					continue
-				}
-				write := func() error {
-					p.ErrorCode = int16(code.Of(api.writeMarker(ctx, m, t.Name, index)))
-					return nil
-				}
-				if len(q.Markers) == 1 && len(m.Topics) == 1 && len(t.PartitionIndexes) == 1 { // there is nothing to do at the same time
-					_ = write()
-				} else {
-					some.Go(write)
-				}
-			}
-		}
-	}
-	_ = some.Wait() // each partition has its own error in the response
-	return a
-}
-
-func (api *transactionAPIs) writeMarker(ctx context.Context, m *wire.WriteTxnMarkersRequestWritableTxnMarker, topic string, index int32) error {
-	newEpoch := int16(m.TransactionVersion) >= txn.EpochPerTransaction
-	if topic == offsetsTopic {
-		// The marker counts once the group's coordinator has applied it (KAFKA-17507).
-		_, err := api.groups.CallAt(ctx, index, group.EndTransaction(group.Marker{
-			Producer: machine.Producer{ID: m.ProducerId, Epoch: m.ProducerEpoch, Coordinator: m.CoordinatorEpoch}, Commit: m.TransactionResult, NewEpoch: newEpoch}))
-		return err
-	}
-	p, err := api.replicas.Partition(topic, index)
-	if err != nil {
-		return err
-	}
-	return p.EndTransaction(ctx, replica.Marker{ProducerID: m.ProducerId, Epoch: m.ProducerEpoch, Commit: m.TransactionResult, Coordinator: m.CoordinatorEpoch, NewEpoch: newEpoch})
-}
-
-// AbortHanging ends an open transaction in one partition that no coordinator knows, unless it has got more records since it was
-// found.
-func (b *Broker) AbortHanging(ctx context.Context, t replica.OpenTransaction, found time.Time) error {
-	api := b.transactions
-	epoch := max(t.Coordinator, 0)
-	if t.Topic == offsetsTopic {
-		_, err := api.groups.CallAt(ctx, t.Index, group.EndTransaction(group.Marker{Producer: machine.Producer{ID: t.Producer, Epoch: t.Epoch, Coordinator: epoch}, Found: found}))
-		return err
-	}
-	p, err := api.replicas.Partition(t.Topic, t.Index)
-	if err != nil {
-		return err
-	}
-	return p.EndTransaction(ctx, replica.Marker{ProducerID: t.Producer, Epoch: t.Epoch, Coordinator: epoch, Idle: t.Idle})
+	return api.router.WriteMarkers(ctx, q, refused)
 }
 
 // describeTransactions describes transactional ids (KIP-664).
@@ -585,7 +420,7 @@ func (api *transactionAPIs) enlistSlots(ctx context.Context, s *scratch, calls [
 		for i, k := range e.slots {
 			parts[i] = txn.Partition{Topic: s.slots[k].partition.Topic(), Index: s.slots[k].partition.Index()}
 		}
-		for i, err := range api.enlist(ctx, e.producer, e.newer, parts) {
+		for i, err := range api.router.Enlist(ctx, e.producer, e.newer, parts) {
 			if err != code.None {
 				s.slots[e.slots[i]].err = notEnlisted(err, calls[s.slots[e.slots[i]].call].Header.Version)
 			}

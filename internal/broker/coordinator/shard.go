@@ -514,6 +514,10 @@ func (s *shard[M]) apply(out machine.Output, now time.Time) {
 			c = s.callers[r.To]
 			delete(s.callers, r.To)
 		}
+		if r.Immediate {
+			c.answer(r.Body)
+			continue
+		}
 		s.replies = append(s.replies, reply{end: unwritten, at: now, c: c, body: r.Body})
 	}
 	for _, r := range out.Sends {

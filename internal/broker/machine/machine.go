@@ -121,6 +121,8 @@ type Reply struct {
 	// Body is the response: a pointer to a message of package wire, or whatever the
 	// decision's constructor documents.
 	Body any
+	// Immediate sends the reply without waiting for replication. It must say nothing about the durable state.
+	Immediate bool
 }
 
 // Send is a request to a broker, possibly this one.

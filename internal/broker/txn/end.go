@@ -3,6 +3,7 @@ package txn
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/machine"
@@ -209,6 +210,7 @@ func (r *run) marked(t *transaction, response wire.Message, err error) {
 func (r *run) again(t *transaction) {
 	r.m.deadlines.Set(&t.retry, r.env.Now.Add(min(firstRetry<<min(t.failures, 10), lastRetry)))
 	t.failures++
+	r.wake(t) // or those who have given up would be kept for as long as a partition is offline
 }
 
 // complete ends a transaction whose markers are all written.
@@ -223,4 +225,30 @@ func (r *run) complete(t *transaction, e *entry) {
 	}
 	t.unmarked = nil
 	r.store(t, &done)
+	r.wake(t)
+}
+
+// AwaitMarkers returns a decision that replies true when the transaction that is ending has all its markers, or when an attempt to write
+// them has failed. If no transaction of the id is ending, it replies at once. The reply is only a reason to ask again.
+func AwaitMarkers(id string) Decision {
+	id = strings.Clone(id)
+	return read(func(r *run) {
+		if t := r.m.txns[id]; t != nil && t.state.preparing() {
+			t.waiting = append(t.waiting, r.env.Ticket)
+			return
+		}
+		r.notify(r.env.Ticket)
+	})
+}
+
+// wake replies to the callers of AwaitMarkers.
+func (r *run) wake(t *transaction) {
+	for _, ticket := range t.waiting {
+		r.notify(ticket)
+	}
+	t.waiting = nil
+}
+
+func (r *run) notify(to machine.Ticket) {
+	r.out.Replies = append(r.out.Replies, machine.Reply{To: to, Body: true, Immediate: true})
 }

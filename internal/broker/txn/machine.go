@@ -108,7 +108,8 @@ type transaction struct {
 	// unmarked are the partitions that have no marker yet, and asked how many requests for markers are under way.
 	unmarked map[Partition]bool
 	asked    int
-	failures int // to write markers, in a row
+	failures int              // to write markers, in a row
+	waiting  []machine.Ticket // callers of AwaitMarkers
 	due      machine.Deadline[timer]
 	retry    machine.Deadline[timer]
 }

@@ -1,0 +1,130 @@
+package coordinator
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/klamm/klamm/internal/broker/sharestate"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+// ServeShareState answers a request about the state of share groups for the partitions whose state this broker keeps. Unless refused
+// is code.None, it does nothing, and each partition gets that error.
+func (r *Router) ServeShareState(ctx context.Context, q wire.Message, refused code.Error) wire.Message {
+	parts, response := r.splitShareRequest(q)
+	all := make([]int, len(parts))
+	for i := range parts {
+		all[i], parts[i].result.Err = i, refused
+	}
+	if refused == code.None {
+		r.decideShares(ctx, parts, all)
+	}
+	for i := range parts {
+		parts[i].answer(parts[i].result)
+	}
+	return response
+}
+
+// decideShares makes the decisions on some parts of a request, which this broker coordinates.
+func (r *Router) decideShares(ctx context.Context, parts []aboutShare, some []int) {
+	var group errgroup.Group
+	group.SetLimit(64)
+	for _, i := range some {
+		group.Go(func() error {
+			parts[i].result = r.shares.Decide(ctx, parts[i].key, parts[i].decision)
+			return nil
+		})
+	}
+	_ = group.Wait() // each part has its own error
+}
+
+// How long to wait between two attempts to reach a coordinator that is moving or loading, and for how long to try.
+const (
+	firstShareRetry = 10 * time.Millisecond
+	lastShareRetry  = time.Second
+	shareStateLimit = 30 * time.Second
+)
+
+// ShareState makes one of the five requests about the state of share groups to the brokers that keep it, and returns the response, which has an
+// error for each partition. It creates the topic of the state if necessary, and tries again while a coordinator is moving.
+// That is safe, as all these requests can be repeated.
+func (r *Router) ShareState(ctx context.Context, q wire.Message) wire.Message {
+	ctx, cancel := context.WithTimeout(ctx, shareStateLimit)
+	defer cancel()
+	parts, response := r.splitShareRequest(q)
+	left := make([]int, len(parts))
+	for i := range left {
+		left[i] = i
+	}
+	for wait := firstShareRetry; len(left) > 0; wait = min(2*wait, lastShareRetry) {
+		r.askCoordinators(ctx, q, parts, left)
+		left = slices.DeleteFunc(left, func(i int) bool {
+			switch code.Of(parts[i].result.Err) {
+			case code.NotCoordinator, code.CoordinatorNotAvailable, code.CoordinatorLoadInProgress:
+				return false
+			}
+			return true
+		})
+		if len(left) == 0 || !sleep(ctx, wait) {
+			break
+		}
+	}
+	for i := range parts {
+		parts[i].answer(parts[i].result)
+	}
+	return response
+}
+
+// askCoordinators asks the coordinators of some parts of q. Each gets the whole request: it answers for its own partitions.
+func (r *Router) askCoordinators(ctx context.Context, q wire.Message, parts []aboutShare, some []int) {
+	topic, err := r.Topic(ctx, SharesTopic)
+	if err != nil {
+		for _, i := range some {
+			parts[i].result = sharestate.Result{Err: err}
+		}
+		return
+	}
+	at := make(map[int32][]int) // by broker
+	for _, i := range some {
+		leader := topic.Partitions[int(r.shares.PartitionFor(parts[i].key.String()))%len(topic.Partitions)].Leader
+		at[leader] = append(at[leader], i)
+	}
+	var group errgroup.Group
+	for leader, list := range at {
+		group.Go(func() error {
+			if leader == r.cfg.NodeID {
+				r.decideShares(ctx, parts, list)
+				return nil
+			}
+			var results []sharestate.Result
+			if leader >= 0 {
+				if response, err := r.cfg.Call(ctx, leader, q); err == nil {
+					results = shareResults(response)
+				}
+			}
+			for _, i := range list {
+				if parts[i].result.Err = code.CoordinatorNotAvailable; i < len(results) {
+					parts[i].result = results[i]
+				}
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // each part has its own error
+}
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
