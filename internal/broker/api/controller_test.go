@@ -53,13 +53,7 @@ func newCluster(t *testing.T, topics map[string]int) (*cluster, *domains) {
 
 func (f *cluster) apis() *domains {
 	f.Registerer, f.Replicas = prometheus.NewRegistry(), new(replica.Set)
-	f.Router = coordinator.NewRouter(coordinator.RouterConfig{
-		NodeID: f.NodeID, Replicas: f.Replicas, Image: f.Image, Call: f.Send, Keys: f.Keys, Static: f.Static, Logger: f.Logger,
-		Ask: func(ctx context.Context, q wire.Message) (wire.Message, error) {
-			return (&controllerClient{Controller: f, feed: f, nodeID: f.NodeID}).ask(ctx, nil, q)
-		},
-	})
-	f.Router.Connect(f.Groups, f.Transactions, f.Shares)
+	f.route()
 	return newDomains(&f.Deps, nil, newErrorCounts(f.Registerer))
 }
 
@@ -206,4 +200,15 @@ func TestWhichBrokerClientsTakeForTheController(t *testing.T) {
 			t.Errorf("of brokers %v, %d is the controller, want %d", c.brokers, got, c.want)
 		}
 	}
+}
+
+// route gives the broker a router for its present coordinators.
+func (f *cluster) route() {
+	f.Router = coordinator.NewRouter(coordinator.RouterConfig{
+		NodeID: f.NodeID, Replicas: f.Replicas, Image: f.Image, Call: f.Send, Keys: f.Keys, Static: f.Static, Logger: f.Logger,
+		Ask: func(ctx context.Context, q wire.Message) (wire.Message, error) {
+			return (&controllerClient{Controller: f, feed: f, nodeID: f.NodeID}).ask(ctx, nil, q)
+		},
+	})
+	f.Router.Connect(f.Groups, f.Transactions, f.Shares)
 }

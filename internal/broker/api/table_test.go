@@ -225,6 +225,7 @@ func TestTheTableNamesEveryCheckThatHandlersMake(t *testing.T) {
 	}
 	c.Registerer = prometheus.NewRegistry()
 	errors := newErrorCounts(c.Registerer)
+	c.route()
 	for _, row := range newDomains(&c.Deps, b.Broker, errors).rows(errors) {
 		asked.made = map[access]bool{}
 		n := 0
