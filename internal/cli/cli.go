@@ -34,6 +34,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/topic"
 	"github.com/klamm/klamm/internal/cli/txn"
 	"github.com/klamm/klamm/internal/cli/user"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // Process runs Main for a process. An interrupt or SIGTERM ends the command gracefully, a second one ends the process
@@ -70,10 +71,10 @@ func Run(ctx context.Context, a *app.App, args []string) int {
 	if err == nil {
 		return app.ExitOK
 	}
-	f := app.Explain(err)
+	f := failure.From(err)
 	a.Diagnose(ctx, f)
-	f.Print(a.Err)
-	return f.Exit
+	app.PrintFailure(f, a.Err)
+	return app.ExitCode(err)
 }
 
 // Groups of commands that the help lists by name only.

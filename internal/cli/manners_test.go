@@ -13,6 +13,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // leaves calls f with every command without subcommands, and with its path without klamm. It skips Kafka's own tools,
@@ -163,8 +164,8 @@ func TestErrorCodesAreOnTheirPage(t *testing.T) {
 	for _, m := range regexp.MustCompile(`(?m)^\| (K\d+) \|`).FindAllStringSubmatch(string(page), -1) {
 		listed = append(listed, m[1])
 	}
-	if !slices.Equal(listed, app.Codes()) {
-		t.Errorf("docs/errors.md lists %v, and the codes are %v", listed, app.Codes())
+	if !slices.Equal(listed, failure.Codes()) {
+		t.Errorf("docs/errors.md lists %v, and the codes are %v", listed, failure.Codes())
 	}
 	for exit := range 8 {
 		if !strings.Contains(string(page), "\n| "+string(rune('0'+exit))+" | ") {

@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // shells are the shells that completion supports.
@@ -71,20 +73,20 @@ func man(a *app.App) *cobra.Command {
 		}
 		visit(c.Root())
 		if *dry {
-			a.Say("would write %s to %s", app.CountText(pages, "page"), *dir)
+			a.Say("would write %s to %s", humanize.Count(pages, "page"), *dir)
 			return nil
 		}
 		if err := os.MkdirAll(*dir, 0o755); err != nil {
-			return app.Input(err, "could not create %s", *dir)
+			return failure.Input(err, "could not create %s", *dir)
 		}
 		// The date of the release, so that the same binary always writes the same pages.
 		released := time.Date(2026, 11, 21, 0, 0, 0, 0, time.UTC)
 		root := c.Root()
 		root.DisableAutoGenTag = true
 		if err := doc.GenManTree(root, &doc.GenManHeader{Title: "KLAMM", Section: "1", Date: &released, Source: "klamm " + app.Version, Manual: "Klamm"}, *dir); err != nil {
-			return app.Input(err, "could not write the pages to %s", *dir)
+			return failure.Input(err, "could not write the pages to %s", *dir)
 		}
-		a.Say("wrote %s to %s", app.CountText(pages, "page"), *dir)
+		a.Say("wrote %s to %s", humanize.Count(pages, "page"), *dir)
 		return nil
 	}
 	return c

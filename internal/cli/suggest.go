@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // flagError returns the failure for an invalid flag, and suggests the most similar one.
@@ -75,7 +76,7 @@ func nearestFlag(c *cobra.Command, err error) string {
 	if own := map[string]string{"from-beginning": "-o start", "max-messages": "-n", "topic": "TOPIC, without a flag"}[missing.GetSpecifiedName()]; own != "" && c.Flags().Lookup("offset") != nil {
 		return own // flags of kafka-console-consumer
 	}
-	near := app.Nearest(missing.GetSpecifiedName(), names)
+	near := failure.Nearest(missing.GetSpecifiedName(), names)
 	if near == "" {
 		return ""
 	}

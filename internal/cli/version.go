@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // versionInfo is the output of klamm version.
@@ -43,7 +44,7 @@ func version(a *app.App) *cobra.Command {
 				{Name: "version"}, {Name: "commit"}, {Name: "go"}, {Name: "os"}, {Name: "arch"}, {Name: "kafka"},
 			},
 		}, func(w io.Writer, v versionInfo) {
-			fmt.Fprintf(w, "klamm %s  %s/%s  %s  commit %s\nspeaks %s\n", v.Version, v.OS, v.Arch, v.Go, app.OrDash(v.Commit), v.Kafka)
+			fmt.Fprintf(w, "klamm %s  %s/%s  %s  commit %s\nspeaks %s\n", v.Version, v.OS, v.Arch, v.Go, humanize.OrDash(v.Commit), v.Kafka)
 		})
 	}
 	return c

@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -114,7 +114,7 @@ func list(a *app.App) *cobra.Command {
 			}
 			f.ResourceType, f.ResourceName, f.ResourcePatternType = Exactly(e).ResourceType, &e.ResourceName, matching
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, _ *kadm.Client) error {
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			found, err := Find(ctx, cl, f)
 			if err != nil {
 				return failed(err, "could not list the ACLs")
@@ -141,7 +141,7 @@ func failed(err error, format string, args ...any) error {
 	if r, ok := errors.AsType[*Refusal](err); ok {
 		message = r.Message
 	}
-	return app.Refusal(err, message, format, args...)
+	return failure.Refusal(err, message, format, args...)
 }
 
 const grammar = `A principal is a user's name; write Group:ops for another type, and '*' for everybody.
@@ -174,7 +174,7 @@ func grant(a *app.App) *cobra.Command {
 		if !isAddress(*host) {
 			return app.Usage(c, "--from %s: write an IP address or a range, such as 10.1.0.0/16; brokers do not look up names", *host)
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, _ *kadm.Client) error {
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			if !*dryRun {
 				if err := Create(ctx, cl, entries); err != nil {
 					return failed(err, "could not create the ACLs")
@@ -272,7 +272,7 @@ func revoke(a *app.App) *cobra.Command {
 				filters = append(filters, Exactly(e))
 			}
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, _ *kadm.Client) error {
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			var found []acl.Entry
 			for _, f := range filters {
 				more, err := Find(ctx, cl, f)
@@ -282,7 +282,7 @@ func revoke(a *app.App) *cobra.Command {
 				found = append(found, more...)
 			}
 			if len(found) == 0 {
-				return app.NotFound("ACL of", principal(args[0]), "klamm acl list "+args[0])
+				return failure.NotFound("ACL of", principal(args[0]), "klamm acl list "+args[0])
 			}
 			if !*dryRun {
 				if err := Delete(ctx, cl, filters...); err != nil {
@@ -306,13 +306,13 @@ type answer struct {
 }
 
 // judge decides on what the arguments name as the brokers do.
-func judge(ctx context.Context, cl *kgo.Client, adm *kadm.Client, e acl.Entry, from netip.Addr) (answer, error) {
+func judge(ctx context.Context, cl *client.Client, e acl.Entry, from netip.Addr) (answer, error) {
 	entries, err := Find(ctx, cl, Any())
 	if err != nil {
 		return answer{}, failed(err, "could not list the ACLs")
 	}
 	kind, name, _ := strings.Cut(e.Principal, ":")
-	v := acl.Explain(acl.Pointers(entries), settings(ctx, adm), acl.Action{Principal: auth.Principal{Type: kind, Name: name}, From: from,
+	v := acl.Explain(acl.Pointers(entries), settings(ctx, cl), acl.Action{Principal: auth.Principal{Type: kind, Name: name}, From: from,
 		Operation: auth.Operation(e.Operation), Resource: auth.ResourceType(e.ResourceType), Name: e.ResourceName})
 	a := answer{Principal: e.Principal, Operation: auth.Operation(e.Operation).String(), Resource: resourceText(e), Allowed: v.Allowed}
 	switch v.Reason {
@@ -332,12 +332,12 @@ func judge(ctx context.Context, cl *kgo.Client, adm *kadm.Client, e acl.Entry, f
 }
 
 // settings returns what the brokers' configuration says about permissions. Apache Kafka does not tell.
-func settings(ctx context.Context, adm *kadm.Client) (o acl.Options) {
-	brokers, err := adm.ListBrokers(ctx)
+func settings(ctx context.Context, cl *client.Client) (o acl.Options) {
+	brokers, err := cl.Admin.ListBrokers(ctx)
 	if err != nil || len(brokers) == 0 {
 		return o
 	}
-	configs, err := adm.DescribeBrokerConfigs(ctx, brokers[0].NodeID)
+	configs, err := cl.Admin.DescribeBrokerConfigs(ctx, brokers[0].NodeID)
 	if err != nil || len(configs) == 0 {
 		return o
 	}
@@ -408,8 +408,8 @@ func asking(a *app.App, c *cobra.Command, page func(io.Writer, answer), denied i
 		if err != nil {
 			return err
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			is, err := judge(ctx, cl, adm, e, from)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			is, err := judge(ctx, cl, e, from)
 			if err != nil {
 				return err
 			}

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/security/acl"
 )
 
@@ -33,7 +33,7 @@ func Exactly(e acl.Entry) Filter {
 }
 
 // Find returns the entries that a filter finds, sorted by resource.
-func Find(ctx context.Context, cl *kgo.Client, f Filter) (found []acl.Entry, err error) {
+func Find(ctx context.Context, cl *client.Client, f Filter) (found []acl.Entry, err error) {
 	q := kmsg.NewPtrDescribeACLsRequest()
 	q.ResourceType, q.ResourceName, q.ResourcePatternType, q.Principal, q.Host, q.Operation, q.PermissionType = f.ResourceType, f.ResourceName, f.ResourcePatternType, f.Principal, f.Host, f.Operation, f.PermissionType
 	a, err := q.RequestWith(ctx, cl)
@@ -53,7 +53,7 @@ func Find(ctx context.Context, cl *kgo.Client, f Filter) (found []acl.Entry, err
 }
 
 // Create creates entries. Those that exist already are no error.
-func Create(ctx context.Context, cl *kgo.Client, entries []acl.Entry) error {
+func Create(ctx context.Context, cl *client.Client, entries []acl.Entry) error {
 	q := kmsg.NewPtrCreateACLsRequest()
 	for _, e := range entries {
 		c := kmsg.NewCreateACLsRequestCreation()
@@ -74,7 +74,7 @@ func Create(ctx context.Context, cl *kgo.Client, entries []acl.Entry) error {
 }
 
 // Delete deletes the entries that any of the filters finds.
-func Delete(ctx context.Context, cl *kgo.Client, filters ...Filter) error {
+func Delete(ctx context.Context, cl *client.Client, filters ...Filter) error {
 	q := kmsg.NewPtrDeleteACLsRequest()
 	q.Filters = filters
 	a, err := q.RequestWith(ctx, cl)

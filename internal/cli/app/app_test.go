@@ -14,6 +14,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // fruit is something to print.
@@ -103,7 +106,7 @@ func TestCSVIsForProgramsAsJSONIs(t *testing.T) {
 	l := List[disk]{
 		Items: []disk{{"a,b", &n, 604800000, true}, {"", nil, -1, false}},
 		Columns: []Column[disk]{
-			{Name: "dir", Text: func(d disk) string { return OrDash(d.Dir) }},
+			{Name: "dir", Text: func(d disk) string { return humanize.OrDash(d.Dir) }},
 			{Name: "bytes", Text: func(d disk) string { return "7.7 kB" }},
 			{Name: "kept", JSON: "kept_ms", Text: func(d disk) string { return "7 d" }},
 			{Name: "full", Text: func(d disk) string { return "yes" }},
@@ -127,7 +130,7 @@ func TestATableDoesNotSteerTheTerminal(t *testing.T) {
 
 func TestAFailureDoesNotSteerTheTerminal(t *testing.T) {
 	var b bytes.Buffer
-	(&Failure{Code: "K1", What: "group a\x1b[2Jb not found", Why: "one\nt\x07wo", Try: "x\x1b"}).Print(&b)
+	PrintFailure((&failure.Error{Code: "K1", What: "group a\x1b[2Jb not found", Why: "one\nt\x07wo", Try: "x\x1b"}), &b)
 	if b.String() != "error K1: group a\ufffd[2Jb not found\n  why: one\n       t\ufffdwo\n  try: x\ufffd\n" {
 		t.Errorf("%q", b.String())
 	}
@@ -160,7 +163,7 @@ func TestOneThingAskedForIsOneThingInJSONAndNoListOfOne(t *testing.T) {
 
 func TestATemplateThatNamesWhatIsNotThereSaysWhereTheNamesAre(t *testing.T) {
 	err := PrintList(&App{Out: io.Discard}, &Form{text: "template={{.nmae}}"}, fruits())
-	if f := Explain(err); f.Exit != ExitUsage || !strings.Contains(f.Try, "-o schema") {
+	if f := failure.From(err); ExitCode(f) != ExitUsage || !strings.Contains(f.Try, "-o schema") {
 		t.Errorf("%+v", f)
 	}
 }
@@ -194,7 +197,7 @@ func TestHarmNeedsAYesItsNameOrAPerson(t *testing.T) {
 			t.Fatal(err)
 		}
 		err := h.Ask(a, "orders", "delete it")
-		if (err == nil) != c.accepted || err != nil && Explain(err).Exit != ExitRefused {
+		if (err == nil) != c.accepted || err != nil && ExitCode(err) != ExitRefused {
 			t.Errorf("%s: %v", c.name, err)
 		}
 		if !Changes(cmd) {
@@ -209,95 +212,33 @@ func TestErrorsAreExplainedByTheirKind(t *testing.T) {
 		exit int
 		code string
 	}{
-		{kerr.UnknownTopicOrPartition, ExitNotFound, CodeNotFound},
-		{kerr.GroupIDNotFound, ExitNotFound, CodeNotFound},
-		{kerr.InvalidConfig, ExitFailed, CodeBroker},
-		{kerr.RequestTimedOut, ExitTimeout, CodeTimeout},
-		{kerr.TopicAuthorizationFailed, ExitFailed, CodeAuth},
-		{kerr.UnsupportedVersion, ExitFailed, CodeNotHere},
-		{context.DeadlineExceeded, ExitTimeout, CodeTimeout},
-		{&net.OpError{Op: "dial", Err: &net.DNSError{Err: "i/o timeout", IsTimeout: true}}, ExitTimeout, CodeTimeout},
-		{&net.OpError{Op: "dial", Err: io.ErrUnexpectedEOF}, ExitFailed, CodeUnreachable},
-		{&Failure{Exit: 6, Code: "K1"}, 6, "K1"},
-		{io.ErrUnexpectedEOF, ExitFailed, CodeInput},
+		{kerr.UnknownTopicOrPartition, ExitNotFound, failure.CodeNotFound},
+		{kerr.GroupIDNotFound, ExitNotFound, failure.CodeNotFound},
+		{kerr.InvalidConfig, ExitFailed, failure.CodeBroker},
+		{kerr.RequestTimedOut, ExitTimeout, failure.CodeTimeout},
+		{kerr.TopicAuthorizationFailed, ExitFailed, failure.CodeAuth},
+		{kerr.UnsupportedVersion, ExitFailed, failure.CodeNotHere},
+		{context.DeadlineExceeded, ExitTimeout, failure.CodeTimeout},
+		{&net.OpError{Op: "dial", Err: &net.DNSError{Err: "i/o timeout", IsTimeout: true}}, ExitTimeout, failure.CodeTimeout},
+		{&net.OpError{Op: "dial", Err: io.ErrUnexpectedEOF}, ExitFailed, failure.CodeUnreachable},
+		{&failure.Error{Class: failure.CodeUnhealthy, Code: "K1"}, 6, "K1"},
+		{io.ErrUnexpectedEOF, ExitFailed, failure.CodeInput},
 	} {
-		if f := Explain(c.err); f.Exit != c.exit || f.Code != c.code {
-			t.Errorf("%v: %d %s", c.err, f.Exit, f.Code)
+		if f := failure.From(c.err); ExitCode(f) != c.exit || f.Code != c.code {
+			t.Errorf("%v: %d %s", c.err, ExitCode(f), f.Code)
 		}
 	}
-	f := Refusal(kerr.InvalidConfig, "retention.ms must be a number", "topic %s could not be created", "x")
+	f := failure.Refusal(kerr.InvalidConfig, "retention.ms must be a number", "topic %s could not be created", "x")
 	if f.What != "topic x could not be created" || f.Why != "INVALID_CONFIG: retention.ms must be a number" {
 		t.Errorf("%+v", f)
 	}
 	var b bytes.Buffer
-	some := []*Failure{{Exit: 3, Code: "K1003", What: "no a"}, {Exit: 3, Code: "K1003", What: "no b"}}
-	if f := Explain(Partly(&App{Err: &b}, 1, some)); f.Exit != ExitPartly || !strings.Contains(b.String(), "no b") {
+	some := []*failure.Error{{Code: "K1003", What: "no a"}, {Code: "K1003", What: "no b"}}
+	if f := failure.From(Partly(&App{Err: &b}, 1, some)); ExitCode(f) != ExitPartly || !strings.Contains(b.String(), "no b") {
 		t.Errorf("%+v, %s", f, b.String())
 	}
-	if f := Explain(Partly(&App{Err: io.Discard}, 0, some)); f.Exit != ExitNotFound {
+	if f := failure.From(Partly(&App{Err: io.Discard}, 0, some)); ExitCode(f) != ExitNotFound {
 		t.Errorf("%+v", f)
-	}
-}
-
-func TestSizesAndDurationsAreReadAndSaidAsPeopleDo(t *testing.T) {
-	for n, want := range map[int64]string{0: "0 B", 999: "999 B", 1000: "1.0 kB", 9999: "10 kB", 1_234_567: "1.2 MB", 999_999_999: "1.0 GB", 61_000_000_000: "61 GB"} {
-		if got := BytesText(n); got != want {
-			t.Errorf("%d: %s, want %s", n, got, want)
-		}
-	}
-	for d, want := range map[time.Duration]string{
-		0: "0 ms", 40 * time.Millisecond: "40 ms", 1500 * time.Millisecond: "1.5 s", 59 * time.Second: "59 s", 61 * time.Second: "1 min 1 s", time.Hour: "1 h",
-		25*time.Hour + 30*time.Minute: "25 h 30 min", 50 * time.Hour: "2 d 2 h", -time.Second: "-1 s",
-	} {
-		if got := DurationText(d); got != want {
-			t.Errorf("%s: %s, want %s", d, got, want)
-		}
-	}
-	for s, want := range map[string]time.Duration{"500ms": 500 * time.Millisecond, "90s": 90 * time.Second, "36h": 36 * time.Hour, "10d": 240 * time.Hour, "1d12h": 36 * time.Hour, "1.5h": 90 * time.Minute, "2w": 336 * time.Hour} {
-		if got, err := ParseDuration(s); err != nil || got != want {
-			t.Errorf("%s: %s, %v", s, got, err)
-		}
-	}
-	for _, bad := range []string{"", "5", "h", "-1h", "1x", "1h 2m", "999999999w", "1..5h"} {
-		if d, err := ParseDuration(bad); err == nil {
-			t.Errorf("%q is %s", bad, d)
-		}
-	}
-	for s, want := range map[string]int64{"512": 512, "64kB": 64000, "64k": 64000, "500MB": 500e6, "1GiB": 1 << 30, "1.5Ki": 1536, "2 MiB": 2 << 20, "1b": 1} {
-		if got, err := ParseSize(s); err != nil || got != want {
-			t.Errorf("%s: %d, %v", s, got, err)
-		}
-	}
-	for _, bad := range []string{"", "x", "1XB", "-1", "1kk", "9999999999P"} {
-		if n, err := ParseSize(bad); err == nil {
-			t.Errorf("%q is %d", bad, n)
-		}
-	}
-}
-
-func TestTimesAreReadInTheZoneOfNow(t *testing.T) {
-	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.FixedZone("", 3600))
-	for s, want := range map[string]string{
-		"-1h": "2026-03-01T10:00:00Z", "-7d": "2026-02-22T11:00:00Z", "now": "2026-03-01T11:00:00Z", "2026-01-01": "2025-12-31T23:00:00Z",
-		"2026-01-01T00:00:01Z": "2026-01-01T00:00:01Z", "1767225600000": "2026-01-01T00:00:00Z", "2026-01-01 10:00:00": "2026-01-01T09:00:00Z",
-	} {
-		if got, err := ParseTime(s, now); err != nil || got.UTC().Format(time.RFC3339) != want {
-			t.Errorf("%s: %s, %v", s, got, err)
-		}
-	}
-	for _, bad := range []string{"", "soon", "2026-13-01", "--1h", "-"} {
-		if _, err := ParseTime(bad, now); err == nil {
-			t.Errorf("%q was accepted", bad)
-		}
-	}
-}
-
-func TestTheNearestNameIsOneThatWasProbablyMeant(t *testing.T) {
-	words := []string{"orders", "payments", "audit-log", "brokers"}
-	for name, want := range map[string]string{"order": "orders", "ordres": "orders", "payment": "payments", "aud": "audit-log", "brokrs": "brokers", "xyz": "", "zzzzzz": ""} {
-		if got := Nearest(name, words); got != want {
-			t.Errorf("%s: %q, want %q", name, got, want)
-		}
 	}
 }
 
@@ -342,7 +283,7 @@ func TestWaitingEndsWhenItIsDoneOrWithExitCode5(t *testing.T) {
 		if err := a.Wait(t.Context(), "x", func(context.Context) (bool, error) { asked++; return asked == 3, nil }); err != nil {
 			t.Error(err)
 		}
-		if f := Explain(a.Wait(t.Context(), "moving", func(context.Context) (bool, error) { return false, nil })); f.Exit != ExitTimeout || !strings.Contains(f.What, "moving") {
+		if f := failure.From(a.Wait(t.Context(), "moving", func(context.Context) (bool, error) { return false, nil })); ExitCode(f) != ExitTimeout || !strings.Contains(f.What, "moving") {
 			t.Errorf("%+v", f)
 		}
 	})

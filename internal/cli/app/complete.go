@@ -2,17 +2,16 @@ package app
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // completeWithin is how long completion may take without --timeout.
@@ -22,12 +21,7 @@ const completeWithin = 2 * time.Second
 type Completion = func(c *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective)
 
 // Complete returns a Completion that asks the cluster. Errors give no words.
-func (a *App) Complete(ask func(ctx context.Context, adm *kadm.Client) []string) Completion {
-	return a.CompleteWith(func(ctx context.Context, _ *kgo.Client, adm *kadm.Client) []string { return ask(ctx, adm) })
-}
-
-// CompleteWith is Complete for requests that an administrative client cannot make.
-func (a *App) CompleteWith(ask func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) []string) Completion {
+func (a *App) Complete(ask func(ctx context.Context, cl *client.Client) []string) Completion {
 	return func(c *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
 		within := completeWithin
 		if a.TimeoutSet() {
@@ -41,7 +35,7 @@ func (a *App) CompleteWith(ask func(ctx context.Context, cl *kgo.Client, adm *ka
 		}
 		defer cl.Close()
 		var words []string
-		for _, w := range ask(ctx, cl, a.AdminOf(cl)) {
+		for _, w := range ask(ctx, cl) {
 			if strings.HasPrefix(w, begun) && !slices.Contains(args, w) {
 				words = append(words, w)
 			}
@@ -51,15 +45,15 @@ func (a *App) CompleteWith(ask func(ctx context.Context, cl *kgo.Client, adm *ka
 }
 
 // CompleteTopics completes topic names.
-func (a *App) CompleteTopics() Completion { return a.Complete(topicNames) }
+func (a *App) CompleteTopics() Completion { return a.Complete(client.AllTopics) }
 
 // CompleteGroups completes group names.
 func (a *App) CompleteGroups() Completion { return a.Complete(groupNames) }
 
 // CompleteTransactions completes transactional ids.
 func (a *App) CompleteTransactions() Completion {
-	return a.Complete(func(ctx context.Context, adm *kadm.Client) []string {
-		listed, _ := adm.ListTransactions(ctx, nil, nil) // what is missing is not completed
+	return a.Complete(func(ctx context.Context, cl *client.Client) []string {
+		listed, _ := cl.Admin.ListTransactions(ctx, nil, nil) // what is missing is not completed
 		return listed.TransactionalIDs()
 	})
 }
@@ -80,8 +74,8 @@ func CompleteThen(first, rest Completion) Completion {
 // CompleteTopicConfigs completes key=value with the configuration keys and current values that the cluster reports for
 // a topic, or only the keys.
 func (a *App) CompleteTopicConfigs(keysOnly bool) Completion {
-	return a.Complete(func(ctx context.Context, adm *kadm.Client) (words []string) {
-		for _, c := range topicConfigs(ctx, adm) {
+	return a.Complete(func(ctx context.Context, cl *client.Client) (words []string) {
+		for _, c := range topicConfigs(ctx, cl) {
 			if keysOnly {
 				words = append(words, c.Key)
 			} else {
@@ -94,12 +88,12 @@ func (a *App) CompleteTopicConfigs(keysOnly bool) Completion {
 
 // CompleteBrokerConfigs completes the configuration keys of brokers.
 func (a *App) CompleteBrokerConfigs() Completion {
-	return a.Complete(func(ctx context.Context, adm *kadm.Client) (words []string) {
-		brokers, err := adm.ListBrokers(ctx)
+	return a.Complete(func(ctx context.Context, cl *client.Client) (words []string) {
+		brokers, err := cl.Admin.ListBrokers(ctx)
 		if err != nil || len(brokers) == 0 {
 			return nil
 		}
-		res, err := adm.DescribeBrokerConfigs(ctx, brokers[0].NodeID)
+		res, err := cl.Admin.DescribeBrokerConfigs(ctx, brokers[0].NodeID)
 		if err != nil {
 			return nil
 		}
@@ -117,16 +111,8 @@ func CompleteValues(values ...string) Completion {
 	return cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)
 }
 
-func topicNames(ctx context.Context, adm *kadm.Client) []string {
-	topics, err := adm.ListTopicsWithInternal(ctx)
-	if err != nil {
-		return nil
-	}
-	return topics.Names()
-}
-
-func groupNames(ctx context.Context, adm *kadm.Client) []string {
-	groups, err := adm.ListGroups(ctx)
+func groupNames(ctx context.Context, cl *client.Client) []string {
+	groups, err := cl.Admin.ListGroups(ctx)
 	if err != nil {
 		return nil
 	}
@@ -134,14 +120,14 @@ func groupNames(ctx context.Context, adm *kadm.Client) []string {
 }
 
 // topicConfigs returns the configuration of some topic, for its keys. A cluster without topics has none.
-func topicConfigs(ctx context.Context, adm *kadm.Client) []kadm.Config {
-	topics, err := adm.ListTopicsWithInternal(ctx)
+func topicConfigs(ctx context.Context, cl *client.Client) []kadm.Config {
+	topics, err := cl.Admin.ListTopicsWithInternal(ctx)
 	if err != nil || len(topics) == 0 {
 		return nil
 	}
 	// Prefer a user's topic: the values of internal topics are unusual.
 	sorted := topics.Sorted()
-	Sort(sorted, func(x, y kadm.TopicDetail) int {
+	client.Sort(sorted, func(x, y kadm.TopicDetail) int {
 		switch {
 		case x.IsInternal == y.IsInternal:
 			return 0
@@ -150,59 +136,21 @@ func topicConfigs(ctx context.Context, adm *kadm.Client) []kadm.Config {
 		}
 		return -1
 	})
-	res, err := adm.DescribeTopicConfigs(ctx, sorted[0].Topic)
+	res, err := cl.Admin.DescribeTopicConfigs(ctx, sorted[0].Topic)
 	if err != nil || len(res) == 0 {
 		return nil
 	}
 	return slices.DeleteFunc(res[0].Configs, func(c kadm.Config) bool { return c.Source == kmsg.ConfigSourceUnknown && c.Key == "" })
 }
 
-// MissingTopic returns the failure for an unknown topic, which suggests the most similar name.
-func (a *App) MissingTopic(ctx context.Context, adm *kadm.Client, name string) *Failure {
-	return Missing("topic", name, "klamm topic list", topicNames(ctx, adm))
-}
-
-// MissingPartition returns the failure for a partition that a topic does not have. count is the number of partitions.
-func MissingPartition(topic string, partition int32, count int) *Failure {
-	return &Failure{
-		Exit: ExitNotFound, Code: CodeNotFound, What: fmt.Sprintf("topic %s has no partition %d", topic, partition),
-		Why: fmt.Sprintf("it has %s, counted from 0", CountText(count, "partition")), Try: "klamm topic describe " + topic,
-	}
-}
-
-// Missing returns NotFound, and suggests the most similar of the known names.
-func Missing(kind, name, try string, known []string) *Failure {
-	f := NotFound(kind, name, try)
-	if near := Nearest(name, known); near != "" && near != name {
-		f.Try = "did you mean " + near + "? " + try
-	}
-	return f
-}
-
-// Nearest returns the word that is most similar to name, or "" if none is: about a third of the letters may differ, or
-// the word begins with name.
-func Nearest(name string, words []string) string {
-	best, least := "", len(name)/3+2
-	for _, w := range words {
-		d := config.Distance(strings.ToLower(name), strings.ToLower(w), least)
-		if len(name) >= 3 && strings.HasPrefix(w, name) {
-			d = min(d, 1)
-		}
-		if d < least {
-			best, least = w, d
-		}
-	}
-	return best
-}
-
 // CompleteNodes completes broker ids.
 func (a *App) CompleteNodes() Completion {
-	return a.Complete(func(ctx context.Context, adm *kadm.Client) (words []string) {
-		brokers, err := adm.ListBrokers(ctx)
+	return a.Complete(func(ctx context.Context, cl *client.Client) (words []string) {
+		brokers, err := cl.Admin.ListBrokers(ctx)
 		if err != nil {
 			return nil
 		}
-		return IDTexts(brokers.NodeIDs())
+		return humanize.IDTexts(brokers.NodeIDs())
 	})
 }
 

@@ -3,21 +3,19 @@ package app
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
-	"net"
-	"net/netip"
-	"slices"
-	"strconv"
+	"net/http"
 	"strings"
 	"sync/atomic"
 	"time"
-	"unicode"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // DefaultBroker is the address at which klamm dev listens by default.
@@ -36,7 +34,7 @@ func (t *timeoutFlag) String() string {
 
 // Set parses a duration above zero.
 func (t *timeoutFlag) Set(s string) error {
-	d, err := ParseDuration(s)
+	d, err := humanize.ParseDuration(s)
 	if err != nil || d <= 0 {
 		return fmt.Errorf("%q is not a duration such as 30s or 1m", s)
 	}
@@ -62,7 +60,7 @@ type target struct {
 	profile string // "" if none is used
 	protect bool
 	colour  string
-	conn    *connection
+	conn    *client.Config
 	reached atomic.Bool // one of addrs has accepted a connection
 }
 
@@ -101,7 +99,7 @@ func (a *App) target() (*target, error) {
 		{func() string { return a.Env("KAFKA_BOOTSTRAP_SERVERS") }, "KAFKA_BOOTSTRAP_SERVERS"},
 		{func() string { return only(name != "", p.Brokers) }, "profile " + name},
 	} {
-		if t.addrs = SplitBrokers(c.value()); len(t.addrs) > 0 {
+		if t.addrs = client.SplitBrokers(c.value()); len(t.addrs) > 0 {
 			t.from = c.from
 			break
 		}
@@ -112,8 +110,8 @@ func (a *App) target() (*target, error) {
 		}
 	}
 	for _, addr := range t.addrs {
-		if err := checkAddr(addr); err != nil {
-			return nil, &Failure{Exit: ExitUsage, Code: CodeUsage, What: fmt.Sprintf("%s (from %s) is not a broker address", addr, t.from), Why: err.Error(), Try: "HOST:PORT, or HOST for port 9092"}
+		if err := client.CheckAddr(addr); err != nil {
+			return nil, &failure.Error{Code: failure.CodeUsage, What: fmt.Sprintf("%s (from %s) is not a broker address", addr, t.from), Why: err.Error(), Try: "HOST:PORT, or HOST for port 9092"}
 		}
 	}
 	properties := map[string]string{}
@@ -124,9 +122,10 @@ func (a *App) target() (*target, error) {
 		maps.Copy(properties, a.localLogin(t.addrs))
 	}
 	maps.Copy(properties, said)
-	if t.conn, err = clientOptions(properties); err != nil {
-		return nil, &Failure{Exit: ExitUsage, Code: CodeUsage, What: "invalid client property", Why: err.Error(), Try: "-X NAME=VALUE with a name from librdkafka or Java; klamm profile edit changes the properties of a profile"}
+	if t.conn, err = client.NewConfig(properties, Secret); err != nil {
+		return nil, &failure.Error{Code: failure.CodeUsage, What: "invalid client property", Why: err.Error(), Try: "-X NAME=VALUE with a name from librdkafka or Java; klamm profile edit changes the properties of a profile"}
 	}
+	t.conn.Brokers, t.conn.Name, t.conn.Now = t.addrs, "klamm-cli", a.Time
 	a.found = t
 	return t, nil
 }
@@ -145,7 +144,7 @@ func (a *App) said() (map[string]string, error) {
 	for _, kv := range a.properties {
 		k, v, ok := strings.Cut(kv, "=")
 		if !ok || strings.TrimSpace(k) == "" {
-			return nil, &Failure{Exit: ExitUsage, Code: CodeUsage, What: fmt.Sprintf("-X %s is not of the form key=value", kv), Try: "-X client.id=me"}
+			return nil, &failure.Error{Code: failure.CodeUsage, What: fmt.Sprintf("-X %s is not of the form key=value", kv), Try: "-X client.id=me"}
 		}
 		said[strings.TrimSpace(k)] = v
 	}
@@ -168,49 +167,17 @@ func (a *App) Seeds() (addrs []string, from string, err error) {
 	return t.addrs, t.from, nil
 }
 
-// checkAddr refuses an address that cannot be valid.
-func checkAddr(addr string) error {
-	if scheme, _, ok := strings.Cut(addr, "://"); ok {
-		return fmt.Errorf("a broker address has no %s:// at its beginning", scheme)
-	}
-	host, port, err := net.SplitHostPort(addr)
-	if err != nil {
-		return errors.New("expected HOST:PORT, with brackets around an IPv6 address")
-	}
-	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return fmt.Errorf("the port must be a number from 1 to 65535, not %q", port)
-	}
-	if strings.ContainsFunc(host, unicode.IsSpace) || strings.ContainsAny(host, "/@") {
-		return fmt.Errorf("%q is not a host name", host)
-	}
-	return nil
-}
-
-// SplitBrokers parses host:port[,host:port]. The default port is 9092.
-func SplitBrokers(s string) (addrs []string) {
-	for _, s := range strings.Split(s, ",") {
-		if s = strings.TrimSpace(s); s == "" {
-			continue
-		}
-		if _, err := netip.ParseAddr(strings.Trim(s, "[]")); err == nil || !strings.Contains(s, ":") {
-			s = net.JoinHostPort(strings.Trim(s, "[]"), "9092")
-		}
-		addrs = append(addrs, s)
-	}
-	return addrs
-}
-
 // Client returns a client that is connected to the cluster, and fails within seconds if no broker answers. The caller
 // must close it.
-func (a *App) Client(ctx context.Context, c *cobra.Command, opts ...kgo.Opt) (*kgo.Client, error) {
+func (a *App) Client(ctx context.Context, c *cobra.Command, opts ...kgo.Opt) (*client.Client, error) {
 	t, err := a.target()
 	if err != nil {
 		return nil, err
 	}
 	if a.verbose {
 		a.Say("brokers: %s", t)
-		if len(t.conn.ignored) > 0 {
-			a.Say("properties without effect here: %s", strings.Join(t.conn.ignored, ", "))
+		if len(t.conn.Ignored) > 0 {
+			a.Say("properties without effect here: %s", strings.Join(t.conn.Ignored, ", "))
 		}
 	}
 	if t.protect && Changes(c) {
@@ -219,23 +186,15 @@ func (a *App) Client(ctx context.Context, c *cobra.Command, opts ...kgo.Opt) (*k
 	if Destroys(c) {
 		a.Say("cluster: %s", t)
 	}
-	cl, err := kgo.NewClient(slices.Concat([]kgo.Opt{
-		kgo.SeedBrokers(t.addrs...),
-		kgo.ClientID("klamm-cli"),
-		kgo.DialTimeout(max(min(5*time.Second, a.Timeout()), time.Millisecond)),
-		// When the library asks for metadata, it ignores the context and obeys only this limit.
-		kgo.RequestTimeoutOverhead(max(min(10*time.Second, a.Timeout()), 100*time.Millisecond)),
-		kgo.MetadataMinAge(50 * time.Millisecond),
-		kgo.UnknownTopicRetries(5),
-		kgo.DisableClientMetrics(),
-	}, t.conn.opts, opts)...)
+	conn := *t.conn
+	conn.Timeout = a.Timeout()
+	cl, err := conn.Connect(ctx, opts...)
 	if err != nil {
-		return nil, Usage(c, "%s", err)
-	}
-	if err := a.ping(ctx, t.addrs); err != nil {
-		cl.Close()
-		f := Failed(err, "no broker answers at %s", t)
-		if f.Code == CodeUnreachable {
+		f := failure.Wrap(err, "no broker answers at %s", t)
+		if f.Code == failure.CodeUsage {
+			return nil, Misuse(c, err)
+		}
+		if f.Code == failure.CodeUnreachable {
 			f.Try = "start the brokers, or name others with -b HOST:PORT"
 			if len(t.addrs) == 1 { // several addresses mean a cluster
 				f.Try = "klamm dev   # or name another broker with -b HOST:PORT"
@@ -247,28 +206,8 @@ func (a *App) Client(ctx context.Context, c *cobra.Command, opts ...kgo.Opt) (*k
 	return cl, nil
 }
 
-// ping checks that a broker accepts connections. The client library would retry for a long time.
-func (a *App) ping(ctx context.Context, addrs []string) error {
-	ctx, cancel := context.WithTimeout(ctx, min(5*time.Second, a.Timeout()))
-	defer cancel()
-	var err error
-	for _, addr := range addrs {
-		var conn net.Conn
-		var d net.Dialer
-		if conn, err = d.DialContext(ctx, "tcp", addr); err == nil {
-			return conn.Close()
-		}
-	}
-	return err
-}
-
-// Admin runs f with an administrative client, within --timeout.
-func (a *App) Admin(c *cobra.Command, f func(context.Context, *kadm.Client) error) error {
-	return a.AdminClient(c, func(ctx context.Context, _ *kgo.Client, adm *kadm.Client) error { return f(ctx, adm) })
-}
-
-// AdminClient is like Admin, and also passes the client that adm uses.
-func (a *App) AdminClient(c *cobra.Command, f func(context.Context, *kgo.Client, *kadm.Client) error, opts ...kgo.Opt) error {
+// Run runs f with a client, within --timeout.
+func (a *App) Run(c *cobra.Command, f func(context.Context, *client.Client) error, opts ...kgo.Opt) error {
 	ctx, cancel := context.WithTimeout(c.Context(), a.Timeout())
 	defer cancel()
 	cl, err := a.Client(ctx, c, append([]kgo.Opt{kgo.RetryTimeout(a.Timeout())}, opts...)...)
@@ -276,7 +215,7 @@ func (a *App) AdminClient(c *cobra.Command, f func(context.Context, *kgo.Client,
 		return err
 	}
 	defer cl.Close()
-	return a.inTime(ctx, f(ctx, cl, a.AdminOf(cl)))
+	return a.inTime(ctx, Misuse(c, f(ctx, cl)))
 }
 
 // inTime turns any error that --timeout caused into the same failure. The library can give up a moment before ctx ends.
@@ -285,19 +224,12 @@ func (a *App) inTime(ctx context.Context, err error) error {
 	if end, ok := ctx.Deadline(); err == nil || !ok || time.Until(end) > moment {
 		return err
 	}
-	f := Explain(err)
-	if f.Code == CodeTimeout || f.Code == CodeUnreachable {
-		f.Exit, f.Code, f.Try = ExitTimeout, CodeTimeout, tryTimeout
-		f.Why = fmt.Sprintf("no answer within %s from %s", DurationText(a.Timeout()), strings.Join(a.found.addrs, ","))
+	if f := failure.From(err); f.Code == failure.CodeTimeout || f.Code == failure.CodeUnreachable {
+		f.Code, f.Try = failure.CodeTimeout, failure.TryTimeout
+		f.Why = fmt.Sprintf("no answer within %s from %s", humanize.Duration(a.Timeout()), strings.Join(a.found.addrs, ","))
+		return f
 	}
-	return f
-}
-
-// AdminOf returns an administrative client that uses cl and obeys --timeout.
-func (a *App) AdminOf(cl *kgo.Client) *kadm.Client {
-	adm := kadm.NewClient(cl)
-	adm.SetTimeoutMillis(int32(min(a.Timeout(), 15*time.Second).Milliseconds()))
-	return adm
+	return err
 }
 
 // Said returns what --brokers and -X set on this command line, for a new profile.
@@ -310,4 +242,13 @@ func (a *App) Said() (brokers string, properties map[string]string, err error) {
 	delete(said, "bootstrap.servers")
 	delete(said, "metadata.broker.list")
 	return brokers, said, nil
+}
+
+// Web returns a client for the admin listeners of nodes, which logs in as the Kafka client does.
+func (a *App) Web() *http.Client {
+	var conn *client.Config // without a cluster, the pages may be open to everybody
+	if t, err := a.target(); err == nil {
+		conn = t.conn
+	}
+	return conn.HTTPClient()
 }

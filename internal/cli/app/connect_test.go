@@ -1,20 +1,14 @@
 package app
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
-	"encoding/pem"
 	"io"
-	"math/big"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // testApp is an App with an environment of its own.
@@ -57,7 +51,7 @@ func TestBrokersComeFromFlagProfileEnvironmentOrDefault(t *testing.T) {
 	}
 	a := testApp(map[string]string{"XDG_CONFIG_HOME": dir})
 	a.profile = "othr"
-	if _, _, err := a.Seeds(); Explain(err).Exit != ExitNotFound || !strings.Contains(Explain(err).Try, "did you mean other") {
+	if _, _, err := a.Seeds(); ExitCode(err) != ExitNotFound || !strings.Contains(failure.From(err).Try, "did you mean other") {
 		t.Errorf("%+v", err)
 	}
 }
@@ -65,13 +59,13 @@ func TestBrokersComeFromFlagProfileEnvironmentOrDefault(t *testing.T) {
 func TestCommandsPreferTheDefaultAddressAndNeverGuessAmongNodes(t *testing.T) {
 	env := map[string]string{"XDG_RUNTIME_DIR": t.TempDir()}
 	listening := map[string]bool{}
-	seeds := func() (string, string, *Failure) {
+	seeds := func() (string, string, *failure.Error) {
 		t.Helper()
 		a := testApp(env)
 		a.Listens = func(addr string) bool { return listening[addr] }
 		addrs, from, err := a.Seeds()
 		if err != nil {
-			return "", "", Explain(err)
+			return "", "", failure.From(err)
 		}
 		return strings.Join(addrs, ","), from, nil
 	}
@@ -92,7 +86,7 @@ func TestCommandsPreferTheDefaultAddressAndNeverGuessAmongNodes(t *testing.T) {
 	want(DefaultBroker, "the default")
 	listening[DefaultBroker] = false
 	announce("localhost:29092")
-	if _, _, f := seeds(); f == nil || f.Exit != ExitUsage || !strings.Contains(f.Why, "localhost:19092") || !strings.Contains(f.Why, "data of localhost:29092") || !strings.Contains(f.Try, "-b localhost:") {
+	if _, _, f := seeds(); f == nil || ExitCode(f) != ExitUsage || !strings.Contains(f.Why, "localhost:19092") || !strings.Contains(f.Why, "data of localhost:29092") || !strings.Contains(f.Try, "-b localhost:") {
 		t.Errorf("a command guesses among two nodes: %+v", f)
 	}
 	listening["localhost:29092"] = false // the node was killed
@@ -144,7 +138,7 @@ func TestPropertiesAreKnownByBothNames(t *testing.T) {
 		{"security.protocol": "SSL", "ssl.endpoint.identification.algorithm": ""},
 		{"security.protocol": "PLAINTEXT", "ssl.ca.location": "/none"},
 	} {
-		if _, err := clientOptions(good); err != nil {
+		if _, err := client.NewConfig(good, Secret); err != nil {
 			t.Errorf("%v: %v", good, err)
 		}
 	}
@@ -166,95 +160,8 @@ func TestPropertiesAreKnownByBothNames(t *testing.T) {
 		{map[string]string{"partitioner": "consistent"}, "murmur2_random"},
 		{map[string]string{"isolation.level": "serializable"}, "read_committed"},
 	} {
-		if _, err := clientOptions(bad.properties); err == nil || !strings.Contains(err.Error(), bad.want) {
+		if _, err := client.NewConfig(bad.properties, Secret); err == nil || !strings.Contains(err.Error(), bad.want) {
 			t.Errorf("%v: %v, want %q", bad.properties, err, bad.want)
-		}
-	}
-}
-
-func TestJAASValuesAreFoundAsTheyAreWritten(t *testing.T) {
-	line := `x.PlainLoginModule required  username = "al\"ice"  password=secret; `
-	if u, ok := jaasValue(line, "username"); !ok || u != `al"ice` {
-		t.Errorf("%q", u)
-	}
-	if p, ok := jaasValue(line, "password"); !ok || p != "secret" {
-		t.Errorf("%q", p)
-	}
-	if _, ok := jaasValue(`user_password="x"`, "password"); ok {
-		t.Error("the end of another word was taken")
-	}
-}
-
-// TestTLSChecksWhoSignedAndWhatItIsFor connects to a server of its own with each way to trust it.
-func TestTLSChecksWhoSignedAndWhatItIsFor(t *testing.T) {
-	dir := t.TempDir()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), DNSNames: []string{"broker.example"}, IsCA: true, BasicConstraintsValid: true}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	raw, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	certPEM := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	keyPEM := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: raw})
-	write(t, filepath.Join(dir, "ca.pem"), string(certPEM))
-	write(t, filepath.Join(dir, "key.pem"), string(keyPEM))
-	write(t, filepath.Join(dir, "store.jks"), "\xfe\xed\xfe\xed")
-	serving, err := tls.X509KeyPair(certPEM, keyPEM)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range []struct {
-		name  string
-		more  map[string]string
-		works bool
-	}{
-		{"unknown authority", nil, false},
-		{"another name", map[string]string{"ssl.ca.location": dir + "/ca.pem"}, false},
-		{"any name", map[string]string{"ssl.ca.location": dir + "/ca.pem", "ssl.endpoint.identification.algorithm": "none"}, true},
-		{"any name, and unknown authority", map[string]string{"ssl.endpoint.identification.algorithm": ""}, false},
-		{"Java's names", map[string]string{"ssl.truststore.type": "PEM", "ssl.truststore.certificates": string(certPEM), "ssl.endpoint.identification.algorithm": ""}, true},
-		{"no check at all", map[string]string{"enable.ssl.certificate.verification": "false"}, true},
-		{"with a certificate of the client", map[string]string{"enable.ssl.certificate.verification": "false", "ssl.certificate.location": dir + "/ca.pem", "ssl.key.location": dir + "/key.pem"}, true},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			conn := &connection{values: map[string]string{}}
-			for k, v := range c.more {
-				conn.values[k] = v
-			}
-			conf, err := conn.tls()
-			if err != nil {
-				t.Fatal(err)
-			}
-			here, there := net.Pipe()
-			defer here.Close()
-			done := make(chan struct{})
-			go func() {
-				defer close(done)
-				defer there.Close()
-				_ = tls.Server(there, &tls.Config{Certificates: []tls.Certificate{serving}}).Handshake()
-			}()
-			conf.ServerName = "localhost"
-			err = tls.Client(here, conf).Handshake()
-			_ = here.Close()
-			<-done
-			if (err == nil) != c.works {
-				t.Errorf("%v, want it to work: %v", err, c.works)
-			}
-		})
-	}
-	for _, properties := range []map[string]string{
-		{"ssl.truststore.location": dir + "/store.jks"}, {"ssl.keystore.location": dir + "/store.jks"}, {"ssl.certificate.location": dir + "/ca.pem"},
-	} {
-		conn := &connection{values: properties}
-		if _, err := conn.tls(); err == nil {
-			t.Errorf("%v was accepted", properties)
 		}
 	}
 }

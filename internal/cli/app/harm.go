@@ -9,6 +9,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // confirmFlag is the flag that only commands with HarmFlags have.
@@ -47,7 +50,7 @@ func (h *Harm) Ask(a *App, name, deed string) error {
 	if slices.Contains(h.confirm, name) {
 		return nil
 	}
-	refused := &Failure{Exit: ExitRefused, Code: CodeRefused, What: "nothing was deleted", Why: "deleting needs confirmation", Try: "--confirm " + name + ", or -y"}
+	refused := &failure.Error{Code: failure.CodeRefused, What: "nothing was deleted", Why: "deleting needs confirmation", Try: "--confirm " + name + ", or -y"}
 	if p := a.Protected(); p != "" {
 		refused.Why, refused.Try = fmt.Sprintf("profile %s is protected, so you have to confirm the name", p), "--confirm "+name
 		return refused
@@ -68,12 +71,12 @@ func (h *Harm) Ask(a *App, name, deed string) error {
 }
 
 // AskAll is Ask for several names. Its failure advises how to confirm all of them.
-func (h *Harm) AskAll(a *App, names []string, deed string) *Failure {
+func (h *Harm) AskAll(a *App, names []string, deed string) *failure.Error {
 	for _, name := range names {
 		if err := h.Ask(a, name, deed); err != nil {
 			quoted := make([]string, len(names))
 			for i, n := range names {
-				quoted[i] = Quote(n)
+				quoted[i] = humanize.Quote(n)
 			}
 			return ConfirmAll(err, quoted)
 		}
@@ -82,9 +85,9 @@ func (h *Harm) AskAll(a *App, names []string, deed string) *Failure {
 }
 
 // ConfirmAll puts all names into the advice of a refusal by Ask, so that the next attempt succeeds.
-func ConfirmAll(err error, names []string) *Failure {
-	f := Explain(err)
-	if f.Code != CodeRefused || f.Try == "" {
+func ConfirmAll(err error, names []string) *failure.Error {
+	f := failure.From(err)
+	if f.Code != failure.CodeRefused || f.Try == "" {
 		return f
 	}
 	all := "--confirm " + strings.Join(names, " --confirm ")
@@ -101,7 +104,7 @@ func (h *Harm) AskByName(a *App, name, deed string) error {
 	byName := *h
 	byName.yes = false
 	err := byName.Ask(a, name, deed)
-	var f *Failure
+	var f *failure.Error
 	if errors.As(err, &f) {
 		f.Try = strings.TrimSuffix(f.Try, ", or -y")
 		if h.yes && a.Protected() == "" && !a.Interactive() {

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/node"
 )
 
@@ -190,17 +192,11 @@ func (a *App) localLogin(addrs []string) map[string]string {
 	return properties
 }
 
-// Loopback reports whether a host, as a name or an address, is this machine's loopback interface.
-func Loopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
-}
-
 // sameLocal reports whether two addresses are the same port of this machine.
 func sameLocal(a, b string) bool {
 	host := func(addr string) (port string, ok bool) {
 		host, port, err := net.SplitHostPort(addr)
-		return port, err == nil && Loopback(host)
+		return port, err == nil && client.Loopback(host)
 	}
 	p, ok := host(a)
 	q, ok2 := host(b)
@@ -253,7 +249,7 @@ func (a *App) localBrokers() (addrs []string, from string, err error) {
 		last = n.Addr
 		running = append(running, fmt.Sprintf("%s (data in %s)", n.Addr, n.Dir))
 	}
-	return nil, "", &Failure{Exit: ExitUsage, Code: CodeUsage, What: "several nodes run on this machine, none of them on " + DefaultBroker,
+	return nil, "", &failure.Error{Code: failure.CodeUsage, What: "several nodes run on this machine, none of them on " + DefaultBroker,
 		Why: strings.Join(running, "\n"), Try: "-b " + last + ", or export KLAMM_BROKERS=" + last}
 }
 

@@ -15,6 +15,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // forms are the output formats that -o takes.
@@ -97,7 +100,7 @@ func PrintList[T any](a *App, f *Form, l List[T]) error {
 
 // PrintFound is like PrintList, and returns the result of a command that failed for some arguments. If there are no items,
 // people read none instead of an empty table, unless there are failures.
-func PrintFound[T any](a *App, f *Form, l List[T], fails []*Failure, none string) error {
+func PrintFound[T any](a *App, f *Form, l List[T], fails []*failure.Error, none string) error {
 	if len(l.Items) > 0 || !f.Human() {
 		return cmp.Or(PrintList(a, f, l), Partly(a, len(l.Items), fails))
 	}
@@ -210,7 +213,7 @@ func (c Column[T]) cell(item T, raw map[string]json.RawMessage) string {
 	if !ok {
 		text = strings.Trim(string(v), "[]")
 	}
-	return OrDash(text)
+	return humanize.OrDash(text)
 }
 
 func printCSV[T any](w io.Writer, l List[T]) error {
@@ -330,7 +333,7 @@ func printTemplate[T any](w io.Writer, text string, items []T) error {
 		}
 		out, err := t.append(nil, v)
 		if err != nil {
-			return &Failure{Exit: ExitUsage, Code: CodeUsage, What: "the template failed", Why: err.Error(), Try: "-o schema, which lists the fields"}
+			return &failure.Error{Code: failure.CodeUsage, What: "the template failed", Why: err.Error(), Try: "-o schema, which lists the fields"}
 		}
 		if !bytes.HasSuffix(out, []byte("\n")) {
 			out = append(out, '\n')

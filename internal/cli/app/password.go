@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"golang.org/x/term"
+
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // NewPassword returns a new password of a user. from refers to it as Secret describes: file:PATH, env:NAME or cmd:COMMAND. If from is
@@ -18,7 +20,7 @@ func (a *App) NewPassword(from, user string) (string, error) {
 		err = errors.New("it is empty")
 	}
 	if err != nil {
-		return "", Input(err, "could not read the new password of user %s", user)
+		return "", failure.Input(err, "could not read the new password of user %s", user)
 	}
 	return password, nil
 }

@@ -11,6 +11,9 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // profilesVersion is the format version of the profiles file.
@@ -83,10 +86,10 @@ func (a *App) Profiles() (*Profiles, error) {
 		return p, nil
 	}
 	if err != nil {
-		return nil, Input(err, "could not read the profiles")
+		return nil, failure.Input(err, "could not read the profiles")
 	}
 	if err := ParseProfiles(b, p); err != nil {
-		f := Input(err, "the profiles file %s is invalid", p.path)
+		f := failure.Input(err, "the profiles file %s is invalid", p.path)
 		f.Try = "klamm profile edit"
 		return nil, f
 	}
@@ -119,22 +122,21 @@ func ParseProfiles(b []byte, p *Profiles) error {
 
 // Check refuses a profile that could not be used to connect. It does not look up secrets.
 func (p Profile) Check() error {
-	addrs := SplitBrokers(strings.Join(p.Brokers, ","))
+	addrs := client.SplitBrokers(strings.Join(p.Brokers, ","))
 	if len(addrs) == 0 {
 		return errors.New("it has no brokers")
 	}
 	for _, addr := range addrs {
-		if err := checkAddr(addr); err != nil {
+		if err := client.CheckAddr(addr); err != nil {
 			return fmt.Errorf("%s is not a broker address: %w", addr, err)
 		}
 	}
 	if !slices.Contains([]string{"", "red", "yellow", "green", "blue"}, p.Colour) {
 		return fmt.Errorf("colour %q is not red, yellow, green or blue", p.Colour)
 	}
-	known := knownProperties()
 	for name := range p.Properties {
-		if _, ok := known[name]; !ok {
-			return unknownProperty(name, known)
+		if err := client.CheckProperty(name); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -143,7 +145,7 @@ func (p Profile) Check() error {
 // Save writes the profiles file, completely or not at all.
 func (p *Profiles) Save() error {
 	if p.path == "" {
-		return &Failure{Exit: ExitFailed, Code: CodeInput, What: "could not save the profiles", Why: "neither XDG_CONFIG_HOME nor HOME is set", Try: "set HOME"}
+		return &failure.Error{Code: failure.CodeInput, What: "could not save the profiles", Why: "neither XDG_CONFIG_HOME nor HOME is set", Try: "set HOME"}
 	}
 	var b bytes.Buffer
 	enc := yaml.NewEncoder(&b)
@@ -152,10 +154,10 @@ func (p *Profiles) Save() error {
 		return err
 	}
 	if err := os.MkdirAll(filepath.Dir(p.path), 0o700); err != nil {
-		return Input(err, "could not save the profiles")
+		return failure.Input(err, "could not save the profiles")
 	}
 	if err := WriteFile(p.path, b.Bytes(), 0o600); err != nil {
-		return Input(err, "could not save the profiles")
+		return failure.Input(err, "could not save the profiles")
 	}
 	return nil
 }
@@ -194,7 +196,7 @@ func (a *App) chosen() (name string, p Profile, asked bool, err error) {
 	}
 	p, ok := all.All[name]
 	if !ok {
-		return "", Profile{}, false, Missing("profile", name, "klamm profile list", all.Names())
+		return "", Profile{}, false, failure.Missing("profile", name, "klamm profile list", all.Names())
 	}
 	return name, p, asked, nil
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // Progress shows the progress of a long command in one line on standard error, if that is a terminal. Several
@@ -64,9 +66,9 @@ func (p *Progress) line(now time.Time) string {
 		filled := int(part * 20)
 		s = fmt.Sprintf("%s [%s%s] %3.0f%%  %d of %d", p.label, strings.Repeat("#", filled), strings.Repeat(".", 20-filled), part*100, p.done, p.total)
 	}
-	s += fmt.Sprintf("  %.0f/s  %s", rate, BytesText(p.bytes))
+	s += fmt.Sprintf("  %.0f/s  %s", rate, humanize.Bytes(p.bytes))
 	if p.total > p.done && rate > 0 && p.done > 0 {
-		s += "  " + DurationText(time.Duration(float64(p.total-p.done)/rate*float64(time.Second)).Round(time.Second)) + " left"
+		s += "  " + humanize.Duration(time.Duration(float64(p.total-p.done)/rate*float64(time.Second)).Round(time.Second)) + " left"
 	}
 	return s
 }
@@ -95,7 +97,7 @@ func (p *Progress) Done() (records, bytes int64, took time.Duration) {
 // Summary returns the counts for the last message of a long command, with the rate if there were enough records. deed
 // follows the counts, as in " written to orders"; it may be empty.
 func Summary(records, bytes int64, deed string, took time.Duration) string {
-	s := fmt.Sprintf("%s (%s)%s", CountText(records, "record"), BytesText(bytes), deed)
+	s := fmt.Sprintf("%s (%s)%s", humanize.Count(records, "record"), humanize.Bytes(bytes), deed)
 	if records >= 1000 && took > 0 {
 		s += fmt.Sprintf(" in %s, %.0f records/s", took.Round(time.Millisecond), float64(records)/took.Seconds())
 	}

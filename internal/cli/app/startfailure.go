@@ -6,13 +6,14 @@ import (
 	"net"
 	"syscall"
 
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/node"
 )
 
 // StartFailure explains why a node did not start, and names the process that has its port if that is the reason.
 // otherPort is the advice in that case, and otherwise the advice in all others.
-func StartFailure(err error, what, otherPort, otherwise string) *Failure {
-	f := &Failure{Exit: ExitFailed, Code: CodeStart, What: what + " could not start", Why: err.Error(), Try: otherwise}
+func StartFailure(err error, what, otherPort, otherwise string) *failure.Error {
+	f := &failure.Error{Code: failure.CodeStart, What: what + " could not start", Why: err.Error(), Try: otherwise}
 	var op *net.OpError
 	if !errors.As(err, &op) || !errors.Is(err, syscall.EADDRINUSE) {
 		return f

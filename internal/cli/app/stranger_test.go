@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // answers listens as somebody who is no broker, and answers the first bytes of each connection with reply; a nil
@@ -47,19 +49,19 @@ func answers(t *testing.T, reply []byte) (addr string) {
 }
 
 // ask asks for the topics as a command does.
-func ask(a *App) *Failure {
+func ask(a *App) *failure.Error {
 	c := &cobra.Command{}
 	c.SetContext(context.Background())
-	err := a.Admin(c, func(ctx context.Context, adm *kadm.Client) error {
-		if _, err := adm.ListTopics(ctx); err != nil {
-			return Failed(err, "the topics could not be listed")
+	err := a.Run(c, func(ctx context.Context, cl *client.Client) error {
+		if _, err := cl.Admin.ListTopics(ctx); err != nil {
+			return failure.Wrap(err, "the topics could not be listed")
 		}
 		return nil
 	})
 	if err == nil {
 		return nil
 	}
-	return Explain(err)
+	return failure.From(err)
 }
 
 func TestWhoIsNoBrokerIsCalledSo(t *testing.T) {
@@ -82,7 +84,7 @@ func TestWhoIsNoBrokerIsCalledSo(t *testing.T) {
 			a := testApp(nil)
 			a.brokers, a.properties = answers(t, c.reply), c.properties
 			f := ask(a)
-			if f == nil || f.Code != CodeUnreachable || f.Exit != ExitFailed || !strings.Contains(f.Why, c.why) || !strings.Contains(f.Try, c.try) {
+			if f == nil || f.Code != failure.CodeUnreachable || ExitCode(f) != ExitFailed || !strings.Contains(f.Why, c.why) || !strings.Contains(f.Try, c.try) {
 				t.Errorf("%+v", f)
 			}
 		})
@@ -94,7 +96,7 @@ func TestSilenceEndsWithTheTimeoutAndExitCode5(t *testing.T) {
 	a.brokers, a.timeout = answers(t, nil), timeoutFlag(300*time.Millisecond)
 	began := time.Now()
 	f := ask(a)
-	if f == nil || f.Code != CodeTimeout || f.Exit != ExitTimeout || !strings.Contains(f.Why, "no answer within 300 ms from "+a.brokers) {
+	if f == nil || f.Code != failure.CodeTimeout || ExitCode(f) != ExitTimeout || !strings.Contains(f.Why, "no answer within 300 ms from "+a.brokers) {
 		t.Errorf("%+v", f)
 	}
 	if took := time.Since(began); took > 20*time.Second {
@@ -120,7 +122,7 @@ func TestAnAddressThatCannotBeIsRefusedBeforeItIsDialled(t *testing.T) {
 			t.Errorf("%s is accepted", addr)
 			continue
 		}
-		if f := Explain(err); f.Exit != ExitUsage || f.Try == "" || !strings.Contains(f.Why, want) {
+		if f := failure.From(err); ExitCode(f) != ExitUsage || f.Try == "" || !strings.Contains(f.Why, want) {
 			t.Errorf("%s: %+v", addr, f)
 		}
 	}

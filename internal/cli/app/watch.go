@@ -7,6 +7,10 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // Watchable adds --watch to a command, which repeats it until Ctrl-C. RunE must be set before.
@@ -33,7 +37,7 @@ func (a *App) Watchable(c *cobra.Command) {
 				}
 				return err
 			}
-			if !Sleep(ctx, time.Duration(every)) {
+			if !client.Sleep(ctx, time.Duration(every)) {
 				return nil
 			}
 		}
@@ -53,7 +57,7 @@ func (d *durationFlag) String() string {
 
 // Set implements pflag.Value.
 func (d *durationFlag) Set(s string) error {
-	v, err := ParseDuration(s)
+	v, err := humanize.ParseDuration(s)
 	if err == nil && v <= 0 {
 		err = errors.New("must be greater than zero")
 	}
@@ -71,18 +75,6 @@ func DurationFlag(c *cobra.Command, name string, def time.Duration, usage string
 	return (*time.Duration)(&d)
 }
 
-// Sleep waits for d. It returns false if ctx ends first.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // WaitFlag adds --wait to a command that starts a change. See Wait.
 func WaitFlag(c *cobra.Command) *bool {
 	return c.Flags().Bool("wait", false, "wait until every broker has applied the change")
@@ -98,8 +90,8 @@ func (a *App) Wait(ctx context.Context, what string, done func(context.Context) 
 		if ok || err != nil {
 			return err
 		}
-		if !Sleep(ctx, pause) {
-			return &Failure{Exit: ExitTimeout, Code: CodeTimeout, What: fmt.Sprintf("%s after %s", what, DurationText(a.Timeout())), Try: "a longer --timeout"}
+		if !client.Sleep(ctx, pause) {
+			return &failure.Error{Code: failure.CodeTimeout, What: fmt.Sprintf("%s after %s", what, humanize.Duration(a.Timeout())), Try: "a longer --timeout"}
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"io"
 	"os"
 	"sync"
+
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // written is a writer that remembers its first error, so that lost output is always reported.
@@ -37,11 +39,11 @@ func (a *App) KeepWatch() (done func(err error) error) {
 		a.Out = before
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if w.err == nil || ClosedPipe(w.err) || err != nil && Explain(err).What == "" {
+		if w.err == nil || ClosedPipe(w.err) || err != nil && failure.From(err).What == "" {
 			return err
 		}
-		if err == nil || Explain(err).Code == CodeInput {
-			return &Failure{Exit: ExitFailed, Code: CodeInput, What: "could not write the output", Why: w.err.Error(), Try: "another destination; the output so far is incomplete"}
+		if err == nil || failure.From(err).Code == failure.CodeInput {
+			return &failure.Error{Code: failure.CodeInput, What: "could not write the output", Why: w.err.Error(), Try: "another destination; the output so far is incomplete"}
 		}
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/node"
 )
 
@@ -59,9 +60,8 @@ func RunApp(t testing.TB, a *app.App, build func(*app.App) []*cobra.Command, bro
 	if err == nil {
 		return app.ExitOK
 	}
-	f := app.Explain(err)
-	f.Print(a.Err)
-	return f.Exit
+	app.PrintFailure(failure.From(err), a.Err)
+	return app.ExitCode(err)
 }
 
 // Broker runs a node in this process until the test ends, and returns its address for clients. overrides are Kafka

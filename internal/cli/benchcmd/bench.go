@@ -13,12 +13,14 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // Noun returns klamm bench.
@@ -77,7 +79,7 @@ func (l *load) sending(c *cobra.Command, rate float64) {
 
 // check validates the flags. least is the smallest size of a value.
 func (l *load) check(c *cobra.Command, args []string, least int) error {
-	n, err := app.ParseSize(l.size)
+	n, err := humanize.ParseSize(l.size)
 	switch {
 	case err != nil:
 		return app.Usage(c, "--size: %s", err)
@@ -120,20 +122,20 @@ func (l *load) check(c *cobra.Command, args []string, least int) error {
 
 // topicOf creates the temporary topic, or looks up the topic that was named. end deletes a temporary topic, even after
 // Ctrl-C.
-func (l *load) topicOf(ctx context.Context, a *app.App, adm *kadm.Client) (partitions int, end func(), err error) {
+func (l *load) topicOf(ctx context.Context, a *app.App, cl *client.Client) (partitions int, end func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout())
 	defer cancel()
 	if !l.own {
-		topics, err := adm.ListTopics(ctx, l.topic)
+		topics, err := cl.Admin.ListTopics(ctx, l.topic)
 		if err != nil {
-			return 0, nil, app.Failed(err, "could not look up topic %s", l.topic)
+			return 0, nil, failure.Wrap(err, "could not look up topic %s", l.topic)
 		}
 		t, ok := topics[l.topic]
 		if !ok || errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
-			return 0, nil, a.MissingTopic(ctx, adm, l.topic)
+			return 0, nil, client.MissingTopic(ctx, cl, l.topic)
 		}
 		if t.Err != nil {
-			return 0, nil, app.Failed(t.Err, "could not look up topic %s", l.topic)
+			return 0, nil, failure.Wrap(t.Err, "could not look up topic %s", l.topic)
 		}
 		return len(t.Partitions), func() {}, nil
 	}
@@ -142,14 +144,14 @@ func (l *load) topicOf(ctx context.Context, a *app.App, adm *kadm.Client) (parti
 	if l.bytes > 900_000 {
 		configs["max.message.bytes"] = &largest
 	}
-	if _, err := adm.CreateTopic(ctx, l.partitions, l.replicas, configs, l.topic); err != nil {
-		return 0, nil, app.Failed(err, "could not create topic %s", l.topic)
+	if _, err := cl.Admin.CreateTopic(ctx, l.partitions, l.replicas, configs, l.topic); err != nil {
+		return 0, nil, failure.Wrap(err, "could not create topic %s", l.topic)
 	}
 	return int(l.partitions), func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 		defer cancel()
-		if _, err := adm.DeleteTopic(ctx, l.topic); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-			a.Say("could not delete topic %s: %s; try klamm topic delete %s -y", l.topic, app.Explain(err).Error(), l.topic)
+		if _, err := cl.Admin.DeleteTopic(ctx, l.topic); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+			a.Say("could not delete topic %s: %s; try klamm topic delete %s -y", l.topic, failure.From(err).Error(), l.topic)
 		}
 	}, nil
 }
@@ -214,7 +216,7 @@ func (r result) show(a *app.App, form *app.Form) error {
 
 // print prints a result for people.
 func (r *result) print(w io.Writer) {
-	setting := []string{app.CountText(r.Partitions, "partition"), app.CountText(r.Clients, "client"), fmt.Sprintf("%d B per record", r.RecordBytes)}
+	setting := []string{humanize.Count(r.Partitions, "partition"), humanize.Count(r.Clients, "client"), fmt.Sprintf("%d B per record", r.RecordBytes)}
 	if r.Acks != "" {
 		setting = append(setting, "acks="+r.Acks, "compression "+r.Compression)
 	}
@@ -222,7 +224,7 @@ func (r *result) print(w io.Writer) {
 		setting = append(setting, fmt.Sprintf("target %.0f records/s", r.Rate))
 	}
 	fmt.Fprintf(w, "%s   %s\n", r.Bench, strings.Join(setting, ", "))
-	fmt.Fprintf(w, "%s in %.2f s   %.0f records/s   %.2f MB/s\n", app.CountText(r.Records, "record"), r.Seconds, r.PerSecond, r.MBPerSecond)
+	fmt.Fprintf(w, "%s in %.2f s   %.0f records/s   %.2f MB/s\n", humanize.Count(r.Records, "record"), r.Seconds, r.PerSecond, r.MBPerSecond)
 	for _, l := range []struct {
 		label string
 		of    *latency
@@ -232,10 +234,10 @@ func (r *result) print(w io.Writer) {
 		}
 	}
 	if r.Errors > 0 {
-		fmt.Fprintf(w, "%s, first: %s\n", app.CountText(r.Errors, "error"), r.FirstError)
+		fmt.Fprintf(w, "%s, first: %s\n", humanize.Count(r.Errors, "error"), r.FirstError)
 	}
 	if r.Lost > 0 {
-		fmt.Fprintf(w, "%s acknowledged but not consumed\n", app.CountText(r.Lost, "record"))
+		fmt.Fprintf(w, "%s acknowledged but not consumed\n", humanize.Count(r.Lost, "record"))
 	}
 }
 
@@ -256,11 +258,11 @@ func (r *result) verdict() error {
 	case r.Errors == 0 && r.Lost == 0:
 		return nil
 	case r.Records == 0:
-		return &app.Failure{Exit: app.ExitFailed, Code: app.CodeBroker, What: "no record was acknowledged", Why: r.FirstError, Try: "klamm cluster health"}
+		return &failure.Error{Code: failure.CodeBroker, What: "no record was acknowledged", Why: r.FirstError, Try: "klamm cluster health"}
 	case r.Errors > 0:
-		return &app.Failure{Exit: app.ExitPartly, Code: app.CodePartly, What: fmt.Sprintf("%s failed", app.CountText(r.Errors, "record")), Why: r.FirstError, Try: "klamm cluster health"}
+		return &failure.Error{Code: failure.CodePartly, What: fmt.Sprintf("%s failed", humanize.Count(r.Errors, "record")), Why: r.FirstError, Try: "klamm cluster health"}
 	}
-	return &app.Failure{Exit: app.ExitPartly, Code: app.CodePartly, What: fmt.Sprintf("%s acknowledged but not consumed", app.CountText(r.Lost, "record")), Try: "klamm cluster health"}
+	return &failure.Error{Code: failure.CodePartly, What: fmt.Sprintf("%s acknowledged but not consumed", humanize.Count(r.Lost, "record")), Try: "klamm cluster health"}
 }
 
 // filler returns random letters and digits to cut values from. They compress like ordinary text, and no two batches are

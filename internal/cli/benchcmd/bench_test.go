@@ -165,7 +165,7 @@ func TestFailuresAreToldByHowManyThereWere(t *testing.T) {
 		{result{Records: 5}, 0}, {result{Errors: 5, FirstError: "x"}, app.ExitFailed}, {result{Records: 1, Errors: 5}, app.ExitPartly}, {result{Records: 5, Lost: 1}, app.ExitPartly},
 	} {
 		err := c.r.verdict()
-		if (err == nil) != (c.exit == 0) || err != nil && app.Explain(err).Exit != c.exit {
+		if (err == nil) != (c.exit == 0) || err != nil && app.ExitCode(err) != c.exit {
 			t.Errorf("%+v: %v", c.r, err)
 		}
 	}

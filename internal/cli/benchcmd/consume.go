@@ -13,6 +13,9 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // consume returns klamm bench consume.
@@ -38,9 +41,9 @@ func consume(a *app.App) *cobra.Command {
 		if l.own && l.count == 0 {
 			l.count = 2_000_000
 		}
-		return l.run(a, c, func(ctx context.Context, cl *kgo.Client, partitions int) (result, error) {
+		return l.run(a, c, func(ctx context.Context, cl *client.Client, partitions int) (result, error) {
 			if l.own {
-				a.Say("filling %s with %s", l.topic, app.CountText(l.count, "record"))
+				a.Say("filling %s with %s", l.topic, humanize.Count(l.count, "record"))
 				var filled result
 				if _, err := l.send(ctx, a, c, &filled, nil, "filling"); err != nil {
 					return result{}, err
@@ -56,7 +59,7 @@ func consume(a *app.App) *cobra.Command {
 }
 
 // read consumes the topic with several clients.
-func (l *load) read(ctx context.Context, a *app.App, cl *kgo.Client, partitions, consumers int, limit time.Duration) (result, error) {
+func (l *load) read(ctx context.Context, a *app.App, cl *client.Client, partitions, consumers int, limit time.Duration) (result, error) {
 	r := result{Bench: "consume", Topic: l.topic, Partitions: partitions}
 	spans, err := records.Resolve(ctx, a, cl, []string{l.topic}, nil, records.Whole(), false)
 	if err != nil {
@@ -64,7 +67,7 @@ func (l *load) read(ctx context.Context, a *app.App, cl *kgo.Client, partitions,
 	}
 	spans = slices.DeleteFunc(spans, func(s records.Span) bool { return s.Len() == 0 })
 	if len(spans) == 0 {
-		return r, &app.Failure{Exit: app.ExitNotFound, Code: app.CodeNotFound, What: fmt.Sprintf("topic %s has no records", l.topic), Try: "klamm bench produce " + l.topic}
+		return r, &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("topic %s has no records", l.topic), Try: "klamm bench produce " + l.topic}
 	}
 	r.Clients = min(consumers, len(spans))
 	shares := make([][]records.Span, r.Clients)
@@ -103,7 +106,7 @@ func (l *load) read(ctx context.Context, a *app.App, cl *kgo.Client, partitions,
 	wg.Wait()
 	_, _, took := progress.Done()
 	if err := failed.Load(); err != nil {
-		return r, app.Failed(*err, "could not consume the rest of topic %s", l.topic)
+		return r, failure.Wrap(*err, "could not consume the rest of topic %s", l.topic)
 	}
 	r.Records, r.Bytes = min(count.Load(), most), size.Load()
 	r.RecordBytes = int(r.Bytes / max(r.Records, 1))

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // stampBytes is the size of the stamp at the beginning of a value: the sender, and when the record was due.
@@ -36,19 +38,19 @@ func endToEnd(a *app.App) *cobra.Command {
 		if l.rate == 0 {
 			return app.Usage(c, "--rate 0: latency needs a steady rate; klamm bench produce measures without a limit")
 		}
-		return l.run(a, c, func(ctx context.Context, cl *kgo.Client, partitions int) (result, error) {
-			return l.travel(ctx, a, c, a.AdminOf(cl), partitions)
+		return l.run(a, c, func(ctx context.Context, cl *client.Client, partitions int) (result, error) {
+			return l.travel(ctx, a, c, cl, partitions)
 		})
 	}
 	return c
 }
 
 // travel produces and consumes at the same time.
-func (l *load) travel(ctx context.Context, a *app.App, c *cobra.Command, adm *kadm.Client, partitions int) (result, error) {
+func (l *load) travel(ctx context.Context, a *app.App, c *cobra.Command, cl *client.Client, partitions int) (result, error) {
 	r := result{Bench: "latency", Topic: l.topic, Partitions: partitions, Clients: l.producers, RecordBytes: l.bytes, Acks: l.client.Acks, Compression: l.client.Codec, Rate: l.rate}
-	ends, err := adm.ListEndOffsets(ctx, l.topic)
+	ends, err := cl.Admin.ListEndOffsets(ctx, l.topic)
 	if err != nil {
-		return r, app.Failed(err, "could not read the end offsets of topic %s", l.topic)
+		return r, failure.Wrap(err, "could not read the end offsets of topic %s", l.topic)
 	}
 	from := map[int32]kgo.Offset{}
 	ends.Each(func(o kadm.ListedOffset) {
@@ -56,13 +58,13 @@ func (l *load) travel(ctx context.Context, a *app.App, c *cobra.Command, adm *ka
 			from[o.Partition] = kgo.NewOffset().At(o.Offset)
 		}
 	})
-	cl, err := a.Client(ctx, c, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{l.topic: from}), kgo.FetchMaxWait(500*time.Millisecond), kgo.FetchMinBytes(1))
+	consumer, err := a.Client(ctx, c, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{l.topic: from}), kgo.FetchMaxWait(500*time.Millisecond), kgo.FetchMinBytes(1))
 	if err != nil {
 		return r, err
 	}
-	defer cl.Close()
-	if err := l.meet(ctx, cl); err != nil {
-		return r, app.Failed(err, "could not look up topic %s for consuming", l.topic)
+	defer consumer.Close()
+	if err := l.meet(ctx, consumer); err != nil {
+		return r, failure.Wrap(err, "could not look up topic %s for consuming", l.topic)
 	}
 	var me [8]byte // identifies our records, because others may write to the topic
 	_, _ = rand.Read(me[:])
@@ -74,7 +76,7 @@ func (l *load) travel(ctx context.Context, a *app.App, c *cobra.Command, adm *ka
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for reading.Err() == nil {
-			fetches := cl.PollFetches(reading)
+			fetches := consumer.PollFetches(reading)
 			now := time.Since(base)
 			fetches.EachRecord(func(rec *kgo.Record) {
 				if len(rec.Value) >= stampBytes && [8]byte(rec.Value) == me {
@@ -90,7 +92,7 @@ func (l *load) travel(ctx context.Context, a *app.App, c *cobra.Command, adm *ka
 	}, "sending")
 	// Give the last records time to arrive.
 	late, stop := context.WithTimeout(ctx, 30*time.Second)
-	for err == nil && seen.Load() < r.Records && app.Sleep(late, 5*time.Millisecond) {
+	for err == nil && seen.Load() < r.Records && client.Sleep(late, 5*time.Millisecond) {
 	}
 	stop()
 	cancel()

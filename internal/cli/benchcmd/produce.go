@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // produce returns klamm bench produce.
@@ -30,7 +32,7 @@ func produce(a *app.App) *cobra.Command {
 		if err := l.check(c, args, 0); err != nil {
 			return err
 		}
-		return l.run(a, c, func(ctx context.Context, _ *kgo.Client, partitions int) (result, error) {
+		return l.run(a, c, func(ctx context.Context, _ *client.Client, partitions int) (result, error) {
 			r := result{Bench: "produce", Topic: l.topic, Partitions: partitions, Clients: l.producers, RecordBytes: l.bytes, Acks: l.client.Acks, Compression: l.client.Codec, Rate: l.rate}
 			took, err := l.send(ctx, a, c, &r, nil, "producing")
 			r.finish(took)
@@ -42,7 +44,7 @@ func produce(a *app.App) *cobra.Command {
 
 // run creates the topic, runs the benchmark, deletes the topic and prints the result. With --dry-run, it only says what it
 // would do.
-func (l *load) run(a *app.App, c *cobra.Command, measure func(ctx context.Context, cl *kgo.Client, partitions int) (result, error)) error {
+func (l *load) run(a *app.App, c *cobra.Command, measure func(ctx context.Context, cl *client.Client, partitions int) (result, error)) error {
 	ctx := c.Context()
 	cl, err := a.Client(ctx, c)
 	if err != nil {
@@ -52,12 +54,12 @@ func (l *load) run(a *app.App, c *cobra.Command, measure func(ctx context.Contex
 	if *l.dry {
 		where := "topic " + l.topic
 		if l.own {
-			where = fmt.Sprintf("a temporary topic with %s", app.CountText(l.partitions, "partition"))
+			where = fmt.Sprintf("a temporary topic with %s", humanize.Count(l.partitions, "partition"))
 		}
 		a.Say("would use %s and records of %d B", where, l.bytes)
 		return nil
 	}
-	partitions, end, err := l.topicOf(ctx, a, a.AdminOf(cl))
+	partitions, end, err := l.topicOf(ctx, a, cl)
 	if err != nil {
 		return err
 	}
@@ -106,7 +108,7 @@ func (t *tally) note(r *kgo.Record, err error, due time.Time) {
 // send produces records as the flags say, and adds the result to r. It returns the time until the last acknowledgement. If
 // stamp is not nil, it marks each value with the time that the record was due.
 func (l *load) send(ctx context.Context, a *app.App, c *cobra.Command, r *result, stamp func(value []byte, due time.Time), label string) (time.Duration, error) {
-	clients := make([]*kgo.Client, 0, l.producers)
+	clients := make([]*client.Client, 0, l.producers)
 	defer func() {
 		for _, cl := range clients {
 			cl.Close()
@@ -120,7 +122,7 @@ func (l *load) send(ctx context.Context, a *app.App, c *cobra.Command, r *result
 		clients = append(clients, cl)
 		// Connect before the measurement begins.
 		if err := l.meet(ctx, cl); err != nil {
-			return 0, app.Failed(err, "could not look up topic %s for producing", l.topic)
+			return 0, failure.Wrap(err, "could not look up topic %s for producing", l.topic)
 		}
 	}
 	text := filler(l.bytes)
@@ -157,7 +159,7 @@ func (l *load) send(ctx context.Context, a *app.App, c *cobra.Command, r *result
 		r.Bytes += t.bytes
 		r.Errors += t.errors
 		if t.first != nil && r.FirstError == "" {
-			r.FirstError = app.Explain(t.first).Error()
+			r.FirstError = failure.From(t.first).Error()
 		}
 		if t.last.After(last) {
 			last = t.last
@@ -168,19 +170,18 @@ func (l *load) send(ctx context.Context, a *app.App, c *cobra.Command, r *result
 }
 
 // meet makes a client connect to the leaders of the topic.
-func (l *load) meet(ctx context.Context, cl *kgo.Client) error {
+func (l *load) meet(ctx context.Context, cl *client.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
 	defer cancel()
-	adm := kadm.NewClient(cl)
 	for {
-		ends, err := adm.ListEndOffsets(ctx, l.topic) // asks every leader
+		ends, err := cl.Admin.ListEndOffsets(ctx, l.topic) // asks every leader
 		if err == nil {
 			err = ends.Error()
 		}
 		if err == nil {
 			return nil
 		}
-		if !app.Sleep(ctx, 50*time.Millisecond) {
+		if !client.Sleep(ctx, 50*time.Millisecond) {
 			return err
 		}
 	}
@@ -189,7 +190,7 @@ func (l *load) meet(ctx context.Context, cl *kgo.Client) error {
 // sender runs one producer.
 type sender struct {
 	*load
-	cl       *kgo.Client
+	cl       *client.Client
 	tally    *tally
 	text     []byte
 	stamp    func([]byte, time.Time)
@@ -210,7 +211,7 @@ func (s *sender) run(stop, ctx context.Context, share int64) {
 		due := time.Now()
 		if interval > 0 {
 			due = s.began.Add(time.Duration(float64(n) * interval))
-			if wait := time.Until(due); wait > 0 && !app.Sleep(stop, wait) {
+			if wait := time.Until(due); wait > 0 && !client.Sleep(stop, wait) {
 				break
 			}
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
 	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/testing/testclient"
 )
 
 // build is the commands of this package below topic.
@@ -309,7 +310,7 @@ func TestAnImportThatWasStoppedAnywhereEndsWithEachRecordOnce(t *testing.T) {
 	b.topic(t, "c", 3, 0)
 	// After a crash of the machine, there are the state file and some records in each partition.
 	a := &app.App{In: strings.NewReader(""), Out: &bytes.Buffer{}, Err: &bytes.Buffer{}, Env: func(string) string { return "" }}
-	i := importing{app: a, topic: "c", state: file + ".klamm-import", cl: b.cl, adm: b.adm}
+	i := importing{app: a, topic: "c", state: file + ".klamm-import", cl: testclient.Connect(t, b.addr, kgo.RecordPartitioner(kgo.ManualPartitioner()))}
 	if there, err := i.look(t.Context()); err != nil || !there {
 		t.Fatal(there, err)
 	}

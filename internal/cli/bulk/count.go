@@ -117,7 +117,7 @@ func (s *scan) ofOffsets(ctx context.Context, by string) ([]tally, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout())
 	defer cancel()
 	// Offsets can lack a record in compacted topics, and in all topics if transactions are used.
-	found, err := s.AdminOf(s.cl).ListTopicsWithInternal(ctx, "__transaction_state")
+	found, err := s.cl.Admin.ListTopicsWithInternal(ctx, "__transaction_state")
 	transactions := err != nil || found["__transaction_state"].Err == nil
 	configs := settings.Describe(ctx, s.cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: s.topics, Keys: []string{"cleanup.policy"}})
 	var rows []tally

@@ -16,6 +16,8 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // export returns klamm topic export.
@@ -113,7 +115,7 @@ func (e *exporting) run(c *cobra.Command, topic string) error {
 		err = e.close(out.(*os.File), path, whole && err == nil, err)
 	}
 	if err != nil {
-		failure := app.Failed(err, "the export of topic %s is incomplete", topic)
+		failure := failure.Wrap(err, "the export of topic %s is incomplete", topic)
 		if path != "" {
 			failure.Try = c.CommandPath() + " " + topic + " --file " + e.file + " --resume"
 			if e.Skips.Needed() {
@@ -137,10 +139,10 @@ func (e *exporting) run(c *cobra.Command, topic string) error {
 func (e *exporting) look(ctx context.Context, topic string) error {
 	ctx, cancel := context.WithTimeout(ctx, e.Timeout())
 	defer cancel()
-	found, err := e.AdminOf(e.cl).ListTopicsWithInternal(ctx, topic)
+	found, err := e.cl.Admin.ListTopicsWithInternal(ctx, topic)
 	d := found[topic]
 	if err := cmp.Or(err, d.Err); err != nil {
-		return app.Failed(err, "could not look up topic %s", topic)
+		return failure.Wrap(err, "could not look up topic %s", topic)
 	}
 	e.of = source{topic: d.Topic, id: d.ID, partitions: int32(len(d.Partitions))}
 	return nil
@@ -157,7 +159,7 @@ func (e *exporting) open() (w io.Writer, path string, err error) {
 	if !e.resume {
 		for _, name := range []string{e.file, path} {
 			if exists(name) {
-				return nil, "", &app.Failure{Exit: app.ExitFailed, Code: app.CodeExists, What: fmt.Sprintf("file %s exists already", name), Try: "--resume, which continues it, or another --file"}
+				return nil, "", &failure.Error{Code: failure.CodeExists, What: fmt.Sprintf("file %s exists already", name), Try: "--resume, which continues it, or another --file"}
 			}
 		}
 	} else if !exists(path) && exists(e.file) {
@@ -165,11 +167,11 @@ func (e *exporting) open() (w io.Writer, path string, err error) {
 	}
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o666)
 	if err != nil {
-		return nil, "", app.Input(err, "could not write %s", path)
+		return nil, "", failure.Input(err, "could not write %s", path)
 	}
 	if err := e.goOn(f); err != nil {
 		_ = f.Close()
-		return nil, "", app.Input(err, "could not continue the export in %s", path)
+		return nil, "", failure.Input(err, "could not continue the export in %s", path)
 	}
 	return f, path, nil
 }
@@ -197,7 +199,7 @@ func (e *exporting) goOn(f *os.File) error {
 		return err
 	}
 	if torn := st.Size() - whole; torn > 0 {
-		e.Say("removed %s of incomplete data from the end of %s", app.CountText(torn, "byte"), f.Name())
+		e.Say("removed %s of incomplete data from the end of %s", humanize.Count(torn, "byte"), f.Name())
 		if err := f.Truncate(whole); err != nil {
 			return err
 		}

@@ -21,6 +21,9 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // importCommand returns klamm topic import.
@@ -76,8 +79,7 @@ type importing struct {
 	resume      bool
 	dry         *bool
 
-	cl     *kgo.Client
-	adm    *kadm.Client
+	cl     *client.Client
 	detail kadm.TopicDetail
 	size   int32 // partitions of the topic
 	total  int64 // records of the input, 0 if unknown
@@ -129,10 +131,10 @@ func (i *importing) run(c *cobra.Command) error {
 	if i.file != "" {
 		f, err := os.Open(i.file)
 		if errors.Is(err, fs.ErrNotExist) {
-			return app.NotFound("file", i.file, "")
+			return failure.NotFound("file", i.file, "")
 		}
 		if err != nil {
-			return app.Input(err, "could not read %s", i.file)
+			return failure.Input(err, "could not read %s", i.file)
 		}
 		defer func() { _ = f.Close() }()
 		in, where = f, i.file
@@ -144,7 +146,7 @@ func (i *importing) run(c *cobra.Command) error {
 		return err
 	}
 	defer cl.Close()
-	i.cl, i.adm = cl, a.AdminOf(cl)
+	i.cl = cl
 	there, err := i.look(ctx)
 	if err != nil {
 		return err
@@ -152,18 +154,18 @@ func (i *importing) run(c *cobra.Command) error {
 	if !there && i.partitions == 0 || *i.dry {
 		twice, remove, err := seekable(in)
 		if err != nil {
-			return app.Input(err, "could not read %s", where)
+			return failure.Input(err, "could not read %s", where)
 		}
 		defer remove()
 		from, err := twice.Seek(0, io.SeekCurrent)
 		if err != nil {
-			return app.Input(err, "could not read %s", where)
+			return failure.Input(err, "could not read %s", where)
 		}
 		if err := i.survey(ctx, twice, where, there); err != nil || *i.dry {
 			return err
 		}
 		if _, err := twice.Seek(from, io.SeekStart); err != nil {
-			return app.Input(err, "could not read %s again", where)
+			return failure.Input(err, "could not read %s again", where)
 		}
 		in = twice
 	}
@@ -184,16 +186,16 @@ func (i *importing) run(c *cobra.Command) error {
 func (i *importing) look(ctx context.Context) (there bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, i.app.Timeout())
 	defer cancel()
-	found, err := i.adm.ListTopicsWithInternal(ctx, i.topic)
+	found, err := i.cl.Admin.ListTopicsWithInternal(ctx, i.topic)
 	if err != nil {
-		return false, app.Failed(err, "could not look up topic %s", i.topic)
+		return false, failure.Wrap(err, "could not look up topic %s", i.topic)
 	}
 	i.detail = found[i.topic]
 	switch err := i.detail.Err; {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return false, nil
 	case err != nil:
-		return false, app.Failed(err, "could not write to topic %s", i.topic)
+		return false, failure.Wrap(err, "could not write to topic %s", i.topic)
 	}
 	i.size = int32(len(i.detail.Partitions))
 	return true, nil
@@ -203,7 +205,7 @@ func (i *importing) look(ctx context.Context) (there bool, err error) {
 func (i *importing) survey(ctx context.Context, r io.Reader, where string, there bool) error {
 	in, err := newInput(r)
 	if err != nil {
-		return app.Input(err, "%s is not an export", where)
+		return failure.Input(err, "%s is not an export", where)
 	}
 	size, bytes := in.of.partitions, int64(0)
 	if size > 0 && !*i.dry {
@@ -217,7 +219,7 @@ func (i *importing) survey(ctx context.Context, r io.Reader, where string, there
 			break
 		}
 		if err != nil {
-			return app.Input(err, "could not import %s; nothing was written", where)
+			return failure.Input(err, "could not import %s; nothing was written", where)
 		}
 		if rec.HasPartition {
 			size = max(size, rec.Partition+1)
@@ -226,7 +228,7 @@ func (i *importing) survey(ctx context.Context, r io.Reader, where string, there
 		bytes += int64(len(rec.Key) + len(rec.Value))
 	}
 	if ctx.Err() != nil {
-		return app.Explain(ctx.Err())
+		return failure.From(ctx.Err())
 	}
 	switch {
 	case i.partitions > 0:
@@ -238,12 +240,12 @@ func (i *importing) survey(ctx context.Context, r io.Reader, where string, there
 	if i.size = size; !*i.dry {
 		return nil
 	}
-	what := fmt.Sprintf("would write %s (%s) to topic %s", app.CountText(in.read, "record"), app.BytesText(bytes), i.topic)
+	what := fmt.Sprintf("would write %s (%s) to topic %s", humanize.Count(in.read, "record"), humanize.Bytes(bytes), i.topic)
 	switch {
 	case there:
-		what += fmt.Sprintf(", which has %s", app.CountText(size, "partition"))
+		what += fmt.Sprintf(", which has %s", humanize.Count(size, "partition"))
 	case size > 0:
-		what += fmt.Sprintf(", which would be created with %s", app.CountText(size, "partition"))
+		what += fmt.Sprintf(", which would be created with %s", humanize.Count(size, "partition"))
 	default:
 		what += ", which would be created with the broker's num.partitions"
 	}
@@ -262,8 +264,8 @@ func (i *importing) survey(ctx context.Context, r io.Reader, where string, there
 }
 
 // noPartition returns the failure for a partition that the topic does not have.
-func (i *importing) noPartition(p int32) *app.Failure {
-	f := app.NotFound("partition", fmt.Sprintf("%d of topic %s", p, i.topic), fmt.Sprintf("--repartition, or klamm topic add-partitions %s --to %d", i.topic, p+1))
+func (i *importing) noPartition(p int32) *failure.Error {
+	f := failure.NotFound("partition", fmt.Sprintf("%d of topic %s", p, i.topic), fmt.Sprintf("--repartition, or klamm topic add-partitions %s --to %d", i.topic, p+1))
 	f.Why = fmt.Sprintf("the export has this partition, but the topic has only %d", i.size)
 	return f
 }
@@ -279,9 +281,9 @@ func (i *importing) create(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, i.app.Timeout())
 	defer cancel()
-	res, err := i.adm.CreateTopic(ctx, size, -1, nil, i.topic)
+	res, err := i.cl.Admin.CreateTopic(ctx, size, -1, nil, i.topic)
 	if err != nil {
-		return app.Refusal(err, res.ErrMessage, "could not create topic %s", i.topic)
+		return failure.Refusal(err, res.ErrMessage, "could not create topic %s", i.topic)
 	}
 	err = i.app.Wait(ctx, "the new topic "+i.topic+" has not reached every broker", func(ctx context.Context) (bool, error) {
 		there, err := i.look(ctx)
@@ -290,7 +292,7 @@ func (i *importing) create(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	i.app.Say("created topic %s with %s", i.topic, app.CountText(i.size, "partition"))
+	i.app.Say("created topic %s with %s", i.topic, humanize.Count(i.size, "partition"))
 	return nil
 }
 
@@ -305,8 +307,8 @@ func (i *importing) begin(ctx context.Context, there bool) (over bool, err error
 		return false, err
 	}
 	if noted && !i.resume && !i.begun.Done {
-		return false, &app.Failure{
-			Exit: app.ExitFailed, Code: app.CodeExists, What: fmt.Sprintf("an import of this file into topic %s was interrupted", i.begun.Topic),
+		return false, &failure.Error{
+			Code: failure.CodeExists, What: fmt.Sprintf("an import of this file into topic %s was interrupted", i.begun.Topic),
 			Why: i.state + " has its starting point", Try: "--resume, which continues it, or remove that file to start again",
 		}
 	}
@@ -328,14 +330,14 @@ func (i *importing) begin(ctx context.Context, there bool) (over bool, err error
 
 // mustBeEmpty refuses --resume without a saved starting point if the topic has records, because they may be from the input.
 func (i *importing) mustBeEmpty(ctx context.Context, ends map[int32]int64) error {
-	firsts, err := i.offsets(ctx, i.adm.ListStartOffsets)
+	firsts, err := i.offsets(ctx, i.cl.Admin.ListStartOffsets)
 	if err != nil {
-		return app.Failed(err, "could not read the start offsets of topic %s", i.topic)
+		return failure.Wrap(err, "could not read the start offsets of topic %s", i.topic)
 	}
 	for p, end := range ends {
 		if first, ok := firsts[p]; ok && first < end {
-			return &app.Failure{
-				Exit: app.ExitRefused, Code: app.CodeRefused, What: fmt.Sprintf("cannot tell which records of the input topic %s already has", i.topic),
+			return &failure.Error{
+				Code: failure.CodeRefused, What: fmt.Sprintf("cannot tell which records of the input topic %s already has", i.topic),
 				Why: fmt.Sprintf("the topic has records, and %s does not exist", i.state), Try: "the command without --resume, which imports everything",
 			}
 		}
@@ -345,9 +347,9 @@ func (i *importing) mustBeEmpty(ctx context.Context, ends map[int32]int64) error
 
 // ends returns the end offsets of the topic's partitions.
 func (i *importing) ends(ctx context.Context) (map[int32]int64, error) {
-	ends, err := i.offsets(ctx, i.adm.ListEndOffsets)
+	ends, err := i.offsets(ctx, i.cl.Admin.ListEndOffsets)
 	if err != nil {
-		return nil, app.Failed(err, "could not read the end offsets of topic %s", i.topic)
+		return nil, failure.Wrap(err, "could not read the end offsets of topic %s", i.topic)
 	}
 	return ends, nil
 }
@@ -364,7 +366,7 @@ func (i *importing) offsets(ctx context.Context, list func(context.Context, ...s
 			listed.Each(func(o kadm.ListedOffset) { all[o.Partition] = o.Offset })
 			return all, nil
 		}
-		if !kerr.IsRetriable(err) || !app.Sleep(ctx, pause) {
+		if !kerr.IsRetriable(err) || !client.Sleep(ctx, pause) {
 			return nil, err
 		}
 	}
@@ -374,7 +376,7 @@ func (i *importing) offsets(ctx context.Context, list func(context.Context, ...s
 func (i *importing) goOn(ctx context.Context, there bool) (over bool, err error) {
 	n := i.begun
 	refuse := func(format string, args ...any) (bool, error) {
-		return false, &app.Failure{Exit: app.ExitFailed, Code: app.CodeExists, What: fmt.Sprintf("cannot continue the import in %s", i.state), Why: fmt.Sprintf(format, args...), Try: "remove that file to start again"}
+		return false, &failure.Error{Code: failure.CodeExists, What: fmt.Sprintf("cannot continue the import in %s", i.state), Why: fmt.Sprintf(format, args...), Try: "remove that file to start again"}
 	}
 	switch {
 	case n.Version != 1:
@@ -386,14 +388,14 @@ func (i *importing) goOn(ctx context.Context, there bool) (over bool, err error)
 	case n.Repartition != i.repartition:
 		return refuse("it was started with another --repartition")
 	case n.Partitions != i.size:
-		return refuse("topic %s had %s, and now has %d", i.topic, app.CountText(n.Partitions, "partition"), i.size)
+		return refuse("topic %s had %s, and now has %d", i.topic, humanize.Count(n.Partitions, "partition"), i.size)
 	case n.Done:
 		i.app.Say("this file was already imported into %s; nothing to do", i.topic)
 		return true, nil
 	}
 	// Records from the interrupted run can still arrive.
 	ends, err := i.ends(ctx)
-	for err == nil && app.Sleep(ctx, time.Second) {
+	for err == nil && client.Sleep(ctx, time.Second) {
 		var again map[int32]int64
 		if again, err = i.ends(ctx); err == nil && maps.Equal(ends, again) {
 			break
@@ -422,9 +424,9 @@ func (i *importing) goOn(ctx context.Context, there bool) (over bool, err error)
 		return nil
 	})
 	if err != nil {
-		return false, app.Failed(err, "could not read the last records of topic %s", i.topic)
+		return false, failure.Wrap(err, "could not read the last records of topic %s", i.topic)
 	}
-	i.app.Say("continuing after %s", app.CountText(total, "record"))
+	i.app.Say("continuing after %s", humanize.Count(total, "record"))
 	return false, nil
 }
 
@@ -433,7 +435,7 @@ func (i *importing) write(ctx context.Context, r io.Reader, where string) error 
 	a := i.app
 	in, err := newInput(r)
 	if err != nil {
-		return app.Input(err, "%s is not an export", where)
+		return failure.Input(err, "%s is not an export", where)
 	}
 	bar := a.Progress("imported", i.total)
 	start := time.Now()
@@ -445,7 +447,7 @@ func (i *importing) write(ctx context.Context, r io.Reader, where string) error 
 			break
 		}
 		if err != nil {
-			fail = app.Input(err, "could not read the rest of %s", where)
+			fail = failure.Input(err, "could not read the rest of %s", where)
 			break
 		}
 		fail = i.one(w, rec)
@@ -458,7 +460,7 @@ func (i *importing) write(ctx context.Context, r io.Reader, where string) error 
 		fail = f
 	}
 	if fail == nil && ctx.Err() != nil {
-		fail = app.Failed(ctx.Err(), "stopped after %s", app.CountText(n, "record"))
+		fail = failure.Wrap(ctx.Err(), "stopped after %s", humanize.Count(n, "record"))
 	}
 	for p, left := range i.skip {
 		if fail == nil && left > 0 {
@@ -466,7 +468,7 @@ func (i *importing) write(ctx context.Context, r io.Reader, where string) error 
 		}
 	}
 	if fail != nil {
-		f := app.Explain(fail)
+		f := failure.From(fail)
 		if f.Try == "" && i.state != "" {
 			f.Try = "--resume, which imports the rest"
 		}
@@ -479,7 +481,7 @@ func (i *importing) write(ctx context.Context, r io.Reader, where string) error 
 			err = os.Remove(i.state)
 		}
 		if err != nil {
-			return app.Input(err, "the import is complete, but %s could not be updated", i.state)
+			return failure.Input(err, "the import is complete, but %s could not be updated", i.state)
 		}
 	}
 	a.Say("imported into %s: %s", i.topic, app.Summary(n, bytes, "", time.Since(start)))
@@ -507,9 +509,9 @@ func (i *importing) one(w *records.Writer, rec *records.JSONRecord) error {
 }
 
 // other returns the failure for a topic that has other records than the input.
-func (i *importing) other(p int32) *app.Failure {
-	return &app.Failure{
-		Exit: app.ExitRefused, Code: app.CodeRefused, What: fmt.Sprintf("partition %d of topic %s does not match the input", p, i.topic),
+func (i *importing) other(p int32) *failure.Error {
+	return &failure.Error{
+		Code: failure.CodeRefused, What: fmt.Sprintf("partition %d of topic %s does not match the input", p, i.topic),
 		Why: "something else wrote to it during the import, or the input is a different one", Try: fmt.Sprintf("klamm topic export %s to see its records; remove %s to import everything again", i.topic, i.state),
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // celHelp is the part of a command's help that explains --cel.
@@ -117,7 +118,7 @@ func (w *matcher) matches(r *kgo.Record) bool {
 // tell reports if an expression failed for some records. It is called after the last match.
 func (w *matcher) tell(a *app.App) {
 	if w.expr != nil && w.expr.failed > 0 {
-		a.Say("the expression failed for %s: %s", app.CountText(w.expr.failed, "record"), w.expr.first)
+		a.Say("the expression failed for %s: %s", humanize.Count(w.expr.failed, "record"), w.expr.first)
 	}
 }
 

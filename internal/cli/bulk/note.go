@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // readNote reads the saved state of an earlier run. It returns false if there is none.
@@ -20,7 +21,7 @@ func readNote(name string, into any) (bool, error) {
 		err = json.Unmarshal(b, into)
 	}
 	if err != nil {
-		return false, app.Input(err, "%s is not the saved state of an earlier run", name)
+		return false, failure.Input(err, "%s is not the saved state of an earlier run", name)
 	}
 	return true, nil
 }
@@ -35,7 +36,7 @@ func writeNote(name string, note any) error {
 		err = syncDir(filepath.Dir(name))
 	}
 	if err != nil {
-		return app.Input(err, "could not write %s", name)
+		return failure.Input(err, "could not write %s", name)
 	}
 	return nil
 }

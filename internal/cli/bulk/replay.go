@@ -14,6 +14,9 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // replay returns klamm topic replay.
@@ -115,7 +118,7 @@ func (r *replaying) run(c *cobra.Command) error {
 		return err
 	}
 	defer to.Close()
-	if err := r.look(ctx, r.AdminOf(r.cl), other.AdminOf(to)); err != nil {
+	if err := r.look(ctx, r.cl, to); err != nil {
 		return err
 	}
 	over, err := r.goOn()
@@ -126,7 +129,7 @@ func (r *replaying) run(c *cobra.Command) error {
 	if *r.dry {
 		return nil
 	}
-	if err := r.create(ctx, other, other.AdminOf(to)); err != nil {
+	if err := r.create(ctx, other, to); err != nil {
 		return err
 	}
 	if r.match != nil {
@@ -136,22 +139,22 @@ func (r *replaying) run(c *cobra.Command) error {
 }
 
 // look looks up both topics and their clusters.
-func (r *replaying) look(ctx context.Context, from, to *kadm.Client) error {
+func (r *replaying) look(ctx context.Context, from, to *client.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout())
 	defer cancel()
-	m, err := from.Metadata(ctx, r.from)
+	m, err := from.Admin.Metadata(ctx, r.from)
 	if err != nil {
-		return app.Failed(err, "could not look up topic %s", r.from)
+		return failure.Wrap(err, "could not look up topic %s", r.from)
 	}
 	r.source, r.fromCluster = m.Topics[r.from], m.Cluster
-	if m, err = to.Metadata(ctx, r.to); err != nil {
-		return app.Failed(err, "could not look up topic %s", r.to)
+	if m, err = to.Admin.Metadata(ctx, r.to); err != nil {
+		return failure.Wrap(err, "could not look up topic %s", r.to)
 	}
 	r.target, r.targetCluster = m.Topics[r.to], m.Cluster
 	switch err := r.target.Err; {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 	case err != nil:
-		return app.Failed(err, "could not write to topic %s", r.to)
+		return failure.Wrap(err, "could not write to topic %s", r.to)
 	default:
 		r.there = true
 	}
@@ -166,7 +169,7 @@ func (r *replaying) plan() {
 		what = "would copy"
 	}
 	n := records.Total(r.spans)
-	s := fmt.Sprintf("%s up to %s from %s to %s", what, app.CountText(n, "record"), r.from, r.to)
+	s := fmt.Sprintf("%s up to %s from %s to %s", what, humanize.Count(n, "record"), r.from, r.to)
 	if r.fromCluster != r.targetCluster {
 		s += " in cluster " + r.targetCluster
 	}
@@ -174,9 +177,9 @@ func (r *replaying) plan() {
 		s += ", which does not exist yet"
 	}
 	if r.keep {
-		s += fmt.Sprintf(", with the same %s", app.CountText(len(r.source.Partitions), "partition"))
+		s += fmt.Sprintf(", with the same %s", humanize.Count(len(r.source.Partitions), "partition"))
 	} else {
-		s += fmt.Sprintf(", by key, because it has %s instead of %d", app.CountText(len(r.target.Partitions), "partition"), len(r.source.Partitions))
+		s += fmt.Sprintf(", by key, because it has %s instead of %d", humanize.Count(len(r.target.Partitions), "partition"), len(r.source.Partitions))
 	}
 	if r.fromCluster == r.targetCluster && r.to == r.from {
 		s += "; the topic will have them twice"
@@ -185,11 +188,11 @@ func (r *replaying) plan() {
 }
 
 // create creates the target topic with the same number of partitions.
-func (r *replaying) create(ctx context.Context, a *app.App, adm *kadm.Client) error {
+func (r *replaying) create(ctx context.Context, a *app.App, cl *client.Client) error {
 	if r.there {
 		return nil
 	}
-	i := importing{app: a, topic: r.to, adm: adm, size: int32(len(r.source.Partitions))}
+	i := importing{app: a, cl: cl, topic: r.to, size: int32(len(r.source.Partitions))}
 	if err := i.create(ctx); err != nil {
 		return err
 	}
@@ -220,8 +223,8 @@ func (r *replaying) goOn() (over bool, err error) {
 		return false, nil
 	}
 	if n := r.note; n.Version != 1 || n.Topic != r.from || n.TopicID != r.source.ID.String() || n.To != r.to || n.ToCluster != r.targetCluster {
-		return false, &app.Failure{
-			Exit: app.ExitFailed, Code: app.CodeExists, What: "cannot continue the replay in " + r.state,
+		return false, &failure.Error{
+			Code: failure.CodeExists, What: "cannot continue the replay in " + r.state,
 			Why: fmt.Sprintf("it was from topic %s (%s) to %s in cluster %s", n.Topic, n.TopicID, n.To, n.ToCluster), Try: "another --state, or remove that file to start again",
 		}
 	}
@@ -247,7 +250,7 @@ func (r *replaying) goOn() (over bool, err error) {
 }
 
 // copy copies the records.
-func (r *replaying) copy(ctx context.Context, other *app.App, to *kgo.Client) error {
+func (r *replaying) copy(ctx context.Context, other *app.App, to *client.Client) error {
 	began := time.Now()
 	// The progress line counts records that are read, so the writer has none.
 	w := records.NewWriter(ctx, other, to, nil)
@@ -295,9 +298,9 @@ func (r *replaying) copy(ctx context.Context, other *app.App, to *kgo.Client) er
 	}
 	records, bytes := w.Written()
 	if err != nil {
-		f := app.Failed(err, "stopped after copying %s", app.CountText(records, "record"))
+		f := failure.Wrap(err, "stopped after copying %s", humanize.Count(records, "record"))
 		if f.Why == "" {
-			f.Why = app.Explain(err).What
+			f.Why = failure.From(err).What
 		}
 		if r.state != "" {
 			f.Try = "the same command, which continues there"

@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // maxSample is the maximum number of records, because each needs its own request.
@@ -60,7 +61,7 @@ func sample(a *app.App) *cobra.Command {
 		if err := sink.Flush(); err != nil && !app.ClosedPipe(err) {
 			return err
 		}
-		a.Say("%d of up to %s", len(got), app.CountText(total, "record"))
+		a.Say("%d of up to %s", len(got), humanize.Count(total, "record"))
 		return s.Skips.Failure()
 	}
 	return c

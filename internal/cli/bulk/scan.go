@@ -9,6 +9,9 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // scan reads a range with a progress line.
@@ -21,7 +24,7 @@ type scan struct {
 	records.Selection
 
 	topics      []string
-	cl          *kgo.Client
+	cl          *client.Client
 	spans       []records.Span
 	o           records.ReadOptions
 	read, bytes int64 // set by run
@@ -67,9 +70,9 @@ func (s *scan) run(ctx context.Context, each func(*kgo.Record) error) error {
 	s.o.Progress, s.o.Note, s.o.Skips = bar, s.Say, &s.Skips
 	err := records.Read(ctx, s.App, s.cl, s.spans, s.o, each)
 	s.read, s.bytes, _ = bar.Done()
-	var f *app.Failure
+	var f *failure.Error
 	if err == nil || errors.As(err, &f) || app.ClosedPipe(err) {
 		return err
 	}
-	return app.Failed(err, "stopped after %s", app.CountText(s.read, "record"))
+	return failure.Wrap(err, "stopped after %s", humanize.Count(s.read, "record"))
 }

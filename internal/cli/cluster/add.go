@@ -13,6 +13,8 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/reassign"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // add returns klamm node add.
@@ -58,7 +60,7 @@ func add(a *app.App) *cobra.Command {
 				return f
 			}
 			if b, _ := s.Broker(id); b.Closed {
-				return &app.Failure{Exit: app.ExitRefused, Code: app.CodeRefused, What: fmt.Sprintf("node %d was drained", id), Try: fmt.Sprintf("klamm node undrain %d", id)}
+				return &failure.Error{Code: failure.CodeRefused, What: fmt.Sprintf("node %d was drained", id), Try: fmt.Sprintf("klamm node undrain %d", id)}
 			}
 			plan := s.Plan()
 			plan.Balance(id)
@@ -80,10 +82,10 @@ func printConfig(ctx context.Context, a *app.App, c *cobra.Command, m *reassign.
 		return err
 	}
 	if _, ok := s.Broker(id); ok {
-		return &app.Failure{Exit: app.ExitFailed, Code: app.CodeExists, What: fmt.Sprintf("node %d exists already", id), Try: "another id; klamm node list shows those in use"}
+		return &failure.Error{Code: failure.CodeExists, What: fmt.Sprintf("node %d exists already", id), Try: "another id; klamm node list shows those in use"}
 	}
 	fmt.Fprintf(a.Out, "# Node %d. It joins the cluster when it starts: klamm server --config server.properties\nnode.id=%[1]d\nprocess.roles=broker,controller\n", id)
-	if app.Loopback(host) {
+	if client.Loopback(host) {
 		fmt.Fprintf(a.Out, "listeners=PLAINTEXT://%s\n", listen)
 	} else {
 		// Without TLS, clients and nodes must not share a listener.
@@ -106,13 +108,13 @@ func controllers(ctx context.Context, m *reassign.Mover) (addrs []string) {
 	if len(addrs) > 0 {
 		return addrs
 	}
-	brokers, err := m.Adm.ListBrokers(ctx)
+	brokers, err := m.CL.Admin.ListBrokers(ctx)
 	if err != nil {
 		return nil
 	}
 	for _, b := range brokers {
 		addrs = append(addrs, net.JoinHostPort(b.Host, fmt.Sprint(b.Port)))
 	}
-	app.Sort(addrs, cmp.Compare[string])
+	client.Sort(addrs, cmp.Compare[string])
 	return addrs
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // nouns is the tree that these tests run.
@@ -66,14 +67,14 @@ func TestHealthNamesWhatIsWrongAndWhereToLook(t *testing.T) {
 			t.Errorf("got  %+v\nwant %+v", checks[i], want)
 		}
 	}
-	f := app.Explain(verdict(checks))
-	if f.Exit != app.ExitUnhealthy || f.Code != app.CodeUnhealthy || f.What != "the cluster is unhealthy: 7 of 10 checks failed" {
+	f := failure.From(verdict(checks))
+	if app.ExitCode(f) != app.ExitUnhealthy || f.Code != failure.CodeUnhealthy || f.What != "the cluster is unhealthy: 7 of 10 checks failed" {
 		t.Errorf("%+v", f)
 	}
 }
 
 func TestHealthNamesTheFullDiskAndNotItsReplicas(t *testing.T) {
-	f := app.Explain(verdict([]check{{"under_replicated_partitions", statusBad, "out of sync", "describe"}, {"disk_space", statusBad, "full", "make room"}}))
+	f := failure.From(verdict([]check{{"under_replicated_partitions", statusBad, "out of sync", "describe"}, {"disk_space", statusBad, "full", "make room"}}))
 	if f.Why != "full" || f.Try != "make room" {
 		t.Errorf("%+v", f)
 	}
@@ -202,7 +203,7 @@ func TestBrokersThatDifferHaveARowEach(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := show(a, form, got, []int32{1, 2, 3}, nil, nil, false)
-	if f := app.Explain(err); f.Exit != app.ExitPartly || json.Unmarshal([]byte(out.String()), &rows) != nil {
+	if f := failure.From(err); app.ExitCode(f) != app.ExitPartly || json.Unmarshal([]byte(out.String()), &rows) != nil {
 		t.Fatalf("%v: %s", err, out.String())
 	}
 	var text []string

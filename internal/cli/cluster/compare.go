@@ -14,6 +14,9 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // compare returns klamm cluster compare.
@@ -41,11 +44,11 @@ records are missing. While producers write, a mirror is always a little behind.`
 				if err != nil {
 					return err
 				}
-				if len(rows) > 0 && *wait && app.Sleep(ctx, pause) {
+				if len(rows) > 0 && *wait && client.Sleep(ctx, pause) {
 					continue
 				}
 				if len(rows) == 0 {
-					a.Say("the other cluster has the newest record of %s", app.CountText(n, "partition"))
+					a.Say("the other cluster has the newest record of %s", humanize.Count(n, "partition"))
 					if form.Human() {
 						return nil
 					}
@@ -56,8 +59,8 @@ records are missing. While producers write, a mirror is always a little behind.`
 					Columns: []app.Column[lack]{{Name: "topic"}, {Name: "partition", Text: func(l lack) string { return fmt.Sprint(l.Partition) }}, {Name: "newest"}, {Name: "there"}},
 				})
 				if err == nil && len(rows) > 0 {
-					err = &app.Failure{
-						Exit: app.ExitUnhealthy, Code: app.CodeUnhealthy, What: fmt.Sprintf("the other cluster lacks the newest record of %d of %s", len(rows), app.CountText(n, "partition")),
+					err = &failure.Error{
+						Code: failure.CodeUnhealthy, What: fmt.Sprintf("the other cluster lacks the newest record of %d of %s", len(rows), humanize.Count(n, "partition")),
 						Try: "wait until the mirror has copied it: --wait --timeout 10m",
 					}
 				}
@@ -79,15 +82,15 @@ type lack struct {
 // lacking compares the newest records of topics, or of all. It also returns the number of partitions that have any.
 func lacking(ctx context.Context, a, b *app.App, from, to end, topics []string) (rows []lack, n int, err error) {
 	if len(topics) == 0 {
-		all, err := from.adm.ListTopics(ctx)
+		all, err := from.cl.Admin.ListTopics(ctx)
 		if err != nil {
-			return nil, 0, app.Failed(err, "could not list the topics")
+			return nil, 0, failure.Wrap(err, "could not list the topics")
 		}
 		topics = all.Names()
 	}
-	there, err := to.adm.ListTopics(ctx, topics...)
+	there, err := to.cl.Admin.ListTopics(ctx, topics...)
 	if err != nil {
-		return nil, 0, app.Failed(err, "could not list the topics of the other cluster")
+		return nil, 0, failure.Wrap(err, "could not list the topics of the other cluster")
 	}
 	old, err := newest(ctx, a, from.cl, topics)
 	if err != nil {
@@ -98,12 +101,12 @@ func lacking(ctx context.Context, a, b *app.App, from, to end, topics []string) 
 		return nil, 0, err
 	}
 	for p, r := range old {
-		l := lack{Topic: p.Topic, Partition: p.Partition, Newest: app.TimeText(r.Timestamp.UnixMilli())}
+		l := lack{Topic: p.Topic, Partition: p.Partition, Newest: humanize.Time(r.Timestamp.UnixMilli())}
 		if copied := now[p]; copied != nil {
 			if sameRecord(r, copied) {
 				continue
 			}
-			text := app.TimeText(copied.Timestamp.UnixMilli())
+			text := humanize.Time(copied.Timestamp.UnixMilli())
 			l.There = &text
 		}
 		rows = append(rows, l)
@@ -121,7 +124,7 @@ func sameRecord(r, copied *kgo.Record) bool {
 }
 
 // newest returns the newest committed record of each partition that has any.
-func newest(ctx context.Context, a *app.App, cl *kgo.Client, topics []string) (map[kadm.Partition]*kgo.Record, error) {
+func newest(ctx context.Context, a *app.App, cl *client.Client, topics []string) (map[kadm.Partition]*kgo.Record, error) {
 	if len(topics) == 0 {
 		return nil, nil
 	}

@@ -7,12 +7,13 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // setting is a configuration key with its value.
@@ -64,8 +65,8 @@ func config(a *app.App) *cobra.Command {
 		case len(changes) == 0 && *dry:
 			return app.Usage(c, "--dry-run needs --set, --unset, --append or --subtract")
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			s, err := look(ctx, cl, adm, false)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			s, err := look(ctx, cl, false)
 			if err != nil {
 				return err
 			}
@@ -77,7 +78,7 @@ func config(a *app.App) *cobra.Command {
 				ids = []int32{*broker}
 			}
 			got := settings.Describe(ctx, cl, settings.Query{
-				Kind: kmsg.ConfigResourceTypeBroker, Names: app.IDTexts(ids), Documentation: len(changes) == 0 && (form.Wide() || !form.Human()),
+				Kind: kmsg.ConfigResourceTypeBroker, Names: humanize.IDTexts(ids), Documentation: len(changes) == 0 && (form.Wide() || !form.Human()),
 			})
 			var only *int32
 			if *broker >= 0 {
@@ -93,13 +94,13 @@ func config(a *app.App) *cobra.Command {
 }
 
 // missingNode returns the failure for an unknown broker.
-func missingNode(id int32) *app.Failure {
-	return app.NotFound("node", strconv.Itoa(int(id)), "klamm node list")
+func missingNode(id int32) *failure.Error {
+	return failure.NotFound("node", strconv.Itoa(int(id)), "klamm node list")
 }
 
 // show prints the keys. A key has one row if all brokers have the same value, otherwise a row for each broker.
 func show(a *app.App, form *app.Form, got map[string]*settings.Resource, ids []int32, only *int32, keys []string, all bool) error {
-	var fails []*app.Failure
+	var fails []*failure.Error
 	var able []int32
 	for _, id := range ids {
 		if f := got[strconv.Itoa(int(id))].Failure("could not read the configuration of broker %d", id); f != nil {
@@ -150,7 +151,7 @@ func show(a *app.App, form *app.Form, got map[string]*settings.Resource, ids []i
 }
 
 // change changes the configuration of all brokers or of one.
-func change(ctx context.Context, a *app.App, form *app.Form, cl *kgo.Client, got map[string]*settings.Resource, ids []int32, only *int32, changes []settings.Change, dry bool) error {
+func change(ctx context.Context, a *app.App, form *app.Form, cl *client.Client, got map[string]*settings.Resource, ids []int32, only *int32, changes []settings.Change, dry bool) error {
 	name, layer, whose := "", kmsg.ConfigSourceDynamicDefaultBrokerConfig, "all brokers"
 	if only != nil {
 		name, layer, whose = strconv.Itoa(int(*only)), kmsg.ConfigSourceDynamicBrokerConfig, fmt.Sprintf("broker %d", *only)

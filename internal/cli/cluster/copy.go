@@ -12,13 +12,15 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/acls"
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/quota"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/security/acl"
 )
 
@@ -50,7 +52,7 @@ klamm config users copies them.`,
 				return err
 			}
 			if same := p.compared - len(p.rows) - len(p.fails); same > 0 {
-				a.Say("already the same in both clusters: %s", app.CountText(same, "item"))
+				a.Say("already the same in both clusters: %s", humanize.Count(same, "item"))
 			}
 			return app.PrintFound(a, form, app.List[copied]{
 				Items:   p.rows,
@@ -76,20 +78,20 @@ func otherFlags(c *cobra.Command) func(*app.App) (*app.App, error) {
 
 // both runs f with clients of two clusters, and refuses if they are the same one.
 func both(a, b *app.App, c *cobra.Command, f func(ctx context.Context, from, to end) error) error {
-	return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-		return b.AdminClient(c, func(ctx context.Context, toCl *kgo.Client, toAdm *kadm.Client) error {
-			from, err := adm.BrokerMetadata(ctx)
+	return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+		return b.Run(c, func(ctx context.Context, toCl *client.Client) error {
+			from, err := cl.Admin.BrokerMetadata(ctx)
 			if err != nil {
-				return app.Failed(err, "could not describe the cluster")
+				return failure.Wrap(err, "could not describe the cluster")
 			}
-			to, err := toAdm.BrokerMetadata(ctx)
+			to, err := toCl.Admin.BrokerMetadata(ctx)
 			if err != nil {
-				return app.Failed(err, "could not describe the other cluster")
+				return failure.Wrap(err, "could not describe the other cluster")
 			}
 			if from.Cluster == to.Cluster && from.Cluster != "" {
-				return &app.Failure{Exit: app.ExitUsage, Code: app.CodeUsage, What: "both addresses belong to the same cluster, " + from.Cluster, Try: "name another one with --to-brokers or --to-profile"}
+				return &failure.Error{Code: failure.CodeUsage, What: "both addresses belong to the same cluster, " + from.Cluster, Try: "name another one with --to-brokers or --to-profile"}
 			}
-			return f(ctx, end{cl, adm, len(from.Brokers)}, end{toCl, toAdm, len(to.Brokers)})
+			return f(ctx, end{cl, len(from.Brokers)}, end{toCl, len(to.Brokers)})
 		})
 	})
 }
@@ -104,8 +106,7 @@ type copied struct {
 
 // end is one of the two clusters.
 type end struct {
-	cl      *kgo.Client
-	adm     *kadm.Client
+	cl      *client.Client
 	brokers int
 }
 
@@ -115,7 +116,7 @@ type copying struct {
 	dry      bool
 	compared int // everything that could be copied
 	rows     []copied
-	fails    []*app.Failure
+	fails    []*failure.Error
 }
 
 // note adds a row for something that was copied.
@@ -125,7 +126,7 @@ func (p *copying) note(kind, name, result string, details ...string) {
 
 // fail adds a failure.
 func (p *copying) fail(err error, message, format string, args ...any) {
-	p.fails = append(p.fails, app.Refusal(err, message, format, args...))
+	p.fails = append(p.fails, failure.Refusal(err, message, format, args...))
 }
 
 // run copies everything. What cannot be copied does not hold up the rest.
@@ -142,13 +143,13 @@ func (p *copying) run(ctx context.Context) error {
 
 // topics creates the topics that the other cluster lacks, and updates the others.
 func (p *copying) topics(ctx context.Context) error {
-	from, err := p.from.adm.ListTopics(ctx)
+	from, err := p.from.cl.Admin.ListTopics(ctx)
 	if err != nil {
-		return app.Failed(err, "could not list the topics")
+		return failure.Wrap(err, "could not list the topics")
 	}
-	to, err := p.to.adm.ListTopics(ctx)
+	to, err := p.to.cl.Admin.ListTopics(ctx)
 	if err != nil {
-		return app.Failed(err, "could not list the topics of the other cluster")
+		return failure.Wrap(err, "could not list the topics of the other cluster")
 	}
 	names := from.Names()
 	old := settings.Describe(ctx, p.from.cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: names})
@@ -241,13 +242,13 @@ func (p *copying) create(ctx context.Context, t kadm.TopicDetail, values map[str
 		if n := int(resp.Topics[0].ReplicationFactor); n > 0 {
 			replicas = n
 		}
-		return app.Deref(resp.Topics[0].ErrorMessage), kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+		return client.Deref(resp.Topics[0].ErrorMessage), kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 	})
 	if err != nil {
 		p.fail(err, message, "could not create topic %s in the other cluster", t.Topic)
 		return
 	}
-	detail := app.CountText(len(t.Partitions), "partition")
+	detail := humanize.Count(len(t.Partitions), "partition")
 	if replicas > 0 {
 		detail += fmt.Sprintf(", replication factor %d", replicas)
 	}
@@ -267,26 +268,26 @@ func pairs(values map[string]string) string {
 }
 
 // grow adds the partitions that a topic lacks, and says so.
-func (p *copying) grow(ctx context.Context, name string, has, wants int) (string, *app.Failure) {
+func (p *copying) grow(ctx context.Context, name string, has, wants int) (string, *failure.Error) {
 	switch {
 	case has == wants:
 		return "", nil
 	case has > wants:
-		return "", &app.Failure{
-			Exit: app.ExitFailed, Code: app.CodeExists, What: fmt.Sprintf("topic %s has %s in the other cluster instead of %d", name, app.CountText(has, "partition"), wants),
+		return "", &failure.Error{
+			Code: failure.CodeExists, What: fmt.Sprintf("topic %s has %s in the other cluster instead of %d", name, humanize.Count(has, "partition"), wants),
 			Why: "partitions cannot be removed, and records would be in other partitions than before", Try: "delete the topic there if it is not in use yet, and run the command again",
 		}
 	}
-	update := p.to.adm.UpdatePartitions
+	update := p.to.cl.Admin.UpdatePartitions
 	if p.dry {
-		update = p.to.adm.ValidateUpdatePartitions
+		update = p.to.cl.Admin.ValidateUpdatePartitions
 	}
 	res, err := update(ctx, wants, name)
 	if r := res[name]; err == nil && r.Err != nil {
-		return "", app.Refusal(r.Err, r.ErrMessage, "could not add partitions to topic %s in the other cluster", name)
+		return "", failure.Refusal(r.Err, r.ErrMessage, "could not add partitions to topic %s in the other cluster", name)
 	}
 	if err != nil {
-		return "", app.Failed(err, "could not add partitions to topic %s in the other cluster", name)
+		return "", failure.Wrap(err, "could not add partitions to topic %s in the other cluster", name)
 	}
 	return fmt.Sprintf("partitions %d -> %d", has, wants), nil
 }
@@ -326,7 +327,7 @@ func (p *copying) settings(ctx context.Context) {
 	q := settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Names: []string{""}}
 	old, now := settings.Describe(ctx, p.from.cl, q)[""], settings.Describe(ctx, p.to.cl, q)[""]
 	p.compared++
-	for _, f := range []*app.Failure{old.Failure("could not read the configuration of all brokers"), now.Failure("could not read the configuration of all brokers in the other cluster")} {
+	for _, f := range []*failure.Error{old.Failure("could not read the configuration of all brokers"), now.Failure("could not read the configuration of all brokers in the other cluster")} {
 		if f != nil {
 			p.fails = append(p.fails, f)
 			return
@@ -352,7 +353,7 @@ func (p *copying) acls(ctx context.Context) {
 		err = acls.Create(ctx, p.to.cl, missing)
 	}
 	if err != nil {
-		f := app.Failed(err, "could not copy %s", app.CountText(len(missing), "ACL"))
+		f := failure.Wrap(err, "could not copy %s", humanize.Count(len(missing), "ACL"))
 		if errors.Is(err, kerr.SecurityDisabled) {
 			f.Try = "set authorizer.class.name and super.users on the nodes of the other cluster, restart them, and run the command again"
 		}
@@ -367,7 +368,7 @@ func (p *copying) acls(ctx context.Context) {
 
 // quotas copies quotas.
 func (p *copying) quotas(ctx context.Context) {
-	old, err := p.from.adm.DescribeClientQuotas(ctx, false, nil)
+	old, err := p.from.cl.Admin.DescribeClientQuotas(ctx, false, nil)
 	if errors.Is(err, kerr.UnsupportedVersion) { // before Kafka 2.6
 		return
 	}
@@ -375,7 +376,7 @@ func (p *copying) quotas(ctx context.Context) {
 		p.fail(err, "", "could not list the quotas")
 		return
 	}
-	now, err := p.to.adm.DescribeClientQuotas(ctx, false, nil)
+	now, err := p.to.cl.Admin.DescribeClientQuotas(ctx, false, nil)
 	if err != nil {
 		p.fail(err, "", "could not list the quotas of the other cluster")
 		return
@@ -396,9 +397,9 @@ func (p *copying) quotas(ctx context.Context) {
 		if len(entry.Ops) == 0 {
 			continue
 		}
-		alter := p.to.adm.AlterClientQuotas
+		alter := p.to.cl.Admin.AlterClientQuotas
 		if p.dry {
-			alter = p.to.adm.ValidateAlterClientQuotas
+			alter = p.to.cl.Admin.ValidateAlterClientQuotas
 		}
 		res, err := alter(ctx, []kadm.AlterClientQuotaEntry{entry})
 		message := ""
@@ -428,7 +429,7 @@ func limits(q kadm.DescribedClientQuota) map[string]float64 {
 
 // users names the users who cannot log in to the other cluster.
 func (p *copying) users(ctx context.Context) {
-	old, err := p.from.adm.DescribeUserSCRAMs(ctx)
+	old, err := p.from.cl.Admin.DescribeUserSCRAMs(ctx)
 	if errors.Is(err, kerr.UnsupportedVersion) || err == nil && len(old) == 0 { // before Kafka 2.7
 		return
 	}
@@ -436,7 +437,7 @@ func (p *copying) users(ctx context.Context) {
 		p.fail(err, "", "could not list the users")
 		return
 	}
-	now, err := p.to.adm.DescribeUserSCRAMs(ctx)
+	now, err := p.to.cl.Admin.DescribeUserSCRAMs(ctx)
 	if err != nil {
 		p.fail(err, "", "could not list the users of the other cluster")
 		return
@@ -444,7 +445,7 @@ func (p *copying) users(ctx context.Context) {
 	for _, u := range old.Sorted() {
 		p.compared++
 		if _, ok := now[u.User]; !ok {
-			p.note("user", u.User, "missing", "klamm user add "+app.Quote(u.User)+", or klamm config users for all")
+			p.note("user", u.User, "missing", "klamm user add "+humanize.Quote(u.User)+", or klamm config users for all")
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/records"
 	"github.com/klamm/klamm/internal/cli/topic"
 	"github.com/klamm/klamm/internal/cli/user"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/security/acl"
 )
 
@@ -79,7 +80,7 @@ func TestSettingsThatTheOtherClusterDoesNotSupportAreLeftOut(t *testing.T) {
 	left, message, err := without(values, func() (string, error) {
 		for _, key := range []string{"message.format.version", "confluent.tier.enable"} {
 			if _, ok := values[key]; ok {
-				return "Unknown topic config name: " + key, app.NotFound("key", key, "")
+				return "Unknown topic config name: " + key, failure.NotFound("key", key, "")
 			}
 		}
 		return "", nil

@@ -11,13 +11,15 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/placement"
 	"github.com/klamm/klamm/internal/cli/reassign"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // drain returns klamm node drain.
@@ -75,7 +77,7 @@ func drain(a *app.App) *cobra.Command {
 				return err
 			}
 			holds := true
-			for pause := 0; holds && (pause == 0 || flags.Waits() && pause < 50 && app.Sleep(ctx, 100*time.Millisecond)); pause++ {
+			for pause := 0; holds && (pause == 0 || flags.Waits() && pause < 50 && client.Sleep(ctx, 100*time.Millisecond)); pause++ {
 				// Even if all moves have ended, the broker that is asked may need a moment to notice.
 				if s, err = m.Look(ctx); err != nil {
 					return err
@@ -107,9 +109,9 @@ func relieve(plan *placement.Plan, stuck []placement.Partition, id int32, fewer 
 	if len(only) == 0 {
 		return nil
 	}
-	f := &app.Failure{
-		Exit: app.ExitFailed, Code: app.CodeRefused, What: fmt.Sprintf("node %d cannot be drained", id),
-		Why: fmt.Sprintf("no other node is left for %s: %s", app.CountText(len(only), "partition"), strings.Join(only[:min(3, len(only))], ", ")),
+	f := &failure.Error{
+		Code: failure.CodeRefused, Class: failure.CodeInput, What: fmt.Sprintf("node %d cannot be drained", id),
+		Why: fmt.Sprintf("no other node is left for %s: %s", humanize.Count(len(only), "partition"), strings.Join(only[:min(3, len(only))], ", ")),
 		Try: "another node first (klamm node add), or --fewer-replicas",
 	}
 	if fewer {
@@ -129,7 +131,7 @@ func handOver(ctx context.Context, m *reassign.Mover, moves []placement.Move, id
 	}
 	n, err := m.Elect(ctx, started)
 	if n > 0 {
-		m.App.Say("%s led by node %d got other leaders", app.CountText(n, "partition"), id)
+		m.App.Say("%s led by node %d got other leaders", humanize.Count(n, "partition"), id)
 	}
 	return err
 }
@@ -221,7 +223,7 @@ func remove(a *app.App) *cobra.Command {
 			}
 			q, err := askQuorum(ctx, m.CL)
 			if err != nil {
-				return app.Failed(err, "could not describe the quorum")
+				return failure.Wrap(err, "could not describe the quorum")
 			}
 			v, votes := q.voter(id)
 			_, known := s.Broker(id)
@@ -230,7 +232,7 @@ func remove(a *app.App) *cobra.Command {
 			}
 			if !*dry && known && !listens(s, id) {
 				// It has just stopped, and the controller needs a moment to notice.
-				for pause := 0; pause < 50 && !slices.Contains(s.Fenced, id) && app.Sleep(ctx, 100*time.Millisecond); pause++ {
+				for pause := 0; pause < 50 && !slices.Contains(s.Fenced, id) && client.Sleep(ctx, 100*time.Millisecond); pause++ {
 					if s, err = m.Look(ctx); err != nil {
 						return err
 					}
@@ -279,9 +281,9 @@ func held(s *reassign.State, id int32) (n int) {
 // removable refuses a node that holds partitions or still runs.
 func removable(s *reassign.State, id int32) error {
 	n := held(s, id)
-	refused := &app.Failure{Exit: app.ExitRefused, Code: app.CodeRefused, What: fmt.Sprintf("node %d was not removed", id)}
+	refused := &failure.Error{Code: failure.CodeRefused, What: fmt.Sprintf("node %d was not removed", id)}
 	if n > 0 {
-		refused.Why, refused.Try = "it holds "+app.CountText(n, "partition"), fmt.Sprintf("klamm node drain %d --wait", id)
+		refused.Why, refused.Try = "it holds "+humanize.Count(n, "partition"), fmt.Sprintf("klamm node drain %d --wait", id)
 		return refused
 	}
 	if _, known := s.Broker(id); known && !slices.Contains(s.Fenced, id) {
@@ -292,18 +294,18 @@ func removable(s *reassign.State, id int32) error {
 }
 
 // unregister takes a node out of the quorum and deletes its registration.
-func unregister(ctx context.Context, cl *kgo.Client, v voter, votes, known bool, id int32) error {
+func unregister(ctx context.Context, cl *client.Client, v voter, votes, known bool, id int32) error {
 	if votes {
 		req := kmsg.NewPtrRemoveRaftVoterRequest()
 		req.VoterID, req.VoterDirectoryID = id, v.dir
 		resp, err := req.RequestWith(ctx, cl)
 		if err == nil {
 			if err = kerr.ErrorForCode(resp.ErrorCode); err != nil {
-				return app.Refusal(err, app.Deref(resp.ErrorMessage), "could not take node %d out of the quorum", id)
+				return failure.Refusal(err, client.Deref(resp.ErrorMessage), "could not take node %d out of the quorum", id)
 			}
 		}
 		if err != nil {
-			return app.Failed(err, "could not take node %d out of the quorum", id)
+			return failure.Wrap(err, "could not take node %d out of the quorum", id)
 		}
 	}
 	if !known {
@@ -313,10 +315,10 @@ func unregister(ctx context.Context, cl *kgo.Client, v voter, votes, known bool,
 	req.BrokerID = id
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
-		return app.Failed(err, "could not remove node %d", id)
+		return failure.Wrap(err, "could not remove node %d", id)
 	}
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return app.Refusal(err, app.Deref(resp.ErrorMessage), "could not remove node %d", id)
+		return failure.Refusal(err, client.Deref(resp.ErrorMessage), "could not remove node %d", id)
 	}
 	return nil
 }

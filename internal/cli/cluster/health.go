@@ -10,12 +10,14 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/settings"
 	"github.com/klamm/klamm/internal/cli/topic"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // The states of a check.
@@ -97,7 +99,7 @@ func health(a *app.App) *cobra.Command {
 		}
 		if err != nil && c.Flags().Changed("watch") {
 			// With --watch, a failed check does not end the command.
-			app.Explain(err).Print(a.Err)
+			app.PrintFailure(failure.From(err), a.Err)
 			return nil
 		}
 		return err
@@ -128,8 +130,8 @@ func verdict(checks []check) error {
 	if i := slices.IndexFunc(failed, func(k check) bool { return k.Check == "log_dirs" || k.Check == "disk_space" }); i > 0 && strings.HasPrefix(failed[0].Check, "under_") {
 		failed[0] = failed[i] // replicas on a full or failed disk fall out of sync
 	}
-	return &app.Failure{
-		Exit: app.ExitUnhealthy, Code: app.CodeUnhealthy, What: fmt.Sprintf("the cluster is unhealthy: %d of %s failed", len(failed), app.CountText(len(checks), "check")),
+	return &failure.Error{
+		Code: failure.CodeUnhealthy, What: fmt.Sprintf("the cluster is unhealthy: %d of %s failed", len(failed), humanize.Count(len(checks), "check")),
 		Why: failed[0].Detail, Try: failed[0].Try,
 	}
 }
@@ -149,17 +151,17 @@ func await(a *app.App, c *cobra.Command, free int) (checks []check, err error) {
 		if err == nil && verdict(now) == nil {
 			return now, nil
 		}
-		var f *app.Failure
-		if errors.As(err, &f) && f.Code != app.CodeUnreachable && f.Code != app.CodeTimeout {
+		var f *failure.Error
+		if errors.As(err, &f) && f.Code != failure.CodeUnreachable && f.Code != failure.CodeTimeout {
 			return nil, err
 		}
-		if !app.Sleep(ctx, pause) {
-			late := &app.Failure{Exit: app.ExitTimeout, Code: app.CodeTimeout, What: "the cluster is not ready after " + app.DurationText(a.Timeout()), Try: "a longer --timeout"}
+		if !client.Sleep(ctx, pause) {
+			late := &failure.Error{Code: failure.CodeTimeout, What: "the cluster is not ready after " + humanize.Duration(a.Timeout()), Try: "a longer --timeout"}
 			switch v := verdict(checks); {
 			case checks != nil && v != nil:
-				late.Why = app.Explain(v).Why
+				late.Why = failure.From(v).Why
 			case err != nil:
-				late.Why = app.Explain(err).Error()
+				late.Why = failure.From(err).Error()
 			}
 			return checks, late
 		}
@@ -168,12 +170,12 @@ func await(a *app.App, c *cobra.Command, free int) (checks []check, err error) {
 
 // examine runs all checks.
 func examine(a *app.App, c *cobra.Command, free int) (checks []check, err error) {
-	err = a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-		s, err := look(ctx, cl, adm, true)
+	err = a.Run(c, func(ctx context.Context, cl *client.Client) error {
+		s, err := look(ctx, cl, true)
 		if err != nil {
 			return err
 		}
-		checks = s.checks(versions(ctx, cl, adm, s.active()), minISRs(ctx, cl, s.topics), logDirs(ctx, adm), free)
+		checks = s.checks(versions(ctx, cl, s.active()), minISRs(ctx, cl, s.topics), logDirs(ctx, cl), free)
 		checks = append(checks, s.checkCompaction(ctx, cl)...)
 		return nil
 	})
@@ -181,21 +183,21 @@ func examine(a *app.App, c *cobra.Command, free int) (checks []check, err error)
 }
 
 // checkCompaction looks for partitions that a broker cannot compact. It returns nothing if there are none.
-func (s *survey) checkCompaction(ctx context.Context, cl *kgo.Client) []check {
+func (s *survey) checkCompaction(ctx context.Context, cl *client.Client) []check {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for _, id := range s.active() {
 		if names := topic.Uncompacted(ctx, cl, id); len(names) > 0 {
 			name, _, _ := strings.Cut(names[0], "/")
 			// A restart tries again, so this must not keep a rolling restart waiting.
-			return []check{{"compaction", statusWarning, fmt.Sprintf("broker %d cannot compact %s, which will grow: %s", id, app.CountText(len(names), "partition"), strings.Join(names[:min(3, len(names))], ", ")), "klamm topic describe " + name}}
+			return []check{{"compaction", statusWarning, fmt.Sprintf("broker %d cannot compact %s, which will grow: %s", id, humanize.Count(len(names), "partition"), strings.Join(names[:min(3, len(names))], ", ")), "klamm topic describe " + name}}
 		}
 	}
 	return nil
 }
 
 // minISRs returns min.insync.replicas of all topics for which the brokers report it.
-func minISRs(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails) map[string]int {
+func minISRs(ctx context.Context, cl *client.Client, topics kadm.TopicDetails) map[string]int {
 	const atOnce = 2000
 	got := make(map[string]int, len(topics))
 	for part := range slices.Chunk(topics.Names(), atOnce) {
@@ -238,7 +240,7 @@ func (s *survey) checkCopies() check {
 	if len(single) == 0 {
 		return check{name, statusOK, "none", ""}
 	}
-	return check{name, statusWarning, fmt.Sprintf("%d of %s on one broker only: %s", len(single), app.CountText(len(all), "partition"), some(single)), "klamm partition move --single-copies"}
+	return check{name, statusWarning, fmt.Sprintf("%d of %s on one broker only: %s", len(single), humanize.Count(len(all), "partition"), some(single)), "klamm partition move --single-copies"}
 }
 
 // checkLeaders looks for partitions that are not led by their preferred leader although it is in sync, and for brokers that
@@ -257,7 +259,7 @@ func (s *survey) checkLeaders() check {
 		}
 	}
 	if elsewhere > 0 {
-		return check{name, statusWarning, fmt.Sprintf("%d of %s not led by the preferred leader, although it is in sync", elsewhere, app.CountText(len(all), "partition")), "klamm partition elect, if it stays like this"}
+		return check{name, statusWarning, fmt.Sprintf("%d of %s not led by the preferred leader, although it is in sync", elsewhere, humanize.Count(len(all), "partition")), "klamm partition elect, if it stays like this"}
 	}
 	holders := slices.DeleteFunc(s.active(), func(id int32) bool { return !holds[id] })
 	if len(holders) == 0 {
@@ -268,7 +270,7 @@ func (s *survey) checkLeaders() check {
 	// Half more or less than the fair share, and enough of them to matter.
 	fair, gap := float64(len(all))/float64(len(holders)), led[most]-led[least]
 	if gap > 2 && (float64(led[most]) > 1.5*fair || float64(led[least]) < 0.5*fair) {
-		return check{name, statusWarning, fmt.Sprintf("broker %d leads %s, and broker %d leads %d", most, app.CountText(led[most], "partition"), least, led[least]), "klamm cluster rebalance"}
+		return check{name, statusWarning, fmt.Sprintf("broker %d leads %s, and broker %d leads %d", most, humanize.Count(led[most], "partition"), least, led[least]), "klamm cluster rebalance"}
 	}
 	if gap > 1 {
 		return check{name, statusOK, fmt.Sprintf("from %d to %d on each broker", led[least], led[most]), ""}
@@ -288,8 +290,8 @@ func (s *survey) checkBrokers(versions map[int32]version) check {
 		case err != nil:
 			wrong = append(wrong, fmt.Sprintf("broker %d at %s does not answer: %s", m.ID, m.addr(), errorText(err)))
 			try = fmt.Sprintf("start node %d again, or look at its log", m.ID)
-			if app.Expired(err) {
-				try = app.Explain(err).Try
+			if failure.Expired(err) {
+				try = failure.From(err).Try
 			}
 		}
 	}
@@ -330,7 +332,7 @@ func (s *survey) checkPartitions(minISR map[string]int) []check {
 		if len(list) == 0 {
 			return check{name, statusOK, well, ""}
 		}
-		return check{name, statusBad, fmt.Sprintf("%d of %s %s: %s", len(list), app.CountText(len(all), "partition"), wrong, some(list)), "klamm topic describe " + list[0].Topic}
+		return check{name, statusBad, fmt.Sprintf("%d of %s %s: %s", len(list), humanize.Count(len(all), "partition"), wrong, some(list)), "klamm topic describe " + list[0].Topic}
 	}
 	list := []check{
 		one("offline_partitions", fmt.Sprintf("none of %d", len(all)), "without a leader", offline),
@@ -347,7 +349,7 @@ func (s *survey) checkPartitions(minISR map[string]int) []check {
 	s.topics.EachError(func(t kadm.TopicDetail) { unread = append(unread, t.Topic) })
 	if len(unread) > 0 {
 		slices.Sort(unread)
-		list = append(list, check{"topics", statusBad, fmt.Sprintf("%s cannot be described: %s", app.CountText(len(unread), "topic"), strings.Join(unread[:min(3, len(unread))], ", ")), "klamm topic describe " + unread[0]})
+		list = append(list, check{"topics", statusBad, fmt.Sprintf("%s cannot be described: %s", humanize.Count(len(unread), "topic"), strings.Join(unread[:min(3, len(unread))], ", ")), "klamm topic describe " + unread[0]})
 	}
 	return list
 }
@@ -371,7 +373,7 @@ func (s *survey) checkDirs(dirs kadm.DescribedAllLogDirs, free int) []check {
 		share := 100 * float64(d.UsableBytes) / float64(d.TotalBytes)
 		least = min(least, share)
 		if share < float64(free) {
-			full = append(full, fmt.Sprintf("%s on broker %d has %s of %s free (%.1f%%)", d.Dir, d.Broker, app.BytesText(d.UsableBytes), app.BytesText(d.TotalBytes), share))
+			full = append(full, fmt.Sprintf("%s on broker %d has %s of %s free (%.1f%%)", d.Dir, d.Broker, humanize.Bytes(d.UsableBytes), humanize.Bytes(d.TotalBytes), share))
 		}
 	}
 	list := make([]check, 0, 2)

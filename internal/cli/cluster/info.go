@@ -9,9 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // infoPage is the output of info.
@@ -36,8 +38,8 @@ func info(a *app.App) *cobra.Command {
 	}
 	form := app.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			s, err := look(ctx, cl, adm, true)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			s, err := look(ctx, cl, true)
 			if err != nil {
 				return err
 			}
@@ -55,8 +57,8 @@ func info(a *app.App) *cobra.Command {
 				}
 				p.Partitions += len(t.Partitions)
 			}
-			p.Version, p.MetadataVersion = together(versions(ctx, cl, adm, p.Brokers))
-			if dirs := logDirs(ctx, adm); len(dirs) > 0 {
+			p.Version, p.MetadataVersion = together(versions(ctx, cl, p.Brokers))
+			if dirs := logDirs(ctx, cl); len(dirs) > 0 {
 				n := int64(0)
 				dirs.Each(func(d kadm.DescribedLogDir) { n += d.Size() })
 				p.Bytes = &n
@@ -90,7 +92,7 @@ func together(all map[int32]version) (software, metadata string) {
 			return name, metadata
 		}
 		slices.Sort(ids)
-		words = append(words, fmt.Sprintf("%s (%s)", name, app.IDsText(ids)))
+		words = append(words, fmt.Sprintf("%s (%s)", name, humanize.IDs(ids)))
 	}
 	slices.Sort(words)
 	return strings.Join(words, ", "), metadata
@@ -99,10 +101,10 @@ func together(all map[int32]version) (software, metadata string) {
 // print writes the page for people.
 func (p *infoPage) print(w io.Writer) {
 	t := app.NewTable(w)
-	t.Row("Cluster", app.OrDash(p.ClusterID))
-	brokers := fmt.Sprintf("%d (%s)", len(p.Brokers), app.IDsText(p.Brokers))
+	t.Row("Cluster", humanize.OrDash(p.ClusterID))
+	brokers := fmt.Sprintf("%d (%s)", len(p.Brokers), humanize.IDs(p.Brokers))
 	if len(p.Fenced) > 0 {
-		brokers += fmt.Sprintf(" and %d fenced (%s)", len(p.Fenced), app.IDsText(p.Fenced))
+		brokers += fmt.Sprintf(" and %d fenced (%s)", len(p.Fenced), humanize.IDs(p.Fenced))
 	}
 	t.Row("Brokers", brokers)
 	if p.Controller >= 0 {
@@ -110,8 +112,8 @@ func (p *infoPage) print(w io.Writer) {
 	} else {
 		t.Row("Controller", "none")
 	}
-	t.Row("Version", app.OrDash(p.Version))
-	t.Row("Metadata version", app.OrDash(p.MetadataVersion))
+	t.Row("Version", humanize.OrDash(p.Version))
+	t.Row("Metadata version", humanize.OrDash(p.MetadataVersion))
 	topics := fmt.Sprint(p.Topics)
 	if p.InternalTopics > 0 {
 		topics += fmt.Sprintf(" and %d internal", p.InternalTopics)
@@ -119,7 +121,7 @@ func (p *infoPage) print(w io.Writer) {
 	t.Row("Topics", topics)
 	t.Row("Partitions", fmt.Sprint(p.Partitions))
 	if p.Bytes != nil {
-		t.Row("Bytes", app.BytesText(*p.Bytes)+" in all replicas")
+		t.Row("Bytes", humanize.Bytes(*p.Bytes)+" in all replicas")
 	}
 	_ = t.Flush()
 	fmt.Fprintln(w, "\nMore: klamm cluster health   klamm node list   klamm topic list")
@@ -135,13 +137,13 @@ func id(a *app.App) *cobra.Command {
 	c := &cobra.Command{Use: "id", Short: "Print the id of the cluster", Args: app.Exactly(), Example: "  klamm cluster id"}
 	form := app.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		return a.Admin(c, func(ctx context.Context, adm *kadm.Client) error {
-			meta, err := adm.BrokerMetadata(ctx)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			meta, err := cl.Admin.BrokerMetadata(ctx)
 			if err != nil {
-				return app.Failed(err, "could not read the cluster id")
+				return failure.Wrap(err, "could not read the cluster id")
 			}
 			if meta.Cluster == "" {
-				return &app.Failure{Exit: app.ExitNotFound, Code: app.CodeNotHere, What: "this cluster has no id", Why: "Kafka has cluster ids since version 0.10.1"}
+				return &failure.Error{Code: failure.CodeNotHere, Class: failure.CodeNotFound, What: "this cluster has no id", Why: "Kafka has cluster ids since version 0.10.1"}
 			}
 			return app.PrintPages(a, form, 1, app.List[clusterID]{
 				Items:   []clusterID{{meta.Cluster}},

@@ -8,12 +8,13 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // loggerRow is a logger of a broker.
@@ -57,8 +58,8 @@ func logLevel(a *app.App) *cobra.Command {
 		if len(changes) == 0 && *dry {
 			return app.Usage(c, "--dry-run needs LOGGER=LEVEL")
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			s, err := look(ctx, cl, adm, false)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			s, err := look(ctx, cl, false)
 			if err != nil {
 				return err
 			}
@@ -69,7 +70,7 @@ func logLevel(a *app.App) *cobra.Command {
 				}
 				ids = []int32{only}
 			}
-			got := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeBrokerLogger, Names: app.IDTexts(ids)})
+			got := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeBrokerLogger, Names: humanize.IDTexts(ids)})
 			if len(changes) > 0 {
 				return setLevels(ctx, a, form, cl, got, ids, changes, *dry)
 			}
@@ -125,7 +126,7 @@ func find(of *settings.Resource, logger string) (settings.Row, bool) {
 }
 
 // missingLogger returns the failure for an unknown logger, which suggests the most similar one.
-func missingLogger(of *settings.Resource, logger string) *app.Failure {
+func missingLogger(of *settings.Resource, logger string) *failure.Error {
 	var known []string
 	for _, row := range of.Rows {
 		known = append(known, row.Key)
@@ -133,13 +134,13 @@ func missingLogger(of *settings.Resource, logger string) *app.Failure {
 			known = append(known, row.Key[i+1:])
 		}
 	}
-	return app.Missing("logger", logger, "klamm node log-level "+of.Name, known)
+	return failure.Missing("logger", logger, "klamm node log-level "+of.Name, known)
 }
 
 // showLevels prints the loggers.
 func showLevels(a *app.App, form *app.Form, got map[string]*settings.Resource, ids []int32, loggers []string) error {
 	var rows []loggerRow
-	var fails []*app.Failure
+	var fails []*failure.Error
 	for _, id := range ids {
 		of := got[strconv.Itoa(int(id))]
 		if f := of.Failure("could not read the loggers of node %d", id); f != nil {
@@ -170,8 +171,8 @@ func showLevels(a *app.App, form *app.Form, got map[string]*settings.Resource, i
 }
 
 // setLevels changes the loggers of every broker. On each broker, either all changes are made or none.
-func setLevels(ctx context.Context, a *app.App, form *app.Form, cl *kgo.Client, got map[string]*settings.Resource, ids []int32, changes []settings.Change, dry bool) error {
-	var fails []*app.Failure
+func setLevels(ctx context.Context, a *app.App, form *app.Form, cl *client.Client, got map[string]*settings.Resource, ids []int32, changes []settings.Change, dry bool) error {
+	var fails []*failure.Error
 	var steps []loggerStep
 	done := 0
 	for _, id := range ids {
@@ -188,7 +189,7 @@ func setLevels(ctx context.Context, a *app.App, form *app.Form, cl *kgo.Client, 
 		}
 		if f == nil {
 			// A logger can have different names on different brokers, so each broker gets its own request.
-			f = settings.Alter(ctx, cl, kmsg.ConfigResourceTypeBrokerLogger, app.IDTexts([]int32{id}), own, dry)[0].Failure("could not change the loggers of node %d", id)
+			f = settings.Alter(ctx, cl, kmsg.ConfigResourceTypeBrokerLogger, humanize.IDTexts([]int32{id}), own, dry)[0].Failure("could not change the loggers of node %d", id)
 		}
 		if f != nil {
 			fails = append(fails, f)

@@ -10,11 +10,13 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // nodeRow is a broker in a list.
@@ -64,15 +66,15 @@ func bytesOrDash(n *int64) string {
 	if n == nil {
 		return "-"
 	}
-	return app.BytesText(*n)
+	return humanize.Bytes(*n)
 }
 
 // nodeColumns returns the columns for a list of brokers.
 func nodeColumns() []app.Column[nodeRow] {
 	return []app.Column[nodeRow]{
 		{Name: "node_id"}, {Name: "host"}, {Name: "port"}, {Name: "rack"},
-		{Name: "controller", Text: func(r nodeRow) string { return app.YesText(r.Controller) }},
-		{Name: "fenced", Text: func(r nodeRow) string { return app.YesText(r.Fenced) }},
+		{Name: "controller", Text: func(r nodeRow) string { return humanize.Yes(r.Controller) }},
+		{Name: "fenced", Text: func(r nodeRow) string { return humanize.Yes(r.Fenced) }},
 		{Name: "partitions_led"}, {Name: "replicas", Wide: true}, {Name: "replicas_out_of_sync", Wide: true},
 		{Name: "bytes", Text: func(r nodeRow) string { return bytesOrDash(r.Bytes) }},
 	}
@@ -86,13 +88,13 @@ func nodeList(a *app.App) *cobra.Command {
 	}
 	form := app.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			s, err := look(ctx, cl, adm, true)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			s, err := look(ctx, cl, true)
 			if err != nil {
 				return err
 			}
 			return app.PrintList(a, form, app.List[nodeRow]{
-				Items: s.rows(logDirs(ctx, adm)), Columns: nodeColumns(), ID: func(r nodeRow) string { return fmt.Sprint(r.ID) },
+				Items: s.rows(logDirs(ctx, cl)), Columns: nodeColumns(), ID: func(r nodeRow) string { return fmt.Sprint(r.ID) },
 			})
 		})
 	}
@@ -133,12 +135,12 @@ func nodeDescribe(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			s, err := look(ctx, cl, adm, true)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			s, err := look(ctx, cl, true)
 			if err != nil {
 				return err
 			}
-			pages, fails := s.pages(ctx, cl, adm, ids)
+			pages, fails := s.pages(ctx, cl, ids)
 			return cmp.Or(app.PrintPages(a, form, len(args), app.List[nodePage]{
 				Items: pages,
 				ID:    func(p nodePage) string { return fmt.Sprint(p.ID) },
@@ -168,14 +170,14 @@ func nodeIDs(c *cobra.Command, args []string) (ids []int32, err error) {
 }
 
 // pages collects the details of brokers.
-func (s *survey) pages(ctx context.Context, cl *kgo.Client, adm *kadm.Client, ids []int32) (pages []nodePage, fails []*app.Failure) {
-	dirs := logDirs(ctx, adm)
+func (s *survey) pages(ctx context.Context, cl *client.Client, ids []int32) (pages []nodePage, fails []*failure.Error) {
+	dirs := logDirs(ctx, cl)
 	rows := s.rows(dirs)
 	active := slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return !slices.Contains(s.active(), id) })
-	told := versions(ctx, cl, adm, active)
+	told := versions(ctx, cl, active)
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	configs := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Names: app.IDTexts(active)})
+	configs := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Names: humanize.IDTexts(active)})
 	for _, id := range ids {
 		i := slices.IndexFunc(rows, func(r nodeRow) bool { return r.ID == id })
 		if i < 0 {
@@ -229,7 +231,7 @@ func (p *nodePage) print(w io.Writer) {
 	case p.unanswered != nil:
 		fmt.Fprintf(w, "not answering: %s\n", errorText(p.unanswered))
 	}
-	fmt.Fprintf(w, "leads %s, holds %s, ", app.CountText(p.Leads, "partition"), app.CountText(p.Replicas, "replica"))
+	fmt.Fprintf(w, "leads %s, holds %s, ", humanize.Count(p.Leads, "partition"), humanize.Count(p.Replicas, "replica"))
 	if p.OutOfSync == 0 {
 		fmt.Fprintln(w, "all in sync")
 	} else {
@@ -242,7 +244,7 @@ func (p *nodePage) print(w io.Writer) {
 		fmt.Fprintln(w)
 		_ = app.PrintTable(w, false, p.Dirs, []app.Column[logDir]{
 			{Name: "log_directory", JSON: "directory"}, {Name: "replicas", JSON: "partitions"},
-			{Name: "size", Text: func(d logDir) string { return app.BytesText(d.Bytes) }},
+			{Name: "size", Text: func(d logDir) string { return humanize.Bytes(d.Bytes) }},
 			{Name: "free", Text: func(d logDir) string { return bytesOrDash(d.Usable) }},
 			{Name: "of", Text: func(d logDir) string { return bytesOrDash(d.Total) }},
 			{Name: "state", Text: func(d logDir) string { return cmp.Or(d.Error, "online") }},

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // quorum is the metadata quorum as its leader describes it. The zero value means that it is unknown.
@@ -40,7 +40,7 @@ type voter struct {
 const silence, silenceFenced = 5 * time.Second, time.Second
 
 // askQuorum describes the metadata quorum. Kafka can do so since version 3.3. fenced are the brokers that are down.
-func askQuorum(ctx context.Context, cl *kgo.Client, fenced ...int32) (quorum, error) {
+func askQuorum(ctx context.Context, cl *client.Client, fenced ...int32) (quorum, error) {
 	return settled(fenced, func() (quorum, error) { return askOnce(ctx, cl) })
 }
 
@@ -65,7 +65,7 @@ func settled(fenced []int32, ask func() (quorum, error)) (quorum, error) {
 	}
 }
 
-func askOnce(ctx context.Context, cl *kgo.Client) (q quorum, err error) {
+func askOnce(ctx context.Context, cl *client.Client) (q quorum, err error) {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	t := kmsg.NewDescribeQuorumRequestTopic()
 	t.Topic = "__cluster_metadata"
@@ -153,20 +153,20 @@ func (q quorum) check(fenced []int32) check {
 		return check{name, statusBad, fmt.Sprintf("node %d has a new disk and does not vote again yet", q.replaced[0]),
 			"klamm cluster health --wait, before you stop another node"}
 	case len(silent) > 0 && may == 0:
-		return check{name, statusBad, fmt.Sprintf("%s of %d silent: %s; if another one fails, nothing in the cluster can change", app.CountText(len(silent), "voter"), n, app.IDsText(silent)), fmt.Sprintf("start node %d again", silent[0])}
+		return check{name, statusBad, fmt.Sprintf("%s of %d silent: %s; if another one fails, nothing in the cluster can change", humanize.Count(len(silent), "voter"), n, humanize.IDs(silent)), fmt.Sprintf("start node %d again", silent[0])}
 	case len(silent) > 0:
-		return check{name, statusBad, fmt.Sprintf("%s of %d silent: %s", app.CountText(len(silent), "voter"), n, app.IDsText(silent)), fmt.Sprintf("start node %d again", silent[0])}
+		return check{name, statusBad, fmt.Sprintf("%s of %d silent: %s", humanize.Count(len(silent), "voter"), n, humanize.IDs(silent)), fmt.Sprintf("start node %d again", silent[0])}
 	case n == 1:
 		return check{name, statusWarning, fmt.Sprintf("1 voter: while node %d is down, nothing in the cluster can change", q.voters[0].id), "klamm node add, until three nodes vote"}
 	case n%2 == 0:
 		return check{name, statusWarning, fmt.Sprintf("%d voters survive no more failures than %d would", n, n-1), "klamm node add, for another voter"}
 	}
-	return check{name, statusOK, fmt.Sprintf("%s, of which %d may fail", app.CountText(n, "voter"), may), ""}
+	return check{name, statusOK, fmt.Sprintf("%s, of which %d may fail", humanize.Count(n, "voter"), may), ""}
 }
 
 // startAdvice says how to bring back a node that is down.
 func (q quorum) startAdvice(id int32) string {
-	v := app.Voters{Epoch: q.epoch}
+	v := client.Voters{Epoch: q.epoch}
 	for _, voter := range q.voters {
 		v.IDs = append(v.IDs, voter.id)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/placement"
 	"github.com/klamm/klamm/internal/cli/reassign"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // rebalance returns klamm cluster rebalance.
@@ -75,7 +76,7 @@ func elsewhere(ctx context.Context, m *reassign.Mover, s *reassign.State, moves 
 	}
 	n, err := m.Elect(ctx, rest)
 	if n > 0 {
-		m.App.Say("%s got the preferred leader back", app.CountText(n, "partition"))
+		m.App.Say("%s got the preferred leader back", humanize.Count(n, "partition"))
 	}
 	return err
 }

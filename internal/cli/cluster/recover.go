@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/run"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/node"
 )
 
@@ -35,7 +36,7 @@ that is left, while its node is stopped. If several are left, choose the one wit
 		}
 		s, err := node.OpenSurvivor(cfg, node.OSHost())
 		if err != nil {
-			return &app.Failure{Exit: app.ExitFailed, Code: app.CodeConfig, What: "could not read the metadata of this node", Why: err.Error()}
+			return &failure.Error{Code: failure.CodeConfig, What: "could not read the metadata of this node", Why: err.Error()}
 		}
 		err = app.PrintList(a, form, app.List[*node.Survivor]{
 			Items:   []*node.Survivor{s},
@@ -56,7 +57,7 @@ that is left, while its node is stopped. If several are left, choose the one wit
 func goOnAlone(a *app.App, s *node.Survivor, dry, yes bool) error {
 	others := slices.DeleteFunc(slices.Clone(s.Voters), func(id int32) bool { return id == s.NodeID })
 	if len(others) == 0 {
-		return &app.Failure{Exit: app.ExitFailed, Code: app.CodeConfig, What: "nothing was changed", Why: fmt.Sprintf("node %d is the only controller that votes already", s.NodeID), Try: "start it"}
+		return &failure.Error{Code: failure.CodeConfig, What: "nothing was changed", Why: fmt.Sprintf("node %d is the only controller that votes already", s.NodeID), Try: "start it"}
 	}
 	names := make([]string, len(others))
 	for i, id := range others {
@@ -69,7 +70,7 @@ func goOnAlone(a *app.App, s *node.Survivor, dry, yes bool) error {
 		return nil
 	}
 	if !yes {
-		refused := &app.Failure{Exit: app.ExitRefused, Code: app.CodeRefused, What: "nothing was changed", Why: "this cannot be undone and needs confirmation", Try: "-y"}
+		refused := &failure.Error{Code: failure.CodeRefused, What: "nothing was changed", Why: "this cannot be undone and needs confirmation", Try: "-y"}
 		if !a.Interactive() {
 			return refused
 		}
@@ -81,7 +82,7 @@ func goOnAlone(a *app.App, s *node.Survivor, dry, yes bool) error {
 		}
 	}
 	if err := s.Recover(); err != nil {
-		return &app.Failure{Exit: app.ExitFailed, Code: app.CodeConfig, What: "could not write the metadata", Why: err.Error()}
+		return &failure.Error{Code: failure.CodeConfig, What: "could not write the metadata", Why: err.Error()}
 	}
 	a.Say("Node %d is the only controller that votes now. Start it.", s.NodeID)
 	a.Say("Before you start controllers %s again, delete the directory __cluster_metadata-0 on each, and add the address of node %d to their", list, s.NodeID)

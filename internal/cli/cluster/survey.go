@@ -12,12 +12,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // patience limits requests to every broker, so that one that does not answer does not delay the others.
@@ -50,18 +51,18 @@ type survey struct {
 }
 
 // look asks the cluster for its brokers, and with topics for its topics too.
-func look(ctx context.Context, cl *kgo.Client, adm *kadm.Client, topics bool) (*survey, error) {
-	ask := adm.BrokerMetadata
+func look(ctx context.Context, cl *client.Client, topics bool) (*survey, error) {
+	ask := cl.Admin.BrokerMetadata
 	if topics {
-		ask = func(ctx context.Context) (kadm.Metadata, error) { return adm.Metadata(ctx) }
+		ask = func(ctx context.Context) (kadm.Metadata, error) { return cl.Admin.Metadata(ctx) }
 	}
 	meta, err := ask(ctx)
 	if err != nil {
-		return nil, app.Failed(err, "could not describe the cluster")
+		return nil, failure.Wrap(err, "could not describe the cluster")
 	}
 	s := &survey{id: meta.Cluster, controller: meta.Controller, topics: meta.Topics}
 	for _, b := range meta.Brokers {
-		s.members = append(s.members, member{ID: b.NodeID, Host: b.Host, Port: b.Port, Rack: app.Deref(b.Rack)})
+		s.members = append(s.members, member{ID: b.NodeID, Host: b.Host, Port: b.Port, Rack: client.Deref(b.Rack)})
 	}
 	s.addFenced(ctx, cl)
 	s.findController(ctx, cl)
@@ -69,7 +70,7 @@ func look(ctx context.Context, cl *kgo.Client, adm *kadm.Client, topics bool) (*
 }
 
 // addFenced adds the fenced brokers, which metadata leaves out. Kafka reports them since version 4.0.
-func (s *survey) addFenced(ctx context.Context, cl *kgo.Client) {
+func (s *survey) addFenced(ctx context.Context, cl *client.Client) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
 	resp, err := req.RequestWith(ctx, cl)
@@ -81,14 +82,14 @@ func (s *survey) addFenced(ctx context.Context, cl *kgo.Client) {
 			s.members[i].Fenced = b.IsFenced
 			continue
 		}
-		s.members = append(s.members, member{b.NodeID, b.Host, b.Port, app.Deref(b.Rack), b.IsFenced})
+		s.members = append(s.members, member{b.NodeID, b.Host, b.Port, client.Deref(b.Rack), b.IsFenced})
 	}
-	app.Sort(s.members, func(x, y member) int { return int(x.ID) - int(y.ID) })
+	client.Sort(s.members, func(x, y member) int { return int(x.ID) - int(y.ID) })
 }
 
 // findController asks the quorum for its leader, because metadata can name any broker as controller. If the brokers do not
 // support the request, the controller stays as it is.
-func (s *survey) findController(ctx context.Context, cl *kgo.Client) {
+func (s *survey) findController(ctx context.Context, cl *client.Client) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	switch q, err := askQuorum(ctx, cl, s.fenced()...); {
@@ -121,10 +122,10 @@ func (s *survey) fenced() (ids []int32) {
 }
 
 // logDirs asks the brokers for their log directories. It leaves out brokers that do not answer.
-func logDirs(ctx context.Context, adm *kadm.Client) kadm.DescribedAllLogDirs {
+func logDirs(ctx context.Context, cl *client.Client) kadm.DescribedAllLogDirs {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	dirs, _ := adm.DescribeAllLogDirs(ctx, nil)
+	dirs, _ := cl.Admin.DescribeAllLogDirs(ctx, nil)
 	return dirs
 }
 
@@ -139,11 +140,11 @@ type version struct {
 const klammKey = "log.flush.before.ack"
 
 // versions asks every broker for its version.
-func versions(ctx context.Context, cl *kgo.Client, adm *kadm.Client, ids []int32) map[int32]version {
+func versions(ctx context.Context, cl *client.Client, ids []int32) map[int32]version {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	answers, err := adm.ApiVersions(ctx)
-	configs := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Names: app.IDTexts(ids), Keys: []string{klammKey}})
+	answers, err := cl.Admin.ApiVersions(ctx)
+	configs := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Names: humanize.IDTexts(ids), Keys: []string{klammKey}})
 	got := make(map[int32]version, len(ids))
 	for _, id := range ids {
 		v := version{err: err}
@@ -214,9 +215,9 @@ func errorText(err error) string {
 		return "connection refused"
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return "no answer in " + app.DurationText(patience)
+		return "no answer in " + humanize.Duration(patience)
 	}
-	if f := app.Explain(err); f.Why != "" {
+	if f := failure.From(err); f.Why != "" {
 		return f.Why
 	}
 	return err.Error()

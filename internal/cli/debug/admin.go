@@ -14,11 +14,12 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // adminKey is the broker configuration key with the address of the admin listener. Only Klamm has it.
@@ -35,7 +36,7 @@ type adminOf struct {
 	scheme string
 	addr   string // host:port
 	web    *http.Client
-	err    *app.Failure
+	err    *failure.Error
 }
 
 // named returns the admin listener that --admin names, as HOST:PORT, with https:// or the protocol before it.
@@ -58,11 +59,11 @@ func parseListener(value string) (scheme, addr string) {
 }
 
 // admins returns the admin listeners of the brokers, or only said, the value of --admin, if it is not empty.
-func admins(ctx context.Context, web *http.Client, cl *kgo.Client, brokers []kadm.BrokerDetail, cluster, said string) []adminOf {
+func admins(ctx context.Context, web *http.Client, cl *client.Client, brokers []kadm.BrokerDetail, cluster, said string) []adminOf {
 	if said != "" {
 		return []adminOf{named(web, said)}
 	}
-	names := app.IDTexts(kadm.BrokerDetails(brokers).NodeIDs())
+	names := humanize.IDTexts(kadm.BrokerDetails(brokers).NodeIDs())
 	configs := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Names: names, Keys: []string{adminKey}})
 	var found []adminOf
 	for _, b := range brokers {
@@ -72,13 +73,13 @@ func admins(ctx context.Context, web *http.Client, cl *kgo.Client, brokers []kad
 		case of.Err != nil:
 			at.err = of.Failure("could not read %s of broker %d", adminKey, b.NodeID)
 		case !klamm:
-			at.err = &app.Failure{
-				Exit: app.ExitFailed, Code: app.CodeNotHere, What: fmt.Sprintf("broker %d has no admin listener", b.NodeID),
+			at.err = &failure.Error{
+				Code: failure.CodeNotHere, What: fmt.Sprintf("broker %d has no admin listener", b.NodeID),
 				Why: "only Klamm has admin listeners, and this is another broker", Try: "--admin HOST:PORT of a Klamm node",
 			}
 		case of.Value(adminKey) == "":
-			at.err = &app.Failure{
-				Exit: app.ExitFailed, Code: app.CodeNotHere, What: fmt.Sprintf("broker %d has no admin listener", b.NodeID),
+			at.err = &failure.Error{
+				Code: failure.CodeNotHere, What: fmt.Sprintf("broker %d has no admin listener", b.NodeID),
 				Why: adminKey + " is empty", Try: adminKey + "=127.0.0.1:9644 in the broker's server.properties, then a restart",
 			}
 		default:
@@ -136,14 +137,14 @@ func (at adminOf) get(ctx context.Context, path string, most int64, w io.Writer)
 	}
 	n, err := io.Copy(w, io.LimitReader(res.Body, most+1))
 	if err == nil && n > most {
-		err = fmt.Errorf("%s is longer than %s", url, app.BytesText(most))
+		err = fmt.Errorf("%s is longer than %s", url, humanize.Bytes(most))
 	}
 	return err
 }
 
 // identify checks that the listener belongs to the broker. A loopback address is on the broker's own machine, and another
 // node may listen at the same address on this one. It returns nil if the listener is the right one or does not say.
-func (at adminOf) identify(ctx context.Context, cluster string) *app.Failure {
+func (at adminOf) identify(ctx context.Context, cluster string) *failure.Error {
 	if !loopback(at.addr) {
 		return nil
 	}
@@ -158,8 +159,8 @@ func (at adminOf) identify(ctx context.Context, cluster string) *app.Failure {
 	if id == nil || id[1] == cluster && id[2] == fmt.Sprint(at.node) {
 		return nil
 	}
-	return &app.Failure{
-		Exit: app.ExitFailed, Code: app.CodeUnreachable, What: fmt.Sprintf("the admin listener of broker %d is not reachable from this machine", at.node),
+	return &failure.Error{
+		Code: failure.CodeUnreachable, What: fmt.Sprintf("the admin listener of broker %d is not reachable from this machine", at.node),
 		Why: fmt.Sprintf("it listens at %s on the broker's own machine; on this machine, that is broker %s of cluster %s", at.addr, id[2], id[1]),
 		Try: "run the command on the broker's machine, or forward the port and use --admin HOST:PORT",
 	}
@@ -168,19 +169,19 @@ func (at adminOf) identify(ctx context.Context, cluster string) *app.Failure {
 // loopback reports whether an address is a loopback address.
 func loopback(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
-	return err == nil && app.Loopback(host)
+	return err == nil && client.Loopback(host)
 }
 
 // unreachable returns the failure for an admin listener that does not answer.
-func (at adminOf) unreachable(err error) *app.Failure {
+func (at adminOf) unreachable(err error) *failure.Error {
 	if r := (*refused)(nil); errors.As(err, &r) && (r.status == http.StatusUnauthorized || r.status == http.StatusForbidden) {
-		return &app.Failure{
-			Exit: app.ExitFailed, Code: app.CodeAuth, What: "the admin listener at " + at.addr + " refuses this client", Why: r.why,
+		return &failure.Error{
+			Code: failure.CodeAuth, What: "the admin listener at " + at.addr + " refuses this client", Why: r.why,
 			Try: "a profile, or -X sasl.mechanism, sasl.username and sasl.password, of a user who may see its pages",
 		}
 	}
-	f := app.Failed(err, "the admin listener at %s does not answer", at.addr)
-	f.Code = app.CodeUnreachable
+	f := failure.Wrap(err, "the admin listener at %s does not answer", at.addr)
+	f.Code, f.Class = failure.CodeUnreachable, f.Code // a timeout stays one
 	f.Try = "--admin HOST:PORT"
 	if at.node >= 0 && loopback(at.addr) {
 		f.Try = fmt.Sprintf("run the command on the machine of broker %d, because the listener has a loopback address; or forward the port and use --admin HOST:PORT", at.node)

@@ -7,10 +7,12 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // API is a request type that a broker or this client supports.
@@ -34,20 +36,20 @@ func apiVersions(a *app.App) *cobra.Command {
 	diff := c.Flags().Bool("diff", false, "show only APIs whose newest version differs from this client's")
 	node := c.Flags().Int32("node", -1, "id of a single broker (default: all brokers)")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		return a.Admin(c, func(ctx context.Context, adm *kadm.Client) error {
-			answers, err := adm.ApiVersions(ctx)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			answers, err := cl.Admin.ApiVersions(ctx)
 			if err != nil {
-				return app.Failed(err, "could not ask the brokers for their API versions")
+				return failure.Wrap(err, "could not ask the brokers for their API versions")
 			}
 			var rows []API
-			var fails []*app.Failure
+			var fails []*failure.Error
 			asked := 0
 			for _, b := range answers.Sorted() {
 				if *node >= 0 && b.NodeID != *node {
 					continue
 				}
 				if b.Err != nil {
-					fails = append(fails, app.Failed(b.Err, "could not read the API versions of broker %d", b.NodeID))
+					fails = append(fails, failure.Wrap(b.Err, "could not read the API versions of broker %d", b.NodeID))
 					continue
 				}
 				asked++
@@ -56,10 +58,10 @@ func apiVersions(a *app.App) *cobra.Command {
 				})...)
 			}
 			if asked == 0 && len(fails) == 0 {
-				return app.NotFound("broker", fmt.Sprint(*node), "klamm node list")
+				return failure.NotFound("broker", fmt.Sprint(*node), "klamm node list")
 			}
 			if len(rows) == 0 && form.Human() && len(fails) == 0 {
-				a.Say("no differences between this client and %s", app.CountText(asked, "broker"))
+				a.Say("no differences between this client and %s", humanize.Count(asked, "broker"))
 				return nil
 			}
 			return cmp.Or(app.PrintList(a, form, app.List[API]{
@@ -79,7 +81,7 @@ func apiVersions(a *app.App) *cobra.Command {
 }
 
 // versionText returns a version, or a dash for none.
-func versionText(v int16) string { return app.OffsetText(int64(v)) }
+func versionText(v int16) string { return humanize.Offset(int64(v)) }
 
 // APIs returns the request types that clients send and that the broker or this client supports, sorted by key.
 func APIs(node int32, res *kmsg.ApiVersionsResponse) []API {
@@ -98,7 +100,7 @@ func APIs(node int32, res *kmsg.ApiVersionsResponse) []API {
 			rows = append(rows, API{NodeID: node, Key: key, Name: apiName(key), Min: -1, Max: -1, ClientMax: highest, Used: -1})
 		}
 	}
-	app.Sort(rows, func(x, y API) int { return int(x.Key) - int(y.Key) })
+	client.Sort(rows, func(x, y API) int { return int(x.Key) - int(y.Key) })
 	return rows
 }
 

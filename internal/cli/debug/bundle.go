@@ -17,12 +17,14 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/group"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // index describes a bundle. It becomes index.json.
@@ -67,32 +69,32 @@ func bundle(a *app.App) *cobra.Command {
 	c.RunE = func(c *cobra.Command, args []string) error {
 		path := args[0]
 		if _, err := os.Lstat(path); err == nil {
-			return &app.Failure{Exit: app.ExitFailed, Code: app.CodeExists, What: fmt.Sprintf("%s exists already", path), Try: "another name"}
+			return &failure.Error{Code: failure.CodeExists, What: fmt.Sprintf("%s exists already", path), Try: "another name"}
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			md, err := adm.Metadata(ctx)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			md, err := cl.Admin.Metadata(ctx)
 			if err != nil {
-				return app.Failed(err, "could not read the metadata")
+				return failure.Wrap(err, "could not read the metadata")
 			}
 			file, err := os.CreateTemp(filepath.Dir(path), ".klamm-bundle-*")
 			if err != nil {
-				return app.Input(err, "could not write %s", path)
+				return failure.Input(err, "could not write %s", path)
 			}
 			defer os.Remove(file.Name()) // fails after the rename, which is fine
 			defer file.Close()
-			b := &bundling{a: a, ctx: ctx, cl: cl, adm: adm, md: md, out: zip.NewWriter(file), index: index{
+			b := &bundling{a: a, ctx: ctx, cl: cl, md: md, out: zip.NewWriter(file), index: index{
 				MadeAt: a.Time().UTC().Format(time.RFC3339), Klamm: app.Version, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH, Cluster: md.Cluster,
 				Files: []part{}, Missing: []missing{},
 			}}
 			b.fill(*admin)
 			for _, step := range []func() error{ctx.Err, b.end, file.Sync, file.Close, func() error { return os.Rename(file.Name(), path) }} {
 				if err := step(); err != nil {
-					return app.Failed(err, "could not write %s", path)
+					return failure.Wrap(err, "could not write %s", path)
 				}
 			}
-			a.Say("wrote %s with %s; secrets were removed, but check it before you share it", path, app.CountText(len(b.index.Files), "file"))
+			a.Say("wrote %s with %s; secrets were removed, but check it before you share it", path, humanize.Count(len(b.index.Files), "file"))
 			if n := len(b.index.Missing); n > 0 {
-				return &app.Failure{Exit: app.ExitPartly, Code: app.CodePartly, What: fmt.Sprintf("%s could not be collected", app.CountText(n, "file")), Why: b.index.Missing[0].Name + ": " + b.index.Missing[0].Why, Try: "index.json in " + path + ", which says why"}
+				return &failure.Error{Code: failure.CodePartly, What: fmt.Sprintf("%s could not be collected", humanize.Count(n, "file")), Why: b.index.Missing[0].Name + ": " + b.index.Missing[0].Why, Try: "index.json in " + path + ", which says why"}
 			}
 			return nil
 		})
@@ -104,8 +106,7 @@ func bundle(a *app.App) *cobra.Command {
 type bundling struct {
 	a     *app.App
 	ctx   context.Context
-	cl    *kgo.Client
-	adm   *kadm.Client
+	cl    *client.Client
 	md    kadm.Metadata
 	out   *zip.Writer
 	index index
@@ -146,7 +147,7 @@ func (b *bundling) addJSON(name string, get func(ctx context.Context) (any, erro
 
 // lack notes a missing file.
 func (b *bundling) lack(name string, err error) {
-	why := app.Explain(err).Error()
+	why := failure.From(err).Error()
 	b.index.Missing = append(b.index.Missing, missing{name, why})
 	b.a.Say("missing %s: %s", name, why)
 }
@@ -168,7 +169,7 @@ func (b *bundling) fill(admin string) {
 	b.addJSON("topic-configs.json", b.topicConfigs)
 	b.addJSON("log-dirs.json", b.logDirs)
 	b.addJSON("groups.json", func(ctx context.Context) (any, error) {
-		pages, err := group.All(ctx, b.a, b.cl, b.adm)
+		pages, err := group.All(ctx, b.a, b.cl)
 		if pages == nil && err != nil {
 			return nil, err
 		}
@@ -200,7 +201,7 @@ func (b *bundling) fill(admin string) {
 
 // versions returns the API versions of all brokers.
 func (b *bundling) versions(ctx context.Context) (any, error) {
-	answers, err := b.adm.ApiVersions(ctx)
+	answers, err := b.cl.Admin.ApiVersions(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -218,7 +219,7 @@ func (b *bundling) versions(ctx context.Context) (any, error) {
 
 // brokerConfigs adds the configuration of each broker.
 func (b *bundling) brokerConfigs() {
-	names := app.IDTexts(b.md.Brokers.NodeIDs())
+	names := humanize.IDTexts(b.md.Brokers.NodeIDs())
 	ctx, cancel := context.WithTimeout(b.ctx, partWithin)
 	defer cancel()
 	configs := settings.Describe(ctx, b.cl, settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Names: names})
@@ -252,7 +253,7 @@ func (b *bundling) topicConfigs(ctx context.Context) (any, error) {
 			}
 		}
 	}
-	app.Sort(list, func(x, y topicConfig) int { return strings.Compare(x.Topic, y.Topic) })
+	client.Sort(list, func(x, y topicConfig) int { return strings.Compare(x.Topic, y.Topic) })
 	return list, errors.Join(errs...)
 }
 
@@ -277,7 +278,7 @@ type logLine struct {
 
 // logDirs returns the log directories of all brokers.
 func (b *bundling) logDirs(ctx context.Context) (any, error) {
-	dirs, err := b.adm.DescribeAllLogDirs(ctx, nil)
+	dirs, err := b.cl.Admin.DescribeAllLogDirs(ctx, nil)
 	list := []dirLine{}
 	for _, d := range dirs.Sorted() {
 		l := dirLine{NodeID: d.Broker, Dir: d.Dir, Total: d.TotalBytes, Usable: d.UsableBytes, Error: errorName(d.Err), Partitions: []logLine{}}

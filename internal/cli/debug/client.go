@@ -11,10 +11,11 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
 )
 
@@ -71,7 +72,7 @@ func clientList(a *app.App) *cobra.Command {
 
 // connections returns the connections of all brokers, or of the one with the admin listener said. done is the number of
 // brokers that answered.
-func connections(a *app.App, c *cobra.Command, said string) (rows []clientRow, done int, fails []*app.Failure, err error) {
+func connections(a *app.App, c *cobra.Command, said string) (rows []clientRow, done int, fails []*failure.Error, err error) {
 	ask := func(ctx context.Context, all []adminOf) {
 		for _, at := range all {
 			page, f := at.clients(ctx)
@@ -89,23 +90,23 @@ func connections(a *app.App, c *cobra.Command, said string) (rows []clientRow, d
 		defer cancel()
 		ask(ctx, []adminOf{named(a.Web(), said)})
 	} else {
-		err = a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			md, err := adm.BrokerMetadata(ctx)
+		err = a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			md, err := cl.Admin.BrokerMetadata(ctx)
 			if err != nil {
-				return app.Failed(err, "could not list the brokers")
+				return failure.Wrap(err, "could not list the brokers")
 			}
 			ask(ctx, admins(ctx, a.Web(), cl, md.Brokers, md.Cluster, ""))
 			return nil
 		})
 	}
-	app.Sort(rows, func(x, y clientRow) int {
+	client.Sort(rows, func(x, y clientRow) int {
 		return cmp.Or(strings.Compare(x.ClientID, y.ClientID), strings.Compare(x.Address, y.Address))
 	})
 	return rows, done, fails, err
 }
 
 // clients returns the connections of one broker.
-func (at adminOf) clients(ctx context.Context) ([]clientRow, *app.Failure) {
+func (at adminOf) clients(ctx context.Context) ([]clientRow, *failure.Error) {
 	if at.err != nil {
 		return nil, at.err
 	}
@@ -115,7 +116,7 @@ func (at adminOf) clients(ctx context.Context) ([]clientRow, *app.Failure) {
 	}
 	var page node.Clients
 	if err := json.Unmarshal(b.Bytes(), &page); err != nil {
-		return nil, app.Input(err, "unexpected response from %s://%s/clients", at.scheme, at.addr)
+		return nil, failure.Input(err, "unexpected response from %s://%s/clients", at.scheme, at.addr)
 	}
 	rows := make([]clientRow, len(page.Clients))
 	for i, c := range page.Clients {
@@ -133,15 +134,15 @@ func (at adminOf) clients(ctx context.Context) ([]clientRow, *app.Failure) {
 // clientRows returns the list of connections to print.
 func clientRows(rows []clientRow) app.List[clientRow] {
 	rate := func(get func(clientRow) float64) func(clientRow) string {
-		return func(r clientRow) string { return app.BytesText(int64(get(r))) + "/s" }
+		return func(r clientRow) string { return humanize.Bytes(int64(get(r))) + "/s" }
 	}
-	names := func(l []string) string { return app.OrDash(strings.Join(l, ",")) }
+	names := func(l []string) string { return humanize.OrDash(strings.Join(l, ",")) }
 	return app.List[clientRow]{
 		Items: rows,
 		ID:    func(r clientRow) string { return r.Address },
 		Columns: []app.Column[clientRow]{
 			{Name: "node_id", Wide: true}, {Name: "client_id"}, {Name: "address"}, {Name: "principal"},
-			{Name: "library", Text: func(r clientRow) string { return app.OrDash(strings.TrimSpace(r.Library + " " + r.Version)) }},
+			{Name: "library", Text: func(r clientRow) string { return humanize.OrDash(strings.TrimSpace(r.Library + " " + r.Version)) }},
 			{Name: "topics", Text: func(r clientRow) string {
 				return names(slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.TopicsProduced, r.TopicsFetched)))))
 			}},

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/run"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/node"
 )
 
@@ -18,8 +18,8 @@ import (
 func (d *doctor) checkConfig(c *cobra.Command, file string) error {
 	cfg, err := run.ReadConfig(c, node.Source{File: file, Environment: d.a.Environ, InsecureListen: true})
 	if err != nil {
-		f := app.Explain(err)
-		if f.Code != app.CodeConfig {
+		f := failure.From(err)
+		if f.Code != failure.CodeConfig {
 			return err
 		}
 		d.say(check{"config", bad, f.Why, "klamm config check " + file})

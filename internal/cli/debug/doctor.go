@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // The states of a check.
@@ -69,8 +71,8 @@ func verdict(checks []check) error {
 	if len(failed) == 0 {
 		return nil
 	}
-	return &app.Failure{
-		Exit: app.ExitUnhealthy, Code: app.CodeUnhealthy, What: fmt.Sprintf("%d of %s failed", len(failed), app.CountText(len(checks), "check")),
+	return &failure.Error{
+		Code: failure.CodeUnhealthy, What: fmt.Sprintf("%d of %s failed", len(failed), humanize.Count(len(checks), "check")),
 		Why: failed[0].Detail, Try: failed[0].Try,
 	}
 }
@@ -115,8 +117,8 @@ func (d *doctor) examine(c *cobra.Command, dir string, trip bool) error {
 	defer cancel()
 	cl, err := d.a.Client(ctx, c, kgo.RetryTimeout(patience), kgo.RecordDeliveryTimeout(patience))
 	if err != nil {
-		f := app.Explain(err)
-		if f.Exit == app.ExitUsage {
+		f := failure.From(err)
+		if f.Code == failure.CodeUsage {
 			return err
 		}
 		d.say(checkPort(clientPort, false), checkPort(adminPort, false))

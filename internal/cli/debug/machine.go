@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -104,7 +105,7 @@ func checkDisk(dir string) []check {
 		return []check{{"disk_write", bad, fmt.Sprintf("%s is not writable: %v", at, err), "make it writable, or use another --data-dir"}}
 	}
 	rate := float64(s.bytes) / max(s.took.Seconds(), 1e-6)
-	write := check{"disk_write", ok, fmt.Sprintf("%s/s, measured with %s in %s", app.BytesText(int64(rate)), app.BytesText(s.bytes), at), ""}
+	write := check{"disk_write", ok, fmt.Sprintf("%s/s, measured with %s in %s", humanize.Bytes(int64(rate)), humanize.Bytes(s.bytes), at), ""}
 	if rate < 20e6 {
 		write.Status, write.Try = warn, "a faster disk, which limits how fast records can be produced"
 	}
@@ -125,7 +126,7 @@ func shortText(d time.Duration) string {
 	case d < time.Second:
 		return fmt.Sprintf("%.3g ms", float64(d.Microseconds())/1000)
 	}
-	return app.DurationText(d)
+	return humanize.Duration(d)
 }
 
 // checkSpace checks the free space on the disk of dir.
@@ -135,7 +136,7 @@ func checkSpace(dir string) check {
 	if err != nil || total <= 0 {
 		return check{"disk_space", warn, fmt.Sprintf("could not find out how much is free in %s: %v", at, err), ""}
 	}
-	c := check{"disk_space", ok, fmt.Sprintf("%s free of %s in %s", app.BytesText(free), app.BytesText(total), at), ""}
+	c := check{"disk_space", ok, fmt.Sprintf("%s free of %s in %s", humanize.Bytes(free), humanize.Bytes(total), at), ""}
 	switch {
 	case free < 1<<30:
 		c.Status = bad

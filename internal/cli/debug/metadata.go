@@ -13,6 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // clusterPage is the metadata of a cluster as clients receive it.
@@ -60,16 +63,16 @@ func metadata(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 	c.ValidArgsFunction = a.CompleteTopics()
 	c.RunE = func(c *cobra.Command, topics []string) error {
-		return a.Admin(c, func(ctx context.Context, adm *kadm.Client) error {
-			md, err := adm.Metadata(ctx, topics...)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			md, err := cl.Admin.Metadata(ctx, topics...)
 			if err != nil {
-				return app.Failed(err, "could not read the metadata")
+				return failure.Wrap(err, "could not read the metadata")
 			}
-			var fails []*app.Failure
+			var fails []*failure.Error
 			for _, n := range topics {
 				if t, ok := md.Topics[n]; !ok || errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
 					delete(md.Topics, n)
-					fails = append(fails, a.MissingTopic(ctx, adm, n))
+					fails = append(fails, client.MissingTopic(ctx, cl, n))
 				}
 			}
 			if len(topics) > 0 && len(fails) == len(topics) {
@@ -119,7 +122,7 @@ func errorName(err error) string {
 
 // print writes the page for people.
 func (p *clusterPage) print(w io.Writer) {
-	fmt.Fprintf(w, "cluster %s   controller %d\n\n", app.OrDash(p.ClusterID), p.Controller)
+	fmt.Fprintf(w, "cluster %s   controller %d\n\n", humanize.OrDash(p.ClusterID), p.Controller)
 	_ = app.PrintTable(w, false, p.Brokers, []app.Column[brokerLine]{
 		{Name: "node", JSON: "node_id"}, {Name: "advertised", Text: func(b brokerLine) string { return fmt.Sprintf("%s:%d", b.Host, b.Port) }}, {Name: "rack"},
 	})

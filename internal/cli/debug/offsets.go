@@ -13,6 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // offsetRow holds the offsets of a partition. Unknown numbers are -1.
@@ -40,22 +43,22 @@ func offsets(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 	c.ValidArgsFunction = a.CompleteTopics()
 	c.RunE = func(c *cobra.Command, topics []string) error {
-		return a.Admin(c, func(ctx context.Context, adm *kadm.Client) error {
-			md, err := adm.Metadata(ctx, topics...)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			md, err := cl.Admin.Metadata(ctx, topics...)
 			if err != nil {
-				return app.Failed(err, "could not look up the topics")
+				return failure.Wrap(err, "could not look up the topics")
 			}
 			var rows []offsetRow
-			var fails []*app.Failure
+			var fails []*failure.Error
 			done := map[string]bool{}
 			for _, n := range topics {
 				t, ok := md.Topics[n]
 				switch {
 				case done[n]:
 				case !ok || errors.Is(t.Err, kerr.UnknownTopicOrPartition):
-					fails = append(fails, a.MissingTopic(ctx, adm, n))
+					fails = append(fails, client.MissingTopic(ctx, cl, n))
 				case t.Err != nil:
-					fails = append(fails, app.Failed(t.Err, "could not look up topic %s", n))
+					fails = append(fails, failure.Wrap(t.Err, "could not look up topic %s", n))
 				default:
 					for _, d := range t.Partitions.Sorted() {
 						rows = append(rows, offsetRow{Topic: n, Partition: d.Partition, Leader: d.Leader, LeaderEpoch: d.LeaderEpoch, Error: errorName(d.Err)})
@@ -64,7 +67,7 @@ func offsets(a *app.App) *cobra.Command {
 				}
 			}
 			if len(rows) > 0 {
-				lookUp(ctx, adm, slices.Collect(maps.Keys(done)), rows)
+				lookUp(ctx, cl, slices.Collect(maps.Keys(done)), rows)
 				if err := app.PrintList(a, form, offsetList(rows)); err != nil {
 					return err
 				}
@@ -78,7 +81,7 @@ func offsets(a *app.App) *cobra.Command {
 // offsetList returns the list of offsets to print.
 func offsetList(rows []offsetRow) app.List[offsetRow] {
 	number := func(get func(offsetRow) int64) func(offsetRow) string {
-		return func(r offsetRow) string { return app.OffsetText(get(r)) }
+		return func(r offsetRow) string { return humanize.Offset(get(r)) }
 	}
 	return app.List[offsetRow]{
 		Items: rows,
@@ -97,13 +100,13 @@ func offsetList(rows []offsetRow) app.List[offsetRow] {
 }
 
 // lookUp fills in the offsets of topics.
-func lookUp(ctx context.Context, adm *kadm.Client, topics []string, rows []offsetRow) {
+func lookUp(ctx context.Context, cl *client.Client, topics []string, rows []offsetRow) {
 	var starts, ends, stables, newest kadm.ListedOffsets // without partitions that failed
 	var wg sync.WaitGroup
-	wg.Go(func() { starts, _ = adm.ListStartOffsets(ctx, topics...) })
-	wg.Go(func() { ends, _ = adm.ListEndOffsets(ctx, topics...) })
-	wg.Go(func() { stables, _ = adm.ListCommittedOffsets(ctx, topics...) })
-	wg.Go(func() { newest, _ = adm.ListMaxTimestampOffsets(ctx, topics...) })
+	wg.Go(func() { starts, _ = cl.Admin.ListStartOffsets(ctx, topics...) })
+	wg.Go(func() { ends, _ = cl.Admin.ListEndOffsets(ctx, topics...) })
+	wg.Go(func() { stables, _ = cl.Admin.ListCommittedOffsets(ctx, topics...) })
+	wg.Go(func() { newest, _ = cl.Admin.ListMaxTimestampOffsets(ctx, topics...) })
 	wg.Wait()
 	for i := range rows {
 		r := &rows[i]
@@ -120,7 +123,7 @@ func lookUp(ctx context.Context, adm *kadm.Client, topics []string, rows []offse
 			r.Stable = o.Offset
 		}
 		if o, ok := newest.Lookup(r.Topic, r.Partition); ok && o.Err == nil && o.Timestamp >= 0 {
-			text := app.TimeText(o.Timestamp)
+			text := humanize.Time(o.Timestamp)
 			r.Newest, r.NewestTime = o.Offset, &text
 		}
 	}

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // The number of records that are measured, and of those that are sent before them.
@@ -30,30 +32,29 @@ func roundTrip(ctx context.Context, a *app.App, c *cobra.Command) []check {
 	cl, err := a.Client(ctx, c, kgo.RetryTimeout(patience), kgo.RecordDeliveryTimeout(2*patience), kgo.ProducerLinger(0), kgo.DefaultProduceTopic(topic),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(0)}}), kgo.FetchMaxWait(time.Second))
 	if err != nil {
-		return []check{{"round_trip", bad, app.Explain(err).Error(), ""}}
+		return []check{{"round_trip", bad, failure.From(err).Error(), ""}}
 	}
 	defer cl.Close()
-	adm := a.AdminOf(cl)
 	appendTime := "LogAppendTime"
-	_, err = adm.CreateTopic(ctx, 1, -1, map[string]*string{"message.timestamp.type": &appendTime}, topic)
+	_, err = cl.Admin.CreateTopic(ctx, 1, -1, map[string]*string{"message.timestamp.type": &appendTime}, topic)
 	if errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.PolicyViolation) {
 		return []check{{"round_trip", warn, "skipped, because this client may not create topics", ""}}
 	}
 	if err != nil {
-		return []check{{"round_trip", bad, fmt.Sprintf("could not create topic %s: %s", topic, app.Explain(err).Error()), "klamm cluster health"}}
+		return []check{{"round_trip", bad, fmt.Sprintf("could not create topic %s: %s", topic, failure.From(err).Error()), "klamm cluster health"}}
 	}
 	checks := travel(ctx, cl)
 	// Delete the topic even after Ctrl-C or a timeout.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*patience)
 	defer cancel()
-	if _, err := adm.DeleteTopic(ctx, topic); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-		checks = append(checks, check{"clean_up", bad, fmt.Sprintf("could not delete topic %s: %s", topic, app.Explain(err).Error()), "klamm topic delete " + topic + " -y"})
+	if _, err := cl.Admin.DeleteTopic(ctx, topic); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		checks = append(checks, check{"clean_up", bad, fmt.Sprintf("could not delete topic %s: %s", topic, failure.From(err).Error()), "klamm topic delete " + topic + " -y"})
 	}
 	return checks
 }
 
 // travel measures the records.
-func travel(ctx context.Context, cl *kgo.Client) []check {
+func travel(ctx context.Context, cl *client.Client) []check {
 	ctx, cancel := context.WithTimeout(ctx, 3*patience)
 	defer cancel()
 	var acked, read []time.Duration
@@ -61,12 +62,12 @@ func travel(ctx context.Context, cl *kgo.Client) []check {
 	for i := range warmUp + trips {
 		began := time.Now()
 		if err := cl.ProduceSync(ctx, kgo.StringRecord("klamm doctor")).FirstErr(); err != nil {
-			return []check{{"round_trip", bad, "could not produce a record: " + app.Explain(err).Error(), "klamm cluster health"}}
+			return []check{{"round_trip", bad, "could not produce a record: " + failure.From(err).Error(), "klamm cluster health"}}
 		}
 		ack := time.Now()
 		r, err := next(ctx, cl)
 		if err != nil {
-			return []check{{"round_trip", bad, "could not consume the record that was produced: " + app.Explain(err).Error(), "klamm cluster health"}}
+			return []check{{"round_trip", bad, "could not consume the record that was produced: " + failure.From(err).Error(), "klamm cluster health"}}
 		}
 		if i < warmUp {
 			continue
@@ -86,7 +87,7 @@ func travel(ctx context.Context, cl *kgo.Client) []check {
 }
 
 // next returns the next record.
-func next(ctx context.Context, cl *kgo.Client) (*kgo.Record, error) {
+func next(ctx context.Context, cl *client.Client) (*kgo.Record, error) {
 	for {
 		fetches := cl.PollRecords(ctx, 1)
 		if fetches.NumRecords() > 0 {

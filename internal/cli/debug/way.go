@@ -16,6 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // patience is how long the doctor waits for an answer.
@@ -23,7 +26,7 @@ const patience = 5 * time.Second
 
 // way is the connection from this machine to a cluster.
 type way struct {
-	cl    *kgo.Client
+	cl    *client.Client
 	seeds []string
 	seed  *kgo.Broker // the seed that answered
 	md    *kmsg.MetadataResponse
@@ -46,14 +49,14 @@ func (w *way) ask(ctx context.Context) (check, bool) {
 		w.seed, w.md = seed, res
 		addr := w.seeds[min(i, len(w.seeds)-1)]
 		w.seeds = []string{addr}
-		return check{"broker", ok, fmt.Sprintf("%s answered in %s; cluster %s, %s", addr, shortText(time.Since(began)), app.OrDash(app.Deref(res.ClusterID)), app.CountText(len(res.Brokers), "broker")), ""}, true
+		return check{"broker", ok, fmt.Sprintf("%s answered in %s; cluster %s, %s", addr, shortText(time.Since(began)), humanize.OrDash(client.Deref(res.ClusterID)), humanize.Count(len(res.Brokers), "broker")), ""}, true
 	}
-	f := app.Explain(errors.Join(errs...))
+	f := failure.From(errors.Join(errs...))
 	k := check{"broker", bad, fmt.Sprintf("%s accepts connections, but does not answer like a Kafka broker: %s", strings.Join(w.seeds, ","), f.Error()), "if it expects TLS or SASL, set -X security.protocol=... or use a profile"}
-	if f.Code == app.CodeAuth {
+	if f.Code == failure.CodeAuth {
 		k.Try = "-X sasl.mechanism=... -X sasl.username=... -X sasl.password=..., or a profile"
 	}
-	if app.Expired(errors.Join(errs...)) {
+	if failure.Expired(errors.Join(errs...)) {
 		k.Detail, k.Try = strings.Join(w.seeds, ",")+": "+f.Why, f.Try
 	}
 	return k, false
@@ -73,7 +76,7 @@ func (w *way) versions(ctx context.Context) []check {
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "klamm", app.Version
 	res, err := req.RequestWith(ctx, w.seed)
 	if err != nil {
-		return []check{{"apis", bad, "could not read the broker's API versions: " + app.Explain(err).Error(), "a broker with Kafka 2.0 or later"}}
+		return []check{{"apis", bad, "could not read the broker's API versions: " + failure.From(err).Error(), "a broker with Kafka 2.0 or later"}}
 	}
 	k := overlap(res)
 	if k.Status == ok {
@@ -196,7 +199,7 @@ func (w *way) dial(ctx context.Context, b kmsg.MetadataResponseBroker) check {
 	res, err := req.RequestWith(ctx, w.cl.Broker(int(b.NodeID)))
 	switch {
 	case err != nil:
-		k.Status, k.Detail = bad, fmt.Sprintf("broker %d advertises %s, but this broker does not answer there: %s", b.NodeID, addr, app.Explain(err).Error())
+		k.Status, k.Detail = bad, fmt.Sprintf("broker %d advertises %s, but this broker does not answer there: %s", b.NodeID, addr, failure.From(err).Error())
 	case res.ClusterID != nil && w.md.ClusterID != nil && *res.ClusterID != *w.md.ClusterID:
 		k.Status, k.Detail = bad, fmt.Sprintf("broker %d advertises %s, but from this machine that is a broker of another cluster, %s", b.NodeID, addr, *res.ClusterID)
 	}

@@ -23,6 +23,9 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
 )
 
@@ -90,13 +93,13 @@ func (d *demo) main(ctx context.Context) error {
 	}
 	if err := n.CreateTopics(ctx, topics()); err != nil {
 		cancel()
-		return errors.Join(app.Failed(err, "could not start the demo"), <-ended)
+		return errors.Join(failure.Wrap(err, "could not start the demo"), <-ended)
 	}
 	defer d.app.Announce(d.addr, "in memory", "")()
 	s := newShop(d.seed, d.app.Time().Add(-past*50*time.Millisecond))
 	if err := d.history(ctx, s); err != nil {
 		cancel()
-		return errors.Join(app.Failed(err, "could not start the demo"), <-ended)
+		return errors.Join(failure.Wrap(err, "could not start the demo"), <-ended)
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() { d.trade(ctx, s) })
@@ -107,7 +110,7 @@ func (d *demo) main(ctx context.Context) error {
 	d.prompt(ctx)
 	cancel()
 	wg.Wait()
-	d.app.Say("  %s; nothing was saved.", app.CountText(d.happened.Load()+past, "event"))
+	d.app.Say("  %s; nothing was saved.", humanize.Count(d.happened.Load()+past, "event"))
 	return <-ended
 }
 
@@ -125,7 +128,7 @@ func topics() []node.Topic {
 func (d *demo) start(ctx context.Context) (n *node.Node, ended chan error, err error) {
 	cfg, err := node.Dev("/memory", d.listen, []string{"admin.listener=", "log.retention.bytes=16777216", "log.segment.bytes=4194304"})
 	if err != nil {
-		return nil, nil, &app.Failure{Exit: app.ExitUsage, Code: app.CodeConfig, What: "the demo cannot start with these settings", Why: err.Error(), Try: "klamm demo --help"}
+		return nil, nil, &failure.Error{Code: failure.CodeConfig, Class: failure.CodeUsage, What: "the demo cannot start with these settings", Why: err.Error(), Try: "klamm demo --help"}
 	}
 	log := slog.New(slog.NewTextHandler(d.app.Err, &slog.HandlerOptions{Level: slog.LevelError}))
 	if n, err = node.New(cfg, node.MemHost(), log, prometheus.NewRegistry()); err != nil {
@@ -192,7 +195,7 @@ func (d *demo) trade(ctx context.Context, s *shop) {
 	defer cl.Close()
 	due := 0.0
 	const tick = 25 * time.Millisecond
-	for app.Sleep(ctx, tick) {
+	for client.Sleep(ctx, tick) {
 		s.clock = d.app.Time()
 		for due += float64(d.load.Load()) * tick.Seconds(); due >= 1; due-- {
 			r := s.next()
@@ -223,7 +226,7 @@ func (d *demo) consume(ctx context.Context, group string, each time.Duration, to
 		records := fetches.Records()
 		cl.MarkCommitRecords(records...)
 		if len(records) > 0 {
-			app.Sleep(ctx, each*time.Duration(len(records)))
+			client.Sleep(ctx, each*time.Duration(len(records)))
 		}
 	}
 }
@@ -243,7 +246,7 @@ func (d *demo) waitForGroups(ctx context.Context) {
 		if err == nil && groups[groupBilling].State == "Stable" && groups[groupAnalytics].State == "Stable" {
 			return
 		}
-		app.Sleep(ctx, 20*time.Millisecond)
+		client.Sleep(ctx, 20*time.Millisecond)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
+	"github.com/klamm/klamm/internal/client"
 )
 
 func TestTheSameSeedIsTheSameShop(t *testing.T) {
@@ -80,8 +81,8 @@ func TestTheFirstLookAtTheGroupThatLagsFindsItsLag(t *testing.T) {
 	run := func(ctx context.Context, a *app.App, _ []string) int {
 		c := &cobra.Command{}
 		c.SetContext(ctx)
-		if err := a.Admin(c, func(ctx context.Context, adm *kadm.Client) error {
-			offsets, err := adm.FetchOffsets(ctx, groupAnalytics)
+		if err := a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			offsets, err := cl.Admin.FetchOffsets(ctx, groupAnalytics)
 			offsets.Each(func(kadm.OffsetResponse) { committed++ })
 			return err
 		}); err != nil {

@@ -17,6 +17,8 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/protocol/record"
 )
 
@@ -84,7 +86,7 @@ func logDump(a *app.App) *cobra.Command {
 		case form.Streams():
 			emit = func(b batchRow) error { return app.PrintList(&buffered, form, batches([]batchRow{b})) }
 		}
-		var fails []*app.Failure
+		var fails []*failure.Error
 		codecs := record.NewCodecs(1)
 		done := 0
 		for _, name := range files {
@@ -92,9 +94,9 @@ func logDump(a *app.App) *cobra.Command {
 				fmt.Fprintf(w, "%s\n", name)
 			}
 			if err := dumpFile(codecs, name, *limit, !*only, emit); err != nil {
-				f := app.Input(err, "could not read all of %s", name)
+				f := failure.Input(err, "could not read all of %s", name)
 				if errors.Is(err, os.ErrNotExist) {
-					f = app.NotFound("file", name, "")
+					f = failure.NotFound("file", name, "")
 				}
 				fails = append(fails, f)
 				continue
@@ -211,7 +213,7 @@ func (row *batchRow) read(codecs *record.Codecs, b []byte, withRecords bool) {
 		return
 	}
 	row.BaseOffset, row.LastOffset, row.Count, row.LeaderEpoch = batch.BaseOffset(), batch.LastOffset(), batch.Count(), batch.LeaderEpoch()
-	row.Compression, row.TimestampType, row.MaxTimestamp = batch.Codec().String(), batch.TimestampType().String(), app.TimeText(batch.MaxTimestamp())
+	row.Compression, row.TimestampType, row.MaxTimestamp = batch.Codec().String(), batch.TimestampType().String(), humanize.Time(batch.MaxTimestamp())
 	row.ProducerID, row.ProducerEpoch, row.BaseSequence = batch.ProducerID(), batch.ProducerEpoch(), batch.BaseSequence()
 	row.Transactional, row.Control, row.CRC = batch.IsTransactional(), batch.IsControl(), fmt.Sprintf("%08x", batch.CRC())
 	if err := batch.Check(); err != nil {
@@ -223,7 +225,7 @@ func (row *batchRow) read(codecs *record.Codecs, b []byte, withRecords bool) {
 		return
 	}
 	err = batch.Each(codecs, record.OutputLimit(len(b)), func(r record.Record) error {
-		rec := recordRow{Offset: r.Offset, Timestamp: app.TimeText(r.Timestamp)}
+		rec := recordRow{Offset: r.Offset, Timestamp: humanize.Time(r.Timestamp)}
 		if batch.IsControl() {
 			if t, err := record.ParseControl(r.Key); err == nil {
 				s := t.String()
@@ -251,8 +253,8 @@ func (row *batchRow) read(codecs *record.Codecs, b []byte, withRecords bool) {
 
 // print prints the batch and its records for people.
 func (row batchRow) print(w io.Writer) error {
-	fmt.Fprintf(w, "batch at %d  %s  offsets %d..%d  %s  epoch %d  %s  %s", row.Position, app.BytesText(int64(row.Size)), row.BaseOffset, row.LastOffset,
-		app.CountText(int(row.Count), "record"), row.LeaderEpoch, app.OrDash(row.Compression), row.MaxTimestamp)
+	fmt.Fprintf(w, "batch at %d  %s  offsets %d..%d  %s  epoch %d  %s  %s", row.Position, humanize.Bytes(int64(row.Size)), row.BaseOffset, row.LastOffset,
+		humanize.Count(int(row.Count), "record"), row.LeaderEpoch, humanize.OrDash(row.Compression), row.MaxTimestamp)
 	if row.TimestampType != "CreateTime" {
 		fmt.Fprintf(w, " (%s)", row.TimestampType)
 	}

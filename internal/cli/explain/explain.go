@@ -12,13 +12,15 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/group"
 	"github.com/klamm/klamm/internal/cli/partition"
 	"github.com/klamm/klamm/internal/cli/share"
 	"github.com/klamm/klamm/internal/cli/txn"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // The states of what was examined.
@@ -62,8 +64,8 @@ func Command(a *app.App) *cobra.Command {
 	}
 	c.ValidArgsFunction = complete(a)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			e := &explainer{a: a, c: c, cl: cl, adm: adm}
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			e := &explainer{a: a, c: c, cl: cl}
 			kind, name := "", args[len(args)-1]
 			if len(args) == 2 {
 				kind = args[0]
@@ -119,8 +121,7 @@ func printCause(w io.Writer, k cause) {
 type explainer struct {
 	a      *app.App
 	c      *cobra.Command
-	cl     *kgo.Client
-	adm    *kadm.Client
+	cl     *client.Client
 	causes []cause
 }
 
@@ -139,8 +140,8 @@ func (e *explainer) explain(ctx context.Context, kind, name string) error {
 		switch {
 		case err == nil:
 			found = true
-		case kind == "" && app.Explain(err).Exit == app.ExitNotFound:
-			if missing == nil || strings.HasPrefix(app.Explain(err).Try, "did you mean") {
+		case kind == "" && failure.From(err).Code == failure.CodeNotFound:
+			if missing == nil || strings.HasPrefix(failure.From(err).Try, "did you mean") {
 				missing = err
 			}
 		case refused == nil: // Apache Kafka does not know its groups before somebody uses the first one
@@ -153,7 +154,7 @@ func (e *explainer) explain(ctx context.Context, kind, name string) error {
 	if refused != nil {
 		return refused
 	}
-	f := app.Explain(missing)
+	f := failure.From(missing)
 	f.What = fmt.Sprintf("there is no topic, partition, group or transactional id %s", name)
 	return f
 }
@@ -171,9 +172,9 @@ func (e *explainer) add(kind, name string, found []cause, fine string) {
 
 // partitions explains one partition, or all partitions of a topic.
 func (e *explainer) partitions(ctx context.Context, name string) error {
-	topics, err := e.adm.ListTopicsWithInternal(ctx)
+	topics, err := e.cl.Admin.ListTopicsWithInternal(ctx)
 	if err != nil {
-		return app.Failed(err, "could not list the partitions")
+		return failure.Wrap(err, "could not list the partitions")
 	}
 	text := name
 	if topic, index, ok := cutLast(name, "-"); ok && !topics.Has(name) && topics.Has(topic) && index != "" && strings.Trim(index, "0123456789") == "" {
@@ -183,7 +184,7 @@ func (e *explainer) partitions(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	list, fails := partition.Find(ctx, e.a, e.adm, topics, want)
+	list, fails := partition.Find(ctx, e.a, e.cl, topics, want)
 	if len(fails) > 0 {
 		return fails[0]
 	}
@@ -200,7 +201,7 @@ func (e *explainer) partitions(ctx context.Context, name string) error {
 		}
 	}
 	if fine > 0 {
-		e.add("partition", name, nil, fmt.Sprintf("%d of %s have a leader, all replicas in sync, and no open transaction.", fine, app.CountText(len(facts), "partition")))
+		e.add("partition", name, nil, fmt.Sprintf("%d of %s have a leader, all replicas in sync, and no open transaction.", fine, humanize.Count(len(facts), "partition")))
 	}
 	return nil
 }
@@ -216,13 +217,13 @@ func cutLast(s, sep string) (before, after string, ok bool) {
 
 // group explains a group, and the partitions that hold it up.
 func (e *explainer) group(ctx context.Context, name string) error {
-	pages, fails := group.SurveyTimes(ctx, e.a, e.cl, e.adm, []string{name})
-	topics, err := e.adm.ListTopicsWithInternal(ctx)
+	pages, fails := group.SurveyTimes(ctx, e.a, e.cl, []string{name})
+	topics, err := e.cl.Admin.ListTopicsWithInternal(ctx)
 	if err != nil {
-		return app.Failed(err, "could not list the partitions")
+		return failure.Wrap(err, "could not list the partitions")
 	}
 	if len(fails) > 0 {
-		if shared, _ := share.Survey(ctx, e.cl, e.adm, []string{name}); len(shared) > 0 {
+		if shared, _ := share.Survey(ctx, e.cl, []string{name}); len(shared) > 0 {
 			return e.shareGroup(ctx, shared[0], topics)
 		}
 		return fails[0]
@@ -248,18 +249,18 @@ func (e *explainer) group(ctx context.Context, name string) error {
 
 // transaction explains a transactional id, and the partitions that its end waits for.
 func (e *explainer) transaction(ctx context.Context, id string) error {
-	d := txn.Describe(ctx, e.adm, []string{id})[id]
+	d := txn.Describe(ctx, e.cl, []string{id})[id]
 	switch {
 	case errors.Is(d.Err, kerr.TransactionalIDNotFound):
-		return app.NotFound("transactional id", id, "klamm txn list")
+		return failure.NotFound("transactional id", id, "klamm txn list")
 	case d.Err != nil:
-		return app.Failed(d.Err, "could not describe transactional id %s", id)
+		return failure.Wrap(d.Err, "could not describe transactional id %s", id)
 	}
 	var list []kadm.PartitionDetail
 	if d.State != txn.Ongoing && txn.IsOpen(d.State) {
-		topics, err := e.adm.ListTopicsWithInternal(ctx)
+		topics, err := e.cl.Admin.ListTopicsWithInternal(ctx)
 		if err != nil {
-			return app.Failed(err, "could not list the partitions")
+			return failure.Wrap(err, "could not list the partitions")
 		}
 		for _, t := range d.Topics.Sorted() {
 			for _, i := range t.Partitions {

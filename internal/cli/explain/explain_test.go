@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/group"
 	"github.com/klamm/klamm/internal/cli/share"
 	"github.com/klamm/klamm/internal/cli/txn"
+	"github.com/klamm/klamm/internal/testing/testclient"
 )
 
 // has checks the state of a cause, and that its texts have some words.
@@ -226,12 +227,8 @@ func TestATransactionSaysWhatItWaitsFor(t *testing.T) {
 // Groups of both protocols are explained from what the broker says: here, the second member has nothing to read.
 func TestAMemberWithoutPartitionsIsNamed(t *testing.T) {
 	addr := apptest.Broker(t, "group.initial.rebalance.delay.ms=0", "group.consumer.heartbeat.interval.ms=100", "group.consumer.min.heartbeat.interval.ms=100")
-	admin, err := kgo.NewClient(kgo.SeedBrokers(addr))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer admin.Close()
-	if _, err := kadm.NewClient(admin).CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
+	admin := testclient.Connect(t, addr)
+	if _, err := admin.Admin.CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
 	//lint:ignore SA1029 the library asks for this key

@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/group"
 	"github.com/klamm/klamm/internal/cli/txn"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // slow is the age of an unread record from which on its reader counts as stuck.
@@ -18,7 +18,7 @@ const slow = time.Minute
 
 // groupCauses returns what holds up a group, and the partitions that do. facts are about the partitions in which it is behind.
 func groupCauses(g group.Page, all []*facts) (list []cause, held []*facts) {
-	describe := "klamm group describe " + app.Quote(g.Group)
+	describe := "klamm group describe " + humanize.Quote(g.Group)
 	oldest := 0.0
 	if g.LagSeconds != nil {
 		oldest = *g.LagSeconds
@@ -31,13 +31,13 @@ func groupCauses(g group.Page, all []*facts) (list []cause, held []*facts) {
 	switch g.State {
 	case "Empty":
 		if g.Lag > 0 {
-			list = append(list, cause{State: stuck, Why: fmt.Sprintf("It has no members, so nobody reads the %s that it has not handled. The oldest has waited for %s.", app.CountText(g.Lag, "record"), age(g.LagSeconds)),
-				Try: "start the application; if the group is no longer used: klamm group delete " + app.Quote(g.Group)})
+			list = append(list, cause{State: stuck, Why: fmt.Sprintf("It has no members, so nobody reads the %s that it has not handled. The oldest has waited for %s.", humanize.Count(g.Lag, "record"), age(g.LagSeconds)),
+				Try: "start the application; if the group is no longer used: klamm group delete " + humanize.Quote(g.Group)})
 		}
 		return list, held
 	case "PreparingRebalance":
-		return []cause{{State: waiting, Why: fmt.Sprintf("It is rebalancing: it waits until its members, %s so far, have joined again. One that hangs holds up all others until max.poll.interval.ms is over.", app.CountText(len(g.Members), "member")),
-			Try: "klamm group members " + app.Quote(g.Group)}}, held
+		return []cause{{State: waiting, Why: fmt.Sprintf("It is rebalancing: it waits until its members, %s so far, have joined again. One that hangs holds up all others until max.poll.interval.ms is over.", humanize.Count(len(g.Members), "member")),
+			Try: "klamm group members " + humanize.Quote(g.Group)}}, held
 	case "CompletingRebalance":
 		return []cause{{State: waiting, Why: "It is rebalancing: all members have joined, and one of them has to assign the partitions.", Try: describe + " --watch"}}, held
 	case "Assigning":
@@ -68,7 +68,7 @@ func groupCauses(g group.Page, all []*facts) (list []cause, held []*facts) {
 		}
 		if o.MemberID == "" {
 			list = append(list, cause{State: stuck, Why: fmt.Sprintf("No member reads %s/%d, where %s waiting.", o.Topic, o.Partition, areText(int(o.Lag), "record")),
-				Try: fmt.Sprintf("subscribe to %s again; if it is no longer needed: klamm group forget %s --topic %[1]s", o.Topic, app.Quote(g.Group))})
+				Try: fmt.Sprintf("subscribe to %s again; if it is no longer needed: klamm group forget %s --topic %[1]s", o.Topic, humanize.Quote(g.Group))})
 			continue
 		}
 		if i, ok := worst[o.MemberID]; ok {
@@ -78,7 +78,7 @@ func groupCauses(g group.Page, all []*facts) (list []cause, held []*facts) {
 			continue
 		}
 		k := cause{State: waiting, Why: fmt.Sprintf("Member %s is behind in %s/%d: %s unread, and the oldest has waited for %s.", memberText(o.ClientID, o.Host), o.Topic, o.Partition, areText(int(o.Lag), "record"), age(o.LagSeconds)),
-			Try: "klamm group watch " + app.Quote(g.Group) + " shows whether it catches up"}
+			Try: "klamm group watch " + humanize.Quote(g.Group) + " shows whether it catches up"}
 		if o.LagSeconds != nil && *o.LagSeconds > slow.Seconds() {
 			k.State = stuck
 			k.Try += fmt.Sprintf("; klamm consume %s -o %d --partition %d -n 1 shows its next record", o.Topic, max(o.Committed, o.Start), o.Partition)
@@ -127,7 +127,7 @@ func idle(g group.Page) []cause {
 	if n > most {
 		names = append(names[:most], "and others")
 	}
-	return []cause{{State: waiting, Why: fmt.Sprintf("%d of %s read nothing, because the group has only %s: %s.", n, app.CountText(len(g.Members), "member"), app.CountText(partitions, "partition"), strings.Join(names, ", ")),
+	return []cause{{State: waiting, Why: fmt.Sprintf("%d of %s read nothing, because the group has only %s: %s.", n, humanize.Count(len(g.Members), "member"), humanize.Count(partitions, "partition"), strings.Join(names, ", ")),
 		Try: "add partitions, or run fewer members"}}
 }
 
@@ -136,13 +136,13 @@ func groupFine(g group.Page) string {
 	if len(g.Members) == 0 {
 		return "It has no members, and has read everything."
 	}
-	return fmt.Sprintf("Nothing holds it up: it has %s, and has read everything.", app.CountText(len(g.Members), "member"))
+	return fmt.Sprintf("Nothing holds it up: it has %s, and has read everything.", humanize.Count(len(g.Members), "member"))
 }
 
 // transactionCause says what a transactional id waits for. offline are partitions without a leader in which its transaction has no
 // marker yet.
 func transactionCause(d kadm.DescribedTransaction, offline []kadm.PartitionDetail, now time.Time) cause {
-	id := app.Quote(d.TxnID)
+	id := humanize.Quote(d.TxnID)
 	partitions := 0
 	for _, of := range d.Topics {
 		partitions += len(of)
@@ -151,10 +151,10 @@ func transactionCause(d kadm.DescribedTransaction, offline []kadm.PartitionDetai
 	timeout := time.Duration(d.TimeoutMillis) * time.Millisecond
 	switch {
 	case d.State == txn.Ongoing && open > timeout+time.Minute:
-		return cause{State: stuck, Why: fmt.Sprintf("It has been open for %s, although its timeout is %s. Its coordinator, broker %d, should have aborted it.", app.DurationText(open), app.DurationText(timeout), d.Coordinator),
+		return cause{State: stuck, Why: fmt.Sprintf("It has been open for %s, although its timeout is %s. Its coordinator, broker %d, should have aborted it.", humanize.Duration(open), humanize.Duration(timeout), d.Coordinator),
 			Try: "klamm txn abort " + id}
 	case d.State == txn.Ongoing:
-		return cause{State: waiting, Why: fmt.Sprintf("Its producer has had it open for %s, with %s. If it does not end it, it is aborted in %s.", app.DurationText(open), app.CountText(partitions, "partition"), app.DurationText(max(timeout-open, 0))),
+		return cause{State: waiting, Why: fmt.Sprintf("Its producer has had it open for %s, with %s. If it does not end it, it is aborted in %s.", humanize.Duration(open), humanize.Count(partitions, "partition"), humanize.Duration(max(timeout-open, 0))),
 			Try: "klamm txn abort " + id + ", if the producer is gone"}
 	case txn.IsOpen(d.State):
 		what := map[bool]string{true: "committed", false: "aborted"}[d.State == "PrepareCommit"]
@@ -171,5 +171,5 @@ func haveText(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun + " has"
 	}
-	return app.CountText(n, noun) + " have"
+	return humanize.Count(n, noun) + " have"
 }

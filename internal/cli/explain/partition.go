@@ -10,9 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/settings"
 	"github.com/klamm/klamm/internal/cli/txn"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // facts are what brokers say about a partition.
@@ -24,7 +26,7 @@ type facts struct {
 	stable int64          // last stable offset; -1 if unknown
 	sizes  map[int32]int64
 	open   []txn.Open
-	voters app.Voters // known only if replicas are out of sync or without a leader
+	voters client.Voters // known only if replicas are out of sync or without a leader
 }
 
 func (p *facts) name() string { return fmt.Sprintf("%s/%d", p.Topic, p.Partition) }
@@ -37,9 +39,9 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 	if len(list) == 0 {
 		return nil, nil
 	}
-	brokers, err := e.adm.ListBrokers(ctx)
+	brokers, err := e.cl.Admin.ListBrokers(ctx)
 	if err != nil {
-		return nil, app.Failed(err, "could not list the brokers")
+		return nil, failure.Wrap(err, "could not list the brokers")
 	}
 	up := map[int32]bool{}
 	for _, b := range brokers {
@@ -55,8 +57,8 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 	// A partition without a leader has no offsets. The others are shown all the same.
 	some, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	ends, _ := e.adm.ListEndOffsets(some, names...)
-	stable, _ := e.adm.ListCommittedOffsets(some, names...)
+	ends, _ := e.cl.Admin.ListEndOffsets(some, names...)
+	stable, _ := e.cl.Admin.ListCommittedOffsets(some, names...)
 	all := make([]*facts, len(list))
 	held, thin := kadm.TopicsSet{}, kadm.TopicsSet{}
 	for i, d := range list {
@@ -81,13 +83,13 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 	if len(thin) > 0 || slices.ContainsFunc(list, func(d kadm.PartitionDetail) bool { return d.Leader < 0 }) {
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
-		voters := app.AskVoters(ctx, e.cl)
+		voters := client.AskVoters(ctx, e.cl)
 		for _, p := range all {
 			p.voters = voters
 		}
 	}
 	if len(held) > 0 {
-		open, _ := txn.Examine(ctx, e.a, e.cl, e.adm, held) // without it, nobody is blamed
+		open, _ := txn.Examine(ctx, e.a, e.cl, held) // without it, nobody is blamed
 		for _, p := range all {
 			for _, o := range open {
 				if o.Topic == p.Topic && o.Partition == p.Partition {
@@ -97,7 +99,7 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 		}
 	}
 	if len(thin) > 0 {
-		dirs, _ := e.adm.DescribeAllLogDirs(some, thin) // brokers that are down do not answer
+		dirs, _ := e.cl.Admin.DescribeAllLogDirs(some, thin) // brokers that are down do not answer
 		for _, of := range dirs {
 			of.EachPartition(func(d kadm.DescribedLogDirPartition) {
 				for _, p := range all {
@@ -142,7 +144,7 @@ func areText(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun + " is"
 	}
-	return app.CountText(n, noun) + " are"
+	return humanize.Count(n, noun) + " are"
 }
 
 // inSyncText says how many replicas are in sync.
@@ -194,7 +196,7 @@ func brokersText(ids []int32, one, many string) string {
 	if len(ids) == 1 {
 		return fmt.Sprintf("broker %d %s", ids[0], one)
 	}
-	texts := app.IDTexts(ids)
+	texts := humanize.IDTexts(ids)
 	return fmt.Sprintf("brokers %s and %s %s", strings.Join(texts[:len(texts)-1], ", "), texts[len(texts)-1], many)
 }
 
@@ -209,7 +211,7 @@ func (p *facts) replicas(away []int32) string {
 		case !p.up[id]:
 			down = append(down, id)
 		case known && less > 0:
-			parts = append(parts, fmt.Sprintf("broker %d still has to copy about %s", id, app.BytesText(less)))
+			parts = append(parts, fmt.Sprintf("broker %d still has to copy about %s", id, humanize.Bytes(less)))
 		default:
 			parts = append(parts, fmt.Sprintf("broker %d runs, but lags behind", id))
 		}
@@ -236,7 +238,7 @@ func (p *facts) tryBrokers(away []int32) string {
 
 // held says which transaction readers of committed records wait for.
 func (p *facts) held() cause {
-	wait := fmt.Sprintf("Readers of committed records wait at offset %d, %s before the end", p.stable, app.CountText(p.end-p.stable, "offset"))
+	wait := fmt.Sprintf("Readers of committed records wait at offset %d, %s before the end", p.stable, humanize.Count(p.end-p.stable, "offset"))
 	if len(p.open) == 0 {
 		return cause{State: waiting, Why: wait + ", until the end of a transaction is replicated."}
 	}
@@ -252,12 +254,12 @@ func (p *facts) held() cause {
 	case txn.Unknown:
 		return cause{State: waiting, Why: fmt.Sprintf("%s, for a transaction of producer %d. Its coordinator does not answer.", wait, o.ProducerID), Try: "klamm cluster health"}
 	}
-	k := cause{State: waiting, Why: fmt.Sprintf("%s, because transaction %s has been open for %s.", wait, o.TransactionalID, age(o.OpenSeconds)), Try: "klamm txn describe " + app.Quote(o.TransactionalID)}
+	k := cause{State: waiting, Why: fmt.Sprintf("%s, because transaction %s has been open for %s.", wait, o.TransactionalID, age(o.OpenSeconds)), Try: "klamm txn describe " + humanize.Quote(o.TransactionalID)}
 	if o.State == txn.Ongoing {
-		k.Why += fmt.Sprintf(" It is aborted after %s.", app.DurationText(o.Timeout))
+		k.Why += fmt.Sprintf(" It is aborted after %s.", humanize.Duration(o.Timeout))
 	}
 	if o.Finding == txn.Late {
-		k.State, k.Try = stuck, "klamm explain txn "+app.Quote(o.TransactionalID)
+		k.State, k.Try = stuck, "klamm explain txn "+humanize.Quote(o.TransactionalID)
 	}
 	return k
 }
@@ -267,7 +269,7 @@ func age(s *float64) string {
 	if s == nil {
 		return "an unknown time"
 	}
-	return app.DurationText(time.Duration(*s * float64(time.Second)))
+	return humanize.Duration(time.Duration(*s * float64(time.Second)))
 }
 
 // fine says that nothing holds up the partition.

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/settings"
 	"github.com/klamm/klamm/internal/cli/share"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // shareGroup explains a share group, and the partitions that hold it up.
@@ -30,10 +30,10 @@ func (e *explainer) shareGroup(ctx context.Context, g share.Page, topics kadm.To
 	}
 	const isolation = "share.isolation.level"
 	config := settings.Describe(ctx, e.cl, settings.Query{Kind: kmsg.ConfigResourceTypeGroupConfig, Names: []string{g.Group}, Keys: []string{isolation}})[g.Group]
-	found, held := shareCauses(g, share.Ask(ctx, e.cl, e.adm, g.Group), facts, config != nil && config.Value(isolation) == "read_committed", e.a.Time())
+	found, held := shareCauses(g, share.Ask(ctx, e.cl, g.Group), facts, config != nil && config.Value(isolation) == "read_committed", e.a.Time())
 	fine := "It has no members, and has processed everything."
 	if len(g.Members) > 0 {
-		fine = fmt.Sprintf("Nothing holds it up: it has %s, and has processed everything.", app.CountText(len(g.Members), "member"))
+		fine = fmt.Sprintf("Nothing holds it up: it has %s, and has processed everything.", humanize.Count(len(g.Members), "member"))
 	}
 	e.add("group", g.Group, found, fine)
 	for _, p := range held {
@@ -48,7 +48,7 @@ const often = 3
 // shareCauses returns what holds up a share group, and the partitions that do. all are facts about the partitions in which it is
 // behind, and committed says that it only gets committed records.
 func shareCauses(g share.Page, d share.Deliveries, all []*facts, committed bool, now time.Time) (list []cause, held []*facts) {
-	describe := "klamm share describe " + app.Quote(g.Group)
+	describe := "klamm share describe " + humanize.Quote(g.Group)
 	for _, p := range all {
 		if p.Leader < 0 {
 			held = append(held, p)
@@ -60,8 +60,8 @@ func shareCauses(g share.Page, d share.Deliveries, all []*facts, committed bool,
 	}
 	if len(g.Members) == 0 {
 		if g.Lag != nil && *g.Lag > 0 {
-			list = append(list, cause{State: stuck, Why: fmt.Sprintf("It has no members, so nobody processes the %s that it has not finished.", app.CountText(*g.Lag, "record")),
-				Try: "start its workers; if the group is no longer used: klamm share delete " + app.Quote(g.Group)})
+			list = append(list, cause{State: stuck, Why: fmt.Sprintf("It has no members, so nobody processes the %s that it has not finished.", humanize.Count(*g.Lag, "record")),
+				Try: "start its workers; if the group is no longer used: klamm share delete " + humanize.Quote(g.Group)})
 		}
 		return list, held
 	}
@@ -75,9 +75,9 @@ func shareCauses(g share.Page, d share.Deliveries, all []*facts, committed bool,
 			list = append(list, cause{State: waiting, Why: fmt.Sprintf("In %s/%d, it has processed everything that is committed, up to offset %d.", o.Topic, o.Partition, o.Start)})
 			held = append(held, all[at])
 		case d.Known:
-			list = append(list, cause{State: waiting, Why: fmt.Sprintf("No member has asked for the %s in %s/%d.", app.CountText(*o.Lag, "record"), o.Topic, o.Partition), Try: "see whether its workers poll; " + describe + " --watch"})
+			list = append(list, cause{State: waiting, Why: fmt.Sprintf("No member has asked for the %s in %s/%d.", humanize.Count(*o.Lag, "record"), o.Topic, o.Partition), Try: "see whether its workers poll; " + describe + " --watch"})
 		default:
-			list = append(list, cause{State: waiting, Why: fmt.Sprintf("It has not finished %s in %s/%d.", app.CountText(*o.Lag, "record"), o.Topic, o.Partition), Try: describe + " --watch"})
+			list = append(list, cause{State: waiting, Why: fmt.Sprintf("It has not finished %s in %s/%d.", humanize.Count(*o.Lag, "record"), o.Topic, o.Partition), Try: describe + " --watch"})
 		}
 	}
 	return list, held
@@ -113,13 +113,13 @@ func holders(g share.Page, records []share.Unfinished, now time.Time) (list []ca
 	slices.SortStableFunc(order, func(x, y string) int { return cmp.Compare(loads[y].Deliveries, loads[x].Deliveries) })
 	for _, who := range order {
 		l := loads[who]
-		n, left := app.CountText(l.count, "record"), time.Duration(l.until-now.UnixMilli())*time.Millisecond
+		n, left := humanize.Count(l.count, "record"), time.Duration(l.until-now.UnixMilli())*time.Millisecond
 		k := cause{State: waiting}
 		switch {
 		case l.GivenUp:
 			k.Why = fmt.Sprintf("It gives up on %s, which %s being written to its dead letter topic.", n, map[bool]string{true: "is", false: "are"}[l.count == 1])
 		case l.Member == "" && left > 0:
-			k.Why = fmt.Sprintf("%s released, and the last one is delivered again in %s.", wereText(l.count), app.DurationText(left))
+			k.Why = fmt.Sprintf("%s released, and the last one is delivered again in %s.", wereText(l.count), humanize.Duration(left))
 		case l.Member == "":
 			k.Why = fmt.Sprintf("%s released, and no member has asked for more since.", wereText(l.count))
 			k.Try = "see whether its workers poll"
@@ -130,7 +130,7 @@ func holders(g share.Page, records []share.Unfinished, now time.Time) (list []ca
 			}
 			k.Why = fmt.Sprintf("%s has %s, and has not acknowledged %s.", name, n, map[bool]string{true: "it", false: "them"}[l.count == 1])
 			if left > 0 {
-				k.Why += fmt.Sprintf(" Its lock ends in %s.", app.DurationText(left))
+				k.Why += fmt.Sprintf(" Its lock ends in %s.", humanize.Duration(left))
 			}
 			k.Try = "see what that worker does; without an answer, others get its records when its lock ends"
 		}
@@ -149,5 +149,5 @@ func wereText(n int64) string {
 	if n == 1 {
 		return "1 record was"
 	}
-	return app.CountText(n, "record") + " were"
+	return humanize.Count(n, "record") + " were"
 }

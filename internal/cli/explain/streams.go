@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/group"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // streamsCauses returns why a streams group does not run all tasks of its application. groupCauses knows the rest.
@@ -16,7 +16,7 @@ func streamsCauses(g group.Page, topics kadm.TopicDetails) (list []cause) {
 	if len(g.Members) == 0 {
 		return nil
 	}
-	describe := "klamm group describe " + app.Quote(g.Group)
+	describe := "klamm group describe " + humanize.Quote(g.Group)
 	running := map[string]bool{}
 	var idle []string
 	for _, m := range g.Members {
@@ -62,10 +62,10 @@ func streamsCauses(g group.Page, topics kadm.TopicDetails) (list []cause) {
 	case g.State == "NotReady":
 		list = append(list, cause{State: stuck, Why: "It has not begun: some of its internal topics are missing, or do not fit its source topics.", Try: "see the application's log for the topics"})
 	case len(missing) > 0:
-		list = append(list, cause{State: waiting, Why: fmt.Sprintf("No member runs %s of its %s, such as %s.", fmt.Sprint(len(missing)), app.CountText(tasks, "task"), missing[0]),
+		list = append(list, cause{State: waiting, Why: fmt.Sprintf("No member runs %s of its %s, such as %s.", fmt.Sprint(len(missing)), humanize.Count(tasks, "task"), missing[0]),
 			Try: "wait until the rebalance is over: " + describe + " --watch"})
 	case len(idle) > 0 && g.State == "Stable":
-		list = append(list, cause{State: waiting, Why: fmt.Sprintf("%d of %s have no task, because the application has only %d: %s.", len(idle), app.CountText(len(g.Members), "member"), tasks, strings.Join(idle[:min(len(idle), 3)], ", ")),
+		list = append(list, cause{State: waiting, Why: fmt.Sprintf("%d of %s have no task, because the application has only %d: %s.", len(idle), humanize.Count(len(g.Members), "member"), tasks, strings.Join(idle[:min(len(idle), 3)], ", ")),
 			Try: "add partitions, or run fewer threads"})
 	}
 	return list

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // Noun returns klamm generate.
@@ -46,8 +47,8 @@ func grafana(a *app.App) *cobra.Command {
 		case len(args) == 1:
 			b, ok := all[strings.TrimSuffix(args[0], ".json")+".json"]
 			if !ok {
-				f := app.NotFound("board", args[0], "klamm generate grafana")
-				if near := app.Nearest(args[0], boards()); near != "" {
+				f := failure.NotFound("board", args[0], "klamm generate grafana")
+				if near := failure.Nearest(args[0], boards()); near != "" {
 					f.Try = "klamm generate grafana " + near
 				}
 				return f
@@ -69,7 +70,7 @@ func grafana(a *app.App) *cobra.Command {
 		}
 		if !*dry {
 			if err := os.MkdirAll(*dir, 0o755); err != nil {
-				return app.Input(err, "could not create %s", *dir)
+				return failure.Input(err, "could not create %s", *dir)
 			}
 		}
 		for _, file := range slices.Sorted(maps.Keys(all)) {
@@ -79,7 +80,7 @@ func grafana(a *app.App) *cobra.Command {
 				continue
 			}
 			if err := app.WriteFile(path, all[file], 0o644); err != nil {
-				return app.Input(err, "could not write %s", path)
+				return failure.Input(err, "could not write %s", path)
 			}
 			a.Say("wrote %s", path)
 		}

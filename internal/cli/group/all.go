@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // The types that other packages need to describe groups. A Page has the JSON of klamm group describe.
@@ -28,8 +28,8 @@ type (
 
 // All describes every group with its offsets and lag in records. If some groups fail, it returns the pages of the others
 // and an error.
-func All(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client) ([]Page, error) {
-	pages, fails, err := (&cluster{cl: cl, adm: adm}).surveyAll(ctx, a, nil, offsetDepth)
+func All(ctx context.Context, a *app.App, cl *client.Client) ([]Page, error) {
+	pages, fails, err := (&cluster{cl: cl}).surveyAll(ctx, a, nil, offsetDepth)
 	if err != nil {
 		return nil, err
 	}
@@ -41,13 +41,13 @@ func All(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client) ([]P
 
 // Survey describes groups with their offsets and lag in records, in the order of names. Each group that cannot be
 // described has a failure.
-func Survey(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client, names []string) ([]Page, []*app.Failure) {
-	return (&cluster{cl: cl, adm: adm}).survey(ctx, a, names, offsetDepth)
+func Survey(ctx context.Context, a *app.App, cl *client.Client, names []string) ([]Page, []*failure.Error) {
+	return (&cluster{cl: cl}).survey(ctx, a, names, offsetDepth)
 }
 
 // SurveyTimes is Survey, and finds out the lag in time as well.
-func SurveyTimes(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client, names []string) ([]Page, []*app.Failure) {
-	return (&cluster{cl: cl, adm: adm}).survey(ctx, a, names, timeDepth)
+func SurveyTimes(ctx context.Context, a *app.App, cl *client.Client, names []string) ([]Page, []*failure.Error) {
+	return (&cluster{cl: cl}).survey(ctx, a, names, timeDepth)
 }
 
 // ParseGoal parses the values of klamm group seek --to, --by and --topic.
@@ -71,14 +71,14 @@ func ReadGoals(r io.Reader, into string) (map[string]Goal, error) {
 }
 
 // Route returns the moves that take a group from offsets that the caller knows, by topic and partition, to a goal.
-func Route(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client, name string, from map[string]map[int32]int64, g Goal) ([]Move, error) {
+func Route(ctx context.Context, a *app.App, cl *client.Client, name string, from map[string]map[int32]int64, g Goal) ([]Move, error) {
 	at := map[partition]int64{}
 	for topic, of := range from {
 		for index, offset := range of {
 			at[partition{topic, index}] = offset
 		}
 	}
-	return (&cluster{cl: cl, adm: adm}).route(ctx, a, name, g, at)
+	return (&cluster{cl: cl}).route(ctx, a, name, g, at)
 }
 
 // PrintPlan prints a row for each move and, for people, what they mean together. It returns those that change an offset.
@@ -93,7 +93,7 @@ func PrintPlan(a *app.App, form *app.Form, name string, moves []Move, apply bool
 }
 
 // Plan returns the moves that take a group to a goal, limited to the range of the logs. The group need not exist.
-func Plan(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client, name string, g Goal) ([]Move, error) {
-	p, err := (&cluster{cl: cl, adm: adm}).plan(ctx, a, name, g)
+func Plan(ctx context.Context, a *app.App, cl *client.Client, name string, g Goal) ([]Move, error) {
+	p, err := (&cluster{cl: cl}).plan(ctx, a, name, g)
 	return p.moves, err
 }

@@ -13,13 +13,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // carryOut prints plans and, if apply is set, carries them out. A group with members is refused.
 func (c *cluster) carryOut(ctx context.Context, a *app.App, cmd *cobra.Command, form *app.Form, plans []plan, apply bool) error {
 	var moves []move
-	var fails []*app.Failure
-	busy := map[string]*app.Failure{}
+	var fails []*failure.Error
+	busy := map[string]*failure.Error{}
 	for _, p := range plans {
 		if p.near != nil {
 			hint := ""
@@ -60,7 +62,7 @@ func (c *cluster) carryOut(ctx context.Context, a *app.App, cmd *cobra.Command, 
 			fails = append(fails, more...)
 			if len(moved) > 0 {
 				done++
-				a.Say("moved group %s: %s", p.Group, app.CountText(len(moved), "partition"))
+				a.Say("moved group %s: %s", p.Group, humanize.Count(len(moved), "partition"))
 				for _, line := range reversing(a, cmd, p, moved) {
 					a.Say("to undo: %s", line)
 				}
@@ -114,18 +116,18 @@ func (p *plan) summary(changed []move, apply bool) string {
 	if apply {
 		verb = "moving"
 	}
-	s := fmt.Sprintf("%s group %s in %s: about %s to read again, %d to skip", verb, p.Group, app.CountText(len(changed), "partition"), app.CountText(again, "record"), skipped)
+	s := fmt.Sprintf("%s group %s in %s: about %s to read again, %d to skip", verb, p.Group, humanize.Count(len(changed), "partition"), humanize.Count(again, "record"), skipped)
 	if fresh > 0 {
-		s += fmt.Sprintf("; %s without an offset so far", app.CountText(fresh, "partition"))
+		s += fmt.Sprintf("; %s without an offset so far", humanize.Count(fresh, "partition"))
 	}
 	if away > 0 {
-		s += fmt.Sprintf("; %s will have no offset", app.CountText(away, "partition"))
+		s += fmt.Sprintf("; %s will have no offset", humanize.Count(away, "partition"))
 	}
 	return s
 }
 
 // busy returns the failure for a group that has members, which it names.
-func (p *page) busy(deed string) *app.Failure {
+func (p *page) busy(deed string) *failure.Error {
 	const most = 3
 	var who []string
 	for _, m := range p.Members[:min(len(p.Members), most)] {
@@ -134,15 +136,15 @@ func (p *page) busy(deed string) *app.Failure {
 	if len(p.Members) > most {
 		who = append(who, "and more")
 	}
-	return &app.Failure{
-		Exit: app.ExitRefused, Code: app.CodeRefused, What: fmt.Sprintf("group %s was not %s", p.Group, deed),
-		Why: fmt.Sprintf("it has %s: %s", app.CountText(len(p.Members), "member"), strings.Join(who, ", ")),
-		Try: "stop its members first; klamm group members " + app.Quote(p.Group),
+	return &failure.Error{
+		Code: failure.CodeRefused, What: fmt.Sprintf("group %s was not %s", p.Group, deed),
+		Why: fmt.Sprintf("it has %s: %s", humanize.Count(len(p.Members), "member"), strings.Join(who, ", ")),
+		Try: "stop its members first; klamm group members " + humanize.Quote(p.Group),
 	}
 }
 
 // move commits and deletes offsets. It returns the moves that succeeded.
-func (c *cluster) move(ctx context.Context, p plan, changed []move) (moved []move, fails []*app.Failure) {
+func (c *cluster) move(ctx context.Context, p plan, changed []move) (moved []move, fails []*failure.Error) {
 	commit, away := kadm.Offsets{}, kadm.TopicsSet{}
 	for _, m := range changed {
 		if m.To == noOffset {
@@ -153,7 +155,7 @@ func (c *cluster) move(ctx context.Context, p plan, changed []move) (moved []mov
 	}
 	result := map[partition]error{}
 	if len(commit) > 0 {
-		res, err := c.adm.CommitOffsets(ctx, p.Group, commit)
+		res, err := c.cl.Admin.CommitOffsets(ctx, p.Group, commit)
 		for _, m := range changed {
 			if r, ok := res.Lookup(m.Topic, m.Partition); ok && err == nil {
 				result[m.key()] = r.Err
@@ -182,9 +184,9 @@ func (c *cluster) move(ctx context.Context, p plan, changed []move) (moved []mov
 	}
 	for _, err := range errs {
 		first := byError[err.Error()][0]
-		f := app.Failed(err, "could not move group %s in %s, such as %s", p.Group, app.CountText(len(byError[err.Error()]), "partition"), first.key())
+		f := failure.Wrap(err, "could not move group %s in %s, such as %s", p.Group, humanize.Count(len(byError[err.Error()]), "partition"), first.key())
 		if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.RebalanceInProgress) || errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.StaleMemberEpoch) {
-			f.Exit, f.Code, f.Why, f.Try = app.ExitRefused, app.CodeRefused, "a member joined in the meantime", "stop its members first; klamm group members "+app.Quote(p.Group)
+			f.Code, f.Why, f.Try = failure.CodeRefused, "a member joined in the meantime", "stop its members first; klamm group members "+humanize.Quote(p.Group)
 		}
 		fails = append(fails, f)
 	}
@@ -194,7 +196,7 @@ func (c *cluster) move(ctx context.Context, p plan, changed []move) (moved []mov
 // takeAway deletes committed offsets. The result has the error of each partition, nil if its offset was deleted.
 func (c *cluster) takeAway(ctx context.Context, group string, which kadm.TopicsSet) map[partition]error {
 	result := map[partition]error{}
-	res, err := c.adm.DeleteOffsets(ctx, group, which)
+	res, err := c.cl.Admin.DeleteOffsets(ctx, group, which)
 	which.Each(func(topic string, index int32) {
 		got, ok := res[topic][index]
 		switch {
@@ -214,7 +216,7 @@ const mostLine = 60_000
 // reversing returns the command that undoes moves, or several if there are very many.
 func reversing(a *app.App, cmd *cobra.Command, p plan, moved []move) []string {
 	if p.near != nil {
-		return []string{fmt.Sprintf("klamm group delete %s -y%s", app.Quote(p.Group), connection(a, cmd))}
+		return []string{fmt.Sprintf("klamm group delete %s -y%s", humanize.Quote(p.Group), connection(a, cmd))}
 	}
 	return SeekBack(a, cmd, "klamm group seek", p.Group, moved)
 }
@@ -226,7 +228,7 @@ func SeekBack(a *app.App, cmd *cobra.Command, verb, name string, moved []Move) [
 	var b strings.Builder
 	flush := func() {
 		if b.Len() > 0 {
-			lines = append(lines, fmt.Sprintf("%s %s --to %s --apply%s", verb, app.Quote(name), app.Quote(b.String()), where))
+			lines = append(lines, fmt.Sprintf("%s %s --to %s --apply%s", verb, humanize.Quote(name), humanize.Quote(b.String()), where))
 			b.Reset()
 		}
 	}
@@ -260,10 +262,10 @@ func SeekBack(a *app.App, cmd *cobra.Command, verb, name string, moved []Move) [
 // connection returns the flags that another command needs to connect to the same cluster, with a space before them.
 func connection(a *app.App, cmd *cobra.Command) (flags string) {
 	if f := cmd.Flag("profile"); f != nil && f.Changed {
-		flags += " --profile " + app.Quote(f.Value.String())
+		flags += " --profile " + humanize.Quote(f.Value.String())
 	}
 	if addrs, from, err := a.Seeds(); err == nil && from == "--brokers" {
-		flags += " -b " + app.Quote(strings.Join(addrs, ","))
+		flags += " -b " + humanize.Quote(strings.Join(addrs, ","))
 	}
 	return flags
 }

@@ -7,11 +7,12 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // remove returns klamm group delete.
@@ -24,8 +25,8 @@ func remove(a *app.App) *cobra.Command {
 	c.ValidArgsFunction = a.CompleteGroups()
 	_ = c.RegisterFlagCompletionFunc("confirm", a.CompleteGroups())
 	c.RunE = func(c *cobra.Command, names []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			pages, fails := (&cluster{cl: cl, adm: adm}).survey(ctx, a, names, offsetDepth)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			pages, fails := (&cluster{cl: cl}).survey(ctx, a, names, offsetDepth)
 			var able []page
 			for _, p := range pages {
 				if len(p.Members) > 0 {
@@ -45,19 +46,19 @@ func remove(a *app.App) *cobra.Command {
 			if f := harm.AskAll(a, doomed, "delete it"); f != nil {
 				return f
 			}
-			res, err := adm.DeleteGroups(ctx, doomed...)
+			res, err := cl.Admin.DeleteGroups(ctx, doomed...)
 			done := 0
 			for _, p := range able {
 				r, ok := res[p.Group]
 				switch {
 				case !ok && err != nil:
-					fails = append(fails, app.Failed(err, "could not delete group %s", p.Group))
+					fails = append(fails, failure.Wrap(err, "could not delete group %s", p.Group))
 				case !ok:
-					fails = append(fails, app.Failed(kerr.CoordinatorNotAvailable, "could not delete group %s", p.Group))
+					fails = append(fails, failure.Wrap(kerr.CoordinatorNotAvailable, "could not delete group %s", p.Group))
 				case errors.Is(r.Err, kerr.NonEmptyGroup):
-					fails = append(fails, &app.Failure{Exit: app.ExitRefused, Code: app.CodeRefused, What: fmt.Sprintf("group %s was not deleted", p.Group), Why: "a member joined in the meantime", Try: "klamm group members " + app.Quote(p.Group)})
+					fails = append(fails, &failure.Error{Code: failure.CodeRefused, What: fmt.Sprintf("group %s was not deleted", p.Group), Why: "a member joined in the meantime", Try: "klamm group members " + humanize.Quote(p.Group)})
 				case r.Err != nil:
-					fails = append(fails, app.Refusal(r.Err, r.ErrMessage, "could not delete group %s", p.Group))
+					fails = append(fails, failure.Refusal(r.Err, r.ErrMessage, "could not delete group %s", p.Group))
 				default:
 					done++
 					a.Say("deleted group %s", p.Group)
@@ -93,7 +94,7 @@ func (p *page) committedText() string {
 	if len(topics) > most {
 		topics = append(topics[:most], "and more")
 	}
-	return fmt.Sprintf("committed offsets in %s of %s", app.CountText(n, "partition"), strings.Join(topics, ", "))
+	return fmt.Sprintf("committed offsets in %s of %s", humanize.Count(n, "partition"), strings.Join(topics, ", "))
 }
 
 // restoring returns the command that commits the offsets of a group again: all, or only some.

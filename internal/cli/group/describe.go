@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // describe returns klamm group describe.
@@ -25,8 +25,8 @@ func describe(a *app.App) *cobra.Command {
 	onlyMembers := c.Flags().Bool("members", false, "show only the members")
 	c.ValidArgsFunction = a.CompleteGroups()
 	c.RunE = func(c *cobra.Command, names []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			pages, fails := (&cluster{cl: cl, adm: adm}).survey(ctx, a, names, timeDepth)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			pages, fails := (&cluster{cl: cl}).survey(ctx, a, names, timeDepth)
 			both := *onlyOffsets == *onlyMembers
 			return cmp.Or(app.PrintPages(a, form, len(names), pageList(pages), func(w io.Writer, p page) {
 				p.headline(w)
@@ -59,7 +59,7 @@ func pageList(pages []page) app.List[page] {
 
 // headline prints the first line of a page.
 func (p *page) headline(w io.Writer) {
-	fmt.Fprintf(w, "%s   %s, %s, lag %s", p.Group, p.State, app.CountText(len(p.Members), "member"), app.CountText(p.Lag, "record"))
+	fmt.Fprintf(w, "%s   %s, %s, lag %s", p.Group, p.State, humanize.Count(len(p.Members), "member"), humanize.Count(p.Lag, "record"))
 	if p.Lag > 0 && p.LagSeconds != nil {
 		fmt.Fprintf(w, ", %s behind", secondsText(p.LagSeconds))
 	}
@@ -91,10 +91,10 @@ func (m member) assigned() string {
 	var parts []string
 	for _, a := range m.Assigned {
 		if len(a.Partitions) > 0 {
-			parts = append(parts, a.Topic+":"+app.IDsText(a.Partitions))
+			parts = append(parts, a.Topic+":"+humanize.IDs(a.Partitions))
 		}
 	}
-	return app.OrDash(strings.Join(parts, " "))
+	return humanize.OrDash(strings.Join(parts, " "))
 }
 
 // printOffsets prints a row for each partition.

@@ -14,10 +14,11 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // line is a committed offset in an exported file.
@@ -49,8 +50,8 @@ func export(a *app.App) *cobra.Command {
 		if *layout != formJSON && *layout != formCSV {
 			return app.Usage(c, "-f %s: the formats are jsonl and csv", *layout)
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			pages, fails, err := (&cluster{cl: cl, adm: adm}).surveyAll(ctx, a, names, offsetDepth)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			pages, fails, err := (&cluster{cl: cl}).surveyAll(ctx, a, names, offsetDepth)
 			if err != nil {
 				return err
 			}
@@ -81,7 +82,7 @@ func export(a *app.App) *cobra.Command {
 			if err := errors.Join(cw.Error(), w.Flush()); err != nil {
 				return err
 			}
-			a.Say("exported %s of %s", app.CountText(n, "offset"), app.CountText(len(pages), "group"))
+			a.Say("exported %s of %s", humanize.Count(n, "offset"), humanize.Count(len(pages), "group"))
 			return app.Partly(a, len(pages), fails)
 		})
 	}
@@ -106,10 +107,10 @@ func load(a *app.App) *cobra.Command {
 		if len(args) > 0 && args[0] != "-" {
 			file, err := os.Open(args[0])
 			if errors.Is(err, os.ErrNotExist) {
-				return app.NotFound("file", args[0], "")
+				return failure.NotFound("file", args[0], "")
 			}
 			if err != nil {
-				return app.Input(err, "could not read %s", args[0])
+				return failure.Input(err, "could not read %s", args[0])
 			}
 			defer file.Close()
 			in, name = file, args[0]
@@ -118,14 +119,14 @@ func load(a *app.App) *cobra.Command {
 		}
 		goals, groups, err := readLines(in, *into)
 		if err != nil {
-			return app.Input(err, "could not read offsets from %s", name)
+			return failure.Input(err, "could not read offsets from %s", name)
 		}
 		if len(groups) == 0 {
 			a.Say("%s has no offsets", name)
 			return nil
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			k := &cluster{cl: cl, adm: adm}
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			k := &cluster{cl: cl}
 			var plans []plan
 			for _, g := range groups {
 				p, err := k.plan(ctx, a, g, goal{offsets: goals[g]})

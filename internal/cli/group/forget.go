@@ -10,9 +10,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // forget returns klamm group forget.
@@ -35,8 +37,8 @@ func forget(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			k := &cluster{cl: cl, adm: adm}
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			k := &cluster{cl: cl}
 			p, near, err := k.find(ctx, a, args[0])
 			switch {
 			case err != nil:
@@ -46,7 +48,7 @@ func forget(a *app.App) *cobra.Command {
 			}
 			which := kadm.TopicsSet{}
 			chosen := map[partition]bool{}
-			var fails []*app.Failure
+			var fails []*failure.Error
 			for _, s := range only {
 				n := 0
 				for _, o := range p.Offsets {
@@ -57,10 +59,10 @@ func forget(a *app.App) *cobra.Command {
 					}
 				}
 				if n == 0 {
-					fails = append(fails, &app.Failure{Exit: app.ExitNotFound, Code: app.CodeNotFound, What: fmt.Sprintf("group %s has no committed offsets in %s", p.Group, s), Try: "klamm group describe " + app.Quote(p.Group)})
+					fails = append(fails, &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("group %s has no committed offsets in %s", p.Group, s), Try: "klamm group describe " + humanize.Quote(p.Group)})
 					continue
 				}
-				a.Say("%s delete the offsets of group %s in %s of topic %s", harm.Will(), p.Group, app.CountText(n, "partition"), s.topic)
+				a.Say("%s delete the offsets of group %s in %s of topic %s", harm.Will(), p.Group, humanize.Count(n, "partition"), s.topic)
 			}
 			if *harm.DryRun || len(chosen) == 0 {
 				return app.Partly(a, len(chosen), fails)
@@ -84,7 +86,7 @@ func forget(a *app.App) *cobra.Command {
 				}
 			}
 			if len(done) > 0 {
-				a.Say("deleted the offsets of %s", app.CountText(len(done), "partition"))
+				a.Say("deleted the offsets of %s", humanize.Count(len(done), "partition"))
 				for _, line := range p.restoring(a, c, func(key partition) bool { return done[key] }) {
 					a.Say("to undo: %s", line)
 				}
@@ -100,15 +102,15 @@ func (s selection) String() string {
 	if s.partitions == nil {
 		return "topic " + s.topic
 	}
-	return fmt.Sprintf("partitions %s of topic %s", strings.ReplaceAll(app.IDsText(s.partitions), ",", ", "), s.topic)
+	return fmt.Sprintf("partitions %s of topic %s", strings.ReplaceAll(humanize.IDs(s.partitions), ",", ", "), s.topic)
 }
 
 // unforgotten returns the failure for a topic whose offsets could not be deleted.
-func (p *page) unforgotten(topic string, err error) *app.Failure {
-	f := app.Failed(err, "could not delete the offsets of group %s in topic %s", p.Group, topic)
+func (p *page) unforgotten(topic string, err error) *failure.Error {
+	f := failure.Wrap(err, "could not delete the offsets of group %s in topic %s", p.Group, topic)
 	if errors.Is(err, kerr.GroupSubscribedToTopic) || errors.Is(err, kerr.NonEmptyGroup) {
 		busy := p.busy("changed")
-		f.Exit, f.Code, f.Try = busy.Exit, busy.Code, busy.Try
+		f.Code, f.Try = busy.Code, busy.Try
 		if len(p.Members) > 0 {
 			f.Why = busy.Why
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/testing/mutate"
 )
 
@@ -249,7 +250,7 @@ func TestTheTimeBehindOfManyPartitionsIsReadWithFewRequests(t *testing.T) {
 		clear(count.byKey)
 		count.mu.Unlock()
 		began := time.Now()
-		pages, fails := (&cluster{cl: ask, adm: a.AdminOf(ask)}).survey(ctx, a, []string{"g"}, timeDepth)
+		pages, fails := (&cluster{cl: ask}).survey(ctx, a, []string{"g"}, timeDepth)
 		took := time.Since(began)
 		if len(fails) > 0 || len(pages) != 1 || len(pages[0].Offsets) != partitions {
 			t.Fatalf("%v, %d pages", errors.Join(failures(fails)...), len(pages))
@@ -279,7 +280,7 @@ func TestTheTimeBehindOfManyPartitionsIsReadWithFewRequests(t *testing.T) {
 }
 
 // failures are failures as errors.
-func failures(fails []*app.Failure) (errs []error) {
+func failures(fails []*failure.Error) (errs []error) {
 	for _, f := range fails {
 		errs = append(errs, f)
 	}

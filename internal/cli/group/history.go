@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // historyTag is a tagged field of DescribeGroups that only Klamm knows: an empty one in the request asks for the history
@@ -51,14 +52,14 @@ func history(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 	c.ValidArgsFunction = a.CompleteGroups()
 	c.RunE = func(c *cobra.Command, names []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			var rows []rebalance
-			var fails []*app.Failure
+			var fails []*failure.Error
 			found := 0
 			for _, name := range names {
-				list, err := historyOf(ctx, cl, adm, name)
+				list, err := historyOf(ctx, cl, name)
 				if err != nil {
-					fails = append(fails, app.Failed(err, "could not read the history of group %s", name))
+					fails = append(fails, failure.Wrap(err, "could not read the history of group %s", name))
 					continue
 				}
 				if found++; len(list) == 0 {
@@ -93,7 +94,7 @@ func (r rebalance) took() string {
 	if r.TookSeconds == nil {
 		return "not over"
 	}
-	return app.DurationText(time.Duration(*r.TookSeconds * float64(time.Second)))
+	return humanize.Duration(time.Duration(*r.TookSeconds * float64(time.Second)))
 }
 
 func seats(list []seat) string {
@@ -101,12 +102,12 @@ func seats(list []seat) string {
 	for i, s := range list {
 		texts[i] = fmt.Sprintf("%s (%d)", s.Member, s.Partitions)
 	}
-	return app.OrDash(strings.Join(texts, ", "))
+	return humanize.OrDash(strings.Join(texts, ", "))
 }
 
 // historyOf asks the coordinator of a group for its history.
-func historyOf(ctx context.Context, cl *kgo.Client, adm *kadm.Client, name string) ([]rebalance, error) {
-	coordinators := adm.FindGroupCoordinators(ctx, name)
+func historyOf(ctx context.Context, cl *client.Client, name string) ([]rebalance, error) {
+	coordinators := cl.Admin.FindGroupCoordinators(ctx, name)
 	if err := coordinators.Error(); err != nil {
 		return nil, err
 	}
@@ -132,7 +133,7 @@ func historyOf(ctx context.Context, cl *kgo.Client, adm *kadm.Client, name strin
 	case text == nil && err != nil && !errors.Is(err, kerr.GroupIDNotFound):
 		return nil, err
 	case text == nil:
-		return nil, &app.Failure{Exit: app.ExitFailed, Code: app.CodeNotHere, What: "this cluster keeps no history of groups", Why: "the cluster keeps none: Apache Kafka does not, and neither did Klamm before version 0.3", Try: "klamm group describe " + name}
+		return nil, &failure.Error{Code: failure.CodeNotHere, What: "this cluster keeps no history of groups", Why: "the cluster keeps none: Apache Kafka does not, and neither did Klamm before version 0.3", Try: "klamm group describe " + name}
 	}
 	var entries []struct {
 		Began, Took   int64 // in ms; Took is -1 if it is not over yet
@@ -145,7 +146,7 @@ func historyOf(ctx context.Context, cl *kgo.Client, adm *kadm.Client, name strin
 	}
 	list := make([]rebalance, len(entries))
 	for i, e := range entries {
-		list[i] = rebalance{Group: name, Began: app.TimeText(e.Began), Epoch: e.Epoch, Causes: e.Causes, Before: e.Before, After: e.After}
+		list[i] = rebalance{Group: name, Began: humanize.Time(e.Began), Epoch: e.Epoch, Causes: e.Causes, Before: e.Before, After: e.After}
 		if seconds := float64(e.Took) / 1000; e.Took >= 0 {
 			list[i].TookSeconds = &seconds
 		}

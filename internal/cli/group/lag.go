@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // behind is the lag of a group.
@@ -41,8 +41,8 @@ func lag(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 	c.ValidArgsFunction = a.CompleteGroups()
 	c.RunE = func(c *cobra.Command, names []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			pages, fails, err := (&cluster{cl: cl, adm: adm}).surveyAll(ctx, a, names, timeDepth)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			pages, fails, err := (&cluster{cl: cl}).surveyAll(ctx, a, names, timeDepth)
 			if err != nil {
 				return err
 			}
@@ -128,7 +128,7 @@ func printBehind(a *app.App, items []behind, wide bool) {
 			if !wide {
 				sum := offset{Topic: t.Topic, Lag: t.Lag, LagSeconds: t.LagSeconds}
 				if strange > 0 {
-					sum.Note = fmt.Sprintf("%s out of range or deleted; see -o wide", app.CountText(strange, "partition"))
+					sum.Note = fmt.Sprintf("%s out of range or deleted; see -o wide", humanize.Count(strange, "partition"))
 				}
 				rows = append(rows, lagRow{b.Group, b.State, len(t.Partitions), sum})
 			}

@@ -8,12 +8,13 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // row is a group in a list.
@@ -46,10 +47,10 @@ func list(a *app.App) *cobra.Command {
 	_ = c.RegisterFlagCompletionFunc("state", app.CompleteValues(states[:]...))
 	_ = c.RegisterFlagCompletionFunc("type", app.CompleteValues(types[:]...))
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			rows, some, err := List(ctx, cl)
 			if err != nil {
-				return app.Failed(err, "could not list the groups")
+				return failure.Wrap(err, "could not list the groups")
 			}
 			if some != nil {
 				a.Say("some groups may be missing, because not all brokers answered: %v", some)
@@ -57,11 +58,11 @@ func list(a *app.App) *cobra.Command {
 			all := len(rows)
 			rows = slices.DeleteFunc(rows, func(r row) bool { return !matches(*wantStates, r.State) || !matches(*wantTypes, r.Type) })
 			if f := form.String(); f != "table" && f != "name" && f != "schema" && len(rows) > 0 {
-				addLags(ctx, a, &cluster{cl: cl, adm: adm}, rows)
+				addLags(ctx, a, &cluster{cl: cl}, rows)
 			}
 			none := "no groups yet; create one with klamm consume TOPIC -g NAME"
 			if all > 0 {
-				none = fmt.Sprintf("none of %s matches", app.CountText(all, "group"))
+				none = fmt.Sprintf("none of %s matches", humanize.Count(all, "group"))
 			}
 			return app.PrintFound(a, form, app.List[row]{
 				Items: rows,
@@ -82,7 +83,7 @@ func matches(want []string, word string) bool {
 }
 
 // List asks every broker for its groups. some is the error of one broker if others answered.
-func List(ctx context.Context, cl *kgo.Client) (rows []Row, some, err error) {
+func List(ctx context.Context, cl *client.Client) (rows []Row, some, err error) {
 	answered := false
 	for _, shard := range cl.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
 		err := shard.Err
@@ -101,7 +102,7 @@ func List(ctx context.Context, cl *kgo.Client) (rows []Row, some, err error) {
 	if !answered && some != nil {
 		return nil, nil, some
 	}
-	app.Sort(rows, func(x, y row) int { return strings.Compare(x.Group, y.Group) })
+	client.Sort(rows, func(x, y row) int { return strings.Compare(x.Group, y.Group) })
 	return slices.CompactFunc(rows, func(x, y row) bool { return x.Group == y.Group }), some, nil
 }
 

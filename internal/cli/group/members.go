@@ -4,10 +4,9 @@ import (
 	"context"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 )
 
 // memberRow is a member with its group.
@@ -25,8 +24,8 @@ func members(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 	c.ValidArgsFunction = a.CompleteGroups()
 	c.RunE = func(c *cobra.Command, names []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			pages, fails := (&cluster{cl: cl, adm: adm}).survey(ctx, a, names, memberDepth)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			pages, fails := (&cluster{cl: cl}).survey(ctx, a, names, memberDepth)
 			var rows []memberRow
 			for _, p := range pages {
 				if len(p.Members) == 0 {

@@ -16,6 +16,8 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // The special timestamps of ListOffsets.
@@ -44,7 +46,7 @@ func sortedKeys[V any](m map[partition]V) []partition {
 	for p := range m {
 		keys = append(keys, p)
 	}
-	app.Sort(keys, partition.compare)
+	client.Sort(keys, partition.compare)
 	return keys
 }
 
@@ -63,8 +65,7 @@ type place struct{ offset, timestamp int64 }
 
 // cluster answers this package's questions about partitions. It looks up each topic only once.
 type cluster struct {
-	cl     *kgo.Client
-	adm    *kadm.Client
+	cl     *client.Client
 	topics kadm.TopicDetails
 }
 
@@ -79,9 +80,9 @@ func (c *cluster) know(ctx context.Context, names []string) error {
 	if len(ask) == 0 {
 		return nil
 	}
-	md, err := c.adm.Metadata(ctx, ask...)
+	md, err := c.cl.Admin.Metadata(ctx, ask...)
 	if err != nil {
-		return app.Failed(err, "could not look up the topics")
+		return failure.Wrap(err, "could not look up the topics")
 	}
 	if c.topics == nil {
 		c.topics = kadm.TopicDetails{}
@@ -171,7 +172,7 @@ func (c *cluster) times(ctx context.Context, a *app.App, spans []records.Span) f
 	for i := range spans {
 		spans[i].Most = 1
 	}
-	app.Sort(spans, func(x, y records.Span) int { return cmp.Compare(x.Start, y.Start) })
+	client.Sort(spans, func(x, y records.Span) int { return cmp.Compare(x.Start, y.Start) })
 	found := map[partition][]place{}
 	_ = records.Read(ctx, a, c.cl, slices.Compact(spans), records.ReadOptions{PartitionBytes: 32 << 10, Control: true}, func(r *kgo.Record) error {
 		p := partition{r.Topic, r.Partition}

@@ -11,11 +11,12 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // seek returns klamm group seek.
@@ -58,8 +59,8 @@ func seek(a *app.App) *cobra.Command {
 		if g.offsets != nil && len(*topics) > 0 {
 			return app.Usage(c, "--topic cannot be combined with --to %s, which names partitions", *to)
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			k := &cluster{cl: cl, adm: adm}
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			k := &cluster{cl: cl}
 			p, err := k.plan(ctx, a, args[0], g)
 			if err != nil {
 				return err
@@ -128,7 +129,7 @@ func parseGoal(c *cobra.Command, to, by, group string, now time.Time) (goal, err
 		}
 		return goal{offsets: offsets}, nil
 	}
-	t, err := app.ParseTime(strings.TrimPrefix(to, "@"), now)
+	t, err := humanize.ParseTime(strings.TrimPrefix(to, "@"), now)
 	if err != nil {
 		return goal{}, app.Usage(c, "--to %s: expected start, end, an offset (1000), a time (@2026-01-31T15:04), a duration ago (-1h) or offsets by partition (orders:0=5)", to)
 	}
@@ -141,7 +142,7 @@ func parseShift(c *cobra.Command, by string) (goal, error) {
 		return goal{records: &n}, nil
 	}
 	text, back := strings.CutPrefix(by, "-")
-	d, err := app.ParseDuration(strings.TrimPrefix(text, "+"))
+	d, err := humanize.ParseDuration(strings.TrimPrefix(text, "+"))
 	if err != nil {
 		return goal{}, app.Usage(c, "--by %s: expected a number of records (-100, +5) or a time (-1h, +30m)", by)
 	}
@@ -219,7 +220,7 @@ func parseTopics(c *cobra.Command, args []string) ([]selection, error) {
 // plan is a planned change of a group.
 type plan struct {
 	page
-	near  *app.Failure // set if the group does not exist yet; suggests the most similar name
+	near  *failure.Error // set if the group does not exist yet; suggests the most similar name
 	moves []move
 }
 
@@ -242,12 +243,12 @@ func (m move) key() partition { return partition{m.Topic, m.Partition} }
 
 // find returns one group with its offsets. A group that does not exist is an empty page and not an error. near is then the
 // failure that suggests the most similar name.
-func (c *cluster) find(ctx context.Context, a *app.App, name string) (p page, near *app.Failure, err error) {
+func (c *cluster) find(ctx context.Context, a *app.App, name string) (p page, near *failure.Error, err error) {
 	pages, fails := c.survey(ctx, a, []string{name}, offsetDepth)
 	switch {
 	case len(pages) > 0:
 		return pages[0], nil, nil
-	case len(fails) > 0 && fails[0].Exit == app.ExitNotFound:
+	case len(fails) > 0 && fails[0].Code == failure.CodeNotFound:
 		return page{Group: name, Members: []member{}, Offsets: []offset{}}, fails[0], nil
 	case len(fails) > 0:
 		return page{}, nil, fails[0]
@@ -297,12 +298,12 @@ func (c *cluster) route(ctx context.Context, a *app.App, name string, g goal, co
 			m.bound()
 		case m.To == noOffset:
 		case !exists && len(c.topics[key.topic].Partitions) == 0:
-			return nil, a.MissingTopic(ctx, c.adm, key.topic)
+			return nil, client.MissingTopic(ctx, c.cl, key.topic)
 		case !exists:
-			return nil, app.MissingPartition(key.topic, key.index, len(c.topics[key.topic].Partitions))
+			return nil, failure.MissingPartition(key.topic, key.index, len(c.topics[key.topic].Partitions))
 		default:
-			return nil, &app.Failure{
-				Exit: app.ExitFailed, Code: app.CodeBroker, What: fmt.Sprintf("partition %d of topic %s has no leader, so its offsets are unknown", key.index, key.topic),
+			return nil, &failure.Error{
+				Code: failure.CodeBroker, What: fmt.Sprintf("partition %d of topic %s has no leader, so its offsets are unknown", key.index, key.topic),
 				Try: "klamm topic describe " + key.topic,
 			}
 		}
@@ -333,7 +334,7 @@ func (c *cluster) theirs(ctx context.Context, a *app.App, group string) (map[par
 	}
 	theirs := other.committed()
 	if len(theirs) == 0 {
-		return nil, &app.Failure{Exit: app.ExitNotFound, Code: app.CodeNotFound, What: fmt.Sprintf("group %s has no committed offsets", group), Try: "klamm group describe " + group}
+		return nil, &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("group %s has no committed offsets", group), Try: "klamm group describe " + group}
 	}
 	return theirs, nil
 }
@@ -355,9 +356,9 @@ func (c *cluster) scope(ctx context.Context, a *app.App, name string, g goal, co
 		}
 	}
 	if len(topics) == 0 {
-		return nil, &app.Failure{
-			Exit: app.ExitNotFound, Code: app.CodeNotFound, What: fmt.Sprintf("group %s has no committed offsets; name the topics to move it in", name),
-			Try: fmt.Sprintf("klamm group seek %s --topic TOPIC ...", app.Quote(name)),
+		return nil, &failure.Error{
+			Code: failure.CodeNotFound, What: fmt.Sprintf("group %s has no committed offsets; name the topics to move it in", name),
+			Try: fmt.Sprintf("klamm group seek %s --topic TOPIC ...", humanize.Quote(name)),
 		}
 	}
 	if err := c.know(ctx, topics); err != nil {
@@ -381,14 +382,14 @@ func (c *cluster) scope(ctx context.Context, a *app.App, name string, g goal, co
 	for _, s := range g.only {
 		of := c.topics[s.topic].Partitions
 		if len(of) == 0 {
-			return nil, a.MissingTopic(ctx, c.adm, s.topic)
+			return nil, client.MissingTopic(ctx, c.cl, s.topic)
 		}
 		if s.partitions == nil {
 			s.partitions = slices.Collect(maps.Keys(of))
 		}
 		for _, i := range s.partitions {
 			if _, ok := of[i]; !ok {
-				return nil, app.MissingPartition(s.topic, i, len(of))
+				return nil, failure.MissingPartition(s.topic, i, len(of))
 			}
 			keys[partition{s.topic, i}] = true
 		}
@@ -444,8 +445,8 @@ func (c *cluster) wanted(ctx context.Context, g goal, keys []partition, committe
 		default:
 			ms, ok := times(p, from)
 			if !ok {
-				return nil, nil, &app.Failure{
-					Exit: app.ExitTimeout, Code: app.CodeTimeout, What: fmt.Sprintf("could not read the timestamp at offset %d of partition %d of topic %s", from, p.index, p.topic),
+				return nil, nil, &failure.Error{
+					Code: failure.CodeTimeout, What: fmt.Sprintf("could not read the timestamp at offset %d of partition %d of topic %s", from, p.index, p.topic),
 					Try: "again, or use --to with a time",
 				}
 			}
@@ -458,7 +459,7 @@ func (c *cluster) wanted(ctx context.Context, g goal, keys []partition, committe
 	}
 	places, err := c.places(ctx, ask)
 	if err != nil {
-		return nil, nil, app.Failed(err, "could not read the offsets at that time")
+		return nil, nil, failure.Wrap(err, "could not read the offsets at that time")
 	}
 	for p := range ask {
 		want[p] = places[p].offset

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // subtopology is a part of a Kafka Streams application that shares no state with the others.
@@ -34,7 +35,7 @@ type tasks struct {
 // describeStreams adds the streams groups among names to by.
 func (c *cluster) describeStreams(ctx context.Context, names []string, by map[string]*page, fail func(name string, err error)) {
 	for _, name := range names {
-		at := c.adm.FindGroupCoordinators(ctx, name)[name]
+		at := c.cl.Admin.FindGroupCoordinators(ctx, name)[name]
 		if at.Err != nil {
 			continue // DescribeGroups has reported that
 		}
@@ -158,12 +159,12 @@ func (m member) active() string {
 	if m.Tasks == nil {
 		return "-"
 	}
-	return app.OrDash(strings.Join(m.Tasks.Active, " "))
+	return humanize.OrDash(strings.Join(m.Tasks.Active, " "))
 }
 
 func (m member) copies() string {
 	if m.Tasks == nil {
 		return "-"
 	}
-	return app.OrDash(strings.Join(append(slices.Clone(m.Tasks.Standby), m.Tasks.Warmup...), " "))
+	return humanize.OrDash(strings.Join(append(slices.Clone(m.Tasks.Standby), m.Tasks.Warmup...), " "))
 }

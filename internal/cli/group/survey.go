@@ -15,6 +15,9 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // page describes a group.
@@ -94,7 +97,7 @@ const atOnce = 500
 
 // survey describes groups, with a few requests for all of them. It returns the groups that exist in the order of names,
 // and a failure for each other one.
-func (c *cluster) survey(ctx context.Context, a *app.App, names []string, deep depth) (pages []page, fails []*app.Failure) {
+func (c *cluster) survey(ctx context.Context, a *app.App, names []string, deep depth) (pages []page, fails []*failure.Error) {
 	byName := map[string]*page{}
 	for part := range slices.Chunk(names, atOnce) {
 		c.describe(ctx, part, byName, &fails)
@@ -119,7 +122,7 @@ func (c *cluster) survey(ctx context.Context, a *app.App, names []string, deep d
 	}
 	if deep >= offsetDepth {
 		if err := c.lags(ctx, a, pages, deep); err != nil {
-			return nil, append(fails, app.Explain(err))
+			return nil, append(fails, failure.From(err))
 		}
 	}
 	return pages, fails
@@ -127,13 +130,13 @@ func (c *cluster) survey(ctx context.Context, a *app.App, names []string, deep d
 
 // describe adds the state and members of groups to by. A group that failed has nil, and one that does not exist has no
 // entry.
-func (c *cluster) describe(ctx context.Context, names []string, by map[string]*page, fails *[]*app.Failure) {
+func (c *cluster) describe(ctx context.Context, names []string, by map[string]*page, fails *[]*failure.Error) {
 	fail := func(name string, err error) {
 		by[name] = nil
-		*fails = append(*fails, app.Failed(err, "could not describe group %s", name))
+		*fails = append(*fails, failure.Wrap(err, "could not describe group %s", name))
 	}
 	// A copy, because the client library overwrites the slice.
-	classic, err := c.adm.DescribeGroups(ctx, slices.Clone(names)...)
+	classic, err := c.cl.Admin.DescribeGroups(ctx, slices.Clone(names)...)
 	var others []string
 	for _, n := range names {
 		g, ok := classic[n]
@@ -151,7 +154,7 @@ func (c *cluster) describe(ctx context.Context, names []string, by map[string]*p
 	if len(others) == 0 {
 		return
 	}
-	consumer, err := c.adm.DescribeConsumerGroups(ctx, slices.Clone(others)...)
+	consumer, err := c.cl.Admin.DescribeConsumerGroups(ctx, slices.Clone(others)...)
 	var rest []string
 	for _, n := range others {
 		g, ok := consumer[n]
@@ -213,9 +216,9 @@ func consumerPage(g kadm.DescribedConsumerGroup) *page {
 }
 
 // newMember returns a member with its partitions sorted and counted.
-func newMember(id string, instance *string, client, host string, as []assignment) member {
-	m := member{MemberID: id, InstanceID: instance, ClientID: client, Host: strings.TrimPrefix(host, "/"), Assigned: as}
-	app.Sort(as, func(x, y assignment) int { return strings.Compare(x.Topic, y.Topic) })
+func newMember(id string, instance *string, clientID, host string, as []assignment) member {
+	m := member{MemberID: id, InstanceID: instance, ClientID: clientID, Host: strings.TrimPrefix(host, "/"), Assigned: as}
+	client.Sort(as, func(x, y assignment) int { return strings.Compare(x.Topic, y.Topic) })
 	for _, a := range as {
 		slices.Sort(a.Partitions)
 		m.Partitions += len(a.Partitions)
@@ -224,9 +227,9 @@ func newMember(id string, instance *string, client, host string, as []assignment
 }
 
 // committed adds the committed offsets of groups, and partitions that members read without a committed offset.
-func (c *cluster) committed(ctx context.Context, names []string, by map[string]*page, fails *[]*app.Failure) {
+func (c *cluster) committed(ctx context.Context, names []string, by map[string]*page, fails *[]*failure.Error) {
 	for part := range slices.Chunk(names, atOnce) {
-		got := c.adm.FetchManyOffsets(ctx, slices.Clone(part)...)
+		got := c.cl.Admin.FetchManyOffsets(ctx, slices.Clone(part)...)
 		for _, n := range part {
 			res, ok := got[n]
 			err := res.Err
@@ -235,7 +238,7 @@ func (c *cluster) committed(ctx context.Context, names []string, by map[string]*
 			}
 			if err != nil {
 				by[n] = nil
-				*fails = append(*fails, app.Failed(err, "could not read the offsets of group %s", n))
+				*fails = append(*fails, failure.Wrap(err, "could not read the offsets of group %s", n))
 				continue
 			}
 			by[n].addOffsets(res.Fetched)
@@ -347,7 +350,7 @@ func (p *page) sum(times func(partition, int64) (int64, bool), deep depth, now t
 				all = false
 				continue
 			}
-			text := app.TimeText(ms)
+			text := humanize.Time(ms)
 			o.Oldest = &text
 			seconds = max(float64(now.UnixMilli()-ms)/1000, 0)
 		}
@@ -369,11 +372,11 @@ func secondsText(s *float64) string {
 	if *s == 0 {
 		return "0 s"
 	}
-	return app.DurationText(time.Duration(*s*1000) * time.Millisecond)
+	return humanize.Duration(time.Duration(*s*1000) * time.Millisecond)
 }
 
 // missing returns the failures for groups that do not exist or have a type that this package does not support.
-func (c *cluster) missing(ctx context.Context, names []string) (fails []*app.Failure) {
+func (c *cluster) missing(ctx context.Context, names []string) (fails []*failure.Error) {
 	if len(names) == 0 {
 		return nil
 	}
@@ -385,12 +388,12 @@ func (c *cluster) missing(ctx context.Context, names []string) (fails []*app.Fai
 		types[r.Group] = r.Type
 	}
 	for _, n := range names {
-		f := app.Missing("group", n, "klamm group list", known)
+		f := failure.Missing("group", n, "klamm group list", known)
 		if t := types[n]; t != "" && !describable(t) {
-			f = &app.Failure{Exit: app.ExitFailed, Code: app.CodeNotHere, What: fmt.Sprintf("group %s has the type %s", n, t), Why: "only groups of the types classic, consumer and streams are supported here", Try: "klamm group list --type " + t}
+			f = &failure.Error{Code: failure.CodeNotHere, What: fmt.Sprintf("group %s has the type %s", n, t), Why: "only groups of the types classic, consumer and streams are supported here", Try: "klamm group list --type " + t}
 		}
 		if types[n] == "share" {
-			f = &app.Failure{Exit: app.ExitFailed, Code: app.CodeNotHere, What: fmt.Sprintf("group %s is a share group", n), Why: "share groups have commands of their own", Try: "klamm share describe " + n}
+			f = &failure.Error{Code: failure.CodeNotHere, What: fmt.Sprintf("group %s is a share group", n), Why: "share groups have commands of their own", Try: "klamm share describe " + n}
 		}
 		fails = append(fails, f)
 	}
@@ -405,14 +408,14 @@ func describable(kind string) bool {
 
 // surveyAll is like survey, and describes all groups if names is empty. Groups that are deleted in the meantime are not
 // failures then.
-func (c *cluster) surveyAll(ctx context.Context, a *app.App, names []string, deep depth) ([]page, []*app.Failure, error) {
+func (c *cluster) surveyAll(ctx context.Context, a *app.App, names []string, deep depth) ([]page, []*failure.Error, error) {
 	if len(names) > 0 {
 		pages, fails := c.survey(ctx, a, names, deep)
 		return pages, fails, nil
 	}
 	rows, _, err := List(ctx, c.cl)
 	if err != nil {
-		return nil, nil, app.Failed(err, "could not list the groups")
+		return nil, nil, failure.Wrap(err, "could not list the groups")
 	}
 	for _, r := range rows {
 		if describable(r.Type) {
@@ -420,5 +423,5 @@ func (c *cluster) surveyAll(ctx context.Context, a *app.App, names []string, dee
 		}
 	}
 	pages, fails := c.survey(ctx, a, names, deep)
-	return pages, slices.DeleteFunc(fails, func(f *app.Failure) bool { return f.Exit == app.ExitNotFound }), nil
+	return pages, slices.DeleteFunc(fails, func(f *failure.Error) bool { return f.Code == failure.CodeNotFound }), nil
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // pace is the progress of a group in a topic.
@@ -45,11 +47,10 @@ func watch(a *app.App) *cobra.Command {
 			return err
 		}
 		defer cl.Close()
-		adm := a.AdminOf(cl)
 		var last map[paceKey]paceMark
 		for n := 1; ; n++ {
 			ctx, cancel := context.WithTimeout(c.Context(), a.Timeout())
-			pages, fails, err := (&cluster{cl: cl, adm: adm}).surveyAll(ctx, a, names, timeDepth)
+			pages, fails, err := (&cluster{cl: cl}).surveyAll(ctx, a, names, timeDepth)
 			cancel()
 			switch {
 			case c.Context().Err() != nil:
@@ -69,7 +70,7 @@ func watch(a *app.App) *cobra.Command {
 			if err := app.PrintList(a, form, paceList(rows)); err != nil {
 				return err
 			}
-			if n == *count || !app.Sleep(c.Context(), *every) {
+			if n == *count || !client.Sleep(c.Context(), *every) {
 				return nil
 			}
 		}
@@ -84,8 +85,8 @@ func paceList(rows []pace) app.List[pace] {
 		Columns: []app.Column[pace]{
 			{Name: "group"}, {Name: "state"}, {Name: "members"}, {Name: "topic"}, {Name: "lag"},
 			{Name: "behind", Text: func(r pace) string { return secondsText(r.LagSeconds) }},
-			{Name: "consumed", Text: func(r pace) string { return app.RateText(r.Consumed) }},
-			{Name: "produced", Text: func(r pace) string { return app.RateText(r.Produced) }},
+			{Name: "consumed", Text: func(r pace) string { return humanize.Rate(r.Consumed) }},
+			{Name: "produced", Text: func(r pace) string { return humanize.Rate(r.Produced) }},
 			{Name: "caught_up_in", Text: func(r pace) string {
 				switch {
 				case r.CaughtUp == nil:
@@ -93,7 +94,7 @@ func paceList(rows []pace) app.List[pace] {
 				case r.Lag == 0:
 					return "now"
 				}
-				return app.DurationText(time.Duration(*r.CaughtUp * float64(time.Second)).Round(time.Second))
+				return humanize.Duration(time.Duration(*r.CaughtUp * float64(time.Second)).Round(time.Second))
 			}},
 		},
 	}

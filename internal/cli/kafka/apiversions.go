@@ -32,11 +32,11 @@ func runAPIVersions(r *run) error {
 	if err := r.admin(); err != nil {
 		return err
 	}
-	brokers, err := r.adm.ListBrokers(r.ctx)
+	brokers, err := r.cl.Admin.ListBrokers(r.ctx)
 	if err != nil {
 		return err
 	}
-	versions, err := r.adm.ApiVersions(r.ctx)
+	versions, err := r.cl.Admin.ApiVersions(r.ctx)
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 )
 
 // clusterTool shows the cluster's id and nodes, and unregisters brokers.
@@ -65,7 +65,7 @@ func runCluster(r *run) error {
 			return nil
 		}
 		if err == nil {
-			err = refused(kerr.ErrorForCode(resp.ErrorCode), app.Deref(resp.ErrorMessage))
+			err = refused(kerr.ErrorForCode(resp.ErrorCode), client.Deref(resp.ErrorMessage))
 		}
 		if err != nil {
 			return plainf("%s", caused(err))
@@ -77,7 +77,7 @@ func runCluster(r *run) error {
 	req.IncludeFencedBrokers = r.has("include-fenced-brokers")
 	resp, err := ask[*kmsg.DescribeClusterResponse](r, req)
 	if err == nil {
-		err = refused(kerr.ErrorForCode(resp.ErrorCode), app.Deref(resp.ErrorMessage))
+		err = refused(kerr.ErrorForCode(resp.ErrorCode), client.Deref(resp.ErrorMessage))
 	}
 	if err != nil {
 		return plainf("%s", caused(err))
@@ -95,12 +95,12 @@ func runCluster(r *run) error {
 func (r *run) printEndpoints(nodes []kmsg.DescribeClusterResponseBroker) {
 	host, rack := 0, 0
 	for _, n := range nodes {
-		host, rack = max(host, len(n.Host)), max(rack, len(app.Deref(n.Rack)))
+		host, rack = max(host, len(n.Host)), max(rack, len(client.Deref(n.Rack)))
 	}
 	if rack == 0 {
 		rack = 10
 	}
-	app.Sort(nodes, func(x, y kmsg.DescribeClusterResponseBroker) int { return int(x.NodeID) - int(y.NodeID) })
+	client.Sort(nodes, func(x, y kmsg.DescribeClusterResponseBroker) int { return int(x.NodeID) - int(y.NodeID) })
 	if r.has("bootstrap-controller") {
 		r.printf("%-10s %-*s %-10s %-*s %-15s\n", "ID", host, "HOST", "PORT", rack, "RACK", "ENDPOINT_TYPE")
 		for _, n := range nodes {

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // configsTool describes and alters configurations, quotas and SCRAM credentials.
@@ -272,24 +272,24 @@ func sourceName(s kmsg.ConfigSource) string {
 func (c configsRun) existing(kind string) (names []string, err error) {
 	switch kind {
 	case "topics":
-		topics, err := c.adm.ListTopicsWithInternal(c.ctx)
+		topics, err := c.cl.Admin.ListTopicsWithInternal(c.ctx)
 		return topics.Names(), err
 	case "brokers", "broker-loggers":
-		brokers, err := c.adm.ListBrokers(c.ctx)
-		names = app.IDTexts(brokers.NodeIDs())
+		brokers, err := c.cl.Admin.ListBrokers(c.ctx)
+		names = humanize.IDTexts(brokers.NodeIDs())
 		if kind == "brokers" {
 			names = append(names, "")
 		}
 		return names, err
 	case "groups":
-		groups, err := c.adm.ListGroups(c.ctx)
+		groups, err := c.cl.Admin.ListGroups(c.ctx)
 		if err != nil {
 			return nil, err
 		}
 		names = groups.Groups()
 	}
 	of, _ := resource(kind, "")
-	listed, err := c.adm.ListConfigResources(c.ctx, of)
+	listed, err := c.cl.Admin.ListConfigResources(c.ctx, of)
 	if err != nil && kind != "groups" { // not every cluster lists groups with a configuration
 		return nil, err
 	}

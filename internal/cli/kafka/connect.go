@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/node"
 )
 
@@ -78,10 +78,10 @@ func (r *run) properties(file string, pairs []string) (map[string]string, error)
 
 // connect returns a client of the brokers that the command line names, with a client's properties. Like Java's
 // clients it ignores properties that it does not know. Close it.
-func (r *run) connect(props map[string]string, opts ...kgo.Opt) (*kgo.Client, error) {
+func (r *run) connect(props map[string]string, opts ...kgo.Opt) (*client.Client, error) {
 	known := map[string]string{}
 	for k, v := range props {
-		if app.KnownProperty(k) {
+		if client.KnownProperty(k) {
 			known[k] = v
 		}
 	}
@@ -95,7 +95,7 @@ func (r *run) connect(props map[string]string, opts ...kgo.Opt) (*kgo.Client, er
 	return a.Client(r.ctx, r.cmd, append([]kgo.Opt{kgo.RetryTimeout(time.Minute)}, opts...)...)
 }
 
-// admin sets cl and adm, configured by --command-config.
+// admin sets cl, configured by --command-config.
 func (r *run) admin(opts ...kgo.Opt) error {
 	props, err := r.properties(r.text("command-config"), nil)
 	if err != nil {
@@ -104,6 +104,5 @@ func (r *run) admin(opts ...kgo.Opt) error {
 	if r.cl, err = r.connect(props, append(opts, kgo.MetadataMinAge(10*time.Millisecond))...); err != nil {
 		return err
 	}
-	r.adm = r.app.AdminOf(r.cl)
 	return nil
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/protocol/config"
 )
 
@@ -210,7 +211,7 @@ func markStart(reset kgo.Offset) func(context.Context, *kgo.Client, map[string][
 }
 
 // consume prints records until there are enough, none arrives for too long, or the run ends.
-func (r *run) consume(cl *kgo.Client, form *formatter, marks bool) (n int64, err error) {
+func (r *run) consume(cl *client.Client, form *formatter, marks bool) (n int64, err error) {
 	most, timeout := r.number("max-messages"), r.number("timeout-ms")
 	for most < 0 || n < most {
 		ctx, cancel := r.ctx, func() {}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client"
 )
 
 // consumerPerfTool measures how fast records are read.
@@ -109,7 +111,7 @@ type consumerPerf struct {
 }
 
 // read reads until there are enough records or none arrives, and prints how fast that was.
-func (p *consumerPerf) read(cl *kgo.Client) error {
+func (p *consumerPerf) read(cl *client.Client) error {
 	timeout := time.Duration(p.number("timeout")) * time.Millisecond
 	every := time.Duration(p.number("reporting-interval")) * time.Millisecond
 	now, report, last := p.began, p.began, time.Now()

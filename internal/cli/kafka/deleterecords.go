@@ -43,7 +43,7 @@ func runDeleteRecords(r *run) error {
 		return err
 	}
 	r.println("Executing records delete operation")
-	res, err := r.adm.DeleteRecords(r.ctx, before)
+	res, err := r.cl.Admin.DeleteRecords(r.ctx, before)
 	r.println("Records delete operation completed:")
 	for _, o := range before.Sorted() {
 		d, ok := res.Lookup(o.Topic, o.Partition)

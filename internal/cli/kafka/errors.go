@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // refusal is an error from a broker, with the broker's own message.
@@ -40,7 +40,7 @@ func message(err error) string {
 	case errors.As(err, &k):
 		return description(k)
 	}
-	return app.Explain(err).Error()
+	return failure.From(err).Error()
 }
 
 // caused returns message after the name of the Java client's exception, as Java prints the cause of another error.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 )
 
 // metadataFeature is the feature whose levels have names.
@@ -212,7 +213,7 @@ func (r *run) describeFeatures() error {
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 4, "klamm", app.Version
 	brokers := r.cl.SeedBrokers()
 	if r.has("node-id") {
-		if _, err := r.adm.ListBrokers(r.ctx); err != nil {
+		if _, err := r.cl.Admin.ListBrokers(r.ctx); err != nil {
 			return plainf("%s", caused(err))
 		}
 		brokers = append(brokers[:0], r.cl.Broker(int(r.number("node-id"))))
@@ -243,7 +244,7 @@ func (r *run) describeFeatures() error {
 	if resp.FinalizedFeaturesEpoch >= 0 {
 		epoch = fmt.Sprint(resp.FinalizedFeaturesEpoch)
 	}
-	app.Sort(resp.SupportedFeatures, func(x, y kmsg.ApiVersionsResponseSupportedFeature) int { return strings.Compare(x.Name, y.Name) })
+	client.Sort(resp.SupportedFeatures, func(x, y kmsg.ApiVersionsResponseSupportedFeature) int { return strings.Compare(x.Name, y.Name) })
 	for _, f := range resp.SupportedFeatures {
 		final := int16(0)
 		for _, now := range resp.FinalizedFeatures {
@@ -293,7 +294,7 @@ func (r *run) updates(verb string) (all []update, err error) {
 	if len(all) == 0 {
 		return nil, plainf("You must specify at least one feature to %s", verb)
 	}
-	app.Sort(all, func(x, y update) int { return strings.Compare(x.name, y.name) })
+	client.Sort(all, func(x, y update) int { return strings.Compare(x.name, y.name) })
 	for i := range all[1:] {
 		if all[i].name == all[i+1].name {
 			return nil, plainf("Feature %s was specified more than once.", all[i].name)
@@ -332,10 +333,10 @@ func (r *run) updateFeatures(verb string, updates []update) error {
 	}
 	failed := 0
 	for _, u := range updates {
-		err := refused(kerr.ErrorForCode(resp.ErrorCode), app.Deref(resp.ErrorMessage))
+		err := refused(kerr.ErrorForCode(resp.ErrorCode), client.Deref(resp.ErrorMessage))
 		for _, res := range resp.Results { // none since version 2
 			if res.Feature == u.name && err == nil {
-				err = refused(kerr.ErrorForCode(res.ErrorCode), app.Deref(res.ErrorMessage))
+				err = refused(kerr.ErrorForCode(res.ErrorCode), client.Deref(res.ErrorMessage))
 			}
 		}
 		deed, done := fmt.Sprintf("%s %s to %d", verb, u.name, u.level), fmt.Sprintf("%sd to %d", verb, u.level)

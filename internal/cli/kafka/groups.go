@@ -16,6 +16,8 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/group"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // groupsTool lists, describes, deletes and moves consumer groups.
@@ -252,12 +254,12 @@ func column(width int, shown bool) int {
 
 // describe is --describe.
 func (g groupsRun) describe(names []string) error {
-	pages, fails := group.Survey(g.ctx, g.app, g.cl, g.adm, names)
+	pages, fails := group.Survey(g.ctx, g.app, g.cl, names)
 	if len(fails) > 0 {
 		missing := slices.DeleteFunc(names, func(name string) bool {
 			return slices.ContainsFunc(pages, func(p group.Page) bool { return p.Group == name })
 		})
-		if fails[0].Exit != app.ExitNotFound || len(missing) == 0 {
+		if fails[0].Code != failure.CodeNotFound || len(missing) == 0 {
 			return fails[0]
 		}
 		return saysf("org.apache.kafka.common.errors.GroupIdNotFoundException: Group %s not found.", missing[0])
@@ -297,8 +299,8 @@ func (g groupsRun) printOffsets(p group.Page) {
 				lag = fmt.Sprint(o.End - o.Committed)
 			}
 			rows = append(rows, []string{
-				p.Group, o.Topic, fmt.Sprint(o.Partition), app.OffsetText(int64(o.LeaderEpoch)), app.OffsetText(o.Committed), app.OffsetText(o.End), lag,
-				app.OrDash(m.MemberID), hostText(m), app.OrDash(m.ClientID),
+				p.Group, o.Topic, fmt.Sprint(o.Partition), humanize.Offset(int64(o.LeaderEpoch)), humanize.Offset(o.Committed), humanize.Offset(o.End), lag,
+				humanize.OrDash(m.MemberID), hostText(m), humanize.OrDash(m.ClientID),
 			})
 		}
 	}
@@ -348,9 +350,9 @@ func epochText(n *int32) string {
 func assignmentText(topics []group.Assignment) string {
 	var all []string
 	for _, t := range topics {
-		all = append(all, t.Topic+":"+app.IDsText(t.Partitions))
+		all = append(all, t.Topic+":"+humanize.IDs(t.Partitions))
 	}
-	return app.OrDash(strings.Join(all, ";"))
+	return humanize.OrDash(strings.Join(all, ";"))
 }
 
 // printState prints a group's state.
@@ -359,13 +361,13 @@ func (g groupsRun) printState(p group.Page) {
 	coordinator := fmt.Sprintf("%s:%d  (%d)", p.Broker.Host, p.Broker.Port, p.Broker.NodeID)
 	g.printf("\n%s\n", table([]int{15, 25, 20, 20, column(15, verbose), column(25, verbose), 0}, [][]string{
 		{"GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE", "GROUP-EPOCH", "TARGET-ASSIGNMENT-EPOCH", "#MEMBERS"},
-		{p.Group, coordinator, app.OrDash(p.Protocol), p.State, epochText(p.Epoch), epochText(p.TargetEpoch), fmt.Sprint(len(p.Members))},
+		{p.Group, coordinator, humanize.OrDash(p.Protocol), p.State, epochText(p.Epoch), epochText(p.TargetEpoch), fmt.Sprint(len(p.Members))},
 	}))
 }
 
 // delete is --delete.
 func (g groupsRun) delete(names []string) error {
-	res, err := g.adm.DeleteGroups(g.ctx, names...)
+	res, err := g.cl.Admin.DeleteGroups(g.ctx, names...)
 	if err != nil && len(res) == 0 {
 		return err
 	}
@@ -405,7 +407,7 @@ func (g groupsRun) deleteOffsets() error {
 		return err
 	}
 	name := g.all("group")[0]
-	res, err := g.adm.DeleteOffsets(g.ctx, name, set)
+	res, err := g.cl.Admin.DeleteOffsets(g.ctx, name, set)
 	rows := [][]string{{"TOPIC", "PARTITION", "STATUS         "}}
 	top := err
 	for _, t := range set.Sorted() {
@@ -435,7 +437,7 @@ func (g groupsRun) partitions() (kadm.TopicsSet, error) {
 	for _, arg := range g.all("topic") {
 		topic, list, some := strings.Cut(arg, ":")
 		if !some {
-			found, err := g.adm.ListTopicsWithInternal(g.ctx, topic)
+			found, err := g.cl.Admin.ListTopicsWithInternal(g.ctx, topic)
 			if err = cmp.Or(err, found[topic].Err); err != nil {
 				return nil, saysf("%s", message(err))
 			}

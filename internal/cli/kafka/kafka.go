@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // version is the release of Apache Kafka whose tools these imitate.
@@ -64,10 +64,9 @@ type run struct {
 	cmd  *cobra.Command
 	ctx  context.Context
 	args []string
-	out  *bufio.Writer // standard output
-	err  io.Writer     // standard error
-	cl   *kgo.Client   // set by admin
-	adm  *kadm.Client  // uses cl
+	out  *bufio.Writer  // standard output
+	err  io.Writer      // standard error
+	cl   *client.Client // set by admin
 }
 
 // complaint is an error with the text that Apache's tools print.
@@ -150,12 +149,12 @@ func (r *run) main() error {
 // end prints an error as the tool does and turns it into an exit code.
 func (r *run) end(err error) error {
 	var c complaint
-	var done *app.Failure
+	var done *failure.Error
 	switch {
 	case err == nil:
 		return nil
 	case errors.As(err, &done) && done.What == "": // everything was said
-		return done
+		return err
 	case errors.As(err, &c) && (c.plain || c.options):
 		fmt.Fprintln(r.err, c.text)
 		if c.options {

@@ -73,7 +73,7 @@ func runLeaderElection(r *run) error {
 	if err := r.admin(); err != nil {
 		return err
 	}
-	res, err := r.adm.ElectLeaders(r.ctx, how, set)
+	res, err := r.cl.Admin.ElectLeaders(r.ctx, how, set)
 	if err != nil {
 		return plainf("%s", caused(err))
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // logDirsTool shows where brokers store partitions, and how large they are.
@@ -63,7 +63,7 @@ func runLogDirs(r *run) error {
 	if err := r.admin(); err != nil {
 		return err
 	}
-	brokers, err := r.adm.ListBrokers(r.ctx)
+	brokers, err := r.cl.Admin.ListBrokers(r.ctx)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func runLogDirs(r *run) error {
 			return slices.ContainsFunc(ids, func(id int32) bool { return fmt.Sprint(id) == s })
 		})
 		if len(missing) > 0 {
-			return saysf("ERROR: The given brokers do not exist from --broker-list: %s. Current existent brokers: %s", strings.Join(missing, ","), app.IDsText(ids))
+			return saysf("ERROR: The given brokers do not exist from --broker-list: %s. Current existent brokers: %s", strings.Join(missing, ","), humanize.IDs(ids))
 		}
 		ids = slices.DeleteFunc(ids, func(id int32) bool { return !slices.Contains(asked, fmt.Sprint(id)) })
 	}
@@ -81,7 +81,7 @@ func runLogDirs(r *run) error {
 	topics := split(r.text("topic-list"))
 	out := logDirsJSON{Brokers: []logDirsBroker{}, Version: 1}
 	for _, id := range ids {
-		dirs, err := r.adm.DescribeBrokerLogDirs(r.ctx, id, nil)
+		dirs, err := r.cl.Admin.DescribeBrokerLogDirs(r.ctx, id, nil)
 		if err != nil {
 			return saysf("%s", caused(err))
 		}
@@ -91,7 +91,7 @@ func runLogDirs(r *run) error {
 		}
 		out.Brokers = append(out.Brokers, b)
 	}
-	r.printf("Received log directory information from brokers %s\n", app.IDsText(ids))
+	r.printf("Received log directory information from brokers %s\n", humanize.IDs(ids))
 	return json.NewEncoder(r.out).Encode(out)
 }
 

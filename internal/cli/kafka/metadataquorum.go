@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/node"
 )
 
@@ -84,7 +84,7 @@ func (r *run) quorum() (q quorum, err error) {
 	req.Topics = append(req.Topics, t)
 	resp, err := ask[*kmsg.DescribeQuorumResponse](r, req)
 	if err == nil {
-		err = refused(kerr.ErrorForCode(resp.ErrorCode), app.Deref(resp.ErrorMessage))
+		err = refused(kerr.ErrorForCode(resp.ErrorCode), client.Deref(resp.ErrorMessage))
 	}
 	if err != nil {
 		return q, plainf("%s", caused(err))
@@ -243,7 +243,7 @@ func (r *run) removeController() error {
 	req.VoterID, req.VoterDirectoryID = int32(id), dir
 	resp, err := ask[*kmsg.RemoveRaftVoterResponse](r, req)
 	if err == nil {
-		err = refused(kerr.ErrorForCode(resp.ErrorCode), app.Deref(resp.ErrorMessage))
+		err = refused(kerr.ErrorForCode(resp.ErrorCode), client.Deref(resp.ErrorMessage))
 	}
 	if err != nil {
 		return plainf("%s", caused(err))
@@ -293,7 +293,7 @@ func (r *run) addController() error {
 	}
 	resp, err := ask[*kmsg.AddRaftVoterResponse](r, req)
 	if err == nil {
-		err = refused(kerr.ErrorForCode(resp.ErrorCode), app.Deref(resp.ErrorMessage))
+		err = refused(kerr.ErrorForCode(resp.ErrorCode), client.Deref(resp.ErrorMessage))
 	}
 	if err != nil {
 		return plainf("%s", caused(err))

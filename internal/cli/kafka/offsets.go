@@ -55,7 +55,7 @@ func runGetOffsets(r *run) error {
 	if err := r.admin(); err != nil {
 		return err
 	}
-	topics, err := r.adm.ListTopicsWithInternal(r.ctx)
+	topics, err := r.cl.Admin.ListTopicsWithInternal(r.ctx)
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func runGetOffsets(r *run) error {
 		return saysf("Could not match any topic-partitions with the specified filters")
 	}
 	// The special times are negative timestamps to the broker, and the client library passes them on.
-	offsets, err := r.adm.ListOffsetsAfterMilli(r.ctx, at, ask...)
+	offsets, err := r.cl.Admin.ListOffsetsAfterMilli(r.ctx, at, ask...)
 	var some *kadm.ShardErrors
 	if err != nil && !errors.As(err, &some) {
 		return err

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 )
 
 // consoleProducerTool sends the lines of standard input.
@@ -91,7 +92,7 @@ func runConsoleProducer(r *run) error {
 }
 
 // produceLines sends the lines of standard input until it ends.
-func (r *run) produceLines(cl *kgo.Client, reader *lineReader) error {
+func (r *run) produceLines(cl *client.Client, reader *lineReader) error {
 	in := bufio.NewReaderSize(r.app.In, 64<<10)
 	prompt := r.app.Interactive() && app.IsTerminal(r.app.Out)
 	var mu sync.Mutex // guards standard error

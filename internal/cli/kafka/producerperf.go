@@ -17,6 +17,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/benchcmd"
 	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/client"
 )
 
 // producerPerfTool measures how fast records are sent.
@@ -149,7 +150,7 @@ func (r *run) payloads() (func(i int64) []byte, error) {
 }
 
 // measureProducer sends all records and prints how fast that was.
-func (r *run) measureProducer(cl *kgo.Client, payload func(int64) []byte, transactional bool) error {
+func (r *run) measureProducer(cl *client.Client, payload func(int64) []byte, transactional bool) error {
 	n, warmup := r.number("num-records"), r.number("warmup-records")
 	if warmup > 0 {
 		r.printf("Warmup first %d records. Steady state results will print after the complete test summary.\n", warmup)

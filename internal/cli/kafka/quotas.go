@@ -80,7 +80,7 @@ func (c configsRun) alterQuotas(add map[string]string, remove []string) error {
 		}
 		entry.Ops = append(entry.Ops, kadm.AlterClientQuotaOp{Key: k, Remove: true})
 	}
-	res, err := c.adm.AlterClientQuotas(c.ctx, []kadm.AlterClientQuotaEntry{entry})
+	res, err := c.cl.Admin.AlterClientQuotas(c.ctx, []kadm.AlterClientQuotaEntry{entry})
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (c configsRun) quotas() (kadm.DescribedClientQuotas, error) {
 		}
 		want = append(want, w)
 	}
-	return c.adm.DescribeClientQuotas(c.ctx, true, want)
+	return c.cl.Admin.DescribeClientQuotas(c.ctx, true, want)
 }
 
 // describeQuotas lists quotas.
@@ -143,7 +143,7 @@ func (c configsRun) describeQuotas() error {
 
 // describeSCRAM lists which credentials users have.
 func (c configsRun) describeSCRAM() error {
-	res, err := c.adm.DescribeUserSCRAMs(c.ctx, c.names...)
+	res, err := c.cl.Admin.DescribeUserSCRAMs(c.ctx, c.names...)
 	if err != nil {
 		return err
 	}
@@ -188,7 +188,7 @@ func (c configsRun) alterSCRAM(add map[string]string, remove []string) error {
 		}
 		set = append(set, kadm.UpsertSCRAM{User: user, Mechanism: scramMechanisms()[m], Iterations: int32(n), Password: f[2]})
 	}
-	res, err := c.adm.AlterUserSCRAMs(c.ctx, del, set)
+	res, err := c.cl.Admin.AlterUserSCRAMs(c.ctx, del, set)
 	if err != nil {
 		return err
 	}

@@ -20,6 +20,8 @@ import (
 	"github.com/klamm/klamm/internal/cli/placement"
 	"github.com/klamm/klamm/internal/cli/reassign"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // alterDirsRate is the key that limits moves between the log directories of a broker.
@@ -158,7 +160,7 @@ func readPlan(path string) (plan []assignedTo, err error) {
 				return nil, saysf("No such field exists: `%s`", f.name)
 			}
 		}
-		to := assignedTo{*p.Topic, *p.Partition, *p.Replicas, app.Deref(p.Dirs)}
+		to := assignedTo{*p.Topic, *p.Partition, *p.Replicas, client.Deref(p.Dirs)}
 		if p.Dirs != nil && len(to.Dirs) != len(to.Replicas) {
 			return nil, saysf("Size of replicas list [%s] is different from size of log dirs list [%s] for partition %s", spaced(to.Replicas), strings.Join(to.Dirs, ", "), to)
 		}
@@ -169,11 +171,11 @@ func readPlan(path string) (plan []assignedTo, err error) {
 }
 
 // spaced returns ids as Java prints a list.
-func spaced(ids []int32) string { return strings.ReplaceAll(app.IDsText(ids), ",", ", ") }
+func spaced(ids []int32) string { return strings.ReplaceAll(humanize.IDs(ids), ",", ", ") }
 
 // sortPlan sorts by topic and partition.
 func sortPlan(plan []assignedTo) {
-	app.Sort(plan, func(x, y assignedTo) int {
+	client.Sort(plan, func(x, y assignedTo) int {
 		if c := strings.Compare(x.Topic, y.Topic); c != 0 {
 			return c
 		}
@@ -227,12 +229,12 @@ func (r *run) listMoves() error {
 	}
 	r.println("Current partition reassignments:")
 	for _, m := range moving {
-		r.printf("%s-%d: replicas: %s.", m.Topic, m.Partition, app.IDsText(m.Replicas))
+		r.printf("%s-%d: replicas: %s.", m.Topic, m.Partition, humanize.IDs(m.Replicas))
 		if len(m.AddingReplicas) > 0 {
-			r.printf(" adding: %s.", app.IDsText(m.AddingReplicas))
+			r.printf(" adding: %s.", humanize.IDs(m.AddingReplicas))
 		}
 		if len(m.RemovingReplicas) > 0 {
-			r.printf(" removing: %s.", app.IDsText(m.RemovingReplicas))
+			r.printf(" removing: %s.", humanize.IDs(m.RemovingReplicas))
 		}
 		r.println("")
 	}
@@ -295,7 +297,7 @@ func (r *run) describe(plan []assignedTo) (kadm.TopicDetails, error) {
 			topics = append(topics, p.Topic)
 		}
 	}
-	found, err := r.adm.ListTopicsWithInternal(r.ctx, topics...)
+	found, err := r.cl.Admin.ListTopicsWithInternal(r.ctx, topics...)
 	if err != nil {
 		return nil, err
 	}
@@ -317,7 +319,7 @@ type places kadm.DescribedAllLogDirs
 
 // places asks all brokers for their log directories.
 func (r *run) places() (places, error) {
-	all, err := r.adm.DescribeAllLogDirs(r.ctx, nil)
+	all, err := r.cl.Admin.DescribeAllLogDirs(r.ctx, nil)
 	if err != nil && len(all) == 0 {
 		return nil, saysf("%s", caused(err))
 	}
@@ -364,7 +366,7 @@ func (r *run) verify() error {
 		case slices.Equal(now, p.Replicas):
 			r.printf("Reassignment of partition %s is completed.\n", p)
 		default:
-			r.printf("There is no active reassignment of partition %s, but replica set is %s rather than %s.\n", p, app.IDsText(now), app.IDsText(p.Replicas))
+			r.printf("There is no active reassignment of partition %s, but replica set is %s rather than %s.\n", p, humanize.IDs(now), humanize.IDs(p.Replicas))
 		}
 	}
 	ongoing, err := r.verifyDirs(plan)
@@ -378,7 +380,7 @@ func (r *run) verify() error {
 // learn of the last move a moment later than the one that said that it has ended.
 func (r *run) placed(plan []assignedTo, moving []kadm.ListPartitionReassignmentsResponse) (topics kadm.TopicDetails, err error) {
 	for range 5 {
-		topics, err = r.adm.ListTopicsWithInternal(r.ctx)
+		topics, err = r.cl.Admin.ListTopicsWithInternal(r.ctx)
 		if err != nil || !slices.ContainsFunc(plan, func(p assignedTo) bool {
 			return !isMoving(moving, p) && !slices.Equal(topics[p.Topic].Partitions[p.Partition].Replicas, p.Replicas)
 		}) {
@@ -428,7 +430,7 @@ func (r *run) verifyDirs(plan []assignedTo) (ongoing bool, err error) {
 func (r *run) clearThrottles(plan []assignedTo) error {
 	cluster, err := ask[*kmsg.DescribeClusterResponse](r, r.describeCluster())
 	if err == nil {
-		err = refused(kerr.ErrorForCode(cluster.ErrorCode), app.Deref(cluster.ErrorMessage))
+		err = refused(kerr.ErrorForCode(cluster.ErrorCode), client.Deref(cluster.ErrorMessage))
 	}
 	if err != nil {
 		return saysf("%s", caused(err))
@@ -455,8 +457,8 @@ func (r *run) clearThrottles(plan []assignedTo) error {
 		}
 		return all
 	}
-	r.printf("Clearing broker-level throttles on broker%s %s\n", plural(len(ids)), app.IDsText(ids))
-	if err := r.alter(kmsg.ConfigResourceTypeBroker, app.IDTexts(ids), none(reassign.LeaderRate, reassign.FollowerRate, alterDirsRate)); err != nil {
+	r.printf("Clearing broker-level throttles on broker%s %s\n", plural(len(ids)), humanize.IDs(ids))
+	if err := r.alter(kmsg.ConfigResourceTypeBroker, humanize.IDTexts(ids), none(reassign.LeaderRate, reassign.FollowerRate, alterDirsRate)); err != nil {
 		return err
 	}
 	r.printf("Clearing topic-level throttles on topic%s %s\n", plural(len(topics)), strings.Join(topics, ","))
@@ -475,7 +477,7 @@ func (r *run) alter(kind kmsg.ConfigResourceType, names []string, changes []sett
 		}
 		for _, o := range resp.Resources {
 			if err := kerr.ErrorForCode(o.ErrorCode); err != nil {
-				return saysf("%s", caused(refused(err, app.Deref(o.ErrorMessage))))
+				return saysf("%s", caused(refused(err, client.Deref(o.ErrorMessage))))
 			}
 		}
 		return nil
@@ -557,7 +559,7 @@ func (r *run) printPlan(plan []assignedTo) { _ = app.Encoder(r.out).Encode(assig
 
 // propose returns an even assignment of partitions to some brokers, with as few moves as possible.
 func (r *run) propose(now []assignedTo, ids []int32) (proposed []assignedTo, err error) {
-	known, err := r.adm.ListBrokers(r.ctx)
+	known, err := r.cl.Admin.ListBrokers(r.ctx)
 	if err != nil {
 		return nil, saysf("%s", caused(err))
 	}
@@ -566,7 +568,7 @@ func (r *run) propose(now []assignedTo, ids []int32) (proposed []assignedTo, err
 	for _, b := range known {
 		rack := ""
 		if !r.has("disable-rack-aware") {
-			rack = app.Deref(b.Rack)
+			rack = client.Deref(b.Rack)
 		}
 		closed := !slices.Contains(ids, b.NodeID)
 		if !closed {
@@ -646,7 +648,7 @@ func (r *run) execute() error {
 			"The --additional flag can also be used to change the throttle by resubmitting the current reassignment.")
 		return app.Said(app.ExitFailed)
 	}
-	brokers, err := r.adm.ListBrokers(r.ctx)
+	brokers, err := r.cl.Admin.ListBrokers(r.ctx)
 	if err != nil {
 		return saysf("%s", caused(err))
 	}
@@ -685,7 +687,7 @@ func (r *run) throttleMoves(now, plan []assignedTo) error {
 		for i, p := range plan {
 			moves = append(moves, placement.Move{Topic: p.Topic, ID: p.Partition, From: now[i].Replicas, To: p.Replicas})
 		}
-		m := &reassign.Mover{App: r.app, CL: r.cl, Adm: r.adm}
+		m := &reassign.Mover{App: r.app, CL: r.cl}
 		if err := m.Throttle(r.ctx, moves, r.number("throttle")); err != nil {
 			return err
 		}
@@ -725,7 +727,7 @@ func (r *run) start(plan []assignedTo) error {
 	}
 	resp, err := ask[*kmsg.AlterPartitionAssignmentsResponse](r, req)
 	if err == nil {
-		err = refused(kerr.ErrorForCode(resp.ErrorCode), app.Deref(resp.ErrorMessage))
+		err = refused(kerr.ErrorForCode(resp.ErrorCode), client.Deref(resp.ErrorMessage))
 	}
 	if err != nil {
 		return saysf("%s", caused(err))
@@ -734,7 +736,7 @@ func (r *run) start(plan []assignedTo) error {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-				failed = append(failed, fmt.Sprintf("%s-%d: %s", t.Topic, p.Partition, message(refused(err, app.Deref(p.ErrorMessage)))))
+				failed = append(failed, fmt.Sprintf("%s-%d: %s", t.Topic, p.Partition, message(refused(err, client.Deref(p.ErrorMessage)))))
 			}
 		}
 	}
@@ -756,7 +758,7 @@ func (r *run) moveDirs(order []replicaOf, to map[replicaOf]string) error {
 			set := kadm.TopicsSet{}
 			set.Add(at.topic, at.partition)
 			req.Add(to[at], set)
-			res, err := r.adm.AlterBrokerReplicaLogDirs(r.ctx, at.broker, req)
+			res, err := r.cl.Admin.AlterBrokerReplicaLogDirs(r.ctx, at.broker, req)
 			if err == nil {
 				err = res[at.topic][at.partition].Err
 			}
@@ -764,7 +766,7 @@ func (r *run) moveDirs(order []replicaOf, to map[replicaOf]string) error {
 				r.printf("Successfully started moving log directory to %s for replica %s-%d with broker %d \n", to[at], at.topic, at.partition, at.broker)
 				break
 			}
-			if !errors.Is(err, kerr.ReplicaNotAvailable) || !app.Sleep(ctx, 100*time.Millisecond) {
+			if !errors.Is(err, kerr.ReplicaNotAvailable) || !client.Sleep(ctx, 100*time.Millisecond) {
 				return saysf("Failed to alter dir for %s", at)
 			}
 		}

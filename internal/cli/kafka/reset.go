@@ -13,8 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/group"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // resetWays are the options that say where --reset-offsets goes.
@@ -37,7 +37,7 @@ func (g groupsRun) reset(names []string) error {
 	if err != nil {
 		return err
 	}
-	pages, _ := group.Survey(g.ctx, g.app, g.cl, g.adm, names) // groups need not exist
+	pages, _ := group.Survey(g.ctx, g.app, g.cl, names) // groups need not exist
 	var all []group.Move
 	for _, name := range names {
 		scope := kadm.TopicsSet{}
@@ -63,13 +63,13 @@ func (g groupsRun) reset(names []string) error {
 		case !g.has("from-file"):
 			var args []string
 			for _, t := range scope.Sorted() {
-				args = append(args, t.Topic+":"+app.IDsText(t.Partitions))
+				args = append(args, t.Topic+":"+humanize.IDs(t.Partitions))
 			}
 			if goal, err = group.ParseGoal(g.cmd, to, by, args, g.app.Time()); err != nil {
 				return err
 			}
 		}
-		moves, err := group.Plan(g.ctx, g.app, g.cl, g.adm, name, goal)
+		moves, err := group.Plan(g.ctx, g.app, g.cl, name, goal)
 		if err != nil {
 			return err
 		}
@@ -87,7 +87,7 @@ func (g groupsRun) mustExist(set kadm.TopicsSet) error {
 	if len(set) == 0 {
 		return nil
 	}
-	found, err := g.adm.ListTopicsWithInternal(g.ctx, set.Topics()...)
+	found, err := g.cl.Admin.ListTopicsWithInternal(g.ctx, set.Topics()...)
 	var missing []string
 	set.Each(func(topic string, p int32) {
 		if _, ok := found[topic].Partitions[p]; !ok {
@@ -170,7 +170,7 @@ func (g groupsRun) move(name string, moves []group.Move) error {
 	if !g.has("execute") || len(offsets) == 0 {
 		return nil
 	}
-	res, err := g.adm.CommitOffsets(g.ctx, name, offsets)
+	res, err := g.cl.Admin.CommitOffsets(g.ctx, name, offsets)
 	return cmp.Or(err, res.Error())
 }
 

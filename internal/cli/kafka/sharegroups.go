@@ -15,8 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/group"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // shareGroupsTool lists, describes, deletes and moves share groups.
@@ -168,7 +169,7 @@ func (g groupsRun) listShares() error {
 		}
 		return nil
 	}
-	described, _ := g.adm.DescribeShareGroups(g.ctx, names...)
+	described, _ := g.cl.Admin.DescribeShareGroups(g.ctx, names...)
 	rows := [][]string{{"GROUP", "STATE"}}
 	for _, name := range names {
 		rows = append(rows, []string{name, cmp.Or(described[name].GroupState, "Unknown")})
@@ -182,7 +183,7 @@ func (g groupsRun) describeShares(names []string) error {
 	if len(names) == 0 {
 		return nil
 	}
-	described, err := g.adm.DescribeShareGroups(g.ctx, slices.Clone(names)...)
+	described, err := g.cl.Admin.DescribeShareGroups(g.ctx, slices.Clone(names)...)
 	if err = cmp.Or(err, described.Error()); err != nil {
 		if errors.Is(err, kerr.GroupIDNotFound) {
 			missing := slices.IndexFunc(names, func(name string) bool { return described[name].Err != nil })
@@ -192,7 +193,7 @@ func (g groupsRun) describeShares(names []string) error {
 	}
 	var offsets kadm.DescribedShareGroupsOffsets
 	if !g.hasAny("members", "state") {
-		if offsets, err = g.adm.DescribeShareGroupOffsets(g.ctx, slices.Clone(names)...); err != nil {
+		if offsets, err = g.cl.Admin.DescribeShareGroupOffsets(g.ctx, slices.Clone(names)...); err != nil {
 			return err
 		}
 	}
@@ -225,7 +226,7 @@ func (g groupsRun) printShareMembers(d kadm.DescribedShareGroup) {
 		var assigned []string
 		for _, t := range m.Assignment.Sorted() {
 			n += len(t.Partitions)
-			assigned = append(assigned, t.Topic+":"+app.IDsText(t.Partitions))
+			assigned = append(assigned, t.Topic+":"+humanize.IDs(t.Partitions))
 		}
 		rows = append(rows, []string{d.GroupID, m.MemberID, m.ClientHost, m.ClientID, fmt.Sprint(n), fmt.Sprint(m.MemberEpoch), strings.Join(assigned, ";")})
 	}
@@ -269,7 +270,7 @@ func (g groupsRun) deleteShares(names []string) error {
 	}
 	described := kadm.DescribedShareGroups{}
 	if len(known) > 0 {
-		described, _ = g.adm.DescribeShareGroups(g.ctx, slices.Clone(known)...)
+		described, _ = g.cl.Admin.DescribeShareGroups(g.ctx, slices.Clone(known)...)
 	}
 	for _, name := range names {
 		switch {
@@ -282,7 +283,7 @@ func (g groupsRun) deleteShares(names []string) error {
 		}
 	}
 	if len(doomed) > 0 {
-		res, err := g.adm.DeleteGroups(g.ctx, slices.Clone(doomed)...)
+		res, err := g.cl.Admin.DeleteGroups(g.ctx, slices.Clone(doomed)...)
 		for _, name := range doomed {
 			d, ok := res[name]
 			if !ok {
@@ -313,11 +314,11 @@ func (g groupsRun) forgetShares(name string) {
 	res, err := q.RequestWith(g.ctx, g.cl)
 	if err == nil {
 		if err = kerr.ErrorForCode(res.ErrorCode); err != nil {
-			err = refused(err, app.Deref(res.ErrorMessage))
+			err = refused(err, client.Deref(res.ErrorMessage))
 		}
 		for _, t := range res.Topics {
 			if terr := kerr.ErrorForCode(t.ErrorCode); terr != nil {
-				of[t.Topic] = refused(terr, app.Deref(t.ErrorMessage))
+				of[t.Topic] = refused(terr, client.Deref(t.ErrorMessage))
 			}
 		}
 	}
@@ -337,7 +338,7 @@ func (g groupsRun) forgetShares(name string) {
 
 // resetShare is --reset-offsets.
 func (g groupsRun) resetShare(name string) error {
-	described, err := g.adm.DescribeShareGroups(g.ctx, name)
+	described, err := g.cl.Admin.DescribeShareGroups(g.ctx, name)
 	if err != nil {
 		return err
 	}
@@ -352,7 +353,7 @@ func (g groupsRun) resetShare(name string) error {
 		return err
 	}
 	if g.has("all-topics") && !g.has("topic") {
-		offsets, err := g.adm.DescribeShareGroupOffsets(g.ctx, name)
+		offsets, err := g.cl.Admin.DescribeShareGroupOffsets(g.ctx, name)
 		if err != nil {
 			return err
 		}
@@ -366,7 +367,7 @@ func (g groupsRun) resetShare(name string) error {
 	}
 	var args []string
 	for _, t := range scope.Sorted() {
-		args = append(args, t.Topic+":"+app.IDsText(t.Partitions))
+		args = append(args, t.Topic+":"+humanize.IDs(t.Partitions))
 	}
 	to, _, err := g.destination()
 	if err != nil {
@@ -376,7 +377,7 @@ func (g groupsRun) resetShare(name string) error {
 	if err != nil {
 		return err
 	}
-	moves, err := group.Route(g.ctx, g.app, g.cl, g.adm, name, nil, goal)
+	moves, err := group.Route(g.ctx, g.app, g.cl, name, nil, goal)
 	if err != nil {
 		return err
 	}
@@ -385,7 +386,7 @@ func (g groupsRun) resetShare(name string) error {
 		for _, m := range moves {
 			offsets.AddOffset(m.Topic, m.Partition, m.To, -1)
 		}
-		res, err := g.adm.AlterShareGroupOffsets(g.ctx, name, offsets)
+		res, err := g.cl.Admin.AlterShareGroupOffsets(g.ctx, name, offsets)
 		if err := cmp.Or(err, res.Error()); err != nil {
 			return err
 		}

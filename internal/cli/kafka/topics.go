@@ -15,9 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/reassign"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // configsNote points at the tool that alters configurations.
@@ -82,7 +83,7 @@ func runTopics(r *run) error {
 	case err != nil:
 		return err
 	case r.has("list"):
-		r.println(strings.Join(app.TopicNames(topics), "\n"))
+		r.println(strings.Join(client.TopicNames(topics), "\n"))
 		return nil
 	case len(topics) == 0:
 		return nil
@@ -91,7 +92,7 @@ func runTopics(r *run) error {
 	case r.has("describe"):
 		return r.describeTopics(topics)
 	}
-	res, err := r.adm.DeleteTopics(r.ctx, app.TopicNames(topics)...)
+	res, err := r.cl.Admin.DeleteTopics(r.ctx, client.TopicNames(topics)...)
 	for _, t := range res.Sorted() {
 		err = cmp.Or(err, refused(t.Err, t.ErrMessage))
 	}
@@ -235,7 +236,7 @@ func (r *run) selectedTopics() ([]kadm.TopicDetail, error) {
 		return nil, err
 	}
 	id := r.text("topic-id")
-	found, err := r.adm.ListTopicsWithInternal(r.ctx)
+	found, err := r.cl.Admin.ListTopicsWithInternal(r.ctx)
 	topics := slices.DeleteFunc(found.Sorted(), func(t kadm.TopicDetail) bool {
 		return t.Err != nil || r.has("exclude-internal") && t.IsInternal || id == "" && !match(t.Topic) || id != "" && id != base64.RawURLEncoding.EncodeToString(t.ID[:])
 	})
@@ -298,7 +299,7 @@ func (r *run) describeTopics(topics []kadm.TopicDetail) error {
 	if err != nil {
 		moving = nil // not every cluster tells
 	}
-	configs := settings.Describe(r.ctx, r.cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: app.TopicNames(topics)})
+	configs := settings.Describe(r.ctx, r.cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: client.TopicNames(topics)})
 	for _, t := range topics {
 		config := configs[t.Topic]
 		if config.Err != nil {
@@ -326,13 +327,13 @@ func (r *run) describeTopics(topics []kadm.TopicDetail) error {
 			if p.Leader >= 0 {
 				leader = fmt.Sprint(p.Leader)
 			}
-			r.printf("\tTopic: %s\tPartition: %d\tLeader: %s\tReplicas: %s\tIsr: %s", t.Topic, p.Partition, leader, app.IDsText(p.Replicas), app.IDsText(p.ISR))
+			r.printf("\tTopic: %s\tPartition: %d\tLeader: %s\tReplicas: %s\tIsr: %s", t.Topic, p.Partition, leader, humanize.IDs(p.Replicas), humanize.IDs(p.ISR))
 			if m, ok := moving[t.Topic][p.Partition]; ok {
-				r.printf("\tAdding Replicas: %s\tRemoving Replicas: %s", app.IDsText(m.AddingReplicas), app.IDsText(m.RemovingReplicas))
+				r.printf("\tAdding Replicas: %s\tRemoving Replicas: %s", humanize.IDs(m.AddingReplicas), humanize.IDs(m.RemovingReplicas))
 			}
 			elr, last := "N/A", "N/A"
 			if e, ok := eligible[kadm.Partition{Topic: t.Topic, Partition: p.Partition}]; ok {
-				elr, last = app.IDsText(e.EligibleLeaderReplicas), app.IDsText(e.LastKnownELR)
+				elr, last = humanize.IDs(e.EligibleLeaderReplicas), humanize.IDs(e.LastKnownELR)
 			}
 			r.printf("\tElr: %s\tLastKnownElr: %s\n", elr, last)
 		}
@@ -352,7 +353,7 @@ func (r *run) reported(p kadm.PartitionDetail, replicas, minISR int) bool {
 // eligibleLeaders returns the partitions of topics with their eligible leader replicas (KIP-966), or none if the
 // cluster does not know them.
 func (r *run) eligibleLeaders(topics []kadm.TopicDetail) (map[kadm.Partition]kmsg.DescribeTopicPartitionsResponseTopicPartition, error) {
-	brokers, err := r.adm.ApiVersions(r.ctx)
+	brokers, err := r.cl.Admin.ApiVersions(r.ctx)
 	if err != nil {
 		return nil, err
 	}

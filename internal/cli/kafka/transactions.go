@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/txn"
+	"github.com/klamm/klamm/internal/client"
 )
 
 // transactionsTool shows transactions, and ends those that hang.
@@ -157,7 +157,7 @@ func (r *run) listTransactions(longer time.Duration, pattern string) error {
 
 // describeTransaction prints the state of a transactional id.
 func (r *run) describeTransaction(id string) error {
-	t := txn.Describe(r.ctx, r.adm, []string{id})[id]
+	t := txn.Describe(r.ctx, r.cl, []string{id})[id]
 	if errors.Is(t.Err, kerr.TransactionalIDNotFound) {
 		t.Err = saysf("DescribeTransactions request for transactionalId `%s` failed because the ID could not be found", id)
 	}
@@ -185,7 +185,7 @@ func (r *run) describeTransaction(id string) error {
 func (r *run) fence(id string) error {
 	for {
 		err := txn.Fence(r.ctx, r.cl, id, int32(r.app.Timeout().Milliseconds()))
-		if !errors.Is(err, kerr.ConcurrentTransactions) || !app.Sleep(r.ctx, 20*time.Millisecond) {
+		if !errors.Is(err, kerr.ConcurrentTransactions) || !client.Sleep(r.ctx, 20*time.Millisecond) {
 			return err
 		}
 	}
@@ -238,7 +238,7 @@ func (r *run) abortTransaction(at kadm.Partition, numbers map[string]int64) erro
 		}
 		p = list[i]
 	}
-	if err := txn.Mark(r.ctx, r.adm, p); err != nil {
+	if err := txn.Mark(r.ctx, r.cl, p); err != nil {
 		return failed(err, "Failed to abort transaction AbortTransactionSpec(topicPartition=%s-%d, producerId=%d, producerEpoch=%d, coordinatorEpoch=%d)",
 			at.Topic, at.Partition, p.ProducerID, p.ProducerEpoch, max(p.CoordinatorEpoch, 0))
 	}
@@ -252,7 +252,7 @@ func (r *run) findHanging(at kadm.Partition, broker int32, idle time.Duration) e
 	if at.Topic != "" {
 		topics = []string{at.Topic}
 	}
-	found, err := r.adm.ListTopicsWithInternal(r.ctx, topics...)
+	found, err := r.cl.Admin.ListTopicsWithInternal(r.ctx, topics...)
 	if err != nil {
 		return failed(err, "Failed to list topics")
 	}
@@ -268,7 +268,7 @@ func (r *run) findHanging(at kadm.Partition, broker int32, idle time.Duration) e
 			}
 		}
 	}
-	open, refusals := txn.Examine(r.ctx, r.app, r.cl, r.adm, set)
+	open, refusals := txn.Examine(r.ctx, r.app, r.cl, set)
 	if len(refusals) > 0 {
 		of := "Optional.empty"
 		if broker != txn.Leaders {

@@ -12,7 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // verbs are the subcommands of a tool, in the order of its usage. The options of all subcommands are those of the tool.
@@ -34,7 +35,7 @@ func (r *run) verb() (string, error) {
 	case len(words) == 0:
 		return "", r.badLine("too few arguments")
 	case !slices.Contains(r.tool.verbs, words[0]):
-		near := app.Nearest(words[0], r.tool.verbs)
+		near := failure.Nearest(words[0], r.tool.verbs)
 		if near != "" {
 			near = "\n\nDid you mean:\n\t" + near
 		}
@@ -124,5 +125,5 @@ func orNull(p *string) string {
 	if p == nil {
 		return "null"
 	}
-	return app.Deref(p)
+	return client.Deref(p)
 }

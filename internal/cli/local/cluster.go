@@ -17,6 +17,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/secure"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // defaultDir is the directory of the cluster without --dir.
@@ -57,14 +58,14 @@ func find(a *app.App, dir string) (*cluster, error) {
 			return other, nil
 		}
 	}
-	return nil, &app.Failure{Exit: app.ExitNotFound, Code: app.CodeNotFound, What: "no cluster in " + c.dir, Try: "klamm local up -n 3, or --dir if it is elsewhere"}
+	return nil, &failure.Error{Code: failure.CodeNotFound, What: "no cluster in " + c.dir, Try: "klamm local up -n 3, or --dir if it is elsewhere"}
 }
 
 // load reads the state file in dir. Without one, the cluster has no nodes.
 func load(dir string) (*cluster, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
-		return nil, app.Input(err, "could not find the working directory")
+		return nil, failure.Input(err, "could not find the working directory")
 	}
 	c := &cluster{dir: dir}
 	path := filepath.Join(dir, stateFile)
@@ -76,7 +77,7 @@ func load(dir string) (*cluster, error) {
 		err = json.Unmarshal(b, c)
 	}
 	if err != nil {
-		return nil, app.Input(err, "could not read %s", path)
+		return nil, failure.Input(err, "could not read %s", path)
 	}
 	return c, nil
 }
@@ -88,7 +89,7 @@ func (c *cluster) save(a *app.App) error {
 		err = app.WriteFile(filepath.Join(c.dir, stateFile), append(b, '\n'), 0o600)
 	}
 	if err != nil {
-		return app.Input(err, "could not write the state of the cluster")
+		return failure.Input(err, "could not write the state of the cluster")
 	}
 	login := ""
 	if c.Secure {
@@ -165,7 +166,7 @@ func (c *cluster) pick(cmd *cobra.Command, args []string) (nodes []*member, err 
 		}
 		i := slices.IndexFunc(c.Nodes, func(n member) bool { return int(n.ID) == id })
 		if i < 0 {
-			return nil, app.NotFound("node", arg, "klamm local list")
+			return nil, failure.NotFound("node", arg, "klamm local list")
 		}
 		nodes = append(nodes, &c.Nodes[i])
 	}

@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // logs returns klamm local logs.
@@ -44,16 +46,16 @@ func logs(a *app.App, dir *string) *cobra.Command {
 		for i, n := range nodes {
 			files[i] = &logFile{id: n.ID, path: c.file(*n, ".log")}
 		}
-		for first := true; first || *follow && app.Sleep(cmd.Context(), 200*time.Millisecond); first = false {
+		for first := true; first || *follow && client.Sleep(cmd.Context(), 200*time.Millisecond); first = false {
 			var lines []logLine
 			for _, f := range files {
 				more, err := f.read()
 				if err != nil {
-					return app.Input(err, "could not read the log of node %d", f.id)
+					return failure.Input(err, "could not read the log of node %d", f.id)
 				}
 				lines = append(lines, more...)
 			}
-			app.Sort(lines, func(x, y logLine) int { return x.at.Compare(y.at) })
+			client.Sort(lines, func(x, y logLine) int { return x.at.Compare(y.at) })
 			if first {
 				lines = lines[max(0, len(lines)-*last):]
 			}

@@ -13,6 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
 )
 
@@ -79,18 +82,18 @@ func (d deed) command(a *app.App, dir *string, c *cobra.Command) *cobra.Command 
 		if err != nil {
 			return err
 		}
-		var fails []*app.Failure
+		var fails []*failure.Error
 		for _, n := range nodes {
 			switch state := n.state(); {
 			case state == d.otherwise:
 				a.Say("node %d is %s already", n.ID, state)
 			case d.only != "" && state != d.only:
-				fails = append(fails, &app.Failure{Exit: app.ExitFailed, Code: app.CodeNotFound, What: fmt.Sprintf("node %d is %s", n.ID, state), Try: "klamm local up"})
+				fails = append(fails, &failure.Error{Code: failure.CodeNotFound, Class: failure.CodeInput, What: fmt.Sprintf("node %d is %s", n.ID, state), Try: "klamm local up"})
 			case *dry:
 				a.Say("would %s node %d (process %d)", d.will, n.ID, n.PID)
 			default:
 				if err := n.signal(d.signal); err != nil && !errors.Is(err, os.ErrProcessDone) {
-					fails = append(fails, app.Failed(err, "could not %s node %d", d.will, n.ID))
+					fails = append(fails, failure.Wrap(err, "could not %s node %d", d.will, n.ID))
 					continue
 				}
 				if err := a.Wait(cmd.Context(), fmt.Sprintf("node %d is still %s", n.ID, state), n.reaches(d.otherwise)); err != nil {
@@ -165,7 +168,7 @@ func down(a *app.App, dir *string) *cobra.Command {
 				err = n.signal(sigResume) // otherwise it never sees the first signal
 			}
 			if err != nil && !errors.Is(err, os.ErrProcessDone) {
-				return app.Failed(err, "could not stop node %d", n.ID)
+				return failure.Wrap(err, "could not stop node %d", n.ID)
 			}
 		}
 		for _, n := range c.Nodes {
@@ -180,13 +183,13 @@ func down(a *app.App, dir *string) *cobra.Command {
 			if err := c.save(a); err != nil {
 				return err
 			}
-			a.Say("stopped %s; the data is kept in %s", app.CountText(stopped, "node"), c.dir)
+			a.Say("stopped %s; the data is kept in %s", humanize.Count(stopped, "node"), c.dir)
 			return nil
 		}
 		if err := c.delete(a); err != nil {
 			return err
 		}
-		a.Say("stopped %s, and deleted the cluster's files in %s", app.CountText(stopped, "node"), c.dir)
+		a.Say("stopped %s, and deleted the cluster's files in %s", humanize.Count(stopped, "node"), c.dir)
 		return nil
 	}
 	return c
@@ -197,13 +200,13 @@ func (c *cluster) stopped(a *app.App, cmd *cobra.Command, n member) error {
 	const patience = 10 * time.Second
 	for end := a.Time().Add(patience); n.state() != stateDown; {
 		if a.Time().After(end) {
-			a.Say("node %d did not stop within %s, so it is killed", n.ID, app.DurationText(patience))
+			a.Say("node %d did not stop within %s, so it is killed", n.ID, humanize.Duration(patience))
 			if err := n.signal(syscall.SIGKILL); err != nil && !errors.Is(err, os.ErrProcessDone) {
-				return app.Failed(err, "could not kill node %d", n.ID)
+				return failure.Wrap(err, "could not kill node %d", n.ID)
 			}
 			return a.Wait(cmd.Context(), fmt.Sprintf("node %d still runs", n.ID), n.reaches(stateDown))
 		}
-		if !app.Sleep(cmd.Context(), 10*time.Millisecond) {
+		if !client.Sleep(cmd.Context(), 10*time.Millisecond) {
 			return cmd.Context().Err()
 		}
 	}
@@ -230,7 +233,7 @@ func (c *cluster) delete(a *app.App) error {
 		err = cmp.Or(err, os.RemoveAll(c.secrets()))
 	}
 	if err = cmp.Or(err, os.Remove(filepath.Join(c.dir, stateFile))); err != nil {
-		return app.Input(err, "could not delete all files in %s", c.dir)
+		return failure.Input(err, "could not delete all files in %s", c.dir)
 	}
 	_ = os.Remove(c.dir) // fails if somebody has put other files there
 	return nil

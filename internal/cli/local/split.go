@@ -8,6 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // cutFile is the suffix of the file that lists the addresses which a node cannot reach.
@@ -50,7 +52,7 @@ func split(a *app.App, dir *string) *cobra.Command {
 		for _, n := range c.Nodes {
 			far := c.addrs(func(m member) bool { return one(m) != one(n) })
 			if err := app.WriteFile(c.file(n, cutFile), []byte(strings.Join(far, "\n")+"\n"), 0o600); err != nil {
-				return app.Input(err, "could not cut node %d off", n.ID)
+				return failure.Input(err, "could not cut node %d off", n.ID)
 			}
 		}
 		a.Say("cut %s off from %s; klamm local heal connects them again", nodesText(ids), nodesText(rest))
@@ -61,7 +63,7 @@ func split(a *app.App, dir *string) *cobra.Command {
 
 // nodesText names nodes: node 1, or nodes 1 and 2.
 func nodesText(ids []int32) string {
-	words := app.IDTexts(ids)
+	words := humanize.IDTexts(ids)
 	if len(words) == 1 {
 		return "node " + words[0]
 	}
@@ -92,7 +94,7 @@ func heal(a *app.App, dir *string) *cobra.Command {
 func (c *cluster) heal() error {
 	for _, n := range c.Nodes {
 		if err := os.Remove(c.file(n, cutFile)); err != nil && !os.IsNotExist(err) {
-			return app.Input(err, "could not connect node %d", n.ID)
+			return failure.Input(err, "could not connect node %d", n.ID)
 		}
 	}
 	return nil

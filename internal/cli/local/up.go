@@ -23,6 +23,9 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/run"
 	"github.com/klamm/klamm/internal/cli/secure"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // upFlags are the flags of klamm local up.
@@ -54,7 +57,7 @@ func up(a *app.App, dir *string) *cobra.Command {
 func (f *upFlags) run(a *app.App, cmd *cobra.Command, dir string) error {
 	c, err := find(a, dir)
 	if err != nil {
-		if app.Explain(err).Code != app.CodeNotFound {
+		if failure.From(err).Code != failure.CodeNotFound {
 			return err
 		}
 		if c, err = load(cmp.Or(dir, defaultDir)); err != nil {
@@ -97,7 +100,7 @@ func (f *upFlags) run(a *app.App, cmd *cobra.Command, dir string) error {
 		return nil
 	}
 	if err := os.MkdirAll(c.dir, 0o700); err != nil {
-		return app.Input(err, "could not create %s", c.dir)
+		return failure.Input(err, "could not create %s", c.dir)
 	}
 	began := a.Time()
 	if err := c.certify(a); err != nil {
@@ -127,7 +130,7 @@ func (f *upFlags) check(cmd *cobra.Command, c *cluster) error {
 		return app.Usage(cmd, "-n %d: must be from 1 to 20", f.count)
 	}
 	if f.port < 1 || f.port+f.count > 65535 {
-		return app.Usage(cmd, "--port %d: must leave room for %s below 65536", f.port, app.CountText(f.count, "node"))
+		return app.Usage(cmd, "--port %d: must leave room for %s below 65536", f.port, humanize.Count(f.count, "node"))
 	}
 	for _, o := range f.overrides {
 		if k, _, ok := strings.Cut(o, "="); !ok || k == "" || strings.ContainsAny(o, "\r\n") {
@@ -144,8 +147,8 @@ func (f *upFlags) check(cmd *cobra.Command, c *cluster) error {
 		return nil
 	}
 	if f.secure && !c.Secure {
-		return &app.Failure{
-			Exit: app.ExitUsage, Code: app.CodeUsage, What: fmt.Sprintf("the cluster in %s exists already, and is not secure", c.dir),
+		return &failure.Error{
+			Code: failure.CodeUsage, What: fmt.Sprintf("the cluster in %s exists already, and is not secure", c.dir),
 			Try: "klamm local up --secure --dir ANOTHER, or klamm local down --delete first",
 		}
 	}
@@ -157,8 +160,8 @@ func (f *upFlags) check(cmd *cobra.Command, c *cluster) error {
 	case said("port") && f.port != first:
 		return app.Usage(cmd, "the cluster in %s has port %d; use another --dir for another cluster", c.dir, first)
 	case said("nodes") && f.count < existed:
-		return &app.Failure{
-			Exit: app.ExitUsage, Code: app.CodeUsage, What: fmt.Sprintf("the cluster in %s has %s", c.dir, app.CountText(existed, "node")),
+		return &failure.Error{
+			Code: failure.CodeUsage, What: fmt.Sprintf("the cluster in %s has %s", c.dir, humanize.Count(existed, "node")),
 			Why: "it can only grow here", Try: "klamm node drain " + fmt.Sprint(existed) + ", then klamm node remove " + fmt.Sprint(existed),
 		}
 	default:
@@ -211,7 +214,7 @@ func portTaken(addr string) error {
 func (c *cluster) start(a *app.App, n *member, extra []string) error {
 	if n.state() == statePaused {
 		if err := n.signal(sigResume); err != nil {
-			return app.Failed(err, "could not resume node %d", n.ID)
+			return failure.Wrap(err, "could not resume node %d", n.ID)
 		}
 		return nil
 	}
@@ -222,16 +225,16 @@ func (c *cluster) start(a *app.App, n *member, extra []string) error {
 			settings = c.files.Settings(n.ID, secure.Nodes, "")
 		}
 		if err := app.WriteFile(file, c.properties(*n, settings, extra), 0o600); err != nil {
-			return app.Input(err, "could not write %s", file)
+			return failure.Input(err, "could not write %s", file)
 		}
 	}
 	self, err := os.Executable()
 	if err != nil {
-		return app.Input(err, "could not find the program klamm")
+		return failure.Input(err, "could not find the program klamm")
 	}
 	log, err := os.OpenFile(c.file(*n, ".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
-		return app.Input(err, "could not open the log of node %d", n.ID)
+		return failure.Input(err, "could not open the log of node %d", n.ID)
 	}
 	defer log.Close()
 	cmd := exec.Command(self, "server", "--config", file, "--cut", c.file(*n, cutFile))
@@ -239,7 +242,7 @@ func (c *cluster) start(a *app.App, n *member, extra []string) error {
 	// The file alone decides; variables such as KAFKA_LISTENERS would be the same for all nodes.
 	cmd.Env = slices.DeleteFunc(slices.Clone(a.Environ), func(kv string) bool { return strings.HasPrefix(kv, "KAFKA_") })
 	if err := cmd.Start(); err != nil {
-		return app.Input(err, "could not start node %d", n.ID)
+		return failure.Input(err, "could not start node %d", n.ID)
 	}
 	n.PID = cmd.Process.Pid
 	n.Began, _ = look(n.PID)
@@ -252,17 +255,19 @@ func (c *cluster) wait(ctx context.Context, a *app.App) (id string, err error) {
 	var login []kgo.Opt
 	if c.Secure {
 		properties, err := app.ReadProperties(secure.ClientFile(c.secrets()))
+		var config *client.Config
 		if err == nil {
-			login, err = app.ClientOptions(properties)
+			config, err = client.NewConfig(properties, app.Secret)
 		}
 		if err != nil {
-			return "", app.Input(err, "could not log in")
+			return "", failure.Input(err, "could not log in")
 		}
+		login = config.Options()
 	}
 	clients := make([]*kgo.Client, len(c.Nodes))
 	for i, n := range c.Nodes {
 		if clients[i], err = kgo.NewClient(append(login[:len(login):len(login)], kgo.SeedBrokers(n.Addr), kgo.ClientID("klamm-cli"), kgo.DisableClientMetrics(), kgo.DialTimeout(time.Second))...); err != nil {
-			return "", app.Input(err, "could not connect to node %d", n.ID)
+			return "", failure.Input(err, "could not connect to node %d", n.ID)
 		}
 		defer clients[i].Close()
 	}
@@ -275,7 +280,7 @@ func (c *cluster) wait(ctx context.Context, a *app.App) (id string, err error) {
 			}
 			var seen int
 			if id, seen = members(ctx, clients[i]); seen < len(c.Nodes) {
-				missing = fmt.Sprintf("node %d sees %d of %s", n.ID, seen, app.CountText(len(c.Nodes), "node"))
+				missing = fmt.Sprintf("node %d sees %d of %s", n.ID, seen, humanize.Count(len(c.Nodes), "node"))
 				if seen == 0 {
 					missing = fmt.Sprintf("node %d does not answer yet", n.ID)
 				}
@@ -289,8 +294,8 @@ func (c *cluster) wait(ctx context.Context, a *app.App) (id string, err error) {
 	if err == nil {
 		return id, nil
 	}
-	f := app.Explain(err)
-	if f.Code == app.CodeTimeout {
+	f := failure.From(err)
+	if f.Code == failure.CodeTimeout {
 		f.Why, f.Try = missing, "klamm local logs, or a longer --timeout"
 	}
 	return "", f
@@ -314,7 +319,7 @@ func members(ctx context.Context, cl *kgo.Client) (id string, count int) {
 
 // ended returns the failure for a node that has ended by itself, with the end of its log.
 func (c *cluster) ended(n member) error {
-	f := &app.Failure{Exit: app.ExitFailed, Code: app.CodeStart, What: fmt.Sprintf("node %d has ended", n.ID), Try: fmt.Sprintf("klamm local logs %d, and klamm local up once the reason is gone", n.ID)}
+	f := &failure.Error{Code: failure.CodeStart, What: fmt.Sprintf("node %d has ended", n.ID), Try: fmt.Sprintf("klamm local logs %d, and klamm local up once the reason is gone", n.ID)}
 	file, err := os.Open(c.file(n, ".log"))
 	if err != nil {
 		return f
@@ -354,7 +359,7 @@ func (c *cluster) welcome(a *app.App, id string, took time.Duration, existed int
 		}
 		return
 	}
-	a.Say("\n  %s  new cluster %q of %s, ready in %d ms\n", bold("klamm "+app.Version), id, app.CountText(len(c.Nodes), "node"), took.Milliseconds())
+	a.Say("\n  %s  new cluster %q of %s, ready in %d ms\n", bold("klamm "+app.Version), id, humanize.Count(len(c.Nodes), "node"), took.Milliseconds())
 	for _, n := range c.Nodes {
 		a.Say("  Node %-6d %s  process %d, metrics at %s://%s/metrics", n.ID, bold(n.Addr), n.PID, map[bool]string{true: "https", false: "http"}[c.Secure], n.Admin)
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // The states of a partition.
@@ -61,12 +63,12 @@ func list(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.Admin(c, func(ctx context.Context, adm *kadm.Client) error {
-			topics, err := adm.ListTopicsWithInternal(ctx)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			topics, err := cl.Admin.ListTopicsWithInternal(ctx)
 			if err != nil {
-				return app.Failed(err, "could not list the partitions")
+				return failure.Wrap(err, "could not list the partitions")
 			}
-			found, fails := Find(ctx, a, adm, topics, want)
+			found, fails := Find(ctx, a, cl, topics, want)
 			var rows []row
 			for _, p := range found {
 				if r := newRow(p); (!*problems || r.State != stateOK) && (*on < 0 || slices.Contains(p.Replicas, *on)) {
@@ -108,12 +110,12 @@ func elect(a *app.App) *cobra.Command {
 		if *unclean && len(want) == 0 {
 			return app.Usage(c, "--unclean needs the names of the partitions")
 		}
-		return a.Admin(c, func(ctx context.Context, adm *kadm.Client) error {
-			topics, err := adm.ListTopicsWithInternal(ctx)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			topics, err := cl.Admin.ListTopicsWithInternal(ctx)
 			if err != nil {
-				return app.Failed(err, "could not list the partitions")
+				return failure.Wrap(err, "could not list the partitions")
 			}
-			found, fails := Find(ctx, a, adm, topics, want)
+			found, fails := Find(ctx, a, cl, topics, want)
 			state, how := stateElsewhere, kadm.ElectPreferredReplica
 			if *unclean {
 				state, how = stateOffline, kadm.ElectLiveReplica
@@ -137,13 +139,13 @@ func elect(a *app.App) *cobra.Command {
 			if *unclean && !*harm.DryRun {
 				for _, p := range found {
 					if err := harm.Ask(a, name(p.Topic, p.Partition), "accept the loss of records"); err != nil {
-						f := app.Explain(err)
+						f := failure.From(err)
 						f.What, f.Why = "no leader was elected", "an unclean election of "+name(p.Topic, p.Partition)+" can lose acknowledged records, so it needs confirmation"
 						return f
 					}
 				}
 			}
-			rows, more, err := elected(ctx, adm, how, found, *harm.DryRun)
+			rows, more, err := elected(ctx, cl, how, found, *harm.DryRun)
 			if err != nil {
 				return err
 			}
@@ -166,7 +168,7 @@ type change struct {
 }
 
 // elected elects leaders, unless dry is set, and returns what has changed or would.
-func elected(ctx context.Context, adm *kadm.Client, how kadm.ElectLeadersHow, parts []kadm.PartitionDetail, dry bool) (rows []change, fails []*app.Failure, err error) {
+func elected(ctx context.Context, cl *client.Client, how kadm.ElectLeadersHow, parts []kadm.PartitionDetail, dry bool) (rows []change, fails []*failure.Error, err error) {
 	for _, p := range parts {
 		r := change{p.Topic, p.Partition, p.Leader, p.Replicas[0]}
 		if how == kadm.ElectLiveReplica {
@@ -177,14 +179,14 @@ func elected(ctx context.Context, adm *kadm.Client, how kadm.ElectLeadersHow, pa
 	if dry {
 		return rows, nil, nil
 	}
-	res, err := adm.ElectLeaders(ctx, how, SetOf(parts))
+	res, err := cl.Admin.ElectLeaders(ctx, how, SetOf(parts))
 	if err != nil {
-		return nil, nil, app.Failed(err, "could not change the leaders")
+		return nil, nil, failure.Wrap(err, "could not change the leaders")
 	}
 	rows = slices.DeleteFunc(rows, func(r change) bool {
 		p := res[r.Topic][r.Partition]
 		if p.Err != nil && !errors.Is(p.Err, kerr.ElectionNotNeeded) {
-			fails = append(fails, app.Refusal(p.Err, p.ErrMessage, "could not elect a leader for %s", name(r.Topic, r.Partition)))
+			fails = append(fails, failure.Refusal(p.Err, p.ErrMessage, "could not elect a leader for %s", name(r.Topic, r.Partition)))
 			return true
 		}
 		return p.Err != nil && how == kadm.ElectLiveReplica && r.Old >= 0

@@ -15,6 +15,9 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/placement"
 	"github.com/klamm/klamm/internal/cli/reassign"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // move returns klamm partition move.
@@ -61,7 +64,7 @@ func move(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			found, fails := Find(ctx, a, m.Adm, s.Topics, want)
+			found, fails := Find(ctx, a, m.CL, s.Topics, want)
 			picked := SetOf(found)
 			in := func(p placement.Partition) bool { return picked.Lookup(p.Topic, p.ID) }
 			plan := s.Plan()
@@ -81,7 +84,7 @@ func move(a *app.App) *cobra.Command {
 				stuck = plan.Replicate(*factor, func(p placement.Partition) bool { return in(p) && len(p.Replicas) == 1 })
 			default:
 				if _, ok := s.Broker(*off); !ok {
-					return app.NotFound("broker", strconv.Itoa(int(*off)), "klamm node list")
+					return failure.NotFound("broker", strconv.Itoa(int(*off)), "klamm node list")
 				}
 				stuck = plan.EmptyOf(*off, in)
 			}
@@ -89,8 +92,8 @@ func move(a *app.App) *cobra.Command {
 				plan.LeadMoved()
 			}
 			if len(stuck) > 0 {
-				return &app.Failure{
-					Exit: app.ExitFailed, Code: app.CodeRefused, What: "there are too few brokers", Why: fmt.Sprintf("%s has no other broker to go to; %s can take replicas", stuck[0], app.CountText(open(s), "broker")),
+				return &failure.Error{
+					Code: failure.CodeRefused, Class: failure.CodeInput, What: "there are too few brokers", Why: fmt.Sprintf("%s has no other broker to go to; %s can take replicas", stuck[0], humanize.Count(open(s), "broker")),
 					Try: "fewer replicas with -r, or klamm node list",
 				}
 			}
@@ -117,7 +120,7 @@ func checkBrokers(c *cobra.Command, s *reassign.State, ids []int32) error {
 			return app.Usage(c, "--to names broker %d twice", id)
 		}
 		if _, ok := s.Broker(id); !ok {
-			return app.NotFound("broker", strconv.Itoa(int(id)), "klamm node list")
+			return failure.NotFound("broker", strconv.Itoa(int(id)), "klamm node list")
 		}
 	}
 	return nil
@@ -134,7 +137,7 @@ func (r moving) left() string {
 	if r.Obstacle != "" {
 		return "waits: " + r.Obstacle
 	}
-	return reassign.LeftText(r.Total-r.Copied, app.Deref(r.Rate))
+	return reassign.LeftText(r.Total-r.Copied, client.Deref(r.Rate))
 }
 
 // moves returns klamm partition moves.
@@ -147,7 +150,7 @@ func moves(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 	c.ValidArgsFunction = a.CompleteTopics()
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return movers(a, c, args, func(ctx context.Context, m *reassign.Mover, set kadm.TopicsSet, fails []*app.Failure) error {
+		return movers(a, c, args, func(ctx context.Context, m *reassign.Mover, set kadm.TopicsSet, fails []*failure.Error) error {
 			first, err := m.Moving(ctx, set)
 			if err != nil {
 				return err
@@ -156,7 +159,7 @@ func moves(a *app.App) *cobra.Command {
 			for i := range first {
 				rows[i].Moving = first[i]
 			}
-			if began := a.Time(); len(rows) > 0 && app.Sleep(ctx, time.Second) {
+			if began := a.Time(); len(rows) > 0 && client.Sleep(ctx, time.Second) {
 				second, err := m.Moving(ctx, set)
 				if err != nil {
 					return err
@@ -167,12 +170,12 @@ func moves(a *app.App) *cobra.Command {
 				Items: rows, ID: func(r moving) string { return name(r.Topic, r.Partition) },
 				Columns: []app.Column[moving]{
 					{Name: "topic"}, {Name: "partition"}, {Name: "to"}, {Name: "adding", JSON: "adding_replicas"}, {Name: "removing", JSON: "removing_replicas"},
-					{Name: "copied", JSON: "bytes_copied", Text: func(r moving) string { return app.BytesText(r.Copied) + " of " + app.BytesText(r.Total) }},
+					{Name: "copied", JSON: "bytes_copied", Text: func(r moving) string { return humanize.Bytes(r.Copied) + " of " + humanize.Bytes(r.Total) }},
 					{Name: "rate", JSON: "bytes_per_second", Text: func(r moving) string {
 						if r.Rate == nil {
 							return "-"
 						}
-						return app.BytesText(int64(*r.Rate)) + "/s"
+						return humanize.Bytes(int64(*r.Rate)) + "/s"
 					}},
 					{Name: "left", Text: moving.left},
 				},
@@ -200,7 +203,7 @@ func rates(before, after []reassign.Moving, took time.Duration) []moving {
 }
 
 // movers calls f with the partitions that args select, nil for all.
-func movers(a *app.App, c *cobra.Command, args []string, f func(context.Context, *reassign.Mover, kadm.TopicsSet, []*app.Failure) error) error {
+func movers(a *app.App, c *cobra.Command, args []string, f func(context.Context, *reassign.Mover, kadm.TopicsSet, []*failure.Error) error) error {
 	want, err := Parse(c, args)
 	if err != nil {
 		return err
@@ -209,11 +212,11 @@ func movers(a *app.App, c *cobra.Command, args []string, f func(context.Context,
 		if len(want) == 0 {
 			return f(ctx, m, nil, nil)
 		}
-		topics, err := m.Adm.ListTopicsWithInternal(ctx)
+		topics, err := m.CL.Admin.ListTopicsWithInternal(ctx)
 		if err != nil {
-			return app.Failed(err, "could not list the partitions")
+			return failure.Wrap(err, "could not list the partitions")
 		}
-		found, fails := Find(ctx, a, m.Adm, topics, want)
+		found, fails := Find(ctx, a, m.CL, topics, want)
 		if len(found) == 0 {
 			return app.Partly(a, 0, fails)
 		}
@@ -231,7 +234,7 @@ func cancel(a *app.App) *cobra.Command {
 	dry := app.DryRunFlag(c)
 	c.ValidArgsFunction = a.CompleteTopics()
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return movers(a, c, args, func(ctx context.Context, m *reassign.Mover, set kadm.TopicsSet, fails []*app.Failure) error {
+		return movers(a, c, args, func(ctx context.Context, m *reassign.Mover, set kadm.TopicsSet, fails []*failure.Error) error {
 			now, err := m.Moving(ctx, set)
 			if err != nil {
 				return err
@@ -241,14 +244,14 @@ func cancel(a *app.App) *cobra.Command {
 				for _, mv := range now {
 					req.CancelAssign(mv.Topic, mv.Partition)
 				}
-				res, err := m.Adm.AlterPartitionAssignments(ctx, req)
+				res, err := m.CL.Admin.AlterPartitionAssignments(ctx, req)
 				if err != nil {
-					return app.Failed(err, "could not cancel the moves")
+					return failure.Wrap(err, "could not cancel the moves")
 				}
 				now = slices.DeleteFunc(now, func(mv reassign.Moving) bool {
 					r := res[mv.Topic][mv.Partition]
 					if r.Err != nil && r.Err != kerr.NoReassignmentInProgress {
-						fails = append(fails, app.Refusal(r.Err, r.ErrMessage, "could not cancel the move of %s", name(mv.Topic, mv.Partition)))
+						fails = append(fails, failure.Refusal(r.Err, r.ErrMessage, "could not cancel the move of %s", name(mv.Topic, mv.Partition)))
 					}
 					return r.Err != nil
 				})
@@ -258,7 +261,7 @@ func cancel(a *app.App) *cobra.Command {
 				verb = "would cancel"
 			}
 			if len(now) > 0 {
-				a.Say("%s the moves of %s", verb, app.CountText(len(now), "partition"))
+				a.Say("%s the moves of %s", verb, humanize.Count(len(now), "partition"))
 			}
 			return app.PrintFound(a, form, app.List[reassign.Moving]{
 				Items: now, ID: func(r reassign.Moving) string { return name(r.Topic, r.Partition) },
@@ -297,7 +300,7 @@ func verify(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			found, fails := Find(ctx, a, m.Adm, s.Topics, want)
+			found, fails := Find(ctx, a, m.CL, s.Topics, want)
 			now, err := m.Moving(ctx, nil)
 			if err != nil {
 				return err
@@ -330,11 +333,11 @@ func verify(a *app.App) *cobra.Command {
 			if err := app.PrintFound(a, form, app.List[result]{
 				Items: open, ID: func(r result) string { return name(r.Topic, r.Partition) },
 				Columns: []app.Column[result]{{Name: "topic"}, {Name: "partition"}, {Name: "replicas"}, {Name: "state"}},
-			}, fails, fmt.Sprintf("all replicas of %s are in place and in sync", app.CountText(len(found), "partition"))); err != nil || len(open) == 0 {
+			}, fails, fmt.Sprintf("all replicas of %s are in place and in sync", humanize.Count(len(found), "partition"))); err != nil || len(open) == 0 {
 				return err
 			}
-			return &app.Failure{
-				Exit: app.ExitUnhealthy, Code: app.CodeUnhealthy, What: fmt.Sprintf("%d of %s not done", len(open), app.CountText(len(found), "partition")),
+			return &failure.Error{
+				Code: failure.CodeUnhealthy, What: fmt.Sprintf("%d of %s not done", len(open), humanize.Count(len(found), "partition")),
 				Why: fmt.Sprintf("%s is %s", name(open[0].Topic, open[0].Partition), strings.ReplaceAll(open[0].State, "_", " ")), Try: "klamm partition moves, or klamm cluster health",
 			}
 		})

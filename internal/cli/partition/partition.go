@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // Noun returns klamm partition.
@@ -72,7 +74,7 @@ func (s Selection) has(id int32) bool {
 
 // Find returns the selected partitions in order, and a failure for each selection that has none. Without selections it
 // returns all. Patterns do not match internal topics.
-func Find(ctx context.Context, a *app.App, adm *kadm.Client, topics kadm.TopicDetails, want []Selection) (found []kadm.PartitionDetail, fails []*app.Failure) {
+func Find(ctx context.Context, a *app.App, cl *client.Client, topics kadm.TopicDetails, want []Selection) (found []kadm.PartitionDetail, fails []*failure.Error) {
 	if len(want) == 0 {
 		for _, t := range topics.Sorted() {
 			found = append(found, t.Partitions.Sorted()...)
@@ -92,14 +94,14 @@ func Find(ctx context.Context, a *app.App, adm *kadm.Client, topics kadm.TopicDe
 			case !ok || errors.Is(t.Err, kerr.UnknownTopicOrPartition):
 				continue
 			case t.Err != nil:
-				fails = append(fails, app.Failed(t.Err, "could not look up topic %s", t.Topic))
+				fails = append(fails, failure.Wrap(t.Err, "could not look up topic %s", t.Topic))
 				hit = true
 				continue
 			}
 			hit = true
 			for _, r := range s.ranges {
 				if r[1] >= int32(len(t.Partitions)) && !s.pattern {
-					fails = append(fails, app.MissingPartition(t.Topic, r[1], len(t.Partitions)))
+					fails = append(fails, failure.MissingPartition(t.Topic, r[1], len(t.Partitions)))
 				}
 			}
 			for _, p := range t.Partitions.Sorted() {
@@ -112,9 +114,9 @@ func Find(ctx context.Context, a *app.App, adm *kadm.Client, topics kadm.TopicDe
 		switch {
 		case hit:
 		case s.pattern:
-			fails = append(fails, &app.Failure{Exit: app.ExitNotFound, Code: app.CodeNotFound, What: fmt.Sprintf("no topic matches %s", s.text), Try: "klamm topic list"})
+			fails = append(fails, &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("no topic matches %s", s.text), Try: "klamm topic list"})
 		default:
-			fails = append(fails, a.MissingTopic(ctx, adm, s.topic))
+			fails = append(fails, client.MissingTopic(ctx, cl, s.topic))
 		}
 	}
 	return found, fails

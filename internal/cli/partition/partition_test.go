@@ -41,7 +41,7 @@ func TestPartitionsAreNamedInSeveralWays(t *testing.T) {
 		}
 	}
 	for _, bad := range []string{"orders:", "orders:x", "orders:3-1", "orders:-1", "", "a[:1"} {
-		if _, err := Parse(&cobra.Command{}, []string{bad}); err == nil || app.Explain(err).Exit != app.ExitUsage {
+		if _, err := Parse(&cobra.Command{}, []string{bad}); err == nil || app.ExitCode(err) != app.ExitUsage {
 			t.Errorf("%q: %v", bad, err)
 		}
 	}

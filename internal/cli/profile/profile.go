@@ -17,6 +17,9 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // Noun returns klamm profile.
@@ -64,11 +67,11 @@ func table(rows []row) app.List[row] {
 		Items: rows,
 		Columns: []app.Column[row]{
 			{Name: "name"},
-			{Name: "current", Text: func(r row) string { return app.YesText(r.Current) }},
+			{Name: "current", Text: func(r row) string { return humanize.Yes(r.Current) }},
 			{Name: "brokers", Text: func(r row) string { return strings.Join(r.Brokers, ",") }},
-			{Name: "protect", Text: func(r row) string { return app.YesText(r.Protect) }},
+			{Name: "protect", Text: func(r row) string { return humanize.Yes(r.Protect) }},
 			{Name: "colour", Wide: true},
-			{Name: "properties", Wide: true, Text: func(r row) string { return app.OrDash(strings.Join(pairs(r.Properties), " ")) }},
+			{Name: "properties", Wide: true, Text: func(r row) string { return humanize.OrDash(strings.Join(pairs(r.Properties), " ")) }},
 		},
 	}
 }
@@ -112,7 +115,7 @@ func complete(a *app.App) app.Completion {
 
 // missing returns the failure for an unknown profile.
 func missing(name string, all *app.Profiles) error {
-	return app.Missing("profile", name, "klamm profile list", all.Names())
+	return failure.Missing("profile", name, "klamm profile list", all.Names())
 }
 
 // use returns klamm profile use.
@@ -171,13 +174,13 @@ func create(a *app.App) *cobra.Command {
 			return app.Usage(c, "invalid profile name %q: spaces and slashes are not allowed", name)
 		}
 		if _, ok := all.All[name]; ok && !*force {
-			return &app.Failure{Exit: app.ExitFailed, Code: app.CodeExists, What: "profile " + name + " exists already", Try: "--force, which replaces it"}
+			return &failure.Error{Code: failure.CodeExists, What: "profile " + name + " exists already", Try: "--force, which replaces it"}
 		}
 		brokers, properties, err := a.Said()
 		if err != nil {
 			return err
 		}
-		p := app.Profile{Brokers: app.SplitBrokers(brokers), Properties: properties, Protect: *protect, Colour: *colour}
+		p := app.Profile{Brokers: client.SplitBrokers(brokers), Properties: properties, Protect: *protect, Colour: *colour}
 		if err := p.Check(); err != nil {
 			return app.Usage(c, "could not create profile %s: %s", name, err)
 		}
@@ -220,7 +223,7 @@ func show(a *app.App) *cobra.Command {
 		}
 		if _, ok := all.All[name]; !ok {
 			if name == "" {
-				return &app.Failure{Exit: app.ExitNotFound, Code: app.CodeNotFound, What: "there is no current profile", Try: "klamm profile use NAME"}
+				return &failure.Error{Code: failure.CodeNotFound, What: "there is no current profile", Try: "klamm profile use NAME"}
 			}
 			return missing(name, all)
 		}
@@ -228,9 +231,9 @@ func show(a *app.App) *cobra.Command {
 			t := app.NewTable(w)
 			t.Row("profile", r.Name)
 			t.Row("brokers", strings.Join(r.Brokers, ","))
-			t.Row("current", app.YesText(r.Current))
-			t.Row("protect", app.YesText(r.Protect))
-			t.Row("colour", app.OrDash(r.Colour))
+			t.Row("current", humanize.Yes(r.Current))
+			t.Row("protect", humanize.Yes(r.Protect))
+			t.Row("colour", humanize.OrDash(r.Colour))
 			for _, kv := range pairs(r.Properties) {
 				t.Row("-X", kv)
 			}
@@ -266,7 +269,7 @@ func edit(a *app.App) *cobra.Command {
 		run.Stdin, run.Stdout, run.Stderr = a.In, a.Err, a.Err
 		if err := run.Run(); err != nil {
 			_ = os.RemoveAll(dir)
-			return app.Input(err, "the editor %s failed; nothing was changed", editor)
+			return failure.Input(err, "the editor %s failed; nothing was changed", editor)
 		}
 		edited, err := os.ReadFile(draft)
 		if err != nil {
@@ -278,7 +281,7 @@ func edit(a *app.App) *cobra.Command {
 			return nil
 		}
 		if err := app.ParseProfiles(edited, &app.Profiles{}); err != nil {
-			f := app.Input(err, "the edited profiles are invalid; nothing was changed")
+			f := failure.Input(err, "the edited profiles are invalid; nothing was changed")
 			f.Try = "your edits are in " + draft
 			return f
 		}
@@ -288,10 +291,10 @@ func edit(a *app.App) *cobra.Command {
 			return nil
 		}
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-			return app.Input(err, "could not save the profiles")
+			return failure.Input(err, "could not save the profiles")
 		}
 		if err := app.WriteFile(path, edited, 0o600); err != nil {
-			return app.Input(err, "could not save the profiles")
+			return failure.Input(err, "could not save the profiles")
 		}
 		a.Say("changed %s", path)
 		return nil
@@ -303,14 +306,14 @@ func edit(a *app.App) *cobra.Command {
 func editable(a *app.App) (path string, text []byte, err error) {
 	path = a.ProfilesPath()
 	if path == "" {
-		return "", nil, &app.Failure{Exit: app.ExitFailed, Code: app.CodeInput, What: "could not find the profiles", Why: "neither XDG_CONFIG_HOME nor HOME is set", Try: "set HOME"}
+		return "", nil, &failure.Error{Code: failure.CodeInput, What: "could not find the profiles", Why: "neither XDG_CONFIG_HOME nor HOME is set", Try: "set HOME"}
 	}
 	text, err = os.ReadFile(path)
 	if err == nil {
 		return path, text, nil
 	}
 	if !os.IsNotExist(err) {
-		return "", nil, app.Input(err, "could not read the profiles")
+		return "", nil, failure.Input(err, "could not read the profiles")
 	}
 	var b bytes.Buffer
 	fmt.Fprintln(&b, "# Named clusters. properties are client properties with the names of librdkafka or Java.\n# Instead of a secret, write where it is: file:PATH, env:NAME or cmd:COMMAND.")

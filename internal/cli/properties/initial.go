@@ -2,7 +2,7 @@ package properties
 
 import (
 	"bytes"
-	_ "embed" // the files of klamm init
+	_ "embed"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/secure"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/protocol/config"
 )
 
@@ -188,7 +189,7 @@ again, it renews the certificates of the nodes, and clients notice nothing.`,
 				continue
 			}
 			if _, err := os.Stat(filepath.Join(*dir, s.name)); err == nil && !*force {
-				return &app.Failure{Exit: app.ExitFailed, Code: app.CodeExists, What: fmt.Sprintf("%s exists already; nothing was written", filepath.Join(*dir, s.name)), Try: "--force, which overwrites it, or another --dir"}
+				return &failure.Error{Code: failure.CodeExists, What: fmt.Sprintf("%s exists already; nothing was written", filepath.Join(*dir, s.name)), Try: "--force, which overwrites it, or another --dir"}
 			}
 			files = append(files, s)
 		}
@@ -199,11 +200,11 @@ again, it renews the certificates of the nodes, and clients notice nothing.`,
 			return nil
 		}
 		if err := os.MkdirAll(*dir, 0o755); err != nil {
-			return app.Input(err, "could not create %s", *dir)
+			return failure.Input(err, "could not create %s", *dir)
 		}
 		for _, s := range files {
 			if err := app.WriteFile(filepath.Join(*dir, s.name), s.text(), 0o644); err != nil {
-				return app.Input(err, "could not write %s", s.name)
+				return failure.Input(err, "could not write %s", s.name)
 			}
 			a.Say("wrote %s", filepath.Join(*dir, s.name))
 		}

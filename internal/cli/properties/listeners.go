@@ -9,7 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/protocol/config"
 )
@@ -70,7 +71,7 @@ func find(list []listener, name string) int {
 }
 
 // nearby reports whether a host is this machine.
-func nearby(l listener) bool { return app.Loopback(strings.ToLower(strings.Trim(l.host, "[]"))) }
+func nearby(l listener) bool { return client.Loopback(strings.ToLower(strings.Trim(l.host, "[]"))) }
 
 // arrange gives the node the listeners that it needs to do what it did in Kafka.
 func (m *migration) arrange() error {
@@ -163,7 +164,7 @@ func (m *migration) join(list *[]listener) error {
 		return nil
 	}
 	if !m.alone() {
-		return &app.Failure{Exit: app.ExitUsage, Code: app.CodeUsage, What: m.file + " names its controllers already", Try: "the command without --controllers"}
+		return &failure.Error{Code: failure.CodeUsage, What: m.file + " names its controllers already", Try: "the command without --controllers"}
 	}
 	const why = "--controllers names it"
 	var hosts []string
@@ -187,7 +188,7 @@ func (m *migration) join(list *[]listener) error {
 		host, text, err := net.SplitHostPort(address)
 		port, err2 := strconv.Atoi(text)
 		if err != nil || err2 != nil || host == "" {
-			return &app.Failure{Exit: app.ExitUsage, Code: app.CodeUsage, What: fmt.Sprintf("--controllers: %q is not an address", address), Try: "HOST:PORT,HOST:PORT,HOST:PORT"}
+			return &failure.Error{Code: failure.CodeUsage, What: fmt.Sprintf("--controllers: %q is not an address", address), Try: "HOST:PORT,HOST:PORT,HOST:PORT"}
 		}
 		if slices.ContainsFunc(hosts, func(h string) bool { return strings.EqualFold(strings.Trim(h, "[]"), host) }) {
 			roles = "broker,controller"

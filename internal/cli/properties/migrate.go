@@ -11,6 +11,8 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/run"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/security/acl"
@@ -79,14 +81,14 @@ separate JAAS file.`,
 				m.sections, err = jaasSections(string(text))
 			}
 			if err != nil {
-				return app.Input(err, "could not read the logins in %s", *jaas)
+				return failure.Input(err, "could not read the logins in %s", *jaas)
 			}
 		}
 		if err := m.run(data); err != nil {
-			if f := new(app.Failure); errors.As(err, &f) {
+			if f := new(failure.Error); errors.As(err, &f) {
 				return f
 			}
-			return app.Input(err, "%s is not a server.properties", args[0])
+			return failure.Input(err, "%s is not a server.properties", args[0])
 		}
 		list := app.List[change]{
 			Items: m.changes,
@@ -116,7 +118,7 @@ separate JAAS file.`,
 					if c.Line > 0 {
 						place += fmt.Sprintf(":%d", c.Line)
 					}
-					t.Row(place, c.Key, c.Result, app.OrDash(c.Text))
+					t.Row(place, c.Key, c.Result, humanize.OrDash(c.Text))
 				}
 				_ = t.Flush()
 			}
@@ -444,7 +446,7 @@ func (m *migration) verdict() error {
 		})
 	}
 	if len(why) > 0 {
-		f := &app.Failure{Exit: app.ExitFailed, Code: app.CodeConfig, What: "the new file is not valid yet", Why: strings.Join(why, "\n"), Try: "correct the file, then run klamm config check"}
+		f := &failure.Error{Code: failure.CodeConfig, What: "the new file is not valid yet", Why: strings.Join(why, "\n"), Try: "correct the file, then run klamm config check"}
 		if strings.Contains(f.Why, "sasl.jaas.config") && m.sections == nil {
 			f.Try = "--jaas FILE, if the old broker has its logins in a file of their own (java.security.auth.login.config)"
 		}
@@ -457,7 +459,7 @@ func (m *migration) verdict() error {
 		}
 	}
 	if refused > 0 {
-		return &app.Failure{Exit: app.ExitPartly, Code: app.CodePartly, What: fmt.Sprintf("%s refused; the new file has them as comments", app.CountText(refused, "key")), Why: "the lines marked refused say why", Try: "klamm config explain KEY"}
+		return &failure.Error{Code: failure.CodePartly, What: fmt.Sprintf("%s refused; the new file has them as comments", humanize.Count(refused, "key")), Why: "the lines marked refused say why", Try: "klamm config explain KEY"}
 	}
 	return nil
 }

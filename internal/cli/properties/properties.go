@@ -12,6 +12,8 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/run"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/protocol/config"
 )
@@ -68,7 +70,7 @@ func check(a *app.App) *cobra.Command {
 			rows = append(rows, finding{"no effect", k, why})
 		}
 		if form.Human() {
-			a.Say("%s is valid: %s set, %d without effect, %s", args[0], app.CountText(len(cfg.Origins), "key"), len(cfg.NoEffect), app.CountText(len(cfg.Warnings), "warning"))
+			a.Say("%s is valid: %s set, %d without effect, %s", args[0], humanize.Count(len(cfg.Origins), "key"), len(cfg.NoEffect), humanize.Count(len(cfg.Warnings), "warning"))
 			if len(rows) == 0 {
 				return nil
 			}
@@ -179,12 +181,12 @@ func explain(a *app.App) *cobra.Command {
 	c.RunE = func(_ *cobra.Command, args []string) error {
 		set := keys()
 		var rows []explanation
-		var fails []*app.Failure
+		var fails []*failure.Error
 		for _, key := range args {
 			found := explanations(set, key)
 			if len(found) == 0 {
-				f := app.NotFound("key", key, "klamm config init --all, which lists every key")
-				if near := app.Nearest(key, names(set)); near != "" {
+				f := failure.NotFound("key", key, "klamm config init --all, which lists every key")
+				if near := failure.Nearest(key, names(set)); near != "" {
 					f.Try = "did you mean klamm config explain " + near + "?"
 				}
 				fails = append(fails, f)

@@ -14,6 +14,9 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/secure"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
 )
 
@@ -39,7 +42,7 @@ type place struct {
 func (p place) addr() string { return net.JoinHostPort(p.host, strconv.Itoa(p.port)) }
 
 // local reports whether only this machine reaches the node.
-func (p place) local() bool { return app.Loopback(p.host) }
+func (p place) local() bool { return client.Loopback(p.host) }
 
 // places parses the values of --host.
 func places(c *cobra.Command, hosts []string) (all []place, err error) {
@@ -81,10 +84,10 @@ func (i *initSecure) run(c *cobra.Command, hosts []string) error {
 	}
 	if i.dry {
 		if len(nodes) == 0 {
-			i.app.Say("would renew the certificates of %s in %s", app.CountText(len(existing), "node"), i.dir)
+			i.app.Say("would renew the certificates of %s in %s", humanize.Count(len(existing), "node"), i.dir)
 			return nil
 		}
-		i.app.Say("would write certificates, settings for %s, the user %s and files for clients to %s", app.CountText(len(nodes), "node"), secure.Admin, i.dir)
+		i.app.Say("would write certificates, settings for %s, the user %s and files for clients to %s", humanize.Count(len(nodes), "node"), secure.Admin, i.dir)
 		return nil
 	}
 	d, err := secure.Open(i.dir, i.app.Time())
@@ -116,7 +119,7 @@ func (i *initSecure) run(c *cobra.Command, hosts []string) error {
 			continue
 		}
 		if err := app.WriteFile(file, i.properties(d, n, brokers), 0o600); err != nil {
-			return app.Input(err, "could not write %s", file)
+			return failure.Input(err, "could not write %s", file)
 		}
 		i.app.Say("wrote %s", file)
 	}
@@ -138,9 +141,9 @@ func (i *initSecure) renewClients(d *secure.Dir) error {
 	clients := filepath.Join(i.dir, "clients")
 	was, err := app.ReadProperties(secure.ClientFile(d.Path))
 	if err != nil {
-		return app.Input(err, "could not read the addresses of the brokers in %s", clients)
+		return failure.Input(err, "could not read the addresses of the brokers in %s", clients)
 	}
-	kept, err := d.WriteClients(app.SplitBrokers(was["bootstrap.servers"]), i.force)
+	kept, err := d.WriteClients(client.SplitBrokers(was["bootstrap.servers"]), i.force)
 	if err != nil {
 		return err
 	}

@@ -20,6 +20,9 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/dump"
 	"github.com/klamm/klamm/internal/cli/run"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/security/scram"
@@ -41,11 +44,11 @@ file with what kafka-configs.sh --zookeeper zk1:2181 --describe --entity-type us
 			all, err := readUsers(c.Context(), args[0])
 			switch {
 			case errors.Is(err, fs.ErrNotExist):
-				return app.NotFound("file", args[0], "")
+				return failure.NotFound("file", args[0], "")
 			case err != nil:
-				return app.Input(err, "could not read the users in %s", args[0])
+				return failure.Input(err, "could not read the users in %s", args[0])
 			case len(all) == 0:
-				return &app.Failure{Exit: app.ExitNotFound, Code: app.CodeNotFound, What: "no users with SCRAM passwords in " + args[0], Why: "users of PLAIN are in server.properties, which klamm config migrate converts"}
+				return &failure.Error{Code: failure.CodeNotFound, What: "no users with SCRAM passwords in " + args[0], Why: "users of PLAIN are in server.properties, which klamm config migrate converts"}
 			}
 			var lines []string
 			names := map[string]bool{}
@@ -54,7 +57,7 @@ file with what kafka-configs.sh --zookeeper zk1:2181 --describe --entity-type us
 				lines = append(lines, strings.ReplaceAll(u.Name, `\`, `\\`)+"="+u.Mechanism.Text(*u.Credential))
 			}
 			fmt.Fprintf(a.Out, "klamm.first.users=%s\n", strings.Join(lines, ";\\\n  "))
-			a.Say("%s; keep the file secret, and use it before the new cluster starts for the first time", app.CountText(len(names), "user"))
+			a.Say("%s; keep the file secret, and use it before the new cluster starts for the first time", humanize.Count(len(names), "user"))
 			return nil
 		},
 	}
@@ -66,7 +69,7 @@ func readUsers(ctx context.Context, path string) ([]node.StoredUser, error) {
 	if st, e := os.Stat(path); e == nil && st.IsDir() {
 		for range 20 { // a running node may just have written half of a batch, or removed a file
 			changes, err = loggedUsers(path)
-			if !errors.Is(err, dump.ErrDamaged) && !errors.Is(err, fs.ErrNotExist) || !app.Sleep(ctx, 50*time.Millisecond) {
+			if !errors.Is(err, dump.ErrDamaged) && !errors.Is(err, fs.ErrNotExist) || !client.Sleep(ctx, 50*time.Millisecond) {
 				break
 			}
 		}

@@ -10,10 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // Noun returns klamm quota.
@@ -127,7 +129,7 @@ func named(c *cobra.Command, entity func() (kadm.ClientQuotaEntity, error)) (kad
 }
 
 // find returns the quotas of an entity. Without strict, more specific ones belong to them.
-func find(ctx context.Context, adm *kadm.Client, e kadm.ClientQuotaEntity, strict bool) (kadm.DescribedClientQuotas, error) {
+func find(ctx context.Context, cl *client.Client, e kadm.ClientQuotaEntity, strict bool) (kadm.DescribedClientQuotas, error) {
 	var want []kadm.DescribeClientQuotaComponent
 	for _, c := range e {
 		w := kadm.DescribeClientQuotaComponent{Type: c.Type, MatchName: c.Name, MatchType: kmsg.QuotasMatchTypeExact}
@@ -136,9 +138,9 @@ func find(ctx context.Context, adm *kadm.Client, e kadm.ClientQuotaEntity, stric
 		}
 		want = append(want, w)
 	}
-	found, err := adm.DescribeClientQuotas(ctx, strict, want)
+	found, err := cl.Admin.DescribeClientQuotas(ctx, strict, want)
 	if err != nil {
-		return nil, app.Failed(err, "could not list the quotas")
+		return nil, failure.Wrap(err, "could not list the quotas")
 	}
 	return found, nil
 }
@@ -158,8 +160,8 @@ func list(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.AdminClient(c, func(ctx context.Context, _ *kgo.Client, adm *kadm.Client) error {
-			found, err := find(ctx, adm, e, false)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			found, err := find(ctx, cl, e, false)
 			if err != nil {
 				return err
 			}
@@ -195,7 +197,7 @@ func bytesText(n *float64) string {
 	if n == nil {
 		return "-"
 	}
-	return app.BytesText(int64(*n)) + "/s"
+	return humanize.Bytes(int64(*n)) + "/s"
 }
 
 // numberText formats a number with its unit, or a dash if there is no limit.
@@ -244,8 +246,8 @@ func set(a *app.App) *cobra.Command {
 		if len(change.Ops) == 0 {
 			return app.Usage(c, "say what to limit, such as --produce 10MB")
 		}
-		return a.AdminClient(c, func(ctx context.Context, _ *kgo.Client, adm *kadm.Client) error {
-			return alter(ctx, a, adm, change, *dryRun, "set", "set", strings.Join(said, " ")+" for "+EntityText(e))
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			return alter(ctx, a, cl, change, *dryRun, "set", "set", strings.Join(said, " ")+" for "+EntityText(e))
 		})
 	}
 	return c
@@ -254,7 +256,7 @@ func set(a *app.App) *cobra.Command {
 // parse reads the value of a limit.
 func parse(flag, value string) (float64, error) {
 	if flag == "produce" || flag == "consume" {
-		n, err := app.ParseSize(strings.TrimSuffix(value, "/s"))
+		n, err := humanize.ParseSize(strings.TrimSuffix(value, "/s"))
 		return float64(n), err
 	}
 	n, err := strconv.ParseFloat(strings.TrimSuffix(value, "%"), 64)
@@ -282,8 +284,8 @@ func clearing(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.AdminClient(c, func(ctx context.Context, _ *kgo.Client, adm *kadm.Client) error {
-			found, err := find(ctx, adm, e, true)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			found, err := find(ctx, cl, e, true)
 			if err != nil {
 				return err
 			}
@@ -304,31 +306,31 @@ func clearing(a *app.App) *cobra.Command {
 				}
 			}
 			if len(change.Ops) == 0 {
-				return app.NotFound("quota of", EntityText(e), "klamm quota list")
+				return failure.NotFound("quota of", EntityText(e), "klamm quota list")
 			}
-			return alter(ctx, a, adm, change, *dryRun, "removed", "remove", strings.Join(said, " ")+" of "+EntityText(e))
+			return alter(ctx, a, cl, change, *dryRun, "removed", "remove", strings.Join(said, " ")+" of "+EntityText(e))
 		})
 	}
 	return c
 }
 
 // alter changes quotas, and says what was done, or would be: did and do are the verb.
-func alter(ctx context.Context, a *app.App, adm *kadm.Client, change kadm.AlterClientQuotaEntry, dryRun bool, did, do, what string) error {
-	call := adm.AlterClientQuotas
+func alter(ctx context.Context, a *app.App, cl *client.Client, change kadm.AlterClientQuotaEntry, dryRun bool, did, do, what string) error {
+	call := cl.Admin.AlterClientQuotas
 	if dryRun {
-		call, did = adm.ValidateAlterClientQuotas, "would "+do
+		call, did = cl.Admin.ValidateAlterClientQuotas, "would "+do
 	}
 	res, err := call(ctx, []kadm.AlterClientQuotaEntry{change})
 	if err == nil && len(res) > 0 && res[0].Err != nil {
 		err = res[0].Err
 		if res[0].ErrMessage != "" {
-			f := app.Failed(err, "could not change the quotas of %s", EntityText(change.Entity))
+			f := failure.Wrap(err, "could not change the quotas of %s", EntityText(change.Entity))
 			f.Why = res[0].ErrMessage
 			return f
 		}
 	}
 	if err != nil {
-		return app.Failed(err, "could not change the quotas of %s", EntityText(change.Entity))
+		return failure.Wrap(err, "could not change the quotas of %s", EntityText(change.Entity))
 	}
 	a.Say("%s %s", did, what)
 	return nil

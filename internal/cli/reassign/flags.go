@@ -11,6 +11,9 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/placement"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // Flags are the flags of a command that moves partitions.
@@ -39,7 +42,7 @@ func (f *Flags) Rate(c *cobra.Command) (int64, error) {
 	if *f.throttle == "" {
 		return 0, nil
 	}
-	n, err := app.ParseSize(*f.throttle)
+	n, err := humanize.ParseSize(*f.throttle)
 	if err != nil || n <= 0 {
 		return 0, app.Usage(c, "--throttle %s: not a size such as 50MB", *f.throttle)
 	}
@@ -67,14 +70,14 @@ func (f *Flags) Show(a *app.App, moves []placement.Move) error {
 	return app.PrintList(a, f.Form, app.List[moveRow]{
 		Items: rows, ID: func(r moveRow) string { return fmt.Sprintf("%s/%d", r.Topic, r.Partition) },
 		Columns: []app.Column[moveRow]{
-			{Name: "topic"}, {Name: "partition"}, {Name: "from"}, {Name: "to"}, {Name: "to_copy", JSON: "bytes_to_copy", Text: func(r moveRow) string { return app.BytesText(r.Bytes) }},
+			{Name: "topic"}, {Name: "partition"}, {Name: "from"}, {Name: "to"}, {Name: "to_copy", JSON: "bytes_to_copy", Text: func(r moveRow) string { return humanize.Bytes(r.Bytes) }},
 		},
 	})
 }
 
 // CarryOut prints a plan, starts its moves unless --dry-run was given, and follows them with --wait. fails are what went
 // wrong before.
-func (f *Flags) CarryOut(ctx context.Context, c *cobra.Command, m *Mover, moves []placement.Move, fails []*app.Failure) error {
+func (f *Flags) CarryOut(ctx context.Context, c *cobra.Command, m *Mover, moves []placement.Move, fails []*failure.Error) error {
 	rate, err := f.Rate(c)
 	if err != nil {
 		return err
@@ -95,7 +98,7 @@ func (f *Flags) CarryOut(ctx context.Context, c *cobra.Command, m *Mover, moves 
 	if total == 0 {
 		rate = 0 // only leaders change, or replicas are removed
 	}
-	what := fmt.Sprintf("%s, %s to copy", app.CountText(len(moves), "partition"), app.BytesText(total))
+	what := fmt.Sprintf("%s, %s to copy", humanize.Count(len(moves), "partition"), humanize.Bytes(total))
 	if *f.Dry {
 		m.App.Say("would move %s", what)
 		return app.Partly(m.App, len(moves), fails)
@@ -117,7 +120,7 @@ func (f *Flags) CarryOut(ctx context.Context, c *cobra.Command, m *Mover, moves 
 				return err
 			}
 		}
-		m.App.Say("moved %s in %s", app.CountText(len(started), "partition"), app.DurationText(m.App.Time().Sub(began)))
+		m.App.Say("moved %s in %s", humanize.Count(len(started), "partition"), humanize.Duration(m.App.Time().Sub(began)))
 	default:
 		wait := time.Duration(0)
 		if total == 0 {
@@ -125,7 +128,7 @@ func (f *Flags) CarryOut(ctx context.Context, c *cobra.Command, m *Mover, moves 
 		}
 		moving, err := m.unfinished(ctx, started, wait)
 		if err == nil && len(moving) == 0 && total == 0 {
-			m.App.Say("moved %s", app.CountText(len(started), "partition"))
+			m.App.Say("moved %s", humanize.Count(len(started), "partition"))
 			break
 		}
 		m.App.Say("moving %s; klamm partition moves shows the progress", what)
@@ -133,14 +136,14 @@ func (f *Flags) CarryOut(ctx context.Context, c *cobra.Command, m *Mover, moves 
 			m.App.Say("%s", stuck)
 		}
 		if rate > 0 {
-			m.App.Say("klamm partition verify removes the limit of %s/s afterwards", app.BytesText(rate))
+			m.App.Say("klamm partition verify removes the limit of %s/s afterwards", humanize.Bytes(rate))
 		}
 	}
 	return app.Partly(m.App, len(started), fails)
 }
 
 // begin starts moves, and changes the leaders of those that copy nothing and have therefore ended already.
-func (m *Mover) begin(ctx context.Context, moves []placement.Move, rate int64) (started []placement.Move, fails []*app.Failure, err error) {
+func (m *Mover) begin(ctx context.Context, moves []placement.Move, rate int64) (started []placement.Move, fails []*failure.Error, err error) {
 	if rate > 0 {
 		if err := m.Throttle(ctx, moves, rate); err != nil {
 			return nil, nil, err
@@ -175,6 +178,6 @@ func sorted[K cmp.Ordered](set map[K]bool) (keys []K) {
 	for k := range set {
 		keys = append(keys, k)
 	}
-	app.Sort(keys, cmp.Compare[K])
+	client.Sort(keys, cmp.Compare[K])
 	return keys
 }

@@ -8,11 +8,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/placement"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // Moving is a partition that is moving now.
@@ -28,9 +29,9 @@ type Moving struct {
 }
 
 // Ongoing lists the reassignments of the partitions in a set, or all of them if it is nil, for which kadm lists none.
-func Ongoing(ctx context.Context, cl *kgo.Client, of kadm.TopicsSet) (kadm.ListPartitionReassignmentsResponses, error) {
+func Ongoing(ctx context.Context, cl *client.Client, of kadm.TopicsSet) (kadm.ListPartitionReassignmentsResponses, error) {
 	if of != nil {
-		return kadm.NewClient(cl).ListPartitionReassignments(ctx, of)
+		return cl.Admin.ListPartitionReassignments(ctx, of)
 	}
 	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, cl)
 	if err != nil {
@@ -58,7 +59,7 @@ func Listed(resp *kmsg.ListPartitionReassignmentsResponse) (kadm.ListPartitionRe
 func (m *Mover) Moving(ctx context.Context, of kadm.TopicsSet) ([]Moving, error) {
 	list, err := Ongoing(ctx, m.CL, of)
 	if err != nil {
-		return nil, app.Failed(err, "could not list the current moves")
+		return nil, failure.Wrap(err, "could not list the current moves")
 	}
 	moving := []Moving{}
 	for _, r := range list.Sorted() {
@@ -130,9 +131,9 @@ func (m *Mover) Follow(ctx context.Context, moves []placement.Move) error {
 			first = total - left
 		}
 		line.Show(progressText(len(moving), total-left, total, total-left-first, m.App.Time().Sub(began)))
-		if !app.Sleep(ctx, pause) {
-			return &app.Failure{
-				Exit: app.ExitTimeout, Code: app.CodeTimeout, What: fmt.Sprintf("%s still moving", app.CountText(len(moving), "partition")), Why: "the moves go on without this command",
+		if !client.Sleep(ctx, pause) {
+			return &failure.Error{
+				Code: failure.CodeTimeout, What: fmt.Sprintf("%s still moving", humanize.Count(len(moving), "partition")), Why: "the moves go on without this command",
 				Try: "klamm partition moves, which shows them; klamm partition cancel ends them",
 			}
 		}
@@ -141,12 +142,12 @@ func (m *Mover) Follow(ctx context.Context, moves []placement.Move) error {
 
 // progressText says how far moves are. new bytes were copied during the time took.
 func progressText(partitions int, copied, total, new int64, took time.Duration) string {
-	s := fmt.Sprintf("moving %s", app.CountText(partitions, "partition"))
+	s := fmt.Sprintf("moving %s", humanize.Count(partitions, "partition"))
 	if total > 0 {
-		s += fmt.Sprintf("  %d%%  %s of %s", copied*100/total, app.BytesText(copied), app.BytesText(total))
+		s += fmt.Sprintf("  %d%%  %s of %s", copied*100/total, humanize.Bytes(copied), humanize.Bytes(total))
 	}
 	if rate := float64(new) / max(took.Seconds(), 0.001); new > 0 && took > time.Second {
-		s += fmt.Sprintf("  %s/s  %s left", app.BytesText(int64(rate)), LeftText(total-copied, rate))
+		s += fmt.Sprintf("  %s/s  %s left", humanize.Bytes(int64(rate)), LeftText(total-copied, rate))
 	}
 	return s
 }
@@ -156,5 +157,5 @@ func LeftText(bytes int64, rate float64) string {
 	if rate <= 0 {
 		return "-"
 	}
-	return app.DurationText(max(time.Second, time.Duration(float64(bytes)/rate*float64(time.Second)).Round(time.Second)))
+	return humanize.Duration(max(time.Second, time.Duration(float64(bytes)/rate*float64(time.Second)).Round(time.Second)))
 }

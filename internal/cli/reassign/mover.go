@@ -20,6 +20,9 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/placement"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // patience limits requests to every broker, so that one that does not answer does not delay the others.
@@ -28,8 +31,7 @@ const patience = 5 * time.Second
 // Mover moves the replicas of one cluster.
 type Mover struct {
 	App *app.App
-	CL  *kgo.Client
-	Adm *kadm.Client // uses CL
+	CL  *client.Client
 }
 
 // Run calls f with a Mover. Unlike other commands, it has no time limit unless --timeout was given, because moves can take
@@ -46,7 +48,7 @@ func Run(a *app.App, c *cobra.Command, f func(context.Context, *Mover) error) er
 		return err
 	}
 	defer cl.Close()
-	return f(ctx, &Mover{a, cl, a.AdminOf(cl)})
+	return f(ctx, &Mover{a, cl})
 }
 
 // State is a cluster as a placement.Plan needs it.
@@ -73,14 +75,14 @@ func (s *State) Broker(id int32) (placement.Broker, bool) {
 
 // Look asks the cluster for its brokers and partitions.
 func (m *Mover) Look(ctx context.Context) (*State, error) {
-	meta, err := m.Adm.Metadata(ctx)
+	meta, err := m.CL.Admin.Metadata(ctx)
 	if err != nil {
-		return nil, app.Failed(err, "could not describe the cluster")
+		return nil, failure.Wrap(err, "could not describe the cluster")
 	}
 	s := &State{Topics: meta.Topics, Addrs: map[int32]string{}}
 	var ids []int32
 	for _, b := range meta.Brokers {
-		s.Brokers = append(s.Brokers, placement.Broker{ID: b.NodeID, Rack: app.Deref(b.Rack)})
+		s.Brokers = append(s.Brokers, placement.Broker{ID: b.NodeID, Rack: client.Deref(b.Rack)})
 		ids = append(ids, b.NodeID)
 		s.Addrs[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 	}
@@ -89,7 +91,7 @@ func (m *Mover) Look(ctx context.Context) (*State, error) {
 	if resp, err := req.RequestWith(ctx, m.CL); err == nil && resp.ErrorCode == 0 {
 		for _, b := range resp.Brokers {
 			if b.IsFenced && !slices.Contains(ids, b.NodeID) {
-				s.Brokers = append(s.Brokers, placement.Broker{ID: b.NodeID, Rack: app.Deref(b.Rack), Closed: true})
+				s.Brokers = append(s.Brokers, placement.Broker{ID: b.NodeID, Rack: client.Deref(b.Rack), Closed: true})
 				s.Fenced = append(s.Fenced, b.NodeID)
 			}
 		}
@@ -101,7 +103,7 @@ func (m *Mover) Look(ctx context.Context) (*State, error) {
 	}
 	moving, err := Ongoing(ctx, m.CL, nil)
 	if err != nil {
-		return nil, app.Failed(err, "could not list the current moves")
+		return nil, failure.Wrap(err, "could not list the current moves")
 	}
 	sizes := m.sizes(ctx)
 	for _, t := range meta.Topics.Sorted() {
@@ -132,7 +134,7 @@ func (m *Mover) cordoned(ctx context.Context, ids []int32) map[int32]bool {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	got := map[int32]bool{}
-	res := settings.Describe(ctx, m.CL, settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Names: app.IDTexts(ids), Keys: []string{CordonKey, "log.dirs"}})
+	res := settings.Describe(ctx, m.CL, settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Names: humanize.IDTexts(ids), Keys: []string{CordonKey, "log.dirs"}})
 	for _, id := range ids {
 		r := res[fmt.Sprint(id)]
 		shut := strings.Split(r.Value(CordonKey), ",")
@@ -148,7 +150,7 @@ type sizes map[int32]map[string]map[int32]int64
 func (m *Mover) sizes(ctx context.Context) sizes {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	all, _ := m.Adm.DescribeAllLogDirs(ctx, nil)
+	all, _ := m.CL.Admin.DescribeAllLogDirs(ctx, nil)
 	got := sizes{}
 	for id, dirs := range all {
 		of := map[string]map[int32]int64{}
@@ -176,20 +178,20 @@ func (s sizes) largest(topic string, partition int32, ids []int32) (n int64) {
 }
 
 // Start starts the moves. It returns the partitions that move now, and a failure for each other one.
-func (m *Mover) Start(ctx context.Context, moves []placement.Move) (started []placement.Move, fails []*app.Failure) {
+func (m *Mover) Start(ctx context.Context, moves []placement.Move) (started []placement.Move, fails []*failure.Error) {
 	const atOnce = 1000
 	for part := range slices.Chunk(moves, atOnce) {
 		req := kadm.AlterPartitionAssignmentsReq{}
 		for _, mv := range part {
 			req.Assign(mv.Topic, mv.ID, mv.To)
 		}
-		resp, err := m.Adm.AlterPartitionAssignments(ctx, req)
+		resp, err := m.CL.Admin.AlterPartitionAssignments(ctx, req)
 		if err != nil {
-			return started, append(fails, app.Failed(err, "could not move %s", app.CountText(len(moves)-len(started), "partition")))
+			return started, append(fails, failure.Wrap(err, "could not move %s", humanize.Count(len(moves)-len(started), "partition")))
 		}
 		for _, mv := range part {
 			if r := resp[mv.Topic][mv.ID]; r.Err != nil {
-				fails = append(fails, app.Refusal(r.Err, r.ErrMessage, "could not move %s/%d", mv.Topic, mv.ID))
+				fails = append(fails, failure.Refusal(r.Err, r.ErrMessage, "could not move %s/%d", mv.Topic, mv.ID))
 				continue
 			}
 			started = append(started, mv)
@@ -208,9 +210,9 @@ func (m *Mover) Elect(ctx context.Context, moves []placement.Move) (changed int,
 	for _, mv := range moves {
 		set.Add(mv.Topic, mv.ID)
 	}
-	resp, err := m.Adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, set)
+	resp, err := m.CL.Admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, set)
 	if err != nil {
-		return 0, app.Failed(err, "could not change the leaders")
+		return 0, failure.Wrap(err, "could not change the leaders")
 	}
 	for _, t := range resp {
 		for _, p := range t {
@@ -219,7 +221,7 @@ func (m *Mover) Elect(ctx context.Context, moves []placement.Move) (changed int,
 				changed++
 			case errors.Is(p.Err, kerr.ElectionNotNeeded), errors.Is(p.Err, kerr.PreferredLeaderNotAvailable):
 			default:
-				return changed, app.Refusal(p.Err, p.ErrMessage, "could not change the leader of %s/%d", p.Topic, p.Partition)
+				return changed, failure.Refusal(p.Err, p.ErrMessage, "could not change the leader of %s/%d", p.Topic, p.Partition)
 			}
 		}
 	}

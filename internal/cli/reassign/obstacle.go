@@ -8,8 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/placement"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // findObstacles sets Obstacle in the moves that cannot go on. It leaves them alone if the brokers do not answer.
@@ -20,7 +21,7 @@ func (m *Mover) findObstacles(ctx context.Context, moving []Moving) {
 	for _, mv := range moving {
 		topics[mv.Topic] = true
 	}
-	meta, err := m.Adm.Metadata(ctx, sorted(topics)...)
+	meta, err := m.CL.Admin.Metadata(ctx, sorted(topics)...)
 	if err != nil {
 		return
 	}
@@ -52,7 +53,7 @@ func stuckText(moving []Moving) string {
 	}
 	mv, more := stuck[0], ""
 	if len(stuck) > 1 {
-		more = fmt.Sprintf(" (%s in all)", app.CountText(len(stuck), "move"))
+		more = fmt.Sprintf(" (%s in all)", humanize.Count(len(stuck), "move"))
 	}
 	return fmt.Sprintf("the move of %s/%d waits, because %s%s; try: klamm explain %[1]s:%[2]d", mv.Topic, mv.Partition, mv.Obstacle, more)
 }
@@ -68,7 +69,7 @@ func (m *Mover) unfinished(ctx context.Context, moves []placement.Move, wait tim
 	}
 	for end := time.Now().Add(wait); ; {
 		moving, err := m.Moving(ctx, set)
-		if err != nil || len(moving) == 0 || stuckText(moving) != "" || !time.Now().Before(end) || !app.Sleep(ctx, 50*time.Millisecond) {
+		if err != nil || len(moving) == 0 || stuckText(moving) != "" || !time.Now().Before(end) || !client.Sleep(ctx, 50*time.Millisecond) {
 			return moving, err
 		}
 	}

@@ -9,9 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/placement"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // The keys that limit replication: rates on brokers, and the replicas on topics that they apply to.
@@ -44,7 +44,7 @@ func (m *Mover) Throttle(ctx context.Context, moves []placement.Move, rate int64
 	}
 	limit := fmt.Sprint(rate)
 	ids := slices.Sorted(maps.Keys(brokers))
-	for _, o := range settings.Alter(ctx, m.CL, kmsg.ConfigResourceTypeBroker, app.IDTexts(ids), []settings.Change{{Key: LeaderRate, Value: &limit}, {Key: FollowerRate, Value: &limit}}, false) {
+	for _, o := range settings.Alter(ctx, m.CL, kmsg.ConfigResourceTypeBroker, humanize.IDTexts(ids), []settings.Change{{Key: LeaderRate, Value: &limit}, {Key: FollowerRate, Value: &limit}}, false) {
 		if o.Err != nil {
 			return o.Failure("could not limit the replication of broker %s", o.Name)
 		}
@@ -68,7 +68,7 @@ func (m *Mover) Unthrottle(ctx context.Context, brokers []int32, topics []string
 		names []string
 		keys  []string
 	}{
-		{kmsg.ConfigResourceTypeBroker, app.IDTexts(brokers), []string{LeaderRate, FollowerRate}},
+		{kmsg.ConfigResourceTypeBroker, humanize.IDTexts(brokers), []string{LeaderRate, FollowerRate}},
 		{kmsg.ConfigResourceTypeTopic, topics, []string{LeaderReplicas, FollowerReplicas}},
 	} {
 		for name, r := range settings.Describe(ctx, m.CL, settings.Query{Kind: of.kind, Names: of.names, Keys: of.keys}) {

@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm"
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // build is the commands of this package.
@@ -189,7 +190,7 @@ func start(ctx context.Context, in io.Reader, out io.Writer, addr string, args .
 		root.AddCommand(build(a)...)
 		root.SetArgs(append(args, "-b", addr))
 		if err := root.ExecuteContext(ctx); err != nil {
-			app.Explain(err).Print(&text)
+			app.PrintFailure(failure.From(err), &text)
 		}
 		ended <- text.String()
 	}()
@@ -246,7 +247,7 @@ func TestProduceStopsAtTheFirstInterruptAndSaysWhyNothingIsAccepted(t *testing.T
 	fmt.Fprintln(typed, "line 0")
 	fmt.Fprintln(typed, "line 1") // line 0 has been read
 	interrupt()
-	if text := <-ended; !strings.Contains(text, app.CodeStopped) || !strings.Contains(text, "could not write record 1 to a") || !strings.Contains(text, "KAFKA_STORAGE_ERROR") {
+	if text := <-ended; !strings.Contains(text, failure.CodeStopped) || !strings.Contains(text, "could not write record 1 to a") || !strings.Contains(text, "KAFKA_STORAGE_ERROR") {
 		t.Errorf("produce said %s", text)
 	}
 }

@@ -18,6 +18,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // rangeFailure returns the failure for an invalid -o, which is the output format in other commands.
@@ -192,18 +195,18 @@ func (o *consuming) run(c *cobra.Command, flags *FormFlags, topics []string) err
 	switch {
 	case app.ClosedPipe(err):
 		return nil
-	case late && (err == nil || app.Explain(err).Code == app.CodeTimeout):
-		f := &app.Failure{Exit: app.ExitTimeout, Code: app.CodeTimeout, What: fmt.Sprintf("only %d of %s arrived within %s", sink.Records, app.CountText(o.count, "record"), a.Timeout())}
-		if why := (*app.Failure)(nil); errors.As(err, &why) {
+	case late && (err == nil || failure.From(err).Code == failure.CodeTimeout):
+		f := &failure.Error{Code: failure.CodeTimeout, What: fmt.Sprintf("only %d of %s arrived within %s", sink.Records, humanize.Count(o.count, "record"), a.Timeout())}
+		if why := (*failure.Error)(nil); errors.As(err, &why) {
 			f.Why, f.Try = why.What, why.Try
 		}
 		return f
 	case err != nil && !(ctx.Err() != nil && errors.Is(err, ctx.Err())):
-		var f *app.Failure
+		var f *failure.Error
 		if errors.As(err, &f) {
 			return f
 		}
-		return app.Failed(err, "could not read the rest of %s", strings.Join(topics, ", "))
+		return failure.Wrap(err, "could not read the rest of %s", strings.Join(topics, ", "))
 	}
 	a.Say("%s", app.Summary(sink.Records, sink.Bytes, "", time.Since(began)))
 	return o.Skips.Failure()
@@ -237,13 +240,13 @@ func (o *consuming) alone(ctx context.Context, c *cobra.Command, topics []string
 	defer cl.Close()
 	named := topics
 	if o.regex {
-		found, err := a.AdminOf(cl).ListTopics(ctx)
+		found, err := cl.Admin.ListTopics(ctx)
 		if err != nil {
-			return app.Failed(err, "could not list the topics")
+			return failure.Wrap(err, "could not list the topics")
 		}
 		topics = slices.DeleteFunc(found.Names(), func(t string) bool { return !match(t) })
 		if len(topics) == 0 && o.span.To != nil {
-			return app.NotFound("topic", "matching "+strings.Join(named, ", "), "klamm topic list")
+			return failure.NotFound("topic", "matching "+strings.Join(named, ", "), "klamm topic list")
 		}
 	}
 	spans, err := Resolve(ctx, a, cl, topics, o.Partitions, o.span, committed)
@@ -258,11 +261,11 @@ func (o *consuming) alone(ctx context.Context, c *cobra.Command, topics []string
 }
 
 // grown returns all current partitions, each from its start.
-func (o *consuming) grown(ctx context.Context, cl *kgo.Client, topics []string, match func(string) bool) ([]Span, error) {
+func (o *consuming) grown(ctx context.Context, cl *client.Client, topics []string, match func(string) bool) ([]Span, error) {
 	if o.regex {
 		topics = nil
 	}
-	found, err := o.app.AdminOf(cl).ListTopics(ctx, topics...)
+	found, err := cl.Admin.ListTopics(ctx, topics...)
 	if err != nil {
 		return nil, err
 	}
@@ -315,22 +318,22 @@ func (o *consuming) asMember(ctx context.Context, c *cobra.Command, topics []str
 		// For a topic that does not exist, the library would wait without an error.
 		look, cancel := context.WithTimeout(ctx, a.Timeout())
 		defer cancel()
-		if _, err := lookUp(look, a, a.AdminOf(cl), topics); err != nil {
+		if _, err := lookUp(look, a, cl, topics); err != nil {
 			return err
 		}
 	}
-	seen.cl, seen.adm = cl, a.AdminOf(cl)
+	seen.cl = cl
 	err = o.poll(ctx, cl, seen, sink)
 	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	if cerr := cl.CommitMarkedOffsets(end); cerr != nil && err == nil {
-		err = app.Failed(cerr, "printed %s, but could not commit the offsets of group %s", app.CountText(sink.Records, "record"), o.group)
+		err = failure.Wrap(cerr, "printed %s, but could not commit the offsets of group %s", humanize.Count(sink.Records, "record"), o.group)
 	}
 	return err
 }
 
 // poll prints the records that this member receives, and marks them for the next commit after flushing the output.
-func (o *consuming) poll(ctx context.Context, cl *kgo.Client, seen *reader, sink *Sink) error {
+func (o *consuming) poll(ctx context.Context, cl *client.Client, seen *reader, sink *Sink) error {
 	for ctx.Err() == nil && (o.count == 0 || sink.Records < o.count) {
 		fetches := cl.PollFetches(ctx)
 		var fail error

@@ -14,7 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // Shown is how keys and values are shown.
@@ -207,7 +208,7 @@ func parseAnyJSON(line []byte) (*JSONRecord, error) {
 		return nil, err
 	}
 	r := &JSONRecord{HasTopic: in.Topic != nil, HasPartition: in.Partition != nil, HasOffset: in.Offset != nil}
-	r.Topic, r.Partition, r.Offset = app.Deref(in.Topic), app.Deref(in.Partition), app.Deref(in.Offset)
+	r.Topic, r.Partition, r.Offset = client.Deref(in.Topic), client.Deref(in.Partition), client.Deref(in.Offset)
 	if r.Partition < 0 {
 		return nil, fmt.Errorf("partition %d: must be 0 or more", r.Partition)
 	}
@@ -293,7 +294,7 @@ func jsonTime(raw json.RawMessage) (time.Time, bool, error) {
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return time.UnixMilli(ms), true, nil
 	}
-	t, err := app.ParseTime(text, time.Now())
+	t, err := humanize.ParseTime(text, time.Now())
 	if err != nil || strings.HasPrefix(text, "-") || text == "now" {
 		return time.Time{}, false, fmt.Errorf("%q is not a time such as 2026-01-31T15:04:05Z or 1767225600000", text)
 	}

@@ -22,6 +22,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // Produce returns klamm produce.
@@ -108,7 +111,7 @@ func NewProducerFlags(c *cobra.Command, codec string, linger time.Duration) *Pro
 func (p *ProducerFlags) Options(c *cobra.Command) ([]kgo.Opt, error) {
 	opts := []kgo.Opt{kgo.ProducerLinger(*p.linger)}
 	if p.Codec != "" {
-		k, err := app.Codec(p.Codec)
+		k, err := client.Codec(p.Codec)
 		if err != nil {
 			return nil, app.Usage(c, "--compression: %s", err)
 		}
@@ -127,7 +130,7 @@ func (p *ProducerFlags) Options(c *cobra.Command) ([]kgo.Opt, error) {
 		opts = append(opts, kgo.DisableIdempotentWrite())
 	}
 	if p.batch != "" {
-		n, err := app.ParseSize(p.batch)
+		n, err := humanize.ParseSize(p.batch)
 		if err != nil || n < 1<<10 || n > 1<<30 {
 			return nil, app.Usage(c, "--batch-size %s: must be from 1KiB to 1GiB", p.batch)
 		}
@@ -225,7 +228,7 @@ type producing struct {
 	base   kgo.Record
 	time   time.Time // of every record; zero for none
 	perSec float64   // 0 for no limit
-	client *kgo.Client
+	client *client.Client
 	read   int64
 }
 
@@ -248,7 +251,7 @@ func (p *producing) check(c *cobra.Command) error {
 		p.base.Headers = append(p.base.Headers, kgo.RecordHeader{Key: k, Value: []byte(v)})
 	}
 	if p.timestamp != "" {
-		t, err := app.ParseTime(p.timestamp, p.app.Time())
+		t, err := humanize.ParseTime(p.timestamp, p.app.Time())
 		if err != nil {
 			return app.Usage(c, "--timestamp %s: %s", p.timestamp, err)
 		}
@@ -263,7 +266,7 @@ func (p *producing) check(c *cobra.Command) error {
 	}
 	for _, f := range p.files {
 		if _, err := os.Stat(f); f != "-" && errors.Is(err, fs.ErrNotExist) {
-			return app.NotFound("file", f, "")
+			return failure.NotFound("file", f, "")
 		}
 	}
 	return nil
@@ -289,7 +292,7 @@ func Pace(ctx context.Context, began time.Time, n int64, perSec float64) bool {
 	}
 	due := began.Add(time.Duration(float64(n) / perSec * float64(time.Second)))
 	if d := time.Until(due); d > time.Millisecond {
-		return app.Sleep(ctx, d)
+		return client.Sleep(ctx, d)
 	}
 	return true
 }
@@ -403,8 +406,8 @@ func (p *producing) run(c *cobra.Command, opts []kgo.Opt) error {
 }
 
 // unreadable returns the failure for input that does not match its format.
-func (p *producing) unreadable(err error, more string) *app.Failure {
-	f := app.Input(err, "the input does not have the format %s%s", p.layout, more)
+func (p *producing) unreadable(err error, more string) *failure.Error {
+	f := failure.Input(err, "the input does not have the format %s%s", p.layout, more)
 	f.Try = "klamm produce --help"
 	return f
 }
@@ -416,11 +419,10 @@ func (p *producing) announce(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.app.Timeout())
 	defer cancel()
-	adm := p.app.AdminOf(p.client)
-	found, err := adm.ListTopicsWithInternal(ctx, p.topic)
+	found, err := p.client.Admin.ListTopicsWithInternal(ctx, p.topic)
 	if err == nil && errors.Is(found[p.topic].Err, kerr.UnknownTopicOrPartition) {
 		more := ""
-		if f := p.app.MissingTopic(ctx, adm, p.topic); strings.HasPrefix(f.Try, "did you mean") {
+		if f := client.MissingTopic(ctx, p.client, p.topic); strings.HasPrefix(f.Try, "did you mean") {
 			more, _, _ = strings.Cut("; "+f.Try, "?")
 			more += "?"
 		}
@@ -452,10 +454,10 @@ func (p *producing) dryRun(c *cobra.Command, flags *ProducerFlags) error {
 		if t == nil {
 			t = &tally{partitions: map[int32]int64{}, by: fixedTopicPartitioner{free.ForTopic(r.Topic)}}
 			ctx, cancel := context.WithTimeout(c.Context(), a.Timeout())
-			found, err := a.AdminOf(cl).ListTopicsWithInternal(ctx, r.Topic)
+			found, err := cl.Admin.ListTopicsWithInternal(ctx, r.Topic)
 			cancel()
 			if err != nil {
-				return app.Failed(err, "could not look up topic %s", r.Topic)
+				return failure.Wrap(err, "could not look up topic %s", r.Topic)
 			}
 			t.size = len(found[r.Topic].Partitions)
 			topics[r.Topic] = t
@@ -464,7 +466,7 @@ func (p *producing) dryRun(c *cobra.Command, flags *ProducerFlags) error {
 		t.bytes += int64(len(r.Key) + len(r.Value))
 		switch {
 		case r.Partition >= 0 && t.size > 0 && int(r.Partition) >= t.size:
-			f := app.NotFound("partition", fmt.Sprintf("%d of topic %s", r.Partition, r.Topic), "--repartition, which ignores the partitions of the input")
+			f := failure.NotFound("partition", fmt.Sprintf("%d of topic %s", r.Partition, r.Topic), "--repartition, which ignores the partitions of the input")
 			f.Why = fmt.Sprintf("record %d of the input names it", p.read)
 			return f
 		case r.Partition >= 0:
@@ -476,10 +478,10 @@ func (p *producing) dryRun(c *cobra.Command, flags *ProducerFlags) error {
 		}
 		return nil
 	})
-	var f *app.Failure
+	var f *failure.Error
 	switch {
 	case c.Context().Err() != nil:
-		return app.Explain(c.Context().Err())
+		return failure.From(c.Context().Err())
 	case errors.As(err, &f):
 		return f
 	case err != nil:
@@ -487,7 +489,7 @@ func (p *producing) dryRun(c *cobra.Command, flags *ProducerFlags) error {
 	}
 	for _, n := range slices.Sorted(maps.Keys(topics)) {
 		t := topics[n]
-		s := fmt.Sprintf("would write %s (%s) to %s", app.CountText(t.records, "record"), app.BytesText(t.bytes), n)
+		s := fmt.Sprintf("would write %s (%s) to %s", humanize.Count(t.records, "record"), humanize.Bytes(t.bytes), n)
 		if t.size == 0 {
 			s += ", which does not exist yet"
 		}

@@ -15,6 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // RangeHelp is the part of a command's help that explains ranges.
@@ -125,7 +128,7 @@ func parseTo(s string, from Point, now time.Time) (Point, error) {
 		}
 	}
 	if from.kind == atTime && s != "" {
-		if d, err := app.ParseDuration(strings.TrimPrefix(s, "+")); err == nil && (s[len(s)-1] < '0' || s[len(s)-1] > '9') {
+		if d, err := humanize.ParseDuration(strings.TrimPrefix(s, "+")); err == nil && (s[len(s)-1] < '0' || s[len(s)-1] > '9') {
 			return Point{kind: atTime, n: from.n + d.Milliseconds()}, nil
 		}
 		_, err := strconv.ParseInt(s, 10, 64)
@@ -149,7 +152,7 @@ func parseTime(s string, now time.Time) (int64, error) {
 	if n, err := strconv.ParseInt(s, 10, 64); err == nil && len(s) == 10 && n > 0 {
 		return n * 1000, nil
 	}
-	t, err := app.ParseTime(s, now)
+	t, err := humanize.ParseTime(s, now)
 	return t.UnixMilli(), err
 }
 
@@ -195,11 +198,10 @@ func Total(spans []Span) (n int64) {
 
 // Resolve returns the span of a range in each partition of topics, in order. If partitions is not empty, it leaves out all
 // others. Spans with an end can be empty. With committed, the log ends before the first open transaction.
-func Resolve(ctx context.Context, a *app.App, cl *kgo.Client, topics []string, partitions []int32, r Range, committed bool) ([]Span, error) {
-	adm := a.AdminOf(cl)
+func Resolve(ctx context.Context, a *app.App, cl *client.Client, topics []string, partitions []int32, r Range, committed bool) ([]Span, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout())
 	defer cancel()
-	details, err := lookUp(ctx, a, adm, topics)
+	details, err := lookUp(ctx, a, cl, topics)
 	if err != nil {
 		return nil, err
 	}
@@ -208,7 +210,7 @@ func Resolve(ctx context.Context, a *app.App, cl *kgo.Client, topics []string, p
 		d := details[t]
 		for _, p := range partitions {
 			if _, ok := d.Partitions[p]; !ok {
-				return nil, app.NotFound("partition", fmt.Sprintf("%d of topic %s", p, t), "klamm topic describe "+t)
+				return nil, failure.NotFound("partition", fmt.Sprintf("%d of topic %s", p, t), "klamm topic describe "+t)
 			}
 		}
 		for _, p := range d.Partitions.Numbers() {
@@ -220,11 +222,11 @@ func Resolve(ctx context.Context, a *app.App, cl *kgo.Client, topics []string, p
 	if len(spans) == 0 {
 		return nil, nil
 	}
-	list := adm.ListEndOffsets
+	list := cl.Admin.ListEndOffsets
 	if committed {
-		list = adm.ListCommittedOffsets
+		list = cl.Admin.ListCommittedOffsets
 	}
-	firsts, err := everywhere(ctx, topics, spans, adm.ListStartOffsets, "could not read the start offsets")
+	firsts, err := everywhere(ctx, topics, spans, cl.Admin.ListStartOffsets, "could not read the start offsets")
 	if err != nil {
 		return nil, err
 	}
@@ -232,11 +234,11 @@ func Resolve(ctx context.Context, a *app.App, cl *kgo.Client, topics []string, p
 	if err != nil {
 		return nil, err
 	}
-	from, err := timed(ctx, adm, topics, spans, &r.From)
+	from, err := timed(ctx, cl, topics, spans, &r.From)
 	if err != nil {
 		return nil, err
 	}
-	to, err := timed(ctx, adm, topics, spans, r.To)
+	to, err := timed(ctx, cl, topics, spans, r.To)
 	if err != nil {
 		return nil, err
 	}
@@ -253,22 +255,22 @@ func Resolve(ctx context.Context, a *app.App, cl *kgo.Client, topics []string, p
 }
 
 // lookUp returns the details of topics. It fails if one of them cannot be read.
-func lookUp(ctx context.Context, a *app.App, adm *kadm.Client, topics []string) (kadm.TopicDetails, error) {
-	details, err := adm.ListTopicsWithInternal(ctx, topics...)
+func lookUp(ctx context.Context, a *app.App, cl *client.Client, topics []string) (kadm.TopicDetails, error) {
+	details, err := cl.Admin.ListTopicsWithInternal(ctx, topics...)
 	for range 3 { // a broker that stops at this moment is not asked again by the library
-		if err == nil || !app.Sleep(ctx, 200*time.Millisecond) {
+		if err == nil || !client.Sleep(ctx, 200*time.Millisecond) {
 			break
 		}
-		details, err = adm.ListTopicsWithInternal(ctx, topics...)
+		details, err = cl.Admin.ListTopicsWithInternal(ctx, topics...)
 	}
 	if err != nil {
-		return nil, app.Failed(err, "could not look up the topics")
+		return nil, failure.Wrap(err, "could not look up the topics")
 	}
 	for _, t := range topics {
 		if d, ok := details[t]; !ok || d.Err != nil {
-			f := app.Failed(d.Err, "could not read topic %s", t)
-			if f.Code == app.CodeNotFound {
-				f = a.MissingTopic(ctx, adm, t)
+			f := failure.Wrap(d.Err, "could not read topic %s", t)
+			if f.Code == failure.CodeNotFound {
+				f = client.MissingTopic(ctx, cl, t)
 			}
 			return nil, f
 		}
@@ -286,7 +288,7 @@ func everywhere(ctx context.Context, topics []string, spans []Span, list func(co
 			case !ok:
 				missing = cmp.Or(missing, err, error(kerr.LeaderNotAvailable))
 			case o.Err != nil && !kerr.IsRetriable(o.Err):
-				return nil, app.Failed(o.Err, "could not read the offsets of partition %d of %s", s.Partition, s.Topic)
+				return nil, failure.Wrap(o.Err, "could not read the offsets of partition %d of %s", s.Partition, s.Topic)
 			case o.Err != nil:
 				missing = cmp.Or(missing, o.Err)
 			}
@@ -294,20 +296,20 @@ func everywhere(ctx context.Context, topics []string, spans []Span, list func(co
 		if missing == nil {
 			return listed, nil
 		}
-		if ctx.Err() != nil || !app.Sleep(ctx, pause) {
-			return nil, app.Failed(missing, "%s", fails)
+		if ctx.Err() != nil || !client.Sleep(ctx, pause) {
+			return nil, failure.Wrap(missing, "%s", fails)
 		}
 	}
 }
 
 // timed returns the offsets of a point that is a time, and nil for any other point.
-func timed(ctx context.Context, adm *kadm.Client, topics []string, spans []Span, p *Point) (kadm.ListedOffsets, error) {
+func timed(ctx context.Context, cl *client.Client, topics []string, spans []Span, p *Point) (kadm.ListedOffsets, error) {
 	if p == nil || p.kind != atTime {
 		return nil, nil
 	}
 	return everywhere(ctx, topics, spans, func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
-		return adm.ListOffsetsAfterMilli(ctx, p.n, topics...)
-	}, "could not read the offsets at "+app.TimeText(p.n))
+		return cl.Admin.ListOffsetsAfterMilli(ctx, p.n, topics...)
+	}, "could not read the offsets at "+humanize.Time(p.n))
 }
 
 // resolve sets Start and End. from and to are the offsets that timed returned for the ends of r.

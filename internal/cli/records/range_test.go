@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/testing/mutate"
 )
 
@@ -129,7 +129,7 @@ func TestARangeWaitsUntilEveryPartitionTellsItsOffsets(t *testing.T) {
 		t.Errorf("a partition is missing: %v", got)
 	}
 	answers = []kadm.ListedOffsets{{"a": {0: {Offset: 5}, 1: {Err: kerr.TopicAuthorizationFailed}}}}
-	if _, err = everywhere(t.Context(), []string{"a"}, spans, list, "no offsets"); err == nil || app.Explain(err).Code != app.CodeAuth {
+	if _, err = everywhere(t.Context(), []string{"a"}, spans, list, "no offsets"); err == nil || failure.From(err).Code != failure.CodeAuth {
 		t.Errorf("%v", err)
 	}
 }

@@ -21,6 +21,9 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 const (
@@ -102,7 +105,7 @@ func (s *Skips) Failure() error {
 	if s.offsets == 0 {
 		return nil
 	}
-	return &app.Failure{Exit: app.ExitPartly, Code: app.CodePartly, What: "skipped " + app.CountText(s.offsets, "offset") + ", because the records cannot be read"}
+	return &failure.Error{Code: failure.CodePartly, What: "skipped " + humanize.Count(s.offsets, "offset") + ", because the records cannot be read"}
 }
 
 // Needed reports whether Read stopped because --skip-unreadable was not given.
@@ -116,8 +119,8 @@ var ErrStop = errors.New("stop")
 //
 // Read returns after the last span or Limit records, when each returns an error, or with ctx's error when ctx ends. If a
 // topic is deleted in the meantime, Read returns an error after reading the others. Records belong to each.
-func Read(ctx context.Context, a *app.App, cl *kgo.Client, spans []Span, o ReadOptions, each func(*kgo.Record) error) error {
-	r := &reader{app: a, adm: a.AdminOf(cl), o: o, each: each, open: map[kadm.Partition]*cursor{}, known: map[kadm.Partition]bool{}, gaps: map[string]bool{}, seeks: map[string]map[int32]kgo.EpochOffset{}, left: o.Limit}
+func Read(ctx context.Context, a *app.App, cl *client.Client, spans []Span, o ReadOptions, each func(*kgo.Record) error) error {
+	r := &reader{app: a, o: o, each: each, open: map[kadm.Partition]*cursor{}, known: map[kadm.Partition]bool{}, gaps: map[string]bool{}, seeks: map[string]map[int32]kgo.EpochOffset{}, left: o.Limit}
 	from := r.add(spans)
 	if len(r.open) == 0 && o.Grow == nil {
 		return nil
@@ -129,10 +132,11 @@ func Read(ctx context.Context, a *app.App, cl *kgo.Client, spans []Span, o ReadO
 	if o.Committed {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
-	var err error
-	if r.cl, err = kgo.NewClient(opts...); err != nil {
+	consumer, err := kgo.NewClient(opts...)
+	if err != nil {
 		return err
 	}
+	r.cl = &client.Client{Client: consumer, Admin: cl.Admin, Timeout: cl.Timeout, Now: cl.Now}
 	defer r.cl.Close()
 	if err = r.run(ctx); errors.Is(err, ErrStop) {
 		return nil
@@ -143,8 +147,7 @@ func Read(ctx context.Context, a *app.App, cl *kgo.Client, spans []Span, o ReadO
 // reader is one call of Read. The consumer does not report some errors of partitions; findOut detects them.
 type reader struct {
 	app   *app.App
-	adm   *kadm.Client
-	cl    *kgo.Client // the consumer
+	cl    *client.Client // the consumer
 	o     ReadOptions
 	each  func(*kgo.Record) error
 	open  map[kadm.Partition]*cursor
@@ -343,7 +346,7 @@ func (r *reader) failed(ctx context.Context, c *cursor, err error) error {
 	case kerr.IsRetriable(err):
 		return nil
 	case errors.As(err, new(*kerr.Error)):
-		return app.Failed(err, "could not read partition %d of %s from offset %d", c.index, c.topic, c.spans[0].Start)
+		return failure.Wrap(err, "could not read partition %d of %s from offset %d", c.index, c.topic, c.spans[0].Start)
 	}
 	if err := r.unreadable(ctx, c, err); err != nil {
 		return err
@@ -354,7 +357,7 @@ func (r *reader) failed(ctx context.Context, c *cursor, err error) error {
 
 // deleted ends a partition whose topic was deleted.
 func (r *reader) deleted(c *cursor) {
-	r.gone = &app.Failure{Exit: app.ExitNotFound, Code: app.CodeNotFound, What: fmt.Sprintf("topic %s was deleted in the meantime", c.topic), Try: "klamm topic list"}
+	r.gone = &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("topic %s was deleted in the meantime", c.topic), Try: "klamm topic list"}
 	r.end(c)
 }
 
@@ -362,7 +365,7 @@ func (r *reader) deleted(c *cursor) {
 func (r *reader) unreadable(ctx context.Context, c *cursor, why error) error {
 	at := c.spans[0].Start
 	if r.o.Skips == nil || !r.o.Skips.allowed {
-		f := &app.Failure{Exit: app.ExitFailed, Code: app.CodeInput, What: fmt.Sprintf("could not read partition %d of %s from offset %d", c.index, c.topic, at), Why: why.Error()}
+		f := &failure.Error{Code: failure.CodeInput, What: fmt.Sprintf("could not read partition %d of %s from offset %d", c.index, c.topic, at), Why: why.Error()}
 		if f.Try = "the same command with --skip-unreadable"; r.o.Skips == nil {
 			f.Try = fmt.Sprintf("klamm consume %s -p %d -o %d --skip-unreadable", c.topic, c.index, at)
 		} else {
@@ -372,7 +375,7 @@ func (r *reader) unreadable(ctx context.Context, c *cursor, why error) error {
 	}
 	next, err := r.readableAfter(ctx, c.topic, c.index, at)
 	if err != nil {
-		return app.Failed(err, "could not read partition %d of %s from offset %d", c.index, c.topic, at)
+		return failure.Wrap(err, "could not read partition %d of %s from offset %d", c.index, c.topic, at)
 	}
 	r.o.Skips.offsets += next - at
 	if r.o.Note != nil {
@@ -391,16 +394,16 @@ func (r *reader) missed(ctx context.Context, c *cursor, to int64) error {
 	if c.spans[0].Start >= to || r.mayHaveGaps(ctx, c.topic) {
 		return nil
 	}
-	details, err := r.adm.ListTopicsWithInternal(ctx, c.topic)
+	details, err := r.cl.Admin.ListTopicsWithInternal(ctx, c.topic)
 	if err != nil {
-		return app.Failed(err, "could not look up topic %s", c.topic)
+		return failure.Wrap(err, "could not look up topic %s", c.topic)
 	}
 	for d := details[c.topic]; c.spans[0].Start < to; {
 		at := c.spans[0].Start
 		got, err := r.fetch(ctx, d.Partitions[c.index].Leader, d.ID, c.topic, c.index, at, 1)
 		switch {
 		case err != nil:
-			return app.Failed(err, "could not read partition %d of %s from offset %d", c.index, c.topic, at)
+			return failure.Wrap(err, "could not read partition %d of %s from offset %d", c.index, c.topic, at)
 		case got.ErrorCode == kerr.OffsetOutOfRange.Code, len(got.RecordBatches) == 0: // deleted meanwhile
 			return nil
 		}
@@ -461,7 +464,7 @@ func (r *reader) moveOn(c *cursor) {
 
 // readableAfter returns the first offset after records that cannot be read.
 func (r *reader) readableAfter(ctx context.Context, topic string, partition int32, at int64) (int64, error) {
-	details, err := r.adm.ListTopicsWithInternal(ctx, topic)
+	details, err := r.cl.Admin.ListTopicsWithInternal(ctx, topic)
 	d := details[topic]
 	if err := cmp.Or(err, d.Err, d.Partitions[partition].Err); err != nil {
 		return 0, err
@@ -543,14 +546,14 @@ func afterBatch(b []byte) int64 {
 // outOfRange continues at the first offset of a partition after records were deleted.
 func (r *reader) outOfRange(ctx context.Context, c *cursor) error {
 	next := c.spans[0].Start
-	starts, err := r.adm.ListStartOffsets(ctx, c.topic)
+	starts, err := r.cl.Admin.ListStartOffsets(ctx, c.topic)
 	first, ok := starts.Lookup(c.topic, c.index)
 	switch {
 	case err != nil || !ok || first.Err != nil:
 		return nil // the consumer asks again
 	case first.Offset <= next:
-		return &app.Failure{
-			Exit: app.ExitFailed, Code: app.CodeBroker, What: fmt.Sprintf("partition %d of %s ends before offset %d", c.index, c.topic, next),
+		return &failure.Error{
+			Code: failure.CodeBroker, What: fmt.Sprintf("partition %d of %s ends before offset %d", c.index, c.topic, next),
 			Why: "it lost records, or the topic was deleted and created again", Try: "klamm topic describe " + c.topic,
 		}
 	}
@@ -577,11 +580,11 @@ func (r *reader) findOut(ctx context.Context, quiet time.Duration) error {
 		return nil
 	}
 	topics := slices.Collect(maps.Keys(names))
-	list := r.adm.ListEndOffsets
+	list := r.cl.Admin.ListEndOffsets
 	if r.o.Committed {
-		list = r.adm.ListCommittedOffsets
+		list = r.cl.Admin.ListCommittedOffsets
 	}
-	details, err := r.adm.ListTopicsWithInternal(ctx, topics...)
+	details, err := r.cl.Admin.ListTopicsWithInternal(ctx, topics...)
 	ends, _ := list(ctx, topics...) // details say what is wrong
 	for p, c := range maps.Clone(r.open) {
 		if r.cl.BufferedFetchRecords() > 0 { // it was only slow
@@ -596,7 +599,7 @@ func (r *reader) findOut(ctx context.Context, quiet time.Duration) error {
 		case errors.Is(why, kerr.UnknownTopicOrPartition) && quiet > time.Second:
 			r.deleted(c)
 		case c.spans[0].End != Open && quiet > r.app.Timeout():
-			return app.Failed(cmp.Or(why, error(kerr.LeaderNotAvailable)), "could not read partition %d of %s from offset %d for %s", c.index, c.topic, next, app.DurationText(r.app.Timeout()))
+			return failure.Wrap(cmp.Or(why, error(kerr.LeaderNotAvailable)), "could not read partition %d of %s from offset %d for %s", c.index, c.topic, next, humanize.Duration(r.app.Timeout()))
 		case why == nil && known && end.Err == nil && next < end.Offset:
 			if err := r.probe(ctx, c, partition.Leader, topic.ID, end.Offset); err != nil {
 				return err

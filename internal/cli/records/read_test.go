@@ -22,13 +22,15 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // cluster is a broker with a client and an App that is connected to it.
 type cluster struct {
 	*app.App
 	addr string
-	cl   *kgo.Client
+	cl   *client.Client
 	adm  *kadm.Client
 	said *bytes.Buffer
 }
@@ -52,7 +54,7 @@ func newCluster(t *testing.T) *cluster {
 		t.Fatal(err)
 	}
 	t.Cleanup(cl.Close)
-	c.cl, c.adm = cl, kadm.NewClient(cl)
+	c.cl, c.adm = cl, cl.Admin
 	return c
 }
 
@@ -246,8 +248,8 @@ func TestATopicThatIsDeletedWhileItIsReadIsAFailure(t *testing.T) {
 		}
 		return nil
 	})
-	var f *app.Failure
-	if !errors.As(err, &f) || f.Exit != app.ExitNotFound || !strings.Contains(f.What, "deleted in the meantime") {
+	var f *failure.Error
+	if !errors.As(err, &f) || app.ExitCode(f) != app.ExitNotFound || !strings.Contains(f.What, "deleted in the meantime") {
 		t.Errorf("%v", err)
 	}
 }
@@ -376,7 +378,7 @@ func TestReadSkipsWhatCannotBeReadOnlyWhenTold(t *testing.T) {
 		})
 		return got, notes, err
 	}
-	if got, _, err := read(nil); got != "first " || err == nil || !strings.Contains(app.Explain(err).What, "offset 1") {
+	if got, _, err := read(nil); got != "first " || err == nil || !strings.Contains(failure.From(err).What, "offset 1") {
 		t.Errorf("without the flag: read %q, %v", got, err)
 	}
 	// A consumer in a group also stops there, and the group remembers its position.
@@ -391,7 +393,7 @@ func TestReadSkipsWhatCannotBeReadOnlyWhenTold(t *testing.T) {
 	if got != "first second third " || err != nil || len(notes) != 3 || !strings.Contains(notes[0], "offsets 1 to 3") || !strings.Contains(notes[1], "offsets 5 to 7") || !strings.Contains(notes[2], "offsets 9 to 11") {
 		t.Errorf("with the flag: read %q, %v, said %q", got, err, notes)
 	}
-	if f := skips.Failure(); app.Explain(f).Exit != app.ExitPartly || !strings.Contains(app.Explain(f).What, "9 offsets") {
+	if f := skips.Failure(); app.ExitCode(f) != app.ExitPartly || !strings.Contains(failure.From(f).What, "9 offsets") {
 		t.Errorf("in the end: %v", f)
 	}
 }

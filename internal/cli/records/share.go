@@ -10,7 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // asWorker consumes as a member of a share group. It acknowledges records once they are printed.
@@ -27,7 +28,7 @@ func (o *consuming) asWorker(ctx context.Context, c *cobra.Command, topics []str
 	defer cl.Close()
 	look, cancel := context.WithTimeout(ctx, a.Timeout())
 	defer cancel()
-	if _, err := lookUp(look, a, a.AdminOf(cl), topics); err != nil {
+	if _, err := lookUp(look, a, cl, topics); err != nil {
 		return err
 	}
 	for err == nil && ctx.Err() == nil && (o.count == 0 || sink.Records < o.count) {
@@ -59,7 +60,7 @@ func (o *consuming) asWorker(ctx context.Context, c *cobra.Command, topics []str
 	end, stop := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer stop()
 	if ferr := cl.FlushAcks(end); ferr != nil && err == nil {
-		err = app.Failed(ferr, "printed %s, but could not tell share group %s", app.CountText(sink.Records, "record"), o.share)
+		err = failure.Wrap(ferr, "printed %s, but could not tell share group %s", humanize.Count(sink.Records, "record"), o.share)
 	}
 	return err
 }

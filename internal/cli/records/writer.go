@@ -12,6 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // WriterOptions returns the client options that a Writer needs. They have no delivery timeout, because the client measures
@@ -64,7 +67,7 @@ const (
 // FixedPartitioner, the partitioner places records with a negative partition. Only one goroutine may call Write and Flush.
 type Writer struct {
 	app    *app.App
-	cl     *kgo.Client
+	cl     *client.Client
 	asked  context.Context // ends with an interrupt
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -83,7 +86,7 @@ type Writer struct {
 
 // NewWriter returns a Writer that produces with cl and counts in bar, which may be nil. Records that were passed to Write are
 // produced even if ctx ends. The caller must close the Writer.
-func NewWriter(ctx context.Context, a *app.App, cl *kgo.Client, bar *app.Progress) *Writer {
+func NewWriter(ctx context.Context, a *app.App, cl *client.Client, bar *app.Progress) *Writer {
 	w := &Writer{app: a, cl: cl, asked: ctx, bar: bar, last: time.Now(), ended: make(chan struct{})}
 	w.ctx, w.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	w.watch.Go(w.watchStall)
@@ -117,7 +120,7 @@ func (w *Writer) watchStall() {
 		}
 		switch {
 		case stalled > w.app.Timeout():
-			w.giveUp(fmt.Errorf("%w: the broker accepted nothing for %s%s", context.DeadlineExceeded, app.DurationText(w.app.Timeout()), refused.why("; its last answer was ")))
+			w.giveUp(fmt.Errorf("%w: the broker accepted nothing for %s%s", context.DeadlineExceeded, humanize.Duration(w.app.Timeout()), refused.why("; its last answer was ")))
 			return
 		case w.asked.Err() != nil && stalled > lastPatience:
 			w.giveUp(fmt.Errorf("%w while the broker accepted nothing%s", context.Canceled, refused.why("; its last answer was ")))
@@ -190,17 +193,17 @@ func (w *Writer) Written() (records, bytes int64) {
 }
 
 // Failure returns the failure for Err, or nil. to is the destination of the records.
-func (w *Writer) Failure(to string) *app.Failure {
+func (w *Writer) Failure(to string) *failure.Error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.failure == nil {
 		return nil
 	}
-	f := app.Failed(w.failure, "could not write record %d to %s; %s before it were written", w.failed, to, app.CountText(w.done, "record"))
-	if f.Code == app.CodeStopped {
+	f := failure.Wrap(w.failure, "could not write record %d to %s; %s before it were written", w.failed, to, humanize.Count(w.done, "record"))
+	if f.Code == failure.CodeStopped {
 		f.Why = strings.Replace(w.failure.Error(), context.Canceled.Error(), "interrupted", 1)
 	}
-	if f.Code == app.CodeNotFound && w.failure == kerr.UnknownTopicOrPartition {
+	if f.Code == failure.CodeNotFound && w.failure == kerr.UnknownTopicOrPartition {
 		f.Try = fmt.Sprintf("klamm topic create %s, or klamm topic list", to)
 	}
 	if w.failure == kerr.InvalidRecord { // the library does not pass on what the broker says about it

@@ -17,6 +17,8 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/secure"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
 )
 
@@ -130,7 +132,7 @@ type dev struct {
 func (d *dev) config(listen string, overrides []string) (node.Config, error) {
 	cfg, err := node.Dev(d.dir, listen, overrides)
 	if err != nil {
-		return cfg, &app.Failure{Exit: app.ExitUsage, Code: app.CodeConfig, What: "klamm dev cannot start with these settings", Why: err.Error(), Try: "klamm dev --help"}
+		return cfg, &failure.Error{Code: failure.CodeConfig, Class: failure.CodeUsage, What: "klamm dev cannot start with these settings", Why: err.Error(), Try: "klamm dev --help"}
 	}
 	return cfg, nil
 }
@@ -178,11 +180,11 @@ func (d *dev) logs(level slog.Level) (h slog.Handler, end func(), err error) {
 		return slog.NewTextHandler(d.app.Err, &slog.HandlerOptions{Level: max(level, slog.LevelWarn)}), func() {}, nil
 	}
 	if err := os.MkdirAll(d.dir, 0o700); err != nil {
-		return nil, nil, &app.Failure{Exit: app.ExitFailed, Code: app.CodeStart, What: "could not create the data directory", Why: err.Error(), Try: "klamm dev --data-dir ANOTHER"}
+		return nil, nil, &failure.Error{Code: failure.CodeStart, What: "could not create the data directory", Why: err.Error(), Try: "klamm dev --data-dir ANOTHER"}
 	}
 	file, err := os.OpenFile(filepath.Join(d.dir, "klamm.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
-		return nil, nil, &app.Failure{Exit: app.ExitFailed, Code: app.CodeStart, What: "could not open the log file", Why: err.Error(), Try: "klamm dev --data-dir ANOTHER"}
+		return nil, nil, &failure.Error{Code: failure.CodeStart, What: "could not open the log file", Why: err.Error(), Try: "klamm dev --data-dir ANOTHER"}
 	}
 	return slog.NewJSONHandler(file, o), func() { _ = file.Close() }, nil
 }
@@ -207,7 +209,7 @@ func (d *dev) readyBlock(w io.Writer, i node.Info, addr string) {
 	bold := func(s string) string { return d.app.Paint(w, "bold", s) }
 	cluster := fmt.Sprintf("new cluster %q", i.ClusterID)
 	if !i.New {
-		cluster = fmt.Sprintf("restarted cluster %q, %s, %s", i.ClusterID, app.CountText(i.Topics, "topic"), app.BytesText(i.Bytes))
+		cluster = fmt.Sprintf("restarted cluster %q, %s, %s", i.ClusterID, humanize.Count(i.Topics, "topic"), humanize.Bytes(i.Bytes))
 	}
 	fmt.Fprintf(w, "\n  %s  %s  node 1  ready in %d ms\n\n", bold("klamm "+app.Version), cluster, i.ReadyIn.Milliseconds())
 	who := "any client, no authentication, this machine only"
@@ -222,9 +224,9 @@ func (d *dev) readyBlock(w io.Writer, i node.Info, addr string) {
 		fmt.Fprintf(w, "  Metrics     none: %s is in use; try --override admin.listener=127.0.0.1:9645\n", d.admin)
 	}
 	if d.ephemeral {
-		fmt.Fprintf(w, "  Data        in memory  (gone after Ctrl-C; %s free)\n\n", app.BytesText(i.Free))
+		fmt.Fprintf(w, "  Data        in memory  (gone after Ctrl-C; %s free)\n\n", humanize.Bytes(i.Free))
 	} else {
-		fmt.Fprintf(w, "  Data        %s  (kept after Ctrl-C; %s free)\n\n", d.dir, app.BytesText(i.Free))
+		fmt.Fprintf(w, "  Data        %s  (kept after Ctrl-C; %s free)\n\n", d.dir, humanize.Bytes(i.Free))
 	}
 	if d.files == nil {
 		fmt.Fprintf(w, "  Clients can connect to %s, or to any other local name of this machine.\n\n", addr)
@@ -286,7 +288,7 @@ func runNode(ctx context.Context, cfg node.Config, host node.Host, log *slog.Log
 		"bytes", i.Bytes, "addr", i.Addr, "ready_ms", i.ReadyIn.Milliseconds(), "process_ms", time.Since(began).Milliseconds())
 	if err := <-ended; err != nil {
 		log.Error("stopped because of an error", "event", "stopped", "err", err)
-		return &app.Failure{Exit: app.ExitFailed, Code: app.CodeStopped, What: "the node stopped because of an error", Why: err.Error(), Try: "klamm doctor, and the messages before this one in the log"}
+		return &failure.Error{Code: failure.CodeStopped, What: "the node stopped because of an error", Why: err.Error(), Try: "klamm doctor, and the messages before this one in the log"}
 	}
 	log.Info("stopped", "event", "stopped")
 	return nil

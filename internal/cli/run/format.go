@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/security/scram"
 )
@@ -66,9 +67,9 @@ func Format(a *app.App) *cobra.Command {
 			}
 		}
 		if err != nil {
-			f := &app.Failure{Exit: app.ExitFailed, Code: app.CodeConfig, What: "could not prepare the directories", Why: err.Error()}
+			f := &failure.Error{Code: failure.CodeConfig, What: "could not prepare the directories", Why: err.Error()}
 			if len(done) > 0 {
-				f.Exit, f.Code = app.ExitPartly, app.CodePartly
+				f.Code = failure.CodePartly
 			}
 			return f
 		}

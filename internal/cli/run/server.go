@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/node"
 )
 
@@ -45,8 +46,8 @@ func Server(a *app.App) *cobra.Command {
 		}
 		host := node.OSHost()
 		if dir, mark := node.LostDir(cfg, host); dir != "" {
-			f := &app.Failure{
-				Exit: app.ExitFailed, Code: app.CodeStart, What: fmt.Sprintf("%s is empty, but this node kept its data there", dir),
+			f := &failure.Error{
+				Code: failure.CodeStart, What: fmt.Sprintf("%s is empty, but this node kept its data there", dir),
 				Why: "its disk may not be mounted, or the directory was removed; mount or restore it, and start again",
 				Try: "klamm format --config " + *file + ", only if you mean to start a new, empty cluster",
 			}
@@ -91,8 +92,8 @@ func ReadConfig(c *cobra.Command, s node.Source) (node.Config, error) {
 	}
 	cfg, err := node.Read(s)
 	if err != nil {
-		return node.Config{}, &app.Failure{
-			Exit: app.ExitFailed, Code: app.CodeConfig, What: fmt.Sprintf("%s is not a valid configuration", s.File), Why: strings.TrimSpace(err.Error()),
+		return node.Config{}, &failure.Error{
+			Code: failure.CodeConfig, What: fmt.Sprintf("%s is not a valid configuration", s.File), Why: strings.TrimSpace(err.Error()),
 			Try: "klamm config explain KEY",
 		}
 	}
@@ -120,7 +121,7 @@ func RefuseSecrets(c *cobra.Command, overrides []string, try string) error {
 func ReadFile(name string) ([]byte, error) {
 	f, err := os.Open(name)
 	if os.IsNotExist(err) {
-		return nil, app.NotFound("file", name, "klamm config init > "+name)
+		return nil, failure.NotFound("file", name, "klamm config init > "+name)
 	}
 	var data []byte
 	if err == nil {
@@ -128,7 +129,7 @@ func ReadFile(name string) ([]byte, error) {
 		data, err = io.ReadAll(io.LimitReader(f, 2<<20)) // enough to refuse a larger one
 	}
 	if err != nil {
-		return nil, app.Input(err, "could not read %s", name)
+		return nil, failure.Input(err, "could not read %s", name)
 	}
 	return data, nil
 }

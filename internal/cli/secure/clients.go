@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // Client is a file with which some clients connect.
@@ -58,10 +59,10 @@ func (d *Dir) WriteClients(brokers []string, force bool) (kept []string, err err
 			kept = append(kept, at)
 			continue
 		case err != nil && !errors.Is(err, fs.ErrNotExist):
-			return kept, app.Input(err, "could not read %s", at)
+			return kept, failure.Input(err, "could not read %s", at)
 		}
 		if err := app.WriteFile(at, text, 0o600); err != nil {
-			return kept, app.Input(err, "could not write %s", at)
+			return kept, failure.Input(err, "could not write %s", at)
 		}
 		written[c.File] = sum(text)
 	}
@@ -70,7 +71,7 @@ func (d *Dir) WriteClients(brokers []string, force bool) (kept []string, err err
 		err = app.WriteFile(d.clients(writtenFile), text, 0o600)
 	}
 	if err != nil {
-		return kept, app.Input(err, "could not write %s", d.clients(writtenFile))
+		return kept, failure.Input(err, "could not write %s", d.clients(writtenFile))
 	}
 	return kept, nil
 }

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/scram"
 )
@@ -72,7 +73,7 @@ func Open(path string, now time.Time) (*Dir, error) {
 		err = d.open()
 	}
 	if err != nil {
-		f := app.Input(err, "could not set up %s", path)
+		f := failure.Input(err, "could not set up %s", path)
 		f.Try = "another directory; or move a damaged one away, which means that clients need new files"
 		return nil, f
 	}
@@ -224,16 +225,16 @@ func (d *Dir) Certify(id int32, names Names, renew bool) (ends time.Time, made b
 	path := filepath.Join(d.NodeDir(id), nodeFile)
 	old, err := readCertificate(path)
 	if err != nil {
-		return ends, false, app.Input(err, "could not read the certificate of node %d", id)
+		return ends, false, failure.Input(err, "could not read the certificate of node %d", id)
 	}
 	if err := os.MkdirAll(d.NodeDir(id), 0o700); err != nil {
-		return ends, false, app.Input(err, "could not create %s", d.NodeDir(id))
+		return ends, false, failure.Input(err, "could not create %s", d.NodeDir(id))
 	}
 	if names, err = d.remember(id, names, old); err == nil {
 		err = update(filepath.Join(d.NodeDir(id), authorityFile), d.ca, 0o644)
 	}
 	if err != nil {
-		return ends, false, app.Input(err, "could not write to %s", d.NodeDir(id))
+		return ends, false, failure.Input(err, "could not write to %s", d.NodeDir(id))
 	}
 	all := d.all(names)
 	if old != nil && !renew && d.authority.serves(old, all, d.now) {
@@ -247,7 +248,7 @@ func (d *Dir) Certify(id int32, names Names, renew bool) (ends time.Time, made b
 		err = app.WriteFile(path, text, 0o600)
 	}
 	if err != nil {
-		return ends, false, app.Input(err, "could not write the certificate of node %d", id)
+		return ends, false, failure.Input(err, "could not write the certificate of node %d", id)
 	}
 	c, err := parseCertificate(text)
 	return c.NotAfter, true, err

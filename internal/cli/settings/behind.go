@@ -5,8 +5,9 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
 )
 
 // behind returns the broker keys that apply when a topic key is not set, if DescribeConfigs does not report them. The
@@ -25,7 +26,7 @@ func behind(key string) []string {
 
 // LookBehind adds the values that apply when a topic key is not set, if the topics' descriptions lack them: brokers do not
 // report that log.retention.hours is the default of retention.ms. It asks one broker, and only if something is missing.
-func LookBehind(ctx context.Context, cl *kgo.Client, broker int32, topics map[string]*Resource) {
+func LookBehind(ctx context.Context, cl *client.Client, broker int32, topics map[string]*Resource) {
 	var keys []string
 	for _, r := range topics {
 		for _, row := range r.Rows {

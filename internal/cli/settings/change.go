@@ -9,10 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/protocol/config"
 )
 
@@ -77,7 +78,7 @@ func (f *Flags) Changes(c *cobra.Command) ([]Change, error) {
 			changes = append(changes, ch)
 		}
 	}
-	app.Sort(changes, func(x, y Change) int { return strings.Compare(x.Key, y.Key) })
+	client.Sort(changes, func(x, y Change) int { return strings.Compare(x.Key, y.Key) })
 	return changes, nil
 }
 
@@ -108,9 +109,9 @@ func (s Step) String() string {
 
 // Plan returns the effects of changes in a layer of a resource. Keys that the resource does not have or that are read-only
 // are failures. of is the kind of the resource: topic or broker.
-func (r *Resource) Plan(of string, in kmsg.ConfigSource, changes []Change) ([]Step, []*app.Failure) {
+func (r *Resource) Plan(of string, in kmsg.ConfigSource, changes []Change) ([]Step, []*failure.Error) {
 	var steps []Step
-	var fails []*app.Failure
+	var fails []*failure.Error
 	for _, ch := range changes {
 		row, ok := r.Row(ch.Key)
 		switch {
@@ -118,7 +119,7 @@ func (r *Resource) Plan(of string, in kmsg.ConfigSource, changes []Change) ([]St
 			fails = append(fails, r.Unknown(of, ch.Key))
 			continue
 		case row.ReadOnly:
-			fails = append(fails, &app.Failure{Exit: app.ExitFailed, Code: app.CodeConfig, What: ch.Key + " cannot be changed while the broker runs", Try: "change it in the broker's server.properties, then restart the broker"})
+			fails = append(fails, &failure.Error{Code: failure.CodeConfig, What: ch.Key + " cannot be changed while the broker runs", Try: "change it in the broker's server.properties, then restart the broker"})
 			continue
 		}
 		steps = append(steps, row.step(in, ch))
@@ -156,16 +157,16 @@ func (r Row) step(in kmsg.ConfigSource, ch Change) Step {
 			s.Note = "the default"
 		}
 	case kmsg.IncrementalAlterConfigOpAppend:
-		list := config.SplitList(app.Deref(s.Old))
-		for _, v := range config.SplitList(app.Deref(ch.Value)) {
+		list := config.SplitList(client.Deref(s.Old))
+		for _, v := range config.SplitList(client.Deref(ch.Value)) {
 			if !slices.Contains(list, v) {
 				list = append(list, v)
 			}
 		}
 		s.New = kmsg.StringPtr(strings.Join(list, ","))
 	case kmsg.IncrementalAlterConfigOpSubtract:
-		gone := config.SplitList(app.Deref(ch.Value))
-		left := slices.DeleteFunc(config.SplitList(app.Deref(s.Old)), func(v string) bool { return slices.Contains(gone, v) })
+		gone := config.SplitList(client.Deref(ch.Value))
+		left := slices.DeleteFunc(config.SplitList(client.Deref(s.Old)), func(v string) bool { return slices.Contains(gone, v) })
 		s.New = kmsg.StringPtr(strings.Join(left, ","))
 	}
 	if r.Sensitive {
@@ -185,14 +186,14 @@ type Outcome struct {
 }
 
 // Failure returns the failure of a resource whose changes were refused, or nil.
-func (o Outcome) Failure(format string, args ...any) *app.Failure {
+func (o Outcome) Failure(format string, args ...any) *failure.Error {
 	if o.Err == nil {
 		return nil
 	}
-	f := app.Refusal(o.Err, o.Message, format, args...)
+	f := failure.Refusal(o.Err, o.Message, format, args...)
 	// Kafka uses the first for bad values of topics, and the second for those of brokers.
 	if errors.Is(o.Err, kerr.InvalidConfig) || errors.Is(o.Err, kerr.InvalidRequest) {
-		f.Code = app.CodeConfig
+		f.Code = failure.CodeConfig
 		if key := RefusedKey(o.Message); key != "" && f.Try == "" {
 			f.Try = "klamm config explain " + key
 		}
@@ -233,7 +234,7 @@ func Request(kind kmsg.ConfigResourceType, names []string, changes []Change, val
 
 // Alter makes the changes in every named resource. With validate, the broker only checks them. The outcomes are in the
 // order of names.
-func Alter(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceType, names []string, changes []Change, validate bool) []Outcome {
+func Alter(ctx context.Context, cl *client.Client, kind kmsg.ConfigResourceType, names []string, changes []Change, validate bool) []Outcome {
 	got := make(map[string]Outcome, len(names))
 	for _, shard := range cl.RequestSharded(ctx, Request(kind, names, changes, validate)) {
 		if shard.Err != nil {
@@ -245,7 +246,7 @@ func Alter(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceType, na
 			continue
 		}
 		for _, r := range shard.Resp.(*kmsg.IncrementalAlterConfigsResponse).Resources {
-			got[r.ResourceName] = Outcome{r.ResourceName, kerr.ErrorForCode(r.ErrorCode), app.Deref(r.ErrorMessage)}
+			got[r.ResourceName] = Outcome{r.ResourceName, kerr.ErrorForCode(r.ErrorCode), client.Deref(r.ErrorMessage)}
 		}
 	}
 	list := make([]Outcome, len(names))

@@ -11,10 +11,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // Row is one key of a resource.
@@ -114,7 +116,7 @@ func (r *Resource) Row(key string) (Row, bool) {
 // Value returns the value of a key, or "" if it has none.
 func (r *Resource) Value(key string) string {
 	row, _ := r.Row(key)
-	return app.Deref(row.Value)
+	return client.Deref(row.Value)
 }
 
 // Int returns the value of a key as a number. ok is false if it is not a number.
@@ -136,7 +138,7 @@ type Query struct {
 }
 
 // Describe asks the brokers for configuration. The result has a Resource for every name of q, which may hold an error.
-func Describe(ctx context.Context, cl *kgo.Client, q Query) map[string]*Resource {
+func Describe(ctx context.Context, cl *client.Client, q Query) map[string]*Resource {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.IncludeSynonyms, req.IncludeDocumentation = true, q.Documentation
 	for _, name := range q.Names {
@@ -158,11 +160,11 @@ func Describe(ctx context.Context, cl *kgo.Client, q Query) map[string]*Resource
 			continue
 		}
 		for _, r := range shard.Resp.(*kmsg.DescribeConfigsResponse).Resources {
-			res := &Resource{Name: r.ResourceName, Err: kerr.ErrorForCode(r.ErrorCode), Message: app.Deref(r.ErrorMessage)}
+			res := &Resource{Name: r.ResourceName, Err: kerr.ErrorForCode(r.ErrorCode), Message: client.Deref(r.ErrorMessage)}
 			for i := range r.Configs {
 				res.Rows = append(res.Rows, newRow(&r.Configs[i]))
 			}
-			app.Sort(res.Rows, func(x, y Row) int { return strings.Compare(x.Key, y.Key) })
+			client.Sort(res.Rows, func(x, y Row) int { return strings.Compare(x.Key, y.Key) })
 			got[r.ResourceName] = res
 		}
 	}
@@ -176,7 +178,7 @@ func Describe(ctx context.Context, cl *kgo.Client, q Query) map[string]*Resource
 
 // newRow returns the row for one key of a response.
 func newRow(c *kmsg.DescribeConfigsResponseResourceConfig) Row {
-	r := Row{Key: c.Name, Value: c.Value, Source: c.Source.String(), ReadOnly: c.ReadOnly, Sensitive: c.IsSensitive, Synonyms: c.ConfigSynonyms, Documentation: app.Deref(c.Documentation), from: c.Source}
+	r := Row{Key: c.Name, Value: c.Value, Source: c.Source.String(), ReadOnly: c.ReadOnly, Sensitive: c.IsSensitive, Synonyms: c.ConfigSynonyms, Documentation: client.Deref(c.Documentation), from: c.Source}
 	if c.ConfigType != 0 {
 		r.Type = strings.ToLower(c.ConfigType.String())
 	}
@@ -214,27 +216,27 @@ func inUnitOf(key, synonym string, value *string) *string {
 
 // Unknown returns the failure for a key that a resource does not have, which suggests the most similar one. of is the
 // kind of the resource: topic or broker.
-func (r *Resource) Unknown(of, key string) *app.Failure {
+func (r *Resource) Unknown(of, key string) *failure.Error {
 	var keys []string
 	for _, row := range r.Rows {
 		keys = append(keys, row.Key)
 	}
-	f := &app.Failure{Exit: app.ExitFailed, Code: app.CodeConfig, What: fmt.Sprintf("unknown %s configuration key %s", of, key), Try: "klamm cluster config --all"}
+	f := &failure.Error{Code: failure.CodeConfig, What: fmt.Sprintf("unknown %s configuration key %s", of, key), Try: "klamm cluster config --all"}
 	if of == "topic" {
 		f.Try = fmt.Sprintf("klamm topic config %s --all", r.Name)
 	}
-	if near := app.Nearest(key, keys); near != "" {
+	if near := failure.Nearest(key, keys); near != "" {
 		f.Try = "did you mean " + near + "?"
 	}
 	return f
 }
 
 // Failure returns the failure of a resource that could not be described, or nil.
-func (r *Resource) Failure(format string, args ...any) *app.Failure {
+func (r *Resource) Failure(format string, args ...any) *failure.Error {
 	if r.Err == nil {
 		return nil
 	}
-	return app.Refusal(r.Err, r.Message, format, args...)
+	return failure.Refusal(r.Err, r.Message, format, args...)
 }
 
 // Columns returns the columns for a list of items that have a Row, after the caller's own columns.
@@ -249,8 +251,8 @@ func Columns[T any](row func(T) Row, before ...app.Column[T]) []app.Column[T] {
 			return "-"
 		}},
 		app.Column[T]{Name: "source", Text: func(t T) string { return row(t).FromText() }},
-		app.Column[T]{Name: "type", Wide: true, Text: func(t T) string { return app.OrDash(row(t).Type) }},
-		app.Column[T]{Name: "documentation", Wide: true, Text: func(t T) string { return app.OrDash(row(t).Documentation) }},
+		app.Column[T]{Name: "type", Wide: true, Text: func(t T) string { return humanize.OrDash(row(t).Type) }},
+		app.Column[T]{Name: "documentation", Wide: true, Text: func(t T) string { return humanize.OrDash(row(t).Documentation) }},
 	)
 }
 

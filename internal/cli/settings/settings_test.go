@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 func text(s string) *string { return &s }
@@ -52,7 +52,7 @@ func TestPlansSayWhatCountsBeforeAndAfter(t *testing.T) {
 
 func TestKeysThatCannotBeChangedAreRefused(t *testing.T) {
 	_, fails := described().Plan("broker", kmsg.ConfigSourceDynamicBrokerConfig, []Change{{Key: "node.id"}, {Key: "retention"}})
-	if len(fails) != 2 || fails[0].What != "node.id cannot be changed while the broker runs" || fails[1].Try != "did you mean retention.ms?" || fails[1].Code != app.CodeConfig {
+	if len(fails) != 2 || fails[0].What != "node.id cannot be changed while the broker runs" || fails[1].Try != "did you mean retention.ms?" || fails[1].Code != failure.CodeConfig {
 		t.Errorf("%+v", fails)
 	}
 }
@@ -106,7 +106,7 @@ func TestWhatStandsBehindATopicsKeyIsAskedOfABroker(t *testing.T) {
 
 func TestARefusedValueLeadsToWhatItsKeyMeans(t *testing.T) {
 	f := Outcome{Name: "t", Err: kerr.InvalidConfig, Message: "Invalid value abc for configuration retention.ms: Not a number of type LONG"}.Failure("could not change topic t")
-	if f.Code != app.CodeConfig || f.Try != "klamm config explain retention.ms" {
+	if f.Code != failure.CodeConfig || f.Try != "klamm config explain retention.ms" {
 		t.Errorf("%+v", f)
 	}
 	if f := (Outcome{Err: kerr.InvalidConfig, Message: "a policy says no"}).Failure("x"); f.Try != "" {

@@ -6,11 +6,12 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // remove returns klamm share delete.
@@ -23,8 +24,8 @@ func remove(a *app.App) *cobra.Command {
 	c.ValidArgsFunction = a.CompleteGroups()
 	_ = c.RegisterFlagCompletionFunc("confirm", a.CompleteGroups())
 	c.RunE = func(c *cobra.Command, names []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			pages, fails := survey(ctx, cl, adm, names)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			pages, fails := survey(ctx, cl, names)
 			var doomed []string
 			for _, p := range pages {
 				if len(p.Members) > 0 {
@@ -32,7 +33,7 @@ func remove(a *app.App) *cobra.Command {
 					continue
 				}
 				doomed = append(doomed, p.Group)
-				a.Say("%s delete share group %s: %s, lag %s", harm.Will(), p.Group, app.CountText(len(p.Offsets), "partition"), countText(p.Lag))
+				a.Say("%s delete share group %s: %s, lag %s", harm.Will(), p.Group, humanize.Count(len(p.Offsets), "partition"), countText(p.Lag))
 			}
 			if *harm.DryRun || len(doomed) == 0 {
 				return app.Partly(a, len(doomed), fails)
@@ -40,15 +41,15 @@ func remove(a *app.App) *cobra.Command {
 			if f := harm.AskAll(a, doomed, "delete it"); f != nil {
 				return f
 			}
-			results, err := adm.DeleteGroups(ctx, doomed...)
+			results, err := cl.Admin.DeleteGroups(ctx, doomed...)
 			done := 0
 			for _, name := range doomed {
 				r, ok := results[name]
 				switch {
 				case !ok:
-					fails = append(fails, app.Failed(errors.Join(err, kerr.CoordinatorNotAvailable), "could not delete share group %s", name))
+					fails = append(fails, failure.Wrap(errors.Join(err, kerr.CoordinatorNotAvailable), "could not delete share group %s", name))
 				case r.Err != nil:
-					fails = append(fails, app.Refusal(r.Err, r.ErrMessage, "could not delete share group %s", name))
+					fails = append(fails, failure.Refusal(r.Err, r.ErrMessage, "could not delete share group %s", name))
 				default:
 					done++
 					a.Say("deleted share group %s", name)
@@ -77,8 +78,8 @@ func forget(a *app.App) *cobra.Command {
 	c.ValidArgsFunction = app.CompleteThen(a.CompleteGroups(), a.CompleteTopics())
 	_ = c.RegisterFlagCompletionFunc("confirm", a.CompleteGroups())
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			pages, fails := survey(ctx, cl, adm, args[:1])
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			pages, fails := survey(ctx, cl, args[:1])
 			if len(pages) == 0 {
 				return fails[0]
 			}
@@ -95,11 +96,11 @@ func forget(a *app.App) *cobra.Command {
 					}
 				}
 				if n == 0 {
-					fails = append(fails, &app.Failure{Exit: app.ExitNotFound, Code: app.CodeNotFound, What: fmt.Sprintf("share group %s has not read topic %s", p.Group, topic), Try: "klamm share describe " + app.Quote(p.Group)})
+					fails = append(fails, &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("share group %s has not read topic %s", p.Group, topic), Try: "klamm share describe " + humanize.Quote(p.Group)})
 					continue
 				}
 				topics = append(topics, topic)
-				a.Say("%s forget what share group %s has finished in topic %s (%s)", harm.Will(), p.Group, topic, app.CountText(n, "partition"))
+				a.Say("%s forget what share group %s has finished in topic %s (%s)", harm.Will(), p.Group, topic, humanize.Count(n, "partition"))
 			}
 			if *harm.DryRun || len(topics) == 0 {
 				return app.Partly(a, len(topics), fails)
@@ -107,14 +108,14 @@ func forget(a *app.App) *cobra.Command {
 			if err := harm.Ask(a, p.Group, "forget this"); err != nil {
 				return err
 			}
-			results, err := adm.DeleteShareGroupOffsets(ctx, p.Group, topics...)
+			results, err := cl.Admin.DeleteShareGroupOffsets(ctx, p.Group, topics...)
 			if err != nil {
-				return app.Failed(err, "could not change share group %s", p.Group)
+				return failure.Wrap(err, "could not change share group %s", p.Group)
 			}
 			done := 0
 			for _, topic := range topics {
 				if err, ok := results.Lookup(topic); err != nil || !ok {
-					fails = append(fails, app.Failed(err, "share group %s could not forget topic %s", p.Group, topic))
+					fails = append(fails, failure.Wrap(err, "share group %s could not forget topic %s", p.Group, topic))
 					continue
 				}
 				done++

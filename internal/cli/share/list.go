@@ -7,11 +7,12 @@ import (
 	"io"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/group"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // list returns klamm share list.
@@ -22,10 +23,10 @@ func list(a *app.App) *cobra.Command {
 	}
 	form := app.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			rows, some, err := group.List(ctx, cl)
 			if err != nil {
-				return app.Failed(err, "could not list the share groups")
+				return failure.Wrap(err, "could not list the share groups")
 			}
 			if some != nil {
 				a.Say("some groups may be missing, because not all brokers answered: %v", some)
@@ -36,7 +37,7 @@ func list(a *app.App) *cobra.Command {
 					names = append(names, r.Group)
 				}
 			}
-			pages, fails := survey(ctx, cl, adm, names)
+			pages, fails := survey(ctx, cl, names)
 			return app.PrintFound(a, form, pageList(pages), fails, "no share groups yet; a consumer creates one when it joins")
 		})
 	}
@@ -63,8 +64,8 @@ func describe(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 	c.ValidArgsFunction = a.CompleteGroups()
 	c.RunE = func(c *cobra.Command, names []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			pages, fails := survey(ctx, cl, adm, names)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			pages, fails := survey(ctx, cl, names)
 			return cmp.Or(app.PrintPages(a, form, len(names), pageList(pages), func(w io.Writer, p page) { p.print(w, form.Wide()) }), app.Partly(a, len(pages), fails))
 		})
 	}
@@ -74,7 +75,7 @@ func describe(a *app.App) *cobra.Command {
 
 // print prints a page for people.
 func (p *page) print(w io.Writer, wide bool) {
-	fmt.Fprintf(w, "%s   %s, %s, lag %s, coordinator %d, assignor %s\n", p.Group, p.State, app.CountText(len(p.Members), "member"), countText(p.Lag), p.Coordinator, p.Assignor)
+	fmt.Fprintf(w, "%s   %s, %s, lag %s, coordinator %d, assignor %s\n", p.Group, p.State, humanize.Count(len(p.Members), "member"), countText(p.Lag), p.Coordinator, p.Assignor)
 	if len(p.Members) > 0 {
 		fmt.Fprintln(w)
 		_ = app.PrintTable(w, wide, p.Members, []app.Column[member]{
@@ -86,10 +87,10 @@ func (p *page) print(w io.Writer, wide bool) {
 		fmt.Fprintln(w, "the group has not read any topic")
 	} else {
 		_ = app.PrintTable(w, wide, p.Offsets, []app.Column[offset]{
-			{Name: "topic"}, {Name: "partition"}, {Name: "start", Text: func(o offset) string { return app.OffsetText(o.Start) }}, {Name: "lag", Text: func(o offset) string { return countText(o.Lag) }},
+			{Name: "topic"}, {Name: "partition"}, {Name: "start", Text: func(o offset) string { return humanize.Offset(o.Start) }}, {Name: "lag", Text: func(o offset) string { return countText(o.Lag) }},
 		})
 	}
 	if len(p.Members) == 0 {
-		fmt.Fprintf(w, "\nMore: klamm share seek %s --to start   (shows the plan)\n", app.Quote(p.Group))
+		fmt.Fprintf(w, "\nMore: klamm share seek %s --to start   (shows the plan)\n", humanize.Quote(p.Group))
 	}
 }

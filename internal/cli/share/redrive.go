@@ -16,6 +16,9 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/records"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // redrive returns klamm share redrive.
@@ -42,7 +45,7 @@ func redrive(a *app.App) *cobra.Command {
 			return err
 		}
 		defer cl.Close()
-		d.App, d.cl, d.adm, d.group = a, cl, a.AdminOf(cl), args[0]
+		d.App, d.cl, d.group = a, cl, args[0]
 		return d.run(ctx)
 	}
 	return c
@@ -51,8 +54,7 @@ func redrive(a *app.App) *cobra.Command {
 // driving is one run of redrive.
 type driving struct {
 	*app.App
-	cl       *kgo.Client
-	adm      *kadm.Client
+	cl       *client.Client
 	group    string
 	from, to string
 	all      bool
@@ -87,7 +89,7 @@ func (d *driving) run(ctx context.Context) error {
 			return f
 		}
 		if d.from = of.Value("errors.deadletterqueue.topic.name"); d.from == "" {
-			return &app.Failure{Exit: app.ExitNotFound, Code: app.CodeNotFound, What: fmt.Sprintf("share group %s has no dead letter topic", d.group), Try: "--from TOPIC, if it had one before"}
+			return &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("share group %s has no dead letter topic", d.group), Try: "--from TOPIC, if it had one before"}
 		}
 	}
 	spans, err := records.Resolve(ctx, d.App, d.cl, []string{d.from}, nil, records.Whole(), true)
@@ -96,9 +98,9 @@ func (d *driving) run(ctx context.Context) error {
 	}
 	position := "klamm-redrive-" + d.group
 	if !d.all {
-		done, err := d.adm.FetchOffsets(ctx, position)
+		done, err := d.cl.Admin.FetchOffsets(ctx, position)
 		if err != nil {
-			return app.Failed(err, "could not read where the last run has ended")
+			return failure.Wrap(err, "could not read where the last run has ended")
 		}
 		for i := range spans {
 			if o, ok := done.Lookup(d.from, spans[i].Partition); ok && o.At > spans[i].Start {
@@ -115,7 +117,7 @@ func (d *driving) run(ctx context.Context) error {
 		}
 		l, err := parseLetter(r)
 		if err != nil {
-			return app.Input(err, "offset %d of partition %d of topic %s is not a dead letter", r.Offset, r.Partition, r.Topic)
+			return failure.Input(err, "offset %d of partition %d of topic %s is not a dead letter", r.Offset, r.Partition, r.Topic)
 		}
 		d.letters = append(d.letters, l)
 		d.next.Add(kadm.Offset{Topic: d.from, Partition: r.Partition, At: r.Offset + 1, LeaderEpoch: -1})
@@ -132,19 +134,19 @@ func (d *driving) run(ctx context.Context) error {
 	}
 	switch {
 	case err != nil:
-		f := app.Failed(err, "stopped after %s", app.CountText(d.written, "record"))
+		f := failure.Wrap(err, "stopped after %s", humanize.Count(d.written, "record"))
 		if f.Why == "" {
-			f.Why = app.Explain(err).What
+			f.Why = failure.From(err).What
 		}
 		return f
 	case *d.dry:
-		d.Say("would redrive %s of share group %s from %s", app.CountText(found, "dead letter"), d.group, d.from)
+		d.Say("would redrive %s of share group %s from %s", humanize.Count(found, "dead letter"), d.group, d.from)
 		return nil
 	}
 	if d.gone > 0 {
-		d.Say("%s no longer exist, because the topic does not keep them so long", app.CountText(d.gone, "record"))
+		d.Say("%s no longer exist, because the topic does not keep them so long", humanize.Count(d.gone, "record"))
 	}
-	d.Say("gave share group %s %s again", d.group, app.CountText(d.written, "record"))
+	d.Say("gave share group %s %s again", d.group, humanize.Count(d.written, "record"))
 	return nil
 }
 
@@ -207,8 +209,8 @@ func (d *driving) deliver(ctx context.Context, position string) error {
 		return f
 	}
 	d.letters = d.letters[:0]
-	if _, err := d.adm.CommitOffsets(ctx, position, d.next); err != nil {
-		return app.Failed(err, "could not commit the position")
+	if _, err := d.cl.Admin.CommitOffsets(ctx, position, d.next); err != nil {
+		return failure.Wrap(err, "could not commit the position")
 	}
 	return nil
 }
@@ -218,12 +220,12 @@ func (d *driving) size(ctx context.Context, topic string) (int32, error) {
 	if n, ok := d.sizes[topic]; ok {
 		return n, nil
 	}
-	m, err := d.adm.Metadata(ctx, topic)
+	m, err := d.cl.Admin.Metadata(ctx, topic)
 	if err != nil {
-		return 0, app.Failed(err, "could not look up topic %s", topic)
+		return 0, failure.Wrap(err, "could not look up topic %s", topic)
 	}
 	if len(m.Topics[topic].Partitions) == 0 {
-		return 0, d.MissingTopic(ctx, d.adm, topic)
+		return 0, client.MissingTopic(ctx, d.cl, topic)
 	}
 	d.sizes[topic] = int32(len(m.Topics[topic].Partitions))
 	return d.sizes[topic], nil
@@ -265,7 +267,7 @@ func (d *driving) fetch(ctx context.Context) error {
 			}
 		}
 	}
-	app.Sort(spans, func(x, y records.Span) int {
+	client.Sort(spans, func(x, y records.Span) int {
 		return cmp.Or(strings.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition), cmp.Compare(x.Start, y.Start))
 	})
 	merged := spans[:0]

@@ -6,10 +6,12 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/group"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // seek returns klamm share seek.
@@ -36,8 +38,8 @@ func seek(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			p, fresh, err := find(ctx, a, cl, adm, args[0])
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			p, fresh, err := find(ctx, a, cl, args[0])
 			if err != nil {
 				return err
 			}
@@ -51,10 +53,10 @@ func seek(a *app.App) *cobra.Command {
 				}
 			}
 			if len(p.Offsets) == 0 && len(*topics) == 0 {
-				return &app.Failure{Exit: app.ExitNotFound, Code: app.CodeNotFound, What: fmt.Sprintf("share group %s has not read any topic; name the topics to move it in", p.Group),
-					Try: fmt.Sprintf("klamm share seek %s --topic TOPIC ...", app.Quote(p.Group))}
+				return &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("share group %s has not read any topic; name the topics to move it in", p.Group),
+					Try: fmt.Sprintf("klamm share seek %s --topic TOPIC ...", humanize.Quote(p.Group))}
 			}
-			moves, err := group.Route(ctx, a, cl, adm, p.Group, from, goal)
+			moves, err := group.Route(ctx, a, cl, p.Group, from, goal)
 			if err != nil {
 				return err
 			}
@@ -78,19 +80,19 @@ func seek(a *app.App) *cobra.Command {
 			case len(p.Members) > 0:
 				return p.busy("moved")
 			}
-			return move(ctx, a, c, adm, p.Group, changed, fresh)
+			return move(ctx, a, c, cl, p.Group, changed, fresh)
 		})
 	}
 	return c
 }
 
 // find returns a share group. One that does not exist is an empty page, and fresh.
-func find(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client, name string) (p page, fresh bool, err error) {
-	pages, fails := survey(ctx, cl, adm, []string{name})
+func find(ctx context.Context, a *app.App, cl *client.Client, name string) (p page, fresh bool, err error) {
+	pages, fails := survey(ctx, cl, []string{name})
 	switch {
 	case len(pages) > 0:
 		return pages[0], false, nil
-	case fails[0].Code != app.CodeNotFound:
+	case fails[0].Code != failure.CodeNotFound:
 		return page{}, false, fails[0]
 	}
 	rows, _, _ := group.List(ctx, cl)
@@ -104,20 +106,20 @@ func find(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client, nam
 }
 
 // move moves a group without members.
-func move(ctx context.Context, a *app.App, c *cobra.Command, adm *kadm.Client, name string, changed []group.Move, fresh bool) error {
+func move(ctx context.Context, a *app.App, c *cobra.Command, cl *client.Client, name string, changed []group.Move, fresh bool) error {
 	offsets := kadm.Offsets{}
 	for _, m := range changed {
 		offsets.Add(kadm.Offset{Topic: m.Topic, Partition: m.Partition, At: m.To})
 	}
-	results, err := adm.AlterShareGroupOffsets(ctx, name, offsets)
+	results, err := cl.Admin.AlterShareGroupOffsets(ctx, name, offsets)
 	if err != nil {
-		return app.Failed(err, "could not move share group %s", name)
+		return failure.Wrap(err, "could not move share group %s", name)
 	}
 	var moved, undo []group.Move
-	var fails []*app.Failure
+	var fails []*failure.Error
 	for _, m := range changed {
 		if err, ok := results.Lookup(m.Topic, m.Partition); err != nil || !ok {
-			fails = append(fails, app.Failed(err, "could not move share group %s in partition %d of topic %s", name, m.Partition, m.Topic))
+			fails = append(fails, failure.Wrap(err, "could not move share group %s in partition %d of topic %s", name, m.Partition, m.Topic))
 			continue
 		}
 		moved = append(moved, m)
@@ -126,10 +128,10 @@ func move(ctx context.Context, a *app.App, c *cobra.Command, adm *kadm.Client, n
 		}
 	}
 	if len(moved) > 0 {
-		a.Say("moved share group %s: %s", name, app.CountText(len(moved), "partition"))
+		a.Say("moved share group %s: %s", name, humanize.Count(len(moved), "partition"))
 	}
 	if fresh {
-		a.Say("to undo: klamm share delete %s -y", app.Quote(name))
+		a.Say("to undo: klamm share delete %s -y", humanize.Quote(name))
 	} else {
 		for _, line := range group.SeekBack(a, c, "klamm share seek", name, undo) {
 			a.Say("to undo: %s", line)

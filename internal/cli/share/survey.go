@@ -10,10 +10,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/group"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // The types that other packages need to describe share groups. A Page has the JSON of klamm share describe.
@@ -24,8 +25,8 @@ type (
 )
 
 // Survey describes share groups. It returns those that exist in the order of names, and a failure for each other one.
-func Survey(ctx context.Context, cl *kgo.Client, adm *kadm.Client, names []string) ([]Page, []*app.Failure) {
-	return survey(ctx, cl, adm, names)
+func Survey(ctx context.Context, cl *client.Client, names []string) ([]Page, []*failure.Error) {
+	return survey(ctx, cl, names)
 }
 
 // page describes a share group.
@@ -57,22 +58,22 @@ type offset struct {
 }
 
 // survey describes share groups. It returns those that exist in the order of names, and a failure for each other one.
-func survey(ctx context.Context, cl *kgo.Client, adm *kadm.Client, names []string) (pages []page, fails []*app.Failure) {
+func survey(ctx context.Context, cl *client.Client, names []string) (pages []page, fails []*failure.Error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
-	groups, err := adm.DescribeShareGroups(ctx, slices.Clone(names)...)
-	offsets, _ := adm.DescribeShareGroupOffsets(ctx, slices.Clone(names)...) // what does not answer is unknown
+	groups, err := cl.Admin.DescribeShareGroups(ctx, slices.Clone(names)...)
+	offsets, _ := cl.Admin.DescribeShareGroupOffsets(ctx, slices.Clone(names)...) // what does not answer is unknown
 	for _, name := range names {
 		g, ok := groups[name]
 		switch {
 		case slices.ContainsFunc(pages, func(p page) bool { return p.Group == name }):
 		case !ok:
-			fails = append(fails, app.Failed(cmp.Or(err, error(kerr.CoordinatorNotAvailable)), "could not describe share group %s", name))
+			fails = append(fails, failure.Wrap(cmp.Or(err, error(kerr.CoordinatorNotAvailable)), "could not describe share group %s", name))
 		case errors.Is(g.Err, kerr.GroupIDNotFound):
 			fails = append(fails, missing(ctx, cl, name))
 		case g.Err != nil:
-			fails = append(fails, app.Failed(g.Err, "could not describe share group %s", name))
+			fails = append(fails, failure.Wrap(g.Err, "could not describe share group %s", name))
 		default:
 			pages = append(pages, newPage(g, offsets[name]))
 		}
@@ -81,18 +82,18 @@ func survey(ctx context.Context, cl *kgo.Client, adm *kadm.Client, names []strin
 }
 
 // missing returns the failure for a share group that does not exist.
-func missing(ctx context.Context, cl *kgo.Client, name string) *app.Failure {
+func missing(ctx context.Context, cl *client.Client, name string) *failure.Error {
 	rows, _, _ := group.List(ctx, cl)
 	var known []string
 	for _, r := range rows {
 		if r.Group == name {
-			return &app.Failure{Exit: app.ExitNotFound, Code: app.CodeNotFound, What: fmt.Sprintf("group %s is a %s group, not a share group", name, r.Type), Try: "klamm group describe " + app.Quote(name)}
+			return &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("group %s is a %s group, not a share group", name, r.Type), Try: "klamm group describe " + humanize.Quote(name)}
 		}
 		if r.Type == kind {
 			known = append(known, r.Group)
 		}
 	}
-	return app.Missing("share group", name, "klamm share list", known)
+	return failure.Missing("share group", name, "klamm share list", known)
 }
 
 // kind is the type of share groups in lists of groups.
@@ -121,7 +122,7 @@ func newPage(g kadm.DescribedShareGroup, at kadm.DescribedShareGroupOffsets) pag
 			p.Offsets = append(p.Offsets, row)
 		}
 	}
-	app.Sort(p.Offsets, func(x, y offset) int {
+	client.Sort(p.Offsets, func(x, y offset) int {
 		return cmp.Or(strings.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
 	})
 	if known {
@@ -131,12 +132,12 @@ func newPage(g kadm.DescribedShareGroup, at kadm.DescribedShareGroupOffsets) pag
 }
 
 // busy returns the failure for a share group that has members.
-func (p *page) busy(deed string) *app.Failure {
+func (p *page) busy(deed string) *failure.Error {
 	first := p.Members[0]
-	return &app.Failure{
-		Exit: app.ExitRefused, Code: app.CodeRefused, What: fmt.Sprintf("share group %s was not %s", p.Group, deed),
-		Why: fmt.Sprintf("it has %s, such as %s at %s", app.CountText(len(p.Members), "member"), cmp.Or(first.ClientID, first.MemberID), cmp.Or(first.Host, "an unknown address")),
-		Try: "stop its members first; klamm share describe " + app.Quote(p.Group),
+	return &failure.Error{
+		Code: failure.CodeRefused, What: fmt.Sprintf("share group %s was not %s", p.Group, deed),
+		Why: fmt.Sprintf("it has %s, such as %s at %s", humanize.Count(len(p.Members), "member"), cmp.Or(first.ClientID, first.MemberID), cmp.Or(first.Host, "an unknown address")),
+		Try: "stop its members first; klamm share describe " + humanize.Quote(p.Group),
 	}
 }
 

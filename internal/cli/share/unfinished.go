@@ -4,9 +4,9 @@ import (
 	"context"
 	"encoding/json"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
 )
 
 // unfinishedTag is a tagged field of DescribeGroups that only Klamm knows: an empty one in the request asks a broker what share
@@ -36,8 +36,8 @@ type Deliveries struct {
 }
 
 // Ask asks all brokers what a share group has not finished.
-func Ask(ctx context.Context, cl *kgo.Client, adm *kadm.Client, name string) (all Deliveries) {
-	brokers, err := adm.ListBrokers(ctx)
+func Ask(ctx context.Context, cl *client.Client, name string) (all Deliveries) {
+	brokers, err := cl.Admin.ListBrokers(ctx)
 	if err != nil {
 		return all
 	}

@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // Noun returns klamm token.
@@ -42,7 +43,7 @@ func columns() []app.Column[row] {
 	return []app.Column[row]{
 		{Name: "id"}, {Name: "owner"}, {Name: "expires", Text: func(r row) string { return r.Expires.Format(time.RFC3339) }},
 		{Name: "latest", Text: func(r row) string { return r.Latest.Format(time.RFC3339) }},
-		{Name: "renewers", Wide: true, Text: func(r row) string { return app.OrDash(strings.Join(r.Renewers, ",")) }},
+		{Name: "renewers", Wide: true, Text: func(r row) string { return humanize.OrDash(strings.Join(r.Renewers, ",")) }},
 	}
 }
 
@@ -54,18 +55,18 @@ func refusal(e int16, err error, format string, args ...any) error {
 	if err == nil {
 		return nil
 	}
-	f := app.Failed(err, format, args...)
+	f := failure.Wrap(err, format, args...)
 	switch {
 	case errors.Is(err, kerr.DelegationTokenRequestNotAllowed):
-		f.Code, f.Try = app.CodeAuth, "log in as a user first: -X security.protocol=SASL_SSL -X sasl.mechanism=... or a profile"
+		f.Code, f.Try = failure.CodeAuth, "log in as a user first: -X security.protocol=SASL_SSL -X sasl.mechanism=... or a profile"
 	case errors.Is(err, kerr.DelegationTokenAuthDisabled):
-		f.Code, f.Try = app.CodeNotHere, "delegation.token.secret.key=... in the configuration file of all nodes"
+		f.Code, f.Try = failure.CodeNotHere, "delegation.token.secret.key=... in the configuration file of all nodes"
 	}
 	return f
 }
 
 // tokens returns those that the user may see.
-func tokens(ctx context.Context, cl *kgo.Client) (rows []row, err error) {
+func tokens(ctx context.Context, cl *client.Client) (rows []row, err error) {
 	a, err := kmsg.NewPtrDescribeDelegationTokenRequest().RequestWith(ctx, cl)
 	if err != nil {
 		return nil, refusal(0, err, "could not list the tokens")
@@ -81,7 +82,7 @@ func tokens(ctx context.Context, cl *kgo.Client) (rows []row, err error) {
 }
 
 // find returns the token with that id.
-func find(ctx context.Context, cl *kgo.Client, id string) (*row, error) {
+func find(ctx context.Context, cl *client.Client, id string) (*row, error) {
 	rows, err := tokens(ctx, cl)
 	if err != nil {
 		return nil, err
@@ -93,13 +94,13 @@ func find(ctx context.Context, cl *kgo.Client, id string) (*row, error) {
 		}
 		ids = append(ids, rows[i].ID)
 	}
-	return nil, app.Missing("token", id, "klamm token list", ids)
+	return nil, failure.Missing("token", id, "klamm token list", ids)
 }
 
 // complete completes the ids of tokens.
 func complete(a *app.App) app.Completion {
 	return func(c *cobra.Command, args []string, begun string) (ids []string, _ cobra.ShellCompDirective) {
-		_ = a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, _ *kadm.Client) error {
+		_ = a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			rows, err := tokens(ctx, cl)
 			for _, r := range rows {
 				if strings.HasPrefix(r.ID, begun) {
@@ -117,7 +118,7 @@ func list(a *app.App) *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List the tokens that you own, may renew or may describe", Args: app.Exactly(), Example: "  klamm token list\n  klamm token list -o json"}
 	form := app.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, _ *kadm.Client) error {
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			rows, err := tokens(ctx, cl)
 			if err != nil {
 				return err
@@ -144,7 +145,7 @@ func create(a *app.App) *cobra.Command {
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		q := kmsg.NewPtrCreateDelegationTokenRequest()
 		if q.MaxLifetimeMillis = -1; *lifetime != "" {
-			d, err := app.ParseDuration(*lifetime)
+			d, err := humanize.ParseDuration(*lifetime)
 			if err != nil || d <= 0 {
 				return app.Usage(c, "--lifetime %s is not a duration such as 12h", *lifetime)
 			}
@@ -156,7 +157,7 @@ func create(a *app.App) *cobra.Command {
 		for _, name := range *renewers {
 			q.Renewers = append(q.Renewers, kmsg.CreateDelegationTokenRequestRenewer{PrincipalType: "User", PrincipalName: name})
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, _ *kadm.Client) error {
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			if *dry {
 				_, err := tokens(ctx, cl)
 				if err == nil {
@@ -186,7 +187,7 @@ func renew(a *app.App) *cobra.Command {
 	c := &cobra.Command{Use: "renew TOKEN", Short: "Let a token be valid for longer", Args: app.Exactly("TOKEN"), ValidArgsFunction: app.CompleteOnce(complete(a)), Example: "  klamm token renew 4L6g3nShT-eMCtK--X86sw"}
 	dry := app.DryRunFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, _ *kadm.Client) error {
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			r, err := find(ctx, cl, args[0])
 			if err != nil {
 				return err
@@ -220,7 +221,7 @@ func remove(a *app.App) *cobra.Command {
 	harm := app.HarmFlags(c)
 	_ = c.RegisterFlagCompletionFunc("confirm", complete(a))
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, _ *kadm.Client) error {
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			r, err := find(ctx, cl, args[0])
 			if err != nil {
 				return err

@@ -7,11 +7,13 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // step is the change of one key of a topic.
@@ -45,13 +47,13 @@ func alter(a *app.App) *cobra.Command {
 		if len(changes) == 0 && *partitions == 0 {
 			return app.Usage(c, "nothing to change; use --set, --unset, --append, --subtract or -p")
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			topics, fails, err := find(ctx, a, c, adm, args)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			topics, fails, err := find(ctx, a, c, cl, args)
 			if err != nil {
 				return err
 			}
 			job := alteration{changes: changes, partitions: int(*partitions), dry: *dry}
-			steps, done, more := job.run(ctx, a, cl, adm, topics)
+			steps, done, more := job.run(ctx, a, cl, topics)
 			fails = append(fails, more...)
 			if err := printSteps(a, form, *dry, steps); err != nil {
 				return err
@@ -71,10 +73,10 @@ type alteration struct {
 
 // run changes the topics. For each topic, either all configuration changes are made or none. It returns the changes, the
 // number of topics that were changed, and a failure for each other topic.
-func (j alteration) run(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client, topics []kadm.TopicDetail) (steps []step, done int, fails []*app.Failure) {
+func (j alteration) run(ctx context.Context, a *app.App, cl *client.Client, topics []kadm.TopicDetail) (steps []step, done int, fails []*failure.Error) {
 	var configs map[string]*settings.Resource
 	if len(j.changes) > 0 {
-		configs = settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: app.TopicNames(topics)})
+		configs = settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: client.TopicNames(topics)})
 		settings.LookBehind(ctx, cl, anyLeader(topics...), configs)
 	}
 	planned := map[string][]step{}
@@ -102,21 +104,21 @@ func (j alteration) run(ctx context.Context, a *app.App, cl *kgo.Client, adm *ka
 		able = append(able, t)
 	}
 	failed := map[string]bool{}
-	refuse := func(name string, f *app.Failure) {
+	refuse := func(name string, f *failure.Error) {
 		if !failed[name] {
 			failed[name] = true
 			fails = append(fails, f)
 		}
 	}
 	if len(j.changes) > 0 && len(able) > 0 {
-		for _, o := range settings.Alter(ctx, cl, kmsg.ConfigResourceTypeTopic, app.TopicNames(able), j.changes, j.dry) {
+		for _, o := range settings.Alter(ctx, cl, kmsg.ConfigResourceTypeTopic, client.TopicNames(able), j.changes, j.dry) {
 			if o.Err != nil {
 				refuse(o.Name, o.Failure("could not change topic %s", o.Name))
 			}
 		}
 	}
 	grow := slices.DeleteFunc(slices.Clone(able), func(t kadm.TopicDetail) bool { return failed[t.Topic] || j.partitions <= len(t.Partitions) })
-	for name, f := range raise(ctx, cl, adm, grow, j.partitions, j.dry) {
+	for name, f := range raise(ctx, cl, grow, j.partitions, j.dry) {
 		refuse(name, f)
 	}
 	for _, t := range able {
@@ -130,7 +132,7 @@ func (j alteration) run(ctx context.Context, a *app.App, cl *kgo.Client, adm *ka
 			from, to := fmt.Sprint(len(t.Partitions)), fmt.Sprint(j.partitions)
 			steps = append(steps, step{t.Topic, settings.Step{Key: partitionsKey, Old: &from, New: &to}})
 		case j.partitions > 0:
-			a.Say("topic %s already has %s", t.Topic, app.CountText(j.partitions, "partition"))
+			a.Say("topic %s already has %s", t.Topic, humanize.Count(j.partitions, "partition"))
 		}
 	}
 	return steps, done, fails

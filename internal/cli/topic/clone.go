@@ -4,12 +4,11 @@ import (
 	"context"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client"
 )
 
 // clone returns klamm topic clone.
@@ -34,8 +33,8 @@ func clone(a *app.App) *cobra.Command {
 		if *partitions == 0 || *partitions < -1 {
 			return app.Usage(c, "-p %d: a topic needs at least one partition", *partitions)
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			old, err := findOne(ctx, a, c, adm, from)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			old, err := findOne(ctx, a, c, cl, from)
 			if err != nil {
 				return err
 			}
@@ -56,7 +55,7 @@ func clone(a *app.App) *cobra.Command {
 					spec.configs[r.Key] = r.Value
 				}
 			}
-			done, fails, err := spec.create(ctx, a, cl, adm, []string{to}, false, *dry)
+			done, fails, err := spec.create(ctx, a, cl, []string{to}, false, *dry)
 			if err != nil {
 				return err
 			}

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // dirtTag is a tagged field of DescribeLogDirs that only Klamm knows: an empty one in the request asks how much of each partition is not
@@ -30,7 +30,7 @@ type compaction struct {
 
 // compactionOf asks the leaders of a topic how much is compacted, and all replicas for problems. It returns nil if they do not say, as
 // Apache Kafka.
-func compactionOf(ctx context.Context, cl *kgo.Client, t kadm.TopicDetail) *compaction {
+func compactionOf(ctx context.Context, cl *client.Client, t kadm.TopicDetail) *compaction {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	on := map[int32][]int32{}
@@ -54,7 +54,7 @@ func compactionOf(ctx context.Context, cl *kgo.Client, t kadm.TopicDetail) *comp
 }
 
 // dirtOn calls each with what a broker says about its compacted partitions, of some topics or of all.
-func dirtOn(ctx context.Context, cl *kgo.Client, broker int32, topics []kmsg.DescribeLogDirsRequestTopic, each func(topic string, partition int32, of dirt)) {
+func dirtOn(ctx context.Context, cl *client.Client, broker int32, topics []kmsg.DescribeLogDirsRequestTopic, each func(topic string, partition int32, of dirt)) {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = topics
 	req.UnknownTags.Set(dirtTag, nil)
@@ -83,7 +83,7 @@ type dirt struct {
 }
 
 // Uncompacted returns the partitions that a broker cannot compact, as TOPIC/PARTITION.
-func Uncompacted(ctx context.Context, cl *kgo.Client, broker int32) (names []string) {
+func Uncompacted(ctx context.Context, cl *client.Client, broker int32) (names []string) {
 	dirtOn(ctx, cl, broker, nil, func(topic string, partition int32, of dirt) {
 		if of.Problem != "" {
 			names = append(names, fmt.Sprintf("%s/%d", topic, partition))
@@ -97,14 +97,14 @@ func (c *compaction) add(p kadm.PartitionDetail, broker int32, of dirt) {
 	if broker == p.Leader {
 		c.Dirty += of.Dirty
 		if of.Compacted > c.last {
-			c.last, c.Last = of.Compacted, kmsg.StringPtr(app.TimeText(of.Compacted))
+			c.last, c.Last = of.Compacted, kmsg.StringPtr(humanize.Time(of.Compacted))
 		}
 	}
 	if of.Problem != "" {
 		text := fmt.Sprintf("partition %d cannot be compacted on broker %d: %s", p.Partition, broker, of.Problem)
 		if others := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return id == broker }); len(others) > 0 {
 			// A replica that comes back copies everything from the others.
-			text += fmt.Sprintf("\nto copy it from another replica: klamm partition move %s:%d --to %s --wait, and then --to %s", p.Topic, p.Partition, app.IDsText(others), app.IDsText(append(others, broker)))
+			text += fmt.Sprintf("\nto copy it from another replica: klamm partition move %s:%d --to %s --wait, and then --to %s", p.Topic, p.Partition, humanize.IDs(others), humanize.IDs(append(others, broker)))
 		}
 		c.Problems = append(c.Problems, text)
 	}
@@ -117,7 +117,7 @@ func (c *compaction) text(bytes int64, now time.Time) string {
 		s = "last compacted " + ago(now.Sub(time.UnixMilli(c.last)))
 	}
 	if bytes > 0 {
-		s += fmt.Sprintf(", %d%% dirty (%s)", min(100, 100*c.Dirty/bytes), app.BytesText(c.Dirty))
+		s += fmt.Sprintf(", %d%% dirty (%s)", min(100, 100*c.Dirty/bytes), humanize.Bytes(c.Dirty))
 	}
 	return strings.Join(append([]string{s}, c.Problems...), "\n")
 }

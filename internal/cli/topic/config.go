@@ -4,12 +4,12 @@ import (
 	"context"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // config returns klamm topic config.
@@ -23,8 +23,8 @@ func config(a *app.App) *cobra.Command {
 	c.ValidArgsFunction = app.CompleteThen(a.CompleteTopics(), a.CompleteTopicConfigs(true))
 	c.RunE = func(c *cobra.Command, args []string) error {
 		name, keys := args[0], args[1:]
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			t, err := findOne(ctx, a, c, adm, name)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			t, err := findOne(ctx, a, c, cl, name)
 			if err != nil {
 				return err
 			}
@@ -35,7 +35,7 @@ func config(a *app.App) *cobra.Command {
 				return f
 			}
 			var rows []settings.Row
-			var fails []*app.Failure
+			var fails []*failure.Error
 			for _, k := range keys {
 				row, ok := of.Row(k)
 				if !ok {

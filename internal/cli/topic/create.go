@@ -9,13 +9,14 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // create returns klamm topic create.
@@ -54,8 +55,8 @@ func create(a *app.App) *cobra.Command {
 				return app.Usage(c, "--assign %s: %s", *assign, err)
 			}
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			done, fails, err := spec.create(ctx, a, cl, adm, names, *exists, *dry)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			done, fails, err := spec.create(ctx, a, cl, names, *exists, *dry)
 			if err != nil {
 				return err
 			}
@@ -95,7 +96,7 @@ func say(a *app.App, dry bool, done []row) {
 		case t.Partitions <= 0: // the client may not describe the topic's configuration
 			a.Say("%s topic %s", verb, t.Name)
 		default:
-			a.Say("%s topic %s with %s, replication factor %d", verb, t.Name, app.CountText(t.Partitions, "partition"), t.Replicas)
+			a.Say("%s topic %s with %s, replication factor %d", verb, t.Name, humanize.Count(t.Partitions, "partition"), t.Replicas)
 		}
 	}
 }
@@ -146,7 +147,7 @@ type newTopic struct {
 
 // create creates topics. With dry, the broker only checks the request. It returns the topics that were created, and a
 // failure for each other one.
-func (n newTopic) create(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client, names []string, exists, dry bool) ([]row, []*app.Failure, error) {
+func (n newTopic) create(ctx context.Context, a *app.App, cl *client.Client, names []string, exists, dry bool) ([]row, []*failure.Error, error) {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis = int32(min(a.Timeout().Milliseconds(), 15_000))
 	req.ValidateOnly = dry
@@ -171,13 +172,13 @@ func (n newTopic) create(ctx context.Context, a *app.App, cl *kgo.Client, adm *k
 	}
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
-		return nil, nil, app.Failed(err, "could not create the topics")
+		return nil, nil, failure.Wrap(err, "could not create the topics")
 	}
-	app.Sort(resp.Topics, func(x, y kmsg.CreateTopicsResponseTopic) int {
+	client.Sort(resp.Topics, func(x, y kmsg.CreateTopicsResponseTopic) int {
 		return slices.Index(names, x.Topic) - slices.Index(names, y.Topic)
 	})
 	var done []row
-	var fails []*app.Failure
+	var fails []*failure.Error
 	for _, t := range resp.Topics {
 		err := kerr.ErrorForCode(t.ErrorCode)
 		switch {
@@ -186,12 +187,12 @@ func (n newTopic) create(ctx context.Context, a *app.App, cl *kgo.Client, adm *k
 		case errors.Is(err, kerr.TopicAlreadyExists) && exists:
 			a.Say("topic %s exists already", t.Topic)
 		default:
-			f := app.Refusal(err, app.Deref(t.ErrorMessage), "could not create topic %s", t.Topic)
+			f := failure.Refusal(err, client.Deref(t.ErrorMessage), "could not create topic %s", t.Topic)
 			switch {
 			case errors.Is(err, kerr.TopicAlreadyExists):
 				f.What, f.Why, f.Try = fmt.Sprintf("topic %s exists already", t.Topic), "", "klamm topic describe "+t.Topic
 			case errors.Is(err, kerr.InvalidConfig):
-				n.suggest(ctx, cl, adm, f)
+				n.suggest(ctx, cl, f)
 			}
 			fails = append(fails, f)
 		}
@@ -203,9 +204,9 @@ func (n newTopic) create(ctx context.Context, a *app.App, cl *kgo.Client, adm *k
 }
 
 // suggest adds the most similar key to the failure for an unknown configuration key. It takes the keys from any topic.
-func (n newTopic) suggest(ctx context.Context, cl *kgo.Client, adm *kadm.Client, f *app.Failure) {
-	f.Code = app.CodeConfig
-	topics, err := adm.ListTopicsWithInternal(ctx)
+func (n newTopic) suggest(ctx context.Context, cl *client.Client, f *failure.Error) {
+	f.Code = failure.CodeConfig
+	topics, err := cl.Admin.ListTopicsWithInternal(ctx)
 	if err != nil || len(topics) == 0 {
 		return
 	}

@@ -10,10 +10,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // remove returns klamm topic delete.
@@ -35,12 +37,12 @@ back. With --now, and on Apache Kafka, nothing does.`,
 		if !*now {
 			harm.Warning = "All its records go with it"
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			topics, fails, err := find(ctx, a, c, adm, args)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			topics, fails, err := find(ctx, a, c, cl, args)
 			if err != nil {
 				return err
 			}
-			tellLoss(ctx, a, cl, adm, topics, harm.Will())
+			tellLoss(ctx, a, cl, topics, harm.Will())
 			if *harm.DryRun || len(topics) == 0 {
 				return app.Partly(a, len(topics), fails)
 			}
@@ -57,7 +59,7 @@ back. With --now, and on Apache Kafka, nothing does.`,
 			gone := map[string]int{}
 			var kept []string
 			var until int64
-			results, err := deleteTopics(ctx, a, cl, *now, app.TopicNames(topics), nil)
+			results, err := deleteTopics(ctx, a, cl, *now, client.TopicNames(topics), nil)
 			if err != nil {
 				return err
 			}
@@ -91,11 +93,11 @@ back. With --now, and on Apache Kafka, nothing does.`,
 type deletion struct {
 	name  string
 	until int64 // it can be restored, in ms since 1970; 0 if it cannot
-	fail  *app.Failure
+	fail  *failure.Error
 }
 
 // deleteTopics deletes topics by name, and those by id for good that were deleted before. The results are in the same order.
-func deleteTopics(ctx context.Context, a *app.App, cl *kgo.Client, now bool, names []string, deleted []deletedRow) ([]deletion, error) {
+func deleteTopics(ctx context.Context, a *app.App, cl *client.Client, now bool, names []string, deleted []deletedRow) ([]deletion, error) {
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	req.TimeoutMillis = int32(min(a.Timeout().Milliseconds(), 15_000))
 	req.TopicNames = names
@@ -117,13 +119,13 @@ func deleteTopics(ctx context.Context, a *app.App, cl *kgo.Client, now bool, nam
 	}
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
-		return nil, app.Failed(err, "could not delete the topics")
+		return nil, failure.Wrap(err, "could not delete the topics")
 	}
 	var results []deletion
 	for _, t := range resp.Topics {
-		r := deletion{name: app.Deref(t.Topic)}
+		r := deletion{name: client.Deref(t.Topic)}
 		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
-			r.fail = app.Refusal(err, app.Deref(t.ErrorMessage), "could not delete topic %s", r.name)
+			r.fail = failure.Refusal(err, client.Deref(t.ErrorMessage), "could not delete topic %s", r.name)
 		}
 		t.UnknownTags.Each(func(tag uint32, value []byte) {
 			if tag == deletionTag && len(value) == 8 {
@@ -132,29 +134,29 @@ func deleteTopics(ctx context.Context, a *app.App, cl *kgo.Client, now bool, nam
 		})
 		results = append(results, r)
 	}
-	app.Sort(results, func(x, y deletion) int { return slices.Index(names, x.name) - slices.Index(names, y.name) })
+	client.Sort(results, func(x, y deletion) int { return slices.Index(names, x.name) - slices.Index(names, y.name) })
 	return results, nil
 }
 
 // tellLoss prints what will be deleted with topics: partitions, records, bytes, and the offsets of groups.
-func tellLoss(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client, topics []kadm.TopicDetail, will string) {
+func tellLoss(ctx context.Context, a *app.App, cl *client.Client, topics []kadm.TopicDetail, will string) {
 	if len(topics) == 0 || a.Quiet() {
 		return
 	}
 	rows := make([]row, len(topics))
-	widen(ctx, cl, adm, topics, rows, false)
-	by, _ := readers(ctx, adm, topics, nil)
+	widen(ctx, cl, topics, rows, false)
+	by, _ := readers(ctx, cl, topics, nil)
 	for i, t := range topics {
 		r := rows[i]
-		text := app.CountText(len(t.Partitions), "partition")
+		text := humanize.Count(len(t.Partitions), "partition")
 		if r.Records != nil {
-			text += ", about " + app.CountText(*r.Records, "record")
+			text += ", about " + humanize.Count(*r.Records, "record")
 		}
 		if r.Bytes != nil {
-			text += ", " + app.BytesText(*r.Bytes)
+			text += ", " + humanize.Bytes(*r.Bytes)
 		}
 		if list := by[t.Topic]; len(list) > 0 {
-			text += "; " + app.CountText(len(list), "group") + " with committed offsets: " + groupNames(list)
+			text += "; " + humanize.Count(len(list), "group") + " with committed offsets: " + groupNames(list)
 		}
 		a.Say("%s delete topic %s: %s", will, t.Topic, text)
 	}
@@ -180,9 +182,9 @@ func confirmAll(err error, args []string, topics []kadm.TopicDetail) error {
 	if len(topics) < 2 {
 		return err
 	}
-	f := app.ConfirmAll(err, app.TopicNames(topics))
+	f := app.ConfirmAll(err, client.TopicNames(topics))
 	switch {
-	case f.Code != app.CodeRefused || f.Try == "":
+	case f.Code != failure.CodeRefused || f.Try == "":
 	case len(topics) > most && strings.Contains(f.Why, "is protected"):
 		f.Try = fmt.Sprintf("--confirm NAME for each of the %d topics", len(topics))
 	case len(topics) > most:

@@ -9,11 +9,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // Tagged fields that only Klamm knows.
@@ -42,12 +43,12 @@ type deletedRow struct {
 }
 
 // deletedTopics returns the deleted topics that can be restored, the last deleted first. Apache Kafka has none.
-func deletedTopics(ctx context.Context, cl *kgo.Client, adm *kadm.Client) ([]deletedRow, error) {
+func deletedTopics(ctx context.Context, cl *client.Client) ([]deletedRow, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	brokers, err := adm.ListBrokers(ctx)
+	brokers, err := cl.Admin.ListBrokers(ctx)
 	if err != nil {
-		return nil, app.Failed(err, "could not look up the brokers")
+		return nil, failure.Wrap(err, "could not look up the brokers")
 	}
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // no others
@@ -69,13 +70,13 @@ func deletedTopics(ctx context.Context, cl *kgo.Client, adm *kadm.Client) ([]del
 		}
 	}
 	if len(found) == 0 && failed != nil {
-		return nil, app.Failed(failed, "could not ask the brokers for deleted topics")
+		return nil, failure.Wrap(failed, "could not ask the brokers for deleted topics")
 	}
 	rows := make([]deletedRow, 0, len(found))
 	for _, r := range found {
 		rows = append(rows, *r)
 	}
-	app.Sort(rows, func(x, y deletedRow) int { return int(min(max(y.at-x.at, -1), 1)) })
+	client.Sort(rows, func(x, y deletedRow) int { return int(min(max(y.at-x.at, -1), 1)) })
 	return rows, nil
 }
 
@@ -93,7 +94,7 @@ func addDeleted(found map[string]*deletedRow, text []byte) {
 	for _, d := range list {
 		r := found[d.ID]
 		if r == nil {
-			r = &deletedRow{Name: d.Name, TopicID: d.ID, Partitions: d.Partitions, Replicas: d.Replicas, Deleted: app.TimeText(d.At), By: d.By, Until: app.TimeText(d.Until), at: d.At, until: d.Until}
+			r = &deletedRow{Name: d.Name, TopicID: d.ID, Partitions: d.Partitions, Replicas: d.Replicas, Deleted: humanize.Time(d.At), By: d.By, Until: humanize.Time(d.Until), at: d.At, until: d.Until}
 			id, _ := base64.RawURLEncoding.DecodeString(d.ID)
 			copy(r.id[:], id)
 			found[d.ID] = r
@@ -103,8 +104,8 @@ func addDeleted(found map[string]*deletedRow, text []byte) {
 }
 
 // printDeleted is klamm topic list --deleted.
-func printDeleted(ctx context.Context, a *app.App, form *app.Form, cl *kgo.Client, adm *kadm.Client, tests []func(string) bool) error {
-	rows, err := deletedTopics(ctx, cl, adm)
+func printDeleted(ctx context.Context, a *app.App, form *app.Form, cl *client.Client, tests []func(string) bool) error {
+	rows, err := deletedTopics(ctx, cl)
 	if err != nil {
 		return err
 	}
@@ -112,7 +113,7 @@ func printDeleted(ctx context.Context, a *app.App, form *app.Form, cl *kgo.Clien
 		return len(tests) > 0 && !slices.ContainsFunc(tests, func(test func(string) bool) bool { return test(r.Name) })
 	})
 	return app.PrintFound(a, form, app.List[deletedRow]{Items: rows, Columns: []app.Column[deletedRow]{
-		{Name: "name"}, {Name: "partitions"}, {Name: "bytes", Text: func(r deletedRow) string { return app.BytesText(r.Bytes) }},
+		{Name: "name"}, {Name: "partitions"}, {Name: "bytes", Text: func(r deletedRow) string { return humanize.Bytes(r.Bytes) }},
 		{Name: "deleted", JSON: "deleted_time", Text: func(r deletedRow) string { return ago(a.Time().Sub(time.UnixMilli(r.at))) }},
 		{Name: "until", JSON: "until_time", Text: func(r deletedRow) string { return untilText(r.until) }},
 		{Name: "topic_id"}, {Name: "replicas", Wide: true}, {Name: "deleted_by", Wide: true},
@@ -123,7 +124,7 @@ func printDeleted(ctx context.Context, a *app.App, form *app.Form, cl *kgo.Clien
 func untilText(ms int64) string { return time.UnixMilli(ms).Format(time.DateTime) }
 
 // deletedNamed returns the deleted topics that arguments name, as NAME or NAME/ID. Of several with the same name it is the last.
-func deletedNamed(rows []deletedRow, args []string) (found []deletedRow, fails []*app.Failure) {
+func deletedNamed(rows []deletedRow, args []string) (found []deletedRow, fails []*failure.Error) {
 	for _, arg := range args {
 		i := slices.IndexFunc(rows, func(r deletedRow) bool { return arg == r.Name || arg == r.Name+"/"+r.TopicID })
 		if i < 0 {
@@ -135,14 +136,14 @@ func deletedNamed(rows []deletedRow, args []string) (found []deletedRow, fails [
 	return found, fails
 }
 
-func notDeleted(name string) *app.Failure {
-	return &app.Failure{Exit: app.ExitNotFound, Code: app.CodeNotFound, What: fmt.Sprintf("no deleted topic %s can be restored", name), Try: "klamm topic list --deleted"}
+func notDeleted(name string) *failure.Error {
+	return &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("no deleted topic %s can be restored", name), Try: "klamm topic list --deleted"}
 }
 
 // completeDeleted completes the names of deleted topics.
 func completeDeleted(a *app.App) app.Completion {
-	return a.CompleteWith(func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) (words []string) {
-		rows, _ := deletedTopics(ctx, cl, adm) // errors give no words
+	return a.Complete(func(ctx context.Context, cl *client.Client) (words []string) {
+		rows, _ := deletedTopics(ctx, cl) // errors give no words
 		for _, r := range rows {
 			words = append(words, r.Name)
 		}

@@ -12,11 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // page is the output of describe for one topic.
@@ -77,12 +78,12 @@ func describe(a *app.App) *cobra.Command {
 	rate := app.DurationFlag(c, "rate", 0, "measure the rates for this time (default: use the timestamps of the last minute)")
 	c.ValidArgsFunction = a.CompleteTopics()
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			topics, fails, err := find(ctx, a, c, adm, args)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			topics, fails, err := find(ctx, a, c, cl, args)
 			if err != nil {
 				return err
 			}
-			pages := look(ctx, cl, adm, topics, a.Time(), *rate, !*noGroups)
+			pages := look(ctx, cl, topics, a.Time(), *rate, !*noGroups)
 			return cmp.Or(app.PrintPages(a, form, asked(args), app.List[page]{
 				Items: pages,
 				Columns: []app.Column[page]{
@@ -115,7 +116,7 @@ type measured struct {
 
 // look collects the details of topics, with a few requests for all of them. It leaves out what the brokers do not report.
 // If window is above zero, it measures rates for that time.
-func look(ctx context.Context, cl *kgo.Client, adm *kadm.Client, topics []kadm.TopicDetail, now time.Time, window time.Duration, groups bool) []page {
+func look(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail, now time.Time, window time.Duration, groups bool) []page {
 	if len(topics) == 0 {
 		return nil
 	}
@@ -123,29 +124,29 @@ func look(ctx context.Context, cl *kgo.Client, adm *kadm.Client, topics []kadm.T
 	var configs map[string]*settings.Resource
 	var m measured
 	var wg sync.WaitGroup
-	wg.Go(func() { m = measure(ctx, adm, topics) })
-	wg.Go(func() { starts, _ = offsets(ctx, adm, topics, atStart) })
-	wg.Go(func() { newest, _ = offsets(ctx, adm, topics, atNewest) })
-	wg.Go(func() { recent, _ = offsets(ctx, adm, topics, now.Add(-time.Minute).UnixMilli()) })
+	wg.Go(func() { m = measure(ctx, cl, topics) })
+	wg.Go(func() { starts, _ = offsets(ctx, cl, topics, atStart) })
+	wg.Go(func() { newest, _ = offsets(ctx, cl, topics, atNewest) })
+	wg.Go(func() { recent, _ = offsets(ctx, cl, topics, now.Add(-time.Minute).UnixMilli()) })
 	wg.Go(func() {
-		configs = settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: app.TopicNames(topics)})
+		configs = settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: client.TopicNames(topics)})
 	})
 	wg.Wait()
 	var later *measured
-	if window > 0 && app.Sleep(ctx, window) {
-		l := measure(ctx, adm, topics)
+	if window > 0 && client.Sleep(ctx, window) {
+		l := measure(ctx, cl, topics)
 		later = &l
 	}
 	var by map[string][]lag
 	var note string
 	if groups {
-		by, note = readers(ctx, adm, topics, m.ends)
+		by, note = readers(ctx, cl, topics, m.ends)
 	}
 	var pages []page
 	for _, t := range topics {
 		p := page{Name: t.Topic, TopicID: uuidText(t.ID), Internal: t.IsInternal, Bytes: -1, Partitions: []index{}, last: -1, window: "in the last minute"}
 		if window > 0 {
-			p.window = "for " + app.DurationText(window)
+			p.window = "for " + humanize.Duration(window)
 		}
 		silent := 0
 		for _, d := range t.Partitions.Sorted() {
@@ -163,7 +164,7 @@ func look(ctx context.Context, cl *kgo.Client, adm *kadm.Client, topics []kadm.T
 				i.Bytes = n
 			}
 			if o, ok := newest[key]; ok && o.Offset >= 0 && o.Timestamp >= 0 {
-				i.last, i.LastRecord = o.Timestamp, kmsg.StringPtr(app.TimeText(o.Timestamp))
+				i.last, i.LastRecord = o.Timestamp, kmsg.StringPtr(humanize.Time(o.Timestamp))
 			}
 			if later != nil {
 				i.RecordRate, i.ByteRate = m.rates(*later, key)
@@ -173,7 +174,7 @@ func look(ctx context.Context, cl *kgo.Client, adm *kadm.Client, topics []kadm.T
 			p.add(i)
 		}
 		if silent > 0 && m.err != nil {
-			p.Notes = append(p.Notes, fmt.Sprintf("could not read the offsets of %s: %v", app.CountText(silent, "partition"), m.err))
+			p.Notes = append(p.Notes, fmt.Sprintf("could not read the offsets of %s: %v", humanize.Count(silent, "partition"), m.err))
 		}
 		minISR := 1
 		of := configs[t.Topic]
@@ -201,10 +202,10 @@ func look(ctx context.Context, cl *kgo.Client, adm *kadm.Client, topics []kadm.T
 }
 
 // measure reads the end offsets and sizes of all partitions.
-func measure(ctx context.Context, adm *kadm.Client, topics []kadm.TopicDetail) measured {
+func measure(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail) measured {
 	m := measured{at: time.Now()}
-	m.ends, m.err = offsets(ctx, adm, topics, atEnd)
-	m.bytes = sizes(ctx, adm, topics, false)
+	m.ends, m.err = offsets(ctx, cl, topics, atEnd)
+	m.bytes = sizes(ctx, cl, topics, false)
 	return m
 }
 
@@ -274,7 +275,7 @@ func health(partitions []kadm.PartitionDetail, minISR int) (bool, string) {
 			few++
 		}
 	}
-	all := app.CountText(len(partitions), "partition")
+	all := humanize.Count(len(partitions), "partition")
 	switch {
 	case leaderless > 0:
 		return false, fmt.Sprintf("unhealthy: %d of %s without a leader, %d with replicas out of sync", leaderless, all, thin)
@@ -298,14 +299,14 @@ func (p *page) configured(of *settings.Resource) {
 
 // print writes the page for people.
 func (p *page) print(w io.Writer, now time.Time, wide bool) {
-	fmt.Fprintf(w, "%s   %s, about %s", p.Name, app.CountText(len(p.Partitions), "partition"), app.CountText(p.Records, "record"))
+	fmt.Fprintf(w, "%s   %s, about %s", p.Name, humanize.Count(len(p.Partitions), "partition"), humanize.Count(p.Records, "record"))
 	if p.Bytes >= 0 {
-		fmt.Fprintf(w, ", %s", app.BytesText(p.Bytes))
+		fmt.Fprintf(w, ", %s", humanize.Bytes(p.Bytes))
 	}
 	if p.RecordRate != nil {
-		fmt.Fprintf(w, ", %s", app.RateText(p.RecordRate))
+		fmt.Fprintf(w, ", %s", humanize.Rate(p.RecordRate))
 		if p.ByteRate != nil {
-			fmt.Fprintf(w, " and %s/s", app.BytesText(int64(*p.ByteRate)))
+			fmt.Fprintf(w, " and %s/s", humanize.Bytes(int64(*p.ByteRate)))
 		}
 		fmt.Fprintf(w, " %s", p.window)
 	}
@@ -346,9 +347,9 @@ func (p *page) printPartitions(w io.Writer, wide bool) {
 			if i.Bytes < 0 {
 				return "-"
 			}
-			return app.BytesText(i.Bytes)
+			return humanize.Bytes(i.Bytes)
 		}},
-		{Name: "rate", Text: func(i index) string { return app.RateText(i.RecordRate) }}, {Name: "last_record", JSON: "last_record_time"},
+		{Name: "rate", Text: func(i index) string { return humanize.Rate(i.RecordRate) }}, {Name: "last_record", JSON: "last_record_time"},
 		{Name: "epoch", JSON: "leader_epoch", Wide: true},
 	})
 }
@@ -369,7 +370,7 @@ func (p *page) printConfigs(w io.Writer) {
 // ago returns how long ago something was.
 func ago(d time.Duration) string {
 	if d < 0 {
-		return app.DurationText(-d) + " ahead of this machine's clock"
+		return humanize.Duration(-d) + " ahead of this machine's clock"
 	}
-	return app.DurationText(d) + " ago"
+	return humanize.Duration(d) + " ago"
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 )
 
 // lag is a group that has committed offsets in a topic.
@@ -30,11 +30,11 @@ const (
 
 // readers returns the groups that have committed offsets in topics, by topic and sorted by name. note says so if some
 // groups are missing.
-func readers(ctx context.Context, adm *kadm.Client, topics []kadm.TopicDetail, ends map[kadm.Partition]kadm.ListedOffset) (by map[string][]lag, note string) {
+func readers(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail, ends map[kadm.Partition]kadm.ListedOffset) (by map[string][]lag, note string) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	const untold = "some groups may be missing, because not all brokers answered"
-	listed, err := adm.ListGroups(ctx)
+	listed, err := cl.Admin.ListGroups(ctx)
 	if err != nil {
 		var one *kadm.ShardErrors
 		if !errors.As(err, &one) {
@@ -49,7 +49,7 @@ func readers(ctx context.Context, adm *kadm.Client, topics []kadm.TopicDetail, e
 	}
 	by = map[string][]lag{}
 	for part := range slices.Chunk(groups, groupsAtOne) {
-		for name, res := range adm.FetchManyOffsets(ctx, part...) {
+		for name, res := range cl.Admin.FetchManyOffsets(ctx, part...) {
 			// An error of the protocol means that the offsets are not visible to this client, or that the group is gone.
 			if refused := (*kerr.Error)(nil); res.Err != nil && !errors.As(res.Err, &refused) {
 				note = untold
@@ -72,7 +72,7 @@ func readers(ctx context.Context, adm *kadm.Client, topics []kadm.TopicDetail, e
 		}
 	}
 	for _, list := range by {
-		app.Sort(list, func(x, y lag) int { return strings.Compare(x.Group, y.Group) })
+		client.Sort(list, func(x, y lag) int { return strings.Compare(x.Group, y.Group) })
 	}
 	return by, note
 }

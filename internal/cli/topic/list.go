@@ -7,11 +7,13 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // row is a topic in a list.
@@ -33,7 +35,7 @@ func (r row) retention() string {
 	if r.Policy == nil || r.RetentionMS == nil {
 		return "-"
 	}
-	stay := app.DurationText(time.Duration(*r.RetentionMS) * time.Millisecond)
+	stay := humanize.Duration(time.Duration(*r.RetentionMS) * time.Millisecond)
 	if *r.RetentionMS < 0 || *r.RetentionMS > int64(290*365*24*time.Hour/time.Millisecond) {
 		stay = "forever"
 	}
@@ -65,13 +67,13 @@ func list(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			if *deleted {
-				return printDeleted(ctx, a, form, cl, adm, tests)
+				return printDeleted(ctx, a, form, cl, tests)
 			}
-			topics, err := adm.ListTopicsWithInternal(ctx)
+			topics, err := cl.Admin.ListTopicsWithInternal(ctx)
 			if err != nil {
-				return app.Failed(err, "could not list the topics")
+				return failure.Wrap(err, "could not list the topics")
 			}
 			var found []kadm.TopicDetail
 			hit := make([]bool, len(args))
@@ -91,10 +93,10 @@ func list(a *app.App) *cobra.Command {
 					found = append(found, t)
 				}
 			}
-			var fails []*app.Failure
+			var fails []*failure.Error
 			for i, arg := range args {
 				if !hit[i] && !*regex && !isPattern(arg) {
-					fails = append(fails, a.MissingTopic(ctx, adm, arg))
+					fails = append(fails, client.MissingTopic(ctx, cl, arg))
 				}
 			}
 			rows := make([]row, len(found))
@@ -102,7 +104,7 @@ func list(a *app.App) *cobra.Command {
 				rows[i] = row{Name: t.Topic, TopicID: uuidText(t.ID), Partitions: len(t.Partitions), Replicas: t.Partitions.NumReplicas(), Internal: t.IsInternal}
 			}
 			if form.Wide() || !form.Human() && form.String() != "name" && form.String() != "schema" {
-				widen(ctx, cl, adm, found, rows, len(args) == 0)
+				widen(ctx, cl, found, rows, len(args) == 0)
 			}
 			none := "no topics yet; create one with klamm topic create NAME"
 			if len(args) > 0 {
@@ -128,14 +130,14 @@ func listOf(rows []row) app.List[row] {
 }
 
 // widen adds records, bytes and retention, with a few requests for all topics. What a broker does not report stays nil.
-func widen(ctx context.Context, cl *kgo.Client, adm *kadm.Client, topics []kadm.TopicDetail, rows []row, all bool) {
+func widen(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail, rows []row, all bool) {
 	if len(topics) == 0 {
 		return
 	}
-	starts, _ := offsets(ctx, adm, topics, atStart)
-	ends, _ := offsets(ctx, adm, topics, atEnd)
-	bytes := sizes(ctx, adm, topics, all)
-	configs := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: app.TopicNames(topics), Keys: []string{"cleanup.policy", "retention.ms"}})
+	starts, _ := offsets(ctx, cl, topics, atStart)
+	ends, _ := offsets(ctx, cl, topics, atEnd)
+	bytes := sizes(ctx, cl, topics, all)
+	configs := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: client.TopicNames(topics), Keys: []string{"cleanup.policy", "retention.ms"}})
 	for i, t := range topics {
 		r := &rows[i]
 		for _, p := range t.Partitions {
@@ -162,6 +164,6 @@ func widen(ctx context.Context, cl *kgo.Client, adm *kadm.Client, topics []kadm.
 
 // plus adds to a sum that is nil at first.
 func plus[N int64 | float64](sum *N, n N) *N {
-	n += app.Deref(sum)
+	n += client.Deref(sum)
 	return &n
 }

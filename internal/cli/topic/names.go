@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // isPattern reports whether an argument is a pattern. Topic names cannot have these characters.
@@ -45,7 +47,7 @@ func matchers(c *cobra.Command, args []string, regex bool) ([]func(string) bool,
 
 // find returns the topics that names and patterns match, in the order of the arguments, and a failure for each argument
 // that matches none. Patterns do not match internal topics.
-func find(ctx context.Context, a *app.App, c *cobra.Command, adm *kadm.Client, args []string) ([]kadm.TopicDetail, []*app.Failure, error) {
+func find(ctx context.Context, a *app.App, c *cobra.Command, cl *client.Client, args []string) ([]kadm.TopicDetail, []*failure.Error, error) {
 	tests, err := matchers(c, args, false)
 	if err != nil {
 		return nil, nil, err
@@ -54,13 +56,13 @@ func find(ctx context.Context, a *app.App, c *cobra.Command, adm *kadm.Client, a
 	if slices.ContainsFunc(args, isPattern) {
 		asked = nil
 	}
-	topics, err := adm.ListTopicsWithInternal(ctx, asked...)
+	topics, err := cl.Admin.ListTopicsWithInternal(ctx, asked...)
 	if err != nil {
-		return nil, nil, app.Failed(err, "could not look up the topics")
+		return nil, nil, failure.Wrap(err, "could not look up the topics")
 	}
 	sorted := topics.Sorted()
 	var found []kadm.TopicDetail
-	var fails []*app.Failure
+	var fails []*failure.Error
 	seen := map[string]bool{}
 	for i, arg := range args {
 		hit := false
@@ -69,7 +71,7 @@ func find(ctx context.Context, a *app.App, c *cobra.Command, adm *kadm.Client, a
 			case !tests[i](t.Topic), isPattern(arg) && t.IsInternal, errors.Is(t.Err, kerr.UnknownTopicOrPartition):
 				continue
 			case t.Err != nil:
-				fails = append(fails, app.Failed(t.Err, "could not look up topic %s", t.Topic))
+				fails = append(fails, failure.Wrap(t.Err, "could not look up topic %s", t.Topic))
 			case !seen[t.Topic]:
 				seen[t.Topic] = true
 				found = append(found, t)
@@ -79,20 +81,20 @@ func find(ctx context.Context, a *app.App, c *cobra.Command, adm *kadm.Client, a
 		switch {
 		case hit:
 		case isPattern(arg):
-			fails = append(fails, &app.Failure{Exit: app.ExitNotFound, Code: app.CodeNotFound, What: fmt.Sprintf("no topic matches %s", arg), Try: "klamm topic list"})
+			fails = append(fails, &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("no topic matches %s", arg), Try: "klamm topic list"})
 		default:
-			fails = append(fails, a.MissingTopic(ctx, adm, arg))
+			fails = append(fails, client.MissingTopic(ctx, cl, arg))
 		}
 	}
 	return found, fails, nil
 }
 
 // findOne returns one topic by name.
-func findOne(ctx context.Context, a *app.App, c *cobra.Command, adm *kadm.Client, name string) (kadm.TopicDetail, error) {
+func findOne(ctx context.Context, a *app.App, c *cobra.Command, cl *client.Client, name string) (kadm.TopicDetail, error) {
 	if isPattern(name) {
 		return kadm.TopicDetail{}, app.Usage(c, "%s is a pattern; name a single topic", name)
 	}
-	found, fails, err := find(ctx, a, c, adm, []string{name})
+	found, fails, err := find(ctx, a, c, cl, []string{name})
 	switch {
 	case err != nil:
 		return kadm.TopicDetail{}, err

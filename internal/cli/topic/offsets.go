@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 )
 
 // The special timestamps of ListOffsets.
@@ -21,8 +21,8 @@ const (
 
 // offsets returns the offsets at a timestamp, of all partitions that have a leader. It leaves out partitions with an error,
 // and returns the first of the errors.
-func offsets(ctx context.Context, adm *kadm.Client, topics []kadm.TopicDetail, timestamp int64) (map[kadm.Partition]kadm.ListedOffset, error) {
-	listed, err := adm.ListOffsetsAfterMilli(ctx, timestamp, app.TopicNames(topics)...)
+func offsets(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail, timestamp int64) (map[kadm.Partition]kadm.ListedOffset, error) {
+	listed, err := cl.Admin.ListOffsetsAfterMilli(ctx, timestamp, client.TopicNames(topics)...)
 	if errors.Is(err, kerr.LeaderNotAvailable) {
 		err = nil
 	}
@@ -41,7 +41,7 @@ func key(p kadm.PartitionDetail) kadm.Partition {
 }
 
 // sizes returns the size of each partition on its leader. It leaves out what the brokers do not report.
-func sizes(ctx context.Context, adm *kadm.Client, topics []kadm.TopicDetail, all bool) map[kadm.Partition]int64 {
+func sizes(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail, all bool) map[kadm.Partition]int64 {
 	// A broker that does not answer must not delay the others.
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -55,7 +55,7 @@ func sizes(ctx context.Context, adm *kadm.Client, topics []kadm.TopicDetail, all
 			}
 		}
 	}
-	dirs, _ := adm.DescribeAllLogDirs(ctx, ask)
+	dirs, _ := cl.Admin.DescribeAllLogDirs(ctx, ask)
 	got := make(map[kadm.Partition]int64, len(leaders))
 	for broker, on := range dirs {
 		on.EachPartition(func(d kadm.DescribedLogDirPartition) {

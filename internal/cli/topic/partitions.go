@@ -8,9 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // addPartitions returns klamm topic add-partitions.
@@ -40,8 +42,8 @@ func addPartitions(a *app.App) *cobra.Command {
 		} else if *to < 1 {
 			return app.Usage(c, "--to %d: a topic needs at least one partition", *to)
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			t, err := findOne(ctx, a, c, adm, args[0])
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			t, err := findOne(ctx, a, c, cl, args[0])
 			if err != nil {
 				return err
 			}
@@ -49,7 +51,7 @@ func addPartitions(a *app.App) *cobra.Command {
 			if more > 0 {
 				want = len(t.Partitions) + more
 			}
-			steps, _, fails := alteration{partitions: want, dry: *dry}.run(ctx, a, cl, adm, []kadm.TopicDetail{t})
+			steps, _, fails := alteration{partitions: want, dry: *dry}.run(ctx, a, cl, []kadm.TopicDetail{t})
 			if len(fails) > 0 {
 				return fails[0]
 			}
@@ -66,24 +68,24 @@ func addPartitions(a *app.App) *cobra.Command {
 
 // raise sets the number of partitions of topics. With dry, the broker only checks the request. It returns a failure for
 // each topic that was refused.
-func raise(ctx context.Context, cl *kgo.Client, adm *kadm.Client, topics []kadm.TopicDetail, to int, dry bool) map[string]*app.Failure {
-	fails := map[string]*app.Failure{}
+func raise(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail, to int, dry bool) map[string]*failure.Error {
+	fails := map[string]*failure.Error{}
 	if len(topics) == 0 {
 		return fails
 	}
-	update := adm.UpdatePartitions
+	update := cl.Admin.UpdatePartitions
 	if dry {
-		update = adm.ValidateUpdatePartitions
+		update = cl.Admin.ValidateUpdatePartitions
 	}
-	res, err := update(ctx, to, app.TopicNames(topics)...)
+	res, err := update(ctx, to, client.TopicNames(topics)...)
 	wanted := map[string]int{}
 	for _, t := range topics {
 		r, ok := res[t.Topic]
 		switch {
 		case err != nil:
-			fails[t.Topic] = app.Failed(err, "could not add partitions to topic %s", t.Topic)
+			fails[t.Topic] = failure.Wrap(err, "could not add partitions to topic %s", t.Topic)
 		case ok && r.Err != nil:
-			fails[t.Topic] = app.Refusal(r.Err, r.ErrMessage, "could not add partitions to topic %s", t.Topic)
+			fails[t.Topic] = failure.Refusal(r.Err, r.ErrMessage, "could not add partitions to topic %s", t.Topic)
 		case !dry:
 			wanted[t.Topic] = to
 		}
@@ -93,9 +95,9 @@ func raise(ctx context.Context, cl *kgo.Client, adm *kadm.Client, topics []kadm.
 }
 
 // tooFew returns the failure for a number of partitions that is too small.
-func tooFew(t kadm.TopicDetail, want int) *app.Failure {
-	return &app.Failure{
-		Exit: app.ExitFailed, Code: app.CodeBroker, What: fmt.Sprintf("topic %s has %s, which cannot be reduced to %d", t.Topic, app.CountText(len(t.Partitions), "partition"), want),
+func tooFew(t kadm.TopicDetail, want int) *failure.Error {
+	return &failure.Error{
+		Code: failure.CodeBroker, What: fmt.Sprintf("topic %s has %s, which cannot be reduced to %d", t.Topic, humanize.Count(len(t.Partitions), "partition"), want),
 		Why: "removing partitions would delete their records", Try: fmt.Sprintf("klamm topic clone %s NEW -p %d", t.Topic, want),
 	}
 }

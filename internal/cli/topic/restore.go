@@ -7,12 +7,13 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // restore returns klamm topic restore.
@@ -31,7 +32,7 @@ Of several deleted topics with the same name, this is the one that was deleted l
 	_ = c.RegisterFlagCompletionFunc("as", cobra.NoFileCompletions)
 	c.ValidArgsFunction = app.CompleteOnce(completeDeleted(a))
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			done, err := restoreOne(ctx, a, cl, args[0], *as, *dry)
 			if err != nil {
 				return err
@@ -41,7 +42,7 @@ Of several deleted topics with the same name, this is the one that was deleted l
 				if *dry {
 					verb = "would restore"
 				}
-				a.Say("%s topic %s with %s", verb, done.Name, app.CountText(done.Partitions, "partition"))
+				a.Say("%s topic %s with %s", verb, done.Name, humanize.Count(done.Partitions, "partition"))
 			} else if err := app.PrintList(a, form, listOf([]row{done})); err != nil {
 				return err
 			}
@@ -60,7 +61,7 @@ Of several deleted topics with the same name, this is the one that was deleted l
 }
 
 // restoreOne restores a topic, which is NAME or NAME/ID.
-func restoreOne(ctx context.Context, a *app.App, cl *kgo.Client, from, as string, dry bool) (done row, err error) {
+func restoreOne(ctx context.Context, a *app.App, cl *client.Client, from, as string, dry bool) (done row, err error) {
 	name := cmp.Or(as, nameOf(from))
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis = int32(min(a.Timeout().Milliseconds(), 15_000))
@@ -71,7 +72,7 @@ func restoreOne(ctx context.Context, a *app.App, cl *kgo.Client, from, as string
 	req.Topics = append(req.Topics, t)
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil || len(resp.Topics) != 1 {
-		return done, app.Failed(err, "could not restore topic %s", from)
+		return done, failure.Wrap(err, "could not restore topic %s", from)
 	}
 	r := resp.Topics[0]
 	err = kerr.ErrorForCode(r.ErrorCode)
@@ -79,17 +80,17 @@ func restoreOne(ctx context.Context, a *app.App, cl *kgo.Client, from, as string
 	case err == nil:
 		return row{Name: r.Topic, TopicID: uuidText(r.TopicID), Partitions: int(r.NumPartitions), Replicas: int(r.ReplicationFactor)}, nil
 	case errors.Is(err, kerr.TopicAlreadyExists):
-		f := app.Failed(err, "there is a topic %s", name)
+		f := failure.Wrap(err, "there is a topic %s", name)
 		f.Why, f.Try = "", fmt.Sprintf("klamm topic restore %s --as %s-restored", from, nameOf(from))
 		return done, f
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return done, notDeleted(from)
 	case errors.Is(err, kerr.InvalidPartitions), errors.Is(err, kerr.InvalidReplicationFactor):
-		f := app.Failed(err, "could not restore topic %s", from)
+		f := failure.Wrap(err, "could not restore topic %s", from)
 		f.Why = "this cluster does not keep deleted topics; Klamm does from version 0.3 on"
 		return done, f
 	}
-	return done, app.Refusal(err, app.Deref(r.ErrorMessage), "could not restore topic %s", from)
+	return done, failure.Refusal(err, client.Deref(r.ErrorMessage), "could not restore topic %s", from)
 }
 
 // purge returns klamm topic purge.
@@ -105,14 +106,14 @@ Of several deleted topics with the same name, this is the one that was deleted l
 	c.ValidArgsFunction = completeDeleted(a)
 	_ = c.RegisterFlagCompletionFunc("confirm", completeDeleted(a))
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			rows, err := deletedTopics(ctx, cl, adm)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			rows, err := deletedTopics(ctx, cl)
 			if err != nil {
 				return err
 			}
 			found, fails := deletedNamed(rows, args)
 			for _, r := range found {
-				a.Say("%s delete topic %s for good, which was deleted %s: %s, %s", harm.Will(), r.Name, untilText(r.at), app.CountText(r.Partitions, "partition"), app.BytesText(r.Bytes))
+				a.Say("%s delete topic %s for good, which was deleted %s: %s, %s", harm.Will(), r.Name, untilText(r.at), humanize.Count(r.Partitions, "partition"), humanize.Bytes(r.Bytes))
 			}
 			if *harm.DryRun || len(found) == 0 {
 				return app.Partly(a, len(found), fails)

@@ -5,16 +5,16 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 )
 
 // settle waits up to three seconds until a broker knows about new and deleted topics, so that the next command sees them.
 // Kafka's brokers learn about a change shortly after the request returns. wanted is the number of partitions that need a
 // leader, or 0 for a deleted topic.
-func settle(ctx context.Context, cl *kgo.Client, wanted map[string]int) {
+func settle(ctx context.Context, cl *client.Client, wanted map[string]int) {
 	if len(wanted) == 0 {
 		return
 	}
@@ -23,7 +23,7 @@ func settle(ctx context.Context, cl *kgo.Client, wanted map[string]int) {
 	req := metadataOf(wanted)
 	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
 		resp, err := req.RequestWith(ctx, cl)
-		if err != nil || settled(resp, wanted) || !app.Sleep(ctx, pause) {
+		if err != nil || settled(resp, wanted) || !client.Sleep(ctx, pause) {
 			return
 		}
 	}
@@ -41,7 +41,7 @@ func metadataOf(wanted map[string]int) *kmsg.MetadataRequest {
 }
 
 // everywhere waits until every broker knows about the change, at most for --timeout.
-func everywhere(ctx context.Context, a *app.App, cl *kgo.Client, wanted map[string]int) error {
+func everywhere(ctx context.Context, a *app.App, cl *client.Client, wanted map[string]int) error {
 	if len(wanted) == 0 {
 		return nil
 	}

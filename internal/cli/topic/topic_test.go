@@ -12,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // nouns is the tree that these tests run.
@@ -179,15 +180,15 @@ func TestAPatternOfVeryManyTopicsSaysHowToNameThem(t *testing.T) {
 	for i := range 3000 {
 		topics = append(topics, kadm.TopicDetail{Topic: fmt.Sprintf("bulk-%d", i)})
 	}
-	refused := &app.Failure{Code: app.CodeRefused, Why: "a pattern found bulk-0", Try: "--confirm bulk-0"}
-	if f := app.Explain(confirmAll(refused, []string{"bulk-*"}, topics)); f.Try != "klamm topic delete $(klamm topic list 'bulk-*' -o name) -y, to delete all 3000" {
+	refused := &failure.Error{Code: failure.CodeRefused, Why: "a pattern found bulk-0", Try: "--confirm bulk-0"}
+	if f := failure.From(confirmAll(refused, []string{"bulk-*"}, topics)); f.Try != "klamm topic delete $(klamm topic list 'bulk-*' -o name) -y, to delete all 3000" {
 		t.Errorf("%+v", f)
 	}
 	refused.Why = "profile prod is protected, so you have to confirm the name"
-	if f := app.Explain(confirmAll(refused, []string{"bulk-*"}, topics)); f.Try != "--confirm NAME for each of the 3000 topics" {
+	if f := failure.From(confirmAll(refused, []string{"bulk-*"}, topics)); f.Try != "--confirm NAME for each of the 3000 topics" {
 		t.Errorf("%+v", f)
 	}
-	if f := app.Explain(confirmAll(refused, []string{"bulk-*"}, topics[:2])); f.Try != "--confirm bulk-0 --confirm bulk-1" {
+	if f := failure.From(confirmAll(refused, []string{"bulk-*"}, topics[:2])); f.Try != "--confirm bulk-0 --confirm bulk-1" {
 		t.Errorf("%+v", f)
 	}
 }

@@ -11,11 +11,13 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // trim returns klamm topic trim.
@@ -37,16 +39,16 @@ func trim(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			t, err := findOne(ctx, a, c, adm, args[0])
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			t, err := findOne(ctx, a, c, cl, args[0])
 			if err != nil {
 				return err
 			}
-			cuts, err := to.plan(ctx, adm, t)
+			cuts, err := to.plan(ctx, cl, t)
 			if err != nil {
 				return err
 			}
-			return cut(ctx, a, form, harm, cl, adm, cuts, nil)
+			return cut(ctx, a, form, harm, cl, cuts, nil)
 		})
 	}
 	return c
@@ -66,14 +68,14 @@ func empty(a *app.App) *cobra.Command {
 		if i := slices.IndexFunc(args, isPattern); i >= 0 {
 			return app.Usage(c, "%s is a pattern; name each topic", args[i])
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			topics, fails, err := find(ctx, a, c, adm, args)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			topics, fails, err := find(ctx, a, c, cl, args)
 			if err != nil {
 				return err
 			}
 			var cuts []cutRow
 			for _, t := range topics {
-				more, err := trimTo{end: true}.plan(ctx, adm, t)
+				more, err := trimTo{end: true}.plan(ctx, cl, t)
 				if err != nil {
 					return err
 				}
@@ -82,7 +84,7 @@ func empty(a *app.App) *cobra.Command {
 			if len(cuts) == 0 {
 				return app.Partly(a, 0, fails)
 			}
-			return cut(ctx, a, form, harm, cl, adm, cuts, fails)
+			return cut(ctx, a, form, harm, cl, cuts, fails)
 		})
 	}
 	return c
@@ -104,7 +106,7 @@ func parseTrim(c *cobra.Command, before string, only []string, now time.Time) (t
 	case before == "end":
 		to.end = true
 	case strings.HasPrefix(before, "@"), strings.HasPrefix(before, "-"):
-		t, err := app.ParseTime(strings.TrimPrefix(before, "@"), now)
+		t, err := humanize.ParseTime(strings.TrimPrefix(before, "@"), now)
 		if err != nil {
 			return to, app.Usage(c, "--before %s: %s", before, err)
 		}
@@ -151,25 +153,25 @@ type cutRow struct {
 }
 
 // plan returns the new start of each partition's log, which is never before the current start or after the end.
-func (to trimTo) plan(ctx context.Context, adm *kadm.Client, t kadm.TopicDetail) ([]cutRow, error) {
+func (to trimTo) plan(ctx context.Context, cl *client.Client, t kadm.TopicDetail) ([]cutRow, error) {
 	one := []kadm.TopicDetail{t}
 	for p := range to.only {
 		if _, ok := t.Partitions[p]; !ok {
-			return nil, app.MissingPartition(t.Topic, p, len(t.Partitions))
+			return nil, failure.MissingPartition(t.Topic, p, len(t.Partitions))
 		}
 	}
-	starts, err := offsets(ctx, adm, one, atStart)
+	starts, err := offsets(ctx, cl, one, atStart)
 	if err != nil {
-		return nil, app.Failed(err, "could not read the start offsets of topic %s", t.Topic)
+		return nil, failure.Wrap(err, "could not read the start offsets of topic %s", t.Topic)
 	}
-	ends, err := offsets(ctx, adm, one, atEnd)
+	ends, err := offsets(ctx, cl, one, atEnd)
 	if err != nil {
-		return nil, app.Failed(err, "could not read the end offsets of topic %s", t.Topic)
+		return nil, failure.Wrap(err, "could not read the end offsets of topic %s", t.Topic)
 	}
 	var times map[kadm.Partition]kadm.ListedOffset
 	if to.time != nil {
-		if times, err = offsets(ctx, adm, one, to.time.UnixMilli()); err != nil {
-			return nil, app.Failed(err, "could not read the offsets of topic %s at %s", t.Topic, app.TimeText(to.time.UnixMilli()))
+		if times, err = offsets(ctx, cl, one, to.time.UnixMilli()); err != nil {
+			return nil, failure.Wrap(err, "could not read the offsets of topic %s at %s", t.Topic, humanize.Time(to.time.UnixMilli()))
 		}
 	}
 	var cuts []cutRow
@@ -182,8 +184,8 @@ func (to trimTo) plan(ctx context.Context, adm *kadm.Client, t kadm.TopicDetail)
 		start, ok := starts[key]
 		end, too := ends[key]
 		if !ok || !too {
-			return nil, &app.Failure{
-				Exit: app.ExitFailed, Code: app.CodeBroker, What: fmt.Sprintf("partition %d of topic %s has no leader; nothing was deleted", d.Partition, t.Topic),
+			return nil, &failure.Error{
+				Code: failure.CodeBroker, What: fmt.Sprintf("partition %d of topic %s has no leader; nothing was deleted", d.Partition, t.Topic),
 				Try: "klamm topic describe " + t.Topic,
 			}
 		}
@@ -206,7 +208,7 @@ func (to trimTo) plan(ctx context.Context, adm *kadm.Client, t kadm.TopicDetail)
 }
 
 // cut shows what will be deleted, asks for confirmation, and deletes it. fails are earlier failures.
-func cut(ctx context.Context, a *app.App, form *app.Form, harm *app.Harm, cl *kgo.Client, adm *kadm.Client, cuts []cutRow, fails []*app.Failure) error {
+func cut(ctx context.Context, a *app.App, form *app.Form, harm *app.Harm, cl *client.Client, cuts []cutRow, fails []*failure.Error) error {
 	list := app.List[cutRow]{
 		Items: cuts,
 		ID:    func(r cutRow) string { return fmt.Sprintf("%s-%d", r.Topic, r.Partition) },
@@ -240,7 +242,7 @@ func cut(ctx context.Context, a *app.App, form *app.Form, harm *app.Harm, cl *kg
 			a.Say("topic %s has nothing to delete", name)
 			continue
 		}
-		a.Say("%s delete about %d of %s from topic %s", harm.Will(), gone[name], app.CountText(total[name], "record"), name)
+		a.Say("%s delete about %d of %s from topic %s", harm.Will(), gone[name], humanize.Count(total[name], "record"), name)
 		able = append(able, name)
 	}
 	if !*harm.DryRun {
@@ -250,9 +252,9 @@ func cut(ctx context.Context, a *app.App, form *app.Form, harm *app.Harm, cl *kg
 			}
 		}
 	}
-	done, more := len(topics)-len(fails), []*app.Failure(nil)
+	done, more := len(topics)-len(fails), []*failure.Error(nil)
 	if !*harm.DryRun && len(able) > 0 {
-		done, more = deleteRecords(ctx, a, adm, cuts, able)
+		done, more = deleteRecords(ctx, a, cl, cuts, able)
 		fails = append(fails, more...)
 	}
 	if !form.Human() {
@@ -264,20 +266,20 @@ func cut(ctx context.Context, a *app.App, form *app.Form, harm *app.Harm, cl *kg
 }
 
 // undeletable returns the failure for a topic whose cleanup.policy does not allow deleting records.
-func undeletable(name string, of *settings.Resource) *app.Failure {
+func undeletable(name string, of *settings.Resource) *failure.Error {
 	policy, ok := of.Row("cleanup.policy")
 	if !ok || policy.Value == nil || strings.Contains(*policy.Value, "delete") {
 		return nil
 	}
-	return &app.Failure{
-		Exit: app.ExitFailed, Code: app.CodeBroker, What: fmt.Sprintf("records of topic %s cannot be deleted", name),
+	return &failure.Error{
+		Code: failure.CodeBroker, What: fmt.Sprintf("records of topic %s cannot be deleted", name),
 		Why: fmt.Sprintf("its cleanup.policy is %q, which does not include delete", *policy.Value),
 		Try: fmt.Sprintf("klamm topic alter %s --append cleanup.policy=delete   # or delete keys by producing null values", name),
 	}
 }
 
 // deleteRecords moves the start of the logs of the topics in able.
-func deleteRecords(ctx context.Context, a *app.App, adm *kadm.Client, cuts []cutRow, able []string) (done int, fails []*app.Failure) {
+func deleteRecords(ctx context.Context, a *app.App, cl *client.Client, cuts []cutRow, able []string) (done int, fails []*failure.Error) {
 	var ask kadm.Offsets
 	gone := map[string]int64{}
 	for _, r := range cuts {
@@ -285,7 +287,7 @@ func deleteRecords(ctx context.Context, a *app.App, adm *kadm.Client, cuts []cut
 			ask.Add(kadm.Offset{Topic: r.Topic, Partition: r.Partition, At: r.NewStart, LeaderEpoch: -1})
 		}
 	}
-	res, err := adm.DeleteRecords(ctx, ask)
+	res, err := cl.Admin.DeleteRecords(ctx, ask)
 	failed := map[string]bool{}
 	for _, r := range cuts {
 		if _, asked := ask.Lookup(r.Topic, r.Partition); !asked {
@@ -297,7 +299,7 @@ func deleteRecords(ctx context.Context, a *app.App, adm *kadm.Client, cuts []cut
 		}
 		if got.Err != nil {
 			failed[r.Topic] = true
-			fails = append(fails, app.Failed(got.Err, "could not delete records of partition %d of topic %s", r.Partition, r.Topic))
+			fails = append(fails, failure.Wrap(got.Err, "could not delete records of partition %d of topic %s", r.Partition, r.Topic))
 			continue
 		}
 		gone[r.Topic] += r.Records
@@ -305,7 +307,7 @@ func deleteRecords(ctx context.Context, a *app.App, adm *kadm.Client, cuts []cut
 	for _, name := range able {
 		if gone[name] > 0 || !failed[name] {
 			done++
-			a.Say("deleted about %s from topic %s", app.CountText(gone[name], "record"), name)
+			a.Say("deleted about %s from topic %s", humanize.Count(gone[name], "record"), name)
 		}
 	}
 	return done, fails

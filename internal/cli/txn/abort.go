@@ -9,10 +9,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // abort returns klamm txn abort.
@@ -30,15 +32,15 @@ func abort(a *app.App) *cobra.Command {
 		if !*lost && len(args) == 0 {
 			return app.Usage(c, "ID or --hanging is missing")
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			if *lost {
-				set, fails, err := choose(ctx, a, c, adm, args)
+				set, fails, err := choose(ctx, a, c, cl, args)
 				if err != nil {
 					return err
 				}
-				return endHanging(ctx, a, cl, adm, harm, set, fails, ending{named: len(args) > 0})
+				return endHanging(ctx, a, cl, harm, set, fails, ending{named: len(args) > 0})
 			}
-			return abortByID(ctx, a, cl, adm, harm, args)
+			return abortByID(ctx, a, cl, harm, args)
 		})
 	}
 	return c
@@ -58,19 +60,19 @@ func ask(a *app.App, harm *app.Harm, names []string) error {
 }
 
 // abortByID aborts the transactions of transactional ids.
-func abortByID(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client, harm *app.Harm, ids []string) error {
-	pages, fails := survey(ctx, a, cl, adm, ids)
+func abortByID(ctx context.Context, a *app.App, cl *client.Client, harm *app.Harm, ids []string) error {
+	pages, fails := survey(ctx, a, cl, ids)
 	done := 0
 	var names []string
 	timeouts := map[string]int32{}
 	for _, p := range pages {
 		switch p.State {
 		case Ongoing:
-			a.Say("%s abort transaction %s: open for %s, with %s", harm.Will(), p.TransactionalID, secondsText(p.OpenSeconds), app.CountText(len(p.Partitions), "partition"))
+			a.Say("%s abort transaction %s: open for %s, with %s", harm.Will(), p.TransactionalID, secondsText(p.OpenSeconds), humanize.Count(len(p.Partitions), "partition"))
 			names, timeouts[p.TransactionalID] = append(names, p.TransactionalID), p.Timeout
 		case prepareCommit:
-			fails = append(fails, &app.Failure{
-				Exit: app.ExitRefused, Code: app.CodeRefused, What: fmt.Sprintf("transaction %s was not aborted", p.TransactionalID), Why: "its producer has committed it already", Try: "klamm explain txn " + app.Quote(p.TransactionalID),
+			fails = append(fails, &failure.Error{
+				Code: failure.CodeRefused, What: fmt.Sprintf("transaction %s was not aborted", p.TransactionalID), Why: "its producer has committed it already", Try: "klamm explain txn " + humanize.Quote(p.TransactionalID),
 			})
 		default:
 			a.Say("%s has no open transaction (state %s)", p.TransactionalID, p.State)
@@ -85,7 +87,7 @@ func abortByID(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client
 	}
 	for _, id := range names {
 		if err := fence(ctx, a, cl, id, timeouts[id]); err != nil {
-			fails = append(fails, app.Failed(err, "could not abort transaction %s", id))
+			fails = append(fails, failure.Wrap(err, "could not abort transaction %s", id))
 			continue
 		}
 		done++
@@ -95,7 +97,7 @@ func abortByID(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client
 }
 
 // fence takes a transactional id away from its producer, as a new producer does when it starts. This aborts the transaction.
-func fence(ctx context.Context, a *app.App, cl *kgo.Client, id string, timeout int32) error {
+func fence(ctx context.Context, a *app.App, cl *client.Client, id string, timeout int32) error {
 	return a.Wait(ctx, "the transaction has not ended", func(ctx context.Context) (bool, error) {
 		err := Fence(ctx, cl, id, timeout)
 		if errors.Is(err, kerr.ConcurrentTransactions) { // markers are being written
@@ -107,7 +109,7 @@ func fence(ctx context.Context, a *app.App, cl *kgo.Client, id string, timeout i
 
 // Fence takes a transactional id away from its producer once. It returns CONCURRENT_TRANSACTIONS while the last transaction ends.
 // timeout is that of later transactions, in milliseconds.
-func Fence(ctx context.Context, cl *kgo.Client, id string, timeout int32) error {
+func Fence(ctx context.Context, cl *client.Client, id string, timeout int32) error {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, timeout
 	resp, err := req.RequestWith(ctx, cl)
@@ -124,18 +126,18 @@ type ending struct {
 }
 
 // endHanging ends the transactions in partitions that no coordinator knows.
-func endHanging(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client, harm *app.Harm, set kadm.TopicsSet,
-	fails []*app.Failure, how ending) error {
+func endHanging(ctx context.Context, a *app.App, cl *client.Client, harm *app.Harm, set kadm.TopicsSet,
+	fails []*failure.Error, how ending) error {
 	verb, past, confirm := "abort", "aborted", ask
 	if how.commit {
 		verb, past, confirm = "commit", "committed", askCommit
 	}
-	open, more := Examine(ctx, a, cl, adm, set)
+	open, more := Examine(ctx, a, cl, set)
 	fails = append(fails, failures(more)...)
 	open = slices.DeleteFunc(open, func(o Open) bool {
 		spared := o.MaybeCommitted && !how.named
 		if spared {
-			fails = append(fails, &app.Failure{Exit: app.ExitRefused, Code: app.CodeRefused,
+			fails = append(fails, &failure.Error{Code: failure.CodeRefused,
 				What: "the transaction in " + o.name() + " was not aborted", Why: o.why(), Try: o.Remedy()})
 		}
 		return spared || o.Finding != Hanging
@@ -162,8 +164,8 @@ func endHanging(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Clien
 	}
 	done := 0
 	for _, o := range open {
-		if err := mark(ctx, adm, o.Producer, how.commit); err != nil {
-			fails = append(fails, app.Failed(err, "could not %s the transaction of producer %d in %s", verb, o.ProducerID, o.name()))
+		if err := mark(ctx, cl, o.Producer, how.commit); err != nil {
+			fails = append(fails, failure.Wrap(err, "could not %s the transaction of producer %d in %s", verb, o.ProducerID, o.name()))
 			continue
 		}
 		done++
@@ -173,12 +175,12 @@ func endHanging(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Clien
 }
 
 // Mark aborts a producer's open transaction in one partition, without its coordinator: it has the leader write a marker (KIP-664).
-func Mark(ctx context.Context, adm *kadm.Client, p Producer) error { return mark(ctx, adm, p, false) }
+func Mark(ctx context.Context, cl *client.Client, p Producer) error { return mark(ctx, cl, p, false) }
 
-func mark(ctx context.Context, adm *kadm.Client, p Producer, commit bool) error {
+func mark(ctx context.Context, cl *client.Client, p Producer, commit bool) error {
 	set := kadm.TopicsSet{}
 	set.Add(p.Topic, p.Partition)
-	got, err := adm.WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: p.ProducerID, ProducerEpoch: int16(p.ProducerEpoch), Commit: commit,
+	got, err := cl.Admin.WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: p.ProducerID, ProducerEpoch: int16(p.ProducerEpoch), Commit: commit,
 		CoordinatorEpoch: max(p.CoordinatorEpoch, 0), Topics: set})
 	if err != nil {
 		return err

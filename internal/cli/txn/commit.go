@@ -4,10 +4,9 @@ import (
 	"context"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 )
 
 // commit returns klamm txn commit.
@@ -24,12 +23,12 @@ func commit(a *app.App) *cobra.Command {
 		if len(args) == 0 {
 			return app.Usage(c, "TOPIC is missing")
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			set, fails, err := choose(ctx, a, c, adm, args)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			set, fails, err := choose(ctx, a, c, cl, args)
 			if err != nil {
 				return err
 			}
-			return endHanging(ctx, a, cl, adm, harm, set, fails, ending{commit: true, named: true})
+			return endHanging(ctx, a, cl, harm, set, fails, ending{commit: true, named: true})
 		})
 	}
 	return c

@@ -14,6 +14,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
+	"github.com/klamm/klamm/internal/testing/testclient"
 )
 
 func TestATransactionThatMayBeCommittedIsNotAborted(t *testing.T) {
@@ -38,7 +39,8 @@ func TestATransactionThatMayBeCommittedIsNotAborted(t *testing.T) {
 	if a, err := end.RequestWith(t.Context(), cl); err != nil || a.ErrorCode != 0 {
 		t.Fatal(err, a)
 	}
-	for Describe(t.Context(), adm, []string{"lost"})["lost"].State == prepareCommit {
+	admin := testclient.Connect(t, addr)
+	for Describe(t.Context(), admin, []string{"lost"})["lost"].State == prepareCommit {
 	}
 	run := func(want int, args ...string) string {
 		t.Helper()

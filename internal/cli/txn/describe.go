@@ -11,9 +11,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // page describes a transactional id.
@@ -46,8 +48,8 @@ func describe(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 	c.ValidArgsFunction = a.CompleteTransactions()
 	c.RunE = func(c *cobra.Command, ids []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			pages, fails := survey(ctx, a, cl, adm, ids)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			pages, fails := survey(ctx, a, cl, ids)
 			return cmp.Or(app.PrintPages(a, form, len(ids), app.List[page]{
 				Items: pages,
 				Columns: []app.Column[page]{
@@ -62,8 +64,8 @@ func describe(a *app.App) *cobra.Command {
 }
 
 // survey describes transactional ids. Each one that does not exist or cannot be described has a failure.
-func survey(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client, ids []string) (pages []page, fails []*app.Failure) {
-	described := Describe(ctx, adm, ids)
+func survey(ctx context.Context, a *app.App, cl *client.Client, ids []string) (pages []page, fails []*failure.Error) {
+	described := Describe(ctx, cl, ids)
 	all := kadm.TopicsSet{}
 	for _, d := range described {
 		all.Merge(d.Topics)
@@ -76,7 +78,7 @@ func survey(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client, i
 			fails = append(fails, missing(ctx, cl, id))
 			continue
 		case d.Err != nil:
-			fails = append(fails, app.Failed(d.Err, "could not describe transactional id %s", id))
+			fails = append(fails, failure.Wrap(d.Err, "could not describe transactional id %s", id))
 			continue
 		}
 		p := page{id, d.State, d.ProducerID, d.ProducerEpoch, d.Coordinator, d.TimeoutMillis, nil, nil, []part{}}
@@ -98,13 +100,13 @@ func survey(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client, i
 }
 
 // missing returns the failure for a transactional id that does not exist.
-func missing(ctx context.Context, cl *kgo.Client, id string) *app.Failure {
+func missing(ctx context.Context, cl *client.Client, id string) *failure.Error {
 	listed, _, _ := List(ctx, cl, Filter{}) // only for the advice
 	var known []string
 	for _, l := range listed {
 		known = append(known, l.TransactionalID)
 	}
-	return app.Missing("transactional id", id, "klamm txn list", known)
+	return failure.Missing("transactional id", id, "klamm txn list", known)
 }
 
 // printPage prints a page for people.
@@ -113,11 +115,11 @@ func printPage(w io.Writer, p page) {
 	if p.OpenSeconds != nil {
 		fmt.Fprintf(w, ", open for %s", secondsText(p.OpenSeconds))
 	}
-	fmt.Fprintf(w, ", timeout %s, producer %d with epoch %d, coordinator %d\n", app.DurationText(time.Duration(p.Timeout)*time.Millisecond), p.ProducerID, p.ProducerEpoch, p.Coordinator)
+	fmt.Fprintf(w, ", timeout %s, producer %d with epoch %d, coordinator %d\n", humanize.Duration(time.Duration(p.Timeout)*time.Millisecond), p.ProducerID, p.ProducerEpoch, p.Coordinator)
 	if len(p.Partitions) == 0 {
 		return
 	}
 	fmt.Fprintln(w)
 	_ = app.PrintTable(w, false, p.Partitions, []app.Column[part]{{Name: "topic"}, {Name: "partition"}, {Name: "first_offset"}, {Name: "last_record", JSON: "last_time"}})
-	fmt.Fprintf(w, "\nMore: klamm txn abort %s\n", app.Quote(p.TransactionalID))
+	fmt.Fprintf(w, "\nMore: klamm txn abort %s\n", humanize.Quote(p.TransactionalID))
 }

@@ -7,26 +7,28 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/partition"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // partitionHelp explains the arguments that choose takes.
 const partitionHelp = partition.SelectionHelp
 
 // choose returns the partitions that the arguments select, or all without arguments.
-func choose(ctx context.Context, a *app.App, c *cobra.Command, adm *kadm.Client, args []string) (kadm.TopicsSet, []*app.Failure, error) {
+func choose(ctx context.Context, a *app.App, c *cobra.Command, cl *client.Client, args []string) (kadm.TopicsSet, []*failure.Error, error) {
 	want, err := partition.Parse(c, args)
 	if err != nil {
 		return nil, nil, err
 	}
-	topics, err := adm.ListTopicsWithInternal(ctx)
+	topics, err := cl.Admin.ListTopicsWithInternal(ctx)
 	if err != nil {
-		return nil, nil, app.Failed(err, "could not list the partitions")
+		return nil, nil, failure.Wrap(err, "could not list the partitions")
 	}
-	found, fails := partition.Find(ctx, a, adm, topics, want)
+	found, fails := partition.Find(ctx, a, cl, topics, want)
 	return partition.SetOf(found), fails, nil
 }
 
@@ -47,12 +49,12 @@ func hanging(a *app.App) *cobra.Command {
 	all := c.Flags().Bool("all", false, "show all open transactions")
 	c.ValidArgsFunction = a.CompleteTopics()
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			set, fails, err := choose(ctx, a, c, adm, args)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			set, fails, err := choose(ctx, a, c, cl, args)
 			if err != nil {
 				return err
 			}
-			open, more := Examine(ctx, a, cl, adm, set)
+			open, more := Examine(ctx, a, cl, set)
 			fails = append(fails, failures(more)...)
 			n := len(open)
 			bad := slices.DeleteFunc(slices.Clone(open), func(o Open) bool { return o.Finding == Fine || o.Finding == Unknown })
@@ -71,7 +73,7 @@ func hanging(a *app.App) *cobra.Command {
 			if err != nil || len(bad) == 0 {
 				return err
 			}
-			f := &app.Failure{Exit: app.ExitUnhealthy, Code: app.CodeUnhealthy, What: app.CountText(len(bad), "transaction") + " should have ended", Why: bad[0].why(), Try: "klamm explain " + app.Quote(bad[0].name())}
+			f := &failure.Error{Code: failure.CodeUnhealthy, What: humanize.Count(len(bad), "transaction") + " should have ended", Why: bad[0].why(), Try: "klamm explain " + humanize.Quote(bad[0].name())}
 			if i := slices.IndexFunc(bad, func(o Open) bool { return o.MaybeCommitted }); i >= 0 {
 				f.Why, f.Try = bad[i].why(), bad[i].Remedy()
 			} else if slices.ContainsFunc(bad, func(o Open) bool { return o.Finding == Hanging }) {
@@ -111,5 +113,5 @@ func (o Open) why() string {
 	if o.Finding == Hanging {
 		return fmt.Sprintf("%s has had an open transaction of producer %d since offset %d, which no coordinator knows", o.name(), o.ProducerID, o.Start)
 	}
-	return fmt.Sprintf("transaction %s has been open for %s, and its timeout is %s", o.TransactionalID, secondsText(o.OpenSeconds), app.DurationText(o.Timeout))
+	return fmt.Sprintf("transaction %s has been open for %s, and its timeout is %s", o.TransactionalID, secondsText(o.OpenSeconds), humanize.Duration(o.Timeout))
 }

@@ -6,10 +6,11 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // row is a transactional id in a list. The last fields are null unless it has an open transaction.
@@ -38,10 +39,10 @@ func list(a *app.App) *cobra.Command {
 		if *open {
 			f.States = append(f.States, Ongoing, prepareCommit, prepareAbort)
 		}
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			listed, some, err := List(ctx, cl, f)
 			if err != nil {
-				return app.Failed(err, "could not list the transactions")
+				return failure.Wrap(err, "could not list the transactions")
 			}
 			if some != nil {
 				a.Say("some transactions may be missing, because not all brokers answered: %v", some)
@@ -52,7 +53,7 @@ func list(a *app.App) *cobra.Command {
 					now = append(now, l.TransactionalID)
 				}
 			}
-			described := Describe(ctx, adm, now)
+			described := Describe(ctx, cl, now)
 			rows := make([]row, len(listed))
 			for i, l := range listed {
 				rows[i] = row{Listed: l}
@@ -86,7 +87,7 @@ func timeoutText(ms *int32) string {
 	if ms == nil {
 		return "-"
 	}
-	return app.DurationText(time.Duration(*ms) * time.Millisecond)
+	return humanize.Duration(time.Duration(*ms) * time.Millisecond)
 }
 
 // producers returns klamm txn producers.
@@ -102,8 +103,8 @@ func producers(a *app.App) *cobra.Command {
 	c.ValidArgsFunction = a.CompleteTopics()
 	_ = c.RegisterFlagCompletionFunc("on", a.CompleteNodes())
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.AdminClient(c, func(ctx context.Context, cl *kgo.Client, adm *kadm.Client) error {
-			set, fails, err := choose(ctx, a, c, adm, args)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			set, fails, err := choose(ctx, a, c, cl, args)
 			if err != nil {
 				return err
 			}

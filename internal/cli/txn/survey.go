@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // atOnce is the greatest number of partitions or transactional ids in one request.
@@ -38,7 +40,7 @@ type Listed struct {
 
 // List asks every broker for the transactional ids that it coordinates, and returns them sorted. some is the error of one broker
 // if others answered.
-func List(ctx context.Context, cl *kgo.Client, f Filter) (ids []Listed, some, err error) {
+func List(ctx context.Context, cl *client.Client, f Filter) (ids []Listed, some, err error) {
 	req := kmsg.NewPtrListTransactionsRequest()
 	req.StateFilters, req.ProducerIDFilters = f.States, f.Producers
 	needs := int16(0) // the version that has the filters
@@ -71,17 +73,17 @@ func List(ctx context.Context, cl *kgo.Client, f Filter) (ids []Listed, some, er
 	if !answered && some != nil {
 		return nil, nil, some
 	}
-	app.Sort(ids, func(x, y Listed) int { return strings.Compare(x.TransactionalID, y.TransactionalID) })
+	client.Sort(ids, func(x, y Listed) int { return strings.Compare(x.TransactionalID, y.TransactionalID) })
 	return ids, some, nil
 }
 
 // Describe describes transactional ids. An id that does not exist has the error TRANSACTIONAL_ID_NOT_FOUND, and one whose
 // coordinator does not answer that error.
-func Describe(ctx context.Context, adm *kadm.Client, ids []string) kadm.DescribedTransactions {
+func Describe(ctx context.Context, cl *client.Client, ids []string) kadm.DescribedTransactions {
 	all := kadm.DescribedTransactions{}
 	for part := range slices.Chunk(ids, atOnce) {
 		// A copy, because the client library overwrites the slice.
-		got, err := adm.DescribeTransactions(ctx, slices.Clone(part)...)
+		got, err := cl.Admin.DescribeTransactions(ctx, slices.Clone(part)...)
 		for _, id := range part {
 			d, ok := got[id]
 			if !ok {
@@ -116,9 +118,9 @@ type Refused struct {
 }
 
 // failures returns the failures of partitions.
-func failures(list []Refused) (fails []*app.Failure) {
+func failures(list []Refused) (fails []*failure.Error) {
 	for _, r := range list {
-		fails = append(fails, app.Refusal(r.Err, r.Message, "could not describe the producers of %s/%d", r.Topic, r.Partition))
+		fails = append(fails, failure.Refusal(r.Err, r.Message, "could not describe the producers of %s/%d", r.Topic, r.Partition))
 	}
 	return fails
 }
@@ -127,7 +129,7 @@ func failures(list []Refused) (fails []*app.Failure) {
 const Leaders = -1
 
 // Producers returns the producers of partitions as a broker knows them, ordered by partition and producer.
-func Producers(ctx context.Context, cl *kgo.Client, set kadm.TopicsSet, broker int32) (list []Producer, refused []Refused) {
+func Producers(ctx context.Context, cl *client.Client, set kadm.TopicsSet, broker int32) (list []Producer, refused []Refused) {
 	for part := range slices.Chunk(partitionsOf(set), atOnce) {
 		req := kmsg.NewPtrDescribeProducersRequest()
 		for _, p := range part {
@@ -158,7 +160,7 @@ func Producers(ctx context.Context, cl *kgo.Client, set kadm.TopicsSet, broker i
 			for _, t := range shard.Resp.(*kmsg.DescribeProducersResponse).Topics {
 				for _, p := range t.Partitions {
 					if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-						refused = append(refused, Refused{t.Topic, p.Partition, err, app.Deref(p.ErrorMessage)})
+						refused = append(refused, Refused{t.Topic, p.Partition, err, client.Deref(p.ErrorMessage)})
 						continue
 					}
 					for _, r := range p.ActiveProducers {
@@ -168,7 +170,7 @@ func Producers(ctx context.Context, cl *kgo.Client, set kadm.TopicsSet, broker i
 			}
 		}
 	}
-	app.Sort(list, func(x, y Producer) int {
+	client.Sort(list, func(x, y Producer) int {
 		return cmp.Or(strings.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition), cmp.Compare(x.ProducerID, y.ProducerID))
 	})
 	return list, refused
@@ -213,13 +215,13 @@ type Open struct {
 //
 // A transaction can begin or end between two requests, and its coordinator can move. So one that no coordinator knows counts as
 // hanging only if that is still so after a while, and the partition still has it.
-func Examine(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client, set kadm.TopicsSet) (open []Open, refused []Refused) {
+func Examine(ctx context.Context, a *app.App, cl *client.Client, set kadm.TopicsSet) (open []Open, refused []Refused) {
 	list, refused := Producers(ctx, cl, set, Leaders)
 	list = slices.DeleteFunc(list, func(p Producer) bool { return p.Start < 0 })
-	open = judge(ctx, cl, adm, list, a.Time())
+	open = judge(ctx, cl, list, a.Time())
 	suspect := func(o Open) bool { return o.Finding == Hanging }
 	for range 2 {
-		if !slices.ContainsFunc(open, suspect) || !app.Sleep(ctx, secondLook) {
+		if !slices.ContainsFunc(open, suspect) || !client.Sleep(ctx, secondLook) {
 			break
 		}
 		again := kadm.TopicsSet{}
@@ -229,7 +231,7 @@ func Examine(ctx context.Context, a *app.App, cl *kgo.Client, adm *kadm.Client, 
 			}
 		}
 		// First the coordinators, then the partitions: a transaction that ends in between is gone from both.
-		now := judge(ctx, cl, adm, list, a.Time())
+		now := judge(ctx, cl, list, a.Time())
 		left, _ := Producers(ctx, cl, again, Leaders)
 		open = slices.DeleteFunc(now, func(o Open) bool {
 			return suspect(o) && !slices.ContainsFunc(left, func(p Producer) bool { return p.same(o.Producer) })
@@ -247,7 +249,7 @@ func (p Producer) same(o Producer) bool {
 }
 
 // judge asks the coordinators about open transactions.
-func judge(ctx context.Context, cl *kgo.Client, adm *kadm.Client, list []Producer, now time.Time) []Open {
+func judge(ctx context.Context, cl *client.Client, list []Producer, now time.Time) []Open {
 	if len(list) == 0 {
 		return nil
 	}
@@ -262,7 +264,7 @@ func judge(ctx context.Context, cl *kgo.Client, adm *kadm.Client, list []Produce
 	for _, l := range listed {
 		ids, byProducer[l.ProducerID] = append(ids, l.TransactionalID), l.TransactionalID
 	}
-	described := Describe(ctx, adm, slices.Compact(ids))
+	described := Describe(ctx, cl, slices.Compact(ids))
 	open := make([]Open, len(list))
 	for i, p := range list {
 		id, known := byProducer[p.ProducerID]

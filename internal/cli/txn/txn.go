@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // Noun returns klamm txn.
@@ -39,7 +40,7 @@ func secondsText(s *float64) string {
 	if s == nil {
 		return "-"
 	}
-	return app.DurationText(time.Duration(*s * float64(time.Second)))
+	return humanize.Duration(time.Duration(*s * float64(time.Second)))
 }
 
 // since returns the seconds from a time in milliseconds until now, or nil if the time is unknown.
@@ -56,6 +57,6 @@ func timeText(ms int64) *string {
 	if ms < 0 {
 		return nil
 	}
-	s := app.TimeText(ms)
+	s := humanize.Time(ms)
 	return &s
 }

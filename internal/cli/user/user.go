@@ -11,9 +11,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/security/scram"
 )
 
@@ -33,10 +35,10 @@ type row struct {
 }
 
 // users returns those who have passwords, sorted.
-func users(ctx context.Context, adm *kadm.Client) (rows []row, err error) {
-	all, err := adm.DescribeUserSCRAMs(ctx)
+func users(ctx context.Context, cl *client.Client) (rows []row, err error) {
+	all, err := cl.Admin.DescribeUserSCRAMs(ctx)
 	if err != nil {
-		return nil, app.Failed(err, "could not list the users")
+		return nil, failure.Wrap(err, "could not list the users")
 	}
 	for _, u := range all.Sorted() {
 		r := row{User: u.User}
@@ -70,8 +72,8 @@ func find(rows []row, name string) *row {
 
 // complete completes the names of users.
 func complete(a *app.App) app.Completion {
-	return a.Complete(func(ctx context.Context, adm *kadm.Client) []string {
-		rows, _ := users(ctx, adm) // what is missing is not completed
+	return a.Complete(func(ctx context.Context, cl *client.Client) []string {
+		rows, _ := users(ctx, cl) // what is missing is not completed
 		return names(rows)
 	})
 }
@@ -85,8 +87,8 @@ func list(a *app.App) *cobra.Command {
 	}
 	form := app.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		return a.AdminClient(c, func(ctx context.Context, _ *kgo.Client, adm *kadm.Client) error {
-			rows, err := users(ctx, adm)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			rows, err := users(ctx, cl)
 			if err != nil {
 				return err
 			}
@@ -116,7 +118,7 @@ func flags(c *cobra.Command) *settings {
 }
 
 // set gives a user a password for some mechanisms.
-func (s *settings) set(ctx context.Context, adm *kadm.Client, name, password string, mechanisms []string) *app.Failure {
+func (s *settings) set(ctx context.Context, cl *client.Client, name, password string, mechanisms []string) *failure.Error {
 	for _, text := range mechanisms {
 		m, ok := scram.Parse(text)
 		if !ok {
@@ -126,13 +128,13 @@ func (s *settings) set(ctx context.Context, adm *kadm.Client, name, password str
 		salted, err := m.Salted(password, salt, int(s.iterations))
 		if err == nil {
 			var done kadm.AlteredUserSCRAMs
-			done, err = adm.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: name, Mechanism: kadm.ScramMechanism(m), Iterations: s.iterations, Salt: salt, SaltedPassword: salted}})
+			done, err = cl.Admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: name, Mechanism: kadm.ScramMechanism(m), Iterations: s.iterations, Salt: salt, SaltedPassword: salted}})
 			if r := done[name]; r.Err != nil {
-				return app.Refusal(r.Err, r.ErrMessage, "could not set the password of user %s for %s", name, m)
+				return failure.Refusal(r.Err, r.ErrMessage, "could not set the password of user %s for %s", name, m)
 			}
 		}
 		if err != nil {
-			return app.Failed(err, "could not set the password of user %s for %s", name, m)
+			return failure.Wrap(err, "could not set the password of user %s for %s", name, m)
 		}
 	}
 	return nil
@@ -165,13 +167,13 @@ func add(a *app.App) *cobra.Command {
 				return app.Usage(c, "--mechanism %s is not %s or %s", text, scram.SHA256, scram.SHA512)
 			}
 		}
-		return a.AdminClient(c, func(ctx context.Context, _ *kgo.Client, adm *kadm.Client) error {
-			rows, err := users(ctx, adm)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			rows, err := users(ctx, cl)
 			switch {
 			case err != nil:
 				return err
 			case find(rows, args[0]) != nil:
-				return &app.Failure{Exit: app.ExitFailed, Code: app.CodeExists, What: fmt.Sprintf("user %s exists already", args[0]), Try: "klamm user passwd " + app.Quote(args[0])}
+				return &failure.Error{Code: failure.CodeExists, What: fmt.Sprintf("user %s exists already", args[0]), Try: "klamm user passwd " + humanize.Quote(args[0])}
 			case *s.dry:
 				a.Say("would create user %s for %s", args[0], strings.Join(*mechanisms, " and "))
 				return nil
@@ -180,7 +182,7 @@ func add(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if f := s.set(ctx, adm, args[0], password, *mechanisms); f != nil {
+			if f := s.set(ctx, cl, args[0], password, *mechanisms); f != nil {
 				return f
 			}
 			a.Say("created user %s", args[0])
@@ -202,14 +204,14 @@ func passwd(a *app.App) *cobra.Command {
 		if err := s.check(c); err != nil {
 			return err
 		}
-		return a.AdminClient(c, func(ctx context.Context, _ *kgo.Client, adm *kadm.Client) error {
-			rows, err := users(ctx, adm)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			rows, err := users(ctx, cl)
 			if err != nil {
 				return err
 			}
 			r := find(rows, args[0])
 			if r == nil {
-				return app.Missing("user", args[0], "klamm user list", names(rows))
+				return failure.Missing("user", args[0], "klamm user list", names(rows))
 			}
 			if *s.dry {
 				a.Say("would change the password of user %s for %s", r.User, strings.Join(r.Mechanisms, " and "))
@@ -219,7 +221,7 @@ func passwd(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if f := s.set(ctx, adm, r.User, password, r.Mechanisms); f != nil {
+			if f := s.set(ctx, cl, r.User, password, r.Mechanisms); f != nil {
 				return f
 			}
 			a.Say("changed the password of user %s", r.User)
@@ -239,16 +241,16 @@ func remove(a *app.App) *cobra.Command {
 	harm := app.HarmFlags(c)
 	_ = c.RegisterFlagCompletionFunc("confirm", complete(a))
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.AdminClient(c, func(ctx context.Context, _ *kgo.Client, adm *kadm.Client) error {
-			rows, err := users(ctx, adm)
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			rows, err := users(ctx, cl)
 			if err != nil {
 				return err
 			}
-			var fails []*app.Failure
+			var fails []*failure.Error
 			var doomed []string
 			for _, name := range args {
 				if find(rows, name) == nil {
-					fails = append(fails, app.Missing("user", name, "klamm user list", names(rows)))
+					fails = append(fails, failure.Missing("user", name, "klamm user list", names(rows)))
 					continue
 				}
 				doomed = append(doomed, name)
@@ -262,7 +264,7 @@ func remove(a *app.App) *cobra.Command {
 			}
 			done := 0
 			for _, name := range doomed {
-				if f := forget(ctx, adm, find(rows, name)); f != nil {
+				if f := forget(ctx, cl, find(rows, name)); f != nil {
 					fails = append(fails, f)
 					continue
 				}
@@ -276,15 +278,15 @@ func remove(a *app.App) *cobra.Command {
 }
 
 // forget deletes all passwords of a user. A request may name a user only once.
-func forget(ctx context.Context, adm *kadm.Client, r *row) *app.Failure {
+func forget(ctx context.Context, cl *client.Client, r *row) *failure.Error {
 	for _, text := range r.Mechanisms {
 		m, _ := scram.Parse(text)
-		done, err := adm.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: r.User, Mechanism: kadm.ScramMechanism(m)}}, nil)
+		done, err := cl.Admin.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: r.User, Mechanism: kadm.ScramMechanism(m)}}, nil)
 		if err != nil {
-			return app.Failed(err, "could not delete user %s", r.User)
+			return failure.Wrap(err, "could not delete user %s", r.User)
 		}
 		if d := done[r.User]; d.Err != nil && !errors.Is(d.Err, kerr.ResourceNotFound) {
-			return app.Refusal(d.Err, d.ErrMessage, "could not delete user %s", r.User)
+			return failure.Refusal(d.Err, d.ErrMessage, "could not delete user %s", r.User)
 		}
 	}
 	return nil

@@ -64,8 +64,9 @@ var allowed = map[string][]string{
 	"node/faults": {"api", "metadata", "rpc", "wire"},
 	"node/memnet": {},
 
-	"node": {"acl", "api", "auth", "bootstrap", "commitlog", "config", "controller", "coordinator", "delivery", "detector", "disk", "feed", "group", "metadata", "peer", "quorum", "quota", "record", "replica", "rpc", "sasl", "scram", "server", "sharestate", "telemetry", "txn", "wire"},
-	"cli":  {"acl", "auth", "node", "config", "record", "commitlog", "disk", "sasl", "scram"},
+	"node":   {"acl", "api", "auth", "bootstrap", "commitlog", "config", "controller", "coordinator", "delivery", "detector", "disk", "feed", "group", "metadata", "peer", "quorum", "quota", "record", "replica", "rpc", "sasl", "scram", "server", "sharestate", "telemetry", "txn", "wire"},
+	"client": {"config", "sasl"},
+	"cli":    {"client", "acl", "auth", "node", "config", "record", "commitlog", "disk", "sasl", "scram"},
 }
 
 // embedding lists the packages under internal that the module's root package may import.
@@ -206,9 +207,6 @@ func TestOnlyTheCommandLineUsesCobra(t *testing.T) {
 // The client library serves the command line and servers alike, so it leaves the process to its caller.
 func TestTheClientLibraryDoesNotPrintPromptOrReadTheEnvironment(t *testing.T) {
 	dir := filepath.Join(root, "internal", "client")
-	if _, err := os.Stat(dir); err != nil {
-		t.Skip("there is no client library yet")
-	}
 	forbidden := []string{"fmt.Print", "fmt.Printf", "fmt.Println", "os.Stdin", "os.Stdout", "os.Stderr", "os.Getenv", "os.LookupEnv", "os.Environ", "os.Exit"}
 	files(t, dir, func(_ string, file *ast.File, set *token.FileSet) {
 		for n := range ast.Preorder(file) {

@@ -1,4 +1,4 @@
-package app
+package client
 
 import (
 	"cmp"
@@ -9,14 +9,13 @@ import (
 	"time"
 )
 
-// Web returns a client for the admin listeners of nodes. It logs in as the Kafka client does, with a certificate or with a name and a
-// password.
-func (a *App) Web() *http.Client {
-	w := &web{}
+// HTTPClient returns a client for the admin listeners of nodes. It logs in as the Kafka client does, with a certificate or with a
+// name and a password. If c is nil, it does not log in.
+func (c *Config) HTTPClient() *http.Client {
+	w := &web{conn: c}
 	conf := &tls.Config{MinVersion: tls.VersionTLS12}
-	if t, err := a.target(); err == nil { // without a cluster, the pages may be open to everybody
-		w.conn = t.conn
-		own, err := t.conn.tls()
+	if c != nil {
+		own, err := c.tls()
 		if conf = own; err != nil {
 			w.err = err
 		}
@@ -30,8 +29,8 @@ func (a *App) Web() *http.Client {
 // web adds the login to requests.
 type web struct {
 	plain *http.Transport
-	conn  *connection // nil if there is no cluster
-	err   error       // why there is no TLS
+	conn  *Config // nil if there is no cluster
+	err   error   // why there is no TLS
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -46,7 +45,7 @@ func (w *web) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch strings.ToUpper(cmp.Or(w.conn.values["sasl.mechanism"], "none")) {
 	case "NONE":
 	case "OAUTHBEARER":
-		if token, err := Secret(w.conn.values["sasl.oauthbearer.token"]); err == nil && token != "" {
+		if token, err := w.conn.secret(w.conn.values["sasl.oauthbearer.token"]); err == nil && token != "" {
 			r = r.Clone(r.Context())
 			r.Header.Set("Authorization", "Bearer "+token)
 		}
@@ -63,4 +62,10 @@ func (w *web) RoundTrip(r *http.Request) (*http.Response, error) {
 // that is only right for a cluster that has no TLS either.
 func (w *web) open(host string) bool {
 	return Loopback(host) && strings.EqualFold(w.conn.values["security.protocol"], "SASL_PLAINTEXT")
+}
+
+// Loopback reports whether a host, as a name or an address, is this machine's loopback interface.
+func Loopback(host string) bool {
+	ip := net.ParseIP(host)
+	return host == "localhost" || ip != nil && ip.IsLoopback()
 }

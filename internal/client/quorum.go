@@ -1,11 +1,10 @@
-package app
+package client
 
 import (
 	"context"
 	"fmt"
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"slices"
 )
 
 // recoveryEpochs is how much klamm cluster recover adds to the epoch of the metadata quorum.

@@ -1,14 +1,12 @@
-package app
+package client
 
 import (
 	"cmp"
 	"context"
+	logins "github.com/klamm/klamm/internal/security/sasl"
+	"github.com/twmb/franz-go/pkg/sasl"
 	"net"
 	"strings"
-
-	"github.com/twmb/franz-go/pkg/sasl"
-
-	logins "github.com/klamm/klamm/internal/security/sasl"
 )
 
 // kerberos logs in to brokers with Kerberos tickets. It is a sasl.Mechanism.
@@ -16,7 +14,7 @@ type kerberos struct{ tickets *logins.Tickets }
 
 // kerberos returns the GSSAPI mechanism. It uses the ticket from kinit, or a keytab. The properties have the names that the Java client and
 // librdkafka give them.
-func (c *connection) kerberos() sasl.Mechanism {
+func (c *Config) kerberos() sasl.Mechanism {
 	o := logins.Ticketing{Principal: c.values["sasl.kerberos.principal"], Keytab: c.values["sasl.kerberos.keytab"], Service: c.values["sasl.kerberos.service.name"]}
 	for option, field := range map[string]*string{"principal": &o.Principal, "keyTab": &o.Keytab, "ticketCache": &o.Cache, "serviceName": &o.Service} {
 		if v, ok := jaasValue(c.values["sasl.jaas.config"], option); ok {

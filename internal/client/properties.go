@@ -1,4 +1,4 @@
-package app
+package client
 
 import (
 	"crypto/tls"
@@ -18,37 +18,38 @@ import (
 	saslplain "github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/klamm/klamm/internal/client/failure"
 	logins "github.com/klamm/klamm/internal/security/sasl"
 )
 
-// connection is the result of client properties: how to connect to brokers.
-type connection struct {
-	brokers string
-	opts    []kgo.Opt
-	ignored []string // known properties that have no effect here
+// Config says how to connect to a cluster. NewConfig sets the fields, and the caller may change them before it connects.
+type Config struct {
+	Brokers []string         // from bootstrap.servers
+	Name    string           // the client id, unless client.id sets it
+	Timeout time.Duration    // of requests and of waits for a broker; 30 s by default
+	Now     func() time.Time // the clock for ages and relative times
+	Ignored []string         // known properties that have no effect here
 
-	values map[string]string // of the properties that secure evaluates together, by their first name
+	opts    []kgo.Opt
+	values  map[string]string            // of the properties that secure evaluates together, by their first name
+	resolve func(string) (string, error) // may be nil
 }
 
 // property applies the value of one client property.
-type property func(c *connection, value string) error
+type property func(c *Config, value string) error
 
-// clientOptions translates properties with the names of librdkafka or Java. Unknown names and invalid values are errors.
-func clientOptions(properties map[string]string) (*connection, error) {
+// NewConfig translates properties with the names of librdkafka or Java. Unknown names and invalid values are errors.
+// secret, which may be nil, resolves passwords and tokens that refer to something else, such as a file.
+func NewConfig(properties map[string]string, secret func(string) (string, error)) (*Config, error) {
 	known := knownProperties()
-	c := &connection{values: map[string]string{}}
-	names := make([]string, 0, len(properties))
-	for name := range properties {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	for _, name := range names {
+	c := &Config{Name: "klamm", Timeout: 30 * time.Second, Now: time.Now, values: map[string]string{}, resolve: secret}
+	for _, name := range slices.Sorted(maps.Keys(properties)) {
 		take, ok := known[name]
 		if !ok {
-			return nil, unknownProperty(name, known)
+			return nil, CheckProperty(name)
 		}
 		if take == nil {
-			c.ignored = append(c.ignored, name)
+			c.Ignored = append(c.Ignored, name)
 			continue
 		}
 		if err := take(c, strings.TrimSpace(properties[name])); err != nil {
@@ -61,23 +62,24 @@ func clientOptions(properties map[string]string) (*connection, error) {
 	return c, nil
 }
 
-// ClientOptions returns the options of a client that has these properties, named as in librdkafka or Java.
-func ClientOptions(properties map[string]string) ([]kgo.Opt, error) {
-	c, err := clientOptions(properties)
-	if err != nil {
-		return nil, err
+// Options returns what the properties mean to franz-go, for a caller that creates its own client.
+func (c *Config) Options() []kgo.Opt { return c.opts }
+
+// secret resolves a password or a token.
+func (c *Config) secret(v string) (string, error) {
+	if c.resolve == nil {
+		return v, nil
 	}
-	return c.opts, nil
+	return c.resolve(v)
 }
 
-// unknownProperty returns the error for an unknown property, which suggests the most similar name.
-func unknownProperty(name string, known map[string]property) error {
-	all := make([]string, 0, len(known))
-	for k := range known {
-		all = append(all, k)
+// CheckProperty returns an error if neither librdkafka nor the Java client has a property of this name. The error suggests the
+// most similar one.
+func CheckProperty(name string) error {
+	if KnownProperty(name) {
+		return nil
 	}
-	slices.Sort(all)
-	if near := Nearest(name, all); near != "" {
+	if near := failure.Nearest(name, slices.Sorted(maps.Keys(knownProperties()))); near != "" {
 		return fmt.Errorf("unknown client property %s; did you mean %s?", name, near)
 	}
 	return fmt.Errorf("unknown client property %s; librdkafka and Java do not have it", name)
@@ -96,9 +98,9 @@ func knownProperties() map[string]property {
 	}
 	keep := func(names string) {
 		canonical := strings.Fields(names)[0]
-		add(names, func(c *connection, v string) error { c.values[canonical] = v; return nil })
+		add(names, func(c *Config, v string) error { c.values[canonical] = v; return nil })
 	}
-	add("bootstrap.servers metadata.broker.list", func(c *connection, v string) error { c.brokers = v; return nil })
+	add("bootstrap.servers metadata.broker.list", func(c *Config, v string) error { c.Brokers = SplitBrokers(v); return nil })
 	add("client.id", text(kgo.ClientID))
 	add("client.rack", text(func(s string) kgo.Opt { return kgo.Rack(s) }))
 	add("request.timeout.ms socket.timeout.ms", millis(kgo.RequestTimeoutOverhead))
@@ -110,7 +112,7 @@ func knownProperties() map[string]property {
 
 	all, sloppy := kgo.RequiredAcks(kgo.AllISRAcks()), kgo.DisableIdempotentWrite()
 	add("acks request.required.acks", choice(map[string][]kgo.Opt{"all": {all}, "-1": {all}, "1": {kgo.RequiredAcks(kgo.LeaderAck()), sloppy}, "0": {kgo.RequiredAcks(kgo.NoAck()), sloppy}}))
-	add("compression.type compression.codec", func(c *connection, v string) error {
+	add("compression.type compression.codec", func(c *Config, v string) error {
 		k, err := Codec(v)
 		c.opts = append(c.opts, kgo.ProducerBatchCompression(k))
 		return err
@@ -178,7 +180,7 @@ topic.metadata.refresh.fast.interval.ms topic.metadata.refresh.sparse transactio
 
 // text returns a property whose value an option takes unchanged.
 func text(opt func(string) kgo.Opt) property {
-	return func(c *connection, v string) error { c.opts = append(c.opts, opt(v)); return nil }
+	return func(c *Config, v string) error { c.opts = append(c.opts, opt(v)); return nil }
 }
 
 // millis returns a property in milliseconds.
@@ -188,7 +190,7 @@ func millis(opt func(time.Duration) kgo.Opt) property {
 
 // number returns a property that is a whole number from low to high.
 func number(low, high int64, opt func(int64) kgo.Opt) property {
-	return func(c *connection, v string) error {
+	return func(c *Config, v string) error {
 		n, err := strconv.ParseInt(v, 10, 64)
 		if err != nil || n < low || n > high {
 			return fmt.Errorf("%q is not a whole number from %d to %d", v, low, high)
@@ -211,7 +213,7 @@ func truth(v string) (bool, error) {
 
 // unless returns a property that is true or false, and has an effect only if it is false.
 func unless(opt kgo.Opt) property {
-	return func(c *connection, v string) error {
+	return func(c *Config, v string) error {
 		on, err := truth(v)
 		if err == nil && !on {
 			c.opts = append(c.opts, opt)
@@ -222,7 +224,7 @@ func unless(opt kgo.Opt) property {
 
 // choice returns a property that has one of a few values. Java's classes may have their whole names.
 func choice(values map[string][]kgo.Opt) property {
-	return func(c *connection, v string) error {
+	return func(c *Config, v string) error {
 		opts, ok := values[v[strings.LastIndexByte(v, '.')+1:]]
 		if !ok {
 			return fmt.Errorf("%q is not one of %s", v, strings.Join(slices.Sorted(maps.Keys(values)), ", "))
@@ -241,7 +243,7 @@ func Codec(name string) (kgo.CompressionCodec, error) {
 	return codec(), nil
 }
 
-func assignors(c *connection, v string) error {
+func assignors(c *Config, v string) error {
 	known := map[string]kgo.GroupBalancer{
 		"range": kgo.RangeBalancer(), "RangeAssignor": kgo.RangeBalancer(), "roundrobin": kgo.RoundRobinBalancer(), "RoundRobinAssignor": kgo.RoundRobinBalancer(),
 		"sticky": kgo.StickyBalancer(), "StickyAssignor": kgo.StickyBalancer(), "cooperative-sticky": kgo.CooperativeStickyBalancer(), "CooperativeStickyAssignor": kgo.CooperativeStickyBalancer(),
@@ -259,7 +261,7 @@ func assignors(c *connection, v string) error {
 }
 
 // secure translates the properties of TLS and SASL, which depend on each other.
-func (c *connection) secure() error {
+func (c *Config) secure() error {
 	protocol := c.values["security.protocol"]
 	on, ok := map[string][2]bool{"": {}, "PLAINTEXT": {}, "SSL": {true, false}, "SASL_PLAINTEXT": {false, true}, "SASL_SSL": {true, true}}[strings.ToUpper(protocol)]
 	if !ok {
@@ -283,10 +285,10 @@ func (c *connection) secure() error {
 }
 
 // sasl returns the SASL mechanism with its credentials.
-func (c *connection) sasl() (sasl.Mechanism, error) {
+func (c *Config) sasl() (sasl.Mechanism, error) {
 	mechanism := strings.ToUpper(c.values["sasl.mechanism"])
 	if mechanism == "OAUTHBEARER" {
-		token, err := Secret(c.values["sasl.oauthbearer.token"])
+		token, err := c.secret(c.values["sasl.oauthbearer.token"])
 		if err != nil {
 			return nil, fmt.Errorf("sasl.oauthbearer.token: %w", err)
 		}
@@ -319,7 +321,7 @@ func (c *connection) sasl() (sasl.Mechanism, error) {
 }
 
 // account returns the name and the password to log in with, or "" if they are not set.
-func (c *connection) account() (user, password string, err error) {
+func (c *Config) account() (user, password string, err error) {
 	user, password = c.values["sasl.username"], c.values["sasl.password"]
 	if jaas := c.values["sasl.jaas.config"]; jaas != "" {
 		if u, ok := jaasValue(jaas, "username"); ok {
@@ -329,7 +331,7 @@ func (c *connection) account() (user, password string, err error) {
 			password = p
 		}
 	}
-	if password, err = Secret(password); err != nil {
+	if password, err = c.secret(password); err != nil {
 		return "", "", fmt.Errorf("sasl.password: %w", err)
 	}
 	return user, password, nil
@@ -345,7 +347,7 @@ func jaasValue(line, key string) (string, bool) {
 }
 
 // tls returns the TLS configuration: trusted authorities and the client's certificate.
-func (c *connection) tls() (*tls.Config, error) {
+func (c *Config) tls() (*tls.Config, error) {
 	conf := &tls.Config{MinVersion: tls.VersionTLS12}
 	if v := c.values["enable.ssl.certificate.verification"]; v != "" {
 		on, err := truth(v)

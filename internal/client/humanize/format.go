@@ -1,15 +1,14 @@
-package app
+// Package humanize formats and parses sizes, counts, times and durations as people write them.
+package humanize
 
 import (
 	"fmt"
 	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// BytesText formats a size for people, in powers of 1,000.
-func BytesText(n int64) string {
+// Bytes formats a size for people, in powers of 1,000.
+func Bytes(n int64) string {
 	if n < 1000 {
 		return fmt.Sprintf("%d B", n)
 	}
@@ -25,16 +24,16 @@ func BytesText(n int64) string {
 	return ""
 }
 
-// CountText formats a number with its noun, which gets an s in the plural.
-func CountText[N int | int32 | int64](n N, noun string) string {
+// Count formats a number with its noun, which gets an s in the plural.
+func Count[N int | int32 | int64](n N, noun string) string {
 	if n == 1 {
 		return "1 " + noun
 	}
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-// IDsText joins broker ids with commas.
-func IDsText(ids []int32) string { return strings.Join(IDTexts(ids), ",") }
+// IDs joins broker ids with commas.
+func IDs(ids []int32) string { return strings.Join(IDTexts(ids), ",") }
 
 // IDTexts returns broker ids as requests for configuration name brokers.
 func IDTexts(ids []int32) []string {
@@ -45,28 +44,19 @@ func IDTexts(ids []int32) []string {
 	return texts
 }
 
-// TopicNames returns the names of topics.
-func TopicNames(topics []kadm.TopicDetail) []string {
-	names := make([]string, len(topics))
-	for i, t := range topics {
-		names[i] = t.Topic
-	}
-	return names
-}
-
-// TimeText formats a timestamp in milliseconds since 1970 in UTC, or a dash if it is negative.
-func TimeText(ms int64) string {
+// Time formats a timestamp in milliseconds since 1970 in UTC, or a dash if it is negative.
+func Time(ms int64) string {
 	if ms < 0 {
 		return "-"
 	}
 	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
-// DurationText formats a duration for people, with at most two units.
-func DurationText(d time.Duration) string {
+// Duration formats a duration for people, with at most two units.
+func Duration(d time.Duration) string {
 	switch {
 	case d < 0:
-		return "-" + DurationText(-d)
+		return "-" + Duration(-d)
 	case d < time.Second:
 		return fmt.Sprintf("%d ms", d.Milliseconds())
 	case d < time.Minute:
@@ -95,16 +85,16 @@ func OrDash(s string) string {
 	return s
 }
 
-// OffsetText formats an offset, or a dash if it is negative, which means unknown.
-func OffsetText(o int64) string {
+// Offset formats an offset, or a dash if it is negative, which means unknown.
+func Offset(o int64) string {
 	if o < 0 {
 		return "-"
 	}
 	return fmt.Sprint(o)
 }
 
-// RateText formats a rate per second, or a dash if it is nil, which means unknown.
-func RateText(r *float64) string {
+// Rate formats a rate per second, or a dash if it is nil, which means unknown.
+func Rate(r *float64) string {
 	switch {
 	case r == nil:
 		return "-"
@@ -116,20 +106,12 @@ func RateText(r *float64) string {
 	return fmt.Sprintf("%.0f/s", *r)
 }
 
-// YesText returns yes, or a dash for false.
-func YesText(b bool) string {
+// Yes returns yes, or a dash for false.
+func Yes(b bool) string {
 	if b {
 		return "yes"
 	}
 	return "-"
-}
-
-// Deref returns the value that p points to, or the zero value if p is nil.
-func Deref[T any](p *T) (v T) {
-	if p != nil {
-		v = *p
-	}
-	return v
 }
 
 // Quote quotes a word for a shell, if that is necessary.
