@@ -8,6 +8,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // A leader that hears from nobody may have been replaced. Its clients have to look for the next leader: they must not wait here for new
@@ -76,6 +77,33 @@ func TestConsumersOfAFollowerThatIsCutOffAreSentAway(t *testing.T) {
 		q.MaxWaitMs = 0
 		if got := errorOf(h.answered(h.ask(q, version), version), gone, version); got != want {
 			t.Errorf("after %s of silence, a fetch is answered with %v", silence, got)
+		}
+	}
+}
+
+// A consumer that has read on from the next leader is ahead of a replica that was cut off. It would reset its position if it were told
+// that it is out of range.
+func TestAReplicaThatIsCutOffTellsNobodyThatItIsOutOfRange(t *testing.T) {
+	const version = 17
+	for _, replicas := range [][]int32{{1, 2}, {2, 1}} {
+		h := newHolder(t)
+		id := wire.UUID{gone.id}
+		h.apply(&wire.TopicRecord{Name: gone.name, TopicId: id},
+			&wire.PartitionRecord{TopicId: id, Replicas: replicas, Isr: replicas, Leader: replicas[0], Directories: make([]wire.UUID, 2)})
+		for silence, want := range map[time.Duration]code.Error{-time.Hour: code.OffsetOutOfRange, time.Hour: code.NotLeaderOrFollower} {
+			h.replicas.HeardController(time.Now().Add(-silence))
+			h.replicas.HeardFollower(time.Now().Add(-silence))
+			q := fetchOf(gone)
+			q.MaxWaitMs, q.Topics[0].Partitions[0].FetchOffset = 0, 90
+			if got := errorOf(h.answered(h.ask(q, version), version), gone, version); got != want {
+				t.Errorf("leader %d, %s of silence: a fetch beyond the end is answered with %v", replicas[0], silence, got)
+			}
+			asked := &wire.OffsetForLeaderEpochRequestOffsetForLeaderPartition{CurrentLeaderEpoch: -1, LeaderEpoch: 7}
+			partitions := &partitionAPIs{permissions: (&Deps{Authorizer: auth.Open{}}).permissions(), replicas: h.replicas}
+			err := partitions.endOfEpoch(&rpc.Call{Conn: &rpc.Conn{}, Arrived: time.Now()}, gone.name, asked, new(wire.OffsetForLeaderEpochResponseEpochEndOffset))
+			if answers := replicas[0] == 1 && silence < 0; (err == nil) != answers {
+				t.Errorf("leader %d, %s of silence: the end of a later epoch is answered with %v", replicas[0], silence, err)
+			}
 		}
 	}
 }

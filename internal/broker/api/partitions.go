@@ -281,7 +281,11 @@ func (api *partitionAPIs) endOfEpoch(c *rpc.Call, topic string, asked *wire.Offs
 	if err != nil {
 		return err
 	}
-	if _, epoch := p.Leader(); asked.LeaderEpoch == epoch {
+	_, epoch := p.Leader()
+	if asked.LeaderEpoch > epoch && p.Outdated(c.Arrived) { // the consumer has read from the next leader, and must not reset its position
+		return code.NotLeaderOrFollower
+	}
+	if asked.LeaderEpoch == epoch {
 		d.LeaderEpoch, d.EndOffset = epoch, p.Log().Bounds().End
 		return nil
 	}

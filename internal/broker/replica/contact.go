@@ -55,6 +55,17 @@ func (p *Partition) Stranded(now time.Time) bool {
 	return c != nil && c.lost(now) && now.UnixNano()-c.leader.Load() > int64(c.timeout)
 }
 
+// Outdated reports whether the partition has probably gone on without this replica, so that the end of its log says nothing about
+// a consumer's position.
+func (p *Partition) Outdated(now time.Time) bool {
+	if p.Stranded(now) {
+		return true
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.Leading() && p.doubtful(now)
+}
+
 // followerSilence is the time after which a leader doubts that it still leads. Followers fetch at least twice in that time.
 const followerSilence = time.Second
 

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"time"
+
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
@@ -62,7 +64,7 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 	if q.FetchedEpoch >= 0 {
 		epoch, end := l.EndOffsetFor(q.FetchedEpoch)
 		if epoch < 0 || end < 0 {
-			return code.OffsetOutOfRange
+			return p.beyondEnd(q)
 		}
 		diverging := epoch < q.FetchedEpoch || end < q.Offset
 		switch {
@@ -82,7 +84,7 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 	}
 	if q.Offset > b.End {
 		out.tellStart(q, b)
-		return code.OffsetOutOfRange
+		return p.beyondEnd(q)
 	}
 	limit := b.HighWatermark
 	switch {
@@ -132,4 +134,13 @@ func (r *ReadResult) tellStart(q *ReadQuery, b commitlog.Bounds) {
 
 func (r *ReadResult) setOffsets(b commitlog.Bounds) {
 	r.HighWatermark, r.LastStable, r.LogStart = b.HighWatermark, lastStable(b), b.Start
+}
+
+// beyondEnd returns the error for a reader that is ahead of this log. A consumer resets its position after OFFSET_OUT_OF_RANGE, and
+// then skips or repeats records, so a replica that may just be outdated sends it to the leader instead.
+func (p *Partition) beyondEnd(q *ReadQuery) error {
+	if !q.Follower && p.Outdated(time.Now()) {
+		return code.NotLeaderOrFollower
+	}
+	return code.OffsetOutOfRange
 }
