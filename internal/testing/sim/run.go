@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime/pprof"
 	"slices"
 	"strings"
 	"sync"
@@ -50,6 +51,8 @@ type run struct {
 	said     []string
 	tell     io.Writer // gets what is said at once; may be nil
 	problems []string
+	// goroutines has the stacks of the process at the first problem, which show who waits for what.
+	goroutines strings.Builder
 }
 
 func newRun(seed uint64, durable bool) *run {
@@ -88,6 +91,9 @@ func (r *run) say(format string, args ...any) {
 }
 
 func (r *run) problem(format string, args ...any) {
+	if len(r.problems) == 0 {
+		_ = pprof.Lookup("goroutine").WriteTo(&r.goroutines, 2)
+	}
 	r.problems = append(r.problems, fmt.Sprintf(format, args...))
 }
 
@@ -428,7 +434,7 @@ func (r *run) save() (dir string, err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
-	files := map[string]string{"faults": strings.Join(r.said, "\n") + "\n"}
+	files := map[string]string{"faults": strings.Join(r.said, "\n") + "\n", "goroutines": r.goroutines.String()}
 	for _, m := range r.c.Machines {
 		files[m.Name+".log"] = m.Said()
 	}

@@ -78,7 +78,12 @@ func (l *load) member(ctx context.Context, process int, r *rand.Rand) {
 			rec.Ack(kgo.AckAccept)
 			accepted = append(accepted, rec)
 		})
-		flushed := cl.FlushAcks(ctx) == nil
+		flushing, cancel := context.WithTimeout(ctx, outageLimit) // much longer than the client waits for any response
+		flushed := cl.FlushAcks(flushing) == nil
+		cancel()
+		if !flushed {
+			left = 0
+		}
 		mu.Lock()
 		for _, rec := range accepted {
 			if flushed && !unsure[rec.Partition] {
