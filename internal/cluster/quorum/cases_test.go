@@ -245,7 +245,7 @@ func TestAVoterThatReturnsDisturbsNobody(t *testing.T) {
 		c.start(1, 2, 3)
 		c.ask(register(1))
 		leader := c.leader()
-		epoch := leader.q.status.Load().epoch
+		epoch := leader.q.leader.status.Load().epoch
 		away := leader.id%3 + 1
 		for range 5 {
 			c.isolate(away, true, true)
@@ -254,7 +254,7 @@ func TestAVoterThatReturnsDisturbsNobody(t *testing.T) {
 			created(t, c.ask(create(fmt.Sprint("t", time.Now().Unix()), 1)), nil)
 			c.same(away)
 		}
-		if now := leader.q.status.Load(); !now.leading || now.epoch != epoch {
+		if now := leader.q.leader.status.Load(); !now.leading || now.epoch != epoch {
 			t.Errorf("there were elections: %+v after epoch %d", now, epoch)
 		}
 		c.stop(1, 2, 3)
@@ -273,11 +273,11 @@ func TestAVoterAppliesChangesOfTheVotersBeforeItStands(t *testing.T) {
 		if err := n.open(); err != nil {
 			t.Fatal(err)
 		}
-		if n.q.applied >= n.q.raft.hard.GetCommit() {
-			t.Fatalf("everything up to %d is applied already", n.q.applied)
+		if n.q.voter.store.applied >= n.q.voter.store.raft.hard.GetCommit() {
+			t.Fatalf("everything up to %d is applied already", n.q.voter.store.applied)
 		}
-		if err := n.q.rn.Campaign(); err != nil || n.q.rn.BasicStatus().RaftState != raft.StateFollower {
-			t.Errorf("%v, and it is %v", err, n.q.rn.BasicStatus().RaftState)
+		if err := n.q.voter.rn.Campaign(); err != nil || n.q.voter.rn.BasicStatus().RaftState != raft.StateFollower {
+			t.Errorf("%v, and it is %v", err, n.q.voter.rn.BasicStatus().RaftState)
 		}
 		if err := n.d.Close(); err != nil {
 			t.Fatal(err)

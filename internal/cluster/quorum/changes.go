@@ -1,11 +1,8 @@
 package quorum
 
 import (
-	"context"
 	"slices"
 	"time"
-
-	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
@@ -85,8 +82,15 @@ func (r *memberRequest) response(err error, s *status) wire.Message {
 	return a
 }
 
-// changes is what the leader has to do about the list of voters. One change is under way at a time.
+// changes is what the leader has to do about the list of voters. One change is under way at a time. It belongs to the loop.
 type changes struct {
+	opt        *Options
+	membership *membership
+	store      *store // read only
+	leader     *leadership
+	observers  *observers
+	propose    func(members) (index uint64, refused, err error) // appends a list of voters to the log
+
 	written uint64          // where its latest record is in the log
 	asked   *question       // who waits until it is over, if anybody
 	waiting []*question     // until a new voter has everything
@@ -106,44 +110,44 @@ func (c *changes) resign(err error) {
 	for _, ask := range c.waiting {
 		ask.done <- answer{err: err}
 	}
-	*c = changes{}
+	c.written, c.asked, c.waiting, c.offers = 0, nil, nil, nil
 }
 
 // member answers a request about the voters, or begins what it asks for. Only the active controller calls it.
-func (q *Quorum) member(ask *question, now time.Time) error {
+func (c *changes) member(ask *question, now time.Time) error {
 	r := ask.member
-	next, err := q.considerMember(r, now)
+	next, err := c.considerMember(r, now)
 	switch {
 	case ask.ctx.Err() != nil:
 		ask.done <- answer{err: ask.ctx.Err()}
 		return nil
 	case err == errBehind && now.Before(r.until):
-		q.changes.waiting = append(q.changes.waiting, ask)
+		c.waiting = append(c.waiting, ask)
 		return nil
 	case err != nil || next == nil:
-		ask.done <- answer{response: r.response(err, q.status.Load()), at: int64(q.applied)}
+		ask.done <- answer{response: r.response(err, c.leader.status.Load()), at: int64(c.store.applied)}
 		return nil
 	}
-	refused, err := q.change(*next)
+	refused, err := c.change(*next)
 	if err != nil {
 		return err
 	}
 	if refused != nil {
-		ask.done <- answer{response: r.response(refused, q.status.Load()), at: int64(q.applied)}
+		ask.done <- answer{response: r.response(refused, c.leader.status.Load()), at: int64(c.store.applied)}
 		return nil
 	}
-	q.changes.asked = ask
+	c.asked = ask
 	return nil
 }
 
 // considerMember returns the list of voters that a request asks for, or nil if there is nothing to do.
-func (q *Quorum) considerMember(r *memberRequest, now time.Time) (*members, error) {
-	voters := q.members.voters
+func (c *changes) considerMember(r *memberRequest, now time.Time) (*members, error) {
+	voters := c.membership.members.voters
 	same := slices.IndexFunc(voters, func(v Voter) bool { return v.ID == r.voter.ID })
 	exact := same >= 0 && voters[same].Directory == r.voter.Directory
 	switch {
-	case r.cluster != nil && *r.cluster != q.opt.ClusterID:
-		return nil, code.Errorf(code.InconsistentClusterId, "This is cluster %s, and the request is for cluster %s.", q.opt.ClusterID, *r.cluster)
+	case r.cluster != nil && *r.cluster != c.opt.ClusterID:
+		return nil, code.Errorf(code.InconsistentClusterId, "This is cluster %s, and the request is for cluster %s.", c.opt.ClusterID, *r.cluster)
 	case r.kind != removeVoter && len(r.voter.Endpoints) == 0:
 		return nil, code.Errorf(code.InvalidRequest, "The request has no endpoint of node %d. Name its controller listener.", r.voter.ID)
 	case !r.supported:
@@ -153,16 +157,16 @@ func (q *Quorum) considerMember(r *memberRequest, now time.Time) (*members, erro
 	case r.unreached != nil && (r.offer || same < 0):
 		return nil, r.unreached
 	case r.offer:
-		if q.changes.offers == nil {
-			q.changes.offers = map[int32]offer{}
+		if c.offers == nil {
+			c.offers = map[int32]offer{}
 		}
-		q.changes.offers[r.voter.ID] = offer{r.voter, now}
+		c.offers[r.voter.ID] = offer{r.voter, now}
 		return nil, nil
 	case r.kind == addVoter && same >= 0:
 		return nil, code.Errorf(code.DuplicateVoter, "Node %d votes already, with the directory %s. Remove that voter first.", r.voter.ID, voters[same].Directory)
 	case r.kind != addVoter && !exact:
 		return nil, code.Errorf(code.VoterNotFound, "No voter has the id %d and the directory %s.", r.voter.ID, r.voter.Directory)
-	case q.changing():
+	case c.changing():
 		return nil, errChanging
 	case r.kind == updateVoter && slices.Equal(voters[same].Endpoints, r.voter.Endpoints):
 		return nil, nil
@@ -174,26 +178,10 @@ func (q *Quorum) considerMember(r *memberRequest, now time.Time) (*members, erro
 		return nil, code.Errorf(code.InvalidRequest, "Node %d is the only voter. Add another one first.", r.voter.ID)
 	case r.kind == removeVoter:
 		return &members{voters: slices.Delete(slices.Clone(voters), same, same+1), old: voters}, nil
-	case !q.observers.caughtUp(r.voter.raftID(), now.Add(-2*q.opt.ElectionTimeout)):
+	case !c.observers.caughtUp(r.voter.raftID(), now.Add(-2*c.opt.ElectionTimeout)):
 		return nil, errBehind
 	}
 	return &members{voters: sorted(append(slices.Clone(voters), r.voter)), old: voters}, nil
-}
-
-// reach tries to connect to a node that wants to vote, as in KIP-853. With a vote, a node that follows the leader but cannot be reached from
-// there would cost it the majority.
-func (q *Quorum) reach(ctx context.Context, v Voter) error {
-	if q.opt.Call == nil || len(v.Endpoints) == 0 {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, q.opt.ElectionTimeout)
-	defer cancel()
-	hello := wire.NewApiVersionsRequest()
-	hello.ClientSoftwareName, hello.ClientSoftwareVersion = wire.NodeSoftware, "1"
-	if _, err := q.opt.Call(ctx, address(v), hello); err != nil {
-		return code.Errorf(code.RequestTimedOut, "The active controller cannot connect to node %d at %s: %v. Correct that node's advertised.listeners, or the network.", v.ID, address(v), err)
-	}
-	return nil
 }
 
 var errBehind = code.Errorf(code.RequestTimedOut, "The node does not follow the metadata log, or is still behind. Start it, and try again once DescribeQuorum shows it without lag.")
@@ -204,62 +192,60 @@ func sorted(voters []Voter) []Voter {
 }
 
 // changing reports whether a change of the voters is under way.
-func (q *Quorum) changing() bool { return q.members.old != nil || q.changes.written > q.applied }
+func (c *changes) changing() bool {
+	return c.membership.members.old != nil || c.written > c.store.applied
+}
 
 // change writes a list of voters to the log.
-func (q *Quorum) change(m members) (refused, err error) {
-	data := q.encode.members(nil, m, time.Now().UnixMilli())
-	e, err := newEntry(q.raft.written+1, q.term, data)
-	if err != nil {
-		return nil, err
-	}
-	if refused, err = q.append([]*raftpb.Entry{e}); refused == nil && err == nil {
-		q.changes.written = e.GetIndex()
+func (c *changes) change(m members) (refused, err error) {
+	index, refused, err := c.propose(m)
+	if refused == nil && err == nil {
+		c.written = index
 	}
 	return refused, err
 }
 
 // reshape goes on with the change that is under way, or begins one that nobody had to ask for. It reports whether
-// it has written something.
-func (q *Quorum) reshape(now time.Time) (bool, error) {
-	if !q.leading || q.decider.image == nil || q.changes.written > q.applied || !q.leaving.IsZero() {
+// it has written something. Only an active controller that is not stopping calls it.
+func (c *changes) reshape(now time.Time) (bool, error) {
+	if c.written > c.store.applied {
 		return false, nil
 	}
 	var next members
 	switch {
-	case q.members.old != nil:
-		next = members{voters: q.members.voters, old: []Voter{}}
-	case q.moved():
-		next.voters = slices.Clone(q.members.voters)
+	case c.membership.members.old != nil:
+		next = members{voters: c.membership.members.voters, old: []Voter{}}
+	case c.membership.moved():
+		next.voters = slices.Clone(c.membership.members.voters)
 		for i := range next.voters {
-			if next.voters[i].raftID() == q.self {
-				next.voters[i].Endpoints = q.opt.Endpoints
+			if next.voters[i].raftID() == c.membership.self {
+				next.voters[i].Endpoints = c.opt.Endpoints
 			}
 		}
 	default:
-		grown := grow(q.members.voters, q.offers(now))
+		grown := grow(c.membership.members.voters, c.candidates(now))
 		if grown == nil {
 			return false, nil
 		}
-		next = members{voters: grown, old: q.members.voters}
+		next = members{voters: grown, old: c.membership.members.voters}
 	}
-	refused, err := q.change(next)
+	refused, err := c.change(next)
 	return refused == nil, err
 }
 
-// offers returns the nodes that could vote now: they have asked for it lately, have everything, and do not take
+// candidates returns the nodes that could vote now: they have asked for it lately, have everything, and do not take
 // the place of a voter that is alive.
-func (q *Quorum) offers(now time.Time) (ready []Voter) {
-	recent := now.Add(-3 * q.opt.ElectionTimeout)
-	for id, o := range q.changes.offers {
+func (c *changes) candidates(now time.Time) (ready []Voter) {
+	recent := now.Add(-3 * c.opt.ElectionTimeout)
+	for id, o := range c.offers {
 		if o.at.Before(recent) {
-			delete(q.changes.offers, id)
+			delete(c.offers, id)
 			continue
 		}
-		alive := slices.ContainsFunc(q.members.voters, func(v Voter) bool {
-			return v.ID == o.voter.ID && (v.raftID() == q.self || q.seen[v.raftID()].After(recent))
+		alive := slices.ContainsFunc(c.membership.members.voters, func(v Voter) bool {
+			return v.ID == o.voter.ID && (v.raftID() == c.membership.self || c.membership.seen[v.raftID()].After(recent))
 		})
-		if !alive && q.observers.caughtUp(o.voter.raftID(), recent) {
+		if !alive && c.observers.caughtUp(o.voter.raftID(), recent) {
 			ready = append(ready, o.voter)
 		}
 	}
@@ -295,22 +281,27 @@ func grow(voters, offers []Voter) []Voter {
 }
 
 // changed answers whoever asked for a change, once it is over.
-func (q *Quorum) changed() {
-	if ask := q.changes.asked; ask != nil && q.members.old == nil && q.changes.written <= q.applied {
-		q.changes.asked = nil
-		ask.done <- answer{response: ask.member.response(nil, q.status.Load()), at: int64(q.applied)}
+func (c *changes) changed() {
+	if ask := c.asked; ask != nil && c.membership.members.old == nil && c.written <= c.store.applied {
+		c.asked = nil
+		ask.done <- answer{response: ask.member.response(nil, c.leader.status.Load()), at: int64(c.store.applied)}
 	}
 }
 
 // retryMembers looks again at requests that wait for a new voter to catch up.
-func (q *Quorum) retryMembers(now time.Time) error {
-	waiting := q.changes.waiting
-	q.changes.waiting = nil
+func (c *changes) retryMembers(now time.Time) error {
+	waiting := c.waiting
+	c.waiting = nil
 	for i, ask := range waiting {
-		if err := q.member(ask, now); err != nil {
-			q.changes.waiting = append(q.changes.waiting, waiting[i+1:]...)
+		if err := c.member(ask, now); err != nil {
+			c.waiting = append(c.waiting, waiting[i+1:]...)
 			return err
 		}
 	}
 	return nil
+}
+
+// metadataEndpoint copies an endpoint out of a request.
+func metadataEndpoint(name, host string, port uint16) metadata.Endpoint {
+	return metadata.Endpoint{Listener: string([]byte(name)), Host: string([]byte(host)), Port: port}
 }

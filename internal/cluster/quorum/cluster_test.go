@@ -219,7 +219,7 @@ func (c *cluster) until(what string, ok func() bool) {
 				ended = n.err
 			default:
 			}
-			c.t.Logf("node %d: %+v, voters %v, applied %d, ended with %v", id, *n.q.status.Load(), votersString(n.q.Voters()), at, ended)
+			c.t.Logf("node %d: %+v, voters %v, applied %d, ended with %v", id, *n.q.leader.status.Load(), votersString(n.q.Voters()), at, ended)
 		}
 	}
 	c.t.Fatalf("never: %s", what)
@@ -294,7 +294,7 @@ func TestTheVotersForgetADeadLeader(t *testing.T) {
 		c.start(1, 2, 3)
 		for range 5 {
 			old := c.leader()
-			epoch := old.q.status.Load().epoch
+			epoch := old.q.leader.status.Load().epoch
 			c.kill(old.id)
 			begin := time.Now()
 			var rest []int32
@@ -309,7 +309,7 @@ func TestTheVotersForgetADeadLeader(t *testing.T) {
 			if took := time.Since(begin); took > now.q.opt.ElectionTimeout/8 {
 				t.Errorf("an election took %s", took)
 			}
-			if now.q.status.Load().epoch <= epoch {
+			if now.q.leader.status.Load().epoch <= epoch {
 				t.Error("no new epoch")
 			}
 			now.q.ForgetLeader(rest[0])

@@ -21,24 +21,24 @@ type coldStart struct {
 }
 
 // admit returns the messages that raft may see now that m has arrived.
-func (q *Quorum) admit(m *raftpb.Message, now time.Time) []*raftpb.Message {
-	if q.live {
+func (v *voter) admit(m *raftpb.Message, now time.Time) []*raftpb.Message {
+	if v.store.live {
 		return []*raftpb.Message{m}
 	}
 	switch m.GetType() {
 	case raftpb.MsgPreVote, raftpb.MsgVote:
-		if m.GetIndex() < q.raft.missing {
+		if m.GetIndex() < v.store.raft.missing {
 			return nil // this voter's log is too short to show that the candidate lacks committed entries
 		}
 	case raftpb.MsgPreVoteResp:
 		if m.GetReject() {
 			break
 		}
-		if q.raft.last < q.raft.missing {
+		if v.store.raft.last < v.store.raft.missing {
 			return nil
 		}
-		if !q.coldStart.over {
-			return q.coldStart.grant(m, len(q.voters)-1, now, q.opt.ElectionTimeout)
+		if !v.coldStart.over {
+			return v.coldStart.grant(m, len(v.membership.voters)-1, now, v.opt.ElectionTimeout)
 		}
 	}
 	return []*raftpb.Message{m}

@@ -106,11 +106,11 @@ func crashBetweenWrites(t *testing.T, seed uint64) {
 			}
 			victim.fs = disk
 			if state, _ := readState(disk, metadataDir); victim.open() == nil {
-				if victim.q.raft.missing > 0 {
-					t.Errorf("write %d: offset %d is committed, but the log ends at %d", i, state.GetCommit(), victim.q.raft.last)
+				if victim.q.voter.store.raft.missing > 0 {
+					t.Errorf("write %d: offset %d is committed, but the log ends at %d", i, state.GetCommit(), victim.q.voter.store.raft.last)
 				}
-				s := victim.q.snaps.newest()
-				if term, _ := victim.q.raft.Term(s.index); term != s.term {
+				s := victim.q.voter.store.snaps.newest()
+				if term, _ := victim.q.voter.store.raft.Term(s.index); term != s.term {
 					t.Errorf("write %d: the log has term %d where snapshot %s ends", i, term, s.name())
 				}
 				_ = victim.d.Close()
@@ -132,7 +132,7 @@ func crashBetweenWrites(t *testing.T, seed uint64) {
 // appendAfter returns the leader's append of everything behind an offset, or nil if its log has been compacted.
 func (c *cluster) appendAfter(offset int64, to *node) *raftpb.Message {
 	q := c.leader().q
-	s := q.served.Load()
+	s := q.server.served.Load()
 	if offset < s.start {
 		return nil
 	}
@@ -145,7 +145,7 @@ func (c *cluster) appendAfter(offset int64, to *node) *raftpb.Message {
 		c.t.Fatal(err)
 	}
 	return &raftpb.Message{
-		Type: raftpb.MsgApp.Enum(), From: new(q.self), To: new(to.q.self), Term: new(uint64(s.epoch)),
+		Type: raftpb.MsgApp.Enum(), From: new(q.membership.self), To: new(to.q.membership.self), Term: new(uint64(s.epoch)),
 		Index: new(uint64(offset)), LogTerm: new(uint64(q.opt.Log.EpochAt(offset))), Entries: entries, Commit: new(uint64(s.high - 1)),
 	}
 }
@@ -238,7 +238,7 @@ func damageOnLeader(t *testing.T, inSnapshot bool, at int, observer bool) {
 	for _, id := range []int32{1, 2} {
 		n, name := c.nodes[id], firstSegment
 		if inSnapshot {
-			name = path.Join(metadataDir, n.q.served.Load().snap.name())
+			name = path.Join(metadataDir, n.q.server.served.Load().snap.name())
 		}
 		files{t, n.fs}.change(name, at, 0x10)
 	}

@@ -23,18 +23,18 @@ const maxMend = 1 << 10
 // For a sole voter all of it is committed, so this is the replay. When one byte of an entry has changed, a
 // sole voter repairs it: a snapshot of what the log says takes the log's place. Other damage is an error,
 // and nothing is changed.
-func (q *Quorum) readLog() error {
-	if !q.alone() {
-		_, err := q.walk(func([]*raftpb.Entry) error { return nil })
+func (st *store) readLog() error {
+	if !st.membership.alone() {
+		_, err := st.walk(func([]*raftpb.Entry) error { return nil })
 		return err
 	}
-	mended, err := q.walk(func(entries []*raftpb.Entry) error {
-		for len(entries) > 0 && q.alone() {
+	mended, err := st.walk(func(entries []*raftpb.Entry) error {
+		for len(entries) > 0 && st.membership.alone() {
 			n := 1 + slices.IndexFunc(entries, func(e *raftpb.Entry) bool { return e.GetType() != raftpb.EntryNormal })
 			if n == 0 {
 				n = len(entries)
 			}
-			if err := q.replay(entries[:n]); err != nil {
+			if err := st.replay(entries[:n]); err != nil {
 				return err
 			}
 			entries = entries[n:]
@@ -44,41 +44,41 @@ func (q *Quorum) readLog() error {
 	if err != nil {
 		return err
 	}
-	if q.alone() && q.raft.missing > 0 {
-		return q.refuse(fmt.Errorf("the metadata log ends at offset %d although offset %d was committed, so the end of the log is missing",
-			q.raft.last+1, q.raft.missing))
+	if st.membership.alone() && st.raft.missing > 0 {
+		return st.refuse(fmt.Errorf("the metadata log ends at offset %d although offset %d was committed, so the end of the log is missing",
+			st.raft.last+1, st.raft.missing))
 	}
-	if !q.alone() && (mended || len(q.opt.Log.Damage()) > 0) {
-		return q.refuse(errors.New("the metadata log is damaged"))
+	if !st.membership.alone() && (mended || len(st.opt.Log.Damage()) > 0) {
+		return st.refuse(errors.New("the metadata log is damaged"))
 	}
-	if mended || len(q.opt.Log.Damage()) > 0 { // or there is damage before the snapshot, where nobody reads
-		q.held = nil // of a decision that was not finished; nobody was answered
-		w := q.snaps.take(q.image, q.members, 0, time.Now())
+	if mended || len(st.opt.Log.Damage()) > 0 { // or there is damage before the snapshot, where nobody reads
+		st.held = nil // of a decision that was not finished; nobody was answered
+		w := st.snaps.take(st.image, st.membership.members, 0, time.Now())
 		if w.err != nil {
 			return w.err
 		}
-		if err := errors.Join(q.snaps.add(w.snap), q.raft.install(w.snap)); err != nil {
+		if err := errors.Join(st.snaps.add(w.snap), st.raft.install(w.snap)); err != nil {
 			return err
 		}
-		q.snaps.grown = 0
+		st.snaps.grown = 0
 	}
-	q.commit, q.raft.delivered = max(q.commit, q.applied), q.applied
-	q.raft.hard.Commit = new(q.commit)
+	st.commit, st.raft.delivered = max(st.commit, st.applied), st.applied
+	st.raft.hard.Commit = new(st.commit)
 	return nil
 }
 
 // walk calls visit with the entries behind the newest snapshot, in order, and reports whether one of them
 // was mended.
-func (q *Quorum) walk(visit func([]*raftpb.Entry) error) (mended bool, err error) {
-	newest := q.snaps.newest()
-	_, end := q.opt.Log.Bounds()
+func (st *store) walk(visit func([]*raftpb.Entry) error) (mended bool, err error) {
+	newest := st.snaps.newest()
+	_, end := st.opt.Log.Bounds()
 	at, term := int64(newest.index)+1, newest.term
 	for at < end {
-		b, err := q.opt.Log.Read(nil, at, end, 1<<20)
+		b, err := st.opt.Log.Read(nil, at, end, 1<<20)
 		next := int64(0) // behind the damage
 		if d := (*commitlog.Damage)(nil); errors.As(err, &d) {
-			if b, err = q.mend(d, at, term); err != nil {
-				return false, q.refuse(err)
+			if b, err = st.mend(d, at, term); err != nil {
+				return false, st.refuse(err)
 			}
 			mended, next = true, d.To
 		}
@@ -89,12 +89,12 @@ func (q *Quorum) walk(visit func([]*raftpb.Entry) error) (mended bool, err error
 		for len(b) > 0 {
 			batch, rest, err := record.Next(b)
 			if err != nil {
-				return false, q.refuse(fmt.Errorf("the metadata log at offset %d: %w", at, err))
+				return false, st.refuse(fmt.Errorf("the metadata log at offset %d: %w", at, err))
 			}
 			if batch.BaseOffset() != at {
 				// Of the last entry only the offset itself tells where it is, and the CRC does not cover it.
 				if batch.NextOffset() != end {
-					return false, q.refuse(fmt.Errorf("the metadata log has no record at offset %d", at))
+					return false, st.refuse(fmt.Errorf("the metadata log has no record at offset %d", at))
 				}
 				mended, next = true, end
 			}
@@ -102,7 +102,7 @@ func (q *Quorum) walk(visit func([]*raftpb.Entry) error) (mended bool, err error
 			place(batch, 0, 0)
 			e, err := newEntry(uint64(at), term, batch)
 			if err != nil {
-				return false, q.refuse(err)
+				return false, st.refuse(err)
 			}
 			entries = append(entries, e)
 			at++
@@ -117,8 +117,8 @@ func (q *Quorum) walk(visit func([]*raftpb.Entry) error) (mended bool, err error
 
 // mendFirstSnapshot repairs one changed byte in the snapshot that the cluster began with, and reports whether it could. There
 // is no older snapshot to fall back on, and nothing else says who votes.
-func (q *Quorum) mendFirstSnapshot(s snapshot, reason error) bool {
-	b, err := q.snaps.bytes(s)
+func (st *store) mendFirstSnapshot(s snapshot, reason error) bool {
+	b, err := st.snaps.bytes(s)
 	if err != nil || len(b) > 4*maxMend {
 		return false
 	}
@@ -130,11 +130,11 @@ func (q *Quorum) mendFirstSnapshot(s snapshot, reason error) bool {
 		place(batch, uint64(offset), s.term)
 		rest, offset = rest[len(batch):], batch.NextOffset()
 	}
-	if _, _, err := parseSnapshot(b, s, q.opt.ClusterID); err != nil || q.snaps.write(s, b) != nil {
+	if _, _, err := parseSnapshot(b, s, st.opt.ClusterID); err != nil || st.snaps.write(s, b) != nil {
 		return false
 	}
-	q.log.Warn("one byte of the first snapshot of the metadata had changed on the disk; the checksum told what it was",
-		"event", "metadata_log_mended", "path", q.opt.Path, "err", reason)
+	st.log.Warn("one byte of the first snapshot of the metadata had changed on the disk; the checksum told what it was",
+		"event", "metadata_log_mended", "path", st.opt.Path, "err", reason)
 	return true
 }
 
@@ -153,14 +153,14 @@ func mendBatch(b []byte) record.Batch {
 }
 
 // mend returns the entry at an offset as it was before one of its bytes changed. term is that of the entry before.
-func (q *Quorum) mend(d *commitlog.Damage, offset int64, term uint64) ([]byte, error) {
+func (st *store) mend(d *commitlog.Damage, offset int64, term uint64) ([]byte, error) {
 	reason := fmt.Errorf("%s is damaged at byte %d, where the record at offset %d is", d.Path, d.Position, offset)
-	_, end := q.opt.Log.Bounds()
+	_, end := st.opt.Log.Bounds()
 	last := d.To == end
-	if !q.alone() || d.From != offset || d.To != offset+1 && !last || d.Bytes < record.HeaderSize || d.Bytes > maxMend {
+	if !st.membership.alone() || d.From != offset || d.To != offset+1 && !last || d.Bytes < record.HeaderSize || d.Bytes > maxMend {
 		return nil, reason
 	}
-	f, err := q.opt.FS.Open(d.Path)
+	f, err := st.opt.FS.Open(d.Path)
 	if err != nil {
 		return nil, err
 	}
@@ -174,12 +174,12 @@ func (q *Quorum) mend(d *commitlog.Damage, offset int64, term uint64) ([]byte, e
 	for size := int(d.Bytes); size <= n; size++ {
 		b := record.Batch(append([]byte(nil), raw[:size]...))
 		b.SetBaseOffset(offset)
-		if e := b.LeaderEpoch(); e < int32(term) || e > q.opt.Log.EpochAt(end-1) {
+		if e := b.LeaderEpoch(); e < int32(term) || e > st.opt.Log.EpochAt(end-1) {
 			b.SetLeaderEpoch(int32(term))
 		}
 		if b.Mend() {
 			if _, err := decode(b); err == nil {
-				q.log.Warn("one byte of the metadata log had changed on the disk; the checksum told what it was", "event", "metadata_log_mended",
+				st.log.Warn("one byte of the metadata log had changed on the disk; the checksum told what it was", "event", "metadata_log_mended",
 					"path", d.Path, "position", d.Position, "offset", offset)
 				return b, nil
 			}

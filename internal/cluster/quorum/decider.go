@@ -62,10 +62,6 @@ func (d *decider) activate(image *metadata.Image, now time.Time) {
 	d.pulse.follow(image)
 }
 
-// StartingUntil says that the node is starting until ready is closed. If it becomes the active controller before then, the
-// whole cluster has probably been down. Call it before Run.
-func (q *Quorum) StartingUntil(ready <-chan struct{}) { q.decider.ready = ready }
-
 func (d *decider) starting() bool {
 	select {
 	case <-d.ready:

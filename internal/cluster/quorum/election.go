@@ -59,37 +59,26 @@ func (e *election) settled() {
 	e.armed, e.tries = false, 0
 }
 
-// rank returns this voter's place among those that can lead, in the order of their node ids.
-func (q *Quorum) rank() time.Duration {
-	rank := 0
-	for id, v := range q.voters {
-		if id != q.election.dead && v.ID < q.opt.NodeID {
-			rank++
-		}
-	}
-	return time.Duration(rank)
-}
-
 // watchLeader begins an election when nobody leads, and ends it when somebody does.
-func (q *Quorum) watchLeader(now time.Time) {
-	e := &q.election
+func (v *voter) watchLeader(now time.Time) {
+	e := &v.election
 	switch {
-	case q.lead != 0 || !q.votes() || !q.leaving.IsZero():
+	case v.lead != 0 || !v.membership.votes() || !v.leaving.IsZero():
 		e.settled()
 	case !e.armed:
-		e.stand(max(q.rank()*e.step, e.yield.Sub(now)))
+		e.stand(max(v.membership.rank(e.dead)*e.step, e.yield.Sub(now)))
 	}
 }
 
 // campaign stands for election, and arranges the next attempt in case that this one fails.
-func (q *Quorum) campaign(now time.Time) error {
-	e := &q.election
+func (v *voter) campaign(now time.Time) error {
+	e := &v.election
 	e.armed = false
-	if q.lead != 0 {
+	if v.lead != 0 {
 		return nil
 	}
 	wait := 4*e.vote - now.Sub(e.gave) // the one that has this vote may still be collecting others
-	if q.rn.BasicStatus().RaftState == raft.StateCandidate {
+	if v.rn.BasicStatus().RaftState == raft.StateCandidate {
 		// The others may be busy making their votes durable.
 		wait = max(5*e.step, 4*e.vote) - now.Sub(e.stood)
 	}
@@ -97,7 +86,7 @@ func (q *Quorum) campaign(now time.Time) error {
 		e.stand(wait)
 		return nil
 	}
-	if err := q.rn.Campaign(); err != nil {
+	if err := v.rn.Campaign(); err != nil {
 		return err
 	}
 	e.tries++
@@ -106,26 +95,18 @@ func (q *Quorum) campaign(now time.Time) error {
 }
 
 // forget gives up a leader that the failure detector found dead.
-func (q *Quorum) forget(ids []int32, now time.Time) error {
-	v, ok := q.voters[q.lead]
-	if !ok || q.leading || !slices.Contains(ids, v.ID) {
+func (v *voter) forget(ids []int32, now time.Time) error {
+	peer, ok := v.membership.voters[v.lead]
+	if !ok || v.leading || !slices.Contains(ids, peer.ID) {
 		return nil
 	}
-	q.log.Warn("the active controller is dead; electing another one", "event", "controller_dead", "node", v.ID, "epoch", q.term)
-	q.election.dead, q.election.until = q.lead, now.Add(4*q.election.step)
-	return q.rn.ForgetLeader()
-}
-
-// leaderLeft reports whether the leader lost its vote. It has resigned then, and says no more.
-func (q *Quorum) leaderLeft() bool {
-	_, leads := q.voters[q.lead]
-	_, known := q.peers[q.lead]
-	return q.votes() && !leads && known && q.members.old == nil
+	v.log.Warn("the active controller is dead; electing another one", "event", "controller_dead", "node", peer.ID, "epoch", v.store.term)
+	v.election.dead, v.election.until = v.lead, now.Add(4*v.election.step)
+	return v.rn.ForgetLeader()
 }
 
 // late reports whether a message is what a dead leader had sent before it died.
-func (q *Quorum) late(m *raftpb.Message, now time.Time) bool {
-	e := &q.election
+func (e *election) late(m *raftpb.Message, term uint64, now time.Time) bool {
 	if e.dead == 0 {
 		return false
 	}
@@ -133,15 +114,14 @@ func (q *Quorum) late(m *raftpb.Message, now time.Time) bool {
 		e.dead = 0
 		return false
 	}
-	return m.GetFrom() == e.dead && m.GetTerm() <= q.term && (m.GetType() == raftpb.MsgHeartbeat || m.GetType() == raftpb.MsgApp)
+	return m.GetFrom() == e.dead && m.GetTerm() <= term && (m.GetType() == raftpb.MsgHeartbeat || m.GetType() == raftpb.MsgApp)
 }
 
 // heard notes that another voter stands for election, which then comes first.
-func (q *Quorum) heard(m *raftpb.Message, now time.Time) {
+func (e *election) heard(m *raftpb.Message, now time.Time) {
 	if t := m.GetType(); t != raftpb.MsgPreVote && t != raftpb.MsgVote {
 		return
 	}
-	e := &q.election
 	wait := 2*e.step + e.again()
 	e.yield = now.Add(wait)
 	if e.armed {
@@ -150,25 +130,26 @@ func (q *Quorum) heard(m *raftpb.Message, now time.Time) {
 }
 
 // sent notes that this voter refused another one because that one's log is behind. So it should lead itself.
-func (q *Quorum) sent(m *raftpb.Message) {
-	if m.GetType() == raftpb.MsgPreVoteResp && m.GetReject() && q.election.armed {
-		q.election.stand(0)
+func (e *election) sent(m *raftpb.Message) {
+	if m.GetType() == raftpb.MsgPreVoteResp && m.GetReject() && e.armed {
+		e.stand(0)
 	}
 }
 
 // leave hands the leadership to the voter that is best prepared. It reports whether there is one.
-func (q *Quorum) leave(now time.Time) bool {
+func (v *voter) leave(now time.Time) bool {
 	var best, match uint64
-	for id, p := range q.rn.Status().Progress {
-		recent := now.Sub(q.seen[id]) < q.opt.ElectionTimeout/2
-		if _, votes := q.voters[id]; votes && id != q.self && recent && (best == 0 || p.Match > match || p.Match == match && id < best) {
+	for id, p := range v.rn.Status().Progress {
+		recent := now.Sub(v.membership.seen[id]) < v.opt.ElectionTimeout/2
+		_, votes := v.membership.voters[id]
+		if votes && id != v.membership.self && recent && (best == 0 || p.Match > match || p.Match == match && id < best) {
 			best, match = id, p.Match
 		}
 	}
 	if best == 0 {
 		return false
 	}
-	q.log.Info("handing over the active controller", "event", "controller_leaving", "to", q.voters[best].ID, "epoch", q.term)
-	q.rn.TransferLeader(best)
+	v.log.Info("handing over the active controller", "event", "controller_leaving", "to", v.membership.voters[best].ID, "epoch", v.store.term)
+	v.rn.TransferLeader(best)
 	return true
 }

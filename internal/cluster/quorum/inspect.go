@@ -14,7 +14,7 @@ import (
 // before it.
 
 // validate returns why raft must not see a message. The sender is at fault, so this voter drops the message and goes on.
-func (q *Quorum) validate(m *raftpb.Message) error {
+func (st *store) validate(m *raftpb.Message, leading bool) error {
 	if m.GetTerm() > math.MaxInt32 { // epochs have 32 bits, and nobody could go on after that
 		return fmt.Errorf("its epoch %d is too large", m.GetTerm())
 	}
@@ -22,10 +22,10 @@ func (q *Quorum) validate(m *raftpb.Message) error {
 	case raftpb.MsgSnap:
 		meta := m.GetSnapshot().GetMetadata()
 		s := snapshot{meta.GetIndex(), meta.GetTerm()}
-		if s.index <= q.commit {
+		if s.index <= st.commit {
 			return nil // raft ignores it
 		}
-		if _, _, err := parseSnapshot(m.GetSnapshot().GetData(), s, q.opt.ClusterID); err != nil {
+		if _, _, err := parseSnapshot(m.GetSnapshot().GetData(), s, st.opt.ClusterID); err != nil {
 			return fmt.Errorf("its snapshot %s is damaged: %w", s.name(), err)
 		}
 	case raftpb.MsgApp:
@@ -35,8 +35,8 @@ func (q *Quorum) validate(m *raftpb.Message) error {
 			}
 		}
 	case raftpb.MsgAppResp:
-		if q.leading && m.GetTerm() == q.term && !m.GetReject() && m.GetIndex() > q.raft.written {
-			return fmt.Errorf("it confirms offset %d, but the leader's log ends at offset %d", m.GetIndex(), q.raft.written)
+		if leading && m.GetTerm() == st.term && !m.GetReject() && m.GetIndex() > st.raft.written {
+			return fmt.Errorf("it confirms offset %d, but the leader's log ends at offset %d", m.GetIndex(), st.raft.written)
 		}
 	}
 	return nil
@@ -56,20 +56,20 @@ func checkEntry(e *raftpb.Entry) error {
 
 // checkHistory returns an error if a leader's message contradicts this voter's log. That takes a voter that has forgotten
 // entries or votes, and this one must not go on.
-func (q *Quorum) checkHistory(m *raftpb.Message) error {
-	if m.GetTerm() < q.term {
+func (st *store) checkHistory(m *raftpb.Message) error {
+	if m.GetTerm() < st.term {
 		return nil
 	}
 	switch m.GetType() {
 	case raftpb.MsgHeartbeat:
-		if m.GetCommit() > q.raft.last {
-			return q.refuse(fmt.Errorf("the log ends at offset %d, but this node had confirmed everything up to offset %d", q.raft.last, m.GetCommit()))
+		if m.GetCommit() > st.raft.last {
+			return st.refuse(fmt.Errorf("the log ends at offset %d, but this node had confirmed everything up to offset %d", st.raft.last, m.GetCommit()))
 		}
 	case raftpb.MsgApp:
-		if index, ok := q.conflict(m); ok {
+		if index, ok := st.conflict(m); ok {
 			return fmt.Errorf("quorum: the active controller has other metadata at offset %d than this node has in %s, as when a voter was "+
 				"restored from an old copy and elected it. Nothing was changed. To keep this node's metadata, stop all nodes and run "+
-				"klamm cluster recover on this one; to keep the others', start this node with empty log directories", index, q.opt.Path)
+				"klamm cluster recover on this one; to keep the others', start this node with empty log directories", index, st.opt.Path)
 		}
 	}
 	return nil
@@ -77,10 +77,10 @@ func (q *Quorum) checkHistory(m *raftpb.Message) error {
 
 // conflict returns where an append differs from this voter's log although raft guarantees that it cannot: in the term of a
 // committed entry, or in the content of an entry with the same term.
-func (q *Quorum) conflict(m *raftpb.Message) (index uint64, ok bool) {
-	l := q.raft
+func (st *store) conflict(m *raftpb.Message) (index uint64, ok bool) {
+	l := st.raft
 	otherTerm := func(index, term uint64) bool {
-		if index > q.commit {
+		if index > st.commit {
 			return false
 		}
 		own, err := l.Term(index)

@@ -1,12 +1,74 @@
 package quorum
 
 import (
+	"fmt"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 )
+
+// metrics are the quorum's own metrics.
+type metrics struct {
+	proposed, snapshots prometheus.Counter
+	applied             prometheus.Gauge
+	append              prometheus.Histogram
+}
+
+// newMetrics creates the metrics, under the names that Strimzi's dashboards use for Kafka's where there are any.
+func newMetrics() *metrics {
+	return &metrics{
+		proposed:  prometheus.NewCounter(prometheus.CounterOpts{Name: "kafka_server_raftmetrics_proposed_records_total", Help: "Metadata records that this node proposed."}),
+		snapshots: prometheus.NewCounter(prometheus.CounterOpts{Name: "kafka_server_snapshotemitter_snapshots_total", Help: "Snapshots of the metadata that this node wrote."}),
+		applied:   prometheus.NewGauge(prometheus.GaugeOpts{Name: "kafka_server_brokermetadatametrics_last_applied_record_offset", Help: "Offset of the last metadata record that was applied."}),
+		append: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "kafka_server_raftmetrics_append_seconds", Help: "Time to make an append to the metadata log durable, in seconds.",
+			Buckets: prometheus.ExponentialBuckets(0.0001, 4, 9)}),
+	}
+}
+
+// register registers the metrics, and gauges that read q. r may be nil.
+func (m *metrics) register(q *Quorum, r prometheus.Registerer) error {
+	if r == nil {
+		return nil
+	}
+	all := []prometheus.Collector{m.proposed, m.snapshots, m.applied, m.append, newRaftCollector(q, m)}
+	gauge := func(name, help string, value func() int) {
+		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(value()) }))
+	}
+	gauge("kafka_controller_kafkacontroller_activecontrollercount", "1 on the active controller, 0 elsewhere.", func() int {
+		if q.Leading() {
+			return 1
+		}
+		return 0
+	})
+	gauge("kafka_controller_kafkacontroller_globaltopiccount", "Topics in the cluster.", func() int { return q.opt.Feed.Image().NumTopics() })
+	gauge("kafka_controller_kafkacontroller_globalpartitioncount", "Partitions in the cluster.", func() int { return q.opt.Feed.Image().NumPartitions() })
+	gauge("kafka_controller_kafkacontroller_activebrokercount", "Brokers that are registered and not fenced.", func() int { return q.opt.Feed.Image().NumActive() })
+	gauge("kafka_controller_kafkacontroller_fencedbrokercount", "Brokers that are registered and fenced.", func() int {
+		i := q.opt.Feed.Image()
+		return len(i.Brokers()) - i.NumActive()
+	})
+	gauge("kafka_controller_kafkacontroller_offlinepartitionscount", "Partitions without a leader.", func() (n int) {
+		for t := range q.opt.Feed.Image().Topics() {
+			for i := range t.Partitions {
+				if t.Partitions[i].Leader < 0 {
+					n++
+				}
+			}
+		}
+		return n
+	})
+	for i, c := range all {
+		if err := r.Register(c); err != nil {
+			for _, done := range all[:i] {
+				r.Unregister(done)
+			}
+			return fmt.Errorf("quorum: register metrics: %w", err)
+		}
+	}
+	return nil
+}
 
 // rateWindow is the shortest time over which rates and averages are taken.
 const rateWindow = 30 * time.Second

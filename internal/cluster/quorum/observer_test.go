@@ -70,7 +70,7 @@ func TestObserversFollowTheVoters(t *testing.T) {
 				t.Errorf("an observer learned of a change after %s", took)
 			}
 		}
-		if id, epoch, ok := c.nodes[4].q.Leader(); !ok || id != c.leader().id || epoch != c.leader().q.status.Load().epoch {
+		if id, epoch, ok := c.nodes[4].q.Leader(); !ok || id != c.leader().id || epoch != c.leader().q.leader.status.Load().epoch {
 			t.Errorf("the observer knows leader %d in epoch %d, %v", id, epoch, ok)
 		}
 		c.stop(4)

@@ -1,7 +1,6 @@
 package quorum
 
 import (
-	"context"
 	"sync"
 	"time"
 
@@ -63,11 +62,4 @@ func (p *pulse) renew(s *controller.Sessions) {
 		s.Renew(id, h.epoch, h.at)
 	}
 	clear(p.heard)
-}
-
-// Observe tells the active controller what the failure detector has found out about brokers. It does not wait for
-// the controller, which skips what it has not decided on when ctx ends. Other nodes ignore it.
-func (q *Quorum) Observe(ctx context.Context, found []controller.Health) {
-	ask := &question{ctx: ctx, decide: controller.Observe(found), done: make(chan answer, 1)}
-	q.inbox.put(func(i *inbox) { i.questions = append(i.questions, ask) })
 }

@@ -264,8 +264,8 @@ func TestProposalsAreThereAfterACleanRestart(t *testing.T) {
 		}
 	}
 	n.stop()
-	if len(n.q.snaps.list) != 2 {
-		t.Fatalf("%d snapshots are kept", len(n.q.snaps.list))
+	if len(n.q.voter.store.snaps.list) != 2 {
+		t.Fatalf("%d snapshots are kept", len(n.q.voter.store.snaps.list))
 	}
 }
 
@@ -437,11 +437,11 @@ func TestSnapshotsDropTheLog(t *testing.T) {
 	if n.err != nil {
 		t.Fatal(n.err)
 	}
-	if got := len(n.q.snaps.list); got != 2 {
+	if got := len(n.q.voter.store.snaps.list); got != 2 {
 		t.Fatalf("%d snapshots", got)
 	}
-	if n.q.raft.first < 100 {
-		t.Errorf("the log still begins at %d", n.q.raft.first)
+	if n.q.voter.store.raft.first < 100 {
+		t.Errorf("the log still begins at %d", n.q.voter.store.raft.first)
 	}
 }
 
@@ -746,7 +746,7 @@ func TestThreeVotersKeepWhatWasAnswered(t *testing.T) {
 		}
 		log := OverCommitLog(l)
 		start, end := log.Bounds()
-		for at := start; at < min(end, int64(n.q.commit)+1); at++ {
+		for at := start; at < min(end, int64(n.q.voter.store.commit)+1); at++ {
 			b, err := log.Read(nil, at, at+1, 1)
 			if err != nil {
 				t.Fatal(err)

@@ -1,11 +1,14 @@
 package quorum
 
 import (
+	"errors"
 	"fmt"
 	"path"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 )
@@ -13,77 +16,128 @@ import (
 // firstOffset is the offset of the first record behind the snapshot that a cluster begins with.
 const firstOffset = 2
 
+// open reads the directory, and leaves the store at the newest snapshot or, for a sole voter, at the end of the log.
+func (st *store) open() error {
+	o := st.opt
+	if err := o.FS.MkdirAll(o.Path); err != nil {
+		return fmt.Errorf("quorum: %w", err)
+	}
+	var err error
+	if st.snaps, err = openSnapshots(o.FS, o.Path); err != nil {
+		return err
+	}
+	state, damage := readState(o.FS, o.Path)
+	image, m, err := st.load(state != nil || damage != nil)
+	if err != nil {
+		return err
+	}
+	st.membership.setMembers(m)
+	me, votes := st.membership.voters[st.membership.self]
+	only := len(m.voters) == 1 && m.voters[0].ID == o.NodeID // and so nobody else has the metadata
+	if votes && me.ID != o.NodeID || !votes && (o.Call == nil || only) {
+		return st.refuse(fmt.Errorf("its voters (node id and directory id) are %v, and this is %d@%s: meta.properties was replaced", votersString(m.voters), o.NodeID, o.Directory))
+	}
+	if !st.membership.alone() && o.Transport == nil {
+		return errors.New("quorum: there are several voters, and Options has no Transport")
+	}
+	hard, err := st.hardState(state, damage)
+	if err != nil {
+		return err
+	}
+	if st.raft, err = openLog(o, st.snaps, hard, m.confState(), votes); err != nil {
+		return st.refuse(err)
+	}
+	newest := st.snaps.newest()
+	st.term, st.applied, st.appliedTerm, st.commit, st.image = hard.GetTerm(), newest.index, newest.term, hard.GetCommit(), image
+	return st.readLog()
+}
+
 // load returns the image of the newest snapshot that can be read, and the voters. A damaged snapshot loses
 // nothing: the log has everything behind the older of the two that are kept, and everything from the first
 // record on until there are two. used says that this voter has run before. An observer can get
 // everything again, and begins with nothing when there is no good snapshot.
-func (q *Quorum) load(used bool) (*metadata.Image, members, error) {
-	start, end := q.opt.Log.Bounds()
-	if !q.opt.observe && end <= firstOffset && (len(q.snaps.list) == 0 || q.snaps.newest().index < firstOffset) {
-		if p := q.opt.Partition(); p != "" {
-			return nil, members{}, q.refuse(fmt.Errorf("it has no records, although this node has %s", p))
+func (st *store) load(used bool) (*metadata.Image, members, error) {
+	start, end := st.opt.Log.Bounds()
+	if !st.opt.observe && end <= firstOffset && (len(st.snaps.list) == 0 || st.snaps.newest().index < firstOffset) {
+		if p := st.opt.Partition(); p != "" {
+			return nil, members{}, st.refuse(fmt.Errorf("it has no records, although this node has %s", p))
 		}
 	}
-	all := q.snaps.list
+	all := st.snaps.list
 	var damage error // of the newest
-	for len(q.snaps.list) > 0 {
-		newest := q.snaps.newest()
-		image, m, err := q.snaps.load(newest, q.opt.ClusterID)
-		if err != nil && newest.index < firstOffset && q.mendFirstSnapshot(newest, err) {
-			image, m, err = q.snaps.load(newest, q.opt.ClusterID)
+	for len(st.snaps.list) > 0 {
+		newest := st.snaps.newest()
+		image, m, err := st.snaps.load(newest, st.opt.ClusterID)
+		if err != nil && newest.index < firstOffset && st.mendFirstSnapshot(newest, err) {
+			image, m, err = st.snaps.load(newest, st.opt.ClusterID)
 		}
 		if err == nil && (damage == nil || start <= int64(newest.index)+1) {
-			return image, m, q.setAside(all[len(q.snaps.list):], damage)
+			return image, m, st.setAside(all[len(st.snaps.list):], damage)
 		}
 		if damage == nil {
 			damage = err
 		}
-		q.snaps.list = q.snaps.list[:len(q.snaps.list)-1]
+		st.snaps.list = st.snaps.list[:len(st.snaps.list)-1]
 	}
 	if damage == nil {
 		damage = fmt.Errorf("the snapshots (*%s) are missing", checkpointSuffix)
 	}
-	if q.opt.observe {
-		return metadata.New(q.opt.ClusterID), members{}, q.setAside(all, damage)
+	if st.opt.observe {
+		return metadata.New(st.opt.ClusterID), members{}, st.setAside(all, damage)
 	}
-	if used && len(q.opt.Voters) > 1 || end > firstOffset && start != firstOffset {
-		return nil, members{}, q.refuse(damage)
+	if used && len(st.opt.Voters) > 1 || end > firstOffset && start != firstOffset {
+		return nil, members{}, st.refuse(damage)
 	}
-	if (used || end > firstOffset) && len(q.opt.Servers) > 0 {
+	if (used || end > firstOffset) && len(st.opt.Servers) > 0 {
 		// Only the snapshot knew the voters. If this node took itself for the only one, there could be two clusters.
-		return nil, members{}, q.refuse(damage)
+		return nil, members{}, st.refuse(damage)
 	}
 	if end > firstOffset {
-		if _, err := q.opt.Log.Read(nil, start, end, 1); err != nil && code.Of(err) != code.CorruptMessage {
+		if _, err := st.opt.Log.Read(nil, start, end, 1); err != nil && code.Of(err) != code.CorruptMessage {
 			return nil, members{}, fmt.Errorf("quorum: the cluster's metadata cannot be read: %w", err)
 		}
-		q.log.Warn("the first snapshot of the metadata was lost or damaged, and is written again", "event", "metadata_snapshot_rebuilt", "path", q.opt.Path, "err", damage)
+		st.log.Warn("the first snapshot of the metadata was lost or damaged, and is written again", "event", "metadata_snapshot_rebuilt", "path", st.opt.Path, "err", damage)
 	}
-	if err := q.bootstrap(); err != nil {
+	if err := st.bootstrap(); err != nil {
 		return nil, members{}, err
 	}
-	return q.snaps.load(q.snaps.newest(), q.opt.ClusterID)
+	return st.snaps.load(st.snaps.newest(), st.opt.ClusterID)
+}
+
+// bootstrap writes the first snapshot of a new cluster, which is the same on every voter. It has index 1,
+// because raft has no index 0.
+func (st *store) bootstrap() error {
+	first := snapshot{index: 1, term: 1}
+	image, _, err := metadata.New(st.opt.ClusterID).Apply(controller.Bootstrap(), int64(first.index), int32(first.term))
+	if err != nil {
+		return err
+	}
+	if err := st.snaps.write(first, encodeSnapshot(image, members{voters: st.opt.Voters}, time.UnixMilli(0))); err != nil {
+		return err
+	}
+	st.log.Info("created the metadata log of a new cluster", "event", "metadata_log_created", "cluster", st.opt.ClusterID, "voters", votersString(st.opt.Voters))
+	return st.snaps.add(first)
 }
 
 // refuse returns the error of a voter that cannot go on with what its directory holds.
-func (q *Quorum) refuse(reason error) error {
+func (st *store) refuse(reason error) error {
 	remedy := "restore what is missing or damaged from a backup that is no older than your newest topic"
-	if len(q.voters) > 1 || len(q.opt.Voters) > 1 {
+	if len(st.membership.voters) > 1 || len(st.opt.Voters) > 1 {
 		remedy = "start this node with empty log directories, and it copies everything from the others, except partitions whose only replica is here"
-	} else if len(q.voters) == 0 && len(q.opt.Servers) > 0 {
+	} else if len(st.membership.voters) == 0 && len(st.opt.Servers) > 0 {
 		remedy = "if other controllers have the metadata, start this node with empty log directories; otherwise, " + remedy
 	}
-	return fmt.Errorf("quorum: the cluster's metadata in %s cannot be used: %w. Nothing was changed; %s", q.opt.Path, reason, remedy)
+	return fmt.Errorf("quorum: the cluster's metadata in %s cannot be used: %w. Nothing was changed; %s", st.opt.Path, reason, remedy)
 }
 
 // setAside renames damaged snapshots that are not needed.
-func (q *Quorum) setAside(damaged []snapshot, reason error) error {
+func (st *store) setAside(damaged []snapshot, reason error) error {
 	for _, s := range damaged {
-		name := path.Join(q.opt.Path, s.name())
-		if err := q.opt.FS.Rename(name, name+".damaged"); err != nil {
+		name := path.Join(st.opt.Path, s.name())
+		if err := st.opt.FS.Rename(name, name+".damaged"); err != nil {
 			return fmt.Errorf("quorum: %w", err)
 		}
-		q.log.Warn("a snapshot of the metadata is damaged; the metadata log has everything that is in it", "event", "metadata_snapshot_rebuilt", "kept_as", name+".damaged", "err", reason)
+		st.log.Warn("a snapshot of the metadata is damaged; the metadata log has everything that is in it", "event", "metadata_snapshot_rebuilt", "kept_as", name+".damaged", "err", reason)
 	}
 	return nil
 }
@@ -91,13 +145,13 @@ func (q *Quorum) setAside(damaged []snapshot, reason error) error {
 // hardState returns raft's term, vote and commit. read is what quorum-state says, nil when it is missing or
 // damaged. A sole voter does without: nobody else counts votes, and the log has the terms. One of several
 // would not know whom it voted for, and could elect a second leader in the same term.
-func (q *Quorum) hardState(read *raftpb.HardState, damage error) (*raftpb.HardState, error) {
-	newest := q.snaps.newest()
-	_, end := q.opt.Log.Bounds()
-	_, votes := q.voters[q.self]
-	term, name := newest.term, path.Join(q.opt.Path, stateFile)
+func (st *store) hardState(read *raftpb.HardState, damage error) (*raftpb.HardState, error) {
+	newest := st.snaps.newest()
+	_, end := st.opt.Log.Bounds()
+	_, votes := st.membership.voters[st.membership.self]
+	term, name := newest.term, path.Join(st.opt.Path, stateFile)
 	if last := end - 1; last > int64(newest.index) {
-		term = uint64(max(0, q.opt.Log.EpochAt(last))) // -1 if the records were lost
+		term = uint64(max(0, st.opt.Log.EpochAt(last))) // -1 if the records were lost
 		if read == nil && damage == nil {
 			damage = fmt.Errorf("%s is missing", name)
 		}
@@ -107,10 +161,10 @@ func (q *Quorum) hardState(read *raftpb.HardState, damage error) (*raftpb.HardSt
 		read = nil
 	}
 	switch {
-	case damage != nil && votes && !q.alone():
-		return nil, q.refuse(fmt.Errorf("%w, so this voter no longer knows whom it voted for", damage))
+	case damage != nil && votes && !st.membership.alone():
+		return nil, st.refuse(fmt.Errorf("%w, so this voter no longer knows whom it voted for", damage))
 	case damage != nil:
-		q.log.Warn("quorum-state was lost or damaged, and was made anew from the metadata log", "event", "quorum_state_rebuilt", "path", name, "err", damage)
+		st.log.Warn("quorum-state was lost or damaged, and was made anew from the metadata log", "event", "quorum_state_rebuilt", "path", name, "err", damage)
 	}
 	if read == nil {
 		read = &raftpb.HardState{Term: &term}

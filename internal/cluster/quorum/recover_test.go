@@ -79,7 +79,7 @@ func grown(t testing.TB, mem *disk.Mem, snapshots bool) *node {
 
 func TestASoleVoterMakesUpForLostAndDamagedFiles(t *testing.T) {
 	const state = "data/__cluster_metadata-0/quorum-state"
-	newest := func(n *node) string { return path.Join(n.q.opt.Path, n.q.snaps.newest().name()) }
+	newest := func(n *node) string { return path.Join(n.q.opt.Path, n.q.voter.store.snaps.newest().name()) }
 	for _, c := range []struct {
 		name   string
 		damage func(n *node, f files)
@@ -126,7 +126,7 @@ func TestASoleVoterMakesUpForLostAndDamagedFiles(t *testing.T) {
 func TestLostMetadataIsNotAnEmptyCluster(t *testing.T) {
 	for name, damage := range map[string]func(n *node, f files){
 		"no snapshots, and the first records are gone": func(n *node, f files) {
-			for _, s := range n.q.snaps.list {
+			for _, s := range n.q.voter.store.snaps.list {
 				f.remove(path.Join(n.q.opt.Path, s.name()))
 			}
 		},

@@ -14,11 +14,6 @@ type damage struct {
 	err   error
 }
 
-// reportDamage tells the loop about damage that another goroutine has found.
-func (q *Quorum) reportDamage(d damage) {
-	q.inbox.put(func(i *inbox) { i.damage = append(i.damage, d) })
-}
-
 // report notes damage, unless it is known or has been replaced already.
 func (l *raftLog) report(d damage) {
 	switch {

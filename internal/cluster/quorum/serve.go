@@ -3,15 +3,40 @@ package quorum
 import (
 	"errors"
 	"io/fs"
+	"log/slog"
 	"path"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
+
+// MetadataTopicID is the id of __cluster_metadata, which no record gives it.
+var MetadataTopicID = wire.UUID{15: 1}
+
+// server answers other nodes' fetches of the metadata log. It is safe for concurrent use, and never waits for the loop.
+type server struct {
+	opt      *Options
+	log      *slog.Logger
+	inbox    *inbox // for reports of damage
+	activity *activity
+	snaps    *snapshots // only to read files; the list belongs to the loop
+
+	served    atomic.Pointer[served] // written by the loop; never nil once New has returned
+	watchers  watchers
+	observers observers
+}
+
+// publish replaces what is served, and wakes the watchers if it has changed.
+func (srv *server) publish(s served) {
+	if old := srv.served.Load(); old == nil || !s.equal(old) {
+		srv.served.Store(&s)
+		srv.watchers.wake()
+	}
+}
 
 // served is what answers to other nodes' fetches are made of. They do not go through the loop, which may wait for
 // the disk.
@@ -48,98 +73,42 @@ func (w *watchers) wake() {
 	}
 }
 
-// Watch wakes w whenever Fetch may have another answer, until Unwatch.
-func (q *Quorum) Watch(w Waker) {
-	q.watchers.mu.Lock()
-	defer q.watchers.mu.Unlock()
-	if q.watchers.set == nil {
-		q.watchers.set = map[Waker]struct{}{}
-	}
-	q.watchers.set[w] = struct{}{}
-}
-
-// Unwatch ends a Watch.
-func (q *Quorum) Unwatch(w Waker) {
-	q.watchers.mu.Lock()
-	defer q.watchers.mu.Unlock()
-	delete(q.watchers.set, w)
-}
-
-// progress is how far an observer is, as its fetches tell.
-type progress struct {
-	id             int32
-	directory      wire.UUID
-	end            int64
-	at, caughtUpAt time.Time
-}
-
-// observers are the nodes without a vote that follow this one.
-type observers struct {
-	mu  sync.Mutex // guards set
-	set map[uint64]progress
-}
-
-// forgetObservers is after how many election timeouts an observer that fell silent is forgotten.
-const forgetObservers = 300
-
-func (o *observers) note(p progress, high int64) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.set == nil {
-		o.set = map[uint64]progress{}
-	}
-	id := Voter{Directory: p.directory}.raftID()
-	if p.caughtUpAt = o.set[id].caughtUpAt; p.end >= high {
-		p.caughtUpAt = p.at
-	}
-	o.set[id] = p
-}
-
-// list returns the observers that are not among the voters, ordered by node id.
-func (o *observers) list(voters []Voter, after time.Time) (list []progress) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	m := members{voters: voters}
-	for id, p := range o.set {
-		if _, votes := m.find(id); votes || p.at.Before(after) {
-			delete(o.set, id)
-			continue
-		}
-		list = append(list, p)
-	}
-	slices.SortFunc(list, func(a, b progress) int { return int(a.id) - int(b.id) })
-	return list
-}
-
-// caughtUp reports whether an observer had everything lately.
-func (o *observers) caughtUp(id uint64, since time.Time) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.set[id].caughtUpAt.After(since)
-}
-
 // connected reports whether this voter leads, or heard from the leader within an election timeout. Others could
 // be cut off, and would keep an observer back. A leader that has waited for its disk for that long may have been replaced.
-func (q *Quorum) connected(s *served, now time.Time) bool {
+func (srv *server) connected(s *served, now time.Time) bool {
 	if !s.votes || s.leader < 0 {
 		return false
 	}
-	last := q.heardAt.Load()
+	last := srv.activity.heardAt.Load()
 	if s.leading {
-		if last = q.storingAt.Load(); last == 0 {
+		if last = srv.activity.storingAt.Load(); last == 0 {
 			return true
 		}
 	}
-	return now.Sub(q.born)-time.Duration(last) <= q.opt.ElectionTimeout
+	return now.Sub(srv.activity.born)-time.Duration(last) <= srv.opt.ElectionTimeout
 }
 
-// Fetch answers a Fetch of __cluster_metadata-0 with committed records (KIP-595). It returns nil if there is
-// nothing new yet, except when last is set. Every voter answers that is in touch with the leader; others, and
-// nodes without a vote, answer NOT_LEADER_OR_FOLLOWER. A follower that knows an older high watermark or leader
-// is answered at once (KIP-1166).
-func (q *Quorum) Fetch(r *wire.FetchRequest, last bool) *wire.FetchResponse {
+// watch implements Quorum.Watch.
+func (srv *server) watch(w Waker) {
+	srv.watchers.mu.Lock()
+	defer srv.watchers.mu.Unlock()
+	if srv.watchers.set == nil {
+		srv.watchers.set = map[Waker]struct{}{}
+	}
+	srv.watchers.set[w] = struct{}{}
+}
+
+// unwatch implements Quorum.Unwatch.
+func (srv *server) unwatch(w Waker) {
+	srv.watchers.mu.Lock()
+	defer srv.watchers.mu.Unlock()
+	delete(srv.watchers.set, w)
+}
+
+// fetch implements Quorum.Fetch.
+func (srv *server) fetch(r *wire.FetchRequest, last bool) *wire.FetchResponse {
 	a := wire.NewFetchResponse()
-	if r.ClusterId != nil && *r.ClusterId != q.opt.ClusterID {
+	if r.ClusterId != nil && *r.ClusterId != srv.opt.ClusterID {
 		a.ErrorCode = int16(code.InconsistentClusterId)
 		return a
 	}
@@ -147,17 +116,17 @@ func (q *Quorum) Fetch(r *wire.FetchRequest, last bool) *wire.FetchResponse {
 		a.ErrorCode = int16(code.InvalidRequest)
 		return a
 	}
-	s, now, asked := q.served.Load(), time.Now(), &r.Topics[0].Partitions[0]
+	s, now, asked := srv.served.Load(), time.Now(), &r.Topics[0].Partitions[0]
 	p := wire.FetchResponsePartitionData{}
 	p.Default()
 	p.HighWatermark, p.LastStableOffset, p.LogStartOffset, p.Records, p.AbortedTransactions = s.high, -1, s.start, []byte{}, nil
 	p.CurrentLeader.LeaderId, p.CurrentLeader.LeaderEpoch = s.leader, s.epoch
 	before := s.startEpoch // the epoch of the record before the one that is asked for
 	if asked.FetchOffset > s.start && asked.FetchOffset <= s.high {
-		before = q.opt.Log.EpochAt(asked.FetchOffset - 1)
+		before = srv.opt.Log.EpochAt(asked.FetchOffset - 1)
 	}
 	switch {
-	case !q.connected(s, now):
+	case !srv.connected(s, now):
 		p.ErrorCode = int16(code.NotLeaderOrFollower)
 	case asked.CurrentLeaderEpoch > s.epoch:
 		p.ErrorCode = int16(code.UnknownLeaderEpoch)
@@ -173,13 +142,13 @@ func (q *Quorum) Fetch(r *wire.FetchRequest, last bool) *wire.FetchResponse {
 		p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = before, min(asked.FetchOffset, s.high)
 	case asked.FetchOffset < s.high:
 		size := int(min(asked.PartitionMaxBytes, r.MaxBytes, maxFetch))
-		b, err := q.opt.Log.Read(nil, asked.FetchOffset, s.high, size)
+		b, err := srv.opt.Log.Read(nil, asked.FetchOffset, s.high, size)
 		if err == nil {
-			b, err = intact(q.opt.Log, b, asked.FetchOffset)
+			b, err = intact(srv.opt.Log, b, asked.FetchOffset)
 		}
 		if err != nil { // also when the log was replaced by a snapshot just now
-			q.reportDamage(damage{index: uint64(asked.FetchOffset), err: err})
-			q.log.Warn("could not read the metadata log for another node", "event", "metadata_fetch_unreadable", "offset", asked.FetchOffset, "err", err)
+			srv.reportDamage(damage{index: uint64(asked.FetchOffset), err: err})
+			srv.log.Warn("could not read the metadata log for another node", "event", "metadata_fetch_unreadable", "offset", asked.FetchOffset, "err", err)
 			p.ErrorCode = int16(code.KafkaStorageError)
 			break
 		}
@@ -188,7 +157,7 @@ func (q *Quorum) Fetch(r *wire.FetchRequest, last bool) *wire.FetchResponse {
 		return nil
 	}
 	if replica := max(r.ReplicaState.ReplicaId, r.ReplicaId); p.ErrorCode == 0 && s.leading && replica >= 0 && asked.ReplicaDirectoryId != (wire.UUID{}) {
-		q.observers.note(progress{id: replica, directory: asked.ReplicaDirectoryId, end: asked.FetchOffset, at: now}, s.high)
+		srv.observers.note(progress{id: replica, directory: asked.ReplicaDirectoryId, end: asked.FetchOffset, at: now}, s.high)
 	}
 	a.Responses = []wire.FetchResponseFetchableTopicResponse{{Topic: r.Topics[0].Topic, TopicId: r.Topics[0].TopicId, Partitions: []wire.FetchResponsePartitionData{p}}}
 	for _, v := range s.voters {
@@ -199,10 +168,10 @@ func (q *Quorum) Fetch(r *wire.FetchRequest, last bool) *wire.FetchResponse {
 	return a
 }
 
-// FetchSnapshot answers a FetchSnapshot of __cluster_metadata-0 with a piece of a snapshot (KIP-630). It reads the disk.
-func (q *Quorum) FetchSnapshot(r *wire.FetchSnapshotRequest) *wire.FetchSnapshotResponse {
+// fetchSnapshot implements Quorum.FetchSnapshot.
+func (srv *server) fetchSnapshot(r *wire.FetchSnapshotRequest) *wire.FetchSnapshotResponse {
 	a := &wire.FetchSnapshotResponse{}
-	if r.ClusterId != nil && *r.ClusterId != q.opt.ClusterID {
+	if r.ClusterId != nil && *r.ClusterId != srv.opt.ClusterID {
 		a.ErrorCode = int16(code.InconsistentClusterId)
 		return a
 	}
@@ -210,14 +179,14 @@ func (q *Quorum) FetchSnapshot(r *wire.FetchSnapshotRequest) *wire.FetchSnapshot
 		a.ErrorCode = int16(code.InvalidRequest)
 		return a
 	}
-	s, asked := q.served.Load(), &r.Topics[0].Partitions[0]
+	s, asked := srv.served.Load(), &r.Topics[0].Partitions[0]
 	p := wire.FetchSnapshotResponsePartitionSnapshot{Index: asked.Partition, Position: asked.Position, UnalignedRecords: []byte{}}
 	p.SnapshotId.EndOffset, p.SnapshotId.Epoch = asked.SnapshotId.EndOffset, asked.SnapshotId.Epoch
 	p.CurrentLeader.LeaderId, p.CurrentLeader.LeaderEpoch = s.leader, s.epoch
 	switch {
 	case r.Topics[0].Name != controller.ClusterMetadataTopic || asked.Partition != 0:
 		p.ErrorCode = int16(code.UnknownTopicOrPartition)
-	case !q.connected(s, time.Now()):
+	case !srv.connected(s, time.Now()):
 		p.ErrorCode = int16(code.NotLeaderOrFollower)
 	case asked.SnapshotId.EndOffset <= 0 || asked.Position < 0:
 		p.ErrorCode = int16(code.SnapshotNotFound)
@@ -225,18 +194,18 @@ func (q *Quorum) FetchSnapshot(r *wire.FetchSnapshotRequest) *wire.FetchSnapshot
 		snap := snapshot{uint64(asked.SnapshotId.EndOffset - 1), uint64(asked.SnapshotId.Epoch)}
 		var err error
 		if asked.Position == 0 && snap == s.snap { // or the other node would fetch the same damage again and again
-			if _, _, err = q.snaps.load(snap, q.opt.ClusterID); err != nil {
-				q.reportDamage(damage{snap: snap, err: err})
+			if _, _, err = srv.snaps.load(snap, srv.opt.ClusterID); err != nil {
+				srv.reportDamage(damage{snap: snap, err: err})
 			}
 		}
 		if err == nil {
-			p.Size, p.UnalignedRecords, err = q.piece(snap, asked.Position, int(max(1, min(r.MaxBytes, maxFetch))))
+			p.Size, p.UnalignedRecords, err = srv.piece(snap, asked.Position, int(max(1, min(r.MaxBytes, maxFetch))))
 		}
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			p.ErrorCode = int16(code.SnapshotNotFound)
 		case err != nil:
-			q.log.Warn("could not read a snapshot of the metadata for another node", "event", "metadata_fetch_unreadable", "snapshot", snap.name(), "err", err)
+			srv.log.Warn("could not read a snapshot of the metadata for another node", "event", "metadata_fetch_unreadable", "snapshot", snap.name(), "err", err)
 			p.ErrorCode = int16(code.KafkaStorageError)
 		case asked.Position > p.Size:
 			p.ErrorCode = int16(code.PositionOutOfRange)
@@ -247,8 +216,8 @@ func (q *Quorum) FetchSnapshot(r *wire.FetchSnapshotRequest) *wire.FetchSnapshot
 }
 
 // piece reads up to max bytes of a snapshot.
-func (q *Quorum) piece(s snapshot, at int64, max int) (size int64, b []byte, err error) {
-	f, err := q.opt.FS.Open(path.Join(q.opt.Path, s.name()))
+func (srv *server) piece(s snapshot, at int64, max int) (size int64, b []byte, err error) {
+	f, err := srv.opt.FS.Open(path.Join(srv.opt.Path, s.name()))
 	if err != nil {
 		return 0, nil, err
 	}
@@ -261,4 +230,9 @@ func (q *Quorum) piece(s snapshot, at int64, max int) (size int64, b []byte, err
 		return size, nil, err
 	}
 	return size, b, nil
+}
+
+// reportDamage tells the loop about damage that another goroutine has found.
+func (srv *server) reportDamage(d damage) {
+	srv.inbox.put(func(i *inbox) { i.damage = append(i.damage, d) })
 }

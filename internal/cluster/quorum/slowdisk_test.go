@@ -84,7 +84,7 @@ func TestSlowDisksFenceNobody(t *testing.T) {
 			})
 		}
 		old := c.leader()
-		epoch := old.q.status.Load().epoch
+		epoch := old.q.leader.status.Load().epoch
 		for i := 0; time.Since(begin) < 10*time.Minute; i++ {
 			created(t, c.ask(create(fmt.Sprint("t", i), 1)), nil)
 			for _, b := range old.feed.Image().Brokers() {
@@ -93,7 +93,7 @@ func TestSlowDisksFenceNobody(t *testing.T) {
 				}
 			}
 		}
-		if now := c.leader().q.status.Load().epoch; now != epoch {
+		if now := c.leader().q.leader.status.Load().epoch; now != epoch {
 			t.Errorf("there were elections: epoch %d after %d", now, epoch)
 		}
 		stop()

@@ -26,8 +26,8 @@ type Survivor struct {
 	// Topics and Brokers are how many of them this voter knows.
 	Topics, Brokers int
 
-	q    *Quorum
-	self Voter
+	store *store
+	self  Voter
 }
 
 // recoveryEpochs is how far a recovered cluster's epoch is above what the survivor knows, because the others may
@@ -43,27 +43,26 @@ func OpenSurvivor(o Options) (*Survivor, error) {
 	}
 	o.Partition = func() string { return "" }
 	o.Voters = make([]Voter, 2) // there were several, so nothing can be made anew
-	q := &Quorum{opt: o, log: o.Logger, voters: map[uint64]Voter{}, peers: map[uint64]Voter{}}
+	st := newStore(&o, newMembership(&o), newActivity(), newMetrics())
 	var err error
-	if q.snaps, err = openSnapshots(o.FS, o.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if st.snaps, err = openSnapshots(o.FS, o.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	if err != nil || len(q.snaps.list) == 0 {
+	if err != nil || len(st.snaps.list) == 0 {
 		return nil, fmt.Errorf("quorum: %s has no metadata. Choose a node that was a controller", o.Path)
 	}
 	state, damage := readState(o.FS, o.Path)
-	image, m, err := q.load(true)
+	image, m, err := st.load(true)
 	if err != nil {
 		return nil, err
 	}
 	s.self = Voter{ID: o.NodeID, Directory: o.Directory}
-	q.self = s.self.raftID()
-	q.setMembers(m)
-	newest := q.snaps.newest()
-	q.image, q.applied, q.appliedTerm = image, newest.index, newest.term
-	q.raft = &raftLog{log: o.Log, snaps: q.snaps, voters: m.confState()}
+	st.membership.setMembers(m)
+	newest := st.snaps.newest()
+	st.image, st.applied, st.appliedTerm = image, newest.index, newest.term
+	st.raft = &raftLog{log: o.Log, snaps: st.snaps, voters: m.confState()}
 	written := int64(0)
-	if _, err := q.walk(func(entries []*raftpb.Entry) error {
+	if _, err := st.walk(func(entries []*raftpb.Entry) error {
 		for _, e := range entries {
 			b, err := batchOf(e)
 			if err != nil {
@@ -71,21 +70,21 @@ func OpenSurvivor(o Options) (*Survivor, error) {
 			}
 			written = max(written, b.MaxTimestamp())
 		}
-		return q.replay(entries)
+		return st.replay(entries)
 	}); err != nil {
 		return nil, err
 	}
-	q.term = max(q.appliedTerm, state.GetTerm())
+	st.term = max(st.appliedTerm, state.GetTerm())
 	if damage != nil {
-		q.log.Warn("quorum-state is damaged and is made anew", "event", "quorum_state_rebuilt", "path", o.Path, "err", damage)
+		st.log.Warn("quorum-state is damaged and is made anew", "event", "quorum_state_rebuilt", "path", o.Path, "err", damage)
 	}
-	s.q, s.Voters = q, q.members.voters
-	s.Offset, s.Epoch = int64(q.applied), int32(q.appliedTerm)
-	s.Topics, s.Brokers = q.image.NumTopics(), len(q.image.Brokers())
+	s.store, s.Voters = st, st.membership.members.voters
+	s.Offset, s.Epoch = int64(st.applied), int32(st.appliedTerm)
+	s.Topics, s.Brokers = st.image.NumTopics(), len(st.image.Brokers())
 	if written > 0 {
 		s.Written = time.UnixMilli(written)
 	}
-	if me, ok := q.voters[q.self]; ok {
+	if me, ok := st.membership.voters[st.membership.self]; ok {
 		s.self.Endpoints = me.Endpoints
 	}
 	return s, nil
@@ -94,22 +93,22 @@ func OpenSurvivor(o Options) (*Survivor, error) {
 // Recover makes this voter the only one. The other voters must never start again with their old metadata log, because
 // together they would go on as the old cluster: their __cluster_metadata-0 has to be removed first.
 func (s *Survivor) Recover(now time.Time) error {
-	q := s.q
+	st := s.store
 	m := members{voters: []Voter{s.self}}
-	env := controller.Env{Now: now, Rand: rand.New(rand.NewPCG(0, 0)), Keys: q.opt.Keys, Static: q.opt.Static, Sessions: new(controller.Sessions)}
-	term := q.term + recoveryEpochs
-	w := q.snaps.take(controller.Survive(q.image, &env, s.self.ID, int32(term)), m, 0, now)
+	env := controller.Env{Now: now, Rand: rand.New(rand.NewPCG(0, 0)), Keys: st.opt.Keys, Static: st.opt.Static, Sessions: new(controller.Sessions)}
+	term := st.term + recoveryEpochs
+	w := st.snaps.take(controller.Survive(st.image, &env, s.self.ID, int32(term)), m, 0, now)
 	if w.err != nil {
 		return w.err
 	}
-	if err := q.snaps.add(w.snap); err != nil {
+	if err := st.snaps.add(w.snap); err != nil {
 		return err
 	}
-	if err := q.raft.install(w.snap); err != nil {
+	if err := st.raft.install(w.snap); err != nil {
 		return err
 	}
-	if err := q.raft.log.Sync(); err != nil {
+	if err := st.raft.log.Sync(); err != nil {
 		return fmt.Errorf("quorum: sync the metadata log: %w", err)
 	}
-	return writeState(q.opt.FS, q.opt.Path, &raftpb.HardState{Term: &term, Commit: &w.snap.index})
+	return writeState(st.opt.FS, st.opt.Path, &raftpb.HardState{Term: &term, Commit: &w.snap.index})
 }

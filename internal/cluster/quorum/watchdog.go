@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 )
 
@@ -11,16 +12,29 @@ import (
 // leads.
 var ErrHung = errors.New("the disk of the metadata log hangs")
 
+// activity says when the loop and the leader last did something, for goroutines that cannot ask the loop because it may be
+// waiting for the disk. Times are in nanoseconds since born.
+type activity struct {
+	born      time.Time
+	heardAt   atomic.Int64 // when the loop last heard the leader
+	ledAt     atomic.Int64 // when another voter last acted as the leader; also while the loop waits
+	storingAt atomic.Int64 // when the current write began; 0 without one
+}
+
+func newActivity() *activity { return &activity{born: time.Now()} }
+
+func (a *activity) now() int64 { return int64(time.Since(a.born)) }
+
 // storing notes that a write begins. The function that it returns notes the end.
-func (q *Quorum) storing() (done func()) {
-	q.storingAt.Store(max(1, int64(time.Since(q.born))))
-	return func() { q.storingAt.Store(0) }
+func (a *activity) storing() (done func()) {
+	a.storingAt.Store(max(1, a.now()))
+	return func() { a.storingAt.Store(0) }
 }
 
 // watchdog looks after the loop, which cannot look at the clock while it waits for the disk. It sends an error when
 // the process has to end.
-func (q *Quorum) watchdog(ctx context.Context, hung chan<- error) {
-	t := time.NewTicker(q.opt.WriteTimeout / 10)
+func (a *activity) watchdog(ctx context.Context, o *Options, hung chan<- error) {
+	t := time.NewTicker(o.WriteTimeout / 10)
 	defer t.Stop()
 	reported := int64(0)
 	for {
@@ -29,20 +43,20 @@ func (q *Quorum) watchdog(ctx context.Context, hung chan<- error) {
 			return
 		case <-t.C:
 		}
-		now, begin := time.Since(q.born), q.storingAt.Load()
+		now, begin := time.Since(a.born), a.storingAt.Load()
 		took := now - time.Duration(begin)
-		if begin == 0 || took < q.opt.WriteTimeout {
+		if begin == 0 || took < o.WriteTimeout {
 			continue
 		}
-		led := q.ledAt.Load()
-		if led > 0 && now-time.Duration(led) < 2*q.opt.ElectionTimeout {
-			hung <- fmt.Errorf("quorum: %w: a write to %s has taken %s, and another voter leads", ErrHung, q.opt.Path, took.Round(time.Millisecond))
+		led := a.ledAt.Load()
+		if led > 0 && now-time.Duration(led) < 2*o.ElectionTimeout {
+			hung <- fmt.Errorf("quorum: %w: a write to %s has taken %s, and another voter leads", ErrHung, o.Path, took.Round(time.Millisecond))
 			return
 		}
 		if reported != begin {
 			reported = begin
-			q.log.Error("a write to the metadata log does not come to an end; waiting for the disk, because no other voter leads", "event", "metadata_write_hangs",
-				"path", q.opt.Path, "took_ms", took.Milliseconds())
+			o.Logger.Error("a write to the metadata log does not come to an end; waiting for the disk, because no other voter leads", "event", "metadata_write_hangs",
+				"path", o.Path, "took_ms", took.Milliseconds())
 		}
 	}
 }
