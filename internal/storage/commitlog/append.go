@@ -359,15 +359,7 @@ func (l *Log) publish(s *segment, pieces [][]byte, now, end int64) {
 	s.size, s.appended = pos, now
 	l.end = end
 	l.stale = true
-	if len(l.prod.ended) > 0 {
-		l.ended = append(l.ended, l.prod.ended...)
-		l.prod.ended = l.prod.ended[:0]
-		l.aborted = append(l.aborted, l.prod.aborted...)
-		l.prod.aborted = l.prod.aborted[:0]
-	}
-	if l.prod.open > 0 || l.firstOpen >= 0 {
-		l.firstOpen = l.prod.firstOpen()
-	}
+	l.txns.update(&l.prod)
 }
 
 // put writes the pieces to the end of the segment. After an error nothing of them is left,
@@ -454,7 +446,7 @@ func (a *appending) roll(base int64) error {
 
 // roll seals the last segment and starts a new one at base. mu is held.
 func (l *Log) roll(base int64) error {
-	s := l.segs[len(l.segs)-1]
+	s := l.segs.last()
 	if s.alloc > s.size && s.h != nil {
 		if err := s.h.f.Truncate(s.size); err != nil {
 			return l.wrote(err)
@@ -570,7 +562,7 @@ func (a *appending) follow(batches []byte) error {
 	}
 	if gaps.end > 0 {
 		l.st.Lock()
-		l.purges.end = max(l.purges.end, gaps.end)
+		l.cleaned.purges.end = max(l.cleaned.purges.end, gaps.end)
 		l.st.Unlock()
 	}
 	for rest := batches; len(rest) > 0; {
@@ -612,8 +604,8 @@ func (a *appending) follow(batches []byte) error {
 
 // lastSegment returns the segment to append to, or what it will be if there is none. mu is held.
 func (l *Log) lastSegment() *segment {
-	if n := len(l.segs); n > 0 {
-		return l.segs[n-1]
+	if s := l.segs.last(); s != nil {
+		return s
 	}
 	return newSegment(segmentID{base: l.end})
 }

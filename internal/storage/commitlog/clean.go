@@ -2,23 +2,29 @@ package commitlog
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io"
-	"io/fs"
-	"math"
-	"runtime"
 	"slices"
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/record"
-	"github.com/klamm/klamm/internal/storage/disk"
 )
+
+// cleanState says how far compaction has come in a log. The log's st guards it.
+type cleanState struct {
+	to     int64 // a cleaner has seen all records before this offset; at most the log's end, and may be before its start
+	at     int64 // when the last cleaning ran, in ms, or 0 for never
+	err    error // why a cleaner has given up, or nil
+	purges purges
+}
+
+// truncate forgets what is known from offset end on, and all pins.
+func (c *cleanState) truncate(end int64) {
+	c.to, c.purges = min(c.to, end), purges{end: min(c.purges.end, end)}
+}
 
 // cleanable says what can be cleaned in a log: sealed segments whose records are replicated, whose transactions have ended, and
 // which are older than min.compaction.lag.ms.
 type cleanable struct {
-	segs  []*segment
+	segs  segmentList
 	from  int64  // the records before this offset were cleaned before
 	to    int64  // offset after the last segment
 	clean int64  // bytes of the segments before from
@@ -27,32 +33,13 @@ type cleanable struct {
 	cuts  uint32 // see Log
 }
 
-// ratio returns which part of the bytes is dirty.
-func (c *cleanable) ratio() float64 {
-	if c.dirty == 0 {
-		return 0
-	}
-	return float64(c.dirty) / float64(c.clean+c.dirty)
-}
-
-// cleanable returns what can be cleaned at now, in ms.
-func (l *Log) cleanable(now int64) cleanable {
-	o := l.opts.Load()
-	l.st.Lock()
-	defer l.st.Unlock()
-	c := cleanable{from: l.cleaned, to: l.start, cuts: l.cuts}
-	if c.from < l.start || c.from > l.end {
-		c.from = l.start
-	}
-	stable := l.hw
-	if first := l.firstUnstable(); first >= 0 {
-		stable = min(stable, first)
-	}
-	for i, s := range l.segs {
-		if i+1 == len(l.segs) || l.segs[i+1].base > stable {
+// choose adds the sealed segments that end at or before offset stable and are old enough at now, in ms.
+func (c *cleanable) choose(segs segmentList, stable int64, o *Options, now int64) {
+	for i, s := range segs {
+		if i+1 == len(segs) || segs[i+1].base > stable {
 			break
 		}
-		next := l.segs[i+1].base
+		next := segs[i+1].base
 		if next <= c.from {
 			c.clean += s.size
 		} else {
@@ -68,15 +55,25 @@ func (l *Log) cleanable(now int64) cleanable {
 				c.delay = max(c.delay, age-o.MaxCompactionLagMs)
 			}
 		}
-		c.segs, c.to = l.segs[:i+1], next
+		c.segs, c.to = segs[:i+1], next
 	}
-	return c
+}
+
+// ratio returns which part of the bytes is dirty.
+func (c *cleanable) ratio() float64 {
+	if c.dirty == 0 {
+		return 0
+	}
+	return float64(c.dirty) / float64(c.clean+c.dirty)
 }
 
 // due reports whether the log has to be cleaned now, by Kafka's rules.
 func (c *cleanable) due(o *Options) bool {
 	return c.dirty > 0 && (c.delay > 0 || c.ratio() > o.MinCleanableRatio)
 }
+
+// next returns the offset after segment i.
+func (c *cleanable) next(i int) int64 { return c.segs.endOf(i, c.to) }
 
 // Cleaned describes one cleaning of a log.
 type Cleaned struct {
@@ -92,16 +89,21 @@ type Cleaned struct {
 	Took time.Duration
 }
 
-// cleaning is one cleaning of a log.
-type cleaning struct {
-	cleanable
-	compaction
-	l     *Log
-	o     *Options
-	ctx   context.Context
-	pace  func(ctx context.Context, bytes int64) error
-	step  int // bytes to read and write at a time
-	stats Cleaned
+// cleanable returns what can be cleaned at now, in ms.
+func (l *Log) cleanable(now int64) cleanable {
+	o := l.opts.Load()
+	l.st.Lock()
+	defer l.st.Unlock()
+	c := cleanable{from: l.cleaned.to, to: l.start, cuts: l.cuts}
+	if c.from < l.start || c.from > l.end {
+		c.from = l.start
+	}
+	stable := l.hw
+	if first := l.txns.firstUnstable(); first >= 0 {
+		stable = min(stable, first)
+	}
+	c.choose(l.segs, stable, o, now)
+	return c
 }
 
 // clean removes records that have a successor with the same key from c.segs. It replaces them segment by segment, or several small
@@ -110,19 +112,14 @@ func (l *Log) clean(ctx context.Context, c cleanable, memory cleanerMemory, pace
 	began := time.Now()
 	w, err := l.newCleaning(ctx, c, memory, pace)
 	if err == nil {
-		err = w.indexKeys()
-	}
-	for i := 0; err == nil && i < len(w.segs) && w.segs[i].base < w.indexed; {
-		n := w.group(i)
-		err = w.rewrite(i, n)
-		i = n
+		err = w.run()
 	}
 	if err != nil {
 		return Cleaned{}, err
 	}
 	l.st.Lock()
 	if l.cuts == c.cuts {
-		l.cleaned, l.cleanedAt, l.stale = w.indexed, w.now, true
+		l.cleaned.to, l.cleaned.at, l.stale = w.indexed, w.now, true
 	}
 	l.st.Unlock()
 	w.stats.From, w.stats.To, w.stats.Buffer, w.stats.Took = c.from, w.indexed, w.keys.used(), time.Since(began)
@@ -135,16 +132,14 @@ func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory
 		return nil, err
 	}
 	o := l.opts.Load()
-	w := &cleaning{cleanable: c, l: l, o: o, ctx: ctx, pace: pace, step: memory.step, compaction: compaction{
+	w := &cleaning{cleanable: c, log: l, dir: l.dir(), o: o, ctx: ctx, pace: pace, step: memory.step, compaction: compaction{
 		codecs: l.codecs(), limit: record.OutputLimit(o.MaxMessageBytes), now: l.Now().UnixMilli(), retention: o.DeleteRetentionMs,
 		first: c.from, indexed: c.from, keys: newOffsetMap(memory.keys, memory.load, c.to-c.from),
-		producers: l.lastBatches(), aborted: map[int64][]abortedTxn{}, open: map[int64]bool{}, end: c.segs[0].base,
+		producers: l.lastBatches(), open: map[int64]bool{}, end: c.segs[0].base,
 	}}
 	l.st.Lock()
 	defer l.st.Unlock()
-	for _, t := range l.aborted {
-		w.aborted[t.producer] = append(w.aborted[t.producer], t)
-	}
+	w.aborted = l.txns.abortedByProducer()
 	if i := slices.IndexFunc(l.damage, func(d *Damage) bool { return slices.Contains(c.segs, d.seg) }); i >= 0 {
 		return nil, l.damage[i]
 	}
@@ -166,122 +161,17 @@ func (l *Log) lastBatches() map[int64]lastBatch {
 	return all
 }
 
-// next returns the offset after segment i.
-func (c *cleanable) next(i int) int64 {
-	if i+1 < len(c.segs) {
-		return c.segs[i+1].base
-	}
-	return c.to
-}
-
-// indexKeys reads the dirty segments, until there is no room for more keys.
-func (c *cleaning) indexKeys() error {
-	for i, s := range c.segs {
-		if c.next(i) <= c.from {
-			continue
-		}
-		full := false
-		err := c.each(s, c.from, c.next(i), func(b record.Batch, _ bool) (bool, error) {
-			more, err := c.index(b)
-			full = !more
-			return more, err
-		})
-		if err != nil || full {
-			return err
-		}
-		c.indexed = c.next(i) // an earlier cleaning may have removed the last batches
-	}
-	return nil
-}
-
-// each calls f for the batches of s that end after offset from, until it returns false. last is set for the last one in s. end is
-// where the segment ends.
-func (c *cleaning) each(s *segment, from, end int64, f func(b record.Batch, last bool) (more bool, err error)) error {
-	l := c.l
-	h, err := l.acquire(s)
-	if err != nil {
-		return err
-	}
-	defer h.release()
+// walkFrom returns a walker over s that begins at or before the batch with offset.
+func (l *Log) walkFrom(s *segment, h *handle, offset int64, step int) *walker {
 	l.st.Lock()
-	pos, off := s.locate(from)
+	pos, off := s.locate(offset)
 	size := s.size
 	l.st.Unlock()
-	w := l.walk(s, h, pos, off, size, c.step)
-	defer w.close()
-	for paced := pos; ; {
-		b, err := w.batch()
-		if err == io.EOF {
-			return nil
-		}
-		if err == nil {
-			err = b.Check()
-		}
-		if err == nil && b.NextOffset() > end {
-			err = outOfOrder(b, w.off)
-		}
-		if err != nil {
-			d, err := l.damaged(s, w, err)
-			if err == nil {
-				err = d
-			}
-			return err
-		}
-		more := true
-		if b.LastOffset() >= from {
-			if more, err = f(b, w.pos+int64(b.Size()) == size); err != nil {
-				return err
-			}
-		}
-		w.next(b)
-		if n := w.pos - paced; n >= int64(c.step) || !more || w.pos == size {
-			paced = w.pos
-			c.stats.Read += n
-			if err := c.rest(n); err != nil {
-				return err
-			}
-		}
-		if !more {
-			return nil
-		}
-	}
+	return l.walk(s, h, pos, off, size, step)
 }
 
-// rest lets others run after n bytes were read or written.
-func (c *cleaning) rest(n int64) error {
-	if c.l.deleted() {
-		return errDropped
-	}
-	runtime.Gosched()
-	return c.pace(c.ctx, n)
-}
-
-// group returns the end of the segments from i on that fit into one.
-func (c *cleaning) group(i int) (n int) {
-	size := c.segs[i].size
-	for n = i + 1; n < len(c.segs) && c.segs[n].base < c.indexed && c.next(n)-c.segs[i].base <= math.MaxInt32; n++ {
-		if size += c.segs[n].size; size > c.o.SegmentBytes {
-			break
-		}
-	}
-	return n
-}
-
-// errNoSpace ends a cleaning that could fill the disk.
-var errNoSpace = fmt.Errorf("%w: cleaning needs room for a copy of a segment", disk.ErrFull)
-
-// rewrite replaces the segments from i up to n by one that has the records that stay. A single segment that loses none is not
-// touched.
-func (c *cleaning) rewrite(i, n int) error {
-	l, old, until := c.l, c.segs[i:n], c.next(n-1)
-	last := n == len(c.segs) || c.segs[n].base >= c.indexed
-	size := int64(0)
-	for _, s := range old {
-		size += s.size
-	}
-	if _, free, err := l.d.fs.Free(l.d.path); err == nil && free-size < l.d.opt.MinFree+2*l.d.opt.BallastBytes {
-		return errNoSpace
-	}
+// replacement returns an empty segment, without a file, that can replace old, which end at offset until.
+func (l *Log) replacement(old segmentList, until int64) *segment {
 	id := segmentID{base: old[0].base, until: until}
 	appended := int64(0)
 	l.st.Lock()
@@ -290,38 +180,9 @@ func (c *cleaning) rewrite(i, n int) error {
 		appended = max(appended, s.appended)
 	}
 	l.st.Unlock()
-	out := copyOf{c: c, with: newSegment(id)}
-	defer out.discard()
-	out.with.indexed, out.with.appended = true, appended
-	if len(old) == 1 {
-		out.original = old[0]
-	} else if err := out.create(); err != nil {
-		return err
-	}
-	c.gone, c.purged, c.pinned = c.gone[:0], 0, l.pinned()
-	for k, s := range old {
-		err := c.each(s, s.base, c.next(i+k), func(b record.Batch, end bool) (bool, error) {
-			left, err := c.filter(b, last && end && k+1 == len(old))
-			if err == nil {
-				err = out.add(b, left)
-			}
-			return true, err
-		})
-		if err != nil {
-			return err
-		}
-	}
-	if out.original != nil { // all of it stays
-		return nil
-	}
-	if err := out.finish(); err != nil {
-		return err
-	}
-	err := l.replaceCleaned(old, out.with, c.cuts, c.gone, c.purged)
-	if err != nil {
-		_ = l.d.fs.Remove(out.name())
-	}
-	return err
+	s := newSegment(id)
+	s.indexed, s.appended = true, appended
+	return s
 }
 
 // replaceCleaned puts with in the place of old. gone are the markers of transactions that with lacks, and purged is the offset
@@ -333,8 +194,7 @@ func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []
 		return err
 	}
 	l.st.Lock()
-	at := slices.Index(l.segs, old[0])
-	same := l.cuts == cuts && at >= 0 && len(l.segs) > at+len(old) && slices.Equal(l.segs[at:at+len(old)], old)
+	same := l.cuts == cuts && l.segs.hasSealed(old)
 	l.st.Unlock()
 	if !same {
 		return errDropped
@@ -344,134 +204,15 @@ func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []
 		defer l.mu.Unlock()
 		l.st.Lock()
 		defer l.st.Unlock()
-		l.segs, l.hints, l.stale = l.swap(old, with), nil, true
+		l.segs, l.hints, l.stale = l.segs.replace(old, with), nil, true
 		l.gen = max(l.gen, with.gen)
-		l.purges.purged(purged)
+		l.cleaned.purges.purged(purged)
 		l.keepDamage()
-		if len(gone) > 0 {
-			l.aborted = slices.DeleteFunc(slices.Clone(l.aborted), func(t abortedTxn) bool {
-				_, found := slices.BinarySearch(gone, t.marker)
-				return found
-			})
-		}
+		l.txns.forgetMarkers(gone)
 	})
 	if err == nil {
 		l.forgetTail(with.until)
 		l.d.checkpoint(l) // until then, a start after a crash reads the whole log
 	}
 	return err
-}
-
-// copyOf is a segment that is being written in the place of others.
-type copyOf struct {
-	c    *cleaning
-	with *segment
-	// original is the segment that is copied, for as long as all of it stays and nothing is written.
-	original *segment
-	f        disk.File
-	buf      []byte
-	pos      int64 // of buf in the file
-	paced    int64 // bytes that were handed to the disk
-}
-
-func (o *copyOf) name() string { return o.c.l.path(o.with.logName() + ".tmp") }
-
-func (o *copyOf) create() (err error) {
-	fsys := o.c.l.d.fs
-	if err := fsys.Remove(o.name()); err != nil && !errors.Is(err, fs.ErrNotExist) { // left by a cleaning that failed
-		return err
-	}
-	o.f, err = fsys.Create(o.name())
-	return err
-}
-
-// add adds what is left of b.
-func (o *copyOf) add(b, left record.Batch) error {
-	if o.original != nil && (len(left) != len(b) || &left[0] != &b[0]) {
-		if err := o.begin(); err != nil {
-			return err
-		}
-	}
-	if left == nil {
-		return nil
-	}
-	s := o.with
-	if s.size+int64(len(left)) > maxSegmentBytes {
-		return fmt.Errorf("the cleaned segment would have more than %d bytes; lower segment.bytes", maxSegmentBytes)
-	}
-	s.note(s.size, left.BaseOffset(), left.MaxTimestamp(), minIndexInterval)
-	s.size += int64(len(left))
-	if o.original != nil {
-		return nil
-	}
-	if o.buf = append(o.buf, left...); len(o.buf) < o.c.step {
-		return nil
-	}
-	return o.write()
-}
-
-// begin writes what precedes the first change.
-func (o *copyOf) begin() error {
-	from := o.original
-	o.original = nil
-	if err := o.create(); err != nil {
-		return err
-	}
-	h, err := o.c.l.acquire(from)
-	if err != nil {
-		return err
-	}
-	defer h.release()
-	for o.pos < o.with.size {
-		n := min(int64(o.c.step), o.with.size-o.pos)
-		o.buf = slices.Grow(o.buf[:0], int(n))[:n]
-		if o.buf, err = pread(h.f, o.pos, o.buf); err != nil {
-			return err
-		}
-		if err := o.write(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (o *copyOf) write() error {
-	n, err := o.f.WriteAt(o.buf, o.pos)
-	o.pos += int64(n)
-	o.buf = o.buf[:0]
-	o.c.stats.Written += int64(n)
-	if err == nil && o.pos-o.paced >= writebackStep {
-		err = o.c.l.d.writeBack(o.f, o.paced, o.pos)
-		o.paced = o.pos
-	}
-	if err != nil {
-		return err
-	}
-	return o.c.rest(int64(n))
-}
-
-// finish makes the file durable.
-func (o *copyOf) finish() error {
-	err := o.write()
-	if err == nil && !o.c.l.d.hooks.noCleanSync {
-		err = o.f.Sync()
-	}
-	if cerr := o.f.Close(); err == nil {
-		err = cerr
-	}
-	o.f = nil
-	if err != nil {
-		_ = o.c.l.d.fs.Remove(o.name())
-		return err
-	}
-	o.with.synced, o.with.alloc, o.with.dirSynced = o.with.size, o.with.size, true
-	return nil
-}
-
-// discard removes a file that was not finished.
-func (o *copyOf) discard() {
-	if o.f != nil {
-		_ = o.f.Close()
-		_ = o.c.l.d.fs.Remove(o.name())
-	}
 }

@@ -573,7 +573,7 @@ func TestCase33DirtyOffsetInTheActiveSegmentIsNoWork(t *testing.T) {
 	}
 	l.SetHighWatermark(20)
 	l.st.Lock()
-	l.cleaned = 20 // as after an election, when the segments of the new leader end elsewhere
+	l.cleaned.to = 20 // as after an election, when the segments of the new leader end elsewhere
 	l.st.Unlock()
 	cleanAll(t, d)
 	if got := keys(t, l); strings.Count(got, "a") != 20 {

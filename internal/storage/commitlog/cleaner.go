@@ -144,7 +144,7 @@ func (c *Cleaner) cleanOne(ctx context.Context, o CleanerOptions) bool {
 	default:
 		state = abandoned
 		l.st.Lock()
-		l.unclean = err
+		l.cleaned.err = err
 		l.st.Unlock()
 		l.logger().Error("the log cannot be cleaned; it keeps growing until the cause is removed and the broker restarted", "event", "log_uncleanable", "err", err)
 	}
@@ -253,16 +253,16 @@ type Dirt struct {
 func (l *Log) Dirt() (d Dirt) {
 	l.st.Lock()
 	defer l.st.Unlock()
-	d.From, d.Problem = max(l.cleaned, l.start), l.unclean
+	d.From, d.Problem = max(l.cleaned.to, l.start), l.cleaned.err
 	for i, s := range l.segs {
-		if l.endOf(l.segs, i) <= d.From {
+		if l.segs.endOf(i, l.end) <= d.From {
 			d.Clean += s.size
 		} else {
 			d.Dirty += s.size
 		}
 	}
-	if l.cleanedAt > 0 {
-		d.Cleaned = time.UnixMilli(l.cleanedAt)
+	if l.cleaned.at > 0 {
+		d.Cleaned = time.UnixMilli(l.cleaned.at)
 	}
 	return d
 }

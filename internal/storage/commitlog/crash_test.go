@@ -496,7 +496,7 @@ func (c *crasher) clean() error {
 	}
 	if err == nil {
 		c.l.st.Lock()
-		c.l.cleaned, c.l.cleanedAt = w.indexed, w.now
+		c.l.cleaned.to, c.l.cleaned.at = w.indexed, w.now
 		c.l.st.Unlock()
 		if c.rng.IntN(2) == 0 {
 			err = c.d.checkpointNow([]*Log{c.l})

@@ -57,19 +57,17 @@ func (l *Log) Damage() []*Damage {
 
 // setDamage replaces the list. st is held.
 func (l *Log) setDamage(list []*Damage) {
-	l.d.metrics.damaged.Add(float64(len(list) - len(l.damage)))
-	l.damage = list
-	for _, d := range list {
-		for i, s := range slices.Backward(l.segs) {
-			if s.base <= d.From {
-				l.segs[i].full = l.segs[i].full || d.tail
-				break
-			}
-		}
-	}
+	before := len(l.damage)
+	l.replaceDamage(list)
+	l.damageChanged(before)
+}
+
+// damageChanged updates the metric and the reason to refuse appends. The list had before entries. st is held.
+func (l *Log) damageChanged(before int) {
+	l.d.metrics.damaged.Add(float64(len(l.damage) - before))
 	var held *Damage
-	if i := slices.IndexFunc(list, func(d *Damage) bool { return d.tail }); i >= 0 {
-		held = list[i]
+	if i := slices.IndexFunc(l.damage, func(d *Damage) bool { return d.tail }); i >= 0 {
+		held = l.damage[i]
 	}
 	l.held.Store(held)
 }
@@ -78,48 +76,20 @@ func (l *Log) setDamage(list []*Damage) {
 func (l *Log) addDamage(d *Damage) bool {
 	l.st.Lock()
 	defer l.st.Unlock()
-	at := len(l.damage)
-	for i, k := range slices.Backward(l.damage) {
-		if k.seg == d.seg && k.Position == d.Position {
-			return false
-		}
-		if k.From >= d.From {
-			at = i
-		}
+	before := len(l.damage)
+	if !l.insertDamage(d) {
+		return false
 	}
-	l.setDamage(slices.Insert(slices.Clone(l.damage), at, d))
-	l.stale = true
+	l.damageChanged(before)
 	return true
 }
 
 // keepDamage removes from the list what is no longer in the log. st is held.
 func (l *Log) keepDamage() {
-	if len(l.damage) == 0 {
-		return
+	if before := len(l.damage); before > 0 {
+		l.pruneDamage()
+		l.damageChanged(before)
 	}
-	l.setDamage(slices.DeleteFunc(slices.Clone(l.damage), func(d *Damage) bool {
-		return max(d.To, d.From+1) <= l.start || d.From >= l.end || d.seg != nil && !slices.Contains(l.segs, d.seg)
-	}))
-}
-
-// damageIn returns the damage in a segment. st is held.
-func (l *Log) damageIn(s *segment) (in []*Damage) {
-	for _, d := range l.damage {
-		if d.seg == s {
-			in = append(in, d)
-		}
-	}
-	return in
-}
-
-// damageFrom returns the first damage that ends after offset, or nil. st is held.
-func (l *Log) damageFrom(offset int64) *Damage {
-	for _, d := range l.damage {
-		if offset < d.To && d.From < d.To {
-			return d
-		}
-	}
-	return nil
 }
 
 // damaged returns the damage at the walker's position in s, where there is no batch for the given
@@ -141,7 +111,7 @@ func (l *Log) damaged(s *segment, w *walker, reason error) (*Damage, error) {
 			return d, nil
 		}
 	}
-	d := &Damage{From: w.off, To: l.endOf(l.segs, i), Path: l.path(s.logName()), Position: w.pos, reason: reason, seg: s}
+	d := &Damage{From: w.off, To: l.segs.endOf(i, l.end), Path: l.path(s.logName()), Position: w.pos, reason: reason, seg: s}
 	v := l.d.walk(w.f, w.pos, w.off, s.size, 64<<10)
 	l.st.Unlock()
 	defer v.close()

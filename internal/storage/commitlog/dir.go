@@ -251,7 +251,7 @@ func (d *Dir) upgrade() error {
 			l.adopt(u)
 		}
 		if l.made {
-			if err := l.putMark(l.start, 0); err != nil {
+			if err := l.dir().putMark(l.start, 0); err != nil {
 				return err
 			}
 			made = append(made, l)
@@ -410,7 +410,7 @@ func (d *Dir) recoverAll(ids []ID) error {
 func (d *Dir) clock(t time.Time) int64 { return int64(t.Sub(d.began)) }
 
 func (d *Dir) newLog(id ID) *Log {
-	l := &Log{d: d, id: id, firstOpen: -1, fmu: disk.NewTurn()}
+	l := &Log{d: d, id: id, logState: logState{txns: txnIndex{firstOpen: -1}}, fmu: disk.NewTurn()}
 	l.opts.Store(d.intern(Options{}))
 	return l
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"path"
 	"runtime"
 	"sync"
 	"time"
@@ -327,19 +325,14 @@ func (l *Log) syncNames() error {
 	durable := l.durable
 	l.st.Unlock()
 	if !durable {
-		if err := l.d.fs.SyncDir(l.d.path); err != nil {
-			return l.d.fail(fmt.Errorf("fsync directory %s: %w", l.d.path, err))
+		if err := l.dir().syncParent(); err != nil {
+			return err
 		}
 		l.st.Lock()
 		l.durable = true
 		l.st.Unlock()
 	}
-	if err := l.d.fs.SyncDir(path.Join(l.d.path, l.name())); errors.Is(err, fs.ErrNotExist) {
-		return l.lost(l.path(""), err)
-	} else if err != nil {
-		return l.d.fail(fmt.Errorf("fsync directory %s: %w", l.path(""), err))
-	}
-	return nil
+	return l.dir().sync(l.lost)
 }
 
 // flushAll makes many logs durable with one syncfs. It returns false if the system has no

@@ -70,7 +70,7 @@ func (l *Log) loadIndex(s *segment, h *handle) error {
 	l.st.Unlock()
 	probe := newSegment(s.segmentID)
 	probe.indexed = true
-	index, err := l.readIndex(s.segmentID, size)
+	index, err := l.dir().readIndex(s.segmentID, size)
 	fromFile := err == nil
 	if err != nil && !errors.Is(err, errIndex) && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -125,8 +125,8 @@ func (l *Log) loadIndex(s *segment, h *handle) error {
 	return nil
 }
 
-func (l *Log) readIndex(id segmentID, size int64) ([]indexEntry, error) {
-	f, err := l.d.fs.Open(l.path(id.indexName()))
+func (p partitionDir) readIndex(id segmentID, size int64) ([]indexEntry, error) {
+	f, err := p.d.fs.Open(p.path(id.indexName()))
 	if err != nil {
 		return nil, err
 	}

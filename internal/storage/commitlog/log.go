@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
-	"path"
 	"slices"
 	"strconv"
 	"sync"
@@ -31,7 +29,7 @@ type Log struct {
 	// across fsyncs. Appends and reads do not need it.
 	change sync.Mutex
 
-	mu        sync.Mutex
+	mu        sync.Mutex // orders appends, and guards what follows
 	prod      producers
 	appended  int64 // bytes since the log was opened, to tell busy logs from idle ones
 	sinceUnit int64 // bytes since the journal's last unit of this log
@@ -49,37 +47,19 @@ type Log struct {
 	// page was lost.
 	fmu disk.Turn
 
-	st        sync.Mutex
-	start     int64
-	flushed   int64
-	direct    int64 // everything below needs an fsync of the segments; see sharing
-	end       int64
-	hw        int64
-	firstOpen int64
-	ended     []endedTxn
-	aborted   []abortedTxn // whose markers are in the log, in their order
-	cleaned   int64        // a cleaner has seen all records before this offset
-	cleanedAt int64        // in ms, or 0 for never
-	unclean   error        // why a cleaner has given up, or nil
-	purges    purges
-	eps       epochs
-	segs      []*segment // replaced, never changed; the last one is appended to
-	tail      *tail
-	hints     *hints
-	damage    []*Damage // by offset; replaced, never changed
-	err       error
-	onRoll    func()
-	gen       uint32 // of new segments; each truncation increases it
-	cuts      uint32 // counts truncations since the log was opened
-	records   int64  // appended and not flushed
-	since     int64  // when the oldest of these was appended, by the directory's clock
-	queued    bool   // waiting for a flusher
-	made      bool   // the directory exists
-	durable   bool   // the directory's name is durable
-	stale     bool   // the journal is behind
-	pending   bool   // a checkpoint was requested
-	sealed    bool   // the directory is stopping; appends are refused
-	gone      bool
+	st sync.Mutex // guards what follows
+	logState
+	tail    *tail
+	hints   *hints
+	err     error
+	onRoll  func()
+	cuts    uint32 // counts truncations since the log was opened
+	records int64  // appended and not flushed
+	since   int64  // when the oldest of these was appended, by the directory's clock
+	queued  bool   // waiting for a flusher
+	pending bool   // a checkpoint was requested
+	sealed  bool   // the directory is stopping; appends are refused
+	gone    bool
 }
 
 // Bounds are the offsets that limit a log at one moment.
@@ -101,17 +81,7 @@ type Bounds struct {
 func (l *Log) Bounds() Bounds {
 	l.st.Lock()
 	defer l.st.Unlock()
-	return Bounds{l.start, l.hw, l.flushed, l.end, l.firstUnstable()}
-}
-
-func (l *Log) firstUnstable() int64 {
-	least := l.firstOpen
-	for _, t := range l.ended {
-		if least < 0 || t.start < least {
-			least = t.start
-		}
-	}
-	return least
+	return l.bounds()
 }
 
 // ID returns the id that the log was opened with.
@@ -142,20 +112,6 @@ func (l *Log) SetHighWatermark(hw int64) {
 	l.st.Lock()
 	defer l.st.Unlock()
 	l.raise(hw)
-}
-
-func (l *Log) raise(hw int64) {
-	if hw = min(hw, l.end); hw <= l.hw {
-		return
-	}
-	l.hw = hw
-	l.stale = true
-	for len(l.ended) > 0 && l.ended[0].marker < hw {
-		l.ended = l.ended[1:]
-		if len(l.ended) == 0 {
-			l.ended = nil
-		}
-	}
 }
 
 // EpochAt returns the leader epoch of the record at offset, or -1.
@@ -220,15 +176,7 @@ func (l *Log) ExpireProducers(now time.Time) {
 func (l *Log) Size() int64 {
 	l.st.Lock()
 	defer l.st.Unlock()
-	return l.size()
-}
-
-func (l *Log) size() int64 {
-	n := int64(0)
-	for _, s := range l.segs {
-		n += s.size
-	}
-	return n
+	return l.segs.size()
 }
 
 // SegmentInfo describes one segment.
@@ -249,17 +197,9 @@ func (l *Log) Segments() []SegmentInfo {
 	defer l.st.Unlock()
 	out := make([]SegmentInfo, len(l.segs))
 	for i, s := range l.segs {
-		out[i] = SegmentInfo{s.base, l.endOf(l.segs, i), s.size, s.greatest.time, l.path(s.logName())}
+		out[i] = SegmentInfo{s.base, l.segs.endOf(i, l.end), s.size, s.greatest.time, l.path(s.logName())}
 	}
 	return out
-}
-
-// endOf returns the offset after segment i.
-func (l *Log) endOf(segs []*segment, i int) int64 {
-	if i+1 < len(segs) {
-		return segs[i+1].base
-	}
-	return l.end
 }
 
 // OnRoll sets a function that is called after a new segment was started, without locks and
@@ -318,15 +258,15 @@ func storageError(err error) error {
 	return fmt.Errorf("%w: %w", code.KafkaStorageError, err)
 }
 
-func (l *Log) logger() *slog.Logger {
-	return l.d.opt.Logger.With("topic", l.id.Topic, "partition", l.id.Partition)
-}
+func (l *Log) logger() *slog.Logger { return l.dir().logger() }
 
 func (id ID) dir() string { return id.Topic + "-" + strconv.Itoa(int(id.Partition)) }
 
 func (l *Log) name() string { return l.id.dir() }
 
-func (l *Log) path(name string) string { return path.Join(l.d.path, l.id.dir(), name) }
+func (l *Log) dir() partitionDir { return partitionDir{l.d, &l.id} }
+
+func (l *Log) path(name string) string { return l.dir().path(name) }
 
 // ensure returns the segment to append to, and creates it and the partition's directory if
 // there is none. mu is held.
@@ -334,8 +274,7 @@ func (l *Log) ensure() (*segment, error) {
 	l.st.Lock()
 	segs, end := l.segs, l.end
 	l.st.Unlock()
-	if len(segs) > 0 {
-		s := segs[len(segs)-1]
+	if s := segs.last(); s != nil {
 		return s, l.open(s)
 	}
 	if err := l.makeDir(); err != nil {
@@ -353,7 +292,7 @@ func (l *Log) makeDir() error {
 	if err := l.d.fs.MkdirAll(l.path("")); err != nil {
 		return err
 	}
-	if err := l.putMark(l.start, 0); err != nil {
+	if err := l.dir().putMark(l.start, 0); err != nil {
 		return err
 	}
 	l.st.Lock()
@@ -364,39 +303,14 @@ func (l *Log) makeDir() error {
 
 // begin starts a new last segment at base. mu is held.
 func (l *Log) begin(base int64) (*segment, error) {
-	s, err := l.create(segmentID{base: base, gen: l.gen}, "")
+	s, err := l.dir().create(segmentID{base: base, gen: l.gen}, "", l.opts.Load())
 	if err != nil {
 		return nil, err
 	}
 	l.st.Lock()
-	l.segs = append(l.segs[:len(l.segs):len(l.segs)], s)
+	l.segs = l.segs.add(s)
 	l.stale = true // also if nothing can be written to the file; otherwise the next start would create it again
 	l.st.Unlock()
-	return s, nil
-}
-
-// create creates the file of a segment, under its name with ext added.
-func (l *Log) create(id segmentID, ext string) (*segment, error) {
-	f, err := l.d.fs.Create(l.path(id.logName() + ext))
-	if err != nil {
-		return nil, err
-	}
-	s := newSegment(id)
-	s.indexed, s.h = true, newHandle(f)
-	o := l.opts.Load()
-	if o.SegmentJitterMs > 0 {
-		s.jitter = rand.Int64N(o.SegmentJitterMs + 1)
-	}
-	if o.Preallocate || o.Reserved {
-		// If there is no space, the write will report it.
-		n := o.SegmentBytes
-		if !o.Preallocate {
-			n = min(n, l.d.opt.ReserveBytes)
-		}
-		if n > 0 && f.Allocate(0, n, false) == nil {
-			s.alloc = n
-		}
-	}
 	return s, nil
 }
 
@@ -445,7 +359,7 @@ func (l *Log) acquire(s *segment) (*handle, error) {
 	h.refs.Add(1)
 	s.h = h
 	s.alloc = max(s.alloc, size)
-	sealed := len(l.segs) > 0 && l.segs[len(l.segs)-1] != s
+	sealed := len(l.segs) > 0 && l.segs.last() != s
 	l.st.Unlock()
 	if sealed {
 		l.d.opened(l, s)
@@ -490,3 +404,29 @@ func (l *Log) lost(name string, err error) error {
 
 // codecs decompress batches for lookups by time.
 func (l *Log) codecs() *record.Codecs { return l.d.codecs }
+
+// adopt takes the log's state from a unit of the journal, without opening a file.
+func (l *Log) adopt(u *unit) {
+	before := len(l.damage)
+	l.restore(u, &l.prod, l.dir())
+	l.damageChanged(before)
+}
+
+// recover reads the log above the recovery point of u, or all of it if u is nil. It also reads
+// all of it if the journal is out of date, or if files are missing. If the process was killed, recent
+// is what it has noted last, or nil. Then only what follows is read.
+func (l *Log) recover(u, recent *unit) error {
+	r := recovery{
+		dir: l.dir(), opts: l.opts.Load(), lost: l.lost,
+		state: l.logState, prod: l.prod, unreplayed: l.unreplayed, unread: l.unread, unsynced: l.sinceUnit,
+	}
+	err := r.run(u, recent)
+	// Also after an error, so that close finds the files that were opened.
+	l.prod, l.unreplayed, l.unread, l.sinceUnit = r.prod, r.unreplayed, r.unread, r.unsynced
+	l.st.Lock()
+	defer l.st.Unlock()
+	before := len(l.damage)
+	l.logState = r.state
+	l.damageChanged(before)
+	return err
+}

@@ -204,9 +204,9 @@ func (l *Log) unit() *unit {
 		u.last = s.last
 	}
 	u.eps = append(u.eps, l.eps...)
-	u.ended = append(u.ended, l.ended...)
-	u.aborted = append(u.aborted, l.aborted...)
-	u.cleaned, u.cleanedAt, u.purged = l.cleaned, l.cleanedAt, l.purges.end
+	u.ended = append(u.ended, l.txns.ended...)
+	u.aborted = append(u.aborted, l.txns.aborted...)
+	u.cleaned, u.cleanedAt, u.purged = l.cleaned.to, l.cleaned.at, l.cleaned.purges.end
 	for _, d := range l.damage {
 		u.bad = append(u.bad, unitDamage{path.Base(d.Path), d.Position, d.Bytes, d.From, d.To, d.tail})
 	}

@@ -83,5 +83,5 @@ type Figures struct {
 func (l *Log) Figures() Figures {
 	l.st.Lock()
 	defer l.st.Unlock()
-	return Figures{Bounds{l.start, l.hw, l.flushed, l.end, l.firstUnstable()}, l.size(), len(l.segs)}
+	return Figures{l.bounds(), l.segs.size(), len(l.segs)}
 }

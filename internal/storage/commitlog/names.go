@@ -1,12 +1,10 @@
 package commitlog
 
 import (
-	"cmp"
 	"encoding/base64"
 	"fmt"
 	"io/fs"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -101,42 +99,6 @@ type contents struct {
 	marked   bool // mark exists
 }
 
-func (l *Log) contents() (c contents, err error) {
-	list, err := l.d.fs.List(l.path(""))
-	if err != nil {
-		return c, err
-	}
-	var all, newer []segmentFile
-	for _, e := range list {
-		name := e.Name()
-		if strings.HasSuffix(name, ".deleted") || strings.HasSuffix(name, ".tmp") {
-			c.rubbish = append(c.rubbish, name)
-		} else if id, ok := parseSegment(name); ok {
-			info, err := e.Info()
-			if err != nil {
-				return c, err
-			}
-			f := segmentFile{id, info.Size()}
-			if all = append(all, f); id.gen > 0 {
-				newer = append(newer, f)
-			}
-		}
-	}
-	c.mark, c.marked = findMark(list)
-	if l.d.hooks.noGenerations {
-		newer, c.mark.since = nil, 0
-	}
-	for _, f := range all {
-		if f.gen < c.mark.since || slices.ContainsFunc(newer, func(o segmentFile) bool { return o.replaces(f.segmentID) }) {
-			c.replaced = append(c.replaced, f)
-		} else {
-			c.segments = append(c.segments, f)
-		}
-	}
-	slices.SortFunc(c.segments, func(a, b segmentFile) int { return cmp.Compare(a.base, b.base) })
-	return c, nil
-}
-
 func findMark(list []fs.DirEntry) (m startMark, ok bool) {
 	for _, e := range list {
 		if m, ok = parseStart(e.Name()); ok {
@@ -144,26 +106,4 @@ func findMark(list []fs.DirEntry) (m startMark, ok bool) {
 		}
 	}
 	return startMark{}, false
-}
-
-// putMark marks start as the start of the log. This is durable after the next fsync of the
-// directory. Segments of generations before since no longer count.
-func (l *Log) putMark(start int64, since uint32) error {
-	list, err := l.d.fs.List(l.path(""))
-	if err != nil {
-		return err
-	}
-	old, ok := findMark(list)
-	m := startMark{start, max(old.since, since), l.id.TopicID}
-	switch {
-	case ok && old == m:
-		return nil
-	case ok:
-		return l.d.fs.Rename(l.path(old.name()), l.path(m.name()))
-	}
-	f, err := l.d.fs.Create(l.path(m.name()))
-	if err != nil {
-		return err
-	}
-	return f.Close()
 }

@@ -66,14 +66,6 @@ type producers struct {
 	aborted []abortedTxn
 }
 
-type endedTxn struct{ start, marker int64 }
-
-// abortedTxn is an aborted transaction.
-type abortedTxn struct {
-	producer, start, marker int64
-	stable                  int64 // no transaction that ended later began before this offset
-}
-
 // undo is the state of a producer before an append.
 type undo struct {
 	p       *producer
@@ -320,4 +312,18 @@ func (s *producers) list() []ProducerState {
 	}
 	sort.Slice(out, func(i, j int) bool { return out[i].ID < out[j].ID })
 	return out
+}
+
+// restore adds the producers of a unit of the journal.
+func (s *producers) restore(list []producer) {
+	for i := range list {
+		p := list[i]
+		if s.m == nil {
+			s.m = make(map[int64]*producer, len(list))
+		}
+		s.m[p.id] = &p
+		if p.txnStart >= 0 {
+			s.open++
+		}
+	}
 }

@@ -40,7 +40,7 @@ type pin struct {
 func (l *Log) Purged() int64 {
 	l.st.Lock()
 	defer l.st.Unlock()
-	return l.purges.end
+	return l.cleaned.purges.end
 }
 
 // PinEmpty is Pin for a copy that has no records yet, and so cannot have missed anything.
@@ -48,7 +48,7 @@ func (l *Log) PinEmpty(c Copy, offset int64, ttl time.Duration) {
 	l.st.Lock()
 	defer l.st.Unlock()
 	if l.purgeable() {
-		*l.purges.pin(c.ID) = pin{Copy: c, offset: offset, expires: l.d.clock(time.Now().Add(ttl))}
+		*l.cleaned.purges.pin(c.ID) = pin{Copy: c, offset: offset, expires: l.d.clock(time.Now().Add(ttl))}
 	}
 }
 
@@ -61,8 +61,8 @@ func (l *Log) Pin(c Copy, offset int64, ttl time.Duration) bool {
 	if !l.purgeable() {
 		return true
 	}
-	p := l.purges.pin(c.ID)
-	ok := offset >= l.purges.end || p.Copy == c && !p.stale && offset >= p.offset
+	p := l.cleaned.purges.pin(c.ID)
+	ok := offset >= l.cleaned.purges.end || p.Copy == c && !p.stale && offset >= p.offset
 	if !ok {
 		offset = l.start // where it will start over
 	}
@@ -74,11 +74,11 @@ func (l *Log) Pin(c Copy, offset int64, ttl time.Duration) bool {
 func (l *Log) Unpin(id int32) {
 	l.st.Lock()
 	defer l.st.Unlock()
-	l.purges.pins = slices.DeleteFunc(l.purges.pins, func(p pin) bool { return p.ID == id })
+	l.cleaned.purges.pins = slices.DeleteFunc(l.cleaned.purges.pins, func(p pin) bool { return p.ID == id })
 }
 
 // purgeable reports whether the log is compacted, or once was. st is held.
-func (l *Log) purgeable() bool { return l.purges.end > l.start || l.opts.Load().Compact }
+func (l *Log) purgeable() bool { return l.cleaned.purges.end > l.start || l.opts.Load().Compact }
 
 // pinned returns the offset from which on active copies need the tombstones and markers.
 func (l *Log) pinned() int64 {
@@ -86,7 +86,7 @@ func (l *Log) pinned() int64 {
 	l.st.Lock()
 	defer l.st.Unlock()
 	offset := int64(math.MaxInt64)
-	for _, p := range l.purges.pins {
+	for _, p := range l.cleaned.purges.pins {
 		if p.expires > now {
 			offset = min(offset, p.offset)
 		}

@@ -256,7 +256,7 @@ func (l *Log) readError(err error) error {
 // place finds the segment that contains offset, and where to read in it. st is held, and
 // offset is between start and end.
 func (l *Log) place(offset, limit int64, max int) place {
-	i := sort.Search(len(l.segs), func(i int) bool { return l.segs[i].base > offset }) - 1
+	i := l.segs.search(offset)
 	return l.placeIn(l.segs[i], offset, limit, max)
 }
 

@@ -77,7 +77,7 @@ func (d *Dir) closeRecent() {
 // A note takes 2 us, which is 2 ms for each GiB, and half a us more for each producer
 // (BenchmarkNoteRecent).
 func (l *Log) recentStep() int64 {
-	return l.d.opt.recent + int64(len(l.prod.m)+len(l.segs)+len(l.aborted)/4)*l.d.opt.recent/16
+	return l.d.opt.recent + int64(len(l.prod.m)+len(l.segs)+len(l.txns.aborted)/4)*l.d.opt.recent/16
 }
 
 // recentPart is the part of recentStep that is worth a note at certain times, and less is not.
@@ -189,18 +189,18 @@ func (l *Log) check(ctx context.Context, u unread) {
 
 // confirms reports whether the last batch that u describes is where it says. If it is not, somebody
 // copied or restored files while the broker ran.
-func (l *Log) confirms(u *unit) bool {
+func (p partitionDir) confirms(u *unit) bool {
 	n := len(u.segs)
 	if n == 0 || u.segs[n-1].size == 0 {
 		return true
 	}
 	s := u.segs[n-1]
-	f, err := l.d.fs.Open(l.path(s.logName()))
+	f, err := p.d.fs.Open(p.path(s.logName()))
 	if err != nil {
 		return false
 	}
 	defer f.Close()
-	w := l.d.walk(f, u.last, s.base, s.size, 64<<10)
+	w := p.d.walk(f, u.last, s.base, s.size, 64<<10)
 	defer w.close()
 	b, err := w.batch()
 	return err == nil && b.Check() == nil && u.last+int64(b.Size()) == s.size && b.NextOffset() == u.point

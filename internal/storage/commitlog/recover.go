@@ -12,73 +12,39 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
-// adopt takes the log's state from a unit of the journal, without opening a file.
-func (l *Log) adopt(u *unit) {
-	l.start, l.flushed, l.end = u.start, u.point, u.point
-	l.hw = min(max(u.hw, u.start), u.point)
-	l.eps = u.eps
-	l.firstOpen = -1
-	l.gen = u.gen
-	for i, us := range u.segs {
-		s := newSegment(us.segmentID)
-		s.last = u.last // of the last one
-		s.size, s.synced, s.greatest, s.firstTime, s.appended = us.size, us.size, us.greatest, us.firstTime, us.appended
-		s.dirSynced = true
-		s.indexFile = i+1 < len(u.segs)
-		l.segs = append(l.segs, s)
-	}
-	l.made, l.durable = len(u.segs) > 0, len(u.segs) > 0
-	for i := range u.prod {
-		p := u.prod[i]
-		if l.prod.m == nil {
-			l.prod.m = make(map[int64]*producer, len(u.prod))
-		}
-		l.prod.m[p.id] = &p
-		if p.txnStart >= 0 {
-			l.prod.open++
-		}
-	}
-	l.firstOpen = l.prod.firstOpen()
-	l.ended, l.aborted = u.ended, u.aborted
-	l.cleaned, l.cleanedAt, l.purges.end = u.cleaned, u.cleanedAt, u.purged
-	var bad []*Damage
-	for _, b := range u.bad {
-		d := &Damage{From: b.from, To: b.to, Path: l.path(b.file), Position: b.pos, Bytes: b.bytes, tail: b.tail}
-		if i := slices.IndexFunc(l.segs, func(s *segment) bool { return s.logName() == b.file }); i >= 0 {
-			d.seg = l.segs[i]
-		}
-		bad = append(bad, d)
-	}
-	l.setDamage(bad)
-}
-
-// recovery reads a log after a crash.
+// recovery rebuilds the state of a log from its files, before anybody else can use the log. It takes no lock.
 type recovery struct {
-	l     *Log
-	known []unitSegment // in the journal
-	// durable is the offset below which everything was synced before the crash.
-	durable int64
+	dir  partitionDir
+	opts *Options
+	lost func(name string, err error) error // takes the log offline, because its directory has disappeared
+
+	// What the log takes over afterwards.
+	state      logState
+	prod       producers
+	unreplayed []sharedEntry // the log's entries in the last process's write-ahead log; nil after success
+	unread     []unread      // what only klamm.recent vouches for
+	unsynced   int64         // bytes that are not known to be durable
+
+	known   []unitSegment // the segments in the journal
+	durable int64         // the offset below which everything was synced before the crash
 }
 
-// recover reads the log above the recovery point of u, or all of it if u is nil. It also reads
-// all of it if the journal is out of date, or if files are missing. If the process was killed, recent
-// is what it has noted last, or nil. Then only what follows is read.
-func (l *Log) recover(u, recent *unit) error {
-	have, err := l.contents()
+// run implements Log.recover.
+func (r *recovery) run(u, recent *unit) error {
+	have, err := r.dir.contents()
 	absent := errors.Is(err, fs.ErrNotExist)
 	if absent && u == nil {
 		return nil
 	}
 	if err != nil && !absent {
-		return fmt.Errorf("the directory of %s cannot be read: %w", l.name(), err)
+		return fmt.Errorf("the directory of %s cannot be read: %w", r.dir.id.dir(), err)
 	}
 	for _, name := range have.rubbish {
-		if err := l.d.fs.Remove(l.path(name)); err != nil {
+		if err := r.dir.d.fs.Remove(r.dir.path(name)); err != nil {
 			return err
 		}
 	}
@@ -87,13 +53,13 @@ func (l *Log) recover(u, recent *unit) error {
 	}
 	known := u != nil
 	if !known {
-		l.id.TopicID = have.mark.topic
-		if u = (&unit{id: l.id}); len(have.segments) > 0 {
+		r.dir.id.TopicID = have.mark.topic
+		if u = (&unit{id: *r.dir.id}); len(have.segments) > 0 {
 			u.start = have.segments[0].base
 		}
 	}
 	start := u.start
-	if have.marked && !l.d.hooks.noMark {
+	if have.marked && !r.dir.d.hooks.noMark {
 		start = have.mark.start
 	}
 	if u.void { // Klamm 0.2 was emptying the log
@@ -103,11 +69,10 @@ func (l *Log) recover(u, recent *unit) error {
 		have.segments, have.replaced = have.segments[1:], append(have.replaced, have.segments[0])
 	}
 	for _, f := range have.replaced {
-		if err := l.removeFiles(f.segmentID); err != nil {
+		if err := r.dir.removeFiles(f.segmentID); err != nil {
 			return err
 		}
 	}
-	r := recovery{l: l}
 	if known {
 		r.known, r.durable = u.segs, max(u.point, start)
 		for _, f := range have.segments {
@@ -120,18 +85,18 @@ func (l *Log) recover(u, recent *unit) error {
 			}
 		}
 	}
-	if entries := l.unreplayed; len(entries) > 0 {
+	if entries := r.unreplayed; len(entries) > 0 {
 		topic := have.mark.topic
 		if topic == ([16]byte{}) {
 			topic = u.id.TopicID
 		}
 		// The names that decide what counts may not be durable, and the entries will soon be gone.
-		if err := l.d.fs.SyncDir(path.Clean(l.path(""))); err != nil && !absent {
-			return l.d.fail(fmt.Errorf("fsync directory %s: %w", l.path(""), err))
+		if err := r.dir.d.fs.SyncDir(path.Clean(r.dir.path(""))); err != nil && !absent {
+			return r.dir.d.fail(fmt.Errorf("fsync directory %s: %w", r.dir.path(""), err))
 		}
 		// Records before the log's start are needed too. Without them, a segment has a hole that
 		// looks like damage.
-		durable, err := l.replay(entries, have.segments, topic, min(r.durable, u.point))
+		durable, err := r.dir.replay(entries, have.segments, topic, min(r.durable, u.point))
 		if err != nil {
 			return err
 		}
@@ -139,7 +104,7 @@ func (l *Log) recover(u, recent *unit) error {
 	}
 	hw, point := u.hw, u.point
 	if recent != nil && recent.gen >= have.mark.since && recent.id.TopicID == have.mark.topic && (!known || recent.point > u.point) &&
-		recent.describes(have.segments, start) && l.confirms(recent) {
+		recent.describes(have.segments, start) && r.dir.confirms(recent) {
 		u = recent
 	} else if !u.describes(have.segments, start) {
 		u.segs, u.eps, u.prod, u.ended, u.aborted, u.bad = nil, nil, nil, nil, nil, nil
@@ -148,10 +113,10 @@ func (l *Log) recover(u, recent *unit) error {
 		}
 	}
 	u.start = min(start, u.point)
-	l.adopt(u)
-	l.made = !absent
-	l.durable = len(r.known) > 0
-	for _, s := range l.segs { // only the journal says what is durable
+	r.state.restore(u, &r.prod, r.dir)
+	r.state.made = !absent
+	r.state.durable = len(r.known) > 0
+	for _, s := range r.state.segs { // only the journal says what is durable
 		i := slices.IndexFunc(r.known, func(k unitSegment) bool { return k.segmentID == s.segmentID })
 		if s.synced, s.dirSynced = 0, i >= 0; i >= 0 {
 			s.synced = min(s.size, r.known[i].size)
@@ -162,10 +127,10 @@ func (l *Log) recover(u, recent *unit) error {
 			if i >= 0 {
 				off = point
 			}
-			l.unread = append(l.unread, unread{s, s.synced, s.size, off})
+			r.unread = append(r.unread, unread{s, s.synced, s.size, off})
 		}
 	}
-	if n := len(l.segs); n > 0 {
+	if n := len(r.state.segs); n > 0 {
 		have.segments = have.segments[n-1:]
 	}
 	for i := range have.segments {
@@ -174,52 +139,53 @@ func (l *Log) recover(u, recent *unit) error {
 			return err
 		}
 		if bad != nil {
-			if err := l.putAside(have.segments[i], have.segments[i+1:], bad); err != nil {
+			if err := r.putAside(have.segments[i], have.segments[i+1:], bad); err != nil {
 				return err
 			}
 			break
 		}
 	}
-	if l.end < r.durable {
+	return r.finish(have.mark, start, hw)
+}
+
+// finish sets the offsets once the segments are read. start is where the log begins, and hw the high watermark in the journal.
+func (r *recovery) finish(mark startMark, start, hw int64) error {
+	if r.state.end < r.durable {
 		r.missing(r.durable, nil)
 	}
-	l.gen = max(l.gen, have.mark.since)
-	for _, s := range l.segs {
-		l.gen = max(l.gen, s.gen)
+	r.state.gen = max(r.state.gen, mark.since)
+	for _, s := range r.state.segs {
+		r.state.gen = max(r.state.gen, s.gen)
 	}
-	if l.end < start { // the log was emptied, or the records after its start never reached the disk
-		if len(l.segs) > 0 {
+	if r.state.end < start { // the log was emptied, or the records after its start never reached the disk
+		if len(r.state.segs) > 0 {
 			// So far, only the segments' generation tells that the journal's records were truncated.
-			err := l.putMark(start, l.gen)
+			err := r.dir.putMark(start, r.state.gen)
 			if err == nil {
-				err = l.syncNames()
+				err = r.syncNames()
 			}
 			if err != nil {
 				return err
 			}
 		}
-		for _, s := range l.segs {
-			l.remove(s)
+		for _, s := range r.state.segs {
+			r.remove(s)
 		}
-		l.segs, l.end = nil, start
+		r.state.segs, r.state.end = nil, start
 	}
-	l.start = start
-	l.flushed, l.direct = min(max(r.durable, start), l.end), l.end
-	l.hw = min(max(hw, start), l.flushed)
-	l.st.Lock()
-	l.keepDamage()
-	l.st.Unlock()
-	l.eps = l.eps.cut(l.end + 1)
-	l.cleaned, l.purges.end = min(l.cleaned, l.end), min(l.purges.end, l.end)
-	l.firstOpen = l.prod.firstOpen()
-	l.ended = append(l.ended, l.prod.ended...)
-	l.aborted = append(l.aborted, l.prod.aborted...)
-	l.prod.ended, l.prod.aborted = nil, nil
-	l.forgetAborted()
-	l.stale = true
-	l.sinceUnit, l.unreplayed = 0, nil
-	for _, s := range l.segs {
-		l.sinceUnit += s.size - s.synced
+	r.state.start = start
+	r.state.flushed, r.state.direct = min(max(r.durable, start), r.state.end), r.state.end
+	r.state.hw = min(max(hw, start), r.state.flushed)
+	r.state.pruneDamage()
+	r.state.eps = r.state.eps.cut(r.state.end + 1)
+	r.state.cleaned.truncate(r.state.end)
+	r.state.txns.update(&r.prod)
+	r.prod.ended, r.prod.aborted = nil, nil
+	r.state.txns.forgetBefore(r.state.start)
+	r.state.stale = true
+	r.unsynced, r.unreplayed = 0, nil
+	for _, s := range r.state.segs {
+		r.unsynced += s.size - s.synced
 	}
 	return nil
 }
@@ -245,42 +211,42 @@ func (u *unit) describes(files []segmentFile, start int64) bool {
 // to end before the last bytes that were written: a crash interrupted a write. Everything else
 // that is not a batch is damage, and stays in the log.
 func (r *recovery) scan(files []segmentFile) (bad error, err error) {
-	l, file := r.l, files[0]
+	file := files[0]
 	next, newer := int64(-1), false
 	if len(files) > 1 {
 		next, newer = files[1].base, files[1].gen > file.gen
 	}
 	var s *segment
-	if n := len(l.segs); n > 0 && l.segs[n-1].segmentID == file.segmentID {
-		s = l.segs[n-1]
+	if n := len(r.state.segs); n > 0 && r.state.segs[n-1].segmentID == file.segmentID {
+		s = r.state.segs[n-1]
 	} else {
-		if n > 0 && min(l.segs[n-1].until, file.base) > l.end { // a cleaner has removed the last batches
-			l.end = min(l.segs[n-1].until, file.base)
-			l.purges.purged(l.end)
+		if n > 0 && min(r.state.segs[n-1].until, file.base) > r.state.end { // a cleaner has removed the last batches
+			r.state.end = min(r.state.segs[n-1].until, file.base)
+			r.state.cleaned.purges.purged(r.state.end)
 		}
-		if l.end < file.base {
-			reason := fmt.Errorf("%w: the next segment begins at offset %d, and %d was expected", errBad, file.base, l.end)
-			if l.d.rebooted && l.end >= r.durable {
+		if r.state.end < file.base {
+			reason := fmt.Errorf("%w: the next segment begins at offset %d, and %d was expected", errBad, file.base, r.state.end)
+			if r.dir.d.rebooted && r.state.end >= r.durable {
 				return reason, nil
 			}
 			r.missing(file.base, reason)
 		}
 		s = newSegment(file.segmentID)
-		s.appended = l.Now().UnixMilli()
-		l.segs = append(l.segs, s)
+		s.appended = r.dir.d.opt.Now().UnixMilli()
+		r.state.segs = append(r.state.segs, s)
 	}
 	if s.indexed = s.size == 0; !s.indexed {
 		// Consumers that were at the end go on without waiting for the rest of the index.
-		s.index = []indexEntry{{uint32(l.end - s.base), uint32(s.size), s.greatest.time}}
+		s.index = []indexEntry{{uint32(r.state.end - s.base), uint32(s.size), s.greatest.time}}
 	}
 	if file.size == s.size {
 		return nil, nil
 	}
-	f, err := l.d.fs.Open(l.path(s.logName()))
+	f, err := r.dir.d.fs.Open(r.dir.path(s.logName()))
 	if err != nil {
 		return nil, err
 	}
-	if err := l.d.fs.Remove(l.path(s.indexName())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := r.dir.d.fs.Remove(r.dir.path(s.indexName())); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		f.Close()
 		return nil, err
 	}
@@ -295,22 +261,22 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 			end = min(end, e)
 		}
 	}
-	w := l.d.walk(f, s.size, max(s.base, l.end), end, 1<<20)
+	w := r.dir.d.walk(f, s.size, max(s.base, r.state.end), end, 1<<20)
 	defer w.close()
-	defer func() { l.d.metrics.recovered.Add(float64(w.pos - from)) }()
+	defer func() { r.dir.d.metrics.recovered.Add(float64(w.pos - from)) }()
 	ends := next
 	if file.until > 0 { // a cleaner may have removed its last batches
 		ends = -1
 	}
-	epoch := l.eps.last()
-	now := l.Now().UnixMilli()
+	epoch := r.state.eps.last()
+	now := r.dir.d.opt.Now().UnixMilli()
 	for !newer || w.off < next { // the rest was truncated
 		b, err := w.batch()
 		if err == io.EOF {
 			break
 		}
 		if err == nil {
-			err = l.fits(b, epoch, w, ends)
+			err = r.fits(b, epoch, w, ends)
 		}
 		if err != nil {
 			if !isBad(err) {
@@ -330,20 +296,20 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 			if d == nil {
 				return err, nil
 			}
-			l.addDamage(d)
-			s.size, l.end = w.pos, w.off
+			r.state.insertDamage(d)
+			s.size, r.state.end = w.pos, w.off
 			continue
 		}
 		s.note(w.pos, b.BaseOffset(), b.MaxTimestamp(), minIndexInterval)
 		if e := b.LeaderEpoch(); e > epoch {
 			epoch = e
-			l.eps = l.eps.note(e, b.BaseOffset())
+			r.state.eps = r.state.eps.note(e, b.BaseOffset())
 		}
-		l.prod.apply(b, now, nil)
-		l.purges.observe(b, l.end)
+		r.prod.apply(b, now, nil)
+		r.state.cleaned.purges.observe(b, r.state.end)
 		w.next(b)
 		s.size, s.appended = w.pos, now
-		l.end = w.off
+		r.state.end = w.off
 	}
 	return nil, nil
 }
@@ -351,16 +317,15 @@ func (r *recovery) scan(files []segmentFile) (bad error, err error) {
 // missing notes that the records from the log's end up to offset to are missing. The log
 // continues there.
 func (r *recovery) missing(to int64, reason error) {
-	l := r.l
-	d := &Damage{From: l.end, To: to, reason: reason, tail: true}
-	if i := slices.IndexFunc(r.known, func(s unitSegment) bool { return l.end <= s.base && s.base < to }); i >= 0 {
-		d.Path = l.path(r.known[i].logName())
-	} else if n := len(l.segs); n > 0 {
-		d.seg = l.segs[n-1]
-		d.Path, d.Position = l.path(d.seg.logName()), d.seg.size
+	d := &Damage{From: r.state.end, To: to, reason: reason, tail: true}
+	if i := slices.IndexFunc(r.known, func(s unitSegment) bool { return r.state.end <= s.base && s.base < to }); i >= 0 {
+		d.Path = r.dir.path(r.known[i].logName())
+	} else if n := len(r.state.segs); n > 0 {
+		d.seg = r.state.segs[n-1]
+		d.Path, d.Position = r.dir.path(d.seg.logName()), d.seg.size
 	}
-	l.addDamage(d)
-	l.end = to
+	r.state.insertDamage(d)
+	r.state.end = to
 }
 
 // judge decides what bytes are that are not a batch. They begin at the walker's position, written
@@ -373,16 +338,16 @@ func (r *recovery) missing(to int64, reason error) {
 // except for the end of its last write. Then a batch after the bad one proves that this is damage,
 // and both may have been acknowledged. The walker continues after the damage.
 func (r *recovery) judge(s *segment, w *walker, written, next int64, reason error) (*Damage, error) {
-	if r.l.d.hooks.cutAll {
+	if r.dir.d.hooks.cutAll {
 		return nil, nil
 	}
-	d := &Damage{From: w.off, Path: r.l.path(s.logName()), Position: w.pos, reason: reason, seg: s}
+	d := &Damage{From: w.off, Path: r.dir.path(s.logName()), Position: w.pos, reason: reason, seg: s}
 	most := next
 	if next < 0 {
 		most = w.off + math.MaxInt32
 	}
 	found, err := w.seek(most)
-	if err == nil && r.l.d.rebooted && d.From >= r.durable {
+	if err == nil && r.dir.d.rebooted && d.From >= r.durable {
 		end, zeros := w.pos, 0
 		if !found {
 			end, zeros = written, 4
@@ -475,8 +440,8 @@ func changed(f disk.File, pos, offset int64, size, zeros int) (bool, error) {
 
 // fits returns what is wrong with the batch at the walker's position. The CRC does not cover the
 // offset and the epoch, so they are compared with the batches around it.
-func (l *Log) fits(b record.Batch, epoch int32, w *walker, ends int64) error {
-	if !l.d.hooks.noCRC {
+func (r *recovery) fits(b record.Batch, epoch int32, w *walker, ends int64) error {
+	if !r.dir.d.hooks.noCRC {
 		if err := b.Check(); err != nil {
 			return err
 		}
@@ -495,35 +460,26 @@ func (l *Log) fits(b record.Batch, epoch int32, w *walker, ends int64) error {
 	return w.follows(b, ends)
 }
 
-func (l *Log) removeFiles(id segmentID) error {
-	for _, name := range [...]string{id.indexName(), id.logName()} {
-		if err := l.d.fs.Remove(l.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	return nil
-}
-
 // putAside removes everything after the last good batch from the log, and keeps it in files whose
 // names say when and why. file is the segment that contains the first of it.
-func (l *Log) putAside(file segmentFile, later []segmentFile, bad error) error {
+func (r *recovery) putAside(file segmentFile, later []segmentFile, bad error) error {
 	at := int64(0)
 	var s *segment
-	if n := len(l.segs); n > 0 && l.segs[n-1].segmentID == file.segmentID {
-		s = l.segs[n-1]
+	if n := len(r.state.segs); n > 0 && r.state.segs[n-1].segmentID == file.segmentID {
+		s = r.state.segs[n-1]
 		at = s.size
 	}
-	name := l.path(file.logName())
+	name := r.dir.path(file.logName())
 	aside := func(at int64, reason string) string {
 		return fmt.Sprintf(".cut-%d-%d-%s", at, time.Now().Unix(), reason)
 	}
 	kept := name + aside(at, "torn")
-	l.logger().Warn("a crash interrupted the last writes to a log; they are removed from it and kept in another file", "event", "log_cut",
-		"segment", name, "position", at, "bytes", file.size-at, "offset", l.end, "reason", bad, "kept_as", kept)
+	r.dir.logger().Warn("a crash interrupted the last writes to a log; they are removed from it and kept in another file", "event", "log_cut",
+		"segment", name, "position", at, "bytes", file.size-at, "offset", r.state.end, "reason", bad, "kept_as", kept)
 	if s == nil {
 		later = append([]segmentFile{file}, later...)
 	} else {
-		if err := l.copyAside(s, file.size, kept); err != nil {
+		if err := r.copyAside(s, file.size, kept); err != nil {
 			return err
 		}
 		if err := s.h.f.Truncate(at); err != nil {
@@ -531,29 +487,29 @@ func (l *Log) putAside(file segmentFile, later []segmentFile, bad error) error {
 		}
 		s.alloc = at
 		if err := s.h.f.Sync(); err != nil {
-			return l.d.fail(fmt.Errorf("fsync %s: %w", name, err))
+			return r.dir.d.fail(fmt.Errorf("fsync %s: %w", name, err))
 		}
 	}
 	for _, f := range later {
-		if err := l.d.fs.Rename(l.path(f.logName()), l.path(f.logName()+aside(0, "behind"))); err != nil {
+		if err := r.dir.d.fs.Rename(r.dir.path(f.logName()), r.dir.path(f.logName()+aside(0, "behind"))); err != nil {
 			return err
 		}
 	}
-	return l.d.fs.SyncDir(path.Clean(l.path("")))
+	return r.dir.d.fs.SyncDir(path.Clean(r.dir.path("")))
 }
 
 // copyAside copies what follows the last good batch of a segment to a file.
-func (l *Log) copyAside(s *segment, size int64, name string) error {
-	f, err := l.d.fs.Create(name)
+func (r *recovery) copyAside(s *segment, size int64, name string) error {
+	f, err := r.dir.d.fs.Create(name)
 	for i := 2; errors.Is(err, fs.ErrExist); i++ {
-		f, err = l.d.fs.Create(name + "-" + strconv.Itoa(i))
+		f, err = r.dir.d.fs.Create(name + "-" + strconv.Itoa(i))
 	}
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	buf := l.d.buffers.get(int(min(1<<20, size-s.size)))
-	defer l.d.buffers.put(buf)
+	buf := r.dir.d.buffers.get(int(min(1<<20, size-s.size)))
+	defer r.dir.d.buffers.put(buf)
 	for pos := s.size; pos < size; {
 		b := buf.b[:min(int64(len(buf.b)), size-pos)]
 		n, err := s.h.f.ReadAt(b, pos)
@@ -563,7 +519,7 @@ func (l *Log) copyAside(s *segment, size int64, name string) error {
 		if _, err := f.WriteAt(b[:n], pos-s.size); err != nil {
 			if errors.Is(err, disk.ErrFull) {
 				// Nobody relies on these bytes, so they must not prevent the start.
-				l.logger().Warn("no space to keep the removed bytes", "event", "log_cut_lost", "kept_bytes", pos-s.size, "err", err)
+				r.dir.logger().Warn("no space to keep the removed bytes", "event", "log_cut_lost", "kept_bytes", pos-s.size, "err", err)
 				return nil
 			}
 			return err
@@ -573,48 +529,22 @@ func (l *Log) copyAside(s *segment, size int64, name string) error {
 	return nil
 }
 
-// rebuildProducers builds the producers' state from the batches below to. mu is held.
-func (l *Log) rebuildProducers(to int64) error {
-	l.prod = producers{}
-	now := l.Now().UnixMilli()
-	for _, s := range l.segs {
-		if s.base >= to {
-			break
+// syncNames makes the partition's directory and the names of its files durable.
+func (r *recovery) syncNames() error {
+	if !r.state.durable {
+		if err := r.dir.syncParent(); err != nil {
+			return err
 		}
-		if err := l.producersIn(s, to, now); err != nil {
-			return l.readError(err)
-		}
+		r.state.durable = true
 	}
-	l.prod.ended, l.prod.aborted = nil, nil // the log has them
-	return nil
+	return r.dir.sync(r.lost)
 }
 
-func (l *Log) producersIn(s *segment, to, now int64) error {
-	h, err := l.acquire(s)
-	if errors.Is(err, code.CorruptMessage) {
-		return nil
+// remove closes a segment and deletes its files.
+func (r *recovery) remove(s *segment) {
+	if s.h != nil {
+		s.h.release()
+		s.h = nil
 	}
-	if err != nil {
-		return err
-	}
-	defer h.release()
-	w := l.walk(s, h, 0, s.base, s.size, 64<<10)
-	defer w.close()
-	for {
-		b, err := w.header()
-		if err == io.EOF || err == nil && b.BaseOffset() >= to {
-			return nil
-		}
-		if err == nil && b.IsControl() {
-			b, err = w.batch()
-		}
-		if err != nil {
-			if err = l.over(s, w, err); err != nil {
-				return err
-			}
-			continue
-		}
-		l.prod.apply(b, now, nil)
-		w.next(b)
-	}
+	r.dir.delete(s.segmentID, r.opts)
 }

@@ -3,9 +3,6 @@ package commitlog
 import (
 	"errors"
 	"io"
-	"io/fs"
-	"math"
-	"slices"
 	"sort"
 	"time"
 
@@ -29,7 +26,7 @@ func (l *Log) replace(old []*segment, with *segment, start int64, since uint32, 
 	if with != nil {
 		err = l.d.fs.Rename(l.path(with.logName()+".tmp"), l.path(with.logName()))
 	} else {
-		err = l.putMark(start, since)
+		err = l.dir().putMark(start, since)
 	}
 	if err == nil && !l.d.hooks.noNameSync {
 		err = l.syncNames()
@@ -42,15 +39,6 @@ func (l *Log) replace(old []*segment, with *segment, start int64, since uint32, 
 		l.remove(s)
 	}
 	return nil
-}
-
-// swap returns the log's segments, with old replaced by with. st is held.
-func (l *Log) swap(old []*segment, with ...*segment) []*segment {
-	at := len(l.segs)
-	if len(old) > 0 {
-		at = slices.Index(l.segs, old[0])
-	}
-	return slices.Concat(l.segs[:at], with, l.segs[at+len(old):])
 }
 
 // Truncate removes all records from offset to on. If to is inside a batch, the whole batch is
@@ -85,7 +73,7 @@ func (l *Log) truncate(to int64) error {
 		l.st.Unlock()
 		return nil
 	}
-	i := max(0, sort.Search(len(l.segs), func(i int) bool { return l.segs[i].base > to })-1)
+	i := max(0, l.segs.search(to))
 	s := l.segs[i]
 	pos, at, first, greatest, firstTime, err := l.boundary(s, to)
 	if err != nil {
@@ -102,7 +90,7 @@ func (l *Log) truncate(to int64) error {
 	}
 	id := segmentID{base: end, gen: l.gen + 1}
 	_ = l.d.fs.Remove(l.path(id.logName() + ".tmp")) // left by a truncation that failed
-	with, err := l.create(id, ".tmp")
+	with, err := l.dir().create(id, ".tmp", l.opts.Load())
 	if err != nil {
 		return l.wrote(err)
 	}
@@ -121,7 +109,7 @@ func (l *Log) truncate(to int64) error {
 			n := sort.Search(len(s.index), func(i int) bool { return int64(s.index[i].pos) >= pos })
 			s.index, s.indexFile = s.index[:n:n], false
 		}
-		l.segs = l.swap(old, with)
+		l.segs = l.segs.replace(old, with)
 		l.gen++
 		l.endAt(end)
 	})
@@ -148,11 +136,9 @@ func (l *Log) truncate(to int64) error {
 func (l *Log) endAt(at int64) {
 	l.end, l.flushed, l.hw, l.direct = at, min(l.flushed, at), min(l.hw, at), at
 	l.cuts++
-	l.cleaned, l.purges = min(l.cleaned, at), purges{end: min(l.purges.end, at)}
+	l.cleaned.truncate(at)
 	l.eps = l.eps.cut(at)
-	l.ended = slices.DeleteFunc(l.ended, func(t endedTxn) bool { return t.marker >= at })
-	l.aborted = slices.DeleteFunc(slices.Clone(l.aborted), func(t abortedTxn) bool { return t.marker >= at })
-	l.firstOpen = l.prod.firstOpen()
+	l.txns.truncate(at, &l.prod)
 	l.records = max(0, l.end-l.flushed)
 	l.hints = nil
 	l.keepDamage()
@@ -220,7 +206,7 @@ func (l *Log) ResetTo(offset int64) error {
 		l.prod = producers{}
 		l.st.Lock()
 		defer l.st.Unlock()
-		l.segs, l.gen, l.start, l.eps, l.aborted = nil, gen, offset, nil, nil
+		l.segs, l.gen, l.start, l.eps, l.txns.aborted = nil, gen, offset, nil, nil
 		l.endAt(offset)
 		l.flushed, l.hw = offset, offset
 	})
@@ -243,28 +229,23 @@ func (l *Log) AdvanceStart(offset int64) error {
 	if offset > hw {
 		return code.Errorf(code.OffsetOutOfRange, "cannot move the start of %s to %d, which is after its high watermark %d", l.name(), offset, hw)
 	}
-	n := 0
-	for n+1 < len(segs) && segs[n+1].base <= offset {
-		n++
-	}
-	old := segs[:n:n]
+	old := segs.before(offset)
 	return l.replace(old, nil, offset, 0, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.st.Lock()
 		defer l.st.Unlock()
-		l.segs = l.swap(old)
+		l.segs = l.segs.replace(old)
 		l.start = offset
-		l.forgetAborted()
+		l.txns.forgetBefore(l.start)
 		l.eps = l.eps.advance(offset)
 		l.keepDamage()
 		l.stale = true
-		l.d.metrics.deleted.Add(float64(n))
+		l.d.metrics.deleted.Add(float64(len(old)))
 	})
 }
 
-// remove deletes the files of a replaced segment, or renames them first if
-// Options.FileDeleteDelayMs asks for it.
+// remove closes a replaced segment and deletes its files.
 func (l *Log) remove(s *segment) {
 	l.st.Lock()
 	h := s.h
@@ -273,22 +254,8 @@ func (l *Log) remove(s *segment) {
 	if h != nil {
 		h.release()
 	}
-	err := l.d.fs.Remove(l.path(s.indexName()))
-	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		name := l.path(s.logName())
-		if delay := l.opts.Load().FileDeleteDelayMs; delay <= 0 {
-			err = l.d.fs.Remove(name)
-		} else if err = l.d.fs.Rename(name, name+".deleted"); err == nil {
-			l.d.discard(name+".deleted", time.Now().Add(time.Duration(min(delay, maxDelay))*time.Millisecond))
-		}
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		l.logger().Warn("a deleted file could not be removed", "event", "file_not_removed", "path", l.path(s.logName()), "err", err)
-	}
+	l.dir().delete(s.segmentID, l.opts.Load())
 }
-
-// maxDelay is the greatest delay in milliseconds that fits into a time.Duration.
-const maxDelay = math.MaxInt64 / int64(time.Millisecond) / 2
 
 // retain deletes the segments that retention no longer protects, and seals an active segment that
 // is too old. now is the broker's time.
@@ -312,7 +279,7 @@ func (l *Log) retain(now time.Time) error {
 // expired returns the offset below which retention deletes. mu is held.
 func (l *Log) expired(o *Options, ms int64) (int64, error) {
 	l.st.Lock()
-	hw, size := l.hw, l.size()
+	hw, size := l.hw, l.segs.size()
 	l.st.Unlock()
 	if n := len(l.segs); n > 0 && o.RetentionMs >= 0 {
 		// Only the broker's clock can end the active segment. Otherwise a producer with a
@@ -323,26 +290,55 @@ func (l *Log) expired(o *Options, ms int64) (int64, error) {
 			}
 		}
 	}
-	to := l.start
-	for i := 0; i+1 < len(l.segs); i++ {
-		s, next := l.segs[i], l.segs[i+1].base
-		age := s.appended
-		if s.greatest.time >= 0 {
-			age = min(age, s.greatest.time)
-		}
-		if age <= o.DeletedAt {
-			age += o.AwayMs
-		}
-		old := o.RetentionMs >= 0 && ms-age > o.RetentionMs
-		large := o.RetentionBytes >= 0 && size-s.size >= o.RetentionBytes
-		if next > hw || !old && !large {
-			break
-		}
-		to, size = next, size-s.size
-	}
-	return to, nil
+	return l.segs.retainFrom(o, l.start, hw, size, ms), nil
 }
 
 // errDropped is returned for a segment that was replaced or truncated after a reader found it.
 // The reader tries again.
 var errDropped = errors.New("the segment was replaced")
+
+// rebuildProducers builds the producers' state from the batches below to. mu is held.
+func (l *Log) rebuildProducers(to int64) error {
+	l.prod = producers{}
+	now := l.Now().UnixMilli()
+	for _, s := range l.segs {
+		if s.base >= to {
+			break
+		}
+		if err := l.producersIn(s, to, now); err != nil {
+			return l.readError(err)
+		}
+	}
+	l.prod.ended, l.prod.aborted = nil, nil // the log has them
+	return nil
+}
+
+func (l *Log) producersIn(s *segment, to, now int64) error {
+	h, err := l.acquire(s)
+	if errors.Is(err, code.CorruptMessage) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer h.release()
+	w := l.walk(s, h, 0, s.base, s.size, 64<<10)
+	defer w.close()
+	for {
+		b, err := w.header()
+		if err == io.EOF || err == nil && b.BaseOffset() >= to {
+			return nil
+		}
+		if err == nil && b.IsControl() {
+			b, err = w.batch()
+		}
+		if err != nil {
+			if err = l.over(s, w, err); err != nil {
+				return err
+			}
+			continue
+		}
+		l.prod.apply(b, now, nil)
+		w.next(b)
+	}
+}

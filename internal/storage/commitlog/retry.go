@@ -33,7 +33,7 @@ func (l *Log) Retry() error {
 
 // writable reports whether the last segment accepts writes, and removes what a failed one has left. mu is held.
 func (l *Log) writable() bool {
-	s := l.segs[len(l.segs)-1]
+	s := l.segs.last()
 	h, err := l.acquire(s)
 	if err != nil {
 		return false

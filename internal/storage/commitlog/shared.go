@@ -207,7 +207,7 @@ var errShared = errors.New("an entry is malformed, although its checksum is righ
 // replay brings the log's segments up to date with the write-ahead log, and makes them durable.
 // files are the segments that make up the log; their sizes may grow. point is the offset below which
 // the segments are known to be durable. It returns the offset below which all records were durable.
-func (l *Log) replay(entries []sharedEntry, files []segmentFile, topic [16]byte, point int64) (durable int64, err error) {
+func (p partitionDir) replay(entries []sharedEntry, files []segmentFile, topic [16]byte, point int64) (durable int64, err error) {
 	var f disk.File
 	var at *segmentFile
 	done := func() error {
@@ -216,14 +216,14 @@ func (l *Log) replay(entries []sharedEntry, files []segmentFile, topic [16]byte,
 		}
 		defer f.Close()
 		if err := f.Sync(); err != nil {
-			return l.d.fail(fmt.Errorf("fsync %s: %w", f.Name(), err))
+			return p.d.fail(fmt.Errorf("fsync %s: %w", f.Name(), err))
 		}
 		return nil
 	}
 	var buf, have []byte
 	for _, e := range entries {
 		i, ok := slices.BinarySearchFunc(files, e.base, func(f segmentFile, base int64) int { return cmp.Compare(f.base, base) })
-		if !ok || files[i].segmentID != e.segmentID && !l.d.hooks.replayNewer || e.topic != topic && e.topic != ([16]byte{}) && topic != ([16]byte{}) && !l.d.hooks.keepGone {
+		if !ok || files[i].segmentID != e.segmentID && !p.d.hooks.replayNewer || e.topic != topic && e.topic != ([16]byte{}) && topic != ([16]byte{}) && !p.d.hooks.keepGone {
 			continue // deleted or replaced since
 		}
 		least := e.durable
@@ -241,7 +241,7 @@ func (l *Log) replay(entries []sharedEntry, files []segmentFile, topic [16]byte,
 				return 0, err
 			}
 			at = &files[i]
-			if f, err = l.d.fs.Open(l.path(at.logName())); err != nil {
+			if f, err = p.d.fs.Open(p.path(at.logName())); err != nil {
 				f = nil
 				return 0, err
 			}
@@ -262,7 +262,7 @@ func (l *Log) replay(entries []sharedEntry, files []segmentFile, topic [16]byte,
 			return 0, errors.Join(err, done())
 		}
 		at.size = max(at.size, e.pos+int64(n))
-		l.d.metrics.repaired.Add(float64(n))
+		p.d.metrics.repaired.Add(float64(n))
 	}
 	return durable, done()
 }

@@ -1,7 +1,5 @@
 package commitlog
 
-import "sort"
-
 // AbortedTxn is an aborted transaction. It holds every record of the producer from offset First up to the marker.
 type AbortedTxn struct{ Producer, First int64 }
 
@@ -10,24 +8,7 @@ type AbortedTxn struct{ Producer, First int64 }
 func (l *Log) Aborted(from, to int64) (list []AbortedTxn) {
 	l.st.Lock()
 	defer l.st.Unlock()
-	i := sort.Search(len(l.aborted), func(i int) bool { return l.aborted[i].marker >= from })
-	for _, t := range l.aborted[i:] {
-		if t.start < to {
-			list = append(list, AbortedTxn{t.producer, t.start})
-		}
-		if t.stable >= to {
-			break
-		}
-	}
-	return list
-}
-
-// forgetAborted forgets the aborted transactions that ended before the log's start. st is held.
-func (l *Log) forgetAborted() {
-	i := sort.Search(len(l.aborted), func(i int) bool { return l.aborted[i].marker >= l.start })
-	if i > 0 {
-		l.aborted = append([]abortedTxn(nil), l.aborted[i:]...)
-	}
+	return l.txns.abortedIn(from, to)
 }
 
 // Guard remembers a producer's last marker, so that records cannot begin a transaction that has ended while its

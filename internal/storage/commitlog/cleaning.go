@@ -1,0 +1,301 @@
+package commitlog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"runtime"
+	"slices"
+
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/disk"
+)
+
+// cleaning is one cleaning of a log. It belongs to one goroutine, and takes no lock itself.
+type cleaning struct {
+	cleanable
+	compaction
+	log   cleanedLog
+	dir   partitionDir
+	o     *Options
+	ctx   context.Context
+	pace  func(ctx context.Context, bytes int64) error
+	step  int // bytes to read and write at a time
+	stats Cleaned
+}
+
+// cleanedLog is what a cleaning needs of its log. Each method takes the locks that it needs.
+type cleanedLog interface {
+	acquire(s *segment) (*handle, error)
+	walkFrom(s *segment, h *handle, offset int64, step int) *walker
+	damaged(s *segment, w *walker, reason error) (*Damage, error)
+	deleted() bool
+	pinned() int64
+	replacement(old segmentList, until int64) *segment
+	replaceCleaned(old []*segment, with *segment, cuts uint32, gone []int64, purged int64) error
+}
+
+// run reads the keys of the dirty segments, and then rewrites the segments up to the last key that it had room for.
+func (c *cleaning) run() error {
+	err := c.indexKeys()
+	for i := 0; err == nil && i < len(c.segs) && c.segs[i].base < c.indexed; {
+		n := c.group(i)
+		err = c.rewrite(i, n)
+		i = n
+	}
+	return err
+}
+
+// indexKeys reads the dirty segments, until there is no room for more keys.
+func (c *cleaning) indexKeys() error {
+	for i, s := range c.segs {
+		if c.next(i) <= c.from {
+			continue
+		}
+		full := false
+		err := c.each(s, c.from, c.next(i), func(b record.Batch, _ bool) (bool, error) {
+			more, err := c.index(b)
+			full = !more
+			return more, err
+		})
+		if err != nil || full {
+			return err
+		}
+		c.indexed = c.next(i) // an earlier cleaning may have removed the last batches
+	}
+	return nil
+}
+
+// each calls f for the batches of s that end after offset from, until it returns false. last is set for the last one in s. end is
+// where the segment ends.
+func (c *cleaning) each(s *segment, from, end int64, f func(b record.Batch, last bool) (more bool, err error)) error {
+	h, err := c.log.acquire(s)
+	if err != nil {
+		return err
+	}
+	defer h.release()
+	w := c.log.walkFrom(s, h, from, c.step)
+	pos, size := w.pos, w.end
+	defer w.close()
+	for paced := pos; ; {
+		b, err := w.batch()
+		if err == io.EOF {
+			return nil
+		}
+		if err == nil {
+			err = b.Check()
+		}
+		if err == nil && b.NextOffset() > end {
+			err = outOfOrder(b, w.off)
+		}
+		if err != nil {
+			d, err := c.log.damaged(s, w, err)
+			if err == nil {
+				err = d
+			}
+			return err
+		}
+		more := true
+		if b.LastOffset() >= from {
+			if more, err = f(b, w.pos+int64(b.Size()) == size); err != nil {
+				return err
+			}
+		}
+		w.next(b)
+		if n := w.pos - paced; n >= int64(c.step) || !more || w.pos == size {
+			paced = w.pos
+			c.stats.Read += n
+			if err := c.rest(n); err != nil {
+				return err
+			}
+		}
+		if !more {
+			return nil
+		}
+	}
+}
+
+// rest lets others run after n bytes were read or written.
+func (c *cleaning) rest(n int64) error {
+	if c.log.deleted() {
+		return errDropped
+	}
+	runtime.Gosched()
+	return c.pace(c.ctx, n)
+}
+
+// group returns the end of the segments from i on that fit into one.
+func (c *cleaning) group(i int) (n int) {
+	size := c.segs[i].size
+	for n = i + 1; n < len(c.segs) && c.segs[n].base < c.indexed && c.next(n)-c.segs[i].base <= math.MaxInt32; n++ {
+		if size += c.segs[n].size; size > c.o.SegmentBytes {
+			break
+		}
+	}
+	return n
+}
+
+// errNoSpace ends a cleaning that could fill the disk.
+var errNoSpace = fmt.Errorf("%w: cleaning needs room for a copy of a segment", disk.ErrFull)
+
+// rewrite replaces the segments from i up to n by one that has the records that stay. A single segment that loses none is not
+// touched.
+func (c *cleaning) rewrite(i, n int) error {
+	old, until := c.segs[i:n], c.next(n-1)
+	last := n == len(c.segs) || c.segs[n].base >= c.indexed
+	size := int64(0)
+	for _, s := range old {
+		size += s.size
+	}
+	if _, free, err := c.dir.d.fs.Free(c.dir.d.path); err == nil && free-size < c.dir.d.opt.MinFree+2*c.dir.d.opt.BallastBytes {
+		return errNoSpace
+	}
+	out := copyOf{c: c, with: c.log.replacement(old, until)}
+	defer out.discard()
+	if len(old) == 1 {
+		out.original = old[0]
+	} else if err := out.create(); err != nil {
+		return err
+	}
+	c.gone, c.purged, c.pinned = c.gone[:0], 0, c.log.pinned()
+	for k, s := range old {
+		err := c.each(s, s.base, c.next(i+k), func(b record.Batch, end bool) (bool, error) {
+			left, err := c.filter(b, last && end && k+1 == len(old))
+			if err == nil {
+				err = out.add(b, left)
+			}
+			return true, err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if out.original != nil { // all of it stays
+		return nil
+	}
+	if err := out.finish(); err != nil {
+		return err
+	}
+	err := c.log.replaceCleaned(old, out.with, c.cuts, c.gone, c.purged)
+	if err != nil {
+		_ = c.dir.d.fs.Remove(out.name())
+	}
+	return err
+}
+
+// copyOf is a segment that is being written in the place of others.
+type copyOf struct {
+	c    *cleaning
+	with *segment
+	// original is the segment that is copied, for as long as all of it stays and nothing is written.
+	original *segment
+	f        disk.File
+	buf      []byte
+	pos      int64 // of buf in the file
+	paced    int64 // bytes that were handed to the disk
+}
+
+func (o *copyOf) name() string { return o.c.dir.path(o.with.logName() + ".tmp") }
+
+func (o *copyOf) create() (err error) {
+	fsys := o.c.dir.d.fs
+	if err := fsys.Remove(o.name()); err != nil && !errors.Is(err, fs.ErrNotExist) { // left by a cleaning that failed
+		return err
+	}
+	o.f, err = fsys.Create(o.name())
+	return err
+}
+
+// add adds what is left of b.
+func (o *copyOf) add(b, left record.Batch) error {
+	if o.original != nil && (len(left) != len(b) || &left[0] != &b[0]) {
+		if err := o.begin(); err != nil {
+			return err
+		}
+	}
+	if left == nil {
+		return nil
+	}
+	s := o.with
+	if s.size+int64(len(left)) > maxSegmentBytes {
+		return fmt.Errorf("the cleaned segment would have more than %d bytes; lower segment.bytes", maxSegmentBytes)
+	}
+	s.note(s.size, left.BaseOffset(), left.MaxTimestamp(), minIndexInterval)
+	s.size += int64(len(left))
+	if o.original != nil {
+		return nil
+	}
+	if o.buf = append(o.buf, left...); len(o.buf) < o.c.step {
+		return nil
+	}
+	return o.write()
+}
+
+// begin writes what precedes the first change.
+func (o *copyOf) begin() error {
+	from := o.original
+	o.original = nil
+	if err := o.create(); err != nil {
+		return err
+	}
+	h, err := o.c.log.acquire(from)
+	if err != nil {
+		return err
+	}
+	defer h.release()
+	for o.pos < o.with.size {
+		n := min(int64(o.c.step), o.with.size-o.pos)
+		o.buf = slices.Grow(o.buf[:0], int(n))[:n]
+		if o.buf, err = pread(h.f, o.pos, o.buf); err != nil {
+			return err
+		}
+		if err := o.write(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (o *copyOf) write() error {
+	n, err := o.f.WriteAt(o.buf, o.pos)
+	o.pos += int64(n)
+	o.buf = o.buf[:0]
+	o.c.stats.Written += int64(n)
+	if err == nil && o.pos-o.paced >= writebackStep {
+		err = o.c.dir.d.writeBack(o.f, o.paced, o.pos)
+		o.paced = o.pos
+	}
+	if err != nil {
+		return err
+	}
+	return o.c.rest(int64(n))
+}
+
+// finish makes the file durable.
+func (o *copyOf) finish() error {
+	err := o.write()
+	if err == nil && !o.c.dir.d.hooks.noCleanSync {
+		err = o.f.Sync()
+	}
+	if cerr := o.f.Close(); err == nil {
+		err = cerr
+	}
+	o.f = nil
+	if err != nil {
+		_ = o.c.dir.d.fs.Remove(o.name())
+		return err
+	}
+	o.with.synced, o.with.alloc, o.with.dirSynced = o.with.size, o.with.size, true
+	return nil
+}
+
+// discard removes a file that was not finished.
+func (o *copyOf) discard() {
+	if o.f != nil {
+		_ = o.f.Close()
+		_ = o.c.dir.d.fs.Remove(o.name())
+	}
+}

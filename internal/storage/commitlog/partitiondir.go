@@ -1,0 +1,159 @@
+package commitlog
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"math"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strings"
+	"time"
+)
+
+// partitionDir is the directory of one partition: the operations on its files that need none of the log's state. It takes no lock.
+type partitionDir struct {
+	d  *Dir
+	id *ID // the log's; recovery may fill in TopicID
+}
+
+func (p partitionDir) path(name string) string { return path.Join(p.d.path, p.id.dir(), name) }
+
+func (p partitionDir) logger() *slog.Logger {
+	return p.d.opt.Logger.With("topic", p.id.Topic, "partition", p.id.Partition)
+}
+
+// contents lists the directory, and sorts its files by what their names say.
+func (p partitionDir) contents() (c contents, err error) {
+	list, err := p.d.fs.List(p.path(""))
+	if err != nil {
+		return c, err
+	}
+	var all, newer []segmentFile
+	for _, e := range list {
+		name := e.Name()
+		if strings.HasSuffix(name, ".deleted") || strings.HasSuffix(name, ".tmp") {
+			c.rubbish = append(c.rubbish, name)
+		} else if id, ok := parseSegment(name); ok {
+			info, err := e.Info()
+			if err != nil {
+				return c, err
+			}
+			f := segmentFile{id, info.Size()}
+			if all = append(all, f); id.gen > 0 {
+				newer = append(newer, f)
+			}
+		}
+	}
+	c.mark, c.marked = findMark(list)
+	if p.d.hooks.noGenerations {
+		newer, c.mark.since = nil, 0
+	}
+	for _, f := range all {
+		if f.gen < c.mark.since || slices.ContainsFunc(newer, func(o segmentFile) bool { return o.replaces(f.segmentID) }) {
+			c.replaced = append(c.replaced, f)
+		} else {
+			c.segments = append(c.segments, f)
+		}
+	}
+	slices.SortFunc(c.segments, func(a, b segmentFile) int { return cmp.Compare(a.base, b.base) })
+	return c, nil
+}
+
+// putMark marks start as the start of the log. This is durable after the next fsync of the
+// directory. Segments of generations before since no longer count.
+func (p partitionDir) putMark(start int64, since uint32) error {
+	list, err := p.d.fs.List(p.path(""))
+	if err != nil {
+		return err
+	}
+	old, ok := findMark(list)
+	m := startMark{start, max(old.since, since), p.id.TopicID}
+	switch {
+	case ok && old == m:
+		return nil
+	case ok:
+		return p.d.fs.Rename(p.path(old.name()), p.path(m.name()))
+	}
+	f, err := p.d.fs.Create(p.path(m.name()))
+	if err != nil {
+		return err
+	}
+	return f.Close()
+}
+
+// create creates the file of a segment, under its name with ext added.
+func (p partitionDir) create(id segmentID, ext string, o *Options) (*segment, error) {
+	f, err := p.d.fs.Create(p.path(id.logName() + ext))
+	if err != nil {
+		return nil, err
+	}
+	s := newSegment(id)
+	s.indexed, s.h = true, newHandle(f)
+	if o.SegmentJitterMs > 0 {
+		s.jitter = rand.Int64N(o.SegmentJitterMs + 1)
+	}
+	if o.Preallocate || o.Reserved {
+		// If there is no space, the write will report it.
+		n := o.SegmentBytes
+		if !o.Preallocate {
+			n = min(n, p.d.opt.ReserveBytes)
+		}
+		if n > 0 && f.Allocate(0, n, false) == nil {
+			s.alloc = n
+		}
+	}
+	return s, nil
+}
+
+// removeFiles removes the files of a segment, if they exist.
+func (p partitionDir) removeFiles(id segmentID) error {
+	for _, name := range [...]string{id.indexName(), id.logName()} {
+		if err := p.d.fs.Remove(p.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// delete deletes the files of a replaced segment, now or after Options.FileDeleteDelayMs. It only logs errors, because recovery
+// tries again.
+func (p partitionDir) delete(s segmentID, o *Options) {
+	err := p.d.fs.Remove(p.path(s.indexName()))
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		name := p.path(s.logName())
+		if delay := o.FileDeleteDelayMs; delay <= 0 {
+			err = p.d.fs.Remove(name)
+		} else if err = p.d.fs.Rename(name, name+".deleted"); err == nil {
+			p.d.discard(name+".deleted", time.Now().Add(time.Duration(min(delay, maxDelay))*time.Millisecond))
+		}
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		p.logger().Warn("a deleted file could not be removed", "event", "file_not_removed", "path", p.path(s.logName()), "err", err)
+	}
+}
+
+// maxDelay is the greatest delay in milliseconds that fits into a time.Duration.
+const maxDelay = math.MaxInt64 / int64(time.Millisecond) / 2
+
+// syncParent makes the directory's own name durable.
+func (p partitionDir) syncParent() error {
+	if err := p.d.fs.SyncDir(p.d.path); err != nil {
+		return p.d.fail(fmt.Errorf("fsync directory %s: %w", p.d.path, err))
+	}
+	return nil
+}
+
+// sync makes the names of the directory's files durable. If the directory is missing, it returns the result of lost.
+func (p partitionDir) sync(lost func(name string, err error) error) error {
+	name := p.path("")
+	if err := p.d.fs.SyncDir(name); errors.Is(err, fs.ErrNotExist) {
+		return lost(name, err)
+	} else if err != nil {
+		return p.d.fail(fmt.Errorf("fsync directory %s: %w", name, err))
+	}
+	return nil
+}

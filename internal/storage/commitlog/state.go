@@ -1,0 +1,126 @@
+package commitlog
+
+import "slices"
+
+// logState is what a log contains, as readers see it. Recovery builds one, and the log then guards it with st. Its methods
+// take no lock and do no I/O.
+type logState struct {
+	start   int64 // the first offset that can be read
+	hw      int64 // the high watermark; at most end, and only a truncation or reset moves it back
+	flushed int64 // everything below is durable; at most end
+	direct  int64 // everything below needs an fsync of the segments; see sharing
+	end     int64 // the offset of the next record; changed only with the log's mu held too
+
+	segs    segmentList // changed only with the log's mu held too, so either lock is enough to read it
+	gen     uint32      // of new segments; each truncation increases it
+	eps     epochs
+	txns    txnIndex
+	cleaned cleanState
+	damage  []*Damage // by offset; replaced, never changed
+
+	made    bool // the directory exists
+	durable bool // the directory's name is durable
+	stale   bool // the journal is behind
+}
+
+// restore sets the state and prod to what a unit of the journal says, without opening a file.
+func (ls *logState) restore(u *unit, prod *producers, dir partitionDir) {
+	ls.start, ls.flushed, ls.end = u.start, u.point, u.point
+	ls.hw = min(max(u.hw, u.start), u.point)
+	ls.eps = u.eps
+	ls.gen = u.gen
+	for i, us := range u.segs {
+		s := newSegment(us.segmentID)
+		s.last = u.last // of the last one
+		s.size, s.synced, s.greatest, s.firstTime, s.appended = us.size, us.size, us.greatest, us.firstTime, us.appended
+		s.dirSynced = true
+		s.indexFile = i+1 < len(u.segs)
+		ls.segs = append(ls.segs, s)
+	}
+	ls.made, ls.durable = len(u.segs) > 0, len(u.segs) > 0
+	prod.restore(u.prod)
+	ls.txns = txnIndex{firstOpen: prod.firstOpen(), ended: u.ended, aborted: u.aborted}
+	ls.cleaned.to, ls.cleaned.at, ls.cleaned.purges.end = u.cleaned, u.cleanedAt, u.purged
+	var bad []*Damage
+	for _, b := range u.bad {
+		d := &Damage{From: b.from, To: b.to, Path: dir.path(b.file), Position: b.pos, Bytes: b.bytes, tail: b.tail}
+		if i := slices.IndexFunc(ls.segs, func(s *segment) bool { return s.logName() == b.file }); i >= 0 {
+			d.seg = ls.segs[i]
+		}
+		bad = append(bad, d)
+	}
+	ls.replaceDamage(bad)
+}
+
+func (ls *logState) bounds() Bounds {
+	return Bounds{ls.start, ls.hw, ls.flushed, ls.end, ls.txns.firstUnstable()}
+}
+
+// raise moves the high watermark forward.
+func (ls *logState) raise(hw int64) {
+	if hw = min(hw, ls.end); hw <= ls.hw {
+		return
+	}
+	ls.hw = hw
+	ls.stale = true
+	ls.txns.advance(hw)
+}
+
+// replaceDamage replaces the list of damage, and closes segments with a damaged tail to appends.
+func (ls *logState) replaceDamage(list []*Damage) {
+	ls.damage = list
+	for _, d := range list {
+		for i, s := range slices.Backward(ls.segs) {
+			if s.base <= d.From {
+				ls.segs[i].full = ls.segs[i].full || d.tail
+				break
+			}
+		}
+	}
+}
+
+// insertDamage adds d to the list of damage, and reports false if it was known.
+func (ls *logState) insertDamage(d *Damage) bool {
+	at := len(ls.damage)
+	for i, k := range slices.Backward(ls.damage) {
+		if k.seg == d.seg && k.Position == d.Position {
+			return false
+		}
+		if k.From >= d.From {
+			at = i
+		}
+	}
+	ls.replaceDamage(slices.Insert(slices.Clone(ls.damage), at, d))
+	ls.stale = true
+	return true
+}
+
+// pruneDamage removes from the list of damage what is no longer in the log.
+func (ls *logState) pruneDamage() {
+	if len(ls.damage) == 0 {
+		return
+	}
+	ls.replaceDamage(slices.DeleteFunc(slices.Clone(ls.damage), func(d *Damage) bool {
+		return max(d.To, d.From+1) <= ls.start || d.From >= ls.end || d.seg != nil && !slices.Contains(ls.segs, d.seg)
+	}))
+}
+
+// damageIn returns the damage in a segment.
+func (ls *logState) damageIn(s *segment) (in []*Damage) {
+	for _, d := range ls.damage {
+		if d.seg == s {
+			in = append(in, d)
+		}
+	}
+	return in
+}
+
+// damageFrom returns the first damage that ends after offset, or nil.
+func (ls *logState) damageFrom(offset int64) *Damage {
+	for _, d := range ls.damage {
+		if offset < d.To && d.From < d.To {
+			return d
+		}
+	}
+	return nil
+}
