@@ -12,7 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/config"
 )
 
@@ -69,17 +69,17 @@ func owned() map[string]string {
 }
 
 // config converts the options to a node's configuration.
-func (o *Options) config() (node.Config, error) {
-	keys, err := node.Keys()
+func (o *Options) config() (nodeconfig.Config, error) {
+	keys, err := nodeconfig.Keys()
 	if err != nil {
-		return node.Config{}, err
+		return nodeconfig.Config{}, err
 	}
 	listen, err := o.listen()
 	if err != nil {
-		return node.Config{}, err
+		return nodeconfig.Config{}, err
 	}
 	if strings.Contains(o.Dir, ",") {
-		return node.Config{}, fmt.Errorf("klamm: Options.Dir=%q: Kafka uses commas to separate directories; choose a path without a comma", o.Dir)
+		return nodeconfig.Config{}, fmt.Errorf("klamm: Options.Dir=%q: Kafka uses commas to separate directories; choose a path without a comma", o.Dir)
 	}
 	set := []string{
 		"node.id=1",
@@ -97,11 +97,11 @@ func (o *Options) config() (node.Config, error) {
 		set = append(set, k+"="+o.Config[k])
 	}
 	if len(errs) > 0 {
-		return node.Config{}, errors.Join(errs...)
+		return nodeconfig.Config{}, errors.Join(errs...)
 	}
-	cfg, err := node.Read(node.Source{File: "klamm: Options", Overrides: set, Keys: keys})
+	cfg, err := nodeconfig.Read(nodeconfig.Source{File: "klamm: Options", Overrides: set, Keys: keys})
 	if err != nil {
-		return node.Config{}, errors.New(strings.ReplaceAll(err.Error(), "--override ", "klamm: Options.Config: "))
+		return nodeconfig.Config{}, errors.New(strings.ReplaceAll(err.Error(), "--override ", "klamm: Options.Config: "))
 	}
 	for i := range cfg.Listeners {
 		l := &cfg.Listeners[i]

@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/scram"
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -188,7 +188,7 @@ func TestOtherMachinesHaveToLogInForThePagesOfTheAdminListener(t *testing.T) {
 		"SASL_PLAINTEXT://10.0.0.1:9644": "without encryption", "SASL_PLAINTEXT://127.0.0.1:9644": "", "TLS://127.0.0.1:9644": "not a security protocol", "127.0.0.1": "not an address",
 	} {
 		for _, insecure := range []bool{false, true} {
-			_, err := node.Read(node.Source{File: "f", InsecureListen: insecure, Overrides: []string{"node.id=1", "log.dirs=data", "listeners=PLAINTEXT://127.0.0.1:9092", "admin.listener=" + value}})
+			_, err := nodeconfig.Read(nodeconfig.Source{File: "f", InsecureListen: insecure, Overrides: []string{"node.id=1", "log.dirs=data", "listeners=PLAINTEXT://127.0.0.1:9092", "admin.listener=" + value}})
 			expect := want
 			if insecure && strings.HasPrefix(want, "without") {
 				expect = ""

@@ -17,13 +17,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/code"
 )
 
 // start runs a node on a directory of its own and returns the address for clients.
 func start(t *testing.T, dir string, overrides ...string) (addr string, stop func()) {
 	t.Helper()
-	cfg, err := node.Dev(dir, "127.0.0.1:0", append([]string{"admin.listener="}, overrides...))
+	cfg, err := nodeconfig.Dev(dir, "127.0.0.1:0", append([]string{"admin.listener="}, overrides...))
 	if err != nil {
 		t.Fatal(err)
 	}

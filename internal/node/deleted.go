@@ -3,12 +3,15 @@ package node
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"slices"
 	"time"
 
 	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/node/membership"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
 const (
@@ -18,9 +21,16 @@ const (
 	roomPause = 5 * time.Second
 )
 
-// makeRoom has deleted topics forgotten earlier than promised while a log directory is short of space: the oldest first, and no more than
+// spaceReclaimer frees the space of deleted topics.
+type spaceReclaimer struct {
+	dirs    []*commitlog.Dir
+	cluster *membership.Cluster
+	log     *slog.Logger
+}
+
+// run has deleted topics forgotten earlier than promised while a log directory is short of space: the oldest first, and no more than
 // necessary. Whether they can be restored is for the controller to say, as other brokers have them too.
-func (n *Node) makeRoom(ctx context.Context) error {
+func (r spaceReclaimer) run(ctx context.Context) error {
 	pause := time.NewTimer(roomInterval)
 	defer pause.Stop()
 	for {
@@ -30,21 +40,21 @@ func (n *Node) makeRoom(ctx context.Context) error {
 		case <-pause.C:
 		}
 		next := roomInterval
-		for _, d := range n.dirs {
+		for _, d := range r.dirs {
 			short := d.Short()
 			if short == 0 {
 				continue
 			}
-			gone := oldest(n.feed.Image(), d.Kept(), short)
+			gone := oldest(r.cluster.Image(), d.Kept(), short)
 			if len(gone) == 0 {
 				continue
 			}
 			next = roomPause
-			if _, err := n.ask(ctx, controller.Forget(gone)); err != nil {
-				n.log.Warn("the disk is nearly full, and deleted topics cannot be removed; trying again", "event", "deleted_topics_stay", "directory", d.Path(), "error", err)
+			if _, err := r.cluster.Ask(ctx, controller.Forget(gone)); err != nil {
+				r.log.Warn("the disk is nearly full, and deleted topics cannot be removed; trying again", "event", "deleted_topics_stay", "directory", d.Path(), "error", err)
 				continue
 			}
-			n.log.Warn("the disk is nearly full, so deleted topics can no longer be restored", "event", "deleted_topics_removed", "directory", d.Path(), "topics", len(gone), "missing_bytes", short)
+			r.log.Warn("the disk is nearly full, so deleted topics can no longer be restored", "event", "deleted_topics_removed", "directory", d.Path(), "topics", len(gone), "missing_bytes", short)
 		}
 		pause.Reset(next)
 	}

@@ -6,6 +6,3 @@ import "github.com/klamm/klamm/internal/storage/disk"
 
 // device is only known on Unix.
 func device(disk.FS, string) uint64 { return 0 }
-
-// inode is only known on Unix.
-func inode(disk.FS, string) uint64 { return 0 }

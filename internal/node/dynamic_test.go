@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
@@ -46,7 +46,7 @@ func TestEveryKeyThatMayChangeWhileANodeRunsIsObeyed(t *testing.T) {
 	n := boot(t, plan{dir: "data", disk: disk.NewRAM()})
 	c := dialRaw(t, n.addr)
 	c.createTopic("t", 1)
-	keys, err := node.Keys()
+	keys, err := nodeconfig.Keys()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 )
 
 // asking gathers as soon as it has been given something.
@@ -36,7 +37,7 @@ func (a asking) MustRegister(list ...prometheus.Collector) {
 
 // A program that embeds a broker has its registry scraped at any time.
 func TestTheMetricsOfANodeMayBeAskedForAtAnyTime(t *testing.T) {
-	cfg, err := node.Dev("/memory", "127.0.0.1:0", []string{"admin.listener="})
+	cfg, err := nodeconfig.Dev("/memory", "127.0.0.1:0", []string{"admin.listener="})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,13 +12,13 @@ import (
 // the server and the logs themselves hold, not what the configuration says.
 func (n *Node) InForce() string {
 	var s strings.Builder
-	fmt.Fprintf(&s, "%+v\n%+v\n%v\n%+v\n", n.server.Limits(), n.replicas.Limits(), *n.closed.Load(), n.delivery.LetterRules("t"))
-	fmt.Fprintf(&s, "%+v\n", n.cleaner.Options())
-	for _, p := range n.replicas.All() {
+	fmt.Fprintf(&s, "%+v\n%+v\n%v\n%+v\n", n.network.server.Limits(), n.data.replicas.Limits(), n.broker.CordonedPaths(), n.data.delivery.LetterRules("t"))
+	fmt.Fprintf(&s, "%+v\n", n.data.cleaner.Options())
+	for _, p := range n.data.replicas.All() {
 		fmt.Fprintf(&s, "%+v\n", p.Options())
 	}
 	for _, key := range []string{"consumer.assignment.interval.ms", "share.assignment.interval.ms", "streams.assignment.interval.ms", txn.KeyVerify, controller.KeyDeleteRetention} { // asked for each time
-		fmt.Fprintln(&s, n.groupValue(n.feed.Image(), "g", key))
+		fmt.Fprintln(&s, n.data.dynamic.GroupValue(n.cluster.Image(), "g", key))
 	}
 	return s.String()
 }

@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"strings"
 
-	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/scram"
@@ -18,14 +16,6 @@ import (
 // firstUsers is the file with the users that the active controller of a new cluster creates before anything else. Format leaves it in
 // the directory of the metadata log.
 const firstUsers = "first-users"
-
-// User is a user for Config.FirstUsers.
-type User = metadata.Record
-
-// FirstUser returns a user with a password for one mechanism.
-func FirstUser(name string, m scram.Mechanism, c scram.Credential) User {
-	return controller.CredentialRecord(name, m, c)
-}
 
 // StoredUser is what the metadata log of a cluster says about a user's password for one mechanism.
 type StoredUser struct {
@@ -55,28 +45,6 @@ func ParseStoredUser(value []byte) (u StoredUser, about bool, err error) {
 		return StoredUser{Name: r.Name, Mechanism: scram.Mechanism(r.Mechanism)}, true, nil
 	}
 	return u, false, nil
-}
-
-// keyFirstUsers is the key with the users of a new cluster that its configuration file names.
-const keyFirstUsers = "klamm.first.users"
-
-// parseFirstUsers reads the value of the key: users with what a server keeps of their passwords, separated by semicolons.
-func parseFirstUsers(value string) (users []User, err error) {
-	for text := range strings.SplitSeq(value, ";") {
-		if text = strings.TrimSpace(text); text == "" {
-			continue
-		}
-		name, credential, _ := strings.Cut(text, "=")
-		m, c, err := scram.ParseCredential(credential)
-		if err == nil && name == "" {
-			err = errors.New("a user has no name")
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%w; write USER=CREDENTIAL, and separate users with semicolons", err)
-		}
-		users = append(users, FirstUser(name, m, c))
-	}
-	return users, nil
 }
 
 // writeFirstUsers writes the file.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
@@ -19,7 +20,7 @@ type Formatted struct {
 // Format prepares the directories of cfg with given ids. This is optional, as the first start does the same with
 // random ids. directoryIDs are the ids of cfg's log directories, in order; missing ones are random. Without an id in cfg, the
 // cluster's id is random too, or unknown until the node has met the others. Format refuses directories that already hold data.
-func Format(cfg Config, h Host, directoryIDs []string) ([]Formatted, error) {
+func Format(cfg nodeconfig.Config, h Host, directoryIDs []string) ([]Formatted, error) {
 	dirs := slices.Clone(cfg.LogDirs)
 	if !slices.Contains(dirs, cfg.MetadataDir) {
 		dirs = append(dirs, cfg.MetadataDir)

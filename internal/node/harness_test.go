@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -51,7 +52,7 @@ func prepare(p plan) (*node.Node, *book, error) {
 	if p.listen == "" {
 		p.listen = "127.0.0.1:0"
 	}
-	cfg, err := node.Dev(p.dir, p.listen, append([]string{"admin.listener="}, p.overrides...))
+	cfg, err := nodeconfig.Dev(p.dir, p.listen, append([]string{"admin.listener="}, p.overrides...))
 	if err != nil {
 		return nil, nil, err
 	}

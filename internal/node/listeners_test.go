@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -68,7 +69,7 @@ inter.broker.listener.name=INSIDE
 log.dirs=%s
 admin.listener=
 `, ports[2], ports[0], ports[1], ports[2], ports[0], t.TempDir())
-	cfg, err := node.Read(node.Source{File: "server.properties", Data: []byte(file)})
+	cfg, err := nodeconfig.Read(nodeconfig.Source{File: "server.properties", Data: []byte(file)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
@@ -37,8 +38,8 @@ func ancestors(dir string) (all []string) {
 // MarkDirs leaves small files by which LostDir notices at the next start that a log directory is gone: one beside
 // the directory, and one beside the mount point of its disk, as far as permissions allow. Call it once the node is
 // ready.
-func MarkDirs(cfg Config, h Host) {
-	for _, dir := range cfg.dirs() {
+func MarkDirs(cfg nodeconfig.Config, h Host) {
+	for _, dir := range cfg.Dirs() {
 		dir = filepath.ToSlash(dir)
 		disk := device(h.Disk, dir)
 		for i, above := range ancestors(dir) {
@@ -59,8 +60,8 @@ func MarkDirs(cfg Config, h Host) {
 // LostDir returns a log directory that is empty although the node has kept data there, and the file that says so. It
 // returns "" if there is none. If the node started all the same, it would create a new, empty cluster, or lose the
 // partitions in that directory.
-func LostDir(cfg Config, h Host) (dir, saysSo string) {
-	for _, dir := range cfg.dirs() {
+func LostDir(cfg nodeconfig.Config, h Host) (dir, saysSo string) {
+	for _, dir := range cfg.Dirs() {
 		if _, err := commitlog.ReadMeta(h.Disk, dir); !errors.Is(err, fs.ErrNotExist) {
 			continue
 		}

@@ -2,12 +2,14 @@ package node
 
 import (
 	"testing"
+
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 )
 
 // A node whose disk is not mounted must not take the empty mount point for a new cluster.
 func TestADirectoryThatLostItsDataIsNoticedBeforeTheNextStart(t *testing.T) {
 	h := MemHost()
-	cfg, err := Read(Source{File: "f", Overrides: []string{"node.id=1", "log.dirs=srv/a,srv/b", "metadata.log.dir=meta", "listeners=PLAINTEXT://127.0.0.1:0", "admin.listener="}})
+	cfg, err := nodeconfig.Read(nodeconfig.Source{File: "f", Overrides: []string{"node.id=1", "log.dirs=srv/a,srv/b", "metadata.log.dir=meta", "listeners=PLAINTEXT://127.0.0.1:0", "admin.listener="}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -36,7 +37,7 @@ func (i mountedInfo) Sys() any {
 func TestADirectoryBelowAnUnmountedDiskIsNoticed(t *testing.T) {
 	h := MemHost()
 	h.Disk = mounted{h.Disk}
-	cfg, err := Read(Source{File: "f", Overrides: []string{"node.id=1", "log.dirs=/srv/kafka/data", "listeners=PLAINTEXT://127.0.0.1:0", "admin.listener="}})
+	cfg, err := nodeconfig.Read(nodeconfig.Source{File: "f", Overrides: []string{"node.id=1", "log.dirs=/srv/kafka/data", "listeners=PLAINTEXT://127.0.0.1:0", "admin.listener="}})
 	if err != nil {
 		t.Fatal(err)
 	}

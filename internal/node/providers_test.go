@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/config"
 )
 
@@ -17,8 +17,8 @@ func TestSecretsCanBeInOtherPlacesThanTheConfigurationFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	const classes = "org.apache.kafka.common.config.provider."
-	read := func(lines ...string) (node.Config, error) {
-		return node.Read(node.Source{File: "f", Environment: []string{"SECRET=c=d"}, Data: []byte(strings.Join(append([]string{
+	read := func(lines ...string) (nodeconfig.Config, error) {
+		return nodeconfig.Read(nodeconfig.Source{File: "f", Environment: []string{"SECRET=c=d"}, Data: []byte(strings.Join(append([]string{
 			"node.id=1", "process.roles=broker,controller", "log.dirs=data", "listeners=PLAINTEXT://127.0.0.1:9092", "config.providers=file,dir,env",
 			"config.providers.file.class=" + classes + "FileConfigProvider", "config.providers.dir.class=" + classes + "DirectoryConfigProvider", "config.providers.env.class=" + classes + "EnvVarConfigProvider",
 		}, lines...), "\n"))})
@@ -52,7 +52,7 @@ func TestSecretsCanBeInOtherPlacesThanTheConfigurationFile(t *testing.T) {
 
 // The metadata log has its entries in the clear, so no secret may get into it.
 func TestSecretsCannotBeSetWhileTheBrokerRuns(t *testing.T) {
-	keys, err := node.Keys()
+	keys, err := nodeconfig.Keys()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +72,7 @@ func TestClientsWithoutALoginAreMentionedWhenThereAreACLs(t *testing.T) {
 		"listeners=PLAINTEXT://10.0.0.1:9092\nsuper.users=User:ANONYMOUS": "anyone who can connect may do anything",
 		"listeners=SASL_SSL://10.0.0.1:9092\nsecurity.inter.broker.protocol=SASL_SSL\nsasl.enabled.mechanisms=SCRAM-SHA-512": "",
 	} {
-		cfg, err := node.Read(node.Source{File: "f", InsecureListen: true, Data: []byte("node.id=1\nprocess.roles=broker,controller\nlog.dirs=data\nauthorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n" + lines)})
+		cfg, err := nodeconfig.Read(nodeconfig.Source{File: "f", InsecureListen: true, Data: []byte("node.id=1\nprocess.roles=broker,controller\nlog.dirs=data\nauthorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n" + lines)})
 		if text := strings.Join(cfg.Warnings, "\n"); err != nil || (text == "") != (want == "") || !strings.Contains(text, want) {
 			t.Errorf("%s: %v, warnings %q, want %q", lines, err, text, want)
 		}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/api"
+	"github.com/klamm/klamm/internal/broker/server"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/security/quota"
 )
@@ -94,12 +96,22 @@ func (q *quotas) run(ctx context.Context) error {
 	}
 }
 
-// limitClients applies quotas to the requests and connections of clients.
-func (n *Node) limitClients(all *quota.Quotas) {
-	if n.broker == nil {
+// clientLimiter applies quotas to the requests and connections of clients.
+type clientLimiter struct {
+	window   quota.Window
+	server   *server.Server
+	handlers *api.Broker // nil until the handlers exist
+}
+
+func newClientLimiter(cfg *nodeconfig.Config, s *server.Server) *clientLimiter {
+	samples, seconds := cfg.Int(api.KeyQuotaSamples), cfg.Int(api.KeyQuotaSampleSize)
+	return &clientLimiter{window: quota.Window{Samples: int(samples), Size: time.Duration(seconds) * time.Second}, server: s}
+}
+
+func (l *clientLimiter) apply(all *quota.Quotas) {
+	if l.handlers == nil {
 		return
 	}
-	w := quota.Window{Samples: int(n.int(api.KeyQuotaSamples)), Size: time.Duration(n.int(api.KeyQuotaSampleSize)) * time.Second}
-	n.broker.Limit(all, w)
-	n.server.LimitRates(all[quota.Connections], w)
+	l.handlers.Limit(all, l.window)
+	l.server.LimitRates(all[quota.Connections], l.window)
 }

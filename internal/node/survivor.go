@@ -8,6 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/cluster/quorum"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
@@ -29,7 +30,7 @@ type Survivor struct {
 }
 
 // OpenSurvivor reads the metadata of a node that does not run. Close it afterwards.
-func OpenSurvivor(cfg Config, h Host) (*Survivor, error) {
+func OpenSurvivor(cfg nodeconfig.Config, h Host) (*Survivor, error) {
 	log := slog.New(slog.DiscardHandler)
 	d, err := commitlog.OpenDir(h.Disk, cfg.MetadataDir, commitlog.DirOptions{Logger: log, NodeID: cfg.NodeID})
 	if err != nil {

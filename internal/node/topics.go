@@ -39,7 +39,7 @@ func (n *Node) CreateTopics(ctx context.Context, topics []Topic) error {
 	if len(req.Topics) == 0 {
 		return nil
 	}
-	response, err := n.ask(ctx, req)
+	response, err := n.cluster.Ask(ctx, req)
 	if err != nil {
 		return fmt.Errorf("create topics: %w", err)
 	}
@@ -54,12 +54,4 @@ func (n *Node) CreateTopics(ctx context.Context, topics []Topic) error {
 		return fmt.Errorf("topic %q: %w", t.Name, e)
 	}
 	return nil
-}
-
-// topicName returns the name of the topic with that id, or "" if it does not exist.
-func (n *Node) topicName(id wire.UUID) string {
-	if t := n.feed.Image().TopicByID(id); t != nil {
-		return t.Name
-	}
-	return ""
 }

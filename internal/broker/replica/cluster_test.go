@@ -21,7 +21,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/broker/telemetry"
 	"github.com/klamm/klamm/internal/cluster/controller"
-	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
@@ -93,7 +93,7 @@ func newCluster(t *testing.T, n int, static ...string) *cluster {
 
 // newClusterWith starts brokers with several log directories each.
 func newClusterWith(t *testing.T, n, dirs int, static ...string) *cluster {
-	keys, err := node.Keys()
+	keys, err := nodeconfig.Keys()
 	must(t, err)
 	c := &cluster{t: t, keys: keys, codecs: record.NewCodecs(2), static: map[string]string{}, dirs: dirs, late: make(chan struct{}), brokers: map[int32]*broker{}, image: metadata.New("cluster"), cut: map[[2]int32]bool{},
 		env: controller.Env{Rand: rand.New(rand.NewPCG(1, 1)), Keys: keys, Defaults: controller.DefaultDefaults(), Sessions: new(controller.Sessions)}}

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
@@ -70,7 +71,7 @@ func (m *Machine) Up() bool {
 func (m *Machine) Start() error {
 	m.starts = append(m.starts, time.Now())
 	life := m.c.Net.boot(m.Name)
-	cfg, err := node.Read(node.Source{File: m.Name + ".properties", InsecureListen: true, Overrides: m.c.config(m)})
+	cfg, err := nodeconfig.Read(nodeconfig.Source{File: m.Name + ".properties", InsecureListen: true, Overrides: m.c.config(m)})
 	if err != nil {
 		return err
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -138,7 +139,7 @@ func (c *Cluster) Start(ids ...int32) {
 
 // Start starts a node and does not wait until it is ready.
 func (n *Node) Start() error {
-	cfg, err := node.Read(node.Source{File: fmt.Sprintf("node%d.properties", n.ID), Overrides: n.Config, InsecureListen: true})
+	cfg, err := nodeconfig.Read(nodeconfig.Source{File: fmt.Sprintf("node%d.properties", n.ID), Overrides: n.Config, InsecureListen: true})
 	if err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/testing/testcluster"
 )
@@ -590,7 +591,7 @@ func TestIDsAssignedBeforehandAreKept(t *testing.T) {
 	const cluster = "4L6g3nShT-eMCtK--X86sw"
 	want := map[int32][16]byte{}
 	for id, n := range c.Nodes {
-		cfg, err := node.Read(node.Source{Overrides: n.Config, InsecureListen: true})
+		cfg, err := nodeconfig.Read(nodeconfig.Source{Overrides: n.Config, InsecureListen: true})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/klamm/klamm/internal/broker/api"
-	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -121,7 +121,7 @@ func TestEveryAPIIsRecordedAndCalled(t *testing.T) {
 }
 
 func TestEveryKeyIsDocumented(t *testing.T) {
-	set, err := node.Keys()
+	set, err := nodeconfig.Keys()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -36,6 +36,11 @@ var allowed = map[string][]string{
 	"security/scram": {},
 	"security/quota": {"metadata", "wire"},
 
+	"process/stages":     {},
+	"process/logging":    {"auth"},
+	"process/httpserver": {"auth", "sasl"},
+	"process/version":    {},
+
 	"storage/disk":      {},
 	"storage/wal":       {"disk", "record"},
 	"storage/commitlog": {"record", "disk", "wal", "config"},
@@ -64,13 +69,17 @@ var allowed = map[string][]string{
 	"node/faults": {"api", "metadata", "rpc", "wire"},
 	"node/memnet": {},
 
-	"node":   {"acl", "api", "auth", "bootstrap", "commitlog", "config", "controller", "coordinator", "delivery", "detector", "disk", "feed", "group", "metadata", "peer", "quorum", "quota", "record", "replica", "rpc", "sasl", "scram", "server", "sharestate", "telemetry", "txn", "wire"},
+	"node/nodeconfig": {"acl", "api", "auth", "bootstrap", "commitlog", "config", "controller", "coordinator", "delivery", "group", "metadata", "quorum", "replica", "sasl", "scram", "server", "sharestate", "telemetry", "txn"},
+	"node/membership": {"api", "bootstrap", "commitlog", "config", "controller", "detector", "disk", "feed", "metadata", "nodeconfig", "peer", "quorum", "replica", "version", "wire"},
+	"node/admin":      {"auth", "commitlog", "config", "coordinator", "feed", "group", "httpserver", "logging", "metadata", "nodeconfig", "quorum", "replica", "rpc", "sasl", "scram", "server", "telemetry", "version", "wire"},
+	"node":            {"acl", "admin", "api", "auth", "commitlog", "config", "controller", "coordinator", "delivery", "disk", "feed", "group", "logging", "membership", "metadata", "nodeconfig", "peer", "quorum", "quota", "record", "replica", "rpc", "sasl", "scram", "server", "sharestate", "stages", "telemetry", "txn", "version", "wire"},
+
 	"client": {"config", "sasl"},
-	"cli":    {"client", "acl", "auth", "node", "config", "record", "commitlog", "disk", "sasl", "scram"},
+	"cli":    {"client", "acl", "auth", "node", "nodeconfig", "admin", "version", "config", "record", "commitlog", "disk", "sasl", "scram"},
 }
 
 // embedding lists the packages under internal that the module's root package may import.
-var embedding = []string{"config", "disk", "faults", "memnet", "node"}
+var embedding = []string{"config", "disk", "faults", "memnet", "node", "nodeconfig"}
 
 // listed is a package as `go list` describes it. Deps are its imports and theirs.
 type listed struct {

@@ -1,0 +1,107 @@
+package admin
+
+import (
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/process/httpserver"
+	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/security/sasl"
+	"github.com/klamm/klamm/internal/security/scram"
+)
+
+// Credentials looks up SCRAM users. Its methods are the functions of the same names in sasl.Options.
+type Credentials interface {
+	Credential(m scram.Mechanism, name string) (scram.Credential, bool)
+	Known() bool
+	Secret() []byte
+}
+
+// secure returns the TLS certificates of the admin listener, nil for plain HTTP, and its guard, nil if nobody has to
+// authenticate.
+func (a *Admin) secure() (certificates *auth.TLS, guard *httpserver.Guard, err error) {
+	cfg, log := a.o.Config, a.o.Loggers.Logger("server")
+	l := nodeconfig.Listener{Name: nodeconfig.AdminName, Protocol: cfg.AdminProtocol}
+	o := httpserver.GuardOptions{
+		OpenPaths:  config.SplitList(cfg.Value(nodeconfig.KeyOpenPages)),
+		Authorizer: access{superUsers: cfg.SuperUsers, components: &a.components, audit: a.o.Loggers.Logger("audit")},
+		Logger:     log,
+		Listener:   l.Name,
+	}
+	get := cfg.SSLValues(l)
+	if l.TLS() {
+		certificates, err = auth.NewTLS(func(key string) string {
+			if value := get(key); key != "ssl.client.auth" || value != "required" {
+				return value
+			}
+			return "requested" // or nobody without a certificate could see the open pages
+		}, true, log)
+		if err != nil {
+			return nil, nil, err
+		}
+		o.Certificates, o.RequireCertificate = certificates, get("ssl.client.auth") == "required"
+	}
+	if l.SASL() {
+		for _, login := range a.o.Logins {
+			o.Logins = append(o.Logins, login)
+		}
+		if len(o.Logins) == 0 {
+			users := a.o.Credentials
+			login, err := sasl.New(sasl.Options{
+				Mechanisms: []string{scram.SHA512.String(), scram.SHA256.String()},
+				Credential: users.Credential, Known: users.Known, Secret: users.Secret, FailureDelay: time.Second / 10,
+			}, log)
+			if err != nil {
+				return nil, nil, err
+			}
+			o.Logins = append(o.Logins, login)
+		}
+	} else if !l.TLS() || get("ssl.client.auth") == "none" {
+		return certificates, nil, nil
+	}
+	return certificates, httpserver.NewGuard(o), nil
+}
+
+// access authorizes requests by the ACLs of the cluster. Until the node has those, it only admits super users.
+type access struct {
+	superUsers []auth.Principal
+	components *atomic.Pointer[Components]
+	audit      *slog.Logger
+}
+
+// Allowed implements httpserver.Authorizer.
+func (a access) Allowed(r *http.Request, who auth.Principal) bool {
+	c := a.components.Load()
+	if c == nil {
+		return slices.Contains(a.superUsers, who)
+	}
+	return c.Authorizer.Allowed(who, httpserver.RemoteAddr(r), operation(r), auth.Cluster, auth.ClusterName)
+}
+
+// Refuse implements httpserver.Authorizer.
+func (a access) Refuse(w http.ResponseWriter, r *http.Request, who auth.Principal) {
+	if a.components.Load() == nil {
+		http.Error(w, "the node is starting, and only knows the permissions of super.users", http.StatusServiceUnavailable)
+		return
+	}
+	op := operation(r)
+	a.audit.Warn("refused a request", "event", "audit_refused", "principal", who.String(), "remote", httpserver.RemoteAddr(r).IP.String(),
+		"api", r.URL.Path, "operation", op.String(), "resource", auth.Cluster.String(), "name", auth.ClusterName)
+	text := fmt.Sprintf("%s may not see this page; allow it with klamm acl grant %s %s cluster", who, who.Name, op)
+	http.Error(w, text, http.StatusForbidden)
+}
+
+// operation returns the permission on the cluster that a request needs.
+func operation(r *http.Request) auth.Operation {
+	if strings.HasPrefix(r.URL.Path, "/debug/") {
+		return auth.Alter
+	}
+	return auth.Describe
+}

@@ -1,0 +1,106 @@
+package node
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/klamm/klamm/internal/broker/api"
+	"github.com/klamm/klamm/internal/broker/rpc"
+	"github.com/klamm/klamm/internal/cluster/feed"
+	"github.com/klamm/klamm/internal/node/admin"
+	"github.com/klamm/klamm/internal/node/membership"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/security/acl"
+	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/storage/commitlog"
+)
+
+// build opens the directories and creates the components of a node that has a cluster. It starts none of them.
+func (n *Node) build(ctx context.Context) (err error) {
+	defer func() {
+		if err != nil {
+			n.dirs.close(n.log)
+		}
+	}()
+	e, net := n.environment, n.network
+	if err := n.dirs.open(e); err != nil {
+		return err
+	}
+	previousEpoch, err := membership.TakeCleanStop(e.host.Disk, n.dirs.metadata.Path())
+	if err != nil {
+		return err
+	}
+	epoch := new(atomic.Int64)
+	epoch.Store(-1)
+	if n.data, err = newDataPlane(e, n.dirs.data, net.peers, epoch.Load); err != nil {
+		return err
+	}
+	data := n.data
+
+	addresses := &membership.Addresses{Config: e.cfg, Identity: e.identity, Cluster: e.cluster, Dial: e.host.Dial, Listening: net.server.Addr}
+	n.broker = membership.NewBroker(
+		membership.Member{Config: e.cfg, Identity: e.identity, Cluster: e.cluster, Discovery: net.discovery, Addresses: addresses, Logger: e.log},
+		membership.BrokerOptions{
+			Disk: e.host.Disk, Dirs: n.dirs.data, MetadataDir: n.dirs.metadata, Replicas: data.replicas,
+			Epoch: epoch, PreviousEpoch: previousEpoch,
+		})
+	limiter := newClientLimiter(e.cfg, net.server)
+	n.quotas = newQuotas(e.log, limiter.apply)
+
+	authorizer, observers := newAuthorizer(e.cfg)
+	observers = append(observers,
+		data.replicas, data.groups, data.transactions, data.shares, data.delivery, data.telemetry,
+		&reconfigurer{keys: e.cfg.Keys, dynamic: data.dynamic, server: net.server, cleaner: data.cleaner, broker: n.broker, log: e.log},
+		n.quotas, observer(data.noticeRestoredTopics), e.cluster, n.broker, data.brokers.fences)
+	if n.control, err = openControlPlane(ctx, e, net, addresses, &n.dirs, observers); err != nil {
+		return err
+	}
+	control := n.control
+	control.quorum.StartingUntil(n.ready)
+
+	handlers := newHandlers(e, n.dirs.data, data, control, net.discovery, authorizer)
+	n.handlers, limiter.handlers = handlers, handlers
+	if e.host.Interceptor != nil {
+		n.handlers = e.host.Interceptor.Over(handlers, control.topicName, e.log)
+	}
+
+	net.credentials.attach(control.feed, control.quorum)
+	n.admin.Attach(admin.Components{
+		ClusterID: e.identity.ClusterID, Feed: control.feed, Quorum: control.quorum, Authorizer: authorizer,
+		Replicas: data.replicas, Groups: data.groups, Telemetry: data.telemetry, LogDirs: n.dirs.data, AllDirs: n.dirs.all(),
+		Server: net.server, Certificates: net.certificates, Registering: n.broker.Waiting,
+	})
+	return nil
+}
+
+// newAuthorizer returns the configured authorizer, and the observers that keep it up to date.
+func newAuthorizer(cfg *nodeconfig.Config) (auth.Authorizer, []feed.Observer) {
+	if cfg.Value("authorizer.class.name") == "" {
+		return auth.Open{}, nil
+	}
+	open := cfg.Keys.Bool(config.Broker, acl.KeyOpen, config.Layers{Static: cfg.Static})
+	lists := acl.New(acl.Options{Super: cfg.SuperUsers, Open: open})
+	return lists, []feed.Observer{lists}
+}
+
+// newHandlers returns the handlers of all APIs.
+func newHandlers(
+	e environment, dirs []*commitlog.Dir, data *dataPlane, control *controlPlane, discovery *membership.Discovery, authorizer auth.Authorizer,
+) *api.Broker {
+	cfg := e.cfg
+	return api.New(api.Deps{
+		NodeID: cfg.NodeID, ClusterID: e.identity.ClusterID, Authorizer: authorizer, Nodes: cfg.TrustedNodes(),
+		Keys: cfg.Keys, Static: data.dynamic.Static(), ControllerListeners: cfg.ControllerListeners(), InterBroker: cfg.InterBroker,
+		Endpoint: func(b *metadata.Broker, conn *rpc.Conn) (string, int32, bool) { return clientEndpoint(cfg, b, conn) },
+
+		Dirs: dirs, Replicas: data.replicas, Codecs: data.codecs, Delivery: data.delivery, Telemetry: data.telemetry,
+		Groups: data.groups, Transactions: data.transactions, Shares: data.shares, Router: data.router, Send: data.brokers.send,
+
+		Controller: control.link, Quorum: control.quorum, MetadataLog: control.quorum, Feed: control.feed,
+		Meet: discovery.Meet, Raft: control.receive,
+
+		Loggers: apiLoggers{e.loggers}, Logger: e.loggers.Logger("api"), Audit: e.loggers.Logger("audit"), Registerer: e.reg,
+	})
+}

@@ -1,0 +1,79 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"strconv"
+	"time"
+
+	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+// Member is what a node needs to register in either role.
+type Member struct {
+	Config    *nodeconfig.Config
+	Identity  *Identity
+	Cluster   *Cluster
+	Discovery *Discovery
+	Addresses *Addresses
+	Logger    *slog.Logger
+}
+
+// RegisterController tells the other nodes where they reach this controller (KIP-919), as soon as there are any. It returns an
+// error if another process is this controller, or if this release does not fit the cluster.
+func (m Member) RegisterController(ctx context.Context) error {
+	select {
+	case <-m.Cluster.multiNode:
+	case <-ctx.Done():
+		return nil
+	}
+	req := wire.NewControllerRegistrationRequest()
+	req.ControllerId, req.IncarnationId = m.Config.NodeID, m.Identity.Incarnation
+	e := m.Addresses.controllerEndpoint(ctx)
+	for _, c := range m.Cluster.Image().Controllers() {
+		if c.ControllerId != m.Config.NodeID || c.IncarnationId == m.Identity.Incarnation || len(c.EndPoints) == 0 {
+			continue
+		}
+		if known := c.EndPoints[0]; known.Host != e.Host || known.Port != e.Port {
+			if err := m.Discovery.CheckDuplicate(ctx, net.JoinHostPort(known.Host, strconv.Itoa(int(known.Port)))); err != nil {
+				return err
+			}
+		}
+	}
+	if e.Port > 0 {
+		req.Listeners = []wire.ControllerRegistrationRequestListener{{Name: e.Listener, Host: e.Host, Port: e.Port}}
+	}
+	for _, f := range metadata.SupportedFeatures() {
+		req.Features = append(req.Features, wire.ControllerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
+	}
+	req.Features = append(req.Features, wire.ControllerRegistrationRequestFeature{Name: metadata.ReportsFeature, MaxSupportedVersion: 1})
+	for ctx.Err() == nil {
+		response, err := m.Cluster.Ask(ctx, req)
+		if err == nil {
+			r := response.(*wire.ControllerRegistrationResponse)
+			switch e := code.Error(r.ErrorCode); {
+			case e == 0:
+				return nil
+			case e == code.UnsupportedVersion && r.ErrorMessage != nil:
+				return errors.New(*r.ErrorMessage)
+			default:
+				err = e
+			}
+		}
+		if ctx.Err() == nil {
+			m.Logger.Warn("could not register this controller yet; trying again", "event", "register_failed", "error", err)
+		}
+		t := time.NewTimer(time.Second)
+		select {
+		case <-t.C:
+		case <-ctx.Done():
+			t.Stop()
+		}
+	}
+	return nil
+}

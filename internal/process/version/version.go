@@ -1,0 +1,5 @@
+// Package version holds Klamm's version number.
+package version
+
+// Current is the version of this build.
+const Current = "0.3.0"
