@@ -321,3 +321,15 @@ func TestTemplatesReachIntoListsAndSayWhatIsNotThere(t *testing.T) {
 		}
 	}
 }
+
+func TestFlagsAreReadInTheOrderOfTheirKeys(t *testing.T) {
+	c := &cobra.Command{Use: "x"}
+	f := AddConfigFlags(c, nil, nil)
+	if err := c.ParseFlags([]string{"--set", "b=1=2", "--unset", "a", "--append", "d=x", "--subtract", "c=y", "-s", "e="}); err != nil {
+		t.Fatal(err)
+	}
+	changes, err := f.Changes(c)
+	if err != nil || len(changes) != 5 || changes[0].Key != "a" || changes[0].Value != nil || *changes[1].Value != "1=2" || *changes[4].Value != "" {
+		t.Errorf("%+v, %v", changes, err)
+	}
+}

@@ -252,3 +252,23 @@ func (a *App) Web() *http.Client {
 	}
 	return conn.HTTPClient()
 }
+
+// RunLong is like Run, but has no time limit unless --timeout was given. Single requests still obey --timeout.
+func (a *App) RunLong(c *cobra.Command, f func(context.Context, *client.Client) error) error {
+	ctx, cancel := a.Limit(c.Context())
+	defer cancel()
+	cl, err := a.Client(ctx, c, kgo.RetryTimeout(a.Timeout()))
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	return f(ctx, cl)
+}
+
+// Limit returns a context that ends after --timeout only if that was given.
+func (a *App) Limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	if a.TimeoutSet() {
+		return context.WithTimeout(ctx, a.Timeout())
+	}
+	return context.WithCancel(ctx)
+}

@@ -31,8 +31,11 @@ func (a *App) Progress(label string, total int64) *Progress {
 	return &Progress{a: a, label: label, total: total, began: now, drawn: now}
 }
 
-// Add adds to the counts of records and bytes, and redraws the line up to five times a second.
+// Add adds to the counts of records and bytes, and redraws the line up to five times a second. It may be called on a nil Progress.
 func (p *Progress) Add(records, bytes int64) {
+	if p == nil {
+		return
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.done += records

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
@@ -35,7 +35,7 @@ type load struct {
 	count      int64
 	duration   *time.Duration
 	producers  int
-	client     *records.ProducerFlags
+	client     *recordcmd.ProducerFlags
 	options    []kgo.Opt // of the producers
 	keys       int
 	partitions int32
@@ -58,7 +58,7 @@ const (
 func (l *load) common(a *app.App, c *cobra.Command) {
 	l.form = app.OutputFlag(c)
 	l.dry = app.DryRunFlag(c)
-	l.client = records.NewProducerFlags(c, "none", 0)
+	l.client = recordcmd.NewProducerFlags(c, "none", 0)
 	f := c.Flags()
 	f.StringVar(&l.size, "size", "100", "size of each value, such as 100, 1kB or 1MiB")
 	f.Int32VarP(&l.partitions, "partitions", "p", 6, "number of partitions of the temporary topic")

@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/records"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/records"
 )
 
 // consume returns klamm bench consume.
@@ -61,7 +61,7 @@ func consume(a *app.App) *cobra.Command {
 // read consumes the topic with several clients.
 func (l *load) read(ctx context.Context, a *app.App, cl *client.Client, partitions, consumers int, limit time.Duration) (result, error) {
 	r := result{Bench: "consume", Topic: l.topic, Partitions: partitions}
-	spans, err := records.Resolve(ctx, a, cl, []string{l.topic}, nil, records.Whole(), false)
+	spans, err := records.Resolve(ctx, cl, []string{l.topic}, nil, records.Whole(), false)
 	if err != nil {
 		return r, err
 	}
@@ -90,7 +90,7 @@ func (l *load) read(ctx context.Context, a *app.App, cl *client.Client, partitio
 	for _, share := range shares {
 		wg.Go(func() {
 			bytes := int64(0)
-			err := records.Read(stop, a, cl, share, records.ReadOptions{PartitionBytes: int32(max(1<<20, 2*l.bytes)), Progress: progress}, func(rec *kgo.Record) error {
+			err := records.Read(stop, cl, share, records.ReadOptions{PartitionBytes: int32(max(1<<20, 2*l.bytes)), Progress: progress.Add}, func(rec *kgo.Record) error {
 				if count.Add(1) > most {
 					return records.ErrStop
 				}

@@ -20,7 +20,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
-	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/testing/testclient"
 )
 
@@ -461,7 +461,7 @@ func TestAPipeIsImportedAndAnInterruptionEndsIt(t *testing.T) {
 		_, _ = io.WriteString(w, lines)
 		cancel()
 	}()
-	i := records.Interruptible(ctx, r)
+	i := recordcmd.Interruptible(ctx, r)
 	if n, err := io.Copy(io.Discard, i); !errors.Is(err, context.Canceled) || n > int64(len(lines)) {
 		t.Errorf("%d bytes, %v", n, err)
 	}

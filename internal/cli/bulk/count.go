@@ -13,8 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/records"
-	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/cli/recordcmd"
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/client/settings"
 )
 
 // tally is a row of count.
@@ -54,7 +55,7 @@ func count(a *app.App) *cobra.Command {
   klamm topic count orders --exact
   klamm topic count orders --by hour --range @-1d:now
   klamm topic count orders --by key -n 10        # the 10 keys with the most records`,
-		Long: "Count the records of topics. The command takes the count from the offsets, which is fast, but too\nhigh if compaction or transactions left gaps. With --exact, --by key or --by hour, it reads all\nrecords.\n\n" + records.RangeHelp,
+		Long: "Count the records of topics. The command takes the count from the offsets, which is fast, but too\nhigh if compaction or transactions left gaps. With --exact, --by key or --by hour, it reads all\nrecords.\n\n" + recordcmd.RangeHelp,
 	}
 	form := app.OutputFlag(c)
 	f := c.Flags()

@@ -15,9 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/records"
 )
 
 // export returns klamm topic export.
@@ -29,14 +30,14 @@ func export(a *app.App) *cobra.Command {
   klamm topic export orders --file orders.klamm --binary --resume    # continue an interrupted export
   klamm topic export orders -o @-1d:now | gzip > yesterday.jsonl.gz`,
 		Long: "Export the records of a topic for klamm topic import: as JSON lines, or with --binary in\ncompressed blocks with checksums. Both formats keep partition, offset, timestamp, key, value and\nheaders.\n\n" +
-			"With --file, the export is named FILE.part until it is complete. --resume continues such a file,\nor adds new records to a complete one.\n\n" + records.RangeHelp,
+			"With --file, the export is named FILE.part until it is complete. --resume continues such a file,\nor adds new records to a complete one.\n\n" + recordcmd.RangeHelp,
 	}
 	f := c.Flags()
 	e := exporting{scan: newScan(a, c, "exported", "offset", "range to export", "read_committed")}
 	f.BoolVar(&e.binary, "binary", false, "use the binary format")
 	f.StringVar(&e.file, "file", "", "output file (default: standard output)")
 	f.BoolVar(&e.resume, "resume", false, "continue the export in --file")
-	flags := records.NewFormFlags(c, "json")
+	flags := recordcmd.NewFormFlags(c, "json")
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteTopics())
 	c.RunE = func(c *cobra.Command, args []string) error {
 		var err error

@@ -8,7 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/cli/recordcmd"
+	"github.com/klamm/klamm/internal/client/records"
 )
 
 // Commands returns the subcommands of klamm topic that this package has.
@@ -29,30 +30,29 @@ func grep(a *app.App) *cobra.Command {
   klamm topic grep orders error -i -n 10 -f json
   klamm topic grep orders error -c`,
 		Long: "Search the keys, values and headers of a topic. Like grep, the command exits with 0 if it finds a\nrecord and with 1 if it finds none.\n\n" +
-			celHelp + "\n\n" + records.RangeHelp + "\n\n" + records.FormHelp,
+			celHelp + "\n\n" + recordcmd.RangeHelp + "\n\n" + recordcmd.FormHelp,
 	}
 	f := c.Flags()
 	s := newScan(a, c, "searched", "offset", "range to search", "read_uncommitted")
 	count := f.BoolP("count", "c", false, "print only the number of matching records")
 	limit := f.Int64P("num", "n", 0, "stop after this many matching records")
-	var m matchFlags
-	m.add(c)
-	flags := records.NewFormFlags(c, placed)
+	var m records.Pattern
+	addPatternFlags(&m, c)
+	flags := recordcmd.NewFormFlags(c, placed)
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteTopics())
 	c.Args = func(c *cobra.Command, args []string) error {
-		if m.cel != "" {
+		if m.CEL != "" {
 			return app.Exactly("TOPIC")(c, args)
 		}
 		return app.Exactly("TOPIC", "PATTERN")(c, args)
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		pattern := ""
-		if m.cel == "" {
-			pattern = args[1]
+		if m.CEL == "" {
+			m.Text = args[1]
 		}
-		w, err := m.matcher(c, pattern)
+		w, err := m.Compile()
 		if err != nil {
-			return err
+			return app.Misuse(c, err)
 		}
 		form, err := flags.Form(c, a.Pretty())
 		if err != nil {
@@ -65,13 +65,13 @@ func grep(a *app.App) *cobra.Command {
 			return err
 		}
 		defer s.cl.Close()
-		sink := records.NewSink(a, form)
+		sink := recordcmd.NewSink(a, form)
 		print := sink.Print
 		if *count {
 			print = func(*kgo.Record) error { sink.Records++; return nil }
 		}
 		began := time.Now()
-		s.prints, s.o.Filter, s.o.Limit, s.o.Idle = !*count, w.match, *limit, sink.Flush
+		s.prints, s.o.Filter, s.o.Limit, s.o.Idle = !*count, w.Match, *limit, sink.Flush
 		err = s.run(c.Context(), print)
 		if ferr := sink.Flush(); err == nil {
 			err = ferr
@@ -85,7 +85,7 @@ func grep(a *app.App) *cobra.Command {
 		if *count {
 			fmt.Fprintln(a.Out, sink.Records)
 		}
-		w.tell(a)
+		sayFailures(a, w)
 		if *limit > 0 && sink.Records >= *limit {
 			a.Say("found %d, and stopped there", sink.Records) // records that were fetched but not searched do not count
 		} else {

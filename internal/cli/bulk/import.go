@@ -20,10 +20,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/records"
 )
 
 // importCommand returns klamm topic import.
@@ -139,7 +140,7 @@ func (i *importing) run(c *cobra.Command) error {
 		defer func() { _ = f.Close() }()
 		in, where = f, i.file
 	} else if !canSeek(in) {
-		in = records.Interruptible(ctx, in)
+		in = recordcmd.Interruptible(ctx, in)
 	}
 	cl, err := a.Client(ctx, c, append(records.WriterOptions(), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	if err != nil {
@@ -419,7 +420,7 @@ func (i *importing) goOn(ctx context.Context, there bool) (over bool, err error)
 			spans = append(spans, records.Span{Topic: i.topic, Partition: p, Start: end - 1, End: end, Next: end})
 		}
 	}
-	err = records.Read(ctx, i.app, i.cl, spans, records.ReadOptions{PartitionBytes: 1}, func(r *kgo.Record) error {
+	err = records.Read(ctx, i.cl, spans, records.ReadOptions{PartitionBytes: 1}, func(r *kgo.Record) error {
 		i.last[r.Partition] = r
 		return nil
 	})
@@ -439,7 +440,7 @@ func (i *importing) write(ctx context.Context, r io.Reader, where string) error 
 	}
 	bar := a.Progress("imported", i.total)
 	start := time.Now()
-	w := records.NewWriter(ctx, a, i.cl, bar)
+	w := records.NewWriter(ctx, i.cl, bar.Add, a.Say)
 	var fail error
 	for fail == nil && w.Err() == nil && ctx.Err() == nil {
 		rec, err := in.next()

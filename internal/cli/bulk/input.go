@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/client/records"
 )
 
 // input reads an export in either format.

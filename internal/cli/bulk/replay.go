@@ -13,10 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/records"
 )
 
 // replay returns klamm topic replay.
@@ -34,7 +35,7 @@ are placed by key otherwise. The command creates the target topic if it does not
 With --state, the command saves its position, and continues there when you run it again. After a
 crash, it can copy the last second's records twice.
 
-` + records.RangeHelp + "\n\n" + celHelp,
+` + recordcmd.RangeHelp + "\n\n" + celHelp,
 	}
 	f := c.Flags()
 	r := replaying{scan: newScan(a, c, "copied", "range", "range to copy", "read_committed")}
@@ -49,16 +50,17 @@ crash, it can copy the last second's records twice.
 	c.RunE = func(c *cobra.Command, args []string) error {
 		var err error
 		r.from, r.to = args[0], args[1]
-		if r.perSec, err = records.ParseRate(r.rate); err != nil {
+		if r.perSec, err = recordcmd.ParseRate(r.rate); err != nil {
 			return app.Usage(c, "--rate %s: %s", r.rate, err)
 		}
 		if r.grep != "" && r.cel != "" {
 			return app.Usage(c, "--grep and --cel cannot be combined")
 		}
 		if r.grep != "" || r.cel != "" {
-			flags := matchFlags{cel: r.cel}
-			if r.match, err = flags.matcher(c, r.grep); err != nil {
-				return err
+			flags := records.Pattern{CEL: r.cel}
+			flags.Text = r.grep
+			if r.match, err = flags.Compile(); err != nil {
+				return app.Misuse(c, err)
 			}
 		}
 		return r.run(c)
@@ -73,7 +75,7 @@ type replaying struct {
 	toBrokers, toProfile       string
 	grep, cel, rate, state     string
 	perSec                     float64
-	match                      *matcher
+	match                      *records.Matcher
 	dry                        *bool
 	source, target             kadm.TopicDetail
 	fromCluster, targetCluster string
@@ -113,7 +115,7 @@ func (r *replaying) run(c *cobra.Command) error {
 	if r.toBrokers != "" || r.toProfile != "" {
 		other = r.Other(r.toBrokers, r.toProfile)
 	}
-	to, err := other.Client(ctx, c, append(records.WriterOptions(), records.FixedPartitioner())...)
+	to, err := other.Client(ctx, c, append(records.WriterOptions(), recordcmd.FixedPartitioner())...)
 	if err != nil {
 		return err
 	}
@@ -133,7 +135,7 @@ func (r *replaying) run(c *cobra.Command) error {
 		return err
 	}
 	if r.match != nil {
-		r.o.Filter = r.match.match
+		r.o.Filter = r.match.Match
 	}
 	return r.copy(ctx, other, to)
 }
@@ -253,7 +255,7 @@ func (r *replaying) goOn() (over bool, err error) {
 func (r *replaying) copy(ctx context.Context, other *app.App, to *client.Client) error {
 	began := time.Now()
 	// The progress line counts records that are read, so the writer has none.
-	w := records.NewWriter(ctx, other, to, nil)
+	w := records.NewWriter(ctx, to, nil, other.Say)
 	var note <-chan time.Time
 	if r.state != "" {
 		t := time.NewTicker(time.Second)
@@ -268,7 +270,7 @@ func (r *replaying) copy(ctx context.Context, other *app.App, to *client.Client)
 		if err := w.Err(); err != nil {
 			return records.ErrStop
 		}
-		if !records.Pace(ctx, began, n, r.perSec) {
+		if !recordcmd.Pace(ctx, began, n, r.perSec) {
 			return ctx.Err()
 		}
 		n++
@@ -311,7 +313,7 @@ func (r *replaying) copy(ctx context.Context, other *app.App, to *client.Client)
 		return f
 	}
 	if r.match != nil {
-		r.match.tell(r.App)
+		sayFailures(r.App, r.match)
 	}
 	r.Say("copied to %s: %s", r.to, app.Summary(records, bytes, "", time.Since(began)))
 	return r.Skips.Failure()

@@ -10,8 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/records"
 )
 
 // maxSample is the maximum number of records, because each needs its own request.
@@ -24,13 +25,13 @@ func sample(a *app.App) *cobra.Command {
 		Example: `  klamm topic sample orders -n 5
   klamm topic sample orders -n 20 -o @-1h:now -f json
   klamm topic sample orders --seed 7             # the same records every time`,
-		Long: "Show a random sample of records from all partitions and the whole range. The command is fast even\nfor large topics, because it reads only these records.\n\n" + records.RangeHelp + "\n\n" + records.FormHelp,
+		Long: "Show a random sample of records from all partitions and the whole range. The command is fast even\nfor large topics, because it reads only these records.\n\n" + recordcmd.RangeHelp + "\n\n" + recordcmd.FormHelp,
 	}
 	f := c.Flags()
 	s := newScan(a, c, "read", "offset", "range to choose from", "read_uncommitted")
 	n := f.IntP("num", "n", 10, "number of records")
 	seed := f.Uint64("seed", 0, "random seed; the same seed gives the same records while the topic does not change")
-	flags := records.NewFormFlags(c, placed)
+	flags := recordcmd.NewFormFlags(c, placed)
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteTopics())
 	c.RunE = func(c *cobra.Command, args []string) error {
 		form, err := flags.Form(c, a.Pretty())
@@ -52,7 +53,7 @@ func sample(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		sink := records.NewSink(a, form)
+		sink := recordcmd.NewSink(a, form)
 		for _, r := range got {
 			if err := sink.Print(r); err != nil {
 				break // Flush has the same error

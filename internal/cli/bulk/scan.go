@@ -8,10 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/records"
 )
 
 // scan reads a range with a progress line.
@@ -21,7 +22,7 @@ type scan struct {
 	prints bool // prints records while it reads
 
 	flag, text string // the flag of the range, and its value
-	records.Selection
+	recordcmd.Selection
 
 	topics      []string
 	cl          *client.Client
@@ -55,7 +56,7 @@ func (s *scan) begin(c *cobra.Command, topics []string) error {
 		return err
 	}
 	s.topics = topics
-	if s.spans, err = records.Resolve(c.Context(), s.App, s.cl, topics, s.Partitions, span, s.o.Committed); err != nil {
+	if s.spans, err = records.Resolve(c.Context(), s.cl, topics, s.Partitions, span, s.o.Committed); err != nil {
 		s.cl.Close()
 	}
 	return err
@@ -67,8 +68,8 @@ func (s *scan) run(ctx context.Context, each func(*kgo.Record) error) error {
 	if s.prints && s.Pretty() {
 		bar.Hide()
 	}
-	s.o.Progress, s.o.Note, s.o.Skips = bar, s.Say, &s.Skips
-	err := records.Read(ctx, s.App, s.cl, s.spans, s.o, each)
+	s.o.Progress, s.o.Note, s.o.Skips = bar.Add, s.Say, &s.Skips
+	err := records.Read(ctx, s.cl, s.spans, s.o, each)
 	s.read, s.bytes, _ = bar.Done()
 	var f *failure.Error
 	if err == nil || errors.As(err, &f) || app.ClosedPipe(err) {

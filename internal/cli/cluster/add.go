@@ -12,9 +12,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/reassign"
+	"github.com/klamm/klamm/internal/cli/planning"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/health"
+	"github.com/klamm/klamm/internal/client/reassign"
 )
 
 // add returns klamm node add.
@@ -25,7 +27,7 @@ func add(a *app.App) *cobra.Command {
 		Long: "A node joins the cluster by itself when it starts, and gets replicas of new topics. This command\nalso moves its share of the existing partitions there. " +
 			"With --print-config, it prints the\nserver.properties of a node that is yet to be started.",
 	}
-	flags := reassign.AddFlags(c)
+	flags := planning.AddFlags(c)
 	listen := c.Flags().String("print-config", "", "print the server.properties of a new node that listens on this host:port")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		ids, err := nodeIDs(c, args)
@@ -36,11 +38,11 @@ func add(a *app.App) *cobra.Command {
 			return err
 		}
 		id := ids[0]
-		return reassign.Run(a, c, func(ctx context.Context, m *reassign.Mover) error {
+		return a.RunLong(c, func(ctx context.Context, cl *client.Client) error {
 			if *listen != "" {
-				return printConfig(ctx, a, c, m, id, *listen)
+				return printConfig(ctx, a, c, cl, id, *listen)
 			}
-			s, err := m.Look(ctx)
+			s, err := reassign.Look(ctx, cl)
 			if err != nil {
 				return err
 			}
@@ -48,7 +50,7 @@ func add(a *app.App) *cobra.Command {
 			if !there() && c.Flags().Changed("wait") {
 				a.Say("waiting for node %d to join", id)
 				if err := a.Wait(ctx, fmt.Sprintf("node %d has not joined the cluster", id), func(ctx context.Context) (bool, error) {
-					s, err = m.Look(ctx)
+					s, err = reassign.Look(ctx, cl)
 					return err == nil && there(), err
 				}); err != nil {
 					return err
@@ -64,20 +66,20 @@ func add(a *app.App) *cobra.Command {
 			}
 			plan := s.Plan()
 			plan.Balance(id)
-			return flags.CarryOut(ctx, c, m, plan.Moves(), nil)
+			return flags.CarryOut(ctx, a, c, cl, plan.Moves(), nil)
 		})
 	}
 	return c
 }
 
 // printConfig prints the configuration of a new node.
-func printConfig(ctx context.Context, a *app.App, c *cobra.Command, m *reassign.Mover, id int32, listen string) error {
+func printConfig(ctx context.Context, a *app.App, c *cobra.Command, cl *client.Client, id int32, listen string) error {
 	host, port, err := net.SplitHostPort(listen)
 	first, notPort := strconv.Atoi(port)
 	if err != nil || host == "" || notPort != nil || first < 1 || first > 65533 {
 		return app.Usage(c, "--print-config %s: expected the address by which other nodes reach the new one, as host:port", listen)
 	}
-	s, err := m.Look(ctx)
+	s, err := reassign.Look(ctx, cl)
 	if err != nil {
 		return err
 	}
@@ -93,22 +95,22 @@ func printConfig(ctx context.Context, a *app.App, c *cobra.Command, m *reassign.
 		fmt.Fprintf(a.Out, "listeners=PLAINTEXT://%s,CONTROLLER://%s,REPLICATION://%s\n", listen, net.JoinHostPort(host, strconv.Itoa(first+1)), net.JoinHostPort(host, strconv.Itoa(first+2)))
 		fmt.Fprintf(a.Out, "controller.listener.names=CONTROLLER\ninter.broker.listener.name=REPLICATION\n")
 	}
-	fmt.Fprintf(a.Out, "controller.quorum.bootstrap.servers=%s\nlog.dirs=/var/lib/klamm\n", strings.Join(controllers(ctx, m), ","))
+	fmt.Fprintf(a.Out, "controller.quorum.bootstrap.servers=%s\nlog.dirs=/var/lib/klamm\n", strings.Join(controllers(ctx, cl), ","))
 	return nil
 }
 
 // controllers returns the addresses of the quorum's voters, or those of the brokers if they are unknown.
-func controllers(ctx context.Context, m *reassign.Mover) (addrs []string) {
-	q, _ := askQuorum(ctx, m.CL)
-	for _, v := range q.voters {
-		if addr := q.addrs[v.id]; addr != "" {
+func controllers(ctx context.Context, cl *client.Client) (addrs []string) {
+	q, _ := health.AskQuorum(ctx, cl)
+	for _, v := range q.Voters {
+		if addr := q.Addrs[v.ID]; addr != "" {
 			addrs = append(addrs, addr)
 		}
 	}
 	if len(addrs) > 0 {
 		return addrs
 	}
-	brokers, err := m.CL.Admin.ListBrokers(ctx)
+	brokers, err := cl.Admin.ListBrokers(ctx)
 	if err != nil {
 		return nil
 	}

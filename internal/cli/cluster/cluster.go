@@ -13,7 +13,7 @@ func Noun(a *app.App) *cobra.Command {
   klamm cluster health
   klamm cluster rebalance
   klamm cluster config --all`,
-		info(a), health(a), rebalance(a), config(a), id(a), copyCluster(a), compare(a), recoverCluster(a))
+		info(a), healthCommand(a), rebalance(a), config(a), id(a), copyCluster(a), compare(a), recoverCluster(a))
 }
 
 // Nodes returns klamm node.

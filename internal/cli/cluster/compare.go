@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/records"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/records"
 )
 
 // compare returns klamm cluster compare.
@@ -133,14 +133,14 @@ func newest(ctx context.Context, a *app.App, cl *client.Client, topics []string)
 	for back := int64(1); ; back *= 32 {
 		span := records.Last(back)
 		span.To = records.Whole().To
-		spans, err := records.Resolve(ctx, a, cl, topics, nil, span, true)
+		spans, err := records.Resolve(ctx, cl, topics, nil, span, true)
 		if err != nil {
 			return nil, err
 		}
 		spans = slices.DeleteFunc(spans, func(s records.Span) bool {
 			return last[kadm.Partition{Topic: s.Topic, Partition: s.Partition}] != nil || s.Len() == 0
 		})
-		err = records.Read(ctx, a, cl, spans, records.ReadOptions{Committed: true}, func(r *kgo.Record) error {
+		err = records.Read(ctx, cl, spans, records.ReadOptions{Committed: true}, func(r *kgo.Record) error {
 			last[kadm.Partition{Topic: r.Topic, Partition: r.Partition}] = r
 			return nil
 		})

@@ -10,10 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/settings"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/settings"
 )
 
 // setting is a configuration key with its value.
@@ -47,7 +48,7 @@ func config(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 	all := c.Flags().Bool("all", false, "include keys that have their default value")
 	broker := c.Flags().Int32("broker", -1, "id of a single broker (default: all brokers)")
-	flags := settings.AddFlags(c, a.CompleteBrokerSettings(), a.CompleteBrokerConfigs())
+	flags := app.AddConfigFlags(c, a.CompleteBrokerSettings(), a.CompleteBrokerConfigs())
 	dry := app.DryRunFlag(c)
 	c.ValidArgsFunction = a.CompleteBrokerConfigs()
 	_ = c.RegisterFlagCompletionFunc("broker", a.CompleteNodes())
@@ -66,11 +67,11 @@ func config(a *app.App) *cobra.Command {
 			return app.Usage(c, "--dry-run needs --set, --unset, --append or --subtract")
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			s, err := look(ctx, cl, false)
+			s, err := health.Describe(ctx, cl, false)
 			if err != nil {
 				return err
 			}
-			ids := s.active()
+			ids := s.Active()
 			if *broker >= 0 {
 				if !slices.Contains(ids, *broker) {
 					return missingNode(*broker)
@@ -146,7 +147,7 @@ func show(a *app.App, form *app.Form, got map[string]*settings.Resource, ids []i
 	return app.PrintFound(a, form, app.List[setting]{
 		Items:   rows,
 		ID:      func(s setting) string { return s.Key },
-		Columns: settings.Columns(func(s setting) settings.Row { return s.Row }, app.Column[setting]{Name: "broker", Text: func(s setting) string { return brokerText(s.Broker) }}),
+		Columns: app.ConfigColumns(func(s setting) settings.Row { return s.Row }, app.Column[setting]{Name: "broker", Text: func(s setting) string { return brokerText(s.Broker) }}),
 	}, fails, "all keys have their default values; --all shows them")
 }
 

@@ -17,10 +17,10 @@ import (
 	"github.com/klamm/klamm/internal/cli/acls"
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/quota"
-	"github.com/klamm/klamm/internal/cli/settings"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/security/acl"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
 	"github.com/klamm/klamm/internal/cli/quota"
-	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/cli/topic"
 	"github.com/klamm/klamm/internal/cli/user"
 	"github.com/klamm/klamm/internal/client/failure"
@@ -92,7 +92,7 @@ func TestSettingsThatTheOtherClusterDoesNotSupportAreLeftOut(t *testing.T) {
 
 func TestCompareFindsWhatAMirrorHasNotCopied(t *testing.T) {
 	all := func(a *app.App) []*cobra.Command {
-		return append(nouns(a), topic.Noun(a), records.Produce(a))
+		return append(nouns(a), topic.Noun(a), recordcmd.Produce(a))
 	}
 	old, now := apptest.Broker(t), apptest.Broker(t)
 	run := func(exit int, in, broker string, args ...string) apptest.Result {

@@ -14,12 +14,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/placement"
-	"github.com/klamm/klamm/internal/cli/reassign"
-	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/cli/planning"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/placement"
+	"github.com/klamm/klamm/internal/client/reassign"
+	"github.com/klamm/klamm/internal/client/settings"
 )
 
 // drain returns klamm node drain.
@@ -30,7 +32,7 @@ func drain(a *app.App) *cobra.Command {
 		Long: "Move all partitions away from a node. It takes no new ones from then on, its leaderships move at\nonce, and its replicas are copied to other nodes. " +
 			"A node that has failed for good can be drained too.\nRun the command again to continue or to see the progress.",
 	}
-	flags := reassign.AddFlags(c)
+	flags := planning.AddFlags(c)
 	fewer := c.Flags().Bool("fewer-replicas", false, "where no other node is left for a replica, do without it")
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteNodes())
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -42,11 +44,7 @@ func drain(a *app.App) *cobra.Command {
 			return err
 		}
 		id := ids[0]
-		return reassign.Run(a, c, func(ctx context.Context, m *reassign.Mover) error {
-			s, err := m.Look(ctx)
-			if err != nil {
-				return err
-			}
+		return planning.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
 			if _, ok := s.Broker(id); !ok {
 				return missingNode(id)
 			}
@@ -66,20 +64,20 @@ func drain(a *app.App) *cobra.Command {
 			}
 			second.LeadMoved()
 			if !*flags.Dry {
-				if err := cordon(ctx, m, s, id, true); err != nil {
+				if err := cordon(ctx, a, cl, s, id, true); err != nil {
 					return err
 				}
-				if err := handOver(ctx, m, leaders, id); err != nil {
+				if err := handOver(ctx, a, cl, leaders, id); err != nil {
 					return err
 				}
 			}
-			if err := flags.CarryOut(ctx, c, m, second.Moves(), nil); err != nil || *flags.Dry {
+			if err := flags.CarryOut(ctx, a, c, cl, second.Moves(), nil); err != nil || *flags.Dry {
 				return err
 			}
 			holds := true
 			for pause := 0; holds && (pause == 0 || flags.Waits() && pause < 50 && client.Sleep(ctx, 100*time.Millisecond)); pause++ {
 				// Even if all moves have ended, the broker that is asked may need a moment to notice.
-				if s, err = m.Look(ctx); err != nil {
+				if s, err = reassign.Look(ctx, cl); err != nil {
 					return err
 				}
 				holds = held(s, id) > 0
@@ -121,23 +119,23 @@ func relieve(plan *placement.Plan, stuck []placement.Partition, id int32, fewer 
 }
 
 // handOver makes other nodes the leaders of partitions, which copies nothing.
-func handOver(ctx context.Context, m *reassign.Mover, moves []placement.Move, id int32) error {
+func handOver(ctx context.Context, a *app.App, cl *client.Client, moves []placement.Move, id int32) error {
 	if len(moves) == 0 {
 		return nil
 	}
-	started, fails := m.Start(ctx, moves)
+	started, fails := reassign.Start(ctx, cl, moves)
 	if len(fails) > 0 {
 		return fails[0]
 	}
-	n, err := m.Elect(ctx, started)
+	n, err := reassign.Elect(ctx, cl, started)
 	if n > 0 {
-		m.App.Say("%s led by node %d got other leaders", humanize.Count(n, "partition"), id)
+		a.Say("%s led by node %d got other leaders", humanize.Count(n, "partition"), id)
 	}
 	return err
 }
 
 // cordon closes or opens a node for new replicas. Kafka can do so since version 4.3; with an older one, it says so.
-func cordon(ctx context.Context, m *reassign.Mover, s *reassign.State, id int32, closed bool) error {
+func cordon(ctx context.Context, a *app.App, cl *client.Client, s *reassign.State, id int32, closed bool) error {
 	if slices.Contains(s.Fenced, id) {
 		return nil // it cannot be asked, and gets no replicas anyway
 	}
@@ -146,9 +144,9 @@ func cordon(ctx context.Context, m *reassign.Mover, s *reassign.State, id int32,
 	if !closed {
 		change = settings.Change{Key: reassign.CordonKey, Op: kmsg.IncrementalAlterConfigOpDelete}
 	}
-	for _, o := range settings.Alter(ctx, m.CL, kmsg.ConfigResourceTypeBroker, []string{fmt.Sprint(id)}, []settings.Change{change}, false) {
+	for _, o := range settings.Alter(ctx, cl, kmsg.ConfigResourceTypeBroker, []string{fmt.Sprint(id)}, []settings.Change{change}, false) {
 		if errors.Is(o.Err, kerr.InvalidConfig) || errors.Is(o.Err, kerr.InvalidRequest) {
-			m.App.Say("note: this cluster cannot close a node for new partitions, so new topics may still use node %d", id)
+			a.Say("note: this cluster cannot close a node for new partitions, so new topics may still use node %d", id)
 			return nil
 		}
 		if o.Err != nil {
@@ -172,16 +170,12 @@ func undrain(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return reassign.Run(a, c, func(ctx context.Context, m *reassign.Mover) error {
-			s, err := m.Look(ctx)
-			if err != nil {
-				return err
-			}
+		return planning.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
 			if _, ok := s.Broker(ids[0]); !ok {
 				return missingNode(ids[0])
 			}
 			if !*dry {
-				if err := cordon(ctx, m, s, ids[0], false); err != nil {
+				if err := cordon(ctx, a, cl, s, ids[0], false); err != nil {
 					return err
 				}
 			}
@@ -216,16 +210,12 @@ func remove(a *app.App) *cobra.Command {
 			return err
 		}
 		id := ids[0]
-		return reassign.Run(a, c, func(ctx context.Context, m *reassign.Mover) error {
-			s, err := m.Look(ctx)
-			if err != nil {
-				return err
-			}
-			q, err := askQuorum(ctx, m.CL)
+		return planning.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
+			q, err := health.AskQuorum(ctx, cl)
 			if err != nil {
 				return failure.Wrap(err, "could not describe the quorum")
 			}
-			v, votes := q.voter(id)
+			v, votes := q.Voter(id)
 			_, known := s.Broker(id)
 			if !known && !votes {
 				return missingNode(id)
@@ -233,7 +223,7 @@ func remove(a *app.App) *cobra.Command {
 			if !*dry && known && !listens(s, id) {
 				// It has just stopped, and the controller needs a moment to notice.
 				for pause := 0; pause < 50 && !slices.Contains(s.Fenced, id) && client.Sleep(ctx, 100*time.Millisecond); pause++ {
-					if s, err = m.Look(ctx); err != nil {
+					if s, err = reassign.Look(ctx, cl); err != nil {
 						return err
 					}
 				}
@@ -242,7 +232,7 @@ func remove(a *app.App) *cobra.Command {
 				return err
 			}
 			if !*dry {
-				if err := unregister(ctx, m.CL, v, votes, known, id); err != nil {
+				if err := unregister(ctx, cl, v, votes, known, id); err != nil {
 					return err
 				}
 			}
@@ -294,10 +284,10 @@ func removable(s *reassign.State, id int32) error {
 }
 
 // unregister takes a node out of the quorum and deletes its registration.
-func unregister(ctx context.Context, cl *client.Client, v voter, votes, known bool, id int32) error {
+func unregister(ctx context.Context, cl *client.Client, v health.Voter, votes, known bool, id int32) error {
 	if votes {
 		req := kmsg.NewPtrRemoveRaftVoterRequest()
-		req.VoterID, req.VoterDirectoryID = id, v.dir
+		req.VoterID, req.VoterDirectoryID = id, v.Dir
 		resp, err := req.RequestWith(ctx, cl)
 		if err == nil {
 			if err = kerr.ErrorForCode(resp.ErrorCode); err != nil {

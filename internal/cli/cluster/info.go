@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -13,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
 )
 
@@ -39,17 +38,17 @@ func info(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			s, err := look(ctx, cl, true)
+			s, err := health.Describe(ctx, cl, true)
 			if err != nil {
 				return err
 			}
-			p := infoPage{ClusterID: s.id, Controller: s.controller, Brokers: s.active(), Fenced: []int32{}}
-			for _, m := range s.members {
+			p := infoPage{ClusterID: s.ID, Controller: s.Controller, Brokers: s.Active(), Fenced: []int32{}}
+			for _, m := range s.Members {
 				if m.Fenced {
 					p.Fenced = append(p.Fenced, m.ID)
 				}
 			}
-			for _, t := range s.topics {
+			for _, t := range s.Topics {
 				if t.IsInternal {
 					p.InternalTopics++
 				} else {
@@ -57,8 +56,8 @@ func info(a *app.App) *cobra.Command {
 				}
 				p.Partitions += len(t.Partitions)
 			}
-			p.Version, p.MetadataVersion = together(versions(ctx, cl, p.Brokers))
-			if dirs := logDirs(ctx, cl); len(dirs) > 0 {
+			p.Version, p.MetadataVersion = health.CommonVersion(health.Versions(ctx, cl, p.Brokers))
+			if dirs := health.LogDirs(ctx, cl); len(dirs) > 0 {
 				n := int64(0)
 				dirs.Each(func(d kadm.DescribedLogDir) { n += d.Size() })
 				p.Bytes = &n
@@ -75,27 +74,6 @@ func info(a *app.App) *cobra.Command {
 	}
 	a.Watchable(c)
 	return c
-}
-
-// together returns the version of the brokers. If they differ, it lists each version with the ids of its brokers.
-func together(all map[int32]version) (software, metadata string) {
-	by := map[string][]int32{}
-	for id, v := range all {
-		if v.software != "" {
-			by[v.software] = append(by[v.software], id)
-		}
-		metadata = max(metadata, v.metadata)
-	}
-	var words []string
-	for name, ids := range by {
-		if len(by) == 1 {
-			return name, metadata
-		}
-		slices.Sort(ids)
-		words = append(words, fmt.Sprintf("%s (%s)", name, humanize.IDs(ids)))
-	}
-	slices.Sort(words)
-	return strings.Join(words, ", "), metadata
 }
 
 // print writes the page for people.

@@ -11,10 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/settings"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/settings"
 )
 
 // loggerRow is a logger of a broker.
@@ -59,11 +60,11 @@ func logLevel(a *app.App) *cobra.Command {
 			return app.Usage(c, "--dry-run needs LOGGER=LEVEL")
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			s, err := look(ctx, cl, false)
+			s, err := health.Describe(ctx, cl, false)
 			if err != nil {
 				return err
 			}
-			ids := s.active()
+			ids := s.Active()
 			if only >= 0 {
 				if !slices.Contains(ids, only) {
 					return missingNode(only)
@@ -235,7 +236,7 @@ func completeLoggers(a *app.App) app.Completion {
 			}
 			return words, cobra.ShellCompDirectiveNoFileComp
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), health.Patience)
 		defer cancel()
 		cl, err := a.Client(ctx, c)
 		if err != nil {

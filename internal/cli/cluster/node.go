@@ -13,53 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/settings"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/settings"
 )
-
-// nodeRow is a broker in a list.
-type nodeRow struct {
-	ID         int32  `json:"node_id"`
-	Host       string `json:"host"`
-	Port       int32  `json:"port"`
-	Rack       string `json:"rack"` // empty if there is none
-	Controller bool   `json:"controller"`
-	Fenced     bool   `json:"fenced"`
-	Leads      int    `json:"partitions_led"`
-	Replicas   int    `json:"replicas"`
-	OutOfSync  int    `json:"replicas_out_of_sync"`
-	Bytes      *int64 `json:"bytes"` // null if unknown
-}
-
-// rows returns the brokers, with the partitions and bytes on each.
-func (s *survey) rows(dirs kadm.DescribedAllLogDirs) []nodeRow {
-	rows := make([]nodeRow, len(s.members))
-	at := map[int32]*nodeRow{}
-	for i, m := range s.members {
-		rows[i] = nodeRow{ID: m.ID, Host: m.Host, Port: m.Port, Rack: m.Rack, Controller: m.ID == s.controller, Fenced: m.Fenced}
-		at[m.ID] = &rows[i]
-		if on, told := dirs[m.ID]; told {
-			n := on.Size()
-			rows[i].Bytes = &n
-		}
-	}
-	s.topics.EachPartition(func(p kadm.PartitionDetail) {
-		if r := at[p.Leader]; r != nil {
-			r.Leads++
-		}
-		for _, id := range p.Replicas {
-			if r := at[id]; r != nil {
-				r.Replicas++
-				if !slices.Contains(p.ISR, id) {
-					r.OutOfSync++
-				}
-			}
-		}
-	})
-	return rows
-}
 
 // bytesOrDash returns a size for people.
 func bytesOrDash(n *int64) string {
@@ -70,13 +29,13 @@ func bytesOrDash(n *int64) string {
 }
 
 // nodeColumns returns the columns for a list of brokers.
-func nodeColumns() []app.Column[nodeRow] {
-	return []app.Column[nodeRow]{
+func nodeColumns() []app.Column[health.Node] {
+	return []app.Column[health.Node]{
 		{Name: "node_id"}, {Name: "host"}, {Name: "port"}, {Name: "rack"},
-		{Name: "controller", Text: func(r nodeRow) string { return humanize.Yes(r.Controller) }},
-		{Name: "fenced", Text: func(r nodeRow) string { return humanize.Yes(r.Fenced) }},
+		{Name: "controller", Text: func(r health.Node) string { return humanize.Yes(r.Controller) }},
+		{Name: "fenced", Text: func(r health.Node) string { return humanize.Yes(r.Fenced) }},
 		{Name: "partitions_led"}, {Name: "replicas", Wide: true}, {Name: "replicas_out_of_sync", Wide: true},
-		{Name: "bytes", Text: func(r nodeRow) string { return bytesOrDash(r.Bytes) }},
+		{Name: "bytes", Text: func(r health.Node) string { return bytesOrDash(r.Bytes) }},
 	}
 }
 
@@ -89,12 +48,12 @@ func nodeList(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			s, err := look(ctx, cl, true)
+			s, err := health.Describe(ctx, cl, true)
 			if err != nil {
 				return err
 			}
-			return app.PrintList(a, form, app.List[nodeRow]{
-				Items: s.rows(logDirs(ctx, cl)), Columns: nodeColumns(), ID: func(r nodeRow) string { return fmt.Sprint(r.ID) },
+			return app.PrintList(a, form, app.List[health.Node]{
+				Items: s.Nodes(health.LogDirs(ctx, cl)), Columns: nodeColumns(), ID: func(r health.Node) string { return fmt.Sprint(r.ID) },
 			})
 		})
 	}
@@ -104,7 +63,7 @@ func nodeList(a *app.App) *cobra.Command {
 
 // nodePage is the output of describe for one broker.
 type nodePage struct {
-	nodeRow
+	health.Node
 	Version    string    `json:"version"` // empty if the broker did not answer
 	Dirs       []logDir  `json:"log_dirs"`
 	Configs    []setting `json:"configs"` // keys that differ from the default
@@ -136,11 +95,11 @@ func nodeDescribe(a *app.App) *cobra.Command {
 			return err
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			s, err := look(ctx, cl, true)
+			s, err := health.Describe(ctx, cl, true)
 			if err != nil {
 				return err
 			}
-			pages, fails := s.pages(ctx, cl, ids)
+			pages, fails := nodePages(*s, ctx, cl, ids)
 			return cmp.Or(app.PrintPages(a, form, len(args), app.List[nodePage]{
 				Items: pages,
 				ID:    func(p nodePage) string { return fmt.Sprint(p.ID) },
@@ -169,22 +128,22 @@ func nodeIDs(c *cobra.Command, args []string) (ids []int32, err error) {
 	return ids, nil
 }
 
-// pages collects the details of brokers.
-func (s *survey) pages(ctx context.Context, cl *client.Client, ids []int32) (pages []nodePage, fails []*failure.Error) {
-	dirs := logDirs(ctx, cl)
-	rows := s.rows(dirs)
-	active := slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return !slices.Contains(s.active(), id) })
-	told := versions(ctx, cl, active)
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// nodePages collects the details of brokers.
+func nodePages(s health.Cluster, ctx context.Context, cl *client.Client, ids []int32) (pages []nodePage, fails []*failure.Error) {
+	dirs := health.LogDirs(ctx, cl)
+	rows := s.Nodes(dirs)
+	active := slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return !slices.Contains(s.Active(), id) })
+	told := health.Versions(ctx, cl, active)
+	ctx, cancel := context.WithTimeout(ctx, health.Patience)
 	defer cancel()
 	configs := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Names: humanize.IDTexts(active)})
 	for _, id := range ids {
-		i := slices.IndexFunc(rows, func(r nodeRow) bool { return r.ID == id })
+		i := slices.IndexFunc(rows, func(r health.Node) bool { return r.ID == id })
 		if i < 0 {
 			fails = append(fails, missingNode(id))
 			continue
 		}
-		p := nodePage{nodeRow: rows[i], Version: told[id].software, unanswered: told[id].err, Dirs: []logDir{}, Configs: []setting{}}
+		p := nodePage{Node: rows[i], Version: told[id].Software, unanswered: told[id].Err, Dirs: []logDir{}, Configs: []setting{}}
 		on := dirs[id]
 		for _, d := range on.Sorted() {
 			row := logDir{Dir: d.Dir, Bytes: d.Size()}
@@ -193,13 +152,13 @@ func (s *survey) pages(ctx context.Context, cl *client.Client, ids []int32) (pag
 				row.Total, row.Usable = &d.TotalBytes, &d.UsableBytes
 			}
 			if d.Err != nil {
-				row.Error = errorText(d.Err)
+				row.Error = health.ErrorText(d.Err)
 			}
 			p.Dirs = append(p.Dirs, row)
 		}
 		if of := configs[strconv.Itoa(int(id))]; of != nil {
 			if of.Err != nil && p.unanswered == nil {
-				p.Notes = append(p.Notes, "could not read the configuration: "+errorText(of.Err))
+				p.Notes = append(p.Notes, "could not read the configuration: "+health.ErrorText(of.Err))
 			}
 			for _, row := range of.Rows {
 				if !row.IsDefault() {
@@ -214,7 +173,7 @@ func (s *survey) pages(ctx context.Context, cl *client.Client, ids []int32) (pag
 
 // print writes the page for people.
 func (p *nodePage) print(w io.Writer) {
-	fmt.Fprintf(w, "node %d   %s", p.ID, member{Host: p.Host, Port: p.Port}.addr())
+	fmt.Fprintf(w, "node %d   %s", p.ID, health.Member{Host: p.Host, Port: p.Port}.Addr())
 	if p.Rack != "" {
 		fmt.Fprintf(w, ", rack %s", p.Rack)
 	}
@@ -229,7 +188,7 @@ func (p *nodePage) print(w io.Writer) {
 	case p.Fenced:
 		fmt.Fprintln(w, "fenced: registered, but not serving clients")
 	case p.unanswered != nil:
-		fmt.Fprintf(w, "not answering: %s\n", errorText(p.unanswered))
+		fmt.Fprintf(w, "not answering: %s\n", health.ErrorText(p.unanswered))
 	}
 	fmt.Fprintf(w, "leads %s, holds %s, ", humanize.Count(p.Leads, "partition"), humanize.Count(p.Replicas, "replica"))
 	if p.OutOfSync == 0 {

@@ -7,9 +7,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/placement"
-	"github.com/klamm/klamm/internal/cli/reassign"
+	"github.com/klamm/klamm/internal/cli/planning"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/placement"
+	"github.com/klamm/klamm/internal/client/reassign"
 )
 
 // rebalance returns klamm cluster rebalance.
@@ -20,25 +22,21 @@ func rebalance(a *app.App) *cobra.Command {
 		Long: "Spread the replicas of each partition over racks, and give all nodes the same number of replicas\nand leaders, with as few moves as possible. " +
 			"Without --apply, the command only shows the plan.",
 	}
-	flags := reassign.AddFlags(c)
+	flags := planning.AddFlags(c)
 	apply := c.Flags().Bool("apply", false, "carry out the plan")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if _, err := flags.Rate(c); err != nil {
 			return err
 		}
 		*flags.Dry = *flags.Dry || !*apply
-		return reassign.Run(a, c, func(ctx context.Context, m *reassign.Mover) error {
-			s, err := m.Look(ctx)
-			if err != nil {
-				return err
-			}
+		return planning.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
 			before, plan := s.Plan(), s.Plan()
 			plan.Balance()
 			moves := plan.Moves()
 			if len(moves) > 0 {
 				sayLoads(a, s, before, plan)
 			}
-			if err := flags.CarryOut(ctx, c, m, moves, nil); err != nil {
+			if err := flags.CarryOut(ctx, a, c, cl, moves, nil); err != nil {
 				return err
 			}
 			if *flags.Dry {
@@ -47,7 +45,7 @@ func rebalance(a *app.App) *cobra.Command {
 				}
 				return nil
 			}
-			return elsewhere(ctx, m, s, moves)
+			return elsewhere(ctx, a, cl, s, moves)
 		})
 	}
 	return c
@@ -63,7 +61,7 @@ func sayLoads(a *app.App, s *reassign.State, before, after *placement.Plan) {
 }
 
 // elsewhere gives partitions that do not move their preferred leaders.
-func elsewhere(ctx context.Context, m *reassign.Mover, s *reassign.State, moves []placement.Move) error {
+func elsewhere(ctx context.Context, a *app.App, cl *client.Client, s *reassign.State, moves []placement.Move) error {
 	moving := map[string]bool{}
 	for _, mv := range moves {
 		moving[fmt.Sprintf("%s/%d", mv.Topic, mv.ID)] = true
@@ -74,9 +72,9 @@ func elsewhere(ctx context.Context, m *reassign.Mover, s *reassign.State, moves 
 			rest = append(rest, placement.Move{Topic: p.Topic, ID: p.ID, From: p.Replicas, To: p.Replicas})
 		}
 	}
-	n, err := m.Elect(ctx, rest)
+	n, err := reassign.Elect(ctx, cl, rest)
 	if n > 0 {
-		m.App.Say("%s got the preferred leader back", humanize.Count(n, "partition"))
+		a.Say("%s got the preferred leader back", humanize.Count(n, "partition"))
 	}
 	return err
 }

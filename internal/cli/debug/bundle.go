@@ -20,11 +20,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/group"
-	"github.com/klamm/klamm/internal/cli/settings"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/groups"
+	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/settings"
 )
 
 // index describes a bundle. It becomes index.json.
@@ -169,7 +170,13 @@ func (b *bundling) fill(admin string) {
 	b.addJSON("topic-configs.json", b.topicConfigs)
 	b.addJSON("log-dirs.json", b.logDirs)
 	b.addJSON("groups.json", func(ctx context.Context) (any, error) {
-		pages, err := group.All(ctx, b.a, b.cl)
+		pages, fails, err := groups.DescribeAll(ctx, b.cl, nil, groups.WithOffsets)
+		if err == nil {
+			pages = append([]groups.Description{}, pages...)
+		}
+		if len(fails) > 0 {
+			err = fails[0]
+		}
 		if pages == nil && err != nil {
 			return nil, err
 		}
@@ -205,14 +212,14 @@ func (b *bundling) versions(ctx context.Context) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var rows []API
+	var rows []health.API
 	var errs []error
 	for _, v := range answers.Sorted() {
 		if v.Err != nil {
 			errs = append(errs, fmt.Errorf("broker %d: %w", v.NodeID, v.Err))
 			continue
 		}
-		rows = append(rows, APIs(v.NodeID, v.Raw())...)
+		rows = append(rows, health.APIs(v.NodeID, v.Raw())...)
 	}
 	return rows, errors.Join(errs...)
 }

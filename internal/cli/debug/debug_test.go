@@ -18,8 +18,9 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
-	"github.com/klamm/klamm/internal/cli/settings"
 	"github.com/klamm/klamm/internal/cli/topic"
+	"github.com/klamm/klamm/internal/client/health"
+	"github.com/klamm/klamm/internal/client/settings"
 )
 
 // nouns is the tree that these tests run.
@@ -300,8 +301,8 @@ func TestAPIsThatAreMissingAreNamed(t *testing.T) {
 	if k := overlap(res); k.Status != bad || k.Detail != "no common version of Fetch, Metadata" {
 		t.Errorf("%+v", k)
 	}
-	names := map[string]API{}
-	for _, r := range APIs(1, res) {
+	names := map[string]health.API{}
+	for _, r := range health.APIs(1, res) {
 		names[r.Name] = r
 	}
 	if r := names["API 9999"]; r.ClientMax != -1 || r.Used != -1 {

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/client/settings"
 )
 
 // secretWords occur in the names of keys whose values are secret.

@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
 )
 
@@ -127,7 +128,7 @@ func (w *way) software(ctx context.Context, res *kmsg.ApiVersionsResponse) strin
 func overlap(res *kmsg.ApiVersionsResponse) check {
 	common := 0
 	has := map[int16]bool{}
-	for _, r := range APIs(0, res) {
+	for _, r := range health.APIs(0, res) {
 		if r.Used >= 0 {
 			common++
 			has[r.Key] = true

@@ -22,7 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
@@ -263,7 +263,7 @@ func (d *demo) block(took time.Duration) {
 
 // prompt runs the commands that the user types, until the input ends.
 func (d *demo) prompt(ctx context.Context) {
-	in := bufio.NewScanner(records.Interruptible(ctx, d.app.In))
+	in := bufio.NewScanner(recordcmd.Interruptible(ctx, d.app.In))
 	for {
 		if d.app.Interactive() {
 			fmt.Fprint(d.app.Err, "demo> ")

@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 )
 
@@ -26,15 +27,15 @@ func remove(a *app.App) *cobra.Command {
 	_ = c.RegisterFlagCompletionFunc("confirm", a.CompleteGroups())
 	c.RunE = func(c *cobra.Command, names []string) error {
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			pages, fails := (&cluster{cl: cl}).survey(ctx, a, names, offsetDepth)
-			var able []page
+			pages, fails := groups.Describe(ctx, cl, names, groups.WithOffsets)
+			var able []groups.Description
 			for _, p := range pages {
 				if len(p.Members) > 0 {
-					fails = append(fails, p.busy("deleted"))
+					fails = append(fails, p.Busy("deleted"))
 					continue
 				}
 				able = append(able, p)
-				a.Say("%s delete group %s: %s, %s", harm.Will(), p.Group, p.State, p.committedText())
+				a.Say("%s delete group %s: %s, %s", harm.Will(), p.Group, p.State, committedText(p))
 			}
 			if *harm.DryRun || len(able) == 0 {
 				return app.Partly(a, len(able), fails)
@@ -62,7 +63,7 @@ func remove(a *app.App) *cobra.Command {
 				default:
 					done++
 					a.Say("deleted group %s", p.Group)
-					for _, line := range p.restoring(a, c, nil) {
+					for _, line := range restoring(p, a, c, nil) {
 						a.Say("to undo: %s", line)
 					}
 				}
@@ -74,7 +75,7 @@ func remove(a *app.App) *cobra.Command {
 }
 
 // committedText describes where a group has committed offsets.
-func (p *page) committedText() string {
+func committedText(p groups.Description) string {
 	count := map[string]int{}
 	var topics []string
 	n := 0
@@ -98,12 +99,12 @@ func (p *page) committedText() string {
 }
 
 // restoring returns the command that commits the offsets of a group again: all, or only some.
-func (p *page) restoring(a *app.App, cmd *cobra.Command, some func(partition) bool) []string {
-	var moves []move
+func restoring(p groups.Description, a *app.App, cmd *cobra.Command, some func(groups.Partition) bool) []string {
+	var moves []groups.Move
 	for _, o := range p.Offsets {
-		if o.Committed >= 0 && (some == nil || some(o.key())) {
-			moves = append(moves, move{Group: p.Group, Topic: o.Topic, Partition: o.Partition, From: o.Committed, To: noOffset})
+		if o.Committed >= 0 && (some == nil || some(o.Key())) {
+			moves = append(moves, groups.Move{Group: p.Group, Topic: o.Topic, Partition: o.Partition, From: groups.NoOffset, To: o.Committed})
 		}
 	}
-	return reversing(a, cmd, plan{page: *p}, moves)
+	return reversing(a, cmd, groups.Plan{Description: p, Moves: moves})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 )
 
@@ -26,20 +27,20 @@ func describe(a *app.App) *cobra.Command {
 	c.ValidArgsFunction = a.CompleteGroups()
 	c.RunE = func(c *cobra.Command, names []string) error {
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			pages, fails := (&cluster{cl: cl}).survey(ctx, a, names, timeDepth)
+			pages, fails := groups.Describe(ctx, cl, names, groups.WithTimes)
 			both := *onlyOffsets == *onlyMembers
-			return cmp.Or(app.PrintPages(a, form, len(names), pageList(pages), func(w io.Writer, p page) {
-				p.headline(w)
+			return cmp.Or(app.PrintPages(a, form, len(names), pageList(pages), func(w io.Writer, p groups.Description) {
+				printHeadline(p, w)
 				if both {
-					p.printTopology(w, form.Wide())
+					printTopology(p, w, form.Wide())
 				}
 				if both || *onlyMembers {
-					p.printMembers(w, form.Wide())
+					printMembers(p, w, form.Wide())
 				}
 				if both || *onlyOffsets {
-					p.printOffsets(w, form.Wide())
+					printOffsets(p, w, form.Wide())
 				}
-				p.more(w)
+				printMore(p, w)
 			}), app.Partly(a, len(pages), fails))
 		})
 	}
@@ -48,17 +49,17 @@ func describe(a *app.App) *cobra.Command {
 }
 
 // pageList returns the list of groups to print.
-func pageList(pages []page) app.List[page] {
-	return app.List[page]{
+func pageList(pages []groups.Description) app.List[groups.Description] {
+	return app.List[groups.Description]{
 		Items: pages,
-		Columns: []app.Column[page]{
-			{Name: "group"}, {Name: "state"}, {Name: "members", Text: func(p page) string { return fmt.Sprint(len(p.Members)) }}, {Name: "lag"}, {Name: "lag_seconds"},
+		Columns: []app.Column[groups.Description]{
+			{Name: "group"}, {Name: "state"}, {Name: "members", Text: func(p groups.Description) string { return fmt.Sprint(len(p.Members)) }}, {Name: "lag"}, {Name: "lag_seconds"},
 		},
 	}
 }
 
-// headline prints the first line of a page.
-func (p *page) headline(w io.Writer) {
+// printHeadline prints the first line of a page.
+func printHeadline(p groups.Description, w io.Writer) {
 	fmt.Fprintf(w, "%s   %s, %s, lag %s", p.Group, p.State, humanize.Count(len(p.Members), "member"), humanize.Count(p.Lag, "record"))
 	if p.Lag > 0 && p.LagSeconds != nil {
 		fmt.Fprintf(w, ", %s behind", secondsText(p.LagSeconds))
@@ -74,20 +75,20 @@ func (p *page) headline(w io.Writer) {
 }
 
 // printMembers prints a row for each member.
-func (p *page) printMembers(w io.Writer, wide bool) {
+func printMembers(p groups.Description, w io.Writer, wide bool) {
 	if len(p.Members) == 0 {
 		return
 	}
 	fmt.Fprintln(w)
-	_ = app.PrintTable(w, wide, p.Members, []app.Column[member]{
+	_ = app.PrintTable(w, wide, p.Members, []app.Column[groups.Member]{
 		{Name: "member", JSON: "member_id"}, {Name: "instance", JSON: "instance_id"}, {Name: "client", JSON: "client_id"}, {Name: "host"}, {Name: "partitions"},
-		{Name: "active_tasks", Sparse: true, Text: member.active}, {Name: "copies", Sparse: true, Text: member.copies},
-		{Name: "assigned", Wide: true, Text: member.assigned},
+		{Name: "active_tasks", Sparse: true, Text: activeTasks}, {Name: "copies", Sparse: true, Text: taskCopies},
+		{Name: "assigned", Wide: true, Text: assignedText},
 	})
 }
 
-// assigned returns the partitions of a member, such as orders:0,1 payments:2.
-func (m member) assigned() string {
+// assignedText returns the partitions of a member, such as orders:0,1 payments:2.
+func assignedText(m groups.Member) string {
 	var parts []string
 	for _, a := range m.Assigned {
 		if len(a.Partitions) > 0 {
@@ -98,22 +99,22 @@ func (m member) assigned() string {
 }
 
 // printOffsets prints a row for each partition.
-func (p *page) printOffsets(w io.Writer, wide bool) {
+func printOffsets(p groups.Description, w io.Writer, wide bool) {
 	fmt.Fprintln(w)
 	if len(p.Offsets) == 0 {
 		fmt.Fprintln(w, "no committed offsets")
 		return
 	}
-	_ = app.PrintTable(w, wide, p.Offsets, []app.Column[offset]{
+	_ = app.PrintTable(w, wide, p.Offsets, []app.Column[groups.Offset]{
 		{Name: "topic"}, {Name: "partition"}, {Name: "committed", JSON: "committed_offset"}, {Name: "end", JSON: "end_offset"}, {Name: "lag"},
-		{Name: "behind", Text: func(o offset) string { return secondsText(o.LagSeconds) }}, {Name: "client", JSON: "client_id"},
+		{Name: "behind", Text: func(o groups.Offset) string { return secondsText(o.LagSeconds) }}, {Name: "client", JSON: "client_id"},
 		{Name: "start", JSON: "start_offset", Wide: true}, {Name: "host", Wide: true}, {Name: "member", JSON: "member_id", Wide: true},
 		{Name: "oldest_unread", JSON: "oldest_unread_time", Wide: true}, {Name: "note", Sparse: true},
 	})
 }
 
-// more prints commands to try next.
-func (p *page) more(w io.Writer) {
+// printMore prints commands to try next.
+func printMore(p groups.Description, w io.Writer) {
 	next := "klamm group watch " + p.Group
 	if len(p.Members) == 0 {
 		next = "klamm group seek " + p.Group + " --to start   (shows the plan)"

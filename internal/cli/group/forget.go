@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -14,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 )
 
@@ -33,28 +33,24 @@ func forget(a *app.App) *cobra.Command {
 	c.ValidArgsFunction = app.CompleteThen(a.CompleteGroups(), a.CompleteTopics())
 	_ = c.RegisterFlagCompletionFunc("confirm", a.CompleteGroups())
 	c.RunE = func(c *cobra.Command, args []string) error {
-		only, err := parseTopics(c, args[1:])
+		only, err := groups.ParseTopics(args[1:])
 		if err != nil {
-			return err
+			return app.Misuse(c, err)
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			k := &cluster{cl: cl}
-			p, near, err := k.find(ctx, a, args[0])
-			switch {
-			case err != nil:
-				return err
-			case near != nil:
-				return near
+			found, fails := groups.Describe(ctx, cl, args[:1], groups.WithOffsets)
+			if len(found) == 0 {
+				return fails[0]
 			}
+			p := found[0]
 			which := kadm.TopicsSet{}
-			chosen := map[partition]bool{}
-			var fails []*failure.Error
+			chosen := map[groups.Partition]bool{}
 			for _, s := range only {
 				n := 0
 				for _, o := range p.Offsets {
-					if o.Topic == s.topic && o.Committed >= 0 && (s.partitions == nil || slices.Contains(s.partitions, o.Partition)) {
+					if o.Topic == s.Topic && o.Committed >= 0 && (s.Partitions == nil || slices.Contains(s.Partitions, o.Partition)) {
 						which.Add(o.Topic, o.Partition)
-						chosen[o.key()] = true
+						chosen[o.Key()] = true
 						n++
 					}
 				}
@@ -62,7 +58,7 @@ func forget(a *app.App) *cobra.Command {
 					fails = append(fails, &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("group %s has no committed offsets in %s", p.Group, s), Try: "klamm group describe " + humanize.Quote(p.Group)})
 					continue
 				}
-				a.Say("%s delete the offsets of group %s in %s of topic %s", harm.Will(), p.Group, humanize.Count(n, "partition"), s.topic)
+				a.Say("%s delete the offsets of group %s in %s of topic %s", harm.Will(), p.Group, humanize.Count(n, "partition"), s.Topic)
 			}
 			if *harm.DryRun || len(chosen) == 0 {
 				return app.Partly(a, len(chosen), fails)
@@ -70,24 +66,24 @@ func forget(a *app.App) *cobra.Command {
 			if err := harm.Ask(a, p.Group, "delete these offsets"); err != nil {
 				return err
 			}
-			done := map[partition]bool{}
+			done := map[groups.Partition]bool{}
 			byTopic := map[string]error{}
-			for key, err := range k.takeAway(ctx, p.Group, which) {
+			for key, err := range groups.DeleteOffsets(ctx, cl, p.Group, which) {
 				if err == nil {
 					done[key] = true
 				} else {
-					byTopic[key.topic] = err
+					byTopic[key.Topic] = err
 				}
 			}
 			for _, s := range only {
-				if err := byTopic[s.topic]; err != nil {
-					delete(byTopic, s.topic)
-					fails = append(fails, p.unforgotten(s.topic, err))
+				if err := byTopic[s.Topic]; err != nil {
+					delete(byTopic, s.Topic)
+					fails = append(fails, unforgotten(p, s.Topic, err))
 				}
 			}
 			if len(done) > 0 {
 				a.Say("deleted the offsets of %s", humanize.Count(len(done), "partition"))
-				for _, line := range p.restoring(a, c, func(key partition) bool { return done[key] }) {
+				for _, line := range restoring(p, a, c, func(key groups.Partition) bool { return done[key] }) {
 					a.Say("to undo: %s", line)
 				}
 			}
@@ -97,19 +93,11 @@ func forget(a *app.App) *cobra.Command {
 	return c
 }
 
-// String describes the selection.
-func (s selection) String() string {
-	if s.partitions == nil {
-		return "topic " + s.topic
-	}
-	return fmt.Sprintf("partitions %s of topic %s", strings.ReplaceAll(humanize.IDs(s.partitions), ",", ", "), s.topic)
-}
-
 // unforgotten returns the failure for a topic whose offsets could not be deleted.
-func (p *page) unforgotten(topic string, err error) *failure.Error {
+func unforgotten(p groups.Description, topic string, err error) *failure.Error {
 	f := failure.Wrap(err, "could not delete the offsets of group %s in topic %s", p.Group, topic)
 	if errors.Is(err, kerr.GroupSubscribedToTopic) || errors.Is(err, kerr.NonEmptyGroup) {
-		busy := p.busy("changed")
+		busy := p.Busy("changed")
 		f.Code, f.Try = busy.Code, busy.Try
 		if len(p.Members) > 0 {
 			f.Why = busy.Why

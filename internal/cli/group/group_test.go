@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"strings"
 	"sync"
 	"testing"
@@ -16,7 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/testing/mutate"
+	"github.com/klamm/klamm/internal/client/groups"
 )
 
 // nouns is the tree that these tests run.
@@ -55,132 +54,10 @@ func TestMistakesAreRefusedBeforeABrokerIsAsked(t *testing.T) {
 	}
 }
 
-func TestWhatReversesIsReadAsWhatItTells(t *testing.T) {
-	a := &app.App{Env: func(string) string { return "" }}
-	p := plan{page: page{Group: "it's g"}}
-	want := map[partition]int64{}
-	var moved []move
-	for i := range int32(20_000) {
-		m := move{Topic: fmt.Sprintf("topic-%d", i/5000), Partition: i % 5000, From: int64(i / 3), To: 1}
-		if i%7 == 0 {
-			m.From = noOffset
-		}
-		want[m.key()] = m.From
-		moved = append(moved, m)
-	}
-	got := map[partition]int64{}
-	lines := reversing(a, &cobra.Command{}, p, moved)
-	for _, l := range lines {
-		text, ok := strings.CutPrefix(l, `klamm group seek 'it'\''s g' --to `)
-		text, too := strings.CutSuffix(text, " --apply")
-		offsets, err := parseOffsets(text)
-		if !ok || !too || err != nil || len(l) > 2*mostLine {
-			t.Fatalf("%v: %.200s", err, l)
-		}
-		for key, o := range offsets {
-			got[key] = o
-		}
-	}
-	if !reflect.DeepEqual(got, want) || len(lines) < 2 {
-		t.Errorf("%d of %d offsets came back in %d lines", len(got), len(want), len(lines))
-	}
-}
-
-func TestAGoalOutsideOfTheLogIsBroughtInsideAndSaid(t *testing.T) {
-	for _, c := range []struct {
-		from, to       int64
-		end            int64
-		again, skipped int64
-		note           string
-	}{
-		{50, 20, 20, 30, 0, ""},
-		{50, 5, 10, 40, 0, "5 is before the start"},
-		{50, 500, 100, 0, 50, "500 is after the end"},
-		{5, 20, 20, 0, 10, "5 was out of range"},
-		{500, 20, 20, 80, 0, "500 was out of range"},
-		{noOffset, 20, 20, 0, 0, "no offset yet"},
-		{50, noOffset, noOffset, 0, 0, "the offset will be deleted"},
-	} {
-		m := move{From: c.from, To: c.to, Start: 10, End: 100}
-		m.bound()
-		if m.To != c.end || m.Again != c.again || m.Skipped != c.skipped || m.Note != c.note {
-			t.Errorf("%+v: %+v", c, m)
-		}
-	}
-}
-
-func TestFilesOfOffsetsAreReadOrRefusedByLine(t *testing.T) {
-	for _, c := range []struct{ text, into, want string }{
-		{"{\"group\":\"g\",\"topic\":\"t\",\"partition\":0,\"offset\":5}\n\n{\"group\":\"h\",\"topic\":\"t\",\"partition\":1,\"offset\":6,\"more\":1}\n", "", "map[g:map[t:0:5] h:map[t:1:6]]"},
-		{"g,t,0,5\ng,t,1,6\n", "", "map[g:map[t:0:5 t:1:6]]"},
-		{"\"t\",0,5\n", "g", "map[g:map[t:0:5]]"},
-		{"topic,partition,offset\nt,0,5", "g", "map[g:map[t:0:5]]"},
-		{"group,topic,partition,offset\nx,t,0,5", "g", "map[g:map[t:0:5]]"},
-		{"", "", "map[]"},
-		{"t,0,5", "", "line 1 has no group"},
-		{"g,t,0,5\ng,t,0,6", "", "line 2: t:0 of group g appears twice"},
-		{"g,t,x,5", "", "line 1: \"x\" is not a partition number"},
-		{"g,t,0,-5", "", "line 1 needs"},
-		{"a,b", "", "line 1: expected topic"},
-		{"{\"group\":\"g\",\"topic\":\"t\",\"partition\":0}", "", "the offset is missing"},
-		{"{", "", "line 1: unexpected end"},
-		{"{\"group\":\"g\",\"topic\":\"t\",\"partition\":4294967296,\"offset\":5}", "", "line 1"},
-		{strings.Repeat("x", 2<<20), "", "too long"},
-	} {
-		goals, _, err := readLines(strings.NewReader(c.text), c.into)
-		got := fmt.Sprint(goals)
-		if err != nil {
-			got = err.Error()
-		}
-		if !strings.Contains(got, c.want) {
-			t.Errorf("%.60q: %s, want %s", c.text, got, c.want)
-		}
-	}
-}
-
-func FuzzFilesOfOffsetsAreReadWithoutHarm(f *testing.F) {
-	mutate.Add(f, 100, "g,t,0,5\n", "")
-	mutate.Add(f, 100, "{\"group\":\"g\",\"topic\":\"t\",\"partition\":0,\"offset\":5}", "g")
-	f.Fuzz(func(t *testing.T, text, into string) {
-		goals, groups, err := readLines(strings.NewReader(text), into)
-		if err != nil {
-			return
-		}
-		if len(goals) != len(groups) {
-			t.Errorf("%d groups and %d goals", len(groups), len(goals))
-		}
-		for g, offsets := range goals {
-			for key, o := range offsets {
-				if g == "" || key.topic == "" || key.index < 0 || o < 0 {
-					t.Errorf("%s %v %d was taken", g, key, o)
-				}
-			}
-		}
-	})
-}
-
-func TestLagIsCountedFromWhatIsThere(t *testing.T) {
-	for _, c := range []struct {
-		committed, lag int64
-		known, exists  bool
-		note           string
-	}{
-		{50, 50, true, true, ""}, {100, 0, true, true, ""}, {-1, -1, true, true, ""},
-		{5, 90, true, true, "out of range: before the start"}, {101, 0, true, true, "out of range: after the end"},
-		{50, -1, false, true, "the partition has no leader"}, {50, -1, false, false, "the partition does not exist any more"},
-	} {
-		o := offset{Committed: c.committed, Start: -1, End: -1, Lag: -1}
-		o.place(10, 100, c.known, c.exists)
-		if o.Lag != c.lag || o.Note != c.note {
-			t.Errorf("%+v: %+v", c, o)
-		}
-	}
-}
-
 func TestRatesAndTheTimeToCatchUpAreOfTwoLooks(t *testing.T) {
 	at := time.Unix(1000, 0)
-	look := func(committed, end int64) []page {
-		return []page{{Group: "g", Offsets: []offset{{Topic: "t", Committed: committed, End: end, Lag: end - committed}}}}
+	look := func(committed, end int64) []groups.Description {
+		return []groups.Description{{Group: "g", Offsets: []groups.Offset{{Topic: "t", Committed: committed, End: end, Lag: end - committed}}}}
 	}
 	rows, marks := paces(look(100, 1000), nil, at)
 	if rows[0].Consumed != nil || rows[0].CaughtUp != nil || rows[0].Lag != 900 {
@@ -250,14 +127,14 @@ func TestTheTimeBehindOfManyPartitionsIsReadWithFewRequests(t *testing.T) {
 		clear(count.byKey)
 		count.mu.Unlock()
 		began := time.Now()
-		pages, fails := (&cluster{cl: ask}).survey(ctx, a, []string{"g"}, timeDepth)
+		pages, fails := groups.Describe(ctx, ask, []string{"g"}, groups.WithTimes)
 		took := time.Since(began)
 		if len(fails) > 0 || len(pages) != 1 || len(pages[0].Offsets) != partitions {
 			t.Fatalf("%v, %d pages", errors.Join(failures(fails)...), len(pages))
 		}
 		for _, o := range pages[0].Offsets {
 			want := 3600 - float64(o.Partition)
-			if o.Lag != 1 || o.LagSeconds == nil && took < timesWithin || o.LagSeconds != nil && *o.LagSeconds != want {
+			if o.Lag != 1 || o.LagSeconds == nil && took < groups.TimesWithin || o.LagSeconds != nil && *o.LagSeconds != want {
 				t.Fatalf("partition %d: %d records, %s, want 1 and %v s", o.Partition, o.Lag, secondsText(o.LagSeconds), want)
 			}
 		}

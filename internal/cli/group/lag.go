@@ -10,26 +10,9 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 )
-
-// behind is the lag of a group.
-type behind struct {
-	Group      string        `json:"group"`
-	State      string        `json:"state"`
-	Members    int           `json:"members"`
-	Lag        int64         `json:"lag"`         // records
-	LagSeconds *float64      `json:"lag_seconds"` // age of the oldest unread record; null if unknown
-	Topics     []topicBehind `json:"topics"`
-}
-
-// topicBehind is the lag of a group in a topic.
-type topicBehind struct {
-	Topic      string   `json:"topic"`
-	Lag        int64    `json:"lag"`
-	LagSeconds *float64 `json:"lag_seconds"`
-	Partitions []offset `json:"partitions"`
-}
 
 // lag returns klamm group lag.
 func lag(a *app.App) *cobra.Command {
@@ -42,13 +25,13 @@ func lag(a *app.App) *cobra.Command {
 	c.ValidArgsFunction = a.CompleteGroups()
 	c.RunE = func(c *cobra.Command, names []string) error {
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			pages, fails, err := (&cluster{cl: cl}).surveyAll(ctx, a, names, timeDepth)
+			pages, fails, err := groups.DescribeAll(ctx, cl, names, groups.WithTimes)
 			if err != nil {
 				return err
 			}
-			var items []behind
+			var items []groups.Lag
 			for _, p := range pages {
-				items = append(items, newBehind(p))
+				items = append(items, groups.LagOf(p))
 			}
 			if form.Human() {
 				if len(items) == 0 && len(fails) == 0 {
@@ -57,9 +40,9 @@ func lag(a *app.App) *cobra.Command {
 				printBehind(a, items, form.Wide())
 				return app.Partly(a, len(pages), fails)
 			}
-			return cmp.Or(app.PrintPages(a, form, len(names), app.List[behind]{
+			return cmp.Or(app.PrintPages(a, form, len(names), app.List[groups.Lag]{
 				Items: items,
-				Columns: []app.Column[behind]{
+				Columns: []app.Column[groups.Lag]{
 					{Name: "group"}, {Name: "state"}, {Name: "members"}, {Name: "lag"}, {Name: "lag_seconds"},
 				},
 			}, nil), app.Partly(a, len(pages), fails))
@@ -69,51 +52,20 @@ func lag(a *app.App) *cobra.Command {
 	return c
 }
 
-// newBehind sums up a page by topic.
-func newBehind(p page) behind {
-	b := behind{Group: p.Group, State: p.State, Members: len(p.Members), Lag: p.Lag, LagSeconds: p.LagSeconds, Topics: []topicBehind{}}
-	for _, o := range p.Offsets {
-		if n := len(b.Topics); n == 0 || b.Topics[n-1].Topic != o.Topic {
-			b.Topics = append(b.Topics, topicBehind{Topic: o.Topic})
-		}
-		t := &b.Topics[len(b.Topics)-1]
-		t.Lag += max(o.Lag, 0)
-		t.Partitions = append(t.Partitions, o)
-	}
-	for i := range b.Topics {
-		b.Topics[i].seconds()
-	}
-	return b
-}
-
-// seconds sets the greatest lag in time of all partitions, or nil if one of them is unknown.
-func (t *topicBehind) seconds() {
-	for _, o := range t.Partitions {
-		switch {
-		case o.Lag < 0:
-		case o.LagSeconds == nil:
-			t.LagSeconds = nil
-			return
-		case t.LagSeconds == nil || *o.LagSeconds > *t.LagSeconds:
-			t.LagSeconds = o.LagSeconds
-		}
-	}
-}
-
 // lagRow is a row for people: a topic or a partition of a group.
 type lagRow struct {
 	Group      string `json:"group"`
 	State      string `json:"state"`
 	Partitions int    `json:"partitions"` // of the topic
-	offset
+	groups.Offset
 }
 
 // printBehind prints a row for each topic of each group, or for each partition.
-func printBehind(a *app.App, items []behind, wide bool) {
+func printBehind(a *app.App, items []groups.Lag, wide bool) {
 	var rows []lagRow
 	for _, b := range items {
 		if len(b.Topics) == 0 {
-			rows = append(rows, lagRow{b.Group, b.State, 0, offset{Partition: -1, Committed: -1, End: -1, Lag: -1}})
+			rows = append(rows, lagRow{b.Group, b.State, 0, groups.Offset{Partition: -1, Committed: -1, End: -1, Lag: -1}})
 		}
 		for _, t := range b.Topics {
 			strange := 0
@@ -126,7 +78,7 @@ func printBehind(a *app.App, items []behind, wide bool) {
 				}
 			}
 			if !wide {
-				sum := offset{Topic: t.Topic, Lag: t.Lag, LagSeconds: t.LagSeconds}
+				sum := groups.Offset{Topic: t.Topic, Lag: t.Lag, LagSeconds: t.LagSeconds}
 				if strange > 0 {
 					sum.Note = fmt.Sprintf("%s out of range or deleted; see -o wide", humanize.Count(strange, "partition"))
 				}

@@ -7,12 +7,13 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/groups"
 )
 
 // memberRow is a member with its group.
 type memberRow struct {
 	Group string `json:"group"`
-	member
+	groups.Member
 }
 
 // members returns klamm group members.
@@ -25,7 +26,7 @@ func members(a *app.App) *cobra.Command {
 	c.ValidArgsFunction = a.CompleteGroups()
 	c.RunE = func(c *cobra.Command, names []string) error {
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			pages, fails := (&cluster{cl: cl}).survey(ctx, a, names, memberDepth)
+			pages, fails := groups.Describe(ctx, cl, names, groups.WithMembers)
 			var rows []memberRow
 			for _, p := range pages {
 				if len(p.Members) == 0 {
@@ -41,7 +42,7 @@ func members(a *app.App) *cobra.Command {
 					ID:    func(r memberRow) string { return r.MemberID },
 					Columns: []app.Column[memberRow]{
 						{Name: "group"}, {Name: "member_id"}, {Name: "instance_id"}, {Name: "client_id"}, {Name: "host"}, {Name: "partitions"},
-						{Name: "assigned", Wide: true, Text: func(r memberRow) string { return r.assigned() }},
+						{Name: "assigned", Wide: true, Text: func(r memberRow) string { return assignedText(r.Member) }},
 					},
 				}); err != nil {
 					return err

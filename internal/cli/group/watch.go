@@ -9,6 +9,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 )
 
@@ -50,7 +51,7 @@ func watch(a *app.App) *cobra.Command {
 		var last map[paceKey]paceMark
 		for n := 1; ; n++ {
 			ctx, cancel := context.WithTimeout(c.Context(), a.Timeout())
-			pages, fails, err := (&cluster{cl: cl}).surveyAll(ctx, a, names, timeDepth)
+			pages, fails, err := groups.DescribeAll(ctx, cl, names, groups.WithTimes)
 			cancel()
 			switch {
 			case c.Context().Err() != nil:
@@ -111,10 +112,10 @@ type paceMark struct {
 }
 
 // paces calculates rates from the current and the last positions.
-func paces(pages []page, last map[paceKey]paceMark, now time.Time) (rows []pace, marks map[paceKey]paceMark) {
+func paces(pages []groups.Description, last map[paceKey]paceMark, now time.Time) (rows []pace, marks map[paceKey]paceMark) {
 	marks = map[paceKey]paceMark{}
 	for _, p := range pages {
-		b := newBehind(p)
+		b := groups.LagOf(p)
 		if len(b.Topics) == 0 {
 			rows = append(rows, pace{Group: p.Group, State: p.State, Members: b.Members})
 		}

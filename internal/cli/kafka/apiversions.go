@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/klamm/klamm/internal/cli/debug"
+	"github.com/klamm/klamm/internal/client/health"
 )
 
 // apiVersionsTool prints the API versions that the brokers support.
@@ -53,7 +53,7 @@ func apiVersions(b kadm.BrokerApiVersions) string {
 		return "ERROR: " + message(b.Err)
 	}
 	var lines []string
-	for _, k := range debug.APIs(b.NodeID, b.Raw()) {
+	for _, k := range health.APIs(b.NodeID, b.Raw()) {
 		name := strings.NewReplacer("ACL", "Acl", "ID", "Id", "SASL", "Sasl", "SCRAM", "Scram", "PartitionAssign", "PartitionReassign").Replace(k.Name)
 		span := fmt.Sprint(k.Min)
 		if k.Max != k.Min {

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/group"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 )
 
@@ -97,7 +97,7 @@ func runGroups(r *run) error {
 	default:
 		names := r.all("group")
 		if r.has("all-groups") {
-			var all []group.Row
+			var all []groups.Summary
 			all, err = g.consumerGroups()
 			for _, l := range all {
 				names = append(names, l.Group)
@@ -186,7 +186,7 @@ func among(list []string, word string) bool {
 }
 
 // consumerGroups returns the classic and consumer groups that --type and --state select.
-func (g groupsRun) consumerGroups() ([]group.Row, error) {
+func (g groupsRun) consumerGroups() ([]groups.Summary, error) {
 	kinds, err := g.chosen("type", "types", "Classic", "Consumer")
 	if err != nil {
 		return nil, err
@@ -195,8 +195,8 @@ func (g groupsRun) consumerGroups() ([]group.Row, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows, some, err := group.List(g.ctx, g.cl)
-	return slices.DeleteFunc(rows, func(l group.Row) bool {
+	rows, some, err := groups.List(g.ctx, g.cl)
+	return slices.DeleteFunc(rows, func(l groups.Summary) bool {
 		return l.Type == "share" || l.Type == "streams" || l.ProtocolType != "" && l.ProtocolType != "consumer" || !among(kinds, l.Type) || !among(states, l.State)
 	}), cmp.Or(err, some)
 }
@@ -254,10 +254,10 @@ func column(width int, shown bool) int {
 
 // describe is --describe.
 func (g groupsRun) describe(names []string) error {
-	pages, fails := group.Survey(g.ctx, g.app, g.cl, names)
+	pages, fails := groups.Describe(g.ctx, g.cl, names, groups.WithOffsets)
 	if len(fails) > 0 {
 		missing := slices.DeleteFunc(names, func(name string) bool {
-			return slices.ContainsFunc(pages, func(p group.Page) bool { return p.Group == name })
+			return slices.ContainsFunc(pages, func(p groups.Description) bool { return p.Group == name })
 		})
 		if fails[0].Code != failure.CodeNotFound || len(missing) == 0 {
 			return fails[0]
@@ -285,10 +285,10 @@ func (g groupsRun) describe(names []string) error {
 
 // printOffsets prints a group's offsets: first those of the members with the most partitions, last those that no
 // member reads.
-func (g groupsRun) printOffsets(p group.Page) {
+func (g groupsRun) printOffsets(p groups.Description) {
 	rows := [][]string{{"GROUP", "TOPIC", "PARTITION", "LEADER-EPOCH", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"}}
-	members := append(slices.Clone(p.Members), group.Member{})
-	slices.SortStableFunc(members, func(a, b group.Member) int { return b.Partitions - a.Partitions })
+	members := append(slices.Clone(p.Members), groups.Member{})
+	slices.SortStableFunc(members, func(a, b groups.Member) int { return b.Partitions - a.Partitions })
 	for _, m := range members {
 		for _, o := range p.Offsets {
 			if o.MemberID != m.MemberID {
@@ -308,7 +308,7 @@ func (g groupsRun) printOffsets(p group.Page) {
 }
 
 // hostText returns the address of a member as Java writes it, or a dash.
-func hostText(m group.Member) string {
+func hostText(m groups.Member) string {
 	if m.Host == "" {
 		return "-"
 	}
@@ -316,7 +316,7 @@ func hostText(m group.Member) string {
 }
 
 // printMembers prints a group's members.
-func (g groupsRun) printMembers(p group.Page) {
+func (g groupsRun) printMembers(p groups.Description) {
 	rows := [][]string{{"GROUP", "CONSUMER-ID", "GROUP-INSTANCE-ID", "HOST", "CLIENT-ID", "#PARTITIONS", "CURRENT-EPOCH", "CURRENT-ASSIGNMENT", "TARGET-EPOCH", "TARGET-ASSIGNMENT", "UPGRADED"}}
 	static, mixed := false, false
 	for _, m := range p.Members {
@@ -347,7 +347,7 @@ func epochText(n *int32) string {
 }
 
 // assignmentText lists partitions as topic:0,1;other:2.
-func assignmentText(topics []group.Assignment) string {
+func assignmentText(topics []groups.Assignment) string {
 	var all []string
 	for _, t := range topics {
 		all = append(all, t.Topic+":"+humanize.IDs(t.Partitions))
@@ -356,7 +356,7 @@ func assignmentText(topics []group.Assignment) string {
 }
 
 // printState prints a group's state.
-func (g groupsRun) printState(p group.Page) {
+func (g groupsRun) printState(p groups.Description) {
 	verbose := g.has("verbose")
 	coordinator := fmt.Sprintf("%s:%d  (%d)", p.Broker.Host, p.Broker.Port, p.Broker.NodeID)
 	g.printf("\n%s\n", table([]int{15, 25, 20, 20, column(15, verbose), column(25, verbose), 0}, [][]string{

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/benchcmd"
-	"github.com/klamm/klamm/internal/cli/records"
+	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/client"
 )
 
@@ -170,7 +170,7 @@ func (r *run) measureProducer(cl *client.Client, payload func(int64) []byte, tra
 		transaction = time.Time{}
 		return cmp.Or(cl.Flush(r.ctx), cl.EndTransaction(r.ctx, kgo.TryCommit))
 	}
-	for i := int64(0); i < n && records.Pace(r.ctx, began, i, max(rate, 0)) && r.ctx.Err() == nil; i++ {
+	for i := int64(0); i < n && recordcmd.Pace(r.ctx, began, i, max(rate, 0)) && r.ctx.Err() == nil; i++ {
 		if transactional && transaction.IsZero() {
 			if err := cl.BeginTransaction(); err != nil {
 				return err

@@ -17,11 +17,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/placement"
-	"github.com/klamm/klamm/internal/cli/reassign"
-	"github.com/klamm/klamm/internal/cli/settings"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/placement"
+	"github.com/klamm/klamm/internal/client/reassign"
+	"github.com/klamm/klamm/internal/client/settings"
 )
 
 // alterDirsRate is the key that limits moves between the log directories of a broker.
@@ -687,8 +687,7 @@ func (r *run) throttleMoves(now, plan []assignedTo) error {
 		for i, p := range plan {
 			moves = append(moves, placement.Move{Topic: p.Topic, ID: p.Partition, From: now[i].Replicas, To: p.Replicas})
 		}
-		m := &reassign.Mover{App: r.app, CL: r.cl}
-		if err := m.Throttle(r.ctx, moves, r.number("throttle")); err != nil {
+		if err := reassign.Throttle(r.ctx, r.cl, moves, r.number("throttle")); err != nil {
 			return err
 		}
 		r.printf("The inter-broker throttle limit was set to %d B/s\n", r.number("throttle"))

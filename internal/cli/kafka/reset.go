@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/klamm/klamm/internal/cli/group"
+	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 )
 
@@ -37,12 +37,12 @@ func (g groupsRun) reset(names []string) error {
 	if err != nil {
 		return err
 	}
-	pages, _ := group.Survey(g.ctx, g.app, g.cl, names) // groups need not exist
-	var all []group.Move
+	pages, _ := groups.Describe(g.ctx, g.cl, names, groups.WithOffsets) // groups need not exist
+	var all []groups.Move
 	for _, name := range names {
 		scope := kadm.TopicsSet{}
 		scope.Merge(topics)
-		if i := slices.IndexFunc(pages, func(p group.Page) bool { return p.Group == name }); i >= 0 {
+		if i := slices.IndexFunc(pages, func(p groups.Description) bool { return p.Group == name }); i >= 0 {
 			if len(pages[i].Members) > 0 {
 				g.groupError("Assignments can only be reset if the group '" + name + "' is inactive, but the current state is " + pages[i].State + ".")
 				continue
@@ -53,7 +53,8 @@ func (g groupsRun) reset(names []string) error {
 				}
 			}
 		}
-		goal, ok := fromFile[name]
+		offsets, ok := fromFile[name]
+		goal := groups.Target{Offsets: offsets}
 		switch {
 		case g.has("from-file") && !ok:
 			g.groupError("No reset plan for group " + name + " found")
@@ -65,18 +66,18 @@ func (g groupsRun) reset(names []string) error {
 			for _, t := range scope.Sorted() {
 				args = append(args, t.Topic+":"+humanize.IDs(t.Partitions))
 			}
-			if goal, err = group.ParseGoal(g.cmd, to, by, args, g.app.Time()); err != nil {
+			if goal, err = groups.ParseTarget(to, by, "", args, g.app.Time()); err != nil {
 				return err
 			}
 		}
-		moves, err := group.Plan(g.ctx, g.app, g.cl, name, goal)
+		plan, err := groups.PlanSeek(g.ctx, g.cl, name, goal)
 		if err != nil {
 			return err
 		}
-		if err := g.move(name, moves); err != nil {
+		if err := g.move(name, plan.Moves); err != nil {
 			return err
 		}
-		all = append(all, moves...)
+		all = append(all, plan.Moves...)
 	}
 	g.printMoves(all)
 	return nil
@@ -131,7 +132,7 @@ func (g groupsRun) destination() (to, by string, err error) {
 }
 
 // resetFile reads --from-file: the lines topic,partition,offset for one group, with the group before them for several.
-func (g groupsRun) resetFile(names []string) (map[string]group.Goal, error) {
+func (g groupsRun) resetFile(names []string) (map[string]map[groups.Partition]int64, error) {
 	if !g.has("from-file") {
 		return nil, nil
 	}
@@ -143,7 +144,7 @@ func (g groupsRun) resetFile(names []string) (map[string]group.Goal, error) {
 	if line, _, _ := bytes.Cut(file, []byte("\n")); len(names) == 1 && bytes.Count(line, []byte(",")) == 2 {
 		into = names[0]
 	}
-	goals, err := group.ReadGoals(bytes.NewReader(file), into)
+	goals, _, err := groups.ReadOffsets(bytes.NewReader(file), into)
 	if err != nil {
 		return nil, saysf("%s: %s", g.text("from-file"), err)
 	}
@@ -151,7 +152,7 @@ func (g groupsRun) resetFile(names []string) (map[string]group.Goal, error) {
 }
 
 // move works out the new offset of each partition, and commits it with --execute.
-func (g groupsRun) move(name string, moves []group.Move) error {
+func (g groupsRun) move(name string, moves []groups.Move) error {
 	offsets := kadm.Offsets{}
 	for i := range moves {
 		m := &moves[i]
@@ -175,7 +176,7 @@ func (g groupsRun) move(name string, moves []group.Move) error {
 }
 
 // printMoves prints the new offsets, as a table or with --export as CSV.
-func (g groupsRun) printMoves(moves []group.Move) {
+func (g groupsRun) printMoves(moves []groups.Move) {
 	rows := [][]string{{"GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"}}
 	for _, m := range moves {
 		rows = append(rows, []string{m.Group, m.Topic, fmt.Sprint(m.Partition), fmt.Sprint(m.To)})

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/cli/group"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 )
 
@@ -143,7 +143,7 @@ func (r *run) checkShareGroups() error {
 
 // shareGroups returns the names of the share groups in some states, or in all.
 func (g groupsRun) shareGroups(states []string) ([]string, error) {
-	rows, some, err := group.List(g.ctx, g.cl)
+	rows, some, err := groups.List(g.ctx, g.cl)
 	var names []string
 	for _, r := range rows {
 		if r.Type == "share" && among(states, r.State) {
@@ -373,11 +373,11 @@ func (g groupsRun) resetShare(name string) error {
 	if err != nil {
 		return err
 	}
-	goal, err := group.ParseGoal(g.cmd, to, "", args, g.app.Time())
+	goal, err := groups.ParseTarget(to, "", "", args, g.app.Time())
 	if err != nil {
 		return err
 	}
-	moves, err := group.Route(g.ctx, g.app, g.cl, name, nil, goal)
+	moves, err := groups.Route(g.ctx, g.cl, name, nil, goal)
 	if err != nil {
 		return err
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/klamm/klamm/internal/cli/txn"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/txns"
 )
 
 // transactionsTool shows transactions, and ends those that hang.
@@ -138,12 +138,12 @@ func (r *run) brokerOr(numbers map[string]int64) int32 {
 	if id, ok := numbers["broker-id"]; ok {
 		return int32(id)
 	}
-	return txn.Leaders
+	return txns.Leaders
 }
 
 // listTransactions prints the transactional ids.
 func (r *run) listTransactions(longer time.Duration, pattern string) error {
-	list, some, err := txn.List(r.ctx, r.cl, txn.Filter{Longer: longer, Pattern: pattern})
+	list, some, err := txns.List(r.ctx, r.cl, txns.Filter{Longer: longer, Pattern: pattern})
 	if err = cmp.Or(err, some); err != nil {
 		return failed(err, "Failed to list transactions")
 	}
@@ -157,7 +157,7 @@ func (r *run) listTransactions(longer time.Duration, pattern string) error {
 
 // describeTransaction prints the state of a transactional id.
 func (r *run) describeTransaction(id string) error {
-	t := txn.Describe(r.ctx, r.cl, []string{id})[id]
+	t := txns.Describe(r.ctx, r.cl, []string{id})[id]
 	if errors.Is(t.Err, kerr.TransactionalIDNotFound) {
 		t.Err = saysf("DescribeTransactions request for transactionalId `%s` failed because the ID could not be found", id)
 	}
@@ -184,7 +184,7 @@ func (r *run) describeTransaction(id string) error {
 // fence aborts the transaction of a transactional id.
 func (r *run) fence(id string) error {
 	for {
-		err := txn.Fence(r.ctx, r.cl, id, int32(r.app.Timeout().Milliseconds()))
+		err := txns.Fence(r.ctx, r.cl, id, int32(r.app.Timeout().Milliseconds()))
 		if !errors.Is(err, kerr.ConcurrentTransactions) || !client.Sleep(r.ctx, 20*time.Millisecond) {
 			return err
 		}
@@ -192,10 +192,10 @@ func (r *run) fence(id string) error {
 }
 
 // producersOf returns the producers of a partition.
-func (r *run) producersOf(at kadm.Partition, broker int32) ([]txn.Producer, error) {
+func (r *run) producersOf(at kadm.Partition, broker int32) ([]txns.Producer, error) {
 	set := kadm.TopicsSet{}
 	set.Add(at.Topic, at.Partition)
-	list, refusals := txn.Producers(r.ctx, r.cl, set, broker)
+	list, refusals := txns.Producers(r.ctx, r.cl, set, broker)
 	if len(refusals) > 0 {
 		return nil, refused(refusals[0].Err, refusals[0].Message)
 	}
@@ -207,7 +207,7 @@ func (r *run) describeProducers(at kadm.Partition, broker int32) error {
 	list, err := r.producersOf(at, broker)
 	if err != nil {
 		from := "leader"
-		if broker != txn.Leaders {
+		if broker != txns.Leaders {
 			from = fmt.Sprintf("broker %d", broker)
 		}
 		return failed(err, "Failed to describe producers for partition %s-%d on %s", at.Topic, at.Partition, from)
@@ -226,19 +226,19 @@ func (r *run) describeProducers(at kadm.Partition, broker int32) error {
 
 // abortTransaction ends a producer's transaction in one partition.
 func (r *run) abortTransaction(at kadm.Partition, numbers map[string]int64) error {
-	p := txn.Producer{Topic: at.Topic, Partition: at.Partition, ProducerID: numbers["producer-id"], ProducerEpoch: int32(numbers["producer-epoch"]), CoordinatorEpoch: int32(numbers["coordinator-epoch"])}
+	p := txns.Producer{Topic: at.Topic, Partition: at.Partition, ProducerID: numbers["producer-id"], ProducerEpoch: int32(numbers["producer-epoch"]), CoordinatorEpoch: int32(numbers["coordinator-epoch"])}
 	if start, ok := numbers["start-offset"]; ok {
-		list, err := r.producersOf(at, txn.Leaders)
+		list, err := r.producersOf(at, txns.Leaders)
 		if err != nil {
 			return failed(err, "Failed to validate producer state for partition %s-%d", at.Topic, at.Partition)
 		}
-		i := slices.IndexFunc(list, func(p txn.Producer) bool { return p.Start == start && start >= 0 })
+		i := slices.IndexFunc(list, func(p txns.Producer) bool { return p.Start == start && start >= 0 })
 		if i < 0 {
 			return plainf("Could not find any open transactions starting at offset %d on partition %s-%d", start, at.Topic, at.Partition)
 		}
 		p = list[i]
 	}
-	if err := txn.Mark(r.ctx, r.cl, p); err != nil {
+	if err := txns.Mark(r.ctx, r.cl, p, false); err != nil {
 		return failed(err, "Failed to abort transaction AbortTransactionSpec(topicPartition=%s-%d, producerId=%d, producerEpoch=%d, coordinatorEpoch=%d)",
 			at.Topic, at.Partition, p.ProducerID, p.ProducerEpoch, max(p.CoordinatorEpoch, 0))
 	}
@@ -262,16 +262,16 @@ func (r *run) findHanging(at kadm.Partition, broker int32, idle time.Duration) e
 			return failed(t.Err, "Failed to describe 1 topics")
 		}
 		for _, p := range t.Partitions.Sorted() {
-			if (!r.has("partition") || p.Partition == at.Partition) && (broker == txn.Leaders || slices.Contains(p.Replicas, broker)) {
+			if (!r.has("partition") || p.Partition == at.Partition) && (broker == txns.Leaders || slices.Contains(p.Replicas, broker)) {
 				set.Add(t.Topic, p.Partition)
 				partitions++
 			}
 		}
 	}
-	open, refusals := txn.Examine(r.ctx, r.app, r.cl, set)
+	open, refusals := txns.Examine(r.ctx, r.cl, set)
 	if len(refusals) > 0 {
 		of := "Optional.empty"
-		if broker != txn.Leaders {
+		if broker != txns.Leaders {
 			of = fmt.Sprintf("Optional[%d]", broker)
 		}
 		return failed(refused(refusals[0].Err, refusals[0].Message), "Failed to describe producers for %d partitions on broker %s", partitions, of)
@@ -279,7 +279,7 @@ func (r *run) findHanging(at kadm.Partition, broker int32, idle time.Duration) e
 	rows := [][]string{{"Topic", "Partition", "ProducerId", "ProducerEpoch", "CoordinatorEpoch", "StartOffset", "LastTimestamp", "Duration(min)"}}
 	for _, o := range open {
 		last := r.app.Time().Sub(time.UnixMilli(o.LastTimestamp))
-		if o.Finding == txn.Hanging && last > idle {
+		if o.Finding == txns.Hanging && last > idle {
 			rows = append(rows, []string{o.Topic, fmt.Sprint(o.Partition), fmt.Sprint(o.ProducerID), fmt.Sprint(o.ProducerEpoch), fmt.Sprint(o.CoordinatorEpoch), fmt.Sprint(o.Start),
 				fmt.Sprint(o.LastTimestamp), fmt.Sprint(int(last.Minutes()))})
 		}

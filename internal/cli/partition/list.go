@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/topics"
 )
 
 // The states of a partition.
@@ -51,7 +52,7 @@ func list(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "list [TOPIC[:PARTITIONS]...]", Short: "List partitions with their leaders and replicas",
 		Example: "  klamm partition list\n  klamm partition list orders:0,3-5\n  klamm partition list --problems\n  klamm partition list --on 2   # with a replica on broker 2",
-		Long:    "List partitions with their leaders and replicas. " + SelectionHelp + "\n\nThe state is ok, offline (no leader), out_of_sync (some replicas lag behind), or led_by_another\n(the preferred leader, which is the first replica, could lead but does not).",
+		Long:    "List partitions with their leaders and replicas. " + topics.SelectionHelp + "\n\nThe state is ok, offline (no leader), out_of_sync (some replicas lag behind), or led_by_another\n(the preferred leader, which is the first replica, could lead but does not).",
 	}
 	form := app.OutputFlag(c)
 	problems := c.Flags().Bool("problems", false, "only partitions whose state is not ok")
@@ -59,16 +60,15 @@ func list(a *app.App) *cobra.Command {
 	c.ValidArgsFunction = a.CompleteTopics()
 	_ = c.RegisterFlagCompletionFunc("on", a.CompleteNodes())
 	c.RunE = func(c *cobra.Command, args []string) error {
-		want, err := Parse(c, args)
+		want, err := topics.ParseSelections(args)
 		if err != nil {
-			return err
+			return app.Misuse(c, err)
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			topics, err := cl.Admin.ListTopicsWithInternal(ctx)
+			found, fails, err := topics.Partitions(ctx, cl, want)
 			if err != nil {
-				return failure.Wrap(err, "could not list the partitions")
+				return err
 			}
-			found, fails := Find(ctx, a, cl, topics, want)
 			var rows []row
 			for _, p := range found {
 				if r := newRow(p); (!*problems || r.State != stateOK) && (*on < 0 || slices.Contains(p.Replicas, *on)) {
@@ -96,31 +96,30 @@ func elect(a *app.App) *cobra.Command {
 		Example: "  klamm partition elect --dry-run\n  klamm partition elect orders\n  klamm partition elect orders:2 --unclean --confirm orders/2",
 		Long: "Make the preferred leader, which is the first replica, lead again wherever it is in sync.\n\n" +
 			"With --unclean, partitions without a leader get one that may lack acknowledged records. Those\nrecords are lost for good, so use it only if their other replicas never come back.\n" +
-			"If you name partitions by number, it also elects a follower that has logged\nreplica_truncation_refused, and the present leader's newer records are lost.\n\n" + SelectionHelp,
+			"If you name partitions by number, it also elects a follower that has logged\nreplica_truncation_refused, and the present leader's newer records are lost.\n\n" + topics.SelectionHelp,
 	}
 	form := app.OutputFlag(c)
 	unclean := c.Flags().Bool("unclean", false, "let a replica that is not in sync lead, which loses the records that it lacks")
 	harm := app.HarmFlags(c)
 	c.ValidArgsFunction = a.CompleteTopics()
 	c.RunE = func(c *cobra.Command, args []string) error {
-		want, err := Parse(c, args)
+		want, err := topics.ParseSelections(args)
 		if err != nil {
-			return err
+			return app.Misuse(c, err)
 		}
 		if *unclean && len(want) == 0 {
 			return app.Usage(c, "--unclean needs the names of the partitions")
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			topics, err := cl.Admin.ListTopicsWithInternal(ctx)
+			found, fails, err := topics.Partitions(ctx, cl, want)
 			if err != nil {
-				return failure.Wrap(err, "could not list the partitions")
+				return err
 			}
-			found, fails := Find(ctx, a, cl, topics, want)
 			state, how := stateElsewhere, kadm.ElectPreferredReplica
 			if *unclean {
 				state, how = stateOffline, kadm.ElectLiveReplica
 			}
-			byNumber := !slices.ContainsFunc(want, func(s Selection) bool { return len(s.ranges) == 0 })
+			byNumber := !slices.ContainsFunc(want, func(s topics.Selection) bool { return len(s.Ranges) == 0 })
 			found = slices.DeleteFunc(found, func(p kadm.PartitionDetail) bool {
 				if *unclean && byNumber && len(p.ISR) < len(p.Replicas) {
 					return false // only the controller knows whether a follower refuses to truncate
@@ -179,7 +178,7 @@ func elected(ctx context.Context, cl *client.Client, how kadm.ElectLeadersHow, p
 	if dry {
 		return rows, nil, nil
 	}
-	res, err := cl.Admin.ElectLeaders(ctx, how, SetOf(parts))
+	res, err := cl.Admin.ElectLeaders(ctx, how, topics.SetOf(parts))
 	if err != nil {
 		return nil, nil, failure.Wrap(err, "could not change the leaders")
 	}

@@ -13,11 +13,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/placement"
-	"github.com/klamm/klamm/internal/cli/reassign"
+	"github.com/klamm/klamm/internal/cli/planning"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/placement"
+	"github.com/klamm/klamm/internal/client/reassign"
+	"github.com/klamm/klamm/internal/client/topics"
 )
 
 // move returns klamm partition move.
@@ -26,9 +28,9 @@ func move(a *app.App) *cobra.Command {
 		Use: "move [TOPIC[:PARTITIONS]...]", Short: "Move replicas to other brokers, or change their number",
 		Example: "  klamm partition move orders:0 --to 2,3,1       # broker 2 leads\n  klamm partition move orders -r 3 --wait        # three replicas of each partition\n" +
 			"  klamm partition move --single-copies           # replicate what has one replica\n  klamm partition move 'shop-*' --off 4 --throttle 50MB\n  klamm partition move orders -r 3 --dry-run",
-		Long: "Move replicas to other brokers, or change their number. Clients are served all the time. Unless\n--to names the brokers, they are chosen so that racks and brokers are used evenly. " + SelectionHelp,
+		Long: "Move replicas to other brokers, or change their number. Clients are served all the time. Unless\n--to names the brokers, they are chosen so that racks and brokers are used evenly. " + topics.SelectionHelp,
 	}
-	flags := reassign.AddFlags(c)
+	flags := planning.AddFlags(c)
 	to := c.Flags().Int32Slice("to", nil, "brokers that will hold the partitions; the first one leads")
 	factor := c.Flags().IntP("replicas", "r", 0, "number of replicas")
 	off := c.Flags().Int32("off", -1, "broker to move away from")
@@ -38,9 +40,9 @@ func move(a *app.App) *cobra.Command {
 		_ = c.RegisterFlagCompletionFunc(name, a.CompleteNodes())
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		want, err := Parse(c, args)
+		want, err := topics.ParseSelections(args)
 		if err != nil {
-			return err
+			return app.Misuse(c, err)
 		}
 		ways := 0
 		for _, name := range []string{"to", "replicas", "off", "single-copies"} {
@@ -59,13 +61,9 @@ func move(a *app.App) *cobra.Command {
 		if _, err := flags.Rate(c); err != nil {
 			return err
 		}
-		return reassign.Run(a, c, func(ctx context.Context, m *reassign.Mover) error {
-			s, err := m.Look(ctx)
-			if err != nil {
-				return err
-			}
-			found, fails := Find(ctx, a, m.CL, s.Topics, want)
-			picked := SetOf(found)
+		return planning.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
+			found, fails := topics.Select(ctx, cl, s.Topics, want)
+			picked := topics.SetOf(found)
 			in := func(p placement.Partition) bool { return picked.Lookup(p.Topic, p.ID) }
 			plan := s.Plan()
 			var stuck []placement.Partition
@@ -97,7 +95,7 @@ func move(a *app.App) *cobra.Command {
 					Try: "fewer replicas with -r, or klamm node list",
 				}
 			}
-			return flags.CarryOut(ctx, c, m, plan.Moves(), fails)
+			return flags.CarryOut(ctx, a, c, cl, plan.Moves(), fails)
 		})
 	}
 	return c
@@ -137,7 +135,7 @@ func (r moving) left() string {
 	if r.Obstacle != "" {
 		return "waits: " + r.Obstacle
 	}
-	return reassign.LeftText(r.Total-r.Copied, client.Deref(r.Rate))
+	return planning.LeftText(r.Total-r.Copied, client.Deref(r.Rate))
 }
 
 // moves returns klamm partition moves.
@@ -145,13 +143,13 @@ func moves(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "moves [TOPIC[:PARTITIONS]...]", Short: "Show the partitions that are moving, with progress and time left",
 		Example: "  klamm partition moves\n  klamm partition moves --watch",
-		Long:    "Show the partitions that are moving. The time left is estimated from what is copied within a second. " + SelectionHelp,
+		Long:    "Show the partitions that are moving. The time left is estimated from what is copied within a second. " + topics.SelectionHelp,
 	}
 	form := app.OutputFlag(c)
 	c.ValidArgsFunction = a.CompleteTopics()
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return movers(a, c, args, func(ctx context.Context, m *reassign.Mover, set kadm.TopicsSet, fails []*failure.Error) error {
-			first, err := m.Moving(ctx, set)
+		return movers(a, c, args, func(ctx context.Context, cl *client.Client, set kadm.TopicsSet, fails []*failure.Error) error {
+			first, err := reassign.List(ctx, cl, set)
 			if err != nil {
 				return err
 			}
@@ -160,7 +158,7 @@ func moves(a *app.App) *cobra.Command {
 				rows[i].Moving = first[i]
 			}
 			if began := a.Time(); len(rows) > 0 && client.Sleep(ctx, time.Second) {
-				second, err := m.Moving(ctx, set)
+				second, err := reassign.List(ctx, cl, set)
 				if err != nil {
 					return err
 				}
@@ -203,24 +201,23 @@ func rates(before, after []reassign.Moving, took time.Duration) []moving {
 }
 
 // movers calls f with the partitions that args select, nil for all.
-func movers(a *app.App, c *cobra.Command, args []string, f func(context.Context, *reassign.Mover, kadm.TopicsSet, []*failure.Error) error) error {
-	want, err := Parse(c, args)
+func movers(a *app.App, c *cobra.Command, args []string, f func(context.Context, *client.Client, kadm.TopicsSet, []*failure.Error) error) error {
+	want, err := topics.ParseSelections(args)
 	if err != nil {
-		return err
+		return app.Misuse(c, err)
 	}
-	return reassign.Run(a, c, func(ctx context.Context, m *reassign.Mover) error {
+	return a.RunLong(c, func(ctx context.Context, cl *client.Client) error {
 		if len(want) == 0 {
-			return f(ctx, m, nil, nil)
+			return f(ctx, cl, nil, nil)
 		}
-		topics, err := m.CL.Admin.ListTopicsWithInternal(ctx)
+		found, fails, err := topics.Partitions(ctx, cl, want)
 		if err != nil {
-			return failure.Wrap(err, "could not list the partitions")
+			return err
 		}
-		found, fails := Find(ctx, a, m.CL, topics, want)
 		if len(found) == 0 {
 			return app.Partly(a, 0, fails)
 		}
-		return f(ctx, m, SetOf(found), fails)
+		return f(ctx, cl, topics.SetOf(found), fails)
 	})
 }
 
@@ -228,14 +225,14 @@ func movers(a *app.App, c *cobra.Command, args []string, f func(context.Context,
 func cancel(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "cancel [TOPIC[:PARTITIONS]...]", Short: "Cancel moves, so that the partitions keep the replicas they had",
-		Example: "  klamm partition cancel             # all moves\n  klamm partition cancel orders:0", Long: "Cancel moves. The partitions keep the replicas that they had before. " + SelectionHelp,
+		Example: "  klamm partition cancel             # all moves\n  klamm partition cancel orders:0", Long: "Cancel moves. The partitions keep the replicas that they had before. " + topics.SelectionHelp,
 	}
 	form := app.OutputFlag(c)
 	dry := app.DryRunFlag(c)
 	c.ValidArgsFunction = a.CompleteTopics()
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return movers(a, c, args, func(ctx context.Context, m *reassign.Mover, set kadm.TopicsSet, fails []*failure.Error) error {
-			now, err := m.Moving(ctx, set)
+		return movers(a, c, args, func(ctx context.Context, cl *client.Client, set kadm.TopicsSet, fails []*failure.Error) error {
+			now, err := reassign.List(ctx, cl, set)
 			if err != nil {
 				return err
 			}
@@ -244,7 +241,7 @@ func cancel(a *app.App) *cobra.Command {
 				for _, mv := range now {
 					req.CancelAssign(mv.Topic, mv.Partition)
 				}
-				res, err := m.CL.Admin.AlterPartitionAssignments(ctx, req)
+				res, err := cl.Admin.AlterPartitionAssignments(ctx, req)
 				if err != nil {
 					return failure.Wrap(err, "could not cancel the moves")
 				}
@@ -285,23 +282,19 @@ func verify(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "verify [TOPIC[:PARTITIONS]...]", Short: "Check that all moves have ended, and remove their limits",
 		Example: "  klamm partition verify\n  klamm partition verify orders && echo done",
-		Long:    "Check that no partition is moving or has replicas that are not in sync. Then remove the limits\nthat --throttle has left behind. The exit code is 6 if a partition is not done yet. " + SelectionHelp,
+		Long:    "Check that no partition is moving or has replicas that are not in sync. Then remove the limits\nthat --throttle has left behind. The exit code is 6 if a partition is not done yet. " + topics.SelectionHelp,
 	}
 	form := app.OutputFlag(c)
 	dry := app.DryRunFlag(c)
 	c.ValidArgsFunction = a.CompleteTopics()
 	c.RunE = func(c *cobra.Command, args []string) error {
-		want, err := Parse(c, args)
+		want, err := topics.ParseSelections(args)
 		if err != nil {
-			return err
+			return app.Misuse(c, err)
 		}
-		return reassign.Run(a, c, func(ctx context.Context, m *reassign.Mover) error {
-			s, err := m.Look(ctx)
-			if err != nil {
-				return err
-			}
-			found, fails := Find(ctx, a, m.CL, s.Topics, want)
-			now, err := m.Moving(ctx, nil)
+		return planning.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
+			found, fails := topics.Select(ctx, cl, s.Topics, want)
+			now, err := reassign.List(ctx, cl, nil)
 			if err != nil {
 				return err
 			}
@@ -322,7 +315,7 @@ func verify(a *app.App) *cobra.Command {
 						ids = append(ids, b.ID)
 					}
 				}
-				n, err := m.Unthrottle(ctx, ids, s.Topics.Names())
+				n, err := reassign.Unthrottle(ctx, cl, ids, s.Topics.Names())
 				if err != nil {
 					return err
 				}

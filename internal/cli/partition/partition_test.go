@@ -4,48 +4,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/apptest"
-	"github.com/klamm/klamm/internal/cli/reassign"
+	"github.com/klamm/klamm/internal/client/reassign"
 )
-
-func TestPartitionsAreNamedInSeveralWays(t *testing.T) {
-	topics := kadm.TopicDetails{}
-	for _, name := range []string{"orders", "orders-eu", "__internal"} {
-		d := kadm.TopicDetail{Topic: name, IsInternal: name[0] == '_', Partitions: kadm.PartitionDetails{}}
-		for i := range int32(4) {
-			d.Partitions[i] = kadm.PartitionDetail{Topic: name, Partition: i, Replicas: []int32{1}}
-		}
-		topics[name] = d
-	}
-	for _, c := range []struct {
-		arg   string
-		count int
-		fails int
-	}{
-		{"orders", 4, 0}, {"orders:1", 1, 0}, {"orders/1", 1, 0}, {"orders:0,2-3", 3, 0}, {"orders*", 8, 0}, {"orders*:3-9", 2, 0}, {"*", 8, 0},
-		{"__internal:0", 1, 0}, {"orders:2-4", 2, 1}, {"none*", 0, 1},
-	} {
-		want, err := Parse(&cobra.Command{}, []string{c.arg, c.arg}) // the same one twice counts once
-		if err != nil {
-			t.Errorf("%s: %v", c.arg, err)
-			continue
-		}
-		found, fails := Find(t.Context(), apptest.Discard(), nil, topics, want[:1])
-		again, _ := Find(t.Context(), apptest.Discard(), nil, topics, want)
-		if len(found) != c.count || len(fails) != c.fails || len(again) != c.count {
-			t.Errorf("%s selects %d partitions with %d failures, want %d and %d", c.arg, len(found), len(fails), c.count, c.fails)
-		}
-	}
-	for _, bad := range []string{"orders:", "orders:x", "orders:3-1", "orders:-1", "", "a[:1"} {
-		if _, err := Parse(&cobra.Command{}, []string{bad}); err == nil || app.ExitCode(err) != app.ExitUsage {
-			t.Errorf("%q: %v", bad, err)
-		}
-	}
-}
 
 func TestAPartitionIsOKOnlyWithItsPreferredLeaderAndAllReplicasInSync(t *testing.T) {
 	for want, p := range map[string]kadm.PartitionDetail{

@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/shares"
 )
 
 // remove returns klamm share delete.
@@ -25,11 +26,11 @@ func remove(a *app.App) *cobra.Command {
 	_ = c.RegisterFlagCompletionFunc("confirm", a.CompleteGroups())
 	c.RunE = func(c *cobra.Command, names []string) error {
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			pages, fails := survey(ctx, cl, names)
+			pages, fails := shares.Describe(ctx, cl, names)
 			var doomed []string
 			for _, p := range pages {
 				if len(p.Members) > 0 {
-					fails = append(fails, p.busy("deleted"))
+					fails = append(fails, p.Busy("deleted"))
 					continue
 				}
 				doomed = append(doomed, p.Group)
@@ -79,13 +80,13 @@ func forget(a *app.App) *cobra.Command {
 	_ = c.RegisterFlagCompletionFunc("confirm", a.CompleteGroups())
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			pages, fails := survey(ctx, cl, args[:1])
+			pages, fails := shares.Describe(ctx, cl, args[:1])
 			if len(pages) == 0 {
 				return fails[0]
 			}
 			p := pages[0]
 			if len(p.Members) > 0 {
-				return p.busy("changed")
+				return p.Busy("changed")
 			}
 			var topics []string
 			for _, topic := range args[1:] {

@@ -9,10 +9,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/group"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/shares"
 )
 
 // list returns klamm share list.
@@ -24,7 +25,7 @@ func list(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			rows, some, err := group.List(ctx, cl)
+			rows, some, err := groups.List(ctx, cl)
 			if err != nil {
 				return failure.Wrap(err, "could not list the share groups")
 			}
@@ -33,11 +34,11 @@ func list(a *app.App) *cobra.Command {
 			}
 			var names []string
 			for _, r := range rows {
-				if r.Type == kind {
+				if r.Type == shares.Type {
 					names = append(names, r.Group)
 				}
 			}
-			pages, fails := survey(ctx, cl, names)
+			pages, fails := shares.Describe(ctx, cl, names)
 			return app.PrintFound(a, form, pageList(pages), fails, "no share groups yet; a consumer creates one when it joins")
 		})
 	}
@@ -45,12 +46,12 @@ func list(a *app.App) *cobra.Command {
 	return c
 }
 
-func pageList(pages []page) app.List[page] {
-	return app.List[page]{
+func pageList(pages []shares.Description) app.List[shares.Description] {
+	return app.List[shares.Description]{
 		Items: pages,
-		Columns: []app.Column[page]{
-			{Name: "group"}, {Name: "state"}, {Name: "members", Text: func(p page) string { return fmt.Sprint(len(p.Members)) }},
-			{Name: "lag", Text: func(p page) string { return countText(p.Lag) }}, {Name: "coordinator"},
+		Columns: []app.Column[shares.Description]{
+			{Name: "group"}, {Name: "state"}, {Name: "members", Text: func(p shares.Description) string { return fmt.Sprint(len(p.Members)) }},
+			{Name: "lag", Text: func(p shares.Description) string { return countText(p.Lag) }}, {Name: "coordinator"},
 		},
 	}
 }
@@ -65,20 +66,20 @@ func describe(a *app.App) *cobra.Command {
 	c.ValidArgsFunction = a.CompleteGroups()
 	c.RunE = func(c *cobra.Command, names []string) error {
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			pages, fails := survey(ctx, cl, names)
-			return cmp.Or(app.PrintPages(a, form, len(names), pageList(pages), func(w io.Writer, p page) { p.print(w, form.Wide()) }), app.Partly(a, len(pages), fails))
+			pages, fails := shares.Describe(ctx, cl, names)
+			return cmp.Or(app.PrintPages(a, form, len(names), pageList(pages), func(w io.Writer, p shares.Description) { printPage(p, w, form.Wide()) }), app.Partly(a, len(pages), fails))
 		})
 	}
 	a.Watchable(c)
 	return c
 }
 
-// print prints a page for people.
-func (p *page) print(w io.Writer, wide bool) {
+// printPage prints a page for people.
+func printPage(p shares.Description, w io.Writer, wide bool) {
 	fmt.Fprintf(w, "%s   %s, %s, lag %s, coordinator %d, assignor %s\n", p.Group, p.State, humanize.Count(len(p.Members), "member"), countText(p.Lag), p.Coordinator, p.Assignor)
 	if len(p.Members) > 0 {
 		fmt.Fprintln(w)
-		_ = app.PrintTable(w, wide, p.Members, []app.Column[member]{
+		_ = app.PrintTable(w, wide, p.Members, []app.Column[shares.Member]{
 			{Name: "member", JSON: "member_id"}, {Name: "client", JSON: "client_id"}, {Name: "host"}, {Name: "partitions"},
 		})
 	}
@@ -86,8 +87,8 @@ func (p *page) print(w io.Writer, wide bool) {
 	if len(p.Offsets) == 0 {
 		fmt.Fprintln(w, "the group has not read any topic")
 	} else {
-		_ = app.PrintTable(w, wide, p.Offsets, []app.Column[offset]{
-			{Name: "topic"}, {Name: "partition"}, {Name: "start", Text: func(o offset) string { return humanize.Offset(o.Start) }}, {Name: "lag", Text: func(o offset) string { return countText(o.Lag) }},
+		_ = app.PrintTable(w, wide, p.Offsets, []app.Column[shares.Offset]{
+			{Name: "topic"}, {Name: "partition"}, {Name: "start", Text: func(o shares.Offset) string { return humanize.Offset(o.Start) }}, {Name: "lag", Text: func(o shares.Offset) string { return countText(o.Lag) }},
 		})
 	}
 	if len(p.Members) == 0 {

@@ -14,11 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/records"
-	"github.com/klamm/klamm/internal/cli/settings"
+	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/client/settings"
 )
 
 // redrive returns klamm share redrive.
@@ -40,7 +41,7 @@ func redrive(a *app.App) *cobra.Command {
 	_ = c.RegisterFlagCompletionFunc("to", a.CompleteTopics())
 	c.RunE = func(c *cobra.Command, args []string) error {
 		ctx := c.Context()
-		cl, err := a.Client(ctx, c, append(records.WriterOptions(), records.FixedPartitioner())...)
+		cl, err := a.Client(ctx, c, append(records.WriterOptions(), recordcmd.FixedPartitioner())...)
 		if err != nil {
 			return err
 		}
@@ -92,7 +93,7 @@ func (d *driving) run(ctx context.Context) error {
 			return &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("share group %s has no dead letter topic", d.group), Try: "--from TOPIC, if it had one before"}
 		}
 	}
-	spans, err := records.Resolve(ctx, d.App, d.cl, []string{d.from}, nil, records.Whole(), true)
+	spans, err := records.Resolve(ctx, d.cl, []string{d.from}, nil, records.Whole(), true)
 	if err != nil {
 		return err
 	}
@@ -111,7 +112,7 @@ func (d *driving) run(ctx context.Context) error {
 	d.next, d.sizes = kadm.Offsets{}, map[string]int32{}
 	found := int64(0)
 	mine := func(r *kgo.Record) bool { return header(r, "group") == d.group }
-	err = records.Read(ctx, d.App, d.cl, spans, records.ReadOptions{Committed: true, Filter: mine, Note: d.Say}, func(r *kgo.Record) error {
+	err = records.Read(ctx, d.cl, spans, records.ReadOptions{Committed: true, Filter: mine, Note: d.Say}, func(r *kgo.Record) error {
 		if found++; *d.dry {
 			return nil
 		}
@@ -180,7 +181,7 @@ func (d *driving) deliver(ctx context.Context, position string) error {
 	if err := d.fetch(ctx); err != nil {
 		return err
 	}
-	w := records.NewWriter(ctx, d.App, d.cl, nil)
+	w := records.NewWriter(ctx, d.cl, nil, d.App.Say)
 	defer w.Close()
 	for _, l := range d.letters {
 		if l.record == nil {
@@ -242,7 +243,7 @@ func (d *driving) fetch(ctx context.Context) error {
 	if len(topics) == 0 {
 		return nil
 	}
-	logs, err := records.Resolve(ctx, d.App, d.cl, topics, nil, records.Whole(), true)
+	logs, err := records.Resolve(ctx, d.cl, topics, nil, records.Whole(), true)
 	if err != nil {
 		return err
 	}
@@ -278,7 +279,7 @@ func (d *driving) fetch(ctx context.Context) error {
 		}
 		merged = append(merged, s)
 	}
-	return records.Read(ctx, d.App, d.cl, merged, records.ReadOptions{PartitionBytes: 64 << 10}, func(r *kgo.Record) error {
+	return records.Read(ctx, d.cl, merged, records.ReadOptions{PartitionBytes: 64 << 10}, func(r *kgo.Record) error {
 		for _, l := range wanted[place{r.Topic, r.Partition, r.Offset}] {
 			l.record = r
 		}

@@ -8,10 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/group"
+	"github.com/klamm/klamm/internal/cli/planning"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/shares"
 )
 
 // seek returns klamm share seek.
@@ -34,29 +36,26 @@ func seek(a *app.App) *cobra.Command {
 	_ = c.RegisterFlagCompletionFunc("by", app.CompleteValues("-100", "+100", "-1h", "+1h"))
 	_ = c.RegisterFlagCompletionFunc("topic", a.CompleteTopics())
 	c.RunE = func(c *cobra.Command, args []string) error {
-		goal, err := group.ParseGoal(c, *to, *by, *topics, a.Time())
+		goal, err := groups.ParseTarget(*to, *by, "", *topics, a.Time())
 		if err != nil {
-			return err
+			return app.Misuse(c, err)
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			p, fresh, err := find(ctx, a, cl, args[0])
 			if err != nil {
 				return err
 			}
-			from := map[string]map[int32]int64{}
+			from := map[groups.Partition]int64{}
 			for _, o := range p.Offsets {
-				if from[o.Topic] == nil {
-					from[o.Topic] = map[int32]int64{}
-				}
-				if from[o.Topic][o.Partition] = o.Start; o.Start < 0 {
-					delete(from[o.Topic], o.Partition)
+				if o.Start >= 0 {
+					from[groups.Partition{Topic: o.Topic, Index: o.Partition}] = o.Start
 				}
 			}
 			if len(p.Offsets) == 0 && len(*topics) == 0 {
 				return &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("share group %s has not read any topic; name the topics to move it in", p.Group),
 					Try: fmt.Sprintf("klamm share seek %s --topic TOPIC ...", humanize.Quote(p.Group))}
 			}
-			moves, err := group.Route(ctx, a, cl, p.Group, from, goal)
+			moves, err := groups.Route(ctx, cl, p.Group, from, goal)
 			if err != nil {
 				return err
 			}
@@ -65,20 +64,23 @@ func seek(a *app.App) *cobra.Command {
 					return app.Usage(c, "--to %s: a share group forgets whole topics; use klamm share forget", *to)
 				}
 			}
-			changed, err := group.PrintPlan(a, form, p.Group, moves, *apply && !*dry)
-			switch {
-			case err != nil:
+			if err := planning.PrintSeek(a, form, moves); err != nil {
 				return err
+			}
+			plan := groups.Plan{Description: groups.Description{Group: p.Group}, Moves: moves}
+			changed := plan.Changed()
+			a.Say("%s", planning.SeekSummary(plan, changed, *apply && !*dry))
+			switch {
 			case !*apply || *dry:
 				if len(p.Members) > 0 {
-					a.Say("share group %s cannot be moved now, because %s", p.Group, p.busy("moved").Why)
+					a.Say("share group %s cannot be moved now, because %s", p.Group, p.Busy("moved").Why)
 				}
 				a.Say("nothing was changed; --apply carries out this plan")
 				return nil
 			case len(changed) == 0:
 				return nil
 			case len(p.Members) > 0:
-				return p.busy("moved")
+				return p.Busy("moved")
 			}
 			return move(ctx, a, c, cl, p.Group, changed, fresh)
 		})
@@ -87,26 +89,26 @@ func seek(a *app.App) *cobra.Command {
 }
 
 // find returns a share group. One that does not exist is an empty page, and fresh.
-func find(ctx context.Context, a *app.App, cl *client.Client, name string) (p page, fresh bool, err error) {
-	pages, fails := survey(ctx, cl, []string{name})
+func find(ctx context.Context, a *app.App, cl *client.Client, name string) (p shares.Description, fresh bool, err error) {
+	pages, fails := shares.Describe(ctx, cl, []string{name})
 	switch {
 	case len(pages) > 0:
 		return pages[0], false, nil
 	case fails[0].Code != failure.CodeNotFound:
-		return page{}, false, fails[0]
+		return shares.Description{}, false, fails[0]
 	}
-	rows, _, _ := group.List(ctx, cl)
+	rows, _, _ := groups.List(ctx, cl)
 	for _, r := range rows {
 		if r.Group == name {
-			return page{}, false, fails[0] // of another type
+			return shares.Description{}, false, fails[0] // of another type
 		}
 	}
 	a.Say("warning: share group %s does not exist yet; --apply creates it", name)
-	return page{Group: name}, true, nil
+	return shares.Description{Group: name}, true, nil
 }
 
 // move moves a group without members.
-func move(ctx context.Context, a *app.App, c *cobra.Command, cl *client.Client, name string, changed []group.Move, fresh bool) error {
+func move(ctx context.Context, a *app.App, c *cobra.Command, cl *client.Client, name string, changed []groups.Move, fresh bool) error {
 	offsets := kadm.Offsets{}
 	for _, m := range changed {
 		offsets.Add(kadm.Offset{Topic: m.Topic, Partition: m.Partition, At: m.To})
@@ -115,7 +117,7 @@ func move(ctx context.Context, a *app.App, c *cobra.Command, cl *client.Client, 
 	if err != nil {
 		return failure.Wrap(err, "could not move share group %s", name)
 	}
-	var moved, undo []group.Move
+	var moved, undo []groups.Move
 	var fails []*failure.Error
 	for _, m := range changed {
 		if err, ok := results.Lookup(m.Topic, m.Partition); err != nil || !ok {
@@ -124,7 +126,7 @@ func move(ctx context.Context, a *app.App, c *cobra.Command, cl *client.Client, 
 		}
 		moved = append(moved, m)
 		if m.From >= 0 {
-			undo = append(undo, m)
+			undo = append(undo, m.Reverse())
 		}
 	}
 	if len(moved) > 0 {
@@ -133,7 +135,7 @@ func move(ctx context.Context, a *app.App, c *cobra.Command, cl *client.Client, 
 	if fresh {
 		a.Say("to undo: klamm share delete %s -y", humanize.Quote(name))
 	} else {
-		for _, line := range group.SeekBack(a, c, "klamm share seek", name, undo) {
+		for _, line := range planning.SeekCommands(a, c, "klamm share seek", name, undo) {
 			a.Say("to undo: %s", line)
 		}
 	}

@@ -10,10 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/settings"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/topics"
 )
 
 // step is the change of one key of a topic.
@@ -32,7 +33,7 @@ func alter(a *app.App) *cobra.Command {
 		Example: "  klamm topic alter orders --set retention.ms=3600000 --unset segment.ms\n  klamm topic alter orders --append cleanup.policy=compact\n  klamm topic alter orders payments -p 12\n  klamm topic alter 'shop-*' --set compression.type=zstd --dry-run",
 	}
 	form := app.OutputFlag(c)
-	flags := settings.AddFlags(c, a.CompleteTopicConfigs(false), a.CompleteTopicConfigs(true))
+	flags := app.AddConfigFlags(c, a.CompleteTopicConfigs(false), a.CompleteTopicConfigs(true))
 	partitions := c.Flags().Int32P("partitions", "p", 0, "new number of partitions, which can only grow")
 	dry := app.DryRunFlag(c)
 	c.ValidArgsFunction = a.CompleteTopics()
@@ -48,7 +49,7 @@ func alter(a *app.App) *cobra.Command {
 			return app.Usage(c, "nothing to change; use --set, --unset, --append, --subtract or -p")
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			topics, fails, err := find(ctx, a, c, cl, args)
+			topics, fails, err := topics.Find(ctx, cl, args)
 			if err != nil {
 				return err
 			}

@@ -7,8 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/settings"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/topics"
 )
 
 // clone returns klamm topic clone.
@@ -34,7 +35,7 @@ func clone(a *app.App) *cobra.Command {
 			return app.Usage(c, "-p %d: a topic needs at least one partition", *partitions)
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			old, err := findOne(ctx, a, c, cl, from)
+			old, err := topics.FindOne(ctx, cl, from)
 			if err != nil {
 				return err
 			}

@@ -7,9 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/settings"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/topics"
 )
 
 // config returns klamm topic config.
@@ -24,7 +25,7 @@ func config(a *app.App) *cobra.Command {
 	c.RunE = func(c *cobra.Command, args []string) error {
 		name, keys := args[0], args[1:]
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			t, err := findOne(ctx, a, c, cl, name)
+			t, err := topics.FindOne(ctx, cl, name)
 			if err != nil {
 				return err
 			}
@@ -54,7 +55,7 @@ func config(a *app.App) *cobra.Command {
 			return app.PrintFound(a, form, app.List[settings.Row]{
 				Items:   rows,
 				ID:      func(r settings.Row) string { return r.Key },
-				Columns: settings.Columns(func(r settings.Row) settings.Row { return r }),
+				Columns: app.ConfigColumns(func(r settings.Row) settings.Row { return r }),
 			}, fails, "all keys of topic "+name+" have their default values; --all shows them")
 		})
 	}

@@ -13,10 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/settings"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/topics"
 )
 
 // create returns klamm topic create.
@@ -77,7 +78,7 @@ func create(a *app.App) *cobra.Command {
 }
 
 // expected returns the number of partitions of each new topic, for settle.
-func expected(done []row) map[string]int {
+func expected(done []topics.Summary) map[string]int {
 	wanted := map[string]int{}
 	for _, t := range done {
 		wanted[t.Name] = max(t.Partitions, 1)
@@ -86,7 +87,7 @@ func expected(done []row) map[string]int {
 }
 
 // say prints which topics were created, or would be.
-func say(a *app.App, dry bool, done []row) {
+func say(a *app.App, dry bool, done []topics.Summary) {
 	verb := "created"
 	if dry {
 		verb = "would create"
@@ -147,7 +148,7 @@ type newTopic struct {
 
 // create creates topics. With dry, the broker only checks the request. It returns the topics that were created, and a
 // failure for each other one.
-func (n newTopic) create(ctx context.Context, a *app.App, cl *client.Client, names []string, exists, dry bool) ([]row, []*failure.Error, error) {
+func (n newTopic) create(ctx context.Context, a *app.App, cl *client.Client, names []string, exists, dry bool) ([]topics.Summary, []*failure.Error, error) {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis = int32(min(a.Timeout().Milliseconds(), 15_000))
 	req.ValidateOnly = dry
@@ -177,13 +178,13 @@ func (n newTopic) create(ctx context.Context, a *app.App, cl *client.Client, nam
 	client.Sort(resp.Topics, func(x, y kmsg.CreateTopicsResponseTopic) int {
 		return slices.Index(names, x.Topic) - slices.Index(names, y.Topic)
 	})
-	var done []row
+	var done []topics.Summary
 	var fails []*failure.Error
 	for _, t := range resp.Topics {
 		err := kerr.ErrorForCode(t.ErrorCode)
 		switch {
 		case err == nil:
-			done = append(done, row{Name: t.Topic, TopicID: uuidText(t.TopicID), Partitions: int(t.NumPartitions), Replicas: int(t.ReplicationFactor)})
+			done = append(done, topics.Summary{Name: t.Topic, TopicID: topics.IDText(t.TopicID), Partitions: int(t.NumPartitions), Replicas: int(t.ReplicationFactor)})
 		case errors.Is(err, kerr.TopicAlreadyExists) && exists:
 			a.Say("topic %s exists already", t.Topic)
 		default:

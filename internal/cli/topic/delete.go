@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/topics"
 )
 
 // remove returns klamm topic delete.
@@ -38,7 +39,7 @@ back. With --now, and on Apache Kafka, nothing does.`,
 			harm.Warning = "All its records go with it"
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			topics, fails, err := find(ctx, a, c, cl, args)
+			topics, fails, err := topics.Find(ctx, cl, args)
 			if err != nil {
 				return err
 			}
@@ -139,14 +140,14 @@ func deleteTopics(ctx context.Context, a *app.App, cl *client.Client, now bool, 
 }
 
 // tellLoss prints what will be deleted with topics: partitions, records, bytes, and the offsets of groups.
-func tellLoss(ctx context.Context, a *app.App, cl *client.Client, topics []kadm.TopicDetail, will string) {
-	if len(topics) == 0 || a.Quiet() {
+func tellLoss(ctx context.Context, a *app.App, cl *client.Client, details []kadm.TopicDetail, will string) {
+	if len(details) == 0 || a.Quiet() {
 		return
 	}
-	rows := make([]row, len(topics))
-	widen(ctx, cl, topics, rows, false)
-	by, _ := readers(ctx, cl, topics, nil)
-	for i, t := range topics {
+	rows := make([]topics.Summary, len(details))
+	topics.AddDetails(ctx, cl, details, rows, false)
+	by, _ := topics.Readers(ctx, cl, details, nil)
+	for i, t := range details {
 		r := rows[i]
 		text := humanize.Count(len(t.Partitions), "partition")
 		if r.Records != nil {
@@ -163,7 +164,7 @@ func tellLoss(ctx context.Context, a *app.App, cl *client.Client, topics []kadm.
 }
 
 // groupNames returns the names of a few groups.
-func groupNames(list []lag) string {
+func groupNames(list []topics.GroupLag) string {
 	const most = 5
 	var names []string
 	for _, g := range list[:min(len(list), most)] {

@@ -114,7 +114,7 @@ func printDeleted(ctx context.Context, a *app.App, form *app.Form, cl *client.Cl
 	})
 	return app.PrintFound(a, form, app.List[deletedRow]{Items: rows, Columns: []app.Column[deletedRow]{
 		{Name: "name"}, {Name: "partitions"}, {Name: "bytes", Text: func(r deletedRow) string { return humanize.Bytes(r.Bytes) }},
-		{Name: "deleted", JSON: "deleted_time", Text: func(r deletedRow) string { return ago(a.Time().Sub(time.UnixMilli(r.at))) }},
+		{Name: "deleted", JSON: "deleted_time", Text: func(r deletedRow) string { return humanize.Ago(a.Time().Sub(time.UnixMilli(r.at))) }},
 		{Name: "until", JSON: "until_time", Text: func(r deletedRow) string { return untilText(r.until) }},
 		{Name: "topic_id"}, {Name: "replicas", Wide: true}, {Name: "deleted_by", Wide: true},
 	}}, nil, "no deleted topic can be restored")

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/topics"
 )
 
 // addPartitions returns klamm topic add-partitions.
@@ -43,7 +44,7 @@ func addPartitions(a *app.App) *cobra.Command {
 			return app.Usage(c, "--to %d: a topic needs at least one partition", *to)
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			t, err := findOne(ctx, a, c, cl, args[0])
+			t, err := topics.FindOne(ctx, cl, args[0])
 			if err != nil {
 				return err
 			}

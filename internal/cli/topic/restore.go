@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/topics"
 )
 
 // restore returns klamm topic restore.
@@ -43,13 +44,13 @@ Of several deleted topics with the same name, this is the one that was deleted l
 					verb = "would restore"
 				}
 				a.Say("%s topic %s with %s", verb, done.Name, humanize.Count(done.Partitions, "partition"))
-			} else if err := app.PrintList(a, form, listOf([]row{done})); err != nil {
+			} else if err := app.PrintList(a, form, listOf([]topics.Summary{done})); err != nil {
 				return err
 			}
 			if *dry {
 				return nil
 			}
-			wanted := expected([]row{done})
+			wanted := expected([]topics.Summary{done})
 			settle(ctx, cl, wanted)
 			if *wait {
 				return everywhere(ctx, a, cl, wanted)
@@ -61,7 +62,7 @@ Of several deleted topics with the same name, this is the one that was deleted l
 }
 
 // restoreOne restores a topic, which is NAME or NAME/ID.
-func restoreOne(ctx context.Context, a *app.App, cl *client.Client, from, as string, dry bool) (done row, err error) {
+func restoreOne(ctx context.Context, a *app.App, cl *client.Client, from, as string, dry bool) (done topics.Summary, err error) {
 	name := cmp.Or(as, nameOf(from))
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis = int32(min(a.Timeout().Milliseconds(), 15_000))
@@ -78,7 +79,7 @@ func restoreOne(ctx context.Context, a *app.App, cl *client.Client, from, as str
 	err = kerr.ErrorForCode(r.ErrorCode)
 	switch {
 	case err == nil:
-		return row{Name: r.Topic, TopicID: uuidText(r.TopicID), Partitions: int(r.NumPartitions), Replicas: int(r.ReplicationFactor)}, nil
+		return topics.Summary{Name: r.Topic, TopicID: topics.IDText(r.TopicID), Partitions: int(r.NumPartitions), Replicas: int(r.ReplicationFactor)}, nil
 	case errors.Is(err, kerr.TopicAlreadyExists):
 		f := failure.Wrap(err, "there is a topic %s", name)
 		f.Why, f.Try = "", fmt.Sprintf("klamm topic restore %s --as %s-restored", from, nameOf(from))

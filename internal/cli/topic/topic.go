@@ -2,10 +2,7 @@
 package topic
 
 import (
-	"encoding/base64"
-
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/bulk"
@@ -22,6 +19,3 @@ func Noun(a *app.App) *cobra.Command {
 	n.AddCommand(bulk.Commands(a)...)
 	return n
 }
-
-// uuidText formats a topic id like Kafka's tools.
-func uuidText(id kadm.TopicID) string { return base64.RawURLEncoding.EncodeToString(id[:]) }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -13,56 +12,11 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/topics"
 )
 
 // nouns is the tree that these tests run.
 func nouns(a *app.App) []*cobra.Command { return []*cobra.Command{Noun(a)} }
-
-func TestHealthSaysWhatKeepsATopicFromBeingWritten(t *testing.T) {
-	ok := kadm.PartitionDetail{Leader: 1, Replicas: []int32{1}, ISR: []int32{1}}
-	thin := kadm.PartitionDetail{Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1}}
-	none := kadm.PartitionDetail{Leader: -1, Replicas: []int32{1}, ISR: []int32{1}}
-	for _, c := range []struct {
-		ps   []kadm.PartitionDetail
-		min  int
-		well bool
-		want string
-	}{
-		{[]kadm.PartitionDetail{ok}, 1, true, "healthy: 1 partition,"},
-		{[]kadm.PartitionDetail{ok, thin}, 1, false, "degraded: 1 of 2 partitions"},
-		{[]kadm.PartitionDetail{ok}, 2, true, "healthy: 1 partition,"}, // its only replica is in sync
-		{[]kadm.PartitionDetail{ok, thin}, 2, false, "unhealthy: 1 of 2 partitions with fewer replicas in sync than min.insync.replicas=2"},
-		{[]kadm.PartitionDetail{none, thin}, 1, false, "unhealthy: 1 of 2 partitions without a leader, 1 with"},
-	} {
-		if well, got := health(c.ps, c.min); well != c.well || !strings.HasPrefix(got, c.want) {
-			t.Errorf("%v %s, want %s", well, got, c.want)
-		}
-	}
-}
-
-func TestRatesAreOfWhatWasWrittenAndNotGuessed(t *testing.T) {
-	now := time.UnixMilli(1_000_000_000)
-	for _, c := range []struct {
-		first int64
-		last  int64
-		want  float64 // negative for none
-	}{
-		{40, now.UnixMilli(), 1},
-		{-1, now.UnixMilli() - 90_000, 0},
-		{40, now.UnixMilli() + 3_600_000, -1}, // timestamps in the future are ignored
-	} {
-		got := lastMinute(kadm.ListedOffset{Offset: c.first}, index{End: 100, last: c.last}, now)
-		if (got == nil) != (c.want < 0) || got != nil && *got != c.want {
-			t.Errorf("%+v: %v", c, got)
-		}
-	}
-	p := kadm.Partition{Topic: "t"}
-	first := measured{at: now, ends: map[kadm.Partition]kadm.ListedOffset{p: {Offset: 10}}, bytes: map[kadm.Partition]int64{p: 1000}}
-	later := measured{at: now.Add(2 * time.Second), ends: map[kadm.Partition]kadm.ListedOffset{p: {Offset: 30}}, bytes: map[kadm.Partition]int64{p: 900}}
-	if records, bytes := first.rates(later, p); records == nil || *records != 10 || bytes != nil {
-		t.Errorf("records %v, bytes %v; a log that became shorter has no rate", records, bytes)
-	}
-}
 
 func TestRetentionIsSaidAsPeopleSayIt(t *testing.T) {
 	for _, c := range []struct {
@@ -72,7 +26,7 @@ func TestRetentionIsSaidAsPeopleSayIt(t *testing.T) {
 	}{
 		{"delete", 604_800_000, "7 d"}, {"delete", -1, "forever"}, {"compact", 604_800_000, "compacted"}, {"compact,delete", 3_600_000, "1 h, compacted"}, {"delete", 1<<63 - 1, "forever"},
 	} {
-		if got := (row{Policy: &c.policy, RetentionMS: &c.ms}).retention(); got != c.want {
+		if got := retentionText((topics.Summary{Policy: &c.policy, RetentionMS: &c.ms})); got != c.want {
 			t.Errorf("%+v: %s", c, got)
 		}
 	}
@@ -131,12 +85,12 @@ func TestDataIsWholeInJSON(t *testing.T) {
 	if r := run("topic create orders -p 2 -c retention.ms=3600000"); r.Exit != 0 {
 		t.Fatal(r.Err)
 	}
-	var rows []row
+	var rows []topics.Summary
 	if r := run("topic list -o json"); r.Exit != 0 || json.Unmarshal([]byte(r.Out), &rows) != nil || len(rows) != 1 ||
 		rows[0].Records == nil || *rows[0].Records != 0 || rows[0].RetentionMS == nil || *rows[0].RetentionMS != 3_600_000 || rows[0].Bytes == nil {
 		t.Errorf("%+v", r)
 	}
-	var p page
+	var p topics.Description
 	if r := run("topic describe orders -o json"); r.Exit != 0 || json.Unmarshal([]byte(r.Out), &p) != nil || !p.Healthy || len(p.Partitions) != 2 ||
 		len(p.Configs) != 1 || p.Groups == nil || p.LastRecord != nil {
 		t.Errorf("%+v", r)
@@ -190,21 +144,5 @@ func TestAPatternOfVeryManyTopicsSaysHowToNameThem(t *testing.T) {
 	}
 	if f := failure.From(confirmAll(refused, []string{"bulk-*"}, topics[:2])); f.Try != "--confirm bulk-0 --confirm bulk-1" {
 		t.Errorf("%+v", f)
-	}
-}
-
-func TestAProblemOfAReplicaComesWithTheWayToReplaceIt(t *testing.T) {
-	p := kadm.PartitionDetail{Topic: "state", Partition: 0, Leader: 1, Replicas: []int32{2, 1, 3}}
-	c := &compaction{}
-	c.add(p, 1, dirt{Dirty: 10, Compacted: 1000})
-	c.add(p, 2, dirt{Dirty: 500, Compacted: 2000, Problem: "byte 7 is damaged"})
-	want := "partition 0 cannot be compacted on broker 2: byte 7 is damaged\nto copy it from another replica: klamm partition move state:0 --to 1,3 --wait, and then --to 1,3,2"
-	if c.Dirty != 10 || len(c.Problems) != 1 || c.Problems[0] != want {
-		t.Errorf("%+v", c)
-	}
-	p.Replicas = []int32{2}
-	c = &compaction{}
-	if c.add(p, 2, dirt{Problem: "gone"}); strings.Contains(c.Problems[0], "move") {
-		t.Errorf("%+v", c)
 	}
 }

@@ -14,10 +14,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/settings"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/topics"
 )
 
 // trim returns klamm topic trim.
@@ -40,7 +41,7 @@ func trim(a *app.App) *cobra.Command {
 			return err
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			t, err := findOne(ctx, a, c, cl, args[0])
+			t, err := topics.FindOne(ctx, cl, args[0])
 			if err != nil {
 				return err
 			}
@@ -65,11 +66,11 @@ func empty(a *app.App) *cobra.Command {
 	c.ValidArgsFunction = a.CompleteTopics()
 	_ = c.RegisterFlagCompletionFunc("confirm", a.CompleteTopics())
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if i := slices.IndexFunc(args, isPattern); i >= 0 {
+		if i := slices.IndexFunc(args, topics.IsPattern); i >= 0 {
 			return app.Usage(c, "%s is a pattern; name each topic", args[i])
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			topics, fails, err := find(ctx, a, c, cl, args)
+			topics, fails, err := topics.Find(ctx, cl, args)
 			if err != nil {
 				return err
 			}
@@ -160,17 +161,17 @@ func (to trimTo) plan(ctx context.Context, cl *client.Client, t kadm.TopicDetail
 			return nil, failure.MissingPartition(t.Topic, p, len(t.Partitions))
 		}
 	}
-	starts, err := offsets(ctx, cl, one, atStart)
+	starts, err := topics.ListOffsets(ctx, cl, one, topics.AtStart)
 	if err != nil {
 		return nil, failure.Wrap(err, "could not read the start offsets of topic %s", t.Topic)
 	}
-	ends, err := offsets(ctx, cl, one, atEnd)
+	ends, err := topics.ListOffsets(ctx, cl, one, topics.AtEnd)
 	if err != nil {
 		return nil, failure.Wrap(err, "could not read the end offsets of topic %s", t.Topic)
 	}
 	var times map[kadm.Partition]kadm.ListedOffset
 	if to.time != nil {
-		if times, err = offsets(ctx, cl, one, to.time.UnixMilli()); err != nil {
+		if times, err = topics.ListOffsets(ctx, cl, one, to.time.UnixMilli()); err != nil {
 			return nil, failure.Wrap(err, "could not read the offsets of topic %s at %s", t.Topic, humanize.Time(to.time.UnixMilli()))
 		}
 	}
@@ -180,7 +181,7 @@ func (to trimTo) plan(ctx context.Context, cl *client.Client, t kadm.TopicDetail
 		if to.only != nil && !wanted {
 			continue
 		}
-		key := key(d)
+		key := topics.Key(d)
 		start, ok := starts[key]
 		end, too := ends[key]
 		if !ok || !too {

@@ -9,12 +9,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/txns"
 )
 
 // abort returns klamm txn abort.
@@ -61,16 +61,16 @@ func ask(a *app.App, harm *app.Harm, names []string) error {
 
 // abortByID aborts the transactions of transactional ids.
 func abortByID(ctx context.Context, a *app.App, cl *client.Client, harm *app.Harm, ids []string) error {
-	pages, fails := survey(ctx, a, cl, ids)
+	pages, fails := txns.Inspect(ctx, cl, ids)
 	done := 0
 	var names []string
 	timeouts := map[string]int32{}
 	for _, p := range pages {
 		switch p.State {
-		case Ongoing:
-			a.Say("%s abort transaction %s: open for %s, with %s", harm.Will(), p.TransactionalID, secondsText(p.OpenSeconds), humanize.Count(len(p.Partitions), "partition"))
+		case txns.Ongoing:
+			a.Say("%s abort transaction %s: open for %s, with %s", harm.Will(), p.TransactionalID, humanize.Seconds(p.OpenSeconds), humanize.Count(len(p.Partitions), "partition"))
 			names, timeouts[p.TransactionalID] = append(names, p.TransactionalID), p.Timeout
-		case prepareCommit:
+		case txns.PrepareCommit:
 			fails = append(fails, &failure.Error{
 				Code: failure.CodeRefused, What: fmt.Sprintf("transaction %s was not aborted", p.TransactionalID), Why: "its producer has committed it already", Try: "klamm explain txn " + humanize.Quote(p.TransactionalID),
 			})
@@ -99,24 +99,12 @@ func abortByID(ctx context.Context, a *app.App, cl *client.Client, harm *app.Har
 // fence takes a transactional id away from its producer, as a new producer does when it starts. This aborts the transaction.
 func fence(ctx context.Context, a *app.App, cl *client.Client, id string, timeout int32) error {
 	return a.Wait(ctx, "the transaction has not ended", func(ctx context.Context) (bool, error) {
-		err := Fence(ctx, cl, id, timeout)
+		err := txns.Fence(ctx, cl, id, timeout)
 		if errors.Is(err, kerr.ConcurrentTransactions) { // markers are being written
 			return false, nil
 		}
 		return err == nil, err
 	})
-}
-
-// Fence takes a transactional id away from its producer once. It returns CONCURRENT_TRANSACTIONS while the last transaction ends.
-// timeout is that of later transactions, in milliseconds.
-func Fence(ctx context.Context, cl *client.Client, id string, timeout int32) error {
-	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID, req.TransactionTimeoutMillis = &id, timeout
-	resp, err := req.RequestWith(ctx, cl)
-	if err != nil {
-		return err
-	}
-	return kerr.ErrorForCode(resp.ErrorCode)
 }
 
 // ending is how hanging transactions are to end.
@@ -132,25 +120,25 @@ func endHanging(ctx context.Context, a *app.App, cl *client.Client, harm *app.Ha
 	if how.commit {
 		verb, past, confirm = "commit", "committed", askCommit
 	}
-	open, more := Examine(ctx, a, cl, set)
-	fails = append(fails, failures(more)...)
-	open = slices.DeleteFunc(open, func(o Open) bool {
+	open, more := txns.Examine(ctx, cl, set)
+	fails = append(fails, txns.Failures(more)...)
+	open = slices.DeleteFunc(open, func(o txns.Open) bool {
 		spared := o.MaybeCommitted && !how.named
 		if spared {
 			fails = append(fails, &failure.Error{Code: failure.CodeRefused,
-				What: "the transaction in " + o.name() + " was not aborted", Why: o.why(), Try: o.Remedy()})
+				What: "the transaction in " + o.Name() + " was not aborted", Why: o.Why(), Try: o.Remedy()})
 		}
-		return spared || o.Finding != Hanging
+		return spared || o.Finding != txns.Hanging
 	})
 	var names []string
 	for _, o := range open {
 		a.Say("%s %s the transaction of producer %d in %s, open from offset %d, last record %s ago",
-			harm.Will(), verb, o.ProducerID, o.name(), o.Start, secondsText(o.IdleSeconds))
+			harm.Will(), verb, o.ProducerID, o.Name(), o.Start, humanize.Seconds(o.IdleSeconds))
 		if o.MaybeCommitted && !how.commit {
 			a.Say("warning: its producer may have committed it")
 		}
-		if !slices.Contains(names, o.name()) {
-			names = append(names, o.name())
+		if !slices.Contains(names, o.Name()) {
+			names = append(names, o.Name())
 		}
 	}
 	if len(open) == 0 && len(fails) == 0 {
@@ -164,26 +152,12 @@ func endHanging(ctx context.Context, a *app.App, cl *client.Client, harm *app.Ha
 	}
 	done := 0
 	for _, o := range open {
-		if err := mark(ctx, cl, o.Producer, how.commit); err != nil {
-			fails = append(fails, failure.Wrap(err, "could not %s the transaction of producer %d in %s", verb, o.ProducerID, o.name()))
+		if err := txns.Mark(ctx, cl, o.Producer, how.commit); err != nil {
+			fails = append(fails, failure.Wrap(err, "could not %s the transaction of producer %d in %s", verb, o.ProducerID, o.Name()))
 			continue
 		}
 		done++
-		a.Say("%s the transaction of producer %d in %s", past, o.ProducerID, o.name())
+		a.Say("%s the transaction of producer %d in %s", past, o.ProducerID, o.Name())
 	}
 	return app.Partly(a, done, fails)
-}
-
-// Mark aborts a producer's open transaction in one partition, without its coordinator: it has the leader write a marker (KIP-664).
-func Mark(ctx context.Context, cl *client.Client, p Producer) error { return mark(ctx, cl, p, false) }
-
-func mark(ctx context.Context, cl *client.Client, p Producer, commit bool) error {
-	set := kadm.TopicsSet{}
-	set.Add(p.Topic, p.Partition)
-	got, err := cl.Admin.WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: p.ProducerID, ProducerEpoch: int16(p.ProducerEpoch), Commit: commit,
-		CoordinatorEpoch: max(p.CoordinatorEpoch, 0), Topics: set})
-	if err != nil {
-		return err
-	}
-	return got[p.ProducerID].Topics[p.Topic].Partitions[p.Partition].Err
 }

@@ -1,10 +1,8 @@
 package txn
 
 import (
-	"math"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -14,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
+	"github.com/klamm/klamm/internal/client/txns"
 	"github.com/klamm/klamm/internal/testing/testclient"
 )
 
@@ -40,7 +39,7 @@ func TestATransactionThatMayBeCommittedIsNotAborted(t *testing.T) {
 		t.Fatal(err, a)
 	}
 	admin := testclient.Connect(t, addr)
-	for Describe(t.Context(), admin, []string{"lost"})["lost"].State == prepareCommit {
+	for txns.Describe(t.Context(), admin, []string{"lost"})["lost"].State == txns.PrepareCommit {
 	}
 	run := func(want int, args ...string) string {
 		t.Helper()
@@ -66,11 +65,5 @@ func TestATransactionThatMayBeCommittedIsNotAborted(t *testing.T) {
 	defer reader.Close()
 	if got := reader.PollFetches(t.Context()).Records(); len(got) != 1 {
 		t.Errorf("read %d records", len(got))
-	}
-}
-
-func TestATransactionInTheLastEpochMayBeCommitted(t *testing.T) {
-	if o := newOpen(Producer{ProducerEpoch: math.MaxInt16}, "", kadm.DescribedTransaction{}, true, time.Now()); !o.MaybeCommitted {
-		t.Errorf("%+v", o)
 	}
 }

@@ -11,15 +11,8 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/txns"
 )
-
-// row is a transactional id in a list. The last fields are null unless it has an open transaction.
-type row struct {
-	Listed
-	OpenSeconds *float64 `json:"open_seconds"`
-	Timeout     *int32   `json:"timeout_ms"`
-	Partitions  *int     `json:"partitions"`
-}
 
 // list returns klamm txn list.
 func list(a *app.App) *cobra.Command {
@@ -35,45 +28,28 @@ func list(a *app.App) *cobra.Command {
 	ids := c.Flags().Int64Slice("producer", nil, "only the transactional ids of these producer ids")
 	_ = c.RegisterFlagCompletionFunc("state", app.CompleteValues(states...))
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		f := Filter{States: *want, Producers: *ids, Longer: *longer, Pattern: *match}
+		f := txns.Filter{States: *want, Producers: *ids, Longer: *longer, Pattern: *match}
 		if *open {
-			f.States = append(f.States, Ongoing, prepareCommit, prepareAbort)
+			f.States = append(f.States, txns.Ongoing, txns.PrepareCommit, txns.PrepareAbort)
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			listed, some, err := List(ctx, cl, f)
+			listed, some, err := txns.List(ctx, cl, f)
 			if err != nil {
 				return failure.Wrap(err, "could not list the transactions")
 			}
 			if some != nil {
 				a.Say("some transactions may be missing, because not all brokers answered: %v", some)
 			}
-			var now []string
-			for _, l := range listed {
-				if IsOpen(l.State) {
-					now = append(now, l.TransactionalID)
-				}
-			}
-			described := Describe(ctx, cl, now)
-			rows := make([]row, len(listed))
-			for i, l := range listed {
-				rows[i] = row{Listed: l}
-				if d, ok := described[l.TransactionalID]; ok && d.Err == nil && IsOpen(d.State) {
-					n := 0
-					for _, of := range d.Topics {
-						n += len(of)
-					}
-					rows[i].OpenSeconds, rows[i].Timeout, rows[i].Partitions = since(d.StartTimestamp, a.Time()), &d.TimeoutMillis, &n
-				}
-			}
+			rows := txns.Summarize(ctx, cl, listed)
 			none := "no transactional ids yet"
 			if f.States != nil || f.Producers != nil || f.Longer > 0 || f.Pattern != "" {
 				none = "no such transactions"
 			}
-			return app.PrintFound(a, form, app.List[row]{
+			return app.PrintFound(a, form, app.List[txns.Summary]{
 				Items: rows,
-				Columns: []app.Column[row]{
-					{Name: "transactional_id"}, {Name: "state"}, {Name: "open", JSON: "open_seconds", Text: func(r row) string { return secondsText(r.OpenSeconds) }},
-					{Name: "timeout", JSON: "timeout_ms", Text: func(r row) string { return timeoutText(r.Timeout) }}, {Name: "partitions"}, {Name: "producer", JSON: "producer_id"}, {Name: "coordinator"},
+				Columns: []app.Column[txns.Summary]{
+					{Name: "transactional_id"}, {Name: "state"}, {Name: "open", JSON: "open_seconds", Text: func(r txns.Summary) string { return humanize.Seconds(r.OpenSeconds) }},
+					{Name: "timeout", JSON: "timeout_ms", Text: func(r txns.Summary) string { return timeoutText(r.Timeout) }}, {Name: "partitions"}, {Name: "producer", JSON: "producer_id"}, {Name: "coordinator"},
 				},
 			}, nil, none)
 		})
@@ -99,7 +75,7 @@ func producers(a *app.App) *cobra.Command {
 	}
 	form := app.OutputFlag(c)
 	open := c.Flags().Bool("open", false, "only producers with an open transaction")
-	on := c.Flags().Int32("on", Leaders, "ask this broker, which has a replica, instead of the leaders")
+	on := c.Flags().Int32("on", txns.Leaders, "ask this broker, which has a replica, instead of the leaders")
 	c.ValidArgsFunction = a.CompleteTopics()
 	_ = c.RegisterFlagCompletionFunc("on", a.CompleteNodes())
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -108,17 +84,17 @@ func producers(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			found, more := Producers(ctx, cl, set, *on)
+			found, more := txns.Producers(ctx, cl, set, *on)
 			if *open {
 				found = withOpen(found)
 			}
-			return app.PrintFound(a, form, app.List[Producer]{
-				Items: found, ID: func(p Producer) string { return fmt.Sprint(p.ProducerID) },
-				Columns: []app.Column[Producer]{
+			return app.PrintFound(a, form, app.List[txns.Producer]{
+				Items: found, ID: func(p txns.Producer) string { return fmt.Sprint(p.ProducerID) },
+				Columns: []app.Column[txns.Producer]{
 					{Name: "topic"}, {Name: "partition"}, {Name: "producer", JSON: "producer_id"}, {Name: "epoch", JSON: "producer_epoch"}, {Name: "last_sequence"},
 					{Name: "last_time"}, {Name: "open_from", JSON: "open_from_offset"}, {Name: "coordinator_epoch", Wide: true},
 				},
-			}, append(fails, failures(more)...), "no such producers")
+			}, append(fails, txns.Failures(more)...), "no such producers")
 		})
 	}
 	return c

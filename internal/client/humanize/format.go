@@ -121,3 +121,19 @@ func Quote(s string) string {
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
+
+// Seconds formats an age for people, or a dash if it is unknown.
+func Seconds(s *float64) string {
+	if s == nil {
+		return "-"
+	}
+	return Duration(time.Duration(*s * float64(time.Second)))
+}
+
+// Ago returns how long ago something was.
+func Ago(d time.Duration) string {
+	if d < 0 {
+		return Duration(-d) + " ahead of this machine's clock"
+	}
+	return Duration(d) + " ago"
+}

@@ -1,0 +1,510 @@
+package recordcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"hash/fnv"
+	"io"
+	"io/fs"
+	"maps"
+	"math"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/records"
+)
+
+// Produce returns klamm produce.
+func Produce(a *app.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "produce [TOPIC]", Short: "Produce records from standard input or files", Args: app.AtMostOne,
+		Example: `  echo hello | klamm produce orders
+  seq 1000 | klamm produce orders
+  printf 'a\t1\nb\t2\n' | klamm produce orders -f '%k\t%v\n'
+  klamm produce orders -k customer-7 -H source=shop < events.txt
+  klamm consume orders -o start:end -f json | klamm produce copy -f json
+  klamm produce orders -f json --file a.jsonl --file b.jsonl --dry-run`,
+		Long: "Produce records from standard input or files. By default, every line is the value of a record.\n" +
+			"Without TOPIC, the input must name the topic of each record.\n\n" +
+			"-f is json, for objects like those of klamm consume -f json, or a text in the record format of\nfranz-go and rpk:\n" +
+			"  %k key, %v value, %h headers, %t topic, %p partition, %d timestamp in ms, %K %V %H lengths, \\t \\n",
+	}
+	f := c.Flags()
+	p := producing{app: a}
+	f.StringVarP(&p.layout, "format", "f", `%v\n`, `input format: json, or a text such as %k\t%v\n (default "%v\n")`)
+	f.Lookup("format").DefValue = "" // pflag would double the backslash
+	_ = c.RegisterFlagCompletionFunc("format", app.CompleteValues("json", `%v\n`, `%k\t%v\n`))
+	f.StringArrayVar(&p.files, "file", nil, "input file, or - for standard input (repeatable; default: standard input)")
+	f.StringVarP(&p.key, "key", "k", "", "key of every record")
+	f.Int32VarP(&p.partition, "partition", "p", -1, "partition of every record (default: from the input or the key)")
+	f.BoolVar(&p.repartition, "repartition", false, "ignore the partitions in the input")
+	f.StringArrayVarP(&p.headers, "header", "H", nil, "header of every record, as key=value (repeatable)")
+	f.StringVar(&p.timestamp, "timestamp", "", "timestamp of every record (default: from the input, or now)")
+	f.BoolVar(&p.tombstone, "tombstone", false, "turn empty values into null, which deletes the key in a compacted topic")
+	f.StringVar(&p.rate, "rate", "", "maximum number of records per second")
+	client := NewProducerFlags(c, "", 10*time.Millisecond)
+	dry := app.DryRunFlag(c)
+	c.ValidArgsFunction = app.CompleteOnce(a.CompleteTopics())
+	c.RunE = func(c *cobra.Command, args []string) error {
+		p.keyed = f.Changed("key")
+		if len(args) > 0 {
+			p.topic = args[0]
+		}
+		if err := p.check(c); err != nil {
+			return err
+		}
+		opts, err := client.Options(c)
+		if err != nil {
+			return err
+		}
+		if *dry {
+			return p.dryRun(c, client)
+		}
+		return p.run(c, opts)
+	}
+	return c
+}
+
+// ProducerFlags holds the flags of a producer.
+type ProducerFlags struct {
+	// Codec and Acks are the values of --compression and --acks.
+	Codec, Acks string
+
+	partitioner, batch string
+	noIdempotence      bool
+	linger             *time.Duration
+}
+
+// NewProducerFlags adds the flags of a producer to a command. If codec is empty, the client properties choose the codec,
+// with snappy as default.
+func NewProducerFlags(c *cobra.Command, codec string, linger time.Duration) *ProducerFlags {
+	p := &ProducerFlags{}
+	f := c.Flags()
+	f.StringVarP(&p.Codec, "compression", "z", codec, "compression codec: none, gzip, snappy, lz4 or zstd")
+	f.Lookup("compression").DefValue = cmp.Or(codec, "snappy")
+	f.StringVar(&p.Acks, "acks", "all", "replicas that must acknowledge a record: all, 1 or 0")
+	f.BoolVar(&p.noIdempotence, "no-idempotence", false, "turn off idempotence; retries can then write duplicates")
+	f.StringVar(&p.partitioner, "partitioner", "murmur2", "partitioner: murmur2 (like Java), crc32 (like librdkafka), fnv1a (like Sarama) or round-robin")
+	f.StringVar(&p.batch, "batch-size", "", "maximum batch size before compression (default 1MiB)")
+	p.linger = app.DurationFlag(c, "linger", linger, "how long to wait for more records in a batch")
+	_ = c.RegisterFlagCompletionFunc("compression", app.CompleteValues("none", "gzip", "snappy", "lz4", "zstd"))
+	_ = c.RegisterFlagCompletionFunc("acks", app.CompleteValues("all", "1", "0"))
+	_ = c.RegisterFlagCompletionFunc("partitioner", app.CompleteValues("murmur2", "crc32", "fnv1a", "round-robin"))
+	return p
+}
+
+// Options returns the client options. A record with a negative partition goes where the partitioner sends it, and any other
+// record to its own partition.
+func (p *ProducerFlags) Options(c *cobra.Command) ([]kgo.Opt, error) {
+	opts := []kgo.Opt{kgo.ProducerLinger(*p.linger)}
+	if p.Codec != "" {
+		k, err := client.Codec(p.Codec)
+		if err != nil {
+			return nil, app.Usage(c, "--compression: %s", err)
+		}
+		opts = append(opts, kgo.ProducerBatchCompression(k))
+	}
+	switch p.Acks {
+	case "all", "-1":
+	case "1":
+		opts = append(opts, kgo.RequiredAcks(kgo.LeaderAck()))
+	case "0":
+		opts = append(opts, kgo.RequiredAcks(kgo.NoAck()))
+	default:
+		return nil, app.Usage(c, "--acks %s: must be all, 1 or 0", p.Acks)
+	}
+	if p.noIdempotence || p.Acks == "1" || p.Acks == "0" {
+		opts = append(opts, kgo.DisableIdempotentWrite())
+	}
+	if p.batch != "" {
+		n, err := humanize.ParseSize(p.batch)
+		if err != nil || n < 1<<10 || n > 1<<30 {
+			return nil, app.Usage(c, "--batch-size %s: must be from 1KiB to 1GiB", p.batch)
+		}
+		opts = append(opts, kgo.ProducerBatchMaxBytes(int32(n)))
+	}
+	part, err := p.newPartitioner(c)
+	return append(opts, kgo.RecordPartitioner(fixedPartitioner{part})), err
+}
+
+// newPartitioner returns the partitioner for records without a partition.
+func (p *ProducerFlags) newPartitioner(c *cobra.Command) (kgo.Partitioner, error) {
+	keyed := func(hash func([]byte) uint32) kgo.Partitioner {
+		return kgo.UniformBytesPartitioner(64<<10, true, true, func(key []byte, n int) int { return int(hash(key) % uint32(n)) })
+	}
+	switch p.partitioner {
+	case "murmur2":
+		return kgo.UniformBytesPartitioner(64<<10, true, true, nil), nil
+	case "crc32":
+		return keyed(crc32.ChecksumIEEE), nil
+	case "fnv1a":
+		return kgo.UniformBytesPartitioner(64<<10, true, true, kgo.SaramaCompatHasher(func(key []byte) uint32 {
+			h := fnv.New32a()
+			_, _ = h.Write(key)
+			return h.Sum32()
+		})), nil
+	case "round-robin":
+		return kgo.RoundRobinPartitioner(), nil
+	}
+	return nil, app.Usage(c, "--partitioner %s: must be murmur2, crc32, fnv1a or round-robin", p.partitioner)
+}
+
+// chosen is the partition of a record that the partitioner places.
+const chosen = int32(-1)
+
+// FixedPartitioner returns an option that keeps the partition of records. Records with a negative partition are placed by
+// key like in Java, or evenly.
+func FixedPartitioner() kgo.Opt {
+	return kgo.RecordPartitioner(fixedPartitioner{kgo.UniformBytesPartitioner(64<<10, true, true, nil)})
+}
+
+// fixedPartitioner keeps the partition of a record, and lets another partitioner place records with the partition chosen.
+type fixedPartitioner struct{ free kgo.Partitioner }
+
+// ForTopic implements kgo.Partitioner.
+func (f fixedPartitioner) ForTopic(topic string) kgo.TopicPartitioner {
+	return fixedTopicPartitioner{f.free.ForTopic(topic)}
+}
+
+// fixedTopicPartitioner is fixedPartitioner for one topic.
+type fixedTopicPartitioner struct{ free kgo.TopicPartitioner }
+
+// RequiresConsistency implements kgo.TopicPartitioner. A record with its own partition must not go to another one.
+func (f fixedTopicPartitioner) RequiresConsistency(r *kgo.Record) bool {
+	return r.Partition >= 0 || f.free.RequiresConsistency(r)
+}
+
+// Partition implements kgo.TopicPartitioner.
+func (f fixedTopicPartitioner) Partition(r *kgo.Record, n int) int {
+	if r.Partition >= 0 {
+		return int(r.Partition)
+	}
+	return f.free.Partition(r, n)
+}
+
+// PartitionByBackup implements kgo.TopicBackupPartitioner.
+func (f fixedTopicPartitioner) PartitionByBackup(r *kgo.Record, n int, backup kgo.TopicBackupIter) int {
+	if free, ok := f.free.(kgo.TopicBackupPartitioner); ok && r.Partition < 0 {
+		return free.PartitionByBackup(r, n, backup)
+	}
+	return f.Partition(r, n)
+}
+
+// OnNewBatch implements kgo.TopicPartitionerOnNewBatch.
+func (f fixedTopicPartitioner) OnNewBatch() {
+	if free, ok := f.free.(kgo.TopicPartitionerOnNewBatch); ok {
+		free.OnNewBatch()
+	}
+}
+
+// producing is one run of produce.
+type producing struct {
+	app         *app.App
+	topic       string
+	layout      string
+	files       []string
+	key         string
+	keyed       bool
+	partition   int32
+	repartition bool
+	headers     []string
+	timestamp   string
+	tombstone   bool
+	rate        string
+
+	base   kgo.Record
+	time   time.Time // of every record; zero for none
+	perSec float64   // 0 for no limit
+	client *client.Client
+	read   int64
+}
+
+// check validates and parses the flags.
+func (p *producing) check(c *cobra.Command) error {
+	if p.partition < -1 {
+		return app.Usage(c, "-p %d: must be 0 or more", p.partition)
+	}
+	if p.topic == "" && p.layout != "json" && !strings.Contains(strings.ReplaceAll(p.layout, "%%", ""), "%t") {
+		return app.Usage(c, "TOPIC is missing")
+	}
+	if p.keyed {
+		p.base.Key = []byte(p.key)
+	}
+	for _, h := range p.headers {
+		k, v, ok := strings.Cut(h, "=")
+		if !ok || k == "" {
+			return app.Usage(c, "-H %s: expected key=value", h)
+		}
+		p.base.Headers = append(p.base.Headers, kgo.RecordHeader{Key: k, Value: []byte(v)})
+	}
+	if p.timestamp != "" {
+		t, err := humanize.ParseTime(p.timestamp, p.app.Time())
+		if err != nil {
+			return app.Usage(c, "--timestamp %s: %s", p.timestamp, err)
+		}
+		p.time = t
+	}
+	var err error
+	if p.perSec, err = ParseRate(p.rate); err != nil {
+		return app.Usage(c, "--rate %s: %s", p.rate, err)
+	}
+	if _, err := records.NewSource(strings.NewReader(""), p.layout); err != nil {
+		return app.Usage(c, "-f %s: %s", p.layout, err)
+	}
+	for _, f := range p.files {
+		if _, err := os.Stat(f); f != "-" && errors.Is(err, fs.ErrNotExist) {
+			return failure.NotFound("file", f, "")
+		}
+	}
+	return nil
+}
+
+// ParseRate parses a number of records per second: 100, 100/s or 0.5. The rate of "" is 0, which means no limit.
+func ParseRate(s string) (float64, error) {
+	if s == "" {
+		return 0, nil
+	}
+	n, err := strconv.ParseFloat(strings.TrimSuffix(s, "/s"), 64)
+	if err != nil || !(n > 0) || math.IsInf(n, 0) {
+		return 0, errors.New("expected a number of records per second, such as 100")
+	}
+	return n, nil
+}
+
+// Pace waits until record number n is due, at perSec records per second since began. It returns false if ctx ends first. If
+// perSec is 0, it does not wait.
+func Pace(ctx context.Context, began time.Time, n int64, perSec float64) bool {
+	if perSec == 0 {
+		return true
+	}
+	due := began.Add(time.Duration(float64(n) / perSec * float64(time.Second)))
+	if d := time.Until(due); d > time.Millisecond {
+		return client.Sleep(ctx, d)
+	}
+	return true
+}
+
+// prepare applies the flags to a record of the input.
+func (p *producing) prepare(in *records.JSONRecord) (*kgo.Record, error) {
+	r := &in.Record
+	switch {
+	case p.topic != "":
+		r.Topic = p.topic
+	case r.Topic == "":
+		return nil, fmt.Errorf("record %d has no topic, and neither does the command line", p.read)
+	}
+	switch {
+	case p.partition >= 0:
+		r.Partition = p.partition
+	case p.repartition || !in.HasPartition:
+		r.Partition = chosen
+	}
+	if p.keyed {
+		r.Key = p.base.Key
+	}
+	if p.tombstone && len(r.Value) == 0 {
+		r.Value = nil
+	}
+	if !p.time.IsZero() {
+		r.Timestamp = p.time
+	}
+	r.Headers = append(r.Headers, p.base.Headers...)
+	return r, nil
+}
+
+// each reads the input until ctx ends, and passes every record to write.
+func (p *producing) each(ctx context.Context, write func(*kgo.Record) error) error {
+	if len(p.files) == 0 {
+		return p.eachOf(ctx, "-", write)
+	}
+	for _, name := range p.files {
+		if err := p.eachOf(ctx, name, write); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// eachOf is each for one file.
+func (p *producing) eachOf(ctx context.Context, name string, write func(*kgo.Record) error) error {
+	in, where := p.app.In, "standard input"
+	if name != "-" {
+		f, err := os.Open(name)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = f.Close() }()
+		in, where = f, name
+	}
+	src, err := records.NewSource(Interruptible(ctx, in), p.layout)
+	for err == nil {
+		var read *records.JSONRecord
+		if read, err = src.Next(); err != nil {
+			if err == io.EOF || errors.Is(err, context.Canceled) {
+				return nil
+			}
+			return fmt.Errorf("%s, %w", where, err)
+		}
+		p.read++
+		var r *kgo.Record
+		if r, err = p.prepare(read); err == nil {
+			err = write(r)
+		}
+	}
+	return err
+}
+
+// run writes all input.
+func (p *producing) run(c *cobra.Command, opts []kgo.Opt) error {
+	a, ctx := p.app, c.Context()
+	cl, err := a.Client(ctx, c, append(append(opts, records.WriterOptions()...), kgo.AllowAutoTopicCreation())...)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	p.client = cl
+	p.announce(ctx)
+	var bar *app.Progress
+	if app.IsTerminal(a.In) && len(p.files) == 0 { // without a progress line, which would overwrite what is typed
+		a.Say("type one record per line; press Ctrl-D at the end")
+	} else {
+		bar = a.Progress("written", 0)
+	}
+	began := time.Now()
+	w := records.NewWriter(ctx, cl, bar.Add, a.Say)
+	in := p.each(ctx, func(r *kgo.Record) error {
+		Pace(ctx, began, p.read-1, p.perSec)
+		w.Write(r, nil)
+		return w.Err()
+	})
+	w.Flush()
+	w.Close()
+	bar.Done()
+	to := cmp.Or(p.topic, "the topics in the input")
+	if f := w.Failure(to); f != nil {
+		return f
+	}
+	records, bytes := w.Written()
+	a.Say("%s", app.Summary(records, bytes, " written to "+to, time.Since(began)))
+	if in != nil {
+		return p.unreadable(in, "; the records before it were written")
+	}
+	return nil
+}
+
+// unreadable returns the failure for input that does not match its format.
+func (p *producing) unreadable(err error, more string) *failure.Error {
+	f := failure.Input(err, "the input does not have the format %s%s", p.layout, more)
+	f.Try = "klamm produce --help"
+	return f
+}
+
+// announce warns that a topic does not exist: a broker may create one for any misspelt name.
+func (p *producing) announce(ctx context.Context) {
+	if p.topic == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, p.app.Timeout())
+	defer cancel()
+	found, err := p.client.Admin.ListTopicsWithInternal(ctx, p.topic)
+	if err == nil && errors.Is(found[p.topic].Err, kerr.UnknownTopicOrPartition) {
+		more := ""
+		if f := client.MissingTopic(ctx, p.client, p.topic); strings.HasPrefix(f.Try, "did you mean") {
+			more, _, _ = strings.Cut("; "+f.Try, "?")
+			more += "?"
+		}
+		p.app.Say("topic %s does not exist yet; the broker creates it if auto.create.topics.enable is on%s", p.topic, more)
+	}
+}
+
+// dryRun reads the input, and prints how many records would go to which partitions.
+func (p *producing) dryRun(c *cobra.Command, flags *ProducerFlags) error {
+	a := p.app
+	free, err := flags.newPartitioner(c)
+	if err != nil {
+		return err
+	}
+	type tally struct {
+		records, bytes, spread int64
+		partitions             map[int32]int64
+		size                   int
+		by                     fixedTopicPartitioner
+	}
+	topics := map[string]*tally{}
+	cl, err := a.Client(c.Context(), c)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	err = p.each(c.Context(), func(r *kgo.Record) error {
+		t := topics[r.Topic]
+		if t == nil {
+			t = &tally{partitions: map[int32]int64{}, by: fixedTopicPartitioner{free.ForTopic(r.Topic)}}
+			ctx, cancel := context.WithTimeout(c.Context(), a.Timeout())
+			found, err := cl.Admin.ListTopicsWithInternal(ctx, r.Topic)
+			cancel()
+			if err != nil {
+				return failure.Wrap(err, "could not look up topic %s", r.Topic)
+			}
+			t.size = len(found[r.Topic].Partitions)
+			topics[r.Topic] = t
+		}
+		t.records++
+		t.bytes += int64(len(r.Key) + len(r.Value))
+		switch {
+		case r.Partition >= 0 && t.size > 0 && int(r.Partition) >= t.size:
+			f := failure.NotFound("partition", fmt.Sprintf("%d of topic %s", r.Partition, r.Topic), "--repartition, which ignores the partitions of the input")
+			f.Why = fmt.Sprintf("record %d of the input names it", p.read)
+			return f
+		case r.Partition >= 0:
+			t.partitions[r.Partition]++
+		case r.Key != nil && t.size > 0 && flags.partitioner != "round-robin":
+			t.partitions[int32(t.by.PartitionByBackup(r, t.size, nil))]++
+		default:
+			t.spread++
+		}
+		return nil
+	})
+	var f *failure.Error
+	switch {
+	case c.Context().Err() != nil:
+		return failure.From(c.Context().Err())
+	case errors.As(err, &f):
+		return f
+	case err != nil:
+		return p.unreadable(err, "")
+	}
+	for _, n := range slices.Sorted(maps.Keys(topics)) {
+		t := topics[n]
+		s := fmt.Sprintf("would write %s (%s) to %s", humanize.Count(t.records, "record"), humanize.Bytes(t.bytes), n)
+		if t.size == 0 {
+			s += ", which does not exist yet"
+		}
+		var parts []string
+		for _, i := range slices.Sorted(maps.Keys(t.partitions)) {
+			parts = append(parts, fmt.Sprintf("%d: %d", i, t.partitions[i]))
+		}
+		if t.spread > 0 {
+			parts = append(parts, fmt.Sprintf("spread: %d", t.spread))
+		}
+		a.Say("%s (%s)", s, strings.Join(parts, ", "))
+	}
+	if len(topics) == 0 {
+		a.Say("would write 0 records")
+	}
+	return nil
+}

@@ -1,0 +1,67 @@
+package recordcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/records"
+)
+
+// asWorker consumes as a member of a share group. It acknowledges records once they are printed.
+func (o *consuming) asWorker(ctx context.Context, c *cobra.Command, topics []string, sink *Sink) error {
+	a := o.app
+	opts := []kgo.Opt{kgo.ShareGroup(o.share), kgo.ConsumeTopics(topics...), kgo.FetchMaxWait(records.FetchWait)}
+	if o.count > 0 { // others can have the rest
+		opts = append(opts, kgo.ShareMaxRecords(int32(min(o.count, math.MaxInt32))), kgo.ShareMaxRecordsStrict())
+	}
+	cl, err := a.Client(ctx, c, opts...)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	look, cancel := context.WithTimeout(ctx, a.Timeout())
+	defer cancel()
+	if _, err := records.LookUp(look, cl, topics); err != nil {
+		return err
+	}
+	for err == nil && ctx.Err() == nil && (o.count == 0 || sink.Records < o.count) {
+		fetches := cl.PollFetches(ctx)
+		fetches.EachError(func(_ string, _ int32, ferr error) {
+			if !errors.Is(ferr, context.Canceled) && !errors.Is(ferr, context.DeadlineExceeded) {
+				err = cmp.Or(err, ferr)
+			}
+		})
+		var printed []*kgo.Record
+		fetches.EachRecord(func(r *kgo.Record) {
+			if err == nil && (o.count == 0 || sink.Records < o.count) {
+				if err = sink.Print(r); err == nil {
+					printed = append(printed, r)
+				}
+			}
+		})
+		if ferr := sink.Flush(); ferr != nil {
+			err = cmp.Or(err, ferr)
+			printed = nil
+		}
+		if len(printed) > 0 {
+			cl.MarkAcks(kgo.AckAccept, printed...)
+		}
+		if fetches.NumRecords() > len(printed) {
+			cl.MarkAcks(kgo.AckRelease)
+		}
+	}
+	end, stop := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	defer stop()
+	if ferr := cl.FlushAcks(end); ferr != nil && err == nil {
+		err = failure.Wrap(ferr, "printed %s, but could not tell share group %s", humanize.Count(sink.Records, "record"), o.share)
+	}
+	return err
+}

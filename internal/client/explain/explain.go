@@ -1,0 +1,213 @@
+// Package explain says in a sentence why a partition, a group or a transaction does not move, and what to do.
+package explain
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/groups"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/shares"
+	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/client/txns"
+)
+
+// The states of what was examined.
+const (
+	Moving  = "ok"      // nothing holds it up
+	Waiting = "waiting" // it waits for something that ends by itself
+	Stuck   = "stuck"   // somebody has to do something
+)
+
+// Cause is one reason why something does not move, or that it does.
+type Cause struct {
+	Kind  string `json:"kind"` // partition, group or txn
+	Name  string `json:"name"`
+	State string `json:"state"` // ok, waiting or stuck
+	Why   string `json:"why"`
+	Try   string `json:"try"` // a command or a sentence, or empty
+}
+
+// Kinds are the words that say what a name means.
+var Kinds = []string{"partition", "group", "txn"}
+
+// explainer finds causes.
+type explainer struct {
+	cl     *client.Client
+	causes []Cause
+}
+
+// Group explains a group of any type, and the partitions that hold it up.
+func Group(ctx context.Context, cl *client.Client, name string) ([]Cause, error) {
+	return Name(ctx, cl, "group", name)
+}
+
+// Name explains a topic, a partition such as orders:3, a group or a transactional id. kind is one of Kinds, or empty for
+// everything that has the name.
+func Name(ctx context.Context, cl *client.Client, kind, name string) ([]Cause, error) {
+	if kind != "" && !slices.Contains(Kinds, kind) {
+		return nil, failure.Invalid("%s is not a kind of thing; it must be partition, group or txn", kind)
+	}
+	e := &explainer{cl: cl}
+	var missing, refused error
+	found := false
+	for _, of := range []struct {
+		kind    string
+		explain func(context.Context, string) error
+	}{{"partition", e.partitions}, {"group", e.group}, {"txn", e.transaction}} {
+		if kind != "" && kind != of.kind {
+			continue
+		}
+		err := of.explain(ctx, name)
+		switch {
+		case err == nil:
+			found = true
+		case kind == "" && failure.From(err).Code == failure.CodeNotFound:
+			if missing == nil || strings.HasPrefix(failure.From(err).Try, "did you mean") {
+				missing = err
+			}
+		case refused == nil: // Apache Kafka does not know its groups before somebody uses the first one
+			refused = err
+		}
+	}
+	if found {
+		return e.causes, nil
+	}
+	if refused != nil {
+		return nil, refused
+	}
+	f := failure.From(missing)
+	f.What = fmt.Sprintf("there is no topic, partition, group or transactional id %s", name)
+	return nil, f
+}
+
+// add adds the causes that make something stand still, or fine if there are none.
+func (e *explainer) add(kind, name string, found []Cause, fine string) {
+	if len(found) == 0 {
+		found = []Cause{{State: Moving, Why: fine}}
+	}
+	for _, k := range found {
+		k.Kind, k.Name = kind, name
+		e.causes = append(e.causes, k)
+	}
+}
+
+// partitions explains one partition, or all partitions of a topic.
+func (e *explainer) partitions(ctx context.Context, name string) error {
+	details, err := e.cl.Admin.ListTopicsWithInternal(ctx)
+	if err != nil {
+		return failure.Wrap(err, "could not list the partitions")
+	}
+	text := name
+	if topic, index, ok := cutLast(name, "-"); ok && !details.Has(name) && details.Has(topic) && index != "" && strings.Trim(index, "0123456789") == "" {
+		text = topic + ":" + index // as logs and directories name it
+	}
+	want, err := topics.ParseSelections([]string{text})
+	if err != nil {
+		return err
+	}
+	list, fails := topics.Select(ctx, e.cl, details, want)
+	if len(fails) > 0 {
+		return fails[0]
+	}
+	facts, err := e.look(ctx, list)
+	if err != nil {
+		return err
+	}
+	fine := 0
+	for _, p := range facts {
+		if found := p.causes(); len(found) > 0 || len(facts) == 1 {
+			e.add("partition", p.name(), found, p.fine())
+		} else {
+			fine++
+		}
+	}
+	if fine > 0 {
+		e.add("partition", name, nil, fmt.Sprintf("%d of %s have a leader, all replicas in sync, and no open transaction.", fine, humanize.Count(len(facts), "partition")))
+	}
+	return nil
+}
+
+// cutLast cuts a text at the last separator.
+func cutLast(s, sep string) (before, after string, ok bool) {
+	i := strings.LastIndex(s, sep)
+	if i < 0 {
+		return s, "", false
+	}
+	return s[:i], s[i+len(sep):], true
+}
+
+// group explains a group, and the partitions that hold it up.
+func (e *explainer) group(ctx context.Context, name string) error {
+	pages, fails := groups.Describe(ctx, e.cl, []string{name}, groups.WithTimes)
+	topics, err := e.cl.Admin.ListTopicsWithInternal(ctx)
+	if err != nil {
+		return failure.Wrap(err, "could not list the partitions")
+	}
+	if len(fails) > 0 {
+		if shared, _ := shares.Describe(ctx, e.cl, []string{name}); len(shared) > 0 {
+			return e.shareGroup(ctx, shared[0], topics)
+		}
+		return fails[0]
+	}
+	var behind []kadm.PartitionDetail
+	for _, o := range pages[0].Offsets {
+		if p, ok := topics[o.Topic].Partitions[o.Partition]; ok && (o.Lag != 0 || p.Leader < 0) {
+			behind = append(behind, p)
+		}
+	}
+	facts, err := e.look(ctx, behind)
+	if err != nil {
+		return err
+	}
+	found, held := groupCauses(pages[0], facts)
+	found = append(streamsCauses(pages[0], topics), found...)
+	e.add("group", name, found, groupFine(pages[0]))
+	for _, p := range held {
+		e.add("partition", p.name(), p.causes(), p.fine())
+	}
+	return nil
+}
+
+// transaction explains a transactional id, and the partitions that its end waits for.
+func (e *explainer) transaction(ctx context.Context, id string) error {
+	d := txns.Describe(ctx, e.cl, []string{id})[id]
+	switch {
+	case errors.Is(d.Err, kerr.TransactionalIDNotFound):
+		return failure.NotFound("transactional id", id, "klamm txn list")
+	case d.Err != nil:
+		return failure.Wrap(d.Err, "could not describe transactional id %s", id)
+	}
+	var list []kadm.PartitionDetail
+	if d.State != txns.Ongoing && txns.IsOpen(d.State) {
+		topics, err := e.cl.Admin.ListTopicsWithInternal(ctx)
+		if err != nil {
+			return failure.Wrap(err, "could not list the partitions")
+		}
+		for _, t := range d.Topics.Sorted() {
+			for _, i := range t.Partitions {
+				if p, ok := topics[t.Topic].Partitions[i]; ok && p.Leader < 0 {
+					list = append(list, p)
+				}
+			}
+		}
+	}
+	k := transactionCause(d, list, e.cl.Now())
+	e.add("txn", id, []Cause{k}, "")
+	facts, err := e.look(ctx, list)
+	if err != nil {
+		return err
+	}
+	for _, p := range facts {
+		e.add("partition", p.name(), p.causes(), p.fine())
+	}
+	return nil
+}

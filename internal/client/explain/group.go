@@ -1,0 +1,235 @@
+package explain
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/klamm/klamm/internal/client/groups"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/txns"
+)
+
+// slow is the age of an unread record from which on its reader counts as stuck.
+const slow = time.Minute
+
+// groupCauses returns what holds up a group, and the partitions that do. facts are about the partitions in which it is behind.
+func groupCauses(g groups.Description, all []*facts) (list []Cause, held []*facts) {
+	describe := "klamm group describe " + humanize.Quote(g.Group)
+	oldest := 0.0
+	if g.LagSeconds != nil {
+		oldest = *g.LagSeconds
+	}
+	for _, p := range all {
+		if p.Leader < 0 {
+			held = append(held, p)
+		}
+	}
+	switch g.State {
+	case "Empty":
+		if g.Lag > 0 {
+			list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("It has no members, so nobody reads the %s that it has not handled. The oldest has waited for %s.", humanize.Count(g.Lag, "record"), age(g.LagSeconds)),
+				Try: "start the application; if the group is no longer used: klamm group delete " + humanize.Quote(g.Group)})
+		}
+		return list, held
+	case "PreparingRebalance":
+		return []Cause{{State: Waiting, Why: fmt.Sprintf("It is rebalancing: it waits until its members, %s so far, have joined again. One that hangs holds up all others until max.poll.interval.ms is over.", humanize.Count(len(g.Members), "member")),
+			Try: "klamm group members " + humanize.Quote(g.Group)}}, held
+	case "CompletingRebalance":
+		return []Cause{{State: Waiting, Why: "It is rebalancing: all members have joined, and one of them has to assign the partitions.", Try: describe + " --watch"}}, held
+	case "Assigning":
+		return []Cause{{State: Waiting, Why: "It is rebalancing: the coordinator has to assign the partitions.", Try: describe + " --watch"}}, held
+	}
+	for _, m := range g.Members {
+		if kept := keeps(m); m.Target != nil && kept != "" {
+			list = append(list, Cause{State: Waiting, Why: fmt.Sprintf("It is rebalancing: member %s has not given up %s.", memberText(m.ClientID, m.Host), kept), Try: "see what that process does; it is removed when its session or rebalance times out"})
+		}
+	}
+	if list = append(list, idle(g)...); g.Lag == 0 && len(held) == 0 {
+		return list, held
+	}
+	worst := map[string]int{} // the position in list of what holds up a member
+	for _, o := range g.Offsets {
+		if o.Note != "" && o.Lag != 0 {
+			list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("In %s/%d, %s.", o.Topic, o.Partition, o.Note), Try: describe + " --offsets"})
+			continue
+		}
+		if o.Lag <= 0 {
+			continue
+		}
+		at := slices.IndexFunc(all, func(p *facts) bool { return p.Topic == o.Topic && p.Partition == o.Partition })
+		if at >= 0 && all[at].stable >= 0 && all[at].stable < all[at].end && o.Committed == all[at].stable {
+			list = append(list, Cause{State: Waiting, Why: fmt.Sprintf("In %s/%d, it has read everything that is committed, up to offset %d.", o.Topic, o.Partition, o.Committed)})
+			held = append(held, all[at])
+			continue
+		}
+		if o.MemberID == "" {
+			list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("No member reads %s/%d, where %s waiting.", o.Topic, o.Partition, areText(int(o.Lag), "record")),
+				Try: fmt.Sprintf("subscribe to %s again; if it is no longer needed: klamm group forget %s --topic %[1]s", o.Topic, humanize.Quote(g.Group))})
+			continue
+		}
+		if i, ok := worst[o.MemberID]; ok {
+			if !strings.HasSuffix(list[i].Why, " It is behind in other partitions too.") {
+				list[i].Why += " It is behind in other partitions too."
+			}
+			continue
+		}
+		k := Cause{State: Waiting, Why: fmt.Sprintf("Member %s is behind in %s/%d: %s unread, and the oldest has waited for %s.", memberText(o.ClientID, o.Host), o.Topic, o.Partition, areText(int(o.Lag), "record"), age(o.LagSeconds)),
+			Try: "klamm group watch " + humanize.Quote(g.Group) + " shows whether it catches up"}
+		if o.LagSeconds != nil && *o.LagSeconds > slow.Seconds() {
+			k.State = Stuck
+			k.Try += fmt.Sprintf("; klamm consume %s -o %d --partition %d -n 1 shows its next record", o.Topic, max(o.Committed, o.Start), o.Partition)
+		}
+		worst[o.MemberID] = len(list)
+		list = append(list, k)
+	}
+	if len(list) == 0 && oldest > slow.Seconds() {
+		list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("It is %s behind.", age(g.LagSeconds)), Try: describe})
+	}
+	return list, held
+}
+
+// keeps returns the partitions that a member still has and must give up.
+func keeps(m groups.Member) string {
+	var kept []string
+	for _, a := range m.Assigned {
+		at := slices.IndexFunc(m.Target, func(t groups.Assignment) bool { return t.Topic == a.Topic })
+		for _, p := range a.Partitions {
+			if at < 0 || !slices.Contains(m.Target[at].Partitions, p) {
+				kept = append(kept, fmt.Sprintf("%s/%d", a.Topic, p))
+			}
+		}
+	}
+	return strings.Join(kept, ", ")
+}
+
+// memberText names a member as people know it.
+func memberText(client, host string) string { return fmt.Sprintf("%s at %s", client, host) }
+
+// idle says which members read nothing.
+func idle(g groups.Description) []Cause {
+	var names []string
+	partitions := 0
+	for _, m := range g.Members {
+		partitions += m.Partitions
+		if m.Partitions == 0 {
+			names = append(names, memberText(m.ClientID, m.Host))
+		}
+	}
+	if len(names) == 0 || g.ProtocolType != "consumer" {
+		return nil
+	}
+	const most = 3
+	n := len(names)
+	if n > most {
+		names = append(names[:most], "and others")
+	}
+	return []Cause{{State: Waiting, Why: fmt.Sprintf("%d of %s read nothing, because the group has only %s: %s.", n, humanize.Count(len(g.Members), "member"), humanize.Count(partitions, "partition"), strings.Join(names, ", ")),
+		Try: "add partitions, or run fewer members"}}
+}
+
+// groupFine says that nothing holds up a group.
+func groupFine(g groups.Description) string {
+	if len(g.Members) == 0 {
+		return "It has no members, and has read everything."
+	}
+	return fmt.Sprintf("Nothing holds it up: it has %s, and has read everything.", humanize.Count(len(g.Members), "member"))
+}
+
+// transactionCause says what a transactional id waits for. offline are partitions without a leader in which its transaction has no
+// marker yet.
+func transactionCause(d kadm.DescribedTransaction, offline []kadm.PartitionDetail, now time.Time) Cause {
+	id := humanize.Quote(d.TxnID)
+	partitions := 0
+	for _, of := range d.Topics {
+		partitions += len(of)
+	}
+	open := now.Sub(time.UnixMilli(d.StartTimestamp))
+	timeout := time.Duration(d.TimeoutMillis) * time.Millisecond
+	switch {
+	case d.State == txns.Ongoing && open > timeout+time.Minute:
+		return Cause{State: Stuck, Why: fmt.Sprintf("It has been open for %s, although its timeout is %s. Its coordinator, broker %d, should have aborted it.", humanize.Duration(open), humanize.Duration(timeout), d.Coordinator),
+			Try: "klamm txn abort " + id}
+	case d.State == txns.Ongoing:
+		return Cause{State: Waiting, Why: fmt.Sprintf("Its producer has had it open for %s, with %s. If it does not end it, it is aborted in %s.", humanize.Duration(open), humanize.Count(partitions, "partition"), humanize.Duration(max(timeout-open, 0))),
+			Try: "klamm txn abort " + id + ", if the producer is gone"}
+	case txns.IsOpen(d.State):
+		what := map[bool]string{true: "committed", false: "aborted"}[d.State == "PrepareCommit"]
+		if len(offline) > 0 {
+			return Cause{State: Stuck, Why: fmt.Sprintf("It is %s, but %s no leader that could note it, so its producer cannot begin another one.", what, haveText(len(offline), "partition")), Try: "see the partitions below"}
+		}
+		return Cause{State: Waiting, Why: fmt.Sprintf("It is %s, and %s to note it.", what, haveText(partitions, "partition")), Try: "klamm txn describe " + id + " --watch"}
+	}
+	return Cause{State: Moving, Why: fmt.Sprintf("It has no open transaction (state %s).", d.State)}
+}
+
+// haveText returns a number of things with the verb have.
+func haveText(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun + " has"
+	}
+	return humanize.Count(n, noun) + " have"
+}
+
+// streamsCauses returns why a streams group does not run all tasks of its application. groupCauses knows the rest.
+func streamsCauses(g groups.Description, topics kadm.TopicDetails) (list []Cause) {
+	if len(g.Members) == 0 {
+		return nil
+	}
+	describe := "klamm group describe " + humanize.Quote(g.Group)
+	running := map[string]bool{}
+	var idle []string
+	for _, m := range g.Members {
+		if m.Tasks == nil {
+			continue
+		}
+		for _, t := range m.Tasks.Active {
+			running[t] = true
+		}
+		if len(m.Tasks.Active)+len(m.Tasks.Standby)+len(m.Tasks.Warmup) == 0 {
+			idle = append(idle, memberText(m.ClientID, m.Host))
+		}
+	}
+	tasks, missing := 0, []string{}
+	for _, s := range g.Topology {
+		var counts []string
+		most, differ := 0, false
+		for _, name := range s.Reads {
+			n := len(topics[name].Partitions)
+			switch {
+			case n > 0:
+				counts = append(counts, fmt.Sprintf("%s has %d", name, n))
+				differ = differ || most > 0 && n != most
+				most = max(most, n)
+			case slices.ContainsFunc(g.Topology, func(o groups.Subtopology) bool { return slices.Contains(o.Writes, name) }):
+				list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("Its internal topic %s does not exist. The broker creates it at the next heartbeat, unless that is refused.", name), Try: "see the application's log for the reason"})
+			default:
+				list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("It reads topic %s, which does not exist.", name), Try: "klamm topic create " + name})
+			}
+		}
+		if g.State == "NotReady" && differ {
+			list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("Topics that are joined need equally many partitions, but %s.", strings.Join(counts, " and ")), Try: "klamm topic add-partitions NAME N"})
+		}
+		tasks += most
+		for i := range most {
+			if t := fmt.Sprintf("%s_%d", s.ID, i); !running[t] {
+				missing = append(missing, t)
+			}
+		}
+	}
+	switch {
+	case len(list) > 0:
+	case g.State == "NotReady":
+		list = append(list, Cause{State: Stuck, Why: "It has not begun: some of its internal topics are missing, or do not fit its source topics.", Try: "see the application's log for the topics"})
+	case len(missing) > 0:
+		list = append(list, Cause{State: Waiting, Why: fmt.Sprintf("No member runs %s of its %s, such as %s.", fmt.Sprint(len(missing)), humanize.Count(tasks, "task"), missing[0]),
+			Try: "wait until the rebalance is over: " + describe + " --watch"})
+	case len(idle) > 0 && g.State == "Stable":
+		list = append(list, Cause{State: Waiting, Why: fmt.Sprintf("%d of %s have no task, because the application has only %d: %s.", len(idle), humanize.Count(len(g.Members), "member"), tasks, strings.Join(idle[:min(len(idle), 3)], ", ")),
+			Try: "add partitions, or run fewer threads"})
+	}
+	return list
+}

@@ -1,0 +1,282 @@
+package explain
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/txns"
+)
+
+// facts are what brokers say about a partition.
+type facts struct {
+	kadm.PartitionDetail
+	up     map[int32]bool // brokers that serve clients
+	minISR int            // 0 if unknown
+	end    int64          // high watermark; -1 if unknown
+	stable int64          // last stable offset; -1 if unknown
+	sizes  map[int32]int64
+	open   []txns.Open
+	voters client.Voters // known only if replicas are out of sync or without a leader
+}
+
+func (p *facts) name() string { return fmt.Sprintf("%s/%d", p.Topic, p.Partition) }
+
+// patience limits requests that only add details.
+const patience = 5 * time.Second
+
+// look asks the brokers about partitions.
+func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*facts, error) {
+	if len(list) == 0 {
+		return nil, nil
+	}
+	brokers, err := e.cl.Admin.ListBrokers(ctx)
+	if err != nil {
+		return nil, failure.Wrap(err, "could not list the brokers")
+	}
+	up := map[int32]bool{}
+	for _, b := range brokers {
+		up[b.NodeID] = true
+	}
+	var names []string
+	for _, p := range list {
+		if !slices.Contains(names, p.Topic) {
+			names = append(names, p.Topic)
+		}
+	}
+	configs := settings.Describe(ctx, e.cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: names, Keys: []string{"min.insync.replicas"}})
+	// A partition without a leader has no offsets. The others are shown all the same.
+	some, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	ends, _ := e.cl.Admin.ListEndOffsets(some, names...)
+	stable, _ := e.cl.Admin.ListCommittedOffsets(some, names...)
+	all := make([]*facts, len(list))
+	held, thin := kadm.TopicsSet{}, kadm.TopicsSet{}
+	for i, d := range list {
+		p := &facts{PartitionDetail: d, up: up, end: -1, stable: -1, sizes: map[int32]int64{}}
+		if n, ok := configs[d.Topic].Int("min.insync.replicas"); ok {
+			p.minISR = int(n)
+		}
+		if o, ok := ends.Lookup(d.Topic, d.Partition); ok && o.Err == nil {
+			p.end = o.Offset
+		}
+		if o, ok := stable.Lookup(d.Topic, d.Partition); ok && o.Err == nil {
+			p.stable = o.Offset
+		}
+		if p.stable >= 0 && p.stable < p.end {
+			held.Add(d.Topic, d.Partition)
+		}
+		if len(d.ISR) < len(d.Replicas) {
+			thin.Add(d.Topic, d.Partition)
+		}
+		all[i] = p
+	}
+	if len(thin) > 0 || slices.ContainsFunc(list, func(d kadm.PartitionDetail) bool { return d.Leader < 0 }) {
+		ctx, cancel := context.WithTimeout(ctx, patience)
+		defer cancel()
+		voters := client.AskVoters(ctx, e.cl)
+		for _, p := range all {
+			p.voters = voters
+		}
+	}
+	if len(held) > 0 {
+		open, _ := txns.Examine(ctx, e.cl, held) // without it, nobody is blamed
+		for _, p := range all {
+			for _, o := range open {
+				if o.Topic == p.Topic && o.Partition == p.Partition {
+					p.open = append(p.open, o)
+				}
+			}
+		}
+	}
+	if len(thin) > 0 {
+		dirs, _ := e.cl.Admin.DescribeAllLogDirs(some, thin) // brokers that are down do not answer
+		for _, of := range dirs {
+			of.EachPartition(func(d kadm.DescribedLogDirPartition) {
+				for _, p := range all {
+					if p.Topic == d.Topic && p.Partition == d.Partition && !d.IsFuture {
+						p.sizes[d.Broker] = d.Size
+					}
+				}
+			})
+		}
+	}
+	return all, nil
+}
+
+// causes returns what holds up writers and readers of the partition, the worst first.
+func (p *facts) causes() (list []Cause) {
+	if p.Leader < 0 {
+		return []Cause{p.headless()}
+	}
+	var away []int32
+	for _, id := range p.Replicas {
+		if !slices.Contains(p.ISR, id) {
+			away = append(away, id)
+		}
+	}
+	if p.minISR > 0 && settings.RefusesAcksAll(p.PartitionDetail, p.minISR) {
+		list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("Writers with acks=all are refused: %s in sync, and min.insync.replicas is %d. %s", areText(len(p.ISR), "replica"), p.minISR, p.replicas(away)), Try: p.tryBrokers(away)})
+	} else if len(away) > 0 {
+		k := Cause{State: Waiting, Why: fmt.Sprintf("It can be written and read, but %s. %s", inSyncText(len(p.ISR), len(p.Replicas)), p.replicas(away)), Try: p.tryBrokers(away)}
+		if slices.ContainsFunc(away, func(id int32) bool { return !p.up[id] }) {
+			k.State = Stuck
+		}
+		list = append(list, k)
+	}
+	if p.stable >= 0 && p.stable < p.end {
+		list = append(list, p.held())
+	}
+	return list
+}
+
+// areText returns a number of things with its verb.
+func areText(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun + " is"
+	}
+	return humanize.Count(n, noun) + " are"
+}
+
+// inSyncText says how many replicas are in sync.
+func inSyncText(n, of int) string {
+	if n == 1 {
+		return fmt.Sprintf("only 1 of %d replicas is in sync", of)
+	}
+	return fmt.Sprintf("only %d of %d replicas are in sync", n, of)
+}
+
+// headless says why there is no leader.
+func (p *facts) headless() Cause {
+	var down, back []int32
+	for _, id := range p.Replicas {
+		if !p.up[id] {
+			down = append(down, id)
+		}
+	}
+	for _, id := range p.ISR {
+		if !p.up[id] {
+			back = append(back, id)
+		}
+	}
+	k := Cause{State: Stuck}
+	switch {
+	case len(down) == 0 && len(p.ISR) == 0: // a replica leaves the last place only when its broker comes back without its data
+		k.Why = "It has no leader: the only replica that had everything has lost its data, and the others may lack its last records."
+		k.Try = fmt.Sprintf("bring back its old disk; if that is impossible: klamm partition elect %s:%d --unclean, which continues with the records of another replica", p.Topic, p.Partition)
+	case len(down) == 0:
+		k.Why = "It has no leader, although " + brokersText(p.Replicas, "runs", "run") + ". Their disks may have failed, or the election is under way."
+		k.Try = "klamm cluster health"
+	case len(back) == 0:
+		k.Why = "It has no leader: " + brokersText(down, "is", "are") + " down, and no other replica has everything that was acknowledged."
+		k.Try = p.start(down[0])
+	default:
+		k.Why = "It has no leader: " + brokersText(back, "is", "are") + " down, and only there is everything that was acknowledged."
+		k.Try = fmt.Sprintf("%s; if it never comes back: klamm partition elect %s:%d --unclean, which can lose records", p.start(back[0]), p.Topic, p.Partition)
+	}
+	return k
+}
+
+// start says how to bring back a node that is down.
+func (p *facts) start(id int32) string {
+	return p.voters.StartAdvice(id, fmt.Sprintf("start node %d", id))
+}
+
+// brokersText names brokers with a verb in the singular or the plural.
+func brokersText(ids []int32, one, many string) string {
+	if len(ids) == 1 {
+		return fmt.Sprintf("broker %d %s", ids[0], one)
+	}
+	texts := humanize.IDTexts(ids)
+	return fmt.Sprintf("brokers %s and %s %s", strings.Join(texts[:len(texts)-1], ", "), texts[len(texts)-1], many)
+}
+
+// replicas says why replicas are not in sync.
+func (p *facts) replicas(away []int32) string {
+	var down []int32
+	var parts []string
+	for _, id := range away {
+		size, known := p.sizes[id]
+		less := p.sizes[p.Leader] - size
+		switch {
+		case !p.up[id]:
+			down = append(down, id)
+		case known && less > 0:
+			parts = append(parts, fmt.Sprintf("broker %d still has to copy about %s", id, humanize.Bytes(less)))
+		default:
+			parts = append(parts, fmt.Sprintf("broker %d runs, but lags behind", id))
+		}
+	}
+	if len(down) > 0 {
+		parts = append([]string{brokersText(down, "is", "are") + " down"}, parts...)
+	}
+	text := strings.Join(parts, "; ")
+	if text == "" {
+		return ""
+	}
+	return strings.ToUpper(text[:1]) + text[1:] + "."
+}
+
+// tryBrokers says what to do about replicas that are not in sync.
+func (p *facts) tryBrokers(away []int32) string {
+	for _, id := range away {
+		if !p.up[id] {
+			return fmt.Sprintf("%s; if it never comes back: klamm node drain %d", p.start(id), id)
+		}
+	}
+	return "klamm partition list --problems --watch"
+}
+
+// held says which transaction readers of committed records wait for.
+func (p *facts) held() Cause {
+	wait := fmt.Sprintf("Readers of committed records wait at offset %d, %s before the end", p.stable, humanize.Count(p.end-p.stable, "offset"))
+	if len(p.open) == 0 {
+		return Cause{State: Waiting, Why: wait + ", until the end of a transaction is replicated."}
+	}
+	o := slices.MinFunc(p.open, func(x, y txns.Open) int { return int(min(max(x.Start-y.Start, -1), 1)) })
+	switch o.Finding {
+	case txns.Hanging:
+		if o.MaybeCommitted {
+			return Cause{State: Stuck, Try: o.Remedy(),
+				Why: fmt.Sprintf("%s, for a transaction of producer %d that may have been committed and lost its marker.", wait, o.ProducerID)}
+		}
+		return Cause{State: Stuck, Why: fmt.Sprintf("%s, for a transaction of producer %d that no coordinator knows. It began at offset %d, and nobody will end it.", wait, o.ProducerID, o.Start),
+			Try: fmt.Sprintf("klamm txn abort --hanging %s:%d", p.Topic, p.Partition)}
+	case txns.Unknown:
+		return Cause{State: Waiting, Why: fmt.Sprintf("%s, for a transaction of producer %d. Its coordinator does not answer.", wait, o.ProducerID), Try: "klamm cluster health"}
+	}
+	k := Cause{State: Waiting, Why: fmt.Sprintf("%s, because transaction %s has been open for %s.", wait, o.TransactionalID, age(o.OpenSeconds)), Try: "klamm txn describe " + humanize.Quote(o.TransactionalID)}
+	if o.State == txns.Ongoing {
+		k.Why += fmt.Sprintf(" It is aborted after %s.", humanize.Duration(o.Timeout))
+	}
+	if o.Finding == txns.Late {
+		k.State, k.Try = Stuck, "klamm explain txn "+humanize.Quote(o.TransactionalID)
+	}
+	return k
+}
+
+// age formats an age in seconds for people.
+func age(s *float64) string {
+	if s == nil {
+		return "an unknown time"
+	}
+	return humanize.Duration(time.Duration(*s * float64(time.Second)))
+}
+
+// fine says that nothing holds up the partition.
+func (p *facts) fine() string {
+	n := "its replica is"
+	if len(p.Replicas) > 1 {
+		n = fmt.Sprintf("all %d replicas are", len(p.Replicas))
+	}
+	return fmt.Sprintf("Nothing holds it up: broker %d leads it, %s in sync, and no transaction is open. It ends at offset %d.", p.Leader, n, p.end)
+}

@@ -1,0 +1,153 @@
+package explain
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/shares"
+)
+
+// shareGroup explains a share group, and the partitions that hold it up.
+func (e *explainer) shareGroup(ctx context.Context, g shares.Description, topics kadm.TopicDetails) error {
+	var behind []kadm.PartitionDetail
+	for _, o := range g.Offsets {
+		if p, ok := topics[o.Topic].Partitions[o.Partition]; ok && (o.Lag == nil || *o.Lag > 0 || p.Leader < 0) {
+			behind = append(behind, p)
+		}
+	}
+	facts, err := e.look(ctx, behind)
+	if err != nil {
+		return err
+	}
+	const isolation = "share.isolation.level"
+	config := settings.Describe(ctx, e.cl, settings.Query{Kind: kmsg.ConfigResourceTypeGroupConfig, Names: []string{g.Group}, Keys: []string{isolation}})[g.Group]
+	found, held := shareCauses(g, shares.Ask(ctx, e.cl, g.Group), facts, config != nil && config.Value(isolation) == "read_committed", e.cl.Now())
+	fine := "It has no members, and has processed everything."
+	if len(g.Members) > 0 {
+		fine = fmt.Sprintf("Nothing holds it up: it has %s, and has processed everything.", humanize.Count(len(g.Members), "member"))
+	}
+	e.add("group", g.Group, found, fine)
+	for _, p := range held {
+		e.add("partition", p.name(), p.causes(), p.fine())
+	}
+	return nil
+}
+
+// often is how many deliveries of a record mean that something is wrong with it or with its worker.
+const often = 3
+
+// shareCauses returns what holds up a share group, and the partitions that do. all are facts about the partitions in which it is
+// behind, and committed says that it only gets committed records.
+func shareCauses(g shares.Description, d shares.Deliveries, all []*facts, committed bool, now time.Time) (list []Cause, held []*facts) {
+	describe := "klamm share describe " + humanize.Quote(g.Group)
+	for _, p := range all {
+		if p.Leader < 0 {
+			held = append(held, p)
+		}
+	}
+	if d.LetterProblem != "" {
+		list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("Records that it gives up on are lost, because its dead letter topic %s cannot be used: %s.", d.LetterTopic, d.LetterProblem),
+			Try: "klamm config explain errors.deadletterqueue.topic.name"})
+	}
+	if len(g.Members) == 0 {
+		if g.Lag != nil && *g.Lag > 0 {
+			list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("It has no members, so nobody processes the %s that it has not finished.", humanize.Count(*g.Lag, "record")),
+				Try: "start its workers; if the group is no longer used: klamm share delete " + humanize.Quote(g.Group)})
+		}
+		return list, held
+	}
+	list = append(list, holders(g, d.Records, now)...)
+	for _, o := range g.Offsets {
+		at := slices.IndexFunc(all, func(p *facts) bool { return p.Topic == o.Topic && p.Partition == o.Partition })
+		asked := slices.ContainsFunc(d.Records, func(u shares.Unfinished) bool { return u.Topic == o.Topic && u.Partition == o.Partition })
+		switch {
+		case o.Lag == nil || *o.Lag == 0 || asked:
+		case at >= 0 && committed && all[at].stable >= 0 && all[at].stable < all[at].end && o.Start >= all[at].stable:
+			list = append(list, Cause{State: Waiting, Why: fmt.Sprintf("In %s/%d, it has processed everything that is committed, up to offset %d.", o.Topic, o.Partition, o.Start)})
+			held = append(held, all[at])
+		case d.Known:
+			list = append(list, Cause{State: Waiting, Why: fmt.Sprintf("No member has asked for the %s in %s/%d.", humanize.Count(*o.Lag, "record"), o.Topic, o.Partition), Try: "see whether its workers poll; " + describe + " --watch"})
+		default:
+			list = append(list, Cause{State: Waiting, Why: fmt.Sprintf("It has not finished %s in %s/%d.", humanize.Count(*o.Lag, "record"), o.Topic, o.Partition), Try: describe + " --watch"})
+		}
+	}
+	return list, held
+}
+
+// holders says who holds records, which records wait, and which ones the group gives up on.
+func holders(g shares.Description, records []shares.Unfinished, now time.Time) (list []Cause) {
+	type load struct {
+		shares.Unfinished // the one that was delivered most often
+		count             int64
+		until             int64
+	}
+	loads := map[string]*load{}
+	var order []string
+	for _, u := range records {
+		who := u.Member
+		switch {
+		case u.GivenUp:
+			who = " given up"
+		case who == "":
+			who = " released"
+		}
+		l := loads[who]
+		if l == nil {
+			l = &load{Unfinished: u}
+			loads[who], order = l, append(order, who)
+		}
+		if l.count += u.Last - u.First + 1; u.Deliveries > l.Deliveries {
+			l.Unfinished = u
+		}
+		l.until = max(l.until, u.Until)
+	}
+	slices.SortStableFunc(order, func(x, y string) int { return cmp.Compare(loads[y].Deliveries, loads[x].Deliveries) })
+	for _, who := range order {
+		l := loads[who]
+		n, left := humanize.Count(l.count, "record"), time.Duration(l.until-now.UnixMilli())*time.Millisecond
+		k := Cause{State: Waiting}
+		switch {
+		case l.GivenUp:
+			k.Why = fmt.Sprintf("It gives up on %s, which %s being written to its dead letter topic.", n, map[bool]string{true: "is", false: "are"}[l.count == 1])
+		case l.Member == "" && left > 0:
+			k.Why = fmt.Sprintf("%s released, and the last one is delivered again in %s.", wereText(l.count), humanize.Duration(left))
+		case l.Member == "":
+			k.Why = fmt.Sprintf("%s released, and no member has asked for more since.", wereText(l.count))
+			k.Try = "see whether its workers poll"
+		default:
+			name := "Member " + l.Member
+			if i := slices.IndexFunc(g.Members, func(m shares.Member) bool { return m.MemberID == l.Member }); i >= 0 {
+				name = "Member " + memberText(g.Members[i].ClientID, g.Members[i].Host)
+			}
+			k.Why = fmt.Sprintf("%s has %s, and has not acknowledged %s.", name, n, map[bool]string{true: "it", false: "them"}[l.count == 1])
+			if left > 0 {
+				k.Why += fmt.Sprintf(" Its lock ends in %s.", humanize.Duration(left))
+			}
+			k.Try = "see what that worker does; without an answer, others get its records when its lock ends"
+		}
+		if l.Deliveries >= often && !l.GivenUp {
+			k.State = Stuck
+			k.Why += fmt.Sprintf(" Offset %d of %s/%d has been delivered %d times.", l.First, l.Topic, l.Partition, l.Deliveries)
+			k.Try = strings.TrimPrefix(fmt.Sprintf("%s; klamm consume %s -o %d --partition %d -n 1 shows the record", k.Try, l.Topic, l.First, l.Partition), "; ")
+		}
+		list = append(list, k)
+	}
+	return list
+}
+
+// wereText returns a number of records with the verb were.
+func wereText(n int64) string {
+	if n == 1 {
+		return "1 record was"
+	}
+	return humanize.Count(n, "record") + " were"
+}

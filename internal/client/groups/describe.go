@@ -1,0 +1,529 @@
+// Package groups describes consumer groups and streams groups with their lag, and moves their offsets.
+package groups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/records"
+)
+
+// Description describes a group.
+type Description struct {
+	Group        string   `json:"group"`
+	State        string   `json:"state"`
+	Type         string   `json:"type"`          // classic, consumer (KIP-848) or streams (KIP-1071)
+	ProtocolType string   `json:"protocol_type"` // of classic groups: consumer, connect and others
+	Protocol     string   `json:"protocol"`      // the assignor
+	Coordinator  int32    `json:"coordinator"`
+	Lag          int64    `json:"lag"`         // records after the committed offsets
+	LagSeconds   *float64 `json:"lag_seconds"` // age of the oldest unread record; null if unknown
+	Members      []Member `json:"members"`
+	Offsets      []Offset `json:"offsets"`
+	// Topology is what the application of a streams group consists of.
+	Topology []Subtopology `json:"topology,omitempty"`
+
+	// These are for Kafka's own tools.
+	Broker      kgo.BrokerMetadata `json:"-"` // the coordinator
+	Epoch       *int32             `json:"-"` // only for groups of the type consumer
+	TargetEpoch *int32             `json:"-"`
+}
+
+// Member is one member of a group.
+type Member struct {
+	MemberID   string       `json:"member_id"`
+	InstanceID *string      `json:"instance_id"`
+	ClientID   string       `json:"client_id"`
+	Host       string       `json:"host"`
+	Partitions int          `json:"partitions"`
+	Assigned   []Assignment `json:"assigned"`
+	Epoch      *int32       `json:"member_epoch,omitempty"` // only for groups of the types consumer and streams
+	Tasks      *Tasks       `json:"tasks,omitempty"`        // only for groups of the type streams
+	Target     []Assignment `json:"-"`                      // the assignment after the current rebalance
+	Upgraded   *bool        `json:"-"`                      // whether it uses the new protocol; nil if unknown
+}
+
+// Assignment is the partitions of a topic that a member reads.
+type Assignment struct {
+	Topic      string  `json:"topic"`
+	Partitions []int32 `json:"partitions"`
+}
+
+// Offset is the state of a group in one partition.
+type Offset struct {
+	Topic      string   `json:"topic"`
+	Partition  int32    `json:"partition"`
+	Committed  int64    `json:"committed_offset"` // -1 if there is none
+	Start      int64    `json:"start_offset"`     // -1 if unknown
+	End        int64    `json:"end_offset"`       // -1 if unknown
+	Lag        int64    `json:"lag"`              // unread records; -1 if unknown
+	LagSeconds *float64 `json:"lag_seconds"`      // age of the oldest of them; null if unknown
+	Oldest     *string  `json:"oldest_unread_time"`
+	MemberID   string   `json:"member_id,omitempty"`
+	ClientID   string   `json:"client_id,omitempty"`
+	Host       string   `json:"host,omitempty"`
+	Metadata   string   `json:"metadata,omitempty"`
+	Note       string   `json:"note,omitempty"`
+
+	LeaderEpoch int32 `json:"-"` // of the committed record; -1 if unknown
+}
+
+// Key returns the partition.
+func (o Offset) Key() Partition { return Partition{o.Topic, o.Partition} }
+
+// Depth is how much to find out about a group.
+type Depth int
+
+const (
+	WithMembers Depth = iota // state and members
+	WithOffsets              // also offsets and the lag in records
+	WithTimes                // also the lag in time
+)
+
+// atOnce is the greatest number of groups in one request.
+const atOnce = 500
+
+// survey describes groups, with a few requests for all of them. It returns the groups that exist in the order of names,
+// and a failure for each other one.
+func (c *cluster) survey(ctx context.Context, names []string, deep Depth) (pages []Description, fails []*failure.Error) {
+	byName := map[string]*Description{}
+	for part := range slices.Chunk(names, atOnce) {
+		c.describe(ctx, part, byName, &fails)
+	}
+	var there, gone []string
+	for _, n := range names {
+		switch p, ok := byName[n]; {
+		case !ok:
+			gone = append(gone, n)
+		case p != nil && !slices.Contains(there, n):
+			there = append(there, n)
+		}
+	}
+	fails = append(fails, c.missing(ctx, gone)...)
+	if deep >= WithOffsets {
+		c.committed(ctx, there, byName, &fails)
+	}
+	for _, n := range there {
+		if p := byName[n]; p != nil {
+			pages = append(pages, *p)
+		}
+	}
+	if deep >= WithOffsets {
+		if err := c.lags(ctx, pages, deep); err != nil {
+			return nil, append(fails, failure.From(err))
+		}
+	}
+	return pages, fails
+}
+
+// describe adds the state and members of groups to by. A group that failed has nil, and one that does not exist has no
+// entry.
+func (c *cluster) describe(ctx context.Context, names []string, by map[string]*Description, fails *[]*failure.Error) {
+	fail := func(name string, err error) {
+		by[name] = nil
+		*fails = append(*fails, failure.Wrap(err, "could not describe group %s", name))
+	}
+	// A copy, because the client library overwrites the slice.
+	classic, err := c.cl.Admin.DescribeGroups(ctx, slices.Clone(names)...)
+	var others []string
+	for _, n := range names {
+		g, ok := classic[n]
+		switch {
+		case !ok:
+			fail(n, cmp.Or(err, error(kerr.CoordinatorNotAvailable)))
+		case errors.Is(g.Err, kerr.GroupIDNotFound), g.Err == nil && g.State == "Dead":
+			others = append(others, n)
+		case g.Err != nil:
+			fail(n, g.Err)
+		default:
+			by[n] = classicPage(g)
+		}
+	}
+	if len(others) == 0 {
+		return
+	}
+	consumer, err := c.cl.Admin.DescribeConsumerGroups(ctx, slices.Clone(others)...)
+	var rest []string
+	for _, n := range others {
+		g, ok := consumer[n]
+		switch {
+		// A broker that does not support this request has no such groups.
+		case !ok && err != nil && !errors.Is(err, kerr.UnsupportedVersion) && !strings.Contains(err.Error(), "unsupported") && !strings.Contains(err.Error(), "too old"):
+			fail(n, err)
+		case !ok, errors.Is(g.Err, kerr.GroupIDNotFound), g.Err == nil && g.State == "Dead", errors.Is(g.Err, kerr.UnsupportedVersion):
+			rest = append(rest, n)
+		case g.Err != nil:
+			fail(n, g.Err)
+		default:
+			by[n] = consumerPage(g)
+		}
+	}
+	c.describeStreams(ctx, rest, by, fail)
+}
+
+// classicPage returns the page of a classic group, without offsets.
+func classicPage(g kadm.DescribedGroup) *Description {
+	p := &Description{
+		Group: g.Group, State: g.State, Type: "classic", ProtocolType: g.ProtocolType, Protocol: g.Protocol, Coordinator: g.Coordinator.NodeID,
+		Members: []Member{}, Offsets: []Offset{}, Broker: g.Coordinator,
+	}
+	for _, m := range g.Members {
+		as := []Assignment{}
+		if got, ok := m.Assigned.AsConsumer(); ok {
+			for _, t := range got.Topics {
+				as = append(as, Assignment{t.Topic, t.Partitions})
+			}
+		}
+		p.Members = append(p.Members, newMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, as))
+	}
+	return p
+}
+
+// consumerPage returns the page of a group of the type consumer, without offsets.
+func consumerPage(g kadm.DescribedConsumerGroup) *Description {
+	p := &Description{
+		Group: g.Group, State: g.State, Type: "consumer", ProtocolType: "consumer", Protocol: g.AssignorName, Coordinator: g.Coordinator.NodeID,
+		Members: []Member{}, Offsets: []Offset{}, Broker: g.Coordinator, Epoch: &g.Epoch, TargetEpoch: &g.AssignmentEpoch,
+	}
+	assignments := func(s kadm.TopicsSet) []Assignment {
+		as := []Assignment{}
+		for _, t := range s.Sorted() {
+			as = append(as, Assignment{t.Topic, t.Partitions})
+		}
+		return as
+	}
+	for _, m := range g.Members {
+		r := newMember(m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, assignments(m.Assignment))
+		r.Epoch, r.Target = &m.MemberEpoch, assignments(m.TargetAssignment)
+		if upgraded := m.MemberType == 1; m.MemberType >= 0 {
+			r.Upgraded = &upgraded
+		}
+		p.Members = append(p.Members, r)
+	}
+	return p
+}
+
+// newMember returns a member with its partitions sorted and counted.
+func newMember(id string, instance *string, clientID, host string, as []Assignment) Member {
+	m := Member{MemberID: id, InstanceID: instance, ClientID: clientID, Host: strings.TrimPrefix(host, "/"), Assigned: as}
+	client.Sort(as, func(x, y Assignment) int { return strings.Compare(x.Topic, y.Topic) })
+	for _, a := range as {
+		slices.Sort(a.Partitions)
+		m.Partitions += len(a.Partitions)
+	}
+	return m
+}
+
+// committed adds the committed offsets of groups, and partitions that members read without a committed offset.
+func (c *cluster) committed(ctx context.Context, names []string, by map[string]*Description, fails *[]*failure.Error) {
+	for part := range slices.Chunk(names, atOnce) {
+		got := c.cl.Admin.FetchManyOffsets(ctx, slices.Clone(part)...)
+		for _, n := range part {
+			res, ok := got[n]
+			err := res.Err
+			if !ok {
+				err = kerr.CoordinatorNotAvailable
+			}
+			if err != nil {
+				by[n] = nil
+				*fails = append(*fails, failure.Wrap(err, "could not read the offsets of group %s", n))
+				continue
+			}
+			by[n].addOffsets(res.Fetched)
+		}
+	}
+}
+
+// addOffsets combines committed offsets with the partitions of the members.
+func (p *Description) addOffsets(fetched kadm.OffsetResponses) {
+	rows := map[Partition]Offset{}
+	fetched.Each(func(o kadm.OffsetResponse) {
+		if o.Err != nil || o.At < 0 {
+			return
+		}
+		rows[Partition{o.Topic, o.Partition}] = Offset{
+			Topic: o.Topic, Partition: o.Partition, Committed: o.At, Start: -1, End: -1, Lag: -1, Metadata: o.Metadata, LeaderEpoch: o.LeaderEpoch,
+		}
+	})
+	for _, m := range p.Members {
+		for _, a := range m.Assigned {
+			for _, i := range a.Partitions {
+				key := Partition{a.Topic, i}
+				r, ok := rows[key]
+				if !ok {
+					r = Offset{Topic: a.Topic, Partition: i, Committed: -1, Start: -1, End: -1, Lag: -1, LeaderEpoch: -1}
+				}
+				r.MemberID, r.ClientID, r.Host = m.MemberID, m.ClientID, m.Host
+				rows[key] = r
+			}
+		}
+	}
+	for _, key := range sortedKeys(rows) {
+		p.Offsets = append(p.Offsets, rows[key])
+	}
+}
+
+// lags adds the lag of groups.
+func (c *cluster) lags(ctx context.Context, pages []Description, deep Depth) error {
+	all := map[Partition]bool{}
+	for _, p := range pages {
+		for _, o := range p.Offsets {
+			all[o.Key()] = true
+		}
+	}
+	keys := sortedKeys(all)
+	if err := c.know(ctx, topicsOf(keys)); err != nil {
+		return err
+	}
+	starts, ends := c.bounds(ctx, keys)
+	var unread []records.Span
+	for i := range pages {
+		for j := range pages[i].Offsets {
+			o := &pages[i].Offsets[j]
+			start, ok := starts[o.Key()]
+			end, too := ends[o.Key()]
+			_, exists := c.leader(o.Key())
+			o.place(start.offset, end.offset, ok && too, exists)
+			if deep >= WithTimes && o.Lag > 0 {
+				unread = append(unread, records.Span{Topic: o.Topic, Partition: o.Partition, Start: o.next(), End: o.End})
+			}
+		}
+	}
+	times := c.times(ctx, unread)
+	for i := range pages {
+		pages[i].sum(times, deep, c.cl.Now())
+	}
+	return nil
+}
+
+// place adds the range of the partition's log, and the lag.
+func (o *Offset) place(start, end int64, known, exists bool) {
+	switch {
+	case !exists:
+		o.Note = "the partition does not exist any more"
+		return
+	case !known:
+		o.Note = "the partition has no leader"
+		return
+	}
+	o.Start, o.End = start, end
+	switch {
+	case o.Committed < 0:
+	case o.Committed > end:
+		o.Lag, o.Note = 0, "out of range: after the end"
+	case o.Committed < start:
+		o.Lag, o.Note = end-start, "out of range: before the start"
+	default:
+		o.Lag = end - o.Committed
+	}
+}
+
+// next returns the offset of the oldest unread record.
+func (o *Offset) next() int64 { return max(o.Committed, o.Start) }
+
+// sum adds up the lag of all partitions. times returns the timestamps of records.
+func (p *Description) sum(times func(Partition, int64) (int64, bool), deep Depth, now time.Time) {
+	all := true
+	var most *float64
+	for i := range p.Offsets {
+		o := &p.Offsets[i]
+		p.Lag += max(o.Lag, 0)
+		if deep < WithTimes || o.Lag < 0 {
+			continue
+		}
+		seconds := 0.0
+		if o.Lag > 0 {
+			ms, ok := times(o.Key(), o.next())
+			if !ok {
+				all = false
+				continue
+			}
+			text := humanize.Time(ms)
+			o.Oldest = &text
+			seconds = max(float64(now.UnixMilli()-ms)/1000, 0)
+		}
+		o.LagSeconds = &seconds
+		if most == nil || seconds > *most {
+			most = &seconds
+		}
+	}
+	if all {
+		p.LagSeconds = most
+	}
+}
+
+// missing returns the failures for groups that do not exist or have a type that this package does not support.
+func (c *cluster) missing(ctx context.Context, names []string) (fails []*failure.Error) {
+	if len(names) == 0 {
+		return nil
+	}
+	rows, _, _ := List(ctx, c.cl) // only for the advice
+	var known []string
+	types := map[string]string{}
+	for _, r := range rows {
+		known = append(known, r.Group)
+		types[r.Group] = r.Type
+	}
+	for _, n := range names {
+		f := failure.Missing("group", n, "klamm group list", known)
+		if t := types[n]; t != "" && !describable(t) {
+			f = &failure.Error{Code: failure.CodeNotHere, What: fmt.Sprintf("group %s has the type %s", n, t), Why: "only groups of the types classic, consumer and streams are supported here", Try: "klamm group list --type " + t}
+		}
+		if types[n] == "share" {
+			f = &failure.Error{Code: failure.CodeNotHere, What: fmt.Sprintf("group %s is a share group", n), Why: "share groups have commands of their own", Try: "klamm share describe " + n}
+		}
+		fails = append(fails, f)
+	}
+	return fails
+}
+
+// describable reports whether this package supports groups of a type. Old brokers have only classic groups and do not
+// report a type.
+func describable(kind string) bool {
+	return kind == "" || kind == "classic" || kind == "consumer" || kind == "streams"
+}
+
+// DescribeAll is like Describe, and describes all groups if names is empty. Groups that are deleted in the meantime are not
+// failures then.
+func DescribeAll(ctx context.Context, cl *client.Client, names []string, deep Depth) ([]Description, []*failure.Error, error) {
+	c := &cluster{cl: cl}
+	if len(names) > 0 {
+		pages, fails := c.survey(ctx, names, deep)
+		return pages, fails, nil
+	}
+	rows, _, err := List(ctx, c.cl)
+	if err != nil {
+		return nil, nil, failure.Wrap(err, "could not list the groups")
+	}
+	for _, r := range rows {
+		if describable(r.Type) {
+			names = append(names, r.Group)
+		}
+	}
+	pages, fails := c.survey(ctx, names, deep)
+	return pages, slices.DeleteFunc(fails, func(f *failure.Error) bool { return f.Code == failure.CodeNotFound }), nil
+}
+
+// Summary is a group in a list.
+type Summary struct {
+	Group        string   `json:"group"`
+	State        string   `json:"state"`
+	Type         string   `json:"type"` // classic, consumer, share or streams; empty if unknown
+	ProtocolType string   `json:"protocol_type"`
+	Coordinator  int32    `json:"coordinator"`
+	Members      *int     `json:"members"` // null unless the type is classic or consumer
+	Lag          *int64   `json:"lag"`     // records; null like members
+	LagSeconds   *float64 `json:"lag_seconds"`
+}
+
+// List asks every broker for its groups. some is the error of one broker if others answered.
+func List(ctx context.Context, cl *client.Client) (rows []Summary, some, err error) {
+	answered := false
+	for _, shard := range cl.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
+		err := shard.Err
+		if err == nil {
+			err = kerr.ErrorForCode(shard.Resp.(*kmsg.ListGroupsResponse).ErrorCode)
+		}
+		if err != nil {
+			some = cmp.Or(some, err)
+			continue
+		}
+		answered = true
+		for _, g := range shard.Resp.(*kmsg.ListGroupsResponse).Groups {
+			rows = append(rows, Summary{Group: g.Group, State: g.GroupState, Type: strings.ToLower(g.GroupType), ProtocolType: g.ProtocolType, Coordinator: shard.Meta.NodeID})
+		}
+	}
+	if !answered && some != nil {
+		return nil, nil, some
+	}
+	client.Sort(rows, func(x, y Summary) int { return strings.Compare(x.Group, y.Group) })
+	return slices.CompactFunc(rows, func(x, y Summary) bool { return x.Group == y.Group }), some, nil
+}
+
+// AddLags adds members and lag, which only some formats show.
+func AddLags(ctx context.Context, cl *client.Client, rows []Summary) {
+	var names []string
+	for _, r := range rows {
+		if describable(r.Type) {
+			names = append(names, r.Group)
+		}
+	}
+	pages, _ := Describe(ctx, cl, names, WithTimes) // a group that is gone by now has a dash
+	by := map[string]Description{}
+	for _, p := range pages {
+		by[p.Group] = p
+	}
+	for i := range rows {
+		if p, ok := by[rows[i].Group]; ok {
+			n := len(p.Members)
+			rows[i].Members, rows[i].Lag, rows[i].LagSeconds = &n, &p.Lag, p.LagSeconds
+		}
+	}
+}
+
+// Lag is the lag of a group.
+type Lag struct {
+	Group      string     `json:"group"`
+	State      string     `json:"state"`
+	Members    int        `json:"members"`
+	Lag        int64      `json:"lag"`         // records
+	LagSeconds *float64   `json:"lag_seconds"` // age of the oldest unread record; null if unknown
+	Topics     []TopicLag `json:"topics"`
+}
+
+// TopicLag is the lag of a group in a topic.
+type TopicLag struct {
+	Topic      string   `json:"topic"`
+	Lag        int64    `json:"lag"`
+	LagSeconds *float64 `json:"lag_seconds"`
+	Partitions []Offset `json:"partitions"`
+}
+
+// LagOf sums up a page by topic.
+func LagOf(p Description) Lag {
+	b := Lag{Group: p.Group, State: p.State, Members: len(p.Members), Lag: p.Lag, LagSeconds: p.LagSeconds, Topics: []TopicLag{}}
+	for _, o := range p.Offsets {
+		if n := len(b.Topics); n == 0 || b.Topics[n-1].Topic != o.Topic {
+			b.Topics = append(b.Topics, TopicLag{Topic: o.Topic})
+		}
+		t := &b.Topics[len(b.Topics)-1]
+		t.Lag += max(o.Lag, 0)
+		t.Partitions = append(t.Partitions, o)
+	}
+	for i := range b.Topics {
+		b.Topics[i].seconds()
+	}
+	return b
+}
+
+// seconds sets the greatest lag in time of all partitions, or nil if one of them is unknown.
+func (t *TopicLag) seconds() {
+	for _, o := range t.Partitions {
+		switch {
+		case o.Lag < 0:
+		case o.LagSeconds == nil:
+			t.LagSeconds = nil
+			return
+		case t.LagSeconds == nil || *o.LagSeconds > *t.LagSeconds:
+			t.LagSeconds = o.LagSeconds
+		}
+	}
+}
+
+// Describe returns the groups that exist in the order of names, and a failure for each other one.
+func Describe(ctx context.Context, cl *client.Client, names []string, deep Depth) ([]Description, []*failure.Error) {
+	return (&cluster{cl: cl}).survey(ctx, names, deep)
+}

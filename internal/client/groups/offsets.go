@@ -1,0 +1,294 @@
+package groups
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/csv"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/records"
+)
+
+// The special timestamps of ListOffsets.
+const (
+	atEnd   = -1
+	atStart = -2
+)
+
+// Partition identifies a partition.
+type Partition struct {
+	Topic string
+	Index int32
+}
+
+// String returns the partition as orders:3.
+func (p Partition) String() string { return fmt.Sprintf("%s:%d", p.Topic, p.Index) }
+
+// compare orders partitions by topic and number.
+func (p Partition) compare(o Partition) int {
+	return cmp.Or(strings.Compare(p.Topic, o.Topic), cmp.Compare(p.Index, o.Index))
+}
+
+// sortedKeys returns the partitions of a map in order.
+func sortedKeys[V any](m map[Partition]V) []Partition {
+	keys := make([]Partition, 0, len(m))
+	for p := range m {
+		keys = append(keys, p)
+	}
+	client.Sort(keys, Partition.compare)
+	return keys
+}
+
+// topicsOf returns the topics of partitions, sorted and without duplicates.
+func topicsOf(keys []Partition) []string {
+	var names []string
+	for _, p := range keys {
+		names = append(names, p.Topic)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// place is an offset, with the timestamp of its record if the request was for a time.
+type place struct{ offset, timestamp int64 }
+
+// cluster answers this package's questions about partitions. It looks up each topic only once.
+type cluster struct {
+	cl     *client.Client
+	topics kadm.TopicDetails
+}
+
+// know looks up topics that are not known yet.
+func (c *cluster) know(ctx context.Context, names []string) error {
+	var ask []string
+	for _, n := range names {
+		if _, ok := c.topics[n]; !ok {
+			ask = append(ask, n)
+		}
+	}
+	if len(ask) == 0 {
+		return nil
+	}
+	md, err := c.cl.Admin.Metadata(ctx, ask...)
+	if err != nil {
+		return failure.Wrap(err, "could not look up the topics")
+	}
+	if c.topics == nil {
+		c.topics = kadm.TopicDetails{}
+	}
+	for n, t := range md.Topics {
+		c.topics[n] = t
+	}
+	return nil
+}
+
+// leader returns the node that leads a partition, or a negative number if there is none.
+func (c *cluster) leader(p Partition) (node int32, exists bool) {
+	d, ok := c.topics[p.Topic].Partitions[p.Index]
+	if !ok {
+		return -1, false
+	}
+	return d.Leader, true
+}
+
+// bounds returns the start and end offsets of partitions. It leaves out partitions with an error.
+func (c *cluster) bounds(ctx context.Context, keys []Partition) (starts, ends map[Partition]place) {
+	ask := func(timestamp int64) map[Partition]place {
+		m := make(map[Partition]int64, len(keys))
+		for _, p := range keys {
+			m[p] = timestamp
+		}
+		got, _ := c.places(ctx, m)
+		return got
+	}
+	var wg sync.WaitGroup
+	wg.Go(func() { starts = ask(atStart) })
+	wg.Go(func() { ends = ask(atEnd) })
+	wg.Wait()
+	return starts, ends
+}
+
+// places returns the offsets at timestamps, for partitions that are known and have a leader. It leaves out partitions with
+// an error, and returns the first of the errors. The offset for a time after the last record is -1.
+func (c *cluster) places(ctx context.Context, ask map[Partition]int64) (map[Partition]place, error) {
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.ReplicaID = -1
+	for _, p := range sortedKeys(ask) {
+		if node, _ := c.leader(p); node < 0 {
+			continue
+		}
+		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != p.Topic {
+			rt := kmsg.NewListOffsetsRequestTopic()
+			rt.Topic = p.Topic
+			req.Topics = append(req.Topics, rt)
+		}
+		rp := kmsg.NewListOffsetsRequestTopicPartition()
+		rp.Partition, rp.Timestamp = p.Index, ask[p]
+		rt := &req.Topics[len(req.Topics)-1]
+		rt.Partitions = append(rt.Partitions, rp)
+	}
+	got := make(map[Partition]place, len(ask))
+	if len(req.Topics) == 0 {
+		return got, nil
+	}
+	var first error
+	for _, shard := range c.cl.RequestSharded(ctx, req) {
+		if shard.Err != nil {
+			first = cmp.Or(first, shard.Err)
+			continue
+		}
+		for _, t := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
+			for _, p := range t.Partitions {
+				if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+					first = cmp.Or(first, err)
+					continue
+				}
+				got[Partition{t.Topic, p.Partition}] = place{p.Offset, p.Timestamp}
+			}
+		}
+	}
+	return got, first
+}
+
+// TimesWithin limits the time for reading timestamps. Those that are not read by then stay unknown.
+const TimesWithin = 5 * time.Second
+
+// times reads the first record of each span. It returns a function that returns the timestamp of the first of these
+// records at or after an offset.
+func (c *cluster) times(ctx context.Context, spans []records.Span) func(p Partition, offset int64) (ms int64, ok bool) {
+	ctx, cancel := context.WithTimeout(ctx, TimesWithin)
+	defer cancel()
+	for i := range spans {
+		spans[i].Most = 1
+	}
+	client.Sort(spans, func(x, y records.Span) int { return cmp.Compare(x.Start, y.Start) })
+	found := map[Partition][]place{}
+	_ = records.Read(ctx, c.cl, slices.Compact(spans), records.ReadOptions{PartitionBytes: 32 << 10, Control: true}, func(r *kgo.Record) error {
+		p := Partition{r.Topic, r.Partition}
+		found[p] = append(found[p], place{r.Offset, r.Timestamp.UnixMilli()})
+		return nil
+	})
+	return func(p Partition, offset int64) (int64, bool) {
+		i := slices.IndexFunc(found[p], func(at place) bool { return at.offset >= offset })
+		if i < 0 {
+			return 0, false
+		}
+		return found[p][i].timestamp, true
+	}
+}
+
+// Committed is a committed offset in an exported file.
+type Committed struct {
+	Group     string `json:"group"`
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+}
+
+// ReadOffsets reads JSON lines or CSV. groups are in the order of the file. If into is not empty, all lines are for that
+// group.
+func ReadOffsets(r io.Reader, into string) (goals map[string]map[Partition]int64, groups []string, err error) {
+	s := bufio.NewScanner(r)
+	s.Buffer(make([]byte, 0, 4096), 1<<20)
+	goals = map[string]map[Partition]int64{}
+	for n := 1; s.Scan(); n++ {
+		text := bytes.TrimSpace(s.Bytes())
+		if len(text) == 0 {
+			continue
+		}
+		if n > mostOffsets {
+			return nil, nil, fmt.Errorf("more than %d lines", mostOffsets)
+		}
+		var l Committed
+		if text[0] == '{' {
+			err = l.parseJSON(text)
+		} else {
+			var header bool
+			if header, err = l.parseCSV(text, n == 1); header {
+				continue
+			}
+		}
+		if err != nil {
+			return nil, nil, fmt.Errorf("line %d: %w", n, err)
+		}
+		if into != "" {
+			l.Group = into
+		}
+		switch key := (Partition{l.Topic, l.Partition}); {
+		case l.Group == "":
+			return nil, nil, fmt.Errorf("line %d has no group; use --group", n)
+		case l.Topic == "" || l.Partition < 0 || l.Offset < 0:
+			return nil, nil, fmt.Errorf("line %d needs a topic, a partition, and an offset of 0 or more", n)
+		default:
+			if goals[l.Group] == nil {
+				goals[l.Group] = map[Partition]int64{}
+				groups = append(groups, l.Group)
+			}
+			if at, twice := goals[l.Group][key]; twice && at != l.Offset {
+				return nil, nil, fmt.Errorf("line %d: %s of group %s appears twice, with different offsets", n, key, l.Group)
+			}
+			goals[l.Group][key] = l.Offset
+		}
+	}
+	return goals, groups, s.Err()
+}
+
+// parseJSON parses a line of JSON, which must have a partition and an offset.
+func (l *Committed) parseJSON(text []byte) error {
+	var v struct {
+		Group, Topic string
+		Partition    *int32
+		Offset       *int64
+	}
+	if err := json.Unmarshal(text, &v); err != nil {
+		return err
+	}
+	if v.Partition == nil || v.Offset == nil {
+		return errors.New("the partition or the offset is missing")
+	}
+	*l = Committed{v.Group, v.Topic, *v.Partition, *v.Offset}
+	return nil
+}
+
+// parseCSV parses a line of CSV: topic, partition and offset, optionally after the group.
+func (l *Committed) parseCSV(text []byte, first bool) (header bool, err error) {
+	cells, err := csv.NewReader(bytes.NewReader(text)).Read()
+	if err != nil {
+		return false, err
+	}
+	switch {
+	case len(cells) == 4:
+		l.Group, cells = cells[0], cells[1:]
+	case len(cells) != 3:
+		return false, errors.New("expected topic,partition,offset or group,topic,partition,offset")
+	}
+	if first && slices.Equal(cells, []string{"topic", "partition", "offset"}) {
+		return true, nil
+	}
+	p, err := strconv.ParseInt(cells[1], 10, 32)
+	if err != nil {
+		return false, fmt.Errorf("%q is not a partition number", cells[1])
+	}
+	if l.Offset, err = strconv.ParseInt(cells[2], 10, 64); err != nil {
+		return false, fmt.Errorf("%q is not an offset", cells[2])
+	}
+	l.Topic, l.Partition = cells[0], int32(p)
+	return false, nil
+}

@@ -1,0 +1,346 @@
+package health
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/settings"
+)
+
+// Patience limits requests to every broker, so that one that does not answer does not delay the others.
+const Patience = 5 * time.Second
+
+// Member is a broker of the cluster.
+type Member struct {
+	ID     int32
+	Host   string
+	Port   int32
+	Rack   string
+	Fenced bool // registered, but not serving clients
+}
+
+// Addr returns the address that clients use.
+func (m Member) Addr() string {
+	if m.Host == "" {
+		return "-"
+	}
+	return fmt.Sprintf("%s:%d", m.Host, m.Port)
+}
+
+// Cluster is a cluster as its brokers describe it.
+type Cluster struct {
+	ID         string
+	Controller int32 // -1 if there is none
+	Members    []Member
+	Topics     kadm.TopicDetails
+	quorum     Quorum
+}
+
+// Describe asks the cluster for its brokers, and with topics for its topics too.
+func Describe(ctx context.Context, cl *client.Client, topics bool) (*Cluster, error) {
+	ask := cl.Admin.BrokerMetadata
+	if topics {
+		ask = func(ctx context.Context) (kadm.Metadata, error) { return cl.Admin.Metadata(ctx) }
+	}
+	meta, err := ask(ctx)
+	if err != nil {
+		return nil, failure.Wrap(err, "could not describe the cluster")
+	}
+	s := &Cluster{ID: meta.Cluster, Controller: meta.Controller, Topics: meta.Topics}
+	for _, b := range meta.Brokers {
+		s.Members = append(s.Members, Member{ID: b.NodeID, Host: b.Host, Port: b.Port, Rack: client.Deref(b.Rack)})
+	}
+	s.addFenced(ctx, cl)
+	s.findController(ctx, cl)
+	return s, nil
+}
+
+// addFenced adds the fenced brokers, which metadata leaves out. Kafka reports them since version 4.0.
+func (s *Cluster) addFenced(ctx context.Context, cl *client.Client) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeFencedBrokers = true
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil || resp.ErrorCode != 0 {
+		return
+	}
+	for _, b := range resp.Brokers {
+		if i := slices.IndexFunc(s.Members, func(m Member) bool { return m.ID == b.NodeID }); i >= 0 {
+			s.Members[i].Fenced = b.IsFenced
+			continue
+		}
+		s.Members = append(s.Members, Member{b.NodeID, b.Host, b.Port, client.Deref(b.Rack), b.IsFenced})
+	}
+	client.Sort(s.Members, func(x, y Member) int { return int(x.ID) - int(y.ID) })
+}
+
+// findController asks the quorum for its leader, because metadata can name any broker as controller. If the brokers do not
+// support the request, the controller stays as it is.
+func (s *Cluster) findController(ctx context.Context, cl *client.Client) {
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+	switch q, err := AskQuorum(ctx, cl, s.fenced()...); {
+	case err == nil:
+		s.quorum, s.Controller = q, q.leader
+	case errors.Is(err, kerr.UnsupportedVersion), errors.Is(err, kerr.ClusterAuthorizationFailed), strings.Contains(err.Error(), "too old"): // the client library has no name for this error
+	default: // the brokers answer, but no controller does
+		s.quorum, s.Controller = Quorum{lost: true}, -1
+	}
+}
+
+// Active returns the ids of the brokers that serve clients.
+func (s *Cluster) Active() (ids []int32) {
+	for _, m := range s.Members {
+		if !m.Fenced {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+// fenced returns the ids of the other brokers.
+func (s *Cluster) fenced() (ids []int32) {
+	for _, m := range s.Members {
+		if m.Fenced {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+// LogDirs asks the brokers for their log directories. It leaves out brokers that do not answer.
+func LogDirs(ctx context.Context, cl *client.Client) kadm.DescribedAllLogDirs {
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+	dirs, _ := cl.Admin.DescribeAllLogDirs(ctx, nil)
+	return dirs
+}
+
+// Version is the version of a broker.
+type Version struct {
+	Software string // Klamm or Kafka 4.4, for example; empty if the broker did not answer
+	metadata string // 4.4-IV2, for example; empty if unknown
+	Err      error  // why it did not answer
+}
+
+// klammKey is a broker configuration key that only Klamm has.
+const klammKey = "log.flush.before.ack"
+
+// Versions asks every broker for its version.
+func Versions(ctx context.Context, cl *client.Client, ids []int32) map[int32]Version {
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+	answers, err := cl.Admin.ApiVersions(ctx)
+	configs := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Names: humanize.IDTexts(ids), Keys: []string{klammKey}})
+	got := make(map[int32]Version, len(ids))
+	for _, id := range ids {
+		v := Version{Err: err}
+		answer, ok := answers[id]
+		switch {
+		case err != nil:
+		case !ok:
+			v.Err = errors.New("it is missing from the metadata")
+		case answer.Err != nil:
+			v.Err = answer.Err
+		default:
+			if guess := answer.VersionGuess(); guess != "" {
+				v.Software = "Kafka " + strings.ReplaceAll(guess, "v", "")
+			}
+			if _, klamm := configs[strconv.Itoa(int(id))].Row(klammKey); klamm {
+				v.Software = "Klamm"
+			}
+			v.metadata = metadataVersion(answer.Raw())
+		}
+		got[id] = v
+	}
+	return got
+}
+
+// metadataVersion returns the feature level of the cluster's metadata.
+func metadataVersion(raw *kmsg.ApiVersionsResponse) string {
+	for _, f := range raw.FinalizedFeatures {
+		if f.Name != "metadata.version" {
+			continue
+		}
+		if name, _, ok := strings.Cut(kversion.FeatureLevelDescription(f.Name, f.MaxVersionLevel), ":"); ok {
+			return name
+		}
+		return "level " + strconv.Itoa(int(f.MaxVersionLevel))
+	}
+	return ""
+}
+
+// some returns the names of a few partitions.
+func some(list []kadm.PartitionDetail) string {
+	const most = 3
+	var words []string
+	for _, p := range list[:min(len(list), most)] {
+		words = append(words, fmt.Sprintf("%s/%d", p.Topic, p.Partition))
+	}
+	text := strings.Join(words, ", ")
+	if more := len(list) - most; more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
+}
+
+// partitions returns all partitions in order. A topic whose metadata has an error has none.
+func (s *Cluster) partitions() (list []kadm.PartitionDetail) {
+	for _, t := range s.Topics.Sorted() {
+		list = append(list, t.Partitions.Sorted()...)
+	}
+	return list
+}
+
+// ErrorText returns an error in one line.
+func ErrorText(err error) string {
+	var k *kerr.Error
+	if errors.As(err, &k) {
+		return k.Message
+	}
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		return "connection refused"
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return "no answer in " + humanize.Duration(Patience)
+	}
+	if f := failure.From(err); f.Why != "" {
+		return f.Why
+	}
+	return err.Error()
+}
+
+// Node is a broker in a list.
+type Node struct {
+	ID         int32  `json:"node_id"`
+	Host       string `json:"host"`
+	Port       int32  `json:"port"`
+	Rack       string `json:"rack"` // empty if there is none
+	Controller bool   `json:"controller"`
+	Fenced     bool   `json:"fenced"`
+	Leads      int    `json:"partitions_led"`
+	Replicas   int    `json:"replicas"`
+	OutOfSync  int    `json:"replicas_out_of_sync"`
+	Bytes      *int64 `json:"bytes"` // null if unknown
+}
+
+// Nodes returns the brokers, with the partitions and bytes on each.
+func (s *Cluster) Nodes(dirs kadm.DescribedAllLogDirs) []Node {
+	rows := make([]Node, len(s.Members))
+	at := map[int32]*Node{}
+	for i, m := range s.Members {
+		rows[i] = Node{ID: m.ID, Host: m.Host, Port: m.Port, Rack: m.Rack, Controller: m.ID == s.Controller, Fenced: m.Fenced}
+		at[m.ID] = &rows[i]
+		if on, told := dirs[m.ID]; told {
+			n := on.Size()
+			rows[i].Bytes = &n
+		}
+	}
+	s.Topics.EachPartition(func(p kadm.PartitionDetail) {
+		if r := at[p.Leader]; r != nil {
+			r.Leads++
+		}
+		for _, id := range p.Replicas {
+			if r := at[id]; r != nil {
+				r.Replicas++
+				if !slices.Contains(p.ISR, id) {
+					r.OutOfSync++
+				}
+			}
+		}
+	})
+	return rows
+}
+
+// CommonVersion returns the version of the brokers. If they differ, it lists each version with the ids of its brokers.
+func CommonVersion(all map[int32]Version) (software, metadata string) {
+	by := map[string][]int32{}
+	for id, v := range all {
+		if v.Software != "" {
+			by[v.Software] = append(by[v.Software], id)
+		}
+		metadata = max(metadata, v.metadata)
+	}
+	var words []string
+	for name, ids := range by {
+		if len(by) == 1 {
+			return name, metadata
+		}
+		slices.Sort(ids)
+		words = append(words, fmt.Sprintf("%s (%s)", name, humanize.IDs(ids)))
+	}
+	slices.Sort(words)
+	return strings.Join(words, ", "), metadata
+}
+
+// API is a request type that a broker or this client supports.
+type API struct {
+	NodeID    int32  `json:"node_id"`
+	Key       int16  `json:"key"`
+	Name      string `json:"name"`
+	Min       int16  `json:"min_version"` // -1 if the broker does not support it
+	Max       int16  `json:"max_version"` // -1 if the broker does not support it
+	ClientMax int16  `json:"client_max_version"`
+	Used      int16  `json:"used_version"` // the newest that both support; -1 if there is none
+}
+
+// APIs returns the request types that clients send and that the broker or this client supports, sorted by key.
+func APIs(node int32, res *kmsg.ApiVersionsResponse) []API {
+	var rows []API
+	seen := map[int16]bool{}
+	for _, k := range res.ApiKeys {
+		r := API{NodeID: node, Key: k.ApiKey, Name: apiName(k.ApiKey), Min: k.MinVersion, Max: k.MaxVersion, ClientMax: clientMax(k.ApiKey), Used: -1}
+		if used := min(r.Max, r.ClientMax); used >= r.Min {
+			r.Used = used
+		}
+		seen[k.ApiKey] = true
+		rows = append(rows, r)
+	}
+	for key := int16(0); key <= kmsg.MaxKey; key++ {
+		if highest := clientMax(key); highest >= 0 && !seen[key] && clientUses(key) {
+			rows = append(rows, API{NodeID: node, Key: key, Name: apiName(key), Min: -1, Max: -1, ClientMax: highest, Used: -1})
+		}
+	}
+	client.Sort(rows, func(x, y API) int { return int(x.Key) - int(y.Key) })
+	return rows
+}
+
+// apiName returns the name of an API, or its number if this client does not know it.
+func apiName(key int16) string {
+	if n := kmsg.NameForKey(key); n != "" && n != "Unknown" {
+		return n
+	}
+	return fmt.Sprintf("API %d", key)
+}
+
+// clientMax returns the newest version that this client supports, or -1.
+func clientMax(key int16) int16 {
+	r := kmsg.RequestForKey(key)
+	if r == nil {
+		return -1
+	}
+	return r.MaxVersion()
+}
+
+// clientUses reports whether clients use an API. Brokers use the others among themselves.
+func clientUses(key int16) bool {
+	switch kmsg.Key(key) {
+	case kmsg.LeaderAndISR, kmsg.StopReplica, kmsg.UpdateMetadata, kmsg.ControlledShutdown, kmsg.Vote, kmsg.BeginQuorumEpoch, kmsg.EndQuorumEpoch,
+		kmsg.AlterPartition, kmsg.Envelope, kmsg.FetchSnapshot, kmsg.BrokerRegistration, kmsg.BrokerHeartbeat, kmsg.AllocateProducerIDs, kmsg.ControllerRegistration, kmsg.AssignReplicasToDirs, kmsg.UpdateRaftVoter:
+		return false
+	}
+	return true
+}

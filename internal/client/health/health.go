@@ -1,0 +1,286 @@
+// Package health describes the brokers and the metadata quorum of a cluster, and checks whether it is healthy.
+package health
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/topics"
+)
+
+// The states of a check.
+const (
+	statusOK      = "ok"
+	statusBad     = "bad"
+	StatusWarning = "warning" // nothing is wrong, but data or service would not survive a failure
+	statusUnknown = "unknown" // the brokers do not report it
+)
+
+// Result is the result of one check.
+type Result struct {
+	// Check is brokers, controller, quorum, offline_partitions, under_replicated_partitions, under_min_isr_partitions,
+	// single_copies, leaders, topics, log_dirs, disk_space or compaction. Clusters of one broker have no quorum, single_copies and leaders.
+	Check  string `json:"check"`
+	Status string `json:"status"` // ok, bad, warning or unknown
+	Detail string `json:"detail"`
+	Try    string `json:"try"` // what to do or to look at next; empty if the check is ok
+}
+
+// Report has the result of every check.
+type Report []Result
+
+// Options configure Check.
+type Options struct {
+	MinFree int // the free space that each disk needs, in percent
+}
+
+// Check runs all checks. It fails only if it cannot describe the cluster.
+func Check(ctx context.Context, cl *client.Client, o Options) (Report, error) {
+	s, err := Describe(ctx, cl, true)
+	if err != nil {
+		return nil, err
+	}
+	report := s.checks(Versions(ctx, cl, s.Active()), minISRs(ctx, cl, s.Topics), LogDirs(ctx, cl), o.MinFree)
+	return append(report, s.checkCompaction(ctx, cl)...), nil
+}
+
+// Err returns a failure if a check is bad.
+func (checks Report) Err() error {
+	failed := slices.DeleteFunc(slices.Clone(checks), func(k Result) bool { return k.Status != statusBad })
+	if len(failed) == 0 {
+		return nil
+	}
+	if i := slices.IndexFunc(failed, func(k Result) bool { return k.Check == "controller" }); i > 0 {
+		failed[0] = failed[i] // without it, nothing else can get better
+	}
+	if i := slices.IndexFunc(failed, func(k Result) bool { return k.Check == "log_dirs" || k.Check == "disk_space" }); i > 0 && strings.HasPrefix(failed[0].Check, "under_") {
+		failed[0] = failed[i] // replicas on a full or failed disk fall out of sync
+	}
+	return &failure.Error{
+		Code: failure.CodeUnhealthy, What: fmt.Sprintf("the cluster is unhealthy: %d of %s failed", len(failed), humanize.Count(len(checks), "check")),
+		Why: failed[0].Detail, Try: failed[0].Try,
+	}
+}
+
+// checkCompaction looks for partitions that a broker cannot compact. It returns nothing if there are none.
+func (s *Cluster) checkCompaction(ctx context.Context, cl *client.Client) []Result {
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+	for _, id := range s.Active() {
+		if names := topics.Uncompacted(ctx, cl, id); len(names) > 0 {
+			name, _, _ := strings.Cut(names[0], "/")
+			// A restart tries again, so this must not keep a rolling restart waiting.
+			return []Result{{"compaction", StatusWarning, fmt.Sprintf("broker %d cannot compact %s, which will grow: %s", id, humanize.Count(len(names), "partition"), strings.Join(names[:min(3, len(names))], ", ")), "klamm topic describe " + name}}
+		}
+	}
+	return nil
+}
+
+// minISRs returns min.insync.replicas of all topics for which the brokers report it.
+func minISRs(ctx context.Context, cl *client.Client, topics kadm.TopicDetails) map[string]int {
+	const atOnce = 2000
+	got := make(map[string]int, len(topics))
+	for part := range slices.Chunk(topics.Names(), atOnce) {
+		for name, of := range settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: part, Keys: []string{"min.insync.replicas"}}) {
+			if n, ok := of.Int("min.insync.replicas"); ok {
+				got[name] = int(n)
+			}
+		}
+	}
+	return got
+}
+
+// checks returns the result of every check.
+func (s *Cluster) checks(versions map[int32]Version, minISR map[string]int, dirs kadm.DescribedAllLogDirs, free int) Report {
+	list := Report{s.checkBrokers(versions), s.checkController()}
+	several := len(s.Members) > 1 || len(s.quorum.Voters) > 1
+	if several {
+		list = append(list, s.quorum.check(s.fenced()))
+	}
+	list = append(list, s.checkPartitions(minISR)...)
+	if several {
+		list = append(list, s.checkCopies(), s.checkLeaders())
+	}
+	return append(list, s.checkDirs(dirs, free)...)
+}
+
+// SingleCopies is the name of the check for partitions with one replica.
+const SingleCopies = "single_copies"
+
+// checkCopies looks for partitions with one replica, which are gone if their broker is.
+func (s *Cluster) checkCopies() Result {
+	const name = SingleCopies
+	var single []kadm.PartitionDetail
+	all := s.partitions()
+	for _, p := range all {
+		if len(p.Replicas) == 1 {
+			single = append(single, p)
+		}
+	}
+	if len(single) == 0 {
+		return Result{name, statusOK, "none", ""}
+	}
+	return Result{name, StatusWarning, fmt.Sprintf("%d of %s on one broker only: %s", len(single), humanize.Count(len(all), "partition"), some(single)), "klamm partition move --single-copies"}
+}
+
+// checkLeaders looks for partitions that are not led by their preferred leader although it is in sync, and for brokers that
+// lead many more or many fewer partitions than others. Brokers without replicas, because they are new or drained, do not count.
+func (s *Cluster) checkLeaders() Result {
+	const name = "leaders"
+	elsewhere, led, holds := 0, map[int32]int{}, map[int32]bool{}
+	all := s.partitions()
+	for _, p := range all {
+		led[p.Leader]++
+		for _, id := range p.Replicas {
+			holds[id] = true
+		}
+		if p.Leader >= 0 && p.Leader != p.Replicas[0] && slices.Contains(p.ISR, p.Replicas[0]) {
+			elsewhere++
+		}
+	}
+	if elsewhere > 0 {
+		return Result{name, StatusWarning, fmt.Sprintf("%d of %s not led by the preferred leader, although it is in sync", elsewhere, humanize.Count(len(all), "partition")), "klamm partition elect, if it stays like this"}
+	}
+	holders := slices.DeleteFunc(s.Active(), func(id int32) bool { return !holds[id] })
+	if len(holders) == 0 {
+		return Result{name, statusOK, "none", ""}
+	}
+	by := func(x, y int32) int { return led[x] - led[y] }
+	least, most := slices.MinFunc(holders, by), slices.MaxFunc(holders, by)
+	// Half more or less than the fair share, and enough of them to matter.
+	fair, gap := float64(len(all))/float64(len(holders)), led[most]-led[least]
+	if gap > 2 && (float64(led[most]) > 1.5*fair || float64(led[least]) < 0.5*fair) {
+		return Result{name, StatusWarning, fmt.Sprintf("broker %d leads %s, and broker %d leads %d", most, humanize.Count(led[most], "partition"), least, led[least]), "klamm cluster rebalance"}
+	}
+	if gap > 1 {
+		return Result{name, statusOK, fmt.Sprintf("from %d to %d on each broker", led[least], led[most]), ""}
+	}
+	return Result{name, statusOK, "spread evenly", ""}
+}
+
+// checkBrokers looks for brokers that do not answer or are fenced.
+func (s *Cluster) checkBrokers(versions map[int32]Version) Result {
+	var wrong []string
+	try := "klamm node list"
+	for _, m := range s.Members {
+		switch err := versions[m.ID].Err; {
+		case m.Fenced:
+			wrong = append(wrong, fmt.Sprintf("broker %d is fenced", m.ID))
+			try = fmt.Sprintf("%s; if it never comes back, klamm node drain %d", s.quorum.startAdvice(m.ID), m.ID)
+		case err != nil:
+			wrong = append(wrong, fmt.Sprintf("broker %d at %s does not answer: %s", m.ID, m.Addr(), ErrorText(err)))
+			try = fmt.Sprintf("start node %d again, or look at its log", m.ID)
+			if failure.Expired(err) {
+				try = failure.From(err).Try
+			}
+		}
+	}
+	switch {
+	case len(s.Members) == 0:
+		return Result{"brokers", statusBad, "no brokers", try}
+	case len(wrong) > 0:
+		return Result{"brokers", statusBad, fmt.Sprintf("%d of %d: %s", len(wrong), len(s.Members), strings.Join(wrong, "; ")), try}
+	case len(s.Members) == 1:
+		return Result{"brokers", statusOK, "1 broker answers", ""}
+	}
+	return Result{"brokers", statusOK, fmt.Sprintf("%d brokers answer", len(s.Members)), ""}
+}
+
+// checkController looks for the active controller.
+func (s *Cluster) checkController() Result {
+	if s.Controller < 0 {
+		return Result{"controller", statusBad, "no active controller: topics cannot be changed, and no leader can be elected", startVoters}
+	}
+	return Result{"controller", statusOK, fmt.Sprintf("node %d", s.Controller), ""}
+}
+
+// checkPartitions looks for partitions that have no leader, too few replicas in sync, or any replica out of sync.
+func (s *Cluster) checkPartitions(minISR map[string]int) []Result {
+	var offline, few, thin []kadm.PartitionDetail
+	all := s.partitions()
+	for _, p := range all {
+		if p.Leader < 0 {
+			offline = append(offline, p)
+		} else if settings.RefusesAcksAll(p, minISR[p.Topic]) {
+			few = append(few, p)
+		}
+		if len(p.ISR) < len(p.Replicas) {
+			thin = append(thin, p)
+		}
+	}
+	one := func(name, well, wrong string, list []kadm.PartitionDetail) Result {
+		if len(list) == 0 {
+			return Result{name, statusOK, well, ""}
+		}
+		return Result{name, statusBad, fmt.Sprintf("%d of %s %s: %s", len(list), humanize.Count(len(all), "partition"), wrong, some(list)), "klamm topic describe " + list[0].Topic}
+	}
+	list := []Result{
+		one("offline_partitions", fmt.Sprintf("none of %d", len(all)), "without a leader", offline),
+		one("under_replicated_partitions", "none", "with replicas out of sync", thin),
+		one("under_min_isr_partitions", "none", "with fewer replicas in sync than min.insync.replicas, so that acks=all fails", few),
+	}
+	if len(offline) > 0 {
+		list[0].Try = fmt.Sprintf("klamm explain %s:%d", offline[0].Topic, offline[0].Partition)
+	}
+	if len(all) > 0 && len(minISR) == 0 {
+		list[2] = Result{list[2].Check, statusUnknown, "the brokers do not report min.insync.replicas", ""}
+	}
+	var unread []string
+	s.Topics.EachError(func(t kadm.TopicDetail) { unread = append(unread, t.Topic) })
+	if len(unread) > 0 {
+		slices.Sort(unread)
+		list = append(list, Result{"topics", statusBad, fmt.Sprintf("%s cannot be described: %s", humanize.Count(len(unread), "topic"), strings.Join(unread[:min(3, len(unread))], ", ")), "klamm topic describe " + unread[0]})
+	}
+	return list
+}
+
+// checkDirs looks for failed log directories and for disks that are nearly full.
+func (s *Cluster) checkDirs(dirs kadm.DescribedAllLogDirs, free int) []Result {
+	var failed, full []string
+	broker, n, told := int32(-1), 0, 0
+	least := 100.0
+	for _, d := range dirs.Sorted() {
+		n++
+		if d.Err != nil {
+			failed = append(failed, fmt.Sprintf("%s on broker %d: %s", d.Dir, d.Broker, ErrorText(d.Err)))
+			broker = d.Broker
+			continue
+		}
+		if d.TotalBytes <= 0 || d.UsableBytes < 0 {
+			continue
+		}
+		told++
+		share := 100 * float64(d.UsableBytes) / float64(d.TotalBytes)
+		least = min(least, share)
+		if share < float64(free) {
+			full = append(full, fmt.Sprintf("%s on broker %d has %s of %s free (%.1f%%)", d.Dir, d.Broker, humanize.Bytes(d.UsableBytes), humanize.Bytes(d.TotalBytes), share))
+		}
+	}
+	list := make([]Result, 0, 2)
+	switch {
+	case n == 0:
+		list = append(list, Result{"log_dirs", statusUnknown, "the brokers do not report it", ""})
+	case len(failed) > 0:
+		list = append(list, Result{"log_dirs", statusBad, strings.Join(failed, "; "), fmt.Sprintf("klamm node describe %d", broker)})
+	default:
+		list = append(list, Result{"log_dirs", statusOK, fmt.Sprintf("%d online", n), ""})
+	}
+	switch {
+	case told == 0:
+		list = append(list, Result{"disk_space", statusUnknown, "the brokers do not report it", ""})
+	case len(full) > 0:
+		list = append(list, Result{"disk_space", statusBad, strings.Join(full, "; "), "klamm topic list -o wide, to find large topics"})
+	default:
+		list = append(list, Result{"disk_space", statusOK, fmt.Sprintf("at least %.0f%% free", least), ""})
+	}
+	return list
+}

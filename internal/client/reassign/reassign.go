@@ -1,0 +1,231 @@
+// Package reassign moves replicas between brokers: it starts moves, limits their speed, and follows them until they end.
+package reassign
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/placement"
+	"github.com/klamm/klamm/internal/client/settings"
+)
+
+// patience limits requests to every broker, so that one that does not answer does not delay the others.
+const patience = 5 * time.Second
+
+// State is a cluster as a placement.Plan needs it.
+type State struct {
+	Brokers []placement.Broker // those that do not answer and those that are drained are Closed
+	// Partitions have the replicas that they will have after the current moves, of all topics that could be described.
+	Partitions []placement.Partition
+	Topics     kadm.TopicDetails
+	Fenced     []int32 // brokers that are registered and do not serve clients
+	Addrs      map[int32]string
+}
+
+// Plan returns a plan for the cluster.
+func (s *State) Plan() *placement.Plan { return placement.New(s.Brokers, s.Partitions) }
+
+// Broker returns a broker by id.
+func (s *State) Broker(id int32) (placement.Broker, bool) {
+	i := slices.IndexFunc(s.Brokers, func(b placement.Broker) bool { return b.ID == id })
+	if i < 0 {
+		return placement.Broker{}, false
+	}
+	return s.Brokers[i], true
+}
+
+// Look asks the cluster for its brokers and partitions.
+func Look(ctx context.Context, cl *client.Client) (*State, error) {
+	meta, err := cl.Admin.Metadata(ctx)
+	if err != nil {
+		return nil, failure.Wrap(err, "could not describe the cluster")
+	}
+	s := &State{Topics: meta.Topics, Addrs: map[int32]string{}}
+	var ids []int32
+	for _, b := range meta.Brokers {
+		s.Brokers = append(s.Brokers, placement.Broker{ID: b.NodeID, Rack: client.Deref(b.Rack)})
+		ids = append(ids, b.NodeID)
+		s.Addrs[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+	}
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeFencedBrokers = true
+	if resp, err := req.RequestWith(ctx, cl); err == nil && resp.ErrorCode == 0 {
+		for _, b := range resp.Brokers {
+			if b.IsFenced && !slices.Contains(ids, b.NodeID) {
+				s.Brokers = append(s.Brokers, placement.Broker{ID: b.NodeID, Rack: client.Deref(b.Rack), Closed: true})
+				s.Fenced = append(s.Fenced, b.NodeID)
+			}
+		}
+	}
+	cordoned := cordoned(ctx, cl, ids)
+	for i := range s.Brokers {
+		b := &s.Brokers[i]
+		b.Closed = b.Closed || cordoned[b.ID]
+	}
+	moving, err := Ongoing(ctx, cl, nil)
+	if err != nil {
+		return nil, failure.Wrap(err, "could not list the current moves")
+	}
+	sizes := sizesOf(ctx, cl)
+	for _, t := range meta.Topics.Sorted() {
+		for _, p := range t.Partitions.Sorted() {
+			if len(p.Replicas) == 0 {
+				continue
+			}
+			part := placement.Partition{Topic: t.Topic, ID: p.Partition, Replicas: p.Replicas, Bytes: sizes.largest(t.Topic, p.Partition, p.Replicas)}
+			if now, ok := moving[t.Topic][p.Partition]; ok {
+				part.Replicas = target(now)
+			}
+			s.Partitions = append(s.Partitions, part)
+		}
+	}
+	return s, nil
+}
+
+// target returns the replicas that a partition will have after its move.
+func target(r kadm.ListPartitionReassignmentsResponse) []int32 {
+	return slices.DeleteFunc(slices.Clone(r.Replicas), func(id int32) bool { return slices.Contains(r.RemovingReplicas, id) })
+}
+
+// CordonKey is the configuration key that closes a broker for new replicas (KIP-1066).
+const CordonKey = "cordoned.log.dirs"
+
+// cordoned returns the brokers that take no new replicas in any directory.
+func cordoned(ctx context.Context, cl *client.Client, ids []int32) map[int32]bool {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	got := map[int32]bool{}
+	res := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Names: humanize.IDTexts(ids), Keys: []string{CordonKey, "log.dirs"}})
+	for _, id := range ids {
+		r := res[fmt.Sprint(id)]
+		shut := strings.Split(r.Value(CordonKey), ",")
+		got[id] = r.Value(CordonKey) != "" && (shut[0] == "*" || !slices.ContainsFunc(strings.Split(r.Value("log.dirs"), ","), func(d string) bool { return !slices.Contains(shut, d) }))
+	}
+	return got
+}
+
+// sizes holds the size of each replica: by broker, topic and partition.
+type sizes map[int32]map[string]map[int32]int64
+
+// sizesOf asks the brokers for the sizes of their replicas. Those that do not answer are missing.
+func sizesOf(ctx context.Context, cl *client.Client) sizes {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	all, _ := cl.Admin.DescribeAllLogDirs(ctx, nil)
+	got := sizes{}
+	for id, dirs := range all {
+		of := map[string]map[int32]int64{}
+		dirs.Each(func(d kadm.DescribedLogDir) {
+			d.Topics.Each(func(p kadm.DescribedLogDirPartition) {
+				if of[p.Topic] == nil {
+					of[p.Topic] = map[int32]int64{}
+				}
+				if !p.IsFuture {
+					of[p.Topic][p.Partition] = p.Size
+				}
+			})
+		})
+		got[id] = of
+	}
+	return got
+}
+
+// largest returns the size of the largest of some replicas.
+func (s sizes) largest(topic string, partition int32, ids []int32) (n int64) {
+	for _, id := range ids {
+		n = max(n, s[id][topic][partition])
+	}
+	return n
+}
+
+// Start starts the moves. It returns the partitions that move now, and a failure for each other one.
+func Start(ctx context.Context, cl *client.Client, moves []placement.Move) (started []placement.Move, fails []*failure.Error) {
+	const atOnce = 1000
+	for part := range slices.Chunk(moves, atOnce) {
+		req := kadm.AlterPartitionAssignmentsReq{}
+		for _, mv := range part {
+			req.Assign(mv.Topic, mv.ID, mv.To)
+		}
+		resp, err := cl.Admin.AlterPartitionAssignments(ctx, req)
+		if err != nil {
+			return started, append(fails, failure.Wrap(err, "could not move %s", humanize.Count(len(moves)-len(started), "partition")))
+		}
+		for _, mv := range part {
+			if r := resp[mv.Topic][mv.ID]; r.Err != nil {
+				fails = append(fails, failure.Refusal(r.Err, r.ErrMessage, "could not move %s/%d", mv.Topic, mv.ID))
+				continue
+			}
+			started = append(started, mv)
+		}
+	}
+	return started, fails
+}
+
+// Elect makes the first replica of each partition its leader, where it is in sync and not the leader yet. It returns how
+// many leaders changed.
+func Elect(ctx context.Context, cl *client.Client, moves []placement.Move) (changed int, err error) {
+	if len(moves) == 0 {
+		return 0, nil
+	}
+	set := kadm.TopicsSet{}
+	for _, mv := range moves {
+		set.Add(mv.Topic, mv.ID)
+	}
+	resp, err := cl.Admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, set)
+	if err != nil {
+		return 0, failure.Wrap(err, "could not change the leaders")
+	}
+	for _, t := range resp {
+		for _, p := range t {
+			switch {
+			case p.Err == nil:
+				changed++
+			case errors.Is(p.Err, kerr.ElectionNotNeeded), errors.Is(p.Err, kerr.PreferredLeaderNotAvailable):
+			default:
+				return changed, failure.Refusal(p.Err, p.ErrMessage, "could not change the leader of %s/%d", p.Topic, p.Partition)
+			}
+		}
+	}
+	return changed, nil
+}
+
+// Begin starts moves, and changes the leaders of those that copy nothing and have therefore ended already.
+func Begin(ctx context.Context, cl *client.Client, moves []placement.Move, rate int64) (started []placement.Move, fails []*failure.Error, err error) {
+	if rate > 0 {
+		if err := Throttle(ctx, cl, moves, rate); err != nil {
+			return nil, nil, err
+		}
+	}
+	started, fails = Start(ctx, cl, moves)
+	var ended []placement.Move
+	for _, mv := range started {
+		if len(mv.Adding()) == 0 {
+			ended = append(ended, mv)
+		}
+	}
+	_, err = Elect(ctx, cl, ended)
+	return started, fails, err
+}
+
+// sorted returns the keys of a set in order.
+func sorted[K cmp.Ordered](set map[K]bool) (keys []K) {
+	for k := range set {
+		keys = append(keys, k)
+	}
+	client.Sort(keys, cmp.Compare[K])
+	return keys
+}

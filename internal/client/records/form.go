@@ -1,0 +1,110 @@
+package records
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// FormOptions say how to format records.
+type FormOptions struct {
+	// Layout is json, for one object per line, or a text in the record format of franz-go.
+	Layout     string
+	Key, Value Shown
+	Pretty     bool // indent JSON
+	Escape     bool // show control characters as \xNN
+}
+
+// Form formats records. Only one goroutine may use it.
+type Form struct {
+	o    FormOptions
+	text *kgo.RecordFormatter // nil for json
+}
+
+// NewForm returns a Form. It fails if the layout is invalid.
+func NewForm(o FormOptions) (f *Form, err error) {
+	f = &Form{o: o}
+	if o.Layout != "json" {
+		f.text, err = kgo.NewRecordFormatter(o.Layout)
+	}
+	return f, err
+}
+
+// Append appends a record to b. It does not change the record.
+func (f *Form) Append(b []byte, r *kgo.Record) []byte {
+	if f.text == nil {
+		n := len(b)
+		b = AppendJSON(b, r, f.o.Key, f.o.Value)
+		if f.o.Pretty {
+			var over bytes.Buffer
+			if json.Indent(&over, b[n:len(b)-1], "", "  ") == nil {
+				over.WriteByte('\n')
+				b = append(b[:n], over.Bytes()...)
+			}
+		}
+		return b
+	}
+	if f.o.Key == Text && f.o.Value == Text && !f.o.Escape {
+		return f.text.AppendRecord(b, r)
+	}
+	shown := *r
+	shown.Key, shown.Value = f.show(r.Key, f.o.Key), f.show(r.Value, f.o.Value)
+	if f.o.Escape && len(r.Headers) > 0 {
+		shown.Headers = make([]kgo.RecordHeader, len(r.Headers))
+		for i, h := range r.Headers {
+			shown.Headers[i] = kgo.RecordHeader{Key: string(visible([]byte(h.Key))), Value: visible(h.Value)}
+		}
+	}
+	return f.text.AppendRecord(b, &shown)
+}
+
+// show returns a key or a value in the chosen format.
+func (f *Form) show(v []byte, as Shown) []byte {
+	switch as {
+	case Hex:
+		return hex.AppendEncode(nil, v)
+	case Base64:
+		return base64.StdEncoding.AppendEncode(nil, v)
+	case JSON:
+		if isStructure(v) {
+			var b bytes.Buffer
+			if f.o.Pretty && json.Indent(&b, v, "", "  ") == nil || !f.o.Pretty && json.Compact(&b, v) == nil {
+				return b.Bytes()
+			}
+		}
+	}
+	if f.o.Escape {
+		return visible(v)
+	}
+	return v
+}
+
+// visible returns v with control characters and invalid UTF-8 as \xNN. Tabs and newlines stay.
+func visible(v []byte) []byte {
+	plain := utf8.Valid(v)
+	for _, c := range v {
+		plain = plain && (c >= 0x20 && c != 0x7f || c == '\t' || c == '\n' || c == '\r')
+	}
+	if plain {
+		return v
+	}
+	var b []byte
+	for len(v) > 0 {
+		r, n := utf8.DecodeRune(v)
+		switch {
+		case r == utf8.RuneError && n == 1, r < 0x20 && r != '\t' && r != '\n' && r != '\r', r >= 0x7f && r < 0xa0:
+			for _, c := range v[:n] {
+				b = fmt.Appendf(b, `\x%02x`, c)
+			}
+		default:
+			b = append(b, v[:n]...)
+		}
+		v = v[n:]
+	}
+	return b
+}

@@ -1,0 +1,351 @@
+// Package records searches, reads and writes the records of topics, and formats and parses them as text.
+package records
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
+)
+
+// kind is what a point is relative to.
+type kind int8
+
+const (
+	fromStart kind = iota // n after the first offset
+	fromEnd               // n before the end
+	absolute              // the offset n
+	atTime                // the first record at or after n milliseconds since 1970
+	fromOther             // n after the start of the range
+)
+
+// Point is one end of a Range: a position in every partition.
+type Point struct {
+	kind kind
+	n    int64
+}
+
+// Range is a range of records in each partition.
+type Range struct {
+	// From is the first position. The zero value is the start of the log.
+	From Point
+	// To is the position after the last one. Nil means that the range has no end.
+	To *Point
+	// Unset reports whether the range was left to the default.
+	Unset bool
+}
+
+// Whole returns the range of all records that exist when it is resolved.
+func Whole() Range { return Range{To: &Point{kind: fromEnd}} }
+
+// Last returns the range that starts n offsets before the end and has no end.
+func Last(n int64) Range { return Range{From: Point{kind: fromEnd, n: n}} }
+
+// errRange is the error for an invalid range.
+var errRange = errors.New("use start, end, N, +N, -N or @TIME, alone or as FROM:TO")
+
+// ParseRange parses a range as RangeHelp describes it. An empty string gives a Range that is Unset.
+func ParseRange(s string, now time.Time) (Range, error) {
+	if s == "" {
+		return Range{Unset: true, From: Point{kind: fromEnd}}, nil
+	}
+	from, err := parsePoint(s, now)
+	if err == nil {
+		return Range{From: from}, nil
+	}
+	// A time can contain colons, so try every colon from the left.
+	for i := range len(s) {
+		if s[i] != ':' {
+			continue
+		}
+		from := Point{}
+		if i > 0 {
+			var ferr error
+			if from, ferr = parsePoint(s[:i], now); ferr != nil {
+				continue
+			}
+		}
+		to, terr := parseTo(s[i+1:], from, now)
+		if terr != nil {
+			err = terr
+			continue
+		}
+		return Range{From: from, To: &to}, nil
+	}
+	return Range{}, err
+}
+
+// parsePoint parses one end of a range.
+func parsePoint(s string, now time.Time) (Point, error) {
+	switch {
+	case s == "":
+		return Point{}, errRange
+	case s == "start", s == "earliest", s == "beginning": // Kafka's word, and kcat's
+		return Point{}, nil
+	case s == "end", s == "latest":
+		return Point{kind: fromEnd}, nil
+	case s == "now":
+		return Point{kind: atTime, n: now.UnixMilli()}, nil
+	case s[0] == '@':
+		t, err := parseTime(s[1:], now)
+		return Point{kind: atTime, n: t}, err
+	}
+	n, err := parseOffset(s)
+	switch {
+	case err != nil:
+		return Point{}, errRange
+	case s[0] == '+':
+		return Point{kind: fromStart, n: n}, nil
+	case s[0] == '-':
+		return Point{kind: fromEnd, n: -n}, nil
+	}
+	return Point{kind: absolute, n: n}, nil
+}
+
+// parseTo parses the text after the colon. It is like parsePoint, but +N is relative to the start of the range. If that is a
+// time, it also accepts times without @, and durations.
+func parseTo(s string, from Point, now time.Time) (Point, error) {
+	if strings.HasPrefix(s, "+") {
+		if n, err := parseOffset(s); err == nil {
+			return Point{kind: fromOther, n: n}, nil
+		}
+	}
+	if from.kind == atTime && s != "" {
+		if d, err := humanize.ParseDuration(strings.TrimPrefix(s, "+")); err == nil && (s[len(s)-1] < '0' || s[len(s)-1] > '9') {
+			return Point{kind: atTime, n: from.n + d.Milliseconds()}, nil
+		}
+		_, err := strconv.ParseInt(s, 10, 64)
+		if number := err == nil; !number || len(s) == 10 || len(s) == 13 {
+			if t, err := parseTime(s, now); err == nil {
+				return Point{kind: atTime, n: t}, nil
+			}
+		}
+	}
+	return parsePoint(s, now)
+}
+
+// parseOffset parses an offset or a distance. It limits the result so that two of them can be added.
+func parseOffset(s string) (int64, error) {
+	n, err := strconv.ParseInt(s, 10, 64)
+	return max(min(n, 1<<62-1), -(1<<62 - 1)), err
+}
+
+// parseTime parses a time like humanize.ParseTime, and ten digits as seconds. It returns milliseconds since 1970.
+func parseTime(s string, now time.Time) (int64, error) {
+	if n, err := strconv.ParseInt(s, 10, 64); err == nil && len(s) == 10 && n > 0 {
+		return n * 1000, nil
+	}
+	t, err := humanize.ParseTime(s, now)
+	return t.UnixMilli(), err
+}
+
+// Span is a part of one partition.
+type Span struct {
+	Topic     string
+	Partition int32
+	// Start is the first offset to read.
+	Start int64
+	// End is the offset after the last one to read. Open means that the span has no end.
+	End int64
+	// Most is the maximum number of selected records to read. 0 means all.
+	Most int64
+	// First and Next are the start and end of the partition's log when the span was resolved.
+	First, Next int64
+}
+
+// done reports whether the span ends at an offset or before.
+func (s Span) done(offset int64) bool { return s.End != Open && offset >= s.End }
+
+// Open is the End of a span without an end.
+const Open = int64(-1)
+
+// Len returns the maximum number of existing records in the span.
+func (s Span) Len() int64 {
+	n := s.End - s.Start
+	if s.End == Open {
+		n = s.Next - s.Start
+	}
+	if s.Most > 0 {
+		n = min(n, s.Most)
+	}
+	return max(n, 0)
+}
+
+// Total returns the sum of the Len of all spans.
+func Total(spans []Span) (n int64) {
+	for _, s := range spans {
+		n += s.Len()
+	}
+	return n
+}
+
+// Resolve returns the span of a range in each partition of topics, in order. If partitions is not empty, it leaves out all
+// others. Spans with an end can be empty. With committed, the log ends before the first open transaction.
+func Resolve(ctx context.Context, cl *client.Client, topics []string, partitions []int32, r Range, committed bool) ([]Span, error) {
+	ctx, cancel := context.WithTimeout(ctx, cl.Timeout)
+	defer cancel()
+	details, err := LookUp(ctx, cl, topics)
+	if err != nil {
+		return nil, err
+	}
+	var spans []Span
+	for _, t := range topics {
+		d := details[t]
+		for _, p := range partitions {
+			if _, ok := d.Partitions[p]; !ok {
+				return nil, failure.NotFound("partition", fmt.Sprintf("%d of topic %s", p, t), "klamm topic describe "+t)
+			}
+		}
+		for _, p := range d.Partitions.Numbers() {
+			if len(partitions) == 0 || slices.Contains(partitions, p) {
+				spans = append(spans, Span{Topic: t, Partition: p})
+			}
+		}
+	}
+	if len(spans) == 0 {
+		return nil, nil
+	}
+	list := cl.Admin.ListEndOffsets
+	if committed {
+		list = cl.Admin.ListCommittedOffsets
+	}
+	firsts, err := everywhere(ctx, topics, spans, cl.Admin.ListStartOffsets, "could not read the start offsets")
+	if err != nil {
+		return nil, err
+	}
+	ends, err := everywhere(ctx, topics, spans, list, "could not read the end offsets")
+	if err != nil {
+		return nil, err
+	}
+	from, err := timed(ctx, cl, topics, spans, &r.From)
+	if err != nil {
+		return nil, err
+	}
+	to, err := timed(ctx, cl, topics, spans, r.To)
+	if err != nil {
+		return nil, err
+	}
+	for i := range spans {
+		s := &spans[i]
+		first, _ := firsts.Lookup(s.Topic, s.Partition)
+		end, _ := ends.Lookup(s.Topic, s.Partition)
+		f, _ := from.Lookup(s.Topic, s.Partition)
+		t, _ := to.Lookup(s.Topic, s.Partition)
+		s.First, s.Next = first.Offset, end.Offset
+		s.resolve(r, f.Offset, t.Offset)
+	}
+	return spans, nil
+}
+
+// LookUp returns the details of topics. It fails if one of them cannot be read.
+func LookUp(ctx context.Context, cl *client.Client, topics []string) (kadm.TopicDetails, error) {
+	details, err := cl.Admin.ListTopicsWithInternal(ctx, topics...)
+	for range 3 { // a broker that stops at this moment is not asked again by the library
+		if err == nil || !client.Sleep(ctx, 200*time.Millisecond) {
+			break
+		}
+		details, err = cl.Admin.ListTopicsWithInternal(ctx, topics...)
+	}
+	if err != nil {
+		return nil, failure.Wrap(err, "could not look up the topics")
+	}
+	for _, t := range topics {
+		if d, ok := details[t]; !ok || d.Err != nil {
+			f := failure.Wrap(d.Err, "could not read topic %s", t)
+			if f.Code == failure.CodeNotFound {
+				f = client.MissingTopic(ctx, cl, t)
+			}
+			return nil, f
+		}
+	}
+	return details, nil
+}
+
+// everywhere lists offsets until it has those of every partition in spans. Some are missing while a leader changes.
+func everywhere(ctx context.Context, topics []string, spans []Span, list func(context.Context, ...string) (kadm.ListedOffsets, error), fails string) (kadm.ListedOffsets, error) {
+	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+		listed, err := list(ctx, topics...)
+		var missing error
+		for _, s := range spans {
+			switch o, ok := listed.Lookup(s.Topic, s.Partition); {
+			case !ok:
+				missing = cmp.Or(missing, err, error(kerr.LeaderNotAvailable))
+			case o.Err != nil && !kerr.IsRetriable(o.Err):
+				return nil, failure.Wrap(o.Err, "could not read the offsets of partition %d of %s", s.Partition, s.Topic)
+			case o.Err != nil:
+				missing = cmp.Or(missing, o.Err)
+			}
+		}
+		if missing == nil {
+			return listed, nil
+		}
+		if ctx.Err() != nil || !client.Sleep(ctx, pause) {
+			return nil, failure.Wrap(missing, "%s", fails)
+		}
+	}
+}
+
+// timed returns the offsets of a point that is a time, and nil for any other point.
+func timed(ctx context.Context, cl *client.Client, topics []string, spans []Span, p *Point) (kadm.ListedOffsets, error) {
+	if p == nil || p.kind != atTime {
+		return nil, nil
+	}
+	return everywhere(ctx, topics, spans, func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
+		return cl.Admin.ListOffsetsAfterMilli(ctx, p.n, topics...)
+	}, "could not read the offsets at "+humanize.Time(p.n))
+}
+
+// resolve sets Start and End. from and to are the offsets that timed returned for the ends of r.
+func (s *Span) resolve(r Range, from, to int64) {
+	s.Start = max(r.From.offset(s, 0, from), s.First)
+	if r.From.kind != absolute || r.To != nil { // wait for an offset that does not exist yet
+		s.Start = min(s.Start, s.Next)
+	}
+	s.End = Open
+	if r.To != nil {
+		s.End = max(min(r.To.offset(s, s.Start, to), s.Next), s.Start)
+	}
+}
+
+// offset returns the offset of the point. other is the start of the range, and timed the result of timed.
+func (p Point) offset(s *Span, other, timed int64) int64 {
+	switch p.kind {
+	case fromStart:
+		return s.First + p.n
+	case fromEnd:
+		return s.Next - p.n
+	case absolute:
+		return p.n
+	case fromOther:
+		return other + p.n
+	}
+	if timed < 0 {
+		return s.Next
+	}
+	return timed
+}
+
+// ResetOffset returns the point as the start of a group without committed offsets.
+func (p Point) ResetOffset() kgo.Offset {
+	switch p.kind {
+	case fromEnd:
+		return kgo.NewOffset().AtEnd().Relative(-p.n)
+	case absolute:
+		return kgo.NewOffset().At(p.n)
+	case atTime:
+		return kgo.NewOffset().AfterMilli(p.n)
+	}
+	return kgo.NewOffset().AtStart().Relative(p.n)
+}

@@ -1,0 +1,670 @@
+package records
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/settings"
+)
+
+const (
+	// fetchBytes limits the response of a broker, and partitionBytes the part of one partition in it. Decompressed, they
+	// can be many times as large. A larger batch still arrives complete.
+	fetchBytes     = 4 << 20
+	partitionBytes = 1 << 20
+	// FetchWait is how long a broker waits for new records.
+	FetchWait = 500 * time.Millisecond
+	// silence is how long Read waits for records before it finds out why none arrive, and growEvery how often it calls Grow.
+	silence, growEvery = 200 * time.Millisecond, 5 * time.Second
+)
+
+// ReadOptions configure Read. The zero value reads all records of the spans.
+type ReadOptions struct {
+	// Committed leaves out records of transactions that are open or aborted (isolation.level).
+	Committed bool
+	// Control includes the records that end transactions.
+	Control bool
+	// Filter selects records. It is called by several goroutines. Nil selects all.
+	Filter func(*kgo.Record) bool
+	// Limit stops reading after this many selected records. 0 is no limit.
+	Limit int64
+	// PartitionBytes is how much of a partition to fetch at once. 0 is 1 MiB; 1 suits spans of a few records, because a
+	// broker always sends a whole batch.
+	PartitionBytes int32
+	// Skips says whether to continue after records that cannot be read. Nil means no.
+	Skips *Skips
+	// Progress counts all records, selected or not. It may be nil.
+	Progress func(records, bytes int64)
+	// Idle is called after all records that have arrived were passed on, to flush output. It may be nil.
+	Idle func() error
+	// Grow returns the spans of new partitions; known ones are ignored. It is called every few seconds, and may be nil.
+	Grow func(context.Context) ([]Span, error)
+	// Note receives messages, for example about records that were deleted before they could be read. It may be nil.
+	Note func(format string, args ...any)
+}
+
+// Skips counts offsets that were skipped because their records cannot be read.
+type Skips struct {
+	Allowed bool // continue after them
+	stopped bool
+	offsets int64
+}
+
+// Failure returns a failure if records were skipped, otherwise nil. Commands return it at the end.
+func (s *Skips) Failure() error {
+	if s.offsets == 0 {
+		return nil
+	}
+	return &failure.Error{Code: failure.CodePartly, What: "skipped " + humanize.Count(s.offsets, "offset") + ", because the records cannot be read"}
+}
+
+// Needed reports whether Read stopped because --skip-unreadable was not given.
+func (s *Skips) Needed() bool { return s.stopped }
+
+// ErrStop ends Read without an error if each returns it.
+var ErrStop = errors.New("stop")
+
+// Query selects records of topics.
+type Query struct {
+	Topics []string
+	// Partitions limits the query to some partitions of each topic. None means all.
+	Partitions []int32
+	Range      Range
+	// ReadOptions select among the records of the range. Filter can be the Match of a Matcher.
+	ReadOptions
+}
+
+// Scan passes the records that a query selects to each, as Read does.
+func Scan(ctx context.Context, cl *client.Client, q Query, each func(*kgo.Record) error) error {
+	spans, err := Resolve(ctx, cl, q.Topics, q.Partitions, q.Range, q.Committed)
+	if err != nil {
+		return err
+	}
+	return Read(ctx, cl, spans, q.ReadOptions, each)
+}
+
+// Read passes the records of spans to each, one after another and in order within a partition. Several spans of a
+// partition are read in turn, and no record is read twice.
+//
+// Read returns after the last span or Limit records, when each returns an error, or with ctx's error when ctx ends. If a
+// topic is deleted in the meantime, Read returns an error after reading the others. Records belong to each.
+func Read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, each func(*kgo.Record) error) error {
+	r := &reader{o: o, each: each, open: map[kadm.Partition]*cursor{}, known: map[kadm.Partition]bool{}, gaps: map[string]bool{}, seeks: map[string]map[int32]kgo.EpochOffset{}, left: o.Limit}
+	from := r.add(spans)
+	if len(r.open) == 0 && o.Grow == nil {
+		return nil
+	}
+	opts := append(slices.Clone(cl.Opts()),
+		kgo.ConsumePartitions(from), kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.KeepControlRecords(),
+		kgo.FetchMaxWait(FetchWait), kgo.FetchMaxBytes(fetchBytes), kgo.FetchMaxPartitionBytes(cmp.Or(o.PartitionBytes, partitionBytes)),
+	)
+	if o.Committed {
+		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	}
+	consumer, err := kgo.NewClient(opts...)
+	if err != nil {
+		return err
+	}
+	r.cl = &client.Client{Client: consumer, Admin: cl.Admin, Timeout: cl.Timeout, Now: cl.Now}
+	defer r.cl.Close()
+	if err = r.run(ctx); errors.Is(err, ErrStop) {
+		return nil
+	}
+	return err
+}
+
+// reader is one call of Read. The consumer does not report some errors of partitions; findOut detects them.
+type reader struct {
+	cl    *client.Client // the consumer
+	o     ReadOptions
+	each  func(*kgo.Record) error
+	open  map[kadm.Partition]*cursor
+	known map[kadm.Partition]bool // partitions that had a span
+	left  int64                   // records until Limit
+	gone  error                   // that a topic was deleted
+	gaps  map[string]bool         // topics that may have gaps between offsets
+	seeks map[string]map[int32]kgo.EpochOffset
+}
+
+// cursor is what is left to read of a partition. The first span starts at the next offset.
+type cursor struct {
+	topic string
+	index int32
+	spans []Span
+}
+
+// add adds spans and returns where their partitions start.
+func (r *reader) add(spans []Span) map[string]map[int32]kgo.Offset {
+	from := map[string]map[int32]kgo.Offset{}
+	for _, s := range spans {
+		p := kadm.Partition{Topic: s.Topic, Partition: s.Partition}
+		r.known[p] = true
+		if s.done(s.Start) {
+			continue
+		}
+		if c := r.open[p]; c != nil {
+			c.spans = append(c.spans, s)
+			continue
+		}
+		r.open[p] = &cursor{s.Topic, s.Partition, []Span{s}}
+		if from[s.Topic] == nil {
+			from[s.Topic] = map[int32]kgo.Offset{}
+		}
+		at := s.Start
+		if s.End == Open {
+			at = min(at, s.Next) // an offset that does not exist yet is waited for at the end
+		}
+		from[s.Topic][s.Partition] = kgo.NewOffset().At(at)
+	}
+	return from
+}
+
+// run reads until nothing is left.
+func (r *reader) run(ctx context.Context) error {
+	last, looked, grown := time.Now(), time.Now(), time.Now()
+	for len(r.open) > 0 || r.o.Grow != nil && r.gone == nil {
+		if r.o.Idle != nil && r.cl.BufferedFetchRecords() == 0 {
+			if err := r.o.Idle(); err != nil {
+				return err
+			}
+		}
+		poll, cancel := context.WithTimeout(ctx, silence)
+		fetches := r.cl.PollFetches(poll)
+		cancel()
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		var fail error
+		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+			if fail == nil {
+				fail = r.take(ctx, p)
+			}
+		})
+		if fail != nil {
+			return fail
+		}
+		r.cl.SetOffsets(r.seeks)
+		clear(r.seeks)
+		if fetches.NumRecords() > 0 {
+			last = time.Now()
+		}
+		if r.o.Grow != nil && time.Since(grown) > growEvery {
+			if spans, err := r.o.Grow(ctx); err == nil {
+				r.cl.AddConsumePartitions(r.add(slices.DeleteFunc(spans, func(s Span) bool { return r.known[kadm.Partition{Topic: s.Topic, Partition: s.Partition}] })))
+			}
+			grown = time.Now()
+		}
+		if quiet := time.Since(last); quiet >= silence && time.Since(looked) >= min(quiet/2, growEvery) {
+			if err := r.findOut(ctx, quiet); err != nil {
+				return err
+			}
+			looked = time.Now()
+		}
+	}
+	return r.gone
+}
+
+// take passes on what arrived from one partition.
+func (r *reader) take(ctx context.Context, got kgo.FetchTopicPartition) error {
+	c := r.open[kadm.Partition{Topic: got.Topic, Partition: got.Partition}]
+	if c == nil {
+		return nil
+	}
+	selected := r.filter(got.Records)
+	read, bytes, next := int64(0), int64(0), int64(0)
+	for i, rec := range got.Records {
+		if rec.Offset > c.spans[0].Start {
+			if err := r.missed(ctx, c, rec.Offset); err != nil {
+				return err
+			}
+		}
+		next = rec.Offset + 1
+		if !c.advance(rec.Offset) {
+			break
+		}
+		s := &c.spans[0]
+		if rec.Offset < s.Start {
+			continue
+		}
+		s.Start = next
+		if rec.Attrs.IsControl() && !r.o.Control {
+			continue
+		}
+		read++
+		bytes += int64(len(rec.Key) + len(rec.Value))
+		if selected != nil && !selected[i] {
+			continue
+		}
+		if err := r.each(rec); err != nil {
+			return err
+		}
+		if r.left--; r.left == 0 {
+			return ErrStop
+		}
+		if s.Most--; s.Most == 0 {
+			s.End = s.Start
+		}
+	}
+	if r.o.Progress != nil {
+		r.o.Progress(read, bytes)
+	}
+	r.moveTo(c, next)
+	return r.failed(ctx, c, got.Err)
+}
+
+// filter calls Filter for records, with all processors. It returns nil if there is no Filter.
+func (r *reader) filter(recs []*kgo.Record) []bool {
+	if r.o.Filter == nil {
+		return nil
+	}
+	selected := make([]bool, len(recs))
+	share := len(recs)/runtime.GOMAXPROCS(0) + 1
+	var wg sync.WaitGroup
+	for from := 0; from < len(recs); from += share {
+		wg.Go(func() {
+			for i := from; i < min(from+share, len(recs)); i++ {
+				selected[i] = r.o.Filter(recs[i])
+			}
+		})
+	}
+	wg.Wait()
+	return selected
+}
+
+// advance drops the spans that end at an offset or before, and reports whether any are left.
+func (c *cursor) advance(offset int64) bool {
+	for len(c.spans) > 0 && c.spans[0].done(offset) {
+		c.spans = c.spans[1:]
+	}
+	return len(c.spans) > 0
+}
+
+// moveTo notes that the consumer is at an offset of a partition, and sends it to where the next span starts.
+func (r *reader) moveTo(c *cursor, offset int64) {
+	switch {
+	case !c.advance(offset):
+		r.cl.PauseFetchPartitions(map[string][]int32{c.topic: {c.index}})
+		r.end(c)
+	case c.spans[0].Start > offset && offset > 0 && c.spans[0].End != Open: // an open span may wait for its start
+		r.seek(c)
+	}
+}
+
+// seek sends the consumer to where the next span of a partition starts, before it is polled again.
+func (r *reader) seek(c *cursor) {
+	if r.seeks[c.topic] == nil {
+		r.seeks[c.topic] = map[int32]kgo.EpochOffset{}
+	}
+	r.seeks[c.topic][c.index] = kgo.EpochOffset{Epoch: -1, Offset: c.spans[0].Start}
+}
+
+// end ends a partition.
+func (r *reader) end(c *cursor) { delete(r.open, kadm.Partition{Topic: c.topic, Partition: c.index}) }
+
+// failed handles the error of a partition. The consumer repeats what can be repeated.
+func (r *reader) failed(ctx context.Context, c *cursor, err error) error {
+	switch {
+	case err == nil, len(c.spans) == 0:
+		return nil
+	case errors.Is(err, kerr.UnknownTopicID):
+		r.deleted(c)
+		return nil
+	case errors.Is(err, kerr.OffsetOutOfRange):
+		return r.outOfRange(ctx, c)
+	case kerr.IsRetriable(err):
+		return nil
+	case errors.As(err, new(*kerr.Error)):
+		return failure.Wrap(err, "could not read partition %d of %s from offset %d", c.index, c.topic, c.spans[0].Start)
+	}
+	if err := r.unreadable(ctx, c, err); err != nil {
+		return err
+	}
+	r.moveOn(c)
+	return nil
+}
+
+// deleted ends a partition whose topic was deleted.
+func (r *reader) deleted(c *cursor) {
+	r.gone = &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("topic %s was deleted in the meantime", c.topic), Try: "klamm topic list"}
+	r.end(c)
+}
+
+// unreadable stops at records that cannot be read, at the next offset of a partition, or sets that to the one after them.
+func (r *reader) unreadable(ctx context.Context, c *cursor, why error) error {
+	at := c.spans[0].Start
+	if r.o.Skips == nil || !r.o.Skips.Allowed {
+		f := &failure.Error{Code: failure.CodeInput, What: fmt.Sprintf("could not read partition %d of %s from offset %d", c.index, c.topic, at), Why: why.Error()}
+		if f.Try = "the same command with --skip-unreadable"; r.o.Skips == nil {
+			f.Try = fmt.Sprintf("klamm consume %s -p %d -o %d --skip-unreadable", c.topic, c.index, at)
+		} else {
+			r.o.Skips.stopped = true
+		}
+		return f
+	}
+	next, err := r.readableAfter(ctx, c.topic, c.index, at)
+	if err != nil {
+		return failure.Wrap(err, "could not read partition %d of %s from offset %d", c.index, c.topic, at)
+	}
+	r.o.Skips.offsets += next - at
+	if r.o.Note != nil {
+		r.o.Note("skipped offsets %d to %d of %s partition %d: %s", at, next-1, c.topic, c.index, why)
+	}
+	c.spans[0].Start = next
+	return nil
+}
+
+// missed looks into the offsets between the next one of a partition and to. The consumer leaves them out where a log was
+// compacted, but also where it could not read a batch and could read the one after it.
+func (r *reader) missed(ctx context.Context, c *cursor, to int64) error {
+	if s := c.spans[0]; s.End != Open {
+		to = min(to, s.End)
+	}
+	if c.spans[0].Start >= to || r.mayHaveGaps(ctx, c.topic) {
+		return nil
+	}
+	details, err := r.cl.Admin.ListTopicsWithInternal(ctx, c.topic)
+	if err != nil {
+		return failure.Wrap(err, "could not look up topic %s", c.topic)
+	}
+	for d := details[c.topic]; c.spans[0].Start < to; {
+		at := c.spans[0].Start
+		got, err := r.fetch(ctx, d.Partitions[c.index].Leader, d.ID, c.topic, c.index, at, 1)
+		switch {
+		case err != nil:
+			return failure.Wrap(err, "could not read partition %d of %s from offset %d", c.index, c.topic, at)
+		case got.ErrorCode == kerr.OffsetOutOfRange.Code, len(got.RecordBatches) == 0: // deleted meanwhile
+			return nil
+		}
+		got.RecordBatches = firstBatch(got.RecordBatches)
+		if _, err := after(kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: at}, got, to); err != nil {
+			if err := r.unreadable(ctx, c, err); err != nil {
+				return err
+			}
+			continue
+		}
+		c.spans[0].Start = max(at+1, afterBatch(got.RecordBatches))
+	}
+	return nil
+}
+
+// mayHaveGaps reports whether a topic is compacted, or does not say.
+func (r *reader) mayHaveGaps(ctx context.Context, topic string) bool {
+	may, known := r.gaps[topic]
+	if !known {
+		config := settings.Describe(ctx, r.cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{topic}, Keys: []string{"cleanup.policy"}})[topic]
+		_, told := config.Row("cleanup.policy")
+		may = !told || strings.Contains(config.Value("cleanup.policy"), "compact")
+		r.gaps[topic] = may
+	}
+	return may
+}
+
+// moveOn sends the consumer to the next offset of a partition, or ends the partition.
+func (r *reader) moveOn(c *cursor) {
+	if c.advance(c.spans[0].Start) {
+		r.seek(c)
+		return
+	}
+	r.cl.PauseFetchPartitions(map[string][]int32{c.topic: {c.index}})
+	r.end(c)
+}
+
+// readableAfter returns the first offset after records that cannot be read.
+func (r *reader) readableAfter(ctx context.Context, topic string, partition int32, at int64) (int64, error) {
+	details, err := r.cl.Admin.ListTopicsWithInternal(ctx, topic)
+	d := details[topic]
+	if err := cmp.Or(err, d.Err, d.Partitions[partition].Err); err != nil {
+		return 0, err
+	}
+	// fetch returns the batch at an offset, or that the broker knows it to be damaged.
+	fetch := func(offset int64) (batch []byte, damaged bool, err error) {
+		got, err := r.fetch(ctx, d.Partitions[partition].Leader, d.ID, topic, partition, offset, 1)
+		if err != nil {
+			return nil, false, err
+		}
+		switch err := kerr.ErrorForCode(got.ErrorCode); {
+		case errors.Is(err, kerr.CorruptMessage):
+			return nil, true, nil
+		case errors.Is(err, kerr.OffsetOutOfRange): // behind the end
+			return nil, false, nil
+		default:
+			return got.RecordBatches, false, err
+		}
+	}
+	batch, damaged, err := fetch(at)
+	if err != nil || !damaged {
+		return max(at+1, afterBatch(batch)), err
+	}
+	// A response does not say where the damage ends.
+	return search(at, func(offset int64) (bool, error) {
+		_, damaged, err := fetch(offset)
+		return damaged, err
+	})
+}
+
+// search returns the first offset after at that is not damaged. It looks further and further ahead, and then in
+// between.
+func search(at int64, damaged func(offset int64) (bool, error)) (int64, error) {
+	bad, good := at, at+1
+	for {
+		switch is, err := damaged(good); {
+		case err != nil:
+			return 0, err
+		case is:
+			bad, good = good, good+good-at
+			continue
+		}
+		break
+	}
+	for good-bad > 1 {
+		middle := bad + (good-bad)/2
+		is, err := damaged(middle)
+		if err != nil {
+			return 0, err
+		}
+		if is {
+			bad = middle
+		} else {
+			good = middle
+		}
+	}
+	return good, nil
+}
+
+// firstBatch returns the first batch, or message, of a response.
+func firstBatch(b []byte) []byte {
+	if len(b) < 12 {
+		return b
+	}
+	return b[:min(len(b), 12+int(binary.BigEndian.Uint32(b[8:])))]
+}
+
+// afterBatch returns the offset after the first batch, or message, of a response; 0 if there is none.
+func afterBatch(b []byte) int64 {
+	switch {
+	case len(b) < 27:
+		return 0
+	case b[16] < 2:
+		return int64(binary.BigEndian.Uint64(b)) + 1
+	}
+	return int64(binary.BigEndian.Uint64(b)) + int64(int32(binary.BigEndian.Uint32(b[23:]))) + 1
+}
+
+// outOfRange continues at the first offset of a partition after records were deleted.
+func (r *reader) outOfRange(ctx context.Context, c *cursor) error {
+	next := c.spans[0].Start
+	starts, err := r.cl.Admin.ListStartOffsets(ctx, c.topic)
+	first, ok := starts.Lookup(c.topic, c.index)
+	switch {
+	case err != nil || !ok || first.Err != nil:
+		return nil // the consumer asks again
+	case first.Offset <= next:
+		return &failure.Error{
+			Code: failure.CodeBroker, What: fmt.Sprintf("partition %d of %s ends before offset %d", c.index, c.topic, next),
+			Why: "it lost records, or the topic was deleted and created again", Try: "klamm topic describe " + c.topic,
+		}
+	}
+	if r.o.Note != nil {
+		r.o.Note("offsets %d to %d of %s partition %d were deleted before they could be read", next, first.Offset-1, c.topic, c.index)
+	}
+	if !c.advance(first.Offset) {
+		r.end(c)
+		return nil
+	}
+	c.spans[0].Start = max(c.spans[0].Start, first.Offset)
+	r.seek(c)
+	return nil
+}
+
+// findOut finds out why nothing has arrived for some time: a topic was deleted, compaction removed the last records of
+// a span, a batch cannot be read, or a broker does not answer.
+func (r *reader) findOut(ctx context.Context, quiet time.Duration) error {
+	names := map[string]bool{}
+	for p := range r.open {
+		names[p.Topic] = true
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	topics := slices.Collect(maps.Keys(names))
+	list := r.cl.Admin.ListEndOffsets
+	if r.o.Committed {
+		list = r.cl.Admin.ListCommittedOffsets
+	}
+	details, err := r.cl.Admin.ListTopicsWithInternal(ctx, topics...)
+	ends, _ := list(ctx, topics...) // details say what is wrong
+	for p, c := range maps.Clone(r.open) {
+		if r.cl.BufferedFetchRecords() > 0 { // it was only slow
+			return nil
+		}
+		topic := details[p.Topic]
+		partition := topic.Partitions[p.Partition]
+		end, known := ends.Lookup(p.Topic, p.Partition)
+		why := cmp.Or(err, topic.Err, partition.Err)
+		next := c.spans[0].Start
+		switch {
+		case errors.Is(why, kerr.UnknownTopicOrPartition) && quiet > time.Second:
+			r.deleted(c)
+		case c.spans[0].End != Open && quiet > r.cl.Timeout:
+			return failure.Wrap(cmp.Or(why, error(kerr.LeaderNotAvailable)), "could not read partition %d of %s from offset %d for %s", c.index, c.topic, next, humanize.Duration(r.cl.Timeout))
+		case why == nil && known && end.Err == nil && next < end.Offset:
+			if err := r.probe(ctx, c, partition.Leader, topic.ID, end.Offset); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// probe fetches what comes next in a partition that has more than the consumer passes on.
+func (r *reader) probe(ctx context.Context, c *cursor, leader int32, id kadm.TopicID, end int64) error {
+	o := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: c.spans[0].Start, Topic: c.topic, Partition: c.index}
+	if r.o.Committed {
+		o.IsolationLevel = kgo.ReadCommitted()
+	}
+	got, err := r.fetch(ctx, leader, id, c.topic, c.index, o.Offset, partitionBytes)
+	if err != nil {
+		return nil // the consumer tries again
+	}
+	next, err := after(o, got, end)
+	if err != nil {
+		if err := r.unreadable(ctx, c, err); err != nil {
+			return err
+		}
+		r.moveOn(c)
+		return nil
+	}
+	if c.spans[0].Start = max(c.spans[0].Start, next); !c.advance(next) {
+		r.end(c)
+	}
+	return nil
+}
+
+// fetch reads one partition once, with at least one batch if there is any.
+func (r *reader) fetch(ctx context.Context, leader int32, id kadm.TopicID, name string, index int32, offset int64, bytes int32) (*kmsg.FetchResponseTopicPartition, error) {
+	req, topic, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
+	if r.o.Committed {
+		req.IsolationLevel = 1
+	}
+	partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = index, offset, bytes
+	topic.Topic, topic.TopicID, topic.Partitions = name, id, append(topic.Partitions, partition)
+	req.MaxBytes, req.Topics = fetchBytes, append(req.Topics, topic)
+	res, err := req.RequestWith(ctx, r.cl.Broker(int(leader)))
+	switch {
+	case err != nil:
+		return nil, err
+	case res.ErrorCode != 0:
+		return nil, kerr.ErrorForCode(res.ErrorCode)
+	case len(res.Topics) != 1 || len(res.Topics[0].Partitions) != 1:
+		return nil, errors.New("the broker's response lacks the partition")
+	}
+	return &res.Topics[0].Partitions[0], nil
+}
+
+// after returns the offset after the batches of a response that have no records, and end if it has no batches at all.
+// Batches that are neither empty nor readable are an error.
+func after(o kgo.ProcessFetchPartitionOpts, raw *kmsg.FetchResponseTopicPartition, end int64) (int64, error) {
+	got, next := kgo.ProcessFetchPartition(o, raw, kgo.DefaultDecompressor(), nil)
+	switch {
+	case raw.ErrorCode == kerr.CorruptMessage.Code: // the consumer tries for ever
+		return 0, errors.New("the records are damaged on the broker's disk")
+	case raw.ErrorCode != 0 || len(got.Records) > 0: // the consumer gets it too
+		return o.Offset, nil
+	case len(raw.RecordBatches) == 0:
+		return end, nil
+	case next == o.Offset:
+		return 0, cmp.Or(got.Err, errors.New("a batch has fewer records than it says"))
+	}
+	return next, nil
+}
+
+// GapCheck finds records that the consumer of a group has left out because it could not read them.
+type GapCheck struct{ r reader }
+
+// NewGapCheck returns a GapCheck for a consumer. committed says that it reads only committed records.
+func NewGapCheck(committed bool) *GapCheck {
+	return &GapCheck{reader{o: ReadOptions{Committed: committed}, open: map[kadm.Partition]*cursor{}, gaps: map[string]bool{}}}
+}
+
+// Reset forgets where the consumer is. Call it after a rebalance.
+func (g *GapCheck) Reset() { clear(g.r.open) }
+
+// Follows returns an error if the consumer cl has left out records before rec because it could not read them.
+func (g *GapCheck) Follows(ctx context.Context, cl *client.Client, rec *kgo.Record) error {
+	r := &g.r
+	r.cl = cl
+	p := kadm.Partition{Topic: rec.Topic, Partition: rec.Partition}
+	c := r.open[p]
+	if c == nil {
+		start := rec.Offset
+		if at, ok := r.cl.CommittedOffsets()[rec.Topic][rec.Partition]; ok && at.Offset >= 0 {
+			start = at.Offset
+		}
+		c = &cursor{rec.Topic, rec.Partition, []Span{{Start: start, End: Open}}}
+		r.open[p] = c
+	}
+	if rec.Offset > c.spans[0].Start {
+		if err := r.missed(ctx, c, rec.Offset); err != nil {
+			return err
+		}
+	}
+	c.spans[0].Start = rec.Offset + 1
+	return nil
+}

@@ -1,0 +1,321 @@
+// Package topics finds topics and partitions by names and patterns, and describes their health, size, rates and readers.
+package topics
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/settings"
+)
+
+// Description is the output of describe for one topic.
+type Description struct {
+	Name     string   `json:"name"`
+	TopicID  string   `json:"topic_id"`
+	Internal bool     `json:"internal"`
+	Healthy  bool     `json:"healthy"`
+	Health   string   `json:"health"`
+	Notes    []string `json:"notes,omitempty"`
+	Records  int64    `json:"records"` // upper bound: the offsets between start and end
+	Bytes    int64    `json:"bytes"`   // -1 if unknown
+	// Rates are those of the last minute, from the records' timestamps, or measured with --rate. null if unknown.
+	RecordRate *float64    `json:"records_per_second"`
+	ByteRate   *float64    `json:"bytes_per_second"` // only with --rate
+	LastRecord *string     `json:"last_record_time"` // the greatest timestamp; null if unknown
+	Partitions []Partition `json:"partitions"`
+	Configs    []Setting   `json:"configs"` // keys that differ from the default
+	// Compaction is null if the topic is not compacted.
+	Compaction    *Compaction `json:"compaction"`
+	Groups        []GroupLag  `json:"groups"` // groups with committed offsets in the topic; null with --no-groups
+	LastTimestamp int64       `json:"-"`
+	Window        string      `json:"-"` // the period of the rates, for people
+}
+
+// Partition is one partition of a page.
+type Partition struct {
+	Partition   int32    `json:"partition"`
+	Leader      int32    `json:"leader"`
+	LeaderEpoch int32    `json:"leader_epoch"`
+	Replicas    []int32  `json:"replicas"`
+	ISR         []int32  `json:"isr"`
+	Start       int64    `json:"start_offset"`
+	End         int64    `json:"end_offset"`
+	Bytes       int64    `json:"bytes"`
+	RecordRate  *float64 `json:"records_per_second"`
+	ByteRate    *float64 `json:"bytes_per_second"`
+	LastRecord  *string  `json:"last_record_time"`
+	last        int64
+}
+
+// Setting is one configuration value of a page.
+type Setting struct {
+	Key    string  `json:"key"`
+	Value  *string `json:"value"`
+	Source string  `json:"source"` // the protocol's name
+	From   string  `json:"-"`      // for people
+}
+
+// measured holds the end offsets and sizes of logs at one moment.
+type measured struct {
+	at    time.Time
+	ends  map[kadm.Partition]kadm.ListedOffset
+	err   error // why an end is missing
+	bytes map[kadm.Partition]int64
+}
+
+// Describe collects the details of topics, with a few requests for all of them. It leaves out what the brokers do not report.
+// If window is above zero, it measures rates for that time.
+func Describe(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail, now time.Time, window time.Duration, groups bool) []Description {
+	if len(topics) == 0 {
+		return nil
+	}
+	var starts, newest, recent map[kadm.Partition]kadm.ListedOffset
+	var configs map[string]*settings.Resource
+	var m measured
+	var wg sync.WaitGroup
+	wg.Go(func() { m = measure(ctx, cl, topics) })
+	wg.Go(func() { starts, _ = ListOffsets(ctx, cl, topics, AtStart) })
+	wg.Go(func() { newest, _ = ListOffsets(ctx, cl, topics, atNewest) })
+	wg.Go(func() { recent, _ = ListOffsets(ctx, cl, topics, now.Add(-time.Minute).UnixMilli()) })
+	wg.Go(func() {
+		configs = settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: client.TopicNames(topics)})
+	})
+	wg.Wait()
+	var later *measured
+	if window > 0 && client.Sleep(ctx, window) {
+		l := measure(ctx, cl, topics)
+		later = &l
+	}
+	var by map[string][]GroupLag
+	var note string
+	if groups {
+		by, note = Readers(ctx, cl, topics, m.ends)
+	}
+	var pages []Description
+	for _, t := range topics {
+		p := Description{Name: t.Topic, TopicID: IDText(t.ID), Internal: t.IsInternal, Bytes: -1, Partitions: []Partition{}, LastTimestamp: -1, Window: "in the last minute"}
+		if window > 0 {
+			p.Window = "for " + humanize.Duration(window)
+		}
+		silent := 0
+		for _, d := range t.Partitions.Sorted() {
+			i := Partition{Partition: d.Partition, Leader: d.Leader, LeaderEpoch: d.LeaderEpoch, Replicas: d.Replicas, ISR: d.ISR, Start: -1, End: -1, Bytes: -1, last: -1}
+			key := Key(d)
+			if o, ok := starts[key]; ok {
+				i.Start = o.Offset
+			}
+			if o, ok := m.ends[key]; ok {
+				i.End = o.Offset
+			} else if d.Leader >= 0 {
+				silent++
+			}
+			if n, ok := m.bytes[key]; ok {
+				i.Bytes = n
+			}
+			if o, ok := newest[key]; ok && o.Offset >= 0 && o.Timestamp >= 0 {
+				i.last, i.LastRecord = o.Timestamp, kmsg.StringPtr(humanize.Time(o.Timestamp))
+			}
+			if later != nil {
+				i.RecordRate, i.ByteRate = m.rates(*later, key)
+			} else if o, ok := recent[key]; ok && i.End >= 0 {
+				i.RecordRate = lastMinute(o, i, now)
+			}
+			p.add(i)
+		}
+		if silent > 0 && m.err != nil {
+			p.Notes = append(p.Notes, fmt.Sprintf("could not read the offsets of %s: %v", humanize.Count(silent, "partition"), m.err))
+		}
+		minISR := 1
+		of := configs[t.Topic]
+		if n, ok := of.Int("min.insync.replicas"); ok {
+			minISR = int(n)
+		}
+		p.Healthy, p.Health = health(t.Partitions.Sorted(), minISR)
+		if of.Err == nil {
+			p.configured(of)
+		} else {
+			p.Notes = append(p.Notes, fmt.Sprintf("could not read the configuration: %v", of.Err))
+		}
+		if strings.Contains(of.Value("cleanup.policy"), "compact") {
+			p.Compaction = compactionOf(ctx, cl, t)
+		}
+		if note != "" {
+			p.Notes = append(p.Notes, note)
+		}
+		if p.Groups = by[t.Topic]; p.Groups == nil && by != nil {
+			p.Groups = []GroupLag{}
+		}
+		pages = append(pages, p)
+	}
+	return pages
+}
+
+// measure reads the end offsets and sizes of all partitions.
+func measure(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail) measured {
+	m := measured{at: time.Now()}
+	m.ends, m.err = ListOffsets(ctx, cl, topics, AtEnd)
+	m.bytes = sizes(ctx, cl, topics, false)
+	return m
+}
+
+// rates returns records and bytes per second between two measurements. A rate is unknown if the log became smaller,
+// because old records were deleted.
+func (m measured) rates(later measured, key kadm.Partition) (records, bytes *float64) {
+	took := later.at.Sub(m.at).Seconds()
+	from, ok := m.ends[key]
+	to, too := later.ends[key]
+	if ok && too && took > 0 && to.Offset >= from.Offset {
+		r := float64(to.Offset-from.Offset) / took
+		records = &r
+	}
+	before, ok := m.bytes[key]
+	after, too := later.bytes[key]
+	if ok && too && took > 0 && after >= before {
+		r := float64(after-before) / took
+		bytes = &r
+	}
+	return records, bytes
+}
+
+// lastMinute returns the rate of the last minute, from the records' timestamps. It returns nil if the timestamps are ahead
+// of the clock, because then they do not say when a record was written.
+func lastMinute(first kadm.ListedOffset, i Partition, now time.Time) *float64 {
+	if i.last > now.Add(10*time.Second).UnixMilli() {
+		return nil
+	}
+	r := 0.0
+	if first.Offset >= 0 {
+		r = float64(max(i.End-first.Offset, 0)) / 60
+	}
+	return &r
+}
+
+// add adds a partition to the page and its totals.
+func (p *Description) add(i Partition) {
+	if i.Start >= 0 && i.End >= 0 {
+		p.Records += i.End - i.Start
+	}
+	if i.Bytes >= 0 {
+		p.Bytes = max(p.Bytes, 0) + i.Bytes
+	}
+	if i.RecordRate != nil {
+		p.RecordRate = plus(p.RecordRate, *i.RecordRate)
+	}
+	if i.ByteRate != nil {
+		p.ByteRate = plus(p.ByteRate, *i.ByteRate)
+	}
+	if i.last > p.LastTimestamp {
+		p.LastTimestamp, p.LastRecord = i.last, i.LastRecord
+	}
+	p.Partitions = append(p.Partitions, i)
+}
+
+// health reports whether all partitions can be written and all replicas are in sync, and describes it in one line.
+func health(partitions []kadm.PartitionDetail, minISR int) (bool, string) {
+	leaderless, thin, few := 0, 0, 0
+	for _, p := range partitions {
+		if p.Leader < 0 {
+			leaderless++
+		}
+		if len(p.ISR) < len(p.Replicas) {
+			thin++
+		}
+		if p.Leader >= 0 && settings.RefusesAcksAll(p, minISR) {
+			few++
+		}
+	}
+	all := humanize.Count(len(partitions), "partition")
+	switch {
+	case leaderless > 0:
+		return false, fmt.Sprintf("unhealthy: %d of %s without a leader, %d with replicas out of sync", leaderless, all, thin)
+	case few > 0:
+		return false, fmt.Sprintf("unhealthy: %d of %s with fewer replicas in sync than min.insync.replicas=%d, so that acks=all fails", few, all, minISR)
+	case thin > 0:
+		return false, fmt.Sprintf("degraded: %d of %s with replicas out of sync", thin, all)
+	}
+	return true, fmt.Sprintf("healthy: %s, each with a leader and all replicas in sync", all)
+}
+
+// configured adds the keys that differ from the default.
+func (p *Description) configured(of *settings.Resource) {
+	p.Configs = []Setting{}
+	for _, r := range of.Rows {
+		if !r.IsDefault() {
+			p.Configs = append(p.Configs, Setting{r.Key, r.Value, r.Source, r.FromText()})
+		}
+	}
+}
+
+// Summary is a topic in a list.
+type Summary struct {
+	Name       string `json:"name"`
+	TopicID    string `json:"topic_id"`
+	Partitions int    `json:"partitions"`
+	Replicas   int    `json:"replicas"`
+	Internal   bool   `json:"internal"`
+	// The other fields are null if unknown.
+	Records     *int64  `json:"records"` // upper bound: the offsets between start and end
+	Bytes       *int64  `json:"bytes"`   // on the leaders
+	RetentionMS *int64  `json:"retention_ms"`
+	Policy      *string `json:"cleanup_policy"`
+}
+
+// AddDetails adds records, bytes and retention, with a few requests for all topics. What a broker does not report stays nil.
+func AddDetails(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail, rows []Summary, all bool) {
+	if len(topics) == 0 {
+		return
+	}
+	starts, _ := ListOffsets(ctx, cl, topics, AtStart)
+	ends, _ := ListOffsets(ctx, cl, topics, AtEnd)
+	bytes := sizes(ctx, cl, topics, all)
+	configs := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: client.TopicNames(topics), Keys: []string{"cleanup.policy", "retention.ms"}})
+	for i, t := range topics {
+		r := &rows[i]
+		for _, p := range t.Partitions {
+			key := Key(p)
+			start, ok := starts[key]
+			end, too := ends[key]
+			if ok && too {
+				r.Records = plus(r.Records, end.Offset-start.Offset)
+			}
+			if n, ok := bytes[key]; ok {
+				r.Bytes = plus(r.Bytes, n)
+			}
+		}
+		if of := configs[t.Topic]; of.Err == nil {
+			if ms, ok := of.Int("retention.ms"); ok {
+				r.RetentionMS = &ms
+			}
+			if policy, ok := of.Row("cleanup.policy"); ok {
+				r.Policy = policy.Value
+			}
+		}
+	}
+}
+
+// plus adds to a sum that is nil at first.
+func plus[N int64 | float64](sum *N, n N) *N {
+	n += client.Deref(sum)
+	return &n
+}
+
+// IDText formats a topic id like Kafka's tools.
+func IDText(id kadm.TopicID) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
+
+// Summarize returns what the metadata says about topics. AddDetails adds the rest.
+func Summarize(found []kadm.TopicDetail) []Summary {
+	rows := make([]Summary, len(found))
+	for i, t := range found {
+		rows[i] = Summary{Name: t.Topic, TopicID: IDText(t.ID), Partitions: len(t.Partitions), Replicas: t.Partitions.NumReplicas(), Internal: t.IsInternal}
+	}
+	return rows
+}

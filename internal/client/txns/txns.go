@@ -1,0 +1,375 @@
+// Package txns describes transactions, finds those that nobody will end, and ends them.
+package txns
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
+)
+
+// The states of a transactional id that this package treats in a special way.
+const (
+	Ongoing        = "Ongoing"
+	PrepareCommit  = "PrepareCommit"
+	PrepareAbort   = "PrepareAbort"
+	CompleteCommit = "CompleteCommit"
+)
+
+// IsOpen reports whether a transactional id in a state has a transaction that has not ended everywhere.
+func IsOpen(state string) bool {
+	return state == Ongoing || state == PrepareCommit || state == PrepareAbort
+}
+
+// Since returns the seconds from a time in milliseconds until now, or nil if the time is unknown.
+func Since(ms int64, now time.Time) *float64 {
+	if ms < 0 {
+		return nil
+	}
+	s := max(now.Sub(time.UnixMilli(ms)).Seconds(), 0)
+	return &s
+}
+
+// timeText returns a time in milliseconds as JSON has it, or nil if it is unknown.
+func timeText(ms int64) *string {
+	if ms < 0 {
+		return nil
+	}
+	s := humanize.Time(ms)
+	return &s
+}
+
+// atOnce is the greatest number of partitions or transactional ids in one request.
+const atOnce = 500
+
+// Filter selects transactional ids. Its zero value selects all.
+type Filter struct {
+	States    []string
+	Producers []int64
+	Longer    time.Duration // only transactions that have been open for longer; 0 means all
+	Pattern   string        // a regular expression for the whole id
+}
+
+// Listed is a transactional id in a list.
+type Listed struct {
+	TransactionalID string `json:"transactional_id"`
+	State           string `json:"state"`
+	ProducerID      int64  `json:"producer_id"`
+	Coordinator     int32  `json:"coordinator"`
+}
+
+// List asks every broker for the transactional ids that it coordinates, and returns them sorted. some is the error of one broker
+// if others answered.
+func List(ctx context.Context, cl *client.Client, f Filter) (ids []Listed, some, err error) {
+	req := kmsg.NewPtrListTransactionsRequest()
+	req.StateFilters, req.ProducerIDFilters = f.States, f.Producers
+	needs := int16(0) // the version that has the filters
+	if f.Longer > 0 {
+		req.DurationFilterMillis, needs = f.Longer.Milliseconds(), 1
+	}
+	if f.Pattern != "" {
+		req.TransactionalIDPattern, needs = &f.Pattern, 2
+	}
+	answered := false
+	for _, shard := range cl.RequestSharded(ctx, req) {
+		resp, _ := shard.Resp.(*kmsg.ListTransactionsResponse)
+		err := shard.Err
+		switch {
+		case err != nil:
+		case resp.Version < needs: // it would ignore the filter
+			err = kerr.UnsupportedVersion
+		default:
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		if err != nil {
+			some = cmp.Or(some, err)
+			continue
+		}
+		answered = true
+		for _, t := range resp.TransactionStates {
+			ids = append(ids, Listed{t.TransactionalID, t.TransactionState, t.ProducerID, shard.Meta.NodeID})
+		}
+	}
+	if !answered && some != nil {
+		return nil, nil, some
+	}
+	client.Sort(ids, func(x, y Listed) int { return strings.Compare(x.TransactionalID, y.TransactionalID) })
+	return ids, some, nil
+}
+
+// Describe describes transactional ids. An id that does not exist has the error TRANSACTIONAL_ID_NOT_FOUND, and one whose
+// coordinator does not answer that error.
+func Describe(ctx context.Context, cl *client.Client, ids []string) kadm.DescribedTransactions {
+	all := kadm.DescribedTransactions{}
+	for part := range slices.Chunk(ids, atOnce) {
+		// A copy, because the client library overwrites the slice.
+		got, err := cl.Admin.DescribeTransactions(ctx, slices.Clone(part)...)
+		for _, id := range part {
+			d, ok := got[id]
+			if !ok {
+				d = kadm.DescribedTransaction{TxnID: id, Err: cmp.Or(err, error(kerr.CoordinatorNotAvailable))}
+			}
+			all[id] = d
+		}
+	}
+	return all
+}
+
+// Producer is the state of a producer in one partition.
+type Producer struct {
+	Topic            string  `json:"topic"`
+	Partition        int32   `json:"partition"`
+	ProducerID       int64   `json:"producer_id"`
+	ProducerEpoch    int32   `json:"producer_epoch"`
+	LastSequence     int32   `json:"last_sequence"`     // -1 if it has sent no records in this epoch
+	LastTime         *string `json:"last_time"`         // of its last record or marker
+	CoordinatorEpoch int32   `json:"coordinator_epoch"` // of its last marker; -1 if there is none
+	Start            int64   `json:"open_from_offset"`  // the first offset of its open transaction; -1 if there is none
+
+	LastTimestamp int64 `json:"-"` // LastTime in milliseconds, or -1
+}
+
+// Refused is a partition whose producers could not be described.
+type Refused struct {
+	Topic     string
+	Partition int32
+	Err       error
+	Message   string // the broker's; may be empty
+}
+
+// Failures returns the failures of partitions.
+func Failures(list []Refused) (fails []*failure.Error) {
+	for _, r := range list {
+		fails = append(fails, failure.Refusal(r.Err, r.Message, "could not describe the producers of %s/%d", r.Topic, r.Partition))
+	}
+	return fails
+}
+
+// Leaders is the broker to ask for producers that stands for the leader of each partition.
+const Leaders = -1
+
+// Producers returns the producers of partitions as a broker knows them, ordered by partition and producer.
+func Producers(ctx context.Context, cl *client.Client, set kadm.TopicsSet, broker int32) (list []Producer, refused []Refused) {
+	for part := range slices.Chunk(partitionsOf(set), atOnce) {
+		req := kmsg.NewPtrDescribeProducersRequest()
+		for _, p := range part {
+			if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != p.Topic {
+				t := kmsg.NewDescribeProducersRequestTopic()
+				t.Topic = p.Topic
+				req.Topics = append(req.Topics, t)
+			}
+			t := &req.Topics[len(req.Topics)-1]
+			t.Partitions = append(t.Partitions, p.Partition)
+		}
+		var shards []kgo.ResponseShard
+		if broker == Leaders {
+			shards = cl.RequestSharded(ctx, req)
+		} else {
+			resp, err := cl.Broker(int(broker)).RetriableRequest(ctx, req)
+			shards = []kgo.ResponseShard{{Req: req, Resp: resp, Err: err}}
+		}
+		for _, shard := range shards {
+			if shard.Err != nil {
+				for _, t := range shard.Req.(*kmsg.DescribeProducersRequest).Topics {
+					for _, p := range t.Partitions {
+						refused = append(refused, Refused{t.Topic, p, shard.Err, ""})
+					}
+				}
+				continue
+			}
+			for _, t := range shard.Resp.(*kmsg.DescribeProducersResponse).Topics {
+				for _, p := range t.Partitions {
+					if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+						refused = append(refused, Refused{t.Topic, p.Partition, err, client.Deref(p.ErrorMessage)})
+						continue
+					}
+					for _, r := range p.ActiveProducers {
+						list = append(list, Producer{t.Topic, p.Partition, r.ProducerID, r.ProducerEpoch, r.LastSequence, timeText(r.LastTimestamp), r.CoordinatorEpoch, r.CurrentTxnStartOffset, r.LastTimestamp})
+					}
+				}
+			}
+		}
+	}
+	client.Sort(list, func(x, y Producer) int {
+		return cmp.Or(strings.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition), cmp.Compare(x.ProducerID, y.ProducerID))
+	})
+	return list, refused
+}
+
+// partitionsOf returns the partitions of a set in order.
+func partitionsOf(set kadm.TopicsSet) (list []kadm.Partition) {
+	for _, t := range set.Sorted() {
+		for _, p := range t.Partitions {
+			list = append(list, kadm.Partition{Topic: t.Topic, Partition: p})
+		}
+	}
+	return list
+}
+
+// The findings about an open transaction.
+const (
+	Fine    = "ok"      // its coordinator will end it
+	Hanging = "hanging" // its coordinator does not know it, so nobody will end it
+	Late    = "late"    // it should have ended long ago, but has no marker in this partition yet
+	Unknown = "unknown" // its coordinator did not answer
+)
+
+// lateAfter is how long after its timeout a transaction is late. Apache Kafka looks for such transactions every 10 seconds.
+const lateAfter = time.Minute
+
+// Open is an open transaction in one partition.
+type Open struct {
+	Producer
+	TransactionalID string   `json:"transactional_id"` // empty if no coordinator knows the producer
+	State           string   `json:"state"`            // of the transactional id
+	Finding         string   `json:"finding"`          // ok, hanging, late or unknown
+	OpenSeconds     *float64 `json:"open_seconds"`     // since the transaction began; null if unknown
+	IdleSeconds     *float64 `json:"idle_seconds"`     // since its last record in this partition
+	// MaybeCommitted says of a hanging transaction that there are signs that its producer has committed it.
+	MaybeCommitted bool `json:"maybe_committed"`
+
+	Timeout time.Duration `json:"-"` // 0 if unknown
+}
+
+// Examine returns the open transactions in partitions, and what their coordinators say about them.
+//
+// A transaction can begin or end between two requests, and its coordinator can move. So one that no coordinator knows counts as
+// hanging only if that is still so after a while, and the partition still has it.
+func Examine(ctx context.Context, cl *client.Client, set kadm.TopicsSet) (open []Open, refused []Refused) {
+	list, refused := Producers(ctx, cl, set, Leaders)
+	list = slices.DeleteFunc(list, func(p Producer) bool { return p.Start < 0 })
+	open = judge(ctx, cl, list, cl.Now())
+	suspect := func(o Open) bool { return o.Finding == Hanging }
+	for range 2 {
+		if !slices.ContainsFunc(open, suspect) || !client.Sleep(ctx, secondLook) {
+			break
+		}
+		again := kadm.TopicsSet{}
+		for _, o := range open {
+			if suspect(o) {
+				again.Add(o.Topic, o.Partition)
+			}
+		}
+		// First the coordinators, then the partitions: a transaction that ends in between is gone from both.
+		now := judge(ctx, cl, list, cl.Now())
+		left, _ := Producers(ctx, cl, again, Leaders)
+		open = slices.DeleteFunc(now, func(o Open) bool {
+			return suspect(o) && !slices.ContainsFunc(left, func(p Producer) bool { return p.same(o.Producer) })
+		})
+	}
+	return open, refused
+}
+
+// secondLook is how long to wait before a transaction that no coordinator knows is looked at again.
+const secondLook = 250 * time.Millisecond
+
+// same reports whether two states are about the same transaction.
+func (p Producer) same(o Producer) bool {
+	return p.Topic == o.Topic && p.Partition == o.Partition && p.ProducerID == o.ProducerID && p.Start == o.Start
+}
+
+// judge asks the coordinators about open transactions.
+func judge(ctx context.Context, cl *client.Client, list []Producer, now time.Time) []Open {
+	if len(list) == 0 {
+		return nil
+	}
+	var producers []int64
+	for _, p := range list {
+		producers = append(producers, p.ProducerID)
+	}
+	slices.Sort(producers)
+	listed, some, err := List(ctx, cl, Filter{Producers: slices.Compact(producers)})
+	complete := some == nil && err == nil
+	ids, byProducer := make([]string, 0, len(listed)), make(map[int64]string, len(listed))
+	for _, l := range listed {
+		ids, byProducer[l.ProducerID] = append(ids, l.TransactionalID), l.TransactionalID
+	}
+	described := Describe(ctx, cl, slices.Compact(ids))
+	open := make([]Open, len(list))
+	for i, p := range list {
+		id, known := byProducer[p.ProducerID]
+		open[i] = newOpen(p, id, described[id], known || complete, now)
+	}
+	return open
+}
+
+// newOpen returns an open transaction as its coordinator describes it. id is empty if no coordinator knows its producer, and
+// complete is false if one that did not answer may know it.
+func newOpen(p Producer, id string, d kadm.DescribedTransaction, complete bool, now time.Time) Open {
+	o := Open{Producer: p, TransactionalID: id, State: d.State, Finding: Fine, IdleSeconds: Since(p.LastTimestamp, now)}
+	switch {
+	case !complete, d.Err != nil && !errors.Is(d.Err, kerr.TransactionalIDNotFound):
+		o.Finding = Unknown
+	case id == "", d.Err != nil, !IsOpen(d.State) || d.ProducerID != p.ProducerID || !d.Topics.Lookup(p.Topic, p.Partition):
+		o.Finding = Hanging
+		// A coordinator keeps only the outcome of the last transaction, not its partitions. In the last epoch, release 0.3 lost the
+		// markers of committed transactions.
+		o.MaybeCommitted = p.ProducerEpoch == math.MaxInt16 || d.State == CompleteCommit && d.ProducerID == p.ProducerID
+	default:
+		o.Timeout, o.OpenSeconds = time.Duration(d.TimeoutMillis)*time.Millisecond, Since(d.StartTimestamp, now)
+		if o.OpenSeconds != nil && *o.OpenSeconds > (o.Timeout+lateAfter).Seconds() {
+			o.Finding = Late
+		}
+	}
+	return o
+}
+
+// Name returns the partition as orders/3.
+func (o Open) Name() string { return fmt.Sprintf("%s/%d", o.Topic, o.Partition) }
+
+// Remedy returns the command that ends a hanging transaction.
+func (o Open) Remedy() string {
+	if o.MaybeCommitted {
+		return fmt.Sprintf("klamm txn commit %s:%d   # once the application confirms that it committed these records", o.Topic, o.Partition)
+	}
+	return fmt.Sprintf("klamm txn abort --hanging %s:%d", o.Topic, o.Partition)
+}
+
+// Why says what is wrong with the transaction.
+func (o Open) Why() string {
+	if o.MaybeCommitted {
+		return fmt.Sprintf("%s has had an open transaction of producer %d since offset %d, which may have been committed and lost its marker",
+			o.Name(), o.ProducerID, o.Start)
+	}
+	if o.Finding == Hanging {
+		return fmt.Sprintf("%s has had an open transaction of producer %d since offset %d, which no coordinator knows", o.Name(), o.ProducerID, o.Start)
+	}
+	return fmt.Sprintf("transaction %s has been open for %s, and its timeout is %s", o.TransactionalID, humanize.Seconds(o.OpenSeconds), humanize.Duration(o.Timeout))
+}
+
+// Fence takes a transactional id away from its producer once. It returns CONCURRENT_TRANSACTIONS while the last transaction ends.
+// timeout is that of later transactions, in milliseconds.
+func Fence(ctx context.Context, cl *client.Client, id string, timeout int32) error {
+	req := kmsg.NewPtrInitProducerIDRequest()
+	req.TransactionalID, req.TransactionTimeoutMillis = &id, timeout
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// Mark commits or aborts a producer's open transaction in one partition, without its coordinator: it has the leader write a marker (KIP-664).
+func Mark(ctx context.Context, cl *client.Client, p Producer, commit bool) error {
+	set := kadm.TopicsSet{}
+	set.Add(p.Topic, p.Partition)
+	got, err := cl.Admin.WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: p.ProducerID, ProducerEpoch: int16(p.ProducerEpoch), Commit: commit,
+		CoordinatorEpoch: max(p.CoordinatorEpoch, 0), Topics: set})
+	if err != nil {
+		return err
+	}
+	return got[p.ProducerID].Topics[p.Topic].Partitions[p.Partition].Err
+}
