@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -50,6 +51,8 @@ func (a attack) strike(ctx context.Context, c *cluster) error {
 	if err != nil {
 		return err
 	}
+	c.mayEnd = slices.ContainsFunc(a, func(f fault) bool { return f.ends })
+	defer func() { c.mayEnd = false }()
 	if err := a.begin(ctx, c, victims); err != nil {
 		return err
 	}
