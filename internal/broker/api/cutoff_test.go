@@ -107,3 +107,16 @@ func TestAReplicaThatIsCutOffTellsNobodyThatItIsOutOfRange(t *testing.T) {
 		}
 	}
 }
+
+func TestAFollowerThatIsOutOfSyncTellsNobodyThatItIsOutOfRange(t *testing.T) {
+	const version = 17
+	h := newHolder(t)
+	id := wire.UUID{gone.id}
+	h.apply(&wire.TopicRecord{Name: gone.name, TopicId: id},
+		&wire.PartitionRecord{TopicId: id, Replicas: []int32{2, 1}, Isr: []int32{2}, Leader: 2, Directories: make([]wire.UUID, 2)})
+	q := fetchOf(gone)
+	q.MaxWaitMs, q.Topics[0].Partitions[0].FetchOffset = 0, 90
+	if got := errorOf(h.answered(h.ask(q, version), version), gone, version); got != code.NotLeaderOrFollower {
+		t.Errorf("a fetch beyond the end is answered with %v", got)
+	}
+}

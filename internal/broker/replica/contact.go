@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -63,7 +64,10 @@ func (p *Partition) Outdated(now time.Time) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.state.Leading() && p.doubtful(now)
+	if p.state.Leading() {
+		return p.doubtful(now)
+	}
+	return !slices.Contains(p.state.ISR(), p.self)
 }
 
 // followerSilence is the time after which a leader doubts that it still leads. Followers fetch at least twice in that time.
