@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -15,10 +16,7 @@ import (
 // root in the order in which to show them.
 func help(c *cobra.Command, top []*cobra.Command) {
 	w := c.OutOrStdout()
-	text := c.Long
-	if text == "" {
-		text = c.Short
-	}
+	text := cmp.Or(c.Long, c.Short)
 	fmt.Fprintln(w, strings.TrimSpace(text))
 	if c.HasExample() {
 		fmt.Fprintf(w, "\nExamples\n%s\n", strings.TrimRight(c.Example, "\n"))

@@ -16,15 +16,19 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"reflect"
 	"slices"
 	"sort"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 	"unicode"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client/failure"
 )
@@ -65,13 +69,17 @@ func (c *Config) Connect(ctx context.Context, opts ...kgo.Opt) (*Client, error) 
 	return &Client{cl, admin, c.Timeout, c.Now}, nil
 }
 
+// Map returns the result of f for each item, or nil if there are none.
+func Map[T, U any](items []T, f func(T) U) (results []U) {
+	for _, item := range items {
+		results = append(results, f(item))
+	}
+	return results
+}
+
 // TopicNames returns the names of topics.
 func TopicNames(topics []kadm.TopicDetail) []string {
-	names := make([]string, len(topics))
-	for i, t := range topics {
-		names[i] = t.Topic
-	}
-	return names
+	return Map(topics, func(t kadm.TopicDetail) string { return t.Topic })
 }
 
 // Deref returns the value that p points to, or the zero value if p is nil.
@@ -159,4 +167,87 @@ func (c *Config) ping(ctx context.Context) error {
 		}
 	}
 	return err
+}
+
+// Checked takes the results of a request, and also fails if the response as a whole has an error code. failure.Message returns the
+// broker's message for it.
+func Checked[T kmsg.Response](resp T, err error) (T, error) {
+	if err != nil {
+		return resp, err
+	}
+	// Responses have no methods for these fields.
+	v, message := reflect.ValueOf(resp).Elem(), (*string)(nil)
+	if f := v.FieldByName("ErrorMessage"); f.IsValid() {
+		message, _ = f.Interface().(*string)
+	}
+	if f := v.FieldByName("ErrorCode"); f.IsValid() {
+		err = failure.OfCode(int16(f.Int()), message)
+	}
+	return resp, err
+}
+
+// Outage asks the first broker that answers about the cluster. down are the brokers that it lists although they accept no
+// connections, and leaderless says that it knows of no active controller.
+func (c *Config) Outage(ctx context.Context) (down []string, leaderless bool) {
+	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Brokers...), kgo.ClientID(c.Name), kgo.DisableClientMetrics()}, c.opts...)...)
+	if err != nil {
+		return nil, false
+	}
+	defer cl.Close()
+	for _, seed := range cl.SeedBrokers() {
+		q := kmsg.NewPtrMetadataRequest()
+		q.Topics = []kmsg.MetadataRequestTopic{}
+		meta, err := q.RequestWith(ctx, seed)
+		if err != nil {
+			continue
+		}
+		down = make([]string, len(meta.Brokers))
+		var probes sync.WaitGroup
+		for i, b := range meta.Brokers {
+			probes.Go(func() {
+				addr := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+				if conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr); err == nil {
+					_ = conn.Close()
+				} else {
+					down[i] = fmt.Sprintf("%d at %s", b.NodeID, addr)
+				}
+			})
+		}
+		leaderless = withoutController(ctx, seed)
+		probes.Wait()
+		return slices.DeleteFunc(down, func(s string) bool { return s == "" }), leaderless
+	}
+	return nil, false
+}
+
+// withoutController reports whether a broker says that the metadata quorum has no leader.
+func withoutController(ctx context.Context, broker *kgo.Broker) bool {
+	a, err := QuorumRequest().RequestWith(ctx, broker)
+	if err != nil {
+		return false
+	}
+	for _, t := range a.Topics {
+		for _, p := range t.Partitions {
+			if p.LeaderID < 0 {
+				return true
+			}
+		}
+	}
+	return errors.Is(kerr.ErrorForCode(a.ErrorCode), kerr.RequestTimedOut)
+}
+
+// QuorumRequest returns the request that describes the metadata quorum.
+func QuorumRequest() *kmsg.DescribeQuorumRequest {
+	q := kmsg.NewPtrDescribeQuorumRequest()
+	q.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
+	return q
+}
+
+// Listens reports whether something accepts a connection at addr within some time.
+func Listens(addr string, within time.Duration) bool {
+	conn, err := net.DialTimeout("tcp", addr, within)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err == nil
 }

@@ -2,8 +2,8 @@
 package acls
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/netip"
@@ -14,6 +14,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -26,40 +27,6 @@ func Noun(a *app.App) *cobra.Command {
   klamm acl explain alice write topic:orders
   klamm acl revoke alice`,
 		list(a), grant(a), revoke(a), check(a), explain(a))
-}
-
-// row is an entry in the output.
-type row struct {
-	Principal  string `json:"principal"`
-	Permission string `json:"permission"` // allow or deny
-	Operation  string `json:"operation"`
-	Resource   string `json:"resource"`
-	Host       string `json:"host"`
-}
-
-func newRow(e acl.Entry) row {
-	r := row{e.Principal, "allow", auth.Operation(e.Operation).String(), resourceText(e), e.Host}
-	if e.PermissionType == acl.Deny {
-		r.Permission = "deny"
-	}
-	return r
-}
-
-// Sentence says what an entry means.
-func Sentence(e acl.Entry) string {
-	r := newRow(e)
-	verb := "may"
-	if r.Permission == "deny" {
-		verb = "may not"
-	}
-	what := r.Operation + " " + r.Resource
-	if e.Operation == int8(auth.All) {
-		what = "do everything to " + r.Resource
-	}
-	if e.Host != "*" {
-		what += " from " + e.Host
-	}
-	return fmt.Sprintf("%s %s %s", r.Principal, verb, what)
 }
 
 // hostFlag adds the flag for a client's address.
@@ -76,7 +43,7 @@ func completion(a *app.App) app.Completion {
 		case len(args) == 0:
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		case len(args) == 1:
-			return operationNames(), cobra.ShellCompDirectiveNoFileComp
+			return acls.OperationNames(), cobra.ShellCompDirectiveNoFileComp
 		}
 		if name, ok := strings.CutPrefix(begun, "topic:"); ok {
 			topics, how := a.CompleteTopics()(c, nil, name)
@@ -102,32 +69,29 @@ func list(a *app.App) *cobra.Command {
 	on := c.Flags().String("resource", "", "only what applies to this `resource`, such as topic:orders")
 	_ = c.RegisterFlagCompletionFunc("resource", cobra.NoFileCompletions)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		f := Any()
+		f := acls.Any()
 		if len(args) > 0 {
-			who := principal(args[0])
+			who := acls.ParsePrincipal(args[0])
 			f.Principal = &who
 		}
 		if *on != "" {
-			e, err := resource(*on)
+			e, err := acls.ParseResource(*on)
 			if err != nil {
 				return app.Usage(c, "--resource: %v", err)
 			}
-			f.ResourceType, f.ResourceName, f.ResourcePatternType = Exactly(e).ResourceType, &e.ResourceName, matching
+			f.ResourceType, f.ResourceName, f.ResourcePatternType = acls.Exactly(e).ResourceType, &e.ResourceName, acls.Matching
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			found, err := Find(ctx, cl, f)
+			found, err := acls.Find(ctx, cl, f)
 			if err != nil {
 				return failed(err, "could not list the ACLs")
 			}
-			rows := []row{}
-			for _, e := range found {
-				rows = append(rows, newRow(e))
-			}
-			return app.PrintFound(a, form, app.List[row]{
-				Items: rows, ID: func(r row) string {
+			rows := client.Map(found, acls.NewRow)
+			return app.PrintFound(a, form, app.List[acls.Row]{
+				Items: rows, ID: func(r acls.Row) string {
 					return strings.Join([]string{r.Principal, r.Permission, r.Operation, r.Resource}, " ")
 				},
-				Columns: []app.Column[row]{{Name: "principal"}, {Name: "permission"}, {Name: "operation"}, {Name: "resource"}, {Name: "host"}},
+				Columns: []app.Column[acls.Row]{{Name: "principal"}, {Name: "permission"}, {Name: "operation"}, {Name: "resource"}, {Name: "host"}},
 			}, nil, "no ACLs: only super users may do anything, unless the cluster is open to everyone")
 		})
 	}
@@ -135,13 +99,9 @@ func list(a *app.App) *cobra.Command {
 	return c
 }
 
-// failed explains the error of a request about ACLs.
-func failed(err error, format string, args ...any) error {
-	message := ""
-	if r, ok := errors.AsType[*Refusal](err); ok {
-		message = r.Message
-	}
-	return failure.Refusal(err, message, format, args...)
+// failed returns the failure for an error, with the broker's message.
+func failed(err error, what string) error {
+	return failure.Refusal(err, failure.Message(err), "%s", what)
 }
 
 const grammar = `A principal is a user's name; write Group:ops for another type, and '*' for everybody.
@@ -176,7 +136,7 @@ func grant(a *app.App) *cobra.Command {
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			if !*dryRun {
-				if err := Create(ctx, cl, entries); err != nil {
+				if err := acls.Create(ctx, cl, entries); err != nil {
 					return failed(err, "could not create the ACLs")
 				}
 			}
@@ -196,11 +156,8 @@ func isAddress(host string) bool {
 
 // say says which entries were created or deleted, or would be: did and do are the verb.
 func say(a *app.App, dryRun bool, did, do string, entries []acl.Entry) {
-	if dryRun {
-		did = "would " + do
-	}
 	for _, e := range entries {
-		a.Say("%s: %s", did, Sentence(e))
+		a.Say("%s: %s", app.Verb(dryRun, did, "would "+do), acls.Sentence(e))
 	}
 }
 
@@ -213,25 +170,23 @@ func atLeastThree(c *cobra.Command, args []string) error {
 
 // parse returns the entries that arguments stand for: one for each operation and resource.
 func parse(c *cobra.Command, args []string, host string, deny bool) (entries []acl.Entry, err error) {
-	if host == "" {
-		host = "*"
-	}
+	host = cmp.Or(host, "*")
 	permission := acl.Allow
 	if deny {
 		permission = acl.Deny
 	}
 	for _, name := range args[2:] {
-		e, err := resource(name)
+		e, err := acls.ParseResource(name)
 		if err != nil {
 			return nil, app.Usage(c, "%v", err)
 		}
-		e.Principal, e.Host, e.PermissionType = principal(args[0]), host, permission
+		e.Principal, e.Host, e.PermissionType = acls.ParsePrincipal(args[0]), host, permission
 		for op := range strings.SplitSeq(args[1], ",") {
-			if e.Operation, err = operation(op); err != nil {
+			if e.Operation, err = acls.ParseOperation(op); err != nil {
 				return nil, app.Usage(c, "%v", err)
 			}
 			if valid := auth.OperationsOf(auth.ResourceType(e.ResourceType)); e.Operation != int8(auth.All) && !slices.Contains(valid, auth.Operation(e.Operation)) {
-				return nil, app.Usage(c, "%s has no operation %s; use %s or all", name, op, strings.Join(namesOf(valid), ", "))
+				return nil, app.Usage(c, "%s has no operation %s; use %s or all", name, op, strings.Join(acls.NamesOf(valid), ", "))
 			}
 			entries = append(entries, e)
 		}
@@ -258,9 +213,9 @@ func revoke(a *app.App) *cobra.Command {
 	deny := c.Flags().Bool("deny", false, "take back a denial")
 	host := hostFlag(c, "the `address` or range that was granted")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		var filters []Filter
+		var filters []acls.Filter
 		if len(args) == 1 {
-			f, who := Any(), principal(args[0])
+			f, who := acls.Any(), acls.ParsePrincipal(args[0])
 			f.Principal = &who
 			filters = append(filters, f)
 		} else {
@@ -269,23 +224,23 @@ func revoke(a *app.App) *cobra.Command {
 				return err
 			}
 			for _, e := range entries {
-				filters = append(filters, Exactly(e))
+				filters = append(filters, acls.Exactly(e))
 			}
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			var found []acl.Entry
 			for _, f := range filters {
-				more, err := Find(ctx, cl, f)
+				more, err := acls.Find(ctx, cl, f)
 				if err != nil {
 					return failed(err, "could not list the ACLs")
 				}
 				found = append(found, more...)
 			}
 			if len(found) == 0 {
-				return failure.NotFound("ACL of", principal(args[0]), "klamm acl list "+args[0])
+				return failure.NotFound("ACL of", acls.ParsePrincipal(args[0]), "klamm acl list "+args[0])
 			}
 			if !*dryRun {
-				if err := Delete(ctx, cl, filters...); err != nil {
+				if err := acls.Delete(ctx, cl, filters...); err != nil {
 					return failed(err, "could not delete the ACLs")
 				}
 			}
@@ -307,19 +262,19 @@ type answer struct {
 
 // judge decides on what the arguments name as the brokers do.
 func judge(ctx context.Context, cl *client.Client, e acl.Entry, from netip.Addr) (answer, error) {
-	entries, err := Find(ctx, cl, Any())
+	entries, err := acls.Find(ctx, cl, acls.Any())
 	if err != nil {
 		return answer{}, failed(err, "could not list the ACLs")
 	}
 	kind, name, _ := strings.Cut(e.Principal, ":")
 	v := acl.Explain(acl.Pointers(entries), settings(ctx, cl), acl.Action{Principal: auth.Principal{Type: kind, Name: name}, From: from,
 		Operation: auth.Operation(e.Operation), Resource: auth.ResourceType(e.ResourceType), Name: e.ResourceName})
-	a := answer{Principal: e.Principal, Operation: auth.Operation(e.Operation).String(), Resource: resourceText(e), Allowed: v.Allowed}
+	a := answer{Principal: e.Principal, Operation: auth.Operation(e.Operation).String(), Resource: acls.ResourceText(e), Allowed: v.Allowed}
 	switch v.Reason {
 	case acl.SuperUser:
 		a.Reason = e.Principal + " is in super.users, and may do everything"
 	case acl.ByEntry:
-		a.Reason = "an ACL says: " + Sentence(*v.Entry)
+		a.Reason = "an ACL says: " + acls.Sentence(*v.Entry)
 	case acl.NoMatch:
 		a.Reason = fmt.Sprintf("there are ACLs for %s, but none that allows this to %s", a.Resource, e.Principal)
 	case acl.NoEntries:

@@ -66,13 +66,10 @@ func AtMostOne(c *cobra.Command, args []string) error {
 	return nil
 }
 
-// AtLeastOne requires one or more arguments.
-func AtLeastOne(name string) cobra.PositionalArgs {
+// AtLeast requires one argument for each name, and allows more.
+func AtLeast(names ...string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
-		if len(args) == 0 {
-			return Usage(c, "%s is missing", name)
-		}
-		return nil
+		return Exactly(names...)(c, args[:min(len(args), len(names))])
 	}
 }
 
@@ -93,4 +90,12 @@ func DryRunFlag(c *cobra.Command) *bool {
 	}
 	c.Annotations[changes] = "yes"
 	return c.Flags().Bool("dry-run", false, "show what would be done, without doing it")
+}
+
+// Verb returns did, or would in a dry run.
+func Verb(dry bool, did, would string) string {
+	if dry {
+		return would
+	}
+	return did
 }

@@ -25,12 +25,10 @@ const DefaultBroker = "localhost:9092"
 type timeoutFlag time.Duration
 
 // String implements pflag.Value.
-func (t *timeoutFlag) String() string {
-	if *t == 0 {
-		return "30s"
-	}
-	return time.Duration(*t).String()
-}
+func (t *timeoutFlag) String() string { return t.duration().String() }
+
+// duration returns the limit to use.
+func (t timeoutFlag) duration() time.Duration { return cmp.Or(time.Duration(t), 30*time.Second) }
 
 // Set parses a duration above zero.
 func (t *timeoutFlag) Set(s string) error {
@@ -44,14 +42,6 @@ func (t *timeoutFlag) Set(s string) error {
 
 // Type implements pflag.Value.
 func (t *timeoutFlag) Type() string { return "duration" }
-
-// duration returns the limit to use.
-func (t timeoutFlag) duration() time.Duration {
-	if t == 0 {
-		return 30 * time.Second
-	}
-	return time.Duration(t)
-}
 
 // target is the cluster to connect to.
 type target struct {
@@ -271,4 +261,11 @@ func (a *App) Limit(ctx context.Context) (context.Context, context.CancelFunc) {
 		return context.WithTimeout(ctx, a.Timeout())
 	}
 	return context.WithCancel(ctx)
+}
+
+// Connected returns the RunE of a command that does all its work within Run.
+func (a *App) Connected(f func(ctx context.Context, cl *client.Client, args []string) error) func(*cobra.Command, []string) error {
+	return func(c *cobra.Command, args []string) error {
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error { return f(ctx, cl, args) })
+	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 )
@@ -36,12 +37,7 @@ func HarmFlags(c *cobra.Command) *Harm {
 }
 
 // Will returns will, or would with --dry-run.
-func (h *Harm) Will() string {
-	if *h.DryRun {
-		return "would"
-	}
-	return "will"
-}
+func (h *Harm) Will() string { return Verb(*h.DryRun, "will", "would") }
 
 // Ask asks for confirmation before name is destroyed: -y, --confirm, or the name typed at a terminal. deed completes
 // "Type NAME to ...". A protected profile accepts only --confirm. Call Ask before anything is changed; its failure
@@ -74,11 +70,7 @@ func (h *Harm) Ask(a *App, name, deed string) error {
 func (h *Harm) AskAll(a *App, names []string, deed string) *failure.Error {
 	for _, name := range names {
 		if err := h.Ask(a, name, deed); err != nil {
-			quoted := make([]string, len(names))
-			for i, n := range names {
-				quoted[i] = humanize.Quote(n)
-			}
-			return ConfirmAll(err, quoted)
+			return ConfirmAll(err, client.Map(names, humanize.Quote))
 		}
 	}
 	return nil

@@ -150,11 +150,8 @@ func (a *App) localClusters() (clusters []localCluster) {
 }
 
 // LocalClusters returns the directories of the clusters of klamm local that this user runs.
-func (a *App) LocalClusters() (dirs []string) {
-	for _, c := range a.localClusters() {
-		dirs = append(dirs, c.Dir)
-	}
-	return dirs
+func (a *App) LocalClusters() []string {
+	return client.Map(a.localClusters(), func(c localCluster) string { return c.Dir })
 }
 
 // localLogin returns the client properties with which to log in at addrs, if a node or cluster that this user runs has one of these
@@ -259,10 +256,5 @@ func (a *App) listens(addr string) bool {
 		return a.Listens(addr)
 	}
 	// A port of this machine on which nobody listens refuses the connection at once. Only a busy machine takes longer.
-	conn, err := net.DialTimeout("tcp", addr, 5*time.Second)
-	if err != nil {
-		return false
-	}
-	_ = conn.Close()
-	return true
+	return client.Listens(addr, 5*time.Second)
 }

@@ -2,9 +2,11 @@ package app
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -41,14 +43,7 @@ type Profiles struct {
 }
 
 // Names returns the names of all profiles, sorted.
-func (p *Profiles) Names() []string {
-	names := make([]string, 0, len(p.All))
-	for n := range p.All {
-		names = append(names, n)
-	}
-	slices.Sort(names)
-	return names
-}
+func (p *Profiles) Names() []string { return slices.Sorted(maps.Keys(p.All)) }
 
 // Path returns the path of the file, which need not exist yet.
 func (p *Profiles) Path() string { return p.path }
@@ -188,9 +183,7 @@ func (a *App) chosen() (name string, p Profile, asked bool, err error) {
 	if err != nil {
 		return "", Profile{}, false, err
 	}
-	if name == "" {
-		name = all.Current
-	}
+	name = cmp.Or(name, all.Current)
 	if name == "" {
 		return "", Profile{}, false, nil
 	}

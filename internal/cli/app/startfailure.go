@@ -38,3 +38,15 @@ func OtherPort(listen string) string {
 	}
 	return "localhost:19092"
 }
+
+// PortTaken returns the error of listening on an address that is in use, and nil for every other address.
+func PortTaken(addr string) error {
+	l, err := net.Listen("tcp", addr)
+	if err == nil {
+		return l.Close()
+	}
+	if !errors.Is(err, syscall.EADDRINUSE) {
+		return nil
+	}
+	return err
+}

@@ -4,7 +4,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"sort"
+	"maps"
+	"slices"
 	"strings"
 )
 
@@ -175,11 +176,7 @@ func lookup(v any, path []string) (any, error) {
 			return nil, fmt.Errorf("field .%s not found: .%s is not an object", strings.Join(path, "."), strings.Join(path[:i], "."))
 		}
 		if v, ok = o[name]; !ok {
-			known := make([]string, 0, len(o))
-			for k := range o {
-				known = append(known, k)
-			}
-			sort.Strings(known)
+			known := slices.Sorted(maps.Keys(o))
 			return nil, fmt.Errorf("field .%s not found; the fields are %s", strings.Join(path[:i+1], "."), strings.Join(known, ", "))
 		}
 	}

@@ -50,7 +50,7 @@ func (t tally) group() string {
 // count returns klamm topic count.
 func count(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "count TOPIC...", Short: "Count the records of topics", Args: app.AtLeastOne("TOPIC"),
+		Use: "count TOPIC...", Short: "Count the records of topics", Args: app.AtLeast("TOPIC"),
 		Example: `  klamm topic count orders
   klamm topic count orders --exact
   klamm topic count orders --by hour --range @-1d:now

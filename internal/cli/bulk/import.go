@@ -273,13 +273,7 @@ func (i *importing) noPartition(p int32) *failure.Error {
 
 // create creates the topic, and waits until the brokers know it.
 func (i *importing) create(ctx context.Context) error {
-	size := i.partitions
-	if size == 0 {
-		size = i.size
-	}
-	if size == 0 {
-		size = -1
-	}
+	size := cmp.Or(i.partitions, i.size, -1)
 	ctx, cancel := context.WithTimeout(ctx, i.app.Timeout())
 	defer cancel()
 	res, err := i.cl.Admin.CreateTopic(ctx, size, -1, nil, i.topic)

@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -166,10 +167,7 @@ func (r *replaying) look(ctx context.Context, from, to *client.Client) error {
 
 // plan prints what will be copied.
 func (r *replaying) plan() {
-	what := "copying"
-	if *r.dry {
-		what = "would copy"
-	}
+	what := app.Verb(*r.dry, "copying", "would copy")
 	n := records.Total(r.spans)
 	s := fmt.Sprintf("%s up to %s from %s to %s", what, humanize.Count(n, "record"), r.from, r.to)
 	if r.fromCluster != r.targetCluster {
@@ -301,9 +299,7 @@ func (r *replaying) copy(ctx context.Context, other *app.App, to *client.Client)
 	records, bytes := w.Written()
 	if err != nil {
 		f := failure.Wrap(err, "stopped after copying %s", humanize.Count(records, "record"))
-		if f.Why == "" {
-			f.Why = failure.From(err).What
-		}
+		f.Why = cmp.Or(f.Why, failure.From(err).What)
 		if r.state != "" {
 			f.Try = "the same command, which continues there"
 			if r.Skips.Needed() {

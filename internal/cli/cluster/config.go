@@ -32,12 +32,7 @@ type step struct {
 }
 
 // brokerText returns the id of a broker, or all.
-func brokerText(id *int32) string {
-	if id == nil {
-		return "all"
-	}
-	return fmt.Sprint(*id)
-}
+func brokerText(id *int32) string { return humanize.Or(id, "all", humanize.Number) }
 
 // config returns klamm cluster config.
 func config(a *app.App) *cobra.Command {
@@ -171,10 +166,7 @@ func change(ctx context.Context, a *app.App, form *app.Form, cl *client.Client, 
 		}
 	}
 	steps := make([]step, len(plan))
-	verb := "changed"
-	if dry {
-		verb = "would change"
-	}
+	verb := app.Verb(dry, "changed", "would change")
 	for i, s := range plan {
 		steps[i] = step{only, s}
 		if form.Human() {

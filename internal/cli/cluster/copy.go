@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,13 +15,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/cli/acls"
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/cli/quota"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/security/acl"
 )
 
@@ -225,16 +226,12 @@ func (p *copying) create(ctx context.Context, t kadm.TopicDetail, values map[str
 		replicas = -1 // there was no choice, so the other cluster has one
 	}
 	left, message, err := without(values, func() (string, error) {
-		req := kmsg.NewPtrCreateTopicsRequest()
-		req.TimeoutMillis, req.ValidateOnly = 15_000, p.dry
-		n := kmsg.NewCreateTopicsRequestTopic()
-		n.Topic, n.NumPartitions, n.ReplicationFactor = t.Topic, int32(len(t.Partitions)), int16(replicas)
-		for _, k := range slices.Sorted(maps.Keys(values)) {
-			kv := kmsg.NewCreateTopicsRequestTopicConfig()
-			kv.Name, kv.Value = k, kmsg.StringPtr(values[k])
-			n.Configs = append(n.Configs, kv)
+		spec := topics.Spec{Partitions: int32(len(t.Partitions)), Replicas: int16(replicas), Configs: map[string]*string{}}
+		for k, v := range values {
+			spec.Configs[k] = &v
 		}
-		req.Topics = append(req.Topics, n)
+		req := spec.Request(t.Topic)
+		req.TimeoutMillis, req.ValidateOnly = 15_000, p.dry
 		resp, err := req.RequestWith(ctx, p.to.cl)
 		if err != nil || len(resp.Topics) == 0 {
 			return "", err
@@ -260,10 +257,7 @@ func (p *copying) create(ctx context.Context, t kadm.TopicDetail, values map[str
 
 // pairs formats values, sorted by key.
 func pairs(values map[string]string) string {
-	var list []string
-	for _, k := range slices.Sorted(maps.Keys(values)) {
-		list = append(list, k+"="+values[k])
-	}
+	list := client.Map(slices.Sorted(maps.Keys(values)), func(k string) string { return k + "=" + values[k] })
 	return strings.Join(list, " ")
 }
 
@@ -283,11 +277,8 @@ func (p *copying) grow(ctx context.Context, name string, has, wants int) (string
 		update = p.to.cl.Admin.ValidateUpdatePartitions
 	}
 	res, err := update(ctx, wants, name)
-	if r := res[name]; err == nil && r.Err != nil {
-		return "", failure.Refusal(r.Err, r.ErrMessage, "could not add partitions to topic %s in the other cluster", name)
-	}
-	if err != nil {
-		return "", failure.Wrap(err, "could not add partitions to topic %s in the other cluster", name)
+	if err := cmp.Or(err, res[name].Err); err != nil {
+		return "", failure.Refusal(err, res[name].ErrMessage, "could not add partitions to topic %s in the other cluster", name)
 	}
 	return fmt.Sprintf("partitions %d -> %d", has, wants), nil
 }
@@ -310,10 +301,7 @@ func (p *copying) change(ctx context.Context, kind string, of kmsg.ConfigResourc
 		o := settings.Alter(ctx, p.to.cl, of, []string{name}, changes, p.dry)[0]
 		return o.Message, o.Err
 	})
-	title := name
-	if title == "" {
-		title = "all brokers"
-	}
+	title := cmp.Or(name, "all brokers")
 	switch {
 	case err != nil:
 		p.fail(err, message, "could not change the configuration of %s in the other cluster", title)
@@ -383,11 +371,11 @@ func (p *copying) quotas(ctx context.Context) {
 	}
 	there := map[string]map[string]float64{}
 	for _, q := range now {
-		there[quota.EntityText(q.Entity)] = limits(q)
+		there[humanize.QuotaEntity(q.Entity)] = limits(q)
 	}
 	for _, q := range old {
 		p.compared++
-		name, entry, said := quota.EntityText(q.Entity), kadm.AlterClientQuotaEntry{Entity: q.Entity}, []string(nil)
+		name, entry, said := humanize.QuotaEntity(q.Entity), kadm.AlterClientQuotaEntry{Entity: q.Entity}, []string(nil)
 		for _, v := range q.Values {
 			if has, ok := there[name][v.Key]; !ok || has != v.Value {
 				entry.Ops = append(entry.Ops, kadm.AlterClientQuotaOp{Key: v.Key, Value: v.Value})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -40,11 +39,8 @@ func drain(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if _, err := flags.Rate(c); err != nil {
-			return err
-		}
 		id := ids[0]
-		return planning.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
+		return flags.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
 			if _, ok := s.Broker(id); !ok {
 				return missingNode(id)
 			}
@@ -180,7 +176,7 @@ func undrain(a *app.App) *cobra.Command {
 				}
 			}
 			if form.Human() {
-				a.Say("node %d %s new partitions again; klamm cluster rebalance gives it its share of the others", ids[0], map[bool]string{true: "would take", false: "takes"}[*dry])
+				a.Say("node %d %s new partitions again; klamm cluster rebalance gives it its share of the others", ids[0], app.Verb(*dry, "takes", "would take"))
 				return nil
 			}
 			return app.PrintList(a, form, app.List[nodeID]{Items: []nodeID{{ids[0]}}, Columns: []app.Column[nodeID]{{Name: "node_id"}}})
@@ -220,7 +216,7 @@ func remove(a *app.App) *cobra.Command {
 			if !known && !votes {
 				return missingNode(id)
 			}
-			if !*dry && known && !listens(s, id) {
+			if !*dry && known && !client.Listens(s.Addrs[id], time.Second) {
 				// It has just stopped, and the controller needs a moment to notice.
 				for pause := 0; pause < 50 && !slices.Contains(s.Fenced, id) && client.Sleep(ctx, 100*time.Millisecond); pause++ {
 					if s, err = reassign.Look(ctx, cl); err != nil {
@@ -237,23 +233,13 @@ func remove(a *app.App) *cobra.Command {
 				}
 			}
 			if form.Human() {
-				a.Say("%s node %d", map[bool]string{true: "would remove", false: "removed"}[*dry], id)
+				a.Say("%s node %d", app.Verb(*dry, "removed", "would remove"), id)
 				return nil
 			}
 			return app.PrintList(a, form, app.List[nodeID]{Items: []nodeID{{id}}, Columns: []app.Column[nodeID]{{Name: "node_id"}}})
 		})
 	}
 	return c
-}
-
-// listens reports whether a node accepts connections.
-func listens(s *reassign.State, id int32) bool {
-	conn, err := net.DialTimeout("tcp", s.Addrs[id], time.Second)
-	if err != nil {
-		return false
-	}
-	_ = conn.Close()
-	return true
 }
 
 // held returns how many partitions a node holds.
@@ -288,14 +274,8 @@ func unregister(ctx context.Context, cl *client.Client, v health.Voter, votes, k
 	if votes {
 		req := kmsg.NewPtrRemoveRaftVoterRequest()
 		req.VoterID, req.VoterDirectoryID = id, v.Dir
-		resp, err := req.RequestWith(ctx, cl)
-		if err == nil {
-			if err = kerr.ErrorForCode(resp.ErrorCode); err != nil {
-				return failure.Refusal(err, client.Deref(resp.ErrorMessage), "could not take node %d out of the quorum", id)
-			}
-		}
-		if err != nil {
-			return failure.Wrap(err, "could not take node %d out of the quorum", id)
+		if _, err := client.Checked(req.RequestWith(ctx, cl)); err != nil {
+			return failure.Refusal(err, failure.Message(err), "could not take node %d out of the quorum", id)
 		}
 	}
 	if !known {
@@ -303,12 +283,8 @@ func unregister(ctx context.Context, cl *client.Client, v health.Voter, votes, k
 	}
 	req := kmsg.NewPtrUnregisterBrokerRequest()
 	req.BrokerID = id
-	resp, err := req.RequestWith(ctx, cl)
-	if err != nil {
-		return failure.Wrap(err, "could not remove node %d", id)
-	}
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return failure.Refusal(err, client.Deref(resp.ErrorMessage), "could not remove node %d", id)
+	if _, err := client.Checked(req.RequestWith(ctx, cl)); err != nil {
+		return failure.Refusal(err, failure.Message(err), "could not remove node %d", id)
 	}
 	return nil
 }

@@ -36,42 +36,35 @@ func info(a *app.App) *cobra.Command {
 		Example: "  klamm cluster info\n  klamm cluster info -o json",
 	}
 	form := app.OutputFlag(c)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			s, err := health.Describe(ctx, cl, true)
-			if err != nil {
-				return err
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, _ []string) error {
+		s, err := health.Describe(ctx, cl, true)
+		if err != nil {
+			return err
+		}
+		p := infoPage{ClusterID: s.ID, Controller: s.Controller, Brokers: s.Active(), Fenced: append([]int32{}, s.Fenced()...)}
+		for _, t := range s.Topics {
+			if t.IsInternal {
+				p.InternalTopics++
+			} else {
+				p.Topics++
 			}
-			p := infoPage{ClusterID: s.ID, Controller: s.Controller, Brokers: s.Active(), Fenced: []int32{}}
-			for _, m := range s.Members {
-				if m.Fenced {
-					p.Fenced = append(p.Fenced, m.ID)
-				}
-			}
-			for _, t := range s.Topics {
-				if t.IsInternal {
-					p.InternalTopics++
-				} else {
-					p.Topics++
-				}
-				p.Partitions += len(t.Partitions)
-			}
-			p.Version, p.MetadataVersion = health.CommonVersion(health.Versions(ctx, cl, p.Brokers))
-			if dirs := health.LogDirs(ctx, cl); len(dirs) > 0 {
-				n := int64(0)
-				dirs.Each(func(d kadm.DescribedLogDir) { n += d.Size() })
-				p.Bytes = &n
-			}
-			return app.PrintPages(a, form, 1, app.List[infoPage]{
-				Items: []infoPage{p},
-				Columns: []app.Column[infoPage]{
-					{Name: "cluster_id"}, {Name: "controller"},
-					{Name: "brokers", Text: func(p infoPage) string { return fmt.Sprint(len(p.Brokers)) }},
-					{Name: "version"}, {Name: "topics"}, {Name: "partitions"},
-				},
-			}, func(w io.Writer, p infoPage) { p.print(w) })
-		})
-	}
+			p.Partitions += len(t.Partitions)
+		}
+		p.Version, p.MetadataVersion = health.CommonVersion(health.Versions(ctx, cl, p.Brokers))
+		if dirs := health.LogDirs(ctx, cl); len(dirs) > 0 {
+			n := int64(0)
+			dirs.Each(func(d kadm.DescribedLogDir) { n += d.Size() })
+			p.Bytes = &n
+		}
+		return app.PrintPages(a, form, 1, app.List[infoPage]{
+			Items: []infoPage{p},
+			Columns: []app.Column[infoPage]{
+				{Name: "cluster_id"}, {Name: "controller"},
+				{Name: "brokers", Text: func(p infoPage) string { return fmt.Sprint(len(p.Brokers)) }},
+				{Name: "version"}, {Name: "topics"}, {Name: "partitions"},
+			},
+		}, func(w io.Writer, p infoPage) { p.print(w) })
+	})
 	a.Watchable(c)
 	return c
 }
@@ -114,20 +107,18 @@ type clusterID struct {
 func id(a *app.App) *cobra.Command {
 	c := &cobra.Command{Use: "id", Short: "Print the id of the cluster", Args: app.Exactly(), Example: "  klamm cluster id"}
 	form := app.OutputFlag(c)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			meta, err := cl.Admin.BrokerMetadata(ctx)
-			if err != nil {
-				return failure.Wrap(err, "could not read the cluster id")
-			}
-			if meta.Cluster == "" {
-				return &failure.Error{Code: failure.CodeNotHere, Class: failure.CodeNotFound, What: "this cluster has no id", Why: "Kafka has cluster ids since version 0.10.1"}
-			}
-			return app.PrintPages(a, form, 1, app.List[clusterID]{
-				Items:   []clusterID{{meta.Cluster}},
-				Columns: []app.Column[clusterID]{{Name: "cluster_id"}},
-			}, func(w io.Writer, c clusterID) { fmt.Fprintln(w, c.ClusterID) })
-		})
-	}
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, _ []string) error {
+		meta, err := cl.Admin.BrokerMetadata(ctx)
+		if err != nil {
+			return failure.Wrap(err, "could not read the cluster id")
+		}
+		if meta.Cluster == "" {
+			return &failure.Error{Code: failure.CodeNotHere, Class: failure.CodeNotFound, What: "this cluster has no id", Why: "Kafka has cluster ids since version 0.10.1"}
+		}
+		return app.PrintPages(a, form, 1, app.List[clusterID]{
+			Items:   []clusterID{{meta.Cluster}},
+			Columns: []app.Column[clusterID]{{Name: "cluster_id"}},
+		}, func(w io.Writer, c clusterID) { fmt.Fprintln(w, c.ClusterID) })
+	})
 	return c
 }

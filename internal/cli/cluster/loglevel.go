@@ -206,10 +206,7 @@ func setLevels(ctx context.Context, a *app.App, form *app.Form, cl *client.Clien
 			Columns: []app.Column[loggerStep]{{Name: "node_id"}, {Name: "logger"}, {Name: "old"}, {Name: "new"}},
 		}), app.Partly(a, done, fails))
 	}
-	verb := "set"
-	if dry {
-		verb = "would set"
-	}
+	verb := app.Verb(dry, "set", "would set")
 	for _, s := range steps {
 		to := "inherited"
 		if s.New != nil {

@@ -21,12 +21,7 @@ import (
 )
 
 // bytesOrDash returns a size for people.
-func bytesOrDash(n *int64) string {
-	if n == nil {
-		return "-"
-	}
-	return humanize.Bytes(*n)
-}
+func bytesOrDash(n *int64) string { return humanize.Or(n, "-", humanize.Bytes) }
 
 // nodeColumns returns the columns for a list of brokers.
 func nodeColumns() []app.Column[health.Node] {
@@ -46,17 +41,15 @@ func nodeList(a *app.App) *cobra.Command {
 		Example: "  klamm node list\n  klamm node list -o wide\n  klamm node list -o json",
 	}
 	form := app.OutputFlag(c)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			s, err := health.Describe(ctx, cl, true)
-			if err != nil {
-				return err
-			}
-			return app.PrintList(a, form, app.List[health.Node]{
-				Items: s.Nodes(health.LogDirs(ctx, cl)), Columns: nodeColumns(), ID: func(r health.Node) string { return fmt.Sprint(r.ID) },
-			})
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, _ []string) error {
+		s, err := health.Describe(ctx, cl, true)
+		if err != nil {
+			return err
+		}
+		return app.PrintList(a, form, app.List[health.Node]{
+			Items: s.Nodes(health.LogDirs(ctx, cl)), Columns: nodeColumns(), ID: func(r health.Node) string { return fmt.Sprint(r.ID) },
 		})
-	}
+	})
 	a.Watchable(c)
 	return c
 }
@@ -84,7 +77,7 @@ type logDir struct {
 // nodeDescribe returns klamm node describe.
 func nodeDescribe(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "describe ID...", Short: "Show the details of brokers: disks, replicas, configuration", Args: app.AtLeastOne("ID"),
+		Use: "describe ID...", Short: "Show the details of brokers: disks, replicas, configuration", Args: app.AtLeast("ID"),
 		Example: "  klamm node describe 1\n  klamm node describe 1 2 3 -o json",
 	}
 	form := app.OutputFlag(c)

@@ -25,11 +25,8 @@ func rebalance(a *app.App) *cobra.Command {
 	flags := planning.AddFlags(c)
 	apply := c.Flags().Bool("apply", false, "carry out the plan")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		if _, err := flags.Rate(c); err != nil {
-			return err
-		}
 		*flags.Dry = *flags.Dry || !*apply
-		return planning.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
+		return flags.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
 			before, plan := s.Plan(), s.Plan()
 			plan.Balance()
 			moves := plan.Moves()

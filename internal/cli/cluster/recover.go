@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/run"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
 )
 
@@ -59,10 +60,7 @@ func goOnAlone(a *app.App, s *node.Survivor, dry, yes bool) error {
 	if len(others) == 0 {
 		return &failure.Error{Code: failure.CodeConfig, What: "nothing was changed", Why: fmt.Sprintf("node %d is the only controller that votes already", s.NodeID), Try: "start it"}
 	}
-	names := make([]string, len(others))
-	for i, id := range others {
-		names[i] = strconv.Itoa(int(id))
-	}
+	names := humanize.IDTexts(others)
 	list := strings.Join(names, ", ")
 	a.Say("Topics, settings and leaders that changed after offset %d are lost, if only controllers %s knew of it.", s.Offset, list)
 	if dry {

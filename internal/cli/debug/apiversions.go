@@ -24,48 +24,46 @@ func apiVersions(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 	diff := c.Flags().Bool("diff", false, "show only APIs whose newest version differs from this client's")
 	node := c.Flags().Int32("node", -1, "id of a single broker (default: all brokers)")
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			answers, err := cl.Admin.ApiVersions(ctx)
-			if err != nil {
-				return failure.Wrap(err, "could not ask the brokers for their API versions")
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, _ []string) error {
+		answers, err := cl.Admin.ApiVersions(ctx)
+		if err != nil {
+			return failure.Wrap(err, "could not ask the brokers for their API versions")
+		}
+		var rows []health.API
+		var fails []*failure.Error
+		asked := 0
+		for _, b := range answers.Sorted() {
+			if *node >= 0 && b.NodeID != *node {
+				continue
 			}
-			var rows []health.API
-			var fails []*failure.Error
-			asked := 0
-			for _, b := range answers.Sorted() {
-				if *node >= 0 && b.NodeID != *node {
-					continue
-				}
-				if b.Err != nil {
-					fails = append(fails, failure.Wrap(b.Err, "could not read the API versions of broker %d", b.NodeID))
-					continue
-				}
-				asked++
-				rows = append(rows, slices.DeleteFunc(health.APIs(b.NodeID, b.Raw()), func(r health.API) bool {
-					return *diff && r.Max == r.ClientMax || !*diff && r.Max < 0
-				})...)
+			if b.Err != nil {
+				fails = append(fails, failure.Wrap(b.Err, "could not read the API versions of broker %d", b.NodeID))
+				continue
 			}
-			if asked == 0 && len(fails) == 0 {
-				return failure.NotFound("broker", fmt.Sprint(*node), "klamm node list")
-			}
-			if len(rows) == 0 && form.Human() && len(fails) == 0 {
-				a.Say("no differences between this client and %s", humanize.Count(asked, "broker"))
-				return nil
-			}
-			return cmp.Or(app.PrintList(a, form, app.List[health.API]{
-				Items: rows,
-				ID:    func(r health.API) string { return r.Name },
-				Columns: []app.Column[health.API]{
-					{Name: "node_id"}, {Name: "key"}, {Name: "name"},
-					{Name: "min", Text: func(r health.API) string { return versionText(r.Min) }},
-					{Name: "max", Text: func(r health.API) string { return versionText(r.Max) }},
-					{Name: "client_max", Wide: !*diff, Text: func(r health.API) string { return versionText(r.ClientMax) }},
-					{Name: "used", Wide: !*diff, Text: func(r health.API) string { return versionText(r.Used) }},
-				},
-			}), app.Partly(a, asked, fails))
-		})
-	}
+			asked++
+			rows = append(rows, slices.DeleteFunc(health.APIs(b.NodeID, b.Raw()), func(r health.API) bool {
+				return *diff && r.Max == r.ClientMax || !*diff && r.Max < 0
+			})...)
+		}
+		if asked == 0 && len(fails) == 0 {
+			return failure.NotFound("broker", fmt.Sprint(*node), "klamm node list")
+		}
+		if len(rows) == 0 && form.Human() && len(fails) == 0 {
+			a.Say("no differences between this client and %s", humanize.Count(asked, "broker"))
+			return nil
+		}
+		return cmp.Or(app.PrintList(a, form, app.List[health.API]{
+			Items: rows,
+			ID:    func(r health.API) string { return r.Name },
+			Columns: []app.Column[health.API]{
+				{Name: "node_id"}, {Name: "key"}, {Name: "name"},
+				{Name: "min", Text: func(r health.API) string { return versionText(r.Min) }},
+				{Name: "max", Text: func(r health.API) string { return versionText(r.Max) }},
+				{Name: "client_max", Wide: !*diff, Text: func(r health.API) string { return versionText(r.ClientMax) }},
+				{Name: "used", Wide: !*diff, Text: func(r health.API) string { return versionText(r.Used) }},
+			},
+		}), app.Partly(a, asked, fails))
+	})
 	return c
 }
 

@@ -171,16 +171,13 @@ func (b *bundling) fill(admin string) {
 	b.addJSON("log-dirs.json", b.logDirs)
 	b.addJSON("groups.json", func(ctx context.Context) (any, error) {
 		pages, fails, err := groups.DescribeAll(ctx, b.cl, nil, groups.WithOffsets)
-		if err == nil {
-			pages = append([]groups.Description{}, pages...)
+		if err != nil {
+			return nil, err
 		}
 		if len(fails) > 0 {
 			err = fails[0]
 		}
-		if pages == nil && err != nil {
-			return nil, err
-		}
-		return pages, err
+		return append([]groups.Description{}, pages...), err
 	})
 	scrub := newScrubber()
 	for _, at := range admins(b.ctx, b.a.Web(), b.cl, b.md.Brokers, b.md.Cluster, admin) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
 )
 
@@ -25,13 +26,8 @@ const (
 	bad  = "bad"
 )
 
-// check is the result of one check.
-type check struct {
-	Check  string `json:"check"`
-	Status string `json:"status"` // ok, warn or bad
-	Detail string `json:"detail"`
-	Try    string `json:"try"` // the remedy; empty if the check is ok
-}
+// check is the result of one check. Its status is ok, warn or bad.
+type check health.Result
 
 // Doctor returns klamm doctor, which checks this machine and its connection to a cluster.
 func Doctor(a *app.App) *cobra.Command {

@@ -62,33 +62,31 @@ func metadata(a *app.App) *cobra.Command {
 	}
 	form := app.OutputFlag(c)
 	c.ValidArgsFunction = a.CompleteTopics()
-	c.RunE = func(c *cobra.Command, topics []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			md, err := cl.Admin.Metadata(ctx, topics...)
-			if err != nil {
-				return failure.Wrap(err, "could not read the metadata")
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, topics []string) error {
+		md, err := cl.Admin.Metadata(ctx, topics...)
+		if err != nil {
+			return failure.Wrap(err, "could not read the metadata")
+		}
+		var fails []*failure.Error
+		for _, n := range topics {
+			if t, ok := md.Topics[n]; !ok || errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
+				delete(md.Topics, n)
+				fails = append(fails, client.MissingTopic(ctx, cl, n))
 			}
-			var fails []*failure.Error
-			for _, n := range topics {
-				if t, ok := md.Topics[n]; !ok || errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
-					delete(md.Topics, n)
-					fails = append(fails, client.MissingTopic(ctx, cl, n))
-				}
-			}
-			if len(topics) > 0 && len(fails) == len(topics) {
-				return app.Partly(a, 0, fails)
-			}
-			p := newClusterPage(md)
-			return cmp.Or(app.PrintPages(a, form, 1, app.List[clusterPage]{
-				Items: []clusterPage{p},
-				Columns: []app.Column[clusterPage]{
-					{Name: "cluster_id"}, {Name: "controller"},
-					{Name: "brokers", Text: func(p clusterPage) string { return fmt.Sprint(len(p.Brokers)) }},
-					{Name: "topics", Text: func(p clusterPage) string { return fmt.Sprint(len(p.Topics)) }},
-				},
-			}, func(w io.Writer, p clusterPage) { p.print(w) }), app.Partly(a, len(topics)-len(fails), fails))
-		})
-	}
+		}
+		if len(topics) > 0 && len(fails) == len(topics) {
+			return app.Partly(a, 0, fails)
+		}
+		p := newClusterPage(md)
+		return cmp.Or(app.PrintPages(a, form, 1, app.List[clusterPage]{
+			Items: []clusterPage{p},
+			Columns: []app.Column[clusterPage]{
+				{Name: "cluster_id"}, {Name: "controller"},
+				{Name: "brokers", Text: func(p clusterPage) string { return fmt.Sprint(len(p.Brokers)) }},
+				{Name: "topics", Text: func(p clusterPage) string { return fmt.Sprint(len(p.Topics)) }},
+			},
+		}, func(w io.Writer, p clusterPage) { p.print(w) }), app.Partly(a, len(topics)-len(fails), fails))
+	})
 	return c
 }
 

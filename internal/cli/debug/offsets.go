@@ -37,44 +37,42 @@ type offsetRow struct {
 // offsets returns klamm debug offsets.
 func offsets(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "offsets TOPIC...", Short: "Show the offsets and leader epochs of partitions", Args: app.AtLeastOne("TOPIC"),
+		Use: "offsets TOPIC...", Short: "Show the offsets and leader epochs of partitions", Args: app.AtLeast("TOPIC"),
 		Example: "  klamm debug offsets orders\n  klamm debug offsets orders -o json",
 	}
 	form := app.OutputFlag(c)
 	c.ValidArgsFunction = a.CompleteTopics()
-	c.RunE = func(c *cobra.Command, topics []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			md, err := cl.Admin.Metadata(ctx, topics...)
-			if err != nil {
-				return failure.Wrap(err, "could not look up the topics")
-			}
-			var rows []offsetRow
-			var fails []*failure.Error
-			done := map[string]bool{}
-			for _, n := range topics {
-				t, ok := md.Topics[n]
-				switch {
-				case done[n]:
-				case !ok || errors.Is(t.Err, kerr.UnknownTopicOrPartition):
-					fails = append(fails, client.MissingTopic(ctx, cl, n))
-				case t.Err != nil:
-					fails = append(fails, failure.Wrap(t.Err, "could not look up topic %s", n))
-				default:
-					for _, d := range t.Partitions.Sorted() {
-						rows = append(rows, offsetRow{Topic: n, Partition: d.Partition, Leader: d.Leader, LeaderEpoch: d.LeaderEpoch, Error: errorName(d.Err)})
-					}
-					done[n] = true
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, topics []string) error {
+		md, err := cl.Admin.Metadata(ctx, topics...)
+		if err != nil {
+			return failure.Wrap(err, "could not look up the topics")
+		}
+		var rows []offsetRow
+		var fails []*failure.Error
+		done := map[string]bool{}
+		for _, n := range topics {
+			t, ok := md.Topics[n]
+			switch {
+			case done[n]:
+			case !ok || errors.Is(t.Err, kerr.UnknownTopicOrPartition):
+				fails = append(fails, client.MissingTopic(ctx, cl, n))
+			case t.Err != nil:
+				fails = append(fails, failure.Wrap(t.Err, "could not look up topic %s", n))
+			default:
+				for _, d := range t.Partitions.Sorted() {
+					rows = append(rows, offsetRow{Topic: n, Partition: d.Partition, Leader: d.Leader, LeaderEpoch: d.LeaderEpoch, Error: errorName(d.Err)})
 				}
+				done[n] = true
 			}
-			if len(rows) > 0 {
-				lookUp(ctx, cl, slices.Collect(maps.Keys(done)), rows)
-				if err := app.PrintList(a, form, offsetList(rows)); err != nil {
-					return err
-				}
+		}
+		if len(rows) > 0 {
+			lookUp(ctx, cl, slices.Collect(maps.Keys(done)), rows)
+			if err := app.PrintList(a, form, offsetList(rows)); err != nil {
+				return err
 			}
-			return app.Partly(a, len(done), fails)
-		})
-	}
+		}
+		return app.Partly(a, len(done), fails)
+	})
 	return c
 }
 

@@ -3,6 +3,7 @@ package debug
 import (
 	"bytes"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/klamm/klamm/internal/client/settings"
@@ -14,12 +15,7 @@ var secretWords = [...]string{"password", "passwd", "passphrase", "secret", "jaa
 // isSecret reports whether a key's name suggests that its value is secret.
 func isSecret(key string) bool {
 	key = strings.NewReplacer("_", ".", "-", ".").Replace(strings.ToLower(key))
-	for _, w := range secretWords {
-		if strings.Contains(key, w) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(secretWords[:], func(w string) bool { return strings.Contains(key, w) })
 }
 
 // withoutSecrets returns a copy of rows without the values of secret keys.

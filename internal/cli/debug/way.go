@@ -176,10 +176,7 @@ func (w *way) advertised(ctx context.Context) []check {
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	var bads []check
-	for _, i := range unreached {
-		bads = append(bads, w.remedy(ctx, brokers[i], checks[i]))
-	}
+	bads := client.Map(unreached, func(i int) check { return w.remedy(ctx, brokers[i], checks[i]) })
 	return bads
 }
 

@@ -68,7 +68,7 @@ type recordRow struct {
 // logDump returns klamm log dump.
 func logDump(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "dump FILE...", Short: "Show the batches and records of log segments", Args: app.AtLeastOne("FILE"),
+		Use: "dump FILE...", Short: "Show the batches and records of log segments", Args: app.AtLeast("FILE"),
 		Example: "  klamm log dump klamm-data/orders-0/00000000000000000000.log\n  klamm log dump --batches FILE\n  klamm log dump -o jsonl FILE",
 	}
 	form := app.OutputFlag(c)

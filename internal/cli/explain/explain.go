@@ -36,28 +36,26 @@ func Command(a *app.App) *cobra.Command {
 		return nil
 	}
 	c.ValidArgsFunction = complete(a)
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			kind, name := "", args[len(args)-1]
-			if len(args) == 2 {
-				kind = args[0]
-			}
-			causes, err := explain.Name(ctx, cl, kind, name)
-			if err != nil {
-				return err
-			}
-			if err := app.PrintPages(a, form, 0, app.List[explain.Cause]{
-				Items: causes, ID: func(k explain.Cause) string { return k.Name },
-				Columns: []app.Column[explain.Cause]{{Name: "kind"}, {Name: "name"}, {Name: "state"}, {Name: "why"}, {Name: "try"}},
-			}, printCause); err != nil {
-				return err
-			}
-			if slices.ContainsFunc(causes, func(k explain.Cause) bool { return k.State == explain.Stuck }) {
-				return app.Said(app.ExitUnhealthy)
-			}
-			return nil
-		})
-	}
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
+		kind, name := "", args[len(args)-1]
+		if len(args) == 2 {
+			kind = args[0]
+		}
+		causes, err := explain.Name(ctx, cl, kind, name)
+		if err != nil {
+			return err
+		}
+		if err := app.PrintPages(a, form, 0, app.List[explain.Cause]{
+			Items: causes, ID: func(k explain.Cause) string { return k.Name },
+			Columns: []app.Column[explain.Cause]{{Name: "kind"}, {Name: "name"}, {Name: "state"}, {Name: "why"}, {Name: "try"}},
+		}, printCause); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(causes, func(k explain.Cause) bool { return k.State == explain.Stuck }) {
+			return app.Said(app.ExitUnhealthy)
+		}
+		return nil
+	})
 	a.Watchable(c)
 	return c
 }

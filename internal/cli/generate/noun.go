@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 )
 
@@ -24,10 +25,7 @@ func Noun(a *app.App) *cobra.Command {
 // grafana returns klamm generate grafana.
 func grafana(a *app.App) *cobra.Command {
 	boards := func() []string {
-		var names []string
-		for _, file := range slices.Sorted(maps.Keys(Grafana())) {
-			names = append(names, strings.TrimSuffix(file, ".json"))
-		}
+		names := client.Map(slices.Sorted(maps.Keys(Grafana())), func(file string) string { return strings.TrimSuffix(file, ".json") })
 		return names
 	}
 	c := &cobra.Command{

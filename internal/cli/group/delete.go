@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,58 +18,53 @@ import (
 // remove returns klamm group delete.
 func remove(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "delete NAME...", Short: "Delete groups and their committed offsets", Args: app.AtLeastOne("NAME"),
+		Use: "delete NAME...", Short: "Delete groups and their committed offsets", Args: app.AtLeast("NAME"),
 		Example: "  klamm group delete billing                   # asks for confirmation\n  klamm group delete billing --confirm billing\n  klamm group delete billing shadow -y\n  klamm group delete billing --dry-run",
 	}
 	harm := app.HarmFlags(c)
 	c.ValidArgsFunction = a.CompleteGroups()
 	_ = c.RegisterFlagCompletionFunc("confirm", a.CompleteGroups())
-	c.RunE = func(c *cobra.Command, names []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			pages, fails := groups.Describe(ctx, cl, names, groups.WithOffsets)
-			var able []groups.Description
-			for _, p := range pages {
-				if len(p.Members) > 0 {
-					fails = append(fails, p.Busy("deleted"))
-					continue
-				}
-				able = append(able, p)
-				a.Say("%s delete group %s: %s, %s", harm.Will(), p.Group, p.State, committedText(p))
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, names []string) error {
+		pages, fails := groups.Describe(ctx, cl, names, groups.WithOffsets)
+		var able []groups.Description
+		for _, p := range pages {
+			if len(p.Members) > 0 {
+				fails = append(fails, p.Busy("deleted"))
+				continue
 			}
-			if *harm.DryRun || len(able) == 0 {
-				return app.Partly(a, len(able), fails)
-			}
-			var doomed []string
-			for _, p := range able {
-				doomed = append(doomed, p.Group)
-			}
-			if f := harm.AskAll(a, doomed, "delete it"); f != nil {
-				return f
-			}
-			res, err := cl.Admin.DeleteGroups(ctx, doomed...)
-			done := 0
-			for _, p := range able {
-				r, ok := res[p.Group]
-				switch {
-				case !ok && err != nil:
-					fails = append(fails, failure.Wrap(err, "could not delete group %s", p.Group))
-				case !ok:
-					fails = append(fails, failure.Wrap(kerr.CoordinatorNotAvailable, "could not delete group %s", p.Group))
-				case errors.Is(r.Err, kerr.NonEmptyGroup):
-					fails = append(fails, &failure.Error{Code: failure.CodeRefused, What: fmt.Sprintf("group %s was not deleted", p.Group), Why: "a member joined in the meantime", Try: "klamm group members " + humanize.Quote(p.Group)})
-				case r.Err != nil:
-					fails = append(fails, failure.Refusal(r.Err, r.ErrMessage, "could not delete group %s", p.Group))
-				default:
-					done++
-					a.Say("deleted group %s", p.Group)
-					for _, line := range restoring(p, a, c, nil) {
-						a.Say("to undo: %s", line)
-					}
+			able = append(able, p)
+			a.Say("%s delete group %s: %s, %s", harm.Will(), p.Group, p.State, committedText(p))
+		}
+		if *harm.DryRun || len(able) == 0 {
+			return app.Partly(a, len(able), fails)
+		}
+		doomed := client.Map(able, func(p groups.Description) string { return p.Group })
+		if f := harm.AskAll(a, doomed, "delete it"); f != nil {
+			return f
+		}
+		res, err := cl.Admin.DeleteGroups(ctx, doomed...)
+		done := 0
+		for _, p := range able {
+			r, ok := res[p.Group]
+			switch {
+			case !ok && err != nil:
+				fails = append(fails, failure.Wrap(err, "could not delete group %s", p.Group))
+			case !ok:
+				fails = append(fails, failure.Wrap(kerr.CoordinatorNotAvailable, "could not delete group %s", p.Group))
+			case errors.Is(r.Err, kerr.NonEmptyGroup):
+				fails = append(fails, &failure.Error{Code: failure.CodeRefused, What: fmt.Sprintf("group %s was not deleted", p.Group), Why: "a member joined in the meantime", Try: "klamm group members " + humanize.Quote(p.Group)})
+			case r.Err != nil:
+				fails = append(fails, failure.Refusal(r.Err, r.ErrMessage, "could not delete group %s", p.Group))
+			default:
+				done++
+				a.Say("deleted group %s", p.Group)
+				for _, line := range restoring(p, a, c, nil) {
+					a.Say("to undo: %s", line)
 				}
 			}
-			return app.Partly(a, done, fails)
-		})
-	}
+		}
+		return app.Partly(a, done, fails)
+	})
 	return c
 }
 
@@ -91,11 +85,7 @@ func committedText(p groups.Description) string {
 	if n == 0 {
 		return "no committed offsets"
 	}
-	const most = 5
-	if len(topics) > most {
-		topics = append(topics[:most], "and more")
-	}
-	return fmt.Sprintf("committed offsets in %s of %s", humanize.Count(n, "partition"), strings.Join(topics, ", "))
+	return fmt.Sprintf("committed offsets in %s of %s", humanize.Count(n, "partition"), humanize.Some(topics, 5, "and more"))
 }
 
 // restoring returns the command that commits the offsets of a group again: all, or only some.

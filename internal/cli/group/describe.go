@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,32 +20,30 @@ import (
 // describe returns klamm group describe.
 func describe(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "describe NAME...", Short: "Show the members, offsets and lag of groups", Args: app.AtLeastOne("NAME"),
+		Use: "describe NAME...", Short: "Show the members, offsets and lag of groups", Args: app.AtLeast("NAME"),
 		Example: "  klamm group describe billing\n  klamm group describe billing --offsets\n  klamm group describe billing --watch\n  klamm group describe billing -o json",
 	}
 	form := app.OutputFlag(c)
 	onlyOffsets := c.Flags().Bool("offsets", false, "show only the offsets")
 	onlyMembers := c.Flags().Bool("members", false, "show only the members")
 	c.ValidArgsFunction = a.CompleteGroups()
-	c.RunE = func(c *cobra.Command, names []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			pages, fails := groups.Describe(ctx, cl, names, groups.WithTimes)
-			both := *onlyOffsets == *onlyMembers
-			return cmp.Or(app.PrintPages(a, form, len(names), pageList(pages), func(w io.Writer, p groups.Description) {
-				printHeadline(p, w)
-				if both {
-					printTopology(p, w, form.Wide())
-				}
-				if both || *onlyMembers {
-					printMembers(p, w, form.Wide())
-				}
-				if both || *onlyOffsets {
-					printOffsets(p, w, form.Wide())
-				}
-				printMore(p, w)
-			}), app.Partly(a, len(pages), fails))
-		})
-	}
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, names []string) error {
+		pages, fails := groups.Describe(ctx, cl, names, groups.WithTimes)
+		both := *onlyOffsets == *onlyMembers
+		return cmp.Or(app.PrintPages(a, form, len(names), pageList(pages), func(w io.Writer, p groups.Description) {
+			printHeadline(p, w)
+			if both {
+				printTopology(p, w, form.Wide())
+			}
+			if both || *onlyMembers {
+				printMembers(p, w, form.Wide())
+			}
+			if both || *onlyOffsets {
+				printOffsets(p, w, form.Wide())
+			}
+			printMore(p, w)
+		}), app.Partly(a, len(pages), fails))
+	})
 	a.Watchable(c)
 	return c
 }
@@ -95,7 +95,7 @@ func assignedText(m groups.Member) string {
 			parts = append(parts, a.Topic+":"+humanize.IDs(a.Partitions))
 		}
 	}
-	return humanize.OrDash(strings.Join(parts, " "))
+	return words(parts)
 }
 
 // printOffsets prints a row for each partition.
@@ -124,4 +124,81 @@ func printMore(p groups.Description, w io.Writer) {
 		fmt.Fprintf(w, "   klamm topic describe %s", p.Offsets[0].Topic)
 	}
 	fmt.Fprintln(w)
+}
+
+// printTopology prints a row for each subtopology.
+func printTopology(p groups.Description, w io.Writer, wide bool) {
+	if len(p.Topology) == 0 {
+		return
+	}
+	fmt.Fprintln(w)
+	_ = app.PrintTable(w, wide, p.Topology, []app.Column[groups.Subtopology]{
+		{Name: "subtopology"}, {Name: "tasks"}, {Name: "reads", Text: func(s groups.Subtopology) string { return words(s.Reads) }},
+		{Name: "writes", Text: func(s groups.Subtopology) string { return words(s.Writes) }}, {Name: "stores", Text: func(s groups.Subtopology) string { return words(s.Stores) }},
+	})
+}
+
+// activeTasks and taskCopies list the tasks of a member.
+func activeTasks(m groups.Member) string { return words(client.Deref(m.Tasks).Active) }
+
+func taskCopies(m groups.Member) string {
+	t := client.Deref(m.Tasks)
+	return words(slices.Concat(t.Standby, t.Warmup))
+}
+
+// words joins names with spaces, or returns a dash if there are none.
+func words(names []string) string { return humanize.OrDash(strings.Join(names, " ")) }
+
+// secondsText returns a lag in time for people, or a dash if it is unknown.
+func secondsText(s *float64) string {
+	if s == nil {
+		return "-"
+	}
+	if *s == 0 {
+		return "0 s"
+	}
+	return humanize.Duration(time.Duration(*s*1000) * time.Millisecond)
+}
+
+// memberRow is a member with its group.
+type memberRow struct {
+	Group string `json:"group"`
+	groups.Member
+}
+
+// members returns klamm group members.
+func members(a *app.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "members NAME...", Short: "List the members of groups and their partitions", Args: app.AtLeast("NAME"),
+		Example: "  klamm group members billing\n  klamm group members billing -o wide          # with partitions\n  klamm group members billing -o json",
+	}
+	form := app.OutputFlag(c)
+	c.ValidArgsFunction = a.CompleteGroups()
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, names []string) error {
+		pages, fails := groups.Describe(ctx, cl, names, groups.WithMembers)
+		var rows []memberRow
+		for _, p := range pages {
+			if len(p.Members) == 0 {
+				a.Say("group %s has no members (state %s)", p.Group, p.State)
+			}
+			for _, m := range p.Members {
+				rows = append(rows, memberRow{p.Group, m})
+			}
+		}
+		if len(rows) > 0 || !form.Human() {
+			if err := app.PrintList(a, form, app.List[memberRow]{
+				Items: rows,
+				ID:    func(r memberRow) string { return r.MemberID },
+				Columns: []app.Column[memberRow]{
+					{Name: "group"}, {Name: "member_id"}, {Name: "instance_id"}, {Name: "client_id"}, {Name: "host"}, {Name: "partitions"},
+					{Name: "assigned", Wide: true, Text: func(r memberRow) string { return assignedText(r.Member) }},
+				},
+			}); err != nil {
+				return err
+			}
+		}
+		return app.Partly(a, len(pages), fails)
+	})
+	a.Watchable(c)
+	return c
 }

@@ -21,12 +21,7 @@ import (
 func forget(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "forget NAME TOPIC...", Short: "Delete the committed offsets of a group for some topics",
-		Args: func(c *cobra.Command, args []string) error {
-			if len(args) < 2 {
-				return app.Exactly("NAME", "TOPIC")(c, args)
-			}
-			return nil
-		},
+		Args:    app.AtLeast("NAME", "TOPIC"),
 		Example: "  klamm group forget billing orders            # asks for confirmation\n  klamm group forget billing orders -y\n  klamm group forget billing orders:0,3 payments --confirm billing\n  klamm group forget billing orders --dry-run",
 	}
 	harm := app.HarmFlags(c)

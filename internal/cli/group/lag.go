@@ -23,31 +23,26 @@ func lag(a *app.App) *cobra.Command {
 	}
 	form := app.OutputFlag(c)
 	c.ValidArgsFunction = a.CompleteGroups()
-	c.RunE = func(c *cobra.Command, names []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			pages, fails, err := groups.DescribeAll(ctx, cl, names, groups.WithTimes)
-			if err != nil {
-				return err
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, names []string) error {
+		pages, fails, err := groups.DescribeAll(ctx, cl, names, groups.WithTimes)
+		if err != nil {
+			return err
+		}
+		items := client.Map(pages, func(p groups.Description) groups.Lag { return groups.LagOf(p) })
+		if form.Human() {
+			if len(items) == 0 && len(fails) == 0 {
+				a.Say("no groups yet; create one with klamm consume TOPIC -g NAME")
 			}
-			var items []groups.Lag
-			for _, p := range pages {
-				items = append(items, groups.LagOf(p))
-			}
-			if form.Human() {
-				if len(items) == 0 && len(fails) == 0 {
-					a.Say("no groups yet; create one with klamm consume TOPIC -g NAME")
-				}
-				printBehind(a, items, form.Wide())
-				return app.Partly(a, len(pages), fails)
-			}
-			return cmp.Or(app.PrintPages(a, form, len(names), app.List[groups.Lag]{
-				Items: items,
-				Columns: []app.Column[groups.Lag]{
-					{Name: "group"}, {Name: "state"}, {Name: "members"}, {Name: "lag"}, {Name: "lag_seconds"},
-				},
-			}, nil), app.Partly(a, len(pages), fails))
-		})
-	}
+			printBehind(a, items, form.Wide())
+			return app.Partly(a, len(pages), fails)
+		}
+		return cmp.Or(app.PrintPages(a, form, len(names), app.List[groups.Lag]{
+			Items: items,
+			Columns: []app.Column[groups.Lag]{
+				{Name: "group"}, {Name: "state"}, {Name: "members"}, {Name: "lag"}, {Name: "lag_seconds"},
+			},
+		}, nil), app.Partly(a, len(pages), fails))
+	})
 	a.Watchable(c)
 	return c
 }

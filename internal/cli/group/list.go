@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -32,38 +31,33 @@ func list(a *app.App) *cobra.Command {
 	wantTypes := c.Flags().StringSlice("type", nil, "only groups of these types: classic, consumer, share, streams")
 	_ = c.RegisterFlagCompletionFunc("state", app.CompleteValues(states[:]...))
 	_ = c.RegisterFlagCompletionFunc("type", app.CompleteValues(types[:]...))
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			rows, some, err := groups.List(ctx, cl)
-			if err != nil {
-				return failure.Wrap(err, "could not list the groups")
-			}
-			if some != nil {
-				a.Say("some groups may be missing, because not all brokers answered: %v", some)
-			}
-			all := len(rows)
-			rows = slices.DeleteFunc(rows, func(r groups.Summary) bool { return !matches(*wantStates, r.State) || !matches(*wantTypes, r.Type) })
-			if f := form.String(); f != "table" && f != "name" && f != "schema" && len(rows) > 0 {
-				groups.AddLags(ctx, cl, rows)
-			}
-			none := "no groups yet; create one with klamm consume TOPIC -g NAME"
-			if all > 0 {
-				none = fmt.Sprintf("none of %s matches", humanize.Count(all, "group"))
-			}
-			return app.PrintFound(a, form, app.List[groups.Summary]{
-				Items: rows,
-				Columns: []app.Column[groups.Summary]{
-					{Name: "group"}, {Name: "state"}, {Name: "type"}, {Name: "protocol_type"}, {Name: "coordinator"},
-					{Name: "members", Wide: true}, {Name: "lag", Wide: true}, {Name: "lag_seconds", Wide: true},
-				},
-			}, nil, none)
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, _ []string) error {
+		rows, some, err := groups.List(ctx, cl)
+		if err != nil {
+			return failure.Wrap(err, "could not list the groups")
+		}
+		if some != nil {
+			a.Say("some groups may be missing, because not all brokers answered: %v", some)
+		}
+		all := len(rows)
+		rows = slices.DeleteFunc(rows, func(r groups.Summary) bool {
+			return !groups.Matches(*wantStates, r.State) || !groups.Matches(*wantTypes, r.Type)
 		})
-	}
+		if f := form.String(); f != "table" && f != "name" && f != "schema" && len(rows) > 0 {
+			groups.AddLags(ctx, cl, rows)
+		}
+		none := "no groups yet; create one with klamm consume TOPIC -g NAME"
+		if all > 0 {
+			none = fmt.Sprintf("none of %s matches", humanize.Count(all, "group"))
+		}
+		return app.PrintFound(a, form, app.List[groups.Summary]{
+			Items: rows,
+			Columns: []app.Column[groups.Summary]{
+				{Name: "group"}, {Name: "state"}, {Name: "type"}, {Name: "protocol_type"}, {Name: "coordinator"},
+				{Name: "members", Wide: true}, {Name: "lag", Wide: true}, {Name: "lag_seconds", Wide: true},
+			},
+		}, nil, none)
+	})
 	a.Watchable(c)
 	return c
-}
-
-// matches reports whether word is in want, ignoring case, or want is empty.
-func matches(want []string, word string) bool {
-	return len(want) == 0 || slices.ContainsFunc(want, func(w string) bool { return strings.EqualFold(w, word) })
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/cli/acls"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -22,7 +23,6 @@ func aclsTool() tool {
 		example: `  klamm kafka-acls --bootstrap-server localhost:9092 --add --allow-principal User:alice --operation Read --topic orders --group billing
   klamm kafka-acls --bootstrap-server localhost:9092 --list --topic orders`,
 		options: func(f *pflag.FlagSet) {
-			bootstrap(f)
 			f.String("bootstrap-controller", "", "The `controllers` to connect to, host:port[,host:port].")
 			clientConfig(f)
 			f.Bool("add", false, "Add ACLs.")
@@ -74,6 +74,9 @@ func runACLs(r *run) error {
 	}
 	wanted, err := r.wantedACLs(resources)
 	if err != nil {
+		return err
+	}
+	if err := r.admin(); err != nil {
 		return err
 	}
 	if r.has("add") {
@@ -143,10 +146,7 @@ func (a resourceACLs) String() string {
 
 // text returns the entries as Java prints them, one in a line.
 func (a resourceACLs) text() string {
-	var lines []string
-	for _, e := range a.entries {
-		lines = append(lines, "\t"+entryText(e))
-	}
+	lines := client.Map(a.entries, func(e acl.Entry) string { return "\t" + entryText(e) })
 	return strings.Join(lines, "\n")
 }
 
@@ -184,10 +184,7 @@ func (r *run) wantedACLs(resources []acl.Entry) (all []resourceACLs, err error) 
 		valid := append(slices.Clone(auth.OperationsOf(auth.ResourceType(on.ResourceType))), auth.All)
 		for _, op := range ops {
 			if !slices.Contains(valid, op) {
-				var names []string
-				for _, v := range valid {
-					names = append(names, kmsg.ACLOperation(v).String())
-				}
+				names := client.Map(valid, func(v auth.Operation) string { return kmsg.ACLOperation(v).String() })
 				return nil, usagef("ResourceType %s only supports operations [%s]", kmsg.ACLResourceType(on.ResourceType), strings.Join(names, ", "))
 			}
 		}
@@ -244,22 +241,11 @@ func filterOf(on acl.Entry) acls.Filter {
 	return f
 }
 
-// failedACLs returns an error as Java prints the cause of a failed request.
-func failedACLs(err error) error {
-	if r, ok := err.(*acls.Refusal); ok {
-		return saysf("%s", caused(refused(r.Err, r.Message)))
-	}
-	return saysf("%s", caused(err))
-}
-
 func (r *run) addACLs(wanted []resourceACLs) error {
-	if err := r.admin(); err != nil {
-		return err
-	}
 	for _, w := range wanted {
 		have, err := acls.Find(r.ctx, r.cl, filterOf(w.resource))
 		if err != nil {
-			return failedACLs(err)
+			return saysf("%s", caused(err))
 		}
 		w.entries = slices.DeleteFunc(w.entries, func(e acl.Entry) bool {
 			known := slices.Contains(have, e)
@@ -273,16 +259,13 @@ func (r *run) addACLs(wanted []resourceACLs) error {
 		}
 		r.printf("Adding ACLs for resource `%s`: \n %s\n\n", w, w.text())
 		if err := acls.Create(r.ctx, r.cl, w.entries); err != nil {
-			return failedACLs(err)
+			return saysf("%s", caused(err))
 		}
 	}
 	return nil
 }
 
 func (r *run) removeACLs(wanted []resourceACLs) error {
-	if err := r.admin(); err != nil {
-		return err
-	}
 	answers := bufio.NewScanner(r.app.In)
 	for _, w := range wanted {
 		if !r.has("force") {
@@ -304,7 +287,7 @@ func (r *run) removeACLs(wanted []resourceACLs) error {
 			filters = append(filters, acls.Exactly(e))
 		}
 		if err := acls.Delete(r.ctx, r.cl, filters...); err != nil {
-			return failedACLs(err)
+			return saysf("%s", caused(err))
 		}
 	}
 	return nil
@@ -325,7 +308,7 @@ func (r *run) listACLs(resources []acl.Entry) error {
 	for _, f := range filters {
 		more, err := acls.Find(r.ctx, r.cl, f)
 		if err != nil {
-			return failedACLs(err)
+			return saysf("%s", caused(err))
 		}
 		found = append(found, more...)
 	}

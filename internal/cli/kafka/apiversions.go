@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/klamm/klamm/internal/client/health"
@@ -16,11 +15,8 @@ func apiVersionsTool() tool {
 		name: "kafka-broker-api-versions", short: "Show which API versions brokers support, like kafka-broker-api-versions.sh",
 		about:   "This tool helps to retrieve broker version information.",
 		example: "  klamm kafka-broker-api-versions --bootstrap-server localhost:9092",
-		options: func(f *pflag.FlagSet) {
-			bootstrap(f)
-			clientConfig(f)
-		},
-		run: runAPIVersions,
+		options: clientConfig,
+		run:     runAPIVersions,
 	}
 }
 

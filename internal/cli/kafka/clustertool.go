@@ -1,11 +1,11 @@
 package kafka
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
@@ -21,7 +21,6 @@ func clusterTool() tool {
   klamm kafka-cluster unregister --bootstrap-server localhost:9092 --id 4`,
 		verbs: verbs{"cluster-id", "unregister", "list-endpoints"},
 		options: func(f *pflag.FlagSet) {
-			bootstrap(f)
 			f.String("bootstrap-controller", "", "The `controllers` to connect to, host:port[,host:port].")
 			clientConfig(f)
 			f.String("config", "", "The old name of --command-config.")
@@ -59,13 +58,10 @@ func runCluster(r *run) error {
 	if verb == "unregister" {
 		req := kmsg.NewPtrUnregisterBrokerRequest()
 		req.BrokerID = int32(id)
-		resp, err := ask[*kmsg.UnregisterBrokerResponse](r, req)
+		_, err := client.Checked(ask[*kmsg.UnregisterBrokerResponse](r, req))
 		if err != nil && strings.Contains(err.Error(), "too old") { // the client library has no name for this error
 			r.println("The target cluster does not support the broker unregistration API.")
 			return nil
-		}
-		if err == nil {
-			err = refused(kerr.ErrorForCode(resp.ErrorCode), client.Deref(resp.ErrorMessage))
 		}
 		if err != nil {
 			return plainf("%s", caused(err))
@@ -75,10 +71,7 @@ func runCluster(r *run) error {
 	}
 	req := r.describeCluster()
 	req.IncludeFencedBrokers = r.has("include-fenced-brokers")
-	resp, err := ask[*kmsg.DescribeClusterResponse](r, req)
-	if err == nil {
-		err = refused(kerr.ErrorForCode(resp.ErrorCode), client.Deref(resp.ErrorMessage))
-	}
+	resp, err := client.Checked(ask[*kmsg.DescribeClusterResponse](r, req))
 	if err != nil {
 		return plainf("%s", caused(err))
 	}
@@ -97,14 +90,12 @@ func (r *run) printEndpoints(nodes []kmsg.DescribeClusterResponseBroker) {
 	for _, n := range nodes {
 		host, rack = max(host, len(n.Host)), max(rack, len(client.Deref(n.Rack)))
 	}
-	if rack == 0 {
-		rack = 10
-	}
+	rack = cmp.Or(rack, 10)
 	client.Sort(nodes, func(x, y kmsg.DescribeClusterResponseBroker) int { return int(x.NodeID) - int(y.NodeID) })
 	if r.has("bootstrap-controller") {
 		r.printf("%-10s %-*s %-10s %-*s %-15s\n", "ID", host, "HOST", "PORT", rack, "RACK", "ENDPOINT_TYPE")
 		for _, n := range nodes {
-			r.printf("%-10d %-*s %-10d %-*s %-15s\n", n.NodeID, host, n.Host, n.Port, rack, orNull(n.Rack), "controller")
+			r.printf("%-10d %-*s %-10d %-*s %-15s\n", n.NodeID, host, n.Host, n.Port, rack, deref(n.Rack, "null"), "controller")
 		}
 		return
 	}
@@ -114,6 +105,6 @@ func (r *run) printEndpoints(nodes []kmsg.DescribeClusterResponseBroker) {
 		if n.IsFenced {
 			state = "fenced"
 		}
-		r.printf("%-10d %-*s %-10d %-*s %-10s %-15s\n", n.NodeID, host, n.Host, n.Port, rack, orNull(n.Rack), state, "broker")
+		r.printf("%-10d %-*s %-10d %-*s %-10s %-15s\n", n.NodeID, host, n.Host, n.Port, rack, deref(n.Rack, "null"), state, "broker")
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
 )
@@ -26,7 +27,6 @@ func configsTool() tool {
   klamm kafka-configs --bootstrap-server localhost:9092 --alter --topic orders --add-config retention.ms=3600000,cleanup.policy=[compact,delete]
   klamm kafka-configs --bootstrap-server localhost:9092 --alter --entity-type brokers --entity-default --delete-config log.retention.ms`,
 		options: func(f *pflag.FlagSet) {
-			bootstrap(f)
 			clientConfig(f)
 			f.String("bootstrap-controller", "", "Not supported: klamm connects to `brokers`.")
 			f.Bool("alter", false, "Change configurations.")
@@ -243,7 +243,7 @@ func (c configsRun) describeResources(kind string) error {
 			c.printf("%s configs for %s %s are:\n", what, one, n)
 		}
 		if err := configs[n].Err; err != nil {
-			return refused(err, configs[n].Message)
+			return failure.WithMessage(err, configs[n].Message)
 		}
 		_, own := resource(kind, n)
 		for _, row := range configs[n].Rows {
@@ -337,5 +337,5 @@ func (c configsRun) alterResource(kind, name string, add map[string]string, remo
 		changes = append(changes, settings.Change{Key: k, Op: kmsg.IncrementalAlterConfigOpSet, Value: &v})
 	}
 	done := settings.Alter(c.ctx, c.cl, of, []string{name}, changes, false)[0]
-	return refused(done.Err, done.Message)
+	return failure.WithMessage(done.Err, done.Message)
 }

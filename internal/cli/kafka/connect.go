@@ -1,17 +1,19 @@
 package kafka
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/node"
 )
 
 // fromEnvironment takes the brokers from the environment if the command line names none. Java's tools do not.
@@ -57,16 +59,11 @@ func (r *run) rename(old, now string) error {
 func (r *run) properties(file string, pairs []string) (map[string]string, error) {
 	props := map[string]string{}
 	if file != "" {
-		b, err := os.ReadFile(file)
-		if err != nil {
+		var err error
+		if props, err = app.ReadProperties(file); errors.As(err, new(*fs.PathError)) {
 			return nil, plainf("%s (No such file or directory)", file)
-		}
-		read, err := node.Properties(file, b)
-		if err != nil {
+		} else if err != nil {
 			return nil, plainf("%s", err)
-		}
-		for _, p := range read {
-			props[p.Key] = p.Value
 		}
 	}
 	for _, pair := range pairs {
@@ -86,10 +83,7 @@ func (r *run) connect(props map[string]string, opts ...kgo.Opt) (*client.Client,
 		}
 	}
 	delete(known, "bootstrap.servers")
-	brokers := r.text("bootstrap-server")
-	if brokers == "" {
-		brokers = props["bootstrap.servers"]
-	}
+	brokers := cmp.Or(r.text("bootstrap-server"), props["bootstrap.servers"])
 	a := *r.app
 	a.SetConnection(brokers, known)
 	return a.Client(r.ctx, r.cmd, append([]kgo.Opt{kgo.RetryTimeout(time.Minute)}, opts...)...)

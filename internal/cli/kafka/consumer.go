@@ -34,7 +34,6 @@ func consoleConsumerTool() tool {
   klamm kafka-console-consumer --bootstrap-server localhost:9092 --topic orders --partition 0 --offset 5 --timeout-ms 1000`,
 		onParse: true, old: map[string]string{"whitelist": "include"},
 		options: func(f *pflag.FlagSet) {
-			bootstrap(f)
 			f.String("topic", "", "The `topic` to read.")
 			f.String("include", "", "The `topics` to read, as a regular expression.")
 			f.Int32("partition", 0, "The `partition` to read, from --offset on.")
@@ -319,10 +318,7 @@ func (f *formatter) write(w io.Writer, rec *kgo.Record) error {
 	add("delivery", func() string { return "Delivery:NOT_PRESENT" })
 	add("epoch", func() string { return "Epoch:NOT_PRESENT" })
 	add("headers", func() string {
-		var all []string
-		for _, h := range rec.Headers {
-			all = append(all, h.Key+":"+decode(h.Value, f.header))
-		}
+		all := client.Map(rec.Headers, func(h kgo.RecordHeader) string { return h.Key + ":" + decode(h.Value, f.header) })
 		return cmp.Or(strings.Join(all, f.props["headers.separator"]), "NO_HEADERS")
 	})
 	add("key", func() string { return decode(rec.Key, f.key) })

@@ -25,7 +25,6 @@ func consumerPerfTool() tool {
   klamm kafka-consumer-perf-test --bootstrap-server localhost:9092 --topic orders --num-records 1000000 --show-detailed-stats --reporting-interval 1000`,
 		onParse: true, old: map[string]string{"broker-list": "bootstrap-server"},
 		options: func(f *pflag.FlagSet) {
-			bootstrap(f)
 			f.String("topic", "", "The `topic` to read.")
 			f.String("include", "", "The `topics` to read, as a regular expression.")
 			f.Int64("num-records", 0, "The `number` of records to read.")

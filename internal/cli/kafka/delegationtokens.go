@@ -6,8 +6,9 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
 )
 
 // delegationTokensTool manages delegation tokens.
@@ -18,7 +19,6 @@ func delegationTokensTool() tool {
 		example: `  klamm kafka-delegation-tokens --bootstrap-server localhost:9092 --command-config alice.properties --create --max-life-time-period -1
   klamm kafka-delegation-tokens --bootstrap-server localhost:9092 --command-config alice.properties --describe`,
 		options: func(f *pflag.FlagSet) {
-			bootstrap(f)
 			clientConfig(f)
 			f.Bool("create", false, "Create a token.")
 			f.Bool("renew", false, "Let a token be valid for longer.")
@@ -72,9 +72,9 @@ func runDelegationTokens(r *run) error {
 	case r.has("create"):
 		return r.createToken()
 	case r.has("renew"):
-		return r.renewToken()
+		return r.changeToken("renew", "renew-time-period")
 	case r.has("expire"):
-		return r.expireToken()
+		return r.changeToken("expire", "expiry-time-period")
 	}
 	return r.describeTokens()
 }
@@ -93,10 +93,7 @@ func (r *run) principals(option string) (all [][2]string, err error) {
 
 // listed returns principals as Java prints a list of them.
 func listed(principals [][2]string) string {
-	var names []string
-	for _, p := range principals {
-		names = append(names, p[0]+":"+p[1])
-	}
+	names := client.Map(principals, func(p [2]string) string { return p[0] + ":" + p[1] })
 	return "[" + strings.Join(names, ", ") + "]"
 }
 
@@ -118,10 +115,7 @@ func (r *run) createToken() error {
 	for _, p := range renewers {
 		q.Renewers = append(q.Renewers, kmsg.CreateDelegationTokenRequestRenewer{PrincipalType: p[0], PrincipalName: p[1]})
 	}
-	t, err := q.RequestWith(r.ctx, r.cl)
-	if err == nil {
-		err = kerr.ErrorForCode(t.ErrorCode)
-	}
+	t, err := client.Checked(q.RequestWith(r.ctx, r.cl))
 	if err != nil {
 		return plainf("%s", caused(err))
 	}
@@ -131,50 +125,27 @@ func (r *run) createToken() error {
 	return nil
 }
 
-// hmac returns the token that --hmac means.
-func (r *run) hmac() ([]byte, error) {
-	b, err := base64.StdEncoding.DecodeString(r.text("hmac"))
+// changeToken renews or expires the token that --hmac means. period is the option with the time.
+func (r *run) changeToken(verb, period string) error {
+	r.printf("Calling %s token operation with hmac :%s , %[1]s-time-period :%[3]s\n", verb, r.text("hmac"), r.text(period))
+	hmac, err := base64.StdEncoding.DecodeString(r.text("hmac"))
 	if err != nil {
-		return nil, saysf("--hmac %s is not in base64", r.text("hmac"))
+		return saysf("--hmac %s is not in base64", r.text("hmac"))
 	}
-	return b, nil
-}
-
-func (r *run) renewToken() error {
-	r.printf("Calling renew token operation with hmac :%s , renew-time-period :%s\n", r.text("hmac"), r.text("renew-time-period"))
-	q := kmsg.NewPtrRenewDelegationTokenRequest()
-	var err error
-	if q.HMAC, err = r.hmac(); err != nil {
-		return err
-	}
-	q.RenewTimeMillis = r.number("renew-time-period")
-	t, err := q.RequestWith(r.ctx, r.cl)
-	if err == nil {
-		err = kerr.ErrorForCode(t.ErrorCode)
+	var expiry int64
+	if verb == "renew" {
+		q := kmsg.RenewDelegationTokenRequest{HMAC: hmac, RenewTimeMillis: r.number(period)}
+		t, qerr := client.Checked(q.RequestWith(r.ctx, r.cl))
+		expiry, err = client.Deref(t).ExpiryTimestamp, qerr
+	} else {
+		q := kmsg.ExpireDelegationTokenRequest{HMAC: hmac, ExpiryPeriodMillis: r.number(period)}
+		t, qerr := client.Checked(q.RequestWith(r.ctx, r.cl))
+		expiry, err = client.Deref(t).ExpiryTimestamp, qerr
 	}
 	if err != nil {
 		return plainf("%s", caused(err))
 	}
-	r.printf("Completed renew operation. New expiry date : %s", tokenTime(t.ExpiryTimestamp))
-	return nil
-}
-
-func (r *run) expireToken() error {
-	r.printf("Calling expire token operation with hmac :%s , expire-time-period :%s\n", r.text("hmac"), r.text("expiry-time-period"))
-	q := kmsg.NewPtrExpireDelegationTokenRequest()
-	var err error
-	if q.HMAC, err = r.hmac(); err != nil {
-		return err
-	}
-	q.ExpiryPeriodMillis = r.number("expiry-time-period")
-	t, err := q.RequestWith(r.ctx, r.cl)
-	if err == nil {
-		err = kerr.ErrorForCode(t.ErrorCode)
-	}
-	if err != nil {
-		return plainf("%s", caused(err))
-	}
-	r.printf("Completed expire operation. New expiry date : %s", tokenTime(t.ExpiryTimestamp))
+	r.printf("Completed %s operation. New expiry date : %s", verb, tokenTime(expiry))
 	return nil
 }
 
@@ -193,10 +164,7 @@ func (r *run) describeTokens() error {
 	for _, p := range owners {
 		q.Owners = append(q.Owners, kmsg.DescribeDelegationTokenRequestOwner{PrincipalType: p[0], PrincipalName: p[1]})
 	}
-	a, err := q.RequestWith(r.ctx, r.cl)
-	if err == nil {
-		err = kerr.ErrorForCode(a.ErrorCode)
-	}
+	a, err := client.Checked(q.RequestWith(r.ctx, r.cl))
 	if err != nil {
 		return plainf("%s", caused(err))
 	}

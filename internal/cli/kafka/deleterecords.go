@@ -18,7 +18,6 @@ func deleteRecordsTool() tool {
 		example: `  klamm kafka-delete-records --bootstrap-server localhost:9092 --offset-json-file delete.json
   klamm kafka-delete-records --bootstrap-server localhost:9092 --offset-json-file <(echo '{"partitions":[{"topic":"orders","partition":0,"offset":100}]}')`,
 		options: func(f *pflag.FlagSet) {
-			bootstrap(f)
 			clientConfig(f)
 			f.String("offset-json-file", "", `A `+"`file`"+` with the offsets up to which records are deleted: {"partitions": [{"topic": "foo", "partition": 1, "offset": 1}], "version": 1}. Offset -1 deletes all records.`)
 		},

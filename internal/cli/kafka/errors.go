@@ -10,33 +10,15 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 )
 
-// refusal is an error from a broker, with the broker's own message.
-type refusal struct {
-	error
-	sentence string
-}
-
-// Unwrap returns the error without the message.
-func (r refusal) Unwrap() error { return r.error }
-
-// refused adds a broker's message to its error. Both may be empty.
-func refused(err error, sentence string) error {
-	if err == nil || sentence == "" {
-		return err
-	}
-	return refusal{err, sentence}
-}
-
 // message returns the text that a Java tool prints for an error.
 func message(err error) string {
 	var c complaint
-	var r refusal
 	var k *kerr.Error
 	switch {
 	case errors.As(err, &c):
 		return c.text
-	case errors.As(err, &r):
-		return r.sentence
+	case failure.Message(err) != "":
+		return failure.Message(err)
 	case errors.As(err, &k):
 		return description(k)
 	}

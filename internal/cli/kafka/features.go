@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // metadataFeature is the feature whose levels have names.
@@ -27,7 +27,6 @@ func featuresTool() tool {
   klamm kafka-features --bootstrap-server localhost:9092 upgrade --feature group.version=1 --dry-run`,
 		verbs: verbs{"describe", "upgrade", "downgrade", "disable", "version-mapping", "feature-dependencies"}, terse: true,
 		options: func(f *pflag.FlagSet) {
-			bootstrap(f)
 			f.String("bootstrap-controller", "", "The `controllers` to connect to, host:port[,host:port].")
 			clientConfig(f)
 			f.Int32("node-id", -1, "describe: the `id` of the node to ask.")
@@ -218,16 +217,7 @@ func (r *run) describeFeatures() error {
 		}
 		brokers = append(brokers[:0], r.cl.Broker(int(r.number("node-id"))))
 	}
-	var resp *kmsg.ApiVersionsResponse
-	var err error
-	for _, b := range brokers {
-		if resp, err = askOne[*kmsg.ApiVersionsResponse](r.ctx, b, req); err == nil {
-			break
-		}
-	}
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
+	resp, err := client.Checked(askAny[*kmsg.ApiVersionsResponse](r.ctx, brokers, req))
 	if err != nil {
 		return plainf("%s", caused(err))
 	}
@@ -333,10 +323,10 @@ func (r *run) updateFeatures(verb string, updates []update) error {
 	}
 	failed := 0
 	for _, u := range updates {
-		err := refused(kerr.ErrorForCode(resp.ErrorCode), client.Deref(resp.ErrorMessage))
+		err := failure.OfCode(resp.ErrorCode, resp.ErrorMessage)
 		for _, res := range resp.Results { // none since version 2
 			if res.Feature == u.name && err == nil {
-				err = refused(kerr.ErrorForCode(res.ErrorCode), client.Deref(res.ErrorMessage))
+				err = failure.OfCode(res.ErrorCode, res.ErrorMessage)
 			}
 		}
 		deed, done := fmt.Sprintf("%s %s to %d", verb, u.name, u.level), fmt.Sprintf("%sd to %d", verb, u.level)

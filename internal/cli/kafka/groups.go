@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
@@ -30,36 +31,24 @@ func groupsTool() tool {
   klamm kafka-consumer-groups --bootstrap-server localhost:9092 --group billing --topic orders --reset-offsets --to-earliest --dry-run
   klamm kafka-consumer-groups --bootstrap-server localhost:9092 --group billing --all-topics --reset-offsets --shift-by -100 --execute`,
 		options: func(f *pflag.FlagSet) {
-			bootstrap(f)
-			clientConfig(f)
+			groupOptions(f)
 			f.StringArray("group", nil, "The `group`. Can be repeated.")
 			f.Bool("all-groups", false, "All groups.")
 			f.StringArray("topic", nil, "The `topic` whose offsets are reset or deleted. Can be repeated; topic:0,1,2 selects partitions.")
-			f.Bool("all-topics", false, "Reset the offsets of all topics of the group.")
 			f.Bool("list", false, "List groups.")
 			f.Bool("describe", false, "Describe groups, with their lag.")
 			f.Bool("delete", false, "Delete groups with their offsets.")
 			f.Bool("reset-offsets", false, "Reset the offsets of groups without members. Combine it with --all-topics or --topic, with the place to go to, and with --dry-run or --execute.")
 			f.Bool("delete-offsets", false, "Delete a group's offsets of topics.")
 			f.Bool("dry-run", false, "Show which offsets --reset-offsets would set. This is the default.")
-			f.Bool("execute", false, "Set the offsets of --reset-offsets.")
 			f.Bool("export", false, "Print the offsets of --reset-offsets as CSV.")
 			f.Int64("to-offset", 0, "Reset to this `offset`.")
 			f.String("from-file", "", "Reset to the offsets of a CSV `file` with the columns topic,partition,offset or group,topic,partition,offset.")
-			f.String("to-datetime", "", "Reset to the first record at or after a `time`, such as 2026-01-31T15:04:05.000.")
 			f.String("by-duration", "", "Reset to the first record of this last `duration`, PnDTnHnMnS.")
-			f.Bool("to-earliest", false, "Reset to the first record.")
-			f.Bool("to-latest", false, "Reset to the end.")
 			f.Bool("to-current", false, "Reset to the current offset.")
 			f.Int64("shift-by", 0, "Reset by this `number` of records, backwards if it is negative.")
-			f.Bool("members", false, "Describe the members of groups.")
-			f.Bool("offsets", false, "Describe the offsets of groups. This is the default of --describe.")
-			f.Bool("verbose", false, "Describe more details.")
-			f.String("state", "", "With --describe, describe the `state` of groups. With --list, also list states, or only groups in some states: --state stable,empty.")
 			f.String("type", "", "With --list, also list types, or only groups of some `types`: --type classic,consumer.")
-			f.Int64("timeout", 30000, "How many `milliseconds` to wait for the brokers.")
 			f.String("validate-regex", "", "Check whether a regular `expression` is valid in RE2's syntax.")
-			optional(f, "state", "all")
 			optional(f, "type", "all")
 		},
 		run: runGroups,
@@ -173,16 +162,11 @@ func (g groupsRun) chosen(option, list string, valid ...string) ([]string, error
 	}
 	words := strings.Split(strings.ReplaceAll(text, " ", ""), ",")
 	for _, w := range words {
-		if !among(valid, w) {
+		if !groups.Matches(valid, w) {
 			return nil, usagef("Invalid %s list '%s'. Valid %ss are: %s", list, text, option, strings.Join(valid, ", "))
 		}
 	}
 	return words, nil
-}
-
-// among reports whether a word is in a list, regardless of case. An empty list contains every word.
-func among(list []string, word string) bool {
-	return len(list) == 0 || slices.ContainsFunc(list, func(s string) bool { return strings.EqualFold(s, word) })
 }
 
 // consumerGroups returns the classic and consumer groups that --type and --state select.
@@ -197,7 +181,7 @@ func (g groupsRun) consumerGroups() ([]groups.Summary, error) {
 	}
 	rows, some, err := groups.List(g.ctx, g.cl)
 	return slices.DeleteFunc(rows, func(l groups.Summary) bool {
-		return l.Type == "share" || l.Type == "streams" || l.ProtocolType != "" && l.ProtocolType != "consumer" || !among(kinds, l.Type) || !among(states, l.State)
+		return l.Type == "share" || l.Type == "streams" || l.ProtocolType != "" && l.ProtocolType != "consumer" || !groups.Matches(kinds, l.Type) || !groups.Matches(states, l.State)
 	}), cmp.Or(err, some)
 }
 
@@ -339,19 +323,11 @@ func (g groupsRun) printMembers(p groups.Description) {
 }
 
 // epochText returns an epoch, or a dash.
-func epochText(n *int32) string {
-	if n == nil {
-		return "-"
-	}
-	return fmt.Sprint(*n)
-}
+func epochText(n *int32) string { return humanize.Or(n, "-", humanize.Number) }
 
 // assignmentText lists partitions as topic:0,1;other:2.
 func assignmentText(topics []groups.Assignment) string {
-	var all []string
-	for _, t := range topics {
-		all = append(all, t.Topic+":"+humanize.IDs(t.Partitions))
-	}
+	all := client.Map(topics, func(t groups.Assignment) string { return t.Topic + ":" + humanize.IDs(t.Partitions) })
 	return humanize.OrDash(strings.Join(all, ";"))
 }
 
@@ -371,24 +347,29 @@ func (g groupsRun) delete(names []string) error {
 	if err != nil && len(res) == 0 {
 		return err
 	}
-	var done, failed []string
+	g.deleted("consumer", names, res, err, nil)
+	return nil
+}
+
+// undeleted returns the line about a group that was not deleted.
+func undeleted(name, why string) string {
+	return fmt.Sprintf("* Group '%s' could not be deleted due to: %s", name, why)
+}
+
+// deleted prints how the deletion of groups went. err is about those that res lacks, and failed about others that were not tried.
+func (g groupsRun) deleted(kind string, names []string, res kadm.DeleteGroupResponses, err error, failed []string) {
+	var done []string
 	for _, n := range names {
 		d, ok := res[n]
 		if !ok {
 			d.Err = err
 		}
 		if d.Err != nil {
-			failed = append(failed, fmt.Sprintf("* Group '%s' could not be deleted due to: %s", n, caused(refused(d.Err, d.ErrMessage))))
+			failed = append(failed, undeleted(n, caused(failure.WithMessage(d.Err, d.ErrMessage))))
 		} else {
 			done = append(done, "'"+n+"'")
 		}
 	}
-	g.deleted("consumer", done, failed)
-	return nil
-}
-
-// deleted prints how the deletion of groups went.
-func (g groupsRun) deleted(kind string, done, failed []string) {
 	if len(failed) == 0 {
 		g.printf("Deletion of requested %s groups (%s) was successful.\n", kind, strings.Join(done, ", "))
 		return
@@ -453,4 +434,20 @@ func (g groupsRun) partitions() (kadm.TopicsSet, error) {
 		}
 	}
 	return set, nil
+}
+
+// groupOptions defines the options that kafka-consumer-groups and kafka-share-groups have in common.
+func groupOptions(f *pflag.FlagSet) {
+	clientConfig(f)
+	f.Bool("all-topics", false, "Reset the offsets of all topics of the group.")
+	f.Bool("execute", false, "Set the offsets of --reset-offsets.")
+	f.String("to-datetime", "", "Reset to the first record at or after a `time`, such as 2026-01-31T15:04:05.000.")
+	f.Bool("to-earliest", false, "Reset to the first record.")
+	f.Bool("to-latest", false, "Reset to the end.")
+	f.Bool("members", false, "Describe the members of groups.")
+	f.Bool("offsets", false, "Describe the offsets of groups. This is the default of --describe.")
+	f.String("state", "", "With --describe, describe the `state` of groups. With --list, also list states, or only groups in some states: --state stable,empty.")
+	f.Bool("verbose", false, "Describe more details.")
+	f.Int64("timeout", 30000, "How many `milliseconds` to wait for the brokers.")
+	optional(f, "state", "all")
 }

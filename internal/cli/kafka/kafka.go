@@ -23,10 +23,7 @@ const version = "4.4.0"
 
 // Commands returns all of Kafka's tools. Each name also works as the name of the program, with or without .sh.
 func Commands(a *app.App) []*cobra.Command {
-	var cmds []*cobra.Command
-	for _, t := range tools() {
-		cmds = append(cmds, t.command(a))
-	}
+	cmds := client.Map(tools(), func(t tool) *cobra.Command { return t.command(a) })
 	return cmds
 }
 

@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/klamm/klamm/internal/client/failure"
 )
 
 // leaderElectionTool elects leaders.
@@ -22,7 +24,6 @@ func leaderElectionTool() tool {
 		example: `  klamm kafka-leader-election --bootstrap-server localhost:9092 --election-type preferred --all-topic-partitions
   klamm kafka-leader-election --bootstrap-server localhost:9092 --election-type preferred --topic orders --partition 0`,
 		options: func(f *pflag.FlagSet) {
-			bootstrap(f)
 			clientConfig(f)
 			f.String("admin.config", "", "The old name of --command-config.")
 			f.String("election-type", "", "The `type` of election: preferred, where the preferred leader does not lead, or unclean, where there is no leader. An unclean election can lose records.")
@@ -102,7 +103,7 @@ func (r *run) printElection(kind string, res kadm.ElectLeadersResults) error {
 		r.printf("Valid replica already elected for partitions %s\n", strings.Join(noop, ", "))
 	}
 	for _, p := range failed {
-		r.printf("Error completing leader election (%s) for partition: %s-%d: %s\n", kind, p.Topic, p.Partition, caused(refused(p.Err, p.ErrMessage)))
+		r.printf("Error completing leader election (%s) for partition: %s-%d: %s\n", kind, p.Topic, p.Partition, caused(failure.WithMessage(p.Err, p.ErrMessage)))
 	}
 	if len(failed) > 0 {
 		return plainf("%d replica(s) could not be elected", len(failed))

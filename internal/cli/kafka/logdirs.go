@@ -21,7 +21,6 @@ func logDirsTool() tool {
 		example: `  klamm kafka-log-dirs --bootstrap-server localhost:9092 --describe
   klamm kafka-log-dirs --bootstrap-server localhost:9092 --describe --topic-list orders,payments | tail -1`,
 		options: func(f *pflag.FlagSet) {
-			bootstrap(f)
 			clientConfig(f)
 			f.Bool("describe", false, "Describe the log directories.")
 			f.String("topic-list", "", "The comma-separated `topics`. All topics if it is missing.")

@@ -26,7 +26,6 @@ func metadataQuorumTool() tool {
   klamm kafka-metadata-quorum --bootstrap-server localhost:9092 describe --replication --human-readable`,
 		verbs: verbs{"describe", "add-controller", "remove-controller"},
 		options: func(f *pflag.FlagSet) {
-			bootstrap(f)
 			f.String("bootstrap-controller", "", "The `controllers` to connect to, host:port[,host:port].")
 			clientConfig(f)
 			f.Bool("status", false, "describe: a summary of the quorum.")
@@ -77,15 +76,7 @@ func (r *run) quorum() (q quorum, err error) {
 	if err := r.seeds(); err != nil {
 		return q, err
 	}
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	t := kmsg.NewDescribeQuorumRequestTopic()
-	t.Topic = "__cluster_metadata"
-	t.Partitions = append(t.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
-	req.Topics = append(req.Topics, t)
-	resp, err := ask[*kmsg.DescribeQuorumResponse](r, req)
-	if err == nil {
-		err = refused(kerr.ErrorForCode(resp.ErrorCode), client.Deref(resp.ErrorMessage))
-	}
+	resp, err := client.Checked(ask[*kmsg.DescribeQuorumResponse](r, client.QuorumRequest()))
 	if err != nil {
 		return q, plainf("%s", caused(err))
 	}
@@ -241,11 +232,7 @@ func (r *run) removeController() error {
 	}
 	req := kmsg.NewPtrRemoveRaftVoterRequest()
 	req.VoterID, req.VoterDirectoryID = int32(id), dir
-	resp, err := ask[*kmsg.RemoveRaftVoterResponse](r, req)
-	if err == nil {
-		err = refused(kerr.ErrorForCode(resp.ErrorCode), client.Deref(resp.ErrorMessage))
-	}
-	if err != nil {
+	if _, err := client.Checked(ask[*kmsg.RemoveRaftVoterResponse](r, req)); err != nil {
 		return plainf("%s", caused(err))
 	}
 	r.printf("Removed  KRaft controller %d with directory id %s\n", id, directory(dir))
@@ -291,11 +278,7 @@ func (r *run) addController() error {
 	if c.cluster != "" {
 		req.ClusterID = &c.cluster
 	}
-	resp, err := ask[*kmsg.AddRaftVoterResponse](r, req)
-	if err == nil {
-		err = refused(kerr.ErrorForCode(resp.ErrorCode), client.Deref(resp.ErrorMessage))
-	}
-	if err != nil {
+	if _, err := client.Checked(ask[*kmsg.AddRaftVoterResponse](r, req)); err != nil {
 		return plainf("%s", caused(err))
 	}
 	r.printf("Added %s\n", what)

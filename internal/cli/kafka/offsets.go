@@ -24,7 +24,6 @@ func getOffsetsTool() tool {
   klamm kafka-get-offsets --bootstrap-server localhost:9092 --topic-partitions 'orders:0-3,payments'`,
 		prefix: "Error occurred: ", old: map[string]string{"broker-list": "bootstrap-server"},
 		options: func(f *pflag.FlagSet) {
-			bootstrap(f)
 			clientConfig(f)
 			f.String("topic-partitions", "", "The partitions, as comma-separated `topic:partitions`. The topic is a regular expression, the partitions are N, FROM-, -TO or FROM-TO (TO is excluded). Cannot be combined with --topic or --partitions.")
 			f.String("topic", "", "The `topics`, as a regular expression. All topics if it is missing.")

@@ -26,13 +26,11 @@ func (t tool) newOptions() options {
 	f := pflag.NewFlagSet(t.name, pflag.ContinueOnError)
 	f.Bool("help", false, "Print this text.")
 	f.Bool("version", false, "Print the version.")
+	if !t.local {
+		f.String("bootstrap-server", "", "The `brokers` to connect to, host:port[,host:port].")
+	}
 	t.options(f)
 	return options{t, f, new([]string)}
-}
-
-// bootstrap defines the option that names the brokers.
-func bootstrap(f *pflag.FlagSet) {
-	f.String("bootstrap-server", "", "The `brokers` to connect to, host:port[,host:port].")
 }
 
 // clientConfig defines the option that names a file of properties for an administrative client.

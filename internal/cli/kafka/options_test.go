@@ -13,7 +13,6 @@ import (
 // testOptions are options of every kind.
 func testOptions() options {
 	t := tool{greedy: true, old: map[string]string{"broker-list": "bootstrap-server"}, options: func(f *pflag.FlagSet) {
-		bootstrap(f)
 		f.Bool("list", false, "")
 		f.Bool("describe", false, "")
 		f.StringArray("group", nil, "")

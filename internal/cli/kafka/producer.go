@@ -28,7 +28,6 @@ func consoleProducerTool() tool {
   printf 'k:v\n' | klamm kafka-console-producer --bootstrap-server localhost:9092 --topic orders --reader-property parse.key=true --reader-property key.separator=:`,
 		onParse: true, old: map[string]string{"broker-list": "bootstrap-server"},
 		options: func(f *pflag.FlagSet) {
-			bootstrap(f)
 			f.String("topic", "", "The `topic` to send to.")
 			f.Bool("sync", false, "Wait until each record is acknowledged before sending the next.")
 			f.String("compression-codec", "none", "The `codec`: none, gzip, snappy, lz4 or zstd. Without an argument it is gzip.")

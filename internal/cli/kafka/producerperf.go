@@ -29,7 +29,6 @@ func producerPerfTool() tool {
   klamm kafka-producer-perf-test --topic orders --num-records 1000 --record-size 200 --throughput 100 --producer-props bootstrap.servers=localhost:9092 acks=1`,
 		prefix: "kafka-producer-perf-test: error: ", greedy: true,
 		options: func(f *pflag.FlagSet) {
-			bootstrap(f)
 			f.String("topic", "", "The `topic` to send to.")
 			f.Int64("num-records", 0, "The `number` of records to send.")
 			f.Int32("record-size", 0, "The size of a record in `bytes`. One of --record-size, --payload-file and --payload-monotonic is required.")

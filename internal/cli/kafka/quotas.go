@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/protocol/config"
 )
 
@@ -84,7 +86,7 @@ func (c configsRun) alterQuotas(add map[string]string, remove []string) error {
 	if err != nil {
 		return err
 	}
-	return refused(res[0].Err, res[0].ErrMessage)
+	return failure.WithMessage(res[0].Err, res[0].ErrMessage)
 }
 
 // quotaType returns the name of a kind of entity in quota requests.
@@ -152,14 +154,11 @@ func (c configsRun) describeSCRAM() error {
 			continue
 		}
 		if u.Err != nil {
-			cause := strings.TrimPrefix(caused(refused(u.Err, u.ErrMessage)), "org.apache.kafka.common.errors.")
+			cause := strings.TrimPrefix(caused(failure.WithMessage(u.Err, u.ErrMessage)), "org.apache.kafka.common.errors.")
 			c.printf("Error retrieving SCRAM credential configs for user-principal '%s': %s\n", u.User, cause)
 			continue
 		}
-		var infos []string
-		for _, i := range u.CredInfos {
-			infos = append(infos, fmt.Sprintf("%s=iterations=%d", i.Mechanism, i.Iterations))
-		}
+		infos := client.Map(u.CredInfos, func(i kadm.CredInfo) string { return fmt.Sprintf("%s=iterations=%d", i.Mechanism, i.Iterations) })
 		c.printf("SCRAM credential configs for user-principal '%s' are %s\n", u.User, strings.Join(infos, ", "))
 	}
 	return nil
@@ -168,10 +167,7 @@ func (c configsRun) describeSCRAM() error {
 // alterSCRAM sets and deletes the credentials of a user.
 func (c configsRun) alterSCRAM(add map[string]string, remove []string) error {
 	user := c.names[0]
-	var del []kadm.DeleteSCRAM
-	for _, m := range remove {
-		del = append(del, kadm.DeleteSCRAM{User: user, Mechanism: scramMechanisms()[m]})
-	}
+	del := client.Map(remove, func(m string) kadm.DeleteSCRAM { return kadm.DeleteSCRAM{User: user, Mechanism: scramMechanisms()[m]} })
 	form := regexp.MustCompile(`^(?:iterations=(-?[0-9]*),)?password=(.*)$`)
 	var set []kadm.UpsertSCRAM
 	for m, credential := range add {
@@ -192,5 +188,5 @@ func (c configsRun) alterSCRAM(add map[string]string, remove []string) error {
 	if err != nil {
 		return err
 	}
-	return refused(res[user].Err, res[user].ErrMessage)
+	return failure.WithMessage(res[user].Err, res[user].ErrMessage)
 }

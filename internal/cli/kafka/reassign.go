@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,10 +19,12 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/placement"
 	"github.com/klamm/klamm/internal/client/reassign"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/topics"
 )
 
 // alterDirsRate is the key that limits moves between the log directories of a broker.
@@ -39,7 +42,6 @@ func reassignTool() tool {
   klamm kafka-reassign-partitions --bootstrap-server localhost:9092 --execute --reassignment-json-file plan.json --throttle 50000000
   klamm kafka-reassign-partitions --bootstrap-server localhost:9092 --verify --reassignment-json-file plan.json`,
 		options: func(f *pflag.FlagSet) {
-			bootstrap(f)
 			f.String("bootstrap-controller", "", "list, cancel: the `controllers` to connect to, host:port[,host:port].")
 			clientConfig(f)
 			f.Bool("verify", false, "Check whether the moves of --reassignment-json-file have ended, and remove their throttles.")
@@ -176,19 +178,13 @@ func spaced(ids []int32) string { return strings.ReplaceAll(humanize.IDs(ids), "
 // sortPlan sorts by topic and partition.
 func sortPlan(plan []assignedTo) {
 	client.Sort(plan, func(x, y assignedTo) int {
-		if c := strings.Compare(x.Topic, y.Topic); c != 0 {
-			return c
-		}
-		return int(x.Partition) - int(y.Partition)
+		return cmp.Or(strings.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
 	})
 }
 
 // names returns the partitions of a plan, separated by commas.
 func names(plan []assignedTo) string {
-	var all []string
-	for _, p := range plan {
-		all = append(all, p.String())
-	}
+	all := client.Map(plan, func(p assignedTo) string { return p.String() })
 	return strings.Join(all, ",")
 }
 
@@ -206,19 +202,8 @@ func dirs(plan []assignedTo) (order []replicaOf, to map[replicaOf]string) {
 	return order, to
 }
 
-// plural returns s if there is not exactly one.
-func plural(n int) string {
-	if n == 1 {
-		return ""
-	}
-	return "s"
-}
-
 // listMoves prints the partitions that are moving.
 func (r *run) listMoves() error {
-	if err := r.seeds(); err != nil {
-		return err
-	}
 	moving, err := r.moving()
 	if err != nil {
 		return err
@@ -241,8 +226,11 @@ func (r *run) listMoves() error {
 	return nil
 }
 
-// moving returns the partitions that are moving, in order.
+// moving connects, and returns the partitions that are moving, in order.
 func (r *run) moving() ([]kadm.ListPartitionReassignmentsResponse, error) {
+	if err := r.seeds(); err != nil {
+		return nil, err
+	}
 	resp, err := ask[*kmsg.ListPartitionReassignmentsResponse](r, kmsg.NewPtrListPartitionReassignmentsRequest())
 	if err != nil {
 		return nil, saysf("%s", caused(err))
@@ -278,11 +266,7 @@ func (r *run) current(plan []assignedTo) (now []assignedTo, err error) {
 		}
 		to := assignedTo{p.Topic, p.Partition, d.Replicas, nil}
 		for _, id := range d.Replicas {
-			dir := places.at(replicaOf{p.Topic, p.Partition, id}).dir
-			if dir == "" {
-				dir = anyDir
-			}
-			to.Dirs = append(to.Dirs, dir)
+			to.Dirs = append(to.Dirs, cmp.Or(places.at(replicaOf{p.Topic, p.Partition, id}).dir, anyDir))
 		}
 		now = append(now, to)
 	}
@@ -291,12 +275,7 @@ func (r *run) current(plan []assignedTo) (now []assignedTo, err error) {
 
 // describe describes the topics of a plan. It fails if one does not exist.
 func (r *run) describe(plan []assignedTo) (kadm.TopicDetails, error) {
-	var topics []string
-	for _, p := range plan {
-		if !slices.Contains(topics, p.Topic) {
-			topics = append(topics, p.Topic)
-		}
-	}
+	topics := topicsOf(plan)
 	found, err := r.cl.Admin.ListTopicsWithInternal(r.ctx, topics...)
 	if err != nil {
 		return nil, err
@@ -346,9 +325,6 @@ func (r *run) verify() error {
 	if err != nil {
 		return err
 	}
-	if err := r.admin(); err != nil {
-		return err
-	}
 	moving, err := r.moving()
 	if err != nil {
 		return err
@@ -386,10 +362,7 @@ func (r *run) placed(plan []assignedTo, moving []kadm.ListPartitionReassignments
 		}) {
 			break
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-r.ctx.Done():
-		}
+		client.Sleep(r.ctx, 100*time.Millisecond)
 	}
 	return topics, err
 }
@@ -428,23 +401,14 @@ func (r *run) verifyDirs(plan []assignedTo) (ongoing bool, err error) {
 
 // clearThrottles removes the throttles of all brokers and of a plan's topics.
 func (r *run) clearThrottles(plan []assignedTo) error {
-	cluster, err := ask[*kmsg.DescribeClusterResponse](r, r.describeCluster())
-	if err == nil {
-		err = refused(kerr.ErrorForCode(cluster.ErrorCode), client.Deref(cluster.ErrorMessage))
-	}
+	cluster, err := client.Checked(ask[*kmsg.DescribeClusterResponse](r, r.describeCluster()))
 	if err != nil {
 		return saysf("%s", caused(err))
 	}
-	var ids []int32
-	for _, b := range cluster.Brokers {
-		ids = append(ids, b.NodeID)
-	}
+	ids := client.Map(cluster.Brokers, func(b kmsg.DescribeClusterResponseBroker) int32 { return b.NodeID })
 	slices.Sort(ids)
-	var topics []string
+	topics := topicsOf(plan)
 	for _, p := range plan {
-		if !slices.Contains(topics, p.Topic) {
-			topics = append(topics, p.Topic)
-		}
 		for _, id := range p.Replicas {
 			if !slices.Contains(ids, id) {
 				ids = append(ids, id)
@@ -457,11 +421,11 @@ func (r *run) clearThrottles(plan []assignedTo) error {
 		}
 		return all
 	}
-	r.printf("Clearing broker-level throttles on broker%s %s\n", plural(len(ids)), humanize.IDs(ids))
+	r.printf("Clearing broker-level throttles on broker%s %s\n", humanize.Pick(len(ids), "", "s"), humanize.IDs(ids))
 	if err := r.alter(kmsg.ConfigResourceTypeBroker, humanize.IDTexts(ids), none(reassign.LeaderRate, reassign.FollowerRate, alterDirsRate)); err != nil {
 		return err
 	}
-	r.printf("Clearing topic-level throttles on topic%s %s\n", plural(len(topics)), strings.Join(topics, ","))
+	r.printf("Clearing topic-level throttles on topic%s %s\n", humanize.Pick(len(topics), "", "s"), strings.Join(topics, ","))
 	return r.alter(kmsg.ConfigResourceTypeTopic, topics, none(reassign.LeaderReplicas, reassign.FollowerReplicas))
 }
 
@@ -477,14 +441,14 @@ func (r *run) alter(kind kmsg.ConfigResourceType, names []string, changes []sett
 		}
 		for _, o := range resp.Resources {
 			if err := kerr.ErrorForCode(o.ErrorCode); err != nil {
-				return saysf("%s", caused(refused(err, client.Deref(o.ErrorMessage))))
+				return saysf("%s", caused(failure.WithMessage(err, client.Deref(o.ErrorMessage))))
 			}
 		}
 		return nil
 	}
 	for _, o := range settings.Alter(r.ctx, r.cl, kind, names, changes, false) {
 		if o.Err != nil {
-			return saysf("%s", caused(refused(o.Err, o.Message)))
+			return saysf("%s", caused(failure.WithMessage(o.Err, o.Message)))
 		}
 	}
 	return nil
@@ -529,15 +493,13 @@ func (r *run) generate() error {
 	if err := r.admin(); err != nil {
 		return err
 	}
-	topics, err := r.describe(plan)
+	found, err := r.describe(plan)
 	if err != nil {
 		return err
 	}
 	plan = plan[:0]
-	for _, t := range topics.Sorted() {
-		for _, p := range t.Partitions.Sorted() {
-			plan = append(plan, assignedTo{Topic: p.Topic, Partition: p.Partition, Replicas: p.Replicas})
-		}
+	for _, p := range topics.All(found) {
+		plan = append(plan, assignedTo{Topic: p.Topic, Partition: p.Partition, Replicas: p.Replicas})
 	}
 	now, err := r.current(plan)
 	if err != nil {
@@ -636,9 +598,6 @@ func (r *run) execute() error {
 	if err := checkPlan(plan); err != nil {
 		return err
 	}
-	if err := r.admin(); err != nil {
-		return err
-	}
 	moving, err := r.moving()
 	if err != nil {
 		return err
@@ -672,7 +631,7 @@ func (r *run) execute() error {
 	if err := r.start(plan); err != nil {
 		return err
 	}
-	r.printf("Successfully started partition reassignment%s for %s\n", plural(len(plan)), names(plan))
+	r.printf("Successfully started partition reassignment%s for %s\n", humanize.Pick(len(plan), "", "s"), names(plan))
 	return r.moveDirs(dirs(plan))
 }
 
@@ -724,10 +683,7 @@ func (r *run) start(plan []assignedTo) error {
 		to.Partition, to.Replicas = p.Partition, p.Replicas
 		t.Partitions = append(t.Partitions, to)
 	}
-	resp, err := ask[*kmsg.AlterPartitionAssignmentsResponse](r, req)
-	if err == nil {
-		err = refused(kerr.ErrorForCode(resp.ErrorCode), client.Deref(resp.ErrorMessage))
-	}
+	resp, err := client.Checked(ask[*kmsg.AlterPartitionAssignmentsResponse](r, req))
 	if err != nil {
 		return saysf("%s", caused(err))
 	}
@@ -735,7 +691,7 @@ func (r *run) start(plan []assignedTo) error {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-				failed = append(failed, fmt.Sprintf("%s-%d: %s", t.Topic, p.Partition, message(refused(err, client.Deref(p.ErrorMessage)))))
+				failed = append(failed, fmt.Sprintf("%s-%d: %s", t.Topic, p.Partition, message(failure.WithMessage(err, client.Deref(p.ErrorMessage)))))
 			}
 		}
 	}
@@ -779,9 +735,6 @@ func (r *run) cancel() error {
 	if err != nil {
 		return err
 	}
-	if err := r.seeds(); err != nil {
-		return err
-	}
 	moving, err := r.moving()
 	if err != nil {
 		return err
@@ -797,7 +750,7 @@ func (r *run) cancel() error {
 		if err := r.start(stop); err != nil {
 			return err
 		}
-		r.printf("Successfully cancelled partition reassignment%s for: %s\n", plural(len(active)), names(active))
+		r.printf("Successfully cancelled partition reassignment%s for: %s\n", humanize.Pick(len(active), "", "s"), names(active))
 	}
 	order, _ := dirs(plan)
 	back := map[replicaOf]string{}
@@ -824,4 +777,9 @@ func (r *run) cancel() error {
 		return nil
 	}
 	return r.clearThrottles(plan)
+}
+
+// topicsOf returns the topics of a plan in its order.
+func topicsOf(plan []assignedTo) []string {
+	return slices.Compact(client.Map(plan, func(p assignedTo) string { return p.Topic }))
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 )
@@ -62,11 +63,7 @@ func (g groupsRun) reset(names []string) error {
 		case !g.has("from-file") && len(scope) == 0:
 			continue
 		case !g.has("from-file"):
-			var args []string
-			for _, t := range scope.Sorted() {
-				args = append(args, t.Topic+":"+humanize.IDs(t.Partitions))
-			}
-			if goal, err = groups.ParseTarget(to, by, "", args, g.app.Time()); err != nil {
+			if goal, err = groups.ParseTarget(to, by, "", topicArgs(scope), g.app.Time()); err != nil {
 				return err
 			}
 		}
@@ -233,4 +230,9 @@ func parseISODuration(s string) (time.Duration, error) {
 		total = -total
 	}
 	return total, nil
+}
+
+// topicArgs returns partitions in the syntax of klamm group seek --topic.
+func topicArgs(set kadm.TopicsSet) []string {
+	return client.Map(set.Sorted(), func(t kadm.TopicPartitions) string { return t.Topic + ":" + humanize.IDs(t.Partitions) })
 }

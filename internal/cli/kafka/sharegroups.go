@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 )
@@ -29,28 +30,16 @@ func shareGroupsTool() tool {
   klamm kafka-share-groups --bootstrap-server localhost:9092 --describe --group resize
   klamm kafka-share-groups --bootstrap-server localhost:9092 --group resize --topic images --reset-offsets --to-earliest --dry-run`,
 		options: func(f *pflag.FlagSet) {
-			bootstrap(f)
-			clientConfig(f)
+			groupOptions(f)
 			f.StringArray("group", nil, "The share `group`. Can be repeated.")
 			f.Bool("all-groups", false, "All share groups.")
 			f.StringArray("topic", nil, "The `topic` whose offsets are reset or deleted. Can be repeated; topic:0,1,2 selects partitions to reset.")
-			f.Bool("all-topics", false, "Reset the offsets of all topics of the group.")
 			f.Bool("list", false, "List share groups.")
 			f.Bool("describe", false, "Describe share groups.")
 			f.Bool("delete", false, "Delete share groups.")
 			f.Bool("reset-offsets", false, "Reset the offsets of a share group without members. Combine it with --all-topics or --topic, with the place to go to, and with --dry-run or --execute.")
 			f.Bool("delete-offsets", false, "Delete a share group's offsets of topics.")
 			f.Bool("dry-run", false, "Show which offsets --reset-offsets would set.")
-			f.Bool("execute", false, "Set the offsets of --reset-offsets.")
-			f.String("to-datetime", "", "Reset to the first record at or after a `time`, such as 2026-01-31T15:04:05.000.")
-			f.Bool("to-earliest", false, "Reset to the first record.")
-			f.Bool("to-latest", false, "Reset to the end.")
-			f.Bool("members", false, "Describe the members of groups.")
-			f.Bool("offsets", false, "Describe the offsets of groups. This is the default of --describe.")
-			f.String("state", "", "With --describe, describe the `state` of groups. With --list, also list states, or only groups in some states: --state stable,empty.")
-			f.Bool("verbose", false, "Describe more details.")
-			f.Int64("timeout", 30000, "How many `milliseconds` to wait for the brokers.")
-			optional(f, "state", "all")
 		},
 		run: runShareGroups,
 	}
@@ -146,7 +135,7 @@ func (g groupsRun) shareGroups(states []string) ([]string, error) {
 	rows, some, err := groups.List(g.ctx, g.cl)
 	var names []string
 	for _, r := range rows {
-		if r.Type == "share" && among(states, r.State) {
+		if r.Type == "share" && groups.Matches(states, r.State) {
 			names = append(names, r.Group)
 		}
 	}
@@ -264,10 +253,7 @@ func (g groupsRun) deleteShares(names []string) error {
 	if err != nil {
 		return err
 	}
-	var done, failed, doomed []string
-	fail := func(name, why string) {
-		failed = append(failed, fmt.Sprintf("* Group '%s' could not be deleted due to: %s", name, why))
-	}
+	var failed, doomed []string
 	described := kadm.DescribedShareGroups{}
 	if len(known) > 0 {
 		described, _ = g.cl.Admin.DescribeShareGroups(g.ctx, slices.Clone(known)...)
@@ -275,28 +261,18 @@ func (g groupsRun) deleteShares(names []string) error {
 	for _, name := range names {
 		switch {
 		case !slices.Contains(known, name):
-			fail(name, "java.lang.IllegalArgumentException: Group '"+name+"' is not a share group.")
+			failed = append(failed, undeleted(name, "java.lang.IllegalArgumentException: Group '"+name+"' is not a share group."))
 		case len(described[name].Members) > 0:
-			fail(name, "org.apache.kafka.common.errors.GroupNotEmptyException: Share group '"+name+"' is not EMPTY.")
+			failed = append(failed, undeleted(name, "org.apache.kafka.common.errors.GroupNotEmptyException: Share group '"+name+"' is not EMPTY."))
 		default:
 			doomed = append(doomed, name)
 		}
 	}
+	var res kadm.DeleteGroupResponses
 	if len(doomed) > 0 {
-		res, err := g.cl.Admin.DeleteGroups(g.ctx, slices.Clone(doomed)...)
-		for _, name := range doomed {
-			d, ok := res[name]
-			if !ok {
-				d.Err = cmp.Or(err, error(kerr.CoordinatorNotAvailable))
-			}
-			if d.Err != nil {
-				fail(name, caused(refused(d.Err, d.ErrMessage)))
-			} else {
-				done = append(done, "'"+name+"'")
-			}
-		}
+		res, err = g.cl.Admin.DeleteGroups(g.ctx, slices.Clone(doomed)...)
 	}
-	g.deleted("share", done, failed)
+	g.deleted("share", doomed, res, cmp.Or(err, error(kerr.CoordinatorNotAvailable)), failed)
 	return nil
 }
 
@@ -311,16 +287,9 @@ func (g groupsRun) forgetShares(name string) {
 		q.Topics = append(q.Topics, kmsg.DeleteShareGroupOffsetsRequestTopic{Topic: t})
 	}
 	of := map[string]error{}
-	res, err := q.RequestWith(g.ctx, g.cl)
-	if err == nil {
-		if err = kerr.ErrorForCode(res.ErrorCode); err != nil {
-			err = refused(err, client.Deref(res.ErrorMessage))
-		}
-		for _, t := range res.Topics {
-			if terr := kerr.ErrorForCode(t.ErrorCode); terr != nil {
-				of[t.Topic] = refused(terr, client.Deref(t.ErrorMessage))
-			}
-		}
+	res, err := client.Checked(q.RequestWith(g.ctx, g.cl))
+	for _, t := range client.Deref(res).Topics {
+		of[t.Topic] = failure.OfCode(t.ErrorCode, t.ErrorMessage)
 	}
 	if err != nil {
 		g.groupError(message(err))
@@ -365,15 +334,11 @@ func (g groupsRun) resetShare(name string) error {
 		g.printMoves(nil)
 		return nil
 	}
-	var args []string
-	for _, t := range scope.Sorted() {
-		args = append(args, t.Topic+":"+humanize.IDs(t.Partitions))
-	}
 	to, _, err := g.destination()
 	if err != nil {
 		return err
 	}
-	goal, err := groups.ParseTarget(to, "", "", args, g.app.Time())
+	goal, err := groups.ParseTarget(to, "", "", topicArgs(scope), g.app.Time())
 	if err != nil {
 		return err
 	}

@@ -16,9 +16,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/reassign"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/topics"
 )
 
 // configsNote points at the tool that alters configurations.
@@ -35,7 +37,6 @@ func topicsTool() tool {
   klamm kafka-topics --bootstrap-server localhost:9092 --delete --topic orders`,
 		prefix: "Error while executing topic command : ", stdout: true,
 		options: func(f *pflag.FlagSet) {
-			bootstrap(f)
 			clientConfig(f)
 			f.Bool("list", false, "List topics.")
 			f.Bool("create", false, "Create a topic.")
@@ -94,7 +95,7 @@ func runTopics(r *run) error {
 	}
 	res, err := r.cl.Admin.DeleteTopics(r.ctx, client.TopicNames(topics)...)
 	for _, t := range res.Sorted() {
-		err = cmp.Or(err, refused(t.Err, t.ErrMessage))
+		err = cmp.Or(err, failure.WithMessage(t.Err, t.ErrMessage))
 	}
 	return err
 }
@@ -172,8 +173,9 @@ func parseAssignment(s string) (all [][]int32, err error) {
 
 // createTopic is --create.
 func (r *run) createTopic(assignment [][]int32) error {
-	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic = r.text("topic")
+	req := topics.Spec{Partitions: -1, Replicas: -1, Assign: assignment}.Request(r.text("topic"))
+	req.TimeoutMillis = 30000
+	t := &req.Topics[0]
 	for _, c := range r.all("config") {
 		k, v, ok := strings.Cut(c, "=")
 		if !ok || strings.TrimSpace(v) == "" || strings.Contains(v, "=") {
@@ -186,7 +188,6 @@ func (r *run) createTopic(assignment [][]int32) error {
 	if strings.ContainsAny(t.Topic, "._") {
 		r.println("WARNING: Due to limitations in metric names, topics with a period ('.') or underscore ('_') could collide. To avoid issues it is best to use either, but not both.")
 	}
-	t.NumPartitions, t.ReplicationFactor = -1, -1
 	if r.has("replication-factor") {
 		n := r.number("replication-factor")
 		if n < 1 || n > math.MaxInt16 {
@@ -199,13 +200,6 @@ func (r *run) createTopic(assignment [][]int32) error {
 			return saysf("The partitions must be greater than 0")
 		}
 	}
-	for i, brokers := range assignment {
-		a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
-		a.Partition, a.Replicas = int32(i), brokers
-		t.ReplicaAssignment = append(t.ReplicaAssignment, a)
-	}
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis, req.Topics = 30000, append(req.Topics, t)
 	res, err := req.RequestWith(r.ctx, r.cl)
 	if err != nil {
 		return err
@@ -215,7 +209,7 @@ func (r *run) createTopic(assignment [][]int32) error {
 	case err == kerr.TopicAlreadyExists && r.has("if-not-exists"):
 		return nil
 	case err != nil:
-		return refused(err, deref(res.Topics[0].ErrorMessage, ""))
+		return failure.WithMessage(err, deref(res.Topics[0].ErrorMessage, ""))
 	}
 	r.println("Created topic " + t.Topic + ".")
 	return nil
@@ -284,7 +278,7 @@ func (r *run) addPartitions(topics []kadm.TopicDetail, assignment [][]int32) err
 		return err
 	}
 	for _, t := range res.Topics {
-		err = cmp.Or(err, refused(kerr.ErrorForCode(t.ErrorCode), deref(t.ErrorMessage, "")))
+		err = cmp.Or(err, failure.OfCode(t.ErrorCode, t.ErrorMessage))
 	}
 	return err
 }
@@ -303,7 +297,7 @@ func (r *run) describeTopics(topics []kadm.TopicDetail) error {
 	for _, t := range topics {
 		config := configs[t.Topic]
 		if config.Err != nil {
-			return refused(config.Err, config.Message)
+			return failure.WithMessage(config.Err, config.Message)
 		}
 		var own []string
 		for _, row := range config.Rows {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/txns"
 )
 
@@ -27,7 +28,6 @@ func transactionsTool() tool {
   klamm kafka-transactions --bootstrap-server localhost:9092 find-hanging --topic orders`,
 		verbs: verbs{"list", "describe", "describe-producers", "abort", "find-hanging", "forceTerminateTransaction"},
 		options: func(f *pflag.FlagSet) {
-			bootstrap(f)
 			clientConfig(f)
 			f.String("duration-filter", "", "list: only transactions that have been open for more than this many `milliseconds`.")
 			f.String("transactional-id-pattern", "", "list: a regular `expression` for transactional ids.")
@@ -197,7 +197,7 @@ func (r *run) producersOf(at kadm.Partition, broker int32) ([]txns.Producer, err
 	set.Add(at.Topic, at.Partition)
 	list, refusals := txns.Producers(r.ctx, r.cl, set, broker)
 	if len(refusals) > 0 {
-		return nil, refused(refusals[0].Err, refusals[0].Message)
+		return nil, failure.WithMessage(refusals[0].Err, refusals[0].Message)
 	}
 	return list, nil
 }
@@ -274,7 +274,7 @@ func (r *run) findHanging(at kadm.Partition, broker int32, idle time.Duration) e
 		if broker != txns.Leaders {
 			of = fmt.Sprintf("Optional[%d]", broker)
 		}
-		return failed(refused(refusals[0].Err, refusals[0].Message), "Failed to describe producers for %d partitions on broker %s", partitions, of)
+		return failed(failure.WithMessage(refusals[0].Err, refusals[0].Message), "Failed to describe producers for %d partitions on broker %s", partitions, of)
 	}
 	rows := [][]string{{"Topic", "Partition", "ProducerId", "ProducerEpoch", "CoordinatorEpoch", "StartOffset", "LastTimestamp", "Duration(min)"}}
 	for _, o := range open {

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 )
 
@@ -83,17 +82,17 @@ func ask[T kmsg.Response](r *run, req kmsg.Request) (resp T, err error) {
 	if !r.has("bootstrap-controller") {
 		return answer[T](r.cl.Request(r.ctx, req))
 	}
-	for _, b := range r.cl.SeedBrokers() {
-		if resp, err = askOne[T](r.ctx, b, req); err == nil {
-			return resp, nil
+	return askAny[T](r.ctx, r.cl.SeedBrokers(), req)
+}
+
+// askAny sends a request to brokers, one after the other until one answers.
+func askAny[T kmsg.Response](ctx context.Context, brokers []*kgo.Broker, req kmsg.Request) (resp T, err error) {
+	for _, b := range brokers {
+		if resp, err = answer[T](b.RetriableRequest(ctx, req)); err == nil {
+			break
 		}
 	}
 	return resp, err
-}
-
-// askOne sends a request to one broker.
-func askOne[T kmsg.Response](ctx context.Context, b *kgo.Broker, req kmsg.Request) (T, error) {
-	return answer[T](b.RetriableRequest(ctx, req))
 }
 
 // answer returns a response as its own type.
@@ -118,12 +117,4 @@ func padded(rows [][]string) string {
 		b.WriteByte('\n')
 	}
 	return b.String()
-}
-
-// orNull returns the text that p points to, or null.
-func orNull(p *string) string {
-	if p == nil {
-		return "null"
-	}
-	return client.Deref(p)
 }

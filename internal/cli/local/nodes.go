@@ -71,7 +71,7 @@ type deed struct {
 
 // command completes a command that does it to the nodes in its arguments.
 func (d deed) command(a *app.App, dir *string, c *cobra.Command) *cobra.Command {
-	c.Args, c.ValidArgsFunction = app.AtLeastOne("NODE"), completeNodes(a, dir)
+	c.Args, c.ValidArgsFunction = app.AtLeast("NODE"), completeNodes(a, dir)
 	dry := app.DryRunFlag(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := find(a, *dir)

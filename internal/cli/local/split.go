@@ -18,7 +18,7 @@ const cutFile = ".cut"
 // split returns klamm local split.
 func split(a *app.App, dir *string) *cobra.Command {
 	c := &cobra.Command{
-		Use: "split NODE...", Short: "Cut nodes off from the others, like a broken network", Args: app.AtLeastOne("NODE"),
+		Use: "split NODE...", Short: "Cut nodes off from the others, like a broken network", Args: app.AtLeast("NODE"),
 		Example: "  klamm local split 1      # nodes 2 and 3 still reach each other\n  klamm local heal",
 		Long:    "Cut the links between the named nodes and all others. Clients still reach every node.",
 	}
@@ -84,7 +84,7 @@ func heal(a *app.App, dir *string) *cobra.Command {
 				return err
 			}
 		}
-		a.Say("%s", map[bool]string{true: "would connect all nodes", false: "all nodes are connected"}[*dry])
+		a.Say("%s", app.Verb(*dry, "all nodes are connected", "would connect all nodes"))
 		return nil
 	}
 	return c

@@ -3,7 +3,6 @@ package local
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -13,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -77,7 +75,7 @@ func (f *upFlags) run(a *app.App, cmd *cobra.Command, dir string) error {
 		n := &c.Nodes[i]
 		switch n.state() {
 		case stateDown:
-			if taken := portTaken(n.Addr); taken != nil {
+			if taken := app.PortTaken(n.Addr); taken != nil {
 				other := "another --port"
 				if existed == 0 {
 					other = fmt.Sprintf("klamm local up -n %d --port %d", f.count, f.port+10000)
@@ -196,18 +194,6 @@ func free(addr string) bool {
 		return false
 	}
 	return l.Close() == nil
-}
-
-// portTaken returns the error of listening on an address that is in use, and nil for every other address.
-func portTaken(addr string) error {
-	l, err := net.Listen("tcp", addr)
-	if err == nil {
-		return l.Close()
-	}
-	if !errors.Is(err, syscall.EADDRINUSE) {
-		return nil
-	}
-	return err
 }
 
 // start starts a node or resumes a paused one. The node has its own session, and outlives this process and its terminal.
@@ -332,21 +318,13 @@ func (c *cluster) ended(n member) error {
 		_, _ = file.Seek(0, io.SeekStart)
 	}
 	text, _ := io.ReadAll(io.LimitReader(file, enough))
-	if _, last, ok := cutLast(string(text), "error K"); ok {
+	if _, last, ok := humanize.CutLast(string(text), "error K"); ok {
 		what, why, _ := strings.Cut(last, "\n  why: ")
 		_, what, _ = strings.Cut(what, ": ")
 		why, _, _ = strings.Cut(why, "\n  try: ")
 		f.Why = strings.TrimSpace(what + ": " + why)
 	}
 	return f
-}
-
-// cutLast cuts s around the last sep.
-func cutLast(s, sep string) (before, after string, found bool) {
-	if i := strings.LastIndex(s, sep); i >= 0 {
-		return s[:i], s[i+len(sep):], true
-	}
-	return s, "", false
 }
 
 // welcome says what runs, and what to try next. began are the nodes that were started now, and existed is how many there

@@ -58,10 +58,7 @@ func move(a *app.App) *cobra.Command {
 		case c.Flags().Changed("replicas") && *factor < 1:
 			return app.Usage(c, "-r %d: a partition needs at least one replica", *factor)
 		}
-		if _, err := flags.Rate(c); err != nil {
-			return err
-		}
-		return planning.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
+		return flags.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
 			found, fails := topics.Select(ctx, cl, s.Topics, want)
 			picked := topics.SetOf(found)
 			in := func(p placement.Partition) bool { return picked.Lookup(p.Topic, p.ID) }
@@ -253,10 +250,7 @@ func cancel(a *app.App) *cobra.Command {
 					return r.Err != nil
 				})
 			}
-			verb := "canceled"
-			if *dry {
-				verb = "would cancel"
-			}
+			verb := app.Verb(*dry, "canceled", "would cancel")
 			if len(now) > 0 {
 				a.Say("%s the moves of %s", verb, humanize.Count(len(now), "partition"))
 			}

@@ -189,3 +189,11 @@ func LeftText(bytes int64, rate float64) string {
 	}
 	return humanize.Duration(max(time.Second, time.Duration(float64(bytes)/rate*float64(time.Second)).Round(time.Second)))
 }
+
+// Run checks --throttle before it connects, and is otherwise like the function Run.
+func (f *Flags) Run(a *app.App, c *cobra.Command, do func(context.Context, *client.Client, *reassign.State) error) error {
+	if _, err := f.Rate(c); err != nil {
+		return err
+	}
+	return Run(a, c, do)
+}

@@ -77,28 +77,18 @@ func table(rows []row) app.List[row] {
 }
 
 // pairs returns properties as key=value, sorted.
-func pairs(properties map[string]string) (all []string) {
-	for _, k := range slices.Sorted(maps.Keys(properties)) {
-		all = append(all, k+"="+properties[k])
-	}
-	return all
+func pairs(properties map[string]string) []string {
+	return client.Map(slices.Sorted(maps.Keys(properties)), func(k string) string { return k + "=" + properties[k] })
 }
 
 // list returns klamm profile list.
 func list(a *app.App) *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List profiles", Args: app.Exactly(), Example: "  klamm profile list\n  klamm profile list -o wide"}
 	form := app.OutputFlag(c)
-	c.RunE = func(*cobra.Command, []string) error {
-		all, err := a.Profiles()
-		if err != nil {
-			return err
-		}
-		var rows []row
-		for _, n := range all.Names() {
-			rows = append(rows, newRow(n, all))
-		}
+	c.RunE = withProfiles(a, func(all *app.Profiles, _ []string) error {
+		rows := client.Map(all.Names(), func(n string) row { return newRow(n, all) })
 		return app.PrintFound(a, form, table(rows), nil, "no profiles yet; create one with klamm profile create NAME --brokers HOST:PORT")
-	}
+	})
 	return c
 }
 
@@ -125,11 +115,7 @@ func use(a *app.App) *cobra.Command {
 		Example: "  klamm profile use prod\n  klamm profile use ''          # no current profile",
 	}
 	dry := app.DryRunFlag(c)
-	c.RunE = func(_ *cobra.Command, args []string) error {
-		all, err := a.Profiles()
-		if err != nil {
-			return err
-		}
+	c.RunE = withProfiles(a, func(all *app.Profiles, args []string) error {
 		if _, ok := all.All[args[0]]; !ok && args[0] != "" {
 			return missing(args[0], all)
 		}
@@ -146,7 +132,7 @@ func use(a *app.App) *cobra.Command {
 		}
 		a.Say("%s %s: %s", is, args[0], strings.Join(all.All[args[0]].Brokers, ","))
 		return nil
-	}
+	})
 	return c
 }
 
@@ -164,11 +150,7 @@ func create(a *app.App) *cobra.Command {
 	use := c.Flags().Bool("use", false, "make it the current profile")
 	force := c.Flags().Bool("force", false, "replace a profile with the same name")
 	_ = c.RegisterFlagCompletionFunc("colour", app.CompleteValues("red", "yellow", "green", "blue"))
-	c.RunE = func(c *cobra.Command, args []string) error {
-		all, err := a.Profiles()
-		if err != nil {
-			return err
-		}
+	c.RunE = withProfiles(a, func(all *app.Profiles, args []string) error {
 		name := args[0]
 		if name == "" || strings.ContainsAny(name, " \t\n/") {
 			return app.Usage(c, "invalid profile name %q: spaces and slashes are not allowed", name)
@@ -200,7 +182,7 @@ func create(a *app.App) *cobra.Command {
 			a.Say("it is now the current profile, which commands use by default")
 		}
 		return nil
-	}
+	})
 	return c
 }
 
@@ -212,11 +194,7 @@ func show(a *app.App) *cobra.Command {
 		Args:    app.AtMostOne,
 	}
 	form := app.OutputFlag(c)
-	c.RunE = func(_ *cobra.Command, args []string) error {
-		all, err := a.Profiles()
-		if err != nil {
-			return err
-		}
+	c.RunE = withProfiles(a, func(all *app.Profiles, args []string) error {
 		name := all.Current
 		if len(args) == 1 {
 			name = args[0]
@@ -240,7 +218,7 @@ func show(a *app.App) *cobra.Command {
 			t.Row("file", all.Path())
 			_ = t.Flush()
 		})
-	}
+	})
 	return c
 }
 
@@ -330,11 +308,7 @@ func remove(a *app.App) *cobra.Command {
 		Example: "  klamm profile delete old\n  klamm profile delete old -y",
 	}
 	harm := app.HarmFlags(c)
-	c.RunE = func(_ *cobra.Command, args []string) error {
-		all, err := a.Profiles()
-		if err != nil {
-			return err
-		}
+	c.RunE = withProfiles(a, func(all *app.Profiles, args []string) error {
 		if _, ok := all.All[args[0]]; !ok {
 			return missing(args[0], all)
 		}
@@ -354,6 +328,17 @@ func remove(a *app.App) *cobra.Command {
 		}
 		a.Say("deleted profile %s", args[0])
 		return nil
-	}
+	})
 	return c
+}
+
+// withProfiles returns the RunE of a command that begins by reading the profiles.
+func withProfiles(a *app.App, f func(all *app.Profiles, args []string) error) func(*cobra.Command, []string) error {
+	return func(_ *cobra.Command, args []string) error {
+		all, err := a.Profiles()
+		if err != nil {
+			return err
+		}
+		return f(all, args)
+	}
 }

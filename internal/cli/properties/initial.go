@@ -13,6 +13,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/secure"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/protocol/config"
 )
@@ -139,10 +140,7 @@ var (
 
 // Init returns klamm init, which writes files to start with.
 func Init(a *app.App) *cobra.Command {
-	var kinds []string
-	for _, s := range starters() {
-		kinds = append(kinds, s.kind)
-	}
+	kinds := client.Map(starters(), func(s starter) string { return s.kind })
 	c := &cobra.Command{
 		Use: "init", Short: "Write a server.properties, a systemd unit and files for Docker", Args: app.Exactly(),
 		Example: `  klamm init                               # all files, to this directory

@@ -167,10 +167,7 @@ func (m *migration) join(list *[]listener) error {
 		return &failure.Error{Code: failure.CodeUsage, What: m.file + " names its controllers already", Try: "the command without --controllers"}
 	}
 	const why = "--controllers names it"
-	var hosts []string
-	for _, l := range slices.Concat(*list, listenersOf(m.set["advertised.listeners"])) {
-		hosts = append(hosts, l.host)
-	}
+	hosts := client.Map(slices.Concat(*list, listenersOf(m.set["advertised.listeners"])), func(l listener) string { return l.host })
 	hosts = append(hosts, m.set["host.name"], m.set["advertised.host.name"])
 	if *list == nil && m.set["listeners"] == "" {
 		port, err := strconv.Atoi(cmp.Or(strings.TrimSpace(m.set["port"]), strconv.Itoa(node.DefaultPort)))

@@ -2,6 +2,7 @@ package properties
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -387,12 +388,7 @@ func (m *migration) address(p node.Property, key, hostKey, portKey string) {
 		return
 	}
 	host, port := strings.TrimSpace(m.set[hostKey]), strings.TrimSpace(m.set[portKey])
-	if port == "" {
-		port = strings.TrimSpace(m.set["port"])
-	}
-	if port == "" {
-		port = fmt.Sprint(node.DefaultPort)
-	}
+	port = cmp.Or(port, strings.TrimSpace(m.set["port"]), fmt.Sprint(node.DefaultPort))
 	value := "PLAINTEXT://" + host + ":" + port
 	m.note(p.Line, p.Key, "renamed", key+"="+value)
 	m.add(key, value)

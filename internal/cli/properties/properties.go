@@ -12,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/run"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
@@ -55,10 +56,7 @@ func check(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		var rows []finding
-		for _, w := range cfg.Warnings {
-			rows = append(rows, finding{"warning", "", w})
-		}
+		rows := client.Map(cfg.Warnings, func(w string) finding { return finding{"warning", "", w} })
 		for _, text := range cfg.Advice() {
 			rows = append(rows, finding{"advice", "", text})
 		}
@@ -171,7 +169,7 @@ type explanation struct {
 // explain returns klamm config explain.
 func explain(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "explain KEY...", Short: "Explain what configuration keys do", Args: app.AtLeastOne("KEY"),
+		Use: "explain KEY...", Short: "Explain what configuration keys do", Args: app.AtLeast("KEY"),
 		Example: "  klamm config explain log.retention.hours\n  klamm config explain retention.ms min.insync.replicas\n  klamm config explain zookeeper.connect          # also keys that Kafka has removed",
 		ValidArgsFunction: func(_ *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
 			return slices.DeleteFunc(names(keys()), func(n string) bool { return !strings.HasPrefix(n, begun) || slices.Contains(args, n) }), cobra.ShellCompDirectiveNoFileComp
@@ -231,9 +229,7 @@ func explanations(set *config.Set, name string) (all []explanation) {
 		if !k.Null {
 			e.Default = &k.Default
 		}
-		if e.Allowed == "" {
-			e.Allowed = typeText(k.Kind)
-		}
+		e.Allowed = cmp.Or(e.Allowed, typeText(k.Kind))
 		e.Changes = "at run time: " + map[config.Scope]string{
 			config.Topic: "klamm topic alter NAME --set " + name + "=VALUE", config.Group: "klamm kafka-configs --alter --group NAME --add-config " + name + "=VALUE",
 			config.ClientMetrics: "klamm kafka-configs --alter --client-metrics NAME --add-config " + name + "=VALUE",

@@ -105,10 +105,7 @@ func (i *initSecure) run(c *cobra.Command, hosts []string) error {
 		i.app.Say("a running node reads a new certificate by itself, once it has the file")
 		return i.renewClients(d)
 	}
-	var brokers []string
-	for _, n := range nodes {
-		brokers = append(brokers, n.addr())
-	}
+	brokers := client.Map(nodes, func(n place) string { return n.addr() })
 	for _, n := range nodes {
 		if _, _, err := d.Certify(n.id, n.names, false); err != nil {
 			return err

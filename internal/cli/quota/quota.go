@@ -4,7 +4,6 @@ package quota
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -72,21 +71,6 @@ func text(e kadm.ClientQuotaEntityComponent) string {
 		return everybodyElse
 	}
 	return *e.Name
-}
-
-// EntityText names an entity for people, with the user first.
-func EntityText(e kadm.ClientQuotaEntity) string {
-	e = slices.Clone(e)
-	slices.SortFunc(e, func(x, y kadm.ClientQuotaEntityComponent) int { return strings.Compare(y.Type, x.Type) })
-	var parts []string
-	for _, c := range e {
-		if c.Name == nil {
-			parts = append(parts, "the default "+c.Type)
-		} else {
-			parts = append(parts, c.Type+" "+*c.Name)
-		}
-	}
-	return strings.Join(parts, " with ")
 }
 
 // entityFlags adds the flags that name an entity, and returns a function that reads them.
@@ -165,10 +149,7 @@ func list(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			items := []quota{}
-			for _, d := range found {
-				items = append(items, newQuota(d))
-			}
+			items := client.Map(found, newQuota)
 			rate := func(of func(quota) *float64) func(quota) string {
 				return func(q quota) string { return bytesText(of(q)) }
 			}
@@ -194,18 +175,12 @@ func list(a *app.App) *cobra.Command {
 
 // bytesText formats a number of bytes per second, or a dash if there is no limit.
 func bytesText(n *float64) string {
-	if n == nil {
-		return "-"
-	}
-	return humanize.Bytes(int64(*n)) + "/s"
+	return humanize.Or(n, "-", func(n float64) string { return humanize.Bytes(int64(n)) + "/s" })
 }
 
 // numberText formats a number with its unit, or a dash if there is no limit.
 func numberText(n *float64, unit string) string {
-	if n == nil {
-		return "-"
-	}
-	return strconv.FormatFloat(*n, 'f', -1, 64) + unit
+	return humanize.Or(n, "-", func(n float64) string { return strconv.FormatFloat(n, 'f', -1, 64) + unit })
 }
 
 // set returns klamm quota set.
@@ -247,7 +222,7 @@ func set(a *app.App) *cobra.Command {
 			return app.Usage(c, "say what to limit, such as --produce 10MB")
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			return alter(ctx, a, cl, change, *dryRun, "set", "set", strings.Join(said, " ")+" for "+EntityText(e))
+			return alter(ctx, a, cl, change, *dryRun, "set", "set", strings.Join(said, " ")+" for "+humanize.QuotaEntity(e))
 		})
 	}
 	return c
@@ -306,9 +281,9 @@ func clearing(a *app.App) *cobra.Command {
 				}
 			}
 			if len(change.Ops) == 0 {
-				return failure.NotFound("quota of", EntityText(e), "klamm quota list")
+				return failure.NotFound("quota of", humanize.QuotaEntity(e), "klamm quota list")
 			}
-			return alter(ctx, a, cl, change, *dryRun, "removed", "remove", strings.Join(said, " ")+" of "+EntityText(e))
+			return alter(ctx, a, cl, change, *dryRun, "removed", "remove", strings.Join(said, " ")+" of "+humanize.QuotaEntity(e))
 		})
 	}
 	return c
@@ -324,13 +299,13 @@ func alter(ctx context.Context, a *app.App, cl *client.Client, change kadm.Alter
 	if err == nil && len(res) > 0 && res[0].Err != nil {
 		err = res[0].Err
 		if res[0].ErrMessage != "" {
-			f := failure.Wrap(err, "could not change the quotas of %s", EntityText(change.Entity))
+			f := failure.Wrap(err, "could not change the quotas of %s", humanize.QuotaEntity(change.Entity))
 			f.Why = res[0].ErrMessage
 			return f
 		}
 	}
 	if err != nil {
-		return failure.Wrap(err, "could not change the quotas of %s", EntityText(change.Entity))
+		return failure.Wrap(err, "could not change the quotas of %s", humanize.QuotaEntity(change.Entity))
 	}
 	a.Say("%s %s", did, what)
 	return nil

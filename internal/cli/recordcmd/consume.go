@@ -34,7 +34,7 @@ func rangeFailure(c *cobra.Command, value string, err error) error {
 // Consume returns klamm consume.
 func Consume(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "consume TOPIC...", Short: "Print records to standard output", Args: app.AtLeastOne("TOPIC"),
+		Use: "consume TOPIC...", Short: "Print records to standard output", Args: app.AtLeast("TOPIC"),
 		Example: `  klamm consume orders -o start                  # all records, then new ones, until Ctrl-C
   klamm consume orders -o start:end              # all records so far
   klamm consume orders -o start -n 10 -f '%p %o %k %v\n'
@@ -93,7 +93,7 @@ func Consume(a *app.App) *cobra.Command {
 // Tail returns klamm tail.
 func Tail(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "tail TOPIC...", Short: "Print new records until Ctrl-C", Args: app.AtLeastOne("TOPIC"),
+		Use: "tail TOPIC...", Short: "Print new records until Ctrl-C", Args: app.AtLeast("TOPIC"),
 		Example: `  klamm tail orders
   klamm tail orders -n 10 --offsets     # first the last 10 of each partition
   klamm tail orders payments -f '%t %k %v\n'
@@ -289,10 +289,7 @@ func (o *consuming) asMember(ctx context.Context, c *cobra.Command, topics []str
 		kgo.KeepControlRecords(),
 	}
 	if o.regex {
-		patterns := make([]string, len(topics))
-		for i, t := range topics {
-			patterns[i] = "^(?:" + t + ")$"
-		}
+		patterns := client.Map(topics, func(t string) string { return "^(?:" + t + ")$" })
 		opts = append(opts, kgo.ConsumeRegex(), kgo.ConsumeTopics(patterns...))
 	} else {
 		opts = append(opts, kgo.ConsumeTopics(topics...))
@@ -307,9 +304,7 @@ func (o *consuming) asMember(ctx context.Context, c *cobra.Command, topics []str
 	defer cl.CloseAllowingRebalance()
 	if !o.regex {
 		// For a topic that does not exist, the library would wait without an error.
-		look, cancel := context.WithTimeout(ctx, a.Timeout())
-		defer cancel()
-		if _, err := records.LookUp(look, cl, topics); err != nil {
+		if _, err := records.LookUp(ctx, cl, topics); err != nil {
 			return err
 		}
 	}

@@ -494,10 +494,7 @@ func (p *producing) dryRun(c *cobra.Command, flags *ProducerFlags) error {
 		if t.size == 0 {
 			s += ", which does not exist yet"
 		}
-		var parts []string
-		for _, i := range slices.Sorted(maps.Keys(t.partitions)) {
-			parts = append(parts, fmt.Sprintf("%d: %d", i, t.partitions[i]))
-		}
+		parts := client.Map(slices.Sorted(maps.Keys(t.partitions)), func(i int32) string { return fmt.Sprintf("%d: %d", i, t.partitions[i]) })
 		if t.spread > 0 {
 			parts = append(parts, fmt.Sprintf("spread: %d", t.spread))
 		}
@@ -507,4 +504,46 @@ func (p *producing) dryRun(c *cobra.Command, flags *ProducerFlags) error {
 		a.Say("would write 0 records")
 	}
 	return nil
+}
+
+// Interruptible returns a reader that fails with ctx's error when ctx ends, even while r is blocked. The blocked read can
+// then continue until the process ends.
+func Interruptible(ctx context.Context, r io.Reader) io.Reader {
+	return &interruptible{ctx: ctx, r: r, buf: make([]byte, 1<<20)}
+}
+
+// interruptible is an Interruptible reader.
+type interruptible struct {
+	ctx  context.Context
+	r    io.Reader
+	buf  []byte
+	left []byte // unread part of buf
+	err  error
+	done chan struct{} // closed at the end of the current read; nil if there is none
+}
+
+// Read implements io.Reader.
+func (i *interruptible) Read(p []byte) (int, error) {
+	if len(i.left) == 0 {
+		if i.done == nil {
+			i.done = make(chan struct{})
+			go func() {
+				defer close(i.done)
+				var n int
+				n, i.err = i.r.Read(i.buf)
+				i.left = i.buf[:n]
+			}()
+		}
+		select {
+		case <-i.done:
+			i.done = nil
+		case <-i.ctx.Done():
+			return 0, i.ctx.Err()
+		}
+	}
+	n := copy(p, i.left)
+	if i.left = i.left[n:]; len(i.left) == 0 {
+		return n, i.err
+	}
+	return n, nil
 }

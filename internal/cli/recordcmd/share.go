@@ -27,9 +27,7 @@ func (o *consuming) asWorker(ctx context.Context, c *cobra.Command, topics []str
 		return err
 	}
 	defer cl.Close()
-	look, cancel := context.WithTimeout(ctx, a.Timeout())
-	defer cancel()
-	if _, err := records.LookUp(look, cl, topics); err != nil {
+	if _, err := records.LookUp(ctx, cl, topics); err != nil {
 		return err
 	}
 	for err == nil && ctx.Err() == nil && (o.count == 0 || sink.Records < o.count) {

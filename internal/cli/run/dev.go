@@ -2,15 +2,14 @@
 package run
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -56,7 +55,7 @@ func Dev(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if taken := portTaken(d.listen); taken != nil { // before there are any files
+		if taken := app.PortTaken(d.listen); taken != nil { // before there are any files
 			return app.StartFailure(taken, "the node", d.elsewhere(f.Changed("data-dir")), "")
 		}
 		lvl, err := parseLevel(c, *level)
@@ -103,18 +102,6 @@ func Dev(a *app.App) *cobra.Command {
 		})
 	}
 	return c
-}
-
-// portTaken returns the error of listening on an address that is in use, and nil for every other address.
-func portTaken(addr string) error {
-	l, err := net.Listen("tcp", addr)
-	if err == nil {
-		return l.Close()
-	}
-	if !errors.Is(err, syscall.EADDRINUSE) {
-		return nil
-	}
-	return err
 }
 
 // dev is one run of klamm dev.
@@ -195,9 +182,7 @@ func clientAddr(asked, bound string) string {
 	if err != nil {
 		return bound
 	}
-	if host == "" {
-		host = "localhost"
-	}
+	host = cmp.Or(host, "localhost")
 	if _, p, err := net.SplitHostPort(bound); err == nil {
 		port = p
 	}

@@ -18,47 +18,45 @@ import (
 // remove returns klamm share delete.
 func remove(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "delete NAME...", Short: "Delete share groups, and which records they have finished", Args: app.AtLeastOne("NAME"),
+		Use: "delete NAME...", Short: "Delete share groups, and which records they have finished", Args: app.AtLeast("NAME"),
 		Example: "  klamm share delete resize                   # asks for confirmation\n  klamm share delete resize --confirm resize\n  klamm share delete resize --dry-run",
 	}
 	harm := app.HarmFlags(c)
 	c.ValidArgsFunction = a.CompleteGroups()
 	_ = c.RegisterFlagCompletionFunc("confirm", a.CompleteGroups())
-	c.RunE = func(c *cobra.Command, names []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			pages, fails := shares.Describe(ctx, cl, names)
-			var doomed []string
-			for _, p := range pages {
-				if len(p.Members) > 0 {
-					fails = append(fails, p.Busy("deleted"))
-					continue
-				}
-				doomed = append(doomed, p.Group)
-				a.Say("%s delete share group %s: %s, lag %s", harm.Will(), p.Group, humanize.Count(len(p.Offsets), "partition"), countText(p.Lag))
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, names []string) error {
+		pages, fails := shares.Describe(ctx, cl, names)
+		var doomed []string
+		for _, p := range pages {
+			if len(p.Members) > 0 {
+				fails = append(fails, p.Busy("deleted"))
+				continue
 			}
-			if *harm.DryRun || len(doomed) == 0 {
-				return app.Partly(a, len(doomed), fails)
+			doomed = append(doomed, p.Group)
+			a.Say("%s delete share group %s: %s, lag %s", harm.Will(), p.Group, humanize.Count(len(p.Offsets), "partition"), countText(p.Lag))
+		}
+		if *harm.DryRun || len(doomed) == 0 {
+			return app.Partly(a, len(doomed), fails)
+		}
+		if f := harm.AskAll(a, doomed, "delete it"); f != nil {
+			return f
+		}
+		results, err := cl.Admin.DeleteGroups(ctx, doomed...)
+		done := 0
+		for _, name := range doomed {
+			r, ok := results[name]
+			switch {
+			case !ok:
+				fails = append(fails, failure.Wrap(errors.Join(err, kerr.CoordinatorNotAvailable), "could not delete share group %s", name))
+			case r.Err != nil:
+				fails = append(fails, failure.Refusal(r.Err, r.ErrMessage, "could not delete share group %s", name))
+			default:
+				done++
+				a.Say("deleted share group %s", name)
 			}
-			if f := harm.AskAll(a, doomed, "delete it"); f != nil {
-				return f
-			}
-			results, err := cl.Admin.DeleteGroups(ctx, doomed...)
-			done := 0
-			for _, name := range doomed {
-				r, ok := results[name]
-				switch {
-				case !ok:
-					fails = append(fails, failure.Wrap(errors.Join(err, kerr.CoordinatorNotAvailable), "could not delete share group %s", name))
-				case r.Err != nil:
-					fails = append(fails, failure.Refusal(r.Err, r.ErrMessage, "could not delete share group %s", name))
-				default:
-					done++
-					a.Say("deleted share group %s", name)
-				}
-			}
-			return app.Partly(a, done, fails)
-		})
-	}
+		}
+		return app.Partly(a, done, fails)
+	})
 	return c
 }
 
@@ -66,64 +64,57 @@ func remove(a *app.App) *cobra.Command {
 func forget(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "forget NAME TOPIC...", Short: "Make a share group forget which records of some topics it has finished",
-		Long: "Make a share group forget which records of some topics it has finished. When it reads them again, it\nbegins where share.auto.offset.reset says. The group must have no members.",
-		Args: func(c *cobra.Command, args []string) error {
-			if len(args) < 2 {
-				return app.Exactly("NAME", "TOPIC")(c, args)
-			}
-			return nil
-		},
+		Long:    "Make a share group forget which records of some topics it has finished. When it reads them again, it\nbegins where share.auto.offset.reset says. The group must have no members.",
+		Args:    app.AtLeast("NAME", "TOPIC"),
 		Example: "  klamm share forget resize images            # asks for confirmation\n  klamm share forget resize images videos -y\n  klamm share forget resize images --dry-run",
 	}
 	harm := app.HarmFlags(c)
 	c.ValidArgsFunction = app.CompleteThen(a.CompleteGroups(), a.CompleteTopics())
 	_ = c.RegisterFlagCompletionFunc("confirm", a.CompleteGroups())
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			pages, fails := shares.Describe(ctx, cl, args[:1])
-			if len(pages) == 0 {
-				return fails[0]
-			}
-			p := pages[0]
-			if len(p.Members) > 0 {
-				return p.Busy("changed")
-			}
-			var topics []string
-			for _, topic := range args[1:] {
-				n := 0
-				for _, o := range p.Offsets {
-					if o.Topic == topic {
-						n++
-					}
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
+		pages, fails := shares.Describe(ctx, cl, args[:1])
+		if len(pages) == 0 {
+			return fails[0]
+		}
+		p := pages[0]
+		if len(p.Members) > 0 {
+			return p.Busy("changed")
+		}
+		var topics []string
+		for _, topic := range args[1:] {
+			n := 0
+			for _, o := range p.Offsets {
+				if o.Topic == topic {
+					n++
 				}
-				if n == 0 {
-					fails = append(fails, &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("share group %s has not read topic %s", p.Group, topic), Try: "klamm share describe " + humanize.Quote(p.Group)})
-					continue
-				}
-				topics = append(topics, topic)
-				a.Say("%s forget what share group %s has finished in topic %s (%s)", harm.Will(), p.Group, topic, humanize.Count(n, "partition"))
 			}
-			if *harm.DryRun || len(topics) == 0 {
-				return app.Partly(a, len(topics), fails)
+			if n == 0 {
+				fails = append(fails, &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("share group %s has not read topic %s", p.Group, topic), Try: "klamm share describe " + humanize.Quote(p.Group)})
+				continue
 			}
-			if err := harm.Ask(a, p.Group, "forget this"); err != nil {
-				return err
+			topics = append(topics, topic)
+			a.Say("%s forget what share group %s has finished in topic %s (%s)", harm.Will(), p.Group, topic, humanize.Count(n, "partition"))
+		}
+		if *harm.DryRun || len(topics) == 0 {
+			return app.Partly(a, len(topics), fails)
+		}
+		if err := harm.Ask(a, p.Group, "forget this"); err != nil {
+			return err
+		}
+		results, err := cl.Admin.DeleteShareGroupOffsets(ctx, p.Group, topics...)
+		if err != nil {
+			return failure.Wrap(err, "could not change share group %s", p.Group)
+		}
+		done := 0
+		for _, topic := range topics {
+			if err, ok := results.Lookup(topic); err != nil || !ok {
+				fails = append(fails, failure.Wrap(err, "share group %s could not forget topic %s", p.Group, topic))
+				continue
 			}
-			results, err := cl.Admin.DeleteShareGroupOffsets(ctx, p.Group, topics...)
-			if err != nil {
-				return failure.Wrap(err, "could not change share group %s", p.Group)
-			}
-			done := 0
-			for _, topic := range topics {
-				if err, ok := results.Lookup(topic); err != nil || !ok {
-					fails = append(fails, failure.Wrap(err, "share group %s could not forget topic %s", p.Group, topic))
-					continue
-				}
-				done++
-				a.Say("share group %s has forgotten topic %s", p.Group, topic)
-			}
-			return app.Partly(a, done, fails)
-		})
-	}
+			done++
+			a.Say("share group %s has forgotten topic %s", p.Group, topic)
+		}
+		return app.Partly(a, done, fails)
+	})
 	return c
 }

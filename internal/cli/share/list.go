@@ -23,25 +23,23 @@ func list(a *app.App) *cobra.Command {
 		Example: "  klamm share list\n  klamm share list --watch\n  klamm share list -o json",
 	}
 	form := app.OutputFlag(c)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			rows, some, err := groups.List(ctx, cl)
-			if err != nil {
-				return failure.Wrap(err, "could not list the share groups")
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, _ []string) error {
+		rows, some, err := groups.List(ctx, cl)
+		if err != nil {
+			return failure.Wrap(err, "could not list the share groups")
+		}
+		if some != nil {
+			a.Say("some groups may be missing, because not all brokers answered: %v", some)
+		}
+		var names []string
+		for _, r := range rows {
+			if r.Type == shares.Type {
+				names = append(names, r.Group)
 			}
-			if some != nil {
-				a.Say("some groups may be missing, because not all brokers answered: %v", some)
-			}
-			var names []string
-			for _, r := range rows {
-				if r.Type == shares.Type {
-					names = append(names, r.Group)
-				}
-			}
-			pages, fails := shares.Describe(ctx, cl, names)
-			return app.PrintFound(a, form, pageList(pages), fails, "no share groups yet; a consumer creates one when it joins")
-		})
-	}
+		}
+		pages, fails := shares.Describe(ctx, cl, names)
+		return app.PrintFound(a, form, pageList(pages), fails, "no share groups yet; a consumer creates one when it joins")
+	})
 	a.Watchable(c)
 	return c
 }
@@ -59,17 +57,15 @@ func pageList(pages []shares.Description) app.List[shares.Description] {
 // describe returns klamm share describe.
 func describe(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "describe NAME...", Short: "Show the members of share groups, and where they are", Args: app.AtLeastOne("NAME"),
+		Use: "describe NAME...", Short: "Show the members of share groups, and where they are", Args: app.AtLeast("NAME"),
 		Example: "  klamm share describe resize\n  klamm share describe resize --watch\n  klamm share describe resize -o json",
 	}
 	form := app.OutputFlag(c)
 	c.ValidArgsFunction = a.CompleteGroups()
-	c.RunE = func(c *cobra.Command, names []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			pages, fails := shares.Describe(ctx, cl, names)
-			return cmp.Or(app.PrintPages(a, form, len(names), pageList(pages), func(w io.Writer, p shares.Description) { printPage(p, w, form.Wide()) }), app.Partly(a, len(pages), fails))
-		})
-	}
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, names []string) error {
+		pages, fails := shares.Describe(ctx, cl, names)
+		return cmp.Or(app.PrintPages(a, form, len(names), pageList(pages), func(w io.Writer, p shares.Description) { printPage(p, w, form.Wide()) }), app.Partly(a, len(pages), fails))
+	})
 	a.Watchable(c)
 	return c
 }
@@ -95,3 +91,6 @@ func printPage(p shares.Description, w io.Writer, wide bool) {
 		fmt.Fprintf(w, "\nMore: klamm share seek %s --to start   (shows the plan)\n", humanize.Quote(p.Group))
 	}
 }
+
+// countText formats a number that may be unknown.
+func countText(n *int64) string { return humanize.Or(n, "-", humanize.Number) }

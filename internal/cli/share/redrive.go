@@ -136,9 +136,7 @@ func (d *driving) run(ctx context.Context) error {
 	switch {
 	case err != nil:
 		f := failure.Wrap(err, "stopped after %s", humanize.Count(d.written, "record"))
-		if f.Why == "" {
-			f.Why = failure.From(err).What
-		}
+		f.Why = cmp.Or(f.Why, failure.From(err).What)
 		return f
 	case *d.dry:
 		d.Say("would redrive %s of share group %s from %s", humanize.Count(found, "dead letter"), d.group, d.from)

@@ -47,14 +47,8 @@ func columns() []app.Column[row] {
 	}
 }
 
-// refusal returns the failure for an error code of the APIs about tokens, or nil.
-func refusal(e int16, err error, format string, args ...any) error {
-	if err == nil {
-		err = kerr.ErrorForCode(e)
-	}
-	if err == nil {
-		return nil
-	}
+// refusal returns the failure for an error of the APIs about tokens.
+func refusal(err error, format string, args ...any) error {
 	f := failure.Wrap(err, format, args...)
 	switch {
 	case errors.Is(err, kerr.DelegationTokenRequestNotAllowed):
@@ -67,9 +61,9 @@ func refusal(e int16, err error, format string, args ...any) error {
 
 // tokens returns those that the user may see.
 func tokens(ctx context.Context, cl *client.Client) (rows []row, err error) {
-	a, err := kmsg.NewPtrDescribeDelegationTokenRequest().RequestWith(ctx, cl)
+	a, err := client.Checked(kmsg.NewPtrDescribeDelegationTokenRequest().RequestWith(ctx, cl))
 	if err != nil {
-		return nil, refusal(0, err, "could not list the tokens")
+		return nil, refusal(err, "could not list the tokens")
 	}
 	for _, t := range a.TokenDetails {
 		r := row{ID: t.TokenID, Owner: t.PrincipalType + ":" + t.PrincipalName, Renewers: []string{}, Expires: time.UnixMilli(t.ExpiryTimestamp).UTC(), Latest: time.UnixMilli(t.MaxTimestamp).UTC(), hmac: t.HMAC}
@@ -78,7 +72,7 @@ func tokens(ctx context.Context, cl *client.Client) (rows []row, err error) {
 		}
 		rows = append(rows, r)
 	}
-	return rows, refusal(a.ErrorCode, nil, "could not list the tokens")
+	return rows, nil
 }
 
 // find returns the token with that id.
@@ -117,15 +111,13 @@ func complete(a *app.App) app.Completion {
 func list(a *app.App) *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List the tokens that you own, may renew or may describe", Args: app.Exactly(), Example: "  klamm token list\n  klamm token list -o json"}
 	form := app.OutputFlag(c)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			rows, err := tokens(ctx, cl)
-			if err != nil {
-				return err
-			}
-			return app.PrintFound(a, form, app.List[row]{Items: rows, ID: func(r row) string { return r.ID }, Columns: columns()}, nil, "no tokens; create one with klamm token create")
-		})
-	}
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, _ []string) error {
+		rows, err := tokens(ctx, cl)
+		if err != nil {
+			return err
+		}
+		return app.PrintFound(a, form, app.List[row]{Items: rows, ID: func(r row) string { return r.ID }, Columns: columns()}, nil, "no tokens; create one with klamm token create")
+	})
 	return c
 }
 
@@ -165,12 +157,9 @@ func create(a *app.App) *cobra.Command {
 				}
 				return err
 			}
-			t, err := q.RequestWith(ctx, cl)
+			t, err := client.Checked(q.RequestWith(ctx, cl))
 			if err != nil {
-				return refusal(0, err, "could not create a token")
-			}
-			if err := refusal(t.ErrorCode, nil, "could not create a token"); err != nil {
-				return err
+				return refusal(err, "could not create a token")
 			}
 			r := row{ID: t.TokenID, Owner: t.PrincipalType + ":" + t.PrincipalName, Renewers: []string{}, Expires: time.UnixMilli(t.ExpiryTimestamp).UTC(), Latest: time.UnixMilli(t.MaxTimestamp).UTC(), Password: base64.StdEncoding.EncodeToString(t.HMAC)}
 			for _, name := range *renewers {
@@ -186,29 +175,24 @@ func create(a *app.App) *cobra.Command {
 func renew(a *app.App) *cobra.Command {
 	c := &cobra.Command{Use: "renew TOKEN", Short: "Let a token be valid for longer", Args: app.Exactly("TOKEN"), ValidArgsFunction: app.CompleteOnce(complete(a)), Example: "  klamm token renew 4L6g3nShT-eMCtK--X86sw"}
 	dry := app.DryRunFlag(c)
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			r, err := find(ctx, cl, args[0])
-			if err != nil {
-				return err
-			}
-			if *dry {
-				a.Say("would renew token %s, which is valid until %s", r.ID, r.Expires.Format(time.RFC3339))
-				return nil
-			}
-			q := kmsg.NewPtrRenewDelegationTokenRequest()
-			q.HMAC, q.RenewTimeMillis = r.hmac, -1
-			t, err := q.RequestWith(ctx, cl)
-			if err != nil {
-				return refusal(0, err, "could not renew token %s", r.ID)
-			}
-			if err := refusal(t.ErrorCode, nil, "could not renew token %s", r.ID); err != nil {
-				return err
-			}
-			a.Say("token %s is valid until %s", r.ID, time.UnixMilli(t.ExpiryTimestamp).UTC().Format(time.RFC3339))
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
+		r, err := find(ctx, cl, args[0])
+		if err != nil {
+			return err
+		}
+		if *dry {
+			a.Say("would renew token %s, which is valid until %s", r.ID, r.Expires.Format(time.RFC3339))
 			return nil
-		})
-	}
+		}
+		q := kmsg.NewPtrRenewDelegationTokenRequest()
+		q.HMAC, q.RenewTimeMillis = r.hmac, -1
+		t, err := client.Checked(q.RequestWith(ctx, cl))
+		if err != nil {
+			return refusal(err, "could not renew token %s", r.ID)
+		}
+		a.Say("token %s is valid until %s", r.ID, time.UnixMilli(t.ExpiryTimestamp).UTC().Format(time.RFC3339))
+		return nil
+	})
 	return c
 }
 
@@ -220,31 +204,25 @@ func remove(a *app.App) *cobra.Command {
 	}
 	harm := app.HarmFlags(c)
 	_ = c.RegisterFlagCompletionFunc("confirm", complete(a))
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			r, err := find(ctx, cl, args[0])
-			if err != nil {
-				return err
-			}
-			a.Say("%s end token %s of %s", harm.Will(), r.ID, r.Owner)
-			if *harm.DryRun {
-				return nil
-			}
-			if err := harm.Ask(a, r.ID, "end this token"); err != nil {
-				return err
-			}
-			q := kmsg.NewPtrExpireDelegationTokenRequest()
-			q.HMAC, q.ExpiryPeriodMillis = r.hmac, -1
-			t, err := q.RequestWith(ctx, cl)
-			if err != nil {
-				return refusal(0, err, "could not end token %s", r.ID)
-			}
-			if err := refusal(t.ErrorCode, nil, "could not end token %s", r.ID); err != nil {
-				return err
-			}
-			a.Say("ended token %s", r.ID)
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
+		r, err := find(ctx, cl, args[0])
+		if err != nil {
+			return err
+		}
+		a.Say("%s end token %s of %s", harm.Will(), r.ID, r.Owner)
+		if *harm.DryRun {
 			return nil
-		})
-	}
+		}
+		if err := harm.Ask(a, r.ID, "end this token"); err != nil {
+			return err
+		}
+		q := kmsg.NewPtrExpireDelegationTokenRequest()
+		q.HMAC, q.ExpiryPeriodMillis = r.hmac, -1
+		if _, err := client.Checked(q.RequestWith(ctx, cl)); err != nil {
+			return refusal(err, "could not end token %s", r.ID)
+		}
+		a.Say("ended token %s", r.ID)
+		return nil
+	})
 	return c
 }

@@ -29,7 +29,7 @@ const partitionsKey = "partitions"
 // alter returns klamm topic alter.
 func alter(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "alter NAME...", Short: "Change the configuration or the number of partitions", Args: app.AtLeastOne("NAME"),
+		Use: "alter NAME...", Short: "Change the configuration or the number of partitions", Args: app.AtLeast("NAME"),
 		Example: "  klamm topic alter orders --set retention.ms=3600000 --unset segment.ms\n  klamm topic alter orders --append cleanup.policy=compact\n  klamm topic alter orders payments -p 12\n  klamm topic alter 'shop-*' --set compression.type=zstd --dry-run",
 	}
 	form := app.OutputFlag(c)
@@ -49,12 +49,12 @@ func alter(a *app.App) *cobra.Command {
 			return app.Usage(c, "nothing to change; use --set, --unset, --append, --subtract or -p")
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			topics, fails, err := topics.Find(ctx, cl, args)
+			found, fails, err := topics.Find(ctx, cl, args)
 			if err != nil {
 				return err
 			}
 			job := alteration{changes: changes, partitions: int(*partitions), dry: *dry}
-			steps, done, more := job.run(ctx, a, cl, topics)
+			steps, done, more := job.run(ctx, a, cl, found)
 			fails = append(fails, more...)
 			if err := printSteps(a, form, *dry, steps); err != nil {
 				return err
@@ -145,10 +145,7 @@ func printSteps(a *app.App, form *app.Form, dry bool, steps []step) error {
 		defer a.Say("note: with more partitions, most keys go to another partition; their older records do not move")
 	}
 	if form.Human() {
-		verb := "changed"
-		if dry {
-			verb = "would change"
-		}
+		verb := app.Verb(dry, "changed", "would change")
 		for _, s := range steps {
 			a.Say("%s topic %s: %s", verb, s.Topic, s.Step)
 		}

@@ -43,17 +43,17 @@ func clone(a *app.App) *cobra.Command {
 			if f := of.Failure("could not read the configuration of topic %s", from); f != nil {
 				return f
 			}
-			spec := newTopic{partitions: int32(len(old.Partitions)), replicas: int16(old.Partitions.NumReplicas()), configs: others}
+			spec := newTopic{topics.Spec{Partitions: int32(len(old.Partitions)), Replicas: int16(old.Partitions.NumReplicas()), Configs: others}}
 			if *partitions > 0 {
-				spec.partitions = *partitions
+				spec.Partitions = *partitions
 			}
 			if *replicas > 0 {
-				spec.replicas = *replicas
+				spec.Replicas = *replicas
 			}
 			for _, r := range of.Rows {
 				// Copy only the topic's own settings. The others come from the brokers, for the new topic too.
 				if _, other := others[r.Key]; !other && r.From() == kmsg.ConfigSourceDynamicTopicConfig {
-					spec.configs[r.Key] = r.Value
+					spec.Configs[r.Key] = r.Value
 				}
 			}
 			done, fails, err := spec.create(ctx, a, cl, []string{to}, false, *dry)

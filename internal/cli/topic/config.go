@@ -13,10 +13,14 @@ import (
 	"github.com/klamm/klamm/internal/client/topics"
 )
 
+import (
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
 // config returns klamm topic config.
 func config(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "config NAME [KEY...]", Short: "Show the configuration of a topic", Args: app.AtLeastOne("NAME"),
+		Use: "config NAME [KEY...]", Short: "Show the configuration of a topic", Args: app.AtLeast("NAME"),
 		Example: "  klamm topic config orders                    # keys that differ from the default\n  klamm topic config orders --all\n  klamm topic config orders retention.ms -o wide   # with its documentation\n  klamm topic alter orders --set retention.ms=3600000",
 	}
 	form := app.OutputFlag(c)
@@ -60,4 +64,16 @@ func config(a *app.App) *cobra.Command {
 		})
 	}
 	return c
+}
+
+// anyLeader returns a broker that leads a partition of topics, or -1.
+func anyLeader(topics ...kadm.TopicDetail) int32 {
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			if p.Leader >= 0 {
+				return p.Leader
+			}
+		}
+	}
+	return -1
 }

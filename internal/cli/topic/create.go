@@ -23,7 +23,7 @@ import (
 // create returns klamm topic create.
 func create(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "create NAME...", Short: "Create topics", Args: app.AtLeastOne("NAME"),
+		Use: "create NAME...", Short: "Create topics", Args: app.AtLeast("NAME"),
 		Example: "  klamm topic create orders -p 6\n  klamm topic create audit -c retention.ms=-1 -c compression.type=zstd\n  klamm topic create ledger --assign 1:2,2:3,3:1   # choose the brokers of each partition\n  klamm topic create orders --dry-run",
 	}
 	form := app.OutputFlag(c)
@@ -37,9 +37,9 @@ func create(a *app.App) *cobra.Command {
 	_ = c.RegisterFlagCompletionFunc("config", a.CompleteTopicConfigs(false))
 	c.ValidArgsFunction = cobra.NoFileCompletions
 	c.RunE = func(c *cobra.Command, names []string) error {
-		spec := newTopic{partitions: *partitions, replicas: *replicas}
+		spec := newTopic{topics.Spec{Partitions: *partitions, Replicas: *replicas}}
 		var err error
-		if spec.configs, err = keyValues(c, *configs); err != nil {
+		if spec.Configs, err = keyValues(c, *configs); err != nil {
 			return err
 		}
 		if *partitions == 0 || *partitions < -1 {
@@ -52,7 +52,7 @@ func create(a *app.App) *cobra.Command {
 			if *partitions != -1 || *replicas != -1 {
 				return app.Usage(c, "--assign cannot be combined with -p or -r")
 			}
-			if spec.assign, err = assignment(*assign); err != nil {
+			if spec.Assign, err = assignment(*assign); err != nil {
 				return app.Usage(c, "--assign %s: %s", *assign, err)
 			}
 		}
@@ -88,10 +88,7 @@ func expected(done []topics.Summary) map[string]int {
 
 // say prints which topics were created, or would be.
 func say(a *app.App, dry bool, done []topics.Summary) {
-	verb := "created"
-	if dry {
-		verb = "would create"
-	}
+	verb := app.Verb(dry, "created", "would create")
 	for _, t := range done {
 		switch {
 		case t.Partitions <= 0: // the client may not describe the topic's configuration
@@ -138,39 +135,14 @@ func assignment(s string) ([][]int32, error) {
 	return list, nil
 }
 
-// newTopic holds the settings of new topics.
-type newTopic struct {
-	partitions int32 // -1 for the broker's default
-	replicas   int16 // -1 for the broker's default
-	assign     [][]int32
-	configs    map[string]*string
-}
+// newTopic is a topic to create.
+type newTopic struct{ topics.Spec }
 
 // create creates topics. With dry, the broker only checks the request. It returns the topics that were created, and a
 // failure for each other one.
 func (n newTopic) create(ctx context.Context, a *app.App, cl *client.Client, names []string, exists, dry bool) ([]topics.Summary, []*failure.Error, error) {
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis = int32(min(a.Timeout().Milliseconds(), 15_000))
-	req.ValidateOnly = dry
-	for i, name := range names {
-		if slices.Contains(names[:i], name) {
-			continue
-		}
-		t := kmsg.NewCreateTopicsRequestTopic()
-		t.Topic, t.NumPartitions, t.ReplicationFactor = name, n.partitions, n.replicas
-		for p, brokers := range n.assign {
-			ra := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
-			ra.Partition, ra.Replicas = int32(p), brokers
-			t.NumPartitions, t.ReplicationFactor = -1, -1
-			t.ReplicaAssignment = append(t.ReplicaAssignment, ra)
-		}
-		for k, v := range n.configs {
-			kv := kmsg.NewCreateTopicsRequestTopicConfig()
-			kv.Name, kv.Value = k, v
-			t.Configs = append(t.Configs, kv)
-		}
-		req.Topics = append(req.Topics, t)
-	}
+	req := n.Request(names...)
+	req.TimeoutMillis, req.ValidateOnly = int32(min(a.Timeout().Milliseconds(), 15_000)), dry
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
 		return nil, nil, failure.Wrap(err, "could not create the topics")
@@ -213,7 +185,7 @@ func (n newTopic) suggest(ctx context.Context, cl *client.Client, f *failure.Err
 	}
 	name := topics.Names()[0]
 	of := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{name}})[name]
-	for k := range n.configs {
+	for k := range n.Configs {
 		if _, ok := of.Row(k); !ok && of.Err == nil {
 			f.Try = of.Unknown("topic", k).Try
 		}

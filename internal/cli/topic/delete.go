@@ -22,7 +22,7 @@ import (
 // remove returns klamm topic delete.
 func remove(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "delete NAME...", Short: "Delete topics and all their records", Args: app.AtLeastOne("NAME"),
+		Use: "delete NAME...", Short: "Delete topics and all their records", Args: app.AtLeast("NAME"),
 		Example: "  klamm topic delete orders                    # asks for confirmation\n  klamm topic delete orders --confirm orders   # in scripts\n  klamm topic delete orders payments -y\n  klamm topic delete 'tmp-*' --dry-run         # list what a pattern matches\n  klamm topic delete orders --now                # free the space at once",
 		Long: `Deletes topics and all their records.
 
@@ -39,28 +39,28 @@ back. With --now, and on Apache Kafka, nothing does.`,
 			harm.Warning = "All its records go with it"
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			topics, fails, err := topics.Find(ctx, cl, args)
+			found, fails, err := topics.Find(ctx, cl, args)
 			if err != nil {
 				return err
 			}
-			tellLoss(ctx, a, cl, topics, harm.Will())
-			if *harm.DryRun || len(topics) == 0 {
-				return app.Partly(a, len(topics), fails)
+			tellLoss(ctx, a, cl, found, harm.Will())
+			if *harm.DryRun || len(found) == 0 {
+				return app.Partly(a, len(found), fails)
 			}
-			for _, t := range topics {
+			for _, t := range found {
 				// Nobody typed the names that a pattern matched, so -y is not enough.
 				ask := harm.Ask
 				if !slices.Contains(args, t.Topic) {
 					ask = harm.AskByName
 				}
 				if err := ask(a, t.Topic, "delete it"); err != nil {
-					return confirmAll(err, args, topics)
+					return confirmAll(err, args, found)
 				}
 			}
 			gone := map[string]int{}
 			var kept []string
 			var until int64
-			results, err := deleteTopics(ctx, a, cl, *now, client.TopicNames(topics), nil)
+			results, err := deleteTopics(ctx, a, cl, *now, client.TopicNames(found), nil)
 			if err != nil {
 				return err
 			}
@@ -157,23 +157,11 @@ func tellLoss(ctx context.Context, a *app.App, cl *client.Client, details []kadm
 			text += ", " + humanize.Bytes(*r.Bytes)
 		}
 		if list := by[t.Topic]; len(list) > 0 {
-			text += "; " + humanize.Count(len(list), "group") + " with committed offsets: " + groupNames(list)
+			names := client.Map(list, func(g topics.GroupLag) string { return g.Group })
+			text += "; " + humanize.Count(len(list), "group") + " with committed offsets: " + humanize.Some(names, 5, "and more")
 		}
 		a.Say("%s delete topic %s: %s", will, t.Topic, text)
 	}
-}
-
-// groupNames returns the names of a few groups.
-func groupNames(list []topics.GroupLag) string {
-	const most = 5
-	var names []string
-	for _, g := range list[:min(len(list), most)] {
-		names = append(names, g.Group)
-	}
-	if len(list) > most {
-		names = append(names, "and more")
-	}
-	return strings.Join(names, ", ")
 }
 
 // confirmAll puts all topics into the advice of a refusal, so that the next attempt succeeds. If there are very many, the

@@ -142,12 +142,9 @@ func notDeleted(name string) *failure.Error {
 
 // completeDeleted completes the names of deleted topics.
 func completeDeleted(a *app.App) app.Completion {
-	return a.Complete(func(ctx context.Context, cl *client.Client) (words []string) {
+	return a.Complete(func(ctx context.Context, cl *client.Client) []string {
 		rows, _ := deletedTopics(ctx, cl) // errors give no words
-		for _, r := range rows {
-			words = append(words, r.Name)
-		}
-		return words
+		return client.Map(rows, func(r deletedRow) string { return r.Name })
 	})
 }
 

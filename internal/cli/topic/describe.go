@@ -20,30 +20,28 @@ import (
 // describe returns klamm topic describe.
 func describe(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "describe NAME...", Short: "Show the health and details of topics", Args: app.AtLeastOne("NAME"),
+		Use: "describe NAME...", Short: "Show the health and details of topics", Args: app.AtLeast("NAME"),
 		Example: "  klamm topic describe orders\n  klamm topic describe orders --watch\n  klamm topic describe orders --rate 5s      # measure records/s and bytes/s for 5 seconds\n  klamm topic describe 'shop-*' -o json",
 	}
 	form := app.OutputFlag(c)
 	noGroups := c.Flags().Bool("no-groups", false, "leave out the consumer groups")
 	rate := app.DurationFlag(c, "rate", 0, "measure the rates for this time (default: use the timestamps of the last minute)")
 	c.ValidArgsFunction = a.CompleteTopics()
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			details, fails, err := topics.Find(ctx, cl, args)
-			if err != nil {
-				return err
-			}
-			pages := topics.Describe(ctx, cl, details, a.Time(), *rate, !*noGroups)
-			return cmp.Or(app.PrintPages(a, form, asked(args), app.List[topics.Description]{
-				Items: pages,
-				Columns: []app.Column[topics.Description]{
-					{Name: "name"},
-					{Name: "partitions", Text: func(p topics.Description) string { return fmt.Sprint(len(p.Partitions)) }},
-					{Name: "records"}, {Name: "bytes"}, {Name: "health"},
-				},
-			}, func(w io.Writer, p topics.Description) { printPage(p, w, a.Time(), form.Wide()) }), app.Partly(a, len(pages), fails))
-		})
-	}
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
+		details, fails, err := topics.Find(ctx, cl, args)
+		if err != nil {
+			return err
+		}
+		pages := topics.Describe(ctx, cl, details, a.Time(), *rate, !*noGroups)
+		return cmp.Or(app.PrintPages(a, form, asked(args), app.List[topics.Description]{
+			Items: pages,
+			Columns: []app.Column[topics.Description]{
+				{Name: "name"},
+				{Name: "partitions", Text: func(p topics.Description) string { return fmt.Sprint(len(p.Partitions)) }},
+				{Name: "records"}, {Name: "bytes"}, {Name: "health"},
+			},
+		}, func(w io.Writer, p topics.Description) { printPage(p, w, a.Time(), form.Wide()) }), app.Partly(a, len(pages), fails))
+	})
 	a.Watchable(c)
 	return c
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
@@ -32,45 +31,36 @@ Of several deleted topics with the same name, this is the one that was deleted l
 	wait := app.WaitFlag(c)
 	_ = c.RegisterFlagCompletionFunc("as", cobra.NoFileCompletions)
 	c.ValidArgsFunction = app.CompleteOnce(completeDeleted(a))
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			done, err := restoreOne(ctx, a, cl, args[0], *as, *dry)
-			if err != nil {
-				return err
-			}
-			if form.Human() {
-				verb := "restored"
-				if *dry {
-					verb = "would restore"
-				}
-				a.Say("%s topic %s with %s", verb, done.Name, humanize.Count(done.Partitions, "partition"))
-			} else if err := app.PrintList(a, form, listOf([]topics.Summary{done})); err != nil {
-				return err
-			}
-			if *dry {
-				return nil
-			}
-			wanted := expected([]topics.Summary{done})
-			settle(ctx, cl, wanted)
-			if *wait {
-				return everywhere(ctx, a, cl, wanted)
-			}
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
+		done, err := restoreOne(ctx, a, cl, args[0], *as, *dry)
+		if err != nil {
+			return err
+		}
+		if form.Human() {
+			verb := app.Verb(*dry, "restored", "would restore")
+			a.Say("%s topic %s with %s", verb, done.Name, humanize.Count(done.Partitions, "partition"))
+		} else if err := app.PrintList(a, form, listOf([]topics.Summary{done})); err != nil {
+			return err
+		}
+		if *dry {
 			return nil
-		})
-	}
+		}
+		wanted := expected([]topics.Summary{done})
+		settle(ctx, cl, wanted)
+		if *wait {
+			return everywhere(ctx, a, cl, wanted)
+		}
+		return nil
+	})
 	return c
 }
 
 // restoreOne restores a topic, which is NAME or NAME/ID.
 func restoreOne(ctx context.Context, a *app.App, cl *client.Client, from, as string, dry bool) (done topics.Summary, err error) {
 	name := cmp.Or(as, nameOf(from))
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis = int32(min(a.Timeout().Milliseconds(), 15_000))
-	req.ValidateOnly = dry
-	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = name, 0, 0 // so that Apache Kafka refuses to create an empty topic
-	t.UnknownTags.Set(restoreTag, []byte(from))
-	req.Topics = append(req.Topics, t)
+	req := topics.Spec{}.Request(name) // without partitions, so that Apache Kafka refuses to create an empty topic
+	req.TimeoutMillis, req.ValidateOnly = int32(min(a.Timeout().Milliseconds(), 15_000)), dry
+	req.Topics[0].UnknownTags.Set(restoreTag, []byte(from))
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil || len(resp.Topics) != 1 {
 		return done, failure.Wrap(err, "could not restore topic %s", from)
@@ -97,7 +87,7 @@ func restoreOne(ctx context.Context, a *app.App, cl *client.Client, from, as str
 // purge returns klamm topic purge.
 func purge(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "purge NAME...", Short: "Delete deleted topics for good, to free their space", Args: app.AtLeastOne("NAME"),
+		Use: "purge NAME...", Short: "Delete deleted topics for good, to free their space", Args: app.AtLeast("NAME"),
 		Example: "  klamm topic list --deleted                   # what can be restored, and how much space it takes\n  klamm topic purge orders                     # asks for confirmation\n  klamm topic purge orders/tbOl4NQ8RcyKyhCkPp6pXg -y",
 		Long: `Deletes deleted topics for good, to free their space. They can no longer be restored.
 
@@ -106,41 +96,36 @@ Of several deleted topics with the same name, this is the one that was deleted l
 	harm := app.HarmFlags(c)
 	c.ValidArgsFunction = completeDeleted(a)
 	_ = c.RegisterFlagCompletionFunc("confirm", completeDeleted(a))
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			rows, err := deletedTopics(ctx, cl)
-			if err != nil {
-				return err
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
+		rows, err := deletedTopics(ctx, cl)
+		if err != nil {
+			return err
+		}
+		found, fails := deletedNamed(rows, args)
+		for _, r := range found {
+			a.Say("%s delete topic %s for good, which was deleted %s: %s, %s", harm.Will(), r.Name, untilText(r.at), humanize.Count(r.Partitions, "partition"), humanize.Bytes(r.Bytes))
+		}
+		if *harm.DryRun || len(found) == 0 {
+			return app.Partly(a, len(found), fails)
+		}
+		names := client.Map(found, func(r deletedRow) string { return r.Name })
+		if f := harm.AskAll(a, names, "delete it for good"); f != nil {
+			return f
+		}
+		results, err := deleteTopics(ctx, a, cl, true, nil, found)
+		if err != nil {
+			return err
+		}
+		done := 0
+		for _, r := range results {
+			if r.fail != nil {
+				fails = append(fails, r.fail)
+				continue
 			}
-			found, fails := deletedNamed(rows, args)
-			for _, r := range found {
-				a.Say("%s delete topic %s for good, which was deleted %s: %s, %s", harm.Will(), r.Name, untilText(r.at), humanize.Count(r.Partitions, "partition"), humanize.Bytes(r.Bytes))
-			}
-			if *harm.DryRun || len(found) == 0 {
-				return app.Partly(a, len(found), fails)
-			}
-			var names []string
-			for _, r := range found {
-				names = append(names, r.Name)
-			}
-			if f := harm.AskAll(a, names, "delete it for good"); f != nil {
-				return f
-			}
-			results, err := deleteTopics(ctx, a, cl, true, nil, found)
-			if err != nil {
-				return err
-			}
-			done := 0
-			for _, r := range results {
-				if r.fail != nil {
-					fails = append(fails, r.fail)
-					continue
-				}
-				done++
-				a.Say("deleted topic %s for good", r.name)
-			}
-			return app.Partly(a, done, fails)
-		})
-	}
+			done++
+			a.Say("deleted topic %s for good", r.name)
+		}
+		return app.Partly(a, done, fails)
+	})
 	return c
 }

@@ -58,7 +58,7 @@ func trim(a *app.App) *cobra.Command {
 // empty returns klamm topic empty.
 func empty(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "empty NAME...", Short: "Delete all records of topics, but keep the topics", Args: app.AtLeastOne("NAME"),
+		Use: "empty NAME...", Short: "Delete all records of topics, but keep the topics", Args: app.AtLeast("NAME"),
 		Example: "  klamm topic empty orders                     # asks for confirmation\n  klamm topic empty orders --dry-run\n  klamm topic empty orders --confirm orders",
 	}
 	form := app.OutputFlag(c)
@@ -70,12 +70,12 @@ func empty(a *app.App) *cobra.Command {
 			return app.Usage(c, "%s is a pattern; name each topic", args[i])
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			topics, fails, err := topics.Find(ctx, cl, args)
+			found, fails, err := topics.Find(ctx, cl, args)
 			if err != nil {
 				return err
 			}
 			var cuts []cutRow
-			for _, t := range topics {
+			for _, t := range found {
 				more, err := trimTo{end: true}.plan(ctx, cl, t)
 				if err != nil {
 					return err

@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/client/txns"
 )
 
@@ -34,7 +35,7 @@ func abort(a *app.App) *cobra.Command {
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			if *lost {
-				set, fails, err := choose(ctx, a, c, cl, args)
+				set, fails, err := choose(ctx, c, cl, args)
 				if err != nil {
 					return err
 				}
@@ -46,15 +47,18 @@ func abort(a *app.App) *cobra.Command {
 	return c
 }
 
-// ask asks for confirmation before transactions are aborted.
-func ask(a *app.App, harm *app.Harm, names []string) error {
-	f := harm.AskAll(a, names, "abort its transaction")
+// ask asks for confirmation before transactions are aborted or committed.
+func ask(a *app.App, harm *app.Harm, names []string, verb, past string) error {
+	f := harm.AskAll(a, names, verb+" its transaction")
 	if f == nil {
 		return nil
 	}
-	f.What = "no transaction was aborted"
+	f.What = "no transaction was " + past
 	if f.Why == "deleting needs confirmation" {
-		f.Why = "aborting needs confirmation, because it discards what the transaction has written"
+		f.Why = map[string]string{
+			"abort":  "aborting needs confirmation, because it discards what the transaction has written",
+			"commit": "committing needs confirmation, because it cannot be undone",
+		}[verb]
 	}
 	return f
 }
@@ -68,7 +72,7 @@ func abortByID(ctx context.Context, a *app.App, cl *client.Client, harm *app.Har
 	for _, p := range pages {
 		switch p.State {
 		case txns.Ongoing:
-			a.Say("%s abort transaction %s: open for %s, with %s", harm.Will(), p.TransactionalID, humanize.Seconds(p.OpenSeconds), humanize.Count(len(p.Partitions), "partition"))
+			a.Say("%s abort transaction %s: open for %s, with %s", harm.Will(), p.TransactionalID, humanize.Age(p.OpenSeconds), humanize.Count(len(p.Partitions), "partition"))
 			names, timeouts[p.TransactionalID] = append(names, p.TransactionalID), p.Timeout
 		case txns.PrepareCommit:
 			fails = append(fails, &failure.Error{
@@ -82,7 +86,7 @@ func abortByID(ctx context.Context, a *app.App, cl *client.Client, harm *app.Har
 	if *harm.DryRun || len(names) == 0 {
 		return app.Partly(a, done+len(names), fails)
 	}
-	if err := ask(a, harm, names); err != nil {
+	if err := ask(a, harm, names, "abort", "aborted"); err != nil {
 		return err
 	}
 	for _, id := range names {
@@ -116,9 +120,9 @@ type ending struct {
 // endHanging ends the transactions in partitions that no coordinator knows.
 func endHanging(ctx context.Context, a *app.App, cl *client.Client, harm *app.Harm, set kadm.TopicsSet,
 	fails []*failure.Error, how ending) error {
-	verb, past, confirm := "abort", "aborted", ask
+	verb, past := "abort", "aborted"
 	if how.commit {
-		verb, past, confirm = "commit", "committed", askCommit
+		verb, past = "commit", "committed"
 	}
 	open, more := txns.Examine(ctx, cl, set)
 	fails = append(fails, txns.Failures(more)...)
@@ -133,7 +137,7 @@ func endHanging(ctx context.Context, a *app.App, cl *client.Client, harm *app.Ha
 	var names []string
 	for _, o := range open {
 		a.Say("%s %s the transaction of producer %d in %s, open from offset %d, last record %s ago",
-			harm.Will(), verb, o.ProducerID, o.Name(), o.Start, humanize.Seconds(o.IdleSeconds))
+			harm.Will(), verb, o.ProducerID, o.Name(), o.Start, humanize.Age(o.IdleSeconds))
 		if o.MaybeCommitted && !how.commit {
 			a.Say("warning: its producer may have committed it")
 		}
@@ -147,7 +151,7 @@ func endHanging(ctx context.Context, a *app.App, cl *client.Client, harm *app.Ha
 	if *harm.DryRun || len(open) == 0 {
 		return app.Partly(a, len(open), fails)
 	}
-	if err := confirm(a, harm, names); err != nil {
+	if err := ask(a, harm, names, verb, past); err != nil {
 		return err
 	}
 	done := 0
@@ -160,4 +164,29 @@ func endHanging(ctx context.Context, a *app.App, cl *client.Client, harm *app.Ha
 		a.Say("%s the transaction of producer %d in %s", past, o.ProducerID, o.Name())
 	}
 	return app.Partly(a, done, fails)
+}
+
+// commit returns klamm txn commit.
+func commit(a *app.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "commit TOPIC[:PARTITIONS]...", Short: "Commit hanging transactions that have lost their marker",
+		Long: "Commit the transactions that klamm txn hanging shows as hanging in some partitions. Readers of committed\n" +
+			"records then see their records. Use it only if you know that the producer committed them. " + topics.SelectionHelp,
+		Example: "  klamm txn commit orders:3 --dry-run\n  klamm txn commit orders:3 --confirm orders/3",
+	}
+	harm := app.HarmFlags(c)
+	c.ValidArgsFunction = a.CompleteTopics()
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return app.Usage(c, "TOPIC is missing")
+		}
+		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+			set, fails, err := choose(ctx, c, cl, args)
+			if err != nil {
+				return err
+			}
+			return endHanging(ctx, a, cl, harm, set, fails, ending{commit: true, named: true})
+		})
+	}
+	return c
 }

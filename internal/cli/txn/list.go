@@ -1,8 +1,11 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/client/txns"
 )
 
@@ -48,7 +52,7 @@ func list(a *app.App) *cobra.Command {
 			return app.PrintFound(a, form, app.List[txns.Summary]{
 				Items: rows,
 				Columns: []app.Column[txns.Summary]{
-					{Name: "transactional_id"}, {Name: "state"}, {Name: "open", JSON: "open_seconds", Text: func(r txns.Summary) string { return humanize.Seconds(r.OpenSeconds) }},
+					{Name: "transactional_id"}, {Name: "state"}, {Name: "open", JSON: "open_seconds", Text: func(r txns.Summary) string { return humanize.Age(r.OpenSeconds) }},
 					{Name: "timeout", JSON: "timeout_ms", Text: func(r txns.Summary) string { return timeoutText(r.Timeout) }}, {Name: "partitions"}, {Name: "producer", JSON: "producer_id"}, {Name: "coordinator"},
 				},
 			}, nil, none)
@@ -60,17 +64,14 @@ func list(a *app.App) *cobra.Command {
 
 // timeoutText formats a timeout in milliseconds for people, or a dash if it is unknown.
 func timeoutText(ms *int32) string {
-	if ms == nil {
-		return "-"
-	}
-	return humanize.Duration(time.Duration(*ms) * time.Millisecond)
+	return humanize.Or(ms, "-", func(n int32) string { return humanize.Duration(time.Duration(n) * time.Millisecond) })
 }
 
 // producers returns klamm txn producers.
 func producers(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "producers TOPIC[:PARTITIONS]...", Short: "Show the idempotent and transactional producers that partitions know", Args: app.AtLeastOne("TOPIC"),
-		Long:    "Show the idempotent and transactional producers that partitions know, with the last sequence number of\neach and the first offset of its open transaction. " + partitionHelp,
+		Use: "producers TOPIC[:PARTITIONS]...", Short: "Show the idempotent and transactional producers that partitions know", Args: app.AtLeast("TOPIC"),
+		Long:    "Show the idempotent and transactional producers that partitions know, with the last sequence number of\neach and the first offset of its open transaction. " + topics.SelectionHelp,
 		Example: "  klamm txn producers orders\n  klamm txn producers orders:3 --open\n  klamm txn producers orders:3 --on 2        # as a follower knows them",
 	}
 	form := app.OutputFlag(c)
@@ -78,24 +79,59 @@ func producers(a *app.App) *cobra.Command {
 	on := c.Flags().Int32("on", txns.Leaders, "ask this broker, which has a replica, instead of the leaders")
 	c.ValidArgsFunction = a.CompleteTopics()
 	_ = c.RegisterFlagCompletionFunc("on", a.CompleteNodes())
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			set, fails, err := choose(ctx, a, c, cl, args)
-			if err != nil {
-				return err
-			}
-			found, more := txns.Producers(ctx, cl, set, *on)
-			if *open {
-				found = withOpen(found)
-			}
-			return app.PrintFound(a, form, app.List[txns.Producer]{
-				Items: found, ID: func(p txns.Producer) string { return fmt.Sprint(p.ProducerID) },
-				Columns: []app.Column[txns.Producer]{
-					{Name: "topic"}, {Name: "partition"}, {Name: "producer", JSON: "producer_id"}, {Name: "epoch", JSON: "producer_epoch"}, {Name: "last_sequence"},
-					{Name: "last_time"}, {Name: "open_from", JSON: "open_from_offset"}, {Name: "coordinator_epoch", Wide: true},
-				},
-			}, append(fails, txns.Failures(more)...), "no such producers")
-		})
-	}
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
+		set, fails, err := choose(ctx, c, cl, args)
+		if err != nil {
+			return err
+		}
+		found, more := txns.Producers(ctx, cl, set, *on)
+		if *open {
+			found = slices.DeleteFunc(found, func(p txns.Producer) bool { return p.Start < 0 })
+		}
+		return app.PrintFound(a, form, app.List[txns.Producer]{
+			Items: found, ID: func(p txns.Producer) string { return fmt.Sprint(p.ProducerID) },
+			Columns: []app.Column[txns.Producer]{
+				{Name: "topic"}, {Name: "partition"}, {Name: "producer", JSON: "producer_id"}, {Name: "epoch", JSON: "producer_epoch"}, {Name: "last_sequence"},
+				{Name: "last_time"}, {Name: "open_from", JSON: "open_from_offset"}, {Name: "coordinator_epoch", Wide: true},
+			},
+		}, append(fails, txns.Failures(more)...), "no such producers")
+	})
 	return c
+}
+
+// describe returns klamm txn describe.
+func describe(a *app.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "describe ID...", Short: "Show the state of transactional ids, and the partitions of their open transactions", Args: app.AtLeast("ID"),
+		Example: "  klamm txn describe payments-1\n  klamm txn describe payments-1 --watch\n  klamm txn describe payments-1 -o json",
+	}
+	form := app.OutputFlag(c)
+	c.ValidArgsFunction = a.CompleteTransactions()
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, ids []string) error {
+		pages, fails := txns.Inspect(ctx, cl, ids)
+		return cmp.Or(app.PrintPages(a, form, len(ids), app.List[txns.Description]{
+			Items: pages,
+			Columns: []app.Column[txns.Description]{
+				{Name: "transactional_id"}, {Name: "state"}, {Name: "producer_id"}, {Name: "producer_epoch"}, {Name: "coordinator"}, {Name: "timeout_ms"}, {Name: "open_seconds"},
+				{Name: "partitions", Text: func(p txns.Description) string { return fmt.Sprint(len(p.Partitions)) }},
+			},
+		}, printPage), app.Partly(a, len(pages), fails))
+	})
+	a.Watchable(c)
+	return c
+}
+
+// printPage prints a page for people.
+func printPage(w io.Writer, p txns.Description) {
+	fmt.Fprintf(w, "%s   %s", p.TransactionalID, p.State)
+	if p.OpenSeconds != nil {
+		fmt.Fprintf(w, ", open for %s", humanize.Age(p.OpenSeconds))
+	}
+	fmt.Fprintf(w, ", timeout %s, producer %d with epoch %d, coordinator %d\n", humanize.Duration(time.Duration(p.Timeout)*time.Millisecond), p.ProducerID, p.ProducerEpoch, p.Coordinator)
+	if len(p.Partitions) == 0 {
+		return
+	}
+	fmt.Fprintln(w)
+	_ = app.PrintTable(w, false, p.Partitions, []app.Column[txns.Partition]{{Name: "topic"}, {Name: "partition"}, {Name: "first_offset"}, {Name: "last_record", JSON: "last_time"}})
+	fmt.Fprintf(w, "\nMore: klamm txn abort %s\n", humanize.Quote(p.TransactionalID))
 }

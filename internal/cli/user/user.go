@@ -2,6 +2,7 @@
 package user
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,11 +54,8 @@ func users(ctx context.Context, cl *client.Client) (rows []row, err error) {
 }
 
 // names returns the names of some users.
-func names(rows []row) (all []string) {
-	for _, r := range rows {
-		all = append(all, r.User)
-	}
-	return all
+func names(rows []row) []string {
+	return client.Map(rows, func(r row) string { return r.User })
 }
 
 // find returns the user of that name, or nil.
@@ -86,19 +84,17 @@ func list(a *app.App) *cobra.Command {
 		Example: "  klamm user list\n  klamm user list -o json",
 	}
 	form := app.OutputFlag(c)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			rows, err := users(ctx, cl)
-			if err != nil {
-				return err
-			}
-			return app.PrintFound(a, form, app.List[row]{
-				Items:   rows,
-				ID:      func(r row) string { return r.User },
-				Columns: []app.Column[row]{{Name: "user"}, {Name: "mechanisms", Text: func(r row) string { return strings.Join(r.Mechanisms, ",") }}, {Name: "iterations", Wide: true}},
-			}, nil, "no users yet; create one with klamm user add NAME")
-		})
-	}
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, _ []string) error {
+		rows, err := users(ctx, cl)
+		if err != nil {
+			return err
+		}
+		return app.PrintFound(a, form, app.List[row]{
+			Items:   rows,
+			ID:      func(r row) string { return r.User },
+			Columns: []app.Column[row]{{Name: "user"}, {Name: "mechanisms", Text: func(r row) string { return strings.Join(r.Mechanisms, ",") }}, {Name: "iterations", Wide: true}},
+		}, nil, "no users yet; create one with klamm user add NAME")
+	})
 	return c
 }
 
@@ -129,12 +125,10 @@ func (s *settings) set(ctx context.Context, cl *client.Client, name, password st
 		if err == nil {
 			var done kadm.AlteredUserSCRAMs
 			done, err = cl.Admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: name, Mechanism: kadm.ScramMechanism(m), Iterations: s.iterations, Salt: salt, SaltedPassword: salted}})
-			if r := done[name]; r.Err != nil {
-				return failure.Refusal(r.Err, r.ErrMessage, "could not set the password of user %s for %s", name, m)
-			}
+			err = cmp.Or(failure.WithMessage(done[name].Err, done[name].ErrMessage), err)
 		}
 		if err != nil {
-			return failure.Wrap(err, "could not set the password of user %s for %s", name, m)
+			return failure.Refusal(err, failure.Message(err), "could not set the password of user %s for %s", name, m)
 		}
 	}
 	return nil
@@ -234,46 +228,44 @@ func passwd(a *app.App) *cobra.Command {
 // remove returns klamm user delete.
 func remove(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "delete USER...", Short: "Delete users, who can then no longer log in", Args: app.AtLeastOne("USER"), ValidArgsFunction: complete(a),
+		Use: "delete USER...", Short: "Delete users, who can then no longer log in", Args: app.AtLeast("USER"), ValidArgsFunction: complete(a),
 		Long:    "Delete users, who can then no longer log in. Connections that are open stay open.",
 		Example: "  klamm user delete alice                   # asks for confirmation\n  klamm user delete alice bob -y\n  klamm user delete alice --dry-run",
 	}
 	harm := app.HarmFlags(c)
 	_ = c.RegisterFlagCompletionFunc("confirm", complete(a))
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			rows, err := users(ctx, cl)
-			if err != nil {
-				return err
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
+		rows, err := users(ctx, cl)
+		if err != nil {
+			return err
+		}
+		var fails []*failure.Error
+		var doomed []string
+		for _, name := range args {
+			if find(rows, name) == nil {
+				fails = append(fails, failure.Missing("user", name, "klamm user list", names(rows)))
+				continue
 			}
-			var fails []*failure.Error
-			var doomed []string
-			for _, name := range args {
-				if find(rows, name) == nil {
-					fails = append(fails, failure.Missing("user", name, "klamm user list", names(rows)))
-					continue
-				}
-				doomed = append(doomed, name)
-				a.Say("%s delete user %s", harm.Will(), name)
+			doomed = append(doomed, name)
+			a.Say("%s delete user %s", harm.Will(), name)
+		}
+		if *harm.DryRun || len(doomed) == 0 {
+			return app.Partly(a, len(doomed), fails)
+		}
+		if f := harm.AskAll(a, doomed, "delete this user"); f != nil {
+			return f
+		}
+		done := 0
+		for _, name := range doomed {
+			if f := forget(ctx, cl, find(rows, name)); f != nil {
+				fails = append(fails, f)
+				continue
 			}
-			if *harm.DryRun || len(doomed) == 0 {
-				return app.Partly(a, len(doomed), fails)
-			}
-			if f := harm.AskAll(a, doomed, "delete this user"); f != nil {
-				return f
-			}
-			done := 0
-			for _, name := range doomed {
-				if f := forget(ctx, cl, find(rows, name)); f != nil {
-					fails = append(fails, f)
-					continue
-				}
-				done++
-				a.Say("deleted user %s", name)
-			}
-			return app.Partly(a, done, fails)
-		})
-	}
+			done++
+			a.Say("deleted user %s", name)
+		}
+		return app.Partly(a, done, fails)
+	})
 	return c
 }
 

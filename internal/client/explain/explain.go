@@ -107,7 +107,7 @@ func (e *explainer) partitions(ctx context.Context, name string) error {
 		return failure.Wrap(err, "could not list the partitions")
 	}
 	text := name
-	if topic, index, ok := cutLast(name, "-"); ok && !details.Has(name) && details.Has(topic) && index != "" && strings.Trim(index, "0123456789") == "" {
+	if topic, index, ok := humanize.CutLast(name, "-"); ok && !details.Has(name) && details.Has(topic) && index != "" && strings.Trim(index, "0123456789") == "" {
 		text = topic + ":" + index // as logs and directories name it
 	}
 	want, err := topics.ParseSelections([]string{text})
@@ -136,15 +136,6 @@ func (e *explainer) partitions(ctx context.Context, name string) error {
 	return nil
 }
 
-// cutLast cuts a text at the last separator.
-func cutLast(s, sep string) (before, after string, ok bool) {
-	i := strings.LastIndex(s, sep)
-	if i < 0 {
-		return s, "", false
-	}
-	return s[:i], s[i+len(sep):], true
-}
-
 // group explains a group, and the partitions that hold it up.
 func (e *explainer) group(ctx context.Context, name string) error {
 	pages, fails := groups.Describe(ctx, e.cl, []string{name}, groups.WithTimes)
@@ -171,9 +162,7 @@ func (e *explainer) group(ctx context.Context, name string) error {
 	found, held := groupCauses(pages[0], facts)
 	found = append(streamsCauses(pages[0], topics), found...)
 	e.add("group", name, found, groupFine(pages[0]))
-	for _, p := range held {
-		e.add("partition", p.name(), p.causes(), p.fine())
-	}
+	e.addPartitions(held)
 	return nil
 }
 
@@ -206,8 +195,13 @@ func (e *explainer) transaction(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	for _, p := range facts {
+	e.addPartitions(facts)
+	return nil
+}
+
+// addPartitions adds what holds up partitions.
+func (e *explainer) addPartitions(all []*facts) {
+	for _, p := range all {
 		e.add("partition", p.name(), p.causes(), p.fine())
 	}
-	return nil
 }

@@ -23,11 +23,7 @@ func groupCauses(g groups.Description, all []*facts) (list []Cause, held []*fact
 	if g.LagSeconds != nil {
 		oldest = *g.LagSeconds
 	}
-	for _, p := range all {
-		if p.Leader < 0 {
-			held = append(held, p)
-		}
-	}
+	held = leaderless(all)
 	switch g.State {
 	case "Empty":
 		if g.Lag > 0 {
@@ -122,12 +118,7 @@ func idle(g groups.Description) []Cause {
 	if len(names) == 0 || g.ProtocolType != "consumer" {
 		return nil
 	}
-	const most = 3
-	n := len(names)
-	if n > most {
-		names = append(names[:most], "and others")
-	}
-	return []Cause{{State: Waiting, Why: fmt.Sprintf("%d of %s read nothing, because the group has only %s: %s.", n, humanize.Count(len(g.Members), "member"), humanize.Count(partitions, "partition"), strings.Join(names, ", ")),
+	return []Cause{{State: Waiting, Why: fmt.Sprintf("%d of %s read nothing, because the group has only %s: %s.", len(names), humanize.Count(len(g.Members), "member"), humanize.Count(partitions, "partition"), humanize.Some(names, 3, "and others")),
 		Try: "add partitions, or run fewer members"}}
 }
 
@@ -168,10 +159,7 @@ func transactionCause(d kadm.DescribedTransaction, offline []kadm.PartitionDetai
 
 // haveText returns a number of things with the verb have.
 func haveText(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun + " has"
-	}
-	return humanize.Count(n, noun) + " have"
+	return humanize.Count(n, noun) + humanize.Pick(n, " has", " have")
 }
 
 // streamsCauses returns why a streams group does not run all tasks of its application. groupCauses knows the rest.

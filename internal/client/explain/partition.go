@@ -10,10 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/client/txns"
 )
 
@@ -26,7 +27,7 @@ type facts struct {
 	stable int64          // last stable offset; -1 if unknown
 	sizes  map[int32]int64
 	open   []txns.Open
-	voters client.Voters // known only if replicas are out of sync or without a leader
+	voters health.Quorum // known only if replicas are out of sync or without a leader
 }
 
 func (p *facts) name() string { return fmt.Sprintf("%s/%d", p.Topic, p.Partition) }
@@ -47,12 +48,7 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 	for _, b := range brokers {
 		up[b.NodeID] = true
 	}
-	var names []string
-	for _, p := range list {
-		if !slices.Contains(names, p.Topic) {
-			names = append(names, p.Topic)
-		}
-	}
+	names := topics.SetOf(list).Topics()
 	configs := settings.Describe(ctx, e.cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: names, Keys: []string{"min.insync.replicas"}})
 	// A partition without a leader has no offsets. The others are shown all the same.
 	some, cancel := context.WithTimeout(ctx, patience)
@@ -83,7 +79,7 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 	if len(thin) > 0 || slices.ContainsFunc(list, func(d kadm.PartitionDetail) bool { return d.Leader < 0 }) {
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
-		voters := client.AskVoters(ctx, e.cl)
+		voters, _ := health.AskQuorumOnce(ctx, e.cl) // only for the advice
 		for _, p := range all {
 			p.voters = voters
 		}
@@ -127,7 +123,8 @@ func (p *facts) causes() (list []Cause) {
 	if p.minISR > 0 && settings.RefusesAcksAll(p.PartitionDetail, p.minISR) {
 		list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("Writers with acks=all are refused: %s in sync, and min.insync.replicas is %d. %s", areText(len(p.ISR), "replica"), p.minISR, p.replicas(away)), Try: p.tryBrokers(away)})
 	} else if len(away) > 0 {
-		k := Cause{State: Waiting, Why: fmt.Sprintf("It can be written and read, but %s. %s", inSyncText(len(p.ISR), len(p.Replicas)), p.replicas(away)), Try: p.tryBrokers(away)}
+		k := Cause{State: Waiting, Why: fmt.Sprintf("It can be written and read, but only %d of %d replicas %s in sync. %s",
+			len(p.ISR), len(p.Replicas), humanize.Pick(len(p.ISR), "is", "are"), p.replicas(away)), Try: p.tryBrokers(away)}
 		if slices.ContainsFunc(away, func(id int32) bool { return !p.up[id] }) {
 			k.State = Stuck
 		}
@@ -141,18 +138,7 @@ func (p *facts) causes() (list []Cause) {
 
 // areText returns a number of things with its verb.
 func areText(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun + " is"
-	}
-	return humanize.Count(n, noun) + " are"
-}
-
-// inSyncText says how many replicas are in sync.
-func inSyncText(n, of int) string {
-	if n == 1 {
-		return fmt.Sprintf("only 1 of %d replicas is in sync", of)
-	}
-	return fmt.Sprintf("only %d of %d replicas are in sync", n, of)
+	return humanize.Count(n, noun) + humanize.Pick(n, " is", " are")
 }
 
 // headless says why there is no leader.
@@ -265,12 +251,7 @@ func (p *facts) held() Cause {
 }
 
 // age formats an age in seconds for people.
-func age(s *float64) string {
-	if s == nil {
-		return "an unknown time"
-	}
-	return humanize.Duration(time.Duration(*s * float64(time.Second)))
-}
+func age(s *float64) string { return humanize.Or(s, "an unknown time", humanize.Seconds) }
 
 // fine says that nothing holds up the partition.
 func (p *facts) fine() string {
@@ -279,4 +260,9 @@ func (p *facts) fine() string {
 		n = fmt.Sprintf("all %d replicas are", len(p.Replicas))
 	}
 	return fmt.Sprintf("Nothing holds it up: broker %d leads it, %s in sync, and no transaction is open. It ends at offset %d.", p.Leader, n, p.end)
+}
+
+// leaderless returns the partitions that have no leader.
+func leaderless(all []*facts) []*facts {
+	return slices.DeleteFunc(slices.Clone(all), func(p *facts) bool { return p.Leader >= 0 })
 }

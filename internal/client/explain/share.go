@@ -36,9 +36,7 @@ func (e *explainer) shareGroup(ctx context.Context, g shares.Description, topics
 		fine = fmt.Sprintf("Nothing holds it up: it has %s, and has processed everything.", humanize.Count(len(g.Members), "member"))
 	}
 	e.add("group", g.Group, found, fine)
-	for _, p := range held {
-		e.add("partition", p.name(), p.causes(), p.fine())
-	}
+	e.addPartitions(held)
 	return nil
 }
 
@@ -49,11 +47,7 @@ const often = 3
 // behind, and committed says that it only gets committed records.
 func shareCauses(g shares.Description, d shares.Deliveries, all []*facts, committed bool, now time.Time) (list []Cause, held []*facts) {
 	describe := "klamm share describe " + humanize.Quote(g.Group)
-	for _, p := range all {
-		if p.Leader < 0 {
-			held = append(held, p)
-		}
-	}
+	held = leaderless(all)
 	if d.LetterProblem != "" {
 		list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("Records that it gives up on are lost, because its dead letter topic %s cannot be used: %s.", d.LetterTopic, d.LetterProblem),
 			Try: "klamm config explain errors.deadletterqueue.topic.name"})
@@ -117,7 +111,7 @@ func holders(g shares.Description, records []shares.Unfinished, now time.Time) (
 		k := Cause{State: Waiting}
 		switch {
 		case l.GivenUp:
-			k.Why = fmt.Sprintf("It gives up on %s, which %s being written to its dead letter topic.", n, map[bool]string{true: "is", false: "are"}[l.count == 1])
+			k.Why = fmt.Sprintf("It gives up on %s, which %s being written to its dead letter topic.", n, humanize.Pick(l.count, "is", "are"))
 		case l.Member == "" && left > 0:
 			k.Why = fmt.Sprintf("%s released, and the last one is delivered again in %s.", wereText(l.count), humanize.Duration(left))
 		case l.Member == "":
@@ -128,7 +122,7 @@ func holders(g shares.Description, records []shares.Unfinished, now time.Time) (
 			if i := slices.IndexFunc(g.Members, func(m shares.Member) bool { return m.MemberID == l.Member }); i >= 0 {
 				name = "Member " + memberText(g.Members[i].ClientID, g.Members[i].Host)
 			}
-			k.Why = fmt.Sprintf("%s has %s, and has not acknowledged %s.", name, n, map[bool]string{true: "it", false: "them"}[l.count == 1])
+			k.Why = fmt.Sprintf("%s has %s, and has not acknowledged %s.", name, n, humanize.Pick(l.count, "it", "them"))
 			if left > 0 {
 				k.Why += fmt.Sprintf(" Its lock ends in %s.", humanize.Duration(left))
 			}
@@ -145,9 +139,4 @@ func holders(g shares.Description, records []shares.Unfinished, now time.Time) (
 }
 
 // wereText returns a number of records with the verb were.
-func wereText(n int64) string {
-	if n == 1 {
-		return "1 record was"
-	}
-	return humanize.Count(n, "record") + " were"
-}
+func wereText(n int64) string { return humanize.Count(n, "record") + humanize.Pick(n, " was", " were") }

@@ -238,3 +238,34 @@ func Expired(err error) bool {
 	var invalid x509.CertificateInvalidError
 	return errors.As(err, &invalid) && invalid.Reason == x509.Expired
 }
+
+// refused is an error of a broker with the broker's own message.
+type refused struct {
+	error
+	message string
+}
+
+// Unwrap returns the error without the message.
+func (r refused) Unwrap() error { return r.error }
+
+// WithMessage adds a broker's message to its error. Both may be empty.
+func WithMessage(err error, message string) error {
+	if err == nil || message == "" {
+		return err
+	}
+	return refused{err, message}
+}
+
+// OfCode returns the error for an error code and the message beside it, or nil for the code 0.
+func OfCode(code int16, message *string) error {
+	if message == nil {
+		return kerr.ErrorForCode(code)
+	}
+	return WithMessage(kerr.ErrorForCode(code), *message)
+}
+
+// Message returns the message that WithMessage has added to an error, or "".
+func Message(err error) string {
+	r, _ := errors.AsType[refused](err)
+	return r.message
+}

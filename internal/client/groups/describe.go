@@ -149,7 +149,7 @@ func (c *cluster) describe(ctx context.Context, names []string, by map[string]*D
 		case g.Err != nil:
 			fail(n, g.Err)
 		default:
-			by[n] = classicPage(g)
+			by[n] = classicDescription(g)
 		}
 	}
 	if len(others) == 0 {
@@ -168,14 +168,14 @@ func (c *cluster) describe(ctx context.Context, names []string, by map[string]*D
 		case g.Err != nil:
 			fail(n, g.Err)
 		default:
-			by[n] = consumerPage(g)
+			by[n] = consumerDescription(g)
 		}
 	}
 	c.describeStreams(ctx, rest, by, fail)
 }
 
-// classicPage returns the page of a classic group, without offsets.
-func classicPage(g kadm.DescribedGroup) *Description {
+// classicDescription returns the description of a classic group, without offsets.
+func classicDescription(g kadm.DescribedGroup) *Description {
 	p := &Description{
 		Group: g.Group, State: g.State, Type: "classic", ProtocolType: g.ProtocolType, Protocol: g.Protocol, Coordinator: g.Coordinator.NodeID,
 		Members: []Member{}, Offsets: []Offset{}, Broker: g.Coordinator,
@@ -192,8 +192,8 @@ func classicPage(g kadm.DescribedGroup) *Description {
 	return p
 }
 
-// consumerPage returns the page of a group of the type consumer, without offsets.
-func consumerPage(g kadm.DescribedConsumerGroup) *Description {
+// consumerDescription returns the description of a group of the type consumer, without offsets.
+func consumerDescription(g kadm.DescribedConsumerGroup) *Description {
 	p := &Description{
 		Group: g.Group, State: g.State, Type: "consumer", ProtocolType: "consumer", Protocol: g.AssignorName, Coordinator: g.Coordinator.NodeID,
 		Members: []Member{}, Offsets: []Offset{}, Broker: g.Coordinator, Epoch: &g.Epoch, TargetEpoch: &g.AssignmentEpoch,
@@ -492,7 +492,7 @@ type TopicLag struct {
 	Partitions []Offset `json:"partitions"`
 }
 
-// LagOf sums up a page by topic.
+// LagOf sums up a description by topic.
 func LagOf(p Description) Lag {
 	b := Lag{Group: p.Group, State: p.State, Members: len(p.Members), Lag: p.Lag, LagSeconds: p.LagSeconds, Topics: []TopicLag{}}
 	for _, o := range p.Offsets {
@@ -526,4 +526,9 @@ func (t *TopicLag) seconds() {
 // Describe returns the groups that exist in the order of names, and a failure for each other one.
 func Describe(ctx context.Context, cl *client.Client, names []string, deep Depth) ([]Description, []*failure.Error) {
 	return (&cluster{cl: cl}).survey(ctx, names, deep)
+}
+
+// Matches reports whether word is in want, ignoring case, or want is empty.
+func Matches(want []string, word string) bool {
+	return len(want) == 0 || slices.ContainsFunc(want, func(w string) bool { return strings.EqualFold(w, word) })
 }

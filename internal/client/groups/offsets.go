@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -48,20 +49,14 @@ func (p Partition) compare(o Partition) int {
 
 // sortedKeys returns the partitions of a map in order.
 func sortedKeys[V any](m map[Partition]V) []Partition {
-	keys := make([]Partition, 0, len(m))
-	for p := range m {
-		keys = append(keys, p)
-	}
+	keys := slices.Collect(maps.Keys(m))
 	client.Sort(keys, Partition.compare)
 	return keys
 }
 
 // topicsOf returns the topics of partitions, sorted and without duplicates.
 func topicsOf(keys []Partition) []string {
-	var names []string
-	for _, p := range keys {
-		names = append(names, p.Topic)
-	}
+	names := client.Map(keys, func(p Partition) string { return p.Topic })
 	slices.Sort(names)
 	return slices.Compact(names)
 }

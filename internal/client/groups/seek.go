@@ -25,7 +25,7 @@ type Target struct {
 	Start, End bool
 	Offset     *int64
 	Time       *time.Time
-	Offsets    map[Partition]int64 // noOffset deletes the offset
+	Offsets    map[Partition]int64 // NoOffset deletes the offset
 	Group      string
 	Records    *int64         // relative to the current offset
 	Shift      *time.Duration // relative to the time of the current record
@@ -169,8 +169,8 @@ func ParseTopics(args []string) ([]Selection, error) {
 // Plan is a planned change of a group.
 type Plan struct {
 	Description
-	Missing *failure.Error // set if the group does not exist yet; suggests the most similar name
-	Moves   []Move
+	Missing *failure.Error `json:"-"` // set if the group does not exist yet; suggests the most similar name
+	Moves   []Move         `json:"moves"`
 }
 
 // Move is the planned change of one partition's offset.
@@ -190,7 +190,7 @@ type Move struct {
 // Key returns the partition.
 func (m Move) Key() Partition { return Partition{m.Topic, m.Partition} }
 
-// find returns one group with its offsets. A group that does not exist is an empty page and not an error. near is then the
+// find returns one group with its offsets. A group that does not exist is an empty description and not an error. near is then the
 // failure that suggests the most similar name.
 func (c *cluster) find(ctx context.Context, name string) (p Description, near *failure.Error, err error) {
 	pages, fails := c.survey(ctx, []string{name}, WithOffsets)
@@ -205,7 +205,7 @@ func (c *cluster) find(ctx context.Context, name string) (p Description, near *f
 	return Description{}, nil, errors.New("the broker's response does not include group " + name)
 }
 
-// PlanSeek returns the move of each partition that takes the group to a goal.
+// PlanSeek returns the move of each partition that takes the group to a target, limited to the range of the logs. The group need not exist.
 func PlanSeek(ctx context.Context, cl *client.Client, name string, g Target) (Plan, error) {
 	c := &cluster{cl: cl}
 	of, near, err := c.find(ctx, name)
@@ -217,7 +217,7 @@ func PlanSeek(ctx context.Context, cl *client.Client, name string, g Target) (Pl
 	return p, err
 }
 
-// route returns the move of each partition that takes a group from its committed offsets to a goal.
+// route returns the move of each partition that takes a group from its committed offsets to a target.
 func (c *cluster) route(ctx context.Context, name string, g Target, committed map[Partition]int64) (moves []Move, err error) {
 	if !g.Start && !g.End && g.Offset == nil && g.Time == nil && g.Offsets == nil && g.Group == "" && g.Records == nil && g.Shift == nil {
 		return nil, failure.Invalid("the target of group %s does not say where to move it", name)
@@ -389,10 +389,7 @@ func (c *cluster) wanted(ctx context.Context, g Target, keys []Partition, commit
 		case !has:
 			stay(p, "no offset to shift from")
 		case g.Records != nil:
-			want[p] = from + *g.Records
-			if want[p] < 0 {
-				want[p] = 0
-			}
+			want[p] = max(from+*g.Records, 0)
 		case from >= ends[p].offset:
 			ask[p] = c.cl.Now().Add(*g.Shift).UnixMilli() // the group has read everything, so its time is now
 		default:
@@ -426,9 +423,7 @@ func (c *cluster) wanted(ctx context.Context, g Target, keys []Partition, commit
 // bound limits the new offset to the log, and counts the records.
 func (m *Move) bound() {
 	if m.To == NoOffset {
-		if m.Note == "" {
-			m.Note = "the offset will be deleted"
-		}
+		m.Note = cmp.Or(m.Note, "the offset will be deleted")
 		return
 	}
 	switch {
@@ -440,9 +435,7 @@ func (m *Move) bound() {
 		m.To = m.End
 	}
 	if m.From == NoOffset {
-		if m.Note == "" {
-			m.Note = "no offset yet"
-		}
+		m.Note = cmp.Or(m.Note, "no offset yet")
 		return
 	}
 	at := max(m.Start, min(m.From, m.End))
@@ -473,17 +466,12 @@ func (p *Plan) Changed() []Move {
 
 // Busy returns the failure for a group that has members, which it names.
 func (p *Description) Busy(deed string) *failure.Error {
-	const most = 3
-	var who []string
-	for _, m := range p.Members[:min(len(p.Members), most)] {
-		who = append(who, fmt.Sprintf("%s at %s", cmp.Or(m.ClientID, m.MemberID), cmp.Or(m.Host, "an unknown address")))
-	}
-	if len(p.Members) > most {
-		who = append(who, "and more")
-	}
+	who := client.Map(p.Members, func(m Member) string {
+		return fmt.Sprintf("%s at %s", cmp.Or(m.ClientID, m.MemberID), cmp.Or(m.Host, "an unknown address"))
+	})
 	return &failure.Error{
 		Code: failure.CodeRefused, What: fmt.Sprintf("group %s was not %s", p.Group, deed),
-		Why: fmt.Sprintf("it has %s: %s", humanize.Count(len(p.Members), "member"), strings.Join(who, ", ")),
+		Why: fmt.Sprintf("it has %s: %s", humanize.Count(len(p.Members), "member"), humanize.Some(who, 3, "and more")),
 		Try: "stop its members first; klamm group members " + humanize.Quote(p.Group),
 	}
 }

@@ -42,15 +42,15 @@ func (c *cluster) describeStreams(ctx context.Context, names []string, by map[st
 		g := &r.Groups[0]
 		switch err := kerr.ErrorForCode(g.ErrorCode); {
 		case err == nil:
-			by[name] = c.streamsPage(ctx, g, at)
+			by[name] = c.streamsDescription(ctx, g, at)
 		case err != kerr.GroupIDNotFound && err != kerr.UnsupportedVersion:
 			fail(name, err)
 		}
 	}
 }
 
-// streamsPage returns the page of a streams group, without offsets.
-func (c *cluster) streamsPage(ctx context.Context, g *kmsg.StreamsGroupDescribeResponseGroup, at kadm.FindCoordinatorResponse) *Description {
+// streamsDescription returns the description of a streams group, without offsets.
+func (c *cluster) streamsDescription(ctx context.Context, g *kmsg.StreamsGroupDescribeResponseGroup, at kadm.FindCoordinatorResponse) *Description {
 	p := &Description{Group: g.Group, State: g.State, Type: "streams", ProtocolType: "streams", Coordinator: at.NodeID, Members: []Member{}, Offsets: []Offset{},
 		Epoch: &g.Epoch, TargetEpoch: &g.AssignmentEpoch}
 	p.Broker.NodeID, p.Broker.Host, p.Broker.Port = at.NodeID, at.Host, at.Port

@@ -92,7 +92,7 @@ func (s *Cluster) addFenced(ctx context.Context, cl *client.Client) {
 func (s *Cluster) findController(ctx context.Context, cl *client.Client) {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
-	switch q, err := AskQuorum(ctx, cl, s.fenced()...); {
+	switch q, err := AskQuorum(ctx, cl, s.Fenced()...); {
 	case err == nil:
 		s.quorum, s.Controller = q, q.leader
 	case errors.Is(err, kerr.UnsupportedVersion), errors.Is(err, kerr.ClusterAuthorizationFailed), strings.Contains(err.Error(), "too old"): // the client library has no name for this error
@@ -111,8 +111,8 @@ func (s *Cluster) Active() (ids []int32) {
 	return ids
 }
 
-// fenced returns the ids of the other brokers.
-func (s *Cluster) fenced() (ids []int32) {
+// Fenced returns the ids of the other brokers.
+func (s *Cluster) Fenced() (ids []int32) {
 	for _, m := range s.Members {
 		if m.Fenced {
 			ids = append(ids, m.ID)
@@ -195,14 +195,6 @@ func some(list []kadm.PartitionDetail) string {
 		text += fmt.Sprintf(" and %d more", more)
 	}
 	return text
-}
-
-// partitions returns all partitions in order. A topic whose metadata has an error has none.
-func (s *Cluster) partitions() (list []kadm.PartitionDetail) {
-	for _, t := range s.Topics.Sorted() {
-		list = append(list, t.Partitions.Sorted()...)
-	}
-	return list
 }
 
 // ErrorText returns an error in one line.

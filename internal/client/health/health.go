@@ -104,7 +104,7 @@ func (s *Cluster) checks(versions map[int32]Version, minISR map[string]int, dirs
 	list := Report{s.checkBrokers(versions), s.checkController()}
 	several := len(s.Members) > 1 || len(s.quorum.Voters) > 1
 	if several {
-		list = append(list, s.quorum.check(s.fenced()))
+		list = append(list, s.quorum.check(s.Fenced()))
 	}
 	list = append(list, s.checkPartitions(minISR)...)
 	if several {
@@ -120,7 +120,7 @@ const SingleCopies = "single_copies"
 func (s *Cluster) checkCopies() Result {
 	const name = SingleCopies
 	var single []kadm.PartitionDetail
-	all := s.partitions()
+	all := topics.All(s.Topics)
 	for _, p := range all {
 		if len(p.Replicas) == 1 {
 			single = append(single, p)
@@ -137,7 +137,7 @@ func (s *Cluster) checkCopies() Result {
 func (s *Cluster) checkLeaders() Result {
 	const name = "leaders"
 	elsewhere, led, holds := 0, map[int32]int{}, map[int32]bool{}
-	all := s.partitions()
+	all := topics.All(s.Topics)
 	for _, p := range all {
 		led[p.Leader]++
 		for _, id := range p.Replicas {
@@ -175,7 +175,7 @@ func (s *Cluster) checkBrokers(versions map[int32]Version) Result {
 		switch err := versions[m.ID].Err; {
 		case m.Fenced:
 			wrong = append(wrong, fmt.Sprintf("broker %d is fenced", m.ID))
-			try = fmt.Sprintf("%s; if it never comes back, klamm node drain %d", s.quorum.startAdvice(m.ID), m.ID)
+			try = fmt.Sprintf("%s; if it never comes back, klamm node drain %d", s.quorum.StartAdvice(m.ID, fmt.Sprintf("start node %d again", m.ID)), m.ID)
 		case err != nil:
 			wrong = append(wrong, fmt.Sprintf("broker %d at %s does not answer: %s", m.ID, m.Addr(), ErrorText(err)))
 			try = fmt.Sprintf("start node %d again, or look at its log", m.ID)
@@ -206,7 +206,7 @@ func (s *Cluster) checkController() Result {
 // checkPartitions looks for partitions that have no leader, too few replicas in sync, or any replica out of sync.
 func (s *Cluster) checkPartitions(minISR map[string]int) []Result {
 	var offline, few, thin []kadm.PartitionDetail
-	all := s.partitions()
+	all := topics.All(s.Topics)
 	for _, p := range all {
 		if p.Leader < 0 {
 			offline = append(offline, p)

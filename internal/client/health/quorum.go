@@ -41,7 +41,7 @@ const silence, silenceFenced = 5 * time.Second, time.Second
 
 // AskQuorum describes the metadata quorum. Kafka can do so since version 3.3. fenced are the brokers that are down.
 func AskQuorum(ctx context.Context, cl *client.Client, fenced ...int32) (Quorum, error) {
-	return settled(fenced, func() (Quorum, error) { return askOnce(ctx, cl) })
+	return settled(fenced, func() (Quorum, error) { return AskQuorumOnce(ctx, cl) })
 }
 
 // settled asks until the leader has heard every voter, or should have. One that has just been elected or added has heard nobody
@@ -65,16 +65,9 @@ func settled(fenced []int32, ask func() (Quorum, error)) (Quorum, error) {
 	}
 }
 
-func askOnce(ctx context.Context, cl *client.Client) (q Quorum, err error) {
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	t := kmsg.NewDescribeQuorumRequestTopic()
-	t.Topic = "__cluster_metadata"
-	t.Partitions = append(t.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
-	req.Topics = append(req.Topics, t)
-	resp, err := req.RequestWith(ctx, cl)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
+// AskQuorumOnce is like AskQuorum, but does not wait for voters that the leader has not heard yet.
+func AskQuorumOnce(ctx context.Context, cl *client.Client) (q Quorum, err error) {
+	resp, err := client.Checked(client.QuorumRequest().RequestWith(ctx, cl))
 	if err != nil {
 		return q, err
 	}
@@ -84,10 +77,11 @@ func askOnce(ctx context.Context, cl *client.Client) (q Quorum, err error) {
 func quorumOf(resp *kmsg.DescribeQuorumResponse) (q Quorum, err error) {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
+			q.epoch = p.LeaderEpoch
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 				return q, err
 			}
-			q.known, q.leader, q.epoch = true, p.LeaderID, p.LeaderEpoch
+			q.known, q.leader = true, p.LeaderID
 			for _, v := range p.CurrentVoters {
 				q.Voters = append(q.Voters, Voter{v.ReplicaID, v.ReplicaDirectoryID, v.LogEndOffset, time.UnixMilli(v.LastFetchTimestamp)})
 			}
@@ -164,13 +158,18 @@ func (q Quorum) check(fenced []int32) Result {
 	return Result{name, statusOK, fmt.Sprintf("%s, of which %d may fail", humanize.Count(n, "voter"), may), ""}
 }
 
-// startAdvice says how to bring back a node that is down.
-func (q Quorum) startAdvice(id int32) string {
-	v := client.Voters{Epoch: q.epoch}
-	for _, voter := range q.Voters {
-		v.IDs = append(v.IDs, voter.ID)
+// recoveryEpochs is how much klamm cluster recover adds to the epoch of the metadata quorum.
+const recoveryEpochs = 1000
+
+// StartAdvice returns plain, which says to start a node, with a warning if klamm cluster recover may have left the node out. Such
+// nodes go on as the old cluster if they start as they are. The only trace of a recovery is a high epoch, which a cluster can
+// also reach by itself.
+func (q Quorum) StartAdvice(id int32, plain string) string {
+	if _, votes := q.Voter(id); votes || q.epoch <= recoveryEpochs {
+		return plain
 	}
-	return v.StartAdvice(id, fmt.Sprintf("start node %d again", id))
+	return fmt.Sprintf("if klamm cluster recover has left out controller %d, first delete its __cluster_metadata-0 and add a voter's address "+
+		"to its controller.quorum.bootstrap.servers, or it revives the old cluster; then %s", id, plain)
 }
 
 // Voter returns a voter by id.

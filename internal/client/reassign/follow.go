@@ -3,6 +3,7 @@ package reassign
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -146,7 +147,7 @@ func findObstacles(ctx context.Context, cl *client.Client, moving []Moving) {
 	for _, mv := range moving {
 		topics[mv.Topic] = true
 	}
-	meta, err := cl.Admin.Metadata(ctx, sorted(topics)...)
+	meta, err := cl.Admin.Metadata(ctx, slices.Sorted(maps.Keys(topics))...)
 	if err != nil {
 		return
 	}

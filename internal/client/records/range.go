@@ -251,6 +251,8 @@ func Resolve(ctx context.Context, cl *client.Client, topics []string, partitions
 
 // LookUp returns the details of topics. It fails if one of them cannot be read.
 func LookUp(ctx context.Context, cl *client.Client, topics []string) (kadm.TopicDetails, error) {
+	ctx, cancel := context.WithTimeout(ctx, cl.Timeout)
+	defer cancel()
 	details, err := cl.Admin.ListTopicsWithInternal(ctx, topics...)
 	for range 3 { // a broker that stops at this moment is not asked again by the library
 		if err == nil || !client.Sleep(ctx, 200*time.Millisecond) {

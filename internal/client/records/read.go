@@ -67,7 +67,7 @@ type Skips struct {
 	offsets int64
 }
 
-// Failure returns a failure if records were skipped, otherwise nil. Commands return it at the end.
+// Failure returns a failure if records were skipped, otherwise nil. Call it after Read.
 func (s *Skips) Failure() error {
 	if s.offsets == 0 {
 		return nil
@@ -75,7 +75,7 @@ func (s *Skips) Failure() error {
 	return &failure.Error{Code: failure.CodePartly, What: "skipped " + humanize.Count(s.offsets, "offset") + ", because the records cannot be read"}
 }
 
-// Needed reports whether Read stopped because --skip-unreadable was not given.
+// Needed reports whether Read stopped because skipping was not Allowed.
 func (s *Skips) Needed() bool { return s.stopped }
 
 // ErrStop ends Read without an error if each returns it.

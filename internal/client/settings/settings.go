@@ -215,10 +215,7 @@ func inUnitOf(key, synonym string, value *string) *string {
 // Unknown returns the failure for a key that a resource does not have, which suggests the most similar one. of is the
 // kind of the resource: topic or broker.
 func (r *Resource) Unknown(of, key string) *failure.Error {
-	var keys []string
-	for _, row := range r.Rows {
-		keys = append(keys, row.Key)
-	}
+	keys := client.Map(r.Rows, func(row Row) string { return row.Key })
 	f := &failure.Error{Code: failure.CodeConfig, What: fmt.Sprintf("unknown %s configuration key %s", of, key), Try: "klamm cluster config --all"}
 	if of == "topic" {
 		f.Try = fmt.Sprintf("klamm topic config %s --all", r.Name)

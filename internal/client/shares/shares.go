@@ -66,7 +66,7 @@ func Describe(ctx context.Context, cl *client.Client, names []string) (pages []D
 		case g.Err != nil:
 			fails = append(fails, failure.Wrap(g.Err, "could not describe share group %s", name))
 		default:
-			pages = append(pages, newPage(g, offsets[name]))
+			pages = append(pages, newDescription(g, offsets[name]))
 		}
 	}
 	return pages, fails
@@ -90,7 +90,7 @@ func missing(ctx context.Context, cl *client.Client, name string) *failure.Error
 // Type is the type of share groups in lists of groups.
 const Type = "share"
 
-func newPage(g kadm.DescribedShareGroup, at kadm.DescribedShareGroupOffsets) Description {
+func newDescription(g kadm.DescribedShareGroup, at kadm.DescribedShareGroupOffsets) Description {
 	p := Description{Group: g.GroupID, State: g.GroupState, Assignor: g.Assignor, Coordinator: g.Coordinator.NodeID, Members: []Member{}, Offsets: []Offset{}}
 	for _, m := range g.Members {
 		of := Member{MemberID: m.MemberID, ClientID: m.ClientID, Host: strings.TrimPrefix(m.ClientHost, "/"), Assigned: []groups.Assignment{}}

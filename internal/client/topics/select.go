@@ -150,10 +150,7 @@ func (s Selection) has(id int32) bool {
 // returns all. Patterns do not match internal topics.
 func Select(ctx context.Context, cl *client.Client, topics kadm.TopicDetails, want []Selection) (found []kadm.PartitionDetail, fails []*failure.Error) {
 	if len(want) == 0 {
-		for _, t := range topics.Sorted() {
-			found = append(found, t.Partitions.Sorted()...)
-		}
-		return found, nil
+		return All(topics), nil
 	}
 	picked := kadm.TopicsSet{}
 	for _, s := range want {
@@ -213,4 +210,12 @@ func Partitions(ctx context.Context, cl *client.Client, want []Selection) ([]kad
 	}
 	found, fails := Select(ctx, cl, all, want)
 	return found, fails, nil
+}
+
+// All returns all partitions in order. A topic whose metadata has an error has none.
+func All(topics kadm.TopicDetails) (list []kadm.PartitionDetail) {
+	for _, t := range topics.Sorted() {
+		list = append(list, t.Partitions.Sorted()...)
+	}
+	return list
 }

@@ -286,10 +286,7 @@ func judge(ctx context.Context, cl *client.Client, list []Producer, now time.Tim
 	if len(list) == 0 {
 		return nil
 	}
-	var producers []int64
-	for _, p := range list {
-		producers = append(producers, p.ProducerID)
-	}
+	producers := client.Map(list, func(p Producer) int64 { return p.ProducerID })
 	slices.Sort(producers)
 	listed, some, err := List(ctx, cl, Filter{Producers: slices.Compact(producers)})
 	complete := some == nil && err == nil
@@ -347,7 +344,7 @@ func (o Open) Why() string {
 	if o.Finding == Hanging {
 		return fmt.Sprintf("%s has had an open transaction of producer %d since offset %d, which no coordinator knows", o.Name(), o.ProducerID, o.Start)
 	}
-	return fmt.Sprintf("transaction %s has been open for %s, and its timeout is %s", o.TransactionalID, humanize.Seconds(o.OpenSeconds), humanize.Duration(o.Timeout))
+	return fmt.Sprintf("transaction %s has been open for %s, and its timeout is %s", o.TransactionalID, humanize.Age(o.OpenSeconds), humanize.Duration(o.Timeout))
 }
 
 // Fence takes a transactional id away from its producer once. It returns CONCURRENT_TRANSACTIONS while the last transaction ends.
@@ -355,11 +352,8 @@ func (o Open) Why() string {
 func Fence(ctx context.Context, cl *client.Client, id string, timeout int32) error {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, timeout
-	resp, err := req.RequestWith(ctx, cl)
-	if err != nil {
-		return err
-	}
-	return kerr.ErrorForCode(resp.ErrorCode)
+	_, err := client.Checked(req.RequestWith(ctx, cl))
+	return err
 }
 
 // Mark commits or aborts a producer's open transaction in one partition, without its coordinator: it has the leader write a marker (KIP-664).
@@ -372,4 +366,99 @@ func Mark(ctx context.Context, cl *client.Client, p Producer, commit bool) error
 		return err
 	}
 	return got[p.ProducerID].Topics[p.Topic].Partitions[p.Partition].Err
+}
+
+// Summary is a transactional id in a list. The last fields are null unless it has an open transaction.
+type Summary struct {
+	Listed
+	OpenSeconds *float64 `json:"open_seconds"`
+	Timeout     *int32   `json:"timeout_ms"`
+	Partitions  *int     `json:"partitions"`
+}
+
+// Description describes a transactional id.
+type Description struct {
+	TransactionalID string      `json:"transactional_id"`
+	State           string      `json:"state"`
+	ProducerID      int64       `json:"producer_id"`
+	ProducerEpoch   int16       `json:"producer_epoch"`
+	Coordinator     int32       `json:"coordinator"`
+	Timeout         int32       `json:"timeout_ms"`
+	Started         *string     `json:"started"`      // null unless a transaction is open
+	OpenSeconds     *float64    `json:"open_seconds"` // null unless a transaction is open
+	Partitions      []Partition `json:"partitions"`   // those that have no marker yet
+}
+
+// Partition is a partition of a transaction.
+type Partition struct {
+	Topic     string  `json:"topic"`
+	Partition int32   `json:"partition"`
+	Start     int64   `json:"first_offset"` // of the transaction; -1 if it has no records there
+	LastTime  *string `json:"last_time"`    // of the producer's last record
+}
+
+// Inspect describes transactional ids. Each one that does not exist or cannot be described has a failure.
+func Inspect(ctx context.Context, cl *client.Client, ids []string) (pages []Description, fails []*failure.Error) {
+	described := Describe(ctx, cl, ids)
+	all := kadm.TopicsSet{}
+	for _, d := range described {
+		all.Merge(d.Topics)
+	}
+	known, _ := Producers(ctx, cl, all, Leaders) // only for the offsets
+	for _, id := range ids {
+		d := described[id]
+		switch {
+		case errors.Is(d.Err, kerr.TransactionalIDNotFound):
+			fails = append(fails, missing(ctx, cl, id))
+			continue
+		case d.Err != nil:
+			fails = append(fails, failure.Wrap(d.Err, "could not describe transactional id %s", id))
+			continue
+		}
+		p := Description{id, d.State, d.ProducerID, d.ProducerEpoch, d.Coordinator, d.TimeoutMillis, nil, nil, []Partition{}}
+		if IsOpen(d.State) {
+			p.Started, p.OpenSeconds = timeText(d.StartTimestamp), Since(d.StartTimestamp, cl.Now())
+		}
+		for _, at := range partitionsOf(d.Topics) {
+			in := Partition{at.Topic, at.Partition, -1, nil}
+			for _, k := range known {
+				if k.Topic == at.Topic && k.Partition == at.Partition && k.ProducerID == d.ProducerID {
+					in.Start, in.LastTime = k.Start, k.LastTime
+				}
+			}
+			p.Partitions = append(p.Partitions, in)
+		}
+		pages = append(pages, p)
+	}
+	return pages, fails
+}
+
+// missing returns the failure for a transactional id that does not exist.
+func missing(ctx context.Context, cl *client.Client, id string) *failure.Error {
+	listed, _, _ := List(ctx, cl, Filter{}) // only for the advice
+	known := client.Map(listed, func(l Listed) string { return l.TransactionalID })
+	return failure.Missing("transactional id", id, "klamm txn list", known)
+}
+
+// Summarize adds the age, timeout and size of open transactions to a list.
+func Summarize(ctx context.Context, cl *client.Client, listed []Listed) []Summary {
+	var now []string
+	for _, l := range listed {
+		if IsOpen(l.State) {
+			now = append(now, l.TransactionalID)
+		}
+	}
+	described := Describe(ctx, cl, now)
+	rows := make([]Summary, len(listed))
+	for i, l := range listed {
+		rows[i] = Summary{Listed: l}
+		if d, ok := described[l.TransactionalID]; ok && d.Err == nil && IsOpen(d.State) {
+			n := 0
+			for _, of := range d.Topics {
+				n += len(of)
+			}
+			rows[i].OpenSeconds, rows[i].Timeout, rows[i].Partitions = Since(d.StartTimestamp, cl.Now()), &d.TimeoutMillis, &n
+		}
+	}
+	return rows
 }

@@ -1,0 +1,128 @@
+package recordcmd
+
+import (
+	"bufio"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/records"
+)
+
+// RangeHelp is the part of a command's help that explains ranges.
+const RangeHelp = `A range is FROM or FROM:TO, and does not include TO. Both can be start, end, an offset (1000), +N
+after the start (in TO: after FROM), -N before the end, or a time (@2026-01-31T15:04, @-1h, now).
+For example, start:end is everything so far, @-1h:now the last hour, and @2026-01-31:1d one day.`
+
+// FormHelp is the part of a command's help that explains -f.
+const FormHelp = `-f is json, for one object per line, or a text in the record format of franz-go and rpk:
+  %k key, %v value, %h{%k=%v } headers, %t topic, %p partition, %o offset, %d timestamp,
+  %d{go[2006-01-02 15:04:05]} timestamp as a date, %K %V %H lengths, %% percent sign, \t \n`
+
+// FormFlags holds the flags of a command that prints records.
+type FormFlags struct {
+	layout, key, value string
+	changed            func(string) bool
+}
+
+// NewFormFlags adds -f, --key and --value to a command. layout is the default of -f.
+func NewFormFlags(c *cobra.Command, layout string) *FormFlags {
+	f := &FormFlags{changed: c.Flags().Changed}
+	c.Flags().StringVarP(&f.layout, "format", "f", layout, `output format: json, or a text such as %p %o %k %v\n (default "`+layout+`")`)
+	c.Flags().Lookup("format").DefValue = "" // pflag would double the backslash
+	c.Flags().StringVar(&f.key, "key", "text", "print keys as text, json, hex or base64")
+	c.Flags().StringVar(&f.value, "value", "text", "print values as text, json, hex or base64")
+	for _, name := range []string{"key", "value"} {
+		_ = c.RegisterFlagCompletionFunc(name, app.CompleteValues(records.ShownAs()...))
+	}
+	_ = c.RegisterFlagCompletionFunc("format", app.CompleteValues("json", `%k\t%v\n`, `%p %o %k %v\n`))
+	return f
+}
+
+// Form returns the Form that the flags describe. pretty reports whether the output is a terminal.
+func (f *FormFlags) Form(c *cobra.Command, pretty bool) (*records.Form, error) {
+	form := records.FormOptions{Layout: f.layout, Pretty: pretty, Escape: pretty && !f.changed("value") && !f.changed("key")}
+	var err error
+	if form.Key, err = records.ParseShown(f.key); err != nil {
+		return nil, app.Usage(c, "--key %s: %s", f.key, err)
+	}
+	if form.Value, err = records.ParseShown(f.value); err != nil {
+		return nil, app.Usage(c, "--value %s: %s", f.value, err)
+	}
+	if f.layout == "json" && pretty && !f.changed("value") {
+		form.Value = records.JSON
+	}
+	made, err := records.NewForm(form)
+	if err != nil {
+		return nil, app.Usage(c, "-f %s: %s", f.layout, err)
+	}
+	return made, nil
+}
+
+// Selection holds the flags that select which records of a topic a command reads.
+type Selection struct {
+	// Partitions are the values of -p. None means all partitions.
+	Partitions []int32
+	// Skips counts what --skip-unreadable skips.
+	records.Skips
+
+	isolation string
+}
+
+// Flags adds the flags to a command. isolation is the default of --isolation.
+func (s *Selection) Flags(c *cobra.Command, isolation string) {
+	f := c.Flags()
+	f.Int32SliceVarP(&s.Partitions, "partitions", "p", nil, "only these partitions, such as 0,1")
+	f.Lookup("partitions").DefValue = ""
+	f.StringVar(&s.isolation, "isolation", isolation, "isolation level: read_uncommitted or read_committed")
+	_ = c.RegisterFlagCompletionFunc("isolation", app.CompleteValues("read_uncommitted", "read_committed"))
+	f.BoolVar(&s.Allowed, "skip-unreadable", false, "skip records that cannot be read, and exit with code 7")
+}
+
+// Committed reports whether --isolation is read_committed.
+func (s *Selection) Committed(c *cobra.Command) (bool, error) {
+	switch strings.ReplaceAll(s.isolation, "-", "_") {
+	case "read_committed", "committed":
+		return true, nil
+	case "read_uncommitted", "uncommitted":
+		return false, nil
+	}
+	return false, app.Usage(c, "--isolation %s: must be read_uncommitted or read_committed", s.isolation)
+}
+
+// Sink prints records to standard output, many in one write. Only one goroutine may use it.
+type Sink struct {
+	// Records is the number of printed records, and Bytes the size of their keys and values.
+	Records, Bytes int64
+
+	w      *bufio.Writer
+	form   *records.Form
+	prefix func([]byte, *kgo.Record) []byte
+	line   []byte
+}
+
+// NewSink returns a Sink for a's standard output. The caller must call Flush at the end.
+func NewSink(a *app.App, form *records.Form) *Sink {
+	a.HearClosedPipe()
+	return &Sink{w: bufio.NewWriterSize(a.Out, 256<<10), form: form}
+}
+
+// Print prints one record. It can stay in the buffer until Flush.
+func (s *Sink) Print(r *kgo.Record) error {
+	s.line = s.line[:0]
+	if s.prefix != nil {
+		s.line = s.prefix(s.line, r)
+	}
+	s.line = s.form.Append(s.line, r)
+	if _, err := s.w.Write(s.line); err != nil {
+		return err
+	}
+	s.Records++
+	s.Bytes += int64(len(r.Key) + len(r.Value))
+	return nil
+}
+
+// Flush writes the buffer.
+func (s *Sink) Flush() error { return s.w.Flush() }
