@@ -10,11 +10,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/process/version"
 )
 
 // Version is this release of klamm.
-const Version = node.Version
+const Version = version.Current
 
 // The exit codes of every command.
 const (

@@ -16,7 +16,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 )
 
 // localNode is the file by which the commands of the same user find a node.
@@ -206,7 +206,7 @@ func ReadProperties(path string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	list, err := node.Properties(path, text)
+	list, err := nodeconfig.Properties(path, text)
 	properties := make(map[string]string, len(list))
 	for _, p := range list {
 		properties[p.Key] = p.Value

@@ -7,7 +7,7 @@ import (
 	"syscall"
 
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/admin"
 )
 
 // StartFailure explains why a node did not start, and names the process that has its port if that is the reason.
@@ -19,7 +19,7 @@ func StartFailure(err error, what, otherPort, otherwise string) *failure.Error {
 		return f
 	}
 	f.What, f.Why, f.Try = "the address is in use", op.Error(), otherPort
-	if errors.Is(err, node.ErrAdminListener) {
+	if errors.Is(err, admin.ErrListener) {
 		f.Try = "another port in admin.listener, or admin.listener= to do without it"
 	}
 	if tcp, ok := op.Addr.(*net.TCPAddr); ok {

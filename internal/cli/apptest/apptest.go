@@ -19,6 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 )
 
 // patience is how long a command or a start may take on a machine that is busy. Only a failing test takes that long.
@@ -68,7 +69,7 @@ func RunApp(t testing.TB, a *app.App, build func(*app.App) []*cobra.Command, bro
 // properties as key=value.
 func Broker(t testing.TB, overrides ...string) string {
 	t.Helper()
-	cfg, err := node.Dev(t.TempDir(), "127.0.0.1:0", append([]string{"admin.listener="}, overrides...))
+	cfg, err := nodeconfig.Dev(t.TempDir(), "127.0.0.1:0", append([]string{"admin.listener="}, overrides...))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +100,7 @@ func Cluster(t testing.TB, n int, overrides ...string) (brokers, controllers []s
 			"controller.quorum.bootstrap.servers=" + strings.Join(controllers, ","), "log.dirs=" + t.TempDir(),
 		}, overrides...)
 		last = strings.Join(properties, "\n")
-		cfg, err := node.Read(node.Source{File: "test", Overrides: properties})
+		cfg, err := nodeconfig.Read(nodeconfig.Source{File: "test", Overrides: properties})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -114,7 +115,7 @@ func Cluster(t testing.TB, n int, overrides ...string) (brokers, controllers []s
 }
 
 // run runs a node until the test ends. The function that it returns waits until the node is ready.
-func run(t testing.TB, cfg node.Config, host node.Host) (ready func() *node.Node) {
+func run(t testing.TB, cfg nodeconfig.Config, host node.Host) (ready func() *node.Node) {
 	t.Helper()
 	logs := new(output)
 	n, err := node.New(cfg, host, slog.New(slog.NewJSONHandler(logs, &slog.HandlerOptions{Level: slog.LevelWarn})), prometheus.NewRegistry())

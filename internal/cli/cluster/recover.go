@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 )
 
 // recoverCluster returns klamm cluster recover, which works on the files of a stopped node.
@@ -31,7 +32,7 @@ that is left, while its node is stopped. If several are left, choose the one wit
 	form := app.OutputFlag(c)
 	dry := app.DryRunFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		cfg, err := run.ReadConfig(c, node.Source{File: *file, Environment: a.Environ, Overrides: *overrides, InsecureListen: true})
+		cfg, err := run.ReadConfig(c, nodeconfig.Source{File: *file, Environment: a.Environ, Overrides: *overrides, InsecureListen: true})
 		if err != nil {
 			return err
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/admin"
 )
 
 // Clients returns klamm client.
@@ -27,7 +27,7 @@ func Clients(a *app.App) *cobra.Command {
 // clientRow is one connection, with the field names of the admin listener.
 type clientRow struct {
 	NodeID int32 `json:"node_id"`
-	node.Client
+	admin.Client
 }
 
 // mostClients is the greatest accepted size of a broker's page, in bytes.
@@ -114,7 +114,7 @@ func (at adminOf) clients(ctx context.Context) ([]clientRow, *failure.Error) {
 	if err := at.get(ctx, "/clients", mostClients, &b); err != nil {
 		return nil, at.unreachable(err)
 	}
-	var page node.Clients
+	var page admin.Clients
 	if err := json.Unmarshal(b.Bytes(), &page); err != nil {
 		return nil, failure.Input(err, "unexpected response from %s://%s/clients", at.scheme, at.addr)
 	}

@@ -10,13 +10,13 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/run"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 )
 
 // checkConfig checks the configuration of a node, and whether this machine reaches the controllers that it names. It returns an
 // error if there is no such file.
 func (d *doctor) checkConfig(c *cobra.Command, file string) error {
-	cfg, err := run.ReadConfig(c, node.Source{File: file, Environment: d.a.Environ, InsecureListen: true})
+	cfg, err := run.ReadConfig(c, nodeconfig.Source{File: file, Environment: d.a.Environ, InsecureListen: true})
 	if err != nil {
 		f := failure.From(err)
 		if f.Code != failure.CodeConfig {

@@ -27,6 +27,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 )
 
 const (
@@ -126,7 +127,7 @@ func topics() []node.Topic {
 // start runs a node in memory until ctx ends, and then sends its result to ended. Retention by size bounds the memory,
 // because a demo can run for days.
 func (d *demo) start(ctx context.Context) (n *node.Node, ended chan error, err error) {
-	cfg, err := node.Dev("/memory", d.listen, []string{"admin.listener=", "log.retention.bytes=16777216", "log.segment.bytes=4194304"})
+	cfg, err := nodeconfig.Dev("/memory", d.listen, []string{"admin.listener=", "log.retention.bytes=16777216", "log.segment.bytes=4194304"})
 	if err != nil {
 		return nil, nil, &failure.Error{Code: failure.CodeConfig, Class: failure.CodeUsage, What: "the demo cannot start with these settings", Why: err.Error(), Try: "klamm demo --help"}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 )
 
 // metadataQuorumTool describes the metadata quorum, and changes its voters.
@@ -300,7 +300,7 @@ func readController(props map[string]string) (c newController, err error) {
 	if err != nil {
 		return c, plainf("Unable to read meta.properties from %s", dir)
 	}
-	meta, err := node.Properties("meta.properties", b)
+	meta, err := nodeconfig.Properties("meta.properties", b)
 	if err != nil {
 		return c, plainf("%s", err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 )
 
 // row is a node in a list.
@@ -222,7 +223,7 @@ func (c *cluster) delete(a *app.App) error {
 		err = cmp.Or(err, os.RemoveAll(data), os.Remove(c.file(n, ".properties")), os.Remove(c.file(n, ".log")))
 		// Otherwise a new node would take the missing data for a disk that is not mounted.
 		for err == nil {
-			_, mark := node.LostDir(node.Config{MetadataDir: data, LogDirs: []string{data}}, node.OSHost())
+			_, mark := node.LostDir(nodeconfig.Config{MetadataDir: data, LogDirs: []string{data}}, node.OSHost())
 			if mark == "" {
 				break
 			}

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/klamm/klamm/internal/cli/apptest"
-	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/scram"
 )
@@ -23,7 +23,7 @@ func converted(t *testing.T, old string, args ...string) (text, report string) {
 	if r.Exit != 0 {
 		t.Fatalf("%+v", r)
 	}
-	if _, err := node.Read(node.Source{File: "new", Data: []byte(r.Out), Environment: []string{"KEYSTORE=hush"}, InsecureListen: true}); err != nil {
+	if _, err := nodeconfig.Read(nodeconfig.Source{File: "new", Data: []byte(r.Out), Environment: []string{"KEYSTORE=hush"}, InsecureListen: true}); err != nil {
 		t.Errorf("a node refuses it: %v\n%s", err, r.Out)
 	}
 	return r.Out, r.Err

@@ -11,7 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/config"
 )
 
@@ -170,7 +170,7 @@ func (m *migration) join(list *[]listener) error {
 	hosts := client.Map(slices.Concat(*list, listenersOf(m.set["advertised.listeners"])), func(l listener) string { return l.host })
 	hosts = append(hosts, m.set["host.name"], m.set["advertised.host.name"])
 	if *list == nil && m.set["listeners"] == "" {
-		port, err := strconv.Atoi(cmp.Or(strings.TrimSpace(m.set["port"]), strconv.Itoa(node.DefaultPort)))
+		port, err := strconv.Atoi(cmp.Or(strings.TrimSpace(m.set["port"]), strconv.Itoa(nodeconfig.DefaultPort)))
 		if err != nil {
 			return nil // the node says what is wrong with it
 		}

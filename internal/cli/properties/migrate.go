@@ -14,7 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/run"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/security/acl"
 )
@@ -133,9 +133,9 @@ separate JAAS file.`,
 type migration struct {
 	file    string
 	keys    *config.Set
-	set     map[string]string // of the old file, by key
-	props   []node.Property   // of the old file
-	unheard bool              // the old listeners are refused, and so is every key that names one of them
+	set     map[string]string     // of the old file, by key
+	props   []nodeconfig.Property // of the old file
+	unheard bool                  // the old listeners are refused, and so is every key that names one of them
 
 	controllers string              // of the new cluster, if the command line names them
 	sections    map[string][]string // the logins of a JAAS file
@@ -149,12 +149,12 @@ type migration struct {
 
 // run converts the old file line by line.
 func (m *migration) run(data []byte) error {
-	props, err := node.Properties(m.file, data)
+	props, err := nodeconfig.Properties(m.file, data)
 	if err != nil {
 		return err
 	}
 	m.set, m.props = map[string]string{}, props
-	at := map[int]node.Property{}
+	at := map[int]nodeconfig.Property{}
 	for _, p := range props {
 		m.set[p.Key] = p.Value
 		at[p.Line] = p
@@ -186,7 +186,7 @@ func (m *migration) run(data []byte) error {
 }
 
 // property converts one entry.
-func (m *migration) property(p node.Property, lines []string) {
+func (m *migration) property(p nodeconfig.Property, lines []string) {
 	keep := func(result, text string) {
 		m.note(p.Line, p.Key, result, text)
 		m.written = append(m.written, p.Key)
@@ -293,7 +293,7 @@ func (m *migration) property(p node.Property, lines []string) {
 		comment("refused", why)
 		return
 	}
-	if value, ok := node.OneNode(m.keys, map[string]string{p.Key: p.Value})[p.Key]; ok && m.alone() {
+	if value, ok := nodeconfig.OneNode(m.keys, map[string]string{p.Key: p.Value})[p.Key]; ok && m.alone() {
 		old := strings.TrimSpace(p.Value)
 		again := fmt.Sprintf("because the file names no other node; set it to %s again when the cluster has %s nodes", old, old)
 		m.note(p.Line, p.Key, "changed", "now "+value+", "+again)
@@ -311,7 +311,7 @@ func (m *migration) property(p node.Property, lines []string) {
 }
 
 // refused returns why a node refuses one entry, or "". It checks the entry together with the keys that it depends on.
-func (m *migration) refused(p node.Property) string {
+func (m *migration) refused(p nodeconfig.Property) string {
 	base := []string{"process.roles=broker,controller", "log.dirs=d", "listeners=PLAINTEXT://localhost:9092"}
 	if _, old := m.set["broker.id"]; !old {
 		base = append(base, "node.id=1")
@@ -324,7 +324,7 @@ func (m *migration) refused(p node.Property) string {
 			base = append(base, with+"="+v)
 		}
 	}
-	_, err := node.Read(node.Source{File: m.file, Overrides: append(base, p.Key+"="+p.Value), InsecureListen: true, Keys: m.keys})
+	_, err := nodeconfig.Read(nodeconfig.Source{File: m.file, Overrides: append(base, p.Key+"="+p.Value), InsecureListen: true, Keys: m.keys})
 	if err == nil {
 		return ""
 	}
@@ -382,13 +382,13 @@ func (m *migration) unknown(key string) string {
 }
 
 // address converts an old pair of host and port into one listener, at the place of the first of them.
-func (m *migration) address(p node.Property, key, hostKey, portKey string) {
+func (m *migration) address(p nodeconfig.Property, key, hostKey, portKey string) {
 	if slices.Contains(m.written, key) {
 		m.note(p.Line, p.Key, "renamed", key+" includes it")
 		return
 	}
 	host, port := strings.TrimSpace(m.set[hostKey]), strings.TrimSpace(m.set[portKey])
-	port = cmp.Or(port, strings.TrimSpace(m.set["port"]), fmt.Sprint(node.DefaultPort))
+	port = cmp.Or(port, strings.TrimSpace(m.set["port"]), fmt.Sprint(nodeconfig.DefaultPort))
 	value := "PLAINTEXT://" + host + ":" + port
 	m.note(p.Line, p.Key, "renamed", key+"="+value)
 	m.add(key, value)
@@ -434,7 +434,7 @@ func (m *migration) note(line int, key, result, text string) {
 
 // verdict returns a failure if a node would not start with the new file, or if a key of the old one was refused.
 func (m *migration) verdict() error {
-	_, err := node.Read(node.Source{File: "the new file", Data: m.out.Bytes(), InsecureListen: true, Keys: m.keys})
+	_, err := nodeconfig.Read(nodeconfig.Source{File: "the new file", Data: m.out.Bytes(), InsecureListen: true, Keys: m.keys})
 	var why []string
 	if err != nil {
 		why = slices.DeleteFunc(strings.Split(strings.TrimSpace(err.Error()), "\n"), func(line string) bool {

@@ -15,7 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/config"
 )
 
@@ -30,7 +30,7 @@ func Noun(a *app.App) *cobra.Command {
 
 // keys returns all keys that a node knows.
 func keys() *config.Set {
-	set, err := node.Keys()
+	set, err := nodeconfig.Keys()
 	if err != nil {
 		panic(fmt.Sprintf("cli: the keys of the rooms do not fit together: %v", err)) // a test of node says so first
 	}
@@ -52,7 +52,7 @@ func check(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 	overrides, insecure := source(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		cfg, err := run.ReadConfig(c, node.Source{File: args[0], Environment: a.Environ, Overrides: *overrides, InsecureListen: *insecure})
+		cfg, err := run.ReadConfig(c, nodeconfig.Source{File: args[0], Environment: a.Environ, Overrides: *overrides, InsecureListen: *insecure})
 		if err != nil {
 			return err
 		}
@@ -110,7 +110,7 @@ func show(a *app.App) *cobra.Command {
 	overrides, insecure := source(c)
 	set := c.Flags().Bool("set", false, "only keys that are set")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		cfg, err := run.ReadConfig(c, node.Source{File: args[0], Environment: a.Environ, Overrides: *overrides, InsecureListen: *insecure})
+		cfg, err := run.ReadConfig(c, nodeconfig.Source{File: args[0], Environment: a.Environ, Overrides: *overrides, InsecureListen: *insecure})
 		if err != nil {
 			return err
 		}

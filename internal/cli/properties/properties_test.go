@@ -11,7 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
-	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/config"
 )
 
@@ -101,7 +101,7 @@ func TestAMigratedFileIsOneThatANodeObeys(t *testing.T) {
 					t.Errorf("does not say %q:\n%s", s, r.Err)
 				}
 			}
-			cfg, err := node.Read(node.Source{File: "new", Data: []byte(r.Out), InsecureListen: true})
+			cfg, err := nodeconfig.Read(nodeconfig.Source{File: "new", Data: []byte(r.Out), InsecureListen: true})
 			if err != nil {
 				t.Errorf("a node refuses it: %v\n%s", err, r.Out)
 			}
@@ -164,7 +164,7 @@ func TestTheFilesToBeginWithAreOnesThatWork(t *testing.T) {
 		return b
 	}
 	for _, text := range [][]byte{read("server.properties"), properties(keys(), true)} {
-		cfg, err := node.Read(node.Source{File: "f", Data: text})
+		cfg, err := nodeconfig.Read(nodeconfig.Source{File: "f", Data: text})
 		if err != nil || len(cfg.Warnings) > 0 {
 			t.Errorf("%v %v", err, cfg.Warnings)
 		}
@@ -177,7 +177,7 @@ func TestTheFilesToBeginWithAreOnesThatWork(t *testing.T) {
 			}
 			lines = append(lines, line)
 		}
-		if _, err := node.Read(node.Source{File: "f", Data: []byte(strings.Join(lines, ""))}); err != nil && len(text) < 10000 {
+		if _, err := nodeconfig.Read(nodeconfig.Source{File: "f", Data: []byte(strings.Join(lines, ""))}); err != nil && len(text) < 10000 {
 			t.Errorf("a default cannot be written down: %v", err)
 		}
 	}
@@ -193,7 +193,7 @@ func TestTheFilesToBeginWithAreOnesThatWork(t *testing.T) {
 	for k, v := range parsed.Services["klamm"].Environment {
 		env = append(env, k+"="+v)
 	}
-	cfg, err := node.Read(node.Source{File: "server.properties", Data: read("server.properties"), Environment: env, InsecureListen: true})
+	cfg, err := nodeconfig.Read(nodeconfig.Source{File: "server.properties", Data: read("server.properties"), Environment: env, InsecureListen: true})
 	if err != nil || len(cfg.Listeners) != 2 || cfg.Advertised["DOCKER"].Host != "klamm" || cfg.AdminListener != "0.0.0.0:9644" {
 		t.Errorf("%v: %+v", err, cfg.Listeners)
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 )
 
 // installed is where nodes on other machines have their files.
@@ -49,7 +49,7 @@ func places(c *cobra.Command, hosts []string) (all []place, err error) {
 	seen := map[string]bool{}
 	for i, text := range hosts {
 		names := strings.Split(text, ",")
-		p := place{id: int32(i + 1), host: names[0], port: node.DefaultPort}
+		p := place{id: int32(i + 1), host: names[0], port: nodeconfig.DefaultPort}
 		if host, port, err := net.SplitHostPort(names[0]); err == nil {
 			p.host = host
 			if p.port, err = strconv.Atoi(port); err != nil || p.port < 1 || p.port > 65535 {
@@ -188,7 +188,7 @@ func (i *initSecure) properties(d *secure.Dir, n place, brokers []string) []byte
 // adminPort returns the port of a node's admin listener, which is as far from the usual one as the port for clients.
 func adminPort(port int) int {
 	const usual = 9644
-	if own := port + usual - node.DefaultPort; own < 65536 {
+	if own := port + usual - nodeconfig.DefaultPort; own < 65536 {
 		return own
 	}
 	return port - 1

@@ -19,6 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 )
 
 // Dev returns klamm dev, which runs a node that only this machine can reach.
@@ -116,8 +117,8 @@ type dev struct {
 }
 
 // config returns the configuration of the node.
-func (d *dev) config(listen string, overrides []string) (node.Config, error) {
-	cfg, err := node.Dev(d.dir, listen, overrides)
+func (d *dev) config(listen string, overrides []string) (nodeconfig.Config, error) {
+	cfg, err := nodeconfig.Dev(d.dir, listen, overrides)
 	if err != nil {
 		return cfg, &failure.Error{Code: failure.CodeConfig, Class: failure.CodeUsage, What: "klamm dev cannot start with these settings", Why: err.Error(), Try: "klamm dev --help"}
 	}
@@ -125,7 +126,7 @@ func (d *dev) config(listen string, overrides []string) (node.Config, error) {
 }
 
 // secureConfig returns the configuration for --secure, and creates the files that it needs.
-func (d *dev) secureConfig(overrides []string) (cfg node.Config, err error) {
+func (d *dev) secureConfig(overrides []string) (cfg nodeconfig.Config, err error) {
 	if d.files, err = secure.Open(d.secure, d.app.Time()); err != nil {
 		return cfg, err
 	}
@@ -134,7 +135,7 @@ func (d *dev) secureConfig(overrides []string) (cfg node.Config, err error) {
 		return cfg, err
 	}
 	// The node's own account always works, even if the data is older than the files and knows no users.
-	return d.config(secure.Protocol+"://"+d.listen, append(append(d.files.Settings(id, secure.Admin, ""), "admin.listener="+secure.Protocol+"://"+node.DefaultAdminListener), overrides...))
+	return d.config(secure.Protocol+"://"+d.listen, append(append(d.files.Settings(id, secure.Admin, ""), "admin.listener="+secure.Protocol+"://"+nodeconfig.DefaultAdminListener), overrides...))
 }
 
 // elsewhere returns the same command with another port. said reports whether --data-dir was given.
@@ -250,7 +251,7 @@ func parseLevel(c *cobra.Command, s string) (slog.Level, error) {
 
 // runNode runs a node until ctx ends. otherPort is the advice if a port is in use, otherwise the advice if the node does
 // not start for another reason. ready is called when the node serves clients, before the log says so: scripts wait for that line.
-func runNode(ctx context.Context, cfg node.Config, host node.Host, log *slog.Logger, otherPort, otherwise string, ready func(node.Info)) error {
+func runNode(ctx context.Context, cfg nodeconfig.Config, host node.Host, log *slog.Logger, otherPort, otherwise string, ready func(node.Info)) error {
 	began := time.Now()
 	limitMemory()
 	n, err := node.New(cfg, host, log, newRegistry())

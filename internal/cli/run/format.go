@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/security/scram"
 )
 
@@ -34,7 +35,7 @@ func Format(a *app.App) *cobra.Command {
 	dry := app.DryRunFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		// Directories do not depend on listeners, so any address is fine.
-		cfg, err := ReadConfig(c, node.Source{File: *file, Environment: a.Environ, Overrides: *overrides, InsecureListen: true})
+		cfg, err := ReadConfig(c, nodeconfig.Source{File: *file, Environment: a.Environ, Overrides: *overrides, InsecureListen: true})
 		if err != nil {
 			return err
 		}
@@ -80,7 +81,7 @@ func Format(a *app.App) *cobra.Command {
 
 // firstUser reads a value of --add-scram, which is written as for kafka-storage. The password must be a reference, because others could
 // see it in the list of processes.
-func firstUser(text string) (node.User, error) {
+func firstUser(text string) (nodeconfig.User, error) {
 	name, rest, _ := strings.Cut(text, "=")
 	m, known := scram.Parse(strings.TrimSpace(name))
 	inner, ok := strings.CutPrefix(rest, "[")
@@ -116,5 +117,5 @@ func firstUser(text string) (node.User, error) {
 	if err != nil {
 		return nil, err
 	}
-	return node.FirstUser(user, m, m.Credential(salted, salt, iterations)), nil
+	return nodeconfig.FirstUser(user, m, m.Credential(salted, salt, iterations)), nil
 }

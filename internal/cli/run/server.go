@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
 )
 
 // Server returns klamm server, which runs a node from a server.properties.
@@ -32,7 +33,7 @@ func Server(a *app.App) *cobra.Command {
 	readyText := f.String("ready-text", "", "text to print once clients can connect, for programs that wait for what another broker says")
 	_ = f.MarkHidden("ready-text")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		cfg, err := ReadConfig(c, node.Source{File: *file, Environment: a.Environ, Overrides: *overrides, InsecureListen: *insecure})
+		cfg, err := ReadConfig(c, nodeconfig.Source{File: *file, Environment: a.Environ, Overrides: *overrides, InsecureListen: *insecure})
 		if err != nil {
 			return err
 		}
@@ -79,20 +80,20 @@ func Server(a *app.App) *cobra.Command {
 }
 
 // ReadConfig reads a node's configuration from a source.
-func ReadConfig(c *cobra.Command, s node.Source) (node.Config, error) {
+func ReadConfig(c *cobra.Command, s nodeconfig.Source) (nodeconfig.Config, error) {
 	if s.File == "" {
-		return node.Config{}, app.Usage(c, "--config is missing")
+		return nodeconfig.Config{}, app.Usage(c, "--config is missing")
 	}
 	if err := RefuseSecrets(c, s.Overrides, "write it into "+s.File+", or set it with a variable KAFKA_..."); err != nil {
-		return node.Config{}, err
+		return nodeconfig.Config{}, err
 	}
 	var err error
 	if s.Data, err = ReadFile(s.File); err != nil {
-		return node.Config{}, err
+		return nodeconfig.Config{}, err
 	}
-	cfg, err := node.Read(s)
+	cfg, err := nodeconfig.Read(s)
 	if err != nil {
-		return node.Config{}, &failure.Error{
+		return nodeconfig.Config{}, &failure.Error{
 			Code: failure.CodeConfig, What: fmt.Sprintf("%s is not a valid configuration", s.File), Why: strings.TrimSpace(err.Error()),
 			Try: "klamm config explain KEY",
 		}
@@ -102,7 +103,7 @@ func ReadConfig(c *cobra.Command, s node.Source) (node.Config, error) {
 
 // RefuseSecrets returns an error that advises to try something else if an override sets a key whose value must stay secret.
 func RefuseSecrets(c *cobra.Command, overrides []string, try string) error {
-	keys, err := node.Keys()
+	keys, err := nodeconfig.Keys()
 	if err != nil {
 		return err
 	}
