@@ -42,8 +42,9 @@ type position struct {
 	offset    int64
 }
 
-// runPipelines runs a pipeline for each client while each attack happens once, and prints a line for each.
+// runPipelines runs a pipeline for each client while the attacks happen in turn, and prints a line for each.
 func runPipelines(ctx context.Context, c *cluster, clients []client, plan []attack) error {
+	plan = slices.Repeat(plan, c.o.rounds)
 	var running sync.WaitGroup
 	defer running.Wait()
 	ctx, cancel := context.WithCancel(ctx)

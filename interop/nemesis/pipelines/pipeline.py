@@ -10,6 +10,7 @@ BOOTSTRAP, SOURCE, SINK = sys.argv[1:4]
 PARTITIONS = int(sys.argv[4])
 COMMON = {"bootstrap.servers": BOOTSTRAP, "socket.timeout.ms": 5000}
 TIMEOUT = 60  # seconds for each call of the transactional producer
+STUCK = 30  # seconds without a poll after which a copier is replaced
 
 
 def say(line):
@@ -46,7 +47,7 @@ def write(producer, consumer, records):
     producer.send_offsets_to_transaction(list(ends.values()), consumer.consumer_group_metadata(), TIMEOUT)
 
 
-def copy():
+def copy(polled):
     producer = Producer({**COMMON, "transactional.id": SINK, "transaction.timeout.ms": 30_000})
     producer.init_transactions(TIMEOUT)
     consumer = Consumer(
@@ -57,6 +58,7 @@ def copy():
             "enable.auto.commit": False,
             "auto.offset.reset": "earliest",
             "session.timeout.ms": 10_000,
+            "max.poll.interval.ms": STUCK * 1000,
         }
     )
     try:
@@ -64,6 +66,7 @@ def copy():
         consumer.subscribe([SOURCE], on_assign=lambda _, partitions: assignments.append(partitions))
         transactions = 0
         while True:
+            polled.set()
             assignments.clear()
             records = [r for r in consumer.consume(500, 0.2) if not r.error()]
             if assignments and transactions:
@@ -83,15 +86,27 @@ def copy():
         consumer.close()
 
 
+def copy_until_replaced(polled, replaced):
+    while not replaced.is_set():
+        try:
+            copy(polled)
+        except KafkaException as error:
+            print("the copier starts again:", error, file=sys.stderr)
+
+
 def main():
     stopping = threading.Event()
     threading.Thread(target=lambda: (sys.stdin.read(), stopping.set()), daemon=True).start()
     threading.Thread(target=produce, args=(stopping,), daemon=True).start()
+    # send_offsets_to_transaction can hang, whatever its timeout, after the group's coordinator has left the metadata
+    # (https://github.com/confluentinc/librdkafka/issues/5511). The next copier fences the one that hangs.
     while True:
-        try:
-            copy()
-        except KafkaException as error:
-            print("the copier starts again:", error, file=sys.stderr)
+        polled, replaced = threading.Event(), threading.Event()
+        threading.Thread(target=copy_until_replaced, args=(polled, replaced), daemon=True).start()
+        while polled.wait(STUCK):
+            polled.clear()
+        replaced.set()
+        print("the copier is stuck, and is replaced", file=sys.stderr)
 
 
 main()
