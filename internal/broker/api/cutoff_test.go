@@ -120,3 +120,13 @@ func TestAFollowerThatIsOutOfSyncTellsNobodyThatItIsOutOfRange(t *testing.T) {
 		t.Errorf("a fetch beyond the end is answered with %v", got)
 	}
 }
+
+// A reply that has only its header would look like a malformed response, which clients do not retry.
+func TestAClientThatIsDismissedGetsNoResponse(t *testing.T) {
+	e := &endpoints{cutOff: func(time.Time) bool { return true }}
+	c, r := &rpc.Call{Conn: &rpc.Conn{}, Arrived: time.Now()}, new(rpc.Reply)
+	stateOf(c.Conn).cutOffAt = c.Arrived.Add(-dismissAfter)
+	if !e.dismiss(c, r) || !r.Close || !r.Silent {
+		t.Errorf("the reply closes: %t, and is silent: %t", r.Close, r.Silent)
+	}
+}

@@ -66,6 +66,7 @@ func (e *endpoints) dismiss(c *rpc.Call, r *rpc.Reply) bool {
 	case !e.cutOff(c.Arrived):
 		s.cutOffAt = time.Time{}
 	case c.Arrived.Sub(s.cutOffAt) >= dismissAfter:
+		r.Silent = true // the reply holds only a header, which a client would take for a malformed response
 		r.Close, r.Reason = true, "this broker is cut off from the cluster, so the client has to ask another one"
 		return true
 	}

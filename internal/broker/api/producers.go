@@ -109,7 +109,7 @@ func (api *producerAPIs) initProducerID(ctx context.Context, c *rpc.Call, q *wir
 	}
 	if err != nil && ctx.Err() != nil {
 		// After an error, the producer would ask this broker again, although any other one can give it an id.
-		r.Close, r.Reason = true, "this broker gets no producer ids from the controller, so the client has to ask another one"
+		r.Close, r.Silent, r.Reason = true, true, "this broker gets no producer ids from the controller, so the client has to ask another one"
 		return nil
 	}
 	if err != nil {
