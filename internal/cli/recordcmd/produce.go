@@ -180,7 +180,8 @@ func (f fixedPartitioner) ForTopic(topic string) kgo.TopicPartitioner {
 	return fixedTopicPartitioner{f.free.ForTopic(topic)}
 }
 
-// fixedTopicPartitioner is fixedPartitioner for one topic.
+// fixedTopicPartitioner is fixedPartitioner for one topic. It must not have OnNewBatch: the library would then ask twice, and the
+// record would seem to have its own partition, which would be taken for an index among those that have a leader.
 type fixedTopicPartitioner struct{ free kgo.TopicPartitioner }
 
 // RequiresConsistency implements kgo.TopicPartitioner. A record with its own partition must not go to another one.
@@ -202,13 +203,6 @@ func (f fixedTopicPartitioner) PartitionByBackup(r *kgo.Record, n int, backup kg
 		return free.PartitionByBackup(r, n, backup)
 	}
 	return f.Partition(r, n)
-}
-
-// OnNewBatch implements kgo.TopicPartitionerOnNewBatch.
-func (f fixedTopicPartitioner) OnNewBatch() {
-	if free, ok := f.free.(kgo.TopicPartitionerOnNewBatch); ok {
-		free.OnNewBatch()
-	}
 }
 
 // producing is one run of produce.
