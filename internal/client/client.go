@@ -42,6 +42,8 @@ type Client struct {
 	Timeout time.Duration
 	// Now is the clock for ages and relative times.
 	Now func() time.Time
+	// Config is what the client was connected with.
+	Config *Config
 }
 
 // Connect returns a client, and fails within seconds if no broker answers. opts win over the properties. The caller must close
@@ -66,7 +68,7 @@ func (c *Config) Connect(ctx context.Context, opts ...kgo.Opt) (*Client, error) 
 	}
 	admin := kadm.NewClient(cl)
 	admin.SetTimeoutMillis(int32(min(c.Timeout, 15*time.Second).Milliseconds()))
-	return &Client{cl, admin, c.Timeout, c.Now}, nil
+	return &Client{cl, admin, c.Timeout, c.Now, c}, nil
 }
 
 // Map returns the result of f for each item, or nil if there are none.
@@ -186,9 +188,11 @@ func Checked[T kmsg.Response](resp T, err error) (T, error) {
 	return resp, err
 }
 
-// Outage asks the first broker that answers about the cluster. down are the brokers that it lists although they accept no
-// connections, and leaderless says that it knows of no active controller.
-func (c *Config) Outage(ctx context.Context) (down []string, leaderless bool) {
+// Outage asks the first broker that answers about the cluster. down are the addresses of the brokers that it lists although they accept no
+// connections, and leaderless says that it knows of no active controller. It takes at most two seconds.
+func (c *Config) Outage(ctx context.Context) (down map[int32]string, leaderless bool) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
 	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Brokers...), kgo.ClientID(c.Name), kgo.DisableClientMetrics()}, c.opts...)...)
 	if err != nil {
 		return nil, false
@@ -201,21 +205,22 @@ func (c *Config) Outage(ctx context.Context) (down []string, leaderless bool) {
 		if err != nil {
 			continue
 		}
-		down = make([]string, len(meta.Brokers))
+		down = map[int32]string{}
+		var mu sync.Mutex
 		var probes sync.WaitGroup
-		for i, b := range meta.Brokers {
+		for _, b := range meta.Brokers {
 			probes.Go(func() {
 				addr := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
-				if conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr); err == nil {
-					_ = conn.Close()
-				} else {
-					down[i] = fmt.Sprintf("%d at %s", b.NodeID, addr)
+				if end, _ := ctx.Deadline(); !Listens(addr, time.Until(end)) {
+					mu.Lock()
+					defer mu.Unlock()
+					down[b.NodeID] = addr
 				}
 			})
 		}
 		leaderless = withoutController(ctx, seed)
 		probes.Wait()
-		return slices.DeleteFunc(down, func(s string) bool { return s == "" }), leaderless
+		return down, leaderless
 	}
 	return nil, false
 }

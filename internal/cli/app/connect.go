@@ -208,6 +208,30 @@ func (a *App) Run(c *cobra.Command, f func(context.Context, *client.Client) erro
 	return a.inTime(ctx, Misuse(c, f(ctx, cl)))
 }
 
+// RunWith is like Run, and passes to f what load returns for arg.
+func RunWith[A, T any](a *App, c *cobra.Command, load func(context.Context, *client.Client, A) (T, error), arg A,
+	f func(context.Context, *client.Client, T) error) error {
+	return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+		loaded, err := load(ctx, cl, arg)
+		if err != nil {
+			return err
+		}
+		return f(ctx, cl, loaded)
+	})
+}
+
+// RunWithFound is like RunWith for a search that also returns a failure for each name that it does not find.
+func RunWithFound[A, T any](a *App, c *cobra.Command, find func(context.Context, *client.Client, A) (T, []*failure.Error, error), arg A,
+	f func(context.Context, *client.Client, T, []*failure.Error) error) error {
+	return a.Run(c, func(ctx context.Context, cl *client.Client) error {
+		found, fails, err := find(ctx, cl, arg)
+		if err != nil {
+			return err
+		}
+		return f(ctx, cl, found, fails)
+	})
+}
+
 // inTime turns any error that --timeout caused into the same failure. The library can give up a moment before ctx ends.
 func (a *App) inTime(ctx context.Context, err error) error {
 	const moment = 50 * time.Millisecond

@@ -6,13 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 )
 
@@ -88,9 +89,6 @@ func Misuse(c *cobra.Command, err error) error {
 	return err
 }
 
-// diagnosisTimeout limits how long a command that has failed looks for the cause.
-const diagnosisTimeout = 2 * time.Second
-
 // Diagnose adds the state of the cluster to a failure that an outage can cause: which brokers are down, and whether the
 // controllers have lost their majority. It leaves other failures alone, and all of them if it finds nothing wrong.
 func (a *App) Diagnose(ctx context.Context, f *failure.Error) {
@@ -100,12 +98,11 @@ func (a *App) Diagnose(ctx context.Context, f *failure.Error) {
 	if a.found == nil || !a.found.reached.Load() || f.Code != failure.CodeUnreachable && f.Code != failure.CodeTimeout && !unavailable {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, diagnosisTimeout)
-	defer cancel()
 	down, leaderless := a.found.conn.Outage(ctx)
 	var causes []string
 	if len(down) > 0 {
-		causes = append(causes, "brokers that do not answer: "+strings.Join(down, ", "))
+		names := client.Map(slices.Sorted(maps.Keys(down)), func(id int32) string { return fmt.Sprintf("%d at %s", id, down[id]) })
+		causes = append(causes, "brokers that do not answer: "+strings.Join(names, ", "))
 		f.Try = "klamm cluster health"
 	}
 	if leaderless {

@@ -29,15 +29,10 @@ func add(a *app.App) *cobra.Command {
 	}
 	flags := planning.AddFlags(c)
 	listen := c.Flags().String("print-config", "", "print the server.properties of a new node that listens on this host:port")
-	c.RunE = func(c *cobra.Command, args []string) error {
-		ids, err := nodeIDs(c, args)
-		if err != nil {
-			return err
-		}
+	c.RunE = withNodeID(func(c *cobra.Command, id int32) error {
 		if _, err := flags.Rate(c); err != nil {
 			return err
 		}
-		id := ids[0]
 		return a.RunLong(c, func(ctx context.Context, cl *client.Client) error {
 			if *listen != "" {
 				return printConfig(ctx, a, c, cl, id, *listen)
@@ -68,7 +63,7 @@ func add(a *app.App) *cobra.Command {
 			plan.Balance(id)
 			return flags.CarryOut(ctx, a, c, cl, plan.Moves(), nil)
 		})
-	}
+	})
 	return c
 }
 

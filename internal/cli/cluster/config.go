@@ -61,11 +61,7 @@ func config(a *app.App) *cobra.Command {
 		case len(changes) == 0 && *dry:
 			return app.Usage(c, "--dry-run needs --set, --unset, --append or --subtract")
 		}
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			s, err := health.Describe(ctx, cl, false)
-			if err != nil {
-				return err
-			}
+		return app.RunWith(a, c, health.Describe, false, func(ctx context.Context, cl *client.Client, s *health.Cluster) error {
 			ids := s.Active()
 			if *broker >= 0 {
 				if !slices.Contains(ids, *broker) {

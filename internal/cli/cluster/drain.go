@@ -34,12 +34,7 @@ func drain(a *app.App) *cobra.Command {
 	flags := planning.AddFlags(c)
 	fewer := c.Flags().Bool("fewer-replicas", false, "where no other node is left for a replica, do without it")
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteNodes())
-	c.RunE = func(c *cobra.Command, args []string) error {
-		ids, err := nodeIDs(c, args)
-		if err != nil {
-			return err
-		}
-		id := ids[0]
+	c.RunE = withNodeID(func(c *cobra.Command, id int32) error {
 		return flags.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
 			if _, ok := s.Broker(id); !ok {
 				return missingNode(id)
@@ -67,13 +62,15 @@ func drain(a *app.App) *cobra.Command {
 					return err
 				}
 			}
-			if err := flags.CarryOut(ctx, a, c, cl, second.Moves(), nil); err != nil || *flags.Dry {
+			ongoing := slices.DeleteFunc(s.Moving, func(mv placement.Move) bool { return !slices.Contains(mv.Removing(), id) })
+			if err := flags.CarryOut(ctx, a, c, cl, second.Moves(), nil, ongoing...); err != nil || *flags.Dry {
 				return err
 			}
 			holds := true
 			for pause := 0; holds && (pause == 0 || flags.Waits() && pause < 50 && client.Sleep(ctx, 100*time.Millisecond)); pause++ {
 				// Even if all moves have ended, the broker that is asked may need a moment to notice.
-				if s, err = reassign.Look(ctx, cl); err != nil {
+				s, err := reassign.Look(ctx, cl)
+				if err != nil {
 					return err
 				}
 				holds = held(s, id) > 0
@@ -85,7 +82,7 @@ func drain(a *app.App) *cobra.Command {
 			a.Say("node %d holds no partitions; stop it, and run klamm node remove %d", id, id)
 			return nil
 		})
-	}
+	})
 	return c
 }
 
@@ -161,27 +158,23 @@ func undrain(a *app.App) *cobra.Command {
 	dry := app.DryRunFlag(c)
 	form := app.OutputFlag(c)
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteNodes())
-	c.RunE = func(c *cobra.Command, args []string) error {
-		ids, err := nodeIDs(c, args)
-		if err != nil {
-			return err
-		}
+	c.RunE = withNodeID(func(c *cobra.Command, id int32) error {
 		return planning.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
-			if _, ok := s.Broker(ids[0]); !ok {
-				return missingNode(ids[0])
+			if _, ok := s.Broker(id); !ok {
+				return missingNode(id)
 			}
 			if !*dry {
-				if err := cordon(ctx, a, cl, s, ids[0], false); err != nil {
+				if err := cordon(ctx, a, cl, s, id, false); err != nil {
 					return err
 				}
 			}
 			if form.Human() {
-				a.Say("node %d %s new partitions again; klamm cluster rebalance gives it its share of the others", ids[0], app.Verb(*dry, "takes", "would take"))
+				a.Say("node %d %s new partitions again; klamm cluster rebalance gives it its share of the others", id, app.Verb(*dry, "takes", "would take"))
 				return nil
 			}
-			return app.PrintList(a, form, app.List[nodeID]{Items: []nodeID{{ids[0]}}, Columns: []app.Column[nodeID]{{Name: "node_id"}}})
+			return app.PrintList(a, form, app.List[nodeID]{Items: []nodeID{{id}}, Columns: []app.Column[nodeID]{{Name: "node_id"}}})
 		})
-	}
+	})
 	return c
 }
 
@@ -200,12 +193,7 @@ func remove(a *app.App) *cobra.Command {
 	dry := app.DryRunFlag(c)
 	form := app.OutputFlag(c)
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteNodes())
-	c.RunE = func(c *cobra.Command, args []string) error {
-		ids, err := nodeIDs(c, args)
-		if err != nil {
-			return err
-		}
-		id := ids[0]
+	c.RunE = withNodeID(func(c *cobra.Command, id int32) error {
 		return planning.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
 			q, err := health.AskQuorum(ctx, cl)
 			if err != nil {
@@ -238,7 +226,7 @@ func remove(a *app.App) *cobra.Command {
 			}
 			return app.PrintList(a, form, app.List[nodeID]{Items: []nodeID{{id}}, Columns: []app.Column[nodeID]{{Name: "node_id"}}})
 		})
-	}
+	})
 	return c
 }
 

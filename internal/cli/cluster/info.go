@@ -36,35 +36,33 @@ func info(a *app.App) *cobra.Command {
 		Example: "  klamm cluster info\n  klamm cluster info -o json",
 	}
 	form := app.OutputFlag(c)
-	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, _ []string) error {
-		s, err := health.Describe(ctx, cl, true)
-		if err != nil {
-			return err
-		}
-		p := infoPage{ClusterID: s.ID, Controller: s.Controller, Brokers: s.Active(), Fenced: append([]int32{}, s.Fenced()...)}
-		for _, t := range s.Topics {
-			if t.IsInternal {
-				p.InternalTopics++
-			} else {
-				p.Topics++
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		return app.RunWith(a, c, health.Describe, true, func(ctx context.Context, cl *client.Client, s *health.Cluster) error {
+			p := infoPage{ClusterID: s.ID, Controller: s.Controller, Brokers: s.Active(), Fenced: append([]int32{}, s.Fenced()...)}
+			for _, t := range s.Topics {
+				if t.IsInternal {
+					p.InternalTopics++
+				} else {
+					p.Topics++
+				}
+				p.Partitions += len(t.Partitions)
 			}
-			p.Partitions += len(t.Partitions)
-		}
-		p.Version, p.MetadataVersion = health.CommonVersion(health.Versions(ctx, cl, p.Brokers))
-		if dirs := health.LogDirs(ctx, cl); len(dirs) > 0 {
-			n := int64(0)
-			dirs.Each(func(d kadm.DescribedLogDir) { n += d.Size() })
-			p.Bytes = &n
-		}
-		return app.PrintPages(a, form, 1, app.List[infoPage]{
-			Items: []infoPage{p},
-			Columns: []app.Column[infoPage]{
-				{Name: "cluster_id"}, {Name: "controller"},
-				{Name: "brokers", Text: func(p infoPage) string { return fmt.Sprint(len(p.Brokers)) }},
-				{Name: "version"}, {Name: "topics"}, {Name: "partitions"},
-			},
-		}, func(w io.Writer, p infoPage) { p.print(w) })
-	})
+			p.Version, p.MetadataVersion = health.CommonVersion(health.Versions(ctx, cl, p.Brokers))
+			if dirs := health.LogDirs(ctx, cl); len(dirs) > 0 {
+				n := int64(0)
+				dirs.Each(func(d kadm.DescribedLogDir) { n += d.Size() })
+				p.Bytes = &n
+			}
+			return app.PrintPages(a, form, 1, app.List[infoPage]{
+				Items: []infoPage{p},
+				Columns: []app.Column[infoPage]{
+					{Name: "cluster_id"}, {Name: "controller"},
+					{Name: "brokers", Text: func(p infoPage) string { return fmt.Sprint(len(p.Brokers)) }},
+					{Name: "version"}, {Name: "topics"}, {Name: "partitions"},
+				},
+			}, func(w io.Writer, p infoPage) { p.print(w) })
+		})
+	}
 	a.Watchable(c)
 	return c
 }

@@ -59,11 +59,7 @@ func logLevel(a *app.App) *cobra.Command {
 		if len(changes) == 0 && *dry {
 			return app.Usage(c, "--dry-run needs LOGGER=LEVEL")
 		}
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			s, err := health.Describe(ctx, cl, false)
-			if err != nil {
-				return err
-			}
+		return app.RunWith(a, c, health.Describe, false, func(ctx context.Context, cl *client.Client, s *health.Cluster) error {
 			ids := s.Active()
 			if only >= 0 {
 				if !slices.Contains(ids, only) {

@@ -41,15 +41,13 @@ func nodeList(a *app.App) *cobra.Command {
 		Example: "  klamm node list\n  klamm node list -o wide\n  klamm node list -o json",
 	}
 	form := app.OutputFlag(c)
-	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, _ []string) error {
-		s, err := health.Describe(ctx, cl, true)
-		if err != nil {
-			return err
-		}
-		return app.PrintList(a, form, app.List[health.Node]{
-			Items: s.Nodes(health.LogDirs(ctx, cl)), Columns: nodeColumns(), ID: func(r health.Node) string { return fmt.Sprint(r.ID) },
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		return app.RunWith(a, c, health.Describe, true, func(ctx context.Context, cl *client.Client, s *health.Cluster) error {
+			return app.PrintList(a, form, app.List[health.Node]{
+				Items: s.Nodes(health.LogDirs(ctx, cl)), Columns: nodeColumns(), ID: func(r health.Node) string { return fmt.Sprint(r.ID) },
+			})
 		})
-	})
+	}
 	a.Watchable(c)
 	return c
 }
@@ -87,11 +85,7 @@ func nodeDescribe(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			s, err := health.Describe(ctx, cl, true)
-			if err != nil {
-				return err
-			}
+		return app.RunWith(a, c, health.Describe, true, func(ctx context.Context, cl *client.Client, s *health.Cluster) error {
 			pages, fails := nodePages(*s, ctx, cl, ids)
 			return cmp.Or(app.PrintPages(a, form, len(args), app.List[nodePage]{
 				Items: pages,
@@ -105,6 +99,17 @@ func nodeDescribe(a *app.App) *cobra.Command {
 	}
 	a.Watchable(c)
 	return c
+}
+
+// withNodeID returns the RunE of a command whose only argument is a node id.
+func withNodeID(f func(*cobra.Command, int32) error) func(*cobra.Command, []string) error {
+	return func(c *cobra.Command, args []string) error {
+		ids, err := nodeIDs(c, args)
+		if err != nil {
+			return err
+		}
+		return f(c, ids[0])
+	}
 }
 
 // nodeIDs parses broker ids and removes duplicates.

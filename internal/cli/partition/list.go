@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -59,16 +60,8 @@ func list(a *app.App) *cobra.Command {
 	on := c.Flags().Int32("on", -1, "only partitions with a replica on this broker")
 	c.ValidArgsFunction = a.CompleteTopics()
 	_ = c.RegisterFlagCompletionFunc("on", a.CompleteNodes())
-	c.RunE = func(c *cobra.Command, args []string) error {
-		want, err := topics.ParseSelections(args)
-		if err != nil {
-			return app.Misuse(c, err)
-		}
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			found, fails, err := topics.Partitions(ctx, cl, want)
-			if err != nil {
-				return err
-			}
+	c.RunE = withSelections(func(c *cobra.Command, want []topics.Selection) error {
+		return app.RunWithFound(a, c, topics.Partitions, want, func(ctx context.Context, cl *client.Client, found []kadm.PartitionDetail, fails []*failure.Error) error {
 			var rows []row
 			for _, p := range found {
 				if r := newRow(p); (!*problems || r.State != stateOK) && (*on < 0 || slices.Contains(p.Replicas, *on)) {
@@ -84,7 +77,7 @@ func list(a *app.App) *cobra.Command {
 				Columns: []app.Column[row]{{Name: "topic"}, {Name: "partition"}, {Name: "leader"}, {Name: "replicas"}, {Name: "isr"}, {Name: "state"}},
 			}, fails, none)
 		})
-	}
+	})
 	a.Watchable(c)
 	return c
 }
@@ -102,19 +95,11 @@ func elect(a *app.App) *cobra.Command {
 	unclean := c.Flags().Bool("unclean", false, "let a replica that is not in sync lead, which loses the records that it lacks")
 	harm := app.HarmFlags(c)
 	c.ValidArgsFunction = a.CompleteTopics()
-	c.RunE = func(c *cobra.Command, args []string) error {
-		want, err := topics.ParseSelections(args)
-		if err != nil {
-			return app.Misuse(c, err)
-		}
+	c.RunE = withSelections(func(c *cobra.Command, want []topics.Selection) error {
 		if *unclean && len(want) == 0 {
 			return app.Usage(c, "--unclean needs the names of the partitions")
 		}
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			found, fails, err := topics.Partitions(ctx, cl, want)
-			if err != nil {
-				return err
-			}
+		return app.RunWithFound(a, c, topics.Partitions, want, func(ctx context.Context, cl *client.Client, found []kadm.PartitionDetail, fails []*failure.Error) error {
 			state, how := stateElsewhere, kadm.ElectPreferredReplica
 			if *unclean {
 				state, how = stateOffline, kadm.ElectLiveReplica
@@ -154,7 +139,7 @@ func elect(a *app.App) *cobra.Command {
 				Columns: []app.Column[change]{{Name: "topic"}, {Name: "partition"}, {Name: "old_leader"}, {Name: "new_leader"}},
 			}, fails, "no leader to change")
 		})
-	}
+	})
 	return c
 }
 
@@ -190,5 +175,16 @@ func elected(ctx context.Context, cl *client.Client, how kadm.ElectLeadersHow, p
 		}
 		return p.Err != nil && how == kadm.ElectLiveReplica && r.Old >= 0
 	})
+	// The response does not name the leaders, and the brokers learn them a moment later.
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	for slices.ContainsFunc(rows, func(r change) bool { return r.New < 0 }) && client.Sleep(ctx, 50*time.Millisecond) {
+		now, _ := cl.Admin.ListTopicsWithInternal(ctx, topics.SetOf(parts).Topics()...) // without an answer, they stay unknown
+		for i, r := range rows {
+			if p, ok := now[r.Topic].Partitions[r.Partition]; ok && p.Leader != r.Old {
+				rows[i].New = p.Leader
+			}
+		}
+	}
 	return rows, fails, nil
 }

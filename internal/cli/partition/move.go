@@ -39,11 +39,7 @@ func move(a *app.App) *cobra.Command {
 	for _, name := range []string{"to", "off"} {
 		_ = c.RegisterFlagCompletionFunc(name, a.CompleteNodes())
 	}
-	c.RunE = func(c *cobra.Command, args []string) error {
-		want, err := topics.ParseSelections(args)
-		if err != nil {
-			return app.Misuse(c, err)
-		}
+	c.RunE = withSelections(func(c *cobra.Command, want []topics.Selection) error {
 		ways := 0
 		for _, name := range []string{"to", "replicas", "off", "single-copies"} {
 			if c.Flags().Changed(name) {
@@ -53,7 +49,7 @@ func move(a *app.App) *cobra.Command {
 		switch {
 		case ways != 1:
 			return app.Usage(c, "use one of --to, -r, --off and --single-copies")
-		case len(args) == 0 && !*single && *off < 0:
+		case len(want) == 0 && !*single && *off < 0:
 			return app.Usage(c, "TOPIC is missing")
 		case c.Flags().Changed("replicas") && *factor < 1:
 			return app.Usage(c, "-r %d: a partition needs at least one replica", *factor)
@@ -92,9 +88,10 @@ func move(a *app.App) *cobra.Command {
 					Try: "fewer replicas with -r, or klamm node list",
 				}
 			}
-			return flags.CarryOut(ctx, a, c, cl, plan.Moves(), fails)
+			ongoing := slices.DeleteFunc(s.Moving, func(mv placement.Move) bool { return !picked.Lookup(mv.Topic, mv.ID) })
+			return flags.CarryOut(ctx, a, c, cl, plan.Moves(), fails, ongoing...)
 		})
-	}
+	})
 	return c
 }
 
@@ -144,8 +141,8 @@ func moves(a *app.App) *cobra.Command {
 	}
 	form := app.OutputFlag(c)
 	c.ValidArgsFunction = a.CompleteTopics()
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return movers(a, c, args, func(ctx context.Context, cl *client.Client, set kadm.TopicsSet, fails []*failure.Error) error {
+	c.RunE = withSelections(func(c *cobra.Command, want []topics.Selection) error {
+		return movers(a, c, want, func(ctx context.Context, cl *client.Client, set kadm.TopicsSet, fails []*failure.Error) error {
 			first, err := reassign.List(ctx, cl, set)
 			if err != nil {
 				return err
@@ -176,7 +173,7 @@ func moves(a *app.App) *cobra.Command {
 				},
 			}, fails, "no partitions are moving")
 		})
-	}
+	})
 	a.Watchable(c)
 	return c
 }
@@ -197,12 +194,19 @@ func rates(before, after []reassign.Moving, took time.Duration) []moving {
 	return rows
 }
 
-// movers calls f with the partitions that args select, nil for all.
-func movers(a *app.App, c *cobra.Command, args []string, f func(context.Context, *client.Client, kadm.TopicsSet, []*failure.Error) error) error {
-	want, err := topics.ParseSelections(args)
-	if err != nil {
-		return app.Misuse(c, err)
+// withSelections returns the RunE of a command whose arguments select partitions.
+func withSelections(f func(*cobra.Command, []topics.Selection) error) func(*cobra.Command, []string) error {
+	return func(c *cobra.Command, args []string) error {
+		want, err := topics.ParseSelections(args)
+		if err != nil {
+			return app.Misuse(c, err)
+		}
+		return f(c, want)
 	}
+}
+
+// movers calls f with the partitions that want selects, nil for all.
+func movers(a *app.App, c *cobra.Command, want []topics.Selection, f func(context.Context, *client.Client, kadm.TopicsSet, []*failure.Error) error) error {
 	return a.RunLong(c, func(ctx context.Context, cl *client.Client) error {
 		if len(want) == 0 {
 			return f(ctx, cl, nil, nil)
@@ -227,8 +231,8 @@ func cancel(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 	dry := app.DryRunFlag(c)
 	c.ValidArgsFunction = a.CompleteTopics()
-	c.RunE = func(c *cobra.Command, args []string) error {
-		return movers(a, c, args, func(ctx context.Context, cl *client.Client, set kadm.TopicsSet, fails []*failure.Error) error {
+	c.RunE = withSelections(func(c *cobra.Command, want []topics.Selection) error {
+		return movers(a, c, want, func(ctx context.Context, cl *client.Client, set kadm.TopicsSet, fails []*failure.Error) error {
 			now, err := reassign.List(ctx, cl, set)
 			if err != nil {
 				return err
@@ -259,7 +263,7 @@ func cancel(a *app.App) *cobra.Command {
 				Columns: []app.Column[reassign.Moving]{{Name: "topic"}, {Name: "partition"}, {Name: "adding", JSON: "adding_replicas"}, {Name: "removing", JSON: "removing_replicas"}},
 			}, fails, "no partitions are moving")
 		})
-	}
+	})
 	return c
 }
 
@@ -281,11 +285,7 @@ func verify(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 	dry := app.DryRunFlag(c)
 	c.ValidArgsFunction = a.CompleteTopics()
-	c.RunE = func(c *cobra.Command, args []string) error {
-		want, err := topics.ParseSelections(args)
-		if err != nil {
-			return app.Misuse(c, err)
-		}
+	c.RunE = withSelections(func(c *cobra.Command, want []topics.Selection) error {
 		return planning.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
 			found, fails := topics.Select(ctx, cl, s.Topics, want)
 			now, err := reassign.List(ctx, cl, nil)
@@ -328,6 +328,6 @@ func verify(a *app.App) *cobra.Command {
 				Why: fmt.Sprintf("%s is %s", name(open[0].Topic, open[0].Partition), strings.ReplaceAll(open[0].State, "_", " ")), Try: "klamm partition moves, or klamm cluster health",
 			}
 		})
-	}
+	})
 	return c
 }

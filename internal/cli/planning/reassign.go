@@ -3,6 +3,7 @@ package planning
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -75,8 +76,8 @@ func (f *Flags) Show(a *app.App, moves []placement.Move) error {
 }
 
 // CarryOut prints a plan, starts its moves unless --dry-run was given, and follows them with --wait. fails are what went
-// wrong before.
-func (f *Flags) CarryOut(ctx context.Context, a *app.App, c *cobra.Command, cl *client.Client, moves []placement.Move, fails []*failure.Error) error {
+// wrong before. --wait also follows ongoing, the moves that an earlier command has started.
+func (f *Flags) CarryOut(ctx context.Context, a *app.App, c *cobra.Command, cl *client.Client, moves []placement.Move, fails []*failure.Error, ongoing ...placement.Move) error {
 	rate, err := f.Rate(c)
 	if err != nil {
 		return err
@@ -84,8 +85,10 @@ func (f *Flags) CarryOut(ctx context.Context, a *app.App, c *cobra.Command, cl *
 	if err := f.Show(a, moves); err != nil {
 		return err
 	}
-	if len(moves) == 0 {
-		if len(fails) == 0 {
+	if len(moves) == 0 && (len(ongoing) == 0 || !*f.wait || *f.Dry) {
+		if len(ongoing) > 0 {
+			a.Say("already moving %s; klamm partition moves shows the progress", humanize.Count(len(ongoing), "partition"))
+		} else if len(fails) == 0 {
 			a.Say("nothing to move")
 		}
 		return app.Partly(a, 0, fails)
@@ -106,6 +109,11 @@ func (f *Flags) CarryOut(ctx context.Context, a *app.App, c *cobra.Command, cl *
 	fails = append(fails, more...)
 	if err != nil {
 		return err
+	}
+	for _, mv := range ongoing {
+		if *f.wait && !slices.ContainsFunc(moves, func(m placement.Move) bool { return m.Topic == mv.Topic && m.ID == mv.ID }) {
+			started = append(started, mv)
+		}
 	}
 	began := a.Time()
 	switch {

@@ -48,11 +48,7 @@ func alter(a *app.App) *cobra.Command {
 		if len(changes) == 0 && *partitions == 0 {
 			return app.Usage(c, "nothing to change; use --set, --unset, --append, --subtract or -p")
 		}
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			found, fails, err := topics.Find(ctx, cl, args)
-			if err != nil {
-				return err
-			}
+		return app.RunWithFound(a, c, topics.Find, args, func(ctx context.Context, cl *client.Client, found []kadm.TopicDetail, fails []*failure.Error) error {
 			job := alteration{changes: changes, partitions: int(*partitions), dry: *dry}
 			steps, done, more := job.run(ctx, a, cl, found)
 			fails = append(fails, more...)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
@@ -34,11 +35,7 @@ func clone(a *app.App) *cobra.Command {
 		if *partitions == 0 || *partitions < -1 {
 			return app.Usage(c, "-p %d: a topic needs at least one partition", *partitions)
 		}
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			old, err := topics.FindOne(ctx, cl, from)
-			if err != nil {
-				return err
-			}
+		return app.RunWith(a, c, topics.FindOne, from, func(ctx context.Context, cl *client.Client, old kadm.TopicDetail) error {
 			of := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{from}})[from]
 			if f := of.Failure("could not read the configuration of topic %s", from); f != nil {
 				return f

@@ -28,11 +28,7 @@ func config(a *app.App) *cobra.Command {
 	c.ValidArgsFunction = app.CompleteThen(a.CompleteTopics(), a.CompleteTopicConfigs(true))
 	c.RunE = func(c *cobra.Command, args []string) error {
 		name, keys := args[0], args[1:]
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			t, err := topics.FindOne(ctx, cl, name)
-			if err != nil {
-				return err
-			}
+		return app.RunWith(a, c, topics.FindOne, name, func(ctx context.Context, cl *client.Client, t kadm.TopicDetail) error {
 			got := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{name}, Documentation: form.Wide() || !form.Human()})
 			settings.LookBehind(ctx, cl, anyLeader(t), got)
 			of := got[name]

@@ -38,11 +38,7 @@ back. With --now, and on Apache Kafka, nothing does.`,
 		if !*now {
 			harm.Warning = "All its records go with it"
 		}
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			found, fails, err := topics.Find(ctx, cl, args)
-			if err != nil {
-				return err
-			}
+		return app.RunWithFound(a, c, topics.Find, args, func(ctx context.Context, cl *client.Client, found []kadm.TopicDetail, fails []*failure.Error) error {
 			tellLoss(ctx, a, cl, found, harm.Will())
 			if *harm.DryRun || len(found) == 0 {
 				return app.Partly(a, len(found), fails)

@@ -43,11 +43,7 @@ func addPartitions(a *app.App) *cobra.Command {
 		} else if *to < 1 {
 			return app.Usage(c, "--to %d: a topic needs at least one partition", *to)
 		}
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			t, err := topics.FindOne(ctx, cl, args[0])
-			if err != nil {
-				return err
-			}
+		return app.RunWith(a, c, topics.FindOne, args[0], func(ctx context.Context, cl *client.Client, t kadm.TopicDetail) error {
 			want := int(*to)
 			if more > 0 {
 				want = len(t.Partitions) + more

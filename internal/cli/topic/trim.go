@@ -40,11 +40,7 @@ func trim(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			t, err := topics.FindOne(ctx, cl, args[0])
-			if err != nil {
-				return err
-			}
+		return app.RunWith(a, c, topics.FindOne, args[0], func(ctx context.Context, cl *client.Client, t kadm.TopicDetail) error {
 			cuts, err := to.plan(ctx, cl, t)
 			if err != nil {
 				return err
@@ -69,11 +65,7 @@ func empty(a *app.App) *cobra.Command {
 		if i := slices.IndexFunc(args, topics.IsPattern); i >= 0 {
 			return app.Usage(c, "%s is a pattern; name each topic", args[i])
 		}
-		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			found, fails, err := topics.Find(ctx, cl, args)
-			if err != nil {
-				return err
-			}
+		return app.RunWithFound(a, c, topics.Find, args, func(ctx context.Context, cl *client.Client, found []kadm.TopicDetail, fails []*failure.Error) error {
 			var cuts []cutRow
 			for _, t := range found {
 				more, err := trimTo{end: true}.plan(ctx, cl, t)

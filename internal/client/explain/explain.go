@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -43,6 +44,7 @@ var Kinds = []string{"partition", "group", "txn"}
 type explainer struct {
 	cl     *client.Client
 	causes []Cause
+	down   map[int32]string // brokers that do not answer; nil unless there is no controller, which leaves the metadata stale
 }
 
 // Group explains a group of any type, and the partitions that hold it up.
@@ -57,6 +59,9 @@ func Name(ctx context.Context, cl *client.Client, kind, name string) ([]Cause, e
 		return nil, failure.Invalid("%s is not a kind of thing; it must be partition, group or txn", kind)
 	}
 	e := &explainer{cl: cl}
+	if down, leaderless := cl.Config.Outage(ctx); leaderless {
+		e.down = down
+	}
 	var missing, refused error
 	found := false
 	for _, of := range []struct {
@@ -79,7 +84,7 @@ func Name(ctx context.Context, cl *client.Client, kind, name string) ([]Cause, e
 		}
 	}
 	if found {
-		return e.causes, nil
+		return e.result(), nil
 	}
 	if refused != nil {
 		return nil, refused
@@ -87,6 +92,19 @@ func Name(ctx context.Context, cl *client.Client, kind, name string) ([]Cause, e
 	f := failure.From(missing)
 	f.What = fmt.Sprintf("there is no topic, partition, group or transactional id %s", name)
 	return nil, f
+}
+
+// result returns the causes, after the lack of a controller if there is none.
+func (e *explainer) result() []Cause {
+	if e.down == nil || len(e.causes) == 0 {
+		return e.causes
+	}
+	k := Cause{Kind: e.causes[0].Kind, Name: e.causes[0].Name, State: Stuck, Try: "start the missing nodes; klamm cluster health shows the state of the cluster",
+		Why: "There is no active controller, so no leader can be elected, and what the brokers report may be out of date."}
+	if len(e.down) > 0 {
+		k.Why += " Also, " + brokersText(slices.Sorted(maps.Keys(e.down)), "does", "do") + " not answer."
+	}
+	return append([]Cause{k}, e.causes...)
 }
 
 // add adds the causes that make something stand still, or fine if there are none.

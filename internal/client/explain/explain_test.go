@@ -43,8 +43,12 @@ func TestAPartitionSaysWhatHoldsItUp(t *testing.T) {
 		"a transaction is late": {func(p *facts) {
 			p.stable, p.open = 40, []txns.Open{{TransactionalID: "pay", State: "PrepareCommit", Finding: txns.Late, OpenSeconds: seconds(900)}}
 		}, Stuck, "pay has been open for 15 min", "klamm explain txn pay"},
-		"the last disk is new":         {func(p *facts) { p.Leader, p.ISR = -1, nil }, Stuck, "has lost its data", "klamm partition elect t:0 --unclean"},
-		"a transaction has just ended": {func(p *facts) { p.stable = 99 }, Waiting, "replicated", ""},
+		"the last disk is new":           {func(p *facts) { p.Leader, p.ISR = -1, nil }, Stuck, "has lost its data", "klamm partition elect t:0 --unclean"},
+		"the only disk is new":           {func(p *facts) { p.Leader, p.Replicas, p.ISR = -1, []int32{1}, nil }, Stuck, "its only replica has lost", "starts again empty"},
+		"the only replica is down":       {func(p *facts) { p.Leader, p.Replicas, p.ISR, p.up = -1, []int32{1}, nil, nil }, Stuck, "has its only replica", "start again empty"},
+		"one runs and stays out of sync": {func(p *facts) { p.ISR = []int32{1, 2} }, Waiting, "Broker 3 runs, but is not in sync", "replica_truncation_refused"},
+		"a dead leader is not replaced":  {func(p *facts) { p.stale, p.up = true, map[int32]bool{3: true} }, Stuck, "controller: brokers 1 and 2 are down", "start node 1"},
+		"a transaction has just ended":   {func(p *facts) { p.stable = 99 }, Waiting, "replicated", ""},
 	} {
 		p := &facts{PartitionDetail: kadm.PartitionDetail{Topic: "t", Leader: 1, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}},
 			up: map[int32]bool{1: true, 2: true, 3: true}, minISR: 2, end: 100, stable: 100}
@@ -59,6 +63,12 @@ func TestAPartitionSaysWhatHoldsItUp(t *testing.T) {
 		}
 		has(t, name, found[0], c.state, c.why, c.try)
 	}
+}
+
+func TestTheLackOfAControllerComesFirst(t *testing.T) {
+	e := &explainer{down: map[int32]string{3: "c", 2: "b"}}
+	e.add("partition", "t/0", nil, "fine")
+	has(t, "first", e.result()[0], Stuck, "brokers 2 and 3 do not answer", "start the missing nodes")
 }
 
 func TestAGroupSaysWhatHoldsItUp(t *testing.T) {

@@ -22,6 +22,7 @@ import (
 type facts struct {
 	kadm.PartitionDetail
 	up     map[int32]bool // brokers that serve clients
+	stale  bool           // there is no controller to replace those that do not
 	minISR int            // 0 if unknown
 	end    int64          // high watermark; -1 if unknown
 	stable int64          // last stable offset; -1 if unknown
@@ -46,7 +47,7 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 	}
 	up := map[int32]bool{}
 	for _, b := range brokers {
-		up[b.NodeID] = true
+		up[b.NodeID] = e.down[b.NodeID] == ""
 	}
 	names := topics.SetOf(list).Topics()
 	configs := settings.Describe(ctx, e.cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: names, Keys: []string{"min.insync.replicas"}})
@@ -58,7 +59,12 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 	all := make([]*facts, len(list))
 	held, thin := kadm.TopicsSet{}, kadm.TopicsSet{}
 	for i, d := range list {
-		p := &facts{PartitionDetail: d, up: up, end: -1, stable: -1, sizes: map[int32]int64{}}
+		p := &facts{PartitionDetail: d, up: up, stale: e.down != nil, end: -1, stable: -1, sizes: map[int32]int64{}}
+		for _, id := range p.down(d.Replicas) {
+			if p.stale && e.down[id] == "" {
+				e.down[id] = "an unknown address" // the brokers list it no longer
+			}
+		}
 		if n, ok := configs[d.Topic].Int("min.insync.replicas"); ok {
 			p.minISR = int(n)
 		}
@@ -111,6 +117,10 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 
 // causes returns what holds up writers and readers of the partition, the worst first.
 func (p *facts) causes() (list []Cause) {
+	if down := p.down(p.ISR); p.stale && len(down) > 0 {
+		return []Cause{{State: Stuck, Try: p.start(down[0]),
+			Why: "It waits for a controller: " + brokersText(down, "is", "are") + " down, but still listed as in sync, so writes cannot be committed."}}
+	}
 	if p.Leader < 0 {
 		return []Cause{p.headless()}
 	}
@@ -125,7 +135,7 @@ func (p *facts) causes() (list []Cause) {
 	} else if len(away) > 0 {
 		k := Cause{State: Waiting, Why: fmt.Sprintf("It can be written and read, but only %d of %d replicas %s in sync. %s",
 			len(p.ISR), len(p.Replicas), humanize.Pick(len(p.ISR), "is", "are"), p.replicas(away)), Try: p.tryBrokers(away)}
-		if slices.ContainsFunc(away, func(id int32) bool { return !p.up[id] }) {
+		if len(p.down(away)) > 0 {
 			k.State = Stuck
 		}
 		list = append(list, k)
@@ -141,27 +151,28 @@ func areText(n int, noun string) string {
 	return humanize.Count(n, noun) + humanize.Pick(n, " is", " are")
 }
 
+// down returns those of some brokers that do not serve clients.
+func (p *facts) down(ids []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return p.up[id] })
+}
+
 // headless says why there is no leader.
 func (p *facts) headless() Cause {
-	var down, back []int32
-	for _, id := range p.Replicas {
-		if !p.up[id] {
-			down = append(down, id)
-		}
-	}
-	for _, id := range p.ISR {
-		if !p.up[id] {
-			back = append(back, id)
-		}
-	}
+	down, back := p.down(p.Replicas), p.down(p.ISR)
 	k := Cause{State: Stuck}
 	switch {
+	case len(down) == 0 && len(p.ISR) == 0 && len(p.Replicas) == 1:
+		k.Why = "It has no leader: its only replica has lost its data."
+		k.Try = fmt.Sprintf("bring back its old disk; if that is impossible: klamm partition elect %s:%d --unclean, after which the partition starts again empty", p.Topic, p.Partition)
 	case len(down) == 0 && len(p.ISR) == 0: // a replica leaves the last place only when its broker comes back without its data
 		k.Why = "It has no leader: the only replica that had everything has lost its data, and the others may lack its last records."
 		k.Try = fmt.Sprintf("bring back its old disk; if that is impossible: klamm partition elect %s:%d --unclean, which continues with the records of another replica", p.Topic, p.Partition)
 	case len(down) == 0:
 		k.Why = "It has no leader, although " + brokersText(p.Replicas, "runs", "run") + ". Their disks may have failed, or the election is under way."
 		k.Try = "klamm cluster health"
+	case len(p.Replicas) == 1:
+		k.Why = "It has no leader: " + brokersText(down, "is", "") + " down, and has its only replica."
+		k.Try = p.start(down[0]) + "; if its disk is lost, the partition can only start again empty"
 	case len(back) == 0:
 		k.Why = "It has no leader: " + brokersText(down, "is", "are") + " down, and no other replica has everything that was acknowledged."
 		k.Try = p.start(down[0])
@@ -188,22 +199,20 @@ func brokersText(ids []int32, one, many string) string {
 
 // replicas says why replicas are not in sync.
 func (p *facts) replicas(away []int32) string {
-	var down []int32
 	var parts []string
+	if down := p.down(away); len(down) > 0 {
+		parts = append(parts, brokersText(down, "is", "are")+" down")
+	}
 	for _, id := range away {
 		size, known := p.sizes[id]
 		less := p.sizes[p.Leader] - size
 		switch {
-		case !p.up[id]:
-			down = append(down, id)
+		case !p.up[id]: // named above
 		case known && less > 0:
 			parts = append(parts, fmt.Sprintf("broker %d still has to copy about %s", id, humanize.Bytes(less)))
 		default:
-			parts = append(parts, fmt.Sprintf("broker %d runs, but lags behind", id))
+			parts = append(parts, fmt.Sprintf("broker %d runs, but is not in sync", id))
 		}
-	}
-	if len(down) > 0 {
-		parts = append([]string{brokersText(down, "is", "are") + " down"}, parts...)
 	}
 	text := strings.Join(parts, "; ")
 	if text == "" {
@@ -214,12 +223,11 @@ func (p *facts) replicas(away []int32) string {
 
 // tryBrokers says what to do about replicas that are not in sync.
 func (p *facts) tryBrokers(away []int32) string {
-	for _, id := range away {
-		if !p.up[id] {
-			return fmt.Sprintf("%s; if it never comes back: klamm node drain %d", p.start(id), id)
-		}
+	if down := p.down(away); len(down) > 0 {
+		return fmt.Sprintf("%s; if it never comes back: klamm node drain %d", p.start(down[0]), down[0])
 	}
-	return "klamm partition list --problems --watch"
+	return "klamm partition list --problems --watch; if a replica does not catch up, look for replica_truncation_refused in its broker's log, " +
+		`and see "When a follower refuses to truncate" in docs/clusters.md`
 }
 
 // held says which transaction readers of committed records wait for.

@@ -92,6 +92,15 @@ func orNone(ids []int32) []int32 {
 	return ids
 }
 
+// setOf returns the partitions of moves.
+func setOf(moves []placement.Move) kadm.TopicsSet {
+	set := kadm.TopicsSet{}
+	for _, mv := range moves {
+		set.Add(mv.Topic, mv.ID)
+	}
+	return set
+}
+
 // Progress says how far moves are.
 type Progress struct {
 	Moving        []Moving // those that have not ended
@@ -102,10 +111,8 @@ type Progress struct {
 
 // Follow waits until the moves have ended, and tells report how far they are. Then it gives the partitions their preferred leaders.
 func Follow(ctx context.Context, cl *client.Client, moves []placement.Move, report func(Progress)) error {
-	set := kadm.TopicsSet{}
-	total := int64(0)
+	set, total := setOf(moves), int64(0)
 	for _, mv := range moves {
-		set.Add(mv.Topic, mv.ID)
 		total += mv.Copied()
 	}
 	if len(moves) == 0 {
@@ -186,12 +193,8 @@ func StuckText(moving []Moving) string {
 
 // Unfinished returns which of some moves have not ended. It waits for them for at most wait, unless one is stuck.
 func Unfinished(ctx context.Context, cl *client.Client, moves []placement.Move, wait time.Duration) ([]Moving, error) {
-	set := kadm.TopicsSet{}
-	for _, mv := range moves {
-		set.Add(mv.Topic, mv.ID)
-	}
 	for end := time.Now().Add(wait); ; {
-		moving, err := List(ctx, cl, set)
+		moving, err := List(ctx, cl, setOf(moves))
 		if err != nil || len(moving) == 0 || StuckText(moving) != "" || !time.Now().Before(end) || !client.Sleep(ctx, 50*time.Millisecond) {
 			return moving, err
 		}

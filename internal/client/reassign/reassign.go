@@ -31,6 +31,7 @@ type State struct {
 	Brokers []placement.Broker // those that do not answer and those that are drained are Closed
 	// Partitions have the replicas that they will have after the current moves, of all topics that could be described.
 	Partitions []placement.Partition
+	Moving     []placement.Move // the current moves, without their sizes
 	Topics     kadm.TopicDetails
 	Fenced     []int32 // brokers that are registered and do not serve clients
 	Addrs      map[int32]string
@@ -89,6 +90,7 @@ func Look(ctx context.Context, cl *client.Client) (*State, error) {
 			part := placement.Partition{Topic: t.Topic, ID: p.Partition, Replicas: p.Replicas, Bytes: sizes.largest(t.Topic, p.Partition, p.Replicas)}
 			if now, ok := moving[t.Topic][p.Partition]; ok {
 				part.Replicas = target(now)
+				s.Moving = append(s.Moving, placement.Move{Topic: t.Topic, ID: p.Partition, From: p.Replicas, To: part.Replicas})
 			}
 			s.Partitions = append(s.Partitions, part)
 		}
@@ -181,11 +183,7 @@ func Elect(ctx context.Context, cl *client.Client, moves []placement.Move) (chan
 	if len(moves) == 0 {
 		return 0, nil
 	}
-	set := kadm.TopicsSet{}
-	for _, mv := range moves {
-		set.Add(mv.Topic, mv.ID)
-	}
-	resp, err := cl.Admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, set)
+	resp, err := cl.Admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, setOf(moves))
 	if err != nil {
 		return 0, failure.Wrap(err, "could not change the leaders")
 	}
