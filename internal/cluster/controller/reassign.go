@@ -147,8 +147,8 @@ func onlyComplete(p metadata.Partition, replicas []int32) bool {
 func (c *change) place(replicas []int32) {
 	dirs := make([]wire.UUID, len(replicas))
 	for i, id := range replicas {
-		if at := slices.Index(c.old.Replicas, id); at >= 0 && at < len(c.old.Directories) {
-			dirs[i] = c.old.Directories[at]
+		if at := slices.Index(c.Replicas, id); at >= 0 && at < len(c.Directories) {
+			dirs[i] = c.Directories[at]
 		} else {
 			dirs[i] = newDirectory(c.img.Broker(id))
 		}

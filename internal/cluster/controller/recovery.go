@@ -141,8 +141,6 @@ func (c *change) electEmpty() {
 		if b == nil || !b.Active() || !missing(b, &c.Placement) || c.Directories[i] == metadata.LostDirectory {
 			continue
 		}
-		c.Directories = slices.Clone(c.Directories)
-		c.Directories[i] = newDirectory(b)
 		c.leadUnclean(id)
 		return
 	}
@@ -157,6 +155,13 @@ func (c *change) diverged() []report {
 func (c *change) leadUnclean(id int32) {
 	c.leader, c.ISR, c.ELR, c.LastKnownELR = id, []int32{id}, nil, nil
 	c.recover, c.anew, c.lossy = metadata.Recovering, true, true
+	// The partition no longer waits for log directories that are gone, so their replicas start afresh.
+	for i, replica := range c.Replicas {
+		if b := c.img.Broker(replica); b != nil && missing(b, &c.Placement) && c.Directories[i] != metadata.LostDirectory {
+			c.Directories = slices.Clone(c.Directories)
+			c.Directories[i] = newDirectory(b)
+		}
+	}
 }
 
 // compareLogs orders logs by their latest leader epoch, and then by their length.

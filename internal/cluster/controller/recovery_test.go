@@ -339,3 +339,16 @@ func TestATopicDeletedBeforeItsLogsWereComparedCanBeRestored(t *testing.T) {
 	s.report(2, wire.ReplicaUnverified, 20)
 	s.wantLeader(2)
 }
+
+func TestAReplicaWithoutItsDirectoryStartsAfreshAfterAnotherIsElected(t *testing.T) {
+	s := newScenario(t, []int32{1})
+	s.fail(1)
+	s.dirs = []int32{201}
+	s.restart(false, 1)
+	s.move(2, 1)
+	s.elect(ElectUnclean)
+	s.wantLeader(2)
+	if p := s.partition(); !alive(s.img, p.Placement, 1) {
+		t.Errorf("the partition is %s, and broker 1 can never join its ISR", show(p))
+	}
+}
