@@ -37,8 +37,9 @@ func (p *Partition) checkTruncation(at position, to int64) error {
 	if first {
 		p.reportSoon()
 		remedy := fmt.Sprintf("to continue with this replica's records and lose what the leader has written since, run: "+
-			"klamm partition elect %s:%d --unclean; to continue with the leader's, stop this node and move %s-%d out of %s",
-			p.topic, p.index, p.topic, p.index, p.dir().Path())
+			"klamm partition elect %s:%d --unclean; to continue with the leader's, remove this replica with: "+
+			"klamm partition move %s:%d --to BROKERS --wait, where BROKERS are the replicas without %d, and then move it back",
+			p.topic, p.index, p.topic, p.index, p.self)
 		s.log.Error("the leader lacks committed records, perhaps because it runs on an old copy of its disk; "+
 			"this replica keeps them and stays out of sync", "event", "replica_truncation_refused",
 			"topic", p.topic, "partition", p.index, "leader", m.Leader, "from", to, "high_watermark", at.watermark, "remedy", remedy)

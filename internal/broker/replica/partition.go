@@ -212,7 +212,11 @@ func (p *Partition) options(o commitlog.Options) commitlog.Options {
 // learns it first, because whoever waits for hw then reads up to the log's.
 func (p *Partition) setHighWatermark() {
 	hw := p.state.Watermark()
-	p.Log().SetHighWatermark(hw)
+	if p.followed.Load() || !p.leads() {
+		p.Log().StoreHighWatermark(hw) // checkTruncation needs it after a crash
+	} else {
+		p.Log().SetHighWatermark(hw)
+	}
 	p.hw.Store(hw)
 }
 

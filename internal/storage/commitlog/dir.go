@@ -97,6 +97,8 @@ type Dir struct {
 	// rebooted reports that the page cache may have been lost after the logs were written.
 	rebooted bool
 
+	watermarks watermarks
+
 	flushes   flushQueue
 	writeback writeback
 	scratch   sync.Pool
@@ -316,6 +318,7 @@ func (d *Dir) begin() error {
 		if err := d.recoverAll(ids); err != nil {
 			return err
 		}
+		d.restoreWatermarks()
 	}
 	if err := d.forgetUnsynced(); err != nil {
 		return err
@@ -593,10 +596,12 @@ func (d *Dir) Open(id ID, o Options, onFlush func(flushedEnd int64)) (*Log, erro
 		}
 		l = checked
 	}
+	l.st.Lock() // storeWatermarks may be reading the id of a recovered log
 	l.id.Topic, l.id.Partition = id.Topic, id.Partition
 	if id.TopicID != ([16]byte{}) {
 		l.id.TopicID = id.TopicID
 	}
+	l.st.Unlock()
 	l.opts.Store(opts)
 	l.onFlush = onFlush
 	d.mu.Lock()
@@ -727,6 +732,7 @@ func (d *Dir) Close() error {
 		d.journal.f.Close()
 	}
 	d.closeRecent()
+	d.watermarks.close()
 	d.metrics.unregister()
 	return d.lock.Unlock()
 }

@@ -60,6 +60,8 @@ type Log struct {
 	pending bool   // a checkpoint was requested
 	sealed  bool   // the directory is stopping; appends are refused
 	gone    bool
+	hwKept  bool // the high watermark belongs in watermarksFile
+	hwMoved bool // and has moved since it was written there
 }
 
 // Bounds are the offsets that limit a log at one moment.

@@ -33,6 +33,7 @@ func (d *Dir) maintain(ctx context.Context) {
 			d.removeStrays(now)
 			d.flushOverdue(ctx, now)
 			d.noteRecents()
+			d.storeWatermarks()
 			if !now.Before(remind) {
 				remind = now.Add(checkpointEvery)
 				d.checkpointFlushed()

@@ -1,0 +1,131 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"sync/atomic"
+)
+
+// watermarksFile has the high watermarks of replicated logs, at most about a second old, so that a replica still knows
+// after a crash which of its records are committed. It has the journal's format. A start can do without it.
+const watermarksFile = "klamm.watermarks"
+
+// watermarks is the writer of watermarksFile. Only Dir.maintain uses file.
+type watermarks struct {
+	moved atomic.Bool // some log has a high watermark to store
+	file  journal     // not open before this process has rewritten it, or after an error
+}
+
+// StoreHighWatermark is SetHighWatermark for a log that has other replicas. The directory makes the value durable in the
+// background, within about a second.
+func (l *Log) StoreHighWatermark(hw int64) {
+	l.st.Lock()
+	defer l.st.Unlock()
+	before := l.hw
+	if l.raise(hw); l.hw != before {
+		l.hwKept, l.hwMoved = true, true
+		if moved := &l.d.watermarks.moved; !moved.Load() { // all logs share the cache line
+			moved.Store(true)
+		}
+	}
+}
+
+// storeWatermarks appends the high watermarks that have moved, with one fsync for all logs. If the file is not open or
+// mostly old, it writes a new one, which also drops the logs that are gone.
+func (d *Dir) storeWatermarks() {
+	w := &d.watermarks
+	if !w.moved.Swap(false) {
+		return
+	}
+	j := &w.file
+	rewrite := j.f == nil || j.bloated()
+	d.mu.Lock()
+	logs := slices.AppendSeq(slices.Collect(maps.Values(d.logs)), maps.Values(d.found))
+	d.mu.Unlock()
+	var frames []byte
+	refs := map[string]unitRef{}
+	for _, l := range logs {
+		if u := l.watermarkUnit(rewrite); u != nil {
+			at := len(frames)
+			frames = appendFrame(frames, frameUnit, func(b []byte) []byte { return appendUnit(b, u) })
+			refs[u.id.dir()] = unitRef{int64(at), int32(len(frames) - at)}
+		}
+	}
+	if len(frames) == 0 {
+		return
+	}
+	var err error
+	if rewrite {
+		j.fs, j.name = d.fs, path.Join(d.path, watermarksFile)
+		err = j.replace(frames, refs)
+	} else {
+		err = j.note(frames, refs)
+	}
+	if err == nil {
+		return
+	}
+	if _, ok := errors.AsType[*syncError](err); ok {
+		d.Fail(fmt.Errorf("write %s: %w", j.name, err))
+	}
+	// The disk may be full, or the process out of file descriptors. The next attempt writes a new file.
+	w.close()
+	w.moved.Store(true)
+}
+
+func (w *watermarks) close() {
+	if w.file.f != nil {
+		w.file.f.Close()
+		w.file.f = nil
+	}
+}
+
+// watermarkUnit returns a unit with the high watermark and the leader epoch of the last committed record. It returns nil
+// if there is nothing to store, or if the value has not moved since the last call and unmoved is false.
+func (l *Log) watermarkUnit(unmoved bool) *unit {
+	l.st.Lock()
+	defer l.st.Unlock()
+	if !l.hwMoved && !(unmoved && l.hwKept) {
+		return nil
+	}
+	l.hwMoved = false
+	epoch := l.eps.at(l.hw - 1)
+	if epoch < 0 || l.hw <= l.start {
+		return nil
+	}
+	return &unit{id: l.id, hw: l.hw, eps: epochs{{epoch, 0}}}
+}
+
+// restoreWatermarks raises the high watermarks of the recovered logs to what the last process has stored.
+//
+// A log may have been truncated or replaced since. Two logs of a partition that have the same leader epoch at an offset
+// agree up to there, so a value counts only if the epoch matches.
+func (d *Dir) restoreWatermarks() {
+	b, err := readSmall(d.fs, path.Join(d.path, watermarksFile), maxJournal)
+	if err != nil {
+		return
+	}
+	stored, err := loadJournal(b)
+	if err != nil {
+		return
+	}
+	for name, ref := range stored.units {
+		l := d.found[name]
+		if l == nil || l.err != nil {
+			continue
+		}
+		payload, _ := nextFrame(b[ref.pos:])
+		u, err := parseUnit(payload[1:])
+		if err != nil || len(u.eps) != 1 || u.id.TopicID != l.id.TopicID {
+			continue
+		}
+		l.st.Lock()
+		if hw := min(u.hw, l.end); l.eps.at(hw-1) == u.eps[0].epoch {
+			l.raise(hw)
+			l.hwKept = true
+		}
+		l.st.Unlock()
+	}
+}
