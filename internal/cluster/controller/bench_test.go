@@ -15,7 +15,6 @@ import (
 
 // BenchmarkDecisions measures decisions, and their application to the image, as clusters grow. Each run of a decision begins with
 // the same image and sessions. log-B is what it writes to the metadata log, and snapshot-B the size of all metadata.
-// docs/performance.md has the results.
 func BenchmarkDecisions(b *testing.B) {
 	for _, brokers := range []int32{3, 30, 300} {
 		for _, partitions := range []int32{1_000, 10_000, 100_000} {
