@@ -22,9 +22,10 @@ const module = "github.com/klamm/klamm"
 var layers = []string{"protocol", "security", "process", "storage", "cluster", "broker", "node", "client", "service", "connector", "cli", "testing"}
 
 // allowed lists, for each package under internal, the others that it may import, by their last names. A package that is not
-// listed counts as part of the nearest folder above it that is. Every package may import protocol/code.
+// listed counts as part of the nearest folder above it that is. Every package may import protocol/code and protocol/text.
 var allowed = map[string][]string{
 	"protocol/code":     {},
+	"protocol/text":     {},
 	"protocol/wire":     {"record"},
 	"protocol/record":   {},
 	"protocol/metadata": {"wire"},
@@ -162,7 +163,7 @@ func TestPackagesImportOnlyWhatIsListed(t *testing.T) {
 			if layerOf(i) == "" {
 				continue
 			}
-			if other := unitOf(i); other != unit && other != "protocol/code" && !slices.Contains(allowed[unit], path.Base(other)) {
+			if other := unitOf(i); other != unit && other != "protocol/code" && other != "protocol/text" && !slices.Contains(allowed[unit], path.Base(other)) {
 				t.Errorf("%s must not import %s; see allowed", p.ImportPath, i)
 			}
 		}

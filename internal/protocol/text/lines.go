@@ -1,0 +1,123 @@
+package text
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"io"
+)
+
+// Lines reads a stream line by line. It returns a line as soon as its ending arrives, so the stream can be a terminal.
+type Lines struct {
+	in         *bufio.Reader
+	limit      int
+	splitAtCR  bool
+	check      bool
+	afterCR    bool // the last line ended in CR, so an LF that follows belongs to it
+	terminated bool
+	number     int
+	err        error
+}
+
+// NewLines returns Lines that read text, as Decode does. A line has at most limit bytes.
+func NewLines(r io.Reader, limit int) *Lines {
+	l := NewByteLines(NewReader(r), limit)
+	l.splitAtCR, l.check = true, true
+	return l
+}
+
+// NewByteLines returns Lines that end only at LF, and keep all other bytes. A line has at most limit bytes.
+func NewByteLines(r io.Reader, limit int) *Lines {
+	return &Lines{in: bufio.NewReaderSize(r, min(limit+1, 64<<10)), limit: limit}
+}
+
+// NewJavaLines returns Lines that end at LF, CRLF or CR, as in Java's BufferedReader, and keep all other bytes. A line has
+// at most limit bytes.
+func NewJavaLines(r io.Reader, limit int) *Lines {
+	l := NewByteLines(r, limit)
+	l.splitAtCR = true
+	return l
+}
+
+// Next returns the next line without its ending, or io.EOF. The line is valid until the next call. The last line needs no
+// ending. A line that is too long or not text causes a *LineError. After an error, Next returns it again.
+func (l *Lines) Next() ([]byte, error) {
+	if l.err != nil {
+		return nil, l.err
+	}
+	line, err := l.read()
+	if err == nil && l.check {
+		for bytes.HasPrefix(line, []byte(byteOrderMark)) { // files that were joined with cat have several
+			line = line[len(byteOrderMark):]
+		}
+		err = Check(line)
+	}
+	if err == nil {
+		l.number++
+		return line, nil
+	}
+	if _, tooLong := errors.AsType[*LimitError](err); tooLong || errors.Is(err, ErrEncoding) {
+		err = &LineError{l.number + 1, err}
+	}
+	l.err = err
+	return nil, err
+}
+
+// Number returns the number of the line that Next returned last, counted from 1.
+func (l *Lines) Number() int { return l.number }
+
+// Terminated reports whether the line that Next returned last had an ending.
+func (l *Lines) Terminated() bool { return l.terminated }
+
+// read returns the bytes of the next line.
+func (l *Lines) read() ([]byte, error) {
+	var parts [][]byte // a growing slice would need several times the limit before it is refused
+	for size := 0; ; {
+		if _, err := l.in.Peek(1); err != nil {
+			if size == 0 || !errors.Is(err, io.EOF) {
+				return nil, err
+			}
+			l.terminated, l.err = false, io.EOF
+			return bytes.Join(parts, nil), nil
+		}
+		part, _ := l.in.Peek(l.in.Buffered())
+		if l.afterCR {
+			if l.afterCR = false; part[0] == '\n' {
+				_, _ = l.in.Discard(1)
+				continue
+			}
+		}
+		end := l.indexEnd(part)
+		if l.terminated = end >= 0; l.terminated {
+			l.afterCR = part[end] == '\r'
+			part = part[:end]
+			_, _ = l.in.Discard(1)
+		}
+		_, _ = l.in.Discard(len(part))
+		switch size += len(part); {
+		case size > l.limit:
+			return nil, &LimitError{int64(l.limit)}
+		case !l.terminated:
+			parts = append(parts, bytes.Clone(part))
+		case parts == nil:
+			return part, nil
+		default:
+			return bytes.Join(append(parts, part), nil), nil
+		}
+	}
+}
+
+// indexEnd returns the index of the first line ending in b, or -1.
+func (l *Lines) indexEnd(b []byte) int {
+	end := bytes.IndexByte(b, '\n')
+	if !l.splitAtCR {
+		return end
+	}
+	if end >= 0 {
+		b = b[:end]
+	}
+	if cr := bytes.IndexByte(b, '\r'); cr >= 0 {
+		return cr
+	}
+	return end
+}
