@@ -74,6 +74,8 @@ func runConsoleConsumer(r *run) error {
 		return err
 	}
 	props["client.id"] = cmp.Or(props["client.id"], "console-consumer")
+	// Java's default. With the library's five seconds, a partition that is ready later waits behind the fetch of an empty one.
+	props["fetch.max.wait.ms"] = cmp.Or(props["fetch.max.wait.ms"], "500")
 	if props["isolation.level"] == "" || r.has("isolation-level") {
 		props["isolation.level"] = r.text("isolation-level")
 	}
