@@ -45,7 +45,7 @@ func NewConfig(properties map[string]string, secret func(string) (string, error)
 	c := &Config{Name: "klamm", Timeout: 30 * time.Second, Now: time.Now, values: map[string]string{}, resolve: secret}
 	for _, name := range slices.Sorted(maps.Keys(properties)) {
 		take, ok := known[name]
-		if !ok {
+		if !ok && !declaresProvider(name) {
 			return nil, CheckProperty(name)
 		}
 		if take == nil {
@@ -383,5 +383,5 @@ func (c *Config) tls() (*tls.Config, error) {
 // here. Commands that read files written for other programs ignore unknown properties, as those programs do.
 func KnownProperty(name string) bool {
 	_, ok := knownProperties()[name]
-	return ok
+	return ok || declaresProvider(name)
 }

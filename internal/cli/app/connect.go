@@ -112,7 +112,10 @@ func (a *App) target() (*target, error) {
 		maps.Copy(properties, a.localLogin(t.addrs))
 	}
 	maps.Copy(properties, said)
-	if t.conn, err = client.NewConfig(properties, Secret); err != nil {
+	if err = client.ResolveProviders(properties, a.Environ); err == nil {
+		t.conn, err = client.NewConfig(properties, Secret)
+	}
+	if err != nil {
 		return nil, &failure.Error{Code: failure.CodeUsage, What: "invalid client property", Why: err.Error(), Try: "-X NAME=VALUE with a name from librdkafka or Java; klamm profile edit changes the properties of a profile"}
 	}
 	t.conn.Brokers, t.conn.Name, t.conn.Now = t.addrs, "klamm-cli", a.Time

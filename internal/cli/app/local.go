@@ -16,7 +16,6 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/node/nodeconfig"
 )
 
 // localNode is the file by which the commands of the same user find a node.
@@ -181,7 +180,7 @@ func (a *App) localLogin(addrs []string) map[string]string {
 	if login == "" {
 		return nil
 	}
-	properties, err := ReadProperties(login)
+	properties, err := client.LoadProperties(login, a.Environ)
 	if err != nil {
 		return nil
 	}
@@ -198,20 +197,6 @@ func sameLocal(a, b string) bool {
 	p, ok := host(a)
 	q, ok2 := host(b)
 	return ok && ok2 && p == q
-}
-
-// ReadProperties reads a file with client properties.
-func ReadProperties(path string) (map[string]string, error) {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	list, err := nodeconfig.Properties(path, text)
-	properties := make(map[string]string, len(list))
-	for _, p := range list {
-		properties[p.Key] = p.Value
-	}
-	return properties, err
 }
 
 // localBrokers chooses what to connect to when nothing names it: the cluster of klamm local to which the default address

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/protocol/properties"
 )
 
 // fromEnvironment takes the brokers from the environment if the command line names none. Java's tools do not.
@@ -57,10 +57,35 @@ func (r *run) rename(old, now string) error {
 
 // properties returns those of a file of properties and of key=value arguments, which take precedence.
 func (r *run) properties(file string, pairs []string) (map[string]string, error) {
+	return mergeProperties(file, pairs, func() (map[string]string, error) {
+		f, err := properties.ReadFile(file)
+		if err != nil {
+			return nil, err
+		}
+		return f.Map(), nil
+	})
+}
+
+// clientProperties is like properties for --command-config, in which references to config providers are resolved.
+func (r *run) clientProperties(pairs []string) (map[string]string, error) {
+	file := r.text("command-config")
+	props, err := mergeProperties(file, pairs, func() (map[string]string, error) { return client.LoadProperties(file, r.app.Environ) })
+	if err != nil {
+		return nil, err
+	}
+	if err := client.ResolveProviders(props, r.app.Environ); err != nil {
+		return nil, plainf("%s", err)
+	}
+	return props, nil
+}
+
+// mergeProperties returns what load reads from file, unless file is empty, with the key=value pairs added.
+func mergeProperties(file string, pairs []string, load func() (map[string]string, error)) (map[string]string, error) {
 	props := map[string]string{}
 	if file != "" {
 		var err error
-		if props, err = app.ReadProperties(file); errors.As(err, new(*fs.PathError)) {
+		props, err = load()
+		if e, ok := errors.AsType[*fs.PathError](err); ok && e.Path == file && errors.Is(e, fs.ErrNotExist) {
 			return nil, plainf("%s (No such file or directory)", file)
 		} else if err != nil {
 			return nil, plainf("%s", err)
@@ -91,7 +116,7 @@ func (r *run) connect(props map[string]string, opts ...kgo.Opt) (*client.Client,
 
 // admin sets cl, configured by --command-config.
 func (r *run) admin(opts ...kgo.Opt) error {
-	props, err := r.properties(r.text("command-config"), nil)
+	props, err := r.clientProperties(nil)
 	if err != nil {
 		return err
 	}

@@ -65,7 +65,7 @@ func runConsoleConsumer(r *run) error {
 	if err := r.checkConsumer(); err != nil {
 		return err
 	}
-	props, err := r.properties(r.text("command-config"), r.all("command-property"))
+	props, err := r.clientProperties(r.all("command-property"))
 	if err != nil {
 		return err
 	}

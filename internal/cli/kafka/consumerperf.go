@@ -61,7 +61,7 @@ func runConsumerPerf(r *run) error {
 	if r.number("reporting-interval") <= 0 {
 		return saysf("Reporting interval must be greater than 0.")
 	}
-	props, err := r.properties(r.text("command-config"), r.all("command-property"))
+	props, err := r.clientProperties(r.all("command-property"))
 	if err != nil {
 		return err
 	}

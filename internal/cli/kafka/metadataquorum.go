@@ -3,8 +3,9 @@ package kafka
 import (
 	"cmp"
 	"encoding/base64"
+	"errors"
 	"fmt"
-	"os"
+	"io/fs"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -14,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/protocol/properties"
 )
 
 // metadataQuorumTool describes the metadata quorum, and changes its voters.
@@ -252,7 +253,7 @@ func (r *run) addController() error {
 	if !r.has("command-config") {
 		return plainf("You must supply the configuration file of the controller you are adding when using add-controller.")
 	}
-	props, err := r.properties(r.text("command-config"), nil)
+	props, err := r.clientProperties(nil)
 	if err != nil {
 		return err
 	}
@@ -296,15 +297,14 @@ func readController(props map[string]string) (c newController, err error) {
 		return c, plainf("process.roles did not contain 'controller' in configuration file. Is this a valid controller configuration file?")
 	}
 	dir, _, _ := strings.Cut(cmp.Or(props["metadata.log.dir"], props["log.dirs"], props["log.dir"]), ",")
-	b, err := os.ReadFile(filepath.Join(dir, "meta.properties"))
-	if err != nil {
+	meta, err := properties.ReadFile(filepath.Join(dir, "meta.properties"))
+	if errors.As(err, new(*fs.PathError)) {
 		return c, plainf("Unable to read meta.properties from %s", dir)
 	}
-	meta, err := nodeconfig.Properties("meta.properties", b)
 	if err != nil {
 		return c, plainf("%s", err)
 	}
-	for _, p := range meta {
+	for _, p := range meta.Entries {
 		switch p.Key {
 		case "directory.id":
 			if c.dir, err = parseDirectory(p.Value); err != nil {

@@ -69,7 +69,7 @@ func runConsoleProducer(r *run) error {
 	if err != nil {
 		return err
 	}
-	props, err := r.properties(r.text("command-config"), r.all("command-property"))
+	props, err := r.clientProperties(r.all("command-property"))
 	if err != nil {
 		return err
 	}

@@ -96,7 +96,7 @@ func runProducerPerf(r *run) error {
 			return plainf("Invalid property: %s", p)
 		}
 	}
-	props, err := r.properties(r.text("command-config"), r.all("command-property"))
+	props, err := r.clientProperties(r.all("command-property"))
 	if err != nil {
 		return err
 	}

@@ -240,7 +240,7 @@ func (c *cluster) start(a *app.App, n *member, extra []string) error {
 func (c *cluster) wait(ctx context.Context, a *app.App) (id string, err error) {
 	var login []kgo.Opt
 	if c.Secure {
-		properties, err := app.ReadProperties(secure.ClientFile(c.secrets()))
+		properties, err := client.LoadProperties(secure.ClientFile(c.secrets()), nil)
 		var config *client.Config
 		if err == nil {
 			config, err = client.NewConfig(properties, app.Secret)

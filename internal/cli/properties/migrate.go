@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/config"
+	javaprops "github.com/klamm/klamm/internal/protocol/properties"
 	"github.com/klamm/klamm/internal/security/acl"
 )
 
@@ -133,9 +134,9 @@ separate JAAS file.`,
 type migration struct {
 	file    string
 	keys    *config.Set
-	set     map[string]string     // of the old file, by key
-	props   []nodeconfig.Property // of the old file
-	unheard bool                  // the old listeners are refused, and so is every key that names one of them
+	set     map[string]string // of the old file, by key
+	props   []javaprops.Entry // of the old file
+	unheard bool              // the old listeners are refused, and so is every key that names one of them
 
 	controllers string              // of the new cluster, if the command line names them
 	sections    map[string][]string // the logins of a JAAS file
@@ -149,12 +150,13 @@ type migration struct {
 
 // run converts the old file line by line.
 func (m *migration) run(data []byte) error {
-	props, err := nodeconfig.Properties(m.file, data)
+	file, err := javaprops.Parse(m.file, data)
 	if err != nil {
 		return err
 	}
+	props, lines := file.Entries, file.Lines
 	m.set, m.props = map[string]string{}, props
-	at := map[int]nodeconfig.Property{}
+	at := map[int]javaprops.Entry{}
 	for _, p := range props {
 		m.set[p.Key] = p.Value
 		at[p.Line] = p
@@ -171,7 +173,6 @@ func (m *migration) run(data []byte) error {
 		m.logins()
 	}
 	fmt.Fprintf(&m.out, "# Converted from %s by klamm config migrate.\n", m.file)
-	lines := strings.Split(strings.TrimSuffix(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data)), "\n"), "\n")
 	for i := 1; i <= len(lines); i++ {
 		p, ok := at[i]
 		if !ok {
@@ -186,11 +187,14 @@ func (m *migration) run(data []byte) error {
 }
 
 // property converts one entry.
-func (m *migration) property(p nodeconfig.Property, lines []string) {
+func (m *migration) property(p javaprops.Entry, lines []string) {
 	keep := func(result, text string) {
 		m.note(p.Line, p.Key, result, text)
 		m.written = append(m.written, p.Key)
 		m.out.WriteString(strings.Join(lines, "\n") + "\n")
+		if last := lines[len(lines)-1]; (len(last)-len(strings.TrimRight(last, `\`)))%2 == 1 {
+			m.out.WriteString("\n") // the old file ends in a continued line, which would swallow the next one
+		}
 	}
 	comment := func(result, text string) {
 		m.note(p.Line, p.Key, result, text)
@@ -311,7 +315,7 @@ func (m *migration) property(p nodeconfig.Property, lines []string) {
 }
 
 // refused returns why a node refuses one entry, or "". It checks the entry together with the keys that it depends on.
-func (m *migration) refused(p nodeconfig.Property) string {
+func (m *migration) refused(p javaprops.Entry) string {
 	base := []string{"process.roles=broker,controller", "log.dirs=d", "listeners=PLAINTEXT://localhost:9092"}
 	if _, old := m.set["broker.id"]; !old {
 		base = append(base, "node.id=1")
@@ -382,7 +386,7 @@ func (m *migration) unknown(key string) string {
 }
 
 // address converts an old pair of host and port into one listener, at the place of the first of them.
-func (m *migration) address(p nodeconfig.Property, key, hostKey, portKey string) {
+func (m *migration) address(p javaprops.Entry, key, hostKey, portKey string) {
 	if slices.Contains(m.written, key) {
 		m.note(p.Line, p.Key, "renamed", key+" includes it")
 		return
@@ -424,7 +428,7 @@ func (m *migration) missing() {
 // add writes an entry.
 func (m *migration) add(key, value string) {
 	m.written = append(m.written, key)
-	fmt.Fprintf(&m.out, "%s=%s\n", key, strings.ReplaceAll(value, `\`, `\\`))
+	fmt.Fprintln(&m.out, javaprops.Format(key, value))
 }
 
 // note records what happened to a key.

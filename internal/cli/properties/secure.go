@@ -136,7 +136,7 @@ func (i *initSecure) renewClients(d *secure.Dir) error {
 		return nil
 	}
 	clients := filepath.Join(i.dir, "clients")
-	was, err := app.ReadProperties(secure.ClientFile(d.Path))
+	was, err := client.LoadProperties(secure.ClientFile(d.Path), nil)
 	if err != nil {
 		return failure.Input(err, "could not read the addresses of the brokers in %s", clients)
 	}

@@ -2,10 +2,10 @@ package run
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"io"
+	"io/fs"
 	"log/slog"
-	"os"
 	"strings"
 	"sync"
 
@@ -15,6 +15,8 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/protocol/properties"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // Server returns klamm server, which runs a node from a server.properties.
@@ -120,14 +122,9 @@ func RefuseSecrets(c *cobra.Command, overrides []string, try string) error {
 
 // ReadFile reads a configuration file.
 func ReadFile(name string) ([]byte, error) {
-	f, err := os.Open(name)
-	if os.IsNotExist(err) {
+	data, err := text.ReadFileBytes(name, properties.MaxBytes)
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil, failure.NotFound("file", name, "klamm config init > "+name)
-	}
-	var data []byte
-	if err == nil {
-		defer f.Close()
-		data, err = io.ReadAll(io.LimitReader(f, 2<<20)) // enough to refuse a larger one
 	}
 	if err != nil {
 		return nil, failure.Input(err, "could not read %s", name)

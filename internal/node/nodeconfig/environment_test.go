@@ -38,11 +38,3 @@ func TestVariablesOfOtherImagesCountAndTypingErrorsAreMentioned(t *testing.T) {
 		t.Errorf("the warnings are %q", w)
 	}
 }
-
-func TestPropertiesKnowTheirLines(t *testing.T) {
-	props, err := Properties("f", []byte("# c\na=1,\\\n 2\n\nb=3\nc=4\\"))
-	want := []Property{{"a", "1,2", 2, 3}, {"b", "3", 5, 5}, {"c", "4", 6, 6}}
-	if err != nil || len(props) != 3 || props[0] != want[0] || props[1] != want[1] || props[2] != want[2] {
-		t.Errorf("%+v, %v", props, err)
-	}
-}

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/cluster/quorum"
 	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/protocol/properties"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/sasl"
@@ -61,7 +62,7 @@ func ConfigKeys() []config.Key {
 			Doc: "The old name of node.id."},
 		{Name: "broker.rack", Scope: config.Broker, Kind: config.String, Null: true,
 			Doc: "The rack of this broker. Replicas are spread over racks, and consumers can read from a replica in their own rack."},
-		{Name: keyProviders, Scope: config.Broker, Kind: config.List, Default: "",
+		{Name: properties.KeyProviders, Scope: config.Broker, Kind: config.List, Default: "",
 			Doc: "Names of places that have configuration values, such as secrets: ${NAME:PATH:KEY} is a value there. config.providers.NAME.class says whether it is a file, a directory or the environment."},
 		{Name: "controller.listener.names", Scope: config.Broker, Kind: config.List, Null: true,
 			Doc: "The names of the listeners that controllers use."},

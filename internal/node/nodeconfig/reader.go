@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/protocol/properties"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -72,6 +73,13 @@ func Read(s Source) (Config, error) {
 	return cfg, nil
 }
 
+// property is the value of a key.
+type property struct {
+	key, value string
+	line       int    // its first line in the file, from 1; 0 if it is set elsewhere
+	dropped    string // see properties.Entry
+}
+
 // reader collects the values of a Source and what is wrong with them.
 type reader struct {
 	source    Source
@@ -86,11 +94,12 @@ type reader struct {
 
 // load reads all values: first the file, then the environment and the overrides.
 func (r *reader) load() error {
-	props, err := parseProperties(r.source.File, r.source.Data)
+	file, err := properties.Parse(r.source.File, r.source.Data)
 	if err != nil {
 		return err
 	}
-	for _, p := range props {
+	for _, e := range file.Entries {
+		p := property{key: e.Key, value: e.Value, line: e.Line, dropped: e.Dropped}
 		if before, twice := r.values[p.key]; twice && before.value != p.value {
 			r.warn("%s:%d: %s is also set in line %d; the last value wins", r.source.File, p.line, p.key, before.line)
 		}
@@ -190,7 +199,7 @@ func (r *reader) check() {
 			if k.NoEffect != "" || name != p.key && !ofListener(name) {
 				r.noEffect = append(r.noEffect, p.key)
 			}
-		case strings.HasPrefix(name, keyProviders+"."):
+		case strings.HasPrefix(name, properties.KeyProviders+"."):
 		case strings.HasPrefix(name, "rsm.config.") || strings.HasPrefix(name, "rlmm.config."):
 			r.noEffect = append(r.noEffect, p.key)
 		case strings.HasPrefix(name, "zookeeper."):

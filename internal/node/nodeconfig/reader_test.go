@@ -11,54 +11,12 @@ import (
 	"github.com/klamm/klamm/internal/testing/mutate"
 )
 
-func TestParsePropertiesAsJavaDoes(t *testing.T) {
-	for _, c := range []struct {
-		what, in string
-		want     []property
-		err      string
-	}{
-		{"separators", "a=1\nb:2\nc 3\nd\t=\t4\ne  :  5\n", []property{{"a", "1", 1}, {"b", "2", 2}, {"c", "3", 3}, {"d", "4", 4}, {"e", "5", 5}}, ""},
-		{"a second separator is value", "a==1\nb = : 2\n", []property{{"a", "=1", 1}, {"b", ": 2", 2}}, ""},
-		{"comments and blanks", "# x=1\n  ! y=2\n\n \t\n a=1 # no comment\n", []property{{"a", "1 # no comment", 5}}, ""},
-		{"no value", "a\nb=\n", []property{{"a", "", 1}, {"b", "", 2}}, ""},
-		{"continuation", "a=1,\\\n   2,\\\n\t3\nb=1\n", []property{{"a", "1,2,3", 1}, {"b", "1", 4}}, ""},
-		{"a continued line may begin with #", "a=1\\\n#2\n", []property{{"a", "1#2", 1}}, ""},
-		{"two backslashes do not continue", "a=c:\\\\\nb=1\n", []property{{"a", `c:\`, 1}, {"b", "1", 2}}, ""},
-		{"continuation at the end", "a=1\\", []property{{"a", "1", 1}}, ""},
-		{"escapes", `a\=b\ c\:d=\t\u0041\q\n`, []property{{"a=b c:d", "\tAq\n", 1}}, ""},
-		{"line ends of Windows and of old Macs", "a=1\r\nb=2\rc=3", []property{{"a", "1", 1}, {"b", "2", 2}, {"c", "3", 3}}, ""},
-		{"trailing blanks stay", "a=1 \n", []property{{"a", "1 ", 1}}, ""},
-		{"byte order mark", "\ufeffa=1", []property{{"a", "1", 1}}, ""},
-		{"Latin-1", "a=\xe4", []property{{"a", "ä", 1}}, ""},
-		{"UTF-8", "a=ä", []property{{"a", "ä", 1}}, ""},
-		{"bad escape", "a=1\nb=\\u12g4", nil, `f:2: \u must be followed by four`},
-		{"too long", strings.Repeat("#", maxPropertiesBytes+1), nil, "have at most"},
-	} {
-		got, err := parseProperties("f", []byte(c.in))
-		if c.err != "" {
-			if err == nil || !strings.Contains(err.Error(), c.err) {
-				t.Errorf("%s: %v, want %s", c.what, err, c.err)
-			}
-			continue
-		}
-		if err != nil || !reflect.DeepEqual(got, c.want) {
-			t.Errorf("%s: %+v, %v; want %+v", c.what, got, err, c.want)
-		}
-	}
-}
-
-func FuzzParseProperties(f *testing.F) {
-	mutate.Add(f, 100, []byte("a=1\\\n b:2\n#c\n\\u0041=x"))
+func FuzzRead(f *testing.F) {
+	mutate.Add(f, 50, []byte("node.id=1\nlisteners=A://:1,\\\n SSL://:2\n#c\nlistener.name.ssl.plain.ssl.client.auth=required"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		props, err := parseProperties("f", data)
-		if err == nil {
-			for _, p := range props {
-				if p.line < 1 {
-					t.Fatalf("property %q has no line", p.key)
-				}
-			}
+		if cfg, err := Read(Source{File: "f", Data: data}); err == nil && len(cfg.LogDirs) == 0 {
+			t.Fatal("a valid configuration has no log directory")
 		}
-		_, _ = Read(Source{File: "f", Data: data})
 	})
 }
 

@@ -31,11 +31,16 @@ var allowed = map[string][]string{
 	"protocol/metadata": {"wire"},
 	"protocol/config":   {},
 
-	"security/auth":  {"metadata", "config"},
+	"protocol/properties": {"config"},
+
+	"security/auth":  {"metadata", "config", "keystore"},
 	"security/acl":   {"auth", "config", "metadata", "wire"},
-	"security/sasl":  {"auth", "config", "scram", "wire"},
+	"security/sasl":  {"auth", "config", "jaas", "keystore", "scram", "wire"},
 	"security/scram": {},
 	"security/quota": {"metadata", "wire"},
+
+	"security/jaas":     {},
+	"security/keystore": {},
 
 	"process/stages":     {},
 	"process/logging":    {"auth"},
@@ -70,13 +75,13 @@ var allowed = map[string][]string{
 	"node/faults": {"api", "metadata", "rpc", "wire"},
 	"node/memnet": {},
 
-	"node/nodeconfig": {"acl", "api", "auth", "bootstrap", "commitlog", "config", "controller", "coordinator", "delivery", "group", "metadata", "quorum", "replica", "sasl", "scram", "server", "sharestate", "telemetry", "txn"},
+	"node/nodeconfig": {"acl", "api", "auth", "bootstrap", "commitlog", "config", "controller", "coordinator", "delivery", "group", "jaas", "metadata", "properties", "quorum", "replica", "sasl", "scram", "server", "sharestate", "telemetry", "txn"},
 	"node/membership": {"api", "bootstrap", "commitlog", "config", "controller", "detector", "disk", "feed", "metadata", "nodeconfig", "peer", "quorum", "replica", "version", "wire"},
 	"node/admin":      {"auth", "commitlog", "config", "coordinator", "feed", "group", "httpserver", "logging", "metadata", "nodeconfig", "quorum", "replica", "rpc", "sasl", "scram", "server", "telemetry", "version", "wire"},
 	"node":            {"acl", "admin", "api", "auth", "commitlog", "config", "controller", "coordinator", "delivery", "disk", "feed", "group", "logging", "membership", "metadata", "nodeconfig", "peer", "quorum", "quota", "record", "replica", "rpc", "sasl", "scram", "server", "sharestate", "stages", "telemetry", "txn", "version", "wire"},
 
-	"client": {"acl", "auth", "config", "sasl"},
-	"cli":    {"client", "acl", "auth", "node", "nodeconfig", "admin", "version", "config", "record", "commitlog", "disk", "sasl", "scram"},
+	"client": {"acl", "auth", "config", "jaas", "keystore", "properties", "sasl"},
+	"cli":    {"client", "acl", "auth", "jaas", "keystore", "properties", "node", "nodeconfig", "admin", "version", "config", "record", "commitlog", "disk", "sasl", "scram"},
 }
 
 // embedding lists the packages under internal that the module's root package may import.

@@ -1,0 +1,45 @@
+package client
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/klamm/klamm/internal/protocol/properties"
+)
+
+// secretProperties are those whose values may refer to a secret; see [NewConfig].
+const secretProperties = `sasl.password sasl.oauthbearer.token sasl.oauthbearer.client.secret sasl.oauthbearer.client.credentials.client.secret
+ssl.key.password ssl.keystore.password ssl.truststore.password`
+
+// LoadProperties reads a client's properties from a file in Kafka's format, and resolves its references to config providers. environ
+// holds the environment as NAME=value. People pass such files around and do not expect them to run anything, so a secret
+// that begins with cmd: is an error.
+func LoadProperties(path string, environ []string) (map[string]string, error) {
+	f, err := properties.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	values := f.Map()
+	if err := ResolveProviders(values, environ); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	for name := range strings.FieldsSeq(secretProperties) {
+		if strings.HasPrefix(strings.TrimSpace(values[name]), "cmd:") {
+			return nil, fmt.Errorf("%s: %s begins with cmd:, but a properties file runs no commands; write file:PATH or env:NAME", path, name)
+		}
+	}
+	return values, nil
+}
+
+// ResolveProviders replaces the references to config providers in a client's properties, and removes the keys that declare the providers.
+func ResolveProviders(values map[string]string, environ []string) error {
+	err := properties.Resolve(values, environ)
+	maps.DeleteFunc(values, func(name, _ string) bool { return declaresProvider(name) })
+	return err
+}
+
+// declaresProvider reports whether a property is config.providers or one below it.
+func declaresProvider(name string) bool {
+	return name == properties.KeyProviders || strings.HasPrefix(name, properties.KeyProviders+".")
+}
