@@ -30,6 +30,7 @@ var allowed = map[string][]string{
 	"protocol/record":   {},
 	"protocol/metadata": {"wire"},
 	"protocol/config":   {},
+	"protocol/schema":   {},
 
 	"protocol/properties": {"config"},
 

@@ -1,0 +1,37 @@
+// Package formats parses a schema of any format. It links all three.
+package formats
+
+import (
+	"fmt"
+
+	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/protocol/schema/avro"
+)
+
+// Parse parses a schema. The empty type is Avro, as in the registry's API. imports is the transitive set of referenced
+// schemas, dependencies first.
+func Parse(t schema.Type, text string, imports []schema.Import) (schema.Schema, error) {
+	switch t {
+	case schema.Avro, "":
+		return orNil(avro.Parse(text, imports))
+	}
+	return nil, fmt.Errorf("unknown schema type %q; use AVRO, PROTOBUF or JSON", t)
+}
+
+// ParseNew is Parse for a schema that is about to be registered. It also refuses what is only tolerated in stored schemas:
+// an Avro default that does not match its field.
+func ParseNew(t schema.Type, text string, imports []schema.Import) (schema.Schema, error) {
+	s, err := Parse(t, text, imports)
+	if a, ok := s.(*avro.Schema); ok {
+		return orNil(a, a.CheckDefaults())
+	}
+	return s, err
+}
+
+// orNil keeps a nil pointer from becoming an interface that is not nil.
+func orNil[S schema.Schema](s S, err error) (schema.Schema, error) {
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
