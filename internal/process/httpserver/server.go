@@ -29,6 +29,13 @@ const (
 	queueTimeout = 10 * time.Second
 )
 
+// The same limits for a server with an API, which many applications use at once.
+const (
+	maxAPIConnections = 4096
+	maxAPIRequests    = 1024
+	apiBodyTimeout    = 30 * time.Second
+)
+
 // Options configure a Server.
 type Options struct {
 	// Name is what messages call the owner of the server, such as "the node".
@@ -41,6 +48,10 @@ type Options struct {
 	TLS *tls.Config
 	// Guard authenticates and authorizes requests; nil admits everybody.
 	Guard *Guard
+	// API serves applications, in place of operators' pages. Such a server has higher limits, no throttles and no profiles.
+	API http.Handler
+	// Authenticates says that API checks credentials by itself, so the server accepts any Host header.
+	Authenticates bool
 	// Logger receives the errors of connections, at debug level.
 	Logger *slog.Logger
 }
@@ -56,6 +67,12 @@ type Server struct {
 	guard    *Guard
 	profiles throttle
 	pages    throttle // other pages, except health
+
+	api            http.Handler // nil for operators' pages
+	checksHost     bool
+	maxConnections int
+	maxRequests    int
+	bodyTimeout    time.Duration
 
 	mu       sync.Mutex             // guards what follows, and additions to inFlight
 	open     int                    // connections
@@ -86,6 +103,11 @@ func Listen(o Options) (*Server, error) {
 	s := &Server{
 		name: o.Name, listener: l, host: host, mux: mux, guard: o.Guard,
 		profiles: newThrottle(1), pages: newThrottle(2), idle: map[net.Conn]time.Time{}, byAddr: map[string]int{},
+		api: o.API, checksHost: o.Guard == nil && !o.Authenticates,
+		maxConnections: maxConnections, maxRequests: maxRequests, bodyTimeout: bodyTimeout,
+	}
+	if o.API != nil {
+		s.maxConnections, s.maxRequests, s.bodyTimeout = maxAPIConnections, maxAPIRequests, apiBodyTimeout
 	}
 	s.server = &http.Server{
 		Handler:           http.HandlerFunc(s.serve),
@@ -102,6 +124,9 @@ func (s *Server) Handle(pattern string, page http.Handler) { s.mux.Handle(patter
 
 // Addr returns the address that the server listens on.
 func (s *Server) Addr() net.Addr { return s.listener.Addr() }
+
+// Close closes the socket of a server that will not run.
+func (s *Server) Close() error { return s.listener.Close() }
 
 // Run serves until ctx ends. It then closes all connections, which cancels their requests, and returns when these
 // have ended.
@@ -134,7 +159,7 @@ func (s *Server) trackConn(c net.Conn, state http.ConnState) {
 	case http.StateClosed, http.StateHijacked:
 		s.open--
 	}
-	if state != http.StateNew || s.open <= maxConnections {
+	if state != http.StateNew || s.open <= s.maxConnections {
 		return
 	}
 	oldest := c
@@ -167,7 +192,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(queueTimeout + pageTimeout)) // works on all our listeners
 
 	if r.ContentLength != 0 { // the server reads the body, too
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout))
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(s.bodyTimeout))
 	}
 	health := r.URL.Path == "/livez" || r.URL.Path == "/readyz"
 	if !health || r.Header.Get("Authorization") != "" {
@@ -178,11 +203,15 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	if s.guard == nil && s.isRebinding(r.Host) {
+	if s.checksHost && s.isRebinding(r.Host) {
 		http.Error(w, "this page is only for this machine; ask for it under the name localhost", http.StatusForbidden)
 		return
 	}
 	if !s.guard.admit(w, r) {
+		return
+	}
+	if s.api != nil && r.URL.Path != "/livez" {
+		s.api.ServeHTTP(w, r)
 		return
 	}
 	limit := s.pages
@@ -211,7 +240,7 @@ func (s *Server) trackRequest(from string, n int) bool {
 	if s.byAddr[from] += n; s.byAddr[from] == 0 {
 		delete(s.byAddr, from)
 	}
-	return s.busy > maxRequests && s.byAddr[from] > 1
+	return s.busy > s.maxRequests && s.byAddr[from] > 1
 }
 
 // isRebinding reports whether the name under which a client asks a listener that is only for this machine belongs to a website. Its domain can
