@@ -50,9 +50,13 @@ type Schema interface {
 type Options struct {
 	// Lenient selects the compatibility policy LENIENT, which affects only JSON Schema.
 	Lenient bool
-	// Metadata and OldMetadata are the metadata properties of the new and the old schema.
+	// Metadata and OldMetadata are the metadata properties of the new and the old schema. Only ReservedProperty has an
+	// effect. Confluent's registry checks it only if validateFields is set.
 	Metadata, OldMetadata map[string]string
 }
+
+// ReservedProperty is the metadata property that lists, with commas, names that no top-level field may have.
+const ReservedProperty = "confluent:reserved"
 
 // Change is one difference between two schemas.
 type Change struct {

@@ -11,7 +11,7 @@ import (
 
 // Changes compares the schemas by Avro's rules of schema resolution, with s as the reader and old as the writer. Paths look
 // like Order.items[].price. Only breaking changes have names in Confluent's registry; the names of the others are ours.
-func (s *Schema) Changes(old schema.Schema, _ schema.Options) []schema.Change {
+func (s *Schema) Changes(old schema.Schema, o schema.Options) []schema.Change {
 	writer, ok := old.(*Schema)
 	if !ok {
 		return changes.OtherType(old, s)
@@ -22,6 +22,10 @@ func (s *Schema) Changes(old schema.Schema, _ schema.Options) []schema.Change {
 	c.trial.trial = c.trial
 	_, name := splitName(s.root.tag())
 	c.compare(s.root, writer.root, name)
+	list.Reserved(o, func(name string) bool {
+		_, ok := s.root.index[name]
+		return ok && s.root.kind == kindRecord
+	})
 	return list.Result()
 }
 

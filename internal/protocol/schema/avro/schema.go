@@ -43,6 +43,12 @@ func Parse(text string, imports []schema.Import) (*Schema, error) {
 		return nil, err
 	}
 	s := &Schema{root: root, named: p.named}
+	// The canonical text can be a few times longer, and must be accepted too.
+	if len(text) > schema.MaxSchemaSize/8 {
+		if err := schema.CheckSize(s.Canonical(), nil); err != nil {
+			return nil, fmt.Errorf("in canonical form: %w", err)
+		}
+	}
 	s.compiled = sync.OnceValues(s.compile)
 	return s, nil
 }

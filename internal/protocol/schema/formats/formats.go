@@ -6,6 +6,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/protocol/schema/avro"
+	"github.com/klamm/klamm/internal/protocol/schema/protobuf"
 )
 
 // Parse parses a schema. The empty type is Avro, as in the registry's API. imports is the transitive set of referenced
@@ -14,6 +15,8 @@ func Parse(t schema.Type, text string, imports []schema.Import) (schema.Schema, 
 	switch t {
 	case schema.Avro, "":
 		return orNil(avro.Parse(text, imports))
+	case schema.Protobuf:
+		return orNil(protobuf.Parse(text, imports))
 	}
 	return nil, fmt.Errorf("unknown schema type %q; use AVRO, PROTOBUF or JSON", t)
 }

@@ -3,6 +3,7 @@ package changes
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -49,11 +50,32 @@ func (l *List) Add(breaking bool, rule, path, format string, args ...any) {
 	}
 	args = slices.Clone(args)
 	for i, a := range args {
-		if s, ok := a.(string); ok {
-			args[i] = walk.Clip(s)
+		if v := reflect.ValueOf(a); v.Kind() == reflect.String {
+			args[i] = walk.Clip(v.String())
 		}
 	}
 	l.changes = append(l.changes, schema.Change{Rule: rule, Path: path, Message: fmt.Sprintf(format, args...), Breaking: breaking})
+}
+
+// Reserved checks the names that the metadata reserves. hasField reports whether the new schema has a top-level field.
+func (l *List) Reserved(o schema.Options, hasField func(name string) bool) {
+	reserved := reservedNames(o.Metadata)
+	for _, name := range reservedNames(o.OldMetadata) {
+		if _, kept := slices.BinarySearch(reserved, name); !kept {
+			l.Add(true, "RESERVED_PROPERTY_REMOVED", name, "The name %s is no longer reserved. Keep it in %s.", name, schema.ReservedProperty)
+		}
+	}
+	for _, name := range reserved {
+		if hasField(name) {
+			l.Add(true, "RESERVED_PROPERTY_CONFLICTS_WITH_PROPERTY", name, "The name %s is reserved. Rename the field.", name)
+		}
+	}
+}
+
+func reservedNames(metadata map[string]string) []string {
+	names := strings.FieldsFunc(metadata[schema.ReservedProperty], func(r rune) bool { return r == ',' || r == ' ' })
+	slices.Sort(names)
+	return names
 }
 
 // Result returns the changes. A comparison that exceeded a limit has no verdict, which counts as breaking.
