@@ -71,7 +71,7 @@ var allowed = map[string][]string{
 	"broker/telemetry":   {"config", "wire", "metadata"},
 	"broker/rpc":         {"wire", "auth", "sasl", "config", "disk"}, // disk: the handle of a file range
 	"broker/server":      {"rpc", "wire", "auth", "sasl", "config", "disk", "quota"},
-	"broker/api":         {"rpc", "auth", "config", "controller", "coordinator", "commitlog", "delivery", "feed", "group", "machine", "metadata", "quota", "record", "replica", "share", "sharestate", "telemetry", "txn", "wire"},
+	"broker/api":         {"rpc", "auth", "config", "controller", "coordinator", "commitlog", "delivery", "feed", "group", "machine", "metadata", "quota", "record", "replica", "schema", "share", "sharestate", "telemetry", "txn", "wire"},
 
 	"node/faults": {"api", "metadata", "rpc", "wire"},
 	"node/memnet": {},
@@ -81,8 +81,15 @@ var allowed = map[string][]string{
 	"node/admin":      {"auth", "commitlog", "config", "coordinator", "feed", "group", "httpserver", "logging", "metadata", "nodeconfig", "quorum", "replica", "rpc", "sasl", "scram", "server", "telemetry", "version", "wire"},
 	"node":            {"acl", "admin", "api", "auth", "commitlog", "config", "controller", "coordinator", "delivery", "disk", "feed", "group", "logging", "membership", "metadata", "nodeconfig", "peer", "quorum", "quota", "record", "replica", "rpc", "sasl", "scram", "server", "sharestate", "stages", "telemetry", "txn", "version", "wire"},
 
-	"client": {"acl", "auth", "config", "jaas", "keystore", "properties", "sasl"},
-	"cli":    {"client", "acl", "auth", "jaas", "keystore", "properties", "node", "nodeconfig", "admin", "version", "config", "record", "commitlog", "disk", "sasl", "scram"},
+	"client": {"acl", "auth", "config", "jaas", "keystore", "properties", "sasl", "schema"},
+
+	"service":            {"access", "auth", "client", "httpserver"},
+	"service/access":     {"client"},
+	"service/statelog":   {"client"},
+	"service/registry":   {"access", "auth", "client", "config", "schema", "service", "statelog", "version"},
+	"service/validation": {"client", "schema"},
+
+	"cli": {"client", "acl", "auth", "jaas", "keystore", "properties", "node", "nodeconfig", "admin", "version", "config", "record", "commitlog", "disk", "sasl", "scram", "schema", "service", "registry", "validation"},
 }
 
 // embedding lists the packages under internal that the module's root package may import.

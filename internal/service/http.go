@@ -1,0 +1,180 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/process/httpserver"
+	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/service/access"
+)
+
+// reopenDelay is the pause before a listener that has failed is opened again.
+const reopenDelay = time.Second
+
+// HTTPOptions say where a service listens, and who may use it.
+type HTTPOptions struct {
+	// Listeners are URLs with the scheme http or https, a host and a port.
+	Listeners []*url.URL
+	// AnyPort makes a listener take a free port if its own is in use.
+	AnyPort bool
+	// SSL holds Kafka's ssl keys for the https listeners.
+	SSL map[string]string
+	// Login holds client properties that replace the service's own when it checks the logins of its users.
+	Login map[string]string
+	// RequireLogin refuses to start without logins, even on loopback.
+	RequireLogin bool
+	// Insecure allows a service without logins that other machines can reach, or whose own connection is authenticated.
+	Insecure bool
+}
+
+// ParseListeners parses a list of URLs. An empty host means all interfaces.
+func ParseListeners(list string) (listeners []*url.URL, err error) {
+	for text := range strings.SplitSeq(list, ",") {
+		u, err := url.Parse(strings.TrimSpace(text))
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.User != nil || strings.Trim(u.Path, "/") != "" {
+			return nil, errors.New("expected URLs such as http://localhost:8081 or https://0.0.0.0:8081")
+		}
+		if _, err := strconv.ParseUint(u.Port(), 10, 16); err != nil {
+			return nil, fmt.Errorf("%s needs a port from 0 to 65535", u)
+		}
+		listeners = append(listeners, &url.URL{Scheme: u.Scheme, Host: u.Host})
+	}
+	return listeners, nil
+}
+
+// Logins returns the logins that a service has to check, or nil if anybody may use it. It refuses a service that would give
+// strangers its own access to the cluster.
+func (o HTTPOptions) Logins(env Env) (*access.Logins, error) {
+	properties := maps.Clone(env.Client)
+	maps.Copy(properties, o.Login)
+	if access.UsesSASL(properties) || len(o.Login) > 0 {
+		return access.NewLogins(properties)
+	}
+	const remedy = "connect it to a listener with SASL"
+	exposed := slices.IndexFunc(o.Listeners, func(u *url.URL) bool { return !client.Loopback(u.Hostname()) })
+	switch {
+	case o.RequireLogin:
+		return nil, errors.New("its configuration asks for logins, but the brokers have none to check; " + remedy)
+	case o.Insecure:
+	case exposed >= 0:
+		return nil, fmt.Errorf("other machines can reach %s, and the brokers have no logins to check; %s, listen on localhost, "+
+			"or add --insecure-listen", o.Listeners[exposed], remedy)
+	case hasCertificate(properties):
+		return nil, errors.New("it authenticates with a certificate, so the brokers cannot check its users; " +
+			"name a listener with SASL in its login properties, or add --insecure-listen")
+	}
+	return nil, nil
+}
+
+func hasCertificate(properties map[string]string) bool {
+	return strings.EqualFold(properties["security.protocol"], "SSL") && slices.ContainsFunc(
+		[]string{"ssl.keystore.location", "ssl.keystore.key", "ssl.key.location", "ssl.key.pem"},
+		func(key string) bool { return properties[key] != "" })
+}
+
+// HTTP is the open listeners of a service.
+type HTTP struct {
+	env       Env
+	listeners []*listener
+}
+
+type listener struct {
+	url     *url.URL
+	options httpserver.Options
+	server  *httpserver.Server
+}
+
+// Listen opens the listeners of a service. name is what messages call it. logins is what HTTPOptions.Logins has returned.
+func Listen(name string, o HTTPOptions, env Env, logins *access.Logins, api http.Handler) (*HTTP, error) {
+	h := &HTTP{env: env}
+	for _, u := range o.Listeners {
+		l := &listener{url: u, options: httpserver.Options{
+			Name: name, Addr: u.Host, Listen: env.Listen, API: api, Authenticates: logins != nil, Logger: env.Logger,
+		}}
+		if err := l.open(o, env); err != nil {
+			for _, opened := range h.listeners {
+				_ = opened.server.Close()
+			}
+			return nil, fmt.Errorf("listener %s: %w", u, err)
+		}
+		if logins != nil && u.Scheme == "http" && !client.Loopback(u.Hostname()) {
+			env.Logger.Warn("passwords reach this listener unencrypted; use https", "event", "service_without_tls", "url", l.url.String())
+		}
+		h.listeners = append(h.listeners, l)
+	}
+	return h, nil
+}
+
+// URL returns the URL at which this machine reaches the first listener.
+func (h *HTTP) URL() string {
+	u := *h.listeners[0].url
+	if ip := net.ParseIP(u.Hostname()); u.Hostname() == "" || ip != nil && ip.IsUnspecified() {
+		u.Host = net.JoinHostPort("localhost", u.Port())
+	}
+	return u.String()
+}
+
+// Run serves until ctx ends. It opens a listener again if it fails.
+func (h *HTTP) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	for _, l := range h.listeners {
+		wg.Go(func() {
+			for err := l.server.Run(ctx); ctx.Err() == nil; err = l.reopen(ctx) {
+				h.env.Logger.Error("a listener of a service failed, and is opened again", "event", "service_restarting",
+					"url", l.url.String(), "error", err)
+				if !client.Sleep(ctx, reopenDelay) {
+					return
+				}
+			}
+		})
+	}
+}
+
+func (l *listener) open(o HTTPOptions, env Env) (err error) {
+	if l.url.Scheme == "https" {
+		certificates, err := auth.NewTLS(func(key string) string { return o.SSL[key] }, true, env.Logger)
+		if err != nil {
+			return err
+		}
+		l.options.TLS = certificates.Server()
+	}
+	l.server, err = httpserver.Listen(l.options)
+	if err != nil && o.AnyPort {
+		l.options.Addr = net.JoinHostPort(l.url.Hostname(), "0")
+		var other error
+		if l.server, other = httpserver.Listen(l.options); other == nil {
+			env.Logger.Warn("the port of a service is in use, so it takes a free one", "event", "service_port_changed",
+				"wanted", l.url.Host, "address", l.server.Addr().String())
+		}
+		err = other
+	}
+	if err != nil {
+		return err
+	}
+	_, port, _ := net.SplitHostPort(l.server.Addr().String())
+	l.url = &url.URL{Scheme: l.url.Scheme, Host: net.JoinHostPort(l.url.Hostname(), cmp.Or(port, l.url.Port()))}
+	l.options.Addr = l.url.Host
+	return nil
+}
+
+func (l *listener) reopen(ctx context.Context) error {
+	server, err := httpserver.Listen(l.options)
+	if err != nil {
+		return err
+	}
+	return server.Run(ctx)
+}

@@ -1,0 +1,103 @@
+// Package registry is a schema registry with Confluent's REST API. Package catalog has its state and rules; this one has the
+// routes, the rights and the connection to the topic.
+package registry
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service"
+	"github.com/klamm/klamm/internal/service/access"
+	"github.com/klamm/klamm/internal/service/registry/catalog"
+	"github.com/klamm/klamm/internal/service/statelog"
+)
+
+const (
+	// maxRequestBytes limits the body of a request. Escapes make the JSON larger than the schema in it.
+	maxRequestBytes = 4 << 20
+	// maxRecordBytes limits a record in the topic.
+	maxRecordBytes = 2 * maxRequestBytes
+	// maxBodies is how many requests with a body are handled at a time, which limits the memory that they take.
+	maxBodies = 64
+)
+
+// Registry is one instance of the registry. It connects to the cluster on its first request.
+type Registry struct {
+	o        Options
+	client   *client.Config
+	logger   *slog.Logger
+	catalog  *catalog.Catalog // guarded by log
+	log      *statelog.Log
+	logins   *access.Logins // nil if anybody may do everything
+	mux      *http.ServeMux
+	origins  http.CrossOriginProtection
+	bodies   chan struct{}
+	http     *service.HTTP
+	requests *prometheus.CounterVec
+}
+
+// New opens the listeners of a registry. The caller must call Run.
+func New(o Options, env service.Env) (*Registry, error) {
+	config, err := client.NewConfig(env.Client, nil)
+	if err != nil {
+		return nil, err
+	}
+	config.Name = "klamm-registry"
+	r := &Registry{o: o, client: config, logger: env.Logger, catalog: catalog.New(o.Level), bodies: make(chan struct{}, maxBodies)}
+	r.log = statelog.New(statelog.Options{
+		Client: config, Topic: o.Topic, ReplicationFactor: o.ReplicationFactor, MaxRecordBytes: maxRecordBytes, Logger: env.Logger,
+	}, r.catalog)
+	if r.logins, err = o.HTTP.Logins(env); err != nil {
+		return nil, err
+	}
+	r.registerMetrics(env.Metrics)
+	r.mux = r.routes(env.Metrics)
+	if r.http, err = service.Listen("the schema registry", o.HTTP, env, r.logins, r); err != nil {
+		return nil, err
+	}
+	for _, warning := range o.Warnings {
+		env.Logger.Warn(warning, "event", "config_warning")
+	}
+	return r, nil
+}
+
+// URL returns the URL at which this machine reaches the registry.
+func (r *Registry) URL() string { return r.http.URL() }
+
+// RequiresLogin reports whether clients have to log in.
+func (r *Registry) RequiresLogin() bool { return r.logins != nil }
+
+// Load reads the topic, which the first request does otherwise.
+func (r *Registry) Load(ctx context.Context) error { return r.log.Sync(ctx) }
+
+// Run serves until ctx ends.
+func (r *Registry) Run(ctx context.Context) {
+	logCtx, stopLog := context.WithCancel(context.WithoutCancel(ctx))
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer stopLog() // after the requests, which use it
+	wg.Go(func() { r.log.Run(logCtx) })
+	r.http.Run(ctx)
+}
+
+func (r *Registry) registerMetrics(metrics prometheus.Registerer) {
+	r.requests = prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "klamm_registry_requests_total", Help: "Requests to the schema registry, by route and HTTP status.",
+	}, []string{"route", "status"})
+	gauge := func(name, help string, value func(subjects, schemas int) int) prometheus.Collector {
+		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() (n float64) {
+			r.log.View(func() { n = float64(value(r.catalog.Size())) })
+			return n
+		})
+	}
+	metrics.MustRegister(
+		r.requests,
+		gauge("klamm_registry_subjects", "Subjects in the schema registry, including soft-deleted ones.", func(n, _ int) int { return n }),
+		gauge("klamm_registry_schemas", "Schema ids in the schema registry.", func(_, n int) int { return n }),
+	)
+}

@@ -1,0 +1,22 @@
+// Package service has what the servers beside the broker share: their environment, their HTTP listeners, and the rule for when
+// they require a login. A service is a client of the cluster, so it works with Apache Kafka too.
+package service
+
+import (
+	"log/slog"
+	"net"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Env is what a service gets from the process that runs it.
+type Env struct {
+	// Client holds the client properties of the service's own connection to the cluster, with secrets resolved.
+	Client map[string]string
+	// Listen opens a socket like net.Listen.
+	Listen func(network, addr string) (net.Listener, error)
+	// Logger receives the service's events.
+	Logger *slog.Logger
+	// Metrics receives the service's metrics.
+	Metrics *prometheus.Registry
+}

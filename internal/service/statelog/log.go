@@ -1,0 +1,189 @@
+// Package statelog keeps the state of a service in a compacted topic with one partition. Every instance of the service reads the
+// topic, and any instance may write to it.
+//
+// A write is a transaction, and all instances use one transactional id, so the latest writer fences the others. Before it
+// commits, a writer also checks that no record lies between the state that it decided on and its own records.
+package statelog
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/klamm/klamm/internal/client"
+)
+
+const (
+	// refreshInterval is how often a log that is in use looks for the writes of other instances.
+	refreshInterval = time.Second
+	// requestTimeout limits one exchange with a broker, so that a broker that hangs is replaced in time.
+	requestTimeout = 5 * time.Second
+)
+
+// State is what the records of a log add up to. The log calls its methods with the write lock held.
+type State interface {
+	// Apply applies a record. A nil value is a tombstone. The log reports and skips a record that gives an error.
+	Apply(key, value []byte) error
+	// Reset forgets all records.
+	Reset()
+}
+
+// Record is a record to write. A nil value deletes the key.
+type Record struct{ Key, Value []byte }
+
+// Options configure a Log.
+type Options struct {
+	// Client says how to reach the cluster.
+	Client *client.Config
+	// Topic is the name of the topic, and also the transactional id. The first write creates the topic.
+	Topic string
+	// ReplicationFactor is for a new topic. A cluster with fewer brokers gets one replica on each.
+	ReplicationFactor int16
+	// MaxRecordBytes is max.message.bytes of a new topic, and the most that a write may have.
+	MaxRecordBytes int32
+	// Logger receives what is skipped, and when the topic becomes unavailable.
+	Logger *slog.Logger
+}
+
+// Log applies a topic to a State. It does not connect before its first use. Its methods are safe for concurrent use, and need Run.
+type Log struct {
+	o     Options
+	syncs chan syncRequest
+	turn  chan struct{} // holds a value while an Update runs
+
+	loaded  atomic.Bool
+	failure atomic.Pointer[error] // of the latest attempt to read
+
+	mu       sync.RWMutex // guards what follows
+	state    State
+	position int64 // the next offset to apply
+	revision int64 // changes whenever state may have changed
+	pending  int64 // the offset of this instance's latest write
+	applied  bool  // the record at pending was committed
+
+	writer *writer // nil until this instance has fenced the others; guarded by turn
+}
+
+// syncRequest asks Run to read to the end of the topic.
+type syncRequest struct {
+	position int64 // wait a moment for new records if the log is before this offset
+	done     chan error
+}
+
+// New returns a log that applies the topic to state.
+func New(o Options, state State) *Log {
+	return &Log{o: o, state: state, syncs: make(chan syncRequest), turn: make(chan struct{}, 1), pending: -1}
+}
+
+// Run reads the topic whenever Sync asks for it, and from then on every second, until ctx ends.
+func (l *Log) Run(ctx context.Context) {
+	r := &reader{log: l}
+	defer r.close()
+	defer func() {
+		l.turn <- struct{}{}
+		l.dropWriter()
+	}()
+	var refresh <-chan time.Time
+	for {
+		var requests []syncRequest
+		select {
+		case q := <-l.syncs:
+			requests = l.drainSyncs(q)
+		case <-refresh:
+		case <-ctx.Done():
+			return
+		}
+		var position int64
+		for _, q := range requests {
+			position = max(position, q.position)
+		}
+		err := r.catchUp(ctx, position)
+		if ctx.Err() == nil {
+			l.noteResult(err)
+		}
+		for _, q := range requests {
+			q.done <- err
+		}
+		refresh = time.After(refreshInterval)
+	}
+}
+
+// Sync returns once the state has every write that was acknowledged before the call.
+func (l *Log) Sync(ctx context.Context) error { return l.sync(ctx, 0) }
+
+// Loaded reports whether the state has been complete at some time since it was last reset.
+func (l *Log) Loaded() bool { return l.loaded.Load() }
+
+// Failure returns why the latest attempt to read the topic failed, or nil.
+func (l *Log) Failure() error {
+	if err := l.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// View calls f while the state cannot change.
+func (l *Log) View(f func()) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	f()
+}
+
+func (l *Log) sync(ctx context.Context, position int64) error {
+	q := syncRequest{position, make(chan error, 1)}
+	select {
+	case l.syncs <- q:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	select {
+	case err := <-q.done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// await returns once all records before position are applied.
+func (l *Log) await(ctx context.Context, position int64) error {
+	for {
+		var reached bool
+		if l.View(func() { reached = l.position >= position }); reached {
+			return nil
+		}
+		if err := l.sync(ctx, position); err != nil {
+			return err
+		}
+	}
+}
+
+// drainSyncs returns first and all other requests that are waiting, so that one read serves them all.
+func (l *Log) drainSyncs(first syncRequest) []syncRequest {
+	requests := []syncRequest{first}
+	for {
+		select {
+		case q := <-l.syncs:
+			requests = append(requests, q)
+		default:
+			return requests
+		}
+	}
+}
+
+// noteResult records how a read ended, and logs when the topic becomes unavailable or available.
+func (l *Log) noteResult(err error) {
+	failed := l.Failure() != nil
+	if err != nil {
+		l.failure.Store(&err)
+		if !failed {
+			l.o.Logger.Warn("cannot read the topic with the service's state", "event", "state_unavailable", "topic", l.o.Topic, "error", err)
+		}
+		return
+	}
+	l.failure.Store(nil)
+	if !l.loaded.Swap(true) || failed {
+		l.o.Logger.Info("read the topic with the service's state", "event", "state_loaded", "topic", l.o.Topic)
+	}
+}

@@ -1,0 +1,181 @@
+package statelog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+)
+
+const (
+	// fetchBytes is how much one fetch asks for.
+	fetchBytes = 4 << 20
+	// fetchWait is how long a fetch waits for a record that is expected.
+	fetchWait = 200 * time.Millisecond
+)
+
+// errNoTopic says that the topic does not exist.
+var errNoTopic = errors.New("the topic does not exist")
+
+// reader fetches the topic for Log.Run. It sends its own Fetch requests, because a response tells where the committed records
+// end and which offsets compaction has removed, and the library's consumer hides both.
+type reader struct {
+	log     *Log
+	cl      *client.Client
+	topicID [16]byte
+	known   bool        // the topic was seen
+	leader  *kgo.Broker // nil if it has to be looked up
+	epoch   int32
+}
+
+// catchUp applies all committed records. If the log is before position, it waits a moment for more.
+func (r *reader) catchUp(ctx context.Context, position int64) error {
+	if r.cl == nil {
+		cl, err := r.log.o.Client.Connect(ctx, kgo.RequestTimeoutOverhead(requestTimeout))
+		if err != nil {
+			return err
+		}
+		r.cl = cl
+	}
+	for retried := false; ; {
+		caughtUp, err := r.fetch(ctx, position)
+		switch {
+		case errors.Is(err, errNoTopic) && !r.known:
+			return nil
+		case err != nil && (retried || r.leader == nil):
+			r.leader = nil
+			return fmt.Errorf("read topic %s: %w", r.log.o.Topic, err)
+		case err != nil:
+			r.leader, retried = nil, true
+		case caughtUp:
+			return nil
+		}
+	}
+}
+
+// fetch applies the records of one response, and reports whether those were the last.
+func (r *reader) fetch(ctx context.Context, awaited int64) (caughtUp bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if r.leader == nil {
+		if err := r.findLeader(ctx); err != nil {
+			return false, err
+		}
+	}
+	position := r.log.position // only this goroutine changes it
+	partition := kmsg.NewFetchRequestTopicPartition()
+	partition.FetchOffset, partition.CurrentLeaderEpoch, partition.PartitionMaxBytes = position, r.epoch, fetchBytes
+	q := kmsg.NewPtrFetchRequest()
+	q.IsolationLevel, q.MaxBytes = 1, fetchBytes
+	q.Topics = []kmsg.FetchRequestTopic{{Topic: r.log.o.Topic, TopicID: r.topicID, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+	if position < awaited {
+		q.MinBytes, q.MaxWaitMillis = 1, int32(fetchWait.Milliseconds())
+	}
+	resp, err := client.Checked(q.RequestWith(ctx, r.leader))
+	if err != nil {
+		return false, err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return false, errors.New("the broker's response lacks the partition")
+	}
+	raw := &resp.Topics[0].Partitions[0]
+	o := kgo.ProcessFetchPartitionOpts{Offset: position, IsolationLevel: kgo.ReadCommitted(), Topic: r.log.o.Topic}
+	fetched, next := kgo.ProcessFetchPartition(o, raw, kgo.DefaultDecompressor(), nil)
+	switch {
+	case errors.Is(fetched.Err, kerr.OffsetOutOfRange):
+		return false, r.rewind(ctx)
+	case fetched.Err != nil:
+		return false, fetched.Err
+	}
+	r.apply(fetched.Records, next)
+	if next == position && next < raw.LastStableOffset {
+		return false, fmt.Errorf("the broker returned nothing at offset %d", position)
+	}
+	return next >= raw.LastStableOffset, nil
+}
+
+// findLeader looks up the topic and its leader. It refuses a topic that would lose or reorder records.
+func (r *reader) findLeader(ctx context.Context) error {
+	q := kmsg.NewPtrMetadataRequest()
+	q.Topics = []kmsg.MetadataRequestTopic{{Topic: &r.log.o.Topic}}
+	resp, err := q.RequestWith(ctx, r.cl)
+	if err != nil {
+		return err
+	}
+	if len(resp.Topics) != 1 {
+		return errors.New("the broker's response lacks the topic")
+	}
+	topic := resp.Topics[0]
+	switch err := kerr.ErrorForCode(topic.ErrorCode); {
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
+		return errNoTopic
+	case err != nil:
+		return err
+	case len(topic.Partitions) != 1:
+		return &permanentError{fmt.Errorf("it has %d partitions and must have one; choose another topic", len(topic.Partitions))}
+	case topic.Partitions[0].Leader < 0:
+		return kerr.LeaderNotAvailable
+	}
+	if r.known && topic.TopicID != r.topicID {
+		r.reset(0, "the topic was deleted and created again")
+	}
+	r.known, r.topicID = true, topic.TopicID
+	r.leader, r.epoch = r.cl.Broker(int(topic.Partitions[0].Leader)), topic.Partitions[0].LeaderEpoch
+	return nil
+}
+
+// rewind starts over at the first offset of the topic.
+func (r *reader) rewind(ctx context.Context) error {
+	starts, err := r.cl.Admin.ListStartOffsets(ctx, r.log.o.Topic)
+	if err != nil {
+		return err
+	}
+	start, ok := starts.Lookup(r.log.o.Topic, 0)
+	if !ok || start.Err != nil {
+		return errors.Join(kerr.OffsetOutOfRange, start.Err)
+	}
+	r.reset(start.Offset, "records were removed from the topic")
+	return nil
+}
+
+func (r *reader) reset(position int64, reason string) {
+	l := r.log
+	if l.loaded.Swap(false) {
+		l.o.Logger.Warn("reading the service's state again", "event", "state_reset", "topic", l.o.Topic, "reason", reason)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.state.Reset()
+	l.position, l.pending, l.applied = position, -1, false
+	l.revision++
+}
+
+func (r *reader) apply(records []*kgo.Record, next int64) {
+	l := r.log
+	if next == l.position {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, record := range records {
+		if err := l.state.Apply(record.Key, record.Value); err != nil {
+			l.o.Logger.Warn("skipped a record of the service's state", "event", "state_record_skipped",
+				"topic", l.o.Topic, "offset", record.Offset, "error", err)
+		}
+		l.applied = l.applied || record.Offset == l.pending
+		l.revision++
+	}
+	l.position = next
+}
+
+func (r *reader) close() {
+	if r.cl != nil {
+		r.cl.Close()
+	}
+}

@@ -1,0 +1,167 @@
+package statelog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/klamm/klamm/internal/client"
+)
+
+const (
+	// The pause before another attempt is random, so that one of two instances that fence each other gets ahead.
+	minBackoff = 10 * time.Millisecond
+	maxBackoff = 500 * time.Millisecond
+)
+
+var (
+	// ErrTooLarge says that a write exceeds what the topic accepts.
+	ErrTooLarge = errors.New("the records are too large for the topic")
+
+	errConflict = errors.New("another instance wrote first")
+)
+
+// permanentError is a failure that another attempt would not fix.
+type permanentError struct{ error }
+
+func (e *permanentError) Unwrap() error { return e.error }
+
+// Update calls decide with the current state and writes its records, all or none. No other write comes in between: if one does,
+// Update calls decide again. When it returns nil, the state has the records of the last call. An error of decide is returned as it
+// is. Other failures are retried until ctx ends; the records may have been written then.
+func (l *Log) Update(ctx context.Context, decide func() ([]Record, error)) error {
+	select {
+	case l.turn <- struct{}{}:
+		defer func() { <-l.turn }()
+	case <-ctx.Done():
+		return fmt.Errorf("wait for earlier writes to topic %s: %w", l.o.Topic, ctx.Err())
+	}
+	u := &update{log: l, decide: decide, inDoubt: -1}
+	var last error
+	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+		err := u.attempt(ctx)
+		if err == nil {
+			return u.refusal
+		}
+		l.dropWriter()
+		if isPermanent(err) {
+			return err
+		}
+		if ctx.Err() == nil {
+			last = err
+		}
+		if !client.Sleep(ctx, backoff/2+rand.N(backoff)) {
+			return fmt.Errorf("write to topic %s: %w", l.o.Topic, errors.Join(ctx.Err(), last))
+		}
+	}
+}
+
+// update is one call of Update.
+type update struct {
+	log     *Log
+	decide  func() ([]Record, error)
+	refusal error // what decide returned
+	inDoubt int64 // the offset of a write whose commit had no clear answer, or -1
+}
+
+func (u *update) attempt(ctx context.Context) error {
+	l := u.log
+	if u.inDoubt >= 0 {
+		if committed, err := u.resolve(ctx); err != nil || committed {
+			return err
+		}
+	}
+	// A topic that was deleted is created again by the writer.
+	if err := l.Sync(ctx); err != nil && !errors.Is(err, errNoTopic) {
+		return err
+	}
+	var records []Record
+	var revision int64
+	l.View(func() {
+		revision = l.revision
+		records, u.refusal = u.decide()
+	})
+	if u.refusal != nil || len(records) == 0 {
+		return nil
+	}
+	if l.writer == nil {
+		// Fencing only now leaves other instances alone as long as there is nothing to write.
+		if err := l.fence(ctx); err != nil {
+			return err
+		}
+		return u.attempt(ctx)
+	}
+	return u.write(ctx, records, revision)
+}
+
+// write commits records unless the state has changed since revision.
+func (u *update) write(ctx context.Context, records []Record, revision int64) error {
+	l := u.log
+	ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
+	defer cancel()
+	// The library does not give up a record that is in flight, unless its client is closed.
+	defer context.AfterFunc(ctx, l.writer.close)()
+	first, last, err := l.writer.produce(ctx, records)
+	if err != nil {
+		return err
+	}
+	if err := l.await(ctx, first); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	conflict := l.revision != revision
+	l.pending, l.applied = first, false
+	l.mu.Unlock()
+	if conflict {
+		return errConflict // the next writer aborts the transaction
+	}
+	u.inDoubt = last
+	if err := l.writer.commit(ctx); err != nil {
+		return err
+	}
+	return l.await(ctx, last+1)
+}
+
+// resolve finds out whether the write in doubt was committed. Fencing ends its transaction one way or the other.
+func (u *update) resolve(ctx context.Context) (committed bool, err error) {
+	l := u.log
+	if err := l.fence(ctx); err != nil {
+		return false, err
+	}
+	if err := l.await(ctx, u.inDoubt+1); err != nil {
+		return false, err
+	}
+	u.inDoubt = -1
+	l.View(func() { committed = l.applied })
+	return committed, nil
+}
+
+// fence makes this instance the writer.
+func (l *Log) fence(ctx context.Context) (err error) {
+	l.writer, err = openWriter(ctx, l.o)
+	return err
+}
+
+func (l *Log) dropWriter() {
+	if l.writer != nil {
+		l.writer.close()
+		l.writer = nil
+	}
+}
+
+func isPermanent(err error) bool {
+	for _, target := range []error{
+		ErrTooLarge, kerr.TopicAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed, kerr.ClusterAuthorizationFailed,
+		kerr.SaslAuthenticationFailed, kerr.InvalidTopicException, kerr.PolicyViolation, kerr.InvalidRecord,
+	} {
+		if errors.Is(err, target) {
+			return true
+		}
+	}
+	_, ok := errors.AsType[*permanentError](err)
+	return ok
+}

@@ -1,0 +1,114 @@
+package statelog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client"
+)
+
+// transactionTimeout limits one write.
+const transactionTimeout = 10 * time.Second
+
+// writer is a transactional producer that has fenced all earlier ones.
+type writer struct {
+	cl    *client.Client
+	close func() // may be called more than once
+}
+
+// openWriter creates the topic if necessary, and fences all other writers. That also ends their open transactions.
+func openWriter(ctx context.Context, o Options) (*writer, error) {
+	ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
+	defer cancel()
+	cl, err := o.Client.Connect(ctx,
+		kgo.TransactionalID(o.Topic),
+		kgo.TransactionTimeout(transactionTimeout),
+		kgo.DefaultProduceTopic(o.Topic),
+		kgo.ProducerLinger(0),
+		kgo.ProducerBatchMaxBytes(o.MaxRecordBytes),
+		kgo.ProduceRequestTimeout(requestTimeout),
+		kgo.RequestTimeoutOverhead(requestTimeout),
+		kgo.ConcurrentTransactionsBackoff(2*time.Millisecond),
+	)
+	if err != nil {
+		return nil, err
+	}
+	w := &writer{cl: cl, close: sync.OnceFunc(cl.Close)}
+	defer context.AfterFunc(ctx, w.close)()
+	if err := ensureTopic(ctx, cl, o); err != nil {
+		w.close()
+		return nil, fmt.Errorf("topic %s: %w", o.Topic, err)
+	}
+	if _, _, err := cl.ProducerID(ctx); err != nil {
+		w.close()
+		return nil, fmt.Errorf("transactional id %s: %w (a cluster needs as many brokers as transaction.state.log.replication.factor says)",
+			o.Topic, err)
+	}
+	return w, nil
+}
+
+// produce begins a transaction with the records, and returns the first and the last offset.
+func (w *writer) produce(ctx context.Context, records []Record) (first, last int64, err error) {
+	if err := w.cl.BeginTransaction(); err != nil {
+		return 0, 0, err
+	}
+	batch := client.Map(records, func(r Record) *kgo.Record { return &kgo.Record{Key: r.Key, Value: r.Value} })
+	switch err := w.cl.ProduceSync(ctx, batch...).FirstErr(); {
+	case errors.Is(err, kerr.MessageTooLarge), errors.Is(err, kerr.RecordListTooLarge):
+		return 0, 0, ErrTooLarge
+	case err != nil:
+		return 0, 0, err
+	case batch[0].Offset < 0:
+		return 0, 0, errors.New("the broker did not tell the offset of a repeated record")
+	}
+	return batch[0].Offset, batch[len(batch)-1].Offset, nil
+}
+
+func (w *writer) commit(ctx context.Context) error { return w.cl.EndTransaction(ctx, kgo.TryCommit) }
+
+// ensureTopic creates the topic, or checks that the existing one keeps its records.
+func ensureTopic(ctx context.Context, cl *client.Client, o Options) error {
+	configs, err := cl.Admin.DescribeTopicConfigs(ctx, o.Topic)
+	if err != nil {
+		return err
+	}
+	topic, err := configs.On(o.Topic, nil)
+	switch {
+	case err != nil:
+		return err
+	case errors.Is(topic.Err, kerr.UnknownTopicOrPartition):
+		return createTopic(ctx, cl, o)
+	case topic.Err != nil:
+		return topic.Err
+	}
+	for _, c := range topic.Configs {
+		if c.Key == "cleanup.policy" && c.MaybeValue() != "compact" {
+			return &permanentError{fmt.Errorf("cleanup.policy is %s, so old records would expire; set cleanup.policy=compact on the topic",
+				c.MaybeValue())}
+		}
+	}
+	return nil
+}
+
+func createTopic(ctx context.Context, cl *client.Client, o Options) error {
+	configs := map[string]*string{"cleanup.policy": new("compact"), "max.message.bytes": new(strconv.Itoa(int(o.MaxRecordBytes)))}
+	_, err := cl.Admin.CreateTopic(ctx, 1, o.ReplicationFactor, configs, o.Topic)
+	if errors.Is(err, kerr.InvalidReplicationFactor) {
+		brokers, listErr := cl.Admin.ListBrokers(ctx)
+		if listErr != nil {
+			return listErr
+		}
+		_, err = cl.Admin.CreateTopic(ctx, 1, min(o.ReplicationFactor, int16(len(brokers))), configs, o.Topic)
+	}
+	if errors.Is(err, kerr.TopicAlreadyExists) {
+		return nil
+	}
+	return err
+}
