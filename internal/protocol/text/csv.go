@@ -1,0 +1,154 @@
+package text
+
+import (
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"strconv"
+	"strings"
+)
+
+// MaxCSVLine is the size limit of a line of CSV, in bytes.
+const MaxCSVLine = 1 << 20
+
+// delimiters are the characters that spreadsheets put between cells, the most common one first.
+const delimiters = ",;\t|"
+
+// Row is a row of CSV.
+type Row struct {
+	Line  int      // where the row starts, counted from 1
+	Cells []string // at least one
+}
+
+// Rows returns the rows of CSV in a text that Decode returned. The delimiter is a comma, a semicolon, a tab or a bar,
+// whichever Excel's line "sep=" names or most lines have. Rows removes spaces around unquoted cells, empty cells at the end
+// of a row, and empty rows. Titles and headers are rows like any other. A *LineError ends the sequence.
+func Rows(s string) iter.Seq2[Row, error] {
+	return func(yield func(Row, error) bool) {
+		if err := checkLineSizes(s); err != nil {
+			yield(Row{}, err)
+			return
+		}
+		delimiter, body := findDelimiter(s)
+		r := csv.NewReader(strings.NewReader(body))
+		r.Comma, r.FieldsPerRecord, r.TrimLeadingSpace = delimiter, -1, delimiter != '\t'
+		for {
+			start := r.InputOffset()
+			cells, err := r.Read()
+			if errors.Is(err, io.EOF) {
+				return
+			}
+			if bad, ok := errors.AsType[*csv.ParseError](err); ok {
+				yield(Row{}, &LineError{bad.StartLine, fmt.Errorf("%w; put the cell in quotes, and double the quotes in it", bad.Err)})
+				return
+			}
+			line, _ := r.FieldPos(0)
+			if cells = trimCells(cells, body[start:r.InputOffset()]); len(cells) > 0 && !yield(Row{line, cells}, nil) {
+				return
+			}
+		}
+	}
+}
+
+// checkLineSizes refuses a line that exceeds MaxCSVLine.
+func checkLineSizes(s string) error {
+	number := 0
+	for line := range strings.SplitSeq(s, "\n") {
+		if number++; len(line) > MaxCSVLine {
+			return &LineError{number, &LimitError{MaxCSVLine}}
+		}
+	}
+	return nil
+}
+
+// findDelimiter returns the delimiter of s, and s with an empty line in place of "sep=".
+func findDelimiter(s string) (delimiter rune, body string) {
+	first, _, _ := strings.Cut(s, "\n")
+	if named, ok := strings.CutPrefix(strings.Trim(first, `"`), "sep="); ok && len(named) == 1 && strings.Contains(delimiters, named) {
+		return rune(named[0]), s[len(first):]
+	}
+	var lines, total [len(delimiters)]int // how many lines have each delimiter, and how often it occurs
+	var seen [len(delimiters)]bool
+	quoted := false
+	for _, c := range s[:min(len(s), MaxCSVLine)] {
+		switch i := strings.IndexRune(delimiters, c); {
+		case c == '"':
+			quoted = !quoted
+		case quoted:
+		case c == '\n':
+			clear(seen[:])
+		case i >= 0:
+			if total[i]++; !seen[i] {
+				seen[i] = true
+				lines[i]++
+			}
+		}
+	}
+	best := 0
+	for i := range lines {
+		if lines[i] > lines[best] || lines[i] == lines[best] && total[i] > total[best] {
+			best = i
+		}
+	}
+	return rune(delimiters[best]), s
+}
+
+// trimCells removes the spaces around cells that have no quotes in source, and the empty cells at the end.
+func trimCells(cells []string, source string) []string {
+	for i, cell := range cells {
+		if trimmed := strings.TrimSpace(cell); trimmed != cell && !strings.Contains(source, quote(cell)) {
+			cells[i] = trimmed
+		}
+	}
+	for len(cells) > 0 && cells[len(cells)-1] == "" {
+		cells = cells[:len(cells)-1]
+	}
+	return cells
+}
+
+// quote puts a cell in quotes.
+func quote(cell string) string { return `"` + strings.ReplaceAll(cell, `"`, `""`) + `"` }
+
+// FormatRow returns a line of CSV with commas. Unlike encoding/csv, it also quotes the cells that Rows would trim, or that a
+// spreadsheet with another delimiter would split.
+func FormatRow(cells ...string) string {
+	var b strings.Builder
+	for i, cell := range cells {
+		if i > 0 {
+			b.WriteByte(',')
+		}
+		if strings.ContainsAny(cell, delimiters+"\"\r\n") || strings.TrimSpace(cell) != cell {
+			cell = quote(cell)
+		}
+		b.WriteString(cell)
+	}
+	return b.String() + "\n"
+}
+
+// EscapeFormula puts an apostrophe before a cell that a spreadsheet would run as a formula. Numbers stay as they are.
+func EscapeFormula(cell string) string {
+	if isFormula(cell) {
+		return "'" + cell
+	}
+	return cell
+}
+
+// UnescapeFormula undoes EscapeFormula.
+func UnescapeFormula(cell string) string {
+	if isFormula(cell) {
+		return strings.TrimPrefix(cell, "'")
+	}
+	return cell
+}
+
+// isFormula reports whether a cell starts a formula. It looks past apostrophes, so that escaping can be undone.
+func isFormula(cell string) bool {
+	s := strings.TrimSpace(strings.TrimLeft(cell, "'"))
+	if len(s) < 2 || !strings.Contains("=+-@", s[:1]) {
+		return false
+	}
+	_, err := strconv.ParseFloat(s, 64)
+	return err != nil
+}
