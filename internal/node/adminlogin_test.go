@@ -188,14 +188,36 @@ func TestOtherMachinesHaveToLogInForThePagesOfTheAdminListener(t *testing.T) {
 		"SASL_PLAINTEXT://10.0.0.1:9644": "without encryption", "SASL_PLAINTEXT://127.0.0.1:9644": "", "TLS://127.0.0.1:9644": "not a security protocol", "127.0.0.1": "not an address",
 	} {
 		for _, insecure := range []bool{false, true} {
-			_, err := nodeconfig.Read(nodeconfig.Source{File: "f", InsecureListen: insecure, Overrides: []string{"node.id=1", "log.dirs=data", "listeners=PLAINTEXT://127.0.0.1:9092", "admin.listener=" + value}})
+			cfg, err := nodeconfig.Read(nodeconfig.Source{File: "f", InsecureListen: insecure, Overrides: []string{"node.id=1", "log.dirs=data", "listeners=PLAINTEXT://127.0.0.1:9092", "admin.listener=" + value}})
 			expect := want
 			if insecure && strings.HasPrefix(want, "without") {
+				expect = ""
+			}
+			if restricted := expect == "without logging in"; cfg.AdminRestricted != restricted {
+				t.Errorf("admin.listener=%s, insecure %t: restricted is %t", value, insecure, cfg.AdminRestricted)
+			} else if restricted {
+				if !strings.Contains(strings.Join(cfg.Warnings, "\n"), expect) {
+					t.Errorf("admin.listener=%s: warnings %q", value, cfg.Warnings)
+				}
 				expect = ""
 			}
 			if (err == nil) != (expect == "") || err != nil && !strings.Contains(err.Error(), expect) {
 				t.Errorf("admin.listener=%s, insecure %t: %v, want %q", value, insecure, err, expect)
 			}
+		}
+	}
+}
+
+func TestAnAdminListenerWithoutLoginsServesOtherMachinesOnlyMetricsAndProbes(t *testing.T) {
+	ask := asker(t, boot(t, plan{dir: "/data", disk: disk.NewMem(1), overrides: []string{"admin.listener=0.0.0.0:0"}}), nil)
+	for _, page := range []string{"/livez", "/readyz", "/metrics", "/metrics/detail"} {
+		if status, text := ask(page, "", ""); status != http.StatusOK {
+			t.Errorf("%s: %d %.100s", page, status, text)
+		}
+	}
+	for _, page := range []string{"/clients", "/debug/logs", "/debug/pprof/heap", "/metrics/../clients"} {
+		if status, text := ask(page, "admin", "guess"); status != http.StatusForbidden || !strings.Contains(text, "--insecure-listen") {
+			t.Errorf("%s: %d %.100s", page, status, text)
 		}
 	}
 }

@@ -48,7 +48,11 @@ func (a *Admin) secure() (certificates *auth.TLS, guard *httpserver.Guard, err e
 		}
 		o.Certificates, o.RequireCertificate = certificates, get("ssl.client.auth") == "required"
 	}
-	if l.SASL() {
+	if cfg.AdminRestricted {
+		o.OpenPaths = append(o.OpenPaths, "/livez", "/readyz", "/metrics", "/metrics/detail")
+		o.Closed = "this page needs a login, because other machines can reach the admin listener; " +
+			"write admin.listener=SASL_SSL://" + cfg.AdminListener + ", or start the node with --insecure-listen"
+	} else if l.SASL() {
 		for _, login := range a.o.Logins {
 			o.Logins = append(o.Logins, login)
 		}

@@ -25,7 +25,7 @@ func pageList(value string) error {
 	return nil
 }
 
-// admin sets the address and the protocol of the admin listener, and refuses one on which other machines need no login.
+// admin sets the address and the protocol of the admin listener, and restricts one on which other machines need no login.
 func (r *reader) admin(cfg *Config) {
 	const key = "admin.listener"
 	value := r.value(key)
@@ -49,6 +49,8 @@ func (r *reader) admin(cfg *Config) {
 	case cfg.AdminProtocol == saslPlaintext:
 		r.fail(key, "other machines would send passwords without encryption", fmt.Sprintf(remedy, cfg.AdminListener, port))
 	default:
-		r.fail(key, "other machines could read logs, metrics and the list of clients without logging in", fmt.Sprintf(remedy, cfg.AdminListener, port))
+		cfg.AdminRestricted = true
+		r.warn("%s=%s accepts other machines without logging in, so it serves only metrics and probes; for its other pages, %s",
+			key, value, fmt.Sprintf(remedy, cfg.AdminListener, port))
 	}
 }

@@ -58,6 +58,8 @@ type Config struct {
 	AdminListener string
 	// AdminProtocol is its security protocol, empty for PLAINTEXT. With a SASL protocol, clients log in with HTTP's own means.
 	AdminProtocol string
+	// AdminRestricted limits the admin listener to metrics and probes, because other machines reach it without a login.
+	AdminRestricted bool
 	// AdminOptional makes the node start without its admin listener, with a warning, if the address is in use. That is so if the
 	// address is the default one, because another node on the machine may have it.
 	AdminOptional bool

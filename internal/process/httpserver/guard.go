@@ -51,6 +51,8 @@ type GuardOptions struct {
 	RequireCertificate bool
 	// OpenPaths are the pages that need no authentication.
 	OpenPaths []string
+	// Closed, if not empty, is the reason with which all other pages are refused. Nobody can authenticate then.
+	Closed string
 	// Authorizer decides on all other pages.
 	Authorizer Authorizer
 	// Logger receives failed logins, which it reports under the name Listener.
@@ -72,6 +74,9 @@ func (g *Guard) Authorized(r *http.Request) bool {
 	if g == nil {
 		return true
 	}
+	if g.o.Closed != "" {
+		return false
+	}
 	who, err := g.authenticate(r)
 	return err == nil && g.o.Authorizer.Allowed(r, who)
 }
@@ -80,6 +85,10 @@ func (g *Guard) Authorized(r *http.Request) bool {
 func (g *Guard) admit(w http.ResponseWriter, r *http.Request) bool {
 	if g == nil || slices.Contains(g.o.OpenPaths, r.URL.Path) {
 		return true
+	}
+	if g.o.Closed != "" {
+		http.Error(w, g.o.Closed, http.StatusForbidden)
+		return false
 	}
 	who, err := g.authenticate(r)
 	switch {
