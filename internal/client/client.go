@@ -49,8 +49,9 @@ type Client struct {
 // Connect returns a client, and fails within seconds if no broker answers. opts win over the properties. The caller must close
 // the client.
 func (c *Config) Connect(ctx context.Context, opts ...kgo.Opt) (*Client, error) {
+	seeds, unreachable := c.seeds(ctx)
 	cl, err := kgo.NewClient(slices.Concat([]kgo.Opt{
-		kgo.SeedBrokers(c.Brokers...),
+		kgo.SeedBrokers(seeds...),
 		kgo.ClientID(c.Name),
 		kgo.DialTimeout(max(min(5*time.Second, c.Timeout), time.Millisecond)),
 		// When the library asks for metadata, it ignores the context and obeys only this limit.
@@ -62,9 +63,9 @@ func (c *Config) Connect(ctx context.Context, opts ...kgo.Opt) (*Client, error) 
 	if err != nil {
 		return nil, failure.Invalid("%s", err)
 	}
-	if err := c.ping(ctx); err != nil {
+	if unreachable != nil { // invalid options are reported first
 		cl.Close()
-		return nil, failure.Wrap(err, "no broker answers at %s", strings.Join(c.Brokers, ","))
+		return nil, failure.Wrap(unreachable, "no broker answers at %s", strings.Join(c.Brokers, ","))
 	}
 	admin := kadm.NewClient(cl)
 	admin.SetTimeoutMillis(int32(min(c.Timeout, 15*time.Second).Milliseconds()))
@@ -142,11 +143,16 @@ func CheckAddr(addr string) error {
 	return nil
 }
 
-// SplitBrokers parses host:port[,host:port]. The default port is 9092.
+// SplitBrokers parses host:port[,host:port]. The default port is 9092. As in Java, an address may start with the name of a
+// listener, as in SASL_SSL://host:port, which is ignored.
 func SplitBrokers(s string) (addrs []string) {
 	for _, s := range strings.Split(s, ",") {
 		if s = strings.TrimSpace(s); s == "" {
 			continue
+		}
+		// CheckAddr refuses the URL of a web server.
+		if name, addr, ok := strings.Cut(s, "://"); ok && !strings.EqualFold(name, "http") && !strings.EqualFold(name, "https") {
+			s = addr
 		}
 		if _, err := netip.ParseAddr(strings.Trim(s, "[]")); err == nil || !strings.Contains(s, ":") {
 			s = net.JoinHostPort(strings.Trim(s, "[]"), "9092")
@@ -154,21 +160,6 @@ func SplitBrokers(s string) (addrs []string) {
 		addrs = append(addrs, s)
 	}
 	return addrs
-}
-
-// ping checks that a broker accepts connections. The client library would retry for a long time.
-func (c *Config) ping(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, min(5*time.Second, c.Timeout))
-	defer cancel()
-	var err error
-	for _, addr := range c.Brokers {
-		var conn net.Conn
-		var d net.Dialer
-		if conn, err = d.DialContext(ctx, "tcp", addr); err == nil {
-			return conn.Close()
-		}
-	}
-	return err
 }
 
 // Checked takes the results of a request, and also fails if the response as a whole has an error code. failure.Message returns the
