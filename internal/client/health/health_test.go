@@ -184,7 +184,7 @@ func TestVotersThatHaveJustBeenAddedAreNotTakenForDead(t *testing.T) {
 		never := time.UnixMilli(-1)
 		for from, want := range map[time.Duration]string{500 * time.Millisecond: statusOK, time.Hour: statusBad} {
 			began := time.Now()
-			q, err := settled(nil, func() (Quorum, error) {
+			q, err := settled(t.Context(), nil, func() (Quorum, error) {
 				now, other := time.Now(), never
 				if now.Sub(began) >= from {
 					other = now
@@ -203,7 +203,7 @@ func TestAVoterWhoseBrokerHasJustDiedIsMissed(t *testing.T) {
 		for name, want := range map[string]string{"dead": statusBad, "alive": statusOK} {
 			died := time.Now()
 			time.Sleep(100 * time.Millisecond)
-			q, err := settled([]int32{3}, func() (Quorum, error) {
+			q, err := settled(t.Context(), []int32{3}, func() (Quorum, error) {
 				now, last := time.Now(), died
 				if name == "alive" { // it fetches every half second
 					last = died.Add(now.Sub(died).Truncate(500 * time.Millisecond))

@@ -41,26 +41,31 @@ const silence, silenceFenced = 5 * time.Second, time.Second
 
 // AskQuorum describes the metadata quorum. Kafka can do so since version 3.3. fenced are the brokers that are down.
 func AskQuorum(ctx context.Context, cl *client.Client, fenced ...int32) (Quorum, error) {
-	return settled(fenced, func() (Quorum, error) { return AskQuorumOnce(ctx, cl) })
+	return settled(ctx, fenced, func() (Quorum, error) { return AskQuorumOnce(ctx, cl) })
 }
 
 // settled asks until the leader has heard every voter, or should have. One that has just been elected or added has heard nobody
 // yet, which looks as if the others were down. A voter whose broker has just been fenced may be down too: it has to fetch once
 // more, or to be silent for long enough.
-func settled(fenced []int32, ask func() (Quorum, error)) (Quorum, error) {
+func settled(ctx context.Context, fenced []int32, ask func() (Quorum, error)) (Quorum, error) {
 	var first Quorum
-	for began := time.Now(); ; time.Sleep(silenceFenced / 10) {
+	for began := time.Now(); ; {
 		q, err := ask()
 		if first.Voters == nil {
 			first = q
 		}
 		silent, waited := q.silent(fenced), time.Since(began)
-		if err != nil || !slices.ContainsFunc(q.Voters, func(v Voter) bool {
+		undecided := func(v Voter) bool {
 			was, _ := first.Voter(v.ID)
-			return v.seen.Before(time.UnixMilli(0)) && waited < silenceFenced ||
-				slices.Contains(fenced, v.ID) && v.ID != q.leader && v.seen.Equal(was.seen) && !slices.Contains(silent, v.ID) && waited < 2*silenceFenced
-		}) {
+			neverHeard := v.seen.Before(time.UnixMilli(0))
+			justFenced := slices.Contains(fenced, v.ID) && v.ID != q.leader && !slices.Contains(silent, v.ID)
+			return neverHeard && waited < silenceFenced || justFenced && v.seen.Equal(was.seen) && waited < 2*silenceFenced
+		}
+		if err != nil || !slices.ContainsFunc(q.Voters, undecided) {
 			return q, err
+		}
+		if !client.Sleep(ctx, silenceFenced/10) {
+			return q, ctx.Err()
 		}
 	}
 }
