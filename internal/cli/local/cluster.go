@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/secure"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // defaultDir is the directory of the cluster without --dir.
@@ -59,6 +60,25 @@ func find(a *app.App, dir string) (*cluster, error) {
 		}
 	}
 	return nil, &failure.Error{Code: failure.CodeNotFound, What: "no cluster in " + c.dir, Try: "klamm local up -n 3, or --dir if it is elsewhere"}
+}
+
+// findToDisrupt is find for commands that stop nodes or cut them off. Without dir, they leave a cluster alone unless the
+// working directory is in or below the directory that contains it.
+func findToDisrupt(a *app.App, dir string) (*cluster, error) {
+	c, err := find(a, dir)
+	if err != nil || dir != "" {
+		return c, err
+	}
+	here, _ := os.Getwd()
+	if below, err := filepath.Rel(filepath.Dir(c.dir), here); err == nil && filepath.IsLocal(below) {
+		return c, nil
+	}
+	return nil, &failure.Error{
+		Code: failure.CodeNotFound,
+		What: "no cluster in " + filepath.Join(here, defaultDir),
+		Why:  "a cluster runs in " + c.dir + ", which may belong to other work",
+		Try:  "--dir " + humanize.Quote(c.dir) + ", if you mean that one",
+	}
 }
 
 // load reads the state file in dir. Without one, the cluster has no nodes.

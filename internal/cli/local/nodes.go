@@ -75,7 +75,7 @@ func (d deed) command(a *app.App, dir *string, c *cobra.Command) *cobra.Command 
 	c.Args, c.ValidArgsFunction = app.AtLeast("NODE"), completeNodes(a, dir)
 	dry := app.DryRunFlag(c)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := find(a, *dir)
+		c, err := findToDisrupt(a, *dir)
 		if err != nil {
 			return err
 		}
@@ -143,7 +143,7 @@ func down(a *app.App, dir *string) *cobra.Command {
 	remove := c.Flags().Bool("delete", false, "delete all files of the cluster, including its data")
 	dry := app.DryRunFlag(c)
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
-		c, err := find(a, *dir)
+		c, err := findToDisrupt(a, *dir)
 		if err != nil {
 			return err
 		}

@@ -25,7 +25,7 @@ func split(a *app.App, dir *string) *cobra.Command {
 	dry := app.DryRunFlag(c)
 	c.ValidArgsFunction = completeNodes(a, dir)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := find(a, *dir)
+		c, err := findToDisrupt(a, *dir)
 		if err != nil {
 			return err
 		}
