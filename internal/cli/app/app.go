@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/process/version"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // Version is this release of klamm.
@@ -52,6 +54,7 @@ type App struct {
 	verbose    bool
 	noColor    bool
 
+	fallback    *target           // set by SetDefaultBroker
 	moreBrokers string            // set by SetConnection
 	more        map[string]string // set by SetConnection
 	found       *target           // the cached result of target
@@ -82,6 +85,12 @@ func (a *App) Say(format string, args ...any) {
 	if !a.quiet {
 		fmt.Fprintf(a.Err, format+"\n", args...)
 	}
+}
+
+// ReadAnswer reads the line that a person types after a question, without the spaces around it. It is empty if there is none.
+func (a *App) ReadAnswer() string {
+	line, _ := text.NewLines(a.In, text.MaxSecret).Next()
+	return strings.TrimSpace(string(line))
 }
 
 // Quiet reports whether -q was given.
@@ -134,7 +143,7 @@ func (a *App) Paint(w io.Writer, colour, s string) string {
 	if !ok || !a.Colour(w) {
 		return s
 	}
-	return "\x1b[" + code + "m" + s + "\x1b[0m"
+	return control(w, "\x1b["+code+"m") + s + control(w, "\x1b[0m")
 }
 
 // IsTerminal reports whether a reader or writer is a terminal.

@@ -94,6 +94,9 @@ func (a *App) target() (*target, error) {
 			break
 		}
 	}
+	if len(t.addrs) == 0 && a.fallback != nil {
+		t.addrs, t.from = a.fallback.addrs, a.fallback.from
+	}
 	if len(t.addrs) == 0 {
 		if t.addrs, t.from, err = a.localBrokers(); err != nil {
 			return nil, err
@@ -151,6 +154,11 @@ func (a *App) SetConnection(brokers string, properties map[string]string) {
 	a.moreBrokers, a.more, a.found = brokers, properties, nil
 }
 
+// SetDefaultBroker sets the broker to use if no flag, variable or profile names one. from says where the address is from.
+func (a *App) SetDefaultBroker(addr, from string) {
+	a.fallback, a.found = &target{addrs: []string{addr}, from: from}, nil
+}
+
 // Seeds returns the addresses to connect to first, and what named them: "--brokers" or "the default", for example.
 func (a *App) Seeds() (addrs []string, from string, err error) {
 	t, err := a.target()
@@ -189,7 +197,7 @@ func (a *App) Client(ctx context.Context, c *cobra.Command, opts ...kgo.Opt) (*c
 		}
 		if f.Code == failure.CodeUnreachable {
 			f.Try = "start the brokers, or name others with -b HOST:PORT"
-			if len(t.addrs) == 1 { // several addresses mean a cluster
+			if len(t.addrs) == 1 && sameLocal(t.addrs[0], DefaultBroker) { // klamm dev would listen there
 				f.Try = "klamm dev   # or name another broker with -b HOST:PORT"
 			}
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // PrintFailure writes the failure without control characters. It writes nothing for a failure of Said.
@@ -22,16 +23,16 @@ func PrintFailure(f *failure.Error, w io.Writer) {
 	if f.What == "" {
 		return
 	}
-	fmt.Fprintf(w, "error %s: %s\n", f.Code, strings.Map(visible, f.What))
+	fmt.Fprintf(w, "error %s: %s\n", f.Code, text.Visible(f.What))
 	if f.Why != "" {
 		lines := strings.Split(f.Why, "\n")
 		for i, line := range lines {
-			lines[i] = strings.Map(visible, line)
+			lines[i] = text.Visible(line)
 		}
 		fmt.Fprintf(w, "  why: %s\n", strings.Join(lines, "\n       "))
 	}
 	if f.Try != "" {
-		fmt.Fprintf(w, "  try: %s\n", strings.Map(visible, f.Try))
+		fmt.Fprintf(w, "  try: %s\n", text.Visible(f.Try))
 	}
 }
 

@@ -1,7 +1,6 @@
 package app
 
 import (
-	"bufio"
 	"cmp"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // confirmFlag is the flag that only commands with HarmFlags have.
@@ -57,9 +57,8 @@ func (h *Harm) Ask(a *App, name, deed string) error {
 	if !a.Interactive() {
 		return refused
 	}
-	fmt.Fprintf(a.Err, "%s. Type %s to %s: ", cmp.Or(h.Warning, "This cannot be undone"), name, deed)
-	line, _ := bufio.NewReader(a.In).ReadString('\n')
-	if strings.TrimSpace(line) != name {
+	fmt.Fprintf(a.Err, "%s. Type %s to %s: ", cmp.Or(h.Warning, "This cannot be undone"), text.Visible(name), deed)
+	if a.ReadAnswer() != name {
 		refused.Why, refused.Try = "you typed another name", ""
 		return refused
 	}

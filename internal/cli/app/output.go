@@ -1,23 +1,22 @@
 package app
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"encoding"
-	"encoding/csv"
 	"encoding/json"
 	"fmt"
 	"io"
 	"reflect"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/spf13/cobra"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // forms are the output formats that -o takes.
@@ -158,9 +157,9 @@ func print[T any](a *App, f *Form, l List[T], whole any) error {
 			case err != nil:
 				return err
 			case l.ID != nil:
-				fmt.Fprintln(a.Out, l.ID(it))
+				fmt.Fprintln(a.Out, text.Visible(l.ID(it)))
 			default:
-				fmt.Fprintln(a.Out, l.Columns[0].cell(it, raw))
+				fmt.Fprintln(a.Out, text.Visible(l.Columns[0].cell(it, raw)))
 			}
 		}
 		return nil
@@ -217,15 +216,13 @@ func (c Column[T]) cell(item T, raw map[string]json.RawMessage) string {
 }
 
 func printCSV[T any](w io.Writer, l List[T]) error {
-	cw := csv.NewWriter(w)
+	out := bufio.NewWriter(w)
 	row := make([]string, len(l.Columns))
 	names := make([]string, len(l.Columns))
 	for i, col := range l.Columns {
 		names[i] = cmp.Or(col.JSON, col.Name)
 	}
-	if err := cw.Write(names); err != nil {
-		return err
-	}
+	out.WriteString(text.FormatRow(names...))
 	for _, it := range l.Items {
 		raw, err := fields(it)
 		if err != nil {
@@ -237,13 +234,11 @@ func printCSV[T any](w io.Writer, l List[T]) error {
 			if row[i], ok = scalar(v, there); !ok && (there || col.Text != nil) {
 				row[i] = col.cell(it, raw)
 			}
+			row[i] = text.EscapeFormula(row[i])
 		}
-		if err := cw.Write(row); err != nil {
-			return err
-		}
+		out.WriteString(text.FormatRow(row...))
 	}
-	cw.Flush()
-	return cw.Error()
+	return out.Flush()
 }
 
 // fields returns the JSON fields of an item by name, or none if the item is not an object.
@@ -280,43 +275,25 @@ func PrintJSON(w io.Writer, v any) error {
 
 // Encoder returns an encoder that writes one JSON value per line and does not escape < > &.
 func Encoder(w io.Writer) *json.Encoder {
-	enc := json.NewEncoder(w)
+	enc := json.NewEncoder(jsonFilter{w})
 	enc.SetEscapeHTML(false)
 	return enc
 }
 
-// PrintYAML writes v as YAML, with the field names and order of its JSON.
-func PrintYAML(w io.Writer, v any) error {
-	var b bytes.Buffer
-	if err := Encoder(&b).Encode(v); err != nil {
-		return err
-	}
-	var doc yaml.Node
-	if err := yaml.Unmarshal(b.Bytes(), &doc); err != nil { // JSON is YAML
-		return err
-	}
-	plain(&doc)
-	enc := yaml.NewEncoder(w)
-	enc.SetIndent(2)
-	if err := enc.Encode(&doc); err != nil {
-		return err
-	}
-	return enc.Close()
-}
+// jsonFilter escapes the control characters that encoding/json leaves in strings. An encoder writes a value at a time.
+type jsonFilter struct{ w io.Writer }
 
-// plain removes the style of JSON: braces, and quotes that YAML does not need.
-func plain(n *yaml.Node) {
-	if n.Kind != yaml.ScalarNode || n.Tag == "!!str" && len(n.Value) > 0 {
-		n.Style = 0
+// Write implements io.Writer.
+func (f jsonFilter) Write(b []byte) (int, error) {
+	if _, err := f.w.Write(text.VisibleJSON(b)); err != nil {
+		return 0, err
 	}
-	for _, c := range n.Content {
-		plain(c)
-	}
+	return len(b), nil
 }
 
 // printTemplate writes each item with a template. The fields have the names of -o json.
-func printTemplate[T any](w io.Writer, text string, items []T) error {
-	t, err := parseTemplate(text)
+func printTemplate[T any](w io.Writer, layout string, items []T) error {
+	t, err := parseTemplate(layout)
 	if err != nil {
 		return err
 	}
@@ -331,6 +308,9 @@ func printTemplate[T any](w io.Writer, text string, items []T) error {
 		if err := d.Decode(&v); err != nil {
 			return err
 		}
+		if filterOf(w) != nil { // the template's own colours stay
+			v = visibleValue(v)
+		}
 		out, err := t.append(nil, v)
 		if err != nil {
 			return &failure.Error{Code: failure.CodeUsage, What: "the template failed", Why: err.Error(), Try: "-o schema, which lists the fields"}
@@ -338,11 +318,30 @@ func printTemplate[T any](w io.Writer, text string, items []T) error {
 		if !bytes.HasSuffix(out, []byte("\n")) {
 			out = append(out, '\n')
 		}
-		if _, err := w.Write(out); err != nil {
+		if _, err := Unfiltered(w).Write(out); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// visibleValue returns a decoded JSON value without control characters in its strings and keys.
+func visibleValue(v any) any {
+	switch v := v.(type) {
+	case string:
+		return text.Visible(v)
+	case []any:
+		for i := range v {
+			v[i] = visibleValue(v[i])
+		}
+	case map[string]any:
+		visible := make(map[string]any, len(v))
+		for key, value := range v {
+			visible[text.Visible(key)] = visibleValue(value)
+		}
+		return visible
+	}
+	return v
 }
 
 // printSchema writes the name and type of each JSON field of a type, one per line. Nested fields are indented.
@@ -392,15 +391,4 @@ func schemaText(t reflect.Type) string {
 	default:
 		return "number"
 	}
-}
-
-// visible replaces newlines and tabs with spaces, and other control characters with a mark.
-func visible(r rune) rune {
-	switch {
-	case r >= '\t' && r <= '\r':
-		return ' '
-	case unicode.IsControl(r):
-		return unicode.ReplacementChar
-	}
-	return r
 }

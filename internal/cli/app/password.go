@@ -1,9 +1,9 @@
 package app
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"strings"
@@ -11,6 +11,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // NewPassword returns a new password of a user. from refers to it as Secret describes: file:PATH, env:NAME or cmd:COMMAND. If from is
@@ -32,11 +33,11 @@ func (a *App) newPassword(from, user string) (string, error) {
 	}
 	terminal, ok := a.In.(*os.File)
 	if !ok || !a.Interactive() {
-		line, err := bufio.NewReader(a.In).ReadString('\n')
-		if line == "" && err != nil {
+		line, err := text.NewLines(a.In, text.MaxSecret).Next()
+		if errors.Is(err, io.EOF) {
 			return "", errors.New("there is no line on standard input; write it there, or use --password")
 		}
-		return strings.TrimRight(line, "\r\n"), nil
+		return string(line), secretError(err)
 	}
 	var typed [2]string
 	for i, what := range []string{"New password of user " + user, "The same again"} {
@@ -72,7 +73,10 @@ func Secret(v string) (string, error) {
 	}
 	switch kind {
 	case "file":
-		b, err := os.ReadFile(at)
+		b, err := text.ReadFileBytes(at, text.MaxSecret)
+		if err == nil {
+			b, err = text.Transcode(b)
+		}
 		if err != nil {
 			return "", err
 		}
@@ -91,4 +95,12 @@ func Secret(v string) (string, error) {
 		return strings.TrimRight(string(out), "\r\n"), nil
 	}
 	return v, nil
+}
+
+// secretError returns err without the byte of a secret that it may name.
+func secretError(err error) error {
+	if errors.Is(err, text.ErrEncoding) {
+		return errors.New("it is not UTF-8")
+	}
+	return err
 }

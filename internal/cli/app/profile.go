@@ -16,6 +16,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // profilesVersion is the format version of the profiles file.
@@ -76,7 +77,7 @@ func (a *App) Profiles() (*Profiles, error) {
 	if p.path == "" {
 		return p, nil
 	}
-	b, err := os.ReadFile(p.path)
+	b, err := text.ReadFileBytes(p.path, text.MaxConfig)
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, nil
 	}
@@ -93,7 +94,11 @@ func (a *App) Profiles() (*Profiles, error) {
 
 // ParseProfiles parses a profiles file into p. It refuses unknown fields and invalid profiles.
 func ParseProfiles(b []byte, p *Profiles) error {
-	d := yaml.NewDecoder(bytes.NewReader(b))
+	content, err := text.Decode(b)
+	if err != nil {
+		return err
+	}
+	d := yaml.NewDecoder(strings.NewReader(content))
 	d.KnownFields(true)
 	if err := d.Decode(p); err != nil {
 		return err

@@ -79,7 +79,7 @@ func (p *Progress) line(now time.Time) string {
 // draw replaces the line on the screen.
 func (p *Progress) draw(s string) {
 	pad := max(p.width-len(s), 0)
-	fmt.Fprintf(p.a.Err, "\r%s%s", s, strings.Repeat(" ", pad))
+	fmt.Fprintf(p.a.Err, "%s%s%s", control(p.a.Err, "\r"), s, strings.Repeat(" ", pad))
 	p.width = len(s)
 }
 
@@ -92,7 +92,7 @@ func (p *Progress) Done() (records, bytes int64, took time.Duration) {
 	defer p.mu.Unlock()
 	if p.width > 0 {
 		p.draw("")
-		fmt.Fprint(p.a.Err, "\r")
+		fmt.Fprint(p.a.Err, control(p.a.Err, "\r"))
 	}
 	return p.done, p.bytes, p.a.Time().Sub(p.began)
 }

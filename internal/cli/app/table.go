@@ -6,6 +6,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"unicode/utf8"
+
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 const (
@@ -29,7 +31,7 @@ func NewTable(w io.Writer) *Table { return &Table{w: w, width: TerminalWidth(w)}
 func (t *Table) Row(cells ...string) {
 	row := make([]string, len(cells))
 	for i, c := range cells {
-		row[i] = strings.Map(visible, c)
+		row[i] = text.Visible(c)
 	}
 	t.rows = append(t.rows, row)
 }

@@ -27,7 +27,7 @@ func (a *App) Watchable(c *cobra.Command) {
 		for first := true; ; first = false {
 			switch {
 			case IsTerminal(a.Out):
-				fmt.Fprint(a.Out, "\x1b[H\x1b[2J") // to the top, and clear
+				a.ClearScreen()
 			case !first:
 				fmt.Fprintln(a.Out)
 			}

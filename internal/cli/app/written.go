@@ -29,12 +29,12 @@ func (w *written) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// KeepWatch starts to watch Out for errors. done stops it, and returns the error of the command: err, or a failure if
-// output was lost. A closed pipe is not a failure.
+// KeepWatch starts to watch Out for errors, and to keep control characters in Out and Err from a terminal. done stops
+// watching Out, and returns the error of the command: err, or a failure if output was lost. A closed pipe is not a failure.
 func (a *App) KeepWatch() (done func(err error) error) {
 	before := a.Out
-	w := &written{Writer: before}
-	a.Out = w
+	w := &written{Writer: a.filtered(before)}
+	a.Out, a.Err = w, a.filtered(a.Err)
 	return func(err error) error {
 		a.Out = before
 		w.mu.Lock()
@@ -51,12 +51,13 @@ func (a *App) KeepWatch() (done func(err error) error) {
 
 // file returns the file behind a reader or writer, if there is one.
 func file(f any) (*os.File, bool) {
-	for {
-		w, ok := f.(*written)
-		if !ok {
-			file, ok := f.(*os.File)
-			return file, ok
-		}
-		f = w.Writer
+	switch f := f.(type) {
+	case *written:
+		return file(f.Writer)
+	case *terminalFilter:
+		return file(f.w)
+	case *os.File:
+		return f, true
 	}
+	return nil, false
 }

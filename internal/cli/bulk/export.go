@@ -19,6 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // export returns klamm topic export.
@@ -240,8 +241,8 @@ func (e *exporting) readBinary(f *os.File, have func(*kgo.Record) error) (int64,
 
 // readLines reads a JSON export, and returns the position after its last complete line.
 func (e *exporting) readLines(f *os.File, size int64, have func(*kgo.Record) error) (int64, error) {
-	lines := records.NewLines(f)
-	for whole := int64(0); ; whole = lines.Read {
+	lines := text.NewByteLines(f, records.MaxLine)
+	for whole, next := int64(0), int64(0); ; whole = next {
 		line, err := lines.Next()
 		if errors.Is(err, io.EOF) {
 			return whole, nil
@@ -249,10 +250,10 @@ func (e *exporting) readLines(f *os.File, size int64, have func(*kgo.Record) err
 		if err != nil {
 			return 0, err
 		}
-		ended := lines.Read > whole+int64(len(line))
+		next = whole + int64(len(line)) + 1
 		r, err := records.ParseJSON(line)
 		switch {
-		case !ended, err != nil && lines.Read == size:
+		case !lines.Terminated(), err != nil && next == size:
 			return whole, nil
 		case err != nil:
 			return 0, fmt.Errorf("byte %d: %w", whole, err)
@@ -293,6 +294,9 @@ func (e *exporting) record(r *kgo.Record) error {
 		return e.blocks.record(r)
 	}
 	e.line = e.form.Append(e.line[:0], r)
+	if len(e.line) > records.MaxLine { // it could not be imported
+		return fmt.Errorf("offset %d of partition %d: its line is %w; use --binary", r.Offset, r.Partition, &text.LimitError{Limit: records.MaxLine})
+	}
 	_, err := e.w.Write(e.line)
 	return err
 }

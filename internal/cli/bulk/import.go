@@ -204,7 +204,7 @@ func (i *importing) look(ctx context.Context) (there bool, err error) {
 
 // survey finds out how many partitions the input has. For a dry run, it also prints what would be written.
 func (i *importing) survey(ctx context.Context, r io.Reader, where string, there bool) error {
-	in, err := newInput(r)
+	in, err := newInput(r, nil)
 	if err != nil {
 		return failure.Input(err, "%s is not an export", where)
 	}
@@ -428,13 +428,14 @@ func (i *importing) goOn(ctx context.Context, there bool) (over bool, err error)
 // write imports the records that are not in the topic yet.
 func (i *importing) write(ctx context.Context, r io.Reader, where string) error {
 	a := i.app
-	in, err := newInput(r)
+	in, err := newInput(r, a.Say)
 	if err != nil {
 		return failure.Input(err, "%s is not an export", where)
 	}
 	bar := a.Progress("imported", i.total)
 	start := time.Now()
 	w := records.NewWriter(ctx, i.cl, bar.Add, a.Say)
+	w.FitBatchesTo(ctx, i.topic)
 	var fail error
 	for fail == nil && w.Err() == nil && ctx.Err() == nil {
 		rec, err := in.next()

@@ -22,8 +22,8 @@ type input struct {
 	waiting []*records.JSONRecord
 }
 
-// newInput detects the format of an export.
-func newInput(r io.Reader) (*input, error) {
+// newInput detects the format of an export. note receives warnings, and may be nil.
+func newInput(r io.Reader, note func(format string, args ...any)) (*input, error) {
 	b := bufio.NewReaderSize(r, 1<<20)
 	if head, _ := b.Peek(len(magic)); len(head) > 0 && string(head[:min(len(head), 7)]) == magic[:min(len(head), 7)] {
 		blocks, err := newBinaryReader(b)
@@ -32,7 +32,7 @@ func newInput(r io.Reader) (*input, error) {
 		}
 		return &input{blocks: blocks, of: blocks.of}, nil
 	}
-	lines, err := records.NewSource(b, "json")
+	lines, err := records.NewSource(b, records.SourceOptions{Layout: "json", Note: note})
 	return &input{lines: lines}, err
 }
 

@@ -9,16 +9,17 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // readNote reads the saved state of an earlier run. It returns false if there is none.
 func readNote(name string, into any) (bool, error) {
-	b, err := os.ReadFile(name)
+	b, err := text.ReadFile(name, text.MaxDocument)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
 	if err == nil {
-		err = json.Unmarshal(b, into)
+		err = json.Unmarshal([]byte(b), into)
 	}
 	if err != nil {
 		return false, failure.Input(err, "%s is not the saved state of an earlier run", name)

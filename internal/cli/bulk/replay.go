@@ -254,6 +254,7 @@ func (r *replaying) copy(ctx context.Context, other *app.App, to *client.Client)
 	began := time.Now()
 	// The progress line counts records that are read, so the writer has none.
 	w := records.NewWriter(ctx, to, nil, other.Say)
+	w.FitBatchesTo(ctx, r.to)
 	var note <-chan time.Time
 	if r.state != "" {
 		t := time.NewTicker(time.Second)

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"bufio"
 	"fmt"
 	"slices"
 	"strconv"
@@ -74,8 +73,7 @@ func goOnAlone(a *app.App, s *node.Survivor, dry, yes bool) error {
 			return refused
 		}
 		fmt.Fprintf(a.Err, "This cannot be undone. Type %d to make this node the only controller that votes: ", s.NodeID)
-		line, _ := bufio.NewReader(a.In).ReadString('\n')
-		if strings.TrimSpace(line) != strconv.Itoa(int(s.NodeID)) {
+		if a.ReadAnswer() != strconv.Itoa(int(s.NodeID)) {
 			refused.Why, refused.Try = "you typed something else", ""
 			return refused
 		}

@@ -2,7 +2,10 @@ package debug
 
 import (
 	"context"
+	"fmt"
 	"net"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -25,6 +28,7 @@ func (d *doctor) checkConfig(c *cobra.Command, file string) error {
 		d.say(check{"config", bad, f.Why, "klamm config check " + file})
 		return nil
 	}
+	d.adopt(c, &cfg, file)
 	if advice := append(cfg.Warnings, cfg.Advice()...); len(advice) > 0 {
 		d.say(check{"config", warn, strings.Join(advice, "\n"), "klamm config check " + file})
 	} else {
@@ -60,4 +64,34 @@ func (d *doctor) checkConfig(c *cobra.Command, file string) error {
 	}
 	d.say(check{"controllers", warn, strings.Join(silent, "\n"), "start these nodes, or correct their addresses in " + file})
 	return nil
+}
+
+// adopt makes the other checks use the directories and ports of a configuration, and its broker unless the user names one.
+func (d *doctor) adopt(c *cobra.Command, cfg *nodeconfig.Config, file string) {
+	if !c.Flags().Changed("data-dir") {
+		d.dirs = append(slices.Clone(cfg.LogDirs), cfg.MetadataDir)
+	}
+	d.file, d.ports = file, nil
+	broker := ""
+	for _, l := range cfg.Listeners {
+		if l.Port == 0 {
+			continue
+		}
+		p := port{number: l.Port, try: fmt.Sprintf("another address for %s in listeners of %s", l.Name, file)}
+		if len(l.Hosts) > 0 {
+			p.host = l.Hosts[0]
+		}
+		d.ports = append(d.ports, p)
+		if broker == "" && !l.Controller {
+			if p.host == "" || net.ParseIP(p.host).IsUnspecified() {
+				p.host = "localhost"
+			}
+			broker = p.addr()
+			d.a.SetDefaultBroker(broker, file)
+		}
+	}
+	host, digits, _ := net.SplitHostPort(cfg.AdminListener)
+	if number, _ := strconv.Atoi(digits); number > 0 {
+		d.ports = append(d.ports, port{host, number, "another address in admin.listener of " + file})
+	}
 }

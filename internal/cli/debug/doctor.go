@@ -4,10 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -39,16 +37,16 @@ func Doctor(a *app.App) *cobra.Command {
 	}
 	form := app.OutputFlag(c)
 	dir := c.Flags().String("data-dir", "./klamm-data", "directory whose disk to check; it need not exist yet")
-	file := c.Flags().String("config", "", "server.properties to check, with the way to the controllers that it names")
+	file := c.Flags().String("config", "", "server.properties to check, with its directories, ports and controllers")
 	noTrip := c.Flags().Bool("no-round-trip", false, "skip the checks that need a topic: round trip and clock")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		d := &doctor{a: a, form: form}
+		d := &doctor{a: a, form: form, dirs: []string{*dir}, ports: defaultPorts()}
 		if *file != "" {
 			if err := d.checkConfig(c, *file); err != nil {
 				return err
 			}
 		}
-		if err := d.examine(c, *dir, !*noTrip); err != nil {
+		if err := d.examine(c, !*noTrip); err != nil {
 			return err
 		}
 		if !form.Human() {
@@ -78,6 +76,9 @@ type doctor struct {
 	a      *app.App
 	form   *app.Form
 	checks []check
+	dirs   []string // whose disks to check
+	ports  []port
+	file   string // the valid configuration that they are from, or empty
 }
 
 // say adds checks, and prints them immediately if the output is for people.
@@ -100,14 +101,21 @@ func (d *doctor) print(w io.Writer, k check) {
 }
 
 // examine runs all checks. It returns an error only if the command line is invalid.
-func (d *doctor) examine(c *cobra.Command, dir string, trip bool) error {
+func (d *doctor) examine(c *cobra.Command, trip bool) error {
 	seeds, from, err := d.a.Seeds()
 	if err != nil {
 		return err
 	}
 	d.say(check{"version", ok, fmt.Sprintf("klamm %s, %s, %s/%s, %d CPUs", app.Version, runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU()), ""})
-	d.say(checkDisk(dir)...)
-	d.say(checkSpace(dir), checkFiles())
+	checked := map[string]bool{}
+	for _, dir := range d.dirs {
+		if at := existing(dir); !checked[at] {
+			checked[at] = true
+			d.say(checkDisk(dir)...)
+			d.say(checkSpace(dir))
+		}
+	}
+	d.say(checkFiles())
 
 	ctx, cancel := context.WithTimeout(c.Context(), d.a.Timeout())
 	defer cancel()
@@ -117,11 +125,13 @@ func (d *doctor) examine(c *cobra.Command, dir string, trip bool) error {
 		if f.Code == failure.CodeUsage {
 			return err
 		}
-		d.say(checkPort(clientPort, false), checkPort(adminPort, false))
+		d.checkPorts(nil)
 		k := check{"broker", bad, f.What, "start the broker, or name another one with -b HOST:PORT"}
 		if from == "the default" {
 			// Nothing named a broker, so its absence is no fault.
 			k.Status, k.Try = warn, "klamm dev, or name a broker with -b HOST:PORT"
+		} else if from == d.file {
+			k.Status, k.Try = warn, "klamm server --config "+d.file
 		}
 		d.say(k)
 		return nil
@@ -129,9 +139,10 @@ func (d *doctor) examine(c *cobra.Command, dir string, trip bool) error {
 	defer cl.Close()
 	way := &way{cl: cl, seeds: seeds}
 	k, reached := way.ask(ctx)
-	here := reached && onThisPort(seeds, clientPort)
-	// A broker on this machine uses both ports itself.
-	d.say(checkPort(clientPort, here), checkPort(adminPort, here))
+	if !reached {
+		seeds = nil
+	}
+	d.checkPorts(seeds)
 	d.say(k)
 	if !reached {
 		return nil
@@ -153,10 +164,11 @@ func (d *doctor) examine(c *cobra.Command, dir string, trip bool) error {
 	return nil
 }
 
-// onThisPort reports whether one of the addresses is this port on this machine.
-func onThisPort(addrs []string, port int) bool {
-	return slices.ContainsFunc(addrs, func(addr string) bool {
-		_, p, err := net.SplitHostPort(addr)
-		return err == nil && p == strconv.Itoa(port) && loopback(addr)
-	})
+// checkPorts checks whether the ports are free. answering are the addresses of a broker that has answered.
+func (d *doctor) checkPorts(answering []string) {
+	// If the broker has one of the ports, it is the node that they are for, and uses the others too.
+	running := slices.ContainsFunc(d.ports, func(p port) bool { return slices.ContainsFunc(answering, p.serves) })
+	for _, p := range d.ports {
+		d.say(p.check(running))
+	}
 }

@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/klamm/klamm/internal/cli/app"
@@ -102,7 +105,7 @@ func checkDisk(dir string) []check {
 	at := existing(dir)
 	s, err := measureDisk(at)
 	if err != nil {
-		return []check{{"disk_write", bad, fmt.Sprintf("%s is not writable: %v", at, err), "make it writable, or use another --data-dir"}}
+		return []check{{"disk_write", bad, fmt.Sprintf("%s is not writable: %v", at, err), "make it writable, or use another directory"}}
 	}
 	rate := float64(s.bytes) / max(s.took.Seconds(), 1e-6)
 	write := check{"disk_write", ok, fmt.Sprintf("%s/s, measured with %s in %s", humanize.Bytes(int64(rate)), humanize.Bytes(s.bytes), at), ""}
@@ -170,29 +173,47 @@ func checkFiles() check {
 	return c
 }
 
-// checkPort checks whether a local port is free. answers reports whether the broker that was asked uses it.
-func checkPort(port int, answers bool) check {
-	c := check{fmt.Sprintf("port_%d", port), ok, "free", ""}
-	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+// port is an address on which a node would listen.
+type port struct {
+	host   string // empty for all interfaces
+	number int
+	try    string // the remedy if it is not free
+}
+
+// defaultPorts returns the ports of a node without a configuration.
+func defaultPorts() []port {
+	return []port{
+		{"127.0.0.1", 9092, "klamm dev --listen localhost:19092, to run a broker on another port"},
+		{"127.0.0.1", 9644, "admin.listener=127.0.0.1:19644, to run a node on another port"},
+	}
+}
+
+// addr returns the port's address.
+func (p port) addr() string { return net.JoinHostPort(p.host, strconv.Itoa(p.number)) }
+
+// serves reports whether a client that connects to addr reaches this port.
+func (p port) serves(addr string) bool {
+	_, number, err := net.SplitHostPort(addr)
+	return addr == p.addr() || err == nil && number == strconv.Itoa(p.number) && loopback(addr)
+}
+
+// check checks whether the port is free. running reports whether the broker that was asked uses it.
+func (p port) check(running bool) check {
+	c := check{fmt.Sprintf("port_%d", p.number), ok, "free", ""}
+	l, err := net.Listen("tcp", p.addr())
 	if err == nil {
 		_ = l.Close()
 		return c
 	}
-	holder := cmp.Or(app.PortHolder(port), "another process")
-	if answers {
+	holder := cmp.Or(app.PortHolder(p.number), "another process")
+	_, unknownHost := errors.AsType[*net.DNSError](err)
+	switch {
+	case unknownHost || errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, fs.ErrPermission):
+		c.Status, c.Detail, c.Try = bad, err.Error(), p.try
+	case running:
 		c.Detail = fmt.Sprintf("used by %s, the broker that was checked", holder)
-		return c
-	}
-	c.Status, c.Detail = warn, "used by "+holder
-	c.Try = "klamm dev --listen localhost:19092, to run a broker on another port"
-	if port == adminPort {
-		c.Try = "admin.listener=127.0.0.1:19644, to run a node on another port"
+	default:
+		c.Status, c.Detail, c.Try = warn, "used by "+holder, p.try
 	}
 	return c
 }
-
-// The default ports of a node.
-const (
-	clientPort = 9092
-	adminPort  = 9644
-)

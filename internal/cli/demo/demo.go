@@ -2,7 +2,6 @@
 package demo
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -28,6 +27,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 const (
@@ -262,14 +262,21 @@ func (d *demo) block(took time.Duration) {
 	a.Say("        or any other klamm command · load 500 · load 0 · help · quit\n")
 }
 
+// maxCommand is the size limit of a command line at the prompt.
+const maxCommand = 1 << 20
+
 // prompt runs the commands that the user types, until the input ends.
 func (d *demo) prompt(ctx context.Context) {
-	in := bufio.NewScanner(recordcmd.Interruptible(ctx, d.app.In))
+	in := text.NewLines(recordcmd.Interruptible(ctx, d.app.In), maxCommand)
 	for {
 		if d.app.Interactive() {
 			fmt.Fprint(d.app.Err, "demo> ")
 		}
-		if !in.Scan() || !d.command(ctx, in.Text()) {
+		line, err := in.Next()
+		if bad, ok := errors.AsType[*text.LineError](err); ok {
+			d.app.Say("standard input, %s", bad)
+		}
+		if err != nil || !d.command(ctx, string(line)) {
 			return
 		}
 	}

@@ -3,7 +3,6 @@ package group
 import (
 	"bufio"
 	"context"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"os"
@@ -15,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // The formats of export.
@@ -44,7 +44,7 @@ func export(a *app.App) *cobra.Command {
 				return err
 			}
 			w := bufio.NewWriter(a.Out)
-			enc, cw, n := app.Encoder(w), csv.NewWriter(w), 0
+			enc, n := app.Encoder(w), 0
 			for _, p := range pages {
 				for _, o := range p.Offsets {
 					if o.Committed < 0 {
@@ -55,19 +55,18 @@ func export(a *app.App) *cobra.Command {
 					if *layout == formJSON {
 						err = enc.Encode(groups.Committed{Group: p.Group, Topic: o.Topic, Partition: o.Partition, Offset: o.Committed})
 					} else {
-						cells := []string{p.Group, o.Topic, fmt.Sprint(o.Partition), fmt.Sprint(o.Committed)}
+						cells := []string{text.EscapeFormula(p.Group), o.Topic, fmt.Sprint(o.Partition), fmt.Sprint(o.Committed)}
 						if len(names) == 1 {
 							cells = cells[1:]
 						}
-						err = cw.Write(cells)
+						_, err = w.WriteString(text.FormatRow(cells...))
 					}
 					if err != nil {
 						return err
 					}
 				}
 			}
-			cw.Flush()
-			if err := errors.Join(cw.Error(), w.Flush()); err != nil {
+			if err := w.Flush(); err != nil {
 				return err
 			}
 			a.Say("exported %s of %s", humanize.Count(n, "offset"), humanize.Count(len(pages), "group"))
@@ -105,7 +104,7 @@ func load(a *app.App) *cobra.Command {
 		} else if app.IsTerminal(a.In) {
 			a.Say("reading offsets from the terminal; press Ctrl-D at the end")
 		}
-		goals, names, err := groups.ReadOffsets(in, *into)
+		goals, names, err := groups.ReadOffsets(in, *into, "")
 		if err != nil {
 			return failure.Input(err, "could not read offsets from %s", name)
 		}

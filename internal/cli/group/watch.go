@@ -64,7 +64,7 @@ func watch(a *app.App) *cobra.Command {
 			rows, marks := paces(pages, last, time.Now())
 			last = marks
 			if form.Human() && app.IsTerminal(a.Out) {
-				fmt.Fprint(a.Out, "\x1b[H\x1b[2J") // to the top, and clear
+				a.ClearScreen()
 			} else if form.Human() && n > 1 {
 				fmt.Fprintln(a.Out)
 			}

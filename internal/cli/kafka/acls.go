@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"bufio"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/acls"
+	"github.com/klamm/klamm/internal/protocol/text"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -266,7 +266,7 @@ func (r *run) addACLs(wanted []resourceACLs) error {
 }
 
 func (r *run) removeACLs(wanted []resourceACLs) error {
-	answers := bufio.NewScanner(r.app.In)
+	answers := text.NewLines(r.app.In, text.MaxSecret)
 	for _, w := range wanted {
 		if !r.has("force") {
 			if len(w.entries) == 0 {
@@ -275,7 +275,7 @@ func (r *run) removeACLs(wanted []resourceACLs) error {
 				r.printf("Are you sure you want to remove ACLs: \n %s\n from resource filter `%s`? (y/n)\n", w.text(), w)
 			}
 			_ = r.out.Flush()
-			if !answers.Scan() || !strings.EqualFold(answers.Text(), "y") {
+			if answer, _ := answers.Next(); !strings.EqualFold(string(answer), "y") {
 				continue
 			}
 		}

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/protocol/properties"
 )
 
@@ -28,6 +30,9 @@ func (r *run) fromEnvironment() {
 // checkBrokers refuses brokers without a port, as Java's tools do.
 func (r *run) checkBrokers() error {
 	for hp := range strings.SplitSeq(r.text("bootstrap-server"), ",") {
+		if _, addr, ok := strings.Cut(hp, "://"); ok {
+			hp = addr
+		}
 		if _, port, err := net.SplitHostPort(strings.TrimSpace(hp)); err != nil || port == "" {
 			return usagef("Please provide valid host:port like host1:9091,host2:9092\n")
 		}
@@ -112,6 +117,26 @@ func (r *run) connect(props map[string]string, opts ...kgo.Opt) (*client.Client,
 	a := *r.app
 	a.SetConnection(brokers, known)
 	return a.Client(r.ctx, r.cmd, append([]kgo.Opt{kgo.RetryTimeout(time.Minute)}, opts...)...)
+}
+
+// logIn is connect for producers and consumers, which would retry a failed login forever without a word.
+func (r *run) logIn(props map[string]string, opts ...kgo.Opt) (*client.Client, error) {
+	cl, err := r.connect(props, opts...)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, cl.Timeout)
+	defer cancel()
+	if err = cl.Ping(ctx); err == nil || r.ctx.Err() != nil {
+		return cl, nil
+	}
+	f := failure.From(err)
+	if f.Code == failure.CodeAuth {
+		cl.CloseAllowingRebalance()
+		return nil, plainf("ERROR The login failed: %s", caused(err))
+	}
+	fmt.Fprintf(r.err, "WARN %s; still trying\n", f) // Java's clients do not give up either
+	return cl, nil
 }
 
 // admin sets cl, configured by --command-config.

@@ -103,7 +103,7 @@ func runConsoleConsumer(r *run) error {
 	if commits && reset != kgo.NoResetOffset() {
 		opts = append(opts, kgo.OnPartitionsAssigned(markStart(reset)))
 	}
-	cl, err := r.connect(props, opts...)
+	cl, err := r.logIn(props, opts...)
 	if err != nil {
 		return err
 	}

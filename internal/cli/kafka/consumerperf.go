@@ -90,7 +90,7 @@ func runConsumerPerf(r *run) error {
 		}
 		r.println(columns + "data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec")
 	}
-	cl, err := r.connect(props, opts...)
+	cl, err := r.logIn(props, opts...)
 	if err == nil {
 		defer cl.Close()
 		err = p.read(cl)

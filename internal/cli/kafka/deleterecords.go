@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"os"
 
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -30,9 +29,9 @@ func runDeleteRecords(r *run) error {
 	if err := r.need("bootstrap-server", "offset-json-file"); err != nil {
 		return err
 	}
-	file, err := os.ReadFile(r.text("offset-json-file"))
+	file, err := readDocument(r.text("offset-json-file"), saysf("%s", r.text("offset-json-file")))
 	if err != nil {
-		return saysf("%s", r.text("offset-json-file"))
+		return err
 	}
 	before, err := parseDeleteFile(file)
 	if err != nil {

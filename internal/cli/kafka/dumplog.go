@@ -16,6 +16,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/dump"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // dumpLogTool shows what is in the files of a log.
@@ -331,7 +332,7 @@ func (d *dumpRun) offsetIndex(name string) error {
 	if err != nil {
 		return err
 	}
-	b, err := os.ReadFile(name)
+	b, err := text.ReadFileBytes(name, text.MaxDocument)
 	if err != nil {
 		return err
 	}
@@ -398,7 +399,7 @@ func (d *dumpRun) timeIndex(name string) error {
 	if err != nil {
 		return err
 	}
-	b, err := os.ReadFile(name)
+	b, err := text.ReadFileBytes(name, text.MaxDocument)
 	if err != nil {
 		return err
 	}
@@ -448,7 +449,7 @@ func (d *dumpRun) timeIndex(name string) error {
 
 // aborted prints Kafka's index of aborted transactions, with entries of 34 bytes.
 func (d *dumpRun) aborted(name string) error {
-	b, err := os.ReadFile(name)
+	b, err := text.ReadFileBytes(name, text.MaxDocument)
 	if err != nil {
 		return err
 	}
@@ -461,7 +462,7 @@ func (d *dumpRun) aborted(name string) error {
 
 // producers prints Kafka's snapshot of producers: a version, a CRC32C and entries of 46 bytes.
 func (d *dumpRun) producers(name string) error {
-	b, err := os.ReadFile(name)
+	b, err := text.ReadFileBytes(name, text.MaxDocument)
 	if err != nil {
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -126,9 +125,9 @@ func electionOrder(res kadm.ElectLeadersResults) (all []kadm.ElectLeadersResult)
 
 // readElection reads the partitions of an election from a file.
 func readElection(path string) (set kadm.TopicsSet, err error) {
-	b, err := os.ReadFile(path)
+	b, err := readDocument(path, plainf("java.io.IOException: Unable to read file %s", path))
 	if err != nil {
-		return nil, plainf("java.io.IOException: Unable to read file %s", path)
+		return nil, err
 	}
 	var file struct {
 		Partitions *[]struct {

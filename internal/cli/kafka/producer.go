@@ -1,8 +1,6 @@
 package kafka
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -17,6 +15,8 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // consoleProducerTool sends the lines of standard input.
@@ -82,7 +82,7 @@ func runConsoleProducer(r *run) error {
 			props[property] = r.text(option)
 		}
 	}
-	cl, err := r.connect(props, kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1))
+	cl, err := r.logIn(props, kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1))
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func runConsoleProducer(r *run) error {
 
 // produceLines sends the lines of standard input until it ends.
 func (r *run) produceLines(cl *client.Client, reader *lineReader) error {
-	in := bufio.NewReaderSize(r.app.In, 64<<10)
+	in := text.NewJavaLines(r.app.In, records.MaxRecord)
 	prompt := r.app.Interactive() && app.IsTerminal(r.app.Out)
 	var mu sync.Mutex // guards standard error
 	failed := func(rec *kgo.Record, err error) {
@@ -114,14 +114,14 @@ func (r *run) produceLines(cl *client.Client, reader *lineReader) error {
 		if prompt {
 			fmt.Fprint(r.app.Out, ">")
 		}
-		line, err := in.ReadBytes('\n')
-		if err != nil && len(line) == 0 {
+		line, err := in.Next()
+		if err != nil {
 			if !errors.Is(err, io.EOF) {
 				fail = err
 			}
 			break
 		}
-		rec, err := reader.record(bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r")))
+		rec, err := reader.record(line)
 		switch {
 		case err != nil:
 			fail = err

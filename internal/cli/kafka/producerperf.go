@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/benchcmd"
 	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // producerPerfTool measures how fast records are sent.
@@ -111,7 +111,7 @@ func runProducerPerf(r *run) error {
 	if id != "" {
 		opts = append(opts, kgo.TransactionalID(id))
 	}
-	cl, err := r.connect(props, opts...)
+	cl, err := r.logIn(props, opts...)
 	if err == nil {
 		defer cl.Close()
 		err = r.measureProducer(cl, payload, id != "")
@@ -138,9 +138,13 @@ func (r *run) payloads() (func(i int64) []byte, error) {
 	name := r.text("payload-file")
 	full, err := filepath.Abs(name)
 	r.println("Reading payloads from: " + full)
-	b, rerr := os.ReadFile(name)
-	if cmp.Or(err, rerr) != nil || len(b) == 0 {
-		return nil, plainf("File does not exist or empty file provided.")
+	empty := plainf("File does not exist or empty file provided.")
+	b, rerr := text.ReadFileBytes(name, text.MaxDocument) // like Java's tool, it sends the bytes as they are
+	if rerr != nil {
+		return nil, fileError(rerr, empty)
+	}
+	if err != nil || len(b) == 0 {
+		return nil, empty
 	}
 	sep := []byte(strings.ReplaceAll(r.text("payload-delimiter"), `\n`, "\n"))
 	all := bytes.Split(bytes.TrimSuffix(b, sep), sep)

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -134,9 +133,9 @@ func runReassign(r *run) error {
 
 // readPlan reads a plan.
 func readPlan(path string) (plan []assignedTo, err error) {
-	b, err := os.ReadFile(path)
+	b, err := readDocument(path, saysf("Unable to read file %s", path))
 	if err != nil {
-		return nil, saysf("Unable to read file %s", path)
+		return nil, err
 	}
 	var file struct {
 		Version    *int `json:"version"`
@@ -456,9 +455,10 @@ func (r *run) alter(kind kmsg.ConfigResourceType, names []string, changes []sett
 
 // generate prints the current assignment of some topics, and a better one.
 func (r *run) generate() error {
-	b, err := os.ReadFile(r.text("topics-to-move-json-file"))
+	path := r.text("topics-to-move-json-file")
+	b, err := readDocument(path, saysf("Unable to read file %s", path))
 	if err != nil {
-		return saysf("Unable to read file %s", r.text("topics-to-move-json-file"))
+		return err
 	}
 	var file struct {
 		Version *int `json:"version"`
@@ -467,7 +467,7 @@ func (r *run) generate() error {
 		} `json:"topics"`
 	}
 	if err := json.Unmarshal(b, &file); err != nil {
-		return saysf("%s is not a list of topics in JSON: %s", r.text("topics-to-move-json-file"), err)
+		return saysf("%s is not a list of topics in JSON: %s", path, err)
 	}
 	if file.Version != nil && *file.Version != 1 {
 		return saysf("Not supported version field value %d", *file.Version)

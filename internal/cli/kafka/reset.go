@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"os"
@@ -133,15 +132,16 @@ func (g groupsRun) resetFile(names []string) (map[string]map[groups.Partition]in
 	if !g.has("from-file") {
 		return nil, nil
 	}
-	file, err := os.ReadFile(g.text("from-file"))
+	file, err := os.Open(g.text("from-file"))
 	if err != nil {
-		return nil, saysf("java.nio.file.NoSuchFileException: %s", g.text("from-file"))
+		return nil, fileError(err, saysf("java.nio.file.NoSuchFileException: %s", g.text("from-file")))
 	}
-	into := ""
-	if line, _, _ := bytes.Cut(file, []byte("\n")); len(names) == 1 && bytes.Count(line, []byte(",")) == 2 {
-		into = names[0]
+	defer file.Close()
+	only := ""
+	if len(names) == 1 {
+		only = names[0]
 	}
-	goals, _, err := groups.ReadOffsets(bytes.NewReader(file), into)
+	goals, _, err := groups.ReadOffsets(file, "", only)
 	if err != nil {
 		return nil, saysf("%s: %s", g.text("from-file"), err)
 	}

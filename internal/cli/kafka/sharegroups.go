@@ -46,7 +46,7 @@ func shareGroupsTool() tool {
 }
 
 // shareWays are the options that say where --reset-offsets goes.
-var shareWays = []string{"to-datetime", "to-earliest", "to-latest"}
+var shareWays = []string{"from-file", "to-current", "to-datetime", "to-earliest", "to-latest", "to-offset"}
 
 // runShareGroups is kafka-share-groups. As in Java's tool, errors of the brokers go to standard output and do not change the
 // exit code.
@@ -114,10 +114,10 @@ func (r *run) checkShareGroups() error {
 		return usagef("Option [reset-offsets] takes the option: [execute] or [dry-run]")
 	case r.has("reset-offsets") && !r.has("group"):
 		return usagef("Option [reset-offsets] takes the option: [group]")
-	case r.has("reset-offsets") && !r.hasAny("topic", "all-topics"):
+	case r.has("reset-offsets") && !r.hasAny("topic", "all-topics", "from-file"):
 		return usagef("Option [reset-offsets] takes one of these options: [all-topics], [topic]")
 	case r.has("reset-offsets") && len(ways) == 0:
-		return usagef("Option [reset-offsets] takes one of these options: [to-datetime], [to-earliest], [to-latest]")
+		return usagef("Option [reset-offsets] takes one of these options: [%s]", strings.Join(shareWays, "], ["))
 	case len(ways) > 1:
 		return r.not(ways[0], ways[1])
 	}
@@ -314,39 +314,11 @@ func (g groupsRun) resetShare(name string) error {
 	if len(described[name].Members) > 0 {
 		return plainf("Share group '%s' is not empty.", name)
 	}
-	scope, err := g.partitions()
+	moves, err := g.shareMoves(name)
 	if err != nil {
 		return err
 	}
-	if err := g.mustExist(scope); err != nil {
-		return err
-	}
-	if g.has("all-topics") && !g.has("topic") {
-		offsets, err := g.cl.Admin.DescribeShareGroupOffsets(g.ctx, name)
-		if err != nil {
-			return err
-		}
-		for topic, of := range offsets[name].Offsets {
-			scope.Add(topic, slices.Collect(maps.Keys(of))...)
-		}
-	}
-	if len(scope) == 0 {
-		g.printMoves(nil)
-		return nil
-	}
-	to, _, err := g.destination()
-	if err != nil {
-		return err
-	}
-	goal, err := groups.ParseTarget(to, "", "", topicArgs(scope), g.app.Time())
-	if err != nil {
-		return err
-	}
-	moves, err := groups.Route(g.ctx, g.cl, name, nil, goal)
-	if err != nil {
-		return err
-	}
-	if g.has("execute") {
+	if g.has("execute") && len(moves) > 0 {
 		offsets := kadm.Offsets{}
 		for _, m := range moves {
 			offsets.AddOffset(m.Topic, m.Partition, m.To, -1)
@@ -358,4 +330,55 @@ func (g groupsRun) resetShare(name string) error {
 	}
 	g.printMoves(moves)
 	return nil
+}
+
+// shareMoves works out the new start offsets of a share group.
+func (g groupsRun) shareMoves(name string) ([]groups.Move, error) {
+	if g.has("from-file") {
+		file, err := g.resetFile([]string{name})
+		if err != nil {
+			return nil, err
+		}
+		if file[name] == nil {
+			return nil, saysf("No reset plan for group %s found", name)
+		}
+		return groups.Route(g.ctx, g.cl, name, nil, groups.Target{Offsets: file[name]})
+	}
+	scope, err := g.partitions()
+	if err != nil {
+		return nil, err
+	}
+	if err := g.mustExist(scope); err != nil {
+		return nil, err
+	}
+	var current kadm.DescribedShareGroupsOffsets
+	if g.hasAny("all-topics", "to-current") {
+		if current, err = g.cl.Admin.DescribeShareGroupOffsets(g.ctx, name); err != nil {
+			return nil, err
+		}
+	}
+	if !g.has("topic") {
+		for topic, of := range current[name].Offsets {
+			scope.Add(topic, slices.Collect(maps.Keys(of))...)
+		}
+	}
+	if len(scope) == 0 {
+		return nil, nil
+	}
+	to, _, err := g.destination()
+	if err != nil {
+		return nil, err
+	}
+	// With --to-current, partitions without a start offset go to the end, as in a consumer group.
+	goal, err := groups.ParseTarget(cmp.Or(to, "end"), "", "", topicArgs(scope), g.app.Time())
+	if err != nil {
+		return nil, err
+	}
+	moves, err := groups.Route(g.ctx, g.cl, name, nil, goal)
+	for i, m := range moves {
+		if o, ok := current[name].Offsets[m.Topic][m.Partition]; ok && o.StartOffset >= 0 && g.has("to-current") {
+			moves[i].To = o.StartOffset
+		}
+	}
+	return moves, err
 }

@@ -244,7 +244,7 @@ func edit(a *app.App) *cobra.Command {
 			return err
 		}
 		run := exec.CommandContext(c.Context(), "sh", "-c", editor+` "$0"`, draft)
-		run.Stdin, run.Stdout, run.Stderr = a.In, a.Err, a.Err
+		run.Stdin, run.Stdout, run.Stderr = a.In, app.Unfiltered(a.Err), app.Unfiltered(a.Err)
 		if err := run.Run(); err != nil {
 			_ = os.RemoveAll(dir)
 			return failure.Input(err, "the editor %s failed; nothing was changed", editor)

@@ -43,7 +43,10 @@ func NewFormFlags(c *cobra.Command, layout string) *FormFlags {
 
 // Form returns the Form that the flags describe. pretty reports whether the output is a terminal.
 func (f *FormFlags) Form(c *cobra.Command, pretty bool) (*records.Form, error) {
-	form := records.FormOptions{Layout: f.layout, Pretty: pretty, Escape: pretty && !f.changed("value") && !f.changed("key")}
+	form := records.FormOptions{Layout: f.layout, Pretty: pretty, Escape: pretty}
+	if f.layout != "json" && !strings.Contains(f.layout, "%") {
+		return nil, app.Usage(c, `-f %s: the format has no field; use json, or a text such as '%%k,%%v\n'`, f.layout)
+	}
 	var err error
 	if form.Key, err = records.ParseShown(f.key); err != nil {
 		return nil, app.Usage(c, "--key %s: %s", f.key, err)
@@ -103,10 +106,11 @@ type Sink struct {
 	line   []byte
 }
 
-// NewSink returns a Sink for a's standard output. The caller must call Flush at the end.
+// NewSink returns a Sink for a's standard output. On a terminal, form must escape control characters. The caller must call
+// Flush at the end.
 func NewSink(a *app.App, form *records.Form) *Sink {
 	a.HearClosedPipe()
-	return &Sink{w: bufio.NewWriterSize(a.Out, 256<<10), form: form}
+	return &Sink{w: bufio.NewWriterSize(app.Unfiltered(a.Out), 256<<10), form: form}
 }
 
 // Print prints one record. It can stay in the buffer until Flush.

@@ -26,6 +26,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // Produce returns klamm produce.
@@ -55,6 +56,7 @@ func Produce(a *app.App) *cobra.Command {
 	f.StringArrayVarP(&p.headers, "header", "H", nil, "header of every record, as key=value (repeatable)")
 	f.StringVar(&p.timestamp, "timestamp", "", "timestamp of every record (default: from the input, or now)")
 	f.BoolVar(&p.tombstone, "tombstone", false, "turn empty values into null, which deletes the key in a compacted topic")
+	f.BoolVar(&p.binary, "binary", false, "keep byte order marks, UTF-16 and CRLF in lines as they are")
 	f.StringVar(&p.rate, "rate", "", "maximum number of records per second")
 	client := NewProducerFlags(c, "", 10*time.Millisecond)
 	dry := app.DryRunFlag(c)
@@ -218,6 +220,7 @@ type producing struct {
 	headers     []string
 	timestamp   string
 	tombstone   bool
+	binary      bool
 	rate        string
 
 	base   kgo.Record
@@ -256,7 +259,7 @@ func (p *producing) check(c *cobra.Command) error {
 	if p.perSec, err = ParseRate(p.rate); err != nil {
 		return app.Usage(c, "--rate %s: %s", p.rate, err)
 	}
-	if _, err := records.NewSource(strings.NewReader(""), p.layout); err != nil {
+	if _, err := records.NewSource(strings.NewReader(""), records.SourceOptions{Layout: p.layout}); err != nil {
 		return app.Usage(c, "-f %s: %s", p.layout, err)
 	}
 	for _, f := range p.files {
@@ -344,7 +347,8 @@ func (p *producing) eachOf(ctx context.Context, name string, write func(*kgo.Rec
 		defer func() { _ = f.Close() }()
 		in, where = f, name
 	}
-	src, err := records.NewSource(Interruptible(ctx, in), p.layout)
+	note := func(format string, args ...any) { p.app.Say("%s: %s", where, fmt.Sprintf(format, args...)) }
+	src, err := records.NewSource(Interruptible(ctx, in), records.SourceOptions{Layout: p.layout, Binary: p.binary, Note: note})
 	for err == nil {
 		var read *records.JSONRecord
 		if read, err = src.Next(); err != nil {
@@ -404,6 +408,9 @@ func (p *producing) run(c *cobra.Command, opts []kgo.Opt) error {
 func (p *producing) unreadable(err error, more string) *failure.Error {
 	f := failure.Input(err, "the input does not have the format %s%s", p.layout, more)
 	f.Try = "klamm produce --help"
+	if _, tooLarge := errors.AsType[*text.LimitError](err); tooLarge {
+		f.What, f.Try = "the input has a record that is too large"+more, "-f with the format that separates its records"
+	}
 	return f
 }
 

@@ -5,11 +5,15 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
@@ -30,6 +34,7 @@ func (o *consuming) asWorker(ctx context.Context, c *cobra.Command, topics []str
 	if _, err := records.LookUp(ctx, cl, topics); err != nil {
 		return err
 	}
+	err = checkShareVersion(ctx, cl)
 	for err == nil && ctx.Err() == nil && (o.count == 0 || sink.Records < o.count) {
 		fetches := cl.PollFetches(ctx)
 		fetches.EachError(func(_ string, _ int32, ferr error) {
@@ -62,4 +67,31 @@ func (o *consuming) asWorker(ctx context.Context, c *cobra.Command, topics []str
 		err = failure.Wrap(ferr, "printed %s, but could not tell share group %s", humanize.Count(sink.Records, "record"), o.share)
 	}
 	return err
+}
+
+// checkShareVersion fails if the cluster has share groups but has not turned them on, as after an upgrade. The client library
+// would not pass on the broker's advice.
+func checkShareVersion(ctx context.Context, cl *client.Client) error {
+	const feature = "share.version"
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "klamm", app.Version
+	resp, err := client.Checked(req.RequestWith(ctx, cl))
+	if err != nil || resp.FinalizedFeaturesEpoch < 0 {
+		return nil // joining the group shows what is wrong
+	}
+	supported := slices.ContainsFunc(resp.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool {
+		return f.Name == feature
+	})
+	enabled := slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
+		return f.Name == feature && f.MaxVersionLevel > 0
+	})
+	if enabled || !supported {
+		return nil
+	}
+	return &failure.Error{
+		Code: failure.CodeNotHere,
+		What: "share groups are turned off in this cluster",
+		Why:  "the feature level " + feature + " is 0; an upgrade does not raise it, so that you can roll back",
+		Try:  "klamm kafka-features --bootstrap-server " + cl.Config.Brokers[0] + " upgrade --feature " + feature + "=1",
+	}
 }

@@ -39,6 +39,14 @@ func TestFilesOfOffsetsAreReadOrRefusedByLine(t *testing.T) {
 		{"topic,partition,offset\nt,0,5", "g", "map[g:map[t:0:5]]"},
 		{"group,topic,partition,offset\nx,t,0,5", "g", "map[g:map[t:0:5]]"},
 		{"", "", "map[]"},
+		{"\ufeffg,t,0,5\r\n\r\n g , t , 1 , 6 \r\n,,,\r\n", "", "map[g:map[t:0:5 t:1:6]]"},
+		{"Offsets of January\n\ng;t;0;5\n# checked\n", "", "map[g:map[t:0:5]]"},
+		{"Offsets,January\nOffset,Note,Topic,Partition,Group\n5,x,t,0,g\n", "", "map[g:map[t:0:5]]"},
+		{"'=1+1,t,0,5", "", "map[=1+1:map[t:0:5]]"},
+		{"g t 0 5\ng,t,1,6", "", "line 1: expected topic"},
+		{"g,t,0,x\ng,t,1,6", "", "line 1: \"x\" is not an offset"},
+		{"nothing here", "", "no line has an offset"},
+		{"g,t,0,5\ngr\xfc\xdfe,t,0,5", "", "line 2: byte 0xfc in column 3 is not UTF-8"},
 		{"t,0,5", "", "line 1 has no group"},
 		{"g,t,0,5\ng,t,0,6", "", "line 2: t:0 of group g appears twice"},
 		{"g,t,x,5", "", "line 1: \"x\" is not a partition number"},
@@ -47,9 +55,9 @@ func TestFilesOfOffsetsAreReadOrRefusedByLine(t *testing.T) {
 		{"{\"group\":\"g\",\"topic\":\"t\",\"partition\":0}", "", "the offset is missing"},
 		{"{", "", "line 1: unexpected end"},
 		{"{\"group\":\"g\",\"topic\":\"t\",\"partition\":4294967296,\"offset\":5}", "", "line 1"},
-		{strings.Repeat("x", 2<<20), "", "too long"},
+		{strings.Repeat("x", 2<<20), "", "line 1: larger than the limit of 1 MiB"},
 	} {
-		goals, _, err := ReadOffsets(strings.NewReader(c.text), c.into)
+		goals, _, err := ReadOffsets(strings.NewReader(c.text), c.into, "")
 		got := fmt.Sprint(goals)
 		if err != nil {
 			got = err.Error()
@@ -64,7 +72,7 @@ func FuzzFilesOfOffsetsAreReadWithoutHarm(f *testing.F) {
 	mutate.Add(f, 100, "g,t,0,5\n", "")
 	mutate.Add(f, 100, "{\"group\":\"g\",\"topic\":\"t\",\"partition\":0,\"offset\":5}", "g")
 	f.Fuzz(func(t *testing.T, text, into string) {
-		goals, groups, err := ReadOffsets(strings.NewReader(text), into)
+		goals, groups, err := ReadOffsets(strings.NewReader(text), into, "")
 		if err != nil {
 			return
 		}

@@ -1,18 +1,11 @@
 package groups
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/csv"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -187,103 +180,4 @@ func (c *cluster) times(ctx context.Context, spans []records.Span) func(p Partit
 		}
 		return found[p][i].timestamp, true
 	}
-}
-
-// Committed is a committed offset in an exported file.
-type Committed struct {
-	Group     string `json:"group"`
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Offset    int64  `json:"offset"`
-}
-
-// ReadOffsets reads JSON lines or CSV. groups are in the order of the file. If into is not empty, all lines are for that
-// group.
-func ReadOffsets(r io.Reader, into string) (goals map[string]map[Partition]int64, groups []string, err error) {
-	s := bufio.NewScanner(r)
-	s.Buffer(make([]byte, 0, 4096), 1<<20)
-	goals = map[string]map[Partition]int64{}
-	for n := 1; s.Scan(); n++ {
-		text := bytes.TrimSpace(s.Bytes())
-		if len(text) == 0 {
-			continue
-		}
-		if n > mostOffsets {
-			return nil, nil, fmt.Errorf("more than %d lines", mostOffsets)
-		}
-		var l Committed
-		if text[0] == '{' {
-			err = l.parseJSON(text)
-		} else {
-			var header bool
-			if header, err = l.parseCSV(text, n == 1); header {
-				continue
-			}
-		}
-		if err != nil {
-			return nil, nil, fmt.Errorf("line %d: %w", n, err)
-		}
-		if into != "" {
-			l.Group = into
-		}
-		switch key := (Partition{l.Topic, l.Partition}); {
-		case l.Group == "":
-			return nil, nil, fmt.Errorf("line %d has no group; use --group", n)
-		case l.Topic == "" || l.Partition < 0 || l.Offset < 0:
-			return nil, nil, fmt.Errorf("line %d needs a topic, a partition, and an offset of 0 or more", n)
-		default:
-			if goals[l.Group] == nil {
-				goals[l.Group] = map[Partition]int64{}
-				groups = append(groups, l.Group)
-			}
-			if at, twice := goals[l.Group][key]; twice && at != l.Offset {
-				return nil, nil, fmt.Errorf("line %d: %s of group %s appears twice, with different offsets", n, key, l.Group)
-			}
-			goals[l.Group][key] = l.Offset
-		}
-	}
-	return goals, groups, s.Err()
-}
-
-// parseJSON parses a line of JSON, which must have a partition and an offset.
-func (l *Committed) parseJSON(text []byte) error {
-	var v struct {
-		Group, Topic string
-		Partition    *int32
-		Offset       *int64
-	}
-	if err := json.Unmarshal(text, &v); err != nil {
-		return err
-	}
-	if v.Partition == nil || v.Offset == nil {
-		return errors.New("the partition or the offset is missing")
-	}
-	*l = Committed{v.Group, v.Topic, *v.Partition, *v.Offset}
-	return nil
-}
-
-// parseCSV parses a line of CSV: topic, partition and offset, optionally after the group.
-func (l *Committed) parseCSV(text []byte, first bool) (header bool, err error) {
-	cells, err := csv.NewReader(bytes.NewReader(text)).Read()
-	if err != nil {
-		return false, err
-	}
-	switch {
-	case len(cells) == 4:
-		l.Group, cells = cells[0], cells[1:]
-	case len(cells) != 3:
-		return false, errors.New("expected topic,partition,offset or group,topic,partition,offset")
-	}
-	if first && slices.Equal(cells, []string{"topic", "partition", "offset"}) {
-		return true, nil
-	}
-	p, err := strconv.ParseInt(cells[1], 10, 32)
-	if err != nil {
-		return false, fmt.Errorf("%q is not a partition number", cells[1])
-	}
-	if l.Offset, err = strconv.ParseInt(cells[2], 10, 64); err != nil {
-		return false, fmt.Errorf("%q is not an offset", cells[2])
-	}
-	l.Topic, l.Partition = cells[0], int32(p)
-	return false, nil
 }

@@ -3,6 +3,7 @@ package humanize
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // Bytes formats a size for people, in powers of 1,000.
@@ -219,10 +222,8 @@ func ParseTime(s string, now time.Time) (time.Time, error) {
 	if n, err := strconv.ParseInt(s, 10, 64); err == nil && len(s) != len("20060102") {
 		return time.UnixMilli(n), nil
 	}
-	for _, form := range []string{time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02 15:04:05", "2006-01-02T15:04", "2006-01-02"} {
-		if t, err := time.ParseInLocation(form, s, now.Location()); err == nil {
-			return t, nil
-		}
+	if t, err := text.ParseTime(s, now.Location()); err == nil || errors.Is(err, text.ErrAmbiguousDate) {
+		return t, err
 	}
 	if s == "now" {
 		return now, nil

@@ -6,9 +6,12 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // FormOptions say how to format records.
@@ -47,6 +50,9 @@ func (f *Form) Append(b []byte, r *kgo.Record) []byte {
 				b = append(b[:n], over.Bytes()...)
 			}
 		}
+		if f.o.Escape {
+			b = append(b[:n], text.VisibleJSON(b[n:])...)
+		}
 		return b
 	}
 	if f.o.Key == Text && f.o.Value == Text && !f.o.Escape {
@@ -74,6 +80,9 @@ func (f *Form) show(v []byte, as Shown) []byte {
 		if isStructure(v) {
 			var b bytes.Buffer
 			if f.o.Pretty && json.Indent(&b, v, "", "  ") == nil || !f.o.Pretty && json.Compact(&b, v) == nil {
+				if f.o.Escape {
+					return text.VisibleJSON(b.Bytes())
+				}
 				return b.Bytes()
 			}
 		}
@@ -84,12 +93,9 @@ func (f *Form) show(v []byte, as Shown) []byte {
 	return v
 }
 
-// visible returns v with control characters and invalid UTF-8 as \xNN. Tabs and newlines stay.
+// visible returns v with control characters and invalid UTF-8 as \xNN. Tabs and line endings stay.
 func visible(v []byte) []byte {
-	plain := utf8.Valid(v)
-	for _, c := range v {
-		plain = plain && (c >= 0x20 && c != 0x7f || c == '\t' || c == '\n' || c == '\r')
-	}
+	plain := utf8.Valid(v) && !bytes.ContainsFunc(v, func(r rune) bool { return unicode.IsControl(r) && r != '\t' && r != '\n' })
 	if plain {
 		return v
 	}
@@ -97,7 +103,9 @@ func visible(v []byte) []byte {
 	for len(v) > 0 {
 		r, n := utf8.DecodeRune(v)
 		switch {
-		case r == utf8.RuneError && n == 1, r < 0x20 && r != '\t' && r != '\n' && r != '\r', r >= 0x7f && r < 0xa0:
+		case r == '\r' && len(v) > 1 && v[1] == '\n':
+			b = append(b, '\r')
+		case r == utf8.RuneError && n == 1, unicode.IsControl(r) && r != '\t' && r != '\n':
 			for _, c := range v[:n] {
 				b = fmt.Appendf(b, `\x%02x`, c)
 			}

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // Shown is how keys and values are shown.
@@ -103,7 +103,7 @@ func appendField(b []byte, name string, v []byte, as Shown) []byte {
 		b = append(b, `_hex":"`...)
 		b = hex.AppendEncode(b, v)
 		return append(b, '"')
-	case as == Base64 || !utf8.Valid(v):
+	case as == Base64 || !utf8.Valid(v) || outgrowsBase64(v):
 		b = append(b, `_base64":"`...)
 		b = base64.StdEncoding.AppendEncode(b, v)
 		return append(b, '"')
@@ -116,6 +116,11 @@ func appendField(b []byte, name string, v []byte, as Shown) []byte {
 	}
 	b = append(b, '"', ':')
 	return appendString(b, string(v))
+}
+
+// outgrowsBase64 reports whether v is huge, and so full of escapes that its line could exceed MaxLine.
+func outgrowsBase64(v []byte) bool {
+	return len(v) > MaxLine/16 && len(appendString(nil, string(v))) > base64.StdEncoding.EncodedLen(len(v))
 }
 
 // isStructure reports whether v is a JSON object or array. Strings, numbers and null stay text, because a reader could not
@@ -261,15 +266,29 @@ func jsonBytes(raw json.RawMessage, b64, hx *string) ([]byte, error) {
 	case isNull(raw):
 		return nil, nil
 	case raw[0] == '"':
-		var s string
-		err := json.Unmarshal(raw, &s)
-		return []byte(s), err
+		return unquote(raw)
 	}
 	var b bytes.Buffer
 	if err := json.Compact(&b, raw); err != nil {
 		return nil, err
 	}
 	return b.Bytes(), nil
+}
+
+// unquote returns the bytes of a JSON string. It refuses half of a surrogate pair, which encoding/json would replace.
+func unquote(raw []byte) ([]byte, error) {
+	var s string
+	if err := json.Unmarshal(raw, &s); err != nil {
+		return nil, err
+	}
+	const replacement = "\ufffd"
+	if decoded := strings.Count(s, replacement); decoded > 0 {
+		escapes := strings.ToLower(strings.ReplaceAll(string(raw), `\\`, "."))
+		if decoded > strings.Count(escapes, replacement)+strings.Count(escapes, `\ufffd`) {
+			return nil, errors.New("the string has half of a surrogate pair or is not UTF-8; use base64 for bytes that are not text")
+		}
+	}
+	return []byte(s), nil
 }
 
 // whole returns b, or an empty slice instead of nil.
@@ -285,20 +304,20 @@ func jsonTime(raw json.RawMessage) (time.Time, bool, error) {
 	if isNull(raw) {
 		return time.Time{}, false, nil
 	}
-	text := string(raw)
+	s := string(raw)
 	if raw[0] == '"' {
-		if err := json.Unmarshal(raw, &text); err != nil {
+		if err := json.Unmarshal(raw, &s); err != nil {
 			return time.Time{}, false, err
 		}
 	}
-	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
+	if ms, err := strconv.ParseInt(strings.TrimSpace(s), 10, 64); err == nil {
 		return time.UnixMilli(ms), true, nil
 	}
-	t, err := humanize.ParseTime(text, time.Now())
-	if err != nil || strings.HasPrefix(text, "-") || text == "now" {
-		return time.Time{}, false, fmt.Errorf("%q is not a time such as 2026-01-31T15:04:05Z or 1767225600000", text)
+	t, err := text.ParseTime(s, time.Local)
+	if err != nil && !errors.Is(err, text.ErrAmbiguousDate) {
+		err = fmt.Errorf("%.100q is not a time such as 2026-01-31T15:04:05Z or 1767225600000", s)
 	}
-	return t, true, nil
+	return t, err == nil, err
 }
 
 // jsonHeaders parses headers from a list, which can repeat a key, or from an object.

@@ -135,7 +135,7 @@ func newExpression(text string) (*expression, error) {
 // match evaluates the expression. Several goroutines can call it.
 func (e *expression) match(r *kgo.Record) bool {
 	vars := map[string]any{
-		"key": text(r.Key), "value": text(r.Value), "topic": r.Topic, "partition": int64(r.Partition), "offset": r.Offset,
+		"key": validText(r.Key), "value": validText(r.Value), "topic": r.Topic, "partition": int64(r.Partition), "offset": r.Offset,
 		"timestamp": r.Timestamp, "json": types.NullValue, "headers": map[string]string{},
 	}
 	if e.json && len(r.Value) > 0 {
@@ -147,7 +147,7 @@ func (e *expression) match(r *kgo.Record) bool {
 	if e.headers && len(r.Headers) > 0 {
 		all := make(map[string]string, len(r.Headers))
 		for _, h := range r.Headers {
-			all[strings.ToValidUTF8(h.Key, "\ufffd")] = text(h.Value)
+			all[strings.ToValidUTF8(h.Key, "\ufffd")] = validText(h.Value)
 		}
 		vars["headers"] = all
 	}
@@ -166,8 +166,8 @@ func (e *expression) match(r *kgo.Record) bool {
 	return false
 }
 
-// text returns b as a string, with a mark instead of invalid UTF-8.
-func text(b []byte) string {
+// validText returns b as a string, with a mark instead of invalid UTF-8.
+func validText(b []byte) string {
 	if utf8.Valid(b) {
 		return string(b)
 	}

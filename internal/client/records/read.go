@@ -111,7 +111,8 @@ func Read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, e
 	if len(r.open) == 0 && o.Grow == nil {
 		return nil
 	}
-	opts := append(slices.Clone(cl.Opts()),
+	// A topic can hold a batch that is larger than the library's default for a response.
+	opts := append(slices.Insert(slices.Clone(cl.Opts()), 0, kgo.BrokerMaxReadBytes(maxBatchBytes)),
 		kgo.ConsumePartitions(from), kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.KeepControlRecords(),
 		kgo.FetchMaxWait(FetchWait), kgo.FetchMaxBytes(fetchBytes), kgo.FetchMaxPartitionBytes(cmp.Or(o.PartitionBytes, partitionBytes)),
 	)

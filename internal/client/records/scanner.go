@@ -2,10 +2,10 @@ package records
 
 import (
 	"encoding/base64"
-	"encoding/json"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"time"
 	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // scanner parses lines exactly as AppendJSON writes them, several times faster than a general JSON parser. It gives up on
@@ -160,9 +160,8 @@ func (s *scanner) bytes() ([]byte, bool) {
 	raw := s.b[from:s.at]
 	s.at++
 	if escaped {
-		var text string
-		err := json.Unmarshal(s.b[from-1:s.at], &text)
-		return []byte(text), err == nil
+		b, err := unquote(s.b[from-1 : s.at])
+		return b, err == nil
 	}
 	return append(make([]byte, 0, len(raw)), raw...), true
 }

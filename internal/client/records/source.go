@@ -9,54 +9,75 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
-// maxLine is the maximum length of a line. It is enough for the largest common max.message.bytes, in base64.
-const maxLine = 256 << 20
+// The size limits of the input, in bytes.
+const (
+	// MaxRecord is for a record as it is. It is more than a broker accepts in a request by default.
+	MaxRecord = 128 << 20
+	// MaxLine is for a line of JSON, in which a record can be a third larger.
+	MaxLine = 256 << 20
+)
+
+// SourceOptions say how to read records.
+type SourceOptions struct {
+	// Layout is json, or a text in the record format of franz-go.
+	Layout string
+	// Binary keeps every byte of the input. Otherwise, if the layout consists of lines and the first line is text, byte order
+	// marks, UTF-16 and CRLF are converted. JSON is always text.
+	Binary bool
+	// Note receives messages about input that was converted or may be misread. It may be nil.
+	Note func(format string, args ...any)
+}
 
 // Source reads records from text.
 type Source struct {
-	next func() (*JSONRecord, error)
-	read int64
+	o     SourceOptions
+	next  func() (*JSONRecord, error)
+	read  int64
+	noted map[string]bool
 }
 
-// NewSource returns a Source for a format: json, or a text in franz-go's record format. It fails if the format is invalid.
-func NewSource(r io.Reader, layout string) (*Source, error) {
-	if layout == "json" {
-		lines := NewLines(r)
-		return &Source{next: func() (*JSONRecord, error) {
-			for {
-				line, err := lines.Next()
-				if err != nil {
-					return nil, err
-				}
-				if len(bytes.TrimSpace(line)) > 0 {
-					return ParseJSON(line)
-				}
-			}
-		}}, nil
+// NewSource returns a Source. It fails if the layout is invalid.
+func NewSource(r io.Reader, o SourceOptions) (*Source, error) {
+	s := &Source{o: o, noted: map[string]bool{}}
+	if o.Layout == "json" {
+		lines := text.NewLines(r, MaxLine)
+		s.next = func() (*JSONRecord, error) { return s.nextJSON(lines) }
+		return s, nil
 	}
-	has := func(verb string) bool { return strings.Contains(strings.ReplaceAll(layout, "%%", ""), verb) }
-	partition, when, topic := has("%p"), has("%d"), has("%t")
-	r = &finalNewline{r: r, add: strings.HasSuffix(layout, `\n`)}
-	if layout == `%v\n` {
-		lines := NewLines(r)
-		return &Source{next: func() (*JSONRecord, error) {
-			line, err := lines.Next()
-			if err != nil {
-				return nil, err
-			}
-			return &JSONRecord{Record: kgo.Record{Value: whole(bytes.Clone(line))}}, nil
-		}}, nil
-	}
-	reader, err := kgo.NewRecordReader(r, layout)
+	reader, err := kgo.NewRecordReader(strings.NewReader(""), o.Layout)
 	if err != nil {
 		return nil, err
 	}
-	return &Source{next: func() (*JSONRecord, error) {
-		rec := &JSONRecord{HasPartition: partition, HasTime: when, HasTopic: topic}
+	l := inspectLayout(o.Layout)
+	parse := func() (*JSONRecord, error) {
+		rec := &JSONRecord{HasPartition: l.partition, HasTime: l.time, HasTopic: l.topic}
 		return rec, reader.ReadRecordInto(&rec.Record)
-	}}, nil
+	}
+	lines := &inputLines{in: r, binary: o.Binary || !l.textual, note: s.noteOnce}
+	switch {
+	case l.valueOnly:
+		s.next = func() (*JSONRecord, error) {
+			line, err := lines.next()
+			return &JSONRecord{Record: kgo.Record{Value: whole(bytes.Clone(line))}}, err
+		}
+	case l.oneLine:
+		s.next = s.lineParser(lines, reader, parse)
+	default:
+		limited := &recordLimit{r: &finalNewline{r: r, add: l.endsInNewline}}
+		if l.textual {
+			limited.r = lines
+		}
+		reader.SetReader(limited)
+		s.next = func() (*JSONRecord, error) {
+			limited.read = 0
+			return parse()
+		}
+	}
+	return s, nil
 }
 
 // Next returns the next record, or io.EOF if the input ends after a complete record. Other errors have the number of the
@@ -73,41 +94,103 @@ func (s *Source) Next() (*JSONRecord, error) {
 	return nil, fmt.Errorf("record %d: %w", s.read+1, err)
 }
 
-// Lines reads lines of any length up to 256 MiB.
-type Lines struct {
-	r    *bufio.Reader
-	long []byte
-	// Read is the number of bytes up to the end of the line that Next returned last.
-	Read int64
-}
-
-// NewLines returns a Lines that reads from r.
-func NewLines(r io.Reader) *Lines { return &Lines{r: bufio.NewReaderSize(r, 256<<10)} }
-
-// Next returns the next line without its newline, or io.EOF. The line is valid until the next call. The last line need not
-// end in a newline.
-func (l *Lines) Next() ([]byte, error) {
-	l.long = l.long[:0]
+// nextJSON parses the next line that is not blank.
+func (s *Source) nextJSON(lines *text.Lines) (*JSONRecord, error) {
 	for {
-		part, err := l.r.ReadSlice('\n')
-		l.Read += int64(len(part))
-		switch {
-		case err == nil && len(l.long) == 0:
-			return part[:len(part)-1], nil
-		case err == nil:
-			l.long = append(l.long, part...)
-			return l.long[:len(l.long)-1], nil
-		case errors.Is(err, bufio.ErrBufferFull):
-			if l.long = append(l.long, part...); len(l.long) > maxLine {
-				return nil, fmt.Errorf("a line is longer than %d MiB", maxLine>>20)
-			}
-		case errors.Is(err, io.EOF) && len(part)+len(l.long) > 0:
-			l.long = append(l.long, part...)
-			return l.long, nil
-		default:
+		line, err := lines.Next()
+		if err != nil {
 			return nil, err
 		}
+		if line = bytes.TrimSpace(line); len(line) == 0 {
+			continue
+		}
+		r, err := ParseJSON(line)
+		if err != nil && int64(lines.Number()) != s.read+1 {
+			err = &text.LineError{Line: lines.Number(), Err: err}
+		}
+		// Seconds since 1970 and dates such as 20260131 are in this range.
+		if err == nil && r.HasTime && r.Timestamp.UnixMilli() >= 1e7 && r.Timestamp.UnixMilli() < 1e10 {
+			s.noteOnce("line %d has a timestamp in 1970; a number counts milliseconds, not seconds", lines.Number())
+		}
+		return r, err
 	}
+}
+
+// lineParser returns a function that parses the next line with reader, so that no field continues into the line after it.
+func (s *Source) lineParser(lines *inputLines, reader *kgo.RecordReader, parse func() (*JSONRecord, error)) func() (*JSONRecord, error) {
+	var one bytes.Buffer
+	buffered := bufio.NewReader(&one) // or SetReader would allocate one for each line
+	return func() (*JSONRecord, error) {
+		for {
+			line, err := lines.next()
+			if err != nil {
+				return nil, err
+			}
+			one.Reset()
+			one.Write(line)
+			one.WriteByte('\n')
+			buffered.Reset(&one)
+			reader.SetReader(buffered)
+			rec, err := parse()
+			switch {
+			case err == nil:
+				return rec, nil
+			case len(bytes.TrimSpace(line)) == 0:
+				continue
+			case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+				err = fmt.Errorf("a separator of the format %s is missing", s.o.Layout)
+			}
+			return nil, &text.LineError{Line: lines.number(), Err: err}
+		}
+	}
+}
+
+// noteOnce passes on the first message of each kind.
+func (s *Source) noteOnce(format string, args ...any) {
+	if s.o.Note != nil && !s.noted[format] {
+		s.noted[format] = true
+		s.o.Note(format, args...)
+	}
+}
+
+// layoutInfo describes a layout in the record format of franz-go.
+type layoutInfo struct {
+	partition, time, topic bool // the layout has these fields
+	endsInNewline          bool
+	textual                bool // a record is one or more lines, without sizes, binary numbers or CR
+	oneLine                bool // a record is exactly one such line
+	valueOnly              bool // the line is the value
+}
+
+// inspectLayout describes a valid layout.
+func inspectLayout(layout string) layoutInfo {
+	s := strings.NewReplacer(
+		"%%", ".", "%{", ".", "%}", ".", `\\`, ".", `\n`, "\n", `\x0a`, "\n", `\x0A`, "\n", `\r`, "\r", `\x0d`, "\r", `\x0D`, "\r",
+		"{hex}", "{}", "{base64}", "{}", "{ascii}", "{}", "{number}", "{}", "%h{", "%h",
+	).Replace(layout)
+	has := func(verb string) bool { return strings.Contains(s, verb) }
+	l := layoutInfo{partition: has("%p"), time: has("%d"), topic: has("%t"), endsInNewline: strings.HasSuffix(s, "\n")}
+	modifiers := strings.Count(s, "{") - strings.Count(s, "{}") - strings.Count(s, "{json}")
+	l.textual = l.endsInNewline && modifiers == 0 && !has("%K") && !has("%V") && !has("%T") && !has("\r") && !has(`\x`)
+	l.oneLine = l.textual && strings.Count(s, "\n") == 1 && !has("{json}")
+	l.valueOnly = s == "%v\n"
+	return l
+}
+
+// recordLimit fails when a record needs more than MaxRecord bytes of r.
+type recordLimit struct {
+	r    io.Reader
+	read int // since the record began
+}
+
+// Read implements io.Reader.
+func (l *recordLimit) Read(p []byte) (int, error) {
+	if l.read > MaxRecord {
+		return 0, &text.LimitError{Limit: MaxRecord}
+	}
+	n, err := l.r.Read(p)
+	l.read += n
+	return n, err
 }
 
 // finalNewline adds a newline to input that does not end in one, if add is set.

@@ -5,6 +5,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/klamm/klamm/internal/testing/mutate"
 )
 
 func TestInputWithoutItsLastNewlineIsWhole(t *testing.T) {
@@ -23,7 +25,7 @@ func TestInputWithoutItsLastNewlineIsWhole(t *testing.T) {
 
 // all reads a text to its end: key=value; of each record, and what ended it.
 func all(in, layout string) (string, error) {
-	s, err := NewSource(strings.NewReader(in), layout)
+	s, err := NewSource(strings.NewReader(in), SourceOptions{Layout: layout})
 	if err != nil {
 		return "", err
 	}
@@ -48,15 +50,79 @@ func TestABadRecordOfTheInputIsNamedByItsNumber(t *testing.T) {
 }
 
 func TestLinesLongerThanTheBufferAreWhole(t *testing.T) {
-	long := bytes.Repeat([]byte("x"), 1<<20)
-	l := NewLines(io.MultiReader(bytes.NewReader(long), strings.NewReader("\nb")))
-	if line, err := l.Next(); err != nil || !bytes.Equal(line, long) || l.Read != 1<<20+1 {
-		t.Errorf("%d bytes, %v, %d read", len(line), err, l.Read)
+	long := strings.Repeat("x", 1<<20)
+	for _, layout := range []string{`%v\n`, `%v\n%k\n`} {
+		if got, err := all(long+"\nb", layout); err != io.EOF || !strings.Contains(got, "="+long+";") || !strings.Contains(got, "b") {
+			t.Errorf("%s: %d bytes, %v", layout, len(got), err)
+		}
 	}
-	if line, err := l.Next(); err != nil || string(line) != "b" || l.Read != 1<<20+2 {
-		t.Errorf("%q, %v, %d read", line, err, l.Read)
+}
+
+func TestTextIsReadAsPeopleSaveItAndBinaryInputStaysExact(t *testing.T) {
+	for _, c := range []struct{ layout, in, want string }{
+		{`%k\t%v\n`, "\ufeffa\t1\r\n\r\nb\t\r\n", "a=1;b=;"},
+		{`%k\t%v\n`, "\xff\xfea\x00\t\x00\xfc\x00\r\x00\n\x00", "a=ü;"},
+		{`%v\n`, "a\x00\n\x00b\x00\n\x00", "=a;=b;"},
+		{`%v\n`, "\x00a\x00\n\x00b", "=a;=b;"},
+		{`%k\n%v\n`, "\ufeffa\r\n1\r\nb\r\n2", "a=1;b=2;"},
+		{`%k %v{json}\n`, "a {\r\n\"x\": 1}\r\n", `a={"x":1};`},
+		{`%k\t%v\r\n`, "a\t1\r\n", "a=1;"},
+		{`%v\n`, "gr\xfc\xdfe\r\n", "=gr\xfc\xdfe;"},
+		{`%v\n`, "a\rb\nc\r\n", "=a\rb;=c\r;"},
+		{`%v\n`, "\x01\x02\r\nb\r\n", "=\x01\x02\r;=b\r;"},
+		{`%v\n`, "\xff\xfe\x81\x82\n", "=\xff\xfe\x81\x82;"},
+		{`%V{byte}%v\n`, "\x04\ufeff\r\n", "=\ufeff\r;"},
+		{`%v`, "\ufeffa\r\n", "=\ufeffa\r\n;"},
+		{"json", "\ufeff{\"value\":\"\\ufffd\"}\r\r{\"value\":\"\\ud83d\\ude42\"}", "=\ufffd;=🙂;"},
+	} {
+		if got, err := all(c.in, c.layout); got != c.want || err != io.EOF {
+			t.Errorf("%s, %q: %q, %v; want %q", c.layout, c.in, got, err, c.want)
+		}
 	}
-	if _, err := l.Next(); err != io.EOF {
-		t.Errorf("the end is %v", err)
+}
+
+func TestInputThatWouldBeMisreadIsRefused(t *testing.T) {
+	for _, c := range []struct{ layout, in, want string }{
+		{`%k\t%v\n`, "a\t1\n\nb 2\nc\t3\n", `record 2: line 3: a separator of the format %k\t%v\n is missing`},
+		{"json", "\n{\"value\":\"gr\xfc\"}", "record 1: line 2: byte 0xfc in column 13 is not UTF-8"},
+		{"json", `{"value":"\ud83d"}`, "half of a surrogate pair"},
+		{"json", `{"timestamp":"01/02/2026"}`, "both ways"},
+	} {
+		if _, err := all(c.in, c.layout); !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s, %q: %v, want %s", c.layout, c.in, err, c.want)
+		}
 	}
+}
+
+func TestARecordOfAStreamEndsAtTheLimit(t *testing.T) {
+	limited := &recordLimit{r: strings.NewReader("abc"), read: MaxRecord + 1}
+	if _, err := io.ReadAll(limited); err == nil || !strings.Contains(err.Error(), "128 MiB") {
+		t.Error(err)
+	}
+}
+
+func FuzzSource(f *testing.F) {
+	mutate.Add(f, 100, "\ufeffa\t1\r\n\r\nb\t\r\n")
+	mutate.Add(f, 100, "\xff\xfea\x00\t\x001\x00\n\x00")
+	mutate.Add(f, 100, `{"key":"\ud83d\ude42","timestamp":"2026-01-31 15:04:05Z"}`)
+	f.Fuzz(func(t *testing.T, in string) {
+		for _, o := range []SourceOptions{
+			{Layout: "json"}, {Layout: `%k\t%v\n`}, {Layout: `%k\n%v\n`}, {Layout: `%V{byte}%v`}, {Layout: `%v\n`, Binary: true},
+		} {
+			s, err := NewSource(strings.NewReader(in), o)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var values strings.Builder
+			for r, err := s.Next(); err == nil; r, err = s.Next() {
+				if o.Layout != "json" && bytes.Contains(r.Key, []byte("\n")) {
+					t.Fatalf("%s: the key %q spans lines", o.Layout, r.Key)
+				}
+				values.WriteString(string(r.Value) + "\n")
+			}
+			if o.Binary && values.String() != in && values.String() != in+"\n" {
+				t.Fatalf("binary input became %q", values.String())
+			}
+		}
+	})
 }

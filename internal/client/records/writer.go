@@ -73,7 +73,13 @@ type Writer struct {
 	progress func(records, bytes int64)
 	read     int64
 
+	producer   *kgo.Client   // for records that fit into a batch
+	batchBytes int           // the size limit of its batches
+	large      []*kgo.Client // for other records, by attempt
+	owned      []*kgo.Client // all that the Writer has created
+
 	mu      sync.Mutex // guards the fields below
+	pending int64      // records without a result
 	done    int64
 	bytes   int64
 	last    time.Time // of the last acknowledgement, or when there was nothing to write
@@ -87,6 +93,8 @@ type Writer struct {
 // Records that were passed to Write are produced even if ctx ends. The caller must close the Writer.
 func NewWriter(ctx context.Context, cl *client.Client, progress func(records, bytes int64), note func(format string, args ...any)) *Writer {
 	w := &Writer{note: note, cl: cl, asked: ctx, progress: progress, last: time.Now(), ended: make(chan struct{})}
+	limit, _ := cl.OptValue(kgo.ProducerBatchMaxBytes).(int32)
+	w.producer, w.batchBytes = cl.Client, int(limit)
 	w.ctx, w.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	w.watch.Go(w.watchStall)
 	return w
@@ -108,7 +116,7 @@ func (w *Writer) watchStall() {
 		case <-t.C:
 		}
 		w.mu.Lock()
-		if w.cl.BufferedProduceRecords() == 0 {
+		if w.pending == 0 {
 			w.last = time.Now()
 		}
 		stalled := time.Since(w.last)
@@ -138,12 +146,15 @@ func (w *Writer) giveUp(why error) {
 	w.cancel()
 }
 
-// Write produces one record. If written is not nil, another goroutine calls it when the record is acknowledged, in order for
-// each partition.
+// Write produces one record. If written is not nil, it is called when the record is acknowledged, in order for each
+// partition, usually by another goroutine.
 func (w *Writer) Write(r *kgo.Record, written func(*kgo.Record)) {
 	w.read++
 	n, size := w.read, int64(len(r.Key)+len(r.Value))
-	w.cl.Produce(w.ctx, r, func(r *kgo.Record, err error) {
+	w.mu.Lock()
+	w.pending++
+	w.mu.Unlock()
+	finish := func(r *kgo.Record, err error) {
 		if err == nil {
 			if w.progress != nil {
 				w.progress(1, size)
@@ -154,6 +165,7 @@ func (w *Writer) Write(r *kgo.Record, written func(*kgo.Record)) {
 		}
 		w.mu.Lock()
 		defer w.mu.Unlock()
+		w.pending--
 		switch {
 		case err == nil:
 			w.done++
@@ -162,12 +174,22 @@ func (w *Writer) Write(r *kgo.Record, written func(*kgo.Record)) {
 		case w.failure == nil || n < w.failed && w.ctx.Err() == nil:
 			w.failure, w.failed = err, n
 		}
-	})
+	}
+	if batchSize(r) <= w.batchBytes {
+		w.producer.Produce(w.ctx, r, finish)
+		return
+	}
+	w.Flush() // to keep the order
+	if err := w.Err(); err != nil {
+		finish(r, err)
+		return
+	}
+	finish(w.produceAlone(r))
 }
 
 // Flush waits until every record is acknowledged or has failed.
 func (w *Writer) Flush() {
-	_ = w.cl.Flush(w.ctx)
+	_ = w.producer.Flush(w.ctx)
 }
 
 // Close ends the Writer. It does not close the client.
@@ -175,6 +197,9 @@ func (w *Writer) Close() {
 	close(w.ended)
 	w.watch.Wait()
 	w.cancel()
+	for _, cl := range w.owned {
+		cl.Close()
+	}
 }
 
 // Err returns the error of the first record that failed.
@@ -204,6 +229,9 @@ func (w *Writer) Failure(to string) *failure.Error {
 	}
 	if f.Code == failure.CodeNotFound && w.failure == kerr.UnknownTopicOrPartition {
 		f.Try = fmt.Sprintf("klamm topic create %s, or klamm topic list", to)
+	}
+	if isTooLarge(w.failure) {
+		f.Try = fmt.Sprintf("klamm topic alter %s --set max.message.bytes=BYTES, with a higher limit", to)
 	}
 	if w.failure == kerr.InvalidRecord { // the library does not pass on what the broker says about it
 		f.Try = "records of a compacted topic need keys, such as -f '%k\\t%v\\n'; see klamm topic config " + to

@@ -1,0 +1,186 @@
+package groups
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/klamm/klamm/internal/protocol/text"
+)
+
+// maxTitleRows is how many rows may come before the header of a CSV file.
+const maxTitleRows = 20
+
+// Committed is a committed offset in an exported file.
+type Committed struct {
+	Group     string `json:"group"`
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+}
+
+// ReadOffsets reads JSON lines or CSV. groups are in the order of the file. If into is not empty, all lines are for that
+// group. Otherwise fallback is the group of the lines that name none.
+func ReadOffsets(r io.Reader, into, fallback string) (goals map[string]map[Partition]int64, groups []string, err error) {
+	content, err := text.ReadAll(r, text.MaxDocument)
+	if err != nil {
+		return nil, nil, err
+	}
+	if strings.Count(content, "\n") > mostOffsets {
+		return nil, nil, fmt.Errorf("more than the limit of %d lines", mostOffsets)
+	}
+	f := offsetFile{into: into, fallback: fallback, goals: map[string]map[Partition]int64{}}
+	rest, err := f.readJSON(content)
+	if err == nil {
+		err = f.readCSV(rest)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return f.goals, f.groups, nil
+}
+
+// offsetFile collects the offsets of a file.
+type offsetFile struct {
+	into, fallback string
+	goals          map[string]map[Partition]int64
+	groups         []string
+}
+
+// add adds the offset of a line.
+func (f *offsetFile) add(line int, c Committed) error {
+	group, key := cmp.Or(f.into, c.Group, f.fallback), Partition{c.Topic, c.Partition}
+	switch earlier, twice := f.goals[group][key]; {
+	case group == "":
+		return fmt.Errorf("line %d has no group; use --group", line)
+	case c.Topic == "" || c.Partition < 0 || c.Offset < 0:
+		return fmt.Errorf("line %d needs a topic, a partition, and an offset of 0 or more", line)
+	case twice && earlier != c.Offset:
+		return fmt.Errorf("line %d: %s of group %s appears twice, with different offsets", line, key, group)
+	}
+	if f.goals[group] == nil {
+		f.goals[group] = map[Partition]int64{}
+		f.groups = append(f.groups, group)
+	}
+	f.goals[group][key] = c.Offset
+	return nil
+}
+
+// readJSON adds the lines that are JSON, and returns content with empty lines in their place.
+func (f *offsetFile) readJSON(content string) (rest string, err error) {
+	var others strings.Builder
+	number := 0
+	for line := range strings.Lines(content) {
+		if number++; !strings.HasPrefix(strings.TrimSpace(line), "{") {
+			others.WriteString(line)
+			continue
+		}
+		others.WriteByte('\n')
+		var v struct {
+			Group, Topic string
+			Partition    *int32
+			Offset       *int64
+		}
+		if err = json.Unmarshal([]byte(line), &v); err == nil && (v.Partition == nil || v.Offset == nil) {
+			err = errors.New("the partition or the offset is missing")
+		}
+		if err != nil {
+			return "", &text.LineError{Line: number, Err: err}
+		}
+		if err := f.add(number, Committed{v.Group, v.Topic, *v.Partition, *v.Offset}); err != nil {
+			return "", err
+		}
+	}
+	return others.String(), nil
+}
+
+// readCSV adds rows of topic, partition and offset, optionally after the group. A header can give the columns another order.
+func (f *offsetFile) readCSV(content string) error {
+	var columns []int    // from the last header
+	var titleErr error   // why the first row is not an offset; a header after it shows that it was a title
+	titles, data := 0, 0 // rows so far
+	for row, err := range text.Rows(content) {
+		if err != nil {
+			return cmp.Or(titleErr, err)
+		}
+		if header := headerColumns(row.Cells); header != nil {
+			columns, titleErr = header, nil
+			continue
+		}
+		c, err := parseOffsetRow(row.Cells, columns)
+		switch {
+		case err == nil && titleErr != nil:
+			return titleErr
+		case err == nil:
+			data++
+			if err := f.add(row.Line, c); err != nil {
+				return err
+			}
+		case strings.HasPrefix(row.Cells[0], "#"): // a comment
+		case data == 0 && columns == nil && titles < maxTitleRows:
+			if titles++; !isTitle(row.Cells) {
+				titleErr = cmp.Or(titleErr, error(&text.LineError{Line: row.Line, Err: err}))
+			}
+		default:
+			return cmp.Or(titleErr, error(&text.LineError{Line: row.Line, Err: err}))
+		}
+	}
+	if titleErr == nil && titles > 0 && columns == nil && len(f.groups) == 0 {
+		return fmt.Errorf("no line has an offset; %w", errColumns)
+	}
+	return titleErr
+}
+
+// errColumns is the error for a row with too few or too many cells.
+var errColumns = errors.New("expected topic,partition,offset or group,topic,partition,offset")
+
+// isTitle reports whether a row cannot be a mistyped offset: it is one cell that does not end in two numbers.
+func isTitle(cells []string) bool {
+	words := strings.FieldsFunc(cells[0], func(r rune) bool { return strings.ContainsRune(" \t,;|:", r) })
+	return len(cells) == 1 && (len(words) < 3 || strings.Trim(strings.Join(words[len(words)-2:], ""), "0123456789") != "")
+}
+
+// headerColumns returns the indexes of group (-1 for none), topic, partition and offset, or nil if the row is no header.
+func headerColumns(cells []string) []int {
+	var columns []int
+	for _, name := range []string{"group", "topic", "partition", "offset"} {
+		columns = append(columns, slices.IndexFunc(cells, func(cell string) bool { return strings.EqualFold(cell, name) }))
+	}
+	if slices.Contains(columns[1:], -1) {
+		return nil
+	}
+	if columns[0] < 0 && len(cells) == 4 && !slices.Contains(columns, 0) {
+		columns[0] = 0 // the group under another name
+	}
+	return columns
+}
+
+// parseOffsetRow parses a row. columns are those of headerColumns, or nil.
+func parseOffsetRow(cells []string, columns []int) (c Committed, err error) {
+	switch {
+	case columns == nil && len(cells) == 3:
+		columns = []int{-1, 0, 1, 2}
+	case columns == nil && len(cells) == 4:
+		columns = []int{0, 1, 2, 3}
+	case columns == nil || len(cells) <= slices.Max(columns):
+		return c, errColumns
+	}
+	if columns[0] >= 0 {
+		c.Group = text.UnescapeFormula(cells[columns[0]])
+	}
+	topic, partition, offset := cells[columns[1]], cells[columns[2]], cells[columns[3]]
+	index, err := strconv.ParseInt(strings.TrimSpace(partition), 10, 32)
+	if err != nil {
+		return c, fmt.Errorf("%q is not a partition number", partition)
+	}
+	if c.Offset, err = strconv.ParseInt(strings.TrimSpace(offset), 10, 64); err != nil {
+		return c, fmt.Errorf("%q is not an offset", offset)
+	}
+	c.Topic, c.Partition = strings.TrimSpace(topic), int32(index)
+	return c, nil
+}
