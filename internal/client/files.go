@@ -1,11 +1,13 @@
 package client
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"strings"
 
 	"github.com/klamm/klamm/internal/protocol/properties"
+	"github.com/klamm/klamm/internal/security/jaas"
 )
 
 // secretProperties are those whose values may refer to a secret; see [NewConfig].
@@ -29,7 +31,25 @@ func LoadProperties(path string, environ []string) (map[string]string, error) {
 			return nil, fmt.Errorf("%s: %s begins with cmd:, but a properties file runs no commands; write file:PATH or env:NAME", path, name)
 		}
 	}
-	return values, nil
+	return values, addJAASFile(values, environ)
+}
+
+// addJAASFile takes the login from the section KafkaClient of the JAAS file in KAFKA_OPTS if the properties need one and have none.
+func addJAASFile(values map[string]string, environ []string) error {
+	system := func(name string) (string, bool) { return properties.SystemProperty(environ, name) }
+	path, _ := system(jaas.FileProperty)
+	login := cmp.Or(values["sasl.jaas.config"], values["sasl.username"], values["sasl.oauthbearer.token"], values["sasl.kerberos.keytab"])
+	if path == "" || login != "" || !strings.HasPrefix(strings.ToUpper(values["security.protocol"]), "SASL_") {
+		return nil
+	}
+	file, err := jaas.ReadFile(path, system)
+	if err != nil {
+		return fmt.Errorf("the JAAS file that -D%s names cannot be read: %w", jaas.FileProperty, err)
+	}
+	if modules := file["KafkaClient"]; len(modules) > 0 {
+		values["sasl.jaas.config"] = modules[0].String()
+	}
+	return nil
 }
 
 // ResolveProviders replaces the references to config providers in a client's properties, and removes the keys that declare the providers.

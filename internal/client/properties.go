@@ -1,25 +1,19 @@
 package client
 
 import (
-	"crypto/tls"
-	"errors"
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/oauth"
-	saslplain "github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/klamm/klamm/internal/client/failure"
-	logins "github.com/klamm/klamm/internal/security/sasl"
+	"github.com/klamm/klamm/internal/security/jaas"
 )
 
 // Config says how to connect to a cluster. NewConfig sets the fields, and the caller may change them before it connects.
@@ -29,10 +23,14 @@ type Config struct {
 	Timeout time.Duration    // of requests and of waits for a broker; 30 s by default
 	Now     func() time.Time // the clock for ages and relative times
 	Ignored []string         // known properties that have no effect here
+	// Warnings are about properties that do not do what their author expects. The caller should show them.
+	Warnings []string
 
 	opts    []kgo.Opt
 	values  map[string]string            // of the properties that secure evaluates together, by their first name
 	resolve func(string) (string, error) // may be nil
+	module  jaas.Module                  // of sasl.jaas.config
+	tokens  *tokenCache                  // nil until the mechanism is known to be OAUTHBEARER
 }
 
 // property applies the value of one client property.
@@ -49,17 +47,65 @@ func NewConfig(properties map[string]string, secret func(string) (string, error)
 			return nil, CheckProperty(name)
 		}
 		if take == nil {
-			c.Ignored = append(c.Ignored, name)
+			c.ignore(name, properties[name])
 			continue
 		}
 		if err := take(c, strings.TrimSpace(properties[name])); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
+	c.combine(properties)
 	if err := c.secure(); err != nil {
 		return nil, err
 	}
 	return c, nil
+}
+
+// ignore notes a property that has no effect, with a warning if a connection may be less secure without it.
+func (c *Config) ignore(name, value string) {
+	c.Ignored = append(c.Ignored, name)
+	value = strings.TrimSpace(value)
+	ownWork := strings.HasPrefix(value, "org.apache.kafka.") // what Kafka's own classes do is built in
+	if value != "" && !ownWork && slices.Contains(strings.Fields(securityWithoutEffect), name) {
+		c.warn("%s is not supported, and is ignored", name)
+	}
+}
+
+func (c *Config) warn(format string, args ...any) {
+	c.Warnings = append(c.Warnings, fmt.Sprintf(format, args...))
+}
+
+// combine adds the options that depend on several properties, where franz-go refuses combinations that Java accepts.
+func (c *Config) combine(properties map[string]string) {
+	const defaultLimit, maxLimit, overhead = 100 << 20, 1 << 30, 1 << 20 // of franz-go's requests and responses
+	value := func(names ...string) (v string) {
+		for _, name := range names {
+			v = cmp.Or(v, strings.TrimSpace(properties[name]))
+		}
+		return v
+	}
+	integer := func(names ...string) int64 {
+		n, _ := strconv.ParseInt(value(names...), 10, 64) // 0 if it is not set
+		return n
+	}
+	// An idempotent producer chooses the number of requests in flight itself.
+	acks := value("acks", "request.required.acks")
+	idempotent, err := truth(value("enable.idempotence"))
+	if n := integer("max.in.flight.requests.per.connection", "max.in.flight"); n > 0 && (acks == "0" || acks == "1" || err == nil && !idempotent) {
+		c.opts = append(c.opts, kgo.MaxProduceRequestsInflightPerBroker(int(min(n, 5))))
+	}
+	if n := integer("max.request.size", "message.max.bytes"); n > defaultLimit-overhead {
+		c.opts = append(c.opts, kgo.BrokerMaxWriteBytes(int32(min(n+overhead, maxLimit))))
+	}
+	fetch, receive := integer("fetch.max.bytes"), integer("receive.message.max.bytes")
+	if receive > 0 && (fetch == 0 || fetch > receive) {
+		c.opts = append(c.opts, kgo.FetchMaxBytes(int32(min(receive, cmp.Or(fetch, defaultLimit/2), maxLimit))))
+	} else if receive == 0 && fetch > defaultLimit-overhead {
+		c.opts = append(c.opts, kgo.BrokerMaxReadBytes(int32(min(fetch+overhead, maxLimit))))
+	}
+	if session := integer("session.timeout.ms"); session > 0 && session <= 3000 && value("heartbeat.interval.ms") == "" {
+		c.opts = append(c.opts, kgo.HeartbeatInterval(time.Duration(session)*time.Millisecond/3))
+	}
 }
 
 // Options returns what the properties mean to franz-go, for a caller that creates its own client.
@@ -88,7 +134,7 @@ func CheckProperty(name string) error {
 // knownProperties returns all properties by all their names. Those without effect here are nil.
 func knownProperties() map[string]property {
 	known := map[string]property{}
-	for _, n := range strings.Fields(withoutEffect) {
+	for _, n := range strings.Fields(withoutEffect + securityWithoutEffect) {
 		known[n] = nil
 	}
 	add := func(names string, p property) {
@@ -103,12 +149,12 @@ func knownProperties() map[string]property {
 	add("bootstrap.servers metadata.broker.list", func(c *Config, v string) error { c.Brokers = SplitBrokers(v); return nil })
 	add("client.id", text(kgo.ClientID))
 	add("client.rack", text(func(s string) kgo.Opt { return kgo.Rack(s) }))
-	add("request.timeout.ms socket.timeout.ms", millis(kgo.RequestTimeoutOverhead))
+	add("request.timeout.ms socket.timeout.ms", millisWithin(100*time.Millisecond, 15*time.Minute, kgo.RequestTimeoutOverhead))
 	add("socket.connection.setup.timeout.ms", millis(kgo.DialTimeout))
-	add("connections.max.idle.ms", millis(kgo.ConnIdleTimeout))
-	add("metadata.max.age.ms topic.metadata.refresh.interval.ms", millis(kgo.MetadataMaxAge))
+	add("connections.max.idle.ms", millisWithin(100*time.Millisecond, 15*time.Minute, kgo.ConnIdleTimeout))
+	add("metadata.max.age.ms topic.metadata.refresh.interval.ms", millisWithin(100*time.Millisecond, time.Hour, kgo.MetadataMaxAge))
 	add("retries message.send.max.retries", number(0, math.MaxInt32, func(n int64) kgo.Opt { return kgo.RecordRetries(int(n)) }))
-	add("receive.message.max.bytes", number(1000, math.MaxInt32, func(n int64) kgo.Opt { return kgo.BrokerMaxReadBytes(int32(n)) }))
+	add("receive.message.max.bytes", number(1000, math.MaxInt32, func(n int64) kgo.Opt { return kgo.BrokerMaxReadBytes(int32(min(max(n, 1<<10), 1<<30))) }))
 
 	all, sloppy := kgo.RequiredAcks(kgo.AllISRAcks()), kgo.DisableIdempotentWrite()
 	add("acks request.required.acks", choice(map[string][]kgo.Opt{"all": {all}, "-1": {all}, "1": {kgo.RequiredAcks(kgo.LeaderAck()), sloppy}, "0": {kgo.RequiredAcks(kgo.NoAck()), sloppy}}))
@@ -117,27 +163,46 @@ func knownProperties() map[string]property {
 		c.opts = append(c.opts, kgo.ProducerBatchCompression(k))
 		return err
 	})
-	add("linger.ms queue.buffering.max.ms", millis(func(d time.Duration) kgo.Opt { return kgo.ProducerLinger(d) }))
-	add("max.request.size message.max.bytes", number(1000, math.MaxInt32/2, func(n int64) kgo.Opt { return kgo.ProducerBatchMaxBytes(int32(n)) }))
-	add("buffer.memory", number(1, math.MaxInt32, func(n int64) kgo.Opt { return kgo.MaxBufferedBytes(int(n)) }))
+	add("linger.ms queue.buffering.max.ms", millisWithin(0, time.Minute, func(d time.Duration) kgo.Opt { return kgo.ProducerLinger(d) }))
+	add("max.request.size message.max.bytes", number(0, math.MaxInt32, func(n int64) kgo.Opt {
+		return kgo.ProducerBatchMaxBytes(int32(min(max(n, 512), 1<<30)))
+	}))
+	add("buffer.memory", number(0, math.MaxInt64, func(n int64) kgo.Opt { return kgo.MaxBufferedBytes(int(min(n, math.MaxInt32))) }))
 	add("queue.buffering.max.messages", number(1, math.MaxInt32, func(n int64) kgo.Opt { return kgo.MaxBufferedRecords(int(n)) }))
-	add("max.in.flight.requests.per.connection max.in.flight", number(1, 1_000_000, func(n int64) kgo.Opt { return kgo.MaxProduceRequestsInflightPerBroker(int(min(n, 5))) }))
-	add("delivery.timeout.ms message.timeout.ms", millis(func(d time.Duration) kgo.Opt { return kgo.RecordDeliveryTimeout(d) }))
+	add("max.in.flight.requests.per.connection max.in.flight", number(1, math.MaxInt32, nil)) // see combine
+	add("delivery.timeout.ms message.timeout.ms", millis(func(d time.Duration) kgo.Opt {
+		if d > 0 { // 0 is no limit
+			d = max(d, time.Second)
+		}
+		return kgo.RecordDeliveryTimeout(d)
+	}))
 	add("enable.idempotence", unless(sloppy))
 	add("transaction.timeout.ms", millis(func(d time.Duration) kgo.Opt { return kgo.TransactionTimeout(d) }))
 	byKey, byTurn := []kgo.Opt{kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil))}, []kgo.Opt{kgo.RecordPartitioner(kgo.RoundRobinPartitioner())}
-	add("partitioner partitioner.class", choice(map[string][]kgo.Opt{
+	partitioners := choice(map[string][]kgo.Opt{
 		"murmur2_random": byKey, "murmur2": byKey, "DefaultPartitioner": byKey, "UniformStickyPartitioner": byKey, "random": byTurn, "RoundRobinPartitioner": byTurn,
-	}))
+	})
+	add("partitioner", partitioners)
+	add("partitioner.class", func(c *Config, v string) error {
+		if v != "" && partitioners(c, v) != nil {
+			// The file still serves commands that do not produce, and no record goes to a partition that the class would not choose.
+			c.warn("partitioner.class: %s cannot be loaded, so records cannot be produced", v)
+			nowhere := func(string) func(*kgo.Record, int) int { return func(*kgo.Record, int) int { return -1 } }
+			c.opts = append(c.opts, kgo.RecordPartitioner(kgo.BasicConsistentPartitioner(nowhere)))
+		}
+		return nil
+	})
 
-	add("fetch.min.bytes", number(1, math.MaxInt32, func(n int64) kgo.Opt { return kgo.FetchMinBytes(int32(n)) }))
-	add("fetch.max.bytes", number(1, math.MaxInt32, func(n int64) kgo.Opt { return kgo.FetchMaxBytes(int32(n)) }))
-	add("max.partition.fetch.bytes fetch.message.max.bytes", number(1, math.MaxInt32, func(n int64) kgo.Opt { return kgo.FetchMaxPartitionBytes(int32(n)) }))
-	add("fetch.max.wait.ms fetch.wait.max.ms", millis(func(d time.Duration) kgo.Opt { return kgo.FetchMaxWait(d) }))
+	add("fetch.min.bytes", number(0, math.MaxInt32, func(n int64) kgo.Opt { return kgo.FetchMinBytes(int32(n)) }))
+	add("fetch.max.bytes", number(0, math.MaxInt32, func(n int64) kgo.Opt { return kgo.FetchMaxBytes(int32(min(max(n, 1), 1<<30))) }))
+	add("max.partition.fetch.bytes fetch.message.max.bytes", number(0, math.MaxInt32, func(n int64) kgo.Opt {
+		return kgo.FetchMaxPartitionBytes(int32(max(n, 1)))
+	}))
+	add("fetch.max.wait.ms fetch.wait.max.ms", millis(func(d time.Duration) kgo.Opt { return kgo.FetchMaxWait(max(d, 10*time.Millisecond)) }))
 	add("isolation.level", choice(map[string][]kgo.Opt{"read_uncommitted": nil, "read_committed": {kgo.FetchIsolationLevel(kgo.ReadCommitted())}}))
-	add("session.timeout.ms", millis(func(d time.Duration) kgo.Opt { return kgo.SessionTimeout(d) }))
+	add("session.timeout.ms", millis(func(d time.Duration) kgo.Opt { return kgo.SessionTimeout(max(d, 100*time.Millisecond)) }))
 	add("heartbeat.interval.ms", millis(func(d time.Duration) kgo.Opt { return kgo.HeartbeatInterval(d) }))
-	add("max.poll.interval.ms", millis(func(d time.Duration) kgo.Opt { return kgo.RebalanceTimeout(d) }))
+	add("max.poll.interval.ms", millis(func(d time.Duration) kgo.Opt { return kgo.RebalanceTimeout(max(d, 100*time.Millisecond)) }))
 	add("group.instance.id", text(func(s string) kgo.Opt { return kgo.InstanceID(s) }))
 	add("partition.assignment.strategy", assignors)
 	add("check.crcs", unless(kgo.DisableFetchCRCValidation()))
@@ -149,6 +214,11 @@ func knownProperties() map[string]property {
 		"ssl.ca.location", "ssl.ca.pem", "ssl.certificate.location", "ssl.certificate.pem", "ssl.key.location", "ssl.key.pem", "ssl.key.password",
 		"ssl.truststore.location", "ssl.truststore.type", "ssl.truststore.certificates", "ssl.truststore.password",
 		"ssl.keystore.location", "ssl.keystore.type", "ssl.keystore.certificate.chain", "ssl.keystore.key", "ssl.keystore.password",
+		"ssl.enabled.protocols", "ssl.cipher.suites",
+		"sasl.oauthbearer.token.endpoint.url", "sasl.oauthbearer.scope", "sasl.oauthbearer.header.urlencode", "sasl.oauthbearer.extensions",
+		"sasl.oauthbearer.client.id sasl.oauthbearer.client.credentials.client.id",
+		"sasl.oauthbearer.client.secret sasl.oauthbearer.client.credentials.client.secret",
+		"sasl.oauthbearer.assertion.file", "sasl.oauthbearer.jwt.retriever.class",
 	} {
 		keep(names)
 	}
@@ -169,33 +239,65 @@ metric.reporters metrics.num.samples metrics.recording.level metrics.sample.wind
 partitioner.adaptive.partitioning.enable partitioner.availability.timeout.ms partitioner.ignore.keys partitioner.rack.aware
 queue.buffering.backpressure.threshold queue.buffering.max.kbytes queued.max.messages.kbytes queued.min.messages
 receive.buffer.bytes send.buffer.bytes reconnect.backoff.max.ms reconnect.backoff.ms reconnect.backoff.jitter.ms retry.backoff.max.ms retry.backoff.ms
-sasl.client.callback.handler.class sasl.login.callback.handler.class sasl.login.class sasl.login.connect.timeout.ms sasl.login.read.timeout.ms
+sasl.login.connect.timeout.ms sasl.login.read.timeout.ms
 sasl.login.refresh.buffer.seconds sasl.login.refresh.min.period.seconds sasl.login.refresh.window.factor sasl.login.refresh.window.jitter
 sasl.kerberos.kinit.cmd sasl.kerberos.min.time.before.relogin sasl.kerberos.ticket.renew.jitter sasl.kerberos.ticket.renew.window.factor
-sasl.login.retry.backoff.max.ms sasl.login.retry.backoff.ms security.providers share.acknowledgement.mode share.acquire.mode
+sasl.login.retry.backoff.max.ms sasl.login.retry.backoff.ms share.acknowledgement.mode share.acquire.mode
 socket.blocking.max.ms socket.connection.setup.timeout.max.ms socket.keepalive.enable socket.max.fails socket.nagle.disable socket.receive.buffer.bytes socket.send.buffer.bytes
-ssl.cipher.suites ssl.curves.list ssl.enabled.protocols ssl.keymanager.algorithm ssl.protocol ssl.provider ssl.secure.random.implementation ssl.sigalgs.list ssl.trustmanager.algorithm
+ssl.keymanager.algorithm ssl.protocol ssl.secure.random.implementation ssl.trustmanager.algorithm
+internal.throw.on.fetch.stable.offset.unsupported sasl.oauthbearer.method sasl.oauthbearer.clock.skew.seconds
+sasl.oauthbearer.allow.unverified.audience sasl.oauthbearer.allow.unverified.issuer sasl.oauthbearer.expected.audience
+sasl.oauthbearer.expected.issuer sasl.oauthbearer.jwks.endpoint.url sasl.oauthbearer.jwks.endpoint.refresh.ms
+sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms sasl.oauthbearer.jwks.endpoint.retry.backoff.ms
+sasl.oauthbearer.scope.claim.name sasl.oauthbearer.sub.claim.name sasl.oauthbearer.assertion.algorithm
+sasl.oauthbearer.assertion.claim.aud sasl.oauthbearer.assertion.claim.exp.seconds sasl.oauthbearer.assertion.claim.iss
+sasl.oauthbearer.assertion.claim.jti.include sasl.oauthbearer.assertion.claim.nbf.seconds sasl.oauthbearer.assertion.claim.sub
+sasl.oauthbearer.assertion.private.key.passphrase sasl.oauthbearer.assertion.template.file
 statistics.interval.ms sticky.partitioning.linger.ms topic.blacklist topic.metadata.propagation.max.ms topic.metadata.refresh.fast.cnt
 topic.metadata.refresh.fast.interval.ms topic.metadata.refresh.sparse transaction.two.phase.commit.enable transactional.id`
 
-// text returns a property whose value an option takes unchanged.
+// securityWithoutEffect are properties without effect that could make a connection more secure, or that a login could need.
+const securityWithoutEffect = `
+sasl.client.callback.handler.class sasl.login.callback.handler.class sasl.login.class sasl.oauthbearer.jwt.validator.class
+sasl.oauthbearer.assertion.private.key.file security.providers ssl.crl.location ssl.curves.list ssl.engine.factory.class ssl.provider
+ssl.sigalgs.list`
+
+// text returns a property whose value an option takes unchanged. An empty value keeps the default.
 func text(opt func(string) kgo.Opt) property {
-	return func(c *Config, v string) error { c.opts = append(c.opts, opt(v)); return nil }
+	return func(c *Config, v string) error {
+		if v != "" {
+			c.opts = append(c.opts, opt(v))
+		}
+		return nil
+	}
 }
 
 // millis returns a property in milliseconds.
 func millis(opt func(time.Duration) kgo.Opt) property {
-	return number(0, math.MaxInt32, func(n int64) kgo.Opt { return opt(time.Duration(n) * time.Millisecond) })
+	return millisWithin(0, math.MaxInt32*time.Millisecond, opt)
 }
 
-// number returns a property that is a whole number from low to high.
+// millisWithin returns a property in milliseconds for an option with a narrower range than Java's, which gets the nearest value that it
+// accepts. -1 means never.
+func millisWithin(low, high time.Duration, opt func(time.Duration) kgo.Opt) property {
+	return number(-1, math.MaxInt64, func(n int64) kgo.Opt {
+		if n < 0 || n > high.Milliseconds() {
+			return opt(high)
+		}
+		return opt(max(time.Duration(n)*time.Millisecond, low))
+	})
+}
+
+// number returns a property that is a whole number from low to high. If opt is nil, it only checks the value.
 func number(low, high int64, opt func(int64) kgo.Opt) property {
 	return func(c *Config, v string) error {
 		n, err := strconv.ParseInt(v, 10, 64)
 		if err != nil || n < low || n > high {
 			return fmt.Errorf("%q is not a whole number from %d to %d", v, low, high)
 		}
-		c.opts = append(c.opts, opt(n))
+		if opt != nil {
+			c.opts = append(c.opts, opt(n))
+		}
 		return nil
 	}
 }
@@ -227,6 +329,9 @@ func choice(values map[string][]kgo.Opt) property {
 	return func(c *Config, v string) error {
 		opts, ok := values[v[strings.LastIndexByte(v, '.')+1:]]
 		if !ok {
+			opts, ok = values[strings.ToLower(v)]
+		}
+		if !ok {
 			return fmt.Errorf("%q is not one of %s", v, strings.Join(slices.Sorted(maps.Keys(values)), ", "))
 		}
 		c.opts = append(c.opts, opts...)
@@ -249,134 +354,21 @@ func assignors(c *Config, v string) error {
 		"sticky": kgo.StickyBalancer(), "StickyAssignor": kgo.StickyBalancer(), "cooperative-sticky": kgo.CooperativeStickyBalancer(), "CooperativeStickyAssignor": kgo.CooperativeStickyBalancer(),
 	}
 	var balancers []kgo.GroupBalancer
-	for s := range strings.SplitSeq(v, ",") {
-		b, ok := known[strings.TrimSpace(s[strings.LastIndexByte(s, '.')+1:])]
+	for s := range strings.FieldsSeq(strings.ReplaceAll(v, ",", " ")) {
+		b, ok := known[s[strings.LastIndexByte(s, '.')+1:]]
+		if !ok && strings.Contains(s, ".") {
+			c.warn("partition.assignment.strategy: %s cannot be loaded, and is skipped", s)
+			continue
+		}
 		if !ok {
 			return fmt.Errorf("%q is not range, roundrobin, sticky or cooperative-sticky", s)
 		}
 		balancers = append(balancers, b)
 	}
-	c.opts = append(c.opts, kgo.Balancers(balancers...))
-	return nil
-}
-
-// secure translates the properties of TLS and SASL, which depend on each other.
-func (c *Config) secure() error {
-	protocol := c.values["security.protocol"]
-	on, ok := map[string][2]bool{"": {}, "PLAINTEXT": {}, "SSL": {true, false}, "SASL_PLAINTEXT": {false, true}, "SASL_SSL": {true, true}}[strings.ToUpper(protocol)]
-	if !ok {
-		return fmt.Errorf("security.protocol: %q is not PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", protocol)
-	}
-	if tlsOn := on[0]; tlsOn {
-		conf, err := c.tls()
-		if err != nil {
-			return err
-		}
-		c.opts = append(c.opts, kgo.DialTLSConfig(conf))
-	}
-	if saslOn := on[1]; saslOn {
-		m, err := c.sasl()
-		if err != nil {
-			return err
-		}
-		c.opts = append(c.opts, kgo.SASL(m))
+	if len(balancers) > 0 {
+		c.opts = append(c.opts, kgo.Balancers(balancers...))
 	}
 	return nil
-}
-
-// sasl returns the SASL mechanism with its credentials.
-func (c *Config) sasl() (sasl.Mechanism, error) {
-	mechanism := strings.ToUpper(c.values["sasl.mechanism"])
-	if mechanism == "OAUTHBEARER" {
-		token, err := c.secret(c.values["sasl.oauthbearer.token"])
-		if err != nil {
-			return nil, fmt.Errorf("sasl.oauthbearer.token: %w", err)
-		}
-		if token == "" {
-			return nil, errors.New("sasl.mechanism=OAUTHBEARER needs sasl.oauthbearer.token, for example cmd:get-token or file:/run/token")
-		}
-		return oauth.Auth{Token: token}.AsMechanism(), nil
-	}
-	if mechanism == logins.GSSAPI {
-		return c.kerberos(), nil
-	}
-	user, password, err := c.account()
-	if err != nil {
-		return nil, err
-	}
-	if user == "" || password == "" {
-		return nil, errors.New("SASL needs sasl.username and sasl.password, or sasl.jaas.config with both")
-	}
-	switch mechanism {
-	case "PLAIN":
-		return saslplain.Auth{User: user, Pass: password}.AsMechanism(), nil
-	case "SCRAM-SHA-256":
-		return scram.Auth{User: user, Pass: password}.AsSha256Mechanism(), nil
-	case "SCRAM-SHA-512":
-		return scram.Auth{User: user, Pass: password}.AsSha512Mechanism(), nil
-	case "":
-		return nil, errors.New("SASL needs sasl.mechanism: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI")
-	}
-	return nil, fmt.Errorf("sasl.mechanism: %q is not PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI", mechanism)
-}
-
-// account returns the name and the password to log in with, or "" if they are not set.
-func (c *Config) account() (user, password string, err error) {
-	user, password = c.values["sasl.username"], c.values["sasl.password"]
-	if jaas := c.values["sasl.jaas.config"]; jaas != "" {
-		if u, ok := jaasValue(jaas, "username"); ok {
-			user = u
-		}
-		if p, ok := jaasValue(jaas, "password"); ok {
-			password = p
-		}
-	}
-	if password, err = c.secret(password); err != nil {
-		return "", "", fmt.Errorf("sasl.password: %w", err)
-	}
-	return user, password, nil
-}
-
-// jaasValue finds key="value" in a line of JAAS configuration.
-func jaasValue(line, key string) (string, bool) {
-	found := regexp.MustCompile(`(?:^|[ \t;])` + key + ` *= *(?:"((?:[^"\\]|\\.)*)"|([^" ;][^ ;]*))`).FindStringSubmatch(line)
-	if found == nil {
-		return "", false
-	}
-	return regexp.MustCompile(`\\(.)`).ReplaceAllString(found[1], "$1") + found[2], true
-}
-
-// tls returns the TLS configuration: trusted authorities and the client's certificate.
-func (c *Config) tls() (*tls.Config, error) {
-	conf := &tls.Config{MinVersion: tls.VersionTLS12}
-	if v := c.values["enable.ssl.certificate.verification"]; v != "" {
-		on, err := truth(v)
-		if err != nil {
-			return nil, fmt.Errorf("enable.ssl.certificate.verification: %w", err)
-		}
-		conf.InsecureSkipVerify = !on
-	}
-	roots, err := c.roots()
-	if err != nil {
-		return nil, err
-	}
-	conf.RootCAs = roots
-	algorithm, said := c.values["ssl.endpoint.identification.algorithm"]
-	switch {
-	case !said || strings.EqualFold(algorithm, "https"):
-	case algorithm == "" || algorithm == "none":
-		trustAnyName(conf)
-	default:
-		return nil, fmt.Errorf("ssl.endpoint.identification.algorithm: %q is not https or none", algorithm)
-	}
-	cert, err := c.certificate()
-	if err != nil {
-		return nil, err
-	}
-	if cert != nil {
-		conf.Certificates = []tls.Certificate{*cert}
-	}
-	return conf, nil
 }
 
 // KnownProperty reports whether librdkafka or the Java client has a property of this name, even if it has no effect

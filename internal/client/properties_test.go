@@ -17,19 +17,6 @@ import (
 	"time"
 )
 
-func TestJAASValuesAreFoundAsTheyAreWritten(t *testing.T) {
-	line := `x.PlainLoginModule required  username = "al\"ice"  password=secret; `
-	if u, ok := jaasValue(line, "username"); !ok || u != `al"ice` {
-		t.Errorf("%q", u)
-	}
-	if p, ok := jaasValue(line, "password"); !ok || p != "secret" {
-		t.Errorf("%q", p)
-	}
-	if _, ok := jaasValue(`user_password="x"`, "password"); ok {
-		t.Error("the end of another word was taken")
-	}
-}
-
 // TestTLSChecksWhoSignedAndWhatItIsFor connects to a server of its own with each way to trust it.
 func TestTLSChecksWhoSignedAndWhatItIsFor(t *testing.T) {
 	dir := t.TempDir()

@@ -121,6 +121,9 @@ func (a *App) target() (*target, error) {
 	if err != nil {
 		return nil, &failure.Error{Code: failure.CodeUsage, What: "invalid client property", Why: err.Error(), Try: "-X NAME=VALUE with a name from librdkafka or Java; klamm profile edit changes the properties of a profile"}
 	}
+	for _, warning := range t.conn.Warnings {
+		a.Say("warning: %s", warning)
+	}
 	t.conn.Brokers, t.conn.Name, t.conn.Now = t.addrs, "klamm-cli", a.Time
 	a.found = t
 	return t, nil

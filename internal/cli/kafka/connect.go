@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -107,9 +109,11 @@ func mergeProperties(file string, pairs []string, load func() (map[string]string
 // clients it ignores properties that it does not know. Close it.
 func (r *run) connect(props map[string]string, opts ...kgo.Opt) (*client.Client, error) {
 	known := map[string]string{}
-	for k, v := range props {
-		if client.KnownProperty(k) {
-			known[k] = v
+	for _, k := range slices.Sorted(maps.Keys(props)) {
+		if err := client.CheckProperty(k); err == nil {
+			known[k] = props[k]
+		} else if prefix, _, _ := strings.Cut(k, "."); prefix == "ssl" || prefix == "sasl" || prefix == "security" {
+			fmt.Fprintf(r.err, "warning: ignoring %s\n", err)
 		}
 	}
 	delete(known, "bootstrap.servers")

@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/config"
 	javaprops "github.com/klamm/klamm/internal/protocol/properties"
 	"github.com/klamm/klamm/internal/security/acl"
+	"github.com/klamm/klamm/internal/security/jaas"
 )
 
 // farewell says why a key that Kafka has removed is not needed.
@@ -70,20 +71,16 @@ separate JAAS file.`,
 	form := app.OutputFlag(c)
 	report := c.Flags().Bool("report", false, "print what would happen to each key instead of the new file")
 	controllers := c.Flags().String("controllers", "", "make it a node of a new cluster with these controllers, as host:port,host:port,host:port")
-	jaas := c.Flags().String("jaas", "", "file with the logins of the old broker, which java.security.auth.login.config names")
+	jaasFile := c.Flags().String("jaas", "", "file with the logins of the old broker, which java.security.auth.login.config names")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		data, err := run.ReadFile(args[0])
 		if err != nil {
 			return err
 		}
 		m := &migration{file: args[0], keys: keys(), controllers: *controllers, rewrites: map[string]rewrite{}, replaced: map[string]string{}}
-		if *jaas != "" {
-			text, err := run.ReadFile(*jaas)
-			if err == nil {
-				m.sections, err = jaasSections(string(text))
-			}
-			if err != nil {
-				return failure.Input(err, "could not read the logins in %s", *jaas)
+		if *jaasFile != "" {
+			if m.sections, err = jaas.ReadFile(*jaasFile, nil); err != nil {
+				return failure.Input(err, "could not read the logins in %s", *jaasFile)
 			}
 		}
 		if err := m.run(data); err != nil {
@@ -138,12 +135,12 @@ type migration struct {
 	props   []javaprops.Entry // of the old file
 	unheard bool              // the old listeners are refused, and so is every key that names one of them
 
-	controllers string              // of the new cluster, if the command line names them
-	sections    map[string][]string // the logins of a JAAS file
-	rewrites    map[string]rewrite  // by key
-	extras      []string            // the keys of rewrites that the old file lacks
-	replaced    map[string]string   // by key of the old file: why the new one must not have it
-	written     []string            // keys of the new file
+	controllers string             // of the new cluster, if the command line names them
+	sections    jaas.File          // the logins of a JAAS file
+	rewrites    map[string]rewrite // by key
+	extras      []string           // the keys of rewrites that the old file lacks
+	replaced    map[string]string  // by key of the old file: why the new one must not have it
+	written     []string           // keys of the new file
 	out         bytes.Buffer
 	changes     []change
 }

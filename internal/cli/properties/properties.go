@@ -62,7 +62,7 @@ func check(a *app.App) *cobra.Command {
 		}
 		for _, k := range cfg.NoEffect {
 			why := "not supported for a single listener"
-			if key, ok := cfg.Keys.Lookup(config.Broker, k); ok && key.NoEffect != "" {
+			if key, ok := cfg.Keys.LookupListener(k); ok && key.NoEffect != "" {
 				why = key.NoEffect
 			}
 			rows = append(rows, finding{"no effect", k, why})

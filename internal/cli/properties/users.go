@@ -19,12 +19,12 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/dump"
-	"github.com/klamm/klamm/internal/cli/run"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/text"
 	"github.com/klamm/klamm/internal/security/scram"
 )
 
@@ -169,11 +169,11 @@ var (
 
 // describedUsers returns the users in what kafka-configs --zookeeper --describe --entity-type users has printed.
 func describedUsers(path string) (all []node.StoredUser, err error) {
-	text, err := run.ReadFile(path)
+	content, err := text.ReadFile(path, text.MaxConfig)
 	if err != nil {
 		return nil, err
 	}
-	for _, line := range userLine.FindAllSubmatch(text, -1) {
+	for _, line := range userLine.FindAllSubmatch([]byte(content), -1) {
 		for _, v := range scramValue.FindAllSubmatch(line[2], -1) {
 			m, c, err := scram.ParseCredential(fmt.Sprintf("%s$%s:%s$%s:%s", v[1], v[5], v[2], v[3], v[4]))
 			if err != nil {

@@ -9,12 +9,13 @@ import (
 	"crypto/x509/pkix"
 	"encoding/hex"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"math/big"
 	"net"
 	"slices"
 	"time"
+
+	"github.com/klamm/klamm/internal/security/keystore"
 )
 
 const (
@@ -46,11 +47,7 @@ func newKey() ([]byte, *ecdsa.PrivateKey, error) {
 
 // parseKey reads the private key of an authority.
 func parseKey(text []byte) (*ecdsa.PrivateKey, error) {
-	block, _ := pem.Decode(text)
-	if block == nil {
-		return nil, errors.New("it has no private key in PEM format")
-	}
-	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
+	key, err := keystore.PrivateKey(text)
 	if err != nil {
 		return nil, err
 	}
@@ -61,14 +58,13 @@ func parseKey(text []byte) (*ecdsa.PrivateKey, error) {
 	return own, nil
 }
 
-// parseCertificate reads the first certificate of a file in PEM format.
+// parseCertificate reads the first certificate of a file.
 func parseCertificate(text []byte) (*x509.Certificate, error) {
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type == "CERTIFICATE" {
-			return x509.ParseCertificate(block.Bytes)
-		}
+	all, err := keystore.Certificates(text, "")
+	if err != nil {
+		return nil, err
 	}
-	return nil, errors.New("it has no certificate in PEM format")
+	return all[0], nil
 }
 
 // selfSigned returns the certificate of an authority. Its name depends on the key, so that programs that trust several authorities

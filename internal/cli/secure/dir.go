@@ -21,6 +21,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/security/acl"
+	"github.com/klamm/klamm/internal/security/keystore"
 	"github.com/klamm/klamm/internal/security/scram"
 )
 
@@ -154,7 +155,7 @@ func (d *Dir) renewAuthority() error {
 // create returns the content of a file. If it does not exist, it is created as a whole, and made is set. Of several processes that
 // do so, one creates it, and the others read it.
 func create(path string, mode fs.FileMode, content func() ([]byte, error)) (text []byte, made bool, err error) {
-	if text, err = os.ReadFile(path); !errors.Is(err, fs.ErrNotExist) {
+	if text, err = keystore.ReadFile(path); !errors.Is(err, fs.ErrNotExist) {
 		return text, false, err
 	}
 	if text, err = content(); err != nil {
@@ -166,7 +167,7 @@ func create(path string, mode fs.FileMode, content func() ([]byte, error)) (text
 	}
 	defer os.Remove(draft)
 	if err := os.Link(draft, path); errors.Is(err, fs.ErrExist) {
-		text, err = os.ReadFile(path)
+		text, err = keystore.ReadFile(path)
 		return text, false, err
 	} else if err != nil { // a file system without links
 		return text, true, os.Rename(draft, path)
@@ -258,7 +259,7 @@ func (d *Dir) Certify(id int32, names Names, renew bool) (ends time.Time, made b
 // certificate.
 func (d *Dir) remember(id int32, names Names, old *x509.Certificate) (Names, error) {
 	path := filepath.Join(d.NodeDir(id), namesFile)
-	text, err := os.ReadFile(path)
+	text, err := keystore.ReadFile(path)
 	var known Names
 	switch {
 	case err == nil:
@@ -286,7 +287,7 @@ func (d *Dir) remember(id int32, names Names, old *x509.Certificate) (Names, err
 
 // update writes a file unless it has this content already.
 func update(path string, text []byte, mode fs.FileMode) error {
-	if now, err := os.ReadFile(path); err == nil && bytes.Equal(now, text) {
+	if now, err := keystore.ReadFile(path); err == nil && bytes.Equal(now, text) {
 		return nil
 	}
 	return app.WriteFile(path, text, mode)
@@ -294,7 +295,7 @@ func update(path string, text []byte, mode fs.FileMode) error {
 
 // readCertificate returns the certificate in a file, or nil if the file does not exist.
 func readCertificate(path string) (*x509.Certificate, error) {
-	text, err := os.ReadFile(path)
+	text, err := keystore.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

@@ -28,7 +28,8 @@ const (
 // Result is the result of one check.
 type Result struct {
 	// Check is brokers, controller, quorum, offline_partitions, under_replicated_partitions, under_min_isr_partitions,
-	// single_copies, leaders, topics, log_dirs, disk_space or compaction. Clusters of one broker have no quorum, single_copies and leaders.
+	// single_copies, leaders, topics, log_dirs, disk_space, compaction or certificates.
+	// Clusters of one broker have no quorum, single_copies and leaders.
 	Check  string `json:"check"`
 	Status string `json:"status"` // ok, bad, warning or unknown
 	Detail string `json:"detail"`
@@ -50,7 +51,7 @@ func Check(ctx context.Context, cl *client.Client, o Options) (Report, error) {
 		return nil, err
 	}
 	report := s.checks(Versions(ctx, cl, s.Active()), minISRs(ctx, cl, s.Topics), LogDirs(ctx, cl), o.MinFree)
-	return append(report, s.checkCompaction(ctx, cl)...), nil
+	return slices.Concat(report, s.checkCompaction(ctx, cl), s.checkCertificates(ctx, cl)), nil
 }
 
 // Err returns a failure if a check is bad.

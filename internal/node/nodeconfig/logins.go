@@ -6,13 +6,43 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/protocol/properties"
 	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/security/jaas"
 	"github.com/klamm/klamm/internal/security/sasl"
 )
 
 // ofListener reports whether a key can have another value for a single listener (listener.name.NAME.KEY).
 func ofListener(key string) bool {
 	return strings.HasPrefix(key, "ssl.") || slices.ContainsFunc(sasl.ConfigKeys(), func(k config.Key) bool { return k.Name == key })
+}
+
+// listenerKey returns the name of a key for a single listener.
+func listenerKey(listener, key string) string {
+	return listenerPrefix + strings.ToLower(listener) + "." + key
+}
+
+// jaasFile gives the mechanisms that have no sasl.jaas.config their modules from the JAAS file in KAFKA_OPTS, as Kafka does. It returns
+// why it cannot read that file.
+func (r *reader) jaasFile(cfg *Config) error {
+	system := func(name string) (string, bool) { return properties.SystemProperty(r.source.Environment, name) }
+	path, _ := system(jaas.FileProperty)
+	if path == "" || !slices.ContainsFunc(cfg.Listeners, Listener.SASL) {
+		return nil
+	}
+	file, err := jaas.ReadFile(path, system)
+	if err != nil {
+		return fmt.Errorf("the JAAS file that -D%s names cannot be read: %w", jaas.FileProperty, err)
+	}
+	for _, l := range cfg.Listeners {
+		for _, mechanism := range sasl.Mechanisms(r.saslValues(l.Name)) {
+			key := listenerKey(l.Name, strings.ToLower(mechanism)+"."+sasl.KeyJAAS)
+			if m, ok := file.Server(l.Name, mechanism); ok && l.SASL() && !r.isSet(key) {
+				r.values[key], r.variables[key] = property{key: key, value: m.String()}, "KAFKA_OPTS"
+			}
+		}
+	}
+	return nil
 }
 
 // saslValues returns the values of the keys for SASL on a listener.
@@ -23,7 +53,7 @@ func (r *reader) saslValues(listener string) sasl.Values {
 			if special := own + strings.ToLower(mechanism) + "." + key; r.isSet(special) {
 				return r.value(special)
 			}
-			if key == "sasl.jaas.config" {
+			if key == sasl.KeyJAAS {
 				return ""
 			}
 		}
@@ -36,6 +66,15 @@ func (r *reader) logins(cfg *Config) {
 	cfg.Logins = map[string]sasl.Options{}
 	fail := func(listener string, err error) {
 		r.errs = append(r.errs, fmt.Errorf("%s: listener %s: %w", r.source.File, listener, err))
+	}
+	if err := r.jaasFile(cfg); err != nil {
+		// The keys may have all that the listeners need.
+		r.warn("%s", err)
+		defer func(before int) {
+			if len(r.errs) > before {
+				r.errs = append(r.errs, err)
+			}
+		}(len(r.errs))
 	}
 	from := ""
 	for _, l := range cfg.Listeners {

@@ -60,6 +60,7 @@ func Read(s Source) (Config, error) {
 	r.trust(&cfg)
 	r.directories(&cfg)
 	r.authorizer(&cfg)
+	r.ignoredSecurityKeys(&cfg)
 	if len(r.errs) > 0 {
 		return Config{}, errors.Join(r.errs...)
 	}
@@ -133,10 +134,12 @@ func (r *reader) environment() {
 		}
 		rest = strings.TrimPrefix(rest, ofBitnami)
 		key := strings.NewReplacer("___", "-", "__", "_", "_", ".").Replace(strings.ToLower(rest))
-		if _, known := r.keys.LookupListener(key); !known {
+		if _, known := r.keys.LookupListener(key); !known && !strings.HasPrefix(key, properties.KeyProviders+".") {
 			// Many other variables begin like this, such as KAFKA_OPTS, so only what looks like a typing error is worth a warning.
 			if near := r.keys.Nearest(config.Broker, key); near != "" && config.Distance(key, near, 3) < 3 && len(key) > 8 {
 				r.warn("%s in the environment has no effect; did you mean %s%s?", name, variablePrefix, strings.ToUpper(strings.NewReplacer("-", "___", "_", "__", ".", "_").Replace(near)))
+			} else if isSecurityKey(key) {
+				r.warn("%s in the environment is ignored, because %s is no key; write __ for an underscore and ___ for a dash", name, key)
 			}
 			continue
 		}
@@ -191,6 +194,9 @@ func (r *reader) check() {
 		}
 		switch {
 		case known:
+			if p.dropped != "" && !k.Secret() {
+				r.warn("%s%s loses the backslash in %s, as it does in Java; write two backslashes to keep one", r.place(p), p.key, p.dropped)
+			}
 			if p.value == "" && k.Null && (k.Kind == config.String || k.Kind == config.Class || k.Kind == config.Password) {
 				delete(r.values, p.key) // an empty value means that the key is not set
 			} else if err := k.Validate(p.value); err != nil {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/security/auth"
 )
 
@@ -73,6 +74,7 @@ func (r *reader) trust(cfg *Config) {
 	if len(cfg.Voters) == 0 || len(r.errs) > 0 {
 		return
 	}
+	r.controllerProtocol(cfg)
 	protocol := ""
 	for _, l := range cfg.Listeners {
 		if !cfg.ForNodes(l) {
@@ -90,6 +92,22 @@ func (r *reader) trust(cfg *Config) {
 				fmt.Sprintf("add a listener for nodes, such as REPLICATION://%s, with inter.broker.listener.name=REPLICATION, or use SSL", net.JoinHostPort(l.Hosts[0], strconv.Itoa(l.Port+2))))
 		}
 		protocol = l.Protocol
+	}
+}
+
+// controllerProtocol refuses a broker whose controllers have another protocol than its listener between brokers, because a node connects
+// to all others in the same way.
+func (r *reader) controllerProtocol(cfg *Config) {
+	names := config.SplitList(strings.ToUpper(r.value("controller.listener.names")))
+	own := slices.IndexFunc(cfg.Listeners, cfg.ForNodes)
+	if cfg.Controller || len(names) == 0 || own < 0 {
+		return
+	}
+	mapped, _ := protocols(r.value("listener.security.protocol.map")) // listeners has refused errors
+	if theirs, l := mapped[names[0]], cfg.Listeners[own]; theirs != "" && theirs != l.Protocol {
+		r.fail("listener.security.protocol.map",
+			fmt.Sprintf("controllers use %s on listener %s and brokers use %s on listener %s, but nodes need one protocol", theirs, names[0], l.Protocol, l.Name),
+			fmt.Sprintf("write %s:%s on all nodes", names[0], l.Protocol))
 	}
 }
 

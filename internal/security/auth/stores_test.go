@@ -4,8 +4,6 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-
-	"github.com/klamm/klamm/internal/testing/mutate"
 )
 
 // The files in testdata were made by keytool.
@@ -31,11 +29,4 @@ func TestJavasKeyStoresAreRead(t *testing.T) {
 			values[key+".password"] = "secret1"
 		}
 	}
-}
-
-func FuzzStores(f *testing.F) {
-	mutate.Add(f, 100, []byte{0xfe, 0xed, 0xfe, 0xed, 0, 0, 0, 2, 0, 0, 0, 1})
-	mutate.Add(f, 100, []byte{0x30, 0x82, 1, 2})
-	mutate.Add(f, 100, []byte("-----BEGIN CERTIFICATE-----"))
-	f.Fuzz(func(_ *testing.T, data []byte) { _, _ = storePEM(data, "secret1", "") })
 }

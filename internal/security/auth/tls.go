@@ -1,21 +1,16 @@
 package auth
 
 import (
-	"cmp"
 	"crypto/tls"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/security/keystore"
 )
 
 // reloadAfter is how often the files of certificates are looked at, at most.
@@ -44,7 +39,6 @@ type Stamp struct {
 // material is what the keys and their files say.
 type material struct {
 	chain          *tls.Certificate // nil if there is none
-	trusted        *x509.CertPool   // nil for the system's
 	server, client *tls.Config
 }
 
@@ -163,78 +157,30 @@ func StampOf(name string) (Stamp, error) {
 // load reads all certificates, and notes which files they come from.
 func (t *TLS) load() (*material, map[string]Stamp, error) {
 	seen := map[string]Stamp{}
-	m := &material{}
-	// read returns the PEM text of a store: inline, or from its file.
-	read := func(store string, inline ...string) (text []byte, key string, err error) {
-		for _, name := range inline {
-			text = append(append(text, t.get(name)...), '\n')
-			key = cmp.Or(key, name)
+	for _, key := range []string{"ssl.keystore.location", "ssl.truststore.location"} {
+		if stamp, err := StampOf(t.get(key)); err == nil {
+			seen[t.get(key)] = stamp
 		}
-		if strings.TrimSpace(string(text)) != "" {
-			return text, key, nil
-		}
-		key = store + ".location"
-		name := t.get(key)
-		if name == "" {
-			return nil, key, nil
-		}
-		if seen[name], err = StampOf(name); err == nil {
-			text, err = os.ReadFile(name)
-		}
-		if err == nil {
-			if text, err = storePEM(text, t.get(store+".password"), t.get("ssl.key.password")); err != nil {
-				return nil, key, fmt.Errorf("%s=%s cannot be read; check %s.password: %w", key, name, store, err)
-			}
-		}
-		if errors.Is(err, fs.ErrNotExist) {
-			err = fmt.Errorf("%s=%s: the file does not exist", key, name)
-		} else if err != nil {
-			err = fmt.Errorf("%s: %w", key, err)
-		}
-		return text, key, err
 	}
-	text, key, err := read("ssl.keystore", "ssl.keystore.key", "ssl.keystore.certificate.chain")
+	settings := keystore.Settings(t.get)
+	pairs, err := settings.KeyPairs()
 	if err != nil {
 		return nil, nil, err
 	}
-	if len(text) > 0 {
-		if m.chain, err = keyPair(text); err != nil {
-			return nil, nil, fmt.Errorf("%s: %w", key, err)
-		}
-	}
-	text, key, err = read("ssl.truststore", "ssl.truststore.certificates")
+	trusted, err := settings.Roots()
 	if err != nil {
 		return nil, nil, err
 	}
-	if len(text) > 0 {
-		if m.trusted = x509.NewCertPool(); !m.trusted.AppendCertsFromPEM(text) {
-			return nil, nil, fmt.Errorf("%s: there is no certificate in PEM format", key)
-		}
+	base, _, err := settings.Base() // reading the configuration has given the warnings
+	if err != nil {
+		return nil, nil, err
 	}
-	return m, seen, t.configure(m)
-}
-
-// configure sets the configurations of m.
-func (t *TLS) configure(m *material) error {
-	base := &tls.Config{MinVersion: tls.VersionTLS12}
-	if list := config.SplitList(t.get("ssl.enabled.protocols")); len(list) > 0 && !slices.Contains(list, "TLSv1.2") {
-		base.MinVersion = tls.VersionTLS13
-	} else if len(list) > 0 && !slices.Contains(list, "TLSv1.3") {
-		base.MaxVersion = tls.VersionTLS12
+	m := &material{server: base.Clone(), client: base.Clone()}
+	if len(pairs) > 0 {
+		m.chain = &pairs[0]
+		m.server.Certificates, m.client.Certificates = pairs, pairs[:1] // other nodes know this one by a single principal
 	}
-	for _, name := range config.SplitList(t.get("ssl.cipher.suites")) {
-		i := slices.IndexFunc(tls.CipherSuites(), func(s *tls.CipherSuite) bool { return s.Name == name })
-		if i < 0 {
-			return fmt.Errorf("ssl.cipher.suites: %s is not supported or not secure; remove it", name)
-		}
-		base.CipherSuites = append(base.CipherSuites, tls.CipherSuites()[i].ID)
-	}
-	m.server, m.client = base.Clone(), base.Clone()
-	if m.chain != nil {
-		m.server.Certificates = []tls.Certificate{*m.chain}
-		m.client.Certificates = m.server.Certificates
-	}
-	m.server.ClientCAs, m.client.RootCAs = m.trusted, m.trusted
+	m.server.ClientCAs, m.client.RootCAs = trusted, trusted
 	switch t.get("ssl.client.auth") {
 	case "required":
 		m.server.ClientAuth = tls.RequireAndVerifyClientCert
@@ -242,47 +188,9 @@ func (t *TLS) configure(m *material) error {
 		m.server.ClientAuth = tls.VerifyClientCertIfGiven
 	}
 	if t.get("ssl.endpoint.identification.algorithm") == "" {
-		m.client.InsecureSkipVerify = true // only the name is not checked
-		m.client.VerifyConnection = func(s tls.ConnectionState) error {
-			o := x509.VerifyOptions{Roots: m.trusted, Intermediates: x509.NewCertPool()}
-			for _, c := range s.PeerCertificates[1:] {
-				o.Intermediates.AddCert(c)
-			}
-			_, err := s.PeerCertificates[0].Verify(o)
-			return err
-		}
+		keystore.SkipHostCheck(m.client)
 	}
-	return nil
-}
-
-// keyPair reads a private key and a chain of certificates from PEM text, in any order.
-func keyPair(text []byte) (*tls.Certificate, error) {
-	var key, chain []byte
-	for rest := text; ; {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			break
-		}
-		switch {
-		case block.Type == "CERTIFICATE":
-			chain = append(chain, pem.EncodeToMemory(block)...)
-		case block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != "":
-			return nil, errors.New("the private key is encrypted, which is not supported; decrypt it with openssl pkey, and let only this node's user read the file")
-		case strings.HasSuffix(block.Type, "PRIVATE KEY"):
-			key = pem.EncodeToMemory(block)
-		}
-	}
-	switch {
-	case key == nil:
-		return nil, errors.New("there is no private key in PEM format; put the key and the certificate into one file")
-	case chain == nil:
-		return nil, errors.New("there is no certificate in PEM format; put the key and the certificate into one file")
-	}
-	pair, err := tls.X509KeyPair(chain, key)
-	if err != nil {
-		return nil, err
-	}
-	return &pair, nil
+	return m, seen, nil
 }
 
 // ConfigKeys returns the keys for TLS and authentication that this package obeys.
@@ -300,12 +208,12 @@ func ConfigKeys() []config.Key {
 		null(key("ssl.truststore.location", config.String, "", "A file with the certificates of the authorities that are trusted, in PEM, PKCS12 or JKS format; without it those of the system are. It is read again when it changes.")),
 		key("ssl.truststore.type", config.String, "JKS", "The format of ssl.truststore.location: PEM, PKCS12 or JKS. The file itself tells."),
 		null(key("ssl.keystore.password", config.Password, "", "The password of a PKCS12 or JKS file in ssl.keystore.location.")),
-		null(key("ssl.key.password", config.Password, "", "The password of the private key in a JKS file, if it differs from that of the file.")),
-		null(key("ssl.truststore.password", config.Password, "", "The password of a PKCS12 or JKS file in ssl.truststore.location.")),
+		null(key("ssl.key.password", config.Password, "", "The password of an encrypted private key, if it is not ssl.keystore.password.")),
+		null(key("ssl.truststore.password", config.Password, "", "The password of a PKCS12 or JKS file in ssl.truststore.location. Only encrypted certificates need it.")),
 		null(key("ssl.truststore.certificates", config.Password, "", "The certificates of the trusted authorities in PEM format, instead of ssl.truststore.location.")),
 		check(key("ssl.client.auth", config.String, "none", "Whether clients need a certificate: required, requested or none."), config.OneOf("required", "requested", "none")),
 		key("ssl.enabled.protocols", config.List, "TLSv1.2,TLSv1.3", "The versions of TLS that may be used. Older ones than TLSv1.2 never are."),
-		key("ssl.cipher.suites", config.List, "", "The cipher suites that may be used with TLSv1.2, by their standard names; empty for all secure ones."),
+		key("ssl.cipher.suites", config.List, "", "The cipher suites that may be used with TLSv1.2, by their standard names; empty for all secure ones. Unknown ones are skipped with a warning."),
 		key("ssl.endpoint.identification.algorithm", config.String, "https", "Whether a node checks that another node's certificate has its host name: https, or empty for no."),
 		check(key("ssl.principal.mapping.rules", config.String, "DEFAULT", "Rules that make the name of a principal from a certificate's subject."), func(v string) error { _, err := ParseMapping(v); return err }),
 		check(key("super.users", config.String, "", "Principals that may do everything, separated by semicolons. With TLS, these are also the nodes of the cluster."), func(v string) error { _, err := ParsePrincipals(v); return err }),

@@ -53,6 +53,18 @@ func KeyPairs(data []byte, password, keyPassword string) ([]tls.Certificate, err
 	return s.keyPairs(password, keyPassword)
 }
 
+// PrivateKey returns the first private key in a store that has no password.
+func PrivateKey(data []byte) (crypto.Signer, error) {
+	s, err := parse(data, "", newBudget())
+	if err != nil {
+		return nil, err
+	}
+	if len(s.keys) == 0 {
+		return nil, fmt.Errorf("there is no private key in %s format", s.format)
+	}
+	return s.keys[0].decrypt("")
+}
+
 // Certificates returns all certificates in a store, at least one. Without a password, the store's checksum is not checked, as in Java.
 func Certificates(data []byte, password string) ([]*x509.Certificate, error) {
 	s, err := parse(data, password, newBudget())

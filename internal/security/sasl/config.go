@@ -12,13 +12,14 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/security/jaas"
 	"github.com/klamm/klamm/internal/security/scram"
 )
 
 // The keys that this package obeys.
 const (
-	keyMechanisms   = "sasl.enabled.mechanisms"
-	keyJAAS         = "sasl.jaas.config"
+	KeyMechanisms   = "sasl.enabled.mechanisms"
+	KeyJAAS         = "sasl.jaas.config"
 	keyInterBroker  = "sasl.mechanism.inter.broker.protocol"
 	keyController   = "sasl.mechanism.controller.protocol"
 	keyMaxReceive   = "sasl.server.max.receive.size"
@@ -28,7 +29,7 @@ const (
 	keyService    = "sasl.kerberos.service.name"
 	keyShortNames = "sasl.kerberos.principal.to.local.rules"
 
-	keyJWKS      = "sasl.oauthbearer.jwks.endpoint.url"
+	KeyJWKS      = "sasl.oauthbearer.jwks.endpoint.url"
 	keyRefresh   = "sasl.oauthbearer.jwks.endpoint.refresh.ms"
 	keyRetry     = "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"
 	keyMostRetry = "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"
@@ -43,9 +44,9 @@ const (
 // ConfigKeys returns the keys for SASL that this package obeys.
 func ConfigKeys() []config.Key {
 	return []config.Key{
-		{Name: keyMechanisms, Scope: config.Broker, Kind: config.List, Default: "GSSAPI",
+		{Name: KeyMechanisms, Scope: config.Broker, Kind: config.List, Default: "GSSAPI",
 			Doc: "The SASL mechanisms that clients may use: GSSAPI for Kerberos, PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER."},
-		{Name: keyJAAS, Scope: config.Broker, Kind: config.Password, Null: true, Sensitive: true,
+		{Name: KeyJAAS, Scope: config.Broker, Kind: config.Password, Null: true, Sensitive: true,
 			Doc: "A line of JAAS configuration with the users of a mechanism, and the one that this node has at other nodes. It is set for a listener and a mechanism, as in listener.name.LISTENER.plain.sasl.jaas.config."},
 		{Name: keyInterBroker, Scope: config.Broker, Kind: config.String, Default: "GSSAPI",
 			Doc: "The SASL mechanism with which this node logs in at brokers."},
@@ -62,7 +63,7 @@ func ConfigKeys() []config.Key {
 		{Name: keyShortNames, Scope: config.Broker, Kind: config.List, Default: "DEFAULT",
 			Doc:   "Rules that make the names of principals from names in Kerberos. DEFAULT keeps the first part of names in the default realm.",
 			Check: func(v string) error { _, err := auth.ParseShortNames(config.SplitList(v), ""); return err }},
-		{Name: keyJWKS, Scope: config.Broker, Kind: config.String, Null: true,
+		{Name: KeyJWKS, Scope: config.Broker, Kind: config.String, Null: true,
 			Doc: "The URL of the OAuth provider's keys (JWKS): https, http or file."},
 		{Name: keyRefresh, Scope: config.Broker, Kind: config.Long, Default: "3600000", Check: config.AtLeast(1000),
 			Doc: "How often the keys of the OAuth provider are fetched, in milliseconds."},
@@ -89,6 +90,16 @@ func ConfigKeys() []config.Key {
 // counts more, and sasl.jaas.config has no other.
 type Values func(mechanism, key string) string
 
+// PerMechanism reports whether a key can have a value for one mechanism: listener.name.LISTENER.MECHANISM.KEY.
+func PerMechanism(key string) bool {
+	return key == KeyJAAS || key == keyMaxReauth || strings.HasPrefix(key, "sasl.oauthbearer.") || strings.HasPrefix(key, "sasl.kerberos.")
+}
+
+// Mechanisms returns the mechanisms of a listener: those that clients may use, and those with which a node would log in at it.
+func Mechanisms(value Values) []string {
+	return append(config.SplitList(value("", KeyMechanisms)), value("", keyInterBroker), value("", keyController))
+}
+
 // Dialer returns the account that a node has at the others, by the values of a listener that nodes use. The error names the key and
 // a remedy.
 func Dialer(value Values, controllers bool) (Account, error) {
@@ -114,7 +125,7 @@ func Dialer(value Values, controllers bool) (Account, error) {
 }
 
 // gssAccount returns the account that a node has at others with GSSAPI.
-func gssAccount(value Values, m Module) (Account, error) {
+func gssAccount(value Values, m jaas.Module) (Account, error) {
 	a := Account{Mechanism: GSSAPI}
 	k, err := kerberosFrom(value, m)
 	if err != nil {
@@ -134,16 +145,16 @@ func gssAccount(value Values, m Module) (Account, error) {
 
 // OptionsFrom returns the Options of a listener by its values. The error names the key and a remedy.
 func OptionsFrom(value Values) (Options, error) {
-	o := Options{Mechanisms: config.SplitList(value("", keyMechanisms)), Passwords: map[string]string{}, MaxSession: map[string]time.Duration{}}
+	o := Options{Mechanisms: config.SplitList(value("", KeyMechanisms)), Passwords: map[string]string{}, MaxSession: map[string]time.Duration{}}
 	if len(o.Mechanisms) == 0 {
-		return o, fmt.Errorf("%s is empty, so nobody could log in; write %s=%s", keyMechanisms, keyMechanisms, scram.SHA512)
+		return o, fmt.Errorf("%s is empty, so nobody could log in; write %s=%s", KeyMechanisms, KeyMechanisms, scram.SHA512)
 	}
 	for i, name := range o.Mechanisms {
 		if _, ok := scram.Parse(name); !ok && name != Plain && name != OAuthBearer && name != GSSAPI {
-			return o, fmt.Errorf("%s=%s: Klamm does not support this mechanism; write %s=%s, or %s, %s, %s or %s", keyMechanisms, name, keyMechanisms, scram.SHA512, scram.SHA256, Plain, OAuthBearer, GSSAPI)
+			return o, fmt.Errorf("%s=%s: Klamm does not support this mechanism; write %s=%s, or %s, %s, %s or %s", KeyMechanisms, name, KeyMechanisms, scram.SHA512, scram.SHA256, Plain, OAuthBearer, GSSAPI)
 		}
 		if slices.Contains(o.Mechanisms[:i], name) {
-			return o, fmt.Errorf("%s: %s is listed twice; remove one", keyMechanisms, name)
+			return o, fmt.Errorf("%s: %s is listed twice; remove one", KeyMechanisms, name)
 		}
 		m, err := module(value, name)
 		if err != nil {
@@ -165,7 +176,7 @@ func OptionsFrom(value Values) (Options, error) {
 			}
 		}
 		if name == OAuthBearer {
-			if o.OAuth, err = oauthFrom(value); err != nil {
+			if o.OAuth, err = oauthFrom(value, m); err != nil {
 				return o, err
 			}
 		}
@@ -184,11 +195,11 @@ func OptionsFrom(value Values) (Options, error) {
 }
 
 // kerberosFrom returns whose tickets a listener accepts.
-func kerberosFrom(value Values, m Module) (Kerberos, error) {
+func kerberosFrom(value Values, m jaas.Module) (Kerberos, error) {
 	k := Kerberos{Principal: m.Options["principal"], Keytab: strings.TrimPrefix(m.Options["keyTab"], "FILE:")}
 	if k.Principal == "" || k.Keytab == "" {
 		return k, fmt.Errorf(`%s names no principal and keytab, so nobody could log in with GSSAPI; write com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true keyTab="/etc/kafka.keytab" principal="kafka/HOST@REALM"; or write %s=%s`,
-			jaasKey(GSSAPI), keyMechanisms, scram.SHA512)
+			jaasKey(GSSAPI), KeyMechanisms, scram.SHA512)
 	}
 	c, err := kerberosConfig()
 	if err != nil {
@@ -209,12 +220,19 @@ func kerberosFrom(value Values, m Module) (Kerberos, error) {
 }
 
 // oauthFrom returns which tokens a listener accepts.
-func oauthFrom(value Values) (OAuth, error) {
-	o := OAuth{URL: value("", keyJWKS), Issuer: value("", keyIssuer), Audiences: config.SplitList(value("", keyAudience)), Subject: value("", keySubject)}
+func oauthFrom(values Values, m jaas.Module) (OAuth, error) {
+	value := func(key string) string { return values(OAuthBearer, key) }
+	o := OAuth{
+		URL:       value(KeyJWKS),
+		Issuer:    value(keyIssuer),
+		Audiences: config.SplitList(value(keyAudience)),
+		Subject:   value(keySubject),
+		Options:   m.Options,
+	}
 	var n [4]int64
 	for i, key := range []string{keySkew, keyRefresh, keyRetry, keyMostRetry} {
 		var err error
-		if n[i], err = strconv.ParseInt(value("", key), 10, 64); err != nil {
+		if n[i], err = strconv.ParseInt(value(key), 10, 64); err != nil {
 			return o, fmt.Errorf("%s: %w", key, err)
 		}
 	}
@@ -222,10 +240,10 @@ func oauthFrom(value Values) (OAuth, error) {
 	u, err := url.Parse(o.URL)
 	switch {
 	case err != nil || !slices.Contains([]string{"https", "http", "file"}, u.Scheme):
-		return o, fmt.Errorf("%s is not set, or no URL, but %s needs the keys of the OAuth provider; write %s=https://PROVIDER/KEYS", keyJWKS, OAuthBearer, keyJWKS)
-	case o.Issuer == "" && value("", keyAnyIssuer) != "true":
+		return o, fmt.Errorf("%s is not set, or no URL, but %s needs the keys of the OAuth provider; write %s=https://PROVIDER/KEYS", KeyJWKS, OAuthBearer, KeyJWKS)
+	case o.Issuer == "" && !strings.EqualFold(value(keyAnyIssuer), "true"):
 		return o, fmt.Errorf("%s is not set, so tokens of any issuer would be accepted; set it, or write %s=true if you want that", keyIssuer, keyAnyIssuer)
-	case len(o.Audiences) == 0 && value("", keyAnyone) != "true":
+	case len(o.Audiences) == 0 && !strings.EqualFold(value(keyAnyone), "true"):
 		return o, fmt.Errorf("%s is not set, so tokens for other services would be accepted; set it, or write %s=true if you want that", keyAudience, keyAnyone)
 	}
 	return o, nil
@@ -233,24 +251,16 @@ func oauthFrom(value Values) (OAuth, error) {
 
 // jaasKey names the key with the users of a mechanism, for messages.
 func jaasKey(mechanism string) string {
-	return "listener.name.LISTENER." + strings.ToLower(mechanism) + "." + keyJAAS
+	return "listener.name.LISTENER." + strings.ToLower(mechanism) + "." + KeyJAAS
 }
 
 // module returns the login module of a mechanism. Its class must be the one that Kafka has for the mechanism, as Klamm loads none.
-func module(value Values, mechanism string) (Module, error) {
-	m, err := ParseJAAS(value(mechanism, keyJAAS))
+func module(value Values, mechanism string) (jaas.Module, error) {
+	m, err := jaas.Parse(value(mechanism, KeyJAAS))
 	if err != nil {
 		return m, fmt.Errorf("%s: %w", jaasKey(mechanism), err)
 	}
-	want := "org.apache.kafka.common.security.scram.ScramLoginModule"
-	switch mechanism {
-	case Plain:
-		want = "org.apache.kafka.common.security.plain.PlainLoginModule"
-	case OAuthBearer:
-		want = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule"
-	case GSSAPI:
-		want = "com.sun.security.auth.module.Krb5LoginModule"
-	}
+	want := jaas.Class(mechanism)
 	if class := cmp.Or(m.Class, want); class != want {
 		return m, fmt.Errorf("%s: %s is a Java class, which Klamm cannot load; write %s", jaasKey(mechanism), class, want)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/keytab"
 
 	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/security/keystore"
 )
 
 // Kerberos says whose tickets are accepted.
@@ -84,7 +84,7 @@ func newService(k Kerberos, log *slog.Logger) (*service, error) {
 
 // loadKeytab reads a keytab. The library's own errors quote the file, and so the keys in it.
 func loadKeytab(path string) (*keytab.Keytab, error) {
-	text, err := os.ReadFile(path)
+	text, err := keystore.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/jcmturner/gokrb5/v8/config"
+
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // kerberosConfig reads krb5.conf. Without this file, the defaults of Kerberos apply.
@@ -47,12 +49,12 @@ func (s krb5Sections) read(name string, depth int) error {
 	if depth > mostIncludes {
 		return fmt.Errorf("%s is included by itself, or by too many others", name)
 	}
-	text, err := os.ReadFile(name)
+	content, err := text.ReadFileBytes(name, text.MaxConfig)
 	if err != nil {
 		return err
 	}
 	lines := new(strings.Builder) // before the first section, nothing counts
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(string(content)) {
 		word, path, _ := strings.Cut(strings.ReplaceAll(strings.TrimSpace(line), "\t", " "), " ")
 		path = strings.TrimSpace(path)
 		switch {

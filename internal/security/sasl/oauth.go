@@ -3,18 +3,9 @@ package sasl
 import (
 	"bytes"
 	"cmp"
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"log/slog"
-	"net/http"
-	"net/url"
-	"os"
-	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
@@ -39,131 +30,34 @@ type OAuth struct {
 	Refresh time.Duration
 	// Retry and MostRetry bound the time between two attempts to fetch them.
 	Retry, MostRetry time.Duration
+	// Options are those of the login module; see ProviderClient.
+	Options map[string]string
 }
-
-const (
-	// mostKeys is the size of the largest document with keys, in bytes.
-	mostKeys = 1 << 20
-	// fetchTimeout is how long it may take to fetch the keys.
-	fetchTimeout = 5 * time.Second
-)
 
 // algorithms are those with which tokens may be signed. None is a secret that the broker would share with the provider.
 func algorithms() []jose.SignatureAlgorithm {
 	return []jose.SignatureAlgorithm{jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA}
 }
 
-// keyring has the keys of a provider.
-type keyring struct {
-	o     OAuth
-	log   *slog.Logger
-	known atomic.Pointer[jose.JSONWebKeySet]
-	wake  chan struct{} // has a value after a token with an unknown key
-}
-
-// run fetches the keys again and again until ctx ends.
-func (k *keyring) run(ctx context.Context) {
-	retry := k.o.Retry
-	for {
-		wait := k.o.Refresh
-		if err := k.fetch(ctx); err != nil {
-			if ctx.Err() == nil {
-				k.log.Warn("could not fetch the keys of the OAuth provider; trying again", "event", "oauth_keys_missing", "url", k.o.URL, "error", err)
-			}
-			wait = retry
-			retry = min(2*retry, k.o.MostRetry)
-		} else {
-			retry = k.o.Retry
-		}
-		t := time.NewTimer(wait)
-		select {
-		case <-t.C:
-		case <-k.wake: // but not more often than retries
-			t.Reset(k.o.MostRetry)
-			select {
-			case <-t.C:
-			case <-ctx.Done():
-			}
-		case <-ctx.Done():
-		}
-		t.Stop()
-		if ctx.Err() != nil {
-			return
-		}
-	}
-}
-
-// fetch reads the keys.
-func (k *keyring) fetch(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
-	defer cancel()
-	u, err := url.Parse(k.o.URL)
-	if err != nil {
-		return err
-	}
-	var text []byte
-	if u.Scheme == "file" {
-		if text, err = os.ReadFile(u.Path); err != nil {
-			return err
-		}
-	} else {
-		q, err := http.NewRequestWithContext(ctx, http.MethodGet, k.o.URL, nil)
-		if err != nil {
-			return err
-		}
-		a, err := http.DefaultClient.Do(q)
-		if err != nil {
-			return err
-		}
-		defer a.Body.Close()
-		if a.StatusCode != http.StatusOK {
-			return fmt.Errorf("the provider answers %s", a.Status)
-		}
-		if text, err = io.ReadAll(io.LimitReader(a.Body, mostKeys)); err != nil {
-			return err
-		}
-	}
-	set := new(jose.JSONWebKeySet)
-	if err := json.Unmarshal(text, set); err != nil {
-		return fmt.Errorf("the provider's keys cannot be read: %w", err)
-	}
-	set.Keys = slices.DeleteFunc(set.Keys, func(key jose.JSONWebKey) bool { return !key.IsPublic() || !key.Valid() })
-	if len(set.Keys) == 0 {
-		return errors.New("the provider has published no keys")
-	}
-	k.known.Store(set)
-	return nil
-}
-
-// check returns who a token belongs to.
+// check returns who a token belongs to. It may wait for the provider's keys.
 func (k *keyring) check(text string, now time.Time) (*Identity, error) {
 	t, err := jwt.ParseSigned(text, algorithms())
 	if err != nil {
 		return nil, err
 	}
-	set := k.known.Load()
-	if set == nil {
+	if k.known.Load() == nil {
 		return nil, errKeys
 	}
-	keys := set.Keys
-	if id := t.Headers[0].KeyID; id != "" {
-		if keys = set.Key(id); len(keys) == 0 {
-			select {
-			case k.wake <- struct{}{}:
-			default:
-			}
-			return nil, fmt.Errorf("the provider has published no key %q", id)
+	key, err := k.signer(t)
+	if err != nil {
+		k.refetch(now)
+		if key, err = k.signer(t); err != nil {
+			return nil, err
 		}
 	}
 	var claims jwt.Claims
 	var all map[string]any
-	err = errors.New("there is no key")
-	for _, key := range keys {
-		if err = t.Claims(key, &claims, &all); err == nil {
-			break
-		}
-	}
-	if err != nil {
+	if err := t.Claims(key, &claims, &all); err != nil {
 		return nil, err
 	}
 	if claims.Expiry == nil {
@@ -179,6 +73,22 @@ func (k *keyring) check(text string, now time.Time) (*Identity, error) {
 	who := user(name)
 	who.Expires = claims.Expiry.Time()
 	return who, nil
+}
+
+// signer returns the known key that has signed a token.
+func (k *keyring) signer(t *jwt.JSONWebToken) (key jose.JSONWebKey, err error) {
+	set, id := k.known.Load(), t.Headers[0].KeyID
+	keys := set.Keys
+	if id != "" {
+		keys = set.Key(id)
+	}
+	err = fmt.Errorf("the provider has published no key %q", id)
+	for _, key = range keys {
+		if err = t.Claims(key); err == nil {
+			break
+		}
+	}
+	return key, err
 }
 
 // bearer is the server's side of an OAUTHBEARER exchange.

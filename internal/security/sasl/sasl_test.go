@@ -299,28 +299,6 @@ func TestSessionsEndUnlessTheClientAuthenticatesAgain(t *testing.T) {
 	}
 }
 
-func TestJAASLinesAreUnderstood(t *testing.T) {
-	m, err := ParseJAAS("\n org.apache.kafka.common.security.plain.PlainLoginModule  required\n username=\"admin\" password=\"a\\\"b;=c\"\n user_alice='x y' user_=z;\n")
-	if err != nil || !strings.HasSuffix(m.Class, ".PlainLoginModule") || !maps.Equal(m.Options, map[string]string{"username": "admin", "password": `a"b;=c`, "user_alice": "x y", "user_": "z"}) {
-		t.Errorf("%+v, %v", m, err)
-	}
-	for text, want := range map[string]string{
-		"a.B required user=\"secret\"":                  "semicolon",
-		"a.B required user=\"secret\"; c.D required;":   "more than one",
-		"a.B required user \"secret\" x;":               "option 1 has no =",
-		"a.B required user=\"a\"secret\"b\"x;":          "option 2 has no =",
-		"a.B user=\"secret\";":                          "write CLASS required",
-		"a.B perhaps user=\"secret\";":                  "control flag",
-		"a.B required user=\"secret;":                   "quotation mark",
-		"a.B required user=\"secret\" password=secret2": "semicolon",
-		";": "write CLASS required",
-	} {
-		if _, err := ParseJAAS(text); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%s: %v, want %s", text, err, want)
-		}
-	}
-}
-
 func FuzzLogin(f *testing.F) {
 	mutate.Add(f, 100, []byte(firstOfRFC), []byte("c=biws,r="+clientNonce+serverNonce+",p="+proofOfRFC))
 	mutate.Add(f, 100, []byte("\x00alice\x00a"), []byte("n,a=x,n=a=2Cb,r=x,tokenauth=true"))
@@ -339,7 +317,6 @@ func FuzzLogin(f *testing.F) {
 				t.Errorf("logged in as %v without the password", who)
 			}
 		}
-		_, _ = ParseJAAS(string(first))
 	})
 }
 

@@ -1,0 +1,144 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/klamm/klamm/internal/security/jaas"
+	logins "github.com/klamm/klamm/internal/security/sasl"
+)
+
+// secure translates the properties of TLS and SASL, which depend on each other.
+func (c *Config) secure() error {
+	protocol := strings.ToUpper(cmp.Or(c.values["security.protocol"], "PLAINTEXT"))
+	switch protocol {
+	case "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL":
+	default:
+		return fmt.Errorf("security.protocol: %q is not PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", c.values["security.protocol"])
+	}
+	if c.encrypted() {
+		conf, warnings, err := c.tlsWithWarnings()
+		if err != nil {
+			return err
+		}
+		c.opts = append(c.opts, kgo.DialTLSConfig(conf))
+		c.Warnings = append(c.Warnings, warnings...)
+	}
+	moduleErr := c.parseModule() // the admin listener may need the login although the brokers do not
+	if !strings.HasPrefix(protocol, "SASL_") {
+		if c.values["security.protocol"] == "" && cmp.Or(c.values["sasl.jaas.config"], c.values["ssl.truststore.location"]) != "" {
+			c.warn("security.protocol is not set, so brokers get no login and no encryption; add security.protocol=SASL_SSL or SSL")
+		}
+		return nil
+	}
+	if moduleErr != nil {
+		return moduleErr
+	}
+	m, err := c.sasl()
+	if err != nil {
+		return err
+	}
+	c.opts = append(c.opts, kgo.SASL(m))
+	return nil
+}
+
+// parseModule reads sasl.jaas.config. Unlike Java, it needs no semicolon at the end, which a shell often swallows.
+func (c *Config) parseModule() (err error) {
+	value := c.values["sasl.jaas.config"]
+	if c.module, err = jaas.Parse(value); err == nil {
+		return nil
+	}
+	if m, again := jaas.Parse(value + ";"); again == nil {
+		c.module = m
+		return nil
+	}
+	return fmt.Errorf("sasl.jaas.config: %w", err)
+}
+
+// sasl returns the SASL mechanism with its credentials.
+func (c *Config) sasl() (sasl.Mechanism, error) {
+	mechanism := strings.ToUpper(c.values["sasl.mechanism"])
+	if mechanism == logins.OAuthBearer {
+		return c.oauth()
+	}
+	if mechanism == logins.GSSAPI || mechanism == "" && c.module.Class == jaas.Class(logins.GSSAPI) { // it is Java's default
+		return c.kerberos(), nil
+	}
+	user, password, err := c.account()
+	if err != nil {
+		return nil, err
+	}
+	if user == "" || password == "" {
+		return nil, errors.New("SASL needs sasl.username and sasl.password, or sasl.jaas.config with both")
+	}
+	salted := scram.Auth{User: user, Pass: password, IsToken: strings.EqualFold(c.module.Options["tokenauth"], "true")}
+	switch mechanism {
+	case "PLAIN":
+		return plain.Auth{User: user, Pass: password}.AsMechanism(), nil
+	case "SCRAM-SHA-256":
+		return salted.AsSha256Mechanism(), nil
+	case "SCRAM-SHA-512":
+		return salted.AsSha512Mechanism(), nil
+	case "":
+		return nil, errors.New("SASL needs sasl.mechanism: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI")
+	}
+	return nil, fmt.Errorf("sasl.mechanism: %q is not PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI", mechanism)
+}
+
+// account returns the name and the password to log in with, or "" if they are not set.
+func (c *Config) account() (user, password string, err error) {
+	user = cmp.Or(c.module.Options["username"], c.values["sasl.username"])
+	if password, ok := c.module.Options["password"]; ok {
+		return user, password, nil // as in Java, it is the password itself, and refers to nothing
+	}
+	password, err = c.secretProperty("sasl.password")
+	return user, password, err
+}
+
+// secretProperty returns the secret that a property has or refers to. The property must be one of secretProperties.
+func (c *Config) secretProperty(name string) (string, error) {
+	value, err := c.secret(c.values[name])
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", name, err)
+	}
+	return value, nil
+}
+
+// oauth returns the OAUTHBEARER mechanism, which gets a current token for each login.
+func (c *Config) oauth() (sasl.Mechanism, error) {
+	c.tokens = new(tokenCache)
+	// A provider is asked only for a login, but mistakes in the properties show now.
+	var err error
+	if c.asksProvider() {
+		_, err = c.tokenRequest(context.Background())
+	} else {
+		_, err = c.token(context.Background())
+	}
+	if err != nil {
+		return nil, err
+	}
+	extensions := map[string]string{}
+	for pair := range strings.SplitSeq(c.values["sasl.oauthbearer.extensions"], ",") {
+		if name, value, ok := strings.Cut(strings.TrimSpace(pair), "="); ok {
+			extensions[name] = value
+		}
+	}
+	for option, value := range c.module.Options {
+		if name, ok := strings.CutPrefix(option, "extension_"); ok {
+			extensions[name] = value
+		}
+	}
+	return oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
+		token, err := c.token(ctx)
+		return oauth.Auth{Token: token, Extensions: extensions}, err
+	}), nil
+}

@@ -1,0 +1,168 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/internal/security/keystore"
+)
+
+// FirstToExpire connects to a broker, and returns the certificate in its chain that expires first. It returns nil if the client does
+// not use TLS.
+func (c *Config) FirstToExpire(ctx context.Context, addr string) (*x509.Certificate, error) {
+	if !c.encrypted() {
+		return nil, nil
+	}
+	conf, err := c.tls()
+	if err != nil {
+		return nil, err
+	}
+	conn, err := (&tls.Dialer{Config: conf}).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	state := conn.(*tls.Conn).ConnectionState()
+	chain := state.PeerCertificates[:1] // a broker may send certificates that nobody needs
+	if len(state.VerifiedChains) > 0 {
+		chain = state.VerifiedChains[0]
+	}
+	return slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }), nil
+}
+
+// encrypted reports whether the connections to brokers use TLS.
+func (c *Config) encrypted() bool {
+	return strings.HasSuffix(strings.ToUpper(c.values["security.protocol"]), "SSL")
+}
+
+// tls returns the TLS configuration: trusted authorities and the client's certificate.
+func (c *Config) tls() (*tls.Config, error) {
+	conf, _, err := c.tlsWithWarnings()
+	return conf, err
+}
+
+// tlsWithWarnings is tls, and also says which settings it skips.
+func (c *Config) tlsWithWarnings() (conf *tls.Config, warnings []string, err error) {
+	values := maps.Clone(c.values)
+	for _, name := range []string{"ssl.key.password", "ssl.keystore.password", "ssl.truststore.password"} {
+		if values[name], err = c.secretProperty(name); err != nil {
+			return nil, nil, err
+		}
+	}
+	if suites := values["ssl.cipher.suites"]; suites != "" && !strings.Contains(suites, "TLS_") {
+		warnings = append(warnings, "ssl.cipher.suites is ignored, because it has OpenSSL's names; write the standard ones, which begin with TLS_")
+		delete(values, "ssl.cipher.suites")
+	}
+	settings := keystore.Settings(func(key string) string { return values[key] })
+	conf, skipped, err := settings.Base()
+	if err != nil {
+		return nil, nil, err
+	}
+	if conf.RootCAs, err = roots(settings); err != nil {
+		return nil, nil, err
+	}
+	if conf.Certificates, err = keyPairs(settings); err != nil {
+		return nil, nil, err
+	}
+	verify, err := truth(cmp.Or(values["enable.ssl.certificate.verification"], "true"))
+	if err != nil {
+		return nil, nil, fmt.Errorf("enable.ssl.certificate.verification: %w", err)
+	}
+	conf.InsecureSkipVerify = !verify
+	switch algorithm, set := values["ssl.endpoint.identification.algorithm"]; {
+	case !set || strings.EqualFold(algorithm, "https"):
+	case algorithm != "" && algorithm != "none":
+		return nil, nil, fmt.Errorf("ssl.endpoint.identification.algorithm: %q is not https or none", algorithm)
+	case verify:
+		keystore.SkipHostCheck(conf)
+	}
+	return conf, append(warnings, skipped...), nil
+}
+
+// roots returns the authorities that Java's and librdkafka's properties name, or nil for the system's.
+func roots(get keystore.Settings) (*x509.CertPool, error) {
+	var pool *x509.CertPool
+	add := func(source string, data []byte) error {
+		certificates, err := keystore.Certificates(data, get("ssl.truststore.password"))
+		if errors.Is(err, keystore.ErrPassword) {
+			return fmt.Errorf("%s cannot be read; check ssl.truststore.password: %w", source, err)
+		} else if err != nil {
+			return fmt.Errorf("%s: %w", source, err)
+		}
+		if pool == nil {
+			pool = x509.NewCertPool()
+		}
+		for _, c := range certificates {
+			pool.AddCert(c)
+		}
+		return nil
+	}
+	for _, name := range []string{"ssl.ca.pem", "ssl.truststore.certificates"} {
+		if value := get(name); value != "" {
+			if err := add(name, []byte(value)); err != nil {
+				return nil, err
+			}
+		}
+	}
+	for _, name := range []string{"ssl.ca.location", "ssl.truststore.location"} {
+		path := get(name)
+		if path == "" || path == "probe" {
+			continue
+		}
+		files := []string{path}
+		if info, err := os.Stat(path); err == nil && info.IsDir() {
+			if files, _ = filepath.Glob(filepath.Join(path, "*.pem")); len(files) == 0 {
+				return nil, fmt.Errorf("%s: %s has no *.pem files", name, path)
+			}
+		}
+		for _, file := range files {
+			data, err := keystore.ReadFile(file)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", name, err)
+			}
+			if err := add(name+"="+file, data); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return pool, nil
+}
+
+// keyPairs returns the client's certificates by Java's properties, or else by librdkafka's. It returns nil if there are none.
+func keyPairs(get keystore.Settings) ([]tls.Certificate, error) {
+	if pairs, err := get.KeyPairs(); pairs != nil || err != nil {
+		return pairs, err
+	}
+	var parts []string
+	for _, prefix := range []string{"ssl.certificate.", "ssl.key."} {
+		if path := get(prefix + "location"); path != "" {
+			data, err := keystore.ReadFile(path)
+			if err != nil {
+				return nil, fmt.Errorf("%slocation: %w", prefix, err)
+			}
+			parts = append(parts, string(data))
+		} else if value := get(prefix + "pem"); value != "" {
+			parts = append(parts, value)
+		}
+	}
+	switch len(parts) {
+	case 0:
+		return nil, nil
+	case 1:
+		return nil, errors.New("a client certificate needs both ssl.certificate.location and ssl.key.location")
+	}
+	pairs, err := keystore.KeyPairs([]byte(strings.Join(parts, "\n")), "", get("ssl.key.password"))
+	if err != nil {
+		return nil, fmt.Errorf("ssl.certificate.location, ssl.key.location and ssl.key.password: %w", err)
+	}
+	return pairs, nil
+}
