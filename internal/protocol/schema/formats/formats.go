@@ -6,6 +6,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/protocol/schema/avro"
+	"github.com/klamm/klamm/internal/protocol/schema/jsonschema"
 	"github.com/klamm/klamm/internal/protocol/schema/protobuf"
 )
 
@@ -17,6 +18,8 @@ func Parse(t schema.Type, text string, imports []schema.Import) (schema.Schema, 
 		return orNil(avro.Parse(text, imports))
 	case schema.Protobuf:
 		return orNil(protobuf.Parse(text, imports))
+	case schema.JSON:
+		return orNil(jsonschema.Parse(text, imports))
 	}
 	return nil, fmt.Errorf("unknown schema type %q; use AVRO, PROTOBUF or JSON", t)
 }

@@ -161,10 +161,12 @@ func (c *comparison) oneofs(old, new protoreflect.MessageDescriptor, path string
 	}
 	survivors := map[protoreflect.OneofDescriptor]bool{}
 	for _, o := range all(old.Oneofs()) {
-		if !o.IsSynthetic() && declares(new, o.Name()) {
-			survivors[o] = true
-		} else if !o.IsSynthetic() {
+		survivors[o] = declares(new, o.Name())
+		if !survivors[o] && !o.IsSynthetic() {
 			c.note("ONEOF_REMOVED", child(path, o), "The oneof %s was removed.", o.Name())
+		}
+		for _, f := range all(o.Fields()) {
+			survivors[o] = survivors[o] || new.Fields().ByNumber(f.Number()) != nil
 		}
 	}
 	for _, o := range all(new.Oneofs()) {
@@ -181,14 +183,13 @@ func (c *comparison) oneofs(old, new protoreflect.MessageDescriptor, path string
 			if before := old.Fields().ByNumber(f.Number()); before != nil && oneofOf(before) == nil {
 				loose = append(loose, string(f.Name()))
 			} else if before != nil {
-				origins[oneofOf(before)], survivors[oneofOf(before)] = true, true
+				origins[oneofOf(before)] = true
 			}
 		}
 		if len(loose) > 1 {
 			c.broken("MULTIPLE_FIELDS_MOVED_TO_ONEOF", child(path, o),
 				"The fields %s moved into the oneof %s, but old records may set several. Move only one.", strings.Join(loose, ", "), o.Name())
-		}
-		if len(origins) > 1 || len(origins) == 1 && len(loose) > 0 {
+		} else if len(origins)+len(loose) > 1 {
 			c.broken("FIELD_MOVED_TO_EXISTING_ONEOF", child(path, o),
 				"The oneof %s now joins fields that old records may set together. Add a new field instead of moving one.", o.Name())
 		}
