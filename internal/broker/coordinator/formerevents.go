@@ -16,7 +16,7 @@ func formerEvent(event string) []any {
 		return []any{"event", "groups_load_failed"}
 	case "coordinator_loaded":
 		return []any{"event", "groups_loaded"}
-	case "coordinator_reloaded", "coordinator_read_only":
+	case "coordinator_reloaded", "coordinator_read_only", "coordinator_panicked":
 		return []any{"event", "groups_reloaded"}
 	case "coordinator_unusable":
 		return []any{"event", "groups_unusable"}

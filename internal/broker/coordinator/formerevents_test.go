@@ -11,7 +11,8 @@ func TestARenamedEventIsLoggedUnderBothNames(t *testing.T) {
 	log := slog.New(formerEvents{slog.NewTextHandler(&out, nil)}).With("partition", 3)
 	log.Info("loaded", "event", "coordinator_loaded", "records", 7)
 	log.Info("writable", "event", "coordinator_writable")
-	for _, want := range []string{"partition=3 event=coordinator_loaded records=7\n", "partition=3 event=groups_loaded records=7\n", "msg=writable"} {
+	log.Error("bug", "event", "coordinator_panicked")
+	for _, want := range []string{"event=groups_reloaded", "partition=3 event=coordinator_loaded records=7\n", "partition=3 event=groups_loaded records=7\n", "msg=writable"} {
 		if strings.Count(out.String(), want) != 1 {
 			t.Errorf("want %q once in:\n%s", want, &out)
 		}
