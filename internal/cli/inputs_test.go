@@ -175,6 +175,8 @@ func TestOtherPeoplesTextStaysText(t *testing.T) {
 	show(app.ExitNotFound, "", "group describe", purple+"2")
 
 	pipe.expect(0, "=1+1\na\ufffd[45mb\nc\ufffdd\nno\nx y \n", "", "group list -o name")
+	pipe.expect(0, "a\ufffd[45mb", "", "topic delete orders --dry-run")
+	pipe.expect(0, "a\ufffd[45mb", "", "group describe", purple)
 	pipe.expect(0, "\n'=1+1,", "", "group list -o csv")
 	var listed []struct{ Group string }
 	out, _ := pipe.run(0, "", "group list -o yaml")

@@ -83,7 +83,7 @@ func (a *App) Flags(root *cobra.Command) {
 // Say prints a message to standard error, unless -q was given.
 func (a *App) Say(format string, args ...any) {
 	if !a.quiet {
-		fmt.Fprintf(a.Err, format+"\n", args...)
+		fmt.Fprintf(withFilter(a.Err), format+"\n", args...)
 	}
 }
 

@@ -117,7 +117,7 @@ func PrintPages[T any](a *App, f *Form, asked int, l List[T], page func(w io.Wri
 			if i > 0 {
 				fmt.Fprintln(a.Out)
 			}
-			page(a.Out, it)
+			page(withFilter(a.Out), it)
 		}
 		return nil
 	}

@@ -77,7 +77,7 @@ func (a *App) Profiles() (*Profiles, error) {
 	if p.path == "" {
 		return p, nil
 	}
-	b, err := text.ReadFileBytes(p.path, text.MaxConfig)
+	b, err := ReadProfilesFile(p.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, nil
 	}
@@ -91,6 +91,9 @@ func (a *App) Profiles() (*Profiles, error) {
 	}
 	return p, nil
 }
+
+// ReadProfilesFile returns the bytes of a profiles file, or an error if it is too large.
+func ReadProfilesFile(path string) ([]byte, error) { return text.ReadFileBytes(path, text.MaxConfig) }
 
 // ParseProfiles parses a profiles file into p. It refuses unknown fields and invalid profiles.
 func ParseProfiles(b []byte, p *Profiles) error {

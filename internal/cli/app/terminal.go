@@ -20,9 +20,17 @@ type terminalFilter struct {
 	partial string     // the start of a character whose rest comes with the next write
 }
 
-// filtered returns w with a terminalFilter if it is a terminal and has none yet.
+// filtered returns w with a terminalFilter if it is a terminal.
 func (a *App) filtered(w io.Writer) io.Writer {
-	if filterOf(w) != nil || !IsTerminal(w) && (a.Terminal == nil || !a.Terminal()) {
+	if IsTerminal(w) || a.Terminal != nil && a.Terminal() {
+		return withFilter(w)
+	}
+	return w
+}
+
+// withFilter returns w with a terminalFilter. Text for people needs one in a pipe too, which often ends in a terminal.
+func withFilter(w io.Writer) io.Writer {
+	if filterOf(w) != nil {
 		return w
 	}
 	return &terminalFilter{w: w, token: rand.Text()}

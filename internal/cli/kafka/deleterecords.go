@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 
 	"github.com/spf13/pflag"
@@ -33,7 +32,7 @@ func runDeleteRecords(r *run) error {
 	if err != nil {
 		return err
 	}
-	before, err := parseDeleteFile(file)
+	before, err := r.parseDeleteFile(file)
 	if err != nil {
 		return err
 	}
@@ -58,7 +57,7 @@ func runDeleteRecords(r *run) error {
 }
 
 // parseDeleteFile reads the file of offsets up to which records are deleted.
-func parseDeleteFile(b []byte) (kadm.Offsets, error) {
+func (r *run) parseDeleteFile(b []byte) (kadm.Offsets, error) {
 	var file struct {
 		Version    *int `json:"version"`
 		Partitions *[]struct {
@@ -67,8 +66,8 @@ func parseDeleteFile(b []byte) (kadm.Offsets, error) {
 			Offset    *int64  `json:"offset"`
 		} `json:"partitions"`
 	}
-	switch err := json.Unmarshal(b, &file); {
-	case err != nil:
+	switch {
+	case !r.parseJSON(b, &file):
 		return nil, saysf("The input string is not a valid JSON")
 	case file.Version != nil && *file.Version != 1:
 		return nil, saysf("Not supported version field value %d", *file.Version)

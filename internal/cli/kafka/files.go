@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 
 	"github.com/klamm/klamm/internal/protocol/text"
@@ -22,4 +23,13 @@ func fileError(err, missing error) error {
 		return missing
 	}
 	return plainf("%s", err)
+}
+
+// parseJSON reports whether b is JSON that fits into. Otherwise it prints the cause, which the Java tool's error lacks.
+func (r *run) parseJSON(b []byte, into any) bool {
+	err := text.UnmarshalJSON(b, into)
+	if err != nil {
+		fmt.Fprintf(r.err, "WARN %s\n", err)
+	}
+	return err == nil
 }

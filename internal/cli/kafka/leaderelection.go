@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -66,7 +65,7 @@ func runLeaderElection(r *run) error {
 		set.Add(r.text("topic"), int32(r.number("partition")))
 	case "path-to-json-file":
 		var err error
-		if set, err = readElection(r.text("path-to-json-file")); err != nil {
+		if set, err = r.readElection(r.text("path-to-json-file")); err != nil {
 			return err
 		}
 	}
@@ -124,7 +123,7 @@ func electionOrder(res kadm.ElectLeadersResults) (all []kadm.ElectLeadersResult)
 }
 
 // readElection reads the partitions of an election from a file.
-func readElection(path string) (set kadm.TopicsSet, err error) {
+func (r *run) readElection(path string) (set kadm.TopicsSet, err error) {
 	b, err := readDocument(path, plainf("java.io.IOException: Unable to read file %s", path))
 	if err != nil {
 		return nil, err
@@ -135,7 +134,7 @@ func readElection(path string) (set kadm.TopicsSet, err error) {
 			Partition int32  `json:"partition"`
 		} `json:"partitions"`
 	}
-	if json.Unmarshal(b, &file) != nil {
+	if !r.parseJSON(b, &file) {
 		return nil, plainf("Replica election data is empty")
 	}
 	if file.Partitions == nil {

@@ -3,7 +3,6 @@ package kafka
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -24,6 +23,7 @@ import (
 	"github.com/klamm/klamm/internal/client/reassign"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // alterDirsRate is the key that limits moves between the log directories of a broker.
@@ -146,7 +146,7 @@ func readPlan(path string) (plan []assignedTo, err error) {
 			Dirs      *[]string `json:"log_dirs"`
 		} `json:"partitions"`
 	}
-	if err := json.Unmarshal(b, &file); err != nil {
+	if err := text.UnmarshalJSON(b, &file); err != nil {
 		return nil, saysf("%s is not a plan in JSON: %s", path, err)
 	}
 	if file.Version != nil && *file.Version != 1 {
@@ -466,7 +466,7 @@ func (r *run) generate() error {
 			Topic string `json:"topic"`
 		} `json:"topics"`
 	}
-	if err := json.Unmarshal(b, &file); err != nil {
+	if err := text.UnmarshalJSON(b, &file); err != nil {
 		return saysf("%s is not a list of topics in JSON: %s", path, err)
 	}
 	if file.Version != nil && *file.Version != 1 {

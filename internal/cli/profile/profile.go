@@ -249,7 +249,7 @@ func edit(a *app.App) *cobra.Command {
 			_ = os.RemoveAll(dir)
 			return failure.Input(err, "the editor %s failed; nothing was changed", editor)
 		}
-		edited, err := os.ReadFile(draft)
+		edited, err := app.ReadProfilesFile(draft)
 		if err != nil {
 			return err
 		}
@@ -286,7 +286,7 @@ func editable(a *app.App) (path string, text []byte, err error) {
 	if path == "" {
 		return "", nil, &failure.Error{Code: failure.CodeInput, What: "could not find the profiles", Why: "neither XDG_CONFIG_HOME nor HOME is set", Try: "set HOME"}
 	}
-	text, err = os.ReadFile(path)
+	text, err = app.ReadProfilesFile(path)
 	if err == nil {
 		return path, text, nil
 	}

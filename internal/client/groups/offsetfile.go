@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/klamm/klamm/internal/protocol/text"
@@ -82,11 +81,14 @@ func (f *offsetFile) readJSON(content string) (rest string, err error) {
 		}
 		others.WriteByte('\n')
 		var v struct {
-			Group, Topic string
-			Partition    *int32
-			Offset       *int64
+			Group     string `json:"group"`
+			Topic     string `json:"topic"`
+			Partition *int32 `json:"partition"`
+			Offset    *int64 `json:"offset"`
 		}
-		if err = json.Unmarshal([]byte(line), &v); err == nil && (v.Partition == nil || v.Offset == nil) {
+		if err = json.Unmarshal([]byte(line), &v); err != nil {
+			err = fmt.Errorf("%w; each line must be one complete object", text.ExplainJSON(err))
+		} else if v.Partition == nil || v.Offset == nil {
 			err = errors.New("the partition or the offset is missing")
 		}
 		if err != nil {
@@ -174,12 +176,12 @@ func parseOffsetRow(cells []string, columns []int) (c Committed, err error) {
 		c.Group = text.UnescapeFormula(cells[columns[0]])
 	}
 	topic, partition, offset := cells[columns[1]], cells[columns[2]], cells[columns[3]]
-	index, err := strconv.ParseInt(strings.TrimSpace(partition), 10, 32)
+	index, err := text.ParseInt(partition, 32)
 	if err != nil {
 		return c, fmt.Errorf("%q is not a partition number", partition)
 	}
-	if c.Offset, err = strconv.ParseInt(strings.TrimSpace(offset), 10, 64); err != nil {
-		return c, fmt.Errorf("%q is not an offset", offset)
+	if c.Offset, err = text.ParseInt(offset, 64); err != nil {
+		return c, fmt.Errorf("%q is not an offset; write all its digits, without separators", offset)
 	}
 	c.Topic, c.Partition = strings.TrimSpace(topic), int32(index)
 	return c, nil

@@ -208,6 +208,9 @@ func ParseJSON(line []byte) (*JSONRecord, error) {
 
 // parseAnyJSON is ParseJSON for lines that scanner does not handle.
 func parseAnyJSON(line []byte) (*JSONRecord, error) {
+	if bytes.HasPrefix(line, []byte("[")) {
+		return nil, errors.New("expected one object per line, not an array; jq -c '.[]' converts it")
+	}
 	var in jsonInput
 	if err := strictly(line, &in); err != nil {
 		return nil, err
@@ -238,7 +241,7 @@ func strictly(b []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
-		return errors.New(strings.TrimPrefix(err.Error(), "json: "))
+		return text.ExplainJSON(err)
 	}
 	if _, err := d.Token(); err == nil {
 		return errors.New("the line has more than one value")
@@ -310,7 +313,7 @@ func jsonTime(raw json.RawMessage) (time.Time, bool, error) {
 			return time.Time{}, false, err
 		}
 	}
-	if ms, err := strconv.ParseInt(strings.TrimSpace(s), 10, 64); err == nil {
+	if ms, err := text.ParseInt(s, 64); err == nil {
 		return time.UnixMilli(ms), true, nil
 	}
 	t, err := text.ParseTime(s, time.Local)

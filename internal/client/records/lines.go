@@ -3,6 +3,7 @@ package records
 import (
 	"bufio"
 	"bytes"
+	"errors"
 	"io"
 
 	"github.com/klamm/klamm/internal/protocol/text"
@@ -38,6 +39,9 @@ func (l *inputLines) next() ([]byte, error) {
 		if l.crlf = endsInCR && l.lines.Terminated(); l.crlf {
 			l.note("lines end in CRLF; the CR is not part of the records (--binary keeps it)")
 		} else if !l.lines.Terminated() && bytes.IndexByte(trimmed, '\r') >= 0 {
+			if endsInCR {
+				return nil, errors.New("the lines end in CR alone; convert that to LF, or use --binary to send it as one record")
+			}
 			l.note("line 1 contains CR but no LF, so it is one record; if CR ends your lines, convert it to LF")
 		}
 	}

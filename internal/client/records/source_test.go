@@ -85,6 +85,9 @@ func TestInputThatWouldBeMisreadIsRefused(t *testing.T) {
 	for _, c := range []struct{ layout, in, want string }{
 		{`%k\t%v\n`, "a\t1\n\nb 2\nc\t3\n", `record 2: line 3: a separator of the format %k\t%v\n is missing`},
 		{"json", "\n{\"value\":\"gr\xfc\"}", "record 1: line 2: byte 0xfc in column 13 is not UTF-8"},
+		{`%k\t%v\n`, "a\t1\rb\t2\r", "lines end in CR alone"},
+		{"json", `[{"value":"a"}]`, "not an array"},
+		{"json", `{"partition":"0"}`, "partition: expected a whole number"},
 		{"json", `{"value":"\ud83d"}`, "half of a surrogate pair"},
 		{"json", `{"timestamp":"01/02/2026"}`, "both ways"},
 	} {

@@ -152,3 +152,13 @@ func isFormula(cell string) bool {
 	_, err := strconv.ParseFloat(s, 64)
 	return err != nil
 }
+
+// ParseInt is strconv.ParseInt in base 10 for the cell of a table. It allows spaces around the number, and the ".0" that some
+// programs add. It refuses an exponent, with which a spreadsheet has probably dropped digits.
+func ParseInt(cell string, bits int) (int64, error) {
+	digits, fraction, _ := strings.Cut(strings.TrimSpace(cell), ".")
+	if fraction != "0" && fraction != "00" { // 1.000 may be a thousand
+		digits = strings.TrimSpace(cell)
+	}
+	return strconv.ParseInt(digits, 10, bits)
+}

@@ -1,0 +1,36 @@
+package text
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/klamm/klamm/internal/testing/mutate"
+)
+
+type plan struct {
+	Replicas []int32 `json:"replicas"`
+}
+
+func TestAnErrorInJSONNamesTheLineAndTheField(t *testing.T) {
+	for in, want := range map[string]string{
+		"{\n\"replicas\": [\"1\"]}": "line 2: replicas: expected a whole number, found JSON string",
+		"{\n\"replicas\": [],\n}":   "line 3: invalid character '}'",
+		"[]":                        "line 1: expected an object, found JSON array",
+		"":                          "line 1: unexpected end",
+	} {
+		if err := UnmarshalJSON([]byte(in), new(plan)); err == nil || !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("%q: %v, want %s", in, err, want)
+		}
+	}
+}
+
+func FuzzUnmarshalJSON(f *testing.F) {
+	mutate.Add(f, 100, "{\n\"replicas\": [1, 2]\n}")
+	f.Fuzz(func(t *testing.T, s string) {
+		err := UnmarshalJSON([]byte(s), new(plan))
+		if bad, ok := errors.AsType[*LineError](err); err != nil && (!ok || bad.Line < 1 || bad.Line > strings.Count(s, "\n")+1) {
+			t.Fatal(err)
+		}
+	})
+}
