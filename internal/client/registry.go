@@ -22,7 +22,12 @@ func RegistryOptions(get func(key string) string, log *slog.Logger) (o schemas.O
 		}
 	}
 	if slices.ContainsFunc(o.URLs, func(u string) bool { return strings.HasPrefix(u, "https:") }) {
-		certificates, err := auth.NewTLS(get, false, log)
+		certificates, err := auth.NewTLS(func(key string) string {
+			if key == "ssl.endpoint.identification.algorithm" {
+				return "https" // always check the host name
+			}
+			return get(key)
+		}, false, log)
 		if err != nil {
 			return o, err
 		}

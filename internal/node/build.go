@@ -51,7 +51,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 
 	authorizer, observers := newAuthorizer(e.cfg)
 	observers = append(observers,
-		data.replicas, data.groups, data.transactions, data.shares, data.delivery, data.telemetry,
+		data.schemas, data.replicas, data.groups, data.transactions, data.shares, data.delivery, data.telemetry,
 		&reconfigurer{keys: e.cfg.Keys, dynamic: data.dynamic, server: net.server, cleaner: data.cleaner, broker: n.broker, log: e.log},
 		n.quotas, observer(data.noticeRestoredTopics), e.cluster, n.broker, data.brokers.fences)
 	if n.control, err = openControlPlane(ctx, e, net, addresses, &n.dirs, observers); err != nil {
@@ -95,7 +95,7 @@ func newHandlers(
 		Keys: cfg.Keys, Static: data.dynamic.Static(), ControllerListeners: cfg.ControllerListeners(), InterBroker: cfg.InterBroker,
 		Endpoint: func(b *metadata.Broker, conn *rpc.Conn) (string, int32, bool) { return clientEndpoint(cfg, b, conn) },
 
-		Dirs: dirs, Replicas: data.replicas, Codecs: data.codecs, Delivery: data.delivery, Telemetry: data.telemetry,
+		Dirs: dirs, Replicas: data.replicas, Codecs: data.codecs, Delivery: data.delivery, Telemetry: data.telemetry, Schemas: data.schemas,
 		Groups: data.groups, Transactions: data.transactions, Shares: data.shares, Router: data.router, Send: data.brokers.send,
 
 		Controller: control.link, Quorum: control.quorum, MetadataLog: control.quorum, Feed: control.feed,

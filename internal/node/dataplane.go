@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/klamm/klamm/internal/broker/api"
 	"github.com/klamm/klamm/internal/broker/coordinator"
 	"github.com/klamm/klamm/internal/broker/delivery"
 	"github.com/klamm/klamm/internal/broker/group"
@@ -25,6 +26,7 @@ import (
 type dataPlane struct {
 	dynamic      *nodeconfig.Dynamic
 	codecs       *record.Codecs
+	schemas      *api.SchemaChecks
 	brokers      *brokerClient
 	replicas     *replica.Set
 	cleaner      *commitlog.Cleaner
@@ -45,6 +47,7 @@ func newDataPlane(e environment, dirs []*commitlog.Dir, peers *peer.Client, epoc
 		codecs:  record.NewCodecs(bigOutputs()),
 		brokers: newBrokerClient(cfg, peers, e.cluster.Image),
 	}
+	p.schemas = api.NewSchemaChecks(e.host.SchemaValidator, p.codecs)
 	p.replicas = replica.New(replica.Config{
 		NodeID: cfg.NodeID, Incarnation: e.identity.Incarnation, Epoch: epoch, Dirs: dirs, Codecs: p.codecs,
 		MaxLag: cfg.Duration("replica.lag.time.max.ms"), SessionTimeout: cfg.Duration("broker.session.timeout.ms"),

@@ -18,7 +18,7 @@ import (
 // other returns an allowed value of a key that differs from the default.
 func other(keys *config.Set, k *config.Key) string {
 	lowest, highest := keys.Limits(k.Name, config.Layers{})
-	candidates := []string{"true", "false", "127.0.0.1:7"}
+	candidates := []string{"true", "false", "127.0.0.1:7", "RecordNameStrategy"}
 	for _, n := range []int64{-1, 0, 1, 2, 7, 1 << 21, 1 << 40} {
 		candidates = append(candidates, strconv.FormatInt(n, 10))
 	}
@@ -77,7 +77,14 @@ func TestEveryKeyThatMayChangeWhileANodeRunsIsObeyed(t *testing.T) {
 	for _, k := range keys.Keys(config.Topic) {
 		if k.NoEffect == "" {
 			tried++
+			part, isStrategy := strings.CutSuffix(k.Name, ".subject.name.strategy")
+			if isStrategy { // it only counts in a topic that validates
+				c.alter(metadata.TopicResource, "t", part+".schema.validation", "true")
+			}
 			change(metadata.TopicResource, "t", k)
+			if isStrategy {
+				c.reset(metadata.TopicResource, "t", part+".schema.validation")
+			}
 		}
 	}
 	if tried < 40 {

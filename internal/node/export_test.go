@@ -13,7 +13,7 @@ import (
 func (n *Node) InForce() string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "%+v\n%+v\n%v\n%+v\n", n.network.server.Limits(), n.data.replicas.Limits(), n.broker.CordonedPaths(), n.data.delivery.LetterRules("t"))
-	fmt.Fprintf(&s, "%+v\n", n.data.cleaner.Options())
+	fmt.Fprintf(&s, "%+v\n%+v\n", n.data.cleaner.Options(), n.data.schemas.Validations("t"))
 	for _, p := range n.data.replicas.All() {
 		fmt.Fprintf(&s, "%+v\n", p.Options())
 	}

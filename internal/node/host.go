@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/klamm/klamm/internal/broker/api"
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -26,6 +27,8 @@ type Host struct {
 	Now func() time.Time
 	// Interceptor is called for each request before it is handled. It may be nil, which costs nothing.
 	Interceptor Interceptor
+	// SchemaValidator checks records against a schema registry. If it is nil, topics that ask for that accept no records.
+	SchemaValidator api.SchemaValidator
 }
 
 // Interceptor can change how requests are handled, for example to inject faults.

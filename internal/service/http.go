@@ -61,7 +61,7 @@ func (o HTTPOptions) Logins(env Env) (*access.Logins, error) {
 	properties := maps.Clone(env.Client)
 	maps.Copy(properties, o.Login)
 	if access.UsesSASL(properties) || len(o.Login) > 0 {
-		return access.NewLogins(properties)
+		return access.NewLogins(properties, env.Secret)
 	}
 	const remedy = "connect it to a listener with SASL"
 	exposed := slices.IndexFunc(o.Listeners, func(u *url.URL) bool { return !client.Loopback(u.Hostname()) })

@@ -11,8 +11,10 @@ import (
 
 // Env is what a service gets from the process that runs it.
 type Env struct {
-	// Client holds the client properties of the service's own connection to the cluster, with secrets resolved.
+	// Client holds the client properties of the service's own connection to the cluster.
 	Client map[string]string
+	// Secret resolves passwords and tokens in Client that refer to something else, such as a file. It may be nil.
+	Secret func(string) (string, error)
 	// Listen opens a socket like net.Listen.
 	Listen func(network, addr string) (net.Listener, error)
 	// Logger receives the service's events.

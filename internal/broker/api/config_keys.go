@@ -8,5 +8,5 @@ import (
 
 // ConfigKeys returns the configuration keys of this package.
 func ConfigKeys() []config.Key {
-	return slices.Concat(configKeysOfFetch(), configKeysOfQuotas(), configKeysOfShareSessions(), configKeysOfTopics())
+	return slices.Concat(configKeysOfFetch(), configKeysOfQuotas(), configKeysOfSchemas(), configKeysOfShareSessions(), configKeysOfTopics())
 }

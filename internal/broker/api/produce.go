@@ -26,6 +26,7 @@ type produceAPI struct {
 	errors       *errorCounts
 	metrics      *metrics
 	throttles    *throttles
+	schemas      *SchemaChecks
 	parked       sync.Pool // *parkedProduce
 }
 
@@ -86,7 +87,7 @@ func (api *produceAPI) produce(ctx context.Context, calls []rpc.Call, replies []
 	s := scratchOf(calls[0].Conn)
 	s.slots, s.heads, s.transactional, s.began = s.slots[:0], s.heads[:0], false, api.throttles.now()
 	for i := range calls {
-		api.readProduce(s, int32(i), &calls[i], replies[i])
+		api.readProduce(ctx, s, int32(i), &calls[i], replies[i])
 	}
 	if s.transactional {
 		api.transactions.enlistSlots(ctx, s, calls)
@@ -119,7 +120,7 @@ func (s *scratch) release() {
 }
 
 // readProduce adds a slot for each partition of a request.
-func (api *produceAPI) readProduce(s *scratch, i int32, c *rpc.Call, r *rpc.Reply) {
+func (api *produceAPI) readProduce(ctx context.Context, s *scratch, i int32, c *rpc.Call, r *rpc.Reply) {
 	err := s.reader.Open(c.Body, c.Header.Version)
 	s.heads = append(s.heads, produceHead{s.reader.Acks, s.reader.TransactionalID, s.reader.Topics(), time.Duration(s.reader.TimeoutMs) * time.Millisecond})
 	if err != nil {
@@ -142,6 +143,11 @@ func (api *produceAPI) readProduce(s *scratch, i int32, c *rpc.Call, r *rpc.Repl
 		s.transactional = s.transactional || l.produced.Transactional()
 		if l.err == nil {
 			l.err = api.admit(c, l)
+		}
+		if l.err == nil {
+			if validations := api.schemas.Validations(l.partition.Topic()); validations != nil {
+				l.err = api.schemas.check(ctx, l.partition, &l.produced, validations)
+			}
 		}
 		if l.err != nil {
 			noteRefusal(c, l)

@@ -45,13 +45,14 @@ func (t *timeoutFlag) Type() string { return "duration" }
 
 // target is the cluster to connect to.
 type target struct {
-	addrs   []string
-	from    string // the source of addrs: a flag, a variable, a profile or a default
-	profile string // "" if none is used
-	protect bool
-	colour  string
-	conn    *client.Config
-	reached atomic.Bool // one of addrs has accepted a connection
+	addrs      []string
+	from       string // the source of addrs: a flag, a variable, a profile or a default
+	profile    string // "" if none is used
+	protect    bool
+	colour     string
+	conn       *client.Config
+	properties map[string]string // what conn was made of
+	reached    atomic.Bool       // one of addrs has accepted a connection
 }
 
 // String returns the addresses and what named them, for messages.
@@ -124,6 +125,7 @@ func (a *App) target() (*target, error) {
 	for _, warning := range t.conn.Warnings {
 		a.Say("warning: %s", warning)
 	}
+	t.properties = properties
 	t.conn.Brokers, t.conn.Name, t.conn.Now = t.addrs, "klamm-cli", a.Time
 	a.found = t
 	return t, nil
@@ -169,6 +171,19 @@ func (a *App) Seeds() (addrs []string, from string, err error) {
 		return nil, "", err
 	}
 	return t.addrs, t.from, nil
+}
+
+// ClientProperties returns the properties of the cluster to connect to, including its addresses, for a server that makes its own
+// connections. Passwords and tokens may be references for Secret.
+func (a *App) ClientProperties() (map[string]string, error) {
+	t, err := a.target()
+	if err != nil {
+		return nil, err
+	}
+	properties := maps.Clone(t.properties)
+	delete(properties, "metadata.broker.list")
+	properties["bootstrap.servers"] = strings.Join(t.addrs, ",")
+	return properties, nil
 }
 
 // Client returns a client that is connected to the cluster, and fails within seconds if no broker answers. The caller

@@ -20,11 +20,12 @@ import (
 
 // localNode is the file by which the commands of the same user find a node.
 type localNode struct {
-	Addr    string    `json:"addr"`
-	Dir     string    `json:"data_dir"`
-	PID     int       `json:"pid"`
-	Started time.Time `json:"started"`
-	Login   string    `json:"login,omitempty"` // the file with the client properties that it needs
+	Addr     string    `json:"addr"`
+	Dir      string    `json:"data_dir"`
+	PID      int       `json:"pid"`
+	Started  time.Time `json:"started"`
+	Login    string    `json:"login,omitempty"`    // the file with the client properties that it needs
+	Registry string    `json:"registry,omitempty"` // the URL of the schema registry beside it
 }
 
 // localDir returns the private directory in which a user's nodes announce themselves, or "" if the environment names none.
@@ -41,8 +42,8 @@ func (a *App) localDir() string {
 }
 
 // Announce lets the commands of the same user find the node at addr until forget is called. If clients have to log in, login is the
-// path of a file with the properties that they need. It ignores errors.
-func (a *App) Announce(addr, dir, login string) (forget func()) {
+// path of a file with the properties that they need. registry is the URL of the node's schema registry, or "". It ignores errors.
+func (a *App) Announce(addr, dir, login, registry string) (forget func()) {
 	at := a.localDir()
 	if at == "" || os.MkdirAll(at, 0o700) != nil {
 		return func() {}
@@ -50,7 +51,7 @@ func (a *App) Announce(addr, dir, login string) (forget func()) {
 	forgetNodes(at, addr)
 	pid := os.Getpid()
 	path := filepath.Join(at, "node-"+strconv.Itoa(pid)+"-"+strings.NewReplacer(":", "-", "/", "-").Replace(addr)+".json")
-	b, err := json.Marshal(localNode{addr, dir, pid, a.Time(), login})
+	b, err := json.Marshal(localNode{addr, dir, pid, a.Time(), login, registry})
 	if err != nil || WriteFile(path, b, 0o600) != nil {
 		return func() {}
 	}

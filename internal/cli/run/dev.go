@@ -1,25 +1,26 @@
-// Package run holds the commands that run a node in this process: klamm dev, klamm server and klamm format.
+// Package run holds the commands that run a node or a service in this process: klamm dev, klamm server, klamm registry and klamm format.
 package run
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
-	"time"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/secure"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/service/registry"
 )
 
 // Dev returns klamm dev, which runs a node that only this machine can reach.
@@ -31,7 +32,7 @@ func Dev(a *app.App) *cobra.Command {
   klamm dev --secure                             # with TLS, logins and ACLs, and files for clients
   klamm dev --listen localhost:19092 --data-dir /tmp/try
   klamm dev --override num.partitions=6`,
-		Long: "Run a broker for development. Only this machine can connect to it. It keeps its data in\n./klamm-data, and creates topics when they are first used.\n\nWith --secure, clients need TLS and a login, as in production. ./klamm-secure has files with which the usual\nclients connect; klamm itself needs none.",
+		Long: "Run a broker for development. Only this machine can connect to it. It keeps its data in\n./klamm-data, and creates topics when they are first used. A schema registry runs beside it, on port 8081.\n\nWith --secure, clients need TLS and a login, as in production. ./klamm-secure has files with which the usual\nclients connect; klamm itself needs none.",
 	}
 	f := c.Flags()
 	d := dev{app: a}
@@ -87,20 +88,25 @@ func Dev(a *app.App) *cobra.Command {
 			}
 		}
 		log := slog.New(logs)
-		return runNode(c.Context(), cfg, host, log, d.elsewhere(f.Changed("data-dir")), "klamm dev --data-dir ANOTHER", func(i node.Info) {
-			addr, login := clientAddr(d.listen, i.Addr), ""
-			if d.files != nil {
-				login = secure.ClientFile(d.files.Path)
-				kept, err := d.files.WriteClients([]string{addr}, false)
-				if err != nil || len(kept) > 0 {
-					log.Warn("some files for clients may have another address, because they could not be written or were changed by hand", "event", "client_files_kept", "files", kept, "address", addr, "error", err)
-				}
-			}
-			forget = a.Announce(addr, d.dir, login)
+		p := process{
+			cfg: cfg, host: host, log: log, services: &services{anyPort: true},
+			otherPort: d.elsewhere(f.Changed("data-dir")), otherwise: "klamm dev --data-dir ANOTHER",
+		}
+		login := ""
+		if d.files != nil {
+			login = secure.ClientFile(d.files.Path)
+			p.services.login = func() (map[string]string, error) { return client.LoadProperties(login, a.Environ) }
+			p.announce = func(i node.Info) { d.writeClientFiles(clientAddr(d.listen, i.Addr), log) }
+		}
+		p.ready = func(i node.Info) {
+			addr := clientAddr(d.listen, i.Addr)
+			d.registry = p.services.registryURL()
+			forget = a.Announce(addr, d.dir, login, d.registry)
 			if d.interactive && !a.Quiet() {
 				d.readyBlock(a.Err, i, addr)
 			}
-		})
+		}
+		return p.run(c.Context())
 	}
 	return c
 }
@@ -110,6 +116,7 @@ type dev struct {
 	app         *app.App
 	dir, listen string
 	admin       string // the configured address of the admin listener, or ""
+	registry    string // the URL of the schema registry once it runs
 	ephemeral   bool
 	interactive bool        // standard error is a terminal
 	secure      string      // the directory for --secure, or ""
@@ -118,7 +125,10 @@ type dev struct {
 
 // config returns the configuration of the node.
 func (d *dev) config(listen string, overrides []string) (nodeconfig.Config, error) {
-	cfg, err := nodeconfig.Dev(d.dir, listen, overrides)
+	cfg, err := nodeconfig.Dev(d.dir, listen, append([]string{nodeconfig.KeyServices + "=" + nodeconfig.Registry}, overrides...))
+	if err == nil {
+		_, err = registryOptions(cfg)
+	}
 	if err != nil {
 		return cfg, &failure.Error{Code: failure.CodeConfig, Class: failure.CodeUsage, What: "klamm dev cannot start with these settings", Why: err.Error(), Try: "klamm dev --help"}
 	}
@@ -135,7 +145,24 @@ func (d *dev) secureConfig(overrides []string) (cfg nodeconfig.Config, err error
 		return cfg, err
 	}
 	// The node's own account always works, even if the data is older than the files and knows no users.
-	return d.config(secure.Protocol+"://"+d.listen, append(append(d.files.Settings(id, secure.Admin, ""), "admin.listener="+secure.Protocol+"://"+nodeconfig.DefaultAdminListener), overrides...))
+	settings := append(d.files.Settings(id, secure.Admin, ""), "admin.listener="+secure.Protocol+"://"+nodeconfig.DefaultAdminListener)
+	prefix := nodeconfig.ServicePrefix(nodeconfig.Registry)
+	for _, setting := range d.files.Settings(id, secure.Admin, "") {
+		if strings.HasPrefix(setting, "ssl.keystore.") {
+			settings = append(settings, prefix+setting)
+		}
+	}
+	settings = append(settings, prefix+"listeners="+strings.Replace(registry.DefaultURL, "http:", "https:", 1))
+	return d.config(secure.Protocol+"://"+d.listen, append(settings, overrides...))
+}
+
+// writeClientFiles writes the files with which clients connect to a secure node at addr.
+func (d *dev) writeClientFiles(addr string, log *slog.Logger) {
+	kept, err := d.files.WriteClients([]string{addr}, false)
+	if err != nil || len(kept) > 0 {
+		log.Warn("some files for clients may have another address, because they could not be written or were changed by hand",
+			"event", "client_files_kept", "files", kept, "address", addr, "error", err)
+	}
 }
 
 // elsewhere returns the same command with another port. said reports whether --data-dir was given.
@@ -203,6 +230,9 @@ func (d *dev) readyBlock(w io.Writer, i node.Info, addr string) {
 		who = "TLS, log in as " + secure.Admin + ", this machine only"
 	}
 	fmt.Fprintf(w, "  Kafka       %s  %s\n", bold(fmt.Sprintf("%-20s", addr)), who)
+	if d.registry != "" {
+		fmt.Fprintf(w, "  Schemas     %s\n", d.registry)
+	}
 	switch {
 	case i.Admin != "":
 		fmt.Fprintf(w, "  Metrics     %s/metrics\n", i.Admin)
@@ -247,35 +277,4 @@ func parseLevel(c *cobra.Command, s string) (slog.Level, error) {
 		return 0, app.Usage(c, "--log-level %s: the levels are debug, info, warn and error", s)
 	}
 	return l, nil
-}
-
-// runNode runs a node until ctx ends. otherPort is the advice if a port is in use, otherwise the advice if the node does
-// not start for another reason. ready is called when the node serves clients, before the log says so: scripts wait for that line.
-func runNode(ctx context.Context, cfg nodeconfig.Config, host node.Host, log *slog.Logger, otherPort, otherwise string, ready func(node.Info)) error {
-	began := time.Now()
-	limitMemory()
-	n, err := node.New(cfg, host, log, newRegistry())
-	if err != nil {
-		return app.StartFailure(err, "the node", otherPort, otherwise)
-	}
-	ended := make(chan error, 1)
-	go func() { ended <- n.Run(ctx) }()
-	select {
-	case err := <-ended:
-		if err != nil {
-			return app.StartFailure(err, "the node", otherPort, otherwise)
-		}
-		return nil
-	case <-n.Ready():
-	}
-	i := n.Info()
-	ready(i)
-	log.Info("ready", "event", "ready", "version", app.Version, "cluster_id", i.ClusterID, "node_id", cfg.NodeID, "new", i.New, "topics", i.Topics,
-		"bytes", i.Bytes, "addr", i.Addr, "ready_ms", i.ReadyIn.Milliseconds(), "process_ms", time.Since(began).Milliseconds())
-	if err := <-ended; err != nil {
-		log.Error("stopped because of an error", "event", "stopped", "err", err)
-		return &failure.Error{Code: failure.CodeStopped, What: "the node stopped because of an error", Why: err.Error(), Try: "klamm doctor, and the messages before this one in the log"}
-	}
-	log.Info("stopped", "event", "stopped")
-	return nil
 }

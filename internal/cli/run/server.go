@@ -43,10 +43,6 @@ func Server(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		var h slog.Handler = slog.NewJSONHandler(a.Err, &slog.HandlerOptions{Level: lvl})
-		if app.IsTerminal(a.Err) {
-			h = slog.NewTextHandler(a.Err, &slog.HandlerOptions{Level: lvl})
-		}
 		host := node.OSHost()
 		if dir, mark := node.LostDir(cfg, host); dir != "" {
 			f := &failure.Error{
@@ -71,14 +67,28 @@ func Server(a *app.App) *cobra.Command {
 			defer watching.Wait()
 			defer cancel()
 		}
-		return runNode(c.Context(), cfg, host, slog.New(h), "another port in listeners", "klamm doctor --config "+*file, func(node.Info) {
-			node.MarkDirs(cfg, host)
-			if *readyText != "" {
-				fmt.Fprintln(a.Out, *readyText)
-			}
-		})
+		p := process{
+			cfg: cfg, host: host, log: serverLogger(a, lvl), services: &services{insecure: *insecure},
+			otherPort: "another port in listeners", otherwise: "klamm doctor --config " + *file,
+			announce: func(node.Info) { node.MarkDirs(cfg, host) },
+			ready: func(node.Info) {
+				if *readyText != "" {
+					fmt.Fprintln(a.Out, *readyText)
+				}
+			},
+		}
+		return p.run(c.Context())
 	}
 	return c
+}
+
+// serverLogger returns a logger that writes JSON to standard error, or text if that is a terminal.
+func serverLogger(a *app.App, level slog.Level) *slog.Logger {
+	o := &slog.HandlerOptions{Level: level}
+	if app.IsTerminal(a.Err) {
+		return slog.New(slog.NewTextHandler(a.Err, o))
+	}
+	return slog.New(slog.NewJSONHandler(a.Err, o))
 }
 
 // ReadConfig reads a node's configuration from a source.
@@ -94,6 +104,9 @@ func ReadConfig(c *cobra.Command, s nodeconfig.Source) (nodeconfig.Config, error
 		return nodeconfig.Config{}, err
 	}
 	cfg, err := nodeconfig.Read(s)
+	if err == nil {
+		_, err = registryOptions(cfg)
+	}
 	if err != nil {
 		return nodeconfig.Config{}, &failure.Error{
 			Code: failure.CodeConfig, What: fmt.Sprintf("%s is not a valid configuration", s.File), Why: strings.TrimSpace(err.Error()),
@@ -111,7 +124,13 @@ func RefuseSecrets(c *cobra.Command, overrides []string, try string) error {
 	}
 	for _, o := range overrides {
 		name, value, _ := strings.Cut(o, "=")
-		if k, ok := keys.LookupListener(strings.TrimSpace(name)); ok && k.Secret() && value != "" && !strings.HasPrefix(value, "${") {
+		// The keys of a service's connections are Kafka's, behind a prefix.
+		name = strings.TrimPrefix(strings.TrimSpace(name), nodeconfig.ServicePrefix(nodeconfig.Registry))
+		name = strings.TrimPrefix(strings.TrimPrefix(name, "kafkastore."), "login.")
+		if name == "sasl.password" {
+			name = "sasl.jaas.config"
+		}
+		if k, ok := keys.LookupListener(name); ok && k.Secret() && value != "" && !strings.HasPrefix(value, "${") {
 			f := app.Usage(c, "the value of %s cannot be an argument, because others could see it in the list of processes", k.Name)
 			f.Try = try
 			return f

@@ -66,6 +66,8 @@ type Config struct {
 	// DrainTimeout is how long a stopping node tries to answer pending requests; 0 means 2 s. Fetches that
 	// wait for records and members that wait for their group are answered at once.
 	DrainTimeout time.Duration
+	// Services holds the properties of each service that runs beside the node, without their prefix.
+	Services map[string]map[string]string
 	// Static holds the values of broker keys from the file, the environment and flags.
 	Static config.Static
 	// Origins says where each key in Static was set: "FILE:LINE", "environment NAME" or "flag --override".

@@ -119,7 +119,7 @@ func TestPagesLeaveTheProcessorToClients(t *testing.T) {
 
 // However many requests one address has under way, such as logins with wrong passwords, another one gets an answer.
 func TestOneAddressKeepsNobodyFromThePages(t *testing.T) {
-	a := &Server{byAddr: map[string]int{}}
+	a := &Server{byAddr: map[string]int{}, maxRequests: maxRequests}
 	for range maxRequests {
 		if a.trackRequest("10.0.0.1", 1) {
 			t.Fatal("there are too many too early")

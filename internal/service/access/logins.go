@@ -61,15 +61,15 @@ func UsesSASL(properties map[string]string) bool {
 }
 
 // NewLogins returns Logins for the listener that the client properties describe, which must use SASL. Credentials in the
-// properties are not used.
-func NewLogins(properties map[string]string) (*Logins, error) {
+// properties are not used. secret is as for client.NewConfig.
+func NewLogins(properties map[string]string, secret func(string) (string, error)) (*Logins, error) {
 	if !UsesSASL(properties) {
 		return nil, errors.New("security.protocol must be SASL_SSL or SASL_PLAINTEXT, or the brokers cannot check a login")
 	}
 	transport := maps.Clone(properties)
 	maps.DeleteFunc(transport, func(key, _ string) bool { return strings.HasPrefix(key, "sasl.") })
 	transport["security.protocol"] = strings.TrimPrefix(strings.ToUpper(strings.TrimSpace(properties["security.protocol"])), "SASL_")
-	config, err := client.NewConfig(transport, nil)
+	config, err := client.NewConfig(transport, secret)
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -59,6 +60,15 @@ func ParseOptions(properties map[string]string, prefix string) (Options, error) 
 	}
 	return o, errors.Join(errs...)
 }
+
+// KnownKey reports whether ParseOptions knows a key.
+func KnownKey(key string) bool {
+	o, _ := ParseOptions(nil, "")
+	return !errors.Is(o.set(key, ""), errUnknownKey)
+}
+
+// HasDefaultPort reports whether a listener has the port of DefaultURL.
+func HasDefaultPort(listener *url.URL) bool { return strings.HasSuffix(DefaultURL, ":"+listener.Port()) }
 
 var errUnknownKey = errors.New("unknown key")
 

@@ -43,7 +43,7 @@ type Registry struct {
 
 // New opens the listeners of a registry. The caller must call Run.
 func New(o Options, env service.Env) (*Registry, error) {
-	config, err := client.NewConfig(env.Client, nil)
+	config, err := client.NewConfig(env.Client, env.Secret)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func New(o Options, env service.Env) (*Registry, error) {
 		return nil, err
 	}
 	for _, warning := range o.Warnings {
-		env.Logger.Warn(warning, "event", "config_warning")
+		env.Logger.Warn("a problem in the configuration", "event", "config_warning", "warning", warning)
 	}
 	return r, nil
 }

@@ -1,0 +1,139 @@
+package run
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/protocol/properties"
+	"github.com/klamm/klamm/internal/service"
+	"github.com/klamm/klamm/internal/service/registry"
+)
+
+// registryVariables begins the names of the variables that set keys in Confluent's image.
+const registryVariables = "SCHEMA_REGISTRY_"
+
+// Registry returns klamm registry.
+func Registry(a *app.App) *cobra.Command {
+	return app.Noun("registry", "", "Run a schema registry for any cluster", "  klamm registry serve -b localhost:9092", serveRegistry(a))
+}
+
+func serveRegistry(a *app.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "serve", Short: "Run a schema registry that keeps its state in the cluster", Args: app.Exactly(),
+		Long: `Run a schema registry with Confluent's REST API, for Klamm or Apache Kafka. It keeps its state in the topic
+_schemas, and takes over an existing one with its ids. You can run several instances; each accepts writes.
+
+If the brokers require a login, so does the registry, and the cluster's ACLs decide what a user may do.`,
+		Example: `  klamm registry serve -b localhost:9092
+  klamm registry serve --config schema-registry.properties     # Confluent's file
+  klamm registry serve -b localhost:9092 --listen http://localhost:8082`,
+	}
+	f := c.Flags()
+	file := f.String("config", "", "properties of the registry, as in Confluent's schema-registry.properties")
+	listen := f.String("listen", "", "URLs to listen on (default "+registry.DefaultURL+")")
+	overrides := f.StringArray("override", nil, "property that overrides the file, as key=value (repeatable)")
+	insecure := f.Bool("insecure-listen", false, "allow a registry without logins that other machines can reach")
+	level := levelFlag(c)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		lvl, err := parseLevel(c, *level)
+		if err != nil {
+			return err
+		}
+		if err := RefuseSecrets(c, *overrides, "write it into the file of --config"); err != nil {
+			return err
+		}
+		if *listen != "" {
+			*overrides = append(*overrides, "listeners="+*listen)
+		}
+		o, err := readRegistryOptions(*file, a.Environ, *overrides)
+		if err != nil {
+			return &failure.Error{
+				Code: failure.CodeConfig, What: "the configuration of the registry is invalid", Why: err.Error(), Try: "klamm registry serve --help",
+			}
+		}
+		o.HTTP.Insecure = *insecure
+		env := service.Env{Client: o.Client, Listen: net.Listen, Logger: serverLogger(a, lvl), Metrics: newRegistry()}
+		// The file's credentials are for the file's brokers, and the profile's for the profile's.
+		if o.Client["bootstrap.servers"] == "" || c.Flags().Changed("brokers") {
+			chosen, err := a.ClientProperties()
+			if err != nil {
+				return err
+			}
+			maps.Copy(env.Client, chosen)
+			env.Secret = func(value string) (string, error) {
+				if !slices.Contains(slices.Collect(maps.Values(chosen)), value) {
+					return value, nil // it is from the file, which must run nothing
+				}
+				return app.Secret(value)
+			}
+		}
+		return runRegistry(c.Context(), o, env)
+	}
+	return c
+}
+
+func runRegistry(ctx context.Context, o registry.Options, env service.Env) error {
+	limitMemory()
+	r, err := registry.New(o, env)
+	if err != nil {
+		return app.StartFailure(err, "the schema registry", "klamm registry serve --listen http://localhost:8082", "klamm registry serve --help")
+	}
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		r.Run(running)
+	}()
+	defer func() { <-ended }()
+	if err := r.Load(ctx); err != nil && ctx.Err() == nil {
+		stop()
+		return failure.Wrap(err, "the schema registry could not read topic %s", o.Topic)
+	}
+	if ctx.Err() == nil {
+		env.Logger.Info("ready", "event", "ready", "version", app.Version, "registry", r.URL(), "login", r.RequiresLogin())
+	}
+	return nil
+}
+
+// readRegistryOptions reads the file, if there is one, then the variables of Confluent's image, and then the overrides.
+func readRegistryOptions(file string, environ, overrides []string) (o registry.Options, err error) {
+	values := map[string]string{}
+	if file != "" {
+		if values, err = properties.Load(file, environ); err != nil {
+			return o, err
+		}
+	}
+	for _, variable := range environ {
+		name, value, _ := strings.Cut(variable, "=")
+		if rest, ok := strings.CutPrefix(name, registryVariables); ok {
+			// Other programs use such names too, and Kubernetes sets them for a Service.
+			if key := strings.NewReplacer("___", "-", "__", "_", "_", ".").Replace(strings.ToLower(rest)); registry.KnownKey(key) {
+				values[key] = value
+			}
+		}
+	}
+	for _, override := range overrides {
+		key, value, ok := strings.Cut(override, "=")
+		if !ok {
+			return o, fmt.Errorf("--override %s: write key=value, such as --override schema.compatibility.level=FULL", override)
+		}
+		values[strings.TrimSpace(key)] = value
+	}
+	unprefixed := map[string]string{}
+	for key, value := range values {
+		if !strings.HasPrefix(key, properties.KeyProviders) {
+			unprefixed[strings.TrimPrefix(key, nodeconfig.ServicePrefix(nodeconfig.Registry))] = value
+		}
+	}
+	return registry.ParseOptions(unprefixed, "")
+}
