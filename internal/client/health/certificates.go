@@ -19,6 +19,11 @@ const expiryNotice = 30 * 24 * time.Hour
 func (s *Cluster) checkCertificates(ctx context.Context, cl *client.Client) []Result {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
+	return s.expiringCertificates(ctx, cl)
+}
+
+// expiringCertificates is checkCertificates without a time limit.
+func (s *Cluster) expiringCertificates(ctx context.Context, cl *client.Client) []Result {
 	certificates := make([]*x509.Certificate, len(s.Members))
 	var dials sync.WaitGroup
 	for i, m := range s.Members {
