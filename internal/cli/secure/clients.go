@@ -8,13 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path"
 	"path/filepath"
 	"strings"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/security/keystore"
 )
 
 // Client is a file with which some clients connect.
@@ -46,12 +46,12 @@ const writtenFile = ".written"
 // are, unless force is set, and are returned.
 func (d *Dir) WriteClients(brokers []string, force bool) (kept []string, err error) {
 	written := map[string]string{}
-	if text, err := os.ReadFile(d.clients(writtenFile)); err == nil {
+	if text, err := keystore.ReadFile(d.clients(writtenFile)); err == nil {
 		_ = json.Unmarshal(text, &written) // if it is damaged, all files count as changed
 	}
 	for _, c := range Clients() {
 		at := d.clients(c.File)
-		now, err := os.ReadFile(at)
+		now, err := keystore.ReadFile(at)
 		text := d.client(c.File, brokers)
 		sum := func(b []byte) string { return fmt.Sprintf("%x", sha256.Sum256(b)) }
 		switch {

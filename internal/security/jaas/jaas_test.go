@@ -32,6 +32,7 @@ func TestErrorsNameTheCauseAndNoSecret(t *testing.T) {
 		`a.B required user="secret"; c.D required;`:   "more than one",
 		`a.B required user "secret" x;`:               "option 1 has no =",
 		`a.B required user="a"secret"b"x;`:            "option 2 has no =",
+		"a.B\u00a0required;":                          "no-break space",
 		`a.B required user=;`:                         "option 1 has no value",
 		`a.B user="secret";`:                          "write CLASS required",
 		`a.B secret user="secret";`:                   "control flag",

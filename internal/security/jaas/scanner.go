@@ -54,6 +54,9 @@ func newScanner(s string) (*scanner, error) {
 			tokens = append(tokens, token{s[:1], false, line})
 		default:
 			n = wordLength(s, punctuation)
+			if strings.Contains(s[:n], "\u00a0") {
+				return nil, fmt.Errorf("line %d has a no-break space, as text from web pages often does; replace it with a plain space", line)
+			}
 			tokens = append(tokens, token{s[:n], true, line})
 		}
 		line += strings.Count(s[:n], "\n")

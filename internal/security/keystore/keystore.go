@@ -60,7 +60,7 @@ func PrivateKey(data []byte) (crypto.Signer, error) {
 		return nil, err
 	}
 	if len(s.keys) == 0 {
-		return nil, fmt.Errorf("there is no private key in %s format", s.format)
+		return nil, fmt.Errorf("it has no private key in %s format", s.format)
 	}
 	return s.keys[0].decrypt("")
 }

@@ -76,7 +76,7 @@ var allowed = map[string][]string{
 	"node/faults": {"api", "metadata", "rpc", "wire"},
 	"node/memnet": {},
 
-	"node/nodeconfig": {"acl", "api", "auth", "bootstrap", "commitlog", "config", "controller", "coordinator", "delivery", "group", "jaas", "metadata", "properties", "quorum", "replica", "sasl", "scram", "server", "sharestate", "telemetry", "txn"},
+	"node/nodeconfig": {"acl", "api", "auth", "bootstrap", "commitlog", "config", "controller", "coordinator", "delivery", "group", "jaas", "keystore", "metadata", "properties", "quorum", "replica", "sasl", "scram", "server", "sharestate", "telemetry", "txn"},
 	"node/membership": {"api", "bootstrap", "commitlog", "config", "controller", "detector", "disk", "feed", "metadata", "nodeconfig", "peer", "quorum", "replica", "version", "wire"},
 	"node/admin":      {"auth", "commitlog", "config", "coordinator", "feed", "group", "httpserver", "logging", "metadata", "nodeconfig", "quorum", "replica", "rpc", "sasl", "scram", "server", "telemetry", "version", "wire"},
 	"node":            {"acl", "admin", "api", "auth", "commitlog", "config", "controller", "coordinator", "delivery", "disk", "feed", "group", "logging", "membership", "metadata", "nodeconfig", "peer", "quorum", "quota", "record", "replica", "rpc", "sasl", "scram", "server", "sharestate", "stages", "telemetry", "txn", "version", "wire"},
