@@ -95,7 +95,7 @@ func (c *call) authorizeTopic(needed right, topic, what string) error {
 	}
 	c.registry.logger.Warn("refused a request", "event", "registry_refused",
 		"user", c.user(), "method", c.request.Method, "path", c.request.URL.Path, "operation", needed.name, "topic", topic)
-	return catalog.Errorf(catalog.Forbidden, "For %s, this request needs the right to %s topic %s: klamm acl grant %s %s topic %s",
+	return catalog.Errorf(catalog.Forbidden, "For %s, this request needs the right to %s topic %s: klamm acl grant %s %s topic:%s",
 		what, needed.name, topic, cmp.Or(c.caller.Name, "USER"), needed.name, topic)
 }
 

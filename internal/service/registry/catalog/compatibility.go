@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -78,7 +79,7 @@ func (c *Catalog) compare(candidate *candidate, v *Version, config Config) (prob
 	}
 	list := func(direction string, changes []schema.Change) {
 		for _, change := range schema.Breaking(changes) {
-			problems = append(problems, fmt.Sprintf("%s: %s at %s: %s", direction, change.Rule, change.Path, change.Message))
+			problems = append(problems, fmt.Sprintf("%s: %s at %s: %s", direction, change.Rule, cmp.Or(change.Path, "the top"), change.Message))
 		}
 	}
 	o := schema.Options{Lenient: config.Policy == lenient}
