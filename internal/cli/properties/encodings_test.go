@@ -30,9 +30,3 @@ func TestMigrateKeepsEveryValueHoweverTheFileWasSaved(t *testing.T) {
 		}
 	}
 }
-
-func TestMigrateRefusesAFileWithoutKeys(t *testing.T) {
-	if err := new(migration).run([]byte("# nothing\n")); err == nil {
-		t.Error("an empty file became a configuration")
-	}
-}

@@ -151,9 +151,6 @@ func (m *migration) run(data []byte) error {
 	if err != nil {
 		return err
 	}
-	if len(file.Entries) == 0 {
-		return errors.New("it has no keys; if the shell has emptied it, restore it and write the new file to another name")
-	}
 	props, lines := file.Entries, file.Lines
 	m.set, m.props = map[string]string{}, props
 	at := map[int]javaprops.Entry{}
