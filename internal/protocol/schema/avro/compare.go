@@ -3,6 +3,7 @@ package avro
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/protocol/schema/internal/changes"
@@ -92,9 +93,12 @@ func promotes(from, to kind) bool {
 }
 
 func (c *comparison) namesMatch(r, w *node) bool {
-	_, reader := splitName(r.name)
-	_, writer := splitName(w.name)
-	return reader == writer || c.list.Spend(len(r.aliases)) && slices.Contains(r.aliases, w.name)
+	namespace, reader := splitName(r.name)
+	writerNamespace, writer := splitName(w.name)
+	isWriter := func(alias string) bool {
+		return alias == writer && namespace == writerNamespace || alias != writer && strings.TrimPrefix(alias, ".") == w.name
+	}
+	return reader == writer || c.list.Spend(len(r.aliases)) && slices.ContainsFunc(r.aliases, isWriter)
 }
 
 func (c *comparison) named(r, w *node, path string) bool {

@@ -38,8 +38,8 @@ type node struct {
 	props   []jsontree.Value // attributes that Avro does not define, including logicalType
 	logical logical
 
-	name     string // full name of a record, enum or fixed
-	aliases  []string
+	name     string   // full name of a record, enum or fixed
+	aliases  []string // as written, so relative to its namespace
 	doc      *jsontree.Value
 	document int // the number of the text that defines it
 	imported bool

@@ -124,7 +124,7 @@ func (p *parser) parseNamed(n *node, v *jsontree.Value, namespace string, parseB
 		namespace = own.Text
 	}
 	n.name = qualify(v.Get("name").Str(), namespace)
-	namespace, short := splitName(n.name)
+	_, short := splitName(n.name)
 	if err := checkName(short); err != nil {
 		return fmt.Errorf("%s: %w", n.kind, err)
 	}
@@ -134,12 +134,9 @@ func (p *parser) parseNamed(n *node, v *jsontree.Value, namespace string, parseB
 	if _, ok := primitive(n.name); ok || strings.HasPrefix(n.name, ".") {
 		return fmt.Errorf("a %s cannot be named %q; choose another name", n.kind, n)
 	}
-	aliases, err := parseAliases(v)
-	if err != nil {
+	var err error
+	if n.aliases, err = parseAliases(v); err != nil {
 		return err
-	}
-	for _, a := range aliases {
-		n.aliases = append(n.aliases, qualify(a, namespace))
 	}
 	n.doc, n.document = v.Get("doc"), p.document
 	earlier := p.names[n.name]

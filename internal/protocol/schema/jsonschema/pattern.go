@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/protocol/schema/internal/walk"
@@ -48,31 +49,45 @@ func (ps *patterns) compile(text string) (*pattern, error) {
 	}
 	ps.known[text] = p
 	translated := translate(text)
+	if err := ps.grow(parseCost(translated)); err != nil {
+		return nil, err
+	}
 	tree, err := syntax.Parse(translated, syntax.Perl)
 	if fault, ok := errors.AsType[*syntax.Error](err); ok {
 		switch fault.Code {
 		case syntax.ErrInvalidPerlOp, syntax.ErrInvalidEscape, syntax.ErrInvalidNamedCapture,
 			syntax.ErrInvalidRepeatOp, syntax.ErrInvalidRepeatSize, syntax.ErrInvalidCharRange:
-			ps.size += len(text) * strings.Count(strings.ToLower(text), `\p`) // parsing those is slow
-			return p, ps.checkSize()
+			return p, nil
 		}
 		return nil, fmt.Errorf("invalid pattern %q: %s", walk.Clip(text), fault.Code)
 	}
 	instructions, ranges := measure(tree)
 	p.instructions = instructions
-	ps.size += instructions + ranges/8
-	if err := ps.checkSize(); err != nil {
+	if err := ps.grow(instructions + ranges/8); err != nil {
 		return nil, err
 	}
 	p.regexp, err = regexp.Compile(translated)
 	return p, err
 }
 
-func (ps *patterns) checkSize() error {
-	if ps.size > maxPatternSize {
+func (ps *patterns) grow(size int) error {
+	if ps.size += size; ps.size > maxPatternSize {
 		return fmt.Errorf("%w: the schema's patterns expand to more than %d instructions; simplify them", schema.ErrTooLarge, maxPatternSize)
 	}
 	return nil
+}
+
+// parseCost charges in advance for what is slow to parse: Unicode classes, and ranges beyond ASCII that ignore case.
+func parseCost(text string) int {
+	cost := 100 * (strings.Count(text, `\p`) + strings.Count(text, `\P`))
+	ignoresCase := false
+	for _, group := range strings.Split(text, "(?")[1:] {
+		ignoresCase = ignoresCase || strings.HasPrefix(strings.TrimLeft(group, "msU"), "i")
+	}
+	if ignoresCase && (strings.Contains(text, `\x{`) || len(text) != utf8.RuneCountInString(text)) {
+		cost += 5000 * strings.Count(text, "-")
+	}
+	return cost
 }
 
 // measure estimates the size of a compiled expression.

@@ -7,12 +7,19 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/protocol/schema/internal/walk"
 )
 
 // Limits on names. Every element repeats the name of its scope, and the compiler recurses for each part of a name.
 const (
 	maxName      = 500
 	maxNameParts = 50
+)
+
+// Limits on one message. The compiler takes quadratic time for its oneofs, optional fields and extension ranges.
+const (
+	maxFields          = 5000
+	maxExtensionRanges = 100
 )
 
 // checkText checks the limits that must hold before the compiler sees a text.
@@ -57,8 +64,14 @@ func skipPast(text string, from int, end string) int {
 	return len(text)
 }
 
-// checkNames checks the full names of the scopes in a file.
-func checkNames(p *descriptorpb.FileDescriptorProto) error {
+// checkDeclarations checks the limits that must hold before a file is linked.
+func checkDeclarations(p *descriptorpb.FileDescriptorProto) (err error) {
+	eachMessage(p.MessageType, func(m *descriptorpb.DescriptorProto) {
+		if len(m.Field) > maxFields || len(m.ExtensionRange) > maxExtensionRanges {
+			err = fmt.Errorf("%w: the message %s has more than %d fields or %d extension ranges; split it",
+				schema.ErrTooLarge, walk.Clip(m.GetName()), maxFields, maxExtensionRanges)
+		}
+	})
 	longest := longestName(p.MessageType, p.EnumType)
 	for _, s := range p.Service {
 		longest = max(longest, len(s.GetName()))
@@ -66,7 +79,7 @@ func checkNames(p *descriptorpb.FileDescriptorProto) error {
 	if len(p.GetPackage())+longest > maxName {
 		return fmt.Errorf("%w: the full name of a type has more than %d bytes", schema.ErrTooLarge, maxName)
 	}
-	return nil
+	return err
 }
 
 func longestName(messages []*descriptorpb.DescriptorProto, enums []*descriptorpb.EnumDescriptorProto) int {

@@ -159,7 +159,7 @@ func (l *loader) descriptorText(name string, b []byte) (string, error) {
 		return "", fmt.Errorf("the schema is neither .proto text nor a descriptor in base64: %w", libraryError(err))
 	}
 	p.Name, p.SourceCodeInfo = &name, nil
-	if err := checkNames(p); err != nil {
+	if err := checkDeclarations(p); err != nil {
 		return "", err
 	}
 	if _, _, err := l.loadImports(p, len(b)); err != nil {
@@ -192,7 +192,7 @@ func (l *loader) compileText(name, text string) (*file, error) {
 		return nil, err
 	}
 	p := parsed.FileDescriptorProto()
-	if err := checkNames(p); err != nil {
+	if err := checkDeclarations(p); err != nil {
 		return nil, err
 	}
 	// Confluent's registry knows its own options without an import.

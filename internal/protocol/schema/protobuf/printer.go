@@ -51,6 +51,9 @@ func (p *printer) print(f protoreflect.FileDescriptor) string {
 	for _, s := range all(f.Services()) {
 		p.service(s)
 	}
+	if p.out.Len() == 0 {
+		p.line(`syntax = "proto2";`) // an empty text is no schema
+	}
 	return p.out.String()
 }
 
