@@ -7,10 +7,12 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/properties"
@@ -18,8 +20,12 @@ import (
 	"github.com/klamm/klamm/internal/service/registry"
 )
 
-// registryVariables begins the names of the variables that set keys in Confluent's image.
-const registryVariables = "SCHEMA_REGISTRY_"
+const (
+	// registryVariables begins the names of the variables that set keys in Confluent's image.
+	registryVariables = "SCHEMA_REGISTRY_"
+	// loadRetryDelay is the pause between two attempts to read the topic at the start.
+	loadRetryDelay = 250 * time.Millisecond
+)
 
 // Registry returns klamm registry.
 func Registry(a *app.App) *cobra.Command {
@@ -76,12 +82,13 @@ If the brokers require a login, so does the registry, and the cluster's ACLs dec
 				return app.Secret(value)
 			}
 		}
-		return runRegistry(c.Context(), o, env)
+		return runRegistry(c.Context(), o, env, a.Timeout())
 	}
 	return c
 }
 
-func runRegistry(ctx context.Context, o registry.Options, env service.Env) error {
+// runRegistry runs a registry until ctx ends. It gives up if it cannot read its topic within timeout.
+func runRegistry(ctx context.Context, o registry.Options, env service.Env, timeout time.Duration) error {
 	limitMemory()
 	r, err := registry.New(o, env)
 	if err != nil {
@@ -95,12 +102,18 @@ func runRegistry(ctx context.Context, o registry.Options, env service.Env) error
 		r.Run(running)
 	}()
 	defer func() { <-ended }()
-	if err := r.Load(ctx); err != nil && ctx.Err() == nil {
-		stop()
-		return failure.Wrap(err, "the schema registry could not read topic %s", o.Topic)
-	}
-	if ctx.Err() == nil {
-		env.Logger.Info("ready", "event", "ready", "version", app.Version, "registry", r.URL(), "login", r.RequiresLogin())
+	// The brokers may be starting too.
+	for deadline := time.Now().Add(timeout); ctx.Err() == nil; client.Sleep(ctx, loadRetryDelay) {
+		err := r.Load(ctx)
+		if err == nil {
+			env.Logger.Info("ready", "event", "ready", "version", app.Version, "registry", r.URL(), "login", r.RequiresLogin())
+			break
+		}
+		f := failure.Wrap(err, "the schema registry could not read topic %s", o.Topic)
+		if ctx.Err() == nil && (f.Code == failure.CodeAuth || time.Now().After(deadline)) {
+			stop()
+			return f
+		}
 	}
 	return nil
 }
