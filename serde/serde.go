@@ -4,7 +4,15 @@
 // jsonschema have serdes that use a schema registry, with Confluent's wire format.
 package serde
 
-import "context"
+import (
+	"context"
+	"errors"
+)
+
+// ErrUnavailable is wrapped by the error of a serde that got no usable answer from its schema registry: the registry is
+// unreachable, has failed, or refuses the login, or the context has ended. The data may be valid, so try again instead of
+// skipping the record.
+var ErrUnavailable = errors.New("the schema registry is unavailable")
 
 // Serde encodes and decodes values of one type. It must be safe for concurrent use. A serde never sees a null key or value:
 // the caller handles those.
