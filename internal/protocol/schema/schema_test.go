@@ -8,7 +8,10 @@ import (
 
 func TestAHeaderRoundTripsInBothForms(t *testing.T) {
 	guid := GUID{0xab, 15: 0x01}
-	for h, want := range map[Header]string{{ID: 258}: "id 258", {Magic: MagicGUID, GUID: guid}: "GUID ab000000-0000-0000-0000-000000000001"} {
+	for h, want := range map[Header]string{
+		{ID: 258}:                      "id 258",
+		{Magic: MagicGUID, GUID: guid}: "GUID ab000000-0000-0000-0000-000000000001",
+	} {
 		got, payload, err := ParseHeader(append(h.Append(nil), "rest"...))
 		if got != h || string(payload) != "rest" || err != nil || h.String() != want {
 			t.Errorf("%v: got %v, %q, %v", h, got, payload, err)

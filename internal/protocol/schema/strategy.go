@@ -42,7 +42,8 @@ func (s Strategy) Subject(topic string, part Part, recordName string) (string, e
 	case s != RecordNameStrategy && s != TopicRecordNameStrategy:
 		return topic + "-" + string(part), nil
 	case recordName == "":
-		return "", fmt.Errorf("%s needs a schema with a name; use an Avro record, or give the JSON Schema a title", s[len(strategyPackage):])
+		return "", fmt.Errorf("%s needs a schema with a name; use an Avro record, or give the JSON Schema a title",
+			s[len(strategyPackage):])
 	case s == RecordNameStrategy:
 		return recordName, nil
 	}

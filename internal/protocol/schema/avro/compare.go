@@ -89,7 +89,8 @@ func (c *comparison) compare(r, w *node, path string) bool {
 }
 
 func promotes(from, to kind) bool {
-	return from >= kindInt && from < to && to <= kindDouble || from == kindBytes && to == kindString || from == kindString && to == kindBytes
+	return from >= kindInt && from < to && to <= kindDouble ||
+		from == kindBytes && to == kindString || from == kindString && to == kindBytes
 }
 
 func (c *comparison) namesMatch(r, w *node) bool {

@@ -16,6 +16,7 @@ import (
 // encoder writes a JSON value in Avro's binary encoding.
 type encoder struct {
 	out       []byte
+	start     int // where the payload begins in out
 	budget    walk.Budget
 	inDefault bool // the value is a default in the schema: it has no wrapped unions, and may have unknown fields
 }
@@ -27,6 +28,9 @@ func (e *encoder) value(n *node, v *jsontree.Value, depth int) error {
 	e.budget.Spend(len(v.Text) / bytesPerStep)
 	if err := e.budget.Visit(depth); err != nil {
 		return err
+	}
+	if len(e.out)-e.start > schema.MaxJSONSize {
+		return fmt.Errorf("%w: with its defaults, the payload has more than %d bytes", schema.ErrTooLarge, schema.MaxJSONSize)
 	}
 	if n.kind == kindUnion {
 		return e.union(n, v, depth)

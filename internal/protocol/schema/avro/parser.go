@@ -275,7 +275,8 @@ func properties(v *jsontree.Value, reserved ...string) []jsontree.Value {
 // sameDefinition reports whether two definitions of a name have the same binary encoding.
 func sameDefinition(a, b *node) bool {
 	sameField := func(f, g *field) bool { return f.name == g.name && sameType(f.typ, g.typ) }
-	return a.kind == b.kind && a.size == b.size && slices.Equal(a.symbols, b.symbols) && slices.EqualFunc(a.fields, b.fields, sameField)
+	return a.kind == b.kind && a.size == b.size && slices.Equal(a.symbols, b.symbols) && slices.EqualFunc(a.fields, b.fields,
+		sameField)
 }
 
 func sameType(a, b *node) bool {

@@ -125,7 +125,7 @@ func (s *Schema) AppendPayload(dst, json []byte, message string) ([]byte, error)
 	if err != nil {
 		return dst, err
 	}
-	e := encoder{out: dst, budget: walk.NewBudget(len(json))}
+	e := encoder{out: dst, start: len(dst), budget: walk.NewBudget(len(json))}
 	if err := e.value(s.root, v, 0); err != nil {
 		return dst, err
 	}

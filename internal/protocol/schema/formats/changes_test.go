@@ -73,7 +73,8 @@ func TestEachChangeGetsItsRuleAndVerdict(t *testing.T) {
 
 func TestTheDocsListEveryBreakingRule(t *testing.T) {
 	var listed []string
-	for _, name := range regexp.MustCompile("`([A-Z_*]*_[A-Z_*]*)`").FindAllStringSubmatch(string(read(t, "../../../../docs/schema-formats.md")), -1) {
+	page := string(read(t, "../../../../docs/schema-formats.md"))
+	for _, name := range regexp.MustCompile("`([A-Z_*]*_[A-Z_*]*)`").FindAllStringSubmatch(page, -1) {
 		listed = append(listed, strings.ReplaceAll(name[1], "*", ".*"))
 	}
 	documented := regexp.MustCompile("^[!~](" + strings.Join(listed, "|") + ")$")
@@ -132,10 +133,12 @@ func TestChangesInAReferencedSchemaCount(t *testing.T) {
 	for format, c := range map[schema.Type]struct{ text, name, imported, a, b string }{
 		schema.Avro:     {`["null","R"]`, "R", `<{"name":"a","type":"?"}>`, "long", "int"},
 		schema.Protobuf: {`import "m.proto"; message N { M m = 1; }`, "m.proto", `<? a = 1;>`, "int64", "string"},
-		schema.JSON:     {`{"$id":"http://shop.invalid/n.json","items":{"$ref":"m.json#/$defs/a"}}`, "m.json", `{"$defs":{"a":{"type":"?"}}}`, "null", "array"},
+		schema.JSON: {`{"$id":"http://shop.invalid/n.json","items":{"$ref":"m.json#/$defs/a"}}`, "m.json",
+			`{"$defs":{"a":{"type":"?"}}}`, "null", "array"},
 	} {
 		version := func(typ string) schema.Schema {
-			return parse(t, format, expand(format, c.text), schema.Import{Name: c.name, Text: expand(format, strings.Replace(c.imported, "?", typ, 1))})
+			imported := expand(format, strings.Replace(c.imported, "?", typ, 1))
+			return parse(t, format, expand(format, c.text), schema.Import{Name: c.name, Text: imported})
 		}
 		if !compatible(version(c.a), version(c.a), schema.Options{}) || compatible(version(c.a), version(c.b), schema.Options{}) {
 			t.Errorf("%s: the verdict ignores the reference", format)

@@ -80,7 +80,8 @@ func TestMalformedSchemasAreRefusedWithTheReason(t *testing.T) {
 			}
 		}
 	}
-	_, err := formats.Parse(schema.Protobuf, `import "a";`, []schema.Import{{Name: "a", Text: `import "b";`}, {Name: "b", Text: `import "a";`}})
+	cycle := []schema.Import{{Name: "a", Text: `import "b";`}, {Name: "b", Text: `import "a";`}}
+	_, err := formats.Parse(schema.Protobuf, `import "a";`, cycle)
 	wantError(t, "a cycle", err, `reference b: "a" imports itself`)
 }
 
@@ -137,7 +138,9 @@ func TestPublicImportsCannotMultiplyTheWorkOfLinking(t *testing.T) {
 	imports := []schema.Import{{Name: "a0", Text: "package a;"}, {Name: "b0", Text: "package b;"}}
 	for i := range 60 {
 		text := fmt.Sprintf(`import public "a%d"; import public "b%d";`, i, i)
-		imports = append(imports, schema.Import{Name: fmt.Sprint("a", i+1), Text: text}, schema.Import{Name: fmt.Sprint("b", i+1), Text: text})
+		for _, name := range []string{"a", "b"} {
+			imports = append(imports, schema.Import{Name: fmt.Sprint(name, i+1), Text: text})
+		}
 	}
 	_, err := formats.Parse(schema.Protobuf, `import "a60"; message M { optional Nope a = 1; }`, imports)
 	wantTooLarge(t, "diamonds", err)
@@ -155,6 +158,8 @@ func TestExcessivePayloadsAreRefused(t *testing.T) {
 		messages = protowire.AppendBytes([]byte{0x0a}, messages)
 		anys = protowire.AppendBytes([]byte("\x0a\x15x/google.protobuf.Any\x12"), anys)
 	}
+	anys = protowire.AppendBytes([]byte{0, 0x0a}, anys)
+	const negatedBomb = `{"not":{"$ref":"#/a"},"a":{"allOf":[{"items":{"$ref":"#/a"}},{"items":{"$ref":"#/a"}}]}}`
 	const dynamicLoop = `{"$schema":"https://json-schema.org/draft/2020-12/schema","$dynamicAnchor":"a","$dynamicRef":"#a"}`
 	for _, c := range []struct {
 		format        schema.Type
@@ -168,11 +173,13 @@ func TestExcessivePayloadsAreRefused(t *testing.T) {
 		{schema.Avro, doubling(""), "\x64", true, true},
 		{schema.Protobuf, `<M m = 1;>`, "\x00" + string(messages), true, true},
 		{schema.Protobuf, `<>`, "\x00" + strings.Repeat("\x0b", 100_000), true, true},
-		{schema.Protobuf, `import "google/protobuf/any.proto"; <google.protobuf.Any a = 1;>`, string(protowire.AppendBytes([]byte{0, 0x0a}, anys)), false, true},
-		{schema.Protobuf, `<repeated M m = 1;` + chain(500, "int32 f@ = 1@;", "") + `>`, "\x00" + strings.Repeat("\x0a\x00", 1000), false, true},
+		{schema.Protobuf, `import "google/protobuf/any.proto"; <google.protobuf.Any a = 1;>`, string(anys), false, true},
+		{schema.Protobuf, `<repeated M m = 1;` + chain(500, "int32 f@ = 1@;", "") + `>`, "\x00" + strings.Repeat("\x0a\x00", 1000),
+			false, true},
 		{schema.JSON, `{}`, nest(300, "[", "", "]"), true, true},
 		{schema.JSON, `{"allOf":[{"items":{"$ref":"#"}},{"items":{"$ref":"#"}}]}`, nest(100, "[", "", "]"), true, false},
-		{schema.JSON, `{"not":{"$ref":"#/a"},"a":{"allOf":[{"items":{"$ref":"#/a"}},{"items":{"$ref":"#/a"}}]}}`, nest(100, "[", "", "]"), true, false},
+		{schema.JSON, negatedBomb, nest(100, "[", "", "]"), true, false},
+		{schema.JSON, `{}`, "[" + strings.Repeat("0,", schema.MaxJSONValues) + "0]", true, true},
 		{schema.JSON, dynamicLoop, "1", true, false},
 	} {
 		s := parse(t, c.format, expand(c.format, c.text))
@@ -194,7 +201,8 @@ func TestComparisonsEndWithAVerdictOrSayTheyCannot(t *testing.T) {
 	ring := func(n int) string {
 		return fmt.Sprintf(`{"$ref":"#/d%d","d0":{"items":{"$ref":"#"}},%s}`, n, chain(n, `"d@":{"items":{"$ref":"#/d^"}}`, ","))
 	}
-	branches := `{"$ref":"#/d50","d0":{},` + chain(50, `"d@":{"anyOf":[{"items":{"$ref":"#/d^"}},{"additionalProperties":{"$ref":"#/d^"}}]}`, ",") + "}"
+	branches := `{"$ref":"#/d50","d0":{},` +
+		chain(50, `"d@":{"anyOf":[{"items":{"$ref":"#/d^"}},{"additionalProperties":{"$ref":"#/d^"}}]}`, ",") + "}"
 	constants := `{"oneOf":[` + chain(3000, `{"const":@}`, ",") + "]}"
 	fixed := func(name string) string {
 		return "[" + chain(1500, `{"type":"fixed","size":1,"name":"`+name+`@"}`, ",") + "]"
@@ -208,10 +216,11 @@ func TestComparisonsEndWithAVerdictOrSayTheyCannot(t *testing.T) {
 		{schema.Avro, fixed("A"), fixed("B"), true},
 		{schema.JSON, branches, branches, false},
 		{schema.JSON, constants, strings.Replace(constants, "[", `[{"const":0},`, 1), false},
-		{schema.JSON, ring(100), ring(102), true},
+		{schema.JSON, ring(300), ring(302), true},
 	} {
 		got := schema.Breaking(parse(t, c.format, c.new).Changes(parse(t, c.format, c.old), schema.Options{}))
-		if len(got) > schema.MaxChanges+1 || c.tooComplex != (len(got) > 0) || c.tooComplex && got[len(got)-1].Rule != schema.RuleTooComplex {
+		if len(got) > schema.MaxChanges+1 || c.tooComplex != (len(got) > 0) ||
+			c.tooComplex && got[len(got)-1].Rule != schema.RuleTooComplex {
 			t.Errorf("%.100s: %.500s", c.new, fmt.Sprint(got))
 		}
 	}

@@ -72,7 +72,8 @@ func TestAvroPayloadsAgreeWithTheLibrary(t *testing.T) {
 	if _, err := compiled(t, s).Decode(payload, &got); err != nil {
 		t.Fatal(err)
 	}
-	if got["total"].(*big.Rat).Cmp(big.NewRat(-5, 100)) != 0 || got["at"].(time.Time).UnixMicro() != -1 || got["day"].(time.Time).Day() != 29 {
+	if got["total"].(*big.Rat).Cmp(big.NewRat(-5, 100)) != 0 || got["at"].(time.Time).UnixMicro() != -1 ||
+		got["day"].(time.Time).Day() != 29 {
 		t.Errorf("got %v", got)
 	}
 	if again, err := compiled(t, s).Encode(got); !bytes.Equal(again, payload) {
@@ -141,6 +142,17 @@ func TestInvalidJSONIsRefusedByField(t *testing.T) {
 				t.Errorf("%s: dst became %q", json, got)
 			}
 		}
+	}
+}
+
+func TestARepeatedKeyIsRefusedInAPayloadAndReplacedInASchema(t *testing.T) {
+	for _, n := range []int{2, 40} {
+		members := chain(n, `"k@":[ ]`, ",")
+		s := parse(t, schema.JSON, `{"k0":"[,",`+members+`,"k0":{}}`)
+		if want := `{"k0":{},` + strings.ReplaceAll(members, " ", "") + "}"; s.Canonical() != want {
+			t.Errorf("got %s", s.Canonical())
+		}
+		wantError(t, members, s.Validate([]byte("{"+members+`,"k2":1}`)), `"k2" appears twice`)
 	}
 }
 

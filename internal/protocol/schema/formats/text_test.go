@@ -82,7 +82,8 @@ func TestAProtobufDescriptorPrintsLikeItsSource(t *testing.T) {
 	for _, text := range texts {
 		s := parse(t, schema.Protobuf, text).(*protobuf.Schema)
 		again := parse(t, schema.Protobuf, s.Serialized())
-		if again.Normalized() != s.Normalized() || again.Canonical() != s.Canonical() && !strings.Contains(again.Canonical(), "map_entry") {
+		spellsOutEntries := strings.Contains(again.Canonical(), "map_entry")
+		if again.Normalized() != s.Normalized() || again.Canonical() != s.Canonical() && !spellsOutEntries {
 			t.Errorf("the descriptor of\n%s\nis printed as\n%s", s.Canonical(), again.Canonical())
 		}
 	}

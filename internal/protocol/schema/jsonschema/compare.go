@@ -117,7 +117,8 @@ func (c *comparison) kinds(old, new *shape, path string) {
 		// Kafka Connect has written bytes with different types over time.
 		bytes := old.annotation("connect.type").Str() == "bytes" && new.annotation("connect.type").Str() == "bytes"
 		if old.kind != kindNever && new.kind != kindAny && !bytes {
-			c.broken("TYPE_CHANGED", path, "The type changed from %s to %s. Keep the old type, at least as a branch of oneOf.", old.kind, new.kind)
+			c.broken("TYPE_CHANGED", path,
+				"The type changed from %s to %s. Keep the old type, at least as a branch of oneOf.", old.kind, new.kind)
 		}
 		return
 	case old.kind == "string":
@@ -176,7 +177,8 @@ func (c *comparison) bounds(old, new *node, kind jsontree.Kind, path string) {
 		switch before, after := effectiveBound(old, l), effectiveBound(new, l); {
 		case before == nil && after == nil:
 		case before == nil:
-			c.broken(l.rule+"_ADDED", join(path, l.keyword), "%s %s was added, and old data may violate it. Remove it.", l.keyword, after.text)
+			c.broken(l.rule+"_ADDED", join(path, l.keyword),
+				"%s %s was added, and old data may violate it. Remove it.", l.keyword, after.text)
 		case after == nil:
 			c.note(l.rule+"_REMOVED", join(path, l.keyword), "%s was removed.", l.keyword)
 		case before.value != after.value:
@@ -210,7 +212,8 @@ func (c *comparison) string(old, new *node, path string) {
 	case after == nil:
 		c.note("PATTERN_REMOVED", join(path, "pattern"), "The pattern was removed.")
 	case before.text != after.text:
-		c.broken("PATTERN_CHANGED", join(path, "pattern"), "The pattern changed from %q to %q. Keep it or remove it.", before.text, after.text)
+		c.broken("PATTERN_CHANGED", join(path, "pattern"),
+			"The pattern changed from %q to %q. Keep it or remove it.", before.text, after.text)
 	}
 }
 

@@ -77,7 +77,8 @@ func (c *comparison) removed(m member, now content) {
 // added reports an added member where the old content model makes that simple. Otherwise it returns false.
 func (c *comparison) added(m member, before content) bool {
 	if before.open() && m.shape.kind == kindAny {
-		c.note(m.rule+"_WITH_EMPTY_SCHEMA_ADDED_TO_OPEN_CONTENT_MODEL", m.path, "The %s %s was added, and may hold anything.", m.noun, m.name)
+		c.note(m.rule+"_WITH_EMPTY_SCHEMA_ADDED_TO_OPEN_CONTENT_MODEL", m.path,
+			"The %s %s was added, and may hold anything.", m.noun, m.name)
 		return true
 	}
 	cover := c.cover(before, m.name)
@@ -170,7 +171,8 @@ func (c *comparison) addedProperty(m member, before content, required, hasDefaul
 	}
 	switch {
 	case required && !hasDefault:
-		c.broken("REQUIRED_PROPERTY"+model, m.path, "Old data may lack the required property %s. Make it optional, or give it a default.", m.name)
+		c.broken("REQUIRED_PROPERTY"+model, m.path,
+			"Old data may lack the required property %s. Make it optional, or give it a default.", m.name)
 	case before.open() && !m.tolerated:
 		c.broken(rule+model, m.path, "The other schema allows any value for the undeclared property %s. "+
 			`Use the compatibility policy LENIENT, or start a subject with "additionalProperties": false.`, m.name)
@@ -265,7 +267,8 @@ func (c *comparison) array(old, new *node, path string) {
 	c.models(before, after, "ADDITIONAL_ITEMS", join(path, "additionalItems"), false)
 	c.bounds(old, new, jsontree.Array, path)
 	if new.uniqueItems && !old.uniqueItems {
-		c.broken("UNIQUE_ITEMS_ADDED", join(path, "uniqueItems"), "Items must now be unique, but old data may repeat some. Remove uniqueItems.")
+		c.broken("UNIQUE_ITEMS_ADDED", join(path, "uniqueItems"),
+			"Items must now be unique, but old data may repeat some. Remove uniqueItems.")
 	} else if old.uniqueItems && !new.uniqueItems {
 		c.note("UNIQUE_ITEMS_REMOVED", join(path, "uniqueItems"), "Items may now repeat.")
 	}
@@ -275,7 +278,8 @@ func (c *comparison) addedItem(m member, before content) {
 	switch {
 	case c.added(m, before):
 	case before.open():
-		c.broken("ITEM_ADDED_TO_OPEN_CONTENT_MODEL", m.path, "The other schema allows any value for the item %s. Leave it undeclared.", m.name)
+		c.broken("ITEM_ADDED_TO_OPEN_CONTENT_MODEL", m.path,
+			"The other schema allows any value for the item %s. Leave it undeclared.", m.name)
 	default:
 		c.note("ITEM_ADDED_TO_CLOSED_CONTENT_MODEL", m.path, "The item %s was added.", m.name)
 	}

@@ -95,7 +95,8 @@ func (c *compiler) resolve(from *resource, reference string) (target *node, frag
 			meta.meta, r = draftOf(name), meta.resource
 		}
 		if r == nil {
-			return nil, "", fmt.Errorf("the $ref %q is unknown, and URLs are never fetched; register that schema, and add a reference named %q",
+			return nil, "", fmt.Errorf("the $ref %q is unknown, and URLs are never fetched; "+
+				"register that schema, and add a reference named %q",
 				walk.Clip(reference), walk.Clip(name))
 		}
 	}
@@ -165,7 +166,8 @@ func (e expansion) of(n *node, via string, depth int) (int, error) {
 			return 0, err
 		}
 		if size += more; size > schema.BaseSteps {
-			return 0, fmt.Errorf("%w: the schema applies more than %d subschemas to one value; simplify it", schema.ErrTooLarge, schema.BaseSteps)
+			return 0, fmt.Errorf("%w: the schema applies more than %d subschemas to one value; simplify it", schema.ErrTooLarge,
+				schema.BaseSteps)
 		}
 	}
 	e[n] = size

@@ -72,7 +72,8 @@ func (ps *patterns) compile(text string) (*pattern, error) {
 
 func (ps *patterns) grow(size int) error {
 	if ps.size += size; ps.size > maxPatternSize {
-		return fmt.Errorf("%w: the schema's patterns expand to more than %d instructions; simplify them", schema.ErrTooLarge, maxPatternSize)
+		return fmt.Errorf("%w: the schema's patterns expand to more than %d instructions; simplify them", schema.ErrTooLarge,
+			maxPatternSize)
 	}
 	return nil
 }

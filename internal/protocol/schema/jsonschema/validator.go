@@ -219,7 +219,8 @@ func decimal(n int) jsontree.Decimal { return (&jsontree.Value{Text: strconv.Ito
 
 func (v *validator) match(p *pattern, text string) bool {
 	if p.regexp == nil && v.fatal == nil {
-		v.fatal = fmt.Errorf("cannot check the pattern %q; rewrite it in RE2 syntax, without lookaround or backreferences", walk.Clip(p.text))
+		v.fatal = fmt.Errorf("cannot check the pattern %q; rewrite it in RE2 syntax, without lookaround or backreferences",
+			walk.Clip(p.text))
 	}
 	return v.spend(p.cost(text)) && p.regexp.MatchString(text)
 }

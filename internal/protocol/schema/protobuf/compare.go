@@ -19,7 +19,8 @@ func (s *Schema) Changes(old schema.Schema, o schema.Options) []schema.Change {
 	}
 	c := comparison{old: previous.file, new: s.file, imported: map[[2]protoreflect.FullName]bool{}}
 	if c.old.Package() != c.new.Package() {
-		c.broken("PACKAGE_CHANGED", "#/", "The package changed from %q to %q. Keep it, or use a new subject.", c.old.Package(), c.new.Package())
+		c.broken("PACKAGE_CHANGED", "#/",
+			"The package changed from %q to %q. Keep it, or use a new subject.", c.old.Package(), c.new.Package())
 	}
 	c.declarations(c.old, c.new, "#")
 	c.Reserved(o, func(name string) bool {
@@ -217,7 +218,8 @@ func (c *comparison) field(old, new protoreflect.FieldDescriptor, path string) {
 	if encoding(new.Kind()) == protoreflect.BytesKind {
 		c.note("FIELD_STRING_OR_BYTES_LABEL_CHANGED", path, "The field %s changed from %s to %s.", new.Name(), before, after)
 	} else {
-		c.broken("FIELD_NUMERIC_LABEL_CHANGED", path, "The field %s changed from %s to %s. Add a new field instead.", new.Name(), before, after)
+		c.broken("FIELD_NUMERIC_LABEL_CHANGED", path,
+			"The field %s changed from %s to %s. Add a new field instead.", new.Name(), before, after)
 	}
 }
 
@@ -236,7 +238,8 @@ func (c *comparison) fieldType(old, new protoreflect.FieldDescriptor, name proto
 	case localName(old.Message()) != localName(new.Message()) || old.Kind() != new.Kind():
 		c.broken("FIELD_NAMED_TYPE_CHANGED", path, changed, name, before, after)
 	case !c.importedMessage(old.Message(), new.Message()):
-		c.broken("FIELD_NAMED_TYPE_CHANGED", path, "The type %s of the field %s has breaking changes. Import a compatible version.", after, name)
+		c.broken("FIELD_NAMED_TYPE_CHANGED", path,
+			"The type %s of the field %s has breaking changes. Import a compatible version.", after, name)
 	}
 }
 

@@ -51,7 +51,8 @@ func (s *Schema) AppendPayload(dst, json []byte, message string) (out []byte, er
 		return dst, err
 	}
 	m := dynamicpb.NewMessage(d)
-	if err := (protojson.UnmarshalOptions{Resolver: s.types}).Unmarshal(bytes.TrimPrefix(json, []byte(jsontree.ByteOrderMark)), m); err != nil {
+	json = bytes.TrimPrefix(json, []byte(jsontree.ByteOrderMark))
+	if err := (protojson.UnmarshalOptions{Resolver: s.types}).Unmarshal(json, m); err != nil {
 		return dst, fmt.Errorf("not a valid %s: %w", d.FullName(), libraryError(err))
 	}
 	if out, err = (proto.MarshalOptions{Deterministic: true}).MarshalAppend(AppendIndexes(dst, d), m); err != nil {

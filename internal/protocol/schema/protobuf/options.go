@@ -161,7 +161,9 @@ func (r extensionResolvers) FindExtensionByName(name protoreflect.FullName) (pro
 	return r[1].FindExtensionByName(name)
 }
 
-func (r extensionResolvers) FindExtensionByNumber(m protoreflect.FullName, n protoreflect.FieldNumber) (protoreflect.ExtensionType, error) {
+func (r extensionResolvers) FindExtensionByNumber(
+	m protoreflect.FullName, n protoreflect.FieldNumber,
+) (protoreflect.ExtensionType, error) {
 	if t, err := r[0].FindExtensionByNumber(m, n); err == nil {
 		return t, nil
 	}

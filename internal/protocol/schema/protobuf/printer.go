@@ -15,6 +15,8 @@ import (
 	"github.com/klamm/klamm/internal/protocol/schema"
 )
 
+const maxFieldNumber = int64(protowire.MaxValidNumber)
+
 // printer writes a file as .proto text.
 //
 // Clients disagree on whether map entries count in message indexes: descriptors have them among the nested messages, and
@@ -167,11 +169,11 @@ func (p *printer) declarations(s *scope, enums protoreflect.EnumDescriptors) {
 }
 
 func (p *printer) message(head string, m protoreflect.MessageDescriptor) {
-	reserved := p.reserved(fieldRanges(m.ReservedRanges()), m.ReservedNames(), int64(protowire.MaxValidNumber))
+	reserved := p.reserved(fieldRanges(m.ReservedRanges()), m.ReservedNames(), maxFieldNumber)
 	options := p.optionStatements(m)
 	var ranges []string
 	for i, r := range fieldRanges(m.ExtensionRanges()) {
-		ranges = append(ranges, "extensions "+formatRange(r, int64(protowire.MaxValidNumber))+brackets(p.options(m.ExtensionRangeOptions(i)))+";")
+		ranges = append(ranges, "extensions "+formatRange(r, maxFieldNumber)+brackets(p.options(m.ExtensionRangeOptions(i)))+";")
 	}
 	fields, extensions := p.order(all(m.Fields())), all(m.Extensions())
 	size := len(reserved) + len(options) + len(ranges) + len(fields) + len(extensions) + m.Messages().Len() + m.Enums().Len()

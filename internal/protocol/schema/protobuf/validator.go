@@ -73,7 +73,9 @@ func (v *validator) message(m protoreflect.MessageDescriptor, b []byte, group pr
 }
 
 // field checks one value, and returns what follows it. f is nil if unknown.
-func (v *validator) field(f protoreflect.FieldDescriptor, number protowire.Number, wire protowire.Type, b []byte, depth int) ([]byte, error) {
+func (v *validator) field(
+	f protoreflect.FieldDescriptor, number protowire.Number, wire protowire.Type, b []byte, depth int,
+) ([]byte, error) {
 	v.values++
 	expected := wire
 	var m protoreflect.MessageDescriptor

@@ -62,7 +62,8 @@ func (l *List) Reserved(o schema.Options, hasField func(name string) bool) {
 	reserved := reservedNames(o.Metadata)
 	for _, name := range reservedNames(o.OldMetadata) {
 		if _, kept := slices.BinarySearch(reserved, name); !kept {
-			l.Add(true, "RESERVED_PROPERTY_REMOVED", name, "The name %s is no longer reserved. Keep it in %s.", name, schema.ReservedProperty)
+			l.Add(true, "RESERVED_PROPERTY_REMOVED", name, "The name %s is no longer reserved. Keep it in %s.", name,
+				schema.ReservedProperty)
 		}
 	}
 	for _, name := range reserved {

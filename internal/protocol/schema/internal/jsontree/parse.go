@@ -36,10 +36,9 @@ type parser struct {
 	maxDepth int
 	lastWins bool
 
-	text   string
-	pos    int
-	values int
-	stack  []Value // the items of the open arrays and objects
+	text  string
+	pos   int
+	sizes []int32 // the items in each array and object that begins after pos
 }
 
 func parse(text []byte, p parser) (*Value, error) {
@@ -51,8 +50,43 @@ func parse(text []byte, p parser) (*Value, error) {
 		return nil, p.syntaxError(text)
 	}
 	p.text = string(text)
-	v, err := p.value(0)
+	if err := p.measure(); err != nil {
+		return nil, err
+	}
+	v, err := p.value()
 	return &v, err
+}
+
+// measure checks the limits before the tree takes memory, and counts the items so that it takes no more than it needs.
+func (p *parser) measure() error {
+	var open []int // positions in sizes
+	for values := 1; p.pos < len(p.text); p.pos++ {
+		switch p.text[p.pos] {
+		case '"':
+			p.skipString()
+		case ',':
+			p.sizes[open[len(open)-1]]++
+			values++
+		case ']', '}':
+			open = open[:len(open)-1]
+		case '[', '{':
+			open, p.sizes = append(open, len(p.sizes)), append(p.sizes, 0)
+			p.pos++
+			if c := p.peek(); c != ']' && c != '}' {
+				p.sizes[len(p.sizes)-1]++
+				values++
+			}
+			p.pos--
+		}
+		if len(open) > p.maxDepth {
+			return p.depthError()
+		}
+		if values > schema.MaxJSONValues {
+			return fmt.Errorf("%w: the JSON has more than %d values", schema.ErrTooLarge, schema.MaxJSONValues)
+		}
+	}
+	p.pos = 0
+	return nil
 }
 
 func (p *parser) syntaxError(text []byte) error {
@@ -86,18 +120,15 @@ func (p *parser) peek() byte {
 	}
 }
 
-func (p *parser) value(depth int) (Value, error) {
-	if p.values++; p.values > schema.MaxJSONValues {
-		return Value{}, fmt.Errorf("%w: the JSON has more than %d values", schema.ErrTooLarge, schema.MaxJSONValues)
-	}
+func (p *parser) value() (Value, error) {
 	kind := Number
 	switch p.peek() {
 	case '"':
 		return Value{Kind: String, Text: p.string()}, nil
 	case '[':
-		return p.container(Array, depth+1)
+		return p.container(Array)
 	case '{':
-		return p.container(Object, depth+1)
+		return p.container(Object)
 	case 'n':
 		kind = Null
 	case 't', 'f':
@@ -114,14 +145,20 @@ func (p *parser) value(depth int) (Value, error) {
 	return Value{Kind: kind, Text: literal}, nil
 }
 
-func (p *parser) string() string {
-	start, escaped := p.pos, false
+// skipString moves from the opening to the closing quote.
+func (p *parser) skipString() (escaped bool) {
 	for p.pos++; p.text[p.pos] != '"'; p.pos++ {
 		if p.text[p.pos] == '\\' {
 			escaped = true
 			p.pos++
 		}
 	}
+	return escaped
+}
+
+func (p *parser) string() string {
+	start := p.pos
+	escaped := p.skipString()
 	p.pos++
 	if !escaped {
 		return p.text[start+1 : p.pos-1]
@@ -131,47 +168,47 @@ func (p *parser) string() string {
 	return s
 }
 
-func (p *parser) container(kind Kind, depth int) (Value, error) {
-	if depth > p.maxDepth {
-		return Value{}, p.depthError()
+func (p *parser) container(kind Kind) (Value, error) {
+	v := Value{Kind: kind, Items: make([]Value, 0, p.sizes[0])}
+	p.sizes = p.sizes[1:]
+	var index map[string]int // of the keys, if there are too many to search
+	if kind == Object && cap(v.Items) > 16 {
+		index = make(map[string]int, cap(v.Items))
 	}
-	start := len(p.stack)
 	p.pos++
 	for c := p.peek(); c != ']' && c != '}'; c = p.peek() {
 		var key string
 		if kind == Object {
 			key = p.string()
 		}
-		item, err := p.value(depth)
+		item, err := p.value()
 		if err != nil {
 			return item, err
 		}
 		item.Key = key
-		p.stack = append(p.stack, item)
-	}
-	p.pos++
-	items := p.stack[start:]
-	p.stack = p.stack[:start]
-	if kind == Array {
-		return Value{Kind: kind, Items: append([]Value(nil), items...)}, nil
-	}
-	return p.object(items)
-}
-
-func (p *parser) object(members []Value) (Value, error) {
-	v := Value{Kind: Object, Items: make([]Value, 0, len(members))}
-	index := make(map[string]int, len(members))
-	for _, m := range members {
-		i, repeated := index[m.Key]
-		switch {
-		case !repeated:
-			index[m.Key] = len(v.Items)
-			v.Items = append(v.Items, m)
+		switch earlier := v.find(key, index); {
+		case earlier == nil:
+			if index != nil {
+				index[key] = len(v.Items)
+			}
+			v.Items = append(v.Items, item)
 		case p.lastWins:
-			v.Items[i] = m
+			*earlier = item
 		default:
-			return v, fmt.Errorf("the key %q appears twice in one object; remove one", walk.Clip(m.Key))
+			return v, fmt.Errorf("the key %q appears twice in one object; remove one", walk.Clip(key))
 		}
 	}
+	p.pos++
 	return v, nil
+}
+
+// find is Get with an optional index.
+func (v *Value) find(key string, index map[string]int) *Value {
+	if index == nil {
+		return v.Get(key)
+	}
+	if i, ok := index[key]; ok {
+		return &v.Items[i]
+	}
+	return nil
 }
