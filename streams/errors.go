@@ -1,0 +1,39 @@
+package streams
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+// RecordError says which record has stopped an application: it could not be decoded, or user code has failed or panicked on it.
+// The application starts again at or before this record.
+type RecordError struct {
+	Topic     string
+	Partition int32
+	Offset    int64
+	Err       error
+	// Stack is the stack trace of a panic, or empty.
+	Stack string
+}
+
+// Error names the record, the reason and the remedies.
+func (e *RecordError) Error() string {
+	return fmt.Sprintf("streams: topic %s, partition %d, offset %d: %v; fix the code, or set SkipBadRecords or DeadLetterTopic\n%s",
+		e.Topic, e.Partition, e.Offset, e.Err, e.Stack)
+}
+
+// Unwrap returns the reason.
+func (e *RecordError) Unwrap() error { return e.Err }
+
+// publicError returns an error of the engine as callers see it.
+func publicError(err error) error {
+	if bad, ok := errors.AsType[*task.RecordError](err); ok {
+		return &RecordError{bad.Record.Topic, bad.Record.Partition, bad.Record.Offset, bad.Err, bad.Stack}
+	}
+	if err != nil {
+		return fmt.Errorf("streams: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,188 @@
+// Package state keeps the local copies of a process's state stores in one Pebble database.
+//
+// The changelog topics are the source of truth, so the database has no write-ahead log. Each commit writes the data together with
+// the changelog offset that it reflects. After a crash the database therefore holds an earlier commit, never a mix of two, and
+// only the rest of the changelog has to be restored.
+//
+// A key is the store's name, a zero byte, the partition (4 bytes), and then either 'd' and the store's own key, or 'p' and the
+// changelog's partition. A value of data begins with its timestamp (8 bytes). position.go has the other kind.
+package state
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"iter"
+	"log/slog"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// Options configure a DB.
+type Options struct {
+	// Dir is the directory of the database. If it is empty, the database is in memory.
+	Dir string
+	// MemoryBytes is for Pebble's block cache and memtables together.
+	MemoryBytes int64
+	// Logger receives Pebble's errors.
+	Logger *slog.Logger
+}
+
+// DB holds all stores of a process. It is safe for concurrent use.
+type DB struct{ pebble *pebble.DB }
+
+// Open opens or creates a database.
+func Open(o Options) (*DB, error) {
+	options := &pebble.Options{
+		DisableWAL: true,
+		// Pebble charges its memtables to the cache.
+		CacheSize:                   o.MemoryBytes,
+		MemTableSize:                uint64(min(max(o.MemoryBytes/4, 1<<20), 64<<20)),
+		MemTableStopWritesThreshold: 2,
+		L0StopWritesThreshold:       40,
+		// Fixed, so that an update of the library does not keep an older build from opening the directory.
+		FormatMajorVersion: pebble.FormatColumnarBlocks,
+		Logger:             logger{o.Logger},
+	}
+	options.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // the other levels inherit it
+	if o.Dir == "" {
+		options.FS = vfs.NewMem()
+	}
+	db, err := pebble.Open(o.Dir, options)
+	if err != nil {
+		return nil, fmt.Errorf("open the state in %s: %w", o.Dir, err)
+	}
+	return &DB{db}, nil
+}
+
+// Checkpoint starts writing all commits to disk, which shortens the restoration after a crash.
+func (db *DB) Checkpoint() error {
+	_, err := db.pebble.AsyncFlush()
+	return err
+}
+
+// Close writes all commits to disk, and closes the database.
+func (db *DB) Close() error { return errors.Join(db.pebble.Flush(), db.pebble.Close()) }
+
+// Entry is a key of a store with its value.
+type Entry struct {
+	Key, Value []byte
+	Timestamp  int64 // in ms since 1970
+}
+
+// Reader reads a partition of a store. Its results are valid until the next call, or the next step of an iteration. If the
+// database fails, its methods panic with a *Failure.
+type Reader interface {
+	// Get returns the entry with a key, and whether it exists.
+	Get(key []byte) (Entry, bool)
+	// Scan iterates over the entries from a key up to, and not including, another. nil means no bound. It does not see what is
+	// written meanwhile.
+	Scan(from, to []byte) iter.Seq[Entry]
+	// ScanBackward is Scan in descending order.
+	ScanBackward(from, to []byte) iter.Seq[Entry]
+}
+
+// Failure is the value of a panic for an error of the database.
+type Failure struct{ Err error }
+
+// Error describes the failure.
+func (f *Failure) Error() string { return "the local state failed: " + f.Err.Error() }
+
+// Unwrap returns Pebble's error.
+func (f *Failure) Unwrap() error { return f.Err }
+
+func must(err error) {
+	if err != nil {
+		panic(&Failure{err})
+	}
+}
+
+// Committed returns a Reader for what was committed to a partition of a store. One goroutine may use it.
+func (db *DB) Committed(spec *Spec, partition int32) Reader {
+	return &view{source: db.pebble, prefix: spec.dataPrefix(partition)}
+}
+
+// view reads one partition of a store from the database or a batch.
+type view struct {
+	source     pebble.Reader
+	prefix     []byte
+	key, value []byte // reused
+}
+
+// fullKey returns the key in the database. It is valid until the next call.
+func (v *view) fullKey(key []byte) []byte {
+	v.key = append(append(v.key[:0], v.prefix...), key...)
+	return v.key
+}
+
+// Get implements Reader.
+func (v *view) Get(key []byte) (Entry, bool) {
+	stored, closer, err := v.source.Get(v.fullKey(key))
+	if errors.Is(err, pebble.ErrNotFound) {
+		return Entry{}, false
+	}
+	must(err)
+	v.value = append(v.value[:0], stored...)
+	must(closer.Close())
+	return decodeEntry(key, v.value), true
+}
+
+// Scan implements Reader.
+func (v *view) Scan(from, to []byte) iter.Seq[Entry] {
+	return v.scan(from, to, (*pebble.Iterator).First, (*pebble.Iterator).Next)
+}
+
+// ScanBackward implements Reader.
+func (v *view) ScanBackward(from, to []byte) iter.Seq[Entry] {
+	return v.scan(from, to, (*pebble.Iterator).Last, (*pebble.Iterator).Prev)
+}
+
+func (v *view) scan(from, to []byte, first, next func(*pebble.Iterator) bool) iter.Seq[Entry] {
+	return func(yield func(Entry) bool) {
+		if to != nil && string(from) >= string(to) {
+			return
+		}
+		it, err := v.source.NewIter(&pebble.IterOptions{LowerBound: slices.Concat(v.prefix, from), UpperBound: upperBound(v.prefix, to)})
+		must(err)
+		defer func() { must(it.Close()) }()
+		for ok := first(it); ok; ok = next(it) {
+			if !yield(decodeEntry(it.Key()[len(v.prefix):], it.Value())) {
+				return
+			}
+		}
+	}
+}
+
+// upperBound returns the key in the database for the end of a range. A prefix ends with a letter, so it can be incremented.
+func upperBound(prefix, to []byte) []byte {
+	bound := slices.Concat(prefix, to)
+	if to == nil {
+		bound[len(bound)-1]++
+	}
+	return bound
+}
+
+func appendStored(dst, value []byte, timestamp int64) []byte {
+	return append(binary.BigEndian.AppendUint64(dst, uint64(timestamp)), value...)
+}
+
+func decodeEntry(key, stored []byte) Entry {
+	return Entry{Key: key, Value: stored[8:], Timestamp: int64(binary.BigEndian.Uint64(stored))}
+}
+
+// logger passes on Pebble's errors, and drops its progress reports.
+type logger struct{ log *slog.Logger }
+
+// Infof implements pebble.Logger.
+func (logger) Infof(string, ...any) {}
+
+// Errorf implements pebble.Logger.
+func (l logger) Errorf(format string, args ...any) {
+	l.log.Error("the local state reports an error", "event", "streams_state_error", "error", fmt.Sprintf(format, args...))
+}
+
+// Fatalf implements pebble.Logger.
+func (logger) Fatalf(format string, args ...any) { panic(&Failure{fmt.Errorf(format, args...)}) }

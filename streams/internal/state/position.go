@@ -1,0 +1,104 @@
+package state
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// positionFormat is the first byte of a stored position. The topic id (16 bytes), the offset (8) and the layout's ID follow.
+const positionFormat = 1
+
+// restoreSlack is how much longer than their retention restored entries are kept. A timestamp in the changelog may be ahead
+// of the operator's clock.
+const restoreSlack = 24 * time.Hour
+
+// Position says how much of a changelog a local store has.
+type Position struct {
+	// TopicID tells the changelog from an earlier one with the same name.
+	TopicID [16]byte
+	// Offset is the next offset to restore.
+	Offset int64
+}
+
+// Position returns the position of a partition of a store. It reports false if the local copy is missing or has another format;
+// the caller then has to Clear it.
+func (db *DB) Position(spec *Spec, partition int32) (p Position, ok bool, err error) {
+	stored, closer, err := db.pebble.Get(spec.positionKey(partition))
+	if errors.Is(err, pebble.ErrNotFound) {
+		return p, false, nil
+	}
+	if err != nil {
+		return p, false, &Failure{err}
+	}
+	defer closer.Close()
+	if len(stored) < 25 || stored[0] != positionFormat || string(stored[25:]) != spec.Layout.ID {
+		return p, false, nil
+	}
+	return Position{[16]byte(stored[1:]), int64(binary.BigEndian.Uint64(stored[17:]))}, true, nil
+}
+
+// Clear deletes the local copy of a partition of a store, or of all partitions if the store is global.
+func (db *DB) Clear(spec *Spec, partition int32) error {
+	prefix := spec.prefix(partition)
+	end := slices.Concat(prefix, []byte{0xff})
+	it, err := db.pebble.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: end})
+	if err != nil {
+		return err
+	}
+	if exists := it.First(); it.Close() == nil && !exists {
+		return nil
+	}
+	return db.pebble.DeleteRange(prefix, end, pebble.NoSync)
+}
+
+// Restore applies records of a changelog, and stores the position after them.
+func (db *DB) Restore(spec *Spec, partition int32, records []Entry, after Position) error {
+	batch := db.pebble.NewBatch()
+	defer batch.Close()
+	v := view{prefix: spec.dataPrefix(partition)}
+	var newest int64
+	for _, e := range records {
+		newest = max(newest, e.Timestamp)
+		if toLocal := spec.Layout.ToLocal; toLocal != nil {
+			var ok bool
+			if e, ok = toLocal(e); !ok {
+				return fmt.Errorf("a record before offset %d does not have the format of this kind of store", after.Offset)
+			}
+		}
+		// A batch without an index cannot fail.
+		if e.Value == nil {
+			_ = batch.Delete(v.fullKey(e.Key), nil)
+			continue
+		}
+		v.value = appendStored(v.value[:0], e.Value, e.Timestamp)
+		_ = batch.Set(v.fullKey(e.Key), v.value, nil)
+	}
+	if expiredBefore := spec.Layout.ExpiredBefore; expiredBefore != nil {
+		if bound := expiredBefore(newest - restoreSlack.Milliseconds()); bound != nil && db.hasBefore(spec, partition, bound) {
+			_ = batch.DeleteRange(v.prefix, upperBound(v.prefix, bound), nil)
+		}
+	}
+	_ = batch.Set(spec.positionKey(partition), encodePosition(spec, after), nil)
+	if err := batch.Commit(pebble.NoSync); err != nil {
+		return &Failure{err}
+	}
+	return nil
+}
+
+// hasBefore reports whether a store has a key before bound. Range deletions slow down reads, so none is written in vain.
+func (db *DB) hasBefore(spec *Spec, partition int32, bound []byte) bool {
+	for range db.Committed(spec, partition).Scan(nil, bound) {
+		return true
+	}
+	return false
+}
+
+func encodePosition(spec *Spec, p Position) []byte {
+	stored := binary.BigEndian.AppendUint64(append([]byte{positionFormat}, p.TopicID[:]...), uint64(p.Offset))
+	return append(stored, spec.Layout.ID...)
+}

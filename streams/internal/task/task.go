@@ -1,0 +1,216 @@
+package task
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/streams/internal/state"
+)
+
+// NoTime is the time of a clock that has not started.
+const NoTime = -1
+
+// Env is what the tasks of one goroutine share.
+type Env struct {
+	// Context is for serdes and user code.
+	Context  context.Context
+	Topology *Topology
+	Sizes    Sizes
+	DB       *state.DB
+	Txn      *state.Txn
+	// Send produces a record. Its partition is negative unless the task has chosen one.
+	Send func(*kgo.Record)
+	// Now returns the wall clock in ms since 1970.
+	Now func() int64
+	// OnBadRecord is called for a record that cannot be processed. If it returns an error, the task stops with that.
+	OnBadRecord func(*RecordError) error
+	// OnDrop counts a record that an operator ignores, for a reason such as "late".
+	OnDrop func(reason string)
+
+	arena arena
+}
+
+// Task runs a subtopology on one partition of each of its sources. One goroutine uses it.
+type Task struct {
+	ID  ID
+	Env *Env
+	// Inputs has the partitions that the task reads. A source with too few partitions has none.
+	Inputs []*Input
+	// Headers are those of the current record. The records that it causes inherit them.
+	Headers []kgo.RecordHeader
+
+	current     *kgo.Record // nil in a timer
+	currentTime int64
+	stores      map[*Store]*state.Store
+	operators   map[any]any
+	changed     bool // since the last commit
+	timeline
+}
+
+// Input is a partition that a task reads.
+type Input struct {
+	Topic  string
+	Source *Source
+	// Position is the next offset to process, or negative if that is not known yet.
+	Position int64
+
+	// While the queue is empty and the partition is known to have more records, the task processes no other input, so that records
+	// are joined in the order of their time.
+	fetched, end int64
+	decoder  Decoder
+	queue    []*kgo.Record
+	bytes    int   // in queue
+	decoded  bool  // the decoder holds queue[0]
+	headTime int64 // of queue[0], if it is decoded
+	time     int64 // the highest timestamp that was processed
+	lastSeen int64 // the wall clock when a record was last processed
+	idle     bool
+}
+
+// New creates a task with its operators. The stores must be restored before it processes records.
+func New(env *Env, id ID) (t *Task, err error) {
+	t = &Task{ID: id, Env: env, stores: map[*Store]*state.Store{}, operators: map[any]any{}}
+	t.streamTime, t.watermark = NoTime, NoTime
+	sub := env.Topology.Subtopologies[id.Subtopology]
+	for _, s := range sub.Stores {
+		t.stores[s] = env.Txn.Open(&s.Spec, id.Partition)
+	}
+	t.usesWatermarks = slices.ContainsFunc(sub.Sources, func(s *Source) bool { return s.Watermarks != nil })
+	err = t.guard(func() {
+		for _, source := range sub.Sources {
+			if topic := env.Topology.TopicName(source.Topic); id.Partition < env.Sizes[topic] {
+				t.Inputs = append(t.Inputs, &Input{
+					Topic: topic, Source: source, Position: -1, decoder: source.Open(t), time: NoTime, lastSeen: env.Now(),
+				})
+			}
+		}
+	})
+	slices.SortStableFunc(t.clocks, func(a, b *Clock) int { return a.node.index - b.node.index })
+	t.operators = nil
+	return t, err
+}
+
+// Close releases the stores of a task whose changes are committed.
+func (t *Task) Close() {
+	for _, s := range t.stores {
+		t.Env.Txn.Release(s)
+	}
+}
+
+// Add queues records of an input, in the order of their offsets. next is the offset after them and after any transaction markers,
+// and end is the end of the partition.
+func (in *Input) Add(records []*kgo.Record, next, end int64) {
+	in.queue, in.fetched, in.end = append(in.queue, records...), next, end
+	for _, r := range records {
+		in.bytes += recordSize(r)
+	}
+}
+
+// Lag returns how many offsets the input is behind the end of its partition.
+func (in *Input) Lag() int64 { return max(in.end-in.Position, 0) }
+
+// QueuedBytes returns about how much memory the records take that wait in the input.
+func (in *Input) QueuedBytes() int { return in.bytes }
+
+func recordSize(r *kgo.Record) int { return len(r.Key) + len(r.Value) + 200 }
+
+// Process processes up to limit records, always the one with the lowest timestamp, and returns how many. After an error, the
+// task and its transaction must be discarded.
+func (t *Task) Process(limit int) (n int, err error) {
+	now := t.Env.Now()
+	for more := true; more && n < limit; {
+		var in *Input
+		err := t.guard(func() {
+			for ; n < limit; n++ {
+				if more = t.next(&in); !more {
+					return
+				}
+				t.processHead(in, now)
+			}
+		})
+		if err == nil {
+			break
+		}
+		if err := t.handleBadRecord(err); err != nil {
+			return n, err
+		}
+		in.pop()
+		t.changed = true
+		n++
+	}
+	return n, nil
+}
+
+// next sets *chosen to the input whose record comes next, and reports whether there is one. If decoding fails, *chosen is the
+// input with the bad record.
+func (t *Task) next(chosen **Input) bool {
+	var best *Input
+	for _, in := range t.Inputs {
+		if len(in.queue) == 0 {
+			if in.Position < in.fetched {
+				in.Position, t.changed = in.fetched, true
+			}
+			if in.fetched < in.end {
+				return false
+			}
+			continue
+		}
+		if !in.decoded {
+			*chosen, t.current = in, in.queue[0]
+			if in.headTime = in.decoder.Decode(t.current); in.headTime < 0 {
+				Fail(errNegativeTime)
+			}
+			in.decoded = true
+		}
+		if best == nil || in.headTime < best.headTime {
+			best = in
+		}
+	}
+	*chosen = best
+	return best != nil
+}
+
+func (t *Task) processHead(in *Input, now int64) {
+	t.current, t.currentTime, t.changed = in.queue[0], in.headTime, true
+	t.Headers = t.current.Headers
+	in.time, in.lastSeen, in.idle = max(in.time, in.headTime), now, false
+	t.streamTime = max(t.streamTime, in.headTime)
+	in.decoder.Process()
+	in.pop()
+	t.current, t.Headers = nil, nil
+	t.advanceEventTime(math.MinInt64)
+}
+
+func (in *Input) pop() {
+	r := in.queue[0]
+	in.queue[0] = nil
+	in.queue, in.bytes, in.decoded, in.Position = in.queue[1:], in.bytes-recordSize(r), false, r.Offset+1
+}
+
+// Record returns the input record that is being processed, or nil in a timer.
+func (t *Task) Record() *kgo.Record { return t.current }
+
+// RecordTime returns the timestamp of the input record that is being processed, or the wall clock in a timer.
+func (t *Task) RecordTime() int64 {
+	if t.current == nil {
+		return t.Env.Now()
+	}
+	return t.currentTime
+}
+
+// Store returns the task's partition of a store that is not global.
+func (t *Task) Store(s *Store) *state.Store { return t.stores[s] }
+
+// Operator returns the task's instance of an operator, and creates it on the first call, so that an operator with several parents
+// exists once. It may only be called while the task is created.
+func Operator[T any](t *Task, key any, create func() T) T {
+	if operator, ok := t.operators[key]; ok {
+		return operator.(T)
+	}
+	operator := create()
+	t.operators[key] = operator
+	return operator
+}

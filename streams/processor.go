@@ -1,0 +1,108 @@
+package streams
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+// Processor handles the records of one task. An error counts like an unreadable record: see [Config.SkipBadRecords].
+type Processor[K, V any] func(Record[K, V]) error
+
+// Context connects a processor to its task. It may only be used by the processor and its timers.
+type Context[K, V any] struct {
+	task *task.Task
+	node *task.Node
+	next func(record[K, V])
+}
+
+// TimeKind says which clock a timer follows.
+type TimeKind int
+
+// The clocks of timers.
+const (
+	// EventTime is the stream time or the watermark of the task.
+	EventTime = TimeKind(task.EventTime)
+	// WallClock is the clock of the machine.
+	WallClock = TimeKind(task.WallTime)
+)
+
+// Process adds your own operator, with stores and timers. newProcessor is called once for each task, and must not read or write
+// a store itself. Like Map, the operator may change keys. It takes the option Stores.
+//
+// The stream is not repartitioned for it. If its state is by key and the key has changed, call Repartition first.
+func Process[K, V, K2, V2 any](s Stream[K, V], newProcessor func(*Context[K2, V2]) Processor[K, V], opts ...Option) Stream[K2, V2] {
+	return withKeys(s, process(s, "Process", newProcessor, opts))
+}
+
+// ProcessValues is Process for a processor that only forwards records with keys of its own task, so that the operators after it
+// need no repartition topic.
+func ProcessValues[K, V, V2 any](s Stream[K, V], newProcessor func(*Context[K, V2]) Processor[K, V], opts ...Option) Stream[K, V2] {
+	return withValues(s, process(s, "ProcessValues", newProcessor, opts))
+}
+
+func process[K, V, K2, V2 any](s Stream[K, V], operator string, newProcessor func(*Context[K2, V2]) Processor[K, V], opts []Option) *edge[record[K2, V2]] {
+	out := newEdge[record[K2, V2]](s.b, "process", s.node)
+	out.node.Stores = parseOptions(s.b, operator, opts, "Stores").stores
+	connect(s.edge, out, func(t *task.Task, next func(record[K2, V2])) func(record[K, V]) {
+		processor := newProcessor(&Context[K2, V2]{t, out.node, next})
+		return func(r record[K, V]) {
+			// Clipped, so that appending a header leaves the other operators' headers alone.
+			headers := t.Headers[:len(t.Headers):len(t.Headers)]
+			if err := processor(Record[K, V]{r.key, r.value, time.UnixMilli(r.time), headers, r.noKey, r.noValue}); err != nil {
+				task.Fail(err)
+			}
+		}
+	})
+	return out
+}
+
+// Forward passes a record to the next operators. Without a Time, it gets the task's event time.
+func (c *Context[K, V]) Forward(r Record[K, V]) {
+	out := record[K, V]{r.Key, r.Value, r.Time.UnixMilli(), r.NullKey, r.NullValue}
+	if r.Time.IsZero() {
+		out.time = max(c.task.EventTime(), 0)
+	}
+	if out.time < 0 {
+		task.Fail(errors.New("a processor has forwarded a record with a time before 1970"))
+	}
+	headers := c.task.Headers
+	c.task.Headers = r.Headers
+	c.next(out)
+	c.task.Headers = headers
+}
+
+// Schedule calls f at an interval of at least a millisecond, until cancel is called. An error stops the application. In event time,
+// the first call follows the first record, and later ones come when the time passes a multiple of the interval. Calls that were
+// missed are not made up for.
+func (c *Context[K, V]) Schedule(interval time.Duration, kind TimeKind, f func(now time.Time) error) (cancel func()) {
+	if interval < time.Millisecond {
+		task.Stop(errors.New("the interval of a timer must be at least a millisecond"))
+	}
+	return c.task.Schedule(task.TimeKind(kind), interval.Milliseconds(), func(now int64) {
+		if err := f(time.UnixMilli(now)); err != nil {
+			task.Stop(err)
+		}
+	}).Stop
+}
+
+// Context returns a context that ends when the application is stopped.
+func (c *Context[K, V]) Context() context.Context { return c.task.Env.Context }
+
+// Partition returns the partition of the task.
+func (c *Context[K, V]) Partition() int32 { return c.task.ID.Partition }
+
+// Position returns the topic and the offset of the input record that is being processed. In a timer, they are "" and -1.
+func (c *Context[K, V]) Position() (topic string, offset int64) {
+	if r := c.task.Record(); r != nil {
+		return r.Topic, r.Offset
+	}
+	return "", -1
+}
+
+// Now returns the wall clock, which is virtual in package streamstest.
+func (c *Context[K, V]) Now() time.Time { return time.UnixMilli(c.task.Env.Now()) }
+
+func (c *Context[K, V]) operator() (*task.Task, *task.Node) { return c.task, c.node }

@@ -1,0 +1,79 @@
+package streams
+
+import (
+	"github.com/klamm/klamm/serde"
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+// To writes the stream to a topic, which must exist unless the brokers create topics on first use. Records with the same key go
+// to the same partition as in Java. It takes the options Keys and Values.
+func (s Stream[K, V]) To(topic string, opts ...Option) {
+	o := parseOptions(s.b, "To", opts, "Keys", "Values")
+	s.b.graph().CheckName("topic", topic)
+	addSink(s.edge, &task.Topic{Name: topic}, orDefault(s.b, keysOr(o, s.keys)), orDefault(s.b, valuesOr(o, s.values)), nil)
+}
+
+// ToFunc is To with a topic for each record.
+func (s Stream[K, V]) ToFunc(topicOf func(K, V) string, opts ...Option) {
+	o := parseOptions(s.b, "ToFunc", opts, "Keys", "Values")
+	addSink(s.edge, nil, orDefault(s.b, keysOr(o, s.keys)), orDefault(s.b, valuesOr(o, s.values)), topicOf)
+}
+
+// Repartition sends the stream through an internal topic, which brings records with the same key to the same task. Operators with
+// state do that by themselves after the key has changed. It takes the options As, Keys, Values and Partitions.
+func (s Stream[K, V]) Repartition(opts ...Option) Stream[K, V] {
+	o := parseOptions(s.b, "Repartition", opts, "As", "Keys", "Values", "Partitions")
+	s.keys, s.values = keysOr(o, s.keys), valuesOr(o, s.values)
+	if o.partitions < 0 {
+		s.b.graph().Errorf("Repartition: %d is not a number of partitions", o.partitions)
+	}
+	return s.through(o.nameOr("stream"), o.partitions)
+}
+
+// partitioned returns the stream in the tasks that own its keys. name is for the topic, if one is needed.
+func (s Stream[K, V]) partitioned(name string) Stream[K, V] {
+	if !s.rekeyed {
+		return s
+	}
+	return s.through(name, 0)
+}
+
+func (s Stream[K, V]) through(name string, partitions int32) Stream[K, V] {
+	s.b.graph().CheckName("topic", name)
+	topic := &task.Topic{Name: name + "-repartition", Internal: true, Partitions: partitions}
+	keys, values := orDefault(s.b, s.keys), orDefault(s.b, s.values)
+	addSink(s.edge, topic, keys, values, nil)
+	s.edge, s.rekeyed = addSource(s.b, &task.Source{Topic: topic, Watermarks: s.watermarks}, keys, values, nil), false
+	return s
+}
+
+// partitionKeyer is a serde of keys that only partly decide the partition. The windows of a key stay together in that way.
+type partitionKeyer interface {
+	partitionKey(encoded []byte) []byte
+}
+
+// addSink adds the node that writes a topic. If topic is nil, topicOf chooses one.
+func addSink[K, V any](in *edge[record[K, V]], topic *task.Topic, keys serde.Serde[K], values serde.Serde[V], topicOf func(K, V) string) {
+	partial, _ := keys.(partitionKeyer)
+	out := then(in, "sink", func(t *task.Task, _ func(struct{})) func(record[K, V]) {
+		var name string
+		if topic != nil {
+			name = t.Env.Topology.TopicName(topic)
+		}
+		keyCodec, valueCodec := newCodec(t, keys, serde.Key(name)), newCodec(t, values, serde.Value(name))
+		return func(r record[K, V]) {
+			if topicOf != nil {
+				name = topicOf(r.key, r.value)
+				keyCodec.field.Topic, valueCodec.field.Topic = name, name
+				task.CheckTopic(name)
+			}
+			o := task.Output{Topic: name, Timestamp: r.time, Headers: t.Headers, Partition: -1}
+			o.Key, o.Value = keyCodec.encodeUnless(r.noKey, r.key), valueCodec.encodeUnless(r.noValue, r.value)
+			if partial != nil && !r.noKey {
+				o.PartitionKey = partial.partitionKey(o.Key)
+			}
+			t.Send(o)
+		}
+	})
+	out.node.Sink = topic
+}

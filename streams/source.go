@@ -1,0 +1,86 @@
+package streams
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/serde"
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+// From reads a topic as a stream of events. It takes the options Keys, Values, Timestamps, Watermarks and FromEnd.
+func From[K, V any](b *Builder, topic string, opts ...Option) Stream[K, V] {
+	return from[K, V](topic, parseOptions(b, "From", opts, "Keys", "Values", "Timestamps", "Watermarks", "FromEnd"))
+}
+
+// FromTable reads a topic as a table, in which each record sets or deletes its key. It takes the options As, Keys, Values,
+// Timestamps and Watermarks.
+func FromTable[K, V any](b *Builder, topic string, opts ...Option) Table[K, V] {
+	o := parseOptions(b, "FromTable", opts, "As", "Keys", "Values", "Timestamps", "Watermarks")
+	if o.name == "" {
+		o.name = topic + "-table"
+	}
+	return from[K, V](topic, o).toTable(o)
+}
+
+func from[K, V any](topic string, o *options) Stream[K, V] {
+	o.b.graph().CheckName("topic", topic)
+	source := &task.Source{Topic: &task.Topic{Name: topic}, FromEnd: o.fromEnd, Watermarks: o.watermarks}
+	s := Stream[K, V]{keys: keysOr[K](o, nil), values: valuesOr[V](o, nil), watermarks: o.watermarks}
+	s.edge = addSource(o.b, source, orDefault(o.b, s.keys), orDefault(o.b, s.values), typed[func(K, V) time.Time](o, "Timestamps", o.timestamps))
+	return s
+}
+
+// addSource adds the node that reads a topic. timeOf may be nil.
+func addSource[K, V any](b *Builder, source *task.Source, keys serde.Serde[K], values serde.Serde[V], timeOf func(K, V) time.Time) *edge[record[K, V]] {
+	out := newEdge[record[K, V]](b, "source")
+	out.node.Source = source
+	source.Open = func(t *task.Task) task.Decoder {
+		topic, next := t.Env.Topology.TopicName(source.Topic), out.open(t)
+		keyCodec, valueCodec := newCodec(t, keys, serde.Key(topic)), newCodec(t, values, serde.Value(topic))
+		var head record[K, V]
+		decode := func(raw *kgo.Record) int64 {
+			head = record[K, V]{time: raw.Timestamp.UnixMilli(), noKey: raw.Key == nil, noValue: raw.Value == nil}
+			keyCodec.field.SchemaHeader, valueCodec.field.SchemaHeader = schemaHeaders(raw)
+			if !head.noKey {
+				head.key = keyCodec.decodeInput(raw.Key)
+			}
+			if !head.noValue {
+				if head.value = valueCodec.decodeInput(raw.Value); timeOf != nil {
+					head.time = timeOf(head.key, head.value).UnixMilli()
+				}
+			}
+			return head.time
+		}
+		return task.Decoder{Decode: decode, Process: func() {
+			t.Headers = withoutSchemaHeaders(t.Headers)
+			next(head)
+		}}
+	}
+	return out
+}
+
+// schemaHeaders returns the headers in which a record identifies the schemas of its key and value, or nil.
+func schemaHeaders(raw *kgo.Record) (key, value []byte) {
+	for _, h := range raw.Headers {
+		switch h.Key {
+		case schema.KeyHeader:
+			key = h.Value
+		case schema.ValueHeader:
+			value = h.Value
+		}
+	}
+	return key, value
+}
+
+// withoutSchemaHeaders removes the headers that would be wrong for the results of a record.
+func withoutSchemaHeaders(headers []Header) []Header {
+	isSchema := func(h Header) bool { return h.Key == schema.KeyHeader || h.Key == schema.ValueHeader }
+	if !slices.ContainsFunc(headers, isSchema) {
+		return headers
+	}
+	return slices.DeleteFunc(slices.Clone(headers), isSchema)
+}

@@ -1,0 +1,85 @@
+package streams
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+// Store is a key-value store for processors. Each task has its own partition of it, which is backed by a changelog topic and
+// changes in the same transaction as the task's output.
+type Store[K, V any] struct{ store *typedStore[K, V] }
+
+// NewStore adds a store to a topology. Pass it to Process with the option Stores. It takes the options Keys and Values.
+func NewStore[K, V any](b *Builder, name string, opts ...Option) Store[K, V] {
+	o := parseOptions(b, "NewStore", opts, "Keys", "Values")
+	return Store[K, V]{addKeyValueStore(b, name, keysOr[K](o, nil), valuesOr[V](o, nil))}
+}
+
+// Stores gives a processor access to stores. Processors that share a store run in the same task.
+func Stores(stores ...interface{ declared() *task.Store }) Option {
+	return Option{"Stores", func(o *options) {
+		for _, s := range stores {
+			o.stores = append(o.stores, s.declared())
+		}
+	}}
+}
+
+func (s Store[K, V]) declared() *task.Store { return s.store.Store }
+
+// In returns the partition of the store that belongs to the task of a processor's [Context].
+func (s Store[K, V]) In(c interface {
+	operator() (*task.Task, *task.Node)
+}) *KeyValues[K, V] {
+	t, node := c.operator()
+	if !slices.Contains(node.Stores, s.store.Store) {
+		task.Stop(fmt.Errorf("%s uses store %s, which it was not given; pass it with the option Stores", node.Name, s.store.Name))
+	}
+	return &KeyValues[K, V]{t, s.store.open(t)}
+}
+
+// KeyValues is a task's partition of a [Store]. Keys are ordered by their encoded bytes. If the store or a serde fails, its methods
+// end the processing of the record, like an error of the processor.
+type KeyValues[K, V any] struct {
+	task  *task.Task
+	store *openStore[K, V]
+}
+
+// Get returns a copy of the value of a key, and whether the key exists.
+func (kv *KeyValues[K, V]) Get(key K) (V, bool) {
+	current := kv.store.get(kv.store.keys.encode(key))
+	return current.value, current.found
+}
+
+// Put sets the value of a key.
+func (kv *KeyValues[K, V]) Put(key K, value V) {
+	kv.task.Touch()
+	kv.store.put(kv.store.keys.encode(key), value, false, kv.task.RecordTime())
+}
+
+// Delete deletes a key.
+func (kv *KeyValues[K, V]) Delete(key K) {
+	kv.task.Touch()
+	kv.store.Delete(kv.store.keys.encode(key), kv.task.RecordTime())
+}
+
+// All iterates over all keys. The loop may change the store, and does not see those changes.
+func (kv *KeyValues[K, V]) All() iter.Seq2[K, V] { return kv.scan(nil, nil) }
+
+// Range is All for the keys from first to last, both included.
+func (kv *KeyValues[K, V]) Range(first, last K) iter.Seq2[K, V] {
+	from := slices.Clone(kv.store.keys.encode(first))
+	return kv.scan(from, append(slices.Clone(kv.store.keys.encode(last)), 0))
+}
+
+func (kv *KeyValues[K, V]) scan(from, to []byte) iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) {
+		for e := range kv.store.Scan(from, to) {
+			if !yield(kv.store.keys.decode(e.Key), kv.store.values.decode(e.Value)) {
+				return
+			}
+		}
+	}
+}

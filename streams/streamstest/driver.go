@@ -1,0 +1,253 @@
+// Package streamstest runs a topology without a broker, for tests. Records are processed as soon as they are written, the wall
+// clock only moves when the test says so, and the application can crash after any record.
+package streamstest
+
+import (
+	"cmp"
+	"log/slog"
+	"math"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/streams"
+	"github.com/klamm/klamm/streams/internal/state"
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+const memoryBytes = 16 << 20
+
+// Options configure a Driver. The zero value suits most tests.
+type Options struct {
+	// ApplicationID is the prefix of internal topics; "" means "test".
+	ApplicationID string
+	// Partitions is the size of every topic; 0 means 1.
+	Partitions int32
+	// Start is the wall clock at the start; the zero value means the beginning of 1970.
+	Start time.Time
+	// SkipBadRecords and DeadLetterTopic are as in [streams.Config]. Without them, a bad record fails the test.
+	SkipBadRecords  bool
+	DeadLetterTopic string
+	// CrashAfter is asked after each record, before its results are committed. n counts from 1, and includes the records of
+	// internal topics and those that are processed again. If it returns true, the driver does what Crash does. It may be nil.
+	CrashAfter func(n int) bool
+}
+
+// Driver runs a topology. Its methods fail the test on an error, and must be called by the test's goroutine.
+type Driver struct {
+	t         testing.TB
+	o         Options
+	graph     *task.Graph
+	topology  *task.Topology
+	sizes     task.Sizes
+	now       int64
+	processed int
+
+	// What survives a crash.
+	topics  map[string]*topic
+	offsets map[partition]task.Offset
+
+	env         *task.Env
+	tasks       []*task.Task
+	fed         map[*task.Input]int // how many records an input was given
+	uncommitted []*kgo.Record
+}
+
+type partition struct {
+	topic string
+	index int32
+}
+
+// topic holds committed records.
+type topic struct {
+	all        []*kgo.Record
+	partitions map[int32][]*kgo.Record
+}
+
+// New starts a topology, which runs until the test ends.
+func New(t testing.TB, b *streams.Builder, o Options) *Driver {
+	t.Helper()
+	d := &Driver{t: t, o: o, graph: (*task.Graph)(b), topics: map[string]*topic{}, offsets: map[partition]task.Offset{}}
+	if d.o.Partitions = max(o.Partitions, 1); !o.Start.IsZero() {
+		d.now = o.Start.UnixMilli()
+	}
+	var err error
+	d.topology, err = d.graph.Build(cmp.Or(o.ApplicationID, "test"))
+	d.check(err)
+	external := task.Sizes{}
+	for _, name := range d.topology.SourceTopics() {
+		external[name] = d.o.Partitions
+	}
+	d.sizes, err = d.topology.ResolveSizes(external)
+	d.check(err)
+	t.Cleanup(d.stop)
+	d.start()
+	return d
+}
+
+// Advance moves the wall clock, which fires timers, makes partitions idle and closes windows in processing time.
+func (d *Driver) Advance(by time.Duration) {
+	d.t.Helper()
+	d.now += by.Milliseconds()
+	d.eachTask(func(t *task.Task) error { return t.Tick(func(*task.Input) bool { return true }) })
+}
+
+// Finish ends the input as a bounded application does, which closes all windows.
+func (d *Driver) Finish() {
+	d.t.Helper()
+	d.eachTask((*task.Task).Finish)
+}
+
+// Crash loses everything that is not committed, and all local state. The application restores its stores from their changelogs,
+// creates its processors again, and goes on.
+func (d *Driver) Crash() {
+	d.t.Helper()
+	d.stop()
+	d.start()
+	d.run()
+}
+
+// Store returns the committed entries of a store in all partitions, in the order of their encoded keys or of their windows.
+func (d *Driver) Store(name string) (rows []streams.Row) {
+	d.t.Helper()
+	stores := d.topology.Stores()
+	i := slices.IndexFunc(stores, func(s *task.Store) bool { return s.Name == name && s.Query != nil })
+	if i < 0 {
+		d.t.Fatalf("streamstest: the topology has no store %q that can be queried; name one with streams.As", name)
+	}
+	var found []task.Row
+	store := stores[i]
+	changelog := d.topology.Changelog(store)
+	for p := range store.Partitions(d.sizes[changelog]) {
+		for row, err := range store.Query(d.t.Context(), changelog, d.env.DB.Committed(&store.Spec, p), task.Query{Until: math.MaxInt64}) {
+			d.check(err)
+			found = append(found, row)
+		}
+	}
+	task.SortRows(found)
+	for _, row := range found {
+		rows = append(rows, streams.Row(row.Public()))
+	}
+	return rows
+}
+
+func (d *Driver) check(err error) {
+	if err != nil {
+		d.t.Helper()
+		d.t.Fatalf("streamstest: %v", err)
+	}
+}
+
+// start restores the stores and creates the tasks.
+func (d *Driver) start() {
+	db, err := state.Open(state.Options{MemoryBytes: memoryBytes, Logger: slog.New(slog.DiscardHandler)})
+	d.check(err)
+	d.env = &task.Env{
+		Context: d.t.Context(), Topology: d.topology, Sizes: d.sizes, DB: db, Txn: db.Begin(memoryBytes),
+		Send:   func(r *kgo.Record) { d.uncommitted = append(d.uncommitted, r) },
+		Now:    func() int64 { return d.now },
+		OnDrop: func(string) {},
+	}
+	d.env.OnBadRecord = task.BadRecordPolicy{Skip: d.o.SkipBadRecords, DeadLetterTopic: d.o.DeadLetterTopic}.Handler(d.env.Send)
+	for _, store := range d.topology.Stores() {
+		for p, records := range d.topic(d.topology.Changelog(store)).partitions {
+			d.restore(store, p, records)
+		}
+	}
+	d.tasks, d.fed, d.uncommitted = nil, map[*task.Input]int{}, nil
+	for _, id := range d.sizes.AllTasks(d.topology) {
+		t, err := task.New(d.env, id)
+		d.check(err)
+		for _, in := range t.Inputs {
+			t.Resume(in, d.offsets[partition{in.Topic, id.Partition}])
+			d.fed[in] = int(in.Position)
+		}
+		d.tasks = append(d.tasks, t)
+	}
+}
+
+func (d *Driver) stop() {
+	if d.env != nil {
+		d.env.Txn.Close()
+		_ = d.env.DB.Close() // it is in memory
+		d.env = nil
+	}
+}
+
+func (d *Driver) restore(store *task.Store, p int32, records []*kgo.Record) {
+	d.check(d.env.DB.Restore(&store.Spec, p, task.ChangelogEntries(records), state.Position{}))
+}
+
+// eachTask calls f for the tasks from upstream to downstream, and processes the results in between.
+func (d *Driver) eachTask(f func(*task.Task) error) {
+	for _, sub := range d.topology.UpstreamFirst() {
+		for i := range d.tasks {
+			if d.tasks[i].ID.Subtopology == sub.ID {
+				d.check(f(d.tasks[i]))
+				d.commit(d.tasks[i])
+				d.run()
+			}
+		}
+	}
+}
+
+// run processes records until none is left.
+func (d *Driver) run() {
+	for i := 0; i < len(d.tasks); {
+		t := d.tasks[i]
+		for _, in := range t.Inputs {
+			records := d.topic(in.Topic).partitions[t.ID.Partition]
+			in.Add(records[d.fed[in]:], int64(len(records)), int64(len(records)))
+			d.fed[in] = len(records)
+		}
+		n, err := t.Process(1)
+		if d.check(err); n == 0 {
+			i++
+			continue
+		}
+		if d.processed++; d.o.CrashAfter != nil && d.o.CrashAfter(d.processed) {
+			d.stop()
+			d.start()
+		} else {
+			d.commit(t)
+		}
+		i = 0
+	}
+}
+
+func (d *Driver) commit(t *task.Task) {
+	d.env.SendChanges(nil)
+	d.check(d.env.Txn.Commit(func(*state.Store) state.Position { return state.Position{} }))
+	for _, in := range t.Inputs {
+		d.offsets[partition{in.Topic, t.ID.Partition}] = t.Offset(in)
+	}
+	t.Committed()
+	for _, r := range d.uncommitted {
+		d.append(r)
+	}
+	d.uncommitted = d.uncommitted[:0]
+}
+
+// append adds a committed record to its topic.
+func (d *Driver) append(r *kgo.Record) {
+	tp := d.topic(r.Topic)
+	if r.Partition < 0 {
+		r.Partition = task.PartitionOf(task.PartitionKey(r), cmp.Or(d.sizes[r.Topic], d.o.Partitions))
+	}
+	r.Offset = int64(len(tp.partitions[r.Partition]))
+	tp.all, tp.partitions[r.Partition] = append(tp.all, r), append(tp.partitions[r.Partition], r)
+	for _, store := range d.topology.Globals {
+		if store.GlobalTopic == r.Topic {
+			d.restore(store, r.Partition, []*kgo.Record{r})
+		}
+	}
+}
+
+func (d *Driver) topic(name string) *topic {
+	if d.topics[name] == nil {
+		d.topics[name] = &topic{partitions: map[int32][]*kgo.Record{}}
+	}
+	return d.topics[name]
+}
