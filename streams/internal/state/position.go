@@ -10,7 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// positionFormat is the first byte of a stored position. The topic id (16 bytes), the offset (8) and the layout's ID follow.
+// positionFormat is the first byte of a stored position. The topic id (16 bytes), the offset (8), the time in ms (8) and the
+// layout's ID follow.
 const positionFormat = 1
 
 // restoreSlack is how much longer than their retention restored entries are kept. A timestamp in the changelog may be ahead
@@ -23,6 +24,8 @@ type Position struct {
 	TopicID [16]byte
 	// Offset is the next offset to restore.
 	Offset int64
+	// Stored is when the position was written. The database sets it.
+	Stored time.Time
 }
 
 // Position returns the position of a partition of a store. It reports false if the local copy is missing or has another format;
@@ -36,10 +39,11 @@ func (db *DB) Position(spec *Spec, partition int32) (p Position, ok bool, err er
 		return p, false, &Failure{err}
 	}
 	defer closer.Close()
-	if len(stored) < 25 || stored[0] != positionFormat || string(stored[25:]) != spec.Layout.ID {
+	if len(stored) < 33 || stored[0] != positionFormat || string(stored[33:]) != spec.Layout.ID {
 		return p, false, nil
 	}
-	return Position{[16]byte(stored[1:]), int64(binary.BigEndian.Uint64(stored[17:]))}, true, nil
+	offset, at := binary.BigEndian.Uint64(stored[17:]), binary.BigEndian.Uint64(stored[25:])
+	return Position{[16]byte(stored[1:]), int64(offset), time.UnixMilli(int64(at))}, true, nil
 }
 
 // Clear deletes the local copy of a partition of a store, or of all partitions if the store is global.
@@ -100,5 +104,5 @@ func (db *DB) hasBefore(spec *Spec, partition int32, bound []byte) bool {
 
 func encodePosition(spec *Spec, p Position) []byte {
 	stored := binary.BigEndian.AppendUint64(append([]byte{positionFormat}, p.TopicID[:]...), uint64(p.Offset))
-	return append(stored, spec.Layout.ID...)
+	return append(binary.BigEndian.AppendUint64(stored, uint64(time.Now().UnixMilli())), spec.Layout.ID...)
 }

@@ -60,14 +60,14 @@ type Input struct {
 	// While the queue is empty and the partition is known to have more records, the task processes no other input, so that records
 	// are joined in the order of their time.
 	fetched, end int64
-	decoder  Decoder
-	queue    []*kgo.Record
-	bytes    int   // in queue
-	decoded  bool  // the decoder holds queue[0]
-	headTime int64 // of queue[0], if it is decoded
-	time     int64 // the highest timestamp that was processed
-	lastSeen int64 // the wall clock when a record was last processed
-	idle     bool
+	decoder      Decoder
+	queue        []*kgo.Record
+	bytes        int   // in queue
+	decoded      bool  // the decoder holds queue[0]
+	headTime     int64 // of queue[0], if it is decoded
+	time         int64 // the highest timestamp that was processed
+	lastSeen     int64 // the wall clock when a record was last processed
+	idle         bool
 }
 
 // New creates a task with its operators. The stores must be restored before it processes records.
@@ -108,9 +108,6 @@ func (in *Input) Add(records []*kgo.Record, next, end int64) {
 		in.bytes += recordSize(r)
 	}
 }
-
-// Lag returns how many offsets the input is behind the end of its partition.
-func (in *Input) Lag() int64 { return max(in.end-in.Position, 0) }
 
 // QueuedBytes returns about how much memory the records take that wait in the input.
 func (in *Input) QueuedBytes() int { return in.bytes }

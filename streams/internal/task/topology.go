@@ -1,6 +1,7 @@
 package task
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -33,6 +34,11 @@ type ID struct {
 
 // String returns the id as Java writes it, such as 0_3.
 func (id ID) String() string { return fmt.Sprintf("%d_%d", id.Subtopology, id.Partition) }
+
+// Compare orders ids by subtopology, and then by partition.
+func (id ID) Compare(other ID) int {
+	return cmp.Or(cmp.Compare(id.Subtopology, other.Subtopology), cmp.Compare(id.Partition, other.Partition))
+}
 
 func newSubtopology(id int, nodes []*Node) *Subtopology {
 	sub := &Subtopology{ID: id, Nodes: nodes}

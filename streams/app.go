@@ -1,0 +1,70 @@
+package streams
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"sync/atomic"
+
+	"github.com/klamm/klamm/streams/internal/engine"
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+// App is one instance of an application. Its methods are safe for concurrent use.
+type App struct {
+	topology *task.Topology
+	instance *engine.Instance
+	endpoint *url.URL // empty if there is none
+	http     *http.Client
+	started  atomic.Bool
+}
+
+// New checks a topology and a configuration, and returns an application that is not running yet.
+func New(b *Builder, c Config) (*App, error) {
+	topology, err := b.graph().Build(c.ApplicationID)
+	if err = errors.Join(err, c.check()); err != nil {
+		return nil, publicError(err)
+	}
+	endpoint, _ := url.Parse(c.Endpoint) // check has parsed it
+	instance := engine.New(c.engineOptions(topology, endpoint))
+	return &App{topology: topology, instance: instance, endpoint: endpoint, http: cmp.Or(c.HTTPClient, http.DefaultClient)}, nil
+}
+
+// Run processes records until ctx ends, and then commits and returns nil. It waits for brokers that are away, and goes back to the
+// last commit after a failure that passes. It returns an error for what only a person can fix, such as a missing topic, missing
+// rights, or a [*RecordError]. An App runs once.
+func (a *App) Run(ctx context.Context) error {
+	if a.started.Swap(true) {
+		return errors.New("streams: the application has run already; create another with New")
+	}
+	return publicError(a.instance.Run(ctx))
+}
+
+// TaskStatus is the status of a task, which runs a part of the topology on one partition of its topics.
+type TaskStatus struct {
+	// ID is the number of the subtopology and the partition, such as "0_3".
+	ID string `json:"id"`
+	// State is "restoring", "running" or "standby".
+	State string `json:"state"`
+	// Restoring is how many offsets of its changelogs the task still has to restore.
+	Restoring int64 `json:"restoring"`
+	// Lag is how many offsets it is behind the ends of its inputs.
+	Lag int64 `json:"lag"`
+}
+
+// Tasks returns the tasks that this instance has at the moment.
+func (a *App) Tasks() []TaskStatus {
+	tasks := []TaskStatus{}
+	for _, t := range a.instance.Status() {
+		status := TaskStatus{ID: t.ID.String(), State: "restoring", Restoring: t.Restoring, Lag: t.Lag}
+		if t.Running {
+			status.State = "running"
+		} else if t.Role == engine.Standby {
+			status.State = "standby"
+		}
+		tasks = append(tasks, status)
+	}
+	return tasks
+}

@@ -1,0 +1,145 @@
+package streams
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/klamm/klamm/streams/internal/engine"
+	"github.com/klamm/klamm/streams/internal/group"
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+const (
+	defaultMemoryBytes = 64 << 20
+	minMemoryBytes     = 8 << 20
+)
+
+// Config says how an application runs. Only ApplicationID and Brokers must be set.
+type Config struct {
+	// ApplicationID names the group of the application's instances, and is the prefix of its internal topics.
+	ApplicationID string
+
+	// Brokers are the addresses (host:port) of some brokers.
+	Brokers []string
+	// TLS secures the connections, and SASL logs in, with a mechanism from github.com/twmb/franz-go/pkg/sasl. Both may be nil.
+	TLS  *tls.Config
+	SASL sasl.Mechanism
+	// Dial replaces the network, and TLS with it. It may be nil.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+
+	// StateDir holds the local copy of the state, in a directory named after the application. Each instance needs its own. The
+	// default is klamm-streams in the user's cache directory. Losing it only costs a restoration from the changelogs.
+	StateDir string
+	// InMemory keeps the local state in memory instead. It is restored at every start.
+	InMemory bool
+	// MemoryBytes is the budget for the caches and buffers of all stores; 0 means 64 MiB. State in memory comes on top.
+	MemoryBytes int64
+	// Standbys is the number of other instances that keep a copy of each task's state, so that they can take over at once.
+	Standbys int
+	// ReplicationFactor is for new internal topics; 0 means the brokers' default.
+	ReplicationFactor int
+
+	// AtLeastOnce does without transactions, so a record may be processed again after a failure. The default is exactly once.
+	AtLeastOnce bool
+	// CommitInterval is how often results are committed; 0 means 100 ms. Queries, and with transactions also consumers, see
+	// them only then.
+	CommitInterval time.Duration
+	// Threads is the number of goroutines that process records; 0 means 1.
+	Threads int
+	// Bounded makes Run end at the offsets where the input ends now, after closing all windows. It needs all tasks, so it takes one
+	// thread, and waits while another instance runs.
+	Bounded bool
+	// ClassicGroup uses a classic group even if the brokers have streams groups (KIP-1071).
+	ClassicGroup bool
+	// SessionTimeout is how long a classic group waits for an instance that has failed; 0 means 10 s. A streams group has the
+	// setting streams.session.timeout.ms at the brokers.
+	SessionTimeout time.Duration
+
+	// SkipBadRecords goes on after a record that cannot be decoded, or on which your code fails or panics. DeadLetterTopic does
+	// the same, and writes the record to that topic with the headers of KIP-1034. What the record has caused until then stays.
+	// Without either, Run returns a [*RecordError].
+	SkipBadRecords  bool
+	DeadLetterTopic string
+
+	// Endpoint is the URL at which other instances reach this one's [App.Handler], such as http://10.0.0.5:7070. Without it, they
+	// cannot ask it for its part of the state. All instances must use the same scheme and path.
+	Endpoint string
+	// HTTPClient asks the other instances; nil means http.DefaultClient.
+	HTTPClient *http.Client
+
+	// Logger receives the application's events; nil means slog.Default.
+	Logger *slog.Logger
+	// Registerer receives its metrics while it runs. It may be nil.
+	Registerer prometheus.Registerer
+}
+
+// check returns the mistakes in a configuration.
+func (c Config) check() error {
+	var errs []error
+	refuse := func(wrong bool, message string) {
+		if wrong {
+			errs = append(errs, errors.New(message))
+		}
+	}
+	refuse(len(c.Brokers) == 0, `Config.Brokers is empty; name a broker, such as "localhost:9092"`)
+	refuse(c.MemoryBytes != 0 && c.MemoryBytes < minMemoryBytes, "Config.MemoryBytes must be at least 8 MiB")
+	refuse(min(c.Standbys, c.Threads, c.ReplicationFactor) < 0 || min(c.CommitInterval, c.SessionTimeout) < 0, "Config has a negative number")
+	refuse(c.Bounded && c.Threads > 1, "Config.Bounded needs all tasks in one thread; remove Threads")
+	refuse(c.InMemory && c.StateDir != "", "Config has both InMemory and StateDir; choose one")
+	refuse(c.Dial != nil && c.TLS != nil, "Config has both Dial and TLS; let Dial return a TLS connection")
+	if u, err := url.Parse(c.Endpoint); c.Endpoint != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Port() == "") {
+		errs = append(errs, fmt.Errorf("Config.Endpoint %q is invalid; write a URL with a port, such as http://10.0.0.5:7070", c.Endpoint))
+	}
+	return errors.Join(errs...)
+}
+
+// engineOptions returns the options of a configuration that was checked.
+func (c Config) engineOptions(topology *task.Topology, endpoint *url.URL) engine.Options {
+	o := engine.Options{
+		Topology:          topology,
+		Client:            []kgo.Opt{kgo.SeedBrokers(c.Brokers...)},
+		MemoryBytes:       cmp.Or(c.MemoryBytes, defaultMemoryBytes),
+		Threads:           max(c.Threads, 1),
+		AtLeastOnce:       c.AtLeastOnce,
+		CommitInterval:    cmp.Or(c.CommitInterval, 100*time.Millisecond),
+		Bounded:           c.Bounded,
+		ReplicationFactor: int16(cmp.Or(c.ReplicationFactor, -1)),
+		BadRecords:        task.BadRecordPolicy{Skip: c.SkipBadRecords, DeadLetterTopic: c.DeadLetterTopic},
+		Group: group.Options{
+			Endpoint: endpoint.Host, Standbys: c.Standbys, Classic: c.ClassicGroup, SessionTimeout: cmp.Or(c.SessionTimeout, 10*time.Second),
+		},
+		Logger:     cmp.Or(c.Logger, slog.Default()).With("application", c.ApplicationID),
+		Registerer: c.Registerer,
+	}
+	if c.TLS != nil {
+		o.Client = append(o.Client, kgo.DialTLSConfig(c.TLS))
+	}
+	if c.SASL != nil {
+		o.Client = append(o.Client, kgo.SASL(c.SASL))
+	}
+	if c.Dial != nil {
+		o.Client = append(o.Client, kgo.Dialer(c.Dial))
+	}
+	if !c.InMemory {
+		cache, err := os.UserCacheDir()
+		if err != nil {
+			cache = os.TempDir()
+		}
+		o.Dir = filepath.Join(cmp.Or(c.StateDir, filepath.Join(cache, "klamm-streams")), c.ApplicationID)
+	}
+	return o
+}

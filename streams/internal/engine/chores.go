@@ -1,0 +1,37 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// doChores deletes the processed records of repartition topics, and starts a new session if a source has changed. Whatever fails
+// is tried again the next time.
+func (s *session) doChores() {
+	var processed kadm.Offsets
+	for _, sl := range s.active {
+		for _, in := range sl.inputs {
+			if in.Source.Topic.Internal && in.committed > 0 {
+				processed.Add(kadm.Offset{Topic: in.Topic, Partition: sl.id.Partition, At: in.committed})
+			}
+		}
+	}
+	s.running.Go(func() {
+		ctx, cancel := context.WithTimeout(s.ctx, choreInterval)
+		defer cancel()
+		if len(processed) > 0 {
+			_, _ = kadm.NewClient(s.in.admin).DeleteRecords(ctx, processed)
+		}
+		now, err := s.in.listTopics(ctx)
+		if err != nil {
+			return
+		}
+		for _, name := range s.in.o.Topology.SourceTopics() {
+			if now.sizes[name] != s.topics.sizes[name] {
+				s.fail(restartError{fmt.Errorf("topic %s has %d partitions now", name, now.sizes[name])})
+			}
+		}
+	})
+}

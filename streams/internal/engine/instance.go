@@ -1,0 +1,274 @@
+// Package engine runs a topology on a Kafka cluster.
+//
+// An instance has threads, and each thread is a member of the application's group with its own transactional producer. A thread
+// works in sessions. After any failure that leaves a commit in doubt, it drops its tasks and their uncommitted state, and starts a
+// new session from what the cluster has committed.
+package engine
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/klamm/klamm/streams/internal/group"
+	"github.com/klamm/klamm/streams/internal/state"
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+const (
+	requestTimeout = 5 * time.Second
+	retryDelay     = 100 * time.Millisecond
+	// checkpointInterval limits how much has to be restored after a crash.
+	checkpointInterval = 30 * time.Second
+	// cleanupInterval is about how long the state of a task that has moved away is kept.
+	cleanupInterval = 10 * time.Minute
+)
+
+// Options configure an Instance. All are set, unless they say otherwise.
+type Options struct {
+	Topology *task.Topology
+	// Client has the options that every client needs to reach the cluster.
+	Client []kgo.Opt
+	// Dir holds the local state. If it is empty, the state is in memory.
+	Dir         string
+	MemoryBytes int64
+	Threads     int
+	// AtLeastOnce commits without transactions.
+	AtLeastOnce    bool
+	CommitInterval time.Duration
+	// Bounded ends the run when the input has been processed.
+	Bounded bool
+	// ReplicationFactor is for internal topics; -1 is the brokers' default.
+	ReplicationFactor int16
+	BadRecords        task.BadRecordPolicy
+	// Group has the options for members that do not depend on a session.
+	Group      group.Options
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer // may be nil
+}
+
+// Instance is one process of an application.
+type Instance struct {
+	o       Options
+	metrics *metrics
+	board   *board
+
+	// Set by Run.
+	processID string
+	db        *state.DB
+	admin     *kgo.Client
+	restorer  *restorer
+}
+
+// New returns an instance that is not running yet.
+func New(o Options) *Instance {
+	in := &Instance{o: o, board: newBoard()}
+	in.metrics = newMetrics(o.Topology.ApplicationID, in.board)
+	return in
+}
+
+// Run processes records until ctx ends, the bounded input ends, or an error stops it. It may be called once.
+func (in *Instance) Run(ctx context.Context) (err error) {
+	if in.o.Registerer != nil {
+		if err := in.o.Registerer.Register(in.metrics); err != nil {
+			return err
+		}
+		defer in.o.Registerer.Unregister(in.metrics)
+	}
+	if in.db, err = state.Open(state.Options{Dir: in.o.Dir, MemoryBytes: in.o.MemoryBytes / 2, Logger: in.o.Logger}); err != nil {
+		return fmt.Errorf("%w; if another instance runs on this machine, give each its own StateDir", err)
+	}
+	defer func() {
+		in.board.close()
+		err = errors.Join(err, in.db.Close())
+	}()
+	if in.processID, err = processID(in.o.Dir); err != nil {
+		return err
+	}
+	if in.admin, err = in.connect("admin"); err != nil {
+		return err
+	}
+	defer in.admin.Close()
+	if err := in.run(ctx); ctx.Err() == nil || !errors.Is(err, context.Canceled) {
+		return err
+	}
+	return nil
+}
+
+func (in *Instance) run(ctx context.Context) error {
+	first, err := in.prepareTopics(ctx)
+	if err != nil {
+		return err
+	}
+	cl, err := in.connect("restore")
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	in.restorer = newRestorer(in, cl)
+
+	// The threads commit once more when they are stopped, and need the rest until then.
+	threadsCtx, stopThreads := context.WithCancelCause(ctx)
+	defer stopThreads(nil)
+	supportCtx, stopSupport := context.WithCancel(context.WithoutCancel(ctx))
+	var support errgroup.Group
+	start := func(run func(context.Context) error) {
+		support.Go(func() (err error) {
+			defer func() {
+				if supportCtx.Err() == nil {
+					stopThreads(err)
+				} else {
+					err = nil
+				}
+			}()
+			defer catchFailure(&err)
+			return run(supportCtx)
+		})
+	}
+	start(func(ctx context.Context) error { in.restorer.fetcher.Run(ctx); return nil })
+	start(in.maintain)
+	err = in.restorer.startGlobals(threadsCtx, first, start)
+	if err == nil {
+		err = in.runThreads(threadsCtx)
+	}
+	stopSupport()
+	if failed := support.Wait(); failed != nil {
+		return failed
+	}
+	return err
+}
+
+func (in *Instance) runThreads(ctx context.Context) error {
+	if len(in.o.Topology.Subtopologies) == 0 && !in.o.Bounded {
+		<-ctx.Done() // only global tables
+		return nil
+	}
+	threads, ctx := errgroup.WithContext(ctx)
+	for i := range in.o.Threads {
+		t := &thread{in: in, name: fmt.Sprintf("%s-%s-%d", in.o.Topology.ApplicationID, in.processID, i+1)}
+		t.log = in.o.Logger.With("thread", i+1)
+		threads.Go(func() error { return t.run(ctx) })
+	}
+	return threads.Wait()
+}
+
+// maintain writes the state to disk, and deletes the state of tasks that have been elsewhere for a while.
+func (in *Instance) maintain(ctx context.Context) error {
+	checkpoint, cleanup := time.Tick(checkpointInterval), time.Tick(cleanupInterval)
+	var away []task.ID
+	for {
+		select {
+		case <-checkpoint:
+			if err := in.db.Checkpoint(); err != nil {
+				return err
+			}
+		case <-cleanup:
+			before := away
+			away = in.board.tasksElsewhere(in.o.Topology)
+			for _, id := range away {
+				if slices.Contains(before, id) {
+					if err := in.clearTask(ctx, id); err != nil {
+						return err
+					}
+				}
+			}
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (in *Instance) clearTask(ctx context.Context, id task.ID) error {
+	ctx, cancel := context.WithTimeout(ctx, retryDelay)
+	defer cancel()
+	if in.board.claim(ctx, id, Standby) != nil {
+		return nil // it has just come back
+	}
+	defer in.board.release(id)
+	for _, store := range in.o.Topology.Subtopologies[id.Subtopology].Stores {
+		if err := in.db.Clear(&store.Spec, id.Partition); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// connect returns a client, which connects on its first request.
+func (in *Instance) connect(clientID string, opts ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(slices.Concat([]kgo.Opt{
+		kgo.ClientID(in.o.Topology.ApplicationID + "-" + clientID),
+		kgo.RequestTimeoutOverhead(requestTimeout),
+		kgo.MetadataMinAge(retryDelay),
+		kgo.DisableClientMetrics(),
+	}, in.o.Client, opts)...)
+}
+
+// retry calls f until it succeeds, fails for good, or ctx ends. It logs once if that takes a while.
+func (in *Instance) retry(ctx context.Context, what string, f func(context.Context) error) error {
+	for began, logged := time.Now(), false; ; {
+		attemptCtx, cancel := context.WithTimeout(ctx, 2*requestTimeout)
+		err := f(attemptCtx)
+		if cancel(); ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if !group.IsTransient(err) {
+			return wrap(what, err)
+		}
+		if !logged && time.Since(began) > requestTimeout {
+			in.o.Logger.Warn("waiting for the cluster", "event", "streams_waiting", "to", what, "error", err)
+			logged = true
+		}
+		pause(ctx, retryDelay)
+	}
+}
+
+func wrap(what string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", what, err)
+}
+
+func pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
+
+// catchFailure turns a panic of the database into an error. It must be deferred.
+func catchFailure(err *error) {
+	switch p := recover().(type) {
+	case nil:
+	case *state.Failure:
+		*err = p
+	default:
+		panic(p)
+	}
+}
+
+// processID returns the id that belongs to a state directory. With the same id after a crash, an instance aborts its own open
+// transactions and replaces its own members at once.
+func processID(dir string) (string, error) {
+	id := rand.Text()[:16]
+	if dir == "" {
+		return id, nil
+	}
+	path := filepath.Join(dir, "process-id")
+	stored, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && len(stored) != len(id) {
+		return id, os.WriteFile(path, []byte(id), 0o600)
+	}
+	return string(stored), err
+}

@@ -1,0 +1,184 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/streams/internal/state"
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+const (
+	// transactionSlack is how much longer than the commit interval a transaction may take. It is also how long the others wait
+	// for the transaction of an instance that has died.
+	transactionSlack = 10 * time.Second
+	// commitTimeout limits a commit, and the wait for room in the producer's buffer.
+	commitTimeout = time.Minute
+	bufferBytes   = 8 << 20
+)
+
+// producer writes a session's records, and commits them with its offsets.
+type producer struct {
+	s           *session
+	cl          *kgo.Client
+	closeClient func()
+	promise     func(*kgo.Record, error)
+	failure     atomic.Pointer[error] // of the first record that failed
+	hasSent     bool                  // since the last commit
+}
+
+// newProducer returns a producer that has aborted the open transaction of its predecessor.
+func newProducer(ctx context.Context, s *session) (*producer, error) {
+	o := s.in.o
+	opts := []kgo.Opt{
+		kgo.RecordPartitioner(partitioner{}),
+		kgo.AllowAutoTopicCreation(),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), // as in Java; a topic's compression.type can change that
+		kgo.MaxBufferedBytes(bufferBytes),
+		kgo.MaxBufferedRecords(50_000),
+		kgo.ProduceRequestTimeout(requestTimeout),
+		kgo.RecordDeliveryTimeout(commitTimeout),
+		kgo.ConcurrentTransactionsBackoff(2 * time.Millisecond),
+	}
+	if !o.AtLeastOnce {
+		opts = append(opts, kgo.TransactionalID(s.name), kgo.TransactionTimeout(o.CommitInterval+transactionSlack))
+	}
+	cl, err := s.in.connect("producer", opts...)
+	if err != nil {
+		return nil, err
+	}
+	p := &producer{s: s, cl: cl, closeClient: sync.OnceFunc(cl.Close)}
+	p.promise = func(r *kgo.Record, err error) {
+		if err != nil {
+			err = fmt.Errorf("write to topic %s: %w", r.Topic, err)
+			p.failure.CompareAndSwap(nil, &err)
+		}
+	}
+	stop := context.AfterFunc(ctx, p.closeClient)
+	defer stop()
+	if _, _, err := cl.ProducerID(ctx); err != nil {
+		p.closeClient()
+		return nil, classify(fmt.Errorf("start the producer %s: %w", s.name, err))
+	}
+	return p, nil
+}
+
+// send implements task.Env.Send. A failure shows at the next commit.
+func (p *producer) send(r *kgo.Record) {
+	if !p.hasSent && !p.s.in.o.AtLeastOnce {
+		p.promise(r, p.cl.BeginTransaction())
+	}
+	p.hasSent = true
+	p.cl.Produce(p.s.ctx, r, p.promise)
+}
+
+// sendChanges sends the changes of all stores, and returns the last record of each store that has any.
+func (p *producer) sendChanges(env *task.Env) map[*state.Store]*kgo.Record {
+	last := map[*state.Store]*kgo.Record{}
+	env.SendChanges(func(s *state.Store, r *kgo.Record) { last[s] = r })
+	return last
+}
+
+// commit waits for all records, and commits them with the offsets of some tasks.
+func (p *producer) commit(slots []*slot) error {
+	ctx, cancel := context.WithTimeout(p.s.ctx, commitTimeout)
+	defer cancel()
+	if err := p.cl.Flush(ctx); err != nil {
+		return classify(err)
+	}
+	if err := p.failure.Load(); err != nil {
+		return classify(*err)
+	}
+	// Offsets alone need no transaction, and the library would not end one without records.
+	transactional := p.hasSent && !p.s.in.o.AtLeastOnce
+	p.hasSent = false
+	if !transactional {
+		return classify(wrap("commit offsets", p.commitOffsets(ctx, slots)))
+	}
+	if err := p.addOffsets(ctx, slots); err != nil {
+		return classify(wrap("add offsets to the transaction", err))
+	}
+	return classify(wrap("commit the transaction", p.cl.EndTransaction(ctx, kgo.TryCommit)))
+}
+
+// close aborts an open transaction if the brokers answer soon. Otherwise the next producer or its timeout does.
+func (p *producer) close() {
+	defer p.closeClient()
+	if p.s.in.o.AtLeastOnce {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	defer cancel()
+	defer context.AfterFunc(ctx, p.closeClient)()
+	if p.cl.AbortBufferedRecords(ctx) == nil {
+		_ = p.cl.EndTransaction(ctx, kgo.TryAbort)
+	}
+}
+
+// commitState commits the local stores after their changelogs. last has the last record that each has written.
+func (s *session) commitState(last map[*state.Store]*kgo.Record) error {
+	var failed error
+	err := s.env.Txn.Commit(func(store *state.Store) state.Position {
+		if r := last[store]; r != nil {
+			return state.Position{TopicID: s.topics.ids[r.Topic], Offset: r.Offset + 1}
+		}
+		position, _, err := s.in.db.Position(store.Spec, store.Partition)
+		failed = errors.Join(failed, err)
+		return position
+	})
+	return errors.Join(failed, err)
+}
+
+// classify marks an error for a new session, unless that would fail in the same way.
+func classify(err error) error {
+	for _, permanent := range []error{
+		kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed, kerr.ClusterAuthorizationFailed,
+		kerr.SaslAuthenticationFailed, kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp,
+		kerr.InvalidTopicException, kerr.UnknownTopicOrPartition, kerr.InvalidTransactionTimeout, kerr.OffsetMetadataTooLarge,
+	} {
+		if errors.Is(err, permanent) {
+			return err
+		}
+	}
+	if err == nil {
+		return nil
+	}
+	return restartError{err}
+}
+
+// partitioner keeps the partition that a task has chosen. Otherwise it does what Java's producer does.
+type partitioner struct{}
+
+// ForTopic implements kgo.Partitioner.
+func (partitioner) ForTopic(topic string) kgo.TopicPartitioner {
+	return &topicPartitioner{sticky: kgo.StickyKeyPartitioner(nil).ForTopic(topic)}
+}
+
+type topicPartitioner struct {
+	sticky kgo.TopicPartitioner
+	keyed  kgo.Record // carries only a key
+}
+
+// RequiresConsistency implements kgo.TopicPartitioner.
+func (p *topicPartitioner) RequiresConsistency(r *kgo.Record) bool {
+	return r.Partition >= 0 || r.Key != nil
+}
+
+// Partition implements kgo.TopicPartitioner.
+func (p *topicPartitioner) Partition(r *kgo.Record, n int) int {
+	if r.Partition >= 0 {
+		return int(r.Partition)
+	}
+	p.keyed.Key = task.PartitionKey(r)
+	return p.sticky.Partition(&p.keyed, n)
+}
+
+// OnNewBatch implements kgo.TopicPartitionerOnNewBatch.
+func (p *topicPartitioner) OnNewBatch() { p.sticky.(kgo.TopicPartitionerOnNewBatch).OnNewBatch() }

@@ -1,0 +1,147 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/streams/internal/fetch"
+	"github.com/klamm/klamm/streams/internal/state"
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+const (
+	restoreBytes = 1 << 20 // from one partition at a time
+	// maxCatchingUp is how many partitions of active tasks are restored at a time, which limits the memory. Others have as many.
+	maxCatchingUp = 4
+	// tombstoneLife is how long a changelog is trusted to keep tombstones: half of the default of delete.retention.ms.
+	tombstoneLife = 12 * time.Hour
+)
+
+// restorer brings local stores up to date with their changelogs.
+type restorer struct {
+	in      *Instance
+	fetcher *fetch.Fetcher
+	slots   map[Role]chan struct{}
+}
+
+func newRestorer(in *Instance, cl *kgo.Client) *restorer {
+	slots := map[Role]chan struct{}{Active: make(chan struct{}, maxCatchingUp), Standby: make(chan struct{}, maxCatchingUp)}
+	return &restorer{in, fetch.New(cl, restoreBytes), slots}
+}
+
+// changelog is a partition of a store's topic.
+type changelog struct {
+	store     *task.Store
+	topic     string
+	partition int32
+	position  state.Position
+	start     int64
+	end       int64 // the high watermark, so that restoring waits for the open transaction of an earlier owner
+	usable    bool  // the local copy can be continued at position
+}
+
+// inspect compares a local copy with its changelog.
+func (r *restorer) inspect(ctx context.Context, known *topics, store *task.Store, partition int32) (c *changelog, err error) {
+	c = &changelog{store: store, topic: r.in.o.Topology.Changelog(store), partition: partition}
+	if c.start, err = r.in.listOffset(ctx, c.topic, partition, earliest); err != nil {
+		return nil, err
+	}
+	if c.end, err = r.in.listOffset(ctx, c.topic, partition, latest); err != nil {
+		return nil, err
+	}
+	if c.position, c.usable, err = r.in.db.Position(&store.Spec, partition); err != nil {
+		return nil, err
+	}
+	p := c.position
+	missedTombstones := c.end > p.Offset+1 && time.Since(p.Stored) > tombstoneLife // the one offset is a transaction marker
+	c.usable = c.usable && p.TopicID == known.ids[c.topic] && p.Offset >= c.start && p.Offset <= c.end && !missedTombstones
+	c.position.TopicID = known.ids[c.topic]
+	return c, nil
+}
+
+// clear deletes the local copy, so that it is restored from the start.
+func (r *restorer) clear(c *changelog) error {
+	c.position.Offset = c.start
+	return r.in.db.Clear(&c.store.Spec, c.partition)
+}
+
+// catchUp restores a changelog up to the end that it had when it was inspected.
+func (r *restorer) catchUp(ctx context.Context, c *changelog, role Role) error {
+	if c.position.Offset >= c.end {
+		return nil
+	}
+	defer r.in.board.setRestoring(c, 0)
+	r.in.board.setRestoring(c, c.end-c.position.Offset)
+	select {
+	case r.slots[role] <- struct{}{}:
+		defer func() { <-r.slots[role] }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	return r.follow(ctx, c, c.end)
+}
+
+// follow applies a changelog until an offset, which may be math.MaxInt64.
+func (r *restorer) follow(ctx context.Context, c *changelog, until int64) error {
+	ready := make(chan struct{}, 1)
+	cursor := r.fetcher.Open(c.topic, c.position.TopicID, c.partition, c.position.Offset, ready)
+	defer cursor.Close()
+	for c.position.Offset < until {
+		select {
+		case <-ready:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		batch := cursor.Take()
+		if batch.Err != nil {
+			return restartIfOutOfRange(batch.Err)
+		}
+		if batch.Next == c.position.Offset {
+			continue
+		}
+		c.position.Offset = batch.Next
+		if err := r.in.db.Restore(&c.store.Spec, c.partition, task.ChangelogEntries(batch.Records), c.position); err != nil {
+			return fmt.Errorf("restore store %s from topic %s: %w", c.store.Name, c.topic, err)
+		}
+		r.in.metrics.restored.Add(float64(len(batch.Records)))
+		if until != math.MaxInt64 {
+			r.in.board.setRestoring(c, until-c.position.Offset)
+		}
+	}
+	return nil
+}
+
+// startGlobals restores the global stores, and keeps them up to date in goroutines that start runs.
+func (r *restorer) startGlobals(ctx context.Context, known *topics, start func(func(context.Context) error)) error {
+	for _, store := range r.in.o.Topology.Globals {
+		var changelogs []*changelog
+		usable := true
+		for p := range known.sizes[store.GlobalTopic] {
+			c, err := r.inspect(ctx, known, store, p)
+			if err != nil {
+				return err
+			}
+			// A partition without records has no position.
+			changelogs, usable = append(changelogs, c), usable && (c.usable || c.end == 0 && c.position.Offset == 0)
+		}
+		for _, c := range changelogs {
+			if !usable { // all partitions are in one store
+				if err := r.clear(c); err != nil {
+					return err
+				}
+			}
+		}
+		for _, c := range changelogs {
+			if err := r.catchUp(ctx, c, Active); err != nil {
+				return err
+			}
+			start(func(ctx context.Context) error { return r.follow(ctx, c, math.MaxInt64) })
+		}
+	}
+	r.in.board.open(r.in.db)
+	return nil
+}

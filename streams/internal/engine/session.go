@@ -1,0 +1,274 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/streams/internal/fetch"
+	"github.com/klamm/klamm/streams/internal/group"
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+const (
+	// tickInterval is how often the wall clock acts on tasks.
+	tickInterval = 50 * time.Millisecond
+	// choreInterval is how often repartition topics are trimmed, and the sizes of the sources checked.
+	choreInterval = 30 * time.Second
+	// stopTimeout is how long a thread that is stopped tries to commit.
+	stopTimeout = 30 * time.Second
+	// recordsPerTurn is how many records a task processes before the next one has its turn.
+	recordsPerTurn = 500
+	inputBytes     = 256 << 10 // from one partition at a time
+)
+
+// session is a thread's membership in the group, with its producer and its tasks. Only the thread's goroutine uses it.
+type session struct {
+	*thread
+	topics   *topics
+	env      *task.Env
+	member   *group.Member
+	producer *producer
+	fetcher  *fetch.Fetcher
+
+	// ctx outlives the application's context by the last commit. fail ends it.
+	ctx     context.Context
+	fail    context.CancelCauseFunc
+	running sync.WaitGroup
+	wake    chan struct{} // signals an assignment, records, or a task that is restored
+
+	assigned   int // the version of the assignment that slots reflects
+	slots      map[task.ID]*slot
+	active     []*slot // the slots whose tasks are running
+	lastCommit time.Time
+}
+
+func (t *thread) runSession(ctx context.Context) (err error) {
+	in := t.in
+	s := &session{thread: t, wake: make(chan struct{}, 1), slots: map[task.ID]*slot{}, lastCommit: time.Now()}
+	if s.topics, err = in.prepareTopics(ctx); err != nil {
+		return err
+	}
+	s.ctx, s.fail = context.WithCancelCause(context.WithoutCancel(ctx))
+	defer s.fail(nil)
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopTimeout, func() { s.fail(ctx.Err()) }) })()
+
+	// A join blocks its connection, and commits must get through meanwhile.
+	memberClient, err := in.connect("", kgo.ClientID(t.name))
+	if err != nil {
+		return err
+	}
+	defer memberClient.Close()
+	o := in.o.Group
+	o.Client, o.Topology, o.Sizes, o.Changed, o.Logger = memberClient, in.o.Topology, s.topics.sizes, s.wake, t.log
+	o.Process, o.Name = in.processID, t.name
+	s.member = group.NewMember(o)
+	if s.producer, err = newProducer(ctx, s); err != nil {
+		return err
+	}
+	s.fetcher = fetch.New(s.producer.cl, inputBytes)
+	s.env = s.newEnv(ctx)
+
+	// The member leaves last, so that nobody gets a task whose transaction is still open.
+	memberCtx, leave := context.WithCancel(context.WithoutCancel(ctx))
+	var membership sync.WaitGroup
+	membership.Go(func() { s.fail(s.member.Run(memberCtx)) })
+	defer membership.Wait()
+	defer leave()
+	defer s.close()
+	s.running.Go(func() { s.fetcher.Run(s.ctx) })
+
+	defer catchFailure(&err)
+	if err = s.loop(ctx); err != nil && s.ctx.Err() != nil {
+		return context.Cause(s.ctx)
+	}
+	return err
+}
+
+func (s *session) newEnv(ctx context.Context) *task.Env {
+	in := s.in
+	handle := in.o.BadRecords.Handler(s.producer.send)
+	return &task.Env{
+		Context: ctx, Topology: in.o.Topology, Sizes: s.topics.sizes, DB: in.db,
+		Txn:    in.db.Begin(int(in.o.MemoryBytes) / 2 / in.o.Threads),
+		Send:   s.producer.send,
+		Now:    func() int64 { return time.Now().UnixMilli() },
+		OnDrop: func(reason string) { in.metrics.dropped.WithLabelValues(reason).Inc() },
+		OnBadRecord: func(bad *task.RecordError) error {
+			if err := handle(bad); err != nil {
+				return err
+			}
+			in.metrics.dropped.WithLabelValues("bad").Inc()
+			s.log.Warn("skipped a record", "event", "streams_record_skipped", "error", bad.Error())
+			return nil
+		},
+	}
+}
+
+// close drops what is not committed.
+func (s *session) close() {
+	s.fail(nil)
+	s.producer.close()
+	for _, sl := range s.slots {
+		s.stopSlot(sl)
+	}
+	s.running.Wait()
+	s.env.Txn.Close()
+}
+
+// loop processes records until ctx ends.
+func (s *session) loop(ctx context.Context) error {
+	ticks, chores := time.NewTicker(tickInterval), time.NewTicker(choreInterval)
+	defer ticks.Stop()
+	defer chores.Stop()
+	busy := make(chan struct{})
+	close(busy)
+	for ready := s.wake; ; {
+		var err error
+		select {
+		case <-ready:
+		case <-ticks.C:
+			err = s.tick()
+		case <-chores.C:
+			s.doChores()
+		case <-ctx.Done():
+			return s.commit()
+		case <-s.ctx.Done():
+			return s.ctx.Err()
+		}
+		if err != nil {
+			return err
+		}
+		n, err := s.step()
+		if err != nil {
+			return err
+		}
+		if ready = s.wake; n > 0 {
+			ready = busy
+		} else if s.in.o.Bounded {
+			if done, err := s.finish(); done || err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// step gives each task a turn, commits if that is due, and returns how many records were processed.
+func (s *session) step() (total int, err error) {
+	if err := errors.Join(s.applyAssignment(), s.startRestoredTasks()); err != nil {
+		return 0, err
+	}
+	for _, sl := range s.active {
+		if err := s.feed(sl); err != nil {
+			return 0, err
+		}
+		n, err := sl.task.Process(recordsPerTurn)
+		if err != nil {
+			return 0, err
+		}
+		total += n
+		if s.env.Txn.Full() || time.Since(s.lastCommit) >= s.in.o.CommitInterval {
+			if err := s.commit(); err != nil {
+				return 0, err
+			}
+		}
+	}
+	s.in.metrics.processed.Add(float64(total))
+	return total, nil
+}
+
+func (s *session) tick() error {
+	for _, sl := range s.active {
+		// The end of bounded input closes the windows, whatever the wall clock says.
+		if err := sl.task.Tick(func(in *task.Input) bool { return !s.in.o.Bounded && sl.caughtUp(in) }); err != nil {
+			return err
+		}
+		s.in.board.setLag(sl.id, sl.lag())
+	}
+	return nil
+}
+
+// applyAssignment stops and starts tasks as the group says.
+func (s *session) applyAssignment() error {
+	a := s.member.Assignment()
+	if a.Version == s.assigned {
+		return nil
+	}
+	s.assigned = a.Version
+	s.in.board.setEndpoints(a.Endpoints)
+	roles := map[task.ID]Role{}
+	for role, ids := range map[Role][]task.ID{Standby: a.Standby, Active: a.Active} {
+		for _, id := range ids {
+			if id.Subtopology >= len(s.env.Topology.Subtopologies) || id.Partition >= s.topics.sizes.Tasks(s.env.Topology, s.subtopology(id)) {
+				return restartError{errors.New("a source topic has got more partitions")}
+			}
+			roles[id] = max(roles[id], role)
+		}
+	}
+	if slices.ContainsFunc(s.active, func(sl *slot) bool { return roles[sl.id] != Active }) {
+		if err := s.commit(); err != nil {
+			return err
+		}
+	}
+	changed := false
+	for id, sl := range s.slots {
+		if roles[id] != sl.role {
+			s.stopSlot(sl)
+			changed = true
+		}
+	}
+	s.member.Applied(a)
+	for _, id := range slices.SortedFunc(maps.Keys(roles), task.ID.Compare) {
+		if s.slots[id] == nil {
+			s.startSlot(id, roles[id])
+			changed = true
+		}
+	}
+	if changed {
+		s.log.Info("got new tasks", "event", "streams_tasks_assigned", "active", taskNames(a.Active), "standby", taskNames(a.Standby))
+	}
+	return nil
+}
+
+func (s *session) subtopology(id task.ID) *task.Subtopology {
+	return s.env.Topology.Subtopologies[id.Subtopology]
+}
+
+// commit makes the tasks' output, state and offsets durable together.
+func (s *session) commit() error {
+	s.lastCommit = time.Now()
+	var changed []*slot
+	last := s.producer.sendChanges(s.env)
+	for _, sl := range s.active {
+		// Changes of state need an offset in their transaction, because that is what the group fences.
+		if sl.task.Changed() || len(last) > 0 && len(s.subtopology(sl.id).Stores) > 0 {
+			changed = append(changed, sl)
+		}
+	}
+	if len(changed) == 0 {
+		return nil
+	}
+	if err := s.producer.commit(changed); err != nil {
+		return err
+	}
+	for _, sl := range changed {
+		sl.task.Committed()
+		for _, in := range sl.inputs {
+			in.committed = in.Position
+		}
+	}
+	s.in.metrics.commits.Inc()
+	return s.commitState(last)
+}
+
+func taskNames(ids []task.ID) (names []string) {
+	for _, id := range ids {
+		names = append(names, id.String())
+	}
+	return names
+}

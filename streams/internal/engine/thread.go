@@ -1,0 +1,57 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/klamm/klamm/serde"
+	"github.com/klamm/klamm/streams/internal/group"
+)
+
+// maxRestartDelay limits the pause between two sessions.
+const maxRestartDelay = 5 * time.Second
+
+// thread runs sessions, one after another.
+type thread struct {
+	in   *Instance
+	name string // unique in the application, and the same after a restart
+	log  *slog.Logger
+	// finished is how many subtopologies have closed their windows at the end of bounded input.
+	finished int
+}
+
+// restartError ends a session for a reason that a new one overcomes.
+type restartError struct{ error }
+
+func (e restartError) Unwrap() error { return e.error }
+
+func restartIfOutOfRange(err error) error {
+	if errors.Is(err, kerr.OffsetOutOfRange) {
+		return restartError{err}
+	}
+	return err
+}
+
+func (t *thread) run(ctx context.Context) error {
+	for delay := retryDelay; ; delay = min(2*delay, maxRestartDelay) {
+		began := time.Now()
+		err := t.runSession(ctx)
+		_, restart := errors.AsType[restartError](err)
+		if !restart && !errors.Is(err, group.ErrFenced) && !errors.Is(err, serde.ErrUnavailable) {
+			return err
+		}
+		if ctx.Err() != nil {
+			return nil // the next start repeats what was not committed
+		}
+		t.log.Warn("going back to the last commit", "event", "streams_session_restarted", "error", err)
+		t.in.metrics.restarts.Inc()
+		if time.Since(began) > maxRestartDelay {
+			delay = retryDelay
+		}
+		pause(ctx, delay)
+	}
+}

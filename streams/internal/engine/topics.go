@@ -1,0 +1,187 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+// topics are the topics that a topology reads or keeps its state in, as the cluster has them.
+type topics struct {
+	sizes task.Sizes
+	ids   map[string][16]byte
+}
+
+// prepareTopics checks that the topology fits the cluster, and creates the internal topics that are missing.
+func (in *Instance) prepareTopics(ctx context.Context) (*topics, error) {
+	t := in.o.Topology
+	existing, err := in.listTopics(ctx)
+	if err != nil {
+		return nil, err
+	}
+	external := task.Sizes{}
+	for _, name := range t.SourceTopics() {
+		if external[name] = existing.sizes[name]; external[name] == 0 {
+			return nil, fmt.Errorf("topic %s does not exist, or this user may not read it; create it with: klamm topic create %s", name, name)
+		}
+	}
+	sizes, err := t.ResolveSizes(external)
+	if err != nil {
+		return nil, err
+	}
+	configs := internalTopicConfigs(t)
+	var missing []string
+	for _, name := range slices.Sorted(maps.Keys(configs)) {
+		switch have := existing.sizes[name]; {
+		case have == 0:
+			missing = append(missing, name)
+		case have != sizes[name]:
+			return nil, fmt.Errorf("internal topic %s has %d partitions, but the topology now needs %d, so keys would lose their state; "+
+				"start again from the input with: klamm streams reset %s", name, have, sizes[name], t.ApplicationID)
+		}
+	}
+	if len(missing) > 0 {
+		if err := in.checkOrphans(ctx, existing, configs, missing); err != nil {
+			return nil, err
+		}
+		if existing, err = in.createTopics(ctx, missing, sizes, configs); err != nil {
+			return nil, err
+		}
+	}
+	found := &topics{sizes, existing.ids}
+	in.board.setTopics(found)
+	return found, nil
+}
+
+// listTopics returns all topics that the user may describe.
+func (in *Instance) listTopics(ctx context.Context) (*topics, error) {
+	all := &topics{sizes: task.Sizes{}, ids: map[string][16]byte{}}
+	return all, in.retry(ctx, "list the topics", func(ctx context.Context) error {
+		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, in.admin)
+		if err != nil {
+			return err
+		}
+		for _, t := range resp.Topics {
+			if t.Topic != nil {
+				all.sizes[*t.Topic], all.ids[*t.Topic] = int32(len(t.Partitions)), t.TopicID
+			}
+		}
+		return nil
+	})
+}
+
+// internalTopicConfigs returns the configs of each internal topic, which are Java's.
+func internalTopicConfigs(t *task.Topology) map[string]map[string]string {
+	all := map[string]map[string]string{}
+	for _, sub := range t.Subtopologies {
+		for _, source := range sub.Sources {
+			if source.Topic.Internal { // the application deletes what it has processed
+				all[t.TopicName(source.Topic)] = map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "segment.bytes": "52428800"}
+			}
+		}
+		for _, store := range sub.Stores {
+			all[t.Changelog(store)] = map[string]string{"cleanup.policy": "compact"}
+			maps.Copy(all[t.Changelog(store)], store.ChangelogConfigs)
+		}
+	}
+	for _, configs := range all {
+		configs["message.timestamp.type"] = "CreateTime"
+	}
+	return all
+}
+
+// checkOrphans refuses a topology that needs new internal topics and leaves old ones behind. That is what renamed or renumbered
+// state looks like, and the application would go on without it.
+func (in *Instance) checkOrphans(ctx context.Context, existing *topics, used map[string]map[string]string, missing []string) error {
+	id := in.o.Topology.ApplicationID
+	var orphans []string
+	for name := range existing.sizes {
+		internal := strings.HasPrefix(name, id+"-") && (strings.HasSuffix(name, "-changelog") || strings.HasSuffix(name, "-repartition"))
+		if internal && used[name] == nil && !slices.Contains(in.o.Topology.SourceTopics(), name) {
+			orphans = append(orphans, name)
+		}
+	}
+	if len(orphans) == 0 {
+		return nil
+	}
+	var groups kadm.ListedGroups
+	if err := in.retry(ctx, "list the groups", func(ctx context.Context) (err error) {
+		groups, err = kadm.NewClient(in.admin).ListGroups(ctx)
+		return err
+	}); err != nil {
+		return err
+	}
+	for other := range groups { // such as shop-eu beside shop
+		if len(other) > len(id) {
+			orphans = slices.DeleteFunc(orphans, func(name string) bool { return strings.HasPrefix(name, other+"-") })
+		}
+	}
+	if _, hasRun := groups[id]; !hasRun || len(orphans) == 0 {
+		return nil
+	}
+	slices.Sort(orphans)
+	return fmt.Errorf("the topology no longer fits its state: it needs the new topics %s, and no longer uses %s; give the operators their old "+
+		"names with As, delete the old topics if you do not need their state, or start again from the input with: klamm streams reset %s",
+		strings.Join(missing, ", "), strings.Join(orphans, ", "), id)
+}
+
+// createTopics creates topics, which another instance may be doing too, and returns all topics once the cluster lists them.
+func (in *Instance) createTopics(ctx context.Context, names []string, sizes task.Sizes, configs map[string]map[string]string) (all *topics, err error) {
+	for _, name := range names {
+		values := map[string]*string{}
+		for key, value := range configs[name] {
+			values[key] = &value
+		}
+		if err := in.retry(ctx, "create topic "+name, func(ctx context.Context) error {
+			_, err := kadm.NewClient(in.admin).CreateTopic(ctx, sizes[name], in.o.ReplicationFactor, values, name)
+			if errors.Is(err, kerr.TopicAlreadyExists) {
+				return nil
+			}
+			return err
+		}); err != nil {
+			return nil, err
+		}
+	}
+	err = in.retry(ctx, "find the new topics", func(ctx context.Context) (err error) {
+		if all, err = in.listTopics(ctx); err == nil && slices.ContainsFunc(names, func(name string) bool { return all.sizes[name] == 0 }) {
+			return kerr.UnknownTopicOrPartition
+		}
+		return err
+	})
+	return all, err
+}
+
+// The special timestamps of ListOffsets.
+const (
+	latest   = -1
+	earliest = -2
+)
+
+// listOffset returns the start of a partition or its high watermark, which includes open transactions.
+func (in *Instance) listOffset(ctx context.Context, topic string, partition int32, timestamp int64) (offset int64, err error) {
+	err = in.retry(ctx, "find an offset in topic "+topic, func(ctx context.Context) error {
+		p := kmsg.NewListOffsetsRequestTopicPartition()
+		p.Partition, p.Timestamp = partition, timestamp
+		q := kmsg.NewPtrListOffsetsRequest()
+		q.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
+		resp, err := q.RequestWith(ctx, in.admin)
+		if err != nil {
+			return err
+		}
+		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+			return kerr.UnknownTopicOrPartition
+		}
+		offset = resp.Topics[0].Partitions[0].Offset
+		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	})
+	return offset, err
+}

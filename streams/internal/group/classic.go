@@ -1,0 +1,195 @@
+package group
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+// ClassicProtocolPrefix begins the name of the protocol in a classic group. The digit is the version of the JSON in the user data.
+// A hash of the topology follows, so the broker refuses a member with another one.
+const ClassicProtocolPrefix = "klamm-streams-1-"
+
+// subscription is what a member tells the leader of a classic group.
+type subscription struct {
+	Process  string
+	Endpoint string
+	// Claimed are the active tasks that the member may be running. No other member gets them before it has joined without them.
+	Claimed []task.ID
+	Standby []task.ID
+}
+
+// runClassic is Run for a classic group.
+func (m *Member) runClassic(ctx context.Context) error {
+	m.setIdentity("", -1)
+	m.removePredecessor(ctx)
+	defer func() {
+		id, _ := m.Identity()
+		m.leaveClassic(context.WithoutCancel(ctx), id)
+	}()
+	for ctx.Err() == nil {
+		err := m.join(ctx)
+		if err == nil {
+			err = m.heartbeatUntilRebalance(ctx)
+		}
+		switch {
+		case err == nil, errors.Is(err, kerr.RebalanceInProgress), errors.Is(err, kerr.MemberIDRequired), errors.Is(err, kerr.IllegalGeneration):
+		case IsTransient(err):
+			m.pause(ctx, retryDelay)
+		case errors.Is(err, kerr.UnknownMemberID):
+			return fmt.Errorf("%w: %w", ErrFenced, err)
+		case errors.Is(err, kerr.InconsistentGroupProtocol):
+			return fmt.Errorf("group %s has members with another topology or protocol; stop them first, or choose another application id: %w",
+				m.o.Topology.ApplicationID, err)
+		default:
+			return fmt.Errorf("join group %s: %w", m.o.Topology.ApplicationID, err)
+		}
+	}
+	return nil
+}
+
+// join takes part in a rebalance.
+func (m *Member) join(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, rebalanceTimeout+requestTimeout)
+	defer cancel()
+	q := kmsg.NewPtrJoinGroupRequest()
+	q.Group, q.ProtocolType = m.o.Topology.ApplicationID, "consumer"
+	q.SessionTimeoutMillis, q.RebalanceTimeoutMillis = int32(m.o.SessionTimeout.Milliseconds()), int32(rebalanceTimeout.Milliseconds())
+	id, generation := m.Identity()
+	q.MemberID, q.Protocols = id, []kmsg.JoinGroupRequestProtocol{{Name: m.protocolName(), Metadata: m.subscription()}}
+	joined, err := q.RequestWith(ctx, m.o.Client)
+	if err != nil {
+		return err
+	}
+	if err := kerr.ErrorForCode(joined.ErrorCode); err != nil {
+		if errors.Is(err, kerr.MemberIDRequired) {
+			m.setIdentity(joined.MemberID, generation)
+		}
+		return err
+	}
+	m.setIdentity(joined.MemberID, joined.Generation)
+
+	sync := kmsg.NewPtrSyncGroupRequest()
+	sync.Group, sync.MemberID, sync.Generation = q.Group, joined.MemberID, joined.Generation
+	sync.ProtocolType, sync.Protocol = &q.ProtocolType, joined.Protocol
+	if joined.LeaderID == joined.MemberID {
+		sync.GroupAssignment = m.assignAll(joined.Members)
+	}
+	synced, err := sync.RequestWith(ctx, m.o.Client)
+	if err != nil {
+		return err
+	}
+	if err := kerr.ErrorForCode(synced.ErrorCode); err != nil {
+		return err
+	}
+	var wire kmsg.ConsumerMemberAssignment
+	var a Assignment
+	if err := errors.Join(wire.ReadFrom(synced.MemberAssignment), json.Unmarshal(wire.UserData, &a)); err != nil {
+		return fmt.Errorf("the leader's assignment is unreadable: %w", err)
+	}
+	m.assign(a)
+	return nil
+}
+
+// heartbeatUntilRebalance returns nil when the member has released a task, which another one can only get in a rebalance.
+func (m *Member) heartbeatUntilRebalance(ctx context.Context) error {
+	for !m.pause(ctx, m.o.SessionTimeout/20) && ctx.Err() == nil {
+		q := kmsg.NewPtrHeartbeatRequest()
+		q.Group = m.o.Topology.ApplicationID
+		q.MemberID, q.Generation = m.Identity()
+		requestCtx, cancel := context.WithTimeout(ctx, requestTimeout)
+		resp, err := q.RequestWith(requestCtx, m.o.Client)
+		if cancel(); err == nil {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		if err != nil && !IsTransient(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// removePredecessor removes the member that this one was before a crash, so that the group does not wait for its session to end.
+func (m *Member) removePredecessor(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	q := kmsg.NewPtrDescribeGroupsRequest()
+	q.Groups = []string{m.o.Topology.ApplicationID}
+	resp, err := q.RequestWith(ctx, m.o.Client)
+	if err != nil || len(resp.Groups) != 1 {
+		return
+	}
+	for _, member := range resp.Groups[0].Members {
+		if member.ClientID == m.o.Name {
+			m.leaveClassic(ctx, member.MemberID)
+		}
+	}
+}
+
+func (m *Member) leaveClassic(ctx context.Context, id string) {
+	if id == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	q := kmsg.NewPtrLeaveGroupRequest()
+	q.Group, q.MemberID, q.Members = m.o.Topology.ApplicationID, id, []kmsg.LeaveGroupRequestMember{{MemberID: id}}
+	_, _ = q.RequestWith(ctx, m.o.Client) // otherwise the session times out
+}
+
+// protocolName only depends on what the assignor needs, so that instances with other stateless operators can work together.
+func (m *Member) protocolName() string {
+	h := fnv.New32a()
+	for _, sub := range m.wireTopology().Subtopologies {
+		fmt.Fprint(h, sub.SourceTopics, "|")
+		for _, topic := range slices.Concat(sub.RepartitionSourceTopics, sub.StateChangelogTopics) {
+			fmt.Fprint(h, topic.Topic, "|")
+		}
+	}
+	return fmt.Sprintf("%s%08x", ClassicProtocolPrefix, h.Sum32())
+}
+
+// subscription returns the member's metadata. It names the topics as a consumer does, which keeps their offsets from expiring.
+func (m *Member) subscription() []byte {
+	var wire kmsg.ConsumerMemberMetadata
+	for _, sub := range m.o.Topology.Subtopologies {
+		for _, source := range sub.Sources {
+			wire.Topics = append(wire.Topics, m.o.Topology.TopicName(source.Topic))
+		}
+	}
+	wire.UserData, _ = json.Marshal(subscription{m.o.Process, m.o.Endpoint, m.claims(), m.Assignment().Standby}) // plain data
+	return wire.AppendTo(nil)
+}
+
+func (m *Member) assignAll(members []kmsg.JoinGroupResponseMember) (all []kmsg.SyncGroupRequestGroupAssignment) {
+	subscriptions := make([]subscription, len(members))
+	for i, member := range members {
+		var wire kmsg.ConsumerMemberMetadata
+		if wire.ReadFrom(member.ProtocolMetadata) == nil {
+			_ = json.Unmarshal(wire.UserData, &subscriptions[i]) // the name of the protocol vouches for the format
+		}
+	}
+	t := m.o.Topology
+	hasState := func(id task.ID) bool { return len(t.Subtopologies[id.Subtopology].Stores) > 0 }
+	for i, a := range assign(subscriptions, m.o.Sizes.AllTasks(t), hasState, m.o.Standbys) {
+		var wire kmsg.ConsumerMemberAssignment
+		for _, id := range a.Active {
+			for _, source := range t.Subtopologies[id.Subtopology].Sources {
+				if name := t.TopicName(source.Topic); id.Partition < m.o.Sizes[name] {
+					wire.Topics = append(wire.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: name, Partitions: []int32{id.Partition}})
+				}
+			}
+		}
+		wire.UserData, _ = json.Marshal(a) // plain data
+		all = append(all, kmsg.SyncGroupRequestGroupAssignment{MemberID: members[i].MemberID, MemberAssignment: wire.AppendTo(nil)})
+	}
+	return all
+}

@@ -1,0 +1,159 @@
+// Package group makes a goroutine a member of an application's group, which shares out the tasks. It uses a streams group
+// (KIP-1071) where the broker has them, and a classic group with its own assignor elsewhere.
+package group
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/streams/internal/fetch"
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+const (
+	// rebalanceTimeout is how long the group waits for a member to give up a task.
+	rebalanceTimeout = time.Minute
+	// requestTimeout limits a request that the coordinator answers at once.
+	requestTimeout = 5 * time.Second
+	retryDelay     = 100 * time.Millisecond
+)
+
+// ErrFenced says that the member has lost its tasks. A new member may join.
+var ErrFenced = errors.New("the group has removed this member")
+
+// errNoStreamsGroup says that the group has to be a classic one.
+var errNoStreamsGroup = errors.New("no streams group")
+
+// Options configure a Member.
+type Options struct {
+	// Client is only for this member, because a join blocks its connection.
+	Client   *kgo.Client
+	Topology *task.Topology
+	Sizes    task.Sizes
+	// Process is the same for the members of a process, and Name is unique. Both should survive a restart: then the member replaces
+	// its predecessor at once. Name must also be the client id.
+	Process, Name string
+	// Endpoint is the host:port at which the process answers queries, or "".
+	Endpoint string
+	// Standbys is the number of standby replicas of each task with state.
+	Standbys int
+	// Classic rules out a streams group.
+	Classic bool
+	// SessionTimeout is for a classic group.
+	SessionTimeout time.Duration
+	// Changed gets a signal, without blocking, when there is a new assignment.
+	Changed chan<- struct{}
+	Logger  *slog.Logger
+}
+
+// Assignment is what a member should run.
+type Assignment struct {
+	Active, Standby []task.ID
+	// Endpoints are those of all processes in the group.
+	Endpoints []string
+	// Version counts the assignments of a member.
+	Version int `json:"-"`
+}
+
+// Member is a member of the group. Its methods are safe for concurrent use.
+type Member struct {
+	o        Options
+	released chan struct{} // signals that claimed has shrunk
+
+	mu         sync.Mutex // guards what follows
+	id         string
+	epoch      int32
+	assignment Assignment
+	claimed    []task.ID // active tasks that were assigned, and may still be running
+}
+
+// NewMember returns a member that has not joined yet.
+func NewMember(o Options) *Member { return &Member{o: o, released: make(chan struct{}, 1)} }
+
+// Run joins the group, and leaves it when ctx ends. The caller must have stopped its tasks by then.
+func (m *Member) Run(ctx context.Context) error {
+	err := errNoStreamsGroup
+	if !m.o.Classic {
+		err = m.runStreams(ctx)
+	}
+	if errors.Is(err, errNoStreamsGroup) {
+		err = m.runClassic(ctx)
+	}
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
+
+// Identity returns what a commit has to carry. The epoch changes while the member keeps its tasks.
+func (m *Member) Identity() (id string, epoch int32) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.id, m.epoch
+}
+
+// Assignment returns the latest assignment.
+func (m *Member) Assignment() Assignment {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.assignment
+}
+
+// Applied says that only the active tasks of an assignment are running, so that other members may take the rest.
+func (m *Member) Applied(a Assignment) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if a.Version == m.assignment.Version && len(m.claimed) > len(a.Active) {
+		m.claimed = a.Active
+		fetch.Signal(m.released)
+	}
+}
+
+func (m *Member) setIdentity(id string, epoch int32) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.id, m.epoch = id, epoch
+}
+
+func (m *Member) assign(a Assignment) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	a.Version = m.assignment.Version + 1
+	m.assignment, m.claimed = a, slices.Clone(m.claimed)
+	for _, id := range a.Active {
+		if !slices.Contains(m.claimed, id) {
+			m.claimed = append(m.claimed, id)
+		}
+	}
+	fetch.Signal(m.o.Changed)
+}
+
+func (m *Member) claims() []task.ID {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.claimed
+}
+
+// pause waits for d, and reports whether the member has released a task first.
+func (m *Member) pause(ctx context.Context, d time.Duration) (released bool) {
+	select {
+	case <-m.released:
+		return true
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return false
+}
+
+// IsTransient reports whether a request may succeed if it is repeated: the error is retriable, or comes from the network.
+func IsTransient(err error) bool {
+	_, fromBroker := errors.AsType[*kerr.Error](err)
+	return err != nil && (!fromBroker || kerr.IsRetriable(err))
+}
