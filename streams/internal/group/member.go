@@ -66,6 +66,8 @@ type Assignment struct {
 type Member struct {
 	o        Options
 	released chan struct{} // signals that claimed has shrunk
+	// coordinator is for the heartbeats of a streams group, or nil if it has to be found. Only Run uses it.
+	coordinator *kgo.Broker
 
 	mu         sync.Mutex // guards what follows
 	id         string
