@@ -80,13 +80,16 @@ func TestPagesAreTrue(t *testing.T) {
 			if filepath.Base(path) == "acls.md" {
 				overrides = append(overrides, "authorizer.class.name="+acl.StandardAuthorizer, "super.users=User:ANONYMOUS")
 			}
-			if filepath.Base(path) == "secure.md" {
-				env := func(name string) string { // as in shellEnv, so that commands find the node
-					if home, ok := map[string]string{"HOME": p.dir, "XDG_RUNTIME_DIR": "", "XDG_CONFIG_HOME": ""}[name]; ok {
-						return home
-					}
-					return os.Getenv(name)
+			env := func(name string) string { // as in shellEnv, so that commands find the node
+				if home, ok := map[string]string{"HOME": p.dir, "XDG_RUNTIME_DIR": "", "XDG_CONFIG_HOME": ""}[name]; ok {
+					return home
 				}
+				return os.Getenv(name)
+			}
+			if filepath.Base(path) == "schemas.md" {
+				p.addr = runDev(t, env, "--data-dir", filepath.Join(p.dir, "klamm-data"), "--override", "admin.listener="+p.node,
+					"--override", "klamm.registry.listeners=http://127.0.0.1:"+p.ports[0])
+			} else if filepath.Base(path) == "secure.md" {
 				p.addr = runDev(t, env, "--data-dir", filepath.Join(p.dir, "klamm-data"), "--secure="+filepath.Join(p.dir, "klamm-secure"), "--override", "admin.listener="+p.node)
 			} else {
 				p.addr = startDev(t, filepath.Join(p.dir, "klamm-data"), overrides...)
@@ -341,5 +344,5 @@ func shellEnv(t *testing.T, dir, addr string) []string {
 			t.Fatal(err)
 		}
 	}
-	return append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "KLAMM_BROKERS="+addr, "KLAMM_PROFILE=", "HOME="+dir, "XDG_RUNTIME_DIR=", "XDG_CONFIG_HOME="+filepath.Join(dir, ".config"), "LC_ALL=C", "TZ=UTC")
+	return append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "KLAMM_BROKERS="+addr, "KLAMM_PROFILE=", "KLAMM_REGISTRY=", "HOME="+dir, "XDG_RUNTIME_DIR=", "XDG_CONFIG_HOME="+filepath.Join(dir, ".config"), "LC_ALL=C", "TZ=UTC")
 }

@@ -4,6 +4,7 @@
 //   - health checks a cluster, and explain says why a partition, a group or a transaction does not move.
 //   - records searches, reads, writes and formats records.
 //   - topics, groups, shares, txns and settings describe what they are named after. groups also moves offsets.
+//   - subjects manages a schema registry, and converts records to and from JSON.
 //   - placement plans where replicas go, and reassign moves them.
 //
 // They never print, prompt or read the environment, and report progress through callbacks. Their results are what the commands
@@ -50,7 +51,7 @@ type Client struct {
 // the client.
 func (c *Config) Connect(ctx context.Context, opts ...kgo.Opt) (*Client, error) {
 	seeds, unreachable := c.seeds(ctx)
-	cl, err := kgo.NewClient(slices.Concat([]kgo.Opt{
+	common := slices.Concat([]kgo.Opt{
 		kgo.SeedBrokers(seeds...),
 		kgo.ClientID(c.Name),
 		kgo.DialTimeout(max(min(5*time.Second, c.Timeout), time.Millisecond)),
@@ -59,7 +60,8 @@ func (c *Config) Connect(ctx context.Context, opts ...kgo.Opt) (*Client, error) 
 		kgo.MetadataMinAge(50 * time.Millisecond),
 		kgo.UnknownTopicRetries(5),
 		kgo.DisableClientMetrics(),
-	}, c.opts, opts)...)
+	}, c.opts)
+	cl, err := kgo.NewClient(slices.Concat(common, opts, wrappingDialer(common, opts))...)
 	if err != nil {
 		return nil, failure.Invalid("%s", err)
 	}
@@ -70,6 +72,39 @@ func (c *Config) Connect(ctx context.Context, opts ...kgo.Opt) (*Client, error) 
 	admin := kadm.NewClient(cl)
 	admin.SetTimeoutMillis(int32(min(c.Timeout, 15*time.Second).Milliseconds()))
 	return &Client{cl, admin, c.Timeout, c.Now, c}, nil
+}
+
+// WrapConns returns an option for Connect that passes every connection through wrap, above TLS.
+func WrapConns(wrap func(net.Conn) net.Conn) kgo.Opt { return connWrapper{kgo.WithHooks(), wrap} }
+
+type connWrapper struct {
+	kgo.Opt // has no effect
+	wrap    func(net.Conn) net.Conn
+}
+
+// wrappingDialer returns the options that implement WrapConns, if opts has it. common says how to dial.
+func wrappingDialer(common, opts []kgo.Opt) []kgo.Opt {
+	for _, opt := range opts {
+		wrapper, ok := opt.(connWrapper)
+		if !ok {
+			continue
+		}
+		// The library reveals its dialer only through a client. This one never connects.
+		model, err := kgo.NewClient(common...)
+		if err != nil {
+			return nil
+		}
+		dial := model.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
+		model.Close()
+		return []kgo.Opt{kgo.DialTLSConfig(nil), kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := dial(ctx, network, addr)
+			if err != nil {
+				return nil, err
+			}
+			return wrapper.wrap(conn), nil
+		})}
+	}
+	return nil
 }
 
 // Map returns the result of f for each item, or nil if there are none.

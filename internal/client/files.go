@@ -31,6 +31,11 @@ func LoadProperties(path string, environ []string) (map[string]string, error) {
 			return nil, fmt.Errorf("%s: %s begins with cmd:, but a properties file runs no commands; write file:PATH or env:NAME", path, name)
 		}
 	}
+	for name, value := range values {
+		if _, ok := RegistryProperty(name); ok && strings.Contains(":"+strings.TrimSpace(value), ":cmd:") {
+			return nil, fmt.Errorf("%s: %s has cmd:, but a properties file runs no commands; write file:PATH or env:NAME", path, name)
+		}
+	}
 	return values, addJAASFile(values, environ)
 }
 

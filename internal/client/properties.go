@@ -42,6 +42,9 @@ func NewConfig(properties map[string]string, secret func(string) (string, error)
 	known := knownProperties()
 	c := &Config{Name: "klamm", Timeout: 30 * time.Second, Now: time.Now, values: map[string]string{}, resolve: secret}
 	for _, name := range slices.Sorted(maps.Keys(properties)) {
+		if _, ok := RegistryProperty(name); ok {
+			continue // see Config.Registry
+		}
 		take, ok := known[name]
 		if !ok && !declaresProvider(name) {
 			return nil, CheckProperty(name)
@@ -375,5 +378,6 @@ func assignors(c *Config, v string) error {
 // here. Commands that read files written for other programs ignore unknown properties, as those programs do.
 func KnownProperty(name string) bool {
 	_, ok := knownProperties()[name]
-	return ok || declaresProvider(name)
+	_, forRegistry := RegistryProperty(name)
+	return ok || forRegistry || declaresProvider(name)
 }

@@ -48,6 +48,7 @@ type App struct {
 
 	brokers    string // --brokers
 	profile    string // --profile
+	registry   string // --registry
 	properties []string
 	timeout    timeoutFlag
 	quiet      bool

@@ -23,11 +23,7 @@ type Completion = func(c *cobra.Command, args []string, begun string) ([]string,
 // Complete returns a Completion that asks the cluster. Errors give no words.
 func (a *App) Complete(ask func(ctx context.Context, cl *client.Client) []string) Completion {
 	return func(c *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
-		within := completeWithin
-		if a.TimeoutSet() {
-			within = a.Timeout()
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), within)
+		ctx, cancel := a.completionContext()
 		defer cancel()
 		cl, err := a.Client(ctx, c)
 		if err != nil {

@@ -57,10 +57,16 @@ func (a *App) newPassword(from, user string) (string, error) {
 
 // Referred is like Secret, and refuses a value that is the secret itself: others could see it in the list of processes.
 func Referred(v string) (string, error) {
-	if kind, _, ok := strings.Cut(v, ":"); !ok || kind != "file" && kind != "env" && kind != "cmd" {
+	if !IsReference(v) {
 		return "", errors.New("the password itself cannot be an argument, because others could see it in the list of processes; write file:PATH, env:NAME or cmd:COMMAND")
 	}
 	return Secret(v)
+}
+
+// IsReference reports whether a value refers to a secret instead of being one.
+func IsReference(v string) bool {
+	kind, _, ok := strings.Cut(v, ":")
+	return ok && (kind == "file" || kind == "env" || kind == "cmd")
 }
 
 // Secret resolves a value that may refer to a secret: file:PATH is the content of a file, env:NAME an environment

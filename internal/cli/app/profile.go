@@ -26,6 +26,8 @@ const profilesVersion = 1
 type Profile struct {
 	// Brokers are host:port.
 	Brokers []string `yaml:"brokers" json:"brokers"`
+	// Registry is the URL of the cluster's schema registry, or several with commas.
+	Registry string `yaml:"registry,omitempty" json:"registry"`
 	// Properties are client properties, named as in librdkafka or Java. Values can refer to a secret: see Secret.
 	Properties map[string]string `yaml:"properties,omitempty" json:"properties"`
 	// Protect means that destructive commands need --confirm NAME.

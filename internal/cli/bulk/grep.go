@@ -3,6 +3,7 @@
 package bulk
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -30,6 +31,7 @@ func grep(a *app.App) *cobra.Command {
 		Example: `  klamm topic grep orders 777
   klamm topic grep orders -e '^(GET|PUT) ' --in value -o @-1h:now
   klamm topic grep orders --cel 'json.total > 100.0 && headers["source"] == "shop"'
+  klamm topic grep orders --decode --cel 'json.customer == "ada"'
   klamm topic grep orders error -i -n 10 -f json
   klamm topic grep orders error -c`,
 		Long: "Search the keys, values and headers of a topic. Like grep, the command exits with 0 if it finds a\nrecord and with 1 if it finds none.\n\n" +
@@ -41,7 +43,7 @@ func grep(a *app.App) *cobra.Command {
 	limit := f.Int64P("num", "n", 0, "stop after this many matching records")
 	var m records.Pattern
 	addPatternFlags(&m, c)
-	flags := recordcmd.NewFormFlags(c, placed)
+	flags, decoding := recordcmd.NewFormFlags(c, placed), recordcmd.NewDecoding(a, c)
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteTopics())
 	c.Args = func(c *cobra.Command, args []string) error {
 		if m.CEL != "" {
@@ -69,12 +71,15 @@ func grep(a *app.App) *cobra.Command {
 		}
 		defer s.cl.Close()
 		sink := recordcmd.NewSink(a, form)
+		if err := decoding.Start(c.Context(), c, sink); err != nil {
+			return err
+		}
 		print := sink.Print
 		if *count {
-			print = func(*kgo.Record) error { sink.Records++; return nil }
+			print = func(*kgo.Record) error { sink.Records++; return decoding.Err() }
 		}
 		began := time.Now()
-		s.prints, s.o.Filter, s.o.Limit, s.o.Idle = !*count, w.Match, *limit, sink.Flush
+		s.prints, s.o.Filter, s.o.Limit, s.o.Idle = !*count, decoding.Filter(w.Match), *limit, sink.Flush
 		err = s.run(c.Context(), print)
 		if ferr := sink.Flush(); err == nil {
 			err = ferr
@@ -94,7 +99,7 @@ func grep(a *app.App) *cobra.Command {
 		} else {
 			a.Say("found %d in %s", sink.Records, app.Summary(s.read, s.bytes, "", time.Since(began)))
 		}
-		if err := s.Skips.Failure(); err != nil || sink.Records > 0 {
+		if err := cmp.Or(s.Skips.Failure(), decoding.Failure()); err != nil || sink.Records > 0 {
 			return err
 		}
 		return app.Said(app.ExitFailed)

@@ -10,7 +10,7 @@ import (
 )
 
 // secretWords occur in the names of keys whose values are secret.
-var secretWords = [...]string{"password", "passwd", "passphrase", "secret", "jaas", "token", "credential", "private", "keystore.key", "apikey", "api.key"}
+var secretWords = [...]string{"password", "passwd", "passphrase", "secret", "jaas", "token", "credential", "private", "keystore.key", "apikey", "api.key", "user.info"}
 
 // isSecret reports whether a key's name suggests that its value is secret.
 func isSecret(key string) bool {
@@ -42,7 +42,7 @@ type scrubber struct{ pairs, quoted, urls, headers *regexp.Regexp }
 
 // newScrubber returns a scrubber.
 func newScrubber() *scrubber {
-	const key = `(?i)([a-z0-9_.\-]*(?:password|passwd|passphrase|secret|jaas|token|credential|private|keystore\.key|api[_.\-]?key)[a-z0-9_.\-]*`
+	const key = `(?i)([a-z0-9_.\-]*(?:password|passwd|passphrase|secret|jaas|token|credential|private|keystore\.key|api[_.\-]?key|user[_.\-]info)[a-z0-9_.\-]*`
 	return &scrubber{
 		quoted:  regexp.MustCompile(key + `\\*["']?\s*[=:]\s*)(\\*"(?:[^"\\]|\\.)*"|'[^']*')`),
 		pairs:   regexp.MustCompile(key + `\\*["']?\s*[=:]\s*)([^\s"',;}\\]+)`),

@@ -35,24 +35,23 @@ type row struct {
 	Name       string            `json:"name"`
 	Current    bool              `json:"current"`
 	Brokers    []string          `json:"brokers"`
+	Registry   string            `json:"registry"`
 	Protect    bool              `json:"protect"`
 	Colour     string            `json:"colour"`
 	Properties map[string]string `json:"properties"`
-}
-
-// secretPlace reports whether a value refers to a secret instead of being one.
-func secretPlace(v string) bool {
-	kind, _, ok := strings.Cut(v, ":")
-	return ok && slices.Contains([]string{"file", "env", "cmd"}, kind)
 }
 
 // newRow returns the row of a profile, without secrets.
 func newRow(name string, all *app.Profiles) row {
 	p := all.All[name]
 	r := row{Name: name, Current: name == all.Current, Brokers: p.Brokers, Protect: p.Protect, Colour: p.Colour, Properties: map[string]string{}}
+	r.Registry = app.WithoutPasswords(p.Registry)
 	for k, v := range p.Properties {
-		for _, secret := range []string{"password", "token", "jaas", "key.pem", "keystore.key", "secret"} {
-			if strings.Contains(k, secret) && !secretPlace(v) {
+		if k == client.KeyRegistryURL {
+			v = app.WithoutPasswords(v)
+		}
+		for _, secret := range []string{"password", "token", "jaas", "key.pem", "keystore.key", "secret", "user.info"} {
+			if strings.Contains(k, secret) && !app.IsReference(v) {
 				v = "(hidden)"
 			}
 		}
@@ -147,6 +146,7 @@ func create(a *app.App) *cobra.Command {
 	dry := app.DryRunFlag(c)
 	protect := c.Flags().Bool("protect", false, "require --confirm NAME for commands that delete something")
 	colour := c.Flags().String("colour", "", "colour of the profile's name on a terminal: red, yellow, green or blue")
+	registry := c.Flags().String("registry", "", "URL of the cluster's schema registry")
 	use := c.Flags().Bool("use", false, "make it the current profile")
 	force := c.Flags().Bool("force", false, "replace a profile with the same name")
 	_ = c.RegisterFlagCompletionFunc("colour", app.CompleteValues("red", "yellow", "green", "blue"))
@@ -162,7 +162,7 @@ func create(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		p := app.Profile{Brokers: client.SplitBrokers(brokers), Properties: properties, Protect: *protect, Colour: *colour}
+		p := app.Profile{Brokers: client.SplitBrokers(brokers), Registry: *registry, Properties: properties, Protect: *protect, Colour: *colour}
 		if err := p.Check(); err != nil {
 			return app.Usage(c, "could not create profile %s: %s", name, err)
 		}
@@ -209,6 +209,9 @@ func show(a *app.App) *cobra.Command {
 			t := app.NewTable(w)
 			t.Row("profile", r.Name)
 			t.Row("brokers", strings.Join(r.Brokers, ","))
+			if r.Registry != "" {
+				t.Row("registry", r.Registry)
+			}
 			t.Row("current", humanize.Yes(r.Current))
 			t.Row("protect", humanize.Yes(r.Protect))
 			t.Row("colour", humanize.OrDash(r.Colour))

@@ -39,6 +39,7 @@ func Consume(a *app.App) *cobra.Command {
   klamm consume orders -o start:end              # all records so far
   klamm consume orders -o start -n 10 -f '%p %o %k %v\n'
   klamm consume orders -o @-1h:now -f json
+  klamm consume orders -o start --decode         # Avro, Protobuf and JSON Schema records as JSON
   klamm consume orders -g billing -o start       # as a group, which remembers its position
   klamm consume orders --share packing           # as one of several workers, each with other records
   klamm consume 'orders-.*' --regex -o -5 -p 0,1`,
@@ -138,11 +139,14 @@ type consuming struct {
 	share   string // a share group
 	regex   bool
 	offsets bool
+
+	decoding *Decoding
 }
 
 // flags adds the flags that consume and tail share.
 func (o *consuming) flags(c *cobra.Command) {
 	o.Flags(c, "read_uncommitted")
+	o.decoding = NewDecoding(o.app, c)
 	c.Flags().BoolVar(&o.regex, "regex", false, "treat TOPIC as a regular expression, which also matches new topics")
 }
 
@@ -164,6 +168,12 @@ func (o *consuming) run(c *cobra.Command, flags *FormFlags, topics []string) err
 	ctx, cancel := a.Limit(c.Context())
 	defer cancel()
 	sink := NewSink(a, form)
+	if err := o.decoding.Start(ctx, c, sink); err != nil {
+		return err
+	}
+	if !o.decoding.on && a.Pretty() && a.Talking() {
+		sink.hint = func() { a.Say("these values seem to have a schema; --decode shows them as JSON") }
+	}
 	if o.offsets {
 		sink.prefix = func(b []byte, r *kgo.Record) []byte {
 			if o.regex || len(topics) > 1 {
@@ -196,7 +206,7 @@ func (o *consuming) run(c *cobra.Command, flags *FormFlags, topics []string) err
 			f.Why, f.Try = why.What, why.Try
 		}
 		return f
-	case err != nil && !(ctx.Err() != nil && errors.Is(err, ctx.Err())):
+	case err != nil && !(ctx.Err() != nil && (errors.Is(err, ctx.Err()) || failure.From(err).Code == failure.CodeStopped)):
 		var f *failure.Error
 		if errors.As(err, &f) {
 			return f
@@ -204,7 +214,7 @@ func (o *consuming) run(c *cobra.Command, flags *FormFlags, topics []string) err
 		return failure.Wrap(err, "could not read the rest of %s", strings.Join(topics, ", "))
 	}
 	a.Say("%s", app.Summary(sink.Records, sink.Bytes, "", time.Since(began)))
-	return o.Skips.Failure()
+	return cmp.Or(o.Skips.Failure(), o.decoding.Failure())
 }
 
 // matcher returns a function that reports whether a topic is one of topics.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/client/subjects"
 )
 
 // RangeHelp is the part of a command's help that explains ranges.
@@ -104,6 +105,9 @@ type Sink struct {
 	form   *records.Form
 	prefix func([]byte, *kgo.Record) []byte
 	line   []byte
+
+	decoding *Decoding // nil without --decode
+	hint     func()    // called for the first value that seems to have a schema; may be nil
 }
 
 // NewSink returns a Sink for a's standard output. On a terminal, form must escape control characters. The caller must call
@@ -119,7 +123,17 @@ func (s *Sink) Print(r *kgo.Record) error {
 	if s.prefix != nil {
 		s.line = s.prefix(s.line, r)
 	}
-	s.line = s.form.Append(s.line, r)
+	if s.decoding == nil {
+		s.line = s.form.Append(s.line, r)
+	} else if decoded, err := s.decoding.convert(r, !s.decoding.filtered); err == nil {
+		s.line = s.form.AppendDecoded(s.line, &decoded)
+	} else {
+		return err
+	}
+	if s.hint != nil && subjects.LooksEncoded(r) {
+		s.hint()
+		s.hint = nil
+	}
 	if _, err := s.w.Write(s.line); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package recordcmd
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -26,6 +27,8 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/client/subjects"
+	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/protocol/text"
 )
 
@@ -37,6 +40,7 @@ func Produce(a *app.App) *cobra.Command {
   seq 1000 | klamm produce orders
   printf 'a\t1\nb\t2\n' | klamm produce orders -f '%k\t%v\n'
   klamm produce orders -k customer-7 -H source=shop < events.txt
+  klamm produce orders --encode < orders.jsonl   # as Avro, Protobuf or JSON Schema
   klamm consume orders -o start:end -f json | klamm produce copy -f json
   klamm produce orders -f json --file a.jsonl --file b.jsonl --dry-run`,
 		Long: "Produce records from standard input or files. By default, every line is the value of a record.\n" +
@@ -58,6 +62,8 @@ func Produce(a *app.App) *cobra.Command {
 	f.BoolVar(&p.tombstone, "tombstone", false, "turn empty values into null, which deletes the key in a compacted topic")
 	f.BoolVar(&p.binary, "binary", false, "keep byte order marks, UTF-16 and CRLF in lines as they are")
 	f.StringVar(&p.rate, "rate", "", "maximum number of records per second")
+	encodings := []*encodeFlags{newEncodeFlags(a, c, schema.Key, "encode-key", "key-"), newEncodeFlags(a, c, schema.Value, "encode", "")}
+	a.RegistryFlag(c)
 	client := NewProducerFlags(c, "", 10*time.Millisecond)
 	dry := app.DryRunFlag(c)
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteTopics())
@@ -72,6 +78,15 @@ func Produce(a *app.App) *cobra.Command {
 		opts, err := client.Options(c)
 		if err != nil {
 			return err
+		}
+		for _, flags := range encodings {
+			encoder, err := flags.encoder(a, c, p.topic)
+			if err != nil {
+				return err
+			}
+			if encoder != nil {
+				p.encoders = append(p.encoders, encoder)
+			}
 		}
 		if *dry {
 			return p.dryRun(c, client)
@@ -228,6 +243,8 @@ type producing struct {
 	perSec float64   // 0 for no limit
 	client *client.Client
 	read   int64
+
+	encoders []*subjects.Encoder
 }
 
 // check validates and parses the flags.
@@ -311,7 +328,7 @@ func (p *producing) prepare(in *records.JSONRecord) (*kgo.Record, error) {
 		r.Partition = chosen
 	}
 	if p.keyed {
-		r.Key = p.base.Key
+		r.Key, in.KeyQuoted = p.base.Key, false
 	}
 	if p.tombstone && len(r.Value) == 0 {
 		r.Value = nil
@@ -348,7 +365,9 @@ func (p *producing) eachOf(ctx context.Context, name string, write func(*kgo.Rec
 		in, where = f, name
 	}
 	note := func(format string, args ...any) { p.app.Say("%s: %s", where, fmt.Sprintf(format, args...)) }
-	src, err := records.NewSource(Interruptible(ctx, in), records.SourceOptions{Layout: p.layout, Binary: p.binary, Note: note})
+	encodes := len(p.encoders) > 0
+	options := records.SourceOptions{Layout: p.layout, Binary: p.binary, Quotes: encodes, Note: note}
+	src, err := records.NewSource(Interruptible(ctx, in), options)
 	for err == nil {
 		var read *records.JSONRecord
 		if read, err = src.Next(); err != nil {
@@ -357,11 +376,20 @@ func (p *producing) eachOf(ctx context.Context, name string, write func(*kgo.Rec
 			}
 			return fmt.Errorf("%s, %w", where, err)
 		}
+		if encodes && p.layout == `%v\n` && !p.tombstone && len(bytes.TrimSpace(read.Value)) == 0 {
+			continue // a blank line between lines of JSON
+		}
 		p.read++
 		var r *kgo.Record
-		if r, err = p.prepare(read); err == nil {
-			err = write(r)
+		if r, err = p.prepare(read); err != nil {
+			return err
 		}
+		for _, encoder := range p.encoders {
+			if err := encoder.Encode(ctx, read); err != nil {
+				return encodeFailure(err, where+", "+src.Position())
+			}
+		}
+		err = write(r)
 	}
 	return err
 }
@@ -406,6 +434,10 @@ func (p *producing) run(c *cobra.Command, opts []kgo.Opt) error {
 
 // unreadable returns the failure for input that does not match its format.
 func (p *producing) unreadable(err error, more string) *failure.Error {
+	if f, ok := errors.AsType[*failure.Error](err); ok {
+		f.What += more
+		return f
+	}
 	f := failure.Input(err, "the input does not have the format %s%s", p.layout, more)
 	f.Try = "klamm produce --help"
 	if _, tooLarge := errors.AsType[*text.LimitError](err); tooLarge {

@@ -39,10 +39,36 @@ func NewForm(o FormOptions) (f *Form, err error) {
 }
 
 // Append appends a record to b. It does not change the record.
-func (f *Form) Append(b []byte, r *kgo.Record) []byte {
+func (f *Form) Append(b []byte, r *kgo.Record) []byte { return f.append(b, r, f.o.Key, f.o.Value) }
+
+// Decoded is a record whose key or value may have been converted to JSON.
+type Decoded struct {
+	kgo.Record
+	KeyIsJSON, ValueIsJSON bool
+}
+
+// AppendDecoded is like Append. In the layout json, what was converted is nested JSON instead of a string.
+func (f *Form) AppendDecoded(b []byte, r *Decoded) []byte {
+	key, value := f.o.Key, f.o.Value
+	if r.KeyIsJSON {
+		key = nested
+	}
+	if r.ValueIsJSON {
+		value = nested
+	}
+	return f.append(b, &r.Record, key, value)
+}
+
+// ShowsText reports whether keys and values are shown as text or JSON, and not as hex or base64.
+func (f *Form) ShowsText() (key, value bool) {
+	return f.o.Key == Text || f.o.Key == JSON, f.o.Value == Text || f.o.Value == JSON
+}
+
+// append implements Append. key and value apply to the layout json.
+func (f *Form) append(b []byte, r *kgo.Record, key, value Shown) []byte {
 	if f.text == nil {
 		n := len(b)
-		b = AppendJSON(b, r, f.o.Key, f.o.Value)
+		b = AppendJSON(b, r, key, value)
 		if f.o.Pretty {
 			var over bytes.Buffer
 			if json.Indent(&over, b[n:len(b)-1], "", "  ") == nil {

@@ -31,6 +31,8 @@ const (
 	Hex
 	// Base64 is standard base64.
 	Base64
+	// nested is for text that is known to be JSON of any kind.
+	nested
 )
 
 // ShownAs returns the names of all Shown values on the command line.
@@ -99,6 +101,8 @@ func appendField(b []byte, name string, v []byte, as Shown) []byte {
 	switch {
 	case v == nil:
 		return append(b, `":null`...)
+	case as == nested:
+		return append(append(b, '"', ':'), v...)
 	case as == Hex:
 		b = append(b, `_hex":"`...)
 		b = hex.AppendEncode(b, v)
@@ -171,6 +175,8 @@ type JSONRecord struct {
 	kgo.Record
 	// These report which fields the line had.
 	HasTopic, HasPartition, HasOffset, HasTime bool
+	// These report whether the key and the value were JSON strings. A Source sets them if its options have Quotes.
+	KeyQuoted, ValueQuoted bool
 }
 
 // jsonInput has the fields of a line.

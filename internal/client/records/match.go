@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"unicode/utf8"
@@ -140,8 +142,10 @@ func (e *expression) match(r *kgo.Record) bool {
 	}
 	if e.json && len(r.Value) > 0 {
 		var v any
-		if json.Unmarshal(r.Value, &v) == nil && v != nil {
-			vars["json"] = v
+		d := json.NewDecoder(bytes.NewReader(r.Value))
+		d.UseNumber()
+		if d.Decode(&v) == nil && v != nil && len(bytes.TrimSpace(r.Value[d.InputOffset():])) == 0 {
+			vars["json"] = withExactNumbers(v)
 		}
 	}
 	if e.headers && len(r.Headers) > 0 {
@@ -164,6 +168,34 @@ func (e *expression) match(r *kgo.Record) bool {
 		e.first = fmt.Errorf("partition %d offset %d: %w", r.Partition, r.Offset, err)
 	}
 	return false
+}
+
+// withExactNumbers replaces the numbers in parsed JSON with doubles, or with integers where a double would lose digits.
+func withExactNumbers(v any) any {
+	const maxExact = 1 << 53
+	switch v := v.(type) {
+	case map[string]any:
+		for name, member := range v {
+			v[name] = withExactNumbers(member)
+		}
+	case []any:
+		for i, item := range v {
+			v[i] = withExactNumbers(item)
+		}
+	case json.Number:
+		f, _ := v.Float64() // infinite if it is out of range
+		if math.Abs(f) < maxExact {
+			return f
+		}
+		if n, err := v.Int64(); err == nil {
+			return n
+		}
+		if n, err := strconv.ParseUint(v.String(), 10, 64); err == nil {
+			return n
+		}
+		return f
+	}
+	return v
 }
 
 // validText returns b as a string, with a mark instead of invalid UTF-8.

@@ -228,7 +228,7 @@ func (r *reader) take(ctx context.Context, got kgo.FetchTopicPartition) error {
 	if c == nil {
 		return nil
 	}
-	selected := r.filter(got.Records)
+	selected := r.filter(got.Records, c.spans)
 	read, bytes, next := int64(0), int64(0), int64(0)
 	for i, rec := range got.Records {
 		if rec.Offset > c.spans[0].Start {
@@ -270,18 +270,20 @@ func (r *reader) take(ctx context.Context, got kgo.FetchTopicPartition) error {
 	return r.failed(ctx, c, got.Err)
 }
 
-// filter calls Filter for records, with all processors. It returns nil if there is no Filter.
-func (r *reader) filter(recs []*kgo.Record) []bool {
-	if r.o.Filter == nil {
+// filter calls Filter for the records from the first span to the last, with all processors. It returns nil if there is no Filter.
+func (r *reader) filter(recs []*kgo.Record, spans []Span) []bool {
+	if r.o.Filter == nil || len(spans) == 0 {
 		return nil
 	}
+	start, end := spans[0].Start, spans[len(spans)-1].End
 	selected := make([]bool, len(recs))
 	share := len(recs)/runtime.GOMAXPROCS(0) + 1
 	var wg sync.WaitGroup
 	for from := 0; from < len(recs); from += share {
 		wg.Go(func() {
 			for i := from; i < min(from+share, len(recs)); i++ {
-				selected[i] = r.o.Filter(recs[i])
+				offset := recs[i].Offset
+				selected[i] = offset >= start && (offset < end || end == Open) && r.o.Filter(recs[i])
 			}
 		})
 	}

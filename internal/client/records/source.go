@@ -3,6 +3,7 @@ package records
 import (
 	"bufio"
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -28,6 +29,8 @@ type SourceOptions struct {
 	// Binary keeps every byte of the input. Otherwise, if the layout consists of lines and the first line is text, byte order
 	// marks, UTF-16 and CRLF are converted. JSON is always text.
 	Binary bool
+	// Quotes asks for KeyQuoted and ValueQuoted, which take time.
+	Quotes bool
 	// Note receives messages about input that was converted or may be misread. It may be nil.
 	Note func(format string, args ...any)
 }
@@ -36,6 +39,7 @@ type SourceOptions struct {
 type Source struct {
 	o     SourceOptions
 	next  func() (*JSONRecord, error)
+	line  func() int // of the last record; nil if records are not lines
 	read  int64
 	noted map[string]bool
 }
@@ -45,6 +49,7 @@ func NewSource(r io.Reader, o SourceOptions) (*Source, error) {
 	s := &Source{o: o, noted: map[string]bool{}}
 	if o.Layout == "json" {
 		lines := text.NewLines(r, MaxLine)
+		s.line = lines.Number
 		s.next = func() (*JSONRecord, error) { return s.nextJSON(lines) }
 		return s, nil
 	}
@@ -58,6 +63,9 @@ func NewSource(r io.Reader, o SourceOptions) (*Source, error) {
 		return rec, reader.ReadRecordInto(&rec.Record)
 	}
 	lines := &inputLines{in: r, binary: o.Binary || !l.textual, note: s.noteOnce}
+	if l.oneLine {
+		s.line = lines.number
+	}
 	switch {
 	case l.valueOnly:
 		s.next = func() (*JSONRecord, error) {
@@ -94,6 +102,14 @@ func (s *Source) Next() (*JSONRecord, error) {
 	return nil, fmt.Errorf("record %d: %w", s.read+1, err)
 }
 
+// Position names the place of the record that Next returned last: its line, or its number if records are not lines.
+func (s *Source) Position() string {
+	if s.line != nil {
+		return fmt.Sprintf("line %d", s.line())
+	}
+	return fmt.Sprintf("record %d", s.read)
+}
+
 // nextJSON parses the next line that is not blank.
 func (s *Source) nextJSON(lines *text.Lines) (*JSONRecord, error) {
 	for {
@@ -107,6 +123,11 @@ func (s *Source) nextJSON(lines *text.Lines) (*JSONRecord, error) {
 		r, err := ParseJSON(line)
 		if err != nil && int64(lines.Number()) != s.read+1 {
 			err = &text.LineError{Line: lines.Number(), Err: err}
+		}
+		if err == nil && s.o.Quotes {
+			var raw struct{ Key, Value json.RawMessage }
+			err = json.Unmarshal(line, &raw)
+			r.KeyQuoted, r.ValueQuoted = bytes.HasPrefix(raw.Key, []byte(`"`)), bytes.HasPrefix(raw.Value, []byte(`"`))
 		}
 		// Seconds since 1970 and dates such as 20260131 are in this range.
 		if err == nil && r.HasTime && r.Timestamp.UnixMilli() >= 1e7 && r.Timestamp.UnixMilli() < 1e10 {

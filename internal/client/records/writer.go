@@ -3,6 +3,7 @@ package records
 import (
 	"context"
 	"fmt"
+	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -19,12 +20,17 @@ import (
 // WriterOptions returns the client options that a Writer needs. They have no delivery timeout, because the client measures
 // it from the record's timestamp, which can be old. The Writer has its own.
 func WriterOptions() []kgo.Opt {
-	return []kgo.Opt{kgo.MaxBufferedRecords(100_000), kgo.MaxBufferedBytes(64 << 20), kgo.WithLogger(new(refusals))}
+	r := new(refusals)
+	tap := client.WrapConns(func(conn net.Conn) net.Conn { return &responseTap{Conn: conn, first: &r.rejected} })
+	return []kgo.Opt{kgo.MaxBufferedRecords(100_000), kgo.MaxBufferedBytes(64 << 20), kgo.WithLogger(r), tap}
 }
 
 // refusals finds out why brokers do not accept records: the client library keeps trying, and mentions the reason only in
 // its debug log.
-type refusals struct{ reason atomic.Pointer[string] }
+type refusals struct {
+	reason   atomic.Pointer[string]
+	rejected atomic.Pointer[rejection] // see responseTap
+}
 
 // Level implements kgo.Logger.
 func (r *refusals) Level() kgo.LogLevel { return kgo.LogLevelDebug }
@@ -82,9 +88,10 @@ type Writer struct {
 	pending int64      // records without a result
 	done    int64
 	bytes   int64
-	last    time.Time // of the last acknowledgement, or when there was nothing to write
-	failed  int64     // number of the first record that was not written, counted from 1
-	failure error     // why
+	last    time.Time                  // of the last acknowledgement, or when there was nothing to write
+	failed  int64                      // number of the first record that was not written, counted from 1
+	failure error                      // why
+	invalid map[topicPartition][]int64 // the numbers of the records that failed as invalid, in order
 	ended   chan struct{}
 	watch   sync.WaitGroup
 }
@@ -93,6 +100,7 @@ type Writer struct {
 // Records that were passed to Write are produced even if ctx ends. The caller must close the Writer.
 func NewWriter(ctx context.Context, cl *client.Client, progress func(records, bytes int64), note func(format string, args ...any)) *Writer {
 	w := &Writer{note: note, cl: cl, asked: ctx, progress: progress, last: time.Now(), ended: make(chan struct{})}
+	w.invalid = map[topicPartition][]int64{}
 	limit, _ := cl.OptValue(kgo.ProducerBatchMaxBytes).(int32)
 	w.producer, w.batchBytes = cl.Client, int(limit)
 	w.ctx, w.cancel = context.WithCancel(context.WithoutCancel(ctx))
@@ -100,12 +108,17 @@ func NewWriter(ctx context.Context, cl *client.Client, progress func(records, by
 	return w
 }
 
+// refusals returns what the options of WriterOptions have found out.
+func (w *Writer) refusals() *refusals {
+	if r, ok := w.cl.OptValue(kgo.WithLogger).(*refusals); ok {
+		return r
+	}
+	return new(refusals)
+}
+
 // watchStall reports why brokers accept nothing, and gives up after the client's Timeout, or soon after an interrupt.
 func (w *Writer) watchStall() {
-	refused, _ := w.cl.OptValue(kgo.WithLogger).(*refusals)
-	if refused == nil {
-		refused = new(refusals)
-	}
+	refused := w.refusals()
 	t := time.NewTicker(min(w.cl.Timeout/4+1, lastPatience/4))
 	defer t.Stop()
 	reported := false
@@ -166,6 +179,10 @@ func (w *Writer) Write(r *kgo.Record, written func(*kgo.Record)) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.pending--
+		if err == kerr.InvalidRecord {
+			at := topicPartition{r.Topic, r.Partition}
+			w.invalid[at] = append(w.invalid[at], n)
+		}
 		switch {
 		case err == nil:
 			w.done++
@@ -233,8 +250,8 @@ func (w *Writer) Failure(to string) *failure.Error {
 	if isTooLarge(w.failure) {
 		f.Try = fmt.Sprintf("klamm topic alter %s --set max.message.bytes=BYTES, with a higher limit", to)
 	}
-	if w.failure == kerr.InvalidRecord { // the library does not pass on what the broker says about it
-		f.Try = "records of a compacted topic need keys, such as -f '%k\\t%v\\n'; see klamm topic config " + to
+	if w.failure == kerr.InvalidRecord {
+		w.explainInvalid(f, to)
 	}
 	return f
 }

@@ -1,0 +1,123 @@
+package subjects
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/protocol/schema"
+)
+
+// Choice selects the schema to encode with. The zero value is the latest version of the topic's subject.
+type Choice struct {
+	Subject string
+	Version int // 0 means Latest
+	ID      int // if it is not 0, it replaces Subject and Version
+	// Message names a Protobuf message. The default is the first.
+	Message string
+}
+
+// Encoder converts the keys or the values of records from JSON to Confluent's wire format. Only one goroutine may use it.
+type Encoder struct {
+	registry *Registry
+	part     schema.Part
+	choice   Choice
+	byTopic  map[string]encoding
+}
+
+type encoding struct {
+	header schema.Header
+	schema schema.Schema
+}
+
+// NewEncoder returns an Encoder for a part of records.
+func (r *Registry) NewEncoder(part schema.Part, choice Choice) *Encoder {
+	return &Encoder{r, part, choice, map[string]encoding{}}
+}
+
+// Prepare fetches the schema for a topic, unless the Encoder has it.
+func (e *Encoder) Prepare(ctx context.Context, topic string) (err error) {
+	if _, ok := e.byTopic[topic]; ok {
+		return nil
+	}
+	var v Version
+	if e.choice.ID != 0 {
+		v, err = e.registry.ByID(ctx, e.choice.ID)
+	} else {
+		subject := cmp.Or(e.choice.Subject, topic+"-"+string(e.part))
+		v, err = e.registry.Get(ctx, subject, cmp.Or(e.choice.Version, Latest), false)
+	}
+	if err != nil {
+		return err
+	}
+	if e.choice.Message != "" && v.Type != schema.Protobuf {
+		return failure.Invalid("message %s: only Protobuf has messages, and schema id %d is %s", e.choice.Message, v.ID, v.Type)
+	}
+	parsed, err := e.registry.parse(ctx, v, fmt.Sprintf("schema id %d", v.ID))
+	if err == nil {
+		e.byTopic[topic] = encoding{schema.Header{ID: int32(v.ID)}, parsed}
+	}
+	return err
+}
+
+// MismatchError says why a key or value does not match its schema.
+type MismatchError struct {
+	Part schema.Part
+	ID   int32
+	Err  error
+}
+
+// Error names the part, the field and the reason.
+func (e *MismatchError) Error() string { return fmt.Sprintf("%s: %v", e.Part, e.Err) }
+
+// Encode replaces the key or value of a record, unless it is null. The error is a *MismatchError if the record is at fault.
+func (e *Encoder) Encode(ctx context.Context, r *records.JSONRecord) error {
+	data, quoted := &r.Value, r.ValueQuoted
+	if e.part == schema.Key {
+		data, quoted = &r.Key, r.KeyQuoted
+	}
+	if *data == nil {
+		return nil
+	}
+	if err := e.Prepare(ctx, r.Topic); err != nil {
+		return err
+	}
+	to := e.byTopic[r.Topic]
+	var first error
+	for _, reading := range e.readings(*data, quoted) {
+		encoded, err := to.schema.AppendPayload(to.header.Append(nil), reading, e.choice.Message)
+		if err == nil {
+			*data = encoded
+			// Consumers would prefer the id in a copied header to the new one.
+			r.Headers = slices.DeleteFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == idHeaderName(e.part) })
+			return nil
+		}
+		if first == nil || quoted && isStructure(reading) {
+			first = err
+		}
+	}
+	return &MismatchError{e.part, to.header.ID, first}
+}
+
+// readings returns the JSON texts that data can mean, the most likely first. A string in a JSON record can hold a whole
+// document, and people write a key that is a string without quotes.
+func (e *Encoder) readings(data []byte, quoted bool) [][]byte {
+	if !utf8.Valid(data) || !quoted && (e.part == schema.Value || isStructure(data)) {
+		return [][]byte{data}
+	}
+	asString, _ := json.Marshal(string(data))
+	if quoted {
+		return [][]byte{asString, data}
+	}
+	return [][]byte{data, asString}
+}
+
+func isStructure(data []byte) bool { return bytes.IndexAny(bytes.TrimSpace(data), "{[") == 0 }
