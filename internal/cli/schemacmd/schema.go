@@ -53,17 +53,10 @@ func referenceList(references []subjects.Reference) string {
 	return strings.Join(names, ",")
 }
 
-func yesOrDash(b bool) string {
-	if b {
-		return "yes"
-	}
-	return "-"
-}
-
 func versionList(versions ...subjects.Version) app.List[subjects.Version] {
 	return app.List[subjects.Version]{Items: versions, Columns: []app.Column[subjects.Version]{
 		{Name: "subject"}, {Name: "version"}, {Name: "id"}, {Name: "type"},
-		{Name: "deleted", Sparse: true, Text: func(v subjects.Version) string { return yesOrDash(v.Deleted) }},
+		{Name: "deleted", Sparse: true, Text: func(v subjects.Version) string { return humanize.Yes(v.Deleted) }},
 		{Name: "references", Wide: true, Text: func(v subjects.Version) string { return humanize.OrDash(referenceList(v.References)) }},
 	}}
 }
