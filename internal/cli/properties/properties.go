@@ -133,7 +133,7 @@ func show(a *app.App) *cobra.Command {
 			rows = append(rows, row)
 		}
 		return app.PrintList(a, form, app.List[setting]{
-			Items: rows,
+			Items: append(rows, registrySettings(cfg)...),
 			Columns: []app.Column[setting]{
 				{Name: "key"},
 				{Name: "value", Text: func(s setting) string { return valueText(s.Value) }},
@@ -184,7 +184,9 @@ func explain(a *app.App) *cobra.Command {
 			found := explanations(set, key)
 			if len(found) == 0 {
 				f := failure.NotFound("key", key, "klamm config init --all, which lists every key")
-				if near := failure.Nearest(key, names(set)); near != "" {
+				if strings.HasPrefix(key, nodeconfig.ServicePrefix(nodeconfig.Registry)) {
+					f.What, f.Try = key+" is a key of the schema registry, not of the node", "docs/registry.md explains the registry's keys"
+				} else if near := failure.Nearest(key, names(set)); near != "" {
 					f.Try = "did you mean klamm config explain " + near + "?"
 				}
 				fails = append(fails, f)
@@ -259,6 +261,8 @@ func ours(name string) string {
 	switch {
 	case name == "klamm.slow.request.ms":
 		return "Klamm 0.2"
+	case name == nodeconfig.KeyServices, strings.HasPrefix(name, "confluent."), strings.HasSuffix(name, ".payload.validation"):
+		return "after Klamm 0.3"
 	case strings.HasPrefix(name, "klamm."):
 		return "Klamm 0.3"
 	}
