@@ -188,6 +188,12 @@ func TestSecretsStandElsewhere(t *testing.T) {
 	}
 }
 
+func TestTheOutputOfASecretsCommandHasALimit(t *testing.T) {
+	if _, err := Secret("cmd:head -c 2000000 /dev/zero"); err == nil || !strings.Contains(err.Error(), "limit of 1 MiB") {
+		t.Error(err)
+	}
+}
+
 func TestAFileOfProfilesThatCannotBeUsedIsRefusedWhole(t *testing.T) {
 	for text, want := range map[string]string{
 		"version: 2\n":                                                             "version 2",

@@ -94,13 +94,32 @@ func Secret(v string) (string, error) {
 		}
 		return s, nil
 	case "cmd":
-		out, err := exec.Command("sh", "-c", at).Output()
+		out, err := secretOutput(at)
 		if err != nil {
 			return "", fmt.Errorf("the command %q failed: %w", at, err)
 		}
 		return strings.TrimRight(string(out), "\r\n"), nil
 	}
 	return v, nil
+}
+
+// secretOutput returns the output of a shell command. It ends a command that prints more than a secret can hold.
+func secretOutput(command string) ([]byte, error) {
+	cmd := exec.Command("sh", "-c", command)
+	pipe, err := cmd.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	out, err := text.ReadAllBytes(pipe, text.MaxSecret)
+	if err != nil {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait() // closes the pipe, which ends the shell's children too
+		return nil, fmt.Errorf("its output: %w", err)
+	}
+	return out, cmd.Wait()
 }
 
 // secretError returns err without the byte of a secret that it may name.
