@@ -9,11 +9,11 @@ import (
 	"github.com/klamm/klamm/internal/protocol/text"
 )
 
-// sniffBytes is how much of the first line decides whether the input is text.
+// sniffBytes is how much of the input decides whether the input is text.
 const sniffBytes = 4096
 
-// inputLines reads lines whose bytes become keys and values. Records can be binary, so it changes nothing unless the first
-// line is text. Then it converts that line's encoding and ending throughout. Latin-1 stays as it is.
+// inputLines reads lines whose bytes become keys and values. Records can be binary, so it changes nothing unless the input
+// starts with text. Then it converts that line's encoding and ending throughout. Latin-1 stays as it is.
 type inputLines struct {
 	in     io.Reader
 	binary bool
@@ -77,10 +77,12 @@ func (l *inputLines) Read(p []byte) (n int, err error) {
 func (l *inputLines) open() {
 	in := l.in
 	if !l.binary {
-		head, rest := peekLine(in)
+		head, ahead, rest := peekLine(in)
 		in = rest
 		encoding, mark := text.Detect(head)
-		if l.binary = !startsWithText(head); !l.binary && (mark > 0 || encoding != text.UTF8) {
+		// PNG, PDF and other binary formats begin with a line of text.
+		l.binary = !startsWithText(head) || encoding == text.UTF8 && bytes.IndexByte(ahead, 0) >= 0
+		if !l.binary && (mark > 0 || encoding != text.UTF8) {
 			l.note("the input is %s text; records get UTF-8 without a byte order mark (--binary keeps all bytes)", encoding)
 			in = text.NewReader(in)
 		}
@@ -88,8 +90,9 @@ func (l *inputLines) open() {
 	l.lines = text.NewByteLines(in, MaxRecord)
 }
 
-// peekLine returns the start of r up to its first LF, and a reader that still has all of r.
-func peekLine(r io.Reader) (head []byte, all io.Reader) {
+// peekLine returns the start of r up to its first LF, what has already arrived after it, and a reader that still has all of r. ahead is
+// valid until that reader is used.
+func peekLine(r io.Reader) (head, ahead []byte, all io.Reader) {
 	in := bufio.NewReaderSize(r, sniffBytes)
 	head, err := in.ReadSlice('\n')
 	if encoding, _ := text.Detect(head); err == nil && (encoding == text.UTF16LE || len(head) == 3 && head[1] == 0) {
@@ -99,9 +102,10 @@ func peekLine(r io.Reader) (head []byte, all io.Reader) {
 		}
 	}
 	if head = bytes.Clone(head); err == io.EOF {
-		return head, bytes.NewReader(head) // a terminal reports its end only once
+		return head, nil, bytes.NewReader(head) // a terminal reports its end only once
 	}
-	return head, io.MultiReader(bytes.NewReader(head), in)
+	ahead, _ = in.Peek(in.Buffered())
+	return head, ahead, io.MultiReader(bytes.NewReader(head), in)
 }
 
 // startsWithText reports whether head, which may end anywhere, has no control characters except white space. UTF-16 must

@@ -78,6 +78,8 @@ func NewSource(r io.Reader, o SourceOptions) (*Source, error) {
 		limited := &recordLimit{r: &finalNewline{r: r, add: l.endsInNewline}}
 		if l.textual {
 			limited.r = lines
+		} else if end, ok := finalDelimiter(o.Layout); ok {
+			limited.r = &delimited{r: bufio.NewReaderSize(limited.r, 64<<10), end: end}
 		}
 		reader.SetReader(limited)
 		s.next = func() (*JSONRecord, error) {

@@ -1,6 +1,7 @@
 package records
 
 import (
+	"bufio"
 	"bytes"
 	"io"
 	"strings"
@@ -71,6 +72,8 @@ func TestTextIsReadAsPeopleSaveItAndBinaryInputStaysExact(t *testing.T) {
 		{`%v\n`, "a\rb\nc\r\n", "=a\rb;=c\r;"},
 		{`%v\n`, "\x01\x02\r\nb\r\n", "=\x01\x02\r;=b\r;"},
 		{`%v\n`, "\xff\xfe\x81\x82\n", "=\xff\xfe\x81\x82;"},
+		{`%v\n`, "\x89PNG\r\n\x1a\n\x00\r\n", "=\x89PNG\r;=\x1a;=\x00\r;"},
+		{`%k,%v;`, "a;b,1;c," + strings.Repeat("x", 100_000) + ";", "a;b=1;c=" + strings.Repeat("x", 100_000) + ";"},
 		{`%V{byte}%v\n`, "\x04\ufeff\r\n", "=\ufeff\r;"},
 		{`%v`, "\ufeffa\r\n", "=\ufeffa\r\n;"},
 		{"json", "\ufeff{\"value\":\"\\ufffd\"}\r\r{\"value\":\"\\ud83d\\ude42\"}", "=\ufffd;=🙂;"},
@@ -104,6 +107,20 @@ func TestARecordOfAStreamEndsAtTheLimit(t *testing.T) {
 	}
 }
 
+func TestInputWithoutItsDelimiterIsRefusedBeforeItIsParsed(t *testing.T) {
+	d := &delimited{r: bufio.NewReader(bytes.NewReader(make([]byte, 2*MaxRecord))), end: ';'}
+	if n, err := d.Read(make([]byte, 1)); n != 0 || err == nil || !strings.Contains(err.Error(), "128 MiB") {
+		t.Error(n, err)
+	}
+	for layout, want := range map[string]string{
+		`%k,%v;`: ";", `%v\x00`: "\x00", `%v\xff`: "\xff", `%v\r\n`: "\n", `%v\\n`: "n", `%k,%v`: "", `%v{hex}`: "", `%H %h{%k=%v;}`: "",
+	} {
+		if end, ok := finalDelimiter(layout); ok != (want != "") || ok && end != want[0] {
+			t.Errorf("%s ends with %q, %v", layout, end, ok)
+		}
+	}
+}
+
 func FuzzSource(f *testing.F) {
 	mutate.Add(f, 100, "\ufeffa\t1\r\n\r\nb\t\r\n")
 	mutate.Add(f, 100, "\xff\xfea\x00\t\x001\x00\n\x00")
@@ -111,6 +128,7 @@ func FuzzSource(f *testing.F) {
 	f.Fuzz(func(t *testing.T, in string) {
 		for _, o := range []SourceOptions{
 			{Layout: "json"}, {Layout: `%k\t%v\n`}, {Layout: `%k\n%v\n`}, {Layout: `%V{byte}%v`}, {Layout: `%v\n`, Binary: true},
+			{Layout: `%v;`},
 		} {
 			s, err := NewSource(strings.NewReader(in), o)
 			if err != nil {
