@@ -87,7 +87,7 @@ func TestTheImageTakesTheVariablesOfOtherImages(t *testing.T) {
 			want:      map[string]string{"log.dirs": "ROOT/tmp/kafka-logs"},
 		},
 		"apache/kafka with SSL": {
-			files: map[string]string{"etc/kafka/secrets/node.jks": "", "etc/kafka/secrets/trust.jks": "", "etc/kafka/secrets/creds": "a b\r\n"},
+			files: map[string]string{"etc/kafka/secrets/node.jks": "", "etc/kafka/secrets/trust.jks": "", "etc/kafka/secrets/creds": "\ufeffa b\r\n"},
 			variables: []string{
 				"KAFKA_NODE_ID=1", "KAFKA_LISTENERS=SSL://:9093", "KAFKA_INTER_BROKER_LISTENER_NAME=SSL",
 				"KAFKA_SSL_KEYSTORE_FILENAME=node.jks", "KAFKA_SSL_KEYSTORE_CREDENTIALS=creds", "KAFKA_SSL_KEY_CREDENTIALS=creds",
