@@ -23,6 +23,9 @@ func LoadProperties(path string, environ []string) (map[string]string, error) {
 		return nil, err
 	}
 	values := f.Map()
+	if err := dropStrays(f, values); err != nil {
+		return nil, fmt.Errorf("%s:%w", path, err)
+	}
 	if err := ResolveProviders(values, environ); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -39,10 +42,27 @@ func LoadProperties(path string, environ []string) (map[string]string, error) {
 	return values, addJAASFile(values, environ)
 }
 
+// dropStrays removes the lines that lost their backslash from values, because messages name unknown properties and these can be parts of
+// a secret. It fails if the connection needs such a line. The error begins with the line's number.
+func dropStrays(f *properties.File, values map[string]string) error {
+	protocol := strings.ToUpper(values["security.protocol"])
+	for _, e := range f.Entries {
+		if e.Continues == "" {
+			continue
+		}
+		login := strings.Contains(protocol, "SASL") && (e.Key == "username" || e.Key == "password") && values["sasl.password"] == ""
+		if login || strings.Contains(protocol, "SSL") && strings.HasPrefix(e.Continues, "ssl.") {
+			return fmt.Errorf("%d: %s", e.Line, e.StrayHint())
+		}
+		delete(values, e.Key)
+	}
+	return nil
+}
+
 // addJAASFile takes the login from the section KafkaClient of the JAAS file in KAFKA_OPTS if the properties need one and have none.
 func addJAASFile(values map[string]string, environ []string) error {
 	system := func(name string) (string, bool) { return properties.SystemProperty(environ, name) }
-	path, _ := system(jaas.FileProperty)
+	path := jaas.FilePath(system)
 	login := cmp.Or(values["sasl.jaas.config"], values["sasl.username"], values["sasl.oauthbearer.token"], values["sasl.kerberos.keytab"])
 	if path == "" || login != "" || !strings.HasPrefix(strings.ToUpper(values["security.protocol"]), "SASL_") {
 		return nil

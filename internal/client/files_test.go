@@ -210,3 +210,13 @@ func TestTokensComeFromAProviderWithAPrivateAuthority(t *testing.T) {
 		t.Errorf("a wrong secret: %v", err)
 	}
 }
+
+func TestALineThatLostItsBackslashIsNamedButNotShown(t *testing.T) {
+	const login = "sasl.jaas.config=M required username='a' \\ \n password='secret';\n"
+	for protocol, refused := range map[string]bool{"SASL_SSL": true, "PLAINTEXT": false} {
+		values, err := LoadProperties(writeFile(t, login+"security.protocol="+protocol), nil)
+		if (err != nil) != refused || values["password"] != "" || refused && !strings.Contains(err.Error(), ":2: this line seems to continue") {
+			t.Errorf("%s: %v, %v", protocol, values, err)
+		}
+	}
+}

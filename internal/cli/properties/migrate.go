@@ -286,6 +286,11 @@ func (m *migration) property(p javaprops.Entry, lines []string) {
 		return
 	}
 	k, known := m.keys.LookupListener(p.Key)
+	if !known && p.Continues != "" {
+		p.Key = "" // it may be part of a secret
+		comment("dropped", p.StrayHint())
+		return
+	}
 	if known && k.Validate(p.Value) == nil && k.NoEffect != "" {
 		keep("kept", "no effect: "+k.NoEffect)
 		return

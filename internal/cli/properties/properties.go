@@ -52,7 +52,9 @@ func check(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 	overrides, insecure := source(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		cfg, err := run.ReadConfig(c, nodeconfig.Source{File: args[0], Environment: a.Environ, Overrides: *overrides, InsecureListen: *insecure})
+		cfg, err := run.ReadConfig(c, nodeconfig.Source{
+			File: args[0], Environment: a.Environ, Overrides: *overrides, InsecureListen: *insecure, Strict: true,
+		})
 		if err != nil {
 			return err
 		}

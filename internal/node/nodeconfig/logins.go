@@ -26,7 +26,7 @@ func listenerKey(listener, key string) string {
 // why it cannot read that file.
 func (r *reader) jaasFile(cfg *Config) error {
 	system := func(name string) (string, bool) { return properties.SystemProperty(r.source.Environment, name) }
-	path, _ := system(jaas.FileProperty)
+	path := jaas.FilePath(system)
 	if path == "" || !slices.ContainsFunc(cfg.Listeners, Listener.SASL) {
 		return nil
 	}

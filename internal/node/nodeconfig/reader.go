@@ -30,6 +30,8 @@ type Source struct {
 	Overrides []string
 	// InsecureListen allows listeners that other machines can reach.
 	InsecureListen bool
+	// Strict also refuses a contradiction that a starting node only warns of, because earlier releases could run with it.
+	Strict bool
 	// Keys are the configuration keys; nil means Keys().
 	Keys *config.Set
 }
@@ -63,6 +65,9 @@ func Read(s Source) (Config, error) {
 	r.authorizer(&cfg)
 	r.ignoredSecurityKeys(&cfg)
 	if len(r.errs) > 0 {
+		for _, stray := range r.strays {
+			r.errs = append(r.errs, errors.New(stray))
+		}
 		return Config{}, errors.Join(r.errs...)
 	}
 	cfg.FirstUsers, _ = parseFirstUsers(r.value(keyFirstUsers)) // check has refused errors
@@ -71,7 +76,7 @@ func Read(s Source) (Config, error) {
 	}
 	cfg.Origins = r.origins()
 	cfg.NoEffect = slices.Sorted(slices.Values(r.noEffect))
-	cfg.Warnings = r.warnings
+	cfg.Warnings = append(r.strays, r.warnings...)
 	return cfg, nil
 }
 
@@ -89,6 +94,7 @@ type reader struct {
 	values    map[string]property
 	variables map[string]string // names of environment variables, by the key that they set
 	bareHosts []string          // listeners without a host
+	strays    []string          // messages about lines that lost their backslash, which often explain errs
 	noEffect  []string
 	warnings  []string
 	errs      []error
@@ -100,7 +106,16 @@ func (r *reader) load() error {
 	if err != nil {
 		return err
 	}
+	previous := ""
 	for _, e := range file.Entries {
+		_, known := r.keys.LookupListener(e.Key)
+		if e.Continues != "" && !known {
+			if e.Continues != previous {
+				r.strays = append(r.strays, fmt.Sprintf("%s:%d: %s", r.source.File, e.Line, e.StrayHint()))
+			}
+			previous = e.Continues
+			continue
+		}
 		p := property{key: e.Key, value: e.Value, line: e.Line, dropped: e.Dropped}
 		if before, twice := r.values[p.key]; twice && before.value != p.value {
 			r.warn("%s:%d: %s is also set in line %d; the last value wins", r.source.File, p.line, p.key, before.line)

@@ -117,12 +117,33 @@ func TestVariablesCanDeclareProviders(t *testing.T) {
 }
 
 func TestABrokerNeedsTheProtocolOfItsControllers(t *testing.T) {
-	for protocol, refused := range map[string]bool{plaintext: true, secure: false} {
-		_, err := readLines(secure, nil, "process.roles=broker", "controller.listener.names=CONTROLLER",
-			"listener.security.protocol.map=SSL:SSL,CONTROLLER:"+protocol, "controller.quorum.voters=2@127.0.0.1:9093",
-			"ssl.client.auth=required", "super.users=User:CN=node")
-		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "write CONTROLLER:SSL on all nodes") {
-			t.Errorf("controllers with %s: %v", protocol, err)
+	const remedy = "write CONTROLLER:SSL on all nodes"
+	for protocol, differs := range map[string]bool{plaintext: true, secure: false} {
+		source := Source{File: "f", Data: []byte(strings.Join([]string{
+			"node.id=1", "process.roles=broker", "log.dirs=d", "listeners=SSL://127.0.0.1:9092", "security.inter.broker.protocol=SSL",
+			"controller.listener.names=CONTROLLER", "listener.security.protocol.map=SSL:SSL,CONTROLLER:" + protocol,
+			"controller.quorum.voters=2@127.0.0.1:9093", "ssl.client.auth=required", "super.users=User:CN=node",
+		}, "\n"))}
+		cfg, err := Read(source)
+		if err != nil || strings.Contains(strings.Join(cfg.Warnings, "\n"), remedy) != differs {
+			t.Errorf("a start with controllers that use %s: %q, %v", protocol, cfg.Warnings, err)
+		}
+		source.Strict = true
+		if _, err = Read(source); (err != nil) != differs || differs && !strings.Contains(err.Error(), remedy) {
+			t.Errorf("a check with controllers that use %s: %v", protocol, err)
+		}
+	}
+}
+
+func TestALineThatLostItsBackslashIsNamedButNotShown(t *testing.T) {
+	for _, protocol := range []string{plaintext, "INVALID"} {
+		cfg, err := readLines(protocol, nil, "ssl.keystore.key=-----BEGIN PRIVATE KEY-----", "MIIsecret", "-----END PRIVATE KEY-----")
+		said := strings.Join(cfg.Warnings, "\n")
+		if err != nil {
+			said = err.Error()
+		}
+		if strings.Contains(said, "secret") || strings.Count(said, "seems to continue ssl.keystore.key") != 1 {
+			t.Errorf("%s: %s", protocol, said)
 		}
 	}
 }

@@ -95,8 +95,8 @@ func (r *reader) trust(cfg *Config) {
 	}
 }
 
-// controllerProtocol refuses a broker whose controllers have another protocol than its listener between brokers, because a node connects
-// to all others in the same way.
+// controllerProtocol objects to a broker whose controllers have another protocol than its listener between brokers, because a node
+// connects to all others in the same way. The broker still starts, and joins if only its own file is wrong about the controllers.
 func (r *reader) controllerProtocol(cfg *Config) {
 	names := config.SplitList(strings.ToUpper(r.value("controller.listener.names")))
 	own := slices.IndexFunc(cfg.Listeners, cfg.ForNodes)
@@ -105,9 +105,15 @@ func (r *reader) controllerProtocol(cfg *Config) {
 	}
 	mapped, _ := protocols(r.value("listener.security.protocol.map")) // listeners has refused errors
 	if theirs, l := mapped[names[0]], cfg.Listeners[own]; theirs != "" && theirs != l.Protocol {
-		r.fail("listener.security.protocol.map",
-			fmt.Sprintf("controllers use %s on listener %s and brokers use %s on listener %s, but nodes need one protocol", theirs, names[0], l.Protocol, l.Name),
-			fmt.Sprintf("write %s:%s on all nodes", names[0], l.Protocol))
+		const key = "listener.security.protocol.map"
+		why := fmt.Sprintf("controllers use %s on listener %s and brokers use %s on listener %s, but nodes need one protocol",
+			theirs, names[0], l.Protocol, l.Name)
+		try := fmt.Sprintf("write %s:%s on all nodes", names[0], l.Protocol)
+		if r.source.Strict {
+			r.fail(key, why, try)
+		} else {
+			r.warn("%s: %s, so this broker connects to the controllers with %s; %s", key, why, l.Protocol, try)
+		}
 	}
 }
 

@@ -35,6 +35,9 @@ type Entry struct {
 	// Dropped is the first sequence in the value that is no escape and so loses its backslash, such as \w. It is empty if there is
 	// none. The sequences that Java's own writer produces do not count.
 	Dropped string
+	// Continues is the key of an earlier JAAS or PEM value if this entry looks like a line of it that no backslash has joined to it.
+	// Key may be part of a secret then, and must not be shown.
+	Continues string
 }
 
 // Load reads a file and resolves the references in its values; see [Resolve].
@@ -96,6 +99,7 @@ func Parse(name string, data []byte) (*File, error) {
 		f.Entries = append(f.Entries, e)
 		logical.Reset()
 	}
+	markStrays(f.Entries)
 	return f, nil
 }
 

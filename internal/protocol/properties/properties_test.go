@@ -53,7 +53,7 @@ func TestFilesAreReadAsJavaReadsThem(t *testing.T) {
 
 func TestEntriesKnowTheirLinesAndLostBackslashes(t *testing.T) {
 	f, err := Parse("f", []byte("# c\na=1,\\\n 2\n\nb=(\\w+\\.)\nc=http\\://x\\"))
-	want := []Entry{{"a", "1,2", 2, 3, ""}, {"b", "(w+.)", 5, 5, `\w`}, {"c", "http://x", 6, 6, ""}}
+	want := []Entry{{"a", "1,2", 2, 3, "", ""}, {"b", "(w+.)", 5, 5, `\w`, ""}, {"c", "http://x", 6, 6, "", ""}}
 	if err != nil || !slices.Equal(f.Entries, want) {
 		t.Errorf("%+v, %v", f, err)
 	}

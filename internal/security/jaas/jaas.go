@@ -3,8 +3,10 @@
 package jaas
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -83,6 +85,17 @@ func Class(mechanism string) string {
 
 // File has the modules of a JAAS file by the name of their section, such as KafkaServer.
 type File map[string][]Module
+
+// FilePath returns the path of the JAAS file that the Java system properties name, or "" if they name none. As in Java, the value of
+// FileProperty can be a file: URL, and can begin with a second equals sign.
+func FilePath(property func(name string) (string, bool)) string {
+	path, _ := property(FileProperty)
+	path = strings.TrimPrefix(path, "=")
+	if u, err := url.Parse(path); err == nil && u.Scheme == "file" {
+		return cmp.Or(u.Path, u.Opaque)
+	}
+	return path
+}
 
 // ReadFile reads a JAAS file. property, which may be nil, returns the Java system properties that replace ${name} in values.
 func ReadFile(path string, property func(name string) (string, bool)) (File, error) {
