@@ -1,0 +1,236 @@
+// Command registry compares the CPU time that Klamm's schema registry and Apicurio's spend on a lookup by id. It needs Linux,
+// java, mvn and tar, and uses only 127.0.0.1.
+//
+//	go run ./bench/registry -klamm ./klamm
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	apicurioVersion = "2.3.1.Final"
+	schemas         = 100
+	connections     = 8
+	clockTick       = 10 * time.Millisecond // the unit of CPU time in /proc
+)
+
+var (
+	klamm    = flag.String("klamm", "./klamm", "the klamm binary")
+	port     = flag.Int("port", 21800, "the first of four free ports")
+	warmUp   = flag.Duration("warm-up", 40*time.Second, "how long Apicurio gets load before it is measured; Klamm gets a tenth")
+	duration = flag.Duration("duration", 8*time.Second, "how long each registry is measured")
+
+	client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: connections}, Timeout: time.Minute}
+)
+
+func main() {
+	flag.Parse()
+	if err := run(); err != nil {
+		fmt.Fprintln(os.Stderr, "registry:", err)
+		os.Exit(1)
+	}
+}
+
+func run() error {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	var address [4]string
+	for i := range address {
+		address[i] = fmt.Sprint("127.0.0.1:", *port+i)
+		l, err := net.Listen("tcp", address[i])
+		if err != nil {
+			return fmt.Errorf("choose another -port: %w", err)
+		}
+		_ = l.Close()
+	}
+	jar, err := installApicurio(ctx)
+	if err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp("", "klamm-bench-registry")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	config := filepath.Join(dir, "server.properties")
+	properties := strings.Join([]string{
+		"process.roles=broker,controller", "node.id=1", "controller.quorum.voters=1@" + address[1],
+		"controller.listener.names=CONTROLLER", "listeners=PLAINTEXT://" + address[0] + ",CONTROLLER://" + address[1],
+		"log.dirs=" + filepath.Join(dir, "data"), "admin.listener=", "klamm.services=registry",
+		"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
+		"klamm.registry.listeners=http://" + address[2],
+	}, "\n")
+	if err := os.WriteFile(config, []byte(properties), 0o644); err != nil {
+		return err
+	}
+	ours, err := measure(ctx, "klamm", exec.Command(*klamm, "server", "--config", config), "http://"+address[2], *warmUp/10)
+	if err != nil {
+		return err
+	}
+	// Apicurio's defaults name other servers on this machine. It does not need them, so they point to itself.
+	self := "http://" + address[3]
+	java := exec.Command("java", "-Dquarkus.http.host=127.0.0.1", fmt.Sprint("-Dquarkus.http.port=", *port+3),
+		"-Dquarkus.oidc.tenant-enabled=false", "-Dregistry.keycloak.url="+self, "-Dregistry.tenant.manager.url="+self,
+		"-Dregistry.tenant.manager.auth.url="+self, "-jar", jar)
+	theirs, err := measure(ctx, "apicurio", java, self+"/apis/ccompat/v6", *warmUp)
+	if err != nil {
+		return err
+	}
+	fmt.Printf("klamm/apicurio: %.3f\n", float64(ours)/float64(theirs))
+	return nil
+}
+
+func installApicurio(ctx context.Context) (jar string, err error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(cache, "klamm-bench", "apicurio")
+	name := filepath.Join(dir, "apicurio-registry-app-"+apicurioVersion)
+	if _, err := os.Stat(name + ".ready"); err == nil {
+		return name + "-runner.jar", nil
+	}
+	artifact := "-Dartifact=io.apicurio:apicurio-registry-app:" + apicurioVersion + ":tar.gz:all"
+	for _, args := range [][]string{
+		{"mvn", "-q", "-B", "dependency:copy", artifact, "-DoutputDirectory=" + dir},
+		{"tar", "-xzf", name + "-all.tar.gz", "-C", dir},
+	} {
+		if out, err := exec.CommandContext(ctx, args[0], args[1:]...).CombinedOutput(); err != nil {
+			return "", fmt.Errorf("%s: %w\n%s", args[0], err, out)
+		}
+	}
+	return name + "-runner.jar", os.WriteFile(name+".ready", nil, 0o644)
+}
+
+// measure starts a registry, and prints and returns its CPU time per lookup.
+func measure(ctx context.Context, name string, server *exec.Cmd, url string, warmUp time.Duration) (perLookup time.Duration, err error) {
+	var output bytes.Buffer
+	server.Stdout, server.Stderr = &output, &output
+	if err := server.Start(); err != nil {
+		return 0, err
+	}
+	defer func() {
+		_ = server.Process.Kill()
+		_ = server.Wait()
+		if err != nil {
+			err = fmt.Errorf("%s: %w; the end of its output:\n%s", name, err, output.Bytes()[max(0, output.Len()-2000):])
+		}
+	}()
+	for start := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+		if _, err := request(ctx, http.MethodGet, url+"/subjects", nil); err == nil {
+			break
+		} else if time.Since(start) > time.Minute || ctx.Err() != nil {
+			return 0, err
+		}
+	}
+	urls, err := register(ctx, url)
+	if err != nil {
+		return 0, err
+	}
+	if _, err := lookUp(ctx, urls, warmUp); err != nil {
+		return 0, err
+	}
+	before, err := cpuTime(server.Process.Pid)
+	if err != nil {
+		return 0, err
+	}
+	count, err := lookUp(ctx, urls, *duration)
+	if err != nil {
+		return 0, err
+	}
+	after, err := cpuTime(server.Process.Pid)
+	if err != nil {
+		return 0, err
+	}
+	perLookup = (after - before) / time.Duration(max(count, 1))
+	fmt.Printf("%s: %v of CPU per lookup, %d lookups\n", name, perLookup, count)
+	return perLookup, nil
+}
+
+// register registers the schemas, and returns the URLs that look them up.
+func register(ctx context.Context, url string) (urls []string, err error) {
+	for i := range schemas {
+		text := fmt.Sprintf(`{"type":"record","name":"Order%d","fields":[{"name":"id","type":"long"},{"name":"note","type":"string"}]}`, i)
+		body, err := request(ctx, http.MethodPost, fmt.Sprintf("%s/subjects/s%d/versions", url, i), fmt.Appendf(nil, `{"schema":%q}`, text))
+		if err != nil {
+			return nil, err
+		}
+		var registered struct{ ID int }
+		if err := json.Unmarshal(body, &registered); err != nil {
+			return nil, err
+		}
+		urls = append(urls, fmt.Sprint(url, "/schemas/ids/", registered.ID))
+	}
+	return urls, nil
+}
+
+// lookUp requests the URLs in turn for a time, checks each answer, and returns how many it got.
+func lookUp(ctx context.Context, urls []string, d time.Duration) (int64, error) {
+	var count atomic.Int64
+	group, ctx := errgroup.WithContext(ctx)
+	end := time.Now().Add(d)
+	for range connections {
+		group.Go(func() error {
+			for time.Now().Before(end) {
+				i := count.Add(1) % schemas
+				body, err := request(ctx, http.MethodGet, urls[i], nil)
+				if err != nil {
+					return err
+				}
+				if !bytes.Contains(body, fmt.Appendf(nil, `Order%d\"`, i)) {
+					return fmt.Errorf("%s returned the wrong schema: %s", urls[i], body)
+				}
+			}
+			return nil
+		})
+	}
+	err := group.Wait()
+	return count.Load(), err
+}
+
+func request(ctx context.Context, method, url string, body []byte) ([]byte, error) {
+	q, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	q.Header.Set("Content-Type", "application/vnd.schemaregistry.v1+json")
+	response, err := client.Do(q)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	if body, err = io.ReadAll(response.Body); err == nil && response.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s %s: %s: %s", method, url, response.Status, body)
+	}
+	return body, err
+}
+
+// cpuTime returns the user and system time of all threads of a process.
+func cpuTime(pid int) (time.Duration, error) {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		return 0, err
+	}
+	var user, system time.Duration
+	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+	_, err = fmt.Sscan(fields[11]+" "+fields[12], &user, &system)
+	return (user + system) * clockTick, err
+}
