@@ -162,7 +162,6 @@ func (s *codec[T]) Append(ctx context.Context, dst []byte, f serde.Field, v T) (
 		pooled := s.values.Get().(*T)
 		*pooled = v
 		out, err = p.library.AppendEncode(out, pooled)
-		*pooled = *new(T)
 		s.values.Put(pooled)
 	}
 	if err == nil && p.convert != nil {
