@@ -11,7 +11,12 @@ from typing import Any
 from confluent_kafka import schema_registry as sr
 from confluent_kafka.schema_registry import avro, json_schema, protobuf
 from confluent_kafka.serialization import MessageField, SerializationContext
-from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory
+from google.protobuf import (
+    descriptor_pb2,
+    descriptor_pool,
+    json_format,
+    message_factory,
+)
 
 client = sr.SchemaRegistryClient({"url": sys.argv[1]})
 directory = Path(sys.argv[2])
