@@ -13,9 +13,19 @@ const maxCached = 4096
 type cache[K comparable, V any] struct {
 	mu      sync.Mutex // serializes writers
 	entries atomic.Pointer[map[K]*V]
+	// newest spares the hashing in the usual case of one topic or one schema.
+	newest atomic.Pointer[entry[K, V]]
+}
+
+type entry[K comparable, V any] struct {
+	key   K
+	value *V
 }
 
 func (c *cache[K, V]) get(key K) *V {
+	if e := c.newest.Load(); e != nil && e.key == key {
+		return e.value
+	}
 	if entries := c.entries.Load(); entries != nil {
 		return (*entries)[key]
 	}
@@ -31,4 +41,5 @@ func (c *cache[K, V]) put(key K, value *V) {
 	}
 	entries[key] = value
 	c.entries.Store(&entries)
+	c.newest.Store(&entry[K, V]{key, value})
 }
