@@ -57,10 +57,16 @@ func (a *App) newPassword(from, user string) (string, error) {
 
 // Referred is like Secret, and refuses a value that is the secret itself: others could see it in the list of processes.
 func Referred(v string) (string, error) {
-	if kind, _, ok := strings.Cut(v, ":"); !ok || kind != "file" && kind != "env" && kind != "cmd" {
+	if !IsReference(v) {
 		return "", errors.New("the password itself cannot be an argument, because others could see it in the list of processes; write file:PATH, env:NAME or cmd:COMMAND")
 	}
 	return Secret(v)
+}
+
+// IsReference reports whether a value refers to a secret instead of being one.
+func IsReference(v string) bool {
+	kind, _, ok := strings.Cut(v, ":")
+	return ok && (kind == "file" || kind == "env" || kind == "cmd")
 }
 
 // Secret resolves a value that may refer to a secret: file:PATH is the content of a file, env:NAME an environment
@@ -88,13 +94,32 @@ func Secret(v string) (string, error) {
 		}
 		return s, nil
 	case "cmd":
-		out, err := exec.Command("sh", "-c", at).Output()
+		out, err := secretOutput(at)
 		if err != nil {
 			return "", fmt.Errorf("the command %q failed: %w", at, err)
 		}
 		return strings.TrimRight(string(out), "\r\n"), nil
 	}
 	return v, nil
+}
+
+// secretOutput returns the output of a shell command. It ends a command that prints more than a secret can hold.
+func secretOutput(command string) ([]byte, error) {
+	cmd := exec.Command("sh", "-c", command)
+	pipe, err := cmd.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	out, err := text.ReadAllBytes(pipe, text.MaxSecret)
+	if err != nil {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait() // closes the pipe, which ends the shell's children too
+		return nil, fmt.Errorf("its output: %w", err)
+	}
+	return out, cmd.Wait()
 }
 
 // secretError returns err without the byte of a secret that it may name.

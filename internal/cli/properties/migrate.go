@@ -286,6 +286,11 @@ func (m *migration) property(p javaprops.Entry, lines []string) {
 		return
 	}
 	k, known := m.keys.LookupListener(p.Key)
+	if !known && p.Continues != "" {
+		p.Key = "" // it may be part of a secret
+		comment("dropped", p.StrayHint())
+		return
+	}
 	if known && k.Validate(p.Value) == nil && k.NoEffect != "" {
 		keep("kept", "no effect: "+k.NoEffect)
 		return
@@ -368,6 +373,9 @@ func needs(key, with string) bool {
 // unknown says why an unknown key is dropped. It returns "" for keys of plugins, which are kept.
 func (m *migration) unknown(key string) string {
 	if strings.HasPrefix(key, "rsm.config.") || strings.HasPrefix(key, "rlmm.config.") || strings.HasPrefix(key, "config.providers.") {
+		return ""
+	}
+	if strings.HasPrefix(key, nodeconfig.ServicePrefix(nodeconfig.Registry)) { // the registry checks its own keys
 		return ""
 	}
 	if strings.HasPrefix(key, "confluent.") {
