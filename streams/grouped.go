@@ -7,7 +7,8 @@ import (
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
-// Grouped is a stream whose records are aggregated by key. Aggregations ignore records with a null key or value.
+// Grouped is a stream whose records are aggregated by key. Aggregations ignore records with a null key. Most also
+// ignore null values; see [Window] for the exceptions.
 type Grouped[K, V any] struct{ *grouping[K, V] }
 
 type grouping[K, V any] struct {
@@ -29,11 +30,11 @@ func GroupBy[K, V, K2 any](s Stream[K, V], keyOf func(K, V) K2, opts ...Option) 
 	return SelectKey(s, keyOf).GroupByKey(opts...)
 }
 
-// input returns the records that have a key and a value, in the tasks that own their keys. As in Java, a repartition topic
+// input returns the records that have a key, in the tasks that own their keys. As in Java, a repartition topic
 // without a name is named after the store. All aggregations of a grouping share it.
 func (g *grouping[K, V]) input(store string) Stream[K, V] {
 	if !g.arrived {
-		g.stream = g.stream.dropNulls(func(r record[K, V]) bool { return r.noKey || r.noValue }).partitioned(cmp.Or(g.name, store))
+		g.stream = g.stream.dropNulls(func(r record[K, V]) bool { return r.noKey }).partitioned(cmp.Or(g.name, store))
 		g.arrived = true
 	}
 	return g.stream
@@ -80,7 +81,7 @@ func folding[K, V, A any](add func(K, V, A) A) aggregator[K, V, A] {
 
 func aggregate[K, V, A any](g Grouped[K, V], o *options, agg aggregator[K, V, A]) Table[K, A] {
 	name := o.nameOr(agg.kind)
-	in := g.input(name)
+	in := g.input(name).dropNulls(func(r record[K, V]) bool { return r.noValue })
 	store := addKeyValueStore(in.b, name, keysOr(o, in.keys), valuesOr(o, agg.values))
 	sendOld := new(bool)
 	out := then(in.edge, agg.kind, func(t *task.Task, next func(change[K, A])) func(record[K, V]) {

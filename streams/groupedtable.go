@@ -31,6 +31,9 @@ func GroupTableBy[K, V, K2, V2 any](tb Table[K, V], f func(K, V) (K2, V2), opts 
 	tb.needOld()
 	out := then(tb.edge, "group-by", func(_ *task.Task, next func(record[K2, delta[V2]])) func(change[K, V]) {
 		return func(c change[K, V]) {
+			if c.outdated {
+				return
+			}
 			var oldKey, newKey K2
 			d := delta[V2]{noAdded: c.noValue, noRemoved: c.noOld}
 			if !c.noValue {

@@ -52,6 +52,14 @@ type timestamped[V any] struct {
 	found bool
 }
 
+// pointer returns the value as joins pass a side that may be absent.
+func (t timestamped[V]) pointer() *V {
+	if !t.found {
+		return nil
+	}
+	return new(t.value)
+}
+
 // get returns the value of an encoded key.
 func (s *openStore[K, V]) get(key []byte) timestamped[V] {
 	e, ok := s.Get(key)

@@ -27,6 +27,9 @@ type options struct {
 	watermarks   *task.Watermarks
 	fromEnd      bool
 	stores       []*task.Store
+	merge        any // a function of a key and two aggregates
+	history      *int64
+	grace        *int64
 }
 
 // As names an operator's state. The name is part of the names of its internal topics, and queries use it. State without a name is
@@ -66,6 +69,14 @@ func Watermarks(maxOutOfOrder, idleAfter time.Duration) Option {
 
 // FromEnd makes a source start at the end of partitions that the application has never read, instead of at their beginning.
 func FromEnd() Option { return Option{"FromEnd", func(o *options) { o.fromEnd = true }} }
+
+// millis returns the value of an option in ms.
+func (o *options) millis(option string, d time.Duration) *int64 {
+	if d < 0 {
+		o.b.graph().Errorf("%s: the duration of %s must not be negative", o.operator, option)
+	}
+	return new(d.Milliseconds())
+}
 
 // parseOptions applies the options of an operator, which takes those with the given names.
 func parseOptions(b *Builder, operator string, list []Option, allowed ...string) *options {

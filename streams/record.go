@@ -40,6 +40,7 @@ type change[K, V any] struct {
 	value, old     V
 	time           int64
 	noValue, noOld bool
+	outdated       bool // a versioned table already has a later version of the key
 }
 
 // The reasons for which operators drop records, as metrics call them.

@@ -17,9 +17,9 @@ func From[K, V any](b *Builder, topic string, opts ...Option) Stream[K, V] {
 }
 
 // FromTable reads a topic as a table, in which each record sets or deletes its key. It takes the options As, Keys, Values,
-// Timestamps and Watermarks.
+// Timestamps, Watermarks and Versioned.
 func FromTable[K, V any](b *Builder, topic string, opts ...Option) Table[K, V] {
-	o := parseOptions(b, "FromTable", opts, "As", "Keys", "Values", "Timestamps", "Watermarks")
+	o := parseOptions(b, "FromTable", opts, "As", "Keys", "Values", "Timestamps", "Watermarks", "Versioned")
 	if o.name == "" {
 		o.name = topic + "-table"
 	}

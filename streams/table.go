@@ -15,19 +15,25 @@ type Table[K, V any] struct {
 	// lookup returns a function that reads the current value of a key. A node that uses it must list stores.
 	lookup func(*task.Task) func(K) timestamped[V]
 	stores []*task.Store
+	// lookupAt is lookup as of a time. It is nil unless the table is versioned.
+	lookupAt func(*task.Task) func(K, int64) timestamped[V]
+	history  int64 // how long a versioned table keeps old versions, in ms
 	// needOld makes the table's changes carry their old values, which costs a read. Otherwise noOld is always set.
 	needOld func()
 }
 
-// ToTable turns the stream into a table. It drops records with a null key. It takes the options As, Keys and Values.
+// ToTable turns the stream into a table. It drops records with a null key. It takes the options As, Keys, Values and Versioned.
 func (s Stream[K, V]) ToTable(opts ...Option) Table[K, V] {
-	return s.toTable(parseOptions(s.b, "ToTable", opts, "As", "Keys", "Values"))
+	return s.toTable(parseOptions(s.b, "ToTable", opts, "As", "Keys", "Values", "Versioned"))
 }
 
 func (s Stream[K, V]) toTable(o *options) Table[K, V] {
 	name := o.nameOr("table")
 	s.keys, s.values = keysOr(o, s.keys), valuesOr(o, s.values)
 	s = s.dropNulls(func(r record[K, V]) bool { return r.noKey }).partitioned(name)
+	if o.history != nil {
+		return versionedTable(s, name, *o.history)
+	}
 	store := addKeyValueStore(s.b, name, s.keys, s.values)
 	sendOld := new(bool)
 	out := then(s.edge, "table", func(t *task.Task, next func(change[K, V])) func(record[K, V]) {
@@ -95,14 +101,14 @@ func transformTable[K, V, V2 any](tb Table[K, V], kind string, f func(K, V) (V2,
 		return result, !ok
 	}
 	sendOld := false
-	out := Table[K, V2]{keys: tb.keys, watermarks: tb.watermarks, stores: tb.stores}
+	out := Table[K, V2]{keys: tb.keys, watermarks: tb.watermarks, stores: tb.stores, history: tb.history}
 	out.edge = then(tb.edge, kind, func(_ *task.Task, next func(change[K, V2])) func(change[K, V]) {
 		return func(c change[K, V]) {
-			result := change[K, V2]{key: c.key, time: c.time}
+			result := change[K, V2]{key: c.key, time: c.time, outdated: c.outdated}
 			result.value, result.noValue = apply(c.key, c.value, c.noValue)
 			result.old, result.noOld = apply(c.key, c.old, c.noOld || !sendOld)
-			// As in Java, a filter that knows the old value does not delete what was not there.
-			if kind != "filter" || !sendOld || !result.noValue || !result.noOld {
+			// As in Java, a filter that knows the old value does not delete what was not there, unless that makes a version.
+			if kind != "filter" || !sendOld || tb.lookupAt != nil || !result.noValue || !result.noOld {
 				next(result)
 			}
 		}
@@ -111,12 +117,18 @@ func transformTable[K, V, V2 any](tb Table[K, V], kind string, f func(K, V) (V2,
 		sendOld = true
 		tb.needOld()
 	}
+	view := func(key K, current timestamped[V]) timestamped[V2] {
+		value, null := apply(key, current.value, !current.found)
+		return timestamped[V2]{value, current.time, !null}
+	}
 	out.lookup = func(t *task.Task) func(K) timestamped[V2] {
 		lookup := tb.lookup(t)
-		return func(key K) timestamped[V2] {
-			current := lookup(key)
-			value, null := apply(key, current.value, !current.found)
-			return timestamped[V2]{value, current.time, !null}
+		return func(key K) timestamped[V2] { return view(key, lookup(key)) }
+	}
+	if tb.lookupAt != nil {
+		out.lookupAt = func(t *task.Task) func(K, int64) timestamped[V2] {
+			lookup := tb.lookupAt(t)
+			return func(key K, time int64) timestamped[V2] { return view(key, lookup(key, time)) }
 		}
 	}
 	return out

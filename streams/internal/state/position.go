@@ -75,6 +75,11 @@ func (db *DB) Restore(spec *Spec, partition int32, records []Entry, after Positi
 			}
 		}
 		// A batch without an index cannot fail.
+		if indexKey := spec.Layout.IndexKey; indexKey != nil && e.Value == nil {
+			_ = batch.Delete(v.fullKey(indexKey(e.Key)), nil)
+		} else if indexKey != nil {
+			_ = batch.Set(v.fullKey(indexKey(e.Key)), appendStored(nil, nil, e.Timestamp), nil)
+		}
 		if e.Value == nil {
 			_ = batch.Delete(v.fullKey(e.Key), nil)
 			continue

@@ -22,6 +22,9 @@ type Layout struct {
 	ToLocal func(record Entry) (local Entry, ok bool)
 	// ToChangelog is the reverse of ToLocal. It reports false for an entry that is not logged.
 	ToChangelog func(local Entry) (record Entry, ok bool)
+	// IndexKey returns a second key for a local one. Restoration gives it an empty value while the entry exists, and operators
+	// must do the same. It may be nil.
+	IndexKey func(local []byte) []byte
 	// ExpiredBefore returns a local key. All entries before it have expired at a time, in ms since 1970. If the function or its
 	// result is nil, nothing has expired.
 	ExpiredBefore func(now int64) []byte

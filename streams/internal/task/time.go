@@ -14,6 +14,8 @@ const (
 	EventTime TimeKind = iota
 	// WallTime is the clock of the machine.
 	WallTime
+	// manual is the kind of a register, which only its operator changes.
+	manual
 )
 
 // timeline is the time of a task.
@@ -46,6 +48,22 @@ func (t *Task) NewClock(node *Node, name string, kind TimeKind, onAdvance func(b
 	c := &Clock{Now: NoTime, name: name, node: node, kind: kind, observes: kind == EventTime && !t.usesWatermarks, onAdvance: onAdvance}
 	t.clocks = append(t.clocks, c)
 	return c
+}
+
+// NewRegister adds a number that an operator sets, and that is committed like a clock. It starts as NoTime, and must not be lower.
+func (t *Task) NewRegister(node *Node, name string) *int64 {
+	return &t.NewClock(node, name, manual, func(int64) {}).Now
+}
+
+// IsStreamTime reports whether the records that reach the operator move the clock.
+func (c *Clock) IsStreamTime() bool { return c.observes }
+
+// Detached runs f as a timer runs: a failure is not the current record's fault, so skipping that record cannot lose f's results.
+func (t *Task) Detached(f func()) {
+	current := t.current
+	t.current = nil
+	f()
+	t.current = current
 }
 
 // Observe tells the clock the timestamp of a record that has reached the operator, and returns its previous time. With stream
@@ -115,6 +133,9 @@ func (t *Task) Finish() error {
 	return t.guard(func() {
 		t.current, t.Headers, t.changed = nil, nil, true
 		for _, c := range t.clocks {
+			if c.kind == manual {
+				continue
+			}
 			before := c.Now
 			c.Ending = true
 			c.advance(EndOfTime)

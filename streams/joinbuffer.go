@@ -1,0 +1,112 @@
+package streams
+
+import (
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/streams/internal/state"
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+// joinBuffer holds records back, and releases them in the order of their time. It has the format of Java's buffer for joins: a key
+// is a zero, the time, the record's key and a sequence number.
+type joinBuffer[K, V any] struct {
+	task     *task.Task
+	store    *openStore[K, V]
+	clock    *task.Clock
+	sequence *int64
+	delay    int64
+	next     func(record[K, V])
+	due      int64 // no record in the store is older
+}
+
+// delayed returns the stream with each record held back until the time is delay ms later. Late records and null keys pass at once.
+func (s Stream[K, V]) delayed(name string, delay int64) Stream[K, V] {
+	store := addStore(s.b, name, state.Layout{ID: "join-buffer"}, s.keys, s.values)
+	out := newEdge[record[K, V]](s.b, "join-buffer", s.node)
+	out.node.Stores = []*task.Store{store.Store}
+	connect(s.edge, out, func(t *task.Task, next func(record[K, V])) func(record[K, V]) {
+		b := &joinBuffer[K, V]{task: t, store: store.open(t), delay: delay, next: next}
+		b.clock = t.NewClock(out.node, name, task.EventTime, func(int64) { b.release() })
+		b.sequence = t.NewRegister(out.node, name+"/sequence")
+		return b.add
+	})
+	s.edge = out
+	return s
+}
+
+// nextSequence counts as Java's stores do, from 1 and in 31 bits.
+func nextSequence(register *int64) int64 {
+	*register = (max(*register, 0) + 1) & math.MaxInt32
+	return *register
+}
+
+func (b *joinBuffer[K, V]) add(r record[K, V]) {
+	if r.noKey || r.time < b.clock.Now-b.delay {
+		b.next(r)
+		return
+	}
+	key := append(appendInt64([]byte{0}, r.time), b.store.keys.encode(r.key)...)
+	value := appendBuffered(r.time, b.task.Record(), b.task.Headers, b.store.values.encode(r.value))
+	b.store.Put(appendInt32(key, int(nextSequence(b.sequence))), value, r.time)
+	b.due = min(b.due, r.time)
+	b.clock.Observe(r.time)
+	b.release()
+}
+
+// release passes on the records that have waited long enough. It deletes them even at the end of the input, so each is joined once.
+func (b *joinBuffer[K, V]) release() {
+	last, headers := b.clock.Now-b.delay, b.task.Headers
+	if last < b.due {
+		return
+	}
+	b.task.Touch()
+	b.task.Detached(func() {
+		first := b.due
+		b.due = task.EndOfTime + 1
+		for e := range b.store.Scan(appendInt64([]byte{0}, first), nil) {
+			key := fields{data: e.Key}
+			time, encoded := key.bytes(9), key.bytes(len(e.Key)-13)
+			key.check(b.store.Spec.Name)
+			r := record[K, V]{time: readInt64(time[1:])}
+			if r.time > last {
+				b.due = r.time
+				break
+			}
+			r.key, r.value = b.store.keys.decode(encoded), b.decode(e.Value)
+			b.store.Delete(e.Key, r.time)
+			b.next(r)
+		}
+	})
+	b.task.Headers = headers
+}
+
+// appendBuffered returns a value of the store: where the record came from, its headers, two null values, its value and a zero.
+func appendBuffered(time int64, input *kgo.Record, headers []Header, value []byte) []byte {
+	if input == nil {
+		input = &kgo.Record{Partition: -1, Offset: -1}
+	}
+	b := appendInt64(appendInt64(nil, time), input.Offset)
+	b = appendInt32(appendInt32(append(appendInt32(b, len(input.Topic)), input.Topic...), int(input.Partition)), len(headers))
+	for _, h := range headers {
+		b = appendSized(append(appendInt32(b, len(h.Key)), h.Key...), h.Value)
+	}
+	return appendInt64(appendSized(appendSized(appendSized(b, nil), nil), value), 0)
+}
+
+// decode returns the value in what appendBuffered wrote, and gives its headers to the task.
+func (b *joinBuffer[K, V]) decode(stored []byte) V {
+	f := fields{data: append([]byte{}, stored...)} // the headers outlive the scan
+	f.bytes(16)
+	f.sized()
+	f.int32()
+	b.task.Headers = nil
+	for n := f.int32(); n > 0 && !f.bad; n-- {
+		b.task.Headers = append(b.task.Headers, Header{Key: string(f.sized()), Value: f.sized()})
+	}
+	f.bytes(8)
+	value := f.sized()
+	f.check(b.store.Spec.Name)
+	return b.store.values.decode(value)
+}

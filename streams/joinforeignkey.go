@@ -1,0 +1,214 @@
+package streams
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/klamm/klamm/serde"
+	"github.com/klamm/klamm/streams/internal/state"
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+// JoinForeignKey joins each entry of the left table with the entry of the right table that foreignKey names, and follows the changes
+// of both. foreignKey returns false for an entry that refers to nothing. The result has the keys of the left table that have a match.
+// The tables may have different numbers of partitions. As in Java, a right value that is encoded as no bytes counts as missing.
+// It takes the options As and Values, which are for the result.
+func JoinForeignKey[K, L, FK, R, V any](
+	left Table[K, L], right Table[FK, R], foreignKey func(K, L) (FK, bool), join func(K, L, R) V, opts ...Option,
+) Table[K, V] {
+	o := parseOptions(left.b, "JoinForeignKey", opts, "As", "Values")
+	return joinForeignKey(left, right, foreignKey, false, func(key K, l L, r *R) V { return join(key, l, *r) }, o)
+}
+
+// LeftJoinForeignKey is JoinForeignKey for all keys of the left table. A missing right value is nil.
+func LeftJoinForeignKey[K, L, FK, R, V any](
+	left Table[K, L], right Table[FK, R], foreignKey func(K, L) (FK, bool), join func(K, L, *R) V, opts ...Option,
+) Table[K, V] {
+	return joinForeignKey(left, right, foreignKey, true, join, parseOptions(left.b, "LeftJoinForeignKey", opts, "As", "Values"))
+}
+
+// foreignKeyJoin works as Java's does. A left entry subscribes to its foreign key through one topic. The task with that key answers
+// through another topic, at once and after each change. A hash of the left value reveals answers that have been overtaken.
+type foreignKeyJoin[K, L, FK, R any] struct {
+	left                Table[K, L]
+	right               Table[FK, R]
+	keepLeft            bool
+	requests, responses *task.Topic
+}
+
+// rawRecord is a record of the join's topics.
+type rawRecord = record[[]byte, []byte]
+
+func joinForeignKey[K, L, FK, R, V any](
+	left Table[K, L], right Table[FK, R], foreignKey func(K, L) (FK, bool), keepLeft bool, join func(K, L, *R) V, o *options,
+) Table[K, V] {
+	o.name = o.nameOr("foreign-key-join")
+	b := left.b
+	left.needOld()
+	right.needOld()
+	left.keys, left.values = orDefault(b, left.keys), orDefault(b, left.values)
+	right.keys, right.values = orDefault(b, right.keys), orDefault(b, right.values)
+	j := &foreignKeyJoin[K, L, FK, R]{
+		left: left, right: right, keepLeft: keepLeft,
+		requests:  &task.Topic{Name: o.name + "-subscription-registration-topic", Internal: true},
+		responses: &task.Topic{Name: o.name + "-subscription-response-topic", Internal: true},
+	}
+	then(left.edge, "subscribe", func(t *task.Task, _ func(struct{})) func(change[K, L]) {
+		return j.subscriber(t, foreignKey)
+	}).node.Sink = j.requests
+	j.addResponder(o.name + "-subscription-store")
+
+	watermarks := cmp.Or(left.watermarks, right.watermarks)
+	responses := addSource(b, &task.Source{Topic: j.responses, Watermarks: left.watermarks}, serde.For[[]byte](), serde.For[[]byte](), nil)
+	out := newJoinEdge[record[K, V]](b, "foreign-key-join", responses.node, b, left.node)
+	out.node.Stores = left.stores
+	connect(responses, out, func(t *task.Task, next func(record[K, V])) func(rawRecord) {
+		c, lookup := j.codecs(t), left.lookup(t)
+		return func(r rawRecord) {
+			response := fields{data: r.value}
+			hash := readHash(&response, response.byte())
+			response.check(j.responses.Name)
+			result := record[K, V]{key: c.responseKeys.decode(r.key), time: r.time}
+			current := lookup(result.key)
+			if !bytes.Equal(hash, c.hash(current.value, !current.found)) {
+				return
+			}
+			var match *R
+			if len(response.data) > 0 {
+				match = new(c.rightValues.decode(response.data))
+			}
+			if result.noValue = !current.found || match == nil && !keepLeft; !result.noValue {
+				result.value = join(result.key, current.value, match)
+			}
+			next(result)
+		}
+	})
+	return Stream[K, V]{edge: out, keys: left.keys, watermarks: watermarks}.toTable(o)
+}
+
+// foreignKeyCodecs are a task's codecs for a join. Their topics are Java's, because a schema registry derives subjects from them.
+type foreignKeyCodecs[K, L, FK, R any] struct {
+	primaryKeys, responseKeys *codec[K]
+	requestKeys, storedKeys   *codec[FK]
+	leftValues                *codec[L]
+	rightValues               *codec[R]
+}
+
+func (j *foreignKeyJoin[K, L, FK, R]) codecs(t *task.Task) foreignKeyCodecs[K, L, FK, R] {
+	requests, responses := t.Env.Topology.TopicName(j.requests), t.Env.Topology.TopicName(j.responses)
+	return foreignKeyCodecs[K, L, FK, R]{
+		primaryKeys:  newCodec(t, j.left.keys, serde.Key(requests+"-pk")),
+		responseKeys: newCodec(t, j.left.keys, serde.Key(responses)),
+		requestKeys:  newCodec(t, j.right.keys, serde.Key(requests)),
+		storedKeys:   newCodec(t, j.right.keys, serde.Key(requests+"-fk")),
+		leftValues:   newCodec(t, j.left.values, serde.Value(requests+"-vh")),
+		rightValues:  newCodec(t, j.right.values, serde.Value(responses)),
+	}
+}
+
+func (c foreignKeyCodecs[K, L, FK, R]) hash(value L, null bool) []byte {
+	if null {
+		return nil
+	}
+	return murmur3(c.leftValues.encode(value))
+}
+
+// subscriber returns the function that turns the changes of the left table into subscriptions.
+func (j *foreignKeyJoin[K, L, FK, R]) subscriber(t *task.Task, foreignKey func(K, L) (FK, bool)) func(change[K, L]) {
+	codecs, topic := j.codecs(t), t.Env.Topology.TopicName(j.requests)
+	encodedKey := func(key K, value L, null bool) []byte {
+		if null {
+			return nil
+		}
+		fk, ok := foreignKey(key, value)
+		return slices.Clone(codecs.requestKeys.encodeUnless(!ok, fk))
+	}
+	return func(c change[K, L]) {
+		if c.outdated || c.noValue && c.noOld {
+			return
+		}
+		oldKey, newKey := encodedKey(c.key, c.old, c.noOld), encodedKey(c.key, c.value, c.noValue)
+		s := subscription{hash: codecs.hash(c.value, c.noValue), key: codecs.primaryKeys.encode(c.key), partition: t.ID.Partition}
+		send := func(key []byte, instruction byte) {
+			s.instruction = instruction
+			t.Send(task.Output{Topic: topic, Key: key, Value: s.encode(), Timestamp: c.time, Headers: t.Headers, Partition: -1})
+		}
+		moved := oldKey != nil && (newKey == nil || !bytes.Equal(oldKey, newKey))
+		switch {
+		case moved && (j.keepLeft || newKey != nil):
+			send(oldKey, unsubscribe)
+			send(newKey, answerAlways)
+		case moved:
+			send(oldKey, unsubscribeAndAnswer)
+		case j.keepLeft:
+			send(newKey, answerAlways)
+		case newKey != nil:
+			send(newKey, answerIfFound)
+		}
+	}
+}
+
+// addResponder adds the operator that keeps the subscriptions. Their keys are the sized foreign key and the primary key.
+func (j *foreignKeyJoin[K, L, FK, R]) addResponder(name string) {
+	b := j.left.b
+	store := b.graph().AddStore(&task.Store{Spec: state.Spec{Name: name, Layout: state.Layout{ID: "subscriptions"}}})
+	requests := addSource(b, &task.Source{Topic: j.requests, Watermarks: j.right.watermarks}, serde.For[[]byte](), serde.For[[]byte](), nil)
+	out := newJoinEdge[struct{}](b, "respond", requests.node, j.right.b, j.right.node)
+	out.node.Stores, out.node.Sink = append([]*task.Store{store}, j.right.stores...), j.responses
+	connect(requests, out, func(t *task.Task, _ func(struct{})) func(rawRecord) {
+		codecs, lookup, subscriptions, respond := j.codecs(t), j.right.lookup(t), t.Store(store), j.responder(t)
+		return func(r rawRecord) {
+			s := parseSubscription(r.value, j.requests.Name)
+			var match timestamped[R]
+			if !r.noKey {
+				fk := codecs.requestKeys.decode(r.key)
+				key := append(appendSized(nil, codecs.storedKeys.encode(fk)), s.key...)
+				if match = lookup(fk); s.instruction == unsubscribe || s.instruction == unsubscribeAndAnswer {
+					subscriptions.Delete(key, r.time)
+				} else {
+					subscriptions.Put(key, r.value, r.time)
+				}
+			}
+			if match.found {
+				r.time = max(r.time, match.time)
+			}
+			if s.instruction != unsubscribe && (match.found || s.instruction != answerIfFound) {
+				respond(s, codecs.rightValues.encodeUnless(!match.found || s.instruction == unsubscribeAndAnswer, match.value), r.time)
+			}
+		}
+	})
+	connect(j.right.edge, out, func(t *task.Task, _ func(struct{})) func(change[FK, R]) {
+		codecs, subscriptions, respond := j.codecs(t), t.Store(store), j.responder(t)
+		return func(c change[FK, R]) {
+			if c.outdated {
+				return
+			}
+			prefix, value := appendSized(nil, codecs.storedKeys.encode(c.key)), codecs.rightValues.encodeUnless(c.noValue, c.value)
+			for e := range subscriptions.Scan(prefix, prefixEnd(prefix)) {
+				respond(parseSubscription(e.Value, name), value, c.time)
+			}
+		}
+	})
+}
+
+// responder returns the function that sends an encoded right value, or nil, to a subscriber.
+func (j *foreignKeyJoin[K, L, FK, R]) responder(t *task.Task) func(s subscription, value []byte, time int64) {
+	codecs, topic := j.codecs(t), t.Env.Topology.TopicName(j.responses)
+	return func(s subscription, value []byte, time int64) {
+		t.Send(task.Output{
+			Topic: topic, Partition: s.partition, Timestamp: time, Headers: t.Headers,
+			Key: codecs.responseKeys.encode(codecs.primaryKeys.decode(s.key)), Value: s.response(value),
+		})
+	}
+}
+
+// prefixEnd returns the lowest key after all that begin with a prefix, which must have a byte below 0xff.
+func prefixEnd(prefix []byte) []byte {
+	end := slices.Clone(prefix)
+	for end[len(end)-1] == 0xff {
+		end = end[:len(end)-1]
+	}
+	end[len(end)-1]++
+	return end
+}

@@ -1,0 +1,192 @@
+package streams
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/klamm/klamm/streams/internal/state"
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+// JoinWindow says which records of two streams match: the right one may be at most Before earlier, and at most After later, than
+// the left one. Both bounds are included. One may be negative, as long as their sum is not.
+type JoinWindow struct {
+	Before, After time.Duration
+	// Grace keeps records for longer, for matches that arrive out of order.
+	Grace time.Duration
+}
+
+// JoinStreams joins each record with all records of the other stream that have its key and are within the window. A result has the
+// later of the two times. It drops records with a null key or value. It takes the options As and Keys. Each stream is stored with the
+// serde of its values; to set one, call Repartition or [UseSerde].
+func JoinStreams[K, L, R, V any](left Stream[K, L], right Stream[K, R], w JoinWindow, join func(K, L, R) V, opts ...Option) Stream[K, V] {
+	return joinStreams(left, right, w, "JoinStreams", innerJoin, func(key K, l *L, r *R) V { return join(key, *l, *r) }, opts)
+}
+
+// LeftJoinStreams is JoinStreams with a result for each left record without a match, once its window has closed. The right value is
+// then nil. A left record with a null key has that result at once.
+func LeftJoinStreams[K, L, R, V any](left Stream[K, L], right Stream[K, R], w JoinWindow, join func(K, L, *R) V, opts ...Option) Stream[K, V] {
+	return joinStreams(left, right, w, "LeftJoinStreams", leftJoin, func(key K, l *L, r *R) V { return join(key, *l, r) }, opts)
+}
+
+// OuterJoinStreams is LeftJoinStreams for the records of both streams.
+func OuterJoinStreams[K, L, R, V any](left Stream[K, L], right Stream[K, R], w JoinWindow, join func(K, *L, *R) V, opts ...Option) Stream[K, V] {
+	return joinStreams(left, right, w, "OuterJoinStreams", outerJoin, join, opts)
+}
+
+// The sides of a join, as Java's store of unmatched records writes them.
+const (
+	rightSide byte = iota
+	leftSide
+)
+
+// streamJoin is what the two sides of a join share in a task.
+type streamJoin[K, V any] struct {
+	task      *task.Task
+	clock     *task.Clock
+	next      func(record[K, V])
+	reach     [2]int64 // for each side, how much later a match may be
+	grace     int64
+	unmatched *unmatchedRecords // nil for an inner join
+}
+
+// joinInput is one side of a join in a task.
+type joinInput[K, V any] struct {
+	*openWindows[K, V]
+	side     byte
+	keep     bool // records without a match have a result
+	sequence *int64
+}
+
+func joinStreams[K, L, R, V any](
+	left Stream[K, L], right Stream[K, R], w JoinWindow, operator string, kind joinKind, join func(K, *L, *R) V, opts []Option,
+) Stream[K, V] {
+	b := left.b
+	o := parseOptions(b, operator, opts, "As", "Keys")
+	name := o.nameOr("stream-join")
+	before, after, grace := w.Before.Milliseconds(), w.After.Milliseconds(), w.Grace.Milliseconds()
+	if before+after < 0 || grace < 0 {
+		b.graph().Errorf("%s: neither the sum of Before and After nor Grace may be negative", operator)
+	}
+	if left.keys == nil {
+		left.keys = right.keys
+	}
+	left.keys = keysOr(o, left.keys)
+	right.keys = left.keys
+	left, right = left.forJoin(name+"-left", kind.keepLeft), right.forJoin(name+"-right", kind.keepRight)
+
+	names := map[joinKind][3]string{
+		innerJoin: {"-this-join-store", "-other-join-store"},
+		leftJoin:  {"-this-join-store", "-outer-other-join-store", "-left-shared-join-store"},
+		outerJoin: {"-outer-this-join-store", "-outer-other-join-store", "-outer-shared-join-store"},
+	}[kind]
+	retention := before + after + grace
+	layout := windowLayout{idSize: windowIDSize, segment: expiryInterval(retention), retention: retention}
+	lefts := addWindowStore(b, name+names[0], layout, left.keys, left.values)
+	rights := addWindowStore(b, name+names[1], layout, right.keys, right.values)
+	out := newJoinEdge[record[K, V]](b, "stream-join", left.node, right.b, right.node)
+	out.node.Stores = []*task.Store{lefts.Store, rights.Store}
+	var unmatched *task.Store
+	if kind.keepLeft {
+		unmatched = b.graph().AddStore(&task.Store{Spec: state.Spec{Name: name + names[2], Layout: state.Layout{ID: "unmatched"}}})
+		out.node.Stores = append(out.node.Stores, unmatched)
+	}
+
+	type inputs struct {
+		left  func(record[K, L])
+		right func(record[K, R])
+	}
+	open := func(t *task.Task, next func(record[K, V])) inputs {
+		return task.Operator(t, out.node, func() inputs {
+			j := &streamJoin[K, V]{task: t, next: next, reach: [2]int64{leftSide: after, rightSide: before}, grace: grace}
+			var l joinInput[K, L]
+			var r joinInput[K, R]
+			j.clock = t.NewClock(out.node, name, task.EventTime, func(int64) {
+				j.closeWindows(min(before, after))
+				l.expire()
+				r.expire()
+			})
+			l = joinInput[K, L]{lefts.openFor(t, out.node, j.clock), leftSide, kind.keepLeft, t.NewRegister(out.node, name+"/left")}
+			r = joinInput[K, R]{rights.openFor(t, out.node, j.clock), rightSide, kind.keepRight, t.NewRegister(out.node, name+"/right")}
+			if unmatched != nil {
+				keys := lefts.open(t).keys
+				j.unmatched = &unmatchedRecords{store: t.Store(unmatched), checkFrom: t.NewRegister(out.node, name+"/unmatched")}
+				j.unmatched.emit = func(side byte, encoded, value []byte, time int64) {
+					result := record[K, V]{key: keys.decode(encoded), time: time}
+					if side == leftSide {
+						result.value = join(result.key, new(l.values.decode(value)), nil)
+					} else {
+						result.value = join(result.key, nil, new(r.values.decode(value)))
+					}
+					next(result)
+				}
+			}
+			return inputs{joinRecords(j, l, r, join), joinRecords(j, r, l, func(key K, r *R, l *L) V { return join(key, l, r) })}
+		})
+	}
+	connect(left.edge, out, func(t *task.Task, next func(record[K, V])) func(record[K, L]) { return open(t, next).left })
+	connect(right.edge, out, func(t *task.Task, next func(record[K, V])) func(record[K, R]) { return open(t, next).right })
+	left.watermarks = cmp.Or(left.watermarks, right.watermarks)
+	return withValues(left, out)
+}
+
+// forJoin returns the stream in the tasks that own its keys. Null keys only cross a repartition topic if they have a result.
+func (s Stream[K, V]) forJoin(name string, keepNullKeys bool) Stream[K, V] {
+	if s.rekeyed && !keepNullKeys {
+		s = s.dropNulls(func(r record[K, V]) bool { return r.noKey })
+	}
+	return s.partitioned(name)
+}
+
+// joinRecords returns the function that processes the records of one side.
+func joinRecords[K, A, B, V any](j *streamJoin[K, V], this joinInput[K, A], other joinInput[K, B], join func(K, *A, *B) V) func(record[K, A]) {
+	match := func(key []byte, r record[K, A]) {
+		if j.clock.IsStreamTime() && r.time == j.clock.Now {
+			j.closeWindows(j.reach[this.side])
+		}
+		matched, last := false, max(r.time+j.reach[this.side], 0)
+		for e := range other.scan(key, r.time-j.reach[other.side], last, false) {
+			if matched = true; other.keep {
+				j.unmatched.remove(other.side, key, e.id.time, r.time)
+			}
+			j.next(record[K, V]{key: r.key, value: join(r.key, &r.value, new(other.values.decode(e.value))), time: max(r.time, e.id.time)})
+		}
+		switch {
+		case matched || !this.keep:
+		case last < j.clock.Now:
+			j.next(record[K, V]{key: r.key, value: join(r.key, &r.value, nil), time: r.time})
+		default:
+			j.unmatched.add(this.side, key, this.values.encode(r.value), r.time)
+		}
+	}
+	return func(r record[K, A]) {
+		j.clock.Observe(r.time)
+		if r.noKey && !r.noValue && this.keep {
+			j.next(record[K, V]{value: join(r.key, &r.value, nil), time: r.time, noKey: true})
+			return
+		}
+		if r.noKey || r.noValue {
+			j.task.Env.OnDrop(droppedNull)
+		}
+		if r.noKey {
+			return
+		}
+		key := this.keys.encode(r.key)
+		if !r.noValue {
+			match(key, r)
+		}
+		// Java logs a null value too, and gives it a sequence number.
+		this.write(key, windowID{r.time, nextSequence(this.sequence)}, this.values.encodeUnless(r.noValue, r.value), r.time)
+	}
+}
+
+// closeWindows emits the unmatched records whose windows have closed, if a window of that reach could have.
+func (j *streamJoin[K, V]) closeWindows(reach int64) {
+	closed := j.clock.Now - j.grace
+	if j.unmatched == nil || *j.unmatched.checkFrom+reach >= closed && !j.clock.Ending {
+		return
+	}
+	j.task.Touch()
+	openFrom := [2]int64{closed - j.reach[0], closed - j.reach[1]}
+	j.task.Detached(func() { j.unmatched.emitClosed(openFrom, j.clock) })
+}

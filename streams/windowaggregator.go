@@ -1,0 +1,243 @@
+package streams
+
+import (
+	"slices"
+
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+// windowAggregator is a task's instance of a windowed aggregation.
+type windowAggregator[K, V, A any] struct {
+	aggregator[K, V, A]
+	task    *task.Task
+	windows Windows
+	merge   merger[K, A]
+	store   *openWindows[K, A]
+	clock   *task.Clock
+	sendOld bool
+	next    func(change[Windowed[K], A])
+	late    func(record[K, V])
+
+	due int64 // no open window has a lower id.time, so until then closing needs no scan
+}
+
+func (a *windowAggregator[K, V, A]) process(r record[K, V]) {
+	if a.windows.processingTime {
+		r.time = max(a.task.Env.Now(), a.clock.Now)
+	}
+	if before := a.clock.Observe(r.time); before < a.clock.Now {
+		a.advance(before)
+	}
+	key, added := a.store.keys.encode(r.key), false
+	switch {
+	case a.windows.kind == hoppingWindows:
+		added = a.addToHopping(key, r)
+	case a.windows.kind == sessionWindows:
+		added = a.addToSession(key, r)
+	case !a.isOpen(r.time):
+	case r.time < a.windows.size:
+		added = a.addToEarlySliding(key, r)
+	default:
+		added = a.addToSliding(key, r)
+	}
+	if !added {
+		a.late(r)
+	}
+}
+
+// advance emits the final results of the windows that have closed since an earlier time.
+func (a *windowAggregator[K, V, A]) advance(before int64) {
+	if open := a.windows.openFrom(a.clock.Now); a.windows.final && open > a.due {
+		a.task.Touch()
+		a.task.Detached(func() { a.emitClosed(max(a.windows.openFrom(before), a.due), open) })
+	}
+	a.store.expire()
+}
+
+func (a *windowAggregator[K, V, A]) emitClosed(first, open int64) {
+	due := int64(task.EndOfTime)
+	for key, e := range a.store.scanByTime(first) {
+		if e.id.time >= open {
+			due = e.id.time
+			break
+		}
+		if a.windows.kind == sessionWindows {
+			e.timestamp = e.id.time
+		}
+		k := windowed(a.windows, a.store.keys.decode(key), e.id)
+		a.next(change[Windowed[K], A]{key: k, value: a.store.values.decode(e.value), time: e.timestamp, noOld: true})
+	}
+	if !a.clock.Ending {
+		a.due = due
+	}
+}
+
+func (a *windowAggregator[K, V, A]) isOpen(time int64) bool {
+	return time >= a.windows.openFrom(a.clock.Now)
+}
+
+// fold returns an aggregate with a record added. As in Java, a reduction that begins with a null value is null.
+func (a *windowAggregator[K, V, A]) fold(r record[K, V], aggregate A, first bool) timestamped[A] {
+	if first && r.noValue && a.kind == "reduce" {
+		return timestamped[A]{time: r.time}
+	}
+	return timestamped[A]{a.add(r.key, r.value, aggregate, first), r.time, true}
+}
+
+// set stores the result of a window, and emits the change. old is the encoded result that it replaces, or nil.
+func (a *windowAggregator[K, V, A]) set(key []byte, k K, id windowID, result timestamped[A], old []byte) {
+	c := change[Windowed[K], A]{value: result.value, time: result.time, noValue: !result.found, noOld: old == nil || !a.sendOld}
+	if !c.noOld {
+		c.old = a.store.values.decode(old)
+	}
+	a.store.write(key, id, a.store.values.encodeUnless(c.noValue, c.value), result.time)
+	if a.windows.final {
+		a.due = min(a.due, id.time)
+		return
+	}
+	if c.key = windowed(a.windows, k, id); a.windows.kind == sessionWindows {
+		c.time = id.time
+	}
+	a.next(c)
+}
+
+// update adds a record to the window with a start, if it is open. base has the records that the window contains so far, or is nil.
+func (a *windowAggregator[K, V, A]) update(key []byte, r record[K, V], start int64, base *windowEntry) (added bool) {
+	if !a.isOpen(start) {
+		return false
+	}
+	var aggregate A
+	var old []byte
+	if base != nil {
+		aggregate, r.time = a.store.values.decode(base.value), max(r.time, base.timestamp)
+		if base.id.time == start {
+			old = base.value
+		}
+	}
+	a.set(key, r.key, windowID{time: start}, a.fold(r, aggregate, base == nil), old)
+	return true
+}
+
+func (a *windowAggregator[K, V, A]) addToHopping(key []byte, r record[K, V]) (added bool) {
+	w := a.windows
+	first := max(r.time-w.size+1, w.openFrom(a.clock.Now), 0)
+	for start := (first + w.advance - 1) / w.advance * w.advance; start <= r.time; start += w.advance {
+		id := windowID{time: start}
+		if e, ok := a.store.Get(a.store.localKey(key, id)); ok {
+			added = a.update(key, r, start, &windowEntry{id, e.Value, e.Timestamp})
+		} else {
+			added = a.update(key, r, start, nil)
+		}
+	}
+	return added
+}
+
+func (a *windowAggregator[K, V, A]) addToSession(key []byte, r record[K, V]) (added bool) {
+	sessions, id := a.sessionsNear(key, r.time), windowID{r.time, r.time}
+	var aggregate A
+	for i, s := range sessions {
+		aggregate = a.merge(r.key, a.store.values.decode(s.value), aggregate, i == 0)
+		id = windowID{max(id.time, s.id.time), min(id.suffix, s.id.suffix)}
+	}
+	if !a.isOpen(id.time) {
+		return false
+	}
+	// User code and serdes run before anything is deleted, so that a skipped record loses no session.
+	result := a.fold(r, aggregate, len(sessions) == 0)
+	a.store.values.encodeUnless(!result.found, result.value)
+	var old []byte
+	for _, s := range sessions {
+		if id.time == id.suffix {
+			old = s.value
+		} else {
+			a.set(key, r.key, s.id, timestamped[A]{time: r.time}, s.value)
+		}
+	}
+	a.set(key, r.key, id, result, old)
+	return true
+}
+
+// sessionsNear returns the sessions within the gap of a time, from the earliest on. A session leaves a deleted entry behind at each
+// of its former ends. Sessions do not overlap, so the search jumps from each one's end to its start, over those entries.
+func (a *windowAggregator[K, V, A]) sessionsNear(key []byte, time int64) (sessions []*windowEntry) {
+	gap := a.windows.size
+	for last := int64(task.EndOfTime); last >= 0; {
+		before := int64(-1)
+		for e := range a.store.scan(key, time-gap, last, true) {
+			if before = e.id.suffix - 1; e.id.suffix <= time+gap {
+				sessions = append(sessions, e.clone())
+			}
+			break
+		}
+		last = before
+	}
+	slices.Reverse(sessions)
+	return sessions
+}
+
+// addToSliding updates the windows that contain a record, from the latest on. Then it creates those that are missing: the one
+// after the previous record, the one that ends with this record, and the one after this record.
+func (a *windowAggregator[K, V, A]) addToSliding(key []byte, r record[K, V]) (added bool) {
+	ownStart := r.time - a.windows.size
+	var latest, earlier *windowEntry // the last window with the record in it, and the last one that ends before it
+	var starts []int64
+	previous := int64(task.NoTime) // the time of the previous record
+	for e := range a.store.scan(key, ownStart-a.windows.size, r.time+1, true) {
+		if starts = append(starts, e.id.time); e.id.time > r.time {
+			continue
+		}
+		if e.id.time < ownStart {
+			earlier, previous = e.clone(), e.timestamp
+			break
+		}
+		if e.id.time > ownStart && latest == nil {
+			latest = e.clone()
+		}
+		added = a.update(key, r, e.id.time, &e) || added
+		if e.id.time == ownStart {
+			if e.timestamp >= r.time {
+				return added // an earlier record with the same time has created the windows
+			}
+			previous = e.timestamp
+		}
+	}
+	if previous != task.NoTime && previous+1 >= ownStart && !slices.Contains(starts, previous+1) {
+		added = a.update(key, r, previous+1, nil) || added
+	}
+	if !slices.Contains(starts, ownStart) {
+		if previous < ownStart {
+			earlier = nil
+		}
+		added = a.update(key, r, ownStart, earlier) || added
+	}
+	a.addFollowing(key, r, latest, starts)
+	return added
+}
+
+// addToEarlySliding is addToSliding for a record whose window would start before 1970. Such records share the window at 0.
+func (a *windowAggregator[K, V, A]) addToEarlySliding(key []byte, r record[K, V]) (added bool) {
+	var shared, latest *windowEntry
+	var starts []int64
+	for e := range a.store.scan(key, 0, r.time+1, false) {
+		if starts = append(starts, e.id.time); e.id.time > r.time {
+			break
+		}
+		if latest = e.clone(); e.id.time == 0 {
+			shared = latest
+		} else {
+			added = a.update(key, r, e.id.time, &e) || added
+		}
+	}
+	a.addFollowing(key, r, latest, starts)
+	if shared != nil && shared.timestamp < r.time && !slices.Contains(starts, shared.timestamp+1) {
+		added = a.update(key, r, shared.timestamp+1, nil) || added
+	}
+	return a.update(key, r, 0, shared) || added
+}
+
+// addFollowing creates the window that starts after a record, if the last window with the record in it has later ones.
+func (a *windowAggregator[K, V, A]) addFollowing(key []byte, r record[K, V], latest *windowEntry, starts []int64) {
+	if latest != nil && latest.timestamp > r.time && !slices.Contains(starts, r.time+1) {
+		a.set(key, r.key, windowID{time: r.time + 1}, timestamped[A]{a.store.values.decode(latest.value), latest.timestamp, true}, nil)
+	}
+}

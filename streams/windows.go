@@ -1,0 +1,167 @@
+package streams
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/klamm/klamm/serde"
+)
+
+// Windows says how [Window] divides time. Create it with [Tumbling], [Hopping], [Sliding] or [Sessions]. Its methods return
+// changed copies. Durations count in whole milliseconds.
+type Windows struct {
+	kind                            windowKind
+	size, advance, grace, retention int64 // in ms; the size of sessions is their gap
+	final, processingTime           bool
+}
+
+type windowKind int
+
+const (
+	hoppingWindows windowKind = iota
+	slidingWindows
+	sessionWindows
+)
+
+// Tumbling returns windows that follow each other without gaps, counted from 1970. A window includes its start and not its end.
+func Tumbling(size time.Duration) Windows { return Hopping(size, size) }
+
+// Hopping returns windows that start at each multiple of advance, so they overlap. A window includes its start and not its end.
+func Hopping(size, advance time.Duration) Windows {
+	return Windows{kind: hoppingWindows, size: size.Milliseconds(), advance: advance.Milliseconds()}
+}
+
+// Sliding returns a window for each distinct set of a key's records that are at most size apart: one ends at each record, and one
+// starts just after it. A window includes its start and its end.
+func Sliding(size time.Duration) Windows {
+	return Windows{kind: slidingWindows, size: size.Milliseconds()}
+}
+
+// Sessions returns windows that reach from a key's first record to the last one before a pause of more than gap. When a record
+// extends or connects sessions, the table deletes them and gets the new one.
+func Sessions(gap time.Duration) Windows {
+	return Windows{kind: sessionWindows, size: gap.Milliseconds()}
+}
+
+// Grace keeps each window open for longer, for records that arrive out of order. The default is 0.
+func (w Windows) Grace(d time.Duration) Windows {
+	w.grace = d.Milliseconds()
+	return w
+}
+
+// Retention keeps windows for queries for at least d, counted from their start, or from the end of a session. By default, they
+// may be deleted once they have closed.
+func (w Windows) Retention(d time.Duration) Windows {
+	w.retention = d.Milliseconds()
+	return w
+}
+
+// Final emits one result for each window when it closes, instead of one for each record.
+func (w Windows) Final() Windows {
+	w.final = true
+	return w
+}
+
+// ProcessingTime replaces the time of each record with the wall clock, which also closes the windows. No record is late.
+func (w Windows) ProcessingTime() Windows {
+	w.processingTime = true
+	return w
+}
+
+func (w Windows) check() error {
+	switch {
+	case w.size < 1:
+		return errors.New("the size or gap of windows must be at least a millisecond")
+	case w.kind == hoppingWindows && (w.advance < 1 || w.advance > w.size):
+		return errors.New("hopping windows must advance by at least a millisecond, and by at most their size")
+	case w.grace < 0:
+		return errors.New("the grace period of windows must not be negative")
+	case w.retention != 0 && w.retention < w.minRetention():
+		return fmt.Errorf("these windows need a retention of at least %v", time.Duration(w.minRetention())*time.Millisecond)
+	}
+	return nil
+}
+
+// minRetention covers the open windows. A new sliding window is computed from one that may start twice its size earlier.
+func (w Windows) minRetention() int64 {
+	if w.kind == slidingWindows {
+		return 2*w.size + w.grace
+	}
+	return w.size + w.grace
+}
+
+// openFrom returns the lowest id.time of the windows that are open at a time.
+func (w Windows) openFrom(now int64) int64 {
+	if w.kind == hoppingWindows {
+		return now - w.grace - w.size + 1
+	}
+	return now - w.grace - w.size
+}
+
+// bounds returns the start and the end of a window.
+func (w Windows) bounds(id windowID) (start, end int64) {
+	if w.kind == sessionWindows {
+		return id.suffix, id.time
+	}
+	return id.time, id.time + w.size
+}
+
+// Windowed is a key in a window.
+type Windowed[K any] struct {
+	Key K `json:"key"`
+	// Start and End are the bounds of the window. Operators return them in UTC.
+	Start time.Time `json:"start"`
+	End   time.Time `json:"end"`
+}
+
+func windowed[K any](w Windows, key K, id windowID) Windowed[K] {
+	start, end := w.bounds(id)
+	return Windowed[K]{key, time.UnixMilli(start).UTC(), time.UnixMilli(end).UTC()}
+}
+
+func (k Windowed[K]) id(w Windows) windowID {
+	if w.kind == sessionWindows {
+		return windowID{k.End.UnixMilli(), k.Start.UnixMilli()}
+	}
+	return windowID{time: k.Start.UnixMilli()}
+}
+
+// WindowedSerde returns the serde with which windowed tables write their keys; use it to read them from a topic. Its bytes equal
+// those of Java's TimeWindowedSerde or SessionWindowedSerde. All windows of a key go to the same partition.
+func WindowedSerde[K any](keys serde.Serde[K], w Windows) serde.Serde[Windowed[K]] {
+	return windowedSerde[K]{keys, w}
+}
+
+type windowedSerde[K any] struct {
+	keys    serde.Serde[K]
+	windows Windows
+}
+
+// Append implements serde.Serde.
+func (s windowedSerde[K]) Append(ctx context.Context, dst []byte, f serde.Field, k Windowed[K]) ([]byte, error) {
+	dst, err := s.keys.Append(ctx, dst, f, k.Key)
+	return k.id(s.windows).append(dst, s.idSize()), err
+}
+
+// Decode implements serde.Serde.
+func (s windowedSerde[K]) Decode(ctx context.Context, f serde.Field, data []byte) (Windowed[K], error) {
+	if len(data) < s.idSize() {
+		return Windowed[K]{}, fmt.Errorf("%d bytes are too few for a key with a window", len(data))
+	}
+	encoded := s.partitionKey(data)
+	key, err := s.keys.Decode(ctx, f, encoded)
+	return windowed(s.windows, key, parseWindowID(data[len(encoded):])), err
+}
+
+func (s windowedSerde[K]) partitionKey(encoded []byte) []byte {
+	return encoded[:len(encoded)-s.idSize()]
+}
+
+func (s windowedSerde[K]) idSize() int {
+	if s.windows.kind == sessionWindows {
+		return sessionIDSize
+	}
+	return 8
+}

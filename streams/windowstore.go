@@ -1,0 +1,203 @@
+package streams
+
+import (
+	"context"
+	"iter"
+	"slices"
+
+	"github.com/klamm/klamm/serde"
+	"github.com/klamm/klamm/streams/internal/state"
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+// windowStore is a store whose keys have several entries, which expire.
+type windowStore[K, V any] struct {
+	*typedStore[K, V]
+	layout windowLayout
+}
+
+func addWindowStore[K, V any](b *Builder, name string, l windowLayout, keys serde.Serde[K], values serde.Serde[V]) windowStore[K, V] {
+	s := addStore(b, name, l.layout(), keys, values)
+	s.ChangelogConfigs = l.changelogConfigs()
+	return windowStore[K, V]{s, l}
+}
+
+// openWindows is a task's partition of a window store, for the operator that writes it. Its keys are encoded.
+type openWindows[K, V any] struct {
+	*openStore[K, V]
+	layout windowLayout
+	clock  *task.Clock
+	newest *int64 // the highest id.time that was written
+
+	lastSegment int64 // the highest one with entries, or NoTime if that is not known yet
+	nextExpiry  int64
+	buf         []byte
+}
+
+// windowEntry is an entry of a key in a window store.
+type windowEntry struct {
+	id        windowID
+	value     []byte
+	timestamp int64
+}
+
+func (e windowEntry) clone() *windowEntry {
+	e.value = slices.Clone(e.value)
+	return &e
+}
+
+func (s windowStore[K, V]) openFor(t *task.Task, node *task.Node, clock *task.Clock) *openWindows[K, V] {
+	return &openWindows[K, V]{
+		openStore: s.open(t), layout: s.layout, clock: clock, newest: t.NewRegister(node, s.Name+"/newest"), lastSegment: task.NoTime,
+	}
+}
+
+// localKey returns a key that is valid until the next call.
+func (s *openWindows[K, V]) localKey(key []byte, id windowID) []byte {
+	s.buf = s.layout.appendKey(s.buf[:0], key, id)
+	return s.buf
+}
+
+// write sets an entry, or deletes it if value is nil.
+func (s *openWindows[K, V]) write(key []byte, id windowID, value []byte, timestamp int64) {
+	if value == nil {
+		s.Delete(s.localKey(key, id), timestamp)
+		if s.layout.indexed {
+			s.Delete(s.layout.appendIndexKey(s.buf[:0], key, id), timestamp)
+		}
+		return
+	}
+	s.Put(s.localKey(key, id), value, timestamp)
+	if s.layout.indexed {
+		s.Put(s.layout.appendIndexKey(s.buf[:0], key, id), nil, timestamp)
+	}
+	*s.newest = max(*s.newest, id.time)
+	if s.lastSegment != task.NoTime {
+		s.lastSegment = max(s.lastSegment, id.time/s.layout.segment)
+	}
+	s.expire()
+}
+
+// retainedFrom returns the lowest id.time that has not expired. With stream time, a store goes by its own newest entry, as in Java.
+func (s *openWindows[K, V]) retainedFrom() int64 {
+	if s.clock.IsStreamTime() {
+		return *s.newest - s.layout.retention + 1
+	}
+	return s.clock.Now - s.layout.retention
+}
+
+// expire deletes the segments that have expired.
+func (s *openWindows[K, V]) expire() {
+	if from := s.retainedFrom(); from >= s.nextExpiry && !s.clock.Ending {
+		interval := expiryInterval(s.layout.retention)
+		s.nextExpiry = (from/interval + 1) * interval
+		s.Expire(from + s.layout.retention)
+	}
+}
+
+// scan iterates over the unexpired entries of a key with an id.time from first to last. A value is valid until the next step.
+func (s *openWindows[K, V]) scan(key []byte, first, last int64, backward bool) iter.Seq[windowEntry] {
+	return func(yield func(windowEntry) bool) {
+		if first = max(first, s.retainedFrom(), 0); first > last {
+			return
+		}
+		if s.lastSegment == task.NoTime {
+			s.lastSegment = 0
+			for e := range s.ScanBackward(nil, nil) {
+				s.lastSegment = readInt64(e.Key)
+				break
+			}
+		}
+		segments, scan := segmentsBetween(s.Store, first/s.layout.segment, min(last/s.layout.segment, s.lastSegment)), s.Scan
+		if backward {
+			slices.Reverse(segments)
+			scan = s.ScanBackward
+		}
+		for _, segment := range segments {
+			prefix := slices.Clip(appendKeyPrefix(make([]byte, 0, 32+len(key)), segment, key))
+			for e := range scan(appendInt64(prefix, first), appendInt64(prefix, last+1)) {
+				if !yield(windowEntry{s.layout.id(e.Key), e.Value, e.Timestamp}) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// scanByTime iterates over the entries of all keys in the order of their ids, from an id.time on. The store must be ordered by
+// time, or have an index.
+func (s *openWindows[K, V]) scanByTime(first int64) iter.Seq2[[]byte, windowEntry] {
+	return func(yield func([]byte, windowEntry) bool) {
+		l := s.layout
+		if !l.indexed {
+			for e := range s.Scan(appendInt64(nil, first), nil) {
+				if key, id := l.parse(e.Key); !yield(key, windowEntry{id, e.Value, e.Timestamp}) {
+					return
+				}
+			}
+			return
+		}
+		for segment := first / l.segment; ; segment++ {
+			from := appendInt64(append(appendInt64(nil, segment), indexEntry), first)
+			for index := range s.Scan(from, appendInt64(nil, segment+1)) {
+				key, id := index.Key[9+l.idSize:], parseWindowID(index.Key[9:9+l.idSize])
+				if e, ok := s.Get(s.localKey(key, id)); ok && !yield(key, windowEntry{id, e.Value, e.Timestamp}) {
+					return
+				}
+			}
+			next, ok := firstEntry(s.Store, appendInt64(nil, segment+1), nil)
+			if !ok {
+				return
+			}
+			segment = readInt64(next.Key) - 1
+		}
+	}
+}
+
+// query returns the task.QueryFunc of a store that holds the results of windows.
+func (s windowStore[K, V]) query(w Windows) task.QueryFunc {
+	return func(ctx context.Context, topic string, r state.Reader, q task.Query) iter.Seq2[task.Row, error] {
+		return func(yield func(task.Row, error) bool) {
+			from, to, err := s.keyRange(ctx, topic, q)
+			if err != nil {
+				yield(task.Row{}, err)
+				return
+			}
+			for e := range s.scanKeys(r, w, q, from, to) {
+				key, id := s.layout.parse(e.Key)
+				start, end := w.bounds(id)
+				if start > q.Until || end < q.Since || end == q.Since && w.kind == hoppingWindows {
+					continue
+				}
+				row, err := s.row(ctx, topic, key, e)
+				if row.Start, row.End = &start, &end; w.kind == sessionWindows {
+					row.Timestamp = end
+				}
+				if !yield(row, err) || err != nil {
+					return
+				}
+			}
+		}
+	}
+}
+
+// scanKeys iterates over a range of keys in the segments that may hold the windows of a query.
+func (s windowStore[K, V]) scanKeys(r state.Reader, w Windows, q task.Query, from, to []byte) iter.Seq[state.Entry] {
+	first, last := max(q.Since, w.size)-w.size, min(q.Until, task.EndOfTime)
+	if w.kind == sessionWindows {
+		first, last = max(q.Since, 0), task.EndOfTime
+	}
+	return func(yield func(state.Entry) bool) {
+		for _, segment := range segmentsBetween(r, first/s.layout.segment, last/s.layout.segment) {
+			end := append(appendInt64(nil, segment), indexEntry)
+			if to != nil {
+				end = appendKeyPrefix(nil, segment, to)
+			}
+			for e := range r.Scan(appendKeyPrefix(nil, segment, from), end) {
+				if !yield(e) {
+					return
+				}
+			}
+		}
+	}
+}
