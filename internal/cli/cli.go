@@ -31,6 +31,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/run"
 	"github.com/klamm/klamm/internal/cli/schemacmd"
 	"github.com/klamm/klamm/internal/cli/share"
+	"github.com/klamm/klamm/internal/cli/streams"
 	"github.com/klamm/klamm/internal/cli/token"
 	"github.com/klamm/klamm/internal/cli/topic"
 	"github.com/klamm/klamm/internal/cli/txn"

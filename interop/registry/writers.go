@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/klamm/klamm/interop/internal/procs"
 )
 
 // progress is how many more schemas an instance has to accept to count as working.
@@ -45,7 +47,7 @@ func startWriters(ctx context.Context, urls []string) *writers {
 					subject: fmt.Sprintf("writer-%d-%d", writer, n),
 					text:    fmt.Sprintf(`{"name":"F%d_%d","type":"fixed","size":1}`, writer/2, n),
 				}
-				_ = retry(ctx, func() error { // await reports a stall
+				_ = procs.Retry(ctx, func() error { // await reports a stall
 					id, err := cl.RegisterSchema(ctx, r.subject, sr.Schema{Schema: r.text}, -1, -1)
 					if err != nil {
 						w.failures.Add(1)
@@ -79,7 +81,7 @@ func (w *writers) await(ctx context.Context, instances int) error {
 	for i := range before {
 		before[i] = w.accepted[i].Load()
 	}
-	return retry(ctx, func() error {
+	return procs.Retry(ctx, func() error {
 		working := 0
 		for i := range before {
 			if w.accepted[i].Load() >= before[i]+progress {
@@ -103,7 +105,7 @@ func (w *writers) stop() (map[int]registration, error) {
 // verify checks that an instance has every registration.
 func verify(ctx context.Context, url string, acknowledged map[int]registration) error {
 	var all []sr.SubjectSchema
-	if err := retry(ctx, func() (err error) {
+	if err := procs.Retry(ctx, func() (err error) {
 		all, err = newClient(url).AllSchemas(ctx)
 		return err
 	}); err != nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,6 +18,10 @@ import (
 // ClassicProtocolPrefix begins the name of the protocol in a classic group. The digit is the version of the JSON in the user data.
 // A hash of the topology follows, so the broker refuses a member with another one.
 const ClassicProtocolPrefix = "klamm-streams-1-"
+
+// takeoverTimeout is how long a member waits for foreign members to go. Java's instances stay in the group after they have stopped,
+// until their sessions time out after 45 s.
+const takeoverTimeout = time.Minute
 
 // subscription is what a member tells the leader of a classic group.
 type subscription struct {
@@ -35,7 +40,7 @@ func (m *Member) runClassic(ctx context.Context) error {
 		id, _ := m.Identity()
 		m.leaveClassic(context.WithoutCancel(ctx), id)
 	}()
-	for ctx.Err() == nil {
+	for began, warned := time.Now(), false; ctx.Err() == nil; {
 		err := m.join(ctx)
 		if err == nil {
 			err = m.heartbeatUntilRebalance(ctx)
@@ -46,6 +51,12 @@ func (m *Member) runClassic(ctx context.Context) error {
 			m.pause(ctx, retryDelay)
 		case errors.Is(err, kerr.UnknownMemberID):
 			return fmt.Errorf("%w: %w", ErrFenced, err)
+		case errors.Is(err, kerr.InconsistentGroupProtocol) && time.Since(began) < takeoverTimeout:
+			if !warned {
+				m.o.Logger.Warn("waiting for members with another topology or protocol to leave the group", "event", "streams_group_occupied")
+			}
+			warned = true
+			m.pause(ctx, time.Second)
 		case errors.Is(err, kerr.InconsistentGroupProtocol):
 			return fmt.Errorf("group %s has members with another topology or protocol; stop them first, or choose another application id: %w",
 				m.o.Topology.ApplicationID, err)

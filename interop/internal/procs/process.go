@@ -1,0 +1,157 @@
+//go:build unix
+
+// Package procs starts, kills and pauses the processes of a suite: a cluster of three, and the programs that use it.
+package procs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// stallTimeout is how long anything may take on a busy machine before the run fails.
+const stallTimeout = 3 * time.Minute
+
+// Process is a program that can be started again.
+type Process struct {
+	Args []string
+	// Log is the file that gets its output.
+	Log string
+	cmd *exec.Cmd // nil while it is down
+}
+
+// Start starts the process, and does not wait until it is ready.
+func (p *Process) Start() error {
+	log, err := os.OpenFile(p.Log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	cmd := exec.Command(p.Args[0], p.Args[1:]...)
+	cmd.Stdout, cmd.Stderr = log, log
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	p.cmd = cmd
+	return nil
+}
+
+// Kill ends the process at once, if it runs.
+func (p *Process) Kill() {
+	if p.cmd != nil {
+		_ = p.cmd.Process.Kill()
+		_ = p.cmd.Wait()
+		p.cmd = nil
+	}
+}
+
+func (p *Process) whileKilled(f func() error) error {
+	p.Kill()
+	return errors.Join(f(), p.Start())
+}
+
+func (p *Process) whilePaused(f func() error) error {
+	if err := p.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+		return err
+	}
+	return errors.Join(f(), p.cmd.Process.Signal(syscall.SIGCONT))
+}
+
+// Attack kills and then pauses a random process of each group that is not empty. Each fault lasts until during returns, and the
+// next one waits for after.
+func Attack(rng *rand.Rand, during, after func() error, groups ...[]*Process) error {
+	for _, victims := range groups {
+		for _, fault := range []func(*Process, func() error) error{(*Process).whileKilled, (*Process).whilePaused} {
+			if len(victims) == 0 {
+				continue
+			}
+			if err := fault(victims[rng.IntN(len(victims))], during); err != nil {
+				return err
+			}
+			if err := after(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// StartBrokers starts three Klamm nodes on six ports, with more lines for their properties, and returns their addresses once all
+// have joined. The caller must kill them, also after an error.
+func StartBrokers(ctx context.Context, klamm, dir string, port int, more ...string) (brokers []*Process, bootstrap string, err error) {
+	var addrs, controllers []string
+	for i := range 3 {
+		addrs = append(addrs, fmt.Sprintf("127.0.0.1:%d", port+i))
+		controllers = append(controllers, fmt.Sprintf("127.0.0.1:%d", port+3+i))
+	}
+	for i := range 3 {
+		name := filepath.Join(dir, fmt.Sprintf("broker-%d", i+1))
+		properties := append([]string{
+			fmt.Sprintf("node.id=%d", i+1),
+			"process.roles=broker,controller",
+			fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://%s", addrs[i], controllers[i]),
+			"controller.listener.names=CONTROLLER",
+			"controller.quorum.bootstrap.servers=" + strings.Join(controllers, ","),
+			"log.dirs=" + name,
+			"admin.listener=",
+			"transaction.state.log.num.partitions=3",
+		}, more...)
+		if err := os.WriteFile(name+".properties", []byte(strings.Join(properties, "\n")), 0o600); err != nil {
+			return brokers, "", err
+		}
+		p := &Process{Log: name + ".log", Args: []string{klamm, "server", "--config", name + ".properties"}}
+		if err := p.Start(); err != nil {
+			return brokers, "", err
+		}
+		brokers = append(brokers, p)
+	}
+	bootstrap = strings.Join(addrs, ",")
+	// A topic that is created before all brokers have registered would get too few replicas.
+	return brokers, bootstrap, Retry(ctx, func() error {
+		out, err := exec.Command(klamm, "topic", "create", "three-replicas", "-r", "3", "--if-not-exists", "-b", bootstrap).CombinedOutput()
+		if err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	})
+}
+
+// Retry calls f until it succeeds, and returns its last error after some minutes.
+func Retry(ctx context.Context, f func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
+	defer cancel()
+	for {
+		err := f()
+		if err == nil {
+			return nil
+		}
+		select {
+		case <-time.After(20 * time.Millisecond):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+// Main runs the program of a suite with a temporary directory, which stays after a failure.
+func Main(name string, run func(ctx context.Context, dir string) error) {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	dir, err := os.MkdirTemp("", "klamm-"+name+"-")
+	if err == nil {
+		err = run(ctx, dir)
+	}
+	if err != nil {
+		fmt.Printf("FAIL %s: %s; the logs are in %s\n", name, strings.ReplaceAll(err.Error(), "\n", " | "), dir)
+		os.Exit(1)
+	}
+	_ = os.RemoveAll(dir)
+}

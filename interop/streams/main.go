@@ -1,0 +1,174 @@
+//go:build unix
+
+// Command streams checks package streams with real processes. Three instances of an application add up numbers while instances and
+// brokers are killed and paused, and every sum must stay exact. With -java, the Go application also takes over from a Java one.
+//
+// It prints a line "ok NAME" or "FAIL NAME: why" for each check.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/interop/internal/procs"
+	"github.com/klamm/klamm/streams"
+)
+
+type options struct {
+	klamm     string
+	bootstrap string
+	port      int
+	protocols string
+	rounds    int
+	seed      uint64
+	java      string
+}
+
+func main() {
+	var o options
+	flag.StringVar(&o.klamm, "klamm", os.Getenv("KLAMM"), "path of the klamm binary")
+	flag.StringVar(&o.bootstrap, "bootstrap", "", "use these brokers, and only fail instances; empty starts three Klamm nodes")
+	flag.IntVar(&o.port, "port", 21600, "first port; uses six")
+	flag.StringVar(&o.protocols, "protocols", "streams,classic", "the group protocols to try")
+	flag.IntVar(&o.rounds, "rounds", 1, "how often each fault happens")
+	flag.Uint64Var(&o.seed, "seed", 1, "seed for the choice of victims")
+	flag.StringVar(&o.java, "java", "", "class path with Kafka Streams and the class Sums")
+	instance := flag.String("instance", "", "run as an instance of the application with this id, with the state directory as the argument")
+	flag.Parse()
+	if *instance != "" {
+		fmt.Println(runInstance(context.Background(), config(o.bootstrap, *instance, flag.Arg(0))))
+		os.Exit(1)
+	}
+	procs.Main("streams", func(ctx context.Context, dir string) error { return run(ctx, o, dir) })
+}
+
+// runInstance sums the numbers by their last digit. Sums.java has the same topology.
+func runInstance(ctx context.Context, c streams.Config) error {
+	b := streams.NewBuilder()
+	numbers := streams.From[string, int64](b, c.ApplicationID+"-numbers")
+	byDigit := streams.GroupBy(numbers, func(_ string, n int64) string { return fmt.Sprint(n % digits) })
+	byDigit.Reduce(func(sum, n int64) int64 { return sum + n }, streams.As("sums")).ToStream().To(c.ApplicationID + "-results")
+	app, err := streams.New(b, c)
+	if err != nil {
+		return err
+	}
+	return app.Run(ctx)
+}
+
+func config(bootstrap, id, dir string) streams.Config {
+	return streams.Config{
+		ApplicationID: id, Brokers: strings.Split(bootstrap, ","), StateDir: dir, Standbys: 1,
+		ClassicGroup: strings.HasPrefix(id, "classic"), SessionTimeout: 6 * time.Second,
+	}
+}
+
+func run(ctx context.Context, o options, dir string) (err error) {
+	var brokers []*procs.Process
+	defer func() { kill(brokers) }()
+	if o.bootstrap == "" {
+		brokers, o.bootstrap, err = procs.StartBrokers(ctx, o.klamm, dir, o.port, "default.replication.factor=3",
+			"group.streams.min.session.timeout.ms=6000", "group.streams.session.timeout.ms=6000", "group.streams.initial.rebalance.delay.ms=0",
+			"group.streams.min.heartbeat.interval.ms=500", "group.streams.heartbeat.interval.ms=500", "group.initial.rebalance.delay.ms=0")
+		if err != nil {
+			return err
+		}
+	}
+	if o.java != "" {
+		if err := takeOver(ctx, o, dir); err != nil {
+			return fmt.Errorf("take over from Java: %w", err)
+		}
+		fmt.Println("ok take-over-from-java")
+	}
+	return survive(ctx, o, dir, brokers)
+}
+
+// survive runs an application for each protocol. They share the faults, which saves the time that each costs.
+func survive(ctx context.Context, o options, dir string, brokers []*procs.Process) error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	var ledgers []*ledger
+	var applications [][]*procs.Process
+	defer func() { kill(slices.Concat(applications...)) }()
+	for protocol := range strings.SplitSeq(o.protocols, ",") {
+		l, err := newLedger(ctx, o.bootstrap, fmt.Sprintf("%s-%d", protocol, os.Getpid()))
+		if err != nil {
+			return err
+		}
+		defer l.close()
+		ledgers, applications = append(ledgers, l), append(applications, nil)
+		for i := range 3 {
+			name := filepath.Join(dir, fmt.Sprint(protocol, i))
+			p := &procs.Process{Log: name + ".log", Args: []string{self, "-bootstrap", o.bootstrap, "-instance", l.id, name}}
+			applications[len(ledgers)-1] = append(applications[len(ledgers)-1], p)
+			if err := p.Start(); err != nil {
+				return err
+			}
+		}
+		l.keepWriting(ctx)
+	}
+	await := func() (err error) {
+		for _, l := range ledgers {
+			err = errors.Join(err, l.await(ctx, 500))
+		}
+		return err
+	}
+	if err := await(); err != nil {
+		return err
+	}
+	rng := rand.New(rand.NewPCG(o.seed, 0))
+	for range o.rounds {
+		if err := procs.Attack(rng, await, await, append(slices.Clone(applications), brokers)...); err != nil {
+			return err
+		}
+	}
+	for _, l := range ledgers {
+		fmt.Printf("ok exact-sums/%s %d numbers\n", strings.Split(l.id, "-")[0], l.added.Load())
+	}
+	return nil
+}
+
+// takeOver lets Java add up the first numbers, and Go the rest with Java's state and offsets.
+func takeOver(ctx context.Context, o options, dir string) error {
+	l, err := newLedger(ctx, o.bootstrap, fmt.Sprintf("java-%d", os.Getpid()))
+	if err != nil {
+		return err
+	}
+	defer l.close()
+	java := exec.CommandContext(ctx, "java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
+		"-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", o.java, "Sums", o.bootstrap, l.id, filepath.Join(dir, "java"))
+	java.Stderr = os.Stderr
+	stdin, err := java.StdinPipe() // it stops when this is closed
+	if err != nil {
+		return err
+	}
+	if err := java.Start(); err != nil {
+		return err
+	}
+	err = errors.Join(l.write(ctx, 1000), l.await(ctx, 0))
+	if err := errors.Join(err, stdin.Close(), java.Wait(), l.write(ctx, 1000)); err != nil {
+		return err
+	}
+	c := config(o.bootstrap, l.id, filepath.Join(dir, "go"))
+	c.Bounded = true
+	if err := runInstance(ctx, c); err != nil {
+		return err
+	}
+	return l.await(ctx, 0)
+}
+
+func kill(all []*procs.Process) {
+	for _, p := range all {
+		p.Kill()
+	}
+}
