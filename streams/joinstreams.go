@@ -183,7 +183,10 @@ func joinRecords[K, A, B, V any](j *streamJoin[K, V], this joinInput[K, A], othe
 // closeWindows emits the unmatched records whose windows have closed, if a window of that reach could have.
 func (j *streamJoin[K, V]) closeWindows(reach int64) {
 	closed := j.clock.Now - j.grace
-	if j.unmatched == nil || *j.unmatched.checkFrom+reach >= closed && !j.clock.Ending {
+	if j.unmatched == nil {
+		return
+	}
+	if from := *j.unmatched.checkFrom; from != task.NoTime && from+reach >= closed && !j.clock.Ending {
 		return
 	}
 	j.task.Touch()

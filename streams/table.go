@@ -74,7 +74,7 @@ func (tb Table[K, V]) Materialize(opts ...Option) Table[K, V] {
 	return tb.ToStream().toTable(parseOptions(tb.b, "Materialize", opts, "As", "Keys", "Values"))
 }
 
-// Filter keeps the keys for which keep returns true, and deletes the others.
+// Filter keeps the keys for which keep returns true, and deletes the others. It emits no deletion for a key that it did not have.
 func (tb Table[K, V]) Filter(keep func(K, V) bool) Table[K, V] {
 	out := transformTable(tb, "filter", func(key K, value V) (V, bool) {
 		if keep(key, value) {
@@ -83,6 +83,7 @@ func (tb Table[K, V]) Filter(keep func(K, V) bool) Table[K, V] {
 		return *new(V), false
 	})
 	out.values = tb.values
+	out.needOld()
 	return out
 }
 
@@ -107,8 +108,8 @@ func transformTable[K, V, V2 any](tb Table[K, V], kind string, f func(K, V) (V2,
 			result := change[K, V2]{key: c.key, time: c.time, outdated: c.outdated}
 			result.value, result.noValue = apply(c.key, c.value, c.noValue)
 			result.old, result.noOld = apply(c.key, c.old, c.noOld || !sendOld)
-			// As in Java, a filter that knows the old value does not delete what was not there, unless that makes a version.
-			if kind != "filter" || !sendOld || tb.lookupAt != nil || !result.noValue || !result.noOld {
+			// As in Java, a filter does not delete what it did not have, unless that makes a version.
+			if kind != "filter" || tb.lookupAt != nil || !result.noValue || !result.noOld {
 				next(result)
 			}
 		}

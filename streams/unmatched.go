@@ -15,7 +15,7 @@ const variableSizeList = 1
 type unmatchedRecords struct {
 	store *state.Store
 	emit  func(side byte, key, value []byte, time int64)
-	// checkFrom is the time of the record whose window has to close before the next scan.
+	// checkFrom is the time of the record whose window has to close before the next scan, or NoTime if that is unknown.
 	checkFrom *int64
 	oldest    int64 // no record is older, so scans skip the deleted entries before it
 }
@@ -33,6 +33,9 @@ func (u *unmatchedRecords) add(side byte, key, value []byte, time int64) {
 	}
 	list := append(appendInt32([]byte{variableSizeList}, n+1), items.data...)
 	u.store.Put(key, append(append(appendInt32(list, 1+len(value)), side), value...), time)
+	if *u.checkFrom == task.NoTime {
+		*u.checkFrom = time
+	}
 	*u.checkFrom, u.oldest = min(*u.checkFrom, time), min(u.oldest, time)
 }
 

@@ -133,6 +133,17 @@ func (d *Driver) Store(name string) (rows []streams.Row) {
 	return rows
 }
 
+// Topics returns the sorted names of the topics that have records, including internal ones.
+func (d *Driver) Topics() (names []string) {
+	for name, topic := range d.topics {
+		if len(topic.all) > 0 {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 func (d *Driver) check(err error) {
 	if err != nil {
 		d.t.Helper()
