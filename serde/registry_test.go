@@ -10,7 +10,6 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"os"
 	"os/exec"
 	"reflect"
 	"regexp"
@@ -22,6 +21,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/klamm/klamm/internal/testing/guide"
 	"github.com/klamm/klamm/internal/testing/shoppb"
 	"github.com/klamm/klamm/serde"
 	"github.com/klamm/klamm/serde/avro"
@@ -259,15 +259,5 @@ func TestAFormatLinksNoOtherAndNoKafkaClient(t *testing.T) {
 }
 
 func TestTheGuideQuotesTheExamples(t *testing.T) {
-	compact := func(text []byte) []byte { return bytes.Join(bytes.Fields(text), []byte(" ")) }
-	examples := compact(append(must(os.ReadFile("example_test.go")), must(os.ReadFile("avro/example_test.go"))...))
-	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllSubmatch(must(os.ReadFile("../docs/serde.md")), -1)
-	if len(blocks) == 0 {
-		t.Error("docs/serde.md has no Go code")
-	}
-	for _, block := range blocks {
-		if !bytes.Contains(examples, compact(block[1])) {
-			t.Errorf("no example runs this part of docs/serde.md:\n%s", block[1])
-		}
-	}
+	guide.Quotes(t, "../docs/serde.md", "example_test.go", "avro/example_test.go")
 }

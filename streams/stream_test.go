@@ -12,13 +12,6 @@ import (
 	"github.com/klamm/klamm/streams/streamstest"
 )
 
-func wordCount() *streams.Builder {
-	b := streams.NewBuilder()
-	words := streams.FlatMapValues(streams.From[string, string](b, "lines"), strings.Fields)
-	streams.GroupBy(words, func(_, word string) string { return word }).Count(streams.As("counts")).ToStream().To("word-counts")
-	return b
-}
-
 func TestACrashAfterAnyRecordChangesNoResult(t *testing.T) {
 	for crash := range 10 {
 		d := streamstest.New(t, wordCount(), streamstest.Options{CrashAfter: func(n int) bool { return n == crash }})

@@ -1,0 +1,150 @@
+package streams_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm"
+	"github.com/klamm/klamm/internal/testing/guide"
+	"github.com/klamm/klamm/streams"
+	"github.com/klamm/klamm/streams/streamstest"
+)
+
+func TestTheGuideQuotesThisFile(t *testing.T) { guide.Quotes(t, "../docs/streams.md", "guide_test.go") }
+
+func wordCount() *streams.Builder {
+	b := streams.NewBuilder()
+	lines := streams.From[string, string](b, "lines")
+	words := streams.FlatMapValues(lines, strings.Fields)
+	byWord := streams.GroupBy(words, func(_, word string) string { return word })
+	byWord.Count(streams.As("counts")).ToStream().To("word-counts")
+	return b
+}
+
+func runWordCount(ctx context.Context, brokers []string, stateDir string, mux *http.ServeMux) error {
+	app, err := streams.New(wordCount(), streams.Config{ApplicationID: "wordcount", Brokers: brokers, StateDir: stateDir})
+	if err != nil {
+		return err
+	}
+	mux.Handle("/", app.Handler())
+	return app.Run(ctx)
+}
+
+func TestTheProgramOfTheGuideCountsAndAnswers(t *testing.T) {
+	c := startCluster(t)
+	c.write(3)
+	mux := http.NewServeMux()
+	ctx, stop := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() { ended <- runWordCount(ctx, []string{c.broker.Addr()}, t.TempDir(), mux) }()
+	for path, want := range map[string]string{
+		"/state/counts/all": `[{"key":"all","value":3,"time":`, "/state": `["counts"]`, "/tasks": `"state":"running"`,
+		"/topology": `"stores":["counts"]`, "/topology?format=text": "writes wordcount-counts-repartition",
+	} {
+		await(t, path+" has "+want, func() bool {
+			w := httptest.NewRecorder()
+			mux.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
+			return strings.Contains(w.Body.String(), want)
+		})
+	}
+	if stop(); <-ended != nil {
+		t.Error("a stop is reported as an error")
+	}
+}
+
+func TestWordCount(t *testing.T) {
+	d := streamstest.New(t, wordCount(), streamstest.Options{})
+	lines := streamstest.NewTopic[string, string](d, "lines")
+	lines.Pipe("", "to be or not")
+	d.Crash()
+	lines.Pipe("", "to be")
+	counts := streamstest.NewTopic[string, int64](d, "word-counts").Read()
+	if last := counts[len(counts)-1]; last.Key != "be" || last.Value != 2 {
+		t.Errorf("the last update is %v", last)
+	}
+}
+
+func firstPayments(b *streams.Builder) {
+	seen := streams.NewStore[string, int64](b, "seen")
+	payments := streams.From[string, string](b, "payments")
+	streams.ProcessValues(payments, func(c *streams.Context[string, string]) streams.Processor[string, string] {
+		store := seen.In(c)
+		c.Schedule(time.Hour, streams.WallClock, func(now time.Time) error {
+			for id, at := range store.All() {
+				if now.Sub(time.Unix(at, 0)) > 24*time.Hour {
+					store.Delete(id)
+				}
+			}
+			return nil
+		})
+		return func(r streams.Record[string, string]) error {
+			if _, repeated := store.Get(r.Key); !repeated {
+				store.Put(r.Key, c.Now().Unix())
+				c.Forward(r)
+			}
+			return nil
+		}
+	}, streams.Stores(seen)).To("first-payments")
+}
+
+func TestTheProcessorOfTheGuideForgetsAfterADay(t *testing.T) {
+	b := streams.NewBuilder()
+	firstPayments(b)
+	d := streamstest.New(t, b, streamstest.Options{})
+	payments := streamstest.NewTopic[string, string](d, "payments")
+	payments.Pipe("a", "1")
+	payments.Pipe("a", "2")
+	d.Advance(25 * time.Hour)
+	payments.Pipe("a", "3")
+	expect(t, streamstest.NewTopic[string, string](d, "first-payments"), "a=1@0 a=3@90000000")
+}
+
+// A bounded application processes what its topics hold, and ends.
+func Example() {
+	ctx := context.Background()
+	broker, err := klamm.Start(ctx, klamm.Options{Topics: []klamm.Topic{{Name: "lines"}}})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer broker.Close()
+	client, err := kgo.NewClient(kgo.SeedBrokers(broker.Addr()))
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+	if err := client.ProduceSync(ctx, &kgo.Record{Topic: "lines", Value: []byte("to be or not to be")}).FirstErr(); err != nil {
+		log.Fatal(err)
+	}
+
+	b := streams.NewBuilder()
+	words := streams.FlatMapValues(streams.From[string, string](b, "lines"), strings.Fields)
+	counts := streams.GroupBy(words, func(_, word string) string { return word }).Count(streams.As("counts"))
+	counts.ToStream().Peek(func(word string, n int64) { fmt.Println(word, n) })
+
+	app, err := streams.New(b, streams.Config{
+		ApplicationID: "example", Brokers: []string{broker.Addr()}, InMemory: true, Bounded: true, ClassicGroup: true,
+		Logger: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	if err := app.Run(ctx); err != nil {
+		log.Fatal(err)
+	}
+	// Output:
+	// to 1
+	// be 1
+	// or 1
+	// not 1
+	// to 2
+	// be 2
+}
