@@ -1,7 +1,6 @@
 package serde_test
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"

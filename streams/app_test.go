@@ -54,7 +54,7 @@ func (c *cluster) config() streams.Config {
 	}
 }
 
-// write produces lines of three words each.
+// write produces lines of three words each. They are years old, as in a backfill.
 func (c *cluster) write(lines int) {
 	var records []*kgo.Record
 	for i := range lines {
@@ -62,7 +62,7 @@ func (c *cluster) write(lines int) {
 		for _, word := range words {
 			c.want[word]++
 		}
-		records = append(records, &kgo.Record{Topic: "lines", Key: fmt.Append(nil, i), Value: []byte(strings.Join(words, " "))})
+		records = append(records, &kgo.Record{Topic: "lines", Key: fmt.Append(nil, i), Value: []byte(strings.Join(words, " ")), Timestamp: at(1e12)})
 	}
 	if err := testclient.Connect(c.t, c.broker.Addr()).ProduceSync(c.t.Context(), records...).FirstErr(); err != nil {
 		c.t.Fatal(err)

@@ -209,6 +209,7 @@ func (in *Instance) connect(clientID string, opts ...kgo.Opt) (*kgo.Client, erro
 	return kgo.NewClient(slices.Concat([]kgo.Opt{
 		kgo.ClientID(in.o.Topology.ApplicationID + "-" + clientID),
 		kgo.RequestTimeoutOverhead(requestTimeout),
+		kgo.DialTimeout(requestTimeout),
 		kgo.MetadataMinAge(retryDelay),
 		kgo.DisableClientMetrics(),
 	}, in.o.Client, opts)...)
@@ -217,7 +218,7 @@ func (in *Instance) connect(clientID string, opts ...kgo.Opt) (*kgo.Client, erro
 // retry calls f until it succeeds, fails for good, or ctx ends. It logs once if that takes a while.
 func (in *Instance) retry(ctx context.Context, what string, f func(context.Context) error) error {
 	for began, logged := time.Now(), false; ; {
-		attemptCtx, cancel := context.WithTimeout(ctx, 2*requestTimeout)
+		attemptCtx, cancel := context.WithTimeout(ctx, requestTimeout)
 		err := f(attemptCtx)
 		if cancel(); ctx.Err() != nil {
 			return ctx.Err()

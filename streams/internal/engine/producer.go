@@ -16,12 +16,10 @@ import (
 )
 
 const (
-	// transactionSlack is how much longer than the commit interval a transaction may take. It is also how long the others wait
-	// for the transaction of an instance that has died.
+	// transactionSlack is how much longer than the commit interval a transaction may take, and so limits a commit. It is also how
+	// long the others wait for the transaction of an instance that has died.
 	transactionSlack = 10 * time.Second
-	// commitTimeout limits a commit, and the wait for room in the producer's buffer.
-	commitTimeout = time.Minute
-	bufferBytes   = 8 << 20
+	bufferBytes      = 8 << 20
 )
 
 // producer writes a session's records, and commits them with its offsets.
@@ -44,7 +42,7 @@ func newProducer(ctx context.Context, s *session) (*producer, error) {
 		kgo.MaxBufferedBytes(bufferBytes),
 		kgo.MaxBufferedRecords(50_000),
 		kgo.ProduceRequestTimeout(requestTimeout),
-		kgo.RecordDeliveryTimeout(commitTimeout),
+		// No delivery timeout: the library counts it from a record's timestamp, which is the time of the event here.
 		kgo.ConcurrentTransactionsBackoff(2 * time.Millisecond),
 	}
 	if !o.AtLeastOnce {
@@ -88,7 +86,7 @@ func (p *producer) sendChanges(env *task.Env) map[*state.Store]*kgo.Record {
 
 // commit waits for all records, and commits them with the offsets of some tasks.
 func (p *producer) commit(slots []*slot) error {
-	ctx, cancel := context.WithTimeout(p.s.ctx, commitTimeout)
+	ctx, cancel := context.WithTimeout(p.s.ctx, transactionSlack)
 	defer cancel()
 	if err := p.cl.Flush(ctx); err != nil {
 		return classify(err)

@@ -48,6 +48,7 @@ func (m *Member) runClassic(ctx context.Context) error {
 		switch {
 		case err == nil, errors.Is(err, kerr.RebalanceInProgress), errors.Is(err, kerr.MemberIDRequired), errors.Is(err, kerr.IllegalGeneration):
 		case IsTransient(err):
+			m.coordinator.Forget()
 			m.pause(ctx, retryDelay)
 		case errors.Is(err, kerr.UnknownMemberID):
 			return fmt.Errorf("%w: %w", ErrFenced, err)
@@ -76,7 +77,7 @@ func (m *Member) join(ctx context.Context) error {
 	q.SessionTimeoutMillis, q.RebalanceTimeoutMillis = int32(m.o.SessionTimeout.Milliseconds()), int32(rebalanceTimeout.Milliseconds())
 	id, generation := m.Identity()
 	q.MemberID, q.Protocols = id, []kmsg.JoinGroupRequestProtocol{{Name: m.protocolName(), Metadata: m.subscription()}}
-	joined, err := q.RequestWith(ctx, m.o.Client)
+	joined, err := q.RequestWith(ctx, m.coordinator)
 	if err != nil {
 		return err
 	}
@@ -94,7 +95,7 @@ func (m *Member) join(ctx context.Context) error {
 	if joined.LeaderID == joined.MemberID {
 		sync.GroupAssignment = m.assignAll(joined.Members)
 	}
-	synced, err := sync.RequestWith(ctx, m.o.Client)
+	synced, err := sync.RequestWith(ctx, m.coordinator)
 	if err != nil {
 		return err
 	}
@@ -117,11 +118,13 @@ func (m *Member) heartbeatUntilRebalance(ctx context.Context) error {
 		q.Group = m.o.Topology.ApplicationID
 		q.MemberID, q.Generation = m.Identity()
 		requestCtx, cancel := context.WithTimeout(ctx, requestTimeout)
-		resp, err := q.RequestWith(requestCtx, m.o.Client)
+		resp, err := q.RequestWith(requestCtx, m.coordinator)
 		if cancel(); err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
 		}
-		if err != nil && !IsTransient(err) {
+		if IsTransient(err) {
+			m.coordinator.Forget()
+		} else if err != nil {
 			return err
 		}
 	}
@@ -134,7 +137,7 @@ func (m *Member) removePredecessor(ctx context.Context) {
 	defer cancel()
 	q := kmsg.NewPtrDescribeGroupsRequest()
 	q.Groups = []string{m.o.Topology.ApplicationID}
-	resp, err := q.RequestWith(ctx, m.o.Client)
+	resp, err := q.RequestWith(ctx, m.coordinator)
 	if err != nil || len(resp.Groups) != 1 {
 		return
 	}
@@ -153,7 +156,7 @@ func (m *Member) leaveClassic(ctx context.Context, id string) {
 	defer cancel()
 	q := kmsg.NewPtrLeaveGroupRequest()
 	q.Group, q.MemberID, q.Members = m.o.Topology.ApplicationID, id, []kmsg.LeaveGroupRequestMember{{MemberID: id}}
-	_, _ = q.RequestWith(ctx, m.o.Client) // otherwise the session times out
+	_, _ = q.RequestWith(ctx, m.coordinator) // otherwise the session times out
 }
 
 // protocolName only depends on what the assignor needs, so that instances with other stateless operators can work together.

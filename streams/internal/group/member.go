@@ -21,7 +21,7 @@ const (
 	// rebalanceTimeout is how long the group waits for a member to give up a task.
 	rebalanceTimeout = time.Minute
 	// requestTimeout limits a request that the coordinator answers at once.
-	requestTimeout = 5 * time.Second
+	requestTimeout = 3 * time.Second
 	retryDelay     = 100 * time.Millisecond
 )
 
@@ -64,10 +64,9 @@ type Assignment struct {
 
 // Member is a member of the group. Its methods are safe for concurrent use.
 type Member struct {
-	o        Options
-	released chan struct{} // signals that claimed has shrunk
-	// coordinator is for the heartbeats of a streams group, or nil if it has to be found. Only Run uses it.
-	coordinator *kgo.Broker
+	o           Options
+	released    chan struct{} // signals that claimed has shrunk
+	coordinator *Coordinator  // only Run uses it
 
 	mu         sync.Mutex // guards what follows
 	id         string
@@ -77,7 +76,9 @@ type Member struct {
 }
 
 // NewMember returns a member that has not joined yet.
-func NewMember(o Options) *Member { return &Member{o: o, released: make(chan struct{}, 1)} }
+func NewMember(o Options) *Member {
+	return &Member{o: o, released: make(chan struct{}, 1), coordinator: NewCoordinator(o.Client, o.Topology.ApplicationID)}
+}
 
 // Run joins the group, and leaves it when ctx ends. The caller must have stopped its tasks by then.
 func (m *Member) Run(ctx context.Context) error {

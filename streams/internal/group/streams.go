@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -42,6 +41,7 @@ func (m *Member) runStreams(ctx context.Context) error {
 		resp, err := m.sendHeartbeat(ctx, q)
 		switch {
 		case IsTransient(err):
+			m.coordinator.Forget()
 			m.pause(ctx, retryDelay)
 			continue
 		case errors.Is(err, kerr.FencedMemberEpoch), errors.Is(err, kerr.UnknownMemberID):
@@ -109,30 +109,17 @@ func (m *Member) heartbeat(endpointEpoch int32, warmups []kmsg.TaskIDs) *kmsg.St
 	return q
 }
 
-// sendHeartbeat finds the coordinator by itself, because the library cannot route this request.
 func (m *Member) sendHeartbeat(ctx context.Context, q *kmsg.StreamsGroupHeartbeatRequest) (*kmsg.StreamsGroupHeartbeatResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	coordinator := m.coordinator
-	if m.coordinator = nil; coordinator == nil {
-		found := kadm.NewClient(m.o.Client).FindGroupCoordinators(ctx, q.Group)[q.Group]
-		if found.Err != nil {
-			return nil, found.Err
-		}
-		coordinator = m.o.Client.Broker(int(found.NodeID))
-	}
-	resp, err := q.RequestWith(ctx, coordinator)
+	resp, err := q.RequestWith(ctx, m.coordinator)
 	if err != nil {
 		return nil, err
 	}
-	switch err := kerr.ErrorForCode(resp.ErrorCode); {
-	case err != nil && resp.ErrorMessage != nil:
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil && resp.ErrorMessage != nil {
 		return nil, fmt.Errorf("%w (%s)", err, *resp.ErrorMessage)
-	case err != nil:
-		return nil, err
 	}
-	m.coordinator = coordinator
-	return resp, nil
+	return resp, kerr.ErrorForCode(resp.ErrorCode)
 }
 
 // takeAssignment applies the parts of a response that are set, and reports whether the tasks have changed.
