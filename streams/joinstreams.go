@@ -102,7 +102,7 @@ func joinStreams[K, L, R, V any](
 			var l joinInput[K, L]
 			var r joinInput[K, R]
 			j.clock = t.NewClock(out.node, name, task.EventTime, func(int64) {
-				j.closeWindows(min(before, after))
+				j.advance()
 				l.expire()
 				r.expire()
 			})
@@ -142,7 +142,7 @@ func (s Stream[K, V]) forJoin(name string, keepNullKeys bool) Stream[K, V] {
 func joinRecords[K, A, B, V any](j *streamJoin[K, V], this joinInput[K, A], other joinInput[K, B], join func(K, *A, *B) V) func(record[K, A]) {
 	match := func(key []byte, r record[K, A]) {
 		if j.clock.IsStreamTime() && r.time == j.clock.Now {
-			j.closeWindows(j.reach[this.side])
+			j.closeWindows(this.side)
 		}
 		matched, last := false, max(r.time+j.reach[this.side], 0)
 		for e := range other.scan(key, r.time-j.reach[other.side], last, false) {
@@ -180,16 +180,30 @@ func joinRecords[K, A, B, V any](j *streamJoin[K, V], this joinInput[K, A], othe
 	}
 }
 
-// closeWindows emits the unmatched records whose windows have closed, if a window of that reach could have.
-func (j *streamJoin[K, V]) closeWindows(reach int64) {
-	closed := j.clock.Now - j.grace
+// closeWindows emits the unmatched records whose windows have closed in stream time, when a record of a side arrives.
+func (j *streamJoin[K, V]) closeWindows(side byte) {
 	if j.unmatched == nil {
 		return
 	}
-	if from := *j.unmatched.checkFrom; from != task.NoTime && from+reach >= closed && !j.clock.Ending {
+	closed := j.clock.Now - j.grace
+	if from := *j.unmatched.checkFrom; from == task.NoTime || from+j.reach[side] < closed {
+		j.task.Detached(func() { j.unmatched.emitClosed([2]int64{closed - j.reach[0], closed - j.reach[1]}, j.clock.Now) })
+	}
+}
+
+// advance is closeWindows for a watermark, or for the end of the input.
+func (j *streamJoin[K, V]) advance() {
+	if j.unmatched == nil {
 		return
 	}
-	j.task.Touch()
-	openFrom := [2]int64{closed - j.reach[0], closed - j.reach[1]}
-	j.task.Detached(func() { j.unmatched.emitClosed(openFrom, j.clock) })
+	if j.clock.Ending {
+		j.unmatched.emitClosed([2]int64{task.EndOfTime, task.EndOfTime}, 0)
+		return
+	}
+	for _, side := range [2]byte{leftSide, rightSide} {
+		if openFrom := j.clock.Now - j.grace - j.reach[side]; openFrom > j.unmatched.oldest[side] {
+			j.task.Touch()
+			j.unmatched.emitSide(side, openFrom, j.clock.Now)
+		}
+	}
 }

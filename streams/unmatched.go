@@ -1,8 +1,6 @@
 package streams
 
 import (
-	"slices"
-
 	"github.com/klamm/klamm/streams/internal/state"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -17,7 +15,7 @@ type unmatchedRecords struct {
 	emit  func(side byte, key, value []byte, time int64)
 	// checkFrom is the time of the record whose window has to close before the next scan, or NoTime if that is unknown.
 	checkFrom *int64
-	oldest    int64 // no record is older, so scans skip the deleted entries before it
+	oldest    [2]int64 // no record of a side is older, so scans skip the deleted entries before it
 }
 
 func unmatchedKey(side byte, key []byte, time int64) []byte {
@@ -36,7 +34,7 @@ func (u *unmatchedRecords) add(side byte, key, value []byte, time int64) {
 	if *u.checkFrom == task.NoTime {
 		*u.checkFrom = time
 	}
-	*u.checkFrom, u.oldest = min(*u.checkFrom, time), min(u.oldest, time)
+	*u.checkFrom, u.oldest[side] = min(*u.checkFrom, time), min(u.oldest[side], time)
 }
 
 // remove deletes the records of a side with a key and a time, because a record with the time now has matched them.
@@ -55,44 +53,59 @@ func (u *unmatchedRecords) items(list []byte) (items fields, n int) {
 	return items, n
 }
 
-// emitClosed emits and deletes the records of each side that are older than its openFrom.
-//
-// With stream time it schedules the next scan as Java does, because that decides the order of results: by the record after the first
-// open one of both sides, or else by the last record. Otherwise the next scan is due when the oldest window can close.
-func (u *unmatchedRecords) emitClosed(openFrom [2]int64, clock *task.Clock) {
-	var open [2]bool
-	first := u.oldest
-	*u.checkFrom, u.oldest = task.EndOfTime, task.EndOfTime
+// emitSide emits and deletes the records of a side that are older than openFrom. Watermarks use it.
+func (u *unmatchedRecords) emitSide(side byte, openFrom, now int64) {
+	first := u.oldest[side]
+	u.oldest[side] = task.EndOfTime
 	for e := range u.store.Scan(appendInt64(nil, first), nil) {
-		f := fields{data: slices.Clone(e.Key)}
-		encodedTime, side := f.bytes(8), f.byte()
-		f.bad = f.bad || side > leftSide
-		f.check(u.store.Spec.Name)
-		time := readInt64(encodedTime)
-		items, n := u.items(e.Value)
-		if *u.checkFrom = time; open[leftSide] && open[rightSide] {
-			break
+		time, entrySide := u.parse(e.Key)
+		if time >= openFrom {
+			u.oldest[side] = time
+			return
 		}
-		if time >= openFrom[side] && !clock.Ending {
-			open[side], u.oldest = true, min(u.oldest, time)
-			if open[leftSide] && open[rightSide] && n > 1 || !clock.IsStreamTime() && time >= max(openFrom[0], openFrom[1]) {
-				break
-			}
+		if entrySide == side {
+			u.emitEntry(e, now)
+		}
+	}
+}
+
+// emitClosed emits and deletes the records of each side that are older than its openFrom, in the order of their time. It schedules
+// the next scan as Java does, because that decides the order of results: by the record after the first open ones of both sides, or
+// else by the last record.
+func (u *unmatchedRecords) emitClosed(openFrom [2]int64, now int64) {
+	var open [2]bool
+	first := min(u.oldest[leftSide], u.oldest[rightSide])
+	*u.checkFrom, u.oldest = task.EndOfTime, [2]int64{task.EndOfTime, task.EndOfTime}
+	for e := range u.store.Scan(appendInt64(nil, first), nil) {
+		time, side := u.parse(e.Key)
+		if *u.checkFrom = time; open[leftSide] && open[rightSide] {
+			return
+		}
+		if time < openFrom[side] {
+			u.emitEntry(e, now)
 			continue
 		}
-		for range n {
-			item := fields{data: items.sized()}
-			item.byte()
-			item.check(u.store.Spec.Name)
-			u.emit(side, f.data, item.data, time)
-		}
-		if clock.Ending {
-			u.store.Delete(e.Key, time)
-		} else {
-			u.store.Delete(e.Key, clock.Now)
+		open[side], u.oldest[side] = true, min(u.oldest[side], time)
+		if _, n := u.items(e.Value); n > 1 && open[leftSide] && open[rightSide] {
+			return
 		}
 	}
-	if !clock.IsStreamTime() {
-		*u.checkFrom = u.oldest
+}
+
+func (u *unmatchedRecords) parse(key []byte) (time int64, side byte) {
+	f := fields{bad: len(key) < 9 || key[8] > leftSide}
+	f.check(u.store.Spec.Name)
+	return readInt64(key), key[8]
+}
+
+func (u *unmatchedRecords) emitEntry(e state.Entry, now int64) {
+	time, side := u.parse(e.Key)
+	items, n := u.items(e.Value)
+	for range n {
+		item := fields{data: items.sized()}
+		item.byte()
+		item.check(u.store.Spec.Name)
+		u.emit(side, e.Key[9:], item.data, time)
 	}
+	u.store.Delete(e.Key, max(now, time))
 }
