@@ -23,13 +23,14 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/klamm/klamm/bench/internal/usage"
 )
 
 const (
 	apicurioVersion = "2.3.1.Final"
 	schemas         = 100
 	connections     = 8
-	clockTick       = 10 * time.Millisecond // the unit of CPU time in /proc
 )
 
 var (
@@ -148,7 +149,7 @@ func measure(ctx context.Context, name string, server *exec.Cmd, url string, war
 	if _, err := lookUp(ctx, urls, warmUp); err != nil {
 		return 0, err
 	}
-	before, err := cpuTime(server.Process.Pid)
+	before, err := usage.CPUTime(server.Process.Pid)
 	if err != nil {
 		return 0, err
 	}
@@ -156,7 +157,7 @@ func measure(ctx context.Context, name string, server *exec.Cmd, url string, war
 	if err != nil {
 		return 0, err
 	}
-	after, err := cpuTime(server.Process.Pid)
+	after, err := usage.CPUTime(server.Process.Pid)
 	if err != nil {
 		return 0, err
 	}
@@ -221,16 +222,4 @@ func request(ctx context.Context, method, url string, body []byte) ([]byte, erro
 		err = fmt.Errorf("%s %s: %s: %s", method, url, response.Status, body)
 	}
 	return body, err
-}
-
-// cpuTime returns the user and system time of all threads of a process.
-func cpuTime(pid int) (time.Duration, error) {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return 0, err
-	}
-	var user, system time.Duration
-	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-	_, err = fmt.Sscan(fields[11]+" "+fields[12], &user, &system)
-	return (user + system) * clockTick, err
 }

@@ -1,0 +1,73 @@
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"math/rand/v2"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	partitions = 4
+	// eventsPerMilli is the rate in event time.
+	eventsPerMilli = 10
+	// Bids go to this many of the latest auctions, from this many of the latest persons, as in Nexmark's defaults.
+	openAuctions  = 100
+	activePersons = 1000
+)
+
+// filler gives the events about Nexmark's sizes: 100 bytes for a bid, 200 for a person and 500 for an auction.
+var filler = strings.Repeat("lorem ipsum ", 40)
+
+func newRecord(topic string, e event, at time.Time) *kgo.Record {
+	value, _ := appendEvent(nil, e) // it cannot fail
+	return &kgo.Record{Topic: topic, Key: binary.BigEndian.AppendUint64(nil, uint64(e.id)), Value: value, Timestamp: at}
+}
+
+// writeAll produces the records that next returns for 0 to n-1.
+func writeAll(ctx context.Context, cl *kgo.Client, n int, next func(i int) *kgo.Record) error {
+	failure := kgo.AbortingFirstErrPromise(cl)
+	for i := range n {
+		cl.Produce(ctx, next(i), failure.Promise())
+	}
+	if err := cl.Flush(ctx); err != nil {
+		return err
+	}
+	return failure.Err()
+}
+
+// writeEvents writes persons, auctions and bids in the ratio 1 to 3 to 46.
+func writeEvents(ctx context.Context, cl *kgo.Client, n int) error {
+	rng := rand.New(rand.NewPCG(1, 1))
+	start := time.Now().Add(-time.Hour)
+	var persons, auctions int64
+	recent := func(count, among int64) int64 { return count - rng.Int64N(min(count, among)) }
+	return writeAll(ctx, cl, n, func(i int) *kgo.Record {
+		at := start.Add(time.Duration(i/eventsPerMilli) * time.Millisecond)
+		switch {
+		case i%50 == 0:
+			persons++
+			return newRecord("persons", event{id: persons, kind: rng.Int64N(6), text: filler[:168]}, at)
+		case i%50 <= 3:
+			auctions++
+			return newRecord("auctions", event{auctions, recent(persons, activePersons), rng.Int64N(1e6), rng.Int64N(5), filler[:468]}, at)
+		}
+		return newRecord("bids", event{recent(auctions, openAuctions), recent(persons, activePersons), rng.Int64N(1e6), 0, filler[:68]}, at)
+	})
+}
+
+// writeKeys writes n different keys in random order, with values of 100 bytes that do not compress.
+func writeKeys(ctx context.Context, cl *kgo.Client, topic string, n int) error {
+	rng := rand.NewChaCha8([32]byte{})
+	text := make([]byte, 68)
+	return writeAll(ctx, cl, n, func(int) *kgo.Record {
+		_, _ = rng.Read(text) // it cannot fail
+		for i := range text {
+			text[i] &= 0x7f
+		}
+		return newRecord(topic, event{id: int64(rng.Uint64()), text: string(text)}, time.Now())
+	})
+}
