@@ -172,11 +172,13 @@ func joinRecords[K, A, B, V any](j *streamJoin[K, V], this joinInput[K, A], othe
 			return
 		}
 		key := this.keys.encode(r.key)
-		if !r.noValue {
-			match(key, r)
+		id := windowID{r.time, nextSequence(this.sequence)}
+		if r.noValue {
+			this.Delete(this.localKey(key, id), r.time) // Java logs a null value too, without moving the store's time
+			return
 		}
-		// Java logs a null value too, and gives it a sequence number.
-		this.write(key, windowID{r.time, nextSequence(this.sequence)}, this.values.encodeUnless(r.noValue, r.value), r.time)
+		match(key, r)
+		this.write(key, id, this.values.encode(r.value), r.time)
 	}
 }
 

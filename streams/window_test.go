@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/klamm/klamm/internal/testing/guide"
 	"github.com/klamm/klamm/serde"
 	"github.com/klamm/klamm/streams"
 	"github.com/klamm/klamm/streams/internal/task"
@@ -100,6 +101,9 @@ func TestWindows(t *testing.T) {
 		{"sessions", reduced(streams.Sessions(10 * ms).Grace(20 * ms)), []string{
 			"in a=1@10 -> a[10,10]=1@10", "in a=2@30 -> a[30,30]=2@30",
 			"in a=3@20 -> a[10,10]=null@10 a[30,30]=null@30 a[10,30]=123@30", "in b=4@99 -> b[99,99]=4@99", "in a=5@31",
+		}},
+		{"a null result also expires sessions", reduced(streams.Sessions(10 * ms)), []string{
+			"in a=1@20 -> a[20,20]=1@20", "in b=null@30 -> b[30,30]=null@30", "in a=2@15",
 		}},
 		{"final tumbling survives a jump in time", reduced(streams.Tumbling(10 * ms).Final()), []string{
 			"in b=1@1", "in a=2@9", "in b=3@5", "in a=4@9000000 -> a[0,10]=2@9 b[0,10]=13@5", "finish -> a[9000000,9000010]=4@9000000",
@@ -233,4 +237,8 @@ func TestMistakesInWindowsAndJoinsAreNamed(t *testing.T) {
 			t.Errorf("got %v, want an error with %q", err, want)
 		}
 	}
+}
+
+func TestTheReferenceQuotesTheExamples(t *testing.T) {
+	guide.Quotes(t, "../docs/streams-operators.md", "example_operators_test.go")
 }

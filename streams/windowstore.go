@@ -27,7 +27,7 @@ type openWindows[K, V any] struct {
 	*openStore[K, V]
 	layout windowLayout
 	clock  *task.Clock
-	newest *int64 // the highest id.time that was written
+	newest *int64 // the highest id.time that was written or deleted
 
 	lastSegment int64 // the highest one with entries, or NoTime if that is not known yet
 	nextExpiry  int64
@@ -60,7 +60,7 @@ func (s *openWindows[K, V]) localKey(key []byte, id windowID) []byte {
 
 // write sets an entry, or deletes it if value is nil.
 func (s *openWindows[K, V]) write(key []byte, id windowID, value []byte, timestamp int64) {
-	if value == nil {
+	if *s.newest = max(*s.newest, id.time); value == nil {
 		s.Delete(s.localKey(key, id), timestamp)
 		if s.layout.indexed {
 			s.Delete(s.layout.appendIndexKey(s.buf[:0], key, id), timestamp)
@@ -71,7 +71,6 @@ func (s *openWindows[K, V]) write(key []byte, id windowID, value []byte, timesta
 	if s.layout.indexed {
 		s.Put(s.layout.appendIndexKey(s.buf[:0], key, id), nil, timestamp)
 	}
-	*s.newest = max(*s.newest, id.time)
 	if s.lastSegment != task.NoTime {
 		s.lastSegment = max(s.lastSegment, id.time/s.layout.segment)
 	}
