@@ -4,6 +4,7 @@ package group
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"log/slog"
 	"slices"
@@ -158,5 +159,6 @@ func (m *Member) pause(ctx context.Context, d time.Duration) (released bool) {
 // IsTransient reports whether a request may succeed if it is repeated: the error is retriable, or comes from the network.
 func IsTransient(err error) bool {
 	_, fromBroker := errors.AsType[*kerr.Error](err)
-	return err != nil && (!fromBroker || kerr.IsRetriable(err))
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	return err != nil && !untrusted && (!fromBroker || kerr.IsRetriable(err))
 }

@@ -42,6 +42,7 @@ func Open(o Options) (*DB, error) {
 		CacheSize:                   o.MemoryBytes,
 		MemTableSize:                uint64(min(max(o.MemoryBytes/4, 1<<20), 64<<20)),
 		MemTableStopWritesThreshold: 2,
+		L0CompactionThreshold:       8, // fewer rewrites; the Bloom filters keep reads cheap
 		L0StopWritesThreshold:       40,
 		// Fixed, so that an update of the library does not keep an older build from opening the directory.
 		FormatMajorVersion: pebble.FormatColumnarBlocks,

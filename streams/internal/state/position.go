@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -60,19 +61,33 @@ func (db *DB) Clear(spec *Spec, partition int32) error {
 	return db.pebble.DeleteRange(prefix, end, pebble.NoSync)
 }
 
-// Restore applies records of a changelog, and stores the position after them.
+// Restore applies records of a changelog, and stores the position after them. It overwrites records.
 func (db *DB) Restore(spec *Spec, partition int32, records []Entry, after Position) error {
 	batch := db.pebble.NewBatch()
 	defer batch.Close()
 	v := view{prefix: spec.dataPrefix(partition)}
 	var newest int64
-	for _, e := range records {
-		newest = max(newest, e.Timestamp)
+	order := make([]int32, len(records))
+	for i, e := range records {
+		order[i], newest = int32(i), max(newest, e.Timestamp)
 		if toLocal := spec.Layout.ToLocal; toLocal != nil {
 			var ok bool
-			if e, ok = toLocal(e); !ok {
+			if records[i], ok = toLocal(e); !ok {
 				return fmt.Errorf("a record before offset %d does not have the format of this kind of store", after.Offset)
 			}
+		}
+	}
+	// Pebble inserts sorted keys much faster, and only the last record of a key counts.
+	slices.SortFunc(order, func(a, b int32) int {
+		if c := bytes.Compare(records[a].Key, records[b].Key); c != 0 {
+			return c
+		}
+		return int(a - b)
+	})
+	for i, at := range order {
+		e := records[at]
+		if i+1 < len(order) && bytes.Equal(e.Key, records[order[i+1]].Key) {
+			continue
 		}
 		// A batch without an index cannot fail.
 		if indexKey := spec.Layout.IndexKey; indexKey != nil && e.Value == nil {
