@@ -54,9 +54,10 @@ long: crash race
 	$(MAKE) fuzz FUZZTIME=40s
 	bench/soak
 
-# The full crash test of the log: a million crash points, about seven minutes on two idle cores. SEED=N continues where another run ended.
+# The full crash test of the log: a million crash points, and bugs that are put in on purpose; about nine minutes on two idle cores.
+# SEED=N continues where another run ended.
 crash:
-	$(GO) test -v ./internal/storage/commitlog -run CrashPoints -crash.points=1000000 -crash.seed=$(SEED) -timeout 0
+	$(GO) test -v ./internal/storage/commitlog -run 'CrashPoints|CatchesMutants' -crash.mutants -crash.points=1000000 -crash.seed=$(SEED) -timeout 0
 
 # Clusters under random faults in virtual time: `make sim SIMTIME=100h SEED=1`. It ends at the first failure, and says where the history is.
 # SIMFLAGS=-faults=oldCopy,absence chooses among the faults in internal/testing/sim/operator.go.

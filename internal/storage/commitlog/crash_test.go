@@ -24,8 +24,9 @@ import (
 // crashPoints is how many crashes TestCrashPoints tries: each is a place between two
 // calls of the disk and a draw of what survives. `make crash` asks for a million.
 var (
-	crashPoints = flag.Int("crash.points", 20_000, "crash points for TestCrashPoints")
-	crashSeed   = flag.Int64("crash.seed", 0, "first seed of TestCrashPoints, to continue where another run ended")
+	crashPoints  = flag.Int("crash.points", 20_000, "crash points for TestCrashPoints")
+	crashMutants = flag.Bool("crash.mutants", false, "run TestCrashSuiteCatchesMutants")
+	crashSeed    = flag.Int64("crash.seed", 0, "first seed of TestCrashPoints, to continue where another run ended")
 )
 
 // model is what a log has to hold.
@@ -830,8 +831,8 @@ func TestCrashPoints(t *testing.T) {
 }
 
 func TestCrashSuiteCatchesMutants(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes minutes under the race detector")
+	if !*crashMutants {
+		t.Skip("takes a minute or two; make crash runs it")
 	}
 	for name, h := range map[string]hooks{
 		"ack before fsync":           {ackBeforeSync: true},
