@@ -109,7 +109,7 @@ func (s *codec[T]) forReading(registered *format.Schema) (plan, error) {
 	if err != nil {
 		return plan{}, err
 	}
-	return plan{registered, format.AppendIndexes(nil, message)}, nil
+	return plan{registered, registered.AppendIndexes(nil, message)}, nil
 }
 
 func (s *codec[T]) forWriting(registered *format.Schema) (plan, error) {

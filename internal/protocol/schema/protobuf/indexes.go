@@ -15,10 +15,10 @@ import (
 var errIndexes = errors.New("the payload does not begin with valid message indexes; write it with a Protobuf serializer")
 
 // AppendIndexes appends the message indexes of m: the path to it from its file, with the short form for the first message.
-func AppendIndexes(dst []byte, m protoreflect.MessageDescriptor) []byte {
+func (s *Schema) AppendIndexes(dst []byte, m protoreflect.MessageDescriptor) []byte {
 	var path []int
 	for d := protoreflect.Descriptor(m); d.Parent() != nil; d = d.Parent() {
-		path = append(path, d.Index())
+		path = append(path, s.index(d))
 	}
 	if len(path) == 1 && path[0] == 0 {
 		return append(dst, 0)
@@ -46,7 +46,7 @@ func (s *Schema) SplitIndexes(payload []byte) (m protoreflect.MessageDescriptor,
 			}
 			rest = rest[size:]
 		}
-		if m = messageAt(messages, i); m == nil {
+		if m = s.messageAt(messages, i); m == nil {
 			return nil, nil, fmt.Errorf("the schema has no message with the index %d; check that the payload was written with this schema", i)
 		}
 		messages = m.Messages()
@@ -54,18 +54,39 @@ func (s *Schema) SplitIndexes(payload []byte) (m protoreflect.MessageDescriptor,
 	return m, rest, nil
 }
 
-func messageAt(messages protoreflect.MessageDescriptors, i int64) protoreflect.MessageDescriptor {
+// index returns the number of a message among its siblings. Confluent's Java client numbers the messages that the registered
+// text declares, so the entry of a map<K, V> field does not count.
+func (s *Schema) index(m protoreflect.Descriptor) int {
+	index := m.Index()
+	if parent, nested := m.Parent().(protoreflect.MessageDescriptor); nested && !s.explicitEntries {
+		for i := range m.Index() {
+			if parent.Messages().Get(i).IsMapEntry() {
+				index--
+			}
+		}
+	}
+	return index
+}
+
+// messageAt is the reverse of index. If that selects no message, the writer counts the other way, as some clients always do.
+func (s *Schema) messageAt(messages protoreflect.MessageDescriptors, i int64) protoreflect.MessageDescriptor {
 	if i < 0 || i >= int64(messages.Len()) {
 		return nil
 	}
-	if m := messages.Get(int(i)); !m.IsMapEntry() {
-		return m
+	withEntries := messages.Get(int(i))
+	if withEntries.IsMapEntry() {
+		withEntries = nil
+	} else if s.explicitEntries || withEntries.Parent() == s.file {
+		return withEntries
 	}
-	// Nobody writes a map entry, so this writer does not count them.
-	if declared := declaredMessages(messages); i < int64(len(declared)) {
-		return declared[i]
+	for j := range messages.Len() {
+		if m := messages.Get(j); !m.IsMapEntry() {
+			if i--; i < 0 {
+				return m
+			}
+		}
 	}
-	return nil
+	return withEntries
 }
 
 func declaredMessages(messages protoreflect.MessageDescriptors) []protoreflect.MessageDescriptor {

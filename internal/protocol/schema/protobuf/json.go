@@ -55,7 +55,7 @@ func (s *Schema) AppendPayload(dst, json []byte, message string) (out []byte, er
 	if err := (protojson.UnmarshalOptions{Resolver: s.types}).Unmarshal(json, m); err != nil {
 		return dst, fmt.Errorf("not a valid %s: %w", d.FullName(), libraryError(err))
 	}
-	if out, err = (proto.MarshalOptions{Deterministic: true}).MarshalAppend(AppendIndexes(dst, d), m); err != nil {
+	if out, err = (proto.MarshalOptions{Deterministic: true}).MarshalAppend(s.AppendIndexes(dst, d), m); err != nil {
 		return dst, libraryError(err)
 	}
 	// A map is one level in JSON but two in the payload, so the payload may still be too deep.

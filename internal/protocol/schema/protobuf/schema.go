@@ -18,6 +18,8 @@ type Schema struct {
 	file      protoreflect.FileDescriptor
 	types     *dynamicpb.Types // of the file and all that it imports
 	canonical string
+	// explicitEntries says that the text spells out map entries as messages. Only then do they count in message indexes.
+	explicitEntries bool
 }
 
 // Parse parses the text of a .proto file, or a FileDescriptorProto in base64; imports may have either form too. The files
@@ -37,7 +39,7 @@ func Parse(text string, imports []schema.Import) (s *Schema, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s = &Schema{file: f.descriptor, types: dynamicpb.NewTypes(l.registry)}
+	s = &Schema{file: f.descriptor, types: dynamicpb.NewTypes(l.registry), explicitEntries: f.explicitEntries}
 	s.canonical = (&printer{types: s.types, keepEntries: f.explicitEntries}).print(s.file)
 	if err := schema.CheckSize(s.canonical, nil); err != nil {
 		return nil, fmt.Errorf("in canonical form: %w", err)
