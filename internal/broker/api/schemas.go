@@ -21,11 +21,14 @@ import (
 // maxInvalidRecords is how many records of a batch a refusal names. Each may cost a request to the registry.
 const maxInvalidRecords = 10
 
+var errBatchSteps = fmt.Errorf("%w: validating the batch takes more than %d steps, %d per record and %d per byte; "+
+	"simplify the schema, or send smaller batches", schema.ErrTooLarge, schema.BatchSteps, schema.StepsPerRecord, schema.StepsPerByte)
+
 // SchemaValidator checks data against a schema registry.
 type SchemaValidator interface {
 	// Validate checks a key or a value that is not null. recordHeader is the record header that names its schema, or nil. The
-	// error wraps schema.ErrUnavailable if the registry cannot be asked.
-	Validate(ctx context.Context, v schema.Validation, recordHeader, data []byte) error
+	// error wraps schema.ErrUnavailable if the registry cannot be asked. steps is the work that the payload took.
+	Validate(ctx context.Context, v schema.Validation, recordHeader, data []byte) (steps int, err error)
 }
 
 // SchemaChecks validates what is produced to topics that ask for it. It must observe the metadata before the replicas do, so
@@ -94,18 +97,24 @@ func (s *SchemaChecks) check(ctx context.Context, p *replica.Partition, produced
 			p.Topic(), KeyRegistryURL)
 	}
 	var index int32
+	budget := schema.BatchSteps
 	for r, err := range record.All(produced.Records, s.codecs, record.OutputLimit(p.Options().MaxMessageBytes)) {
 		if err != nil {
 			return err
 		}
-		switch err := s.checkRecord(ctx, r, validations); {
+		steps, err := s.checkRecord(ctx, r, validations)
+		budget += schema.StepsPerRecord + schema.StepsPerByte*(len(r.Key)+len(r.Value)) - steps
+		if err == nil && budget < 0 {
+			err = errBatchSteps
+		}
+		switch {
 		case errors.Is(err, schema.ErrUnavailable):
 			produced.RecordErrors = nil
 			return code.Errorf(code.RequestTimedOut, "the records for topic %s cannot be validated, because %v; try again", p.Topic(), err)
 		case err != nil:
 			produced.RecordErrors = append(produced.RecordErrors, record.RecordError{Index: index, Message: err.Error()})
 		}
-		if index++; len(produced.RecordErrors) == maxInvalidRecords {
+		if index++; len(produced.RecordErrors) == maxInvalidRecords || budget < 0 {
 			break
 		}
 	}
@@ -116,7 +125,7 @@ func (s *SchemaChecks) check(ctx context.Context, p *replica.Partition, produced
 	return code.Errorf(code.InvalidRecord, "record %d of the batch for %s-%d is invalid: %s", first.Index, p.Topic(), p.Index(), first.Message)
 }
 
-func (s *SchemaChecks) checkRecord(ctx context.Context, r *record.Record, validations []schema.Validation) error {
+func (s *SchemaChecks) checkRecord(ctx context.Context, r *record.Record, validations []schema.Validation) (steps int, err error) {
 	for _, v := range validations {
 		data, headerName := r.Value, schema.ValueHeader
 		if v.Part == schema.Key {
@@ -135,11 +144,12 @@ func (s *SchemaChecks) checkRecord(ctx context.Context, r *record.Record, valida
 				header = h.Value
 			}
 		}
-		if err := s.validator.Validate(ctx, v, header, data); err != nil {
-			return fmt.Errorf("%s: %w", v.Part, err)
+		n, err := s.validator.Validate(ctx, v, header, data)
+		if steps += n; err != nil {
+			return steps, fmt.Errorf("%s: %w", v.Part, err)
 		}
 	}
-	return nil
+	return steps, nil
 }
 
 // validationsOf returns what the configs of a topic demand.

@@ -186,11 +186,7 @@ func (r *Registry) parse(ctx context.Context, v Version, name string) (schema.Sc
 	if err != nil {
 		return nil, r.failed(err, "could not read the references of %s", name)
 	}
-	parse := formats.Parse
-	if v.ID == 0 {
-		parse = formats.ParseNew
-	}
-	parsed, err := parse(v.Type, v.Schema, imports)
+	parsed, err := formats.Parse(v.Type, v.Schema, imports)
 	if err != nil {
 		return nil, failure.Input(err, "%s is not a valid %s schema", name, v.Type)
 	}

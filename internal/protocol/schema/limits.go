@@ -31,6 +31,13 @@ const (
 	StepsPerByte = 32
 )
 
+// Limits on a batch of records, so that many tiny payloads cannot each take BaseSteps. Validating a batch may take BatchSteps,
+// StepsPerRecord for each record, and StepsPerByte for each byte of its keys and values.
+const (
+	BatchSteps     = 2 * BaseSteps // enough for any key and value that are valid on their own
+	StepsPerRecord = 500
+)
+
 // ErrTooLarge is wrapped by the error for a schema or payload that exceeds a limit.
 var ErrTooLarge = errors.New("limit exceeded")
 

@@ -40,6 +40,8 @@ type Schema interface {
 	Changes(old Schema, o Options) []Change
 	// Validate checks a payload. The error is a *FieldError if one field is at fault.
 	Validate(payload []byte) error
+	// ValidateSteps is Validate, and also returns how many steps it took.
+	ValidateSteps(payload []byte) (int, error)
 	// AppendJSON appends a payload as one line of plain JSON. 64-bit numbers keep their digits.
 	AppendJSON(dst, payload []byte) ([]byte, error)
 	// AppendPayload is the reverse of AppendJSON. For Protobuf, message names the message; "" is the first.

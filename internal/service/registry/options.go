@@ -36,10 +36,11 @@ type Options struct {
 	Warnings []string
 }
 
-// withoutEffect are keys of Confluent's registry about its leader election, timeouts and logs, which this one does not need.
+// withoutEffect are keys of Confluent's registry about its leader election, timeouts, logs and encryption, which this one does not need.
 const withoutEffect = `debug host.name inter.instance.protocol inter.instance.listener.name schema.registry.inter.instance.protocol
 schema.registry.group.id kafkastore.group.id kafkastore.timeout.ms kafkastore.init.timeout.ms kafkastore.write.max.retries
-leader.eligibility master.eligibility leader.connect.timeout.ms leader.read.timeout.ms schema.cache.size schema.cache.expiry.secs`
+leader.eligibility master.eligibility leader.connect.timeout.ms leader.read.timeout.ms schema.cache.size schema.cache.expiry.secs
+metadata.encoder.secret metadata.encoder.old.secret`
 
 // ParseOptions reads properties with the names of Confluent's schema-registry.properties. Errors put prefix before a key.
 func ParseOptions(properties map[string]string, prefix string) (Options, error) {
@@ -51,6 +52,8 @@ func ParseOptions(properties map[string]string, prefix string) (Options, error) 
 		switch err := o.set(key, strings.TrimSpace(properties[key])); {
 		case errors.Is(err, errUnknownKey):
 			o.Warnings = append(o.Warnings, fmt.Sprintf("%s%s is unknown and ignored", prefix, key))
+		case errors.Is(err, errIgnoredPlugins):
+			o.Warnings = append(o.Warnings, fmt.Sprintf("%s%s is %v", prefix, key, err))
 		case err != nil:
 			errs = append(errs, fmt.Errorf("%s%s: %w", prefix, key, err))
 		}
@@ -68,9 +71,14 @@ func KnownKey(key string) bool {
 }
 
 // HasDefaultPort reports whether a listener has the port of DefaultURL.
-func HasDefaultPort(listener *url.URL) bool { return strings.HasSuffix(DefaultURL, ":"+listener.Port()) }
+func HasDefaultPort(listener *url.URL) bool {
+	return strings.HasSuffix(DefaultURL, ":"+listener.Port())
+}
 
-var errUnknownKey = errors.New("unknown key")
+var (
+	errUnknownKey     = errors.New("unknown key")
+	errIgnoredPlugins = errors.New("ignored, because this registry has no encryption, data contract rules or exporters")
+)
 
 func (o *Options) set(key, value string) (err error) {
 	switch key {
@@ -104,13 +112,28 @@ func (o *Options) set(key, value string) (err error) {
 	case "ssl.client.authentication", "ssl.client.auth":
 		return o.setClientAuth(value)
 	case "resource.extension.class", "schema.registry.resource.extension.class", "rest.servlet.initializor.classes":
-		if value != "" {
-			return errors.New("plugins in Java are not supported; remove the key, and use the cluster's logins and ACLs for security")
-		}
+		return checkPlugins(value)
 	default:
 		return o.setPrefixed(key, value)
 	}
 	return err
+}
+
+// optionalPlugins add features whose requests this registry refuses by name. Confluent's sample file has the first.
+const optionalPlugins = `io.confluent.dekregistry.DekRegistryResourceExtension
+io.confluent.kafka.schemaregistry.rulehandler.RuleSetResourceExtension io.confluent.schema.exporter.SchemaExporterResourceExtension`
+
+// checkPlugins refuses other plugins, because one of them may be what keeps strangers out.
+func checkPlugins(classes string) error {
+	for class := range strings.SplitSeq(classes, ",") {
+		if class = strings.TrimSpace(class); class != "" && !slices.Contains(strings.Fields(optionalPlugins), class) {
+			return fmt.Errorf("plugins in Java are not supported; remove %s, and use the cluster's logins and ACLs for security", class)
+		}
+	}
+	if classes != "" {
+		return errIgnoredPlugins
+	}
+	return nil
 }
 
 func (o *Options) setPrefixed(key, value string) error {

@@ -190,6 +190,34 @@ func TestATopicThatWouldLoseSchemasIsRefused(t *testing.T) {
 	}
 }
 
+func TestConfluentsSampleFileIsAcceptedButASecurityPluginIsNot(t *testing.T) {
+	const encryption = "io.confluent.dekregistry.DekRegistryResourceExtension"
+	properties := map[string]string{
+		"listeners": "http://0.0.0.0:8081", "kafkastore.bootstrap.servers": "PLAINTEXT://localhost:9092", "kafkastore.topic": "_schemas",
+		"debug": "false", "metadata.encoder.secret": "REPLACE_ME", "resource.extension.class": encryption,
+	}
+	o, err := registry.ParseOptions(properties, "")
+	if err != nil || len(o.Warnings) != 1 || !strings.Contains(o.Warnings[0], "resource.extension.class is ignored") {
+		t.Errorf("%v, warnings %q", err, o.Warnings)
+	}
+	properties["resource.extension.class"] = encryption + ", com.example.Security"
+	if _, err := registry.ParseOptions(properties, ""); err == nil || !strings.Contains(err.Error(), "remove com.example.Security") {
+		t.Errorf("a security plugin: %v", err)
+	}
+}
+
+func TestAnInvalidAvroDefaultIsRefusedOnlyWhenNormalizing(t *testing.T) {
+	i := start(t, startBroker(t).Addr())
+	body := " {\"schema\":`" + `{"type":"record","name":"R","fields":[{"name":"a","type":"int","default":"x"}]}` + "`}"
+	i.want("POST /subjects/strict/versions?normalize=true"+body, "422", "42201", "the default of R.a")
+	i.want("POST /subjects/old/versions"+body, "200")
+	i.want("POST /compatibility/subjects/old/versions?normalize=true"+body, "the default of R.a")
+
+	// What is stored can still be found.
+	i.want("POST /subjects/old?normalize=true"+body, "200")
+	i.want("POST /subjects/old/versions?normalize=true"+body, "200")
+}
+
 func TestOversizedInputIsRefusedAndNotStored(t *testing.T) {
 	i := start(t, startBroker(t).Addr())
 	deep := strings.Repeat(`{"type":"array","items":`, 5000) + `"int"` + strings.Repeat("}", 5000)

@@ -21,7 +21,7 @@ func TestTheClustersLoginsAndACLsApplyToSubjects(t *testing.T) {
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:admin")
 	acls := testclient.Connect(t, broker, kgo.SASL(plain.Auth{User: "admin", Pass: "admin-pw"}.AsMechanism())).Admin
 	for user, operation := range map[string]kadm.ACLOperation{"writer": kadm.OpWrite, "reader": kadm.OpRead} {
-		grant := kadm.NewACLs().Allow("User:"+user).Topics("orders").ResourcePatternType(kadm.ACLPatternLiteral).Operations(operation)
+		grant := kadm.NewACLs().Allow("User:" + user).Topics("orders").ResourcePatternType(kadm.ACLPatternLiteral).Operations(operation)
 		if _, err := acls.CreateACLs(t.Context(), grant); err != nil {
 			t.Fatal(err)
 		}

@@ -53,31 +53,32 @@ func New(client *schemas.Client, log *slog.Logger) *Validator {
 }
 
 // Validate checks a key or a value that is not null. recordHeader is the record header that names its schema, or nil. If the
-// registry cannot be asked, the error wraps schema.ErrUnavailable. Other errors say what is wrong with the data.
-func (v *Validator) Validate(ctx context.Context, validation schema.Validation, recordHeader, data []byte) error {
+// registry cannot be asked, the error wraps schema.ErrUnavailable. Other errors say what is wrong with the data. steps is
+// the work that the payload took.
+func (v *Validator) Validate(ctx context.Context, validation schema.Validation, recordHeader, data []byte) (steps int, err error) {
 	header, payload, err := schema.Split(recordHeader, data)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	u := use{header: header, validation: validation}
 	var parsed schema.Schema
 	if byName := validation.Strategy != schema.TopicNameStrategy; byName || validation.Payload {
 		if parsed, err = v.resolve(ctx, header); err != nil {
-			return err
+			return 0, err
 		}
 		if byName {
 			if u.recordName, err = recordName(parsed, payload); err != nil {
-				return err
+				return 0, err
 			}
 		}
 	}
 	if err := v.checkSubject(ctx, u); err != nil || !validation.Payload {
-		return err
+		return 0, err
 	}
-	if err := parsed.Validate(payload); err != nil {
-		return fmt.Errorf("does not match schema %s: %w", header, err)
+	if steps, err = parsed.ValidateSteps(payload); err != nil {
+		return steps, fmt.Errorf("does not match schema %s: %w", header, err)
 	}
-	return nil
+	return steps, nil
 }
 
 func (v *Validator) resolve(ctx context.Context, header schema.Header) (parsed schema.Schema, err error) {

@@ -1,10 +1,12 @@
 package validation_test
 
 import (
+	"encoding/binary"
 	"errors"
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -151,6 +153,35 @@ func TestATopicAcceptsOnlyWhatItsKeysDemand(t *testing.T) {
 			!strings.Contains(message, "record 1 of the batch"), !strings.Contains(message, c.refusal):
 			t.Errorf("%s %q: code %d, %d written, %s; want %s", c.topic, c.record.Value, got.ErrorCode, written, message, c.refusal)
 		}
+	}
+}
+
+func TestTinyRecordsShareTheStepsOfTheirBatch(t *testing.T) {
+	f := start(t)
+	manyTypes := `{"allOf":[` + strings.Repeat(`{"type":"integer"},`, 5000) + `{}]}`
+	for topic, c := range map[string]struct {
+		format        sr.SchemaType
+		text, payload string
+	}{
+		"avro": {sr.TypeAvro, `{"type":"array","items":"null"}`, string(binary.AppendVarint(nil, 90_000)) + "\x00"},
+		"json": {sr.TypeJSON, manyTypes, "1"},
+	} {
+		f.createTopic(topic, "klamm.value.payload.validation=true")
+		costly := []record.Record{value(f.register(topic+"-value", c.format, c.text) + c.payload)}
+		if got := f.produce(topic, costly...); got.ErrorCode != 0 {
+			t.Errorf("%s, one record: %s", topic, client.Deref(got.ErrorMessage))
+		}
+		got := f.produce(topic, slices.Repeat(costly, 200)...)
+		message := client.Deref(got.ErrorMessage)
+		if got.ErrorCode != kerr.InvalidRecord.Code || len(got.ErrorRecords) != 1 || !strings.Contains(message, "send smaller batches") {
+			t.Errorf("%s, many records: code %d, %d named, %s", topic, got.ErrorCode, len(got.ErrorRecords), message)
+		}
+	}
+
+	f.createTopic("orders", "klamm.value.payload.validation=true")
+	ordinary := []record.Record{value(f.register("orders-value", sr.TypeAvro, order) + "\x02\x01")}
+	if got := f.produce("orders", slices.Repeat(ordinary, schema.BatchSteps/2)...); got.ErrorCode != 0 {
+		t.Errorf("ordinary records: %s", client.Deref(got.ErrorMessage))
 	}
 }
 

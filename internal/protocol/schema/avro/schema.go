@@ -103,8 +103,15 @@ func (s *Schema) invalidDefaults(report func(*node, *field, error)) {
 
 // Validate checks that payload is exactly one value in Avro's binary encoding. It allocates nothing if so.
 func (s *Schema) Validate(payload []byte) error {
+	_, err := s.ValidateSteps(payload)
+	return err
+}
+
+// ValidateSteps is Validate, and also returns how many steps it took.
+func (s *Schema) ValidateSteps(payload []byte) (int, error) {
 	d := decoder{in: payload, budget: walk.NewBudget(len(payload))}
-	return d.decode(s.root)
+	err := d.decode(s.root)
+	return d.budget.Spent(), err
 }
 
 // AppendJSON appends the payload as JSON, with plain unions, decimals as numbers, and dates and times as text.

@@ -24,14 +24,12 @@ func Parse(t schema.Type, text string, imports []schema.Import) (schema.Schema, 
 	return nil, fmt.Errorf("unknown schema type %q; use AVRO, PROTOBUF or JSON", t)
 }
 
-// ParseNew is Parse for a schema that is about to be registered. It also refuses what is only tolerated in stored schemas:
-// an Avro default that does not match its field.
-func ParseNew(t schema.Type, text string, imports []schema.Import) (schema.Schema, error) {
-	s, err := Parse(t, text, imports)
+// CheckDefaults refuses an Avro default that does not match its field, which Parse tolerates. Other formats always pass.
+func CheckDefaults(s schema.Schema) error {
 	if a, ok := s.(*avro.Schema); ok {
-		return orNil(a, a.CheckDefaults())
+		return a.CheckDefaults()
 	}
-	return s, err
+	return nil
 }
 
 // orNil keeps a nil pointer from becoming an interface that is not nil.

@@ -54,13 +54,13 @@ func TestAvroPrintsImportedTypesByNameAndCompilesWithThem(t *testing.T) {
 	}
 }
 
-func TestAnInvalidAvroDefaultIsToleratedOnlyInStoredSchemas(t *testing.T) {
+func TestAnInvalidAvroDefaultIsParsedButCanBeFound(t *testing.T) {
 	text := expand(schema.Avro, `<{"name":"a","type":"string","default":null}>`)
 	compiled(t, parse(t, schema.Avro, text))
-	if s, err := formats.ParseNew(schema.Avro, text, nil); s != nil || err == nil || !strings.Contains(err.Error(), "R.a") {
+	if err := formats.CheckDefaults(parse(t, schema.Avro, text)); err == nil || !strings.Contains(err.Error(), "R.a") {
 		t.Errorf("got %v", err)
 	}
-	if _, err := formats.ParseNew("", string(read(t, "testdata/order.avsc")), nil); err != nil {
+	if err := formats.CheckDefaults(parse(t, schema.Avro, string(read(t, "testdata/order.avsc")))); err != nil {
 		t.Error(err)
 	}
 }
@@ -111,7 +111,7 @@ func TestDescriptorsThatProtocMadeSurviveBeingPrinted(t *testing.T) {
 	}
 }
 
-func TestMapEntriesKeepTheirPlaceInMessageIndexes(t *testing.T) {
+func TestMapEntriesCountInMessageIndexesOnlyIfTheTextDeclaresThem(t *testing.T) {
 	source := parse(t, schema.Protobuf, expand(schema.Protobuf, `<message A {} map<string, A> tags = 1; message B {}>`))
 	java := parse(t, schema.Protobuf, `syntax = "proto3"; message M { repeated .M.TagsEntry tags = 1; message A {}
 		message TagsEntry { option map_entry = true; string key = 1; .M.A value = 2; } message B {} }`)
@@ -125,7 +125,11 @@ func TestMapEntriesKeepTheirPlaceInMessageIndexes(t *testing.T) {
 		}
 		for _, text := range []string{s.Canonical(), s.Normalized()} {
 			stored := parse(t, schema.Protobuf, text).(*protobuf.Schema)
-			if got, err := stored.AppendPayload(nil, []byte("{}"), "M.B"); !bytes.Equal(got, []byte{4, 0, 4}) {
+			want := []byte{4, 0, 4}
+			if strings.Contains(text, "map<") {
+				want = []byte{4, 0, 2}
+			}
+			if got, err := stored.AppendPayload(nil, []byte("{}"), "M.B"); !bytes.Equal(got, want) {
 				t.Errorf("the indexes of B are %v, %v in\n%s", got, err, text)
 			}
 			// A writer that does not count the entry calls B number 1.
@@ -134,6 +138,16 @@ func TestMapEntriesKeepTheirPlaceInMessageIndexes(t *testing.T) {
 					t.Errorf("the index %d selects %v, %v", index, m, err)
 				}
 			}
+		}
+	}
+}
+
+func TestAnAmbiguousMessageIndexIsReadAsJavaReadsIt(t *testing.T) {
+	source := parse(t, schema.Protobuf, expand(schema.Protobuf, `<map<string, string> tags = 1; message A {} message B {}>`)).(*protobuf.Schema)
+	descriptor := parse(t, schema.Protobuf, source.Serialized()).(*protobuf.Schema)
+	for s, want := range map[*protobuf.Schema]protoreflect.Name{source: "B", descriptor: "A"} {
+		if m, _, err := s.SplitIndexes([]byte{4, 0, 2}); err != nil || m.Name() != want {
+			t.Errorf("the index 1 selects %v, %v in\n%s", m, err, s.Canonical())
 		}
 	}
 }

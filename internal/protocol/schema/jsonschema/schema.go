@@ -59,21 +59,26 @@ func (s *Schema) Normalized() string {
 
 // Validate checks that payload is JSON that satisfies the schema. It treats "format" as a comment.
 func (s *Schema) Validate(payload []byte) error {
-	_, err := s.validate(payload)
+	_, _, err := s.validate(payload)
 	return err
 }
 
-func (s *Schema) validate(payload []byte) (*jsontree.Value, error) {
-	value, err := jsontree.ParsePayload(payload)
-	if err != nil {
-		return nil, err
+// ValidateSteps is Validate, and also returns how many steps it took.
+func (s *Schema) ValidateSteps(payload []byte) (int, error) {
+	_, steps, err := s.validate(payload)
+	return steps, err
+}
+
+func (s *Schema) validate(payload []byte) (value *jsontree.Value, steps int, err error) {
+	if value, err = jsontree.ParsePayload(payload); err != nil {
+		return nil, 0, err
 	}
 	v := validator{budget: walk.NewBudget(len(payload)), annotates: s.annotates}
 	err = v.check(s.root, value, nil)
 	if v.fatal != nil {
-		return nil, v.fatal
+		return nil, v.budget.Spent(), v.fatal
 	}
-	return value, err
+	return value, v.budget.Spent(), err
 }
 
 // AppendJSON appends the payload as compact JSON. It does not validate it, so that people can read a record that is invalid.
@@ -90,7 +95,7 @@ func (s *Schema) AppendPayload(dst, json []byte, message string) ([]byte, error)
 	if message != "" {
 		return dst, errors.New("only Protobuf schemas have messages; omit the message name")
 	}
-	value, err := s.validate(json)
+	value, _, err := s.validate(json)
 	if err != nil {
 		return dst, err
 	}

@@ -16,13 +16,19 @@ var errMalformed = errors.New("the payload is truncated or malformed; check that
 // Validate checks the message indexes and the encoded message. As in every Protobuf reader, unknown fields are allowed. A
 // known field with the wrong wire type is an error.
 func (s *Schema) Validate(payload []byte) error {
+	_, err := s.ValidateSteps(payload)
+	return err
+}
+
+// ValidateSteps is Validate, and also returns how many steps it took.
+func (s *Schema) ValidateSteps(payload []byte) (int, error) {
 	m, b, err := s.SplitIndexes(payload)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	v := validator{budget: walk.NewBudget(len(payload))}
 	_, err = v.message(m, b, 0, 1)
-	return err
+	return v.budget.Spent(), err
 }
 
 // validator walks the wire format without building a message.

@@ -49,6 +49,9 @@ func (c *Catalog) Check(subject string, q Request, against *Version) ([]string, 
 	if err != nil {
 		return nil, err
 	}
+	if err := candidate.checkDefaults(); err != nil {
+		return nil, err
+	}
 	if against != nil {
 		return c.incompatibilities(subject, candidate, []*Version{against}), nil
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/protocol/schema/formats"
 	"github.com/klamm/klamm/internal/service/statelog"
 )
 
@@ -38,6 +39,17 @@ type candidate struct {
 	hashes      textHashes
 	normalize   bool
 	anyMetadata bool // neither the request nor the config has metadata
+}
+
+// checkDefaults refuses invalid defaults in a schema that is to be normalized. Like Confluent's registry, it tolerates them otherwise.
+func (c *candidate) checkDefaults() error {
+	if !c.normalize {
+		return nil
+	}
+	if err := formats.CheckDefaults(c.parsed); err != nil {
+		return Errorf(InvalidSchema, "The schema is invalid: %s", err)
+	}
+	return nil
 }
 
 // Lookup returns the newest version of a subject that has the schema of a request.
@@ -97,6 +109,9 @@ func (c *Catalog) nextVersion(v *Version, candidate *candidate, q Request) (err 
 	}
 	if q.Version > 0 && q.Version != v.Number {
 		return Errorf(InvalidSchema, "The request asks for version %d, but the next version of subject %q is %d.", q.Version, v.Subject, v.Number)
+	}
+	if err := candidate.checkDefaults(); err != nil {
+		return err
 	}
 	if err := c.checkInheritance(v.Subject, q); err != nil {
 		return err

@@ -10,10 +10,10 @@ import (
 )
 
 // Budget counts the steps that remain for a payload.
-type Budget struct{ left int }
+type Budget struct{ limit, spent int }
 
 // NewBudget returns the budget for a payload of size bytes.
-func NewBudget(size int) Budget { return Budget{schema.BaseSteps + schema.StepsPerByte*size} }
+func NewBudget(size int) Budget { return Budget{limit: schema.BaseSteps + schema.StepsPerByte*size} }
 
 // Errors for the limits on payloads.
 var (
@@ -25,9 +25,12 @@ var (
 
 // Spend takes n steps from the budget, and reports whether it had them.
 func (b *Budget) Spend(n int) bool {
-	b.left -= n
-	return b.left >= 0
+	b.spent += n
+	return b.spent <= b.limit
 }
+
+// Spent returns how many steps were taken.
+func (b *Budget) Spent() int { return b.spent }
 
 // Visit takes the step for a value at a depth.
 func (b *Budget) Visit(depth int) error {
