@@ -97,6 +97,9 @@ type listener struct {
 	server  *httpserver.Server
 }
 
+// ErrCertificate is wrapped by the error of Listen if the ssl keys of an https listener are missing or wrong.
+var ErrCertificate = errors.New("cannot set up TLS")
+
 // Listen opens the listeners of a service. name is what messages call it. logins is what HTTPOptions.Logins has returned.
 func Listen(name string, o HTTPOptions, env Env, logins *access.Logins, api http.Handler) (*HTTP, error) {
 	h := &HTTP{env: env}
@@ -148,7 +151,7 @@ func (l *listener) open(o HTTPOptions, env Env) (err error) {
 	if l.url.Scheme == "https" {
 		certificates, err := auth.NewTLS(func(key string) string { return o.SSL[key] }, true, env.Logger)
 		if err != nil {
-			return err
+			return fmt.Errorf("%w: %w", ErrCertificate, err)
 		}
 		l.options.TLS = certificates.Server()
 	}

@@ -96,7 +96,9 @@ func (s *services) start(cfg nodeconfig.Config, i node.Info, log *slog.Logger, m
 	o.HTTP.Insecure = s.insecure
 	o.HTTP.AnyPort = s.anyPort && slices.ContainsFunc(o.HTTP.Listeners, registry.HasDefaultPort)
 	r, err := registry.New(*o, env)
-	if err != nil {
+	if errors.Is(err, service.ErrCertificate) {
+		return stop, fmt.Errorf("%w; the registry has its own ssl keys, with the prefix %s", err, nodeconfig.ServicePrefix(nodeconfig.Registry))
+	} else if err != nil {
 		return stop, err
 	}
 	s.registry.Store(r)

@@ -22,12 +22,13 @@ const maxProduceResponse = 16 << 20
 // rejection is a broker's answer to a batch with an invalid record.
 type rejection = kmsg.ProduceResponseTopicPartition
 
-// responseTap is a connection that keeps the first rejection in the produce responses on it. The client library passes on only
-// the error code, and sending the records again to get the message could write them.
+// responseTap is a connection that keeps the first rejection and the last error message in the produce responses on it. The client
+// library passes on only the error code, and sending the records again to get the message could write them.
 type responseTap struct {
 	net.Conn
 	first   *atomic.Pointer[rejection]
-	version atomic.Int32 // of the last produce request; 0 before the first, and -1 once the tap has given up
+	last    *atomic.Pointer[string] // the name of the error and the broker's message
+	version atomic.Int32            // of the last produce request; 0 before the first, and -1 once the tap has given up
 	unread  []byte
 }
 
@@ -75,6 +76,9 @@ func (t *responseTap) inspect(frame []byte, version int16) {
 	}
 	for _, topic := range response.Topics {
 		for _, partition := range topic.Partitions {
+			if message := client.Deref(partition.ErrorMessage); partition.ErrorCode != 0 && message != "" {
+				t.last.Store(new(kerr.TypedErrorForCode(partition.ErrorCode).Message + ": " + message))
+			}
 			if partition.ErrorCode == kerr.InvalidRecord.Code {
 				t.first.CompareAndSwap(nil, &partition)
 				return

@@ -21,7 +21,7 @@ import (
 // it from the record's timestamp, which can be old. The Writer has its own.
 func WriterOptions() []kgo.Opt {
 	r := new(refusals)
-	tap := client.WrapConns(func(conn net.Conn) net.Conn { return &responseTap{Conn: conn, first: &r.rejected} })
+	tap := client.WrapConns(func(conn net.Conn) net.Conn { return &responseTap{Conn: conn, first: &r.rejected, last: &r.message} })
 	return []kgo.Opt{kgo.MaxBufferedRecords(100_000), kgo.MaxBufferedBytes(64 << 20), kgo.WithLogger(r), tap}
 }
 
@@ -30,6 +30,7 @@ func WriterOptions() []kgo.Opt {
 type refusals struct {
 	reason   atomic.Pointer[string]
 	rejected atomic.Pointer[rejection] // see responseTap
+	message  atomic.Pointer[string]    // see responseTap
 }
 
 // Level implements kgo.Logger.
@@ -55,10 +56,16 @@ func (r *refusals) Log(_ kgo.LogLevel, message string, facts ...any) {
 
 // why returns the last reason after a prefix, or "" while none is known.
 func (r *refusals) why(prefix string) string {
-	if reason := r.reason.Load(); reason != nil {
-		return prefix + *reason
+	reason := r.reason.Load()
+	if reason == nil {
+		return ""
 	}
-	return ""
+	// The library has only the standard text of an error. The broker's own message says more, unless it is about an earlier error.
+	name, _, _ := strings.Cut(*reason, ":")
+	if message := r.message.Load(); message != nil && strings.HasPrefix(*message, name+":") {
+		reason = message
+	}
+	return prefix + *reason
 }
 
 const (
