@@ -77,7 +77,7 @@ func attempt(ctx context.Context, klamm string, lines []string) ([]step, error) 
 	if err := os.Symlink(klamm, filepath.Join(bin, "klamm")); err != nil {
 		return nil, err
 	}
-	client, admin, err := freePorts()
+	client, admin, registry, err := freePorts()
 	if err != nil {
 		return nil, err
 	}
@@ -85,10 +85,12 @@ func attempt(ctx context.Context, klamm string, lines []string) ([]step, error) 
 		dir: dir,
 		env: append(os.Environ(), "PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"), "HOME="+dir, "XDG_RUNTIME_DIR="+dir, "XDG_CONFIG_HOME="+dir,
 			"KLAMM_BROKERS=", "KAFKA_BOOTSTRAP_SERVERS=", "KLAMM_PROFILE=", "NO_COLOR=", "TERM=xterm-256color", "TZ=UTC"),
-		here:  strings.NewReplacer("localhost:9092", "localhost:"+client),
-		there: strings.NewReplacer("localhost:"+client, "localhost:9092", "127.0.0.1:"+admin, "127.0.0.1:9644"),
+		here: strings.NewReplacer("localhost:9092", "localhost:"+client),
+		there: strings.NewReplacer("localhost:"+client, "localhost:9092", "127.0.0.1:"+admin, "127.0.0.1:9644",
+			"localhost:"+registry, "localhost:8081"),
 	}
-	broker, err := t.start(ctx, lines[0]+" --listen localhost:"+client+" --override admin.listener=127.0.0.1:"+admin)
+	broker, err := t.start(ctx, lines[0]+" --listen localhost:"+client+" --override admin.listener=127.0.0.1:"+admin+
+		" --override klamm.registry.listeners=http://localhost:"+registry)
 	if err != nil {
 		return nil, err
 	}
@@ -119,9 +121,9 @@ func attempt(ctx context.Context, klamm string, lines []string) ([]step, error) 
 	return steps, nil
 }
 
-// freePorts returns two free ports with as many digits as the default ports, so that
+// freePorts returns three free ports with as many digits as the default ports, so that
 // columns stay aligned. If something else takes them before the broker does, record tries others.
-func freePorts() (client, admin string, err error) {
+func freePorts() (client, admin, registry string, err error) {
 	var free []string
 	for range 1000 {
 		port := fmt.Sprint(1024 + rand.IntN(10000-1024))
@@ -129,12 +131,12 @@ func freePorts() (client, admin string, err error) {
 		if err != nil {
 			continue
 		}
-		defer l.Close() // so that the second is another one
-		if free = append(free, port); len(free) == 2 {
-			return free[0], free[1], nil
+		defer l.Close() // so that the next is another one
+		if free = append(free, port); len(free) == 3 {
+			return free[0], free[1], free[2], nil
 		}
 	}
-	return "", "", errors.New("no port of four digits is free on 127.0.0.1; stop what listens there")
+	return "", "", "", errors.New("no port of four digits is free on 127.0.0.1; stop what listens there")
 }
 
 // terminal is the terminal in which command lines run.
