@@ -147,7 +147,7 @@ func conform(o options, out io.Writer) (int, error) {
 	}
 	if o.only == "" {
 		for _, a := range accepted {
-			if a.used == 0 {
+			if a.used == 0 && !strings.HasPrefix(a.reason, dependsOnTiming) {
 				open++
 				fmt.Fprintf(out, "accepted, but it did not happen: %s\n", a.pattern)
 			}
@@ -156,6 +156,9 @@ func conform(o options, out io.Writer) (int, error) {
 	fmt.Fprintf(out, "%d cases, %d answers compared, %d differences accepted, %d left\n", len(all), steps, excused, open)
 	return open, nil
 }
+
+// dependsOnTiming begins the reason of an accepted difference that a run may not show.
+const dependsOnTiming = "sometimes: "
 
 // excuse is a line of the file of accepted differences.
 type excuse struct {

@@ -8,6 +8,7 @@ import json
 import random
 import sys
 import warnings
+from typing import Any
 
 import avro.errors
 import avro.schema
@@ -20,22 +21,22 @@ PRIMITIVES = list(DEFAULTS)
 class Generator:
     """Makes one schema, and variations of it."""
 
-    def __init__(self, rng):
+    def __init__(self, rng: random.Random) -> None:
         self.rng = rng
-        self.names = []
+        self.names: list[str] = []
         self.count = 0
 
-    def fresh(self, prefix):
+    def fresh(self, prefix: str) -> str:
         self.count += 1
         return f"{prefix}{self.count}"
 
-    def named(self, kind):
+    def named(self, kind: str) -> dict[str, Any]:
         # Full names throughout: unlike Java, Python does not qualify an alias with the namespace.
         name = self.rng.choice(["a.", "b."]) + self.fresh("T")
         self.names.append(name)
         return {"type": kind, "name": name}
 
-    def schema(self, depth):
+    def schema(self, depth: int) -> Any:
         kinds = ["primitive"] * 3 + ["enum", "fixed", "name"]
         if depth > 0:
             kinds += ["record"] * 3 + ["union"] * 2 + ["array", "map"]
@@ -56,26 +57,26 @@ class Generator:
                 return self.rng.choice(self.names)
         return self.rng.choice(PRIMITIVES)
 
-    def record(self, depth):
+    def record(self, depth: int) -> dict[str, Any]:
         record = self.named("record")
         return record | {"fields": [self.field(depth - 1) for _ in range(self.rng.randint(1, 3))]}
 
-    def field(self, depth):
+    def field(self, depth: int) -> dict[str, Any]:
         field = {"name": self.fresh("f"), "type": self.schema(depth)}
         if self.rng.random() < 0.5 and field["type"] in PRIMITIVES:
             field["default"] = DEFAULTS[field["type"]]
         return field
 
-    def symbols(self):
+    def symbols(self) -> Any:
         symbols = self.rng.sample(["A", "B", "C"], self.rng.randint(1, 3))
         return {"symbols": symbols} | ({"default": symbols[0]} if self.rng.random() < 0.3 else {})
 
-    def rename(self, element, name):
+    def rename(self, element: dict[str, Any], name: str) -> None:
         if self.rng.random() < 0.6:
             element["aliases"] = [element["name"]]
         element["name"] = name
 
-    def vary(self, schema):
+    def vary(self, schema: Any) -> Any:
         """Returns the schema with one change somewhere. It may modify its argument."""
         roll = self.rng.random()
         if roll < 0.08:
@@ -100,7 +101,7 @@ class Generator:
             schema[key] = self.vary(schema[key])
         return schema
 
-    def vary_union(self, branches):
+    def vary_union(self, branches: list[Any]) -> Any:
         at = self.rng.randrange(len(branches))
         match self.rng.randrange(4):
             case 0:
@@ -111,7 +112,7 @@ class Generator:
                 branches[at] = self.vary(branches[at])
         return branches
 
-    def vary_fields(self, fields):
+    def vary_fields(self, fields: list[Any]) -> Any:
         action = self.rng.randrange(6)
         if action == 0 or not fields:
             fields.append(self.field(1))
@@ -126,7 +127,7 @@ class Generator:
             field["type"] = self.vary(field["type"])
 
 
-def repeats_a_branch(value):
+def repeats_a_branch(value: Any) -> bool:
     """Reports whether a union has a named type twice, which the specification forbids and Python accepts."""
     if isinstance(value, dict):
         return any(repeats_a_branch(member) for member in value.values())
@@ -136,7 +137,7 @@ def repeats_a_branch(value):
     return len(set(names)) < len(names) or any(repeats_a_branch(item) for item in value)
 
 
-def pair(rng):
+def pair(rng: random.Random) -> Any:
     """Returns a pair with its verdict, or None if one of the schemas is invalid."""
     generator = Generator(rng)
     first = generator.record(3) if rng.random() < 0.7 else generator.schema(2)
@@ -154,7 +155,7 @@ def pair(rng):
     return {"reader": reader, "writer": writer, "compatible": result.compatibility is SchemaCompatibilityType.compatible}
 
 
-def main():
+def main() -> None:
     warnings.simplefilter("ignore")
     rng = random.Random(int(sys.argv[1]))
     for _ in range(int(sys.argv[2])):
