@@ -110,7 +110,7 @@ func (s *SchemaChecks) check(ctx context.Context, p *replica.Partition, produced
 		switch {
 		case errors.Is(err, schema.ErrUnavailable):
 			produced.RecordErrors = nil
-			return code.Errorf(code.RequestTimedOut, "the records for topic %s cannot be validated, because %v; try again", p.Topic(), err)
+			return code.Errorf(code.RequestTimedOut, "the records for topic %s cannot be validated, because %v", p.Topic(), schema.ErrUnavailable)
 		case err != nil:
 			produced.RecordErrors = append(produced.RecordErrors, record.RecordError{Index: index, Message: err.Error()})
 		}
