@@ -51,6 +51,7 @@ release: # binaries, packages, an image, a Helm chart, an SBOM and checksums, in
 long: crash race
 	interop/install
 	ROUNDS=300 interop/run kill9
+	interop/run streams
 	EVENTS=1000000 interop/streams-differential/suite
 	$(MAKE) fuzz FUZZTIME=40s
 	bench/soak
