@@ -25,12 +25,16 @@ func JoinStreams[K, L, R, V any](left Stream[K, L], right Stream[K, R], w JoinWi
 
 // LeftJoinStreams is JoinStreams with a result for each left record without a match, once its window has closed. The right value is
 // then nil. A left record with a null key has that result at once.
-func LeftJoinStreams[K, L, R, V any](left Stream[K, L], right Stream[K, R], w JoinWindow, join func(K, L, *R) V, opts ...Option) Stream[K, V] {
+func LeftJoinStreams[K, L, R, V any](
+	left Stream[K, L], right Stream[K, R], w JoinWindow, join func(K, L, *R) V, opts ...Option,
+) Stream[K, V] {
 	return joinStreams(left, right, w, "LeftJoinStreams", leftJoin, func(key K, l *L, r *R) V { return join(key, *l, r) }, opts)
 }
 
 // OuterJoinStreams is LeftJoinStreams for the records of both streams.
-func OuterJoinStreams[K, L, R, V any](left Stream[K, L], right Stream[K, R], w JoinWindow, join func(K, *L, *R) V, opts ...Option) Stream[K, V] {
+func OuterJoinStreams[K, L, R, V any](
+	left Stream[K, L], right Stream[K, R], w JoinWindow, join func(K, *L, *R) V, opts ...Option,
+) Stream[K, V] {
 	return joinStreams(left, right, w, "OuterJoinStreams", outerJoin, join, opts)
 }
 
@@ -139,7 +143,9 @@ func (s Stream[K, V]) forJoin(name string, keepNullKeys bool) Stream[K, V] {
 }
 
 // joinRecords returns the function that processes the records of one side.
-func joinRecords[K, A, B, V any](j *streamJoin[K, V], this joinInput[K, A], other joinInput[K, B], join func(K, *A, *B) V) func(record[K, A]) {
+func joinRecords[K, A, B, V any](
+	j *streamJoin[K, V], this joinInput[K, A], other joinInput[K, B], join func(K, *A, *B) V,
+) func(record[K, A]) {
 	match := func(key []byte, r record[K, A]) {
 		if j.clock.IsStreamTime() && r.time == j.clock.Now {
 			j.closeWindows(this.side)

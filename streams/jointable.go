@@ -106,7 +106,9 @@ var (
 	outerJoin = joinKind{keepLeft: true, keepRight: true}
 )
 
-func joinTables[K, L, R, V any](left Table[K, L], right Table[K, R], kind joinKind, join func(K, timestamped[L], timestamped[R]) V) Table[K, V] {
+func joinTables[K, L, R, V any](
+	left Table[K, L], right Table[K, R], kind joinKind, join func(K, timestamped[L], timestamped[R]) V,
+) Table[K, V] {
 	combine := func(key K, l timestamped[L], r timestamped[R]) (result timestamped[V]) {
 		if l.found && (r.found || kind.keepLeft) || r.found && kind.keepRight {
 			result.value, result.found = join(key, l, r), true

@@ -19,6 +19,8 @@ type windowAggregator[K, V, A any] struct {
 	late    func(record[K, V])
 
 	due int64 // no open window has a lower id.time, so until then closing needs no scan
+
+	latest latestSessions
 }
 
 func (a *windowAggregator[K, V, A]) process(r record[K, V]) {
@@ -130,49 +132,6 @@ func (a *windowAggregator[K, V, A]) addToHopping(key []byte, r record[K, V]) (ad
 		}
 	}
 	return added
-}
-
-func (a *windowAggregator[K, V, A]) addToSession(key []byte, r record[K, V]) (added bool) {
-	sessions, id := a.sessionsNear(key, r.time), windowID{r.time, r.time}
-	var aggregate A
-	for i, s := range sessions {
-		aggregate = a.merge(r.key, a.store.values.decode(s.value), aggregate, i == 0)
-		id = windowID{max(id.time, s.id.time), min(id.suffix, s.id.suffix)}
-	}
-	if !a.isOpen(id.time) {
-		return false
-	}
-	// User code and serdes run before anything is deleted, so that a skipped record loses no session.
-	result := a.fold(r, aggregate, len(sessions) == 0)
-	a.store.values.encodeUnless(!result.found, result.value)
-	var old []byte
-	for _, s := range sessions {
-		if id.time == id.suffix {
-			old = s.value
-		} else {
-			a.set(key, r.key, s.id, timestamped[A]{time: r.time}, s.value)
-		}
-	}
-	a.set(key, r.key, id, result, old)
-	return true
-}
-
-// sessionsNear returns the sessions within the gap of a time, from the earliest on. A session leaves a deleted entry behind at each
-// of its former ends. Sessions do not overlap, so the search jumps from each one's end to its start, over those entries.
-func (a *windowAggregator[K, V, A]) sessionsNear(key []byte, time int64) (sessions []*windowEntry) {
-	gap := a.windows.size
-	for last := int64(task.EndOfTime); last >= 0; {
-		before := int64(-1)
-		for e := range a.store.scan(key, time-gap, last, true) {
-			if before = e.id.suffix - 1; e.id.suffix <= time+gap {
-				sessions = append(sessions, e.clone())
-			}
-			break
-		}
-		last = before
-	}
-	slices.Reverse(sessions)
-	return sessions
 }
 
 // addToSliding updates the windows that contain a record, from the latest on. Then it creates those that are missing: the one

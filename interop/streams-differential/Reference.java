@@ -179,7 +179,8 @@ public final class Reference {
         boolean last = mode.equals("final");
         EmitStrategy emit = last ? EmitStrategy.onWindowClose() : EmitStrategy.onWindowUpdate();
         if (kind.equals("session")) {
-            SessionWindowedKStream<String, String> w = g.windowedBy(SessionWindows.ofInactivityGapAndGrace(ms(10), grace)).emitStrategy(emit);
+            SessionWindowedKStream<String, String> w =
+                g.windowedBy(SessionWindows.ofInactivityGapAndGrace(ms(10), grace)).emitStrategy(emit);
             switch (how) {
                 case "count" -> w.count(retained(last)).toStream().to("out");
                 case "reduce" -> w.reduce(Reference::add, retained(last)).toStream().to("out");

@@ -80,7 +80,8 @@ func run() error {
 	if err := os.WriteFile(input, script(rounds), 0o600); err != nil {
 		return err
 	}
-	java := exec.Command("java", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", *classPath, "Reference", input, dir)
+	java := exec.Command("java", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
+		"-cp", *classPath, "Reference", input, dir)
 	java.Stderr = os.Stderr
 	output, err := java.StdoutPipe()
 	if err != nil {
