@@ -42,11 +42,11 @@ type station struct {
 func main() { demo.Main(run) }
 
 func run(ctx context.Context, env *demo.Env) error {
-	if err := env.CreateTopics(ctx, 4, songTopic, playTopic); err != nil {
-		return err
-	}
 	registry, err := env.Registry(ctx)
 	if err != nil {
+		return err
+	}
+	if err := env.CreateTopics(ctx, 4, songTopic, playTopic); err != nil {
 		return err
 	}
 	songs, songErr := avro.New[Song](registry, avro.Options{Namespace: "klamm.examples"})

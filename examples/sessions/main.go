@@ -34,11 +34,11 @@ func countSessions(plays streams.Stream[string, PlayEvent]) streams.Table[stream
 func run(ctx context.Context, env *demo.Env) error {
 	id := fmt.Sprint("sessions-", time.Now().UnixMilli())
 	input, output := id+"-plays", id+"-counts"
-	if err := env.CreateTopics(ctx, 1, input, output); err != nil {
-		return err
-	}
 	registry, err := env.Registry(ctx)
 	if err != nil {
+		return err
+	}
+	if err := env.CreateTopics(ctx, 1, input, output); err != nil {
 		return err
 	}
 	events, err := avro.New[PlayEvent](registry, avro.Options{Namespace: "klamm.examples"})

@@ -45,7 +45,7 @@ type Env struct {
 func Main(example Example) {
 	env := &Env{Out: os.Stdout}
 	flag.StringVar(&env.brokers, "b", "", "`brokers` of a cluster, as host:port,host:port (default: an embedded broker)")
-	flag.StringVar(&env.registryURL, "registry", "", "`URL` of a schema registry, for the examples with Avro (default: an embedded one)")
+	flag.StringVar(&env.registryURL, "registry", "", "`URL` of a schema registry, which the examples with Avro need with -b")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -98,9 +98,13 @@ func (e *Env) CreateTopics(ctx context.Context, partitions int32, topics ...stri
 	return nil
 }
 
-// Registry returns a client of the schema registry. Without the flag -registry, it starts one on the brokers.
+// Registry returns a client of the schema registry. Without the flag -registry, it starts one on the embedded broker.
 func (e *Env) Registry(ctx context.Context) (_ *serde.Registry, err error) {
 	if e.registryURL == "" {
+		// A cluster may already have a registry, and a second one would write to the same topic.
+		if e.brokers != "" {
+			return nil, errors.New("with -b, this example needs the cluster's schema registry; add -registry http://HOST:8081")
+		}
 		if e.registry, err = registrytest.Start(ctx, registrytest.Options{Brokers: e.Cluster.Brokers}); err != nil {
 			return nil, err
 		}
