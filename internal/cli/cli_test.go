@@ -105,7 +105,8 @@ func TestNobodyListensIsSaidAtOnce(t *testing.T) {
 	began := time.Now()
 	for _, args := range [][]string{{"topic", "list"}, {"produce", "t"}, {"consume", "t"}, {"group", "describe", "g"}} {
 		exit, _, text := klamm(t, "", append(args, "-b", addr)...)
-		if exit != app.ExitFailed || !strings.Contains(text, "error K1002") || !strings.Contains(text, addr) || !strings.Contains(text, "try: start the brokers") {
+		if exit != app.ExitFailed || !strings.Contains(text, "error K1002") || !strings.Contains(text, addr) ||
+			!strings.Contains(text, "try: start the brokers") {
 			t.Errorf("%v: exit %d, %s", args, exit, text)
 		}
 	}

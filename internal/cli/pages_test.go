@@ -344,5 +344,6 @@ func shellEnv(t *testing.T, dir, addr string) []string {
 			t.Fatal(err)
 		}
 	}
-	return append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "KLAMM_BROKERS="+addr, "KLAMM_PROFILE=", "KLAMM_REGISTRY=", "HOME="+dir, "XDG_RUNTIME_DIR=", "XDG_CONFIG_HOME="+filepath.Join(dir, ".config"), "LC_ALL=C", "TZ=UTC")
+	return append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "KLAMM_BROKERS="+addr, "KLAMM_PROFILE=", "KLAMM_REGISTRY=",
+		"HOME="+dir, "XDG_RUNTIME_DIR=", "XDG_CONFIG_HOME="+filepath.Join(dir, ".config"), "LC_ALL=C", "TZ=UTC")
 }

@@ -188,7 +188,8 @@ func TestOtherMachinesHaveToLogInForThePagesOfTheAdminListener(t *testing.T) {
 		"SASL_PLAINTEXT://10.0.0.1:9644": "without encryption", "SASL_PLAINTEXT://127.0.0.1:9644": "", "TLS://127.0.0.1:9644": "not a security protocol", "127.0.0.1": "not an address",
 	} {
 		for _, insecure := range []bool{false, true} {
-			cfg, err := nodeconfig.Read(nodeconfig.Source{File: "f", InsecureListen: insecure, Overrides: []string{"node.id=1", "log.dirs=data", "listeners=PLAINTEXT://127.0.0.1:9092", "admin.listener=" + value}})
+			cfg, err := nodeconfig.Read(nodeconfig.Source{File: "f", InsecureListen: insecure,
+				Overrides: []string{"node.id=1", "log.dirs=data", "listeners=PLAINTEXT://127.0.0.1:9092", "admin.listener=" + value}})
 			expect := want
 			if insecure && strings.HasPrefix(want, "without") {
 				expect = ""

@@ -137,7 +137,8 @@ func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 	d.Registerer.MustRegister(newThrottleMetrics(t))
 	all := &domains{
 		versions: &versionAPI{feed: d.Feed, nodeID: d.NodeID, clusterID: d.ClusterID, table: table, telemetry: d.Telemetry, controllerListeners: d.ControllerListeners, lists: map[listing][]wire.ApiVersionsResponseApiVersion{}},
-		produce:  &produceAPI{permissions: p, failures: f, endpoints: e, replicas: d.Replicas, errors: errors, metrics: newMetrics(d.Registerer), throttles: t, schemas: d.Schemas},
+		produce: &produceAPI{permissions: p, failures: f, endpoints: e, replicas: d.Replicas, errors: errors,
+			metrics: newMetrics(d.Registerer), throttles: t, schemas: d.Schemas},
 		fetch: &fetchAPI{throttles: t, permissions: p, failures: f, endpoints: e, replicas: d.Replicas, clusterID: d.ClusterID, metadata: d.MetadataLog, codecs: d.Codecs, errors: errors,
 			sessions: newSessions(s.int("max.incremental.fetch.session.cache.slots"), d.Registerer), maxBytes: int(s.int("fetch.max.bytes")), nearest: s.string("replica.selector.class") == replica.RackAware},
 		partitions: &partitionAPIs{permissions: p, failures: f, replicas: d.Replicas},

@@ -12,7 +12,8 @@ func TestARenamedEventIsLoggedUnderBothNames(t *testing.T) {
 	log.Info("loaded", "event", "coordinator_loaded", "records", 7)
 	log.Info("writable", "event", "coordinator_writable")
 	log.Error("bug", "event", "coordinator_panicked")
-	for _, want := range []string{"event=groups_reloaded", "partition=3 event=coordinator_loaded records=7\n", "partition=3 event=groups_loaded records=7\n", "msg=writable"} {
+	for _, want := range []string{"event=groups_reloaded", "partition=3 event=coordinator_loaded records=7\n",
+		"partition=3 event=groups_loaded records=7\n", "msg=writable"} {
 		if strings.Count(out.String(), want) != 1 {
 			t.Errorf("want %q once in:\n%s", want, &out)
 		}

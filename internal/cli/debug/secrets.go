@@ -10,7 +10,9 @@ import (
 )
 
 // secretWords occur in the names of keys whose values are secret.
-var secretWords = [...]string{"password", "passwd", "passphrase", "secret", "jaas", "token", "credential", "private", "keystore.key", "apikey", "api.key", "user.info"}
+var secretWords = [...]string{
+	"password", "passwd", "passphrase", "secret", "jaas", "token", "credential", "private", "keystore.key", "apikey", "api.key", "user.info",
+}
 
 // isSecret reports whether a key's name suggests that its value is secret.
 func isSecret(key string) bool {

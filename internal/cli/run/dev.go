@@ -32,7 +32,10 @@ func Dev(a *app.App) *cobra.Command {
   klamm dev --secure                             # with TLS, logins and ACLs, and files for clients
   klamm dev --listen localhost:19092 --data-dir /tmp/try
   klamm dev --override num.partitions=6`,
-		Long: "Run a broker for development. Only this machine can connect to it. It keeps its data in\n./klamm-data, and creates topics when they are first used. A schema registry runs beside it, on port 8081.\n\nWith --secure, clients need TLS and a login, as in production. ./klamm-secure has files with which the usual\nclients connect; klamm itself needs none.",
+		Long: "Run a broker for development. Only this machine can connect to it. It keeps its data in\n" +
+			"./klamm-data, and creates topics when they are first used. A schema registry runs beside it, on port 8081.\n\n" +
+			"With --secure, clients need TLS and a login, as in production. ./klamm-secure has files with which the usual\n" +
+			"clients connect; klamm itself needs none.",
 	}
 	f := c.Flags()
 	d := dev{app: a}

@@ -151,7 +151,8 @@ func OptionsFrom(value Values) (Options, error) {
 	}
 	for i, name := range o.Mechanisms {
 		if _, ok := scram.Parse(name); !ok && name != Plain && name != OAuthBearer && name != GSSAPI {
-			return o, fmt.Errorf("%s=%s: Klamm does not support this mechanism; write %s=%s, or %s, %s, %s or %s", KeyMechanisms, name, KeyMechanisms, scram.SHA512, scram.SHA256, Plain, OAuthBearer, GSSAPI)
+			return o, fmt.Errorf("%s=%s: Klamm does not support this mechanism; write %s=%s, or %s, %s, %s or %s",
+				KeyMechanisms, name, KeyMechanisms, scram.SHA512, scram.SHA256, Plain, OAuthBearer, GSSAPI)
 		}
 		if slices.Contains(o.Mechanisms[:i], name) {
 			return o, fmt.Errorf("%s: %s is listed twice; remove one", KeyMechanisms, name)
@@ -240,7 +241,8 @@ func oauthFrom(values Values, m jaas.Module) (OAuth, error) {
 	u, err := url.Parse(o.URL)
 	switch {
 	case err != nil || !slices.Contains([]string{"https", "http", "file"}, u.Scheme):
-		return o, fmt.Errorf("%s is not set, or no URL, but %s needs the keys of the OAuth provider; write %s=https://PROVIDER/KEYS", KeyJWKS, OAuthBearer, KeyJWKS)
+		return o, fmt.Errorf("%s is not set, or no URL, but %s needs the keys of the OAuth provider; write %s=https://PROVIDER/KEYS",
+			KeyJWKS, OAuthBearer, KeyJWKS)
 	case o.Issuer == "" && !strings.EqualFold(value(keyAnyIssuer), "true"):
 		return o, fmt.Errorf("%s is not set, so tokens of any issuer would be accepted; set it, or write %s=true if you want that", keyIssuer, keyAnyIssuer)
 	case len(o.Audiences) == 0 && !strings.EqualFold(value(keyAnyone), "true"):

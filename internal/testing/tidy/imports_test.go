@@ -71,12 +71,14 @@ var allowed = map[string][]string{
 	"broker/telemetry":   {"config", "wire", "metadata"},
 	"broker/rpc":         {"wire", "auth", "sasl", "config", "disk"}, // disk: the handle of a file range
 	"broker/server":      {"rpc", "wire", "auth", "sasl", "config", "disk", "quota"},
-	"broker/api":         {"rpc", "auth", "config", "controller", "coordinator", "commitlog", "delivery", "feed", "group", "machine", "metadata", "quota", "record", "replica", "schema", "share", "sharestate", "telemetry", "txn", "wire"},
+	"broker/api": {"rpc", "auth", "config", "controller", "coordinator", "commitlog", "delivery", "feed", "group", "machine", "metadata",
+		"quota", "record", "replica", "schema", "share", "sharestate", "telemetry", "txn", "wire"},
 
 	"node/faults": {"api", "metadata", "rpc", "wire"},
 	"node/memnet": {},
 
-	"node/nodeconfig": {"acl", "api", "auth", "bootstrap", "commitlog", "config", "controller", "coordinator", "delivery", "group", "jaas", "keystore", "metadata", "properties", "quorum", "replica", "sasl", "scram", "server", "sharestate", "telemetry", "txn"},
+	"node/nodeconfig": {"acl", "api", "auth", "bootstrap", "commitlog", "config", "controller", "coordinator", "delivery", "group", "jaas", "keystore",
+		"metadata", "properties", "quorum", "replica", "sasl", "scram", "server", "sharestate", "telemetry", "txn"},
 	"node/membership": {"api", "bootstrap", "commitlog", "config", "controller", "detector", "disk", "feed", "metadata", "nodeconfig", "peer", "quorum", "replica", "version", "wire"},
 	"node/admin":      {"auth", "commitlog", "config", "coordinator", "feed", "group", "httpserver", "logging", "metadata", "nodeconfig", "quorum", "replica", "rpc", "sasl", "scram", "server", "telemetry", "version", "wire"},
 	"node":            {"acl", "admin", "api", "auth", "commitlog", "config", "controller", "coordinator", "delivery", "disk", "feed", "group", "logging", "membership", "metadata", "nodeconfig", "peer", "quorum", "quota", "record", "replica", "rpc", "sasl", "scram", "server", "sharestate", "stages", "telemetry", "txn", "version", "wire"},
@@ -89,7 +91,8 @@ var allowed = map[string][]string{
 	"service/registry":   {"access", "auth", "client", "config", "schema", "service", "statelog", "version"},
 	"service/validation": {"client", "schema"},
 
-	"cli": {"client", "acl", "auth", "jaas", "keystore", "properties", "node", "nodeconfig", "admin", "version", "config", "record", "commitlog", "disk", "sasl", "scram", "schema", "service", "registry", "validation"},
+	"cli": {"client", "acl", "auth", "jaas", "keystore", "properties", "node", "nodeconfig", "admin", "version", "config", "record",
+		"commitlog", "disk", "sasl", "scram", "schema", "service", "registry", "validation"},
 }
 
 // embedding lists the packages under internal that the module's root package may import.

@@ -52,7 +52,9 @@ func TestAssignmentsAreExclusiveEvenAndSettle(t *testing.T) {
 					t.Fatalf("seed %d: one of %d members has %d of %d tasks", seed, len(members), len(m.Claimed), len(tasks))
 				}
 				for _, id := range m.Standby {
-					if !hasState(id) || slices.ContainsFunc(members, func(o subscription) bool { return o.Process == m.Process && slices.Contains(o.Claimed, id) }) {
+					if !hasState(id) || slices.ContainsFunc(members, func(o subscription) bool {
+						return o.Process == m.Process && slices.Contains(o.Claimed, id)
+					}) {
 						t.Fatalf("seed %d: the standby of %v is useless", seed, id)
 					}
 				}
