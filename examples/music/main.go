@@ -1,10 +1,11 @@
-// Music computes charts from songs and plays in Avro. Two instances share the work, and each answers for all charts over HTTP. Then
-// one is stopped, and the other takes over its state. It keeps playing songs and serving charts until you interrupt it.
+// Music computes charts from songs and plays in Avro. Two processes share the work, and each answers for all charts over HTTP. Then
+// one is killed, and the other takes over its state. It keeps playing songs and serving charts until you interrupt it.
 package main
 
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"slices"
 	"time"
@@ -16,7 +17,6 @@ import (
 	"github.com/klamm/klamm/flow/kafka"
 	"github.com/klamm/klamm/serde"
 	"github.com/klamm/klamm/serde/avro"
-	"github.com/klamm/klamm/streams"
 )
 
 var catalog = []Song{
@@ -36,8 +36,9 @@ type station struct {
 	*demo.Env
 	songs serde.Serde[Song]
 	plays serde.Serde[PlayEvent]
-	group *errgroup.Group
 }
+
+var isInstance = flag.Bool("instance", false, "only run one instance, until standard input closes")
 
 func main() { demo.Main(run) }
 
@@ -46,33 +47,38 @@ func run(ctx context.Context, env *demo.Env) error {
 	if err != nil {
 		return err
 	}
-	if err := env.CreateTopics(ctx, 4, songTopic, playTopic); err != nil {
-		return err
-	}
 	songs, songErr := avro.New[Song](registry, avro.Options{Namespace: "klamm.examples"})
 	plays, playErr := avro.New[PlayEvent](registry, avro.Options{Namespace: "klamm.examples"})
 	if err := errors.Join(songErr, playErr); err != nil {
 		return err
 	}
+	s := station{env, songs, plays}
+	if *isInstance {
+		return s.serveCharts(ctx)
+	}
+	if err := env.CreateTopics(ctx, 4, songTopic, playTopic); err != nil {
+		return err
+	}
+	if err := env.ShortenSessionTimeout(ctx, applicationID); err != nil {
+		return err
+	}
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return station{env, songs, plays, group}.broadcast(ctx) })
+	group.Go(func() error { return s.broadcast(ctx, group) })
 	return group.Wait()
 }
 
-func (s station) broadcast(ctx context.Context) error {
+func (s station) broadcast(ctx context.Context, group *errgroup.Group) error {
 	records := flow.Map(flow.Of(catalog...), func(song Song) kafka.Record[int64, Song] {
 		return kafka.Record[int64, Song]{Key: song.ID, Value: song}
 	})
 	if err := records.To(ctx, kafka.To(s.Cluster, songTopic, kafka.SinkOptions[int64, Song]{Values: s.songs})); err != nil {
 		return err
 	}
-	firstCtx, stopFirst := context.WithCancel(ctx)
-	defer stopFirst()
-	first, err := s.startInstance(firstCtx)
+	first, err := s.startInstance(ctx, group)
 	if err != nil {
 		return err
 	}
-	second, err := s.startInstance(ctx)
+	second, err := s.startInstance(ctx, group)
 	if err != nil {
 		return err
 	}
@@ -81,49 +87,28 @@ func (s station) broadcast(ctx context.Context) error {
 	if err := flow.Of(round()...).To(ctx, speaker); err != nil {
 		return err
 	}
-	if err := errors.Join(s.show(ctx, "first", first, 1), s.show(ctx, "second", second, 1)); err != nil {
+	if err := errors.Join(s.show(ctx, "first", first.url, 1), s.show(ctx, "second", second.url, 1)); err != nil {
 		return err
 	}
-	fmt.Fprintln(s.Out, "Stopping the first instance, and playing everything again.")
-	stopFirst()
+	if err := first.kill(); err != nil {
+		return err
+	}
+	fmt.Fprintf(s.Out, "The first instance has ended (%s). The second takes over when the first one's session times out.\n",
+		first.cmd.ProcessState)
+	fmt.Fprintln(s.Out, "Playing everything again.")
 	if err := flow.Of(round()...).To(ctx, speaker); err != nil {
 		return err
 	}
-	if err := s.show(ctx, "second", second, 2); err != nil {
+	if err := s.show(ctx, "second", second.url, 2); err != nil {
 		return err
 	}
 
-	fmt.Fprintf(s.Out, "Still playing until Ctrl-C. Try /state/charts/all, /state/genre-charts/punk or /state/songs/1 at %s\n", second)
+	fmt.Fprintf(s.Out, "Still playing until Ctrl-C. Try /state/charts/all, /state/genre-charts/punk or /state/songs/1 at %s\n", second.url)
 	for {
 		if err := flow.Of(round()...).Throttle(1, 100*time.Millisecond).To(ctx, speaker); err != nil {
 			return err
 		}
 	}
-}
-
-// startInstance returns the URL of a new instance, once that has some of the tasks.
-func (s station) startInstance(ctx context.Context) (string, error) {
-	listener, url, err := demo.Listen()
-	if err != nil {
-		return "", err
-	}
-	b := streams.NewBuilder()
-	streams.UseSerde(b, s.songs)
-	streams.UseSerde(b, s.plays)
-	buildCharts(b)
-	config := s.Config("music-charts")
-	config.Endpoint = url
-	app, err := streams.New(b, config)
-	if err != nil {
-		listener.Close()
-		return "", err
-	}
-	s.group.Go(func() error { return app.Run(ctx) })
-	s.group.Go(func() error { return demo.Serve(ctx, listener, app.Handler()) })
-	_, err = demo.Poll(ctx, url+"/tasks", func(tasks []streams.TaskStatus) bool {
-		return slices.ContainsFunc(tasks, func(task streams.TaskStatus) bool { return task.State == "running" })
-	})
-	return url, err
 }
 
 // round plays the first song seven times, the second six times, and so on. The last is also skipped often, which does not count.

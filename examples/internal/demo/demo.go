@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm"
 	"github.com/klamm/klamm/flow/kafka"
@@ -64,6 +65,7 @@ func (e *Env) run(ctx context.Context, example Example) error {
 			"group.streams.initial.rebalance.delay.ms": "0",
 			"group.streams.assignment.interval.ms":     "0",
 			"group.streams.heartbeat.interval.ms":      "100",
+			"group.streams.min.session.timeout.ms":     "1000",
 			"group.streams.min.heartbeat.interval.ms":  "100",
 		}})
 		if err != nil {
@@ -96,6 +98,35 @@ func (e *Env) CreateTopics(ctx context.Context, partitions int32, topics ...stri
 		}
 	}
 	return nil
+}
+
+// Flags returns the flags that give another process the same brokers and registry.
+func (e *Env) Flags() []string {
+	return []string{"-b", strings.Join(e.Cluster.Brokers, ","), "-registry", e.registryURL}
+}
+
+// ShortenSessionTimeout makes the embedded broker remove a dead instance of an application after two seconds. A cluster keeps its
+// own timeout, which is 45 seconds by default.
+func (e *Env) ShortenSessionTimeout(ctx context.Context, applicationID string) error {
+	if e.brokers != "" {
+		return nil
+	}
+	client, err := kgo.NewClient(kgo.SeedBrokers(e.Cluster.Brokers...))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	request.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig,
+		ResourceName: applicationID,
+		Configs:      []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "streams.session.timeout.ms", Value: new("2000")}},
+	}}
+	response, err := request.RequestWith(ctx, client)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(response.Resources[0].ErrorCode)
 }
 
 // Registry returns a client of the schema registry. Without the flag -registry, it starts one on the embedded broker.
