@@ -2,12 +2,7 @@ package streams_test
 
 import (
 	"crypto/tls"
-	"crypto/x509"
-	"encoding/pem"
 	"log/slog"
-	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -19,33 +14,9 @@ import (
 	"github.com/klamm/klamm/streams"
 )
 
-// writeKeyStore writes a key with a certificate for 127.0.0.1, and returns its path and a configuration that trusts it.
-func writeKeyStore(t *testing.T) (string, *tls.Config) {
-	server := httptest.NewTLSServer(nil)
-	defer server.Close()
-	key, err := x509.MarshalPKCS8PrivateKey(server.TLS.Certificates[0].PrivateKey)
-	if err != nil {
-		t.Fatal(err)
-	}
-	path := filepath.Join(t.TempDir(), "node.pem")
-	content := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})
-	content = append(content, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})...)
-	if err := os.WriteFile(path, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	trusting := &tls.Config{RootCAs: x509.NewCertPool()}
-	trusting.RootCAs.AddCert(server.Certificate())
-	return path, trusting
-}
-
 func TestAnApplicationLogsInOverTLSOrSaysWhyNot(t *testing.T) {
 	t.Parallel()
-	keyStore, trusting := writeKeyStore(t)
-	broker := apptest.Broker(t, "listeners=SASL_SSL://127.0.0.1:0", "security.inter.broker.protocol=SASL_SSL",
-		"ssl.keystore.type=PEM", "ssl.keystore.location="+keyStore, "group.streams.initial.rebalance.delay.ms=0",
-		"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN", "connection.failed.authentication.delay.ms=0",
-		`listener.name.sasl_ssl.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required `+
-			`username="app" password="right" user_app="right";`)
+	broker, trusting := apptest.SecureBroker(t, "group.streams.initial.rebalance.delay.ms=0")
 	cl := testclient.Connect(t, broker, kgo.DialTLSConfig(trusting), kgo.SASL(plain.Auth{User: "app", Pass: "right"}.AsMechanism()),
 		kgo.AllowAutoTopicCreation())
 	if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "lines", Value: []byte("a b")}).FirstErr(); err != nil {

@@ -241,3 +241,38 @@ func TestAMissingTopicIsNamed(t *testing.T) {
 		}
 	})
 }
+
+func TestASourceReadsOnlyCommittedTransactionsAndCommitsPastTheirMarkers(t *testing.T) {
+	inBubble(t, 1, func(f *fixture) {
+		producer, err := kgo.NewClient(kgo.SeedBrokers(f.broker.Addr()), kgo.Dialer(f.broker.Dialer()),
+			kgo.TransactionalID("t"), kgo.TransactionTimeout(time.Minute))
+		f.must(err)
+		defer producer.Close()
+		begin := func(value string) {
+			f.must(producer.BeginTransaction())
+			f.must(producer.ProduceSync(f.Context(), &kgo.Record{Topic: "in", Value: []byte(value)}).FirstErr())
+		}
+		received := make(chan record, 9)
+		expect := func(value string, committed int64) {
+			f.Helper()
+			time.Sleep(20 * time.Second)
+			if n := len(received); n != 1 {
+				f.Fatalf("got %d records, want only %q", n, value)
+			}
+			if got := <-received; got.Value != value {
+				f.Errorf("got %q, want %q", got.Value, value)
+			}
+			f.expectCommitted(committed)
+		}
+
+		begin("aborted")
+		f.must(producer.EndTransaction(f.Context(), kgo.TryAbort))
+		begin("committed")
+		f.must(producer.EndTransaction(f.Context(), kgo.TryCommit))
+		begin("open")
+		defer f.start(flow.ToChan(received))()
+		expect("committed", 4)
+		f.must(producer.EndTransaction(f.Context(), kgo.TryCommit))
+		expect("open", 6)
+	})
+}

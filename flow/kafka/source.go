@@ -42,7 +42,7 @@ func (e *RecordError) Error() string {
 // Unwrap returns the reason.
 func (e *RecordError) Unwrap() error { return e.Err }
 
-// From returns an endless source of the records of a topic, without those of open or aborted transactions. It fails if it reaches
+// From returns an endless source of a topic's records. It skips aborted transactions, and waits for open ones. It fails if it reaches
 // no broker at the start or the topic does not exist, and later waits for brokers that are away.
 //
 // A group commits every second, when it gives up a partition, and at the end of the run. While the sink is stalled, the source
