@@ -1,6 +1,6 @@
 // Command streams-differential feeds the same seeded events to topologies in package streamstest and in Kafka's TopologyTestDriver.
 // After each event, all topics must have the same new records: outputs, repartition topics and changelogs. The Go side also crashes
-// now and then, and must go on as if it had not.
+// now and then, and must go on as if it had not. With -flink, it compares count windows with Apache Flink's instead.
 package main
 
 import (
@@ -41,7 +41,8 @@ var (
 	seed      = flag.Uint64("seed", 1, "the seed of the events")
 	only      = flag.String("only", "", "a regular expression for the topologies to run")
 	rocksDB   = flag.Bool("rocksdb", false, "give Java RocksDB stores for all topologies, not only where it needs them")
-	classPath = flag.String("classpath", "", "Kafka Streams, its test utilities and the class Reference")
+	flink     = flag.Bool("flink", false, "compare count windows with Flink")
+	classPath = flag.String("classpath", "", "the class Reference with Kafka Streams and its test utilities, or CountWindows with Flink")
 )
 
 type event struct {
@@ -65,6 +66,9 @@ func main() {
 }
 
 func run() error {
+	if *flink {
+		return compareWithFlink()
+	}
 	selected, err := regexp.Compile(*only)
 	if err != nil {
 		return err
