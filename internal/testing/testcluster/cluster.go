@@ -228,6 +228,15 @@ func (n *Node) end() {
 // Kill kills the process of a node, like kill -9: its connections are closed, and its disk keeps everything that was written.
 func (c *Cluster) Kill(id int32) { c.Nodes[id].kill(false) }
 
+// KillAll kills all nodes at the same moment: none of them finds another's port closed and acts on it.
+func (c *Cluster) KillAll() {
+	c.net.dialing.Lock()
+	defer c.net.dialing.Unlock()
+	for id := range c.Nodes {
+		c.Kill(id)
+	}
+}
+
 // PowerOff is like Kill, but the disk also loses a part of what was not synced.
 func (c *Cluster) PowerOff(id int32) { c.Nodes[id].kill(true) }
 

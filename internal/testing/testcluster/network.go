@@ -12,6 +12,8 @@ import (
 
 // network is a network in memory between machines with names.
 type network struct {
+	dialing sync.RWMutex // new connections wait while its write lock is held
+
 	mu        sync.Mutex // guards the fields below
 	listeners map[string]*memnet.Listener
 	owners    map[string]*machine // of the listeners
@@ -69,9 +71,11 @@ func (l *listener) Close() error {
 
 // Dial is node.Host.Dial.
 func (m *machine) dial(ctx context.Context, _, addr string) (net.Conn, error) {
+	m.net.dialing.RLock()
 	m.net.mu.Lock()
 	l, owner := m.net.listeners[addr], m.net.owners[addr]
 	m.net.mu.Unlock()
+	m.net.dialing.RUnlock()
 	if l == nil {
 		return nil, &net.OpError{Op: "dial", Net: "memory", Addr: memnet.Addr(addr), Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
 	}

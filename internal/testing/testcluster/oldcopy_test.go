@@ -50,9 +50,7 @@ func TestAnOldCopyLosesNothingAfterAllCrash(t *testing.T) {
 			c.Start()
 			c.InSync(t, "t")
 			acked = append(acked, putTen(t, c, "late")...)
-			for id := range c.Nodes {
-				c.Kill(id)
-			}
+			c.KillAll()
 			c.Nodes[victim].Disk = old
 			c.Start(victim, victim%3+1)
 			if copied != "while running" {
