@@ -171,7 +171,7 @@ func (r *run) measureProducer(cl *client.Client, payload func(int64) []byte, tra
 			return nil
 		}
 		transaction = time.Time{}
-		return cmp.Or(cl.Flush(r.ctx), cl.EndTransaction(r.ctx, kgo.TryCommit))
+		return client.EndTransaction(r.ctx, cl.Client, true)
 	}
 	for i := int64(0); i < n && recordcmd.Pace(r.ctx, began, i, max(rate, 0)) && r.ctx.Err() == nil; i++ {
 		if transactional && transaction.IsZero() {

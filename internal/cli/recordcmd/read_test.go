@@ -144,7 +144,7 @@ func TestARangeThatEndsInControlRecordsOrAbortedOnesEnds(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := tx.EndTransaction(ctx, end); err != nil {
+		if err := client.EndTransaction(ctx, tx, bool(end)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -23,6 +23,7 @@ var (
 	ErrTooLarge = errors.New("the records are too large for the topic")
 
 	errConflict = errors.New("another instance wrote first")
+	errAborted  = errors.New("the transaction was aborted")
 )
 
 // permanentError is a failure that another attempt would not fix.
@@ -123,15 +124,23 @@ func (u *update) write(ctx context.Context, records []Record, revision int64) er
 	if err := l.writer.commit(ctx); err != nil {
 		return err
 	}
-	return l.await(ctx, last+1)
+	if committed, err := u.outcome(ctx); err != nil || committed {
+		return err
+	}
+	return errAborted
 }
 
 // resolve finds out whether the write in doubt was committed. Fencing ends its transaction one way or the other.
 func (u *update) resolve(ctx context.Context) (committed bool, err error) {
-	l := u.log
-	if err := l.fence(ctx); err != nil {
+	if err := u.log.fence(ctx); err != nil {
 		return false, err
 	}
+	return u.outcome(ctx)
+}
+
+// outcome waits until the write in doubt has ended, and reports whether it was committed. Only the topic decides that.
+func (u *update) outcome(ctx context.Context) (committed bool, err error) {
+	l := u.log
 	if err := l.await(ctx, u.inDoubt+1); err != nil {
 		return false, err
 	}

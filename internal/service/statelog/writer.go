@@ -71,7 +71,9 @@ func (w *writer) produce(ctx context.Context, records []Record) (first, last int
 	return batch[0].Offset, batch[len(batch)-1].Offset, nil
 }
 
-func (w *writer) commit(ctx context.Context) error { return w.cl.EndTransaction(ctx, kgo.TryCommit) }
+func (w *writer) commit(ctx context.Context) error {
+	return client.EndTransaction(ctx, w.cl.Client, true)
+}
 
 // ensureTopic creates the topic, or checks that the existing one keeps its records.
 func ensureTopic(ctx context.Context, cl *client.Client, o Options) error {

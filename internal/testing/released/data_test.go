@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client"
 )
 
 // releases maps each release to its commit.
@@ -146,7 +148,7 @@ func (p *program) fill() {
 	for i := range 4 {
 		must(t, cl.BeginTransaction())
 		must(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "payments", Value: fmt.Append(nil, "payment ", i)}).FirstErr())
-		must(t, cl.EndTransaction(ctx, i%2 == 1))
+		must(t, client.EndTransaction(ctx, cl, i%2 == 1))
 	}
 	p.write("password", "correct horse battery")
 	for _, line := range []string{

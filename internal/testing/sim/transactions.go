@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/testing/sim/history"
 )
 
@@ -94,7 +95,7 @@ func (l *load) pay(ctx, patience context.Context, process int) {
 			}
 		}
 		o.Ending = l.now()
-		err := cl.EndTransaction(once, kgo.TransactionEndTry(commit))
+		err := client.EndTransaction(once, cl, commit)
 		cancel()
 		switch {
 		case commit && err == nil:

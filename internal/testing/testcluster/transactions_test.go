@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/testing/testcluster"
 )
 
@@ -54,7 +55,7 @@ func TestTransactionsAreCommittedWhole(t *testing.T) {
 					}
 				}
 				commit := i%3 != 2
-				if err := producer.EndTransaction(ctx, kgo.TransactionEndTry(commit)); err != nil {
+				if err := client.EndTransaction(ctx, producer, commit); err != nil {
 					t.Fatalf("end transaction %d: %v", i, err)
 				}
 				if commit {
@@ -204,7 +205,7 @@ func TestATransactionEndsWhileALeaderHangs(t *testing.T) {
 		t.Fatal(err)
 	}
 	hanging.Store(leader)
-	if err := producer.EndTransaction(ctx, kgo.TryCommit); err != nil {
+	if err := client.EndTransaction(ctx, producer, true); err != nil {
 		t.Fatal(err)
 	}
 	consumer := c.Client(t, others, kgo.ConsumeTopics("events"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),

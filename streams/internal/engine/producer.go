@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/streams/internal/state"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -103,7 +104,7 @@ func (p *producer) commit(slots []*slot) error {
 	if err := p.addOffsets(ctx, slots); err != nil {
 		return classify(wrap("add offsets to the transaction", err))
 	}
-	return classify(wrap("commit the transaction", p.cl.EndTransaction(ctx, kgo.TryCommit)))
+	return classify(wrap("commit the transaction", client.EndTransaction(ctx, p.cl, true)))
 }
 
 // close aborts an open transaction if the brokers answer soon. Otherwise the next producer or its timeout does.
