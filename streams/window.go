@@ -107,6 +107,10 @@ func aggregateWindows[K, V, A any](g GroupedWindows[K, V], o *options, agg aggre
 			kind = task.WallTime
 		}
 		a.clock = t.NewClock(out.node, name, kind, a.advance)
+		a.clock.CloseDelay = w.grace
+		if w.kind == sessionWindows {
+			a.clock.CloseDelay += w.size
+		}
 		a.store = store.openFor(t, out.node, a.clock)
 		a.late = func(record[K, V]) { t.Env.OnDrop(droppedLate) }
 		if g.late != nil && g.first == out.node {

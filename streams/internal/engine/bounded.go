@@ -9,14 +9,14 @@ import (
 
 // boundedLimit returns where an input ends. A topic that the application writes itself has no end until its writers have finished.
 func (s *session) boundedLimit(in *task.Input, partition int32) (int64, error) {
-	t := s.env.Topology
-	written := slices.ContainsFunc(t.Subtopologies, func(sub *task.Subtopology) bool {
-		return slices.ContainsFunc(sub.Sinks, func(sink *task.Topic) bool { return t.TopicName(sink) == in.Topic })
-	})
-	if !s.in.o.Bounded || written {
+	if !s.in.o.Bounded || s.writtenBy(s.env.Topology.Subtopologies, in.Topic) {
 		return math.MaxInt64, nil
 	}
 	return s.in.listOffset(s.ctx, in.Topic, partition, latest)
+}
+
+func (s *session) writtenBy(subs []*task.Subtopology, topic string) bool {
+	return slices.ContainsFunc(subs, func(sub *task.Subtopology) bool { return s.env.Topology.Writes(sub, topic) })
 }
 
 // finish closes the windows of each subtopology whose input has ended, from upstream to downstream, and reports whether all have.
@@ -26,21 +26,21 @@ func (s *session) finish() (done bool, err error) {
 	if len(s.active) < len(s.topics.sizes.AllTasks(t)) {
 		return false, nil
 	}
-	for _, sub := range t.UpstreamFirst()[s.finished:] {
-		slots := slices.DeleteFunc(slices.Clone(s.active), func(sl *slot) bool { return sl.id.Subtopology != sub.ID })
-		for _, sl := range slots {
-			for _, in := range sl.inputs {
-				if in.limit == math.MaxInt64 {
-					if in.limit, err = s.in.listOffset(s.ctx, in.Topic, sl.id.Partition, latest); err != nil {
-						return false, err
-					}
-				}
-				if in.Position < in.limit {
-					return false, nil
-				}
+	order := t.UpstreamFirst()
+	for {
+		// The results of the windows that were closed last may still be going around a cycle.
+		for _, sub := range order[max(s.finished-1, 0):min(s.finished+1, len(order))] {
+			if ended, err := s.inputEnded(t.Cycle(sub)); !ended || err != nil {
+				return false, err
 			}
 		}
-		for _, sl := range slots {
+		if s.finished == len(order) {
+			return true, nil
+		}
+		for _, sl := range s.active {
+			if sl.id.Subtopology != order[s.finished].ID {
+				continue
+			}
 			if err := sl.task.Finish(); err != nil {
 				return false, err
 			}
@@ -49,6 +49,34 @@ func (s *session) finish() (done bool, err error) {
 			return false, err
 		}
 		s.finished++
+	}
+}
+
+// inputEnded reports whether the members of a cycle, or a single subtopology, have processed everything. All that feeds them from
+// outside must have finished.
+func (s *session) inputEnded(cycle []*task.Subtopology) (ended bool, err error) {
+	for _, sl := range s.active {
+		if !slices.Contains(cycle, s.subtopology(sl.id)) {
+			continue
+		}
+		for _, in := range sl.inputs {
+			end := in.limit
+			if end == math.MaxInt64 {
+				// The broker knows the end of a topic only when the records on their way to it have arrived.
+				if err := s.commit(); err != nil {
+					return false, err
+				}
+				if end, err = s.in.listOffset(s.ctx, in.Topic, sl.id.Partition, latest); err != nil {
+					return false, err
+				}
+				if !s.writtenBy(cycle, in.Topic) {
+					in.limit = end
+				}
+			}
+			if in.Position < end {
+				return false, nil
+			}
+		}
 	}
 	return true, nil
 }

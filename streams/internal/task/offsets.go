@@ -58,7 +58,12 @@ func (t *Task) Resume(in *Input, o Offset) {
 	for _, c := range t.clocks {
 		now, ok := times[clockPrefix+c.name]
 		if !ok && c.kind == EventTime {
-			now = in.time // Java wrote the offset, and has emitted the windows that had closed by then
+			// Java wrote the offset. It emits final results only once a second, and notes under the store's name how far it has
+			// got. Its other operators have emitted what had closed by the partition's time.
+			now = in.time
+			if emitted, ok := times[c.name]; ok {
+				now = emitted + c.CloseDelay
+			}
 		}
 		if ok || c.kind == EventTime {
 			c.Now = max(c.Now, now)

@@ -34,6 +34,9 @@ type Clock struct {
 	// Ending is set while OnAdvance runs at the end of bounded input. The operator must emit its open windows and keep their
 	// state, because Now goes back afterwards.
 	Ending bool
+	// CloseDelay is how long after its end a window closes. Java commits the end up to which it has emitted final results, and
+	// Resume needs the delay to turn that into a time of this clock.
+	CloseDelay int64
 
 	name      string
 	node      *Node

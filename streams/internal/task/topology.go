@@ -110,28 +110,41 @@ func (t *Topology) SourceTopics() (names []string) {
 	return names
 }
 
-// UpstreamFirst returns the subtopologies, each after those that write its sources. A cycle is broken at its first member.
-func (t *Topology) UpstreamFirst() (sorted []*Subtopology) {
-	visited := map[*Subtopology]bool{}
-	var visit func(*Subtopology)
-	visit = func(sub *Subtopology) {
-		if visited[sub] {
-			return
-		}
-		visited[sub] = true
-		for _, other := range t.Subtopologies {
-			for _, source := range sub.Sources {
-				if slices.ContainsFunc(other.Sinks, func(sink *Topic) bool { return t.TopicName(sink) == t.TopicName(source.Topic) }) {
-					visit(other)
+// Writes reports whether a subtopology writes to a topic, which is given by its name in the cluster.
+func (t *Topology) Writes(sub *Subtopology, topic string) bool {
+	return slices.ContainsFunc(sub.Sinks, func(sink *Topic) bool { return t.TopicName(sink) == topic })
+}
+
+// upstream returns a subtopology, and all others whose records can reach it.
+func (t *Topology) upstream(sub *Subtopology) []*Subtopology {
+	found := []*Subtopology{sub}
+	for i := 0; i < len(found); i++ {
+		for _, source := range found[i].Sources {
+			for _, other := range t.Subtopologies {
+				if t.Writes(other, t.TopicName(source.Topic)) {
+					found = appendNew(found, other)
 				}
 			}
 		}
-		sorted = append(sorted, sub)
 	}
+	return found
+}
+
+// UpstreamFirst returns the subtopologies, each after those that write its sources. The members of a cycle keep their order, and
+// come after everything that feeds the cycle.
+func (t *Topology) UpstreamFirst() []*Subtopology {
+	depth := map[*Subtopology]int{}
 	for _, sub := range t.Subtopologies {
-		visit(sub)
+		depth[sub] = len(t.upstream(sub))
 	}
+	sorted := slices.Clone(t.Subtopologies)
+	slices.SortStableFunc(sorted, func(a, b *Subtopology) int { return depth[a] - depth[b] })
 	return sorted
+}
+
+// Cycle returns a subtopology, and all others that it both feeds and is fed by, as in a join by foreign key.
+func (t *Topology) Cycle(sub *Subtopology) []*Subtopology {
+	return slices.DeleteFunc(t.upstream(sub), func(other *Subtopology) bool { return !slices.Contains(t.upstream(other), sub) })
 }
 
 // Stores returns all stores, the global ones first.
