@@ -45,7 +45,8 @@ func TestTheMapInChromium(t *testing.T) {
 
 	// A click calls a car to a corner where simulated riders seldom are, so the request shows in the demand there.
 	var x, y float64
-	corner := b.await(`(box => [box.x, box.y].map(v => v + box.width / 20).join(" "))(document.querySelector("canvas").getBoundingClientRect())`)
+	corner := b.await(`(box => [box.x, box.y].map(v => v + box.width / 20).join(" "))
+		(document.querySelector("canvas").getBoundingClientRect())`)
 	if _, err := fmt.Sscan(corner, &x, &y); err != nil {
 		t.Fatal(err)
 	}
