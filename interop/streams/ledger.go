@@ -43,11 +43,7 @@ func newLedger(ctx context.Context, bootstrap, id string) (*ledger, error) {
 	if err != nil {
 		return nil, err
 	}
-	created, err := kadm.NewClient(cl).CreateTopics(ctx, partitions, -1, nil, id+"-numbers", id+"-results")
-	if err == nil {
-		err = created.Error()
-	}
-	if err != nil {
+	if err := createTopics(ctx, cl, id+"-numbers", id+"-results"); err != nil {
 		cl.Close()
 		return nil, err
 	}
@@ -56,6 +52,14 @@ func newLedger(ctx context.Context, bootstrap, id string) (*ledger, error) {
 	cl.AddConsumeTopics(id + "-results")
 	l.running.Go(l.read)
 	return l, nil
+}
+
+func createTopics(ctx context.Context, cl *kgo.Client, topics ...string) error {
+	created, err := kadm.NewClient(cl).CreateTopics(ctx, partitions, -1, nil, topics...)
+	if err != nil {
+		return err
+	}
+	return created.Error()
 }
 
 func (l *ledger) close() {

@@ -1,7 +1,8 @@
 //go:build unix
 
 // Command streams checks package streams with real processes. Three instances of an application add up numbers while instances and
-// brokers are killed and paused, and every sum must stay exact. With -java, the Go application also takes over from a Java one.
+// brokers are killed and paused, and every sum must stay exact. An application with windows and joins takes over from a stopped one.
+// With -java, both also take over from Java.
 //
 // It prints a line "ok NAME" or "FAIL NAME: why" for each check.
 package main
@@ -41,7 +42,7 @@ func main() {
 	flag.StringVar(&o.protocols, "protocols", "streams,classic", "the group protocols to try")
 	flag.IntVar(&o.rounds, "rounds", 1, "how often each fault happens")
 	flag.Uint64Var(&o.seed, "seed", 1, "seed for the choice of victims")
-	flag.StringVar(&o.java, "java", "", "class path with Kafka Streams and the class Sums")
+	flag.StringVar(&o.java, "java", "", "class path with Kafka Streams and the class Takeover")
 	instance := flag.String("instance", "", "run as an instance of the application with this id, with the state directory as the argument")
 	flag.Parse()
 	if *instance != "" {
@@ -51,12 +52,16 @@ func main() {
 	procs.Main("streams", func(ctx context.Context, dir string) error { return run(ctx, o, dir) })
 }
 
-// runInstance sums the numbers by their last digit. Sums.java has the same topology.
+// runInstance sums the numbers by their last digit. Takeover.java has the same topology.
 func runInstance(ctx context.Context, c streams.Config) error {
 	b := streams.NewBuilder()
 	numbers := streams.From[string, int64](b, c.ApplicationID+"-numbers")
 	byDigit := streams.GroupBy(numbers, func(_ string, n int64) string { return fmt.Sprint(n % digits) })
 	byDigit.Reduce(func(sum, n int64) int64 { return sum + n }, streams.As("sums")).ToStream().To(c.ApplicationID + "-results")
+	return runApp(ctx, b, c)
+}
+
+func runApp(ctx context.Context, b *streams.Builder, c streams.Config) error {
 	app, err := streams.New(b, c)
 	if err != nil {
 		return err
@@ -87,6 +92,9 @@ func run(ctx context.Context, o options, dir string) (err error) {
 			return fmt.Errorf("take over from Java: %w", err)
 		}
 		fmt.Println("ok take-over-from-java")
+	}
+	if err := takeOverWindows(ctx, o, dir); err != nil {
+		return fmt.Errorf("take over windows and joins: %w", err)
 	}
 	return survive(ctx, o, dir, brokers)
 }
@@ -145,18 +153,12 @@ func takeOver(ctx context.Context, o options, dir string) error {
 		return err
 	}
 	defer l.close()
-	java := exec.CommandContext(ctx, "java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
-		"-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", o.java, "Sums", o.bootstrap, l.id, filepath.Join(dir, "java"))
-	java.Stderr = os.Stderr
-	stdin, err := java.StdinPipe() // it stops when this is closed
+	stop, err := startJava(ctx, o, l.id, filepath.Join(dir, "java"), "sums")
 	if err != nil {
 		return err
 	}
-	if err := java.Start(); err != nil {
-		return err
-	}
 	err = errors.Join(l.write(ctx, 1000), l.await(ctx, 0))
-	if err := errors.Join(err, stdin.Close(), java.Wait(), l.write(ctx, 1000)); err != nil {
+	if err := errors.Join(err, stop(), l.write(ctx, 1000)); err != nil {
 		return err
 	}
 	c := config(o.bootstrap, l.id, filepath.Join(dir, "go"))
@@ -165,6 +167,39 @@ func takeOver(ctx context.Context, o options, dir string) error {
 		return err
 	}
 	return l.await(ctx, 0)
+}
+
+// takeOverWindows hands windows and joins from Go to Go, and from Java to Go.
+func takeOverWindows(ctx context.Context, o options, dir string) error {
+	id := fmt.Sprint("go-windows-", os.Getpid())
+	err := handOver(ctx, o, config(o.bootstrap, id, filepath.Join(dir, "second")), "windows-from-go", func() (func() error, error) {
+		ctx, cancel := context.WithCancel(ctx)
+		done := make(chan error, 1)
+		go func() { done <- runApp(ctx, windowsAndJoins(id), config(o.bootstrap, id, filepath.Join(dir, "first"))) }()
+		return func() error {
+			cancel()
+			return <-done
+		}, nil
+	})
+	if err != nil || o.java == "" {
+		return err
+	}
+	id = fmt.Sprint("java-windows-", os.Getpid())
+	return handOver(ctx, o, config(o.bootstrap, id, filepath.Join(dir, "second")), "windows-from-java", func() (func() error, error) {
+		return startJava(ctx, o, id, filepath.Join(dir, "java"), "windows")
+	})
+}
+
+// startJava starts Takeover.java with one of its topologies.
+func startJava(ctx context.Context, o options, id, dir, topology string) (stop func() error, err error) {
+	java := exec.CommandContext(ctx, "java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
+		"-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", o.java, "Takeover", o.bootstrap, id, dir, topology)
+	java.Stderr = os.Stderr
+	stdin, err := java.StdinPipe() // it stops when this is closed
+	if err != nil {
+		return nil, err
+	}
+	return func() error { return errors.Join(stdin.Close(), java.Wait()) }, java.Start()
 }
 
 func kill(all []*procs.Process) {
