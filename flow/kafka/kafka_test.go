@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm"
 	"github.com/klamm/klamm/flow"
 	"github.com/klamm/klamm/flow/kafka"
+	"github.com/klamm/klamm/internal/client"
 )
 
 type (
@@ -266,13 +267,13 @@ func TestASourceReadsOnlyCommittedTransactionsAndCommitsPastTheirMarkers(t *test
 		}
 
 		begin("aborted")
-		f.must(producer.EndTransaction(f.Context(), kgo.TryAbort))
+		f.must(client.EndTransaction(f.Context(), producer, false))
 		begin("committed")
-		f.must(producer.EndTransaction(f.Context(), kgo.TryCommit))
+		f.must(client.EndTransaction(f.Context(), producer, true))
 		begin("open")
 		defer f.start(flow.ToChan(received))()
 		expect("committed", 4)
-		f.must(producer.EndTransaction(f.Context(), kgo.TryCommit))
+		f.must(client.EndTransaction(f.Context(), producer, true))
 		expect("open", 6)
 	})
 }
