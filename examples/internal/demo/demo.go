@@ -84,7 +84,7 @@ func (e *Env) run(ctx context.Context, example Example) error {
 	return err
 }
 
-// CreateTopics creates the topics that do not exist yet.
+// CreateTopics creates the topics that do not exist yet, and waits until all brokers know them.
 func (e *Env) CreateTopics(ctx context.Context, partitions int32, topics ...string) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(e.Cluster.Brokers...))
 	if err != nil {
@@ -95,6 +95,33 @@ func (e *Env) CreateTopics(ctx context.Context, partitions int32, topics ...stri
 		_, err := kadm.NewClient(client).CreateTopic(ctx, partitions, -1, nil, topic)
 		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return fmt.Errorf("create topic %q on %v: %w", topic, e.Cluster.Brokers, err)
+		}
+		if err := awaitTopic(ctx, client, topic); err != nil {
+			return fmt.Errorf("wait for topic %q on %v: %w", topic, e.Cluster.Brokers, err)
+		}
+	}
+	return nil
+}
+
+// awaitTopic is needed because the controller confirms a new topic before the brokers have heard of it.
+func awaitTopic(ctx context.Context, client *kgo.Client, topic string) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	for _, broker := range client.DiscoveredBrokers() {
+		for {
+			response, err := request.RequestWith(ctx, broker)
+			if err == nil {
+				err = kerr.ErrorForCode(response.Topics[0].ErrorCode)
+			}
+			if err == nil {
+				break
+			}
+			if !kerr.IsRetriable(err) || ctx.Err() != nil {
+				return err
+			}
+			time.Sleep(20 * time.Millisecond)
 		}
 	}
 	return nil
