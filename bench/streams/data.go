@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/bench/streams/nexmark"
 )
 
 const (
@@ -22,16 +24,18 @@ const (
 // filler gives the events about Nexmark's sizes: 100 bytes for a bid, 200 for a person and 500 for an auction.
 var filler = strings.Repeat("lorem ipsum ", 40)
 
-func newRecord(topic string, e event, at time.Time) *kgo.Record {
-	value, _ := appendEvent(nil, e) // it cannot fail
-	return &kgo.Record{Topic: topic, Key: binary.BigEndian.AppendUint64(nil, uint64(e.id)), Value: value, Timestamp: at}
+func newRecord(topic string, e nexmark.Event, at time.Time) *kgo.Record {
+	value, _ := nexmark.Append(nil, e) // it cannot fail
+	return &kgo.Record{Topic: topic, Key: binary.BigEndian.AppendUint64(nil, uint64(e.ID)), Value: value, Timestamp: at}
 }
 
-// writeAll produces the records that next returns for 0 to n-1.
+// writeAll produces the records that next returns for 0 to n-1, except nil.
 func writeAll(ctx context.Context, cl *kgo.Client, n int, next func(i int) *kgo.Record) error {
 	failure := kgo.AbortingFirstErrPromise(cl)
 	for i := range n {
-		cl.Produce(ctx, next(i), failure.Promise())
+		if r := next(i); r != nil {
+			cl.Produce(ctx, r, failure.Promise())
+		}
 	}
 	if err := cl.Flush(ctx); err != nil {
 		return err
@@ -39,23 +43,35 @@ func writeAll(ctx context.Context, cl *kgo.Client, n int, next func(i int) *kgo.
 	return failure.Err()
 }
 
-// writeEvents writes persons, auctions and bids in the ratio 1 to 3 to 46.
-func writeEvents(ctx context.Context, cl *kgo.Client, n int) error {
+// writeEvents generates n persons, auctions and bids in the ratio 1 to 3 to 46. It writes each to the topic that topicOf returns
+// for its kind, unless that is empty.
+func writeEvents(ctx context.Context, cl *kgo.Client, n int, topicOf map[string]string) error {
 	rng := rand.New(rand.NewPCG(1, 1))
-	start := time.Now().Add(-time.Hour)
+	start := time.Now().Add(-24 * time.Hour).Truncate(time.Minute)
 	var persons, auctions int64
 	recent := func(count, among int64) int64 { return count - rng.Int64N(min(count, among)) }
+	record := func(kind string, e nexmark.Event, at time.Time) *kgo.Record {
+		if topicOf[kind] == "" {
+			return nil
+		}
+		return newRecord(topicOf[kind], e, at)
+	}
 	return writeAll(ctx, cl, n, func(i int) *kgo.Record {
 		at := start.Add(time.Duration(i/eventsPerMilli) * time.Millisecond)
 		switch {
 		case i%50 == 0:
 			persons++
-			return newRecord("persons", event{id: persons, kind: rng.Int64N(6), text: filler[:168]}, at)
+			// Earlier than the person's first auction, so that no join depends on how a tie is broken.
+			return record("persons", nexmark.Event{ID: persons, Kind: rng.Int64N(6), Text: filler[:168]}, at.Add(-time.Millisecond))
 		case i%50 <= 3:
 			auctions++
-			return newRecord("auctions", event{auctions, recent(persons, activePersons), rng.Int64N(1e6), rng.Int64N(5), filler[:468]}, at)
+			return record("auctions", nexmark.Event{
+				ID: auctions, Person: recent(persons, activePersons), Price: rng.Int64N(1e6), Kind: rng.Int64N(5), Text: filler[:468],
+			}, at)
 		}
-		return newRecord("bids", event{recent(auctions, openAuctions), recent(persons, activePersons), rng.Int64N(1e6), 0, filler[:68]}, at)
+		return record("bids", nexmark.Event{
+			ID: recent(auctions, openAuctions), Person: recent(persons, activePersons), Price: rng.Int64N(1e6), Text: filler[:68],
+		}, at)
 	})
 }
 
@@ -68,6 +84,6 @@ func writeKeys(ctx context.Context, cl *kgo.Client, topic string, n int) error {
 		for i := range text {
 			text[i] &= 0x7f
 		}
-		return newRecord(topic, event{id: int64(rng.Uint64()), text: string(text)}, time.Now())
+		return newRecord(topic, nexmark.Event{ID: int64(rng.Uint64()), Text: string(text)}, time.Now())
 	})
 }

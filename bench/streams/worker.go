@@ -5,40 +5,16 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/klamm/klamm/bench/internal/usage"
-	"github.com/klamm/klamm/streams"
 )
-
-// serve is the Go side of what Nexmark.java does.
-func serve(broker, dir string, memoryBytes int64) error {
-	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); fmt.Println("stopped") {
-		query, id, _ := strings.Cut(lines.Text(), " ")
-		app, err := streams.New(topology(query), streams.Config{
-			ApplicationID: id, Brokers: []string{broker}, StateDir: dir, MemoryBytes: memoryBytes,
-			Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
-		})
-		if err != nil {
-			return err
-		}
-		ctx, stop := context.WithCancel(context.Background())
-		go func() {
-			lines.Scan()
-			stop()
-		}()
-		if err := app.Run(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
-}
 
 // worker is a process that runs queries.
 type worker struct {
@@ -70,11 +46,16 @@ func (w *worker) close() {
 // cost is what a run has used, from the start of the application until it has committed everything.
 type cost struct {
 	cpu, wall time.Duration
-	memory    int64 // resident at the peak
+	compiling time.Duration // the CPU time of the JIT compiler, which cpu leaves out
+	restoring time.Duration // or 0 if the worker does not say
+	memory    int64         // resident at the peak
 }
 
-// run runs a query as a new application until it has processed its input.
+// run runs a query as a new application until it has processed its input. The results go to the topic with the name id.
 func (w *worker) run(ctx context.Context, query, id string, input ...string) (c cost, err error) {
+	if _, err := w.admin.CreateTopic(ctx, partitions, 1, nil, id); err != nil {
+		return c, err
+	}
 	pid := w.cmd.Process.Pid
 	if _, err := usage.PeakMemory(pid); err != nil {
 		return c, err
@@ -83,8 +64,8 @@ func (w *worker) run(ctx context.Context, query, id string, input ...string) (c 
 	if err != nil {
 		return c, err
 	}
-	began := time.Now()
-	fmt.Fprintln(w.in, query, id)
+	began, compiledBefore := time.Now(), compilerTime(pid)
+	fmt.Fprintln(w.in, query, id, strings.Join(input, " "))
 	for done := false; !done; time.Sleep(50 * time.Millisecond) {
 		if done, err = w.isDone(ctx, id, input); err != nil {
 			return c, fmt.Errorf("%s: %w", id, err)
@@ -94,13 +75,29 @@ func (w *worker) run(ctx context.Context, query, id string, input ...string) (c 
 	if c.cpu, err = usage.CPUTime(pid); err != nil {
 		return c, err
 	}
-	c.cpu -= before
+	c.compiling = compilerTime(pid) - compiledBefore
+	c.cpu -= before + c.compiling
 	if c.memory, err = usage.PeakMemory(pid); err != nil {
 		return c, err
 	}
 	fmt.Fprintln(w.in)
-	_, err = w.out.ReadString('\n')
+	_, err = fmt.Fscanln(w.out, &c.restoring)
 	return c, err
+}
+
+// compilerTime returns the CPU time of a JVM's compiler threads, and 0 for another process.
+func compilerTime(pid int) (total time.Duration) {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", pid)) // the pattern is valid
+	for _, thread := range threads {
+		// Other threads may end meanwhile.
+		if name, _ := os.ReadFile(thread + "/comm"); strings.Contains(string(name), " CompilerThre") {
+			stat, _ := os.ReadFile(thread + "/schedstat")
+			var used time.Duration
+			_, _ = fmt.Sscan(string(stat), &used)
+			total += used
+		}
+	}
+	return total
 }
 
 // isDone reports whether an application has committed its input and its repartition topics.
