@@ -93,6 +93,7 @@ func (c *cluster) awaitCounts() {
 // patience is how long a test waits for what must happen. Only a test that fails takes that long.
 const patience = 2 * time.Minute
 
+// await polls for a condition that the API has no event for. The interval only decides how soon it notices.
 func await(t *testing.T, what string, done func() bool) {
 	t.Helper()
 	deadline := time.After(patience)
@@ -222,7 +223,16 @@ func TestInstancesShareTheWorkAndAnswerForEachOther(t *testing.T) {
 
 func TestCountsStayExactWhenCommitsFail(t *testing.T) {
 	c := startCluster(t)
-	config := c.config()
+	config, restarted := c.config(), make(chan struct{}, 1)
+	config.Logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		if a.Key == "event" && a.Value.String() == "streams_session_restarted" {
+			select {
+			case restarted <- struct{}{}:
+			default:
+			}
+		}
+		return a
+	}}))
 	c.start(wordCount(), config)
 	for _, fault := range [][]klamm.Fault{
 		{{API: "EndTxn", Error: "PRODUCER_FENCED"}},
@@ -241,7 +251,13 @@ func TestCountsStayExactWhenCommitsFail(t *testing.T) {
 			}
 		}
 		c.write(50)
-		await(t, "the thread has started over", func() bool { return counter(t, config, "klamm_streams_restarts_total") > restarts })
+		for counter(t, config, "klamm_streams_restarts_total") == restarts {
+			select {
+			case <-restarted:
+			case <-time.After(patience):
+				t.Fatalf("the thread has not started over after %v", fault)
+			}
+		}
 	}
 	c.awaitCounts()
 }
@@ -257,7 +273,9 @@ func TestOnlyLostStateIsRestored(t *testing.T) {
 		i := c.start(wordCount(), config)
 		c.write(100)
 		c.awaitCounts()
-		if restored := counter(t, config, "klamm_streams_restored_records_total"); restored > 0 != step.restores {
+		// A commit that times out on a stalled machine makes the thread start over, and then it may rightly restore that commit.
+		restored, restarts := counter(t, config, "klamm_streams_restored_records_total"), counter(t, config, "klamm_streams_restarts_total")
+		if step.restores && restored == 0 || !step.restores && restored > 0 && restarts == 0 {
 			t.Errorf("%v records were restored", restored)
 		}
 		i.stop()

@@ -52,13 +52,15 @@ func (c *codec[T]) encodeUnless(null bool, v T) []byte {
 	return c.encode(v)
 }
 
-// decodeInput decodes a part of an input record.
-func (c *codec[T]) decodeInput(data []byte) T {
-	v, err := c.serde.Decode(c.ctx, c.field, data)
-	if err != nil {
+// decodeInput decodes a part of an input record into v, which becomes the zero value for null.
+func (c *codec[T]) decodeInput(data []byte, v *T) {
+	var err error
+	if data == nil {
+		var zero T
+		*v = zero
+	} else if *v, err = c.serde.Decode(c.ctx, c.field, data); err != nil {
 		task.Fail(fmt.Errorf("decode the %s: %w", c.part(), err))
 	}
-	return v
 }
 
 // decode decodes what the application has stored. If that fails, every later record would fail too, so none is skipped.

@@ -46,7 +46,8 @@ type Config struct {
 	StateDir string
 	// InMemory keeps the local state in memory instead. It is restored at every start.
 	InMemory bool
-	// MemoryBytes is the budget for the caches and buffers of all stores; 0 means 64 MiB. State in memory comes on top.
+	// MemoryBytes is the budget for the caches and buffers of all stores, for fetched and unsent records, and for their garbage with
+	// the default GOGC; 0 means 64 MiB. State in memory comes on top. Below 16 MiB, large record batches may exceed it.
 	MemoryBytes int64
 	// Standbys is the number of other instances that keep a copy of each task's state, so that they can take over at once.
 	Standbys int

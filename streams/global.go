@@ -7,7 +7,7 @@ import (
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
-// GlobalTable is a table of which each instance has a full copy, so a stream can be joined with it by any key, without being
+// GlobalTable is a table that each instance copies in full, so a stream can be joined with it by any key, without being
 // repartitioned. The copy follows its topic on its own, regardless of the time of the stream.
 type GlobalTable[K, V any] struct {
 	b     *Builder

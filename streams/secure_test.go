@@ -18,7 +18,10 @@ func TestAnApplicationLogsInOverTLSOrSaysWhyNot(t *testing.T) {
 	t.Parallel()
 	broker, trusting := apptest.SecureBroker(t, "group.streams.initial.rebalance.delay.ms=0")
 	cl := testclient.Connect(t, broker, kgo.DialTLSConfig(trusting), kgo.SASL(plain.Auth{User: "app", Pass: "right"}.AsMechanism()),
-		kgo.AllowAutoTopicCreation())
+		kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1))
+	if _, err := cl.Admin.CreateTopic(t.Context(), 1, 1, nil, "word-counts"); err != nil {
+		t.Fatal(err)
+	}
 	if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "lines", Value: []byte("a b")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}

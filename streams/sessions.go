@@ -6,30 +6,6 @@ import (
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
-const (
-	// latestSessionsBytes limits the memory of a latestSessions, and latestSessionOverhead is about what a key takes besides its bytes.
-	latestSessionsBytes   = 1 << 20
-	latestSessionOverhead = 64
-)
-
-// latestSessions remembers the last session of recent keys, which saves a scan for each record that is in order.
-type latestSessions struct {
-	ids   map[string]*windowID
-	bytes int
-}
-
-func (l *latestSessions) set(key []byte, id windowID) {
-	if known := l.ids[string(key)]; known != nil {
-		*known = id
-		return
-	}
-	if l.ids == nil || l.bytes > latestSessionsBytes {
-		*l = latestSessions{ids: map[string]*windowID{}}
-	}
-	l.ids[string(key)] = new(id)
-	l.bytes += len(key) + latestSessionOverhead
-}
-
 func (a *windowAggregator[K, V, A]) addToSession(key []byte, r record[K, V]) (added bool) {
 	sessions, isLatest := a.sessionsNear(key, r.time)
 	id := windowID{r.time, r.time}
@@ -45,7 +21,12 @@ func (a *windowAggregator[K, V, A]) addToSession(key []byte, r record[K, V]) (ad
 	result := a.fold(r, aggregate, len(sessions) == 0)
 	a.store.values.encodeUnless(!result.found, result.value)
 	if isLatest {
-		a.latest.set(key, id)
+		// Knowing the last session of a key saves a scan for each record that is in order.
+		var hint [sessionIDSize]byte
+		a.store.SetHint(key, id.append(hint[:0], sessionIDSize))
+	}
+	if len(sessions) != 1 || sessions[0].id != id {
+		a.store.assumeAbsent(key, id) // the next record will probably replace it before the commit
 	}
 	var old []byte
 	for _, s := range sessions {
@@ -63,13 +44,14 @@ func (a *windowAggregator[K, V, A]) addToSession(key []byte, r record[K, V]) (ad
 // sessions of a key are more than the gap apart, so none matters before one that starts at or before the time.
 func (a *windowAggregator[K, V, A]) sessionsNear(key []byte, time int64) (sessions []*windowEntry, isLatest bool) {
 	gap := a.windows.size
-	if id := a.latest.ids[string(key)]; id != nil && id.suffix <= time {
+	if hint := a.store.Hint(key); hint != nil && parseWindowID(hint).suffix <= time {
+		id := parseWindowID(hint)
 		if id.time < max(time-gap, a.store.retainedFrom()) {
 			return nil, true
 		}
 		// The session is missing if its result was null, or if a later operator failed while it replaced others.
-		if e, ok := a.store.Get(a.store.localKey(key, *id)); ok {
-			return []*windowEntry{windowEntry{*id, e.Value, e.Timestamp}.clone()}, true
+		if e, ok := a.store.Get(a.store.localKey(key, id)); ok {
+			return []*windowEntry{windowEntry{id, e.Value, e.Timestamp}.clone()}, true
 		}
 	}
 	// A session leaves a deleted entry behind at each of its former ends, so the search jumps from its end to its start.

@@ -70,7 +70,7 @@ func addSink[K, V any](in *edge[record[K, V]], topic *task.Topic, keys serde.Ser
 			o := task.Output{Topic: name, Timestamp: r.time, Headers: t.Headers, Partition: -1}
 			o.Key, o.Value = keyCodec.encodeUnless(r.noKey, r.key), valueCodec.encodeUnless(r.noValue, r.value)
 			if partial != nil && !r.noKey {
-				o.PartitionKey = partial.partitionKey(o.Key)
+				o.KeySuffix = len(o.Key) - len(partial.partitionKey(o.Key))
 			}
 			t.Send(o)
 		}

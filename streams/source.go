@@ -42,21 +42,23 @@ func addSource[K, V any](b *Builder, source *task.Source, keys serde.Serde[K], v
 		topic, next := t.Env.Topology.TopicName(source.Topic), out.open(t)
 		keyCodec, valueCodec := newCodec(t, keys, serde.Key(topic)), newCodec(t, values, serde.Value(topic))
 		var head record[K, V]
+		hadHeaders := false
 		decode := func(raw *kgo.Record) int64 {
-			head = record[K, V]{time: raw.Timestamp.UnixMilli(), noKey: raw.Key == nil, noValue: raw.Value == nil}
-			keyCodec.field.SchemaHeader, valueCodec.field.SchemaHeader = schemaHeaders(raw)
-			if !head.noKey {
-				head.key = keyCodec.decodeInput(raw.Key)
+			head.time, head.noKey, head.noValue = raw.Timestamp.UnixMilli(), raw.Key == nil, raw.Value == nil
+			if raw.Headers != nil || hadHeaders {
+				keyCodec.field.SchemaHeader, valueCodec.field.SchemaHeader = schemaHeaders(raw)
+				hadHeaders = raw.Headers != nil
 			}
-			if !head.noValue {
-				if head.value = valueCodec.decodeInput(raw.Value); timeOf != nil {
-					head.time = timeOf(head.key, head.value).UnixMilli()
-				}
+			keyCodec.decodeInput(raw.Key, &head.key)
+			if valueCodec.decodeInput(raw.Value, &head.value); timeOf != nil && !head.noValue {
+				head.time = timeOf(head.key, head.value).UnixMilli()
 			}
 			return head.time
 		}
 		return task.Decoder{Decode: decode, Process: func() {
-			t.Headers = withoutSchemaHeaders(t.Headers)
+			if hadHeaders {
+				t.Headers = withoutSchemaHeaders(t.Headers)
+			}
 			next(head)
 		}}
 	}

@@ -209,7 +209,7 @@ func TestWindowsAreDeletedAfterTheirRetention(t *testing.T) {
 			streamstest.NewTopic[string, string](d, "in").PipeAt("a", "x", at(minute*60_000+1000))
 		}
 		if n := len(d.Store("s")); n < 10 || n > 16 {
-			t.Errorf("%v: %d windows are left, want those of the last 10 to 16 minutes", w, n)
+			t.Errorf("%v: %d windows are left, want the ones from the last 10 to 16 minutes", w, n)
 		}
 	}
 }

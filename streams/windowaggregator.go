@@ -19,8 +19,6 @@ type windowAggregator[K, V, A any] struct {
 	late    func(record[K, V])
 
 	due int64 // no open window has a lower id.time, so until then closing needs no scan
-
-	latest latestSessions
 }
 
 func (a *windowAggregator[K, V, A]) process(r record[K, V]) {

@@ -128,8 +128,8 @@ func (k Windowed[K]) id(w Windows) windowID {
 	return windowID{time: k.Start.UnixMilli()}
 }
 
-// WindowedSerde returns the serde with which windowed tables write their keys; use it to read them from a topic. Its bytes equal
-// those of Java's TimeWindowedSerde or SessionWindowedSerde. All windows of a key go to the same partition.
+// WindowedSerde returns the serde with which windowed tables write their keys; use it to read them from a topic. It writes the same
+// bytes as Java's TimeWindowedSerde or SessionWindowedSerde. All windows of a key go to the same partition.
 func WindowedSerde[K any](keys serde.Serde[K], w Windows) serde.Serde[Windowed[K]] {
 	return windowedSerde[K]{keys, w}
 }

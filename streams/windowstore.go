@@ -77,6 +77,14 @@ func (s *openWindows[K, V]) write(key []byte, id windowID, value []byte, timesta
 	s.expire()
 }
 
+// assumeAbsent is state.Store.AssumeAbsent for an entry.
+func (s *openWindows[K, V]) assumeAbsent(key []byte, id windowID) {
+	s.AssumeAbsent(s.localKey(key, id))
+	if s.layout.indexed {
+		s.AssumeAbsent(s.layout.appendIndexKey(s.buf[:0], key, id))
+	}
+}
+
 // retainedFrom returns the lowest id.time that has not expired. With stream time, a store goes by its own newest entry, as in Java.
 func (s *openWindows[K, V]) retainedFrom() int64 {
 	if s.clock.IsStreamTime() {

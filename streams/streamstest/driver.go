@@ -3,6 +3,7 @@
 package streamstest
 
 import (
+	"bytes"
 	"cmp"
 	"log/slog"
 	"math"
@@ -157,7 +158,7 @@ func (d *Driver) start() {
 	d.check(err)
 	d.env = &task.Env{
 		Context: d.t.Context(), Topology: d.topology, Sizes: d.sizes, DB: db, Txn: db.Begin(memoryBytes),
-		Send:   func(r *kgo.Record) { d.uncommitted = append(d.uncommitted, r) },
+		Send:   d.send,
 		Now:    func() int64 { return d.now },
 		OnDrop: func(string) {},
 	}
@@ -179,6 +180,12 @@ func (d *Driver) start() {
 	}
 }
 
+func (d *Driver) send(r *kgo.Record) {
+	clone := *r
+	clone.Key, clone.Value = bytes.Clone(r.Key), bytes.Clone(r.Value)
+	d.uncommitted = append(d.uncommitted, &clone)
+}
+
 func (d *Driver) stop() {
 	if d.env != nil {
 		d.env.Txn.Close()
@@ -188,7 +195,7 @@ func (d *Driver) stop() {
 }
 
 func (d *Driver) restore(store *task.Store, p int32, records []*kgo.Record) {
-	d.check(d.env.DB.Restore(&store.Spec, p, task.ChangelogEntries(records), state.Position{}))
+	d.check(d.env.DB.Restore(&store.Spec, p, task.AppendChangelog(nil, records), state.Position{}))
 }
 
 // eachTask calls f for the tasks from upstream to downstream, and processes the results in between.
@@ -229,7 +236,7 @@ func (d *Driver) run() {
 }
 
 func (d *Driver) commit(t *task.Task) {
-	d.env.SendChanges(nil)
+	d.env.SendChanges(func(*state.Store) {})
 	d.check(d.env.Txn.Commit(func(*state.Store) state.Position { return state.Position{} }))
 	for _, in := range t.Inputs {
 		d.offsets[partition{in.Topic, t.ID.Partition}] = t.Offset(in)

@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"time"
 
@@ -61,6 +62,7 @@ type Options struct {
 // Instance is one process of an application.
 type Instance struct {
 	o       Options
+	budget  budget
 	metrics *metrics
 	board   *board
 
@@ -73,7 +75,7 @@ type Instance struct {
 
 // New returns an instance that is not running yet.
 func New(o Options) *Instance {
-	in := &Instance{o: o, board: newBoard()}
+	in := &Instance{o: o, budget: divideBudget(o.MemoryBytes, o.Threads, len(o.Topology.Stores()) > 0), board: newBoard()}
 	in.metrics = newMetrics(o.Topology.ApplicationID, in.board)
 	return in
 }
@@ -86,7 +88,8 @@ func (in *Instance) Run(ctx context.Context) (err error) {
 		}
 		defer in.o.Registerer.Unregister(in.metrics)
 	}
-	if in.db, err = state.Open(state.Options{Dir: in.o.Dir, MemoryBytes: in.o.MemoryBytes / 2, Logger: in.o.Logger}); err != nil {
+	defer runtime.KeepAlive(make([]byte, in.budget.ballast))
+	if in.db, err = state.Open(state.Options{Dir: in.o.Dir, MemoryBytes: int64(in.budget.database), Logger: in.o.Logger}); err != nil {
 		return fmt.Errorf("%w; if another instance runs on this machine, give each its own StateDir", err)
 	}
 	defer func() {

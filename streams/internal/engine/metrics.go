@@ -29,7 +29,7 @@ func newMetrics(application string, b *board) *metrics {
 			return sum
 		}))
 	}
-	m.processed = counter("processed_records_total", "Records that tasks have processed, including those of repartition topics.")
+	m.processed = counter("processed_records_total", "Records that tasks have processed, including records from repartition topics.")
 	m.restored = counter("restored_records_total", "Records that were applied from changelogs.")
 	m.commits = counter("commits_total", "Commits of offsets and state.")
 	m.restarts = counter("restarts_total", "Times that a thread went back to its last commit.")

@@ -20,7 +20,10 @@ const (
 	// transactionSlack is how much longer than the commit interval a transaction may take, and so limits a commit. It is also how
 	// long the others wait for the transaction of an instance that has died.
 	transactionSlack = 10 * time.Second
-	bufferBytes      = 8 << 20
+	// minBufferBytes has room for the largest record that the client takes.
+	minBufferBytes = 1 << 20
+	// bufferedRecordBytes is about what a small record takes while it waits.
+	bufferedRecordBytes = 400
 )
 
 // producer writes a session's records, and commits them with its offsets.
@@ -28,7 +31,7 @@ type producer struct {
 	s           *session
 	cl          *kgo.Client
 	closeClient func()
-	promise     func(*kgo.Record, error)
+	records     recordPool
 	failure     atomic.Pointer[error] // of the first record that failed
 	hasSent     bool                  // since the last commit
 }
@@ -40,8 +43,8 @@ func newProducer(ctx context.Context, s *session) (*producer, error) {
 		kgo.RecordPartitioner(partitioner{}),
 		kgo.AllowAutoTopicCreation(),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), // as in Java; a topic's compression.type can change that
-		kgo.MaxBufferedBytes(bufferBytes),
-		kgo.MaxBufferedRecords(50_000),
+		kgo.MaxBufferedBytes(max(s.in.budget.produced, minBufferBytes)),
+		kgo.MaxBufferedRecords(max(s.in.budget.produced/bufferedRecordBytes, 1000)),
 		kgo.ProduceRequestTimeout(requestTimeout),
 		// No delivery timeout: the library counts it from a record's timestamp, which is the time of the event here.
 		kgo.ConcurrentTransactionsBackoff(2 * time.Millisecond),
@@ -54,10 +57,9 @@ func newProducer(ctx context.Context, s *session) (*producer, error) {
 		return nil, err
 	}
 	p := &producer{s: s, cl: cl, closeClient: sync.OnceFunc(cl.Close)}
-	p.promise = func(r *kgo.Record, err error) {
+	p.records.finished = func(r *kgo.Record, err error) {
 		if err != nil {
-			err = fmt.Errorf("write to topic %s: %w", r.Topic, err)
-			p.failure.CompareAndSwap(nil, &err)
+			p.failure.CompareAndSwap(nil, new(fmt.Errorf("write to topic %s: %w", r.Topic, err)))
 		}
 	}
 	stop := context.AfterFunc(ctx, p.closeClient)
@@ -72,16 +74,17 @@ func newProducer(ctx context.Context, s *session) (*producer, error) {
 // send implements task.Env.Send. A failure shows at the next commit.
 func (p *producer) send(r *kgo.Record) {
 	if !p.hasSent && !p.s.in.o.AtLeastOnce {
-		p.promise(r, p.cl.BeginTransaction())
+		p.records.finished(r, p.cl.BeginTransaction())
 	}
 	p.hasSent = true
-	p.cl.Produce(p.s.ctx, r, p.promise)
+	r, promise := p.records.copy(r)
+	p.cl.Produce(p.s.ctx, r, promise)
 }
 
 // sendChanges sends the changes of all stores, and returns the last record of each store that has any.
 func (p *producer) sendChanges(env *task.Env) map[*state.Store]*kgo.Record {
 	last := map[*state.Store]*kgo.Record{}
-	env.SendChanges(func(s *state.Store, r *kgo.Record) { last[s] = r })
+	env.SendChanges(func(s *state.Store) { last[s] = p.records.keepLast() })
 	return last
 }
 

@@ -15,6 +15,12 @@ import (
 
 const (
 	restoreBytes = 1 << 20 // from one partition at a time
+	// restoreRecords is how many records are decoded at a time.
+	restoreRecords = 512
+	// entryBytes is about what a record takes besides its key and value while it waits to be written.
+	entryBytes = 40
+	// bulkOffsets is the backlog from which a partition is restored alone. Pebble then rewrites the data far less often.
+	bulkOffsets = 100_000
 	// maxCatchingUp is how many partitions of active tasks are restored at a time, which limits the memory. Others have as many.
 	maxCatchingUp = 4
 	// tombstoneLife is how long a changelog is trusted to keep tombstones: half of the default of delete.retention.ms.
@@ -26,11 +32,13 @@ type restorer struct {
 	in      *Instance
 	fetcher *fetch.Fetcher
 	slots   map[Role]chan struct{}
+	bulk    map[Role]chan struct{}
 }
 
 func newRestorer(in *Instance, cl *kgo.Client) *restorer {
 	slots := map[Role]chan struct{}{Active: make(chan struct{}, maxCatchingUp), Standby: make(chan struct{}, maxCatchingUp)}
-	return &restorer{in, fetch.New(cl, restoreBytes), slots}
+	bulk := map[Role]chan struct{}{Active: make(chan struct{}, 1), Standby: make(chan struct{}, 1)}
+	return &restorer{in, fetch.New(cl, restoreBytes, in.budget.restoring), slots, bulk}
 }
 
 // changelog is a partition of a store's topic.
@@ -76,38 +84,53 @@ func (r *restorer) catchUp(ctx context.Context, c *changelog, role Role) error {
 	}
 	defer r.in.board.setRestoring(c, 0)
 	r.in.board.setRestoring(c, c.end-c.position.Offset)
+	turns, runBytes := r.slots[role], 0
+	if c.end-c.position.Offset >= bulkOffsets {
+		turns, runBytes = r.bulk[role], r.in.budget.database/3
+	}
 	select {
-	case r.slots[role] <- struct{}{}:
-		defer func() { <-r.slots[role] }()
+	case turns <- struct{}{}:
+		defer func() { <-turns }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	return r.follow(ctx, c, c.end)
+	return r.follow(ctx, c, c.end, runBytes)
 }
 
-// follow applies a changelog until an offset, which may be math.MaxInt64.
-func (r *restorer) follow(ctx context.Context, c *changelog, until int64) error {
+// follow applies a changelog until an offset, which may be math.MaxInt64. It collects up to runBytes for each write.
+func (r *restorer) follow(ctx context.Context, c *changelog, until int64, runBytes int) error {
 	ready := make(chan struct{}, 1)
 	cursor := r.fetcher.Open(c.topic, c.position.TopicID, c.partition, c.position.Offset, ready)
 	defer cursor.Close()
-	for c.position.Offset < until {
-		select {
-		case <-ready:
-		case <-ctx.Done():
-			return ctx.Err()
+	var run []state.Entry
+	for size := 0; c.position.Offset < until; {
+		if err := ctx.Err(); err != nil {
+			return err
 		}
-		batch := cursor.Take()
+		batch := cursor.Take(restoreRecords)
 		if batch.Err != nil {
 			return restartIfOutOfRange(batch.Err)
 		}
 		if batch.Next == c.position.Offset {
+			select {
+			case <-ready:
+			case <-ctx.Done():
+			}
 			continue
 		}
-		c.position.Offset = batch.Next
-		if err := r.in.db.Restore(&c.store.Spec, c.partition, task.ChangelogEntries(batch.Records), c.position); err != nil {
+		c.position.Offset, run = batch.Next, task.AppendChangelog(run, batch.Records)
+		for _, record := range batch.Records {
+			size += len(record.Key) + len(record.Value) + entryBytes
+		}
+		if size < runBytes && batch.Next < until {
+			continue
+		}
+		if err := r.in.db.Restore(&c.store.Spec, c.partition, run, c.position); err != nil {
 			return fmt.Errorf("restore store %s from topic %s: %w", c.store.Name, c.topic, err)
 		}
-		r.in.metrics.restored.Add(float64(len(batch.Records)))
+		r.in.metrics.restored.Add(float64(len(run)))
+		clear(run)
+		run, size = run[:0], 0
 		if until != math.MaxInt64 {
 			r.in.board.setRestoring(c, until-c.position.Offset)
 		}
@@ -139,7 +162,7 @@ func (r *restorer) startGlobals(ctx context.Context, known *topics, start func(f
 			if err := r.catchUp(ctx, c, Active); err != nil {
 				return err
 			}
-			start(func(ctx context.Context) error { return r.follow(ctx, c, math.MaxInt64) })
+			start(func(ctx context.Context) error { return r.follow(ctx, c, math.MaxInt64, 0) })
 		}
 	}
 	r.in.board.open(r.in.db)

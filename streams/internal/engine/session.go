@@ -23,7 +23,7 @@ const (
 	// stopTimeout is how long a thread that is stopped tries to commit.
 	stopTimeout = 30 * time.Second
 	// recordsPerTurn is how many records a task processes before the next one has its turn.
-	recordsPerTurn = 500
+	recordsPerTurn = 256
 	inputBytes     = 256 << 10 // from one partition at a time
 )
 
@@ -56,7 +56,10 @@ func (t *thread) runSession(ctx context.Context) (err error) {
 	}
 	s.ctx, s.fail = context.WithCancelCause(context.WithoutCancel(ctx))
 	defer s.fail(nil)
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopTimeout, func() { s.fail(ctx.Err()) }) })()
+	defer context.AfterFunc(ctx, func() {
+		pause(s.ctx, stopTimeout)
+		s.fail(ctx.Err())
+	})()
 
 	// A join blocks its connection, and commits must get through meanwhile.
 	memberClient, err := in.connect("", kgo.ClientID(t.name))
@@ -71,7 +74,7 @@ func (t *thread) runSession(ctx context.Context) (err error) {
 	if s.producer, err = newProducer(ctx, s); err != nil {
 		return err
 	}
-	s.fetcher = fetch.New(s.producer.cl, inputBytes)
+	s.fetcher = fetch.New(s.producer.cl, inputBytes, in.budget.fetched)
 	s.env = s.newEnv(ctx)
 
 	// The member leaves last, so that nobody gets a task whose transaction is still open.
@@ -95,7 +98,7 @@ func (s *session) newEnv(ctx context.Context) *task.Env {
 	handle := in.o.BadRecords.Handler(s.producer.send)
 	return &task.Env{
 		Context: ctx, Topology: in.o.Topology, Sizes: s.topics.sizes, DB: in.db,
-		Txn:    in.db.Begin(int(in.o.MemoryBytes) / 2 / in.o.Threads),
+		Txn:    in.db.Begin(in.budget.transaction),
 		Send:   s.producer.send,
 		Now:    func() int64 { return time.Now().UnixMilli() },
 		OnDrop: func(reason string) { in.metrics.dropped.WithLabelValues(reason).Inc() },
@@ -148,9 +151,13 @@ func (s *session) loop(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if ready = s.wake; n > 0 {
+		if n > 0 {
 			ready = busy
-		} else if s.in.o.Bounded {
+			continue
+		}
+		ready = s.wake
+		s.fetcher.Starving()
+		if s.in.o.Bounded {
 			if done, err := s.finish(); done || err != nil {
 				return err
 			}
@@ -242,6 +249,7 @@ func (s *session) subtopology(id task.ID) *task.Subtopology {
 // commit makes the tasks' output, state and offsets durable together.
 func (s *session) commit() error {
 	s.lastCommit = time.Now()
+	s.env.Txn.EndScans() // even if nothing has changed
 	var changed []*slot
 	last := s.producer.sendChanges(s.env)
 	for _, sl := range s.active {

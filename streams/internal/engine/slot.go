@@ -96,7 +96,7 @@ func (s *session) restore(ctx context.Context, sl *slot) (err error) {
 				err = r.catchUp(storesCtx, c, sl.role)
 			}
 			if err == nil && sl.role == Standby {
-				err = r.follow(storesCtx, c, math.MaxInt64)
+				err = r.follow(storesCtx, c, math.MaxInt64, 0)
 			}
 			return err
 		})
@@ -201,13 +201,13 @@ func (s *session) startRestoredTasks() (err error) {
 	return nil
 }
 
-// feed moves fetched records to the inputs of a task that have room.
+// feed moves fetched records to the inputs of a task that are empty.
 func (s *session) feed(sl *slot) error {
 	for _, in := range sl.inputs {
-		if in.QueuedBytes() > recordsPerTurn*300 || in.last.Next >= in.limit && !in.last.At.IsZero() {
+		if !in.Empty() || in.last.Next >= in.limit && !in.last.At.IsZero() {
 			continue
 		}
-		batch := in.cursor.Take()
+		batch := in.cursor.Take(recordsPerTurn)
 		if batch.Err != nil {
 			return restartIfOutOfRange(batch.Err)
 		}

@@ -47,8 +47,8 @@ func (t *thread) run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil // the next start repeats what was not committed
 		}
-		t.log.Warn("going back to the last commit", "event", "streams_session_restarted", "error", err)
 		t.in.metrics.restarts.Inc()
+		t.log.Warn("going back to the last commit", "event", "streams_session_restarted", "error", err)
 		if time.Since(began) > maxRestartDelay {
 			delay = retryDelay
 		}

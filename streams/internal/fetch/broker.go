@@ -7,15 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
-
-// asked is a cursor in a request.
-type asked struct {
-	cursor *Cursor
-	offset int64
-}
 
 // fetchFrom fetches for the cursors that a broker leads, until ctx ends.
 func (f *Fetcher) fetchFrom(ctx context.Context, broker int32, changed <-chan struct{}) {
@@ -37,10 +30,10 @@ func (f *Fetcher) fetchFrom(ctx context.Context, broker int32, changed <-chan st
 }
 
 // request returns the request for the cursors of a broker that have room.
-func (f *Fetcher) request(broker int32, round int) (*kmsg.FetchRequest, []asked) {
-	q := kmsg.NewPtrFetchRequest()
-	q.IsolationLevel, q.MinBytes, q.MaxBytes, q.MaxWaitMillis = 1, 1, maxBytes, int32(maxWait.Milliseconds())
-	var cursors []asked
+func (f *Fetcher) request(broker int32, round int) (*kmsg.FetchRequest, []*Cursor) {
+	q, maxBytes := kmsg.NewPtrFetchRequest(), min(max(f.memoryBytes/2, minResponseBytes), maxResponseBytes)
+	q.IsolationLevel, q.MinBytes, q.MaxBytes, q.MaxWaitMillis = 1, 1, int32(maxBytes), int32(maxWait.Milliseconds())
+	var cursors []*Cursor
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for i := range f.cursors {
@@ -48,7 +41,7 @@ func (f *Fetcher) request(broker int32, round int) (*kmsg.FetchRequest, []asked)
 		if c.leader != broker {
 			continue
 		}
-		if c.full {
+		if !c.hasRoom() {
 			q.MaxWaitMillis = 0 // it will soon want more, and must not wait behind the others
 			continue
 		}
@@ -57,62 +50,76 @@ func (f *Fetcher) request(broker int32, round int) (*kmsg.FetchRequest, []asked)
 			t, q.Topics = len(q.Topics), append(q.Topics, kmsg.FetchRequestTopic{Topic: c.topic, TopicID: c.topicID})
 		}
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.FetchOffset, p.CurrentLeaderEpoch, p.PartitionMaxBytes = c.partition, c.batch.Next, c.epoch, f.partitionBytes
+		p.Partition, p.FetchOffset, p.CurrentLeaderEpoch, p.PartitionMaxBytes = c.partition, c.status.Next, c.epoch, f.partitionBytes
 		q.Topics[t].Partitions = append(q.Topics[t].Partitions, p)
-		cursors = append(cursors, asked{c, c.batch.Next})
+		cursors = append(cursors, c)
 	}
 	return q, cursors
 }
 
 // exchange sends a request and hands out the response. It reports whether any cursor has moved.
-func (f *Fetcher) exchange(ctx context.Context, broker int32, q *kmsg.FetchRequest, cursors []asked) (moved bool) {
+func (f *Fetcher) exchange(ctx context.Context, broker int32, q *kmsg.FetchRequest, cursors []*Cursor) (moved bool) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	began := time.Now()
 	resp, err := q.RequestWith(ctx, f.cl.Broker(int(broker)))
-	for _, a := range cursors {
-		batch := Batch{Err: kerr.NotLeaderForPartition}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, c := range cursors {
+		var p *kmsg.FetchResponseTopicPartition
 		if err == nil {
-			batch = f.decode(resp, a)
+			p = c.partitionIn(resp)
 		}
-		batch.At = began
-		moved = f.deliver(a, batch) || moved
+		moved = c.deliver(p, began) || moved
 	}
 	return moved
 }
 
-func (f *Fetcher) decode(resp *kmsg.FetchResponse, a asked) Batch {
-	c := a.cursor
+// partitionIn returns the cursor's part of a response, or nil.
+func (c *Cursor) partitionIn(resp *kmsg.FetchResponse) *kmsg.FetchResponseTopicPartition {
 	for _, t := range resp.Topics {
 		if t.Topic != c.topic && (resp.Version < 13 || t.TopicID != c.topicID) {
 			continue
 		}
-		for i := range t.Partitions {
-			if p := &t.Partitions[i]; p.Partition == c.partition {
-				o := kgo.ProcessFetchPartitionOpts{Offset: a.offset, IsolationLevel: kgo.ReadCommitted(), Topic: c.topic, Partition: c.partition}
-				fetched, next := kgo.ProcessFetchPartition(o, p, f.decompressor, nil)
-				return Batch{Records: fetched.Records, Next: next, End: p.LastStableOffset, Err: fetched.Err}
+		for _, p := range t.Partitions {
+			if p.Partition == c.partition {
+				return &p
 			}
 		}
 	}
-	return Batch{Err: kerr.NotLeaderForPartition}
+	return nil
 }
 
-func (f *Fetcher) deliver(a asked, batch Batch) (moved bool) {
-	c := a.cursor
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	switch {
-	case errors.Is(batch.Err, kerr.CorruptMessage), batch.Err != nil && !kerr.IsRetriable(batch.Err):
-		c.fail(batch.Err)
-	case batch.Err != nil:
+// deliver takes the answer to a request that was sent at a time, or nil if there is none. It reports whether the cursor has moved.
+func (c *Cursor) deliver(p *kmsg.FetchResponseTopicPartition, at time.Time) (moved bool) {
+	f := c.fetcher
+	if c.closed || c.status.Err != nil {
+		return false
+	}
+	var err error = kerr.NotLeaderForPartition
+	if p != nil {
+		err = kerr.ErrorForCode(p.ErrorCode)
+	}
+	if kerr.IsRetriable(err) && !errors.Is(err, kerr.CorruptMessage) {
 		c.leader = noLeader
 		Signal(f.lookup)
-	default:
-		if moved = batch.Next > a.offset; moved || c.batch.At.IsZero() || batch.End != c.batch.End {
-			Signal(c.ready)
-		}
-		c.batch, c.full = batch, len(batch.Records) > 0
+		return false
 	}
+	var next int64
+	if err == nil {
+		p.RecordBatches, next, err = completeBatches(p.RecordBatches)
+	}
+	if err != nil {
+		c.fail(err)
+		return false
+	}
+	if moved = next > c.status.Next; moved {
+		c.waiting, c.status.Next = p, next
+		f.held, f.starving = f.held+len(p.RecordBatches), false
+	}
+	if moved || c.status.At.IsZero() || p.LastStableOffset != c.status.End {
+		Signal(c.ready)
+	}
+	c.status.End, c.status.At = p.LastStableOffset, at
 	return moved
 }

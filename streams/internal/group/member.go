@@ -57,7 +57,7 @@ type Options struct {
 // Assignment is what a member should run.
 type Assignment struct {
 	Active, Standby []task.ID
-	// Endpoints are those of all processes in the group.
+	// Endpoints has the endpoint of each process in the group.
 	Endpoints []string
 	// Version counts the assignments of a member.
 	Version int `json:"-"`

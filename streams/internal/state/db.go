@@ -18,6 +18,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -40,16 +41,20 @@ func Open(o Options) (*DB, error) {
 		DisableWAL: true,
 		// Pebble charges its memtables to the cache.
 		CacheSize:                   o.MemoryBytes,
-		MemTableSize:                uint64(min(max(o.MemoryBytes/4, 1<<20), 64<<20)),
+		MemTableSize:                uint64(min(max(o.MemoryBytes/3, 512<<10), 64<<20)),
 		MemTableStopWritesThreshold: 2,
-		L0CompactionThreshold:       8, // fewer rewrites; the Bloom filters keep reads cheap
+		L0CompactionThreshold:       16, // fewer rewrites; the Bloom filters keep reads cheap
 		L0StopWritesThreshold:       40,
 		// Fixed, so that an update of the library does not keep an older build from opening the directory.
 		FormatMajorVersion: pebble.FormatColumnarBlocks,
 		Logger:             logger{o.Logger},
 	}
 	options.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // the other levels inherit it
-	if o.Dir == "" {
+	options.Levels[0].BlockSize = 8 << 10                   // also inherited; cheaper to write than 4 KiB, and hardly slower to read
+	// The first level is small and short-lived, so compressing it would gain little.
+	options.Levels[0].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
+	options.Levels[1].Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }
+	if options.FS = (bufferedFS{vfs.Default}); o.Dir == "" {
 		options.FS = vfs.NewMem()
 	}
 	db, err := pebble.Open(o.Dir, options)
@@ -111,6 +116,10 @@ type view struct {
 	source     pebble.Reader
 	prefix     []byte
 	key, value []byte // reused
+	// If keepIterator is set, idle is the iterator of the last scan. It saves opening the same files again.
+	keepIterator bool
+	idle         *pebble.Iterator
+	bounds       pebble.IterOptions
 }
 
 // fullKey returns the key in the database. It is valid until the next call.
@@ -146,14 +155,41 @@ func (v *view) scan(from, to []byte, first, next func(*pebble.Iterator) bool) it
 		if to != nil && string(from) >= string(to) {
 			return
 		}
-		it, err := v.source.NewIter(&pebble.IterOptions{LowerBound: slices.Concat(v.prefix, from), UpperBound: upperBound(v.prefix, to)})
-		must(err)
-		defer func() { must(it.Close()) }()
+		it := v.iterator(from, to)
+		defer v.release(it)
 		for ok := first(it); ok; ok = next(it) {
 			if !yield(decodeEntry(it.Key()[len(v.prefix):], it.Value())) {
 				return
 			}
 		}
+	}
+}
+
+func (v *view) iterator(from, to []byte) *pebble.Iterator {
+	v.bounds = pebble.IterOptions{LowerBound: slices.Concat(v.prefix, from), UpperBound: upperBound(v.prefix, to)}
+	if it := v.idle; it != nil {
+		v.idle = nil
+		it.SetOptions(&v.bounds) // which also lets it see the batch as it is now
+		return it
+	}
+	it, err := v.source.NewIter(&v.bounds)
+	must(err)
+	return it
+}
+
+func (v *view) release(it *pebble.Iterator) {
+	if v.keepIterator && v.idle == nil && it.Error() == nil {
+		v.idle = it
+	} else {
+		must(it.Close())
+	}
+}
+
+// closeIdle must be called before the batch or the store's part of the database changes in any other way than by staging.
+func (v *view) closeIdle() {
+	if v.idle != nil {
+		_ = v.idle.Close() // it had no error
+		v.idle = nil
 	}
 }
 

@@ -44,6 +44,7 @@ func TestAStoreMatchesAModelThroughCommitsAbortsAndRestoration(t *testing.T) {
 	spec, txn := &Spec{Name: "s"}, db.Begin(cacheBytes)
 	defer func() { txn.Close() }()
 	store, current, committed := txn.Open(spec, 0), model{}, model{}
+	hints := map[string]string{}
 	key := func() []byte {
 		k := []byte{}
 		for range rng.IntN(4) {
@@ -60,11 +61,33 @@ func TestAStoreMatchesAModelThroughCommitsAbortsAndRestoration(t *testing.T) {
 		switch k, n := key(), rng.IntN(100); {
 		case n < 35:
 			e := Entry{k, []byte(strings.Repeat("v", rng.IntN(20))), step}
+			if _, exists := current[string(k)]; !exists && n%2 == 0 {
+				store.AssumeAbsent(k)
+			}
 			store.Put(k, e.Value, step)
 			current[string(k)] = text(e)
 		case n < 50:
 			store.Delete(k, step)
 			delete(current, string(k))
+		case n < 55:
+			if hint := store.Hint(k); hint != nil && string(hint) != hints[string(k)] {
+				t.Fatalf("step %d: the hint of %q is %q, want %q", step, k, hint, hints[string(k)])
+			}
+			hints[string(k)] = fmt.Sprint(step)
+			store.SetHint(k, fmt.Append(nil, step))
+		case n < 57:
+			// The loop does not see its own changes, and the scan inside does.
+			var outer []string
+			before := current.scan(k, nil)
+			for e := range store.Scan(k, nil) {
+				if outer = append(outer, string(e.Key)+"="+text(e)); len(outer) == 1 {
+					inner := key()
+					store.Put(inner, nil, step)
+					current[string(inner)] = text(Entry{Timestamp: step})
+					check("inner", collect(store.Scan(inner, nil)), current.scan(inner, nil))
+				}
+			}
+			check("outer", outer, before)
 		case n < 85:
 			want, exists := current[string(k)]
 			if e, ok := store.Get(k); ok != exists || ok && text(e) != want {
@@ -99,7 +122,9 @@ func TestAStoreMatchesAModelThroughCommitsAbortsAndRestoration(t *testing.T) {
 			}
 		default:
 			txn.Close()
-			txn = db.Begin(cacheBytes)
+			if txn = db.Begin(cacheBytes); step%4 == 0 { // an empty store, whose highest key has yet to grow
+				spec, committed = &Spec{Name: fmt.Sprint("s", step)}, model{}
+			}
 			store, current = txn.Open(spec, 0), maps.Clone(committed)
 		}
 	}

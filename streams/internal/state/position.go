@@ -19,6 +19,9 @@ const positionFormat = 1
 // of the operator's clock.
 const restoreSlack = 24 * time.Hour
 
+// batchEntryOverhead is about what a batch needs for an entry besides its key and value.
+const batchEntryOverhead = 13
+
 // Position says how much of a changelog a local store has.
 type Position struct {
 	// TopicID tells the changelog from an earlier one with the same name.
@@ -61,32 +64,29 @@ func (db *DB) Clear(spec *Spec, partition int32) error {
 	return db.pebble.DeleteRange(prefix, end, pebble.NoSync)
 }
 
-// Restore applies records of a changelog, and stores the position after them. It overwrites records.
+// Restore applies records of a changelog, and stores the position after them. It overwrites records. If they take a
+// sixth of Options.MemoryBytes or more, Pebble writes them straight to a table, which is much faster.
 func (db *DB) Restore(spec *Spec, partition int32, records []Entry, after Position) error {
-	batch := db.pebble.NewBatch()
-	defer batch.Close()
 	v := view{prefix: spec.dataPrefix(partition)}
 	var newest int64
-	order := make([]int32, len(records))
+	size := 1 << 10 // for the position
 	for i, e := range records {
-		order[i], newest = int32(i), max(newest, e.Timestamp)
+		newest = max(newest, e.Timestamp)
 		if toLocal := spec.Layout.ToLocal; toLocal != nil {
 			var ok bool
 			if records[i], ok = toLocal(e); !ok {
 				return fmt.Errorf("a record before offset %d does not have the format of this kind of store", after.Offset)
 			}
 		}
+		size += len(v.prefix) + len(records[i].Key) + len(e.Value) + batchEntryOverhead
 	}
+	batch := db.pebble.NewBatchWithSize(size)
+	defer batch.Close()
 	// Pebble inserts sorted keys much faster, and only the last record of a key counts.
-	slices.SortFunc(order, func(a, b int32) int {
-		if c := bytes.Compare(records[a].Key, records[b].Key); c != 0 {
-			return c
-		}
-		return int(a - b)
-	})
+	order := sortByKey(records)
 	for i, at := range order {
-		e := records[at]
-		if i+1 < len(order) && bytes.Equal(e.Key, records[order[i+1]].Key) {
+		e := records[at.index]
+		if i+1 < len(order) && at.head == order[i+1].head && bytes.Equal(e.Key, records[order[i+1].index].Key) {
 			continue
 		}
 		// A batch without an index cannot fail.

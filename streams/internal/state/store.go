@@ -3,51 +3,47 @@ package state
 import (
 	"iter"
 	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
 )
 
-// entryOverhead is about what a cached entry takes besides its key and value.
-const entryOverhead = 128
+// maxHeldBack limits how many changes each scan has to compare with its range.
+const maxHeldBack = 512
 
-// Store is a partition of a store within a transaction. Keys and values are those of its layout. It implements Reader, and
-// sees its own changes.
+// Store is a partition of a store within a transaction. Keys and values have the form that its layout gives them. It implements
+// Reader, and sees its own changes.
 type Store struct {
 	Spec      *Spec
 	Partition int32
 
-	txn      *Txn
-	view     view
-	cache    map[string]*cached
-	dirty    []*cached // changed since the last commit, in the order of their first change
-	unstaged []*cached // changed since they were last written to the batch
+	txn       *Txn
+	committed view // enough for single keys, because the cache has all changes
+	staged    view
+	cache     map[string]*cached
+	hints     map[string]*cached
+	changes   *cached   // the list of entries that have changed since the last commit, in the order of their first change
+	unstaged  []*cached // changed since they were last written to the batch
+
+	// No key is higher than these. They save most lookups of new keys if keys grow, as times and serial numbers do.
+	highestCommitted, highest string
 
 	expiredBefore, deletedBefore []byte
 }
-
-// cached is the current value of a key.
-type cached struct {
-	key       string
-	stored    []byte // nil if the key does not exist
-	timestamp int64
-	dirty     bool
-	unstaged  bool
-	read      bool // entries that are only written or scanned are not worth keeping
-}
-
-func (c *cached) size() int { return len(c.key) + cap(c.stored) + entryOverhead }
 
 // Get implements Reader. The value is also invalid after the next Put of the key.
 func (s *Store) Get(key []byte) (Entry, bool) {
 	c := s.cache[string(key)]
 	if c == nil {
-		s.txn.evict()
-		c = &cached{key: string(key)}
-		if _, ok := s.view.Get(key); ok {
-			c.stored = slices.Clone(s.view.value)
+		var stored []byte
+		if string(key) <= s.highestCommitted {
+			if _, ok := s.committed.Get(key); ok {
+				stored = slices.Clone(s.committed.value)
+			}
 		}
-		s.cache[c.key] = c
-		s.txn.cacheBytes += c.size()
+		c = s.txn.add(s.cache, key, stored)
+		c.fresh = stored == nil
 	}
-	if c.read = true; c.stored == nil {
+	if c.recent, c.read = c.read, true; c.stored == nil {
 		return Entry{}, false
 	}
 	return decodeEntry(key, c.stored), true
@@ -55,7 +51,7 @@ func (s *Store) Get(key []byte) (Entry, bool) {
 
 // Put sets a key. It copies its arguments.
 func (s *Store) Put(key, value []byte, timestamp int64) {
-	c := s.change(key, timestamp)
+	c := s.change(s.entry(key), timestamp)
 	before := cap(c.stored)
 	if before < 8+len(value) {
 		c.stored = make([]byte, 0, 8+len(value))
@@ -64,46 +60,103 @@ func (s *Store) Put(key, value []byte, timestamp int64) {
 	s.account(cap(c.stored) - before)
 }
 
-// Delete deletes a key. The timestamp is for the tombstone in the changelog.
+// Delete deletes a key. The timestamp is for the tombstone in the changelog. A key that was created since the last commit may
+// leave nothing in the changelog.
 func (s *Store) Delete(key []byte, timestamp int64) {
-	c := s.change(key, timestamp)
+	c := s.entry(key)
+	if c.fresh && c.stored != nil {
+		s.forget(c)
+		return
+	}
+	s.change(c, timestamp)
 	s.account(-cap(c.stored))
 	c.stored = nil
 }
 
+// AssumeAbsent says that a key does not exist. If it is put and deleted before the next commit, nothing has to be written.
+func (s *Store) AssumeAbsent(key []byte) {
+	if s.cache[string(key)] == nil {
+		c := s.txn.add(s.cache, key, nil)
+		c.fresh, c.read = true, true
+	}
+}
+
+// Hint returns what SetHint has noted for a key, or nil if that was evicted. It is valid until the next SetHint of the key.
+func (s *Store) Hint(key []byte) []byte {
+	c := s.hints[string(key)]
+	if c == nil {
+		return nil
+	}
+	c.recent = true
+	return c.stored
+}
+
+// SetHint notes something that saves an operator work. Hints share the memory of the caches, and have keys of their own.
+func (s *Store) SetHint(key, hint []byte) {
+	c := s.hints[string(key)]
+	if c == nil {
+		c = s.txn.add(s.hints, key, nil)
+	}
+	s.txn.cacheBytes -= cap(c.stored)
+	c.stored = append(c.stored[:0], hint...)
+	s.txn.cacheBytes += cap(c.stored)
+}
+
 // Scan implements Reader.
 func (s *Store) Scan(from, to []byte) iter.Seq[Entry] {
-	s.stage()
-	return s.view.Scan(from, to)
+	if string(from) > s.highest {
+		return noEntries
+	}
+	s.stage(from, to)
+	return s.staged.Scan(from, to)
 }
 
 // ScanBackward implements Reader.
 func (s *Store) ScanBackward(from, to []byte) iter.Seq[Entry] {
-	s.stage()
-	return s.view.ScanBackward(from, to)
+	if string(from) > s.highest {
+		return noEntries
+	}
+	s.stage(from, to)
+	return s.staged.ScanBackward(from, to)
 }
+
+func noEntries(func(Entry) bool) {}
 
 // Expire makes the next commit delete what the layout says has expired at a time. The changelog gets no tombstones, because its
 // retention does the same. Reads may still find expired entries afterwards.
 func (s *Store) Expire(now int64) { s.expiredBefore = s.Spec.Layout.ExpiredBefore(now) }
 
-// change returns the entry of a key, marked as changed.
-func (s *Store) change(key []byte, timestamp int64) *cached {
-	c := s.cache[string(key)]
-	if c == nil {
-		c = &cached{key: string(key)}
-		s.cache[c.key] = c
-		s.txn.cacheBytes += c.size()
+// entry returns the entry for a key that is about to be overwritten.
+func (s *Store) entry(key []byte) *cached {
+	if c := s.cache[string(key)]; c != nil {
+		return c
 	}
+	return s.txn.add(s.cache, key, nil)
+}
+
+// change marks an entry as changed, and returns it.
+func (s *Store) change(c *cached, timestamp int64) *cached {
 	if !c.dirty {
-		s.dirty = append(s.dirty, c)
+		c.moveToEnd(s.changes)
 		s.txn.dirtyBytes += c.size()
+		s.highest = max(s.highest, c.key)
 	}
-	if !c.unstaged {
+	if c.unstagedAt == 0 {
 		s.unstaged = append(s.unstaged, c)
+		c.unstagedAt = int32(len(s.unstaged))
 	}
-	c.dirty, c.unstaged, c.timestamp = true, true, timestamp
+	c.dirty, c.timestamp = true, timestamp
 	return c
+}
+
+// forget undoes the creation of a key that was never staged.
+func (s *Store) forget(c *cached) {
+	last := len(s.unstaged) - 1
+	moved := s.unstaged[last]
+	moved.unstagedAt, s.unstaged[c.unstagedAt-1] = c.unstagedAt, moved
+	s.unstaged[last], s.unstaged = nil, s.unstaged[:last]
+	s.txn.dirtyBytes -= c.size()
+	s.txn.drop(c)
 }
 
 // account adds to the size of a changed entry.
@@ -112,31 +165,26 @@ func (s *Store) account(bytes int) {
 	s.txn.dirtyBytes += bytes
 }
 
-// stage writes the changes to the batch.
-func (s *Store) stage() {
+// stage writes the changes to the batch that scans read. It holds back a few new keys outside a range, which may yet be deleted.
+func (s *Store) stage(from, to []byte) {
+	held, mayHold := s.unstaged[:0], len(s.unstaged) <= maxHeldBack
 	for _, c := range s.unstaged {
-		key := s.view.fullKey([]byte(c.key))
-		if c.unstaged = false; c.stored == nil {
-			must(s.txn.batch.Delete(key, nil))
+		if mayHold && c.fresh && (c.key < string(from) || to != nil && c.key >= string(to)) {
+			held = append(held, c)
+			c.unstagedAt = int32(len(held))
 		} else {
-			must(s.txn.batch.Set(key, c.stored, nil))
+			s.write(s.txn.staged, c)
 		}
 	}
-	clear(s.unstaged)
-	s.unstaged = s.unstaged[:0]
+	clear(s.unstaged[len(held):])
+	s.unstaged = held
 }
 
-func (s *Store) markClean() {
-	for _, c := range s.dirty {
-		if c.dirty = false; !c.read || c.stored == nil {
-			s.drop(c)
-		}
+func (s *Store) write(batch *pebble.Batch, c *cached) {
+	key := s.staged.fullKey([]byte(c.key))
+	if c.unstagedAt, c.fresh = 0, false; c.stored == nil {
+		must(batch.Delete(key, nil))
+	} else {
+		must(batch.Set(key, c.stored, nil))
 	}
-	clear(s.dirty)
-	s.dirty = s.dirty[:0]
-}
-
-func (s *Store) drop(c *cached) {
-	delete(s.cache, c.key)
-	s.txn.cacheBytes -= c.size()
 }

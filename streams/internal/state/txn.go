@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"slices"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -11,8 +12,11 @@ import (
 // To abort, close it.
 type Txn struct {
 	db         *DB
-	batch      *pebble.Batch // indexed, so that scans see it
+	staged     *pebble.Batch // indexed, so that scans see it; it is never committed
+	commit     *pebble.Batch
 	stores     []*Store
+	evictable  *cached // the list of clean entries, from the oldest on
+	sorted     []*cached
 	cacheLimit int
 	cacheBytes int
 	dirtyBytes int // the part of cacheBytes that cannot be evicted
@@ -20,14 +24,23 @@ type Txn struct {
 
 // Begin returns a transaction. It limits its caches and its changes to about memoryBytes, provided that it is committed when Full.
 func (db *DB) Begin(memoryBytes int) *Txn {
-	return &Txn{db: db, batch: db.pebble.NewIndexedBatch(), cacheLimit: memoryBytes / 2}
+	return &Txn{
+		db: db, staged: db.pebble.NewIndexedBatch(), commit: db.pebble.NewBatch(pebble.WithMaxRetainedSizeBytes(memoryBytes / 2)),
+		evictable: newList(), cacheLimit: memoryBytes / 2,
+	}
 }
 
-// Open adds a partition of a store.
+// Open adds a partition of a store. Only this transaction may change it from then on.
 func (t *Txn) Open(spec *Spec, partition int32) *Store {
+	prefix := spec.dataPrefix(partition)
 	s := &Store{
 		Spec: spec, Partition: partition, txn: t,
-		view: view{source: t.batch, prefix: spec.dataPrefix(partition)}, cache: map[string]*cached{},
+		committed: view{source: t.db.pebble, prefix: prefix}, staged: view{source: t.staged, prefix: prefix, keepIterator: true},
+		cache: map[string]*cached{}, hints: map[string]*cached{}, changes: newList(),
+	}
+	for e := range s.committed.ScanBackward(nil, nil) {
+		s.highestCommitted, s.highest = string(e.Key), string(e.Key)
+		break
 	}
 	t.stores = append(t.stores, s)
 	return s
@@ -35,20 +48,30 @@ func (t *Txn) Open(spec *Spec, partition int32) *Store {
 
 // Release removes a store that has no uncommitted changes.
 func (t *Txn) Release(s *Store) {
-	for _, c := range s.cache {
-		t.cacheBytes -= c.size()
+	s.staged.closeIdle()
+	for _, entries := range []map[string]*cached{s.cache, s.hints} {
+		for _, c := range entries {
+			t.drop(c)
+		}
 	}
 	t.stores = slices.DeleteFunc(t.stores, func(other *Store) bool { return other == s })
 }
 
 // Full reports whether the changes take so much memory that they should be committed now.
-func (t *Txn) Full() bool { return t.dirtyBytes+t.batch.Len() > t.cacheLimit/2 }
+func (t *Txn) Full() bool { return t.dirtyBytes+t.staged.Len()/2 > t.cacheLimit/2 }
+
+// EndScans lets the database free the memory and the files that earlier scans have used. Commit does that too.
+func (t *Txn) EndScans() {
+	for _, s := range t.stores {
+		s.staged.closeIdle()
+	}
+}
 
 // Changes passes each store's changes to log as records of its changelog, with one record for each key. The bytes are only valid
 // during the call.
 func (t *Txn) Changes(log func(s *Store, record Entry)) {
 	for _, s := range t.stores {
-		for _, c := range s.dirty {
+		for c := s.changes.next; c != s.changes; c = c.next {
 			e := Entry{Key: []byte(c.key), Timestamp: c.timestamp}
 			if c.stored != nil {
 				e.Value = c.stored[8:]
@@ -66,47 +89,51 @@ func (t *Txn) Changes(log func(s *Store, record Entry)) {
 
 // Commit writes the changes to the database. position returns how much of its changelog a store has with them.
 func (t *Txn) Commit(position func(*Store) Position) error {
+	t.EndScans()
 	for _, s := range t.stores {
-		s.stage()
-		if len(s.dirty) > 0 {
-			_ = t.batch.Set(s.Spec.positionKey(s.Partition), encodePosition(s.Spec, position(s)), nil) // only a corrupt batch fails
+		if s.changes.next != s.changes {
+			t.writeChanges(s)
+			_ = t.commit.Set(s.Spec.positionKey(s.Partition), encodePosition(s.Spec, position(s)), nil) // only a corrupt batch fails
 		}
 		if bytes.Compare(s.expiredBefore, s.deletedBefore) > 0 {
-			_ = t.batch.DeleteRange(s.view.prefix, upperBound(s.view.prefix, s.expiredBefore), nil)
+			_ = t.commit.DeleteRange(s.staged.prefix, upperBound(s.staged.prefix, s.expiredBefore), nil)
 			s.deletedBefore = s.expiredBefore
 		}
-		s.markClean()
 	}
 	t.dirtyBytes = 0
-	if err := t.batch.Commit(pebble.NoSync); err != nil {
+	if err := t.commit.Commit(pebble.NoSync); err != nil {
 		return &Failure{err}
 	}
-	t.batch.Reset()
+	t.commit.Reset()
+	t.staged.Reset()
 	t.evict()
 	return nil
 }
 
-// Close drops the uncommitted changes. The stores cannot be used afterwards.
-func (t *Txn) Close() { _ = t.batch.Close() }
-
-// evict drops a quarter of the clean entries at random while the caches are over their limit.
-func (t *Txn) evict() {
-	for t.cacheBytes > t.cacheLimit && t.cacheBytes > t.dirtyBytes {
-		before := t.cacheBytes
-		for _, s := range t.stores {
-			n := len(s.cache)/4 + 1
-			for _, c := range s.cache {
-				if n == 0 {
-					break
-				}
-				if !c.dirty {
-					s.drop(c)
-					n--
-				}
-			}
-		}
-		if t.cacheBytes == before {
-			return
+// writeChanges adds a store's changes to the commit, and marks them as clean. It sorts them, because Pebble inserts sorted keys
+// much faster.
+func (t *Txn) writeChanges(s *Store) {
+	for c := s.changes.next; c != s.changes; c = s.changes.next {
+		t.sorted = append(t.sorted, c)
+		if c.dirty = false; c.read && c.stored != nil {
+			c.moveToEnd(t.evictable)
+		} else {
+			t.drop(c)
 		}
 	}
+	slices.SortFunc(t.sorted, func(a, b *cached) int { return strings.Compare(a.key, b.key) })
+	for _, c := range t.sorted {
+		s.write(t.commit, c)
+	}
+	s.highestCommitted = s.highest
+	clear(t.sorted)
+	clear(s.unstaged)
+	t.sorted, s.unstaged = t.sorted[:0], s.unstaged[:0]
+}
+
+// Close drops the uncommitted changes. The stores cannot be used afterwards.
+func (t *Txn) Close() {
+	t.EndScans()
+	_ = t.staged.Close()
+	_ = t.commit.Close()
 }

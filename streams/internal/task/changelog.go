@@ -6,25 +6,27 @@ import (
 	"github.com/klamm/klamm/streams/internal/state"
 )
 
-// SendChanges produces the uncommitted changes of all stores to their changelogs. sent, which may be nil, is told each record.
-func (e *Env) SendChanges(sent func(*state.Store, *kgo.Record)) {
+// SendChanges produces the uncommitted changes of all stores to their changelogs. It calls sent right after the last record of each
+// store.
+func (e *Env) SendChanges(sent func(*state.Store)) {
 	var store *state.Store
 	var topic string
 	e.Txn.Changes(func(s *state.Store, change state.Entry) {
 		if s != store {
+			if store != nil {
+				sent(store)
+			}
 			store, topic = s, e.Topology.changelogOf(s.Spec.Name)
 		}
-		r := e.NewRecord(Output{Topic: topic, Partition: s.Partition, Key: change.Key, Value: change.Value, Timestamp: change.Timestamp})
-		if sent != nil {
-			sent(s, r)
-		}
-		e.Send(r)
+		e.send(&Output{Topic: topic, Partition: s.Partition, Key: change.Key, Value: change.Value, Timestamp: change.Timestamp})
 	})
+	if store != nil {
+		sent(store)
+	}
 }
 
-// ChangelogEntries returns the records of a changelog for state.DB.Restore. It leaves out null keys.
-func ChangelogEntries(records []*kgo.Record) []state.Entry {
-	entries := make([]state.Entry, 0, len(records))
+// AppendChangelog appends the records of a changelog for state.DB.Restore. It leaves out null keys.
+func AppendChangelog(entries []state.Entry, records []*kgo.Record) []state.Entry {
 	for _, r := range records {
 		if r.Key != nil {
 			entries = append(entries, state.Entry{Key: r.Key, Value: r.Value, Timestamp: r.Timestamp.UnixMilli()})

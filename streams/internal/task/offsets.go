@@ -38,7 +38,7 @@ func (t *Task) Offset(in *Input) Offset {
 	return Offset{in.Position, base64.StdEncoding.EncodeToString(b)}
 }
 
-// Resume continues an input at a committed offset. It ignores metadata that it cannot read, such as that of a reset.
+// Resume continues an input at a committed offset. It ignores metadata that it cannot read, such as what a reset writes.
 func (t *Task) Resume(in *Input, o Offset) {
 	in.Position = o.Offset
 	b, err := base64.StdEncoding.DecodeString(o.Metadata)

@@ -7,17 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-const (
-	arenaBytes   = 32 << 10
-	arenaRecords = 64
-)
-
-// arena hands out records and bytes from larger blocks, which saves three allocations for each record.
-type arena struct {
-	bytes   []byte
-	records []kgo.Record
-}
-
 // Output is a record to produce.
 type Output struct {
 	Topic      string
@@ -26,18 +15,18 @@ type Output struct {
 	Headers    []kgo.RecordHeader
 	// Partition is negative to choose it by the key.
 	Partition int32
-	// PartitionKey replaces the key for that choice, unless it is nil.
-	PartitionKey []byte
+	// KeySuffix is how many bytes at the end of the key do not count for that choice.
+	KeySuffix int
 }
 
-// partitionKey is the key of Output.PartitionKey in a record's context.
-type partitionKey struct{}
+// keySuffix is the key of Output.KeySuffix in a record's context.
+type keySuffix struct{}
 
 // PartitionKey returns the bytes that the partition of a record is derived from, or nil if any partition will do.
 func PartitionKey(r *kgo.Record) []byte {
 	if r.Context != nil {
-		if key, ok := r.Context.Value(partitionKey{}).([]byte); ok {
-			return key
+		if suffix, ok := r.Context.Value(keySuffix{}).(int); ok {
+			return r.Key[:len(r.Key)-suffix]
 		}
 	}
 	return r.Key
@@ -54,34 +43,18 @@ func PartitionOf(key []byte, partitions int32) int32 {
 // Send produces a record for the task. It copies the key and the value.
 func (t *Task) Send(o Output) {
 	t.changed = true
-	t.Env.Send(t.Env.NewRecord(o))
+	t.Env.send(&o)
 }
 
-// NewRecord returns the record for an output, with copies of its key and value.
-func (e *Env) NewRecord(o Output) *kgo.Record {
-	a := &e.arena
-	if len(a.records) == 0 {
-		a.records = make([]kgo.Record, arenaRecords)
-	}
-	r := &a.records[0]
-	a.records = a.records[1:]
+func (e *Env) send(o *Output) {
+	r := &e.output
 	r.Topic, r.Partition, r.Timestamp, r.Headers = o.Topic, o.Partition, time.UnixMilli(o.Timestamp), o.Headers
-	r.Key, r.Value = a.clone(o.Key), a.clone(o.Value)
-	if o.PartitionKey != nil {
-		r.Context = context.WithValue(context.Background(), partitionKey{}, a.clone(o.PartitionKey))
+	r.Key, r.Value, r.Context = o.Key, o.Value, nil
+	if o.KeySuffix > 0 {
+		if o.KeySuffix != e.suffix {
+			e.suffix, e.suffixContext = o.KeySuffix, context.WithValue(context.Background(), keySuffix{}, o.KeySuffix)
+		}
+		r.Context = e.suffixContext
 	}
-	return r
-}
-
-func (a *arena) clone(b []byte) []byte {
-	if b == nil {
-		return nil
-	}
-	if a.bytes == nil || len(b) > len(a.bytes) {
-		a.bytes = make([]byte, max(arenaBytes, len(b)))
-	}
-	n := copy(a.bytes, b)
-	clone := a.bytes[:n:n]
-	a.bytes = a.bytes[n:]
-	return clone
+	e.Send(r)
 }

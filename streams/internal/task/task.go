@@ -21,7 +21,8 @@ type Env struct {
 	Sizes    Sizes
 	DB       *state.DB
 	Txn      *state.Txn
-	// Send produces a record. Its partition is negative unless the task has chosen one.
+	// Send produces a record. Its partition is negative unless the task has chosen one. The record, its key and its value are
+	// only valid during the call.
 	Send func(*kgo.Record)
 	// Now returns the wall clock in ms since 1970.
 	Now func() int64
@@ -30,7 +31,9 @@ type Env struct {
 	// OnDrop counts a record that an operator ignores, for a reason such as "late".
 	OnDrop func(reason string)
 
-	arena arena
+	output        kgo.Record // reused
+	suffix        int        // the latest Output.KeySuffix, which suffixContext carries
+	suffixContext context.Context
 }
 
 // Task runs a subtopology on one partition of each of its sources. One goroutine uses it.
@@ -39,7 +42,7 @@ type Task struct {
 	Env *Env
 	// Inputs has the partitions that the task reads. A source with too few partitions has none.
 	Inputs []*Input
-	// Headers are those of the current record. The records that it causes inherit them.
+	// Headers are the current record's headers. The records that it causes inherit them.
 	Headers []kgo.RecordHeader
 
 	current     *kgo.Record // nil in a timer
@@ -62,9 +65,9 @@ type Input struct {
 	fetched, end int64
 	decoder      Decoder
 	queue        []*kgo.Record
-	bytes        int   // in queue
-	decoded      bool  // the decoder holds queue[0]
-	headTime     int64 // of queue[0], if it is decoded
+	head         int   // the index of the next record in queue
+	decoded      bool  // the decoder holds the next record
+	headTime     int64 // of the next record, if it is decoded
 	time         int64 // the highest timestamp that was processed
 	lastSeen     int64 // the wall clock when a record was last processed
 	idle         bool
@@ -101,18 +104,16 @@ func (t *Task) Close() {
 }
 
 // Add queues records of an input, in the order of their offsets. next is the offset after them and after any transaction markers,
-// and end is the end of the partition.
+// and end is the end of the partition. The task uses the slice and the records until the input is Empty, and changes neither.
 func (in *Input) Add(records []*kgo.Record, next, end int64) {
-	in.queue, in.fetched, in.end = append(in.queue, records...), next, end
-	for _, r := range records {
-		in.bytes += recordSize(r)
+	if !in.Empty() {
+		records = slices.Concat(in.queue[in.head:], records)
 	}
+	in.queue, in.head, in.fetched, in.end = records, 0, next, end
 }
 
-// QueuedBytes returns about how much memory the records take that wait in the input.
-func (in *Input) QueuedBytes() int { return in.bytes }
-
-func recordSize(r *kgo.Record) int { return len(r.Key) + len(r.Value) + 200 }
+// Empty reports whether no record waits in the input.
+func (in *Input) Empty() bool { return in.head == len(in.queue) }
 
 // Process processes up to limit records, always the one with the lowest timestamp, and returns how many. After an error, the
 // task and its transaction must be discarded.
@@ -146,7 +147,7 @@ func (t *Task) Process(limit int) (n int, err error) {
 func (t *Task) next(chosen **Input) bool {
 	var best *Input
 	for _, in := range t.Inputs {
-		if len(in.queue) == 0 {
+		if in.Empty() {
 			if in.Position < in.fetched {
 				in.Position, t.changed = in.fetched, true
 			}
@@ -156,7 +157,7 @@ func (t *Task) next(chosen **Input) bool {
 			continue
 		}
 		if !in.decoded {
-			*chosen, t.current = in, in.queue[0]
+			*chosen, t.current = in, in.queue[in.head]
 			if in.headTime = in.decoder.Decode(t.current); in.headTime < 0 {
 				Fail(errNegativeTime)
 			}
@@ -171,7 +172,7 @@ func (t *Task) next(chosen **Input) bool {
 }
 
 func (t *Task) processHead(in *Input, now int64) {
-	t.current, t.currentTime, t.changed = in.queue[0], in.headTime, true
+	t.current, t.currentTime, t.changed = in.queue[in.head], in.headTime, true
 	t.Headers = t.current.Headers
 	in.time, in.lastSeen, in.idle = max(in.time, in.headTime), now, false
 	t.streamTime = max(t.streamTime, in.headTime)
@@ -182,9 +183,7 @@ func (t *Task) processHead(in *Input, now int64) {
 }
 
 func (in *Input) pop() {
-	r := in.queue[0]
-	in.queue[0] = nil
-	in.queue, in.bytes, in.decoded, in.Position = in.queue[1:], in.bytes-recordSize(r), false, r.Offset+1
+	in.head, in.decoded, in.Position = in.head+1, false, in.queue[in.head].Offset+1
 }
 
 // Record returns the input record that is being processed, or nil in a timer.

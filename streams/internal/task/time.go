@@ -152,7 +152,7 @@ func (t *Task) idleWatermark(now int64, caughtUp func(*Input) bool) int64 {
 	allIdle, lastSeen, lead := true, int64(0), int64(NoTime)
 	for _, in := range t.Inputs {
 		w := in.watermarks()
-		in.idle = w.IdleAfter > 0 && len(in.queue) == 0 && now-in.lastSeen >= w.IdleAfter && caughtUp(in)
+		in.idle = w.IdleAfter > 0 && in.Empty() && now-in.lastSeen >= w.IdleAfter && caughtUp(in)
 		allIdle, lastSeen = allIdle && in.idle, max(lastSeen, in.lastSeen)
 		if in.time != NoTime {
 			lead = max(lead, in.time-w.MaxOutOfOrder, 0)

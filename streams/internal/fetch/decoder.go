@@ -1,0 +1,205 @@
+package fetch
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/protocol/record"
+)
+
+// codecByte is the byte of a batch whose lowest three bits name its compression.
+const codecByte = 22
+
+// decoder returns the committed records of a partition's responses, a few at a time. The library decodes a whole response at once,
+// and its records take several times the memory of their bytes.
+type decoder struct {
+	topic        string
+	partition    int32
+	decompressor kgo.Decompressor
+	next         int64 // the offset after the records that were returned and the batches that were skipped
+
+	data     []byte // the batches that follow the current one
+	aborted  []kmsg.FetchResponseTopicPartitionAbortedTransaction
+	aborting []int64 // the producers whose aborted transaction has begun and not yet ended
+
+	batch   record.Batch // nil between batches
+	iter    record.Iter
+	legacy  []*kgo.Record // the rest of a message in a format before v2
+	records []*kgo.Record // reused
+	filled  int           // how many of them hold bytes
+	used    int           // how many of them the current call has filled
+}
+
+// completeBatches cuts off a batch that a response has truncated, and returns the offset after the others, or 0 if there are none.
+func completeBatches(data []byte) (complete []byte, next int64, err error) {
+	rest := data
+	for len(rest) >= record.PeekSize {
+		size, err := record.Peek(rest)
+		if err != nil {
+			return nil, 0, err
+		}
+		if size > len(rest) {
+			break
+		}
+		// An old message has the offset of its last record.
+		if next = int64(binary.BigEndian.Uint64(rest)) + 1; record.Magic(rest) == 2 {
+			batch, _, err := record.Next(rest)
+			if err != nil {
+				return nil, 0, err
+			}
+			next = batch.NextOffset()
+		}
+		rest = rest[size:]
+	}
+	return data[:len(data)-len(rest)], next, nil
+}
+
+// start continues with a response, which has complete batches only. The decoder must be empty.
+func (d *decoder) start(p *kmsg.FetchResponseTopicPartition) {
+	d.data, d.aborted, d.aborting = p.RecordBatches, p.AbortedTransactions, d.aborting[:0]
+	slices.SortFunc(d.aborted, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
+		return cmp.Compare(a.FirstOffset, b.FirstOffset)
+	})
+}
+
+func (d *decoder) empty() bool { return d.data == nil && d.batch == nil && len(d.legacy) == 0 }
+
+// decode returns up to limit records, and fewer only if that empties the decoder. They are valid until the next call, and their
+// keys, values and headers for ever.
+func (d *decoder) decode(limit int) (results []*kgo.Record, err error) {
+	for d.used = 0; d.used < limit && !d.empty() && err == nil; {
+		switch {
+		case d.batch != nil:
+			err = d.readBatch(limit)
+		case len(d.legacy) > 0:
+			*d.nextRecord(), d.next, d.legacy = *d.legacy[0], d.legacy[0].Offset+1, d.legacy[1:]
+		case len(d.data) == 0:
+			d.data, d.legacy = nil, nil
+		case record.Magic(d.data) == 2:
+			err = d.openBatch()
+		default:
+			err = d.openMessage()
+		}
+	}
+	d.filled = max(d.filled, d.used)
+	d.dropRecords(d.used)
+	return d.records[:d.used], err
+}
+
+// nextRecord returns a record to fill. It has the topic and the partition already.
+func (d *decoder) nextRecord() *kgo.Record {
+	if d.used == len(d.records) {
+		d.records = append(d.records, &kgo.Record{Topic: d.topic, Partition: d.partition})
+	}
+	d.used++
+	return d.records[d.used-1]
+}
+
+// dropRecords keeps the records from an index on from holding a response in memory.
+func (d *decoder) dropRecords(from int) {
+	for _, r := range d.records[from:d.filled] {
+		r.Key, r.Value, r.Headers = nil, nil, nil
+	}
+	d.filled = from
+}
+
+// openBatch makes the next batch the current one, or skips it.
+func (d *decoder) openBatch() (err error) {
+	var b record.Batch
+	if b, d.data, err = record.Next(d.data); err != nil {
+		return err
+	}
+	if err := b.Check(); err != nil {
+		return err
+	}
+	if d.isAborted(b) || b.IsControl() || b.Count() == 0 {
+		d.next = max(d.next, b.NextOffset())
+		return nil
+	}
+	if b.Codec() != record.None {
+		// Not into pooled memory, because serdes and the producer may keep the bytes.
+		plain, err := d.decompressor.Decompress(b.Records(), kgo.CompressionCodecType(b.Codec()))
+		if err != nil {
+			return err
+		}
+		b = slices.Concat(b[:record.HeaderSize], plain)
+		b[codecByte] &^= 7
+	}
+	d.batch, d.iter = b, b.Iter(nil, 0)
+	return nil
+}
+
+// isAborted reports whether a batch belongs to an aborted transaction. It must see every batch.
+func (d *decoder) isAborted(b record.Batch) bool {
+	for len(d.aborted) > 0 && d.aborted[0].FirstOffset <= b.LastOffset() {
+		d.aborting, d.aborted = append(d.aborting, d.aborted[0].ProducerID), d.aborted[1:]
+	}
+	if !b.IsTransactional() || !slices.Contains(d.aborting, b.ProducerID()) {
+		return false
+	}
+	if isAbortMarker(b) {
+		d.aborting = slices.DeleteFunc(d.aborting, func(id int64) bool { return id == b.ProducerID() })
+	}
+	return true
+}
+
+func isAbortMarker(b record.Batch) bool {
+	var marker record.Record
+	if it := b.Iter(nil, 0); !b.IsControl() || !it.Next(&marker) {
+		return false
+	}
+	kind, err := record.ParseControl(marker.Key)
+	return err == nil && kind == record.ControlAbort
+}
+
+func (d *decoder) readBatch(limit int) error {
+	var r record.Record
+	for d.used < limit {
+		if !d.iter.Next(&r) {
+			if err := d.iter.Err(); err != nil {
+				return err
+			}
+			d.next, d.batch, d.iter = max(d.next, d.batch.NextOffset()), nil, record.Iter{}
+			return nil
+		}
+		if r.Offset < d.next {
+			continue
+		}
+		d.next = r.Offset + 1
+		out := d.nextRecord()
+		out.Offset, out.Timestamp = r.Offset, time.UnixMilli(r.Timestamp)
+		if out.Key, out.Value = r.Key, r.Value; r.Headers != nil || out.Headers != nil {
+			out.Headers = decodeHeaders(r.Headers)
+		}
+	}
+	return nil
+}
+
+func decodeHeaders(encoded record.Headers) []kgo.RecordHeader {
+	if encoded.Len() == 0 {
+		return nil
+	}
+	headers, it := make([]kgo.RecordHeader, 0, encoded.Len()), encoded.Iter()
+	for h, ok := it.Next(); ok; h, ok = it.Next() {
+		headers = append(headers, kgo.RecordHeader{Key: string(h.Key), Value: h.Value})
+	}
+	return headers
+}
+
+// openMessage leaves a message in an old format to the library.
+func (d *decoder) openMessage() error {
+	size, err := record.Peek(d.data)
+	if err != nil {
+		return err
+	}
+	o := kgo.ProcessFetchPartitionOpts{Offset: d.next, Topic: d.topic, Partition: d.partition}
+	message := &kmsg.FetchResponseTopicPartition{Partition: d.partition, RecordBatches: d.data[:size]}
+	fetched, _ := kgo.ProcessFetchPartition(o, message, d.decompressor, nil)
+	d.data, d.legacy = d.data[size:], fetched.Records
+	return fetched.Err
+}

@@ -1,0 +1,44 @@
+package state
+
+import (
+	"bufio"
+	"errors"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+const writeBufferBytes = 64 << 10
+
+// bufferedFS gives new tables a larger write buffer. Pebble alone makes a system call for every 4 KiB.
+type bufferedFS struct{ vfs.FS }
+
+// Create implements vfs.FS.
+func (fs bufferedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	f, err := fs.FS.Create(name, category)
+	if err != nil || !strings.HasSuffix(name, ".sst") {
+		return f, err
+	}
+	return &bufferedFile{f, bufio.NewWriterSize(f, writeBufferBytes)}, nil
+}
+
+// Unwrap implements vfs.FS.
+func (fs bufferedFS) Unwrap() vfs.FS { return fs.FS }
+
+// bufferedFile is a table that is being written. Pebble only appends to it, and opens it again for reading.
+type bufferedFile struct {
+	vfs.File
+	w *bufio.Writer
+}
+
+func (f *bufferedFile) Write(p []byte) (int, error) { return f.w.Write(p) }
+func (f *bufferedFile) Sync() error                 { return errors.Join(f.w.Flush(), f.File.Sync()) }
+func (f *bufferedFile) SyncData() error             { return errors.Join(f.w.Flush(), f.File.SyncData()) }
+func (f *bufferedFile) Close() error                { return errors.Join(f.w.Flush(), f.File.Close()) }
+
+func (f *bufferedFile) SyncTo(length int64) (fullSync bool, err error) {
+	if err := f.w.Flush(); err != nil {
+		return false, err
+	}
+	return f.File.SyncTo(length)
+}
