@@ -191,7 +191,8 @@ func (b *bench) measureBudget(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	log.Printf("budget: %.2f CPU-s, %.2f s, %d MiB after %d MiB", large.cpu.Seconds(), large.wall.Seconds(), large.memory>>20, small.memory>>20)
+	log.Printf("budget: %.2f CPU-s, %.2f s, %d MiB after %d MiB",
+		large.cpu.Seconds(), large.wall.Seconds(), large.memory>>20, small.memory>>20)
 	fmt.Printf("| %d MiB of state with a budget of %d MiB | %s | MiB more than without | %.1f | | | %d | | | |\n",
 		*keys*(8+100)>>20, smallBudget>>20, grouped(*keys), float64(large.memory-small.memory)/(1<<20), large.memory>>20)
 	return nil

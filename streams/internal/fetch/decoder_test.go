@@ -64,7 +64,8 @@ func randomResponse(t testing.TB, rng *rand.Rand, codecs *record.Codecs) *kmsg.F
 
 func appendTexts(texts []string, records []*kgo.Record) []string {
 	for _, r := range records {
-		texts = append(texts, fmt.Sprintf("%s-%d@%d %d %#v %#v %v", r.Topic, r.Partition, r.Offset, r.Timestamp.UnixMilli(), r.Key, r.Value, r.Headers))
+		place := fmt.Sprintf("%s-%d@%d", r.Topic, r.Partition, r.Offset)
+		texts = append(texts, fmt.Sprintf("%s %d %#v %#v %v", place, r.Timestamp.UnixMilli(), r.Key, r.Value, r.Headers))
 	}
 	return texts
 }
@@ -92,7 +93,8 @@ func TestTheDecoderAgreesWithTheLibrary(t *testing.T) {
 		d := &decoder{topic: "t", decompressor: decompressor, next: offset}
 		got, next, err := decodeAll(d, *p, 1+rng.IntN(8))
 		if err != nil || fetched.Err != nil || !slices.Equal(got, want) || next != wantNext || d.next != wantNext {
-			t.Fatalf("round %d: %v, %v; next is %d and %d, want %d\n got %q\nwant %q", round, err, fetched.Err, next, d.next, wantNext, got, want)
+			t.Fatalf("round %d: %v, %v; next is %d and %d, want %d\n got %q\nwant %q",
+				round, err, fetched.Err, next, d.next, wantNext, got, want)
 		}
 	}
 }
