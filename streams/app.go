@@ -24,7 +24,7 @@ type App struct {
 // New checks a topology and a configuration, and returns an application that is not running yet.
 func New(b *Builder, c Config) (*App, error) {
 	topology, err := b.graph().Build(c.ApplicationID)
-	if err = errors.Join(err, c.check()); err != nil {
+	if err = errors.Join(err, c.check(), topology.CheckDeadLetterTopic(c.DeadLetterTopic)); err != nil {
 		return nil, publicError(err)
 	}
 	endpoint, _ := url.Parse(c.Endpoint) // check has parsed it
@@ -34,7 +34,8 @@ func New(b *Builder, c Config) (*App, error) {
 
 // Run processes records until ctx ends, and then commits and returns nil. It waits for brokers that are away, and goes back to the
 // last commit after a failure that passes. It returns an error for what only a person can fix, such as a missing topic, missing
-// rights, or a [*RecordError]. An App runs once.
+// rights, or a [*RecordError]. A bounded run whose ctx ends before its input does returns an error that wraps ctx.Err().
+// An App runs once.
 func (a *App) Run(ctx context.Context) error {
 	if a.started.Swap(true) {
 		return errors.New("streams: the application has run already; create another with New")

@@ -109,8 +109,10 @@ func await(t *testing.T, what string, done func() bool) {
 // instance is a running application.
 type instance struct {
 	*streams.App
-	url  string
-	stop func()
+	url    string
+	stop   func()
+	server *httptest.Server
+	config streams.Config
 }
 
 func (c *cluster) start(b *streams.Builder, config streams.Config) instance {
@@ -135,7 +137,7 @@ func (c *cluster) start(b *streams.Builder, config streams.Config) instance {
 		server.Close()
 	})
 	c.t.Cleanup(stop)
-	return instance{app, server.URL, stop}
+	return instance{app, server.URL, stop, server, config}
 }
 
 func (i instance) count(state string) int {

@@ -12,6 +12,8 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -97,6 +99,13 @@ func (c Config) check() error {
 		}
 	}
 	refuse(len(c.Brokers) == 0, `Config.Brokers is empty; name a broker, such as "localhost:9092"`)
+	for i, addr := range c.Brokers {
+		if strings.Contains(addr, "://") { // not shown, because it may have a password
+			errs = append(errs, fmt.Errorf("Config.Brokers[%d] is a URL; write only host:port, and use Config.TLS and Config.SASL", i))
+		} else if !validBroker(addr) {
+			errs = append(errs, fmt.Errorf("Config.Brokers has the invalid address %q; write one host:port in each element", addr))
+		}
+	}
 	refuse(c.MemoryBytes != 0 && c.MemoryBytes < minMemoryBytes, "Config.MemoryBytes must be at least 8 MiB")
 	refuse(min(c.Standbys, c.Threads, c.ReplicationFactor) < 0 || min(c.CommitInterval, c.SessionTimeout) < 0, "Config has a negative number")
 	refuse(c.Bounded && c.Threads > 1, "Config.Bounded needs all tasks in one thread; remove Threads")
@@ -106,6 +115,16 @@ func (c Config) check() error {
 		errs = append(errs, fmt.Errorf("Config.Endpoint %q is invalid; write a URL with a port, such as http://10.0.0.5:7070", c.Endpoint))
 	}
 	return errors.Join(errs...)
+}
+
+// validBroker reports whether an address could be dialed. The client adds Kafka's default port to a host without one.
+func validBroker(addr string) bool {
+	if _, port, err := net.SplitHostPort(addr); err == nil {
+		if _, err := strconv.ParseUint(port, 10, 16); err != nil {
+			return false
+		}
+	}
+	return addr != "" && !strings.ContainsAny(addr, ", ")
 }
 
 // engineOptions returns the options of a configuration that was checked.

@@ -3,6 +3,7 @@ package streams
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -20,8 +21,9 @@ type RecordError struct {
 
 // Error names the record, the reason and the remedies.
 func (e *RecordError) Error() string {
-	return fmt.Sprintf("streams: topic %s, partition %d, offset %d: %v; fix the code, or set SkipBadRecords or DeadLetterTopic\n%s",
-		e.Topic, e.Partition, e.Offset, e.Err, e.Stack)
+	return strings.TrimSpace(fmt.Sprintf(
+		"streams: topic %s, partition %d, offset %d: %v; fix the code or the serde, or set DeadLetterTopic or SkipBadRecords\n%s",
+		e.Topic, e.Partition, e.Offset, e.Err, e.Stack))
 }
 
 // Unwrap returns the reason.

@@ -118,8 +118,10 @@ func (a *App) query(r *http.Request) (any, error) {
 	}
 	if len(all.Rows) < int(all.Size) {
 		if err := a.askPeers(r, stores[i].Name, q, &all); len(all.Rows) < int(all.Size) {
-			return nil, errors.Join(fmt.Errorf("%w: %d of %d partitions answer; every instance needs Config.Endpoint",
-				engine.ErrUnavailable, len(all.Rows), all.Size), err)
+			if err == nil {
+				err = errors.New("the others are moving or being restored, or an instance has no Config.Endpoint")
+			}
+			return nil, fmt.Errorf("%w: %d of %d partitions answer: %v", engine.ErrUnavailable, len(all.Rows), all.Size, err)
 		}
 	}
 	found := slices.Concat(slices.Collect(maps.Values(all.Rows))...)

@@ -88,6 +88,7 @@ func joinStreams[K, L, R, V any](
 	layout := windowLayout{idSize: windowIDSize, segment: expiryInterval(retention), retention: retention}
 	lefts := addWindowStore(b, name+names[0], layout, left.keys, left.values)
 	rights := addWindowStore(b, name+names[1], layout, right.keys, right.values)
+	lefts.Format, rights.Format = "records of a join", "records of a join"
 	out := newJoinEdge[record[K, V]](b, "stream-join", left.node, right.b, right.node)
 	out.node.Stores = []*task.Store{lefts.Store, rights.Store}
 	var unmatched *task.Store

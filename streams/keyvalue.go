@@ -21,14 +21,17 @@ type typedStore[K, V any] struct {
 
 // addStore adds a store with a layout. The serdes may be nil.
 func addStore[K, V any](b *Builder, name string, layout state.Layout, keys serde.Serde[K], values serde.Serde[V]) *typedStore[K, V] {
-	store := b.graph().AddStore(&task.Store{Spec: state.Spec{Name: name, Layout: layout}})
+	store := b.graph().AddStore(&task.Store{Spec: state.Spec{Name: name, Layout: layout}, Format: layout.ID})
 	return &typedStore[K, V]{store, orDefault(b, keys), orDefault(b, values)}
 }
+
+// keyValueFormat is the format of plain and of versioned tables, whose changelogs are alike.
+const keyValueFormat = "values by key"
 
 // addKeyValueStore adds a store with one value for each key.
 func addKeyValueStore[K, V any](b *Builder, name string, keys serde.Serde[K], values serde.Serde[V]) *typedStore[K, V] {
 	s := addStore(b, name, state.Layout{ID: "key-value"}, keys, values)
-	s.Query = s.queryKeyValues
+	s.Query, s.Format = s.queryKeyValues, keyValueFormat
 	return s
 }
 

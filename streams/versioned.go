@@ -58,7 +58,7 @@ type versions[K, V any] struct {
 func versionedTable[K, V any](s Stream[K, V], name string, history int64) Table[K, V] {
 	store := addStore(s.b, name, versionLayout(), s.keys, s.values)
 	store.ChangelogConfigs = map[string]string{"min.compaction.lag.ms": strconv.FormatInt(history+changelogSlack, 10)}
-	store.Query = store.queryVersions
+	store.Query, store.Format = store.queryVersions, keyValueFormat
 	out := newEdge[change[K, V]](s.b, "versioned-table", s.node)
 	open := func(t *task.Task) *versions[K, V] {
 		clock := task.Operator(t, store, func() *task.Clock { return t.NewClock(out.node, name, task.EventTime, func(int64) {}) })

@@ -1,6 +1,8 @@
 package streams
 
 import (
+	"time"
+
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -86,6 +88,18 @@ func (w Windows) layout() windowLayout {
 	return l
 }
 
+// format has what a changelog's keys do not say. It leaves out what may change, such as the grace period.
+func (w Windows) format() string {
+	size := time.Duration(w.size) * time.Millisecond
+	switch w.kind {
+	case sessionWindows:
+		return "sessions"
+	case slidingWindows:
+		return "sliding windows of " + size.String()
+	}
+	return "windows of " + size.String()
+}
+
 func aggregateWindows[K, V, A any](g GroupedWindows[K, V], o *options, agg aggregator[K, V, A], merge merger[K, A]) Table[Windowed[K], A] {
 	w, name := g.windows, o.nameOr("window-"+agg.kind)
 	in := g.grouped.input(name)
@@ -93,7 +107,7 @@ func aggregateWindows[K, V, A any](g GroupedWindows[K, V], o *options, agg aggre
 		in = in.dropNulls(func(r record[K, V]) bool { return r.noValue })
 	}
 	store := addWindowStore(in.b, name, w.layout(), keysOr(o, in.keys), valuesOr(o, agg.values))
-	store.Query = store.query(w)
+	store.Query, store.Format = store.query(w), w.format()
 	out := newEdge[change[Windowed[K], A]](in.b, "window-"+agg.kind, in.node)
 	out.node.Stores = []*task.Store{store.Store}
 	if g.first == nil {

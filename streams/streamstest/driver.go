@@ -77,6 +77,7 @@ func New(t testing.TB, b *streams.Builder, o Options) *Driver {
 	var err error
 	d.topology, err = d.graph.Build(cmp.Or(o.ApplicationID, "test"))
 	d.check(err)
+	d.check(d.topology.CheckDeadLetterTopic(o.DeadLetterTopic))
 	external := task.Sizes{}
 	for _, name := range d.topology.SourceTopics() {
 		external[name] = d.o.Partitions

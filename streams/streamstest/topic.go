@@ -2,6 +2,8 @@ package streamstest
 
 import (
 	"reflect"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -41,6 +43,9 @@ func (t *Topic[K, V]) PipeAt(key K, value V, at time.Time) {
 // PipeRecord writes a record, and processes it. Without a Time, it gets the time of the driver's wall clock.
 func (t *Topic[K, V]) PipeRecord(r streams.Record[K, V]) {
 	t.d.t.Helper()
+	if inputs := t.d.topology.SourceTopics(); !slices.Contains(inputs, t.name) && t.d.sizes[t.name] == 0 {
+		t.d.t.Fatalf("streamstest: the topology does not read topic %q; it reads %s", t.name, strings.Join(inputs, ", "))
+	}
 	raw := &kgo.Record{Topic: t.name, Partition: -1, Timestamp: r.Time, Headers: r.Headers}
 	if r.Time.IsZero() {
 		raw.Timestamp = time.UnixMilli(t.d.now)

@@ -35,6 +35,7 @@ func (s *session) finish() (done bool, err error) {
 			}
 		}
 		if s.finished == len(order) {
+			s.in.ended.Store(true)
 			return true, nil
 		}
 		for _, sl := range s.active {

@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -71,6 +72,7 @@ type Instance struct {
 	db        *state.DB
 	admin     *kgo.Client
 	restorer  *restorer
+	ended     atomic.Bool // the bounded input is processed
 }
 
 // New returns an instance that is not running yet.
@@ -90,7 +92,10 @@ func (in *Instance) Run(ctx context.Context) (err error) {
 	}
 	defer runtime.KeepAlive(make([]byte, in.budget.ballast))
 	if in.db, err = state.Open(state.Options{Dir: in.o.Dir, MemoryBytes: int64(in.budget.database), Logger: in.o.Logger}); err != nil {
-		return fmt.Errorf("%w; if another instance runs on this machine, give each its own StateDir", err)
+		if errors.Is(err, state.ErrLocked) {
+			return fmt.Errorf("%w; give each instance its own StateDir", err)
+		}
+		return fmt.Errorf("%w; choose another StateDir, and the state is restored from the changelogs", err)
 	}
 	defer func() {
 		in.board.close()
@@ -103,8 +108,11 @@ func (in *Instance) Run(ctx context.Context) (err error) {
 		return err
 	}
 	defer in.admin.Close()
-	if err := in.run(ctx); ctx.Err() == nil || !errors.Is(err, context.Canceled) {
+	if err := in.run(ctx); err != nil && (ctx.Err() == nil || !errors.Is(err, context.Canceled) && !errors.Is(err, ctx.Err())) {
 		return err
+	}
+	if in.o.Bounded && !in.ended.Load() {
+		return fmt.Errorf("stopped before the end of the bounded input: %w; the next run continues from the last commit", ctx.Err())
 	}
 	return nil
 }
@@ -112,6 +120,9 @@ func (in *Instance) Run(ctx context.Context) (err error) {
 func (in *Instance) run(ctx context.Context) error {
 	first, err := in.prepareTopics(ctx)
 	if err != nil {
+		return err
+	}
+	if err := errors.Join(in.checkOutputs(ctx, first), in.checkFormats(ctx)); err != nil {
 		return err
 	}
 	cl, err := in.connect("restore")

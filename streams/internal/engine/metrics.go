@@ -34,6 +34,9 @@ func newMetrics(application string, b *board) *metrics {
 	m.commits = counter("commits_total", "Commits of offsets and state.")
 	m.restarts = counter("restarts_total", "Times that a thread went back to its last commit.")
 	m.dropped = prometheus.NewCounterVec(prometheus.CounterOpts(opts("dropped_records_total", "Records that were ignored.")), []string{"reason"})
+	for _, reason := range []string{"null", "late", "bad"} {
+		m.dropped.WithLabelValues(reason) // so that an alert sees the first one as an increase
+	}
 	gauge("lag_offsets", "How far the tasks are behind the ends of their inputs.", func(t TaskStatus) int64 { return t.Lag })
 	gauge("running_tasks", "Active tasks that have their state.", func(t TaskStatus) int64 {
 		if t.Running {

@@ -58,6 +58,9 @@ func newProducer(ctx context.Context, s *session) (*producer, error) {
 	}
 	p := &producer{s: s, cl: cl, closeClient: sync.OnceFunc(cl.Close)}
 	p.records.finished = func(r *kgo.Record, err error) {
+		if errors.Is(err, kerr.UnknownTopicOrPartition) && s.topics.sizes[r.Topic] == 0 { // not an internal topic
+			err = fmt.Errorf("%w If it is missing, create it with: klamm topic create %s", err, r.Topic)
+		}
 		if err != nil {
 			p.failure.CompareAndSwap(nil, new(fmt.Errorf("write to topic %s: %w", r.Topic, err)))
 		}

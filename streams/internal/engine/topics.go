@@ -31,7 +31,7 @@ func (in *Instance) prepareTopics(ctx context.Context) (*topics, error) {
 	external := task.Sizes{}
 	for _, name := range t.SourceTopics() {
 		if external[name] = existing.sizes[name]; external[name] == 0 {
-			return nil, fmt.Errorf("topic %s does not exist, or this user may not read it; create it with: klamm topic create %s", name, name)
+			return nil, missingTopic(name, "read")
 		}
 	}
 	sizes, err := t.ResolveSizes(external)

@@ -3,6 +3,9 @@ package state
 import (
 	"bufio"
 	"errors"
+	"fmt"
+	"io"
+	"os"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -20,6 +23,18 @@ func (fs bufferedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.Fi
 		return f, err
 	}
 	return &bufferedFile{f, bufio.NewWriterSize(f, writeBufferBytes)}, nil
+}
+
+// ErrLocked says that the directory of a database is in use.
+var ErrLocked = errors.New("another instance is using it")
+
+// Lock implements vfs.FS. Pebble has no error of its own for a lock that is taken.
+func (fs bufferedFS) Lock(name string) (io.Closer, error) {
+	lock, err := fs.FS.Lock(name)
+	if _, cannotCreate := errors.AsType[*os.PathError](err); err != nil && !cannotCreate {
+		return nil, fmt.Errorf("%w (%v)", ErrLocked, err)
+	}
+	return lock, err
 }
 
 // Unwrap implements vfs.FS.

@@ -35,7 +35,7 @@ func (e *RecordError) DeadLetter(topic string) *kgo.Record {
 	r := e.Record
 	headers := append([]kgo.RecordHeader{}, r.Headers...)
 	for _, h := range [][2]string{
-		{"exception", fmt.Sprintf("%T", e.Err)},
+		{"exception", fmt.Sprintf("%T", rootCause(e.Err))},
 		{"message", e.Err.Error()},
 		{"stacktrace", e.Stack},
 		{"topic", r.Topic},
@@ -45,6 +45,13 @@ func (e *RecordError) DeadLetter(topic string) *kgo.Record {
 		headers = append(headers, kgo.RecordHeader{Key: "__streams.errors." + h[0], Value: []byte(h[1])})
 	}
 	return &kgo.Record{Topic: topic, Partition: -1, Key: r.Key, Value: r.Value, Headers: headers}
+}
+
+func rootCause(err error) error {
+	for errors.Unwrap(err) != nil {
+		err = errors.Unwrap(err)
+	}
+	return err
 }
 
 // Operators report errors by panicking, so that the chain of calls for a record carries no results.

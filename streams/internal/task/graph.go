@@ -77,6 +77,8 @@ type Store struct {
 	state.Spec
 	// GlobalTopic is the topic that fills a global store. Other stores have a changelog.
 	GlobalTopic string
+	// Format says in a few words what the changelog's records are. An operator cannot continue a changelog with another format.
+	Format string
 	// ChangelogConfigs are for a new changelog topic, in addition to cleanup.policy=compact, which they may replace.
 	ChangelogConfigs map[string]string
 	// Query answers a query from a partition of the store. It is nil if the store cannot be queried.
@@ -122,6 +124,17 @@ func CheckTopic(name string) {
 	if err := checkName("topic", name); err != nil {
 		Fail(err)
 	}
+}
+
+// CheckDeadLetterTopic returns an error if a topic cannot take the bad records of the topology. "" is no topic.
+func (t *Topology) CheckDeadLetterTopic(name string) error {
+	if name == "" {
+		return nil
+	}
+	if slices.Contains(t.SourceTopics(), name) {
+		return fmt.Errorf("Config.DeadLetterTopic %s is an input, so a bad record would go around forever; choose another topic", name)
+	}
+	return checkName("dead-letter topic", name)
 }
 
 func checkName(what, name string) error {

@@ -6,8 +6,12 @@ import (
 )
 
 // metadataFormat is the first byte of the metadata of a committed offset. The rest is Java's too: the partition's time (8 bytes),
-// the number of clocks (4), and for each its name's length (4), its name and its time (8). All of it is in base64.
+// the number of entries (4), and for each its name's length (4), its name and its value (8). All of it is in base64. The entries are
+// the task's clocks and the formats of its stores.
 const metadataFormat = 2
+
+// maxMetadataBytes is the default of offset.metadata.max.bytes, before base64. Formats that do not fit are left out.
+const maxMetadataBytes = 4096 / 4 * 3
 
 // clockPrefix keeps the names of clocks apart from the entries of Java's operators.
 const clockPrefix = "klamm."
@@ -30,31 +34,51 @@ func (t *Task) Committed() { t.changed = false }
 // Offset returns what to commit for an input.
 func (t *Task) Offset(in *Input) Offset {
 	b := binary.BigEndian.AppendUint64([]byte{metadataFormat}, uint64(in.time))
-	b = binary.BigEndian.AppendUint32(b, uint32(len(t.clocks)))
+	countAt, count := len(b), len(t.clocks)
+	b = append(b, 0, 0, 0, 0)
 	for _, c := range t.clocks {
-		b = binary.BigEndian.AppendUint32(b, uint32(len(clockPrefix)+len(c.name)))
-		b = binary.BigEndian.AppendUint64(append(append(b, clockPrefix...), c.name...), uint64(c.Now))
+		b = appendEntry(b, clockPrefix+c.name, c.Now)
 	}
+	for _, s := range t.Env.Topology.Subtopologies[t.ID.Subtopology].Stores {
+		if longer := appendEntry(b, formatPrefix+s.Name+":"+s.Format, 0); len(longer) <= maxMetadataBytes {
+			b, count = longer, count+1
+		}
+	}
+	binary.BigEndian.PutUint32(b[countAt:], uint32(count))
 	return Offset{in.Position, base64.StdEncoding.EncodeToString(b)}
 }
 
-// Resume continues an input at a committed offset. It ignores metadata that it cannot read, such as what a reset writes.
-func (t *Task) Resume(in *Input, o Offset) {
-	in.Position = o.Offset
-	b, err := base64.StdEncoding.DecodeString(o.Metadata)
+func appendEntry(b []byte, name string, value int64) []byte {
+	b = binary.BigEndian.AppendUint32(b, uint32(len(name)))
+	return binary.BigEndian.AppendUint64(append(b, name...), uint64(value))
+}
+
+// parseMetadata returns the partition's time and the entries, and reports whether the metadata has a known format.
+func parseMetadata(metadata string) (partitionTime int64, entries map[string]int64, ok bool) {
+	b, err := base64.StdEncoding.DecodeString(metadata)
 	if err != nil || len(b) < 9 || b[0] < 1 || b[0] > metadataFormat {
-		return
+		return 0, nil, false
 	}
-	in.time = max(int64(binary.BigEndian.Uint64(b[1:])), NoTime)
-	t.streamTime = max(t.streamTime, in.time)
-	times := map[string]int64{}
+	partitionTime, entries = int64(binary.BigEndian.Uint64(b[1:])), map[string]int64{}
 	for b = b[min(13, len(b)):]; len(b) >= 12; {
 		n := int64(binary.BigEndian.Uint32(b))
 		if n > int64(len(b)-12) {
 			break
 		}
-		times[string(b[4:4+n])], b = int64(binary.BigEndian.Uint64(b[4+n:])), b[12+n:]
+		entries[string(b[4:4+n])], b = int64(binary.BigEndian.Uint64(b[4+n:])), b[12+n:]
 	}
+	return partitionTime, entries, true
+}
+
+// Resume continues an input at a committed offset. It ignores metadata that it cannot read, such as what a reset writes.
+func (t *Task) Resume(in *Input, o Offset) {
+	in.Position = o.Offset
+	partitionTime, times, ok := parseMetadata(o.Metadata)
+	if !ok {
+		return
+	}
+	in.time = max(partitionTime, NoTime)
+	t.streamTime = max(t.streamTime, in.time)
 	for _, c := range t.clocks {
 		now, ok := times[clockPrefix+c.name]
 		if !ok && c.kind == EventTime {
