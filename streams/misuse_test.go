@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -90,6 +91,34 @@ func TestAMissingOutputIsNamedWithItsRemedy(t *testing.T) {
 	expectError(t, c.run(b, config), "klamm topic create chosen")
 	config.DeadLetterTopic = "dead"
 	expectError(t, c.run(wordCount(), config), "klamm topic create dead")
+}
+
+// creator is a log that creates the topic for which an application says that it waits.
+type creator struct{ *cluster }
+
+func (c creator) Write(line []byte) (int, error) {
+	if _, rest, waits := strings.Cut(string(line), `to="find topic `); waits {
+		name, _, _ := strings.Cut(rest, `"`)
+		if _, err := testclient.Connect(c.t, c.broker.Addr()).Admin.CreateTopic(c.t.Context(), 1, 1, nil, name); err != nil {
+			c.t.Error(err)
+		}
+	}
+	return len(line), nil
+}
+
+func TestTopicsMayAppearRightAfterTheStart(t *testing.T) {
+	t.Parallel()
+	broker, err := klamm.Start(t.Context(), klamm.Options{Config: map[string]string{"auto.create.topics.enable": "false"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer broker.Close()
+	c := &cluster{t, broker, map[string]int64{}}
+	config := c.config()
+	config.ClassicGroup, config.Logger = true, slog.New(slog.NewTextHandler(creator{c}, nil))
+	if err := c.run(wordCount(), config); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestMistakesInTheConfig(t *testing.T) {

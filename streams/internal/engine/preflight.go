@@ -21,14 +21,14 @@ func (in *Instance) checkOutputs(ctx context.Context, known *topics) error {
 			outputs = append(outputs, in.o.Topology.TopicName(sink))
 		}
 	}
-	i := slices.IndexFunc(outputs, func(name string) bool {
-		_, exists := known.ids[name]
-		return name != "" && !exists
-	})
-	if i < 0 || in.mayCreateTopics(ctx) {
+	if known.firstMissing(outputs) == "" || in.mayCreateTopics(ctx) {
 		return nil
 	}
-	return missingTopic(outputs[i], "write")
+	known, err := in.awaitTopics(ctx, outputs)
+	if name := known.firstMissing(outputs); err == nil && name != "" {
+		return missingTopic(name, "write")
+	}
+	return err
 }
 
 // mayCreateTopics reports false if a broker says that it creates no topics on first use. Not every user may ask that.

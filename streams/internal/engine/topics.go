@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,7 +25,7 @@ type topics struct {
 // prepareTopics checks that the topology fits the cluster, and creates the internal topics that are missing.
 func (in *Instance) prepareTopics(ctx context.Context) (*topics, error) {
 	t := in.o.Topology
-	existing, err := in.listTopics(ctx)
+	existing, err := in.awaitTopics(ctx, t.SourceTopics())
 	if err != nil {
 		return nil, err
 	}
@@ -60,6 +61,37 @@ func (in *Instance) prepareTopics(ctx context.Context) (*topics, error) {
 	found := &topics{sizes, existing.ids}
 	in.board.setTopics(found)
 	return found, nil
+}
+
+// A topic that was just created can take a moment to reach every broker, so it is looked for this often before it counts as missing.
+const (
+	topicLookups     = 10
+	topicLookupDelay = 200 * time.Millisecond
+)
+
+// awaitTopics is listTopics, but waits a moment if one of the names is missing.
+func (in *Instance) awaitTopics(ctx context.Context, names []string) (*topics, error) {
+	for lookup := 1; ; lookup++ {
+		all, err := in.listTopics(ctx)
+		name := all.firstMissing(names)
+		if err != nil || name == "" || lookup == topicLookups {
+			return all, err
+		}
+		if lookup == 1 {
+			in.o.Logger.Info("waiting for the cluster", "event", "streams_waiting", "to", "find topic "+name)
+		}
+		pause(ctx, topicLookupDelay)
+	}
+}
+
+// firstMissing returns the first name that is not among the topics, or "".
+func (t *topics) firstMissing(names []string) string {
+	for _, name := range names {
+		if _, exists := t.ids[name]; name != "" && !exists {
+			return name
+		}
+	}
+	return ""
 }
 
 // listTopics returns all topics that the user may describe.
