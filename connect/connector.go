@@ -1,0 +1,72 @@
+// Package connect is the interface between Klamm's Connect worker and its connectors. A [Source] copies data from another system
+// into topics, and a [Sink] copies topics into another system. The worker takes care of Kafka: it converts and transforms records,
+// stores offsets, retries, and spreads the tasks over its cluster.
+//
+// A connector is a stateless value that opens tasks. Pass it to klammcmd.Main to build a binary that includes it, and test it with
+// package connecttest. Optional interfaces add what only some connectors need.
+//
+// The worker never calls two methods of one task at the same time. The context that it passes to them ends when the task has to
+// stop, and not before, so a task may keep a query open from one call to the next.
+package connect
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+)
+
+// Connector is a [Source] or a [Sink]. Its methods may be called concurrently.
+type Connector interface {
+	// Definition names the connector and lists its keys.
+	Definition() Definition
+}
+
+// Env is what the worker gives a connector and its tasks.
+type Env struct {
+	// Name is the name that the user gave this instance of the connector.
+	Name string
+	// Task is the number of the task, from 0. It is 0 in calls that concern the whole connector.
+	Task int
+	// Config is the connector's configuration. For a task, it includes the keys from [Splitter].
+	Config Config
+	// Logger names the connector and the task in each event.
+	Logger *slog.Logger
+	// DryRun is set by "klamm connect check". The connector must then create, change and acknowledge nothing.
+	DryRun bool
+	// CheckPath returns an error unless the worker lets connectors use a local file. Call it before opening a configured path.
+	CheckPath func(path string) error
+}
+
+// Splitter is a connector that divides its work among tasks. Without it, a source has one task and a sink has tasks.max.
+type Splitter interface {
+	// Split returns one map for each task, at most maxTasks, with keys to add to the connector's configuration. The maps are stored
+	// and shown to users, so they must hold no secrets. The worker calls Split again every minute, and restarts the tasks if the
+	// result has changed.
+	Split(ctx context.Context, env Env, maxTasks int) ([]map[string]string, error)
+}
+
+// Checker is a connector that "klamm connect check" can test.
+type Checker interface {
+	// Check connects to the other system and verifies the rights that the tasks need. It changes nothing.
+	Check(ctx context.Context, env Env) error
+}
+
+// Retriable marks an error as an outage: the same work may succeed later. The worker retries with back-off for as long as the
+// outage lasts, and skips no record. Any other error fails the task, which the worker then restarts from its committed offsets.
+// Retriable returns nil for nil.
+func Retriable(err error) error {
+	if err == nil {
+		return nil
+	}
+	return retriable{err}
+}
+
+// IsRetriable reports whether err, or an error that it wraps, came from [Retriable].
+func IsRetriable(err error) bool {
+	_, ok := errors.AsType[retriable](err)
+	return ok
+}
+
+type retriable struct{ error }
+
+func (r retriable) Unwrap() error { return r.error }

@@ -1,0 +1,47 @@
+package connect
+
+import "context"
+
+// Sink is a connector that copies topics into another system, its target.
+type Sink interface {
+	Connector
+	// OpenSink starts a task.
+	OpenSink(ctx context.Context, env SinkEnv) (SinkTask, error)
+}
+
+// SinkEnv is what the worker gives a sink task.
+type SinkEnv struct {
+	Env
+	// Reject reports, during Put, that the target will never accept one of that call's records. If the user tolerates bad records,
+	// it returns nil: the task continues with the others, and the worker writes the dead letter once Put has succeeded. Otherwise
+	// it returns an error with the record's position, which Put must return. Never reject a record because of an outage.
+	Reject func(record Record, reason error) error
+}
+
+// SinkTask writes to a target. Records arrive at least once, and in order within each partition.
+type SinkTask interface {
+	// Put writes records. Unless the task is a [Flusher], a nil result means that the target has them, and the worker may commit
+	// their offsets. After a retriable error, the worker calls Put again with the same records. The task may keep the records, but
+	// not the slice.
+	Put(ctx context.Context, records []Record) error
+	// Close releases what the task holds, and discards what it has buffered.
+	Close() error
+}
+
+// Flusher is a sink task that buffers records, and so decides which offsets may be committed.
+type Flusher interface {
+	// Flush is called about once a second, even without new records, and before the task loses partitions or stops. next holds, for
+	// each partition, the offset after the last record that the worker has handled, including those that it dropped. Flush writes
+	// what is due, and returns the offsets to commit: for each partition, the first offset that the target does not have yet.
+	// A task with nothing buffered returns next. Partitions that it leaves out are not committed.
+	Flush(ctx context.Context, next map[TopicPartition]int64) (map[TopicPartition]int64, error)
+}
+
+// PartitionOwner is a sink task that keeps state for each partition. Partitions are named as in [Record.Origin].
+type PartitionOwner interface {
+	// Assign is called before the first record of these partitions. It returns the offsets at which to continue, for example from
+	// the target's own state. Partitions that it leaves out continue at their committed offsets.
+	Assign(ctx context.Context, partitions []TopicPartition) (map[TopicPartition]int64, error)
+	// Revoke is called when the task loses partitions. The task discards what it has buffered for them.
+	Revoke(partitions []TopicPartition)
+}
