@@ -7,7 +7,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/protocol/schema/internal/changes"
-	"github.com/klamm/klamm/internal/protocol/schema/internal/jsontree"
+	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
 )
 
 // Changes compares the schemas by Avro's rules of schema resolution, with s as the reader and old as the writer. Paths look

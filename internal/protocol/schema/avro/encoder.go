@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/internal/jsontree"
 	"github.com/klamm/klamm/internal/protocol/schema/internal/walk"
+	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
 )
 
 // encoder writes a JSON value in Avro's binary encoding.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/internal/jsontree"
+	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
 )
 
 // maxPrecision is the precision up to which a decimal appears as a number. A larger one appears as bytes.

@@ -10,8 +10,8 @@ import (
 	"unicode"
 
 	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/internal/jsontree"
 	"github.com/klamm/klamm/internal/protocol/schema/internal/walk"
+	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
 )
 
 // maxName limits a full name. Every type in a namespace repeats it, so a long one would multiply the size of a schema.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/klamm/klamm/internal/protocol/schema/internal/jsontree"
+	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
 )
 
 // printer writes a schema with its attributes in the order of Java's Avro library.

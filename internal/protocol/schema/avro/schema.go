@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/avro"
 
 	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/internal/jsontree"
 	"github.com/klamm/klamm/internal/protocol/schema/internal/walk"
+	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
 )
 
 // Schema is a parsed Avro schema. It implements [schema.Schema].

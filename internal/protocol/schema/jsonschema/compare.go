@@ -8,7 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/protocol/schema/internal/changes"
-	"github.com/klamm/klamm/internal/protocol/schema/internal/jsontree"
+	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
 )
 
 // Changes compares the schemas by Confluent's rules. Paths look like #/properties/price/maximum. A subschema that several

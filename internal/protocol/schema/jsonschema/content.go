@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/klamm/klamm/internal/protocol/schema/internal/jsontree"
+	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
 )
 
 // content is the content model of an object or array: what it says about the properties or items that it does not declare.

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/internal/jsontree"
 	"github.com/klamm/klamm/internal/protocol/schema/internal/walk"
+	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
 )
 
 // metaDefinitions stands in for a metaschema. The compiler checks values against its root; these are the parts that schemas

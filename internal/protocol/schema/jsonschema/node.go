@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/klamm/klamm/internal/protocol/schema/internal/jsontree"
+	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
 )
 
 type draft int

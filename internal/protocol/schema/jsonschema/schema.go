@@ -11,8 +11,8 @@ import (
 	"fmt"
 
 	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/internal/jsontree"
 	"github.com/klamm/klamm/internal/protocol/schema/internal/walk"
+	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
 )
 
 // Schema is a parsed JSON Schema. It implements [schema.Schema].

@@ -3,7 +3,7 @@ package jsonschema
 import (
 	"slices"
 
-	"github.com/klamm/klamm/internal/protocol/schema/internal/jsontree"
+	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
 )
 
 // shape is a schema as Confluent's rules see it: it has one kind, and a schema whose keywords are of several kinds is an

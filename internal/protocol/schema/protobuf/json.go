@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/internal/jsontree"
 	"github.com/klamm/klamm/internal/protocol/schema/internal/walk"
+	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
 )
 
 // AppendJSON appends the payload in Protobuf's JSON mapping, with the field names of the .proto file and with zero values.
