@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 
 	"github.com/twmb/franz-go/pkg/sr"
 
@@ -112,24 +111,10 @@ func (r *registrar) reference(ctx context.Context, reference serde.Reference) (s
 	return registered, err
 }
 
-// classify marks an error from the client with serde.ErrUnavailable, unless it is a verdict on the schema. A 404 without one
-// of the registry's codes is no verdict: it comes from a proxy or a wrong URL.
+// classify marks an error from the client with serde.ErrUnavailable, unless it is a verdict on the schema.
 func classify(err error) error {
-	if errors.Is(err, schemas.ErrUnusable) || errors.Is(err, schema.ErrTooLarge) || errors.Is(err, errNoSchema) {
+	if errors.Is(err, errNoSchema) || schemas.IsVerdict(err) {
 		return err
 	}
-	refusal, ok := errors.AsType[*sr.ResponseError](err)
-	if !ok {
-		return fmt.Errorf("%w: %w", serde.ErrUnavailable, err)
-	}
-	switch refusal.StatusCode {
-	case http.StatusConflict, http.StatusUnprocessableEntity, http.StatusRequestEntityTooLarge:
-		return err
-	case http.StatusNotFound:
-		if schemas.IsNotFound(err) {
-			return err
-		}
-	}
-	// A proxy may answer with a whole page.
-	return fmt.Errorf("%w: HTTP status %d from %s: %.300s", serde.ErrUnavailable, refusal.StatusCode, refusal.URL, err.Error())
+	return fmt.Errorf("%w: %w", serde.ErrUnavailable, schemas.Brief(err))
 }
