@@ -1,0 +1,165 @@
+// Package transform has Connect's single message transforms and predicates, under the class names and with the keys of Kafka's.
+package transform
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/connect"
+)
+
+const (
+	transformPackage = "org.apache.kafka.connect.transforms."
+	predicatePackage = transformPackage + "predicates."
+)
+
+// transform changes a record, and reports whether to keep it. It replaces what it changes and modifies no value or header in
+// place, because the source may still use them.
+type transform func(r *connect.Record) (keep bool, err error)
+
+// predicate selects the records that a transform applies to.
+type predicate func(r *connect.Record) bool
+
+// Plugin describes a transform or a predicate.
+type Plugin struct {
+	connect.Definition
+	// IsPredicate is set for a predicate.
+	IsPredicate bool
+
+	newTransform func(connect.Config) (transform, error)
+	newPredicate func(connect.Config) (predicate, error)
+}
+
+// Plugins returns all transforms and predicates.
+func Plugins() []Plugin {
+	return slices.Concat(
+		castPlugins(), fieldPlugins(), flattenPlugins(), insertFieldPlugins(), timestampPlugins(), headerPlugins(), routerPlugins(),
+		predicatePlugins(),
+	)
+}
+
+// Chain is the transforms of one task. It is not safe for concurrent use.
+type Chain struct {
+	steps []step
+}
+
+type step struct {
+	alias, class string
+	apply        transform
+	selects      predicate // nil for all records
+	negate       bool
+}
+
+// Error says which transform has refused a record.
+type Error struct {
+	// Alias is the transform's name in the key "transforms", and Class is its class.
+	Alias, Class string
+	// Err is the reason.
+	Err error
+}
+
+// Error names the transform and the reason.
+func (e *Error) Error() string {
+	return fmt.Sprintf("transform %s (%s): %v", e.Alias, shortName(e.Class), e.Err)
+}
+
+// Unwrap returns the reason.
+func (e *Error) Unwrap() error { return e.Err }
+
+// NewChain reads the keys "transforms" and "predicates" of a connector, and the keys below them. Its error joins a
+// [*connect.KeyError] for each problem.
+func NewChain(properties map[string]string) (*Chain, error) {
+	config, _ := connect.Definition{}.Parse(properties)
+	var problems []error
+	predicates := map[string]predicate{}
+	for _, alias := range config.List("predicates") {
+		prefix := "predicates." + alias + "."
+		plugin, own, err := configure(config.Prefixed(prefix), true)
+		if predicates[alias] = nil; err == nil {
+			predicates[alias], err = plugin.newPredicate(own)
+		}
+		problems = append(problems, withPrefix(prefix, err)...)
+	}
+	chain := &Chain{}
+	for _, alias := range config.List("transforms") {
+		if slices.ContainsFunc(chain.steps, func(s step) bool { return s.alias == alias }) {
+			problems = append(problems, &connect.KeyError{Key: "transforms", Reason: fmt.Sprintf("%q is listed twice; rename one", alias)})
+		}
+		prefix := "transforms." + alias + "."
+		s, err := newStep(alias, config.Prefixed(prefix), predicates)
+		chain.steps, problems = append(chain.steps, s), append(problems, withPrefix(prefix, err)...)
+	}
+	if len(problems) > 0 {
+		return nil, errors.Join(problems...)
+	}
+	return chain, nil
+}
+
+func newStep(alias string, properties map[string]string, predicates map[string]predicate) (s step, err error) {
+	s.alias = alias
+	plugin, config, err := configure(properties, false, connect.Key{Name: "predicate"}, connect.Key{Name: "negate", Type: connect.KeyBoolean})
+	if err != nil {
+		return s, err
+	}
+	name, known := config.String("predicate"), false
+	s.class, s.negate = plugin.Class, config.Bool("negate")
+	if s.selects, known = predicates[name]; !known && (name != "" || s.negate) {
+		return s, &connect.KeyError{Key: "predicate", Reason: fmt.Sprintf("%q is not listed in the key predicates", name)}
+	}
+	s.apply, err = plugin.newTransform(config)
+	return s, err
+}
+
+// configure finds the plugin that the key "type" names, and checks its keys.
+func configure(properties map[string]string, isPredicate bool, more ...connect.Key) (Plugin, connect.Config, error) {
+	class := strings.TrimSpace(properties["type"])
+	var known []string
+	for _, p := range Plugins() {
+		if p.IsPredicate != isPredicate {
+			continue
+		}
+		if class == p.Class || class == shortName(p.Class) {
+			p.Keys = slices.Concat(p.Keys, more)
+			config, err := p.Parse(properties)
+			return p, config, err
+		}
+		known = append(known, shortName(p.Class))
+	}
+	reason := fmt.Sprintf("the class %q is unknown; use one of %s", class, strings.Join(slices.Sorted(slices.Values(known)), ", "))
+	return Plugin{}, connect.Config{}, &connect.KeyError{Key: "type", Reason: reason}
+}
+
+func shortName(class string) string { return class[strings.LastIndexByte(class, '.')+1:] }
+
+// withPrefix returns the key errors in err with their full keys.
+func withPrefix(prefix string, err error) (problems []error) {
+	switch err := err.(type) {
+	case nil:
+	case *connect.KeyError:
+		problems = append(problems, &connect.KeyError{Key: prefix + err.Key, Reason: err.Reason})
+	case interface{ Unwrap() []error }:
+		for _, inner := range err.Unwrap() {
+			problems = append(problems, withPrefix(prefix, inner)...)
+		}
+	default:
+		problems = append(problems, &connect.KeyError{Key: prefix + "type", Reason: err.Error()})
+	}
+	return problems
+}
+
+// Apply transforms a record, and reports whether to keep it. An error is an [*Error], and means that the record is bad.
+func (c *Chain) Apply(r *connect.Record) (keep bool, err error) {
+	for _, s := range c.steps {
+		if s.selects != nil && s.selects(r) == s.negate {
+			continue
+		}
+		if keep, err := s.apply(r); err != nil {
+			return false, &Error{Alias: s.alias, Class: s.class, Err: err}
+		} else if !keep {
+			return false, nil
+		}
+	}
+	return true, nil
+}
