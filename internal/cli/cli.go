@@ -11,10 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/cli/acls"
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/benchcmd"
 	"github.com/klamm/klamm/internal/cli/cluster"
+	connectcmd "github.com/klamm/klamm/internal/cli/connect"
 	"github.com/klamm/klamm/internal/cli/debug"
 	"github.com/klamm/klamm/internal/cli/demo"
 	"github.com/klamm/klamm/internal/cli/dump"
@@ -40,12 +42,14 @@ import (
 )
 
 // Process runs Main for a process. An interrupt or SIGTERM ends the command gracefully, a second one ends the process
-// immediately.
-func Process(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+// immediately. connectors are added to the built-in ones.
+func Process(args []string, stdin io.Reader, stdout, stderr io.Writer, connectors ...connect.Connector) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)
-	return Main(ctx, args, stdin, stdout, stderr)
+	a := app.New(stdin, stdout, stderr)
+	a.Connectors = connectors
+	return Run(ctx, a, args)
 }
 
 // Main runs one command and returns its exit code. args begins with the program's name, as os.Args does.
@@ -120,7 +124,7 @@ func Root(a *app.App) *cobra.Command {
 	}
 	add("run", run.Dev(a), demo.Command(a, Run), local.Noun(a), run.Server(a), run.Registry(a), properties.Init(a), properties.Noun(a), run.Format(a))
 	add("data", topic.Noun(a), recordcmd.Produce(a), recordcmd.Consume(a), recordcmd.Tail(a), group.Noun(a),
-		share.Noun(a), streams.Noun(a), schemacmd.Noun(a), txn.Noun(a))
+		share.Noun(a), streams.Noun(a), schemacmd.Noun(a), connectcmd.Noun(a), txn.Noun(a))
 	add("operate", cluster.Noun(a), cluster.Nodes(a), partition.Noun(a), user.Noun(a), token.Noun(a), acls.Noun(a), quota.Noun(a), explain.Command(a), debug.Clients(a), debug.Doctor(a), benchcmd.Noun(a), generate.Noun(a), dump.Noun(a), debug.Noun(a), profile.Noun(a))
 	add(other, completion(a), man(a), version(a))
 	add(compat, kafka.Commands(a)...)

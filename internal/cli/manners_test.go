@@ -54,6 +54,7 @@ var printNothing = []string{
 	"group delete", "group forget", "group export", "share delete", "share forget", "share redrive", "txn abort", "txn commit", "quota set", "quota clear", "acl grant", "acl revoke",
 	"local up", "local kill", "local pause", "local resume", "local split", "local heal", "local logs", "local down", "user add", "user passwd", "user delete", "token renew", "token delete",
 	"schema delete", "registry serve", "streams reset",
+	"connect run", "connect serve", "connect create", "connect pause", "connect resume", "connect stop", "connect restart", "connect delete",
 }
 
 // readRecords are the commands whose -o is the offset to start at and whose -f is the format.

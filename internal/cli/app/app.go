@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/process/version"
 	"github.com/klamm/klamm/internal/protocol/text"
 )
@@ -45,6 +46,8 @@ type App struct {
 	Terminal func() bool
 	// Listens reports whether something accepts connections at an address. Tests set it; nil means that App connects.
 	Listens func(addr string) bool
+	// Connectors are the connectors that a custom binary adds to the built-in ones.
+	Connectors []connect.Connector
 
 	brokers    string // --brokers
 	profile    string // --profile

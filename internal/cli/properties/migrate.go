@@ -375,7 +375,7 @@ func (m *migration) unknown(key string) string {
 	if strings.HasPrefix(key, "rsm.config.") || strings.HasPrefix(key, "rlmm.config.") || strings.HasPrefix(key, "config.providers.") {
 		return ""
 	}
-	if strings.HasPrefix(key, nodeconfig.ServicePrefix(nodeconfig.Registry)) { // the registry checks its own keys
+	if nodeconfig.ServiceOf(key) != "" { // a service checks its own keys
 		return ""
 	}
 	if strings.HasPrefix(key, "confluent.") {

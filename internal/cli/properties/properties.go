@@ -135,7 +135,7 @@ func show(a *app.App) *cobra.Command {
 			rows = append(rows, row)
 		}
 		return app.PrintList(a, form, app.List[setting]{
-			Items: append(rows, registrySettings(cfg)...),
+			Items: append(rows, serviceSettings(cfg)...),
 			Columns: []app.Column[setting]{
 				{Name: "key"},
 				{Name: "value", Text: func(s setting) string { return valueText(s.Value) }},
@@ -186,7 +186,9 @@ func explain(a *app.App) *cobra.Command {
 			found := explanations(set, key)
 			if len(found) == 0 {
 				f := failure.NotFound("key", key, "klamm config init --all, which lists every key")
-				if strings.HasPrefix(key, nodeconfig.ServicePrefix(nodeconfig.Registry)) {
+				if service := nodeconfig.ServiceOf(key); service == nodeconfig.Connect {
+					f.What, f.Try = key+" is a key of the Connect worker, not of the node", "docs/connect.md explains the worker's keys"
+				} else if service == nodeconfig.Registry {
 					f.What, f.Try = key+" is a key of the schema registry, not of the node", "docs/registry.md explains the registry's keys"
 				} else if near := failure.Nearest(key, names(set)); near != "" {
 					f.Try = "did you mean klamm config explain " + near + "?"

@@ -10,14 +10,19 @@ import (
 	"github.com/klamm/klamm/internal/protocol/config"
 )
 
-// registrySettings returns the keys that are set for the schema registry. They have no declared types, so a value is shown only
+// serviceSettings returns the keys that are set for services. They have no declared types, so a value is shown only
 // if its key is known to hold no secret.
-func registrySettings(cfg nodeconfig.Config) (rows []setting) {
-	public := []string{"listeners", "servers", "topic", "factor", "level", "mutability", "protocol", "mechanism", "location", "type"}
-	values := cfg.Services[nodeconfig.Registry]
-	for _, name := range slices.Sorted(maps.Keys(values)) {
-		key, value := nodeconfig.ServicePrefix(nodeconfig.Registry)+name, values[name]
-		if !slices.Contains(public, name[strings.LastIndexByte(name, '.')+1:]) || strings.Contains(value, "@") {
+func serviceSettings(cfg nodeconfig.Config) (rows []setting) {
+	public := strings.Fields("listeners servers topic factor level mutability protocol mechanism location type converter paths ms partitions")
+	values := map[string]string{}
+	for service, properties := range cfg.Services {
+		for name, value := range properties {
+			values[nodeconfig.ServicePrefix(service)+name] = value
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		value := values[key]
+		if !slices.Contains(public, key[strings.LastIndexByte(key, '.')+1:]) || strings.Contains(value, "@") {
 			value = "(hidden)"
 		}
 		rows = append(rows, setting{Key: key, Value: &value, Source: cmp.Or(cfg.Origins[key], "set"), Kind: config.String.String()})

@@ -1,4 +1,5 @@
-// Package run holds the commands that run a node or a service in this process: klamm dev, klamm server, klamm registry and klamm format.
+// Package run holds the commands that run a node or a service in this process: klamm dev, klamm server, klamm registry, klamm format,
+// and the workers of klamm connect.
 package run
 
 import (
@@ -20,6 +21,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/service/connect"
 	"github.com/klamm/klamm/internal/service/registry"
 )
 
@@ -33,7 +35,8 @@ func Dev(a *app.App) *cobra.Command {
   klamm dev --listen localhost:19092 --data-dir /tmp/try
   klamm dev --override num.partitions=6`,
 		Long: "Run a broker for development. Only this machine can connect to it. It keeps its data in\n" +
-			"./klamm-data, and creates topics when they are first used. A schema registry runs beside it, on port 8081.\n\n" +
+			"./klamm-data, and creates topics when they are first used. A schema registry runs beside it on port 8081,\n" +
+			"and a Connect worker on port 8083, whose connectors may use files in the current directory.\n\n" +
 			"With --secure, clients need TLS and a login, as in production. ./klamm-secure has files with which the usual\n" +
 			"clients connect; klamm itself needs none.",
 	}
@@ -92,7 +95,7 @@ func Dev(a *app.App) *cobra.Command {
 		}
 		log := slog.New(logs)
 		p := process{
-			cfg: cfg, host: host, log: log, services: &services{anyPort: true},
+			cfg: cfg, host: host, log: log, services: &services{app: a, dev: true},
 			otherPort: d.elsewhere(f.Changed("data-dir")), otherwise: "klamm dev --data-dir ANOTHER",
 		}
 		login := ""
@@ -104,7 +107,8 @@ func Dev(a *app.App) *cobra.Command {
 		p.ready = func(i node.Info) {
 			addr := clientAddr(d.listen, i.Addr)
 			d.registry = p.services.registryURL()
-			forget = a.Announce(addr, d.dir, login, d.registry)
+			d.connect = p.services.connectURL
+			forget = a.Announce(addr, d.dir, login, d.registry, d.connect)
 			if d.interactive && !a.Quiet() {
 				d.readyBlock(a.Err, i, addr)
 			}
@@ -120,6 +124,7 @@ type dev struct {
 	dir, listen string
 	admin       string // the configured address of the admin listener, or ""
 	registry    string // the URL of the schema registry once it runs
+	connect     string // the URL of the Connect worker once it runs
 	ephemeral   bool
 	interactive bool        // standard error is a terminal
 	secure      string      // the directory for --secure, or ""
@@ -128,9 +133,10 @@ type dev struct {
 
 // config returns the configuration of the node.
 func (d *dev) config(listen string, overrides []string) (nodeconfig.Config, error) {
-	cfg, err := nodeconfig.Dev(d.dir, listen, append([]string{nodeconfig.KeyServices + "=" + nodeconfig.Registry}, overrides...))
+	const services = nodeconfig.KeyServices + "=" + nodeconfig.Registry + "," + nodeconfig.Connect
+	cfg, err := nodeconfig.Dev(d.dir, listen, append([]string{services}, overrides...))
 	if err == nil {
-		_, err = registryOptions(cfg)
+		err = checkServices(cfg, d.app.Environ)
 	}
 	if err != nil {
 		return cfg, &failure.Error{Code: failure.CodeConfig, Class: failure.CodeUsage, What: "klamm dev cannot start with these settings", Why: err.Error(), Try: "klamm dev --help"}
@@ -149,13 +155,14 @@ func (d *dev) secureConfig(overrides []string) (cfg nodeconfig.Config, err error
 	}
 	// The node's own account always works, even if the data is older than the files and knows no users.
 	settings := append(d.files.Settings(id, secure.Admin, ""), "admin.listener="+secure.Protocol+"://"+nodeconfig.DefaultAdminListener)
-	prefix := nodeconfig.ServicePrefix(nodeconfig.Registry)
+	prefix, connectPrefix := nodeconfig.ServicePrefix(nodeconfig.Registry), nodeconfig.ServicePrefix(nodeconfig.Connect)
 	for _, setting := range d.files.Settings(id, secure.Admin, "") {
 		if strings.HasPrefix(setting, "ssl.keystore.") {
-			settings = append(settings, prefix+setting)
+			settings = append(settings, prefix+setting, connectPrefix+"listeners.https."+setting)
 		}
 	}
 	settings = append(settings, prefix+"listeners="+strings.Replace(registry.DefaultURL, "http:", "https:", 1))
+	settings = append(settings, connectPrefix+"listeners="+strings.Replace(connect.DefaultURL, "http:", "https:", 1))
 	return d.config(secure.Protocol+"://"+d.listen, append(settings, overrides...))
 }
 
@@ -235,6 +242,9 @@ func (d *dev) readyBlock(w io.Writer, i node.Info, addr string) {
 	fmt.Fprintf(w, "  Kafka       %s  %s\n", bold(fmt.Sprintf("%-20s", addr)), who)
 	if d.registry != "" {
 		fmt.Fprintf(w, "  Schemas     %s\n", d.registry)
+	}
+	if d.connect != "" {
+		fmt.Fprintf(w, "  Connect     %s\n", d.connect)
 	}
 	switch {
 	case i.Admin != "":

@@ -73,7 +73,7 @@ func (p *process) run(ctx context.Context) error {
 	stopNode()
 	<-ended
 	if err != nil {
-		return app.StartFailure(err, "the schema registry", "another port in klamm.registry.listeners", "klamm.services= to do without it")
+		return err
 	}
 	if runErr != nil {
 		p.log.Error("stopped because of an error", "event", "stopped", "err", runErr)
@@ -90,6 +90,9 @@ func (p *process) logReady(i node.Info, began time.Time) {
 	log := p.log
 	if url := p.services.registryURL(); url != "" {
 		log = log.With("registry", url)
+	}
+	if url := p.services.connectURL; url != "" {
+		log = log.With("connect", url)
 	}
 	log.Info("ready", "event", "ready", "version", app.Version, "cluster_id", i.ClusterID, "node_id", p.cfg.NodeID, "new", i.New,
 		"topics", i.Topics, "bytes", i.Bytes, "addr", i.Addr, "ready_ms", i.ReadyIn.Milliseconds(), "process_ms", time.Since(began).Milliseconds())

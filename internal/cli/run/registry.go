@@ -3,6 +3,7 @@ package run
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net"
 	"slices"
@@ -67,24 +68,31 @@ If the brokers require a login, so does the registry, and the cluster's ACLs dec
 			}
 		}
 		o.HTTP.Insecure = *insecure
-		env := service.Env{Client: o.Client, Listen: net.Listen, Logger: serverLogger(a, lvl), Metrics: newRegistry()}
-		// The file's credentials are for the file's brokers, and the profile's for the profile's.
-		if o.Client["bootstrap.servers"] == "" || c.Flags().Changed("brokers") {
-			chosen, err := a.ClientProperties()
-			if err != nil {
-				return err
-			}
-			maps.Copy(env.Client, chosen)
-			env.Secret = func(value string) (string, error) {
-				if !slices.Contains(slices.Collect(maps.Values(chosen)), value) {
-					return value, nil // it is from the file, which must run nothing
-				}
-				return app.Secret(value)
-			}
+		env, err := serviceEnv(a, c, o.Client, lvl)
+		if err != nil {
+			return err
 		}
 		return runRegistry(c.Context(), o, env, a.Timeout())
 	}
 	return c
+}
+
+// serviceEnv returns the environment of a service that runs alone. configured holds the client properties from its file.
+func serviceEnv(a *app.App, c *cobra.Command, configured map[string]string, level slog.Level) (service.Env, error) {
+	env := service.Env{Client: configured, Listen: net.Listen, Logger: serverLogger(a, level), Metrics: newRegistry()}
+	// The file's credentials are for the file's brokers, and the profile's for the profile's.
+	if configured["bootstrap.servers"] != "" && !c.Flags().Changed("brokers") {
+		return env, nil
+	}
+	chosen, err := a.ClientProperties()
+	maps.Copy(env.Client, chosen)
+	env.Secret = func(value string) (string, error) {
+		if !slices.Contains(slices.Collect(maps.Values(chosen)), value) {
+			return value, nil // it is from the file, which must run nothing
+		}
+		return app.Secret(value)
+	}
+	return env, err
 }
 
 // runRegistry runs a registry until ctx ends. It gives up if it cannot read its topic within timeout.

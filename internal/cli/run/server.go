@@ -68,7 +68,7 @@ func Server(a *app.App) *cobra.Command {
 			defer cancel()
 		}
 		p := process{
-			cfg: cfg, host: host, log: serverLogger(a, lvl), services: &services{insecure: *insecure},
+			cfg: cfg, host: host, log: serverLogger(a, lvl), services: &services{app: a, insecure: *insecure},
 			otherPort: "another port in listeners", otherwise: "klamm doctor --config " + *file,
 			announce: func(node.Info) { node.MarkDirs(cfg, host) },
 			ready: func(node.Info) {
@@ -105,7 +105,7 @@ func ReadConfig(c *cobra.Command, s nodeconfig.Source) (nodeconfig.Config, error
 	}
 	cfg, err := nodeconfig.Read(s)
 	if err == nil {
-		_, err = registryOptions(cfg)
+		err = checkServices(cfg, s.Environment)
 	}
 	if err != nil {
 		return nodeconfig.Config{}, &failure.Error{
@@ -125,8 +125,11 @@ func RefuseSecrets(c *cobra.Command, overrides []string, try string) error {
 	for _, o := range overrides {
 		name, value, _ := strings.Cut(o, "=")
 		// The keys of a service's connections are Kafka's, behind a prefix.
-		name = strings.TrimPrefix(strings.TrimSpace(name), nodeconfig.ServicePrefix(nodeconfig.Registry))
-		name = strings.TrimPrefix(strings.TrimPrefix(name, "kafkastore."), "login.")
+		name = strings.TrimSpace(name)
+		name = strings.TrimPrefix(name, nodeconfig.ServicePrefix(nodeconfig.ServiceOf(name)))
+		for _, prefix := range []string{"kafkastore.", "login.", "producer.", "consumer.", "admin.", "listeners.https."} {
+			name = strings.TrimPrefix(name, prefix)
+		}
 		if name == "sasl.password" {
 			name = "sasl.jaas.config"
 		}

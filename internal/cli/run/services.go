@@ -16,25 +16,39 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/schemas"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/service"
+	"github.com/klamm/klamm/internal/service/connect"
+	"github.com/klamm/klamm/internal/service/connect/herder"
 	"github.com/klamm/klamm/internal/service/registry"
 	"github.com/klamm/klamm/internal/service/validation"
 )
 
 // services are the servers that run beside a node. They start when the node is ready, and stop before it.
 type services struct {
+	app *app.App
 	// insecure allows services without logins that other machines can reach.
 	insecure bool
-	// anyPort makes a service take a free port if its default one is in use.
-	anyPort bool
+	// dev makes a service take a free port if its default one is in use, and lets connectors use the current directory.
+	dev bool
 	// login returns the client properties of the services' user at the node's address. It may be nil.
 	login func() (map[string]string, error)
 
-	registry atomic.Pointer[registry.Registry] // nil until it runs
+	registry   atomic.Pointer[registry.Registry] // nil until it runs
+	connectURL string                            // "" until the Connect worker runs
+}
+
+// checkServices checks the keys of a node's services.
+func checkServices(cfg nodeconfig.Config, environ []string) error {
+	_, err := registryOptions(cfg)
+	if properties, enabled := cfg.Services[nodeconfig.Connect]; enabled && err == nil {
+		_, err = connect.ParseOptions(properties, nodeconfig.ServicePrefix(nodeconfig.Connect), environ, nil)
+	}
+	return err
 }
 
 // registryOptions returns the options of a node's registry, or nil if it has none.
@@ -85,25 +99,72 @@ func (s *services) start(cfg nodeconfig.Config, i node.Info, log *slog.Logger, m
 		cancel()
 		running.Wait()
 	}
+	env := service.Env{Listen: net.Listen, Logger: log.With("service", nodeconfig.Registry), Metrics: metrics}
+	r, err := s.newRegistry(cfg, i, env)
+	if err != nil {
+		return stop, app.StartFailure(err, "the schema registry", "another port in klamm.registry.listeners", "klamm.services= to do without it")
+	}
+	if r != nil {
+		s.registry.Store(r)
+		running.Go(func() { r.Run(ctx) })
+	}
+	env.Logger = log.With("service", nodeconfig.Connect)
+	worker, err := s.newWorker(cfg, i, env)
+	if err != nil {
+		return stop, app.StartFailure(err, "the Connect worker", "another port in klamm.connect.listeners", "klamm.services without connect")
+	}
+	if worker != nil {
+		s.connectURL = worker.URL()
+		running.Go(func() { worker.Run(ctx) })
+	}
+	return stop, nil
+}
+
+// newRegistry returns nil if the node has no registry.
+func (s *services) newRegistry(cfg nodeconfig.Config, i node.Info, env service.Env) (*registry.Registry, error) {
 	o, err := registryOptions(cfg)
 	if o == nil || err != nil {
-		return stop, err
+		return nil, err
 	}
-	env := service.Env{Listen: net.Listen, Logger: log.With("service", nodeconfig.Registry), Metrics: metrics}
-	if env.Client, err = s.clientProperties(cfg, i, o.Client); err != nil {
-		return stop, err
+	prefix := nodeconfig.ServicePrefix(nodeconfig.Registry)
+	if env.Client, err = s.clientProperties(cfg, i, o.Client, prefix+"kafkastore."); err != nil {
+		return nil, err
 	}
 	o.HTTP.Insecure = s.insecure
-	o.HTTP.AnyPort = s.anyPort && slices.ContainsFunc(o.HTTP.Listeners, registry.HasDefaultPort)
+	o.HTTP.AnyPort = s.dev && slices.ContainsFunc(o.HTTP.Listeners, registry.HasDefaultPort)
 	r, err := registry.New(*o, env)
 	if errors.Is(err, service.ErrCertificate) {
-		return stop, fmt.Errorf("%w; the registry has its own ssl keys, with the prefix %s", err, nodeconfig.ServicePrefix(nodeconfig.Registry))
-	} else if err != nil {
-		return stop, err
+		return nil, fmt.Errorf("%w; the registry has its own ssl keys, with the prefix %s", err, prefix)
 	}
-	s.registry.Store(r)
-	running.Go(func() { r.Run(ctx) })
-	return stop, nil
+	return r, err
+}
+
+// newWorker returns nil if the node has no Connect worker.
+func (s *services) newWorker(cfg nodeconfig.Config, i node.Info, env service.Env) (*connect.Service, error) {
+	configured, enabled := cfg.Services[nodeconfig.Connect]
+	if !enabled {
+		return nil, nil
+	}
+	properties, mode := map[string]string{}, herder.OnDemand
+	if s.dev {
+		properties["allowed.paths"], mode = ".", herder.OnDemandAlone
+	}
+	maps.Copy(properties, configured)
+	prefix := nodeconfig.ServicePrefix(nodeconfig.Connect)
+	o, err := connect.ParseOptions(properties, prefix, s.app.Environ, Connectors(s.app))
+	if err != nil {
+		return nil, err
+	}
+	if env.Client, err = s.clientProperties(cfg, i, o.Worker.Client, prefix); err != nil {
+		return nil, err
+	}
+	o.Mode, o.HTTP.Insecure = mode, s.insecure
+	o.HTTP.AnyPort = s.dev && slices.ContainsFunc(o.HTTP.Listeners, connect.HasDefaultPort)
+	worker, err := connect.New(o, env)
+	if errors.Is(err, service.ErrCertificate) {
+		return nil, fmt.Errorf("%w; the worker has its own ssl keys, such as %slisteners.https.ssl.keystore.location", err, prefix)
+	}
+	return worker, err
 }
 
 // registryURL returns the URL of the registry, or "" if none runs.
@@ -115,12 +176,12 @@ func (s *services) registryURL() string {
 }
 
 // clientProperties returns how a service connects: as its configuration says, and by default to the node's first listener for
-// clients. It gets the authorities that the node trusts, but never the node's own credentials.
-func (s *services) clientProperties(cfg nodeconfig.Config, i node.Info, configured map[string]string) (map[string]string, error) {
+// clients. It gets the authorities that the node trusts, but never the node's own credentials. Errors name keys with prefix.
+func (s *services) clientProperties(cfg nodeconfig.Config, i node.Info, configured map[string]string,
+	prefix string) (map[string]string, error) {
 	if configured["bootstrap.servers"] != "" {
 		return configured, nil
 	}
-	prefix := nodeconfig.ServicePrefix(nodeconfig.Registry) + "kafkastore."
 	first := slices.IndexFunc(cfg.Listeners, cfg.ForClients)
 	if first < 0 || !cfg.Broker {
 		return nil, fmt.Errorf("this node has no listener for clients; name the brokers in %sbootstrap.servers", prefix)

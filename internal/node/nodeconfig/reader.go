@@ -150,7 +150,7 @@ func (r *reader) environment() {
 		}
 		rest = strings.TrimPrefix(rest, ofBitnami)
 		key := strings.NewReplacer("___", "-", "__", "_", "_", ".").Replace(strings.ToLower(rest))
-		if _, known := r.keys.LookupListener(key); !known && !strings.HasPrefix(key, properties.KeyProviders+".") && !isServiceKey(key) {
+		if _, known := r.keys.LookupListener(key); !known && !strings.HasPrefix(key, properties.KeyProviders+".") && ServiceOf(key) == "" {
 			// Many other variables begin like this, such as KAFKA_OPTS, so only what looks like a typing error is worth a warning.
 			if near := r.keys.Nearest(config.Broker, key); near != "" && config.Distance(key, near, 3) < 3 && len(key) > 8 {
 				r.warn("%s in the environment has no effect; did you mean %s%s?", name, variablePrefix, strings.ToUpper(strings.NewReplacer("-", "___", "_", "__", ".", "_").Replace(near)))

@@ -1,7 +1,6 @@
 package nodeconfig
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/klamm/klamm/internal/protocol/config"
@@ -12,6 +11,8 @@ const (
 	KeyServices = "klamm.services"
 	// Registry is the name of the schema registry in KeyServices.
 	Registry = "registry"
+	// Connect is the name of the Connect worker in KeyServices.
+	Connect = "connect"
 )
 
 // ServicePrefix returns the prefix that the keys of a service have in a node's configuration.
@@ -19,30 +20,41 @@ func ServicePrefix(service string) string { return "klamm." + service + "." }
 
 func servicesKey() config.Key {
 	return config.Key{
-		Name: KeyServices, Scope: config.Broker, Kind: config.List, Default: "", Check: config.ListOf(Registry),
-		Doc: "The services that run beside this node: registry, for the schema registry. Its keys have the prefix klamm.registry.",
+		Name: KeyServices, Scope: config.Broker, Kind: config.List, Default: "", Check: config.ListOf(Registry, Connect),
+		Doc: "The services that run beside this node: registry, for the schema registry, and connect, for a Connect worker. " +
+			"Their keys have the prefixes klamm.registry. and klamm.connect.",
 	}
 }
 
-// isServiceKey reports whether a key belongs to a service, which checks it by itself.
-func isServiceKey(key string) bool { return strings.HasPrefix(key, ServicePrefix(Registry)) }
+// ServiceOf returns the service that a key belongs to, or "". A service checks its keys by itself.
+func ServiceOf(key string) string {
+	for _, service := range []string{Registry, Connect} {
+		if strings.HasPrefix(key, ServicePrefix(service)) {
+			return service
+		}
+	}
+	return ""
+}
 
 // services removes the keys of services from the values, and returns them for Config.Services.
-func (r *reader) services() map[string]map[string]string {
-	enabled := slices.Contains(config.SplitList(r.value(KeyServices)), Registry)
-	properties := map[string]string{}
+func (r *reader) services() (services map[string]map[string]string) {
+	for _, service := range config.SplitList(r.value(KeyServices)) {
+		if services == nil {
+			services = map[string]map[string]string{}
+		}
+		services[service] = map[string]string{}
+	}
 	for _, p := range r.sorted() {
-		if !isServiceKey(p.key) {
+		service := ServiceOf(p.key)
+		if service == "" {
 			continue
 		}
-		if !enabled {
-			r.warn("%s%s has no effect without %s=%s", r.place(p), p.key, KeyServices, Registry)
+		if properties, enabled := services[service]; enabled {
+			properties[strings.TrimPrefix(p.key, ServicePrefix(service))] = p.value
+		} else {
+			r.warn("%s%s has no effect without %s=%s", r.place(p), p.key, KeyServices, service)
 		}
-		properties[strings.TrimPrefix(p.key, ServicePrefix(Registry))] = p.value
 		delete(r.values, p.key)
 	}
-	if !enabled {
-		return nil
-	}
-	return map[string]map[string]string{Registry: properties}
+	return services
 }

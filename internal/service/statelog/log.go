@@ -6,6 +6,7 @@
 package statelog
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -37,8 +38,10 @@ type Record struct{ Key, Value []byte }
 type Options struct {
 	// Client says how to reach the cluster.
 	Client *client.Config
-	// Topic is the name of the topic, and also the transactional id. The first write creates the topic.
+	// Topic is the name of the topic. The first write creates it.
 	Topic string
+	// TransactionalID is the id that all instances write with. Empty means Topic.
+	TransactionalID string
 	// ReplicationFactor is for a new topic. A cluster with fewer brokers gets one replica on each.
 	ReplicationFactor int16
 	// MaxRecordBytes is max.message.bytes of a new topic, and the most that a write may have.
@@ -74,6 +77,7 @@ type syncRequest struct {
 
 // New returns a log that applies the topic to state.
 func New(o Options, state State) *Log {
+	o.TransactionalID = cmp.Or(o.TransactionalID, o.Topic)
 	return &Log{o: o, state: state, syncs: make(chan syncRequest), turn: make(chan struct{}, 1), pending: -1}
 }
 

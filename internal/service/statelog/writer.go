@@ -28,7 +28,7 @@ func openWriter(ctx context.Context, o Options) (*writer, error) {
 	ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
 	defer cancel()
 	cl, err := o.Client.Connect(ctx,
-		kgo.TransactionalID(o.Topic),
+		kgo.TransactionalID(o.TransactionalID),
 		kgo.TransactionTimeout(transactionTimeout),
 		kgo.DefaultProduceTopic(o.Topic),
 		kgo.ProducerLinger(0),
@@ -49,7 +49,7 @@ func openWriter(ctx context.Context, o Options) (*writer, error) {
 	if _, _, err := cl.ProducerID(ctx); err != nil {
 		w.close()
 		return nil, fmt.Errorf("transactional id %s: %w (a cluster needs as many brokers as transaction.state.log.replication.factor says)",
-			o.Topic, err)
+			o.TransactionalID, err)
 	}
 	return w, nil
 }

@@ -1,0 +1,77 @@
+package connect
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/run"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/service/connect/rest"
+)
+
+func plugins(a *app.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "plugins [CLASS]", Short: "List the connectors, converters and transforms, or the keys of one", Args: app.AtMostOne,
+		Long: "List the connectors of this binary, or with --url those of a worker. With a class, list its keys.",
+		Example: `  klamm connect plugins
+  klamm connect plugins --all                  # also converters, transforms and predicates
+  klamm connect plugins FileStreamSource`,
+	}
+	form := app.OutputFlag(c)
+	all := c.Flags().Bool("all", false, "include converters, transforms and predicates")
+	app.WorkerFlag(c)
+	ask := func(ctx context.Context, target string, result any) error {
+		w, err := newWorker(a, c)
+		if err != nil {
+			return err
+		}
+		return w.call(ctx, http.MethodGet, target, nil, result)
+	}
+	c.RunE = func(c *cobra.Command, args []string) (err error) {
+		if len(args) == 0 {
+			l := app.List[rest.Plugin]{Columns: []app.Column[rest.Plugin]{{Name: "class"}, {Name: "type"}, {Name: "version", Wide: true}}}
+			if c.Flags().Changed("url") {
+				err = ask(c.Context(), "/connector-plugins?connectorsOnly="+strconv.FormatBool(!*all), &l.Items)
+			} else {
+				l.Items = rest.Plugins(run.Connectors(a), *all)
+			}
+			if err != nil {
+				return err
+			}
+			return app.PrintList(a, form, l)
+		}
+		l := app.List[rest.KeyDefinition]{Columns: []app.Column[rest.KeyDefinition]{
+			{Name: "name"},
+			{Name: "type", Text: func(k rest.KeyDefinition) string { return strings.ToLower(string(k.Type)) }},
+			{Name: "default", JSON: "default_value", Text: describeDefault},
+			{Name: "documentation"},
+		}}
+		if c.Flags().Changed("url") {
+			err = ask(c.Context(), "/connector-plugins/"+url.PathEscape(args[0])+"/config", &l.Items)
+		} else if p, ok := rest.FindPlugin(rest.Plugins(run.Connectors(a), true), args[0]); ok {
+			l.Items = p.Keys()
+		} else {
+			err = failure.NotFound("plugin", args[0], "klamm connect plugins --all")
+		}
+		if err != nil {
+			return err
+		}
+		return app.PrintFound(a, form, l, nil, "the plugin has no keys")
+	}
+	return c
+}
+
+func describeDefault(k rest.KeyDefinition) string {
+	if k.Required {
+		return "(required)"
+	}
+	return humanize.OrDash(client.Deref(k.Default))
+}

@@ -1,0 +1,115 @@
+package connect
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/service/connect/herder"
+	"github.com/klamm/klamm/internal/service/connect/store"
+)
+
+type connectorRow struct {
+	Name    string      `json:"name"`
+	Type    string      `json:"type"`
+	State   store.State `json:"state"`
+	Tasks   int         `json:"tasks"`
+	Running int         `json:"running"`
+	Failed  int         `json:"failed"`
+	Class   string      `json:"class"`
+}
+
+func list(a *app.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "list", Short: "List the connectors and their states", Args: app.Exactly(),
+		Example: "  klamm connect list\n  klamm connect list --url http://connect:8083 -o json",
+	}
+	form := app.OutputFlag(c)
+	withWorker(a, c, func(ctx context.Context, w *worker, _ []string) error {
+		var connectors map[string]struct {
+			Info   herder.Info
+			Status herder.Status
+		}
+		if err := w.call(ctx, http.MethodGet, "/connectors?expand=status&expand=info", nil, &connectors); err != nil {
+			return err
+		}
+		l := app.List[connectorRow]{Columns: []app.Column[connectorRow]{
+			{Name: "name"}, {Name: "type"}, {Name: "state"}, {Name: "tasks"}, {Name: "running"}, {Name: "failed"}, {Name: "class", Wide: true},
+		}}
+		for _, name := range slices.Sorted(maps.Keys(connectors)) {
+			s, states := connectors[name].Status, map[store.State]int{}
+			for _, task := range s.Tasks {
+				states[task.State]++
+			}
+			l.Items = append(l.Items, connectorRow{
+				name, s.Type, s.Connector.State, len(s.Tasks), states[store.StateRunning], states[store.StateFailed],
+				connectors[name].Info.Config["connector.class"],
+			})
+		}
+		return app.PrintFound(a, form, l, nil, "no connectors yet; klamm connect create FILE adds one")
+	})
+	a.Watchable(c)
+	return c
+}
+
+type jobRow struct {
+	Job      string         `json:"job"`
+	State    store.State    `json:"state"`
+	Worker   string         `json:"worker"`
+	Progress store.Progress `json:"progress,omitzero"`
+	Error    string         `json:"error"`
+}
+
+func status(a *app.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "status NAME", Short: "Show the state of a connector and its tasks, with errors and progress", Args: app.Exactly("NAME"),
+		Example: "  klamm connect status lines\n  klamm connect status lines --watch",
+		Long:    "Show the state of a connector and its tasks. The exit code is 6 if one of them has failed.",
+	}
+	form := app.OutputFlag(c)
+	withWorker(a, c, func(ctx context.Context, w *worker, args []string) error {
+		var s herder.Status
+		if err := w.call(ctx, http.MethodGet, path(args[0])+"/status", nil, &s); err != nil {
+			return err
+		}
+		l := app.List[jobRow]{Columns: []app.Column[jobRow]{
+			{Name: "job"}, {Name: "state"}, {Name: "worker"},
+			{Name: "progress", Sparse: true, Text: func(r jobRow) string { return describeProgress(r.Progress) }},
+			{Name: "error", Sparse: true, Text: func(r jobRow) string { return humanize.OrDash(strings.SplitN(r.Error, "\n", 2)[0]) }},
+		}}
+		add := func(job string, s herder.JobStatus) {
+			l.Items = append(l.Items, jobRow{job, s.State, s.Worker, s.Progress, s.Trace})
+		}
+		add("connector", s.Connector)
+		for _, task := range s.Tasks {
+			add("task "+strconv.Itoa(task.ID), task.JobStatus)
+		}
+		if err := app.PrintList(a, form, l); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(l.Items, func(r jobRow) bool { return r.State == store.StateFailed }) {
+			return app.Said(app.ExitUnhealthy)
+		}
+		return nil
+	})
+	a.Watchable(c)
+	return c
+}
+
+func describeProgress(p store.Progress) string {
+	switch {
+	case p == store.Progress{}:
+		return "-"
+	case p.Total > 0:
+		return fmt.Sprintf("%s: %d of about %d", p.Step, p.Done, p.Total)
+	}
+	return fmt.Sprintf("%s: %d", p.Step, p.Done)
+}

@@ -1,0 +1,16 @@
+// Package connector lists the connectors that every klamm binary includes. Each is a package below it, built on the public
+// package connect.
+package connector
+
+import (
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/connector/file"
+)
+
+// Builtin returns the built-in connectors.
+func Builtin() []connect.Connector {
+	return []connect.Connector{
+		file.Source{},
+		file.Sink{},
+	}
+}

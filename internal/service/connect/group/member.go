@@ -1,0 +1,268 @@
+// Package group spreads connectors and tasks over the workers of a cluster. The workers form a classic group of protocol type
+// "connect", which works on any broker, and rebalance incrementally (KIP-415). Their protocol has its own name, so the broker
+// refuses a group that mixes them with Java's workers.
+package group
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service/connect/store"
+)
+
+const (
+	protocolType = "connect"
+	// protocol names the version of report and plan.
+	protocol     = "klamm-v1"
+	retryDelay   = 250 * time.Millisecond
+	leaveTimeout = 2 * time.Second
+)
+
+// ErrMixed says that the group has other members than workers of this kind.
+var ErrMixed = errors.New("the group has Java workers or consumers; stop them all first, or choose another group.id")
+
+// Worker runs the jobs of a member.
+type Worker interface {
+	// Jobs returns all jobs of the cluster, including the latest changes.
+	Jobs(ctx context.Context) ([]store.Job, error)
+	// Assign sets the jobs to run. It does not wait for them to start or stop.
+	Assign(generation int32, jobs []store.Job)
+	// Running returns the jobs that have not stopped yet.
+	Running() []store.Job
+	// Unavailable reports why the worker is not a member.
+	Unavailable(err error)
+}
+
+// Options configure a Member.
+type Options struct {
+	// Group is the group's id.
+	Group string
+	// SessionTimeout is how long a silent member stays in the group.
+	SessionTimeout time.Duration
+	// HeartbeatInterval is the time between two heartbeats.
+	HeartbeatInterval time.Duration
+	// RebalanceTimeout is how long a rebalance waits for a member.
+	RebalanceTimeout time.Duration
+	// MaxDelay is how long the tasks of a worker that has left wait for it to return.
+	MaxDelay time.Duration
+	// Logger receives the results of rebalances.
+	Logger *slog.Logger
+}
+
+// Member is one worker's membership.
+type Member struct {
+	o      Options
+	cl     *client.Client
+	worker Worker
+	pokes  chan struct{}
+
+	// Only Run uses what follows.
+	id         string
+	generation int32 // of plan; 0 without one
+	plan       plan
+	planned    time.Time
+	assigned   []store.Job
+}
+
+// NewMember returns a member that joins when Run is called.
+func NewMember(o Options, cl *client.Client, worker Worker) *Member {
+	return &Member{o: o, cl: cl, worker: worker, pokes: make(chan struct{}, 1)}
+}
+
+// Poke tells the member that the cluster's jobs have changed, or that one of its own has stopped.
+func (m *Member) Poke() {
+	select {
+	case m.pokes <- struct{}{}:
+	default:
+	}
+}
+
+// Run stays in the group until ctx ends, and then leaves it. The caller stops its jobs first.
+func (m *Member) Run(ctx context.Context) {
+	defer m.leave(ctx)
+	contact := time.Now()
+	for ctx.Err() == nil {
+		err := m.join(ctx)
+		if err == nil {
+			contact, err = m.heartbeat(ctx)
+		}
+		switch {
+		case err == nil, ctx.Err() != nil, errors.Is(err, kerr.RebalanceInProgress), errors.Is(err, kerr.MemberIDRequired):
+			continue
+		case errors.Is(err, kerr.UnknownMemberID):
+			m.id = ""
+			m.lose(err)
+		case errors.Is(err, kerr.InconsistentGroupProtocol):
+			m.lose(ErrMixed)
+		case m.generation == 0 || time.Since(contact) > m.o.SessionTimeout:
+			m.lose(err)
+		}
+		client.Sleep(ctx, retryDelay)
+	}
+}
+
+// lose stops all jobs, because other workers may have them by now.
+func (m *Member) lose(reason error) {
+	m.generation, m.plan, m.assigned = 0, plan{}, nil
+	m.worker.Unavailable(fmt.Errorf("group %s: %w", m.o.Group, reason))
+}
+
+func (m *Member) join(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, m.o.RebalanceTimeout+m.o.SessionTimeout)
+	defer cancel()
+	r := report{Generation: m.generation, Running: slices.Concat(m.assigned, m.worker.Running()), Plan: m.plan}
+	r.Plan.DelayMillis = max(0, m.plan.DelayMillis-time.Since(m.planned).Milliseconds())
+	slices.SortFunc(r.Running, store.Job.Compare)
+	r.Running = slices.Compact(r.Running)
+	metadata, _ := json.Marshal(r) // only strings and numbers
+	q := kmsg.NewPtrJoinGroupRequest()
+	q.Group, q.MemberID, q.ProtocolType = m.o.Group, m.id, protocolType
+	q.SessionTimeoutMillis, q.RebalanceTimeoutMillis = int32(m.o.SessionTimeout.Milliseconds()), int32(m.o.RebalanceTimeout.Milliseconds())
+	q.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: protocol, Metadata: metadata}}
+	joined, err := client.Checked(q.RequestWith(ctx, m.cl))
+	if err == nil || errors.Is(err, kerr.MemberIDRequired) {
+		m.id = joined.MemberID
+	}
+	if err != nil {
+		return err
+	}
+	return m.sync(ctx, joined)
+}
+
+func (m *Member) sync(ctx context.Context, joined *kmsg.JoinGroupResponse) (err error) {
+	q := kmsg.NewPtrSyncGroupRequest()
+	q.Group, q.MemberID, q.Generation = m.o.Group, m.id, joined.Generation
+	q.ProtocolType, q.Protocol = new(protocolType), new(protocol)
+	if joined.LeaderID == m.id {
+		if q.GroupAssignment, err = m.lead(ctx, joined.Members); err != nil {
+			return err
+		}
+	}
+	synced, err := client.Checked(q.RequestWith(ctx, m.cl))
+	if err != nil {
+		return err
+	}
+	var p plan
+	if err := json.Unmarshal(synced.MemberAssignment, &p); err != nil {
+		return fmt.Errorf("the leader's assignment is invalid: %w", err)
+	}
+	m.generation, m.plan, m.planned, m.assigned = joined.Generation, p, time.Now(), nil
+	for _, s := range p.Slots {
+		if s.Owner == m.id && s.From == "" {
+			m.assigned = append(m.assigned, s.Job)
+		}
+	}
+	m.o.Logger.Info("joined the group of workers", "event", "connect_rebalanced",
+		"generation", m.generation, "leader", joined.LeaderID == m.id, "jobs", len(m.assigned), "delay_ms", p.DelayMillis)
+	m.worker.Assign(m.generation, m.assigned)
+	return nil
+}
+
+func (m *Member) lead(ctx context.Context, members []kmsg.JoinGroupResponseMember) ([]kmsg.SyncGroupRequestGroupAssignment, error) {
+	jobs, err := m.worker.Jobs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	reports := map[string]report{m.id: {}}
+	for _, member := range members {
+		var r report
+		if err := json.Unmarshal(member.ProtocolMetadata, &r); err != nil {
+			return nil, fmt.Errorf("the metadata of member %s is invalid: %w", member.MemberID, err)
+		}
+		reports[member.MemberID] = r
+	}
+	encoded, _ := json.Marshal(assign(jobs, reports, m.o.MaxDelay)) // only strings and numbers
+	return client.Map(members, func(member kmsg.JoinGroupResponseMember) kmsg.SyncGroupRequestGroupAssignment {
+		return kmsg.SyncGroupRequestGroupAssignment{MemberID: member.MemberID, MemberAssignment: encoded}
+	}), nil
+}
+
+// heartbeat returns when the member has to join again, with the last time at which the coordinator knew it.
+func (m *Member) heartbeat(ctx context.Context) (contact time.Time, err error) {
+	ticker := time.NewTicker(m.o.HeartbeatInterval)
+	defer ticker.Stop()
+	var delayed <-chan time.Time
+	if m.plan.DelayMillis > 0 {
+		delayed = time.After(time.Duration(m.plan.DelayMillis) * time.Millisecond)
+	}
+	contact = time.Now()
+	for check := true; ; {
+		if check {
+			outdated, err := m.outdated(ctx)
+			if outdated {
+				return contact, nil
+			}
+			check = err != nil
+		}
+		select {
+		case <-ctx.Done():
+			return contact, nil
+		case <-delayed:
+			return contact, nil
+		case <-m.pokes:
+			check = true
+		case <-ticker.C:
+			sent := time.Now()
+			switch err := m.beat(ctx, contact.Add(m.o.SessionTimeout)); {
+			case err == nil:
+				contact = sent
+			case errors.Is(err, kerr.RebalanceInProgress):
+				return sent, err
+			case errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.IllegalGeneration), time.Since(contact) >= m.o.SessionTimeout:
+				return contact, err
+			}
+		}
+	}
+}
+
+func (m *Member) beat(ctx context.Context, deadline time.Time) error {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	q := kmsg.NewPtrHeartbeatRequest()
+	q.Group, q.MemberID, q.Generation = m.o.Group, m.id, m.generation
+	_, err := client.Checked(q.RequestWith(ctx, m.cl))
+	return err
+}
+
+// outdated reports whether the plan needs another round: the member has stopped what it had to hand over, or the jobs have changed.
+func (m *Member) outdated(ctx context.Context) (bool, error) {
+	running := m.worker.Running()
+	planned := make(map[store.Job]bool, len(m.plan.Slots))
+	var released, releasing bool
+	for _, s := range m.plan.Slots {
+		planned[s.Job] = true
+		if s.From == m.id {
+			released, releasing = true, releasing || slices.Contains(running, s.Job)
+		}
+	}
+	if released && !releasing {
+		return true, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.o.HeartbeatInterval)
+	defer cancel()
+	jobs, err := m.worker.Jobs(ctx)
+	if err != nil {
+		return false, err
+	}
+	return len(jobs) != len(planned) || slices.ContainsFunc(jobs, func(job store.Job) bool { return !planned[job] }), nil
+}
+
+func (m *Member) leave(ctx context.Context) {
+	if m.id == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
+	defer cancel()
+	q := kmsg.NewPtrLeaveGroupRequest()
+	q.Group, q.MemberID, q.Members = m.o.Group, m.id, []kmsg.LeaveGroupRequestMember{{MemberID: m.id}}
+	_, _ = q.RequestWith(ctx, m.cl) // otherwise the session expires
+}

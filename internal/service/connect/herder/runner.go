@@ -1,0 +1,241 @@
+package herder
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service/connect/spec"
+	"github.com/klamm/klamm/internal/service/connect/store"
+	"github.com/klamm/klamm/internal/service/connect/task"
+)
+
+const (
+	// The pause before a failed job restarts doubles from minBackoff to maxBackoff. After an outage it starts at minOutageBackoff.
+	minBackoff       = time.Second
+	maxBackoff       = time.Minute
+	minOutageBackoff = 100 * time.Millisecond
+	// recoveryTime is how long a restarted task without records has to run before its error is forgotten.
+	recoveryTime = 10 * time.Second
+	// maxTraceBytes limits an error in a status.
+	maxTraceBytes = 16 << 10
+)
+
+// runner runs one job with one configuration, and restarts it when it fails.
+type runner struct {
+	h         *Herder
+	job       store.Job
+	connector store.Connector
+	log       *slog.Logger
+	cancel    func()
+	done      chan struct{}
+	spec      *spec.Connector // of the current attempt; nil until it is parsed
+
+	// The herder's lock guards these.
+	restarts  store.Restarts
+	stopping  time.Time
+	published store.Status
+
+	mu      sync.Mutex // guards what follows
+	status  store.Status
+	started time.Time // of the current attempt, while it has had no error
+	worked  bool      // since the last pause
+}
+
+func startRunner(ctx context.Context, h *Herder, job store.Job, c store.Connector) *runner {
+	r := &runner{h: h, job: job, connector: c, restarts: c.Restarts(job.Task), done: make(chan struct{})}
+	class := c.Config["connector.class"]
+	if plugin, err := h.o.Worker.Find(class); err == nil {
+		class, r.status.Version = plugin.Definition().Class, spec.Version(plugin.Definition())
+	}
+	if r.log = h.Loggers.logger(class).With("connector", job.Connector); job.IsTask() {
+		r.log = r.log.With("task", job.Task)
+	}
+	ctx, r.cancel = context.WithCancel(ctx)
+	go func() {
+		defer h.notify()
+		defer close(r.done)
+		r.run(ctx)
+	}()
+	return r
+}
+
+func (r *runner) stop() {
+	if r.stopping.IsZero() {
+		r.stopping = time.Now()
+		r.cancel()
+	}
+}
+
+// outdated reports whether the job has to start again.
+func (r *runner) outdated(c store.Connector) bool {
+	before, restarts := r.restarts, c.Restarts(r.job.Task)
+	r.restarts = restarts
+	switch old := r.connector; {
+	case restarts.Always != before.Always, restarts.IfFailed != before.IfFailed && r.currentStatus().State == store.StateFailed:
+		return true
+	case c.Target != old.Target, !maps.Equal(c.Config, old.Config):
+		return true
+	default:
+		return r.job.IsTask() && (c.Generation != old.Generation || c.Fenced != old.Fenced)
+	}
+}
+
+func (r *runner) run(ctx context.Context) {
+	switch c := r.connector; {
+	case c.Target == store.Stopped && !r.job.IsTask():
+		r.set(store.StateStopped, nil)
+	case c.Target == store.Paused:
+		r.set(store.StatePaused, nil)
+	case !r.job.IsTask():
+		r.supervise(ctx, r.runConnector)
+	case c.Target == store.Started && c.Fenced && isTaskOf(c.Config, c.Tasks[r.job.Task]):
+		r.supervise(ctx, r.runTask)
+	default: // until the connector has written new tasks, and fenced the old ones
+		r.set(store.StateUnassigned, nil)
+	}
+	<-ctx.Done()
+}
+
+// supervise repeats attempt until ctx ends. An outage leaves the job running; any other error shows it as failed until it works again.
+func (r *runner) supervise(ctx context.Context, attempt func(context.Context) error) {
+	var delay time.Duration
+	var outageSince time.Time
+	for {
+		err := attempt(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		if r.takeWorked() {
+			delay, outageSince = 0, time.Time{}
+		}
+		if !connect.IsRetriable(err) || outageSince.IsZero() {
+			outageSince = time.Now()
+		}
+		if connect.IsRetriable(err) && r.spec != nil && !r.exceedsRetryTimeout(outageSince) {
+			delay = min(max(2*delay, minOutageBackoff), max(r.spec.Config.Millis("errors.retry.delay.max.ms"), minOutageBackoff))
+			r.Waiting(err)
+		} else {
+			delay = min(max(2*delay, minBackoff), maxBackoff)
+			r.h.metrics.failures.WithLabelValues(labels(r.job)...).Inc()
+			r.log.Error("failed, and restarts", "event", "connect_failed", "error", r.set(store.StateFailed, err), "restart_in", delay.String())
+		}
+		if !client.Sleep(ctx, delay) {
+			return
+		}
+	}
+}
+
+func (r *runner) exceedsRetryTimeout(since time.Time) bool {
+	timeout := r.spec.Config.Millis("errors.retry.timeout")
+	return timeout > 0 && time.Since(since) > timeout
+}
+
+func (r *runner) runTask(ctx context.Context) (err error) {
+	if r.spec, err = r.h.o.Worker.ParseTask(r.connector.Config, r.connector.Tasks[r.job.Task]); err != nil {
+		return err
+	}
+	t := task.Task{ID: r.job.Task, Spec: r.spec, Offsets: r.h.offsets, Verify: r.verify, Observer: r, Logger: r.log}
+	return t.Run(ctx)
+}
+
+func (r *runner) verify(ctx context.Context) error {
+	snapshot, err := r.h.configs.Sync(ctx)
+	if c := snapshot[r.job.Connector]; err == nil && (c.Generation != r.connector.Generation || c.Target != store.Started) {
+		err = errors.New("the task's configuration has changed")
+	}
+	return connect.Retriable(err)
+}
+
+// set changes the status, and returns the text of err without secrets.
+func (r *runner) set(state store.State, err error) (trace string) {
+	if err != nil {
+		if trace = err.Error(); r.spec != nil {
+			trace = r.spec.Scrub(trace)
+		}
+		trace = trace[:min(len(trace), maxTraceBytes)]
+	}
+	r.mu.Lock()
+	changed := r.status.State != state || r.status.Trace != trace
+	r.status.State, r.status.Trace, r.started = state, trace, time.Time{}
+	r.mu.Unlock()
+	if changed {
+		r.h.notify()
+	}
+	return trace
+}
+
+func (r *runner) currentStatus() store.Status {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.started.IsZero() && time.Since(r.started) > recoveryTime {
+		r.status.State, r.status.Trace, r.worked = store.StateRunning, "", true
+	}
+	return r.status
+}
+
+func (r *runner) takeWorked() (worked bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	worked, r.worked = r.worked, false
+	return worked
+}
+
+// recovered notes that the job has done some work.
+func (r *runner) recovered() {
+	r.set(store.StateRunning, nil)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.worked = true
+}
+
+// Started implements task.Observer. An earlier error stays until the task has shown that it gets past it.
+func (r *runner) Started() {
+	r.log.Info("started a task", "event", "connect_task_started", "exactly_once", r.spec.ExactlyOnce)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.started, r.status.Progress = time.Now(), (store.Progress{}); r.status.State == "" {
+		r.status.State = store.StateRunning
+		r.h.notify()
+	}
+}
+
+// Copied implements task.Observer.
+func (r *runner) Copied(records int) {
+	r.h.metrics.records.WithLabelValues(labels(r.job)...).Add(float64(records))
+	r.recovered()
+}
+
+// Skipped implements task.Observer.
+func (r *runner) Skipped() { r.h.metrics.skipped.WithLabelValues(labels(r.job)...).Inc() }
+
+// Waiting implements task.Observer.
+func (r *runner) Waiting(err error) {
+	r.h.metrics.retries.WithLabelValues(labels(r.job)...).Inc()
+	before := r.currentStatus().Trace
+	if trace := r.set(store.StateRunning, err); trace != before {
+		r.log.Warn("waits for an outage to end", "event", "connect_retrying", "error", trace)
+	}
+}
+
+// Resumed implements task.Observer.
+func (r *runner) Resumed() { r.recovered() }
+
+// Progress implements task.Observer.
+func (r *runner) Progress(p connect.Progress) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.status.Progress = store.Progress(p)
+}
+
+// UsedTopic implements task.Observer.
+func (r *runner) UsedTopic(topic string) {
+	if r.h.o.Worker.Config.Bool("topic.tracking.enable") {
+		r.h.statuses.UseTopic(r.job, topic)
+	}
+}

@@ -1,0 +1,191 @@
+package rest
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/service/connect/convert"
+	"github.com/klamm/klamm/internal/service/connect/spec"
+	"github.com/klamm/klamm/internal/service/connect/transform"
+)
+
+// commonGroup is the group of the keys that the worker reads.
+const commonGroup = "Common"
+
+// Plugin is a connector, a converter, a transform or a predicate.
+type Plugin struct {
+	// Class is the plugin's class.
+	Class string `json:"class"`
+	// Type is source, sink, converter, header_converter, transformation or predicate.
+	Type string `json:"type"`
+	// Version is the plugin's version.
+	Version string `json:"version"`
+
+	keys, common []connect.Key
+}
+
+// Plugins returns the connectors, and, if all is set, the other plugins too.
+func Plugins(connectors []connect.Connector, all bool) []Plugin {
+	plugins := []Plugin{}
+	add := func(d connect.Definition, kind string, common []connect.Key) {
+		plugins = append(plugins, Plugin{d.Class, kind, spec.Version(d), d.Keys, common})
+	}
+	for _, c := range connectors {
+		add(c.Definition(), spec.Type(c), spec.CommonKeys(c))
+	}
+	slices.SortFunc(plugins, func(a, b Plugin) int { return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Class, b.Class)) })
+	if !all {
+		return plugins
+	}
+	for _, p := range transform.Plugins() {
+		if p.IsPredicate {
+			add(p.Definition, "predicate", nil)
+		} else {
+			add(p.Definition, "transformation", nil)
+		}
+	}
+	for _, p := range convert.Plugins() {
+		if p.ForRecords {
+			add(p.Definition, "converter", nil)
+		}
+		if p.ForHeaders {
+			add(p.Definition, "header_converter", nil)
+		}
+	}
+	return plugins
+}
+
+// FindPlugin returns the plugin with a class, which may be short.
+func FindPlugin(plugins []Plugin, name string) (Plugin, bool) {
+	for _, p := range plugins {
+		if spec.Names(name, p.Class) {
+			return p, true
+		}
+	}
+	return Plugin{}, false
+}
+
+// KeyDefinition describes a key, with the fields of Java's ConfigKeyInfo.
+type KeyDefinition struct {
+	Name          string             `json:"name"`
+	Type          connect.KeyType    `json:"type"`
+	Required      bool               `json:"required"`
+	Default       *string            `json:"default_value"`
+	Importance    connect.Importance `json:"importance"`
+	Documentation string             `json:"documentation"`
+	Group         *string            `json:"group"`
+	Order         int                `json:"order_in_group"`
+	Width         string             `json:"width"`
+	DisplayName   string             `json:"display_name"`
+	Dependents    []string           `json:"dependents"`
+
+	values []string
+}
+
+type keyValue struct {
+	Name        string   `json:"name"`
+	Value       *string  `json:"value"`
+	Recommended []string `json:"recommended_values"`
+	Errors      []string `json:"errors"`
+	Visible     bool     `json:"visible"`
+}
+
+type keyResult struct {
+	Definition KeyDefinition `json:"definition"`
+	Value      keyValue      `json:"value"`
+}
+
+func define(k connect.Key) KeyDefinition {
+	return KeyDefinition{
+		Name:          k.Name,
+		Type:          cmp.Or(k.Type, connect.KeyString),
+		Required:      k.Required,
+		Default:       orNull(k.Default),
+		Importance:    cmp.Or(k.Importance, connect.Medium),
+		Documentation: k.Doc,
+		Order:         -1,
+		Width:         "NONE",
+		DisplayName:   k.Name,
+		Dependents:    []string{},
+		values:        k.Values,
+	}
+}
+
+// Keys returns the plugin's keys, except those that a user interface should not offer.
+func (p Plugin) Keys() []KeyDefinition {
+	definitions := []KeyDefinition{}
+	for i, k := range slices.Concat(p.keys, p.common) {
+		if strings.HasSuffix(k.Name, "*") || k.Unsupported != "" {
+			continue
+		}
+		d := define(k)
+		if i >= len(p.keys) {
+			d.Group, d.Order = new(commonGroup), i-len(p.keys)+1
+		}
+		definitions = append(definitions, d)
+	}
+	return definitions
+}
+
+func (a *API) listPlugins(r *http.Request) (int, any, error) {
+	return http.StatusOK, Plugins(a.worker.Connectors, strings.EqualFold(r.URL.Query().Get("connectorsOnly"), "false")), nil
+}
+
+func (a *API) findPlugin(name string, all bool) (Plugin, error) {
+	if p, ok := FindPlugin(Plugins(a.worker.Connectors, all), name); ok {
+		return p, nil
+	}
+	return Plugin{}, errorf(http.StatusNotFound, "Unknown plugin %s.", name)
+}
+
+func (a *API) pluginKeys(r *http.Request) (int, any, error) {
+	p, err := a.findPlugin(r.PathValue("plugin"), true)
+	return http.StatusOK, p.Keys(), err
+}
+
+func (a *API) validate(r *http.Request) (int, any, error) {
+	var body spec.Values
+	if err := readBody(r, &body); err != nil {
+		return 0, nil, err
+	}
+	name, config := r.PathValue("plugin"), body.Set()
+	p, err := a.findPlugin(name, false)
+	if err != nil {
+		return 0, nil, err
+	}
+	if class := config["connector.class"]; !spec.Names(strings.TrimSpace(class), p.Class) {
+		return 0, nil, errorf(http.StatusBadRequest, "Included connector type %s does not match request type %s", class, name)
+	}
+	shown := a.worker.Redact(config)
+	var results []keyResult
+	add := func(d KeyDefinition) {
+		value := keyValue{d.Name, cmp.Or(orNull(shown[d.Name]), d.Default), append([]string{}, d.values...), []string{}, true}
+		results = append(results, keyResult{d, value})
+	}
+	for _, d := range p.Keys() {
+		add(d)
+	}
+	_, err = a.worker.Parse(config)
+	problems := spec.KeyErrors(err)
+	for _, problem := range problems {
+		i := slices.IndexFunc(results, func(r keyResult) bool { return r.Value.Name == problem.Key })
+		if i < 0 {
+			i = len(results)
+			add(define(connect.Key{Name: problem.Key}))
+		}
+		results[i].Value.Errors = append(results[i].Value.Errors, problem.Error())
+	}
+	return http.StatusOK, map[string]any{
+		"name": config["connector.class"], "error_count": len(problems), "groups": []string{commonGroup}, "configs": results,
+	}, nil
+}
+
+func orNull(s string) *string {
+	if s == "" {
+		return nil
+	}
+	return &s
+}

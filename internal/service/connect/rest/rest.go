@@ -1,0 +1,182 @@
+// Package rest serves the REST API of Java's Connect worker.
+package rest
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/service/access"
+	"github.com/klamm/klamm/internal/service/connect/group"
+	"github.com/klamm/klamm/internal/service/connect/herder"
+	"github.com/klamm/klamm/internal/service/connect/spec"
+	"github.com/klamm/klamm/internal/service/statelog"
+)
+
+const (
+	// maxRequestBytes limits the body of a request.
+	maxRequestBytes = 512 << 10
+	// requestTimeout is how long a request waits for the cluster. That outlasts the election of a leader and a worker's session.
+	requestTimeout = 25 * time.Second
+)
+
+// API is the handler of a worker's listeners.
+type API struct {
+	herder  *herder.Herder
+	worker  *spec.Worker
+	logins  *access.Logins
+	log     *slog.Logger
+	mux     *http.ServeMux
+	origins http.CrossOriginProtection
+}
+
+// endpoint answers a request with a status and a body for JSON, which may be nil.
+type endpoint func(*http.Request) (status int, body any, err error)
+
+// New returns the API of a worker. logins is nil if anybody may use it.
+func New(h *herder.Herder, w *spec.Worker, logins *access.Logins, log *slog.Logger, metrics prometheus.Gatherer) *API {
+	a := &API{herder: h, worker: w, logins: logins, log: log, mux: http.NewServeMux()}
+	paths := map[string]bool{}
+	for pattern, e := range a.routes() {
+		a.mux.Handle(pattern, a.handler(e))
+		_, path, _ := strings.Cut(pattern, " ")
+		paths[path] = true
+	}
+	for path := range paths {
+		a.mux.Handle(path, a.handler(refuse(http.StatusMethodNotAllowed)))
+	}
+	a.mux.Handle("/", a.handler(refuse(http.StatusNotFound)))
+	a.mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
+	return a
+}
+
+// ServeHTTP implements http.Handler.
+func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
+	defer cancel()
+	r = r.Clone(ctx)
+	if r.URL.Path != "/" && strings.HasSuffix(r.URL.EscapedPath(), "/") { // many scripts post to /connectors/
+		r.URL.Path, r.URL.RawPath = strings.TrimSuffix(r.URL.Path, "/"), strings.TrimSuffix(r.URL.RawPath, "/")
+	}
+	user, err := a.admit(r)
+	if err != nil {
+		fail(w, err)
+		return
+	}
+	if changes(r) {
+		a.log.Info("received a change", "event", "connect_request", "method", r.Method, "path", r.URL.Path, "user", user)
+	}
+	a.mux.ServeHTTP(w, r)
+}
+
+func changes(r *http.Request) bool { return r.Method != http.MethodGet && r.Method != http.MethodHead }
+
+// admit checks the caller's right on the config topic, which stands for the whole cluster of workers. A connector acts with the
+// worker's own access, so only operators may change one.
+func (a *API) admit(r *http.Request) (user string, err error) {
+	if a.origins.Check(r) != nil {
+		return "", errorf(http.StatusForbidden, "A web page of another origin may not change connectors.")
+	}
+	if a.logins == nil || r.URL.Path == "/health" {
+		return "ANONYMOUS", nil
+	}
+	caller, err := a.logins.Authenticate(r)
+	if err != nil {
+		return "", err
+	}
+	operation, name, topic := kmsg.ACLOperationDescribeConfigs, "describe-configs", a.worker.Topic("config").Name
+	if changes(r) {
+		operation, name = kmsg.ACLOperationAlterConfigs, "alter-configs"
+	}
+	allowed, err := caller.Allowed(r.Context(), operation, []string{topic})
+	if err == nil && !allowed[0] {
+		err = errorf(http.StatusForbidden, "This request needs the right to %s topic %s: klamm acl grant %s %s topic:%s",
+			name, topic, cmp.Or(caller.Name, "USER"), name, topic)
+	}
+	return cmp.Or(caller.Name, "bearer token"), err
+}
+
+func (a *API) handler(e endpoint) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		status, body, err := e(r)
+		if err != nil {
+			fail(w, err)
+			return
+		}
+		if info, ok := body.(herder.Info); ok && status == http.StatusCreated {
+			w.Header().Set("Location", location(r, info.Name))
+		}
+		respond(w, status, body)
+	}
+}
+
+func refuse(status int) endpoint {
+	return func(*http.Request) (int, any, error) {
+		return 0, nil, errorf(status, "HTTP %d %s", status, http.StatusText(status))
+	}
+}
+
+func errorf(status int, format string, args ...any) error {
+	return &herder.Error{Status: status, Message: fmt.Sprintf(format, args...)}
+}
+
+func fail(w http.ResponseWriter, err error) {
+	refusal, ok := errors.AsType[*herder.Error](err)
+	if !ok {
+		refusal = &herder.Error{Status: http.StatusInternalServerError, Message: err.Error()}
+	}
+	switch {
+	case errors.Is(err, access.ErrNoCredentials), errors.Is(err, access.ErrRejected):
+		refusal.Status = http.StatusUnauthorized
+		w.Header().Set("WWW-Authenticate", `Basic realm="Klamm Connect"`)
+	case errors.Is(err, group.ErrMixed):
+		refusal.Status = http.StatusConflict
+	case errors.Is(err, statelog.ErrTooLarge):
+		refusal.Status = http.StatusRequestEntityTooLarge
+	}
+	respond(w, refusal.Status, refusal)
+}
+
+func respond(w http.ResponseWriter, status int, body any) {
+	if body == nil {
+		w.WriteHeader(status)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.WriteHeader(status)
+	e := json.NewEncoder(w)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(body) // the client has gone
+}
+
+// readBody parses the JSON of a request. It keeps numbers as json.Number.
+func readBody(r *http.Request, into any) error {
+	data, err := text.ReadAllBytes(r.Body, maxRequestBytes)
+	if _, tooLarge := errors.AsType[*text.LimitError](err); tooLarge {
+		return errorf(http.StatusRequestEntityTooLarge, "The request is larger than %d KiB.", maxRequestBytes>>10)
+	}
+	if err == nil {
+		d := json.NewDecoder(bytes.NewReader(data))
+		d.UseNumber()
+		if err = d.Decode(into); err == nil && d.More() {
+			err = errors.New("text follows the JSON value")
+		}
+	}
+	if err != nil {
+		return errorf(http.StatusBadRequest, "The request's body is not the expected JSON: %v", text.ExplainJSON(err))
+	}
+	return nil
+}

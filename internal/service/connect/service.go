@@ -1,0 +1,151 @@
+// Package connect is a worker for Kafka Connect. It joins its parts: spec reads configurations, store keeps the state, group spreads
+// the jobs, task runs one, herder keeps them running, and rest serves the API.
+package connect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+
+	sdk "github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service"
+	"github.com/klamm/klamm/internal/service/connect/herder"
+	"github.com/klamm/klamm/internal/service/connect/rest"
+	"github.com/klamm/klamm/internal/service/connect/spec"
+)
+
+// DefaultURL is where a worker listens by default.
+const DefaultURL = spec.DefaultURL
+
+// Options configure a Service.
+type Options struct {
+	// HTTP may have no listeners.
+	HTTP service.HTTPOptions
+	// Worker is the worker's configuration. The caller merges its Client into service.Env.Client.
+	Worker *spec.Worker
+	// Mode says how the worker runs.
+	Mode herder.Mode
+}
+
+// ParseOptions reads properties with the names of Java's worker file. Errors put prefix before a key. environ is for the config
+// providers, as NAME=value.
+func ParseOptions(properties map[string]string, prefix string, environ []string, connectors []sdk.Connector) (o Options, err error) {
+	o.Worker, err = spec.ParseWorker(properties, prefix, environ)
+	o.Worker.Connectors = connectors
+	problems, config := []error{err, checkConnectors(connectors)}, o.Worker.Config
+	if listeners := config.String("listeners"); listeners != "" {
+		if o.HTTP.Listeners, err = service.ParseListeners(listeners); err != nil {
+			problems = append(problems, fmt.Errorf("%slisteners: %w", prefix, err))
+		}
+	}
+	// As in Java, the listeners use the client's ssl keys unless they have their own.
+	if o.HTTP.SSL = config.Prefixed("listeners.https."); len(o.HTTP.SSL) == 0 {
+		for key, value := range config.Prefixed("ssl.") {
+			o.HTTP.SSL["ssl."+key] = value
+		}
+	}
+	o.HTTP.Login = config.Prefixed("login.")
+	for _, key := range slices.Sorted(maps.Keys(o.HTTP.Login)) {
+		if err := client.CheckProperty(key); err != nil {
+			problems = append(problems, fmt.Errorf("%slogin.%s: %w", prefix, key, err))
+		}
+	}
+	o.HTTP.RequireLogin = config.String("rest.extension.classes") != ""
+	return o, errors.Join(problems...)
+}
+
+// HasDefaultPort reports whether a listener has the port of DefaultURL.
+func HasDefaultPort(listener *url.URL) bool {
+	return strings.HasSuffix(DefaultURL, ":"+listener.Port())
+}
+
+func checkConnectors(connectors []sdk.Connector) error {
+	seen := map[string]bool{}
+	for _, c := range connectors {
+		class := c.Definition().Class
+		if _, isSource := c.(sdk.Source); isSource == spec.IsSink(c) {
+			return fmt.Errorf("connector %s must implement either connect.Source or connect.Sink", class)
+		}
+		if class == "" || seen[class] {
+			return fmt.Errorf("each connector of this binary needs a class of its own, and one has %q", class)
+		}
+		seen[class] = true
+	}
+	return nil
+}
+
+// Service is one worker.
+type Service struct {
+	// Herder carries out requests.
+	Herder *herder.Herder
+
+	config  sdk.Config
+	http    *service.HTTP // nil without listeners
+	exposed bool          // other machines can reach it, so "localhost" would not tell it from other workers
+}
+
+// New opens the listeners of a worker. The caller must call Run.
+func New(o Options, env service.Env) (s *Service, err error) {
+	o.Worker.Client, o.Worker.Secret = env.Client, env.Secret
+	s = &Service{config: o.Worker.Config}
+	if s.Herder, err = herder.New(herder.Options{Worker: o.Worker, Mode: o.Mode, Logger: env.Logger, Metrics: env.Metrics}); err != nil {
+		return nil, err
+	}
+	for _, warning := range o.Worker.Warnings {
+		env.Logger.Warn("a problem in the configuration", "event", "config_warning", "warning", warning)
+	}
+	if len(o.HTTP.Listeners) == 0 {
+		return s, nil
+	}
+	s.exposed = !client.Loopback(o.HTTP.Listeners[0].Hostname())
+	logins, err := o.HTTP.Logins(env)
+	if err != nil {
+		return nil, err
+	}
+	api := rest.New(s.Herder, o.Worker, logins, env.Logger, env.Metrics)
+	if s.http, err = service.Listen("the Connect worker", o.HTTP, env, logins, api); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// URL returns the URL at which this machine reaches the worker, or "" if it has no listeners.
+func (s *Service) URL() string {
+	if s.http == nil {
+		return ""
+	}
+	return s.http.URL()
+}
+
+// Run serves and runs connectors until ctx ends, and then stops them.
+func (s *Service) Run(ctx context.Context) {
+	herderCtx, stopHerder := context.WithCancel(context.WithoutCancel(ctx))
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer stopHerder() // after the requests, which use it
+	wg.Go(func() { s.Herder.Run(herderCtx, s.id()) })
+	if s.http != nil {
+		s.http.Run(ctx)
+	}
+	<-ctx.Done()
+}
+
+// id returns the host and port that name the worker in statuses.
+func (s *Service) id() string {
+	u, _ := url.Parse(s.URL()) // it was made from a URL
+	host := cmp.Or(s.config.String("rest.advertised.host.name"), u.Hostname(), "localhost")
+	if s.exposed && host == "localhost" {
+		name, _ := os.Hostname()
+		host = cmp.Or(name, host)
+	}
+	return net.JoinHostPort(host, cmp.Or(s.config.String("rest.advertised.port"), u.Port(), "0"))
+}

@@ -1,0 +1,165 @@
+package spec
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/process/version"
+	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/service/connect/convert"
+	"github.com/klamm/klamm/internal/service/connect/transform"
+)
+
+// Connector is the checked configuration of a connector or of one of its tasks. Its converters and transforms serve one task.
+type Connector struct {
+	// Name is the connector's name.
+	Name string
+	// Plugin is the implementation.
+	Plugin connect.Connector
+	// Config holds the worker's keys for a connector and the plugin's own, with references resolved.
+	Config connect.Config
+	// Key, Value and Header convert the parts of a record.
+	Key, Value, Header Converter
+	// Transforms changes records.
+	Transforms *transform.Chain
+	// ExactlyOnce says that a source commits its records and offsets in transactions.
+	ExactlyOnce bool
+	// Warnings are about keys that were ignored.
+	Warnings []string
+	// Worker is the worker's configuration.
+	Worker *Worker
+
+	trusted bool
+	secrets []string
+	groups  []topicGroup
+}
+
+// Converter is a converter with the class that names it.
+type Converter struct {
+	convert.Converter
+	// Class is the class as it is configured.
+	Class string
+}
+
+// Parse checks the configuration of a connector. Its error joins a *connect.KeyError for each problem, and shows no secret. It does
+// no I/O, except for config providers.
+func (w *Worker) Parse(raw map[string]string) (*Connector, error) { return w.ParseTask(raw, raw) }
+
+// ParseTask is like Parse for a task of the connector whose configuration is of.
+func (w *Worker) ParseTask(of, raw map[string]string) (*Connector, error) {
+	c := &Connector{Worker: w}
+	c.trusted = slices.ContainsFunc(w.Trusted, func(trusted map[string]string) bool { return maps.Equal(trusted, of) })
+	values, problems := c.resolve(raw)
+	var err error
+	if c.Plugin, err = w.Find(strings.TrimSpace(values["connector.class"])); err != nil {
+		problems = append(problems, &connect.KeyError{Key: "connector.class", Reason: err.Error()})
+	}
+	if len(problems) == 0 {
+		problems = c.parse(values)
+	}
+	var errs []error
+	for _, p := range problems {
+		errs = append(errs, &connect.KeyError{Key: cmp.Or(p.Key, "connector.class"), Reason: c.Scrub(p.Reason)})
+	}
+	if len(errs) > 0 {
+		return nil, errors.Join(errs...)
+	}
+	return c, nil
+}
+
+// Env returns the environment for calls of the plugin.
+func (c *Connector) Env(task int, log *slog.Logger) connect.Env {
+	return connect.Env{Name: c.Name, Task: task, Config: c.Config, Logger: log, CheckPath: c.CheckPath}
+}
+
+// Version returns the version of a plugin.
+func Version(d connect.Definition) string { return cmp.Or(d.Version, version.Current) }
+
+// resolve expands references, and notes what must not be shown.
+func (c *Connector) resolve(raw map[string]string) (values map[string]string, problems []*connect.KeyError) {
+	providers, secretKeys := c.Worker.providers(), c.Worker.secretKeys(raw)
+	values = make(map[string]string, len(raw))
+	for _, key := range slices.Sorted(maps.Keys(raw)) {
+		value, err := providers.Expand(raw[key])
+		if err != nil {
+			problems = append(problems, &connect.KeyError{Key: key, Reason: err.Error()})
+		}
+		values[key] = value
+		if value != raw[key] {
+			c.secrets = append(c.secrets, value)
+			for _, ref := range reference().FindAllString(raw[key], -1) {
+				part, _ := providers.Expand(ref)
+				c.secrets = append(c.secrets, part)
+			}
+		}
+		c.secrets = append(c.secrets, secretsIn(key, value, secretKeys)...)
+	}
+	if values["name"] != raw["name"] {
+		problems = append(problems, &connect.KeyError{Key: "name", Reason: "a name cannot refer to a config provider"})
+	}
+	return values, problems
+}
+
+func (c *Connector) parse(values map[string]string) []*connect.KeyError {
+	definition := c.Plugin.Definition()
+	definition.Keys = slices.Concat(CommonKeys(c.Plugin), definition.Keys)
+	var err error
+	c.Config, err = definition.Parse(values)
+	c.Name = c.Config.String("name")
+	problems := KeyErrors(err)
+	valid := err == nil
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		if !defines(definition.Keys, key) {
+			c.Warnings = append(c.Warnings, key+" is unknown and ignored")
+		}
+	}
+	c.Transforms, err = transform.NewChain(values)
+	problems = slices.Concat(problems, KeyErrors(err), c.setConverters(c.Config, c.Worker.Config), c.checkOverrides())
+	if IsSink(c.Plugin) {
+		return append(problems, c.checkSink()...)
+	}
+	if valid {
+		problems = append(problems, c.checkSource()...)
+	}
+	return append(problems, c.parseTopicGroups()...)
+}
+
+func (c *Connector) checkSource() []*connect.KeyError {
+	replayer, ok := c.Plugin.(connect.Replayer)
+	replays := ok && replayer.CanReplay(c.Config)
+	c.ExactlyOnce = replays && c.Worker.ExactlyOnce()
+	reason := "the worker writes at least once, because of exactly.once.source.support or offset.storage.file.filename"
+	if !replays {
+		reason = "with this configuration, the source cannot be read again from an offset, so it is at least once"
+	}
+	if !c.ExactlyOnce && c.Config.String("exactly.once.support") == "required" {
+		return []*connect.KeyError{{Key: "exactly.once.support", Reason: reason}}
+	}
+	return nil
+}
+
+func (c *Connector) checkSink() (problems []*connect.KeyError) {
+	const keyDeadLetters = "errors.deadletterqueue.topic.name"
+	topics, pattern, deadLetters := c.Config.List("topics"), c.Config.String("topics.regex"), c.Config.String(keyDeadLetters)
+	if (len(topics) == 0) == (pattern == "") {
+		const reason = "set either topics or topics.regex"
+		return []*connect.KeyError{{Key: "topics", Reason: reason}, {Key: "topics.regex", Reason: reason}}
+	}
+	const loop = "the connector would read its own dead letters; choose another topic in " + keyDeadLetters
+	if slices.Contains(topics, deadLetters) {
+		problems = append(problems, &connect.KeyError{Key: "topics", Reason: loop})
+	}
+	if whole, _, err := config.Pattern(pattern); err == nil && deadLetters != "" && whole.MatchString(deadLetters) {
+		problems = append(problems, &connect.KeyError{Key: "topics.regex", Reason: loop})
+	}
+	if deadLetters != "" && c.Config.String("errors.tolerance") != "all" {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("%s has no effect without errors.tolerance=all", keyDeadLetters))
+	}
+	return problems
+}

@@ -1,0 +1,219 @@
+package spec
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/service/connect/store"
+)
+
+// DefaultURL is where a worker listens by default.
+const DefaultURL = "http://localhost:8083"
+
+// workerKeysWithoutEffect are keys of Java's worker about its class loaders and the requests between workers, which this one
+// does not need.
+const workerKeysWithoutEffect = `plugin.discovery connect.protocol worker.sync.timeout.ms worker.unsync.backoff.ms
+rest.advertised.listener inter.worker.key.generation.algorithm inter.worker.key.size inter.worker.key.ttl.ms
+inter.worker.signature.algorithm inter.worker.verification.algorithms offset.flush.timeout.ms`
+
+// WorkerKeys returns the keys of a worker, except client properties.
+func WorkerKeys() []connect.Key {
+	const jsonConverter = "org.apache.kafka.connect.json.JsonConverter"
+	millis := func(name, value string, least int64) connect.Key {
+		return connect.Key{Name: name, Type: connect.KeyInt, Default: value, Validate: connect.AtLeast(least)}
+	}
+	keys := []connect.Key{
+		{Name: "group.id", Default: "connect-cluster", Required: true},
+		{Name: "listeners", Default: DefaultURL},
+		{Name: "listeners.https.*"},
+		{Name: "login.*"},
+		{Name: "rest.advertised.host.name"},
+		{Name: "rest.advertised.port", Type: connect.KeyInt},
+		{Name: "rest.extension.classes", Type: connect.KeyList, Validate: onlyBasicAuth},
+		{Name: "admin.listeners", Unsupported: "the routes below /admin are on the usual listeners; remove the key"},
+		{Name: "key.converter", Default: jsonConverter, Required: true},
+		{Name: "value.converter", Default: jsonConverter, Required: true},
+		{Name: "header.converter", Default: "org.apache.kafka.connect.storage.SimpleHeaderConverter", Required: true},
+		{Name: "key.converter.*"},
+		{Name: "value.converter.*"},
+		{Name: "header.converter.*"},
+		{Name: "config.providers*"},
+		{Name: "offset.storage.file.filename"},
+		{Name: "offset.storage.partitions", Type: connect.KeyInt, Default: "25", Validate: countOrDefault},
+		{Name: "status.storage.partitions", Type: connect.KeyInt, Default: "5", Validate: countOrDefault},
+		{Name: "exactly.once.source.support", Default: "enabled", Values: []string{"enabled", "preparing", "disabled"}},
+		{Name: "connector.client.config.override.policy", Default: "All", Values: []string{"All", "Allowlist", "Principal", "None"}},
+		{Name: "connector.client.config.override.allowlist", Type: connect.KeyList},
+		{Name: "topic.creation.enable", Type: connect.KeyBoolean, Default: "true"},
+		{Name: "topic.tracking.enable", Type: connect.KeyBoolean, Default: "true"},
+		{Name: "topic.tracking.allow.reset", Type: connect.KeyBoolean, Default: "true"},
+		{Name: "allowed.paths", Type: connect.KeyList},
+		millis("offset.flush.interval.ms", "1000", 0),
+		millis("task.shutdown.graceful.timeout.ms", "5000", 0),
+		millis("scheduled.rebalance.max.delay.ms", "300000", 0),
+		millis("session.timeout.ms", "10000", 1),
+		millis("heartbeat.interval.ms", "1000", 1),
+		millis("rebalance.timeout.ms", "60000", 1),
+	}
+	for _, topic := range [][2]string{{"config", "connect-configs"}, {"offset", "connect-offsets"}, {"status", "connect-status"}} {
+		keys = append(keys,
+			connect.Key{Name: topic[0] + ".storage.topic", Default: topic[1], Required: true, Validate: CheckTopic},
+			connect.Key{Name: topic[0] + ".storage.replication.factor", Type: connect.KeyInt, Default: "3", Validate: countOrDefault},
+			connect.Key{Name: topic[0] + ".storage.*"},
+		)
+	}
+	return keys
+}
+
+// CommonKeys returns the keys that the worker reads from the configuration of every source or every sink.
+func CommonKeys(c connect.Connector) []connect.Key {
+	keys := []connect.Key{
+		{Name: "name", Required: true, Importance: connect.High, Validate: checkName, Doc: "The connector's name, unique in its cluster."},
+		{Name: "connector.class", Required: true, Importance: connect.High, Doc: "The connector's class, with or without its package."},
+		{Name: "connector.plugin.version", Doc: "Has no effect, because a binary has one version of each connector."},
+		{
+			Name: "tasks.max", Type: connect.KeyInt, Default: "1", Importance: connect.High, Validate: taskCount,
+			Doc: "The most tasks that the connector may run.",
+		},
+		{Name: "tasks.max.enforce", Type: connect.KeyBoolean, Default: "true", Doc: "Has no effect: tasks.max is always enforced."},
+		{Name: "key.converter", Type: connect.KeyClass, Doc: "The format of keys in Kafka. By default, the worker's."},
+		{Name: "value.converter", Type: connect.KeyClass, Doc: "The format of values in Kafka. By default, the worker's."},
+		{Name: "header.converter", Type: connect.KeyClass, Doc: "The format of headers in Kafka. By default, the worker's."},
+		{Name: "transforms", Type: connect.KeyList, Doc: "The aliases of the transforms to apply, in order."},
+		{Name: "predicates", Type: connect.KeyList, Doc: "The aliases of the predicates that transforms use."},
+		{
+			Name: "config.action.reload", Default: "restart", Values: []string{"none", "restart"},
+			Doc: "Has no effect: references to config providers are resolved whenever a task starts.",
+		},
+		{
+			Name: "errors.retry.timeout", Type: connect.KeyLong, Default: "0",
+			Doc: "After how many milliseconds of an outage the task fails and restarts; 0 and -1 mean never. No record is skipped.",
+		},
+		{
+			Name: "errors.retry.delay.max.ms", Type: connect.KeyLong, Default: "10000", Validate: connect.AtLeast(0),
+			Doc: "The longest pause between two attempts during an outage.",
+		},
+		{
+			Name: "errors.tolerance", Default: "none", Values: []string{"none", "all"},
+			Doc: "What a bad record does: none stops the task, and all skips the record.",
+		},
+		{Name: "errors.log.enable", Type: connect.KeyBoolean, Default: "false", Doc: "Log each skipped record's position and error."},
+		{Name: "errors.log.include.messages", Type: connect.KeyBoolean, Default: "false", Doc: "Also log its key and value."},
+	}
+	for _, prefix := range strings.Fields("key.converter value.converter header.converter transforms predicates") {
+		keys = append(keys, connect.Key{Name: prefix + ".*"})
+	}
+	for _, kind := range clientKinds {
+		keys = append(keys, connect.Key{Name: kind + ".override.*"})
+	}
+	if IsSink(c) {
+		return slices.Concat(keys, sinkKeys())
+	}
+	return slices.Concat(keys, sourceKeys())
+}
+
+func sourceKeys() []connect.Key {
+	return []connect.Key{
+		{Name: "topic.creation.groups", Type: connect.KeyList, Doc: "The aliases of the rules for new topics, in order."},
+		{Name: "topic.creation.*"},
+		{
+			Name: "exactly.once.support", Default: "requested", Values: []string{"requested", "required"},
+			Doc: "With required, the connector is refused unless it can write exactly once.",
+		},
+		{
+			Name: "transaction.boundary", Default: "poll", Values: []string{"poll", "interval"},
+			Doc: "Each poll of a task is one transaction, with either value.",
+		},
+		{Name: "transaction.boundary.interval.ms", Type: connect.KeyLong, Doc: "Has no effect."},
+		{Name: "offsets.storage.topic", Validate: CheckTopic, Doc: "A topic for this connector's offsets. By default, the worker's."},
+	}
+}
+
+func sinkKeys() []connect.Key {
+	return []connect.Key{
+		{Name: "topics", Type: connect.KeyList, Importance: connect.High, Validate: checkTopics, Doc: "The topics to read."},
+		{Name: "topics.regex", Importance: connect.High, Validate: checkPattern, Doc: "A pattern for the whole names of the topics to read."},
+		{Name: "errors.deadletterqueue.topic.name", Validate: CheckTopic, Doc: "The topic for records that errors.tolerance=all skips."},
+		{
+			Name: "errors.deadletterqueue.topic.replication.factor", Type: connect.KeyInt, Default: "3", Validate: countOrDefault,
+			Doc: "The replication factor of that topic if it has to be created.",
+		},
+		{
+			Name: "errors.deadletterqueue.context.headers.enable", Type: connect.KeyBoolean, Default: "false",
+			Doc: "Add headers that begin with __connect.errors. and say where and why the record failed.",
+		},
+	}
+}
+
+// IsSink reports whether a connector is a sink.
+func IsSink(c connect.Connector) bool {
+	_, ok := c.(connect.Sink)
+	return ok
+}
+
+// CheckTopic returns an error if a topic cannot have this name.
+func CheckTopic(name string) error {
+	illegal := func(r rune) bool {
+		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' || r == '_' || r == '-')
+	}
+	if name == "" || name == "." || name == ".." || len(name) > 249 || strings.ContainsFunc(name, illegal) {
+		return errors.New("a topic's name has 1 to 249 letters, digits, dots, underscores and dashes")
+	}
+	return nil
+}
+
+func checkTopics(list string) error {
+	for _, name := range config.SplitList(list) {
+		if err := CheckTopic(name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkPattern(pattern string) error {
+	_, _, err := config.Pattern(pattern)
+	return err
+}
+
+func checkName(name string) error {
+	if len(name) > 1000 || name == "." || name == ".." || strings.ContainsFunc(name, func(r rune) bool { return r < ' ' || r == 0x7f }) {
+		return errors.New("expected at most 1000 bytes, not only dots, and no control characters")
+	}
+	return nil
+}
+
+func taskCount(value string) error {
+	if n, _ := strconv.Atoi(value); n < 1 || n > store.MaxTasks {
+		return fmt.Errorf("expected 1 to %d", store.MaxTasks)
+	}
+	return nil
+}
+
+func countOrDefault(value string) error {
+	if n, err := strconv.ParseInt(value, 10, 16); err != nil || n < 1 && n != -1 {
+		return errors.New("expected 1 to 32767, or -1 for the broker's default")
+	}
+	return nil
+}
+
+// onlyBasicAuth refuses other extensions, because one of them may be what keeps strangers out.
+func onlyBasicAuth(classes string) error {
+	if !strings.HasSuffix(classes, ".BasicAuthSecurityRestExtension") || strings.Contains(classes, ",") {
+		return errors.New("plugins in Java are not supported; use the cluster's logins and ACLs for security")
+	}
+	return nil
+}
+
+// Type returns "source" or "sink".
+func Type(c connect.Connector) string {
+	if IsSink(c) {
+		return "sink"
+	}
+	return "source"
+}

@@ -1,0 +1,157 @@
+// Package spec reads the configurations of a worker and of its connectors. It finds a connector's class, resolves references to
+// config providers, checks all keys, and keeps secrets out of what users see.
+package spec
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/protocol/properties"
+	"github.com/klamm/klamm/internal/service/connect/convert"
+)
+
+// Worker is the configuration of a worker, and what it lends to its connectors.
+type Worker struct {
+	// Config holds the worker's keys.
+	Config connect.Config
+	// Warnings are about keys that were ignored.
+	Warnings []string
+	// Client holds the client properties of the worker's own connection. Connectors inherit them.
+	Client map[string]string
+	// Secret resolves passwords in Client that refer to something else. It may be nil.
+	Secret func(string) (string, error)
+	// Connectors are the connectors that the binary includes.
+	Connectors []connect.Connector
+	// Trusted are the configurations of connectors that the worker's own user has given it. They may use any path.
+	Trusted []map[string]string
+
+	environ []string
+}
+
+// clientKinds are the prefixes of the client properties for connectors.
+var clientKinds = []string{"producer", "consumer", "admin"}
+
+// ParseWorker reads properties with the names of Java's worker file. Errors put prefix before a key. environ is for the config
+// providers, as NAME=value.
+func ParseWorker(values map[string]string, prefix string, environ []string) (*Worker, error) {
+	definition := connect.Definition{Keys: WorkerKeys()}
+	config, err := definition.Parse(values)
+	w := &Worker{Config: config, Client: map[string]string{}, environ: environ}
+	problems := KeyErrors(err)
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		kind, rest, _ := strings.Cut(key, ".")
+		switch {
+		case defines(definition.Keys, key), slices.Contains(strings.Fields(workerKeysWithoutEffect), key):
+		case slices.Contains(clientKinds, kind) && client.KnownProperty(rest):
+			if _, err := client.NewConfig(map[string]string{rest: values[key]}, nil); err != nil && !isSecurity(rest) {
+				problems = append(problems, &connect.KeyError{Key: key, Reason: strings.TrimPrefix(err.Error(), rest+": ")})
+			}
+		case client.KnownProperty(key):
+			w.Client[key] = values[key]
+		default:
+			w.Warnings = append(w.Warnings, prefix+key+" is unknown and ignored")
+		}
+	}
+	for key, err := range w.providers().Unusable {
+		problems = append(problems, &connect.KeyError{Key: key, Reason: err.Error()})
+	}
+	if len(problems) == 0 {
+		problems = new(Connector).setConverters(connect.Config{}, config)
+	}
+	return w, errors.Join(client.Map(problems, func(p *connect.KeyError) error { return fmt.Errorf("%s%w", prefix, p) })...)
+}
+
+// Find returns the connector that a value of connector.class names.
+func (w *Worker) Find(class string) (connect.Connector, error) {
+	var found []connect.Connector
+	var names []string
+	for _, c := range w.Connectors {
+		full := c.Definition().Class
+		if full == class {
+			return c, nil
+		}
+		if Names(class, full) {
+			found = append(found, c)
+		}
+		names = append(names, full)
+	}
+	if len(found) == 1 {
+		return found[0], nil
+	}
+	slices.Sort(names)
+	return nil, fmt.Errorf("%q does not name exactly one connector; this worker has %s", class, strings.Join(names, ", "))
+}
+
+// Names reports whether name is class, or class without its package and perhaps its suffix.
+func Names(name, class string) bool {
+	simple := class[strings.LastIndexByte(class, '.')+1:]
+	return name == class || name == simple || name+"Connector" == simple || name+"Converter" == simple
+}
+
+// ExactlyOnce reports whether sources may commit their offsets in transactions.
+func (w *Worker) ExactlyOnce() bool {
+	return w.Config.String("exactly.once.source.support") == "enabled" && w.Config.String("offset.storage.file.filename") == ""
+}
+
+func (w *Worker) providers() *properties.Providers {
+	return properties.NewProviders(w.Config.String, w.environ)
+}
+
+// setConverters takes a converter's keys from the configuration that names its class, as Java does.
+func (c *Connector) setConverters(own, worker connect.Config) (problems []*connect.KeyError) {
+	choose := func(key string, build func(class string, props map[string]string) error) {
+		from := own
+		if own.String(key) == "" {
+			if from = worker; len(own.Prefixed(key+".")) > 0 {
+				c.Warnings = append(c.Warnings, fmt.Sprintf("%s.* has no effect unless the connector also sets %s", key, key))
+			}
+		}
+		for _, p := range KeyErrors(build(from.String(key), from.Prefixed(key+"."))) {
+			problems = append(problems, &connect.KeyError{Key: strings.TrimSuffix(key+"."+p.Key, "."), Reason: p.Reason})
+		}
+	}
+	choose("key.converter", func(class string, props map[string]string) (err error) {
+		c.Key.Class = class
+		c.Key.Converter, err = convert.New(class, props, true)
+		return err
+	})
+	choose("value.converter", func(class string, props map[string]string) (err error) {
+		c.Value.Class = class
+		c.Value.Converter, err = convert.New(class, props, false)
+		return err
+	})
+	choose("header.converter", func(class string, props map[string]string) (err error) {
+		c.Header.Class = class
+		c.Header.Converter, err = convert.NewHeader(class, props)
+		return err
+	})
+	return problems
+}
+
+// KeyErrors returns the errors that err joins. One that is not a *connect.KeyError gets an empty key.
+func KeyErrors(err error) (problems []*connect.KeyError) {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		for _, e := range joined.Unwrap() {
+			problems = append(problems, KeyErrors(e)...)
+		}
+	} else if p, ok := errors.AsType[*connect.KeyError](err); ok {
+		problems = append(problems, p)
+	} else if err != nil {
+		problems = append(problems, &connect.KeyError{Reason: err.Error()})
+	}
+	return problems
+}
+
+func defines(keys []connect.Key, name string) bool {
+	return slices.ContainsFunc(keys, func(k connect.Key) bool { return k.Matches(name) })
+}
+
+// isSecurity reports whether a client property can only be checked together with others.
+func isSecurity(name string) bool {
+	return name == "security.protocol" || strings.HasPrefix(name, "sasl.") || strings.HasPrefix(name, "ssl.")
+}

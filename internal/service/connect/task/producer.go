@@ -1,0 +1,198 @@
+package task
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service/connect/spec"
+)
+
+const (
+	// transactionTimeout is how long the transaction of a crashed task holds readers up if no other task fences it.
+	transactionTimeout = 30 * time.Second
+	abortTimeout       = 2 * time.Second
+	// defaultMaxBytes is the library's limit for a batch, which a broker accepts by default.
+	defaultMaxBytes = 1_000_012
+	// batchOverhead is more than a batch needs around one record.
+	batchOverhead = 128
+)
+
+// producer writes the records of a source.
+type producer struct {
+	task     *Task
+	cl       *client.Client
+	close    func() // may be called more than once
+	maxBytes int
+	created  map[string]bool // topics
+}
+
+// openProducer also fences the task's predecessors if it writes exactly once, which ends their open transactions.
+func openProducer(ctx context.Context, t *Task) (*producer, error) {
+	config, err := t.Spec.Client("producer", t.ID)
+	if err != nil {
+		return nil, err
+	}
+	properties := t.Spec.ClientProperties("producer")
+	base, err := partitionerOf(cmp.Or(properties["partitioner.class"], properties["partitioner"]))
+	if err != nil {
+		return nil, err
+	}
+	opts := []kgo.Opt{kgo.RecordPartitioner(partitioner{base}), kgo.AllowAutoTopicCreation()}
+	if t.Spec.ExactlyOnce {
+		id := t.Spec.Worker.TransactionalID(t.Spec.Name, t.ID)
+		opts = append(opts, kgo.TransactionalID(id), kgo.ConcurrentTransactionsBackoff(2*time.Millisecond))
+		if properties["transaction.timeout.ms"] == "" {
+			opts = append(opts, kgo.TransactionTimeout(transactionTimeout))
+		}
+	}
+	cl, err := config.Connect(ctx, opts...)
+	if err != nil {
+		return nil, KafkaError(err)
+	}
+	maxBytes, _ := strconv.Atoi(strings.TrimSpace(cmp.Or(properties["max.request.size"], properties["message.max.bytes"])))
+	p := &producer{task: t, cl: cl, close: sync.OnceFunc(cl.Close), maxBytes: cmp.Or(maxBytes, defaultMaxBytes), created: map[string]bool{}}
+	if t.Spec.ExactlyOnce {
+		if _, _, err := cl.ProducerID(ctx); err != nil {
+			p.close()
+			return nil, KafkaError(fmt.Errorf("transactional id %s: %w", t.Spec.Worker.TransactionalID(t.Spec.Name, t.ID), err))
+		}
+	}
+	return p, nil
+}
+
+// Fence keeps the first tasks of a source from committing any more transactions.
+func Fence(ctx context.Context, c *spec.Connector, tasks int) error {
+	for id := range tasks {
+		fencer := *c
+		fencer.ExactlyOnce = true // earlier tasks may have been, even if the next are not
+		p, err := openProducer(ctx, &Task{ID: id, Spec: &fencer})
+		if err != nil {
+			return err
+		}
+		p.close()
+	}
+	return nil
+}
+
+// checkSize refuses a record that no batch can hold, which would otherwise fail all records around it.
+func (p *producer) checkSize(r *kgo.Record) error {
+	size := batchOverhead + len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += len(h.Key) + len(h.Value) + 10
+	}
+	if size > p.maxBytes {
+		return &recordError{stageProduce, "producer", fmt.Errorf("it needs %d bytes, and the limit is %d; raise "+
+			"producer.override.max.request.size and the topic's max.message.bytes", size, p.maxBytes)}
+	}
+	return nil
+}
+
+// write returns once the brokers have acknowledged all records.
+func (p *producer) write(ctx context.Context, batch []kgo.Record) error {
+	if err := p.prepareTopics(ctx, batch); err != nil {
+		return err
+	}
+	return p.produce(ctx, batch, nil)
+}
+
+// transact commits records and their offsets together.
+func (p *producer) transact(ctx context.Context, batch []kgo.Record, offsets []*kgo.Record) error {
+	if err := p.prepareTopics(ctx, batch); err != nil {
+		return err
+	}
+	if err := p.cl.BeginTransaction(); err != nil {
+		return KafkaError(err)
+	}
+	err := p.produce(ctx, batch, offsets)
+	if err == nil {
+		return KafkaError(client.EndTransaction(ctx, p.cl.Client, true))
+	}
+	// The next task would abort it too, but readers would wait until then.
+	ctx, cancel := context.WithTimeout(ctx, abortTimeout)
+	defer cancel()
+	defer context.AfterFunc(ctx, p.close)()
+	if p.cl.AbortBufferedRecords(ctx) == nil {
+		_ = client.EndTransaction(ctx, p.cl.Client, false)
+	}
+	return err
+}
+
+func (p *producer) produce(ctx context.Context, batch []kgo.Record, offsets []*kgo.Record) error {
+	failed := make(chan error, 1)
+	done := func(r *kgo.Record, err error) {
+		if err != nil {
+			select {
+			case failed <- fmt.Errorf("write to topic %s: %w", r.Topic, err):
+			default:
+			}
+		}
+	}
+	for i := range batch {
+		p.cl.Produce(ctx, &batch[i], done)
+	}
+	for _, r := range offsets {
+		r.Partition = byKeyAlways
+		p.cl.Produce(ctx, r, done)
+	}
+	if err := p.cl.Flush(ctx); err != nil {
+		return KafkaError(err)
+	}
+	select {
+	case err := <-failed:
+		if errors.Is(err, kerr.UnknownTopicOrPartition) {
+			err = fmt.Errorf("%w; create the topic, or set topic.creation.default.partitions and .replication.factor", err)
+		}
+		return KafkaError(err)
+	default:
+		return nil
+	}
+}
+
+// prepareTopics creates the topics of a batch if the connector has rules for that, and notes that it uses them.
+func (p *producer) prepareTopics(ctx context.Context, batch []kgo.Record) error {
+	for i := range batch {
+		name := batch[i].Topic
+		if i > 0 && batch[i-1].Topic == name {
+			continue
+		}
+		p.task.Observer.UsedTopic(name)
+		if p.created[name] {
+			continue
+		}
+		if topic, ok := p.task.Spec.NewTopic(name); ok {
+			if err := WithClient(ctx, p.task.Spec, "admin", func(cl *client.Client) error { return topic.Create(ctx, cl) }); err != nil {
+				return KafkaError(err)
+			}
+		}
+		p.created[name] = true
+	}
+	return nil
+}
+
+// WithClient calls f with a connector's producer, consumer or admin client.
+func WithClient(ctx context.Context, c *spec.Connector, kind string, f func(*client.Client) error) error {
+	cl, err := dial(ctx, c, kind, 0)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	return f(cl)
+}
+
+func dial(ctx context.Context, c *spec.Connector, kind string, task int, opts ...kgo.Opt) (*client.Client, error) {
+	config, err := c.Client(kind, task)
+	if err != nil {
+		return nil, err
+	}
+	return config.Connect(ctx, opts...)
+}

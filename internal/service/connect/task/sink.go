@@ -1,0 +1,394 @@
+package task
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service/connect/spec"
+)
+
+const (
+	defaultPollRecords = 2000
+	// flushInterval is how often a connect.Flusher is called.
+	flushInterval = time.Second
+	// commitTimeout limits one commit. The next one repeats it.
+	commitTimeout = 10 * time.Second
+	// patternInterval is how soon topics.regex finds a new topic.
+	patternInterval = 5 * time.Second
+)
+
+type offsets = map[connect.TopicPartition]int64
+
+// sink copies records from a consumer group to a plugin's task.
+type sink struct {
+	*Task
+	stop, work  context.Context
+	task        connect.SinkTask
+	deadLetters *deadLetters
+
+	mu        sync.Mutex // serializes the loop and the consumer's callbacks, so that the plugin is never called twice at once
+	failure   error      // once it is set, the plugin is not called again
+	starts    offsets    // the partitions that the task owns, and where the plugin wants to start, or -1
+	handled   offsets    // after the last record that was put, dropped or skipped
+	stored    offsets    // what may be committed
+	committed offsets
+	polled    []*kgo.Record
+	rejected  []rejection // by the current call of Put
+}
+
+// rejection is a bad record that is tolerated.
+type rejection struct {
+	record *kgo.Record
+	reason *recordError
+}
+
+func (t *Task) runSink(stop, work context.Context, plugin connect.Sink) (err error) {
+	s := &sink{Task: t, stop: stop, work: work, starts: offsets{}, handled: offsets{}, stored: offsets{}, committed: offsets{}}
+	if s.deadLetters, err = openDeadLetters(stop, t); err != nil {
+		return KafkaError(err)
+	}
+	defer s.deadLetters.close()
+	if s.task, err = plugin.OpenSink(work, connect.SinkEnv{Env: t.Spec.Env(t.ID, t.Logger), Reject: s.reject}); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.task.Close()) }()
+	cl, err := dial(stop, t.Spec, "consumer", t.ID, append(subscription(t.Spec),
+		kgo.ConsumerGroup(t.Spec.Group()),
+		kgo.DisableAutoCommit(),
+		kgo.BlockRebalanceOnPoll(),
+		kgo.KeepControlRecords(), // so that the committed offset passes the marker of the last transaction
+		kgo.AdjustFetchOffsetsFn(s.assign),
+		kgo.OnPartitionsRevoked(func(_ context.Context, cl *kgo.Client, revoked map[string][]int32) { s.revoke(cl, revoked) }),
+		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, lost map[string][]int32) { s.revoke(nil, lost) }),
+		kgo.WithContext(work),
+	)...)
+	if err != nil {
+		return KafkaError(err)
+	}
+	defer func() {
+		cl.CloseAllowingRebalance() // commits, in revoke
+		_ = s.guarded(func() error { return context.Canceled })
+	}()
+	t.Observer.Started()
+	return s.loop(cl.Client)
+}
+
+// subscription returns the options that say what a sink reads.
+func subscription(c *spec.Connector) []kgo.Opt {
+	properties := c.ClientProperties("consumer")
+	opts := []kgo.Opt{kgo.ConsumeTopics(c.Config.List("topics")...)}
+	if pattern := c.Config.String("topics.regex"); pattern != "" {
+		opts = []kgo.Opt{kgo.ConsumeTopics(`\A(?:` + pattern + `)\z`), kgo.ConsumeRegex()}
+	}
+	if properties["metadata.max.age.ms"] == "" { // a topic that does not exist yet is found in the same way
+		opts = append(opts, kgo.MetadataMaxAge(patternInterval))
+	}
+	switch strings.TrimSpace(properties["auto.offset.reset"]) {
+	case "latest":
+		opts = append(opts, kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
+	case "none":
+		opts = append(opts, kgo.ConsumeResetOffset(kgo.NewOffset().AtCommitted()))
+	}
+	return opts
+}
+
+func (s *sink) loop(cl *kgo.Client) error {
+	limit, _ := strconv.Atoi(strings.TrimSpace(s.Spec.ClientProperties("consumer")["max.poll.records"]))
+	if limit <= 0 {
+		limit = defaultPollRecords
+	}
+	commitInterval := s.Spec.Worker.Config.Millis("offset.flush.interval.ms")
+	var flushed, committed time.Time
+	for s.stop.Err() == nil {
+		ctx, cancel := context.WithTimeout(s.stop, flushInterval)
+		fetches := cl.PollRecords(ctx, limit)
+		cancel()
+		err := s.guarded(func() error {
+			if err := errors.Join(s.copy(fetches.Records()), s.fetchError(fetches)); err != nil {
+				return err
+			}
+			if time.Since(flushed) >= flushInterval {
+				flushed = time.Now()
+				if err := s.flush(); err != nil {
+					return err
+				}
+			}
+			if time.Since(committed) < commitInterval {
+				return nil
+			}
+			committed = time.Now()
+			return s.commit(cl)
+		})
+		cl.AllowRebalance()
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// guarded calls f with the lock, unless the task has failed. An error of f fails the task.
+func (s *sink) guarded(f func() error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.failure == nil {
+		s.failure = Protect(f)
+	}
+	return s.failure
+}
+
+// fetchError returns an error that the consumer cannot get past by itself.
+func (s *sink) fetchError(fetches kgo.Fetches) error {
+	for _, f := range fetches.Errors() {
+		if errors.Is(f.Err, context.DeadlineExceeded) || errors.Is(f.Err, context.Canceled) {
+			continue
+		}
+		err := KafkaError(fmt.Errorf("read %s: %w", strings.TrimSpace("from Kafka "+f.Topic), f.Err))
+		if !connect.IsRetriable(err) {
+			return err
+		}
+		s.Logger.Warn("the consumer had an error, and continues", "event", "connect_consumer_error", "error", err)
+	}
+	return nil
+}
+
+// copy puts the records before a bad one too, so that the task stops exactly there.
+func (s *sink) copy(polled []*kgo.Record) error {
+	batch := make([]connect.Record, 0, len(polled))
+	var skipped []rejection
+	var failure error
+	for i, in := range polled {
+		if in.Attrs.IsControl() {
+			continue
+		}
+		var kept bool
+		out := &batch[:len(batch)+1][len(batch)]
+		failure = s.retry(s.stop, func() (err error) {
+			kept, err = decode(s.work, s.Spec, in, out)
+			return err
+		})
+		if bad := badRecord(failure); bad != nil {
+			if failure = tolerate(s.Spec, sinkPosition(in), bad); failure == nil {
+				skipped = append(skipped, rejection{in, bad})
+			}
+		}
+		if failure != nil {
+			polled = polled[:i]
+			break
+		}
+		if kept {
+			batch = batch[:len(batch)+1]
+		}
+	}
+	if len(polled) == 0 {
+		return failure
+	}
+	if err := s.put(polled, batch, skipped); err != nil {
+		return err
+	}
+	return failure
+}
+
+// put hands a batch to the plugin. Only then, and once the dead letters are written, do the polled records count as handled.
+func (s *sink) put(polled []*kgo.Record, batch []connect.Record, skipped []rejection) error {
+	s.polled, s.rejected = polled, nil
+	defer func() { s.polled, s.rejected = nil, nil }()
+	if len(batch) > 0 {
+		err := s.retry(s.stop, func() error {
+			s.rejected = nil
+			return s.task.Put(s.work, batch)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	skipped = append(skipped, s.rejected...)
+	if err := s.deadLetters.write(s.work, skipped); err != nil {
+		return KafkaError(err)
+	}
+	for _, r := range skipped {
+		s.skipped(sinkPosition(r.record), r.reason, string(r.record.Key), string(r.record.Value))
+	}
+	for i, r := range polled {
+		if i+1 == len(polled) || polled[i+1].Partition != r.Partition || polled[i+1].Topic != r.Topic {
+			s.handled[origin(r).TopicPartition] = r.Offset + 1
+			s.Observer.UsedTopic(r.Topic)
+		}
+	}
+	if _, buffers := s.task.(connect.Flusher); !buffers {
+		maps.Copy(s.stored, s.handled)
+	}
+	s.Observer.Copied(len(batch) - len(s.rejected))
+	return nil
+}
+
+// reject is connect.SinkEnv.Reject. It runs within Put, so the lock is held.
+func (s *sink) reject(record connect.Record, reason error) error {
+	i := slices.IndexFunc(s.polled, func(r *kgo.Record) bool { return origin(r) == record.Origin })
+	if i < 0 {
+		return fmt.Errorf("the connector rejected a record outside the call of Put that had it: %w", reason)
+	}
+	if connect.IsRetriable(reason) {
+		return reason
+	}
+	bad := &recordError{stagePut, s.Spec.Plugin.Definition().Class, reason}
+	if err := tolerate(s.Spec, sinkPosition(s.polled[i]), bad); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(s.rejected, func(r rejection) bool { return r.record == s.polled[i] }) {
+		s.rejected = append(s.rejected, rejection{s.polled[i], bad})
+	}
+	return nil
+}
+
+// flush asks a plugin that buffers what may be committed.
+func (s *sink) flush() error {
+	flusher, buffers := s.task.(connect.Flusher)
+	if !buffers {
+		return nil
+	}
+	return s.retry(s.stop, func() error {
+		stored, err := flusher.Flush(s.work, maps.Clone(s.handled))
+		if err != nil {
+			return err
+		}
+		for partition, offset := range stored {
+			if handled, ok := s.handled[partition]; ok && offset >= 0 {
+				s.stored[partition] = min(offset, handled)
+			}
+		}
+		return nil
+	})
+}
+
+// commit returns only errors that the next commit would have too.
+func (s *sink) commit(cl *kgo.Client) (err error) {
+	changed := map[string]map[int32]kgo.EpochOffset{}
+	for p, offset := range s.stored {
+		if committed, ok := s.committed[p]; ok && committed == offset {
+			continue
+		}
+		if changed[p.Topic] == nil {
+			changed[p.Topic] = map[int32]kgo.EpochOffset{}
+		}
+		changed[p.Topic][p.Partition] = kgo.EpochOffset{Epoch: -1, Offset: offset}
+	}
+	if len(changed) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(s.work, commitTimeout)
+	defer cancel()
+	cl.CommitOffsetsSync(ctx, changed, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, failed error) {
+		if err = failed; err != nil {
+			return
+		}
+		for _, topic := range resp.Topics {
+			for _, p := range topic.Partitions {
+				err = errors.Join(err, kerr.ErrorForCode(p.ErrorCode))
+			}
+		}
+	})
+	if err == nil {
+		maps.Copy(s.committed, s.stored)
+	} else if connect.IsRetriable(KafkaError(err)) {
+		s.Logger.Debug("could not commit offsets", "error", err)
+		return nil
+	}
+	return err
+}
+
+// assign tells the plugin about new partitions, and starts where it says. After an interrupted rebalance, the consumer calls it
+// again for the same partitions.
+func (s *sink) assign(_ context.Context, fetched map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
+	// The loop reports a failure; nothing is put after it.
+	_ = s.guarded(func() error {
+		var added []connect.TopicPartition
+		for topic, partitions := range fetched {
+			for partition := range partitions {
+				p := connect.TopicPartition{Topic: topic, Partition: partition}
+				if _, owned := s.starts[p]; !owned {
+					added, s.starts[p] = append(added, p), -1
+				}
+			}
+		}
+		if err := s.askStarts(added); err != nil {
+			return err
+		}
+		for p, start := range s.starts {
+			if _, ok := fetched[p.Topic][p.Partition]; ok && start >= 0 {
+				fetched[p.Topic][p.Partition] = kgo.NewOffset().At(start).WithEpoch(-1)
+			}
+		}
+		return nil
+	})
+	return fetched, nil
+}
+
+func (s *sink) askStarts(added []connect.TopicPartition) error {
+	owner, ok := s.task.(connect.PartitionOwner)
+	if !ok || len(added) == 0 {
+		return nil
+	}
+	client.Sort(added, comparePartitions)
+	return s.retry(s.stop, func() error {
+		starts, err := owner.Assign(s.work, added)
+		for _, p := range added {
+			if start, ok := starts[p]; ok && err == nil {
+				s.starts[p] = start
+			}
+		}
+		return err
+	})
+}
+
+// revoke commits what the target has, unless cl is nil because the partitions are lost already. After a failure, that is what
+// the target had before it.
+func (s *sink) revoke(cl *kgo.Client, revoked map[string][]int32) {
+	if len(revoked) == 0 {
+		return
+	}
+	if cl != nil {
+		_ = s.guarded(s.flush)
+	}
+	s.mu.Lock()
+	if cl != nil {
+		_ = s.commit(cl) // the next owner repeats the records
+	}
+	var owned []connect.TopicPartition
+	for topic, partitions := range revoked {
+		for _, partition := range partitions {
+			p := connect.TopicPartition{Topic: topic, Partition: partition}
+			if _, ok := s.starts[p]; ok {
+				owned = append(owned, p)
+			}
+			for _, state := range []offsets{s.starts, s.handled, s.stored, s.committed} {
+				delete(state, p)
+			}
+		}
+	}
+	s.mu.Unlock()
+	if owner, ok := s.task.(connect.PartitionOwner); ok && len(owned) > 0 {
+		client.Sort(owned, comparePartitions)
+		_ = s.guarded(func() error { owner.Revoke(owned); return nil })
+	}
+}
+
+func comparePartitions(a, b connect.TopicPartition) int {
+	if a.Topic != b.Topic {
+		return strings.Compare(a.Topic, b.Topic)
+	}
+	return int(a.Partition - b.Partition)
+}

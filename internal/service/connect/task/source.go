@@ -1,0 +1,151 @@
+package task
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/service/connect/store"
+)
+
+// source copies each result of Poll to Kafka as a whole, before the next.
+type source struct {
+	*Task
+	stop, work context.Context
+	producer   *producer
+	offsets    *SourceOffsets
+	positions  *store.Positions
+}
+
+func (t *Task) runSource(stop, work context.Context, plugin connect.Source) (err error) {
+	s := &source{Task: t, stop: stop, work: work}
+	if s.producer, err = openProducer(stop, t); err != nil {
+		return err
+	}
+	defer s.producer.close()
+	defer context.AfterFunc(work, s.producer.close)() // the library does not give up a record in flight otherwise
+	// An outdated task that took its transactional id after the fencing round must not write.
+	if err := t.Verify(stop); err != nil {
+		return err
+	}
+	if s.offsets, err = OpenSourceOffsets(stop, t.Spec, t.Offsets); err != nil {
+		return KafkaError(err)
+	}
+	defer s.offsets.Close()
+	if s.positions, err = s.offsets.Read(stop); err != nil {
+		return KafkaError(err)
+	}
+	ctx, cancel := context.WithCancel(stop)
+	defer cancel()
+	env := connect.SourceEnv{Env: t.Spec.Env(t.ID, t.Logger), Offset: s.positions.Get, Progress: t.Observer.Progress}
+	task, err := plugin.OpenSource(ctx, env)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, task.Close()) }()
+	t.Observer.Started()
+	for stop.Err() == nil {
+		records, err := task.Poll(ctx)
+		if err != nil {
+			return err
+		}
+		if len(records) == 0 {
+			continue
+		}
+		if err := s.copy(records); err != nil {
+			return err
+		}
+		if acknowledger, ok := task.(connect.Acknowledger); ok {
+			if err := acknowledger.Acknowledge(work); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// copy converts all records first, so that a bad one or an outage of the registry leaves no transaction open.
+func (s *source) copy(records []connect.Record) error {
+	batch := make([]kgo.Record, 0, len(records))
+	var offsets []store.Offset
+	for i := range records {
+		r := &records[i]
+		if r.SourceOffset != nil {
+			offsets = appendOffset(offsets, store.Offset{Partition: r.SourcePartition, Offset: r.SourceOffset})
+		}
+		if r.Topic == "" {
+			continue
+		}
+		out := &batch[:len(batch)+1][len(batch)]
+		kept, err := s.convert(*r, out)
+		if bad := badRecord(err); bad != nil {
+			position := sourcePosition(records, i)
+			if err = tolerate(s.Spec, position, bad); err == nil {
+				s.skipped(position, bad, r.Key, r.Value)
+			}
+		} else if kept {
+			batch = batch[:len(batch)+1]
+		}
+		if err != nil {
+			return err
+		}
+	}
+	commits, err := s.positions.Records(offsets)
+	if err != nil {
+		return err
+	}
+	if s.Spec.ExactlyOnce {
+		err = s.producer.transact(s.work, batch, commits)
+	} else if err = s.producer.write(s.work, batch); err == nil {
+		err = KafkaError(s.offsets.primary.Write(s.work, commits))
+	}
+	if err == nil {
+		s.Observer.Copied(len(batch))
+	}
+	return err
+}
+
+func (s *source) convert(r connect.Record, out *kgo.Record) (kept bool, err error) {
+	if kept, err := applyTransforms(s.Spec, &r); !kept {
+		return false, err
+	}
+	if err := s.retry(s.stop, func() error { return encode(s.work, s.Spec, &r, out) }); err != nil {
+		return false, err
+	}
+	return true, s.producer.checkSize(out)
+}
+
+// appendOffset replaces the last offset if it has the same partition, which saves encoding each one.
+func appendOffset(offsets []store.Offset, o store.Offset) []store.Offset {
+	sameScalar := func(a, b any) bool {
+		switch a.(type) {
+		case nil, string, bool, int, int32, int64:
+			return a == b
+		}
+		return false
+	}
+	if last := len(offsets) - 1; last >= 0 && maps.EqualFunc(offsets[last].Partition, o.Partition, sameScalar) {
+		offsets = offsets[:last]
+	}
+	return append(offsets, o)
+}
+
+// sourcePosition describes where a record came from, by the next offset of its poll if it has none of its own.
+func sourcePosition(records []connect.Record, i int) string {
+	partition, _ := store.PartitionID(records[i].SourcePartition)
+	for before, r := range records[i:] {
+		if id, _ := store.PartitionID(r.SourcePartition); r.SourceOffset == nil || id != partition {
+			continue
+		}
+		offset, _ := store.PartitionID(r.SourceOffset)
+		if before > 0 {
+			return fmt.Sprintf("source partition %s, %d before the record with offset %s", partition, before, offset)
+		}
+		return fmt.Sprintf("source partition %s, offset %s", partition, offset)
+	}
+	return "source partition " + partition
+}

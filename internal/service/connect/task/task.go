@@ -1,0 +1,125 @@
+// Package task runs one task of a connector: it moves records between the plugin and Kafka, through transforms and converters,
+// and commits the offsets.
+package task
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service/connect/spec"
+	"github.com/klamm/klamm/internal/service/connect/store"
+)
+
+// minRetryDelay is the first pause during an outage.
+const minRetryDelay = 100 * time.Millisecond
+
+// Observer hears what a task does. Its methods must not block.
+type Observer interface {
+	// Started says that the plugin's task is open.
+	Started()
+	// Copied says that records have been written, and ends an outage.
+	Copied(records int)
+	// Skipped says that a bad record was tolerated.
+	Skipped()
+	// Waiting reports an outage that the task waits for.
+	Waiting(err error)
+	// Resumed says that the outage has ended.
+	Resumed()
+	// Progress passes a source's report on.
+	Progress(connect.Progress)
+	// UsedTopic names a topic that the task has read or written.
+	UsedTopic(topic string)
+}
+
+// Task is one attempt to run a task.
+type Task struct {
+	// ID is the task's number.
+	ID int
+	// Spec is the task's configuration.
+	Spec *spec.Connector
+	// Offsets are the worker's offsets of sources.
+	Offsets *store.Offsets
+	// Verify returns an error if the task's configuration is no longer the latest.
+	Verify func(context.Context) error
+	// Observer hears what the task does.
+	Observer Observer
+	// Logger names the connector and the task.
+	Logger *slog.Logger
+}
+
+// Run runs the task until it fails or stop ends. It then takes up to task.shutdown.graceful.timeout.ms to commit what it has done.
+func (t *Task) Run(stop context.Context) error {
+	work, cancel := context.WithCancel(context.WithoutCancel(stop))
+	defer cancel()
+	grace := t.Spec.Worker.Config.Millis("task.shutdown.graceful.timeout.ms")
+	defer context.AfterFunc(stop, func() { time.AfterFunc(grace, cancel) })()
+	return Protect(func() error {
+		if sink, ok := t.Spec.Plugin.(connect.Sink); ok {
+			return t.runSink(stop, work, sink)
+		}
+		return t.runSource(stop, work, t.Spec.Plugin.(connect.Source))
+	})
+}
+
+// Protect turns a panic in a plugin into an error, so that it does not end the other tasks.
+func Protect(f func() error) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
+		}
+	}()
+	return f()
+}
+
+// retry calls f until its error is not retriable. It never gives up on a record: after errors.retry.timeout, the task fails and
+// starts again from its offsets.
+func (t *Task) retry(stop context.Context, f func() error) error {
+	err := f()
+	if !connect.IsRetriable(err) {
+		return err
+	}
+	began, timeout := time.Now(), t.Spec.Config.Millis("errors.retry.timeout")
+	limit := max(t.Spec.Config.Millis("errors.retry.delay.max.ms"), time.Millisecond)
+	for delay := min(minRetryDelay, limit); connect.IsRetriable(err); delay = min(2*delay, limit) {
+		if timeout > 0 && time.Since(began) > timeout {
+			return &timeoutError{err.Error()}
+		}
+		t.Observer.Waiting(err)
+		if !client.Sleep(stop, delay) {
+			return err
+		}
+		err = f()
+	}
+	if err == nil {
+		t.Observer.Resumed()
+	}
+	return err
+}
+
+// timeoutError is an outage that has lasted too long. It is neither retriable nor a bad record.
+type timeoutError struct{ last string }
+
+func (e *timeoutError) Error() string { return "still failing after errors.retry.timeout: " + e.last }
+
+// KafkaError marks an error of a Kafka client as retriable, unless a person has to do something about it.
+func KafkaError(err error) error {
+	for _, permanent := range []error{
+		kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed,
+		kerr.ClusterAuthorizationFailed, kerr.SaslAuthenticationFailed, kerr.InvalidTopicException, kerr.InvalidRecord,
+		kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidTimestamp, kerr.PolicyViolation, kerr.InvalidConfig,
+		kerr.InvalidReplicationFactor, kerr.InvalidPartitions, kerr.InvalidTransactionTimeout, kerr.InconsistentGroupProtocol,
+	} {
+		if errors.Is(err, permanent) {
+			return err
+		}
+	}
+	return connect.Retriable(err)
+}
