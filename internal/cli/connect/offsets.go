@@ -39,7 +39,7 @@ func offsets(a *app.App) *cobra.Command {
 			var list []json.RawMessage
 			data, err := text.ReadFile(*from, properties.MaxBytes)
 			if err == nil {
-				err = text.ExplainJSON(json.Unmarshal([]byte(data), &list))
+				err = text.UnmarshalJSON([]byte(data), &list)
 			}
 			if err != nil {
 				return failure.Input(err, "could not read %s", *from)

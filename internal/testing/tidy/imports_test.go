@@ -91,8 +91,23 @@ var allowed = map[string][]string{
 	"service/registry":   {"access", "auth", "client", "config", "schema", "service", "statelog", "version"},
 	"service/validation": {"client", "schema"},
 
+	"service/connect/values":    {},
+	"service/connect/convert":   {"client", "schema", "values"},
+	"service/connect/transform": {"config", "values"},
+	"service/connect/store":     {"client", "statelog"},
+	"service/connect/spec":      {"client", "config", "convert", "properties", "store", "transform", "version"},
+	"service/connect/group":     {"client", "store"},
+	"service/connect/task":      {"client", "convert", "spec", "store", "transform"},
+	"service/connect/herder":    {"client", "group", "spec", "statelog", "store", "task"},
+	"service/connect/rest":      {"access", "convert", "group", "herder", "spec", "statelog", "store", "transform", "version"},
+	"service/connect":           {"client", "herder", "rest", "service", "spec"},
+
+	"connector":      {"file"},
+	"connector/file": {},
+
 	"cli": {"client", "acl", "auth", "jaas", "keystore", "properties", "node", "nodeconfig", "admin", "version", "config", "record",
-		"commitlog", "disk", "sasl", "scram", "schema", "service", "registry", "validation"},
+		"commitlog", "disk", "sasl", "scram", "schema", "service", "registry", "validation",
+		"connect", "connector", "herder", "rest", "spec", "store", "task"},
 }
 
 // embedding lists the packages under internal that the module's root package may import.
