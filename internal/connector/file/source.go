@@ -172,15 +172,18 @@ func (t *sourceTask) checkUnchanged() error {
 	if err != nil {
 		return err
 	}
-	current, err := os.Stat(t.file.Name())
-	if info.Size() < t.position+int64(len(t.line)) || err == nil && !os.SameFile(info, current) && current.Size() < t.position {
-		return fmt.Errorf("%s was truncated or replaced after %d bytes were read; to read it from its start, stop the connector "+
-			"and reset its offsets", t.file.Name(), t.position)
+	if info.Size() < t.position+int64(len(t.line)) {
+		return t.changed()
 	}
-	if err == nil && !os.SameFile(info, current) {
-		return connect.Retriable(fmt.Errorf("%s was replaced, and is opened again at byte %d", t.file.Name(), t.position))
+	if current, err := os.Stat(t.file.Name()); err == nil && !os.SameFile(info, current) {
+		return t.changed()
 	}
 	return nil
+}
+
+func (t *sourceTask) changed() error {
+	return fmt.Errorf("%s no longer continues at byte %d: it was truncated or replaced, or the offset is not at the start of a line; "+
+		"stop the connector, and reset or change its offsets", t.env.Config.String("file"), t.position)
 }
 
 func (t *sourceTask) open() error {
@@ -194,8 +197,17 @@ func (t *sourceTask) open() error {
 		return err
 	}
 	t.file, t.reader = f, bufio.NewReaderSize(f, 64<<10)
-	_, err = f.Seek(t.position, io.SeekStart)
-	return err
+	if t.position == 0 {
+		return nil
+	}
+	// An offset follows the end of a line, unless the file is another one now.
+	if _, err := f.Seek(t.position-1, io.SeekStart); err != nil {
+		return err
+	}
+	if last, _ := t.reader.ReadByte(); last != '\n' {
+		return t.changed()
+	}
+	return nil
 }
 
 // openRegular opens the configured file. It refuses pipes and devices, on which a task could block for ever.
