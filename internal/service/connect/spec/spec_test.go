@@ -1,0 +1,83 @@
+package spec
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/klamm/klamm/internal/testing/mutate"
+)
+
+func TestConnectorsReachOnlyTheAllowedDirectories(t *testing.T) {
+	dir, outside := t.TempDir(), t.TempDir()
+	w, err := ParseWorker(map[string]string{"allowed.paths": dir}, "", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	paths := map[string]bool{
+		dir + "/file": true, dir + "/new/file": true,
+		dir + "-sibling/file": false, dir + "/../file": false, dir + "/.ssh/key": false, outside + "/file": false, "": false,
+	}
+	if os.Symlink(outside, filepath.Join(dir, "link")) == nil && os.Symlink(outside+"/missing", filepath.Join(dir, "dangling")) == nil {
+		paths[dir+"/link/file"], paths[dir+"/dangling"] = false, false
+	}
+	for path, allowed := range paths {
+		if err := (&Connector{Worker: w}).CheckPath(path); (err == nil) != allowed {
+			t.Errorf("%q: %v", path, err)
+		}
+	}
+}
+
+func TestJavasWorkerFileIsRead(t *testing.T) {
+	w, err := ParseWorker(map[string]string{
+		"bootstrap.servers": "b:9092", "plugin.path": "/usr/share/java", "connect.protocol": "sessioned", "producer.linger.ms": "5",
+		"offset.storage.topic": "offsets", "offset.storage.min.insync.replicas": "2", "offset.storage.replication.factor": "-1",
+	}, "", nil)
+	got := fmt.Sprint(w.Client, w.Warnings, w.Topic("offset"))
+	if want := "map[bootstrap.servers:b:9092] [plugin.path is unknown and ignored] {offsets 25 -1 map[min.insync.replicas:2]}"; got != want || err != nil {
+		t.Errorf("got %s, %v", got, err)
+	}
+	for key, value := range map[string]string{"producer.linger.ms": "soon", "key.converter": "Missing", "status.storage.partitions": "0"} {
+		if _, err := ParseWorker(map[string]string{key: value}, "klamm.connect.", nil); !strings.HasPrefix(fmt.Sprint(err), "klamm.connect."+key) {
+			t.Errorf("%s: %v", key, err)
+		}
+	}
+}
+
+func TestRedactHidesSecretsButNotReferences(t *testing.T) {
+	for line, want := range map[string]string{
+		"connection.password x":                           Hidden,
+		"connection.password ${file:/etc/db:password}":    "${file:/etc/db:password}",
+		"consumer.override.sasl.jaas.config x ${env:P};":  Hidden,
+		"value.converter.basic.auth.user.info me:x":       Hidden,
+		"connection.url jdbc:mysql://h/db?password=x&a=1": "jdbc:mysql://h/db?password=[hidden]&a=1",
+		"connection.url postgres://me:x@y@h:5432/db":      "postgres://me:[hidden]@h:5432/db",
+		"connection.url postgres://h:5432/db":             "postgres://h:5432/db",
+		"key.converter StringConverter":                   "StringConverter",
+	} {
+		key, value, _ := strings.Cut(line, " ")
+		if got := new(Worker).Redact(map[string]string{key: value})[key]; got != want {
+			t.Errorf("%s: got %s", line, got)
+		}
+	}
+}
+
+func FuzzFile(f *testing.F) {
+	mutate.Add(f, 200, []byte(`{"name": "a", "initial_state": "paused", "config": {"n": 1, "b": true, "x": null, "url": "a://b:c@d"}}`))
+	mutate.Add(f, 100, []byte(`{"name": "a", "password": "p"}`))
+	mutate.Add(f, 100, []byte("name=a\nurl=a?password=b\n"))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		c, err := ParseFile("file", data)
+		if err != nil {
+			return
+		}
+		w, stored := new(Worker), c.Config.Set()
+		sent := w.Redact(stored)
+		if w.Restore(sent, stored); !maps.Equal(sent, stored) {
+			t.Errorf("%v came back as %v", stored, sent)
+		}
+	})
+}
