@@ -1,0 +1,161 @@
+// Package database connects to PostgreSQL, MySQL, MariaDB and SQLite by their JDBC URLs, and hides how their SQL differs.
+package database
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+	_ "time/tzdata" // for db.timezone on machines without zone files
+
+	"github.com/klamm/klamm/connect"
+)
+
+// connectTimeout limits the attempt to open a connection.
+const connectTimeout = 30 * time.Second
+
+// The keys that say how to reach a database.
+const (
+	keyURL      = "connection.url"
+	keyUser     = "connection.user"
+	keyPassword = "connection.password"
+	keyTimezone = "db.timezone"
+	keyQuote    = "quote.sql.identifiers"
+)
+
+// Keys returns the keys that Open reads.
+func Keys() []connect.Key {
+	return []connect.Key{
+		{
+			// The URL may hold a password.
+			Name: keyURL, Type: connect.KeyPassword, Required: true, Importance: connect.High,
+			Validate: func(text string) error { _, _, err := parseURL(text); return err },
+			Doc:      "jdbc:postgresql://HOST/DATABASE, jdbc:mysql://HOST/DATABASE, jdbc:mariadb://HOST/DATABASE or jdbc:sqlite:FILE.",
+		},
+		{Name: keyUser, Importance: connect.High, Doc: "The database user."},
+		{Name: keyPassword, Type: connect.KeyPassword, Importance: connect.High, Doc: "The user's password."},
+		{
+			Name: keyTimezone, Default: "UTC", Doc: "The time zone of timestamps that the database stores without one.",
+			Validate: func(name string) error { _, err := time.LoadLocation(name); return err },
+		},
+		{
+			Name: keyQuote, Default: "always", Values: []string{"always", "never"},
+			Doc: "With never, the database's rules for unquoted names apply: PostgreSQL uses lower case.",
+		},
+	}
+}
+
+// DB is a connection to a database, which is opened again after it was lost.
+type DB struct {
+	*sql.DB
+	*Dialect
+	// Zone is the time zone of timestamps that have none.
+	Zone     *time.Location
+	unquoted bool
+}
+
+// target is what a dialect needs to connect.
+type target struct {
+	env            connect.Env
+	url            *url.URL
+	user, password string
+	readOnly       bool
+}
+
+// Open connects to the database in the connector's configuration.
+func Open(ctx context.Context, env connect.Env, readOnly bool) (*DB, error) {
+	dialect, u, err := parseURL(env.Config.String(keyURL))
+	if err != nil {
+		return nil, &connect.KeyError{Key: keyURL, Reason: err.Error()}
+	}
+	db := &DB{Dialect: dialect, unquoted: env.Config.String(keyQuote) == "never"}
+	if db.Zone, err = time.LoadLocation(env.Config.String(keyTimezone)); err != nil {
+		return nil, err
+	}
+	t := target{
+		env: env, url: u, readOnly: readOnly,
+		user:     cmp.Or(env.Config.String(keyUser), u.Query().Get("user")),
+		password: cmp.Or(env.Config.String(keyPassword), u.Query().Get("password")),
+	}
+	if db.DB, err = dialect.open(t); err != nil {
+		return nil, fmt.Errorf("%s: %w", keyURL, err)
+	}
+	db.SetMaxOpenConns(1)
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	if err := db.PingContext(ctx); err != nil {
+		_ = db.Close()
+		return nil, db.Wrap(fmt.Sprintf("connect to %s at %s", dialect.Name, u.Host+u.Path), err)
+	}
+	return db, nil
+}
+
+// parseURL parses a JDBC URL. Its errors do not repeat the URL, which may hold a password.
+func parseURL(text string) (*Dialect, *url.URL, error) {
+	scheme, rest, _ := strings.Cut(strings.TrimPrefix(text, "jdbc:"), ":")
+	dialect := map[string]func() *Dialect{"postgresql": postgres, "mysql": mysql, "mariadb": mysql, "sqlite": sqlite}[scheme]
+	if dialect == nil {
+		return nil, nil, errors.New("expected jdbc:postgresql:, jdbc:mysql:, jdbc:mariadb: or jdbc:sqlite:; " +
+			"for other databases, run Java's worker on this cluster")
+	}
+	if scheme == "sqlite" {
+		path, _, _ := strings.Cut(strings.TrimPrefix(rest, "file:"), "?")
+		if path == "" || strings.HasPrefix(path, ":") {
+			return nil, nil, errors.New("expected the path of a file after jdbc:sqlite:")
+		}
+		return dialect(), &url.URL{Path: path}, nil
+	}
+	u, err := url.Parse(scheme + ":" + rest)
+	if err == nil {
+		_, err = url.ParseQuery(u.RawQuery)
+	}
+	if err != nil || u.Host == "" || u.User != nil {
+		return nil, nil, fmt.Errorf("expected jdbc:%s://HOST:PORT/DATABASE; put the login into %s and %s", scheme, keyUser, keyPassword)
+	}
+	return dialect(), u, nil
+}
+
+// refuseParameters returns an error if the URL has one of the parameters. They choose certificates or sockets in Java, so ignoring
+// them would weaken the connection.
+func (t target) refuseParameters(remedy string, names ...string) error {
+	for _, name := range names {
+		if t.url.Query().Has(name) {
+			return fmt.Errorf("the parameter %s is not supported; %s", name, remedy)
+		}
+	}
+	return nil
+}
+
+// Wrap says what has failed, and marks an outage as retriable. It returns nil for nil.
+func (db *DB) Wrap(action string, err error) error {
+	if err == nil {
+		return nil
+	}
+	err = fmt.Errorf("%s: %w", action, err)
+	if db.classify(err) == outage {
+		return connect.Retriable(err)
+	}
+	return err
+}
+
+// IsBadRow reports whether the database has refused a statement because of its values.
+func (db *DB) IsBadRow(err error) bool { return err != nil && db.classify(err) == badRow }
+
+// Fold returns a name as the database stores it.
+func (db *DB) Fold(name string) string {
+	if db.unquoted && !db.ignoresCase {
+		return strings.ToLower(name)
+	}
+	return name
+}
+
+// Now returns the time on the database's clock.
+func (db *DB) Now(ctx context.Context) (time.Time, error) {
+	var millis int64
+	err := db.QueryRowContext(ctx, db.nowQuery).Scan(&millis)
+	return time.UnixMilli(millis), db.Wrap("read the database's clock", err)
+}

@@ -1,0 +1,185 @@
+package database
+
+import (
+	"database/sql"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/connect"
+)
+
+// errorClass says what to do about an error.
+type errorClass int
+
+const (
+	failure errorClass = iota // somebody has to act, for example by granting a right
+	outage                    // the same statement may succeed later
+	badRow                    // the statement's values will never be accepted
+)
+
+// Dialect is the SQL of one kind of database.
+type Dialect struct {
+	// Name is the product's name.
+	Name string
+
+	open     func(target) (*sql.DB, error)
+	classify func(error) errorClass
+	typeOf   func(name string) connect.Type // of a column that is no decimal, date or time
+
+	quote         string
+	maxNameLength int
+	ignoresCase   bool // in the names of columns
+	hasSchemas    bool
+	hasRights     bool
+	numbered      bool // parameters are $1, $2 and so on
+	bindsText     bool // the server parses each parameter as the type of its column
+	// zonedType is the timestamp type that holds points in time, or "" if all do.
+	zonedType string
+	// types holds the column type for each Connect type and logical type, and keyTypes what differs in a primary key.
+	types, keyTypes map[string]string
+	// onConflict returns the end of an INSERT that updates the other columns of an existing row. All names are quoted.
+	onConflict func(keys, others []string) string
+	// millis returns an expression that turns a timestamp into Unix milliseconds. It is nil if timestamps can be compared.
+	millis func(expression string) string
+
+	nowQuery     string // Unix milliseconds
+	tablesQuery  string // schema, name, TABLE or VIEW
+	columnsQuery string // for a schema, or "" for the default one, and a table: name, type, nullable, in the primary key
+}
+
+// Quote returns a name as an identifier.
+func (d *Dialect) Quote(name string) string {
+	return d.quote + strings.ReplaceAll(name, d.quote, d.quote+d.quote) + d.quote
+}
+
+// QuoteTable returns the identifier of a table.
+func (d *Dialect) QuoteTable(t Table) string {
+	if t.Schema == "" {
+		return d.Quote(t.Name)
+	}
+	return d.Quote(t.Schema) + "." + d.Quote(t.Name)
+}
+
+// CheckName returns an error for a name that the database would refuse or shorten.
+func (d *Dialect) CheckName(name string) error {
+	if name == "" || len(name) > d.maxNameLength || strings.ContainsRune(name, 0) {
+		return fmt.Errorf("%s needs names of 1 to %d bytes without NUL; rename %.80q with a transform", d.Name, d.maxNameLength, name)
+	}
+	return nil
+}
+
+// TableNamed splits a name such as sales.orders at its last dots, if the database has schemas.
+func (d *Dialect) TableNamed(name string) Table {
+	parts := strings.Split(name, ".")
+	if !d.hasSchemas || len(parts) == 1 {
+		return Table{Name: name}
+	}
+	return Table{Schema: parts[len(parts)-2], Name: parts[len(parts)-1]}
+}
+
+// Placeholder returns the placeholder of parameter n, which counts from 1.
+func (d *Dialect) Placeholder(n int) string {
+	if d.numbered {
+		return fmt.Sprint("$", n)
+	}
+	return "?"
+}
+
+// OnConflict returns the end of an INSERT that updates the other columns of an existing row. All names are quoted.
+func (d *Dialect) OnConflict(keys, others []string) string { return d.onConflict(keys, others) }
+
+// standardOnConflict is OnConflict for PostgreSQL and SQLite.
+func standardOnConflict(keys, others []string) string {
+	clause := " ON CONFLICT (" + strings.Join(keys, ", ") + ") DO "
+	if len(others) == 0 {
+		return clause + "NOTHING"
+	}
+	return clause + "UPDATE SET " + joinEach(others, "%[1]s = excluded.%[1]s")
+}
+
+func joinEach(names []string, format string) string {
+	parts := make([]string, len(names))
+	for i, name := range names {
+		parts[i] = fmt.Sprintf(format, name)
+	}
+	return strings.Join(parts, ", ")
+}
+
+// ColumnType returns the type of a new column for values of a schema, or "" if there is none.
+func (d *Dialect) ColumnType(s *connect.Schema, isKey bool) string {
+	kind := s.Name
+	if d.types[kind] == "" || !strings.Contains(kind, ".") {
+		kind = string(s.Type)
+	}
+	if isKey && d.keyTypes[kind] != "" {
+		return d.keyTypes[kind]
+	}
+	// The scale comes from a record, so only a number may reach the statement.
+	var scale int
+	_, _ = fmt.Sscan(s.Parameters["scale"], &scale)
+	return strings.ReplaceAll(d.types[kind], "SCALE", fmt.Sprint(max(scale, 0)))
+}
+
+// Instant returns an expression for a timestamp that can be compared with the result of BindInstant.
+func (d *Dialect) Instant(expression string) string {
+	if d.millis != nil {
+		return d.millis(expression)
+	}
+	return expression
+}
+
+// BindInstant returns a parameter to compare with an Instant of the column.
+func (db *DB) BindInstant(t time.Time, c Column) any {
+	if db.millis != nil {
+		return t.UnixMilli()
+	}
+	return db.Bind(connect.TimestampSchema(), t, c)
+}
+
+// Bind returns the parameter that stores a value in a column.
+func (db *DB) Bind(s *connect.Schema, v any, c Column) any {
+	switch v := v.(type) {
+	case nil, string:
+		return v
+	case []byte:
+		return append([]byte{}, v...) // drivers take a nil slice for NULL
+	case connect.Decimal:
+		return v.String()
+	case time.Time:
+		return db.formatTime(s, v, c)
+	}
+	if db.bindsText {
+		return fmt.Sprint(v)
+	}
+	return v
+}
+
+func (db *DB) formatTime(s *connect.Schema, t time.Time, c Column) string {
+	const layout = "2006-01-02 15:04:05.999999"
+	switch {
+	case s.Name == connect.DateName:
+		return t.UTC().Format(time.DateOnly)
+	case s.Name == connect.TimeName:
+		return t.UTC().Format("15:04:05.999")
+	case db.IsZoned(c.Type):
+		return t.UTC().Format(layout) // sessions use UTC
+	}
+	return t.In(db.Zone).Format(layout)
+}
+
+// IsZoned reports whether a timestamp type holds points in time, and not the readings of a local clock.
+func (d *Dialect) IsZoned(columnType string) bool {
+	return d.zonedType == "" || strings.EqualFold(columnType, d.zonedType)
+}
+
+// ReadInstant converts the value of an Instant to a time. zone is the time zone of a timestamp without one.
+func (d *Dialect) ReadInstant(v any, zone *time.Location) (time.Time, error) {
+	if millis, ok := v.(int64); ok && d.millis != nil {
+		return time.UnixMilli(millis), nil
+	} else if ok {
+		return time.Time{}, errors.New("the column holds numbers; use mode=incrementing for it")
+	}
+	return parseTime(v, zone)
+}

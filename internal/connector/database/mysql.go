@@ -1,0 +1,157 @@
+package database
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"database/sql"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strings"
+
+	driver "github.com/go-sql-driver/mysql"
+
+	"github.com/klamm/klamm/connect"
+)
+
+// mysql returns the dialect of MySQL and MariaDB.
+func mysql() *Dialect {
+	return &Dialect{
+		Name: "MySQL", open: openMySQL, classify: classifyMySQL, typeOf: serverType,
+		quote: "`", maxNameLength: 64, ignoresCase: true, hasSchemas: true, hasRights: true, zonedType: "timestamp",
+		types: map[string]string{
+			"int8": "TINYINT", "int16": "SMALLINT", "int32": "INT", "int64": "BIGINT", "float32": "FLOAT", "float64": "DOUBLE",
+			"boolean": "BOOLEAN", "string": "LONGTEXT CHARACTER SET utf8mb4", "bytes": "LONGBLOB",
+			connect.DecimalName: "DECIMAL(65, SCALE)", connect.DateName: "DATE", connect.TimeName: "TIME(3)", connect.TimestampName: "DATETIME(3)",
+		},
+		// The default collation would make one row of the keys a and A.
+		keyTypes: map[string]string{"string": "VARCHAR(256) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin", "bytes": "VARBINARY(1024)"},
+		onConflict: func(keys, others []string) string {
+			if len(others) == 0 {
+				others = keys
+			}
+			return " ON DUPLICATE KEY UPDATE " + joinEach(others, "%[1]s = VALUES(%[1]s)")
+		},
+		nowQuery: `SELECT CAST(FLOOR(UNIX_TIMESTAMP(NOW(3)) * 1000) AS SIGNED)`,
+		tablesQuery: `SELECT table_schema, table_name, IF(table_type = 'VIEW', 'VIEW', 'TABLE') FROM information_schema.tables
+			WHERE table_schema = COALESCE(DATABASE(), table_schema)
+				AND table_schema NOT IN ('information_schema', 'performance_schema', 'mysql', 'sys')
+			ORDER BY 1, 2`,
+		columnsQuery: `SELECT column_name, data_type, is_nullable = 'YES', column_key = 'PRI' FROM information_schema.columns
+			WHERE table_schema = COALESCE(NULLIF(?, ''), DATABASE()) AND table_name = ? ORDER BY ordinal_position`,
+	}
+}
+
+func openMySQL(t target) (*sql.DB, error) {
+	if strings.Contains(t.url.Host, ",") {
+		return nil, errors.New("only one host is supported; name the primary or a proxy")
+	}
+	config := driver.NewConfig()
+	config.Net, config.Addr = "tcp", net.JoinHostPort(t.url.Hostname(), cmp.Or(t.url.Port(), "3306"))
+	config.User, config.Passwd, config.DBName = t.user, t.password, strings.TrimPrefix(t.url.Path, "/")
+	config.Timeout, config.Logger = connectTimeout, &driver.NopLogger{}
+	config.MaxAllowedPacket = 0 // ask the server
+	// In strict mode, a value that does not fit is an error instead of being cut.
+	config.Params = map[string]string{"time_zone": "'+00:00'", "sql_mode": "CONCAT_WS(',', NULLIF(@@sql_mode, ''), 'STRICT_ALL_TABLES')"}
+	if err := errors.Join(configureTLS(config, t), config.Apply(driver.TinyInt1IsBool(false))); err != nil {
+		return nil, err
+	}
+	connector, err := driver.NewConnector(config)
+	if err != nil {
+		return nil, err
+	}
+	return sql.OpenDB(connector), nil
+}
+
+// configureTLS follows the parameters of MySQL's and MariaDB's Java drivers.
+func configureTLS(config *driver.Config, t target) error {
+	err := t.refuseParameters("use sslMode, and serverSslCert with a PEM file",
+		"trustCertificateKeyStoreUrl", "clientCertificateKeyStoreUrl", "trustStore", "keyStore", "socketFactory")
+	if err != nil {
+		return err
+	}
+	config.TLS = &tls.Config{ServerName: t.url.Hostname()}
+	switch mode := tlsMode(t); mode {
+	case "disabled", "disable":
+		config.TLS = nil
+	case "preferred", "required", "trust":
+		config.TLS.InsecureSkipVerify, config.AllowFallbackToPlaintext = true, mode == "preferred"
+	case "verify_ca", "verify_identity", "verify_full":
+		if config.TLS.RootCAs, err = authorities(t); mode == "verify_ca" {
+			verifyChainOnly(config.TLS)
+		}
+	default:
+		err = fmt.Errorf("sslMode=%s is unknown; use DISABLED, PREFERRED, REQUIRED, VERIFY_CA or VERIFY_IDENTITY", mode)
+	}
+	return err
+}
+
+func tlsMode(t target) string {
+	given := t.url.Query()
+	useSSL := cmp.Or(given.Get("useSSL"), given.Get("useSsl"))
+	switch {
+	case given.Has("sslMode"):
+		return strings.ReplaceAll(strings.ToLower(given.Get("sslMode")), "-", "_")
+	case useSSL == "false":
+		return "disabled"
+	case given.Get("verifyServerCertificate") == "true":
+		return "verify_ca"
+	case useSSL == "true" && t.url.Scheme == "mariadb" && given.Get("trustServerCertificate") != "true":
+		return "verify_full"
+	case useSSL == "true" || given.Get("requireSSL") == "true":
+		return "required"
+	}
+	return "preferred"
+}
+
+// authorities returns the certificates in the file serverSslCert, or nil for the system's.
+func authorities(t target) (*x509.CertPool, error) {
+	path := t.url.Query().Get("serverSslCert")
+	if path == "" {
+		return nil, nil
+	}
+	if err := t.env.CheckPath(path); err != nil {
+		return nil, err
+	}
+	text, err := os.ReadFile(path)
+	pool := x509.NewCertPool()
+	if err == nil && !pool.AppendCertsFromPEM(text) {
+		err = fmt.Errorf("%s holds no certificate in PEM format", path)
+	}
+	return pool, err
+}
+
+// verifyChainOnly makes config check the server's certificate, but not the names in it.
+func verifyChainOnly(config *tls.Config) {
+	config.InsecureSkipVerify = true
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		options := x509.VerifyOptions{Roots: config.RootCAs, Intermediates: x509.NewCertPool()}
+		for _, certificate := range state.PeerCertificates[1:] {
+			options.Intermediates.AddCert(certificate)
+		}
+		_, err := state.PeerCertificates[0].Verify(options)
+		return err
+	}
+}
+
+func classifyMySQL(err error) errorClass {
+	refusal, ok := errors.AsType[*driver.MySQLError](err)
+	switch {
+	case errors.Is(err, driver.ErrPktTooLarge):
+		return badRow
+	case !ok:
+		return outage
+	}
+	switch class := string(refusal.SQLState[:2]); {
+	// Too large for a packet, cut, a missing value, a wrong value, a check.
+	case class == "22", class == "23", slices.Contains([]uint16{1153, 1265, 1364, 1366, 3819}, refusal.Number):
+		return badRow
+	// A full disk, too many connections, a full table, a lock, a replica, an interruption, read-only mode, a killed connection.
+	case class == "08", class == "40", slices.Contains([]uint16{1021, 1040, 1114, 1205, 1290, 1317, 1836, 1927}, refusal.Number):
+		return outage
+	}
+	return failure
+}

@@ -1,0 +1,97 @@
+package database
+
+import (
+	"cmp"
+	"database/sql"
+	"errors"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/klamm/klamm/connect"
+)
+
+func postgres() *Dialect {
+	return &Dialect{
+		Name: "PostgreSQL", open: openPostgres, classify: classifyPostgres, typeOf: serverType, onConflict: standardOnConflict,
+		quote: `"`, maxNameLength: 63, hasSchemas: true, hasRights: true, numbered: true, bindsText: true, zonedType: "timestamptz",
+		types: map[string]string{
+			"int8": "SMALLINT", "int16": "SMALLINT", "int32": "INTEGER", "int64": "BIGINT", "float32": "REAL", "float64": "DOUBLE PRECISION",
+			"boolean": "BOOLEAN", "string": "TEXT", "bytes": "BYTEA",
+			connect.DecimalName: "DECIMAL", connect.DateName: "DATE", connect.TimeName: "TIME", connect.TimestampName: "TIMESTAMP",
+		},
+		nowQuery: `SELECT floor(extract(epoch FROM clock_timestamp()) * 1000)::bigint`,
+		tablesQuery: `SELECT n.nspname, c.relname, CASE WHEN c.relkind IN ('v', 'm') THEN 'VIEW' ELSE 'TABLE' END
+			FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+			WHERE c.relkind IN ('r', 'p', 'f', 'v', 'm') AND NOT c.relispartition
+				AND n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'
+			ORDER BY 1, 2`,
+		columnsQuery: `SELECT a.attname, t.typname, NOT a.attnotnull,
+				EXISTS (SELECT FROM pg_index i WHERE i.indrelid = a.attrelid AND i.indisprimary AND a.attnum = ANY (i.indkey))
+			FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid
+			WHERE a.attrelid = to_regclass(concat_ws('.', quote_ident(nullif($1, '')), quote_ident($2)))
+				AND a.attnum > 0 AND NOT a.attisdropped
+			ORDER BY a.attnum`,
+	}
+}
+
+func openPostgres(t target) (*sql.DB, error) {
+	given := t.url.Query()
+	if given.Get("sslfactory") == "org.postgresql.ssl.NonValidatingFactory" {
+		given.Set("sslmode", cmp.Or(given.Get("sslmode"), "require"))
+	} else if err := t.refuseParameters("use sslmode and sslrootcert", "sslfactory", "sslhostnameverifier", "socketFactory"); err != nil {
+		return nil, err
+	}
+	if given.Has("ssl") && given.Get("ssl") != "false" {
+		given.Set("sslmode", cmp.Or(given.Get("sslmode"), "verify-full"))
+	}
+	// Empty settings keep the driver from using the worker's own password file and certificates.
+	settings := url.Values{"passfile": {""}, "sslmode": {cmp.Or(given.Get("sslmode"), "prefer")}}
+	for _, name := range []string{"sslrootcert", "sslcert", "sslkey"} {
+		if settings.Set(name, given.Get(name)); given.Get(name) != "" {
+			if err := t.env.CheckPath(given.Get(name)); err != nil {
+				return nil, err
+			}
+		}
+	}
+	for java, name := range map[string]string{"currentSchema": "search_path", "options": "options", "sslpassword": "sslpassword"} {
+		if given.Has(java) {
+			settings.Set(name, given.Get(java))
+		}
+	}
+	if kind := given.Get("targetServerType"); kind == "primary" || kind == "master" {
+		settings.Set("target_session_attrs", "primary")
+	}
+	u := url.URL{Scheme: "postgres", Host: t.url.Host, Path: t.url.Path, RawQuery: strings.ReplaceAll(settings.Encode(), "+", "%20")}
+	config, err := pgx.ParseConfig(u.String())
+	if err != nil {
+		return nil, cmp.Or(errors.Unwrap(err), errors.New("PostgreSQL's driver cannot use the URL; check its parameters"))
+	}
+	config.User, config.Password, config.ConnectTimeout = cmp.Or(t.user, config.User), t.password, connectTimeout
+	config.RuntimeParams["application_name"] = cmp.Or(given.Get("ApplicationName"), "klamm-connect")
+	config.RuntimeParams["timezone"], config.RuntimeParams["datestyle"] = "UTC", "ISO"
+	// Without prepared statements, a changed table needs no new plan, and PgBouncer works in every mode.
+	config.DefaultQueryExecMode = pgx.QueryExecModeExec
+	return stdlib.OpenDB(*config), nil
+}
+
+func classifyPostgres(err error) errorClass {
+	refusal, ok := errors.AsType[*pgconn.PgError](err)
+	if !ok {
+		return outage
+	}
+	is := func(prefixes ...string) bool {
+		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(refusal.Code, prefix) })
+	}
+	switch {
+	case is("21", "22", "23", "54000"): // a key twice, a bad value, a constraint, a row too large for an index
+		return badRow
+	case is("08", "25006", "40", "53", "55P03", "57", "58"): // the connection, a standby, a deadlock, resources, a lock, a shutdown, I/O
+		return outage
+	}
+	return failure
+}

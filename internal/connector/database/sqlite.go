@@ -1,0 +1,88 @@
+package database
+
+import (
+	"database/sql"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+
+	driver "modernc.org/sqlite"
+	codes "modernc.org/sqlite/lib"
+
+	"github.com/klamm/klamm/connect"
+)
+
+func sqlite() *Dialect {
+	return &Dialect{
+		Name: "SQLite", open: openSQLite, classify: classifySQLite, typeOf: sqliteType, onConflict: standardOnConflict,
+		// SQLite takes an unknown name in double quotes for a string.
+		quote: "`", maxNameLength: 1000, ignoresCase: true,
+		types: map[string]string{
+			"int8": "INTEGER", "int16": "INTEGER", "int32": "INTEGER", "int64": "INTEGER", "float32": "REAL", "float64": "REAL",
+			"boolean": "BOOLEAN", "string": "TEXT", "bytes": "BLOB",
+			connect.DecimalName: "TEXT", // a numeric column would keep only 15 digits
+			connect.DateName:    "DATE", connect.TimeName: "TIME", connect.TimestampName: "TIMESTAMP",
+		},
+		millis: func(expression string) string {
+			return fmt.Sprintf(`(CASE WHEN typeof(%[1]s) <> 'integer' THEN CAST(round(unixepoch(%[1]s, 'subsec') * 1000) AS INTEGER)
+				WHEN abs(%[1]s) < %[2]d THEN %[1]s * 1000 ELSE %[1]s END)`, expression, maxUnixSeconds)
+		},
+		nowQuery:     `SELECT CAST(unixepoch('subsec') * 1000 AS INTEGER)`,
+		tablesQuery:  `SELECT '', name, upper(type) FROM sqlite_schema WHERE type IN ('table', 'view') AND name NOT GLOB 'sqlite_*' ORDER BY 2`,
+		columnsQuery: `SELECT name, type, NOT "notnull" AND pk = 0, pk > 0 FROM pragma_table_info(?2) WHERE ?1 = '' ORDER BY cid`,
+	}
+}
+
+// maxUnixSeconds divides the integers that SQLite's users store as timestamps: smaller ones count seconds, and others milliseconds.
+const maxUnixSeconds int64 = 100_000_000_000
+
+func openSQLite(t target) (*sql.DB, error) {
+	path, err := filepath.Abs(t.url.Path)
+	if err = errors.Join(err, t.env.CheckPath(path)); err != nil {
+		return nil, err
+	}
+	settings := url.Values{"_pragma": {"busy_timeout(10000)"}, "_txlock": {"immediate"}}
+	if t.readOnly {
+		if _, err := os.Stat(path); err != nil {
+			return nil, err
+		}
+		settings.Set("mode", "ro")
+	}
+	u := url.URL{Scheme: "file", Path: "/" + strings.TrimPrefix(filepath.ToSlash(path), "/"), RawQuery: settings.Encode()}
+	connector, err := driver.NewConnector(u.String())
+	if err != nil {
+		return nil, err
+	}
+	return sql.OpenDB(connector), nil
+}
+
+// sqliteType follows SQLite's rules for the affinity of a declared type.
+func sqliteType(name string) connect.Type {
+	has := func(part string) bool { return strings.Contains(name, part) }
+	switch {
+	case has("BOOL"):
+		return connect.TypeBoolean
+	case has("INT"):
+		return connect.TypeInt64
+	case has("BLOB"):
+		return connect.TypeBytes
+	case has("REAL") || has("FLOA") || has("DOUB"):
+		return connect.TypeFloat64
+	}
+	return connect.TypeString
+}
+
+func classifySQLite(err error) errorClass {
+	if refusal, ok := errors.AsType[*driver.Error](err); ok {
+		switch refusal.Code() & 0xff {
+		case codes.SQLITE_CONSTRAINT, codes.SQLITE_MISMATCH, codes.SQLITE_TOOBIG:
+			return badRow
+		case codes.SQLITE_BUSY, codes.SQLITE_LOCKED, codes.SQLITE_FULL, codes.SQLITE_IOERR:
+			return outage
+		}
+	}
+	return failure
+}

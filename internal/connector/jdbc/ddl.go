@@ -1,0 +1,103 @@
+package jdbc
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/connector/database"
+)
+
+func errNoTable(t database.Table) error {
+	hint := ""
+	if t.Schema != "" {
+		hint = " (a dot in table.name.format or in the topic separates the schema from the table)"
+	}
+	return fmt.Errorf("table %s does not exist%s; create it, or set auto.create=true", t, hint)
+}
+
+// prepareTable finds the column of each field. It creates the table and adds columns if that is allowed.
+func (l *layout) prepareTable(ctx context.Context, env connect.SinkEnv) error {
+	var failed error
+	for previous := ""; ; {
+		columns, err := l.db.Columns(ctx, l.table)
+		if err != nil {
+			return err
+		}
+		statement, err := l.nextChange(columns, env.Config)
+		if statement == "" {
+			return err
+		}
+		// A change that failed may have lost a race with another task, so only the table tells whether it is still needed.
+		if statement == previous {
+			return l.db.Wrap("change table "+l.table.String(), cmp.Or(failed, errors.New("the change had no effect")))
+		}
+		previous = statement
+		if _, failed = l.db.ExecContext(ctx, statement); failed == nil {
+			env.Logger.Info("changed a table", "event", "table_changed", "table", l.table.String(), "statement", statement)
+		}
+	}
+}
+
+// nextChange returns the statement that brings a table with these columns closer to the layout, or "" if it fits.
+func (l *layout) nextChange(columns []database.Column, c connect.Config) (string, error) {
+	if len(columns) == 0 {
+		switch {
+		case !c.Bool("auto.create"):
+			return "", errNoTable(l.table)
+		case l.operation == "delete":
+			return "", errNothingToDelete
+		}
+		return l.createStatement(), nil
+	}
+	for i, f := range l.fields {
+		j := l.db.FindColumn(columns, f.column.Name)
+		switch {
+		case j >= 0:
+			l.fields[i].column = columns[j]
+		case i < l.keys:
+			return "", fmt.Errorf("table %s has no column %q for the primary key; check pk.fields", l.table, f.column.Name)
+		case !c.Bool("auto.evolve"):
+			return "", fmt.Errorf("table %s has no column %q; add it, set auto.evolve=true, or set fields.whitelist", l.table, f.column.Name)
+		default:
+			// The existing rows have no value, so the new column allows NULL.
+			return "ALTER TABLE " + l.db.QuoteTable(l.table) + " ADD " + l.definition(f, false), nil
+		}
+	}
+	return "", nil
+}
+
+// errNothingToDelete says that a tombstone has come before its table's first row.
+var errNothingToDelete = errors.New("the table does not exist yet")
+
+func (l *layout) createStatement() string {
+	var parts, keys []string
+	for i, f := range l.fields {
+		definition := l.definition(f, i < l.keys)
+		if i < l.keys {
+			keys = append(keys, l.db.Quote(l.db.Fold(f.column.Name)))
+		}
+		if i < l.keys || !f.schema.Optional {
+			definition += " NOT NULL"
+		}
+		parts = append(parts, definition)
+	}
+	if len(keys) > 0 {
+		parts = append(parts, "PRIMARY KEY ("+strings.Join(keys, ", ")+")")
+	}
+	return "CREATE TABLE " + l.db.QuoteTable(l.table) + " (" + strings.Join(parts, ", ") + ")"
+}
+
+// definition returns a column's name and type, and its default if that is an integer or a boolean. Other defaults would put text
+// from a record into the statement.
+func (l *layout) definition(f field, isKey bool) string {
+	definition := l.db.Quote(l.db.Fold(f.column.Name)) + " " + l.db.ColumnType(f.schema, isKey)
+	switch f.schema.Default.(type) {
+	case int8, int16, int32, int64, bool:
+		definition += fmt.Sprint(" DEFAULT ", f.schema.Default)
+	}
+	return definition
+}
