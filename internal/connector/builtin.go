@@ -5,6 +5,7 @@ package connector
 import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/file"
+	"github.com/klamm/klamm/internal/connector/jdbc"
 )
 
 // Builtin returns the built-in connectors.
@@ -12,5 +13,7 @@ func Builtin() []connect.Connector {
 	return []connect.Connector{
 		file.Source{},
 		file.Sink{},
+		jdbc.Source{},
+		jdbc.Sink{},
 	}
 }

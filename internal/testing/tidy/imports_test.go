@@ -102,8 +102,10 @@ var allowed = map[string][]string{
 	"service/connect/rest":      {"access", "convert", "group", "herder", "spec", "statelog", "store", "transform", "version"},
 	"service/connect":           {"client", "herder", "rest", "service", "spec"},
 
-	"connector":      {"file"},
-	"connector/file": {},
+	"connector":          {"file", "jdbc"},
+	"connector/database": {},
+	"connector/jdbc":     {"database"},
+	"connector/file":     {},
 
 	"cli": {"client", "acl", "auth", "jaas", "keystore", "properties", "node", "nodeconfig", "admin", "version", "config", "record",
 		"commitlog", "disk", "sasl", "scram", "schema", "service", "registry", "validation",
