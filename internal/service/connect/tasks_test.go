@@ -210,6 +210,44 @@ func TestASourceWritesExactlyOnceThroughFaultsAndPanics(t *testing.T) {
 	w.await("GET /connectors/n/tasks/0/status", `"progress":{"step":"counting","done":14,"total":14}`)
 }
 
+// spread is a source that writes one record with a partition, one with a key, and one with neither.
+type spread struct{ sent bool }
+
+func (*spread) Definition() sdk.Definition { return sdk.Definition{Class: "Spread"} }
+func (*spread) Close() error               { return nil }
+
+func (*spread) OpenSource(context.Context, sdk.SourceEnv) (sdk.SourceTask, error) {
+	return &spread{}, nil
+}
+
+func (s *spread) Poll(ctx context.Context) ([]sdk.Record, error) {
+	if s.sent {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	s.sent = true
+	return []sdk.Record{
+		{Topic: "out", Key: "k", Value: "chosen", Partition: new(int32(7)), Headers: []sdk.Header{{Key: "h", Value: int32(5)}}},
+		{Topic: "out", Key: "k", Value: "keyed"},
+		{Topic: "out", Value: "any"},
+	}, nil
+}
+
+func TestARecordGoesToItsOwnPartitionOrFollowsItsKey(t *testing.T) {
+	c := newCluster(t, &spread{})
+	c.start().put("s", "Spread", "topic.creation.default.partitions=8")
+	byValue := map[string]*kgo.Record{}
+	c.consume("out", func(r *kgo.Record) bool {
+		byValue[string(r.Value)] = r
+		return len(byValue) == 3
+	})
+	chosen, keyed := byValue["chosen"], byValue["keyed"]
+	want := kgo.StickyKeyPartitioner(nil).ForTopic("out").Partition(keyed, 8)
+	if chosen.Partition != 7 || int(keyed.Partition) != want || string(chosen.Headers[0].Value) != "5" {
+		t.Errorf("got %+v and %+v; the key belongs in partition %d", chosen, keyed, want)
+	}
+}
+
 func TestASourceIsToldOnlyWhatKafkaHas(t *testing.T) {
 	events := &syncBuffer{}
 	c := newCluster(t, numbers{events: events})

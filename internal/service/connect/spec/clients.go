@@ -22,6 +22,10 @@ func (c *Connector) ClientProperties(kind string) map[string]string {
 	}
 	maps.Copy(properties, c.Worker.Client)
 	delete(properties, "client.id")
+	if brokers := c.Config.String(kind + ".override.bootstrap.servers"); brokers != "" && brokers != properties["bootstrap.servers"] {
+		// The worker's own login is not for brokers that a connector names.
+		maps.DeleteFunc(properties, func(name, _ string) bool { return isSecurity(name) })
+	}
 	maps.Copy(properties, c.Worker.Config.Prefixed(kind+"."))
 	maps.Copy(properties, c.Config.Prefixed(kind+".override."))
 	maps.DeleteFunc(properties, func(name, _ string) bool { return !client.KnownProperty(name) })

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/testing/mutate"
 )
 
@@ -44,6 +45,14 @@ func TestJavasWorkerFileIsRead(t *testing.T) {
 		if _, err := ParseWorker(map[string]string{key: value}, "klamm.connect.", nil); !strings.HasPrefix(fmt.Sprint(err), "klamm.connect."+key) {
 			t.Errorf("%s: %v", key, err)
 		}
+	}
+}
+
+func TestTheWorkersLoginDoesNotGoToBrokersThatAConnectorNames(t *testing.T) {
+	config, _ := connect.Definition{}.Parse(map[string]string{"producer.override.bootstrap.servers": "other:9092"})
+	c := Connector{Config: config, Worker: &Worker{Client: map[string]string{"bootstrap.servers": "own:9092", "sasl.password": "p"}}}
+	if producer, admin := c.ClientProperties("producer"), c.ClientProperties("admin"); len(producer) != 1 || admin["sasl.password"] != "p" {
+		t.Errorf("got %v and %v", producer, admin)
 	}
 }
 

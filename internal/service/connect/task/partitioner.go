@@ -14,14 +14,15 @@ const byKeyAlways = -2
 func partitionerOf(class string) (kgo.Partitioner, error) {
 	switch class = strings.TrimSpace(class); class[strings.LastIndexByte(class, '.')+1:] {
 	case "", "murmur2", "murmur2_random", "DefaultPartitioner", "UniformStickyPartitioner":
-		return kgo.StickyKeyPartitioner(nil), nil
+		return kgo.UniformBytesPartitioner(64<<10, true, true, nil), nil // the default of the library, and of Java
 	case "random", "RoundRobinPartitioner":
 		return kgo.RoundRobinPartitioner(), nil
 	}
 	return nil, fmt.Errorf("partitioner.class: %s cannot be loaded; remove the key, or use RoundRobinPartitioner", class)
 }
 
-// partitioner obeys the partition of a record that has one, and asks base otherwise.
+// partitioner obeys the partition of a record that has one, and asks base otherwise. It must not implement
+// kgo.TopicPartitionerOnNewBatch, because the library would then ask again after it has overwritten the record's partition.
 type partitioner struct{ base kgo.Partitioner }
 
 // ForTopic implements kgo.Partitioner.
@@ -36,6 +37,14 @@ func (p topicPartitioner) RequiresConsistency(r *kgo.Record) bool {
 	return r.Partition != anyPartition || p.base.RequiresConsistency(r)
 }
 
+// PartitionByBackup implements kgo.TopicBackupPartitioner.
+func (p topicPartitioner) PartitionByBackup(r *kgo.Record, n int, backup kgo.TopicBackupIter) int {
+	if base, ok := p.base.(kgo.TopicBackupPartitioner); ok && r.Partition == anyPartition {
+		return base.PartitionByBackup(r, n, backup)
+	}
+	return p.Partition(r, n)
+}
+
 // Partition implements kgo.TopicPartitioner.
 func (p topicPartitioner) Partition(r *kgo.Record, n int) int {
 	switch r.Partition {
@@ -45,11 +54,4 @@ func (p topicPartitioner) Partition(r *kgo.Record, n int) int {
 		return p.byKey.Partition(r, n)
 	}
 	return int(r.Partition)
-}
-
-// OnNewBatch implements kgo.TopicPartitionerOnNewBatch.
-func (p topicPartitioner) OnNewBatch() {
-	if sticky, ok := p.base.(kgo.TopicPartitionerOnNewBatch); ok {
-		sticky.OnNewBatch()
-	}
 }
