@@ -49,6 +49,21 @@ func TestASinkCommitsUnderTheOriginalTopicWhateverTransformsDo(t *testing.T) {
 	w.want("GET /metrics", `klamm_connect_records_total{connector="s",task="0"} 1`, `klamm_connect_state{connector="s",state="RUNNING",task="0"} 1`)
 }
 
+func TestASinkThatStartsAtTheEndMissesNothingWhileItIsDown(t *testing.T) {
+	target := &syncBuffer{}
+	c := newCluster(t, sink{put: recordTo(target)})
+	c.produce("in", "=old")
+	w := c.start()
+	w.put("s", "Sink", "topics=in", "consumer.override.auto.offset.reset=latest")
+	w.await("GET /connectors/s/offsets", `"kafka_offset":1`)
+	w.stop()
+	c.produce("in", "=new")
+	c.start()
+	if got := target.await(t, "in:new"); got != "in:new " {
+		t.Errorf("got %s", got)
+	}
+}
+
 func TestASinkCommitsAndSkipsNothingAfterAFailedWrite(t *testing.T) {
 	for name, test := range map[string]struct {
 		err   error

@@ -15,7 +15,10 @@ import (
 // for that kind of client, then the connector's overrides.
 func (c *Connector) ClientProperties(kind string) map[string]string {
 	properties := map[string]string{}
-	if kind == "consumer" {
+	switch kind {
+	case "producer":
+		properties["compression.type"] = "none" // Java's default, but not the library's
+	case "consumer":
 		// Java's default would hand a sink the aborted records of exactly-once sources.
 		properties["isolation.level"] = "read_committed"
 		properties["max.poll.interval.ms"] = "300000"

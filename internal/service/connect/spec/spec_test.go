@@ -51,7 +51,7 @@ func TestJavasWorkerFileIsRead(t *testing.T) {
 func TestTheWorkersLoginDoesNotGoToBrokersThatAConnectorNames(t *testing.T) {
 	config, _ := connect.Definition{}.Parse(map[string]string{"producer.override.bootstrap.servers": "other:9092"})
 	c := Connector{Config: config, Worker: &Worker{Client: map[string]string{"bootstrap.servers": "own:9092", "sasl.password": "p"}}}
-	if producer, admin := c.ClientProperties("producer"), c.ClientProperties("admin"); len(producer) != 1 || admin["sasl.password"] != "p" {
+	if producer, admin := c.ClientProperties("producer"), c.ClientProperties("admin"); producer["sasl.password"] != "" || admin["sasl.password"] != "p" {
 		t.Errorf("got %v and %v", producer, admin)
 	}
 }

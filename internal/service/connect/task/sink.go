@@ -45,6 +45,7 @@ type sink struct {
 	handled   offsets    // after the last record that was put, dropped or skipped
 	stored    offsets    // what may be committed
 	committed offsets
+	batch     []connect.Record // for reuse
 	polled    []*kgo.Record
 	rejected  []rejection // by the current call of Put
 }
@@ -167,7 +168,9 @@ func (s *sink) fetchError(fetches kgo.Fetches) error {
 
 // copy puts the records before a bad one too, so that the task stops exactly there.
 func (s *sink) copy(polled []*kgo.Record) error {
-	batch := make([]connect.Record, 0, len(polled))
+	s.batch = slices.Grow(s.batch[:0], len(polled))
+	batch := s.batch
+	defer clear(batch[:len(polled)])
 	var skipped []rejection
 	var failure error
 	for i, in := range polled {
@@ -327,6 +330,9 @@ func (s *sink) assign(_ context.Context, fetched map[string]map[int32]kgo.Offset
 		if err := s.askStarts(added); err != nil {
 			return err
 		}
+		if err := s.retry(s.stop, func() error { return KafkaError(s.pinEnds(fetched)) }); err != nil {
+			return err
+		}
 		for p, start := range s.starts {
 			if _, ok := fetched[p.Topic][p.Partition]; ok && start >= 0 {
 				fetched[p.Topic][p.Partition] = kgo.NewOffset().At(start).WithEpoch(-1)
@@ -335,6 +341,33 @@ func (s *sink) assign(_ context.Context, fetched map[string]map[int32]kgo.Offset
 		return nil
 	})
 	return fetched, nil
+}
+
+// pinEnds finds and commits the start of each partition that auto.offset.reset=latest applies to. Otherwise a restart before its
+// first record would skip to a later end.
+func (s *sink) pinEnds(fetched map[string]map[int32]kgo.Offset) error {
+	end := kgo.NewOffset().AtEnd().EpochOffset().Offset
+	var unknown []connect.TopicPartition
+	for p, start := range s.starts {
+		if offset, ok := fetched[p.Topic][p.Partition]; ok && start < 0 && offset.EpochOffset().Offset == end {
+			unknown = append(unknown, p)
+		}
+	}
+	if len(unknown) == 0 {
+		return nil
+	}
+	return WithClient(s.stop, s.Spec, "consumer", func(cl *client.Client) error {
+		ends, err := cl.Admin.ListCommittedOffsets(s.stop, client.Map(unknown, func(p connect.TopicPartition) string { return p.Topic })...)
+		if err = errors.Join(err, ends.Error()); err != nil {
+			return err
+		}
+		for _, p := range unknown {
+			if listed, ok := ends.Lookup(p.Topic, p.Partition); ok {
+				s.starts[p], s.stored[p] = listed.Offset, listed.Offset
+			}
+		}
+		return nil
+	})
 }
 
 func (s *sink) askStarts(added []connect.TopicPartition) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -19,6 +20,7 @@ type source struct {
 	producer   *producer
 	offsets    *SourceOffsets
 	positions  *store.Positions
+	batch      []kgo.Record // for reuse; the task ends if the producer may still have one of them
 }
 
 func (t *Task) runSource(stop, work context.Context, plugin connect.Source) (err error) {
@@ -70,7 +72,8 @@ func (t *Task) runSource(stop, work context.Context, plugin connect.Source) (err
 
 // copy converts all records first, so that a bad one or an outage of the registry leaves no transaction open.
 func (s *source) copy(records []connect.Record) error {
-	batch := make([]kgo.Record, 0, len(records))
+	s.batch = slices.Grow(s.batch[:0], len(records))
+	batch := s.batch
 	var offsets []store.Offset
 	for i := range records {
 		r := &records[i]
@@ -105,6 +108,7 @@ func (s *source) copy(records []connect.Record) error {
 	}
 	if err == nil {
 		s.Observer.Copied(len(batch))
+		clear(batch)
 	}
 	return err
 }

@@ -1,0 +1,213 @@
+// Command connect compares the CPU time and the memory that Klamm's Connect worker and Java's need to copy a file into a topic, and
+// the topic into a file. It needs Linux, java and mvn, and uses only 127.0.0.1.
+//
+//	go run ./bench/connect -klamm ./klamm -jars "$(interop/connect/suite install)"
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/klamm/klamm/bench/internal/usage"
+)
+
+const (
+	lineBytes = 100
+	// spareLines follow the measured ones, because Java's source holds its last lines back until the file grows.
+	spareLines = 20_000
+)
+
+var (
+	klamm = flag.String("klamm", "./klamm", "the klamm binary")
+	jars  = flag.String("jars", "", "the directory with the jars of Java's worker; without it, only Klamm's is measured")
+	port  = flag.Int("port", 21820, "the first of two free ports")
+	lines = flag.Int64("lines", 1_000_000, "lines to copy in each pass; an equal pass warms each worker up")
+)
+
+// cost is what one pass has taken.
+type cost struct {
+	cpu    time.Duration
+	memory int64
+}
+
+// bench holds the addresses and the directory of one run.
+type bench struct{ broker, url, dir string }
+
+func main() {
+	flag.Parse()
+	if err := run(); err != nil {
+		fmt.Fprintln(os.Stderr, "connect:", err)
+		os.Exit(1)
+	}
+}
+
+func run() (err error) {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
+	defer cancel()
+	b := bench{broker: fmt.Sprint("127.0.0.1:", *port), url: fmt.Sprint("http://127.0.0.1:", *port+1)}
+	for _, address := range []string{b.broker, strings.TrimPrefix(b.url, "http://")} {
+		l, err := net.Listen("tcp", address)
+		if err != nil {
+			return fmt.Errorf("choose another -port: %w", err)
+		}
+		_ = l.Close()
+	}
+	if b.dir, err = os.MkdirTemp("", "klamm-bench-connect"); err != nil {
+		return err
+	}
+	defer os.RemoveAll(b.dir)
+	var text []byte
+	for n := range *lines + spareLines {
+		text = fmt.Appendf(text, "%-*d\n", lineBytes-1, n)
+	}
+	if err := os.WriteFile(filepath.Join(b.dir, "in"), text, 0o600); err != nil {
+		return err
+	}
+	broker := exec.Command(*klamm, "dev", "--listen", b.broker, "--data-dir", filepath.Join(b.dir, "data"),
+		"--override", "admin.listener=", "--override", "klamm.services=")
+	broker.Env = append(os.Environ(), "XDG_RUNTIME_DIR="+b.dir) // so that no other command finds it
+	return whileRunning(broker, func() error { return b.compare(ctx) })
+}
+
+func (b bench) compare(ctx context.Context) error {
+	ours, err := b.measure(ctx, "klamm", *klamm, "connect", "serve", "--config")
+	if err != nil || *jars == "" {
+		return err
+	}
+	// The heap and the collector are those of Kafka's connect-distributed.sh.
+	theirs, err := b.measure(ctx, "java", "java", "-Xms256M", "-Xmx2G", "-XX:+UseG1GC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+		"-cp", *jars+"/*", "org.apache.kafka.connect.cli.ConnectDistributed")
+	if err != nil {
+		return err
+	}
+	for _, kind := range []string{"source", "sink"} {
+		fmt.Printf("%s, klamm/java: %.1f times the records per CPU-second, %.2f of the memory\n",
+			kind, float64(theirs[kind].cpu)/float64(ours[kind].cpu), float64(ours[kind].memory)/float64(theirs[kind].memory))
+	}
+	return nil
+}
+
+// measure starts a worker with its file as the last argument, and returns the costs of its second source and its second sink.
+func (b bench) measure(ctx context.Context, name string, args ...string) (map[string]cost, error) {
+	properties := []string{
+		"bootstrap.servers=" + b.broker, "group.id=" + name, "listeners=" + b.url, "offset.flush.interval.ms=200",
+		"key.converter=org.apache.kafka.connect.json.JsonConverter", "value.converter=org.apache.kafka.connect.json.JsonConverter",
+		"plugin.discovery=service_load", "klamm.connect.allowed.paths=" + b.dir,
+	}
+	for _, topic := range []string{"config", "offset", "status"} {
+		properties = append(properties, topic+".storage.topic="+name+"-"+topic, topic+".storage.replication.factor=1")
+	}
+	file := filepath.Join(b.dir, name+".properties")
+	if err := os.WriteFile(file, []byte(strings.Join(properties, "\n")), 0o600); err != nil {
+		return nil, err
+	}
+	costs, worker := map[string]cost{}, exec.Command(args[0], append(args[1:], file)...)
+	err := whileRunning(worker, func() (err error) {
+		if err := await(ctx, func() bool { return strings.Contains(b.call(ctx, "GET", "/health", ""), `"healthy"`) }); err != nil {
+			return err
+		}
+		for _, topic := range []string{name + "-warm-up", name} {
+			for _, kind := range []string{"source", "sink"} {
+				if costs[kind], err = b.pass(ctx, worker.Process.Pid, kind, topic); err != nil {
+					return fmt.Errorf("%s %s: %w", topic, kind, err)
+				}
+			}
+		}
+		return nil
+	})
+	for _, kind := range []string{"source", "sink"} {
+		if c := costs[kind]; err == nil {
+			fmt.Printf("%s %s: %.0f records per CPU-second, %d MiB\n", name, kind, float64(*lines)/c.cpu.Seconds(), c.memory>>20)
+		}
+	}
+	return costs, err
+}
+
+// pass runs one connector until it has copied the lines.
+func (b bench) pass(ctx context.Context, pid int, kind, topic string) (c cost, err error) {
+	path, out := "/connectors/"+topic+"-"+kind, filepath.Join(b.dir, topic+".out")
+	config := fmt.Sprintf(`{"connector.class": "FileStreamSink", "file": %q, "topics": %q}`, out, topic)
+	done := func() bool {
+		info, err := os.Stat(out)
+		return err == nil && info.Size() >= *lines*lineBytes
+	}
+	if kind == "source" {
+		config = fmt.Sprintf(`{"connector.class": "FileStreamSource", "file": %q, "topic": %q}`, filepath.Join(b.dir, "in"), topic)
+		position := regexp.MustCompile(`"position":(\d+)|$`)
+		done = func() bool {
+			n, _ := strconv.ParseInt(position.FindStringSubmatch(b.call(ctx, "GET", path+"/offsets", ""))[1], 10, 64)
+			return n >= *lines*lineBytes
+		}
+	}
+	_, resetErr := usage.PeakMemory(pid)
+	before, err := usage.CPUTime(pid)
+	if err := errors.Join(resetErr, err); err != nil {
+		return c, err
+	}
+	if err := await(ctx, func() bool { return strings.Contains(b.call(ctx, "PUT", path+"/config", config), `"tasks"`) }); err != nil {
+		return c, err
+	}
+	if err := await(ctx, done); err != nil {
+		return c, err
+	}
+	after, cpuErr := usage.CPUTime(pid)
+	memory, err := usage.PeakMemory(pid)
+	b.call(ctx, "DELETE", path, "")
+	return cost{after - before, memory}, errors.Join(cpuErr, err)
+}
+
+// call returns the body of an answer, or the error.
+func (b bench) call(ctx context.Context, method, path, body string) string {
+	q, err := http.NewRequestWithContext(ctx, method, b.url+path, strings.NewReader(body))
+	if err != nil {
+		return err.Error()
+	}
+	q.Header.Set("Content-Type", "application/json")
+	resp, err := http.DefaultClient.Do(q)
+	if err != nil {
+		return err.Error()
+	}
+	defer resp.Body.Close()
+	answer, _ := io.ReadAll(resp.Body)
+	return string(answer)
+}
+
+func await(ctx context.Context, holds func() bool) error {
+	for !holds() && ctx.Err() == nil {
+		time.Sleep(500 * time.Millisecond)
+	}
+	return ctx.Err()
+}
+
+// whileRunning calls f while a process runs, and adds the end of its output to an error.
+func whileRunning(cmd *exec.Cmd, f func() error) error {
+	var output bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &output, &output
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	err := f()
+	_ = cmd.Process.Kill()
+	_ = cmd.Wait()
+	if err != nil {
+		return fmt.Errorf("%w; the end of the output of %s:\n%s", err, cmd.Args[0], output.Bytes()[max(0, output.Len()-2000):])
+	}
+	return nil
+}
