@@ -62,6 +62,7 @@ func (Sink) OpenSink(_ context.Context, env connect.SinkEnv) (connect.SinkTask, 
 type sinkTask struct {
 	file  *os.File
 	lines []byte // not written yet
+	dirty bool   // some lines are not on disk yet
 }
 
 // Put implements connect.SinkTask. It writes once, so that the lines of several tasks do not mix.
@@ -70,11 +71,17 @@ func (t *sinkTask) Put(_ context.Context, records []connect.Record) error {
 		t.lines = append(appendValue(t.lines, r.Value), '\n')
 	}
 	_, err := t.file.Write(t.lines)
-	t.lines = t.lines[:0]
-	if err != nil {
-		return err
+	t.lines, t.dirty = t.lines[:0], true
+	return err
+}
+
+// Flush implements connect.Flusher.
+func (t *sinkTask) Flush(_ context.Context, next map[connect.TopicPartition]int64) (map[connect.TopicPartition]int64, error) {
+	if !t.dirty {
+		return next, nil
 	}
-	return t.file.Sync()
+	t.dirty = false
+	return next, t.file.Sync()
 }
 
 // Close implements connect.SinkTask.

@@ -1,6 +1,7 @@
 package convert
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,9 @@ type jsonConverter struct {
 	texts    cache[*connect.Schema, []byte]
 	schemas  cache[string, *connect.Schema]
 	buffer   []byte
+	// lastPrefix is the start of the last envelope, up to its payload, and lastSchema is the schema in it.
+	lastPrefix []byte
+	lastSchema *connect.Schema
 }
 
 func jsonPlugin() Plugin {
@@ -83,6 +87,10 @@ func (c *jsonConverter) Decode(_ context.Context, _ string, data []byte) (*conne
 	if data == nil || len(data) == 0 && !c.envelope {
 		return nil, nil, nil
 	}
+	if payload := c.payloadAfterLastSchema(data); payload != nil {
+		v, err := c.codec.read(c.lastSchema, payload)
+		return c.lastSchema, v, err
+	}
 	tree, err := jsontree.ParsePayload(data)
 	if err != nil {
 		if _, _, headerErr := schema.ParseHeader(data); headerErr == nil {
@@ -95,10 +103,26 @@ func (c *jsonConverter) Decode(_ context.Context, _ string, data []byte) (*conne
 		if s, err = c.schemaOf(tree); err != nil {
 			return nil, nil, err
 		}
-		tree = tree.Get("payload")
+		c.lastPrefix = append(tree.Get("schema").Append(append(c.lastPrefix[:0], `{"schema":`...)), `,"payload":`...)
+		c.lastSchema, tree = s, tree.Get("payload")
 	}
 	v, err := c.codec.read(s, tree)
 	return s, v, err
+}
+
+// payloadAfterLastSchema returns the payload of an envelope that begins like the last one, or nil. Most records repeat their
+// predecessor's schema, which is usually longer than the payload.
+func (c *jsonConverter) payloadAfterLastSchema(data []byte) *jsontree.Value {
+	rest, same := bytes.CutPrefix(data, c.lastPrefix)
+	rest, closed := bytes.CutSuffix(rest, []byte("}"))
+	if c.lastPrefix == nil || !same || !closed || bytes.HasPrefix(rest, []byte(jsontree.ByteOrderMark)) {
+		return nil
+	}
+	payload, err := jsontree.ParsePayload(rest)
+	if err != nil {
+		return nil
+	}
+	return payload
 }
 
 // schemaOf returns the schema in an envelope. Equal schemas get one address, by which transforms and sinks cache their work.
