@@ -28,7 +28,9 @@ func create(a *app.App) *cobra.Command {
 			return err
 		}
 		if strings.Trim(creation.Name, ".") == "" || creation.Config.Set()["connector.class"] == "" {
-			return &failure.Error{Code: failure.CodeConfig, What: args[0] + " needs a name and a connector.class", Try: "klamm connect plugins"}
+			return &failure.Error{
+				Code: failure.CodeConfig, What: args[0] + " needs a name and a connector.class", Try: "klamm connect plugins",
+			}
 		}
 		did, would := "created", "would create"
 		method, target, body := http.MethodPost, "/connectors", any(creation)

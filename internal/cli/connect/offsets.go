@@ -47,8 +47,8 @@ func offsets(a *app.App) *cobra.Command {
 			method, body = http.MethodPatch, map[string]any{"offsets": list}
 		}
 		if *reset || *from != "" {
-			err := w.destroy(ctx, a, harm, name, "change the offsets of connector "+name, func() error { return w.call(ctx, method, target, body, nil) })
-			if err != nil {
+			change := func() error { return w.call(ctx, method, target, body, nil) }
+			if err := w.destroy(ctx, a, harm, name, "change the offsets of connector "+name, change); err != nil {
 				return err
 			}
 			a.Say("%s the offsets of connector %s", app.Verb(*harm.DryRun, "changed", "would change"), name)

@@ -42,7 +42,8 @@ func list(a *app.App) *cobra.Command {
 			return err
 		}
 		l := app.List[connectorRow]{Columns: []app.Column[connectorRow]{
-			{Name: "name"}, {Name: "type"}, {Name: "state"}, {Name: "tasks"}, {Name: "running"}, {Name: "failed"}, {Name: "class", Wide: true},
+			{Name: "name"}, {Name: "type"}, {Name: "state"}, {Name: "tasks"}, {Name: "running"}, {Name: "failed"},
+			{Name: "class", Wide: true},
 		}}
 		for _, name := range slices.Sorted(maps.Keys(connectors)) {
 			s, states := connectors[name].Status, map[store.State]int{}

@@ -108,7 +108,9 @@ func TestAnUnusedWorkerCreatesNoTopics(t *testing.T) {
 	c := newCluster(t, numbers{events: &syncBuffer{}})
 	c.mode = herder.OnDemand
 	w, before := c.start(), c.topics()
-	for _, line := range []string{"GET /", "GET /health", "GET /connectors?expand=status", "GET /connector-plugins", "GET /connectors/n/topics"} {
+	for _, line := range []string{
+		"GET /", "GET /health", "GET /connectors?expand=status", "GET /connector-plugins", "GET /connectors/n/topics",
+	} {
 		w.want(line, "200 ")
 	}
 	for _, line := range []string{"GET /connectors/n/status", "GET /connectors/n/offsets", "DELETE /connectors/n"} {
@@ -120,6 +122,7 @@ func TestAnUnusedWorkerCreatesNoTopics(t *testing.T) {
 	}
 	w.put("n", "Numbers")
 	w.await("GET /connectors/n/tasks/0/status", "RUNNING")
+	c.start().log.await(t, "connect_rebalanced") // once the cluster is in use, a worker joins without a request
 }
 
 func TestSecretsAreNeverShown(t *testing.T) {
@@ -158,7 +161,7 @@ func TestBadRequestsAreRefused(t *testing.T) {
 		`POST /connectors {"name": "s"`:                                                  "400",
 		`POST /connectors {"name": "s", "config": {"topics": ["a"]}}`:                    "must be a string",
 		`POST /connectors {"name": "s", "initial_state": "asleep"}`:                      "initial_state",
-		`POST /connectors {"name": "` + strings.Repeat("s", 1<<20) + `"}`:                "413",
+		`POST /connectors {"name": "` + strings.Repeat("s", 512<<10) + `"}`:              "413",
 		`POST /connectors {"name": "a\nb", "config": {"connector.class": "Sink"}}`:       "control characters",
 		configRequest("s", "Sink", "topics=in", "consumer.override.bootstrap.servers=x"): "does not allow overriding",
 		configRequest("s", "Sink", "topics=in", "errors.deadletterqueue.topic.name=in"):  "its own dead letters",
@@ -189,7 +192,8 @@ func TestTheClustersLoginsAndACLsApplyToTheAPI(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := &cluster{t: t, connectors: []sdk.Connector{numbers{events: &syncBuffer{}}}, client: map[string]string{
-		"bootstrap.servers": broker, "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.username": "admin", "sasl.password": "pw",
+		"bootstrap.servers": broker, "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",
+		"sasl.username": "admin", "sasl.password": "pw",
 	}}
 	nobody := c.start()
 	as := func(user, password string) worker {

@@ -63,7 +63,7 @@ func (c *cluster) newService(log io.Writer, settings ...string) (*connect.Servic
 	properties := map[string]string{
 		"listeners": "http://127.0.0.1:0", "key.converter": "StringConverter", "value.converter": "StringConverter",
 		"offset.storage.partitions": "2", "status.storage.partitions": "2", "offset.flush.interval.ms": "0",
-		"heartbeat.interval.ms": "50", "session.timeout.ms": "60000",
+		"heartbeat.interval.ms": "50", "session.timeout.ms": "60000", "task.shutdown.graceful.timeout.ms": "60000",
 	}
 	for _, setting := range settings {
 		key, value, _ := strings.Cut(setting, "=")

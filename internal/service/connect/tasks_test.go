@@ -46,7 +46,8 @@ func TestASinkCommitsUnderTheOriginalTopicWhateverTransformsDo(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 	w.await("GET /connectors/s/topics", `["in"]`)
-	w.want("GET /metrics", `klamm_connect_records_total{connector="s",task="0"} 1`, `klamm_connect_state{connector="s",state="RUNNING",task="0"} 1`)
+	w.want("GET /metrics", `klamm_connect_records_total{connector="s",task="0"} 1`,
+		`klamm_connect_state{connector="s",state="RUNNING",task="0"} 1`)
 }
 
 func TestASinkThatStartsAtTheEndMissesNothingWhileItIsDown(t *testing.T) {
@@ -119,7 +120,8 @@ func TestABadRecordStopsItsTaskOrBecomesADeadLetter(t *testing.T) {
 	w.await("GET /connectors/s/offsets", `"kafka_offset":1}`)
 
 	const prefix = "errors.deadletterqueue."
-	w.put("s", "Sink", "topics=in", "errors.tolerance=all", "errors.log.enable=true", prefix+"topic.name=dead", prefix+"context.headers.enable=true")
+	w.put("s", "Sink", "topics=in", "errors.tolerance=all", "errors.log.enable=true",
+		prefix+"topic.name=dead", prefix+"context.headers.enable=true")
 	w.await("GET /connectors/s/offsets", `"kafka_offset":4`)
 	var got string
 	for _, r := range c.consume("dead", valueIs(`"refused"`)) {
@@ -153,7 +155,8 @@ func TestAnOutageOfTheRegistryIsNotABadRecord(t *testing.T) {
 	c := newCluster(t, sink{put: recordTo(target)})
 	c.produce("in", "=\x00\x00\x00\x00\x01\x02a")
 	w := c.start()
-	w.put("s", "Sink", "topics=in", "errors.tolerance=all", "value.converter=AvroConverter", "value.converter.schema.registry.url="+registry.URL)
+	w.put("s", "Sink", "topics=in", "errors.tolerance=all", "value.converter=AvroConverter",
+		"value.converter.schema.registry.url="+registry.URL)
 	w.await("GET /connectors/s/tasks/0/status", "RUNNING", "trace")
 	up.Store(true)
 	target.await(t, "in:a")

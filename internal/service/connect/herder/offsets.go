@@ -144,7 +144,8 @@ func alterSinkOffsets(ctx context.Context, s *spec.Connector, offsets []store.Of
 		} else if offset, ok := natural(o.Offset[fieldOffset]); ok {
 			commit.AddOffset(topic, int32(partition), offset, -1)
 		} else {
-			return errorf(http.StatusBadRequest, "The offset for a sink connector must be null, or contain '%s' with a number from 0", fieldOffset)
+			return errorf(http.StatusBadRequest,
+				"The offset for a sink connector must be null, or contain '%s' with a number from 0", fieldOffset)
 		}
 	}
 	err := task.WithClient(ctx, s, "admin", func(cl *client.Client) error {

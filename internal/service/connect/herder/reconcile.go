@@ -80,7 +80,9 @@ func (h *Herder) ended(r *runner) bool {
 func (h *Herder) release(r *runner, snapshot store.Snapshot) {
 	h.metrics.forget(r.job)
 	if snapshot.Has(r.job) {
-		h.statuses.Put(r.job, store.Status{State: store.StateUnassigned, Worker: h.id, Generation: h.generation, Version: r.published.Version})
+		h.statuses.Put(r.job, store.Status{
+			State: store.StateUnassigned, Worker: h.id, Generation: h.generation, Version: r.published.Version,
+		})
 	} else {
 		h.statuses.Delete(r.job)
 	}

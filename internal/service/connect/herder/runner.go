@@ -123,7 +123,8 @@ func (r *runner) supervise(ctx context.Context, attempt func(context.Context) er
 		} else {
 			delay = min(max(2*delay, minBackoff), maxBackoff)
 			r.h.metrics.failures.WithLabelValues(labels(r.job)...).Inc()
-			r.log.Error("failed, and restarts", "event", "connect_failed", "error", r.set(store.StateFailed, err), "restart_in", delay.String())
+			trace := r.set(store.StateFailed, err)
+			r.log.Error("failed, and restarts", "event", "connect_failed", "error", trace, "restart_in", delay.String())
 		}
 		if !client.Sleep(ctx, delay) {
 			return

@@ -29,8 +29,8 @@ func (c *Connector) CheckPath(path string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("connectors may not use %s: it is hidden, or outside the worker's klamm.connect.allowed.paths (%s); add its directory there",
-		path, strings.Join(allowed, ", "))
+	return fmt.Errorf("connectors may not use %s: it is hidden, or outside the worker's klamm.connect.allowed.paths (%s); "+
+		"add its directory there", path, strings.Join(allowed, ", "))
 }
 
 // realPath returns an absolute path without symbolic links, for a file that may not exist yet.

@@ -38,11 +38,13 @@ func TestJavasWorkerFileIsRead(t *testing.T) {
 		"offset.storage.topic": "offsets", "offset.storage.min.insync.replicas": "2", "offset.storage.replication.factor": "-1",
 	}, "", nil)
 	got := fmt.Sprint(w.Client, w.Warnings, w.Topic("offset"))
-	if want := "map[bootstrap.servers:b:9092] [plugin.path is unknown and ignored] {offsets 25 -1 map[min.insync.replicas:2]}"; got != want || err != nil {
+	const want = "map[bootstrap.servers:b:9092] [plugin.path is unknown and ignored] {offsets 25 -1 map[min.insync.replicas:2]}"
+	if got != want || err != nil {
 		t.Errorf("got %s, %v", got, err)
 	}
 	for key, value := range map[string]string{"producer.linger.ms": "soon", "key.converter": "Missing", "status.storage.partitions": "0"} {
-		if _, err := ParseWorker(map[string]string{key: value}, "klamm.connect.", nil); !strings.HasPrefix(fmt.Sprint(err), "klamm.connect."+key) {
+		_, err := ParseWorker(map[string]string{key: value}, "klamm.connect.", nil)
+		if !strings.HasPrefix(fmt.Sprint(err), "klamm.connect."+key) {
 			t.Errorf("%s: %v", key, err)
 		}
 	}
@@ -51,7 +53,8 @@ func TestJavasWorkerFileIsRead(t *testing.T) {
 func TestTheWorkersLoginDoesNotGoToBrokersThatAConnectorNames(t *testing.T) {
 	config, _ := connect.Definition{}.Parse(map[string]string{"producer.override.bootstrap.servers": "other:9092"})
 	c := Connector{Config: config, Worker: &Worker{Client: map[string]string{"bootstrap.servers": "own:9092", "sasl.password": "p"}}}
-	if producer, admin := c.ClientProperties("producer"), c.ClientProperties("admin"); producer["sasl.password"] != "" || admin["sasl.password"] != "p" {
+	producer, admin := c.ClientProperties("producer"), c.ClientProperties("admin")
+	if producer["sasl.password"] != "" || admin["sasl.password"] != "p" {
 		t.Errorf("got %v and %v", producer, admin)
 	}
 }

@@ -81,7 +81,8 @@ func (t Topic) CreateCompacted(ctx context.Context, cl *client.Client) error {
 	topic, _ := described.On(t.Name, nil)
 	for _, c := range topic.Configs {
 		if c.Key == "cleanup.policy" && c.MaybeValue() != "compact" {
-			return fmt.Errorf("topic %s has cleanup.policy=%s, so its records would expire; set cleanup.policy=compact", t.Name, c.MaybeValue())
+			return fmt.Errorf("topic %s has cleanup.policy=%s, so its records would expire; set cleanup.policy=compact",
+				t.Name, c.MaybeValue())
 		}
 	}
 	return nil

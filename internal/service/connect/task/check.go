@@ -109,9 +109,9 @@ func (k Check) readSource(ctx context.Context, c *spec.Connector) (records []con
 	}
 	defer task.Close()
 	defer time.AfterFunc(k.Wait, cancel).Stop()
-	for len(records) < k.Records {
+	for first := true; len(records) < k.Records && (first || ctx.Err() == nil); first = false {
 		polled, err := task.Poll(ctx)
-		if ctx.Err() != nil {
+		if err != nil && ctx.Err() != nil {
 			return records, nil
 		} else if err != nil {
 			return records, err
@@ -173,8 +173,10 @@ func checkRights(ctx context.Context, c *spec.Connector, kind string, operation 
 			return err
 		}
 		for _, t := range resp.Topics {
-			if t.ErrorCode == kerr.TopicAuthorizationFailed.Code || t.AuthorizedOperations >= 0 && t.AuthorizedOperations&(1<<operation) == 0 {
-				return fmt.Errorf("the connector's %s lacks the right %s on topic %s; see klamm acl grant --help", kind, operation, client.Deref(t.Topic))
+			lacks := t.AuthorizedOperations >= 0 && t.AuthorizedOperations&(1<<operation) == 0 // negative if the broker does not say
+			if lacks || t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+				return fmt.Errorf("the connector's %s lacks the right %s on topic %s; see klamm acl grant --help",
+					kind, operation, client.Deref(t.Topic))
 			}
 		}
 		return nil

@@ -25,7 +25,9 @@ type deadLetters struct {
 func openDeadLetters(ctx context.Context, t *Task) (*deadLetters, error) {
 	const prefix = "errors.deadletterqueue.topic."
 	config := t.Spec.Config
-	topic := store.Topic{Name: config.String(prefix + "name"), Partitions: 1, ReplicationFactor: int16(config.Int(prefix + "replication.factor"))}
+	topic := store.Topic{
+		Name: config.String(prefix + "name"), Partitions: 1, ReplicationFactor: int16(config.Int(prefix + "replication.factor")),
+	}
 	if topic.Name == "" || config.String("errors.tolerance") != "all" {
 		return nil, nil
 	}
