@@ -1,7 +1,7 @@
 // Command connect compares the CPU time and the memory that Klamm's Connect worker and Java's need to copy a file into a topic, and
 // the topic into a file. It needs Linux, java and mvn, and uses only 127.0.0.1.
 //
-//	go run ./bench/connect -klamm ./klamm -jars "$(interop/connect/suite install)"
+//	go run ./bench/connect -klamm ./klamm -jars "$(interop/kafka/kafka cp tools)"
 package main
 
 import (
@@ -34,7 +34,7 @@ const (
 
 var (
 	klamm = flag.String("klamm", "./klamm", "the klamm binary")
-	jars  = flag.String("jars", "", "the directory with the jars of Java's worker; without it, only Klamm's is measured")
+	jars  = flag.String("jars", "", "the class path of Java's worker; without it, only Klamm's is measured")
 	port  = flag.Int("port", 21820, "the first of two free ports")
 	lines = flag.Int64("lines", 1_000_000, "lines to copy in each pass; an equal pass warms each worker up")
 )
@@ -93,7 +93,7 @@ func (b bench) compare(ctx context.Context) error {
 	}
 	// The heap and the collector are those of Kafka's connect-distributed.sh.
 	theirs, err := b.measure(ctx, "java", "java", "-Xms256M", "-Xmx2G", "-XX:+UseG1GC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
-		"-cp", *jars+"/*", "org.apache.kafka.connect.cli.ConnectDistributed")
+		"-cp", *jars, "org.apache.kafka.connect.cli.ConnectDistributed")
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ type suite struct {
 func main() {
 	s := &suite{prefix: fmt.Sprintf("c%d", time.Now().UnixMilli())}
 	flag.StringVar(&s.klamm, "klamm", "klamm", "the binary")
-	flag.StringVar(&s.jars, "jars", "", "the directory with Java's worker; without it, those tests are skipped")
+	flag.StringVar(&s.jars, "jars", "", "the class path of Java's worker; without it, those tests are skipped")
 	flag.StringVar(&s.bootstrap, "bootstrap", "", "brokers to use instead of three new ones")
 	flag.IntVar(&s.port, "port", 21800, "the first of ten ports")
 	flag.IntVar(&s.rounds, "rounds", 1, "rounds of faults")
@@ -116,7 +116,7 @@ func (s *suite) newWorker(kind, cluster string, number int, more ...string) (*wo
 	w.Args = []string{s.klamm, "connect", "serve", "--timeout", "3m", "--config", name + ".properties"}
 	if kind == java {
 		w.Args = []string{
-			"java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", s.jars + "/*",
+			"java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", s.jars,
 			"org.apache.kafka.connect.cli.ConnectDistributed", name + ".properties",
 		}
 	}
