@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/klamm/klamm"
 	sdk "github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/cli/apptest"
 	"github.com/klamm/klamm/internal/client"
@@ -102,6 +103,18 @@ func TestAWorkerDoesNotJoinOrWriteBesideOtherMembers(t *testing.T) {
 	w.want(configRequest("n", "Numbers"), "409", "stop them all first")
 	w.want("GET /health", "503")
 	w.want("GET /connectors", "200 []")
+}
+
+func TestARequestOutlastsAChangeOfLeader(t *testing.T) {
+	c := newCluster(t, numbers{events: &syncBuffer{}})
+	w := c.start()
+	w.put("n", "Numbers")
+	for _, topic := range []string{"connect-configs", "connect-status"} {
+		if _, err := c.broker.Inject(klamm.Fault{API: "Fetch", Topic: topic, Error: "NOT_LEADER_OR_FOLLOWER", Times: 20}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	w.want("GET /connectors/n/status", "200 ")
 }
 
 func TestAnUnusedWorkerCreatesNoTopics(t *testing.T) {

@@ -163,8 +163,12 @@ func (c *Configs) Run(ctx context.Context) {
 // Sync returns a snapshot with every write that was acknowledged before the call.
 func (c *Configs) Sync(ctx context.Context) (Snapshot, error) {
 	if c.log != nil {
-		if err := c.log.Sync(ctx); err != nil {
-			return nil, err
+		for failures := 1; ; failures++ {
+			if err := c.log.Sync(ctx); err == nil {
+				break
+			} else if !tryAgain(ctx, err, failures) {
+				return nil, err
+			}
 		}
 	}
 	return c.Snapshot(), nil

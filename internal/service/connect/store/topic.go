@@ -128,7 +128,6 @@ type reader struct {
 // catchUp applies every record that was committed before the call. That includes waiting for transactions that were open then,
 // because committed records may follow theirs.
 func (r *reader) catchUp(ctx context.Context, cl *client.Client) error {
-	const attempts, pause = 20, 100 * time.Millisecond
 	ends := map[int32]int64{}
 	for failures := 0; ; {
 		done, err := r.fetchAll(ctx, cl, ends)
@@ -138,10 +137,16 @@ func (r *reader) catchUp(ctx context.Context, cl *client.Client) error {
 		if err == nil {
 			continue
 		}
-		if failures++; failures == attempts || !kerr.IsRetriable(err) || !client.Sleep(ctx, pause) {
+		if failures++; !tryAgain(ctx, err, failures) {
 			return fmt.Errorf("read topic %s: %w", r.topic, err)
 		}
 	}
+}
+
+// tryAgain pauses and returns true if a read has failed only because its topic is new or its leader is changing.
+func tryAgain(ctx context.Context, err error, failures int) bool {
+	const attempts, pause = 200, 50 * time.Millisecond
+	return failures < attempts && kerr.IsRetriable(err) && client.Sleep(ctx, pause)
 }
 
 // fetchAll fetches once from each leader, and notes in ends where each partition ended when it was first seen.
