@@ -1,4 +1,5 @@
-// Package transform has Connect's single message transforms and predicates, under the class names and with the keys of Kafka's.
+// Package transform has Connect's single message transforms and predicates, under the class names and with the keys of Kafka's
+// and Debezium's.
 package transform
 
 import (
@@ -36,7 +37,7 @@ type Plugin struct {
 func Plugins() []Plugin {
 	return slices.Concat(
 		castPlugins(), fieldPlugins(), flattenPlugins(), insertFieldPlugins(), timestampPlugins(), headerPlugins(), routerPlugins(),
-		predicatePlugins(),
+		debeziumPlugins(), predicatePlugins(),
 	)
 }
 

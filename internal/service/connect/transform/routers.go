@@ -57,26 +57,35 @@ func wholePattern(config connect.Config, key string) (*regexp.Regexp, error) {
 }
 
 func regexRouter(config connect.Config) (transform, error) {
-	whole, err := wholePattern(config, "regex")
+	route, err := replacer(config, "regex", "replacement")
+	return func(r *connect.Record) (bool, error) {
+		r.Topic, _ = route(r.Topic)
+		return true, nil
+	}, err
+}
+
+// replacer returns a function that replaces a text if a key's pattern matches all of it, and otherwise returns it unchanged.
+func replacer(config connect.Config, patternKey, replacementKey string) (func(string) (string, bool), error) {
+	whole, err := wholePattern(config, patternKey)
 	if err != nil {
 		return nil, err
 	}
-	// Java checks the whole topic, and then replaces the first match, which can be shorter.
-	first := regexp.MustCompile(config.String("regex"))
-	template, err := goTemplate(config.String("replacement"), first)
+	// Java checks the whole text, and then replaces the first match, which can be shorter.
+	first := regexp.MustCompile(config.String(patternKey))
+	template, err := goTemplate(config.String(replacementKey), first)
 	if err != nil {
-		return nil, &connect.KeyError{Key: "replacement", Reason: err.Error()}
+		return nil, &connect.KeyError{Key: replacementKey, Reason: err.Error()}
 	}
 	var from, to string
-	return func(r *connect.Record) (bool, error) {
-		if r.Topic != from {
-			if from, to = r.Topic, r.Topic; whole.MatchString(from) {
+	var matches bool
+	return func(text string) (string, bool) {
+		if text != from || text == "" {
+			if from, to, matches = text, text, whole.MatchString(text); matches {
 				match := first.FindStringSubmatchIndex(from)
 				to = string(first.ExpandString([]byte(from[:match[0]]), template, from, match)) + from[match[1]:]
 			}
 		}
-		r.Topic = to
-		return true, nil
+		return to, matches
 	}, nil
 }
 

@@ -1,0 +1,157 @@
+package transform
+
+import (
+	"encoding/json"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/klamm/klamm/connect"
+)
+
+// maxExpandedDepth is the nesting beyond which a payload stays text.
+const maxExpandedDepth = 64
+
+// schemaSet gives equal schemas one address, by which converters cache their work.
+type schemaSet map[string]*connect.Schema
+
+func (set schemaSet) intern(s *connect.Schema) *connect.Schema {
+	text, err := json.Marshal(s)
+	if err != nil {
+		return s
+	}
+	if set[string(text)] == nil {
+		if len(set) >= cacheSize {
+			clear(set)
+		}
+		set[string(text)] = s
+	}
+	return set[string(text)]
+}
+
+// expandJSON turns a JSON object or array into a value with a schema. Members that are null or empty arrays have no type, and are
+// left out. It fails for other text, and for an array whose elements have different types.
+func (set schemaSet) expandJSON(text, name string) (s *connect.Schema, v any, ok bool) {
+	if !json.Valid([]byte(text)) {
+		return nil, nil, false
+	}
+	decoder := json.NewDecoder(strings.NewReader(text))
+	decoder.UseNumber()
+	if v, ok = inferJSON(decoder, &s, name, 0); !ok || s == nil || s.Type != connect.TypeStruct && s.Type != connect.TypeArray {
+		return nil, nil, false
+	}
+	s = set.intern(s)
+	return s, conform(s, v), true
+}
+
+// inferJSON reads a value of valid JSON, and widens *s to hold it.
+func inferJSON(decoder *json.Decoder, s **connect.Schema, name string, depth int) (v any, ok bool) {
+	token, err := decoder.Token()
+	switch token := token.(type) {
+	case bool:
+		return token, widen(s, connect.TypeBoolean)
+	case string:
+		return token, widen(s, connect.TypeString)
+	case json.Number:
+		if n, err := strconv.ParseInt(string(token), 10, 64); err == nil && n == int64(int32(n)) {
+			return token, widen(s, connect.TypeInt32)
+		} else if err == nil {
+			return token, widen(s, connect.TypeInt64)
+		}
+		// A longer integer would lose digits.
+		_, err := token.Float64()
+		return token, err == nil && strings.ContainsAny(string(token), ".eE") && widen(s, connect.TypeFloat64)
+	case json.Delim:
+		if depth >= maxExpandedDepth {
+			return nil, false
+		}
+		infer := inferObject
+		if token == '[' {
+			infer = inferArray
+		}
+		v, ok = infer(decoder, s, name, depth+1)
+		_, _ = decoder.Token()
+		return v, ok
+	}
+	return nil, err == nil
+}
+
+func inferArray(decoder *json.Decoder, s **connect.Schema, name string, depth int) (any, bool) {
+	var element *connect.Schema
+	if *s != nil {
+		element = (*s).Value
+	}
+	elements := []any{}
+	for decoder.More() {
+		v, ok := inferJSON(decoder, &element, name, depth)
+		if !ok {
+			return nil, false
+		}
+		elements = append(elements, v)
+	}
+	if element == nil {
+		return nil, true
+	} else if !widen(s, connect.TypeArray) {
+		return nil, false
+	}
+	(*s).Value = element
+	return elements, true
+}
+
+func inferObject(decoder *json.Decoder, s **connect.Schema, name string, depth int) (any, bool) {
+	if !widen(s, connect.TypeStruct) {
+		return nil, false
+	}
+	object, members := *s, map[string]any{}
+	object.Name = name
+	for decoder.More() {
+		token, _ := decoder.Token()
+		key, _ := token.(string)
+		var field *connect.Schema
+		i := object.FieldIndex(key)
+		if i >= 0 {
+			field = object.Fields[i].Schema
+		}
+		v, ok := inferJSON(decoder, &field, name+"."+key, depth)
+		if !ok {
+			return nil, false
+		}
+		if members[key] = v; i < 0 && field != nil {
+			object.Fields = append(object.Fields, connect.Field{Name: key, Schema: field})
+		}
+	}
+	return members, true
+}
+
+func widen(s **connect.Schema, t connect.Type) bool {
+	if *s == nil {
+		*s = &connect.Schema{Type: t, Optional: true}
+	}
+	numbers := []connect.Type{connect.TypeInt32, connect.TypeInt64, connect.TypeFloat64}
+	if has, needs := slices.Index(numbers, (*s).Type), slices.Index(numbers, t); has >= 0 && needs >= 0 {
+		(*s).Type = numbers[max(has, needs)]
+		return true
+	}
+	return (*s).Type == t
+}
+
+// conform gives a value the Go types of its final schema.
+func conform(s *connect.Schema, v any) any {
+	switch v := v.(type) {
+	case json.Number:
+		n, _ := v.Int64()
+		f, _ := v.Float64()
+		return map[connect.Type]any{connect.TypeInt32: int32(n), connect.TypeInt64: n, connect.TypeFloat64: f}[s.Type]
+	case []any:
+		for i := range v {
+			v[i] = conform(s.Value, v[i])
+		}
+	case map[string]any:
+		object := connect.NewStruct(s)
+		for i, f := range s.Fields {
+			object.Values[i] = conform(f.Schema, v[f.Name])
+		}
+		return object
+	}
+	return v
+}
