@@ -6,6 +6,7 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/file"
 	"github.com/klamm/klamm/internal/connector/jdbc"
+	"github.com/klamm/klamm/internal/connector/postgres"
 )
 
 // Builtin returns the built-in connectors.
@@ -15,5 +16,6 @@ func Builtin() []connect.Connector {
 		file.Sink{},
 		jdbc.Source{},
 		jdbc.Sink{},
+		postgres.Source{},
 	}
 }

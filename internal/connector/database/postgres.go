@@ -40,6 +40,22 @@ func postgres() *Dialect {
 }
 
 func openPostgres(t target) (*sql.DB, error) {
+	config, err := postgresConfig(t)
+	if err != nil {
+		return nil, err
+	}
+	return stdlib.OpenDB(*config), nil
+}
+
+// PostgresConfig returns the driver's settings for a URL that has the parameters of Java's driver.
+func PostgresConfig(env connect.Env, u *url.URL, user, password string) (*pgx.ConnConfig, error) {
+	return postgresConfig(target{env: env, url: u, user: user, password: password})
+}
+
+// IsPostgresOutage reports whether an error from PostgreSQL's driver may end by itself.
+func IsPostgresOutage(err error) bool { return classifyPostgres(err) == outage }
+
+func postgresConfig(t target) (*pgx.ConnConfig, error) {
 	given := t.url.Query()
 	if given.Get("sslfactory") == "org.postgresql.ssl.NonValidatingFactory" {
 		given.Set("sslmode", cmp.Or(given.Get("sslmode"), "require"))
@@ -76,7 +92,7 @@ func openPostgres(t target) (*sql.DB, error) {
 	config.RuntimeParams["timezone"], config.RuntimeParams["datestyle"] = "UTC", "ISO"
 	// Without prepared statements, a changed table needs no new plan, and PgBouncer works in every mode.
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec
-	return stdlib.OpenDB(*config), nil
+	return config, nil
 }
 
 func classifyPostgres(err error) errorClass {

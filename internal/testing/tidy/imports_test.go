@@ -102,9 +102,11 @@ var allowed = map[string][]string{
 	"service/connect/rest":      {"access", "convert", "group", "herder", "spec", "statelog", "store", "transform", "version"},
 	"service/connect":           {"client", "herder", "rest", "service", "spec"},
 
-	"connector":          {"file", "jdbc"},
+	"connector":          {"file", "jdbc", "postgres"},
 	"connector/database": {},
 	"connector/jdbc":     {"database"},
+	"connector/debezium": {},
+	"connector/postgres": {"database", "debezium"},
 	"connector/file":     {},
 
 	"cli": {"client", "acl", "auth", "jaas", "keystore", "properties", "node", "nodeconfig", "admin", "version", "config", "record",

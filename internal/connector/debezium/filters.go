@@ -1,0 +1,106 @@
+package debezium
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/connect"
+)
+
+// TableName names a table. In MySQL, the schema is the database.
+type TableName struct{ Schema, Table string }
+
+// String returns the name that patterns match.
+func (n TableName) String() string { return n.Schema + "." + n.Table }
+
+// Filters choose the tables and columns to capture, and their keys.
+type Filters struct {
+	schemas, tables, columns filter
+	snapshot                 patterns
+	keys                     []customKey
+}
+
+// patterns match whole names in any case.
+type patterns []*regexp.Regexp
+
+type filter struct{ include, exclude patterns }
+
+type customKey struct{ table, columns patterns }
+
+func parseFilters(config connect.Config) (f Filters, err error) {
+	compile := func(key string, texts []string) (compiled patterns) {
+		for _, text := range texts {
+			pattern, problem := regexp.Compile(`(?i)^(?:` + strings.TrimSpace(text) + `)$`)
+			if problem != nil {
+				reason := fmt.Sprintf("%q is not a valid pattern; lookarounds and backreferences are not available", text)
+				err = errors.Join(err, &connect.KeyError{Key: key, Reason: reason})
+			}
+			compiled = append(compiled, pattern)
+		}
+		return compiled
+	}
+	pair := func(kind string) filter {
+		include, exclude := kind+".include.list", kind+".exclude.list"
+		if config.String(include) != "" && config.String(exclude) != "" {
+			err = errors.Join(err, &connect.KeyError{Key: exclude, Reason: include + " is set too; keep only one of them"})
+		}
+		return filter{compile(include, config.List(include)), compile(exclude, config.List(exclude))}
+	}
+	f.schemas, f.tables, f.columns = pair("schema"), pair("table"), pair("column")
+	f.snapshot = compile(keySnapshotTables, config.List(keySnapshotTables))
+	for entry := range strings.SplitSeq(config.String(keyKeyColumns), ";") {
+		if table, columns, ok := strings.Cut(entry, ":"); ok {
+			f.keys = append(f.keys, customKey{compile(keyKeyColumns, []string{table}), compile(keyKeyColumns, strings.Split(columns, ","))})
+		} else if strings.TrimSpace(entry) != "" {
+			err = errors.Join(err, &connect.KeyError{Key: keyKeyColumns, Reason: fmt.Sprintf("%q is not TABLE:COLUMN,COLUMN", entry)})
+		}
+	}
+	return f, err
+}
+
+func (p patterns) match(name string) bool {
+	return slices.ContainsFunc(p, func(pattern *regexp.Regexp) bool { return pattern.MatchString(name) })
+}
+
+func (f filter) allows(name string) bool {
+	return (len(f.include) == 0 || f.include.match(name)) && !f.exclude.match(name)
+}
+
+// Captures reports whether a table's changes become events.
+func (f *Filters) Captures(name TableName) bool {
+	return f.schemas.allows(name.Schema) && f.tables.allows(name.String())
+}
+
+// Snapshots reports whether the snapshot copies a table.
+func (f *Filters) Snapshots(name TableName) bool {
+	return f.Captures(name) && filter{include: f.snapshot}.allows(name.String())
+}
+
+// CapturesColumn reports whether the values of events have a column. Keys have theirs in any case.
+func (f *Filters) CapturesColumn(table TableName, column string) bool {
+	return f.columns.allows(table.String() + "." + column)
+}
+
+// KeyColumns returns the columns of a table that message.key.columns names, or else primary.
+func (f *Filters) KeyColumns(table TableName, columns, primary []string) []string {
+	var key []string
+	for _, custom := range f.keys {
+		if !custom.table.match(table.String()) {
+			continue
+		}
+		for _, pattern := range custom.columns {
+			for _, column := range columns {
+				if pattern.MatchString(column) && !slices.Contains(key, column) {
+					key = append(key, column)
+				}
+			}
+		}
+	}
+	if key == nil {
+		return primary
+	}
+	return key
+}

@@ -1,0 +1,142 @@
+// Package debezium has what the connectors for change data capture share: Debezium's common keys, its filters, and its events.
+package debezium
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/klamm/klamm/connect"
+)
+
+// Version is the release of Debezium whose events the connectors write.
+const Version = "3.7.1.Final"
+
+// The common keys that connectors read themselves.
+const (
+	KeyHostname       = "database.hostname"
+	KeyPort           = "database.port"
+	KeyUser           = "database.user"
+	KeyPassword       = "database.password"
+	KeySnapshotMode   = "snapshot.mode"
+	KeyBatchSize      = "max.batch.size"
+	KeyDecimalMode    = "decimal.handling.mode"
+	KeyTimeMode       = "time.precision.mode"
+	KeyBinaryMode     = "binary.handling.mode"
+	KeyUnknownTypes   = "include.unknown.datatypes"
+	KeyFailureMode    = "event.converting.failure.handling.mode"
+	KeyPlaceholder    = "unavailable.value.placeholder"
+	KeyHeartbeat      = "heartbeat.interval.ms"
+	KeyHeartbeatQuery = "heartbeat.action.query"
+)
+
+const (
+	keyPrefix          = "topic.prefix"
+	keyTombstones      = "tombstones.on.delete"
+	keySkipped         = "skipped.operations"
+	keyKeyColumns      = "message.key.columns"
+	keySnapshotTables  = "snapshot.include.collection.list"
+	keySchemaNames     = "schema.name.adjustment.mode"
+	keyFieldNames      = "field.name.adjustment.mode"
+	keyHeaders         = "extended.headers.enabled"
+	keyHeartbeatPrefix = "topic.heartbeat.prefix"
+	// keyOldHeartbeatPrefix is the former name of keyHeartbeatPrefix.
+	keyOldHeartbeatPrefix = "heartbeat.topics.prefix"
+)
+
+// Keys returns the keys of every connector. port is the database's default port.
+func Keys(port string) []connect.Key {
+	keys := []connect.Key{
+		{Name: KeyHostname, Required: true, Importance: connect.High, Doc: "The database's host."},
+		{Name: KeyPort, Type: connect.KeyInt, Default: port, Validate: connect.AtLeast(1), Doc: "The database's port."},
+		{Name: KeyUser, Required: true, Importance: connect.High, Doc: "The database user."},
+		{Name: KeyPassword, Type: connect.KeyPassword, Importance: connect.High, Doc: "The user's password."},
+		{
+			Name: keyPrefix, Required: true, Importance: connect.High, Validate: validatePrefix,
+			Doc: "The first part of each topic's name. It also names the connector's offset.",
+		},
+		choice(KeySnapshotMode, "Whether the first start copies the existing rows.", "initial", "no_data", "never"),
+		{Name: keySnapshotTables, Type: connect.KeyList, Doc: "Patterns for the captured tables that the snapshot copies."},
+		{Name: KeyBatchSize, Type: connect.KeyInt, Default: "2048", Validate: connect.AtLeast(1), Doc: "The records in one commit."},
+		choice(KeyDecimalMode, "The type of decimal numbers.", "precise", "double", "string"),
+		choice(KeyTimeMode, "The types of dates and times.", "adaptive", "adaptive_time_microseconds", "connect"),
+		choice(KeyBinaryMode, "The type of binary columns.", "bytes", "base64", "base64-url-safe", "hex"),
+		choice(KeyFailureMode, "Whether a value that its field cannot hold becomes null or stops the task.", "warn", "skip", "fail"),
+		choice(keySchemaNames, "Whether names of schemas are made valid for Avro.", "none", "avro"),
+		choice(keyFieldNames, "Whether names of fields are made valid for Avro.", "none", "avro"),
+		{Name: KeyUnknownTypes, Type: connect.KeyBoolean, Default: "false", Doc: "Whether columns of unknown types become bytes."},
+		{Name: KeyPlaceholder, Default: "__debezium_unavailable_value", Doc: "What stands for a large value that has not changed."},
+		{Name: keyTombstones, Type: connect.KeyBoolean, Default: "true", Doc: "Whether a tombstone follows each delete."},
+		{Name: keySkipped, Type: connect.KeyList, Default: "t", Doc: "The operations to leave out: c, u, d and t, or none."},
+		{Name: keyKeyColumns, Doc: "Other keys than the primary ones, as in shop.orders:id,line;shop.items:sku."},
+		{Name: keyHeaders, Type: connect.KeyBoolean, Default: "true", Doc: "Whether records have the headers __debezium.context.*."},
+		{Name: KeyHeartbeat, Type: connect.KeyInt, Default: "0", Validate: connect.AtLeast(0), Doc: "The time between heartbeats."},
+		{Name: KeyHeartbeatQuery, Doc: "A statement to run with each heartbeat."},
+		{Name: keyHeartbeatPrefix, Doc: "The first part of the heartbeat topic's name."},
+		{Name: keyOldHeartbeatPrefix, Default: "__debezium-heartbeat", Doc: "The former name of " + keyHeartbeatPrefix + "."},
+	}
+	for _, kind := range []string{"schema", "table", "column"} {
+		keys = append(keys,
+			connect.Key{Name: kind + ".include.list", Type: connect.KeyList, Doc: "Patterns for the only " + kind + "s to capture."},
+			connect.Key{Name: kind + ".exclude.list", Type: connect.KeyList, Doc: "Patterns for the " + kind + "s to leave out."},
+			Unsupported(kind+".whitelist", "", "use "+kind+".include.list"),
+			Unsupported(kind+".blacklist", "", "use "+kind+".exclude.list"))
+	}
+	const useJava = "remove the key, or run Debezium in Java's worker"
+	return append(keys,
+		Unsupported("column.mask.*", "", "use column.exclude.list, or the transforms ExtractNewRecordState and MaskField"),
+		Unsupported("column.truncate.*", "", useJava),
+		Unsupported("column.propagate.source.type", "", useJava),
+		Unsupported("datatype.propagate.source.type", "", useJava),
+		Unsupported("converters", "", useJava),
+		Unsupported("post.processors", "", useJava),
+		Unsupported("database.initial.statements", "", "set the parameters on the database user"),
+		Unsupported("include.schema.comments", "false", useJava),
+		Unsupported("provide.transaction.metadata", "false", useJava),
+		Unsupported("skip.messages.without.change", "false", useJava),
+		Unsupported("signal.data.collection", "", "there are no incremental snapshots; "+useJava),
+		Unsupported("signal.enabled.channels", "source", "there are no incremental snapshots; "+useJava),
+		Unsupported("notification.enabled.channels", "", "the task's status shows the progress of a snapshot"),
+		Unsupported("snapshot.select.statement.overrides", "", useJava),
+		Unsupported("snapshot.query.mode", "select_all", useJava),
+		Unsupported("topic.delimiter", ".", "use the transform RegexRouter"),
+		Unsupported("topic.heartbeat.name", "", "use the transform RegexRouter"),
+		Unsupported("topic.naming.strategy", "io.debezium.schema.SchemaTopicNamingStrategy", "use the transform RegexRouter"),
+	)
+}
+
+// choice returns a key whose default is the first of its values.
+func choice(name, doc string, values ...string) connect.Key {
+	return connect.Key{Name: name, Default: values[0], Values: values, Doc: doc}
+}
+
+// Unsupported returns a key of Debezium that is refused unless it has the given value.
+func Unsupported(name, value, remedy string) connect.Key {
+	return connect.Key{Name: name, Default: value, Importance: connect.Low, Unsupported: remedy, Doc: "Not supported: " + remedy + "."}
+}
+
+func validatePrefix(prefix string) error {
+	if topicName(prefix) != prefix {
+		return errors.New("expected only letters, digits, dots, hyphens and underscores")
+	}
+	return nil
+}
+
+// topicName replaces the characters that Kafka refuses.
+func topicName(name string) string { return replaceOthers(name, ".-") }
+
+// avroName replaces the characters that Avro refuses in a name, except those in allowed.
+func avroName(name, allowed string) string {
+	if name != "" && name[0] >= '0' && name[0] <= '9' {
+		name = "_" + name
+	}
+	return replaceOthers(name, allowed)
+}
+
+func replaceOthers(name, allowed string) string {
+	return strings.Map(func(r rune) rune {
+		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune(allowed, r) {
+			return r
+		}
+		return '_'
+	}, name)
+}

@@ -1,0 +1,127 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/klamm/klamm/internal/connector/debezium"
+)
+
+// relation is a table in the catalog.
+type relation struct {
+	OID           uint32
+	Schema, Table string
+	// Partitioned is set for a table that has partitions, and Partition for one of those.
+	Partitioned, Partition bool
+	// Identified is set if the log can say which row an update or a delete has changed. For a partitioned table, all parts count.
+	Identified bool
+	// Readable and Owned describe the user's rights.
+	Readable, Owned bool
+	// Rewritten is set if the table has got a new file since the transaction's snapshot.
+	Rewritten bool
+	// Rows is an estimate.
+	Rows int64
+}
+
+func (r relation) name() debezium.TableName {
+	return debezium.TableName{Schema: r.Schema, Table: r.Table}
+}
+
+func (r relation) quoted() string {
+	if r.Partitioned {
+		return quote(r.Schema, r.Table)
+	}
+	return "ONLY " + quote(r.Schema, r.Table)
+}
+
+// readRelations returns the tables that a publication can have, by OID. viaRoot lists partitioned tables and not their parts.
+func readRelations(ctx context.Context, conn *pgx.Conn, viaRoot bool) ([]relation, error) {
+	all, err := query[relation](ctx, conn, "the list of tables", `
+		SELECT c.oid, n.nspname, c.relname, c.relkind = 'p', c.relispartition,
+			NOT EXISTS (SELECT FROM pg_class p
+				WHERE p.oid = ANY (c.oid || ARRAY(SELECT relid::oid FROM pg_partition_tree(c.oid)))
+					AND p.relkind = 'r' AND p.relreplident <> 'f' AND NOT EXISTS (SELECT FROM pg_index i WHERE i.indrelid = p.oid
+						AND i.indimmediate AND (p.relreplident = 'd' AND i.indisprimary OR p.relreplident = 'i' AND i.indisreplident))),
+			coalesce(has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'), false),
+			pg_has_role(c.relowner, 'USAGE'), c.relkind = 'r' AND c.relfilenode IS DISTINCT FROM pg_relation_filenode(c.oid),
+			greatest(c.reltuples, 0)::bigint
+		FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+		WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p' AND n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'
+		ORDER BY c.oid`)
+	return slices.DeleteFunc(all, func(r relation) bool { return viaRoot && r.Partition || !viaRoot && r.Partitioned }), err
+}
+
+// attribute is a column in the catalog.
+type attribute struct {
+	Name     string
+	Type     uint32
+	Modifier int32
+	NotNull  bool
+	// Default is an expression, or empty.
+	Default   string
+	Generated bool
+	// Primary and Identity are the column's places, from 1, in the primary key and in the index of the replica identity.
+	Primary, Identity int
+	// Cast follows a text to give it the column's type and collation.
+	Cast string
+}
+
+func readAttributes(ctx context.Context, conn *pgx.Conn, table uint32) ([]attribute, error) {
+	return query[attribute](ctx, conn, "the columns of a table", `
+		SELECT a.attname, a.atttypid, a.atttypmod, a.attnotnull,
+			CASE WHEN a.attgenerated = '' THEN coalesce(pg_get_expr(d.adbin, d.adrelid), '') ELSE '' END, a.attgenerated <> '',
+			coalesce(array_position((p.indkey::int2[])[0:p.indnkeyatts - 1], a.attnum), 0),
+			coalesce(array_position((r.indkey::int2[])[0:r.indnkeyatts - 1], a.attnum), 0),
+			'::' || format_type(a.atttypid, a.atttypmod) || coalesce((SELECT format(' COLLATE %s.%I', collnamespace::regnamespace, collname)
+				FROM pg_collation WHERE oid = a.attcollation), '')
+		FROM pg_attribute a
+			LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum
+			LEFT JOIN pg_index p ON p.indrelid = a.attrelid AND p.indisprimary
+			LEFT JOIN pg_index r ON r.indrelid = a.attrelid AND r.indisreplident
+		WHERE a.attrelid = $1 AND a.attnum > 0 AND NOT a.attisdropped
+		ORDER BY a.attnum`, table)
+}
+
+func primaryKey(attributes []attribute) []string {
+	return indexColumns(attributes, func(a attribute) int { return a.Primary })
+}
+
+func identityIndex(attributes []attribute) []string {
+	return indexColumns(attributes, func(a attribute) int { return a.Identity })
+}
+
+func indexColumns(attributes []attribute, place func(attribute) int) (names []string) {
+	byPlace := func(a, b attribute) int { return cmp.Compare(place(a), place(b)) }
+	for _, a := range slices.SortedFunc(slices.Values(attributes), byPlace) {
+		if place(a) > 0 {
+			names = append(names, a.Name)
+		}
+	}
+	return names
+}
+
+func findAttribute(attributes []attribute, name string) int {
+	return slices.IndexFunc(attributes, func(a attribute) bool { return a.Name == name })
+}
+
+// dataType is a type in the catalog.
+type dataType struct {
+	Name string
+	// Base and Modifier are set for a domain, Element for an array, and Labels for an enum.
+	Base     uint32
+	Modifier int32
+	Element  uint32
+	Labels   *string
+}
+
+// readType describes a type. One that has been dropped since the change counts as text.
+func readType(ctx context.Context, conn *pgx.Conn, oid uint32) (dataType, error) {
+	found, err := query[dataType](ctx, conn, "a type", `
+		SELECT typname, typbasetype, typtypmod, CASE WHEN typinput = 'array_in'::regproc THEN typelem ELSE 0 END,
+			(SELECT string_agg(enumlabel, ',' ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = t.oid)
+		FROM pg_type t WHERE oid = $1`, oid)
+	return append(found, dataType{Name: "text"})[0], err
+}

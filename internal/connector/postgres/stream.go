@@ -1,0 +1,147 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/connector/debezium"
+)
+
+// A batch ends when the server has been silent for linger, and at the latest maxLinger after its first record.
+const (
+	linger    = 5 * time.Millisecond
+	maxLinger = 100 * time.Millisecond
+)
+
+// stream is the replication connection. It reads only as much as a batch holds, so a large transaction waits on the server.
+type stream struct {
+	decoder
+	replication *pgconn.PgConn
+	// committed is the position that Kafka has. The server is never told more.
+	committed                 pglogrepl.LSN
+	nextStatus, nextHeartbeat time.Time
+}
+
+// openStream continues at p, and advances it. With a snapshot, it stops at the snapshot's place in the log.
+func (s *server) openStream(ctx context.Context, p *position, pending *snapshot) (*stream, error) {
+	conn, err := s.openReplication(ctx)
+	if err != nil {
+		return nil, err
+	}
+	publication := strings.ReplaceAll(quote(s.Config.String(keyPublication)), "'", "''")
+	options := pglogrepl.StartReplicationOptions{PluginArgs: []string{"proto_version '1'", "publication_names '" + publication + "'"}}
+	if err := pglogrepl.StartReplication(ctx, conn, quote(s.Config.String(keySlot)), p.resume, options); err != nil {
+		hangUp(conn)
+		return nil, wrap("read the replication slot "+s.Config.String(keySlot), err)
+	}
+	// Only now is the slot ours. It may have been replaced during a long snapshot.
+	slot, err := s.readSlot(ctx)
+	if err == nil && (slot == nil || slot.Confirmed > p.resume) {
+		err = s.errGap(slotIsAhead)
+	}
+	if err != nil {
+		hangUp(conn)
+		return nil, err
+	}
+	d := decoder{server: s, position: p, pending: pending, tables: map[uint32]*table{}}
+	return &stream{decoder: d, replication: conn, committed: slot.Confirmed}, nil
+}
+
+// read fills a batch. While no captured table changes, it adds a record that only has an offset, so that the slot can advance.
+func (s *stream) read(ctx context.Context, b *batch) error {
+	socket := s.replication.Conn()
+	defer context.AfterFunc(ctx, func() { _ = socket.SetReadDeadline(time.Now()) })()
+	heartbeat := s.Config.Millis(debezium.KeyHeartbeat)
+	end, filling := s.nextStatus, false
+	if heartbeat > 0 && s.nextHeartbeat.Before(end) {
+		end = s.nextHeartbeat
+	}
+	for urgent := false; !b.full() && !urgent && !s.caughtUp(); {
+		now := time.Now()
+		if !filling && len(b.records) > 0 {
+			end, filling = now.Add(maxLinger), true
+		}
+		deadline := end
+		if filling {
+			deadline = now.Add(linger)
+		}
+		_ = socket.SetReadDeadline(deadline)
+		if err := ctx.Err(); err != nil {
+			return err
+		} else if now.After(end) {
+			break
+		}
+		// The driver's own watch on a context would cost more than decoding a row.
+		message, err := s.replication.ReceiveMessage(context.Background())
+		if pgconn.Timeout(err) && !s.replication.IsClosed() {
+			if filling {
+				break
+			}
+			continue
+		} else if err != nil {
+			return wrap("read the log", err)
+		}
+		if urgent, err = s.handle(ctx, message, b); err != nil {
+			return err
+		}
+	}
+	if heartbeat > 0 && time.Now().After(s.nextHeartbeat) {
+		s.nextHeartbeat = time.Now().Add(heartbeat)
+		b.records = append(b.records, s.events.Heartbeat())
+		if statement := s.Config.String(debezium.KeyHeartbeatQuery); statement != "" {
+			return wrap("run "+debezium.KeyHeartbeatQuery, s.conn.PgConn().Exec(ctx, statement).Close())
+		}
+	}
+	switch {
+	case len(b.records) > 0:
+	case s.position.resume > s.committed || s.nextStatus.IsZero(): // without a first offset, a lost slot would go unnoticed
+		b.records = append(b.records, connect.Record{SourcePartition: s.events.Partition})
+	default:
+		return s.sendStatus(ctx)
+	}
+	return nil
+}
+
+// handle reports whether the server wants an answer now.
+func (s *stream) handle(ctx context.Context, message pgproto3.BackendMessage, b *batch) (urgent bool, err error) {
+	switch m := message.(type) {
+	case *pgproto3.ErrorResponse:
+		return false, wrap("read the log", pgconn.ErrorResponseToPgError(m))
+	case *pgproto3.CopyDone, *pgproto3.CommandComplete:
+		return false, wrap("read the log", io.EOF)
+	case *pgproto3.CopyData:
+		if len(m.Data) == 0 {
+			return false, errors.New("the server has sent an empty replication message")
+		}
+		if m.Data[0] == pglogrepl.PrimaryKeepaliveMessageByteID {
+			keepalive, err := pglogrepl.ParsePrimaryKeepaliveMessage(m.Data[1:])
+			if err == nil && s.begin == nil {
+				s.reach(keepalive.ServerWALEnd)
+			}
+			return keepalive.ReplyRequested, err
+		}
+		data, err := pglogrepl.ParseXLogData(m.Data[1:])
+		if err == nil {
+			err = s.decode(ctx, data, b)
+		}
+		if err != nil {
+			return false, fmt.Errorf("the change at %s: %w", data.WALStart, err)
+		}
+	}
+	return false, nil
+}
+
+func (s *stream) sendStatus(ctx context.Context) error {
+	s.nextStatus = time.Now().Add(s.Config.Millis(keyStatusInterval))
+	status := pglogrepl.StandbyStatusUpdate{WALWritePosition: s.committed}
+	return wrap("confirm the position in the log", pglogrepl.SendStandbyStatusUpdate(ctx, s.replication, status))
+}

@@ -1,0 +1,190 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pglogrepl"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/connector/debezium"
+)
+
+// table is one version of a captured table.
+type table struct {
+	*server
+	oid     uint32
+	name    debezium.TableName
+	columns []column
+	key     []int
+	schemas *debezium.Table
+}
+
+type column struct {
+	// Field has no schema, and codec is nil, if events lack the column.
+	connect.Field
+	codec *codec
+	// identity is set if the log has the column's old value.
+	identity bool
+	warned   bool
+}
+
+// tuple is a row as the server spells it.
+type tuple []cell
+
+type cell struct {
+	text string
+	null bool
+	// The log lacks a large value that is unchanged, and an old value that is absent from the replica identity.
+	unchanged, absent bool
+}
+
+func (s *server) newTable(ctx context.Context, oid uint32, name debezium.TableName, attributes []attribute, key []string) (*table, error) {
+	t := &table{server: s, oid: oid, name: name}
+	var all []string
+	for _, a := range attributes {
+		all = append(all, a.Name)
+	}
+	key = s.events.KeyColumns(name, all, key)
+	for _, a := range attributes {
+		c := column{Field: connect.Field{Name: a.Name}}
+		if s.events.CapturesColumn(name, a.Name) || slices.Contains(key, a.Name) {
+			var err error
+			if c.codec, err = s.codecOf(ctx, a.Type, a.Modifier); err != nil {
+				return nil, fmt.Errorf("column %s.%s: %w", name, a.Name, err)
+			}
+			if c.codec == nil {
+				s.Logger.Warn("events lack a column of an unknown type; set "+debezium.KeyUnknownTypes, "table", name.String(), "column", a.Name)
+			} else {
+				c.Schema = new(*c.codec.schema)
+				c.Schema.Optional, c.Schema.Default = !a.NotNull, c.codec.defaultOf(a.Default)
+			}
+		}
+		t.columns = append(t.columns, c)
+	}
+	for _, name := range key {
+		t.key = append(t.key, t.find(name))
+	}
+	return t, t.buildSchemas()
+}
+
+func (t *table) buildSchemas() (err error) {
+	fields := make([]connect.Field, len(t.columns))
+	for i, c := range t.columns {
+		fields[i] = c.Field
+	}
+	t.schemas, err = t.events.NewTable(t.name, fields, t.key)
+	return err
+}
+
+func (t *table) find(name string) int {
+	return slices.IndexFunc(t.columns, func(c column) bool { return c.Name == name })
+}
+
+// tuple returns nil for nil. Unless data is whole, it has only the replica identity.
+func (t *table) tuple(data *pglogrepl.TupleData, whole bool) tuple {
+	if data == nil {
+		return nil
+	}
+	row := make(tuple, len(t.columns))
+	for i, c := range data.Columns[:min(len(row), len(data.Columns))] {
+		row[i] = cell{text: string(c.Data), null: c.DataType == 'n', unchanged: c.DataType == 'u', absent: !whole && !t.columns[i].identity}
+	}
+	return row
+}
+
+// append adds the records of a change to a batch.
+func (t *table) append(b *batch, op debezium.Op, before, after tuple, source *connect.Struct) (err error) {
+	if t.events.Skips(op) {
+		return nil
+	}
+	c := debezium.Change{Op: op, Source: source}
+	if before != nil {
+		if i := slices.IndexFunc(t.key, func(i int) bool { return before[i].absent }); i < 0 {
+			c.NewKey = after != nil && slices.ContainsFunc(t.key, func(i int) bool { return before[i] != after[i] })
+		} else if op == debezium.Delete {
+			return fmt.Errorf("a delete from %s lacks the key column %q, which is not in the table's replica identity; "+
+				"name the identity's columns in message.key.columns, or add d to skipped.operations", t.name, t.columns[t.key[i]].Name)
+		}
+	}
+	if c.Before, err = t.values(before); err != nil {
+		return err
+	}
+	if c.After, err = t.values(after); err != nil {
+		return err
+	}
+	b.records = t.events.Append(b.records, t.schemas, c)
+	return nil
+}
+
+func (t *table) values(row tuple) (values []any, err error) {
+	if row == nil {
+		return nil, nil
+	}
+	values = make([]any, len(row))
+	for i, cell := range row {
+		c := &t.columns[i]
+		switch {
+		case c.codec == nil:
+			continue
+		case cell.absent:
+			if !c.Schema.Optional {
+				values[i] = c.filler()
+			}
+		case cell.unchanged:
+			values[i] = c.codec.placeholder(t.Config.String(debezium.KeyPlaceholder))
+		case !cell.null:
+			if values[i], err = c.codec.parse(cell.text); err != nil {
+				if values[i], err = nil, t.tolerate(c, err); err != nil {
+					return nil, err
+				}
+			}
+		}
+		if err := t.admitNull(c, values[i]); err != nil {
+			return nil, err
+		}
+	}
+	return values, nil
+}
+
+// filler returns what Debezium puts into a required field of an old row that has only its key.
+func (c *column) filler() any {
+	if c.Schema.Default != nil {
+		return c.Schema.Default
+	}
+	return c.codec.zero
+}
+
+// tolerate decides about a value that its field cannot hold.
+func (t *table) tolerate(c *column, reason error) error {
+	mode := t.Config.String(debezium.KeyFailureMode)
+	if mode == "fail" {
+		return fmt.Errorf("column %s.%s: %w; exclude the column, or set %s=warn to get null", t.name, c.Name, reason, debezium.KeyFailureMode)
+	}
+	if mode == "warn" && !c.warned {
+		c.warned = true
+		t.Logger.Warn("a column has values that become null", "table", t.name.String(), "column", c.Name, "reason", reason)
+	}
+	return nil
+}
+
+// admitNull makes a field optional if its value needs that. The catalog may be newer than the change, and so be stricter.
+func (t *table) admitNull(c *column, value any) error {
+	if elements, ok := value.([]any); ok && !c.Schema.Value.Optional && slices.Contains(elements, nil) {
+		c.Schema = new(*c.Schema)
+		c.Schema.Value = optional(c.Schema.Value)
+	} else if value == nil && !c.Schema.Optional {
+		c.Schema = optional(c.Schema)
+		c.Schema.Default = nil
+	} else {
+		return nil
+	}
+	return t.buildSchemas()
+}
+
+func optional(s *connect.Schema) *connect.Schema {
+	s = new(*s)
+	s.Optional = true
+	return s
+}
