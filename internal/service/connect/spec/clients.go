@@ -22,6 +22,10 @@ func (c *Connector) ClientProperties(kind string) map[string]string {
 		// Java's default would hand a sink the aborted records of exactly-once sources.
 		properties["isolation.level"] = "read_committed"
 		properties["max.poll.interval.ms"] = "300000"
+		// With the consumer's own default, a sink that restarts after a crash would wait 45 seconds for its partitions.
+		for _, name := range []string{"session.timeout.ms", "heartbeat.interval.ms"} {
+			properties[name] = c.Worker.Config.String(name)
+		}
 	}
 	maps.Copy(properties, c.Worker.Client)
 	delete(properties, "client.id")
