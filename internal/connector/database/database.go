@@ -27,7 +27,7 @@ const (
 	keyQuote    = "quote.sql.identifiers"
 )
 
-// Keys returns the keys that Open reads.
+// Keys returns the keys that Open reads, and Confluent's other keys for a connection.
 func Keys() []connect.Key {
 	return []connect.Key{
 		{
@@ -46,6 +46,9 @@ func Keys() []connect.Key {
 			Name: keyQuote, Default: "always", Values: []string{"always", "never"},
 			Doc: "With never, the database's rules for unquoted names apply: PostgreSQL uses lower case.",
 		},
+		{Name: "dialect.name", Importance: connect.Low, Doc: "Has no effect: the URL decides the dialect."},
+		{Name: "connection.attempts", Importance: connect.Low, Doc: "Has no effect: errors.retry.timeout limits the retries."},
+		{Name: "connection.backoff.ms", Importance: connect.Low, Doc: "Has no effect: errors.retry.delay.max.ms limits the pause."},
 	}
 }
 
@@ -89,7 +92,7 @@ func Open(ctx context.Context, env connect.Env, readOnly bool) (*DB, error) {
 	defer cancel()
 	if err := db.PingContext(ctx); err != nil {
 		_ = db.Close()
-		return nil, db.Wrap(fmt.Sprintf("connect to %s at %s", dialect.Name, u.Host+u.Path), err)
+		return nil, db.Wrap(fmt.Sprintf("connect to %s at %s", dialect.Name, u.Host+u.Path), explainConnect(err))
 	}
 	return db, nil
 }

@@ -55,7 +55,9 @@ func (Source) Definition() connect.Definition {
 			{Name: "numeric.precision.mapping", Default: "false", Unsupported: "set numeric.mapping=precision_only"},
 			{Name: "timestamp.columns.mapping", Unsupported: "use one connector for each timestamp.column.name"},
 			{Name: "incrementing.column.mapping", Unsupported: "use one connector for each incrementing.column.name"},
-			{Name: "transaction.isolation.mode", Default: "DEFAULT", Unsupported: "each query reads with the database's default"},
+			{Name: "transaction.isolation.mode", Default: "DEFAULT", Values: []string{"DEFAULT", "READ_COMMITTED", "REPEATABLE_READ"},
+				Importance: connect.Low, Doc: "Has no effect: each poll is one statement, with the database's default isolation."},
+			{Name: "table.poll.interval.ms", Importance: connect.Low, Doc: "Has no effect: the connector looks for new tables every minute."},
 		}...),
 	}
 }
