@@ -3,6 +3,7 @@ package connect
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -49,6 +50,9 @@ func offsets(a *app.App) *cobra.Command {
 		if *reset || *from != "" {
 			change := func() error { return w.call(ctx, method, target, body, nil) }
 			if err := w.destroy(ctx, a, harm, name, "change the offsets of connector "+name, change); err != nil {
+				if f, ok := errors.AsType[*failure.Error](err); ok && strings.Contains(f.Why, "STOPPED state") {
+					f.Try = "klamm connect stop " + name
+				}
 				return err
 			}
 			a.Say("%s the offsets of connector %s", app.Verb(*harm.DryRun, "changed", "would change"), name)

@@ -147,9 +147,12 @@ func (f *WorkerFlags) Read(a *app.App, c *cobra.Command, files []string) (*Worke
 			err = errors.Join(err, fmt.Errorf("name: an earlier file has the name %q too", creation.Name))
 		}
 		if err = errors.Join(err, stateErr); err != nil {
-			return nil, &failure.Error{
-				Code: failure.CodeConfig, What: files[i] + " is not a valid connector", Why: err.Error(), Try: "klamm connect plugins CLASS",
+			try := "klamm connect plugins"
+			if plugin, err := worker.Find(strings.TrimSpace(creation.Config.Set()["connector.class"])); err == nil {
+				class := plugin.Definition().Class
+				try += " " + class[strings.LastIndexByte(class, '.')+1:]
 			}
+			return nil, &failure.Error{Code: failure.CodeConfig, What: files[i] + " is not a valid connector", Why: err.Error(), Try: try}
 		}
 	}
 	return w, nil

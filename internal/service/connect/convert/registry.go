@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/sr"
@@ -211,6 +212,20 @@ func (c *registryConverter) findID(ctx context.Context, subject, text string) (i
 		err = errors.Join(err, errors.New("register the schema, or set auto.register.schemas=true"))
 	}
 	return found.ID, err
+}
+
+// CheckRegistry tries the connection to a converter's schema registry, if it uses one. It writes nothing.
+func CheckRegistry(ctx context.Context, c Converter) error {
+	r, ok := c.(*registryConverter)
+	if !ok {
+		return nil
+	}
+	_, err := r.client.SupportedTypes(ctx)
+	// The user may have rights only on subjects.
+	if refusal, ok := errors.AsType[*sr.ResponseError](err); err == nil || ok && refusal.StatusCode == http.StatusForbidden {
+		return nil
+	}
+	return classify(err)
 }
 
 // classify makes an error of the registry's client retriable, unless it is a verdict on the schema.

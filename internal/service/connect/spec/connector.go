@@ -97,6 +97,8 @@ func (c *Connector) resolve(raw map[string]string) (values map[string]string, pr
 				part, _ := providers.Expand(ref)
 				c.secrets = append(c.secrets, part)
 			}
+		} else {
+			c.warnOfUnresolved(key, value)
 		}
 		c.secrets = append(c.secrets, secretsIn(key, value, secretKeys)...)
 	}
@@ -116,9 +118,11 @@ func (c *Connector) parse(values map[string]string) []*connect.KeyError {
 	valid := err == nil
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if !defines(definition.Keys, key) {
-			c.Warnings = append(c.Warnings, key+" is unknown and ignored")
+			c.Warnings = append(c.Warnings, unknownKey("", key, definition.Keys))
 		}
 	}
+	c.warnOfUnlisted("transforms")
+	c.warnOfUnlisted("predicates")
 	c.Transforms, err = transform.NewChain(values)
 	problems = slices.Concat(problems, KeyErrors(err), c.setConverters(c.Config, c.Worker.Config), c.checkOverrides())
 	if IsSink(c.Plugin) {

@@ -86,8 +86,8 @@ func ParseFile(name string, data []byte) (c Creation, err error) {
 		if json.Unmarshal([]byte(decoded), &fields) == nil && fields["config"] != nil {
 			into = &c
 		}
-		if err := json.Unmarshal([]byte(decoded), into); err != nil {
-			return c, fmt.Errorf("%s: %w", name, text.ExplainJSON(err))
+		if err := text.UnmarshalJSON([]byte(decoded), into); err != nil {
+			return c, fmt.Errorf("%s: %w", name, err)
 		}
 	} else {
 		f, err := properties.Parse(name, data)

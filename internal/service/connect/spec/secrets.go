@@ -26,8 +26,9 @@ var (
 
 const (
 	// secretNames finds secrets among keys that no definition describes, such as the overrides and the keys of Java's connectors.
-	secretNames = `(?i)(password|passwd|passphrase|secret|secret\.(access\.)?key|\.token|api\.?key|credentials|jaas\.config|user\.info|` +
-		`keystore\.key|\.key\.pem|private\.key|authorization)$`
+	// It includes misspellings of "password".
+	secretNames = `(?i)(pas+w[or]*[dt]|pwd|\.pass|passphrase|secret|secret\.(access\.)?key|\.token|api\.?key|credentials|` +
+		`jaas\.config|user\.info|keystore\.key|\.key\.pem|private\.key|authorization)$`
 	passwordsInURLs = `(?i)://[^/:@\s]*:([^/\s]*)@|[?&;](?:ssl)?(?:password|pwd)=([^&;\s]*)`
 )
 

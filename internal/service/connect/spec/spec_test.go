@@ -62,6 +62,10 @@ func TestTheWorkersLoginDoesNotGoToBrokersThatAConnectorNames(t *testing.T) {
 func TestRedactHidesSecretsButNotReferences(t *testing.T) {
 	for line, want := range map[string]string{
 		"connection.password x":                           Hidden,
+		"connection.pasword x":                            Hidden,
+		"connection.passwrod x":                           Hidden,
+		"connection.pwd x":                                Hidden,
+		"connection.pass x":                               Hidden,
 		"connection.password ${file:/etc/db:password}":    "${file:/etc/db:password}",
 		"consumer.override.sasl.jaas.config x ${env:P};":  Hidden,
 		"value.converter.basic.auth.user.info me:x":       Hidden,

@@ -54,7 +54,7 @@ func ParseWorker(values map[string]string, prefix string, environ []string) (*Wo
 		case client.KnownProperty(key):
 			w.Client[key] = values[key]
 		default:
-			w.Warnings = append(w.Warnings, prefix+key+" is unknown and ignored")
+			w.Warnings = append(w.Warnings, unknownKey(prefix, key, definition.Keys))
 		}
 	}
 	for key, err := range w.providers().Unusable {

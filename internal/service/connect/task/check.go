@@ -15,6 +15,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service/connect/convert"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 )
 
@@ -58,8 +59,8 @@ type Check struct {
 	Logger *slog.Logger
 }
 
-// Run tries the connections to the other system and to Kafka, and the rights on the topics. It returns the first records after
-// transforms, whatever the connector's offsets are.
+// Run tries the connections to the other system, the registries and Kafka, and the rights on the topics. It returns the first
+// records after transforms, whatever the connector's offsets are.
 func (k Check) Run(ctx context.Context) (records []connect.Record, err error) {
 	c, err := k.Worker.Parse(k.Config)
 	if err != nil {
@@ -70,6 +71,12 @@ func (k Check) Run(ctx context.Context) (records []connect.Record, err error) {
 			if err := checker.Check(ctx, k.env(c)); err != nil {
 				return err
 			}
+		}
+		if err := convert.CheckRegistry(ctx, c.Key.Converter); err != nil {
+			return fmt.Errorf("key.converter: %w", err)
+		}
+		if err := convert.CheckRegistry(ctx, c.Value.Converter); err != nil {
+			return fmt.Errorf("value.converter: %w", err)
 		}
 		if spec.IsSink(c.Plugin) {
 			records, err = k.readTopics(ctx, c)

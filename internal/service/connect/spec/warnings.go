@@ -1,0 +1,45 @@
+package spec
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/protocol/config"
+)
+
+// maxTypos is the most letters in which a misspelt key differs from the intended one.
+const maxTypos = 2
+
+// unknownKey returns the warning about a key that none of keys defines.
+func unknownKey(prefix, name string, keys []connect.Key) string {
+	suggestion, least := "", maxTypos+1
+	for _, key := range keys {
+		if d := config.Distance(strings.ToLower(name), key.Name, least); d < least && !strings.HasSuffix(key.Name, "*") {
+			suggestion, least = "; did you mean "+prefix+key.Name+"?", d
+		}
+	}
+	return prefix + name + " is unknown and ignored" + suggestion
+}
+
+// warnOfUnlisted warns of transforms or predicates that have keys, but are missing from the list in the key kind.
+func (c *Connector) warnOfUnlisted(kind string) {
+	for _, key := range slices.Sorted(maps.Keys(c.Config.Prefixed(kind + "."))) {
+		listed := slices.ContainsFunc(c.Config.List(kind), func(alias string) bool { return strings.HasPrefix(key, alias+".") })
+		if alias, ok := strings.CutSuffix(key, ".type"); ok && !listed {
+			c.Warnings = append(c.Warnings, fmt.Sprintf("%s.%s.* has no effect; add %s to the key %s", kind, alias, alias, kind))
+		}
+	}
+}
+
+// warnOfUnresolved warns of a value that is still a reference after expansion. It ignores a value with other text around the
+// reference, which may be a password that only looks like one.
+func (c *Connector) warnOfUnresolved(key, value string) {
+	if value = strings.TrimSpace(value); value != "" && reference().FindString(value) == value {
+		provider, _, _ := strings.Cut(strings.TrimPrefix(value, "${"), ":")
+		c.Warnings = append(c.Warnings, fmt.Sprintf("%s refers to the config provider %s, which the worker lacks, so its text is used "+
+			"as it is; set config.providers in the worker's file", key, provider))
+	}
+}
