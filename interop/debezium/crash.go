@@ -26,7 +26,8 @@ func (r *rig) crash(ctx context.Context) error {
 	// Small batches keep the worker from finishing between two faults.
 	path, err := r.writeProperties("crashes", r.connector("crashes", "klamm", fmt.Sprint("max.batch.size=", max(1, half/1000)),
 		"value.converter=org.apache.kafka.connect.json.JsonConverter", "value.converter.schemas.enable=false"))
-	worker := &procs.Process{Args: []string{r.klamm, "connect", "run", path, "-b", r.bootstrap, "--listen", "", "--timeout", "3m"}, Log: path + ".log"}
+	worker := &procs.Process{Log: path + ".log"}
+	worker.Args = []string{r.klamm, "connect", "run", path, "-b", r.bootstrap, "--listen", "", "--timeout", "3m"}
 	if err := errors.Join(err, worker.Start()); err != nil {
 		return err
 	}
@@ -63,14 +64,16 @@ func (r *rig) crash(ctx context.Context) error {
 		if err == nil && last >= end {
 			err = errors.New("the rows were copied before the first fault; use more")
 		}
-		if err := errors.Join(err, procs.Attack(rng, during, after, []*procs.Process{worker}, []*procs.Process{&r.postgres}, r.brokers)); err != nil {
+		groups := [][]*procs.Process{{worker}, {&r.postgres}, r.brokers}
+		if err := errors.Join(err, procs.Attack(rng, during, after, groups...)); err != nil {
 			return err
 		}
 		if end == half {
 			for last < half && err == nil {
 				last, err = reach(half)
 			}
-			if err := errors.Join(err, procs.Retry(ctx, func() error { return r.copyIn(ctx, "klamm", "items", half+1, 2*half) })); err != nil {
+			load := func() error { return r.copyIn(ctx, "klamm", "items", half+1, 2*half) }
+			if err := errors.Join(err, procs.Retry(ctx, load)); err != nil {
 				return err
 			}
 		}

@@ -46,7 +46,7 @@ const (
 // Keys returns the keys of every connector. port is the database's default port.
 func Keys(port string) []connect.Key {
 	keys := []connect.Key{
-		{Name: KeyHostname, Required: true, Importance: connect.High, Doc: "The database's host."},
+		{Name: KeyHostname, Required: true, Importance: connect.High, Validate: validateHost, Doc: "The database's host."},
 		{Name: KeyPort, Type: connect.KeyInt, Default: port, Validate: connect.AtLeast(1), Doc: "The database's port."},
 		{Name: KeyUser, Required: true, Importance: connect.High, Doc: "The database user."},
 		{Name: KeyPassword, Type: connect.KeyPassword, Importance: connect.High, Doc: "The user's password."},
@@ -112,6 +112,14 @@ func choice(name, doc string, values ...string) connect.Key {
 // Unsupported returns a key of Debezium that is refused unless it has the given value.
 func Unsupported(name, value, remedy string) connect.Key {
 	return connect.Key{Name: name, Default: value, Importance: connect.Low, Unsupported: remedy, Doc: "Not supported: " + remedy + "."}
+}
+
+// validateHost refuses what a driver would take for a local socket or a list of hosts.
+func validateHost(host string) error {
+	if replaceOthers(host, ".-:") != host {
+		return errors.New("expected one host name or IP address")
+	}
+	return nil
 }
 
 func validatePrefix(prefix string) error {

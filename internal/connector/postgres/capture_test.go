@@ -35,8 +35,10 @@ func TestSnapshotThenLogThroughSchemaChanges(t *testing.T) {
 	}
 	// The task sees these changes only when the catalog has moved on.
 	f.crash()
-	f.exec("INSERT INTO items VALUES (4, NULL)", "UPDATE items SET id = 5, name = 'e' WHERE id = 4", "ALTER TABLE items ALTER name SET NOT NULL",
-		"ALTER TABLE items ADD n int; INSERT INTO items VALUES (6, 'f', 1)", "ALTER TABLE items RENAME id TO key", "DELETE FROM items WHERE key = 6",
+	f.exec("INSERT INTO items VALUES (4, NULL)", "UPDATE items SET id = 5, name = 'e' WHERE id = 4",
+		"ALTER TABLE items ALTER name SET NOT NULL",
+		"ALTER TABLE items ADD n int; INSERT INTO items VALUES (6, 'f', 1)", "ALTER TABLE items RENAME id TO key",
+		"DELETE FROM items WHERE key = 6",
 		"TRUNCATE items", "CREATE TABLE brief (id int PRIMARY KEY); INSERT INTO brief VALUES (7); DROP TABLE brief")
 	f.expect(f.drain(), "c[4 <nil>] d[4 <nil>] -[4] c[5 e] c[6 f 1] d[6  <nil>] -[6] t c[7]")
 }
@@ -49,7 +51,8 @@ func TestCrashesDuringASnapshotOfChangingTablesLoseAndDoubleNothing(t *testing.T
 		f.exec("CREATE TABLE a (k int PRIMARY KEY, v int)",
 			`CREATE TABLE b (k text COLLATE "und-x-icu", v int, PRIMARY KEY (k, v))`,
 			"CREATE TABLE c (k int, v int)", "ALTER TABLE a REPLICA IDENTITY FULL", "ALTER TABLE c REPLICA IDENTITY FULL",
-			"INSERT INTO a SELECT n * 3, 0 FROM generate_series(0, 15) n", "INSERT INTO c SELECT n % 6, nullif(n % 2, 0) FROM generate_series(0, 17) n",
+			"INSERT INTO a SELECT n * 3, 0 FROM generate_series(0, 15) n",
+			"INSERT INTO c SELECT n % 6, nullif(n % 2, 0) FROM generate_series(0, 17) n",
 			"INSERT INTO b SELECT chr(65 + n + n % 2 * 32), n FROM generate_series(0, 15) n")
 		state := map[string]int{}
 		apply := func(records []connect.Record) {

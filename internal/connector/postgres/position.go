@@ -94,11 +94,12 @@ func parsePosition(offset map[string]any) (p *position, err error) {
 	if err != nil {
 		return nil, err
 	}
+	inSnapshot := offset["snapshot"] != nil && offset["snapshot"] != false
 	if text, ok := offset[offsetCursor].(string); ok {
 		if json.Unmarshal([]byte(text), &p.cursor) != nil || !p.cursor.valid() {
 			return nil, fmt.Errorf("the offset's field %s is damaged; delete the connector's offsets for a new snapshot", offsetCursor)
 		}
-	} else if s := offset["snapshot"]; s != nil && s != false && offset["snapshot_completed"] != true && offset["last_snapshot_record"] != true {
+	} else if inSnapshot && offset["snapshot_completed"] != true && offset["last_snapshot_record"] != true {
 		return nil, nil // Debezium does not record how far its snapshot has come
 	}
 	return p, nil

@@ -71,7 +71,8 @@ func (s *server) planPublication(ctx context.Context) (p publication, err error)
 	}
 	if keyless := names(p.added, func(r relation) bool { return !r.Identified }); len(keyless) > 0 {
 		return p, fmt.Errorf("publishing %s would make PostgreSQL refuse your application's UPDATE and DELETE there, for lack of a key; "+
-			"add a primary key, run ALTER TABLE with REPLICA IDENTITY FULL, or exclude the table and set %s=filtered", list(keyless), keyAutocreate)
+			"add a primary key, run ALTER TABLE with REPLICA IDENTITY FULL, or exclude the table and set %s=filtered",
+			list(keyless), keyAutocreate)
 	}
 	return p, nil
 }
@@ -125,7 +126,8 @@ const slotIsAhead = "is ahead of the connector's offset: it was recreated, or an
 
 func (s *server) errGap(reason string) error {
 	return fmt.Errorf("the replication slot %s %s, so changes may be missing; "+
-		"to start again with a new snapshot, stop the connector, delete its offsets and drop the slot", s.Config.String(keySlot), reason)
+		"to start again with a new snapshot, stop the connector, delete its offsets and drop the slot",
+		s.Config.String(keySlot), reason)
 }
 
 // settings are what logical decoding needs from the server and the user.
@@ -179,11 +181,13 @@ func (s *server) check(ctx context.Context) error {
 	switch {
 	case p.statement == "" || settings.Super:
 	case s.Config.String(keyAutocreate) == "all_tables":
-		problems = append(problems, fmt.Errorf("only a superuser can publish all tables; create the publication, or set %s=filtered", keyAutocreate))
+		const remedy = "create the publication, or set " + keyAutocreate + "=filtered"
+		problems = append(problems, errors.New("only a superuser can publish all tables; "+remedy))
 	case !p.exists && !settings.CanPublish:
 		problems = append(problems, errors.New("the user may not create the publication; create it, or grant CREATE on the database"))
 	default:
-		report("the user must own %s to publish it; create the publication yourself", names(p.added, func(r relation) bool { return !r.Owned }))
+		foreign := names(p.added, func(r relation) bool { return !r.Owned })
+		report("the user must own %s to publish it; create the publication yourself", foreign)
 	}
 	report("the publication lacks %s; add it with ALTER PUBLICATION, or exclude it", p.missing)
 	if s.wantsSnapshot() {

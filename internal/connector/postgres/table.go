@@ -55,7 +55,8 @@ func (s *server) newTable(ctx context.Context, oid uint32, name debezium.TableNa
 				return nil, fmt.Errorf("column %s.%s: %w", name, a.Name, err)
 			}
 			if c.codec == nil {
-				s.Logger.Warn("events lack a column of an unknown type; set "+debezium.KeyUnknownTypes, "table", name.String(), "column", a.Name)
+				s.Logger.Warn("events lack a column of an unknown type; set "+debezium.KeyUnknownTypes,
+					"table", name.String(), "column", a.Name)
 			} else {
 				c.Schema = new(*c.codec.schema)
 				c.Schema.Optional, c.Schema.Default = !a.NotNull, c.codec.defaultOf(a.Default)
@@ -160,7 +161,8 @@ func (c *column) filler() any {
 func (t *table) tolerate(c *column, reason error) error {
 	mode := t.Config.String(debezium.KeyFailureMode)
 	if mode == "fail" {
-		return fmt.Errorf("column %s.%s: %w; exclude the column, or set %s=warn to get null", t.name, c.Name, reason, debezium.KeyFailureMode)
+		return fmt.Errorf("column %s.%s: %w; exclude the column, or set %s=warn to get null",
+			t.name, c.Name, reason, debezium.KeyFailureMode)
 	}
 	if mode == "warn" && !c.warned {
 		c.warned = true

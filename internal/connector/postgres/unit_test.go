@@ -22,7 +22,8 @@ func TestKeysThatWouldChangeTheDataAreRefusedByName(t *testing.T) {
 	for key, value := range map[string]string{
 		"column.mask.with.5.chars": "a.b.c", "column.mask.hash.SHA-256.with.salt.x": "a.b.c", "column.truncate.to.3.chars": "a.b.c",
 		"column.blacklist": "a.b.c", "plugin.name": "decoderbufs", "snapshot.mode": "always", "provide.transaction.metadata": "true",
-		"slot.name": `a" b`, "topic.prefix": "a b", "table.include.list": "(?!a).*", "skipped.operations": "x", "message.key.columns": "a",
+		"database.hostname": "/run/postgresql", "slot.name": `a" b`,
+		"topic.prefix": "a b", "table.include.list": "(?!a).*", "skipped.operations": "x", "message.key.columns": "a",
 	} {
 		if _, err := parseConfig(map[string]string{key: value}); err == nil || !strings.HasPrefix(err.Error(), key+": ") {
 			t.Errorf("%s=%s gives %v", key, value, err)
@@ -33,7 +34,8 @@ func TestKeysThatWouldChangeTheDataAreRefusedByName(t *testing.T) {
 func TestOffsets(t *testing.T) {
 	type offset = map[string]any
 	n := func(i int64) int64 { return i }
-	ours := &position{resume: 90, commit: 70, xid: 5, lsn: 60, count: 3, kind: "INSERT", micros: 1, cursor: &cursor{7, []string{"id"}, false, []string{"9"}}}
+	ours := &position{resume: 90, commit: 70, xid: 5, lsn: 60, count: 3, kind: "INSERT", micros: 1}
+	ours.cursor = &cursor{Table: 7, Columns: []string{"id"}, After: []string{"9"}}
 	for _, c := range []struct {
 		offset offset
 		want   *position

@@ -23,7 +23,8 @@ func stringStruct(name string, fields ...string) *connect.Schema {
 // change returns an event for a row of an outbox table, or a tombstone if op is empty.
 func change(op, payload string) connect.Record {
 	key := connect.NewStruct(stringStruct("db.t1.Key", "id")).Set("id", "1")
-	row := &connect.Struct{Schema: stringStruct("db.t1.Value", "id", "aggregatetype", "aggregateid", "payload"), Values: []any{"1", "A", "7", payload}}
+	row := connect.NewStruct(stringStruct("db.t1.Value", "id", "aggregatetype", "aggregateid", "payload"))
+	row.Values = []any{"1", "A", "7", payload}
 	source := connect.NewStruct(stringStruct("Source", "table")).Set("table", "t1")
 	event := connect.NewStruct(stringStruct("db.t1.Envelope", "before", "after", "source", "op")).Set("source", source).Set("op", op)
 	event.Schema.Fields[0].Schema, event.Schema.Fields[1].Schema, event.Schema.Fields[2].Schema = row.Schema, row.Schema, source.Schema
@@ -69,7 +70,8 @@ func transformed(t *testing.T, r connect.Record, class string, pairs ...string) 
 
 // interop/debezium compares these transforms with Debezium's own.
 func TestDebeziumsTransforms(t *testing.T) {
-	const unwrap, route, outbox, mode = "ExtractNewRecordState ", "ByLogicalTableRouter ", "outbox.EventRouter ", "delete.tombstone.handling.mode="
+	const unwrap, route, outbox = "ExtractNewRecordState ", "ByLogicalTableRouter ", "outbox.EventRouter "
+	const mode = "delete.tombstone.handling.mode="
 	const expand = outbox + "table.expand.json.payload=true"
 	for _, c := range []struct{ op, payload, config, want string }{
 		{"c", "p", unwrap + "add.fields=op,table:t add.headers=source.table", `"payload":"p","__op":"c","__t":"t1"}; __source_table=t1`},
@@ -83,7 +85,8 @@ func TestDebeziumsTransforms(t *testing.T) {
 		{"t", "", unwrap, "dropped <nil>"},
 		{"", "", unwrap + mode + "rewrite-with-tombstone", `db.t1 {"id":"1"} ;`},
 		{"c", "p", route + "topic.regex=(.*)[0-9] topic.replacement=$1", `db.t {"id":"1","__dbz__physicalTableIdentifier":"db.t1"} {"before"`},
-		{"", "", route + "topic.regex=.* topic.replacement=x key.field.name=n key.field.regex=.*(.) key.field.replacement=$1", `x {"id":"1","n":"1"} ;`},
+		{"", "", route + "topic.regex=.* topic.replacement=x key.field.name=n key.field.regex=.*(.) key.field.replacement=$1",
+			`x {"id":"1","n":"1"} ;`},
 		{"", "", route + "topic.regex=db topic.replacement=x", `db.t1 {"id":"1"} ;`},
 		{"c", "p", outbox, `outbox.event.A "7" "p"; id=1`},
 		{"c", "p", outbox + "table.fields.additional.placement=id:envelope:n,aggregateid:header", `{"payload":"p","n":"1"}; id=1 aggregateid=7`},
@@ -91,7 +94,8 @@ func TestDebeziumsTransforms(t *testing.T) {
 		{"c", "p", outbox + "route.by.field=kind", `has no field "kind"`},
 		{"d", "p", outbox, "dropped <nil>"},
 		{"u", "p", outbox + "table.op.invalid.behavior=fatal", "was updated"},
-		{"c", `{"z":[1,2.5],"n":null,"a":[{"x":1},{"y":9007199254740993}]}`, expand, `{"z":[1.0,2.5],"a":[{"x":1,"y":null},{"x":null,"y":9007199254740993}]}`},
+		{"c", `{"z":[1,2.5],"n":null,"a":[{"x":1},{"y":9007199254740993}]}`, expand,
+			`{"z":[1.0,2.5],"a":[{"x":1,"y":null},{"x":null,"y":9007199254740993}]}`},
 		{"c", `[1,"a"]`, expand, `"[1,\"a\"]"`},
 	} {
 		words := strings.Fields(c.config)

@@ -21,7 +21,7 @@ func outboxKeys() []connect.Key {
 		{Name: "table.field.event.key", Default: "aggregateid", Doc: "The column for the key."},
 		{Name: "table.field.event.payload", Default: "payload", Doc: "The column for the value."},
 		{Name: "table.field.event.timestamp", Doc: "The column for the record's time."},
-		{Name: keyPlacements, Type: connect.KeyList, Doc: "More columns, each as COLUMN:header, :envelope or :partition, and an optional :NAME."},
+		{Name: keyPlacements, Type: connect.KeyList, Doc: "More columns, as COLUMN:header, :envelope or :partition, then :NAME."},
 		{Name: "table.expand.json.payload", Type: connect.KeyBoolean, Default: "false", Doc: "Whether a payload in JSON becomes a struct."},
 		{
 			Name: "table.op.invalid.behavior", Default: "warn", Values: []string{"warn", "error", "fatal"},

@@ -131,7 +131,9 @@ func TestMistakesNameTheirKeys(t *testing.T) {
 		"transforms.d.type=TimestampRouter", "transforms.d.timestamp.format=yyyy-MM-ddTHH",
 		"transforms.e.type=HeaderFrom$Key"))
 	for _, want := range []string{
-		"predicates.p.type: ", `transforms.a.type: the class "com.example.Mine" is unknown; use one of ByLogicalTableRouter, Cast$Key`, "transforms.b.predicate: ",
+		"predicates.p.type: ",
+		`transforms.a.type: the class "com.example.Mine" is unknown; use one of ByLogicalTableRouter, Cast$Key`,
+		"transforms.b.predicate: ",
 		"transforms.c.replacement: ", "transforms.d.timestamp.format: ", "transforms.e.fields: ", "transforms.e.operation: ", "listed twice",
 	} {
 		if !strings.Contains(fmt.Sprint(err), want) {

@@ -189,7 +189,8 @@ func (u *unwrapper) apply(r *connect.Record) (bool, error) {
 func (u *unwrapper) markTombstone(r *connect.Record) {
 	for _, f := range u.headers {
 		if f.name == "op" {
-			r.Headers = append(slices.Clip(r.Headers), connect.Header{Key: f.as, Schema: &connect.Schema{Type: connect.TypeString}, Value: "d"})
+			header := connect.Header{Key: f.as, Schema: &connect.Schema{Type: connect.TypeString}, Value: "d"}
+			r.Headers = append(slices.Clip(r.Headers), header)
 		}
 	}
 }
