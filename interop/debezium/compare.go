@@ -245,7 +245,7 @@ func (r *rig) takeOver(ctx context.Context, java *worker, variants []string) err
 	}
 	ours, err := r.startWorker("java", false, r.port+9)
 	defer ours.Kill()
-	if err := errors.Join(err, ours.create(ctx, name, append(properties, "transforms=row"))); err != nil {
+	if err := errors.Join(err, ours.create(ctx, name, append(properties, "transforms=row", "max.batch.size=100"))); err != nil {
 		return err
 	}
 	if err := ours.call(ctx, "PUT", path+"/resume", nil, ""); err != nil {

@@ -157,6 +157,22 @@ func TestTheSlotFollowsCommitsAndIdleTime(t *testing.T) {
 	}
 }
 
+// A tombstone with a made-up key would delete another row downstream.
+func TestADeleteWithoutTheEventsKeyFailsTheTask(t *testing.T) {
+	f := newFixture(t, "message.key.columns=public.items:name")
+	f.exec(items, "INSERT INTO items VALUES (1, 'a')")
+	f.drain()
+	f.exec("DELETE FROM items")
+	var err error
+	for err == nil {
+		_, err = f.task.Poll(f.ctx)
+	}
+	f.fails(err, "public.items", `"name"`, "skipped.operations")
+	f.crash()
+	f.set("message.key.columns=")
+	f.expect(f.drain(), "d[1 <nil>] -[1]")
+}
+
 func TestAnUnchangedLargeValueBecomesThePlaceholder(t *testing.T) {
 	f := newFixture(t, "snapshot.mode=no_data")
 	f.exec(items, "ALTER TABLE items ADD n int, ALTER name SET STORAGE EXTERNAL", "INSERT INTO items VALUES (1, repeat('x', 9000))")
