@@ -95,8 +95,11 @@ func ParseFile(name string, data []byte) (c Creation, err error) {
 			return c, err
 		}
 		c.Config = Values{}
-		for key, value := range f.Map() {
-			c.Config[key] = &value
+		for _, e := range f.Entries {
+			if strings.HasPrefix(e.Key, "{") {
+				return c, fmt.Errorf("%s: line %d: JSON must start the file; remove the text before it, such as a comment", name, e.Line)
+			}
+			c.Config[e.Key] = &e.Value
 		}
 	}
 	if c.Name = strings.TrimSpace(cmp.Or(c.Name, c.Config.Set()["name"])); c.Name != "" && c.Config != nil && c.Config["name"] == nil {

@@ -18,6 +18,9 @@ func (c *Connector) CheckPath(path string) error {
 		return nil
 	}
 	allowed := c.Worker.Config.List("allowed.paths")
+	if len(allowed) == 0 {
+		return fmt.Errorf("connectors may not use %s: the worker's klamm.connect.allowed.paths is not set; list its directory there", path)
+	}
 	if slices.Contains(strings.Split(filepath.ToSlash(path), "/"), "..") {
 		return fmt.Errorf("the path %s contains ..; write it without", path)
 	}

@@ -97,3 +97,25 @@ func FuzzFile(f *testing.F) {
 		}
 	})
 }
+
+func TestJSONAfterOtherTextIsNotReadAsProperties(t *testing.T) {
+	for _, before := range []string{"// a sink\n", "# a sink\n", "```json\n"} {
+		_, err := ParseFile("sink.json", []byte(before+`{"name": "a", "connector.class": "Sink"}`))
+		if !strings.HasPrefix(fmt.Sprint(err), "sink.json: line 2: ") {
+			t.Errorf("%q: %v", before, err)
+		}
+	}
+	if _, err := ParseFile("sink.properties", []byte("name=a\nschema=\\\n{\"type\": \"string\"}\n")); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAMissingSettingIsCalledMissing(t *testing.T) {
+	w, _ := ParseWorker(nil, "", nil)
+	if _, err := w.Parse(map[string]string{"name": "a"}); !strings.HasPrefix(fmt.Sprint(err), "connector.class: a value is required") {
+		t.Errorf("got %v", err)
+	}
+	if err := (&Connector{Worker: w}).CheckPath("file"); !strings.Contains(fmt.Sprint(err), "klamm.connect.allowed.paths is not set") {
+		t.Errorf("got %v", err)
+	}
+}

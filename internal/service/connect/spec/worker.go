@@ -84,6 +84,9 @@ func (w *Worker) Find(class string) (connect.Connector, error) {
 		return found[0], nil
 	}
 	slices.Sort(names)
+	if class == "" {
+		return nil, fmt.Errorf("a value is required; this worker has %s", strings.Join(names, ", "))
+	}
 	return nil, fmt.Errorf("%q does not name exactly one connector; this worker has %s", class, strings.Join(names, ", "))
 }
 
