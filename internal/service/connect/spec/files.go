@@ -96,6 +96,10 @@ func ParseFile(name string, data []byte) (c Creation, err error) {
 		}
 		c.Config = Values{}
 		for _, e := range f.Entries {
+			// Such a line may be part of a secret, and a warning would show it as a key. A query has quotes like a JAAS option.
+			if e.Continues != "" && e.Key != "query" {
+				return c, fmt.Errorf("%s: line %d: %s", name, e.Line, e.StrayHint())
+			}
 			if strings.HasPrefix(e.Key, "{") {
 				return c, fmt.Errorf("%s: line %d: JSON must start the file; remove the text before it, such as a comment", name, e.Line)
 			}

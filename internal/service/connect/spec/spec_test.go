@@ -119,3 +119,18 @@ func TestAMissingSettingIsCalledMissing(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestASecretThatIsBrokenOverLinesIsRefusedWithoutBeingShown(t *testing.T) {
+	for _, content := range []string{
+		"ssl.keystore.key=-----BEGIN PRIVATE KEY-----\nhunter2\n-----END PRIVATE KEY-----\n",
+		"sasl.jaas.config=PlainLoginModule required\n  password=\"hunter2\";\n",
+	} {
+		_, err := ParseFile("file", []byte(content))
+		if got := fmt.Sprint(err); !strings.HasPrefix(got, "file: line 2: ") || strings.Contains(got, "hunter2") {
+			t.Errorf("%q: %v", content, err)
+		}
+	}
+	if _, err := ParseFile("file", []byte("sasl.jaas.config=PlainLoginModule required;\nquery=SELECT 'a'\nname=b\n")); err != nil {
+		t.Error(err)
+	}
+}
