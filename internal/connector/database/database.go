@@ -108,7 +108,7 @@ func parseURL(text string) (*Dialect, *url.URL, error) {
 	if scheme == "sqlite" {
 		path, _, _ := strings.Cut(strings.TrimPrefix(rest, "file:"), "?")
 		if path == "" || strings.HasPrefix(path, ":") {
-			return nil, nil, errors.New("expected the path of a file after jdbc:sqlite:")
+			return nil, nil, errors.New("expected the path of a file, as in jdbc:sqlite:FILE")
 		}
 		return dialect(), &url.URL{Path: path}, nil
 	}
