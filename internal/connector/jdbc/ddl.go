@@ -37,7 +37,7 @@ func (l *layout) prepareTable(ctx context.Context, env connect.SinkEnv) error {
 		}
 		previous = statement
 		if _, failed = l.db.ExecContext(ctx, statement); failed == nil {
-			env.Logger.Info("changed a table", "event", "table_changed", "table", l.table.String(), "statement", statement)
+			env.Logger.Info("changed a table", "event", "connect_table_changed", "table", l.table.String(), "statement", statement)
 		}
 	}
 }

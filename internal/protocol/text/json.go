@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// UnmarshalJSON is json.Unmarshal for documents that people write. Its errors are those of ExplainJSON, in a *LineError.
+// UnmarshalJSON is json.Unmarshal for documents that people write. It returns ExplainJSON's errors, in a *LineError.
 func UnmarshalJSON(b []byte, into any) error {
 	err := json.Unmarshal(b, into)
 	var offset int64

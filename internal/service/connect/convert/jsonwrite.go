@@ -73,7 +73,7 @@ func (c jsonCodec) append(dst []byte, s *connect.Schema, v any) ([]byte, error) 
 	if n, ok := values.Int(v); ok {
 		return strconv.AppendInt(dst, n, 10), nil
 	}
-	return nil, fmt.Errorf("Connect has no type for the Go type %T", v)
+	return nil, fmt.Errorf("the Go type %T is not one of Connect's types", v)
 }
 
 func appendJSONFloat(dst []byte, f float64, bits int) []byte {

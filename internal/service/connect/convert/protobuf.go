@@ -37,7 +37,7 @@ func protobufPlugin() Plugin {
 
 func (f protobufFormat) derive(s *connect.Schema) (string, error) {
 	if s.Type != connect.TypeStruct {
-		return "", fmt.Errorf("Protobuf needs a struct, and the value's type is %s; wrap it with the transform HoistField", s.Type)
+		return "", fmt.Errorf("the value's type is %s, and Protobuf needs a struct; wrap it with the transform HoistField", s.Type)
 	}
 	p := protoPrinter{protobufFormat: f, imports: map[string]bool{}}
 	name := f.scrub.fullName(s.Name)
@@ -123,7 +123,7 @@ func (p *protoPrinter) fieldType(scope *protoScope, s *connect.Schema, mayBeMap 
 		return p.nested(scope, s)
 	case connect.TypeArray, connect.TypeMap:
 		if s.Type == connect.TypeArray || !mayBeMap {
-			return "", errors.New("Protobuf cannot nest arrays and maps directly; use Avro or JSON Schema")
+			return "", errors.New("arrays and maps cannot contain each other directly in Protobuf; use Avro or JSON Schema")
 		}
 		key, keyErr := p.fieldType(scope, s.Key, false)
 		value, valueErr := p.fieldType(scope, s.Value, false)

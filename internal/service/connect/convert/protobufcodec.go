@@ -103,7 +103,7 @@ func (c *protobufCodec) element(f protoreflect.FieldDescriptor, v any) (protoref
 	n, isInt := values.Int(v)
 	switch kind, t := f.Kind().String(), values.TypeOf(v); {
 	case v == nil:
-		return protoreflect.Value{}, errors.New("Protobuf cannot hold null in an array or map; use Avro or JSON Schema")
+		return protoreflect.Value{}, errors.New("an array or map cannot hold null in Protobuf; use Avro or JSON Schema")
 	case f.Message() != nil:
 		m := dynamicpb.NewMessage(f.Message())
 		if t == "" {

@@ -94,7 +94,7 @@ func registryPlugin(class string, t schema.Type, newFormat func(connect.Config) 
 	return Plugin{Definition: connect.Definition{Class: class, Keys: keys}, ForRecords: true, open: open}
 }
 
-// unsupportedFlag defines a boolean key of Confluent's converters of which only one value works.
+// unsupportedFlag defines a boolean key of Confluent's converters that works with only one value.
 func unsupportedFlag(name, value string) connect.Key {
 	return connect.Key{Name: name, Type: connect.KeyBoolean, Default: value, Unsupported: "only " + value + " is available"}
 }
