@@ -65,6 +65,10 @@ func (s *stream) read(ctx context.Context, b *batch) error {
 	if heartbeat > 0 && s.nextHeartbeat.Before(end) {
 		end = s.nextHeartbeat
 	}
+	// A commit can take longer than either interval, and the log must still be read.
+	if least := time.Now().Add(linger); end.Before(least) {
+		end = least
+	}
 	for urgent := false; !b.full() && !urgent && !s.caughtUp(); {
 		now := time.Now()
 		if !filling && len(b.records) > 0 {
