@@ -128,7 +128,8 @@ func TestEveryRecordOfARangeIsReadOnceAndInItsOrder(t *testing.T) {
 func TestARangeThatEndsInControlRecordsOrAbortedOnesEnds(t *testing.T) {
 	c := newCluster(t)
 	c.topic(t, "a", 1, 3)
-	tx, err := kgo.NewClient(kgo.SeedBrokers(c.addr), kgo.TransactionalID("x"), kgo.DefaultProduceTopic("a"))
+	tx, err := kgo.NewClient(kgo.SeedBrokers(c.addr), kgo.TransactionalID("x"), kgo.DefaultProduceTopic("a"),
+		kgo.ConsumeTopics("a"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,6 +147,14 @@ func TestARangeThatEndsInControlRecordsOrAbortedOnesEnds(t *testing.T) {
 		}
 		if err := client.EndTransaction(ctx, tx, bool(end)); err != nil {
 			t.Fatal(err)
+		}
+		// The coordinator answers before it writes the marker.
+		for marked := false; !marked; {
+			fetches := tx.PollFetches(ctx)
+			if err := fetches.Err(); err != nil {
+				t.Fatal(err)
+			}
+			fetches.EachRecord(func(r *kgo.Record) { marked = r.Attrs.IsControl() })
 		}
 	}
 	if _, _, err := tx.ProducerID(ctx); errors.Is(err, kerr.UnsupportedVersion) {
