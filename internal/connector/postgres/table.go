@@ -55,7 +55,7 @@ func (s *server) newTable(ctx context.Context, oid uint32, name debezium.TableNa
 				return nil, fmt.Errorf("column %s.%s: %w", name, a.Name, err)
 			}
 			if c.codec == nil {
-				s.Logger.Warn("events lack a column of an unknown type; set "+debezium.KeyUnknownTypes,
+				s.Logger.Warn("events lack a column of an unknown type; set "+debezium.KeyUnknownTypes, "event", "connect_column_dropped",
 					"table", name.String(), "column", a.Name)
 			} else {
 				c.Schema = new(*c.codec.schema)
@@ -166,7 +166,8 @@ func (t *table) tolerate(c *column, reason error) error {
 	}
 	if mode == "warn" && !c.warned {
 		c.warned = true
-		t.Logger.Warn("a column has values that become null", "table", t.name.String(), "column", c.Name, "reason", reason)
+		t.Logger.Warn("a column has values that become null", "event", "connect_value_dropped",
+			"table", t.name.String(), "column", c.Name, "reason", reason)
 	}
 	return nil
 }

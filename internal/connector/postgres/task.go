@@ -70,7 +70,8 @@ func (t *task) start(ctx context.Context, offset map[string]any) error {
 		}
 	}
 	if len(p.missing) > 0 {
-		t.Logger.Warn("the publication lacks captured tables, so their changes are not sent", "tables", list(p.missing))
+		t.Logger.Warn("the publication lacks captured tables, so their changes are not sent", "event", "connect_tables_unpublished",
+			"tables", list(p.missing))
 	}
 	wantsSnapshot := stored == nil && t.wantsSnapshot() || t.position.cursor != nil
 	if slot == nil || wantsSnapshot {
