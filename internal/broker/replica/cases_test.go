@@ -152,6 +152,7 @@ func TestCase6FollowerBehindItsLeadersStartBeginsAnew(t *testing.T) {
 		until(t, leader, "the high watermark", func() bool { return leader.HighWatermark() > last })
 		_, err := leader.DeleteRecords(4)
 		must(t, err)
+		synctest.Wait() // until a response that was on its way has met the cut link
 		c.sever(1, false, 3)
 		p := c.brokers[3].partition("t")
 		until(t, p, "the rest of the log", func() bool { return p.Log().Bounds().End == 5 && p.HighWatermark() == 5 })
