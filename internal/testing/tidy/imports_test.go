@@ -91,7 +91,7 @@ var allowed = map[string][]string{
 	"service/registry":   {"access", "auth", "client", "config", "schema", "service", "statelog", "version"},
 	"service/validation": {"client", "schema"},
 
-	"service/connect/values":    {},
+	"service/connect/values":    {"schema"},
 	"service/connect/convert":   {"client", "schema", "values"},
 	"service/connect/transform": {"config", "values"},
 	"service/connect/store":     {"client", "statelog"},

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/connect/connectjson"
 	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
 	"github.com/klamm/klamm/internal/service/connect/values"
@@ -162,7 +163,7 @@ func (p *avroPrinter) defaultMember(key string, s *connect.Schema) error {
 		text, _ := decodeLatin1(data)
 		p.out = jsontree.AppendString(p.out, text.(string))
 	} else if err == nil {
-		p.out, err = jsonCodec{useDefaults: true, entryObjects: true}.append(p.out, s, s.Default)
+		p.out, err = connectjson.Encoder{UseDefaults: true, EntryObjects: true}.Append(p.out, s, s.Default)
 	}
 	if err != nil {
 		return fmt.Errorf("its default: %w", err)
@@ -225,10 +226,10 @@ func (p *avroPrinter) fields(name string, fields []connect.Field) error {
 		if err := p.scrub.check(f.Name); err != nil {
 			return err
 		}
-		p.out = jsontree.AppendString(append(appendComma(p.out, i), `{"name":`...), p.scrub.name(f.Name))
+		p.out = jsontree.AppendString(append(values.AppendComma(p.out, i), `{"name":`...), p.scrub.name(f.Name))
 		p.text(`,"type":`)
 		if err := cmp.Or(p.optional(f.Schema), p.defaultMember("default", f.Schema)); err != nil {
-			return inField(f.Name, err)
+			return values.InField(f.Name, err)
 		}
 		if f.Schema.Optional && f.Schema.Default == nil {
 			p.text(`,"default":null`)

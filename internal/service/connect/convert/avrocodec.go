@@ -34,7 +34,7 @@ func (c *avroCodec) appendValue(dst []byte, t *avroType, v any) ([]byte, error) 
 	case v == nil && t.kind == "null":
 		return dst, nil
 	case v == nil:
-		return nil, errRequired
+		return nil, values.ErrRequired
 	}
 	if n, ok := values.Int(v); ok && (t.kind == "long" || t.kind == "int" && n == int64(int32(n))) {
 		return binary.AppendVarint(dst, n), nil
@@ -95,7 +95,7 @@ func (c *avroCodec) appendUnion(dst []byte, t *avroType, v any) ([]byte, error) 
 			v = s.Values[i]
 		}
 	}
-	err := errRequired
+	err := values.ErrRequired
 	for i, branch := range t.children {
 		if (v == nil) == (branch.kind == "null") {
 			var out []byte
@@ -117,11 +117,11 @@ func (c *avroCodec) appendRecord(dst []byte, t *avroType, v *connect.Struct) ([]
 		if sources[i] >= 0 {
 			value = v.Values[sources[i]]
 		}
-		if value, err = orDefault(f.Schema, value, c.useDefaults || sources[i] < 0); err == nil {
+		if value, err = values.OrDefault(f.Schema, value, c.useDefaults || sources[i] < 0); err == nil {
 			dst, err = c.appendValue(dst, t.children[i], value)
 		}
 		if err != nil {
-			return nil, inField(f.Name, err)
+			return nil, values.InField(f.Name, err)
 		}
 	}
 	return dst, nil
@@ -218,7 +218,7 @@ func (r *avroReader) readRecord(t *avroType) (_ any, err error) {
 	v := connect.NewStruct(t.schema)
 	for i, field := range t.children {
 		if v.Values[i], err = r.read(field); err != nil {
-			return nil, inField(t.names[i], err)
+			return nil, values.InField(t.names[i], err)
 		}
 		v.Values[i] = values.Field(v, i, r.useDefaults)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/protocol/schema"
 	avroschema "github.com/klamm/klamm/internal/protocol/schema/avro"
+	"github.com/klamm/klamm/internal/service/connect/values"
 )
 
 // avroType is a type of a registered Avro schema, with the Connect schema of its values.
@@ -111,7 +112,7 @@ func (c avroCompiler) record(t *avroType, n *avro.SchemaNode) error {
 	for _, f := range n.Fields {
 		child, err := c.add(t, &f.Type, t.name[:max(strings.LastIndexByte(t.name, '.'), 0)])
 		if err != nil {
-			return inField(f.Name, err)
+			return values.InField(f.Name, err)
 		}
 		s := *child.schema
 		s.Default = child.defaultOf(f)

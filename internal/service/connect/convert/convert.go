@@ -4,7 +4,6 @@ package convert
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -82,29 +81,6 @@ func SchemaHeader(c Converter) string {
 		return schema.KeyHeader
 	}
 	return schema.ValueHeader
-}
-
-var errRequired = errors.New("the value is null, and its schema is not optional and has no default")
-
-// orDefault returns what to write for a value. A default replaces null if useDefault is set or the schema does not allow null.
-func orDefault(s *connect.Schema, v any, useDefault bool) (any, error) {
-	switch {
-	case v != nil || s == nil:
-		return v, nil
-	case s.Default != nil && (useDefault || !s.Optional):
-		return s.Default, nil
-	case !s.Optional:
-		return nil, errRequired
-	}
-	return nil, nil
-}
-
-// inField adds the name of a field to the path in an error.
-func inField(name string, err error) error {
-	if inner, ok := err.(*schema.FieldError); ok {
-		return &schema.FieldError{Path: name + "." + inner.Path, Err: inner.Err}
-	}
-	return &schema.FieldError{Path: name, Err: err}
 }
 
 // cache remembers up to cacheSize results, and starts over when it is full.

@@ -71,7 +71,7 @@ func (c *jsonConverter) Encode(_ context.Context, _ string, s *connect.Schema, v
 		}
 		out = append(append(append(out, `{"schema":`...), text...), `,"payload":`...)
 	}
-	out, err := c.codec.append(out, s, v)
+	out, err := c.codec.Append(out, s, v)
 	if err != nil {
 		return nil, err
 	}

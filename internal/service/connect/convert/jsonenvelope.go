@@ -9,6 +9,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
+	"github.com/klamm/klamm/internal/service/connect/values"
 )
 
 // envelopeTypeName returns the name of a type in the schema of an envelope.
@@ -39,7 +40,7 @@ func (c jsonCodec) appendSchema(dst []byte, s *connect.Schema, field string) (_ 
 	dst = appendMember(dst, "doc", s.Doc)
 	dst = appendParameters(dst, "parameters", s.Parameters)
 	if s.Default != nil {
-		if dst, err = c.append(append(dst, `,"default":`...), s, s.Default); err != nil {
+		if dst, err = c.Append(append(dst, `,"default":`...), s, s.Default); err != nil {
 			return nil, fmt.Errorf("its default: %w", err)
 		}
 	}
@@ -58,8 +59,8 @@ func (c jsonCodec) appendChildren(dst []byte, s *connect.Schema) (_ []byte, err 
 	case connect.TypeStruct:
 		dst = append(dst, `,"fields":[`...)
 		for i, f := range s.Fields {
-			if dst, err = c.appendSchema(appendComma(dst, i), f.Schema, f.Name); err != nil {
-				return nil, inField(f.Name, err)
+			if dst, err = c.appendSchema(values.AppendComma(dst, i), f.Schema, f.Name); err != nil {
+				return nil, values.InField(f.Name, err)
 			}
 		}
 		dst = append(dst, ']')
@@ -115,7 +116,7 @@ func (c jsonCodec) readChildren(s *connect.Schema, tree *jsontree.Value) (err er
 			seen[name] = true
 			child, err := c.readSchema(&field)
 			if err != nil {
-				return inField(name, err)
+				return values.InField(name, err)
 			}
 			s.Fields = append(s.Fields, connect.Field{Name: name, Schema: child})
 		}
@@ -124,14 +125,6 @@ func (c jsonCodec) readChildren(s *connect.Schema, tree *jsontree.Value) (err er
 }
 
 func isTrue(v *jsontree.Value) bool { return v.Is(jsontree.Bool) && v.Text == "true" }
-
-// appendComma appends the comma before element i of an array or object.
-func appendComma(dst []byte, i int) []byte {
-	if i > 0 {
-		return append(dst, ',')
-	}
-	return dst
-}
 
 // appendMember appends a comma and a member with a string, unless the string is empty.
 func appendMember(dst []byte, key, value string) []byte {
@@ -148,7 +141,7 @@ func appendParameters(dst []byte, key string, parameters map[string]string) []by
 	}
 	dst = fmt.Appendf(dst, `,"%s":{`, key)
 	for i, name := range slices.Sorted(maps.Keys(parameters)) {
-		dst = jsontree.AppendString(append(jsontree.AppendString(appendComma(dst, i), name), ':'), parameters[name])
+		dst = jsontree.AppendString(append(jsontree.AppendString(values.AppendComma(dst, i), name), ':'), parameters[name])
 	}
 	return append(dst, '}')
 }

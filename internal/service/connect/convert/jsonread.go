@@ -18,7 +18,7 @@ import (
 func (c jsonCodec) read(s *connect.Schema, tree *jsontree.Value) (any, error) {
 	switch {
 	case tree == nil || tree.Kind == jsontree.Null:
-		return orDefault(s, nil, c.useDefaults)
+		return values.OrDefault(s, nil, c.UseDefaults)
 	case s == nil:
 		return readSchemaless(tree)
 	case s.Name == connect.DecimalName && values.IsLogical(s) && tree.Kind == jsontree.Number:
@@ -134,7 +134,7 @@ func (c jsonCodec) readStruct(s *connect.Schema, tree *jsontree.Value) (_ any, e
 			member = members[f.Name]
 		}
 		if v.Values[i], err = c.read(f.Schema, member); err != nil {
-			return nil, inField(f.Name, err)
+			return nil, values.InField(f.Name, err)
 		}
 	}
 	return v, nil
@@ -155,7 +155,7 @@ func readSchemaless(tree *jsontree.Value) (_ any, err error) {
 		members := make(map[string]any, len(tree.Items))
 		for i := range tree.Items {
 			if members[tree.Items[i].Key], err = readSchemaless(&tree.Items[i]); err != nil {
-				return nil, inField(tree.Items[i].Key, err)
+				return nil, values.InField(tree.Items[i].Key, err)
 			}
 		}
 		return members, nil

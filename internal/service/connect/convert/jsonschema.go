@@ -23,8 +23,8 @@ type jsonSchemaFormat struct {
 func jsonSchemaPlugin() Plugin {
 	newFormat := func(c connect.Config) format {
 		f := jsonSchemaFormat{json: newJSONCodec(c), validate: c.Bool("json.fail.invalid.schema")}
-		f.json.entryObjects = true
-		f.json.useDefaults = f.json.useDefaults && !c.Bool("ignore.default.for.nullables")
+		f.json.EntryObjects = true
+		f.json.UseDefaults = f.json.UseDefaults && !c.Bool("ignore.default.for.nullables")
 		return f
 	}
 	return registryPlugin("io.confluent.connect.json.JsonSchemaConverter", schema.JSON, newFormat, append(jsonCodecKeys(),
@@ -58,7 +58,7 @@ func (f jsonSchemaFormat) appendSchema(dst []byte, s *connect.Schema, extra stri
 	}
 	dst = appendParameters(dst, "connect.parameters", s.Parameters)
 	if s.Default != nil {
-		dst, err = f.json.append(append(dst, `,"default":`...), s, s.Default)
+		dst, err = f.json.Append(append(dst, `,"default":`...), s, s.Default)
 	}
 	return append(dst, extra+"}"...), err
 }
@@ -73,9 +73,9 @@ func (f jsonSchemaFormat) appendType(dst []byte, s *connect.Schema) (_ []byte, e
 	case connect.TypeStruct:
 		dst = append(dst, `"object","properties":{`...)
 		for i, field := range s.Fields {
-			dst = append(jsontree.AppendString(appendComma(dst, i), field.Name), ':')
+			dst = append(jsontree.AppendString(values.AppendComma(dst, i), field.Name), ':')
 			if dst, err = f.appendSchema(dst, field.Schema, fmt.Sprintf(`,"connect.index":%d`, i)); err != nil {
-				return nil, inField(field.Name, err)
+				return nil, values.InField(field.Name, err)
 			}
 		}
 		return append(dst, '}'), nil
@@ -88,7 +88,7 @@ func (f jsonSchemaFormat) appendType(dst []byte, s *connect.Schema) (_ []byte, e
 	case connect.TypeFloat32, connect.TypeFloat64:
 		name = "number"
 	case connect.TypeBytes:
-		if name = "string"; values.IsLogical(s) && f.json.numericDecimals {
+		if name = "string"; values.IsLogical(s) && f.json.NumericDecimals {
 			name = "number"
 		}
 	}
@@ -112,7 +112,7 @@ func (f jsonSchemaFormat) compile(s schema.Schema) (codec, error) {
 }
 
 func (c *jsonSchemaCodec) append(dst []byte, s *connect.Schema, v any) ([]byte, error) {
-	out, err := c.json.append(dst, s, v)
+	out, err := c.json.Append(dst, s, v)
 	if err == nil && c.validate {
 		err = c.registered.Validate(out[len(dst):])
 	}

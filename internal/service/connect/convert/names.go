@@ -9,6 +9,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service/connect/values"
 )
 
 var errFieldNotRegistered = errors.New("the registered schema lacks the field; add it there, or drop it with ReplaceField")
@@ -63,7 +64,7 @@ func (on scrubber) sources(s *connect.Schema, names []string) ([]int, error) {
 	for i, f := range s.Fields {
 		j := slices.Index(names, on.name(f.Name))
 		if j < 0 {
-			return nil, inField(f.Name, errFieldNotRegistered)
+			return nil, values.InField(f.Name, errFieldNotRegistered)
 		}
 		indexes[j] = i
 	}

@@ -98,7 +98,7 @@ func (p *protoPrinter) body(fields []connect.Field) (string, error) {
 		}
 		t, err := p.fieldType(scope, element, label == "")
 		if err != nil {
-			return "", inField(f.Name, err)
+			return "", values.InField(f.Name, err)
 		}
 		fmt.Fprintf(&body, "%s%s %s = %d%s;\n", label, t, p.scrub.name(f.Name), i+1, p.options(element))
 	}

@@ -51,7 +51,7 @@ func (c *protobufCodec) fill(m protoreflect.Message, v any) error {
 		return fmt.Errorf("expected struct, found %s", values.Describe(v))
 	}
 	for i, field := range s.Schema.Fields {
-		value, err := orDefault(field.Schema, s.Values[i], true)
+		value, err := values.OrDefault(field.Schema, s.Values[i], true)
 		switch f := m.Descriptor().Fields().ByName(protoreflect.Name(c.scrub.name(field.Name))); {
 		case f == nil:
 			err = errFieldNotRegistered
@@ -59,7 +59,7 @@ func (c *protobufCodec) fill(m protoreflect.Message, v any) error {
 			err = c.setField(m, f, value)
 		}
 		if err != nil {
-			return inField(field.Name, err)
+			return values.InField(field.Name, err)
 		}
 	}
 	return nil
@@ -177,7 +177,7 @@ func (c *protobufCodec) readMessage(s *connect.Schema, m protoreflect.Message) (
 			union := connect.NewStruct(s.Fields[i].Schema)
 			j := union.Schema.FieldIndex(string(f.Name()))
 			if union.Values[j], err = c.readField(union.Schema.Fields[j].Schema, m, f); err != nil {
-				return nil, inField(string(f.Name()), err)
+				return nil, values.InField(string(f.Name()), err)
 			}
 			v.Values[i] = union
 		}
@@ -185,7 +185,7 @@ func (c *protobufCodec) readMessage(s *connect.Schema, m protoreflect.Message) (
 	for i, f := range mapped.fields {
 		i += len(mapped.oneofs)
 		if v.Values[i], err = c.readField(s.Fields[i].Schema, m, f); err != nil {
-			return nil, inField(string(f.Name()), err)
+			return nil, values.InField(string(f.Name()), err)
 		}
 	}
 	return v, nil

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/service/connect/values"
 )
 
 // protoMessage is a message of a registered schema, with the Connect schema of its values. As with Confluent's converter, each
@@ -45,7 +46,7 @@ func (c *protobufCodec) addFields(m *protoMessage, d protoreflect.MessageDescrip
 	add := func(to *connect.Schema, f protoreflect.FieldDescriptor) error {
 		s, err := c.fieldSchema(m, f)
 		if err != nil {
-			return inField(string(f.Name()), err)
+			return values.InField(string(f.Name()), err)
 		}
 		to.Fields = append(to.Fields, connect.Field{Name: string(f.Name()), Schema: s})
 		return nil

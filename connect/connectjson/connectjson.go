@@ -1,4 +1,6 @@
-package convert
+// Package connectjson writes the keys and values of records as JSON, for connectors whose target takes JSON. The worker's JSON
+// converters use it too.
+package connectjson
 
 import (
 	"encoding/base64"
@@ -13,29 +15,20 @@ import (
 	"github.com/klamm/klamm/internal/service/connect/values"
 )
 
-// jsonCodec converts between values and JSON, for JsonConverter and JsonSchemaConverter.
-type jsonCodec struct {
-	numericDecimals bool
-	useDefaults     bool // a default replaces null
-	entryObjects    bool // an entry of a map with other keys than strings is {"key":…,"value":…}, and not a pair
+// Encoder writes values as JSON. Its zero value is JsonConverter with schemas.enable=false and replace.null.with.default=false:
+// bytes are base64, and dates, times and timestamps are numbers.
+type Encoder struct {
+	// NumericDecimals writes a decimal as a number, and not as its bytes in base64.
+	NumericDecimals bool
+	// UseDefaults replaces null with the default of an optional schema.
+	UseDefaults bool
+	// EntryObjects writes each entry of a map whose keys are not strings as {"key":…,"value":…}, and not as a pair.
+	EntryObjects bool
 }
 
-func jsonCodecKeys() []connect.Key {
-	return []connect.Key{
-		{Name: "decimal.format", Default: "BASE64", Values: []string{"BASE64", "NUMERIC"}, Importance: connect.Low,
-			Doc: "How to write decimals. Both forms can be read."},
-		{Name: "replace.null.with.default", Type: connect.KeyBoolean, Default: "true", Importance: connect.Low,
-			Doc: "Whether the default of an optional field replaces null."},
-	}
-}
-
-func newJSONCodec(config connect.Config) jsonCodec {
-	return jsonCodec{numericDecimals: config.String("decimal.format") == "NUMERIC", useDefaults: config.Bool("replace.null.with.default")}
-}
-
-// append appends a value as JSON. The schema may be nil.
-func (c jsonCodec) append(dst []byte, s *connect.Schema, v any) ([]byte, error) {
-	v, err := orDefault(s, v, c.useDefaults)
+// Append appends a value as JSON on one line. The schema may be nil. An error means that the value does not fit its schema.
+func (c Encoder) Append(dst []byte, s *connect.Schema, v any) ([]byte, error) {
+	v, err := values.OrDefault(s, v, c.UseDefaults)
 	if v == nil {
 		return append(dst, "null"...), err
 	}
@@ -44,7 +37,7 @@ func (c jsonCodec) append(dst []byte, s *connect.Schema, v any) ([]byte, error) 
 		if v, err = values.Physical(s, v); err != nil {
 			return nil, err
 		}
-		if isDecimal && c.numericDecimals {
+		if isDecimal && c.NumericDecimals {
 			v = decimal
 		}
 	}
@@ -83,33 +76,33 @@ func appendJSONFloat(dst []byte, f float64, bits int) []byte {
 	return values.AppendFloat(dst, f, bits)
 }
 
-func (c jsonCodec) appendArray(dst []byte, s *connect.Schema, items []any) (_ []byte, err error) {
-	_, element := children(s)
+func (c Encoder) appendArray(dst []byte, s *connect.Schema, items []any) (_ []byte, err error) {
+	_, element := values.Children(s)
 	dst = append(dst, '[')
 	for i, item := range items {
-		if dst, err = c.append(appendComma(dst, i), element, item); err != nil {
+		if dst, err = c.Append(values.AppendComma(dst, i), element, item); err != nil {
 			return nil, err
 		}
 	}
 	return append(dst, ']'), nil
 }
 
-func (c jsonCodec) appendMap(dst []byte, s *connect.Schema, entries connect.Map) (_ []byte, err error) {
-	key, value := children(s)
+func (c Encoder) appendMap(dst []byte, s *connect.Schema, entries connect.Map) (_ []byte, err error) {
+	key, value := values.Children(s)
 	// The text around the map, and before the key, before the value and after the value of each entry.
 	form := [5]string{"{", "}", "", ":", ""}
 	switch {
-	case !c.isObject(key, entries) && c.entryObjects:
+	case !c.isObject(key, entries) && c.EntryObjects:
 		form = [5]string{"[", "]", `{"key":`, `,"value":`, "}"}
 	case !c.isObject(key, entries):
 		form = [5]string{"[", "]", "[", ",", "]"}
 	}
 	dst = append(dst, form[0]...)
 	for i, e := range entries {
-		if dst, err = c.append(append(appendComma(dst, i), form[2]...), key, e.Key); err != nil {
+		if dst, err = c.Append(append(values.AppendComma(dst, i), form[2]...), key, e.Key); err != nil {
 			return nil, err
 		}
-		if dst, err = c.append(append(dst, form[3]...), value, e.Value); err != nil {
+		if dst, err = c.Append(append(dst, form[3]...), value, e.Value); err != nil {
 			return nil, err
 		}
 		dst = append(dst, form[4]...)
@@ -118,28 +111,20 @@ func (c jsonCodec) appendMap(dst []byte, s *connect.Schema, entries connect.Map)
 }
 
 // isObject reports whether a map with these keys is written as an object.
-func (c jsonCodec) isObject(key *connect.Schema, entries connect.Map) bool {
-	if key != nil && (key.Type != connect.TypeString || key.Optional && c.entryObjects) {
+func (c Encoder) isObject(key *connect.Schema, entries connect.Map) bool {
+	if key != nil && (key.Type != connect.TypeString || key.Optional && c.EntryObjects) {
 		return false
 	}
 	return !slices.ContainsFunc(entries, func(e connect.MapEntry) bool { return values.TypeOf(e.Key) != connect.TypeString })
 }
 
-func (c jsonCodec) appendStruct(dst []byte, v *connect.Struct) (_ []byte, err error) {
+func (c Encoder) appendStruct(dst []byte, v *connect.Struct) (_ []byte, err error) {
 	dst = append(dst, '{')
 	for i, f := range v.Schema.Fields {
-		dst = append(jsontree.AppendString(appendComma(dst, i), f.Name), ':')
-		if dst, err = c.append(dst, f.Schema, v.Values[i]); err != nil {
-			return nil, inField(f.Name, err)
+		dst = append(jsontree.AppendString(values.AppendComma(dst, i), f.Name), ':')
+		if dst, err = c.Append(dst, f.Schema, v.Values[i]); err != nil {
+			return nil, values.InField(f.Name, err)
 		}
 	}
 	return append(dst, '}'), nil
-}
-
-// children returns the schemas of the keys and the values in a map or array, whose own schema may be nil.
-func children(s *connect.Schema) (key, value *connect.Schema) {
-	if s == nil {
-		return nil, nil
-	}
-	return s.Key, s.Value
 }

@@ -1,0 +1,27 @@
+package convert
+
+import (
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/connect/connectjson"
+)
+
+// jsonCodec converts between values and JSON, for JsonConverter and JsonSchemaConverter.
+type jsonCodec struct {
+	connectjson.Encoder
+}
+
+func jsonCodecKeys() []connect.Key {
+	return []connect.Key{
+		{Name: "decimal.format", Default: "BASE64", Values: []string{"BASE64", "NUMERIC"}, Importance: connect.Low,
+			Doc: "How to write decimals. Both forms can be read."},
+		{Name: "replace.null.with.default", Type: connect.KeyBoolean, Default: "true", Importance: connect.Low,
+			Doc: "Whether the default of an optional field replaces null."},
+	}
+}
+
+func newJSONCodec(config connect.Config) jsonCodec {
+	return jsonCodec{connectjson.Encoder{
+		NumericDecimals: config.String("decimal.format") == "NUMERIC",
+		UseDefaults:     config.Bool("replace.null.with.default"),
+	}}
+}
