@@ -393,8 +393,9 @@ func (f *shareCall) acknowledged() *wire.ShareAcknowledgeResponse {
 		p.PartitionIndex = k.index
 		if k.err != nil {
 			p.ErrorCode, p.ErrorMessage = f.api.failure(k.err)
-			if e, id, epoch, ok := f.leader(k.err, k.topic, k.index); ok {
-				p.CurrentLeader.LeaderId, p.CurrentLeader.LeaderEpoch = id, epoch
+			e, id, epoch := f.leader(k.err, k.topic, k.index)
+			p.CurrentLeader.LeaderId, p.CurrentLeader.LeaderEpoch = id, epoch
+			if id >= 0 {
 				a.NodeEndpoints = addEndpoint(a.NodeEndpoints, id, e)
 			}
 		}
@@ -428,6 +429,9 @@ func (f *shareCall) fetched() *wire.ShareFetchResponse {
 	for i := range f.acks {
 		p := partition(f.acks[i].topic, f.acks[i].index)
 		p.AcknowledgeErrorCode, p.AcknowledgeErrorMessage = f.api.failure(f.acks[i].err)
+		if f.acks[i].err != nil {
+			p.CurrentLeader.LeaderId, p.CurrentLeader.LeaderEpoch = -1, -1
+		}
 	}
 	for i := range f.parts {
 		part := &f.parts[i]
@@ -437,8 +441,9 @@ func (f *shareCall) fetched() *wire.ShareFetchResponse {
 		p := partition(part.key.Topic, part.key.Index)
 		if part.err != nil {
 			p.ErrorCode, p.ErrorMessage = f.api.failure(part.err)
-			if e, id, epoch, ok := f.leader(part.err, part.key.Topic, part.key.Index); ok {
-				p.CurrentLeader.LeaderId, p.CurrentLeader.LeaderEpoch = id, epoch
+			e, id, epoch := f.leader(part.err, part.key.Topic, part.key.Index)
+			p.CurrentLeader.LeaderId, p.CurrentLeader.LeaderEpoch = id, epoch
+			if id >= 0 {
 				a.NodeEndpoints = addEndpoint(a.NodeEndpoints, id, e)
 			}
 			continue
@@ -451,18 +456,22 @@ func (f *shareCall) fetched() *wire.ShareFetchResponse {
 	return a
 }
 
-// leader returns where a client should go that came to the wrong broker (KIP-951).
-func (f *shareCall) leader(err error, topic wire.UUID, index int32) (e endpoint, id, epoch int32, ok bool) {
+// leader returns where a client should go that came to the wrong broker (KIP-951), and otherwise -1 as id and epoch. Unlike in
+// Produce and Fetch, these fields default to 0, which clients take for node 0.
+func (f *shareCall) leader(err error, topic wire.UUID, index int32) (e endpoint, id, epoch int32) {
 	if c := code.Of(err); c != code.NotLeaderOrFollower && c != code.FencedLeaderEpoch {
-		return e, 0, 0, false
+		return e, -1, -1
 	}
 	t := f.api.feed.Image().TopicByID(topic)
 	if t == nil || int(index) >= len(t.Partitions) {
-		return e, 0, 0, false
+		return e, -1, -1
 	}
 	p := &t.Partitions[index]
-	e, ok = f.api.leaderEndpoint(p.Leader, f.conn)
-	return e, p.Leader, p.LeaderEpoch, ok
+	e, ok := f.api.leaderEndpoint(p.Leader, f.conn)
+	if !ok {
+		return e, -1, -1
+	}
+	return e, p.Leader, p.LeaderEpoch
 }
 
 // Await implements rpc.Parked.

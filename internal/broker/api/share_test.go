@@ -481,3 +481,31 @@ func TestPartitionsOfAShareSessionTakeTurns(t *testing.T) {
 		t.Errorf("how often each partition came first: %v", first)
 	}
 }
+
+// franz-go moves to whichever leader an error names, and 0 is a node's id, so it would wait for that node for ever.
+func TestShareErrorsNameNoLeaderUnlessThereIsOne(t *testing.T) {
+	b := newShareBench(t, nil)
+	one := b.join("one")
+	b.apply(&wire.PartitionChangeRecord{PartitionId: 0, TopicId: wire.UUID{1}, Leader: -1, Isr: []int32{1}, Replicas: []int32{1}})
+	g := "g"
+	for _, topic := range []wire.UUID{{1}, {99}} {
+		fetch, fetched := wire.NewShareFetchRequest(), wire.NewShareFetchResponse()
+		fetch.GroupId, fetch.MemberId, fetch.MaxRecords = &g, &one.id, 1
+		fetch.Topics = []wire.ShareFetchRequestFetchTopic{{TopicId: topic, Partitions: []wire.ShareFetchRequestFetchPartition{{}}}}
+		b.call(fetch, fetched, 2, one.conn)
+		if p := fetched.Responses[0].Partitions[0]; p.ErrorCode == 0 || p.CurrentLeader.LeaderId != -1 || p.CurrentLeader.LeaderEpoch != -1 {
+			t.Errorf("fetch from %v: error %d with the leader %+v", topic, p.ErrorCode, p.CurrentLeader)
+		}
+
+		ack, acked := wire.NewShareAcknowledgeRequest(), wire.NewShareAcknowledgeResponse()
+		ack.GroupId, ack.MemberId, ack.ShareSessionEpoch = &g, &one.id, 1
+		batches := []wire.ShareAcknowledgeRequestAcknowledgementBatch{{AcknowledgeTypes: []int8{1}}}
+		ack.Topics = []wire.ShareAcknowledgeRequestAcknowledgeTopic{
+			{TopicId: topic, Partitions: []wire.ShareAcknowledgeRequestAcknowledgePartition{{AcknowledgementBatches: batches}}},
+		}
+		b.call(ack, acked, 2, one.conn)
+		if p := acked.Responses[0].Partitions[0]; p.ErrorCode == 0 || p.CurrentLeader.LeaderId != -1 || p.CurrentLeader.LeaderEpoch != -1 {
+			t.Errorf("acknowledgement for %v: error %d with the leader %+v", topic, p.ErrorCode, p.CurrentLeader)
+		}
+	}
+}
