@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -109,17 +110,23 @@ func (l *load) member(ctx context.Context, process int, r *rand.Rand) {
 	}
 }
 
-// shared waits until the share group has done all records, and checks that its members have accepted each.
+// shared waits until the share group has done all records, and checks that its members have accepted each. Only a group that
+// stands still is a problem: a member that takes one record at a time, and waits for each idle broker in turn, needs a second
+// for each record.
 func (r *run) shared() {
 	cl := r.load.client("admin")
 	defer cl.Close()
-	for began := time.Now(); ; time.Sleep(time.Second) {
+	fewest := math.MaxInt
+	for moved := time.Now(); ; time.Sleep(time.Second) {
 		err := r.load.behind(kadm.NewClient(cl))
 		if err == nil {
 			break
 		}
-		if time.Since(began) > patience {
-			r.problem("%s after everything was acknowledged, the share group still has something to do: %v", patience, err)
+		if left := r.load.without(r.load.done); left < fewest {
+			fewest, moved = left, time.Now()
+		}
+		if time.Since(moved) > patience {
+			r.problem("the share group has accepted no new record for %s, and still has something to do: %v", patience, err)
 			return
 		}
 	}
