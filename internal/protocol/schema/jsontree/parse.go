@@ -31,14 +31,15 @@ func ParsePayload(text []byte) (*Value, error) {
 	return parse(text, parser{maxDepth: schema.MaxPayloadDepth})
 }
 
-// parser builds the tree of a text that encoding/json has found valid.
+// parser reads a text twice: measure checks it, and value builds its tree.
 type parser struct {
 	maxDepth int
 	lastWins bool
 
-	text  string
-	pos   int
-	sizes []int32 // the items in each array and object that begins after pos
+	text   string
+	pos    int
+	values int     // how many measure has seen
+	sizes  []int32 // the items in each array and object that begins after pos
 }
 
 func parse(text []byte, p parser) (*Value, error) {
@@ -46,66 +47,27 @@ func parse(text []byte, p parser) (*Value, error) {
 	if !utf8.Valid(text) {
 		return nil, errors.New("invalid JSON: the text is not UTF-8")
 	}
-	if !json.Valid(text) {
-		return nil, p.syntaxError(text)
-	}
 	p.text = string(text)
-	if err := p.measure(); err != nil {
+	if err := p.measure(); errors.Is(err, errSyntax) {
+		return nil, syntaxError(text)
+	} else if err != nil {
 		return nil, err
 	}
 	v, err := p.value()
 	return &v, err
 }
 
-// measure checks the limits before the tree takes memory, and counts the items so that it takes no more than it needs.
-func (p *parser) measure() error {
-	var open []int // positions in sizes
-	for values := 1; p.pos < len(p.text); p.pos++ {
-		switch p.text[p.pos] {
-		case '"':
-			p.skipString()
-		case ',':
-			p.sizes[open[len(open)-1]]++
-			values++
-		case ']', '}':
-			open = open[:len(open)-1]
-		case '[', '{':
-			open, p.sizes = append(open, len(p.sizes)), append(p.sizes, 0)
-			p.pos++
-			if c := p.peek(); c != ']' && c != '}' {
-				p.sizes[len(p.sizes)-1]++
-				values++
-			}
-			p.pos--
-		}
-		if len(open) > p.maxDepth {
-			return p.depthError()
-		}
-		if values > schema.MaxJSONValues {
-			return fmt.Errorf("%w: the JSON has more than %d values", schema.ErrTooLarge, schema.MaxJSONValues)
-		}
-	}
-	p.pos = 0
-	return nil
-}
-
-func (p *parser) syntaxError(text []byte) error {
+// syntaxError leaves the wording to encoding/json.
+func syntaxError(text []byte) error {
 	err := json.Unmarshal(text, new(json.RawMessage))
 	syntax, ok := errors.AsType[*json.SyntaxError](err)
 	if !ok {
 		return fmt.Errorf("invalid JSON: %w", err)
 	}
-	if strings.Contains(err.Error(), "exceeded max depth") {
-		return p.depthError()
-	}
 	before := text[:syntax.Offset]
 	line := bytes.Count(before, []byte("\n")) + 1
 	column := utf8.RuneCount(before[bytes.LastIndexByte(before, '\n')+1:])
 	return fmt.Errorf("invalid JSON at line %d, column %d: %w", line, column, err)
-}
-
-func (p *parser) depthError() error {
-	return fmt.Errorf("%w: the JSON is nested more than %d levels deep", schema.ErrTooLarge, p.maxDepth)
 }
 
 // peek skips to the next value or closing bracket, and returns its first byte.
@@ -145,24 +107,14 @@ func (p *parser) value() (Value, error) {
 	return Value{Kind: kind, Text: literal}, nil
 }
 
-// skipString moves from the opening to the closing quote.
-func (p *parser) skipString() (escaped bool) {
-	for p.pos++; p.text[p.pos] != '"'; p.pos++ {
-		if p.text[p.pos] == '\\' {
-			escaped = true
-			p.pos++
-		}
-	}
-	return escaped
-}
-
 func (p *parser) string() string {
 	start := p.pos
-	escaped := p.skipString()
-	p.pos++
-	if !escaped {
-		return p.text[start+1 : p.pos-1]
+	content := p.text[start+1:]
+	if content = content[:strings.IndexByte(content, '"')]; strings.IndexByte(content, '\\') < 0 {
+		p.pos += len(content) + 2
+		return content
 	}
+	p.skipString()
 	var s string
 	_ = json.Unmarshal([]byte(p.text[start:p.pos]), &s) // the text is valid
 	return s
