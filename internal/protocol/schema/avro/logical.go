@@ -131,19 +131,9 @@ func (l *logical) decimalBytes(v *jsontree.Value, size int) ([]byte, error) {
 	if !ok {
 		return nil, fmt.Errorf("the number does not fit a decimal with %d digits, %d of them after the point", l.precision, l.scale)
 	}
-	negative := n.Sign() < 0
-	if negative {
-		n.Not(n)
-	}
-	needed := n.BitLen()/8 + 1
-	if size > 0 && needed > size || size > maxPrecision {
+	b := schema.TwosComplement(n, min(size, maxPrecision))
+	if size > 0 && len(b) != size {
 		return nil, fmt.Errorf("the number cannot be stored as a decimal of %d bytes", size)
-	}
-	b := n.FillBytes(make([]byte, max(needed, size)))
-	if negative {
-		for i := range b {
-			b[i] = ^b[i]
-		}
 	}
 	return b, nil
 }

@@ -93,8 +93,8 @@ func splitName(full string) (namespace, name string) {
 	return full[:max(i, 0)], full[i+1:]
 }
 
-// qualify returns the full name for a name that is used in a namespace.
-func qualify(name, namespace string) string {
+// Qualify returns the full name for a name that is used in a namespace.
+func Qualify(name, namespace string) string {
 	if namespace == "" || strings.Contains(name, ".") {
 		return strings.TrimPrefix(name, ".")
 	}

@@ -54,7 +54,7 @@ func (p *parser) lookup(name, namespace string) (*node, error) {
 	if k, ok := primitive(name); ok {
 		return &node{kind: k}, nil
 	}
-	if n := cmp.Or(p.names[qualify(name, namespace)], p.names[name]); n != nil {
+	if n := cmp.Or(p.names[Qualify(name, namespace)], p.names[name]); n != nil {
 		return n, nil
 	}
 	return nil, fmt.Errorf("unknown type %q; define it before its first use, or add a reference to its schema", walk.Clip(name))
@@ -123,7 +123,7 @@ func (p *parser) parseNamed(n *node, v *jsontree.Value, namespace string, parseB
 	if own := v.Get("namespace"); own.Is(jsontree.String) {
 		namespace = own.Text
 	}
-	n.name = qualify(v.Get("name").Str(), namespace)
+	n.name = Qualify(v.Get("name").Str(), namespace)
 	_, short := splitName(n.name)
 	if err := checkName(short); err != nil {
 		return fmt.Errorf("%s: %w", n.kind, err)

@@ -104,7 +104,7 @@ func (p *printer) definition(n *node, enclosing string) {
 	p.properties(n.props)
 	var aliases []string
 	for _, a := range n.aliases {
-		if a = qualify(a, namespace); a == "" || a[0] == '.' || namespace != "" && !strings.Contains(a, ".") {
+		if a = Qualify(a, namespace); a == "" || a[0] == '.' || namespace != "" && !strings.Contains(a, ".") {
 			aliases = append(aliases, "."+a)
 		} else {
 			aliases = append(aliases, relativeName(a, namespace))

@@ -50,7 +50,7 @@ func (c avroCompiler) build(n *avro.SchemaNode, namespace string) (t *avroType, 
 	t = &avroType{kind: n.Type, schema: &connect.Schema{}, nodes: 1, names: n.Symbols, size: n.Size}
 	switch n.Type {
 	case "record", "error", "enum", "fixed":
-		t.name = qualify(n.Name, cmp.Or(n.Namespace, namespace))
+		t.name = avroschema.Qualify(n.Name, cmp.Or(n.Namespace, namespace))
 		c.named[t.name] = nil
 		defer func(t *avroType) { c.named[t.name] = t }(t)
 	}
@@ -80,15 +80,8 @@ func (c avroCompiler) build(n *avro.SchemaNode, namespace string) (t *avroType, 
 	return t, err
 }
 
-func qualify(name, namespace string) string {
-	if namespace == "" || strings.Contains(name, ".") {
-		return name
-	}
-	return namespace + "." + name
-}
-
 func (c avroCompiler) lookup(name, namespace string) (*avroType, error) {
-	if t := cmp.Or(c.named[qualify(name, namespace)], c.named[name]); t != nil {
+	if t := cmp.Or(c.named[avroschema.Qualify(name, namespace)], c.named[name]); t != nil {
 		return t, nil
 	}
 	return nil, fmt.Errorf("the type %s contains itself, which Connect's schemas cannot express; copy the bytes with ByteArrayConverter", name)

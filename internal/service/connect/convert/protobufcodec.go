@@ -137,7 +137,7 @@ func fillLogical(m protoreflect.Message, v any) error {
 	t = t.UTC().Truncate(time.Millisecond)
 	switch name := logicalMessage(m.Descriptor()); {
 	case isDecimal && name == protoDecimal:
-		parts = []any{values.TwosComplement(d.Unscaled), uint32(len(strings.TrimPrefix(d.Unscaled.String(), "-"))), int32(d.Scale)}
+		parts = []any{schema.TwosComplement(d.Unscaled, 0), uint32(len(strings.TrimPrefix(d.Unscaled.String(), "-"))), int32(d.Scale)}
 	case isTime && name == protoDate:
 		parts = []any{int32(t.Year()), int32(t.Month()), int32(t.Day())}
 	case isTime && name == protoTime:
@@ -266,5 +266,5 @@ func readLogical(s *connect.Schema, m protoreflect.Message) (any, error) {
 		return nil, fmt.Errorf("the decimal has the scale %d; state it in the field's option confluent.field_meta", number(2))
 	}
 	factor := new(big.Int).Exp(big.NewInt(10), big.NewInt(missing), nil)
-	return connect.Decimal{Unscaled: factor.Mul(factor, values.FromTwosComplement(field(0).Bytes())), Scale: scale}, nil
+	return connect.Decimal{Unscaled: factor.Mul(factor, schema.FromTwosComplement(field(0).Bytes())), Scale: scale}, nil
 }

@@ -3,13 +3,19 @@ package values
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 )
 
-// patternLetters are the letters of SimpleDateFormat that a DatePattern supports.
-const patternLetters = "yYMLwDdEuaHkKhmsSzZX"
+const (
+	// patternLetters are the letters of SimpleDateFormat that a DatePattern supports, and jodaLetters are Joda-Time's.
+	patternLetters = "yYMLwDdEuaHkKhmsSzZX"
+	jodaLetters    = "yYxMwDdEeaHkKhms"
+	// isoWeek is Joda-Time's w in a datePart.
+	isoWeek = 'V'
+)
 
 // DatePattern is a pattern of Java's SimpleDateFormat, such as yyyy-MM-dd'T'HH:mm:ss. It writes UTC, with English names and with
 // weeks that begin on Sunday.
@@ -30,7 +36,28 @@ func (p datePart) isNumber() bool {
 }
 
 // ParseDatePattern parses a pattern.
-func ParseDatePattern(text string) (*DatePattern, error) {
+func ParseDatePattern(text string) (*DatePattern, error) { return parsePattern(text, patternLetters) }
+
+// ParseJodaPattern parses a pattern of Joda-Time, for Format only. There, Y is the calendar year and weeks are ISO's.
+func ParseJodaPattern(text string) (*DatePattern, error) {
+	p, err := parsePattern(text, jodaLetters)
+	if err != nil {
+		return nil, err
+	}
+	for i, part := range p.parts {
+		if letter, differs := map[byte]byte{'Y': 'y', 'e': 'u', 'w': isoWeek}[part.letter]; differs {
+			p.parts[i].letter = letter
+		}
+	}
+	return p, nil
+}
+
+// HasNames reports whether the pattern has a part whose text depends on the language.
+func (p *DatePattern) HasNames() bool {
+	return slices.ContainsFunc(p.parts, func(part datePart) bool { return part.count > 0 && !part.isNumber() })
+}
+
+func parsePattern(text, letters string) (*DatePattern, error) {
 	p := &DatePattern{text: text}
 	quoted := false
 	for i := 0; i < len(text); i++ {
@@ -43,8 +70,8 @@ func ParseDatePattern(text string) (*DatePattern, error) {
 			quoted = !quoted
 		case quoted || !isLetter:
 			p.parts = append(p.parts, datePart{literal: text[i : i+1]})
-		case !strings.Contains(patternLetters, string(c)):
-			return nil, fmt.Errorf("the letter %c is not supported; use one of %s, and put text in single quotes", c, patternLetters)
+		case !strings.Contains(letters, string(c)):
+			return nil, fmt.Errorf("the letter %c is not supported; use one of %s, and put text in single quotes", c, letters)
 		default:
 			count := len(text[i:]) - len(strings.TrimLeft(text[i:], string(c)))
 			p.parts = append(p.parts, datePart{letter: c, count: count})
@@ -87,6 +114,15 @@ func (p datePart) number(t time.Time) int {
 		return int(t.Month())
 	case 'w':
 		return (saturday.YearDay() + 6) / 7
+	case isoWeek:
+		_, week := t.ISOWeek()
+		return week
+	case 'x':
+		year, _ := t.ISOWeek()
+		if p.count == 2 {
+			return year % 100
+		}
+		return year
 	case 'D':
 		return t.YearDay()
 	case 'd':

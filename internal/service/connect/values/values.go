@@ -5,12 +5,12 @@ package values
 import (
 	"fmt"
 	"maps"
-	"math/big"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/protocol/schema"
 )
 
 const (
@@ -57,7 +57,7 @@ func Physical(s *connect.Schema, v any) (any, error) {
 		if scale, err := Scale(s); err != nil || scale != d.Scale {
 			return nil, fmt.Errorf("the decimal has the scale %d, and its schema has the scale %q", d.Scale, s.Parameters["scale"])
 		}
-		return TwosComplement(d.Unscaled), nil
+		return schema.TwosComplement(d.Unscaled, 0), nil
 	}
 	t, ok := v.(time.Time)
 	switch millis := t.UnixMilli(); {
@@ -81,7 +81,7 @@ func Logical(s *connect.Schema, v any) (any, error) {
 	switch s.Name {
 	case connect.DecimalName:
 		scale, err := Scale(s)
-		return connect.Decimal{Unscaled: FromTwosComplement(v.([]byte)), Scale: scale}, err
+		return connect.Decimal{Unscaled: schema.FromTwosComplement(v.([]byte)), Scale: scale}, err
 	case connect.DateName:
 		return time.UnixMilli(int64(v.(int32)) * millisPerDay).UTC(), nil
 	case connect.TimeName:
@@ -200,26 +200,4 @@ func MapOf(s *connect.Schema, entries connect.Map) any {
 		m[e.Key.(string)] = e.Value
 	}
 	return m
-}
-
-// TwosComplement returns n in as few big-endian bytes as possible.
-func TwosComplement(n *big.Int) []byte {
-	negative := n.Sign() < 0
-	if negative {
-		n = new(big.Int).Not(n)
-	}
-	b := n.FillBytes(make([]byte, n.BitLen()/8+1))
-	for i := 0; negative && i < len(b); i++ {
-		b[i] = ^b[i]
-	}
-	return b
-}
-
-// FromTwosComplement is the reverse of TwosComplement.
-func FromTwosComplement(b []byte) *big.Int {
-	n := new(big.Int).SetBytes(b)
-	if len(b) > 0 && b[0] >= 0x80 {
-		n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(b))))
-	}
-	return n
 }

@@ -1,7 +1,6 @@
 package values_test
 
 import (
-	"math/big"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -10,14 +9,6 @@ import (
 	"github.com/klamm/klamm/internal/service/connect/values"
 	"github.com/klamm/klamm/internal/testing/mutate"
 )
-
-func TestTwosComplementIsShortestAndReversible(t *testing.T) {
-	for n, want := range map[int64]string{0: "\x00", 127: "\x7f", 128: "\x00\x80", -1: "\xff", -128: "\x80", -129: "\xff\x7f"} {
-		if got := values.TwosComplement(big.NewInt(n)); string(got) != want || values.FromTwosComplement(got).Int64() != n {
-			t.Errorf("%d is %x, want %x", n, got, want)
-		}
-	}
-}
 
 func TestParseInfersTypes(t *testing.T) {
 	for text, want := range map[string]string{
@@ -55,6 +46,21 @@ func TestDatePatternsReadWhatTheyWrite(t *testing.T) {
 			if got, err := pattern.Parse(pattern.Format(want)); err != nil || !got.Equal(want) {
 				t.Fatalf("%s: %q is %v, %v", text, pattern.Format(want), got, err)
 			}
+		}
+	}
+}
+
+func TestJodaPatternsHaveCalendarYearsAndISOWeeks(t *testing.T) {
+	pattern, err := values.ParseJodaPattern("'year'=YYYY/MM/dd xxxx-'W'ww-e")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for day, want := range map[time.Time]string{
+		time.Date(2024, 12, 30, 0, 0, 0, 0, time.UTC): "year=2024/12/30 2025-W01-1",
+		time.Date(2021, 1, 3, 0, 0, 0, 0, time.UTC):   "year=2021/01/03 2020-W53-7",
+	} {
+		if got := pattern.Format(day); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
