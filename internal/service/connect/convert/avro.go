@@ -63,6 +63,9 @@ func (p *avroPrinter) text(s string) { p.out = append(p.out, s...) }
 
 // optional writes a type, in a union with null if it is optional. The first branch of a union is the type of its default.
 func (p *avroPrinter) optional(s *connect.Schema) error {
+	if s.Name == avroUnionName && s.Type == connect.TypeStruct && s.Default == nil {
+		return p.union(s)
+	}
 	before, after := "", ""
 	switch {
 	case s.Optional && s.Default == nil:
@@ -73,6 +76,22 @@ func (p *avroPrinter) optional(s *connect.Schema) error {
 	p.text(before)
 	defer p.text(after)
 	return p.required(s)
+}
+
+// union writes the union that a struct with one field for each branch came from.
+func (p *avroPrinter) union(s *connect.Schema) error {
+	p.text("[")
+	if s.Optional {
+		p.text(`"null",`)
+	}
+	for i, f := range s.Fields {
+		p.out = values.AppendComma(p.out, i)
+		if err := p.required(f.Schema); err != nil {
+			return err
+		}
+	}
+	p.text("]")
+	return nil
 }
 
 func (p *avroPrinter) required(s *connect.Schema) (err error) {
