@@ -141,7 +141,11 @@ func (p *parser) skipString() (valid bool) {
 func (p *parser) skipEscape() (valid bool) {
 	const hex = "0123456789abcdefABCDEF"
 	if p.skipWord("u") {
-		return p.skipOneOf(hex) && p.skipOneOf(hex) && p.skipOneOf(hex) && p.skipOneOf(hex)
+		digits := 0
+		for digits < 4 && p.skipOneOf(hex) {
+			digits++
+		}
+		return digits == 4
 	}
 	return p.skipOneOf(`"\/bfnrt`)
 }

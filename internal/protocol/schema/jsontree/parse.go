@@ -20,13 +20,26 @@ const maxNumber = 1000
 
 // ParseSchema reads the text of a schema. If a key is repeated, the last value wins, as in Confluent's registry.
 func ParseSchema(text string) (*Value, error) {
-	return parse([]byte(text), parser{maxDepth: schema.MaxSchemaDepth, lastWins: true})
+	v, err := parse([]byte(text), parser{maxDepth: schema.MaxSchemaDepth, lastWins: true})
+	if err != nil {
+		return nil, err
+	}
+	return &v, nil
 }
 
 // ParsePayload reads a payload. A repeated key is an error, because readers disagree about which value counts.
 func ParsePayload(text []byte) (*Value, error) {
+	v, err := ReadPayload(text)
+	if err != nil {
+		return nil, err
+	}
+	return &v, nil
+}
+
+// ReadPayload is ParsePayload without the allocation of the root.
+func ReadPayload(text []byte) (Value, error) {
 	if len(text) > schema.MaxJSONSize {
-		return nil, walk.ErrSize
+		return Value{}, walk.ErrSize
 	}
 	return parse(text, parser{maxDepth: schema.MaxPayloadDepth})
 }
@@ -42,19 +55,19 @@ type parser struct {
 	sizes  []int32 // the items in each array and object that begins after pos
 }
 
-func parse(text []byte, p parser) (*Value, error) {
+func parse(text []byte, p parser) (Value, error) {
 	text = bytes.TrimPrefix(text, []byte(ByteOrderMark))
 	if !utf8.Valid(text) {
-		return nil, errors.New("invalid JSON: the text is not UTF-8")
+		return Value{}, errors.New("invalid JSON: the text is not UTF-8")
 	}
 	p.text = string(text)
-	if err := p.measure(); errors.Is(err, errSyntax) {
-		return nil, syntaxError(text)
-	} else if err != nil {
-		return nil, err
+	if err := p.measure(); err != nil {
+		if errors.Is(err, errSyntax) {
+			err = syntaxError(text)
+		}
+		return Value{}, err
 	}
-	v, err := p.value()
-	return &v, err
+	return p.value()
 }
 
 // syntaxError leaves the wording to encoding/json.

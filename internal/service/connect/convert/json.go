@@ -87,8 +87,8 @@ func (c *jsonConverter) Decode(_ context.Context, _ string, data []byte) (*conne
 	if data == nil || len(data) == 0 && !c.envelope {
 		return nil, nil, nil
 	}
-	if payload := c.payloadAfterLastSchema(data); payload != nil {
-		v, err := c.codec.read(c.lastSchema, payload)
+	if payload, ok := c.payloadAfterLastSchema(data); ok {
+		v, err := c.codec.read(c.lastSchema, &payload)
 		return c.lastSchema, v, err
 	}
 	tree, err := jsontree.ParsePayload(data)
@@ -110,19 +110,16 @@ func (c *jsonConverter) Decode(_ context.Context, _ string, data []byte) (*conne
 	return s, v, err
 }
 
-// payloadAfterLastSchema returns the payload of an envelope that begins like the last one, or nil. Most records repeat their
+// payloadAfterLastSchema returns the payload of an envelope that begins like the last one. Most records repeat their
 // predecessor's schema, which is usually longer than the payload.
-func (c *jsonConverter) payloadAfterLastSchema(data []byte) *jsontree.Value {
+func (c *jsonConverter) payloadAfterLastSchema(data []byte) (jsontree.Value, bool) {
 	rest, same := bytes.CutPrefix(data, c.lastPrefix)
 	rest, closed := bytes.CutSuffix(rest, []byte("}"))
 	if c.lastPrefix == nil || !same || !closed || bytes.HasPrefix(rest, []byte(jsontree.ByteOrderMark)) {
-		return nil
+		return jsontree.Value{}, false
 	}
-	payload, err := jsontree.ParsePayload(rest)
-	if err != nil {
-		return nil
-	}
-	return payload
+	payload, err := jsontree.ReadPayload(rest)
+	return payload, err == nil
 }
 
 // schemaOf returns the schema in an envelope. Equal schemas get one address, by which transforms and sinks cache their work.
