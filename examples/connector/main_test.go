@@ -37,7 +37,7 @@ func TestATombstoneDeletesItsKey(t *testing.T) {
 	}
 }
 
-// server stands in for Redis.
+// server is a fake Redis.
 type server struct {
 	address string
 	values  sync.Map

@@ -20,7 +20,7 @@ import (
 func plugins(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "plugins [CLASS]", Short: "List the connectors, converters and transforms, or the keys of one", Args: app.AtMostOne,
-		Long: "List the connectors of this binary, or with --url those of a worker. With a class, list its keys.",
+		Long: "List this binary's connectors, or a worker's with --url. With a class, list its keys.",
 		Example: `  klamm connect plugins
   klamm connect plugins --all                  # also converters, transforms and predicates
   klamm connect plugins FileStreamSource`,

@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -25,6 +26,32 @@ type connectorRow struct {
 	Running int         `json:"running"`
 	Failed  int         `json:"failed"`
 	Class   string      `json:"class"`
+	// Retrying counts the running tasks that wait for an outage to end.
+	Retrying int `json:"retrying"`
+	// Error is the first error of the connector or a task.
+	Error string `json:"error"`
+}
+
+func newConnectorRow(s herder.Status, class string) connectorRow {
+	row := connectorRow{Name: s.Name, Type: s.Type, State: s.Connector.State, Tasks: len(s.Tasks), Class: class, Error: s.Connector.Trace}
+	for _, task := range s.Tasks {
+		row.Error = cmp.Or(row.Error, task.Trace)
+		switch task.State {
+		case store.StateFailed:
+			row.Failed++
+		case store.StateRunning:
+			row.Running++
+			if task.Trace != "" {
+				row.Retrying++
+			}
+		}
+	}
+	return row
+}
+
+func firstLine(trace string) string {
+	line, _, _ := strings.Cut(trace, "\n")
+	return humanize.OrDash(line)
 }
 
 func list(a *app.App) *cobra.Command {
@@ -43,17 +70,11 @@ func list(a *app.App) *cobra.Command {
 		}
 		l := app.List[connectorRow]{Columns: []app.Column[connectorRow]{
 			{Name: "name"}, {Name: "type"}, {Name: "state"}, {Name: "tasks"}, {Name: "running"}, {Name: "failed"},
-			{Name: "class", Wide: true},
+			{Name: "retrying"}, {Name: "class", Wide: true},
+			{Name: "error", Sparse: true, Text: func(r connectorRow) string { return firstLine(r.Error) }},
 		}}
 		for _, name := range slices.Sorted(maps.Keys(connectors)) {
-			s, states := connectors[name].Status, map[store.State]int{}
-			for _, task := range s.Tasks {
-				states[task.State]++
-			}
-			l.Items = append(l.Items, connectorRow{
-				name, s.Type, s.Connector.State, len(s.Tasks), states[store.StateRunning], states[store.StateFailed],
-				connectors[name].Info.Config["connector.class"],
-			})
+			l.Items = append(l.Items, newConnectorRow(connectors[name].Status, connectors[name].Info.Config["connector.class"]))
 		}
 		return app.PrintFound(a, form, l, nil, "no connectors yet; klamm connect create FILE adds one")
 	})
@@ -84,7 +105,7 @@ func status(a *app.App) *cobra.Command {
 		l := app.List[jobRow]{Columns: []app.Column[jobRow]{
 			{Name: "job"}, {Name: "state"}, {Name: "worker"},
 			{Name: "progress", Sparse: true, Text: func(r jobRow) string { return describeProgress(r.Progress) }},
-			{Name: "error", Sparse: true, Text: func(r jobRow) string { return humanize.OrDash(strings.SplitN(r.Error, "\n", 2)[0]) }},
+			{Name: "error", Sparse: true, Text: func(r jobRow) string { return firstLine(r.Error) }},
 		}}
 		add := func(job string, s herder.JobStatus) {
 			l.Items = append(l.Items, jobRow{job, s.State, s.Worker, s.Progress, s.Trace})
