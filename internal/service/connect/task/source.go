@@ -147,7 +147,7 @@ func sourcePosition(records []connect.Record, i int) string {
 		}
 		offset, _ := store.PartitionID(r.SourceOffset)
 		if before > 0 {
-			return fmt.Sprintf("source partition %s, %d before the record with offset %s", partition, before, offset)
+			return fmt.Sprintf("source partition %s, number %d in the batch up to offset %s", partition, i+1, offset)
 		}
 		return fmt.Sprintf("source partition %s, offset %s", partition, offset)
 	}
