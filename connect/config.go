@@ -71,6 +71,8 @@ type Key struct {
 	// Unsupported refuses any value except Default, and says why or what to do instead. Use it for keys of a Java connector that
 	// would change the data if they were ignored.
 	Unsupported string
+	// KeepSpace keeps the white space around a string, which is otherwise removed. Use it for separators.
+	KeepSpace bool
 }
 
 // Matches reports whether the key defines name.
@@ -89,6 +91,15 @@ func AtLeast(least int64) func(string) error {
 		}
 		return nil
 	}
+}
+
+// NoEffect returns keys that a Java connector has, and that are accepted and ignored because they do not change the data.
+func NoEffect(names ...string) []Key {
+	keys := make([]Key, len(names))
+	for i, name := range names {
+		keys[i] = Key{Name: name, Importance: Low, Doc: "Has no effect."}
+	}
+	return keys
 }
 
 // KeyError says what is wrong with a key.
@@ -135,7 +146,9 @@ func (d Definition) Parse(properties map[string]string) (Config, error) {
 
 // parse returns a value in its normal form.
 func (k Key) parse(value string) (string, error) {
-	value = strings.TrimSpace(value)
+	if !k.KeepSpace {
+		value = strings.TrimSpace(value)
+	}
 	if k.Unsupported != "" && value != "" && !strings.EqualFold(value, k.Default) {
 		return value, errors.New("not supported: " + k.Unsupported)
 	}

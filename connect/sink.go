@@ -28,6 +28,13 @@ type SinkTask interface {
 	Close() error
 }
 
+// BatchLimiter is a sink task whose target is slow for each record. With small batches, the worker can commit and rebalance between
+// them, so a stop or a bad record repeats few records.
+type BatchLimiter interface {
+	// MaxBatch returns the most records for one call of Put, at least 1. The worker asks once.
+	MaxBatch() int
+}
+
 // Flusher is a sink task that buffers records, and so decides which offsets may be committed.
 type Flusher interface {
 	// Flush is called about once a second, even without new records, and before the task loses partitions or stops. next holds, for

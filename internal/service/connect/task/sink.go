@@ -26,6 +26,8 @@ const (
 	flushInterval = time.Second
 	// commitTimeout limits one commit. The next one repeats it.
 	commitTimeout = 10 * time.Second
+	// leaveTimeout limits leaving the group after the time for a graceful stop has run out.
+	leaveTimeout = 3 * time.Second
 	// patternInterval is how soon topics.regex finds a new topic.
 	patternInterval = 5 * time.Second
 )
@@ -82,9 +84,32 @@ func (t *Task) runSink(stop, work context.Context, plugin connect.Sink) (err err
 	defer func() {
 		cl.CloseAllowingRebalance() // commits, in revoke
 		_ = s.guarded(func() error { return context.Canceled })
+		if work.Err() != nil {
+			t.leaveGroup(cl.Client)
+		}
 	}()
 	t.Observer.Started()
 	return s.loop(cl.Client)
+}
+
+// leaveGroup removes the member of a consumer that was cut off, for example while it waited for a rebalance. The group would
+// otherwise give partitions to that member, and leave them unread until its session expires.
+func (t *Task) leaveGroup(closed *kgo.Client) {
+	member, _ := closed.GroupMetadata()
+	if _, static := t.Spec.ClientProperties("consumer")["group.instance.id"]; member == "" || static {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
+	defer cancel()
+	q := kmsg.NewPtrLeaveGroupRequest()
+	q.Group, q.MemberID, q.Members = t.Spec.Group(), member, []kmsg.LeaveGroupRequestMember{{MemberID: member}}
+	err := WithClient(ctx, t.Spec, "consumer", func(cl *client.Client) error {
+		_, err := q.RequestWith(ctx, cl)
+		return err
+	})
+	if err != nil {
+		t.Logger.Debug("could not leave the group", "error", err)
+	}
 }
 
 // subscription returns the options that say what a sink reads.
@@ -110,6 +135,9 @@ func (s *sink) loop(cl *kgo.Client) error {
 	limit, _ := strconv.Atoi(strings.TrimSpace(s.Spec.ClientProperties("consumer")["max.poll.records"]))
 	if limit <= 0 {
 		limit = defaultPollRecords
+	}
+	if limiter, ok := s.task.(connect.BatchLimiter); ok {
+		limit = max(1, min(limit, limiter.MaxBatch()))
 	}
 	commitInterval := s.Spec.Worker.Config.Millis("offset.flush.interval.ms")
 	var flushed, committed time.Time
