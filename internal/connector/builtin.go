@@ -5,8 +5,12 @@ package connector
 import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/file"
+	"github.com/klamm/klamm/internal/connector/httpsink"
 	"github.com/klamm/klamm/internal/connector/jdbc"
+	"github.com/klamm/klamm/internal/connector/mqtt"
 	"github.com/klamm/klamm/internal/connector/postgres"
+	"github.com/klamm/klamm/internal/connector/rabbitmq"
+	"github.com/klamm/klamm/internal/connector/search"
 )
 
 // Builtin returns the built-in connectors.
@@ -17,5 +21,13 @@ func Builtin() []connect.Connector {
 		jdbc.Source{},
 		jdbc.Sink{},
 		postgres.Source{},
+		search.Elasticsearch{},
+		search.OpenSearch{},
+		httpsink.Confluent{},
+		httpsink.Aiven{},
+		mqtt.Source{},
+		mqtt.Sink{},
+		rabbitmq.Source{},
+		rabbitmq.Sink{},
 	}
 }

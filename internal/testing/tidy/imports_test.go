@@ -102,12 +102,19 @@ var allowed = map[string][]string{
 	"service/connect/rest":      {"access", "convert", "group", "herder", "spec", "statelog", "store", "transform", "version"},
 	"service/connect":           {"client", "herder", "rest", "service", "spec"},
 
-	"connector":          {"file", "jdbc", "postgres"},
+	"connector":          {"file", "httpsink", "jdbc", "mqtt", "postgres", "rabbitmq", "search"},
 	"connector/database": {},
 	"connector/jdbc":     {"database"},
 	"connector/debezium": {},
 	"connector/postgres": {"database", "debezium"},
 	"connector/file":     {},
+
+	"connector/ledger":     {},
+	"connector/httpclient": {},
+	"connector/httpsink":   {"httpclient", "ledger"},
+	"connector/search":     {"httpclient", "ledger"},
+	"connector/mqtt":       {"ledger"},
+	"connector/rabbitmq":   {"ledger"},
 
 	"cli": {"client", "acl", "auth", "jaas", "keystore", "properties", "node", "nodeconfig", "admin", "version", "config", "record",
 		"commitlog", "disk", "sasl", "scram", "schema", "service", "registry", "validation",

@@ -45,9 +45,14 @@ func (p *Process) Start() error {
 }
 
 // Kill ends the process at once, if it runs.
-func (p *Process) Kill() {
+func (p *Process) Kill() { p.end(syscall.SIGKILL) }
+
+// Stop asks the process to end, if it runs, and waits for that.
+func (p *Process) Stop() { p.end(syscall.SIGTERM) }
+
+func (p *Process) end(signal os.Signal) {
 	if p.cmd != nil {
-		_ = p.cmd.Process.Kill()
+		_ = p.cmd.Process.Signal(signal)
 		_ = p.cmd.Wait()
 		p.cmd = nil
 	}

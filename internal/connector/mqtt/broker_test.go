@@ -1,0 +1,111 @@
+package mqtt
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/eclipse/paho.mqtt.golang/packets"
+)
+
+// broker is a fake with one session. It sends its queue right after CONNACK, at most window messages without an acknowledgement.
+type broker struct {
+	uri    string // the line of the configuration
+	window int
+
+	mu     sync.Mutex
+	queue  []*packets.PublishPacket
+	events []string
+	hangUp string // the payload at which to close the connection, once
+}
+
+func newBroker(t testing.TB, window int, queued ...string) *broker {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := &broker{uri: "mqtt.server.uri=tcp://" + listener.Addr().String(), window: window, hangUp: "hang up"}
+	for i, payload := range queued {
+		p := packets.NewControlPacket(packets.Publish).(*packets.PublishPacket)
+		p.Qos, p.MessageID, p.TopicName, p.Payload = 1, uint16(i+1), "a/b", []byte(payload)
+		b.queue = append(b.queue, p)
+	}
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		// One connection at a time, so that the next finds all acknowledgements of the last.
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			b.serve(conn)
+		}
+	})
+	t.Cleanup(func() {
+		_ = listener.Close()
+		wg.Wait()
+	})
+	return b
+}
+
+func (b *broker) serve(conn net.Conn) {
+	defer conn.Close()
+	for {
+		p, err := packets.ReadPacket(conn)
+		if err != nil {
+			return
+		}
+		answers, open := b.answer(p)
+		if !open {
+			return
+		}
+		for _, answer := range answers {
+			_ = answer.Write(conn) // the next read fails too
+		}
+	}
+}
+
+func (b *broker) answer(p packets.ControlPacket) (answers []packets.ControlPacket, open bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch p := p.(type) {
+	case *packets.ConnectPacket:
+		b.events = append(b.events, fmt.Sprint("connect ", p.ClientIdentifier, " clean=", p.CleanSession))
+		ack := packets.NewControlPacket(packets.Connack).(*packets.ConnackPacket)
+		if p.Username == "stranger" {
+			ack.ReturnCode = packets.ErrRefusedNotAuthorised
+		}
+		answers = append(answers, ack)
+		for i := 0; i < min(b.window, len(b.queue)) && !p.CleanSession; i++ {
+			answers = append(answers, b.queue[i])
+		}
+	case *packets.PubackPacket:
+		b.queue = slices.DeleteFunc(b.queue, func(queued *packets.PublishPacket) bool { return queued.MessageID == p.MessageID })
+		if len(b.queue) >= b.window {
+			answers = append(answers, b.queue[b.window-1])
+		}
+	case *packets.UnsubscribePacket:
+		b.events = append(b.events, fmt.Sprint("unsubscribe ", p.Topics))
+	case *packets.SubscribePacket:
+		ack := packets.NewControlPacket(packets.Suback).(*packets.SubackPacket)
+		ack.MessageID, ack.ReturnCodes = p.MessageID, p.Qoss
+		if p.Topics[0] == "forbidden" {
+			ack.ReturnCodes[0] = subscriptionRefused
+		}
+		answers = append(answers, ack)
+	case *packets.PublishPacket:
+		if string(p.Payload) == b.hangUp {
+			b.hangUp = "never again"
+			return nil, false
+		}
+		b.events = append(b.events, fmt.Sprintf("%s=%s", p.TopicName, p.Payload))
+		ack := packets.NewControlPacket(packets.Puback).(*packets.PubackPacket)
+		ack.MessageID = p.MessageID
+		answers = append(answers, ack)
+	}
+	return answers, true
+}
+
+func (b *broker) log() []string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Clone(b.events)
+}

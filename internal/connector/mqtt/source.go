@@ -1,0 +1,199 @@
+package mqtt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	paho "github.com/eclipse/paho.mqtt.golang"
+
+	"github.com/klamm/klamm/connect"
+)
+
+// subscriptionRefused is the result of a filter in SUBACK.
+const subscriptionRefused = 0x80
+
+var (
+	stringSchema  = &connect.Schema{Type: connect.TypeString}
+	bytesSchema   = &connect.Schema{Type: connect.TypeBytes}
+	int32Schema   = &connect.Schema{Type: connect.TypeInt32}
+	booleanSchema = &connect.Schema{Type: connect.TypeBoolean}
+)
+
+// Source copies the messages of subscriptions into a topic.
+type Source struct{}
+
+// Definition implements connect.Connector.
+func (Source) Definition() connect.Definition {
+	return definition("io.confluent.connect.mqtt.MqttSourceConnector", append([]connect.Key{
+		{Name: "mqtt.topics", Type: connect.KeyList, Required: true, Importance: connect.High, Validate: checkFilters,
+			Doc: "The topic filters to subscribe to, such as sensors/+/temperature."},
+		{Name: "kafka.topic", Default: "mqtt", Required: true, Importance: connect.High, Doc: "The topic to write to."},
+		{Name: "mqtt.clean.session.enabled", Type: connect.KeyBoolean, Default: "false",
+			Doc: "Whether the broker forgets the subscriptions, and drops their messages, whenever the task is not connected."},
+		{Name: "records.buffer.queue.size", Type: connect.KeyInt, Default: "4096", Validate: connect.AtLeast(1), Importance: connect.Low,
+			Doc: "The most messages that wait for Kafka."},
+	}, connect.NoEffect("records.buffer.queue.max.batch.size", "records.buffer.queue.empty.timeout")...)...)
+}
+
+// Check implements connect.Checker.
+func (Source) Check(ctx context.Context, env connect.Env) error { return check(ctx, env) }
+
+// OpenSource implements connect.Source.
+func (Source) OpenSource(ctx context.Context, env connect.SourceEnv) (_ connect.SourceTask, err error) {
+	const maxBuffer = 1 << 20
+	c := env.Config
+	s := session{clientID: clientID(env.Env), clean: c.Bool("mqtt.clean.session.enabled")}
+	if env.DryRun {
+		s = trialSession()
+	}
+	t := &sourceTask{
+		topic:     c.String("kafka.topic"),
+		filters:   c.List("mqtt.topics"),
+		partition: map[string]any{"client.id": s.clientID},
+		messages:  make(chan paho.Message, min(c.Int("records.buffer.queue.size"), maxBuffer)),
+		closed:    make(chan struct{}),
+	}
+	s.receive = func(m paho.Message) {
+		select {
+		case t.messages <- m:
+		case <-t.closed:
+		}
+	}
+	if t.conn, err = dial(ctx, env.Env, s); err != nil {
+		close(t.closed)
+		return nil, err
+	}
+	previous, _ := env.Offset(t.partition)["filters"].(string)
+	t.subscribe(byte(c.Int("mqtt.qos")), strings.Split(previous, ","))
+	return t, nil
+}
+
+func checkFilters(list string) error {
+	if strings.Trim(list, ", ") == "" {
+		return errors.New("expected a topic filter")
+	}
+	for filter := range strings.SplitSeq(list, ",") {
+		if filter = strings.TrimSpace(filter); filter == "" {
+			continue
+		}
+		levels := strings.Split(filter, "/")
+		for i, level := range levels {
+			if strings.ContainsAny(level, "+#") && len(level) > 1 || level == "#" && i < len(levels)-1 {
+				return fmt.Errorf("in %q, + and # must be whole levels, and # the last one", filter)
+			}
+		}
+		if !isText(filter) {
+			return fmt.Errorf("%q is too long or has a control character", filter)
+		}
+	}
+	return nil
+}
+
+type sourceTask struct {
+	conn      *connection
+	topic     string
+	filters   []string
+	partition map[string]any
+	messages  chan paho.Message
+	closed    chan struct{}
+
+	subscription *paho.SubscribeToken // nil once it is answered
+	polled       []paho.Message       // not acknowledged yet
+}
+
+// subscribe does not wait for the answer, which comes after the queued messages. A session also keeps the filters of an earlier
+// configuration, so the task's offset remembers them.
+func (t *sourceTask) subscribe(qos byte, previous []string) {
+	outdated := slices.DeleteFunc(previous, func(filter string) bool { return filter == "" || slices.Contains(t.filters, filter) })
+	if len(outdated) > 0 {
+		t.conn.client.Unsubscribe(outdated...)
+	}
+	levels := map[string]byte{}
+	for _, filter := range t.filters {
+		levels[filter] = qos
+	}
+	t.subscription = t.conn.client.SubscribeMultiple(levels, nil).(*paho.SubscribeToken)
+}
+
+// Poll implements connect.SourceTask. It never waits for a second message, because a broker sends only a few without their
+// acknowledgements.
+func (t *sourceTask) Poll(ctx context.Context) ([]connect.Record, error) {
+	var answered <-chan struct{}
+	if t.subscription != nil {
+		answered = t.subscription.Done()
+	}
+	t.polled = t.polled[:0]
+	select {
+	case m := <-t.messages:
+		t.polled = append(t.polled, m)
+	case <-answered:
+		return t.subscribed()
+	case <-t.conn.lost.Done():
+		// Messages with QoS 0 would not come again.
+		if len(t.messages) == 0 {
+			return nil, connect.Retriable(context.Cause(t.conn.lost))
+		}
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	for range len(t.messages) {
+		t.polled = append(t.polled, <-t.messages)
+	}
+	records := make([]connect.Record, len(t.polled))
+	for i, m := range t.polled {
+		records[i] = t.record(m)
+	}
+	return records, nil
+}
+
+// subscribed checks the broker's answer, and returns the offset with the filters.
+func (t *sourceTask) subscribed() ([]connect.Record, error) {
+	answer := t.subscription
+	t.subscription = nil
+	if err := answer.Error(); err != nil {
+		return nil, connect.Retriable(fmt.Errorf("subscribe: %w", err))
+	}
+	for filter, result := range answer.Result() {
+		if result == subscriptionRefused {
+			return nil, fmt.Errorf("the MQTT broker refused the subscription to %s; check the user's rights", filter)
+		}
+	}
+	return []connect.Record{{SourcePartition: t.partition, SourceOffset: map[string]any{"filters": strings.Join(t.filters, ",")}}}, nil
+}
+
+func (t *sourceTask) record(m paho.Message) connect.Record {
+	return connect.Record{
+		Topic:           t.topic,
+		KeySchema:       stringSchema,
+		Key:             m.Topic(),
+		ValueSchema:     bytesSchema,
+		Value:           append([]byte{}, m.Payload()...), // never nil, which would be a tombstone
+		SourcePartition: map[string]any{"topic": m.Topic()},
+		Headers: []connect.Header{
+			{Key: "mqtt.message.id", Schema: int32Schema, Value: int32(m.MessageID())},
+			{Key: "mqtt.qos", Schema: int32Schema, Value: int32(m.Qos())},
+			{Key: "mqtt.retained", Schema: booleanSchema, Value: m.Retained()},
+			{Key: "mqtt.duplicate", Schema: booleanSchema, Value: m.Duplicate()},
+		},
+	}
+}
+
+// Acknowledge implements connect.Acknowledger.
+func (t *sourceTask) Acknowledge(context.Context) error {
+	for _, m := range t.polled {
+		m.Ack()
+	}
+	clear(t.polled)
+	t.polled = t.polled[:0]
+	return nil
+}
+
+// Close implements connect.SourceTask.
+func (t *sourceTask) Close() error {
+	close(t.closed)
+	t.conn.close()
+	return nil
+}

@@ -1,0 +1,244 @@
+package search
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/connect/connectjson"
+)
+
+// The servers' limits.
+const (
+	maxIndexBytes = 255
+	maxIDBytes    = 512
+)
+
+// What change data capture sends for a large value that an update has not changed, as JSON.
+const (
+	unavailableText  = `"__debezium_unavailable_value"`
+	unavailableBytes = `"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ=="`
+)
+
+// The operations of the bulk API.
+const (
+	opIndex  = "index"
+	opCreate = "create"
+	opUpdate = "update"
+	opDelete = "delete"
+)
+
+// document identifies a document. The id is empty if the server chooses it.
+type document struct{ index, id string }
+
+// action is what a record becomes in a bulk request.
+type action struct {
+	document
+	record connect.Record
+	op     string
+	lines  []byte
+}
+
+// metadata is the first line of an action.
+type metadata struct {
+	Index           string `json:"_index"`
+	ID              string `json:"_id,omitempty"`
+	Version         *int64 `json:"version,omitempty"`
+	VersionType     string `json:"version_type,omitempty"`
+	RetryOnConflict int    `json:"retry_on_conflict,omitempty"`
+}
+
+// builder turns records into actions.
+type builder struct {
+	options
+	ignoreKeys      bool
+	keylessTopics   []string
+	versionHeader   string
+	timestampFields []string
+}
+
+func newBuilder(c connect.Config, o options) builder {
+	return builder{
+		options:         o,
+		ignoreKeys:      c.Bool("key.ignore"),
+		keylessTopics:   c.List("topic.key.ignore"),
+		versionHeader:   c.String("external.version.header"),
+		timestampFields: c.List("data.stream.timestamp.field"),
+	}
+}
+
+// build returns an error for a record that gives no document. A tombstone becomes a delete.
+func (b builder) build(r connect.Record) (a action, err error) {
+	idSource := b.keyedID
+	if b.ignoreKeys || slices.Contains(b.keylessTopics, r.Topic) {
+		idSource = b.keylessID
+	}
+	a = action{record: r, op: b.operation(r)}
+	if a.index, err = indexName(b.stream, r.Topic); err != nil {
+		return a, err
+	}
+	if a.id, err = documentID(r, idSource); err != nil {
+		return a, err
+	}
+	meta := metadata{Index: a.index, ID: a.id}
+	switch {
+	case a.op == opDelete && idSource != idFromKey:
+		return a, errors.New("a tombstone can delete only a document whose id is the key")
+	case a.op == opUpdate:
+		meta.RetryOnConflict = 3
+	case idSource == idFromKey && !b.upsert && b.stream == "":
+		version, err := b.version(r)
+		if err != nil {
+			return a, err
+		}
+		// With "external", a record that is sent again after a crash would conflict with itself.
+		meta.Version, meta.VersionType = &version, "external_gte"
+	}
+	line, err := json.Marshal(meta)
+	if a.lines = fmt.Appendf(nil, "{%q:%s}\n", a.op, line); err != nil || a.op == opDelete {
+		return a, err
+	}
+	source, err := b.source(r)
+	if a.op == opUpdate {
+		source = fmt.Appendf(nil, `{"doc":%s,"doc_as_upsert":true}`, source)
+	}
+	a.lines = append(append(a.lines, source...), '\n')
+	return a, err
+}
+
+func (b builder) operation(r connect.Record) string {
+	switch {
+	case r.Value == nil:
+		return opDelete
+	case b.stream != "":
+		return opCreate
+	case b.upsert:
+		return opUpdate
+	}
+	return opIndex
+}
+
+func (b builder) version(r connect.Record) (int64, error) {
+	if b.versionHeader == "" {
+		return r.Origin.Offset, nil
+	}
+	for _, h := range slices.Backward(r.Headers) {
+		if h.Key != b.versionHeader {
+			continue
+		}
+		text, _ := connectjson.Payload(h.Schema, h.Value)
+		if version, err := strconv.ParseInt(string(text), 10, 64); err == nil && version >= 0 {
+			return version, nil
+		}
+		break
+	}
+	return 0, fmt.Errorf("the header %s must hold the document's version, a whole number from 0", b.versionHeader)
+}
+
+// source returns a record's value as a JSON object on one line.
+func (b builder) source(r connect.Record) (source []byte, err error) {
+	switch r.Value.(type) {
+	case string, []byte:
+		text, _ := connectjson.Payload(nil, r.Value)
+		var compact bytes.Buffer
+		if utf8.Valid(text) && json.Compact(&compact, text) == nil {
+			source = compact.Bytes()
+		}
+	default:
+		if source, err = (connectjson.Encoder{NumericDecimals: true, EntryObjects: true}).Append(nil, r.ValueSchema, r.Value); err != nil {
+			return nil, err
+		}
+	}
+	if !bytes.HasPrefix(source, []byte("{")) {
+		return nil, errors.New("the value must be a struct, a map or the text of a JSON object; the transform HoistField wraps other values")
+	}
+	if source, err = b.withoutUnavailable(source); err != nil || b.stream == "" {
+		return source, err
+	}
+	return b.addTimestamp(source, r.Timestamp)
+}
+
+// withoutUnavailable removes the fields that change data capture has left out, so that an upsert keeps their stored values.
+func (b builder) withoutUnavailable(source []byte) ([]byte, error) {
+	if !bytes.Contains(source, []byte(unavailableText)) && !bytes.Contains(source, []byte(unavailableBytes)) {
+		return source, nil
+	}
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(source, &fields); err != nil {
+		return nil, err
+	}
+	for name, value := range fields {
+		if text := strings.Trim(string(value), "[]"); text != unavailableText && text != unavailableBytes {
+			continue
+		}
+		if !b.upsert {
+			return nil, fmt.Errorf("change data capture left out the unchanged field %q, so the document would lose it; "+
+				"set write.method=upsert, or give the table REPLICA IDENTITY FULL", name)
+		}
+		delete(fields, name)
+	}
+	return json.Marshal(fields)
+}
+
+// addTimestamp adds the field that a data stream requires, unless the document has it.
+func (b builder) addTimestamp(source []byte, recordTime time.Time) ([]byte, error) {
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(source, &fields); err != nil || fields["@timestamp"] != nil {
+		return source, err
+	}
+	timestamp := strconv.AppendInt(nil, cmp.Or(recordTime, time.Now()).UnixMilli(), 10)
+	if i := slices.IndexFunc(b.timestampFields, func(name string) bool { return fields[name] != nil }); i >= 0 {
+		timestamp = fields[b.timestampFields[i]]
+	}
+	if len(fields) > 0 {
+		timestamp = append(timestamp, ',')
+	}
+	return slices.Concat([]byte(`{"@timestamp":`), timestamp, source[1:]), nil
+}
+
+// indexName returns a topic's index or data stream. A transform can take the topic from a record's data, so the name must not be a
+// pattern, a date expression or a system index.
+func indexName(stream, topic string) (string, error) {
+	name := strings.ToLower(topic)
+	if stream != "" {
+		name = strings.ReplaceAll(strings.ToLower(stream), "${topic}", name)
+	} else if strings.HasPrefix(name, "_") || strings.HasPrefix(name, "-") {
+		name = name[1:]
+	}
+	if name == "" || len(name) > maxIndexBytes || strings.ContainsAny(name[:1], "._-+") ||
+		strings.ContainsAny(name, `\/*?"<>|,#: `) || strings.ContainsFunc(name, unicode.IsControl) {
+		return "", fmt.Errorf("%.300q is not a valid name for an index; rename the topic with the transform RegexRouter", name)
+	}
+	return name, nil
+}
+
+func documentID(r connect.Record, source string) (id string, err error) {
+	switch source {
+	case idFromServer:
+		return "", nil
+	case idFromPosition:
+		// Two topics that a transform merges have the same offsets.
+		return fmt.Sprintf("%s+%d+%d", r.Origin.Topic, r.Origin.Partition, r.Origin.Offset), nil
+	}
+	switch key := r.Key.(type) {
+	case nil:
+		return "", errors.New("the record has no key to use as the document's id; set key.ignore=true")
+	case string, int8, int16, int32, int64:
+		id = fmt.Sprint(key)
+	default:
+		return "", errors.New("the key must be a string or an integer; use the transform ExtractField$Key, or set key.ignore=true")
+	}
+	if id == "" || len(id) > maxIDBytes || !utf8.ValidString(id) {
+		return "", fmt.Errorf("the key must be UTF-8 text of 1 to %d bytes to be the document's id", maxIDBytes)
+	}
+	return id, nil
+}
