@@ -194,6 +194,15 @@ func TestASinkChoosesWhereItStartsAndWhatIsCommitted(t *testing.T) {
 	}
 }
 
+// An earlier task may have stored the last records and crashed before its commit. The group would show a lag until the next record.
+func TestWhereASinkStartsIsCommittedWithoutARecord(t *testing.T) {
+	c := newCluster(t, sink{put: recordTo(&syncBuffer{}), wrap: func(task sdk.SinkTask) sdk.SinkTask { return holding{task} }})
+	c.produce("in", "=a")
+	w := c.start()
+	w.put("s", "Sink", "topics=in")
+	w.await("GET /connectors/s/offsets", `"kafka_offset":1`)
+}
+
 func TestASourceWritesExactlyOnceThroughFaultsAndPanics(t *testing.T) {
 	var c *cluster
 	faults := map[int64]klamm.Fault{

@@ -407,8 +407,8 @@ func (s *sink) askStarts(added []connect.TopicPartition) error {
 	return s.retry(s.stop, func() error {
 		starts, err := owner.Assign(s.work, added)
 		for _, p := range added {
-			if start, ok := starts[p]; ok && err == nil {
-				s.starts[p] = start
+			if start, ok := starts[p]; ok && err == nil && start >= 0 {
+				s.starts[p], s.stored[p] = start, start
 			}
 		}
 		return err
