@@ -2,6 +2,7 @@ package run
 
 import (
 	"os"
+	"runtime"
 	"runtime/debug"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -19,6 +20,18 @@ func limitMemory() {
 	if total, _, err := disk.Memory(); err == nil {
 		debug.SetMemoryLimit(total - total/4)
 	}
+}
+
+// raiseHeapFloor makes the collector run less often while the heap is small, until release is called. A Connect worker keeps a few
+// MiB and allocates hundreds in a second, so collections would take a large part of its time. The ballast is never touched, and thus
+// never resident. GOGC in the environment wins, and so does a tight limit on memory.
+func raiseHeapFloor() (release func()) {
+	const ballastBytes = 16 << 20
+	var ballast []byte
+	if os.Getenv("GOGC") == "" && debug.SetMemoryLimit(-1) >= 16*ballastBytes { // -1 only asks
+		ballast = make([]byte, ballastBytes)
+	}
+	return func() { runtime.KeepAlive(ballast) }
 }
 
 // newRegistry returns a registry for a node's metrics that has the metrics of the process.

@@ -72,6 +72,7 @@ func (t *Task) runSink(stop, work context.Context, plugin connect.Sink) (err err
 		kgo.ConsumerGroup(t.Spec.Group()),
 		kgo.DisableAutoCommit(),
 		kgo.BlockRebalanceOnPoll(),
+		kgo.WithPools(new(recordPool)),
 		kgo.KeepControlRecords(), // so that the committed offset passes the marker of the last transaction
 		kgo.AdjustFetchOffsetsFn(s.assign),
 		kgo.OnPartitionsRevoked(func(_ context.Context, cl *kgo.Client, revoked map[string][]int32) { s.revoke(cl, revoked) }),
@@ -146,7 +147,9 @@ func (s *sink) loop(cl *kgo.Client) error {
 		fetches := cl.PollRecords(ctx, limit)
 		cancel()
 		err := s.guarded(func() error {
-			if err := errors.Join(s.copy(fetches.Records()), s.fetchError(fetches)); err != nil {
+			polled := fetches.Records()
+			defer recycle(polled)
+			if err := errors.Join(s.copy(polled), s.fetchError(fetches)); err != nil {
 				return err
 			}
 			if time.Since(flushed) >= flushInterval {
