@@ -1,7 +1,6 @@
 package search
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -121,12 +120,8 @@ func TestARealServerTellsTheCheckAboutLoginsAndRights(t *testing.T) {
 	if s.isOpenSearch() {
 		t.Skip("OpenSearch's smallest distribution has no logins")
 	}
-	var key struct{ Encoded string }
-	if err := json.Unmarshal([]byte(s.do(http.MethodPost, "/_security/api_key", `{"name":"test"}`)), &key); err != nil {
-		t.Fatal(err)
-	}
 	for login, want := range map[string]string{
-		"klamm.api.key=" + key.Encoded:                              "<nil>",
+		"connection.username=klamm connection.password=klamm-test":  "<nil>",
 		"connection.username=klamm connection.password=wrong":       "status 401",
 		"connection.username=reader connection.password=klamm-test": "lacks the privilege index on the index orders",
 	} {

@@ -99,8 +99,8 @@ func check(ctx context.Context, env connect.Env, o options) error {
 		if err != nil {
 			return err
 		}
-		// A user who may only write is not allowed to see this page.
-		if err := resp.Err(); err != nil && resp.Status != http.StatusForbidden {
+		// A user who may only write is not allowed to see this page, and a server without modules lacks it.
+		if err := resp.Err(); err != nil && resp.Status != http.StatusForbidden && resp.Status != http.StatusMethodNotAllowed {
 			return err
 		}
 		s.rotate()
