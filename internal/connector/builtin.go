@@ -8,6 +8,7 @@ import (
 	"github.com/klamm/klamm/internal/connector/httpsink"
 	"github.com/klamm/klamm/internal/connector/jdbc"
 	"github.com/klamm/klamm/internal/connector/mqtt"
+	"github.com/klamm/klamm/internal/connector/mysql"
 	"github.com/klamm/klamm/internal/connector/postgres"
 	"github.com/klamm/klamm/internal/connector/rabbitmq"
 	"github.com/klamm/klamm/internal/connector/search"
@@ -21,6 +22,8 @@ func Builtin() []connect.Connector {
 		jdbc.Source{},
 		jdbc.Sink{},
 		postgres.Source{},
+		mysql.Source{},
+		mysql.Source{MariaDB: true},
 		search.Elasticsearch{},
 		search.OpenSearch{},
 		httpsink.Confluent{},

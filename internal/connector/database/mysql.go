@@ -49,13 +49,10 @@ func openMySQL(t target) (*sql.DB, error) {
 	if strings.Contains(t.url.Host, ",") {
 		return nil, errors.New("only one host is supported; name the primary or a proxy")
 	}
-	config := driver.NewConfig()
-	config.Net, config.Addr = "tcp", net.JoinHostPort(t.url.Hostname(), cmp.Or(t.url.Port(), "3306"))
-	config.User, config.Passwd, config.DBName = t.user, t.password, strings.TrimPrefix(t.url.Path, "/")
-	config.Timeout, config.Logger = connectTimeout, &driver.NopLogger{}
-	config.MaxAllowedPacket = 0 // ask the server
+	config := MySQLConfig(net.JoinHostPort(t.url.Hostname(), cmp.Or(t.url.Port(), "3306")), t.user, t.password)
+	config.DBName = strings.TrimPrefix(t.url.Path, "/")
 	// In strict mode, a value that does not fit is an error instead of being cut.
-	config.Params = map[string]string{"time_zone": "'+00:00'", "sql_mode": "CONCAT_WS(',', NULLIF(@@sql_mode, ''), 'STRICT_ALL_TABLES')"}
+	config.Params["sql_mode"] = "CONCAT_WS(',', NULLIF(@@sql_mode, ''), 'STRICT_ALL_TABLES')"
 	if err := errors.Join(configureTLS(config, t), config.Apply(driver.TinyInt1IsBool(false))); err != nil {
 		return nil, err
 	}
@@ -66,6 +63,19 @@ func openMySQL(t target) (*sql.DB, error) {
 	return sql.OpenDB(connector), nil
 }
 
+// MySQLConfig returns the driver's settings for sessions in the time zone UTC, without TLS.
+func MySQLConfig(address, user, password string) *driver.Config {
+	config := driver.NewConfig()
+	config.Net, config.Addr, config.User, config.Passwd = "tcp", address, user, password
+	config.Timeout, config.Logger = connectTimeout, &driver.NopLogger{}
+	config.MaxAllowedPacket = 0 // ask the server
+	config.Params = map[string]string{"time_zone": "'+00:00'"}
+	return config
+}
+
+// IsMySQLOutage reports whether an error from MySQL's driver may end by itself.
+func IsMySQLOutage(err error) bool { return classifyMySQL(err) == outage }
+
 // configureTLS follows the parameters of MySQL's and MariaDB's Java drivers.
 func configureTLS(config *driver.Config, t target) error {
 	err := t.refuseParameters("use sslMode, and serverSslCert with a PEM file",
@@ -73,16 +83,25 @@ func configureTLS(config *driver.Config, t target) error {
 	if err != nil {
 		return err
 	}
-	config.TLS = &tls.Config{ServerName: t.url.Hostname()}
-	switch mode := tlsMode(t); mode {
+	roots, err := authorities(t)
+	if err != nil {
+		return err
+	}
+	return SecureMySQL(config, tlsMode(t), &tls.Config{RootCAs: roots})
+}
+
+// SecureMySQL makes config use the certificates in base, in one of the TLS modes of MySQL's and MariaDB's Java drivers.
+func SecureMySQL(config *driver.Config, mode string, base *tls.Config) (err error) {
+	config.TLS = base
+	config.TLS.ServerName, _, _ = net.SplitHostPort(config.Addr)
+	switch mode = strings.ReplaceAll(strings.ToLower(mode), "-", "_"); mode {
 	case "disabled", "disable":
 		config.TLS = nil
 	case "preferred", "required", "trust":
 		config.TLS.InsecureSkipVerify, config.AllowFallbackToPlaintext = true, mode == "preferred"
-	case "verify_ca", "verify_identity", "verify_full":
-		if config.TLS.RootCAs, err = authorities(t); mode == "verify_ca" {
-			verifyChainOnly(config.TLS)
-		}
+	case "verify_ca":
+		verifyChainOnly(config.TLS)
+	case "verify_identity", "verify_full":
 	default:
 		err = fmt.Errorf("sslMode=%s is unknown; use DISABLED, PREFERRED, REQUIRED, VERIFY_CA or VERIFY_IDENTITY", mode)
 	}
@@ -94,7 +113,7 @@ func tlsMode(t target) string {
 	useSSL := cmp.Or(given.Get("useSSL"), given.Get("useSsl"))
 	switch {
 	case given.Has("sslMode"):
-		return strings.ReplaceAll(strings.ToLower(given.Get("sslMode")), "-", "_")
+		return given.Get("sslMode")
 	case useSSL == "false":
 		return "disabled"
 	case given.Get("verifyServerCertificate") == "true":

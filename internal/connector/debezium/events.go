@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strconv"
 	"time"
@@ -31,6 +32,8 @@ type Events struct {
 	Partition map[string]any
 
 	config            connect.Config
+	logger            *slog.Logger
+	warned            map[string]bool // by column
 	prefix, connector string
 	source            *connect.Schema
 	skipped           []string
@@ -41,8 +44,8 @@ type Events struct {
 }
 
 // Validate checks the common keys together.
-func Validate(config connect.Config) error {
-	_, err := parseFilters(config)
+func (f Flavor) Validate(config connect.Config) error {
+	_, err := parseFilters(config, f.Namespace)
 	for _, op := range config.List(keySkipped) {
 		if !slices.Contains([]string{"c", "u", "d", "t", "none"}, op) {
 			err = errors.Join(err, &connect.KeyError{Key: keySkipped, Reason: fmt.Sprintf("%q is not c, u, d, t or none", op)})
@@ -51,12 +54,13 @@ func Validate(config connect.Config) error {
 	return err
 }
 
-// NewEvents reads the common keys. connector is the name in the field "source", and own are the fields that it adds there.
-func NewEvents(env connect.Env, connector string, own ...connect.Field) (e *Events, err error) {
+// NewEvents reads the common keys.
+func (f Flavor) NewEvents(env connect.Env) (e *Events, err error) {
 	prefix := env.Config.String(keyPrefix)
 	e = &Events{
-		Partition: map[string]any{"server": prefix}, config: env.Config, prefix: prefix, connector: connector,
-		source: sourceSchema(connector, own), skipped: env.Config.List(keySkipped), tombstones: env.Config.Bool(keyTombstones),
+		Partition: map[string]any{"server": prefix}, config: env.Config, prefix: prefix, connector: f.Name,
+		logger: env.Logger, warned: map[string]bool{},
+		source: sourceSchema(f.Name, f.Fields), skipped: env.Config.List(keySkipped), tombstones: env.Config.Bool(keyTombstones),
 		heartbeatValue: Named(connect.TypeStruct, "connector.common.Heartbeat"),
 	}
 	e.heartbeatValue.Fields = []connect.Field{Required("ts_ms", connect.TypeInt64)}
@@ -67,11 +71,11 @@ func NewEvents(env connect.Env, connector string, own ...connect.Field) (e *Even
 		e.headers = []connect.Header{
 			{Key: "__debezium.context.connectorLogicalName", Schema: text, Value: prefix},
 			{Key: "__debezium.context.taskId", Schema: text, Value: strconv.Itoa(env.Task)},
-			{Key: "__debezium.context.connectorName", Schema: text, Value: connector},
+			{Key: "__debezium.context.connectorName", Schema: text, Value: f.Name},
 			{Key: "__debezium.context.runId", Schema: text, Value: randomUUID()},
 		}
 	}
-	e.Filters, err = parseFilters(env.Config)
+	e.Filters, err = parseFilters(env.Config, f.Namespace)
 	return e, err
 }
 
@@ -82,8 +86,8 @@ func randomUUID() string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
-// Source returns the field "source" of an event. snapshot is nil in the log, and own are the values of the connector's fields.
-func (e *Events) Source(at time.Time, snapshot any, db, sequence string, own ...any) *connect.Struct {
+// Source returns the field "source" of an event. own are the values of the connector's fields.
+func (e *Events) Source(at time.Time, snapshot any, db string, sequence any, own ...any) *connect.Struct {
 	values := make([]any, 0, len(e.source.Fields))
 	values = append(values, Version, e.connector, e.prefix, at.UnixMilli(), snapshot, db, sequence, at.UnixMicro(), at.UnixNano())
 	return &connect.Struct{Schema: e.source, Values: append(values, own...)}

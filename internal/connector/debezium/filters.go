@@ -30,7 +30,7 @@ type filter struct{ include, exclude patterns }
 
 type customKey struct{ table, columns patterns }
 
-func parseFilters(config connect.Config) (f Filters, err error) {
+func parseFilters(config connect.Config, namespace string) (f Filters, err error) {
 	compile := func(key string, texts []string) (compiled patterns) {
 		for _, text := range texts {
 			pattern, problem := regexp.Compile(`(?i)^(?:` + strings.TrimSpace(text) + `)$`)
@@ -49,7 +49,7 @@ func parseFilters(config connect.Config) (f Filters, err error) {
 		}
 		return filter{compile(include, config.List(include)), compile(exclude, config.List(exclude))}
 	}
-	f.schemas, f.tables, f.columns = pair("schema"), pair("table"), pair("column")
+	f.schemas, f.tables, f.columns = pair(namespace), pair("table"), pair("column")
 	f.snapshot = compile(keySnapshotTables, config.List(keySnapshotTables))
 	for entry := range strings.SplitSeq(config.String(keyKeyColumns), ";") {
 		if table, columns, ok := strings.Cut(entry, ":"); ok {

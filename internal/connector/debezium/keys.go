@@ -21,9 +21,7 @@ const (
 	KeyBatchSize      = "max.batch.size"
 	KeyDecimalMode    = "decimal.handling.mode"
 	KeyTimeMode       = "time.precision.mode"
-	KeyBinaryMode     = "binary.handling.mode"
 	KeyUnknownTypes   = "include.unknown.datatypes"
-	KeyFailureMode    = "event.converting.failure.handling.mode"
 	KeyPlaceholder    = "unavailable.value.placeholder"
 	KeyHeartbeat      = "heartbeat.interval.ms"
 	KeyHeartbeatQuery = "heartbeat.action.query"
@@ -31,6 +29,8 @@ const (
 
 const (
 	keyPrefix          = "topic.prefix"
+	keyBinaryMode      = "binary.handling.mode"
+	keyFailureMode     = "event.converting.failure.handling.mode"
 	keyTombstones      = "tombstones.on.delete"
 	keySkipped         = "skipped.operations"
 	keyKeyColumns      = "message.key.columns"
@@ -43,11 +43,27 @@ const (
 	keyOldHeartbeatPrefix = "heartbeat.topics.prefix"
 )
 
-// Keys returns the keys of every connector. port is the database's default port.
-func Keys(port string) []connect.Key {
+// Placeholder is the default text in place of a large value that an update has not changed.
+const Placeholder = "__debezium_unavailable_value"
+
+// Flavor is how one connector differs from the others in what they share.
+type Flavor struct {
+	// Name is the connector's name in the field "source", and Fields are the fields that it adds there.
+	Name   string
+	Fields []connect.Field
+	// Port is the database's default port.
+	Port string
+	// Namespace is what holds tables: "schema" or "database".
+	Namespace string
+	// TopicNaming is the class with which Debezium names the topics by default.
+	TopicNaming string
+}
+
+// Keys returns the keys of every connector.
+func (f Flavor) Keys() []connect.Key {
 	keys := []connect.Key{
 		{Name: KeyHostname, Required: true, Importance: connect.High, Validate: validateHost, Doc: "The database's host."},
-		{Name: KeyPort, Type: connect.KeyInt, Default: port, Validate: connect.AtLeast(1), Doc: "The database's port."},
+		{Name: KeyPort, Type: connect.KeyInt, Default: f.Port, Validate: connect.AtLeast(1), Doc: "The database's port."},
 		{Name: KeyUser, Required: true, Importance: connect.High, Doc: "The database user."},
 		{Name: KeyPassword, Type: connect.KeyPassword, Importance: connect.High, Doc: "The user's password."},
 		{
@@ -59,12 +75,12 @@ func Keys(port string) []connect.Key {
 		{Name: KeyBatchSize, Type: connect.KeyInt, Default: "2048", Validate: connect.AtLeast(1), Doc: "The records in one commit."},
 		choice(KeyDecimalMode, "The type of decimal numbers.", "precise", "double", "string"),
 		choice(KeyTimeMode, "The types of dates and times.", "adaptive", "adaptive_time_microseconds", "connect"),
-		choice(KeyBinaryMode, "The type of binary columns.", "bytes", "base64", "base64-url-safe", "hex"),
-		choice(KeyFailureMode, "Whether a value that its field cannot hold becomes null or stops the task.", "warn", "skip", "fail"),
+		choice(keyBinaryMode, "The type of binary columns.", "bytes", "base64", "base64-url-safe", "hex"),
+		choice(keyFailureMode, "Whether a value that its field cannot hold becomes null or stops the task.", "warn", "skip", "fail"),
 		choice(keySchemaNames, "Whether names of schemas are made valid for Avro.", "none", "avro"),
 		choice(keyFieldNames, "Whether names of fields are made valid for Avro.", "none", "avro"),
 		{Name: KeyUnknownTypes, Type: connect.KeyBoolean, Default: "false", Doc: "Whether columns of unknown types become bytes."},
-		{Name: KeyPlaceholder, Default: "__debezium_unavailable_value", Doc: "What stands for a large value that has not changed."},
+		{Name: KeyPlaceholder, Default: Placeholder, Doc: "The text in place of a large value that has not changed."},
 		{Name: keyTombstones, Type: connect.KeyBoolean, Default: "true", Doc: "Whether a tombstone follows each delete."},
 		{Name: keySkipped, Type: connect.KeyList, Default: "t", Doc: "The operations to leave out: c, u, d and t, or none."},
 		{Name: keyKeyColumns, Doc: "Other keys than the primary ones, as in shop.orders:id,line;shop.items:sku."},
@@ -74,7 +90,7 @@ func Keys(port string) []connect.Key {
 		{Name: keyHeartbeatPrefix, Doc: "The first part of the heartbeat topic's name."},
 		{Name: keyOldHeartbeatPrefix, Default: "__debezium-heartbeat", Doc: "The former name of " + keyHeartbeatPrefix + "."},
 	}
-	for _, kind := range []string{"schema", "table", "column"} {
+	for _, kind := range []string{f.Namespace, "table", "column"} {
 		keys = append(keys,
 			connect.Key{Name: kind + ".include.list", Type: connect.KeyList, Doc: "Patterns for the only " + kind + "s to capture."},
 			connect.Key{Name: kind + ".exclude.list", Type: connect.KeyList, Doc: "Patterns for the " + kind + "s to leave out."},
@@ -100,7 +116,7 @@ func Keys(port string) []connect.Key {
 		Unsupported("snapshot.query.mode", "select_all", useJava),
 		Unsupported("topic.delimiter", ".", "use the transform RegexRouter"),
 		Unsupported("topic.heartbeat.name", "", "use the transform RegexRouter"),
-		Unsupported("topic.naming.strategy", "io.debezium.schema.SchemaTopicNamingStrategy", "use the transform RegexRouter"),
+		Unsupported("topic.naming.strategy", "io.debezium.schema."+f.TopicNaming, "use the transform RegexRouter"),
 	)
 }
 

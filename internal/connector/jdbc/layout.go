@@ -8,10 +8,8 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/database"
+	"github.com/klamm/klamm/internal/connector/debezium"
 )
-
-// unavailableValue is what change data capture sends for a large value that an update has not changed.
-const unavailableValue = "__debezium_unavailable_value"
 
 // layout says which columns the records with one topic and one pair of schemas fill.
 type layout struct {
@@ -143,7 +141,7 @@ func (l *layout) rowOf(r *connect.Record) (row, error) {
 		switch {
 		case v == nil && i < l.keys:
 			return row{}, badRecordf("field %s of its primary key is null", f.column.Name)
-		case i >= l.keys && (v == unavailableValue || string(data) == unavailableValue):
+		case i >= l.keys && (v == debezium.Placeholder || string(data) == debezium.Placeholder):
 			result.layout = result.without(len(result.args))
 		default:
 			result.args = append(result.args, l.db.Bind(f.schema, v, f.column))

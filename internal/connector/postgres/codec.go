@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
@@ -118,12 +117,7 @@ func textCodec(schema *connect.Schema, computed string) *codec {
 }
 
 func binaryCodec(config connect.Config, decode func(string) ([]byte, error)) *codec {
-	schema, encode := plain(connect.TypeBytes), func(data []byte) any { return data }
-	if asText := map[string]func([]byte) string{
-		"base64": base64.StdEncoding.EncodeToString, "base64-url-safe": base64.URLEncoding.EncodeToString, "hex": hex.EncodeToString,
-	}[config.String(debezium.KeyBinaryMode)]; asText != nil {
-		schema, encode = plain(connect.TypeString), func(data []byte) any { return asText(data) }
-	}
+	schema, encode := debezium.Binary(config)
 	c := newCodec(schema, "", func(text string) (any, error) {
 		data, err := decode(text)
 		return encode(data), syntax(err)
@@ -160,12 +154,7 @@ func bitsCodec(length int) *codec {
 }
 
 func pointCodec() *codec {
-	schema := debezium.Named(connect.TypeStruct, "data.geometry.Point")
-	schema.Doc = "Geometry (POINT)"
-	schema.Fields = []connect.Field{
-		debezium.Required("x", connect.TypeFloat64), debezium.Required("y", connect.TypeFloat64),
-		debezium.Optional("wkb", connect.TypeBytes), debezium.Optional("srid", connect.TypeInt32),
-	}
+	schema := debezium.Point()
 	return newCodec(schema, "(0,0)", func(text string) (any, error) {
 		var p pgtype.Point
 		if err := p.Scan(text); err != nil {

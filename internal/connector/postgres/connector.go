@@ -28,10 +28,22 @@ const (
 // Source is Debezium's PostgresConnector.
 type Source struct{}
 
+func flavor() debezium.Flavor {
+	return debezium.Flavor{
+		Name: "postgresql", Port: "5432", Namespace: "schema", TopicNaming: "SchemaTopicNamingStrategy",
+		Fields: []connect.Field{
+			debezium.Required("schema", connect.TypeString), debezium.Required("table", connect.TypeString),
+			debezium.Optional("txId", connect.TypeInt64), debezium.Optional("lsn", connect.TypeInt64),
+			debezium.Optional("xmin", connect.TypeInt64),
+			debezium.Optional("origin", connect.TypeString), debezium.Optional("origin_lsn", connect.TypeInt64),
+		},
+	}
+}
+
 // Definition lists the keys.
 func (Source) Definition() connect.Definition {
 	const useJava = "remove the key, or run Debezium in Java's worker"
-	keys := append(debezium.Keys("5432"), []connect.Key{
+	keys := append(flavor().Keys(), []connect.Key{
 		{Name: keyDatabase, Required: true, Importance: connect.High, Doc: "The database to capture."},
 		{
 			Name: "database.sslmode", Default: "prefer", Doc: "Whether the connection needs TLS, and what it verifies.",
@@ -67,7 +79,7 @@ func (Source) Definition() connect.Definition {
 		debezium.Unsupported("xmin.fetch.interval.ms", "0", useJava),
 		debezium.Unsupported("sourceinfo.struct.maker", "io.debezium.connector.postgresql.PostgresSourceInfoStructMaker", useJava),
 	}...)
-	return connect.Definition{Class: "io.debezium.connector.postgresql.PostgresConnector", Keys: keys, Validate: debezium.Validate}
+	return connect.Definition{Class: "io.debezium.connector.postgresql.PostgresConnector", Keys: keys, Validate: flavor().Validate}
 }
 
 // validateSlot also keeps the name safe in replication commands, which take no parameters.

@@ -39,7 +39,7 @@ func (d *decoder) reach(lsn pglogrepl.LSN) {
 	d.position.resume = max(d.position.resume, lsn)
 }
 
-func (d *decoder) decode(ctx context.Context, data pglogrepl.XLogData, b *batch) error {
+func (d *decoder) decode(ctx context.Context, data pglogrepl.XLogData, b *debezium.Batch) error {
 	if len(data.WALData) == 0 {
 		return errors.New("the message is empty")
 	}
@@ -47,7 +47,7 @@ func (d *decoder) decode(ctx context.Context, data pglogrepl.XLogData, b *batch)
 	if err != nil {
 		return err
 	}
-	before := len(b.records)
+	before := len(b.Records)
 	switch m := message.(type) {
 	case *pglogrepl.BeginMessage:
 		d.begin, d.origin, d.originLSN, d.lsn = m, nil, nil, 0
@@ -76,8 +76,8 @@ func (d *decoder) decode(ctx context.Context, data pglogrepl.XLogData, b *batch)
 			d.truncate(b, m.RelationIDs)
 		}
 	}
-	if len(b.records) > before {
-		b.bytes += len(data.WALData)
+	if len(b.Records) > before {
+		b.Bytes += len(data.WALData)
 	}
 	return err
 }
@@ -151,7 +151,7 @@ type oldTuple struct {
 }
 
 // change handles an insert, which has no old tuple, an update, or a delete, which has no new one.
-func (d *decoder) change(ctx context.Context, b *batch, t *table, old *oldTuple, data *pglogrepl.TupleData) error {
+func (d *decoder) change(ctx context.Context, b *debezium.Batch, t *table, old *oldTuple, data *pglogrepl.TupleData) error {
 	if t == nil {
 		return nil
 	}
@@ -199,10 +199,10 @@ func (d *decoder) begun(t *table) bool {
 	return d.pending == nil || t.oid <= d.pending.from.Table || !d.events.Snapshots(t.name)
 }
 
-func (d *decoder) truncate(b *batch, tables []uint32) {
+func (d *decoder) truncate(b *debezium.Batch, tables []uint32) {
 	for _, oid := range tables {
 		if t := d.tables[oid]; t != nil && d.begun(t) {
-			b.records = d.events.Append(b.records, t.schemas, debezium.Change{Op: debezium.Truncate, Source: d.source(t)})
+			b.Records = d.events.Append(b.Records, t.schemas, debezium.Change{Op: debezium.Truncate, Source: d.source(t)})
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/connector/database"
 	"github.com/klamm/klamm/internal/connector/debezium"
 )
 
@@ -55,7 +56,7 @@ func numericCodec(config connect.Config, modifier int) *codec {
 	scale := ((modifier-4)&0x7ff ^ 0x400) - 0x400
 	c := decimalCodec(config, &scale)
 	if c.schema.Name == connect.DecimalName {
-		c.schema.Parameters["connect.decimal.precision"] = strconv.Itoa((modifier - 4) >> 16)
+		c.schema.Parameters[database.PrecisionParameter] = strconv.Itoa((modifier - 4) >> 16)
 	}
 	return c
 }

@@ -29,11 +29,7 @@ type server struct {
 }
 
 func openServer(ctx context.Context, env connect.Env) (*server, error) {
-	events, err := debezium.NewEvents(env, "postgresql",
-		debezium.Required("schema", connect.TypeString), debezium.Required("table", connect.TypeString),
-		debezium.Optional("txId", connect.TypeInt64), debezium.Optional("lsn", connect.TypeInt64),
-		debezium.Optional("xmin", connect.TypeInt64),
-		debezium.Optional("origin", connect.TypeString), debezium.Optional("origin_lsn", connect.TypeInt64))
+	events, err := flavor().NewEvents(env)
 	if err != nil {
 		return nil, err
 	}

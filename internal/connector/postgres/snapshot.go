@@ -87,7 +87,7 @@ func (n *snapshot) begin(ctx context.Context, name string, viaRoot bool) error {
 }
 
 // read fills a batch, and returns the cursor after it, or nil at the end of the snapshot.
-func (n *snapshot) read(ctx context.Context, b *batch) (*cursor, error) {
+func (n *snapshot) read(ctx context.Context, b *debezium.Batch) (*cursor, error) {
 	if !n.ahead {
 		if err := n.advance(ctx); err != nil {
 			return nil, err
@@ -99,10 +99,10 @@ func (n *snapshot) read(ctx context.Context, b *batch) (*cursor, error) {
 		row := make(tuple, len(t.columns))
 		for i := range row {
 			row[i] = cell{text: string(texts[i]), null: texts[i] == nil}
-			b.bytes += len(texts[i])
+			b.Bytes += len(texts[i])
 		}
 		var place []string
-		if len(b.records)+1 >= b.limit || b.bytes >= maxBatchBytes {
+		if len(b.Records)+1 >= b.Limit || b.Bytes >= debezium.MaxBatchBytes {
 			for _, text := range texts[len(row):] {
 				place = append(place, string(text))
 			}
@@ -112,7 +112,8 @@ func (n *snapshot) read(ctx context.Context, b *batch) (*cursor, error) {
 		if err := n.advance(ctx); err != nil {
 			return nil, err
 		}
-		source := n.events.Source(n.time, n.marker(first, n.table != t), n.name, sequence,
+		marker := debezium.SnapshotRow{First: !n.started, Last: !n.ahead, FirstOfTable: first, LastOfTable: n.table != t}.Marker()
+		source := n.events.Source(n.time, marker, n.name, sequence,
 			t.name.Schema, t.name.Table, n.xid, int64(n.lsn), nil, nil, nil)
 		if err := t.append(b, debezium.Read, nil, row, source); err != nil {
 			return nil, err
@@ -125,21 +126,6 @@ func (n *snapshot) read(ctx context.Context, b *batch) (*cursor, error) {
 		}
 	}
 	return nil, nil
-}
-
-// marker returns the field "snapshot" for the row before the current one.
-func (n *snapshot) marker(firstOfTable, lastOfTable bool) any {
-	switch {
-	case !n.ahead:
-		return "last"
-	case !n.started:
-		return "first"
-	case lastOfTable:
-		return "last_in_data_collection"
-	case firstOfTable:
-		return "first_in_data_collection"
-	}
-	return "true"
 }
 
 // advance moves to the next row, which may be in another table.

@@ -57,7 +57,7 @@ func (s *server) openStream(ctx context.Context, p *position, pending *snapshot)
 }
 
 // read fills a batch. While no captured table changes, it adds a record that only has an offset, so that the slot can advance.
-func (s *stream) read(ctx context.Context, b *batch) error {
+func (s *stream) read(ctx context.Context, b *debezium.Batch) error {
 	socket := s.replication.Conn()
 	defer context.AfterFunc(ctx, func() { _ = socket.SetReadDeadline(time.Now()) })()
 	heartbeat := s.Config.Millis(debezium.KeyHeartbeat)
@@ -69,9 +69,9 @@ func (s *stream) read(ctx context.Context, b *batch) error {
 	if least := time.Now().Add(linger); end.Before(least) {
 		end = least
 	}
-	for urgent := false; !b.full() && !urgent && !s.caughtUp(); {
+	for urgent := false; !b.Full() && !urgent && !s.caughtUp(); {
 		now := time.Now()
-		if !filling && len(b.records) > 0 {
+		if !filling && len(b.Records) > 0 {
 			end, filling = now.Add(maxLinger), true
 		}
 		deadline := end
@@ -100,15 +100,15 @@ func (s *stream) read(ctx context.Context, b *batch) error {
 	}
 	if heartbeat > 0 && time.Now().After(s.nextHeartbeat) {
 		s.nextHeartbeat = time.Now().Add(heartbeat)
-		b.records = append(b.records, s.events.Heartbeat())
+		b.Records = append(b.Records, s.events.Heartbeat())
 		if statement := s.Config.String(debezium.KeyHeartbeatQuery); statement != "" {
 			return wrap("run "+debezium.KeyHeartbeatQuery, s.conn.PgConn().Exec(ctx, statement).Close())
 		}
 	}
 	switch {
-	case len(b.records) > 0:
+	case len(b.Records) > 0:
 	case s.position.resume > s.committed || s.nextStatus.IsZero(): // without a first offset, a lost slot would go unnoticed
-		b.records = append(b.records, connect.Record{SourcePartition: s.events.Partition})
+		b.Records = append(b.Records, connect.Record{SourcePartition: s.events.Partition})
 	default:
 		return s.sendStatus(ctx)
 	}
@@ -116,7 +116,7 @@ func (s *stream) read(ctx context.Context, b *batch) error {
 }
 
 // handle reports whether the server wants an answer now.
-func (s *stream) handle(ctx context.Context, message pgproto3.BackendMessage, b *batch) (urgent bool, err error) {
+func (s *stream) handle(ctx context.Context, message pgproto3.BackendMessage, b *debezium.Batch) (urgent bool, err error) {
 	switch m := message.(type) {
 	case *pgproto3.ErrorResponse:
 		return false, wrap("read the log", pgconn.ErrorResponseToPgError(m))

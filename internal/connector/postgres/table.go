@@ -27,7 +27,6 @@ type column struct {
 	codec *codec
 	// identity is set if the log has the column's old value.
 	identity bool
-	warned   bool
 }
 
 // tuple is a row as the server spells it.
@@ -96,7 +95,7 @@ func (t *table) tuple(data *pglogrepl.TupleData, whole bool) tuple {
 }
 
 // append adds the records of a change to a batch.
-func (t *table) append(b *batch, op debezium.Op, before, after tuple, source *connect.Struct) (err error) {
+func (t *table) append(b *debezium.Batch, op debezium.Op, before, after tuple, source *connect.Struct) (err error) {
 	if t.events.Skips(op) {
 		return nil
 	}
@@ -115,7 +114,7 @@ func (t *table) append(b *batch, op debezium.Op, before, after tuple, source *co
 	if c.After, err = t.values(after); err != nil {
 		return err
 	}
-	b.records = t.events.Append(b.records, t.schemas, c)
+	b.Records = t.events.Append(b.Records, t.schemas, c)
 	return nil
 }
 
@@ -137,7 +136,7 @@ func (t *table) values(row tuple) (values []any, err error) {
 			values[i] = c.codec.placeholder(t.Config.String(debezium.KeyPlaceholder))
 		case !cell.null:
 			if values[i], err = c.codec.parse(cell.text); err != nil {
-				if values[i], err = nil, t.tolerate(c, err); err != nil {
+				if values[i], err = nil, t.events.Tolerate(t.name, c.Name, err); err != nil {
 					return nil, err
 				}
 			}
@@ -155,21 +154,6 @@ func (c *column) filler() any {
 		return c.Schema.Default
 	}
 	return c.codec.zero
-}
-
-// tolerate decides about a value that its field cannot hold.
-func (t *table) tolerate(c *column, reason error) error {
-	mode := t.Config.String(debezium.KeyFailureMode)
-	if mode == "fail" {
-		return fmt.Errorf("column %s.%s: %w; exclude the column, or set %s=warn to get null",
-			t.name, c.Name, reason, debezium.KeyFailureMode)
-	}
-	if mode == "warn" && !c.warned {
-		c.warned = true
-		t.Logger.Warn("a column has values that become null", "event", "connect_value_dropped",
-			"table", t.name.String(), "column", c.Name, "reason", reason)
-	}
-	return nil
 }
 
 // admitNull makes a field optional if its value needs that. The catalog may be newer than the change, and so be stricter.

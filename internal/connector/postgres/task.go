@@ -11,9 +11,6 @@ import (
 	"github.com/klamm/klamm/internal/connector/debezium"
 )
 
-// maxBatchBytes ends a batch of large rows early.
-const maxBatchBytes = 4 << 20
-
 // task alternates between the log and a snapshot, as the package's comment describes.
 type task struct {
 	*server
@@ -21,19 +18,11 @@ type task struct {
 	position position
 	snapshot *snapshot // nil once it is complete
 	stream   *stream   // nil while rows are copied
-	batch    batch
+	batch    debezium.Batch
 }
-
-// batch is the result of one Poll.
-type batch struct {
-	records      []connect.Record
-	bytes, limit int
-}
-
-func (b *batch) full() bool { return len(b.records) >= b.limit || b.bytes >= maxBatchBytes }
 
 func (t *task) start(ctx context.Context, offset map[string]any) error {
-	t.batch.limit = int(t.Config.Int(debezium.KeyBatchSize))
+	t.batch.Limit = int(t.Config.Int(debezium.KeyBatchSize))
 	stored, err := parsePosition(offset)
 	if err != nil {
 		return err
@@ -129,8 +118,7 @@ func (t *task) createSlot(ctx context.Context, temporary, wantsSnapshot, viaRoot
 
 // Poll returns rows of the snapshot or changes from the log.
 func (t *task) Poll(ctx context.Context) ([]connect.Record, error) {
-	clear(t.batch.records)
-	t.batch.records, t.batch.bytes = t.batch.records[:0], 0
+	t.batch.Reset()
 	var err error
 	switch {
 	case t.snapshot != nil && t.position.resume >= t.snapshot.lsn:
@@ -141,11 +129,11 @@ func (t *task) Poll(ctx context.Context) ([]connect.Record, error) {
 	default:
 		err = t.readLog(ctx)
 	}
-	if err != nil || len(t.batch.records) == 0 {
+	if err != nil || len(t.batch.Records) == 0 {
 		return nil, err
 	}
-	t.batch.records[len(t.batch.records)-1].SourceOffset = t.position.offset()
-	return t.batch.records, nil
+	t.batch.Records[len(t.batch.Records)-1].SourceOffset = t.position.offset()
+	return t.batch.Records, nil
 }
 
 func (t *task) copyRows(ctx context.Context) (err error) {
@@ -158,7 +146,7 @@ func (t *task) copyRows(ctx context.Context) (err error) {
 	if t.position.cursor == nil {
 		t.closeSnapshot()
 		t.progress(connect.Progress{})
-		t.batch.records = append(t.batch.records, connect.Record{SourcePartition: t.events.Partition})
+		t.batch.Records = append(t.batch.Records, connect.Record{SourcePartition: t.events.Partition})
 	}
 	return nil
 }

@@ -102,11 +102,13 @@ var allowed = map[string][]string{
 	"service/connect/rest":      {"access", "convert", "group", "herder", "spec", "statelog", "store", "transform", "version"},
 	"service/connect":           {"client", "herder", "rest", "service", "spec"},
 
-	"connector":          {"file", "httpsink", "jdbc", "mqtt", "postgres", "rabbitmq", "search"},
+	"connector":          {"file", "httpsink", "jdbc", "mqtt", "mysql", "postgres", "rabbitmq", "search"},
 	"connector/database": {},
-	"connector/jdbc":     {"database"},
+	"connector/jdbc":     {"database", "debezium"},
 	"connector/debezium": {},
 	"connector/postgres": {"database", "debezium"},
+	"connector/binlog":   {},
+	"connector/mysql":    {"binlog", "database", "debezium"},
 	"connector/file":     {},
 
 	"connector/ledger":     {},

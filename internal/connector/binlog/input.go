@@ -1,0 +1,56 @@
+package binlog
+
+// input consumes bytes. Once they have run out, it returns zeros and sets err.
+type input struct {
+	data []byte
+	err  error
+}
+
+func (in *input) fail() { in.data, in.err = nil, ErrMalformed }
+
+func (in *input) take(n int) []byte {
+	if n < 0 || n > len(in.data) {
+		in.fail()
+		return nil
+	}
+	taken := in.data[:n:n]
+	in.data = in.data[n:]
+	return taken
+}
+
+// little reads an unsigned integer of n bytes, with the lowest one first.
+func (in *input) little(n int) (v uint64) {
+	for i, b := range in.take(n) {
+		v |= uint64(b) << (8 * i)
+	}
+	return v
+}
+
+// big reads an unsigned integer of n bytes, with the highest one first.
+func (in *input) big(n int) (v uint64) {
+	for _, b := range in.take(n) {
+		v = v<<8 | uint64(b)
+	}
+	return v
+}
+
+// packed reads a length-encoded integer.
+func (in *input) packed() int {
+	switch first := in.little(1); first {
+	case 0xfc:
+		return int(in.little(2))
+	case 0xfd:
+		return int(in.little(3))
+	case 0xfe:
+		return int(in.little(8))
+	default:
+		return int(first)
+	}
+}
+
+// name reads a string between its length and a zero byte.
+func (in *input) name() []byte {
+	name := in.take(int(in.little(1)))
+	in.take(1)
+	return name
+}

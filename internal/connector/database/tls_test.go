@@ -1,0 +1,107 @@
+package database
+
+import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/klamm/klamm/connect"
+)
+
+// selfSigned returns a certificate for an address, and the path of its PEM file.
+func selfSigned(t *testing.T, address string) (tls.Certificate, string) {
+	public, private, _ := ed25519.GenerateKey(nil)
+	template := &x509.Certificate{IPAddresses: []net.IP{net.ParseIP(address)}, NotAfter: time.Now().AddDate(1, 0, 0)}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
+	path := filepath.Join(t.TempDir(), "server.pem")
+	if err != nil || os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600) != nil {
+		t.Fatal("the certificate was not written:", err)
+	}
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: private}, path
+}
+
+// loginOver returns how a client has sent its login on conn: "tls", "plain", or "" if it has not. A nil certificate offers no TLS.
+func loginOver(conn net.Conn, scheme string, certificate *tls.Certificate) string {
+	defer conn.Close()
+	request := make([]byte, 8)
+	if scheme == "mysql" {
+		greeting := []byte("\x16\x00\x00\x00\x0afake\x00\x01\x00\x00\x0012345678\x00\x01\x82")
+		greeting[0] = byte(len(greeting) - 4)
+		if certificate != nil {
+			greeting[len(greeting)-1] |= 8
+		}
+		_, _ = conn.Write(greeting)
+		request = make([]byte, 36)
+	}
+	if _, err := io.ReadFull(conn, request); err != nil {
+		return ""
+	}
+	// The requests for TLS have a fixed length.
+	if scheme == "mysql" && request[0] != 32 || scheme == "postgresql" && request[3] != 8 {
+		return "plain"
+	}
+	if certificate == nil {
+		_, _ = conn.Write([]byte("N"))
+		return ""
+	} else if scheme == "postgresql" {
+		_, _ = conn.Write([]byte("S"))
+	}
+	if _, err := tls.Server(conn, &tls.Config{Certificates: []tls.Certificate{*certificate}}).Read(request); err != nil {
+		return ""
+	}
+	return "tls"
+}
+
+func TestALoginIsSentOnlyToAServerThatTheTLSModeTrusts(t *testing.T) {
+	right, rightFile := selfSigned(t, "127.0.0.1")
+	renamed, renamedFile := selfSigned(t, "127.0.0.2")
+	files := strings.NewReplacer("RIGHT", filepath.ToSlash(rightFile), "RENAMED", filepath.ToSlash(renamedFile))
+	for _, c := range []struct {
+		postgresql, mysql string
+		certificate       *tls.Certificate
+		want              string
+	}{
+		{"", "", &right, "tls"},
+		{"", "", nil, "plain"},
+		{"sslmode=disable", "sslMode=DISABLED", &right, "plain"},
+		{"sslmode=require", "sslMode=REQUIRED", &renamed, "tls"},
+		{"sslmode=require", "sslMode=REQUIRED", nil, ""},
+		{"sslmode=verify-ca&sslrootcert=RENAMED", "sslMode=VERIFY_CA&serverSslCert=RENAMED", &renamed, "tls"},
+		{"sslmode=verify-ca&sslrootcert=RENAMED", "sslMode=VERIFY_CA&serverSslCert=RENAMED", &right, ""},
+		{"sslmode=verify-full&sslrootcert=RIGHT", "sslMode=VERIFY_IDENTITY&serverSslCert=RIGHT", &right, "tls"},
+		{"sslmode=verify-full&sslrootcert=RENAMED", "sslMode=verify-full&serverSslCert=RENAMED", &renamed, ""},
+	} {
+		for scheme, parameters := range map[string]string{"postgresql": c.postgresql, "mysql": c.mysql} {
+			l, err := net.Listen("tcp", "127.0.0.1:0")
+			if err != nil {
+				t.Fatal(err)
+			}
+			first := make(chan string)
+			go func() {
+				var how string
+				for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+					if this := loginOver(conn, scheme, c.certificate); how == "" {
+						how = this
+					}
+				}
+				first <- how
+			}()
+			url := "jdbc:" + scheme + "://" + l.Addr().String() + "/db?" + files.Replace(parameters)
+			config, _ := connect.Definition{Keys: Keys()}.Parse(map[string]string{keyURL: url, keyUser: "me"})
+			_, err = Open(t.Context(), connect.Env{Config: config, CheckPath: func(string) error { return nil }}, true)
+			_ = l.Close()
+			if got := <-first; got != c.want {
+				t.Errorf("%s with %s: the login went over %q, want %q; the error is %v", scheme, parameters, got, c.want, err)
+			}
+		}
+	}
+}

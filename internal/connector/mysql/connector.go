@@ -1,0 +1,149 @@
+// Package mysql captures the changes of a MySQL or MariaDB server from its binary log, and writes them as Debezium's connectors do.
+//
+// The log must name the columns of each changed table, so there is no history of schemas to keep and no DDL to parse. The catalog
+// only adds what the log lacks, such as defaults.
+//
+// A task copies the tables in a fixed order from a snapshot, and then follows the log. It survives a crash during the snapshot as
+// package postgres does: the next task takes a new one, reads the log up to it while it keeps only the changes to rows that were
+// copied, and then copies the remaining rows.
+package mysql
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/connect/connecttls"
+	"github.com/klamm/klamm/internal/connector/debezium"
+)
+
+const (
+	keyServerID     = "database.server.id"
+	keyTLSMode      = "database.ssl.mode"
+	keyUnsignedMode = "bigint.unsigned.handling.mode"
+	keyTimeAdjuster = "enable.time.adjuster"
+	keyLockTimeout  = "snapshot.lock.timeout.ms"
+	keyPollInterval = "poll.interval.ms"
+)
+
+// Source is Debezium's MySqlConnector or its MariaDbConnector. They differ in their names, and each works with both servers.
+type Source struct {
+	// MariaDB chooses the names of MariaDbConnector.
+	MariaDB bool
+}
+
+func (s Source) flavor() debezium.Flavor {
+	f := debezium.Flavor{
+		Name: "mysql", Port: "3306", Namespace: "database", TopicNaming: "DefaultTopicNamingStrategy",
+		Fields: []connect.Field{
+			debezium.Optional("table", connect.TypeString), debezium.Required("server_id", connect.TypeInt64),
+			debezium.Optional("gtid", connect.TypeString), debezium.Required("file", connect.TypeString),
+			debezium.Required("pos", connect.TypeInt64), debezium.Required("row", connect.TypeInt32),
+			debezium.Optional("thread", connect.TypeInt64), debezium.Optional("query", connect.TypeString),
+		},
+	}
+	if s.MariaDB {
+		f.Name = "mariadb"
+	}
+	return f
+}
+
+func tlsNames() connecttls.Names {
+	return connecttls.Names{Prefix: "database.", Renamed: map[string]string{
+		"ssl.truststore.location": "database.ssl.truststore", "ssl.keystore.location": "database.ssl.keystore",
+	}}
+}
+
+// Definition lists the keys.
+func (s Source) Definition() connect.Definition {
+	const useJava = "remove the key, or run Debezium in Java's worker"
+	keys := slices.Concat(s.flavor().Keys(), tlsNames().Keys(), []connect.Key{
+		{
+			Name: keyServerID, Type: connect.KeyLong, Required: true, Importance: connect.High, Validate: validateServerID,
+			Doc: "A number that no server, replica or other connector uses.",
+		},
+		{
+			Name: keyTLSMode, Default: "preferred", Doc: "Whether the connection needs TLS, and what it verifies.",
+			Values: []string{"disabled", "preferred", "required", "verify_ca", "verify_identity", "disable", "trust", "verify-ca", "verify-full"},
+		},
+		{Name: keyUnsignedMode, Default: "long", Values: []string{"long", "precise"}, Doc: "The type of BIGINT UNSIGNED."},
+		{Name: keyTimeAdjuster, Type: connect.KeyBoolean, Default: "true", Doc: "Whether the years before 100 become 1970 to 2069."},
+		{
+			Name: keyLockTimeout, Type: connect.KeyLong, Default: "10000", Validate: connect.AtLeast(0),
+			Doc: "How long the start of a snapshot waits for a lock before it tries again.",
+		},
+		{
+			Name: "snapshot.locking.mode", Default: "minimal", Values: []string{"minimal", "minimal_percona"},
+			Doc: "On MySQL, writes wait for a moment when a snapshot begins.",
+		},
+		{
+			Name: keyPollInterval, Type: connect.KeyLong, Default: "500", Validate: connect.AtLeast(1),
+			Doc: "How often the offset advances while no captured table changes.",
+		},
+		{Name: "schema.history.internal*", Type: connect.KeyPassword, Doc: "Has no effect, because the log describes the tables."},
+		debezium.Unsupported("include.schema.changes", "false", "DDL statements are not captured; "+useJava),
+		debezium.Unsupported("include.query", "false", useJava),
+		debezium.Unsupported("table.ignore.builtin", "true", useJava),
+		debezium.Unsupported("gtid.source.includes", "", useJava),
+		debezium.Unsupported("gtid.source.excludes", "", useJava),
+		debezium.Unsupported("binlog.buffer.size", "0", useJava),
+		debezium.Unsupported("event.deserialization.failure.handling.mode", "fail", "it loses changes; remove the key"),
+		debezium.Unsupported("database.sslMode", "", "use "+keyTLSMode),
+		debezium.Unsupported("database.useSSL", "false", "use "+keyTLSMode),
+		debezium.Unsupported("database.requireSSL", "false", "use "+keyTLSMode),
+	})
+	class := "io.debezium.connector.mysql.MySqlConnector"
+	if s.MariaDB {
+		class = "io.debezium.connector.mariadb.MariaDbConnector"
+	}
+	return connect.Definition{Class: class, Keys: keys, Validate: s.validate}
+}
+
+func validateServerID(text string) error {
+	if id, err := strconv.ParseUint(text, 10, 32); err != nil || id == 0 {
+		return errors.New("expected a number from 1 to 4294967295")
+	}
+	return nil
+}
+
+func (s Source) validate(config connect.Config) error {
+	err := s.flavor().Validate(config)
+	if mode := config.String(keyTLSMode); mode == "disabled" || mode == "disable" {
+		err = errors.Join(err, tlsNames().Unused(config, "set "+keyTLSMode+"=verify_identity"))
+	}
+	return err
+}
+
+// CanReplay reports true, because the server keeps its log for some time.
+func (Source) CanReplay(connect.Config) bool { return true }
+
+// CheckOffset refuses an offset without a position in the log.
+func (Source) CheckOffset(_ connect.Config, _, offset map[string]any) error {
+	_, err := parsePosition(offset)
+	return err
+}
+
+// Check verifies the server's settings, and that the user may read the log and the tables.
+func (s Source) Check(ctx context.Context, env connect.Env) error {
+	db, err := openServer(ctx, env, s.flavor())
+	if err != nil {
+		return err
+	}
+	defer db.close()
+	return db.check(ctx)
+}
+
+// OpenSource starts with a snapshot, or continues at the stored position.
+func (s Source) OpenSource(ctx context.Context, env connect.SourceEnv) (connect.SourceTask, error) {
+	db, err := openServer(ctx, env.Env, s.flavor())
+	if err != nil {
+		return nil, err
+	}
+	t := &task{server: db, progress: env.Progress}
+	if err := t.start(ctx, env.Offset(db.events.Partition)); err != nil {
+		return nil, errors.Join(err, t.Close())
+	}
+	return t, nil
+}

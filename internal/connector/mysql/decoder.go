@@ -1,0 +1,318 @@
+package mysql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/connector/binlog"
+	"github.com/klamm/klamm/internal/connector/debezium"
+)
+
+// maxRotationBytes is the largest event that names the next file.
+const maxRotationBytes = 512
+
+// decoder turns events into records, and advances a position.
+type decoder struct {
+	*server
+	position *position
+	// pending is the snapshot that waits for the log to reach it, or nil.
+	pending *snapshot
+	// started is set once the events have reached the position, whose file has firstIdentity.
+	started       bool
+	firstIdentity string
+	// passed is the end of the last event before the position.
+	passed int64
+	group  group
+	// gtid is the text of the group's GTID, once a record has needed it.
+	gtid       any
+	statements statements
+	// tables has the last version of each captured table, and mapped the tables of this transaction by their numbers.
+	tables map[debezium.TableName]*loggedTable
+	mapped map[uint64]*loggedTable
+	// changes counts the statements that may have changed the catalog.
+	changes       int
+	rows          rowsEvent
+	before, after binlog.Row
+	warned        map[string]bool
+}
+
+// loggedTable is a table as an event describes it.
+type loggedTable struct {
+	*table
+	layout     *binlog.Table
+	definition string
+	// catalog is what the catalog said when decoder.changes had the value checked.
+	catalog *description
+	checked int
+}
+
+// rowsEvent is what remains of an event with rows.
+type rowsEvent struct {
+	event  binlog.Event
+	table  *loggedTable
+	op     debezium.Op
+	images []byte
+	done   int64
+}
+
+func newDecoder(s *server, p *position, pending *snapshot) *decoder {
+	return &decoder{
+		server: s, position: p, pending: pending, statements: newStatements(),
+		tables: map[debezium.TableName]*loggedTable{}, mapped: map[uint64]*loggedTable{}, warned: map[string]bool{},
+	}
+}
+
+func (d *decoder) caughtUp() bool { return d.pending != nil && !d.position.before(d.pending.at.place) }
+
+// decode takes the next event. It leaves its rows to decodeRows.
+func (d *decoder) decode(ctx context.Context, e binlog.Event, b *debezium.Batch) error {
+	statement, err := d.group.step(e)
+	if err != nil {
+		return err
+	}
+	if !d.started {
+		if err := d.seek(e); err != nil || !d.started {
+			return err
+		}
+	}
+	switch e.Type {
+	case binlog.FormatDescription:
+		d.position.identity = fileIdentity(e)
+	case binlog.Query:
+		err = d.decodeStatement(ctx, e, statement, b)
+	case binlog.TableMap:
+		err = d.mapTable(ctx, e)
+	case binlog.WriteRows, binlog.WriteRowsV1:
+		err = d.beginRows(e, debezium.Create)
+	case binlog.UpdateRows, binlog.UpdateRowsV1:
+		err = d.beginRows(e, debezium.Update)
+	case binlog.DeleteRows, binlog.DeleteRowsV1:
+		err = d.beginRows(e, debezium.Delete)
+	case binlog.LoadQuery:
+		d.warn(e, reasonStatement)
+	default:
+		err = d.refuse(e)
+	}
+	if err == nil && !d.group.open {
+		d.commit(e)
+	}
+	return err
+}
+
+// seek checks the events before the position, and sets started at the first that follows it.
+func (d *decoder) seek(e binlog.Event) error {
+	p := d.position
+	if e.Type == binlog.FormatDescription && e.File == p.file {
+		if d.firstIdentity = fileIdentity(e); p.identity != "" && p.identity != d.firstIdentity {
+			return errOtherFile(p.file)
+		}
+	}
+	if e.File == p.file && e.End <= p.pos {
+		d.passed = e.End
+		return nil
+	}
+	// A rotation, which is not passed on, may be between the last event and the position.
+	if e.File == p.file && e.Start != p.pos || e.File != p.file && p.pos-d.passed > maxRotationBytes {
+		return fmt.Errorf("no event begins at %s, so the offset is from another server; correct it, or %s", p.place, startAgain)
+	}
+	if d.started = true; d.group.open { // Debezium points at BEGIN, which follows the GTID
+		p.pos = d.group.start
+	}
+	p.identity = d.firstIdentity
+	return nil
+}
+
+// refuse returns an error for an event that holds changes in a form that cannot be read.
+func (d *decoder) refuse(e binlog.Event) error {
+	switch {
+	case e.Type == binlog.Incident:
+		return fmt.Errorf("the server reports that its log lacks changes; %s", startAgain)
+	case e.Type == binlog.CompressedPayload, e.Type == binlog.CompressedQuery:
+		return errWrittenWith("compression")
+	case e.Type == binlog.PartialUpdateRows && d.mapped[e.TableID()] != nil:
+		return errWrittenWith("binlog_row_value_options=PARTIAL_JSON")
+	case e.Type >= binlog.FirstCompressedRows && e.Type <= binlog.LastCompressedRows && d.mapped[e.TableID()] != nil:
+		return errWrittenWith("compression")
+	}
+	return nil
+}
+
+func errWrittenWith(setting string) error {
+	return fmt.Errorf("it was written with %s; correct the server's settings, and reconnect its clients; %s", setting, startAgain)
+}
+
+// commit moves the position past an event that ends a group, or is outside of one.
+func (d *decoder) commit(e binlog.Event) {
+	p := d.position
+	p.place, p.events, p.rows = place{e.File, e.End}, 0, 0
+	if d.group.GTID.Source != "" && p.gtids != nil {
+		p.gtids.Add(d.group.GTID)
+	}
+	d.group, d.gtid = group{}, nil
+	clear(d.mapped)
+}
+
+const (
+	reasonStatement = "a session has logged a statement in place of its rows; it must use binlog_format=ROW"
+	reasonRollback  = "changes in the log were rolled back, in an XA transaction or one that used a table without transactions"
+)
+
+// warn reports each reason once. The statement may be confidential, so it names only the place.
+func (d *decoder) warn(e binlog.Event, reason string) {
+	if !d.warned[reason] {
+		d.warned[reason] = true
+		d.Logger.Warn("the topics may differ from the tables", "event", "connect_log_inexact",
+			"position", place{e.File, e.Start}.String(), "reason", reason)
+	}
+}
+
+func (d *decoder) decodeStatement(ctx context.Context, e binlog.Event, s binlog.Statement, b *debezium.Batch) error {
+	switch {
+	case len(s.SQL) == 0:
+	case d.statements.modify.Match(s.SQL):
+		d.warn(e, reasonStatement)
+	case d.statements.rollBack.Match(s.SQL):
+		d.warn(e, reasonRollback)
+	case !d.group.Explicit:
+		d.changes++
+	}
+	name, ok := d.statements.truncated(s)
+	if !ok || d.events.Skips(debezium.Truncate) || !d.captures(name) || d.pending.precedes(name) {
+		return nil
+	}
+	t := d.tables[name]
+	if t == nil {
+		catalog, err := d.describe(ctx, name)
+		if err != nil {
+			return err
+		}
+		t = &loggedTable{}
+		if t.table, err = d.newTable(name, catalog); err != nil {
+			return err
+		}
+	}
+	d.group.Micros -= d.group.Micros % 1000 // Debezium has only milliseconds for statements
+	return t.append(b, debezium.Truncate, nil, nil, d.source(e, name, 0))
+}
+
+func (d *decoder) mapTable(ctx context.Context, e binlog.Event) error {
+	database, table, definition, err := e.TableName()
+	if err != nil {
+		return err
+	}
+	name := debezium.TableName{Schema: string(database), Table: string(table)}
+	t, known := d.tables[name]
+	if !known && !d.captures(name) || d.pending.precedes(name) {
+		d.mapped[e.TableID()] = nil
+		return nil
+	}
+	if !known || t.definition != string(definition) || t.checked != d.changes {
+		if t, err = d.readTable(ctx, name, definition); err != nil {
+			return err
+		}
+		d.tables[name] = t
+	}
+	if d.mapped[e.TableID()] = t; t.catalog.sequence {
+		d.mapped[e.TableID()] = nil
+	}
+	return nil
+}
+
+// readTable keeps the schemas of a table that has not changed, because converters cache their work by them.
+func (d *decoder) readTable(ctx context.Context, name debezium.TableName, definition []byte) (*loggedTable, error) {
+	catalog, err := d.describe(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if old := d.tables[name]; old != nil && old.definition == string(definition) && old.catalog.equal(catalog) {
+		old.checked = d.changes
+		return old, nil
+	}
+	t := &loggedTable{definition: string(definition), catalog: catalog, checked: d.changes}
+	if t.layout, err = binlog.ParseTable(definition, d.mariaDB); errors.Is(err, binlog.ErrNoNames) {
+		return nil, errWrittenWith("another binlog_row_metadata than FULL")
+	} else if err != nil {
+		return nil, fmt.Errorf("table %s: %w; rebuild or exclude the table", name, err)
+	}
+	t.table, err = d.newTable(name, d.describeLogged(t.layout, catalog))
+	return t, err
+}
+
+func (d *decoder) beginRows(e binlog.Event, op debezium.Op) error {
+	t, mapped := d.mapped[e.TableID()]
+	if !mapped {
+		return fmt.Errorf("the offset is within a statement; point it at the start of a transaction, or %s", startAgain)
+	}
+	if t == nil || d.group.index < d.position.events {
+		return nil
+	}
+	images, err := e.Rows(t.layout)
+	if errors.Is(err, binlog.ErrPartialRows) {
+		return errWrittenWith("another binlog_row_image than FULL")
+	}
+	d.rows = rowsEvent{event: e, table: t, op: op, images: images}
+	return err
+}
+
+// decodeRows continues with the last event until it ends or the batch is full.
+func (d *decoder) decodeRows(ctx context.Context, b *debezium.Batch) (err error) {
+	r, p := &d.rows, d.position
+	for ; len(r.images) > 0 && !b.Full(); r.done++ {
+		var before, after [][]byte
+		if r.op != debezium.Create {
+			r.images, err = r.table.layout.Decode(r.images, &d.before)
+			before = d.before.Cells
+		}
+		if r.op != debezium.Delete && err == nil {
+			r.images, err = r.table.layout.Decode(r.images, &d.after)
+			after = d.after.Cells
+		}
+		if err != nil {
+			return err
+		}
+		if d.group.index == p.events && r.done < p.rows {
+			continue
+		}
+		if err := d.appendRow(ctx, before, after, b); err != nil {
+			return err
+		}
+		p.events, p.rows, p.serverID, p.seconds = d.group.index, r.done+1, r.event.ServerID, r.event.Seconds
+	}
+	return nil
+}
+
+// appendRow leaves out the rows that the pending snapshot will copy. An update can move a row across its cursor.
+func (d *decoder) appendRow(ctx context.Context, before, after [][]byte, b *debezium.Batch) (err error) {
+	r, op := &d.rows, d.rows.op
+	if d.pending != nil {
+		if before, err = d.pending.ifCopied(ctx, r.table.table, before); err != nil {
+			return err
+		}
+		if after, err = d.pending.ifCopied(ctx, r.table.table, after); err != nil {
+			return err
+		}
+		switch {
+		case before == nil && after == nil:
+			return nil
+		case before == nil:
+			op = debezium.Create
+		case after == nil:
+			op = debezium.Delete
+		}
+	}
+	return r.table.append(b, op, before, after, d.source(r.event, r.table.name, int32(r.done)))
+}
+
+func (d *decoder) source(e binlog.Event, table debezium.TableName, row int32) *connect.Struct {
+	at := time.Unix(e.Seconds, 0)
+	if d.group.Micros != 0 {
+		at = time.UnixMicro(d.group.Micros)
+	}
+	if d.gtid == nil && d.group.GTID.Source != "" {
+		d.gtid = d.group.GTID.String()
+	}
+	return d.events.Source(at, nil, table.Schema, nil, table.Table, e.ServerID, d.gtid, e.File, e.Start, row, d.group.thread, nil)
+}

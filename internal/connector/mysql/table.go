@@ -1,0 +1,93 @@
+package mysql
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/connector/debezium"
+)
+
+// table is one version of a captured table.
+type table struct {
+	*description
+	events *debezium.Events
+	name   debezium.TableName
+	// codecs has a zero codec for each column that events lack.
+	codecs     []codec
+	keyColumns []int
+	schemas    *debezium.Table
+}
+
+func (s *server) newTable(name debezium.TableName, d *description) (t *table, err error) {
+	t = &table{description: d, events: s.events, name: name, codecs: make([]codec, len(d.columns))}
+	var names []string
+	for _, a := range d.columns {
+		names = append(names, a.Name)
+	}
+	key := s.events.KeyColumns(name, names, d.key)
+	fields := make([]connect.Field, len(d.columns))
+	for i, a := range d.columns {
+		// The servers add hidden columns for some indexes.
+		hidden := strings.HasPrefix(a.Name, "DB_ROW_HASH_") || strings.HasPrefix(a.Name, "!hidden!")
+		if !slices.Contains(key, a.Name) && (hidden || !s.events.CapturesColumn(name, a.Name)) {
+			continue
+		}
+		if t.codecs[i], err = newCodec(s.Config, a); err != nil {
+			return nil, fmt.Errorf("column %s.%s: %w; add it to column.exclude.list", name, a.Name, err)
+		}
+		schema := t.codecs[i].schema
+		schema.Optional, schema.Default = a.Nullable, defaultOf(s.Config, a)
+		fields[i] = connect.Field{Name: a.Name, Schema: schema}
+	}
+	for _, column := range key {
+		t.keyColumns = append(t.keyColumns, d.find(column))
+	}
+	t.schemas, err = s.events.NewTable(name, fields, t.keyColumns)
+	return t, err
+}
+
+// append adds the records of a change to a batch.
+func (t *table) append(b *debezium.Batch, op debezium.Op, before, after [][]byte, source *connect.Struct) (err error) {
+	if t.events.Skips(op) {
+		return nil
+	}
+	c := debezium.Change{Op: op, Source: source}
+	c.NewKey = op == debezium.Update && slices.ContainsFunc(t.keyColumns, func(i int) bool {
+		return !bytes.Equal(before[i], after[i]) || (before[i] == nil) != (after[i] == nil)
+	})
+	if c.Before, err = t.values(b, before); err != nil {
+		return err
+	}
+	if c.After, err = t.values(b, after); err != nil {
+		return err
+	}
+	b.Records = t.events.Append(b.Records, t.schemas, c)
+	return nil
+}
+
+// values converts a row, and adds its size to the batch.
+func (t *table) values(b *debezium.Batch, row [][]byte) (values []any, err error) {
+	if row == nil {
+		return nil, nil
+	}
+	values = make([]any, len(t.codecs))
+	for i, c := range t.codecs {
+		if c.parse == nil || row[i] == nil {
+			continue
+		}
+		b.Bytes += len(row[i])
+		if values[i], err = c.parse(row[i]); err == nil {
+			continue
+		}
+		if !c.schema.Optional {
+			return nil, fmt.Errorf("column %s.%s: %w, and it cannot be null; add it to column.exclude.list", t.name, t.columns[i].Name, err)
+		}
+		if values[i], err = nil, t.events.Tolerate(t.name, t.columns[i].Name, err); err != nil {
+			return nil, err
+		}
+	}
+	return values, nil
+}
