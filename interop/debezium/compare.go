@@ -5,13 +5,14 @@ package main
 import (
 	"bytes"
 	"context"
-	_ "embed"
+	"embed"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -22,15 +23,16 @@ import (
 	"github.com/klamm/klamm/interop/internal/procs"
 )
 
-var (
-	//go:embed tables.sql
-	tables string
-	//go:embed changes.sql
-	changes string
-	// Each line has the name of a connector and its keys.
-	//go:embed variants.txt
-	variants string
-)
+// inputs has the files tables.sql, changes.sql and variants.txt of each family of servers. Each line of the last has the name of a
+// connector and its keys.
+//
+//go:embed postgres mysql
+var inputs embed.FS
+
+func (s *server) input(name string) string {
+	text, _ := inputs.ReadFile(s.family() + "/" + name)
+	return strings.TrimSpace(string(text))
+}
 
 // worker is a distributed worker, Java's or ours.
 type worker struct {
@@ -86,48 +88,74 @@ func (w *worker) create(ctx context.Context, name string, properties []string) e
 }
 
 // compare lets Debezium and Klamm capture the same database at the same time, once for each variant.
-func (r *rig) compare(ctx context.Context) error {
+func (r *rig) compare(ctx context.Context, s *server) error {
 	if r.jars == "" {
 		fmt.Println("skip debezium it needs java and mvn")
 		return nil
 	}
-	java, javaErr := r.startWorker("java", true, r.port+7)
+	java, javaErr := r.startWorker("java-"+s.name, true, r.port+7)
 	defer java.Kill()
-	ours, oursErr := r.startWorker("ours", false, r.port+8)
+	ours, oursErr := r.startWorker("ours-"+s.name, false, r.port+8)
 	defer ours.Kill()
-	if err := errors.Join(javaErr, oursErr, r.exec(ctx, "klamm", "CREATE DATABASE shop"), r.exec(ctx, "shop", tables)); err != nil {
+	err := errors.Join(javaErr, oursErr, s.exec(ctx, "klamm", "CREATE DATABASE shop"), s.exec(ctx, "shop", s.input("tables.sql")))
+	if err != nil {
 		return err
 	}
 	var names []string
-	for line := range strings.Lines(variants) {
+	workers := map[string]*worker{}
+	for line := range strings.Lines(s.input("variants.txt")) {
 		words := strings.Fields(line)
-		names = append(names, words[0])
-		for name, w := range map[string]*worker{"java_" + words[0]: java, "ours_" + words[0]: ours} {
-			if err := w.create(ctx, name, r.connector(name, "shop", words[1:]...)); err != nil {
+		variant := s.name + "_" + words[0]
+		names = append(names, variant)
+		for name, w := range map[string]*worker{"java_" + variant: java, "ours_" + variant: ours} {
+			workers[name] = w
+			if err := w.create(ctx, name, s.connector(name, "shop", words[1:]...)); err != nil {
 				return err
 			}
 		}
 	}
-	// The division fails until each connector has finished its snapshot and reads the log.
-	streaming := fmt.Sprintf("SELECT 1 / (count(*) = %d)::int FROM pg_stat_replication WHERE state = 'streaming'", 2*len(names))
-	if err := procs.Retry(ctx, func() error { return r.exec(ctx, "shop", streaming) }); err != nil {
+	if err := s.awaitStreaming(ctx, workers); err != nil {
 		return fmt.Errorf("wait for the snapshots: %w", err)
 	}
-	if err := r.exec(ctx, "shop", strings.Split(changes, "\n")...); err != nil {
+	if err := s.exec(ctx, "shop", strings.Split(s.input("changes.sql"), "\n")...); err != nil {
 		return err
 	}
 	var differences []error
 	for _, name := range names {
 		want, javaErr := r.events(ctx, "java_"+name)
 		got, oursErr := r.events(ctx, "ours_"+name)
+		if !s.isPostgres() {
+			correctMySQL(want)
+		}
 		if err := errors.Join(javaErr, oursErr, difference(got, want)); err != nil {
 			differences = append(differences, fmt.Errorf("%s: %w", name, err))
+			text, _ := json.Marshal(map[string]any{"debezium": want, "klamm": got})
+			_ = os.WriteFile(filepath.Join(r.dir, name+".json"), text, 0o600)
 		} else {
 			fmt.Println("ok events-"+name, len(got), "topics")
 		}
+		if err := java.call(ctx, "DELETE", "/connectors/java_"+name, nil, ""); err != nil {
+			return err
+		}
 	}
 	ours.Kill()
-	return errors.Join(append(differences, r.takeOver(ctx, java, names))...)
+	return errors.Join(append(differences, r.takeOver(ctx, s, java))...)
+}
+
+// awaitStreaming waits until each connector has finished its snapshot and reads the log.
+func (s *server) awaitStreaming(ctx context.Context, workers map[string]*worker) error {
+	if s.isPostgres() {
+		_, err := s.await(ctx, "SELECT count(*) FROM pg_stat_replication JOIN pg_replication_slots ON pid = active_pid "+
+			"WHERE state = 'streaming' AND slot_name IN ('"+strings.Join(slices.Collect(maps.Keys(workers)), "', '")+"')", len(workers))
+		return err
+	}
+	for name, w := range workers {
+		if err := w.call(ctx, "GET", "/connectors/"+name+"/offsets", nil, `"file"`); err != nil {
+			return err
+		}
+	}
+	_, err := s.await(ctx, "SELECT count(*) FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'", len(workers))
+	return err
 }
 
 // events returns a connector's records by topic, once it has captured the last change.
@@ -193,6 +221,26 @@ func normalize(record *kgo.Record) string {
 	return string(text)
 }
 
+// correctMySQL changes the values in which Klamm deliberately differs from Debezium on MySQL and MariaDB.
+func correctMySQL(events map[string][]string) {
+	const document = `{\"b\": [1, -2.5, true, null, \"x\\n\\\"é\", {}], \"aa\": {\"c\": 12345678901234, \"d\": 1e100, ` +
+		`\"e\": 18446744073709551615, \"f\": 1.0}}`
+	corrections := []string{
+		// Debezium's snapshot disagrees with its log.
+		`"f":1.23457,`, `"f":1.2345678,`,
+		`"ts3":"2000-01-01T00:00:00Z"`, `"ts3":"2000-01-01T00:00:00.000Z"`, `:56.7Z"`, `:56.700Z"`, `:01.00001Z"`, `:01.000010Z"`,
+		// Debezium's log disagrees with the table.
+		fmt.Sprintf("%.0f", 1e100), "1e100", `"ye":1900`, `"ye":0`, `"default":"it''s"`, `"default":"it's"`,
+	}
+	for _, topic := range events {
+		for i, event := range topic {
+			if topic[i] = strings.NewReplacer(corrections...).Replace(event); strings.Contains(event, "io.debezium.data.Json") {
+				topic[i] = strings.ReplaceAll(topic[i], document, strings.ReplaceAll(document, " ", ""))
+			}
+		}
+	}
+}
+
 func difference(got, want map[string][]string) (err error) {
 	all := maps.Clone(got)
 	maps.Copy(all, want)
@@ -209,41 +257,39 @@ func difference(got, want map[string][]string) (err error) {
 	return err
 }
 
-// takeOver replaces Java's worker by ours in the middle of a COPY.
-func (r *rig) takeOver(ctx context.Context, java *worker, variants []string) error {
-	const name, rows = "takeover", 3000
-	for _, variant := range variants {
-		if err := java.call(ctx, "DELETE", "/connectors/java_"+variant, nil, ""); err != nil {
-			return err
-		}
+// takeOver replaces Java's worker by ours in the middle of a COPY or an INSERT.
+func (r *rig) takeOver(ctx context.Context, s *server, java *worker) error {
+	const rows = 3000
+	name, group, stoppedAt := "takeover_"+s.name, "java-"+s.name, `"row":48`
+	if s.isPostgres() {
+		stoppedAt = `"lsn_events_processed":48,`
 	}
-	// Debezium's task fails at the row whose text is no number, and so leaves an offset among rows that share an LSN.
-	properties := r.connector(name, "shop", "table.include.list=shop.bulk", "max.batch.size=1", "snapshot.mode=no_data",
+	// Debezium's task fails at the row whose text is no number, and so leaves an offset among the rows of one statement.
+	properties := s.connector(name, "shop", "table.include.list=shop.bulk", "max.batch.size=1", "snapshot.mode=no_data",
+		"heartbeat.interval.ms=3600000", // for a first offset
 		"value.converter=org.apache.kafka.connect.json.JsonConverter", "value.converter.schemas.enable=false",
 		"transforms.row.type=io.debezium.transforms.ExtractNewRecordState",
 		"transforms.stop.type=org.apache.kafka.connect.transforms.Cast$Value", "transforms.stop.spec=n:int32")
-	streaming := "SELECT 1 / count(*) FROM pg_stat_replication JOIN pg_replication_slots ON pid = active_pid " +
-		"WHERE slot_name = 'takeover' AND state = 'streaming'"
 	path := "/connectors/" + name
 	for _, step := range []func() error{
 		func() error { return java.create(ctx, name, append(properties, "transforms=row,stop")) },
-		func() error { return procs.Retry(ctx, func() error { return r.exec(ctx, "shop", streaming) }) },
-		func() error { return r.exec(ctx, "shop", "INSERT INTO shop.bulk VALUES (1)") },
-		func() error { return r.copyIn(ctx, "shop", "shop.bulk", 2, rows) },
+		func() error { return s.awaitStreaming(ctx, map[string]*worker{name: java}) },
+		func() error { return s.exec(ctx, "shop", "INSERT INTO shop.bulk (id) VALUES (1)") },
+		func() error { return s.load(ctx, "shop", "shop.bulk", 2, rows) },
 		func() error { return java.call(ctx, "GET", path+"/status", nil, "FAILED") },
 		func() error { return java.call(ctx, "PUT", path+"/stop", nil, "") },
 		func() error { return java.call(ctx, "GET", path+"/status", nil, "STOPPED") },
-		func() error { return java.call(ctx, "GET", path+"/offsets", nil, `"lsn_events_processed":48,`) },
+		func() error { return java.call(ctx, "GET", path+"/offsets", nil, stoppedAt) },
 	} {
 		if err := step(); err != nil {
 			return err
 		}
 	}
 	java.Kill()
-	if err := procs.Retry(ctx, func() error { return r.isEmpty(ctx, "java") }); err != nil {
+	if err := procs.Retry(ctx, func() error { return r.isEmpty(ctx, group) }); err != nil {
 		return err
 	}
-	ours, err := r.startWorker("java", false, r.port+9)
+	ours, err := r.startWorker(group, false, r.port+8)
 	defer ours.Kill()
 	if err := errors.Join(err, ours.create(ctx, name, append(properties, "transforms=row", "max.batch.size=100"))); err != nil {
 		return err
@@ -252,7 +298,7 @@ func (r *rig) takeOver(ctx context.Context, java *worker, variants []string) err
 		return err
 	}
 	next := 1
-	err = r.consume(ctx, `^takeover\.shop\.bulk$`, func(record *kgo.Record) (bool, error) {
+	err = r.consume(ctx, "^"+name+`\.shop\.bulk$`, func(record *kgo.Record) (bool, error) {
 		if !bytes.HasPrefix(record.Value, fmt.Appendf(nil, `{"id":%d,`, next)) {
 			return false, fmt.Errorf("after the takeover, offset %d holds %s, where row %d belongs", record.Offset, record.Value, next)
 		}
@@ -260,7 +306,7 @@ func (r *rig) takeOver(ctx context.Context, java *worker, variants []string) err
 		return next > rows, nil
 	})
 	if err == nil {
-		fmt.Println("ok takeover")
+		fmt.Println("ok " + name)
 	}
 	return err
 }

@@ -8,100 +8,158 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/klamm/klamm/interop/internal/procs"
 )
 
-// crash captures half of the rows with the snapshot and half from one COPY. In each half it kills and pauses the worker, a broker
-// and the database. The topic must have each row once, in order.
-func (r *rig) crash(ctx context.Context) error {
-	half := r.rows / 2
-	err := errors.Join(r.exec(ctx, "klamm", "CREATE TABLE items (id int PRIMARY KEY, n text)"), r.copyIn(ctx, "klamm", "items", 1, half))
-	if err != nil {
+// crashRun captures rows with the snapshot and as many from one COPY or transaction, and then updates and deletes some. In each of
+// the first two phases it kills and pauses the worker, a broker and the database. The topic must have each change once.
+type crashRun struct {
+	*rig
+	source *server
+	worker *procs.Process
+	// rows is the size of a phase.
+	rows int
+	// seen counts the changes in the topic, and inPhase the faults that began before their victim had finished its phase.
+	seen, inPhase, faults atomic.Int64
+}
+
+func (r *rig) crash(ctx context.Context, s *server) (err error) {
+	c := &crashRun{rig: r, source: s, rows: r.changes * 2 / 5}
+	err = s.exec(ctx, "klamm", "CREATE TABLE items (id int PRIMARY KEY, n text)")
+	if err := errors.Join(err, s.load(ctx, "klamm", "items", 1, c.rows)); err != nil {
 		return err
 	}
 	// Small batches keep the worker from finishing between two faults.
-	path, err := r.writeProperties("crashes", r.connector("crashes", "klamm", fmt.Sprint("max.batch.size=", max(1, half/1000)),
-		"value.converter=org.apache.kafka.connect.json.JsonConverter", "value.converter.schemas.enable=false"))
-	worker := &procs.Process{Log: path + ".log"}
-	worker.Args = []string{r.klamm, "connect", "run", path, "-b", r.bootstrap, "--listen", "", "--timeout", "3m"}
-	if err := errors.Join(err, worker.Start()); err != nil {
+	name := "crashes_" + s.name
+	c.worker, err = r.run(name, s.connector(name, "klamm", fmt.Sprint("max.batch.size=", max(1, c.rows/500)),
+		"transforms=row", "transforms.row.type=io.debezium.transforms.ExtractNewRecordState", "transforms.row.add.headers=op",
+		"transforms.row.delete.tombstone.handling.mode=delete-to-tombstone"))
+	defer c.worker.Kill()
+	if err != nil {
 		return err
 	}
-	defer worker.Kill()
-	seen, result := make(chan int, 1), make(chan error, 1)
-	go func() { result <- r.checkOrder(ctx, half, seen) }()
-	// Each fault waits until the rows flow again. The faults are over early if the rows are.
-	reach := func(least int) (int, error) {
-		for {
-			select {
-			case id := <-seen:
-				if id >= least {
-					return id, nil
-				}
-			case err := <-result:
-				result <- err
-				return 2 * half, err
-			}
-		}
-	}
-	rng := rand.New(rand.NewPCG(1, 1))
-	for _, end := range []int{half, 2 * half} {
-		last, err := reach(end - half + 1)
-		during := func() error {
-			time.Sleep(time.Second)
-			return nil
-		}
-		after := func() (err error) {
-			if last < end {
-				last, err = reach(min(last+half/20, end))
-			}
+	var to *target
+	if s.isPostgres() {
+		to, err = r.startTarget(ctx, name+".public.items")
+		defer to.stop()
+		if err != nil {
 			return err
 		}
-		if err == nil && last >= end {
-			err = errors.New("the rows were copied before the first fault; use more")
-		}
-		groups := [][]*procs.Process{{worker}, {&r.postgres}, r.brokers}
-		if err := errors.Join(err, procs.Attack(rng, during, after, groups...)); err != nil {
-			return err
-		}
-		if end == half {
-			for last < half && err == nil {
-				last, err = reach(half)
-			}
-			load := func() error { return r.copyIn(ctx, "klamm", "items", half+1, 2*half) }
-			if err := errors.Join(err, procs.Retry(ctx, load)); err != nil {
-				return err
-			}
-		}
 	}
-	if err := <-result; err != nil {
+	group, groupCtx := errgroup.WithContext(ctx)
+	group.Go(func() error { return c.checkTopic(groupCtx, "^"+name+`\..*\.items$`) })
+	group.Go(func() error { return c.drive(groupCtx, to) })
+	if err := group.Wait(); err != nil {
 		return err
 	}
-	fmt.Println("ok crashes", 2*half, "rows")
+	result := "each once in the topic"
+	if to != nil {
+		if err := to.compare(ctx, s, c.last()); err != nil {
+			return err
+		}
+		result += ", and equal tables in MariaDB"
+	}
+	fmt.Printf("ok crashes-%s %d changes, %s; %d faults, %d of them within the snapshot or the large transaction\n",
+		s.name, c.seen.Load(), result, c.faults.Load(), c.inPhase.Load())
 	return nil
 }
 
-// checkOrder reads all rows, and keeps the latest id in seen.
-func (r *rig) checkOrder(ctx context.Context, half int, seen chan int) error {
-	next := 1
-	return r.consume(ctx, `^crashes\.public\.items$`, func(record *kgo.Record) (bool, error) {
-		var event struct {
-			After struct{ ID int }
-			Op    string
+// last is the id of a row that follows all other changes.
+func (c *crashRun) last() int { return 2*c.rows + 1 }
+
+func (c *crashRun) drive(ctx context.Context, to *target) error {
+	captured := func(least int) (n int, err error) {
+		err = procs.Retry(ctx, func() error {
+			if n = int(c.seen.Load()); n < least {
+				return fmt.Errorf("the topic has %d changes, want %d", n, least)
+			}
+			return nil
+		})
+		return n, err
+	}
+	for _, end := range []int{c.rows, 2 * c.rows} {
+		var sides errgroup.Group
+		sides.Go(func() error {
+			return c.attack(end, captured, []*procs.Process{c.worker}, []*procs.Process{&c.source.Process}, c.brokers)
+		})
+		if to != nil {
+			written := func(least int) (int, error) { return to.await(ctx, "SELECT max(id) FROM items", least) }
+			sides.Go(func() error { return c.attack(end, written, []*procs.Process{&to.Process}, []*procs.Process{to.worker}) })
 		}
-		if err := json.Unmarshal(record.Value, &event); err != nil || event.After.ID != next || (event.Op == "r") != (next <= half) {
-			return false, fmt.Errorf("offset %d holds %s, where row %d belongs", record.Offset, record.Value, next)
+		err := sides.Wait()
+		if err == nil && end == c.rows {
+			err = procs.Retry(ctx, func() error { return c.source.load(ctx, "klamm", "items", c.rows+1, 2*c.rows) })
 		}
-		select {
-		case <-seen:
-		default:
+		if err != nil {
+			return err
 		}
-		seen <- next
-		next++
-		return next > 2*half, nil
+	}
+	return c.source.exec(ctx, "klamm", fmt.Sprint("UPDATE items SET n = 'new' WHERE id % 2 = 0 AND id <= ", c.rows*3/4),
+		fmt.Sprint("DELETE FROM items WHERE id % 8 = 1 AND id <= ", c.rows), fmt.Sprintf("INSERT INTO items VALUES (%d, 'last')", c.last()))
+}
+
+// attack runs the faults of the phase that ends with the row end. reach waits until a number of rows has come through.
+func (c *crashRun) attack(end int, reach func(least int) (int, error), groups ...[]*procs.Process) error {
+	last, err := reach(end - c.rows + 1)
+	if err != nil {
+		return err
+	}
+	during := func() error {
+		if c.faults.Add(1); last < end {
+			c.inPhase.Add(1)
+		}
+		time.Sleep(time.Second)
+		return nil
+	}
+	// Each fault waits until the rows flow again.
+	after := func() (err error) {
+		if last, err = reach(0); err == nil {
+			last, err = reach(min(last+c.rows/40, end))
+		}
+		return err
+	}
+	if err := procs.Attack(rand.New(rand.NewPCG(1, uint64(end))), during, after, groups...); err != nil {
+		return err
+	}
+	for last < end && err == nil {
+		err = after()
+	}
+	return err
+}
+
+// checkTopic expects the new rows in order, and then the other changes in any order.
+func (c *crashRun) checkTopic(ctx context.Context, pattern string) error {
+	open := map[int]string{}
+	for id := 1; id <= c.rows; id++ {
+		if id%8 == 1 {
+			open[id] = "d"
+		} else if id%2 == 0 && id <= c.rows*3/4 {
+			open[id] = "u"
+		}
+	}
+	return c.consume(ctx, pattern, func(record *kgo.Record) (bool, error) {
+		var key struct{ Payload struct{ ID int } }
+		_ = json.Unmarshal(record.Key, &key)
+		id, n, want := key.Payload.ID, int(c.seen.Add(1)), ""
+		switch {
+		case n <= c.rows && id == n:
+			want = "r"
+		case n <= 2*c.rows && id == n, id == c.last() && len(open) == 0:
+			want = "c"
+		case n > 2*c.rows:
+			want = open[id]
+			delete(open, id)
+		}
+		if !slices.ContainsFunc(record.Headers, func(h kgo.RecordHeader) bool { return h.Key == "__op" && string(h.Value) == want }) {
+			return false, fmt.Errorf("change %d is unexpected: offset %d holds %s with %s", n, record.Offset, record.Key, record.Headers)
+		}
+		return id == c.last(), nil
 	})
 }

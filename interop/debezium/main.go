@@ -1,6 +1,7 @@
 //go:build unix
 
-// Command debezium tests change data capture against PostgreSQL and Debezium. The script suite runs it, in the repository's root.
+// Command debezium tests change data capture against real servers and Debezium. The scripts suite and ../capture/suite run it, in
+// the repository's root.
 package main
 
 import (
@@ -9,24 +10,26 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/interop/internal/procs"
 )
 
-// rig is a database server and three brokers.
+// rig is the brokers, and the settings of a run.
 type rig struct {
 	klamm, jars, dir, bootstrap string
-	port, rows                  int
-	postgres                    procs.Process
+	port, changes               int
 	brokers                     []*procs.Process
+}
+
+// part is a test that needs a new server.
+type part struct {
+	name string
+	run  func(context.Context, *server) error
 }
 
 func main() {
@@ -34,96 +37,59 @@ func main() {
 	flag.StringVar(&r.klamm, "klamm", "klamm", "the binary")
 	flag.StringVar(&r.jars, "jars", "", "the directory with Java's worker and Debezium")
 	flag.IntVar(&r.port, "port", 22000, "the first of ten ports")
-	flag.IntVar(&r.rows, "rows", 1_000_000, "the rows to capture under crashes")
+	flag.IntVar(&r.changes, "changes", 1_000_000, "the changes to capture under crashes")
+	flag.StringVar(&r.bootstrap, "smoke", "", "run only a short test, with the brokers at these addresses")
+	servers := flag.String("servers", "postgres mariadb mysql", "the servers to capture")
 	only := flag.String("only", "", "the one part to run")
 	flag.Parse()
 	procs.Main("debezium", func(ctx context.Context, dir string) (err error) {
 		r.dir = dir
-		r.postgres.Args = []string{"interop/systems", "run", "postgres", filepath.Join(dir, "postgres"), strconv.Itoa(r.port + 6)}
-		r.postgres.Log = filepath.Join(dir, "postgres.log")
 		// PostgreSQL runs as another user.
-		if err := errors.Join(os.Chmod(dir, 0o711), r.postgres.Start()); err != nil {
+		if err := os.Chmod(dir, 0o711); err != nil {
 			return err
 		}
-		defer r.postgres.Kill()
-		r.brokers, r.bootstrap, err = procs.StartBrokers(ctx, r.klamm, dir, r.port, "default.replication.factor=3")
-		for _, b := range r.brokers {
-			defer b.Kill()
-		}
-		if err := errors.Join(err, procs.Retry(ctx, func() error { return r.exec(ctx, "klamm", "") })); err != nil {
-			return err
-		}
-		for _, part := range []struct {
-			name string
-			run  func(context.Context) error
-		}{{"tests", r.test}, {"debezium", r.compare}, {"crashes", r.crash}} {
-			if *only != "" && *only != part.name {
-				continue
+		parts := []part{{"smoke", r.smoke}}
+		if r.bootstrap == "" {
+			test := func(ctx context.Context, s *server) error { return s.test(ctx) }
+			parts = []part{{"tests", test}, {"debezium", r.compare}, {"crashes", r.crash}}
+			r.brokers, r.bootstrap, err = procs.StartBrokers(ctx, r.klamm, dir, r.port,
+				"default.replication.factor=3", "offsets.topic.num.partitions=3")
+			for _, b := range r.brokers {
+				defer b.Kill()
 			}
-			if err := part.run(ctx); err != nil {
-				return fmt.Errorf("%s: %w", part.name, err)
+			if err != nil {
+				return err
 			}
 		}
-		return nil
+		for _, name := range strings.Fields(*servers) {
+			for _, p := range parts {
+				if (*only == "" || *only == p.name) && ctx.Err() == nil {
+					err = errors.Join(err, r.runPart(ctx, p, name))
+				}
+			}
+		}
+		return errors.Join(err, ctx.Err())
 	})
 }
 
-func (r *rig) url(database string) string {
-	return fmt.Sprintf("postgres://klamm:klamm-test@127.0.0.1:%d/%s", r.port+6, database)
-}
-
-// exec runs each statement in a transaction of its own.
-func (r *rig) exec(ctx context.Context, database string, statements ...string) error {
-	conn, err := pgconn.Connect(ctx, r.url(database))
-	if err != nil {
-		return err
+func (r *rig) runPart(ctx context.Context, p part, name string) error {
+	s, err := r.startServer(ctx, name, p.name)
+	defer s.Kill()
+	if err == nil {
+		err = p.run(ctx, s)
 	}
-	defer conn.Close(ctx)
-	for _, statement := range statements {
-		if err := conn.Exec(ctx, statement).Close(); err != nil {
-			return err
-		}
+	if err != nil {
+		return fmt.Errorf("%s on %s: %w", p.name, name, err)
 	}
 	return nil
 }
 
-// copyIn loads the ids from first to last with one COPY. The second column repeats the id, except in row 50.
-func (r *rig) copyIn(ctx context.Context, database, table string, first, last int) error {
-	conn, err := pgconn.Connect(ctx, r.url(database))
-	if err != nil {
-		return err
-	}
-	defer conn.Close(ctx)
-	var lines strings.Builder
-	for id := first; id <= last; id++ {
-		if id == 50 {
-			fmt.Fprintf(&lines, "%d,fifty\n", id)
-		} else {
-			fmt.Fprintf(&lines, "%d,%d\n", id, id)
-		}
-	}
-	_, err = conn.CopyFrom(ctx, strings.NewReader(lines.String()), "COPY "+table+" FROM STDIN CSV")
-	return err
-}
-
-// test runs the connector's own tests.
-func (r *rig) test(ctx context.Context) error {
-	cmd := exec.CommandContext(ctx, "go", "test", "-count=1", "./internal/connector/postgres")
-	cmd.Env = append(os.Environ(), "KLAMM_TEST_POSTGRES="+r.url("klamm"))
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w: %s", err, out)
-	}
-	fmt.Println("ok tests")
-	return nil
-}
-
-// connector returns the properties of a connector whose name is also its slot and its prefix.
-func (r *rig) connector(name, database string, more ...string) []string {
-	return append([]string{
-		"name=" + name, "connector.class=io.debezium.connector.postgresql.PostgresConnector", "plugin.name=pgoutput",
-		"database.hostname=127.0.0.1", fmt.Sprint("database.port=", r.port+6), "database.user=klamm", "database.password=klamm-test",
-		"database.dbname=" + database, "topic.prefix=" + name, "slot.name=" + name,
-	}, more...)
+// run starts a standalone worker with one connector. The caller must kill it, also after an error.
+func (r *rig) run(name string, properties []string) (*procs.Process, error) {
+	path, err := r.writeProperties(name, properties)
+	worker := &procs.Process{Log: path + ".log"}
+	worker.Args = []string{r.klamm, "connect", "run", path, "-b", r.bootstrap, "--listen", "", "--timeout", "3m"}
+	return worker, errors.Join(err, worker.Start())
 }
 
 // writeProperties returns the path of the new file.
