@@ -119,7 +119,7 @@ func (d *decoder) seek(e binlog.Event) error {
 		return fmt.Errorf("no event begins at %s, so the offset is from another server; correct it, or %s", p.place, startAgain)
 	}
 	if d.started = true; d.group.open { // Debezium points at BEGIN, which follows the GTID
-		p.pos = d.group.start
+		p.pos, p.events = d.group.start, max(p.events, d.group.index)
 	}
 	p.identity = d.firstIdentity
 	return nil
