@@ -1,7 +1,9 @@
 // Command connect compares the CPU time and the memory that Klamm's Connect worker and Java's need to copy a file into a topic, and
-// the topic into a file. It needs Linux, java and mvn, and uses only 127.0.0.1.
+// the topic into a file. With -capture, it compares Klamm's change data capture with Debezium's instead, on servers that
+// interop/systems has installed. It needs Linux, java and mvn, runs in the repository's root, and uses only 127.0.0.1.
 //
 //	go run ./bench/connect -klamm ./klamm -jars "$(interop/kafka/kafka cp tools)"
+//	go run ./bench/connect -klamm ./klamm -capture postgres,mariadb -debezium "$(interop/debezium/jars)"
 package main
 
 import (
@@ -35,8 +37,12 @@ const (
 var (
 	klamm = flag.String("klamm", "./klamm", "the klamm binary")
 	jars  = flag.String("jars", "", "the class path of Java's worker; without it, only Klamm's is measured")
-	port  = flag.Int("port", 21820, "the first of two free ports")
+	port  = flag.Int("port", 21820, "the first of three free ports")
 	lines = flag.Int64("lines", 1_000_000, "lines to copy in each pass; an equal pass warms each worker up")
+
+	capture  = flag.String("capture", "", "the servers to capture: postgres, mariadb, or both with a comma")
+	debezium = flag.String("debezium", "", "the directory from interop/debezium/jars, in place of -jars")
+	rows     = flag.Int64("rows", 500_000, "rows in the captured table, and in the captured transaction")
 )
 
 // cost is what one pass has taken.
@@ -45,11 +51,23 @@ type cost struct {
 	memory int64
 }
 
+// workload is what each worker does.
+type workload struct {
+	name string
+	// kinds name the costs that passes returns, each for as many records.
+	kinds   []string
+	records int64
+	passes  func(ctx context.Context, pid int, name string) (map[string]cost, error)
+}
+
 // bench holds the addresses and the directory of one run.
 type bench struct{ broker, url, dir string }
 
 func main() {
 	flag.Parse()
+	if *debezium != "" {
+		*jars = filepath.Join(*debezium, "worker", "*")
+	}
 	if err := run(); err != nil {
 		fmt.Fprintln(os.Stderr, "connect:", err)
 		os.Exit(1)
@@ -62,7 +80,7 @@ func run() (err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()
 	b := bench{broker: fmt.Sprint("127.0.0.1:", *port), url: fmt.Sprint("http://127.0.0.1:", *port+1)}
-	for _, address := range []string{b.broker, strings.TrimPrefix(b.url, "http://")} {
+	for _, address := range []string{b.broker, strings.TrimPrefix(b.url, "http://"), fmt.Sprint("127.0.0.1:", *port+2)} {
 		l, err := net.Listen("tcp", address)
 		if err != nil {
 			return fmt.Errorf("choose another -port: %w", err)
@@ -73,6 +91,23 @@ func run() (err error) {
 		return err
 	}
 	defer os.RemoveAll(b.dir)
+	broker := exec.Command(*klamm, "dev", "--listen", b.broker, "--data-dir", filepath.Join(b.dir, "data"),
+		"--override", "admin.listener=", "--override", "klamm.services=")
+	broker.Env = append(os.Environ(), "XDG_RUNTIME_DIR="+b.dir) // so that no other command finds it
+	return whileRunning(broker, func() error {
+		if *capture == "" {
+			return b.compareFiles(ctx)
+		}
+		for server := range strings.SplitSeq(*capture, ",") {
+			if err := b.compareCapture(ctx, server); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (b bench) compareFiles(ctx context.Context) error {
 	var text []byte
 	for n := range *lines + spareLines {
 		text = fmt.Appendf(text, "%-*d\n", lineBytes-1, n)
@@ -80,36 +115,49 @@ func run() (err error) {
 	if err := os.WriteFile(filepath.Join(b.dir, "in"), text, 0o600); err != nil {
 		return err
 	}
-	broker := exec.Command(*klamm, "dev", "--listen", b.broker, "--data-dir", filepath.Join(b.dir, "data"),
-		"--override", "admin.listener=", "--override", "klamm.services=")
-	broker.Env = append(os.Environ(), "XDG_RUNTIME_DIR="+b.dir) // so that no other command finds it
-	return whileRunning(broker, func() error { return b.compare(ctx) })
+	return b.compare(ctx, workload{"file", []string{"source", "sink"}, *lines, b.copyTwice})
 }
 
-func (b bench) compare(ctx context.Context) error {
-	ours, err := b.measure(ctx, "klamm", *klamm, "connect", "serve", "--config")
+// copyTwice returns the costs of the second source and the second sink.
+func (b bench) copyTwice(ctx context.Context, pid int, name string) (costs map[string]cost, err error) {
+	costs = map[string]cost{}
+	for _, topic := range []string{name + "-warm-up", name} {
+		for _, kind := range []string{"source", "sink"} {
+			if costs[kind], err = b.pass(ctx, pid, kind, topic); err != nil {
+				return nil, fmt.Errorf("%s %s: %w", topic, kind, err)
+			}
+		}
+	}
+	return costs, nil
+}
+
+func (b bench) compare(ctx context.Context, w workload) error {
+	ours, err := b.measure(ctx, w, "klamm_"+w.name, *klamm, "connect", "serve", "--config")
 	if err != nil || *jars == "" {
 		return err
 	}
-	// The heap and the collector are those of Kafka's connect-distributed.sh.
-	theirs, err := b.measure(ctx, "java", "java", "-Xms256M", "-Xmx2G", "-XX:+UseG1GC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
-		"-cp", *jars, "org.apache.kafka.connect.cli.ConnectDistributed")
+	// Kafka's connect-distributed.sh sets this heap and this collector.
+	theirs, err := b.measure(ctx, w, "java_"+w.name, "java", "-Xms256M", "-Xmx2G", "-XX:+UseG1GC",
+		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", *jars, "org.apache.kafka.connect.cli.ConnectDistributed")
 	if err != nil {
 		return err
 	}
-	for _, kind := range []string{"source", "sink"} {
-		fmt.Printf("%s, klamm/java: %.1f times the records per CPU-second, %.2f of the memory\n",
-			kind, float64(theirs[kind].cpu)/float64(ours[kind].cpu), float64(ours[kind].memory)/float64(theirs[kind].memory))
+	for _, kind := range w.kinds {
+		fmt.Printf("%s %s, klamm/java: %.1f times the records per CPU-second, %.2f of the memory\n",
+			w.name, kind, float64(theirs[kind].cpu)/float64(ours[kind].cpu), float64(ours[kind].memory)/float64(theirs[kind].memory))
 	}
 	return nil
 }
 
-// measure starts a worker with its file as the last argument, and returns the costs of its second source and its second sink.
-func (b bench) measure(ctx context.Context, name string, args ...string) (map[string]cost, error) {
+// measure starts a worker with its file as the last argument, and lets it do its work.
+func (b bench) measure(ctx context.Context, w workload, name string, args ...string) (map[string]cost, error) {
 	properties := []string{
 		"bootstrap.servers=" + b.broker, "group.id=" + name, "listeners=" + b.url, "offset.flush.interval.ms=200",
 		"key.converter=org.apache.kafka.connect.json.JsonConverter", "value.converter=org.apache.kafka.connect.json.JsonConverter",
 		"plugin.discovery=service_load", "klamm.connect.allowed.paths=" + b.dir,
+	}
+	if *debezium != "" {
+		properties = append(properties, "plugin.path="+filepath.Join(*debezium, "plugins"))
 	}
 	for _, topic := range []string{"config", "offset", "status"} {
 		properties = append(properties, topic+".storage.topic="+name+"-"+topic, topic+".storage.replication.factor=1")
@@ -123,25 +171,19 @@ func (b bench) measure(ctx context.Context, name string, args ...string) (map[st
 		if err := await(ctx, func() bool { return strings.Contains(b.call(ctx, "GET", "/health", ""), `"healthy"`) }); err != nil {
 			return err
 		}
-		for _, topic := range []string{name + "-warm-up", name} {
-			for _, kind := range []string{"source", "sink"} {
-				if costs[kind], err = b.pass(ctx, worker.Process.Pid, kind, topic); err != nil {
-					return fmt.Errorf("%s %s: %w", topic, kind, err)
-				}
-			}
-		}
-		return nil
+		costs, err = w.passes(ctx, worker.Process.Pid, name)
+		return err
 	})
-	for _, kind := range []string{"source", "sink"} {
+	for _, kind := range w.kinds {
 		if c := costs[kind]; err == nil {
-			fmt.Printf("%s %s: %.0f records per CPU-second, %d MiB\n", name, kind, float64(*lines)/c.cpu.Seconds(), c.memory>>20)
+			fmt.Printf("%s %s: %.0f records per CPU-second, %d MiB\n", name, kind, float64(w.records)/c.cpu.Seconds(), c.memory>>20)
 		}
 	}
 	return costs, err
 }
 
 // pass runs one connector until it has copied the lines.
-func (b bench) pass(ctx context.Context, pid int, kind, topic string) (c cost, err error) {
+func (b bench) pass(ctx context.Context, pid int, kind, topic string) (cost, error) {
 	path, out := "/connectors/"+topic+"-"+kind, filepath.Join(b.dir, topic+".out")
 	config := fmt.Sprintf(`{"connector.class": "FileStreamSink", "file": %q, "topics": %q}`, out, topic)
 	done := func() bool {
@@ -156,21 +198,24 @@ func (b bench) pass(ctx context.Context, pid int, kind, topic string) (c cost, e
 			return n >= *lines*lineBytes
 		}
 	}
+	defer b.call(ctx, "DELETE", path, "")
+	return costOf(pid, func() error { return errors.Join(b.create(ctx, path, config), await(ctx, done)) })
+}
+
+// costOf returns what a process needs while f runs.
+func costOf(pid int, f func() error) (cost, error) {
 	_, resetErr := usage.PeakMemory(pid)
 	before, err := usage.CPUTime(pid)
-	if err := errors.Join(resetErr, err); err != nil {
-		return c, err
-	}
-	if err := await(ctx, func() bool { return strings.Contains(b.call(ctx, "PUT", path+"/config", config), `"tasks"`) }); err != nil {
-		return c, err
-	}
-	if err := await(ctx, done); err != nil {
-		return c, err
+	if err := errors.Join(resetErr, err, f()); err != nil {
+		return cost{}, err
 	}
 	after, cpuErr := usage.CPUTime(pid)
 	memory, err := usage.PeakMemory(pid)
-	b.call(ctx, "DELETE", path, "")
 	return cost{after - before, memory}, errors.Join(cpuErr, err)
+}
+
+func (b bench) create(ctx context.Context, path, config string) error {
+	return await(ctx, func() bool { return strings.Contains(b.call(ctx, "PUT", path+"/config", config), `"tasks"`) })
 }
 
 // call returns the body of an answer, or the error.
