@@ -1,0 +1,224 @@
+package check
+
+import (
+	"unicode/utf8"
+
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+func (c *Checker) operation(e *syntax.Operation) (*Expr, error) {
+	args, err := c.checkAll(e.Args)
+	if err != nil {
+		return nil, err
+	}
+	out := &Expr{Op: e.Op, Args: args, Type: types.Of(types.KindBoolean), Source: e.Node}
+	switch e.Op {
+	case syntax.And, syntax.Or, syntax.Not:
+		for i := 0; err == nil && i < len(args); i++ {
+			args[i], err = c.Condition(args[i], string(e.Op))
+		}
+	case syntax.IsNull:
+	case syntax.In:
+		if err = c.convertRowTimes(args); err == nil {
+			_, err = c.unify(args, "the values of IN")
+		}
+	case syntax.Like:
+		err = c.like(out)
+	case syntax.Add, syntax.Subtract, syntax.Multiply, syntax.Divide, syntax.Remainder:
+		err = c.arithmetic(out)
+	case syntax.Negate:
+		if out.Type = args[0].Type; !out.Type.IsNumber() {
+			err = out.Errorf("- needs a number, and %s is of type %s; add a CAST", args[0], out.Type)
+		}
+	case syntax.Index:
+		err = c.index(out)
+	case syntax.Array, syntax.Map:
+		err = c.typeCollection(out)
+	default:
+		err = c.comparison(out)
+	}
+	return out, err
+}
+
+// convertRowTimes turns the times that are compared with ROWTIME or a bound of a window into milliseconds.
+func (c *Checker) convertRowTimes(args []*Expr) error {
+	if !args[0].isRowTime && !args[1].isRowTime {
+		return nil
+	}
+	for i, e := range args {
+		v := e.Value.V
+		if text, ok := v.(string); ok {
+			var err error
+			if v, err = types.ParseTimestamp(text); err != nil && e.untyped {
+				continue // it may be a number
+			} else if err != nil {
+				return e.Errorf("%s cannot be compared with the time of a row: %v", e, err)
+			}
+		}
+		switch v.(type) {
+		case types.Timestamp, types.Date:
+			args[i] = constant(types.Millis(v), types.Of(types.KindBigInt))
+		default:
+			if e.Type.Kind == types.KindTimestamp {
+				args[i] = &Expr{Op: OpCall, Name: "UNIX_TIMESTAMP", Args: []*Expr{e}, Type: types.Of(types.KindBigInt)}
+			}
+		}
+		args[i].Source = e.Source
+	}
+	return nil
+}
+
+// typeParams gives a parameter on one side the type of the other.
+func (c *Checker) typeParams(a, b **Expr) (err error) {
+	if *a, err = c.typeParam(*a, (*b).Type); err == nil {
+		*b, err = c.typeParam(*b, (*a).Type)
+	}
+	return err
+}
+
+// comparison checks the first operand against each of the others. Numbers, and dates with timestamps, need no conversion.
+func (c *Checker) comparison(e *Expr) error {
+	if err := c.convertRowTimes(e.Args); err != nil {
+		return err
+	}
+	ordered := e.Op != syntax.Equal && e.Op != syntax.NotEqual && e.Op != syntax.IsDistinct
+	for i := 1; i < len(e.Args); i++ {
+		a, b := &e.Args[0], &e.Args[i]
+		err := c.typeParams(a, b)
+		if err == nil {
+			*a, err = c.readAsTime(*a, (*b).Type)
+		}
+		if err == nil {
+			*b, err = c.readAsTime(*b, (*a).Type)
+		}
+		if err != nil {
+			return err
+		}
+		x, y := (*a).Type, (*b).Type
+		isNull := func(e *Expr) bool { return e.Type.Kind == types.KindNull && e.param == 0 }
+		if (isNull(*a) || isNull(*b)) && e.Op != syntax.IsDistinct {
+			return e.Errorf("a comparison with NULL is never true; use IS NULL or IS NOT NULL")
+		}
+		if x.IsNumber() && y.IsNumber() || x.IsTemporal() && y.IsTemporal() && (x.Kind == types.KindTime) == (y.Kind == types.KindTime) {
+			continue
+		}
+		if ordered && (x.IsNested() || x.Kind == types.KindBoolean) {
+			return e.Errorf("%s has no order, so %s cannot compare %s; use = or <>", x, e.Op, *a)
+		}
+		var ok bool
+		if *a, *b, ok = Widen(*a, *b); !ok {
+			return e.Errorf("%s of type %s cannot be compared with %s of type %s; add a CAST", *a, x, *b, y)
+		}
+	}
+	return nil
+}
+
+// readAsTime converts text that is compared with a date, a time or a timestamp.
+func (c *Checker) readAsTime(e *Expr, other types.Type) (*Expr, error) {
+	if e.Type.Kind != types.KindString || !other.IsTemporal() {
+		return e, nil
+	}
+	e, err := c.adopt(e, other)
+	if err != nil {
+		return nil, err
+	}
+	return cast(e, other), nil
+}
+
+func (c *Checker) like(e *Expr) error {
+	for _, arg := range e.Args {
+		if arg.Type.Kind != types.KindString && arg.Type.Kind != types.KindNull {
+			return arg.Errorf("LIKE needs text, and %s is of type %s; add a CAST", arg, arg.Type)
+		}
+	}
+	if len(e.Args) == 3 {
+		if escape, _ := e.Args[2].Value.V.(string); utf8.RuneCountInString(escape) != 1 {
+			return e.Args[2].Errorf("ESCAPE needs one character in single quotes")
+		}
+	}
+	return nil
+}
+
+func (c *Checker) arithmetic(e *Expr) error {
+	if err := c.typeParams(&e.Args[0], &e.Args[1]); err != nil {
+		return err
+	}
+	a, b := e.Args[0].Type, e.Args[1].Type
+	if e.Op == syntax.Add && a.Kind == types.KindString && b.Kind == types.KindString {
+		e.Type = a
+		return nil
+	}
+	if !a.IsNumber() || !b.IsNumber() {
+		advice := "add a CAST"
+		if a.IsTemporal() {
+			advice = "use " + string(a.Kind) + "ADD or " + string(a.Kind) + "SUB"
+		}
+		return e.Errorf("%s needs numbers, and %s has the types %s and %s; %s", e.Op, e, a, b, advice)
+	}
+	if e.Type, _ = types.Common(a, b); e.Type.Kind != types.KindDecimal {
+		e.Args[0], e.Args[1] = cast(e.Args[0], e.Type), cast(e.Args[1], e.Type)
+		return nil
+	}
+	a, b = a.AsDecimal(), b.AsDecimal()
+	e.Args[0], e.Args[1] = cast(e.Args[0], a), cast(e.Args[1], b)
+	switch e.Op {
+	case syntax.Add, syntax.Subtract:
+		e.Type.Precision++
+	case syntax.Multiply:
+		e.Type = types.DecimalOf(a.Precision+b.Precision+1, a.Scale+b.Scale)
+	case syntax.Divide:
+		scale := max(6, a.Scale+b.Precision+1)
+		e.Type = types.DecimalOf(a.Precision-a.Scale+b.Scale+scale, scale)
+	default:
+		e.Type.Precision = max(min(a.Precision-a.Scale, b.Precision-b.Scale)+e.Type.Scale, 1)
+	}
+	return nil
+}
+
+func (c *Checker) index(e *Expr) (err error) {
+	collection, want := e.Args[0].Type, types.Of(types.KindBigInt)
+	if collection.Kind == types.KindMap {
+		want = *collection.Key
+	} else if collection.Kind != types.KindArray {
+		return e.Errorf("[] needs an ARRAY or a MAP, and %s is of type %s; for a field of a struct, use ->", e.Args[0], collection)
+	}
+	index, err := c.typeParam(e.Args[1], want)
+	if err != nil {
+		return err
+	}
+	if common, ok := types.Common(want, index.Type); !ok || !common.Equal(want) {
+		return index.Errorf("the index of %s must be of type %s, and %s is of type %s; add a CAST", e.Args[0], want, index, index.Type)
+	}
+	e.Args[1], e.Type = cast(index, want), *collection.Elem
+	return nil
+}
+
+// typeCollection gives ARRAY[…] or MAP(…) its type.
+func (c *Checker) typeCollection(e *Expr) error {
+	parts := []string{"the elements of an array"}
+	if e.Op == syntax.Map {
+		parts = []string{"the keys of a map", "the values of a map"}
+	}
+	found := make([]types.Type, len(parts))
+	for p, what := range parts {
+		var exprs []*Expr
+		for i := p; i < len(e.Args); i += len(parts) {
+			exprs = append(exprs, e.Args[i])
+		}
+		var err error
+		if found[p], err = c.unify(exprs, what); err != nil {
+			return err
+		}
+		if found[p].Kind == types.KindNull {
+			return e.Errorf("%s have no type, because there are none or all are NULL; add one, or write CAST(NULL AS type)", what)
+		}
+		for i, converted := range exprs {
+			e.Args[p+i*len(parts)] = converted
+		}
+	}
+	if e.Type = types.ArrayOf(found[0]); e.Op == syntax.Map {
+		e.Type = types.MapOf(found[0], found[1])
+	}
+	return nil
+}

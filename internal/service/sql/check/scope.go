@@ -1,0 +1,80 @@
+package check
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+// Column is a column of a row that expressions can name.
+type Column struct {
+	// Qualifier is the alias or name of its source, or empty. A column without a Name cannot be named.
+	Qualifier string
+	types.Field
+	// IsRowTime says that it holds the time of a row or a bound of a window, in milliseconds.
+	IsRowTime bool
+}
+
+// Scope lists the columns of a row, in order.
+type Scope []Column
+
+// Expr returns the expression for a column.
+func (s Scope) Expr(index int) *Expr {
+	e := ColumnAt(index, s[index].Type)
+	e.isRowTime, e.Source.Text = s[index].IsRowTime, syntax.Spell(s[index].Name)
+	return e
+}
+
+// Qualifier returns the qualifier that a name refers to.
+func (s Scope) Qualifier(name syntax.Name) (string, error) {
+	var known []string
+	for _, c := range s {
+		if c.Qualifier != "" && !slices.Contains(known, c.Qualifier) {
+			known = append(known, c.Qualifier)
+		}
+	}
+	if found := name.Find(len(known), func(i int) string { return known[i] }); len(found) > 0 {
+		return known[found[0]], nil
+	}
+	advice := syntax.Suggest(name.Value, known, "for a field of a struct, write "+name.Spelling+"->field")
+	return "", name.Pos.Errorf("the query has no source or alias %s; %s", syntax.Spell(name.Value), advice)
+}
+
+// Resolve returns the index of a column.
+func (s Scope) Resolve(c *syntax.Column) (_ int, err error) {
+	var qualifier string
+	if c.Qualifier.Value != "" {
+		if qualifier, err = s.Qualifier(c.Qualifier); err != nil {
+			return 0, err
+		}
+	}
+	names := make([]string, len(s))
+	for i, column := range s {
+		if qualifier == "" || column.Qualifier == qualifier {
+			names[i] = column.Name
+		}
+	}
+	found := c.Name.Find(len(s), func(i int) string { return names[i] })
+	if len(found) == 1 {
+		return found[0], nil
+	}
+	if len(found) > 1 {
+		choices := make([]string, len(found))
+		for i, index := range found {
+			choices[i] = strings.TrimPrefix(syntax.Spell(s[index].Qualifier)+"."+syntax.Spell(s[index].Name), "``.")
+		}
+		return 0, c.Pos.Errorf("the column %s is ambiguous; write %s", c.Text, syntax.Alternatives(choices))
+	}
+	advice := "DESCRIBE lists the columns of a source"
+	switch names = slices.DeleteFunc(names, func(name string) bool { return name == "" }); {
+	case c.Name.Value == "WINDOWSTART" || c.Name.Value == "WINDOWEND":
+		advice = "it exists in windowed sources, and in SELECT and HAVING after a WINDOW of time"
+	case c.Name.Quoted:
+		advice = syntax.Suggest(c.Name.Value, names, "for text, use single quotes")
+	default:
+		advice = syntax.Suggest(c.Name.Value, names, advice)
+	}
+	return 0, c.Pos.Errorf("the column %s does not exist; %s", syntax.Shorten(c.Text), advice)
+}

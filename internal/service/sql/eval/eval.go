@@ -1,0 +1,226 @@
+// Package eval turns checked expressions into functions of a row.
+package eval
+
+import (
+	"fmt"
+
+	"github.com/klamm/klamm/internal/service/sql/check"
+	"github.com/klamm/klamm/internal/service/sql/function"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+// MaxSteps limits the calls of lambdas in one expression for one row. Nested lambdas multiply them.
+const MaxSteps = 10_000_000
+
+var errTooManySteps = fmt.Errorf("its lambdas were called more than %d times for one row", MaxSteps)
+
+// Func computes an expression for a row.
+type Func func(row types.Row) any
+
+// Compiler compiles the expressions of one query. They share its state, so only one goroutine may use them.
+type Compiler struct {
+	Functions *function.Library
+	// OnError is told why an expression has failed. The expression is NULL then.
+	OnError func(error)
+
+	variables []any
+	steps     int
+	err       error
+}
+
+// Err returns the first expression that could not be compiled, such as a call in a stored plan that this version does not know.
+func (c *Compiler) Err() error { return c.err }
+
+// CompileAll compiles several expressions.
+func (c *Compiler) CompileAll(exprs []*check.Expr) []Func {
+	out := make([]Func, len(exprs))
+	for i, e := range exprs {
+		out[i] = c.Compile(e)
+	}
+	return out
+}
+
+// Row computes a new row.
+func Row(funcs []Func, row types.Row) types.Row {
+	out := make(types.Row, len(funcs))
+	for i, f := range funcs {
+		out[i] = f(row)
+	}
+	return out
+}
+
+// Compile compiles an expression without aggregate functions. A table function gives an array. Check Err before you use the result.
+func (c *Compiler) Compile(e *check.Expr) Func {
+	f := c.compile(e)
+	if e.Find(check.OpLambda) == nil {
+		return f
+	}
+	return func(row types.Row) any {
+		c.steps = 0
+		if v := f(row); c.steps <= MaxSteps {
+			return v
+		}
+		return c.fail("an expression", errTooManySteps)
+	}
+}
+
+func (c *Compiler) fail(what string, err error) any {
+	c.OnError(fmt.Errorf("%s gave NULL: %w", what, err))
+	return nil
+}
+
+func (c *Compiler) compile(e *check.Expr) Func {
+	index, value := e.Index, e.Value.V
+	args := make([]Func, len(e.Args))
+	for i, arg := range e.Args {
+		args[i] = c.compile(arg)
+	}
+	switch e.Op {
+	case check.OpConstant:
+		return func(types.Row) any { return value }
+	case check.OpColumn:
+		return func(row types.Row) any { return row[index] }
+	case check.OpVariable:
+		return func(types.Row) any { return c.variables[index] }
+	case check.OpLambda:
+		return c.lambda(e, args[0])
+	case check.OpCall, check.OpExplode:
+		return c.call(e, args)
+	case check.OpCast:
+		convert := types.Cast(e.Args[0].Type, e.Type)
+		return strict(args[0], func(v any) any {
+			v, err := convert(v)
+			if err != nil {
+				return c.fail("CAST to "+e.Type.String(), err)
+			}
+			return v
+		})
+	case check.OpField:
+		return strict(args[0], func(v any) any { return v.(types.Struct)[index] })
+	case check.OpStruct:
+		return func(row types.Row) any { return types.Struct(Row(args, row)) }
+	case check.OpCase:
+		return func(row types.Row) any { return choose(args, row, true) }
+	case check.OpSwitch:
+		return func(row types.Row) any { return choose(args[1:], row, args[0](row)) }
+	case syntax.Array:
+		return func(row types.Row) any { return Row(args, row) }
+	case syntax.Map:
+		return func(row types.Row) any {
+			m := make(types.Map, len(args)/2)
+			for i := range m {
+				m[i] = types.Entry{Key: args[2*i](row), Value: args[2*i+1](row)}
+			}
+			return m.Distinct()
+		}
+	case syntax.Index:
+		return strictPair(args, element)
+	case syntax.Negate:
+		return strict(args[0], function.Negate)
+	case syntax.Add, syntax.Subtract, syntax.Multiply, syntax.Divide, syntax.Remainder:
+		return c.arithmetic(e, args)
+	}
+	f := predicate(e, args)
+	if f == nil {
+		c.err = fmt.Errorf("the plan has the unknown operator %s; upgrade this server", e.Op)
+	}
+	return f
+}
+
+// strict applies f to an operand that is not NULL.
+func strict(operand Func, f func(any) any) Func {
+	return func(row types.Row) any {
+		if v := operand(row); v != nil {
+			return f(v)
+		}
+		return nil
+	}
+}
+
+// strictPair is strict for two operands.
+func strictPair(args []Func, f func(a, b any) any) Func {
+	left, right := args[0], args[1]
+	return func(row types.Row) any {
+		if a, b := left(row), right(row); a != nil && b != nil {
+			return f(a, b)
+		}
+		return nil
+	}
+}
+
+// choose returns the result that follows the first value that equals want, or else the last one.
+func choose(args []Func, row types.Row, want any) any {
+	for i := 0; want != nil && i+1 < len(args); i += 2 {
+		if types.Equal(args[i](row), want) {
+			return args[i+1](row)
+		}
+	}
+	return args[len(args)-1](row)
+}
+
+func element(collection, index any) any {
+	if m, ok := collection.(types.Map); ok {
+		return m.Get(index)
+	}
+	array, i := collection.([]any), index.(int64)
+	if i < 0 {
+		i += int64(len(array)) + 1
+	}
+	if i < 1 || i > int64(len(array)) {
+		return nil
+	}
+	return array[i-1]
+}
+
+func (c *Compiler) lambda(e *check.Expr, body Func) Func {
+	first, last := e.Index, e.Index+e.Params
+	for len(c.variables) < last {
+		c.variables = append(c.variables, nil)
+	}
+	var current types.Row
+	var call any = function.Lambda(func(x, y, z any) any {
+		if c.steps++; c.steps > MaxSteps {
+			return nil
+		}
+		copy(c.variables[first:last], []any{x, y, z})
+		return body(current)
+	})
+	return func(row types.Row) any {
+		current = row
+		return call
+	}
+}
+
+// Resolve returns the call that an expression of a function means. It returns nil and sets Err if there is none.
+func (c *Compiler) Resolve(e *check.Expr) *function.Call {
+	args := make([]function.Arg, len(e.Args))
+	for i, arg := range e.Args {
+		args[i] = arg.Arg()
+	}
+	if f := c.Functions.Lookup(e.Name); f != nil {
+		if call, err := f.Resolve(args); err == nil && call.Result.Equal(e.Type) {
+			return call
+		}
+	}
+	c.err = fmt.Errorf("the plan calls a variant of %s that this version lacks; upgrade this server", e.Name)
+	return nil
+}
+
+func (c *Compiler) call(e *check.Expr, args []Func) Func {
+	call := c.Resolve(e)
+	if call == nil {
+		return nil
+	}
+	body, values := call.Body(), make([]any, len(args))
+	return func(row types.Row) any {
+		for i, arg := range args {
+			values[i] = arg(row)
+		}
+		v, err := body(values)
+		if err != nil {
+			return c.fail(e.Name, err)
+		}
+		return v
+	}
+}

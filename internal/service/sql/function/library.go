@@ -1,0 +1,199 @@
+// Package function has SQL's built-in functions: their signatures, their descriptions and their code.
+package function
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+// MaxResultBytes limits a text or a collection that a function builds from smaller arguments.
+const MaxResultBytes = 16 << 20
+
+var errTooLarge = fmt.Errorf("the result would have more than %d MiB", MaxResultBytes>>20)
+
+// Kind says how many rows a function reads and returns.
+type Kind string
+
+// The kinds of functions.
+const (
+	KindScalar    Kind = "SCALAR"    // one value for each row
+	KindAggregate Kind = "AGGREGATE" // one value for each group
+	KindTable     Kind = "TABLE"     // any number of values for each row, which its code returns as an array
+)
+
+// Function is a built-in function.
+type Function struct {
+	// Name is in upper case.
+	Name string
+	Kind Kind
+	// Category is the heading under which the manual lists it.
+	Category string
+	// Doc describes it in a sentence or two.
+	Doc string
+	// Warning is for everybody who uses it, or empty.
+	Warning string
+	// Volatile says that calls with the same arguments give different results.
+	Volatile bool
+	Variants []*Variant
+}
+
+// Variant is one signature of a function.
+type Variant struct {
+	// Params are its parameters, and Returns is the type of its result, as the manual writes them.
+	Params  []Param
+	Returns string
+
+	result    pattern
+	resultOf  func(args []types.Type) types.Type // replaces result if it is set
+	takesNull bool                               // otherwise a NULL argument gives NULL
+	bind      binder
+	aggregate func(*Call) (*Aggregator, error)
+}
+
+// Param is a parameter of a variant.
+type Param struct {
+	// Name and Type are as the manual writes them.
+	Name, Type string
+	// Variadic takes any number of arguments, and Optional one or none. Constant demands a literal.
+	Variadic, Optional, Constant bool
+
+	pattern pattern
+}
+
+// Body computes a result. It does not keep or change args. One goroutine uses it. Its errors never show a value.
+type Body func(args []any) (any, error)
+
+// Lambda is the value of a lambda as an argument. It ignores the parameters that it does not have.
+type Lambda func(a, b, c any) any
+
+// binder returns the code of a variant for one call in a query.
+type binder func(*Call) Body
+
+// Library holds the functions. It is safe for concurrent use.
+type Library struct{ functions map[string]*Function }
+
+// NewLibrary returns the built-in functions.
+func NewLibrary() *Library {
+	l := &Library{functions: map[string]*Function{}}
+	for _, s := range []struct {
+		category string
+		kind     Kind
+		define   func(section)
+	}{
+		{"Aggregates", KindAggregate, defineAggregates},
+		{"Aggregates", KindAggregate, defineCollectors},
+		{"Table functions", KindTable, defineTableFunctions},
+		{"Numbers", KindScalar, defineNumbers},
+		{"Text", KindScalar, defineText},
+		{"Regular expressions", KindScalar, defineRegexps},
+		{"Bytes", KindScalar, defineBytes},
+		{"Collections", KindScalar, defineCollections},
+		{"Lambdas", KindScalar, defineLambdas},
+		{"Dates and times", KindScalar, defineTimes},
+		{"JSON", KindScalar, defineJSON},
+		{"URLs", KindScalar, defineURLs},
+		{"NULL and keys", KindScalar, defineNulls},
+	} {
+		s.define(section{l, s.category, s.kind})
+	}
+	return l
+}
+
+// Lookup returns a function by its name in upper case, or nil.
+func (l *Library) Lookup(name string) *Function { return l.functions[name] }
+
+// Names returns the sorted names of all functions.
+func (l *Library) Names() []string { return slices.Sorted(maps.Keys(l.functions)) }
+
+// Signature returns a variant as the manual writes it, such as "LEN(text STRING) → INTEGER".
+func (f *Function) Signature(v *Variant) string {
+	params := make([]string, len(v.Params))
+	for i, p := range v.Params {
+		params[i] = p.Name + " " + p.Type
+		if p.Variadic {
+			params[i] += "…"
+		} else if p.Optional {
+			params[i] = "[" + params[i] + "]"
+		}
+	}
+	return fmt.Sprintf("%s(%s) → %s", f.Name, strings.Join(params, ", "), v.Returns)
+}
+
+// section adds the functions of one category.
+type section struct {
+	library  *Library
+	category string
+	kind     Kind
+}
+
+func (s section) add(name, doc string, variants ...*Variant) *Function {
+	f := &Function{Name: name, Kind: s.kind, Category: s.category, Doc: doc, Variants: variants}
+	s.library.functions[name] = f
+	return f
+}
+
+// alias adds another name for a function.
+func (s section) alias(name, of string) {
+	f := *s.library.functions[of]
+	f.Name, f.Doc = name, "Another name for "+of+"."
+	s.library.functions[name] = &f
+}
+
+// variant defines a variant. See parseSignature for its text.
+func variant(signature string, bind binder) *Variant {
+	v := parseSignature(signature)
+	v.bind = bind
+	return v
+}
+
+// withNulls lets the code of a variant see NULL arguments.
+func (v *Variant) withNulls() *Variant {
+	v.takesNull = true
+	return v
+}
+
+// returning computes the type of the result from the types of the arguments.
+func (v *Variant) returning(resultOf func(args []types.Type) types.Type) *Variant {
+	v.resultOf = resultOf
+	return v
+}
+
+// body returns a binder for code that needs neither types nor state.
+func body(b Body) binder { return func(*Call) Body { return b } }
+
+func withOne[A, R any](f func(A) R) binder {
+	return body(func(args []any) (any, error) { return f(args[0].(A)), nil })
+}
+
+func withTwo[A, B, R any](f func(A, B) R) binder {
+	return body(func(args []any) (any, error) { return f(args[0].(A), args[1].(B)), nil })
+}
+
+// optional returns an argument, or otherwise if the call does not have it or it is NULL.
+func optional[T any](args []any, i int, otherwise T) T {
+	if i < len(args) && args[i] != nil {
+		return args[i].(T)
+	}
+	return otherwise
+}
+
+// remember returns parse with a memory of its last result, because an argument such as a pattern rarely changes between rows.
+func remember[T any](parse func(string) (T, error)) func(string) (T, error) {
+	var (
+		known  bool
+		last   string
+		result T
+		err    error
+	)
+	return func(text string) (T, error) {
+		if !known || text != last {
+			known, last = true, text
+			result, err = parse(text)
+		}
+		return result, err
+	}
+}

@@ -1,0 +1,206 @@
+package types
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"math/big"
+)
+
+// The first byte of an encoded value. State, internal topics and plans contain these, so they never change.
+const (
+	tagNull            = 0
+	tagFalse           = 1
+	tagTrue            = 2
+	tagInt             = 3  // a varint
+	tagBigInt          = 4  // a varint
+	tagDouble          = 5  // 8 bytes, big-endian
+	tagString          = 6  // the length as a varint, and the bytes
+	tagBytes           = 7  // the same
+	tagDecimal         = 8  // the scale as a varint, and the magnitude as bytes
+	tagNegativeDecimal = 9  // the same
+	tagDate            = 10 // a varint
+	tagTime            = 11 // a varint
+	tagTimestamp       = 12 // a varint
+	tagArray           = 13 // the count as a varint, and the elements
+	tagStruct          = 14 // the same
+	tagMap             = 15 // the count as a varint, and each key with its value
+)
+
+// maxEncodedDepth is above the nesting of any type that a statement or a schema can declare.
+const maxEncodedDepth = 2000
+
+var errBadEncoding = errors.New("the bytes are not a row in SQL's internal format")
+
+// AppendRow appends a row in the internal format, which needs no types to be read. Equal rows without maps give equal bytes.
+func AppendRow(dst []byte, row Row) []byte {
+	dst = binary.AppendVarint(dst, int64(len(row)))
+	for _, v := range row {
+		dst = AppendValue(dst, v)
+	}
+	return dst
+}
+
+// AppendValue is AppendRow for one value.
+func AppendValue(dst []byte, v any) []byte {
+	switch v := v.(type) {
+	case nil:
+		return append(dst, tagNull)
+	case bool:
+		if v {
+			return append(dst, tagTrue)
+		}
+		return append(dst, tagFalse)
+	case int32:
+		return appendTagged(dst, tagInt, int64(v))
+	case int64:
+		return appendTagged(dst, tagBigInt, v)
+	case float64:
+		if v == 0 {
+			v = 0 // negative zero is equal to it, and must fall into the same group
+		}
+		return binary.BigEndian.AppendUint64(append(dst, tagDouble), math.Float64bits(v))
+	case string:
+		return append(appendTagged(dst, tagString, int64(len(v))), v...)
+	case []byte:
+		return append(appendTagged(dst, tagBytes, int64(len(v))), v...)
+	case Decimal:
+		tag, magnitude := byte(tagDecimal), v.Unscaled.Bytes()
+		if v.Unscaled.Sign() < 0 {
+			tag = tagNegativeDecimal
+		}
+		return append(binary.AppendVarint(appendTagged(dst, tag, int64(v.Scale)), int64(len(magnitude))), magnitude...)
+	case Date:
+		return appendTagged(dst, tagDate, int64(v))
+	case Time:
+		return appendTagged(dst, tagTime, int64(v))
+	case Timestamp:
+		return appendTagged(dst, tagTimestamp, int64(v))
+	case []any:
+		return AppendRow(append(dst, tagArray), v)
+	case Struct:
+		return AppendRow(append(dst, tagStruct), v)
+	case Map:
+		dst = appendTagged(dst, tagMap, int64(len(v)))
+		for _, e := range v {
+			dst = AppendValue(AppendValue(dst, e.Key), e.Value)
+		}
+		return dst
+	}
+	panic(fmt.Sprintf("types: %T is not a value", v))
+}
+
+func appendTagged(dst []byte, tag byte, n int64) []byte {
+	return binary.AppendVarint(append(dst, tag), n)
+}
+
+// DecodeRow reads what AppendRow wrote. A row with fewer than width values is filled with NULL. The result does not refer to data.
+func DecodeRow(data []byte, width int) (Row, error) {
+	d := decoder{data: data}
+	row := d.row(width, 0)
+	if d.bad || len(d.data) > 0 {
+		return nil, errBadEncoding
+	}
+	return row, nil
+}
+
+// decoder returns zeros once it has found a fault.
+type decoder struct {
+	data []byte
+	bad  bool
+}
+
+func (d *decoder) fail() { d.data, d.bad = nil, true }
+
+func (d *decoder) int() int64 {
+	n, size := binary.Varint(d.data)
+	if size <= 0 {
+		d.fail()
+		return 0
+	}
+	d.data = d.data[size:]
+	return n
+}
+
+// count reads the number of things that take at least a byte each.
+func (d *decoder) count() int {
+	n := d.int()
+	if n < 0 || n > int64(len(d.data)) {
+		d.fail()
+		return 0
+	}
+	return int(n)
+}
+
+func (d *decoder) bytes() []byte {
+	n := d.count()
+	b := d.data[:n]
+	d.data = d.data[n:]
+	return b
+}
+
+func (d *decoder) row(width, depth int) Row {
+	n := d.count()
+	row := make(Row, max(n, width))
+	for i := 0; i < n && !d.bad; i++ {
+		row[i] = d.value(depth + 1)
+	}
+	return row
+}
+
+func (d *decoder) value(depth int) any {
+	if len(d.data) == 0 || depth > maxEncodedDepth {
+		d.fail()
+		return nil
+	}
+	tag := d.data[0]
+	d.data = d.data[1:]
+	switch tag {
+	case tagNull:
+		return nil
+	case tagFalse, tagTrue:
+		return tag == tagTrue
+	case tagInt:
+		return int32(d.int())
+	case tagBigInt:
+		return d.int()
+	case tagDouble:
+		if len(d.data) >= 8 {
+			bits := binary.BigEndian.Uint64(d.data)
+			d.data = d.data[8:]
+			return math.Float64frombits(bits)
+		}
+	case tagString:
+		return string(d.bytes())
+	case tagBytes:
+		return bytes.Clone(d.bytes())
+	case tagDecimal, tagNegativeDecimal:
+		if scale := d.int(); scale >= 0 && scale <= 4*MaxPrecision {
+			v := Decimal{Unscaled: new(big.Int).SetBytes(d.bytes()), Scale: int(scale)}
+			if tag == tagNegativeDecimal {
+				return v.Neg()
+			}
+			return v
+		}
+	case tagDate:
+		return Date(d.int())
+	case tagTime:
+		return Time(d.int())
+	case tagTimestamp:
+		return Timestamp(d.int())
+	case tagArray:
+		return d.row(0, depth)
+	case tagStruct:
+		return Struct(d.row(0, depth))
+	case tagMap:
+		m := make(Map, d.count())
+		for i := 0; i < len(m) && !d.bad; i++ {
+			m[i] = Entry{d.value(depth + 1), d.value(depth + 1)}
+		}
+		return m
+	}
+	d.fail()
+	return nil
+}

@@ -1,0 +1,140 @@
+package types
+
+import (
+	"encoding/base64"
+	"fmt"
+	"math"
+	"strconv"
+
+	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
+	"github.com/klamm/klamm/internal/service/connect/values"
+)
+
+// Text returns a value as a cast to STRING does, which is how Java prints it: 1.0E10, [1, 3], {k=1}, Struct{F=1}. Bytes become base64.
+func Text(v any, t Type) string {
+	if s, ok := v.(string); ok {
+		return s
+	}
+	return string(appendText(nil, v, &t))
+}
+
+func appendText(dst []byte, v any, t *Type) []byte {
+	switch v := v.(type) {
+	case nil:
+		return append(dst, "null"...)
+	case string:
+		return append(dst, v...)
+	case bool:
+		return strconv.AppendBool(dst, v)
+	case int32:
+		return strconv.AppendInt(dst, int64(v), 10)
+	case int64:
+		return strconv.AppendInt(dst, v, 10)
+	case float64:
+		return values.AppendFloat(dst, v, 64)
+	case []byte:
+		return base64.StdEncoding.AppendEncode(dst, v)
+	case []any:
+		dst = append(dst, '[')
+		for i, item := range v {
+			dst = appendText(separate(dst, i, ", "), item, t.Elem)
+		}
+		return append(dst, ']')
+	case Map:
+		dst = append(dst, '{')
+		for i, e := range v {
+			dst = appendText(append(appendText(separate(dst, i, ", "), e.Key, t.Key), '='), e.Value, t.Elem)
+		}
+		return append(dst, '}')
+	case Struct:
+		dst = append(dst, "Struct{"...)
+		written := 0
+		for i, field := range v {
+			if field != nil {
+				dst = append(separate(dst, written, ","), t.Fields[i].Name...)
+				dst = appendText(append(dst, '='), field, &t.Fields[i].Type)
+				written++
+			}
+		}
+		return append(dst, '}')
+	}
+	return append(dst, v.(fmt.Stringer).String()...)
+}
+
+func separate(dst []byte, i int, separator string) []byte {
+	if i == 0 {
+		return dst
+	}
+	return append(dst, separator...)
+}
+
+// JSONStyle says how JSON shows dates, times and timestamps.
+type JSONStyle int
+
+// The styles.
+const (
+	TimesAsNumbers JSONStyle = iota // days or milliseconds, as in topics
+	TimesAsText                     // ISO 8601, as in the results of queries
+)
+
+// Append appends a value as JSON. Bytes become base64, and the keys of a map become text.
+func (s JSONStyle) Append(dst []byte, v any, t *Type) []byte {
+	switch v := v.(type) {
+	case string:
+		return jsontree.AppendString(dst, v)
+	case float64:
+		if math.IsNaN(v) || math.IsInf(v, 0) {
+			return appendQuoted(dst, v, t)
+		}
+	case []byte:
+		return appendQuoted(dst, v, t)
+	case Date:
+		if s == TimesAsText {
+			return appendQuoted(dst, v, t)
+		}
+		return strconv.AppendInt(dst, int64(v), 10)
+	case Time, Timestamp:
+		if s == TimesAsText {
+			return appendQuoted(dst, v, t)
+		}
+		return strconv.AppendInt(dst, Millis(v), 10)
+	case []any:
+		dst = append(dst, '[')
+		for i, item := range v {
+			dst = s.Append(separate(dst, i, ","), item, t.Elem)
+		}
+		return append(dst, ']')
+	case Map:
+		dst = append(dst, '{')
+		for i, e := range v {
+			dst = s.Append(append(jsontree.AppendString(separate(dst, i, ","), Text(e.Key, *t.Key)), ':'), e.Value, t.Elem)
+		}
+		return append(dst, '}')
+	case Struct:
+		return s.AppendObject(dst, v, t.Fields)
+	}
+	return appendText(dst, v, t)
+}
+
+// AppendObject appends a row as a JSON object.
+func (s JSONStyle) AppendObject(dst []byte, row Row, columns []Field) []byte {
+	dst = append(dst, '{')
+	for i := range columns {
+		dst = s.Append(append(jsontree.AppendString(separate(dst, i, ","), columns[i].Name), ':'), row[i], &columns[i].Type)
+	}
+	return append(dst, '}')
+}
+
+// AppendArray appends a row as a JSON array.
+func (s JSONStyle) AppendArray(dst []byte, row Row, columns []Field) []byte {
+	dst = append(dst, '[')
+	for i := range columns {
+		dst = s.Append(separate(dst, i, ","), row[i], &columns[i].Type)
+	}
+	return append(dst, ']')
+}
+
+// appendQuoted is for values whose text needs no escapes.
+func appendQuoted(dst []byte, v any, t *Type) []byte {
+	return append(appendText(append(dst, '"'), v, t), '"')
+}

@@ -1,0 +1,207 @@
+// Package types has SQL's types and values: how they compare, how they convert, and how they are stored.
+//
+// A value is an `any` with the Go type that its [Kind] names, and NULL is nil. Values never change once they are built.
+package types
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Kind is a type without its parameters. Stored plans contain these names.
+type Kind string
+
+// The kinds, with the Go types of their values.
+const (
+	KindNull      Kind = "NULL"      // only nil; the type of the literal NULL
+	KindBoolean   Kind = "BOOLEAN"   // bool
+	KindInt       Kind = "INTEGER"   // int32
+	KindBigInt    Kind = "BIGINT"    // int64
+	KindDecimal   Kind = "DECIMAL"   // Decimal, with the scale of its type
+	KindDouble    Kind = "DOUBLE"    // float64
+	KindString    Kind = "STRING"    // string
+	KindBytes     Kind = "BYTES"     // []byte
+	KindDate      Kind = "DATE"      // Date
+	KindTime      Kind = "TIME"      // Time
+	KindTimestamp Kind = "TIMESTAMP" // Timestamp
+	KindArray     Kind = "ARRAY"     // []any
+	KindMap       Kind = "MAP"       // Map
+	KindStruct    Kind = "STRUCT"    // Struct
+	KindUnit      Kind = "UNIT"      // int64, the milliseconds in a unit such as DAYS
+)
+
+// MaxPrecision is the most digits that a DECIMAL can have.
+const MaxPrecision = 1000
+
+// Type is the type of a column or an expression.
+type Type struct {
+	Kind Kind `json:"kind"`
+	// Precision and Scale are the digits of a DECIMAL: all of them, and the ones after the point.
+	Precision int `json:"precision,omitempty"`
+	Scale     int `json:"scale,omitempty"`
+	// Key is the type of a map's keys. Elem is the type of its values, or of an array's elements.
+	Key  *Type `json:"key,omitempty"`
+	Elem *Type `json:"elem,omitempty"`
+	// Fields are the fields of a struct.
+	Fields []Field `json:"fields,omitempty"`
+}
+
+// Field is a field of a struct, or a column.
+type Field struct {
+	Name string `json:"name"`
+	Type Type   `json:"type"`
+}
+
+// Of returns the type of a kind that has no parameters.
+func Of(k Kind) Type { return Type{Kind: k} }
+
+// DecimalOf returns a DECIMAL type.
+func DecimalOf(precision, scale int) Type {
+	return Type{Kind: KindDecimal, Precision: precision, Scale: scale}
+}
+
+// ArrayOf returns an ARRAY type.
+func ArrayOf(elem Type) Type { return Type{Kind: KindArray, Elem: &elem} }
+
+// MapOf returns a MAP type.
+func MapOf(key, value Type) Type { return Type{Kind: KindMap, Key: &key, Elem: &value} }
+
+// StructOf returns a STRUCT type.
+func StructOf(fields ...Field) Type { return Type{Kind: KindStruct, Fields: fields} }
+
+// String returns the type as a statement writes it.
+func (t Type) String() string {
+	switch t.Kind {
+	case KindDecimal:
+		return fmt.Sprintf("DECIMAL(%d, %d)", t.Precision, t.Scale)
+	case KindArray:
+		return "ARRAY<" + t.Elem.String() + ">"
+	case KindMap:
+		return "MAP<" + t.Key.String() + ", " + t.Elem.String() + ">"
+	case KindStruct:
+		fields := make([]string, len(t.Fields))
+		for i, f := range t.Fields {
+			fields[i] = f.String()
+		}
+		return "STRUCT<" + strings.Join(fields, ", ") + ">"
+	}
+	return string(t.Kind)
+}
+
+// String returns the field as a statement declares it.
+func (f Field) String() string { return Quote(f.Name) + " " + f.Type.String() }
+
+// Quote returns a name in backticks.
+func Quote(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
+
+// Equal reports whether two types are the same, including the names of their fields.
+func (t Type) Equal(u Type) bool {
+	return t.Kind == u.Kind && t.Precision == u.Precision && t.Scale == u.Scale &&
+		(t.Key == nil || t.Key.Equal(*u.Key)) && (t.Elem == nil || t.Elem.Equal(*u.Elem)) &&
+		slices.EqualFunc(t.Fields, u.Fields, Field.Equal)
+}
+
+// Equal reports whether two fields have the same name and type.
+func (f Field) Equal(g Field) bool { return f.Name == g.Name && f.Type.Equal(g.Type) }
+
+// IsNumber reports whether the type is one of the four numeric ones.
+func (t Type) IsNumber() bool { return t.numberRank() >= 0 }
+
+// IsTemporal reports whether the type is DATE, TIME or TIMESTAMP.
+func (t Type) IsTemporal() bool {
+	return t.Kind == KindDate || t.Kind == KindTime || t.Kind == KindTimestamp
+}
+
+// IsNested reports whether the type is an ARRAY, a MAP or a STRUCT.
+func (t Type) IsNested() bool { return t.Kind == KindArray || t.Kind == KindMap || t.Kind == KindStruct }
+
+// Contains reports whether match is true for the type or for a type inside it.
+func (t Type) Contains(match func(Type) bool) bool {
+	return match(t) || t.Key != nil && t.Key.Contains(match) || t.Elem != nil && t.Elem.Contains(match) ||
+		slices.ContainsFunc(t.Fields, func(f Field) bool { return f.Type.Contains(match) })
+}
+
+// Has reports whether the type, or a type inside it, has a kind.
+func (t Type) Has(k Kind) bool { return t.Contains(func(t Type) bool { return t.Kind == k }) }
+
+// FieldIndex returns the index of the field with exactly this name, or -1.
+func (t Type) FieldIndex(name string) int {
+	return slices.IndexFunc(t.Fields, func(f Field) bool { return f.Name == name })
+}
+
+// AsDecimal returns the DECIMAL that holds all values of an integer type. It returns other types as they are.
+func (t Type) AsDecimal() Type {
+	switch t.Kind {
+	case KindInt:
+		return DecimalOf(10, 0)
+	case KindBigInt:
+		return DecimalOf(19, 0)
+	}
+	return t
+}
+
+// Widening returns how many steps a number takes to become the kind to, in the order INTEGER, BIGINT, DECIMAL, DOUBLE. It returns a
+// negative number if there is no such way.
+func (t Type) Widening(to Kind) int {
+	if !t.IsNumber() {
+		return -1
+	}
+	return Of(to).numberRank() - t.numberRank()
+}
+
+func (t Type) numberRank() int {
+	return slices.Index([]Kind{KindInt, KindBigInt, KindDecimal, KindDouble}, t.Kind)
+}
+
+// Common returns the narrowest type that holds the values of both types, if there is one. Two structs give the fields of both.
+func Common(a, b Type) (Type, bool) {
+	switch {
+	case a.Kind == KindNull:
+		return b, true
+	case b.Kind == KindNull:
+		return a, true
+	case a.IsNumber() && b.IsNumber():
+		return commonNumber(a, b), true
+	case a.Kind != b.Kind:
+		return Type{}, false
+	case a.Kind == KindArray:
+		elem, ok := Common(*a.Elem, *b.Elem)
+		return ArrayOf(elem), ok
+	case a.Kind == KindMap:
+		key, keyOK := Common(*a.Key, *b.Key)
+		value, valueOK := Common(*a.Elem, *b.Elem)
+		return MapOf(key, value), keyOK && valueOK
+	case a.Kind == KindStruct:
+		return commonStruct(a, b)
+	}
+	return a, true
+}
+
+func commonNumber(a, b Type) Type {
+	if a.numberRank() < b.numberRank() {
+		a, b = b, a
+	}
+	if a.Kind != KindDecimal {
+		return a
+	}
+	b = b.AsDecimal()
+	scale := max(a.Scale, b.Scale)
+	return DecimalOf(max(a.Precision-a.Scale, b.Precision-b.Scale)+scale, scale)
+}
+
+func commonStruct(a, b Type) (Type, bool) {
+	common := StructOf(slices.Clone(a.Fields)...)
+	for _, f := range b.Fields {
+		i := a.FieldIndex(f.Name)
+		if i < 0 {
+			common.Fields = append(common.Fields, f)
+			continue
+		}
+		var ok bool
+		if common.Fields[i].Type, ok = Common(a.Fields[i].Type, f.Type); !ok {
+			return Type{}, false
+		}
+	}
+	return common, true
+}
