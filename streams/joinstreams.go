@@ -14,6 +14,8 @@ type JoinWindow struct {
 	Before, After time.Duration
 	// Grace keeps records for longer, for matches that arrive out of order.
 	Grace time.Duration
+	// Eager makes a left or outer join emit a record without a match at once, even if a match follows.
+	Eager bool
 }
 
 // JoinStreams joins each record with all records of the other stream that have its key and are within the window. A result has the
@@ -51,7 +53,7 @@ type streamJoin[K, V any] struct {
 	next      func(record[K, V])
 	reach     [2]int64 // for each side, how much later a match may be
 	grace     int64
-	unmatched *unmatchedRecords // nil for an inner join
+	unmatched *unmatchedRecords // nil for an inner or an eager join
 }
 
 // joinInput is one side of a join in a task.
@@ -92,7 +94,7 @@ func joinStreams[K, L, R, V any](
 	out := newJoinEdge[record[K, V]](b, "stream-join", left.node, right.b, right.node)
 	out.node.Stores = []*task.Store{lefts.Store, rights.Store}
 	var unmatched *task.Store
-	if kind.keepLeft {
+	if kind.keepLeft && !w.Eager {
 		unmatched = b.graph().AddStore(&task.Store{Spec: state.Spec{Name: name + names[2], Layout: state.Layout{ID: "unmatched"}}})
 		out.node.Stores = append(out.node.Stores, unmatched)
 	}
@@ -153,14 +155,14 @@ func joinRecords[K, A, B, V any](
 		}
 		matched, last := false, max(r.time+j.reach[this.side], 0)
 		for e := range other.scan(key, r.time-j.reach[other.side], last, false) {
-			if matched = true; other.keep {
+			if matched = true; other.keep && j.unmatched != nil {
 				j.unmatched.remove(other.side, key, e.id.time, r.time)
 			}
 			j.next(record[K, V]{key: r.key, value: join(r.key, &r.value, new(other.values.decode(e.value))), time: max(r.time, e.id.time)})
 		}
 		switch {
 		case matched || !this.keep:
-		case last < j.clock.Now:
+		case last < j.clock.Now || j.unmatched == nil:
 			j.next(record[K, V]{key: r.key, value: join(r.key, &r.value, nil), time: r.time})
 		default:
 			j.unmatched.add(this.side, key, this.values.encode(r.value), r.time)

@@ -50,6 +50,9 @@ type Range struct {
 // Whole returns the range of all records that exist when it is resolved.
 func Whole() Range { return Range{To: &Point{kind: fromEnd}} }
 
+// AtTime returns the first record at or after a time in milliseconds since 1970.
+func AtTime(ms int64) Point { return Point{kind: atTime, n: ms} }
+
 // Last returns the range that starts n offsets before the end and has no end.
 func Last(n int64) Range { return Range{From: Point{kind: fromEnd, n: n}} }
 

@@ -85,7 +85,10 @@ func (c *Checker) check(e syntax.Expr) (out *Expr, err error) {
 	}
 	out.Source = *e.Source()
 	nodes := 0
-	if out.Type.Contains(func(t types.Type) bool { nodes++; return t.Precision > types.MaxPrecision || nodes > syntax.MaxTypeNodes }) {
+	if out.Type.Contains(func(t types.Type) bool {
+		nodes++
+		return t.Precision > types.MaxPrecision || nodes > syntax.MaxTypeNodes
+	}) {
 		return nil, out.Errorf("the type of %s is too large; cast a part of it to a smaller one", out)
 	}
 	return out, nil

@@ -24,7 +24,9 @@ func defineJSON(s section) {
 	s.add("JSON_ITEMS", "Returns the elements of a JSON array, each as JSON.", variant("json STRING -> ARRAY<STRING>",
 		ofJSON(jsontree.Array, func(items []jsontree.Value) any { return eachItem(items, (*jsontree.Value).String) })))
 	s.add("JSON_KEYS", "Returns the keys of a JSON object.", variant("json STRING -> ARRAY<STRING>",
-		ofJSON(jsontree.Object, func(items []jsontree.Value) any { return eachItem(items, func(v *jsontree.Value) string { return v.Key }) })))
+		ofJSON(jsontree.Object, func(items []jsontree.Value) any {
+			return eachItem(items, func(v *jsontree.Value) string { return v.Key })
+		})))
 	s.add("JSON_RECORDS", "Returns the members of a JSON object, with each value as EXTRACTJSONFIELD returns it.",
 		variant("json STRING -> MAP<STRING, STRING>", ofJSON(jsontree.Object, func(items []jsontree.Value) any {
 			m := make(types.Map, len(items))

@@ -108,7 +108,9 @@ func rounding(mode types.Rounding) []*Variant {
 			return types.Truncate(x)
 		})),
 		variant("x DECIMAL -> DECIMAL", withOne(func(x types.Decimal) types.Decimal { return x.Round(0, mode) })).returning(
-			func(args []types.Type) types.Type { return types.DecimalOf(args[0].Precision-args[0].Scale+min(args[0].Scale, 1), 0) }),
+			func(args []types.Type) types.Type {
+				return types.DecimalOf(args[0].Precision-args[0].Scale+min(args[0].Scale, 1), 0)
+			}),
 		variant("x DOUBLE, places INTEGER -> DOUBLE", withTwo(func(x float64, places int32) float64 {
 			d, err := types.DecimalFromFloat(x)
 			if err != nil {
@@ -120,7 +122,9 @@ func rounding(mode types.Rounding) []*Variant {
 	}
 }
 
-func pick(sign int) binder { return body(func(args []any) (any, error) { return extremeOf(args, sign), nil }) }
+func pick(sign int) binder {
+	return body(func(args []any) (any, error) { return extremeOf(args, sign), nil })
+}
 
 func extremeOf(values []any, sign int) (result any) {
 	for _, v := range values {

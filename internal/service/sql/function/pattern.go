@@ -62,7 +62,9 @@ func splitOutsideBrackets(text string) (parts []string) {
 	return parts
 }
 
-func (p pattern) isVariable() bool { return len(p.name) == 1 || p.name == "NUMBER" || p.name == "ORDERED" }
+func (p pattern) isVariable() bool {
+	return len(p.name) == 1 || p.name == "NUMBER" || p.name == "ORDERED"
+}
 
 // bindings holds the types of a signature's variables.
 type bindings map[string]types.Type

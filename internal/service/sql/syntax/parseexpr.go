@@ -162,7 +162,9 @@ func (p *parser) memberName(what string) Name {
 
 func (p *parser) primary() Expr {
 	first := p.peek()
-	literal := func(v any, kind types.Kind) Expr { return &Literal{Node: p.node(first), Value: v, Type: types.Of(kind)} }
+	literal := func(v any, kind types.Kind) Expr {
+		return &Literal{Node: p.node(first), Value: v, Type: types.Of(kind)}
+	}
 	switch {
 	case first.kind == stringToken:
 		return literal(p.next().text, types.KindString)

@@ -114,7 +114,9 @@ func (t Type) IsTemporal() bool {
 }
 
 // IsNested reports whether the type is an ARRAY, a MAP or a STRUCT.
-func (t Type) IsNested() bool { return t.Kind == KindArray || t.Kind == KindMap || t.Kind == KindStruct }
+func (t Type) IsNested() bool {
+	return t.Kind == KindArray || t.Kind == KindMap || t.Kind == KindStruct
+}
 
 // Contains reports whether match is true for the type or for a type inside it.
 func (t Type) Contains(match func(Type) bool) bool {

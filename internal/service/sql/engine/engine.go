@@ -1,0 +1,217 @@
+// Package engine carries out statements for a user: it plans them, checks the user's rights, changes the catalog, and runs pull and
+// push queries. Persistent queries only enter the catalog here.
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"strings"
+	"sync/atomic"
+
+	"github.com/klamm/klamm/internal/service/sql/catalog"
+	"github.com/klamm/klamm/internal/service/sql/check"
+	"github.com/klamm/klamm/internal/service/sql/exec"
+	"github.com/klamm/klamm/internal/service/sql/function"
+	"github.com/klamm/klamm/internal/service/sql/plan"
+	"github.com/klamm/klamm/internal/service/sql/settings"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+)
+
+// The defaults of Options.
+const (
+	DefaultServiceID        = "default_"
+	DefaultQueryMemoryBytes = 256 << 20
+)
+
+// Options configure an Engine. Only Store must be set.
+type Options struct {
+	Store *catalog.Store
+	// ServiceID separates the servers that share a cluster. It is part of the names of internal topics and groups.
+	ServiceID string
+	// Settings are the server's. ALTER SYSTEM and SET override them.
+	Settings settings.Settings
+	// QueryMemoryBytes limits the rows that one pull query holds. TotalMemoryBytes limits all pull and push queries together; 0 means
+	// four times as much.
+	QueryMemoryBytes, TotalMemoryBytes int64
+	// OnFault is told about the faults of pull and push queries, by their goroutines. It may be nil.
+	OnFault func(queryID string, f exec.Fault)
+}
+
+// Engine is what the sessions of one process share. It is safe for concurrent use.
+type Engine struct {
+	Options
+	Functions *function.Library
+
+	reserved atomic.Int64 // bytes of all queries
+}
+
+// New returns an engine.
+func New(o Options) *Engine {
+	o.ServiceID, o.QueryMemoryBytes = cmp.Or(o.ServiceID, DefaultServiceID), cmp.Or(o.QueryMemoryBytes, DefaultQueryMemoryBytes)
+	o.TotalMemoryBytes = cmp.Or(o.TotalMemoryBytes, 4*o.QueryMemoryBytes)
+	return &Engine{Options: o, Functions: function.NewLibrary()}
+}
+
+// Session runs the statements of one user, one at a time. Its queries may outlive a statement, and run beside later ones.
+type Session struct {
+	*Engine
+	// Cluster acts with the user's rights.
+	Cluster Cluster
+	// Overrides are from SET, and Variables from DEFINE.
+	Overrides settings.Settings
+	Variables map[string]string
+}
+
+// NewSession returns a session without overrides and variables.
+func (e *Engine) NewSession(c Cluster) *Session {
+	return &Session{Engine: e, Cluster: c, Overrides: settings.Settings{}, Variables: map[string]string{}}
+}
+
+// Statement is a parsed statement.
+type Statement struct {
+	syntax.Statement
+	// SQL is its text with a semicolon. Params is the highest number of a parameter in it.
+	SQL    string
+	Params int
+}
+
+// Result is a *Status, a *Query, or what SHOW, DESCRIBE and the like have found.
+type Result interface{ isResult() }
+
+// Status is the result of a statement that returns no rows.
+type Status struct {
+	// CommandID names a change of the catalog, such as stream/`ORDERS`/create, and Sequence is its number. CommandID is empty for
+	// other statements.
+	CommandID string
+	Sequence  int64
+	Message   string
+	// QueryID is the persistent query that it has started, if any.
+	QueryID string
+	// Rows counts the rows that INSERT has written.
+	Rows     int
+	Warnings []string
+}
+
+func (*Status) isResult() {}
+
+// Parse parses a statement with the session's variables and the catalog's types.
+func (s *Session) Parse(ctx context.Context, text syntax.Text) (*Statement, error) {
+	c, err := s.Store.Read(ctx)
+	if err != nil {
+		c = catalog.New() // Execute reports the error if the statement needs the catalog
+	}
+	parsed, params, err := syntax.Parse(text, syntax.Options{Variables: s.Variables, Types: c.Types})
+	if err != nil {
+		return nil, err
+	}
+	return &Statement{parsed, text.SQL + ";", params}, nil
+}
+
+// Run parses and executes a statement without parameters.
+func (s *Session) Run(ctx context.Context, text syntax.Text) (Result, error) {
+	statement, err := s.Parse(ctx, text)
+	if err != nil {
+		return nil, err
+	}
+	return s.Execute(ctx, statement, nil)
+}
+
+// Execute carries out a statement. A query is only prepared, so executing one is also the way to learn its columns and, with params
+// that have neither a type nor a value, their types. A mistake in the statement is often a *syntax.Error. Missing rights give an
+// error that wraps ErrForbidden.
+func (s *Session) Execute(ctx context.Context, statement *Statement, params []check.Param) (result Result, err error) {
+	defer recoverAsError(&err)
+	if set, ok := statement.Statement.(*syntax.Set); ok && set.Verb != "ALTER SYSTEM" {
+		return s.set(set)
+	}
+	for {
+		c, err := s.Store.Read(ctx)
+		if _, isQuery := statement.Statement.(*syntax.Select); isQuery && isForbidden(err) {
+			c, err = catalog.New(), nil // topics can be queried without any right on the command topic
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the command topic %s: %w", catalog.Topic(s.ServiceID), err)
+		}
+		x := &execution{Session: s, ctx: ctx, catalog: c, sql: statement.SQL}
+		x.planner = &plan.Planner{
+			Checker: &check.Checker{Functions: s.Functions, Params: params}, Resolve: x.resolve, Settings: s.Settings.With(c.Settings, s.Overrides),
+		}
+		if result, err = x.execute(statement.Statement); err == nil {
+			return result, nil
+		} else if !errors.Is(err, catalog.ErrStale) {
+			return nil, err
+		}
+	}
+}
+
+// recoverAsError keeps a bug in one statement from ending the others.
+func recoverAsError(err *error) {
+	if r := recover(); r != nil {
+		*err = fmt.Errorf("the statement has met a bug in Klamm; please report it: %v\n%s", r, debug.Stack())
+	}
+}
+
+// execution is one attempt to carry out a statement on a catalog.
+type execution struct {
+	*Session
+	ctx     context.Context
+	catalog *catalog.Catalog
+	planner *plan.Planner
+	sql     string
+}
+
+func (x *execution) execute(statement syntax.Statement) (Result, error) {
+	switch s := statement.(type) {
+	case *syntax.Select:
+		return x.query(s)
+	case *syntax.CreateSource:
+		return x.createSource(s)
+	case *syntax.Insert:
+		return x.insert(s)
+	case *syntax.AlterSource:
+		return x.alterSource(s)
+	case *syntax.DropSource:
+		return x.dropSource(s)
+	case *syntax.CreateType:
+		return x.createType(s)
+	case *syntax.DropType:
+		return x.dropType(s)
+	case *syntax.Control:
+		return x.control(s)
+	case *syntax.Set:
+		return x.alterSystem(s)
+	case *syntax.RunScript:
+		return nil, s.Pos.Errorf("RUN SCRIPT reads a file of the client, so only klamm sql runs it; send the statements of the file instead")
+	}
+	return x.inspect(statement)
+}
+
+func (s *Session) set(set *syntax.Set) (Result, error) {
+	name, status := set.Name.Spelling, &Status{}
+	switch set.Verb {
+	case "SET":
+		warning, err := s.Overrides.Set(name, set.Value)
+		if err != nil {
+			return nil, set.Name.Pos.Errorf("%v", err)
+		}
+		if status.Message = "Set " + name + "."; warning != "" {
+			status.Warnings = []string{warning}
+		}
+	case "UNSET":
+		delete(s.Overrides, settings.Canonical(name))
+		status.Message = "Unset " + name + "."
+	default:
+		for known := range s.Variables {
+			if strings.EqualFold(known, name) {
+				delete(s.Variables, known)
+			}
+		}
+		if status.Message = "Undefined " + name + "."; set.Verb == "DEFINE" {
+			s.Variables[name], status.Message = set.Value, "Defined "+name+"."
+		}
+	}
+	return status, nil
+}

@@ -1,0 +1,100 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/service/sql/eval"
+	"github.com/klamm/klamm/internal/service/sql/exec"
+	"github.com/klamm/klamm/internal/service/sql/plan"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+// Inserter turns rows into the records of a stream or a table, which its user may write. It is not safe for concurrent use.
+type Inserter struct {
+	*exec.Writer
+	Target *plan.Source
+}
+
+// NewInserter returns an inserter for a declared source. Pass its records to the session's Cluster.Produce.
+func (s *Session) NewInserter(ctx context.Context, name syntax.Name) (*Inserter, error) {
+	c, err := s.Store.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	x := &execution{Session: s, ctx: ctx, catalog: c}
+	target, err := x.declared(name)
+	if err != nil {
+		return nil, err
+	}
+	return x.inserter(target, name)
+}
+
+func (x *execution) inserter(target *plan.Source, name syntax.Name) (*Inserter, error) {
+	_, err := plan.InsertedColumns(target, name, nil)
+	if err == nil {
+		_, err = x.authorize(target.Topic, kmsg.ACLOperationWrite)
+	}
+	return &Inserter{exec.NewWriter(target, x.Cluster.Registry()), target}, err
+}
+
+func (x *execution) insert(s *syntax.Insert) (Result, error) {
+	target, err := x.declared(s.Target)
+	if err != nil {
+		return nil, err
+	}
+	if s.Select != nil {
+		return x.insertInto(s, target)
+	}
+	values, err := x.planner.InsertValues(s, target)
+	if err != nil {
+		return nil, err
+	}
+	inserter, err := x.inserter(target, s.Target)
+	if err != nil {
+		return nil, err
+	}
+	scope := target.Scope("")
+	var failed error
+	compiler := &eval.Compiler{Functions: x.Functions, OnError: func(err error) { failed = cmp.Or(failed, err) }}
+	var records []*kgo.Record
+	for _, exprs := range values.Rows {
+		row := make(types.Row, len(scope))
+		for i, e := range exprs {
+			column := scope[values.Indexes[i]]
+			if row[values.Indexes[i]], err = store(compiler.Compile(e)(nil), e.Type, column.Type); cmp.Or(failed, err) != nil {
+				return nil, e.Errorf("%s cannot be stored in the column %s: %v; nothing was written", e, column.Field, cmp.Or(failed, err))
+			}
+		}
+		record, err := inserter.Record(x.ctx, row)
+		if err != nil {
+			return nil, err
+		}
+		records = append(records, record)
+	}
+	if err := x.Cluster.Produce(x.ctx, records...); err != nil {
+		return nil, err
+	}
+	return &Status{Message: fmt.Sprintf("Rows inserted: %d.", len(records)), Rows: len(records), Warnings: x.planner.Warnings}, nil
+}
+
+// store converts a value for a column. Unlike CAST, it refuses to change a number, except to the nearest DOUBLE.
+func store(v any, from, to types.Type) (any, error) {
+	stored, err := types.Cast(from, to).Apply(v)
+	if err != nil {
+		return nil, err
+	}
+	common, _ := types.Common(from, to)
+	a, _ := types.Cast(from, common).Apply(v)
+	b, _ := types.Cast(to, common).Apply(stored)
+	if !types.Equal(a, b) {
+		return nil, errors.New("it would lose digits; round it with CAST")
+	}
+	return stored, nil
+}

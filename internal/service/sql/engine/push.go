@@ -1,0 +1,170 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/service/sql/exec"
+	"github.com/klamm/klamm/internal/service/sql/plan"
+	"github.com/klamm/klamm/streams"
+	"github.com/klamm/klamm/streams/local"
+)
+
+const (
+	// pushMemoryBytes is the budget of a push query. State beyond it is in a temporary directory.
+	pushMemoryBytes = 8 << 20
+	// tickInterval is how often a push query without records looks at the clock.
+	tickInterval = 100 * time.Millisecond
+	// queuedRecords is how far the reading of a topic may be ahead of the query.
+	queuedRecords = 256
+)
+
+// pusher feeds a push query. It runs in this process with the caller's rights, so it needs no group and no internal topics.
+type pusher struct {
+	*Query
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	readers sync.WaitGroup
+	runner  *local.Runner
+	idle    func() error
+}
+
+func (q *Query) push(ctx context.Context, env exec.Env, each func(exec.Change) error, idle func() error) (err error) {
+	left := int64(-1)
+	if q.Plan.Root.Op == plan.Limit {
+		left = q.Plan.Root.Limit
+	}
+	b, err := exec.Push(q.Plan, env, func(c exec.Change) error {
+		if err := each(c); err != nil {
+			return err
+		}
+		if left--; left == 0 {
+			return exec.ErrLimit
+		}
+		return nil
+	})
+	if left == 0 {
+		err = exec.ErrLimit
+	}
+	if err = cmp.Or(err, q.reserve(pushMemoryBytes)); err != nil {
+		return err
+	}
+	p, o := &pusher{Query: q, idle: idle}, local.Options{Partitions: map[string]int32{}, MemoryBytes: pushMemoryBytes}
+	for topic, spans := range q.spans {
+		o.Partitions[topic] = int32(len(spans))
+	}
+	if p.runner, err = local.New(ctx, b, o); err != nil {
+		return err
+	}
+	p.ctx, p.cancel = context.WithCancelCause(ctx)
+	defer func() {
+		p.cancel(nil)
+		p.readers.Wait()
+		err = errors.Join(err, p.runner.Close())
+	}()
+	if err = p.catchUp(); err == nil {
+		err = p.follow()
+	}
+	if bad, ok := errors.AsType[*streams.RecordError](err); ok {
+		return bad.Err // its advice is for programs in Go
+	}
+	return err
+}
+
+// read sends the records of spans to a channel, and then closes it. An error ends the query.
+func (p *pusher) read(spans []records.Span) <-chan *kgo.Record {
+	queue := make(chan *kgo.Record, queuedRecords)
+	p.readers.Go(func() {
+		defer close(queue)
+		if err := p.cluster.Read(p.ctx, spans, func(r *kgo.Record) error {
+			select {
+			case queue <- r:
+				return nil
+			case <-p.ctx.Done():
+				return p.ctx.Err()
+			}
+		}); err != nil {
+			p.cancel(err)
+		}
+	})
+	return queue
+}
+
+// catchUp processes the records that existed at the start. It takes the earliest of all partitions next, so that joins and windows
+// see them roughly as they happened.
+func (p *pusher) catchUp() error {
+	const maxReaders = 16 // for each topic; each has connections of its own
+	type backlog struct {
+		queue <-chan *kgo.Record
+		head  *kgo.Record
+	}
+	var backlogs []*backlog
+	for _, source := range slices.Backward(p.Plan.Sources()) { // a table wins a tie with the stream that looks it up
+		spans := slices.DeleteFunc(slices.Clone(p.spans[source.Topic]), func(s records.Span) bool { return s.Start == s.End })
+		if len(spans) == 0 || p.Plan.StartsAtEnd(source) {
+			continue
+		}
+		perReader := len(spans)
+		if p.Plan.DependsOnTime() {
+			perReader = (len(spans) + maxReaders - 1) / maxReaders
+		}
+		for some := range slices.Chunk(spans, perReader) {
+			backlogs = append(backlogs, &backlog{queue: p.read(some)})
+		}
+	}
+	for _, b := range backlogs {
+		b.head = <-b.queue
+	}
+	for {
+		if backlogs = slices.DeleteFunc(backlogs, func(b *backlog) bool { return b.head == nil }); len(backlogs) == 0 || p.ctx.Err() != nil {
+			return context.Cause(p.ctx)
+		}
+		next := slices.MinFunc(backlogs, func(a, b *backlog) int { return a.head.Timestamp.Compare(b.head.Timestamp) })
+		if err := p.runner.Process(next.head); err != nil {
+			return err
+		}
+		next.head = <-next.queue
+	}
+}
+
+// follow processes new records as they arrive.
+func (p *pusher) follow() error {
+	var spans []records.Span
+	for _, topic := range p.spans {
+		for _, s := range topic {
+			s.Start, s.End = s.End, records.Open
+			spans = append(spans, s)
+		}
+	}
+	queue, ticks := p.read(spans), time.NewTicker(tickInterval)
+	defer ticks.Stop()
+	for {
+		var err error
+		if len(queue) == 0 && p.idle != nil {
+			if err = p.idle(); err != nil {
+				return err
+			}
+		}
+		select {
+		case r, ok := <-queue:
+			if !ok {
+				return context.Cause(p.ctx)
+			}
+			err = p.runner.Process(r)
+		case <-ticks.C:
+			if len(queue) == 0 {
+				err = p.runner.Tick()
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+}

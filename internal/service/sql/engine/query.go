@@ -1,0 +1,118 @@
+package engine
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/service/sql/exec"
+	"github.com/klamm/klamm/internal/service/sql/plan"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+// Query is a pull or push query that is ready to run. It holds nothing until then. A push query that starts at the end of its
+// topics sees every record that was written after Execute returned it.
+type Query struct {
+	// ID begins with "query_" or "transient_".
+	ID       string
+	Plan     *plan.Plan
+	Warnings []string
+
+	engine  *Engine
+	cluster Cluster
+	spans   map[string][]records.Span // for a push query: what each topic had at the start
+
+	skipped, failed atomic.Int64
+	first           atomic.Pointer[exec.Fault]
+	reserved        int64
+}
+
+func (*Query) isResult() {}
+
+func (x *execution) query(s *syntax.Select) (Result, error) {
+	p, err := x.planner.Query(s)
+	if err != nil {
+		return nil, err
+	}
+	q := &Query{ID: "query_" + rand.Text()[:12], Plan: p, Warnings: x.planner.Warnings, engine: x.Engine, cluster: x.Cluster}
+	if p.Mode == plan.Pull {
+		return q, nil
+	}
+	q.ID, q.spans = "transient_"+rand.Text()[:12], map[string][]records.Span{}
+	for _, source := range p.Sources() {
+		if q.spans[source.Topic], err = x.Cluster.Spans(x.ctx, source.Topic, exec.Everything()); err != nil {
+			return nil, err
+		}
+	}
+	return q, nil
+}
+
+// Run runs the query once, and passes its rows to each, which may keep them. idle, which may be nil, is called when a push query has
+// no more rows for the moment. Run returns their errors, and ctx's when that ends. limited says that LIMIT has ended the query.
+func (q *Query) Run(ctx context.Context, each func(exec.Change) error, idle func() error) (limited bool, err error) {
+	defer recoverAsError(&err)
+	defer func() { q.engine.reserved.Add(-q.reserved) }()
+	env := exec.Env{Functions: q.engine.Functions, Registry: q.cluster.Registry(), OnFault: q.onFault}
+	if q.Plan.Mode == plan.Push {
+		err = q.push(ctx, env, each, idle)
+	} else {
+		err = exec.Pull(ctx, q.Plan, env, q.scan, q.reserve, func(row types.Row) error { return each(exec.Change{Row: row}) })
+	}
+	if errors.Is(err, exec.ErrLimit) {
+		return true, nil
+	}
+	return false, err
+}
+
+// Faults returns a sentence about the records that were skipped and the expressions that have failed so far, or "" if there are none.
+// Any goroutine may call it.
+func (q *Query) Faults() string {
+	first := q.first.Load()
+	if first == nil {
+		return ""
+	}
+	return fmt.Sprintf("unreadable records skipped: %d; failed expressions: %d; the first is in %v", q.skipped.Load(), q.failed.Load(), first)
+}
+
+func (q *Query) onFault(f exec.Fault) {
+	if f.Skipped {
+		q.skipped.Add(1)
+	} else {
+		q.failed.Add(1)
+	}
+	if q.first.Load() == nil {
+		q.first.Store(&f)
+	}
+	if q.engine.OnFault != nil {
+		q.engine.OnFault(q.ID, f)
+	}
+}
+
+func (q *Query) scan(ctx context.Context, topic string, b exec.Bounds, each func(*kgo.Record) error) error {
+	spans, err := q.cluster.Spans(ctx, topic, b)
+	if err != nil {
+		return err
+	}
+	return q.cluster.Read(ctx, spans, each)
+}
+
+func (q *Query) reserve(bytes int) error {
+	q.reserved += int64(bytes)
+	switch total := q.engine.reserved.Add(int64(bytes)); {
+	case bytes <= 0:
+	case q.reserved > q.engine.QueryMemoryBytes:
+		return fmt.Errorf("%w: it holds more than %s of rows; add WHERE or LIMIT, put the smaller source of a join last, or raise "+
+			"klamm.query.memory.bytes", exec.ErrMemory, humanize.Bytes(q.engine.QueryMemoryBytes))
+	case total > q.engine.TotalMemoryBytes:
+		return fmt.Errorf("%w: all queries together hold more than %s; try again later, or raise klamm.total.memory.bytes",
+			exec.ErrMemory, humanize.Bytes(q.engine.TotalMemoryBytes))
+	}
+	return nil
+}

@@ -1,0 +1,162 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/service/sql/exec"
+	"github.com/klamm/klamm/internal/service/sql/format"
+	"github.com/klamm/klamm/internal/service/sql/plan"
+	"github.com/klamm/klamm/internal/service/sql/settings"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+// maxSampleBytes ends the sampling of a topic with large records early.
+const maxSampleBytes = 8 << 20
+
+// authorize describes a topic, if the user may do an operation on it.
+func (x *execution) authorize(topic string, op kmsg.ACLOperation) (Topic, error) {
+	t, err := x.Cluster.Topic(x.ctx, topic)
+	if errors.Is(err, ErrNoTopic) {
+		return t, fmt.Errorf("topic %s: %w; create it with: klamm topic create %[1]s", topic, err)
+	}
+	if err == nil && !slices.Contains(t.Allowed, op) && !slices.Contains(t.Allowed, kmsg.ACLOperationAll) {
+		err = explain(ErrForbidden, strings.ToLower(op.String()), topic)
+	}
+	return t, err
+}
+
+// declared returns a stream or a table of the catalog.
+func (x *execution) declared(name syntax.Name) (*plan.Source, error) {
+	if source := x.catalog.Sources[name.Value]; source != nil {
+		return source, nil
+	}
+	topics, _ := x.Cluster.Topics(x.ctx) // only for the advice
+	advice := "SHOW STREAMS and SHOW TABLES list them"
+	if slices.Contains(topics, name.Spelling) {
+		advice = "declare the topic first, with CREATE STREAM"
+	}
+	return nil, name.Pos.Errorf("there is no stream or table %s; %s", syntax.Spell(name.Value), syntax.Suggest(name.Value, x.sourcesOf(topics), advice))
+}
+
+// sourcesOf returns the sorted names of the sources whose topics are among some sorted ones.
+func (x *execution) sourcesOf(topics []string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(x.catalog.Sources)), func(name string) bool {
+		_, visible := slices.BinarySearch(topics, x.catalog.Sources[name].Topic)
+		return !visible
+	})
+}
+
+// resolve returns what a name in FROM means: a declared source, or else a topic. The user must be allowed to read it.
+func (x *execution) resolve(name syntax.Name) (*plan.Source, int32, error) {
+	if source := x.catalog.Sources[name.Value]; source != nil {
+		t, err := x.authorize(source.Topic, kmsg.ACLOperationRead)
+		return source, t.Partitions, err
+	}
+	topic := name.Spelling
+	t, err := x.authorize(topic, kmsg.ACLOperationRead)
+	if errors.Is(err, ErrNoTopic) || errors.Is(err, ErrForbidden) && t.Partitions == 0 {
+		topics, listErr := x.Cluster.Topics(x.ctx)
+		sources := x.sourcesOf(topics)
+		all := slices.Concat(sources, topics)
+		found := name.Find(len(all), func(i int) string { return all[i] })
+		switch {
+		case listErr != nil:
+			return nil, 0, listErr
+		case len(found) == 0 && errors.Is(err, ErrNoTopic):
+			advice := syntax.Suggest(name.Value, all, "SHOW TOPICS, SHOW STREAMS and SHOW TABLES list them")
+			return nil, 0, name.Pos.Errorf("there is no stream, table or topic %s; %s", syntax.Shorten(name.Spelling), advice)
+		case len(found) == 0:
+			return nil, 0, err
+		case found[0] < len(sources):
+			return x.resolve(syntax.Name{Value: all[found[0]]})
+		}
+		topic = all[found[0]]
+		t, err = x.authorize(topic, kmsg.ACLOperationRead)
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	source, err := x.infer(topic)
+	return source, t.Partitions, err
+}
+
+// infer returns the stream for a topic, from its first and last records. If it has none, its subject in the registry decides.
+func (x *execution) infer(topic string) (*plan.Source, error) {
+	keys, values, err := x.sample(topic)
+	if err != nil {
+		return nil, err
+	}
+	registry := x.Cluster.Registry()
+	if len(values) == 0 && registry != nil {
+		if id, err := registry.Latest(x.ctx, topic+"-value"); err == nil {
+			values = []format.Sample{{Data: format.HeaderOf(id).Append(nil)}}
+		}
+	}
+	value, valueType, err := format.Infer(x.ctx, registry, values)
+	var key *format.Spec
+	var keyType types.Type
+	if err == nil && len(keys) > 0 {
+		key = new(format.Spec)
+		*key, keyType, err = format.Infer(x.ctx, registry, keys)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("find the columns of topic %s: %w", topic, err)
+	}
+	return plan.Inferred(topic, key, keyType, value, valueType), nil
+}
+
+func (x *execution) sample(topic string) (keys, values []format.Sample, err error) {
+	whole, err := x.Cluster.Spans(x.ctx, topic, exec.Everything())
+	if whole = slices.DeleteFunc(whole, func(s records.Span) bool { return s.Start == s.End }); err != nil || len(whole) == 0 {
+		return nil, nil, err
+	}
+	wanted := x.planner.Settings.Int(settings.SampleRecords)
+	whole = whole[:min(len(whole), wanted)]
+	half := int64(max(wanted/len(whole)/2, 2))
+	var spans []records.Span
+	for _, s := range whole {
+		if first, last := s, s; s.End-s.Start > 2*half {
+			first.End, last.Start = s.Start+half, s.End-half
+			spans = append(spans, first, last)
+		} else {
+			spans = append(spans, s)
+		}
+	}
+	var sampled []*kgo.Record
+	size := 0
+	collect := func(r *kgo.Record) error {
+		sampled, size = append(sampled, r), size+len(r.Key)+len(r.Value)
+		if size > maxSampleBytes || len(sampled) > 2*wanted {
+			return exec.ErrLimit
+		}
+		return nil
+	}
+	if err = x.Cluster.Read(x.ctx, spans, collect); err == nil && len(sampled) == 0 {
+		err = x.Cluster.Read(x.ctx, whole, collect) // compaction or aborted transactions have emptied both ends
+	}
+	if err != nil && !errors.Is(err, exec.ErrLimit) {
+		return nil, nil, err
+	}
+	// Partitions arrive in any order, and the order of the columns should not depend on that.
+	slices.SortStableFunc(sampled, func(a, b *kgo.Record) int { return int(a.Partition - b.Partition) })
+	slices.SortStableFunc(sampled, func(a, b *kgo.Record) int { return a.Timestamp.Compare(b.Timestamp) })
+	for _, r := range sampled {
+		if r.Key != nil {
+			keys = append(keys, format.Sample{Header: exec.LastHeader(r.Headers, schema.KeyHeader), Data: r.Key})
+		}
+		if r.Value != nil {
+			values = append(values, format.Sample{Header: exec.LastHeader(r.Headers, schema.ValueHeader), Data: r.Value})
+		}
+	}
+	return keys, values, nil
+}

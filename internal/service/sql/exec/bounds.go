@@ -1,0 +1,114 @@
+package exec
+
+import (
+	"math"
+	"slices"
+
+	"github.com/klamm/klamm/internal/service/sql/check"
+	"github.com/klamm/klamm/internal/service/sql/plan"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+// Interval holds the numbers from First to Last, both included.
+type Interval struct{ First, Last int64 }
+
+// Bounds say which records of a topic a pull query can use. A scan may pass others too.
+type Bounds struct {
+	// Times are the timestamps of the records in milliseconds.
+	Times, Offsets Interval
+	// Partitions reports whether a partition has any.
+	Partitions func(int32) bool
+}
+
+// Everything returns the bounds of a whole topic.
+func Everything() Bounds {
+	all := Interval{math.MinInt64, math.MaxInt64}
+	return Bounds{all, all, func(int32) bool { return true }}
+}
+
+// boundsOf returns the bounds that a condition, which may be nil, sets on a source. A table needs all records of a key, and a key
+// stays in its partition.
+func (q *query) boundsOf(s *plan.Step, condition *check.Expr) Bounds {
+	b := Everything()
+	if condition == nil {
+		return b
+	}
+	if !s.Table {
+		if b.Offsets = q.intervalOf(condition, plan.RowOffset); s.Source.TimeColumn == "" {
+			b.Times = q.intervalOf(condition, plan.RowTime)
+		}
+	}
+	var tests []func(types.Row) any
+	for _, e := range condition.Conjuncts() {
+		if usesOnly(e, plan.RowPartition) && e.Find(check.OpCall) == nil {
+			tests = append(tests, q.Compile(e))
+		}
+	}
+	b.Partitions = func(p int32) bool {
+		return !slices.ContainsFunc(tests, func(test func(types.Row) any) bool { return test(types.Row{plan.RowPartition: p}) != true })
+	}
+	return b
+}
+
+// usesOnly reports whether an expression uses no column except one.
+func usesOnly(e *check.Expr, column int) (only bool) {
+	only = true
+	e.Walk(func(e *check.Expr) {
+		only = only && (e.Op != check.OpColumn || e.Index == column) && e.Name != "RANDOM"
+	})
+	return only
+}
+
+// intervalOf returns the values of a column for which a condition can hold.
+func (q *query) intervalOf(e *check.Expr, column int) Interval {
+	all := Everything().Times
+	if e.Op == syntax.And || e.Op == syntax.Or {
+		a, b := q.intervalOf(e.Args[0], column), q.intervalOf(e.Args[1], column)
+		if e.Op == syntax.And {
+			return Interval{max(a.First, b.First), min(a.Last, b.Last)}
+		}
+		return Interval{min(a.First, b.First), max(a.Last, b.Last)}
+	}
+	at := slices.IndexFunc(e.Args, func(arg *check.Expr) bool { return arg.Op == check.OpColumn && arg.Index == column })
+	var values []int64
+	for i, arg := range e.Args {
+		if i == at {
+			continue
+		}
+		if at < 0 || !usesOnly(arg, -1) {
+			return all
+		}
+		n, ok := types.Int(q.Compile(arg)(nil))
+		if !ok {
+			return all
+		}
+		values = append(values, n)
+	}
+	less, greater := e.Op == syntax.Less || e.Op == syntax.LessOrEqual, e.Op == syntax.Greater || e.Op == syntax.GreaterOrEqual
+	switch {
+	case less && at == 0 || greater && at == 1:
+		all.Last = values[0]
+	case less || greater:
+		all.First = values[0]
+	case e.Op == syntax.Equal || at == 0 && (e.Op == syntax.Between || e.Op == syntax.In):
+		return Interval{slices.Min(values), slices.Max(values)}
+	}
+	return all
+}
+
+// namesKeys reports whether a condition, which may be nil, only holds for some given values of a key column.
+func namesKeys(e *check.Expr, column int) bool {
+	switch {
+	case e == nil:
+		return false
+	case e.Op == syntax.And:
+		return namesKeys(e.Args[0], column) || namesKeys(e.Args[1], column)
+	case e.Op == syntax.Or:
+		return namesKeys(e.Args[0], column) && namesKeys(e.Args[1], column)
+	case e.Op != syntax.Equal && e.Op != syntax.In:
+		return false
+	}
+	others := slices.DeleteFunc(slices.Clone(e.Args), func(arg *check.Expr) bool { return usesOnly(arg, -1) })
+	return len(others) == 1 && others[0].Op == check.OpColumn && others[0].Index == column
+}

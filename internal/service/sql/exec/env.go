@@ -1,0 +1,104 @@
+// Package exec runs plans: a pull query on the records that exist, and a push or persistent query as a topology of package streams.
+package exec
+
+import (
+	"fmt"
+
+	"github.com/klamm/klamm/internal/service/sql/eval"
+	"github.com/klamm/klamm/internal/service/sql/format"
+	"github.com/klamm/klamm/internal/service/sql/function"
+	"github.com/klamm/klamm/internal/service/sql/plan"
+	"github.com/klamm/klamm/internal/service/sql/settings"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+// Env is what a query runs with.
+type Env struct {
+	Functions *function.Library
+	// Registry may be nil.
+	Registry format.Registry
+	// OnFault is told about each record that the query skips, and each expression that fails and gives NULL.
+	OnFault func(Fault)
+}
+
+// Position names a record.
+type Position struct {
+	Topic     string
+	Partition int32
+	Offset    int64
+}
+
+// Fault is a problem with one record. Its error shows no values.
+type Fault struct {
+	// Position is the record that was read last.
+	Position
+	// Skipped says that the record is unreadable. Otherwise an expression has failed.
+	Skipped bool
+	Err     error
+}
+
+// Error names the record and the problem.
+func (f Fault) Error() string {
+	if f.Topic == "" {
+		return f.Err.Error()
+	}
+	return fmt.Sprintf("topic %s, partition %d, offset %d: %v", f.Topic, f.Partition, f.Offset, f.Err)
+}
+
+// query is what the operators of one running query share. One goroutine uses it.
+type query struct {
+	Env
+	*eval.Compiler
+	plan     *plan.Plan
+	position Position
+}
+
+func newQuery(p *plan.Plan, env Env) (*query, error) {
+	if p.Version > plan.Version {
+		return nil, fmt.Errorf("the query has a plan of version %d, and this server knows only %d; upgrade it", p.Version, plan.Version)
+	}
+	q := &query{Env: env, plan: p}
+	q.Compiler = &eval.Compiler{Functions: env.Functions, OnError: func(err error) { env.OnFault(Fault{q.position, false, err}) }}
+	return q, nil
+}
+
+// skip reports an unreadable record. It returns an error if the query must not go on without it.
+func (q *query) skip(err error, isAboutTime bool) error {
+	fault := Fault{q.position, true, err}
+	if format.IsOutage(err) || q.plan.Settings.Bool(settings.FailOnBadRecord) || isAboutTime && q.plan.Settings.Bool(settings.FailOnBadTimestamp) {
+		return fault
+	}
+	q.OnFault(fault)
+	return nil
+}
+
+// explode calls each for the rows of an Explode step.
+func explode(calls []eval.Func, row types.Row, each func(types.Row) error) error {
+	lists, longest := make([][]any, len(calls)), 0
+	for i, call := range calls {
+		lists[i], _ = call(row).([]any)
+		longest = max(longest, len(lists[i]))
+	}
+	for n := range longest {
+		out := make(types.Row, len(row)+len(calls))
+		for i, list := range lists {
+			if n < len(list) {
+				out[len(row)+i] = list[n]
+			}
+		}
+		copy(out, row)
+		if err := each(out); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// joined returns the row of a Join step. A side without a match is nil.
+func joined(s *plan.Step, left, right, key types.Row) types.Row {
+	row := make(types.Row, s.Width)
+	copy(row, left)
+	copy(row[s.Inputs[0].Width:], right)
+	copy(row[s.Inputs[0].Width+s.Inputs[1].Width:], key)
+	return row
+}

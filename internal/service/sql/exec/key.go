@@ -1,0 +1,101 @@
+package exec
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/klamm/klamm/internal/service/sql/format"
+	"github.com/klamm/klamm/internal/service/sql/plan"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/serde"
+)
+
+// Key is the key of a row.
+type Key struct {
+	Values types.Row
+	// Start and End are the bounds of its window in milliseconds, if it has one.
+	Start, End int64
+
+	err error // why the key of a record is unreadable
+}
+
+func (k Key) hasNull() bool { return slices.Contains(k.Values, nil) }
+
+// isNull reports whether a join finds no match for the key.
+func (k Key) isNull() bool { return len(k.Values) == 0 || k.hasNull() }
+
+// KeyCodec converts the keys of a topic. A window follows the key as in Kafka Streams: its start, and before that the end of a session.
+type KeyCodec struct {
+	codec   format.Codec // nil for the internal format
+	columns int
+	window  *plan.KeyWindow
+}
+
+// NewKeyCodec returns the codec for the keys of a source. It is not safe for concurrent use.
+func NewKeyCodec(s *plan.Source, r format.Registry) *KeyCodec {
+	o := s.FormatOptions(plan.KeyRole, r)
+	return &KeyCodec{format.New(o), len(o.Columns), s.Window}
+}
+
+// keysOf returns the codec for the stores and internal topics of a step.
+func keysOf(p plan.Partitioning) serde.Serde[Key] {
+	if p.Columns == nil {
+		return &KeyCodec{window: p.Window}
+	}
+	return &KeyCodec{format.New(format.Options{Spec: p.Spec, Columns: p.Columns, IsKey: true}), len(p.Columns), p.Window}
+}
+
+// Append implements serde.Serde.
+func (c *KeyCodec) Append(ctx context.Context, dst []byte, _ serde.Field, k Key) (_ []byte, err error) {
+	switch {
+	case c.codec == nil:
+		dst = types.AppendRow(dst, k.Values)
+	case c.columns > 0:
+		if dst, err = c.codec.Append(ctx, dst, k.Values); err != nil {
+			return nil, err
+		}
+	}
+	if c.window == nil {
+		return dst, nil
+	}
+	if c.window.Kind == syntax.Session {
+		dst = binary.BigEndian.AppendUint64(dst, uint64(k.End))
+	}
+	return binary.BigEndian.AppendUint64(dst, uint64(k.Start)), nil
+}
+
+// Decode implements serde.Serde.
+func (c *KeyCodec) Decode(ctx context.Context, f serde.Field, data []byte) (k Key, err error) {
+	if c.window != nil {
+		size := 8
+		if c.window.Kind == syntax.Session {
+			size = 16
+		}
+		if len(data) < size {
+			return k, errors.New("it is too short to have a window; check WINDOW_TYPE")
+		}
+		k.Start = int64(binary.BigEndian.Uint64(data[len(data)-8:]))
+		if k.End = k.Start + c.window.Size.Milliseconds(); c.window.Kind == syntax.Session {
+			k.End = int64(binary.BigEndian.Uint64(data[len(data)-16:]))
+		}
+		data = data[:len(data)-size]
+	}
+	switch {
+	case c.codec == nil:
+		k.Values, err = types.DecodeRow(data, 0)
+	case c.columns > 0:
+		k.Values = make(types.Row, c.columns)
+		_, err = c.codec.Decode(ctx, f.SchemaHeader, data, k.Values)
+	}
+	return k, err
+}
+
+// rowsOf returns the serde for rows in stores and internal topics. A row from before a column was added gets NULL for it.
+func rowsOf(width int) serde.Serde[types.Row] {
+	return serde.New(
+		func(dst []byte, row types.Row) ([]byte, error) { return types.AppendRow(dst, row), nil },
+		func(data []byte) (types.Row, error) { return types.DecodeRow(data, width) })
+}

@@ -1,0 +1,326 @@
+package exec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/service/sql/check"
+	"github.com/klamm/klamm/internal/service/sql/eval"
+	"github.com/klamm/klamm/internal/service/sql/plan"
+	"github.com/klamm/klamm/internal/service/sql/settings"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+// ErrLimit says that a query has ended because of its LIMIT.
+var ErrLimit = errors.New("the query has reached its limit")
+
+// ErrMemory is wrapped by the error of a query that needs more memory than it may have.
+var ErrMemory = errors.New("the query needs too much memory")
+
+// Scanner passes the committed records that a topic has now to each, in order within each partition, until each returns an error.
+type Scanner func(ctx context.Context, topic string, b Bounds, each func(*kgo.Record) error) error
+
+// Reserver takes some bytes from a budget of memory, or gives them back if they are negative. Its error wraps ErrMemory.
+type Reserver func(bytes int) error
+
+// consumer takes the rows of a step, and may keep them.
+type consumer func(types.Row) error
+
+// puller runs a pull query. Each step calls the next with its rows.
+type puller struct {
+	*query
+	ctx     context.Context
+	scan    Scanner
+	reserve Reserver
+}
+
+// Pull runs a pull query, and passes its rows to each. It returns ErrLimit if LIMIT has ended it. The caller gives back what it has
+// reserved afterwards.
+func Pull(ctx context.Context, p *plan.Plan, env Env, scan Scanner, reserve Reserver, each func(types.Row) error) error {
+	q, err := newQuery(p, env)
+	if err != nil {
+		return err
+	}
+	return (&puller{q, ctx, scan, reserve}).run(p.Root, func(row types.Row) error { return each(row[:len(p.Columns)]) })
+}
+
+func (p *puller) run(s *plan.Step, next consumer) error {
+	switch s.Op {
+	case plan.Single:
+		return next(nil)
+	case plan.Read:
+		return p.read(s, nil, next)
+	case plan.Filter:
+		if s.Inputs[0].Op == plan.Read {
+			return p.read(s.Inputs[0], s.Condition, next)
+		}
+		return p.run(s.Inputs[0], p.filter(s.Condition, next))
+	case plan.Project:
+		columns := p.CompileAll(s.Exprs)
+		return p.run(s.Inputs[0], func(row types.Row) error { return next(eval.Row(columns, row)) })
+	case plan.Explode:
+		calls := p.CompileAll(s.Exprs)
+		return p.run(s.Inputs[0], func(row types.Row) error { return explode(calls, row, next) })
+	case plan.Join:
+		return p.join(s, next)
+	case plan.Aggregate:
+		return p.aggregate(s, p.filter(s.Condition, next))
+	case plan.Distinct:
+		seen := rowSet{reserve: p.reserve}
+		return p.run(s.Inputs[0], func(row types.Row) error {
+			if added, err := seen.add(row); !added {
+				return err
+			}
+			return next(row)
+		})
+	case plan.Sort:
+		return p.sort(s, next)
+	}
+	return p.limit(s, next)
+}
+
+// filter passes the rows for which a condition holds. The condition may be nil.
+func (p *puller) filter(e *check.Expr, next consumer) consumer {
+	if e == nil {
+		return next
+	}
+	condition := p.Compile(e)
+	return func(row types.Row) error {
+		if condition(row) != true {
+			return nil
+		}
+		return next(row)
+	}
+}
+
+func (p *puller) limit(s *plan.Step, next consumer) error {
+	if s.Limit == 0 {
+		return ErrLimit
+	}
+	seen := int64(0)
+	return p.run(s.Inputs[0], func(row types.Row) error {
+		if seen++; seen <= s.Offset {
+			return nil
+		}
+		if err := next(row); err != nil || seen-s.Offset != s.Limit {
+			return err
+		}
+		return ErrLimit
+	})
+}
+
+// each passes stored rows on, and stops when the query is canceled.
+func (p *puller) each(rows []types.Row, next consumer) error {
+	for _, row := range rows {
+		if err := errors.Join(p.ctx.Err(), next(row)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// decode returns the key and the row of a record. ok is false for one that is skipped, and the row is nil for a null value.
+func (p *puller) decode(r *reader, record *kgo.Record) (k Key, row types.Row, ok bool, err error) {
+	p.position = Position{record.Topic, record.Partition, record.Offset}
+	var v decoded
+	if record.Key != nil {
+		k = r.decodeKey(p.ctx, LastHeader(record.Headers, schema.KeyHeader), record.Key)
+	}
+	if record.Value != nil {
+		v = r.decodeValue(p.ctx, LastHeader(record.Headers, schema.ValueHeader), record.Value)
+	}
+	if k.err != nil || v.err != nil {
+		return k, nil, false, p.skip(errors.Join(k.err, v.err), false)
+	}
+	if v.row == nil {
+		return k, nil, true, nil
+	}
+	if record.Key != nil {
+		r.setKey(v.row, k)
+	}
+	ms := record.Timestamp.UnixMilli()
+	if r.timeOf != nil {
+		if ms, err = r.timeOf(v.row); err != nil {
+			return k, nil, false, p.skip(err, true)
+		}
+	}
+	r.setMetadata(v.row, ms, p.position, record.Headers)
+	return k, v.row, true, nil
+}
+
+func (p *puller) read(s *plan.Step, condition *check.Expr, next consumer) error {
+	r, bounds := newReader(s, p.Registry), p.boundsOf(s, condition)
+	if s.Table {
+		return p.readTable(r, bounds, condition, next)
+	}
+	next = p.filter(condition, next)
+	return p.scan(p.ctx, r.Topic, bounds, func(record *kgo.Record) error {
+		_, row, _, err := p.decode(r, record)
+		if row == nil {
+			return err
+		}
+		return next(row)
+	})
+}
+
+// readTable keeps the last row of each key, if the condition holds for it. So a lookup needs memory only for its result.
+func (p *puller) readTable(r *reader, bounds Bounds, condition *check.Expr, next consumer) error {
+	if !p.plan.Settings.Bool(settings.TableScans) && slices.ContainsFunc(r.keyIndexes, func(i int) bool { return !namesKeys(condition, i) }) {
+		return fmt.Errorf("the query would scan %s, which %s forbids; compare each key column with = or IN", r.Noun(), settings.TableScans)
+	}
+	type latest struct {
+		row   types.Row
+		order int64
+	}
+	rows, count := map[string]latest{}, int64(0)
+	var id []byte
+	sizeOf := func(row types.Row) int { return entrySize + len(id) + types.RowSize(row) }
+	keep := p.filter(condition, func(row types.Row) error {
+		count++
+		rows[string(id)] = latest{row, count}
+		return p.reserve(sizeOf(row))
+	})
+	if err := p.scan(p.ctx, r.Topic, bounds, func(record *kgo.Record) error {
+		k, row, ok, err := p.decode(r, record)
+		if !ok || record.Key == nil {
+			return err
+		}
+		id = types.AppendRow(types.AppendRow(id[:0], k.Values), types.Row{k.Start, k.End})
+		if old, found := rows[string(id)]; found {
+			delete(rows, string(id))
+			err = p.reserve(-sizeOf(old.row))
+		}
+		if row == nil {
+			return err
+		}
+		return keep(row)
+	}); err != nil {
+		return err
+	}
+	sorted := make([]latest, 0, len(rows))
+	for _, l := range rows {
+		sorted = append(sorted, l)
+	}
+	slices.SortFunc(sorted, func(a, b latest) int { return int(a.order - b.order) })
+	result := make([]types.Row, len(sorted))
+	for i, l := range sorted {
+		result[i] = l.row
+	}
+	return p.each(result, next)
+}
+
+// entrySize is what a map and a slice need for an entry, besides its key and value.
+const entrySize = 96
+
+// rowSet holds rows without repeats.
+type rowSet struct {
+	reserve Reserver
+	seen    map[string]bool
+	id      []byte
+}
+
+func (s *rowSet) add(row types.Row) (added bool, err error) {
+	if s.id = types.AppendRow(s.id[:0], row); s.seen[string(s.id)] {
+		return false, nil
+	}
+	if err := s.reserve(entrySize/2 + len(s.id)); err != nil {
+		return false, err
+	}
+	if s.seen == nil {
+		s.seen = map[string]bool{}
+	}
+	s.seen[string(s.id)] = true
+	return true, nil
+}
+
+func (p *puller) sort(s *plan.Step, next consumer) error {
+	compare := func(a, b types.Row) int {
+		for _, o := range s.Order {
+			x, y := a[o.Column], b[o.Column]
+			order := types.Compare(x, y)
+			if hasNull := x == nil || y == nil; hasNull && o.NullsFirst || !hasNull && o.Descending {
+				order = -order
+			}
+			if order != 0 {
+				return order
+			}
+		}
+		return 0
+	}
+	const slack = 1024 // rows beyond twice the limit, so that a small one does not sort for each row
+	var rows []types.Row
+	needed := int(s.Limit + s.Offset)
+	err := p.run(s.Inputs[0], func(row types.Row) error {
+		rows = append(rows, row)
+		size := entrySize/2 + types.RowSize(row)
+		if s.Limit >= 0 && len(rows) >= 2*needed+slack {
+			slices.SortStableFunc(rows, compare)
+			for _, dropped := range rows[needed:] {
+				size -= entrySize/2 + types.RowSize(dropped)
+			}
+			rows = slices.Delete(rows, needed, len(rows))
+		}
+		return p.reserve(size)
+	})
+	if err != nil {
+		return err
+	}
+	slices.SortStableFunc(rows, compare)
+	return p.each(rows, next)
+}
+
+// join keeps the rows of the right side in memory, and matches each row of the left side with them.
+func (p *puller) join(s *plan.Step, next consumer) error {
+	var rights []types.Row
+	var id []byte
+	index := map[string][]int{}
+	keyOf := func(columns []eval.Func, row types.Row) bool {
+		k := Key{Values: eval.Row(columns, row)}
+		id = types.AppendRow(id[:0], k.Values)
+		return !k.hasNull()
+	}
+	leftKey, rightKey := p.CompileAll(s.Exprs), p.CompileAll(s.RightExprs)
+	if err := p.run(s.Inputs[1], func(row types.Row) error {
+		if keyOf(rightKey, row) {
+			index[string(id)] = append(index[string(id)], len(rights))
+		}
+		rights = append(rights, row)
+		return p.reserve(entrySize + len(id) + types.RowSize(row))
+	}); err != nil {
+		return err
+	}
+	matched := make([]bool, len(rights))
+	var right int
+	var found bool
+	match := p.filter(s.Condition, func(row types.Row) error {
+		found, matched[right] = true, true
+		return next(row)
+	})
+	err := p.run(s.Inputs[0], func(left types.Row) error {
+		var candidates []int
+		if found = false; keyOf(leftKey, left) {
+			candidates = index[string(id)]
+		}
+		for _, right = range candidates {
+			if err := match(joined(s, left, rights[right], nil)); err != nil {
+				return err
+			}
+		}
+		if !found && (s.Kind == syntax.LeftJoin || s.Kind == syntax.FullJoin) {
+			return next(joined(s, left, nil, nil))
+		}
+		return p.ctx.Err()
+	})
+	for i := 0; err == nil && i < len(rights); i++ {
+		if !matched[i] && (s.Kind == syntax.RightJoin || s.Kind == syntax.FullJoin) {
+			err = next(joined(s, nil, rights[i], nil))
+		}
+	}
+	return err
+}

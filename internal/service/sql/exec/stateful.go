@@ -1,0 +1,139 @@
+package exec
+
+import (
+	"time"
+
+	"github.com/klamm/klamm/internal/service/sql/eval"
+	"github.com/klamm/klamm/internal/service/sql/plan"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/streams"
+)
+
+func orNil(row *types.Row) types.Row {
+	if row == nil {
+		return nil
+	}
+	return *row
+}
+
+func (b *builder) join(s *plan.Step, left, right flow) flow {
+	both := func(k Key, l, r types.Row) types.Row { return joined(s, l, r, k.Values) }
+	keepLeft := func(k Key, l types.Row, r *types.Row) types.Row { return both(k, l, orNil(r)) }
+	keepRight := func(k Key, r types.Row, l *types.Row) types.Row { return both(k, orNil(l), r) }
+	keepBoth := func(k Key, l, r *types.Row) types.Row { return both(k, orNil(l), orNil(r)) }
+	name, keys := streams.As(s.Name), streams.Keys(keysOf(s.Keys))
+	switch {
+	case s.Within != nil:
+		l, r, w := left.changes, right.changes, joinWindow(s.Within)
+		switch s.Kind {
+		case syntax.LeftJoin:
+			return flow{changes: streams.LeftJoinStreams(l, r, w, keepLeft, name, keys)}
+		case syntax.RightJoin:
+			w.Before, w.After = w.After, w.Before
+			return flow{changes: streams.LeftJoinStreams(r, l, w, keepRight, name, keys)}
+		case syntax.FullJoin:
+			return flow{changes: streams.OuterJoinStreams(l, r, w, keepBoth, name, keys)}
+		}
+		return flow{changes: streams.JoinStreams(l, r, w, both, name, keys)}
+	case !s.Table && s.Kind == syntax.LeftJoin:
+		return flow{changes: streams.LeftJoinTable(left.changes, right.table(), keepLeft, name, keys)}
+	case !s.Table:
+		return flow{changes: streams.JoinTable(left.changes, right.table(), both, name, keys)}
+	}
+	l, r := left.table(), right.table()
+	columns := b.CompileAll(s.Exprs)
+	foreignKey := func(_ Key, row types.Row) (Key, bool) {
+		k := Key{Values: eval.Row(columns, row)}
+		return k, !k.isNull()
+	}
+	switch {
+	case s.Exprs != nil && s.Kind == syntax.LeftJoin:
+		return flow{stored: new(streams.LeftJoinForeignKey(l, r, foreignKey, keepLeft, name))}
+	case s.Exprs != nil:
+		return flow{stored: new(streams.JoinForeignKey(l, r, foreignKey, both, name))}
+	case s.Kind == syntax.LeftJoin:
+		return flow{stored: new(streams.LeftJoinTables(l, r, keepLeft))}
+	case s.Kind == syntax.RightJoin:
+		return flow{stored: new(streams.LeftJoinTables(r, l, keepRight))}
+	case s.Kind == syntax.FullJoin:
+		return flow{stored: new(streams.OuterJoinTables(l, r, keepBoth))}
+	}
+	return flow{stored: new(streams.JoinTables(l, r, both))}
+}
+
+// joinWindow follows ksqlDB: without a grace period, rows stay for a day, and an outer join does not wait for a match.
+func joinWindow(w *syntax.Within) streams.JoinWindow {
+	if w.Grace != nil {
+		return streams.JoinWindow{Before: w.Before, After: w.After, Grace: *w.Grace}
+	}
+	return streams.JoinWindow{Before: w.Before, After: w.After, Grace: max(24*time.Hour-w.Before-w.After, 0), Eager: true}
+}
+
+// must fails the current record, because the functions of an aggregation cannot return an error.
+func must(state types.Row, err error) types.Row {
+	if err != nil {
+		panic(err)
+	}
+	return state
+}
+
+func (b *builder) aggregate(s *plan.Step, in flow) stream {
+	a, columns, name := b.aggregatesOf(s.Aggregates), b.CompileAll(s.Exprs), streams.As(s.Name)
+	keys, states := streams.Keys(keysOf(plan.Partitioning{})), streams.Values(rowsOf(len(s.Aggregates)))
+	keyOf := func(row types.Row) Key { return Key{Values: eval.Row(columns, row)} }
+	add := func(_ Key, input, state types.Row) types.Row { return must(a.update(state, input, false)) }
+	identity := func(k Key) Key { return k }
+	if in.step.Table {
+		rows := in.table().Filter(func(_ Key, row types.Row) bool { return !keyOf(row).hasNull() })
+		groups := streams.GroupTableBy(rows, func(_ Key, row types.Row) (Key, types.Row) { return keyOf(row), eval.Row(a.args, row) }, name)
+		remove := func(_ Key, input, state types.Row) types.Row { return must(a.update(state, input, true)) }
+		return results(b, s, a, streams.AggregateTable(groups, add, remove, name, states), identity)
+	}
+	inputs := transform(in.changes.DropNullValues(), func(r record, forward func(record)) error {
+		if r.Key, r.NullKey = keyOf(r.Value), false; !r.Key.hasNull() {
+			r.Value = eval.Row(a.args, r.Value)
+			forward(r)
+		}
+		return nil
+	})
+	if s.Repartition {
+		inputs = inputs.Repartition(name, keys, streams.Values(rowsOf(0)))
+	}
+	groups := inputs.GroupByKey(keys)
+	switch w := s.Window; {
+	case w == nil:
+		return results(b, s, a, streams.Aggregate(groups, add, name, states), identity)
+	case w.Kind == syntax.Counting:
+		out := transform(streams.CountWindows(groups, w.Rows, w.AdvanceRows, add, name, states), func(r record, forward func(record)) error {
+			r.Value = a.result(r.Key, r.Value)
+			forward(r)
+			return nil
+		})
+		if s.Condition != nil {
+			out = b.filter(s, flow{changes: out}).changes
+		}
+		return out
+	}
+	windows, options := streams.Hopping(s.Window.Size, s.Window.Advance), []streams.Option{name, states}
+	if s.Window.Kind == syntax.Session {
+		windows = streams.Sessions(s.Window.Size)
+		options = append(options, streams.MergeSessions(func(_ Key, state, later types.Row) types.Row { return must(a.merge(state, later)) }))
+	}
+	if windows = windows.Grace(*s.Window.Grace); s.Final {
+		windows = windows.Final()
+	}
+	return results(b, s, a, streams.AggregateWindows(streams.Window(groups, windows), add, options...), func(k streams.Windowed[Key]) Key {
+		return Key{Values: k.Key.Values, Start: k.Start.UnixMilli(), End: k.End.UnixMilli()}
+	})
+}
+
+// results turns the states of an aggregation into rows, and applies HAVING.
+func results[K any](b *builder, s *plan.Step, a *aggregates, states streams.Table[K, types.Row], keyOf func(K) Key) stream {
+	rows := streams.MapTable(states, func(k K, state types.Row) types.Row { return a.result(keyOf(k), state) })
+	if s.Condition != nil {
+		condition := b.Compile(s.Condition)
+		rows = rows.Filter(func(_ K, row types.Row) bool { return condition(row) == true })
+	}
+	return streams.Map(rows.ToStream(), func(k K, row types.Row) (Key, types.Row) { return keyOf(k), row })
+}

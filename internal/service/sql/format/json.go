@@ -1,0 +1,196 @@
+package format
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+// jsonCodec has a JSON object with a member for each column, or the value of the only column.
+type jsonCodec struct {
+	Options
+	written types.Type
+	read    *jsonReader
+}
+
+func newJSONCodec(o Options) *jsonCodec {
+	t := o.rowType()
+	return &jsonCodec{Options: o, written: t, read: newJSONReader(&t)}
+}
+
+// Append implements Codec.
+func (c *jsonCodec) Append(_ context.Context, dst []byte, row types.Row) ([]byte, error) {
+	if c.Unwrapped {
+		return types.TimesAsNumbers.Append(dst, row[0], &c.written), nil
+	}
+	return types.TimesAsNumbers.AppendObject(dst, row, c.written.Fields), nil
+}
+
+// Decode implements Codec. It passes over the id of a JSON Schema, because the members have their names.
+func (c *jsonCodec) Decode(_ context.Context, _, data []byte, into types.Row) (bool, error) {
+	if len(data) > 0 && data[0] <= schema.MagicGUID {
+		if _, payload, err := schema.ParseHeader(data); err == nil {
+			data = payload
+		}
+	}
+	s := jsonScanner{data: bytes.TrimPrefix(data, []byte(jsontree.ByteOrderMark)), strict: c.Strict}
+	present := true
+	if s.peek() == '{' && !c.Unwrapped {
+		c.read.members(&s, into, c.Positions)
+	} else if v := c.read.value(&s); v != nil {
+		c.set(into, 0, v)
+	} else {
+		present = false
+	}
+	if s.peek(); s.at < len(s.data) {
+		s.malformed()
+	}
+	return present, s.err
+}
+
+// jsonReader reads the values of one type.
+type jsonReader struct {
+	t      *types.Type
+	elem   *jsonReader
+	fields []*jsonReader
+	byName map[string]int
+	// recent has the members of the last object, in order. The next one probably has the same.
+	recent []jsonMember
+}
+
+type jsonMember struct {
+	name  string
+	field int // or -1
+	exact bool
+}
+
+func newJSONReader(t *types.Type) *jsonReader {
+	r := &jsonReader{t: t, byName: map[string]int{}}
+	if t.Elem != nil {
+		r.elem = newJSONReader(t.Elem)
+	}
+	for i := range t.Fields {
+		r.fields, r.byName[t.Fields[i].Name] = append(r.fields, newJSONReader(&t.Fields[i].Type)), i
+	}
+	return r
+}
+
+func (r *jsonReader) value(s *jsonScanner) (v any) {
+	var err error
+	switch first, kind := s.peek(), r.t.Kind; {
+	case first == 'n':
+		s.literal()
+	case first == '"' && !r.t.IsNested():
+		v, err = parseScalar(string(s.text()), r.t)
+	case kind == types.KindString:
+		var compact bytes.Buffer
+		_ = json.Compact(&compact, s.skip()) // the scanner reports faults
+		return compact.String()
+	case first == '[' && kind == types.KindArray:
+		items := []any{}
+		for s.more(len(items), ']') {
+			items = append(items, r.elem.value(s))
+		}
+		return items
+	case first == '{' && kind == types.KindMap:
+		entries := types.Map{}
+		for s.more(len(entries), '}') {
+			entries = append(entries, types.Entry{Key: string(s.key()), Value: r.elem.value(s)})
+		}
+		return entries.Distinct()
+	case first == '{' && kind == types.KindStruct:
+		fields := make(types.Struct, len(r.fields))
+		r.members(s, fields, nil)
+		return fields
+	case (first == 't' || first == 'f') && kind == types.KindBoolean:
+		s.literal()
+		return first == 't'
+	case (first == '-' || first >= '0' && first <= '9') && (r.t.IsNumber() || r.t.IsTemporal()):
+		v, err = r.number(s)
+	default:
+		s.skip()
+		err = fmt.Errorf("expected %s, found %s", kind, describeJSON(first))
+	}
+	if err != nil {
+		s.fail(err)
+		return nil
+	}
+	return v
+}
+
+func describeJSON(first byte) string {
+	switch first {
+	case '{':
+		return "an object"
+	case '[':
+		return "an array"
+	case '"':
+		return "a string"
+	case 't', 'f':
+		return "a boolean"
+	}
+	return "a number"
+}
+
+// number reads a number. As in ksqlDB, an integer drops a fraction.
+func (r *jsonReader) number(s *jsonScanner) (any, error) {
+	text := s.literal()
+	if r.t.Kind == types.KindDouble || r.t.Kind == types.KindDecimal {
+		return parseScalar(string(text), r.t)
+	}
+	n, err := strconv.ParseInt(string(text), 10, 64)
+	if err != nil {
+		d, err := types.ParseDecimal(string(text))
+		if err != nil || math.Abs(d.Float()) >= math.MaxInt64 {
+			return nil, fmt.Errorf("the number does not fit %s", r.t)
+		}
+		if n = d.Int(); s.strict && types.Compare(d, n) != 0 {
+			return nil, errors.New("the number has a fraction, but the sampled ones had none; declare the columns with CREATE STREAM")
+		}
+	}
+	return fromInteger(n, r.t)
+}
+
+// members reads an object into a row. positions is as in Options. A member whose name is a field's in upper case fills that field
+// too, unless another member has exactly its name.
+func (r *jsonReader) members(s *jsonScanner, into types.Row, positions []int) {
+	for i := 0; s.more(i, '}'); i++ {
+		m := r.member(i, s.key())
+		target := m.field
+		if target >= 0 && positions != nil {
+			target = positions[target]
+		}
+		if target < 0 || !m.exact && into[target] != nil {
+			s.skip()
+		} else if into[target] = r.fields[m.field].value(s); s.err != nil {
+			s.err = inField(r.t.Fields[m.field].Name, s.err)
+		}
+	}
+}
+
+func (r *jsonReader) member(position int, name []byte) jsonMember {
+	const remembered, longestRemembered = 1000, 200
+	if position < len(r.recent) && r.recent[position].name == string(name) {
+		return r.recent[position]
+	}
+	m := jsonMember{name: string(name)}
+	if m.field, m.exact = r.byName[m.name]; !m.exact {
+		var found bool
+		if m.field, found = r.byName[strings.ToUpper(m.name)]; !found {
+			m.field = -1
+		}
+	}
+	if position <= len(r.recent) && position < remembered && len(name) <= longestRemembered {
+		r.recent = append(r.recent[:position], m)
+	}
+	return m
+}

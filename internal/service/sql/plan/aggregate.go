@@ -1,0 +1,176 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/service/sql/check"
+	"github.com/klamm/klamm/internal/service/sql/eval"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+)
+
+// explode adds the step that computes the table functions of a selection, if it has any.
+func (p *Planner) explode(r relation, l *selection) (_ relation, err error) {
+	call := l.find(check.OpExplode)
+	switch {
+	case call == nil:
+		return r, nil
+	case l.find(check.OpAggregate) != nil || l.having != nil:
+		return r, call.Errorf("%s cannot be in a query with aggregates; create a stream with it, and aggregate that", call.Name)
+	case r.Table && p.mode != Pull:
+		return r, call.Errorf("%s would give a table several rows for a key; declare the topic as a stream", call.Name)
+	}
+	r = r.then(&Step{Op: Explode})
+	l.rewrite(func(e *check.Expr) *check.Expr {
+		if e.Op != check.OpExplode {
+			return nil
+		}
+		if inner := e.Args[0].Find(check.OpExplode); inner != nil {
+			err = inner.Errorf("table functions cannot be nested; create a stream with the inner one")
+		}
+		r.Exprs, r.Width = append(r.Exprs, e), r.Width+1
+		return at(e, r.Width-1)
+	})
+	return r, err
+}
+
+// at returns the expression for a column that has the value of e.
+func at(e *check.Expr, index int) *check.Expr {
+	column := check.ColumnAt(index, e.Type)
+	column.Source = e.Source
+	return column
+}
+
+// aggregate adds the step for GROUP BY and the aggregate functions of a selection, if it has any.
+func (p *Planner) aggregate(r relation, s *syntax.Select, l *selection) (_ relation, err error) {
+	call := l.find(check.OpAggregate)
+	switch {
+	case call == nil && s.GroupBy == nil && (l.having != nil || s.Window != nil):
+		return r, s.Pos.Errorf("HAVING and WINDOW need GROUP BY; add one, or use WHERE")
+	case call == nil && s.GroupBy == nil:
+		return r, nil
+	case call == nil && p.mode != Pull:
+		return r, s.Pos.Errorf("GROUP BY needs an aggregate function in SELECT or HAVING; to change the key, use PARTITION BY")
+	case s.GroupBy == nil && p.mode == Persistent:
+		return r, call.Errorf("a table needs a key, so %s needs GROUP BY; for one total, select a constant and group by it", call)
+	case s.Window != nil && r.Table && p.mode != Pull:
+		return r, s.Window.Pos.Errorf("a table cannot be divided into windows; declare the topic as a stream")
+	case r.Op == Explode:
+		return r, s.Pos.Errorf("a table function cannot be in a query with GROUP BY; create a stream with it, and group that")
+	}
+	step := &Step{Op: Aggregate, Inputs: []*Step{r.Step}, Table: true, Name: p.name(Aggregate, "aggregate"), Final: s.Emit == syntax.EmitFinal}
+	if step.Exprs, err = p.groupKeys(r, s, l); err != nil {
+		return r, err
+	}
+	step.Repartition = p.mode != Pull && (!r.hasKey(step.Exprs) || r.window != nil || r.Table)
+	if err := p.collectAggregates(step, l, r.Width); err != nil {
+		return r, err
+	}
+	if i := slices.IndexFunc(step.Aggregates, func(e *check.Expr) bool { return e.Distinct }); i >= 0 && s.Window != nil && s.Window.Kind == syntax.Session {
+		return r, step.Aggregates[i].Errorf("DISTINCT does not work in sessions; use COUNT_DISTINCT or COLLECT_SET")
+	}
+	step.Condition, step.Width = l.having, len(step.Exprs)+len(step.Aggregates)+2
+	out := relation{Step: step, bounds: step.Width - 2}
+	for i, e := range step.Exprs {
+		out.keys = append(out.keys, keyOf(at(e, i)))
+	}
+	if s.Window != nil {
+		err = out.setWindow(*s.Window)
+	}
+	return out, err
+}
+
+// groupKeys checks GROUP BY. In a pull query it may refer to the columns of the result, as in standard SQL.
+func (p *Planner) groupKeys(r relation, s *syntax.Select, l *selection) (keys []*check.Expr, err error) {
+	if p.mode != Pull {
+		return p.keyExprs(s.GroupBy, r.scope, "GROUP BY")
+	}
+	for _, by := range s.GroupBy {
+		exprs, err := p.keyExprs([]syntax.Expr{by}, r.scope, "GROUP BY")
+		if _, isLiteral := by.(*syntax.Literal); err != nil || isLiteral {
+			index, referenceErr := l.reference(by)
+			if err = cmp.Or(referenceErr, err); referenceErr == nil && index >= 0 {
+				e := l.items[index].Expr
+				if exprs, err = []*check.Expr{e}, checkKeyType(e); e.Find(check.OpAggregate) != nil || usesBeyond(e, r.Width) {
+					err = by.Source().Pos.Errorf("GROUP BY cannot use %s, which is computed from a group", e)
+				}
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, exprs...)
+	}
+	return keys, nil
+}
+
+func usesBeyond(e *check.Expr, width int) bool {
+	_, beyond := sideOf(e, width)
+	return beyond
+}
+
+// collectAggregates moves the aggregate functions of a selection to a step, and rewrites the selection for the step's rows.
+func (p *Planner) collectAggregates(step *Step, l *selection, width int) (err error) {
+	l.rewrite(func(e *check.Expr) *check.Expr {
+		if e.Op == check.OpAggregate && !slices.ContainsFunc(step.Aggregates, e.Equal) {
+			step.Aggregates, err = append(step.Aggregates, e), cmp.Or(err, p.checkAggregate(e, step.Inputs[0], width))
+		}
+		return nil
+	})
+	l.rewrite(func(e *check.Expr) *check.Expr {
+		if i := slices.IndexFunc(slices.Concat(step.Exprs, step.Aggregates), e.Equal); i >= 0 {
+			return at(e, i)
+		}
+		switch {
+		case e.Op != check.OpColumn:
+			return nil
+		case e.Index < width:
+			err = cmp.Or(err, e.Errorf("%s has several values in a group; add it to GROUP BY, or use an aggregate such as LATEST_BY_OFFSET", e))
+		}
+		return at(e, len(step.Exprs)+len(step.Aggregates)+e.Index-width)
+	})
+	return err
+}
+
+func (p *Planner) checkAggregate(e *check.Expr, input *Step, width int) error {
+	for _, arg := range e.Args {
+		if inner := arg.Find(check.OpAggregate); inner != nil {
+			return inner.Errorf("aggregate functions cannot be nested; create a table with the inner one")
+		}
+	}
+	switch {
+	case usesBeyond(e, width):
+		return e.Errorf("the bounds of a window are the same for all its rows; select them without %s", e.Name)
+	case e.Distinct && p.mode != Pull:
+		return e.Errorf("DISTINCT only works in a pull query; use COUNT_DISTINCT or COLLECT_SET")
+	case !input.Table || p.mode == Pull:
+		return nil
+	}
+	if a, _ := (&eval.Compiler{Functions: p.Functions}).Resolve(e).Aggregator(); a.Remove == nil {
+		return e.Errorf("%s cannot take back a row, so it cannot follow the changes of a table; use it on a stream, or in a pull query", e.Name)
+	}
+	return nil
+}
+
+// setWindow gives an aggregation its window, with ksqlDB's defaults written out.
+func (r *relation) setWindow(w syntax.Window) error {
+	if r.Window = &w; w.Kind == syntax.Counting {
+		r.Table = false // each window has one result
+		return nil
+	}
+	if w.Grace == nil {
+		if w.Grace = new(max(24*time.Hour-w.Size, 0)); r.Final {
+			w.Grace = new(time.Duration)
+		} else if w.Retention > 0 {
+			*w.Grace = min(*w.Grace, max(w.Retention-w.Size, 0))
+		}
+	}
+	if w.Retention > 0 && w.Retention < w.Size+*w.Grace {
+		return w.Pos.Errorf("RETENTION must be at least the size of a window plus its grace period, which is %v", w.Size+*w.Grace)
+	}
+	if r.window = (&KeyWindow{Kind: w.Kind}); w.Kind != syntax.Session {
+		r.window.Size = w.Size
+	}
+	return nil
+}

@@ -1,0 +1,344 @@
+package plan
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/service/sql/check"
+	"github.com/klamm/klamm/internal/service/sql/format"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+func (p *Planner) from(s *syntax.Select) (r relation, err error) {
+	if s.From == nil {
+		return relation{Step: &Step{Op: Single}}, nil
+	}
+	r, err = p.read(*s.From, 0, s.IdleAfter)
+	for i := 0; err == nil && i < len(s.Joins); i++ {
+		var right relation
+		if right, err = p.read(s.Joins[i].Relation, r.Width, s.IdleAfter); err == nil {
+			r, err = p.join(r, right, &s.Joins[i], len(s.Joins) == 1)
+		}
+	}
+	return r, err
+}
+
+// read returns the relation of a source whose columns will start at an offset.
+func (p *Planner) read(from syntax.Relation, offset int, idleAfter time.Duration) (relation, error) {
+	source, partitions, err := p.Resolve(from.Name)
+	if err != nil {
+		return relation{}, err
+	}
+	alias := from.Name
+	if from.Alias.Value != "" {
+		alias = from.Alias
+	}
+	for _, other := range p.sources {
+		if other.alias == alias.Value {
+			return relation{}, alias.Pos.Errorf("two sources have the name %s; give one another with AS", syntax.Spell(alias.Value))
+		}
+		if other.Topic == source.Topic && p.mode != Pull {
+			return relation{}, from.Name.Pos.Errorf("only a pull query can join topic %s with itself; join a copy from CREATE %s … AS SELECT *",
+				source.Topic, source.Kind)
+		}
+	}
+	p.sources = append(p.sources, placed{source, alias.Value, offset})
+	r := relation{scope: source.Scope(alias.Value), window: source.Window, bounds: WindowStart, partitions: partitions, what: source.Noun()}
+	r.Step = &Step{Op: Read, Source: source, Width: len(r.scope), Table: source.Kind == syntax.Table, IdleAfter: idleAfter}
+	r.Name = p.name(Read, "source")
+	columns, indexes := source.Part(KeyRole)
+	for _, i := range indexes {
+		r.keys = append(r.keys, keyOf(r.scope.Expr(i)))
+	}
+	if r.Keys = (Partitioning{Spec: source.Key, Columns: columns}); source.Key.Format.UsesRegistry() || len(columns) == 0 {
+		r.Keys = Partitioning{Unknown: true}
+	}
+	r.Keys.Window = source.Window
+	return r, nil
+}
+
+// equality is a pair of expressions in ON, each for the rows of its own side.
+type equality struct{ left, right *check.Expr }
+
+func sides(pairs []equality) (left, right []*check.Expr) {
+	for _, pair := range pairs {
+		left, right = append(left, pair.left), append(right, pair.right)
+	}
+	return left, right
+}
+
+// sideOf reports whether an expression uses columns below a width, and whether it uses others.
+func sideOf(e *check.Expr, width int) (left, right bool) {
+	for i := range columnsOf(e) {
+		left, right = left || i < width, right || i >= width
+	}
+	return left, right
+}
+
+// splitCondition divides ON into the equalities between the sides, and the rest, which may be nil.
+func (p *Planner) splitCondition(on *check.Expr, width int) (pairs []equality, rest *check.Expr, err error) {
+	for _, e := range on.Conjuncts() {
+		if e.Op == syntax.Equal {
+			a, b := e.Args[0], e.Args[1]
+			if _, isRight := sideOf(a, width); isRight {
+				a, b = b, a
+			}
+			aLeft, aRight := sideOf(a, width)
+			bLeft, bRight := sideOf(b, width)
+			if aLeft && !aRight && bRight && !bLeft {
+				if !a.Type.Equal(b.Type) && p.mode != Pull {
+					return nil, nil, e.Errorf("the keys of a join need the same type, but %s is %s and %s is %s; add a CAST", a, a.Type, b, b.Type)
+				}
+				if a, b, ok := check.Widen(a, b); ok {
+					if err := checkKeyType(a); err != nil {
+						return nil, nil, err
+					}
+					pairs = append(pairs, equality{a, shift(b, width)})
+					continue
+				}
+			}
+		}
+		rest = and(rest, e)
+	}
+	return pairs, rest, nil
+}
+
+func and(a, b *check.Expr) *check.Expr {
+	if a == nil {
+		return b
+	}
+	return &check.Expr{Op: syntax.And, Args: []*check.Expr{a, b}, Type: types.Of(types.KindBoolean), Source: a.Source}
+}
+
+func (p *Planner) join(left, right relation, j *syntax.Join, isOnly bool) (out relation, err error) {
+	out = relation{scope: slices.Concat(left.scope, right.scope), what: "the join"}
+	for _, k := range left.keys {
+		if k.generated != "" {
+			out.scope[k.selectable[0].Index].Name = "" // only the last join's key has a name
+		}
+	}
+	on, err := p.condition(j.On, out.scope, "ON")
+	if err != nil {
+		return out, err
+	}
+	pairs, rest, err := p.splitCondition(on, left.Width)
+	if err != nil {
+		return out, err
+	}
+	out.Step = &Step{Op: Join, Kind: j.Kind, Within: j.Within, Name: p.name(Join, "join"), Table: left.Table && right.Table}
+	if p.mode == Pull {
+		out.Exprs, out.RightExprs = sides(pairs)
+		out.Inputs, out.Width, out.Condition = []*Step{left.Step, right.Step}, len(out.scope), p.within(rest, j.Within, left.Width)
+		return out, nil
+	}
+	if err := checkJoin(left, right, j, pairs, rest); err != nil {
+		return out, err
+	}
+	pairs = inKeyOrder(pairs, left, right)
+	leftKeys, rightKeys := sides(pairs)
+	if right.Table && !right.hasKey(rightKeys) {
+		return out, on.Errorf("a table is joined by its whole primary key, and ON does not name the key of %s; join by the key, or group the "+
+			"table by these columns first", right.what)
+	}
+	if left.Table && !left.hasKey(leftKeys) {
+		out, err = p.foreignKeyJoin(out, left, right, j, leftKeys, isOnly)
+	} else {
+		out, err = p.keyJoin(out, left, right, j, pairs)
+	}
+	if rest != nil && err == nil {
+		out = out.then(&Step{Op: Filter, Condition: rest})
+	}
+	return out, err
+}
+
+// within adds WITHIN to the condition of a pull query's join.
+func (p *Planner) within(condition *check.Expr, w *syntax.Within, width int) *check.Expr {
+	if w == nil {
+		return condition
+	}
+	long := types.Of(types.KindBigInt)
+	millis := func(d time.Duration) *check.Expr {
+		return &check.Expr{Op: check.OpConstant, Type: long, Value: check.Constant{V: d.Milliseconds()}}
+	}
+	distance := &check.Expr{Op: syntax.Subtract, Type: long, Args: []*check.Expr{check.ColumnAt(width+RowTime, long), check.ColumnAt(RowTime, long)}}
+	return and(condition, &check.Expr{
+		Op: syntax.Between, Type: types.Of(types.KindBoolean), Args: []*check.Expr{distance, millis(-w.Before), millis(w.After)},
+	})
+}
+
+func checkJoin(left, right relation, j *syntax.Join, pairs []equality, rest *check.Expr) error {
+	var problem string
+	switch streams := !left.Table && !right.Table; {
+	case len(pairs) == 0:
+		problem = "ON needs an equality between an expression of " + right.what + " and one of the sources before it"
+	case rest != nil && j.Kind != syntax.InnerJoin:
+		problem = "in an outer join that keeps running, ON can only have equalities between the two sides; move the rest to WHERE"
+	case left.Table && !right.Table:
+		problem = "a table cannot be joined with a stream; put the stream first"
+	case streams && j.Within == nil:
+		problem = "a join of two streams needs WITHIN, such as WITHIN 1 HOUR, so that it can forget rows"
+	case !streams && j.Within != nil:
+		problem = "WITHIN is only for two streams; remove it"
+	case !streams && !left.Table && (j.Kind == syntax.RightJoin || j.Kind == syntax.FullJoin):
+		problem = "changes of a table give no rows in a join with a stream; use JOIN or LEFT JOIN"
+	case (left.window == nil) != (right.window == nil):
+		problem = "only one side has keys with windows; join it with a source that has the same kind of windows"
+	case left.window != nil && (left.window.Kind == syntax.Session) != (right.window.Kind == syntax.Session):
+		problem = "sessions never match windows of a fixed size; join sources with the same kind of windows"
+	default:
+		return nil
+	}
+	return j.Pos.Errorf("%s", problem)
+}
+
+// inKeyOrder sorts the equalities like the key columns of a side, if they name exactly those.
+func inKeyOrder(pairs []equality, left, right relation) []equality {
+	for side, r := range []relation{right, left} {
+		var sorted []equality
+		for _, k := range r.keys {
+			if i := slices.IndexFunc(pairs, func(pair equality) bool {
+				return slices.ContainsFunc(k.equal, []*check.Expr{pair.right, pair.left}[side].Equal)
+			}); i >= 0 {
+				sorted = append(sorted, pairs[i])
+			}
+		}
+		if len(sorted) == len(r.keys) && len(sorted) == len(pairs) {
+			return sorted
+		}
+	}
+	return pairs
+}
+
+// repartition moves the rows of a relation to the partitions of a key.
+func (p *Planner) repartition(r relation, exprs []*check.Expr, to Partitioning) relation {
+	r = r.rekey(exprs)
+	r.Repartition, r.Name, r.Keys, r.partitions = true, p.name(Rekey, "rekey"), to, 0
+	return r
+}
+
+func (p *Planner) foreignKeyJoin(out, left, right relation, j *syntax.Join, foreignKey []*check.Expr, isOnly bool) (relation, error) {
+	switch {
+	case j.Kind == syntax.RightJoin || j.Kind == syntax.FullJoin:
+		return out, j.Pos.Errorf("a join by a foreign key has the keys of its left table; use JOIN or LEFT JOIN")
+	case left.window != nil:
+		return out, j.Pos.Errorf("tables with windows can only be joined by their keys")
+	case !isOnly && left.Op != Read:
+		return out, j.Pos.Errorf("a join by a foreign key must be the first of a query; create a table from the joins before it")
+	}
+	if right.Keys.Unknown {
+		var exprs []*check.Expr
+		for _, k := range right.keys {
+			exprs = append(exprs, k.equal[0])
+		}
+		right = p.repartition(right, exprs, Partitioning{})
+	}
+	out.Inputs, out.Exprs, out.Keys = []*Step{left.Step, right.Step}, foreignKey, left.Keys
+	out.keys, out.partitions = left.keys, left.partitions
+	out.scope = append(out.scope, make(check.Scope, len(left.keys))...)
+	out.Width = len(out.scope)
+	return out, nil
+}
+
+func (p *Planner) keyJoin(out, left, right relation, j *syntax.Join, pairs []equality) (relation, error) {
+	leftKeys, rightKeys := sides(pairs)
+	for i, pair := range pairs {
+		out.keys = append(out.keys, p.joinKey(&out.scope, left, pair, j.Kind, i))
+	}
+	leftStays, rightStays := left.hasKey(leftKeys) && !left.Keys.Unknown, right.hasKey(rightKeys) && !right.Keys.Unknown
+	if leftStays && rightStays && !sameBytes(left.Keys, right.Keys) {
+		leftStays, rightStays = !right.Table || left.Table, right.Table && !left.Table
+	}
+	switch {
+	case left.window != nil && !(leftStays && rightStays):
+		return out, j.Pos.Errorf("sources with windows can only be joined by their keys, in the same format and without a schema registry")
+	case leftStays && rightStays && left.partitions != right.partitions && min(left.partitions, right.partitions) > 0:
+		return out, j.Pos.Errorf("%s has %d partitions and %s has %d, so equal keys would not meet; join a copy from CREATE … WITH (PARTITIONS=%[2]d) AS SELECT *",
+			left.what, left.partitions, right.what, right.partitions)
+	case leftStays:
+		out.Keys = left.Keys
+	case rightStays:
+		out.Keys = right.Keys
+	}
+	if !leftStays {
+		left = p.repartition(left, leftKeys, out.Keys)
+	}
+	if !rightStays {
+		right = p.repartition(right, rightKeys, out.Keys)
+	}
+	out.Inputs, out.Width = []*Step{left.Step, right.Step}, len(out.scope)
+	out.window, out.bounds, out.partitions = left.window, left.bounds, max(left.partitions, right.partitions)
+	return out, nil
+}
+
+func sameBytes(a, b Partitioning) bool {
+	namesMatter := a.Spec.Format == format.JSON && !a.Spec.Unwrapped
+	return a.Spec == b.Spec && (!namesMatter || slices.EqualFunc(a.Columns, b.Columns, types.Field.Equal))
+}
+
+// joinKey describes a column of a join's key, and adds it to the scope. It gets a name if no column of a source always has its value.
+func (p *Planner) joinKey(scope *check.Scope, left relation, pair equality, kind syntax.JoinKind, position int) (k key) {
+	if kind != syntax.FullJoin {
+		for _, before := range left.keys {
+			if slices.ContainsFunc(before.equal, pair.left.Equal) {
+				k.equal = slices.Clone(before.equal)
+			}
+		}
+		k.equal = append(k.equal, pair.left, shift(pair.right, -left.Width))
+	}
+	for _, e := range k.equal {
+		if e.Op == check.OpColumn && (*scope)[e.Index].Qualifier != "" && !slices.ContainsFunc(k.selectable, e.Equal) {
+			k.selectable = append(k.selectable, e)
+		}
+	}
+	column := check.Column{Field: types.Field{Type: pair.left.Type}}
+	for n := position; k.selectable == nil && (column.Name == "" || hasColumn(*scope, column.Name)); n++ {
+		if column.Name = "ROWKEY"; n > 0 {
+			column.Name = fmt.Sprint("ROWKEY_", n)
+		}
+	}
+	*scope = append(*scope, column)
+	if k.generated = column.Name; k.generated != "" {
+		k.selectable = []*check.Expr{scope.Expr(len(*scope) - 1)}
+		k.equal = append(k.equal, k.selectable...)
+	}
+	return k
+}
+
+func hasColumn(scope check.Scope, name string) bool {
+	return slices.ContainsFunc(scope, func(c check.Column) bool { return c.Name == name })
+}
+
+// pushDown copies the parts of a pull query's WHERE that concern one side of a join to that side, where they limit what is read.
+func pushDown(join *Step, condition *check.Expr) {
+	width := join.Inputs[0].Width
+	for _, e := range condition.Conjuncts() {
+		used := slices.Collect(maps.Keys(columnsOf(e)))
+		side := 0
+		switch {
+		case len(used) == 0 || isVolatile(e):
+			continue
+		case slices.Max(used) < width && (join.Kind == syntax.InnerJoin || join.Kind == syntax.LeftJoin):
+		case slices.Min(used) >= width && (join.Kind == syntax.InnerJoin || join.Kind == syntax.RightJoin):
+			side, e = 1, shift(e, width)
+		default:
+			continue
+		}
+		switch in := join.Inputs[side]; in.Op {
+		case Join:
+			pushDown(in, e)
+		case Filter:
+			in.Condition = and(in.Condition, e)
+		default:
+			join.Inputs[side] = relation{Step: in}.then(&Step{Op: Filter, Condition: e}).Step
+		}
+	}
+}
+
+// isVolatile reports whether an expression can be true once and false the next time. A clock only moves on.
+func isVolatile(e *check.Expr) (volatile bool) {
+	e.Walk(func(e *check.Expr) { volatile = volatile || e.Name == "RANDOM" || e.Name == "UUID" })
+	return volatile
+}

@@ -1,0 +1,286 @@
+package plan
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/klamm/klamm/internal/service/sql/check"
+	"github.com/klamm/klamm/internal/service/sql/settings"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+// Planner plans one statement.
+type Planner struct {
+	*check.Checker
+	// Resolve returns what a name in FROM means, and the number of its partitions.
+	Resolve  func(syntax.Name) (source *Source, partitions int32, err error)
+	Settings settings.Settings
+
+	mode    Mode
+	sources []placed
+	counts  map[Op]int
+}
+
+// placed is a source, with the place of its columns in the rows of FROM.
+type placed struct {
+	*Source
+	alias  string
+	offset int
+}
+
+// relation is a step, with what the planner knows about its rows.
+type relation struct {
+	*Step
+	scope      check.Scope
+	keys       []key
+	window     *KeyWindow
+	bounds     int   // the index of WINDOWSTART if there is a window; WINDOWEND follows
+	partitions int32 // or 0 if a repartition topic can have any number
+	what       string
+}
+
+// key is a column of the key of a relation.
+type key struct {
+	// equal are expressions with its value. SELECT can name it by any of selectable, and the first one that it has counts.
+	equal, selectable []*check.Expr
+	// generated is the name that * gives it if it is no column of a source.
+	generated string
+}
+
+func keyOf(e *check.Expr) key { return key{equal: []*check.Expr{e}, selectable: []*check.Expr{e}} }
+
+// then returns the relation of a step that reads r, and that keeps its columns and keys.
+func (r relation) then(s *Step) relation {
+	s.Inputs, s.Width, s.Table, s.Keys = []*Step{r.Step}, r.Width, r.Table, r.Keys
+	r.Step = s
+	return r
+}
+
+// name returns the next name for the state of an operation.
+func (p *Planner) name(op Op, noun string) string {
+	p.counts[op]++
+	return fmt.Sprint(noun, "-", p.counts[op])
+}
+
+// Query plans a pull or push query. The error is a *syntax.Error, or one from Resolve.
+func (p *Planner) Query(s *syntax.Select) (*Plan, error) {
+	if s.Emit == "" {
+		return p.plan(s, Pull)
+	}
+	return p.plan(s, Push)
+}
+
+func (p *Planner) plan(s *syntax.Select, mode Mode) (*Plan, error) {
+	p.mode, p.sources, p.counts = mode, nil, map[Op]int{}
+	if err := p.checkClauses(s); err != nil {
+		return nil, err
+	}
+	r, err := p.from(s)
+	if err == nil && s.Where != nil {
+		r, err = p.where(r, s.Where)
+	}
+	if err == nil && s.PartitionBy != nil {
+		r, err = p.partitionBy(r, s.PartitionBy)
+	}
+	if err != nil {
+		return nil, err
+	}
+	list, err := p.selectList(r, s)
+	if err == nil {
+		r, err = p.explode(r, list)
+	}
+	if err == nil {
+		r, err = p.aggregate(r, s, list)
+	}
+	if err != nil {
+		return nil, err
+	}
+	plan := &Plan{Version: Version, Mode: mode, Window: r.window, Settings: p.Settings}
+	if r, err = p.project(r, list, plan); err == nil {
+		r, err = p.finish(r, s, list)
+	}
+	if err != nil {
+		return nil, err
+	}
+	plan.Root = r.Step
+	p.markUsed(plan.Root, nil)
+	return plan, nil
+}
+
+func (p *Planner) checkClauses(s *syntax.Select) error {
+	var problem string
+	switch running := p.mode != Pull; {
+	case running && s.From == nil:
+		problem = "a query that keeps running needs FROM"
+	case running && (s.OrderBy != nil || s.Distinct || s.Offset != nil):
+		problem = "ORDER BY, DISTINCT and OFFSET need all rows, so they only work in a pull query; remove EMIT"
+	case p.mode == Persistent && s.Limit != nil:
+		problem = "a persistent query never ends, so it cannot have LIMIT; remove it"
+	case s.Window != nil && s.GroupBy == nil && p.mode == Persistent:
+		problem = "WINDOW needs GROUP BY; add one"
+	case s.GroupBy != nil && s.PartitionBy != nil:
+		problem = "GROUP BY sets the key already; remove PARTITION BY"
+	case s.Emit == syntax.EmitFinal && s.Window == nil:
+		problem = "EMIT FINAL needs a WINDOW, because nothing else ever closes; use EMIT CHANGES"
+	default:
+		return nil
+	}
+	return s.Pos.Errorf("%s", problem)
+}
+
+func (p *Planner) condition(e syntax.Expr, scope check.Scope, clause string) (*check.Expr, error) {
+	checked, err := p.Scalar(e, scope, clause)
+	if err != nil {
+		return nil, err
+	}
+	return p.Condition(checked, clause)
+}
+
+func (p *Planner) where(r relation, e syntax.Expr) (relation, error) {
+	condition, err := p.condition(e, r.scope, "WHERE")
+	if err != nil {
+		return r, err
+	}
+	if p.mode == Pull && r.Op == Join {
+		pushDown(r.Step, condition)
+	}
+	return r.then(&Step{Op: Filter, Condition: condition}), nil
+}
+
+// keyExprs checks the expressions of a new key.
+func (p *Planner) keyExprs(exprs []syntax.Expr, scope check.Scope, clause string) ([]*check.Expr, error) {
+	var keys []*check.Expr
+	for _, e := range exprs {
+		checked, err := p.Scalar(e, scope, clause)
+		if err == nil {
+			err = checkKeyType(checked)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(keys, checked.Equal) {
+			if p.mode == Pull {
+				continue
+			}
+			return nil, checked.Errorf("%s has %s twice; remove one", clause, checked)
+		}
+		keys = append(keys, checked)
+	}
+	return keys, nil
+}
+
+func checkKeyType(e *check.Expr) error {
+	if e.Type.Has(types.KindMap) {
+		return e.Errorf("%s cannot be a key, because equal maps can have different bytes; use its entries instead", e)
+	}
+	return nil
+}
+
+// hasKey reports whether the rows of a relation have exactly these expressions as their key.
+func (r relation) hasKey(exprs []*check.Expr) bool {
+	return len(exprs) > 0 && slices.EqualFunc(r.keys, exprs, func(k key, e *check.Expr) bool { return slices.ContainsFunc(k.equal, e.Equal) })
+}
+
+func (p *Planner) partitionBy(r relation, by []syntax.Expr) (relation, error) {
+	exprs, err := p.keyExprs(by, r.scope, "PARTITION BY")
+	switch {
+	case err != nil:
+		return r, err
+	case r.Table:
+		return r, exprs[0].Errorf("PARTITION BY cannot change the key of a table, because rows would overwrite each other; use GROUP BY")
+	case len(exprs) == 1 && exprs[0].Type.Kind == types.KindNull:
+		exprs = nil
+	}
+	if !r.hasKey(exprs) {
+		r = r.rekey(exprs)
+	}
+	r.keys = nil
+	for _, e := range exprs {
+		if e.Type.Has(types.KindNull) {
+			return r, e.Errorf("PARTITION BY NULL removes the key, so it cannot have other expressions")
+		}
+		r.keys = append(r.keys, keyOf(e))
+	}
+	return r, nil
+}
+
+// rekey gives the rows a key without a window. The caller sets r.keys.
+func (r relation) rekey(exprs []*check.Expr) relation {
+	step := &Step{Op: Rekey, Exprs: exprs, OfKey: true}
+	for index := range columnsOf(exprs...) {
+		step.OfKey = step.OfKey && slices.ContainsFunc(r.keys, func(k key) bool {
+			return slices.ContainsFunc(k.equal, func(e *check.Expr) bool { return e.Op == check.OpColumn && e.Index == index })
+		})
+	}
+	r = r.then(step)
+	r.Keys, r.window = Partitioning{}, nil
+	return r
+}
+
+// columnsOf returns the indexes of the columns that expressions use. An expression may be nil.
+func columnsOf(exprs ...*check.Expr) map[int]bool {
+	used := map[int]bool{}
+	for _, e := range exprs {
+		if e == nil {
+			continue
+		}
+		e.Walk(func(e *check.Expr) {
+			if e.Op == check.OpColumn {
+				used[e.Index] = true
+			}
+		})
+	}
+	return used
+}
+
+// shift returns an expression for rows that lack the first n columns.
+func shift(e *check.Expr, n int) *check.Expr {
+	return e.Rewrite(func(e *check.Expr) *check.Expr {
+		if e.Op != check.OpColumn {
+			return nil
+		}
+		moved := *e
+		moved.Index -= n
+		return &moved
+	})
+}
+
+// markUsed tells each Read which columns the steps after it use, so that it decodes no others.
+func (p *Planner) markUsed(s *Step, used map[int]bool) {
+	own := columnsOf(s.Condition)
+	switch s.Op {
+	case Read:
+		for i := range s.Width {
+			// The state of a table outlives the query's text, and a replacement may use other columns.
+			if used[i] || s.Table && p.mode == Persistent && i >= FirstColumn {
+				s.Used = append(s.Used, i)
+			}
+		}
+	case Project, Aggregate:
+		input := columnsOf(slices.Concat(s.Exprs, s.Aggregates)...)
+		if s.Window != nil && p.mode == Pull {
+			input[RowTime] = true
+		}
+		p.markUsed(s.Inputs[0], input)
+	case Join:
+		left, right, width := columnsOf(s.Exprs...), columnsOf(s.RightExprs...), s.Inputs[0].Width
+		maps.Copy(own, used)
+		for i := range own {
+			if i < width {
+				left[i] = true
+			} else {
+				right[i-width] = true
+			}
+		}
+		p.markUsed(s.Inputs[0], left)
+		p.markUsed(s.Inputs[1], right)
+	default:
+		maps.Copy(own, used)
+		maps.Copy(own, columnsOf(s.Exprs...))
+		for _, in := range s.Inputs {
+			p.markUsed(in, own)
+		}
+	}
+}

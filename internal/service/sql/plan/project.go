@@ -1,0 +1,122 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/klamm/klamm/internal/service/sql/check"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+// project adds the step that computes the columns, and describes them in the plan.
+func (p *Planner) project(r relation, l *selection, plan *Plan) (relation, error) {
+	positions := make([]int, l.visible) // as Output.Key
+	for i, k := range r.keys {
+		selected := k.selectedBy(l.items[:l.visible])
+		for _, index := range selected {
+			positions[index] = i + 1
+		}
+		if p.mode != Persistent {
+			continue
+		}
+		if len(selected) == 0 {
+			return r, (syntax.Pos{}).Errorf("the query must select its key %s, so that the result has a name for it", k.selectable[0])
+		}
+		if len(selected) > 1 {
+			return r, l.items[selected[1]].Errorf("the key %s is selected twice; to copy it into the value, use AS_VALUE", k.selectable[0])
+		}
+		plan.keys = append(plan.keys, types.Field{Name: l.items[selected[0]].name, Type: k.selectable[0].Type})
+	}
+	step := &Step{Op: Project}
+	for i, it := range l.items {
+		if i < l.visible {
+			if err := p.checkOutput(it, l.items[:i]); err != nil {
+				return r, err
+			}
+			if bound := it.Index - r.bounds; r.window != nil && p.mode != Persistent && it.Op == check.OpColumn && (bound == 0 || bound == 1) {
+				positions[i] = WindowStartKey - bound
+			}
+			if positions[i] > 0 && p.mode == Persistent {
+				continue
+			}
+			plan.Columns = append(plan.Columns, Output{types.Field{Name: it.name, Type: it.Type}, positions[i]})
+			if it.Type.Kind == types.KindNull {
+				plan.Columns[len(plan.Columns)-1].Type = types.Of(types.KindString)
+			}
+		}
+		step.Exprs = append(step.Exprs, it.Expr)
+	}
+	if len(plan.Columns) == 0 {
+		return r, (syntax.Pos{}).Errorf("the query selects only its key, and a record needs a value; select another column, or AS_VALUE(key)")
+	}
+	r = r.then(step)
+	r.Width = len(step.Exprs)
+	return r, nil
+}
+
+// selectedBy returns the items that select the key.
+func (k key) selectedBy(items []item) (selected []int) {
+	for _, e := range k.selectable {
+		for i, it := range items {
+			if it.Equal(e) {
+				selected = append(selected, i)
+			}
+		}
+		if selected != nil {
+			break
+		}
+	}
+	return selected
+}
+
+func (p *Planner) checkOutput(it item, before []item) error {
+	switch {
+	case p.mode == Persistent && IsPseudocolumn(it.name):
+		return it.Errorf("every source has a column %s already; give this one another name with AS", it.name)
+	case it.Type.Has(types.KindNull) && (p.mode == Persistent || it.Type.Kind != types.KindNull):
+		return it.Errorf("NULL has no type, so %s cannot be a column; write CAST(NULL AS type)", it.Expr)
+	case slices.ContainsFunc(before, func(other item) bool { return other.name == it.name }):
+		return it.Errorf("two columns have the name %s; give one another with AS", syntax.Spell(it.name))
+	}
+	return nil
+}
+
+// finish adds the steps that work on the columns of the result.
+func (p *Planner) finish(r relation, s *syntax.Select, l *selection) (_ relation, err error) {
+	if s.Distinct {
+		r = r.then(&Step{Op: Distinct})
+	}
+	limit := &Step{Op: Limit}
+	if limit.Limit, err = p.count(s.Limit, "LIMIT", -1); err == nil {
+		limit.Offset, err = p.count(s.Offset, "OFFSET", 0)
+	}
+	if l.order != nil {
+		// Sort gets the limit too, so that it keeps no more rows than it needs.
+		r = r.then(&Step{Op: Sort, Order: l.order, Limit: limit.Limit, Offset: limit.Offset})
+	}
+	if limit.Limit >= 0 || limit.Offset > 0 {
+		r = r.then(limit)
+	}
+	return r, err
+}
+
+func (p *Planner) count(e syntax.Expr, clause string, otherwise int64) (int64, error) {
+	if e == nil {
+		return otherwise, nil
+	}
+	checked, err := p.Scalar(e, nil, clause)
+	if err == nil {
+		checked, err = p.Assign(checked, types.Field{Name: clause, Type: types.Of(types.KindBigInt)})
+	}
+	if err != nil {
+		return 0, err
+	}
+	n, ok := types.Int(checked.Value.V)
+	if checked.Op == check.OpConstant && checked.Value.V == nil {
+		return otherwise, nil
+	}
+	if !ok || n < 0 {
+		return 0, checked.Errorf("%s needs a whole number that is not negative", clause)
+	}
+	return min(n, 1<<60), nil // so that their sum fits
+}

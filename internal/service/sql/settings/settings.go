@@ -1,0 +1,138 @@
+// Package settings has the properties that SET, a request or a server's file can give to statements.
+package settings
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+)
+
+// The names of the settings.
+const (
+	OffsetReset        = "auto.offset.reset"
+	Guarantee          = "processing.guarantee"
+	CommitInterval     = "commit.interval.ms"
+	Threads            = "num.stream.threads"
+	Standbys           = "num.standby.replicas"
+	KeyFormat          = "ksql.persistence.default.format.key"
+	ValueFormat        = "ksql.persistence.default.format.value"
+	WrapSingleValues   = "ksql.persistence.wrap.single.values"
+	TopicPrefix        = "ksql.output.topic.name.prefix"
+	CollectListLimit   = "ksql.functions.collect_list.limit"
+	CollectSetLimit    = "ksql.functions.collect_set.limit"
+	FailOnBadRecord    = "ksql.fail.on.deserialization.error"
+	FailOnBadTimestamp = "ksql.timestamp.throw.on.invalid"
+	TableScans         = "ksql.query.pull.table.scan.enabled"
+	SampleRecords      = "klamm.sample.records"
+)
+
+// Key describes a setting.
+type Key struct {
+	Name, Default, Doc string
+	// Values lists what it may be, in any case. Otherwise it is a number from Lowest to Highest, or any text if these are 0.
+	Values          []string
+	Lowest, Highest int64
+}
+
+// Keys returns all settings.
+func Keys() []Key {
+	flag := []string{"true", "false"}
+	return []Key{
+		{Name: OffsetReset, Default: "latest", Values: []string{"earliest", "latest"}, Doc: "Where a push or persistent query starts."},
+		{Name: Guarantee, Default: "exactly_once_v2", Values: []string{"exactly_once_v2", "exactly_once", "at_least_once"},
+			Doc: "Whether a persistent query uses transactions."},
+		{Name: CommitInterval, Default: "100", Lowest: 1, Highest: 30_000, Doc: "How often a persistent query commits its results."},
+		{Name: Threads, Default: "1", Lowest: 1, Highest: 16, Doc: "The threads of a persistent query on each server."},
+		{Name: Standbys, Default: "0", Highest: 8, Doc: "How many other servers keep a copy of a persistent query's state."},
+		{Name: KeyFormat, Default: "KAFKA", Doc: "The format of keys, if a statement names none."},
+		{Name: ValueFormat, Doc: "The format of values, if a statement names none."},
+		{Name: WrapSingleValues, Default: "true", Values: flag, Doc: "The default of WRAP_SINGLE_VALUE."},
+		{Name: TopicPrefix, Doc: "What the topic of a new stream or table begins with, unless the statement names it."},
+		{Name: CollectListLimit, Default: "1000", Lowest: 1, Highest: 1_000_000, Doc: "The most values in a COLLECT_LIST."},
+		{Name: CollectSetLimit, Default: "1000", Lowest: 1, Highest: 100_000, Doc: "The most values in a COLLECT_SET."},
+		{Name: FailOnBadRecord, Default: "false", Values: flag, Doc: "Whether an unreadable record fails the query, instead of being skipped."},
+		{Name: FailOnBadTimestamp, Default: "false", Values: flag, Doc: "The same for a TIMESTAMP column that has no valid time."},
+		{Name: TableScans, Default: "true", Values: flag, Doc: "Whether a pull query may read a table without naming keys."},
+		{Name: SampleRecords, Default: "1000", Lowest: 1, Highest: 100_000, Doc: "How many records decide the columns of an undeclared topic."},
+	}
+}
+
+// Settings holds the values that differ from the defaults. The zero value has none, and cannot be changed.
+type Settings map[string]string
+
+// Canonical returns the name of a setting without the prefixes that ksqlDB allows.
+func Canonical(name string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(strings.ToLower(name), "ksql.streams."), "consumer.")
+}
+
+func find(name string) (Key, bool) {
+	keys := Keys()
+	if i := slices.IndexFunc(keys, func(k Key) bool { return k.Name == name }); i >= 0 {
+		return keys[i], true
+	}
+	return Key{}, false
+}
+
+// Set checks and sets a value. For another setting of ksqlDB or Kafka Streams, it returns a warning that it has no effect.
+func (s Settings) Set(name, value string) (warning string, err error) {
+	key, ok := find(Canonical(name))
+	if !ok {
+		return unknown(name)
+	}
+	if key.Values != nil {
+		if value = strings.ToLower(strings.TrimSpace(value)); !slices.Contains(key.Values, value) {
+			return "", fmt.Errorf("%s cannot be %q; use %s", name, syntax.Shorten(value), syntax.Alternatives(key.Values))
+		}
+	} else if key.Highest > 0 {
+		value = strings.TrimSpace(value)
+		if n, err := strconv.ParseInt(value, 10, 64); err != nil || n < key.Lowest || n > key.Highest {
+			return "", fmt.Errorf("%s cannot be %q; use a whole number from %d to %d", name, syntax.Shorten(value), key.Lowest, key.Highest)
+		}
+	}
+	s[key.Name] = value
+	return "", nil
+}
+
+func unknown(name string) (warning string, err error) {
+	var known []string
+	for _, k := range Keys() {
+		known = append(known, k.Name)
+	}
+	for _, prefix := range []string{"ksql.", "cache.", "statestore.", "producer.", "consumer.", "max.", "fetch.", "topology."} {
+		if strings.HasPrefix(strings.ToLower(name), prefix) {
+			return fmt.Sprintf("the setting %s has no effect; SHOW PROPERTIES lists the ones that have", syntax.Shorten(name)), nil
+		}
+	}
+	return "", fmt.Errorf("the setting %s is unknown; %s", syntax.Shorten(name), syntax.Suggest(name, known, "SHOW PROPERTIES lists them"))
+}
+
+// With returns new settings in which each layer overrides the ones before it.
+func (s Settings) With(layers ...Settings) Settings {
+	out := Settings{}
+	for _, layer := range append([]Settings{s}, layers...) {
+		maps.Copy(out, layer)
+	}
+	return out
+}
+
+// String returns a value or its default.
+func (s Settings) String(name string) string {
+	if value, ok := s[name]; ok {
+		return value
+	}
+	key, _ := find(name)
+	return key.Default
+}
+
+// Int is String for a number.
+func (s Settings) Int(name string) int {
+	n, _ := strconv.Atoi(s.String(name)) // Set has checked it
+	return n
+}
+
+// Bool is String for true or false.
+func (s Settings) Bool(name string) bool { return s.String(name) == "true" }
