@@ -29,7 +29,8 @@ const (
 	// It includes misspellings of "password".
 	secretNames = `(?i)(pas+w[or]*[dt]|pwd|\.pass|passphrase|secret|secret\.(access\.)?key|\.token|api\.?key|credentials|` +
 		`jaas\.config|user\.info|keystore\.key|\.key\.pem|private\.key|authorization)$`
-	passwordsInURLs = `(?i)://[^/:@\s]*:([^/\s]*)@|[?&;](?:ssl)?(?:password|pwd)=([^&;\s]*)`
+	passwordsInURLs = `(?i)://[^/:@\s]*:([^/\s]*)@|` +
+		`[?&;](?:[\w.-]*(?:password|pwd|token|secret|api[_-]?key|signature)|sig)=([^&;\s]*)`
 )
 
 // Redact returns a configuration without its secrets. References to config providers stay, since they only say where a secret is.
