@@ -160,6 +160,9 @@ func dial(ctx context.Context, env connect.Env, s session) (*connection, error) 
 
 func connectError(err error) error {
 	err = fmt.Errorf("connect to the MQTT broker: %w", err)
+	if errors.Is(err, packets.ErrorRefusedNotAuthorised) || errors.Is(err, packets.ErrorRefusedBadUsernameOrPassword) {
+		return fmt.Errorf("%w; check mqtt.username and mqtt.password", err)
+	}
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	if !untrusted && (errors.Is(err, packets.ErrorNetworkError) || errors.Is(err, packets.ErrorRefusedServerUnavailable)) {
 		return connect.Retriable(err)

@@ -66,7 +66,7 @@ func TestADryRunLeavesTheSessionAlone(t *testing.T) {
 
 func TestARefusalIsNotAnOutage(t *testing.T) {
 	for line, want := range map[string]string{
-		"mqtt.username=stranger": "not Authorized",
+		"mqtt.username=stranger": "not Authorized; check mqtt.username",
 		"mqtt.topics=forbidden":  "subscription to forbidden",
 	} {
 		_, err := pollOnce(t, connecttest.SourceEnv(t, Source{}, connecttest.Config(newBroker(t, 1).uri, "mqtt.topics=#", line)))
