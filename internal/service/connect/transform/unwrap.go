@@ -10,15 +10,21 @@ import (
 	"github.com/klamm/klamm/internal/service/connect/values"
 )
 
-const keyDeleteMode = "delete.tombstone.handling.mode"
+const (
+	keyDeleteMode     = "delete.tombstone.handling.mode"
+	keyOldDeleteMode  = "delete.handling.mode"
+	keyDropTombstones = "drop.tombstones"
+)
 
 // debeziumPlugins returns the transforms for change events.
 func debeziumPlugins() []Plugin {
 	plugin := func(name string, open func(connect.Config) (transform, error), keys []connect.Key) Plugin {
 		return Plugin{Definition: connect.Definition{Class: "io.debezium.transforms." + name, Keys: keys}, newTransform: open}
 	}
+	unwrap := plugin("ExtractNewRecordState", extractNewRecordState, unwrapKeys())
+	unwrap.Definition.Validate = checkOldDeleteKeys
 	return []Plugin{
-		plugin("ExtractNewRecordState", extractNewRecordState, unwrapKeys()),
+		unwrap,
 		plugin("ByLogicalTableRouter", byLogicalTableRouter, tableRouterKeys()),
 		plugin("outbox.EventRouter", eventRouter, outboxKeys()),
 	}
@@ -45,9 +51,35 @@ func unwrapKeys() []connect.Key {
 		{Name: "route.by.field", Doc: "The column whose value becomes the topic."},
 		useDefaultsKey(),
 		{Name: "drop.fields.header.name", Unsupported: "use ReplaceField"},
-		{Name: "drop.tombstones", Unsupported: "use " + keyDeleteMode},
-		{Name: "delete.handling.mode", Unsupported: "use " + keyDeleteMode},
+		{Name: keyDropTombstones, Type: connect.KeyBoolean, Importance: connect.Low, Doc: "Replaced by " + keyDeleteMode + "."},
+		{Name: keyOldDeleteMode, Values: []string{"drop", "none", "rewrite"}, Importance: connect.Low, Doc: "Replaced by " + keyDeleteMode + "."},
 	}
+}
+
+// checkOldDeleteKeys accepts the keys of Debezium 2 if they ask for what happens anyway. Debezium 3.7 ignores them, so a file alone
+// does not say which behavior its topics have had.
+func checkOldDeleteKeys(config connect.Config) error {
+	key := keyOldDeleteMode
+	if config.String(key) == "" {
+		if key = keyDropTombstones; config.String(key) == "" {
+			return nil
+		}
+	}
+	keepsTombstones := strings.EqualFold(config.String(keyDropTombstones), "false")
+	mode := "drop"
+	switch old := config.String(keyOldDeleteMode); {
+	case old == "rewrite" && keepsTombstones:
+		mode = "rewrite-with-tombstone"
+	case old == "rewrite":
+		mode = "rewrite"
+	case old == "none" || keepsTombstones:
+		mode = "tombstone"
+	}
+	if mode == config.String(keyDeleteMode) {
+		return nil
+	}
+	reason := fmt.Sprintf("Debezium has replaced this key; for the same result, set %s=%s", keyDeleteMode, mode)
+	return &connect.KeyError{Key: key, Reason: reason}
 }
 
 // eventField is a field of the envelope, or of a struct in it, and its new name.
