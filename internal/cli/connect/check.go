@@ -3,6 +3,7 @@ package connect
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"math"
 	"time"
 
@@ -50,7 +51,8 @@ the first records after transforms, whatever its offsets are. Nothing is written
 		}
 		ctx, cancel := context.WithTimeout(c.Context(), a.Timeout()+*wait)
 		defer cancel()
-		records, err := task.Check{Worker: worker, Config: config, Records: int(*count), Wait: *wait, Logger: w.Env.Logger}.Run(ctx)
+		log := slog.New(warnings{app: a})
+		records, err := task.Check{Worker: worker, Config: config, Records: int(*count), Wait: *wait, Logger: log}.Run(ctx)
 		if err != nil {
 			return &failure.Error{Code: failure.CodeUnhealthy, What: "connector " + parsed.Name + " would not work", Why: err.Error()}
 		}

@@ -82,7 +82,7 @@ func (k Check) Run(ctx context.Context) (records []connect.Record, err error) {
 			records, err = k.readTopics(ctx, c)
 		} else if records, err = k.readSource(ctx, c); err == nil {
 			topics := client.Map(records, func(r connect.Record) string { return r.Topic })
-			err = checkRights(ctx, c, "producer", kmsg.ACLOperationWrite, topics)
+			err = k.checkRights(ctx, c, "producer", kmsg.ACLOperationWrite, topics)
 		}
 		return err
 	})
@@ -139,7 +139,7 @@ func (k Check) readSource(ctx context.Context, c *spec.Connector) (records []con
 }
 
 func (k Check) readTopics(ctx context.Context, c *spec.Connector) (records []connect.Record, err error) {
-	if err := checkRights(ctx, c, "consumer", kmsg.ACLOperationRead, c.Config.List("topics")); err != nil {
+	if err := k.checkRights(ctx, c, "consumer", kmsg.ACLOperationRead, c.Config.List("topics")); err != nil {
 		return nil, err
 	}
 	cl, err := dial(ctx, c, "consumer", 0, append(subscription(c), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
@@ -164,7 +164,7 @@ func (k Check) readTopics(ctx context.Context, c *spec.Connector) (records []con
 }
 
 // checkRights asks the cluster whether a connector's client may use topics, which need not exist.
-func checkRights(ctx context.Context, c *spec.Connector, kind string, operation kmsg.ACLOperation, topics []string) error {
+func (k Check) checkRights(ctx context.Context, c *spec.Connector, kind string, operation kmsg.ACLOperation, topics []string) error {
 	q := kmsg.NewPtrMetadataRequest()
 	q.IncludeTopicAuthorizedOperations, q.Topics = true, []kmsg.MetadataRequestTopic{}
 	slices.Sort(topics)
@@ -180,6 +180,9 @@ func checkRights(ctx context.Context, c *spec.Connector, kind string, operation 
 			return err
 		}
 		for _, t := range resp.Topics {
+			if operation == kmsg.ACLOperationRead && t.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+				k.Logger.Warn("a topic does not exist yet", "event", "connect_topic_missing", "topic", client.Deref(t.Topic))
+			}
 			lacks := t.AuthorizedOperations >= 0 && t.AuthorizedOperations&(1<<operation) == 0 // negative if the broker does not say
 			if lacks || t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
 				return fmt.Errorf("the connector's %s lacks the right %s on topic %s; see klamm acl grant --help",

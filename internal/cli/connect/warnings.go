@@ -1,0 +1,40 @@
+package connect
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/internal/cli/app"
+)
+
+// warnings is a log handler that prints a connector's warnings as a command's own.
+type warnings struct {
+	app   *app.App
+	attrs []slog.Attr
+}
+
+func (warnings) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelWarn }
+
+func (w warnings) Handle(_ context.Context, r slog.Record) error {
+	r = r.Clone()
+	r.AddAttrs(w.attrs...)
+	var details []string
+	for attr := range r.Attrs {
+		if attr.Key != "event" {
+			details = append(details, attr.String())
+		}
+	}
+	if details != nil {
+		r.Message += " (" + strings.Join(details, ", ") + ")"
+	}
+	w.app.Say("warning: %s", r.Message)
+	return nil
+}
+
+func (w warnings) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return warnings{w.app, slices.Concat(w.attrs, attrs)}
+}
+
+func (w warnings) WithGroup(string) slog.Handler { return w }
