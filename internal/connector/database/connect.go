@@ -1,6 +1,8 @@
 package database
 
 import (
+	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,8 +12,19 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// explainConnect shortens a driver's error about connecting to one line, and adds a remedy if the login was refused.
-func explainConnect(err error) error {
+// Ping connects. It gives up on a server that accepts the connection and then says nothing, as another kind of server may.
+func Ping(ctx context.Context, db *sql.DB) error {
+	limited, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	err := db.PingContext(limited)
+	if err != nil && errors.Is(limited.Err(), context.DeadlineExceeded) {
+		return errors.New("the server does not answer; check its host and port")
+	}
+	return err
+}
+
+// ExplainConnect shortens a driver's error about connecting to one line, and adds a remedy if the login was refused.
+func ExplainConnect(err error, userKey, passwordKey string) error {
 	var state string
 	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok {
 		err, state = refusal, refusal.Code
@@ -23,7 +36,7 @@ func explainConnect(err error) error {
 		return errors.New(strings.Join(lines, "; "))
 	}
 	if strings.HasPrefix(state, "28") { // invalid authorization
-		return fmt.Errorf("%w; check %s and %s", err, keyUser, keyPassword)
+		return fmt.Errorf("%w; check %s and %s", err, userKey, passwordKey)
 	}
 	return err
 }

@@ -1,10 +1,14 @@
 package database
 
 import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
 	"fmt"
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
@@ -53,4 +57,22 @@ func TestARefusedConnectionHasItsReasonOnOneLine(t *testing.T) {
 			t.Errorf("%s: retriable is %t", code, connect.IsRetriable(err))
 		}
 	}
+}
+
+// silentServer never finishes a login.
+type silentServer struct{ driver.Connector }
+
+func (silentServer) Connect(ctx context.Context) (driver.Conn, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestPingGivesUpOnASilentServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := sql.OpenDB(silentServer{})
+		defer db.Close()
+		if err := Ping(t.Context(), db); !IsMySQLOutage(err) || !strings.Contains(fmt.Sprint(err), "check its host and port") {
+			t.Errorf("got %v", err)
+		}
+	})
 }

@@ -88,11 +88,9 @@ func Open(ctx context.Context, env connect.Env, readOnly bool) (*DB, error) {
 		return nil, fmt.Errorf("%s: %w", keyURL, err)
 	}
 	db.SetMaxOpenConns(1)
-	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
-	defer cancel()
-	if err := db.PingContext(ctx); err != nil {
+	if err := Ping(ctx, db.DB); err != nil {
 		_ = db.Close()
-		return nil, db.Wrap(fmt.Sprintf("connect to %s at %s", dialect.Name, u.Host+u.Path), explainConnect(err))
+		return nil, db.Wrap(fmt.Sprintf("connect to %s at %s", dialect.Name, u.Host+u.Path), ExplainConnect(err, keyUser, keyPassword))
 	}
 	return db, nil
 }

@@ -33,7 +33,7 @@ type customKey struct{ table, columns patterns }
 func parseFilters(config connect.Config, namespace string) (f Filters, err error) {
 	compile := func(key string, texts []string) (compiled patterns) {
 		for _, text := range texts {
-			pattern, problem := regexp.Compile(`(?i)^(?:` + strings.TrimSpace(text) + `)$`)
+			pattern, problem := compilePattern(text)
 			if problem != nil {
 				reason := fmt.Sprintf("%q is not a valid pattern; lookarounds and backreferences are not available", text)
 				err = errors.Join(err, &connect.KeyError{Key: key, Reason: reason})
@@ -50,7 +50,7 @@ func parseFilters(config connect.Config, namespace string) (f Filters, err error
 		return filter{compile(include, config.List(include)), compile(exclude, config.List(exclude))}
 	}
 	f.schemas, f.tables, f.columns = pair(namespace), pair("table"), pair("column")
-	f.snapshot = compile(keySnapshotTables, config.List(keySnapshotTables))
+	f.snapshot = compile(KeySnapshotTables, config.List(KeySnapshotTables))
 	for entry := range strings.SplitSeq(config.String(keyKeyColumns), ";") {
 		if table, columns, ok := strings.Cut(entry, ":"); ok {
 			f.keys = append(f.keys, customKey{compile(keyKeyColumns, []string{table}), compile(keyKeyColumns, strings.Split(columns, ","))})
@@ -59,6 +59,10 @@ func parseFilters(config connect.Config, namespace string) (f Filters, err error
 		}
 	}
 	return f, err
+}
+
+func compilePattern(text string) (*regexp.Regexp, error) {
+	return regexp.Compile(`(?i)^(?:` + strings.TrimSpace(text) + `)$`)
 }
 
 func (p patterns) match(name string) bool {

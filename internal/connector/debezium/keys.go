@@ -18,6 +18,7 @@ const (
 	KeyUser           = "database.user"
 	KeyPassword       = "database.password"
 	KeySnapshotMode   = "snapshot.mode"
+	KeySnapshotTables = "snapshot.include.collection.list"
 	KeyBatchSize      = "max.batch.size"
 	KeyDecimalMode    = "decimal.handling.mode"
 	KeyTimeMode       = "time.precision.mode"
@@ -34,7 +35,6 @@ const (
 	keyTombstones      = "tombstones.on.delete"
 	keySkipped         = "skipped.operations"
 	keyKeyColumns      = "message.key.columns"
-	keySnapshotTables  = "snapshot.include.collection.list"
 	keySchemaNames     = "schema.name.adjustment.mode"
 	keyFieldNames      = "field.name.adjustment.mode"
 	keyHeaders         = "extended.headers.enabled"
@@ -70,8 +70,8 @@ func (f Flavor) Keys() []connect.Key {
 			Name: keyPrefix, Required: true, Importance: connect.High, Validate: validatePrefix,
 			Doc: "The first part of each topic's name. It also names the connector's offset.",
 		},
-		choice(KeySnapshotMode, "Whether the first start copies the existing rows.", "initial", "no_data", "never"),
-		{Name: keySnapshotTables, Type: connect.KeyList, Doc: "Patterns for the captured tables that the snapshot copies."},
+		choice(KeySnapshotMode, "Whether the first start copies the existing rows.", "initial", "no_data", "schema_only", "never"),
+		{Name: KeySnapshotTables, Type: connect.KeyList, Doc: "Patterns for the captured tables that the snapshot copies."},
 		{Name: KeyBatchSize, Type: connect.KeyInt, Default: "2048", Validate: connect.AtLeast(1), Doc: "The records in one commit."},
 		choice(KeyDecimalMode, "The type of decimal numbers.", "precise", "double", "string"),
 		choice(KeyTimeMode, "The types of dates and times.", "adaptive", "adaptive_time_microseconds", "connect"),

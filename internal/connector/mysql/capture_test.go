@@ -272,6 +272,10 @@ func TestModesWithoutASnapshotAndHeartbeats(t *testing.T) {
 	f.expect(f.drain(), "c[2 b]")
 	f.crash()
 	f.offset = nil
+	f.set("snapshot.mode=schema_only", "heartbeat.interval.ms=0")
+	f.expect(f.drain(), "")
+	f.crash()
+	f.offset = nil
 	f.set("snapshot.mode=never", "heartbeat.interval.ms=0")
 	f.expect(f.drain(), "c[1 a] c[2 b]")
 }
@@ -295,4 +299,35 @@ func TestMemoryDoesNotGrowWithATableOrATransaction(t *testing.T) {
 			t.Fatalf("the heap has %d bytes after %d rows", stats.HeapAlloc, seen)
 		}
 	}
+}
+
+func TestASnapshotRefusesTablesThatTheUserCannotSee(t *testing.T) {
+	f := newFixture(t)
+	const user = " $DB@'127.0.0.1'"
+	f.exec(items, "CREATE TABLE other (id int PRIMARY KEY)", "CREATE USER"+user+" IDENTIFIED BY 'secret'")
+	defer f.exec("DROP USER" + user)
+	f.exec("GRANT REPLICATION CLIENT, REPLICATION SLAVE, RELOAD ON *.* TO" + user)
+	f.set("database.user="+f.name, "database.password=secret")
+	refused := func(words ...string) {
+		t.Helper()
+		f.fails(mysql.Source{}.Check(f.ctx, f.env()), words...)
+		f.fails(f.open(f.env()), words...)
+		f.crash()
+	}
+	refused("database.include.list", "grant SELECT")
+	f.exec("GRANT SELECT ON $DB.other TO" + user)
+	f.set("table.include.list=" + f.name + ".other," + f.name + `\.items`)
+	refused("table.include.list", "items", "grant SELECT")
+
+	f.exec("GRANT SELECT ON $DB.* TO" + user)
+	f.set("table.include.list="+f.name+".items,"+f.name+".later", "column.exclude.list=items.name")
+	f.ok(mysql.Source{}.Check(f.ctx, f.env()))
+	log := f.log.String()
+	if strings.Count(log, "\n") != 2 || !strings.Contains(log, ".later") || !strings.Contains(log, "pattern=items.name") {
+		t.Errorf("the warnings are %q", log)
+	}
+	f.ok(f.open(f.env()))
+	f.exec("GRANT SELECT ON *.* TO" + user)
+	f.set("table.include.list=items")
+	f.fails(mysql.Source{}.Check(f.ctx, f.env()), "DATABASE.TABLE")
 }

@@ -23,6 +23,7 @@ const (
 	errLoginDenied    = 1045
 	errUnknownColumn  = 1054
 	errSyntax         = 1064
+	errTableDenied    = 1142
 	errNoRight        = 1227
 	errReadingLog     = 1236
 	errTableChanged   = 1412
@@ -49,9 +50,7 @@ func openServer(ctx context.Context, env connect.Env, flavor debezium.Flavor) (*
 		return nil, err
 	}
 	s := &server{Env: env, db: db, events: events}
-	if err = db.PingContext(ctx); errorNumber(err) == errLoginDenied {
-		err = fmt.Errorf("%w; check %s and %s", err, debezium.KeyUser, debezium.KeyPassword)
-	}
+	err = database.ExplainConnect(database.Ping(ctx, db), debezium.KeyUser, debezium.KeyPassword)
 	if err = wrap("connect to "+address(env.Config), err); err == nil {
 		err = s.readSettings(ctx)
 	}
@@ -125,17 +124,6 @@ func checkSettings(settings map[string]string, serverID string) error {
 		}
 	}
 	return errors.Join(problems...)
-}
-
-// check reads the start of the log and of each table.
-func (s *server) check(ctx context.Context) error {
-	end, err := s.endOfLog(ctx, s.db)
-	if err != nil {
-		return err
-	}
-	_, logErr := s.identify(ctx, end.file)
-	tables, err := s.snapshotTables(ctx)
-	return errors.Join(logErr, err, touch(ctx, s.db, tables))
 }
 
 // endOfLog returns the position after the last transaction.

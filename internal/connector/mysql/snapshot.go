@@ -58,6 +58,11 @@ func (n *snapshot) begin(ctx context.Context) (err error) {
 	if n.waiting, err = n.remaining(ctx); err != nil {
 		return err
 	}
+	if n.from == nil {
+		if err := n.refuseHiddenTables(ctx, n.waiting); err != nil {
+			return err
+		}
+	}
 	if err := n.startTransaction(ctx); err != nil {
 		return err
 	}

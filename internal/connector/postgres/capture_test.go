@@ -251,3 +251,44 @@ func TestMemoryDoesNotGrowWithATableOrATransaction(t *testing.T) {
 		}
 	}
 }
+
+func TestASecondConnectorTakesNothingFromTheFirst(t *testing.T) {
+	f := newFixture(t, "publication.autocreate.mode=filtered", "table.include.list=public.items")
+	f.exec(items, "CREATE TABLE other (id int PRIMARY KEY)")
+	f.drain()
+	f.exec("INSERT INTO items VALUES (1, 'a')")
+	f.expect(f.drain(), "c[1 a]")
+
+	second := &fixture{T: t, ctx: f.ctx, conn: f.conn, name: f.name, properties: maps.Clone(f.properties)}
+	second.set("table.include.list=public.other")
+	f.ok(postgres.Source{}.Check(f.ctx, second.env()))
+	if !strings.Contains(second.log.String(), "connect_slot_active") {
+		t.Errorf("the check of a slot that is in use gives the warnings %q", &second.log)
+	}
+	if err := second.open(second.env()); !connect.IsRetriable(err) || !strings.Contains(err.Error(), "slot.name") {
+		t.Errorf("a first start on a slot that is in use gives %v", err)
+	}
+	second.set("slot.name=" + f.name + "_2")
+	f.ok(second.open(second.env()))
+	f.ok(second.task.Close())
+	f.exec("INSERT INTO items VALUES (2, 'b')")
+	f.expect(f.drain(), "c[2 b]")
+}
+
+func TestCheckWarnsOfPatternsThatMatchNothing(t *testing.T) {
+	f := newFixture(t, "table.include.list=public.items,public.itmes", "column.exclude.list=public.items.name,items.id")
+	f.exec(items)
+	f.ok(postgres.Source{}.Check(f.ctx, f.env()))
+	log := f.log.String()
+	if strings.Count(log, "\n") != 2 || !strings.Contains(log, "pattern=public.itmes") || !strings.Contains(log, "pattern=items.id") {
+		t.Errorf("the warnings are %q", log)
+	}
+}
+
+func TestAFailedConnectionHasItsReasonOnOneLine(t *testing.T) {
+	f := newFixture(t, "database.password=wrong")
+	err := postgres.Source{}.Check(f.ctx, f.env())
+	if f.fails(err, "password authentication failed", "check database.user"); strings.Contains(err.Error(), "\n") {
+		t.Errorf("the error is %q", err)
+	}
+}

@@ -58,7 +58,7 @@ func (Source) Definition() connect.Definition {
 		{Name: keyPublication, Default: "dbz_publication", Doc: "The publication that lists the tables for the log."},
 		{
 			Name: keyAutocreate, Default: "all_tables", Values: []string{"all_tables", "filtered", "no_tables", "disabled"},
-			Doc: "The tables of the publication, if the connector has to create it. With filtered, each start updates them.",
+			Doc: "The tables of the publication, if the connector has to create it. With filtered, each start adds the missing ones.",
 		},
 		{Name: keyViaRoot, Type: connect.KeyBoolean, Default: "false", Doc: "Whether a new publication names partitions by their root."},
 		{

@@ -27,6 +27,7 @@ type fixture struct {
 	task       connect.SourceTask
 	offset     map[string]any
 	progress   []connect.Progress
+	log        strings.Builder
 }
 
 // newFixture needs the URL of a superuser in KLAMM_TEST_POSTGRES, which interop/debezium sets.
@@ -91,7 +92,7 @@ func (f *fixture) value(query string) (text string) {
 func (f *fixture) env() connect.Env {
 	config, err := postgres.Source{}.Definition().Parse(f.properties)
 	f.ok(err)
-	return connect.Env{Config: config, Logger: slog.New(slog.DiscardHandler)}
+	return connect.Env{Config: config, Logger: slog.New(slog.NewTextHandler(&f.log, nil))}
 }
 
 func (f *fixture) open(env connect.Env) (err error) {

@@ -52,7 +52,7 @@ func openServer(ctx context.Context, env connect.Env) (*server, error) {
 		"standard_conforming_strings": "on", "row_security": "off", "statement_timeout": "0", "idle_in_transaction_session_timeout": "0",
 	})
 	if s.conn, err = pgx.ConnectConfig(ctx, config); err != nil {
-		return nil, wrap("connect to PostgreSQL at "+host, err)
+		return nil, wrapConnect("connect to PostgreSQL at "+host, err)
 	}
 	return s, nil
 }
@@ -64,7 +64,7 @@ func (s *server) openReplication(ctx context.Context) (*pgconn.PgConn, error) {
 	config := s.conn.Config()
 	config.RuntimeParams["replication"] = "database"
 	conn, err := pgconn.ConnectConfig(ctx, &config.Config)
-	return conn, wrap("connect for replication, which needs a user with the attribute REPLICATION", err)
+	return conn, wrapConnect("connect for replication, which needs a user with the attribute REPLICATION", err)
 }
 
 func hangUp(conn *pgconn.PgConn) {
@@ -81,10 +81,18 @@ func wrap(action string, err error) error {
 	err = fmt.Errorf("%s: %w", action, err)
 	// A slot stays in use until the server notices that the previous task is gone.
 	const objectInUse = "55006"
-	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && refusal.Code == objectInUse || database.IsPostgresOutage(err) {
+	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && refusal.Code == objectInUse {
+		return connect.Retriable(fmt.Errorf("%w; %s", err, ownSlot))
+	}
+	if database.IsPostgresOutage(err) {
 		return connect.Retriable(err)
 	}
 	return err
+}
+
+// wrapConnect is wrap for an attempt to connect.
+func wrapConnect(action string, err error) error {
+	return wrap(action, database.ExplainConnect(err, debezium.KeyUser, debezium.KeyPassword))
 }
 
 // query returns the rows of a query as structs, whose exported fields are in the order of the columns.

@@ -42,24 +42,25 @@ func (s *server) planPublication(ctx context.Context) (p publication, err error)
 	if err != nil {
 		return p, err
 	}
-	var tables []string
+	var tables []string // those of unpublished, quoted
 	var unpublished []relation
 	for _, r := range all {
 		if s.events.Captures(r.name()) {
-			p.captured, tables = append(p.captured, r), append(tables, r.quoted())
+			p.captured = append(p.captured, r)
 			if !slices.Contains(published, r.name()) {
-				unpublished = append(unpublished, r)
+				unpublished, tables = append(unpublished, r), append(tables, r.quoted())
 			}
 		}
 	}
 	create, with := "CREATE PUBLICATION "+quote(name), fmt.Sprintf(" WITH (publish_via_partition_root = %t)", p.viaRoot)
 	switch filtered := mode == "filtered" && !(p.exists && found[0].All); {
-	case filtered && len(tables) == 0:
+	case filtered && len(p.captured) == 0:
 		return p, errNoTables
 	case filtered && !p.exists:
 		p.statement, p.added = create+" FOR TABLE "+strings.Join(tables, ", ")+with, unpublished
-	case filtered && (len(unpublished) > 0 || len(published) != len(tables)):
-		p.statement, p.added = "ALTER PUBLICATION "+quote(name)+" SET TABLE "+strings.Join(tables, ", "), unpublished
+	case filtered && len(unpublished) > 0:
+		// Debezium also removes the other tables. A connector that shares the publication would then silently lose their changes.
+		p.statement, p.added = "ALTER PUBLICATION "+quote(name)+" ADD TABLE "+strings.Join(tables, ", "), unpublished
 	case p.exists:
 		p.missing = names(unpublished, func(relation) bool { return true })
 	case mode == "all_tables":
@@ -99,7 +100,7 @@ func list(names []string) string {
 // slot is a replication slot.
 type slot struct {
 	Database, Plugin string
-	Lost             bool
+	Lost, Active     bool
 	// The server keeps the log from Restart, and sends the transactions that commit from Confirmed.
 	Restart, Confirmed pglogrepl.LSN
 }
@@ -108,7 +109,7 @@ type slot struct {
 func (s *server) readSlot(ctx context.Context) (*slot, error) {
 	name := s.Config.String(keySlot)
 	found, err := query[slot](ctx, s.conn, "the replication slot", `
-		SELECT coalesce(database, ''), coalesce(plugin, ''), coalesce(wal_status = 'lost', false),
+		SELECT coalesce(database, ''), coalesce(plugin, ''), coalesce(wal_status = 'lost', false), active,
 			coalesce(restart_lsn, '0/0')::text, coalesce(confirmed_flush_lsn, '0/0')::text
 		FROM pg_replication_slots WHERE slot_name = $1`, name)
 	switch {
@@ -121,6 +122,8 @@ func (s *server) readSlot(ctx context.Context) (*slot, error) {
 	}
 	return &found[0], nil
 }
+
+const ownSlot = "if another connector uses the slot, set another " + keySlot
 
 const slotIsAhead = "is ahead of the connector's offset: it was recreated, or another client has used it"
 
@@ -175,9 +178,13 @@ func (s *server) check(ctx context.Context) error {
 	if slot == nil && slotErr == nil && settings.FreeSlots < 1 {
 		problems = append(problems, errors.New("the server has no free replication slot; raise max_replication_slots"))
 	}
+	if slot != nil && slot.Active {
+		s.Logger.Warn("the replication slot is in use; "+ownSlot, "event", "connect_slot_active", "slot", s.Config.String(keySlot))
+	}
 	if len(p.captured) == 0 && publicationErr == nil {
 		problems = append(problems, errNoTables)
 	}
+	problems = append(problems, debezium.WarnOfUnmatched(s.Env, func(kind string) ([]string, error) { return s.wholeNames(ctx, kind) }))
 	switch {
 	case p.statement == "" || settings.Super:
 	case s.Config.String(keyAutocreate) == "all_tables":
@@ -195,6 +202,19 @@ func (s *server) check(ctx context.Context) error {
 		report("the user may not read %s; grant SELECT on it and USAGE on its schema", names(p.captured, unreadable))
 	}
 	return errors.Join(problems...)
+}
+
+// wholeNames returns the names of all tables or columns, as patterns match them.
+func (s *server) wholeNames(ctx context.Context, kind string) ([]string, error) {
+	found, err := query[struct{ Names []string }](ctx, s.conn, "the "+kind+"s", `
+		SELECT array_agg(DISTINCT concat_ws('.', n.nspname, c.relname, a.attname))
+		FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+			LEFT JOIN pg_attribute a ON $1 AND a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
+		WHERE c.relkind IN ('r', 'p')`, kind == "column")
+	if err != nil {
+		return nil, err
+	}
+	return found[0].Names, nil
 }
 
 func (s *server) wantsSnapshot() bool { return s.Config.String(debezium.KeySnapshotMode) == "initial" }

@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"strings"
 
 	"github.com/jackc/pglogrepl"
@@ -38,6 +39,9 @@ func (t *task) start(ctx context.Context, offset map[string]any) error {
 		if err := t.resume(*stored, slot); err != nil {
 			return err
 		}
+	} else if slot != nil && slot.Active && !t.DryRun {
+		// The reader may also be this connector's previous task, which the server has not missed yet.
+		return connect.Retriable(fmt.Errorf("the replication slot %s is in use; %s", t.Config.String(keySlot), ownSlot))
 	}
 	p, err := t.planPublication(ctx)
 	if err != nil {

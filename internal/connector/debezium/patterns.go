@@ -1,0 +1,37 @@
+package debezium
+
+import (
+	"slices"
+
+	"github.com/klamm/klamm/connect"
+)
+
+// Unmatched returns the patterns of a valid list key that match none of the names.
+func Unmatched(config connect.Config, key string, names []string) []string {
+	return slices.DeleteFunc(config.List(key), func(text string) bool {
+		pattern, err := compilePattern(text)
+		return err != nil || slices.ContainsFunc(names, pattern.MatchString)
+	})
+}
+
+// WarnOfUnmatched warns of each pattern for tables or columns that matches nothing, and so may be misspelt. If there are patterns of a
+// kind, "table" or "column", it calls list for all whole names of that kind.
+func WarnOfUnmatched(env connect.Env, list func(kind string) ([]string, error)) error {
+	examples := map[string]string{"table": "shop.orders", "column": "shop.orders.note"}
+	for _, kind := range []string{"table", "column"} {
+		for _, key := range []string{kind + ".include.list", kind + ".exclude.list"} {
+			if env.Config.String(key) == "" {
+				continue
+			}
+			names, err := list(kind)
+			if err != nil {
+				return err
+			}
+			for _, text := range Unmatched(env.Config, key, names) {
+				env.Logger.Warn("a pattern matches nothing; it must match a whole name", "event", "connect_pattern_unmatched",
+					"key", key, "pattern", text, "example", examples[kind])
+			}
+		}
+	}
+	return nil
+}
