@@ -38,6 +38,8 @@ type Options struct {
 	QueryMemoryBytes, TotalMemoryBytes int64
 	// OnFault is told about the faults of pull and push queries, by their goroutines. It may be nil.
 	OnFault func(queryID string, f exec.Fault)
+	// StateOf says how a persistent query that is not paused is doing. It is nil unless this process runs them.
+	StateOf func(*catalog.Query) QueryState
 }
 
 // Engine is what the sessions of one process share. It is safe for concurrent use.
@@ -60,6 +62,8 @@ type Session struct {
 	*Engine
 	// Cluster acts with the user's rights.
 	Cluster Cluster
+	// Connect carries out the statements about connectors, unless it is zero.
+	Connect Connect
 	// Overrides are from SET, and Variables from DEFINE.
 	Overrides settings.Settings
 	Variables map[string]string
@@ -78,7 +82,7 @@ type Statement struct {
 	Params int
 }
 
-// Result is a *Status, a *Query, or what SHOW, DESCRIBE and the like have found.
+// Result is a *Status, a *Query, a *Printout or a Listing.
 type Result interface{ isResult() }
 
 // Status is the result of a statement that returns no rows.

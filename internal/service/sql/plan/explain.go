@@ -1,0 +1,173 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/internal/service/sql/check"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+// Explain returns the steps as a tree, one on each line. A step gets its rows from the ones that are indented below it.
+func (p *Plan) Explain() string {
+	fields := make([]string, len(p.Columns))
+	for i, c := range p.Columns {
+		fields[i] = c.Field.String()
+	}
+	head := fmt.Sprintf("%s query: %s", p.Mode, strings.Join(fields, ", "))
+	if p.Sink != nil {
+		head = fmt.Sprintf("WRITE %s to topic %s: %s", p.Sink.Noun(), p.Sink.Topic, Describe(p.Sink.Columns))
+	}
+	lines, _ := explainStep(p.Root, len(p.Sources()) > 1)
+	return head + "\n  " + strings.Join(lines, "\n  ") + "\n"
+}
+
+// labels says what each column of a row holds. A stored plan has no names for them.
+type labels []string
+
+func (l labels) at(index int) string {
+	if index < len(l) {
+		return l[index]
+	}
+	return fmt.Sprint("#", index)
+}
+
+func explainStep(s *Step, qualify bool) (lines []string, out labels) {
+	var in, right labels
+	for i, input := range s.Inputs {
+		below, columns := explainStep(input, qualify)
+		for _, line := range below {
+			lines = append(lines, "  "+line)
+		}
+		columns = append(columns, make(labels, max(input.Width-len(columns), 0))...)[:input.Width]
+		if in = append(in, columns...); i == 1 {
+			right = columns
+		}
+	}
+	out, exprs := in, in.all(s.Exprs)
+	text := exprs.String()
+	switch s.Op {
+	case Read:
+		text, out = explainRead(s, qualify)
+	case Filter:
+		text = in.expr(s.Condition)
+	case Project:
+		out = exprs
+	case Explode:
+		out = slices.Concat(in, exprs)
+	case Rekey:
+		if s.Repartition {
+			text += ", through an internal topic"
+		}
+	case Join:
+		text, out = explainJoin(s, in, right), slices.Concat(in, labels{"ROWKEY"})
+	case Aggregate:
+		out = slices.Concat(exprs, in.all(s.Aggregates), labels{"WINDOWSTART", "WINDOWEND"})
+		text = explainAggregate(s, in, out)
+	case Sort:
+		var keys labels
+		for _, o := range s.Order {
+			if keys = append(keys, in.at(o.Column)); o.Descending {
+				keys[len(keys)-1] += " DESC"
+			}
+		}
+		text = keys.String()
+	case Limit:
+		if text = "ALL"; s.Limit >= 0 {
+			text = fmt.Sprint(s.Limit)
+		}
+		if s.Offset > 0 {
+			text += fmt.Sprint(" OFFSET ", s.Offset)
+		}
+	}
+	return append([]string{strings.TrimSpace(string(s.Op) + " " + text)}, lines...), out
+}
+
+func explainRead(s *Step, qualify bool) (text string, out labels) {
+	for _, c := range s.Source.Scope("") {
+		if qualify {
+			c.Name = s.Source.Name + "." + c.Name
+		}
+		out = append(out, c.Name)
+	}
+	if text = s.Source.Noun(); !s.Source.Inferred {
+		text += " from topic " + s.Source.Topic
+	}
+	return fmt.Sprintf("%s as %s", text, s.Source.Value.Format), out
+}
+
+func explainJoin(s *Step, in, right labels) string {
+	text := string(s.Kind) + " on the keys"
+	if len(s.Exprs) > 0 {
+		text = fmt.Sprintf("%s on %s = %s", s.Kind, in.all(s.Exprs), cmp.Or(right.all(s.RightExprs).String(), "the key"))
+	}
+	if s.Within != nil {
+		text += fmt.Sprintf(" within %s before and %s after", s.Within.Before, s.Within.After)
+	}
+	if s.Condition != nil {
+		text += " and " + in.expr(s.Condition)
+	}
+	return text
+}
+
+func explainAggregate(s *Step, in, out labels) string {
+	text := in.all(s.Aggregates).String()
+	if len(s.Exprs) > 0 {
+		text += " by " + in.all(s.Exprs).String()
+	}
+	if w := s.Window; w != nil && w.Kind == syntax.Counting {
+		text += fmt.Sprintf(" in windows of %d rows", w.Rows)
+	} else if w != nil {
+		text += fmt.Sprintf(" in %s windows of %s", w.Kind, w.Size)
+	}
+	if s.Condition != nil {
+		text += " having " + out.expr(s.Condition)
+	}
+	if s.Final {
+		text += ", only final results"
+	}
+	return text
+}
+
+// String returns the labels as a list.
+func (l labels) String() string { return strings.Join(l, ", ") }
+
+func (l labels) all(exprs []*check.Expr) (texts labels) {
+	for _, e := range exprs {
+		texts = append(texts, l.expr(e))
+	}
+	return texts
+}
+
+func (l labels) expr(e *check.Expr) string {
+	args := l.all(e.Args)
+	switch e.Op {
+	case check.OpColumn:
+		return l.at(e.Index)
+	case check.OpConstant:
+		if text, ok := e.Value.V.(string); ok {
+			return "'" + syntax.Shorten(text) + "'"
+		} else if e.Value.V == nil {
+			return "NULL"
+		}
+		return syntax.Shorten(types.Text(e.Value.V, e.Type))
+	case check.OpVariable:
+		return fmt.Sprint("x", e.Index+1)
+	case check.OpCast:
+		return fmt.Sprintf("CAST(%s AS %s)", args, e.Type)
+	case check.OpField:
+		return args[0] + "->" + e.Args[0].Type.Fields[e.Index].Name
+	case check.OpCall, check.OpAggregate, check.OpExplode:
+		if e.Distinct {
+			return fmt.Sprintf("%s(DISTINCT %s)", e.Name, args)
+		}
+		return fmt.Sprintf("%s(%s)", e.Name, args)
+	}
+	if op := string(e.Op); len(args) == 2 && (e.Type.Kind == types.KindBoolean || len(op) <= 2 && op != "[]") {
+		return "(" + args[0] + " " + op + " " + args[1] + ")"
+	}
+	return fmt.Sprintf("%s(%s)", e.Op, args)
+}
