@@ -128,7 +128,11 @@ func (c *protobufCodec) messageSchema(m *protoMessage, f protoreflect.FieldDescr
 	switch logicalMessage(f.Message()) {
 	case protoDecimal:
 		scale, err := strconv.Atoi(cmp.Or(c.parameter(f, "scale"), "0"))
-		return connect.DecimalSchema(scale), err
+		s := connect.DecimalSchema(scale)
+		if precision := c.parameter(f, "precision"); precision != "" {
+			s.Parameters[precisionKey] = precision
+		}
+		return s, err
 	case protoDate:
 		return connect.DateSchema(), nil
 	case protoTime:

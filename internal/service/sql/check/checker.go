@@ -258,7 +258,9 @@ func (c *Checker) call(e *syntax.Call) (*Expr, error) {
 		if arg := out.Args[i]; arg.Op == OpLambda {
 			arg.Args[0], arg.Type = cast(arg.Args[0], call.Args[i]), call.Args[i]
 		} else if arg, err = c.typeParam(arg, call.Args[i]); err == nil {
-			out.Args[i] = cast(arg, call.Args[i])
+			if arg, err = c.readAsTime(arg, call.Args[i]); err == nil {
+				out.Args[i] = cast(arg, call.Args[i])
+			}
 		}
 	}
 	if err != nil {
@@ -268,20 +270,37 @@ func (c *Checker) call(e *syntax.Call) (*Expr, error) {
 	return out, nil
 }
 
-// resolve lets parameters without a type fit any variant, and otherwise takes them as text.
+// resolve lets parameters without a type fit any variant, and otherwise takes them as text. A literal may be a date or a time too.
 func (c *Checker) resolve(f *function.Function, args []function.Arg, checked []*Expr) (*function.Call, error) {
-	open := slices.Clone(args)
-	for i, e := range checked {
-		if e != nil && e.untyped {
-			open[i].Type = types.Of(types.KindNull)
-		}
+	if slices.Contains(checked, nil) { // a lambda is checked only once
+		return f.Resolve(args)
 	}
-	if !slices.Contains(checked, nil) { // a lambda is checked only once
-		if call, err := f.Resolve(open); err == nil && !slices.ContainsFunc(call.Args, func(t types.Type) bool { return t.Has(types.KindNull) }) {
+	withOpen := func(isOpen func(*Expr) bool, fits func(types.Type) bool) *function.Call {
+		open := slices.Clone(args)
+		for i, e := range checked {
+			if isOpen(e) {
+				open[i].Type = types.Of(types.KindNull)
+			}
+		}
+		call, err := f.Resolve(open)
+		for i, e := range checked {
+			if err != nil || isOpen(e) && !fits(call.Args[i]) {
+				return nil
+			}
+		}
+		return call
+	}
+	if call := withOpen(func(e *Expr) bool { return e.untyped }, func(t types.Type) bool { return !t.Has(types.KindNull) }); call != nil {
+		return call, nil
+	}
+	call, err := f.Resolve(args)
+	if err != nil {
+		isText := func(e *Expr) bool { return e.Op == OpConstant && e.Type.Kind == types.KindString }
+		if call := withOpen(isText, func(t types.Type) bool { return t.IsTemporal() || t.Kind == types.KindString }); call != nil {
 			return call, nil
 		}
 	}
-	return f.Resolve(args)
+	return call, err
 }
 
 // lambda describes a lambda, and stores it in out once its function has said what it takes.

@@ -34,6 +34,18 @@ func Widen(a, b *Expr) (*Expr, *Expr, bool) {
 	return cast(a, t), cast(b, t), true
 }
 
+// Convert returns an expression with another type, if that holds all its values.
+func Convert(e *Expr, to types.Type) (*Expr, bool) {
+	if e.Op == OpConstant && e.Type.IsNumber() && to.IsNumber() {
+		converted := cast(e, to)
+		return converted, converted.Op == OpConstant && types.Equal(converted.Value.V, e.Value.V)
+	}
+	if common, ok := types.Common(to, e.Type); !ok || !common.Equal(to) {
+		return e, false
+	}
+	return cast(e, to), true
+}
+
 // Assign converts a value for a column: a number may become another kind of number, and a literal any type that can hold it.
 func (c *Checker) Assign(e *Expr, to types.Field) (*Expr, error) {
 	e, err := c.adopt(e, to.Type)
@@ -151,7 +163,7 @@ func parseLiteral(text string, to types.Type) (any, types.Type, error) {
 		switch {
 		case err != nil:
 			return nil, to, err
-		case to.Kind == types.KindDecimal || types.DecimalFromInt(d.Int()).Compare(d) != 0:
+		case to.Kind == types.KindDecimal || strings.ContainsAny(text, ".eE") || types.DecimalFromInt(d.Int()).Compare(d) != 0:
 			return d, d.Type(), nil
 		case to.Kind == types.KindInt && d.Int() == int64(int32(d.Int())):
 			return int32(d.Int()), to, nil

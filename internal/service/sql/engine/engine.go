@@ -151,10 +151,13 @@ func (s *Session) Execute(ctx context.Context, statement *Statement, params []ch
 	}
 }
 
+// ErrBug is wrapped by the error of a statement that has panicked.
+var ErrBug = errors.New("the statement has met a bug in Klamm; please report it")
+
 // recoverAsError keeps a bug in one statement from ending the others.
 func recoverAsError(err *error) {
 	if r := recover(); r != nil {
-		*err = fmt.Errorf("the statement has met a bug in Klamm; please report it: %v\n%s", r, debug.Stack())
+		*err = fmt.Errorf("%w: %v\n%s", ErrBug, r, debug.Stack())
 	}
 }
 

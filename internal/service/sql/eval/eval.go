@@ -2,6 +2,7 @@
 package eval
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/klamm/klamm/internal/service/sql/check"
@@ -13,7 +14,10 @@ import (
 // MaxSteps limits the calls of lambdas in one expression for one row. Nested lambdas multiply them.
 const MaxSteps = 10_000_000
 
-var errTooManySteps = fmt.Errorf("its lambdas were called more than %d times for one row", MaxSteps)
+var (
+	errTooManySteps = fmt.Errorf("its lambdas were called more than %d times for one row", MaxSteps)
+	errNullInLambda = errors.New("its lambda has calculated with NULL; use IFNULL")
+)
 
 // Func computes an expression for a row.
 type Func func(row types.Row) any
@@ -26,7 +30,9 @@ type Compiler struct {
 
 	variables []any
 	steps     int
-	err       error
+	// nullOperand says that arithmetic has met NULL since the last call of a function began.
+	nullOperand bool
+	err         error
 }
 
 // Err returns the first expression that could not be compiled, such as a call in a stored plan that this version does not know.
@@ -119,7 +125,15 @@ func (c *Compiler) compile(e *check.Expr) Func {
 	case syntax.Negate:
 		return strict(args[0], function.Negate)
 	case syntax.Add, syntax.Subtract, syntax.Multiply, syntax.Divide, syntax.Remainder:
-		return c.arithmetic(e, args)
+		f := c.arithmetic(e, args)
+		if e.Find(check.OpVariable) == nil {
+			return f
+		}
+		return func(row types.Row) any {
+			v := f(row)
+			c.nullOperand = c.nullOperand || v == nil
+			return v
+		}
 	}
 	f := predicate(e, args)
 	if f == nil {
@@ -214,10 +228,16 @@ func (c *Compiler) call(e *check.Expr, args []Func) Func {
 	}
 	body, values := call.Body(), make([]any, len(args))
 	return func(row types.Row) any {
+		outer := c.nullOperand
 		for i, arg := range args {
 			values[i] = arg(row)
 		}
+		c.nullOperand = false
 		v, err := body(values)
+		if c.nullOperand { // as in ksqlDB, that fails the function of a lambda
+			err = errNullInLambda
+		}
+		c.nullOperand = outer
 		if err != nil {
 			return c.fail(e.Name, err)
 		}

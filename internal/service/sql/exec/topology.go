@@ -251,12 +251,13 @@ func (b *builder) explode(s *plan.Step, in stream) stream {
 func (b *builder) rekey(s *plan.Step, in stream) stream {
 	columns := b.CompileAll(s.Exprs)
 	out := transform(in, func(r record, forward func(record)) error {
-		if r.NullKey = len(columns) == 0 || r.NullValue && (!s.OfKey || r.Value == nil || r.NullKey); r.NullKey {
-			r.Key = Key{}
-		} else {
-			r.Key = Key{Values: eval.Row(columns, r.Value)}
-			r.NullKey = s.Repartition && r.Key.isNull()
+		r.Key.Values = make(types.Row, len(columns))
+		for i, column := range columns {
+			if !r.NullValue || s.OfKey[i] && r.Value != nil {
+				r.Key.Values[i] = column(r.Value)
+			}
 		}
+		r.NullKey = len(columns) == 0 || s.Repartition && r.Key.hasNull()
 		forward(r)
 		return nil
 	})

@@ -33,13 +33,22 @@ func (c delimitedCodec) Append(_ context.Context, dst []byte, row types.Row) ([]
 		if t.IsTemporal() {
 			text = string(types.TimesAsNumbers.Append(nil, v, t))
 		}
-		// The same fields as in ksqlDB get quotes, so that equal keys stay in the same partition.
-		if text == "" && i == 0 || text != "" && (text[0] <= '#' || text[len(text)-1] <= ' ' || strings.ContainsAny(text, "\"\r\n"+c.delimiter)) {
+		if c.needsQuotes(text, i == 0) {
 			text = `"` + strings.ReplaceAll(text, `"`, `""`) + `"`
 		}
 		dst = append(dst, text...)
 	}
 	return dst, nil
+}
+
+// needsQuotes quotes the same fields as ksqlDB, so that equal keys stay in the same partition.
+func (c delimitedCodec) needsQuotes(text string, isFirst bool) bool {
+	if text == "" {
+		return isFirst
+	}
+	first := text[0]
+	isAlphanumeric := first >= '0' && first <= '9' || first|0x20 >= 'a' && first|0x20 <= 'z'
+	return isFirst && !isAlphanumeric || first <= '#' || text[len(text)-1] <= ' ' || strings.ContainsAny(text, "\"\r\n"+c.delimiter)
 }
 
 // Decode implements Codec.

@@ -136,12 +136,11 @@ func (s *sums) merge(o *sums) any {
 	if n == 0 {
 		return nil
 	}
-	var dx, dy float64
-	if s.n != 0 {
-		dx, dy = o.x/o.n-s.x/s.n, o.y/o.n-s.y/s.n
+	if s.n == 0 {
+		return []any{o.n, o.x, o.y, o.xx, o.yy, o.xy}
 	}
-	weight := s.n * o.n / n
-	return []any{n, s.x + o.x, s.y + o.y, s.xx + o.xx + dx*dx*weight, s.yy + o.yy + dy*dy*weight, s.xy + o.xy + dx*dy*weight}
+	dx, dy, divisor := o.x*s.n-s.x*o.n, o.y*s.n-s.y*o.n, s.n*o.n*n
+	return []any{n, s.x + o.x, s.y + o.y, s.xx + o.xx + dx*dx/divisor, s.yy + o.yy + dy*dy/divisor, s.xy + o.xy + dx*dy/divisor}
 }
 
 func moments(arity int, result func(*sums) float64) func(*Call) (*Aggregator, error) {

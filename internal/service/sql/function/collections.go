@@ -116,7 +116,10 @@ func defineLambdas(s section) {
 					return nil, errTooLarge
 				}
 			}
-			return out.Distinct(), nil
+			if len(out.Distinct()) < len(out) {
+				return nil, errors.New("two entries have got the same key")
+			}
+			return out, nil
 		})))
 	s.add("FILTER", "Keeps the elements or entries for which a condition is true.",
 		variant("array ARRAY<T>, keep (T) => BOOLEAN -> ARRAY<T>", withTwo(func(a []any, keep Lambda) []any {

@@ -1,6 +1,7 @@
 package function
 
 import (
+	"encoding/json"
 	"errors"
 	"slices"
 	"strconv"
@@ -81,6 +82,10 @@ func extractField(*Call) Body {
 			return nil, err
 		}
 		node, err := jsontree.ParseSchema(args[0].(string))
+		var first json.RawMessage // as in ksqlDB, what follows the first value does not matter
+		if err != nil && json.NewDecoder(strings.NewReader(args[0].(string))).Decode(&first) == nil {
+			node, err = jsontree.ParseSchema(string(first))
+		}
 		if err != nil {
 			return nil, errNotJSON
 		}

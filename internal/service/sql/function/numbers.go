@@ -109,7 +109,7 @@ func rounding(mode types.Rounding) []*Variant {
 		})),
 		variant("x DECIMAL -> DECIMAL", withOne(func(x types.Decimal) types.Decimal { return x.Round(0, mode) })).returning(
 			func(args []types.Type) types.Type {
-				return types.DecimalOf(args[0].Precision-args[0].Scale+min(args[0].Scale, 1), 0)
+				return types.DecimalOf(max(args[0].Precision-args[0].Scale, 1), 0)
 			}),
 		variant("x DOUBLE, places INTEGER -> DOUBLE", withTwo(func(x float64, places int32) float64 {
 			d, err := types.DecimalFromFloat(x)

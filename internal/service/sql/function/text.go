@@ -47,7 +47,10 @@ func defineText(s section) {
 		textOrBytes("value _, length INTEGER, padding _ -> _", pad(false), false)...)
 	s.add("SPLIT", "Splits a value at each delimiter. An empty delimiter splits it into characters or bytes.",
 		textOrBytes("value _, delimiter _ -> ARRAY<_>", func(args []any, u units) (any, error) {
-			if args[1] == "" && args[0] != "" {
+			if args[0] == "" {
+				return []any{""}, nil
+			}
+			if args[1] == "" {
 				return anys(u.split(args[0].(string))), nil
 			}
 			return anys(strings.Split(args[0].(string), args[1].(string))), nil

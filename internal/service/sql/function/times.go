@@ -80,7 +80,11 @@ func formatting(millis func(any) int64) binder {
 
 func parsing(of func(types.Timestamp) any) binder {
 	return withPattern(func(v any, pattern *timeformat.Pattern, zone *time.Location) (any, error) {
-		t, err := pattern.Parse(v.(string), zone)
+		parse := pattern.Parse
+		if _, isDate := of(0).(types.Date); isDate {
+			parse = pattern.ParseStart // as in ksqlDB
+		}
+		t, err := parse(v.(string), zone)
 		return of(types.Timestamp(t.UnixMilli())), err
 	})
 }

@@ -252,8 +252,10 @@ func (p *Planner) keyJoin(out, left, right relation, j *syntax.Join, pairs []equ
 		leftStays, rightStays = !right.Table || left.Table, right.Table && !left.Table
 	}
 	switch {
+	case left.window != nil && !(left.hasKey(leftKeys) && right.hasKey(rightKeys)):
+		return out, j.Pos.Errorf("the windows of a source belong to its key, so it can only be joined by that")
 	case left.window != nil && !(leftStays && rightStays):
-		return out, j.Pos.Errorf("sources with windows can only be joined by their keys, in the same format and without a schema registry")
+		leftStays, rightStays, out.Keys.Window = false, false, left.window
 	case leftStays && rightStays && left.partitions != right.partitions && min(left.partitions, right.partitions) > 0:
 		return out, j.Pos.Errorf("%s has %d partitions and %s has %d, so equal keys would not meet; join a copy from CREATE … WITH (PARTITIONS=%[2]d) AS SELECT *",
 			left.what, left.partitions, right.what, right.partitions)
@@ -262,6 +264,7 @@ func (p *Planner) keyJoin(out, left, right relation, j *syntax.Join, pairs []equ
 	case rightStays:
 		out.Keys = right.Keys
 	}
+	out.window, out.bounds = left.window, left.bounds
 	if !leftStays {
 		left = p.repartition(left, leftKeys, out.Keys)
 	}
@@ -269,7 +272,7 @@ func (p *Planner) keyJoin(out, left, right relation, j *syntax.Join, pairs []equ
 		right = p.repartition(right, rightKeys, out.Keys)
 	}
 	out.Inputs, out.Width = []*Step{left.Step, right.Step}, len(out.scope)
-	out.window, out.bounds, out.partitions = left.window, left.bounds, max(left.partitions, right.partitions)
+	out.partitions = max(left.partitions, right.partitions)
 	return out, nil
 }
 

@@ -71,7 +71,8 @@ const (
 	Project Op = "PROJECT"
 	// Explode appends a column for each table function in Exprs, and gives as many rows as the longest has values.
 	Explode Op = "EXPLODE"
-	// Rekey gives each row the key Exprs. With Repartition, it moves the row to the partition that Keys chooses.
+	// Rekey gives each row the key Exprs, in its old window if Keys has windows. With Repartition, it moves the row to the
+	// partition that Keys chooses.
 	Rekey Op = "REKEY"
 	// Join gives the columns of both inputs, and then the values of the key. Inputs that keep running have the same keys and partitions,
 	// unless Exprs is a foreign key of the first. In a pull query, Exprs and RightExprs are the keys, and Condition must hold too.
@@ -106,7 +107,7 @@ type Step struct {
 	Condition   *check.Expr     `json:"condition,omitempty"`
 	Aggregates  []*check.Expr   `json:"aggregates,omitempty"`
 	Repartition bool            `json:"repartition,omitempty"`
-	OfKey       bool            `json:"ofKey,omitempty"` // Exprs use only key columns, so a row without a value has a key too
+	OfKey       []bool          `json:"ofKey,omitempty"` // which Exprs use only key columns, and so work on a row without a value
 	Kind        syntax.JoinKind `json:"kind,omitempty"`
 	Within      *syntax.Within  `json:"within,omitempty"`
 	Window      *syntax.Window  `json:"window,omitempty"`

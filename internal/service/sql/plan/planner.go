@@ -208,11 +208,14 @@ func (p *Planner) partitionBy(r relation, by []syntax.Expr) (relation, error) {
 
 // rekey gives the rows a key without a window. The caller sets r.keys.
 func (r relation) rekey(exprs []*check.Expr) relation {
-	step := &Step{Op: Rekey, Exprs: exprs, OfKey: true}
-	for index := range columnsOf(exprs...) {
-		step.OfKey = step.OfKey && slices.ContainsFunc(r.keys, func(k key) bool {
-			return slices.ContainsFunc(k.equal, func(e *check.Expr) bool { return e.Op == check.OpColumn && e.Index == index })
+	isValue := func(column int) bool {
+		return !slices.ContainsFunc(r.keys, func(k key) bool {
+			return slices.ContainsFunc(k.equal, func(e *check.Expr) bool { return e.Op == check.OpColumn && e.Index == column })
 		})
+	}
+	step := &Step{Op: Rekey, Exprs: exprs}
+	for _, e := range exprs {
+		step.OfKey = append(step.OfKey, !slices.ContainsFunc(slices.Collect(maps.Keys(columnsOf(e))), isValue))
 	}
 	r = r.then(step)
 	r.Keys, r.window = Partitioning{}, nil

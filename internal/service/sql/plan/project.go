@@ -30,7 +30,7 @@ func (p *Planner) project(r relation, l *selection, plan *Plan) (relation, error
 	step := &Step{Op: Project}
 	for i, it := range l.items {
 		if i < l.visible {
-			if err := p.checkOutput(it, l.items[:i]); err != nil {
+			if err := p.checkOutput(it, positions[i], l.items[:i]); err != nil {
 				return r, err
 			}
 			if bound := it.Index - r.bounds; r.window != nil && p.mode != Persistent && it.Op == check.OpColumn && (bound == 0 || bound == 1) {
@@ -69,9 +69,9 @@ func (k key) selectedBy(items []item) (selected []int) {
 	return selected
 }
 
-func (p *Planner) checkOutput(it item, before []item) error {
+func (p *Planner) checkOutput(it item, keyPosition int, before []item) error {
 	switch {
-	case p.mode == Persistent && IsPseudocolumn(it.name):
+	case p.mode == Persistent && IsPseudocolumn(it.name) && keyPosition == 0:
 		return it.Errorf("every source has a column %s already; give this one another name with AS", it.name)
 	case it.Type.Has(types.KindNull) && (p.mode == Persistent || it.Type.Kind != types.KindNull):
 		return it.Errorf("NULL has no type, so %s cannot be a column; write CAST(NULL AS type)", it.Expr)

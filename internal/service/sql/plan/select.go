@@ -222,24 +222,30 @@ func (p *Planner) addOrder(l *selection, o syntax.Order, distinct bool) error {
 	return nil
 }
 
-// namer names the columns of a result that are neither aliased nor columns of a source, as ksqlDB does.
-type namer struct{ free map[string]int }
+// namer names the columns of a result that are neither aliased nor columns of a source, as ksqlDB does. It holds the names that are
+// taken, each with its number.
+type namer map[numberedName]bool
+
+// numberedName is a name such as F_2. One without a number has 0.
+type numberedName struct {
+	base   string
+	number int
+}
 
 func newNamer(scope check.Scope) namer {
-	n := namer{map[string]int{}}
+	n := namer{}
 	for _, c := range scope {
-		base, number := splitName(c.Name)
-		n.free[base] = max(n.free[base], number+1)
+		n[splitName(c.Name)] = true
 	}
 	return n
 }
 
-func splitName(name string) (base string, number int) {
+func splitName(name string) numberedName {
 	i := strings.LastIndexByte(name, '_')
 	if number, err := strconv.ParseUint(name[i+1:], 10, 31); err == nil && i > 0 {
-		return name[:i], int(number)
+		return numberedName{name[:i], int(number)}
 	}
-	return name, 0
+	return numberedName{name, 0}
 }
 
 // next returns the name of a field, or KSQL_COL, with the first number that is free.
@@ -248,10 +254,11 @@ func (n namer) next(e *check.Expr, isField bool) string {
 	if isField {
 		name = e.Args[0].Type.Fields[e.Index].Name
 	}
-	base, number := splitName(name)
-	first := n.free[base]
-	if n.free[base] = max(first, number) + 1; first <= number {
-		return name
+	free := splitName(name)
+	for n[free] {
+		free.number++
+		name = fmt.Sprint(free.base, "_", free.number)
 	}
-	return fmt.Sprint(base, "_", first)
+	n[free] = true
+	return name
 }

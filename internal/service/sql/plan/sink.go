@@ -109,6 +109,12 @@ func (p *Planner) InsertInto(s *syntax.Insert, target *Source) (*Plan, error) {
 	if slices.ContainsFunc(target.Columns, func(c Column) bool { return c.Role == HeaderRole || c.Role == HeadersRole }) {
 		return nil, s.Target.Pos.Errorf("%s has columns for headers, which cannot be written; declare the topic again without them", target.Noun())
 	}
+	values, _ := target.Part(ValueRole)
+	for i, e := range plan.Root.Exprs[:min(len(values), len(plan.Columns))] {
+		if converted, ok := check.Convert(e, values[i].Type); ok {
+			plan.Root.Exprs[i], plan.Columns[i].Type = converted, values[i].Type
+		}
+	}
 	got := plan.sinkColumns()
 	want := slices.Clone(target.Columns)
 	slices.SortStableFunc(want, func(a, b Column) int { return strings.Compare(string(b.Role), string(a.Role)) })
@@ -197,9 +203,7 @@ func Inferred(topic string, key *format.Spec, keyType types.Type, value format.S
 		fields = []types.Field{{Name: "ROWVAL", Type: valueType}}
 	}
 	for _, f := range fields {
-		if !IsPseudocolumn(f.Name) {
-			s.Columns = append(s.Columns, Column{Field: f})
-		}
+		s.Columns = append(s.Columns, Column{Field: f})
 	}
 	if key != nil && s.Index("ROWKEY") < 0 && !keyType.Has(types.KindMap) {
 		s.Key = *key

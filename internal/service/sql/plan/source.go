@@ -93,6 +93,11 @@ func (s *Source) Scope(qualifier string) check.Scope {
 	if s.Window == nil {
 		scope[WindowStart].Name, scope[WindowEnd].Name = "", ""
 	}
+	for i, c := range scope {
+		if s.Index(c.Name) >= 0 { // a key from PARTITION BY, or a field of an undeclared topic
+			scope[i].Name = ""
+		}
+	}
 	for _, c := range s.Columns {
 		scope = append(scope, check.Column{Qualifier: qualifier, Field: c.Field})
 	}

@@ -234,6 +234,7 @@ func (p *parser) number() Expr {
 		e.Value, err = strconv.ParseFloat(text, 64)
 	case strings.Contains(text, "."):
 		var d types.Decimal
+		e.Type.Kind = types.KindDecimal
 		if d, err = types.ParseDecimal(text); err == nil {
 			e.Value, e.Type = d, d.Type()
 		}
@@ -245,7 +246,7 @@ func (p *parser) number() Expr {
 		}
 	}
 	if err != nil || e.Type.Precision > types.MaxPrecision {
-		p.fail(first.pos, "the number %s is out of range; a number with a point is a DECIMAL of up to %d digits", Shorten(text), types.MaxPrecision)
+		p.fail(first.pos, "the number %s is too large for %s; write a whole number with .0 to make it a DECIMAL", Shorten(text), e.Type.Kind)
 	}
 	return e
 }

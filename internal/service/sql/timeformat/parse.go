@@ -14,14 +14,23 @@ var errMismatch = errors.New("the text does not match the pattern")
 type reader struct {
 	text                                                   string
 	year, month, day, yearDay, hour, minute, second, nanos int
-	afternoon                                              bool
+	afternoon, lenient                                     bool
 	zone                                                   *time.Location
 }
 
 // Parse reads a whole text. Missing fields are as in 1970-01-01T00:00 in zone. Names may have any case.
 func (p *Pattern) Parse(text string, zone *time.Location) (time.Time, error) {
-	r := reader{text: text, year: 1970, month: 1, day: 1, zone: zone}
-	if !r.read(p.parts) || r.text != "" {
+	return p.parse(reader{text: text, zone: zone})
+}
+
+// ParseStart is Parse that ignores text after the pattern's end, and lets numbers lack their leading zeros.
+func (p *Pattern) ParseStart(text string, zone *time.Location) (time.Time, error) {
+	return p.parse(reader{text: text, zone: zone, lenient: true})
+}
+
+func (p *Pattern) parse(r reader) (time.Time, error) {
+	r.year, r.month, r.day = 1970, 1, 1
+	if !r.read(p.parts) || r.text != "" && !r.lenient {
 		return time.Time{}, errMismatch
 	}
 	if r.afternoon && r.hour < 12 {
@@ -77,6 +86,9 @@ func (r *reader) number(p part, reserved int) bool {
 	size := p.count
 	if p.letter != 'S' && (p.count == 1 || p.letter == 'D' || p.isYear() && p.count != 2) {
 		size = max(min(digitsAt(r.text, 40)-reserved, 9), p.count)
+	}
+	if r.lenient && !p.isYear() {
+		size = max(digitsAt(r.text, size), 1)
 	}
 	if digitsAt(r.text, size) < size || size > 9 {
 		return false

@@ -78,16 +78,6 @@ func (p part) isNumber() bool {
 
 func (p part) isYear() bool { return p.letter == 'y' || p.letter == 'u' || p.letter == 'Y' }
 
-// Has reports whether the pattern uses one of some letters outside its optional sections.
-func (p *Pattern) Has(letters string) bool {
-	for _, part := range p.parts {
-		if part.letter != 0 && strings.IndexByte(letters, part.letter) >= 0 {
-			return true
-		}
-	}
-	return false
-}
-
 // Format returns t in its own zone.
 func (p *Pattern) Format(t time.Time) string { return string(appendParts(nil, p.parts, t)) }
 
@@ -181,7 +171,7 @@ func (p part) shorten(name string) string {
 // Zone returns a zone by its name, such as Europe/Berlin, or by its offset, such as +02:00 or UTC-5.
 func Zone(name string) (*time.Location, error) {
 	offset := strings.TrimPrefix(strings.TrimPrefix(strings.TrimPrefix(name, "GMT"), "UTC"), "UT")
-	if name != "" && (offset == "" || offset == "Z") {
+	if name != "" && (offset == "" || strings.EqualFold(offset, "Z")) {
 		return time.UTC, nil
 	}
 	if seconds, size := parseOffset(offset); size > 0 && size == len(offset) {
