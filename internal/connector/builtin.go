@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/connector/postgres"
 	"github.com/klamm/klamm/internal/connector/rabbitmq"
 	"github.com/klamm/klamm/internal/connector/search"
+	"github.com/klamm/klamm/internal/connector/storage"
 )
 
 // Builtin returns the built-in connectors.
@@ -32,5 +33,8 @@ func Builtin() []connect.Connector {
 		mqtt.Sink{},
 		rabbitmq.Source{},
 		rabbitmq.Sink{},
+		storage.S3(),
+		storage.HDFS(),
+		storage.HDFS3(),
 	}
 }

@@ -117,7 +117,7 @@ var allowed = map[string][]string{
 		"syntax", "types"},
 	"service/sql/sqltest": {"catalog", "client", "engine", "exec", "format", "plan", "schema", "settings", "syntax", "types"},
 
-	"connector":          {"file", "httpsink", "jdbc", "mqtt", "mysql", "postgres", "rabbitmq", "search"},
+	"connector":          {"file", "httpsink", "jdbc", "mqtt", "mysql", "postgres", "rabbitmq", "search", "storage"},
 	"connector/database": {},
 	"connector/jdbc":     {"database", "debezium"},
 	"connector/debezium": {},
@@ -130,6 +130,7 @@ var allowed = map[string][]string{
 	"connector/httpclient": {},
 	"connector/httpsink":   {"httpclient", "ledger"},
 	"connector/search":     {"httpclient", "ledger"},
+	"connector/storage":    {},
 	"connector/mqtt":       {"ledger"},
 	"connector/rabbitmq":   {"ledger"},
 

@@ -1,0 +1,212 @@
+package format
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/compress"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/connect/connectvalue"
+)
+
+// rowsPerWrite is how many rows the library gets at once.
+const rowsPerWrite = 256
+
+// Parquet writes Parquet files.
+type Parquet struct {
+	// Codec is none, snappy, gzip, brotli, lz4 or zstd.
+	Codec string
+}
+
+// Extension implements Format. It names the codec as Hadoop's writers do.
+func (p Parquet) Extension() string {
+	return map[string]string{"snappy": ".snappy", "gzip": ".gz", "brotli": ".br", "lz4": ".lz4raw", "zstd": ".zstd"}[p.Codec] + ".parquet"
+}
+
+// Encoder implements Format.
+func (p Parquet) Encoder(s *connect.Schema) (Encoder, error) {
+	if s == nil {
+		return nil, errNoSchema
+	}
+	if s.Type != connect.TypeStruct {
+		return nil, fmt.Errorf("a Parquet file needs structs, and the value is a %s; wrap it with the transform HoistField", s.Type)
+	}
+	e := &parquetEncoder{codec: map[string]compress.Codec{
+		"none": &parquet.Uncompressed, "snappy": &parquet.Snappy, "gzip": &parquet.Gzip,
+		"brotli": &parquet.Brotli, "lz4": &parquet.Lz4Raw, "zstd": &parquet.Zstd,
+	}[p.Codec]}
+	root, err := e.newColumn(required(s), 0)
+	if err != nil {
+		return nil, err
+	}
+	e.root, e.schema = root, parquet.NewSchema("record", root.node)
+	return e, nil
+}
+
+// parquetEncoder splits values into columns as Parquet's specification describes under "Nested Encoding". A row is a series of
+// cells: the leaf's number, the repetition level, the definition level, the size plus one or 0 for null, and the bytes.
+type parquetEncoder struct {
+	root   *column
+	schema *parquet.Schema
+	kinds  []parquet.Kind // of the leaves
+	codec  compress.Codec
+}
+
+// levels says where a cell belongs in its row.
+type levels struct {
+	repetition, definition byte
+	depth                  byte // the number of lists and maps around it
+}
+
+func (e *parquetEncoder) AppendRow(dst []byte, value any) ([]byte, error) {
+	return e.root.append(dst, value, levels{})
+}
+
+func (c *column) append(dst []byte, value any, at levels) ([]byte, error) {
+	if value == nil && c.schema.Optional {
+		return c.appendNulls(dst, at), nil
+	}
+	if value == nil {
+		if value = c.schema.Default; value == nil {
+			return nil, errors.New("the value is null, and its schema is not optional and has no default")
+		}
+	}
+	if c.schema.Optional {
+		at.definition++
+	}
+	physical, err := connectvalue.Physical(c.schema, value)
+	if err != nil {
+		return nil, err
+	}
+	switch v := physical.(type) {
+	case *connect.Struct:
+		return c.appendStruct(dst, v, at)
+	case []any:
+		return c.appendElements(dst, v, at)
+	case map[string]any, connect.Map:
+		var elements []any
+		for _, entry := range connectvalue.Entries(v) {
+			elements = append(elements, entry.Key, entry.Value)
+		}
+		return c.appendElements(dst, elements, at)
+	}
+	if d, ok := value.(connect.Decimal); ok {
+		if physical, err = c.padDecimal(d, physical.([]byte)); err != nil {
+			return nil, err
+		}
+	}
+	var scratch [8]byte
+	data := plainBytes(scratch[:0], physical)
+	dst = binary.AppendUvarint(appendCellHeader(dst, c.firstLeaf, at), uint64(len(data))+1)
+	return append(dst, data...), nil
+}
+
+func (c *column) appendStruct(dst []byte, v *connect.Struct, at levels) (_ []byte, err error) {
+	if len(v.Values) != len(c.children) {
+		return nil, fmt.Errorf("the struct has %d fields, and its schema has %d", len(v.Values), len(c.children))
+	}
+	for i, child := range c.children {
+		if dst, err = child.append(dst, v.Values[i], at); err != nil {
+			return nil, fmt.Errorf("field %q: %w", c.schema.Fields[i].Name, err)
+		}
+	}
+	return dst, nil
+}
+
+// appendElements appends the elements of a list, or the keys and values of a map in turn.
+func (c *column) appendElements(dst []byte, elements []any, at levels) (_ []byte, err error) {
+	if len(elements) == 0 {
+		return c.appendNulls(dst, at), nil
+	}
+	at.definition++
+	at.depth++
+	for i, element := range elements {
+		if i == len(c.children) {
+			at.repetition = at.depth
+		}
+		if dst, err = c.children[i%len(c.children)].append(dst, element, at); err != nil {
+			return nil, err
+		}
+	}
+	return dst, nil
+}
+
+func (c *column) appendNulls(dst []byte, at levels) []byte {
+	for leaf := c.firstLeaf; leaf < c.endLeaf; leaf++ {
+		dst = append(appendCellHeader(dst, leaf, at), 0)
+	}
+	return dst
+}
+
+func (c *column) padDecimal(d connect.Decimal, digits []byte) ([]byte, error) {
+	if d.Unscaled.CmpAbs(c.decimalLimit) >= 0 {
+		return nil, fmt.Errorf("the decimal has more digits than its column; raise the schema's parameter %s", precisionParameter)
+	}
+	sign := []byte{byte(int8(digits[0]) >> 7)}
+	return append(slices.Repeat(sign, c.node.Type().Length()-len(digits)), digits...), nil
+}
+
+func appendCellHeader(dst []byte, leaf int, at levels) []byte {
+	return append(binary.AppendUvarint(dst, uint64(leaf)), at.repetition, at.definition)
+}
+
+// plainBytes returns a value as parquet.Kind.Value reads it. It may use scratch.
+func plainBytes(scratch []byte, value any) []byte {
+	switch v := value.(type) {
+	case []byte:
+		return v
+	case string:
+		return append(scratch, v...)
+	case bool:
+		return parquet.BooleanValue(v).AppendBytes(scratch)
+	case float32:
+		return parquet.FloatValue(v).AppendBytes(scratch)
+	case float64:
+		return parquet.DoubleValue(v).AppendBytes(scratch)
+	case int64:
+		return parquet.Int64Value(v).AppendBytes(scratch)
+	}
+	n, _ := connectvalue.Int(value)
+	return parquet.Int32Value(int32(n)).AppendBytes(scratch)
+}
+
+func (e *parquetEncoder) WriteFile(w io.Writer, rows Rows) error {
+	// Every reader knows pages of version 1 and the plain encoding.
+	file := parquet.NewWriter(w, e.schema, parquet.Compression(e.codec), parquet.DataPageVersion(1),
+		parquet.DefaultEncoding(&parquet.Plain))
+	batch, count := make([]parquet.Row, rowsPerWrite), 0
+	for row := range rows.all() {
+		batch[count] = e.readCells(batch[count][:0], row)
+		if count++; count < len(batch) {
+			continue
+		}
+		if _, err := file.WriteRows(batch); err != nil {
+			return err
+		}
+		count = 0
+	}
+	_, err := file.WriteRows(batch[:count])
+	return errors.Join(err, file.Close())
+}
+
+// readCells appends the cells of a row, ordered by their leaves.
+func (e *parquetEncoder) readCells(cells parquet.Row, row []byte) parquet.Row {
+	for len(row) > 0 {
+		leaf, n := binary.Uvarint(row)
+		repetition, definition := row[n], row[n+1]
+		size, m := binary.Uvarint(row[n+2:])
+		row = row[n+2+m:]
+		var cell parquet.Value
+		if size > 0 {
+			cell, row = e.kinds[leaf].Value(row[:size-1]), row[size-1:]
+		}
+		cells = append(cells, cell.Level(int(repetition), int(definition), int(leaf)))
+	}
+	slices.SortStableFunc(cells, func(a, b parquet.Value) int { return a.Column() - b.Column() })
+	return cells
+}

@@ -1,0 +1,152 @@
+package s3
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/klamm/klamm/connect"
+)
+
+// responder answers requests without a network.
+type responder func(*http.Request) (status int, body string)
+
+func (r responder) RoundTrip(q *http.Request) (*http.Response, error) {
+	status, body := r(q)
+	return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body))}, nil
+}
+
+func TestTheSignatureMatchesAWSsExample(t *testing.T) {
+	q, _ := http.NewRequest(http.MethodGet, "https://examplebucket.s3.amazonaws.com/test.txt", nil)
+	q.Header.Set("Range", "bytes=0-9")
+	q.Header.Set("X-Amz-Content-Sha256", "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855")
+	example := Credentials{AccessKeyID: "example", SecretAccessKey: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"}
+	sign(q, example, "us-east-1", time.Date(2013, 5, 24, 0, 0, 0, 0, time.UTC))
+	if got := q.Header.Get("Authorization"); !strings.HasSuffix(got, "=f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41") {
+		t.Error(got)
+	}
+}
+
+func TestOnlyAWholeResultCompletesAnUpload(t *testing.T) {
+	for _, c := range []struct {
+		status     int
+		body, want string
+	}{
+		{200, "\n\n<CompleteMultipartUploadResult/>", "<nil> false"},
+		{200, "<Error><Code>InternalError</Code><Message>again</Message></Error>", "InternalError: again true"},
+		{200, "  ", "true"},
+		{503, "<Error><Code>SlowDown</Code></Error>", "true"},
+		{502, "<html>Bad Gateway", "HTTP status 502: no details true"},
+		{409, "<Error><Code>ConditionalRequestConflict</Code></Error>", "true"},
+		{400, "<Error><Code>ExpiredToken</Code></Error>", "true"},
+		{301, "<Error><Code>PermanentRedirect</Code></Error>", "set s3.region to the bucket's region false"},
+		{403, "<Error><Code>AccessDenied</Code></Error>", "s3:ListBucket false"},
+		{501, "<Error><Code>NotImplemented</Code></Error>", "encryption false"},
+	} {
+		client := &Client{
+			HTTP:   &http.Client{Transport: responder(func(*http.Request) (int, string) { return c.status, c.body })},
+			Bucket: url.URL{Scheme: "http", Host: "127.0.0.1:1"},
+			Credentials: func(context.Context) (Credentials, error) {
+				return Credentials{AccessKeyID: "a", SecretAccessKey: "b"}, nil
+			},
+		}
+		err := client.CompleteUpload(t.Context(), "key", "1", []string{"etag"})
+		if got := fmt.Sprintf("%v %t", err, connect.IsRetriable(err)); !strings.HasSuffix(got, c.want) {
+			t.Errorf("%d %s: got %q, want %q", c.status, c.body, got, c.want)
+		}
+	}
+}
+
+// newChain returns a chain with its own environment and home, in which responder plays every service.
+func newChain(t *testing.T, variables string, services responder) *Chain {
+	home := t.TempDir()
+	for name, text := range map[string]string{
+		"token": "proof\n",
+		"profiles": "\uFEFF[default]\r\naws_access_key_id=file\r\nAWS_SECRET_ACCESS_KEY = s # old\r\n" +
+			"[ other ]\naws_access_key_id=other\naws_secret_access_key=s",
+	} {
+		if err := os.WriteFile(filepath.Join(home, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	env := map[string]string{
+		"HOME":                              home,
+		"AWS_ENDPOINT_URL_STS":              "http://127.0.0.1:1/sts",
+		"AWS_EC2_METADATA_SERVICE_ENDPOINT": "http://127.0.0.1:1",
+	}
+	for variable := range strings.FieldsSeq(variables) {
+		name, value, _ := strings.Cut(variable, "=")
+		env[name] = strings.Replace(value, "~", home, 1)
+	}
+	client := &http.Client{Transport: services}
+	return &Chain{Getenv: func(name string) string { return env[name] }, Remote: client, Local: client}
+}
+
+func answerAsAWS(q *http.Request) (int, string) {
+	const role = `{"AccessKeyId":"%s","SecretAccessKey":"s","Token":"t","Expiration":"2000-01-01T01:00:00Z"}`
+	const roles = "/iam/security-credentials/"
+	switch session := q.Header.Get("X-Aws-Ec2-Metadata-Token") == "session"; {
+	case q.URL.Path == "/sts" && q.PostFormValue("WebIdentityToken") == "proof" && q.PostFormValue("RoleArn") == "arn":
+		return 200, "<AssumeRoleWithWebIdentityResponse><AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>web</AccessKeyId>" +
+			"<SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken><Expiration>2000-01-01T01:00:00Z</Expiration>" +
+			"</Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>"
+	case q.URL.Path == "/container" && q.Header.Get("Authorization") == "proof":
+		return 200, fmt.Sprintf(role, "container")
+	case q.URL.Path == "/latest/api/token" && q.Method == http.MethodPut:
+		return 200, "session"
+	case session && strings.HasSuffix(q.URL.Path, roles):
+		return 200, "writer\n"
+	case session && strings.HasSuffix(q.URL.Path, roles+"writer"):
+		return 200, fmt.Sprintf(role, "instance")
+	}
+	return 403, "<ErrorResponse><Error><Code>AccessDenied</Code></Error></ErrorResponse>"
+}
+
+func TestCredentialsAreFoundInOrder(t *testing.T) {
+	const file, web = "AWS_SHARED_CREDENTIALS_FILE=~/profiles ", "AWS_WEB_IDENTITY_TOKEN_FILE=~/token "
+	const container = "AWS_CONTAINER_CREDENTIALS_FULL_URI=http://127.0.0.1:1/container AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE=~/token "
+	for variables, want := range map[string]string{
+		web + "AWS_ACCESS_KEY_ID=env AWS_SECRET_ACCESS_KEY=s AWS_SESSION_TOKEN=t": "env/s/t <nil>",
+		web + file + "AWS_ROLE_ARN=arn":                                           "web/s/t <nil>",
+		file + container:                                                          "file/s/ <nil>",
+		file + "AWS_PROFILE=other":                                                "other/s/ <nil>",
+		container:                                                                 "container/s/t <nil>",
+		"":                                                                        "instance/s/t <nil>",
+		web + "AWS_ROLE_ARN=wrong":                                                "AccessDenied",
+		file + "AWS_PROFILE=missing":                                              "profile missing has no",
+		"AWS_ACCESS_KEY_ID=env":                                                   "the secret key is missing",
+		"AWS_EC2_METADATA_DISABLED=true":                                          "set aws.access.key.id",
+	} {
+		c, err := newChain(t, variables, answerAsAWS).Credentials(t.Context())
+		if got := fmt.Sprintf("%s/%s/%s %v", c.AccessKeyID, c.SecretAccessKey, c.SessionToken, err); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", variables, got, want)
+		}
+	}
+}
+
+func TestCredentialsAreRefreshedBeforeTheyExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // begins an hour before they expire
+		var asked []string
+		chain := newChain(t, "AWS_WEB_IDENTITY_TOKEN_FILE=~/token AWS_ROLE_ARN=arn", func(q *http.Request) (int, string) {
+			asked = append(asked, time.Now().UTC().Format("15:04"))
+			return answerAsAWS(q)
+		})
+		for range 50 {
+			if _, err := chain.Credentials(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+		}
+		if got := strings.Join(asked, " "); got != "00:00 00:30 00:45" {
+			t.Errorf("asked at %s", got)
+		}
+	})
+}

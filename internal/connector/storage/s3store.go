@@ -1,0 +1,213 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/connector/storage/s3"
+)
+
+const (
+	keyAccessKey = "aws.access.key.id"
+	keySecretKey = "aws.secret.access.key"
+	// maxParts is S3's limit on the parts of an upload.
+	maxParts = 10_000
+)
+
+func s3Keys() []connect.Key {
+	return slices.Concat([]connect.Key{
+		{Name: "s3.bucket.name", Required: true, Importance: connect.High, Validate: checkHostPart, Doc: "The bucket."},
+		{Name: "s3.region", Default: "us-west-2", Required: true, Importance: connect.High, Validate: checkHostPart,
+			Doc: "The bucket's region."},
+		{Name: keyStoreURL, Importance: connect.High, Validate: checkEndpoint, Doc: "The URL of a store other than AWS."},
+		{Name: keyAccessKey, Importance: connect.High,
+			Doc: "The access key. Without it, the worker's environment, its AWS credentials file and its role are tried."},
+		{Name: keySecretKey, Type: connect.KeyPassword, Importance: connect.High, Doc: "The secret key."},
+		formatKey(""),
+		{Name: "s3.part.size", Type: connect.KeyInt, Default: "26214400", Validate: connect.AtLeast(5 << 20),
+			Doc: "The bytes in each request of an upload."},
+		{Name: keyCompression, Default: "none", Values: []string{"none", "gzip"}, Doc: "How JSON and bytes are compressed."},
+		{Name: "s3.compression.level", Type: connect.KeyInt, Default: "-1", Validate: between(-1, 9), Doc: "The level of gzip."},
+		{Name: "s3.path.style.access.enabled", Type: connect.KeyBoolean, Default: "true",
+			Doc: "Whether the bucket is named in the path, and not in the host name."},
+		{Name: "s3.ssea.name", Values: []string{"AES256", "aws:kms"}, Doc: "How the store encrypts objects."},
+		{Name: "s3.sse.kms.key.id", Doc: "The key for aws:kms."},
+		{Name: "s3.acl.canned", Doc: "The ACL of objects.", Values: []string{
+			"private", "public-read", "public-read-write", "authenticated-read", "aws-exec-read", "bucket-owner-read", "bucket-owner-full-control",
+		}},
+		{Name: "s3.sse.customer.key", Type: connect.KeyPassword, Unsupported: "use s3.ssea.name"},
+		{Name: "s3.credentials.provider.class", Type: connect.KeyClass, Importance: connect.Low, Validate: checkProvider,
+			Doc: "Only the default provider of AWS's SDK is supported."},
+		{Name: "s3.proxy.url", Unsupported: "set HTTPS_PROXY in the worker's environment"},
+		{Name: "s3.object.tagging", Default: "false", Unsupported: "objects get no tags"},
+		{Name: "s3.schema.partition.affix.type", Default: "NONE", Unsupported: "route records by topic or by field instead"},
+		{Name: "store.kafka.keys", Default: "false", Unsupported: "only values are written"},
+		{Name: "store.kafka.headers", Default: "false", Unsupported: "only values are written"},
+	}, tlsNames().Keys(), connect.NoEffect(
+		"s3.part.retries", "s3.retry.backoff.ms", "s3.wan.mode", "s3.http.send.expect.continue",
+		"s3.elastic.buffer.enable", "s3.elastic.buffer.init.capacity",
+	))
+}
+
+// checkHostPart checks a name that may become part of a host name.
+func checkHostPart(name string) error {
+	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
+	if strings.Trim(name, allowed) != "" || strings.HasPrefix(name, ".") {
+		return errors.New("expected only letters, digits, dots, hyphens and underscores")
+	}
+	return nil
+}
+
+func checkProvider(class string) error {
+	if !strings.HasSuffix(class, ".DefaultAWSCredentialsProviderChain") && !strings.HasSuffix(class, ".DefaultCredentialsProvider") {
+		return errors.New("not supported: remove it, and set " + keyAccessKey + " or give the worker credentials or a role")
+	}
+	return nil
+}
+
+func checkEndpoint(text string) error {
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" {
+		return errors.New("expected http://HOST:PORT or https://HOST:PORT")
+	}
+	return nil
+}
+
+func validateS3(config connect.Config) error {
+	if (config.String(keyAccessKey) == "") != (config.String(keySecretKey) == "") {
+		return &connect.KeyError{Key: keySecretKey, Reason: "set it together with " + keyAccessKey}
+	}
+	if config.String("s3.sse.kms.key.id") != "" && config.String("s3.ssea.name") != "aws:kms" {
+		return &connect.KeyError{Key: "s3.sse.kms.key.id", Reason: "it needs s3.ssea.name=aws:kms"}
+	}
+	if strings.HasPrefix(config.String(keyStoreURL), "http:") {
+		return tlsNames().Unused(config, "begin store.url with https://")
+	}
+	return nil
+}
+
+// s3Store stages a file as a multipart upload, and publishes it by completing the upload. A state is one object, which is replaced
+// on the condition of its ETag.
+type s3Store struct {
+	client   *s3.Client
+	bucket   string
+	partSize int
+}
+
+func openS3(config connect.Config, httpClient *http.Client) (store, error) {
+	bucket, region := config.String("s3.bucket.name"), config.String("s3.region")
+	endpoint, err := url.Parse(cmp.Or(config.String(keyStoreURL), s3.Endpoint("s3", region)))
+	if err != nil {
+		return nil, err
+	}
+	client := &s3.Client{
+		HTTP:          httpClient,
+		Bucket:        url.URL{Scheme: endpoint.Scheme, Host: endpoint.Host, Path: "/" + bucket},
+		Region:        region,
+		Credentials:   s3Credentials(config),
+		ObjectHeaders: http.Header{},
+	}
+	if !config.Bool("s3.path.style.access.enabled") {
+		client.Bucket.Host, client.Bucket.Path = bucket+"."+endpoint.Host, ""
+	}
+	for key, header := range map[string]string{
+		"s3.acl.canned":     "X-Amz-Acl",
+		"s3.ssea.name":      "X-Amz-Server-Side-Encryption",
+		"s3.sse.kms.key.id": "X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id",
+	} {
+		if value := config.String(key); value != "" {
+			client.ObjectHeaders.Set(header, value)
+		}
+	}
+	return s3Store{client: client, bucket: bucket, partSize: int(config.Int("s3.part.size"))}, nil
+}
+
+func s3Credentials(config connect.Config) func(context.Context) (s3.Credentials, error) {
+	static := s3.Credentials{AccessKeyID: config.String(keyAccessKey), SecretAccessKey: config.String(keySecretKey)}
+	if static.AccessKeyID != "" {
+		return func(context.Context) (s3.Credentials, error) { return static, nil }
+	}
+	chain := &s3.Chain{
+		Getenv: os.Getenv,
+		Remote: newClient(&http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}),
+		Local:  newClient(&http.Transport{DisableKeepAlives: true}),
+		Region: config.String("s3.region"),
+	}
+	return chain.Credentials
+}
+
+// check sends a part for an upload that does not exist. The store checks the right to write first, and then stores nothing.
+func (s s3Store) check(ctx context.Context, directory, home string) error {
+	if _, _, err := s.load(ctx, home); err != nil {
+		return fmt.Errorf("read from bucket %s: %w", s.bucket, err)
+	}
+	for _, key := range []string{path.Join(directory, "check"), home} {
+		_, err := s.client.UploadPart(ctx, key, "bm8tc3VjaC11cGxvYWQ", 1, []byte("check"))
+		if err != nil && !s3.HasCode(err, "NoSuchUpload", "InvalidArgument") {
+			return fmt.Errorf("write to bucket %s under %s: %w", s.bucket, key, err)
+		}
+	}
+	return nil
+}
+
+func (s s3Store) load(ctx context.Context, home string) ([]byte, string, error) {
+	data, etag, err := s.client.Get(ctx, home)
+	if s3.HasCode(err, "NoSuchKey") {
+		return nil, "", nil
+	}
+	return data, etag, err
+}
+
+func (s s3Store) save(ctx context.Context, home string, _ int64, version string, data []byte) (string, error) {
+	etag, err := s.client.Replace(ctx, home, version, data)
+	if s3.HasCode(err, "PreconditionFailed", "NoSuchKey") {
+		return "", errConflict
+	}
+	return etag, err
+}
+
+func (s s3Store) stage(ctx context.Context, _ string, _ int64, path string, data []byte) (f stagedFile, err error) {
+	f = stagedFile{Path: path, Size: int64(len(data))}
+	if f.ID, err = s.client.CreateUpload(ctx, path); err != nil {
+		return f, err
+	}
+	for part := range slices.Chunk(data, max(s.partSize, len(data)/maxParts+1)) {
+		etag, err := s.client.UploadPart(ctx, path, f.ID, len(f.Parts)+1, part)
+		if err != nil {
+			_ = s.client.AbortUpload(ctx, path, f.ID) // otherwise the bucket's lifecycle rule removes it
+			return f, err
+		}
+		f.Parts = append(f.Parts, etag)
+	}
+	return f, nil
+}
+
+func (s s3Store) publish(ctx context.Context, _ string, f stagedFile) error {
+	err := s.client.CompleteUpload(ctx, f.Path, f.ID, f.Parts)
+	if s3.HasCode(err, "NoSuchUpload", "InvalidPart") {
+		return errNotStaged
+	}
+	return err
+}
+
+func (s s3Store) exists(ctx context.Context, f stagedFile) (bool, error) {
+	size, err := s.client.Size(ctx, f.Path)
+	return err == nil && size == f.Size, err
+}
+
+// sweep ignores errors, because the rights that it needs are optional.
+func (s s3Store) sweep(ctx context.Context, path string) {
+	uploads, _ := s.client.Uploads(ctx, path)
+	for _, upload := range uploads {
+		_ = s.client.AbortUpload(ctx, path, upload)
+	}
+}

@@ -1,0 +1,105 @@
+package storage
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/klamm/klamm/connect"
+)
+
+func TestKeysThatWouldChangeTheDataAreRefusedByName(t *testing.T) {
+	for address, cases := range map[string][]string{
+		fakeS3URL: {
+			"store.kafka.keys true", "store.kafka.headers true", "s3.object.tagging true", "s3.sse.customer.key k",
+			"s3.schema.partition.affix.type SUFFIX", "s3.credentials.provider.class com.example.Provider", "behavior.on.null.values write",
+			"schema.compatibility FORWARD", "enhanced.avro.schema.support true", "directory.delim _", "file.delim 1",
+			"partitioner.class com.example.FieldPartitioner", "format.class io.confluent.connect.hdfs.orc.OrcFormat",
+			"timestamp.extractor com.example.Extractor", "timezone Mars/Olympus", "topics.dir a/../b", "s3.region evil.example/",
+			"s3.compression.type gzip format.class AvroFormat", "s3.sse.kms.key.id k", "klamm.ssl.truststore.location ca.pem",
+			"locale fr partitioner.class TimeBasedPartitioner partition.duration.ms 1000 path.format MMMM",
+			"path.format year=YYYY partitioner.class TimeBasedPartitioner partition.duration.ms 1000",
+		},
+		fakeHDFSURL: {
+			"hive.integration true", "hdfs.authentication.kerberos true", "hadoop.conf.dir /etc/hadoop", "topic.capture.groups.regex (.*)",
+			"topics.dir /data/${topic}", "store.url s3a://bucket",
+		},
+	} {
+		for _, keys := range cases {
+			f := newFixture(t, address, strings.Fields(keys)...)
+			_, err := f.sink.Definition().Parse(f.config)
+			wantError(t, err, strings.Fields(keys)[0]+": ")
+		}
+	}
+}
+
+func TestConfluentsAddressesAreUnderstood(t *testing.T) {
+	for _, c := range []struct{ address, keys, want string }{
+		{fakeHDFSURL, "store.url hdfs://localhost:8020/lake", "http://localhost:9870/webhdfs/v1/lake/t/_klamm/test/orders/0"},
+		{fakeHDFSURL, "store.url swebhdfs://localhost:9871", "https://localhost:9871/webhdfs/v1/t/_klamm/test/orders/0"},
+		{fakeS3URL, "store.url https://localhost/ s3.path.style.access.enabled false", "https://klamm.localhost/t/_klamm/test/orders/0"},
+	} {
+		f := newFixture(t, c.address, append(strings.Fields(c.keys), "topics.dir", "/t/")...)
+		var got string
+		f.use(func(q *http.Request) (*http.Response, error) {
+			got, _, _ = strings.Cut(q.URL.String(), "?")
+			return nil, io.EOF
+		})
+		if _ = f.copyRecords(1); got != c.want {
+			t.Errorf("%s: asked %s, want %s", c.keys, got, c.want)
+		}
+	}
+}
+
+func TestEachNewObjectGetsItsEncryptionAndACL(t *testing.T) {
+	f := newFixture(t, fakeS3URL, "s3.ssea.name", "aws:kms", "s3.sse.kms.key.id", "k1", "s3.acl.canned", "bucket-owner-read")
+	f.use(func(q *http.Request) (*http.Response, error) {
+		const encryption = "X-Amz-Server-Side-Encryption"
+		got := q.Header.Get(encryption) + q.Header.Get(encryption+"-Aws-Kms-Key-Id") + q.Header.Get("X-Amz-Acl")
+		if creates := q.Method != http.MethodGet && !q.URL.Query().Has("uploadId"); creates != (got == "aws:kmsk1bucket-owner-read") {
+			t.Errorf("%s %s has %q", q.Method, q.URL, got)
+		}
+		return f.send(q)
+	})
+	f.write(f.start(), numbered(0, 3)...)
+	f.wantRecords(3)
+}
+
+func TestCheckNamesWhatIsWrong(t *testing.T) {
+	onEachStore(t, func(t *testing.T, address string) {
+		f := newFixture(t, address)
+		if err := f.sink.Check(t.Context(), f.env()); err != nil {
+			t.Fatal(err)
+		}
+		if f.sink.class == s3Class {
+			f.set("s3.bucket.name", "missing")
+			wantError(t, f.sink.Check(t.Context(), f.env()), "correct s3.bucket.name")
+		}
+		if f.fake == nil { // only real servers know users
+			f.set("s3.bucket.name", "klamm", keySecretKey, "wrong", "klamm.hdfs.user", "guest")
+			remedy := map[string]string{s3Class: "check the credentials", hdfsClass: "set klamm.hdfs.user"}[f.sink.class]
+			wantError(t, f.sink.Check(t.Context(), f.env()), remedy)
+		}
+	})
+}
+
+func TestTheActiveNameNodeIsFound(t *testing.T) {
+	f := newFixture(t, fakeHDFSURL, "store.url", "webhdfs://127.0.0.1:2,"+fakeHDFSURL)
+	const standby = `{"RemoteException":{"exception":"StandbyException","message":"not in state active"}}`
+	asked := 0
+	f.use(func(q *http.Request) (*http.Response, error) {
+		if q.URL.Port() == "2" {
+			asked++
+			return &http.Response{StatusCode: http.StatusForbidden, Body: io.NopCloser(strings.NewReader(standby))}, nil
+		}
+		return f.send(q)
+	})
+	f.write(f.start(), numbered(0, 3)...)
+	if f.wantRecords(3); asked != 1 {
+		t.Errorf("the standby was asked %d times", asked)
+	}
+	if refusal := strings.Replace(standby, "Standby", "AccessControl", 1); connect.IsRetriable(remoteError(403, []byte(refusal))) {
+		t.Error("a missing right counts as an outage")
+	}
+}
