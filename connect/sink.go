@@ -9,6 +9,12 @@ type Sink interface {
 	OpenSink(ctx context.Context, env SinkEnv) (SinkTask, error)
 }
 
+// Deduplicator is a sink that recognizes the records that it has stored already. "klamm connect check" reports its guarantee.
+type Deduplicator interface {
+	// ExactlyOnce reports whether the target gets each record once with this configuration, also after a crash.
+	ExactlyOnce(config Config) bool
+}
+
 // SinkEnv is what the worker gives a sink task.
 type SinkEnv struct {
 	Env

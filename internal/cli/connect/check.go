@@ -57,7 +57,7 @@ the first records after transforms, whatever its offsets are. Nothing is written
 			return &failure.Error{Code: failure.CodeUnhealthy, What: "connector " + parsed.Name + " would not work", Why: err.Error()}
 		}
 		guarantee := "at least once"
-		if parsed.ExactlyOnce {
+		if sink, ok := parsed.Plugin.(sdk.Deduplicator); parsed.ExactlyOnce || ok && sink.ExactlyOnce(parsed.Config) {
 			guarantee = "exactly once"
 		}
 		a.Say("connector %s passed the check; it copies %s", parsed.Name, guarantee)

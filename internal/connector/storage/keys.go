@@ -97,7 +97,7 @@ func oneOfClasses(names ...string) func(string) error {
 
 func checkNamePart(text string) error {
 	if strings.ContainsAny(text, "/:") {
-		return errors.New("a file's name cannot contain / or :")
+		return errors.New("a file's name cannot contain a slash or a colon")
 	}
 	return nil
 }
@@ -114,7 +114,7 @@ func unescape(text string) (string, error) {
 	for text != "" {
 		r, _, rest, err := strconv.UnquoteChar(text, 0)
 		if err != nil {
-			return "", errors.New(`expected text with escapes such as \n, \t and \u0000 only`)
+			return "", errors.New(`expected text with escapes such as \n, \t and \u0000`)
 		}
 		out.WriteRune(r)
 		text = rest

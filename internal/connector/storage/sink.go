@@ -87,6 +87,9 @@ func (s Sink) Definition() connect.Definition {
 	}
 }
 
+// ExactlyOnce implements connect.Deduplicator.
+func (Sink) ExactlyOnce(connect.Config) bool { return true }
+
 // Check implements connect.Checker.
 func (s Sink) Check(ctx context.Context, env connect.Env) error {
 	t, err := s.newTask(connect.SinkEnv{Env: env})
