@@ -115,11 +115,16 @@ func (a *App) chooseRegistry(t *target) (choice registryChoice, err error) {
 	}
 	return choice, &failure.Error{
 		Code: failure.CodeUsage,
-		What: "no schema registry is named for " + t.String(),
+		What: noRegistry + t.String(),
 		Why:  "the default, " + defaultRegistry + ", applies only to brokers on this machine",
 		Try:  "--registry URL, export KLAMM_REGISTRY=URL, or a profile with a registry",
 	}
 }
+
+const noRegistry = "no schema registry is named for "
+
+// NoRegistry reports whether an error of Registry only says that none is named.
+func NoRegistry(err error) bool { return strings.HasPrefix(failure.From(err).What, noRegistry) }
 
 func isRemote(addr string) bool {
 	host, _, _ := net.SplitHostPort(addr)

@@ -34,6 +34,9 @@ func New(o schemas.Options, name string) (*Registry, error) {
 	return &Registry{api, name}, nil
 }
 
+// Client returns the client of its REST API.
+func (r *Registry) Client() *schemas.Client { return r.api }
+
 // String returns the registry's name.
 func (r *Registry) String() string { return r.name }
 

@@ -136,7 +136,8 @@ var allowed = map[string][]string{
 
 	"cli": {"client", "acl", "auth", "jaas", "keystore", "properties", "node", "nodeconfig", "admin", "version", "config", "record",
 		"commitlog", "disk", "sasl", "scram", "schema", "service", "registry", "validation",
-		"connect", "connector", "herder", "rest", "spec", "store", "task"},
+		"connect", "connector", "herder", "rest", "spec", "store", "task",
+		"catalog", "engine", "exec", "format", "plan", "sqltest", "syntax", "types"},
 }
 
 // embedding lists the packages under internal that the module's root package may import.

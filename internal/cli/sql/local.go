@@ -1,0 +1,161 @@
+package sql
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service/sql/catalog"
+	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/service/sql/exec"
+	"github.com/klamm/klamm/internal/service/sql/format"
+	"github.com/klamm/klamm/internal/service/sql/plan"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+// commandReplicas is for a command topic that this process creates. A smaller cluster gets one on each broker.
+const commandReplicas = 3
+
+// local is the backend that runs the engine in this process.
+type local struct {
+	session *engine.Session
+	client  *client.Client
+	stop    func()
+	advised bool // the user knows that persistent queries need a server
+}
+
+func openLocal(a *app.App, c *cobra.Command, serviceID string) (*local, error) {
+	var registry format.Registry
+	if found, err := a.Registry(c); err == nil {
+		registry = format.NewRegistry(found.Client())
+	} else if !app.NoRegistry(err) {
+		return nil, err
+	}
+	cl, err := a.Client(c.Context(), c, kgo.RetryTimeout(a.Timeout()))
+	if err != nil {
+		return nil, err
+	}
+	store, log := catalog.Open(cl.Config, serviceID, commandReplicas, slog.New(slog.DiscardHandler))
+	ctx, cancel := context.WithCancel(c.Context())
+	var running sync.WaitGroup
+	running.Go(func() { log.Run(ctx) })
+	l := &local{client: cl, stop: func() { cancel(); running.Wait() }}
+	l.session = engine.New(engine.Options{Store: store, ServiceID: serviceID}).NewSession(engine.NewCluster(cl, registry))
+	if url, web, err := a.Worker(c); err == nil { // otherwise the statements about connectors say that there is no worker
+		l.session.Connect = engine.Connect{URL: url, Client: web}
+	}
+	return l, nil
+}
+
+func (l *local) close() {
+	l.stop()
+	l.client.Close()
+}
+
+func (l *local) execute(ctx context.Context, statement syntax.Text, to receiver) error {
+	limited := ctx
+	if firstWord(statement) != "ASSERT" { // which has its own timeout
+		var cancel context.CancelFunc
+		limited, cancel = context.WithTimeout(ctx, l.client.Timeout)
+		defer cancel()
+	}
+	result, err := l.session.Run(limited, statement)
+	if err != nil {
+		return err
+	}
+	if err := deliver(ctx, result, to); err != nil {
+		return err
+	}
+	if status, ok := result.(*engine.Status); ok && status.QueryID != "" && !l.advised {
+		if l.advised = true; !l.hasServer(limited) {
+			to.say("A SQL server has to run this query. If there is none, start one with: klamm sql serve")
+		}
+	}
+	return nil
+}
+
+// hasServer reports whether a server evidently runs the service's queries.
+func (l *local) hasServer(ctx context.Context) bool {
+	groups, _ := l.client.Admin.ListGroups(ctx, "Stable") // an error is no evidence
+	for name := range groups {
+		if strings.HasPrefix(name, engine.ApplicationPrefix(l.session.ServiceID)) {
+			return true
+		}
+	}
+	return false
+}
+
+// deliver passes a result of the engine on.
+func deliver(ctx context.Context, result engine.Result, to receiver) error {
+	switch result := result.(type) {
+	case *engine.Status:
+		for _, warning := range result.Warnings {
+			to.warn(warning)
+		}
+		to.say(result.Message)
+	case *engine.Query:
+		return runQuery(ctx, result, to)
+	case *engine.Printout:
+		to.begin(nil, true)
+		return result.Run(ctx, to.line)
+	case engine.Listing:
+		columns, rows := result.Table()
+		if !to.begin(columns, false) {
+			return nil
+		}
+		for _, values := range rows {
+			if err := to.row(row{cells: cellsOf(values, columns)}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// faultInterval is how often a push query repeats the warning about its faults, if there are more.
+const faultInterval = 10 * time.Second
+
+func runQuery(ctx context.Context, q *engine.Query, to receiver) error {
+	for _, warning := range q.Warnings {
+		to.warn(warning)
+	}
+	columns := q.Plan.Fields()
+	if !to.begin(columns, q.Plan.Mode == plan.Push) {
+		return nil
+	}
+	var reported string
+	var reportedAt time.Time
+	reportFaults := func() {
+		if faults := q.Faults(); faults != reported {
+			reported, reportedAt = faults, time.Now()
+			to.warn(faults)
+		}
+	}
+	defer reportFaults()
+	_, err := q.Run(ctx, func(c exec.Change) error {
+		return to.row(row{cellsOf(c.Row, columns), c.Deleted})
+	}, func() error {
+		if time.Since(reportedAt) > faultInterval {
+			reportFaults()
+		}
+		return to.flush()
+	})
+	return err
+}
+
+func cellsOf(values types.Row, columns []types.Field) []json.RawMessage {
+	cells := make([]json.RawMessage, len(columns))
+	for i := range columns {
+		cells[i] = types.TimesAsText.Append(nil, values[i], &columns[i].Type)
+	}
+	return cells
+}
