@@ -1,7 +1,7 @@
-// Sql-cases scores Klamm's SQL on ksqlDB's validation cases, which are not part of this repository. It counts a case with several
+// Ksql-cases scores Klamm's SQL on ksqlDB's validation cases, which are not part of this repository. It counts a case with several
 // formats once, and only if all of them pass. Cases that expect an error are scored separately.
 //
-//	go run ./interop/sql-cases [-v] FOLDER [FILE-PATTERN]
+//	go run ./interop/ksql-cases [-v] FOLDER [FILE-PATTERN]
 package main
 
 import (
