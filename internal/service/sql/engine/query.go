@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -78,7 +79,21 @@ func (q *Query) Faults() string {
 	if first == nil {
 		return ""
 	}
-	return fmt.Sprintf("unreadable records skipped: %d; failed expressions: %d; the first is in %v", q.skipped.Load(), q.failed.Load(), first)
+	var counts []string
+	if n := q.skipped.Load(); n > 0 {
+		counts = append(counts, fmt.Sprintf("skipped %d unreadable %s", n, plural(n, "record")))
+	}
+	if n := q.failed.Load(); n > 0 {
+		counts = append(counts, fmt.Sprintf("%d %s failed", n, plural(n, "expression")))
+	}
+	return fmt.Sprintf("%s; the first: %v", strings.Join(counts, ", and "), first)
+}
+
+func plural(n int64, noun string) string {
+	if n == 1 {
+		return noun
+	}
+	return noun + "s"
 }
 
 func (q *Query) onFault(f exec.Fault) {

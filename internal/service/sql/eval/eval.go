@@ -11,11 +11,15 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
-// MaxSteps limits the calls of lambdas in one expression for one row. Nested lambdas multiply them.
-const MaxSteps = 10_000_000
+// Limits on the work for one row.
+const (
+	MaxSteps    = 10_000_000 // calls of lambdas in one expression; nested lambdas multiply them
+	MaxRowBytes = 64 << 20   // all values that functions build
+)
 
 var (
 	errTooManySteps = fmt.Errorf("its lambdas were called more than %d times for one row", MaxSteps)
+	errRowTooLarge  = fmt.Errorf("the functions of one row have built more than %d MiB", MaxRowBytes>>20)
 	errNullInLambda = errors.New("its lambda has calculated with NULL; use IFNULL")
 )
 
@@ -30,6 +34,7 @@ type Compiler struct {
 
 	variables []any
 	steps     int
+	built     int // bytes
 	// nullOperand says that arithmetic has met NULL since the last call of a function began.
 	nullOperand bool
 	err         error
@@ -38,13 +43,39 @@ type Compiler struct {
 // Err returns the first expression that could not be compiled, such as a call in a stored plan that this version does not know.
 func (c *Compiler) Err() error { return c.err }
 
-// CompileAll compiles several expressions.
+// CompileAll compiles the expressions of a row, which have to be computed in order.
 func (c *Compiler) CompileAll(exprs []*check.Expr) []Func {
-	out := make([]Func, len(exprs))
+	out, counting := make([]Func, len(exprs)), false
 	for i, e := range exprs {
-		out[i] = c.Compile(e)
+		if out[i] = c.compileLimited(e); !counting && mayBuild(e) {
+			f := out[i]
+			out[i], counting = func(row types.Row) any { c.built = 0; return f(row) }, true
+		}
 	}
 	return out
+}
+
+// mayBuild reports whether an expression can make a value that is larger than its operands.
+func mayBuild(e *check.Expr) (may bool) {
+	e.Walk(func(e *check.Expr) { may = may || isBuilder(e) })
+	return may
+}
+
+func isBuilder(e *check.Expr) bool {
+	isLarge := e.Type.IsNested() || e.Type.Kind == types.KindString || e.Type.Kind == types.KindBytes
+	return e.Op == check.OpExplode || isLarge && (e.Op == check.OpCall || e.Op == check.OpCast || e.Op == syntax.Add)
+}
+
+// counted makes an expression fail once the ones before it in the row have built too much.
+func (c *Compiler) counted(f Func) Func {
+	return func(row types.Row) any {
+		if c.built > MaxRowBytes {
+			return c.fail("an expression", errRowTooLarge)
+		}
+		v := f(row)
+		c.built += types.Size(v)
+		return v
+	}
 }
 
 // Row computes a new row.
@@ -57,7 +88,9 @@ func Row(funcs []Func, row types.Row) types.Row {
 }
 
 // Compile compiles an expression without aggregate functions. A table function gives an array. Check Err before you use the result.
-func (c *Compiler) Compile(e *check.Expr) Func {
+func (c *Compiler) Compile(e *check.Expr) Func { return c.CompileAll([]*check.Expr{e})[0] }
+
+func (c *Compiler) compileLimited(e *check.Expr) Func {
 	f := c.compile(e)
 	if e.Find(check.OpLambda) == nil {
 		return f
@@ -77,6 +110,13 @@ func (c *Compiler) fail(what string, err error) any {
 }
 
 func (c *Compiler) compile(e *check.Expr) Func {
+	if isBuilder(e) {
+		return c.counted(c.operator(e))
+	}
+	return c.operator(e)
+}
+
+func (c *Compiler) operator(e *check.Expr) Func {
 	index, value := e.Index, e.Value.V
 	args := make([]Func, len(e.Args))
 	for i, arg := range e.Args {

@@ -86,11 +86,16 @@ func (q *query) intervalOf(e *check.Expr, column int) Interval {
 		values = append(values, n)
 	}
 	less, greater := e.Op == syntax.Less || e.Op == syntax.LessOrEqual, e.Op == syntax.Greater || e.Op == syntax.GreaterOrEqual
+	strict := e.Op == syntax.Less || e.Op == syntax.Greater
 	switch {
 	case less && at == 0 || greater && at == 1:
-		all.Last = values[0]
+		if all.Last = values[0]; strict && all.Last > math.MinInt64 {
+			all.Last--
+		}
 	case less || greater:
-		all.First = values[0]
+		if all.First = values[0]; strict && all.First < math.MaxInt64 {
+			all.First++
+		}
 	case e.Op == syntax.Equal || at == 0 && (e.Op == syntax.Between || e.Op == syntax.In):
 		return Interval{slices.Min(values), slices.Max(values)}
 	}

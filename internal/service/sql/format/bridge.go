@@ -222,8 +222,10 @@ func (c *schemaCodec) mapToConnect(m types.Map, t *types.Type, s *connect.Schema
 		items := make([]any, len(m))
 		for i := 0; i < len(m) && err == nil; i++ {
 			pair := connect.NewStruct(s.Value)
-			items[i], pair.Values[0] = pair, m[i].Key
-			pair.Values[1], err = c.toConnect(m[i].Value, t.Elem, s.Value.Fields[1].Schema)
+			items[i] = pair
+			if pair.Values[0], err = c.toConnect(m[i].Key, t.Key, s.Value.Fields[0].Schema); err == nil {
+				pair.Values[1], err = c.toConnect(m[i].Value, t.Elem, s.Value.Fields[1].Schema)
+			}
 		}
 		return items, err
 	}

@@ -35,9 +35,7 @@ type Function struct {
 	// Doc describes it in a sentence or two.
 	Doc string
 	// Warning is for everybody who uses it, or empty.
-	Warning string
-	// Volatile says that calls with the same arguments give different results.
-	Volatile bool
+	Warning  string
 	Variants []*Variant
 }
 
@@ -74,7 +72,10 @@ type Lambda func(a, b, c any) any
 type binder func(*Call) Body
 
 // Library holds the functions. It is safe for concurrent use.
-type Library struct{ functions map[string]*Function }
+type Library struct {
+	functions  map[string]*Function
+	categories []string
+}
 
 // NewLibrary returns the built-in functions.
 func NewLibrary() *Library {
@@ -99,6 +100,7 @@ func NewLibrary() *Library {
 		{"NULL and keys", KindScalar, defineNulls},
 	} {
 		s.define(section{l, s.category, s.kind})
+		l.categories = slices.Compact(append(l.categories, s.category))
 	}
 	return l
 }
@@ -108,6 +110,9 @@ func (l *Library) Lookup(name string) *Function { return l.functions[name] }
 
 // Names returns the sorted names of all functions.
 func (l *Library) Names() []string { return slices.Sorted(maps.Keys(l.functions)) }
+
+// Categories returns the categories in the order of the manual.
+func (l *Library) Categories() []string { return slices.Clone(l.categories) }
 
 // Signature returns a variant as the manual writes it, such as "LEN(text STRING) → INTEGER".
 func (f *Function) Signature(v *Variant) string {

@@ -40,7 +40,7 @@ func defineNumbers(s section) {
 		variant("x DOUBLE -> DOUBLE", withOne(math.Log)), variant("base DOUBLE, x DOUBLE -> DOUBLE", withTwo(logarithm)))
 	s.add("PI", "Returns π.", variant("-> DOUBLE", body(func([]any) (any, error) { return math.Pi, nil })))
 	s.add("RANDOM", "Returns a random number from 0 up to, and not including, 1.",
-		variant("-> DOUBLE", body(func([]any) (any, error) { return rand.Float64(), nil }))).Volatile = true
+		variant("-> DOUBLE", body(func([]any) (any, error) { return rand.Float64(), nil })))
 	s.add("ABS", "Returns the number without its sign.", variant("x NUMBER -> NUMBER", withOne(func(x any) any {
 		if sign(x) < 0 {
 			return Negate(x)

@@ -85,7 +85,7 @@ func defineText(s section) {
 		return fmt.Sprintf("%x", md5.Sum([]byte(text)))
 	})))
 	s.add("UUID", "Returns a random UUID, or the UUID that 16 bytes spell.",
-		variant("-> STRING", body(randomUUID)), variant("data BYTES -> STRING", body(formatUUID))).Volatile = true
+		variant("-> STRING", body(randomUUID)), variant("data BYTES -> STRING", body(formatUUID)))
 	defineMasks(s)
 }
 

@@ -11,9 +11,9 @@ import (
 func defineTimes(s section) {
 	now := func() types.Timestamp { return types.Timestamp(time.Now().UnixMilli()) }
 	s.add("UNIX_TIMESTAMP", "Returns a timestamp, or the current time, in milliseconds since 1970.",
-		variant("time TIMESTAMP? -> BIGINT", body(func(args []any) (any, error) { return int64(optional(args, 0, now())), nil }))).Volatile = true
+		variant("time TIMESTAMP? -> BIGINT", body(func(args []any) (any, error) { return int64(optional(args, 0, now())), nil })))
 	s.add("UNIX_DATE", "Returns a date, or today, in days since 1970.",
-		variant("date DATE? -> INTEGER", body(func(args []any) (any, error) { return int32(optional(args, 0, now().Date())), nil }))).Volatile = true
+		variant("date DATE? -> INTEGER", body(func(args []any) (any, error) { return int32(optional(args, 0, now().Date())), nil })))
 	s.add("FROM_UNIXTIME", "Returns the timestamp for milliseconds since 1970.",
 		variant("milliseconds BIGINT -> TIMESTAMP", withOne(func(ms int64) types.Timestamp { return types.Timestamp(ms) })))
 	s.add("FROM_DAYS", "Returns the date for days since 1970.",
@@ -37,13 +37,13 @@ func defineTimes(s section) {
 		s.add("PARSE_"+f.kind, "Reads a "+f.noun+" in a pattern of Java's DateTimeFormatter.",
 			variant("text STRING, pattern STRING"+f.zone+" -> "+f.kind, parsing(f.of)))
 	}
-	s.add("DATETOSTRING", "Is FORMAT_DATE for days since 1970.",
+	s.add("DATETOSTRING", "Works like FORMAT_DATE, on days since 1970.",
 		variant("days INTEGER, pattern STRING -> STRING", formatting(func(v any) int64 { return int64(v.(int32)) * types.DayMillis })))
-	s.add("STRINGTODATE", "Is PARSE_DATE with a result in days since 1970.",
+	s.add("STRINGTODATE", "Reads a date in a pattern, and returns days since 1970.",
 		variant("text STRING, pattern STRING -> INTEGER", parsing(func(t types.Timestamp) any { return int32(t.Date()) })))
-	s.add("TIMESTAMPTOSTRING", "Is FORMAT_TIMESTAMP for milliseconds since 1970.",
+	s.add("TIMESTAMPTOSTRING", "Works like FORMAT_TIMESTAMP, on milliseconds since 1970.",
 		variant("milliseconds BIGINT, pattern STRING, zone STRING? -> STRING", formatting(func(v any) int64 { return v.(int64) })))
-	s.add("STRINGTOTIMESTAMP", "Is PARSE_TIMESTAMP with a result in milliseconds since 1970.",
+	s.add("STRINGTOTIMESTAMP", "Works like PARSE_TIMESTAMP, and returns milliseconds since 1970.",
 		variant("text STRING, pattern STRING, zone STRING? -> BIGINT", parsing(func(t types.Timestamp) any { return int64(t) })))
 }
 

@@ -107,7 +107,8 @@ func unknown(name string) (warning string, err error) {
 			return fmt.Sprintf("the setting %s has no effect; SHOW PROPERTIES lists the ones that have", syntax.Shorten(name)), nil
 		}
 	}
-	return "", fmt.Errorf("the setting %s is unknown; %s", syntax.Shorten(name), syntax.Suggest(name, known, "SHOW PROPERTIES lists them"))
+	advice := strings.ReplaceAll(syntax.Suggest(name, known, "SHOW PROPERTIES lists them"), "`", "'")
+	return "", fmt.Errorf("the setting %s is unknown; %s", syntax.Shorten(name), advice)
 }
 
 // With returns new settings in which each layer overrides the ones before it.

@@ -1,10 +1,6 @@
 package syntax
 
-import (
-	"maps"
-	"slices"
-	"strings"
-)
+import "strings"
 
 // tokenize returns the tokens of a statement, with its variables replaced. The last one is the end.
 func tokenize(text Text, variables map[string]string) (tokens []token, err error) {
@@ -40,8 +36,7 @@ func tokenize(text Text, variables map[string]string) (tokens []token, err error
 func variableTokens(at token, variables map[string]string) (tokens []token, err error) {
 	value, ok := lookUp(variables, at.text)
 	if !ok {
-		hint := Suggest(at.text, slices.Sorted(maps.Keys(variables)), "set it with DEFINE "+at.text+" = '…'")
-		return nil, at.pos.Errorf("the variable %s is not defined; %s", at.text, hint)
+		return nil, at.pos.Errorf("the variable %s is not defined; set it with DEFINE %[1]s = '…'", Shorten(at.text))
 	}
 	l := lexer{text: value}
 	for t := l.next(); t.kind != endToken && len(tokens) < 3; t = l.next() {
