@@ -26,6 +26,8 @@ type Config struct {
 	// Warnings are about properties that do not do what their author expects. The caller should show them.
 	Warnings []string
 
+	authorization string // the header for HTTP servers, if As has set one
+
 	opts    []kgo.Opt
 	values  map[string]string            // of the properties that secure evaluates together, by their first name
 	resolve func(string) (string, error) // may be nil

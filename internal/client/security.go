@@ -88,6 +88,10 @@ func (w *web) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	switch strings.ToUpper(cmp.Or(w.conn.values["sasl.mechanism"], "none")) {
 	case "NONE":
+		if w.conn.authorization != "" {
+			r = r.Clone(r.Context())
+			r.Header.Set("Authorization", w.conn.authorization)
+		}
 	case "OAUTHBEARER":
 		if token, err := w.conn.token(r.Context()); err == nil {
 			r = r.Clone(r.Context())

@@ -30,6 +30,8 @@ type HTTPOptions struct {
 	Listeners []*url.URL
 	// AnyPort makes a listener take a free port if its own is in use.
 	AnyPort bool
+	// HTTP2 offers HTTP/2 too, also without TLS.
+	HTTP2 bool
 	// SSL holds Kafka's ssl keys for the https listeners.
 	SSL map[string]string
 	// Login holds client properties that replace the service's own when it checks the logins of its users.
@@ -105,7 +107,7 @@ func Listen(name string, o HTTPOptions, env Env, logins *access.Logins, api http
 	h := &HTTP{env: env}
 	for _, u := range o.Listeners {
 		l := &listener{url: u, options: httpserver.Options{
-			Name: name, Addr: u.Host, Listen: env.Listen, API: api, Authenticates: logins != nil, Logger: env.Logger,
+			Name: name, Addr: u.Host, Listen: env.Listen, API: api, HTTP2: o.HTTP2, Authenticates: logins != nil, Logger: env.Logger,
 		}}
 		if err := l.open(o, env); err != nil {
 			for _, opened := range h.listeners {

@@ -23,6 +23,7 @@ import (
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/service/connect"
 	"github.com/klamm/klamm/internal/service/registry"
+	"github.com/klamm/klamm/internal/service/sql"
 )
 
 // Dev returns klamm dev, which runs a node that only this machine can reach.
@@ -36,7 +37,7 @@ func Dev(a *app.App) *cobra.Command {
   klamm dev --override num.partitions=6`,
 		Long: "Run a broker for development. Only this machine can connect to it. It keeps its data in\n" +
 			"./klamm-data, and creates topics when they are first used. A schema registry runs beside it on port 8081,\n" +
-			"and a Connect worker on port 8083, whose connectors may use files in the current directory.\n\n" +
+			"a Connect worker on port 8083, whose connectors may use files in the current directory, and a SQL server on port 8088.\n\n" +
 			"With --secure, clients need TLS and a login, as in production. ./klamm-secure has files with which the usual\n" +
 			"clients connect; klamm itself needs none.",
 	}
@@ -95,7 +96,7 @@ func Dev(a *app.App) *cobra.Command {
 		}
 		log := slog.New(logs)
 		p := process{
-			cfg: cfg, host: host, log: log, services: &services{app: a, dev: true},
+			cfg: cfg, host: host, log: log, services: &services{app: a, dev: true, ephemeral: d.ephemeral},
 			otherPort: d.elsewhere(f.Changed("data-dir")), otherwise: "klamm dev --data-dir ANOTHER",
 		}
 		login := ""
@@ -107,7 +108,7 @@ func Dev(a *app.App) *cobra.Command {
 		p.ready = func(i node.Info) {
 			addr := clientAddr(d.listen, i.Addr)
 			d.registry = p.services.registryURL()
-			d.connect = p.services.connectURL
+			d.connect, d.sql = p.services.connectURL, p.services.sqlURL
 			forget = a.Announce(addr, d.dir, login, d.registry, d.connect)
 			if d.interactive && !a.Quiet() {
 				d.readyBlock(a.Err, i, addr)
@@ -125,6 +126,7 @@ type dev struct {
 	admin       string // the configured address of the admin listener, or ""
 	registry    string // the URL of the schema registry once it runs
 	connect     string // the URL of the Connect worker once it runs
+	sql         string // the URL of the SQL server once it runs
 	ephemeral   bool
 	interactive bool        // standard error is a terminal
 	secure      string      // the directory for --secure, or ""
@@ -133,7 +135,7 @@ type dev struct {
 
 // config returns the configuration of the node.
 func (d *dev) config(listen string, overrides []string) (nodeconfig.Config, error) {
-	const services = nodeconfig.KeyServices + "=" + nodeconfig.Registry + "," + nodeconfig.Connect
+	const services = nodeconfig.KeyServices + "=" + nodeconfig.Registry + "," + nodeconfig.Connect + "," + nodeconfig.SQL
 	cfg, err := nodeconfig.Dev(d.dir, listen, append([]string{services}, overrides...))
 	if err == nil {
 		err = checkServices(cfg, d.app.Environ)
@@ -156,13 +158,15 @@ func (d *dev) secureConfig(overrides []string) (cfg nodeconfig.Config, err error
 	// The node's own account always works, even if the data is older than the files and knows no users.
 	settings := append(d.files.Settings(id, secure.Admin, ""), "admin.listener="+secure.Protocol+"://"+nodeconfig.DefaultAdminListener)
 	prefix, connectPrefix := nodeconfig.ServicePrefix(nodeconfig.Registry), nodeconfig.ServicePrefix(nodeconfig.Connect)
+	sqlPrefix := nodeconfig.ServicePrefix(nodeconfig.SQL)
 	for _, setting := range d.files.Settings(id, secure.Admin, "") {
 		if strings.HasPrefix(setting, "ssl.keystore.") {
-			settings = append(settings, prefix+setting, connectPrefix+"listeners.https."+setting)
+			settings = append(settings, prefix+setting, connectPrefix+"listeners.https."+setting, sqlPrefix+"listeners.https."+setting)
 		}
 	}
 	settings = append(settings, prefix+"listeners="+strings.Replace(registry.DefaultURL, "http:", "https:", 1))
 	settings = append(settings, connectPrefix+"listeners="+strings.Replace(connect.DefaultURL, "http:", "https:", 1))
+	settings = append(settings, sqlPrefix+"listeners="+strings.Replace(sql.DefaultURL, "http:", "https:", 1))
 	return d.config(secure.Protocol+"://"+d.listen, append(settings, overrides...))
 }
 
@@ -245,6 +249,9 @@ func (d *dev) readyBlock(w io.Writer, i node.Info, addr string) {
 	}
 	if d.connect != "" {
 		fmt.Fprintf(w, "  Connect     %s\n", d.connect)
+	}
+	if d.sql != "" {
+		fmt.Fprintf(w, "  SQL         %s\n", d.sql)
 	}
 	switch {
 	case i.Admin != "":

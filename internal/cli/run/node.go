@@ -94,6 +94,9 @@ func (p *process) logReady(i node.Info, began time.Time) {
 	if url := p.services.connectURL; url != "" {
 		log = log.With("connect", url)
 	}
+	if url := p.services.sqlURL; url != "" {
+		log = log.With("sql", url)
+	}
 	log.Info("ready", "event", "ready", "version", app.Version, "cluster_id", i.ClusterID, "node_id", p.cfg.NodeID, "new", i.New,
 		"topics", i.Topics, "bytes", i.Bytes, "addr", i.Addr, "ready_ms", i.ReadyIn.Milliseconds(), "process_ms", time.Since(began).Milliseconds())
 }

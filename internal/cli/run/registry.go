@@ -2,7 +2,6 @@ package run
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"maps"
 	"net"
@@ -13,10 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
-	"github.com/klamm/klamm/internal/protocol/properties"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/registry"
 )
@@ -102,59 +99,26 @@ func runRegistry(ctx context.Context, o registry.Options, env service.Env, timeo
 	if err != nil {
 		return app.StartFailure(err, "the schema registry", "klamm registry serve --listen http://localhost:8082", "klamm registry serve --help")
 	}
-	running, stop := context.WithCancel(ctx)
-	defer stop()
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		r.Run(running)
-	}()
-	defer func() { <-ended }()
-	// The brokers may be starting too.
-	for deadline := time.Now().Add(timeout); ctx.Err() == nil; client.Sleep(ctx, loadRetryDelay) {
-		err := r.Load(ctx)
-		if err == nil {
-			env.Logger.Info("ready", "event", "ready", "version", app.Version, "registry", r.URL(), "login", r.RequiresLogin())
-			break
-		}
-		f := failure.Wrap(err, "the schema registry could not read topic %s", o.Topic)
-		if ctx.Err() == nil && (f.Code == failure.CodeAuth || time.Now().After(deadline)) {
-			stop()
-			return f
-		}
-	}
-	return nil
+	return runLoaded(ctx, r, timeout, "the schema registry could not read topic "+o.Topic, func() {
+		env.Logger.Info("ready", "event", "ready", "version", app.Version, "registry", r.URL(), "login", r.RequiresLogin())
+	})
 }
 
 // readRegistryOptions reads the file, if there is one, then the variables of Confluent's image, and then the overrides.
 func readRegistryOptions(file string, environ, overrides []string) (o registry.Options, err error) {
-	values := map[string]string{}
-	if file != "" {
-		if values, err = properties.Load(file, environ); err != nil {
-			return o, err
-		}
-	}
+	variables := map[string]string{}
 	for _, variable := range environ {
 		name, value, _ := strings.Cut(variable, "=")
 		if rest, ok := strings.CutPrefix(name, registryVariables); ok {
 			// Other programs use such names too, and Kubernetes sets them for a Service.
 			if key := strings.NewReplacer("___", "-", "__", "_", "_", ".").Replace(strings.ToLower(rest)); registry.KnownKey(key) {
-				values[key] = value
+				variables[key] = value
 			}
 		}
 	}
-	for _, override := range overrides {
-		key, value, ok := strings.Cut(override, "=")
-		if !ok {
-			return o, fmt.Errorf("--override %s: write key=value, such as --override schema.compatibility.level=FULL", override)
-		}
-		values[strings.TrimSpace(key)] = value
+	values, err := readServiceProperties(nodeconfig.Registry, file, environ, variables, overrides, "schema.compatibility.level=FULL")
+	if err != nil {
+		return o, err
 	}
-	unprefixed := map[string]string{}
-	for key, value := range values {
-		if !strings.HasPrefix(key, properties.KeyProviders) {
-			unprefixed[strings.TrimPrefix(key, nodeconfig.ServicePrefix(nodeconfig.Registry))] = value
-		}
-	}
-	return registry.ParseOptions(unprefixed, "")
+	return registry.ParseOptions(values, "")
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,8 +26,12 @@ import (
 	"github.com/klamm/klamm/internal/service/connect"
 	"github.com/klamm/klamm/internal/service/connect/herder"
 	"github.com/klamm/klamm/internal/service/registry"
+	"github.com/klamm/klamm/internal/service/sql"
 	"github.com/klamm/klamm/internal/service/validation"
 )
+
+// devSQLState is the directory in the data of klamm dev that holds the state of persistent queries.
+const devSQLState = ".sql"
 
 // services are the servers that run beside a node. They start when the node is ready, and stop before it.
 type services struct {
@@ -35,11 +40,14 @@ type services struct {
 	insecure bool
 	// dev makes a service take a free port if its default one is in use, and lets connectors use the current directory.
 	dev bool
+	// ephemeral says that the node keeps its data in memory.
+	ephemeral bool
 	// login returns the client properties of the services' user at the node's address. It may be nil.
 	login func() (map[string]string, error)
 
 	registry   atomic.Pointer[registry.Registry] // nil until it runs
 	connectURL string                            // "" until the Connect worker runs
+	sqlURL     string                            // "" until the SQL server runs
 }
 
 // checkServices checks the keys of a node's services.
@@ -47,6 +55,9 @@ func checkServices(cfg nodeconfig.Config, environ []string) error {
 	_, err := registryOptions(cfg)
 	if properties, enabled := cfg.Services[nodeconfig.Connect]; enabled && err == nil {
 		_, err = connect.ParseOptions(properties, nodeconfig.ServicePrefix(nodeconfig.Connect), environ, nil)
+	}
+	if properties, enabled := cfg.Services[nodeconfig.SQL]; enabled && err == nil {
+		_, err = sql.ParseOptions(properties, nodeconfig.ServicePrefix(nodeconfig.SQL))
 	}
 	return err
 }
@@ -117,6 +128,15 @@ func (s *services) start(cfg nodeconfig.Config, i node.Info, log *slog.Logger, m
 		s.connectURL = worker.URL()
 		running.Go(func() { worker.Run(ctx) })
 	}
+	env.Logger = log.With("service", nodeconfig.SQL)
+	server, err := s.newSQL(cfg, i, env)
+	if err != nil {
+		return stop, app.StartFailure(err, "the SQL server", "another port in klamm.sql.listeners", "klamm.services without sql")
+	}
+	if server != nil {
+		s.sqlURL = server.URL()
+		running.Go(func() { server.Run(ctx) })
+	}
 	return stop, nil
 }
 
@@ -165,6 +185,34 @@ func (s *services) newWorker(cfg nodeconfig.Config, i node.Info, env service.Env
 		return nil, fmt.Errorf("%w; the worker has its own ssl keys, such as %slisteners.https.ssl.keystore.location", err, prefix)
 	}
 	return worker, err
+}
+
+// newSQL returns nil if the node has no SQL server. By default, that uses the node's other services.
+func (s *services) newSQL(cfg nodeconfig.Config, i node.Info, env service.Env) (*sql.Service, error) {
+	configured, enabled := cfg.Services[nodeconfig.SQL]
+	if !enabled {
+		return nil, nil
+	}
+	properties := map[string]string{sql.KeyRegistryURL: s.registryURL(), sql.KeyConnectURL: s.connectURL}
+	if s.dev {
+		properties[sql.KeyStateDir] = filepath.Join(cfg.LogDirs[0], devSQLState)
+	}
+	maps.Copy(properties, configured)
+	prefix := nodeconfig.ServicePrefix(nodeconfig.SQL)
+	o, err := sql.ParseOptions(properties, prefix)
+	if err != nil {
+		return nil, err
+	}
+	if env.Client, err = s.clientProperties(cfg, i, o.Client, prefix); err != nil {
+		return nil, err
+	}
+	o.Alone, o.InMemory, o.HTTP.Insecure = s.dev, s.ephemeral, s.insecure
+	o.HTTP.AnyPort = s.dev && slices.ContainsFunc(o.HTTP.Listeners, sql.HasDefaultPort)
+	server, err := sql.New(o, env)
+	if errors.Is(err, service.ErrCertificate) {
+		return nil, fmt.Errorf("%w; the SQL server has its own ssl keys, with the prefix %s", err, prefix)
+	}
+	return server, err
 }
 
 // registryURL returns the URL of the registry, or "" if none runs.

@@ -13,6 +13,8 @@ const (
 	Registry = "registry"
 	// Connect is the name of the Connect worker in KeyServices.
 	Connect = "connect"
+	// SQL is the name of the SQL server in KeyServices.
+	SQL = "sql"
 )
 
 // ServicePrefix returns the prefix that the keys of a service have in a node's configuration.
@@ -20,15 +22,15 @@ func ServicePrefix(service string) string { return "klamm." + service + "." }
 
 func servicesKey() config.Key {
 	return config.Key{
-		Name: KeyServices, Scope: config.Broker, Kind: config.List, Default: "", Check: config.ListOf(Registry, Connect),
-		Doc: "The services that run beside this node: registry, for the schema registry, and connect, for a Connect worker. " +
-			"Their keys have the prefixes klamm.registry. and klamm.connect.",
+		Name: KeyServices, Scope: config.Broker, Kind: config.List, Default: "", Check: config.ListOf(Registry, Connect, SQL),
+		Doc: "The services that run beside this node: registry, for the schema registry, connect, for a Connect worker, and sql, for a SQL server. " +
+			"Their keys have the prefixes klamm.registry., klamm.connect. and klamm.sql.",
 	}
 }
 
 // ServiceOf returns the service that a key belongs to, or "". A service checks its keys by itself.
 func ServiceOf(key string) string {
-	for _, service := range []string{Registry, Connect} {
+	for _, service := range []string{Registry, Connect, SQL} {
 		if strings.HasPrefix(key, ServicePrefix(service)) {
 			return service
 		}

@@ -50,6 +50,8 @@ type Options struct {
 	Guard *Guard
 	// API serves applications, in place of operators' pages. Such a server has higher limits, no throttles and no profiles.
 	API http.Handler
+	// HTTP2 offers HTTP/2 too, also without TLS.
+	HTTP2 bool
 	// Authenticates says that API checks credentials by itself, so the server accepts any Host header.
 	Authenticates bool
 	// Logger receives the errors of connections, at debug level.
@@ -89,6 +91,9 @@ func Listen(o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.TLS != nil && o.HTTP2 {
+		o.TLS = offerHTTP2(o.TLS)
+	}
 	if o.TLS != nil {
 		l = tls.NewListener(l, o.TLS)
 	}
@@ -116,7 +121,29 @@ func Listen(o Options) (*Server, error) {
 		IdleTimeout:       time.Minute,
 		ErrorLog:          slog.NewLogLogger(o.Logger.Handler(), slog.LevelDebug),
 	}
+	if o.HTTP2 {
+		s.server.Protocols = new(http.Protocols)
+		s.server.Protocols.SetHTTP1(true)
+		s.server.Protocols.SetHTTP2(true)
+		s.server.Protocols.SetUnencryptedHTTP2(true)
+	}
 	return s, nil
+}
+
+// offerHTTP2 returns a copy of a configuration that negotiates HTTP/2, also after it has reloaded its certificates.
+func offerHTTP2(c *tls.Config) *tls.Config {
+	c = c.Clone()
+	c.NextProtos = []string{"h2", "http/1.1"}
+	if current := c.GetConfigForClient; current != nil {
+		c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			chosen, err := current(hello)
+			if chosen != nil {
+				chosen = offerHTTP2(chosen)
+			}
+			return chosen, err
+		}
+	}
+	return c
 }
 
 // Handle adds a page. The pattern is that of http.ServeMux.

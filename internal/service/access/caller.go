@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/klamm/klamm/internal/client"
 )
 
 const (
@@ -20,6 +22,8 @@ const (
 type Caller struct {
 	// Name is the name of the user, or "" for a token.
 	Name string
+	// Client connects with the user's credentials.
+	Client *client.Config
 
 	logins    *Logins
 	mechanism sasl.Mechanism

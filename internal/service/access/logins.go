@@ -105,11 +105,24 @@ func (l *Logins) Authenticate(r *http.Request) (*Caller, error) {
 		if err != nil {
 			return nil, err
 		}
-		caller = &Caller{Name: name, logins: l, mechanism: mechanism, expires: time.Now().Add(CacheTime), operations: map[string]int32{}}
+		caller = &Caller{
+			Name: name, Client: l.config.As(mechanism, r.Header.Get("Authorization")),
+			logins: l, mechanism: mechanism, expires: time.Now().Add(CacheTime), operations: map[string]int32{},
+		}
 		l.remember(key, caller)
 		return caller, nil
 	}
 	return nil, ErrRejected
+}
+
+// Password is Authenticate for a protocol other than HTTP.
+func (l *Logins) Password(ctx context.Context, name, password string) (*Caller, error) {
+	if strings.Contains(name, ":") { // the rest of it would become a part of the password
+		return nil, ErrRejected
+	}
+	r := (&http.Request{Header: http.Header{}}).WithContext(ctx)
+	r.SetBasicAuth(name, password)
+	return l.Authenticate(r)
 }
 
 // credentials returns the name of the user, if the request has one, and the mechanisms that could accept the credentials.

@@ -1,0 +1,128 @@
+package sql
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service"
+	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/service/sql/exec"
+	"github.com/klamm/klamm/internal/service/sql/plan"
+)
+
+const (
+	// queuedFaults is how many faults may wait for the processing log, which writes once in each faultInterval.
+	queuedFaults  = 256
+	faultInterval = 250 * time.Millisecond
+	// faultRetryDelay is the pause after a write has failed.
+	faultRetryDelay = 30 * time.Second
+)
+
+// processingLog writes the faults of queries to a topic, as far as it can keep up. It creates the topic for the first one.
+type processingLog struct {
+	config   *client.Config
+	topic    string
+	replicas int16
+	logger   *slog.Logger
+	queue    chan loggedFault
+
+	skipped, failed, dropped prometheus.Counter
+}
+
+type loggedFault struct {
+	exec.Fault
+	query string
+	at    time.Time
+}
+
+func newProcessingLog(config *client.Config, o Options, env service.Env) *processingLog {
+	counter := func(name, help string) prometheus.Counter {
+		return promauto.With(env.Metrics).NewCounter(prometheus.CounterOpts{Name: name, Help: help})
+	}
+	return &processingLog{
+		config: config, topic: o.ProcessingLog, replicas: o.ReplicationFactor, logger: env.Logger, queue: make(chan loggedFault, queuedFaults),
+		skipped: counter("klamm_sql_skipped_records_total", "Records that a query could not read."),
+		failed:  counter("klamm_sql_failed_expressions_total", "Expressions that have failed and given NULL."),
+		dropped: counter("klamm_sql_processing_log_dropped_total", "Faults that were not written to the processing log."),
+	}
+}
+
+// add never waits.
+func (l *processingLog) add(query string, f exec.Fault) {
+	if f.Skipped {
+		l.skipped.Inc()
+	} else {
+		l.failed.Inc()
+	}
+	select {
+	case l.queue <- loggedFault{f, query, time.Now()}:
+	default:
+		l.dropped.Inc()
+	}
+}
+
+func (l *processingLog) run(ctx context.Context) {
+	var cl *client.Client
+	defer func() {
+		if cl != nil {
+			cl.Close()
+		}
+	}()
+	for {
+		var batch []*kgo.Record
+		select {
+		case f := <-l.queue:
+			batch = append(batch, l.record(f))
+		case <-ctx.Done():
+			return
+		}
+		for range len(l.queue) {
+			batch = append(batch, l.record(<-l.queue))
+		}
+		var err error
+		if cl == nil {
+			cl, err = l.config.Connect(ctx)
+		}
+		if err == nil {
+			err = l.write(ctx, engine.NewCluster(cl, nil), batch)
+		}
+		if err != nil && ctx.Err() == nil {
+			l.dropped.Add(float64(len(batch)))
+			l.logger.Warn("cannot write the processing log", "event", "processing_log_failed", "topic", l.topic, "error", err)
+			client.Sleep(ctx, faultRetryDelay)
+		}
+		client.Sleep(ctx, faultInterval)
+	}
+}
+
+func (l *processingLog) write(ctx context.Context, cluster engine.Cluster, batch []*kgo.Record) error {
+	_, err := cluster.Topic(ctx, l.topic)
+	if errors.Is(err, engine.ErrNoTopic) {
+		configs := map[string]string{"retention.bytes": "67108864", "segment.bytes": "16777216"}
+		err = cluster.CreateTopic(ctx, l.topic, plan.TopicSpec{Partitions: 1, Replicas: l.replicas, Configs: configs})
+	}
+	if err != nil {
+		return err
+	}
+	return cluster.Produce(ctx, batch...)
+}
+
+// record returns a fault in the layout of ksqlDB's processing log, with the position of the record in place of its contents.
+func (l *processingLog) record(f loggedFault) *kgo.Record {
+	detail := map[string]any{"errorMessage": f.Err.Error(), "topic": f.Topic, "partition": f.Partition, "offset": f.Offset}
+	message := map[string]any{"type": 1, "recordProcessingError": detail}
+	if f.Skipped {
+		message = map[string]any{"type": 0, "deserializationError": detail}
+	}
+	entry := map[string]any{"logger": "processing." + f.query, "level": "ERROR", "time": f.at.UnixMilli(), "message": message}
+	value, _ := json.Marshal(entry) // it has only strings and integers
+	return &kgo.Record{Topic: l.topic, Value: value, Timestamp: f.at}
+}

@@ -1,0 +1,157 @@
+// Package sql is the SQL server. It joins its parts: catalog keeps what statements have created, engine carries them out,
+// supervisor runs the persistent queries, and rest serves ksqlDB's API.
+package sql
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service"
+	"github.com/klamm/klamm/internal/service/access"
+	"github.com/klamm/klamm/internal/service/sql/catalog"
+	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/service/sql/rest"
+	"github.com/klamm/klamm/internal/service/sql/supervisor"
+	"github.com/klamm/klamm/internal/service/statelog"
+)
+
+const (
+	// defaultReplicas is for the command topic. A cluster with fewer brokers gets one replica on each.
+	defaultReplicas = 3
+	// probeInterval is the pause after a failed look for the command topic.
+	probeInterval = 5 * time.Second
+)
+
+// Service is one SQL server.
+type Service struct {
+	o      Options
+	env    service.Env
+	config *client.Config // of the service's own user
+	logins *access.Logins // nil if anybody may use it
+	http   *service.HTTP
+
+	log         *statelog.Log
+	engine      func() *engine.Engine // built on first use, so that an unused server takes little memory
+	connections *connections
+	supervisor  *supervisor.Supervisor
+	faults      *processingLog
+}
+
+// New opens the listeners of a server. The caller must call Run.
+func New(o Options, env service.Env) (s *Service, err error) {
+	s = &Service{env: env}
+	if s.config, err = client.NewConfig(env.Client, env.Secret); err != nil {
+		return nil, err
+	}
+	s.config.Name = "klamm-sql"
+	if s.logins, err = o.HTTP.Logins(env); err != nil {
+		return nil, err
+	}
+	registry, err := openRegistry(s.config, o.Registry)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", KeyRegistryURL, err)
+	}
+	for _, warning := range o.Warnings {
+		env.Logger.Warn("a problem in the configuration", "event", "config_warning", "warning", warning)
+	}
+	s.connections = &connections{registry: o.Registry, open: map[*client.Config]*connection{}}
+	s.faults = newProcessingLog(s.config, o, env)
+	o.Engine.Store, s.log = catalog.Open(s.config, o.Engine.ServiceID, cmp.Or(o.ReplicationFactor, defaultReplicas), env.Logger)
+	s.o, s.engine = o, sync.OnceValue(func() *engine.Engine {
+		o.Engine.OnFault, o.Engine.StateOf = s.faults.add, s.supervisor.StateOf
+		return engine.New(o.Engine)
+	})
+	if s.http, err = service.Listen("the SQL server", o.HTTP, env, s.logins, rest.New(s, o.Engine.ServiceID, env.Metrics)); err != nil {
+		return nil, err
+	}
+	s.supervisor = supervisor.New(supervisor.Options{
+		Client: s.config, Registry: registry, StateDir: s.stateDir(), MemoryBytes: o.PersistentMemoryBytes,
+		ReplicationFactor: o.ReplicationFactor, Logger: env.Logger, Metrics: env.Metrics,
+	})
+	return s, nil
+}
+
+// stateDir returns "" for state in memory. The default has the port in it, so that servers can share a machine.
+func (s *Service) stateDir() string {
+	if s.o.InMemory {
+		return ""
+	}
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		cache = os.TempDir()
+	}
+	u, _ := url.Parse(s.URL()) // it was made from a URL
+	return cmp.Or(s.o.StateDir, filepath.Join(cache, "klamm-sql", u.Port()))
+}
+
+// URL returns the URL at which this machine reaches the REST API.
+func (s *Service) URL() string { return s.http.URL() }
+
+// RequiresLogin reports whether users have to log in.
+func (s *Service) RequiresLogin() bool { return s.logins != nil }
+
+// Load returns once the server has read the command topic. It needs Run.
+func (s *Service) Load(ctx context.Context) error { return s.log.Sync(ctx) }
+
+// Run serves and runs persistent queries until ctx ends, and then stops them.
+func (s *Service) Run(ctx context.Context) {
+	// The command topic and the processing log outlast everything that uses them.
+	background, stop := context.WithCancel(context.WithoutCancel(ctx))
+	var logs, users sync.WaitGroup
+	logs.Go(func() { s.log.Run(background) })
+	logs.Go(func() { s.faults.run(background) })
+
+	users.Go(func() { s.http.Run(ctx) })
+	users.Go(func() {
+		if s.awaitUse(ctx) {
+			s.supervisor.Run(ctx, s.engine())
+		}
+	})
+	users.Wait()
+
+	stop()
+	logs.Wait()
+	s.connections.close()
+}
+
+// awaitUse returns true when the catalog may have something in it, and false when ctx ends.
+func (s *Service) awaitUse(ctx context.Context) bool {
+	current, changed := s.o.Engine.Store.Current()
+	for s.o.Alone && current.Head.Sequence == 0 {
+		var again <-chan time.Time
+		if exists, err := s.hasCommandTopic(ctx); exists {
+			return true
+		} else if err != nil {
+			again = time.After(probeInterval)
+		}
+		select {
+		case <-changed:
+			return true
+		case <-ctx.Done():
+			return false
+		case <-again:
+		}
+	}
+	return true
+}
+
+func (s *Service) hasCommandTopic(ctx context.Context) (bool, error) {
+	cl, err := s.config.Connect(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer cl.Close()
+	_, err = engine.NewCluster(cl, nil).Topic(ctx, catalog.Topic(s.o.Engine.ServiceID))
+	if errors.Is(err, engine.ErrNoTopic) {
+		return false, nil
+	}
+	return err == nil, err
+}

@@ -1,0 +1,164 @@
+package sql
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/schemas"
+	"github.com/klamm/klamm/internal/service/access"
+	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/service/sql/format"
+)
+
+// Login opens a session with the rights of a user. It ignores the name and the password unless RequiresLogin is true. The error is
+// as for access.Logins.Authenticate. Call end when the session and its queries are over.
+func (s *Service) Login(ctx context.Context, name, password string) (session *engine.Session, end func(), err error) {
+	return s.open(ctx, func() (*access.Caller, error) { return s.logins.Password(ctx, name, password) })
+}
+
+// Open is Login for the credentials of a request.
+func (s *Service) Open(r *http.Request) (session *engine.Session, end func(), err error) {
+	return s.open(r.Context(), func() (*access.Caller, error) { return s.logins.Authenticate(r) })
+}
+
+func (s *Service) open(ctx context.Context, authenticate func() (*access.Caller, error)) (*engine.Session, func(), error) {
+	config := s.config
+	if s.logins != nil {
+		caller, err := authenticate()
+		if err != nil {
+			return nil, nil, err
+		}
+		config = caller.Client
+	}
+	c, err := s.connections.acquire(ctx, config)
+	if err != nil {
+		return nil, nil, err
+	}
+	session := s.engine().NewSession(c.cluster)
+	session.Connect = engine.Connect{URL: s.o.ConnectURL, Client: c.web}
+	return session, sync.OnceFunc(func() { s.connections.release(c) }), nil
+}
+
+// ClusterID asks the brokers for the id of the cluster.
+func (s *Service) ClusterID(ctx context.Context) (string, error) {
+	c, err := s.connections.acquire(ctx, s.config)
+	if err != nil {
+		return "", err
+	}
+	defer s.connections.release(c)
+	ctx, cancel := context.WithTimeout(ctx, c.client.Timeout)
+	defer cancel()
+	q := kmsg.NewPtrMetadataRequest()
+	q.Topics = []kmsg.MetadataRequestTopic{} // not nil, which would ask for all
+	resp, err := q.RequestWith(ctx, c.client)
+	if err != nil {
+		return "", err
+	}
+	return client.Deref(resp.ClusterID), nil
+}
+
+// openRegistry returns nil if there is none. It logs in as config does, unless the properties have a login.
+func openRegistry(config *client.Config, properties map[string]string) (format.Registry, error) {
+	if properties[client.KeyRegistryURL] == "" {
+		return nil, nil
+	}
+	o, err := config.Registry(properties, true)
+	if err != nil {
+		return nil, err
+	}
+	cl, err := schemas.New(o)
+	if err != nil {
+		return nil, err
+	}
+	return format.NewRegistry(cl), nil
+}
+
+// connections lets the sessions of one login share a client, and closes that when it has been unused for access.CacheTime.
+type connections struct {
+	registry map[string]string
+
+	mu   sync.Mutex // guards open, and the users and idle of each
+	open map[*client.Config]*connection
+}
+
+type connection struct {
+	client  *client.Client
+	cluster engine.Cluster
+	web     *http.Client
+
+	users int
+	idle  *time.Timer
+}
+
+func (p *connections) acquire(ctx context.Context, config *client.Config) (*connection, error) {
+	if c := p.share(config, nil); c != nil {
+		return c, nil
+	}
+	registry, err := openRegistry(config, p.registry)
+	if err != nil {
+		return nil, err
+	}
+	cl, err := config.Connect(ctx, kgo.ProducerLinger(0))
+	if err != nil {
+		return nil, err
+	}
+	fresh := &connection{client: cl, cluster: engine.NewCluster(cl, registry), web: config.HTTPClient()}
+	c := p.share(config, fresh)
+	if c != fresh {
+		cl.Close()
+	}
+	return c, nil
+}
+
+// share adds a user to the connection of a login. If there is none, fresh becomes it, unless that is nil too.
+func (p *connections) share(config *client.Config, fresh *connection) *connection {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.open[config] == nil && fresh != nil {
+		p.open[config] = fresh
+	}
+	c := p.open[config]
+	if c != nil {
+		c.users++
+	}
+	return c
+}
+
+func (p *connections) release(c *connection) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if c.users--; c.idle == nil {
+		c.idle = time.AfterFunc(access.CacheTime, func() { p.expire(c) })
+	} else {
+		c.idle.Reset(access.CacheTime)
+	}
+}
+
+func (p *connections) expire(c *connection) {
+	p.mu.Lock()
+	unused := c.users == 0 && p.open[c.client.Config] == c
+	if unused {
+		delete(p.open, c.client.Config)
+	}
+	p.mu.Unlock()
+	if unused {
+		c.client.Close()
+	}
+}
+
+func (p *connections) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, c := range p.open {
+		if c.client.Close(); c.idle != nil {
+			c.idle.Stop()
+		}
+	}
+	clear(p.open)
+}

@@ -1,0 +1,200 @@
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service/sql/catalog"
+	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/service/sql/exec"
+	"github.com/klamm/klamm/internal/service/sql/settings"
+	"github.com/klamm/klamm/streams"
+)
+
+const (
+	// The pause before a failed query starts again doubles from minBackoff to maxBackoff.
+	minBackoff = time.Second
+	maxBackoff = time.Minute
+	// recoveryTime is how long a query has to run after a failure until it no longer shows as ERROR.
+	recoveryTime = 10 * time.Second
+)
+
+// job runs one revision of a query in this process.
+type job struct {
+	*Supervisor
+	query  *catalog.Query
+	logger *slog.Logger
+	stop   func()
+	ended  atomic.Bool
+
+	skipped, failed, restarts atomic.Int64
+	attempt                   atomic.Pointer[attempt] // nil while it does not run
+	failure                   atomic.Pointer[failure] // the latest, or nil
+}
+
+type attempt struct {
+	began   time.Time
+	threads []*streams.App
+}
+
+type failure struct {
+	at  time.Time
+	err error
+}
+
+func (j *job) state() engine.QueryState {
+	s := engine.QueryState{State: engine.QueryRunning, Skipped: j.skipped.Load(), Failed: j.failed.Load()}
+	a := j.attempt.Load()
+	if f := j.failure.Load(); f != nil {
+		if s.Failure, s.FailedAt = f.err, f.at.UnixMilli(); a == nil || time.Since(a.began) < recoveryTime {
+			s.State = engine.QueryError
+		}
+	}
+	for _, thread := range client.Deref(a).threads {
+		for _, task := range thread.Tasks() {
+			s.Lag += task.Lag
+		}
+	}
+	return s
+}
+
+// run runs the query until ctx ends, and starts it again whenever it fails.
+func (j *job) run(ctx context.Context) {
+	j.logger.Info("a persistent query starts", "event", "query_started", "revision", j.query.Revision)
+	defer j.logger.Info("a persistent query has stopped", "event", "query_stopped")
+	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+		began := time.Now()
+		err := j.runOnce(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		if bad, ok := errors.AsType[*streams.RecordError](err); ok {
+			err = bad.Err // its advice is for programs in Go
+		}
+		if time.Since(began) > maxBackoff {
+			backoff = minBackoff
+		}
+		j.failure.Store(&failure{time.Now(), err})
+		j.logger.Error("a persistent query has failed, and will start again", "event", "query_failed", "error", err, "in", backoff.String())
+		if !client.Sleep(ctx, backoff) {
+			return
+		}
+		j.restarts.Add(1)
+	}
+}
+
+// runOnce returns the error that has ended the query, which is never nil.
+func (j *job) runOnce(ctx context.Context) (err error) {
+	if err := j.commitStart(ctx); err != nil {
+		return fmt.Errorf("set the first offsets of group %s: %w", j.query.Application, err)
+	}
+	a := &attempt{began: time.Now(), threads: make([]*streams.App, j.query.Plan.Settings.Int(settings.Threads))}
+	for i := range a.threads {
+		if a.threads[i], err = j.newThread(i); err != nil {
+			return err
+		}
+	}
+	j.attempt.Store(a)
+	defer j.attempt.Store(nil)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var running sync.WaitGroup
+	for _, thread := range a.threads {
+		running.Go(func() { cancel(thread.Run(ctx)) })
+	}
+	running.Wait()
+	return context.Cause(ctx)
+}
+
+// newThread returns an instance with one thread, because the operators of a topology share state.
+func (j *job) newThread(number int) (_ *streams.App, err error) {
+	defer func() {
+		if r := recover(); r != nil { // a damaged plan must not end the server
+			err = fmt.Errorf("the stored plan cannot run: %v; end the query, and create it again", r)
+		}
+	}()
+	b, err := exec.Persistent(j.query.Plan, exec.Env{Functions: j.engine.Functions, Registry: j.o.Registry, OnFault: j.onFault})
+	if err != nil {
+		return nil, err
+	}
+	set, name := j.query.Plan.Settings, strconv.Itoa(number)
+	c := streams.Config{
+		ApplicationID: j.query.Application, Brokers: j.o.Client.Brokers, InMemory: j.o.StateDir == "", MemoryBytes: j.o.MemoryBytes,
+		Standbys: set.Int(settings.Standbys), ReplicationFactor: int(j.o.ReplicationFactor),
+		AtLeastOnce:    set.String(settings.Guarantee) == "at_least_once",
+		CommitInterval: time.Duration(set.Int(settings.CommitInterval)) * time.Millisecond,
+		Logger:         j.logger, Registerer: prometheus.WrapRegistererWith(prometheus.Labels{"thread": name}, j.o.Metrics),
+	}
+	if !c.InMemory {
+		c.StateDir = filepath.Join(j.o.StateDir, j.query.Application, name)
+	}
+	if c.Dial, c.SASL, err = j.o.Client.Transport(); err != nil {
+		return nil, err
+	}
+	return streams.New(b, c)
+}
+
+func (j *job) onFault(f exec.Fault) {
+	if f.Skipped {
+		j.skipped.Add(1)
+	} else {
+		j.failed.Add(1)
+	}
+	j.engine.OnFault(j.query.ID, f)
+}
+
+// commitStart commits the query's first offsets for the partitions that have none.
+func (j *job) commitStart(ctx context.Context) error {
+	if len(j.query.Start) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, j.o.Client.Timeout)
+	defer cancel()
+	cl, err := j.o.Client.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	missing, err := j.missingOffsets(ctx, cl)
+	if err != nil || len(missing) == 0 {
+		return err
+	}
+	err = cl.Admin.CommitAllOffsets(ctx, j.query.Application, missing)
+	if err != nil {
+		// A group with members refuses the commit, but then another server has made it.
+		if missing, again := j.missingOffsets(ctx, cl); again == nil && len(missing) == 0 {
+			return nil
+		}
+	}
+	return err
+}
+
+func (j *job) missingOffsets(ctx context.Context, cl *client.Client) (missing kadm.Offsets, err error) {
+	committed, err := cl.Admin.FetchOffsets(ctx, j.query.Application)
+	if err == nil {
+		err = committed.Error()
+	}
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return nil, err
+	}
+	for topic, offsets := range j.query.Start {
+		for partition, at := range offsets {
+			if o, ok := committed.Lookup(topic, int32(partition)); at > 0 && (!ok || o.At < 0) {
+				missing.AddOffset(topic, int32(partition), at, -1)
+			}
+		}
+	}
+	return missing, nil
+}

@@ -1,0 +1,55 @@
+package supervisor
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/klamm/klamm/internal/service/sql/engine"
+)
+
+// collector reports the metrics of each query that is not paused.
+type collector struct {
+	supervisor                         *Supervisor
+	up, lag, skipped, failed, restarts *prometheus.Desc
+}
+
+func newCollector(s *Supervisor) collector {
+	desc := func(name, help string) *prometheus.Desc {
+		return prometheus.NewDesc(name, help, []string{"query"}, nil)
+	}
+	return collector{
+		supervisor: s,
+		up:         desc("klamm_sql_query_up", "1 if a persistent query runs, and 0 if it is in the state ERROR."),
+		lag:        desc("klamm_sql_query_lag", "How many offsets a persistent query is behind, in the partitions of this server."),
+		skipped:    desc("klamm_sql_query_skipped_records_total", "Records that a persistent query could not read."),
+		failed:     desc("klamm_sql_query_failed_expressions_total", "Expressions of a persistent query that have failed and given NULL."),
+		restarts:   desc("klamm_sql_query_restarts_total", "How often a persistent query has started again after a failure."),
+	}
+}
+
+// Describe implements prometheus.Collector.
+func (c collector) Describe(out chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{c.up, c.lag, c.skipped, c.failed, c.restarts} {
+		out <- d
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (c collector) Collect(out chan<- prometheus.Metric) {
+	latest := map[string]*job{} // a terminated query may still be stopping when its id is used again
+	for _, j := range c.supervisor.snapshot() {
+		if other := latest[j.query.ID]; other == nil || other.query.Revision < j.query.Revision {
+			latest[j.query.ID] = j
+		}
+	}
+	for id, j := range latest {
+		state, up := j.state(), 0.0
+		if state.State == engine.QueryRunning {
+			up = 1
+		}
+		out <- prometheus.MustNewConstMetric(c.up, prometheus.GaugeValue, up, id)
+		out <- prometheus.MustNewConstMetric(c.lag, prometheus.GaugeValue, float64(state.Lag), id)
+		out <- prometheus.MustNewConstMetric(c.skipped, prometheus.CounterValue, float64(state.Skipped), id)
+		out <- prometheus.MustNewConstMetric(c.failed, prometheus.CounterValue, float64(state.Failed), id)
+		out <- prometheus.MustNewConstMetric(c.restarts, prometheus.CounterValue, float64(j.restarts.Load()), id)
+	}
+}

@@ -1,0 +1,145 @@
+// Package supervisor runs the persistent queries of a catalog with package streams, and removes what terminated ones leave behind.
+// Every server runs every query; the query's group divides its partitions among them.
+package supervisor
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service/sql/catalog"
+	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/service/sql/format"
+)
+
+// recheckInterval is how soon the catalog is read again if it has not changed or was unavailable.
+const recheckInterval = 2 * time.Second
+
+// Options configure a Supervisor.
+type Options struct {
+	// Client and Registry, which may be nil, act as the service's own user.
+	Client   *client.Config
+	Registry format.Registry
+	// StateDir holds the local state. If it is "", that is kept in memory.
+	StateDir string
+	// MemoryBytes is the budget of each thread, and ReplicationFactor is for internal topics. 0 means the default.
+	MemoryBytes       int64
+	ReplicationFactor int16
+	Logger            *slog.Logger
+	Metrics           *prometheus.Registry
+}
+
+// Supervisor keeps the queries of one server running. It is safe for concurrent use.
+type Supervisor struct {
+	o      Options
+	engine *engine.Engine
+	// sweeps asks for a look for leftovers.
+	sweeps chan struct{}
+
+	mu   sync.Mutex      // guards jobs, which only Run changes
+	jobs map[string]*job // by application, until a job has stopped
+}
+
+// New returns a supervisor that does nothing until Run.
+func New(o Options) *Supervisor {
+	s := &Supervisor{o: o, sweeps: make(chan struct{}, 1), jobs: map[string]*job{}}
+	o.Metrics.MustRegister(newCollector(s))
+	return s
+}
+
+// StateOf returns how a query is doing. One that is about to start counts as running.
+func (s *Supervisor) StateOf(q *catalog.Query) engine.QueryState {
+	if j := s.snapshot()[q.Application]; j != nil && j.query.Revision == q.Revision {
+		return j.state()
+	}
+	return engine.QueryState{State: engine.QueryRunning}
+}
+
+func (s *Supervisor) snapshot() map[string]*job {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.jobs)
+}
+
+// Run follows the catalog of an engine until ctx ends, and returns when all queries have committed and stopped.
+func (s *Supervisor) Run(ctx context.Context, e *engine.Engine) {
+	s.engine = e
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { s.sweepOnRequest(ctx) })
+	ended := make(chan struct{}, 1)
+	var known map[string]*catalog.Query
+	for ctx.Err() == nil {
+		_, changed := e.Store.Current()
+		// Queries go on as they are while the catalog is unavailable.
+		if c, err := e.Store.Read(ctx); err == nil {
+			wanted := map[string]*catalog.Query{}
+			for _, q := range c.Queries {
+				wanted[q.Application] = q
+			}
+			if s.reconcile(ctx, wanted, &running, ended) || known == nil || hasLost(known, wanted) {
+				signal(s.sweeps)
+			}
+			known = wanted
+		} else {
+			changed = nil
+		}
+		select {
+		case <-changed:
+		case <-ended:
+		case <-time.After(recheckInterval):
+		case <-ctx.Done():
+		}
+	}
+}
+
+func hasLost(before, now map[string]*catalog.Query) bool {
+	for application := range before {
+		if now[application] == nil {
+			return true
+		}
+	}
+	return false
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// reconcile stops the jobs that are outdated, and starts the missing ones. It waits for neither: a job signals ended when it has
+// stopped, and only then is it replaced. reconcile reports whether a terminated query has stopped.
+func (s *Supervisor) reconcile(ctx context.Context, wanted map[string]*catalog.Query, running *sync.WaitGroup, ended chan<- struct{}) (gone bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for application, j := range s.jobs {
+		q := wanted[application]
+		if j.ended.Load() {
+			delete(s.jobs, application)
+			gone = gone || q == nil
+		} else if q == nil || q.Paused || q.Revision != j.query.Revision {
+			j.stop()
+		}
+	}
+	for application, q := range wanted {
+		if s.jobs[application] != nil || q.Paused {
+			continue
+		}
+		jobCtx, stop := context.WithCancel(ctx)
+		j := &job{Supervisor: s, query: q, stop: stop, logger: s.o.Logger.With("query", q.ID)}
+		s.jobs[application] = j
+		running.Go(func() {
+			j.run(jobCtx)
+			j.ended.Store(true)
+			signal(ended)
+		})
+	}
+	return gone
+}
