@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/run"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/protocol/text"
 	"github.com/klamm/klamm/internal/service/sql/engine"
@@ -63,7 +64,7 @@ Queries run in this process, so they work on every Kafka cluster. Only persisten
 		}
 		return r.run(c.Context(), s)
 	}
-	c.AddCommand(test(a))
+	c.AddCommand(run.SQLServe(a), test(a))
 	return c
 }
 

@@ -29,6 +29,9 @@ import (
 // patience guards against hangs. No test waits that long.
 const patience = 2 * time.Minute
 
+// noRebalanceDelay, set to 0, lets a query start at once.
+const noRebalanceDelay = "group.streams.initial.rebalance.delay.ms"
+
 // cluster is a broker, and how its servers connect.
 type cluster struct {
 	t      *testing.T
@@ -38,7 +41,7 @@ type cluster struct {
 
 func newCluster(t *testing.T) *cluster {
 	t.Parallel()
-	b, err := klamm.Start(context.Background(), klamm.Options{})
+	b, err := klamm.Start(context.Background(), klamm.Options{Config: map[string]string{noRebalanceDelay: "0"}})
 	if err != nil {
 		t.Fatal(err)
 	}

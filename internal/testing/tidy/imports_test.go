@@ -115,7 +115,10 @@ var allowed = map[string][]string{
 	"service/sql/catalog":    {"client", "plan", "settings", "statelog", "types"},
 	"service/sql/engine": {"catalog", "check", "client", "eval", "exec", "format", "function", "plan", "schema", "settings", "statelog",
 		"syntax", "types"},
-	"service/sql/sqltest": {"catalog", "client", "engine", "exec", "format", "plan", "schema", "settings", "syntax", "types"},
+	"service/sql/supervisor": {"catalog", "client", "engine", "exec", "format", "settings"},
+	"service/sql/rest":       {"access", "check", "client", "engine", "exec", "format", "plan", "settings", "syntax", "types", "version"},
+	"service/sql":            {"access", "catalog", "client", "engine", "exec", "format", "plan", "rest", "service", "settings", "statelog", "supervisor"},
+	"service/sql/sqltest":    {"catalog", "client", "engine", "exec", "format", "plan", "schema", "settings", "syntax", "types"},
 
 	"connector":          {"file", "httpsink", "jdbc", "mqtt", "mysql", "postgres", "rabbitmq", "search", "storage"},
 	"connector/database": {},
@@ -136,7 +139,7 @@ var allowed = map[string][]string{
 
 	"cli": {"client", "acl", "auth", "jaas", "keystore", "properties", "node", "nodeconfig", "admin", "version", "config", "record",
 		"commitlog", "disk", "sasl", "scram", "schema", "service", "registry", "validation",
-		"connect", "connector", "herder", "rest", "spec", "store", "task",
+		"sql", "connect", "connector", "herder", "rest", "spec", "store", "task",
 		"catalog", "engine", "exec", "format", "plan", "sqltest", "syntax", "types"},
 }
 

@@ -103,6 +103,9 @@ func (c *call) runStatement(text syntax.Text) (entity any, err error) {
 		return nil, &apiError{status: http.StatusBadRequest, code: codeQueryEndpoint, err: err}
 	}
 	result, err := c.Execute(c.r.Context(), statement, nil)
+	if listing, ok := result.(engine.Listing); ok && c.r.URL.Query().Get("table") == "true" {
+		return withTable(listing)
+	}
 	status, ok := result.(*engine.Status)
 	if !ok {
 		return result, err
@@ -118,6 +121,16 @@ func (c *call) runStatement(text syntax.Text) (entity any, err error) {
 		return nil, nil
 	}
 	return object{"@type": "warning_entity", "statementText": statement.SQL, "message": status.Message, "warnings": c.takeWarnings(status.Warnings)}, nil
+}
+
+// withTable returns an entity with the table that klamm sql prints for it.
+func withTable(l engine.Listing) (entity map[string]json.RawMessage, err error) {
+	if err := json.Unmarshal(marshal(l), &entity); err != nil {
+		return nil, err
+	}
+	columns, rows := l.Table()
+	entity["table"] = marshal(object{"columns": columns, "rows": rows})
+	return entity, nil
 }
 
 func commandStatus(message, queryID string) object {
