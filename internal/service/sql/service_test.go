@@ -74,9 +74,9 @@ func TestBadRecordsReachTheCallerAndTheProcessingLog(t *testing.T) {
 	c.produce("orders", `{"amount": 7}`)
 
 	const query = "SELECT amount FROM orders;"
-	s.want(s.do("/query", script(query)), `"columns":[7]`, `"finalMessage":"Query Completed","warnings"`, "skipped: 1")
+	s.want(s.do("/query", script(query)), `"columns":[7]`, `"finalMessage":"Query Completed","warnings"`, "skipped 1 unreadable record")
 	s.want(s.do("/query-stream", script(query)), "[7]", "!skipped")
-	s.want(s.do("/query-stream", script(query), "Klamm-Events", "true"), `{"warning":"unreadable records skipped: 1`)
+	s.want(s.do("/query-stream", script(query), "Klamm-Events", "true"), `{"warning":"skipped 1 unreadable record`)
 
 	c.eventually("the processing log exists", func() bool { return strings.Contains(c.topics(), "default_ksql_processing_log") })
 	printed := s.do("/query", script("PRINT default_ksql_processing_log FROM BEGINNING LIMIT 1;"))
