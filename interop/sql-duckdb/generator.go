@@ -207,12 +207,12 @@ func (g *generator) setup() (statements []pair) {
 	create := func(klamm, name, key string) {
 		statements = append(statements, pair{fmt.Sprintf(klamm, columns), fmt.Sprintf("CREATE TABLE %s (ROWTIME BIGINT, k BIGINT%s, %s)", name, key, columns)})
 	}
-	create("CREATE STREAM events (k BIGINT KEY, %s) WITH (KAFKA_TOPIC='e', VALUE_FORMAT='JSON', PARTITIONS=3)", "events", "")
+	create("CREATE STREAM events (k BIGINT KEY, %s) WITH (KAFKA_TOPIC='e', VALUE_FORMAT='JSON', PARTITIONS=3, RETENTION_MS=-1)", "events", "")
 	create("CREATE TABLE latest (k BIGINT PRIMARY KEY, %s) WITH (KAFKA_TOPIC='l', VALUE_FORMAT='PROTOBUF_NOSR', PARTITIONS=2, "+
 		"VALUE_PROTOBUF_NULLABLE_REPRESENTATION='OPTIONAL')", "latest", " PRIMARY KEY")
-	create("CREATE STREAM writer (k BIGINT, %s) WITH (KAFKA_TOPIC='plain', VALUE_FORMAT='JSON', PARTITIONS=2)", "plain", "")
+	create("CREATE STREAM writer (k BIGINT, %s) WITH (KAFKA_TOPIC='plain', VALUE_FORMAT='JSON', PARTITIONS=2, RETENTION_MS=-1)", "plain", "")
 	for n := range 120 {
-		values := []pair{same("%d", 1_800_000_000_000+g.Int64N(60_000)), same("%d", g.IntN(25))}
+		values := []pair{same("%d", 1_700_000_000_000+g.Int64N(60_000)), same("%d", g.IntN(25))}
 		for _, k := range []kind{integer, double, decimal, text, boolean} {
 			v := g.literal(k)
 			values = append(values, pick(g, v, v, v, v, same("NULL")))

@@ -111,7 +111,7 @@ var allowed = map[string][]string{
 	"service/sql/eval":       {"check", "function", "syntax", "types"},
 	"service/sql/format":     {"client", "convert", "schema", "syntax", "types", "values"},
 	"service/sql/plan":       {"check", "eval", "format", "settings", "syntax", "timeformat", "types"},
-	"service/sql/exec":       {"check", "eval", "format", "function", "plan", "schema", "settings", "syntax", "timeformat", "types"},
+	"service/sql/exec":       {"check", "client", "eval", "format", "function", "plan", "schema", "settings", "syntax", "timeformat", "types"},
 	"service/sql/catalog":    {"client", "plan", "settings", "statelog", "types"},
 	"service/sql/engine": {"catalog", "check", "client", "eval", "exec", "format", "function", "plan", "schema", "settings", "statelog",
 		"syntax", "types"},

@@ -29,6 +29,7 @@ var ErrNoTopic = errors.New("the topic does not exist")
 
 // Topic describes a topic.
 type Topic struct {
+	ID         [16]byte
 	Partitions int32
 	Replicas   int16
 	// Allowed are the operations that the user may do on it.
@@ -115,7 +116,7 @@ func (r remote) Topic(ctx context.Context, name string) (Topic, error) {
 	case err != nil:
 		return Topic{}, explain(err, "describe", name)
 	}
-	return Topic{int32(len(t.Partitions)), int16(len(t.Partitions[0].Replicas)), kadm.DecodeACLOperations(t.AuthorizedOperations)}, nil
+	return Topic{t.TopicID, int32(len(t.Partitions)), int16(len(t.Partitions[0].Replicas)), kadm.DecodeACLOperations(t.AuthorizedOperations)}, nil
 }
 
 // CreateTopic implements Cluster.

@@ -36,6 +36,8 @@ type Options struct {
 	// QueryMemoryBytes limits the rows that one pull query holds. TotalMemoryBytes limits all pull and push queries together; 0 means
 	// four times as much.
 	QueryMemoryBytes, TotalMemoryBytes int64
+	// TableCacheBytes is the memory for copies of tables, which make repeated lookups by key fast. 0 means none.
+	TableCacheBytes int64
 	// OnFault is told about the faults of pull and push queries, by their goroutines. It may be nil.
 	OnFault func(queryID string, f exec.Fault)
 	// StateOf says how a persistent query that is not paused is doing. It is nil unless this process runs them.
@@ -47,6 +49,7 @@ type Engine struct {
 	Options
 	Functions *function.Library
 
+	tables   *exec.TableCache
 	reserved atomic.Int64 // bytes of all queries
 }
 
@@ -54,7 +57,11 @@ type Engine struct {
 func New(o Options) *Engine {
 	o.ServiceID, o.QueryMemoryBytes = cmp.Or(o.ServiceID, DefaultServiceID), cmp.Or(o.QueryMemoryBytes, DefaultQueryMemoryBytes)
 	o.TotalMemoryBytes = cmp.Or(o.TotalMemoryBytes, 4*o.QueryMemoryBytes)
-	return &Engine{Options: o, Functions: function.NewLibrary()}
+	e := &Engine{Options: o, Functions: function.NewLibrary()}
+	if o.TableCacheBytes > 0 {
+		e.tables = exec.NewTableCache(o.TableCacheBytes)
+	}
+	return e
 }
 
 // Session runs the statements of one user, one at a time. Its queries may outlive a statement, and run beside later ones.
@@ -168,6 +175,8 @@ type execution struct {
 	catalog *catalog.Catalog
 	planner *plan.Planner
 	sql     string
+	// topicIDs has the topics whose rights were checked.
+	topicIDs map[string][16]byte
 }
 
 func (x *execution) execute(statement syntax.Statement) (Result, error) {

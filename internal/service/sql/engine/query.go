@@ -8,8 +8,6 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/service/sql/exec"
@@ -26,9 +24,10 @@ type Query struct {
 	Plan     *plan.Plan
 	Warnings []string
 
-	engine  *Engine
-	cluster Cluster
-	spans   map[string][]records.Span // for a push query: what each topic had at the start
+	engine   *Engine
+	cluster  Cluster
+	topicIDs map[string][16]byte
+	spans    map[string][]records.Span // for a push query: what each topic had at the start
 
 	skipped, failed atomic.Int64
 	first           atomic.Pointer[exec.Fault]
@@ -43,6 +42,7 @@ func (x *execution) query(s *syntax.Select) (Result, error) {
 		return nil, err
 	}
 	q := &Query{ID: "query_" + rand.Text()[:12], Plan: p, Warnings: x.planner.Warnings, engine: x.Engine, cluster: x.Cluster}
+	q.topicIDs = x.topicIDs
 	if p.Mode == plan.Pull {
 		return q, nil
 	}
@@ -60,11 +60,11 @@ func (x *execution) query(s *syntax.Select) (Result, error) {
 func (q *Query) Run(ctx context.Context, each func(exec.Change) error, idle func() error) (limited bool, err error) {
 	defer recoverAsError(&err)
 	defer func() { q.engine.reserved.Add(-q.reserved) }()
-	env := exec.Env{Functions: q.engine.Functions, Registry: q.cluster.Registry(), OnFault: q.onFault}
+	env := exec.Env{Functions: q.engine.Functions, Registry: q.cluster.Registry(), Tables: q.engine.tables, OnFault: q.onFault}
 	if q.Plan.Mode == plan.Push {
 		err = q.push(ctx, env, each, idle)
 	} else {
-		err = exec.Pull(ctx, q.Plan, env, q.scan, q.reserve, func(row types.Row) error { return each(exec.Change{Row: row}) })
+		err = exec.Pull(ctx, q.Plan, env, topics{q.cluster, q.topicIDs}, q.reserve, func(row types.Row) error { return each(exec.Change{Row: row}) })
 	}
 	if errors.Is(err, exec.ErrLimit) {
 		return true, nil
@@ -110,13 +110,14 @@ func (q *Query) onFault(f exec.Fault) {
 	}
 }
 
-func (q *Query) scan(ctx context.Context, topic string, b exec.Bounds, each func(*kgo.Record) error) error {
-	spans, err := q.cluster.Spans(ctx, topic, b)
-	if err != nil {
-		return err
-	}
-	return q.cluster.Read(ctx, spans, each)
+// topics implements exec.Topics.
+type topics struct {
+	Cluster
+	ids map[string][16]byte
 }
+
+// ID implements exec.Topics.
+func (t topics) ID(name string) [16]byte { return t.ids[name] }
 
 func (q *Query) reserve(bytes int) error {
 	q.reserved += int64(bytes)

@@ -32,6 +32,10 @@ func (x *execution) authorize(topic string, op kmsg.ACLOperation) (Topic, error)
 	if err == nil && !slices.Contains(t.Allowed, op) && !slices.Contains(t.Allowed, kmsg.ACLOperationAll) {
 		err = explain(ErrForbidden, strings.ToLower(op.String()), topic)
 	}
+	if x.topicIDs == nil {
+		x.topicIDs = map[string][16]byte{}
+	}
+	x.topicIDs[topic] = t.ID
 	return t, err
 }
 

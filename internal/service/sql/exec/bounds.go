@@ -102,18 +102,57 @@ func (q *query) intervalOf(e *check.Expr, column int) Interval {
 	return all
 }
 
-// namesKeys reports whether a condition, which may be nil, only holds for some given values of a key column.
-func namesKeys(e *check.Expr, column int) bool {
+// keysOf returns the only keys for which a condition, which may be nil, can hold. ok is false if it does not name them.
+func (q *query) keysOf(condition *check.Expr, s *plan.Source) (keys []types.Row, ok bool) {
+	const maxKeys = 100_000
+	columns, indexes := s.Part(plan.KeyRole)
+	keys = []types.Row{nil}
+	for i, index := range indexes {
+		values := q.valuesOf(condition, index)
+		if values == nil || len(keys)*len(values) > maxKeys {
+			return nil, false
+		}
+		var longer []types.Row
+		seen := rowSet{reserve: func(int) error { return nil }}
+		for _, e := range values {
+			v, err := types.Cast(e.Type, columns[i].Type).Apply(q.Compile(e)(nil))
+			if added, _ := seen.add(types.Row{v}); err != nil || !added {
+				continue
+			}
+			for _, key := range keys {
+				longer = append(longer, append(slices.Clip(key), v))
+			}
+		}
+		keys = longer
+	}
+	return keys, true
+}
+
+// valuesOf returns the constant expressions of which a column must equal one for a condition to hold, or nil.
+func (q *query) valuesOf(e *check.Expr, column int) []*check.Expr {
 	switch {
 	case e == nil:
-		return false
-	case e.Op == syntax.And:
-		return namesKeys(e.Args[0], column) || namesKeys(e.Args[1], column)
-	case e.Op == syntax.Or:
-		return namesKeys(e.Args[0], column) && namesKeys(e.Args[1], column)
+		return nil
+	case e.Op == syntax.And || e.Op == syntax.Or:
+		a, b := q.valuesOf(e.Args[0], column), q.valuesOf(e.Args[1], column)
+		if e.Op == syntax.Or && (a == nil || b == nil) {
+			return nil
+		}
+		return append(a, b...) // the condition itself sorts out what AND excludes
 	case e.Op != syntax.Equal && e.Op != syntax.In:
-		return false
+		return nil
 	}
-	others := slices.DeleteFunc(slices.Clone(e.Args), func(arg *check.Expr) bool { return usesOnly(arg, -1) })
-	return len(others) == 1 && others[0].Op == check.OpColumn && others[0].Index == column
+	at := slices.IndexFunc(e.Args, func(arg *check.Expr) bool { return arg.Op == check.OpColumn && arg.Index == column })
+	if at < 0 {
+		return nil
+	}
+	values := slices.Delete(slices.Clone(e.Args), at, at+1)
+	// Several large integers or decimals equal one DOUBLE.
+	isExact := func(v *check.Expr) bool {
+		return v.Type.Kind != types.KindDouble || e.Args[at].Type.Kind == types.KindDouble
+	}
+	if slices.ContainsFunc(values, func(v *check.Expr) bool { return !usesOnly(v, -1) || !isExact(v) }) {
+		return nil
+	}
+	return values
 }

@@ -17,6 +17,8 @@ type Env struct {
 	Functions *function.Library
 	// Registry may be nil.
 	Registry format.Registry
+	// Tables makes lookups by key fast. It may be nil.
+	Tables *TableCache
 	// OnFault is told about each record that the query skips, and each expression that fails and gives NULL.
 	OnFault func(Fault)
 }

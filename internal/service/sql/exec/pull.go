@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/eval"
@@ -23,8 +24,15 @@ var ErrLimit = errors.New("the query has reached its limit")
 // ErrMemory is wrapped by the error of a query that needs more memory than it may have.
 var ErrMemory = errors.New("the query needs too much memory")
 
-// Scanner passes the committed records that a topic has now to each, in order within each partition, until each returns an error.
-type Scanner func(ctx context.Context, topic string, b Bounds, each func(*kgo.Record) error) error
+// Topics is where a pull query reads.
+type Topics interface {
+	// ID returns the id of a topic that the query reads.
+	ID(topic string) [16]byte
+	// Spans returns the committed records within some bounds, for each partition that the bounds include.
+	Spans(ctx context.Context, topic string, b Bounds) ([]records.Span, error)
+	// Read passes the records of spans to each, in order within each partition, until each returns an error.
+	Read(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error
+}
 
 // Reserver takes some bytes from a budget of memory, or gives them back if they are negative. Its error wraps ErrMemory.
 type Reserver func(bytes int) error
@@ -36,18 +44,18 @@ type consumer func(types.Row) error
 type puller struct {
 	*query
 	ctx     context.Context
-	scan    Scanner
+	topics  Topics
 	reserve Reserver
 }
 
 // Pull runs a pull query, and passes its rows to each. It returns ErrLimit if LIMIT has ended it. The caller gives back what it has
 // reserved afterwards.
-func Pull(ctx context.Context, p *plan.Plan, env Env, scan Scanner, reserve Reserver, each func(types.Row) error) error {
+func Pull(ctx context.Context, p *plan.Plan, env Env, topics Topics, reserve Reserver, each func(types.Row) error) error {
 	q, err := newQuery(p, env)
 	if err != nil {
 		return err
 	}
-	return (&puller{q, ctx, scan, reserve}).run(p.Root, func(row types.Row) error { return each(row[:len(p.Columns)]) })
+	return (&puller{q, ctx, topics, reserve}).run(p.Root, func(row types.Row) error { return each(row[:len(p.Columns)]) })
 }
 
 func (p *puller) run(s *plan.Step, next consumer) error {
@@ -157,10 +165,21 @@ func (p *puller) decode(r *reader, record *kgo.Record) (k Key, row types.Row, ok
 func (p *puller) read(s *plan.Step, condition *check.Expr, next consumer) error {
 	r, bounds := newReader(s, p.Registry), p.boundsOf(s, condition)
 	if s.Table {
+		keys, isLookup := p.keysOf(condition, s.Source)
+		if !isLookup && !p.plan.Settings.Bool(settings.TableScans) {
+			return fmt.Errorf("the query would scan %s, which %s forbids; compare each key column with = or IN", r.Noun(), settings.TableScans)
+		}
+		if isLookup && p.Tables != nil {
+			if rows, err := p.lookUp(s, keys); err == nil {
+				return p.each(rows, p.filter(condition, next))
+			} else if !errors.Is(err, errTableTooLarge) {
+				return err
+			}
+		}
 		return p.readTable(r, bounds, condition, next)
 	}
 	next = p.filter(condition, next)
-	return p.scan(p.ctx, r.Topic, bounds, func(record *kgo.Record) error {
+	return p.scan(r.Topic, bounds, func(record *kgo.Record) error {
 		_, row, _, err := p.decode(r, record)
 		if row == nil {
 			return err
@@ -169,11 +188,16 @@ func (p *puller) read(s *plan.Step, condition *check.Expr, next consumer) error 
 	})
 }
 
+func (p *puller) scan(topic string, b Bounds, each func(*kgo.Record) error) error {
+	spans, err := p.topics.Spans(p.ctx, topic, b)
+	if err != nil {
+		return err
+	}
+	return p.topics.Read(p.ctx, spans, each)
+}
+
 // readTable keeps the last row of each key, if the condition holds for it. So a lookup needs memory only for its result.
 func (p *puller) readTable(r *reader, bounds Bounds, condition *check.Expr, next consumer) error {
-	if !p.plan.Settings.Bool(settings.TableScans) && slices.ContainsFunc(r.keyIndexes, func(i int) bool { return !namesKeys(condition, i) }) {
-		return fmt.Errorf("the query would scan %s, which %s forbids; compare each key column with = or IN", r.Noun(), settings.TableScans)
-	}
 	type latest struct {
 		row   types.Row
 		order int64
@@ -186,7 +210,7 @@ func (p *puller) readTable(r *reader, bounds Bounds, condition *check.Expr, next
 		rows[string(id)] = latest{row, count}
 		return p.reserve(sizeOf(row))
 	})
-	if err := p.scan(p.ctx, r.Topic, bounds, func(record *kgo.Record) error {
+	if err := p.scan(r.Topic, bounds, func(record *kgo.Record) error {
 		k, row, ok, err := p.decode(r, record)
 		if !ok || record.Key == nil {
 			return err

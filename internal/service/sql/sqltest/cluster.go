@@ -2,6 +2,7 @@ package sqltest
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"maps"
 	"slices"
@@ -29,6 +30,7 @@ type Cluster struct {
 }
 
 type topic struct {
+	id         [16]byte
 	partitions int32
 	records    []*kgo.Record
 }
@@ -50,7 +52,8 @@ func (c *Cluster) Topic(_ context.Context, name string) (engine.Topic, error) {
 	if c.topics[name] == nil {
 		return engine.Topic{}, engine.ErrNoTopic
 	}
-	return engine.Topic{Partitions: c.topics[name].partitions, Replicas: 1, Allowed: []kmsg.ACLOperation{kmsg.ACLOperationAll}}, nil
+	t := c.topics[name]
+	return engine.Topic{ID: t.id, Partitions: t.partitions, Replicas: 1, Allowed: []kmsg.ACLOperation{kmsg.ACLOperationAll}}, nil
 }
 
 // CreateTopic implements engine.Cluster.
@@ -62,6 +65,7 @@ func (c *Cluster) CreateTopic(_ context.Context, name string, spec plan.TopicSpe
 	}
 	if c.topics[name] == nil {
 		c.topics[name] = &topic{partitions: spec.Partitions}
+		_, _ = rand.Read(c.topics[name].id[:]) // it never fails
 	}
 	return nil
 }
