@@ -59,7 +59,7 @@ type Options struct {
 // ParseOptions reads properties with the names of ksqlDB's server file. Errors put prefix before a key.
 func ParseOptions(properties map[string]string, prefix string) (Options, error) {
 	o := Options{Client: map[string]string{}, Registry: map[string]string{}}
-	o.Engine = engine.Options{ServiceID: engine.DefaultServiceID, Settings: settings.Settings{}}
+	o.Engine = engine.Options{ServiceID: engine.DefaultServiceID, TableCacheBytes: engine.DefaultQueryMemoryBytes, Settings: settings.Settings{}}
 	o.HTTP = service.HTTPOptions{HTTP2: true, SSL: map[string]string{}, Login: map[string]string{}}
 	o.HTTP.Listeners, _ = service.ParseListeners(DefaultURL)
 	var errs []error
@@ -114,6 +114,8 @@ func (o *Options) set(key, value string) (err error) {
 		o.ProcessingLog = value
 	case "klamm.query.memory.bytes":
 		o.Engine.QueryMemoryBytes, err = number(value, minMemoryBytes, 1<<50)
+	case "klamm.table.cache.bytes":
+		o.Engine.TableCacheBytes, err = number(value, 0, 1<<50)
 	case "klamm.total.memory.bytes":
 		o.Engine.TotalMemoryBytes, err = number(value, minMemoryBytes, 1<<50)
 	case "klamm.persistent.memory.bytes":
