@@ -55,3 +55,14 @@ func (n *Node) CreateTopics(ctx context.Context, topics []Topic) error {
 	}
 	return nil
 }
+
+// AwaitTopic returns nil once a node that is ready knows a topic. It returns an error if ctx ends or the node stops first.
+func (n *Node) AwaitTopic(ctx context.Context, name string) error {
+	for image := n.control.feed.Image(); image.Topic(name) == nil; image = n.control.feed.Image() {
+		offset, _ := image.Offset()
+		if err := n.control.feed.Reached(ctx, offset+1); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -60,6 +60,7 @@ func (p *process) run(ctx context.Context) error {
 	if p.announce != nil {
 		p.announce(i)
 	}
+	p.services.awaitTopic = n.AwaitTopic
 	stopServices, err := p.services.start(p.cfg, i, p.log, metrics)
 	if err == nil {
 		p.ready(i)

@@ -44,6 +44,8 @@ type services struct {
 	ephemeral bool
 	// login returns the client properties of the services' user at the node's address. It may be nil.
 	login func() (map[string]string, error)
+	// awaitTopic is the node's AwaitTopic.
+	awaitTopic func(context.Context, string) error
 
 	registry   atomic.Pointer[registry.Registry] // nil until it runs
 	connectURL string                            // "" until the Connect worker runs
@@ -206,7 +208,10 @@ func (s *services) newSQL(cfg nodeconfig.Config, i node.Info, env service.Env) (
 	if env.Client, err = s.clientProperties(cfg, i, o.Client, prefix); err != nil {
 		return nil, err
 	}
-	o.Alone, o.InMemory, o.HTTP.Insecure = s.dev, s.ephemeral, s.insecure
+	o.InMemory, o.HTTP.Insecure = s.ephemeral, s.insecure
+	if s.dev {
+		o.AwaitTopic = s.awaitTopic
+	}
 	o.HTTP.AnyPort = s.dev && slices.ContainsFunc(o.HTTP.Listeners, sql.HasDefaultPort)
 	server, err := sql.New(o, env)
 	if errors.Is(err, service.ErrCertificate) {

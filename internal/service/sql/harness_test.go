@@ -69,7 +69,6 @@ func (c *cluster) start(settings ...string) server {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	o.Alone = true
 	s, err := sql.New(o, service.Env{
 		Client: maps.Clone(c.client), Listen: net.Listen, Logger: slog.New(slog.NewTextHandler(c.t.Output(), nil)), Metrics: prometheus.NewRegistry(),
 	})

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -50,8 +51,8 @@ type Options struct {
 	ReplicationFactor int16
 	// ProcessingLog is the topic of the processing log.
 	ProcessingLog string
-	// Alone says that the service has no other server, so this one need not watch the command topic until it is used.
-	Alone bool
+	// AwaitTopic returns nil once a topic exists. With it, the service stays unconnected until somebody uses SQL. It may be nil.
+	AwaitTopic func(ctx context.Context, name string) error
 	// Warnings are about keys that were ignored.
 	Warnings []string
 }

@@ -5,13 +5,11 @@ package sql
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
 	"os"
 	"path/filepath"
 	"sync"
-	"time"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/service"
@@ -23,12 +21,8 @@ import (
 	"github.com/klamm/klamm/internal/service/statelog"
 )
 
-const (
-	// defaultReplicas is for the command topic. A cluster with fewer brokers gets one replica on each.
-	defaultReplicas = 3
-	// probeInterval is the pause after a failed look for the command topic.
-	probeInterval = 5 * time.Second
-)
+// defaultReplicas is for the command topic. A cluster with fewer brokers gets one replica on each.
+const defaultReplicas = 3
 
 // Service is one SQL server.
 type Service struct {
@@ -124,34 +118,5 @@ func (s *Service) Run(ctx context.Context) {
 
 // awaitUse returns true when the catalog may have something in it, and false when ctx ends.
 func (s *Service) awaitUse(ctx context.Context) bool {
-	current, changed := s.o.Engine.Store.Current()
-	for s.o.Alone && current.Head.Sequence == 0 {
-		var again <-chan time.Time
-		if exists, err := s.hasCommandTopic(ctx); exists {
-			return true
-		} else if err != nil {
-			again = time.After(probeInterval)
-		}
-		select {
-		case <-changed:
-			return true
-		case <-ctx.Done():
-			return false
-		case <-again:
-		}
-	}
-	return true
-}
-
-func (s *Service) hasCommandTopic(ctx context.Context) (bool, error) {
-	cl, err := s.config.Connect(ctx)
-	if err != nil {
-		return false, err
-	}
-	defer cl.Close()
-	_, err = engine.NewCluster(cl, nil).Topic(ctx, catalog.Topic(s.o.Engine.ServiceID))
-	if errors.Is(err, engine.ErrNoTopic) {
-		return false, nil
-	}
-	return err == nil, err
+	return s.o.AwaitTopic == nil || s.o.AwaitTopic(ctx, catalog.Topic(s.o.Engine.ServiceID)) == nil
 }
