@@ -29,7 +29,7 @@ import org.apache.kafka.streams.kstream.WindowedSerdes;
 import org.apache.kafka.streams.processor.StateRestoreListener;
 
 /**
- * Runs the queries of worker/queries.go with Kafka Streams. Arguments: brokers, state directory. A line "QUERY APPLICATION TOPIC..." on
+ * Runs the queries of bench/internal/nexmark with Kafka Streams. Arguments: brokers, state directory. A line "QUERY APPLICATION TOPIC..." on
  * standard input starts one, and the next line stops it. The answer is how many nanoseconds the restoration took. A system property
  * such as streams.producer.batch.size changes the setting after its prefix.
  */

@@ -11,17 +11,12 @@ import (
 	"flag"
 	"fmt"
 	"log"
-	"os"
 	"os/exec"
-	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/klamm/klamm"
+	"github.com/klamm/klamm/bench/internal/contest"
+	"github.com/klamm/klamm/bench/internal/nexmark"
 )
 
 var (
@@ -44,57 +39,34 @@ func main() {
 
 // bench is one run of the comparison.
 type bench struct {
-	cl          *kgo.Client
-	admin       *kadm.Client
-	broker, dir string
-	classPath   string          // for Nexmark.java
-	written     map[string]bool // the input topics that exist
+	*contest.Contest
+	java []string // the command of its worker
 }
 
 // goCommand returns the command of a Go worker. A budget of 0 is the default.
 func (b *bench) goCommand(row string, budget int) []string {
-	command := []string{filepath.Join(b.dir, "worker"), "-budget", fmt.Sprint(budget)}
+	command := []string{b.GoWorker, "-budget", fmt.Sprint(budget)}
 	if *profile != "" {
 		command = append(command, "-cpuprofile", *profile+row)
 	}
-	return append(command, b.broker, b.dir)
-}
-
-func (b *bench) javaCommand() []string {
-	return slices.Concat([]string{"java"}, strings.Fields(*jvm),
-		[]string{"-XX:-UseDynamicNumberOfCompilerThreads"}, // a thread that ends would take its CPU time with it
-		[]string{"-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", b.classPath, "Nexmark", b.broker, b.dir})
+	return append(command, b.Broker, b.Dir)
 }
 
 func compare() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
 	defer cancel()
-	dir, err := os.MkdirTemp("", "klamm-bench-streams")
+	c, err := contest.Start(ctx, "./bench/streams/worker", func(e nexmark.Event) ([]byte, error) { return nexmark.Append(nil, e) })
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
-	broker, err := klamm.Start(ctx, klamm.Options{Dir: filepath.Join(dir, "broker"), Config: map[string]string{
-		"num.partitions": fmt.Sprint(partitions), "group.streams.initial.rebalance.delay.ms": "0", "group.initial.rebalance.delay.ms": "0",
-	}})
-	if err != nil {
-		return err
-	}
-	defer broker.Close()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(broker.Addr()), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.MetadataMinAge(10*time.Millisecond))
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	b := &bench{cl: cl, admin: kadm.NewClient(cl), broker: broker.Addr(), dir: dir, written: map[string]bool{}}
-	build := exec.Command("go", "build", "-o", filepath.Join(dir, "worker"), "./bench/streams/worker")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("go build: %w\n%s", err, out)
-	}
+	defer c.Close()
+	b := &bench{Contest: c}
 	if *withJava {
-		if b.classPath, err = compileJava(dir); err != nil {
+		jars, err := exec.Command("interop/kafka/kafka", "cp", "streams").Output()
+		if err != nil {
+			return fmt.Errorf("find Kafka Streams: %w", err)
+		}
+		if b.java, err = c.JavaWorker("bench/streams/Nexmark.java", strings.TrimSpace(string(jars)), *jvm); err != nil {
 			return err
 		}
 	}
@@ -105,16 +77,4 @@ func compare() error {
 		}
 	}
 	return nil
-}
-
-func compileJava(dir string) (classPath string, err error) {
-	jars, err := exec.Command("interop/kafka/kafka", "cp", "streams").Output()
-	if err != nil {
-		return "", fmt.Errorf("find Kafka Streams: %w", err)
-	}
-	classPath = dir + ":" + strings.TrimSpace(string(jars))
-	if out, err := exec.Command("javac", "-cp", classPath, "-d", dir, "bench/streams/Nexmark.java").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("javac: %w\n%s", err, out)
-	}
-	return classPath, nil
 }

@@ -3,51 +3,22 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"flag"
-	"fmt"
-	"log"
-	"log/slog"
-	"os"
-	"runtime/pprof"
-	"strings"
 
+	"github.com/klamm/klamm/bench/internal/nexmark"
 	"github.com/klamm/klamm/streams"
 )
 
-var (
-	budget  = flag.Int64("budget", 0, "the memory budget in bytes; 0 is the default")
-	profile = flag.String("cpuprofile", "", "file for a CPU profile")
-)
+var budget = flag.Int64("budget", 0, "the memory budget in bytes; 0 is the default")
 
-func main() {
-	flag.Parse()
-	if *profile != "" {
-		f, err := os.Create(*profile)
-		if err == nil {
-			err = pprof.StartCPUProfile(f)
-		}
-		if err != nil {
-			log.Fatal(err)
-		}
-		defer pprof.StopCPUProfile()
-	}
-	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
-		if err := run(strings.Fields(lines.Text()), func() { lines.Scan() }); err != nil {
-			log.Fatal(err)
-		}
-		fmt.Println(0) // it does not time the restoration, so its whole run counts as that
-	}
-}
+func main() { nexmark.Serve(run) }
 
-// run runs the query in the words of a line until wait returns.
-func run(words []string, wait func()) error {
-	query, id := words[0], words[1]
-	app, err := streams.New(topology(query, id, words[2:]), streams.Config{
-		ApplicationID: id, Brokers: []string{flag.Arg(0)}, StateDir: flag.Arg(1), MemoryBytes: *budget,
-		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
-	})
+// run runs a query until wait returns.
+func run(query, id string, input []string, wait func()) error {
+	config := nexmark.Config(id)
+	config.MemoryBytes = *budget
+	app, err := streams.New(nexmark.Topology(query, id, input, false), config)
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package main
+package contest
 
 import (
 	"context"
@@ -8,22 +8,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// digest stands for a set of keys with values, in any order.
-type digest struct {
-	count int
+// Digest identifies a set of keys with values, in any order.
+type Digest struct {
+	Count int
 	sum   uint64
 }
 
 var digestSeed = maphash.MakeSeed()
 
-func (d *digest) add(key, value []byte) {
-	d.count++
+func (d *Digest) add(key, value []byte) {
+	d.Count++
 	d.sum += maphash.Comparable(digestSeed, [2]uint64{maphash.Bytes(digestSeed, key), maphash.Bytes(digestSeed, value)})
 }
 
 // digestOf reads the committed records of a topic. For a table, it keeps only the last value of each key.
-func (b *bench) digestOf(ctx context.Context, topic string, table bool) (d digest, err error) {
-	ends, err := b.admin.ListEndOffsets(ctx, topic)
+func (c *Contest) digestOf(ctx context.Context, topic string, table bool) (d Digest, err error) {
+	ends, err := c.Admin.ListEndOffsets(ctx, topic)
 	if err != nil {
 		return d, err
 	}
@@ -33,7 +33,7 @@ func (b *bench) digestOf(ctx context.Context, topic string, table bool) (d diges
 			unread[end.Partition] = end.Offset - 1
 		}
 	})
-	cl, err := kgo.NewClient(kgo.SeedBrokers(b.broker), kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Broker), kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.KeepControlRecords())
 	if err != nil {
 		return d, err

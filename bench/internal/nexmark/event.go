@@ -1,4 +1,4 @@
-// Package nexmark has the events of bench/streams, in the same format as in Nexmark.java.
+// Package nexmark has the events and the queries of the Nexmark benchmark, and the loop of a worker that runs them.
 package nexmark
 
 import (
@@ -15,7 +15,7 @@ type Event struct {
 	Text   string
 }
 
-// Append encodes an event. It never fails.
+// Append encodes an event in the binary format of Nexmark.java. It never fails.
 func Append(dst []byte, e Event) ([]byte, error) {
 	for _, n := range [...]int64{e.ID, e.Person, e.Price, e.Kind} {
 		dst = binary.BigEndian.AppendUint64(dst, uint64(n))

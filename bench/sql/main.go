@@ -1,0 +1,101 @@
+// Command sql runs queries of the Nexmark benchmark in Klamm's SQL, in Flink SQL and in Go with package streams, with the same broker,
+// the same JSON and exactly-once processing in one thread. It needs Linux, java and mvn. Run it in the root of the repository.
+//
+//	go run ./bench/sql
+//
+// It prints Markdown tables, and each single pass on standard error. docs/performance.md describes the method.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/bench/internal/contest"
+	"github.com/klamm/klamm/bench/internal/nexmark"
+)
+
+const flinkVersion, connectorVersion = "2.2.1", "5.0.0-2.2"
+
+var (
+	scale     = flag.Float64("scale", 1, "factor for the number of events of each query")
+	rows      = flag.String("rows", "q1,q2,q3,q5,q7,q8,q11,memory", "what to measure")
+	warm      = flag.Duration("warm", 25*time.Second, "how much CPU time Flink spends on repeating each row; its best pass counts")
+	passes    = flag.Int("passes", 2, "how often each side runs a row at least")
+	withFlink = flag.Bool("flink", true, "also measure Flink SQL")
+	jvm       = flag.String("jvm", "-Xmx1g", "options for the JVM; -Dflink.KEY=VALUE changes a setting of Flink")
+	profile   = flag.String("cpuprofile", "", "prefix of the files for the profiles of Klamm's two sides, one for each row")
+)
+
+func main() {
+	flag.Parse()
+	if err := compare(); err != nil {
+		log.Fatal(err)
+	}
+}
+
+// bench is one run of the comparison.
+type bench struct {
+	*contest.Contest
+	flink []string // the command of its worker
+}
+
+// command returns the command of the worker for the side "sql" or "go".
+func (b *bench) command(side, row string) []string {
+	command := []string{b.GoWorker, "-side", side}
+	if *profile != "" {
+		command = append(command, "-cpuprofile", *profile+side+"-"+row)
+	}
+	return append(command, b.Broker, b.Dir)
+}
+
+func compare() error {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
+	defer cancel()
+	c, err := contest.Start(ctx, "./bench/sql/worker", func(e nexmark.Event) ([]byte, error) { return json.Marshal(e) })
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	b := &bench{Contest: c}
+	if *withFlink {
+		jars, err := flinkJars()
+		if err != nil {
+			return err
+		}
+		if b.flink, err = c.JavaWorker("bench/sql/FlinkNexmark.java", jars, *jvm); err != nil {
+			return err
+		}
+	}
+	fmt.Println(queryHeader)
+	for name := range strings.SplitSeq(*rows, ",") {
+		if err := b.measure(ctx, name); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// flinkJars returns Flink's class path, and downloads it the first time.
+func flinkJars() (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(cache, "kafka-jars", "flink-sql-"+flinkVersion)
+	args := []string{dir, "org.apache.flink:flink-connector-kafka:" + connectorVersion, "org.slf4j:slf4j-simple:1.7.36"}
+	for _, part := range []string{"clients", "connector-base", "json", "table-api-java-bridge", "table-planner-loader", "table-runtime"} {
+		args = append(args, "org.apache.flink:flink-"+part+":"+flinkVersion)
+	}
+	if out, err := exec.Command("interop/maven-jars", args...).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("download Flink: %w\n%s", err, out)
+	}
+	return filepath.Join(dir, "*"), nil
+}

@@ -1,0 +1,136 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/klamm/klamm/bench/internal/contest"
+)
+
+const queryHeader = `| workload | input records | SQL, records/CPU-s | Flink | ratio | Go | ratio | SQL, MiB | Flink | ratio | Go | equal results |
+|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|`
+
+const memoryHeader = `
+| aggregate | input records | MiB | ten times the records, MiB | ratio |
+|---|--:|--:|--:|--:|`
+
+// events has the number of events of all kinds for each row, chosen so that a pass takes Flink a few seconds.
+var events = map[string]int{
+	"q1": 1_000_000, "q2": 2_000_000, "q3": 4_000_000, "q5": 1_000_000, "q7": 2_000_000, "q8": 2_000_000, "q11": 500_000,
+	"memory": 500_000,
+}
+
+// fewEvents is the input of the passes that show what it costs to plan, start and end a query.
+const fewEvents = 1000
+
+func scaled(row string) int { return int(float64(events[row]) * *scale) }
+
+// measure prints a row.
+func (b *bench) measure(ctx context.Context, name string) error {
+	if q, ok := contest.Queries[name]; ok {
+		return b.measureQuery(ctx, name, q)
+	}
+	if name == "memory" {
+		return b.measureMemory(ctx)
+	}
+	return errors.New("no such row; -help lists them")
+}
+
+// rowOf returns the row in which a worker runs a query to the end of its input.
+func rowOf(ctx context.Context, query string, input []string) contest.Row {
+	return contest.Row{
+		Name: query,
+		Took: func(c contest.Cost) time.Duration { return c.CPU },
+		Pass: func(w *contest.Worker, id string) (contest.Cost, error) {
+			return w.Run(ctx, query, id, input, func() error {
+				_, err := w.Out.ReadString('\n')
+				return err
+			})
+		},
+	}
+}
+
+func (b *bench) measureQuery(ctx context.Context, name string, q contest.Query) error {
+	input, records, err := b.Input(ctx, q, scaled(name))
+	if err != nil {
+		return err
+	}
+	few, _, err := b.Input(ctx, q, fewEvents)
+	if err != nil {
+		return err
+	}
+	best := func(side string, command []string, warm time.Duration) (o contest.Outcome, err error) {
+		w, err := b.StartWorker(ctx, command...)
+		if err != nil {
+			return o, err
+		}
+		defer w.Close()
+		if o, err = w.Best(ctx, side, rowOf(ctx, name, input), *passes, warm); err != nil {
+			return o, err
+		}
+		overhead, err := w.Best(ctx, side+"-few", rowOf(ctx, name, few), 1, 0)
+		if o.CPU -= overhead.CPU; err == nil && o.CPU <= 0 {
+			err = fmt.Errorf("the input is too small to measure %s; raise -scale", side)
+		}
+		return o, err
+	}
+	sql, err := best("sql", b.command("sql", name), 0)
+	if err != nil {
+		return err
+	}
+	byHand, err := best("go", b.command("go", name), 0)
+	if err != nil {
+		return err
+	}
+	if sql.Results != byHand.Results || sql.Results.Count == 0 {
+		return fmt.Errorf("the results differ or are empty: SQL has %v, and Go %v", sql.Results, byHand.Results)
+	}
+	flinkSpeed, flinkMemory := "|", "|"
+	if *withFlink {
+		flink, err := best("flink", b.flink, *warm)
+		if err != nil {
+			return err
+		}
+		if sql.Results != flink.Results {
+			return fmt.Errorf("the results differ: SQL has %v, and Flink %v", sql.Results, flink.Results)
+		}
+		flinkSpeed = fmt.Sprintf("%s | %.1f", contest.Rate(records, flink.CPU), float64(flink.CPU)/float64(sql.CPU))
+		flinkMemory = fmt.Sprintf("%d | %.2f", flink.Memory>>20, float64(sql.Memory)/float64(flink.Memory))
+	}
+	fmt.Printf("| %s: %s | %s | %s | %s | %s | %.1f | %d | %s | %d | %s |\n", name, q.Title, contest.Grouped(records),
+		contest.Rate(records, sql.CPU), flinkSpeed, contest.Rate(records, byHand.CPU), float64(byHand.CPU)/float64(sql.CPU),
+		sql.Memory>>20, flinkMemory, byHand.Memory>>20, contest.Grouped(sql.Results.Count))
+	return nil
+}
+
+// measureMemory prints the memory of an aggregate with the same groups over some records, and over ten times as many.
+func (b *bench) measureMemory(ctx context.Context) error {
+	peak := func(query string, events int) (records int, memory int64, err error) {
+		input, records, err := b.Input(ctx, contest.Query{}, events)
+		if err != nil {
+			return 0, 0, err
+		}
+		w, err := b.StartWorker(ctx, b.command("sql", query)...)
+		if err != nil {
+			return 0, 0, err
+		}
+		defer w.Close()
+		o, err := w.Best(ctx, fmt.Sprint("sql-", events), rowOf(ctx, query, input), 1, 0)
+		return records, o.Memory, err
+	}
+	fmt.Println(memoryHeader)
+	for _, query := range []string{"persistent", "pull"} {
+		records, small, err := peak(query, scaled("memory"))
+		if err != nil {
+			return err
+		}
+		_, large, err := peak(query, 10*scaled("memory"))
+		if err != nil {
+			return err
+		}
+		fmt.Printf("| %s query | %s | %d | %d | %.2f |\n", query, contest.Grouped(records), small>>20, large>>20, float64(large)/float64(small))
+	}
+	return nil
+}

@@ -1,0 +1,87 @@
+// Command worker is Klamm's two sides of bench/sql, and takes the same lines as FlinkNexmark.java. It is a program of its own so that
+// it does not carry the broker in its memory. Its arguments are the broker and the state directory.
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"log"
+
+	"github.com/klamm/klamm/bench/internal/nexmark"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service/sql/catalog"
+	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/service/sql/exec"
+	"github.com/klamm/klamm/internal/service/sql/settings"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/streams"
+)
+
+var side = flag.String("side", "sql", "the language of the queries: sql or go")
+
+func main() {
+	nexmark.Serve(func(query, id string, input []string, _ func()) error {
+		if *side == "go" {
+			return runToEnd(context.Background(), nexmark.Topology(query, id, input, true), id)
+		}
+		return runScript(context.Background(), scripts[query], id, input)
+	})
+}
+
+func runToEnd(ctx context.Context, b *streams.Builder, id string) error {
+	config := nexmark.Config(id)
+	config.Bounded = true
+	app, err := streams.New(b, config)
+	if err != nil {
+		return err
+	}
+	return app.Run(ctx)
+}
+
+// runScript executes statements, and runs each query to the end of its input before the next statement.
+func runScript(ctx context.Context, script, id string, input []string) error {
+	config, err := client.NewConfig(map[string]string{"bootstrap.servers": flag.Arg(0)}, nil)
+	if err != nil {
+		return err
+	}
+	cl, err := config.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	s := engine.New(engine.Options{
+		Store:    catalog.InMemory(),
+		Settings: settings.Settings{settings.OffsetReset: "earliest", settings.ValueFormat: "JSON"},
+		OnFault:  func(_ string, f exec.Fault) { log.Fatal(f) },
+	}).NewSession(engine.NewCluster(cl, nil))
+	s.Variables = map[string]string{"first": input[0], "last": input[len(input)-1], "results": id}
+	for i, text := range syntax.Split(script) {
+		result, err := s.Run(ctx, text)
+		if err == nil {
+			err = runQuery(ctx, s, result, fmt.Sprint(id, "-", i))
+		}
+		if err != nil {
+			return fmt.Errorf("statement %d: %w", i+1, err)
+		}
+	}
+	return nil
+}
+
+// runQuery runs the query that a statement has prepared, if any.
+func runQuery(ctx context.Context, s *engine.Session, result engine.Result, id string) error {
+	if q, ok := result.(*engine.Query); ok {
+		_, err := q.Run(ctx, func(exec.Change) error { return nil }, nil)
+		return err
+	}
+	current, _ := s.Store.Current()
+	q := current.Queries[result.(*engine.Status).QueryID]
+	if q == nil {
+		return nil
+	}
+	b, err := exec.Persistent(q.Plan, exec.Env{Functions: s.Functions, OnFault: func(f exec.Fault) { s.OnFault(q.ID, f) }})
+	if err != nil {
+		return err
+	}
+	return runToEnd(ctx, b, id)
+}
