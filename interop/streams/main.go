@@ -20,6 +20,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/interop/internal/ledger"
 	"github.com/klamm/klamm/interop/internal/procs"
 	"github.com/klamm/klamm/streams"
 )
@@ -56,7 +57,7 @@ func main() {
 func runInstance(ctx context.Context, c streams.Config) error {
 	b := streams.NewBuilder()
 	numbers := streams.From[string, int64](b, c.ApplicationID+"-numbers")
-	byDigit := streams.GroupBy(numbers, func(_ string, n int64) string { return fmt.Sprint(n % digits) })
+	byDigit := streams.GroupBy(numbers, func(_ string, n int64) string { return fmt.Sprint(n % ledger.Digits) })
 	byDigit.Reduce(func(sum, n int64) int64 { return sum + n }, streams.As("sums")).ToStream().To(c.ApplicationID + "-results")
 	return runApp(ctx, b, c)
 }
@@ -80,9 +81,7 @@ func run(ctx context.Context, o options, dir string) (err error) {
 	var brokers []*procs.Process
 	defer func() { kill(brokers) }()
 	if o.bootstrap == "" {
-		brokers, o.bootstrap, err = procs.StartBrokers(ctx, o.klamm, dir, o.port, "default.replication.factor=3",
-			"group.streams.min.session.timeout.ms=6000", "group.streams.session.timeout.ms=6000", "group.streams.initial.rebalance.delay.ms=0",
-			"group.streams.min.heartbeat.interval.ms=500", "group.streams.heartbeat.interval.ms=500", "group.initial.rebalance.delay.ms=0")
+		brokers, o.bootstrap, err = procs.StartBrokers(ctx, o.klamm, dir, o.port, procs.QuickStreamsGroups...)
 		if err != nil {
 			return err
 		}
@@ -105,29 +104,29 @@ func survive(ctx context.Context, o options, dir string, brokers []*procs.Proces
 	if err != nil {
 		return err
 	}
-	var ledgers []*ledger
+	var ledgers []*ledger.Ledger
 	var applications [][]*procs.Process
 	defer func() { kill(slices.Concat(applications...)) }()
 	for protocol := range strings.SplitSeq(o.protocols, ",") {
-		l, err := newLedger(ctx, o.bootstrap, fmt.Sprintf("%s-%d", protocol, os.Getpid()))
+		l, err := ledger.New(ctx, o.bootstrap, fmt.Sprintf("%s-%d", protocol, os.Getpid()))
 		if err != nil {
 			return err
 		}
-		defer l.close()
+		defer l.Close()
 		ledgers, applications = append(ledgers, l), append(applications, nil)
 		for i := range 3 {
 			name := filepath.Join(dir, fmt.Sprint(protocol, i))
-			p := &procs.Process{Log: name + ".log", Args: []string{self, "-bootstrap", o.bootstrap, "-instance", l.id, name}}
+			p := &procs.Process{Log: name + ".log", Args: []string{self, "-bootstrap", o.bootstrap, "-instance", l.ID, name}}
 			applications[len(ledgers)-1] = append(applications[len(ledgers)-1], p)
 			if err := p.Start(); err != nil {
 				return err
 			}
 		}
-		l.keepWriting(ctx)
+		l.KeepWriting(ctx)
 	}
 	await := func() (err error) {
 		for _, l := range ledgers {
-			err = errors.Join(err, l.await(ctx, 500))
+			err = errors.Join(err, l.Await(ctx, 500))
 		}
 		return err
 	}
@@ -141,32 +140,32 @@ func survive(ctx context.Context, o options, dir string, brokers []*procs.Proces
 		}
 	}
 	for _, l := range ledgers {
-		fmt.Printf("ok exact-sums/%s %d numbers\n", strings.Split(l.id, "-")[0], l.added.Load())
+		fmt.Printf("ok exact-sums/%s %d numbers\n", strings.Split(l.ID, "-")[0], l.Added())
 	}
 	return nil
 }
 
 // takeOver lets Java add up the first numbers, and Go the rest with Java's state and offsets.
 func takeOver(ctx context.Context, o options, dir string) error {
-	l, err := newLedger(ctx, o.bootstrap, fmt.Sprintf("java-%d", os.Getpid()))
+	l, err := ledger.New(ctx, o.bootstrap, fmt.Sprintf("java-%d", os.Getpid()))
 	if err != nil {
 		return err
 	}
-	defer l.close()
-	stop, err := startJava(ctx, o, l.id, filepath.Join(dir, "java"), "sums")
+	defer l.Close()
+	stop, err := startJava(ctx, o, l.ID, filepath.Join(dir, "java"), "sums")
 	if err != nil {
 		return err
 	}
-	err = errors.Join(l.write(ctx, 1000), l.await(ctx, 0))
-	if err := errors.Join(err, stop(), l.write(ctx, 1000)); err != nil {
+	err = errors.Join(l.Write(ctx, 1000), l.Await(ctx, 0))
+	if err := errors.Join(err, stop(), l.Write(ctx, 1000)); err != nil {
 		return err
 	}
-	c := config(o.bootstrap, l.id, filepath.Join(dir, "go"))
+	c := config(o.bootstrap, l.ID, filepath.Join(dir, "go"))
 	c.Bounded = true
 	if err := runInstance(ctx, c); err != nil {
 		return err
 	}
-	return l.await(ctx, 0)
+	return l.Await(ctx, 0)
 }
 
 // takeOverWindows hands windows and joins from Go to Go, and from Java to Go.

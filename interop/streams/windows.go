@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/interop/internal/ledger"
 	"github.com/klamm/klamm/interop/internal/procs"
 	"github.com/klamm/klamm/streams"
 )
@@ -143,7 +144,7 @@ func handOver(ctx context.Context, o options, c streams.Config, name string, sta
 	for output := range outputs {
 		topics = append(topics, id+"-"+output)
 	}
-	if err := createTopics(ctx, cl, topics...); err != nil {
+	if err := ledger.CreateTopics(ctx, cl, topics...); err != nil {
 		return err
 	}
 	write := func(events []event) error {

@@ -89,6 +89,13 @@ func Attack(rng *rand.Rand, during, after func() error, groups ...[]*Process) er
 	return nil
 }
 
+// QuickStreamsGroups are properties for StartBrokers, with which topics have three replicas and streams groups soon notice a failure.
+var QuickStreamsGroups = []string{
+	"default.replication.factor=3", "group.initial.rebalance.delay.ms=0", "group.streams.initial.rebalance.delay.ms=0",
+	"group.streams.min.session.timeout.ms=6000", "group.streams.session.timeout.ms=6000",
+	"group.streams.min.heartbeat.interval.ms=500", "group.streams.heartbeat.interval.ms=500",
+}
+
 // StartBrokers starts three Klamm nodes on six ports, with more lines for their properties, and returns their addresses once all
 // have joined. The caller must kill them, also after an error.
 func StartBrokers(ctx context.Context, klamm, dir string, port int, more ...string) (brokers []*Process, bootstrap string, err error) {
