@@ -62,19 +62,22 @@ type jsonReader struct {
 	t      *types.Type
 	elem   *jsonReader
 	fields []*jsonReader
-	byName map[string]int
+	// integer says that a whole number in JSON is the value, or its days or milliseconds.
+	integer bool
+	byName  map[string]int
 	// recent has the members of the last object, in order. The next one probably has the same.
 	recent []jsonMember
 }
 
 type jsonMember struct {
-	name  string
-	field int // or -1
-	exact bool
+	source string // its name with the quotes and the colon, as it was written
+	field  int    // or -1
+	exact  bool
 }
 
 func newJSONReader(t *types.Type) *jsonReader {
 	r := &jsonReader{t: t, byName: map[string]int{}}
+	r.integer = t.Kind == types.KindInt || t.Kind == types.KindBigInt || t.IsTemporal()
 	if t.Elem != nil {
 		r.elem = newJSONReader(t.Elem)
 	}
@@ -114,7 +117,7 @@ func (r *jsonReader) value(s *jsonScanner) (v any) {
 	case (first == 't' || first == 'f') && kind == types.KindBoolean:
 		s.literal()
 		return first == 't'
-	case (first == '-' || first >= '0' && first <= '9') && (r.t.IsNumber() || r.t.IsTemporal()):
+	case (first == '-' || first >= '0' && first <= '9') && (r.integer || r.t.IsNumber()):
 		v, err = r.number(s)
 	default:
 		s.skip()
@@ -143,10 +146,13 @@ func describeJSON(first byte) string {
 
 // number reads a number. As in ksqlDB, an integer drops a fraction.
 func (r *jsonReader) number(s *jsonScanner) (any, error) {
-	text := s.literal()
-	if r.t.Kind == types.KindDouble || r.t.Kind == types.KindDecimal {
-		return parseScalar(string(text), r.t)
+	if !r.integer {
+		return parseScalar(string(s.literal()), r.t)
 	}
+	if n, ok := s.digits(); ok {
+		return fromInteger(n, r.t)
+	}
+	text := s.literal()
 	n, err := strconv.ParseInt(string(text), 10, 64)
 	if err != nil {
 		d, err := types.ParseDecimal(string(text))
@@ -164,7 +170,7 @@ func (r *jsonReader) number(s *jsonScanner) (any, error) {
 // too, unless another member has exactly its name.
 func (r *jsonReader) members(s *jsonScanner, into types.Row, positions []int) {
 	for i := 0; s.more(i, '}'); i++ {
-		m := r.member(i, s.key())
+		m := r.member(i, s)
 		target := m.field
 		if target >= 0 && positions != nil {
 			target = positions[target]
@@ -177,19 +183,26 @@ func (r *jsonReader) members(s *jsonScanner, into types.Row, positions []int) {
 	}
 }
 
-func (r *jsonReader) member(position int, name []byte) jsonMember {
+// member reads the name of the member at a position, and its colon.
+func (r *jsonReader) member(position int, s *jsonScanner) (m jsonMember) {
 	const remembered, longestRemembered = 1000, 200
-	if position < len(r.recent) && r.recent[position].name == string(name) {
-		return r.recent[position]
+	start := s.at
+	if position < len(r.recent) {
+		m := r.recent[position]
+		if end := start + len(m.source); end <= len(s.data) && string(s.data[start:end]) == m.source {
+			s.at = end
+			return m
+		}
 	}
-	m := jsonMember{name: string(name)}
-	if m.field, m.exact = r.byName[m.name]; !m.exact {
+	name := s.key()
+	if m.field, m.exact = r.byName[string(name)]; !m.exact {
 		var found bool
-		if m.field, found = r.byName[strings.ToUpper(m.name)]; !found {
+		if m.field, found = r.byName[strings.ToUpper(string(name))]; !found {
 			m.field = -1
 		}
 	}
-	if position <= len(r.recent) && position < remembered && len(name) <= longestRemembered {
+	if s.err == nil && position <= len(r.recent) && position < remembered && s.at-start <= longestRemembered {
+		m.source = string(s.data[start:s.at])
 		r.recent = append(r.recent[:position], m)
 	}
 	return m

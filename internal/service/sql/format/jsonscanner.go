@@ -1,6 +1,7 @@
 package format
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -83,32 +84,30 @@ func (s *jsonScanner) text() []byte {
 		s.malformed()
 		return nil
 	}
-	start, data := s.at, s.data
-	var escaped bool
-	var bits byte
-	for i := start; i < len(data); i++ {
-		c := data[i]
-		if bits |= c; c > '\\' || c > '"' && c != '\\' {
-			continue
+	start := s.at
+	for end := start; ; end++ {
+		length := bytes.IndexByte(s.data[end:], '"')
+		if length < 0 {
+			s.malformed()
+			return nil
 		}
-		switch {
-		case c == '\\':
-			escaped = true
-			i++
-		case c == '"':
-			s.at = i + 1
-			return s.unquote(data[start-1:s.at], escaped, bits >= utf8.RuneSelf)
+		end += length
+		backslashes := 0
+		for s.data[end-1-backslashes] == '\\' { // the opening quote stops this
+			backslashes++
+		}
+		if backslashes%2 == 0 {
+			s.at = end + 1
+			return s.unquote(s.data[start-1 : s.at])
 		}
 	}
-	s.malformed()
-	return nil
 }
 
-func (s *jsonScanner) unquote(quoted []byte, escaped, beyondASCII bool) []byte {
-	if beyondASCII && !utf8.Valid(quoted) {
+func (s *jsonScanner) unquote(quoted []byte) []byte {
+	if !utf8.Valid(quoted) {
 		s.fail(errors.New("the JSON is not valid UTF-8"))
 	}
-	if !escaped {
+	if bytes.IndexByte(quoted, '\\') < 0 {
 		return quoted[1 : len(quoted)-1]
 	}
 	var text string
@@ -116,6 +115,24 @@ func (s *jsonScanner) unquote(quoted []byte, escaped, beyondASCII bool) []byte {
 		s.malformed()
 	}
 	return []byte(text)
+}
+
+// digits reads a number that has nothing but digits and surely fits. It stays where it is for any other value.
+func (s *jsonScanner) digits() (n int64, ok bool) {
+	const mostDigits = 18
+	for i, c := range s.data[s.at:] {
+		if c < '0' || c > '9' {
+			if i == 0 || c != ',' && c != '}' && c != ']' {
+				break
+			}
+			s.at += i
+			return n, true
+		}
+		if n = 10*n + int64(c-'0'); i == mostDigits {
+			break
+		}
+	}
+	return 0, false
 }
 
 // literal reads a number, true, false or null.
