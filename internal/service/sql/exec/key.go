@@ -29,15 +29,15 @@ func (k Key) isNull() bool { return len(k.Values) == 0 || k.hasNull() }
 
 // KeyCodec converts the keys of a topic. A window follows the key as in Kafka Streams: its start, and before that the end of a session.
 type KeyCodec struct {
-	codec   format.Codec // nil for the internal format
-	columns int
-	window  *plan.KeyWindow
+	codec  format.Codec // nil for the internal format
+	rows   rowPool      // for the values of keys
+	window *plan.KeyWindow
 }
 
 // NewKeyCodec returns the codec for the keys of a source. It is not safe for concurrent use.
 func NewKeyCodec(s *plan.Source, r format.Registry) *KeyCodec {
 	o := s.FormatOptions(plan.KeyRole, r)
-	return &KeyCodec{format.New(o), len(o.Columns), s.Window}
+	return &KeyCodec{format.New(o), rowPool{width: len(o.Columns)}, s.Window}
 }
 
 // keysOf returns the codec for the stores and internal topics of a step.
@@ -45,7 +45,8 @@ func keysOf(p plan.Partitioning) serde.Serde[Key] {
 	if p.Columns == nil {
 		return &KeyCodec{window: p.Window}
 	}
-	return &KeyCodec{format.New(format.Options{Spec: p.Spec, Columns: p.Columns, IsKey: true}), len(p.Columns), p.Window}
+	o := format.Options{Spec: p.Spec, Columns: p.Columns, IsKey: true}
+	return &KeyCodec{format.New(o), rowPool{width: len(o.Columns)}, p.Window}
 }
 
 // Append implements serde.Serde.
@@ -53,7 +54,7 @@ func (c *KeyCodec) Append(ctx context.Context, dst []byte, _ serde.Field, k Key)
 	switch {
 	case c.codec == nil:
 		dst = types.AppendRow(dst, k.Values)
-	case c.columns > 0:
+	case c.rows.width > 0:
 		if dst, err = c.codec.Append(ctx, dst, k.Values); err != nil {
 			return nil, err
 		}
@@ -86,8 +87,8 @@ func (c *KeyCodec) Decode(ctx context.Context, f serde.Field, data []byte) (k Ke
 	switch {
 	case c.codec == nil:
 		k.Values, err = types.DecodeRow(data, 0)
-	case c.columns > 0:
-		k.Values = make(types.Row, c.columns)
+	case c.rows.width > 0:
+		k.Values = c.rows.get()
 		_, err = c.codec.Decode(ctx, f.SchemaHeader, data, k.Values)
 	}
 	return k, err

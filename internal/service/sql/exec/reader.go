@@ -21,14 +21,16 @@ type reader struct {
 	*plan.Source
 	keys       *KeyCodec
 	values     format.Codec // nil without value columns
-	width      int
+	rows       rowPool
 	keyIndexes []int
-	used       []bool
-	timeOf     func(types.Row) (int64, error) // nil without a column for the time
+	// headerIndexes are the columns for headers that the query uses.
+	headerIndexes []int
+	used          []bool
+	timeOf        func(types.Row) (int64, error) // nil without a column for the time
 }
 
 func newReader(s *plan.Step, registry format.Registry) *reader {
-	r := &reader{Source: s.Source, keys: NewKeyCodec(s.Source, registry), width: s.Width, used: make([]bool, s.Width)}
+	r := &reader{Source: s.Source, keys: NewKeyCodec(s.Source, registry), rows: rowPool{width: s.Width}, used: make([]bool, s.Width)}
 	for _, i := range s.Used {
 		r.used[i] = true
 	}
@@ -36,6 +38,11 @@ func newReader(s *plan.Step, registry format.Registry) *reader {
 		r.used[r.Index(r.TimeColumn)] = true
 	}
 	_, r.keyIndexes = r.Part(plan.KeyRole)
+	for i, c := range r.Columns {
+		if index := plan.FirstColumn + i; r.used[index] && (c.Role == plan.HeadersRole || c.Role == plan.HeaderRole) {
+			r.headerIndexes = append(r.headerIndexes, index)
+		}
+	}
 	o := r.FormatOptions(plan.ValueRole, registry)
 	_, o.Positions = r.Part(plan.ValueRole)
 	for i, position := range o.Positions {
@@ -94,7 +101,7 @@ func (r *reader) decodeKey(ctx context.Context, header, data []byte) Key {
 }
 
 func (r *reader) decodeValue(ctx context.Context, header, data []byte) decoded {
-	row := make(types.Row, r.width)
+	row := r.rows.get()
 	if r.values == nil {
 		return decoded{row: row}
 	}
@@ -105,6 +112,12 @@ func (r *reader) decodeValue(ctx context.Context, header, data []byte) decoded {
 		return decoded{}
 	}
 	return decoded{row: row}
+}
+
+// recycle takes back what decodeKey and decodeValue have returned.
+func (r *reader) recycle(k Key, v decoded) {
+	r.keys.rows.put(k.Values)
+	r.rows.put(v.row)
 }
 
 // setKey copies a key into the columns of a row.
@@ -128,16 +141,15 @@ func (r *reader) setMetadata(row types.Row, ms int64, at Position, headers []kgo
 	if r.used[plan.RowOffset] {
 		row[plan.RowOffset] = at.Offset
 	}
-	for i := range r.Columns {
-		switch c, index := &r.Columns[i], plan.FirstColumn+i; {
-		case !r.used[index]:
-		case c.Role == plan.HeadersRole:
+	for _, index := range r.headerIndexes {
+		switch c := &r.Columns[index-plan.FirstColumn]; c.Role {
+		case plan.HeadersRole:
 			all := make([]any, len(headers))
 			for j, h := range headers {
 				all[j] = types.Struct{h.Key, bytesOrNull(h.Value)}
 			}
 			row[index] = all
-		case c.Role == plan.HeaderRole:
+		case plan.HeaderRole:
 			row[index] = bytesOrNull(LastHeader(headers, c.Header))
 		}
 	}

@@ -90,9 +90,13 @@ func (b *builder) aggregate(s *plan.Step, in flow) stream {
 		remove := func(_ Key, input, state types.Row) types.Row { return must(a.update(state, input, true)) }
 		return results(b, s, a, streams.AggregateTable(groups, add, remove, name, states), identity)
 	}
-	inputs := transform(in.changes.DropNullValues(), func(r record, forward func(record)) error {
-		if r.Key, r.NullKey = keyOf(r.Value), false; !r.Key.hasNull() {
-			r.Value = eval.Row(a.args, r.Value)
+	groupOf, argsOf := projection(columns), projection(a.args)
+	inputs := transform(in.changes, func(r record, forward func(record)) error {
+		if r.NullValue {
+			return nil
+		}
+		if r.Key, r.NullKey = (Key{Values: groupOf(r.Value)}), false; !r.Key.hasNull() {
+			r.Value = argsOf(r.Value)
 			forward(r)
 		}
 		return nil

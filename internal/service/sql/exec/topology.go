@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
-	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/format"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
@@ -52,7 +52,7 @@ func Push(p *plan.Plan, env Env, each func(Change) error) (*streams.Builder, err
 	return build(p, env, func(_ *builder, result stream) {
 		transform(result, func(r record, _ func(record)) error {
 			if !r.NullValue {
-				return each(Change{Row: r.Value})
+				return each(Change{Row: slices.Clone(r.Value)})
 			}
 			if !p.Root.Table {
 				return nil
@@ -106,8 +106,7 @@ func (b *builder) flow(s *plan.Step) (out flow, err error) {
 	case plan.Filter:
 		out = b.filter(s, inputs[0])
 	case plan.Project:
-		columns := b.CompileAll(s.Exprs)
-		out.changes = streams.MapValues(inputs[0].stream(), func(row types.Row) types.Row { return eval.Row(columns, row) })
+		out.changes = streams.MapValues(inputs[0].stream(), projection(b.CompileAll(s.Exprs)))
 	case plan.Explode:
 		out.changes = b.explode(s, inputs[0].stream())
 	case plan.Rekey:
@@ -198,13 +197,15 @@ func (b *builder) read(s *plan.Step) stream {
 		return func(in streams.Record[Key, decoded]) error {
 			b.position.Topic, b.position.Offset = c.Position()
 			b.position.Partition = c.Partition()
-			return b.accept(r, in, c)
+			err := b.accept(r, &in, c)
+			r.recycle(in.Key, in.Value)
+			return err
 		}
 	})
 }
 
 // accept completes the row of a record and forwards it, unless it is unreadable. A null value keeps its row, for the key.
-func (b *builder) accept(r *reader, in streams.Record[Key, decoded], c *streams.Context[Key, types.Row]) error {
+func (b *builder) accept(r *reader, in *streams.Record[Key, decoded], c *streams.Context[Key, types.Row]) error {
 	if in.Key.err != nil || in.Value.err != nil {
 		return b.skip(errors.Join(in.Key.err, in.Value.err), false)
 	}
@@ -213,7 +214,7 @@ func (b *builder) accept(r *reader, in streams.Record[Key, decoded], c *streams.
 		return nil
 	}
 	if out.NullValue {
-		out.Value = make(types.Row, r.width)
+		out.Value = make(types.Row, r.rows.width)
 	}
 	if !in.NullKey {
 		r.setKey(out.Value, in.Key)
