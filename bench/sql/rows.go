@@ -97,11 +97,12 @@ func (b *bench) measureQuery(ctx context.Context, name string, q contest.Query) 
 			return fmt.Errorf("the results differ: SQL has %v, and Flink %v", sql.Results, flink.Results)
 		}
 		flinkSpeed = fmt.Sprintf("%s | %.1f", contest.Rate(records, flink.CPU), float64(flink.CPU)/float64(sql.CPU))
-		flinkMemory = fmt.Sprintf("%d | %.2f", flink.Memory>>20, float64(sql.Memory)/float64(flink.Memory))
+		// A JVM grows with each job that it has run, which a server with one job would not.
+		flinkMemory = fmt.Sprintf("%d | %.2f", flink.LeastMemory>>20, float64(sql.LeastMemory)/float64(flink.LeastMemory))
 	}
 	fmt.Printf("| %s: %s | %s | %s | %s | %s | %.1f | %d | %s | %d | %s |\n", name, q.Title, contest.Grouped(records),
 		contest.Rate(records, sql.CPU), flinkSpeed, contest.Rate(records, byHand.CPU), float64(byHand.CPU)/float64(sql.CPU),
-		sql.Memory>>20, flinkMemory, byHand.Memory>>20, contest.Grouped(sql.Results.Count))
+		sql.LeastMemory>>20, flinkMemory, byHand.LeastMemory>>20, contest.Grouped(sql.Results.Count))
 	return nil
 }
 

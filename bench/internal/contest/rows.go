@@ -38,7 +38,9 @@ type Row struct {
 // Outcome is the best pass of one side, with the results of its last.
 type Outcome struct {
 	Cost
-	Results Digest
+	// LeastMemory is the lowest peak of any pass.
+	LeastMemory int64
+	Results     Digest
 }
 
 // Best repeats a row for at least some passes and some CPU time, and returns the pass that took the least time.
@@ -53,6 +55,9 @@ func (w *Worker) Best(ctx context.Context, side string, row Row, passes int, war
 			id, c.CPU.Seconds(), c.Compiling.Seconds(), c.Wall.Seconds(), c.Memory>>20)
 		if i == 1 || row.Took(c) < row.Took(o.Cost) {
 			o.Cost = c
+		}
+		if i == 1 || c.Memory < o.LeastMemory {
+			o.LeastMemory = c.Memory
 		}
 		warm -= c.CPU + c.Compiling
 		if last = i >= passes && warm <= 0; last {
