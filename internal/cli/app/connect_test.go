@@ -71,7 +71,7 @@ func TestCommandsPreferTheDefaultAddressAndNeverGuessAmongNodes(t *testing.T) {
 	}
 	announce := func(addr string) (forget func()) {
 		listening[addr] = true
-		return testApp(env).Announce(addr, "data of "+addr, "", "", "")
+		return testApp(env).Announce(addr, "data of "+addr, "", "", "", "")
 	}
 	want := func(addr, from string) {
 		t.Helper()
@@ -108,16 +108,19 @@ func TestLoginsBelongToTheNodeThatRuns(t *testing.T) {
 		before func(a *App)
 		want   string
 	}{
-		"a secure node":                          {func(a *App) { a.Announce(addr, dir, login, "", "") }, "SASL_SSL"},
-		"an open node after one that was killed": {func(a *App) { a.Announce("127.0.0.1:9092", dir, login, "", ""); a.Announce(addr, dir, "", "", "") }, ""},
-		"a secure cluster":                       {func(a *App) { a.AnnounceCluster(dir, []string{addr}, []string{addr}, login) }, "SASL_SSL"},
+		"a secure node": {func(a *App) { a.Announce(addr, dir, login, "", "", "") }, "SASL_SSL"},
+		"an open node after one that was killed": {func(a *App) {
+			a.Announce("127.0.0.1:9092", dir, login, "", "", "")
+			a.Announce(addr, dir, "", "", "", "")
+		}, ""},
+		"a secure cluster": {func(a *App) { a.AnnounceCluster(dir, []string{addr}, []string{addr}, login) }, "SASL_SSL"},
 		"an open node after a secure cluster": {func(a *App) {
 			a.AnnounceCluster(dir, []string{addr}, []string{addr}, login)
-			a.Announce(addr, dir, "", "", "")
+			a.Announce(addr, dir, "", "", "", "")
 		}, ""},
 		"a secure cluster that was stopped": {func(a *App) { a.AnnounceCluster(dir, []string{addr}, nil, login) }, ""},
 		"an open cluster after a secure node": {func(a *App) {
-			a.Announce(addr, dir, login, "", "")
+			a.Announce(addr, dir, login, "", "", "")
 			a.AnnounceCluster(dir, []string{addr}, []string{addr}, "")
 		}, ""},
 	} {

@@ -27,6 +27,7 @@ type localNode struct {
 	Login    string    `json:"login,omitempty"`    // the file with the client properties that it needs
 	Registry string    `json:"registry,omitempty"` // the URL of the schema registry beside it
 	Connect  string    `json:"connect,omitempty"`  // the URL of the Connect worker beside it
+	SQL      string    `json:"sql,omitempty"`      // the URL of the SQL server beside it
 }
 
 // localDir returns the private directory in which a user's nodes announce themselves, or "" if the environment names none.
@@ -43,9 +44,9 @@ func (a *App) localDir() string {
 }
 
 // Announce lets the commands of the same user find the node at addr until forget is called. If clients have to log in, login is the
-// path of a file with the properties that they need. registry and worker are the URLs of the node's schema registry and Connect
-// worker, or "". It ignores errors.
-func (a *App) Announce(addr, dir, login, registry, worker string) (forget func()) {
+// path of a file with the properties that they need. registry, worker and sql are the URLs of the node's schema registry,
+// Connect worker and SQL server, or "". It ignores errors.
+func (a *App) Announce(addr, dir, login, registry, worker, sql string) (forget func()) {
 	at := a.localDir()
 	if at == "" || os.MkdirAll(at, 0o700) != nil {
 		return func() {}
@@ -53,7 +54,7 @@ func (a *App) Announce(addr, dir, login, registry, worker string) (forget func()
 	forgetNodes(at, addr)
 	pid := os.Getpid()
 	path := filepath.Join(at, "node-"+strconv.Itoa(pid)+"-"+strings.NewReplacer(":", "-", "/", "-").Replace(addr)+".json")
-	b, err := json.Marshal(localNode{addr, dir, pid, a.Time(), login, registry, worker})
+	b, err := json.Marshal(localNode{addr, dir, pid, a.Time(), login, registry, worker, sql})
 	if err != nil || WriteFile(path, b, 0o600) != nil {
 		return func() {}
 	}

@@ -15,7 +15,7 @@ func registryApp(t *testing.T, env map[string]string, p *Profile, announced stri
 	t.Helper()
 	env["HOME"] = t.TempDir()
 	a := &App{Out: io.Discard, Err: io.Discard, Env: func(name string) string { return env[name] }, Listens: func(string) bool { return true }}
-	a.Announce("localhost:1", "data", "", announced, "")
+	a.Announce("localhost:1", "data", "", announced, "", "")
 	if p != nil {
 		all, err := a.Profiles()
 		if err != nil {

@@ -28,11 +28,11 @@ func (a *App) Worker(c *cobra.Command) (string, *http.Client, error) {
 	if u, err := url.Parse(named); named != "" && (err != nil || u.Host == "" || u.User != nil || !strings.HasPrefix(u.Scheme, "http")) {
 		return "", nil, Usage(c, "the worker's URL must look like %s, without a login; the cluster's login is used", defaultWorker)
 	}
-	t, err := a.target()
-	if err != nil && named != "" { // it does not matter which of several local nodes is meant
-		a.SetDefaultBroker(DefaultBroker, "the default")
-		t, err = a.target()
+	if named != "" {
+		web, err := a.ServiceClient()
+		return strings.TrimRight(named, "/"), web, err
 	}
+	t, err := a.target()
 	if err != nil {
 		return "", nil, err
 	}
@@ -50,4 +50,24 @@ func (a *App) Worker(c *cobra.Command) (string, *http.Client, error) {
 		}
 	}
 	return defaultWorker, &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, nil
+}
+
+// ServiceClient returns a client with the cluster's login, for a service whose URL the user has named.
+func (a *App) ServiceClient() (*http.Client, error) {
+	t, err := a.target()
+	if err != nil { // it does not matter which of several local nodes is meant
+		a.SetDefaultBroker(DefaultBroker, "the default")
+		if t, err = a.target(); err != nil {
+			return nil, err
+		}
+	}
+	return t.conn.HTTPClient(), nil
+}
+
+// HasLocalSQLServer reports whether the cluster is a node on this machine that has announced a SQL server.
+func (a *App) HasLocalSQLServer() bool {
+	t, err := a.target()
+	return err == nil && slices.ContainsFunc(a.localNodes(), func(n localNode) bool {
+		return n.SQL != "" && slices.ContainsFunc(t.addrs, func(addr string) bool { return sameLocal(n.Addr, addr) })
+	})
 }

@@ -96,7 +96,7 @@ func (d *demo) main(ctx context.Context) error {
 		cancel()
 		return errors.Join(failure.Wrap(err, "could not start the demo"), <-ended)
 	}
-	defer d.app.Announce(d.addr, "in memory", "", "", "")()
+	defer d.app.Announce(d.addr, "in memory", "", "", "", "")()
 	s := newShop(d.seed, d.app.Time().Add(-past*50*time.Millisecond))
 	if err := d.history(ctx, s); err != nil {
 		cancel()

@@ -108,8 +108,8 @@ func Dev(a *app.App) *cobra.Command {
 		p.ready = func(i node.Info) {
 			addr := clientAddr(d.listen, i.Addr)
 			d.registry = p.services.registryURL()
-			d.connect, d.sql = p.services.connectURL, p.services.sqlURL
-			forget = a.Announce(addr, d.dir, login, d.registry, d.connect)
+			d.connect, d.sql, d.postgres = p.services.connectURL, p.services.sqlURL, p.services.postgresURL
+			forget = a.Announce(addr, d.dir, login, d.registry, d.connect, d.sql)
 			if d.interactive && !a.Quiet() {
 				d.readyBlock(a.Err, i, addr)
 			}
@@ -127,6 +127,7 @@ type dev struct {
 	registry    string // the URL of the schema registry once it runs
 	connect     string // the URL of the Connect worker once it runs
 	sql         string // the URL of the SQL server once it runs
+	postgres    string // the same for its Postgres protocol
 	ephemeral   bool
 	interactive bool        // standard error is a terminal
 	secure      string      // the directory for --secure, or ""
@@ -252,6 +253,9 @@ func (d *dev) readyBlock(w io.Writer, i node.Info, addr string) {
 	}
 	if d.sql != "" {
 		fmt.Fprintf(w, "  SQL         %s\n", d.sql)
+	}
+	if d.postgres != "" {
+		fmt.Fprintf(w, "  psql        %s\n", d.postgres)
 	}
 	switch {
 	case i.Admin != "":

@@ -96,7 +96,7 @@ func (p *process) logReady(i node.Info, began time.Time) {
 		log = log.With("connect", url)
 	}
 	if url := p.services.sqlURL; url != "" {
-		log = log.With("sql", url)
+		log = log.With("sql", url, "postgres", p.services.postgresURL)
 	}
 	log.Info("ready", "event", "ready", "version", app.Version, "cluster_id", i.ClusterID, "node_id", p.cfg.NodeID, "new", i.New,
 		"topics", i.Topics, "bytes", i.Bytes, "addr", i.Addr, "ready_ms", i.ReadyIn.Milliseconds(), "process_ms", time.Since(began).Milliseconds())

@@ -47,9 +47,10 @@ type services struct {
 	// awaitTopic is the node's AwaitTopic.
 	awaitTopic func(context.Context, string) error
 
-	registry   atomic.Pointer[registry.Registry] // nil until it runs
-	connectURL string                            // "" until the Connect worker runs
-	sqlURL     string                            // "" until the SQL server runs
+	registry    atomic.Pointer[registry.Registry] // nil until it runs
+	connectURL  string                            // "" until the Connect worker runs
+	sqlURL      string                            // "" until the SQL server runs
+	postgresURL string                            // the same for its Postgres protocol
 }
 
 // checkServices checks the keys of a node's services.
@@ -136,7 +137,7 @@ func (s *services) start(cfg nodeconfig.Config, i node.Info, log *slog.Logger, m
 		return stop, app.StartFailure(err, "the SQL server", "another port in klamm.sql.listeners", "klamm.services without sql")
 	}
 	if server != nil {
-		s.sqlURL = server.URL()
+		s.sqlURL, s.postgresURL = server.URL(), server.PostgresURL()
 		running.Go(func() { server.Run(ctx) })
 	}
 	return stop, nil

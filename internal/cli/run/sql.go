@@ -17,8 +17,9 @@ import (
 func SQLServe(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "serve", Short: "Run a SQL server, which shares persistent queries with the others", Args: app.Exactly(),
-		Long: `Run a SQL server with ksqlDB's REST API, for Klamm or Apache Kafka. It keeps streams, tables and queries in a
-topic. Servers with the same ksql.service.id share them, and divide the work of persistent queries.
+		Long: `Run a SQL server with ksqlDB's REST API and the Postgres protocol, for Klamm or Apache Kafka. It keeps streams, tables
+and queries in a topic. Servers with the same ksql.service.id share them, and divide the work of
+persistent queries.
 
 If the brokers require a login, so does the server, and the cluster's ACLs decide what a user may do.`,
 		Example: `  klamm sql serve -b localhost:9092
@@ -75,6 +76,6 @@ func runSQL(ctx context.Context, o sql.Options, env service.Env, timeout time.Du
 		return app.StartFailure(err, "the SQL server", "klamm sql serve --listen http://localhost:8089", "klamm sql serve --help")
 	}
 	return runLoaded(ctx, s, timeout, "the SQL server could not read its command topic", func() {
-		env.Logger.Info("ready", "event", "ready", "version", app.Version, "sql", s.URL(), "login", s.RequiresLogin())
+		env.Logger.Info("ready", "event", "ready", "version", app.Version, "sql", s.URL(), "postgres", s.PostgresURL(), "login", s.RequiresLogin())
 	})
 }

@@ -29,6 +29,7 @@ var (
 // backend.
 type completer struct {
 	backend backend
+	timeout time.Duration
 	before  string              // the earlier lines of the statement
 	known   map[string][]string // by the statement that has listed them
 }
@@ -47,7 +48,7 @@ func (c *completer) complete(ctx context.Context, head, tail string) (extended s
 		word = lastWord.FindString(head[from:])
 	}
 	stem, begun := strings.TrimSuffix(head, word), strings.ToLower(strings.TrimPrefix(word, "`"))
-	ctx, cancel := context.WithTimeout(ctx, completeWithin)
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	for _, name := range c.candidates(ctx, c.before+stem, tail, word == strings.ToLower(word)) {
 		if strings.HasPrefix(strings.ToLower(name), begun) && name == text.Visible(name) {
@@ -126,10 +127,10 @@ func (*nameList) warn(string)       {}
 func (*nameList) line(string) error { return nil }
 func (*nameList) flush() error      { return nil }
 
-func (l *nameList) begin(columns []types.Field, _ bool) bool {
+func (l *nameList) begin(columns []column, _ bool) bool {
 	if l.ofColumns {
 		for _, c := range columns {
-			l.names = append(l.names, c.Name)
+			l.names = append(l.names, c.name)
 		}
 	}
 	return !l.ofColumns

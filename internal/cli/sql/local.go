@@ -30,7 +30,7 @@ type local struct {
 	session *engine.Session
 	client  *client.Client
 	stop    func()
-	advised bool // the user knows that persistent queries need a server
+	advised bool // there is no need to say that persistent queries need a server
 }
 
 func openLocal(a *app.App, c *cobra.Command, serviceID string) (*local, error) {
@@ -49,6 +49,7 @@ func openLocal(a *app.App, c *cobra.Command, serviceID string) (*local, error) {
 	var running sync.WaitGroup
 	running.Go(func() { log.Run(ctx) })
 	l := &local{client: cl, stop: func() { cancel(); running.Wait() }}
+	l.advised = serviceID == engine.DefaultServiceID && a.HasLocalSQLServer()
 	l.session = engine.New(engine.Options{Store: store, ServiceID: serviceID}).NewSession(engine.NewCluster(cl, registry))
 	if url, web, err := a.Worker(c); err == nil { // otherwise the statements about connectors say that there is no worker
 		l.session.Connect = engine.Connect{URL: url, Client: web}
@@ -62,12 +63,8 @@ func (l *local) close() {
 }
 
 func (l *local) execute(ctx context.Context, statement syntax.Text, to receiver) error {
-	limited := ctx
-	if firstWord(statement) != "ASSERT" { // which has its own timeout
-		var cancel context.CancelFunc
-		limited, cancel = context.WithTimeout(ctx, l.client.Timeout)
-		defer cancel()
-	}
+	limited, cancel := limitStatement(ctx, statement, l.client.Timeout)
+	defer cancel()
 	result, err := l.session.Run(limited, statement)
 	if err != nil {
 		return err
@@ -109,7 +106,7 @@ func deliver(ctx context.Context, result engine.Result, to receiver) error {
 		return result.Run(ctx, to.line)
 	case engine.Listing:
 		columns, rows := result.Table()
-		if !to.begin(columns, false) {
+		if !to.begin(columnsOf(columns), false) {
 			return nil
 		}
 		for _, values := range rows {
@@ -129,7 +126,7 @@ func runQuery(ctx context.Context, q *engine.Query, to receiver) error {
 		to.warn(warning)
 	}
 	columns := q.Plan.Fields()
-	if !to.begin(columns, q.Plan.Mode == plan.Push) {
+	if !to.begin(columnsOf(columns), q.Plan.Mode == plan.Push) {
 		return nil
 	}
 	var reported string

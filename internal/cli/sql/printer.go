@@ -24,7 +24,7 @@ const maxPadding = 60
 // printer is the receiver that writes the outcome of one statement in an output format.
 type printer struct {
 	*runner
-	columns  []types.Field
+	columns  []column
 	live     bool
 	warnings []string // which wait for the end of the rows
 
@@ -46,10 +46,10 @@ func (p *printer) warn(message string) {
 	p.runner.warn(message)
 }
 
-func (p *printer) begin(columns []types.Field, live bool) bool {
+func (p *printer) begin(columns []column, live bool) bool {
 	if p.form.String() == "schema" && columns != nil {
 		for _, c := range columns {
-			fmt.Fprintln(p.app.Out, text.Visible(c.Name+"  "+c.Type.String()))
+			fmt.Fprintln(p.app.Out, text.Visible(c.name+"  "+c.typeName))
 		}
 		return false
 	}
@@ -178,7 +178,7 @@ func (p *printer) lines(show func(cell json.RawMessage, deleted bool) string) (l
 	if !p.started {
 		names := make([]string, len(p.columns))
 		for i, c := range p.columns {
-			names[i] = c.Name
+			names[i] = c.name
 		}
 		lines = append(lines, names)
 	}
@@ -201,7 +201,7 @@ func (p *printer) objects() []json.RawMessage {
 			if i > 0 {
 				object = append(object, ',')
 			}
-			object = types.TimesAsText.Append(object, p.columns[i].Name, &name)
+			object = types.TimesAsText.Append(object, p.columns[i].name, &name)
 			object = append(append(object, ':'), cell...)
 		}
 		if r.deleted {

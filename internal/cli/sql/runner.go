@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/protocol/text"
 	"github.com/klamm/klamm/internal/service/sql/engine"
@@ -31,12 +33,19 @@ type receiver interface {
 	say(message string)
 	warn(message string)
 	// begin comes before the rows, and reports whether they are wanted. live says that they keep coming.
-	begin(columns []types.Field, live bool) (wanted bool)
+	begin(columns []column, live bool) (wanted bool)
 	row(r row) error
 	// line takes a line of PRINT.
 	line(text string) error
 	// flush says that there are no more rows for the moment.
 	flush() error
+}
+
+// column is a column of a result.
+type column struct{ name, typeName string }
+
+func columnsOf(fields []types.Field) []column {
+	return client.Map(fields, func(f types.Field) column { return column{f.Name, f.Type.String()} })
 }
 
 // row is a row of a result.
@@ -123,6 +132,14 @@ var leadingWord = regexp.MustCompile(`^\w*`)
 
 func firstWord(statement syntax.Text) string {
 	return strings.ToUpper(leadingWord.FindString(statement.SQL))
+}
+
+// limitStatement limits the time of a statement, unless it has a timeout of its own.
+func limitStatement(ctx context.Context, statement syntax.Text, timeout time.Duration) (context.Context, context.CancelFunc) {
+	if firstWord(statement) == "ASSERT" {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, timeout)
 }
 
 // report prints the error of a statement with its place, and returns one that only has the exit code.

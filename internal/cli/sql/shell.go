@@ -42,7 +42,10 @@ type shell struct {
 }
 
 func runShell(ctx context.Context, r *runner) error {
-	s := &shell{runner: r, completer: &completer{backend: r.backend}, history: &history{}}
+	s := &shell{runner: r, completer: &completer{backend: r.backend, timeout: completeWithin}, history: &history{}}
+	if r.app.TimeoutSet() {
+		s.completer.timeout = r.app.Timeout()
+	}
 	if profiles := r.app.ProfilesPath(); profiles != "" {
 		s.history = openHistory(filepath.Join(filepath.Dir(profiles), "sql_history"))
 	}
@@ -124,7 +127,7 @@ func (s *shell) read(ctx context.Context) (string, error) {
 		if err != nil && !errors.Is(err, term.ErrPasteIndicator) {
 			return "", err
 		}
-		// The keys that were pasted are all there, and the ones that were typed may not be.
+		// A longer line was pasted, and is whole.
 		if utf8.RuneCountInString(line) == maxLineLength {
 			fmt.Fprintf(s.terminal, "error: a line has room for %d characters; break it, or use RUN SCRIPT\n", maxLineLength-1)
 			s.interrupted = true

@@ -2,6 +2,7 @@
 package sql
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -25,7 +26,8 @@ func Noun(a *app.App) *cobra.Command {
 		Long: `Runs the statements of the argument, of a file or of standard input, and stops at the first error.
 At a terminal and without statements, it opens a shell.
 
-Queries run in this process, so they work on every Kafka cluster. Only persistent queries need a SQL server.`,
+Queries run in this process, so they work on every Kafka cluster. Only persistent queries need a SQL server.
+With --server, a server runs everything, and you need no rights on its command topic.`,
 		Example: `  klamm sql "SELECT region, count(*) FROM orders GROUP BY region ORDER BY 2 DESC"
   klamm sql "SELECT * FROM orders EMIT CHANGES" -o jsonl
   klamm sql -f pipeline.sql
@@ -41,6 +43,7 @@ Queries run in this process, so they work on every Kafka cluster. Only persisten
 	form := app.OutputFlag(c)
 	file := c.Flags().StringP("file", "f", "", "file with statements, or - for standard input")
 	serviceID := c.Flags().String("service-id", engine.DefaultServiceID, "ksql.service.id of the servers whose streams and tables to use")
+	server := c.Flags().String("server", "", "URL of a SQL server that runs the statements (env KLAMM_SQL_SERVER)")
 	a.RegistryFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) > 0 && *file != "" {
@@ -55,7 +58,12 @@ Queries run in this process, so they work on every Kafka cluster. Only persisten
 			}
 		}
 		r := &runner{app: a, form: form}
-		if r.backend, err = openLocal(a, c, *serviceID); err != nil {
+		if url := cmp.Or(*server, a.Env("KLAMM_SQL_SERVER")); url != "" {
+			r.backend, err = openRemote(a, c, url)
+		} else {
+			r.backend, err = openLocal(a, c, *serviceID)
+		}
+		if err != nil {
 			return err
 		}
 		defer r.backend.close()

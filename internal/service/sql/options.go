@@ -33,7 +33,8 @@ const minMemoryBytes = 8 << 20
 
 // Options configure a Service.
 type Options struct {
-	HTTP service.HTTPOptions
+	HTTP     service.HTTPOptions
+	Postgres PostgresOptions
 	// Client holds the client properties from the server's configuration. The caller merges them into service.Env.Client.
 	Client map[string]string
 	// Registry holds the URL, the login and the ssl keys of the schema registry, as client.Config.Registry takes them.
@@ -63,6 +64,7 @@ func ParseOptions(properties map[string]string, prefix string) (Options, error) 
 	o.Engine = engine.Options{ServiceID: engine.DefaultServiceID, TableCacheBytes: engine.DefaultQueryMemoryBytes, Settings: settings.Settings{}}
 	o.HTTP = service.HTTPOptions{HTTP2: true, SSL: map[string]string{}, Login: map[string]string{}}
 	o.HTTP.Listeners, _ = service.ParseListeners(DefaultURL)
+	o.Postgres = PostgresOptions{Addr: defaultPostgresListener, AnyPort: true} // several servers may share a machine
 	var errs []error
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
 		if err := o.set(key, strings.TrimSpace(properties[key])); errors.Is(err, errNoEffect) {
@@ -77,6 +79,9 @@ func ParseOptions(properties map[string]string, prefix string) (Options, error) 
 				o.HTTP.SSL[key] = strings.TrimSpace(value)
 			}
 		}
+	}
+	if o.Postgres.AnyPort && len(o.HTTP.Listeners) > 0 && o.HTTP.Listeners[0].Port() == "0" { // this server wants no fixed port
+		o.Postgres.Addr = "127.0.0.1:0"
 	}
 	if o.ProcessingLog == "" {
 		o.ProcessingLog = o.Engine.ServiceID + "ksql_processing_log"
@@ -95,6 +100,8 @@ func (o *Options) set(key, value string) (err error) {
 	switch key {
 	case "listeners":
 		o.HTTP.Listeners, err = service.ParseListeners(value)
+	case keyPostgresListener:
+		o.Postgres, err = parsePostgresListener(value)
 	case "ksql.service.id":
 		// With query_ in an id, one service could take the internal topics of another for its own.
 		if o.Engine.ServiceID = value; !regexp.MustCompile(`^[\w.-]{1,60}$`).MatchString(value) || strings.Contains(value, "query_") {

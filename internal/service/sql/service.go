@@ -1,5 +1,5 @@
 // Package sql is the SQL server. It joins its parts: catalog keeps what statements have created, engine carries them out,
-// supervisor runs the persistent queries, and rest serves ksqlDB's API.
+// supervisor runs the persistent queries, rest serves ksqlDB's API, and pgwire the Postgres protocol.
 package sql
 
 import (
@@ -26,11 +26,12 @@ const defaultReplicas = 3
 
 // Service is one SQL server.
 type Service struct {
-	o      Options
-	env    service.Env
-	config *client.Config // of the service's own user
-	logins *access.Logins // nil if anybody may use it
-	http   *service.HTTP
+	o        Options
+	env      service.Env
+	config   *client.Config // of the service's own user
+	logins   *access.Logins // nil if anybody may use it
+	http     *service.HTTP
+	postgres *postgres // nil if it is turned off
 
 	log         *statelog.Log
 	engine      func() *engine.Engine // built on first use, so that an unused server takes little memory
@@ -46,7 +47,7 @@ func New(o Options, env service.Env) (s *Service, err error) {
 		return nil, err
 	}
 	s.config.Name = "klamm-sql"
-	if s.logins, err = o.HTTP.Logins(env); err != nil {
+	if s.logins, err = o.logins(env); err != nil {
 		return nil, err
 	}
 	registry, err := openRegistry(s.config, o.Registry)
@@ -63,7 +64,13 @@ func New(o Options, env service.Env) (s *Service, err error) {
 		o.Engine.OnFault, o.Engine.StateOf = s.faults.add, s.supervisor.StateOf
 		return engine.New(o.Engine)
 	})
+	if s.postgres, err = s.listenPostgres(); err != nil {
+		return nil, err
+	}
 	if s.http, err = service.Listen("the SQL server", o.HTTP, env, s.logins, rest.New(s, o.Engine.ServiceID, env.Metrics)); err != nil {
+		if s.postgres != nil {
+			_ = s.postgres.listener.Close()
+		}
 		return nil, err
 	}
 	s.supervisor = supervisor.New(supervisor.Options{
@@ -104,6 +111,9 @@ func (s *Service) Run(ctx context.Context) {
 	logs.Go(func() { s.faults.run(background) })
 
 	users.Go(func() { s.http.Run(ctx) })
+	if p := s.postgres; p != nil {
+		users.Go(func() { p.server.Serve(ctx, p.listener) })
+	}
 	users.Go(func() {
 		if s.awaitUse(ctx) {
 			s.supervisor.Run(ctx, s.engine())

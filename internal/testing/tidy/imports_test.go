@@ -117,8 +117,10 @@ var allowed = map[string][]string{
 		"syntax", "types"},
 	"service/sql/supervisor": {"catalog", "client", "engine", "exec", "format", "settings"},
 	"service/sql/rest":       {"access", "check", "client", "engine", "exec", "format", "plan", "settings", "syntax", "types", "version"},
-	"service/sql":            {"access", "catalog", "client", "engine", "exec", "format", "plan", "rest", "service", "settings", "statelog", "supervisor"},
-	"service/sql/sqltest":    {"catalog", "client", "engine", "exec", "format", "plan", "schema", "settings", "syntax", "types"},
+	"service/sql/pgwire":     {"check", "engine", "exec", "plan", "syntax", "types", "version"},
+	"service/sql": {"access", "auth", "catalog", "client", "engine", "exec", "format", "pgwire", "plan", "rest", "service", "settings",
+		"statelog", "supervisor"},
+	"service/sql/sqltest": {"catalog", "client", "engine", "exec", "format", "plan", "schema", "settings", "syntax", "types"},
 
 	"connector":          {"file", "httpsink", "jdbc", "mqtt", "mysql", "postgres", "rabbitmq", "search", "storage"},
 	"connector/database": {},

@@ -1,0 +1,258 @@
+package pgwire
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/klamm/klamm/internal/service/sql/check"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+// pgType is a type of Postgres.
+type pgType struct {
+	name          string
+	oid, arrayOID uint32
+	size          int16 // or -1 if it varies
+	modifier      int32 // or -1
+}
+
+var scalarTypes = map[types.Kind]pgType{
+	types.KindBoolean:   {"boolean", pgtype.BoolOID, pgtype.BoolArrayOID, 1, -1},
+	types.KindInt:       {"integer", pgtype.Int4OID, pgtype.Int4ArrayOID, 4, -1},
+	types.KindBigInt:    {"bigint", pgtype.Int8OID, pgtype.Int8ArrayOID, 8, -1},
+	types.KindDouble:    {"double precision", pgtype.Float8OID, pgtype.Float8ArrayOID, 8, -1},
+	types.KindDecimal:   {"numeric", pgtype.NumericOID, pgtype.NumericArrayOID, -1, -1},
+	types.KindString:    {"text", pgtype.TextOID, pgtype.TextArrayOID, -1, -1},
+	types.KindBytes:     {"bytea", pgtype.ByteaOID, pgtype.ByteaArrayOID, -1, -1},
+	types.KindDate:      {"date", pgtype.DateOID, pgtype.DateArrayOID, 4, -1},
+	types.KindTime:      {"time without time zone", pgtype.TimeOID, pgtype.TimeArrayOID, 8, -1},
+	types.KindTimestamp: {"timestamp with time zone", pgtype.TimestamptzOID, pgtype.TimestamptzArrayOID, 8, -1},
+}
+
+// relatives maps the other types that parameters may have to one of scalarTypes.
+var relatives = map[uint32]uint32{
+	pgtype.Int2OID: pgtype.Int4OID, pgtype.Int2ArrayOID: pgtype.Int4ArrayOID,
+	pgtype.Float4OID: pgtype.Float8OID, pgtype.Float4ArrayOID: pgtype.Float8ArrayOID,
+	pgtype.TimestampOID: pgtype.TimestamptzOID, pgtype.TimestampArrayOID: pgtype.TimestamptzArrayOID,
+	pgtype.VarcharOID: pgtype.TextOID, pgtype.VarcharArrayOID: pgtype.TextArrayOID,
+	pgtype.BPCharOID: pgtype.TextOID, pgtype.NameOID: pgtype.TextOID, pgtype.UUIDOID: pgtype.TextOID,
+}
+
+// postgresType returns the type that clients see. Maps, structs and the arrays that hold nested values are JSON.
+func postgresType(t types.Type) pgType {
+	switch scalar, ok := scalarTypes[t.Kind]; {
+	case t.Kind == types.KindDecimal:
+		scalar.name, scalar.modifier = fmt.Sprintf("numeric(%d,%d)", t.Precision, t.Scale), int32(t.Precision<<16|t.Scale)+4
+		return scalar
+	case ok:
+		return scalar
+	case t.Kind == types.KindArray && !t.Elem.IsNested():
+		elem := postgresType(*t.Elem)
+		return pgType{name: elem.name + "[]", oid: elem.arrayOID, size: -1, modifier: elem.modifier}
+	case t.IsNested():
+		return pgType{name: "json", oid: pgtype.JSONOID, size: -1, modifier: -1}
+	}
+	return scalarTypes[types.KindString]
+}
+
+// typeOf returns the type for a parameter of an OID, or the zero Type. The digits of a DECIMAL depend on its value.
+func typeOf(oid uint32) types.Type {
+	if relative, ok := relatives[oid]; ok {
+		oid = relative
+	}
+	for kind, known := range scalarTypes {
+		t := types.Of(kind)
+		if kind == types.KindDecimal {
+			t = types.DecimalOf(1, 0)
+		}
+		switch oid {
+		case known.oid:
+			return t
+		case known.arrayOID:
+			return types.ArrayOf(t)
+		}
+	}
+	return types.Type{}
+}
+
+// formats says which values are binary: none, all, or each by itself.
+type formats []int16
+
+func (f formats) of(i int) int16 {
+	if len(f) == 0 {
+		return pgtype.TextFormatCode
+	}
+	return f[min(i, len(f)-1)]
+}
+
+func (f formats) check(values int) error {
+	for _, code := range f {
+		if len(f) > 1 && len(f) != values || code != pgtype.TextFormatCode && code != pgtype.BinaryFormatCode {
+			return errorf(protocolViolation, "the %d format codes do not fit %d values in text or binary", len(f), values)
+		}
+	}
+	return nil
+}
+
+// codec converts values from and to the formats of the protocol. It is not safe for concurrent use.
+type codec struct{ m *pgtype.Map }
+
+// encodeRow returns the values of a row. It reuses the ones of the row before, which may be nil.
+func (c codec) encodeRow(values [][]byte, row types.Row, columns []types.Field, formats formats) (_ [][]byte, err error) {
+	if values == nil {
+		values = make([][]byte, len(columns))
+	}
+	for i := range columns {
+		t, buffer := &columns[i].Type, values[i]
+		if buffer == nil {
+			buffer = []byte{} // nil is NULL
+		}
+		oid := oidOf(t)
+		switch {
+		case row[i] == nil:
+			values[i] = nil
+		case oid == pgtype.JSONOID: // the same in both formats
+			values[i] = types.TimesAsText.Append(buffer[:0], row[i], t)
+		default:
+			if values[i], err = c.m.Encode(oid, formats.of(i), toPostgres(row[i], formats.of(i)), buffer[:0]); err != nil {
+				return nil, fmt.Errorf("encode the column %s: %w", columns[i].Name, err)
+			}
+		}
+	}
+	return values, nil
+}
+
+// oidOf is a short cut for the OID of postgresType.
+func oidOf(t *types.Type) uint32 {
+	if scalar, ok := scalarTypes[t.Kind]; ok {
+		return scalar.oid
+	}
+	return postgresType(*t).oid
+}
+
+// toPostgres returns a value that pgtype can encode. It takes a string for the text of any type.
+func toPostgres(v any, format int16) any {
+	isText := format == pgtype.TextFormatCode
+	switch v := v.(type) {
+	case string:
+		return strings.ToValidUTF8(v, "\uFFFD")
+	case []byte:
+		if v == nil {
+			return []byte{}
+		}
+	case types.Decimal:
+		if isText {
+			return v.String()
+		}
+		return pgtype.Numeric{Int: v.Unscaled, Exp: int32(-v.Scale), Valid: true}
+	case types.Date:
+		return pgtype.Date{Time: types.GoTime(v), Valid: true}
+	case types.Time:
+		if isText {
+			return types.GoTime(v).Format("15:04:05.999")
+		}
+		return pgtype.Time{Microseconds: int64(v) * 1000, Valid: true}
+	case types.Timestamp:
+		if isText { // pgtype writes Z for the zone, which not all clients read
+			return types.GoTime(v).Format("2006-01-02 15:04:05.999-07")
+		}
+		return types.GoTime(v)
+	case []any:
+		elements := make([]any, len(v))
+		for i := range v {
+			elements[i] = toPostgres(v[i], format)
+		}
+		return elements
+	}
+	return v
+}
+
+// decode reads a parameter. data is nil for NULL.
+func (c codec) decode(oid uint32, format int16, data []byte) (p check.Param, err error) {
+	known, ok := c.m.TypeForOID(oid)
+	switch p.Type = typeOf(oid); {
+	case data == nil:
+		return p, nil
+	case !ok || p.Type.Kind == "":
+		return p, fmt.Errorf("SQL has no values of the type with OID %d; send it as text", oid)
+	case format == pgtype.TextFormatCode && p.Type.IsTemporal():
+		if p.Value, err = parseTemporal(string(data), p.Type.Kind); err == nil {
+			return p, nil
+		}
+	}
+	value, err := known.Codec.DecodeValue(c.m, oid, format, bytes.Clone(data))
+	if err != nil {
+		return p, err
+	}
+	if p.Type.Kind != types.KindArray {
+		p.Value, err = fromPostgres(value, &p.Type)
+		return p, err
+	}
+	elements, _ := value.([]any)
+	for i := 0; i < len(elements) && err == nil; i++ {
+		elements[i], err = fromPostgres(elements[i], p.Type.Elem)
+	}
+	for i := 0; i < len(elements) && err == nil; i++ {
+		if d, ok := elements[i].(types.Decimal); ok {
+			elements[i], err = d.Fit(*p.Type.Elem)
+		}
+	}
+	p.Value = elements
+	return p, err
+}
+
+// parseTemporal reads the text of a date or a time. pgJDBC adds its zone to all of them.
+func parseTemporal(text string, kind types.Kind) (any, error) {
+	switch kind {
+	case types.KindDate:
+		day, _, _ := strings.Cut(text, " ")
+		return types.ParseDate(day)
+	case types.KindTime:
+		if zone := strings.IndexAny(text, "+-"); zone > 0 {
+			text = text[:zone]
+		}
+		return types.ParseTime(text)
+	}
+	return types.ParseTimestamp(text)
+}
+
+// fromPostgres converts what pgtype has decoded. It widens a DECIMAL type to hold the value.
+func fromPostgres(v any, t *types.Type) (any, error) {
+	switch v := v.(type) {
+	case nil, bool, int32, int64, float64, string, []byte:
+		return v, nil
+	case int16:
+		return int32(v), nil
+	case float32:
+		return float64(v), nil
+	case [16]byte:
+		return pgtype.UUID{Bytes: v, Valid: true}.String(), nil
+	case pgtype.Time:
+		if v.Microseconds >= 0 && v.Microseconds < types.DayMillis*1000 {
+			return types.Time(v.Microseconds / 1000), nil
+		}
+	case time.Time:
+		if t.Kind == types.KindDate {
+			return types.Timestamp(v.UnixMilli()).Date(), nil
+		}
+		return types.Timestamp(v.UnixMilli()), nil
+	case pgtype.Numeric:
+		if v.NaN || v.InfinityModifier != pgtype.Finite {
+			break
+		}
+		d, err := types.ParseDecimal(fmt.Sprintf("%de%d", v.Int, v.Exp))
+		if err != nil {
+			return nil, err
+		}
+		if wider, ok := types.Common(*t, d.Type()); ok && wider.Precision <= types.MaxPrecision {
+			*t = wider
+			return d, nil
+		}
+	}
+	return nil, errors.New("it is out of the range of SQL's types")
+}

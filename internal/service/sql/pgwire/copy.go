@@ -1,0 +1,85 @@
+package pgwire
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+var (
+	copyOptions = regexp.MustCompile(`^( ?(WITH|\(|\)|,|FORMAT|TEXT|CSV|HEADER( TRUE| ON)?))*$`)
+	copyEscapes = strings.NewReplacer(`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`)
+)
+
+// copyFormat is the options of COPY.
+type copyFormat struct{ csv, header bool }
+
+func (c *conn) prepareCopy(ctx context.Context, sql syntax.Text, tokens []syntax.Token) (inner *statement, err error) {
+	to := len(tokens) - 2
+	for to > 1 && (tokens[to].Word != "TO" || tokens[to+1].Word != "STDOUT") {
+		to--
+	}
+	switch {
+	case to < 2 || !copyOptions.MatchString(wordsOf(tokens[to+2:])):
+		return nil, errorf(featureNotSupported, "the only form of COPY is COPY (query) TO STDOUT [WITH (FORMAT csv, HEADER)]; INSERT writes rows")
+	case tokens[1].Word == "(" && tokens[to-1].Word == ")":
+		inner, err = c.prepareInner(ctx, sql, tokens[1].Offset+1, tokens[to-1].Offset)
+	default:
+		inner, err = c.prepare(ctx, syntax.Text{SQL: "SELECT * FROM " + sql.SQL[tokens[1].Offset:tokens[to].Offset], Pos: sql.Pos})
+	}
+	if err != nil {
+		return nil, err
+	}
+	format := copyFormat{csv: indexOf(tokens[to:], "CSV") >= 0, header: indexOf(tokens[to:], "HEADER") >= 0}
+	return c.around(inner, func(ctx context.Context, p *portal) (string, error) {
+		defer p.close()
+		return c.copyOut(ctx, p.cursor, format)
+	}), nil
+}
+
+func (c *conn) copyOut(ctx context.Context, from *cursor, format copyFormat) (tag string, err error) {
+	c.send(&pgproto3.CopyOutResponse{ColumnFormatCodes: make([]uint16, len(from.columns))})
+	if format.header {
+		var names [][]byte
+		for _, column := range from.columns {
+			names = append(names, []byte(shown(column.Name)))
+		}
+		c.send(format.line(names))
+	}
+	var values [][]byte
+	count, _, err := c.sendRows(ctx, from, 0, func(row types.Row) (_ pgproto3.BackendMessage, err error) {
+		values, err = c.codec.encodeRow(values, row, from.columns, nil)
+		return format.line(values), err
+	})
+	if err != nil {
+		return "", err
+	}
+	c.send(&pgproto3.CopyDone{})
+	return fmt.Sprint("COPY ", count), nil
+}
+
+func (f copyFormat) line(values [][]byte) *pgproto3.CopyData {
+	cells, separator := make([]string, len(values)), "\t"
+	if f.csv {
+		separator = ","
+	}
+	for i, value := range values {
+		switch cell := string(value); {
+		case !f.csv && value == nil:
+			cells[i] = `\N`
+		case !f.csv:
+			cells[i] = copyEscapes.Replace(cell)
+		case value != nil && (cell == "" || cell == `\.` || strings.ContainsAny(cell, ",\"\r\n")): // an empty cell without quotes is NULL
+			cells[i] = `"` + strings.ReplaceAll(cell, `"`, `""`) + `"`
+		default:
+			cells[i] = cell
+		}
+	}
+	return &pgproto3.CopyData{Data: []byte(strings.Join(cells, separator) + "\n")}
+}

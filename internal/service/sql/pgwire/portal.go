@@ -1,0 +1,248 @@
+package pgwire
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/klamm/klamm/internal/service/sql/check"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+// readAheadRows is how many rows a query may be ahead of its client.
+const readAheadRows = 32
+
+// result is rows that are ready to be produced, once.
+type result struct {
+	columns []types.Field
+	// live says that they keep coming, so each must be sent at once.
+	live bool
+	// verb begins the command tag; empty means SELECT.
+	verb     string
+	warnings []string
+	produce  func(ctx context.Context, each func(types.Row) error) error
+	// faults, which may be nil, says what has gone wrong with single records so far.
+	faults func() string
+}
+
+// textResult returns a result whose columns are all text, whatever the values are.
+func textResult(names []string, rows []types.Row) *result {
+	r := &result{produce: func(_ context.Context, each func(types.Row) error) error {
+		for _, row := range rows {
+			texts := make(types.Row, len(row))
+			for i, v := range row {
+				if v != nil {
+					texts[i] = fmt.Sprint(v)
+				}
+			}
+			if err := each(texts); err != nil {
+				return err
+			}
+		}
+		return nil
+	}}
+	for _, name := range names {
+		r.columns = append(r.columns, types.Field{Name: name, Type: types.Of(types.KindString)})
+	}
+	return r
+}
+
+// cursor produces a result in a goroutine of its own, from the first call of start.
+type cursor struct {
+	*result
+	start    func()
+	cancel   context.CancelFunc
+	closed   atomic.Bool
+	running  sync.WaitGroup
+	rows     chan types.Row
+	failure  error  // valid once rows is closed
+	reported string // the faults that the client knows
+}
+
+func newCursor(ctx context.Context, r *result) *cursor {
+	c := &cursor{result: r, rows: make(chan types.Row, readAheadRows)}
+	ctx, c.cancel = context.WithCancel(ctx)
+	c.start = sync.OnceFunc(func() {
+		c.running.Go(func() {
+			defer close(c.rows)
+			c.failure = r.produce(ctx, func(row types.Row) error {
+				select {
+				case c.rows <- row:
+					return nil
+				case <-ctx.Done():
+					return ctx.Err()
+				}
+			})
+		})
+	})
+	return c
+}
+
+// read passes rows to each until it has had limit of them, if that is above 0. It reports whether they have ended, and stops the cursor
+// after an error. idle is called before it waits for a live result. gone ends the wait.
+func (c *cursor) read(ctx context.Context, limit int64, gone <-chan struct{}, idle func(), each func(types.Row) error) (ended bool, err error) {
+	if c.closed.Load() {
+		return false, errorf(invalidCursorName, "the query of this cursor has failed or was canceled")
+	}
+	c.start()
+	for n := int64(0); err == nil && (limit <= 0 || n < limit); n++ {
+		if c.live && len(c.rows) == 0 {
+			idle()
+		}
+		select {
+		case row, open := <-c.rows:
+			if !open {
+				return true, c.failure
+			}
+			err = each(row)
+		case <-ctx.Done():
+			err = context.Cause(ctx)
+		case <-gone:
+			err = io.EOF
+		}
+	}
+	if err != nil {
+		c.close()
+	}
+	return false, err
+}
+
+func (c *cursor) close() {
+	c.closed.Store(true)
+	c.cancel()
+	c.running.Wait()
+}
+
+// portal is a statement with the values of its parameters.
+type portal struct {
+	statement *statement
+	params    []check.Param
+	cursor    *cursor // nil unless it returns rows
+	formats   formats
+	held      bool // it outlives its transaction
+	done      bool
+}
+
+func (c *conn) newPortal(ctx context.Context, s *statement, params []check.Param, formats formats) (*portal, error) {
+	p := &portal{statement: s, params: params, formats: formats}
+	if s.open == nil {
+		return p, nil
+	}
+	r, err := s.openChecked(ctx, params)
+	if err == nil {
+		err = formats.check(len(r.columns))
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, warning := range r.warnings {
+		c.notice("WARNING", warning)
+	}
+	p.cursor = newCursor(c.ctx, r)
+	return p, nil
+}
+
+func (p *portal) close() {
+	if p.cursor != nil {
+		p.cursor.close()
+	}
+}
+
+func (c *conn) addPortal(name string, p *portal) (err error) {
+	if name == "" {
+		c.closePortal("")
+	}
+	switch {
+	case c.portals[name] != nil:
+		err = errorf(duplicateCursor, "the cursor or portal %q exists already", name)
+	case len(c.portals) >= maxPortals:
+		err = errorf(programLimitExceeded, "a connection may have %d cursors and portals; close some, or end the transaction", maxPortals)
+	default:
+		c.portals[name] = p
+		return nil
+	}
+	p.close()
+	return err
+}
+
+func (c *conn) portal(name string) (*portal, error) {
+	if p := c.portals[name]; p != nil {
+		return p, nil
+	}
+	return nil, errorf(invalidCursorName, "there is no cursor or portal %q; it ends with its transaction", name)
+}
+
+func (c *conn) closePortal(name string) {
+	if p := c.portals[name]; p != nil {
+		p.close()
+		delete(c.portals, name)
+	}
+}
+
+func (c *conn) closePortals(alsoHeld bool) {
+	for name, p := range c.portals {
+		if alsoHeld || !p.held {
+			c.closePortal(name)
+		}
+	}
+}
+
+// execute runs a portal. It sends at most limit rows, if that is above 0.
+func (c *conn) execute(ctx context.Context, p *portal, limit int64) (err error) {
+	var tag string
+	switch {
+	case p.cursor != nil:
+		var message pgproto3.DataRow
+		count, ended, err := c.sendRows(ctx, p.cursor, limit, func(row types.Row) (_ pgproto3.BackendMessage, err error) {
+			message.Values, err = c.codec.encodeRow(message.Values, row, p.cursor.columns, p.formats)
+			return &message, err
+		})
+		if err != nil {
+			return err
+		} else if !ended {
+			c.send(&pgproto3.PortalSuspended{})
+			return nil
+		}
+		if tag = fmt.Sprint("SELECT ", count); p.cursor.verb != "" {
+			tag = fmt.Sprint(p.cursor.verb, " ", count)
+		}
+	case p.statement.run == nil:
+		c.send(&pgproto3.EmptyQueryResponse{})
+		return nil
+	case p.done:
+		return errorf(invalidCursorName, "the portal has run already")
+	default:
+		p.done = true
+		if tag, err = p.statement.run(ctx, p.params); err != nil {
+			return err
+		}
+	}
+	c.send(&pgproto3.CommandComplete{CommandTag: []byte(tag)})
+	return nil
+}
+
+// sendRows sends a message for each row, and then a warning about the records that were no good.
+func (c *conn) sendRows(
+	ctx context.Context, from *cursor, limit int64, encode func(types.Row) (pgproto3.BackendMessage, error),
+) (count int64, ended bool, err error) {
+	ended, err = from.read(ctx, limit, c.gone, c.flush, func(row types.Row) error {
+		message, err := encode(row)
+		if err != nil {
+			return err
+		}
+		count++
+		c.send(message)
+		return c.failure
+	})
+	if from.faults != nil {
+		if faults := from.faults(); faults != from.reported {
+			from.reported = faults
+			c.notice("WARNING", faults)
+		}
+	}
+	return count, ended, err
+}

@@ -1,0 +1,240 @@
+package pgwire
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/klamm/klamm/internal/service/sql/check"
+	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/service/sql/exec"
+	"github.com/klamm/klamm/internal/service/sql/plan"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+const (
+	maxParams  = math.MaxUint16
+	maxColumns = math.MaxInt16
+)
+
+// statement is a parsed statement. It has open if it returns rows, run if it does not, and neither if it is empty.
+type statement struct {
+	// open changes nothing. It gives the params that have neither a type nor a value their types.
+	open func(ctx context.Context, params []check.Param) (*result, error)
+	run  func(ctx context.Context, params []check.Param) (tag string, err error)
+	// infer, which may be nil, finds the types of params for a statement with run.
+	infer func(ctx context.Context, params []check.Param) error
+	// params is the highest number of a parameter.
+	params int
+
+	script   string
+	cost     int
+	declared []uint32      // the types of the parameters that the client has named, or 0
+	oids     []uint32      // the same with the inferred ones; nil before describe
+	columns  []types.Field // the first that it has had, which clients remember
+}
+
+// describe finds the types of the parameters, and returns the columns.
+func (s *statement) describe(ctx context.Context) (columns []types.Field, err error) {
+	params := make([]check.Param, len(s.declared))
+	for i, oid := range s.declared {
+		params[i].Type = typeOf(oid)
+	}
+	if s.open != nil {
+		if _, err = s.openChecked(ctx, params); err == nil {
+			columns = s.columns
+		}
+	} else if s.infer != nil {
+		err = s.infer(ctx, params)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.oids = slices.Clone(s.declared)
+	for i, oid := range s.oids {
+		if isUnspecified(oid) {
+			s.oids[i] = postgresType(params[i].Type).oid
+		}
+	}
+	return columns, nil
+}
+
+func isUnspecified(oid uint32) bool { return oid == 0 || oid == pgtype.UnknownOID }
+
+// openChecked opens the statement, unless the client would misread its rows. The columns of a topic change with its records.
+func (s *statement) openChecked(ctx context.Context, params []check.Param) (*result, error) {
+	r, err := s.open(ctx, params)
+	same := func(a, b types.Field) bool {
+		return a.Name == b.Name && postgresType(a.Type).oid == postgresType(b.Type).oid
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case len(r.columns) > maxColumns:
+		return nil, errorf(programLimitExceeded, "the result has %d columns, and the protocol has room for %d; select fewer", len(r.columns), maxColumns)
+	case s.columns == nil:
+		s.columns = r.columns
+	case !slices.EqualFunc(s.columns, r.columns, same):
+		// Drivers prepare the statement again when they see these words and this routine.
+		return nil, &stateError{featureNotSupported, "cached plan must not change result type", "RevalidateCachedQuery"}
+	}
+	return r, nil
+}
+
+func (s *statement) decodeParams(ctx context.Context, codec codec, formats formats, values [][]byte) ([]check.Param, error) {
+	if len(values) != len(s.declared) {
+		return nil, errorf(protocolViolation, "the statement has %d parameters, and the client has sent %d", len(s.declared), len(values))
+	}
+	if err := formats.check(len(values)); err != nil {
+		return nil, err
+	}
+	if s.oids == nil && !slices.ContainsFunc(s.declared, isUnspecified) {
+		s.oids = s.declared
+	} else if s.oids == nil {
+		if _, err := s.describe(ctx); err != nil {
+			return nil, err
+		}
+	}
+	params := make([]check.Param, len(values))
+	for i, data := range values {
+		var err error
+		params[i], err = codec.decode(s.oids[i], formats.of(i), data)
+		switch open := isUnspecified(s.declared[i]); {
+		case open && data != nil && (s.oids[i] == pgtype.TextOID || err != nil && formats.of(i) == pgtype.TextFormatCode):
+			params[i] = check.Param{Value: string(data)} // the engine reads it like a literal, or says why it cannot
+		case err != nil:
+			return nil, errorf(invalidParameterValue, "the parameter $%d is invalid: %v", i+1, err)
+		}
+	}
+	return params, nil
+}
+
+// prepare parses a statement.
+func (c *conn) prepare(ctx context.Context, text syntax.Text) (*statement, error) {
+	if len(text.SQL) > syntax.MaxStatementBytes {
+		return c.prepareForEngine(ctx, text) // which refuses it
+	}
+	tokens := syntax.Tokens(text.SQL)
+	if s, err := c.prepareCommand(ctx, text, tokens); s != nil || err != nil {
+		return s, err
+	}
+	if s, err := c.prepareCatalogQuery(tokens); s != nil || err != nil {
+		return s, err
+	}
+	text.SQL = withoutSchema(text.SQL, tokens)
+	return c.prepareForEngine(ctx, text)
+}
+
+func (c *conn) prepareForEngine(ctx context.Context, text syntax.Text) (*statement, error) {
+	parsed, err := c.session.Parse(ctx, text)
+	if err != nil {
+		return nil, err
+	}
+	c.foldNames(parsed)
+	s := &statement{params: parsed.Params}
+	switch tree := parsed.Statement.(type) {
+	case *syntax.Select, *syntax.Print, *syntax.Show, *syntax.Describe, *syntax.Explain:
+		s.open = func(ctx context.Context, params []check.Param) (*result, error) { return c.open(ctx, parsed, params) }
+		return s, nil
+	case *syntax.Insert:
+		s.infer = func(ctx context.Context, params []check.Param) error { return c.inferInsert(ctx, tree, params) }
+	}
+	s.run = func(ctx context.Context, params []check.Param) (string, error) { return c.change(ctx, parsed, params) }
+	return s, nil
+}
+
+// open executes a statement that changes nothing.
+func (c *conn) open(ctx context.Context, parsed *engine.Statement, params []check.Param) (*result, error) {
+	outcome, err := c.session.Execute(ctx, parsed, params)
+	if err != nil {
+		return nil, err
+	}
+	switch outcome := outcome.(type) {
+	case *engine.Query:
+		return &result{
+			columns: outcome.Plan.Fields(), live: outcome.Plan.Mode == plan.Push, warnings: outcome.Warnings, faults: outcome.Faults,
+			produce: func(ctx context.Context, each func(types.Row) error) error {
+				_, err := outcome.Run(ctx, func(change exec.Change) error { return each(change.Row) }, nil)
+				return err
+			},
+		}, nil
+	case *engine.Printout:
+		r := textResult([]string{"record"}, nil)
+		r.live, r.produce = true, func(ctx context.Context, each func(types.Row) error) error {
+			return outcome.Run(ctx, func(line string) error { return each(types.Row{line}) })
+		}
+		return r, nil
+	case engine.Listing:
+		// The types of its columns depend on its rows, and a prepared statement has to keep them.
+		columns, rows := outcome.Table()
+		names := make([]string, len(columns))
+		for i, column := range columns {
+			names[i] = column.Name
+		}
+		return textResult(names, rows), nil
+	}
+	return nil, fmt.Errorf("%w: the result is a %T", engine.ErrBug, outcome)
+}
+
+// change executes a statement that returns no rows, and returns its command tag.
+func (c *conn) change(ctx context.Context, parsed *engine.Statement, params []check.Param) (string, error) {
+	outcome, err := c.session.Execute(ctx, parsed, params)
+	if err != nil {
+		return "", err
+	}
+	tokens := syntax.Tokens(parsed.SQL)
+	tag := tokens[0].Word
+	for _, t := range tokens[1:min(len(tokens), 5)] {
+		if tag != "SET" && slices.Contains([]string{"STREAM", "TABLE", "TYPE", "CONNECTOR", "SYSTEM"}, t.Word) {
+			tag += " " + t.Word
+			break
+		}
+	}
+	status, ok := outcome.(*engine.Status)
+	if !ok {
+		c.changed = c.changed || strings.HasSuffix(tag, "CONNECTOR")
+		return tag, nil
+	}
+	c.changed = c.changed || status.Rows > 0 || status.CommandID != ""
+	for _, warning := range status.Warnings {
+		c.notice("WARNING", warning)
+	}
+	if status.QueryID != "" {
+		c.notice("NOTICE", status.Message)
+	}
+	if _, ok := parsed.Statement.(*syntax.Insert); ok {
+		tag = fmt.Sprint("INSERT 0 ", status.Rows)
+	}
+	return tag, nil
+}
+
+// inferInsert gives each parameter that is a whole value of INSERT the type of its column.
+func (c *conn) inferInsert(ctx context.Context, insert *syntax.Insert, params []check.Param) error {
+	if insert.Select != nil || len(params) == 0 {
+		return nil
+	}
+	inserter, err := c.session.NewInserter(ctx, insert.Target)
+	if err != nil {
+		return err
+	}
+	columns := slices.DeleteFunc(slices.Clone(inserter.Target.Columns), func(column plan.Column) bool {
+		return column.Role == plan.HeaderRole || column.Role == plan.HeadersRole
+	})
+	for _, row := range insert.Rows {
+		for i, value := range row {
+			found := []int{i}
+			if i < len(insert.Columns) {
+				found = insert.Columns[i].Find(len(columns), func(n int) string { return columns[n].Name })
+			}
+			if param, ok := value.(*syntax.Param); ok && len(found) == 1 && found[0] < len(columns) {
+				params[param.Number-1].Type = columns[found[0]].Type
+			}
+		}
+	}
+	return nil
+}
