@@ -70,13 +70,18 @@ func (c *KeyCodec) Append(ctx context.Context, dst []byte, _ serde.Field, k Key)
 
 // Decode implements serde.Serde.
 func (c *KeyCodec) Decode(ctx context.Context, f serde.Field, data []byte) (k Key, err error) {
+	err = c.decodeInto(ctx, f.SchemaHeader, data, &k)
+	return k, err
+}
+
+func (c *KeyCodec) decodeInto(ctx context.Context, header, data []byte, k *Key) (err error) {
 	if c.window != nil {
 		size := 8
 		if c.window.Kind == syntax.Session {
 			size = 16
 		}
 		if len(data) < size {
-			return k, errors.New("it is too short to have a window; check WINDOW_TYPE")
+			return errors.New("it is too short to have a window; check WINDOW_TYPE")
 		}
 		k.Start = int64(binary.BigEndian.Uint64(data[len(data)-8:]))
 		if k.End = k.Start + c.window.Size.Milliseconds(); c.window.Kind == syntax.Session {
@@ -89,9 +94,9 @@ func (c *KeyCodec) Decode(ctx context.Context, f serde.Field, data []byte) (k Ke
 		k.Values, err = types.DecodeRow(data, 0)
 	case c.rows.width > 0:
 		k.Values = c.rows.get()
-		_, err = c.codec.Decode(ctx, f.SchemaHeader, data, k.Values)
+		_, err = c.codec.Decode(ctx, header, data, k.Values)
 	}
-	return k, err
+	return err
 }
 
 // rowsOf returns the serde for rows in stores and internal topics. A row from before a column was added gets NULL for it.

@@ -138,7 +138,7 @@ func (p *puller) decode(r *reader, record *kgo.Record) (k Key, row types.Row, ok
 	p.position = Position{record.Topic, record.Partition, record.Offset}
 	var v decoded
 	if record.Key != nil {
-		k = r.decodeKey(p.ctx, LastHeader(record.Headers, schema.KeyHeader), record.Key)
+		r.decodeKey(p.ctx, LastHeader(record.Headers, schema.KeyHeader), record.Key, &k)
 	}
 	if record.Value != nil {
 		v = r.decodeValue(p.ctx, LastHeader(record.Headers, schema.ValueHeader), record.Value)

@@ -13,7 +13,6 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/timeformat"
 	"github.com/klamm/klamm/internal/service/sql/types"
-	"github.com/klamm/klamm/serde"
 )
 
 // reader turns the records of a source into the rows of a Read step.
@@ -92,12 +91,10 @@ type decoded struct {
 	err error
 }
 
-func (r *reader) decodeKey(ctx context.Context, header, data []byte) Key {
-	k, err := r.keys.Decode(ctx, serde.Field{SchemaHeader: header}, data)
-	if err != nil {
+func (r *reader) decodeKey(ctx context.Context, header, data []byte, k *Key) {
+	if err := r.keys.decodeInto(ctx, header, data, k); err != nil {
 		k.err = fmt.Errorf("the key is not readable as %s: %w", r.Key.Format, err)
 	}
-	return k
 }
 
 func (r *reader) decodeValue(ctx context.Context, header, data []byte) decoded {

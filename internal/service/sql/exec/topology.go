@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/format"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
@@ -94,6 +95,10 @@ func build(p *plan.Plan, env Env, end func(*builder, stream)) (*streams.Builder,
 }
 
 func (b *builder) flow(s *plan.Step) (out flow, err error) {
+	if s.Op == plan.Filter && !s.Table && s.Inputs[0].Op == plan.Read {
+		// Passing a record between operators costs more than most conditions.
+		return flow{step: s, changes: b.read(s.Inputs[0], b.Compile(s.Condition))}, nil
+	}
 	inputs := make([]flow, len(s.Inputs))
 	for i, in := range s.Inputs {
 		if inputs[i], err = b.flow(in); err != nil {
@@ -102,7 +107,7 @@ func (b *builder) flow(s *plan.Step) (out flow, err error) {
 	}
 	switch s.Op {
 	case plan.Read:
-		out.changes = b.read(s)
+		out.changes = b.read(s, nil)
 	case plan.Filter:
 		out = b.filter(s, inputs[0])
 	case plan.Project:
@@ -146,18 +151,35 @@ func transform[V any](s streams.Stream[Key, V], f func(r streams.Record[Key, V],
 	})
 }
 
-// decoding is a serde that only reads. It returns an error only for an outage: the operator after the source knows the position of
-// a bad record, and reports it.
-type decoding[T any] func(ctx context.Context, header, data []byte) (T, error)
+var errOnlyReads = errors.New("the serde of a source cannot write")
+
+// sourceKeys and sourceValues are serdes that only read. They return an error only for an outage: the operator after the source knows
+// the position of a bad record, and reports it.
+type (
+	sourceKeys   struct{ reader *reader }
+	sourceValues struct{ reader *reader }
+)
 
 // Append implements serde.Serde.
-func (decoding[T]) Append(context.Context, []byte, serde.Field, T) ([]byte, error) {
-	return nil, errors.New("the serde of a source cannot write")
+func (sourceKeys) Append(context.Context, []byte, serde.Field, Key) ([]byte, error) {
+	return nil, errOnlyReads
 }
 
 // Decode implements serde.Serde.
-func (d decoding[T]) Decode(ctx context.Context, f serde.Field, data []byte) (T, error) {
-	return d(ctx, f.SchemaHeader, data)
+func (s sourceKeys) Decode(ctx context.Context, f serde.Field, data []byte) (k Key, _ error) {
+	s.reader.decodeKey(ctx, f.SchemaHeader, data, &k)
+	return k, ifOutage(k.err)
+}
+
+// Append implements serde.Serde.
+func (sourceValues) Append(context.Context, []byte, serde.Field, decoded) ([]byte, error) {
+	return nil, errOnlyReads
+}
+
+// Decode implements serde.Serde.
+func (s sourceValues) Decode(ctx context.Context, f serde.Field, data []byte) (decoded, error) {
+	v := s.reader.decodeValue(ctx, f.SchemaHeader, data)
+	return v, ifOutage(v.err)
 }
 
 func ifOutage(err error) error {
@@ -167,18 +189,10 @@ func ifOutage(err error) error {
 	return nil
 }
 
-func (b *builder) read(s *plan.Step) stream {
+// read returns the records of a source. With a condition, it keeps only the values for which that holds.
+func (b *builder) read(s *plan.Step, condition eval.Func) stream {
 	r := newReader(s, b.Registry)
-	options := []streams.Option{
-		streams.Keys[Key](decoding[Key](func(ctx context.Context, header, data []byte) (Key, error) {
-			k := r.decodeKey(ctx, header, data)
-			return k, ifOutage(k.err)
-		})),
-		streams.Values[decoded](decoding[decoded](func(ctx context.Context, header, data []byte) (decoded, error) {
-			v := r.decodeValue(ctx, header, data)
-			return v, ifOutage(v.err)
-		})),
-	}
+	options := []streams.Option{streams.Keys[Key](sourceKeys{r}), streams.Values[decoded](sourceValues{r})}
 	if r.timeOf != nil {
 		options = append(options, streams.Timestamps(func(k Key, v decoded) time.Time {
 			if v.row == nil || k.err != nil {
@@ -197,7 +211,7 @@ func (b *builder) read(s *plan.Step) stream {
 		return func(in streams.Record[Key, decoded]) error {
 			b.position.Topic, b.position.Offset = c.Position()
 			b.position.Partition = c.Partition()
-			err := b.accept(r, &in, c)
+			err := b.accept(r, &in, condition, c)
 			r.recycle(in.Key, in.Value)
 			return err
 		}
@@ -205,7 +219,7 @@ func (b *builder) read(s *plan.Step) stream {
 }
 
 // accept completes the row of a record and forwards it, unless it is unreadable. A null value keeps its row, for the key.
-func (b *builder) accept(r *reader, in *streams.Record[Key, decoded], c *streams.Context[Key, types.Row]) error {
+func (b *builder) accept(r *reader, in *streams.Record[Key, decoded], condition eval.Func, c *streams.Context[Key, types.Row]) error {
 	if in.Key.err != nil || in.Value.err != nil {
 		return b.skip(errors.Join(in.Key.err, in.Value.err), false)
 	}
@@ -225,7 +239,9 @@ func (b *builder) accept(r *reader, in *streams.Record[Key, decoded], c *streams
 		}
 	}
 	r.setMetadata(out.Value, in.Time.UnixMilli(), b.position, in.Headers)
-	c.Forward(out)
+	if condition == nil || !out.NullValue && condition(out.Value) == true {
+		c.Forward(out)
+	}
 	return nil
 }
 

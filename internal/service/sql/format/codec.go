@@ -47,7 +47,7 @@ func New(o Options) Codec {
 	}
 	switch o.Format {
 	case Kafka:
-		return kafkaCodec{o}
+		return &kafkaCodec{o}
 	case Delimited:
 		return newDelimitedCodec(o)
 	case JSON:
@@ -83,7 +83,7 @@ func (o Options) rowValue(row types.Row) any {
 	return types.Struct(row)
 }
 
-func (o Options) set(into types.Row, column int, v any) {
+func (o *Options) set(into types.Row, column int, v any) {
 	if i := o.Positions[column]; i >= 0 {
 		into[i] = v
 	}
@@ -97,7 +97,7 @@ var errNotUTF8 = errors.New("the text is not valid UTF-8; declare the column as 
 type kafkaCodec struct{ Options }
 
 // Append implements Codec.
-func (kafkaCodec) Append(_ context.Context, dst []byte, row types.Row) ([]byte, error) {
+func (*kafkaCodec) Append(_ context.Context, dst []byte, row types.Row) ([]byte, error) {
 	switch v := row[0].(type) {
 	case int32:
 		return binary.BigEndian.AppendUint32(dst, uint32(v)), nil
@@ -112,7 +112,7 @@ func (kafkaCodec) Append(_ context.Context, dst []byte, row types.Row) ([]byte, 
 }
 
 // Decode implements Codec.
-func (c kafkaCodec) Decode(_ context.Context, _, data []byte, into types.Row) (bool, error) {
+func (c *kafkaCodec) Decode(_ context.Context, _, data []byte, into types.Row) (bool, error) {
 	switch kind := c.Columns[0].Type.Kind; {
 	case kind == types.KindString && utf8.Valid(data):
 		c.set(into, 0, string(data))

@@ -36,7 +36,7 @@ func (s *jsonScanner) malformed() {
 // peek returns the next byte that is not a space, or 0 at the end.
 func (s *jsonScanner) peek() byte {
 	for ; s.at < len(s.data); s.at++ {
-		if c := s.data[s.at]; c != ' ' && c != '\n' && c != '\t' && c != '\r' {
+		if c := s.data[s.at]; c > ' ' || c != ' ' && c != '\n' && c != '\t' && c != '\r' {
 			return c
 		}
 	}

@@ -1,0 +1,62 @@
+package exec_test
+
+import (
+	"encoding/binary"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/service/sql/catalog"
+	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/service/sql/exec"
+	"github.com/klamm/klamm/internal/service/sql/sqltest"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/streams/local"
+)
+
+func BenchmarkFilter(b *testing.B) {
+	benchmarkQuery(b, "CREATE STREAM results AS SELECT k, price FROM bids WHERE id % 123 = 0")
+}
+
+func BenchmarkWindow(b *testing.B) {
+	benchmarkQuery(b, "CREATE TABLE results AS SELECT k, MAX(price) FROM bids WINDOW TUMBLING (SIZE 10 SECONDS) GROUP BY k EMIT FINAL")
+}
+
+// benchmarkQuery measures what a persistent query costs for each record, without the network.
+func benchmarkQuery(b *testing.B, statement string) {
+	const bids = `CREATE STREAM bids (k BIGINT KEY, id BIGINT, person BIGINT, price BIGINT, kind BIGINT, text STRING)
+		WITH (KAFKA_TOPIC = 'bids', VALUE_FORMAT = 'JSON', PARTITIONS = 1);`
+	s := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(&sqltest.Cluster{})
+	var id string
+	for _, text := range syntax.Split(bids + statement) {
+		result, err := s.Run(b.Context(), text)
+		if err != nil {
+			b.Fatal(err)
+		}
+		id = result.(*engine.Status).QueryID
+	}
+	current, _ := s.Store.Current()
+	topology, err := exec.Persistent(current.Queries[id].Plan, exec.Env{Functions: s.Functions, OnFault: func(f exec.Fault) { b.Fatal(f) }})
+	if err != nil {
+		b.Fatal(err)
+	}
+	runner, err := local.New(b.Context(), topology, local.Options{InMemory: true})
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer runner.Close()
+	records := make([]*kgo.Record, 100)
+	for i := range records {
+		value := fmt.Appendf(nil, `{"id":%d,"person":%[1]d,"price":%d,"kind":0,"text":%q}`, 1000+i, 7919*i, strings.Repeat("x", 68))
+		records[i] = &kgo.Record{Topic: "bids", Key: binary.BigEndian.AppendUint64(nil, uint64(1000+i)), Value: value, Timestamp: time.Unix(1, 0)}
+	}
+	b.ReportAllocs()
+	for i := 0; b.Loop(); i++ {
+		if err := runner.Process(records[i%len(records)]); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
