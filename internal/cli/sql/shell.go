@@ -83,6 +83,9 @@ func runShell(ctx context.Context, r *runner) error {
 		default:
 			running, stop := signal.NotifyContext(ctx, os.Interrupt)
 			_ = r.run(running, script{text: input}) // it has printed the error
+			if running.Err() != nil {
+				fmt.Fprintln(r.app.Err) // after the terminal's ^C
+			}
 			stop()
 			s.completer.forget()
 		}

@@ -123,6 +123,10 @@ var (
 	aggregate      = regexp.MustCompile(`^(COUNT|MIN|MAX|SUM|DISTINCT)$`)
 )
 
+func isNameColumn(t syntax.Token) bool {
+	return t.Word == "RELNAME" || t.Word == "ATTNAME" || t.Word == "NSPNAME"
+}
+
 func newCatalogQuery(v view, s shape) (q catalogQuery, ok bool) {
 	q.view = v
 	strict := v.columns != nil
@@ -148,7 +152,7 @@ func newCatalogQuery(v view, s shape) (q catalogQuery, ok bool) {
 		switch c, ok := conditionOf(conjunct); {
 		case ok && (!strict || slices.Contains(v.columns, c.column)):
 			q.conditions = append(q.conditions, c)
-		case strict:
+		case strict, v.entries != nil && isNameColumn(unqualified(conjunct)[0]): // to ignore it would give rows that nobody has asked for
 			return q, false
 		case strings.HasPrefix(wordsOf(conjunct), "( FALSE"): // pgJDBC's list of table types
 			q.empty = !ordinaryTables.MatchString(wordsOf(conjunct))

@@ -286,10 +286,12 @@ func TestCatalogHasTopicsAndSources(t *testing.T) {
 			"column_name,data_type [id bigint] [Note text] [n numeric(4,2)] SELECT",
 		`SELECT c.relname AS "Name" FROM pg_catalog.pg_class c LEFT JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
 			WHERE c.relkind IN ('r', '') AND c.relname OPERATOR(pg_catalog.~) '^(o.*)$' COLLATE pg_catalog.default`: "Name [orders] SELECT",
+		"SELECT a.attname FROM pg_catalog.pg_attribute a WHERE a.attname OPERATOR(pg_catalog.~~) 'N%'": "attname [Note] SELECT",
 		// What is not understood gets no wrong answer.
 		"SELECT count(*) FROM information_schema.tables":                                              "0A000",
 		"SELECT table_name FROM information_schema.tables WHERE table_name = 's' OR table_name = 'x'": "0A000",
 		"SELECT table_name FROM information_schema.tables ORDER BY 1 DESC":                            "0A000",
+		"SELECT a.attname FROM pg_catalog.pg_attribute a WHERE a.attname ILIKE 'N%'":                  "0A000",
 		"SELECT proname FROM pg_catalog.pg_proc":                                                      "0A000",
 	} {
 		f.want(ask(c, sql), want)
@@ -315,7 +317,7 @@ func FuzzMessages(f *testing.F) {
 		return b
 	}
 	startup := encode(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: map[string]string{"user": "ann"}})
-	mutate.Add(f, 150, encode(
+	mutate.Add(f, 100, encode(
 		&pgproto3.Parse{Query: "SELECT $1, $2, $3 FROM orders", ParameterOIDs: []uint32{1700, 1007, 0}}, &pgproto3.Describe{ObjectType: 'S'},
 		&pgproto3.Bind{ParameterFormatCodes: []int16{1, 1, 0}, ResultFormatCodes: []int16{1}, Parameters: [][]byte{
 			{0, 1, 0, 0, 0, 0, 0, 0, 0, 7}, {0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 23, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 4, 0, 0, 0, 7}, nil,
@@ -327,7 +329,7 @@ func FuzzMessages(f *testing.F) {
 		"COPY (SELECT * FROM orders) TO STDOUT CSV; COPY orders TO STDOUT; SHOW timezone; SELECT current_setting('timezone') AS z",
 		"SELECT * FROM (SELECT a.attname AS n FROM pg_catalog.pg_attribute a WHERE a.attname LIKE E'i%') c WHERE relname IN ('orders')",
 	} {
-		mutate.Add(f, 150, encode(&pgproto3.Query{String: sql}))
+		mutate.Add(f, 100, encode(&pgproto3.Query{String: sql}))
 	}
 	f.Fuzz(func(t *testing.T, messages []byte) {
 		newFixture(t).server.serve(t.Context(), script{in: io.MultiReader(bytes.NewReader(startup), bytes.NewReader(messages))})

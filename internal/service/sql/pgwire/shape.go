@@ -100,8 +100,11 @@ type condition struct {
 // conditionOperators lists how Postgres writes the operators of a condition, with a leading ! for the negated ones.
 var conditionOperators = map[string]string{
 	"=": "=", "IN": "=", "<>": "!=", "!=": "!=", "NOT IN": "!=", "LIKE": "LIKE", "NOT LIKE": "!LIKE",
-	"~": "~", "! ~": "!~", "OPERATOR ( PG_CATALOG . ~ )": "~", "OPERATOR ( PG_CATALOG . ! ~ )": "!~",
+	"~": "~", "! ~": "!~", "~ ~": "LIKE", "! ~ ~": "!LIKE",
 }
+
+// decoration matches what may surround an operator: OPERATOR(pg_catalog.…), the parenthesis of IN, and the E of E'…'.
+var decoration = regexp.MustCompile(`^OPERATOR \( PG_CATALOG \. |( \))?( \()?( E)?$`)
 
 func isConstant(t syntax.Token) bool {
 	return t.Word == "" && strings.ContainsRune("'$0123456789", rune(t.Raw[0]))
@@ -114,7 +117,7 @@ func conditionOf(tokens []syntax.Token) (c condition, ok bool) {
 	if first < 2 {
 		return c, false
 	}
-	operator, ok := conditionOperators[strings.TrimSuffix(strings.TrimSuffix(wordsOf(tokens[1:first]), " ("), " E")]
+	operator, ok := conditionOperators[decoration.ReplaceAllString(wordsOf(tokens[1:first]), "")]
 	c.column = nameOf(tokens[0])
 	c.operator, c.negated = strings.CutPrefix(operator, "!")
 	for _, t := range tokens[first:] {
