@@ -91,7 +91,9 @@ func (c *crashRun) drive(ctx context.Context, to *target) error {
 		})
 		if to != nil {
 			written := func(least int) (int, error) { return to.await(ctx, "SELECT max(id) FROM items", least) }
-			sides.Go(func() error { return c.attack(end, written, []*procs.Process{&to.Process}, []*procs.Process{to.worker}) })
+			sides.Go(func() error {
+				return c.attack(end, written, []*procs.Process{&to.Process}, []*procs.Process{to.worker})
+			})
 		}
 		err := sides.Wait()
 		if err == nil && end == c.rows {

@@ -94,21 +94,29 @@ func (g *generator) expr(k kind, depth int) pair {
 			func() pair { return fill(pick(g, "GREATEST", "LEAST")+"(%s, %s)", "", sub(integer), sub(integer)) },
 			func() pair { return fill(pick(g, "ABS", "SIGN", "-")+"(%s)", "", sub(integer)) },
 			func() pair { return fill("LEN(%s)", "", sub(text)) },
-			func() pair { return fill("CAST(%s AS BIGINT)", "CAST(TRUNC(%s) AS BIGINT)", sub(pick(g, double, decimal))) },
+			func() pair {
+				return fill("CAST(%s AS BIGINT)", "CAST(TRUNC(%s) AS BIGINT)", sub(pick(g, double, decimal)))
+			},
 			func() pair { return fill("ROUND(%s)", "CAST(FLOOR(%s + 0.5) AS BIGINT)", sub(double)) })()
 	case double:
-		return pick(g, func() pair { return fill("(%s "+pick(g, "+", "-", "*")+" %s)", "", sub(double), sub(pick(g, double, integer))) },
+		return pick(g, func() pair {
+			return fill("(%s "+pick(g, "+", "-", "*")+" %s)", "", sub(double), sub(pick(g, double, integer)))
+		},
 			func() pair { return fill("(%s / 4)", "", sub(double)) },
 			func() pair { return fill(pick(g, "ABS", "CEIL", "FLOOR")+"(%s)", "", sub(double)) },
 			func() pair { return fill("CAST(%s AS DOUBLE)", "", sub(integer)) })()
 	case decimal:
 		return pick(g, func() pair { return fill("(%s "+pick(g, "+", "-")+" %s)", "", sub(decimal), sub(decimal)) },
-			func() pair { return fill("CAST(%s * %s AS DECIMAL(12, 2))", "", g.expr(decimal, 0), g.expr(decimal, 0)) },
+			func() pair {
+				return fill("CAST(%s * %s AS DECIMAL(12, 2))", "", g.expr(decimal, 0), g.expr(decimal, 0))
+			},
 			func() pair { return fill("ABS(%s)", "", sub(decimal)) })()
 	case text:
 		return pick(g, func() pair { return fill("(%s || %s)", "CONCAT(%s, %s)", sub(text), sub(text)) },
 			func() pair { return fill(pick(g, "UCASE", "LCASE", "TRIM")+"(%s)", "", sub(text)) },
-			func() pair { return fill("SUBSTRING(%s, %s, %s)", "", sub(text), same("%d", 1+g.IntN(3)), same("%d", g.IntN(4))) },
+			func() pair {
+				return fill("SUBSTRING(%s, %s, %s)", "", sub(text), same("%d", 1+g.IntN(3)), same("%d", g.IntN(4)))
+			},
 			func() pair { return fill("REPLACE(%s, 'a', %s)", "", sub(text), sub(text)) },
 			func() pair { return fill("LPAD(%s, 4, 'xy')", "", sub(text)) },
 			func() pair { return fill("CAST(%s AS VARCHAR)", "", sub(pick(g, integer, boolean))) })()
@@ -126,7 +134,9 @@ func (g *generator) condition(sub func(kind) pair) pair {
 		func() pair { return compare("%s < %s", sub(integer), sub(pick(g, double, decimal))) },
 		func() pair { return compare("%s BETWEEN %s AND %s", sub(k), sub(k), sub(k)) },
 		func() pair { return compare("%s IN (%s, %s, %s)", sub(k), sub(k), g.literal(k), g.literal(k)) },
-		func() pair { return compare("%s LIKE %s", sub(text), same("'%s'", pick(g, "a%", "%b%", "_", "%a", "_b%", "%"))) },
+		func() pair {
+			return compare("%s LIKE %s", sub(text), same("'%s'", pick(g, "a%", "%b%", "_", "%a", "_b%", "%")))
+		},
 		func() pair { return fill("(%s IS "+not+"NULL)", "", sub(k)) },
 		func() pair { return fill("(%s IS "+not+"DISTINCT FROM %s)", "", sub(k), sub(k)) },
 		func() pair { return fill("("+not+"%s "+pick(g, "AND", "OR")+" %s)", "", sub(boolean), sub(boolean)) })()

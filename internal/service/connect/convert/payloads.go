@@ -55,7 +55,9 @@ func (p *Payloads) Schema(message string) (*connect.Schema, error) {
 }
 
 // Append appends the payload for a value of a schema that Schema has returned.
-func (p *Payloads) Append(dst []byte, s *connect.Schema, v any) ([]byte, error) { return p.codec.append(dst, s, v) }
+func (p *Payloads) Append(dst []byte, s *connect.Schema, v any) ([]byte, error) {
+	return p.codec.append(dst, s, v)
+}
 
 // Read returns the value of a payload, and may refer to it.
 func (p *Payloads) Read(payload []byte) (*connect.Schema, any, error) { return p.codec.read(payload) }

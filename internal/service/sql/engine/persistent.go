@@ -38,8 +38,8 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 	_, writers := x.catalog.QueriesOf(s.Name.Value)
 	if i := slices.IndexFunc(writers, func(q *catalog.Query) bool { return q.Creates }); i >= 0 {
 		if !p.CanReplace(writers[i].Plan) {
-			return nil, s.As.Pos.Errorf("the new query cannot continue with the state of %s: it may change filters and columns, but not "+
-				"sources, keys, joins, windows or aggregates; drop %s and create it again", writers[i].ID, old.Noun())
+			return nil, s.As.Pos.Errorf("the new query cannot continue with the state of %s: it may change conditions and columns, but not "+
+				"sources, keys, joins, windows, aggregates, or whether it filters a table; drop %s and create it again", writers[i].ID, old.Noun())
 		}
 		q.ID, q.Application, q.Start, q.Paused = writers[i].ID, writers[i].Application, writers[i].Start, writers[i].Paused
 	}

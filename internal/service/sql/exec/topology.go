@@ -268,6 +268,10 @@ func (b *builder) explode(s *plan.Step, in stream) stream {
 func (b *builder) rekey(s *plan.Step, in stream) stream {
 	columns := b.CompileAll(s.Exprs)
 	out := transform(in, func(r record, forward func(record)) error {
+		if s.Table { // only its partition changes, and a deletion may have no row
+			forward(r)
+			return nil
+		}
 		r.Key.Values = make(types.Row, len(columns))
 		for i, column := range columns {
 			if !r.NullValue || s.OfKey[i] && r.Value != nil {

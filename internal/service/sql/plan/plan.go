@@ -191,6 +191,8 @@ func stateOf(root *Step) (state []string) {
 		part := *s
 		part.Inputs, part.Condition = nil, nil
 		switch {
+		case s.Op == Filter && s.Table && s.Inputs[0].Op == Read:
+			part.Width = 0 // it stores the table, to know what it has to delete
 		case s.Op == Filter || s.Op == Project || s.Op == Explode:
 			return
 		case s.Op == Read && !hasJoin:
