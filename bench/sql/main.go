@@ -27,8 +27,8 @@ const flinkVersion, connectorVersion = "2.2.1", "5.0.0-2.2"
 var (
 	scale     = flag.Float64("scale", 1, "factor for the number of events of each query")
 	rows      = flag.String("rows", "q1,q2,q3,q5,q7,q8,q11,memory", "what to measure")
-	warm      = flag.Duration("warm", 50*time.Second, "how much CPU time Flink spends on repeating each row; its best pass counts")
-	passes    = flag.Int("passes", 2, "how often each side runs a row at least")
+	warm      = flag.Duration("warm", 70*time.Second, "how much CPU time Flink spends on repeating each row; its best pass counts")
+	passes    = flag.Int("passes", 1, "how often each side runs a row at least")
 	withFlink = flag.Bool("flink", true, "also measure Flink SQL")
 	jvm       = flag.String("jvm", "-Xmx512m", "options for the JVM; -Dflink.KEY=VALUE changes a setting of Flink")
 	profile   = flag.String("cpuprofile", "", "prefix of the files for the profiles of Klamm's two sides, one for each row")
