@@ -27,6 +27,7 @@ type Cluster struct {
 	topics   map[string]*topic
 	log      []*kgo.Record // of all topics, in order
 	registry registry
+	external format.Registry // replaces registry, unless it is nil
 }
 
 type topic struct {
@@ -36,7 +37,12 @@ type topic struct {
 }
 
 // Registry implements engine.Cluster.
-func (c *Cluster) Registry() format.Registry { return &c.registry }
+func (c *Cluster) Registry() format.Registry {
+	if c.external != nil {
+		return c.external
+	}
+	return &c.registry
+}
 
 // Topics implements engine.Cluster.
 func (c *Cluster) Topics(context.Context) ([]string, error) {
