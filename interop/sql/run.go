@@ -31,6 +31,8 @@ const (
 	// caseTimeout guards against a push query that never gets its rows.
 	caseTimeout  = 20 * time.Second
 	pollInterval = 10 * time.Millisecond
+	// defaultPartitions is the size of a topic that a case does not describe, as in ksqlDB's runner.
+	defaultPartitions = 4
 )
 
 // run is one run of a case.
@@ -113,7 +115,7 @@ func (r *run) run() error {
 
 func (r *run) prepareTopics() error {
 	for _, t := range r.Topics {
-		err := r.cluster.CreateTopic(r.ctx, t.Name, plan.TopicSpec{Partitions: cmp.Or(t.Partitions, 1)})
+		err := r.cluster.CreateTopic(r.ctx, t.Name, plan.TopicSpec{Partitions: cmp.Or(t.Partitions, defaultPartitions)})
 		var references []any
 		for _, reference := range t.ValueReferences {
 			_, registerErr := r.register(r.ctx, reference.Name, t.ValueFormat, reference.Schema, 0, nil)
@@ -143,7 +145,7 @@ func (r *run) execute(statement string) error {
 		parsed, _, _ := syntax.Parse(text, syntax.Options{}) // the server reports mistakes
 		if create, ok := parsed.(*syntax.CreateSource); ok && create.As == nil {
 			partitions := int32(plan.ReadWith(create.With).Number("PARTITIONS", 1, 1000))
-			if err := r.cluster.CreateTopic(r.ctx, plan.DeclaredTopic(create), plan.TopicSpec{Partitions: cmp.Or(partitions, 1)}); err != nil {
+			if err := r.cluster.CreateTopic(r.ctx, plan.DeclaredTopic(create), plan.TopicSpec{Partitions: cmp.Or(partitions, defaultPartitions)}); err != nil {
 				return err
 			}
 		}

@@ -100,3 +100,13 @@ func TestConnectorsGoToConnectWithTheCallersLogin(t *testing.T) {
 	alice.run("SHOW SINK CONNECTORS; SHOW SOURCE CONNECTORS; DROP CONNECTOR IF EXISTS d;", "(0/1 tasks RUNNING)", `"connectors":[]`, "does not exist")
 	s.want(s.as("bob").do("/ksql", script("DROP CONNECTOR `c`;")), "403 ", "not for bob")
 }
+
+func TestATableIsScannedInTheOrderOfItsKeys(t *testing.T) {
+	s := newCluster(t).start("ksql.query.pull.table.scan.enabled=false")
+	s.run(`CREATE TABLE t (id STRING PRIMARY KEY, n INT) WITH (kafka_topic='t', partitions=1, value_format='JSON');
+		INSERT INTO t VALUES ('d', 1), ('c', 2), ('a', 3), ('b', 4);`)
+	s.want(s.rows("SELECT id FROM t WHERE id > 'a' LIMIT 2"), `["b"] ["c"]`)
+	for _, query := range []string{"SELECT id FROM t WHERE n > 1", "SET 'ksql.query.pull.range.scan.enabled'='false'; SELECT id FROM t WHERE id > 'a'"} {
+		s.want(s.do("/query-stream", script(query)), "400 ", "would scan table T")
+	}
+}

@@ -128,6 +128,26 @@ func (q *query) keysOf(condition *check.Expr, s *plan.Source) (keys []types.Row,
 	return keys, true
 }
 
+// isKeyRange reports whether a condition, which may be nil, has what ksqlDB calls a range scan: one bound on the only key of a
+// table without windows, which is a STRING.
+func isKeyRange(condition *check.Expr, s *plan.Source) bool {
+	columns, indexes := s.Part(plan.KeyRole)
+	if condition == nil || s.Window != nil || len(columns) != 1 || columns[0].Type.Kind != types.KindString {
+		return false
+	}
+	isKey := func(e *check.Expr) bool { return e.Op == check.OpColumn && e.Index == indexes[0] }
+	bounds := 0
+	for _, e := range condition.Conjuncts() {
+		switch e.Op {
+		case syntax.Less, syntax.LessOrEqual, syntax.Greater, syntax.GreaterOrEqual:
+			if isKey(e.Args[0]) && usesOnly(e.Args[1], -1) || isKey(e.Args[1]) && usesOnly(e.Args[0], -1) {
+				bounds++
+			}
+		}
+	}
+	return bounds == 1
+}
+
 // valuesOf returns the constant expressions of which a column must equal one for a condition to hold, or nil.
 func (q *query) valuesOf(e *check.Expr, column int) []*check.Expr {
 	switch {

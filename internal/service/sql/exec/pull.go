@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -166,7 +167,8 @@ func (p *puller) read(s *plan.Step, condition *check.Expr, next consumer) error 
 	r, bounds := newReader(s, p.Registry), p.boundsOf(s, condition)
 	if s.Table {
 		keys, isLookup := p.keysOf(condition, s.Source)
-		if !isLookup && !p.plan.Settings.Bool(settings.TableScans) {
+		isRange := p.plan.Settings.Bool(settings.RangeScans) && isKeyRange(condition, s.Source)
+		if !isLookup && !isRange && !p.plan.Settings.Bool(settings.TableScans) {
 			return fmt.Errorf("the query would scan %s, which %s forbids; compare each key column with = or IN", r.Noun(), settings.TableScans)
 		}
 		if isLookup && p.Tables != nil {
@@ -196,19 +198,22 @@ func (p *puller) scan(topic string, b Bounds, each func(*kgo.Record) error) erro
 	return p.topics.Read(p.ctx, spans, each)
 }
 
-// readTable keeps the last row of each key, if the condition holds for it. So a lookup needs memory only for its result.
+// readTable keeps the last row of each key, if the condition holds for it. So a lookup needs memory only for its result. As in
+// ksqlDB, the rows come by partition, and within one in the order of their keys' bytes.
 func (p *puller) readTable(r *reader, bounds Bounds, condition *check.Expr, next consumer) error {
 	type latest struct {
-		row   types.Row
-		order int64
+		row       types.Row
+		partition int32
+		key       string
 	}
-	rows, count := map[string]latest{}, int64(0)
+	rows := map[string]latest{}
 	var id []byte
-	sizeOf := func(row types.Row) int { return entrySize + len(id) + types.RowSize(row) }
+	var current *kgo.Record
+	sizeOf := func(l latest) int { return entrySize + len(id) + len(l.key) + types.RowSize(l.row) }
 	keep := p.filter(condition, func(row types.Row) error {
-		count++
-		rows[string(id)] = latest{row, count}
-		return p.reserve(sizeOf(row))
+		l := latest{row, current.Partition, string(current.Key)}
+		rows[string(id)] = l
+		return p.reserve(sizeOf(l))
 	})
 	if err := p.scan(r.Topic, bounds, func(record *kgo.Record) error {
 		k, row, ok, err := p.decode(r, record)
@@ -218,11 +223,12 @@ func (p *puller) readTable(r *reader, bounds Bounds, condition *check.Expr, next
 		id = types.AppendRow(types.AppendRow(id[:0], k.Values), types.Row{k.Start, k.End})
 		if old, found := rows[string(id)]; found {
 			delete(rows, string(id))
-			err = p.reserve(-sizeOf(old.row))
+			err = p.reserve(-sizeOf(old))
 		}
 		if row == nil {
 			return err
 		}
+		current = record
 		return keep(row)
 	}); err != nil {
 		return err
@@ -231,7 +237,7 @@ func (p *puller) readTable(r *reader, bounds Bounds, condition *check.Expr, next
 	for _, l := range rows {
 		sorted = append(sorted, l)
 	}
-	slices.SortFunc(sorted, func(a, b latest) int { return int(a.order - b.order) })
+	slices.SortFunc(sorted, func(a, b latest) int { return cmp.Or(cmp.Compare(a.partition, b.partition), cmp.Compare(a.key, b.key)) })
 	result := make([]types.Row, len(sorted))
 	for i, l := range sorted {
 		result[i] = l.row

@@ -27,6 +27,7 @@ const (
 	FailOnBadRecord    = "ksql.fail.on.deserialization.error"
 	FailOnBadTimestamp = "ksql.timestamp.throw.on.invalid"
 	TableScans         = "ksql.query.pull.table.scan.enabled"
+	RangeScans         = "ksql.query.pull.range.scan.enabled"
 	SampleRecords      = "klamm.sample.records"
 )
 
@@ -57,6 +58,7 @@ func Keys() []Key {
 		{Name: FailOnBadRecord, Default: "false", Values: flag, Doc: "Whether an unreadable record fails the query, instead of being skipped."},
 		{Name: FailOnBadTimestamp, Default: "false", Values: flag, Doc: "The same for a TIMESTAMP column that has no valid time."},
 		{Name: TableScans, Default: "true", Values: flag, Doc: "Whether a pull query may read a table without naming keys."},
+		{Name: RangeScans, Default: "true", Values: flag, Doc: "Whether it may do so anyway if it has one bound on a STRING key."},
 		{Name: SampleRecords, Default: "1000", Lowest: 1, Highest: 100_000, Doc: "How many records decide the columns of an undeclared topic."},
 	}
 }
