@@ -3,15 +3,47 @@ package run
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"strings"
 	"time"
+
+	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/properties"
 )
+
+// serveFlags are the flags of a service that runs alone.
+type serveFlags struct {
+	file, listen string
+	overrides    []string
+	insecure     bool
+	level        *string
+}
+
+// addServeFlags takes the descriptions of --config and --listen.
+func addServeFlags(c *cobra.Command, config, listen string) *serveFlags {
+	f := &serveFlags{level: levelFlag(c)}
+	c.Flags().StringVar(&f.file, "config", "", config)
+	c.Flags().StringVar(&f.listen, "listen", "", listen)
+	c.Flags().StringArrayVar(&f.overrides, "override", nil, "property that overrides the file, as key=value (repeatable)")
+	c.Flags().BoolVar(&f.insecure, "insecure-listen", false, "allow a service without logins that other machines can reach")
+	return f
+}
+
+// read returns the level of the logs, and the overrides with --listen among them.
+func (f *serveFlags) read(c *cobra.Command) (level slog.Level, overrides []string, err error) {
+	if level, err = parseLevel(c, *f.level); err != nil {
+		return 0, nil, err
+	}
+	if overrides = f.overrides; f.listen != "" {
+		overrides = append(overrides, "listeners="+f.listen)
+	}
+	return level, overrides, RefuseSecrets(c, f.overrides, "write it into the file of --config")
+}
 
 // readServiceProperties reads the file of a service, if there is one, and then variables and overrides. Keys may have the prefix
 // that they need in a node's file. example is an override for an error to show.

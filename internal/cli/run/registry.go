@@ -41,30 +41,20 @@ If the brokers require a login, so does the registry, and the cluster's ACLs dec
   klamm registry serve --config schema-registry.properties     # Confluent's file
   klamm registry serve -b localhost:9092 --listen http://localhost:8082`,
 	}
-	f := c.Flags()
-	file := f.String("config", "", "properties of the registry, as in Confluent's schema-registry.properties")
-	listen := f.String("listen", "", "URLs to listen on (default "+registry.DefaultURL+")")
-	overrides := f.StringArray("override", nil, "property that overrides the file, as key=value (repeatable)")
-	insecure := f.Bool("insecure-listen", false, "allow a registry without logins that other machines can reach")
-	level := levelFlag(c)
+	flags := addServeFlags(c, "properties of the registry, as in Confluent's schema-registry.properties",
+		"URLs to listen on (default "+registry.DefaultURL+")")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		lvl, err := parseLevel(c, *level)
+		lvl, overrides, err := flags.read(c)
 		if err != nil {
 			return err
 		}
-		if err := RefuseSecrets(c, *overrides, "write it into the file of --config"); err != nil {
-			return err
-		}
-		if *listen != "" {
-			*overrides = append(*overrides, "listeners="+*listen)
-		}
-		o, err := readRegistryOptions(*file, a.Environ, *overrides)
+		o, err := readRegistryOptions(flags.file, a.Environ, overrides)
 		if err != nil {
 			return &failure.Error{
 				Code: failure.CodeConfig, What: "the configuration of the registry is invalid", Why: err.Error(), Try: "klamm registry serve --help",
 			}
 		}
-		o.HTTP.Insecure = *insecure
+		o.HTTP.Insecure = flags.insecure
 		env, err := serviceEnv(a, c, o.Client, lvl)
 		if err != nil {
 			return err

@@ -26,30 +26,20 @@ If the brokers require a login, so does the server, and the cluster's ACLs decid
   klamm sql serve --config ksql-server.properties              # ksqlDB's file
   klamm sql serve -b localhost:9092 --listen http://localhost:8089`,
 	}
-	f := c.Flags()
-	file := f.String("config", "", "properties of the server, as in ksqlDB's ksql-server.properties")
-	listen := f.String("listen", "", "URLs of the REST API (default "+sql.DefaultURL+")")
-	overrides := f.StringArray("override", nil, "property that overrides the file, as key=value (repeatable)")
-	insecure := f.Bool("insecure-listen", false, "allow a server without logins that other machines can reach")
-	level := levelFlag(c)
+	flags := addServeFlags(c, "properties of the server, as in ksqlDB's ksql-server.properties",
+		"URLs of the REST API (default "+sql.DefaultURL+")")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		lvl, err := parseLevel(c, *level)
+		lvl, overrides, err := flags.read(c)
 		if err != nil {
 			return err
 		}
-		if err := RefuseSecrets(c, *overrides, "write it into the file of --config"); err != nil {
-			return err
-		}
-		if *listen != "" {
-			*overrides = append(*overrides, "listeners="+*listen)
-		}
-		o, err := readSQLOptions(*file, a.Environ, *overrides)
+		o, err := readSQLOptions(flags.file, a.Environ, overrides)
 		if err != nil {
 			return &failure.Error{
 				Code: failure.CodeConfig, What: "the configuration of the SQL server is invalid", Why: err.Error(), Try: "klamm sql serve --help",
 			}
 		}
-		o.HTTP.Insecure = *insecure
+		o.HTTP.Insecure = flags.insecure
 		env, err := serviceEnv(a, c, o.Client, lvl)
 		if err != nil {
 			return err
