@@ -51,7 +51,7 @@ release: # binaries, packages, an image, a Helm chart, an SBOM and checksums, in
 long: crash race
 	interop/install
 	ROUNDS=300 interop/run kill9
-	interop/run streams sql-crashes connect connect-systems connect-transforms jdbc debezium storage sql sql-duckdb
+	interop/run streams sql-crashes connect connect-systems connect-transforms jdbc debezium storage sql sql-duckdb sql-postgres
 	BROKER=kafka interop/run connect
 	EVENTS=1000000 interop/streams-differential/suite
 	$(MAKE) fuzz FUZZTIME=40s

@@ -1,0 +1,125 @@
+"""Checks psql, psycopg and SQLAlchemy. The PG variables of the environment name the server."""
+import datetime
+import decimal
+import os
+import pty
+import signal
+import subprocess
+import threading
+
+import psycopg
+import sqlalchemy
+
+EARLIEST = "SET 'auto.offset.reset'='earliest'"
+PUSH = "SELECT id FROM pgorders WHERE id > 998 EMIT CHANGES"
+
+
+def check(test):
+    try:
+        test()
+        print("ok", test.__name__, flush=True)
+    except (AssertionError, OSError, psycopg.Error, sqlalchemy.exc.SQLAlchemyError, subprocess.SubprocessError) as e:
+        print(f"FAIL {test.__name__}: {e!r}", flush=True)
+
+
+def same(got, want):
+    assert got == want, f"got {got!r}, want {want!r}"
+
+
+def psql(*args):
+    done = subprocess.run(["psql", "-XAt", *args], check=False, capture_output=True, text=True, timeout=120)
+    return done.stdout + done.stderr
+
+
+@check
+def psql_query():
+    same(psql("-c", "SELECT region, count(*) FROM pgorders GROUP BY region"), "eu|1000\n")
+    same(psql("-v", "FETCH_COUNT=7", "-c", "SELECT id FROM pgorders"), "".join(f"{i}\n" for i in range(1, 1001)))
+    same(psql("-c", r"\copy (SELECT * FROM pgorders LIMIT 1) to stdout with csv header"), "id,region\n1,eu\n")
+
+
+@check
+def psql_error_has_a_caret():
+    out = psql("-c", "SELECT regoin FROM pgorders")
+    assert out.endswith("LINE 1: SELECT regoin FROM pgorders\n               ^\n"), out
+
+
+@check
+def psql_catalog():
+    same(psql("-c", r"\dt pg*"), "public|pgorders|table|ann\npublic|pgvalues|table|ann\n")
+    for command in (r"\dt", r"\d", r"\dt+"):
+        assert "public|pgorders|table|ann" in psql("-c", command), command
+    same(psql("-c", r"\d pgorders"), "id|bigint|||\nregion|text|||\n")
+    assert psql("-c", r"\d+ public.pgorders").startswith("id|bigint|||")
+    assert "n|numeric(30,2)|||\n" in psql("-c", r"\d pgvalues")
+    assert "Did not find" in psql("-c", r"\d nothing")
+    same(psql("-c", r"\dn"), "public|ann\n")
+    assert psql("-c", r"\l").startswith("shop|ann|UTF8")
+
+
+@check
+def psql_push_query_and_ctrl_c():
+    screen, terminal = pty.openpty()  # psql prints to a pipe only when its buffer is full
+    command = ["psql", "-Xq", "-c", EARLIEST, "-c", f"COPY ({PUSH}) TO STDOUT"]
+    with subprocess.Popen(command, stdout=terminal, stderr=subprocess.PIPE, text=True) as p, os.fdopen(screen) as lines:
+        os.close(terminal)
+        got = [lines.readline(), lines.readline()]
+        p.send_signal(signal.SIGINT)
+        assert "the statement was canceled" in p.communicate()[1]
+    same(got, ["999\n", "1000\n"])
+
+
+@check
+def psycopg_values():
+    at = datetime.datetime(2026, 12, 31, 23, 59, 1, 500000, datetime.UTC)
+    row = ("py'", True, -1, 2**53 + 1, 0.25, decimal.Decimal("1234567890123456789012.50"), b"\0\xff", at.date(), at.time(), at, [1, None])
+    with psycopg.connect() as c:
+        for style in ("%s", "%t", "%b"):
+            same(c.execute(f"INSERT INTO pgvalues VALUES ({', '.join([style] * len(row))}, MAP('x' := 1))", row).rowcount, 1)
+        for binary in (False, True):
+            same(c.execute("SELECT * FROM pgvalues WHERE k = %s AND ts = %s", [row[0], at], binary=binary).fetchall(), [(*row, {"x": 1})] * 3)
+
+
+@check
+def psycopg_prepares_and_recovers():
+    with psycopg.connect() as c:
+        for i in range(1, 9):
+            same(c.execute("SELECT id FROM pgorders WHERE id >= %s AND region = %s LIMIT %s", [i, "eu", 1]).fetchall(), [(i,)])
+        try:
+            c.execute("SELECT nothing FROM pgorders")
+            raise AssertionError("no error")
+        except psycopg.errors.SyntaxError:
+            c.rollback()
+        c.cursor().executemany("INSERT INTO pgvalues (k, i) VALUES (%s, %s)", [("many", 1), ("many", None)])
+        same(c.execute("SELECT i FROM pgvalues WHERE k = 'many'").fetchall(), [(1,), (None,)])
+
+
+@check
+def psycopg_named_cursor():
+    with psycopg.connect() as c, c.cursor("pages") as cursor:
+        cursor.execute("SELECT id FROM pgorders WHERE id > %s", [100])
+        same(cursor.fetchmany(2), [(101,), (102,)])
+        same(len(list(cursor)), 898)
+
+
+@check
+def psycopg_push_query_and_cancel():
+    with psycopg.connect(autocommit=True) as c:
+        c.execute(EARLIEST)
+        got = []
+        try:
+            for (n,) in c.cursor().stream(PUSH):
+                got.append(n)
+                if n == 1000:
+                    threading.Thread(target=c.cancel_safe).start()
+        except psycopg.errors.QueryCanceled:
+            got.append("canceled")
+        same(got, [999, 1000, "canceled"])
+        same(c.execute("SELECT 1").fetchone(), (1,))
+
+
+@check
+def sqlalchemy_query():
+    orders = sqlalchemy.table("pgorders", sqlalchemy.column("id"))
+    with sqlalchemy.create_engine("postgresql+psycopg://").connect() as c:
+        same(c.execute(sqlalchemy.select(orders).where(orders.c.id > 999)).all(), [(1000,)])
