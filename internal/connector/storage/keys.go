@@ -51,7 +51,7 @@ func commonKeys() []connect.Key {
 			Doc: "NONE starts new files at each change of the schema. BACKWARD and FULL add older records to files of a newer schema."},
 		{Name: "behavior.on.null.values", Default: "fail", Values: []string{"fail", "ignore"}, Doc: "Whether a tombstone is a bad record."},
 		{Name: "avro.codec", Default: "null", Values: []string{"null", "deflate", "snappy", "zstandard"}, Doc: "How Avro is compressed."},
-		{Name: "parquet.codec", Default: "snappy", Values: []string{"none", "snappy", "gzip", "brotli", "lz4", "zstd"},
+		{Name: "parquet.codec", Default: "snappy", Values: []string{"none", "snappy", "gzip", "lz4", "zstd"},
 			Doc: "How Parquet is compressed."},
 		{Name: "json.decimal.format", Default: "BASE64", Values: []string{"BASE64", "NUMERIC"}, Doc: "How JSON holds decimals."},
 		{Name: "format.bytearray.extension", Default: ".bin", Validate: checkNamePart, Doc: "The extension of ByteArrayFormat's files."},

@@ -104,7 +104,7 @@ func TestParquetHoldsLogicalTypesWithEveryCodec(t *testing.T) {
 	for i := range values {
 		values[i] = value
 	}
-	for _, codec := range []string{"none", "snappy", "gzip", "brotli", "lz4", "zstd"} {
+	for _, codec := range []string{"none", "snappy", "gzip", "lz4", "zstd"} {
 		got := cells(t, mustEncode(t, format.Parquet{Codec: codec}, s, values...))
 		if len(got) != len(values) || got[299] != "fffffe/0/0 -1/0/0 1500/0/0 -3/0/0" {
 			t.Errorf("%s: got %d rows, such as %s", codec, len(got), got[0])
@@ -160,5 +160,30 @@ func TestWhatAFormatCannotHoldIsNamed(t *testing.T) {
 		if _, err := encode(c.format, c.schema, c.value); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%T: got %v, want %q", c.format, err, c.want)
 		}
+	}
+}
+
+func TestParquetKeepsRowsWholeAcrossPagesAndStatesItsBounds(t *testing.T) {
+	list := &connect.Schema{Type: connect.TypeArray, Value: &connect.Schema{Type: connect.TypeString, Optional: true}}
+	s := structOf("n", &connect.Schema{Type: connect.TypeInt64}, "odd", &connect.Schema{Type: connect.TypeBoolean}, "texts", list)
+	var rows []any
+	var want []string
+	for n := int64(-5); n < 3000; n++ {
+		text := strings.Repeat(fmt.Sprint(n), 200)
+		rows = append(rows, row(s, n, n%2 != 0, []any{text, nil}))
+		want = append(want, fmt.Sprintf("%d/0/0 %v/0/0 %s/0/2 <null>/1/1", n, n%2 != 0, text))
+	}
+	file := mustEncode(t, format.Parquet{Codec: "lz4"}, s, rows...)
+	if got := cells(t, file); strings.Join(got, "\n") != strings.Join(want, "\n") {
+		t.Errorf("got %d rows, starting with %.100s", len(got), got[0])
+	}
+	opened, err := parquet.OpenFile(file, file.Size())
+	if err != nil {
+		t.Fatal(err)
+	}
+	chunks := opened.RowGroups()[0].ColumnChunks()
+	lowest, highest, ok := chunks[0].(*parquet.FileColumnChunk).Bounds()
+	if nulls := chunks[2].(*parquet.FileColumnChunk).NullCount(); !ok || lowest.Int64() != -5 || highest.Int64() != 2999 || nulls != 3005 {
+		t.Errorf("the numbers are from %v to %v, and %d texts are null", lowest, highest, nulls)
 	}
 }

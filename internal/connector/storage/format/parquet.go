@@ -4,28 +4,22 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
+	"math"
 	"slices"
-
-	"github.com/parquet-go/parquet-go"
-	"github.com/parquet-go/parquet-go/compress"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/connect/connectvalue"
 )
 
-// rowsPerWrite is how many rows the library gets at once.
-const rowsPerWrite = 256
-
 // Parquet writes Parquet files.
 type Parquet struct {
-	// Codec is none, snappy, gzip, brotli, lz4 or zstd.
+	// Codec is none, snappy, gzip, lz4 or zstd.
 	Codec string
 }
 
 // Extension implements Format. It names the codec as Hadoop's writers do.
 func (p Parquet) Extension() string {
-	return map[string]string{"snappy": ".snappy", "gzip": ".gz", "brotli": ".br", "lz4": ".lz4raw", "zstd": ".zstd"}[p.Codec] + ".parquet"
+	return map[string]string{"snappy": ".snappy", "gzip": ".gz", "lz4": ".lz4raw", "zstd": ".zstd"}[p.Codec] + ".parquet"
 }
 
 // Encoder implements Format.
@@ -36,25 +30,21 @@ func (p Parquet) Encoder(s *connect.Schema) (Encoder, error) {
 	if s.Type != connect.TypeStruct {
 		return nil, fmt.Errorf("a Parquet file needs structs, and the value is a %s; wrap it with the transform HoistField", s.Type)
 	}
-	e := &parquetEncoder{codec: map[string]compress.Codec{
-		"none": &parquet.Uncompressed, "snappy": &parquet.Snappy, "gzip": &parquet.Gzip,
-		"brotli": &parquet.Brotli, "lz4": &parquet.Lz4Raw, "zstd": &parquet.Zstd,
-	}[p.Codec]}
-	root, err := e.newColumn(required(s), 0)
-	if err != nil {
+	e := &parquetEncoder{codec: p.Codec}
+	var err error
+	if e.root, err = e.newColumn(required(s), nil, levels{}); err != nil {
 		return nil, err
 	}
-	e.root, e.schema = root, parquet.NewSchema("record", root.node)
 	return e, nil
 }
 
 // parquetEncoder splits values into columns as Parquet's specification describes under "Nested Encoding". A row is a series of
 // cells: the leaf's number, the repetition level, the definition level, the size plus one or 0 for null, and the bytes.
 type parquetEncoder struct {
-	root   *column
-	schema *parquet.Schema
-	kinds  []parquet.Kind // of the leaves
-	codec  compress.Codec
+	root     *column
+	leaves   []*column
+	elements []thrift // the schema, depth first
+	codec    string
 }
 
 // levels says where a cell belongs in its row.
@@ -148,14 +138,14 @@ func (c *column) padDecimal(d connect.Decimal, digits []byte) ([]byte, error) {
 		return nil, fmt.Errorf("the decimal has more digits than its column; raise the schema's parameter %s", precisionParameter)
 	}
 	sign := []byte{byte(int8(digits[0]) >> 7)}
-	return append(slices.Repeat(sign, c.node.Type().Length()-len(digits)), digits...), nil
+	return append(slices.Repeat(sign, c.decimalBytes()-len(digits)), digits...), nil
 }
 
 func appendCellHeader(dst []byte, leaf int, at levels) []byte {
 	return append(binary.AppendUvarint(dst, uint64(leaf)), at.repetition, at.definition)
 }
 
-// plainBytes returns a value as parquet.Kind.Value reads it. It may use scratch.
+// plainBytes returns a value in the plain encoding, without a length, and a boolean as a byte. It may use scratch.
 func plainBytes(scratch []byte, value any) []byte {
 	switch v := value.(type) {
 	case []byte:
@@ -163,50 +153,17 @@ func plainBytes(scratch []byte, value any) []byte {
 	case string:
 		return append(scratch, v...)
 	case bool:
-		return parquet.BooleanValue(v).AppendBytes(scratch)
+		if v {
+			return append(scratch, 1)
+		}
+		return append(scratch, 0)
 	case float32:
-		return parquet.FloatValue(v).AppendBytes(scratch)
+		return binary.LittleEndian.AppendUint32(scratch, math.Float32bits(v))
 	case float64:
-		return parquet.DoubleValue(v).AppendBytes(scratch)
+		return binary.LittleEndian.AppendUint64(scratch, math.Float64bits(v))
 	case int64:
-		return parquet.Int64Value(v).AppendBytes(scratch)
+		return binary.LittleEndian.AppendUint64(scratch, uint64(v))
 	}
 	n, _ := connectvalue.Int(value)
-	return parquet.Int32Value(int32(n)).AppendBytes(scratch)
-}
-
-func (e *parquetEncoder) WriteFile(w io.Writer, rows Rows) error {
-	// Every reader knows pages of version 1 and the plain encoding.
-	file := parquet.NewWriter(w, e.schema, parquet.Compression(e.codec), parquet.DataPageVersion(1),
-		parquet.DefaultEncoding(&parquet.Plain))
-	batch, count := make([]parquet.Row, rowsPerWrite), 0
-	for row := range rows.all() {
-		batch[count] = e.readCells(batch[count][:0], row)
-		if count++; count < len(batch) {
-			continue
-		}
-		if _, err := file.WriteRows(batch); err != nil {
-			return err
-		}
-		count = 0
-	}
-	_, err := file.WriteRows(batch[:count])
-	return errors.Join(err, file.Close())
-}
-
-// readCells appends the cells of a row, ordered by their leaves.
-func (e *parquetEncoder) readCells(cells parquet.Row, row []byte) parquet.Row {
-	for len(row) > 0 {
-		leaf, n := binary.Uvarint(row)
-		repetition, definition := row[n], row[n+1]
-		size, m := binary.Uvarint(row[n+2:])
-		row = row[n+2+m:]
-		var cell parquet.Value
-		if size > 0 {
-			cell, row = e.kinds[leaf].Value(row[:size-1]), row[size-1:]
-		}
-		cells = append(cells, cell.Level(int(repetition), int(definition), int(leaf)))
-	}
-	slices.SortStableFunc(cells, func(a, b parquet.Value) int { return a.Column() - b.Column() })
-	return cells
+	return binary.LittleEndian.AppendUint32(scratch, uint32(n))
 }
