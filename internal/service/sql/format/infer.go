@@ -161,11 +161,13 @@ func inferNumbers(found []*jsontree.Value) types.Type {
 func inferObjects(found []*jsontree.Value, isRow bool) types.Type {
 	var names []string
 	members := map[string][]*jsontree.Value{}
+	fieldNames := fieldNamesOf(found)
 	for _, member := range itemsOf(found) {
-		if members[member.Key] == nil && member.Key != "" {
-			names = append(names, member.Key)
+		name := cmp.Or(fieldNames[strings.ToUpper(member.Key)], member.Key)
+		if members[name] == nil && name != "" {
+			names = append(names, name)
 		}
-		members[member.Key] = append(members[member.Key], member)
+		members[name] = append(members[name], member)
 	}
 	if !isRow && (len(names) == 0 || len(names) > maxInferredFields) {
 		return types.MapOf(types.Of(types.KindString), inferJSON(itemsOf(found)))
@@ -175,6 +177,26 @@ func inferObjects(found []*jsontree.Value, isRow bool) types.Type {
 		t.Fields = append(t.Fields, types.Field{Name: name, Type: inferJSON(members[name])})
 	}
 	return t
+}
+
+// fieldNamesOf maps the names of members, in upper case, to their first spelling. Spellings mix because INSERT writes upper case. If one
+// object has two of them, they mean different things, and the name maps to "".
+func fieldNamesOf(objects []*jsontree.Value) map[string]string {
+	names, inObject := map[string]string{}, map[string]string{}
+	for _, object := range objects {
+		clear(inObject)
+		for i := range object.Items {
+			key := object.Items[i].Key
+			upper := strings.ToUpper(key)
+			if other, repeated := inObject[upper]; repeated && other != key {
+				names[upper] = ""
+			} else if _, known := names[upper]; !known {
+				names[upper] = key
+			}
+			inObject[upper] = key
+		}
+	}
+	return names
 }
 
 func itemsOf(found []*jsontree.Value) (items []*jsontree.Value) {

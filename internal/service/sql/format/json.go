@@ -65,6 +65,8 @@ type jsonReader struct {
 	// integer says that a whole number in JSON is the value, or its days or milliseconds.
 	integer bool
 	byName  map[string]int
+	// byUpperName has the fields under their names in upper case.
+	byUpperName map[string]int
 	// recent has the members of the last object, in order. The next one probably has the same.
 	recent []jsonMember
 }
@@ -76,13 +78,14 @@ type jsonMember struct {
 }
 
 func newJSONReader(t *types.Type) *jsonReader {
-	r := &jsonReader{t: t, byName: map[string]int{}}
+	r := &jsonReader{t: t, byName: map[string]int{}, byUpperName: map[string]int{}}
 	r.integer = t.Kind == types.KindInt || t.Kind == types.KindBigInt || t.IsTemporal()
 	if t.Elem != nil {
 		r.elem = newJSONReader(t.Elem)
 	}
 	for i := range t.Fields {
 		r.fields, r.byName[t.Fields[i].Name] = append(r.fields, newJSONReader(&t.Fields[i].Type)), i
+		r.byUpperName[strings.ToUpper(t.Fields[i].Name)] = i
 	}
 	return r
 }
@@ -196,8 +199,12 @@ func (r *jsonReader) member(position int, s *jsonScanner) (m jsonMember) {
 	}
 	name := s.key()
 	if m.field, m.exact = r.byName[string(name)]; !m.exact {
+		others := r.byName
+		if s.strict {
+			others = r.byUpperName
+		}
 		var found bool
-		if m.field, found = r.byName[strings.ToUpper(string(name))]; !found {
+		if m.field, found = others[strings.ToUpper(string(name))]; !found {
 			m.field = -1
 		}
 	}

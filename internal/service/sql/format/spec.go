@@ -74,6 +74,7 @@ type Spec struct {
 	// Nulls is NullsAsOptional, NullsAsWrapper or empty.
 	Nulls string `json:"nulls,omitempty"`
 	// Strict makes a JSON number with a fraction unreadable as an integer. Inferred types need that, since a sample may have had none.
+	// It also lets a member in any case fill a field, whose name is only the first spelling in the sample.
 	Strict bool `json:"strict,omitempty"`
 }
 
