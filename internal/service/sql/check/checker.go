@@ -228,6 +228,9 @@ func (c *Checker) call(e *syntax.Call) (*Expr, error) {
 	f := c.Functions.Lookup(e.Name.Value)
 	if f == nil {
 		advice := syntax.Suggest(e.Name.Value, c.Functions.Names(), "SHOW FUNCTIONS lists them")
+		if e.Name.Value == "NOW" {
+			advice = "UNIX_TIMESTAMP() is the current time in milliseconds, like ROWTIME"
+		}
 		return nil, e.Pos.Errorf("the function %s does not exist; %s", syntax.Shorten(e.Name.Value), advice)
 	}
 	if e.Distinct && (f.Kind != function.KindAggregate || len(e.Args) == 0) {

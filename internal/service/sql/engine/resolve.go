@@ -45,11 +45,11 @@ func (x *execution) declared(name syntax.Name) (*plan.Source, error) {
 		return source, nil
 	}
 	topics, _ := x.Cluster.Topics(x.ctx) // only for the advice
-	advice := "SHOW STREAMS and SHOW TABLES list them"
+	advice := syntax.Suggest(name.Value, x.sourcesOf(topics), "SHOW STREAMS and SHOW TABLES list them")
 	if slices.Contains(topics, name.Spelling) {
 		advice = "declare the topic first, with CREATE STREAM"
 	}
-	return nil, name.Pos.Errorf("there is no stream or table %s; %s", syntax.Spell(name.Value), syntax.Suggest(name.Value, x.sourcesOf(topics), advice))
+	return nil, name.Pos.Errorf("there is no stream or table %s; %s", syntax.Spell(name.Value), advice)
 }
 
 // sourcesOf returns the sorted names of the sources whose topics are among some sorted ones.

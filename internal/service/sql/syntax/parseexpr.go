@@ -72,6 +72,9 @@ func (p *parser) predicate() Expr {
 	first := p.peek()
 	left := p.concatenation()
 	if op := p.acceptOne("=", "<>", "!=", "<", "<=", ">", ">="); op != "" {
+		if op == "=" && p.peek().upper == "=" {
+			p.fail(p.peek().pos, "== is not an operator; compare with a single =")
+		}
 		return p.operation(first, Operator(strings.Replace(op, "!=", "<>", 1)), left, p.concatenation())
 	}
 	is := p.accept("IS")
@@ -182,12 +185,11 @@ func (p *parser) primary() Expr {
 	case p.acceptOne("TRUE", "FALSE") != "":
 		return literal(first.upper == "TRUE", types.KindBoolean)
 	case p.accept("("):
-		if p.peek().upper == "SELECT" {
-			p.fail(p.peek().pos, "subqueries are not supported; create a stream or a table from the inner query")
-		}
 		e := p.expr()
 		p.expect(")")
 		return e
+	case first.upper == "SELECT":
+		p.refuseSubquery()
 	case p.accept("CASE"):
 		return p.caseExpr(first)
 	case p.acceptClause("CAST", "("):
@@ -206,6 +208,8 @@ func (p *parser) primary() Expr {
 		return p.mapExpr(first)
 	case p.accept("STRUCT", "("):
 		return p.structExpr(first)
+	case first.kind == wordToken && !first.isName():
+		p.fail(first.pos, "expected an expression, found the keyword %s; if it is a column, write %s", first.upper, types.Quote(first.text))
 	case !first.isName():
 		p.unexpected("an expression")
 	case p.ahead(1).upper == "(":

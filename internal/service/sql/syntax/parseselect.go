@@ -46,6 +46,9 @@ func (p *parser) query() *Select {
 	if p.accept("OFFSET") {
 		s.Offset = p.primary()
 	}
+	if t := p.peek(); t.upper == "EMIT" && s.Emit == "" {
+		p.fail(t.pos, "EMIT is in the wrong place; put it before LIMIT")
+	}
 	return s
 }
 
@@ -75,10 +78,14 @@ func (p *parser) alias() Name {
 }
 
 func (p *parser) relation() Relation {
-	if t := p.peek(); t.upper == "(" {
-		p.fail(t.pos, "subqueries are not supported; create a stream or a table from the inner query")
+	if p.peek().upper == "(" {
+		p.refuseSubquery()
 	}
 	return Relation{Name: p.topicName("a stream, a table or a topic"), Alias: p.alias()}
+}
+
+func (p *parser) refuseSubquery() {
+	p.fail(p.peek().pos, "subqueries are not supported; create a stream or a table from the inner query")
 }
 
 func (p *parser) joins() (joins []Join) {

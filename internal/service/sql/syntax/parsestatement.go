@@ -46,6 +46,10 @@ func (p *parser) statement() Statement {
 	case "ASSERT":
 		return p.assert()
 	}
+	if first.upper == "UPDATE" || first.upper == "DELETE" {
+		const advice = "in a table, INSERT replaces a row, and a record with a null value deletes it"
+		p.fail(first.pos, "there is no %s, because records never change; %s", first.upper, advice)
+	}
 	p.unexpected("a statement such as SELECT, CREATE or SHOW")
 	return nil
 }
