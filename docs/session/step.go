@@ -77,20 +77,23 @@ func attempt(ctx context.Context, klamm string, lines []string) ([]step, error) 
 	if err := os.Symlink(klamm, filepath.Join(bin, "klamm")); err != nil {
 		return nil, err
 	}
-	client, admin, registry, worker, err := freePorts()
+	ports, err := freePorts(6)
 	if err != nil {
 		return nil, err
 	}
+	client, admin, registry, worker, sql, postgres := ports[0], ports[1], ports[2], ports[3], ports[4], ports[5]
 	t := terminal{
 		dir: dir,
 		env: append(os.Environ(), "PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"), "HOME="+dir, "XDG_RUNTIME_DIR="+dir, "XDG_CONFIG_HOME="+dir,
 			"KLAMM_BROKERS=", "KAFKA_BOOTSTRAP_SERVERS=", "KLAMM_PROFILE=", "NO_COLOR=", "TERM=xterm-256color", "TZ=UTC"),
 		here: strings.NewReplacer("localhost:9092", "localhost:"+client),
 		there: strings.NewReplacer("localhost:"+client, "localhost:9092", "127.0.0.1:"+admin, "127.0.0.1:9644",
-			"localhost:"+registry, "localhost:8081", "localhost:"+worker, "localhost:8083"),
+			"localhost:"+registry, "localhost:8081", "localhost:"+worker, "localhost:8083",
+			"localhost:"+sql, "localhost:8088", "127.0.0.1:"+postgres, "127.0.0.1:5433"),
 	}
 	broker, err := t.start(ctx, lines[0]+" --listen localhost:"+client+" --override admin.listener=127.0.0.1:"+admin+
-		" --override klamm.registry.listeners=http://localhost:"+registry+" --override klamm.connect.listeners=http://localhost:"+worker)
+		" --override klamm.registry.listeners=http://localhost:"+registry+" --override klamm.connect.listeners=http://localhost:"+worker+
+		" --override klamm.sql.listeners=http://localhost:"+sql+" --override klamm.sql.klamm.postgres.listener=127.0.0.1:"+postgres)
 	if err != nil {
 		return nil, err
 	}
@@ -121,9 +124,9 @@ func attempt(ctx context.Context, klamm string, lines []string) ([]step, error) 
 	return steps, nil
 }
 
-// freePorts returns four free ports with as many digits as the default ports, so that
+// freePorts returns n free ports with as many digits as the default ports, so that
 // columns stay aligned. If something else takes them before the broker does, record tries others.
-func freePorts() (client, admin, registry, worker string, err error) {
+func freePorts(n int) ([]string, error) {
 	var free []string
 	for range 1000 {
 		port := fmt.Sprint(1024 + rand.IntN(10000-1024))
@@ -132,11 +135,11 @@ func freePorts() (client, admin, registry, worker string, err error) {
 			continue
 		}
 		defer l.Close() // so that the next is another one
-		if free = append(free, port); len(free) == 4 {
-			return free[0], free[1], free[2], free[3], nil
+		if free = append(free, port); len(free) == n {
+			return free, nil
 		}
 	}
-	return "", "", "", "", errors.New("no port of four digits is free on 127.0.0.1; stop what listens there")
+	return nil, errors.New("no port of four digits is free on 127.0.0.1; stop what listens there")
 }
 
 // terminal is the terminal in which command lines run.
