@@ -39,6 +39,8 @@ public final class FlinkNexmark {
 
     /** The milliseconds of a window's bound. */
     public static final class Millis extends ScalarFunction {
+        private static final long serialVersionUID = 1;
+
         public Long eval(LocalDateTime time) {
             return time.toInstant(ZoneOffset.UTC).toEpochMilli();
         }
@@ -46,6 +48,8 @@ public final class FlinkNexmark {
 
     /** The key of a session, as package streams writes it. */
     public static final class SessionKey extends ScalarFunction {
+        private static final long serialVersionUID = 1;
+
         public byte[] eval(Long key, Long first, Long last) {
             return ByteBuffer.allocate(24).putLong(key).putLong(last).putLong(first).array();
         }

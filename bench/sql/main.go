@@ -14,15 +14,12 @@ import (
 	"log"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/klamm/klamm/bench/internal/contest"
 	"github.com/klamm/klamm/bench/internal/nexmark"
 )
-
-const flinkVersion, connectorVersion = "2.2.1", "5.0.0-2.2"
 
 var (
 	scale     = flag.Float64("scale", 1, "factor for the number of events of each query")
@@ -85,17 +82,11 @@ func compare() error {
 
 // flinkJars returns Flink's class path, and downloads it the first time.
 func flinkJars() (string, error) {
-	cache, err := os.UserCacheDir()
+	cmd := exec.Command("bench/sql/jars")
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
 	if err != nil {
-		return "", err
+		return "", fmt.Errorf("download Flink: %w", err)
 	}
-	dir := filepath.Join(cache, "kafka-jars", "flink-sql-"+flinkVersion)
-	args := []string{dir, "org.apache.flink:flink-connector-kafka:" + connectorVersion, "org.slf4j:slf4j-simple:1.7.36"}
-	for _, part := range []string{"clients", "connector-base", "json", "table-api-java-bridge", "table-planner-loader", "table-runtime"} {
-		args = append(args, "org.apache.flink:flink-"+part+":"+flinkVersion)
-	}
-	if out, err := exec.Command("interop/maven-jars", args...).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("download Flink: %w\n%s", err, out)
-	}
-	return filepath.Join(dir, "*"), nil
+	return strings.TrimSpace(string(out)), nil
 }

@@ -6,6 +6,7 @@ import pty
 import signal
 import subprocess
 import threading
+from collections.abc import Callable
 
 import psycopg
 import sqlalchemy
@@ -14,7 +15,7 @@ EARLIEST = "SET 'auto.offset.reset'='earliest'"
 PUSH = "SELECT id FROM pgorders WHERE id > 998 EMIT CHANGES"
 
 
-def check(test):
+def check(test: Callable[[], None]) -> None:
     try:
         test()
         print("ok", test.__name__, flush=True)
@@ -22,30 +23,30 @@ def check(test):
         print(f"FAIL {test.__name__}: {e!r}", flush=True)
 
 
-def same(got, want):
+def same(got: object, want: object) -> None:
     assert got == want, f"got {got!r}, want {want!r}"
 
 
-def psql(*args):
+def psql(*args: str) -> str:
     done = subprocess.run(["psql", "-XAt", *args], check=False, capture_output=True, text=True, timeout=120)
     return done.stdout + done.stderr
 
 
 @check
-def psql_query():
+def psql_query() -> None:
     same(psql("-c", "SELECT region, count(*) FROM pgorders GROUP BY region"), "eu|1000\n")
     same(psql("-v", "FETCH_COUNT=7", "-c", "SELECT id FROM pgorders"), "".join(f"{i}\n" for i in range(1, 1001)))
     same(psql("-c", r"\copy (SELECT * FROM pgorders LIMIT 1) to stdout with csv header"), "id,region\n1,eu\n")
 
 
 @check
-def psql_error_has_a_caret():
+def psql_error_has_a_caret() -> None:
     out = psql("-c", "SELECT regoin FROM pgorders")
     assert out.endswith("LINE 1: SELECT regoin FROM pgorders\n               ^\n"), out
 
 
 @check
-def psql_catalog():
+def psql_catalog() -> None:
     same(psql("-c", r"\dt pg*"), "public|pgorders|table|ann\npublic|pgvalues|table|ann\n")
     for command in (r"\dt", r"\d", r"\dt+"):
         assert "public|pgorders|table|ann" in psql("-c", command), command
@@ -58,7 +59,7 @@ def psql_catalog():
 
 
 @check
-def psql_push_query_and_ctrl_c():
+def psql_push_query_and_ctrl_c() -> None:
     screen, terminal = pty.openpty()  # psql prints to a pipe only when its buffer is full
     command = ["psql", "-Xq", "-c", EARLIEST, "-c", f"COPY ({PUSH}) TO STDOUT"]
     with subprocess.Popen(command, stdout=terminal, stderr=subprocess.PIPE, text=True) as p, os.fdopen(screen) as lines:
@@ -70,7 +71,7 @@ def psql_push_query_and_ctrl_c():
 
 
 @check
-def psycopg_values():
+def psycopg_values() -> None:
     at = datetime.datetime(2026, 12, 31, 23, 59, 1, 500000, datetime.UTC)
     row = ("py'", True, -1, 2**53 + 1, 0.25, decimal.Decimal("1234567890123456789012.50"), b"\0\xff", at.date(), at.time(), at, [1, None])
     with psycopg.connect() as c:
@@ -81,7 +82,7 @@ def psycopg_values():
 
 
 @check
-def psycopg_prepares_and_recovers():
+def psycopg_prepares_and_recovers() -> None:
     with psycopg.connect() as c:
         for i in range(1, 9):
             same(c.execute("SELECT id FROM pgorders WHERE id >= %s AND region = %s LIMIT %s", [i, "eu", 1]).fetchall(), [(i,)])
@@ -95,7 +96,7 @@ def psycopg_prepares_and_recovers():
 
 
 @check
-def psycopg_named_cursor():
+def psycopg_named_cursor() -> None:
     with psycopg.connect() as c, c.cursor("pages") as cursor:
         cursor.execute("SELECT id FROM pgorders WHERE id > %s", [100])
         same(cursor.fetchmany(2), [(101,), (102,)])
@@ -103,10 +104,10 @@ def psycopg_named_cursor():
 
 
 @check
-def psycopg_push_query_and_cancel():
+def psycopg_push_query_and_cancel() -> None:
     with psycopg.connect(autocommit=True) as c:
         c.execute(EARLIEST)
-        got = []
+        got: list[object] = []
         try:
             for (n,) in c.cursor().stream(PUSH):
                 got.append(n)
@@ -119,7 +120,7 @@ def psycopg_push_query_and_cancel():
 
 
 @check
-def sqlalchemy_query():
+def sqlalchemy_query() -> None:
     orders = sqlalchemy.table("pgorders", sqlalchemy.column("id"))
     with sqlalchemy.create_engine("postgresql+psycopg://").connect() as c:
         same(c.execute(sqlalchemy.select(orders).where(orders.c.id > 999)).all(), [(1000,)])
