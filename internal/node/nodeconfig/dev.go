@@ -36,6 +36,7 @@ func Dev(dir, listen string, overrides []string) (Config, error) {
 		fmt.Sprintf("listeners=%s://%s:%d", l.name, host, l.port),
 		"log.dirs=" + dir,
 		"group.initial.rebalance.delay.ms=0",
+		"group.streams.initial.rebalance.delay.ms=0",
 	}
 	cfg, err := Read(Source{File: "klamm dev", Overrides: append(base, overrides...)})
 	if err != nil {

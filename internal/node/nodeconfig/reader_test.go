@@ -280,6 +280,15 @@ func TestDevIsForThisMachineAlone(t *testing.T) {
 	}
 }
 
+func TestDevStartsGroupsAtOnce(t *testing.T) {
+	cfg, err := Dev("d", "localhost:9092", nil)
+	for _, key := range []string{"group.initial.rebalance.delay.ms", "group.streams.initial.rebalance.delay.ms"} {
+		if err != nil || cfg.Static[key] != "0" {
+			t.Errorf("%s is %q: %v", key, cfg.Static[key], err)
+		}
+	}
+}
+
 func TestAKeyThatIsSetTwiceIsWarnedOf(t *testing.T) {
 	cfg, err := Read(Source{File: "f", Data: []byte("process.roles=broker,controller\nnode.id=1\nlog.dirs=/d\nlisteners=PLAINTEXT://localhost:9092\nnum.partitions=1\nnum.partitions=2\nnode.id=1\n")})
 	if err != nil || cfg.Static["num.partitions"] != "2" || !slices.Equal(cfg.Warnings, []string{"f:6: num.partitions is also set in line 5; the last value wins"}) {
