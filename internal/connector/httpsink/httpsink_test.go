@@ -140,6 +140,21 @@ func TestOnlyStatusesAboutTheRecordRejectIt(t *testing.T) {
 	}
 }
 
+func TestARefusalNamesARemedy(t *testing.T) {
+	for _, c := range []struct {
+		status       int
+		keys, remedy string
+	}{
+		{401, "connection.user=u", "choose a login with auth.type"},
+		{401, "connection.user=u auth.type=BASIC", "check the login"},
+		{404, "", "check the path"},
+	} {
+		if err := newEndpoint(t, c.status).open(t, Confluent{}, c.keys).Put(values("a")...); err == nil || !strings.Contains(err.Error(), c.remedy) {
+			t.Errorf("%d with %q: got %v, want %q", c.status, c.keys, err, c.remedy)
+		}
+	}
+}
+
 func TestListedStatusesAreRetriedAFewTimes(t *testing.T) {
 	task := newEndpoint(t, 409, 409).open(t, Confluent{}, "retry.on.status.codes=409-412 max.retries=1")
 	first, second := task.Put(values("a")...), task.Put(values("a")...)

@@ -3,6 +3,7 @@ package httpsink
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -47,7 +48,7 @@ func check(ctx context.Context, env connect.Env, parse func(connect.Config) (opt
 	defer t.Close()
 	resp, err := t.request(ctx, http.MethodHead, t.expand("klamm-check", "klamm-check"), nil)
 	if err == nil && (resp.Status == http.StatusUnauthorized || resp.Status == http.StatusProxyAuthRequired) {
-		return resp.Err()
+		return t.withRemedy(resp)
 	}
 	return err
 }
@@ -141,7 +142,7 @@ func (t *task) send(ctx context.Context, messages []message) error {
 		t.retries++
 		return connect.Retriable(err)
 	case !t.blamesRecord(resp.Status):
-		return err
+		return t.withRemedy(resp)
 	case len(messages) == 1:
 		t.retries = 0
 		return t.ledger.Reject(first.record, err)
@@ -150,6 +151,23 @@ func (t *task) send(ctx context.Context, messages []message) error {
 		return err
 	}
 	return t.send(ctx, messages[len(messages)/2:])
+}
+
+// withRemedy returns the error of a response that the configuration is to blame for.
+func (t *task) withRemedy(resp *httpclient.Response) error {
+	var remedy string
+	switch resp.Status {
+	case http.StatusUnauthorized, http.StatusForbidden:
+		remedy = "check the login and its rights"
+		if t.oauth == nil && t.header.Get("Authorization") == "" {
+			remedy = "the request had no Authorization header; choose a login with auth.type, or http.authorization.type for Aiven's connector"
+		}
+	case http.StatusNotFound, http.StatusGone, http.StatusMethodNotAllowed:
+		remedy = "check the path in the URL, and the method"
+	default:
+		return resp.Err()
+	}
+	return fmt.Errorf("%w; %s", resp.Err(), remedy)
 }
 
 // blamesRecord reports whether a status is about the records. A wrong login, URL or method would hit all, so none may be skipped.

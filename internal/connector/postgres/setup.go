@@ -42,7 +42,7 @@ func (s *server) planPublication(ctx context.Context) (p publication, err error)
 	if err != nil {
 		return p, err
 	}
-	var tables []string // those of unpublished, quoted
+	var tables []string // the quoted names of the unpublished tables
 	var unpublished []relation
 	for _, r := range all {
 		if s.events.Captures(r.name()) {

@@ -128,7 +128,7 @@ func (w *webHDFS) send(ctx context.Context, method, address string, data []byte)
 	return body, "", nil
 }
 
-// remoteError returns the error in a response. Hadoop answers 403 to most exceptions, including those of outages.
+// remoteError returns the error in a response. Hadoop answers 403 to most exceptions, even during an outage.
 func remoteError(status int, body []byte) error {
 	var response struct {
 		RemoteException struct{ Exception, Message string }
