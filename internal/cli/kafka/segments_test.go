@@ -24,6 +24,14 @@ func segments(t *testing.T, dir string) {
 			t.Fatal(err)
 		}
 	}
+	// Java's recorded output has sizes and checksums, and a new version of a compressor may write other bytes.
+	compressed := func(name string) []byte {
+		b, err := os.ReadFile(filepath.Join("testdata", "compressed", name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return b
+	}
 	codecs := record.NewCodecs(1)
 	const now = 1767225600000
 	batch := func(o record.BuilderOptions, fill func(*record.Builder)) []byte {
@@ -54,9 +62,8 @@ func segments(t *testing.T, dir string) {
 		b.Append(now+5, []byte("no value"), nil)
 		b.Append(now+2, []byte{}, []byte{})
 	}))
-	for i, c := range []string{"gzip", "snappy", "lz4", "zstd"} {
-		codec, _ := record.ParseCodec(c)
-		add(batch(record.BuilderOptions{BaseOffset: int64(3 + 4*i), Codec: codec, Producer: &record.Producer{ID: 7, Epoch: 1, Sequence: int32(4 * i)}, Transactional: true}, several(4)))
+	for _, codec := range []string{"gzip", "snappy", "lz4", "zstd"} {
+		add(compressed(codec + ".batch")) // offsets 3 to 18: several(4) each, in a transaction of producer 7
 	}
 	add(batch(record.BuilderOptions{BaseOffset: 19, Producer: &record.Producer{ID: 7, Epoch: 1, Sequence: -1}, Transactional: true, Control: true}, func(b *record.Builder) { b.AppendEndTxn(now+9, record.ControlCommit, 4) }))
 	add(batch(record.BuilderOptions{BaseOffset: 25, TimestampType: 1, AppendTime: now + 77, DeleteHorizon: 0}, several(2)))
@@ -73,16 +80,15 @@ func segments(t *testing.T, dir string) {
 	write("00000000000000000300.log", append(torn, torn[:40]...))
 	write("00000000000000000300.index", []byte{0, 0, 0, 9, 0, 0, 0, 0})
 
-	gzip, _ := record.ParseCodec("gzip")
 	var old []byte
-	for i, magic := range []int8{0, 1, 1} {
-		src := batch(record.BuilderOptions{BaseOffset: int64(500 + 2*i), Codec: map[bool]record.Codec{true: gzip}[i == 2]}, several(2))
+	for i, magic := range []int8{0, 1} {
+		src := batch(record.BuilderOptions{BaseOffset: int64(500 + 2*i)}, several(2))
 		var err error
 		if old, _, err = record.ConvertDown(old, src, magic, 0, 1<<20, 1<<26, codecs); err != nil {
 			t.Fatal(err)
 		}
 	}
-	write("00000000000000000500.log", old)
+	write("00000000000000000500.log", append(old, compressed("gzip.messages")...))
 
 	write("00000000000000000700.log", batch(record.BuilderOptions{BaseOffset: 700}, func(b *record.Builder) {
 		k := kmsg.OffsetCommitKey{Version: 1, Group: "g", Topic: "orders", Partition: 2}
