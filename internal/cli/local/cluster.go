@@ -173,6 +173,7 @@ func (c *cluster) properties(n member, settings, extra []string) []byte {
 		"log.dirs=" + c.file(n, ""),
 		"admin.listener=" + protocol + "://" + n.Admin,
 		"group.initial.rebalance.delay.ms=0",
+		"group.streams.initial.rebalance.delay.ms=0",
 	}
 	return []byte(strings.Join(slices.Concat(lines, settings, extra), "\n") + "\n")
 }
