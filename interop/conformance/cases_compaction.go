@@ -23,11 +23,7 @@ func keyed(ms int64, options record.BuilderOptions, records ...string) []byte {
 		}
 		b.Append(day()+ms+int64(i), []byte(key), data)
 	}
-	out, err := b.Finish()
-	if err != nil {
-		panic(err)
-	}
-	return append([]byte(nil), out...)
+	return finish(b, options.Codec)
 }
 
 // transact writes a batch in a transaction, and ends that.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/binary"
 	"fmt"
 	"strings"
 	"time"
@@ -237,11 +238,22 @@ func batch(p *record.Producer, codec record.Codec, values ...string) []byte {
 	for i, v := range values {
 		b.Append(now+int64(i), []byte("key"), []byte(v))
 	}
+	return finish(b, codec)
+}
+
+// finish returns a copy of a builder's batch. A gzip header gets the time that it had when the transcripts were recorded, because they
+// hold digests of the compressed bytes, and gzip libraries disagree on how to write "no time".
+func finish(b *record.Builder, codec record.Codec) []byte {
 	out, err := b.Finish()
 	if err != nil {
 		panic(err)
 	}
-	return append([]byte(nil), out...)
+	const recordedTime = 0x886e0900
+	return patched(out, codec == record.Gzip, func(out []byte) {
+		if codec == record.Gzip {
+			binary.LittleEndian.PutUint32(record.Batch(out).Records()[4:], recordedTime)
+		}
+	})
 }
 
 // day is a time of today, the same for both brokers.
