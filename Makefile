@@ -48,7 +48,7 @@ release: # binaries, packages, an image, a Helm chart, an SBOM and checksums, in
 
 # Tests that take too long for .ci/run, about an hour on two cores. Run them before a release and after changes to how data is stored.
 .PHONY: long crash
-long: crash race
+long: crash race cross
 	interop/install
 	ROUNDS=300 interop/run kill9
 	interop/run streams sql-crashes connect connect-systems connect-transforms jdbc debezium storage sql sql-duckdb sql-postgres
