@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/text"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/internal/service/sqlclient"
 )
 
 const (
@@ -100,7 +101,7 @@ func (c *completer) ask(ctx context.Context, statement string) []string {
 		return names
 	}
 	list := nameList{ofColumns: strings.HasPrefix(statement, "SELECT")}
-	if c.backend.execute(ctx, syntax.Split(statement)[0], &list) == nil {
+	if c.backend.Execute(ctx, syntax.Split(statement)[0], &list) == nil {
 		if c.known == nil {
 			c.known = map[string][]string{}
 		}
@@ -122,21 +123,21 @@ type nameList struct {
 	names     []string
 }
 
-func (*nameList) say(string)        {}
-func (*nameList) warn(string)       {}
-func (*nameList) line(string) error { return nil }
-func (*nameList) flush() error      { return nil }
+func (*nameList) Say(string)        {}
+func (*nameList) Warn(string)       {}
+func (*nameList) Line(string) error { return nil }
+func (*nameList) Flush() error      { return nil }
 
-func (l *nameList) begin(columns []column, _ bool) bool {
+func (l *nameList) Begin(columns []sqlclient.Column, _ bool) bool {
 	if l.ofColumns {
 		for _, c := range columns {
-			l.names = append(l.names, c.name)
+			l.names = append(l.names, c.Name)
 		}
 	}
 	return !l.ofColumns
 }
 
-func (l *nameList) row(r row) error {
-	l.names = append(l.names, plain(r.cells[0]))
+func (l *nameList) Row(r sqlclient.Row) error {
+	l.names = append(l.names, sqlclient.Plain(r.Cells[0]))
 	return nil
 }

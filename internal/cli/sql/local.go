@@ -20,6 +20,7 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/internal/service/sqlclient"
 )
 
 // commandReplicas is for a command topic that this process creates. A smaller cluster gets one on each broker.
@@ -57,13 +58,13 @@ func openLocal(a *app.App, c *cobra.Command, serviceID string) (*local, error) {
 	return l, nil
 }
 
-func (l *local) close() {
+func (l *local) Close() {
 	l.stop()
 	l.client.Close()
 }
 
-func (l *local) execute(ctx context.Context, statement syntax.Text, to receiver) error {
-	limited, cancel := limitStatement(ctx, statement, l.client.Timeout)
+func (l *local) Execute(ctx context.Context, statement syntax.Text, to sqlclient.Receiver) error {
+	limited, cancel := sqlclient.Limit(ctx, statement, l.client.Timeout)
 	defer cancel()
 	result, err := l.session.Run(limited, statement)
 	if err != nil {
@@ -74,7 +75,7 @@ func (l *local) execute(ctx context.Context, statement syntax.Text, to receiver)
 	}
 	if status, ok := result.(*engine.Status); ok && status.QueryID != "" && !l.advised {
 		if l.advised = true; !l.hasServer(limited) {
-			to.say("A SQL server has to run this query. If there is none, start one with: klamm sql serve")
+			to.Say("A SQL server has to run this query. If there is none, start one with: klamm sql serve")
 		}
 	}
 	return nil
@@ -92,25 +93,22 @@ func (l *local) hasServer(ctx context.Context) bool {
 }
 
 // deliver passes a result of the engine on.
-func deliver(ctx context.Context, result engine.Result, to receiver) error {
+func deliver(ctx context.Context, result engine.Result, to sqlclient.Receiver) error {
 	switch result := result.(type) {
 	case *engine.Status:
-		for _, warning := range result.Warnings {
-			to.warn(warning)
-		}
-		to.say(result.Message)
+		sqlclient.Report(result, to)
 	case *engine.Query:
 		return runQuery(ctx, result, to)
 	case *engine.Printout:
-		to.begin(nil, true)
-		return result.Run(ctx, to.line)
+		to.Begin(nil, true)
+		return result.Run(ctx, to.Line)
 	case engine.Listing:
 		columns, rows := result.Table()
-		if !to.begin(columnsOf(columns), false) {
+		if !to.Begin(sqlclient.ColumnsOf(columns), false) {
 			return nil
 		}
 		for _, values := range rows {
-			if err := to.row(row{cells: cellsOf(values, columns)}); err != nil {
+			if err := to.Row(sqlclient.Row{Cells: cellsOf(values, columns)}); err != nil {
 				return err
 			}
 		}
@@ -121,12 +119,12 @@ func deliver(ctx context.Context, result engine.Result, to receiver) error {
 // faultInterval is how often a push query repeats the warning about its faults, if there are more.
 const faultInterval = 10 * time.Second
 
-func runQuery(ctx context.Context, q *engine.Query, to receiver) error {
+func runQuery(ctx context.Context, q *engine.Query, to sqlclient.Receiver) error {
 	for _, warning := range q.Warnings {
-		to.warn(warning)
+		to.Warn(warning)
 	}
 	columns := q.Plan.Fields()
-	if !to.begin(columnsOf(columns), q.Plan.Mode == plan.Push) {
+	if !to.Begin(sqlclient.ColumnsOf(columns), q.Plan.Mode == plan.Push) {
 		return nil
 	}
 	var reported string
@@ -134,17 +132,17 @@ func runQuery(ctx context.Context, q *engine.Query, to receiver) error {
 	reportFaults := func() {
 		if faults := q.Faults(); faults != reported {
 			reported, reportedAt = faults, time.Now()
-			to.warn(faults)
+			to.Warn(faults)
 		}
 	}
 	defer reportFaults()
 	_, err := q.Run(ctx, func(c exec.Change) error {
-		return to.row(row{cellsOf(c.Row, columns), c.Deleted})
+		return to.Row(sqlclient.Row{Cells: cellsOf(c.Row, columns), Deleted: c.Deleted})
 	}, func() error {
 		if time.Since(reportedAt) > faultInterval {
 			reportFaults()
 		}
-		return to.flush()
+		return to.Flush()
 	})
 	return err
 }

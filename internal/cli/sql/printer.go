@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/protocol/text"
 	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/internal/service/sqlclient"
 )
 
 // A printer holds this many rows, or bytes of them, to align the columns of a table.
@@ -24,11 +25,11 @@ const maxPadding = 60
 // printer is the receiver that writes the outcome of one statement in an output format.
 type printer struct {
 	*runner
-	columns  []column
+	columns  []sqlclient.Column
 	live     bool
 	warnings []string // which wait for the end of the rows
 
-	batch   []row
+	batch   []sqlclient.Row
 	size    int
 	started bool  // the beginning of the output is written
 	widths  []int // of a table's columns so far
@@ -36,9 +37,9 @@ type printer struct {
 
 func newPrinter(r *runner) *printer { return &printer{runner: r} }
 
-func (p *printer) say(message string) { p.app.Say("%s", message) }
+func (p *printer) Say(message string) { p.app.Say("%s", message) }
 
-func (p *printer) warn(message string) {
+func (p *printer) Warn(message string) {
 	if p.columns != nil && !p.live {
 		p.warnings = append(p.warnings, message)
 		return
@@ -46,36 +47,36 @@ func (p *printer) warn(message string) {
 	p.runner.warn(message)
 }
 
-func (p *printer) begin(columns []column, live bool) bool {
+func (p *printer) Begin(columns []sqlclient.Column, live bool) bool {
 	if p.form.String() == "schema" && columns != nil {
 		for _, c := range columns {
-			fmt.Fprintln(p.app.Out, text.Visible(c.name+"  "+c.typeName))
+			fmt.Fprintln(p.app.Out, text.Visible(c.Name+"  "+c.Type))
 		}
 		return false
 	}
 	if p.columns, p.live = columns, live; live && p.app.Talking() {
-		p.say("Press Ctrl-C to end the query.")
+		p.Say("Press Ctrl-C to end the query.")
 	}
 	return true
 }
 
-func (p *printer) line(line string) error {
+func (p *printer) Line(line string) error {
 	_, err := fmt.Fprintln(p.app.Out, text.Visible(line))
 	return err
 }
 
-func (p *printer) row(r row) error {
+func (p *printer) Row(r sqlclient.Row) error {
 	p.batch = append(p.batch, r)
-	for _, cell := range r.cells {
+	for _, cell := range r.Cells {
 		p.size += len(cell)
 	}
 	if len(p.batch) < batchRows && p.size < batchBytes {
 		return nil
 	}
-	return p.flush()
+	return p.Flush()
 }
 
-func (p *printer) flush() error {
+func (p *printer) Flush() error {
 	if len(p.batch) == 0 {
 		return nil
 	}
@@ -93,7 +94,7 @@ func (p *printer) end(complete bool) (err error) {
 	case p.columns == nil:
 		return nil
 	case !complete:
-		return p.flush()
+		return p.Flush()
 	case !p.started && len(p.batch) == 0 && (form == "json" || form == "yaml"):
 		_, err = io.WriteString(p.app.Out, "[]\n")
 	case !p.started && p.form.Human():
@@ -117,7 +118,7 @@ func (p *printer) writeBatch() error {
 	case "table", "wide":
 		p.align(&out)
 	case "csv":
-		for _, cells := range p.lines(func(cell json.RawMessage, _ bool) string { return plain(cell) }) {
+		for _, cells := range p.lines(func(cell json.RawMessage, _ bool) string { return sqlclient.Plain(cell) }) {
 			for i := range cells {
 				cells[i] = text.EscapeFormula(cells[i])
 			}
@@ -125,7 +126,7 @@ func (p *printer) writeBatch() error {
 		}
 	case "name":
 		for _, r := range p.batch {
-			out.WriteString(text.Visible(plain(r.cells[0])) + "\n")
+			out.WriteString(text.Visible(sqlclient.Plain(r.Cells[0])) + "\n")
 		}
 	case "jsonl":
 		for _, object := range p.objects() {
@@ -178,14 +179,14 @@ func (p *printer) lines(show func(cell json.RawMessage, deleted bool) string) (l
 	if !p.started {
 		names := make([]string, len(p.columns))
 		for i, c := range p.columns {
-			names[i] = c.name
+			names[i] = c.Name
 		}
 		lines = append(lines, names)
 	}
 	for _, r := range p.batch {
-		cells := make([]string, len(r.cells))
-		for i, cell := range r.cells {
-			cells[i] = show(cell, r.deleted)
+		cells := make([]string, len(r.Cells))
+		for i, cell := range r.Cells {
+			cells[i] = show(cell, r.Deleted)
 		}
 		lines = append(lines, cells)
 	}
@@ -197,14 +198,14 @@ func (p *printer) objects() []json.RawMessage {
 	objects, name := make([]json.RawMessage, len(p.batch)), types.Of(types.KindString)
 	for n, r := range p.batch {
 		object := []byte{'{'}
-		for i, cell := range r.cells {
+		for i, cell := range r.Cells {
 			if i > 0 {
 				object = append(object, ',')
 			}
-			object = types.TimesAsText.Append(object, p.columns[i].name, &name)
+			object = types.TimesAsText.Append(object, p.columns[i].Name, &name)
 			object = append(append(object, ':'), cell...)
 		}
-		if r.deleted {
+		if r.Deleted {
 			object = append(object, `,"@tombstone":true`...)
 		}
 		objects[n] = append(object, '}')
@@ -215,17 +216,9 @@ func (p *printer) objects() []json.RawMessage {
 func tableCell(cell json.RawMessage, deleted bool) string {
 	switch {
 	case string(cell) != "null":
-		return plain(cell)
+		return sqlclient.Plain(cell)
 	case deleted:
 		return "<TOMBSTONE>"
 	}
 	return "NULL"
-}
-
-// plain returns a string without its quotes, "" for null, and other values as they are.
-func plain(cell json.RawMessage) (s string) {
-	if (cell[0] == '"' || cell[0] == 'n') && json.Unmarshal(cell, &s) == nil {
-		return s
-	}
-	return string(cell)
 }

@@ -3,20 +3,17 @@ package sql
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
 	"strings"
-	"time"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/protocol/text"
 	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
-	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/internal/service/sqlclient"
 )
 
 // maxScriptDepth limits how deeply RUN SCRIPT nests.
@@ -24,34 +21,8 @@ const maxScriptDepth = 16
 
 // backend carries out statements, in this process or on a server.
 type backend interface {
-	execute(ctx context.Context, statement syntax.Text, to receiver) error
-	close()
-}
-
-// receiver gets the outcome of a statement.
-type receiver interface {
-	say(message string)
-	warn(message string)
-	// begin comes before the rows, and reports whether they are wanted. live says that they keep coming.
-	begin(columns []column, live bool) (wanted bool)
-	row(r row) error
-	// line takes a line of PRINT.
-	line(text string) error
-	// flush says that there are no more rows for the moment.
-	flush() error
-}
-
-// column is a column of a result.
-type column struct{ name, typeName string }
-
-func columnsOf(fields []types.Field) []column {
-	return client.Map(fields, func(f types.Field) column { return column{f.Name, f.Type.String()} })
-}
-
-// row is a row of a result.
-type row struct {
-	cells   []json.RawMessage
-	deleted bool
+	Execute(ctx context.Context, statement syntax.Text, to sqlclient.Receiver) error
+	Close()
 }
 
 // script is a text with statements.
@@ -110,7 +81,7 @@ func (r *runner) runStatement(ctx context.Context, s script, statement syntax.Te
 		inner.depth = s.depth + 1
 		return r.run(ctx, inner)
 	}
-	if profile := r.app.Protected(); profile != "" && firstWord(statement) == "DROP" && deleteTopic.MatchString(statement.SQL) {
+	if profile := r.app.Protected(); profile != "" && sqlclient.FirstWord(statement) == "DROP" && deleteTopic.MatchString(statement.SQL) {
 		return &failure.Error{
 			Code: failure.CodeRefused, What: "nothing was deleted", Why: "profile " + profile + " is protected",
 			Try: "DROP without DELETE TOPIC, and then klamm topic delete",
@@ -119,7 +90,7 @@ func (r *runner) runStatement(ctx context.Context, s script, statement syntax.Te
 	ctx, cancel := r.app.Limit(ctx)
 	defer cancel()
 	p := newPrinter(r)
-	err := r.backend.execute(ctx, statement, p)
+	err := r.backend.Execute(ctx, statement, p)
 	if p.live && ctx.Err() != nil {
 		err = nil // that is how a push query ends
 	}
@@ -127,20 +98,6 @@ func (r *runner) runStatement(ctx context.Context, s script, statement syntax.Te
 }
 
 var deleteTopic = regexp.MustCompile(`(?is)\bDELETE\b.*\bTOPIC$`)
-
-var leadingWord = regexp.MustCompile(`^\w*`)
-
-func firstWord(statement syntax.Text) string {
-	return strings.ToUpper(leadingWord.FindString(statement.SQL))
-}
-
-// limitStatement limits the time of a statement, unless it has a timeout of its own.
-func limitStatement(ctx context.Context, statement syntax.Text, timeout time.Duration) (context.Context, context.CancelFunc) {
-	if firstWord(statement) == "ASSERT" {
-		return context.WithCancel(ctx)
-	}
-	return context.WithTimeout(ctx, timeout)
-}
 
 // report prints the error of a statement with its place, and returns one that only has the exit code.
 func (r *runner) report(s script, statement syntax.Text, err error) error {

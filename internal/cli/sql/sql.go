@@ -4,6 +4,7 @@ package sql
 import (
 	"cmp"
 	"context"
+	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,7 +13,9 @@ import (
 	"github.com/klamm/klamm/internal/cli/run"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/protocol/text"
+	service "github.com/klamm/klamm/internal/service/sql"
 	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/service/sqlclient"
 )
 
 // maxScriptBytes limits a file of statements.
@@ -66,7 +69,7 @@ With --server, a server runs everything, and you need no rights on its command t
 		if err != nil {
 			return err
 		}
-		defer r.backend.close()
+		defer r.backend.Close()
 		if interactive {
 			return runShell(c.Context(), r)
 		}
@@ -74,6 +77,17 @@ With --server, a server runs everything, and you need no rights on its command t
 	}
 	c.AddCommand(run.SQLServe(a), test(a))
 	return c
+}
+
+func openRemote(a *app.App, c *cobra.Command, server string) (*sqlclient.Client, error) {
+	if u, err := url.Parse(server); err != nil || u.Host == "" || u.User != nil || !strings.HasPrefix(u.Scheme, "http") {
+		return nil, app.Usage(c, "the server's URL must look like %s, without a login; the cluster's login is used", service.DefaultURL)
+	}
+	web, err := a.ServiceClient()
+	if err != nil {
+		return nil, err
+	}
+	return sqlclient.New(server, web, a.Timeout()), nil
 }
 
 func chooseScript(c *cobra.Command, a *app.App, args []string, file string) (script, error) {

@@ -121,6 +121,7 @@ var allowed = map[string][]string{
 	"service/sql": {"access", "auth", "catalog", "client", "engine", "exec", "format", "pgwire", "plan", "rest", "service", "settings",
 		"statelog", "supervisor"},
 	"service/sql/sqltest": {"catalog", "client", "engine", "exec", "format", "plan", "schema", "settings", "syntax", "types"},
+	"service/sqlclient":   {"catalog", "client", "engine", "syntax", "types"},
 
 	"connector":          {"file", "httpsink", "jdbc", "mqtt", "mysql", "postgres", "rabbitmq", "search", "storage"},
 	"connector/database": {},
@@ -142,7 +143,7 @@ var allowed = map[string][]string{
 	"cli": {"client", "acl", "auth", "jaas", "keystore", "properties", "node", "nodeconfig", "admin", "version", "config", "record",
 		"commitlog", "disk", "sasl", "scram", "schema", "service", "registry", "validation",
 		"sql", "connect", "connector", "herder", "rest", "spec", "store", "task",
-		"catalog", "engine", "exec", "format", "plan", "sqltest", "syntax", "types"},
+		"catalog", "engine", "exec", "format", "plan", "sqlclient", "sqltest", "syntax", "types"},
 }
 
 // embedding lists the packages under internal that the module's root package may import.

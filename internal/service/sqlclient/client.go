@@ -1,4 +1,6 @@
-package sql
+// Package sqlclient sends statements to the REST API of a SQL server, for the command line and the console. It is not part of
+// package client because it shares the parser and the types with the server.
+package sqlclient
 
 import (
 	"bytes"
@@ -9,18 +11,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
-
-	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/protocol/text"
-	service "github.com/klamm/klamm/internal/service/sql"
 	"github.com/klamm/klamm/internal/service/sql/catalog"
 	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
@@ -30,8 +27,8 @@ import (
 // maxAnswerBytes limits the result of a statement, and each row of a query.
 const maxAnswerBytes = 256 << 20
 
-// remote is the backend that sends statements to the REST API of a server.
-type remote struct {
+// Client sends the statements of one user, one at a time. It remembers what SET and DEFINE have changed.
+type Client struct {
 	url     string
 	http    *http.Client
 	timeout time.Duration
@@ -39,32 +36,32 @@ type remote struct {
 	settings *engine.Session
 }
 
-func openRemote(a *app.App, c *cobra.Command, server string) (*remote, error) {
-	if u, err := url.Parse(server); err != nil || u.Host == "" || u.User != nil || !strings.HasPrefix(u.Scheme, "http") {
-		return nil, app.Usage(c, "the server's URL must look like %s, without a login; the cluster's login is used", service.DefaultURL)
-	}
-	web, err := a.ServiceClient()
-	if err != nil {
-		return nil, err
-	}
+// New returns a client of the server at url. web logs in. timeout limits each statement, except queries and ASSERT.
+func New(url string, web *http.Client, timeout time.Duration) *Client {
 	settings := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(nil)
-	return &remote{strings.TrimRight(server, "/"), web, a.Timeout(), settings}, nil
+	return &Client{strings.TrimRight(url, "/"), web, timeout, settings}
 }
 
-func (r *remote) close() { r.http.CloseIdleConnections() }
+// Close closes the idle connections.
+func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-func (r *remote) execute(ctx context.Context, statement syntax.Text, to receiver) (err error) {
-	switch firstWord(statement) {
+// Variables returns what DEFINE has set. The caller must not change it.
+func (c *Client) Variables() map[string]string { return c.settings.Variables }
+
+// Execute carries out a statement. A mistake in it is a *syntax.Error, with its position in the script. A push query runs
+// until ctx ends or to fails.
+func (c *Client) Execute(ctx context.Context, statement syntax.Text, to Receiver) (err error) {
+	switch FirstWord(statement) {
 	case "SET", "UNSET", "DEFINE", "UNDEFINE":
-		result, err := r.settings.Run(ctx, statement)
-		if err != nil {
-			return err
+		result, err := c.settings.Run(ctx, statement)
+		if status, ok := result.(*engine.Status); ok && err == nil {
+			Report(status, to)
 		}
-		return deliver(ctx, result, to)
+		return err
 	case "SELECT", "PRINT":
-		err = r.query(ctx, statement, to)
+		err = c.query(ctx, statement, to)
 	default:
-		err = r.change(ctx, statement, to)
+		err = c.change(ctx, statement, to)
 	}
 	if mistake, ok := errors.AsType[*syntax.Error](err); ok { // the server has counted from the start of the statement
 		if mistake.Pos.Line == 1 {
@@ -91,12 +88,12 @@ type entity struct {
 	Tombstone                []json.RawMessage
 }
 
-func (e *entity) warn(to receiver) {
+func (e *entity) warn(to Receiver) {
 	if e.Warning != "" {
-		to.warn(e.Warning)
+		to.Warn(e.Warning)
 	}
 	for _, warning := range e.Warnings {
-		to.warn(warning.Message)
+		to.Warn(warning.Message)
 	}
 }
 
@@ -121,63 +118,63 @@ func (e *entity) failure() error {
 	return f
 }
 
-func (r *remote) post(ctx context.Context, path string, body map[string]any) (io.ReadCloser, error) {
-	body["sessionVariables"] = r.settings.Variables
+func (c *Client) post(ctx context.Context, path string, body map[string]any) (io.ReadCloser, error) {
+	body["sessionVariables"] = c.settings.Variables
 	sent, _ := json.Marshal(body) // it has only strings
-	q, err := http.NewRequestWithContext(ctx, http.MethodPost, r.url+path, bytes.NewReader(sent))
+	q, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url+path, bytes.NewReader(sent))
 	if err != nil {
 		return nil, err
 	}
 	q.Header.Set("Content-Type", "application/json")
 	q.Header.Set("Klamm-Events", "true")
-	resp, err := r.http.Do(q)
+	resp, err := c.http.Do(q)
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return nil, failure.Wrap(ctx.Err(), "the SQL server at %s did not answer", r.url)
+		return nil, failure.Wrap(ctx.Err(), "the SQL server at %s did not answer", c.url)
 	case err != nil:
 		return nil, &failure.Error{
-			Code: failure.CodeUnreachable, What: "no SQL server answers at " + r.url, Why: err.Error(),
+			Code: failure.CodeUnreachable, What: "no SQL server answers at " + c.url, Why: err.Error(),
 			Try: "klamm dev or klamm sql serve to start one, or the command without --server",
 		}
 	case resp.StatusCode == http.StatusOK:
 		return resp.Body, nil
 	}
 	defer resp.Body.Close()
-	refusal := entity{Message: r.url + " answers with status " + resp.Status}
+	refusal := entity{Message: c.url + " answers with status " + resp.Status}
 	_ = json.NewDecoder(io.LimitReader(resp.Body, maxAnswerBytes)).Decode(&refusal) // the status will do
 	refusal.ErrorCode = resp.StatusCode * 100
 	return nil, refusal.failure()
 }
 
-func (r *remote) garbled(ctx context.Context, err error) error {
-	return cmp.Or(ctx.Err(), fmt.Errorf("the answer of %s is incomplete, or not what a SQL server sends: %v", r.url, err))
+func (c *Client) garbled(ctx context.Context, err error) error {
+	return cmp.Or(ctx.Err(), fmt.Errorf("the answer of %s is incomplete, or not what a SQL server sends: %v", c.url, err))
 }
 
-func (r *remote) change(ctx context.Context, statement syntax.Text, to receiver) error {
-	ctx, cancel := limitStatement(ctx, statement, r.timeout)
+func (c *Client) change(ctx context.Context, statement syntax.Text, to Receiver) error {
+	ctx, cancel := Limit(ctx, statement, c.timeout)
 	defer cancel()
-	body, err := r.post(ctx, "/ksql?table=true", map[string]any{"ksql": statement.SQL + ";", "streamsProperties": r.settings.Overrides})
+	body, err := c.post(ctx, "/ksql?table=true", map[string]any{"ksql": statement.SQL + ";", "streamsProperties": c.settings.Overrides})
 	if err != nil {
 		return err
 	}
 	defer body.Close()
 	var entities []entity
 	if err := json.NewDecoder(io.LimitReader(body, maxAnswerBytes)).Decode(&entities); err != nil {
-		return r.garbled(ctx, err)
+		return c.garbled(ctx, err)
 	}
 	if len(entities) == 0 { // INSERT VALUES
-		to.say("Done.")
+		to.Say("Done.")
 	}
 	for _, e := range entities {
 		if e.warn(to); e.Table == nil {
-			to.say(cmp.Or(e.CommandStatus.Message, e.Message, "The server has sent no table; it may not be Klamm's."))
+			to.Say(cmp.Or(e.CommandStatus.Message, e.Message, "The server has sent no table; it may not be Klamm's."))
 			continue
 		}
-		if !to.begin(columnsOf(e.Table.Columns), false) {
+		if !to.Begin(ColumnsOf(e.Table.Columns), false) {
 			continue
 		}
 		for _, cells := range e.Table.Rows {
-			if err := r.deliverRow(ctx, row{cells: cells}, len(e.Table.Columns), to); err != nil {
+			if err := c.deliverRow(ctx, Row{Cells: cells}, len(e.Table.Columns), to); err != nil {
 				return err
 			}
 		}
@@ -185,28 +182,29 @@ func (r *remote) change(ctx context.Context, statement syntax.Text, to receiver)
 	return nil
 }
 
-func (r *remote) deliverRow(ctx context.Context, got row, width int, to receiver) error {
-	if len(got.cells) != width || width == 0 {
-		return r.garbled(ctx, fmt.Errorf("a row has %d values for %d columns", len(got.cells), width))
+func (c *Client) deliverRow(ctx context.Context, got Row, width int, to Receiver) error {
+	if len(got.Cells) != width || width == 0 {
+		return c.garbled(ctx, fmt.Errorf("a row has %d values for %d columns", len(got.Cells), width))
 	}
-	return to.row(got)
+	return to.Row(got)
 }
 
-func (r *remote) query(ctx context.Context, statement syntax.Text, to receiver) error {
-	body, err := r.post(ctx, "/query-stream", map[string]any{"sql": statement.SQL + ";", "properties": r.settings.Overrides})
+func (c *Client) query(ctx context.Context, statement syntax.Text, to Receiver) error {
+	body, err := c.post(ctx, "/query-stream", map[string]any{"sql": statement.SQL + ";", "properties": c.settings.Overrides})
 	if err != nil {
 		return err
 	}
 	defer body.Close()
-	isPrint, live, width := firstWord(statement) == "PRINT", false, 0
+	isPrint, live, width := FirstWord(statement) == "PRINT", false, 0
 	if isPrint {
-		to.begin(nil, true)
+		to.Begin(nil, true)
 	}
+	var flushErr error
 	lines := text.NewByteLines(idleReader{body, func() error {
 		if live {
-			return to.flush()
+			flushErr = to.Flush()
 		}
-		return nil
+		return flushErr
 	}}, maxAnswerBytes)
 	for {
 		line, err := lines.Next()
@@ -215,27 +213,27 @@ func (r *remote) query(ctx context.Context, statement syntax.Text, to receiver) 
 		switch {
 		case err == io.EOF:
 			return nil
-		case app.ClosedPipe(err):
-			return err
+		case flushErr != nil:
+			return flushErr
 		case err != nil:
-			return r.garbled(ctx, err)
+			return c.garbled(ctx, err)
 		case isPrint && !bytes.HasPrefix(line, []byte("{")):
-			err = to.line(string(line))
+			err = to.Line(string(line))
 		case json.Unmarshal(line, &cells) == nil:
-			err = r.deliverRow(ctx, row{cells: cells}, width, to)
+			err = c.deliverRow(ctx, Row{Cells: cells}, width, to)
 		case json.Unmarshal(line, &e) != nil || len(e.ColumnNames) != len(e.ColumnTypes):
-			return r.garbled(ctx, errors.New("a line is neither a row nor an event"))
+			return c.garbled(ctx, errors.New("a line is neither a row nor an event"))
 		case e.ErrorCode != 0:
 			return e.failure()
 		case e.Tombstone != nil:
-			err = r.deliverRow(ctx, row{e.Tombstone, true}, width, to)
+			err = c.deliverRow(ctx, Row{e.Tombstone, true}, width, to)
 		case e.ColumnNames != nil && width == 0:
 			e.warn(to)
-			columns := make([]column, len(e.ColumnNames))
+			columns := make([]Column, len(e.ColumnNames))
 			for i := range columns {
-				columns[i] = column{e.ColumnNames[i], e.ColumnTypes[i]}
+				columns[i] = Column{e.ColumnNames[i], e.ColumnTypes[i]}
 			}
-			if width, live = len(columns), strings.HasPrefix(e.QueryID, "transient_"); !to.begin(columns, live) {
+			if width, live = len(columns), strings.HasPrefix(e.QueryID, "transient_"); !to.Begin(columns, live) {
 				return nil
 			}
 		default:
