@@ -51,7 +51,7 @@ def psql_catalog() -> None:
     for command in (r"\dt", r"\d", r"\dt+"):
         assert "public|pgorders|table|ann" in psql("-c", command), command
     same(psql("-c", r"\d pgorders"), "id|bigint|||\nregion|text|||\n")
-    assert psql("-c", r"\d+ public.pgorders").startswith("id|bigint|||")
+    same(psql("-c", r"\d+ public.pgorders"), "id|bigint||||plain|||\nregion|text||||extended|||\n")
     assert "n|numeric(30,2)|||\n" in psql("-c", r"\d pgvalues")
     assert "Did not find" in psql("-c", r"\d nothing")
     same(psql("-c", r"\dn"), "public|ann\n")

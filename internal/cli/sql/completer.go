@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/text"
@@ -20,10 +21,10 @@ const (
 )
 
 var (
-	lastWord     = regexp.MustCompile("`[^`]*$|[\\pL\\d_]*$")
-	beforeSource = regexp.MustCompile(`(?i)\b(FROM|JOIN|INTO|DESCRIBE|PRINT|STREAM|TABLE)\s+$`)
-	namedSource  = regexp.MustCompile("(?i)\\b(?:FROM|JOIN|INTO)\\s+(`[^`]+`|\"[^\"]+\"|[\\pL\\d_]+)")
-	plainName    = regexp.MustCompile(`^[\pL_][\pL\d_]*$`)
+	lastWord     = lazyRegexp("`[^`]*$|[\\pL\\d_]*$")
+	beforeSource = lazyRegexp(`(?i)\b(FROM|JOIN|INTO|DESCRIBE|PRINT|STREAM|TABLE)\s+$`)
+	namedSource  = lazyRegexp("(?i)\\b(?:FROM|JOIN|INTO)\\s+(`[^`]+`|\"[^\"]+\"|[\\pL\\d_]+)")
+	plainName    = lazyRegexp(`^[\pL_][\pL\d_]*$`)
 )
 
 // completer completes keywords, functions, sources, topics and columns. It learns them through statements, so it works with every
@@ -46,14 +47,14 @@ func (c *completer) complete(ctx context.Context, head, tail string) (extended s
 		if strings.Count(head, "`")%2 == 0 {
 			from = strings.LastIndexByte(head, '`') + 1
 		}
-		word = lastWord.FindString(head[from:])
+		word = lastWord().FindString(head[from:])
 	}
 	stem, begun := strings.TrimSuffix(head, word), strings.ToLower(strings.TrimPrefix(word, "`"))
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	for _, name := range c.candidates(ctx, c.before+stem, tail, word == strings.ToLower(word)) {
 		if strings.HasPrefix(strings.ToLower(name), begun) && name == text.Visible(name) {
-			if strings.HasPrefix(word, "`") || !plainName.MatchString(name) {
+			if strings.HasPrefix(word, "`") || !plainName().MatchString(name) {
 				name = types.Quote(name)
 			}
 			choices = append(choices, name)
@@ -77,10 +78,10 @@ func (c *completer) complete(ctx context.Context, head, tail string) (extended s
 
 // candidates returns the words that may stand between two texts. lower asks for keywords and functions in lower case.
 func (c *completer) candidates(ctx context.Context, before, after string, lower bool) (names []string) {
-	if beforeSource.MatchString(before) {
+	if beforeSource().MatchString(before) {
 		return slices.Concat(c.ask(ctx, "SHOW TOPICS"), c.ask(ctx, "SHOW STREAMS"), c.ask(ctx, "SHOW TABLES"))
 	}
-	for _, source := range namedSource.FindAllStringSubmatch(before+" "+after, syntax.MaxJoins) {
+	for _, source := range namedSource().FindAllStringSubmatch(before+" "+after, syntax.MaxJoins) {
 		names = append(names, c.ask(ctx, "SELECT * FROM "+source[1])...)
 	}
 	if strings.HasSuffix(before, ".") {
@@ -140,4 +141,9 @@ func (l *nameList) Begin(columns []sqlclient.Column, _ bool) bool {
 func (l *nameList) Row(r sqlclient.Row) error {
 	l.names = append(l.names, sqlclient.Plain(r.Cells[0]))
 	return nil
+}
+
+// lazyRegexp compiles a pattern when it is first used, so that other commands do not pay for it at startup.
+func lazyRegexp(pattern string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
 }

@@ -3,7 +3,6 @@ package sql
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -14,7 +13,7 @@ import (
 const maxHistory = 1000
 
 // mayHoldSecret matches the statements that stay out of the file.
-var mayHoldSecret = regexp.MustCompile(`(?is)\bCONNECTOR\b.*\bWITH\b|\b(SET|SYSTEM|DEFINE)\b.*(password|secret|token|jaas|user\.info)`)
+var mayHoldSecret = lazyRegexp(`(?is)\bCONNECTOR\b.*\bWITH\b|\b(SET|SYSTEM|DEFINE)\b.*(password|secret|token|jaas|user\.info)`)
 
 // history is a term.History of whole statements. A shell also works without its file, so errors of that are ignored.
 type history struct {
@@ -57,7 +56,7 @@ func (h *history) remember(input string) {
 		return
 	}
 	h.entries = append(h.entries, lines...)
-	if h.path == "" || mayHoldSecret.MatchString(input) || os.MkdirAll(filepath.Dir(h.path), 0o700) != nil {
+	if h.path == "" || mayHoldSecret().MatchString(input) || os.MkdirAll(filepath.Dir(h.path), 0o700) != nil {
 		return
 	}
 	if file, err := os.OpenFile(h.path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600); err == nil {

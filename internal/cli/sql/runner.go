@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/klamm/klamm/internal/cli/app"
@@ -81,7 +80,7 @@ func (r *runner) runStatement(ctx context.Context, s script, statement syntax.Te
 		inner.depth = s.depth + 1
 		return r.run(ctx, inner)
 	}
-	if profile := r.app.Protected(); profile != "" && sqlclient.FirstWord(statement) == "DROP" && deleteTopic.MatchString(statement.SQL) {
+	if profile := r.app.Protected(); profile != "" && sqlclient.FirstWord(statement) == "DROP" && deleteTopic().MatchString(statement.SQL) {
 		return &failure.Error{
 			Code: failure.CodeRefused, What: "nothing was deleted", Why: "profile " + profile + " is protected",
 			Try: "DROP without DELETE TOPIC, and then klamm topic delete",
@@ -97,7 +96,7 @@ func (r *runner) runStatement(ctx context.Context, s script, statement syntax.Te
 	return cmp.Or(err, p.end(err == nil))
 }
 
-var deleteTopic = regexp.MustCompile(`(?is)\bDELETE\b.*\bTOPIC$`)
+var deleteTopic = lazyRegexp(`(?is)\bDELETE\b.*\bTOPIC$`)
 
 // report prints the error of a statement with its place, and returns one that only has the exit code.
 func (r *runner) report(s script, statement syntax.Text, err error) error {

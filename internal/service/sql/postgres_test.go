@@ -1,8 +1,14 @@
 package sql_test
 
 import (
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"net"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -31,6 +37,33 @@ func TestPostgresUsersHaveOnlyTheirOwnRights(t *testing.T) {
 	s.want(ask("bob:bob-secret", tables), "[] <nil>")
 	s.want(ask("alice:bob-secret", "SELECT 1"), "SQLSTATE 28P01")
 	s.want(ask("alice", "SELECT 1"), "SQLSTATE 28P01")
+}
+
+func TestPostgresRequiresTLSNextToAnHTTPSListener(t *testing.T) {
+	c := newCluster(t)
+	donor := httptest.NewTLSServer(nil) // of a certificate for 127.0.0.1
+	donor.Close()
+	key, err := x509.MarshalPKCS8PrivateKey(donor.TLS.Certificates[0].PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	certificate, keyStore := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: donor.Certificate().Raw}), filepath.Join(t.TempDir(), "sql.pem")
+	if err := os.WriteFile(keyStore, append(certificate, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s := c.start("listeners=https://127.0.0.1:0", "klamm.postgres.listener=127.0.0.1:0",
+		"listeners.https.ssl.keystore.type=PEM", "listeners.https.ssl.keystore.location="+keyStore)
+	ask := func(options string) string {
+		conn, err := pgx.Connect(t.Context(), s.PostgresURL()+"?user=ann&"+options)
+		if err != nil {
+			return err.Error()
+		}
+		defer conn.Close(t.Context())
+		rows, _ := conn.Query(t.Context(), "SELECT 6 * 7")
+		return fmt.Sprint(pgx.CollectRows(rows, pgx.RowTo[any]))
+	}
+	s.want(ask("sslmode=verify-full&sslrootcert="+url.QueryEscape(keyStore)), "[42] <nil>")
+	s.want(ask("sslmode=disable"), "SQLSTATE 28000")
 }
 
 func TestPostgresListenerWithoutLoginsStaysOnLoopback(t *testing.T) {

@@ -18,19 +18,20 @@ func TestStatements(t *testing.T) {
 		"SHOW STREAMS":   `"name":"ORDERS","topic":"orders"`,
 		"SHOW TOPICS":    `"topics":[{"name":"orders","replicaInfo":[1]}]`,
 		"SHOW FUNCTIONS": `"name":"ABS","type":"SCALAR"`,
-		"SET 'commit.interval.ms'='7'; SHOW PROPERTIES":                           `"overwrittenProperties":["ksql.streams.commit.interval.ms"]`,
-		"DEFINE v = 'x'; SHOW VARIABLES":                                          `"variables":[{"name":"v","value":"x"}]`,
-		"CREATE TYPE t AS ARRAY<INT>; SHOW TYPES":                                 `"type":"INTEGER"},"type":"ARRAY"`,
-		"DESCRIBE orders EXTENDED":                                                `"partitions":1`,
-		"DESCRIBE STREAMS":                                                        `"type":"STRING"},"type":"KEY"`,
-		"DESCRIBE FUNCTION len":                                                   `"returnType":"INT`,
-		"DROP STREAM IF EXISTS nothing":                                           `"@type":"warning_entity"`,
-		"ASSERT TOPIC orders WITH (partitions=1)":                                 `"exists":true`,
-		"ASSERT NOT EXISTS TOPIC other":                                           `"exists":false`,
-		"EXPLAIN SELECT id, SUM(amount) FROM orders WHERE amount = 1 GROUP BY id": `AGGREGATE SUM(AMOUNT) by ID\n      FILTER (AMOUNT = 1)\n        READ stream ORDERS`,
+		"SET 'commit.interval.ms'='7'; SHOW PROPERTIES": `"overwrittenProperties":["ksql.streams.commit.interval.ms"]`,
+		"DEFINE v = 'x'; SHOW VARIABLES":                `"variables":[{"name":"v","value":"x"}]`,
+		"CREATE TYPE t AS ARRAY<INT>; SHOW TYPES":       `"type":"INTEGER"},"type":"ARRAY"`,
+		"DESCRIBE orders EXTENDED":                      `"partitions":1`,
+		"DESCRIBE STREAMS":                              `"type":"STRING"},"type":"KEY"`,
+		"DESCRIBE FUNCTION len":                         `"returnType":"INT`,
+		"DROP STREAM IF EXISTS nothing":                 `"@type":"warning_entity"`,
+		"ASSERT TOPIC orders WITH (partitions=1)":       `"exists":true`,
+		"ASSERT NOT EXISTS TOPIC other":                 `"exists":false`,
 	} {
 		s.run(statement, part)
 	}
+	s.run("EXPLAIN SELECT id, SUM(amount) FROM orders WHERE amount = 1 GROUP BY id",
+		`AGGREGATE SUM(AMOUNT) by ID\n      FILTER (AMOUNT = 1)\n        READ stream ORDERS`)
 	for statement, part := range map[string]string{
 		"SHOW TYPES; DROP STREAM ordres": `"entities":[{"@type":"type_list"`,
 		"SELECT * FROM orders":           `"error_code":40002`,

@@ -22,7 +22,7 @@ func (s *Service) Login(ctx context.Context, name, password string) (session *en
 	return s.open(ctx, func() (*access.Caller, error) { return s.logins.Password(ctx, name, password) })
 }
 
-// Open is Login for the credentials of a request.
+// Open opens a session as Login does, with the credentials in an HTTP request.
 func (s *Service) Open(r *http.Request) (session *engine.Session, end func(), err error) {
 	return s.open(r.Context(), func() (*access.Caller, error) { return s.logins.Authenticate(r) })
 }

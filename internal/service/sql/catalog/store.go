@@ -38,7 +38,8 @@ type Store struct {
 // Topic returns the name of the command topic of a service.
 func Topic(serviceID string) string { return "_klamm-sql-" + serviceID + "commands" }
 
-// Open returns the store of a service, and its log, which the caller has to run. The first change creates the topic.
+// Open returns the catalog store of a service and the log behind it. The caller must run the log. The command topic is created by
+// the first change.
 func Open(config *client.Config, serviceID string, replicationFactor int16, logger *slog.Logger) (*Store, *statelog.Log) {
 	s := newStore()
 	log := statelog.New(statelog.Options{

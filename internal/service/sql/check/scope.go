@@ -15,6 +15,8 @@ type Column struct {
 	types.Field
 	// IsRowTime says that it holds the time of a row or a bound of a window, in milliseconds.
 	IsRowTime bool
+	// Placeholder says that it stands in for the unknown columns of an empty topic.
+	Placeholder bool
 }
 
 // Scope lists the columns of a row, in order.
@@ -50,10 +52,10 @@ func (s Scope) Resolve(c *syntax.Column) (_ int, err error) {
 			return 0, err
 		}
 	}
-	names := make([]string, len(s))
+	names, isEmptyTopic := make([]string, len(s)), false
 	for i, column := range s {
 		if qualifier == "" || column.Qualifier == qualifier {
-			names[i] = column.Name
+			names[i], isEmptyTopic = column.Name, isEmptyTopic || column.Placeholder
 		}
 	}
 	found := c.Name.Find(len(s), func(i int) string { return names[i] })
@@ -71,6 +73,8 @@ func (s Scope) Resolve(c *syntax.Column) (_ int, err error) {
 	switch names = slices.DeleteFunc(names, func(name string) bool { return name == "" }); {
 	case c.Name.Value == "WINDOWSTART" || c.Name.Value == "WINDOWEND":
 		advice = "it exists in windowed sources, and in SELECT and HAVING after a WINDOW of time"
+	case isEmptyTopic:
+		advice = syntax.Suggest(c.Name.Value, names, "the topic has no values to infer columns from; write a record, or declare them with CREATE STREAM")
 	case c.Name.Quoted:
 		advice = syntax.Suggest(c.Name.Value, names, "for text, use single quotes")
 	default:

@@ -3,6 +3,7 @@ package engine_test
 import (
 	"bufio"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/service/sql/catalog"
 	"github.com/klamm/klamm/internal/service/sql/check"
@@ -39,6 +42,33 @@ func shopSession(t testing.TB) *engine.Session {
 		}
 	}
 	return s
+}
+
+func TestPrintShowsTheWindowsOfDeclaredKeys(t *testing.T) {
+	for window, want := range map[string]string{
+		"WINDOW_TYPE='TUMBLING', WINDOW_SIZE='1 SECOND'": "TUMBLING(BYTES) [0x616E6E0000000000001388@2000/3000]",
+		"WINDOW_TYPE='SESSION'":                          "SESSION(KAFKA_STRING) [ann@2000/5000]",
+	} {
+		s := shopSession(t)
+		if _, err := s.Run(t.Context(), syntax.Text{
+			SQL: "CREATE STREAM w (k STRING KEY, n INT) WITH (KAFKA_TOPIC='w', VALUE_FORMAT='JSON', PARTITIONS=1, " + window + ")",
+		}); err != nil {
+			t.Fatal(err)
+		}
+		key := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte("ann"), 5000), 2000)
+		if err := s.Cluster.Produce(t.Context(), &kgo.Record{Topic: "w", Key: key, Timestamp: time.UnixMilli(1)}); err != nil {
+			t.Fatal(err)
+		}
+		result, err := s.Run(t.Context(), syntax.Text{SQL: "PRINT w FROM BEGINNING LIMIT 1"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var out string
+		err = result.(*engine.Printout).Run(t.Context(), func(line string) error { out += line + "\n"; return nil })
+		if name, text, _ := strings.Cut(want, " "); err != nil || !strings.Contains(out, "Key format: "+name) || !strings.Contains(out, "key: "+text) {
+			t.Errorf("got %s, %v; want %s", out, err, want)
+		}
+	}
 }
 
 // Whatever the planner accepts has to run, and to give values of its columns' types.
@@ -144,15 +174,18 @@ func TestParametersTakeTheTypesOfTheirPlaces(t *testing.T) {
 		t.Fatal(err)
 	}
 	params := make([]check.Param, statement.Params)
-	if _, err := s.Execute(t.Context(), statement, params); err != nil || fmt.Sprint(params) != "[{<nil> DECIMAL(9, 2)} {<nil> STRING} {<nil> INTEGER} {<nil> BIGINT}]" {
+	_, err = s.Execute(t.Context(), statement, params)
+	if err != nil || fmt.Sprint(params) != "[{<nil> DECIMAL(9, 2)} {<nil> STRING} {<nil> INTEGER} {<nil> BIGINT}]" {
 		t.Fatalf("got %v, %v", params, err)
 	}
-	result, err := s.Execute(t.Context(), statement, []check.Param{{Value: "1.499"}, {Value: "ann"}, {Value: int64(1), Type: types.Of(types.KindBigInt)}, {Value: "5"}})
+	params = []check.Param{{Value: "1.499"}, {Value: "ann"}, {Value: int64(1), Type: types.Of(types.KindBigInt)}, {Value: "5"}}
+	result, err := s.Execute(t.Context(), statement, params)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var rows []types.Row
-	if _, err := result.(*engine.Query).Run(t.Context(), func(c exec.Change) error { rows = append(rows, c.Row); return nil }, nil); err != nil || fmt.Sprint(rows) != "[[1]]" {
+	_, err = result.(*engine.Query).Run(t.Context(), func(c exec.Change) error { rows = append(rows, c.Row); return nil }, nil)
+	if err != nil || fmt.Sprint(rows) != "[[1]]" {
 		t.Errorf("got %v, %v", rows, err)
 	}
 }

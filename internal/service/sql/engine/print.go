@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/service/sql/exec"
 	"github.com/klamm/klamm/internal/service/sql/format"
+	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
@@ -24,6 +26,7 @@ type Printout struct {
 	statement *syntax.Print
 	cluster   Cluster
 	spans     []records.Span
+	window    *plan.KeyWindow // in the keys, if a stream or a table declares that
 }
 
 func (*Printout) isResult() {}
@@ -45,14 +48,18 @@ func (x *execution) print(s *syntax.Print) (Result, error) {
 		}
 		spans[i].End = records.Open
 	}
-	return &Printout{s, x.Cluster, spans}, err
+	p := &Printout{statement: s, cluster: x.Cluster, spans: spans}
+	for _, name := range x.sourcesOf([]string{topic}) {
+		p.window = cmp.Or(p.window, x.catalog.Sources[name].Window)
+	}
+	return p, err
 }
 
 // Run passes a line for each record to each, without a line break, until LIMIT is reached or ctx ends. It returns ctx's error or
 // each's. A line that names the format comes before the first key and value, and whenever the format changes.
 func (p *Printout) Run(ctx context.Context, each func(line string) error) (err error) {
 	defer recoverAsError(&err)
-	key := &printer{title: "Key", header: schema.KeyHeader, registry: p.cluster.Registry()}
+	key := &printer{title: "Key", header: schema.KeyHeader, registry: p.cluster.Registry(), window: p.window}
 	value := &printer{title: "Value", header: schema.ValueHeader, registry: p.cluster.Registry()}
 	var seen, shown int64
 	err = p.cluster.Read(ctx, p.spans, func(r *kgo.Record) error {
@@ -82,6 +89,7 @@ func (p *Printout) Run(ctx context.Context, each func(line string) error) (err e
 type printer struct {
 	title, header string
 	registry      format.Registry
+	window        *plan.KeyWindow
 	format        string // the last one that it has named
 }
 
@@ -90,7 +98,11 @@ func (p *printer) text(ctx context.Context, r *kgo.Record, data []byte, notes *[
 	if data == nil {
 		return "<null>"
 	}
+	data, start, end, isWindowed := exec.CutWindow(data, p.window)
 	name, text := p.guess(ctx, format.Sample{Header: exec.LastHeader(r.Headers, p.header), Data: data})
+	if isWindowed {
+		name, text = fmt.Sprintf("%s(%s)", p.window.Kind, name), fmt.Sprintf("[%s@%d/%d]", text, start, end)
+	}
 	if name != p.format {
 		p.format, *notes = name, append(*notes, p.title+" format: "+name)
 	}

@@ -116,7 +116,9 @@ func (x *execution) infer(topic string) (*plan.Source, error) {
 	if err != nil {
 		return nil, fmt.Errorf("find the columns of topic %s: %w", topic, err)
 	}
-	return plan.Inferred(topic, key, keyType, value, valueType), nil
+	source := plan.Inferred(topic, key, keyType, value, valueType)
+	source.Empty = len(values) == 0
+	return source, nil
 }
 
 func (x *execution) sample(topic string) (keys, values []format.Sample, err error) {

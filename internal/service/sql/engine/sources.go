@@ -36,7 +36,8 @@ func unchanged(format string, args ...any) (Result, error) {
 	return &Status{Message: "Nothing has changed: " + message + ".", Warnings: []string{message}}, nil
 }
 
-// authorizeChange allows whoever may write a topic to change what the catalog says about it. Nothing protects a topic that is gone.
+// authorizeChange checks that the user may alter, replace or drop a source, which needs Write on its topic. If the topic has been
+// deleted, any user may do that.
 func (x *execution) authorizeChange(s *plan.Source) error {
 	if _, err := x.authorize(s.Topic, kmsg.ACLOperationWrite); !errors.Is(err, ErrNoTopic) {
 		return err

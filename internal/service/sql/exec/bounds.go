@@ -148,7 +148,8 @@ func isKeyRange(condition *check.Expr, s *plan.Source) bool {
 	return bounds == 1
 }
 
-// valuesOf returns the constant expressions of which a column must equal one for a condition to hold, or nil.
+// valuesOf returns the constants that a condition restricts a column to, such as 1 and 2 for id IN (1, 2). It returns nil if the
+// condition allows other values.
 func (q *query) valuesOf(e *check.Expr, column int) []*check.Expr {
 	switch {
 	case e == nil:

@@ -76,18 +76,10 @@ func (c *KeyCodec) Decode(ctx context.Context, f serde.Field, data []byte) (k Ke
 
 func (c *KeyCodec) decodeInto(ctx context.Context, header, data []byte, k *Key) (err error) {
 	if c.window != nil {
-		size := 8
-		if c.window.Kind == syntax.Session {
-			size = 16
-		}
-		if len(data) < size {
+		var ok bool
+		if data, k.Start, k.End, ok = CutWindow(data, c.window); !ok {
 			return errors.New("it is too short to have a window; check WINDOW_TYPE")
 		}
-		k.Start = int64(binary.BigEndian.Uint64(data[len(data)-8:]))
-		if k.End = k.Start + c.window.Size.Milliseconds(); c.window.Kind == syntax.Session {
-			k.End = int64(binary.BigEndian.Uint64(data[len(data)-16:]))
-		}
-		data = data[:len(data)-size]
 	}
 	switch {
 	case c.codec == nil:
@@ -97,6 +89,23 @@ func (c *KeyCodec) decodeInto(ctx context.Context, header, data []byte, k *Key) 
 		_, err = c.codec.Decode(ctx, header, data, k.Values)
 	}
 	return err
+}
+
+// CutWindow divides the key of a record into the key itself and the bounds of its window. It returns data and false if w is nil, or
+// if data is too short.
+func CutWindow(data []byte, w *plan.KeyWindow) (key []byte, start, end int64, ok bool) {
+	size := 8
+	if w != nil && w.Kind == syntax.Session {
+		size = 16
+	}
+	if w == nil || len(data) < size {
+		return data, 0, 0, false
+	}
+	start = int64(binary.BigEndian.Uint64(data[len(data)-8:]))
+	if end = start + w.Size.Milliseconds(); w.Kind == syntax.Session {
+		end = int64(binary.BigEndian.Uint64(data[len(data)-16:]))
+	}
+	return data[:len(data)-size], start, end, true
 }
 
 // rowsOf returns the serde for rows in stores and internal topics. A row from before a column was added gets NULL for it.

@@ -112,7 +112,8 @@ func FuzzJSON(f *testing.F) {
 		}
 		_ = decode(format.Spec{Format: format.Delimited}, columns[:2], nil)
 		used, unused := decode(format.Spec{Format: format.JSON}, columns, nil), decode(format.Spec{Format: format.JSON}, columns, []int{-1, -1, -1, -1})
-		if isObject := len(data) > 0 && len(data) < 200 && data[0] == '{'; used == nil && unused != nil || isObject && utf8.Valid(data) && json.Valid(data) && unused != nil {
+		isObject := len(data) > 0 && len(data) < 200 && data[0] == '{'
+		if used == nil && unused != nil || isObject && utf8.Valid(data) && json.Valid(data) && unused != nil {
 			t.Fatalf("%q: %v, and without its members %v", data, used, unused)
 		}
 	})

@@ -15,8 +15,9 @@ type Arg struct {
 	// Constant says that the argument is a literal, and Value is its value.
 	Constant bool
 	Value    any
-	// Lambda returns the type of a lambda's result for the types of its parameters, of which it has Params. It is nil for a value.
+	// Lambda is nil unless the argument is a lambda. Given the types of the lambda's parameters, it returns the type of its result.
 	Lambda func(params []types.Type) (types.Type, error)
+	// Params is the number of the lambda's parameters.
 	Params int
 }
 

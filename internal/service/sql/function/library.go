@@ -65,7 +65,7 @@ type Param struct {
 // Body computes a result. It does not keep or change args. One goroutine uses it. Its errors never show a value.
 type Body func(args []any) (any, error)
 
-// Lambda is the value of a lambda as an argument. It ignores the parameters that it does not have.
+// Lambda is a compiled lambda, as a function receives it. A lambda with fewer than three parameters ignores the extra arguments.
 type Lambda func(a, b, c any) any
 
 // binder returns the code of a variant for one call in a query.

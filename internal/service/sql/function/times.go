@@ -57,7 +57,7 @@ func shift(sign int64, of func(types.Timestamp) any) binder {
 	})
 }
 
-// withPattern returns code for the arguments value, pattern and zone, of which the last defaults to UTC.
+// withPattern adapts f to a function whose arguments are a value, a pattern and an optional time zone. The default zone is UTC.
 func withPattern(f func(v any, pattern *timeformat.Pattern, zone *time.Location) (any, error)) binder {
 	return func(*Call) Body {
 		compile, findZone := remember(timeformat.Compile), remember(timeformat.Zone)

@@ -47,7 +47,7 @@ func views() []view {
 var (
 	knownViews = sync.OnceValue(views)
 	// catalogName matches the words of a FROM clause that may be on the catalog. A topic may have such a name too.
-	catalogName = regexp.MustCompile(`\b(PG_CATALOG|INFORMATION_SCHEMA) \. |^PG_(TABLES|TYPE|NAMESPACE|DATABASE|EXTENSION|CLASS)\b`)
+	catalogName = lazyRegexp(`\b(PG_CATALOG|INFORMATION_SCHEMA) \. |^PG_(TABLES|TYPE|NAMESPACE|DATABASE|EXTENSION|CLASS)\b`)
 )
 
 // prepareCatalogQuery returns nil unless the statement is a query about the server or its catalog.
@@ -60,7 +60,7 @@ func (c *conn) prepareCatalogQuery(tokens []syntax.Token) (*statement, error) {
 		return c.prepareSessionQuery(s), nil
 	}
 	from := wordsOf(slices.DeleteFunc(slices.Clone(s.from), isConstant))
-	if len(s.items) == 0 || !catalogName.MatchString(from) {
+	if len(s.items) == 0 || !catalogName().MatchString(from) {
 		return nil, nil
 	}
 	for _, v := range knownViews() {
@@ -118,9 +118,9 @@ type catalogQuery struct {
 
 var (
 	// naturalOrder matches the orders in which entries come anyway.
-	naturalOrder   = regexp.MustCompile(`^(ORDER BY( (1|TABLE_?SCHEMA|SCHEMA_?NAME|TABLE_?NAME)( ASC)?( ,)?)*( ORDINAL_POSITION)?)?$`)
-	ordinaryTables = regexp.MustCompile(`RELKIND = 'r' AND N \. NSPNAME (OPERATOR \( PG_CATALOG \. )?! ~`)
-	aggregate      = regexp.MustCompile(`^(COUNT|MIN|MAX|SUM|DISTINCT)$`)
+	naturalOrder   = lazyRegexp(`^(ORDER BY( (1|TABLE_?SCHEMA|SCHEMA_?NAME|TABLE_?NAME)( ASC)?( ,)?)*( ORDINAL_POSITION)?)?$`)
+	ordinaryTables = lazyRegexp(`RELKIND = 'r' AND N \. NSPNAME (OPERATOR \( PG_CATALOG \. )?! ~`)
+	aggregate      = lazyRegexp(`^(COUNT|MIN|MAX|SUM|DISTINCT)$`)
 )
 
 func isNameColumn(t syntax.Token) bool {
@@ -139,7 +139,7 @@ func newCatalogQuery(v view, s shape) (q catalogQuery, ok bool) {
 				q.names, q.keys = append(q.names, column), append(q.keys, []string{column})
 			}
 			continue
-		case strict && (len(expression) > 1 || !slices.Contains(v.columns, first)), first == "*", aggregate.MatchString(expression[0].Word):
+		case strict && (len(expression) > 1 || !slices.Contains(v.columns, first)), first == "*", aggregate().MatchString(expression[0].Word):
 			return q, false
 		case strict:
 			keys = []string{first}
@@ -155,13 +155,13 @@ func newCatalogQuery(v view, s shape) (q catalogQuery, ok bool) {
 		case strict, v.entries != nil && isNameColumn(unqualified(conjunct)[0]): // to ignore it would give rows that nobody has asked for
 			return q, false
 		case strings.HasPrefix(wordsOf(conjunct), "( FALSE"): // pgJDBC's list of table types
-			q.empty = !ordinaryTables.MatchString(wordsOf(conjunct))
+			q.empty = !ordinaryTables().MatchString(wordsOf(conjunct))
 		}
 	}
 	if v.entries == nil && wordsOf(s.from) == "PG_TYPE T" { // psycopg looks for the types of extensions
 		return q, len(s.conjuncts) == 1 && indexOf(s.conjuncts[0], "TO_REGTYPE") >= 0
 	}
-	return q, !strict || naturalOrder.MatchString(wordsOf(s.rest))
+	return q, !strict || naturalOrder().MatchString(wordsOf(s.rest))
 }
 
 func (q catalogQuery) open(ctx context.Context, c *conn, params []check.Param) (*result, error) {
@@ -197,4 +197,9 @@ func (q catalogQuery) open(ctx context.Context, c *conn, params []check.Param) (
 		}
 	}
 	return textResult(q.names, rows), err
+}
+
+// lazyRegexp compiles a pattern when it is first used, so that other commands do not pay for it at startup.
+func lazyRegexp(pattern string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
 }

@@ -2,7 +2,6 @@ package pgwire
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -127,11 +126,11 @@ func (c *conn) around(inner *statement, run func(ctx context.Context, p *portal)
 	}
 }
 
-var declareOptions = regexp.MustCompile(`^(NO SCROLL |A?SENSITIVE |INSENSITIVE )*CURSOR( WITH HOLD| WITHOUT HOLD)?$`)
+var declareOptions = lazyRegexp(`^(NO SCROLL |A?SENSITIVE |INSENSITIVE )*CURSOR( WITH HOLD| WITHOUT HOLD)?$`)
 
 func (c *conn) prepareDeclare(ctx context.Context, text syntax.Text, tokens []syntax.Token) (*statement, error) {
 	end := indexOf(tokens, "FOR")
-	if end < 3 || !declareOptions.MatchString(wordsOf(tokens[2:end])) {
+	if end < 3 || !declareOptions().MatchString(wordsOf(tokens[2:end])) {
 		return nil, errorf(featureNotSupported, "cursors only move forward; write DECLARE name CURSOR [WITH HOLD] FOR SELECT …")
 	}
 	inner, err := c.prepareInner(ctx, text, tokens[end].Offset+len(tokens[end].Raw), len(text.SQL))
@@ -144,11 +143,11 @@ func (c *conn) prepareDeclare(ctx context.Context, text syntax.Text, tokens []sy
 	}), nil
 }
 
-var fetchDirection = regexp.MustCompile(`^FETCH(?: NEXT|(?: FORWARD)?(?: ([1-9]\d{0,17}|ALL))?)(?: FROM| IN)?$`)
+var fetchDirection = lazyRegexp(`^FETCH(?: NEXT|(?: FORWARD)?(?: ([1-9]\d{0,17}|ALL))?)(?: FROM| IN)?$`)
 
 func (c *conn) prepareFetch(tokens []syntax.Token) (*statement, error) {
 	last := len(tokens) - 1
-	match := fetchDirection.FindStringSubmatch(wordsOf(tokens[:last]))
+	match := fetchDirection().FindStringSubmatch(wordsOf(tokens[:last]))
 	if match == nil {
 		return nil, errorf(featureNotSupported, "cursors only move forward; write FETCH [count | ALL] FROM name")
 	}

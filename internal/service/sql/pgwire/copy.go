@@ -3,7 +3,6 @@ package pgwire
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -13,7 +12,7 @@ import (
 )
 
 var (
-	copyOptions = regexp.MustCompile(`^( ?(WITH|\(|\)|,|FORMAT|TEXT|CSV|HEADER( TRUE| ON)?))*$`)
+	copyOptions = lazyRegexp(`^( ?(WITH|\(|\)|,|FORMAT|TEXT|CSV|HEADER( TRUE| ON)?))*$`)
 	copyEscapes = strings.NewReplacer(`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`)
 )
 
@@ -26,7 +25,7 @@ func (c *conn) prepareCopy(ctx context.Context, sql syntax.Text, tokens []syntax
 		to--
 	}
 	switch {
-	case to < 2 || !copyOptions.MatchString(wordsOf(tokens[to+2:])):
+	case to < 2 || !copyOptions().MatchString(wordsOf(tokens[to+2:])):
 		return nil, errorf(featureNotSupported, "the only form of COPY is COPY (query) TO STDOUT [WITH (FORMAT csv, HEADER)]; INSERT writes rows")
 	case tokens[1].Word == "(" && tokens[to-1].Word == ")":
 		inner, err = c.prepareInner(ctx, sql, tokens[1].Offset+1, tokens[to-1].Offset)

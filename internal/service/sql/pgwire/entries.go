@@ -112,6 +112,9 @@ func (c *conn) attributes(ctx context.Context, keep filter) (entries []entry, er
 				"format_type": t.name, "data_type": t.name, "atttypid": strconv.Itoa(int(t.oid)), "atttypmod": strconv.Itoa(int(t.modifier)),
 				"attlen": strconv.Itoa(int(t.size)), "attnotnull": "f", "is_nullable": "YES", "typtype": "b", "typtypmod": "-1", "description": "",
 			})
+			if e["attstorage"] = "p"; t.size < 0 { // plain or extended, for psql's \d+
+				e["attstorage"] = "x"
+			}
 			if keep(e) {
 				entries = append(entries, e)
 			}

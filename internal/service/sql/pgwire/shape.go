@@ -104,7 +104,7 @@ var conditionOperators = map[string]string{
 }
 
 // decoration matches what may surround an operator: OPERATOR(pg_catalog.…), the parenthesis of IN, and the E of E'…'.
-var decoration = regexp.MustCompile(`^OPERATOR \( PG_CATALOG \. |( \))?( \()?( E)?$`)
+var decoration = lazyRegexp(`^OPERATOR \( PG_CATALOG \. |( \))?( \()?( E)?$`)
 
 func isConstant(t syntax.Token) bool {
 	return t.Word == "" && strings.ContainsRune("'$0123456789", rune(t.Raw[0]))
@@ -117,7 +117,7 @@ func conditionOf(tokens []syntax.Token) (c condition, ok bool) {
 	if first < 2 {
 		return c, false
 	}
-	operator, ok := conditionOperators[decoration.ReplaceAllString(wordsOf(tokens[1:first]), "")]
+	operator, ok := conditionOperators[decoration().ReplaceAllString(wordsOf(tokens[1:first]), "")]
 	c.column = nameOf(tokens[0])
 	c.operator, c.negated = strings.CutPrefix(operator, "!")
 	for _, t := range tokens[first:] {
@@ -156,7 +156,7 @@ func (c condition) matcher(params []check.Param) (func(string) bool, error) {
 		case "=":
 			value = "^" + regexp.QuoteMeta(value) + "$"
 		case "LIKE":
-			value = "^" + likeElement.ReplaceAllStringFunc(value, translateLike) + "$"
+			value = "^" + likeElement().ReplaceAllStringFunc(value, translateLike) + "$"
 		}
 		patterns = append(patterns, value)
 	}
@@ -167,7 +167,7 @@ func (c condition) matcher(params []check.Param) (func(string) bool, error) {
 	return func(value string) bool { return pattern.MatchString(value) != c.negated }, nil
 }
 
-var likeElement = regexp.MustCompile(`(?s)\\?.`)
+var likeElement = lazyRegexp(`(?s)\\?.`)
 
 func translateLike(element string) string {
 	switch element {

@@ -27,6 +27,8 @@ type Source struct {
 	ReadOnly bool `json:"readOnly,omitempty"`
 	Derived  bool `json:"derived,omitempty"`
 	Inferred bool `json:"inferred,omitempty"`
+	// Empty marks an inferred topic that had neither values nor a schema.
+	Empty bool `json:"-"`
 	// Statement is the text that created it.
 	Statement string `json:"statement,omitempty"`
 }
@@ -99,7 +101,7 @@ func (s *Source) Scope(qualifier string) check.Scope {
 		}
 	}
 	for _, c := range s.Columns {
-		scope = append(scope, check.Column{Qualifier: qualifier, Field: c.Field})
+		scope = append(scope, check.Column{Qualifier: qualifier, Field: c.Field, Placeholder: s.Empty})
 	}
 	return scope
 }

@@ -136,7 +136,7 @@ type Case struct {
 	Conditions, Results []Expr
 }
 
-// Lambda is a function as the argument of another.
+// Lambda is an anonymous function that is passed to a function, such as x => x + 1.
 type Lambda struct {
 	Node
 	Params []Name

@@ -202,6 +202,8 @@ func (p *parser) primary() Expr {
 		t := p.dataType()
 		value := p.primary()
 		return &Cast{Node: p.node(first, value), Value: value, Type: t}
+	case first.upper == "INTERVAL" && (p.ahead(1).kind == stringToken || p.ahead(1).kind == numberToken):
+		p.fail(first.pos, "there is no INTERVAL type; use TIMESTAMPADD or TIMESTAMPSUB, as in TIMESTAMPSUB(HOURS, 1, t), or milliseconds for ROWTIME")
 	case p.accept("ARRAY", "["):
 		return p.operation(first, Array, listUntil(p, "]", p.expr)...)
 	case p.accept("MAP", "("):

@@ -318,6 +318,9 @@ func unitOf(word string) time.Duration {
 func (p *parser) duration() time.Duration {
 	const longest = 50 * 366 * 24 * time.Hour // sums of several durations must fit
 	pos := p.peek().pos
+	if p.peek().upper == "INTERVAL" {
+		p.fail(pos, "a duration has no INTERVAL and no quotes; write a number and a unit, as in 1 HOUR")
+	}
 	n := time.Duration(p.count("a duration", 0, int64(longest/time.Millisecond)))
 	unit := unitOf(p.peek().upper)
 	if unit == 0 {

@@ -1,6 +1,10 @@
 package syntax
 
-import "time"
+import (
+	"time"
+
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
 
 // Limits on windows.
 const (
@@ -12,6 +16,9 @@ func (p *parser) query() *Select {
 	s := &Select{Pos: p.peek().pos}
 	p.expect("SELECT")
 	s.Distinct = p.accept("DISTINCT")
+	if t := p.peek(); t.upper == "TOP" && p.ahead(1).kind == numberToken {
+		p.fail(t.pos, "there is no TOP; put LIMIT %s at the end of the query", Shorten(p.ahead(1).text))
+	}
 	s.Items = list(p, p.item)
 	if p.accept("FROM") {
 		s.From = new(p.relation())
@@ -80,6 +87,9 @@ func (p *parser) alias() Name {
 func (p *parser) relation() Relation {
 	if p.peek().upper == "(" {
 		p.refuseSubquery()
+	}
+	if t := p.peek(); t.kind == stringToken {
+		p.fail(t.pos, "single quotes are for text, not for names; write %s", types.Quote(Shorten(t.text)))
 	}
 	return Relation{Name: p.topicName("a stream, a table or a topic"), Alias: p.alias()}
 }
