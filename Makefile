@@ -14,6 +14,12 @@ OUT ?= klamm
 build:
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o $(OUT) ./cmd/klamm
 
+# The web console's files are committed, so only a change to them needs this, and Node.
+.PHONY: console
+console:
+	cd internal/service/console/web && npm ci --no-audit --no-fund && npm run build
+	$(GO) test ./internal/service/console -run TestBuiltFilesAreCurrent -record
+
 test:
 	CGO_ENABLED=0 $(GO) test -p $(PARALLEL) $(TESTFLAGS) ./...
 

@@ -19,6 +19,9 @@ import (
 // defaultRegistry is the URL at which klamm dev runs its schema registry by default.
 const defaultRegistry = "http://localhost:8081"
 
+// fromDefault is the source of a registry that nobody has named.
+const fromDefault = "the default"
+
 // RegistryFlag adds --registry to a command that can use a schema registry.
 func (a *App) RegistryFlag(c *cobra.Command) {
 	c.Flags().StringVar(&a.registry, "registry", "", "URL of the schema registry (env KLAMM_REGISTRY; default: from the profile or klamm dev)")
@@ -91,7 +94,7 @@ func (a *App) chooseRegistry(t *target) (choice registryChoice, err error) {
 		{said[client.KeyRegistryURL], "from -X"},
 		{inProfile, "from profile " + t.profile},
 		{announced, "beside the local node"},
-		{local, "the default"},
+		{local, fromDefault},
 	}
 	for _, candidate := range candidates {
 		if candidate.urls == "" {

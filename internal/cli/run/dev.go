@@ -1,5 +1,5 @@
-// Package run holds the commands that run a node or a service in this process: klamm dev, klamm server, klamm registry, klamm format,
-// and the workers of klamm connect.
+// Package run holds the commands that run a node or a service in this process: klamm dev, klamm server, klamm registry, klamm console,
+// klamm format, and the workers of klamm connect.
 package run
 
 import (
@@ -22,6 +22,7 @@ import (
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/service/connect"
+	"github.com/klamm/klamm/internal/service/console"
 	"github.com/klamm/klamm/internal/service/registry"
 	"github.com/klamm/klamm/internal/service/sql"
 )
@@ -37,7 +38,8 @@ func Dev(a *app.App) *cobra.Command {
   klamm dev --override num.partitions=6`,
 		Long: "Run a broker for development. Only this machine can connect to it. It keeps its data in\n" +
 			"./klamm-data, and creates topics when they are first used. A schema registry runs beside it on port 8081,\n" +
-			"a Connect worker on port 8083, whose connectors may use files in the current directory, and a SQL server on port 8088.\n\n" +
+			"a Connect worker on port 8083, whose connectors may use files in the current directory, a SQL server on port 8088,\n" +
+			"and the web console on port 9021.\n\n" +
 			"With --secure, clients need TLS and a login, as in production. ./klamm-secure has files with which the usual\n" +
 			"clients connect; klamm itself needs none.",
 	}
@@ -107,7 +109,7 @@ func Dev(a *app.App) *cobra.Command {
 		}
 		p.ready = func(i node.Info) {
 			addr := clientAddr(d.listen, i.Addr)
-			d.registry = p.services.registryURL()
+			d.registry, d.console = p.services.registryURL(), p.services.consoleURL
 			d.connect, d.sql, d.postgres = p.services.connectURL, p.services.sqlURL, p.services.postgresURL
 			forget = a.Announce(addr, d.dir, login, d.registry, d.connect, d.sql)
 			if d.interactive && !a.Quiet() {
@@ -128,6 +130,7 @@ type dev struct {
 	connect     string // the URL of the Connect worker once it runs
 	sql         string // the URL of the SQL server once it runs
 	postgres    string // the same for its Postgres protocol
+	console     string // the URL of the console once it runs
 	ephemeral   bool
 	interactive bool        // standard error is a terminal
 	secure      string      // the directory for --secure, or ""
@@ -136,7 +139,7 @@ type dev struct {
 
 // config returns the configuration of the node.
 func (d *dev) config(listen string, overrides []string) (nodeconfig.Config, error) {
-	const services = nodeconfig.KeyServices + "=" + nodeconfig.Registry + "," + nodeconfig.Connect + "," + nodeconfig.SQL
+	const services = nodeconfig.KeyServices + "=" + nodeconfig.Registry + "," + nodeconfig.Connect + "," + nodeconfig.SQL + "," + nodeconfig.Console
 	cfg, err := nodeconfig.Dev(d.dir, listen, append([]string{services}, overrides...))
 	if err == nil {
 		err = checkServices(cfg, d.app.Environ)
@@ -159,15 +162,17 @@ func (d *dev) secureConfig(overrides []string) (cfg nodeconfig.Config, err error
 	// The node's own account always works, even if the data is older than the files and knows no users.
 	settings := append(d.files.Settings(id, secure.Admin, ""), "admin.listener="+secure.Protocol+"://"+nodeconfig.DefaultAdminListener)
 	prefix, connectPrefix := nodeconfig.ServicePrefix(nodeconfig.Registry), nodeconfig.ServicePrefix(nodeconfig.Connect)
-	sqlPrefix := nodeconfig.ServicePrefix(nodeconfig.SQL)
+	sqlPrefix, consolePrefix := nodeconfig.ServicePrefix(nodeconfig.SQL), nodeconfig.ServicePrefix(nodeconfig.Console)
 	for _, setting := range d.files.Settings(id, secure.Admin, "") {
 		if strings.HasPrefix(setting, "ssl.keystore.") {
-			settings = append(settings, prefix+setting, connectPrefix+"listeners.https."+setting, sqlPrefix+"listeners.https."+setting)
+			settings = append(settings, prefix+setting, connectPrefix+"listeners.https."+setting, sqlPrefix+"listeners.https."+setting,
+				consolePrefix+"listeners.https."+setting)
 		}
 	}
 	settings = append(settings, prefix+"listeners="+strings.Replace(registry.DefaultURL, "http:", "https:", 1))
 	settings = append(settings, connectPrefix+"listeners="+strings.Replace(connect.DefaultURL, "http:", "https:", 1))
 	settings = append(settings, sqlPrefix+"listeners="+strings.Replace(sql.DefaultURL, "http:", "https:", 1))
+	settings = append(settings, consolePrefix+"listeners="+strings.Replace(console.DefaultURL, "http:", "https:", 1))
 	return d.config(secure.Protocol+"://"+d.listen, append(settings, overrides...))
 }
 
@@ -245,6 +250,9 @@ func (d *dev) readyBlock(w io.Writer, i node.Info, addr string) {
 		who = "TLS, log in as " + secure.Admin + ", this machine only"
 	}
 	fmt.Fprintf(w, "  Kafka       %s  %s\n", bold(fmt.Sprintf("%-20s", addr)), who)
+	if d.console != "" {
+		fmt.Fprintf(w, "  Console     %s\n", bold(d.console))
+	}
 	if d.registry != "" {
 		fmt.Fprintf(w, "  Schemas     %s\n", d.registry)
 	}

@@ -95,6 +95,9 @@ func (p *process) logReady(i node.Info, began time.Time) {
 	if url := p.services.connectURL; url != "" {
 		log = log.With("connect", url)
 	}
+	if url := p.services.consoleURL; url != "" {
+		log = log.With("console", url)
+	}
 	if url := p.services.sqlURL; url != "" {
 		log = log.With("sql", url, "postgres", p.services.postgresURL)
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/connect"
 	"github.com/klamm/klamm/internal/service/connect/herder"
+	"github.com/klamm/klamm/internal/service/console"
 	"github.com/klamm/klamm/internal/service/registry"
 	"github.com/klamm/klamm/internal/service/sql"
 	"github.com/klamm/klamm/internal/service/validation"
@@ -51,6 +52,7 @@ type services struct {
 	connectURL  string                            // "" until the Connect worker runs
 	sqlURL      string                            // "" until the SQL server runs
 	postgresURL string                            // the same for its Postgres protocol
+	consoleURL  string                            // "" until the console runs
 }
 
 // checkServices checks the keys of a node's services.
@@ -61,6 +63,9 @@ func checkServices(cfg nodeconfig.Config, environ []string) error {
 	}
 	if properties, enabled := cfg.Services[nodeconfig.SQL]; enabled && err == nil {
 		_, err = sql.ParseOptions(properties, nodeconfig.ServicePrefix(nodeconfig.SQL))
+	}
+	if properties, enabled := cfg.Services[nodeconfig.Console]; enabled && err == nil {
+		_, err = console.ParseOptions(properties, nodeconfig.ServicePrefix(nodeconfig.Console))
 	}
 	return err
 }
@@ -139,6 +144,15 @@ func (s *services) start(cfg nodeconfig.Config, i node.Info, log *slog.Logger, m
 	if server != nil {
 		s.sqlURL, s.postgresURL = server.URL(), server.PostgresURL()
 		running.Go(func() { server.Run(ctx) })
+	}
+	env.Logger = log.With("service", nodeconfig.Console)
+	web, err := s.newConsole(cfg, i, env)
+	if err != nil {
+		return stop, app.StartFailure(err, "the console", "another port in klamm.console.listeners", "klamm.services without console")
+	}
+	if web != nil {
+		s.consoleURL = web.URL()
+		running.Go(func() { web.Run(ctx) })
 	}
 	return stop, nil
 }

@@ -15,6 +15,8 @@ const (
 	Connect = "connect"
 	// SQL is the name of the SQL server in KeyServices.
 	SQL = "sql"
+	// Console is the name of the web console in KeyServices.
+	Console = "console"
 )
 
 // ServicePrefix returns the prefix that the keys of a service have in a node's configuration.
@@ -22,15 +24,15 @@ func ServicePrefix(service string) string { return "klamm." + service + "." }
 
 func servicesKey() config.Key {
 	return config.Key{
-		Name: KeyServices, Scope: config.Broker, Kind: config.List, Default: "", Check: config.ListOf(Registry, Connect, SQL),
-		Doc: "The services that run beside this node: registry, for the schema registry, connect, for a Connect worker, and sql, for a SQL server. " +
-			"Their keys have the prefixes klamm.registry., klamm.connect. and klamm.sql.",
+		Name: KeyServices, Scope: config.Broker, Kind: config.List, Default: "", Check: config.ListOf(Registry, Connect, SQL, Console),
+		Doc: "The services that run beside this node: registry (the schema registry), connect (a Connect worker), sql (a SQL server) and " +
+			"console (the web console). Their keys have the prefixes klamm.registry., klamm.connect., klamm.sql. and klamm.console.",
 	}
 }
 
 // ServiceOf returns the service that a key belongs to, or "". A service checks its keys by itself.
 func ServiceOf(key string) string {
-	for _, service := range []string{Registry, Connect, SQL} {
+	for _, service := range []string{Registry, Connect, SQL, Console} {
 		if strings.HasPrefix(key, ServicePrefix(service)) {
 			return service
 		}

@@ -123,6 +123,8 @@ var allowed = map[string][]string{
 	"service/sql/sqltest": {"catalog", "client", "engine", "exec", "format", "plan", "schema", "settings", "syntax", "types"},
 	"service/sqlclient":   {"catalog", "client", "engine", "syntax", "types"},
 
+	"service/console": {"access", "client", "service", "version"},
+
 	"connector":          {"file", "httpsink", "jdbc", "mqtt", "mysql", "postgres", "rabbitmq", "search", "storage"},
 	"connector/database": {},
 	"connector/jdbc":     {"database", "debezium"},
@@ -142,7 +144,7 @@ var allowed = map[string][]string{
 
 	"cli": {"client", "acl", "auth", "jaas", "keystore", "properties", "node", "nodeconfig", "admin", "version", "config", "record",
 		"commitlog", "disk", "sasl", "scram", "schema", "service", "registry", "validation",
-		"sql", "connect", "connector", "herder", "rest", "spec", "store", "task",
+		"sql", "console", "connect", "connector", "herder", "rest", "spec", "store", "task",
 		"catalog", "engine", "exec", "format", "plan", "sqlclient", "sqltest", "syntax", "types"},
 }
 

@@ -1,0 +1,27 @@
+import { createContext, useContext } from 'react';
+
+/** The cluster and the user. */
+export interface Session {
+  cluster: string;
+  colour: string;
+  requires_login: boolean;
+  logged_in: boolean;
+  user: string;
+  brokers: string;
+  read_only: boolean;
+  version: string;
+  /** The URLs of the other services; '' if one is off. */
+  registry: string;
+  connect: string;
+  sql: string;
+}
+
+/** Holds the session for useSession. */
+export const SessionContext = createContext<Session | undefined>(undefined);
+
+/** Returns the current session. */
+export function useSession(): Session {
+  const session = useContext(SessionContext);
+  if (!session) throw new Error('useSession needs a SessionContext');
+  return session;
+}

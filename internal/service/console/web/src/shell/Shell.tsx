@@ -1,0 +1,83 @@
+import { LogOut, Menu, Search, SunMoon } from 'lucide-react';
+import { Fragment, Suspense, useEffect, useState, type ReactNode } from 'react';
+import { post, queries } from '../lib/api';
+import { Link, href, useSegments } from '../lib/router';
+import { useSession } from '../lib/session';
+import { Empty, Skeleton } from '../ui/States';
+import { Text } from '../ui/Text';
+import { Toast } from '../ui/Toast';
+import { Boundary } from './Boundary';
+import { Outage } from './Outage';
+import { Palette } from './Palette';
+import logo from './logo.svg';
+import { sections, type Section } from './sections';
+import { toggleTheme } from './theme';
+
+function Sidebar({ current, open, onLeave }: { current?: Section; open: boolean; onLeave: () => void }): ReactNode {
+  return (
+    <nav className={open ? 'sidebar open' : 'sidebar'} aria-label="Sections">
+      <div className="brand"><img src={logo} alt="" width={24} height={24} />Klamm</div>
+      {sections.map(({ id, title, group, icon: Icon }, i) => (
+        <Fragment key={id}>
+          {group !== '' && group !== sections[i - 1]?.group && <div className="group">{group}</div>}
+          <Link to={href(i === 0 ? [] : [id])} aria-current={id === current?.id ? 'page' : undefined} onClick={onLeave}><Icon />{title}</Link>
+        </Fragment>
+      ))}
+      <p className="about muted">{useSession().version} · <a href="/assets/licenses.txt">Licences</a></p>
+    </nav>
+  );
+}
+
+function Bar(props: { current?: Section; name?: string; menuOpen: boolean; onMenu: () => void; onFind: () => void }): ReactNode {
+  const session = useSession();
+  const logOut = (): void => void post('/logout', {}).finally(() => queries.resetQueries());
+  return (
+    <header className="bar">
+      <button type="button" className="icon menu" aria-label="Menu" aria-expanded={props.menuOpen} onClick={props.onMenu}><Menu /></button>
+      <nav className="breadcrumb" aria-label="Breadcrumb">
+        {props.current && <Link to={href([props.current.id])}>{props.current.title}</Link>}
+        {props.name !== undefined && <><span className="muted"> / </span><Text value={props.name} /></>}
+      </nav>
+      <button type="button" className="find" title="Find" onClick={props.onFind}><Search /><span>Find</span><kbd>Ctrl K</kbd></button>
+      {session.read_only && <span className="tag">read-only</span>}
+      <span className="cluster" title="Cluster"><Text value={session.cluster} /></span>
+      {session.user !== '' && <span className="user muted" title="User"><Text value={session.user} /></span>}
+      <button type="button" className="icon" aria-label="Change theme" title="Change theme" onClick={toggleTheme}><SunMoon /></button>
+      {session.requires_login && <button type="button" className="icon" aria-label="Log out" title="Log out" onClick={logOut}><LogOut /></button>}
+    </header>
+  );
+}
+
+/** The frame around every page. */
+export function Shell(): ReactNode {
+  const [id, ...path] = useSegments();
+  const [menuOpen, setMenuOpen] = useState(false);
+  const [finding, setFinding] = useState(false);
+  const current = id === undefined ? sections[0] : sections.find((section) => section.id === id);
+  useEffect(() => {
+    const onKeyDown = (event: KeyboardEvent): void => {
+      if (event.key.toLowerCase() !== 'k' || !(event.ctrlKey || event.metaKey)) return;
+      event.preventDefault();
+      setFinding(true);
+    };
+    addEventListener('keydown', onKeyDown);
+    return () => removeEventListener('keydown', onKeyDown);
+  }, []);
+  return (
+    <div className="shell" data-colour={useSession().colour}>
+      <a className="skip" href="#content">Skip to the content</a>
+      <Bar current={current} name={path[0]} menuOpen={menuOpen} onMenu={() => setMenuOpen(!menuOpen)} onFind={() => setFinding(true)} />
+      <Sidebar current={current} open={menuOpen} onLeave={() => setMenuOpen(false)} />
+      <main id="content" tabIndex={-1}>
+        <Outage />
+        <Boundary key={href([id ?? '', path[0] ?? ''])}>
+          <Suspense fallback={<Skeleton />}>
+            {current ? <current.page path={path} /> : <Empty title="There is no such page"><Link to="/">Go to the overview</Link></Empty>}
+          </Suspense>
+        </Boundary>
+        <Toast />
+      </main>
+      {finding && <Palette onClose={() => setFinding(false)} />}
+    </div>
+  );
+}

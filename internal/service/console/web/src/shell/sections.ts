@@ -1,0 +1,40 @@
+import { Activity, Cable, Code, FileJson, Layers, Server, Shield, Users, Workflow, type LucideIcon } from 'lucide-react';
+import { lazy, type ComponentType } from 'react';
+
+/** The properties of a section's page. */
+export interface PageProps {
+  /** The segments of the URL after the section's own. */
+  path: string[];
+}
+
+/** An entry of the sidebar. */
+export interface Section {
+  id: string;
+  title: string;
+  group: '' | 'Data' | 'Processing' | 'Cluster';
+  icon: LucideIcon;
+  page: ComponentType<PageProps>;
+  /** How Ctrl-K finds things: a route that returns a List and takes filter and limit, the field with the name, and the noun. */
+  search?: { route: string; field: string; noun: string };
+}
+
+const pages = import.meta.glob<{ default: ComponentType<PageProps> }>('../pages/*/index.tsx');
+
+/** Returns a section whose page is the default export of pages/ID/index.tsx, which is loaded on demand. */
+function section(id: string, title: string, group: Section['group'], icon: LucideIcon, search?: Section['search']): Section[] {
+  const load = pages[`../pages/${id}/index.tsx`];
+  return load ? [{ id, title, group, icon, page: lazy(load), search }] : [];
+}
+
+/** All sections, in the order of the sidebar. The first is also the page of the path /. */
+export const sections: Section[] = [
+  section('overview', 'Overview', '', Activity),
+  section('topics', 'Topics', 'Data', Layers, { route: '/topics', field: 'name', noun: 'topic' }),
+  section('groups', 'Groups', 'Data', Users, { route: '/groups', field: 'group', noun: 'group' }),
+  section('schemas', 'Schemas', 'Data', FileJson, { route: '/subjects', field: 'name', noun: 'subject' }),
+  section('connectors', 'Connectors', 'Processing', Cable, { route: '/connectors', field: 'name', noun: 'connector' }),
+  section('streams', 'Streams', 'Processing', Workflow, { route: '/applications', field: 'name', noun: 'application' }),
+  section('sql', 'SQL', 'Processing', Code),
+  section('nodes', 'Nodes', 'Cluster', Server),
+  section('security', 'Security', 'Cluster', Shield),
+].flat();

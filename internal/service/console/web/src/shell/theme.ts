@@ -1,0 +1,35 @@
+/** A colour scheme. */
+export type Theme = 'light' | 'dark';
+
+const key = 'klamm.theme';
+
+function saved(): string | null {
+  try {
+    return localStorage.getItem(key);
+  } catch {
+    return null; // the browser blocks storage
+  }
+}
+
+/** Returns the theme that the user has chosen, or else the system's. */
+export function currentTheme(): Theme {
+  const chosen = document.documentElement.dataset.theme;
+  return chosen === 'dark' || (chosen !== 'light' && matchMedia('(prefers-color-scheme: dark)').matches) ? 'dark' : 'light';
+}
+
+/** Applies the theme that the user has chosen earlier. */
+export function applyTheme(): void {
+  const chosen = saved();
+  if (chosen) document.documentElement.dataset.theme = chosen;
+}
+
+/** Changes to the other theme, and remembers that. */
+export function toggleTheme(): void {
+  const next = currentTheme() === 'dark' ? 'light' : 'dark';
+  document.documentElement.dataset.theme = next;
+  try {
+    localStorage.setItem(key, next);
+  } catch {
+    // The choice then lasts until the page is loaded again.
+  }
+}

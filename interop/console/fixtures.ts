@@ -1,0 +1,70 @@
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { test as base, expect, type Locator, type Page } from '@playwright/test';
+import { Klamm } from './klamm';
+
+export { expect };
+
+/** Text that runs a script or becomes an element if a page takes it for HTML. */
+export const markup = `<img src=x onerror="alert(1)"><b id='injected'>&amp;</b>`;
+
+/**
+ * The test function. klamm is a fresh klamm dev, or a console for KAFKA_BROKERS, whose tests must have names of their own. idle runs
+ * nothing yet. Every page fails its test if a script throws, opens an alert, breaks the content policy, or turns markup into elements.
+ */
+export const test = base.extend<{ idle: Klamm; klamm: Klamm }>({
+  // oxlint-disable-next-line no-empty-pattern -- Playwright reads the pattern
+  idle: async ({}, provide) => {
+    const klamm = new Klamm();
+    await provide(klamm);
+    await klamm.close();
+  },
+  klamm: async ({ idle }, provide) => {
+    await (process.env.KAFKA_BROKERS ? idle.serve(process.env.KAFKA_BROKERS) : idle.dev());
+    await provide(idle);
+  },
+  page: async ({ page }, provide) => {
+    const faults: string[] = [];
+    page.on('pageerror', (error) => faults.push(error.message));
+    page.on('dialog', (dialog) => {
+      faults.push(`alert: ${dialog.message()}`);
+      void dialog.dismiss();
+    });
+    page.on('console', (message) => {
+      if (message.text().includes('Content Security Policy')) faults.push(message.text());
+    });
+    await provide(page);
+    expect(faults).toEqual([]);
+  },
+});
+
+const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
+
+/** Checks the current view: axe finds nothing serious, and no markup has become an element. With SCREENSHOTS, it does so in both themes, and saves pictures. */
+export async function inspect(page: Page, name: string): Promise<void> {
+  await expect(page.getByLabel('Loading')).toHaveCount(0);
+  await expect(page.locator('#injected, img[src="x"]')).toHaveCount(0);
+  if (await page.evaluate('typeof axe === "undefined"')) await page.evaluate(axe);
+  const folder = process.env.SCREENSHOTS;
+  for (const colorScheme of folder ? (['dark', 'light'] as const) : (['light'] as const)) {
+    await page.emulateMedia({ colorScheme });
+    if (folder) await page.screenshot({ path: join(folder, `${name}-${colorScheme}.png`) });
+    const violations = await page.evaluate(`axe.run({ resultTypes: ['violations'] }).then(({ violations }) => violations
+      .filter(({ impact }) => impact === 'serious' || impact === 'critical')
+      .map(({ id, nodes }) => id + ': ' + nodes[0].html.slice(0, 200)))`);
+    expect(violations, `axe on ${name}`).toEqual([]);
+  }
+}
+
+/** Returns the command line that a dialog or a part of the page shows. */
+export async function shownCommand(where: Locator): Promise<string> {
+  return (await where.locator('.command code').first().textContent()) ?? '';
+}
+
+/** Fills in the login form. */
+export async function logIn(page: Page, user: string, password: string): Promise<void> {
+  await page.getByLabel('User', { exact: true }).fill(user);
+  await page.getByLabel('Password').fill(password);
+  await page.getByRole('button', { name: 'Log in' }).click();
+}
