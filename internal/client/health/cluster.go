@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -318,13 +319,15 @@ func apiName(key int16) string {
 	return fmt.Sprintf("API %d", key)
 }
 
+// clientVersions has the versions that this client supports. kmsg.RequestForKey would link the codecs of all requests.
+var clientVersions = sync.OnceValue(kversion.Stable)
+
 // clientMax returns the newest version that this client supports, or -1.
 func clientMax(key int16) int16 {
-	r := kmsg.RequestForKey(key)
-	if r == nil {
-		return -1
+	if highest, ok := clientVersions().LookupMaxKeyVersion(key); ok {
+		return highest
 	}
-	return r.MaxVersion()
+	return -1
 }
 
 // clientUses reports whether clients use an API. Brokers use the others among themselves.
