@@ -89,19 +89,58 @@ type List[T any] struct {
 	ID func(T) string
 }
 
+// anyList is a List without its type. The code that prints takes this one, so that the binary has it only once.
+type anyList struct {
+	slice   any // List.Items
+	items   []any
+	columns []anyColumn
+	id      func(i int) string
+}
+
+// anyColumn is a Column whose Text takes the index of an item.
+type anyColumn Column[int]
+
+// untyped converts a *List.
+func untyped(list any) *anyList {
+	v := reflect.ValueOf(list).Elem()
+	items := v.FieldByName("Items")
+	if items.IsNil() { // JSON has [], not null
+		items = reflect.MakeSlice(items.Type(), 0, 0)
+	}
+	byIndex := func(f reflect.Value) func(int) string {
+		if f.IsNil() {
+			return nil
+		}
+		return func(i int) string { return f.Call([]reflect.Value{items.Index(i)})[0].String() }
+	}
+	l := &anyList{slice: items.Interface(), items: make([]any, items.Len()), id: byIndex(v.FieldByName("ID"))}
+	for i := range l.items {
+		l.items[i] = items.Index(i).Interface()
+	}
+	columns := v.FieldByName("Columns")
+	for i := range columns.Len() {
+		field := columns.Index(i).FieldByName
+		l.columns = append(l.columns, anyColumn{
+			field("Name").String(), field("Wide").Bool(), field("Sparse").Bool(), byIndex(field("Text")), field("JSON").String(),
+		})
+	}
+	return l
+}
+
 // PrintList writes the items in the format of f.
 func PrintList[T any](a *App, f *Form, l List[T]) error {
-	if l.Items == nil {
-		l.Items = []T{}
-	}
-	return print(a, f, l, l.Items)
+	return untyped(&l).print(a, f)
 }
 
 // PrintFound is like PrintList, and returns the result of a command that failed for some arguments. If there are no items,
 // people read none instead of an empty table, unless there are failures.
 func PrintFound[T any](a *App, f *Form, l List[T], fails []*failure.Error, none string) error {
-	if len(l.Items) > 0 || !f.Human() {
-		return cmp.Or(PrintList(a, f, l), Partly(a, len(l.Items), fails))
+	return untyped(&l).printFound(a, f, fails, none)
+}
+
+func (l *anyList) printFound(a *App, f *Form, fails []*failure.Error, none string) error {
+	if len(l.items) > 0 || !f.Human() {
+		return cmp.Or(l.print(a, f), Partly(a, len(l.items), fails))
 	}
 	if len(fails) == 0 {
 		a.Say("%s", none)
@@ -112,35 +151,41 @@ func PrintFound[T any](a *App, f *Form, l List[T], fails []*failure.Error, none 
 // PrintPages writes details of each item: with page for people, separated by blank lines, and otherwise like PrintList.
 // asked is how many items the command line named. If it is one, JSON and YAML have the item itself instead of a list.
 func PrintPages[T any](a *App, f *Form, asked int, l List[T], page func(w io.Writer, item T)) error {
+	return untyped(&l).printPages(a, f, asked, func(w io.Writer, i int) { page(w, l.Items[i]) })
+}
+
+func (l *anyList) printPages(a *App, f *Form, asked int, page func(w io.Writer, i int)) error {
 	if f.Human() {
-		for i, it := range l.Items {
+		for i := range l.items {
 			if i > 0 {
 				fmt.Fprintln(a.Out)
 			}
-			page(withFilter(a.Out), it)
+			page(withFilter(a.Out), i)
 		}
 		return nil
 	}
-	if asked == 1 && len(l.Items) == 1 {
-		return print(a, f, l, l.Items[0])
+	if asked == 1 && len(l.items) == 1 {
+		return l.printAs(a, f, l.items[0])
 	}
-	if asked == 1 && len(l.Items) == 0 {
+	if asked == 1 && len(l.items) == 0 {
 		return nil
 	}
-	return PrintList(a, f, l)
+	return l.print(a, f)
 }
 
-// print writes a list. whole is what JSON and YAML show.
-func print[T any](a *App, f *Form, l List[T], whole any) error {
+func (l *anyList) print(a *App, f *Form) error { return l.printAs(a, f, l.slice) }
+
+// printAs writes the list. whole is what JSON and YAML show.
+func (l *anyList) printAs(a *App, f *Form, whole any) error {
 	if layout, ok := strings.CutPrefix(f.text, "template="); ok {
-		return printTemplate(a.Out, layout, l.Items)
+		return printTemplate(a.Out, layout, l.items)
 	}
 	switch f.text {
 	case "json":
 		return PrintJSON(a.Out, whole)
 	case "jsonl":
 		enc := Encoder(a.Out)
-		for _, it := range l.Items {
+		for _, it := range l.items {
 			if err := enc.Encode(it); err != nil {
 				return err
 			}
@@ -149,41 +194,45 @@ func print[T any](a *App, f *Form, l List[T], whole any) error {
 	case "yaml":
 		return PrintYAML(a.Out, whole)
 	case "csv":
-		return printCSV(a.Out, l)
+		return l.printCSV(a.Out)
 	case "name":
-		for _, it := range l.Items {
+		for i, it := range l.items {
 			raw, err := fields(it)
 			switch {
 			case err != nil:
 				return err
-			case l.ID != nil:
-				fmt.Fprintln(a.Out, text.Visible(l.ID(it)))
+			case l.id != nil:
+				fmt.Fprintln(a.Out, text.Visible(l.id(i)))
 			default:
-				fmt.Fprintln(a.Out, text.Visible(l.Columns[0].cell(it, raw)))
+				fmt.Fprintln(a.Out, text.Visible(l.columns[0].cell(i, raw)))
 			}
 		}
 		return nil
 	case "schema":
-		printSchema(a.Out, reflect.TypeFor[T](), "")
+		printSchema(a.Out, reflect.TypeOf(l.slice), "")
 		return nil
 	}
-	return PrintTable(a.Out, f.Wide(), l.Items, l.Columns)
+	return l.printTable(a.Out, f.Wide())
 }
 
 // PrintTable writes a row for each item, with the Wide columns only if wide is set.
 func PrintTable[T any](w io.Writer, wide bool, items []T, columns []Column[T]) error {
-	rows := make([][]string, 1+len(items))
-	raw := make([]map[string]json.RawMessage, len(items))
-	for i, it := range items {
+	return untyped(&List[T]{Items: items, Columns: columns}).printTable(w, wide)
+}
+
+func (l *anyList) printTable(w io.Writer, wide bool) error {
+	rows := make([][]string, 1+len(l.items))
+	raw := make([]map[string]json.RawMessage, len(l.items))
+	for i, it := range l.items {
 		var err error
 		if raw[i], err = fields(it); err != nil {
 			return err
 		}
 	}
-	for _, col := range columns {
+	for _, col := range l.columns {
 		cells := []string{strings.ToUpper(strings.ReplaceAll(col.Name, "_", " "))}
-		for i, it := range items {
-			cells = append(cells, col.cell(it, raw[i]))
+		for i := range l.items {
+			cells = append(cells, col.cell(i, raw[i]))
 		}
 		if col.Wide && !wide || col.Sparse && !slices.ContainsFunc(cells[1:], func(s string) bool { return s != "-" }) {
 			continue
@@ -200,7 +249,7 @@ func PrintTable[T any](w io.Writer, wide bool, items []T, columns []Column[T]) e
 }
 
 // cell returns the cell of an item in a table. raw is the item's JSON.
-func (c Column[T]) cell(item T, raw map[string]json.RawMessage) string {
+func (c anyColumn) cell(item int, raw map[string]json.RawMessage) string {
 	if c.Text != nil {
 		return c.Text(item)
 	}
@@ -215,24 +264,24 @@ func (c Column[T]) cell(item T, raw map[string]json.RawMessage) string {
 	return humanize.OrDash(text)
 }
 
-func printCSV[T any](w io.Writer, l List[T]) error {
+func (l *anyList) printCSV(w io.Writer) error {
 	out := bufio.NewWriter(w)
-	row := make([]string, len(l.Columns))
-	names := make([]string, len(l.Columns))
-	for i, col := range l.Columns {
+	row := make([]string, len(l.columns))
+	names := make([]string, len(l.columns))
+	for i, col := range l.columns {
 		names[i] = cmp.Or(col.JSON, col.Name)
 	}
 	out.WriteString(text.FormatRow(names...))
-	for _, it := range l.Items {
+	for n, it := range l.items {
 		raw, err := fields(it)
 		if err != nil {
 			return err
 		}
-		for i, col := range l.Columns {
+		for i, col := range l.columns {
 			v, there := raw[names[i]]
 			var ok bool
 			if row[i], ok = scalar(v, there); !ok && (there || col.Text != nil) {
-				row[i] = col.cell(it, raw)
+				row[i] = col.cell(n, raw)
 			}
 			row[i] = text.EscapeFormula(row[i])
 		}
@@ -292,7 +341,7 @@ func (f jsonFilter) Write(b []byte) (int, error) {
 }
 
 // printTemplate writes each item with a template. The fields have the names of -o json.
-func printTemplate[T any](w io.Writer, layout string, items []T) error {
+func printTemplate(w io.Writer, layout string, items []any) error {
 	t, err := parseTemplate(layout)
 	if err != nil {
 		return err
