@@ -19,7 +19,6 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
-	"sort"
 	"strconv"
 	"strings"
 	"sync"
@@ -32,6 +31,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // Client is connected to a cluster. Several goroutines may use it.
@@ -140,11 +140,8 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// Sort sorts items like slices.SortFunc, which would add about 20 kB to the binary for every type. Commands sort many
-// types, and few items of each.
-func Sort[T any](items []T, compare func(a, b T) int) {
-	sort.SliceStable(items, func(i, j int) bool { return compare(items[i], items[j]) < 0 })
-}
+// Sort sorts items, and keeps equal ones in their order.
+func Sort[T any](items []T, compare func(a, b T) int) { sorting.Sort(items, compare) }
 
 // AllTopics returns the names of all topics, or none if the cluster does not answer.
 func AllTopics(ctx context.Context, cl *Client) []string {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -55,7 +56,7 @@ func (k keptOffsets) each(f func(t DeletedTopic, at place, o offset)) {
 	ids := slices.SortedFunc(maps.Keys(k), func(a, b wire.UUID) int { return bytes.Compare(a[:], b[:]) })
 	for _, id := range ids {
 		of := k[id]
-		places := slices.SortedFunc(maps.Keys(of), func(a, b place) int {
+		places := sorting.Sorted(maps.Keys(of), func(a, b place) int {
 			return cmp.Or(strings.Compare(a.group, b.group), cmp.Compare(a.index, b.index))
 		})
 		for _, at := range places {

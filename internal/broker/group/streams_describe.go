@@ -7,6 +7,7 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/group/streams"
 	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -198,7 +199,7 @@ func (g *streamsGroup) describeSubtopologies(r *run) []wire.StreamsGroupDescribe
 			}
 			list = append(list, t)
 		}
-		slices.SortFunc(list, func(a, b wire.StreamsGroupDescribeResponseTopicInfo) int { return strings.Compare(a.Name, b.Name) })
+		sorting.Sort(list, func(a, b wire.StreamsGroupDescribeResponseTopicInfo) int { return strings.Compare(a.Name, b.Name) })
 		return list
 	}
 	list := []wire.StreamsGroupDescribeResponseSubtopology{}
@@ -209,7 +210,7 @@ func (g *streamsGroup) describeSubtopologies(r *run) []wire.StreamsGroupDescribe
 			StateChangelogTopics: infos(s.StateChangelogTopics), RepartitionSourceTopics: infos(s.RepartitionSourceTopics),
 		})
 	}
-	slices.SortFunc(list, func(a, b wire.StreamsGroupDescribeResponseSubtopology) int {
+	sorting.Sort(list, func(a, b wire.StreamsGroupDescribeResponseSubtopology) int {
 		return strings.Compare(a.SubtopologyId, b.SubtopologyId)
 	})
 	return list

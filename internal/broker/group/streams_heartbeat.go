@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/group/streams"
 	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -117,7 +118,7 @@ func streamsTopology(t *wire.StreamsGroupHeartbeatRequestTopology) (*streams.Top
 func sameTopology(a, b *streams.Topology) bool {
 	sorted := func(t *streams.Topology) []byte {
 		c := *t
-		c.Subtopologies = slices.SortedFunc(slices.Values(t.Subtopologies), func(x, y wire.StreamsGroupTopologyValueSubtopology) int {
+		c.Subtopologies = sorting.Sorted(slices.Values(t.Subtopologies), func(x, y wire.StreamsGroupTopologyValueSubtopology) int {
 			return strings.Compare(x.SubtopologyId, y.SubtopologyId)
 		})
 		return modernValue(&c)
@@ -265,7 +266,7 @@ func (b *beat) describe(c Client) {
 		for _, t := range q.ClientTags {
 			a.ClientTags = append(a.ClientTags, wire.StreamsGroupMemberMetadataValueKeyValue{KeyField: t.KeyField, Value: t.Value})
 		}
-		slices.SortFunc(a.ClientTags, func(x, y wire.StreamsGroupMemberMetadataValueKeyValue) int {
+		sorting.Sort(a.ClientTags, func(x, y wire.StreamsGroupMemberMetadataValueKeyValue) int {
 			return strings.Compare(x.KeyField, y.KeyField)
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // Limits of a single push. Points beyond them are counted and skipped.
@@ -218,7 +219,7 @@ func (d *decoder) number(b []byte, common []label) (p point, ok bool) {
 			p.value = math.NaN()
 		}
 	})
-	slices.SortFunc(p.labels, func(a, b label) int { return strings.Compare(a.name, b.name) })
+	sorting.Sort(p.labels, func(a, b label) int { return strings.Compare(a.name, b.name) })
 	return p, ok && !math.IsNaN(p.value)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -240,6 +241,6 @@ func (p *Pushed) rows(now time.Time) []row {
 		}
 	}
 	p.mu.Unlock()
-	slices.SortFunc(all, func(a, b row) int { return cmp.Compare(a.name, b.name) })
+	sorting.Sort(all, func(a, b row) int { return cmp.Compare(a.name, b.name) })
 	return all
 }

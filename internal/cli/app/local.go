@@ -16,6 +16,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // localNode is the file by which the commands of the same user find a node.
@@ -91,7 +92,7 @@ func (a *App) localNodes() (nodes []localNode) {
 		}
 		nodes = append(nodes, n)
 	}
-	slices.SortFunc(nodes, func(a, b localNode) int { return a.Started.Compare(b.Started) })
+	sorting.Sort(nodes, func(a, b localNode) int { return a.Started.Compare(b.Started) })
 	return nodes
 }
 

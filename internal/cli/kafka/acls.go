@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/acls"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/text"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -129,7 +130,7 @@ func (r *run) resources(pattern int8) (all []acl.Entry) {
 			all = append(all, acl.Entry{ResourceType: int8(o.kind), ResourceName: strings.TrimSpace(name), PatternType: pattern})
 		}
 	}
-	slices.SortFunc(all, acl.Compare)
+	sorting.Sort(all, acl.Compare)
 	return slices.Compact(all)
 }
 
@@ -210,7 +211,7 @@ func (r *run) wantedACLs(resources []acl.Entry) (all []resourceACLs, err error) 
 				}
 			}
 		}
-		slices.SortFunc(w.entries, acl.Compare)
+		sorting.Sort(w.entries, acl.Compare)
 		w.entries = slices.Compact(w.entries)
 		if len(w.entries) == 0 && r.has("add") {
 			return nil, usagef("You must specify one of: --allow-principal, --deny-principal when trying to add ACLs.")
@@ -312,7 +313,7 @@ func (r *run) listACLs(resources []acl.Entry) error {
 		}
 		found = append(found, more...)
 	}
-	slices.SortFunc(found, acl.Compare)
+	sorting.Sort(found, acl.Compare)
 	found = slices.Compact(found)
 	if !r.has("principal") {
 		r.printACLs(found)

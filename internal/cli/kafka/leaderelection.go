@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -12,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // leaderElectionTool elects leaders.
@@ -116,7 +116,7 @@ func electionOrder(res kadm.ElectLeadersResults) (all []kadm.ElectLeadersResult)
 			all = append(all, p)
 		}
 	}
-	slices.SortFunc(all, func(x, y kadm.ElectLeadersResult) int {
+	sorting.Sort(all, func(x, y kadm.ElectLeadersResult) int {
 		return cmp.Or(strings.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
 	})
 	return all

@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -49,7 +50,7 @@ func Find(ctx context.Context, cl *client.Client, f Filter) (found []acl.Entry, 
 			found = append(found, acl.Entry{ResourceType: int8(r.ResourceType), ResourceName: r.ResourceName, PatternType: int8(r.ResourcePatternType), Principal: e.Principal, Host: e.Host, Operation: int8(e.Operation), PermissionType: int8(e.PermissionType)})
 		}
 	}
-	slices.SortFunc(found, acl.Compare)
+	sorting.Sort(found, acl.Compare)
 	return found, nil
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
@@ -88,7 +89,7 @@ func openSnapshots(fsys disk.FS, dir string) (*snapshots, error) {
 			}
 		}
 	}
-	slices.SortFunc(s.list, func(a, b snapshot) int { return int(int64(a.index) - int64(b.index)) })
+	sorting.Sort(s.list, func(a, b snapshot) int { return int(int64(a.index) - int64(b.index)) })
 	return s, nil
 }
 

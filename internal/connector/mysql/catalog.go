@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/connector/binlog"
 	"github.com/klamm/klamm/internal/connector/debezium"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // description describes a table. It has no columns if the table does not exist.
@@ -70,7 +71,7 @@ func (s *server) snapshotTables(ctx context.Context) (tables []debezium.TableNam
 			tables = append(tables, name)
 		}
 	}
-	slices.SortFunc(tables, compareNames)
+	sorting.Sort(tables, compareNames)
 	return tables, err
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/properties"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -367,7 +368,7 @@ func (r *reader) sorted() []property {
 			ps = append(ps, p)
 		}
 	}
-	slices.SortFunc(ps, func(a, b property) int {
+	sorting.Sort(ps, func(a, b property) int {
 		if c := cmp.Compare(a.line, b.line); c != 0 {
 			return c
 		}

@@ -22,10 +22,11 @@ const module = "github.com/klamm/klamm"
 var layers = []string{"protocol", "security", "process", "storage", "cluster", "broker", "node", "client", "service", "connector", "cli", "testing"}
 
 // allowed lists, for each package under internal, the others that it may import, by their last names. A package that is not
-// listed counts as part of the nearest folder above it that is. Every package may import protocol/code and protocol/text.
+// listed counts as part of the nearest folder above it that is. Every package may import those in basic.
 var allowed = map[string][]string{
 	"protocol/code":     {},
 	"protocol/text":     {},
+	"protocol/sorting":  {},
 	"protocol/wire":     {"record"},
 	"protocol/record":   {},
 	"protocol/metadata": {"wire"},
@@ -148,6 +149,9 @@ var allowed = map[string][]string{
 		"catalog", "engine", "exec", "format", "plan", "sqlclient", "sqltest", "syntax", "types"},
 }
 
+// basic lists the packages that every other may import.
+var basic = []string{"protocol/code", "protocol/sorting", "protocol/text"}
+
 // embedding lists the packages under internal that the module's root package may import.
 var embedding = []string{"config", "disk", "faults", "memnet", "node", "nodeconfig"}
 
@@ -232,7 +236,7 @@ func TestPackagesImportOnlyWhatIsListed(t *testing.T) {
 			if layerOf(i) == "" {
 				continue
 			}
-			if other := unitOf(i); other != unit && other != "protocol/code" && other != "protocol/text" && !slices.Contains(allowed[unit], path.Base(other)) {
+			if other := unitOf(i); other != unit && !slices.Contains(basic, other) && !slices.Contains(allowed[unit], path.Base(other)) {
 				t.Errorf("%s must not import %s; see allowed", p.ImportPath, i)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -365,11 +366,11 @@ func (f *fitting) plan() *Plan {
 			internal[t.Name] = t
 		}
 		byName := func(a, b Topic) int { return cmp.Compare(a.Name, b.Name) }
-		slices.SortFunc(s.Repartitions, byName)
-		slices.SortFunc(s.Changelogs, byName)
+		sorting.Sort(s.Repartitions, byName)
+		sorting.Sort(s.Changelogs, byName)
 		p.Subtopologies = append(p.Subtopologies, s)
 	}
-	slices.SortFunc(p.Subtopologies, func(a, b Subtopology) int { return cmp.Compare(a.ID, b.ID) })
+	sorting.Sort(p.Subtopologies, func(a, b Subtopology) int { return cmp.Compare(a.ID, b.ID) })
 
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(internal)) {

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // Kind is the type of a JSON value.
@@ -73,7 +75,7 @@ func (v *Value) Sorted() Value {
 		c.Items[i] = c.Items[i].Sorted()
 	}
 	if c.Kind == Object {
-		slices.SortFunc(c.Items, func(a, b Value) int { return strings.Compare(a.Key, b.Key) })
+		sorting.Sort(c.Items, func(a, b Value) int { return strings.Compare(a.Key, b.Key) })
 	}
 	return c
 }

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 const maxFieldNumber = int64(protowire.MaxValidNumber)
@@ -275,7 +276,7 @@ func (p *printer) enum(e protoreflect.EnumDescriptor) {
 	values := all(e.Values())
 	if p.sorted {
 		// The first value is the default, and so keeps its place.
-		slices.SortStableFunc(values[1:], func(a, b protoreflect.EnumValueDescriptor) int { return cmp.Compare(a.Number(), b.Number()) })
+		sorting.Sort(values[1:], func(a, b protoreflect.EnumValueDescriptor) int { return cmp.Compare(a.Number(), b.Number()) })
 	}
 	p.block("enum "+string(e.Name()), false, func() {
 		p.lines(p.reserved(ranges, e.ReservedNames(), math.MaxInt32))
@@ -312,7 +313,7 @@ func (p *printer) service(s protoreflect.ServiceDescriptor) {
 func (p *printer) reserved(ranges [][2]int64, list protoreflect.Names, highest int64) []string {
 	names := all(list)
 	if p.sorted {
-		slices.SortFunc(ranges, func(a, b [2]int64) int { return cmp.Compare(a[0], b[0]) })
+		sorting.Sort(ranges, func(a, b [2]int64) int { return cmp.Compare(a[0], b[0]) })
 		slices.Sort(names)
 	}
 	var statements []string

@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/service/connect/values"
 )
 
@@ -245,7 +246,7 @@ func (m *jsonSchemaMapper) withFields(s *connect.Schema, node *jsontree.Value, d
 	for _, name := range cmp.Or(node.Get("required"), &jsontree.Value{}).Items {
 		required[name.Str()] = true
 	}
-	for _, property := range slices.SortedFunc(slices.Values(node.Get("properties").Items), func(a, b jsontree.Value) int {
+	for _, property := range sorting.Sorted(slices.Values(node.Get("properties").Items), func(a, b jsontree.Value) int {
 		return cmp.Or(cmp.Compare(index(a), index(b)), strings.Compare(a.Key, b.Key))
 	}) {
 		field := m.schemaOf(&property, depth)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/service/connect/store"
 )
 
@@ -18,7 +19,7 @@ func (h *Herder) reconcile(ctx context.Context) {
 	}
 	snapshot := h.configs.Snapshot()
 	jobs := snapshot.Jobs()
-	slices.SortFunc(jobs, store.Job.Compare)
+	sorting.Sort(jobs, store.Job.Compare)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	assigned := h.assigned

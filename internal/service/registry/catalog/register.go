@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/protocol/schema/formats"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/service/statelog"
 )
 
@@ -281,7 +282,7 @@ func (c *Catalog) matches(s *Schema, candidate *candidate) bool {
 }
 
 func sortedReferences(references []Reference) []Reference {
-	return slices.Compact(slices.SortedFunc(slices.Values(references), func(a, b Reference) int {
+	return slices.Compact(sorting.Sorted(slices.Values(references), func(a, b Reference) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
 	}))
 }
