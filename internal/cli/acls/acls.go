@@ -2,12 +2,10 @@
 package acls
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"net/netip"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,7 +15,6 @@ import (
 	"github.com/klamm/klamm/internal/client/acls"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/security/acl"
-	"github.com/klamm/klamm/internal/security/auth"
 )
 
 // Noun returns klamm acl.
@@ -69,17 +66,16 @@ func list(a *app.App) *cobra.Command {
 	on := c.Flags().String("resource", "", "only what applies to this `resource`, such as topic:orders")
 	_ = c.RegisterFlagCompletionFunc("resource", cobra.NoFileCompletions)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		f := acls.Any()
+		var principal, resource *string
 		if len(args) > 0 {
-			who := acls.ParsePrincipal(args[0])
-			f.Principal = &who
+			principal = &args[0]
 		}
 		if *on != "" {
-			e, err := acls.ParseResource(*on)
-			if err != nil {
-				return app.Usage(c, "--resource: %v", err)
-			}
-			f.ResourceType, f.ResourceName, f.ResourcePatternType = acls.Exactly(e).ResourceType, &e.ResourceName, acls.Matching
+			resource = on
+		}
+		f, err := acls.Select(principal, resource)
+		if err != nil {
+			return app.Usage(c, "--resource: %v", err)
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			found, err := acls.Find(ctx, cl, f)
@@ -131,8 +127,8 @@ func grant(a *app.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if !isAddress(*host) {
-			return app.Usage(c, "--from %s: write an IP address or a range, such as 10.1.0.0/16; brokers do not look up names", *host)
+		if err := acls.CheckHost(*host); err != nil {
+			return app.Usage(c, "--from %v", err)
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			if !*dryRun {
@@ -145,13 +141,6 @@ func grant(a *app.App) *cobra.Command {
 		})
 	}
 	return c
-}
-
-// isAddress reports whether brokers understand the host of an ACL. They accept others, as Kafka does, but then the ACL never applies.
-func isAddress(host string) bool {
-	_, noAddress := netip.ParseAddr(host)
-	_, noRange := netip.ParsePrefix(host)
-	return host == "" || host == "*" || noAddress == nil || noRange == nil
 }
 
 // say says which entries were created or deleted, or would be: did and do are the verb.
@@ -168,28 +157,18 @@ func atLeastThree(c *cobra.Command, args []string) error {
 	return nil
 }
 
+// rule returns what the arguments PRINCIPAL OPERATION[,...] RESOURCE... say.
+func rule(args []string) acls.Rule {
+	return acls.Rule{Principal: args[0], Operations: strings.Split(args[1], ","), Resources: args[2:]}
+}
+
 // parse returns the entries that arguments stand for: one for each operation and resource.
-func parse(c *cobra.Command, args []string, host string, deny bool) (entries []acl.Entry, err error) {
-	host = cmp.Or(host, "*")
-	permission := acl.Allow
-	if deny {
-		permission = acl.Deny
-	}
-	for _, name := range args[2:] {
-		e, err := acls.ParseResource(name)
-		if err != nil {
-			return nil, app.Usage(c, "%v", err)
-		}
-		e.Principal, e.Host, e.PermissionType = acls.ParsePrincipal(args[0]), host, permission
-		for op := range strings.SplitSeq(args[1], ",") {
-			if e.Operation, err = acls.ParseOperation(op); err != nil {
-				return nil, app.Usage(c, "%v", err)
-			}
-			if valid := auth.OperationsOf(auth.ResourceType(e.ResourceType)); e.Operation != int8(auth.All) && !slices.Contains(valid, auth.Operation(e.Operation)) {
-				return nil, app.Usage(c, "%s has no operation %s; use %s or all", name, op, strings.Join(acls.NamesOf(valid), ", "))
-			}
-			entries = append(entries, e)
-		}
+func parse(c *cobra.Command, args []string, host string, deny bool) ([]acl.Entry, error) {
+	r := rule(args)
+	r.Host, r.Deny = host, deny
+	entries, err := r.Entries()
+	if err != nil {
+		return nil, app.Usage(c, "%v", err)
 	}
 	return entries, nil
 }
@@ -251,80 +230,18 @@ func revoke(a *app.App) *cobra.Command {
 	return c
 }
 
-// answer is whether somebody may do something, and why.
-type answer struct {
-	Principal string `json:"principal"`
-	Operation string `json:"operation"`
-	Resource  string `json:"resource"`
-	Allowed   bool   `json:"allowed"`
-	Reason    string `json:"reason"`
-}
-
-// judge decides on what the arguments name as the brokers do.
-func judge(ctx context.Context, cl *client.Client, e acl.Entry, from netip.Addr) (answer, error) {
-	entries, err := acls.Find(ctx, cl, acls.Any())
-	if err != nil {
-		return answer{}, failed(err, "could not list the ACLs")
-	}
-	kind, name, _ := strings.Cut(e.Principal, ":")
-	v := acl.Explain(acl.Pointers(entries), settings(ctx, cl), acl.Action{Principal: auth.Principal{Type: kind, Name: name}, From: from,
-		Operation: auth.Operation(e.Operation), Resource: auth.ResourceType(e.ResourceType), Name: e.ResourceName})
-	a := answer{Principal: e.Principal, Operation: auth.Operation(e.Operation).String(), Resource: acls.ResourceText(e), Allowed: v.Allowed}
-	switch v.Reason {
-	case acl.SuperUser:
-		a.Reason = e.Principal + " is in super.users, and may do everything"
-	case acl.ByEntry:
-		a.Reason = "an ACL says: " + acls.Sentence(*v.Entry)
-	case acl.NoMatch:
-		a.Reason = fmt.Sprintf("there are ACLs for %s, but none that allows this to %s", a.Resource, e.Principal)
-	case acl.NoEntries:
-		a.Reason = fmt.Sprintf("there is no ACL for %s, and then only super users may use it", a.Resource)
-		if v.Allowed {
-			a.Reason = fmt.Sprintf("there is no ACL for %s, and then everyone may use it (%s=true)", a.Resource, acl.KeyOpen)
-		}
-	}
-	return a, nil
-}
-
-// settings returns what the brokers' configuration says about permissions. Apache Kafka does not tell.
-func settings(ctx context.Context, cl *client.Client) (o acl.Options) {
-	brokers, err := cl.Admin.ListBrokers(ctx)
-	if err != nil || len(brokers) == 0 {
-		return o
-	}
-	configs, err := cl.Admin.DescribeBrokerConfigs(ctx, brokers[0].NodeID)
-	if err != nil || len(configs) == 0 {
-		return o
-	}
-	for _, c := range configs[0].Configs {
-		switch c.Key {
-		case acl.KeyOpen:
-			o.Open = c.MaybeValue() == "true"
-		case "super.users":
-			o.Super, _ = auth.ParsePrincipals(c.MaybeValue()) // the broker has read them, too
-		}
-	}
-	return o
-}
-
 // question reads the arguments of check and explain.
-func question(c *cobra.Command, args []string, host string) (e acl.Entry, from netip.Addr, err error) {
+func question(c *cobra.Command, args []string, host string) (q acls.Question, err error) {
+	var from netip.Addr
 	if host != "" {
 		if from, err = netip.ParseAddr(host); err != nil {
-			return e, from, app.Usage(c, "--from %s: write an IP address, such as 10.1.2.3", host)
+			return q, app.Usage(c, "--from %s: write an IP address, such as 10.1.2.3", host)
 		}
-		from = from.Unmap()
 	}
-	entries, err := parse(c, args, "", false)
-	switch {
-	case err != nil:
-		return e, from, err
-	case len(entries) > 1 || entries[0].Operation == int8(auth.All):
-		return e, from, app.Usage(c, "ask about one operation")
-	case entries[0].PatternType != acl.Literal || entries[0].ResourceName == "*":
-		return e, from, app.Usage(c, "ask about one resource, without a *")
+	if q, err = acls.NewQuestion(rule(args), from); err != nil {
+		return q, app.Usage(c, "%v", err)
 	}
-	return entries[0], from, nil
+	return q, nil
 }
 
 // check returns klamm acl check.
@@ -334,7 +251,7 @@ func check(a *app.App) *cobra.Command {
 		Long:    "Tell whether somebody may do something. The exit code is 0 if so, and 6 if not.",
 		Example: "  klamm acl check alice read topic:orders\n  klamm acl check alice write topic:orders --from 10.1.2.3",
 	}
-	return asking(a, c, func(w io.Writer, is answer) { fmt.Fprintln(w, yes(is)) }, app.ExitUnhealthy)
+	return asking(a, c, func(w io.Writer, is acls.Answer) { fmt.Fprintln(w, yes(is)) }, app.ExitUnhealthy)
 }
 
 // explain returns klamm acl explain.
@@ -343,10 +260,10 @@ func explain(a *app.App) *cobra.Command {
 		Use: "explain PRINCIPAL OPERATION RESOURCE", Short: "Say why somebody may do something or not",
 		Example: "  klamm acl explain alice write topic:orders",
 	}
-	return asking(a, c, func(w io.Writer, is answer) { fmt.Fprintf(w, "%s: %s\n", yes(is), is.Reason) }, app.ExitOK)
+	return asking(a, c, func(w io.Writer, is acls.Answer) { fmt.Fprintf(w, "%s: %s\n", yes(is), is.Reason) }, app.ExitOK)
 }
 
-func yes(is answer) string {
+func yes(is acls.Answer) string {
 	if is.Allowed {
 		return "yes"
 	}
@@ -354,22 +271,22 @@ func yes(is answer) string {
 }
 
 // asking makes a command that answers a question with page. denied is its exit code if the answer is no.
-func asking(a *app.App, c *cobra.Command, page func(io.Writer, answer), denied int) *cobra.Command {
+func asking(a *app.App, c *cobra.Command, page func(io.Writer, acls.Answer), denied int) *cobra.Command {
 	c.Args, c.ValidArgsFunction = app.Exactly("PRINCIPAL", "OPERATION", "RESOURCE"), completion(a)
 	form := app.OutputFlag(c)
 	host := hostFlag(c, "the client's `address`; without it, only ACLs for all hosts count")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		e, from, err := question(c, args, *host)
+		q, err := question(c, args, *host)
 		if err != nil {
 			return err
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			is, err := judge(ctx, cl, e, from)
+			is, err := acls.Explain(ctx, cl, q)
 			if err != nil {
 				return err
 			}
-			err = app.PrintPages(a, form, 1, app.List[answer]{Items: []answer{is}, ID: yes,
-				Columns: []app.Column[answer]{{Name: "principal"}, {Name: "operation"}, {Name: "resource"}, {Name: "allowed"}, {Name: "reason"}}}, page)
+			err = app.PrintPages(a, form, 1, app.List[acls.Answer]{Items: []acls.Answer{is}, ID: yes,
+				Columns: []app.Column[acls.Answer]{{Name: "principal"}, {Name: "operation"}, {Name: "resource"}, {Name: "allowed"}, {Name: "reason"}}}, page)
 			if err == nil && !is.Allowed && denied != app.ExitOK {
 				return app.Said(denied)
 			}

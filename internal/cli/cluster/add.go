@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/health"
+	"github.com/klamm/klamm/internal/client/nodes"
 	"github.com/klamm/klamm/internal/client/reassign"
 )
 
@@ -52,7 +53,7 @@ func add(a *app.App) *cobra.Command {
 				}
 			}
 			if !there() {
-				f := missingNode(id)
+				f := nodes.Missing(id)
 				f.Why, f.Try = "it has not joined the cluster yet", fmt.Sprintf("klamm node add %d --print-config HOST:9092 >server.properties, then klamm server --config server.properties on its machine", id)
 				return f
 			}

@@ -14,15 +14,9 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/nodes"
 	"github.com/klamm/klamm/internal/client/settings"
 )
-
-// setting is a configuration key with its value.
-type setting struct {
-	// Broker is null if all brokers have the same value.
-	Broker *int32 `json:"broker"`
-	settings.Row
-}
 
 // step is the change of one key.
 type step struct {
@@ -65,7 +59,7 @@ func config(a *app.App) *cobra.Command {
 			ids := s.Active()
 			if *broker >= 0 {
 				if !slices.Contains(ids, *broker) {
-					return missingNode(*broker)
+					return nodes.Missing(*broker)
 				}
 				ids = []int32{*broker}
 			}
@@ -85,11 +79,6 @@ func config(a *app.App) *cobra.Command {
 	return c
 }
 
-// missingNode returns the failure for an unknown broker.
-func missingNode(id int32) *failure.Error {
-	return failure.NotFound("node", strconv.Itoa(int(id)), "klamm node list")
-}
-
 // show prints the keys. A key has one row if all brokers have the same value, otherwise a row for each broker.
 func show(a *app.App, form *app.Form, got map[string]*settings.Resource, ids []int32, only *int32, keys []string, all bool) error {
 	var fails []*failure.Error
@@ -101,14 +90,14 @@ func show(a *app.App, form *app.Form, got map[string]*settings.Resource, ids []i
 		}
 		able = append(able, id)
 	}
-	byKey := map[string][]setting{}
+	byKey := map[string][]nodes.Setting{}
 	var order []string
 	for _, id := range able {
 		for _, row := range got[strconv.Itoa(int(id))].Rows {
 			if _, seen := byKey[row.Key]; !seen {
 				order = append(order, row.Key)
 			}
-			byKey[row.Key] = append(byKey[row.Key], setting{&id, row})
+			byKey[row.Key] = append(byKey[row.Key], nodes.Setting{Broker: &id, Row: row})
 		}
 	}
 	slices.Sort(order)
@@ -120,10 +109,10 @@ func show(a *app.App, form *app.Form, got map[string]*settings.Resource, ids []i
 		}
 		order = slices.DeleteFunc(slices.Clone(keys), func(k string) bool { return len(byKey[k]) == 0 })
 	}
-	var rows []setting
+	var rows []nodes.Setting
 	for _, k := range order {
 		list := byKey[k]
-		if len(keys) == 0 && !all && !slices.ContainsFunc(list, func(s setting) bool { return !s.IsDefault() }) {
+		if len(keys) == 0 && !all && !slices.ContainsFunc(list, func(s nodes.Setting) bool { return !s.IsDefault() }) {
 			continue
 		}
 		same := len(list) == len(able)
@@ -131,14 +120,14 @@ func show(a *app.App, form *app.Form, got map[string]*settings.Resource, ids []i
 			same = same && s.Text() == list[0].Text() && s.Source == list[0].Source
 		}
 		if same && only == nil {
-			list = []setting{{nil, list[0].Row}}
+			list = []nodes.Setting{{Row: list[0].Row}}
 		}
 		rows = append(rows, list...)
 	}
-	return app.PrintFound(a, form, app.List[setting]{
+	return app.PrintFound(a, form, app.List[nodes.Setting]{
 		Items:   rows,
-		ID:      func(s setting) string { return s.Key },
-		Columns: app.ConfigColumns(func(s setting) settings.Row { return s.Row }, app.Column[setting]{Name: "broker", Text: func(s setting) string { return brokerText(s.Broker) }}),
+		ID:      func(s nodes.Setting) string { return s.Key },
+		Columns: app.ConfigColumns(func(s nodes.Setting) settings.Row { return s.Row }, app.Column[nodes.Setting]{Name: "broker", Text: func(s nodes.Setting) string { return brokerText(s.Broker) }}),
 	}, fails, "all keys have their default values; --all shows them")
 }
 

@@ -2,14 +2,11 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
@@ -18,9 +15,8 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/client/placement"
+	"github.com/klamm/klamm/internal/client/nodes"
 	"github.com/klamm/klamm/internal/client/reassign"
-	"github.com/klamm/klamm/internal/client/settings"
 )
 
 // drain returns klamm node drain.
@@ -36,34 +32,16 @@ func drain(a *app.App) *cobra.Command {
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteNodes())
 	c.RunE = withNodeID(func(c *cobra.Command, id int32) error {
 		return flags.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
-			if _, ok := s.Broker(id); !ok {
-				return missingNode(id)
-			}
-			for i := range s.Brokers {
-				s.Brokers[i].Closed = s.Brokers[i].Closed || s.Brokers[i].ID == id
-			}
-			first := s.Plan()
-			first.Demote(id)
-			second := first
-			if !*flags.Dry {
-				second = first.Step() // the leaders move first
-			}
-			leaders := first.Moves()
-			stuck := second.Empty(id)
-			if err := relieve(second, stuck, id, *fewer); err != nil {
+			d, err := nodes.PlanDrain(s, id, nodes.DrainOptions{FewerReplicas: *fewer, Preview: *flags.Dry})
+			if err != nil {
 				return err
 			}
-			second.LeadMoved()
 			if !*flags.Dry {
-				if err := cordon(ctx, a, cl, s, id, true); err != nil {
-					return err
-				}
-				if err := handOver(ctx, a, cl, leaders, id); err != nil {
+				if err := d.Prepare(ctx, cl, func(note string) { a.Say("%s", note) }); err != nil {
 					return err
 				}
 			}
-			ongoing := slices.DeleteFunc(s.Moving, func(mv placement.Move) bool { return !slices.Contains(mv.Removing(), id) })
-			if err := flags.CarryOut(ctx, a, c, cl, second.Moves(), nil, ongoing...); err != nil || *flags.Dry {
+			if err := flags.CarryOut(ctx, a, c, cl, d.Moves, nil, d.Ongoing...); err != nil || *flags.Dry {
 				return err
 			}
 			holds := true
@@ -73,7 +51,7 @@ func drain(a *app.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				holds = held(s, id) > 0
+				holds = nodes.Held(s, id) > 0
 			}
 			if holds {
 				a.Say("run klamm node drain %d --wait to wait for the end", id)
@@ -84,69 +62,6 @@ func drain(a *app.App) *cobra.Command {
 		})
 	})
 	return c
-}
-
-// relieve deals with partitions for which no other node is left: with fewer, they do without the replica.
-func relieve(plan *placement.Plan, stuck []placement.Partition, id int32, fewer bool) error {
-	var only []string
-	for _, p := range stuck {
-		rest := slices.DeleteFunc(slices.Clone(p.Replicas), func(r int32) bool { return r == id })
-		if !fewer || len(rest) == 0 {
-			only = append(only, p.String())
-			continue
-		}
-		plan.Set(p.Topic, p.ID, rest)
-	}
-	if len(only) == 0 {
-		return nil
-	}
-	f := &failure.Error{
-		Code: failure.CodeRefused, Class: failure.CodeInput, What: fmt.Sprintf("node %d cannot be drained", id),
-		Why: fmt.Sprintf("no other node is left for %s: %s", humanize.Count(len(only), "partition"), strings.Join(only[:min(3, len(only))], ", ")),
-		Try: "another node first (klamm node add), or --fewer-replicas",
-	}
-	if fewer {
-		f.Try = "another node first (klamm node add)"
-	}
-	return f
-}
-
-// handOver makes other nodes the leaders of partitions, which copies nothing.
-func handOver(ctx context.Context, a *app.App, cl *client.Client, moves []placement.Move, id int32) error {
-	if len(moves) == 0 {
-		return nil
-	}
-	started, fails := reassign.Start(ctx, cl, moves)
-	if len(fails) > 0 {
-		return fails[0]
-	}
-	n, err := reassign.Elect(ctx, cl, started)
-	if n > 0 {
-		a.Say("%s led by node %d got other leaders", humanize.Count(n, "partition"), id)
-	}
-	return err
-}
-
-// cordon closes or opens a node for new replicas. Kafka can do so since version 4.3; with an older one, it says so.
-func cordon(ctx context.Context, a *app.App, cl *client.Client, s *reassign.State, id int32, closed bool) error {
-	if slices.Contains(s.Fenced, id) {
-		return nil // it cannot be asked, and gets no replicas anyway
-	}
-	all := "*"
-	change := settings.Change{Key: reassign.CordonKey, Value: &all}
-	if !closed {
-		change = settings.Change{Key: reassign.CordonKey, Op: kmsg.IncrementalAlterConfigOpDelete}
-	}
-	for _, o := range settings.Alter(ctx, cl, kmsg.ConfigResourceTypeBroker, []string{fmt.Sprint(id)}, []settings.Change{change}, false) {
-		if errors.Is(o.Err, kerr.InvalidConfig) || errors.Is(o.Err, kerr.InvalidRequest) {
-			a.Say("note: this cluster cannot close a node for new partitions, so new topics may still use node %d", id)
-			return nil
-		}
-		if o.Err != nil {
-			return o.Failure("could not change whether node %d takes new partitions", id)
-		}
-	}
-	return nil
 }
 
 // undrain returns klamm node undrain.
@@ -161,10 +76,10 @@ func undrain(a *app.App) *cobra.Command {
 	c.RunE = withNodeID(func(c *cobra.Command, id int32) error {
 		return planning.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
 			if _, ok := s.Broker(id); !ok {
-				return missingNode(id)
+				return nodes.Missing(id)
 			}
 			if !*dry {
-				if err := cordon(ctx, a, cl, s, id, false); err != nil {
+				if err := nodes.Undrain(ctx, cl, s, id, func(note string) { a.Say("%s", note) }); err != nil {
 					return err
 				}
 			}
@@ -202,7 +117,7 @@ func remove(a *app.App) *cobra.Command {
 			v, votes := q.Voter(id)
 			_, known := s.Broker(id)
 			if !known && !votes {
-				return missingNode(id)
+				return nodes.Missing(id)
 			}
 			if !*dry && known && !client.Listens(s.Addrs[id], time.Second) {
 				// It has just stopped, and the controller needs a moment to notice.
@@ -230,21 +145,9 @@ func remove(a *app.App) *cobra.Command {
 	return c
 }
 
-// held returns how many partitions a node holds.
-func held(s *reassign.State, id int32) (n int) {
-	for _, t := range s.Topics {
-		for _, p := range t.Partitions {
-			if slices.Contains(p.Replicas, id) {
-				n++
-			}
-		}
-	}
-	return n
-}
-
 // removable refuses a node that holds partitions or still runs.
 func removable(s *reassign.State, id int32) error {
-	n := held(s, id)
+	n := nodes.Held(s, id)
 	refused := &failure.Error{Code: failure.CodeRefused, What: fmt.Sprintf("node %d was not removed", id)}
 	if n > 0 {
 		refused.Why, refused.Try = "it holds "+humanize.Count(n, "partition"), fmt.Sprintf("klamm node drain %d --wait", id)

@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/nodes"
 	"github.com/klamm/klamm/internal/client/settings"
 )
 
@@ -63,7 +64,7 @@ func logLevel(a *app.App) *cobra.Command {
 			ids := s.Active()
 			if only >= 0 {
 				if !slices.Contains(ids, only) {
-					return missingNode(only)
+					return nodes.Missing(only)
 				}
 				ids = []int32{only}
 			}

@@ -9,15 +9,12 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/nodes"
 )
 
 // bytesOrDash returns a size for people.
@@ -52,26 +49,6 @@ func nodeList(a *app.App) *cobra.Command {
 	return c
 }
 
-// nodePage is the output of describe for one broker.
-type nodePage struct {
-	health.Node
-	Version    string    `json:"version"` // empty if the broker did not answer
-	Dirs       []logDir  `json:"log_dirs"`
-	Configs    []setting `json:"configs"` // keys that differ from the default
-	Notes      []string  `json:"notes,omitempty"`
-	unanswered error
-}
-
-// logDir is a log directory of a broker.
-type logDir struct {
-	Dir        string `json:"directory"`
-	Partitions int    `json:"partitions"`
-	Bytes      int64  `json:"bytes"`
-	Total      *int64 `json:"total_bytes"`  // of its disk; null if unknown
-	Usable     *int64 `json:"usable_bytes"` // of its disk; null if unknown
-	Error      string `json:"error"`        // empty if it is online
-}
-
 // nodeDescribe returns klamm node describe.
 func nodeDescribe(a *app.App) *cobra.Command {
 	c := &cobra.Command{
@@ -86,15 +63,15 @@ func nodeDescribe(a *app.App) *cobra.Command {
 			return err
 		}
 		return app.RunWith(a, c, health.Describe, true, func(ctx context.Context, cl *client.Client, s *health.Cluster) error {
-			pages, fails := nodePages(*s, ctx, cl, ids)
-			return cmp.Or(app.PrintPages(a, form, len(args), app.List[nodePage]{
+			pages, fails := nodes.Describe(ctx, cl, s, ids)
+			return cmp.Or(app.PrintPages(a, form, len(args), app.List[nodes.Details]{
 				Items: pages,
-				ID:    func(p nodePage) string { return fmt.Sprint(p.ID) },
-				Columns: []app.Column[nodePage]{
+				ID:    func(p nodes.Details) string { return fmt.Sprint(p.ID) },
+				Columns: []app.Column[nodes.Details]{
 					{Name: "node_id"}, {Name: "host"}, {Name: "port"}, {Name: "version"}, {Name: "partitions_led"},
 					{Name: "replicas"},
 				},
-			}, func(w io.Writer, p nodePage) { p.print(w) }), app.Partly(a, len(pages), fails))
+			}, printNode), app.Partly(a, len(pages), fails))
 		})
 	}
 	a.Watchable(c)
@@ -126,51 +103,8 @@ func nodeIDs(c *cobra.Command, args []string) (ids []int32, err error) {
 	return ids, nil
 }
 
-// nodePages collects the details of brokers.
-func nodePages(s health.Cluster, ctx context.Context, cl *client.Client, ids []int32) (pages []nodePage, fails []*failure.Error) {
-	dirs := health.LogDirs(ctx, cl)
-	rows := s.Nodes(dirs)
-	active := slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return !slices.Contains(s.Active(), id) })
-	told := health.Versions(ctx, cl, active)
-	ctx, cancel := context.WithTimeout(ctx, health.Patience)
-	defer cancel()
-	configs := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeBroker, Names: humanize.IDTexts(active)})
-	for _, id := range ids {
-		i := slices.IndexFunc(rows, func(r health.Node) bool { return r.ID == id })
-		if i < 0 {
-			fails = append(fails, missingNode(id))
-			continue
-		}
-		p := nodePage{Node: rows[i], Version: told[id].Software, unanswered: told[id].Err, Dirs: []logDir{}, Configs: []setting{}}
-		on := dirs[id]
-		for _, d := range on.Sorted() {
-			row := logDir{Dir: d.Dir, Bytes: d.Size()}
-			d.Topics.Each(func(kadm.DescribedLogDirPartition) { row.Partitions++ })
-			if d.TotalBytes >= 0 && d.UsableBytes >= 0 {
-				row.Total, row.Usable = &d.TotalBytes, &d.UsableBytes
-			}
-			if d.Err != nil {
-				row.Error = health.ErrorText(d.Err)
-			}
-			p.Dirs = append(p.Dirs, row)
-		}
-		if of := configs[strconv.Itoa(int(id))]; of != nil {
-			if of.Err != nil && p.unanswered == nil {
-				p.Notes = append(p.Notes, "could not read the configuration: "+health.ErrorText(of.Err))
-			}
-			for _, row := range of.Rows {
-				if !row.IsDefault() {
-					p.Configs = append(p.Configs, setting{&id, row})
-				}
-			}
-		}
-		pages = append(pages, p)
-	}
-	return pages, fails
-}
-
-// print writes the page for people.
-func (p *nodePage) print(w io.Writer) {
+// printNode writes the details of a broker for people.
+func printNode(w io.Writer, p nodes.Details) {
 	fmt.Fprintf(w, "node %d   %s", p.ID, health.Member{Host: p.Host, Port: p.Port}.Addr())
 	if p.Rack != "" {
 		fmt.Fprintf(w, ", rack %s", p.Rack)
@@ -185,8 +119,8 @@ func (p *nodePage) print(w io.Writer) {
 	switch {
 	case p.Fenced:
 		fmt.Fprintln(w, "fenced: registered, but not serving clients")
-	case p.unanswered != nil:
-		fmt.Fprintf(w, "not answering: %s\n", health.ErrorText(p.unanswered))
+	case p.Unanswered != nil:
+		fmt.Fprintf(w, "not answering: %s\n", health.ErrorText(p.Unanswered))
 	}
 	fmt.Fprintf(w, "leads %s, holds %s, ", humanize.Count(p.Leads, "partition"), humanize.Count(p.Replicas, "replica"))
 	if p.OutOfSync == 0 {
@@ -199,21 +133,21 @@ func (p *nodePage) print(w io.Writer) {
 	}
 	if len(p.Dirs) > 0 {
 		fmt.Fprintln(w)
-		_ = app.PrintTable(w, false, p.Dirs, []app.Column[logDir]{
+		_ = app.PrintTable(w, false, p.Dirs, []app.Column[nodes.LogDir]{
 			{Name: "log_directory", JSON: "directory"}, {Name: "replicas", JSON: "partitions"},
-			{Name: "size", Text: func(d logDir) string { return humanize.Bytes(d.Bytes) }},
-			{Name: "free", Text: func(d logDir) string { return bytesOrDash(d.Usable) }},
-			{Name: "of", Text: func(d logDir) string { return bytesOrDash(d.Total) }},
-			{Name: "state", Text: func(d logDir) string { return cmp.Or(d.Error, "online") }},
+			{Name: "size", Text: func(d nodes.LogDir) string { return humanize.Bytes(d.Bytes) }},
+			{Name: "free", Text: func(d nodes.LogDir) string { return bytesOrDash(d.Usable) }},
+			{Name: "of", Text: func(d nodes.LogDir) string { return bytesOrDash(d.Total) }},
+			{Name: "state", Text: func(d nodes.LogDir) string { return cmp.Or(d.Error, "online") }},
 		})
 	}
 	if len(p.Configs) > 0 {
 		fmt.Fprintln(w)
-		_ = app.PrintTable(w, false, p.Configs, []app.Column[setting]{
-			{Name: "configuration", JSON: "key"}, {Name: "value", Text: func(c setting) string { return c.Text() }}, {Name: "source", Text: func(c setting) string { return c.FromText() }},
+		_ = app.PrintTable(w, false, p.Configs, []app.Column[nodes.Setting]{
+			{Name: "configuration", JSON: "key"}, {Name: "value", Text: func(c nodes.Setting) string { return c.Text() }}, {Name: "source", Text: func(c nodes.Setting) string { return c.FromText() }},
 		})
 	}
-	if p.Fenced || p.unanswered != nil {
+	if p.Fenced || p.Unanswered != nil {
 		fmt.Fprintln(w, "\nMore: klamm cluster health")
 		return
 	}

@@ -13,40 +13,9 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/reassign"
 	"github.com/klamm/klamm/internal/client/topics"
 )
-
-// The states of a partition.
-const (
-	stateOK        = "ok"
-	stateOffline   = "offline"        // it has no leader
-	stateOutOfSync = "out_of_sync"    // some replicas are not in sync
-	stateElsewhere = "led_by_another" // the preferred leader is in sync and does not lead
-)
-
-// row is a partition in a list.
-type row struct {
-	Topic     string  `json:"topic"`
-	Partition int32   `json:"partition"`
-	Leader    int32   `json:"leader"`   // -1 if there is none
-	Replicas  []int32 `json:"replicas"` // the first is the preferred leader
-	ISR       []int32 `json:"isr"`
-	State     string  `json:"state"` // ok, offline, out_of_sync or led_by_another
-}
-
-// newRow returns the row of a partition.
-func newRow(p kadm.PartitionDetail) row {
-	r := row{p.Topic, p.Partition, p.Leader, p.Replicas, p.ISR, stateOK}
-	switch {
-	case p.Leader < 0:
-		r.State = stateOffline
-	case len(p.ISR) < len(p.Replicas):
-		r.State = stateOutOfSync
-	case p.Leader != p.Replicas[0]:
-		r.State = stateElsewhere
-	}
-	return r
-}
 
 // list returns klamm partition list.
 func list(a *app.App) *cobra.Command {
@@ -62,9 +31,9 @@ func list(a *app.App) *cobra.Command {
 	_ = c.RegisterFlagCompletionFunc("on", a.CompleteNodes())
 	c.RunE = withSelections(func(c *cobra.Command, want []topics.Selection) error {
 		return app.RunWithFound(a, c, topics.Partitions, want, func(ctx context.Context, cl *client.Client, found []kadm.PartitionDetail, fails []*failure.Error) error {
-			var rows []row
+			var rows []reassign.Partition
 			for _, p := range found {
-				if r := newRow(p); (!*problems || r.State != stateOK) && (*on < 0 || slices.Contains(p.Replicas, *on)) {
+				if r := reassign.NewPartition(p); (!*problems || r.State != reassign.StateOK) && (*on < 0 || slices.Contains(p.Replicas, *on)) {
 					rows = append(rows, r)
 				}
 			}
@@ -72,9 +41,9 @@ func list(a *app.App) *cobra.Command {
 			if len(found) > 0 {
 				none = "no such partitions"
 			}
-			return app.PrintFound(a, form, app.List[row]{
-				Items: rows, ID: func(r row) string { return name(r.Topic, r.Partition) },
-				Columns: []app.Column[row]{{Name: "topic"}, {Name: "partition"}, {Name: "leader"}, {Name: "replicas"}, {Name: "isr"}, {Name: "state"}},
+			return app.PrintFound(a, form, app.List[reassign.Partition]{
+				Items: rows, ID: func(r reassign.Partition) string { return name(r.Topic, r.Partition) },
+				Columns: []app.Column[reassign.Partition]{{Name: "topic"}, {Name: "partition"}, {Name: "leader"}, {Name: "replicas"}, {Name: "isr"}, {Name: "state"}},
 			}, fails, none)
 		})
 	})
@@ -100,16 +69,16 @@ func elect(a *app.App) *cobra.Command {
 			return app.Usage(c, "--unclean needs the names of the partitions")
 		}
 		return app.RunWithFound(a, c, topics.Partitions, want, func(ctx context.Context, cl *client.Client, found []kadm.PartitionDetail, fails []*failure.Error) error {
-			state, how := stateElsewhere, kadm.ElectPreferredReplica
+			state, how := reassign.StateElsewhere, kadm.ElectPreferredReplica
 			if *unclean {
-				state, how = stateOffline, kadm.ElectLiveReplica
+				state, how = reassign.StateOffline, kadm.ElectLiveReplica
 			}
 			byNumber := !slices.ContainsFunc(want, func(s topics.Selection) bool { return len(s.Ranges) == 0 })
 			found = slices.DeleteFunc(found, func(p kadm.PartitionDetail) bool {
 				if *unclean && byNumber && len(p.ISR) < len(p.Replicas) {
 					return false // only the controller knows whether a follower refuses to truncate
 				}
-				r := newRow(p)
+				r := reassign.NewPartition(p)
 				// The preferred leader can be in sync although others are not.
 				ready := p.Leader >= 0 && p.Leader != p.Replicas[0] && slices.Contains(p.ISR, p.Replicas[0])
 				return r.State != state && (*unclean || !ready)

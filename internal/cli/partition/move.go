@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/planning"
@@ -237,22 +236,12 @@ func cancel(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if !*dry && len(now) > 0 {
-				req := kadm.AlterPartitionAssignmentsReq{}
-				for _, mv := range now {
-					req.CancelAssign(mv.Topic, mv.Partition)
+			if !*dry {
+				var more []*failure.Error
+				if now, more, err = reassign.Cancel(ctx, cl, now); err != nil {
+					return err
 				}
-				res, err := cl.Admin.AlterPartitionAssignments(ctx, req)
-				if err != nil {
-					return failure.Wrap(err, "could not cancel the moves")
-				}
-				now = slices.DeleteFunc(now, func(mv reassign.Moving) bool {
-					r := res[mv.Topic][mv.Partition]
-					if r.Err != nil && r.Err != kerr.NoReassignmentInProgress {
-						fails = append(fails, failure.Refusal(r.Err, r.ErrMessage, "could not cancel the move of %s", name(mv.Topic, mv.Partition)))
-					}
-					return r.Err != nil
-				})
+				fails = append(fails, more...)
 			}
 			verb := app.Verb(*dry, "canceled", "would cancel")
 			if len(now) > 0 {
@@ -294,11 +283,11 @@ func verify(a *app.App) *cobra.Command {
 			}
 			var open []result
 			for _, p := range found {
-				r := result{p.Topic, p.Partition, p.Replicas, newRow(p).State}
+				r := result{p.Topic, p.Partition, p.Replicas, reassign.NewPartition(p).State}
 				if slices.ContainsFunc(now, func(mv reassign.Moving) bool { return mv.Topic == p.Topic && mv.Partition == p.Partition }) {
 					r.State = "moving"
 				}
-				if r.State != stateOK && r.State != stateElsewhere {
+				if r.State != reassign.StateOK && r.State != reassign.StateElsewhere {
 					open = append(open, r)
 				}
 			}

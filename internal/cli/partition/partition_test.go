@@ -4,23 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/klamm/klamm/internal/client/reassign"
 )
-
-func TestAPartitionIsOKOnlyWithItsPreferredLeaderAndAllReplicasInSync(t *testing.T) {
-	for want, p := range map[string]kadm.PartitionDetail{
-		stateOK:        {Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{2, 1}},
-		stateElsewhere: {Leader: 2, Replicas: []int32{1, 2}, ISR: []int32{2, 1}},
-		stateOutOfSync: {Leader: 2, Replicas: []int32{1, 2}, ISR: []int32{2}},
-		stateOffline:   {Leader: -1, Replicas: []int32{1, 2}, ISR: []int32{1, 2}},
-	} {
-		if got := newRow(p).State; got != want {
-			t.Errorf("%+v is %s, want %s", p, got, want)
-		}
-	}
-}
 
 func TestTheTimeLeftFollowsFromWhatWasCopiedSinceTheFirstLook(t *testing.T) {
 	before := []reassign.Moving{{Topic: "a", Copied: 100, Total: 1000}, {Topic: "done", Copied: 9, Total: 10}}

@@ -49,28 +49,17 @@ func (f *Flags) Rate(c *cobra.Command) (int64, error) {
 	return n, nil
 }
 
-// moveRow is a move in a plan.
-type moveRow struct {
-	Topic     string  `json:"topic"`
-	Partition int32   `json:"partition"`
-	From      []int32 `json:"from"` // the replicas now; the first is the preferred leader
-	To        []int32 `json:"to"`
-	Bytes     int64   `json:"bytes_to_copy"`
-}
-
 // Show prints a plan.
 func (f *Flags) Show(a *app.App, moves []placement.Move) error {
-	rows := make([]moveRow, len(moves))
-	for i, mv := range moves {
-		rows[i] = moveRow{mv.Topic, mv.ID, mv.From, mv.To, mv.Copied()}
-	}
+	rows := reassign.Describe(moves)
 	if len(rows) == 0 && f.Form.Human() {
 		return nil
 	}
-	return app.PrintList(a, f.Form, app.List[moveRow]{
-		Items: rows, ID: func(r moveRow) string { return fmt.Sprintf("%s/%d", r.Topic, r.Partition) },
-		Columns: []app.Column[moveRow]{
-			{Name: "topic"}, {Name: "partition"}, {Name: "from"}, {Name: "to"}, {Name: "to_copy", JSON: "bytes_to_copy", Text: func(r moveRow) string { return humanize.Bytes(r.Bytes) }},
+	return app.PrintList(a, f.Form, app.List[reassign.Planned]{
+		Items: rows, ID: func(r reassign.Planned) string { return fmt.Sprintf("%s/%d", r.Topic, r.Partition) },
+		Columns: []app.Column[reassign.Planned]{
+			{Name: "topic"}, {Name: "partition"}, {Name: "from"}, {Name: "to"},
+			{Name: "to_copy", JSON: "bytes_to_copy", Text: func(r reassign.Planned) string { return humanize.Bytes(r.Bytes) }},
 		},
 	})
 }

@@ -3,18 +3,16 @@ package quota
 
 import (
 	"context"
-	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/quotas"
 )
 
 // Noun returns klamm quota.
@@ -24,53 +22,6 @@ func Noun(a *app.App) *cobra.Command {
   klamm quota set --client-id-default --consume 50MB
   klamm quota clear --user alice`,
 		list(a), set(a), clearing(a))
-}
-
-// everybodyElse is how output names the default for all that have no quota of their own.
-const everybodyElse = "<default>"
-
-// limits are the flags that set quotas, with Kafka's keys and what they mean.
-var limits = []struct{ flag, key, help string }{
-	{"produce", "producer_byte_rate", "bytes that may be produced per second, such as 10MB"},
-	{"consume", "consumer_byte_rate", "bytes that may be consumed per second, such as 10MB"},
-	{"request-time", "request_percentage", "time that requests may take, in percent of one processor"},
-	{"partitions", "controller_mutation_rate", "partitions that may be created and deleted per second"},
-	{"connections", "connection_creation_rate", "connections that an address may open per second"},
-}
-
-// quota is what one entity may use.
-type quota struct {
-	User        string   `json:"user"`      // empty if it is for all users
-	ClientID    string   `json:"client_id"` // empty if it is for all client ids
-	IP          string   `json:"ip"`        // empty if it is not for addresses
-	Produce     *float64 `json:"producer_byte_rate"`
-	Consume     *float64 `json:"consumer_byte_rate"`
-	RequestTime *float64 `json:"request_percentage"`
-	Partitions  *float64 `json:"controller_mutation_rate"`
-	Connections *float64 `json:"connection_creation_rate"`
-}
-
-// newQuota returns what a cluster has described.
-func newQuota(d kadm.DescribedClientQuota) (q quota) {
-	for _, e := range d.Entity {
-		*map[string]*string{"user": &q.User, "client-id": &q.ClientID, "ip": &q.IP}[e.Type] = text(e)
-	}
-	for _, v := range d.Values {
-		for i, to := range []**float64{&q.Produce, &q.Consume, &q.RequestTime, &q.Partitions, &q.Connections} {
-			if limits[i].key == v.Key {
-				*to = &v.Value
-			}
-		}
-	}
-	return q
-}
-
-// text returns the name of a user, client id or address.
-func text(e kadm.ClientQuotaEntityComponent) string {
-	if e.Name == nil {
-		return everybodyElse
-	}
-	return *e.Name
 }
 
 // entityFlags adds the flags that name an entity, and returns a function that reads them.
@@ -96,10 +47,7 @@ func entityFlags(c *cobra.Command) func() (kadm.ClientQuotaEntity, error) {
 				e = append(e, kadm.ClientQuotaEntityComponent{Type: p.kind})
 			}
 		}
-		if len(e) > 1 && e[len(e)-1].Type == "ip" {
-			return nil, app.Usage(c, "an address has quotas of its own; name it without a user or client id")
-		}
-		return e, nil
+		return e, app.Misuse(c, quotas.CheckEntity(e))
 	}
 }
 
@@ -110,23 +58,6 @@ func named(c *cobra.Command, entity func() (kadm.ClientQuotaEntity, error)) (kad
 		err = app.Usage(c, "say whose quota it is, such as --user alice or --client-id-default")
 	}
 	return e, err
-}
-
-// find returns the quotas of an entity. Without strict, more specific ones belong to them.
-func find(ctx context.Context, cl *client.Client, e kadm.ClientQuotaEntity, strict bool) (kadm.DescribedClientQuotas, error) {
-	var want []kadm.DescribeClientQuotaComponent
-	for _, c := range e {
-		w := kadm.DescribeClientQuotaComponent{Type: c.Type, MatchName: c.Name, MatchType: kmsg.QuotasMatchTypeExact}
-		if c.Name == nil {
-			w.MatchType = kmsg.QuotasMatchTypeDefault
-		}
-		want = append(want, w)
-	}
-	found, err := cl.Admin.DescribeClientQuotas(ctx, strict, want)
-	if err != nil {
-		return nil, failure.Wrap(err, "could not list the quotas")
-	}
-	return found, nil
 }
 
 // list returns klamm quota list.
@@ -145,26 +76,26 @@ func list(a *app.App) *cobra.Command {
 			return err
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			found, err := find(ctx, cl, e, false)
+			found, err := quotas.List(ctx, cl, e)
 			if err != nil {
 				return err
 			}
-			items := client.Map(found, newQuota)
-			rate := func(of func(quota) *float64) func(quota) string {
-				return func(q quota) string { return bytesText(of(q)) }
+			items, limits := client.Map(found, quotas.NewQuota), quotas.Limits()
+			rate := func(of func(quotas.Quota) *float64) func(quotas.Quota) string {
+				return func(q quotas.Quota) string { return bytesText(of(q)) }
 			}
-			number := func(of func(quota) *float64, unit string) func(quota) string {
-				return func(q quota) string { return numberText(of(q), unit) }
+			number := func(of func(quotas.Quota) *float64, unit string) func(quotas.Quota) string {
+				return func(q quotas.Quota) string { return numberText(of(q), unit) }
 			}
-			return app.PrintFound(a, form, app.List[quota]{
-				Items: items, ID: func(q quota) string { return strings.Join(strings.Fields(q.User+" "+q.ClientID+" "+q.IP), " ") },
-				Columns: []app.Column[quota]{
+			return app.PrintFound(a, form, app.List[quotas.Quota]{
+				Items: items, ID: func(q quotas.Quota) string { return strings.Join(strings.Fields(q.User+" "+q.ClientID+" "+q.IP), " ") },
+				Columns: []app.Column[quotas.Quota]{
 					{Name: "user", Sparse: true}, {Name: "client_id", Sparse: true}, {Name: "ip", Sparse: true},
-					{Name: "produce", JSON: limits[0].key, Sparse: true, Text: rate(func(q quota) *float64 { return q.Produce })},
-					{Name: "consume", JSON: limits[1].key, Sparse: true, Text: rate(func(q quota) *float64 { return q.Consume })},
-					{Name: "request_time", JSON: limits[2].key, Sparse: true, Text: number(func(q quota) *float64 { return q.RequestTime }, " %")},
-					{Name: "partitions", JSON: limits[3].key, Sparse: true, Text: number(func(q quota) *float64 { return q.Partitions }, "/s")},
-					{Name: "connections", JSON: limits[4].key, Sparse: true, Text: number(func(q quota) *float64 { return q.Connections }, "/s")},
+					{Name: "produce", JSON: limits[0].Key, Sparse: true, Text: rate(func(q quotas.Quota) *float64 { return q.Produce })},
+					{Name: "consume", JSON: limits[1].Key, Sparse: true, Text: rate(func(q quotas.Quota) *float64 { return q.Consume })},
+					{Name: "request_time", JSON: limits[2].Key, Sparse: true, Text: number(func(q quotas.Quota) *float64 { return q.RequestTime }, " %")},
+					{Name: "partitions", JSON: limits[3].Key, Sparse: true, Text: number(func(q quotas.Quota) *float64 { return q.Partitions }, "/s")},
+					{Name: "connections", JSON: limits[4].Key, Sparse: true, Text: number(func(q quotas.Quota) *float64 { return q.Connections }, "/s")},
 				},
 			}, nil, "no quotas: nobody is limited")
 		})
@@ -195,28 +126,29 @@ func set(a *app.App) *cobra.Command {
 	}
 	dryRun := app.DryRunFlag(c)
 	entity := entityFlags(c)
+	limits := quotas.Limits()
 	values := make([]*string, len(limits))
 	for i, l := range limits {
-		values[i] = c.Flags().String(l.flag, "", l.help)
-		_ = c.RegisterFlagCompletionFunc(l.flag, cobra.NoFileCompletions)
+		values[i] = c.Flags().String(l.Name, "", l.Help)
+		_ = c.RegisterFlagCompletionFunc(l.Name, cobra.NoFileCompletions)
 	}
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		e, err := named(c, entity)
 		if err != nil {
 			return err
 		}
-		change := kadm.AlterClientQuotaEntry{Entity: e}
+		change := quotas.Change{Entity: e}
 		var said []string
 		for i, l := range limits {
 			if *values[i] == "" {
 				continue
 			}
-			v, err := parse(l.flag, *values[i])
+			v, err := l.Parse(*values[i])
 			if err != nil {
-				return app.Usage(c, "--%s: %v", l.flag, err)
+				return app.Usage(c, "--%s: %v", l.Name, err)
 			}
-			change.Ops = append(change.Ops, kadm.AlterClientQuotaOp{Key: l.key, Value: v})
-			said = append(said, l.key+"="+strconv.FormatFloat(v, 'f', -1, 64))
+			change.Ops = append(change.Ops, kadm.AlterClientQuotaOp{Key: l.Key, Value: v})
+			said = append(said, l.Key+"="+strconv.FormatFloat(v, 'f', -1, 64))
 		}
 		if len(change.Ops) == 0 {
 			return app.Usage(c, "say what to limit, such as --produce 10MB")
@@ -228,19 +160,6 @@ func set(a *app.App) *cobra.Command {
 	return c
 }
 
-// parse reads the value of a limit.
-func parse(flag, value string) (float64, error) {
-	if flag == "produce" || flag == "consume" {
-		n, err := humanize.ParseSize(strings.TrimSuffix(value, "/s"))
-		return float64(n), err
-	}
-	n, err := strconv.ParseFloat(strings.TrimSuffix(value, "%"), 64)
-	if err != nil {
-		return 0, fmt.Errorf("%q is not a number", value)
-	}
-	return n, nil
-}
-
 // clearing returns klamm quota clear.
 func clearing(a *app.App) *cobra.Command {
 	c := &cobra.Command{
@@ -250,9 +169,9 @@ func clearing(a *app.App) *cobra.Command {
 	}
 	dryRun := app.DryRunFlag(c)
 	entity := entityFlags(c)
-	only := make([]*bool, len(limits))
-	for i, l := range limits {
-		only[i] = c.Flags().Bool(l.flag, false, "remove only "+l.key+" and others that are named")
+	only := map[string]*bool{}
+	for _, l := range quotas.Limits() {
+		only[l.Key] = c.Flags().Bool(l.Name, false, "remove only "+l.Key+" and others that are named")
 	}
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		e, err := named(c, entity)
@@ -260,29 +179,15 @@ func clearing(a *app.App) *cobra.Command {
 			return err
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			found, err := find(ctx, cl, e, true)
-			if err != nil {
-				return err
-			}
-			change := kadm.AlterClientQuotaEntry{Entity: e}
-			var said []string
 			all := true
 			for _, o := range only {
 				all = all && !*o
 			}
-			for _, d := range found {
-				for _, v := range d.Values {
-					for i, l := range limits {
-						if l.key == v.Key && (all || *only[i]) {
-							change.Ops = append(change.Ops, kadm.AlterClientQuotaOp{Key: v.Key, Remove: true})
-							said = append(said, v.Key)
-						}
-					}
-				}
+			change, err := quotas.PlanRemoval(ctx, cl, e, func(key string) bool { return all || client.Deref(only[key]) })
+			if err != nil {
+				return err
 			}
-			if len(change.Ops) == 0 {
-				return failure.NotFound("quota of", humanize.QuotaEntity(e), "klamm quota list")
-			}
+			said := client.Map(change.Ops, func(op kadm.AlterClientQuotaOp) string { return op.Key })
 			return alter(ctx, a, cl, change, *dryRun, "removed", "remove", strings.Join(said, " ")+" of "+humanize.QuotaEntity(e))
 		})
 	}
@@ -290,22 +195,13 @@ func clearing(a *app.App) *cobra.Command {
 }
 
 // alter changes quotas, and says what was done, or would be: did and do are the verb.
-func alter(ctx context.Context, a *app.App, cl *client.Client, change kadm.AlterClientQuotaEntry, dryRun bool, did, do, what string) error {
-	call := cl.Admin.AlterClientQuotas
+func alter(ctx context.Context, a *app.App, cl *client.Client, change quotas.Change, dryRun bool, did, do, what string) error {
+	call := quotas.Apply
 	if dryRun {
-		call, did = cl.Admin.ValidateAlterClientQuotas, "would "+do
+		call, did = quotas.Validate, "would "+do
 	}
-	res, err := call(ctx, []kadm.AlterClientQuotaEntry{change})
-	if err == nil && len(res) > 0 && res[0].Err != nil {
-		err = res[0].Err
-		if res[0].ErrMessage != "" {
-			f := failure.Wrap(err, "could not change the quotas of %s", humanize.QuotaEntity(change.Entity))
-			f.Why = res[0].ErrMessage
-			return f
-		}
-	}
-	if err != nil {
-		return failure.Wrap(err, "could not change the quotas of %s", humanize.QuotaEntity(change.Entity))
+	if err := call(ctx, cl, change); err != nil {
+		return err
 	}
 	a.Say("%s %s", did, what)
 	return nil

@@ -2,21 +2,16 @@
 package user
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/users"
 	"github.com/klamm/klamm/internal/security/scram"
 )
 
@@ -28,51 +23,11 @@ func Noun(a *app.App) *cobra.Command {
 		list(a), add(a), passwd(a), remove(a))
 }
 
-// row is a user in the output.
-type row struct {
-	User       string   `json:"user"`
-	Mechanisms []string `json:"mechanisms"`
-	Iterations int32    `json:"iterations"`
-}
-
-// users returns those who have passwords, sorted.
-func users(ctx context.Context, cl *client.Client) (rows []row, err error) {
-	all, err := cl.Admin.DescribeUserSCRAMs(ctx)
-	if err != nil {
-		return nil, failure.Wrap(err, "could not list the users")
-	}
-	for _, u := range all.Sorted() {
-		r := row{User: u.User}
-		for _, i := range u.CredInfos {
-			r.Mechanisms = append(r.Mechanisms, i.Mechanism.String())
-			r.Iterations = max(r.Iterations, i.Iterations)
-		}
-		slices.Sort(r.Mechanisms) // Kafka has them in any order
-		rows = append(rows, r)
-	}
-	return rows, nil
-}
-
-// names returns the names of some users.
-func names(rows []row) []string {
-	return client.Map(rows, func(r row) string { return r.User })
-}
-
-// find returns the user of that name, or nil.
-func find(rows []row, name string) *row {
-	for i := range rows {
-		if rows[i].User == name {
-			return &rows[i]
-		}
-	}
-	return nil
-}
-
 // complete completes the names of users.
 func complete(a *app.App) app.Completion {
 	return a.Complete(func(ctx context.Context, cl *client.Client) []string {
-		rows, _ := users(ctx, cl) // what is missing is not completed
-		return names(rows)
+		rows, _ := users.List(ctx, cl) // what is missing is not completed
+		return rows.Names()
 	})
 }
 
@@ -85,14 +40,14 @@ func list(a *app.App) *cobra.Command {
 	}
 	form := app.OutputFlag(c)
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, _ []string) error {
-		rows, err := users(ctx, cl)
+		rows, err := users.List(ctx, cl)
 		if err != nil {
 			return err
 		}
-		return app.PrintFound(a, form, app.List[row]{
+		return app.PrintFound(a, form, app.List[users.User]{
 			Items:   rows,
-			ID:      func(r row) string { return r.User },
-			Columns: []app.Column[row]{{Name: "user"}, {Name: "mechanisms", Text: func(r row) string { return strings.Join(r.Mechanisms, ",") }}, {Name: "iterations", Wide: true}},
+			ID:      func(r users.User) string { return r.Name },
+			Columns: []app.Column[users.User]{{Name: "user"}, {Name: "mechanisms", Text: func(r users.User) string { return strings.Join(r.Mechanisms, ",") }}, {Name: "iterations", Wide: true}},
 		}, nil, "no users yet; create one with klamm user add NAME")
 	})
 	return c
@@ -111,27 +66,6 @@ func flags(c *cobra.Command) *settings {
 	f.StringVar(&s.password, "password", "", "where the password is: file:PATH, env:NAME or cmd:COMMAND (default: ask for it)")
 	f.Int32Var(&s.iterations, "iterations", scram.LeastIterations, fmt.Sprintf("how much work it is to check a guess, from %d to %d", scram.LeastIterations, scram.MostIterations))
 	return s
-}
-
-// set gives a user a password for some mechanisms.
-func (s *settings) set(ctx context.Context, cl *client.Client, name, password string, mechanisms []string) *failure.Error {
-	for _, text := range mechanisms {
-		m, ok := scram.Parse(text)
-		if !ok {
-			continue
-		}
-		salt := scram.NewSalt()
-		salted, err := m.Salted(password, salt, int(s.iterations))
-		if err == nil {
-			var done kadm.AlteredUserSCRAMs
-			done, err = cl.Admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: name, Mechanism: kadm.ScramMechanism(m), Iterations: s.iterations, Salt: salt, SaltedPassword: salted}})
-			err = cmp.Or(failure.WithMessage(done[name].Err, done[name].ErrMessage), err)
-		}
-		if err != nil {
-			return failure.Refusal(err, failure.Message(err), "could not set the password of user %s for %s", name, m)
-		}
-	}
-	return nil
 }
 
 // check refuses an impossible number of iterations.
@@ -162,13 +96,14 @@ func add(a *app.App) *cobra.Command {
 			}
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			rows, err := users(ctx, cl)
-			switch {
-			case err != nil:
+			rows, err := users.List(ctx, cl)
+			if err != nil {
 				return err
-			case find(rows, args[0]) != nil:
-				return &failure.Error{Code: failure.CodeExists, What: fmt.Sprintf("user %s exists already", args[0]), Try: "klamm user passwd " + humanize.Quote(args[0])}
-			case *s.dry:
+			}
+			if err := rows.CheckNew(args[0]); err != nil {
+				return err
+			}
+			if *s.dry {
 				a.Say("would create user %s for %s", args[0], strings.Join(*mechanisms, " and "))
 				return nil
 			}
@@ -176,8 +111,9 @@ func add(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if f := s.set(ctx, cl, args[0], password, *mechanisms); f != nil {
-				return f
+			u := users.User{Name: args[0], Mechanisms: *mechanisms, Iterations: s.iterations}
+			if err := users.SetPassword(ctx, cl, u, password); err != nil {
+				return err
 			}
 			a.Say("created user %s", args[0])
 			return nil
@@ -199,26 +135,27 @@ func passwd(a *app.App) *cobra.Command {
 			return err
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			rows, err := users(ctx, cl)
+			rows, err := users.List(ctx, cl)
 			if err != nil {
 				return err
 			}
-			r := find(rows, args[0])
-			if r == nil {
-				return failure.Missing("user", args[0], "klamm user list", names(rows))
+			r, f := rows.Find(args[0])
+			if f != nil {
+				return f
 			}
 			if *s.dry {
-				a.Say("would change the password of user %s for %s", r.User, strings.Join(r.Mechanisms, " and "))
+				a.Say("would change the password of user %s for %s", r.Name, strings.Join(r.Mechanisms, " and "))
 				return nil
 			}
 			password, err := a.NewPassword(s.password, args[0])
 			if err != nil {
 				return err
 			}
-			if f := s.set(ctx, cl, r.User, password, r.Mechanisms); f != nil {
-				return f
+			r.Iterations = s.iterations
+			if err := users.SetPassword(ctx, cl, r, password); err != nil {
+				return err
 			}
-			a.Say("changed the password of user %s", r.User)
+			a.Say("changed the password of user %s", r.Name)
 			return nil
 		})
 	}
@@ -235,15 +172,15 @@ func remove(a *app.App) *cobra.Command {
 	harm := app.HarmFlags(c)
 	_ = c.RegisterFlagCompletionFunc("confirm", complete(a))
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
-		rows, err := users(ctx, cl)
+		rows, err := users.List(ctx, cl)
 		if err != nil {
 			return err
 		}
 		var fails []*failure.Error
 		var doomed []string
 		for _, name := range args {
-			if find(rows, name) == nil {
-				fails = append(fails, failure.Missing("user", name, "klamm user list", names(rows)))
+			if _, f := rows.Find(name); f != nil {
+				fails = append(fails, f)
 				continue
 			}
 			doomed = append(doomed, name)
@@ -257,8 +194,9 @@ func remove(a *app.App) *cobra.Command {
 		}
 		done := 0
 		for _, name := range doomed {
-			if f := forget(ctx, cl, find(rows, name)); f != nil {
-				fails = append(fails, f)
+			u, _ := rows.Find(name)
+			if err := users.Delete(ctx, cl, u); err != nil {
+				fails = append(fails, failure.From(err))
 				continue
 			}
 			done++
@@ -267,19 +205,4 @@ func remove(a *app.App) *cobra.Command {
 		return app.Partly(a, done, fails)
 	})
 	return c
-}
-
-// forget deletes all passwords of a user. A request may name a user only once.
-func forget(ctx context.Context, cl *client.Client, r *row) *failure.Error {
-	for _, text := range r.Mechanisms {
-		m, _ := scram.Parse(text)
-		done, err := cl.Admin.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: r.User, Mechanism: kadm.ScramMechanism(m)}}, nil)
-		if err != nil {
-			return failure.Wrap(err, "could not delete user %s", r.User)
-		}
-		if d := done[r.User]; d.Err != nil && !errors.Is(d.Err, kerr.ResourceNotFound) {
-			return failure.Refusal(d.Err, d.ErrMessage, "could not delete user %s", r.User)
-		}
-	}
-	return nil
 }

@@ -154,6 +154,24 @@ func (s sizes) largest(topic string, partition int32, ids []int32) (n int64) {
 	return n
 }
 
+// Planned is a move in a plan, as commands print it.
+type Planned struct {
+	Topic     string  `json:"topic"`
+	Partition int32   `json:"partition"`
+	From      []int32 `json:"from"` // the replicas now; the first is the preferred leader
+	To        []int32 `json:"to"`
+	Bytes     int64   `json:"bytes_to_copy"`
+}
+
+// Describe returns moves for printing. The result is never nil.
+func Describe(moves []placement.Move) []Planned {
+	rows := make([]Planned, len(moves))
+	for i, mv := range moves {
+		rows[i] = Planned{mv.Topic, mv.ID, mv.From, mv.To, mv.Copied()}
+	}
+	return rows
+}
+
 // Start starts the moves. It returns the partitions that move now, and a failure for each other one.
 func Start(ctx context.Context, cl *client.Client, moves []placement.Move) (started []placement.Move, fails []*failure.Error) {
 	const atOnce = 1000
@@ -175,6 +193,31 @@ func Start(ctx context.Context, cl *client.Client, moves []placement.Move) (star
 		}
 	}
 	return started, fails
+}
+
+// Cancel cancels moves, so that the partitions keep the replicas that they had. It returns those that were canceled, and a
+// failure for each that could not be. Moves that have ended meanwhile are in neither list.
+func Cancel(ctx context.Context, cl *client.Client, moving []Moving) (canceled []Moving, fails []*failure.Error, err error) {
+	if len(moving) == 0 {
+		return moving, nil, nil
+	}
+	req := kadm.AlterPartitionAssignmentsReq{}
+	for _, mv := range moving {
+		req.CancelAssign(mv.Topic, mv.Partition)
+	}
+	res, err := cl.Admin.AlterPartitionAssignments(ctx, req)
+	if err != nil {
+		return nil, nil, failure.Wrap(err, "could not cancel the moves")
+	}
+	canceled = []Moving{}
+	for _, mv := range moving {
+		if r := res[mv.Topic][mv.Partition]; r.Err == nil {
+			canceled = append(canceled, mv)
+		} else if !errors.Is(r.Err, kerr.NoReassignmentInProgress) {
+			fails = append(fails, failure.Refusal(r.Err, r.ErrMessage, "could not cancel the move of %s/%d", mv.Topic, mv.Partition))
+		}
+	}
+	return canceled, fails, nil
 }
 
 // Elect makes the first replica of each partition its leader, where it is in sync and not the leader yet. It returns how

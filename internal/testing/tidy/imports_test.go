@@ -84,7 +84,7 @@ var allowed = map[string][]string{
 	"node/admin":      {"auth", "commitlog", "config", "coordinator", "feed", "group", "httpserver", "logging", "metadata", "nodeconfig", "quorum", "replica", "rpc", "sasl", "scram", "server", "telemetry", "version", "wire"},
 	"node":            {"acl", "admin", "api", "auth", "commitlog", "config", "controller", "coordinator", "delivery", "disk", "feed", "group", "logging", "membership", "metadata", "nodeconfig", "peer", "quorum", "quota", "record", "replica", "rpc", "sasl", "scram", "server", "sharestate", "stages", "telemetry", "txn", "version", "wire"},
 
-	"client": {"acl", "auth", "config", "jaas", "keystore", "properties", "sasl", "schema"},
+	"client": {"acl", "auth", "config", "jaas", "keystore", "properties", "sasl", "schema", "scram"},
 
 	"service":            {"access", "auth", "client", "httpserver"},
 	"service/access":     {"client"},
