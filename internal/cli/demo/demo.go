@@ -15,17 +15,16 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/recordcmd"
+	"github.com/klamm/klamm/internal/cli/run"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/text"
 )
@@ -47,8 +46,9 @@ func Command(a *app.App, run func(ctx context.Context, a *app.App, args []string
 	c := &cobra.Command{
 		Use: "demo [shop]", Short: "Run a broker in memory with live traffic, for trying commands",
 		Example: "  klamm demo shop\n  klamm demo shop --load 500 --seed 7\n  klamm demo shop --listen localhost:19092",
-		Long: "Run a broker in memory with the data of a made-up shop: five topics, two consumer groups (one\n" +
-			"lags on purpose) and live traffic. It shows a prompt for klamm commands, and any Kafka client\ncan connect. Nothing is saved.",
+		Long: "Run a broker in memory with the data of a made-up shop: topics with live traffic, a consumer group that\n" +
+			"lags on purpose, dead letters, and a pipeline from SQLite through Avro to a SQL query. It prints the\n" +
+			"address of its console and shows a prompt for klamm commands, and any Kafka client can connect.\nNothing is saved.",
 		ValidArgs: []string{"shop"},
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 1 && args[0] != "shop" {
@@ -79,90 +79,137 @@ type demo struct {
 	seed   uint64
 	load   atomic.Int64 // events per second
 
-	addr     string       // of the broker
+	at       run.Addresses
 	happened atomic.Int64 // events since the demo started
 }
 
 // main runs the demo until the user ends it.
 func (d *demo) main(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	began := time.Now()
-	n, ended, err := d.start(ctx)
+	// The shop also works without its database, as on a file system that is read-only.
+	database, noDatabase := openReviews(ctx, newShop(^d.seed, began))
+	files := ""
+	if noDatabase == nil {
+		defer database.close()
+		files = database.dir
+	}
+	stop, err := d.start(ctx, files)
 	if err != nil {
 		return err
 	}
-	if err := n.CreateTopics(ctx, topics()); err != nil {
-		cancel()
-		return errors.Join(failure.Wrap(err, "could not start the demo"), <-ended)
-	}
-	defer d.app.Announce(d.addr, "in memory", "", "", "", "")()
+	defer d.app.Announce(d.at.Broker, "in memory", "", d.at.Registry, d.at.Connect, d.at.SQL)()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	s := newShop(d.seed, d.app.Time().Add(-past*50*time.Millisecond))
-	if err := d.history(ctx, s); err != nil {
-		cancel()
-		return errors.Join(failure.Wrap(err, "could not start the demo"), <-ended)
+	if err = d.history(ctx, s); err == nil && noDatabase == nil {
+		err = d.startPipeline(ctx, database)
+	}
+	if err != nil {
+		return errors.Join(failure.Wrap(err, "could not start the demo"), stop())
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() { d.trade(ctx, s) })
 	wg.Go(func() { d.consume(ctx, groupBilling, time.Millisecond, topicOrders, topicPayments) })
 	wg.Go(func() { d.consume(ctx, groupAnalytics, 150*time.Millisecond, topicClicks, topicOrders) })
+	wg.Go(func() { d.ship(ctx) })
+	if noDatabase == nil {
+		wg.Go(func() { d.review(ctx, database) })
+	}
 	d.waitForGroups(ctx)
-	d.block(time.Since(began))
+	d.block(time.Since(began), noDatabase)
 	d.prompt(ctx)
 	cancel()
 	wg.Wait()
 	d.app.Say("  %s; nothing was saved.", humanize.Count(d.happened.Load()+past, "event"))
-	return <-ended
+	return stop()
 }
 
-// topics returns the topics of the shop.
-func topics() []node.Topic {
-	compact := map[string]string{"cleanup.policy": "compact"}
-	return []node.Topic{
-		{Name: topicOrders, Partitions: 6}, {Name: topicPayments, Partitions: 3}, {Name: topicClicks, Partitions: 6},
-		{Name: topicCustomers, Partitions: 3, Configs: compact}, {Name: topicInventory, Partitions: 3, Configs: compact},
+// createTopics creates the topics of the shop.
+func createTopics(ctx context.Context, adm *kadm.Client) error {
+	for _, t := range []struct {
+		partitions int32
+		configs    map[string]*string
+		names      []string
+	}{
+		{6, nil, []string{topicOrders, topicClicks}},
+		{3, nil, []string{topicPayments}},
+		{3, map[string]*string{"cleanup.policy": new("compact")}, []string{topicCustomers, topicInventory}},
+		{1, nil, []string{topicReviews}},
+		{1, map[string]*string{"errors.deadletterqueue.group.enable": new("true")}, []string{topicDeadLetters}},
+	} {
+		created, err := adm.CreateTopics(ctx, t.partitions, 1, t.configs, t.names...)
+		if err = cmp.Or(err, created.Error()); err != nil {
+			return err
+		}
 	}
+	return nil
 }
 
-// start runs a node in memory until ctx ends, and then sends its result to ended. Retention by size bounds the memory,
-// because a demo can run for days.
-func (d *demo) start(ctx context.Context) (n *node.Node, ended chan error, err error) {
-	cfg, err := nodeconfig.Dev("/memory", d.listen, []string{"admin.listener=", "log.retention.bytes=16777216", "log.segment.bytes=4194304"})
+// start runs a node and its services in memory. They outlast ctx, so that the shop's clients can leave their groups, and end with
+// stop. Connectors may use the directory files.
+func (d *demo) start(ctx context.Context, files string) (stop func() error, err error) {
+	cfg, err := nodeconfig.Dev("/memory", d.listen, d.settings(files))
 	if err != nil {
-		return nil, nil, &failure.Error{Code: failure.CodeConfig, Class: failure.CodeUsage, What: "the demo cannot start with these settings", Why: err.Error(), Try: "klamm demo --help"}
+		return nil, &failure.Error{Code: failure.CodeConfig, Class: failure.CodeUsage, What: "the demo cannot start with these settings", Why: err.Error(), Try: "klamm demo --help"}
 	}
-	log := slog.New(slog.NewTextHandler(d.app.Err, &slog.HandlerOptions{Level: slog.LevelError}))
-	if n, err = node.New(cfg, node.MemHost(), log, prometheus.NewRegistry()); err != nil {
-		return nil, nil, d.notStarted(err)
+	ready, ended := make(chan run.Addresses, 1), make(chan error, 1)
+	node := run.Memory{
+		Config: cfg, Logger: slog.New(slog.NewTextHandler(d.app.Err, &slog.HandlerOptions{Level: slog.LevelError})),
+		OtherPort: "klamm demo shop --listen " + app.OtherPort(d.listen), Otherwise: "klamm demo shop --help",
+		Ready: func(at run.Addresses) { ready <- at },
 	}
-	ended = make(chan error, 1)
-	go func() { ended <- n.Run(ctx) }()
+	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	go func() { ended <- node.Run(running, d.app) }()
+	stop = func() error {
+		cancel()
+		return <-ended
+	}
 	select {
-	case <-n.Ready():
+	case d.at = <-ready:
+		return stop, nil
 	case err := <-ended:
-		return nil, nil, d.notStarted(cmp.Or(err, ctx.Err()))
+		cancel()
+		return nil, err
+	case <-ctx.Done():
+		return nil, cmp.Or(stop(), ctx.Err())
 	}
-	d.addr = n.Info().Addr
-	return n, ended, nil
 }
 
-// notStarted explains why the broker did not start.
-func (d *demo) notStarted(err error) error {
-	return app.StartFailure(err, "the demo", "klamm demo shop --listen "+app.OtherPort(d.listen), "klamm demo shop --help")
+// settings returns the node's configuration. Retention by size bounds the memory, because a demo can run for days.
+func (d *demo) settings(files string) []string {
+	services := []string{nodeconfig.Registry, nodeconfig.Connect, nodeconfig.SQL}
+	settings := []string{
+		"admin.listener=", "log.retention.bytes=16777216", "log.segment.bytes=4194304",
+		nodeconfig.KeyServices + "=" + strings.Join(services, ","),
+		nodeconfig.ServicePrefix(nodeconfig.Connect) + "allowed.paths=" + files,
+	}
+	if strings.HasSuffix(d.listen, ":0") { // this demo wants no fixed ports
+		for _, name := range services {
+			settings = append(settings, nodeconfig.ServicePrefix(name)+"listeners=http://127.0.0.1:0")
+		}
+	}
+	return settings
 }
 
 // client returns a client of the demo's broker.
 func (d *demo) client(opts ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(d.addr), kgo.DisableClientMetrics(), kgo.ClientID("shop")}, opts...)...)
+	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(d.at.Broker), kgo.DisableClientMetrics(), kgo.ClientID("shop")}, opts...)...)
 }
 
-// history writes the shop's past events, and the offsets that the groups have committed.
+// history creates the shop's topics, and writes its past events and the offsets that the groups have committed.
 func (d *demo) history(ctx context.Context, s *shop) error {
 	cl, err := d.client()
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
+	adm := kadm.NewClient(cl)
+	if err := createTopics(ctx, adm); err != nil {
+		return err
+	}
+	if err := configureShipping(ctx, cl); err != nil {
+		return err
+	}
 	records := s.furnish()
 	for range past {
 		records = append(records, s.next())
@@ -171,7 +218,6 @@ func (d *demo) history(ctx context.Context, s *shop) error {
 		return err
 	}
 	// billing has read everything. analytics begins at the start, and never catches up.
-	adm := kadm.NewClient(cl)
 	ends, err := adm.ListEndOffsets(ctx, topicOrders, topicPayments)
 	if err != nil {
 		return err
@@ -251,14 +297,22 @@ func (d *demo) waitForGroups(ctx context.Context) {
 	}
 }
 
-// block prints what the demo has, and what to try.
-func (d *demo) block(took time.Duration) {
+// block prints what the demo has, and what to try. noDatabase is why it has no reviews, or nil.
+func (d *demo) block(took time.Duration, noDatabase error) {
 	a := d.app
 	bold := func(s string) string { return a.Paint(a.Err, "bold", s) }
 	a.Say("\n  %s  a temporary broker in memory; nothing is saved.  ready in %d ms\n", bold("klamm demo"), took.Milliseconds())
-	a.Say("  Kafka     %s  any client, no authentication, this machine only", bold(fmt.Sprintf("%-16s", d.addr)))
+	a.Say("  Kafka     %s  any client, no authentication, this machine only", bold(fmt.Sprintf("%-16s", d.at.Broker)))
+	a.Say("  Schemas   %s\n  Connect   %s\n  SQL       %s\n", d.at.Registry, d.at.Connect, d.at.SQL)
 	a.Say("  Dataset   shop: 5 topics, 2 consumer groups (analytics lags on purpose), %d events/s of live traffic", d.load.Load())
+	a.Say("  Queue     the share group %s works through the orders, and leaves a few in %s", groupShipping, topicDeadLetters)
+	if noDatabase == nil {
+		a.Say("  Pipeline  SQLite → connector shop-reviews → topic reviews in Avro → SQL query → table ratings")
+	} else {
+		a.Say("  Pipeline  none, because its SQLite database could not be created: %v", noDatabase)
+	}
 	a.Say("\n  Try:  topic list · topic describe orders · tail orders -n 3 · group lag · topic grep payments refused")
+	a.Say("        connect list · schema list · sql 'SELECT * FROM ratings' · share redrive shipping")
 	a.Say("        or any other klamm command · load 500 · load 0 · help · quit\n")
 }
 
@@ -299,7 +353,7 @@ func (d *demo) command(ctx context.Context, line string) bool {
 	case "quit", "exit", "q":
 		return false
 	case "help", "?":
-		d.app.Say("Type a klamm command (topic, group, produce, consume, tail, cluster, node, client, ...), or:\nload N   produce N events per second\nquit     end the demo; nothing is saved")
+		d.app.Say("Type a klamm command (topic, group, produce, consume, tail, schema, connect, sql, cluster, node, ...), or:\nload N   produce N events per second\nquit     end the demo; nothing is saved")
 		return true
 	case "load":
 		n, err := strconv.Atoi(strings.TrimSuffix(strings.Join(words[1:], ""), "/s"))
@@ -314,13 +368,19 @@ func (d *demo) command(ctx context.Context, line string) bool {
 		d.app.Say("the demo is running already; quit ends it")
 		return true
 	}
-	inner := &app.App{In: strings.NewReader(""), Out: d.app.Out, Err: d.app.Err, Env: d.app.Env, Now: d.app.Now}
+	inner := &app.App{In: strings.NewReader(""), Out: d.app.Out, Err: d.app.Err, Env: d.env, Now: d.app.Now}
 	if d.app.Interactive() {
 		inner.In = io.MultiReader() // the terminal belongs to the prompt
 	}
-	inner.SetConnection(d.addr, nil)
+	inner.SetConnection(d.at.Broker, nil)
 	d.run(ctx, inner, append([]string{"klamm"}, words...))
 	return true
+}
+
+// env is the environment of commands at the prompt. They use the demo's services, even if the user's variables name others.
+func (d *demo) env(name string) string {
+	own := map[string]string{"KLAMM_REGISTRY": d.at.Registry, "KLAMM_CONNECT": d.at.Connect, "KLAMM_SQL_SERVER": d.at.SQL}
+	return cmp.Or(own[name], d.app.Env(name))
 }
 
 // split splits a line into words like a shell, with quotes.

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
@@ -105,5 +108,46 @@ func TestATakenPortOfTheDemoIsSaid(t *testing.T) {
 	}, "", "demo", "shop", "--listen", addr)
 	if exit != app.ExitFailed || !strings.Contains(b.String(), "is in use") {
 		t.Errorf("exit %d: %s", exit, b.String())
+	}
+}
+
+func TestReviewsBecomeRatingsAndLargeOrdersBecomeDeadLetters(t *testing.T) {
+	temporary := t.TempDir()
+	t.Setenv("TMPDIR", temporary)
+	got := map[string]int{}
+	run := func(ctx context.Context, a *app.App, _ []string) int {
+		c := &cobra.Command{}
+		c.SetContext(ctx)
+		read := func(_ context.Context, cl *client.Client) error {
+			for ctx.Err() == nil && (got[topicReviews] < pastReviews || got["ratings"] == 0 || got[topicDeadLetters] < deadLetters) {
+				cl.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+					if got[r.Topic]++; r.Topic != topicDeadLetters && r.Value[0] != 0 {
+						t.Errorf("a record of %s has no schema id: %q", r.Topic, r.Value)
+					}
+				})
+			}
+			return ctx.Err()
+		}
+		if err := a.Run(c, read, kgo.ConsumeTopics(topicReviews, "ratings", topicDeadLetters)); err != nil {
+			t.Errorf("%v after %v", err, got)
+		}
+		return 0
+	}
+	build := func(a *app.App) []*cobra.Command { return []*cobra.Command{Command(a, run)} }
+	r := apptest.Run(t, build, "", "consume\n", "demo", "shop", "--listen", "127.0.0.1:0", "--load", "0")
+	if r.Exit != 0 || got[topicReviews] != pastReviews || got[topicDeadLetters] != deadLetters || strings.Contains(r.Err, "ERROR") {
+		t.Errorf("read %v; %+v", got, r)
+	}
+	if left, err := os.ReadDir(temporary); err != nil || len(left) > 0 {
+		t.Errorf("the demo has left %v, %v", left, err)
+	}
+}
+
+func TestTheShopOpensWithoutADirectoryForItsDatabase(t *testing.T) {
+	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "missing"))
+	build := func(a *app.App) []*cobra.Command { return []*cobra.Command{Command(a, nil)} }
+	r := apptest.Run(t, build, "", "", "demo", "shop", "--listen", "127.0.0.1:0", "--load", "0")
+	if r.Exit != 0 || !strings.Contains(r.Err, "Pipeline  none, because") {
+		t.Errorf("%+v", r)
 	}
 }

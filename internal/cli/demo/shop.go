@@ -68,6 +68,13 @@ type stock struct {
 	Left int    `json:"left"`
 }
 
+// review is a row of the table reviews.
+type review struct {
+	sku, customer string
+	stars         int
+	comment       string // empty if there is none
+}
+
 // The topics of the shop.
 const (
 	topicOrders    = "orders"
@@ -75,6 +82,7 @@ const (
 	topicClicks    = "clicks"
 	topicCustomers = "customers"
 	topicInventory = "inventory"
+	topicReviews   = "reviews"
 )
 
 // The size of the shop.
@@ -159,6 +167,18 @@ func (s *shop) pay() *kgo.Record {
 		s.open = append(s.open[:i], s.open[i+1:]...)
 	}
 	return s.record(topicPayments, o.ID, p)
+}
+
+// review returns the next review. Some products are liked more than others.
+func (s *shop) review() review {
+	product := s.rand.IntN(products)
+	r := review{sku: sku(product), customer: customerID(s.rand.IntN(customers)), stars: min(5, 1+product%3+s.rand.IntN(4))}
+	if r.stars > 3 {
+		r.comment = s.pick("", "Just as described", "Arrived a day early", "Would buy it again")
+	} else {
+		r.comment = s.pick("", "Smaller than I thought", "The box was damaged", "Arrived late")
+	}
+	return r
 }
 
 func customerID(i int) string { return fmt.Sprintf("c-%03d", i) }
