@@ -61,6 +61,9 @@ type Config struct {
 	// CommitInterval is how often results are committed; 0 means 100 ms. Queries, and with transactions also consumers, see
 	// them only then.
 	CommitInterval time.Duration
+	// BacklogCommitInterval is a longer interval for the time in which the application catches up, that is, while more input waits
+	// than it processes in a CommitInterval. Fewer commits save writes of state. 0 means CommitInterval.
+	BacklogCommitInterval time.Duration
 	// Threads is the number of goroutines that process records; 0 means 1.
 	Threads int
 	// Bounded makes Run end at the offsets where the input ends now, after closing all windows. It needs all tasks, so it takes one
@@ -107,7 +110,8 @@ func (c Config) check() error {
 		}
 	}
 	refuse(c.MemoryBytes != 0 && c.MemoryBytes < minMemoryBytes, "Config.MemoryBytes must be at least 8 MiB")
-	refuse(min(c.Standbys, c.Threads, c.ReplicationFactor) < 0 || min(c.CommitInterval, c.SessionTimeout) < 0, "Config has a negative number")
+	refuse(min(c.Standbys, c.Threads, c.ReplicationFactor) < 0 || min(c.CommitInterval, c.BacklogCommitInterval, c.SessionTimeout) < 0,
+		"Config has a negative number")
 	refuse(c.Bounded && c.Threads > 1, "Config.Bounded needs all tasks in one thread; remove Threads")
 	refuse(c.InMemory && c.StateDir != "", "Config has both InMemory and StateDir; choose one")
 	refuse(c.Dial != nil && c.TLS != nil, "Config has both Dial and TLS; let Dial return a TLS connection")
@@ -145,6 +149,7 @@ func (c Config) engineOptions(topology *task.Topology, endpoint *url.URL) engine
 		Logger:     cmp.Or(c.Logger, slog.Default()).With("application", c.ApplicationID),
 		Registerer: c.Registerer,
 	}
+	o.BacklogCommitInterval = max(c.BacklogCommitInterval, o.CommitInterval)
 	if c.TLS != nil {
 		o.Client = append(o.Client, kgo.DialTLSConfig(c.TLS))
 	}

@@ -30,6 +30,7 @@ type options struct {
 	merge        any // a function of a key and two aggregates
 	history      *int64
 	grace        *int64
+	cachedBytes  int // of a window, or 0
 }
 
 // As names an operator's state. The name is part of the names of its internal topics, and queries use it. State without a name is

@@ -88,6 +88,17 @@ func (c *Context[K, V]) Schedule(interval time.Duration, kind TimeKind, f func(n
 	}).Stop
 }
 
+// BeforeCommit calls f before each commit, so that a processor can collect records in memory and forward or store them in the same
+// transaction as their offsets. It may only be called from newProcessor. An error stops the application. Packages local and
+// streamstest call f after each record by default.
+func (c *Context[K, V]) BeforeCommit(f func() error) {
+	c.task.OnFlush(c.node, func() {
+		if err := f(); err != nil {
+			task.Stop(err)
+		}
+	})
+}
+
 // Context returns a context that ends when the application is stopped.
 func (c *Context[K, V]) Context() context.Context { return c.task.Env.Context }
 

@@ -21,9 +21,7 @@ func (a *windowAggregator[K, V, A]) addToSession(key []byte, r record[K, V]) (ad
 	result := a.fold(r, aggregate, len(sessions) == 0)
 	a.store.values.encodeUnless(!result.found, result.value)
 	if isLatest {
-		// Knowing the last session of a key saves a scan for each record that is in order.
-		var hint [sessionIDSize]byte
-		a.store.SetHint(key, id.append(hint[:0], sessionIDSize))
+		a.noteLatestSession(key, id)
 	}
 	if len(sessions) != 1 || sessions[0].id != id {
 		a.store.assumeAbsent(key, id) // the next record will probably replace it before the commit
@@ -38,6 +36,12 @@ func (a *windowAggregator[K, V, A]) addToSession(key []byte, r record[K, V]) (ad
 	}
 	a.set(key, r.key, id, result, old)
 	return true
+}
+
+// noteLatestSession remembers the last session of a key, which saves a scan for each record that is in order.
+func (a *windowAggregator[K, V, A]) noteLatestSession(key []byte, id windowID) {
+	var hint [sessionIDSize]byte
+	a.store.SetHint(key, id.append(hint[:0], sessionIDSize))
 }
 
 // sessionsNear returns the sessions within the gap of a time, from the earliest on, and whether the key has no later one. The

@@ -26,6 +26,44 @@ func FromTable[K, V any](b *Builder, topic string, opts ...Option) Table[K, V] {
 	return from[K, V](topic, o).toTable(o)
 }
 
+// RecordDecoder reads a task's partition of a topic for [FromRecords]. A task decodes a record to learn its time, and may process
+// records of other topics before it calls Process. An error counts like an unreadable record: see [Config.SkipBadRecords].
+type RecordDecoder interface {
+	// Decode keeps a record or what it means, and returns its time. The record must not be changed, and is valid until Process returns.
+	Decode(*kgo.Record) (time.Time, error)
+	// Process forwards the results of the record that was decoded last. headers are its headers without those that name schemas.
+	Process(headers []Header) error
+}
+
+// FromRecords reads a topic without serdes, for code that decodes records itself. It saves the copies that From and Process make.
+// newDecoder is called once for each task. As with ProcessValues, the keys that it forwards must belong to the task. It takes the
+// options Watermarks and FromEnd.
+func FromRecords[K, V any](b *Builder, topic string, newDecoder func(*Context[K, V]) RecordDecoder, opts ...Option) Stream[K, V] {
+	o := parseOptions(b, "FromRecords", opts, "Watermarks", "FromEnd")
+	b.graph().CheckName("topic", topic)
+	out := newEdge[record[K, V]](b, "source")
+	out.node.Source = &task.Source{Topic: &task.Topic{Name: topic}, FromEnd: o.fromEnd, Watermarks: o.watermarks}
+	out.node.Source.Open = func(t *task.Task) task.Decoder {
+		d := newDecoder(&Context[K, V]{t, out.node, out.open(t)})
+		decode := func(raw *kgo.Record) int64 {
+			at, err := d.Decode(raw)
+			if err != nil {
+				task.Fail(err)
+			}
+			return at.UnixMilli()
+		}
+		return task.Decoder{Decode: decode, Process: func() {
+			if len(t.Headers) > 0 {
+				t.Headers = slices.Clip(withoutSchemaHeaders(t.Headers))
+			}
+			if err := d.Process(t.Headers); err != nil {
+				task.Fail(err)
+			}
+		}}
+	}
+	return Stream[K, V]{edge: out, watermarks: o.watermarks}
+}
+
 func from[K, V any](topic string, o *options) Stream[K, V] {
 	o.b.graph().CheckName("topic", topic)
 	source := &task.Source{Topic: &task.Topic{Name: topic}, FromEnd: o.fromEnd, Watermarks: o.watermarks}

@@ -40,9 +40,9 @@ func (g GroupedWindows[K, V]) Reduce(combine func(result, value V) V, opts ...Op
 }
 
 // AggregateWindows folds the values of each key and window into an aggregate, which starts as the zero value. It takes the options
-// As, Keys, Values and MergeSessions, which sessions require.
+// As, Keys, Values, Cached and MergeSessions, which sessions require.
 func AggregateWindows[K, V, A any](g GroupedWindows[K, V], add func(key K, value V, aggregate A) A, opts ...Option) Table[Windowed[K], A] {
-	o := parseOptions(g.grouped.stream.b, "AggregateWindows", opts, "As", "Keys", "Values", "MergeSessions")
+	o := parseOptions(g.grouped.stream.b, "AggregateWindows", opts, "As", "Keys", "Values", "Cached", "MergeSessions")
 	return aggregateWindows(g, o, folding(add), mergerOf[K, A](o, g.windows))
 }
 
@@ -126,6 +126,10 @@ func aggregateWindows[K, V, A any](g GroupedWindows[K, V], o *options, agg aggre
 			a.clock.CloseDelay += w.size
 		}
 		a.store = store.openFor(t, out.node, a.clock)
+		if o.cachedBytes > 0 && w.canCache() {
+			a.cache = &windowCache[K, A]{windowBytes: o.cachedBytes, keys: map[string]*cachedKey[K, A]{}, completeFrom: task.NoTime}
+			t.OnFlush(out.node, a.flush)
+		}
 		a.late = func(record[K, V]) { t.Env.OnDrop(droppedLate) }
 		if g.late != nil && g.first == out.node {
 			a.late = g.late.open(t)

@@ -13,6 +13,7 @@ type windowAggregator[K, V, A any] struct {
 	windows Windows
 	merge   merger[K, A]
 	store   *openWindows[K, A]
+	cache   *windowCache[K, A] // nil without the option Cached
 	clock   *task.Clock
 	sendOld bool
 	next    func(change[Windowed[K], A])
@@ -31,9 +32,9 @@ func (a *windowAggregator[K, V, A]) process(r record[K, V]) {
 	key, added := a.store.keys.encode(r.key), false
 	switch {
 	case a.windows.kind == hoppingWindows:
-		added = a.addToHopping(key, r)
+		added = a.addToHopping(key, &r)
 	case a.windows.kind == sessionWindows:
-		added = a.addToSession(key, r)
+		added = a.cache != nil && a.addToCachedSession(key, &r) || a.addToSession(key, r)
 	case !a.isOpen(r.time):
 	case r.time < a.windows.size:
 		added = a.addToEarlySliding(key, r)
@@ -49,7 +50,11 @@ func (a *windowAggregator[K, V, A]) process(r record[K, V]) {
 func (a *windowAggregator[K, V, A]) advance(before int64) {
 	if open := a.windows.openFrom(a.clock.Now); a.windows.final && open > a.due {
 		a.task.Touch()
-		a.task.Detached(func() { a.emitClosed(max(a.windows.openFrom(before), a.due), open) })
+		emit := a.emitClosed
+		if a.cache != nil {
+			emit = a.closeCached
+		}
+		a.task.Detached(func() { emit(max(a.windows.openFrom(before), a.due), open) })
 	}
 	a.store.expire()
 }
@@ -118,15 +123,20 @@ func (a *windowAggregator[K, V, A]) update(key []byte, r record[K, V], start int
 	return true
 }
 
-func (a *windowAggregator[K, V, A]) addToHopping(key []byte, r record[K, V]) (added bool) {
+func (a *windowAggregator[K, V, A]) addToHopping(key []byte, r *record[K, V]) (added bool) {
 	w := a.windows
 	first := max(r.time-w.size+1, w.openFrom(a.clock.Now), 0)
-	for start := (first + w.advance - 1) / w.advance * w.advance; start <= r.time; start += w.advance {
+	start := (first + w.advance - 1) / w.advance * w.advance
+	if a.cache != nil && start <= r.time {
+		a.addToCachedHopping(key, r, start)
+		return true
+	}
+	for ; start <= r.time; start += w.advance {
 		id := windowID{time: start}
 		if e, ok := a.store.Get(a.store.localKey(key, id)); ok {
-			added = a.update(key, r, start, &windowEntry{id, e.Value, e.Timestamp})
+			added = a.update(key, *r, start, &windowEntry{id, e.Value, e.Timestamp})
 		} else {
-			added = a.update(key, r, start, nil)
+			added = a.update(key, *r, start, nil)
 		}
 	}
 	return added

@@ -32,16 +32,19 @@ type Options struct {
 	MemoryBytes int64
 	// InMemory keeps the rest in memory instead, on top of the budget.
 	InMemory bool
+	// HoldBack lets operators with a cache merge their results until the next Tick, as an application does until its next commit.
+	HoldBack bool
 }
 
 // Runner runs a topology without global tables. It is not safe for concurrent use. After an error, only Close may be called.
 type Runner struct {
-	env     *task.Env
-	output  func(*kgo.Record)
-	dir     string
-	tasks   []*task.Task // from upstream to downstream
-	inputs  map[partition]input
-	pending []*kgo.Record // for internal topics
+	env      *task.Env
+	output   func(*kgo.Record)
+	holdBack bool
+	dir      string
+	tasks    []*task.Task // from upstream to downstream
+	inputs   map[partition]input
+	pending  []*kgo.Record // for internal topics
 }
 
 type partition struct {
@@ -63,7 +66,7 @@ func New(ctx context.Context, b *streams.Builder, o Options) (_ *Runner, err err
 	if len(topology.Globals) > 0 {
 		return nil, errors.New("local: global tables are not supported; use FromTable")
 	}
-	r := &Runner{output: o.Output, inputs: map[partition]input{}}
+	r := &Runner{output: o.Output, holdBack: o.HoldBack, inputs: map[partition]input{}}
 	r.env = &task.Env{
 		Context: ctx, Topology: topology, Send: r.send, OnDrop: func(string) {},
 		Now: func() int64 { return time.Now().UnixMilli() },
@@ -128,6 +131,9 @@ func (r *Runner) Tick() error {
 		if err := t.Tick(func(*task.Input) bool { return true }); err != nil {
 			return err
 		}
+		if err := t.Flush(); err != nil {
+			return err
+		}
 		if err := r.drain(); err != nil {
 			return err
 		}
@@ -167,7 +173,11 @@ func (r *Runner) drain() error {
 			return fmt.Errorf("local: the topology does not read partition %d of topic %s; check Options.Partitions", record.Partition, record.Topic)
 		}
 		in.Add(r.pending[i:i+1], record.Offset+1, record.Offset+1)
-		if _, err := in.task.Process(1); err != nil {
+		_, err := in.task.Process(1)
+		if err == nil && !r.holdBack {
+			err = in.task.Flush()
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -8,9 +8,7 @@ const minReserve = 8 << 20
 type budget struct {
 	database, restoring            int // for the process
 	transaction, fetched, produced int // for each thread
-	// ballast is allocated and never touched. Without stores the heap is so small that the collector would run all the time, and a
-	// library must not change the process's GOGC.
-	ballast int
+	ballast, heapFloor             int // see ballast; without a floor, it stays
 }
 
 // divideBudget hands out only half of the memory, because by default Go's heap grows to twice its live data.
@@ -20,8 +18,8 @@ func divideBudget(total int64, threads int, hasStores bool) budget {
 	perThread := live / 2 / threads
 	// Restoring is not counted, because a task does not process records meanwhile.
 	b := budget{database: live / 2, restoring: live / 8, transaction: perThread * 5 / 8, fetched: perThread / 4, produced: perThread / 8}
-	if !hasStores {
-		b.fetched, b.produced, b.ballast = perThread/2, perThread/4, live*2/3
+	if b.ballast, b.heapFloor = live*2/3, live; !hasStores {
+		b.fetched, b.produced, b.heapFloor = perThread/2, perThread/4, 0
 	}
 	return b
 }

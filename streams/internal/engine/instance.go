@@ -14,7 +14,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -49,6 +48,8 @@ type Options struct {
 	// AtLeastOnce commits without transactions.
 	AtLeastOnce    bool
 	CommitInterval time.Duration
+	// BacklogCommitInterval replaces CommitInterval while the input has a backlog. It is not shorter.
+	BacklogCommitInterval time.Duration
 	// Bounded ends the run when the input has been processed.
 	Bounded bool
 	// ReplicationFactor is for internal topics; -1 is the brokers' default.
@@ -64,6 +65,7 @@ type Options struct {
 type Instance struct {
 	o       Options
 	budget  budget
+	ballast ballast
 	metrics *metrics
 	board   *board
 
@@ -90,7 +92,8 @@ func (in *Instance) Run(ctx context.Context) (err error) {
 		}
 		defer in.o.Registerer.Unregister(in.metrics)
 	}
-	defer runtime.KeepAlive(make([]byte, in.budget.ballast))
+	in.ballast.fill(in.budget.ballast, in.budget.heapFloor)
+	defer func() { in.ballast.chunks = nil }()
 	if in.db, err = state.Open(state.Options{Dir: in.o.Dir, MemoryBytes: int64(in.budget.database), Logger: in.o.Logger}); err != nil {
 		if errors.Is(err, state.ErrLocked) {
 			return fmt.Errorf("%w; give each instance its own StateDir", err)

@@ -50,7 +50,7 @@ func newProducer(ctx context.Context, s *session) (*producer, error) {
 		kgo.ConcurrentTransactionsBackoff(2 * time.Millisecond),
 	}
 	if !o.AtLeastOnce {
-		opts = append(opts, kgo.TransactionalID(s.name), kgo.TransactionTimeout(o.CommitInterval+transactionSlack))
+		opts = append(opts, kgo.TransactionalID(s.name), kgo.TransactionTimeout(o.BacklogCommitInterval+transactionSlack))
 	}
 	cl, err := s.in.connect("producer", opts...)
 	if err != nil {

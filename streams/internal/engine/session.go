@@ -46,6 +46,7 @@ type session struct {
 	slots      map[task.ID]*slot
 	active     []*slot // the slots whose tasks are running
 	lastCommit time.Time
+	processed  int // records since then
 }
 
 func (t *thread) runSession(ctx context.Context) (err error) {
@@ -178,8 +179,8 @@ func (s *session) step() (total int, err error) {
 		if err != nil {
 			return 0, err
 		}
-		total += n
-		if s.env.Txn.Full() || time.Since(s.lastCommit) >= s.in.o.CommitInterval {
+		total, s.processed = total+n, s.processed+n
+		if s.env.Txn.Full() || s.commitIsDue() {
 			if err := s.commit(); err != nil {
 				return 0, err
 			}
@@ -189,7 +190,21 @@ func (s *session) step() (total int, err error) {
 	return total, nil
 }
 
+// commitIsDue reports whether it is time to commit. A backlog is more input than the thread processes in a CommitInterval.
+func (s *session) commitIsDue() bool {
+	o, elapsed := &s.in.o, time.Since(s.lastCommit)
+	if elapsed < o.CommitInterval || elapsed >= o.BacklogCommitInterval || s.processed == 0 {
+		return elapsed >= o.CommitInterval
+	}
+	var lag int64
+	for _, sl := range s.active {
+		lag += sl.lag()
+	}
+	return float64(lag)*elapsed.Seconds() <= float64(s.processed)*o.CommitInterval.Seconds()
+}
+
 func (s *session) tick() error {
+	s.in.ballast.shrink()
 	for _, sl := range s.active {
 		// The end of bounded input closes the windows, whatever the wall clock says.
 		if err := sl.task.Tick(func(in *task.Input) bool { return !s.in.o.Bounded && sl.caughtUp(in) }); err != nil {
@@ -248,7 +263,12 @@ func (s *session) subtopology(id task.ID) *task.Subtopology {
 
 // commit makes the tasks' output, state and offsets durable together.
 func (s *session) commit() error {
-	s.lastCommit = time.Now()
+	s.lastCommit, s.processed = time.Now(), 0
+	for _, sl := range s.active {
+		if err := sl.task.Flush(); err != nil {
+			return err
+		}
+	}
 	s.env.Txn.EndScans() // even if nothing has changed
 	var changed []*slot
 	last := s.producer.sendChanges(s.env)

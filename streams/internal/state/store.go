@@ -102,6 +102,10 @@ func (s *Store) SetHint(key, hint []byte) {
 	s.txn.cacheBytes += cap(c.stored)
 }
 
+// CacheShare returns how many bytes an operator may use for a cache of its own in front of the store. Such a cache leaves the
+// transaction's caches mostly empty.
+func (s *Store) CacheShare() int { return s.txn.cacheLimit * 3 / 2 / len(s.txn.stores) }
+
 // Scan implements Reader.
 func (s *Store) Scan(from, to []byte) iter.Seq[Entry] {
 	if string(from) > s.highest {

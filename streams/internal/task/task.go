@@ -49,6 +49,7 @@ type Task struct {
 	currentTime int64
 	stores      map[*Store]*state.Store
 	operators   map[any]any
+	flushers    []flusher
 	changed     bool // since the last commit
 	timeline
 }
@@ -92,6 +93,7 @@ func New(env *Env, id ID) (t *Task, err error) {
 		}
 	})
 	slices.SortStableFunc(t.clocks, func(a, b *Clock) int { return a.node.index - b.node.index })
+	slices.SortStableFunc(t.flushers, func(a, b flusher) int { return a.node.index - b.node.index })
 	t.operators = nil
 	return t, err
 }

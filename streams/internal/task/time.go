@@ -133,6 +133,9 @@ func (t *Task) Tick(caughtUp func(*Input) bool) error {
 
 // Finish closes all windows, because the input has ended.
 func (t *Task) Finish() error {
+	if err := t.Flush(); err != nil {
+		return err
+	}
 	return t.guard(func() {
 		t.current, t.Headers, t.changed = nil, nil, true
 		for _, c := range t.clocks {

@@ -1,0 +1,322 @@
+package streams
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+// About what a cachedKey and a cachedWindow take, besides the key and the aggregate.
+const cachedKeyBytes, cachedWindowBytes = 160, 80
+
+// Cached makes AggregateWindows keep its aggregates decoded in memory, like Java's record cache. It writes and emits each changed
+// window once before a commit, or earlier if the cache is full, instead of once for each record. A final window is not written
+// again when it closes, so do not query or join the store of final windows. aggregateBytes is about how much memory an aggregate takes, so aggregates must not grow.
+//
+// The aggregate is changed in place, so the operators that follow must not keep it, and add must not panic after it has changed it.
+// The option has no effect on sliding windows, on final sessions, and on final windows with a Retention.
+func Cached(aggregateBytes int) Option {
+	return Option{"Cached", func(o *options) { o.cachedBytes = cachedWindowBytes + max(aggregateBytes, 0) }}
+}
+
+func (w Windows) canCache() bool {
+	return w.kind != slidingWindows && (!w.final || w.kind == hoppingWindows && w.retention == 0)
+}
+
+// windowCache has the windows that an aggregation has used lately. They are newer than those in its store.
+type windowCache[K, A any] struct {
+	windowBytes, bytes int
+	keys               map[string]*cachedKey[K, A]
+	dirty              []*cachedKey[K, A] // in the order of their first change since the last flush
+
+	// For hopping windows: the store has no open window from completeFrom on that the cache lacks. It is NoTime until the first record.
+	completeFrom int64
+	// For final windows: the keys that have each start, by start.
+	starts []cachedStart[K, A]
+}
+
+type cachedStart[K, A any] struct {
+	start int64
+	keys  []sortedKey[K, A]
+}
+
+// sortedKey has the first bytes of a key next to it, which decide most comparisons.
+type sortedKey[K, A any] struct {
+	head uint64
+	*cachedKey[K, A]
+}
+
+type cachedKey[K, A any] struct {
+	encoded string
+	key     K
+	windows []cachedWindow[A] // by id.time; of sessions, only the key's last one
+	headers []Header          // of the last record
+	dirty   bool
+
+	// For sessions: no earlier one is within the gap of a time from this on.
+	aloneFrom int64
+	stored    windowID // the id that the session has in the store; its time is NoTime if it has none
+}
+
+type cachedWindow[A any] struct {
+	id        windowID
+	value     A
+	timestamp int64
+	dirty     bool
+}
+
+func (a *windowAggregator[K, V, A]) addCachedKey(key []byte) *cachedKey[K, A] {
+	k := &cachedKey[K, A]{encoded: string(key), key: a.store.keys.decode(bytes.Clone(key))} // the record's key may be reused
+	a.cache.keys[k.encoded] = k
+	a.cache.bytes += cachedKeyBytes + 2*len(key)
+	return k
+}
+
+func (c *windowCache[K, A]) remove(k *cachedKey[K, A]) {
+	delete(c.keys, k.encoded)
+	c.bytes -= cachedKeyBytes + 2*len(k.encoded) + len(k.windows)*c.windowBytes
+	k.windows = nil
+}
+
+// markDirty notes that the current record has changed a key, and empties the cache if it is full.
+func (a *windowAggregator[K, V, A]) markDirty(k *cachedKey[K, A]) {
+	c := a.cache
+	if !k.dirty && !a.windows.final {
+		k.dirty, c.dirty = true, append(c.dirty, k)
+	}
+	if k.headers != nil || len(a.task.Headers) > 0 && !a.windows.final {
+		c.bytes -= headerBytes(k.headers)
+		k.headers = slices.Clone(a.task.Headers)
+		for i, h := range k.headers {
+			k.headers[i].Value = bytes.Clone(h.Value) // or it would keep a whole response in memory
+		}
+		c.bytes += headerBytes(k.headers)
+	}
+	if c.bytes > a.store.CacheShare() {
+		a.task.Detached(a.evict)
+	}
+}
+
+func headerBytes(headers []Header) (n int) {
+	for _, h := range headers {
+		n += 40 + len(h.Key) + len(h.Value)
+	}
+	return n
+}
+
+func (a *windowAggregator[K, V, A]) evict() {
+	a.flush()
+	clear(a.cache.keys)
+	a.cache.bytes, a.cache.starts, a.cache.completeFrom = 0, nil, max(a.cache.completeFrom, *a.store.newest+1)
+}
+
+// flush stores and emits the changed windows.
+func (a *windowAggregator[K, V, A]) flush() {
+	c := a.cache
+	for _, s := range c.starts { // in the store's order, which is the cheapest
+		for _, k := range s.keys {
+			i, _ := k.find(s.start)
+			a.flushWindow(k.cachedKey, &k.windows[i])
+		}
+	}
+	for _, k := range c.dirty {
+		k.dirty = false
+		a.flushKey(k)
+	}
+	clear(c.dirty)
+	c.dirty = c.dirty[:0]
+}
+
+func (a *windowAggregator[K, V, A]) flushKey(k *cachedKey[K, A]) {
+	headers := a.task.Headers
+	a.task.Headers = k.headers
+	for i := range k.windows {
+		a.flushWindow(k, &k.windows[i])
+	}
+	a.cache.bytes -= headerBytes(k.headers)
+	a.task.Headers, k.headers = headers, nil
+}
+
+func (a *windowAggregator[K, V, A]) flushWindow(k *cachedKey[K, A], w *cachedWindow[A]) {
+	if !w.dirty {
+		return
+	}
+	w.dirty = false
+	key, result, storedID := []byte(k.encoded), timestamped[A]{w.value, w.timestamp, true}, w.id
+	isSession := a.windows.kind == sessionWindows
+	if isSession {
+		storedID, k.stored = k.stored, w.id
+	}
+	var old []byte
+	if a.sendOld && storedID.time != task.NoTime {
+		e, _ := a.store.Get(a.store.localKey(key, storedID))
+		old = slices.Clone(e.Value)
+	}
+	if isSession {
+		a.noteLatestSession(key, w.id)
+		if storedID.time != task.NoTime && w.id.time != w.id.suffix {
+			a.set(key, k.key, storedID, timestamped[A]{time: w.timestamp}, old)
+			old = nil
+		}
+	}
+	a.set(key, k.key, w.id, result, old)
+}
+
+// find returns where the window with a start is, or belongs.
+func (k *cachedKey[K, A]) find(start int64) (index int, found bool) {
+	low, high := 0, len(k.windows)
+	for low < high {
+		if middle := (low + high) / 2; k.windows[middle].id.time < start {
+			low = middle + 1
+		} else {
+			high = middle
+		}
+	}
+	return low, low < len(k.windows) && k.windows[low].id.time == start
+}
+
+// addToCachedHopping adds a record to the windows from a start on, which are open.
+func (a *windowAggregator[K, V, A]) addToCachedHopping(key []byte, r *record[K, V], start int64) {
+	c := a.cache
+	if c.completeFrom == task.NoTime {
+		c.completeFrom = 0
+		for e := range a.store.ScanBackward(nil, nil) {
+			c.completeFrom = a.store.layout.id(e.Key).time + 1
+			break
+		}
+	}
+	k := c.keys[string(key)]
+	if k == nil {
+		k = a.addCachedKey(key)
+		k.windows = make([]cachedWindow[A], 0, (r.time-start)/a.windows.advance+1)
+	}
+	defer a.markDirty(k) // also if add fails for a later window
+	for i, _ := k.find(start); start <= r.time; i, start = i+1, start+a.windows.advance {
+		if i < len(k.windows) && k.windows[i].id.time == start {
+			w := &k.windows[i]
+			w.value, w.timestamp, w.dirty = a.add(r.key, r.value, w.value, false), max(w.timestamp, r.time), true
+			continue
+		}
+		var before timestamped[A]
+		if start < c.completeFrom {
+			before = a.store.get(a.store.localKey(key, windowID{time: start}))
+		}
+		w := cachedWindow[A]{windowID{time: start}, a.add(r.key, r.value, before.value, !before.found), max(before.time, r.time), true}
+		k.windows, c.bytes = slices.Insert(k.windows, i, w), c.bytes+c.windowBytes
+		if *a.store.newest = max(*a.store.newest, start); a.windows.final {
+			c.addStart(start, k)
+			a.due = min(a.due, start)
+		}
+	}
+}
+
+func (c *windowCache[K, A]) addStart(start int64, k *cachedKey[K, A]) {
+	i, found := slices.BinarySearchFunc(c.starts, start, func(s cachedStart[K, A], start int64) int { return cmp.Compare(s.start, start) })
+	if !found {
+		c.starts = slices.Insert(c.starts, i, cachedStart[K, A]{start: start})
+	}
+	var head [8]byte
+	copy(head[:], k.encoded)
+	c.starts[i].keys = append(c.starts[i].keys, sortedKey[K, A]{binary.BigEndian.Uint64(head[:]), k})
+}
+
+// closeCached is emitClosed with a cache. Windows of which the store may have more go through the store.
+func (a *windowAggregator[K, V, A]) closeCached(first, open int64) {
+	c := a.cache
+	if a.clock.Ending || c.completeFrom == task.NoTime { // at the end, windows keep their state
+		a.flush()
+		a.emitClosed(first, open)
+		return
+	}
+	if first < c.completeFrom {
+		a.takeClosed(min(open, c.completeFrom), a.flushWindow)
+		a.emitClosed(first, min(open, c.completeFrom))
+	} else {
+		a.due = task.EndOfTime
+	}
+	a.takeClosed(open, func(k *cachedKey[K, A], w *cachedWindow[A]) {
+		a.next(change[Windowed[K], A]{key: windowed(a.windows, k.key, w.id), value: w.value, time: w.timestamp, noOld: true})
+	})
+	if len(c.starts) > 0 {
+		a.due = min(a.due, c.starts[0].start)
+	}
+}
+
+// takeClosed removes the windows that start before a time from the cache, and passes them to f in the order of the store.
+func (a *windowAggregator[K, V, A]) takeClosed(open int64, f func(*cachedKey[K, A], *cachedWindow[A])) {
+	c := a.cache
+	for len(c.starts) > 0 && c.starts[0].start < open {
+		keys := c.starts[0].keys
+		c.starts[0], c.starts = cachedStart[K, A]{}, c.starts[1:]
+		slices.SortFunc(keys, func(x, y sortedKey[K, A]) int {
+			if x.head != y.head {
+				return cmp.Compare(x.head, y.head)
+			}
+			return strings.Compare(x.encoded, y.encoded)
+		})
+		for _, sorted := range keys {
+			k := sorted.cachedKey
+			f(k, &k.windows[0])
+			k.windows[0], k.windows = cachedWindow[A]{}, k.windows[1:]
+			if c.bytes -= c.windowBytes; len(k.windows) == 0 {
+				c.remove(k)
+			}
+		}
+	}
+}
+
+// addToCachedSession adds a record to the last session of its key, or begins a later one. It reports false for any other record,
+// and the cache no longer has the key then.
+func (a *windowAggregator[K, V, A]) addToCachedSession(key []byte, r *record[K, V]) (added bool) {
+	k := a.cache.keys[string(key)]
+	if k != nil && !a.extendsOnly(k, r.time) {
+		a.task.Detached(func() { a.flushKey(k) })
+		a.cache.remove(k)
+		k = nil
+	}
+	if k == nil {
+		sessions, isLatest := a.sessionsNear(key, r.time)
+		if !isLatest || len(sessions) > 1 {
+			return false
+		}
+		w, stored := cachedWindow[A]{id: windowID{r.time, r.time}}, windowID{time: task.NoTime}
+		if len(sessions) == 1 {
+			stored = sessions[0].id
+			w.id, w.value = stored, a.merge(r.key, a.store.values.decode(sessions[0].value), w.value, true)
+		}
+		if !a.isOpen(max(w.id.time, r.time)) {
+			return false
+		}
+		w.value = a.add(r.key, r.value, w.value, len(sessions) == 0)
+		k = a.addCachedKey(key)
+		k.windows, k.stored, k.aloneFrom = []cachedWindow[A]{w}, stored, min(w.id.suffix, r.time)
+		a.cache.bytes += a.cache.windowBytes
+	} else {
+		k.windows[0].value = a.add(r.key, r.value, k.windows[0].value, false)
+	}
+	w := &k.windows[0]
+	w.id, w.timestamp, w.dirty = windowID{max(w.id.time, r.time), min(w.id.suffix, r.time)}, r.time, true
+	*a.store.newest = max(*a.store.newest, w.id.time)
+	a.markDirty(k)
+	return true
+}
+
+// extendsOnly reports whether a record with a time belongs to the cached session of a key, and connects it with no other.
+func (a *windowAggregator[K, V, A]) extendsOnly(k *cachedKey[K, A], time int64) bool {
+	gap, id := a.windows.size, k.windows[0].id
+	if time < id.suffix-gap || time > id.time+gap || id.time < a.store.retainedFrom() || !a.isOpen(max(id.time, time)) {
+		return false
+	}
+	if time < k.aloneFrom {
+		k.aloneFrom = 0
+		for e := range a.store.scan([]byte(k.encoded), 0, id.suffix-1, true) {
+			k.aloneFrom = e.id.time + gap + 1
+			break
+		}
+	}
+	return time >= k.aloneFrom
+}
