@@ -23,14 +23,16 @@ var side = flag.String("side", "sql", "the language of the queries: sql or go")
 func main() {
 	nexmark.Serve(func(query, id string, input []string, _ func()) error {
 		if *side == "go" {
-			return runToEnd(context.Background(), nexmark.Topology(query, id, input, true), id)
+			return runToEnd(context.Background(), nexmark.Topology(query, id, input, true), id, nil)
 		}
 		return runScript(context.Background(), scripts[query], id, input)
 	})
 }
 
-func runToEnd(ctx context.Context, b *streams.Builder, id string) error {
+// runToEnd runs a topology with the settings of a query, so that the Go side commits as often as the SQL side.
+func runToEnd(ctx context.Context, b *streams.Builder, id string, s settings.Settings) error {
 	config := nexmark.Config(id)
+	exec.Configure(&config, s)
 	config.Bounded = true
 	app, err := streams.New(b, config)
 	if err != nil {
@@ -83,5 +85,5 @@ func runQuery(ctx context.Context, s *engine.Session, result engine.Result, id s
 	if err != nil {
 		return err
 	}
-	return runToEnd(ctx, b, id)
+	return runToEnd(ctx, b, id, q.Plan.Settings)
 }

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/eval"
@@ -16,10 +17,13 @@ type aggregates struct {
 	functions []*function.Aggregator
 	args      []eval.Func
 	ends      []int // of each function's arguments
+	// stateBytes is about the memory of a state, or 0 if that depends on the values.
+	stateBytes  int
+	commutative bool
 }
 
 func (q *query) aggregatesOf(exprs []*check.Expr) *aggregates {
-	a := &aggregates{}
+	a, isFixed := &aggregates{commutative: true}, true
 	for _, e := range exprs {
 		a.args = append(a.args, q.CompileAll(e.Args)...)
 		if call := q.Resolve(e); call != nil {
@@ -29,9 +33,34 @@ func (q *query) aggregatesOf(exprs []*check.Expr) *aggregates {
 			}
 			f, _ := call.Aggregator() // Resolve has tried it
 			a.functions, a.ends = append(a.functions, f), append(a.ends, len(a.args))
+			isFixed, a.commutative = isFixed && !f.Grows && hasFixedSize(e.Type), a.commutative && f.Commutative
+			if a.stateBytes += 32; e.Type.Kind == types.KindDouble || e.Type.Kind == types.KindDecimal {
+				a.stateBytes += 192 // AVG and its like keep six numbers
+			}
 		}
 	}
+	if !isFixed {
+		a.stateBytes = 0
+	}
 	return a
+}
+
+func hasFixedSize(t types.Type) bool {
+	return !t.IsNested() && t.Kind != types.KindString && t.Kind != types.KindBytes
+}
+
+// partial returns an input that stands for all the rows of a state. It has the state in a column after the arguments. Repartition
+// topics contain such inputs, so their layout never changes.
+func (a *aggregates) partial(state types.Row) types.Row {
+	return append(make(types.Row, len(a.args), len(a.args)+1), types.Struct(state))
+}
+
+// add adds an input or the result of partial to a state, which may be nil.
+func (a *aggregates) add(state, input types.Row) (types.Row, error) {
+	if len(input) > len(a.args) {
+		return a.merge(state, input[len(a.args)].(types.Struct))
+	}
+	return a.update(state, input, false)
 }
 
 func (a *aggregates) argsOf(i int, input types.Row) []any {
@@ -61,7 +90,7 @@ func (a *aggregates) update(state, input types.Row, remove bool) (_ types.Row, e
 // merge adds the state of a later session to that of an earlier one, which may be nil.
 func (a *aggregates) merge(state, later types.Row) (_ types.Row, err error) {
 	if state == nil {
-		return later, nil
+		return slices.Clone(later), nil
 	}
 	for i, f := range a.functions {
 		if state[i] == nil {
@@ -77,11 +106,16 @@ func (a *aggregates) merge(state, later types.Row) (_ types.Row, err error) {
 
 // result returns the row of an Aggregate step.
 func (a *aggregates) result(k Key, state types.Row) types.Row {
-	row := append(make(types.Row, 0, len(k.Values)+len(a.functions)+2), k.Values...)
+	return append(a.appendResult(make(types.Row, 0, len(k.Values)+len(a.functions)+2), k.Values, state), k.Start, k.End)
+}
+
+// appendResult appends that row without the bounds of its window.
+func (a *aggregates) appendResult(row, key, state types.Row) types.Row {
+	row = append(row, key...)
 	for i, f := range a.functions {
 		row = append(row, f.Result(state[i]))
 	}
-	return append(row, k.Start, k.End)
+	return row
 }
 
 func aggregateError(err error) error {

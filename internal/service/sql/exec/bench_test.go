@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/exec"
 	"github.com/klamm/klamm/internal/service/sql/sqltest"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/streams"
 	"github.com/klamm/klamm/streams/local"
 )
 
@@ -25,25 +26,30 @@ func BenchmarkWindow(b *testing.B) {
 	benchmarkQuery(b, "CREATE TABLE results AS SELECT k, MAX(price) FROM bids WINDOW TUMBLING (SIZE 10 SECONDS) GROUP BY k EMIT FINAL")
 }
 
-// benchmarkQuery measures what a persistent query costs for each record, without the network.
-func benchmarkQuery(b *testing.B, statement string) {
+// persistentQuery returns the topology of the last statement, which may read the stream bids.
+func persistentQuery(t testing.TB, statement string) *streams.Builder {
 	const bids = `CREATE STREAM bids (k BIGINT KEY, id BIGINT, person BIGINT, price BIGINT, kind BIGINT, text STRING)
 		WITH (KAFKA_TOPIC = 'bids', VALUE_FORMAT = 'JSON', PARTITIONS = 1);`
 	s := engine.New(engine.Options{Store: catalog.InMemory()}).NewSession(&sqltest.Cluster{})
 	var id string
 	for _, text := range syntax.Split(bids + statement) {
-		result, err := s.Run(b.Context(), text)
+		result, err := s.Run(t.Context(), text)
 		if err != nil {
-			b.Fatal(err)
+			t.Fatal(err)
 		}
 		id = result.(*engine.Status).QueryID
 	}
 	current, _ := s.Store.Current()
-	topology, err := exec.Persistent(current.Queries[id].Plan, exec.Env{Functions: s.Functions, OnFault: func(f exec.Fault) { b.Fatal(f) }})
+	topology, err := exec.Persistent(current.Queries[id].Plan, exec.Env{Functions: s.Functions, OnFault: func(f exec.Fault) { t.Fatal(f) }})
 	if err != nil {
-		b.Fatal(err)
+		t.Fatal(err)
 	}
-	runner, err := local.New(b.Context(), topology, local.Options{InMemory: true})
+	return topology
+}
+
+// benchmarkQuery measures what a persistent query costs for each record, without the network.
+func benchmarkQuery(b *testing.B, statement string) {
+	runner, err := local.New(b.Context(), persistentQuery(b, statement), local.Options{InMemory: true, HoldBack: true})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -98,7 +98,11 @@ func explode(calls []eval.Func, row types.Row, each func(types.Row) error) error
 
 // joined returns the row of a Join step. A side without a match is nil.
 func joined(s *plan.Step, left, right, key types.Row) types.Row {
-	row := make(types.Row, s.Width)
+	return joinInto(make(types.Row, s.Width), s, left, right, key)
+}
+
+// joinInto is joined for a row of NULLs that the caller supplies.
+func joinInto(row types.Row, s *plan.Step, left, right, key types.Row) types.Row {
 	copy(row, left)
 	copy(row[s.Inputs[0].Width:], right)
 	copy(row[s.Inputs[0].Width+s.Inputs[1].Width:], key)

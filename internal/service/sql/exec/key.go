@@ -18,8 +18,6 @@ type Key struct {
 	Values types.Row
 	// Start and End are the bounds of its window in milliseconds, if it has one.
 	Start, End int64
-
-	err error // why the key of a record is unreadable
 }
 
 func (k Key) hasNull() bool { return slices.Contains(k.Values, nil) }
@@ -30,14 +28,14 @@ func (k Key) isNull() bool { return len(k.Values) == 0 || k.hasNull() }
 // KeyCodec converts the keys of a topic. A window follows the key as in Kafka Streams: its start, and before that the end of a session.
 type KeyCodec struct {
 	codec  format.Codec // nil for the internal format
-	rows   rowPool      // for the values of keys
+	width  int
 	window *plan.KeyWindow
 }
 
 // NewKeyCodec returns the codec for the keys of a source. It is not safe for concurrent use.
 func NewKeyCodec(s *plan.Source, r format.Registry) *KeyCodec {
 	o := s.FormatOptions(plan.KeyRole, r)
-	return &KeyCodec{format.New(o), rowPool{width: len(o.Columns)}, s.Window}
+	return &KeyCodec{format.New(o), len(o.Columns), s.Window}
 }
 
 // keysOf returns the codec for the stores and internal topics of a step.
@@ -46,7 +44,7 @@ func keysOf(p plan.Partitioning) serde.Serde[Key] {
 		return &KeyCodec{window: p.Window}
 	}
 	o := format.Options{Spec: p.Spec, Columns: p.Columns, IsKey: true}
-	return &KeyCodec{format.New(o), rowPool{width: len(o.Columns)}, p.Window}
+	return &KeyCodec{format.New(o), len(o.Columns), p.Window}
 }
 
 // Append implements serde.Serde.
@@ -54,7 +52,7 @@ func (c *KeyCodec) Append(ctx context.Context, dst []byte, _ serde.Field, k Key)
 	switch {
 	case c.codec == nil:
 		dst = types.AppendRow(dst, k.Values)
-	case c.rows.width > 0:
+	case c.width > 0:
 		if dst, err = c.codec.Append(ctx, dst, k.Values); err != nil {
 			return nil, err
 		}
@@ -70,10 +68,14 @@ func (c *KeyCodec) Append(ctx context.Context, dst []byte, _ serde.Field, k Key)
 
 // Decode implements serde.Serde.
 func (c *KeyCodec) Decode(ctx context.Context, f serde.Field, data []byte) (k Key, err error) {
+	if c.width > 0 {
+		k.Values = make(types.Row, c.width)
+	}
 	err = c.decodeInto(ctx, f.SchemaHeader, data, &k)
 	return k, err
 }
 
+// decodeInto needs a key with a NULL for each column, unless the format is the internal one.
 func (c *KeyCodec) decodeInto(ctx context.Context, header, data []byte, k *Key) (err error) {
 	if c.window != nil {
 		var ok bool
@@ -84,8 +86,7 @@ func (c *KeyCodec) decodeInto(ctx context.Context, header, data []byte, k *Key) 
 	switch {
 	case c.codec == nil:
 		k.Values, err = types.DecodeRow(data, 0)
-	case c.rows.width > 0:
-		k.Values = c.rows.get()
+	case c.width > 0:
 		_, err = c.codec.Decode(ctx, header, data, k.Values)
 	}
 	return err

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client/records"
-	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/plan"
@@ -137,30 +136,21 @@ func (p *puller) each(rows []types.Row, next consumer) error {
 // decode returns the key and the row of a record. ok is false for one that is skipped, and the row is nil for a null value.
 func (p *puller) decode(r *reader, record *kgo.Record) (k Key, row types.Row, ok bool, err error) {
 	p.position = Position{record.Topic, record.Partition, record.Offset}
-	var v decoded
-	if record.Key != nil {
-		r.decodeKey(p.ctx, LastHeader(record.Headers, schema.KeyHeader), record.Key, &k)
-	}
-	if record.Value != nil {
-		v = r.decodeValue(p.ctx, LastHeader(record.Headers, schema.ValueHeader), record.Value)
-	}
-	if k.err != nil || v.err != nil {
-		return k, nil, false, p.skip(errors.Join(k.err, v.err), false)
-	}
-	if v.row == nil {
+	k.Values, row = make(types.Row, len(r.keyIndexes)), make(types.Row, r.width)
+	switch present, err := r.decode(p.ctx, record, &k, row); {
+	case err != nil:
+		return k, nil, false, p.skip(err, false)
+	case !present:
 		return k, nil, true, nil
-	}
-	if record.Key != nil {
-		r.setKey(v.row, k)
 	}
 	ms := record.Timestamp.UnixMilli()
 	if r.timeOf != nil {
-		if ms, err = r.timeOf(v.row); err != nil {
+		if ms, err = r.timeOf(row); err != nil {
 			return k, nil, false, p.skip(err, true)
 		}
 	}
-	r.setMetadata(v.row, ms, p.position, record.Headers)
-	return k, v.row, true, nil
+	r.setMetadata(row, ms, p.position, record.Headers)
+	return k, row, true, nil
 }
 
 func (p *puller) read(s *plan.Step, condition *check.Expr, next consumer) error {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/service/sql/format"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/timeformat"
@@ -20,16 +21,19 @@ type reader struct {
 	*plan.Source
 	keys       *KeyCodec
 	values     format.Codec // nil without value columns
-	rows       rowPool
+	width      int
 	keyIndexes []int
+	// valueIndexes are the value columns that the query uses.
+	valueIndexes []int
 	// headerIndexes are the columns for headers that the query uses.
 	headerIndexes []int
 	used          []bool
+	usesMetadata  bool
 	timeOf        func(types.Row) (int64, error) // nil without a column for the time
 }
 
 func newReader(s *plan.Step, registry format.Registry) *reader {
-	r := &reader{Source: s.Source, keys: NewKeyCodec(s.Source, registry), rows: rowPool{width: s.Width}, used: make([]bool, s.Width)}
+	r := &reader{Source: s.Source, keys: NewKeyCodec(s.Source, registry), width: s.Width, used: make([]bool, s.Width)}
 	for _, i := range s.Used {
 		r.used[i] = true
 	}
@@ -47,8 +51,11 @@ func newReader(s *plan.Step, registry format.Registry) *reader {
 	for i, position := range o.Positions {
 		if !r.used[position] {
 			o.Positions[i] = -1
+		} else {
+			r.valueIndexes = append(r.valueIndexes, position)
 		}
 	}
+	r.usesMetadata = r.used[plan.RowTime] || r.used[plan.RowPartition] || r.used[plan.RowOffset] || len(r.headerIndexes) > 0
 	if len(o.Columns) > 0 {
 		r.values = format.New(o)
 	}
@@ -85,46 +92,34 @@ func timeOf(s *plan.Source) func(types.Row) (int64, error) {
 	}
 }
 
-// decoded is the value of a record.
-type decoded struct {
-	row types.Row // nil for null
-	err error
-}
-
-func (r *reader) decodeKey(ctx context.Context, header, data []byte, k *Key) {
-	if err := r.keys.decodeInto(ctx, header, data, k); err != nil {
-		k.err = fmt.Errorf("the key is not readable as %s: %w", r.Key.Format, err)
+// decode reads a record into a key and a row, whose values must be NULL. It reports false for a null value. The row also gets the
+// columns of the key. A null key has no values.
+func (r *reader) decode(ctx context.Context, record *kgo.Record, k *Key, row types.Row) (present bool, err error) {
+	k.Start, k.End = 0, 0
+	if record.Key != nil {
+		if err = r.keys.decodeInto(ctx, LastHeader(record.Headers, schema.KeyHeader), record.Key, k); err != nil {
+			err = fmt.Errorf("the key is not readable as %s: %w", r.Key.Format, err)
+		}
 	}
-}
-
-func (r *reader) decodeValue(ctx context.Context, header, data []byte) decoded {
-	row := r.rows.get()
-	if r.values == nil {
-		return decoded{row: row}
-	}
-	switch present, err := r.values.Decode(ctx, header, data, row); {
-	case err != nil:
-		return decoded{err: fmt.Errorf("the value is not readable as %s: %w", r.Value.Format, err)}
-	case !present:
-		return decoded{}
-	}
-	return decoded{row: row}
-}
-
-// recycle takes back what decodeKey and decodeValue have returned.
-func (r *reader) recycle(k Key, v decoded) {
-	r.keys.rows.put(k.Values)
-	r.rows.put(v.row)
-}
-
-// setKey copies a key into the columns of a row.
-func (r *reader) setKey(row types.Row, k Key) {
-	for i, v := range k.Values {
-		row[r.keyIndexes[i]] = v
+	for i, index := range r.keyIndexes {
+		row[index] = k.Values[i]
 	}
 	if r.Window != nil {
-		row[plan.WindowStart], row[plan.WindowEnd] = k.Start, k.End
+		if row[plan.WindowStart], row[plan.WindowEnd] = nil, nil; record.Key != nil {
+			row[plan.WindowStart], row[plan.WindowEnd] = k.Start, k.End
+		}
 	}
+	if record.Key == nil || len(r.keyIndexes) == 0 {
+		k.Values = nil
+	}
+	if record.Value == nil || r.values == nil {
+		return record.Value != nil, err
+	}
+	present, valueErr := r.values.Decode(ctx, LastHeader(record.Headers, schema.ValueHeader), record.Value, row)
+	if valueErr != nil {
+		err = errors.Join(err, fmt.Errorf("the value is not readable as %s: %w", r.Value.Format, valueErr))
+	}
+	return present, err
 }
 
 // setMetadata fills the pseudocolumns and the columns for headers.

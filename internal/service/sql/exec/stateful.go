@@ -5,6 +5,7 @@ import (
 
 	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/plan"
+	"github.com/klamm/klamm/internal/service/sql/settings"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
 	"github.com/klamm/klamm/streams"
@@ -19,27 +20,34 @@ func orNil(row *types.Row) types.Row {
 
 func (b *builder) join(s *plan.Step, left, right flow) flow {
 	both := func(k Key, l, r types.Row) types.Row { return joined(s, l, r, k.Values) }
+	if !s.Table { // a change of a table has two rows at once
+		row := make(types.Row, s.Width)
+		both = func(k Key, l, r types.Row) types.Row {
+			clear(row)
+			return joinInto(row, s, l, r, k.Values)
+		}
+	}
 	keepLeft := func(k Key, l types.Row, r *types.Row) types.Row { return both(k, l, orNil(r)) }
 	keepRight := func(k Key, r types.Row, l *types.Row) types.Row { return both(k, orNil(l), r) }
 	keepBoth := func(k Key, l, r *types.Row) types.Row { return both(k, orNil(l), orNil(r)) }
 	name, keys := streams.As(s.Name), streams.Keys(keysOf(s.Keys))
 	switch {
 	case s.Within != nil:
-		l, r, w := left.changes, right.changes, joinWindow(s.Within)
+		l, r, w := left.changes.stream(), right.changes.stream(), joinWindow(s.Within)
 		switch s.Kind {
 		case syntax.LeftJoin:
-			return flow{changes: streams.LeftJoinStreams(l, r, w, keepLeft, name, keys)}
+			return flow{changes: pipelineOf(streams.LeftJoinStreams(l, r, w, keepLeft, name, keys))}
 		case syntax.RightJoin:
 			w.Before, w.After = w.After, w.Before
-			return flow{changes: streams.LeftJoinStreams(r, l, w, keepRight, name, keys)}
+			return flow{changes: pipelineOf(streams.LeftJoinStreams(r, l, w, keepRight, name, keys))}
 		case syntax.FullJoin:
-			return flow{changes: streams.OuterJoinStreams(l, r, w, keepBoth, name, keys)}
+			return flow{changes: pipelineOf(streams.OuterJoinStreams(l, r, w, keepBoth, name, keys))}
 		}
-		return flow{changes: streams.JoinStreams(l, r, w, both, name, keys)}
+		return flow{changes: pipelineOf(streams.JoinStreams(l, r, w, both, name, keys))}
 	case !s.Table && s.Kind == syntax.LeftJoin:
-		return flow{changes: streams.LeftJoinTable(left.changes, right.table(), keepLeft, name, keys)}
+		return flow{changes: pipelineOf(streams.LeftJoinTable(left.changes.stream(), right.table(), keepLeft, name, keys))}
 	case !s.Table:
-		return flow{changes: streams.JoinTable(left.changes, right.table(), both, name, keys)}
+		return flow{changes: pipelineOf(streams.JoinTable(left.changes.stream(), right.table(), both, name, keys))}
 	}
 	l, r := left.table(), right.table()
 	columns := b.CompileAll(s.Exprs)
@@ -78,11 +86,11 @@ func must(state types.Row, err error) types.Row {
 	return state
 }
 
-func (b *builder) aggregate(s *plan.Step, in flow) stream {
+func (b *builder) aggregate(s *plan.Step, in flow) pipeline {
 	a, columns, name := b.aggregatesOf(s.Aggregates), b.CompileAll(s.Exprs), streams.As(s.Name)
 	keys, states := streams.Keys(keysOf(plan.Partitioning{})), streams.Values(rowsOf(len(s.Aggregates)))
 	keyOf := func(row types.Row) Key { return Key{Values: eval.Row(columns, row)} }
-	add := func(_ Key, input, state types.Row) types.Row { return must(a.update(state, input, false)) }
+	add := func(_ Key, input, state types.Row) types.Row { return must(a.add(state, input)) }
 	identity := func(k Key) Key { return k }
 	if in.step.Table {
 		rows := in.table().Filter(func(_ Key, row types.Row) bool { return !keyOf(row).hasNull() })
@@ -91,16 +99,21 @@ func (b *builder) aggregate(s *plan.Step, in flow) stream {
 		return results(b, s, a, streams.AggregateTable(groups, add, remove, name, states), identity)
 	}
 	groupOf, argsOf := projection(columns), projection(a.args)
-	inputs := transform(in.changes, func(r record, forward func(record)) error {
+	grouped := in.changes.apply(func(r *record) bool {
 		if r.NullValue {
-			return nil
+			return false
 		}
-		if r.Key, r.NullKey = (Key{Values: groupOf(r.Value)}), false; !r.Key.hasNull() {
-			r.Value = argsOf(r.Value)
-			forward(r)
+		if r.Key, r.NullKey = (Key{Values: groupOf(r.Value)}), false; r.Key.hasNull() {
+			return false
 		}
-		return nil
+		r.Value = argsOf(r.Value)
+		return true
 	})
+	merges := b.plan.Mode == plan.Persistent && b.plan.Settings.Bool(settings.MergeUpdates) && a.stateBytes > 0
+	if merges && a.commutative && paneOf(s) > 0 {
+		grouped = grouped.then(a.combine(s))
+	}
+	inputs := grouped.stream()
 	if s.Repartition {
 		inputs = inputs.Repartition(name, keys, streams.Values(rowsOf(0)))
 	}
@@ -109,10 +122,9 @@ func (b *builder) aggregate(s *plan.Step, in flow) stream {
 	case w == nil:
 		return results(b, s, a, streams.Aggregate(groups, add, name, states), identity)
 	case w.Kind == syntax.Counting:
-		out := transform(streams.CountWindows(groups, w.Rows, w.AdvanceRows, add, name, states), func(r record, forward func(record)) error {
+		out := pipelineOf(streams.CountWindows(groups, w.Rows, w.AdvanceRows, add, name, states)).apply(func(r *record) bool {
 			r.Value = a.result(r.Key, r.Value)
-			forward(r)
-			return nil
+			return true
 		})
 		if s.Condition != nil {
 			out = b.filter(s, flow{changes: out}).changes
@@ -124,6 +136,9 @@ func (b *builder) aggregate(s *plan.Step, in flow) stream {
 		windows = streams.Sessions(s.Window.Size)
 		options = append(options, streams.MergeSessions(func(_ Key, state, later types.Row) types.Row { return must(a.merge(state, later)) }))
 	}
+	if merges {
+		options = append(options, streams.Cached(a.stateBytes))
+	}
 	if windows = windows.Grace(*s.Window.Grace); s.Final {
 		windows = windows.Final()
 	}
@@ -133,11 +148,23 @@ func (b *builder) aggregate(s *plan.Step, in flow) stream {
 }
 
 // results turns the states of an aggregation into rows, and applies HAVING.
-func results[K any](b *builder, s *plan.Step, a *aggregates, states streams.Table[K, types.Row], keyOf func(K) Key) stream {
-	rows := streams.MapTable(states, func(k K, state types.Row) types.Row { return a.result(keyOf(k), state) })
+func results[K any](b *builder, s *plan.Step, a *aggregates, states streams.Table[K, types.Row], keyOf func(K) Key) pipeline {
 	if s.Condition != nil {
 		condition := b.Compile(s.Condition)
-		rows = rows.Filter(func(_ K, row types.Row) bool { return condition(row) == true })
+		states = states.Filter(func(k K, state types.Row) bool { return condition(a.result(keyOf(k), state)) == true })
 	}
-	return streams.Map(rows.ToStream(), func(k K, row types.Row) (Key, types.Row) { return keyOf(k), row })
+	var row types.Row
+	var bounds Key // of the last row
+	var start, end any = bounds.Start, bounds.End
+	return pipelineOf(streams.Map(states.ToStream(), func(k K, state types.Row) (Key, types.Row) {
+		key := keyOf(k)
+		if state == nil {
+			return key, nil
+		}
+		if key.Start != bounds.Start || key.End != bounds.End { // windows close together, and converting their bounds allocates
+			bounds, start, end = key, key.Start, key.End
+		}
+		row = append(a.appendResult(row[:0], key.Values, state), start, end)
+		return key, row
+	}))
 }

@@ -19,12 +19,18 @@ import (
 type jsonCodec struct {
 	Options
 	written types.Type
+	names   []string // what comes before the value of each member
 	read    *jsonReader
 }
 
 func newJSONCodec(o Options) *jsonCodec {
 	t := o.rowType()
-	return &jsonCodec{Options: o, written: t, read: newJSONReader(&t)}
+	c := &jsonCodec{Options: o, written: t, read: newJSONReader(&t)}
+	before := "{"
+	for _, f := range t.Fields {
+		c.names, before = append(c.names, string(jsontree.AppendString([]byte(before), f.Name))+":"), ","
+	}
+	return c
 }
 
 // Append implements Codec.
@@ -32,7 +38,13 @@ func (c *jsonCodec) Append(_ context.Context, dst []byte, row types.Row) ([]byte
 	if c.Unwrapped {
 		return types.TimesAsNumbers.Append(dst, row[0], &c.written), nil
 	}
-	return types.TimesAsNumbers.AppendObject(dst, row, c.written.Fields), nil
+	if len(c.names) == 0 {
+		dst = append(dst, '{')
+	}
+	for i, name := range c.names {
+		dst = types.TimesAsNumbers.Append(append(dst, name...), row[i], &c.written.Fields[i].Type)
+	}
+	return append(dst, '}'), nil
 }
 
 // Decode implements Codec. It passes over the id of a JSON Schema, because the members have their names.
@@ -42,7 +54,10 @@ func (c *jsonCodec) Decode(_ context.Context, _, data []byte, into types.Row) (b
 			data = payload
 		}
 	}
-	s := jsonScanner{data: bytes.TrimPrefix(data, []byte(jsontree.ByteOrderMark)), strict: c.Strict}
+	if len(data) > 0 && data[0] == jsontree.ByteOrderMark[0] {
+		data = bytes.TrimPrefix(data, []byte(jsontree.ByteOrderMark))
+	}
+	s := jsonScanner{data: data, strict: c.Strict}
 	present := true
 	if s.peek() == '{' && !c.Unwrapped {
 		c.read.members(&s, into, c.Positions)
@@ -74,7 +89,20 @@ type jsonReader struct {
 type jsonMember struct {
 	source string // its name with the quotes and the colon, as it was written
 	field  int    // or -1
+	kind   types.Kind
 	exact  bool
+}
+
+// target returns where the member's value belongs in a row, or -1.
+func (m *jsonMember) target(into types.Row, positions []int) int {
+	target := m.field
+	if target >= 0 && positions != nil {
+		target = positions[target]
+	}
+	if !m.exact && target >= 0 && into[target] != nil {
+		return -1
+	}
+	return target
 }
 
 func newJSONReader(t *types.Type) *jsonReader {
@@ -152,7 +180,8 @@ func (r *jsonReader) number(s *jsonScanner) (any, error) {
 	if !r.integer {
 		return parseScalar(string(s.literal()), r.t)
 	}
-	if n, ok := s.digits(); ok {
+	if n, end := wholeNumber(s.data, s.at); end >= 0 {
+		s.at = end
 		return fromInteger(n, r.t)
 	}
 	text := s.literal()
@@ -172,13 +201,12 @@ func (r *jsonReader) number(s *jsonScanner) (any, error) {
 // members reads an object into a row. positions is as in Options. A member whose name is a field's in upper case fills that field
 // too, unless another member has exactly its name.
 func (r *jsonReader) members(s *jsonScanner, into types.Row, positions []int) {
-	for i := 0; s.more(i, '}'); i++ {
-		m := r.member(i, s)
-		target := m.field
-		if target >= 0 && positions != nil {
-			target = positions[target]
+	for i := 0; ; i++ {
+		if i = r.expectedMembers(s, i, into, positions); !s.more(i, '}') {
+			return
 		}
-		if target < 0 || !m.exact && into[target] != nil {
+		m := r.member(i, s)
+		if target := m.target(into, positions); target < 0 {
 			s.skip()
 		} else if into[target] = r.fields[m.field].value(s); s.err != nil {
 			s.err = inField(r.t.Fields[m.field].Name, s.err)
@@ -207,6 +235,9 @@ func (r *jsonReader) member(position int, s *jsonScanner) (m jsonMember) {
 		if m.field, found = others[strings.ToUpper(string(name))]; !found {
 			m.field = -1
 		}
+	}
+	if m.field >= 0 {
+		m.kind = r.t.Fields[m.field].Type.Kind
 	}
 	if s.err == nil && position <= len(r.recent) && position < remembered && s.at-start <= longestRemembered {
 		m.source = string(s.data[start:s.at])

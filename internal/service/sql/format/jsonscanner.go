@@ -117,24 +117,6 @@ func (s *jsonScanner) unquote(quoted []byte) []byte {
 	return []byte(text)
 }
 
-// digits reads a number that has nothing but digits and surely fits. It stays where it is for any other value.
-func (s *jsonScanner) digits() (n int64, ok bool) {
-	const mostDigits = 18
-	for i, c := range s.data[s.at:] {
-		if c < '0' || c > '9' {
-			if i == 0 || c != ',' && c != '}' && c != ']' {
-				break
-			}
-			s.at += i
-			return n, true
-		}
-		if n = 10*n + int64(c-'0'); i == mostDigits {
-			break
-		}
-	}
-	return 0, false
-}
-
 // literal reads a number, true, false or null.
 func (s *jsonScanner) literal() []byte {
 	start, data, onlyDigits := s.at, s.data, true

@@ -20,6 +20,8 @@ type Aggregator struct {
 	Result func(state any) any
 	// Grows says that the size of a state depends on the rows.
 	Grows bool
+	// Commutative says that Merge gives exactly the result of Add, however the rows were divided and ordered.
+	Commutative bool
 }
 
 func aggregate(signature string, bind func(*Call) (*Aggregator, error)) *Variant {
@@ -59,7 +61,7 @@ func count(*Call) (*Aggregator, error) {
 		}
 	}
 	return &Aggregator{
-		Add: step(1), Remove: step(-1), Result: orElse(int64(0)),
+		Add: step(1), Remove: step(-1), Result: orElse(int64(0)), Commutative: true,
 		Merge: func(a, b any) (any, error) { return a.(int64) + b.(int64), nil },
 	}, nil
 }
@@ -101,7 +103,8 @@ func sum(c *Call) (*Aggregator, error) {
 			return state, err
 		}
 	}
-	return &Aggregator{Add: step(func(v any) any { return v }), Remove: step(Negate), Merge: add, Result: total}, err
+	isInteger := c.Result.Kind == types.KindInt || c.Result.Kind == types.KindBigInt // a DOUBLE rounds, and a DECIMAL may overflow midway
+	return &Aggregator{Add: step(func(v any) any { return v }), Remove: step(Negate), Merge: add, Result: total, Commutative: isInteger}, err
 }
 
 // extreme's state is the result.
@@ -114,7 +117,7 @@ func extreme(sign int) func(*Call) (*Aggregator, error) {
 	}
 	return func(*Call) (*Aggregator, error) {
 		add := func(state any, args []any) (any, error) { return choose(state, args[0]) }
-		return &Aggregator{Add: add, Merge: choose, Result: orElse(nil)}, nil
+		return &Aggregator{Add: add, Merge: choose, Result: orElse(nil), Commutative: true}, nil
 	}
 }
 

@@ -13,22 +13,24 @@ import (
 
 // The names of the settings.
 const (
-	OffsetReset        = "auto.offset.reset"
-	Guarantee          = "processing.guarantee"
-	CommitInterval     = "commit.interval.ms"
-	Threads            = "num.stream.threads"
-	Standbys           = "num.standby.replicas"
-	KeyFormat          = "ksql.persistence.default.format.key"
-	ValueFormat        = "ksql.persistence.default.format.value"
-	WrapSingleValues   = "ksql.persistence.wrap.single.values"
-	TopicPrefix        = "ksql.output.topic.name.prefix"
-	CollectListLimit   = "ksql.functions.collect_list.limit"
-	CollectSetLimit    = "ksql.functions.collect_set.limit"
-	FailOnBadRecord    = "ksql.fail.on.deserialization.error"
-	FailOnBadTimestamp = "ksql.timestamp.throw.on.invalid"
-	TableScans         = "ksql.query.pull.table.scan.enabled"
-	RangeScans         = "ksql.query.pull.range.scan.enabled"
-	SampleRecords      = "klamm.sample.records"
+	OffsetReset           = "auto.offset.reset"
+	Guarantee             = "processing.guarantee"
+	CommitInterval        = "commit.interval.ms"
+	BacklogCommitInterval = "klamm.commit.interval.backlog.ms"
+	MergeUpdates          = "klamm.merge.updates"
+	Threads               = "num.stream.threads"
+	Standbys              = "num.standby.replicas"
+	KeyFormat             = "ksql.persistence.default.format.key"
+	ValueFormat           = "ksql.persistence.default.format.value"
+	WrapSingleValues      = "ksql.persistence.wrap.single.values"
+	TopicPrefix           = "ksql.output.topic.name.prefix"
+	CollectListLimit      = "ksql.functions.collect_list.limit"
+	CollectSetLimit       = "ksql.functions.collect_set.limit"
+	FailOnBadRecord       = "ksql.fail.on.deserialization.error"
+	FailOnBadTimestamp    = "ksql.timestamp.throw.on.invalid"
+	TableScans            = "ksql.query.pull.table.scan.enabled"
+	RangeScans            = "ksql.query.pull.range.scan.enabled"
+	SampleRecords         = "klamm.sample.records"
 )
 
 // Key describes a setting.
@@ -47,6 +49,8 @@ func Keys() []Key {
 		{Name: Guarantee, Default: "exactly_once_v2", Values: []string{"exactly_once_v2", "exactly_once", "at_least_once"},
 			Doc: "Whether a persistent query uses transactions."},
 		{Name: CommitInterval, Default: "100", Lowest: 1, Highest: 30_000, Doc: "How often a persistent query commits its results."},
+		{Name: BacklogCommitInterval, Default: "1000", Lowest: 1, Highest: 30_000, Doc: "The same while it catches up with a backlog, if that is longer."},
+		{Name: MergeUpdates, Default: "true", Values: flag, Doc: "Whether a persistent aggregation may merge the updates of a key within a commit."},
 		{Name: Threads, Default: "1", Lowest: 1, Highest: 16, Doc: "The threads of a persistent query on each server."},
 		{Name: Standbys, Default: "0", Highest: 8, Doc: "How many other servers keep a copy of a persistent query's state."},
 		{Name: KeyFormat, Default: "KAFKA", Doc: "The format of keys, if a statement names none."},
@@ -68,7 +72,20 @@ type Settings map[string]string
 
 // Canonical returns the name of a setting without the prefixes that ksqlDB allows.
 func Canonical(name string) string {
+	if isCacheSize(name) {
+		return MergeUpdates
+	}
+	return withoutPrefixes(name)
+}
+
+func withoutPrefixes(name string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(strings.ToLower(name), "ksql.streams."), "consumer.")
+}
+
+// isCacheSize reports whether a setting is the size of ksqlDB's record cache, which users set to 0 to get every update.
+func isCacheSize(name string) bool {
+	name = withoutPrefixes(name)
+	return name == "cache.max.bytes.buffering" || name == "statestore.cache.max.bytes"
 }
 
 func find(name string) (Key, bool) {
@@ -84,6 +101,13 @@ func (s Settings) Set(name, value string) (warning string, err error) {
 	key, ok := find(Canonical(name))
 	if !ok {
 		return unknown(name)
+	}
+	if isCacheSize(name) && value != key.Default {
+		size, err := strconv.ParseUint(strings.TrimSpace(value), 10, 63)
+		if err != nil {
+			return "", fmt.Errorf("%s cannot be %q; use a number of bytes, or 0 to get every update", name, syntax.Shorten(value))
+		}
+		value = strconv.FormatBool(size > 0)
 	}
 	if key.Values != nil {
 		if value = strings.ToLower(strings.TrimSpace(value)); !slices.Contains(key.Values, value) {

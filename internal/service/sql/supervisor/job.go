@@ -129,15 +129,13 @@ func (j *job) newThread(number int) (_ *streams.App, err error) {
 	if err != nil {
 		return nil, err
 	}
-	set, name := j.query.Plan.Settings, strconv.Itoa(number)
+	name := strconv.Itoa(number)
 	c := streams.Config{
 		ApplicationID: j.query.Application, Brokers: j.o.Client.Brokers, InMemory: j.o.StateDir == "", MemoryBytes: j.o.MemoryBytes,
-		Standbys: set.Int(settings.Standbys), ReplicationFactor: int(j.o.ReplicationFactor),
-		AtLeastOnce:    set.String(settings.Guarantee) == "at_least_once",
-		CommitInterval: time.Duration(set.Int(settings.CommitInterval)) * time.Millisecond,
-		Logger:         j.logger, Registerer: prometheus.WrapRegistererWith(prometheus.Labels{"thread": name}, j.o.Metrics),
+		ReplicationFactor: int(j.o.ReplicationFactor),
+		Logger:            j.logger, Registerer: prometheus.WrapRegistererWith(prometheus.Labels{"thread": name}, j.o.Metrics),
 	}
-	if !c.InMemory {
+	if exec.Configure(&c, j.query.Plan.Settings); !c.InMemory {
 		c.StateDir = filepath.Join(j.o.StateDir, j.query.Application, name)
 	}
 	if c.Dial, c.SASL, err = j.o.Client.Transport(); err != nil {

@@ -80,6 +80,8 @@ const (
 // Append appends a value as JSON. Bytes become base64, and the keys of a map become text.
 func (s JSONStyle) Append(dst []byte, v any, t *Type) []byte {
 	switch v := v.(type) {
+	case int64:
+		return strconv.AppendInt(dst, v, 10)
 	case string:
 		return jsontree.AppendString(dst, v)
 	case float64:

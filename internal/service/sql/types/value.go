@@ -89,7 +89,12 @@ func Compare(a, b any) int {
 	switch a := a.(type) {
 	case string:
 		return strings.Compare(a, b.(string))
-	case int32, int64, float64, Decimal:
+	case int64:
+		if b, ok := Int(b); ok {
+			return cmp.Compare(a, b)
+		}
+		return compareNumbers(a, b)
+	case int32, float64, Decimal:
 		return compareNumbers(a, b)
 	case bool:
 		return compareBools(a, b.(bool))

@@ -1,0 +1,88 @@
+package exec
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/service/sql/format"
+	"github.com/klamm/klamm/internal/service/sql/plan"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/streams"
+)
+
+// source reads a task's partition of a topic. It holds one record, and uses the same rows for all.
+type source struct {
+	*query
+	reader *reader
+	ctx    context.Context
+	next   handler
+
+	key, row types.Row
+	raw      *kgo.Record
+	out      record
+	// err says why the record is unreadable, and timeErr why it has no time. They are reported when its turn comes.
+	err, timeErr error
+}
+
+func (b *builder) read(s *plan.Step) pipeline {
+	r := newReader(s, b.Registry)
+	var options []streams.Option
+	if s.IdleAfter > 0 {
+		options = append(options, streams.Watermarks(0, s.IdleAfter))
+	}
+	return pipeline{attach: func(op operator) stream {
+		return streams.FromRecords(b.b, r.Topic, func(c *taskContext) streams.RecordDecoder {
+			return &source{
+				query: b.query, reader: r, ctx: c.Context(), next: start(c, op),
+				key: make(types.Row, len(r.keyIndexes)), row: make(types.Row, s.Width),
+			}
+		}, options...)
+	}}
+}
+
+// Decode implements streams.RecordDecoder. It only fails for an outage.
+func (s *source) Decode(raw *kgo.Record) (time.Time, error) {
+	r, out := s.reader, &s.out
+	for i := range s.key {
+		s.key[i] = nil
+	}
+	for _, i := range r.valueIndexes {
+		s.row[i] = nil
+	}
+	s.raw, s.timeErr, out.Key.Values, out.Value, out.Time = raw, nil, s.key, s.row, raw.Timestamp
+	var present bool
+	if present, s.err = r.decode(s.ctx, raw, &out.Key, s.row); s.err != nil && format.IsOutage(s.err) {
+		return out.Time, s.err
+	}
+	out.NullValue = !present
+	if r.timeOf != nil && raw.Value != nil {
+		var ms int64 // 0 moves no clock
+		if s.err == nil && present {
+			ms, s.timeErr = r.timeOf(s.row)
+		}
+		out.Time = time.UnixMilli(ms)
+	}
+	return out.Time, nil
+}
+
+// Process implements streams.RecordDecoder. A null value keeps its row, for the key.
+func (s *source) Process(headers []streams.Header) error {
+	r, out, isNullKey := s.reader, &s.out, s.raw.Key == nil
+	s.position = Position{s.raw.Topic, s.raw.Partition, s.raw.Offset}
+	switch {
+	case s.err != nil:
+		return s.skip(s.err, false)
+	case isNullKey && r.Kind == syntax.Table:
+		return nil
+	case s.timeErr != nil:
+		return s.skip(s.timeErr, true)
+	}
+	out.Headers, out.NullKey = headers, isNullKey || len(r.keyIndexes) == 0 && r.Window == nil
+	if r.usesMetadata {
+		r.setMetadata(s.row, out.Time.UnixMilli(), s.position, headers)
+	}
+	return s.next(out)
+}
