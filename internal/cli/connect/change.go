@@ -3,16 +3,16 @@ package connect
 import (
 	"context"
 	"fmt"
-	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/run"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/service/connect/spec"
+	"github.com/klamm/klamm/internal/service/connectclient"
 )
 
 func create(a *app.App) *cobra.Command {
@@ -22,7 +22,7 @@ func create(a *app.App) *cobra.Command {
 	}
 	dry := app.DryRunFlag(c)
 	replace := c.Flags().Bool("replace", false, "replace the configuration if the connector exists")
-	return withWorker(a, c, func(ctx context.Context, w *worker, args []string) error {
+	return withWorker(a, c, func(ctx context.Context, w *connectclient.Client, args []string) error {
 		creation, err := run.ReadConnector(args[0])
 		if err != nil {
 			return err
@@ -33,15 +33,15 @@ func create(a *app.App) *cobra.Command {
 			}
 		}
 		did, would := "created", "would create"
-		method, target, body := http.MethodPost, "/connectors", any(creation)
-		if *replace && w.call(ctx, http.MethodGet, path(creation.Name), nil, nil) == nil {
+		send := func() error { return w.Create(ctx, creation) }
+		if *replace && exists(ctx, w, creation.Name) == nil {
 			did, would = "replaced", "would replace"
-			method, target, body = http.MethodPut, path(creation.Name)+"/config", creation.Config
+			send = func() error { return w.Replace(ctx, creation.Name, creation.Config) }
 		}
 		if *dry {
-			err = w.validate(ctx, args[0], creation.Config)
+			err = validate(ctx, w, args[0], creation.Config)
 		} else {
-			err = w.call(ctx, method, target, body, nil)
+			err = send()
 		}
 		if err == nil {
 			a.Say("%s connector %s", app.Verb(*dry, did, would), creation.Name)
@@ -50,37 +50,33 @@ func create(a *app.App) *cobra.Command {
 	})
 }
 
-func (w *worker) validate(ctx context.Context, file string, config spec.Values) error {
-	var result struct {
-		Configs []struct{ Value struct{ Errors []string } }
-	}
-	target := "/connector-plugins/" + url.PathEscape(config.Set()["connector.class"]) + "/config/validate"
-	if err := w.call(ctx, http.MethodPut, target, config, &result); err != nil {
+func validate(ctx context.Context, w *connectclient.Client, file string, config spec.Values) error {
+	problems, err := w.Validate(ctx, config)
+	if err != nil || len(problems) == 0 {
 		return err
 	}
-	var problems []string
-	for _, key := range result.Configs {
-		problems = append(problems, key.Value.Errors...)
-	}
-	if len(problems) > 0 {
-		return &failure.Error{Code: failure.CodeConfig, What: file + " is not a valid connector", Why: strings.Join(problems, "\n")}
-	}
-	return nil
+	messages := client.Map(problems, func(p connectclient.Problem) string { return p.Message })
+	return &failure.Error{Code: failure.CodeConfig, What: file + " is not a valid connector", Why: strings.Join(messages, "\n")}
 }
 
-// change sends a request without a body about a connector. A dry run only checks that the connector exists.
-func (w *worker) change(ctx context.Context, dry *bool, method, name, suffix string) error {
+func exists(ctx context.Context, w *connectclient.Client, name string) error {
+	_, err := w.Info(ctx, name)
+	return err
+}
+
+// change calls do. A dry run only checks that the connector exists.
+func change(ctx context.Context, w *connectclient.Client, dry *bool, name string, do func() error) error {
 	if *dry {
-		method, suffix = http.MethodGet, ""
+		return exists(ctx, w, name)
 	}
-	return w.call(ctx, method, path(name)+suffix, nil, nil)
+	return do()
 }
 
 func setTarget(a *app.App, verb, did, short string) *cobra.Command {
 	c := &cobra.Command{Use: verb + " NAME", Short: short, Args: app.Exactly("NAME"), Example: "  klamm connect " + verb + " lines"}
 	dry := app.DryRunFlag(c)
-	return withWorker(a, c, func(ctx context.Context, w *worker, args []string) error {
-		err := w.change(ctx, dry, http.MethodPut, args[0], "/"+verb)
+	return withWorker(a, c, func(ctx context.Context, w *connectclient.Client, args []string) error {
+		err := change(ctx, w, dry, args[0], func() error { return w.SetTarget(ctx, args[0], verb) })
 		if err == nil {
 			a.Say("%s connector %s", app.Verb(*dry, did, "would "+verb), args[0])
 		}
@@ -96,17 +92,17 @@ func restart(a *app.App) *cobra.Command {
 	dry := app.DryRunFlag(c)
 	failed := c.Flags().Bool("failed", false, "restart only what has failed")
 	task := c.Flags().Uint("task", 0, "restart only the task with this number")
-	return withWorker(a, c, func(ctx context.Context, w *worker, args []string) error {
-		what, suffix := "connector "+args[0], fmt.Sprintf("/restart?includeTasks=true&onlyFailed=%t", *failed)
+	return withWorker(a, c, func(ctx context.Context, w *connectclient.Client, args []string) error {
+		what, do := "connector "+args[0], func() error { return w.Restart(ctx, args[0], *failed) }
 		switch one := c.Flags().Changed("task"); {
 		case one && *failed:
 			return app.Usage(c, "--task and --failed cannot be combined")
 		case one:
-			what, suffix = fmt.Sprintf("task %d of %s", *task, what), fmt.Sprintf("/tasks/%d/restart", *task)
+			what, do = fmt.Sprintf("task %d of %s", *task, what), func() error { return w.RestartTask(ctx, args[0], *task) }
 		case *failed:
 			what = "what has failed of " + what
 		}
-		err := w.change(ctx, dry, http.MethodPost, args[0], suffix)
+		err := change(ctx, w, dry, args[0], do)
 		if err == nil {
 			a.Say("%s %s", app.Verb(*dry, "restarting", "would restart"), what)
 		}
@@ -121,9 +117,9 @@ func remove(a *app.App) *cobra.Command {
 	}
 	harm := app.HarmFlags(c)
 	harm.Warning = "Its configuration is lost; its offsets and topics stay"
-	return withWorker(a, c, func(ctx context.Context, w *worker, args []string) error {
-		err := w.destroy(ctx, a, harm, args[0], "delete connector "+args[0], func() error {
-			return w.call(ctx, http.MethodDelete, path(args[0]), nil, nil)
+	return withWorker(a, c, func(ctx context.Context, w *connectclient.Client, args []string) error {
+		err := destroy(ctx, w, a, harm, args[0], "delete connector "+args[0], func() error {
+			return w.Delete(ctx, args[0])
 		})
 		if err == nil {
 			a.Say("%s connector %s", app.Verb(*harm.DryRun, "deleted", "would delete"), args[0])
@@ -133,8 +129,8 @@ func remove(a *app.App) *cobra.Command {
 }
 
 // destroy calls do if the connector exists and the user has confirmed, except in a dry run.
-func (w *worker) destroy(ctx context.Context, a *app.App, harm *app.Harm, name, deed string, do func() error) error {
-	if err := w.call(ctx, http.MethodGet, path(name), nil, nil); err != nil || *harm.DryRun {
+func destroy(ctx context.Context, w *connectclient.Client, a *app.App, harm *app.Harm, name, deed string, do func() error) error {
+	if err := exists(ctx, w, name); err != nil || *harm.DryRun {
 		return err
 	}
 	if err := harm.Ask(a, name, deed); err != nil {

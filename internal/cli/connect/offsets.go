@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/properties"
 	"github.com/klamm/klamm/internal/protocol/text"
 	"github.com/klamm/klamm/internal/service/connect/store"
+	"github.com/klamm/klamm/internal/service/connectclient"
 )
 
 func offsets(a *app.App) *cobra.Command {
@@ -30,8 +31,8 @@ func offsets(a *app.App) *cobra.Command {
 	harm.Warning = "The connector may then repeat or skip records"
 	reset := c.Flags().Bool("reset", false, "remove all offsets, so that the connector starts from the beginning")
 	from := c.Flags().String("from", "", "store the offsets in this `FILE`, a list as -o json prints it")
-	return withWorker(a, c, func(ctx context.Context, w *worker, args []string) error {
-		name, target := args[0], path(args[0])+"/offsets"
+	return withWorker(a, c, func(ctx context.Context, w *connectclient.Client, args []string) error {
+		name, target := args[0], connectclient.Path(args[0])+"/offsets"
 		method, body := http.MethodDelete, any(nil)
 		switch {
 		case *reset && *from != "":
@@ -48,8 +49,8 @@ func offsets(a *app.App) *cobra.Command {
 			method, body = http.MethodPatch, map[string]any{"offsets": list}
 		}
 		if *reset || *from != "" {
-			change := func() error { return w.call(ctx, method, target, body, nil) }
-			if err := w.destroy(ctx, a, harm, name, "change the offsets of connector "+name, change); err != nil {
+			change := func() error { return w.Call(ctx, method, target, body, nil) }
+			if err := destroy(ctx, w, a, harm, name, "change the offsets of connector "+name, change); err != nil {
 				if f, ok := errors.AsType[*failure.Error](err); ok && strings.Contains(f.Why, "STOPPED state") {
 					f.Try = "klamm connect stop " + name
 				}
@@ -58,7 +59,7 @@ func offsets(a *app.App) *cobra.Command {
 			a.Say("%s the offsets of connector %s", app.Verb(*harm.DryRun, "changed", "would change"), name)
 		}
 		var current struct{ Offsets []store.Offset }
-		if err := w.call(ctx, http.MethodGet, target, nil, &current); err != nil {
+		if err := w.Call(ctx, http.MethodGet, target, nil, &current); err != nil {
 			return err
 		}
 		return app.PrintFound(a, form, app.List[store.Offset]{Items: current.Offsets, Columns: []app.Column[store.Offset]{

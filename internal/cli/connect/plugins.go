@@ -1,10 +1,6 @@
 package connect
 
 import (
-	"context"
-	"net/http"
-	"net/url"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/service/connect/rest"
+	"github.com/klamm/klamm/internal/service/connectclient"
 )
 
 func plugins(a *app.App) *cobra.Command {
@@ -28,18 +25,17 @@ func plugins(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 	all := c.Flags().Bool("all", false, "include converters, transforms and predicates")
 	app.WorkerFlag(c)
-	ask := func(ctx context.Context, target string, result any) error {
-		w, err := newWorker(a, c)
-		if err != nil {
-			return err
-		}
-		return w.call(ctx, http.MethodGet, target, nil, result)
-	}
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
+		var w *connectclient.Client
+		if c.Flags().Changed("url") {
+			if w, err = newWorker(a, c); err != nil {
+				return err
+			}
+		}
 		if len(args) == 0 {
 			l := app.List[rest.Plugin]{Columns: []app.Column[rest.Plugin]{{Name: "class"}, {Name: "type"}, {Name: "version", Wide: true}}}
-			if c.Flags().Changed("url") {
-				err = ask(c.Context(), "/connector-plugins?connectorsOnly="+strconv.FormatBool(!*all), &l.Items)
+			if w != nil {
+				l.Items, err = w.Plugins(c.Context(), *all)
 			} else {
 				l.Items = rest.Plugins(run.Connectors(a), *all)
 			}
@@ -54,8 +50,8 @@ func plugins(a *app.App) *cobra.Command {
 			{Name: "default", JSON: "default_value", Text: describeDefault},
 			{Name: "documentation"},
 		}}
-		if c.Flags().Changed("url") {
-			err = ask(c.Context(), "/connector-plugins/"+url.PathEscape(args[0])+"/config", &l.Items)
+		if w != nil {
+			l.Items, err = w.Keys(c.Context(), args[0])
 		} else if p, ok := rest.FindPlugin(rest.Plugins(run.Connectors(a), true), args[0]); ok {
 			l.Items = p.Keys()
 		} else {

@@ -1,11 +1,8 @@
 package connect
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,41 +10,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/service/connect/herder"
 	"github.com/klamm/klamm/internal/service/connect/store"
+	"github.com/klamm/klamm/internal/service/connectclient"
 )
-
-type connectorRow struct {
-	Name    string      `json:"name"`
-	Type    string      `json:"type"`
-	State   store.State `json:"state"`
-	Tasks   int         `json:"tasks"`
-	Running int         `json:"running"`
-	Failed  int         `json:"failed"`
-	Class   string      `json:"class"`
-	// Retrying counts the running tasks that wait for an outage to end.
-	Retrying int `json:"retrying"`
-	// Error is the first error of the connector or a task.
-	Error string `json:"error"`
-}
-
-func newConnectorRow(s herder.Status, class string) connectorRow {
-	row := connectorRow{Name: s.Name, Type: s.Type, State: s.Connector.State, Tasks: len(s.Tasks), Class: class, Error: s.Connector.Trace}
-	for _, task := range s.Tasks {
-		row.Error = cmp.Or(row.Error, task.Trace)
-		switch task.State {
-		case store.StateFailed:
-			row.Failed++
-		case store.StateRunning:
-			row.Running++
-			if task.Trace != "" {
-				row.Retrying++
-			}
-		}
-	}
-	return row
-}
 
 func firstLine(trace string) string {
 	line, _, _ := strings.Cut(trace, "\n")
@@ -60,22 +28,17 @@ func list(a *app.App) *cobra.Command {
 		Example: "  klamm connect list\n  klamm connect list --url http://connect:8083 -o json",
 	}
 	form := app.OutputFlag(c)
-	withWorker(a, c, func(ctx context.Context, w *worker, _ []string) error {
-		var connectors map[string]struct {
-			Info   herder.Info
-			Status herder.Status
-		}
-		if err := w.call(ctx, http.MethodGet, "/connectors?expand=status&expand=info", nil, &connectors); err != nil {
+	withWorker(a, c, func(ctx context.Context, w *connectclient.Client, _ []string) error {
+		connectors, err := w.List(ctx)
+		if err != nil {
 			return err
 		}
-		l := app.List[connectorRow]{Columns: []app.Column[connectorRow]{
+		l := app.List[connectclient.Summary]{Columns: []app.Column[connectclient.Summary]{
 			{Name: "name"}, {Name: "type"}, {Name: "state"}, {Name: "tasks"}, {Name: "running"}, {Name: "failed"},
 			{Name: "retrying"}, {Name: "class", Wide: true},
-			{Name: "error", Sparse: true, Text: func(r connectorRow) string { return firstLine(r.Error) }},
+			{Name: "error", Sparse: true, Text: func(r connectclient.Summary) string { return firstLine(r.Error) }},
 		}}
-		for _, name := range slices.Sorted(maps.Keys(connectors)) {
-			l.Items = append(l.Items, newConnectorRow(connectors[name].Status, connectors[name].Info.Config["connector.class"]))
-		}
+		l.Items = client.Map(connectors, connectclient.Connector.Summary)
 		return app.PrintFound(a, form, l, nil, "no connectors yet; klamm connect create FILE adds one")
 	})
 	a.Watchable(c)
@@ -97,9 +60,9 @@ func status(a *app.App) *cobra.Command {
 		Long:    "Show the state of a connector and its tasks. The exit code is 6 if one of them has failed.",
 	}
 	form := app.OutputFlag(c)
-	withWorker(a, c, func(ctx context.Context, w *worker, args []string) error {
-		var s herder.Status
-		if err := w.call(ctx, http.MethodGet, path(args[0])+"/status", nil, &s); err != nil {
+	withWorker(a, c, func(ctx context.Context, w *connectclient.Client, args []string) error {
+		s, err := w.Status(ctx, args[0])
+		if err != nil {
 			return err
 		}
 		l := app.List[jobRow]{Columns: []app.Column[jobRow]{

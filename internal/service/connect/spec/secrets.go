@@ -33,20 +33,31 @@ const (
 		`[?&;](?:[\w.-]*(?:password|pwd|token|secret|api[_-]?key|signature)|sig)=([^&;\s]*)`
 )
 
+// Mask hides the secrets of a configuration: keys with the names of secrets, passwords in URLs, and the keys in Passwords.
+type Mask struct{ Passwords []connect.Key }
+
 // Redact returns a configuration without its secrets. References to config providers stay, since they only say where a secret is.
-func (w *Worker) Redact(raw map[string]string) map[string]string {
-	secretKeys := w.secretKeys(raw)
+func (m Mask) Redact(raw map[string]string) map[string]string {
 	shown := make(map[string]string, len(raw))
 	for key, value := range raw {
-		shown[key] = redact(key, value, secretKeys)
+		shown[key] = redact(key, value, m.Passwords)
 	}
 	return shown
 }
 
+// Scrub removes the secrets of a configuration from a message.
+func (m Mask) Scrub(message string, raw map[string]string) string {
+	var secrets []string
+	for key, value := range raw {
+		secrets = append(secrets, secretsIn(key, value, m.Passwords)...)
+	}
+	return scrub(message, secrets)
+}
+
 // Restore puts the stored secrets back into a configuration that a user has read, edited and sent again. It returns the keys that
 // still hold Hidden.
-func (w *Worker) Restore(sent, stored map[string]string) (unknown []string) {
-	shown := w.Redact(stored)
+func (m Mask) Restore(sent, stored map[string]string) (unknown []string) {
+	shown := m.Redact(stored)
 	for key, value := range sent {
 		if old, ok := shown[key]; ok && old == value {
 			sent[key] = stored[key]
@@ -58,10 +69,22 @@ func (w *Worker) Restore(sent, stored map[string]string) (unknown []string) {
 	return unknown
 }
 
+// Redact is Mask.Redact with the passwords that the configuration's connector defines.
+func (w *Worker) Redact(raw map[string]string) map[string]string {
+	return Mask{w.secretKeys(raw)}.Redact(raw)
+}
+
+// Restore is Mask.Restore with the passwords that the stored connector defines.
+func (w *Worker) Restore(sent, stored map[string]string) (unknown []string) {
+	return Mask{w.secretKeys(stored)}.Restore(sent, stored)
+}
+
 // Scrub removes the connector's secrets, and everything that came from a config provider, from a message.
-func (c *Connector) Scrub(message string) string {
+func (c *Connector) Scrub(message string) string { return scrub(message, c.secrets) }
+
+func scrub(message string, secrets []string) string {
 	longestFirst := func(a, b string) int { return cmp.Compare(len(b), len(a)) }
-	for _, secret := range slices.SortedFunc(slices.Values(c.secrets), longestFirst) {
+	for _, secret := range slices.SortedFunc(slices.Values(secrets), longestFirst) {
 		if secret = strings.TrimSpace(secret); secret != "" {
 			message = strings.ReplaceAll(message, strconv.Quote(secret), Hidden)
 		}

@@ -1,0 +1,65 @@
+package connectclient
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/service/connect/rest"
+	"github.com/klamm/klamm/internal/service/connect/spec"
+)
+
+// Plugins returns the worker's connector plugins, and the other plugins too if all is set.
+func (c *Client) Plugins(ctx context.Context, all bool) (plugins []rest.Plugin, err error) {
+	err = c.Call(ctx, http.MethodGet, "/connector-plugins?connectorsOnly="+strconv.FormatBool(!all), nil, &plugins)
+	return plugins, err
+}
+
+// Keys returns the keys of a plugin.
+func (c *Client) Keys(ctx context.Context, class string) (keys []rest.KeyDefinition, err error) {
+	err = c.Call(ctx, http.MethodGet, "/connector-plugins/"+url.PathEscape(class)+"/config", nil, &keys)
+	return keys, err
+}
+
+// Mask returns what hides the secrets of a plugin's connectors. Klamm's workers do that themselves, but Java's do not.
+func (c *Client) Mask(ctx context.Context, class string) (mask spec.Mask, err error) {
+	keys, err := c.Keys(ctx, class)
+	if err != nil && failure.From(err).Code != failure.CodeNotFound { // without the plugin, the names of the keys have to do
+		return mask, err
+	}
+	for _, key := range keys {
+		if key.Type == connect.KeyPassword {
+			mask.Passwords = append(mask.Passwords, connect.Key{Name: key.Name})
+		}
+	}
+	return mask, nil
+}
+
+// Problem is why a configuration is not valid.
+type Problem struct {
+	Key     string `json:"key"`
+	Message string `json:"message"`
+}
+
+// Validate returns the problems of a configuration. It changes nothing.
+func (c *Client) Validate(ctx context.Context, config spec.Values) (problems []Problem, err error) {
+	var result struct {
+		Configs []struct {
+			Value struct {
+				Name   string
+				Errors []string
+			}
+		}
+	}
+	target := "/connector-plugins/" + url.PathEscape(config.Set()[KeyClass]) + "/config/validate"
+	err = c.Call(ctx, http.MethodPut, target, config, &result)
+	for _, key := range result.Configs {
+		for _, message := range key.Value.Errors {
+			problems = append(problems, Problem{key.Value.Name, message})
+		}
+	}
+	return problems, err
+}
