@@ -45,12 +45,11 @@ func (f *fileFlags) read(a *app.App, path string) (d subjects.Draft, err error) 
 		return d, failure.Invalid("--type %s: use avro, protobuf or json", f.format)
 	}
 	for _, reference := range f.references {
-		name, target, _ := strings.Cut(reference, "=")
-		if name == "" || target == "" {
+		parsed, ok := subjects.ParseReference(reference)
+		if !ok {
 			return d, failure.Invalid("--reference %s: expected NAME=SUBJECT or NAME=SUBJECT:VERSION", reference)
 		}
-		subject, version := subjects.SplitVersion(target)
-		d.References = append(d.References, subjects.Reference{Name: name, Subject: subject, Version: version})
+		d.References = append(d.References, parsed)
 	}
 	if path == "-" {
 		d.File = "standard input"

@@ -2,9 +2,7 @@
 package schemacmd
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"strconv"
@@ -119,11 +117,7 @@ func get(a *app.App) *cobra.Command {
 			if len(v.References) > 0 {
 				a.Say("references: %s", referenceList(v.References))
 			}
-			var indented bytes.Buffer
-			if json.Indent(&indented, []byte(v.Schema), "", "  ") == nil {
-				v.Schema = indented.String()
-			}
-			fmt.Fprintln(w, strings.TrimSpace(v.Schema))
+			fmt.Fprint(w, v.Text())
 		})
 	})
 }

@@ -32,7 +32,7 @@ func list(a *app.App) *cobra.Command {
 	}
 	form := app.OutputFlag(c)
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, _ []string) error {
-		all, fails, err := applications.List(ctx, cl)
+		all, fails, err := applications.List(ctx, cl, groups.WithOffsets)
 		if err != nil {
 			return err
 		}
@@ -59,7 +59,7 @@ func describe(a *app.App) *cobra.Command {
 	}
 	form := app.OutputFlag(c)
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, ids []string) error {
-		found, fails, err := applications.Describe(ctx, cl, ids)
+		found, fails, err := applications.Describe(ctx, cl, ids, groups.WithOffsets)
 		if err != nil {
 			return err
 		}
@@ -105,7 +105,7 @@ outdated; for a Java application, delete its state directory or call cleanUp.`,
 	harm := app.HarmFlags(c)
 	_ = c.RegisterFlagCompletionFunc("confirm", a.CompleteGroups())
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, ids []string) error {
-		found, fails, err := applications.Describe(ctx, cl, ids)
+		found, fails, err := applications.Describe(ctx, cl, ids, groups.WithOffsets)
 		if err != nil {
 			return err
 		}

@@ -31,8 +31,8 @@ type Topic struct {
 }
 
 // List returns all applications. One without state that used a classic group looks like any other group once it has stopped.
-func List(ctx context.Context, cl *client.Client) ([]Application, []*failure.Error, error) {
-	all, fails, err := describe(ctx, cl, nil)
+func List(ctx context.Context, cl *client.Client, depth groups.Depth) ([]Application, []*failure.Error, error) {
+	all, fails, err := describe(ctx, cl, nil, depth)
 	return slices.DeleteFunc(all, func(a Application) bool {
 		classic := a.Protocol == "stream" || strings.HasPrefix(a.Protocol, "klamm-streams-")
 		return a.Type != "streams" && !classic && len(a.InternalTopics) == 0
@@ -40,12 +40,12 @@ func List(ctx context.Context, cl *client.Client) ([]Application, []*failure.Err
 }
 
 // Describe returns the applications with these ids, and a failure for each that does not exist.
-func Describe(ctx context.Context, cl *client.Client, ids []string) ([]Application, []*failure.Error, error) {
-	return describe(ctx, cl, ids)
+func Describe(ctx context.Context, cl *client.Client, ids []string, depth groups.Depth) ([]Application, []*failure.Error, error) {
+	return describe(ctx, cl, ids, depth)
 }
 
 // describe describes all groups if ids is nil.
-func describe(ctx context.Context, cl *client.Client, ids []string) ([]Application, []*failure.Error, error) {
+func describe(ctx context.Context, cl *client.Client, ids []string, depth groups.Depth) ([]Application, []*failure.Error, error) {
 	listed, some, err := groups.List(ctx, cl)
 	if err = errors.Join(err, some); err != nil { // a missing group's topics could be taken for another's
 		return nil, nil, failure.Wrap(err, "could not list the groups")
@@ -69,7 +69,7 @@ func describe(ctx context.Context, cl *client.Client, ids []string) ([]Applicati
 	if ids == nil {
 		ids = names
 	}
-	described, fails := groups.Describe(ctx, cl, ids, groups.WithOffsets)
+	described, fails := groups.Describe(ctx, cl, ids, depth)
 	return client.Map(described, func(d groups.Description) Application {
 		return Application{d, append([]Topic{}, owned[d.Group]...)}
 	}), fails, nil

@@ -1,7 +1,9 @@
 package subjects
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"math"
 	"slices"
@@ -39,6 +41,15 @@ type Version struct {
 	Schema     string      `json:"schema"`
 }
 
+// Text returns the schema for people to read: indented if it is JSON, and with one line feed at the end.
+func (v Version) Text() string {
+	var indented bytes.Buffer
+	if json.Indent(&indented, []byte(v.Schema), "", "  ") == nil {
+		v.Schema = indented.String()
+	}
+	return strings.TrimSpace(v.Schema) + "\n"
+}
+
 func newVersion(s sr.SubjectSchema) Version {
 	return Version{
 		Subject: s.Subject, Version: s.Version, ID: s.ID, Type: schema.Type(s.Type.String()),
@@ -68,6 +79,13 @@ func SplitVersion(s string) (subject string, version int) {
 	return s, Latest
 }
 
+// ParseReference parses NAME=SUBJECT[:VERSION].
+func ParseReference(s string) (r Reference, ok bool) {
+	name, target, _ := strings.Cut(s, "=")
+	subject, version := SplitVersion(target)
+	return Reference{Name: name, Subject: subject, Version: version}, name != "" && target != ""
+}
+
 func withDeleted(ctx context.Context, deleted bool) context.Context {
 	if deleted {
 		return sr.WithParams(ctx, sr.ShowDeleted)
@@ -91,6 +109,11 @@ func (r *Registry) List(ctx context.Context, deleted bool) ([]Version, error) {
 	if err != nil {
 		return nil, err
 	}
+	return r.LatestOf(ctx, names)
+}
+
+// LatestOf returns the latest version of each of some subjects. That of a soft-deleted subject is soft-deleted too.
+func (r *Registry) LatestOf(ctx context.Context, names []string) ([]Version, error) {
 	return fetchAll(ctx, names, func(ctx context.Context, subject string) (Version, error) {
 		found, err := r.api.SchemaByVersion(ctx, subject, Latest)
 		if err == nil {

@@ -38,6 +38,10 @@ type route struct {
 func routes() []route {
 	return slices.Concat(
 		loginRoutes(),
+		schemaRoutes(),
+		connectorRoutes(),
+		applicationRoutes(),
+		sqlRoutes(),
 	)
 }
 
@@ -85,14 +89,19 @@ func (s *Service) serve(w http.ResponseWriter, r *http.Request, rt route) error 
 		return err
 	}
 	if rt.rule == changes {
-		s.env.Logger.Info("a user changed something in the console", "event", "console_change",
-			"user", q.session.user, "route", rt.pattern, "remote", r.RemoteAddr)
+		q.logChange(rt.pattern)
 	}
 	if st, ok := result.(streamer); ok {
 		q.serveStream(w, st)
 		return nil
 	}
 	return writeJSON(w, r, http.StatusOK, result)
+}
+
+// logChange records who has changed something. The rule changes includes it.
+func (q *request) logChange(pattern string) {
+	q.console.env.Logger.Info("a user changed something in the console", "event", "console_change",
+		"user", q.session.user, "route", pattern, "remote", q.http.RemoteAddr)
 }
 
 // checkSource refuses what a page of another origin could send. Even a GET can start a long scan.

@@ -121,10 +121,11 @@ var allowed = map[string][]string{
 	"service/sql/pgwire":     {"check", "engine", "exec", "plan", "syntax", "types", "version"},
 	"service/sql": {"access", "auth", "catalog", "client", "engine", "exec", "format", "pgwire", "plan", "rest", "service", "settings",
 		"statelog", "supervisor"},
-	"service/sql/sqltest": {"catalog", "client", "engine", "exec", "format", "plan", "schema", "settings", "syntax", "types"},
-	"service/sqlclient":   {"catalog", "client", "engine", "syntax", "types"},
+	"service/sql/sqltest":   {"catalog", "client", "engine", "exec", "format", "plan", "schema", "settings", "syntax", "types"},
+	"service/connectclient": {"client", "herder", "rest", "spec", "store"},
+	"service/sqlclient":     {"catalog", "client", "engine", "syntax", "types"},
 
-	"service/console": {"access", "client", "service", "version"},
+	"service/console": {"access", "client", "connectclient", "herder", "schema", "service", "spec", "sqlclient", "syntax", "types", "version"},
 
 	"connector":          {"file", "httpsink", "jdbc", "mqtt", "mysql", "postgres", "rabbitmq", "search", "storage"},
 	"connector/database": {},
@@ -145,7 +146,7 @@ var allowed = map[string][]string{
 
 	"cli": {"client", "acl", "auth", "jaas", "keystore", "properties", "node", "nodeconfig", "admin", "version", "config", "record",
 		"commitlog", "disk", "sasl", "scram", "schema", "service", "registry", "validation",
-		"sql", "console", "connect", "connector", "herder", "rest", "spec", "store", "task",
+		"sql", "console", "connect", "connectclient", "connector", "herder", "rest", "spec", "store", "task",
 		"catalog", "engine", "exec", "format", "plan", "sqlclient", "sqltest", "syntax", "types"},
 }
 

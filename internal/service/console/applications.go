@@ -1,0 +1,89 @@
+package console
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/applications"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/groups"
+)
+
+func applicationRoutes() []route {
+	return []route{
+		{"GET /applications", reads, listApplications},
+		{"GET /application", reads, describeApplication},
+		{"POST /application/reset", changes, resetApplication},
+	}
+}
+
+type applicationRow struct {
+	Name           string   `json:"name"`
+	State          string   `json:"state"`
+	Type           string   `json:"type"`
+	Members        int      `json:"members"`
+	InternalTopics int      `json:"internal_topics"`
+	Lag            *int64   `json:"lag"`
+	LagSeconds     *float64 `json:"lag_seconds"`
+}
+
+func listApplications(q *request) (any, error) {
+	all, _, err := applications.List(q.ctx, q.client, groups.WithMembers) // it leaves out what the user may not describe
+	if err != nil {
+		return nil, err
+	}
+	all = slices.DeleteFunc(all, func(a applications.Application) bool { return !q.matches(a.Group) })
+	page, err := paginate(q, all)
+	if err != nil {
+		return nil, err
+	}
+	var lags []groups.Description
+	if len(page) > 0 && !q.query.Has("brief") {
+		names := client.Map(page, func(a applications.Application) string { return a.Group })
+		lags, _ = groups.Describe(q.ctx, q.client, names, groups.WithTimes) // a failure leaves the lag unknown
+	}
+	rows := make([]applicationRow, len(page))
+	for i, a := range page {
+		rows[i] = applicationRow{Name: a.Group, State: a.State, Type: a.Type, Members: len(a.Members), InternalTopics: len(a.InternalTopics)}
+		for _, d := range lags {
+			if d.Group == a.Group {
+				rows[i].Lag, rows[i].LagSeconds = &d.Lag, d.LagSeconds
+			}
+		}
+	}
+	return list{rows, len(all)}, nil
+}
+
+func findApplication(q *request, name string, depth groups.Depth) (applications.Application, error) {
+	found, fails, err := applications.Describe(q.ctx, q.client, []string{name}, depth)
+	if len(found) == 0 {
+		return applications.Application{}, cmp.Or(err, firstFailure(fails), error(failure.NotFound("application", name, "klamm streams list")))
+	}
+	return found[0], nil
+}
+
+func describeApplication(q *request) (any, error) {
+	a, err := findApplication(q, q.query.Get("name"), groups.WithTimes)
+	if err != nil {
+		return nil, err
+	}
+	graph, err := applications.TopologyOf(q.ctx, q.client, a)
+	return struct {
+		applications.Application
+		Inputs []groups.TopicLag     `json:"inputs"`
+		Graph  applications.Topology `json:"graph"`
+	}{a, groups.LagOf(a.Description).Topics, graph}, err
+}
+
+func resetApplication(q *request) (any, error) {
+	var body struct{ Name string }
+	if err := q.decode(&body); err != nil {
+		return nil, err
+	}
+	a, err := findApplication(q, body.Name, groups.WithMembers)
+	if err != nil {
+		return nil, err
+	}
+	return nil, applications.Reset(q.ctx, q.client, a)
+}

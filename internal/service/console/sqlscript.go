@@ -1,0 +1,107 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/internal/service/sqlclient"
+)
+
+// runScript runs the statements of the editor until one fails. It streams the events of sqlResult, and "mistake" with the place of
+// an error before the error itself.
+func runScript(q *request) (any, error) {
+	var body struct {
+		SQL       string
+		Confirmed bool
+	}
+	if err := q.decode(&body); err != nil {
+		return nil, err
+	}
+	server, err := q.sql()
+	if err != nil {
+		return nil, err
+	}
+	statements := syntax.Split(body.SQL)
+	if len(statements) == 0 {
+		return nil, failure.Invalid("there is no statement to run")
+	}
+	if losses := destructive(statements); len(losses) > 0 && !body.Confirmed && q.checkWritable() == nil {
+		return nil, &failure.Error{Code: failure.CodeRefused, What: "the script needs confirmation", Why: strings.Join(losses, "; ")}
+	}
+	return events(func(ctx context.Context, send sender) error {
+		for _, statement := range statements {
+			err := runStatement(ctx, q, server, statement, send)
+			if err == nil {
+				continue
+			}
+			at := statement.Pos
+			if mistake, ok := errors.AsType[*syntax.Error](err); ok && mistake.Pos.Line > 0 {
+				at, err = mistake.Pos, failure.Invalid("%s", mistake)
+			} else if len(statements) > 1 {
+				f := failure.From(err)
+				f.What, err = fmt.Sprintf("line %d: %s", at.Line, f.What), f
+			}
+			_ = send("mistake", map[string]int{"line": at.Line, "column": at.Column}) // the browser may have gone
+			return err
+		}
+		return nil
+	}), nil
+}
+
+// destructive returns the statements that the page asks about first.
+func destructive(statements []syntax.Text) (found []string) {
+	for _, statement := range statements {
+		if word := sqlclient.FirstWord(statement); word == "DROP" || word == "TERMINATE" {
+			found = append(found, statement.SQL)
+		}
+	}
+	return found
+}
+
+func runStatement(ctx context.Context, q *request, server *sqlclient.Client, statement syntax.Text, send sender) error {
+	parsed, err := parseStatement(ctx, server, statement)
+	changing := err != nil || !onlyReads(parsed)
+	if refusal := q.checkWritable(); refusal != nil && err != nil {
+		return err
+	} else if refusal != nil && changing {
+		return refusal
+	}
+	// A statement that does not parse here is still the server's to judge, because the server may be newer.
+	result := newSQLResult(send)
+	err = result.collect(func() error { return server.Execute(ctx, statement, result) })
+	if err == nil && changing {
+		q.logChange("POST /sql/run")
+	}
+	return err
+}
+
+// parseStatement parses a statement as the server will, except that it does not know what a named type consists of.
+func parseStatement(ctx context.Context, server *sqlclient.Client, statement syntax.Text) (syntax.Statement, error) {
+	o := syntax.Options{Variables: server.Variables(), Types: map[string]types.Type{}}
+	parsed, _, err := syntax.Parse(statement, o)
+	if err == nil {
+		return parsed, nil
+	}
+	named, _ := ask(ctx, server, "SHOW TYPES") // without them, the first error comes again
+	for _, row := range named.rows {
+		o.Types[row["name"]] = types.Of(types.KindString)
+	}
+	parsed, _, err = syntax.Parse(statement, o)
+	return parsed, err
+}
+
+// onlyReads reports whether a statement is of a kind that changes nothing beyond its session.
+func onlyReads(statement syntax.Statement) bool {
+	switch s := statement.(type) {
+	case *syntax.Select, *syntax.Print, *syntax.Show, *syntax.Describe, *syntax.Explain, *syntax.Assert:
+		return true
+	case *syntax.Set:
+		return s.Verb != "ALTER SYSTEM"
+	}
+	return false
+}
