@@ -25,6 +25,8 @@ tls:
   keystore: tls-combined.pem # its file with the private key and the certificate chain; PEM, PKCS12 or JKS
   truststore: ca.crt # its file with the authorities that are trusted
   principal: CN=klamm # the subject of the certificate. Whoever has such a certificate is a node of the cluster
+  # A secret with the same two files for the services below. Its certificate must have another subject, or they would be nodes.
+  servicesSecret: ""
   clientAuth: "" # whether clients need a certificate: required, requested or none. Without a value, only if they do not log in
 
 sasl:
@@ -32,13 +34,50 @@ sasl:
   secret: ""
   user: admin
 
+# The services. Each is a Deployment with a Service of the same name, such as klamm-registry, and they find each other.
+# With sasl.secret, their users log in as users of the cluster. With tls.secret, they serve HTTPS.
+registry: # port 8081
+  enabled: false
+  replicas: 1
+  config: {} # keys of its own file, without the prefix klamm.registry.
+  env: []
+  sasl: {} # its own user, as in sasl above. Without one it is sasl.user, who may do everything
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+    limits: {memory: 512Mi}
+connect: # port 8083
+  enabled: false
+  replicas: 1
+  config: {}
+  env: []
+  sasl: {}
+  resources:
+    requests: {cpu: 250m, memory: 256Mi}
+    limits: {memory: 1Gi}
+sql: # port 8088, and 5433 for the Postgres protocol
+  enabled: false
+  replicas: 1
+  config: {}
+  env: []
+  sasl: {}
+  resources:
+    requests: {cpu: 250m, memory: 512Mi}
+    limits: {memory: 2Gi}
+console: # port 9021; one pod, as it keeps its users' sessions in memory
+  enabled: false
+  config: {}
+  env: []
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+    limits: {memory: 512Mi}
+
 # Who may do everything besides the nodes and sasl.user, such as User:CN=operator.
 superUsers: []
 
 networkPolicy:
   # Only nodes reach the ports for nodes, and only the kubelet the admin listener. Without TLS, nothing else protects them.
   enabled: true
-  clients: [] # who may connect to port 9092, as in "from" of a NetworkPolicy; empty for everybody
+  clients: [] # who may connect to port 9092 and to the services, as in "from" of a NetworkPolicy; empty for everybody
   metrics: [] # who may read the admin listener, such as Prometheus; empty for nobody
 
 # required: nodes never share a machine, so the cluster needs as many machines as nodes. preferred: they may, for tests.

@@ -11,6 +11,21 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end }}
 
+{{- /* What the pods of all services have in common, and the nodes lack. */}}
+{{- define "klamm.anyService" -}}
+app.kubernetes.io/component: service
+app.kubernetes.io/instance: {{ .Release.Name }}
+{{- end }}
+
+{{- /* The ports of the enabled services by name, as YAML. helm upgrade --reuse-values may bring values that lack the services. */}}
+{{- define "klamm.services" -}}
+{{- range $name, $port := dict "registry" 8081 "connect" 8083 "sql" 8088 "console" 9021 }}
+{{- if (index $.Values $name | default dict).enabled }}
+{{ $name }}: {{ $port }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- /* The domain of the pods. Without the cluster's own domain at the end, it is the same in every Kubernetes. */}}
 {{- define "klamm.domain" -}}
 {{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc
@@ -62,7 +77,12 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- $_ := set $c "klamm.admin.open.pages" "/livez,/readyz,/metrics,/metrics/detail" }}
 {{- end }}
 {{- if $super }}{{ $_ := set $c "super.users" (join ";" $super) }}{{ end }}
-{{- range $key, $value := mergeOverwrite $c .Values.config }}
+{{- include "klamm.keys" (mergeOverwrite $c .Values.config) }}
+{{- end }}
+
+{{- /* The lines of a properties file, from a dictionary. */}}
+{{- define "klamm.keys" -}}
+{{- range $key, $value := . }}
 {{- /* Helm reads whole numbers as floating-point ones, and would print large ones with an exponent. */}}
 {{- if and (kindIs "float64" $value) (eq $value (floor $value)) }}{{ $value = int64 $value }}{{ end }}
 {{ $key }}={{ $value }}

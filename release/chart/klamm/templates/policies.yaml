@@ -25,6 +25,8 @@ spec:
       from: {{- toYaml . | nindent 8 }}
         - podSelector:
             matchLabels: {{- include "klamm.selector" $ | nindent 14 }}
+        - podSelector:
+            matchLabels: {{- include "klamm.anyService" $ | nindent 14 }}
       {{- end }}
     - ports: [{port: controller}, {port: replication}]
       from:
@@ -34,5 +36,23 @@ spec:
     - ports: [{port: admin}]
       from: {{- toYaml . | nindent 8 }}
     {{- end }}
+{{- if and .clients (include "klamm.services" $) }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $.Release.Name }}-services
+  labels: {{- include "klamm.labels" $ | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {{- include "klamm.anyService" $ | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - from: {{- toYaml .clients | nindent 8 }}
+        - podSelector:
+            matchLabels: {{- include "klamm.selector" $ | nindent 14 }}
+        - podSelector:
+            matchLabels: {{- include "klamm.anyService" $ | nindent 14 }}
+{{- end }}
 {{- end }}
 {{- end }}

@@ -1,0 +1,151 @@
+{{- /* The registry, Connect, SQL and the console. They are clients of the nodes, and restart without them. */}}
+{{- $ports := include "klamm.services" . | fromYaml }}
+{{- $tls := ne .Values.tls.secret "" }}
+{{- $logins := ne .Values.sasl.secret "" }}
+{{- $scheme := ternary "https" "http" $tls }}
+{{- if and $ports $tls }}
+{{- if or (not .Values.tls.servicesSecret) (eq (toString .Values.tls.servicesSecret) .Values.tls.secret) }}
+{{- fail "the services need a certificate of their own, because that of tls.secret would make them nodes; set tls.servicesSecret" }}
+{{- end }}
+{{- if and (not $logins) (not (include "klamm.open" .)) }}
+{{- fail "the services cannot check client certificates, so they would open the cluster to anybody; set sasl.secret" }}
+{{- end }}
+{{- end }}
+{{- /* Without logins, a service answers only to names without a dot. */}}
+{{- $urls := dict }}
+{{- range $name, $port := $ports }}
+{{- $_ := set $urls $name (printf "%s://%s-%s:%d" $scheme $.Release.Name $name (int $port)) }}
+{{- end }}
+{{- $links := dict
+  "sql" (dict "registry" "ksql.schema.registry.url" "connect" "ksql.connect.url")
+  "console" (dict "registry" "schema.registry.url" "connect" "connect.url" "sql" "sql.url") }}
+{{- $keystore := printf "/etc/klamm/tls/%s" .Values.tls.keystore }}
+
+{{- range $name, $port := $ports }}
+{{- $values := index $.Values $name }}
+{{- $fullName := printf "%s-%s" $.Release.Name $name }}
+{{- $selector := printf "app.kubernetes.io/name: klamm-%s\n%s" $name (include "klamm.anyService" $) }}
+{{- $labels := mergeOverwrite (include "klamm.labels" $ | fromYaml) (fromYaml $selector) | toYaml }}
+{{- /* The console only ever acts as the user who has logged in. */}}
+{{- $ownUser := and $logins (ne $name "console") }}
+{{- $sasl := $values.sasl | default $.Values.sasl }}
+{{- $c := dict "listeners" (printf "%s://0.0.0.0:%d" $scheme (int $port)) }}
+{{- if $tls }}
+{{- $_ := set $c (ternary "ssl.keystore.location" "listeners.https.ssl.keystore.location" (eq $name "registry")) $keystore }}
+{{- end }}
+{{- range $other, $key := index $links $name }}
+{{- with index $urls $other }}{{ $_ := set $c $key . }}{{ end }}
+{{- end }}
+{{- if eq $name "sql" }}
+{{- $_ := set $c "klamm.postgres.listener" "0.0.0.0:5433" }}
+{{- $_ := set $c "ksql.streams.state.dir" "/var/lib/klamm/sql" }}
+{{- else if eq $name "console" }}
+{{- $_ := set $c "cluster.name" (printf "%s/%s" $.Release.Namespace $.Release.Name) }}
+{{- end }}
+{{- $properties := include "klamm.keys" (mergeOverwrite $c ($values.config | default dict)) | trim }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $fullName }}
+  labels: {{- $labels | nindent 4 }}
+data:
+  {{ $name }}.properties: |
+    {{- $properties | nindent 4 }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $fullName }}
+  labels: {{- $labels | nindent 4 }}
+spec:
+  selector: {{- $selector | nindent 4 }}
+  ports:
+    - {name: {{ $scheme }}, port: {{ $port }}, targetPort: api}
+    {{- if eq $name "sql" }}
+    - {name: postgres, port: 5433, targetPort: postgres}
+    {{- end }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ $fullName }}
+  labels: {{- $labels | nindent 4 }}
+spec:
+  replicas: {{ $values.replicas | default 1 }}
+  selector:
+    matchLabels: {{- $selector | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- $selector | nindent 8 }}
+      annotations:
+        checksum/config: {{ sha256sum $properties }}
+    spec:
+      terminationGracePeriodSeconds: 60
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 1000
+        fsGroup: 1000
+        seccompProfile: {type: RuntimeDefault}
+      {{- with $.Values.pod }}{{ toYaml . | nindent 6 }}{{ end }}
+      containers:
+        - name: {{ $name }}
+          image: {{ printf "%s:%s" $.Values.image.repository ($.Values.image.tag | default $.Chart.AppVersion) | quote }}
+          command:
+            - klamm
+            - {{ $name }}
+            - serve
+            - --config=/etc/klamm/config/{{ $name }}.properties
+            - --brokers={{ $.Release.Name }}.{{ $.Release.Namespace }}.svc:9092
+            - -Xsecurity.protocol={{ if $logins }}SASL_{{ end }}{{ ternary "SSL" "PLAINTEXT" $tls }}
+            {{- if $tls }}
+            - -Xssl.keystore.location={{ $keystore }}
+            - -Xssl.truststore.location=/etc/klamm/tls/{{ $.Values.tls.truststore }}
+            {{- end }}
+            {{- if $logins }}
+            - -Xsasl.mechanism=SCRAM-SHA-512
+            {{- else }}
+            - --insecure-listen
+            {{- end }}
+            {{- if $ownUser }}
+            - {{ printf "-Xsasl.username=%s" $sasl.user | quote }}
+            - -Xsasl.password=file:/etc/klamm/sasl/password
+            {{- end }}
+          env:
+            - {name: TMPDIR, value: /var/lib/klamm}
+            {{- with $values.env }}{{ toYaml . | nindent 12 }}{{ end }}
+          ports:
+            - {name: api, containerPort: {{ $port }}}
+            {{- if eq $name "sql" }}
+            - {name: postgres, containerPort: 5433}
+            {{- end }}
+          # A service stays reachable while the nodes are down, and tells its users so.
+          readinessProbe:
+            tcpSocket: {port: api}
+            periodSeconds: 5
+          securityContext: {{- include "klamm.securityContext" $ | nindent 12 }}
+          resources: {{- toYaml ($values.resources | default dict) | nindent 12 }}
+          volumeMounts:
+            - {name: scratch, mountPath: /var/lib/klamm}
+            - {name: config, mountPath: /etc/klamm/config, readOnly: true}
+            {{- if $tls }}
+            - {name: tls, mountPath: /etc/klamm/tls, readOnly: true}
+            {{- end }}
+            {{- if $ownUser }}
+            - {name: sasl, mountPath: /etc/klamm/sasl, readOnly: true}
+            {{- end }}
+      volumes:
+        - {name: scratch, emptyDir: {}}
+        - {name: config, configMap: {name: {{ $fullName }}}}
+        {{- if $tls }}
+        - name: tls
+          secret: {secretName: {{ $.Values.tls.servicesSecret }}, defaultMode: 0440}
+        {{- end }}
+        {{- if $ownUser }}
+        - name: sasl
+          secret: {secretName: {{ $sasl.secret }}, defaultMode: 0440}
+        {{- end }}
+{{- end }}
