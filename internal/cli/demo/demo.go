@@ -177,11 +177,12 @@ func (d *demo) start(ctx context.Context, files string) (stop func() error, err 
 
 // settings returns the node's configuration. Retention by size bounds the memory, because a demo can run for days.
 func (d *demo) settings(files string) []string {
-	services := []string{nodeconfig.Registry, nodeconfig.Connect, nodeconfig.SQL}
+	services := []string{nodeconfig.Registry, nodeconfig.Connect, nodeconfig.SQL, nodeconfig.Console}
 	settings := []string{
 		"admin.listener=", "log.retention.bytes=16777216", "log.segment.bytes=4194304",
 		nodeconfig.KeyServices + "=" + strings.Join(services, ","),
 		nodeconfig.ServicePrefix(nodeconfig.Connect) + "allowed.paths=" + files,
+		nodeconfig.ServicePrefix(nodeconfig.Console) + "cluster.name=demo",
 	}
 	if strings.HasSuffix(d.listen, ":0") { // this demo wants no fixed ports
 		for _, name := range services {
@@ -302,6 +303,7 @@ func (d *demo) block(took time.Duration, noDatabase error) {
 	a := d.app
 	bold := func(s string) string { return a.Paint(a.Err, "bold", s) }
 	a.Say("\n  %s  a temporary broker in memory; nothing is saved.  ready in %d ms\n", bold("klamm demo"), took.Milliseconds())
+	a.Say("  Console   %s  open it in a browser", bold(d.at.Console))
 	a.Say("  Kafka     %s  any client, no authentication, this machine only", bold(fmt.Sprintf("%-16s", d.at.Broker)))
 	a.Say("  Schemas   %s\n  Connect   %s\n  SQL       %s\n", d.at.Registry, d.at.Connect, d.at.SQL)
 	a.Say("  Dataset   shop: 5 topics, 2 consumer groups (analytics lags on purpose), %d events/s of live traffic", d.load.Load())

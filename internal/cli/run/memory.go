@@ -31,7 +31,7 @@ func (m Memory) Run(ctx context.Context, a *app.App) error {
 	s := &services{app: a, dev: true, ephemeral: true}
 	p := process{cfg: m.Config, host: node.MemHost(), log: m.Logger, services: s, otherPort: m.OtherPort, otherwise: m.Otherwise}
 	p.ready = func(i node.Info) {
-		m.Ready(Addresses{Broker: i.Addr, Registry: s.registryURL(), Connect: s.connectURL, SQL: s.sqlURL})
+		m.Ready(Addresses{Broker: i.Addr, Registry: s.registryURL(), Connect: s.connectURL, SQL: s.sqlURL, Console: s.consoleURL})
 	}
 	return p.run(ctx)
 }
