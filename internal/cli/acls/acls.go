@@ -281,10 +281,11 @@ func asking(a *app.App, c *cobra.Command, page func(io.Writer, acls.Answer), den
 			return err
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			is, err := acls.Explain(ctx, cl, q)
+			entries, err := acls.Find(ctx, cl, acls.Any())
 			if err != nil {
-				return err
+				return failed(err, "could not list the ACLs")
 			}
+			is := acls.Explain(ctx, cl, entries, q)
 			err = app.PrintPages(a, form, 1, app.List[acls.Answer]{Items: []acls.Answer{is}, ID: yes,
 				Columns: []app.Column[acls.Answer]{{Name: "principal"}, {Name: "operation"}, {Name: "resource"}, {Name: "allowed"}, {Name: "reason"}}}, page)
 			if err == nil && !is.Allowed && denied != app.ExitOK {

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -43,13 +42,9 @@ func NewQuestion(r Rule, from netip.Addr) (Question, error) {
 	return Question{entries[0], from.Unmap()}, nil
 }
 
-// Explain decides on a question as the brokers do.
-func Explain(ctx context.Context, cl *client.Client, q Question) (Answer, error) {
+// Explain decides on a question as the brokers do. entries are all ACLs of the cluster.
+func Explain(ctx context.Context, cl *client.Client, entries []acl.Entry, q Question) Answer {
 	e := q.entry
-	entries, err := Find(ctx, cl, Any())
-	if err != nil {
-		return Answer{}, failure.Refusal(err, failure.Message(err), "could not list the ACLs")
-	}
 	kind, name, _ := strings.Cut(e.Principal, ":")
 	v := acl.Explain(acl.Pointers(entries), settings(ctx, cl), acl.Action{Principal: auth.Principal{Type: kind, Name: name}, From: q.from,
 		Operation: auth.Operation(e.Operation), Resource: auth.ResourceType(e.ResourceType), Name: e.ResourceName})
@@ -67,7 +62,7 @@ func Explain(ctx context.Context, cl *client.Client, q Question) (Answer, error)
 			a.Reason = fmt.Sprintf("there is no ACL for %s, and then everyone may use it (%s=true)", a.Resource, acl.KeyOpen)
 		}
 	}
-	return a, nil
+	return a
 }
 
 // settings returns what the brokers' configuration says about permissions. Apache Kafka does not tell.

@@ -50,6 +50,15 @@ func (r Rule) Entries() (entries []acl.Entry, err error) {
 	return entries, nil
 }
 
+// Operations returns the names of the operations that each kind of resource has, by the kind's name in ParseResource.
+func Operations() map[string][]string {
+	all := map[string][]string{}
+	for t := auth.Topic; t <= auth.UserResource; t++ {
+		all[t.String()] = NamesOf(auth.OperationsOf(t))
+	}
+	return all
+}
+
 // CheckHost refuses a host that brokers do not understand. They accept it, as Kafka does, but then the ACL never applies.
 func CheckHost(host string) error {
 	_, noAddress := netip.ParseAddr(host)

@@ -72,7 +72,7 @@ func Look(ctx context.Context, cl *client.Client) (*State, error) {
 			}
 		}
 	}
-	cordoned := cordoned(ctx, cl, ids)
+	cordoned := Cordoned(ctx, cl, ids)
 	for i := range s.Brokers {
 		b := &s.Brokers[i]
 		b.Closed = b.Closed || cordoned[b.ID]
@@ -106,8 +106,8 @@ func target(r kadm.ListPartitionReassignmentsResponse) []int32 {
 // CordonKey is the configuration key that closes a broker for new replicas (KIP-1066).
 const CordonKey = "cordoned.log.dirs"
 
-// cordoned returns the brokers that take no new replicas in any directory.
-func cordoned(ctx context.Context, cl *client.Client, ids []int32) map[int32]bool {
+// Cordoned returns the brokers that take no new replicas in any directory.
+func Cordoned(ctx context.Context, cl *client.Client, ids []int32) map[int32]bool {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	got := map[int32]bool{}

@@ -42,6 +42,8 @@ func routes() []route {
 		connectorRoutes(),
 		applicationRoutes(),
 		sqlRoutes(),
+		nodeRoutes(),
+		securityRoutes(),
 	)
 }
 

@@ -125,7 +125,7 @@ var allowed = map[string][]string{
 	"service/connectclient": {"client", "herder", "rest", "spec", "store"},
 	"service/sqlclient":     {"catalog", "client", "engine", "syntax", "types"},
 
-	"service/console": {"access", "client", "connectclient", "herder", "schema", "service", "spec", "sqlclient", "syntax", "types", "version"},
+	"service/console": {"access", "acl", "client", "connectclient", "herder", "schema", "service", "spec", "sqlclient", "syntax", "types", "version"},
 
 	"connector":          {"file", "httpsink", "jdbc", "mqtt", "mysql", "postgres", "rabbitmq", "search", "storage"},
 	"connector/database": {},

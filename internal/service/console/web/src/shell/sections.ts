@@ -36,5 +36,5 @@ export const sections: Section[] = [
   section('streams', 'Streams', 'Processing', Workflow, { route: '/applications', field: 'name', noun: 'application' }),
   section('sql', 'SQL', 'Processing', Code),
   section('nodes', 'Nodes', 'Cluster', Server),
-  section('security', 'Security', 'Cluster', Shield),
+  section('security', 'Security', 'Cluster', Shield, { route: '/users', field: 'principal', noun: 'user' }),
 ].flat();

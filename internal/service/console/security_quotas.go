@@ -1,0 +1,101 @@
+package console
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/quotas"
+)
+
+// quotaEntity has the names of an entity by their types: user, client-id or ip. Null stands for the default.
+type quotaEntity map[string]*string
+
+func (names quotaEntity) parse() (e kadm.ClientQuotaEntity, err error) {
+	for _, kind := range []string{"user", "client-id", "ip"} {
+		if name, ok := names[kind]; ok && (name == nil || *name != "") {
+			e = append(e, kadm.ClientQuotaEntityComponent{Type: kind, Name: name})
+		}
+	}
+	if len(e) == 0 || len(e) < len(names) {
+		return nil, failure.Invalid("say whose quota it is: a user, a client id or an IP address")
+	}
+	return e, quotas.CheckEntity(e)
+}
+
+func listQuotas(q *request) (any, error) {
+	found, err := quotas.List(q.ctx, q.client, nil)
+	if err != nil {
+		return nil, err
+	}
+	type row struct {
+		quotas.Quota
+		Entity quotaEntity `json:"entity"`
+	}
+	var all []row
+	for _, d := range found {
+		r := row{quotas.NewQuota(d), quotaEntity{}}
+		for _, c := range d.Entity {
+			r.Entity[c.Type] = c.Name
+		}
+		if q.matches(r.User, r.ClientID, r.IP) {
+			all = append(all, r)
+		}
+	}
+	client.Sort(all, func(a, b row) int {
+		return cmp.Or(strings.Compare(a.IP, b.IP), strings.Compare(a.User, b.User), strings.Compare(a.ClientID, b.ClientID))
+	})
+	page, err := paginate(q, all)
+	return list{page, len(all)}, err
+}
+
+func setQuota(q *request) (any, error) {
+	var body struct {
+		Entity quotaEntity
+		Limits map[string]string // by the names of quotas.Limits
+	}
+	if err := q.decode(&body); err != nil {
+		return nil, err
+	}
+	entity, err := body.Entity.parse()
+	if err != nil {
+		return nil, err
+	}
+	change := quotas.Change{Entity: entity}
+	for _, l := range quotas.Limits() {
+		if text := body.Limits[l.Name]; text != "" {
+			value, err := l.Parse(text)
+			if err != nil {
+				return nil, failure.Invalid("%s: %s", l.Name, err)
+			}
+			change.Ops = append(change.Ops, kadm.AlterClientQuotaOp{Key: l.Key, Value: value})
+		}
+	}
+	if len(change.Ops) == 0 {
+		return nil, failure.Invalid("fill in at least one limit")
+	}
+	return nil, quotas.Apply(q.ctx, q.client, change)
+}
+
+func clearQuota(q *request) (any, error) {
+	var body struct {
+		Entity quotaEntity
+		Keys   []string
+	}
+	if err := q.decode(&body); err != nil {
+		return nil, err
+	}
+	entity, err := body.Entity.parse()
+	if err != nil {
+		return nil, err
+	}
+	change, err := quotas.PlanRemoval(q.ctx, q.client, entity, func(key string) bool { return slices.Contains(body.Keys, key) })
+	if err != nil {
+		return nil, err
+	}
+	return nil, quotas.Apply(q.ctx, q.client, change)
+}

@@ -1,0 +1,101 @@
+import { useState, type ReactNode } from 'react';
+import { post, useGet, type Int64, type List } from '../../lib/api';
+import { klamm } from '../../lib/command';
+import { bytes, count, plural } from '../../lib/format';
+import { sentence } from '../../lib/text';
+import { ActionButton, ActionDialog } from '../../ui/Action';
+import { Checkbox, Field } from '../../ui/Field';
+import { Loaded } from '../../ui/States';
+import { Table, type Column } from '../../ui/Table';
+import { Amount, Text } from '../../ui/Text';
+import type { Node } from './node';
+
+interface Planned {
+  topic: string;
+  partition: number;
+  from: number[];
+  to: number[];
+  bytes_to_copy: Int64;
+}
+
+interface Plan extends List<Planned> {
+  bytes_to_copy: Int64;
+  ongoing: number;
+  notes: string[] | null;
+}
+
+const columns: Column<Planned>[] = [
+  { title: 'Topic', cell: (move) => <Text value={move.topic} /> },
+  { title: 'Partition', kind: 'number', cell: (move) => move.partition },
+  { title: 'Replicas now', kind: 'code', hint: 'The first is the preferred leader', cell: (move) => move.from.join(', ') },
+  { title: 'Afterwards', kind: 'code', cell: (move) => move.to.join(', ') },
+  { title: 'To copy', kind: 'number', cell: (move) => <Amount text={bytes(move.bytes_to_copy)} /> },
+];
+
+function Preview({ plan }: { plan: Plan }): ReactNode {
+  const ongoing = plan.ongoing > 0 ? ` It is already moving ${plural(plan.ongoing, 'partition')}.` : '';
+  if (plan.total === 0) return <p>There is nothing to move.{ongoing}</p>;
+  return (
+    <div className="stack drain-plan">
+      <p>
+        The plan moves {plural(plan.total, 'partition')} and copies {bytes(plan.bytes_to_copy)}.{ongoing}
+        {plan.items.length < plan.total && <span className="muted"> These are the first {count(plan.items.length)}.</span>}
+      </p>
+      <Table label="Plan" columns={columns} rows={plan.items} rowKey={(move) => `${move.topic}/${move.partition}`} />
+    </div>
+  );
+}
+
+function DrainDialog({ id, onClose }: { id: number; onClose: () => void }): ReactNode {
+  const [fewer, setFewer] = useState(false);
+  const [throttle, setThrottle] = useState('');
+  const plan = useGet<Plan>('/node/drain', { id, fewer_replicas: fewer });
+  const run = async (): Promise<string> => {
+    const begun = await post<Plan>('/node/drain', { id, fewer_replicas: fewer, throttle });
+    return [`Draining node ${id}: moving ${plural(begun.total, 'partition')}.`, ...(begun.notes ?? []).map(sentence)].join(' ');
+  };
+  const fewerCopies = fewer ? ' Partitions that have no other node to go to keep fewer copies.' : '';
+  return (
+    <ActionDialog wide title={`Drain node ${id}`} submit="Drain" run={run} onClose={onClose} disabled={!plan.isSuccess || plan.isFetching}
+      command={klamm('node drain', [String(id)], { 'fewer-replicas': fewer, throttle })}
+      loss={`Node ${id} gives up all its partitions and takes no new ones.${fewerCopies}`}>
+      <Checkbox label="Drop replicas that have no other node to go to" checked={fewer} onChange={setFewer} />
+      <Loaded query={plan} rows={3}>{(data) => <Preview plan={data} />}</Loaded>
+      <Field label="Limit per second" placeholder="No limit" value={throttle} onChange={setThrottle}
+        hint="What each node may copy, such as 50MB. After the moves, klamm partition verify removes the limit." />
+    </ActionDialog>
+  );
+}
+
+function UndrainDialog({ id, onClose }: { id: number; onClose: () => void }): ReactNode {
+  const run = async (): Promise<string> => {
+    await post('/node/undrain', { id });
+    return `Node ${id} takes new partitions again.`;
+  };
+  return (
+    <ActionDialog title={`Undrain node ${id}`} submit="Undrain" command={klamm('node undrain', [String(id)])} run={run} onClose={onClose}>
+      <p>The node takes new partitions again. <code>klamm cluster rebalance</code> gives it its share of the existing ones.</p>
+    </ActionDialog>
+  );
+}
+
+/** Drains a node after a preview of the plan, or lets a drained one take partitions again. */
+export function DrainButton({ node, small }: { node: Node; small?: boolean }): ReactNode {
+  const id = node.node_id;
+  // A drain whose moves were canceled can be resumed.
+  const drainable = !node.cordoned || node.replicas > 0;
+  return (
+    <>
+      {node.cordoned && (
+        <ActionButton label="Undrain" name={`Undrain node ${id}`} kind={small ? 'small' : undefined}>
+          {(close) => <UndrainDialog id={id} onClose={close} />}
+        </ActionButton>
+      )}
+      {drainable && (
+        <ActionButton label="Drain" name={`Drain node ${id}`} kind={small ? 'small' : 'primary'}>
+          {(close) => <DrainDialog id={id} onClose={close} />}
+        </ActionButton>
+      )}
+    </>
+  );
+}

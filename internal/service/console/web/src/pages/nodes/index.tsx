@@ -1,0 +1,71 @@
+import type { ReactNode } from 'react';
+import { useGet, type List } from '../../lib/api';
+import { klamm } from '../../lib/command';
+import { bytes, count, plural, unknown } from '../../lib/format';
+import { Link, href } from '../../lib/router';
+import type { PageProps } from '../../shell/sections';
+import { Command } from '../../ui/Command';
+import { Page, Tabs } from '../../ui/Page';
+import { Loaded } from '../../ui/States';
+import { Table, type Column } from '../../ui/Table';
+import { Amount, Text } from '../../ui/Text';
+import { DrainButton } from './Drain';
+import { Moves } from './Moves';
+import { NodePage } from './NodePage';
+import { Placement } from './Placement';
+import { DiskUse, NodeStatus, address, every, type Node } from './node';
+
+const columns: Column<Node>[] = [
+  {
+    title: 'Node',
+    cell: (node) => (
+      <>
+        <Link to={href(['nodes', node.node_id])}>Node {node.node_id}</Link> {node.controller && <span className="tag">controller</span>}
+      </>
+    ),
+  },
+  { title: 'State', cell: (node) => <NodeStatus node={node} /> },
+  { title: 'Address', kind: 'code', cell: (node) => <Text value={address(node)} /> },
+  { title: 'Rack', cell: (node) => <Text value={node.rack || unknown} /> },
+  { title: 'Leaders', kind: 'number', hint: 'Partitions that the node leads', cell: (node) => count(node.partitions_led) },
+  { title: 'Replicas', kind: 'number', cell: (node) => count(node.replicas) },
+  { title: 'Out of sync', kind: 'number', cell: (node) => count(node.replicas_out_of_sync) },
+  { title: 'Size', kind: 'number', cell: (node) => <Amount text={bytes(node.bytes)} /> },
+  { title: 'Disk', hint: 'The fullest disk of the node', cell: (node) => <DiskUse dirs={node.log_dirs} /> },
+  { title: 'Actions', kind: 'actions', cell: (node) => <DrainButton node={node} small /> },
+];
+
+function facts(nodes: Node[]): string {
+  const down = nodes.filter((node) => node.fenced).length;
+  const racks = new Set(nodes.map((node) => node.rack).filter(Boolean)).size;
+  const replicas = nodes.reduce((sum, node) => sum + node.replicas, 0);
+  return [plural(nodes.length, 'node'), down > 0 && `${down} down`, racks > 0 && plural(racks, 'rack'), plural(replicas, 'replica')]
+    .filter(Boolean)
+    .join(' · ');
+}
+
+function Cluster({ tab }: { tab: string | undefined }): ReactNode {
+  const nodes = useGet<List<Node>>('/nodes', {}, { every });
+  return (
+    <Page title="Nodes" facts={nodes.data && facts(nodes.data.items)}>
+      <Tabs base={['nodes']} current={tab} tabs={[['nodes', 'Nodes'], ['placement', 'Placement'], ['moves', 'Moves']]} />
+      {tab === 'placement' && <Placement />}
+      {tab === 'moves' && <Moves />}
+      {tab === undefined && (
+        <Loaded query={nodes} rows={4}>
+          {({ items }) => (
+            <>
+              <Table label="Nodes" columns={columns} rows={items} rowKey={(node) => node.node_id} />
+              <Command line={klamm('node list', [], { o: 'wide' })} />
+            </>
+          )}
+        </Loaded>
+      )}
+    </Page>
+  );
+}
+
+/** The nodes of the cluster, where replicas are, and which of them are moving. */
+export default function Nodes({ path: [first, second] }: PageProps): ReactNode {
+  return first === undefined || first === 'placement' || first === 'moves' ? <Cluster tab={first} /> : <NodePage id={first} tab={second} />;
+}

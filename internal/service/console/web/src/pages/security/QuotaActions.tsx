@@ -1,0 +1,95 @@
+import { useState, type ReactNode } from 'react';
+import { post } from '../../lib/api';
+import { klamm } from '../../lib/command';
+import { ActionButton, ActionDialog } from '../../ui/Action';
+import { Checkbox, Field, Select } from '../../ui/Field';
+import { entityFlags, entityText, limits, type Entity, type Quota } from './quota';
+import './security.css';
+
+const labels = { user: 'User', 'client-id': 'Client id', ip: 'IP address' };
+
+function EntityFields({ entity, onChange }: { entity: Entity; onChange: (entity: Entity) => void }): ReactNode {
+  const types = Object.keys(entity) as (keyof Entity)[];
+  const choose = (joined: string): void => onChange(Object.fromEntries(joined.split('+').map((type) => [type, entity[type as keyof Entity] ?? ''])));
+  return (
+    <>
+      <Select label="Applies to" value={types.join('+')} onChange={choose}
+        choices={[['user', 'A user'], ['client-id', 'A client id'], ['user+client-id', 'A user with a client id'], ['ip', 'An IP address']]} />
+      {types.map((type) => (
+        <div key={type} className="field">
+          <Field label={labels[type]} required disabled={entity[type] === null} value={entity[type] ?? ''}
+            onChange={(name) => onChange({ ...entity, [type]: name })} />
+          <Checkbox label="The default for each that has no quota of its own" checked={entity[type] === null}
+            onChange={(on) => onChange({ ...entity, [type]: on ? null : '' })} />
+        </div>
+      ))}
+    </>
+  );
+}
+
+function SetDialog({ existing, onClose }: { existing?: Quota; onClose: () => void }): ReactNode {
+  const [entity, setEntity] = useState<Entity>(existing?.entity ?? { user: '' });
+  const [typed, setTyped] = useState<Record<string, string>>({});
+  const offered = limits.filter(({ flag }) => (flag === 'connections') === (entity.ip !== undefined));
+  const values = Object.fromEntries(offered.map(({ flag }) => [flag, typed[flag] ?? '']));
+  const run = async (): Promise<string> => {
+    await post('/quotas/set', { entity, limits: values });
+    return `Set the quota of ${entityText(entity)}.`;
+  };
+  return (
+    <ActionDialog title={existing ? `Change the quota of ${entityText(entity)}` : 'Set quota'} submit="Set" run={run} onClose={onClose}
+      command={klamm('quota set', [], { ...entityFlags(entity), ...values })}>
+      {!existing && <EntityFields entity={entity} onChange={setEntity} />}
+      <div className="limits">
+        {offered.map(({ flag, key, title, hint, format }) => {
+          const now = existing?.[key] ?? null;
+          return (
+            <Field key={flag} label={title} hint={hint} placeholder={now === null ? undefined : format(now)} value={typed[flag] ?? ''}
+              onChange={(value) => setTyped({ ...typed, [flag]: value })} />
+          );
+        })}
+      </div>
+      <p className="muted">Limits that you leave empty stay as they are.</p>
+    </ActionDialog>
+  );
+}
+
+function ClearDialog({ quota, onClose }: { quota: Quota; onClose: () => void }): ReactNode {
+  const [kept, setKept] = useState<string[]>([]);
+  const present = limits.filter(({ key }) => quota[key] !== null);
+  const chosen = present.filter(({ key }) => !kept.includes(key));
+  const who = entityText(quota.entity);
+  const run = async (): Promise<string> => {
+    await post('/quotas/clear', { entity: quota.entity, keys: chosen.map(({ key }) => key) });
+    return `Removed the quota of ${who}.`;
+  };
+  return (
+    <ActionDialog title={`Remove the quota of ${who}`} submit="Remove" run={run} onClose={onClose} disabled={chosen.length === 0}
+      command={klamm('quota clear', [], { ...entityFlags(quota.entity), ...Object.fromEntries(chosen.map(({ flag }) => [flag, true])) })}
+      loss="These clients fall back to a less specific quota, or to no limit.">
+      <fieldset className="ticks">
+        <legend>Limits to remove</legend>
+        {present.map(({ key, title }) => (
+          <Checkbox key={key} label={title} checked={!kept.includes(key)}
+            onChange={(on) => setKept(on ? kept.filter((other) => other !== key) : [...kept, key])} />
+        ))}
+      </fieldset>
+    </ActionDialog>
+  );
+}
+
+/** Opens the dialog that sets a quota. */
+export function SetQuotaButton(): ReactNode {
+  return <ActionButton label="Set quota" kind="primary">{(close) => <SetDialog onClose={close} />}</ActionButton>;
+}
+
+/** The buttons that change and remove a quota. */
+export function QuotaButtons({ quota }: { quota: Quota }): ReactNode {
+  const who = entityText(quota.entity);
+  return (
+    <>
+      <ActionButton label="Change" name={`Change the quota of ${who}`} kind="small">{(close) => <SetDialog existing={quota} onClose={close} />}</ActionButton>
+      <ActionButton label="Remove" name={`Remove the quota of ${who}`} kind="small">{(close) => <ClearDialog quota={quota} onClose={close} />}</ActionButton>
+    </>
+  );
+}
