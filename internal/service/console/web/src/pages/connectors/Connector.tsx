@@ -1,0 +1,87 @@
+import type { ReactNode } from 'react';
+import { useGet } from '../../lib/api';
+import { count, plural } from '../../lib/format';
+import { Link, href } from '../../lib/router';
+import { oneLine } from '../../lib/text';
+import { ActionButton } from '../../ui/Action';
+import { Command } from '../../ui/Command';
+import { Page, Section, Tabs } from '../../ui/Page';
+import { Empty, Loaded } from '../../ui/States';
+import { Table, type Column } from '../../ui/Table';
+import { Code, Text } from '../../ui/Text';
+import { ConfigDialog } from './ConfigDialog';
+import { Control } from './Control';
+import { State } from './State';
+import { classKey, shortClass, useConnectCommand, type Config, type Details, type Job, type Task } from './api';
+
+function progressOf({ progress }: Job): string {
+  if (!progress) return '';
+  return `${oneLine(progress.step)}: ${count(progress.done)}${Number(progress.total) > 0 ? ` of about ${count(progress.total)}` : ''}`;
+}
+
+function Tasks({ name, details }: { name: string; details: Details }): ReactNode {
+  const command = useConnectCommand();
+  const tasks = details.tasks ?? [];
+  const columns: Column<Task>[] = [
+    { title: 'Task', cell: (task) => task.id },
+    { title: 'State', cell: (task) => <State state={task.state} retrying={Boolean(task.trace)} /> },
+    { title: 'Worker', cell: (task) => oneLine(task.worker_id) },
+    { title: 'Progress', cell: progressOf },
+    { title: 'Actions', kind: 'actions', cell: (task) => <Control name={name} verb="restart" task={task.id} /> },
+  ];
+  const jobs: [string, Job][] = [['the connector', details.connector], ...tasks.map((task): [string, Job] => [`task ${task.id}`, task])];
+  return (
+    <>
+      {tasks.length > 0
+        ? <Table label="Tasks" columns={columns} rows={tasks} rowKey={(task) => task.id} />
+        : <Empty title="No tasks" text="A connector has no tasks while it starts, is stopped, has failed or has nothing to copy." />}
+      {jobs.map(([title, { trace }]) => trace && <Section key={title} title={`Error of ${title}`}><Code text={trace} /></Section>)}
+      {details.topics && (
+        <Table label="Topics" rows={details.topics} rowKey={(topic) => topic}
+          columns={[{ title: details.type === 'sink' ? 'Reads from' : 'Writes to', cell: (topic) => <Link to={href(['topics', topic])}><Text value={topic} /></Link> }]} />
+      )}
+      <Command line={command('status', [name])} />
+    </>
+  );
+}
+
+function Configuration({ config }: { config: Config }): ReactNode {
+  const columns: Column<[string, string]>[] = [
+    { title: 'Key', kind: 'code', cell: ([key]) => <Text value={key} /> },
+    { title: 'Value', kind: 'text', cell: ([, value]) => <span className="mono"><Text value={value} /></span> },
+  ];
+  return <Table label="Configuration" columns={columns} rows={Object.entries(config)} rowKey={([key]) => key} />;
+}
+
+function Summary({ details: { connector, tasks, type, config } }: { details: Details }): ReactNode {
+  return (
+    <>
+      <State state={connector.state} failed={tasks?.some((task) => task.state === 'FAILED')} retrying={tasks?.some((task) => task.trace)} />
+      {` · ${type} · ${oneLine(shortClass(config[classKey] ?? ''))} · ${plural(tasks?.length ?? 0, 'task')}`}
+    </>
+  );
+}
+
+/** A connector: its tasks with their errors, and its configuration. */
+export function Connector({ name, tab }: { name: string; tab?: string }): ReactNode {
+  const query = useGet<Details>('/connector', { name }, { every: 2000 });
+  const details = query.data;
+  const halted = ['PAUSED', 'STOPPED'].includes(details?.connector.state ?? '');
+  return (
+    <Page
+      title={name}
+      facts={details && <Summary details={details} />}
+      actions={details && (
+        <>
+          <Control name={name} verb="delete" />
+          <Control name={name} verb="restart" />
+          <Control key={String(halted)} name={name} verb={halted ? 'resume' : 'pause'} />
+          <ActionButton label="Edit" kind="primary">{(close) => <ConfigDialog stored={{ ...details.config, name }} onClose={close} />}</ActionButton>
+        </>
+      )}
+    >
+      <Tabs base={['connectors', name]} current={tab} tabs={[['tasks', 'Tasks'], ['configuration', 'Configuration']]} />
+      <Loaded query={query}>{(data) => (tab === 'configuration' ? <Configuration config={data.config} /> : <Tasks name={name} details={data} />)}</Loaded>
+    </Page>
+  );
+}

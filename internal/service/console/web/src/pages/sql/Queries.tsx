@@ -1,0 +1,97 @@
+import type { ReactNode } from 'react';
+import { post, useGet, type List } from '../../lib/api';
+import { Link, href } from '../../lib/router';
+import { oneLine } from '../../lib/text';
+import { ActionButton, ActionDialog } from '../../ui/Action';
+import { Empty, Loaded } from '../../ui/States';
+import { Filter, Pager, Table, useListParams, type Column } from '../../ui/Table';
+import { Status, Text, type Tone } from '../../ui/Text';
+import { useSQLCommand } from './api';
+
+interface Row {
+  id: string;
+  state: string;
+  sink: string;
+  topic: string;
+  error: string;
+  statement: string;
+}
+
+const states: Record<string, [Tone, string]> = { RUNNING: ['good', 'Running'], PAUSED: ['muted', 'Paused'], ERROR: ['error', 'Failed'] };
+
+const effects = {
+  Pause: 'The query keeps its state and its offsets, and processes nothing until you resume it.',
+  Resume: 'The query goes on where it was.',
+  Terminate: '',
+};
+
+function Control({ row, verb }: { row: Row; verb: keyof typeof effects }): ReactNode {
+  const command = useSQLCommand();
+  const run = async (): Promise<string> => {
+    await post('/sql/queries/control', { id: row.id, verb: verb.toUpperCase() });
+    return `${verb}d ${row.id}.`;
+  };
+  return (
+    <ActionButton label={verb} name={`${verb} ${oneLine(row.id)}`} kind="small">
+      {(close) => (
+        <ActionDialog title={`${verb} ${row.id}`} submit={verb} run={run} onClose={close}
+          command={command(`${verb.toUpperCase()} \`${row.id.replaceAll('`', '``')}\``)}
+          loss={verb === 'Terminate' ? `The query ends for good, and its state is deleted. ${row.sink} keeps its rows, but gets no more from it.` : undefined}>
+          {effects[verb] !== '' && <p>{effects[verb]}</p>}
+        </ActionDialog>
+      )}
+    </ActionButton>
+  );
+}
+
+const columns: Column<Row>[] = [
+  { title: 'Query', cell: (row) => <Link to={href(['sql'], { q: `EXPLAIN \`${row.id.replaceAll('`', '``')}\`;` })}><Text value={row.id} /></Link> },
+  {
+    title: 'State',
+    cell: (row) => {
+      const [tone, word] = states[row.state] ?? ['muted', 'Unknown'];
+      return <Status tone={tone}>{word}</Status>;
+    },
+  },
+  { title: 'Writes to', cell: (row) => <Link to={href(['topics', row.topic])}><Text value={row.topic} /></Link> },
+  {
+    title: 'Statement',
+    kind: 'text',
+    cell: (row) => (
+      <>
+        <p className="mono"><Text value={row.statement.replace(/\s*\n\s*/g, ' ')} /></p>
+        {row.error !== '' && <Status tone="error">{oneLine(row.error)}</Status>}
+      </>
+    ),
+  },
+  {
+    title: 'Actions',
+    kind: 'actions',
+    cell: (row) => <><Control key={row.state} row={row} verb={row.state === 'PAUSED' ? 'Resume' : 'Pause'} /><Control row={row} verb="Terminate" /></>,
+  },
+];
+
+const example = 'CREATE TABLE totals AS SELECT region, count(*) AS orders FROM orders GROUP BY region;';
+
+/** The persistent queries of the SQL server. */
+export function Queries(): ReactNode {
+  const params = useListParams();
+  const command = useSQLCommand();
+  return (
+    <Loaded query={useGet<List<Row>>('/sql/queries', params, { keep: true, every: 3000 })}>
+      {({ items, total }) => (
+        <>
+          <div className="row"><Filter label="Filter queries" /></div>
+          {total > 0 && <Table label="Queries" columns={columns} rows={items} rowKey={(row) => row.id} />}
+          {total === 0 && params.filter !== '' && <Empty title="No query matches the filter" />}
+          {total === 0 && params.filter === '' && (
+            <Empty title="No running queries yet" text="A persistent query keeps a stream or a table up to date." command={command(example)}>
+              <Link className="button" to={href(['sql'], { q: example })}>Write a query</Link>
+            </Empty>
+          )}
+          <Pager total={total} />
+        </>
+      )}
+    </Loaded>
+  );
+}

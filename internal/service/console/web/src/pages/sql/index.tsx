@@ -1,0 +1,25 @@
+import type { ReactNode } from 'react';
+import { useGet } from '../../lib/api';
+import { useSession } from '../../lib/session';
+import type { PageProps } from '../../shell/sections';
+import { Page, Tabs } from '../../ui/Page';
+import { Loaded } from '../../ui/States';
+import { Queries } from './Queries';
+import { Workbench } from './Workbench';
+
+/** Shows the server's own words for a console that has no SQL server. */
+function Off(): ReactNode {
+  return <Loaded query={useGet('/sql/queries')}>{() => null}</Loaded>;
+}
+
+/** The SQL editor, and the running queries. */
+export default function SQL({ path: [tab] }: PageProps): ReactNode {
+  const { sql, read_only: readOnly } = useSession();
+  if (sql === '') return <Page title="SQL"><Off /></Page>;
+  return (
+    <Page title="SQL" facts={readOnly ? 'Only statements that change nothing run here.' : 'Statements run on the SQL server, with your own rights.'}>
+      <Tabs base={['sql']} current={tab} tabs={[['editor', 'Editor'], ['queries', 'Running queries']]} />
+      {tab === 'queries' ? <Queries /> : <Workbench />}
+    </Page>
+  );
+}

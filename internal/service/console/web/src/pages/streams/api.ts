@@ -1,0 +1,43 @@
+import type { Int64 } from '../../lib/api';
+
+/** A node of a topology. */
+export interface TopologyNode {
+  kind: 'topic' | 'subtopology' | 'processor' | 'store';
+  name: string;
+  subtopology: string;
+  changelog: string;
+}
+
+/** What the brokers know of an application's topology. Edges have the indexes of nodes. */
+export interface Topology {
+  nodes: TopologyNode[];
+  edges: { from: number; to: number }[];
+  described: boolean;
+}
+
+/** An instance of an application. Only the members of a streams group report their tasks. */
+export interface Member {
+  member_id: string;
+  client_id: string;
+  host: string;
+  partitions: number;
+  tasks?: { active: string[]; standby: string[]; warmup: string[] };
+}
+
+/** How far an application is behind in a topic. */
+export interface Input {
+  topic: string;
+  lag: Int64;
+  lag_seconds: number | null;
+}
+
+/** A stream processing application. */
+export interface Details {
+  state: string;
+  type: string;
+  lag: Int64;
+  members: Member[];
+  inputs: Input[];
+  internal_topics: { topic: string; kind: string; partitions: number }[];
+  graph: Topology;
+}

@@ -1,0 +1,60 @@
+import type { ReactNode } from 'react';
+import { useGet, type Int64, type List } from '../../lib/api';
+import { klamm } from '../../lib/command';
+import { count, duration, plural } from '../../lib/format';
+import { Link, href } from '../../lib/router';
+import type { PageProps } from '../../shell/sections';
+import { Page } from '../../ui/Page';
+import { Empty, Loaded } from '../../ui/States';
+import { Filter, Pager, Table, useListParams, type Column } from '../../ui/Table';
+import { Amount, Text } from '../../ui/Text';
+import { Application } from './Application';
+import { State } from './State';
+
+interface Row {
+  name: string;
+  state: string;
+  members: number;
+  internal_topics: number;
+  lag: Int64 | null;
+  lag_seconds: number | null;
+}
+
+const columns: Column<Row>[] = [
+  { title: 'Application', cell: (row) => <Link to={href(['streams', row.name])}><Text value={row.name} /></Link> },
+  { title: 'State', cell: (row) => <State state={row.state} /> },
+  { title: 'Members', kind: 'number', cell: (row) => count(row.members) },
+  { title: 'Internal topics', kind: 'number', cell: (row) => count(row.internal_topics) },
+  { title: 'Lag', kind: 'number', hint: 'Unread records', cell: (row) => count(row.lag) },
+  { title: 'Lag in time', kind: 'number', hint: 'The age of the oldest unread record', cell: (row) => <Amount text={duration(row.lag_seconds)} /> },
+];
+
+function Applications(): ReactNode {
+  const params = useListParams();
+  const applications = useGet<List<Row>>('/applications', params, { keep: true, every: 5000 });
+  return (
+    <Page title="Streams" facts={applications.data && plural(applications.data.total, 'application')}>
+      <Loaded query={applications}>
+        {({ items, total }) => (
+          <>
+            <div className="row"><Filter label="Filter applications" /></div>
+            {total > 0 && <Table label="Applications" columns={columns} rows={items} rowKey={(row) => row.name} />}
+            {total === 0 && params.filter !== '' && <Empty title="No application matches the filter" />}
+            {total === 0 && params.filter === '' && (
+              <Empty title="No applications yet" command={klamm('streams list')}
+                text="Programs that use Kafka Streams or the Go package streams appear here once they run. So do persistent SQL queries.">
+                <Link className="button" to={href(['sql'])}>Write a query</Link>
+              </Empty>
+            )}
+            <Pager total={total} />
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}
+
+/** The stream processing applications, or one of them. */
+export default function Streams({ path: [name, tab] }: PageProps): ReactNode {
+  return name === undefined ? <Applications /> : <Application name={name} tab={tab} />;
+}

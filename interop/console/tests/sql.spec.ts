@@ -1,0 +1,106 @@
+import { readFileSync } from 'node:fs';
+import type { Page } from '@playwright/test';
+import { expect, inspect, markup, shownCommand, test } from '../fixtures';
+
+const createOrders = `CREATE STREAM orders (id BIGINT, price DECIMAL(30, 2), \`${markup}\` STRING)
+  WITH (kafka_topic = 'orders', partitions = 1, value_format = 'JSON');`;
+
+async function run(page: Page, script: string): Promise<void> {
+  await page.getByRole('textbox', { name: 'Statements' }).fill(script);
+  await page.getByRole('button', { name: 'Run', exact: true }).click();
+}
+
+async function exported(page: Page, button: string): Promise<string> {
+  const [file] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: button }).click()]);
+  return readFileSync(await file.path(), 'utf8');
+}
+
+test('a query is completed, corrected, run and exported with all its digits', async ({ page, klamm }) => {
+  await page.goto(`${klamm.url}/sql`);
+  const editor = page.getByRole('textbox', { name: 'Statements' });
+  await expect(editor).toBeVisible();
+  await inspect(page, 'sql-empty');
+  await run(page, `${createOrders}\nINSERT INTO orders VALUES (9007199254740993, 1.10, '=${markup.replaceAll("'", "''")}');\nINSERT INTO orders (id) VALUES (-2);`);
+  await expect(page.getByLabel('Messages').locator('.status')).toHaveCount(3);
+
+  await editor.fill('');
+  await editor.pressSequentially('SELECT * FROM ord');
+  await page.getByRole('option', { name: /ORDERS/ }).click();
+  await editor.pressSequentially(' WHERE pri');
+  await expect(page.getByRole('option', { name: /PRICE.*DECIMAL/ })).toBeVisible();
+  await inspect(page, 'sql-completion');
+
+  await run(page, 'SELECT 1;\nSELECT id,\n  prise FROM orders');
+  await expect(page.getByRole('alert')).toContainText('Line 3, column 3');
+  await expect(page.locator('.cm-mistake')).toHaveText('prise');
+  await inspect(page, 'sql-mistake');
+
+  await page.getByRole('button', { name: 'ORDERS stream' }).click();
+  await expect(page.getByLabel('Sources', { exact: true })).toContainText(markup);
+  await page.getByRole('button', { name: 'Query', exact: true }).click();
+  await expect(page.getByRole('cell')).toHaveText(['9007199254740993', '1.10', `=${markup}`, '-2', 'null', 'null']);
+  await inspect(page, 'sql');
+  expect(await exported(page, 'Export CSV')).toContain(`"'9007199254740993","1.10","'=<img`);
+  const command = await shownCommand(page.getByRole('main'));
+  expect(await exported(page, 'Export JSON Lines')).toBe(klamm.shell(`${command} -o jsonl`));
+
+  await page.reload();
+  await expect(editor).toHaveText('SELECT * FROM ORDERS LIMIT 100;');
+  await expect(page.getByText('No results yet')).toBeVisible();
+});
+
+test('a push query keeps its newest rows, pauses on scrolling, and stops', async ({ page, klamm }) => {
+  const produce = (from: number, to: number): void =>
+    void klamm.run(['produce', 'orders'], Array.from({ length: to - from }, (_, i) => `{"ID":${from + i}}\n`).join(''));
+  klamm.run(['sql', createOrders]);
+  produce(0, 5000);
+  await page.goto(`${klamm.url}/sql`);
+  await run(page, "SET 'auto.offset.reset' = 'earliest';\nSELECT id FROM orders EMIT CHANGES;");
+  await expect(page.getByText('5,000 rows, newest first; the newest 1,000 are kept')).toBeVisible();
+  await expect(page.getByRole('cell').first()).toHaveText('4999');
+  await inspect(page, 'sql-live');
+  await page.getByRole('cell', { name: '4950' }).scrollIntoViewIfNeeded();
+  await expect(page.getByText('Paused')).toBeVisible();
+  produce(5000, 5002);
+  await page.getByRole('button', { name: 'Show 2 new rows' }).click();
+  await expect(page.getByRole('cell').first()).toHaveText('5001');
+  await page.getByRole('button', { name: 'Stop' }).click();
+  await expect(page.getByText('Stopped.')).toBeVisible();
+  await expect(page.getByRole('cell').first()).toHaveText('5001');
+});
+
+test('a running query is paused and terminated, and DROP asks first', async ({ page, klamm }) => {
+  const dialog = page.getByRole('dialog');
+  await page.goto(`${klamm.url}/sql/queries`);
+  await expect(page.getByText('No running queries yet')).toBeVisible();
+  await inspect(page, 'sql-queries-empty');
+  klamm.run(['sql', `${createOrders} CREATE STREAM large AS SELECT \`${markup}\` FROM orders WHERE price > 100`]);
+  await expect(page.getByRole('row', { name: /LARGE.*Running/ })).toContainText(markup);
+  await inspect(page, 'sql-queries');
+  await page.getByRole('button', { name: 'Pause' }).click();
+  klamm.shell(await shownCommand(dialog));
+  await dialog.getByRole('button', { name: 'Cancel' }).click();
+  await expect(page.getByRole('row', { name: /LARGE.*Paused/ })).toBeVisible();
+  await page.getByRole('button', { name: 'Terminate' }).click();
+  await expect(dialog).toContainText('On cluster');
+  await dialog.getByRole('button', { name: 'Terminate' }).click();
+  await expect(page.getByText('No running queries yet')).toBeVisible();
+
+  await page.getByRole('link', { name: 'Editor' }).click();
+  await run(page, 'DROP STREAM large');
+  await expect(dialog).toContainText('On cluster');
+  expect(klamm.run(['sql', 'SHOW STREAMS'])).toContain('LARGE');
+  await dialog.getByRole('button', { name: 'Run' }).click();
+  await expect(page.getByLabel('Messages')).toBeVisible();
+  expect(klamm.run(['sql', 'SHOW STREAMS'])).not.toContain('LARGE');
+});
+
+test('a read-only console runs queries, and refuses changes', async ({ page, idle: klamm }) => {
+  await klamm.dev('--override=klamm.console.read.only=true');
+  klamm.run(['sql', createOrders]);
+  await page.goto(`${klamm.url}/sql`);
+  await run(page, "SELECT 'DROP' AS word; INSERT INTO orders (id) VALUES (1)");
+  await expect(page.getByRole('cell')).toHaveText(['DROP']);
+  await expect(page.getByRole('alert')).toContainText('read-only');
+  expect(klamm.json(['sql', 'SELECT id FROM orders'])).toEqual([]);
+});

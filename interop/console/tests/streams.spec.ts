@@ -1,0 +1,66 @@
+import { expect, inspect, markup, shownCommand, test } from '../fixtures';
+
+test('an application shows its state, its topology, its stores and its tasks', async ({ page, idle: klamm }) => {
+  const { ready } = await klamm.dev();
+  await page.goto(`${klamm.url}/streams`);
+  await expect(page.getByText('No applications yet')).toBeVisible();
+  await inspect(page, 'streams-empty');
+
+  klamm.run(['sql', '--server', ready.sql ?? '', `
+    CREATE STREAM orders (region STRING) WITH (kafka_topic = 'orders', partitions = 2, value_format = 'JSON');
+    CREATE TABLE totals AS SELECT region, count(*) AS n FROM orders GROUP BY region;
+    INSERT INTO orders VALUES ('north')`]);
+  await expect(page.getByRole('row', { name: /TOTALS.*Running/ })).toBeVisible();
+  await inspect(page, 'streams');
+  await page.getByRole('link', { name: 'TOTALS' }).click();
+  const graph = page.getByRole('figure', { name: 'Topology' });
+  await expect(graph.locator('.subtopology')).toHaveCount(2);
+  await expect(graph.locator('.store')).toHaveCount(1);
+  expect(klamm.shell(await shownCommand(page.getByRole('main')))).toContain('changelog');
+  await inspect(page, 'streams-topology');
+  await page.getByRole('link', { name: 'Stores' }).click();
+  await expect(page.getByRole('table', { name: 'Stores' })).toContainText('-changelog');
+  await inspect(page, 'streams-stores');
+  await page.getByRole('link', { name: 'Tasks' }).click();
+  await expect(page.getByRole('table', { name: 'Tasks' })).toContainText('1_1');
+  await inspect(page, 'streams-tasks');
+  await page.goBack();
+  await page.goBack();
+  await graph.getByRole('link', { name: /orders$/ }).click();
+  await expect(page).toHaveURL(/\/topics\/orders$/);
+});
+
+test('a stopped application shows its lag, and is reset', async ({ page, klamm }) => {
+  klamm.run(['topic', 'create', 'orders', 'shop-totals-changelog']);
+  klamm.run(['produce', 'orders'], 'a\nb\nc\n');
+  klamm.run(['group', 'seek', 'shop', '--topic', 'orders', '--to', 'start', '--apply']);
+  await page.goto(`${klamm.url}/streams/shop`);
+  await expect(page.getByText('0 members · lag 3 records')).toBeVisible();
+  await expect(page.getByText('The brokers do not know this topology')).toBeVisible();
+  await inspect(page, 'streams-classic');
+  await page.getByRole('button', { name: 'Reset' }).click();
+  const dialog = page.getByRole('dialog');
+  klamm.shell(`${await shownCommand(dialog)} --dry-run`);
+  await dialog.getByLabel('to confirm').fill('shop');
+  await dialog.getByRole('button', { name: 'Reset' }).click();
+  await expect(page.getByText('No applications yet')).toBeVisible();
+  expect(klamm.run(['topic', 'list', '-o', 'name']).trim()).toBe('orders');
+});
+
+// Only Java's library describes its processors, so this test supplies the answer.
+test('the names in a described topology stay text', async ({ page, klamm }) => {
+  const nodes = [['topic', 'orders'], ['processor', 'KSTREAM-SOURCE-0000000000'], ['processor', markup], ['store', markup], ['topic', 'totals']];
+  const graph = {
+    described: true,
+    nodes: nodes.map(([kind, name]) => ({ kind, name, subtopology: '0', changelog: '' })),
+    edges: [[0, 1], [1, 2], [2, 3], [2, 4]].map(([from, to]) => ({ from, to })),
+  };
+  const inputs = [{ topic: 'orders', lag: '9007199254740993', lag_seconds: 90 }];
+  await page.route('**/api/v1/application?*', (route) =>
+    route.fulfill({ json: { state: 'Stable', type: 'streams', lag: 0, members: [], internal_topics: [], inputs, graph } }));
+  await page.goto(`${klamm.url}/streams/${encodeURIComponent(markup)}`);
+  await expect(page.getByRole('heading', { name: markup })).toBeVisible();
+  await expect(page.locator('.store title')).toHaveText(markup);
+  await expect(page.getByRole('figure')).toContainText('9,007,199,254,740,993');
+  await inspect(page, 'streams-described');
+});
