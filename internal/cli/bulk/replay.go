@@ -116,7 +116,7 @@ func (r *replaying) run(c *cobra.Command) error {
 	if r.toBrokers != "" || r.toProfile != "" {
 		other = r.Other(r.toBrokers, r.toProfile)
 	}
-	to, err := other.Client(ctx, c, append(records.WriterOptions(), recordcmd.FixedPartitioner())...)
+	to, err := other.Client(ctx, c, append(records.WriterOptions(), records.FixedPartitioner())...)
 	if err != nil {
 		return err
 	}

@@ -2,15 +2,12 @@ package group
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 )
@@ -42,25 +39,16 @@ func remove(a *app.App) *cobra.Command {
 		if f := harm.AskAll(a, doomed, "delete it"); f != nil {
 			return f
 		}
-		res, err := cl.Admin.DeleteGroups(ctx, doomed...)
 		done := 0
-		for _, p := range able {
-			r, ok := res[p.Group]
-			switch {
-			case !ok && err != nil:
-				fails = append(fails, failure.Wrap(err, "could not delete group %s", p.Group))
-			case !ok:
-				fails = append(fails, failure.Wrap(kerr.CoordinatorNotAvailable, "could not delete group %s", p.Group))
-			case errors.Is(r.Err, kerr.NonEmptyGroup):
-				fails = append(fails, &failure.Error{Code: failure.CodeRefused, What: fmt.Sprintf("group %s was not deleted", p.Group), Why: "a member joined in the meantime", Try: "klamm group members " + humanize.Quote(p.Group)})
-			case r.Err != nil:
-				fails = append(fails, failure.Refusal(r.Err, r.ErrMessage, "could not delete group %s", p.Group))
-			default:
-				done++
-				a.Say("deleted group %s", p.Group)
-				for _, line := range restoring(p, a, c, nil) {
-					a.Say("to undo: %s", line)
-				}
+		for i, f := range groups.Delete(ctx, cl, "group", doomed) {
+			if f != nil {
+				fails = append(fails, f)
+				continue
+			}
+			done++
+			a.Say("deleted group %s", doomed[i])
+			for _, line := range restoring(able[i], a, c, nil) {
+				a.Say("to undo: %s", line)
 			}
 		}
 		return app.Partly(a, done, fails)

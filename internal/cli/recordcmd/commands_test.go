@@ -74,7 +74,7 @@ func TestADryRunOfProduceTellsWhereRecordsWouldGo(t *testing.T) {
 	c.ok(t, "k\t1\nk\t2\nl\t3\n", "produce", "a", "-f", `%k\t%v\n`)
 	for _, rec := range c.read(t, "start:end", records.ReadOptions{}, "a") {
 		want, _ := (&ProducerFlags{partitioner: "murmur2"}).newPartitioner(nil)
-		if p := (fixedTopicPartitioner{want.ForTopic("a")}).PartitionByBackup(&kgo.Record{Key: rec.Key, Partition: chosen}, 3, nil); rec.Partition != int32(p) {
+		if p := records.KeepPartitions(want).ForTopic("a").(kgo.TopicBackupPartitioner).PartitionByBackup(&kgo.Record{Key: rec.Key, Partition: chosen}, 3, nil); rec.Partition != int32(p) {
 			t.Errorf("%s is in partition %d, the dry run says %d", rec.Key, rec.Partition, p)
 		}
 	}

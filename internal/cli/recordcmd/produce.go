@@ -155,7 +155,7 @@ func (p *ProducerFlags) Options(c *cobra.Command) ([]kgo.Opt, error) {
 		opts = append(opts, kgo.ProducerBatchMaxBytes(int32(n)))
 	}
 	part, err := p.newPartitioner(c)
-	return append(opts, kgo.RecordPartitioner(fixedPartitioner{part})), err
+	return append(opts, kgo.RecordPartitioner(records.KeepPartitions(part))), err
 }
 
 // newPartitioner returns the partitioner for records without a partition.
@@ -182,45 +182,6 @@ func (p *ProducerFlags) newPartitioner(c *cobra.Command) (kgo.Partitioner, error
 
 // chosen is the partition of a record that the partitioner places.
 const chosen = int32(-1)
-
-// FixedPartitioner returns an option that keeps the partition of records. Records with a negative partition are placed by
-// key like in Java, or evenly.
-func FixedPartitioner() kgo.Opt {
-	return kgo.RecordPartitioner(fixedPartitioner{kgo.UniformBytesPartitioner(64<<10, true, true, nil)})
-}
-
-// fixedPartitioner keeps the partition of a record, and lets another partitioner place records with the partition chosen.
-type fixedPartitioner struct{ free kgo.Partitioner }
-
-// ForTopic implements kgo.Partitioner.
-func (f fixedPartitioner) ForTopic(topic string) kgo.TopicPartitioner {
-	return fixedTopicPartitioner{f.free.ForTopic(topic)}
-}
-
-// fixedTopicPartitioner is fixedPartitioner for one topic. It must not have OnNewBatch: the library would then ask twice, and the
-// record would seem to have its own partition, which would be taken for an index among those that have a leader.
-type fixedTopicPartitioner struct{ free kgo.TopicPartitioner }
-
-// RequiresConsistency implements kgo.TopicPartitioner. A record with its own partition must not go to another one.
-func (f fixedTopicPartitioner) RequiresConsistency(r *kgo.Record) bool {
-	return r.Partition >= 0 || f.free.RequiresConsistency(r)
-}
-
-// Partition implements kgo.TopicPartitioner.
-func (f fixedTopicPartitioner) Partition(r *kgo.Record, n int) int {
-	if r.Partition >= 0 {
-		return int(r.Partition)
-	}
-	return f.free.Partition(r, n)
-}
-
-// PartitionByBackup implements kgo.TopicBackupPartitioner.
-func (f fixedTopicPartitioner) PartitionByBackup(r *kgo.Record, n int, backup kgo.TopicBackupIter) int {
-	if free, ok := f.free.(kgo.TopicBackupPartitioner); ok && r.Partition < 0 {
-		return free.PartitionByBackup(r, n, backup)
-	}
-	return f.Partition(r, n)
-}
 
 // producing is one run of produce.
 type producing struct {
@@ -475,7 +436,7 @@ func (p *producing) dryRun(c *cobra.Command, flags *ProducerFlags) error {
 		records, bytes, spread int64
 		partitions             map[int32]int64
 		size                   int
-		by                     fixedTopicPartitioner
+		by                     kgo.TopicBackupPartitioner
 	}
 	topics := map[string]*tally{}
 	cl, err := a.Client(c.Context(), c)
@@ -486,7 +447,7 @@ func (p *producing) dryRun(c *cobra.Command, flags *ProducerFlags) error {
 	err = p.each(c.Context(), func(r *kgo.Record) error {
 		t := topics[r.Topic]
 		if t == nil {
-			t = &tally{partitions: map[int32]int64{}, by: fixedTopicPartitioner{free.ForTopic(r.Topic)}}
+			t = &tally{partitions: map[int32]int64{}, by: records.KeepPartitions(free).ForTopic(r.Topic).(kgo.TopicBackupPartitioner)}
 			ctx, cancel := context.WithTimeout(c.Context(), a.Timeout())
 			found, err := cl.Admin.ListTopicsWithInternal(ctx, r.Topic)
 			cancel()

@@ -2,15 +2,14 @@ package share
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/shares"
 )
@@ -41,19 +40,14 @@ func remove(a *app.App) *cobra.Command {
 		if f := harm.AskAll(a, doomed, "delete it"); f != nil {
 			return f
 		}
-		results, err := cl.Admin.DeleteGroups(ctx, doomed...)
 		done := 0
-		for _, name := range doomed {
-			r, ok := results[name]
-			switch {
-			case !ok:
-				fails = append(fails, failure.Wrap(errors.Join(err, kerr.CoordinatorNotAvailable), "could not delete share group %s", name))
-			case r.Err != nil:
-				fails = append(fails, failure.Refusal(r.Err, r.ErrMessage, "could not delete share group %s", name))
-			default:
-				done++
-				a.Say("deleted share group %s", name)
+		for i, f := range groups.Delete(ctx, cl, "share group", doomed) {
+			if f != nil {
+				fails = append(fails, f)
+				continue
 			}
+			done++
+			a.Say("deleted share group %s", doomed[i])
 		}
 		return app.Partly(a, done, fails)
 	})

@@ -2,10 +2,8 @@ package share
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/planning"
@@ -45,17 +43,7 @@ func seek(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			from := map[groups.Partition]int64{}
-			for _, o := range p.Offsets {
-				if o.Start >= 0 {
-					from[groups.Partition{Topic: o.Topic, Index: o.Partition}] = o.Start
-				}
-			}
-			if len(p.Offsets) == 0 && len(*topics) == 0 {
-				return &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("share group %s has not read any topic; name the topics to move it in", p.Group),
-					Try: fmt.Sprintf("klamm share seek %s --topic TOPIC ...", humanize.Quote(p.Group))}
-			}
-			moves, err := groups.Route(ctx, cl, p.Group, from, goal)
+			moves, err := shares.PlanSeek(ctx, cl, p, goal)
 			if err != nil {
 				return err
 			}
@@ -109,26 +97,11 @@ func find(ctx context.Context, a *app.App, cl *client.Client, name string) (p sh
 
 // move moves a group without members.
 func move(ctx context.Context, a *app.App, c *cobra.Command, cl *client.Client, name string, changed []groups.Move, fresh bool) error {
-	offsets := kadm.Offsets{}
-	for _, m := range changed {
-		offsets.Add(kadm.Offset{Topic: m.Topic, Partition: m.Partition, At: m.To})
-	}
-	results, err := cl.Admin.AlterShareGroupOffsets(ctx, name, offsets)
+	moved, fails, err := shares.Move(ctx, cl, name, changed)
 	if err != nil {
-		return failure.Wrap(err, "could not move share group %s", name)
+		return err
 	}
-	var moved, undo []groups.Move
-	var fails []*failure.Error
-	for _, m := range changed {
-		if err, ok := results.Lookup(m.Topic, m.Partition); err != nil || !ok {
-			fails = append(fails, failure.Wrap(err, "could not move share group %s in partition %d of topic %s", name, m.Partition, m.Topic))
-			continue
-		}
-		moved = append(moved, m)
-		if m.From >= 0 {
-			undo = append(undo, m.Reverse())
-		}
-	}
+	undo := shares.Undo(moved)
 	if len(moved) > 0 {
 		a.Say("moved share group %s: %s", name, humanize.Count(len(moved), "partition"))
 	}

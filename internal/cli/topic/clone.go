@@ -40,7 +40,7 @@ func clone(a *app.App) *cobra.Command {
 			if f := of.Failure("could not read the configuration of topic %s", from); f != nil {
 				return f
 			}
-			spec := newTopic{topics.Spec{Partitions: int32(len(old.Partitions)), Replicas: int16(old.Partitions.NumReplicas()), Configs: others}}
+			spec := topics.Spec{Partitions: int32(len(old.Partitions)), Replicas: int16(old.Partitions.NumReplicas()), Configs: others}
 			if *partitions > 0 {
 				spec.Partitions = *partitions
 			}
@@ -53,7 +53,7 @@ func clone(a *app.App) *cobra.Command {
 					spec.Configs[r.Key] = r.Value
 				}
 			}
-			done, fails, err := spec.create(ctx, a, cl, []string{to}, false, *dry)
+			done, fails, err := spec.Create(ctx, cl, []string{to}, topics.CreateOptions{DryRun: *dry})
 			if err != nil {
 				return err
 			}

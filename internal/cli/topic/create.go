@@ -2,21 +2,16 @@ package topic
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
 )
 
@@ -37,7 +32,7 @@ func create(a *app.App) *cobra.Command {
 	_ = c.RegisterFlagCompletionFunc("config", a.CompleteTopicConfigs(false))
 	c.ValidArgsFunction = cobra.NoFileCompletions
 	c.RunE = func(c *cobra.Command, names []string) error {
-		spec := newTopic{topics.Spec{Partitions: *partitions, Replicas: *replicas}}
+		spec := topics.Spec{Partitions: *partitions, Replicas: *replicas}
 		var err error
 		if spec.Configs, err = keyValues(c, *configs); err != nil {
 			return err
@@ -57,7 +52,11 @@ func create(a *app.App) *cobra.Command {
 			}
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			done, fails, err := spec.create(ctx, a, cl, names, *exists, *dry)
+			o := topics.CreateOptions{DryRun: *dry}
+			if *exists {
+				o.Exists = func(name string) { a.Say("topic %s exists already", name) }
+			}
+			done, fails, err := spec.Create(ctx, cl, names, o)
 			if err != nil {
 				return err
 			}
@@ -67,7 +66,7 @@ func create(a *app.App) *cobra.Command {
 				return err
 			}
 			if *wait && !*dry {
-				if err := everywhere(ctx, a, cl, expected(done)); err != nil {
+				if err := everywhere(ctx, a, cl, topics.PartitionCounts(done)); err != nil {
 					return err
 				}
 			}
@@ -75,15 +74,6 @@ func create(a *app.App) *cobra.Command {
 		})
 	}
 	return c
-}
-
-// expected returns the number of partitions of each new topic, for settle.
-func expected(done []topics.Summary) map[string]int {
-	wanted := map[string]int{}
-	for _, t := range done {
-		wanted[t.Name] = max(t.Partitions, 1)
-	}
-	return wanted
 }
 
 // say prints which topics were created, or would be.
@@ -133,61 +123,4 @@ func assignment(s string) ([][]int32, error) {
 		list = append(list, brokers)
 	}
 	return list, nil
-}
-
-// newTopic is a topic to create.
-type newTopic struct{ topics.Spec }
-
-// create creates topics. With dry, the broker only checks the request. It returns the topics that were created, and a
-// failure for each other one.
-func (n newTopic) create(ctx context.Context, a *app.App, cl *client.Client, names []string, exists, dry bool) ([]topics.Summary, []*failure.Error, error) {
-	req := n.Request(names...)
-	req.TimeoutMillis, req.ValidateOnly = int32(min(a.Timeout().Milliseconds(), 15_000)), dry
-	resp, err := req.RequestWith(ctx, cl)
-	if err != nil {
-		return nil, nil, failure.Wrap(err, "could not create the topics")
-	}
-	client.Sort(resp.Topics, func(x, y kmsg.CreateTopicsResponseTopic) int {
-		return slices.Index(names, x.Topic) - slices.Index(names, y.Topic)
-	})
-	var done []topics.Summary
-	var fails []*failure.Error
-	for _, t := range resp.Topics {
-		err := kerr.ErrorForCode(t.ErrorCode)
-		switch {
-		case err == nil:
-			done = append(done, topics.Summary{Name: t.Topic, TopicID: topics.IDText(t.TopicID), Partitions: int(t.NumPartitions), Replicas: int(t.ReplicationFactor)})
-		case errors.Is(err, kerr.TopicAlreadyExists) && exists:
-			a.Say("topic %s exists already", t.Topic)
-		default:
-			f := failure.Refusal(err, client.Deref(t.ErrorMessage), "could not create topic %s", t.Topic)
-			switch {
-			case errors.Is(err, kerr.TopicAlreadyExists):
-				f.What, f.Why, f.Try = fmt.Sprintf("topic %s exists already", t.Topic), "", "klamm topic describe "+t.Topic
-			case errors.Is(err, kerr.InvalidConfig):
-				n.suggest(ctx, cl, f)
-			}
-			fails = append(fails, f)
-		}
-	}
-	if !dry {
-		settle(ctx, cl, expected(done))
-	}
-	return done, fails, nil
-}
-
-// suggest adds the most similar key to the failure for an unknown configuration key. It takes the keys from any topic.
-func (n newTopic) suggest(ctx context.Context, cl *client.Client, f *failure.Error) {
-	f.Code = failure.CodeConfig
-	topics, err := cl.Admin.ListTopicsWithInternal(ctx)
-	if err != nil || len(topics) == 0 {
-		return
-	}
-	name := topics.Names()[0]
-	of := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{name}})[name]
-	for k := range n.Configs {
-		if _, ok := of.Row(k); !ok && of.Err == nil {
-			f.Try = of.Unknown("topic", k).Try
-		}
-	}
 }

@@ -2,15 +2,12 @@ package topic
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
@@ -56,25 +53,25 @@ back. With --now, and on Apache Kafka, nothing does.`,
 			gone := map[string]int{}
 			var kept []string
 			var until int64
-			results, err := deleteTopics(ctx, a, cl, *now, client.TopicNames(found), nil)
+			results, err := topics.Delete(ctx, cl, topics.Doomed{Names: client.TopicNames(found), Now: *now})
 			if err != nil {
 				return err
 			}
 			for _, r := range results {
-				if r.fail != nil {
-					fails = append(fails, r.fail)
+				if r.Failure != nil {
+					fails = append(fails, r.Failure)
 					continue
 				}
-				gone[r.name] = 0
-				a.Say("deleted topic %s", r.name)
-				if r.until > 0 {
-					kept, until = append(kept, r.name), r.until
+				gone[r.Name] = 0
+				a.Say("deleted topic %s", r.Name)
+				if r.Until > 0 {
+					kept, until = append(kept, r.Name), r.Until
 				}
 			}
 			if len(kept) > 0 {
 				a.Say("to bring it back until %s: klamm topic restore %s", untilText(until), kept[0])
 			}
-			settle(ctx, cl, gone)
+			topics.Settle(ctx, cl, gone)
 			if *wait {
 				if err := everywhere(ctx, a, cl, gone); err != nil {
 					return err
@@ -84,55 +81,6 @@ back. With --now, and on Apache Kafka, nothing does.`,
 		})
 	}
 	return c
-}
-
-// deletion is what became of a topic.
-type deletion struct {
-	name  string
-	until int64 // it can be restored, in ms since 1970; 0 if it cannot
-	fail  *failure.Error
-}
-
-// deleteTopics deletes topics by name, and those by id for good that were deleted before. The results are in the same order.
-func deleteTopics(ctx context.Context, a *app.App, cl *client.Client, now bool, names []string, deleted []deletedRow) ([]deletion, error) {
-	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.TimeoutMillis = int32(min(a.Timeout().Milliseconds(), 15_000))
-	req.TopicNames = names
-	how := []byte{}
-	if now {
-		how = []byte("now")
-	}
-	req.UnknownTags.Set(deletionTag, how)
-	for _, name := range names {
-		t := kmsg.NewDeleteTopicsRequestTopic()
-		t.Topic = &name
-		req.Topics = append(req.Topics, t)
-	}
-	for _, d := range deleted {
-		t := kmsg.NewDeleteTopicsRequestTopic()
-		t.TopicID = d.id
-		req.Topics = append(req.Topics, t)
-		names = append(names, d.Name)
-	}
-	resp, err := req.RequestWith(ctx, cl)
-	if err != nil {
-		return nil, failure.Wrap(err, "could not delete the topics")
-	}
-	var results []deletion
-	for _, t := range resp.Topics {
-		r := deletion{name: client.Deref(t.Topic)}
-		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
-			r.fail = failure.Refusal(err, client.Deref(t.ErrorMessage), "could not delete topic %s", r.name)
-		}
-		t.UnknownTags.Each(func(tag uint32, value []byte) {
-			if tag == deletionTag && len(value) == 8 {
-				r.until = int64(binary.BigEndian.Uint64(value))
-			}
-		})
-		results = append(results, r)
-	}
-	client.Sort(results, func(x, y deletion) int { return slices.Index(names, x.name) - slices.Index(names, y.name) })
-	return results, nil
 }
 
 // tellLoss prints what will be deleted with topics: partitions, records, bytes, and the offsets of groups.

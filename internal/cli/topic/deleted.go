@@ -23,9 +23,6 @@ const (
 	deletedTag = 0x6b72
 	// restoreTag in a topic of CreateTopics names the deleted topic to restore, as name or name/id.
 	restoreTag = 0x6b72
-	// deletionTag in DeleteTopics asks until when the topics can be restored, or deletes them for good if it is "now". Each result
-	// has the time in ms since 1970, or 0.
-	deletionTag = 0x6b73
 )
 
 // deletedRow is a deleted topic that can be restored.

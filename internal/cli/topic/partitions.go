@@ -65,18 +65,18 @@ func addPartitions(a *app.App) *cobra.Command {
 
 // raise sets the number of partitions of topics. With dry, the broker only checks the request. It returns a failure for
 // each topic that was refused.
-func raise(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail, to int, dry bool) map[string]*failure.Error {
+func raise(ctx context.Context, cl *client.Client, details []kadm.TopicDetail, to int, dry bool) map[string]*failure.Error {
 	fails := map[string]*failure.Error{}
-	if len(topics) == 0 {
+	if len(details) == 0 {
 		return fails
 	}
 	update := cl.Admin.UpdatePartitions
 	if dry {
 		update = cl.Admin.ValidateUpdatePartitions
 	}
-	res, err := update(ctx, to, client.TopicNames(topics)...)
+	res, err := update(ctx, to, client.TopicNames(details)...)
 	wanted := map[string]int{}
-	for _, t := range topics {
+	for _, t := range details {
 		r, ok := res[t.Topic]
 		switch {
 		case err != nil:
@@ -87,7 +87,7 @@ func raise(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail, to
 			wanted[t.Topic] = to
 		}
 	}
-	settle(ctx, cl, wanted)
+	topics.Settle(ctx, cl, wanted)
 	return fails
 }
 

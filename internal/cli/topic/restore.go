@@ -45,8 +45,8 @@ Of several deleted topics with the same name, this is the one that was deleted l
 		if *dry {
 			return nil
 		}
-		wanted := expected([]topics.Summary{done})
-		settle(ctx, cl, wanted)
+		wanted := topics.PartitionCounts([]topics.Summary{done})
+		topics.Settle(ctx, cl, wanted)
 		if *wait {
 			return everywhere(ctx, a, cl, wanted)
 		}
@@ -112,18 +112,19 @@ Of several deleted topics with the same name, this is the one that was deleted l
 		if f := harm.AskAll(a, names, "delete it for good"); f != nil {
 			return f
 		}
-		results, err := deleteTopics(ctx, a, cl, true, nil, found)
+		ids := client.Map(found, func(d deletedRow) [16]byte { return d.id })
+		results, err := topics.Delete(ctx, cl, topics.Doomed{IDs: ids, Now: true})
 		if err != nil {
 			return err
 		}
 		done := 0
 		for _, r := range results {
-			if r.fail != nil {
-				fails = append(fails, r.fail)
+			if r.Failure != nil {
+				fails = append(fails, r.Failure)
 				continue
 			}
 			done++
-			a.Say("deleted topic %s for good", r.name)
+			a.Say("deleted topic %s for good", r.Name)
 		}
 		return app.Partly(a, done, fails)
 	})

@@ -276,6 +276,11 @@ func (p *Description) addOffsets(fetched kadm.OffsetResponses) {
 	}
 }
 
+// Measure adds the ranges of the logs and the lag to descriptions that have only committed offsets.
+func Measure(ctx context.Context, cl *client.Client, described []Description, deep Depth) error {
+	return (&cluster{cl: cl}).lags(ctx, described, deep)
+}
+
 // lags adds the lag of groups.
 func (c *cluster) lags(ctx context.Context, pages []Description, deep Depth) error {
 	all := map[Partition]bool{}
@@ -302,8 +307,11 @@ func (c *cluster) lags(ctx context.Context, pages []Description, deep Depth) err
 			}
 		}
 	}
-	times := c.times(ctx, unread)
+	times, complete := c.times(ctx, unread, records.ReadOptions{})
 	for i := range pages {
+		if complete && deep >= WithTimes {
+			pages[i].discountMarkers(times)
+		}
 		pages[i].sum(times, deep, c.cl.Now())
 	}
 	return nil
@@ -333,6 +341,18 @@ func (o *Offset) place(start, end int64, known, exists bool) {
 
 // next returns the offset of the oldest unread record.
 func (o *Offset) next() int64 { return max(o.Committed, o.Start) }
+
+// discountMarkers sets the lag to 0 where no record is left. A consumer commits the offset after its last record, so the marker that
+// ends a transaction would count as lag forever.
+func (p *Description) discountMarkers(times func(Partition, int64) (int64, bool)) {
+	for i := range p.Offsets {
+		if o := &p.Offsets[i]; o.Lag > 0 {
+			if _, found := times(o.Key(), o.next()); !found {
+				o.Lag = 0
+			}
+		}
+	}
+}
 
 // sum adds up the lag of all partitions. times returns the timestamps of records.
 func (p *Description) sum(times func(Partition, int64) (int64, bool), deep Depth, now time.Time) {

@@ -159,8 +159,8 @@ func (c *cluster) places(ctx context.Context, ask map[Partition]int64) (map[Part
 const TimesWithin = 5 * time.Second
 
 // times reads the first record of each span. It returns a function that returns the timestamp of the first of these
-// records at or after an offset.
-func (c *cluster) times(ctx context.Context, spans []records.Span) func(p Partition, offset int64) (ms int64, ok bool) {
+// records at or after an offset. complete is false if some spans could not be read in time.
+func (c *cluster) times(ctx context.Context, spans []records.Span, o records.ReadOptions) (first func(p Partition, offset int64) (ms int64, ok bool), complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, TimesWithin)
 	defer cancel()
 	for i := range spans {
@@ -168,7 +168,8 @@ func (c *cluster) times(ctx context.Context, spans []records.Span) func(p Partit
 	}
 	client.Sort(spans, func(x, y records.Span) int { return cmp.Compare(x.Start, y.Start) })
 	found := map[Partition][]place{}
-	_ = records.Read(ctx, c.cl, slices.Compact(spans), records.ReadOptions{PartitionBytes: 32 << 10, Control: true}, func(r *kgo.Record) error {
+	o.PartitionBytes = 32 << 10
+	err := records.Read(ctx, c.cl, slices.Compact(spans), o, func(r *kgo.Record) error {
 		p := Partition{r.Topic, r.Partition}
 		found[p] = append(found[p], place{r.Offset, r.Timestamp.UnixMilli()})
 		return nil
@@ -179,5 +180,5 @@ func (c *cluster) times(ctx context.Context, spans []records.Span) func(p Partit
 			return 0, false
 		}
 		return found[p][i].timestamp, true
-	}
+	}, err == nil
 }

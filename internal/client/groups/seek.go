@@ -366,7 +366,7 @@ func (c *cluster) wanted(ctx context.Context, g Target, keys []Partition, commit
 			current = append(current, records.Span{Topic: p.Topic, Partition: p.Index, Start: max(from, starts[p].offset), End: ends[p].offset})
 		}
 	}
-	times := c.times(ctx, current)
+	times, _ := c.times(ctx, current, records.ReadOptions{Control: true})
 	for _, p := range keys {
 		from, has := committed[p]
 		switch {

@@ -119,10 +119,21 @@ func (d *Decoder) resolve(ctx context.Context, header schema.Header) (schema.Sch
 }
 
 // LooksEncoded reports whether a record's value probably has a schema id.
-func LooksEncoded(r *kgo.Record) bool {
+func LooksEncoded(r *kgo.Record) bool { return looksEncoded(r, schema.Value, r.Value) }
+
+// KeyLooksEncoded is LooksEncoded for the key.
+func KeyLooksEncoded(r *kgo.Record) bool { return looksEncoded(r, schema.Key, r.Key) }
+
+func looksEncoded(r *kgo.Record, part schema.Part, data []byte) bool {
 	const maxLikelyID = 1 << 24
-	header, _, err := schema.ParseHeader(r.Value)
-	return idHeader(r, schema.Value) != nil || err == nil && header.ID > 0 && header.ID < maxLikelyID
+	if idHeader(r, part) != nil {
+		return true
+	}
+	if len(data) == 0 || data[0] != schema.MagicID { // a search asks this of every record, and an error would cost more than the match
+		return false
+	}
+	header, _, err := schema.ParseHeader(data)
+	return err == nil && header.ID > 0 && header.ID < maxLikelyID
 }
 
 func idHeaderName(part schema.Part) string {

@@ -1,4 +1,4 @@
-package recordcmd
+package records
 
 import (
 	"testing"

@@ -1,4 +1,4 @@
-package topic
+package topics
 
 import (
 	"context"
@@ -7,14 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 )
 
-// settle waits up to three seconds until a broker knows about new and deleted topics, so that the next command sees them.
+// Settle waits up to three seconds until a broker knows about new and deleted topics, so that the next command sees them.
 // Kafka's brokers learn about a change shortly after the request returns. wanted is the number of partitions that need a
 // leader, or 0 for a deleted topic.
-func settle(ctx context.Context, cl *client.Client, wanted map[string]int) {
+func Settle(ctx context.Context, cl *client.Client, wanted map[string]int) {
 	if len(wanted) == 0 {
 		return
 	}
@@ -29,6 +28,27 @@ func settle(ctx context.Context, cl *client.Client, wanted map[string]int) {
 	}
 }
 
+// SettledEverywhere reports whether every broker knows about the change that Settle waits for. One that is down or busy does not.
+func SettledEverywhere(ctx context.Context, cl *client.Client, wanted map[string]int) bool {
+	req := metadataOf(wanted)
+	for _, b := range cl.DiscoveredBrokers() {
+		resp, err := b.RetriableRequest(ctx, req)
+		if err != nil || !settled(resp.(*kmsg.MetadataResponse), wanted) {
+			return false
+		}
+	}
+	return true
+}
+
+// PartitionCounts returns the number of partitions of each new topic, for Settle.
+func PartitionCounts(created []Summary) map[string]int {
+	wanted := map[string]int{}
+	for _, t := range created {
+		wanted[t.Name] = max(t.Partitions, 1)
+	}
+	return wanted
+}
+
 // metadataOf returns the request for the metadata of the topics.
 func metadataOf(wanted map[string]int) *kmsg.MetadataRequest {
 	req := kmsg.NewPtrMetadataRequest()
@@ -38,26 +58,6 @@ func metadataOf(wanted map[string]int) *kmsg.MetadataRequest {
 		req.Topics = append(req.Topics, t)
 	}
 	return req
-}
-
-// everywhere waits until every broker knows about the change, at most for --timeout.
-func everywhere(ctx context.Context, a *app.App, cl *client.Client, wanted map[string]int) error {
-	if len(wanted) == 0 {
-		return nil
-	}
-	req := metadataOf(wanted)
-	return a.Wait(ctx, "the change has not reached every broker", func(ctx context.Context) (bool, error) {
-		for _, b := range cl.DiscoveredBrokers() {
-			resp, err := b.RetriableRequest(ctx, req)
-			if err != nil {
-				return false, nil // the broker is down or busy; try again
-			}
-			if !settled(resp.(*kmsg.MetadataResponse), wanted) {
-				return false, nil
-			}
-		}
-		return true, nil
-	})
 }
 
 // settled reports whether metadata shows the change.

@@ -1,0 +1,270 @@
+package shares
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/client/settings"
+)
+
+// RedriveOptions configure Redrive.
+type RedriveOptions struct {
+	// From is the dead letter topic; "" means the one in the group's configuration.
+	From string
+	// To is the topic for all records; "" means the one that each came from.
+	To string
+	// All also takes the dead letters that earlier runs have taken.
+	All bool
+	// DryRun only counts the dead letters.
+	DryRun bool
+	// Note receives messages. It may be nil.
+	Note func(format string, args ...any)
+}
+
+// Redriven is the result of Redrive.
+type Redriven struct {
+	From    string `json:"from"`    // the dead letter topic
+	Found   int64  `json:"found"`   // dead letters
+	Written int64  `json:"written"` // records
+	Gone    int64  `json:"gone"`    // records that no longer exist
+}
+
+// Redrive writes the records of a share group's dead letters again, and commits its position as group klamm-redrive-NAME. Unless it is a
+// dry run, cl needs records.WriterOptions and records.FixedPartitioner.
+func Redrive(ctx context.Context, cl *client.Client, group string, o RedriveOptions) (Redriven, error) {
+	d := &redrive{cl: cl, group: group, o: o, Redriven: Redriven{From: o.From}}
+	err := d.run(ctx)
+	return d.Redriven, err
+}
+
+// redrive is one run of Redrive.
+type redrive struct {
+	Redriven
+	cl    *client.Client
+	group string
+	o     RedriveOptions
+
+	letters []letter
+	next    kadm.Offsets     // of the dead letter topic
+	sizes   map[string]int32 // the number of partitions of topics
+}
+
+// letter is a dead letter: a record, or where it was.
+type letter struct {
+	topic     string
+	partition int32
+	offset    int64
+	record    *kgo.Record // nil if it has to be read
+}
+
+const (
+	// letterHeader begins the names of the headers of dead letters (KIP-1191).
+	letterHeader = "__dlq.errors."
+	// atOnce is how many dead letters are written before the position is committed.
+	atOnce = 1000
+)
+
+func (d *redrive) run(ctx context.Context) error {
+	if d.From == "" {
+		of := settings.Describe(ctx, d.cl, settings.Query{Kind: kmsg.ConfigResourceTypeGroupConfig, Names: []string{d.group}})[d.group]
+		if f := of.Failure("could not read the configuration of share group %s", d.group); f != nil {
+			return f
+		}
+		if d.From = of.Value("errors.deadletterqueue.topic.name"); d.From == "" {
+			return &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("share group %s has no dead letter topic", d.group), Try: "--from TOPIC, if it had one before"}
+		}
+	}
+	spans, err := records.Resolve(ctx, d.cl, []string{d.From}, nil, records.Whole(), true)
+	if err != nil {
+		return err
+	}
+	position := "klamm-redrive-" + d.group
+	if !d.o.All {
+		done, err := d.cl.Admin.FetchOffsets(ctx, position)
+		if err != nil {
+			return failure.Wrap(err, "could not read where the last run has ended")
+		}
+		for i := range spans {
+			if o, ok := done.Lookup(d.From, spans[i].Partition); ok && o.At > spans[i].Start {
+				spans[i].Start = min(o.At, spans[i].End)
+			}
+		}
+	}
+	d.next, d.sizes = kadm.Offsets{}, map[string]int32{}
+	mine := func(r *kgo.Record) bool { return header(r, "group") == d.group }
+	err = records.Read(ctx, d.cl, spans, records.ReadOptions{Committed: true, Filter: mine, Note: d.o.Note}, func(r *kgo.Record) error {
+		if d.Found++; d.o.DryRun {
+			return nil
+		}
+		l, err := parseLetter(r)
+		if err != nil {
+			return failure.Input(err, "offset %d of partition %d of topic %s is not a dead letter", r.Offset, r.Partition, r.Topic)
+		}
+		d.letters = append(d.letters, l)
+		d.next.Add(kadm.Offset{Topic: d.From, Partition: r.Partition, At: r.Offset + 1, LeaderEpoch: -1})
+		if len(d.letters) < atOnce {
+			return nil
+		}
+		return d.deliver(ctx, position)
+	})
+	if err == nil && !d.o.DryRun {
+		for _, s := range spans { // also past the letters of other groups
+			d.next.Add(kadm.Offset{Topic: d.From, Partition: s.Partition, At: s.End, LeaderEpoch: -1})
+		}
+		err = d.deliver(ctx, position)
+	}
+	if err != nil {
+		f := failure.Wrap(err, "stopped after %s", humanize.Count(d.Written, "record"))
+		f.Why = cmp.Or(f.Why, failure.From(err).What)
+		return f
+	}
+	return nil
+}
+
+// header returns what a dead letter says about its record.
+func header(r *kgo.Record, name string) string {
+	for _, h := range r.Headers {
+		if h.Key == letterHeader+name {
+			return string(h.Value)
+		}
+	}
+	return ""
+}
+
+func parseLetter(r *kgo.Record) (l letter, err error) {
+	l.topic = header(r, "topic")
+	partition, err := strconv.ParseInt(header(r, "partition"), 10, 32)
+	if err == nil {
+		l.offset, err = strconv.ParseInt(header(r, "offset"), 10, 64)
+	}
+	if l.partition = int32(partition); err == nil && l.topic == "" {
+		err = fmt.Errorf("header %stopic is missing", letterHeader)
+	}
+	if r.Key != nil || r.Value != nil {
+		l.record = r
+	}
+	return l, err
+}
+
+// deliver writes the records of the letters, and then commits the position.
+func (d *redrive) deliver(ctx context.Context, position string) error {
+	if err := d.fetch(ctx); err != nil {
+		return err
+	}
+	w := records.NewWriter(ctx, d.cl, nil, d.o.Note)
+	defer w.Close()
+	for _, l := range d.letters {
+		if l.record == nil {
+			d.Gone++
+			continue
+		}
+		out := &kgo.Record{Topic: cmp.Or(d.o.To, l.topic), Partition: l.partition, Key: l.record.Key, Value: l.record.Value}
+		for _, h := range l.record.Headers {
+			if !strings.HasPrefix(h.Key, letterHeader) {
+				out.Headers = append(out.Headers, h)
+			}
+		}
+		size, err := d.size(ctx, out.Topic)
+		if err != nil {
+			return err
+		}
+		if out.Partition >= size {
+			out.Partition = -1 // by key
+		}
+		w.Write(out, nil)
+	}
+	w.Flush()
+	n, _ := w.Written()
+	d.Written += n
+	if f := w.Failure(cmp.Or(d.o.To, "the topics that they came from")); f != nil {
+		return f
+	}
+	d.letters = d.letters[:0]
+	if _, err := d.cl.Admin.CommitOffsets(ctx, position, d.next); err != nil {
+		return failure.Wrap(err, "could not commit the position")
+	}
+	return nil
+}
+
+// size returns the number of partitions of a topic.
+func (d *redrive) size(ctx context.Context, topic string) (int32, error) {
+	if n, ok := d.sizes[topic]; ok {
+		return n, nil
+	}
+	m, err := d.cl.Admin.Metadata(ctx, topic)
+	if err != nil {
+		return 0, failure.Wrap(err, "could not look up topic %s", topic)
+	}
+	if len(m.Topics[topic].Partitions) == 0 {
+		return 0, client.MissingTopic(ctx, d.cl, topic)
+	}
+	d.sizes[topic] = int32(len(m.Topics[topic].Partitions))
+	return d.sizes[topic], nil
+}
+
+// fetch reads the records that the letters only refer to. A record that was deleted stays nil.
+func (d *redrive) fetch(ctx context.Context) error {
+	var topics []string
+	for _, l := range d.letters {
+		if l.record == nil && !slices.Contains(topics, l.topic) {
+			topics = append(topics, l.topic)
+		}
+	}
+	if len(topics) == 0 {
+		return nil
+	}
+	logs, err := records.Resolve(ctx, d.cl, topics, nil, records.Whole(), true)
+	if err != nil {
+		return err
+	}
+	type place struct {
+		topic     string
+		partition int32
+		offset    int64
+	}
+	wanted := map[place][]*letter{}
+	var spans []records.Span
+	for i := range d.letters {
+		l := &d.letters[i]
+		if l.record != nil {
+			continue
+		}
+		at := place{l.topic, l.partition, l.offset}
+		wanted[at] = append(wanted[at], l)
+		for _, log := range logs {
+			if log.Topic == l.topic && log.Partition == l.partition && l.offset >= log.First && l.offset < log.End && len(wanted[at]) == 1 {
+				log.Start, log.End = l.offset, l.offset+1
+				spans = append(spans, log)
+			}
+		}
+	}
+	client.Sort(spans, func(x, y records.Span) int {
+		return cmp.Or(strings.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition), cmp.Compare(x.Start, y.Start))
+	})
+	merged := spans[:0]
+	for _, s := range spans {
+		if n := len(merged); n > 0 && merged[n-1].Topic == s.Topic && merged[n-1].Partition == s.Partition && merged[n-1].End == s.Start {
+			merged[n-1].End = s.End
+			continue
+		}
+		merged = append(merged, s)
+	}
+	return records.Read(ctx, d.cl, merged, records.ReadOptions{PartitionBytes: 64 << 10}, func(r *kgo.Record) error {
+		for _, l := range wanted[place{r.Topic, r.Partition, r.Offset}] {
+			l.record = r
+		}
+		return nil
+	})
+}

@@ -1,0 +1,74 @@
+package topics
+
+import (
+	"context"
+	"encoding/binary"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+)
+
+// deletionTag in DeleteTopics asks until when the topics can be restored, or deletes them for good if it is "now". Each result
+// has the time in ms since 1970, or 0.
+const deletionTag = 0x6b73
+
+// Doomed says what Delete deletes.
+type Doomed struct {
+	Names []string
+	// IDs are those of topics that were deleted before, and can still be restored.
+	IDs [][16]byte
+	// Now frees the space at once, so that the topics cannot be restored.
+	Now bool
+}
+
+// Deletion is what became of a topic.
+type Deletion struct {
+	Name    string
+	Until   int64 // it can be restored, in ms since 1970; 0 if it cannot
+	Failure *failure.Error
+}
+
+// Delete deletes topics. The results are in the order of the names, and then of the ids.
+func Delete(ctx context.Context, cl *client.Client, d Doomed) ([]Deletion, error) {
+	req := kmsg.NewPtrDeleteTopicsRequest()
+	req.TimeoutMillis = int32(min(cl.Timeout.Milliseconds(), 15_000))
+	req.TopicNames = d.Names
+	how := []byte{}
+	if d.Now {
+		how = []byte("now")
+	}
+	req.UnknownTags.Set(deletionTag, how)
+	for _, name := range d.Names {
+		req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &name})
+	}
+	for _, id := range d.IDs {
+		req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{TopicID: id})
+	}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return nil, failure.Wrap(err, "could not delete the topics")
+	}
+	position := func(t kmsg.DeleteTopicsResponseTopic) int {
+		if i := slices.Index(d.IDs, t.TopicID); i >= 0 {
+			return len(d.Names) + i
+		}
+		return slices.Index(d.Names, client.Deref(t.Topic))
+	}
+	client.Sort(resp.Topics, func(x, y kmsg.DeleteTopicsResponseTopic) int { return position(x) - position(y) })
+	return client.Map(resp.Topics, func(t kmsg.DeleteTopicsResponseTopic) Deletion {
+		r := Deletion{Name: client.Deref(t.Topic)}
+		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
+			r.Failure = failure.Refusal(err, client.Deref(t.ErrorMessage), "could not delete topic %s", r.Name)
+		}
+		t.UnknownTags.Each(func(tag uint32, value []byte) {
+			if tag == deletionTag && len(value) == 8 {
+				r.Until = int64(binary.BigEndian.Uint64(value))
+			}
+		})
+		return r
+	}), nil
+}
