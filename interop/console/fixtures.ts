@@ -1,5 +1,7 @@
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { test as base, expect, type Locator, type Page } from '@playwright/test';
 import { Klamm } from './klamm';
@@ -67,4 +69,15 @@ export async function logIn(page: Page, user: string, password: string): Promise
   await page.getByLabel('User', { exact: true }).fill(user);
   await page.getByLabel('Password').fill(password);
   await page.getByRole('button', { name: 'Log in' }).click();
+}
+
+/** Returns the first of some free ports in a row. They are below those that the system hands out, so they stay free while a server restarts. */
+export async function freePort(count = 1): Promise<number> {
+  const isFree = async (port: number): Promise<boolean> => {
+    const server = createServer().listen(port, 'localhost');
+    return once(server, 'listening').then(() => once(server.close(), 'close').then(() => true), () => false);
+  };
+  for (let first = 14_000 + (process.pid % 100) * 10; ; first += 10) {
+    if ((await Promise.all(Array.from({ length: count }, (_, i) => isFree(first + i)))).every(Boolean)) return first;
+  }
 }

@@ -44,6 +44,10 @@ func routes() []route {
 		sqlRoutes(),
 		nodeRoutes(),
 		securityRoutes(),
+		overviewRoutes(),
+		topicRoutes(),
+		recordRoutes(),
+		groupRoutes(),
 	)
 }
 

@@ -1,0 +1,80 @@
+package console
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client/records"
+)
+
+// attachment is a streamer of a file that the browser saves and never shows.
+type attachment struct {
+	name  string
+	write func(ctx context.Context, w io.Writer) error
+}
+
+func (a attachment) serve(ctx context.Context, out *output) {
+	out.w.Header().Set("Content-Type", "application/octet-stream")
+	out.w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": a.name}))
+	_, _ = out.Write(nil) // so that the browser shows the download while a search has found nothing
+	w := bufio.NewWriterSize(out, 64<<10)
+	if a.write(ctx, w) != nil || w.Flush() != nil {
+		panic(http.ErrAbortHandler) // the only way to tell the browser that the file is incomplete
+	}
+}
+
+// exportRecords sends the records of a search as JSON Lines, which klamm topic import reads. With the parameter decode, it converts
+// those with a schema.
+func exportRecords(q *request) (any, error) {
+	limit, err := q.number("limit", 0)
+	if err != nil {
+		return nil, err
+	}
+	s, err := q.newSearch()
+	if err != nil {
+		return nil, err
+	}
+	form, err := records.NewForm(records.FormOptions{Layout: "json"})
+	if err != nil {
+		return nil, err
+	}
+	decode, flat := q.query.Has("decode"), q.query.Has("flat")
+	return attachment{s.topic + ".jsonl", func(ctx context.Context, w io.Writer) error {
+		var line []byte
+		return records.Read(ctx, q.client, s.spans, records.ReadOptions{Filter: s.filter(), Limit: limit}, func(r *kgo.Record) error {
+			decoded := records.Decoded{Record: *r}
+			if decode {
+				decoded, _ = s.decoder.decode(r) // what is not decoded keeps its bytes
+			}
+			if flat { // the page makes CSV of it, and would round the numbers of nested JSON
+				decoded.KeyIsJSON, decoded.ValueIsJSON = false, false
+			}
+			line = form.AppendDecoded(line[:0], &decoded)
+			_, err := w.Write(line)
+			return cmp.Or(err, s.decoder.err())
+		})
+	}}, nil
+}
+
+// downloadRecord sends the bytes of a value, or with the parameter key those of a key.
+func downloadRecord(q *request) (any, error) {
+	r, err := q.readRecord()
+	if err != nil {
+		return nil, err
+	}
+	part, data := "value", r.Value
+	if q.query.Has("key") {
+		part, data = "key", r.Key
+	}
+	return attachment{fmt.Sprintf("%s-%d-%d.%s", r.Topic, r.Partition, r.Offset, part), func(_ context.Context, w io.Writer) error {
+		_, err := w.Write(data)
+		return err
+	}}, nil
+}

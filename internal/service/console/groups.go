@@ -1,0 +1,159 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/explain"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/groups"
+	"github.com/klamm/klamm/internal/client/shares"
+)
+
+func groupRoutes() []route {
+	return []route{
+		{"GET /groups", reads, listGroups},
+		{"GET /group", reads, describeGroup},
+		{"GET /group/explain", reads, explainGroup},
+		{"GET /group/history", reads, listRebalances},
+		{"GET /group/seek", reads, previewSeek},
+		{"GET /group/redrive", reads, previewRedrive},
+		{"POST /group/seek", changes, applySeek},
+		{"POST /group/redrive", changes, applyRedrive},
+		{"POST /group/delete", changes, deleteGroup},
+	}
+}
+
+// describeGroups describes groups of all types in the order of their names. It leaves out those that are gone or forbidden.
+func describeGroups(q *request, rows []groups.Summary, depth groups.Depth) (described []groups.Description) {
+	var shared, others []string
+	for _, row := range rows {
+		if row.Type == shares.Type {
+			shared = append(shared, row.Group)
+		} else {
+			others = append(others, row.Group)
+		}
+	}
+	if len(others) > 0 {
+		described, _ = groups.Describe(q.ctx, q.client, others, depth)
+	}
+	if len(shared) > 0 {
+		found, _ := shares.Describe(q.ctx, q.client, shared)
+		described = append(described, shares.AsGroups(q.ctx, q.client, found, depth)...)
+	}
+	client.Sort(described, func(x, y groups.Description) int { return strings.Compare(x.Group, y.Group) })
+	return described
+}
+
+// addLags adds members and lag to the rows of a list.
+func addLags(q *request, rows []groups.Summary, depth groups.Depth) {
+	byName := map[string]groups.Description{}
+	for _, g := range describeGroups(q, rows, depth) {
+		byName[g.Group] = g
+	}
+	for i := range rows {
+		if g, ok := byName[rows[i].Group]; ok {
+			rows[i].Members, rows[i].Lag, rows[i].LagSeconds = new(len(g.Members)), &g.Lag, g.LagSeconds
+		}
+	}
+}
+
+func byLag(x, y groups.Summary) int { return cmp.Compare(client.Deref(x.Lag), client.Deref(y.Lag)) }
+
+func listGroups(q *request) (any, error) {
+	rows, _, err := groups.List(q.ctx, q.client)
+	if err != nil {
+		return nil, failure.Wrap(err, "could not list the groups")
+	}
+	kind := q.query.Get("type")
+	rows = slices.DeleteFunc(rows, func(g groups.Summary) bool {
+		return !q.matches(g.Group) || kind != "" && kind != cmp.Or(g.Type, "classic")
+	})
+	compare := func(x, y groups.Summary) int { return strings.Compare(x.Group, y.Group) }
+	column, descending := strings.CutPrefix(q.query.Get("sort"), "-")
+	if column == "lag" {
+		addLags(q, rows, groups.WithOffsets)
+		compare = byLag
+	}
+	client.Sort(rows, func(x, y groups.Summary) int { return directed(compare(x, y), descending) })
+	page, err := paginate(q, rows)
+	if !q.query.Has("brief") {
+		addLags(q, page, groups.WithTimes)
+	}
+	return list{page, len(rows)}, err
+}
+
+// findShareGroup returns nil if there is no share group with that name.
+func findShareGroup(q *request, name string) *shares.Description {
+	if found, _ := shares.Describe(q.ctx, q.client, []string{name}); len(found) > 0 {
+		return &found[0]
+	}
+	return nil
+}
+
+func describeGroup(q *request) (any, error) {
+	name := q.query.Get("name")
+	found, fails := groups.Describe(q.ctx, q.client, []string{name}, groups.WithTimes)
+	if len(found) > 0 {
+		return found[0], nil
+	}
+	if shared := findShareGroup(q, name); shared != nil {
+		return shares.AsGroups(q.ctx, q.client, []shares.Description{*shared}, groups.WithTimes)[0], nil
+	}
+	return nil, firstFailure(fails)
+}
+
+func explainGroup(q *request) (any, error) {
+	return explain.Group(q.ctx, q.client, q.query.Get("name"))
+}
+
+func listRebalances(q *request) (any, error) {
+	return groups.History(q.ctx, q.client, q.query.Get("name"))
+}
+
+func deleteGroup(q *request) (any, error) {
+	var body struct{ Name string }
+	if err := q.decode(&body); err != nil {
+		return nil, err
+	}
+	if found, _ := groups.Describe(q.ctx, q.client, []string{body.Name}, groups.WithMembers); len(found) > 0 && len(found[0].Members) > 0 {
+		return nil, found[0].Busy("deleted")
+	}
+	if shared := findShareGroup(q, body.Name); shared != nil && len(shared.Members) > 0 {
+		return nil, shared.Busy("deleted")
+	}
+	if f := groups.Delete(q.ctx, q.client, "group", []string{body.Name})[0]; f != nil {
+		return nil, f
+	}
+	return nil, nil
+}
+
+func previewRedrive(q *request) (any, error) {
+	return shares.Redrive(q.ctx, q.client, q.query.Get("name"), shares.RedriveOptions{All: q.query.Has("all"), DryRun: true})
+}
+
+func applyRedrive(q *request) (any, error) {
+	var body struct {
+		Name, To string
+		All      bool
+	}
+	if err := q.decode(&body); err != nil {
+		return nil, err
+	}
+	// Many dead letters take longer than a request may.
+	return events(func(ctx context.Context, send sender) error {
+		cl, err := q.connectWriter(ctx)
+		if err != nil {
+			return err
+		}
+		defer cl.Close()
+		done, err := shares.Redrive(ctx, cl, body.Name, shares.RedriveOptions{To: body.To, All: body.All})
+		if err != nil {
+			return err
+		}
+		return send("done", done)
+	}), nil
+}

@@ -1,0 +1,126 @@
+package console
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/records"
+)
+
+// search selects records of one topic, by the parameters topic, partition, range, text, mode and cursor.
+type search struct {
+	topic      string
+	partitions []int32
+	rng        records.Range
+	matcher    *records.Matcher // nil selects all
+	decoder    *recordDecoder
+	spans      []records.Span
+}
+
+// newSearch checks the parameters, and finds the offsets to read.
+func (q *request) newSearch() (s *search, err error) {
+	s = &search{topic: q.query.Get("topic"), decoder: q.newRecordDecoder()}
+	if text := strings.TrimSpace(q.query.Get("partition")); text != "" {
+		index, err := strconv.ParseInt(text, 10, 32)
+		if err != nil {
+			return nil, failure.Invalid("partition: %q is not a number", text)
+		}
+		s.partitions = []int32{int32(index)}
+	}
+	if s.rng, err = records.ParseRange(strings.TrimSpace(q.query.Get("range")), q.client.Now()); err != nil {
+		return nil, &failure.Error{
+			Code: failure.CodeUsage, What: "the range " + q.query.Get("range") + " is invalid", Why: err.Error(),
+			Try: "offsets such as 1000:2000, or times such as @-1h or @2026-01-31T15:04:now",
+		}
+	}
+	if s.rng.Unset {
+		s.rng = records.Whole()
+	} else if s.rng.To == nil {
+		s.rng.To = records.Whole().To
+	}
+	if s.matcher, err = compile(q.query.Get("mode"), q.query.Get("text")); err != nil {
+		return nil, err
+	}
+	if s.spans, err = records.Resolve(q.ctx, q.client, []string{s.topic}, s.partitions, s.rng, false); err != nil {
+		return nil, err
+	}
+	if cursor := q.query.Get("cursor"); cursor != "" {
+		s.spans, err = resume(s.spans, cursor)
+	}
+	return s, err
+}
+
+// compile returns nil if there is no text. Plain text matches in any case.
+func compile(mode, text string) (*records.Matcher, error) {
+	switch {
+	case text == "":
+		return nil, nil
+	case mode == "cel":
+		return records.Pattern{CEL: text}.Compile()
+	case mode == "regex":
+		return records.Pattern{Text: text, Regex: true}.Compile()
+	case mode == "":
+		return records.Pattern{Text: text, IgnoreCase: true}.Compile()
+	}
+	return nil, failure.Invalid("mode: %q is not regex or cel", mode)
+}
+
+// filter returns the Filter of records.ReadOptions. It sees what the user sees: the decoded record.
+func (s *search) filter() func(*kgo.Record) bool {
+	if s.matcher == nil {
+		return nil
+	}
+	return func(r *kgo.Record) bool {
+		if !s.decoder.applies(r) {
+			return s.matcher.Match(r)
+		}
+		decoded, _ := s.decoder.decode(r)
+		return s.matcher.Match(&decoded.Record)
+	}
+}
+
+// notes returns what may make the result incomplete. Call it after the last record.
+func (s *search) notes() (notes []string) {
+	if s.matcher != nil {
+		if n, first := s.matcher.Failures(); n > 0 {
+			notes = append(notes, fmt.Sprintf("the expression failed for %d of the records: %s", n, first))
+		}
+	}
+	if err := s.decoder.err(); err != nil {
+		notes = append(notes, "records were not decoded: "+err.Error())
+	}
+	return notes
+}
+
+// cursorOf returns the text from which resume continues with some spans.
+func cursorOf(spans []records.Span) string {
+	parts := make([]string, len(spans))
+	for i, s := range spans {
+		parts[i] = fmt.Sprintf("%d_%d_%d", s.Partition, s.Start, s.End)
+	}
+	return strings.Join(parts, ".")
+}
+
+// resume returns the spans of a cursor, limited to the logs that the current spans describe.
+func resume(current []records.Span, cursor string) (spans []records.Span, err error) {
+	rest := map[int32]records.Span{}
+	for part := range strings.SplitSeq(cursor, ".") {
+		var s records.Span
+		if _, err := fmt.Sscanf(part, "%d_%d_%d", &s.Partition, &s.Start, &s.End); err != nil || s.End < 0 {
+			return nil, failure.Invalid("the cursor is invalid; search again")
+		}
+		rest[s.Partition] = s
+	}
+	for _, s := range current {
+		if wanted, ok := rest[s.Partition]; ok {
+			s.Start = max(wanted.Start, s.First)
+			s.End = max(min(wanted.End, s.Next), s.Start)
+			spans = append(spans, s)
+		}
+	}
+	return spans, nil
+}

@@ -1,0 +1,179 @@
+package console
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/groups"
+	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/topics"
+)
+
+func topicRoutes() []route {
+	return []route{
+		{"GET /topics", reads, listTopics},
+		{"GET /topic", reads, describeTopic},
+		{"GET /topic/groups", reads, listReaders},
+		{"GET /topic/config", reads, describeTopicConfig},
+		{"POST /topics/create", changes, createTopic},
+		{"POST /topic/config", changes, alterTopicConfig},
+		{"POST /topic/delete", changes, deleteTopic},
+	}
+}
+
+// listTopics asks for sizes only of the topics on the page, unless it has to sort by them.
+func listTopics(q *request) (any, error) {
+	all, err := q.client.Admin.ListTopicsWithInternal(q.ctx)
+	if err != nil {
+		return nil, failure.Wrap(err, "could not list the topics")
+	}
+	showsInternal := q.query.Has("internal") || strings.HasPrefix(q.query.Get("filter"), "_")
+	names := slices.DeleteFunc(all.Names(), func(name string) bool {
+		return all[name].Err != nil || !q.matches(name) || !showsInternal && isHidden(all[name])
+	})
+	summarize := func(names []string) []topics.Summary {
+		details := client.Map(names, func(name string) kadm.TopicDetail { return all[name] })
+		rows := topics.Summarize(details)
+		if !q.query.Has("brief") {
+			topics.AddDetails(q.ctx, q.client, details, rows, false)
+		}
+		return rows
+	}
+	var weight func(topics.Summary) int64
+	column, descending := strings.CutPrefix(q.query.Get("sort"), "-")
+	switch column {
+	case "partitions":
+		weight = func(t topics.Summary) int64 { return int64(t.Partitions) }
+	case "records":
+		weight = func(t topics.Summary) int64 { return client.Deref(t.Records) }
+	case "bytes":
+		weight = func(t topics.Summary) int64 { return client.Deref(t.Bytes) }
+	default:
+		if descending {
+			slices.Reverse(names)
+		}
+		page, err := paginate(q, names)
+		return list{summarize(page), len(names)}, err
+	}
+	rows := summarize(names)
+	client.Sort(rows, func(x, y topics.Summary) int { return directed(cmp.Compare(weight(x), weight(y)), descending) })
+	page, err := paginate(q, rows)
+	return list{page, len(rows)}, err
+}
+
+// isHidden reports whether a topic is internal or belongs to a service. Such topics are listed only on request.
+func isHidden(t kadm.TopicDetail) bool { return t.IsInternal || strings.HasPrefix(t.Topic, "_") }
+
+// directed returns the result of a comparison for the direction of a column.
+func directed(order int, descending bool) int {
+	if descending {
+		return -order
+	}
+	return order
+}
+
+func describeTopic(q *request) (any, error) {
+	t, err := topics.FindOne(q.ctx, q.client, q.query.Get("name"))
+	if err != nil {
+		return nil, err
+	}
+	return topics.Describe(q.ctx, q.client, []kadm.TopicDetail{t}, q.client.Now(), 0, false)[0], nil
+}
+
+// listReaders returns the groups of all types that have offsets in a topic, with only those offsets.
+func listReaders(q *request) (any, error) {
+	topic := q.query.Get("name")
+	rows, _, err := groups.List(q.ctx, q.client)
+	if err != nil {
+		return nil, failure.Wrap(err, "could not list the groups")
+	}
+	inTopic := func(o groups.Offset) bool { return o.Topic == topic }
+	var reading []groups.Summary
+	for _, g := range describeGroups(q, rows, groups.WithOffsets) {
+		if slices.ContainsFunc(g.Offsets, inTopic) {
+			reading = append(reading, groups.Summary{Group: g.Group, Type: g.Type})
+		}
+	}
+	type reader struct {
+		Group string `json:"group"`
+		Type  string `json:"type"`
+		State string `json:"state"`
+		groups.TopicLag
+	}
+	readers := []reader{}
+	for _, g := range describeGroups(q, reading, groups.WithTimes) {
+		for _, lag := range groups.LagOf(g).Topics {
+			if lag.Topic == topic {
+				readers = append(readers, reader{g.Group, g.Type, g.State, lag})
+			}
+		}
+	}
+	return readers, nil
+}
+
+func describeTopicConfig(q *request) (any, error) {
+	name := q.query.Get("name")
+	config := settings.Describe(q.ctx, q.client, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{name}, Documentation: true})[name]
+	if f := config.Failure("could not read the configuration of topic %s", name); f != nil {
+		return nil, f
+	}
+	return config.Rows, nil
+}
+
+// alterTopicConfig sets a key, or resets it if the value is null.
+func alterTopicConfig(q *request) (any, error) {
+	var body struct {
+		Name, Key string
+		Value     *string
+	}
+	if err := q.decode(&body); err != nil {
+		return nil, err
+	}
+	change := settings.Change{Key: body.Key, Op: kmsg.IncrementalAlterConfigOpSet, Value: body.Value}
+	if body.Value == nil {
+		change.Op = kmsg.IncrementalAlterConfigOpDelete
+	}
+	outcome := settings.Alter(q.ctx, q.client, kmsg.ConfigResourceTypeTopic, []string{body.Name}, []settings.Change{change}, false)[0]
+	if f := outcome.Failure("could not change topic %s", body.Name); f != nil {
+		return nil, f
+	}
+	return nil, nil
+}
+
+func createTopic(q *request) (any, error) {
+	body := struct {
+		Name       string
+		Partitions int32
+		Replicas   int16
+		Configs    map[string]*string
+	}{Partitions: -1, Replicas: -1}
+	if err := q.decode(&body); err != nil {
+		return nil, err
+	}
+	spec := topics.Spec{Partitions: body.Partitions, Replicas: body.Replicas, Configs: body.Configs}
+	_, fails, err := spec.Create(q.ctx, q.client, []string{body.Name}, topics.CreateOptions{})
+	return nil, cmp.Or(err, firstFailure(fails))
+}
+
+// deleteTopic returns until when the topic can be restored, in ms since 1970, or 0.
+func deleteTopic(q *request) (any, error) {
+	var body struct{ Name string }
+	if err := q.decode(&body); err != nil {
+		return nil, err
+	}
+	results, err := topics.Delete(q.ctx, q.client, topics.Doomed{Names: []string{body.Name}})
+	if err != nil || len(results) == 0 {
+		return nil, err
+	}
+	if f := results[0].Failure; f != nil {
+		return nil, f
+	}
+	topics.Settle(q.ctx, q.client, map[string]int{body.Name: 0})
+	return map[string]int64{"until": results[0].Until}, nil
+}

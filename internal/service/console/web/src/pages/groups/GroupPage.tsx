@@ -1,0 +1,92 @@
+import { useState, type ReactNode } from 'react';
+import { post, useGet } from '../../lib/api';
+import { klamm } from '../../lib/command';
+import { duration, plural } from '../../lib/format';
+import { navigate } from '../../lib/router';
+import { sentence } from '../../lib/text';
+import { ActionButton, ActionDialog } from '../../ui/Action';
+import { Page, Tabs } from '../../ui/Page';
+import { Loaded, Remedy } from '../../ui/States';
+import { Status, type Tone } from '../../ui/Text';
+import { GroupState } from './GroupTable';
+import { Members, Offsets, Rebalances } from './GroupTabs';
+import { RedriveDialog } from './Redrive';
+import { SeekDialog, Undo, type Seeked } from './Seek';
+import { commandNoun, type Group } from './group';
+
+interface Cause {
+  kind: string;
+  name: string;
+  state: 'ok' | 'waiting' | 'stuck';
+  why: string;
+  try: string;
+}
+
+const verdicts: Record<Cause['state'], [Tone, string]> = { ok: ['good', 'OK'], waiting: ['warning', 'Waiting'], stuck: ['error', 'Stuck'] };
+const maxCauses = 5;
+
+function Explanation({ name }: { name: string }): ReactNode {
+  const causes = useGet<Cause[] | null>('/group/explain', { name }, { every: 5000 });
+  return (
+    <Loaded query={causes} rows={2}>
+      {(all) => (
+        <section className="notice" aria-label="Explanation">
+          {all?.slice(0, maxCauses).map((cause) => (
+            <div key={cause.kind + cause.name + cause.why} className="section">
+              <p><strong><Status tone={verdicts[cause.state][0]}>{verdicts[cause.state][1]}:</Status></strong> {sentence(cause.why)}</p>
+              <Remedy text={cause.try} />
+            </div>
+          ))}
+          {all && all.length > maxCauses && <Remedy text={klamm('explain group', [name])} />}
+        </section>
+      )}
+    </Loaded>
+  );
+}
+
+function DeleteDialog({ group, onClose }: { group: Group; onClose: () => void }): ReactNode {
+  const run = async (): Promise<string> => {
+    await post('/group/delete', { name: group.group });
+    navigate('/groups');
+    return `Deleted group ${group.group}.`;
+  };
+  return (
+    <ActionDialog title={`Delete group ${group.group}`} submit="Delete group" run={run} onClose={onClose}
+      command={klamm(`${commandNoun(group)} delete`, [group.group], { confirm: group.group })}
+      loss={`The group forgets its position in ${plural(group.offsets.length, 'partition')}. Its consumers start anew when they return.`} />
+  );
+}
+
+function facts(group: Group): ReactNode {
+  const behind = Number(group.lag) > 0 && group.lag_seconds !== null ? ` and ${duration(group.lag_seconds)}` : '';
+  const kind = ['', 'consumer', group.type].includes(group.protocol_type) ? group.type : `${group.type} (${group.protocol_type})`;
+  return <><GroupState state={group.state} /> · {kind} group · {plural(group.members.length, 'member')} · {plural(group.lag, 'record')}{behind} behind</>;
+}
+
+/** A group: why it does or does not move, its offsets and members, and the actions that fix it. */
+export function GroupPage({ name, tab }: { name: string; tab?: string }): ReactNode {
+  const query = useGet<Group>('/group', { name }, { every: 3000 });
+  const [seeked, setSeeked] = useState<Seeked>();
+  const group = query.data;
+  const actions = group && (
+    <>
+      <ActionButton label="Delete" kind="danger">{(close) => <DeleteDialog group={group} onClose={close} />}</ActionButton>
+      {group.type === 'share' && <ActionButton label="Redrive dead letters">{(close) => <RedriveDialog name={name} onClose={close} />}</ActionButton>}
+      <ActionButton label="Move offsets" kind="primary" harmless>{(close) => <SeekDialog group={group} onDone={setSeeked} onClose={close} />}</ActionButton>
+    </>
+  );
+  return (
+    <Page title={name} facts={group && facts(group)} actions={actions}>
+      <Loaded query={query}>
+        {(loaded) => (
+          <>
+            {seeked && <Undo group={loaded} seeked={seeked} onDone={() => setSeeked(undefined)} />}
+            <Explanation name={name} />
+            <Tabs base={['groups', name]} current={tab} tabs={[['partitions', 'Partitions'], ['members', 'Members'], ['rebalances', 'Rebalances']]} />
+            {tab === 'members' ? <Members group={loaded} /> : tab === 'rebalances' ? <Rebalances name={name} /> : <Offsets group={loaded} />}
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}

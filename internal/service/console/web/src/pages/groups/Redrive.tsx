@@ -1,0 +1,45 @@
+import { useState, type ReactNode } from 'react';
+import { apiURL, useGet } from '../../lib/api';
+import { klamm } from '../../lib/command';
+import { readEvents } from '../../lib/events';
+import { plural } from '../../lib/format';
+import { Link, href } from '../../lib/router';
+import { ActionDialog } from '../../ui/Action';
+import { Checkbox, Field } from '../../ui/Field';
+import { Failure, Skeleton } from '../../ui/States';
+import { Text } from '../../ui/Text';
+
+interface Redriven {
+  from: string;
+  found: number;
+  written: number;
+  gone: number;
+}
+
+/** Gives a share group its dead letters again, after it has counted them. */
+export function RedriveDialog({ name, onClose }: { name: string; onClose: () => void }): ReactNode {
+  const [to, setTo] = useState('');
+  const [all, setAll] = useState(false);
+  const { data: letters, error } = useGet<Redriven>('/group/redrive', { name, all });
+  const run = async (): Promise<string> => {
+    let result = '';
+    await readEvents(apiURL('/group/redrive'), { name, to: to.trim(), all }, new AbortController().signal, (_, data) => {
+      const { written, gone } = data as Redriven;
+      result = `Gave the group ${plural(written, 'record')} again.${gone > 0 ? ` ${plural(gone, 'record')} had been deleted.` : ''}`;
+    });
+    return result;
+  };
+  return (
+    <ActionDialog title={`Redrive the dead letters of ${name}`} submit="Redrive" run={run} onClose={onClose} disabled={letters?.found === 0 || (!letters && !error)}
+      command={klamm('share redrive', [name], { to: to.trim(), all })}
+      loss={letters?.found ? `The records are written again, so every group that reads ${to.trim() || 'their topics'} gets them.` : undefined}>
+      {error ? <Failure error={error} /> : !letters ? <Skeleton rows={1} /> : (
+        <p>
+          <Link to={href(['topics', letters.from])}><Text value={letters.from} /></Link> has <strong>{plural(letters.found, all ? 'dead letter' : 'new dead letter')}</strong> of this group.
+        </p>
+      )}
+      <Field label="Write to" placeholder="The topic that each record came from" value={to} onChange={setTo} />
+      <Checkbox label="Also those that were redriven before" checked={all} onChange={setAll} />
+    </ActionDialog>
+  );
+}

@@ -1,0 +1,108 @@
+import { Download, X } from 'lucide-react';
+import { useEffect, useState, type ReactNode } from 'react';
+import { apiURL, post, queryString, useGet, type Int64 } from '../../lib/api';
+import { klamm } from '../../lib/command';
+import { bytes, count, time } from '../../lib/format';
+import { setParams } from '../../lib/router';
+import { indentJSON, sentence } from '../../lib/text';
+import { ActionButton, ActionDialog } from '../../ui/Action';
+import { Command, CopyButton } from '../../ui/Command';
+import { Field } from '../../ui/Field';
+import { Loaded } from '../../ui/States';
+import { Code, Facts, Status, Text } from '../../ui/Text';
+import { noteWritten } from './search';
+import type { Excerpt, RecordPreview } from './topic';
+
+type Address = { topic: string; partition: string; offset: string };
+
+/** A key or a value in one line. */
+export function Brief({ part }: { part: Excerpt | null }): ReactNode {
+  return <>{part?.hex && <><span className="tag">hex</span> </>}<Text value={part?.text} />{part?.cut && '…'}</>;
+}
+
+function Part({ title, part, url }: { title: string; part: Excerpt | null; url: string }): ReactNode {
+  return (
+    <section className="section" aria-label={title}>
+      <div className="row">
+        <h3>{title}</h3>
+        {!part?.text && <Text value={part?.text} />}
+        {part?.decoded && <span className="tag">decoded by schema</span>}
+        {part?.hex && <span className="tag">hex</span>}
+        <span className="grow muted">{part?.text && bytes(part.bytes)}</span>
+        {part?.text && !part.cut && <CopyButton text={part.text} label={`Copy the ${title.toLowerCase()}`} />}
+        {part?.text && <a className="download" href={url} download aria-label={`Download the ${title.toLowerCase()}`} title="Download the bytes"><Download /></a>}
+      </div>
+      {part?.text && <Code text={part.hex ? part.text.replace(/..(?=.)/g, '$& ') : indentJSON(part.text)} />}
+      {part?.cut && <p className="muted">This is only the beginning. The download has all of it.</p>}
+    </section>
+  );
+}
+
+function range(offset: string): string {
+  return `${offset}:+1`;
+}
+
+function ReplayDialog({ at, onClose }: { at: Address; onClose: () => void }): ReactNode {
+  const [to, setTo] = useState(at.topic);
+  const run = async (): Promise<string> => {
+    const copy = await post<{ partition: number; offset: Int64 }>(`/record/replay${queryString(at)}`, { to: to.trim() });
+    noteWritten();
+    return `Wrote offset ${copy.offset} of partition ${copy.partition} of ${to.trim()}.`;
+  };
+  return (
+    <ActionDialog title="Replay this record" submit="Replay" run={run} onClose={onClose}
+      command={klamm('topic replay', [at.topic, to.trim() || 'TO'], { p: at.partition, range: range(at.offset) })}>
+      <Field label="To topic" value={to} onChange={setTo} required hint="The copy has the same bytes, headers and timestamp." />
+    </ActionDialog>
+  );
+}
+
+function Detail({ at, record }: { at: Address; record: RecordPreview }): ReactNode {
+  const headers = record.headers ?? [];
+  return (
+    <>
+      <Facts items={[['Time', time(Number(record.timestamp))], ['Partition', record.partition], ['Offset', record.offset]]} />
+      {record.problem && <Status tone="warning">Not decoded. {sentence(record.problem)}</Status>}
+      <Part title="Key" part={record.key} url={apiURL('/record/bytes', { ...at, key: true })} />
+      <Part title="Value" part={record.value} url={apiURL('/record/bytes', at)} />
+      {headers.length > 0 && (
+        <section className="section" aria-label="Headers">
+          <h3>Headers{record.header_count > headers.length && `: ${headers.length} of ${count(record.header_count)}`}</h3>
+          <dl className="headers mono">
+            {headers.map(({ key, value }, i) => <div key={i}><dt className="muted"><Brief part={key} /></dt><dd><Brief part={value} /></dd></div>)}
+          </dl>
+        </section>
+      )}
+      <Command line={klamm('consume', [at.topic], { p: at.partition, o: range(at.offset), f: 'json', decode: record.value?.decoded })} />
+    </>
+  );
+}
+
+function close(): void {
+  document.querySelector<HTMLElement>('.records [aria-selected="true"]')?.focus();
+  setParams({ record: '' });
+}
+
+/** One record in full. id is its partition and its offset, with a colon between them. */
+export function RecordPanel({ topic, id }: { topic: string; id: string }): ReactNode {
+  const [partition = '', offset = ''] = id.split(':');
+  const at = { topic, partition, offset };
+  const record = useGet<RecordPreview>('/record', at);
+  useEffect(() => {
+    const onKeyDown = (event: KeyboardEvent): void => {
+      if (event.key === 'Escape' && !document.querySelector('dialog[open]')) close();
+    };
+    addEventListener('keydown', onKeyDown);
+    return () => removeEventListener('keydown', onKeyDown);
+  }, []);
+  return (
+    <aside className="card stack panel" aria-label="Record">
+      <div className="row">
+        <h2 className="grow">Record</h2>
+        {record.data && <ActionButton label="Replay">{(onClose) => <ReplayDialog at={at} onClose={onClose} />}</ActionButton>}
+        <button type="button" className="icon" aria-label="Close the record" onClick={close}><X /></button>
+      </div>
+      <Loaded query={record}>{(loaded) => <Detail at={at} record={loaded} />}</Loaded>
+    </aside>
+  );
+}

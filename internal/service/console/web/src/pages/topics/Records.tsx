@@ -1,0 +1,134 @@
+import { memo, useEffect, useRef, type KeyboardEvent, type ReactNode } from 'react';
+import { ApiError } from '../../lib/api';
+import { klamm } from '../../lib/command';
+import { count, plural, time } from '../../lib/format';
+import { setParams, useParam } from '../../lib/router';
+import { sentence } from '../../lib/text';
+import { Empty, Failure, Skeleton, Unavailable } from '../../ui/States';
+import { Status } from '../../ui/Text';
+import { Export } from './Export';
+import { Produce } from './Produce';
+import { Brief, RecordPanel } from './RecordPanel';
+import { SearchForm } from './SearchForm';
+import './records.css';
+import { useSearch, type Search } from './search';
+import { recordID, type RecordPreview, type Topic } from './topic';
+import { useRecords, type Records as Result } from './useRecords';
+
+const Row = memo(function Row({ record, selected, first }: { record: RecordPreview; selected: boolean; first: boolean }): ReactNode {
+  const id = recordID(record);
+  return (
+    <tr aria-selected={selected} tabIndex={selected || first ? 0 : -1} data-id={id} onClick={() => setParams({ record: id })}>
+      <td className="muted">{time(Number(record.timestamp))}</td>
+      <td className="number">{record.partition}</td>
+      <td className="number">{record.offset}</td>
+      <td><Brief part={record.key} /></td>
+      <td><Brief part={record.value} /></td>
+    </tr>
+  );
+});
+
+/** The rows. Arrow keys move through them, also while the side panel is open. A tail pauses when the user scrolls or opens a record. */
+function RecordTable({ result, selected }: { result: Result; selected: string }): ReactNode {
+  const scroller = useRef<HTMLDivElement>(null);
+  const following = result.phase === 'live' && !result.held;
+  useEffect(() => {
+    if (following) scroller.current?.scrollTo(0, 0);
+  }, [following]);
+  const onKeyDown = (event: KeyboardEvent): void => {
+    const row = (event.target as HTMLElement).closest('tr');
+    const next = { ArrowDown: row?.nextElementSibling, ArrowUp: row?.previousElementSibling, Enter: row, ' ': row }[event.key];
+    if (!(next instanceof HTMLElement)) return;
+    event.preventDefault();
+    next.focus();
+    if (selected !== '' || next === row) setParams({ record: next.dataset.id });
+  };
+  return (
+    <div ref={scroller} className={result.stale ? 'table records stale' : 'table records'} onScroll={(event) => event.currentTarget.scrollTop > 0 && result.pause()}>
+      {/* oxlint-disable-next-line jsx-a11y/no-noninteractive-element-to-interactive-role -- a table is the element for a grid */}
+      <table role="grid" aria-label="Records" onKeyDown={onKeyDown} onFocus={result.pause} onPointerDown={result.pause}>
+        <thead>
+          <tr><th>Time</th><th className="number">Partition</th><th className="number">Offset</th><th>Key</th><th>Value</th></tr>
+        </thead>
+        <tbody>
+          {result.rows.map((record, i) => <Row key={recordID(record)} record={record} selected={recordID(record) === selected} first={i === 0} />)}
+        </tbody>
+      </table>
+    </div>
+  );
+}
+
+function Summary({ result, filtered }: { result: Result; filtered: boolean }): ReactNode {
+  const { phase, rows, progress, held } = result;
+  if (phase === 'searching') {
+    return (
+      <>
+        <progress aria-label="Searched" value={progress.searched} max={Math.max(Number(progress.total), 1)} />
+        <span className="muted">{progress.searched > 0 ? `Searched ${count(progress.searched)} of ${count(progress.total)}` : 'Searching…'}</span>
+        <button type="button" className="small" onClick={result.stop}>Stop</button>
+      </>
+    );
+  }
+  if (phase === 'live') {
+    return (
+      <>
+        <Status tone={held ? 'muted' : 'good'}>{held ? 'Paused' : `Live: ${plural(result.arrived, 'new record')}`}</Status>
+        <button type="button" className="small" onClick={held ? result.resume : result.pause}>
+          {!held ? 'Pause' : held.total > 0 ? `Show ${plural(held.total, 'new record')}` : 'Resume'}
+        </button>
+      </>
+    );
+  }
+  if (rows.length === 0) return null;
+  const searched = filtered ? `, of ${count(progress.searched)} searched` : '';
+  return <span className="muted">{phase === 'stopped' && 'Stopped. '}{plural(rows.length, 'record')}{searched}</span>;
+}
+
+function NoRows({ topic, search, result }: { topic: Topic; search: Search; result: Result }): ReactNode {
+  if (result.phase === 'searching') return <Skeleton />;
+  if (result.phase === 'failed') return null;
+  if (result.phase === 'live') return <Empty title="Waiting for records" text="New ones appear here at once." />;
+  if (result.phase === 'done' && Number(topic.records) === 0) {
+    return <Empty title="No records yet" command={`echo hello | ${klamm('produce', [topic.name])}`}><Produce topic={topic} /></Empty>;
+  }
+  const searched = search.text === '' ? 'The range or the partition is empty.' : `Searched ${plural(result.progress.searched, 'record')}.`;
+  return (
+    <Empty title={result.phase === 'stopped' ? 'Stopped before the first match' : 'No record matches'} text={searched}>
+      <button type="button" onClick={() => setParams({ text: '', range: '', partition: '', cursor: '' }, true)}>Show all records</button>
+    </Empty>
+  );
+}
+
+function Trouble({ error }: { error: unknown }): ReactNode {
+  if (!(error instanceof ApiError)) return <Failure error={error} />;
+  if (error.outage) return <Status tone="warning">The search has lost its connection. Trying again…</Status>;
+  return error.problem.code === 'K1015' ? <Unavailable error={error} /> : <Failure error={error} />;
+}
+
+/** The records of a topic: search, live tail, export, and one record in a side panel. */
+export function Records({ topic }: { topic: Topic }): ReactNode {
+  const search = useSearch(topic.name);
+  const [order, cursor, selected, live] = [useParam('order'), useParam('cursor'), useParam('record'), useParam('live') !== ''];
+  const result = useRecords(search, order, cursor, live);
+  const next = result.phase === 'done' ? result.progress.cursor : undefined;
+  const encoded = result.rows.some(({ key, value }) => key?.decoded || value?.decoded);
+  return (
+    <>
+      <SearchForm topic={topic} search={search} order={order} live={live} onAgain={result.again} />
+      {result.phase === 'failed' && <Trouble error={result.error} />}
+      {result.progress.notes?.map((note) => <Status key={note} tone="warning">{sentence(note)}</Status>)}
+      <div className="split">
+        <div className="list">
+          {result.rows.length > 0 ? <RecordTable result={result} selected={selected} /> : <NoRows topic={topic} search={search} result={result} />}
+          <div className="row">
+            <span className="row grow"><Summary result={result} filtered={search.text !== ''} /></span>
+            {cursor !== '' && !live && <button type="button" onClick={() => setParams({ cursor: '', record: '' }, true)}>First page</button>}
+            {next && <button type="button" onClick={() => setParams({ cursor: next, record: '' }, true)}>Next page</button>}
+            {result.rows.length > 0 && <Export search={search} encoded={encoded} />}
+          </div>
+        </div>
+        {selected !== '' && <RecordPanel topic={topic.name} id={selected} />}
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,54 @@
+import { Radio } from 'lucide-react';
+import { useState, type FormEvent, type ReactNode } from 'react';
+import { setParams } from '../../lib/router';
+import { Options } from '../../ui/Field';
+import type { Search } from './search';
+import type { Topic } from './topic';
+
+const placeholders: Record<string, string> = {
+  '': 'Search keys, values and headers',
+  regex: '^(GET|PUT) ',
+  cel: 'json.total > 100.0 && headers["source"] == "shop"',
+};
+
+/** The fields of a search. They go into the URL on Enter, or when a choice changes. */
+export function SearchForm(props: { topic: Topic; search: Search; order: string; live: boolean; onAgain: () => void }): ReactNode {
+  const { search, order, live } = props;
+  const [text, setText] = useState(search.text);
+  const [range, setRange] = useState(search.range);
+  // The Back button changes the URL under the fields.
+  const [shown, setShown] = useState(search);
+  if (shown.text !== search.text || shown.range !== search.range) {
+    setShown(search);
+    setText(search.text);
+    setRange(search.range);
+  }
+  const apply = (params: Record<string, string | boolean>): void => setParams({ text, range, cursor: '', record: '', ...params }, true);
+  const submit = (event: FormEvent): void => {
+    event.preventDefault();
+    apply({});
+    props.onAgain();
+  };
+  return (
+    <search>
+      <form className="row" onSubmit={submit}>
+        <select aria-label="Match" value={search.mode} onChange={(event) => apply({ mode: event.target.value })}>
+          <Options choices={[['', 'Text'], ['regex', 'Regex'], ['cel', 'CEL']]} />
+        </select>
+        <input type="search" className="text" aria-label="Search records" placeholder={placeholders[search.mode]} spellCheck={false}
+          value={text} onChange={(event) => setText(event.target.value)} />
+        <input className="range" aria-label="Range" placeholder="Range: @-1h or 10:20" list="ranges" spellCheck={false}
+          title="FROM or FROM:TO. Each is an offset, or a time such as @-1h or @2026-01-31T15:04Z." value={range} onChange={(event) => setRange(event.target.value)} />
+        <datalist id="ranges"><Options choices={[['@-15m', 'The last 15 minutes'], ['@-1h', 'The last hour'], ['@-1d', 'The last day']]} /></datalist>
+        <select aria-label="Partition" value={search.partition} onChange={(event) => apply({ partition: event.target.value })}>
+          <Options choices={[['', 'All partitions'], ...props.topic.partitions.map(({ partition }): [string, string] => [`${partition}`, `Partition ${partition}`])]} />
+        </select>
+        <select aria-label="Order" value={live ? '' : order} onChange={(event) => apply({ order: event.target.value, live: false })}>
+          <Options choices={[['', 'Newest first'], ['oldest', 'Oldest first'], ['offset', 'By offset']]} />
+        </select>
+        <button type="submit">Search</button>
+        <button type="button" aria-pressed={live} onClick={() => apply({ live: !live, order: '' })}><Radio />Live</button>
+      </form>
+    </search>
+  );
+}

@@ -1,0 +1,85 @@
+import { Suspense, lazy, type ReactNode } from 'react';
+import { post, useGet } from '../../lib/api';
+import { klamm } from '../../lib/command';
+import { bytes, plural, rate, time } from '../../lib/format';
+import { navigate } from '../../lib/router';
+import { ActionButton, ActionDialog } from '../../ui/Action';
+import { Page, Tabs } from '../../ui/Page';
+import { Loaded, Skeleton } from '../../ui/States';
+import { Status } from '../../ui/Text';
+import { Config } from './Config';
+import { Partitions, Readers } from './Partitions';
+import { Produce } from './Produce';
+import { Records } from './Records';
+import type { Topic } from './topic';
+
+const TopicSchemas = lazy(async () => ({ default: (await import('../schemas/TopicSchemas')).TopicSchemas }));
+const TopicAccess = lazy(async () => ({ default: (await import('../security/TopicAccess')).TopicAccess }));
+
+const tabs: [string, string][] = [
+  ['records', 'Records'], ['partitions', 'Partitions'], ['groups', 'Groups'], ['schema', 'Schema'], ['config', 'Configuration'], ['access', 'Access'],
+];
+
+function DeleteDialog({ topic, onClose }: { topic: Topic; onClose: () => void }): ReactNode {
+  const run = async (): Promise<string> => {
+    const { until } = await post<{ until?: number }>('/topic/delete', { name: topic.name });
+    navigate('/topics');
+    return `Deleted topic ${topic.name}.${until ? ` ${klamm('topic restore', [topic.name])} brings it back until ${time(until).slice(0, 16)}.` : ''}`;
+  };
+  return (
+    <ActionDialog title={`Delete topic ${topic.name}`} submit="Delete topic" run={run} onClose={onClose} confirm={topic.name}
+      command={klamm('topic delete', [topic.name], { confirm: topic.name })}
+      loss={`This deletes ${plural(topic.partitions.length, 'partition')} with up to ${plural(topic.records, 'record')}, and the offsets of all groups in them.`} />
+  );
+}
+
+function facts(topic: Topic): ReactNode {
+  const parts = [
+    plural(topic.partitions.length, 'partition'),
+    Number(topic.records) > 0 ? `at most ${plural(topic.records, 'record')}` : 'no records',
+    Number(topic.bytes) > 0 && bytes(topic.bytes),
+    topic.records_per_second && `${rate(topic.records_per_second)} in the last minute`,
+  ];
+  return <><Status tone={topic.healthy ? 'good' : 'error'}>{topic.healthy ? 'Healthy' : topic.health}</Status> · {parts.filter(Boolean).join(' · ')}</>;
+}
+
+function View({ topic, tab }: { topic: Topic; tab?: string }): ReactNode {
+  switch (tab) {
+    case 'partitions':
+      return <Partitions topic={topic} />;
+    case 'groups':
+      return <Readers topic={topic} />;
+    case 'schema':
+      return <TopicSchemas topic={topic.name} />;
+    case 'access':
+      return <TopicAccess topic={topic.name} />;
+    case 'config':
+      return <Config topic={topic.name} />;
+    default:
+      return <Records topic={topic} />;
+  }
+}
+
+/** A topic, which opens on its records. */
+export default function TopicPage({ name, tab }: { name: string; tab?: string }): ReactNode {
+  const query = useGet<Topic>('/topic', { name }, { every: 5000 });
+  const topic = query.data;
+  const actions = topic && (
+    <>
+      <ActionButton label="Delete" kind="danger">{(close) => <DeleteDialog topic={topic} onClose={close} />}</ActionButton>
+      <Produce topic={topic} primary />
+    </>
+  );
+  return (
+    <Page title={name} facts={topic && facts(topic)} actions={actions}>
+      <Loaded query={query}>
+        {(loaded) => (
+          <>
+            <Tabs base={['topics', name]} current={tab} tabs={tabs} />
+            <Suspense fallback={<Skeleton />}><View topic={loaded} tab={tab} /></Suspense>
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}
