@@ -190,6 +190,7 @@ func revoke(a *app.App) *cobra.Command {
 	}
 	dryRun := app.DryRunFlag(c)
 	deny := c.Flags().Bool("deny", false, "take back a denial")
+	literal := c.Flags().Bool("literal", false, "a * at the end of a name is part of it, as other tools allow")
 	host := hostFlag(c, "the `address` or range that was granted")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		var filters []acls.Filter
@@ -203,6 +204,9 @@ func revoke(a *app.App) *cobra.Command {
 				return err
 			}
 			for _, e := range entries {
+				if *literal && e.PatternType == acl.Prefixed {
+					e.ResourceName, e.PatternType = e.ResourceName+"*", acl.Literal
+				}
 				filters = append(filters, acls.Exactly(e))
 			}
 		}

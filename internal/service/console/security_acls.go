@@ -96,8 +96,11 @@ func grantACLs(q *request) (any, error) {
 		return nil, err
 	}
 	entries, err := rule.Entries()
-	if err = errors.Join(err, acls.CheckHost(rule.Host)); err != nil {
+	if err != nil {
 		return nil, failure.Invalid("%s", err)
+	}
+	if err := acls.CheckHost(rule.Host); err != nil {
+		return nil, failure.Invalid("from %s", err)
 	}
 	if rule.Principal == "" || len(entries) == 0 {
 		return nil, failure.Invalid("name a principal, a resource and at least one operation")

@@ -26,7 +26,7 @@ const columns: Column<Node>[] = [
   },
   { title: 'State', cell: (node) => <NodeStatus node={node} /> },
   { title: 'Address', kind: 'code', cell: (node) => <Text value={address(node)} /> },
-  { title: 'Rack', cell: (node) => <Text value={node.rack || unknown} /> },
+  { title: 'Rack', cell: (node) => <span className="rack"><Text value={node.rack || unknown} /></span> },
   { title: 'Leaders', kind: 'number', hint: 'Partitions that the node leads', cell: (node) => count(node.partitions_led) },
   { title: 'Replicas', kind: 'number', cell: (node) => count(node.replicas) },
   { title: 'Out of sync', kind: 'number', cell: (node) => count(node.replicas_out_of_sync) },

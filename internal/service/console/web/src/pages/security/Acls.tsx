@@ -5,7 +5,7 @@ import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Empty, Loaded } from '../../ui/States';
 import { Pager, Table, useListParams, type Column } from '../../ui/Table';
 import { Status, Text } from '../../ui/Text';
-import { GrantButton, splitResource } from './Grant';
+import { GrantButton } from './Grant';
 
 interface Acl {
   principal: string;
@@ -17,18 +17,8 @@ interface Acl {
   literal: boolean;
 }
 
-const kafkaFlags: Record<string, string> = { txn: 'transactional-id', token: 'delegation-token', user: 'user-principal' };
-
 function revokeCommand({ principal, permission, operation, resource, host, literal }: Acl): string {
-  if (!literal) return klamm('acl revoke', [principal, operation, resource], { from: host !== '*' && host, deny: permission === 'deny' });
-  // klamm acl would take the name for a prefix.
-  const [kind, name] = splitResource(resource);
-  return klamm('kafka-acls --remove --force', [], {
-    [`${permission}-principal`]: principal,
-    [`${permission}-host`]: host,
-    operation: operation.replaceAll('-', ''),
-    [kafkaFlags[kind] ?? kind]: name,
-  });
+  return klamm('acl revoke', [principal, operation, resource], { from: host !== '*' && host, deny: permission === 'deny', literal });
 }
 
 function RevokeButton({ acl }: { acl: Acl }): ReactNode {
@@ -49,10 +39,14 @@ function RevokeButton({ acl }: { acl: Acl }): ReactNode {
 }
 
 const columns: Column<Acl>[] = [
-  { title: 'Principal', cell: (acl) => <Text value={acl.principal} /> },
+  { title: 'Principal', kind: 'text', cell: (acl) => <Text value={acl.principal} /> },
   { title: 'Permission', cell: (acl) => (acl.permission === 'allow' ? <Status tone="good">Allow</Status> : <Status tone="error">Deny</Status>) },
   { title: 'Operation', cell: (acl) => acl.operation },
-  { title: 'Resource', kind: 'code', cell: (acl) => <><Text value={acl.resource} /> {acl.literal && <span className="tag">exact name</span>}</> },
+  {
+    title: 'Resource',
+    kind: 'text',
+    cell: (acl) => <><span className="mono"><Text value={acl.resource} /></span> {acl.literal && <span className="tag">exact name</span>}</>,
+  },
   { title: 'From', cell: (acl) => (acl.host === '*' ? <span className="muted">anywhere</span> : <Text value={acl.host} />) },
   { title: 'Actions', kind: 'actions', cell: (acl) => <RevokeButton acl={acl} /> },
 ];

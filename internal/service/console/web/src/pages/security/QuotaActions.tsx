@@ -18,7 +18,7 @@ function EntityFields({ entity, onChange }: { entity: Entity; onChange: (entity:
       {types.map((type) => (
         <div key={type} className="field">
           <Field label={labels[type]} required disabled={entity[type] === null} value={entity[type] ?? ''}
-            onChange={(name) => onChange({ ...entity, [type]: name })} />
+            placeholder={entity[type] === null ? 'The default' : undefined} onChange={(name) => onChange({ ...entity, [type]: name })} />
           <Checkbox label="The default for each that has no quota of its own" checked={entity[type] === null}
             onChange={(on) => onChange({ ...entity, [type]: on ? null : '' })} />
         </div>

@@ -17,7 +17,7 @@ function Name({ name }: { name: string | null | undefined }): ReactNode {
 
 const columns: Column<Quota>[] = [
   { title: 'User', cell: ({ entity }) => <Name name={entity.user} /> },
-  { title: 'Client id', cell: ({ entity }) => <Name name={entity['client-id']} /> },
+  { title: 'Client id', kind: 'text', cell: ({ entity }) => <Name name={entity['client-id']} /> },
   { title: 'Address', cell: ({ entity }) => <Name name={entity.ip} /> },
   ...limits.map(({ key, title, hint, format }): Column<Quota> => ({
     title,
