@@ -20,6 +20,14 @@
   "sql" (dict "registry" "ksql.schema.registry.url" "connect" "ksql.connect.url")
   "console" (dict "registry" "schema.registry.url" "connect" "connect.url" "sql" "sql.url") }}
 {{- $keystore := printf "/etc/klamm/tls/%s" .Values.tls.keystore }}
+{{- $protocol := printf "%s%s" (ternary "SASL_" "" $logins) (ternary "SSL" "PLAINTEXT" $tls) }}
+{{- $client := dict "security.protocol" $protocol }}
+{{- if $tls }}
+{{- $_ := set $client "ssl.keystore.location" $keystore }}
+{{- $_ := set $client "ssl.truststore.location" (printf "/etc/klamm/tls/%s" .Values.tls.truststore) }}
+{{- end }}
+{{- if $logins }}{{ $_ := set $client "sasl.mechanism" "SCRAM-SHA-512" }}{{ end }}
+{{- $brokers := printf "%s.%s.svc:9092" .Release.Name .Release.Namespace }}
 
 {{- range $name, $port := $ports }}
 {{- $values := index $.Values $name }}
@@ -41,6 +49,7 @@
 {{- $_ := set $c "ksql.streams.state.dir" "/var/lib/klamm/sql" }}
 {{- else if eq $name "console" }}
 {{- $_ := set $c "cluster.name" (printf "%s/%s" $.Release.Namespace $.Release.Name) }}
+{{- $c = merge $c $client (dict "bootstrap.servers" $brokers) }}
 {{- end }}
 {{- $properties := include "klamm.keys" (mergeOverwrite $c ($values.config | default dict)) | trim }}
 ---
@@ -99,16 +108,15 @@ spec:
             - {{ $name }}
             - serve
             - --config=/etc/klamm/config/{{ $name }}.properties
-            - --brokers={{ $.Release.Name }}.{{ $.Release.Namespace }}.svc:9092
-            - -Xsecurity.protocol={{ if $logins }}SASL_{{ end }}{{ ternary "SSL" "PLAINTEXT" $tls }}
-            {{- if $tls }}
-            - -Xssl.keystore.location={{ $keystore }}
-            - -Xssl.truststore.location=/etc/klamm/tls/{{ $.Values.tls.truststore }}
-            {{- end }}
-            {{- if $logins }}
-            - -Xsasl.mechanism=SCRAM-SHA-512
-            {{- else }}
+            {{- if not $logins }}
             - --insecure-listen
+            {{- end }}
+            {{- /* Only flags may refer to the file with a password. The console needs none. */}}
+            {{- if ne $name "console" }}
+            - --brokers={{ $brokers }}
+            {{- range $key, $value := $client }}
+            - -X{{ $key }}={{ $value }}
+            {{- end }}
             {{- end }}
             {{- if $ownUser }}
             - {{ printf "-Xsasl.username=%s" $sasl.user | quote }}
