@@ -37,6 +37,9 @@ func create(a *app.App) *cobra.Command {
 		if *replace && exists(ctx, w, creation.Name) == nil {
 			did, would = "replaced", "would replace"
 			send = func() error { return w.Replace(ctx, creation.Name, creation.Config) }
+			if err := w.Unmask(ctx, creation.Name, creation.Config); err != nil {
+				return err
+			}
 		}
 		if *dry {
 			err = validate(ctx, w, args[0], creation.Config)

@@ -2,9 +2,12 @@ package connectclient
 
 import (
 	"context"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client/failure"
@@ -36,6 +39,33 @@ func (c *Client) Mask(ctx context.Context, class string) (mask spec.Mask, err er
 		}
 	}
 	return mask, nil
+}
+
+// Unmask puts a connector's stored secrets in place of their masks in config, because Java's workers would store the masks. It
+// fails if a mask stands for no stored secret.
+func (c *Client) Unmask(ctx context.Context, name string, config spec.Values) error {
+	sent := config.Set()
+	if !slices.ContainsFunc(slices.Collect(maps.Values(sent)), func(value string) bool { return strings.Contains(value, spec.Hidden) }) {
+		return nil
+	}
+	stored, err := c.Info(ctx, name)
+	if err != nil {
+		return err
+	}
+	mask, err := c.Mask(ctx, stored.Config[KeyClass])
+	if err != nil {
+		return err
+	}
+	if unknown := mask.Restore(sent, stored.Config); len(unknown) > 0 {
+		return &failure.Error{
+			Code: failure.CodeConfig, What: "the value of " + strings.Join(unknown, ", ") + " contains " + spec.Hidden + " in place of a secret",
+			Try: "the secret itself, or a reference to a config provider",
+		}
+	}
+	for key, value := range sent {
+		config[key] = &value
+	}
+	return nil
 }
 
 // Problem is why a configuration is not valid.
