@@ -1,12 +1,19 @@
 import { readFileSync } from 'node:fs';
 import type { Page } from '@playwright/test';
-import { expect, inspect, markup, shownCommand, test } from '../fixtures';
+import { expect, inspect, logIn, markup, shownCommand, test } from '../fixtures';
 
 const createOrders = `CREATE STREAM orders (id BIGINT, price DECIMAL(30, 2), \`${markup}\` STRING)
   WITH (kafka_topic = 'orders', partitions = 1, value_format = 'JSON');`;
 
+/** Typing over a selection would make Chromium copy its colour into a style, which the content policy blocks and reports. */
+async function clear(page: Page): Promise<void> {
+  await page.getByRole('textbox', { name: 'Statements' }).press('ControlOrMeta+a');
+  await page.keyboard.press('Delete');
+}
+
 async function run(page: Page, script: string): Promise<void> {
-  await page.getByRole('textbox', { name: 'Statements' }).fill(script);
+  await clear(page);
+  await page.keyboard.insertText(script);
   await page.getByRole('button', { name: 'Run', exact: true }).click();
 }
 
@@ -20,10 +27,12 @@ test('a query is completed, corrected, run and exported with all its digits', as
   const editor = page.getByRole('textbox', { name: 'Statements' });
   await expect(editor).toBeVisible();
   await inspect(page, 'sql-empty');
-  await run(page, `${createOrders}\nINSERT INTO orders VALUES (9007199254740993, 1.10, '=${markup.replaceAll("'", "''")}');\nINSERT INTO orders (id) VALUES (-2);`);
+  await run(page, `${createOrders}
+    INSERT INTO orders VALUES (9007199254740993, 1.10, '=${markup.replaceAll("'", "''")}');
+    INSERT INTO orders (id) VALUES (-2);`);
   await expect(page.getByLabel('Messages').locator('.status')).toHaveCount(3);
 
-  await editor.fill('');
+  await clear(page);
   await editor.pressSequentially('SELECT * FROM ord');
   await page.getByRole('option', { name: /ORDERS/ }).click();
   await editor.pressSequentially(' WHERE pri');
@@ -103,4 +112,30 @@ test('a read-only console runs queries, and refuses changes', async ({ page, idl
   await expect(page.getByRole('cell')).toHaveText(['DROP']);
   await expect(page.getByRole('alert')).toContainText('read-only');
   expect(klamm.json(['sql', 'SELECT id FROM orders'])).toEqual([]);
+});
+
+test('the services get the login of the user, and decide by their rights', async ({ page, idle: klamm }) => {
+  await klamm.dev('--secure');
+  klamm.run(['user', 'add', 'reader', '--password', 'cmd:echo correct horse']);
+  for (const topic of ['open', 'closed']) {
+    klamm.run(['topic', 'create', topic]);
+    klamm.run(['produce', topic], `{"word":"${topic} word"}\n`);
+    klamm.run(['schema', 'create', `${topic}-key`, '-', '--type', 'avro'], '"string"');
+  }
+  klamm.run(['acl', 'grant', 'reader', 'read', 'topic:open']);
+  await page.goto(`${klamm.url}/sql`);
+  await logIn(page, 'reader', 'correct horse');
+  await expect(page.getByLabel('Sources', { exact: true }).getByRole('button')).toHaveText([/open/]);
+  await run(page, 'SELECT word FROM open; SELECT word FROM closed');
+  await expect(page.getByRole('alert')).toContainText('closed');
+  await expect(page.getByRole('cell')).toHaveText(['open word']);
+  await page.getByRole('link', { name: 'Schemas' }).click();
+  await expect(page.getByRole('table').getByRole('link')).toHaveText(['open-key']);
+  await page.getByRole('link', { name: 'open-key' }).click();
+  await page.getByRole('button', { name: 'Delete subject' }).click();
+  await page.getByRole('dialog').getByRole('button', { name: 'Delete', exact: true }).click();
+  await expect(page.getByRole('dialog').getByRole('alert')).toBeVisible();
+  await page.goto(`${klamm.url}/connectors`);
+  await expect(page.getByRole('heading', { name: 'No permission' })).toBeVisible();
+  await inspect(page, 'connectors-forbidden');
 });

@@ -61,6 +61,6 @@ test('the names in a described topology stay text', async ({ page, klamm }) => {
   await page.goto(`${klamm.url}/streams/${encodeURIComponent(markup)}`);
   await expect(page.getByRole('heading', { name: markup })).toBeVisible();
   await expect(page.locator('.store title')).toHaveText(markup);
-  await expect(page.getByRole('figure')).toContainText('9,007,199,254,740,993');
+  await expect(page.getByRole('table')).toContainText('9,007,199,254,740,993');
   await inspect(page, 'streams-described');
 });

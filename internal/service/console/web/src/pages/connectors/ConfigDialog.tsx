@@ -15,7 +15,20 @@ interface Problem {
   message: string;
 }
 
+interface Plugin {
+  class: string;
+  type: string;
+}
+
 const file = 'connector.json';
+
+/** Names the plugins without their packages, unless that is all that tells two apart. A pasted file may have chosen another. */
+function pluginChoices(plugins: Plugin[], chosen: string): Choices {
+  const names = plugins.map((plugin) => shortClass(plugin.class));
+  const label = (name: string): string => (names.indexOf(shortClass(name)) === names.lastIndexOf(shortClass(name)) ? shortClass(name) : name);
+  const known: Choices = plugins.map((plugin) => [plugin.class, `${label(plugin.class)} (${plugin.type})`]);
+  return [['', 'Choose a plugin'], ...known, ...(chosen === '' || plugins.some((plugin) => plugin.class === chosen) ? [] : [chosen])];
+}
 
 /** Adds a key, and suggests those that the plugin defines. */
 function KeyAdder({ known, onAdd }: { known: Definition[]; onAdd: (key: string) => void }): ReactNode {
@@ -43,11 +56,12 @@ function KeyAdder({ known, onAdd }: { known: Definition[]; onAdd: (key: string) 
 function Paste({ onParsed }: { onParsed: (config: Config) => void }): ReactNode {
   const [text, setText] = useState('');
   const [error, setError] = useState<unknown>();
+  const parse = (): void => void post<Config>('/connector/parse', { text }).then(onParsed, setError);
   return (
     <>
       <TextArea label="Properties or JSON" value={text} onChange={setText} />
       {error !== undefined && <Failure error={error} />}
-      <div className="row"><button type="button" onClick={() => void post<Config>('/connector/parse', { text }).then(onParsed, setError)}>Fill in the form</button></div>
+      <div className="row"><button type="button" onClick={parse}>Fill in the form</button></div>
     </>
   );
 }
@@ -61,15 +75,15 @@ export function ConfigDialog({ stored, onClose }: { stored?: Config; onClose: ()
   const [pasting, setPasting] = useState(false);
   const command = useConnectCommand();
   const { name = '', [classKey]: plugin = '' } = config;
-  const plugins = useGet<{ class: string; type: string }[]>('/connector/plugins', {}, { enabled: !replace }).data ?? [];
+  const plugins = useGet<Plugin[]>('/connector/plugins', {}, { enabled: !replace }).data ?? [];
   const defined = useGet<Definition[]>('/connector/keys', { class: plugin }, { enabled: plugin !== '' }).data ?? [];
 
   const fixed = ['name', classKey];
   const wanted = [...defined.filter((key) => key.required).map((key) => key.name), ...Object.keys(config), ...(problems ?? []).map(({ key }) => key)];
   const keys = [...new Set(wanted)].filter((key) => key !== '' && !fixed.includes(key));
-  const choices: Choices = [['', 'Choose a plugin'], ...plugins.map((p): [string, string] => [p.class, `${shortClass(p.class)} (${p.type})`])];
-  if (plugin !== '' && !plugins.some((p) => p.class === plugin)) choices.push(plugin);
 
+  const valueOf = (key: string): string => (Object.hasOwn(config, key) ? (config[key] ?? '') : '');
+  const masked = replace && Object.values(config).some((value) => value.includes('[hidden]'));
   const change = (next: Config, key: string): void => {
     setConfig(next);
     const others = problems?.filter((problem) => problem.key !== key && key !== classKey);
@@ -95,17 +109,17 @@ export function ConfigDialog({ stored, onClose }: { stored?: Config; onClose: ()
       {!replace && (
         <div className="row">
           <Field label="Name" required value={name} onChange={(value) => set('name', value)} />
-          <Select label="Plugin" value={plugin} choices={choices} onChange={(value) => set(classKey, value)} />
+          <Select label="Plugin" value={plugin} choices={pluginChoices(plugins, plugin)} onChange={(value) => set(classKey, value)} />
         </div>
       )}
       {problems?.filter(({ key }) => !keys.includes(key)).map(({ message }) => <Failure key={message} error={message} />)}
       {keys.map((key) => (
-        <KeyField key={key} name={key} value={Object.hasOwn(config, key) ? (config[key] ?? '') : ''} definition={defined.find((d) => d.name === key)}
+        <KeyField key={key} name={key} value={valueOf(key)} definition={defined.find((d) => d.name === key)}
           problems={(problems ?? []).filter((problem) => problem.key === key).map(({ message }) => message)} onChange={(value) => set(key, value)}
           onRemove={() => change(Object.fromEntries(Object.entries(config).filter(([other]) => other !== key)), key)} />
       ))}
       <div className="row">
-        <KeyAdder known={defined.filter((d) => !keys.includes(d.name) && !fixed.includes(d.name))} onAdd={(key) => setConfig({ ...config, ...(Object.hasOwn(config, key) ? {} : { [key]: '' }) })} />
+        <KeyAdder known={defined.filter((d) => !keys.includes(d.name) && !fixed.includes(d.name))} onAdd={(key) => set(key, valueOf(key))} />
         {!replace && <button type="button" aria-pressed={pasting} onClick={() => setPasting(!pasting)}>Paste a file</button>}
         <button type="button" onClick={() => download(file, `${JSON.stringify(config, null, 2)}\n`)}>Download {file}</button>
         <button type="button" disabled={plugin === ''} onClick={() => void validate().catch(setError)}>Validate</button>
@@ -118,7 +132,7 @@ export function ConfigDialog({ stored, onClose }: { stored?: Config; onClose: ()
       )}
       {error !== undefined && <Failure error={error} />}
       {problems?.length === 0 && <output><Status tone="good">The configuration is valid.</Status></output>}
-      {replace && Object.values(config).some((value) => value.includes('[hidden]')) && <small>A value with [hidden] keeps its secret if you leave it as it is.</small>}
+      {masked && <small>A value with [hidden] keeps its secret if you leave it as it is.</small>}
     </ActionDialog>
   );
 }

@@ -1,6 +1,6 @@
 import type { ReactNode } from 'react';
 import { useGet } from '../../lib/api';
-import { count, plural } from '../../lib/format';
+import { count, plural, unknown } from '../../lib/format';
 import { Link, href } from '../../lib/router';
 import { oneLine } from '../../lib/text';
 import { ActionButton } from '../../ui/Action';
@@ -15,7 +15,7 @@ import { State } from './State';
 import { classKey, shortClass, useConnectCommand, type Config, type Details, type Job, type Task } from './api';
 
 function progressOf({ progress }: Job): string {
-  if (!progress) return '';
+  if (!progress) return unknown;
   return `${oneLine(progress.step)}: ${count(progress.done)}${Number(progress.total) > 0 ? ` of about ${count(progress.total)}` : ''}`;
 }
 
@@ -29,6 +29,10 @@ function Tasks({ name, details }: { name: string; details: Details }): ReactNode
     { title: 'Progress', cell: progressOf },
     { title: 'Actions', kind: 'actions', cell: (task) => <Control name={name} verb="restart" task={task.id} /> },
   ];
+  const topicColumn: Column<string> = {
+    title: details.type === 'sink' ? 'Reads from' : 'Writes to',
+    cell: (topic) => <Link to={href(['topics', topic])}><Text value={topic} /></Link>,
+  };
   const jobs: [string, Job][] = [['the connector', details.connector], ...tasks.map((task): [string, Job] => [`task ${task.id}`, task])];
   return (
     <>
@@ -36,10 +40,7 @@ function Tasks({ name, details }: { name: string; details: Details }): ReactNode
         ? <Table label="Tasks" columns={columns} rows={tasks} rowKey={(task) => task.id} />
         : <Empty title="No tasks" text="A connector has no tasks while it starts, is stopped, has failed or has nothing to copy." />}
       {jobs.map(([title, { trace }]) => trace && <Section key={title} title={`Error of ${title}`}><Code text={trace} /></Section>)}
-      {details.topics && (
-        <Table label="Topics" rows={details.topics} rowKey={(topic) => topic}
-          columns={[{ title: details.type === 'sink' ? 'Reads from' : 'Writes to', cell: (topic) => <Link to={href(['topics', topic])}><Text value={topic} /></Link> }]} />
-      )}
+      {details.topics && <Table label="Topics" columns={[topicColumn]} rows={details.topics} rowKey={(topic) => topic} />}
       <Command line={command('status', [name])} />
     </>
   );

@@ -1,6 +1,6 @@
 import type { ReactNode } from 'react';
 import { useGet, type List } from '../../lib/api';
-import { plural } from '../../lib/format';
+import { plural, unknown } from '../../lib/format';
 import { Link, href } from '../../lib/router';
 import type { PageProps } from '../../shell/sections';
 import { ActionButton } from '../../ui/Action';
@@ -31,7 +31,7 @@ const columns: Column<Row>[] = [
   { title: 'Type', cell: (row) => row.type },
   { title: 'Class', cell: (row) => <Text value={shortClass(row.class)} /> },
   { title: 'Running tasks', kind: 'number', cell: (row) => <>{row.running} <span className="muted">of {row.tasks}</span></> },
-  { title: 'Error', kind: 'text', cell: (row) => row.error !== '' && <Text value={row.error} /> },
+  { title: 'Error', cell: (row) => (row.error === '' ? unknown : <Text value={row.error} />) },
 ];
 
 function Connectors(): ReactNode {

@@ -83,7 +83,8 @@ function extensions(onChange: (text: string) => void, onRun: () => void): Extens
 }
 
 interface EditorProps {
-  value: string;
+  /** Replaces the text whenever it is another object. The editor owns the text, so a late render cannot undo typing. */
+  loaded: { text: string };
   onChange: (value: string) => void;
   onRun: () => void;
   /** Gets the cursor and a mark. */
@@ -91,7 +92,7 @@ interface EditorProps {
 }
 
 /** The editor for statements. Tab leaves it, and Ctrl-Enter runs them. */
-export default function Editor({ value, onChange, onRun, mistake }: EditorProps): ReactNode {
+export default function Editor({ loaded, onChange, onRun, mistake }: EditorProps): ReactNode {
   const parent = useRef<HTMLDivElement>(null);
   const view = useRef<EditorView>(null);
   const changed = useEffectEvent(onChange);
@@ -102,9 +103,8 @@ export default function Editor({ value, onChange, onRun, mistake }: EditorProps)
     return () => created.destroy();
   }, []);
   useEffect(() => {
-    const text = view.current?.state.doc;
-    if (text && text.toString() !== value) view.current?.dispatch({ changes: { from: 0, to: text.length, insert: value } });
-  }, [value]);
+    view.current?.dispatch({ changes: { from: 0, to: view.current.state.doc.length, insert: loaded.text } });
+  }, [loaded]);
   useEffect(() => {
     const at = mistake && view.current ? offsetOf(view.current.state.doc, mistake) : undefined;
     view.current?.dispatch({ effects: markMistake.of(at), selection: at === undefined ? undefined : { anchor: at }, scrollIntoView: at !== undefined });

@@ -60,7 +60,9 @@ export function Result({ result, running }: { result: Rows; running: boolean }):
           </tbody>
         </table>
         {rows.length === 0 && <p className="muted">{running ? 'Waiting for rows…' : 'No rows.'}</p>}
-        {rows.length < shown.rows.length && <p><button type="button" className="small" onClick={() => setLimit(limit + 5 * rowsAtOnce)}>Show more rows</button></p>}
+        {rows.length < shown.rows.length && (
+          <p><button type="button" className="small" onClick={() => setLimit(limit + 5 * rowsAtOnce)}>Show more rows</button></p>
+        )}
       </div>
       <small>{csvNote}</small>
       {opened !== undefined && (

@@ -21,7 +21,9 @@ const maxURLBytes = 6000;
 const urlDelayMs = 300;
 
 function keepInURL(script: string): void {
-  setParams({ q: new URLSearchParams({ q: script }).toString().length <= maxURLBytes ? script : '' });
+  const fits = new URLSearchParams({ q: script }).toString().length <= maxURLBytes;
+  const mayHaveSecrets = /\b(SOURCE|SINK)\s+CONNECTOR\b/i.test(script); // they must not reach the browser's history
+  setParams({ q: fits && !mayHaveSecrets ? script : '' });
 }
 
 function Output({ run }: { run: Run }): ReactNode {
@@ -40,28 +42,31 @@ function Output({ run }: { run: Run }): ReactNode {
 
 /** The editor with its sources and results. A script from the URL waits until the user runs it. */
 export function Workbench(): ReactNode {
-  const [script, setScript] = useState(useParam('q'));
+  const inURL = useParam('q');
+  const [script, setScript] = useState(inURL);
+  const [loaded, setLoaded] = useState({ text: inURL });
   const sources = useGet<List<Source>>('/sql/sources', { filter: useParam('filter') }, { keep: true });
   const { run, start, stop, clear } = useScript();
   const command = useSQLCommand();
   useEffect(() => {
-    const timer = setTimeout(() => keepInURL(script), urlDelayMs);
+    const timer = script === inURL ? undefined : setTimeout(() => keepInURL(script), urlDelayMs);
     return () => clearTimeout(timer);
-  }, [script]);
+  }, [script, inURL]);
   const blank = script.trim() === '';
   const runScript = (text: string): void => {
     keepInURL(text);
     if (text.trim() !== '') start(text);
   };
   const query = (statement: string): void => {
-    setScript(statement); // Ctrl-Z brings the old text back
+    setScript(statement);
+    setLoaded({ text: statement }); // Ctrl-Z brings the old text back
     runScript(statement);
   };
   return (
     <div className="workbench">
       <div className="stack">
         <Suspense fallback={<Skeleton />}>
-          <Editor value={script} onChange={setScript} onRun={() => runScript(script)} mistake={run?.script === script ? run.place : undefined} />
+          <Editor loaded={loaded} onChange={setScript} onRun={() => runScript(script)} mistake={run?.script === script ? run.place : undefined} />
         </Suspense>
         <div className="row">
           <button type="button" className="primary" disabled={blank} onClick={() => runScript(script)}><Play />Run</button>

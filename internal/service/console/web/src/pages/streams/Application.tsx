@@ -30,7 +30,9 @@ function TopologyView({ details: { graph, inputs, type } }: { details: Details }
     <>
       {graph.edges.length === 0 ? (
         <Empty title="The brokers do not know this topology"
-          text={type === 'streams' ? 'The application has not sent it yet.' : 'Only an application with group.protocol=streams sends it. This one uses a classic group.'} />
+          text={type === 'streams'
+            ? 'The application has not sent it yet.'
+            : 'Only an application with group.protocol=streams sends it. This one uses a classic group.'} />
       ) : (
         <Suspense fallback={<Skeleton />}>
           <Graph topology={graph} inputs={inputs} />
@@ -54,25 +56,30 @@ function Stores({ details }: { details: Details }): ReactNode {
   return <Table label="Stores" columns={columns} rows={stores} rowKey={(store) => store.name} />;
 }
 
-function taskColumn(title: string, role: keyof NonNullable<Member['tasks']>): Column<Member> {
-  return { title, kind: 'text', cell: (member) => <span className="mono">{oneLine(member.tasks?.[role].join(' ') ?? '') || unknown}</span> };
+/** Returns a column for each role that some task has. */
+function taskColumns(members: Member[]): Column<Member>[] {
+  const roles = [['active', 'Active tasks'], ['standby', 'Standby tasks'], ['warmup', 'Warming up']] as const;
+  return roles.filter(([role]) => members.some((member) => member.tasks?.[role].length)).map(([role, title]) => ({
+    title,
+    kind: 'text',
+    cell: (member) => <span className="mono">{oneLine(member.tasks?.[role].join(' ') ?? '') || unknown}</span>,
+  }));
 }
 
 const memberColumns: Column<Member>[] = [
   { title: 'Client', cell: (member) => <Text value={member.client_id} /> },
   { title: 'Host', cell: (member) => <Text value={member.host} /> },
   { title: 'Partitions', kind: 'number', cell: (member) => count(member.partitions) },
-  taskColumn('Active tasks', 'active'),
-  taskColumn('Standby tasks', 'standby'),
-  taskColumn('Warming up', 'warmup'),
 ];
 
 function Tasks({ details: { members, type } }: { details: Details }): ReactNode {
   if (members.length === 0) return <Empty title="No tasks" text="No instance of the application is running." />;
   return (
     <>
-      <Table label="Tasks" columns={memberColumns} rows={members} rowKey={(member) => member.member_id} />
-      <small>{type === 'streams' ? 'Task 0_3 runs subtopology 0 for partition 3.' : 'The brokers know the partitions of a classic group, but not its tasks.'}</small>
+      <Table label="Tasks" columns={[...memberColumns, ...taskColumns(members)]} rows={members} rowKey={(member) => member.member_id} />
+      <small>
+        {type === 'streams' ? 'Task 0_3 runs subtopology 0 for partition 3.' : 'The brokers know the partitions of a classic group, but not its tasks.'}
+      </small>
     </>
   );
 }

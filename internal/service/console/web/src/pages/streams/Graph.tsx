@@ -1,6 +1,5 @@
 import dagre from '@dagrejs/dagre';
 import { useMemo, type ReactNode } from 'react';
-import { count } from '../../lib/format';
 import { Link, href } from '../../lib/router';
 import { oneLine } from '../../lib/text';
 import type { Input, Topology, TopologyNode } from './api';
@@ -11,6 +10,7 @@ interface Point {
   y: number;
 }
 
+const compact = new Intl.NumberFormat('en-US', { notation: 'compact' });
 const height = 48;
 const maxCharacters = 34;
 /** The width of a character of the monospaced font. */
@@ -23,7 +23,7 @@ function labelOf({ name }: TopologyNode): string {
 }
 
 function widthOf(node: TopologyNode): number {
-  return Math.max(labelOf(node).length * characterWidth + 24, 160);
+  return Math.max(labelOf(node).length * characterWidth + 24, 176);
 }
 
 function layOut({ nodes, edges }: Topology): { width: number; height: number; centres: Point[]; paths: Point[][] } {
@@ -44,7 +44,7 @@ function layOut({ nodes, edges }: Topology): { width: number; height: number; ce
 function Box({ node, centre, input }: { node: TopologyNode; centre: Point; input?: Input }): ReactNode {
   const width = widthOf(node);
   const inSubtopology = node.kind === 'processor' && node.subtopology !== '';
-  const note = input ? ` · lag ${count(input.lag)}` : inSubtopology ? ` · subtopology ${oneLine(node.subtopology)}` : '';
+  const note = input ? ` · lag ${compact.format(Number(input.lag))}` : inSubtopology ? ` · subtopology ${oneLine(node.subtopology)}` : '';
   const box = (
     <g className={node.kind} transform={`translate(${centre.x - width / 2} ${centre.y - height / 2})`}>
       <title>{oneLine(node.name)}</title>
