@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -100,6 +102,38 @@ func TestJoinsOfStreams(t *testing.T) {
 			"l a=1@10", "l b=2@500", "r c=x@11", "r a=y@12 -> a=1y@12", "r d=z@19 -> c=_x@11", "1s -> b=2_@500 d=_z@19", "finish",
 		}},
 	})
+}
+
+// The records span several segments of the stores. One key has values that are too large for a hint, and crashes lose the hints.
+func TestAJoinOfStreamsMatchesAModel(t *testing.T) {
+	type event struct {
+		topic, key, value string
+		time              int64
+	}
+	const reach = 20_000
+	b := streams.NewBuilder()
+	window := streams.JoinWindow{Before: reach * ms, After: reach * ms, Grace: time.Minute}
+	streams.JoinStreams(from(b, "l"), from(b, "r"), window, func(_, l, r string) string { return l[:3] + r[:3] }).To("out")
+	d := streamstest.New(t, b, streamstest.Options{CrashAfter: func(n int) bool { return n%70 == 0 }})
+	out, rng := streamstest.NewTopic[string, string](d, "out"), rand.New(rand.NewPCG(1, 1))
+	var earlier []event
+	for i := range 300 {
+		e := event{[]string{"l", "r"}[rng.IntN(2)], fmt.Sprint(i/40 + rng.IntN(3)), fmt.Sprintf("%03d", i), int64(i+rng.IntN(20)) * 1000}
+		if e.key == "3" {
+			e.value += strings.Repeat(" ", 1500)
+		}
+		var want []string
+		for _, other := range earlier {
+			if other.topic != e.topic && other.key == e.key && max(other.time-e.time, e.time-other.time) <= reach {
+				values := map[string]string{e.topic: e.value[:3], other.topic: other.value[:3]}
+				want = append(want, fmt.Sprintf("%s=%s%s@%d", e.key, values["l"], values["r"], max(e.time, other.time)))
+			}
+		}
+		streamstest.NewTopic[string, string](d, e.topic).PipeRecord(streams.Record[string, string]{Key: e.key, Value: e.value, Time: at(e.time)})
+		expect(t, out, strings.Join(want, " "))
+		earlier = append(earlier, e)
+		slices.SortStableFunc(earlier, func(a, b event) int { return int(a.time - b.time) })
+	}
 }
 
 func TestAForeignKeyJoinAcrossPartitionsMatchesAModel(t *testing.T) {

@@ -115,6 +115,7 @@ func joinStreams[K, L, R, V any](
 			})
 			l = joinInput[K, L]{lefts.openFor(t, out.node, j.clock), leftSide, kind.keepLeft, t.NewRegister(out.node, name+"/left")}
 			r = joinInput[K, R]{rights.openFor(t, out.node, j.clock), rightSide, kind.keepRight, t.NewRegister(out.node, name+"/right")}
+			l.hinted, r.hinted = true, true
 			if unmatched != nil {
 				keys := lefts.open(t).keys
 				j.unmatched = &unmatchedRecords{store: t.Store(unmatched), checkFrom: t.NewRegister(out.node, name+"/unmatched")}

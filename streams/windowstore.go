@@ -32,6 +32,9 @@ type openWindows[K, V any] struct {
 	lastSegment int64 // the highest one with entries, or NoTime if that is not known yet
 	nextExpiry  int64
 	buf         []byte
+
+	hinted bool   // entries are only added, and scanned forward; see hintedEntries
+	hint   []byte // reused
 }
 
 // windowEntry is an entry of a key in a window store.
@@ -67,7 +70,12 @@ func (s *openWindows[K, V]) write(key []byte, id windowID, value []byte, timesta
 		}
 		return
 	}
-	s.Put(s.localKey(key, id), value, timestamp)
+	if s.hinted {
+		s.addToHint(key, windowEntry{id, value, timestamp})
+		s.Append(s.localKey(key, id), value, timestamp)
+	} else {
+		s.Put(s.localKey(key, id), value, timestamp)
+	}
 	if s.layout.indexed {
 		s.Put(s.layout.appendIndexKey(s.buf[:0], key, id), nil, timestamp)
 	}
@@ -121,6 +129,17 @@ func (s *openWindows[K, V]) scan(key []byte, first, last int64, backward bool) i
 			scan = s.ScanBackward
 		}
 		for _, segment := range segments {
+			if s.hinted {
+				s.buf = appendKeyPrefix(s.buf[:0], segment, key)
+				if entries, ok := s.hintedEntries(s.buf); ok {
+					for e := (windowEntry{}); len(entries) > 0; {
+						if e, entries = s.cutHinted(entries); e.id.time >= first && e.id.time <= last && !yield(e) {
+							return
+						}
+					}
+					continue
+				}
+			}
 			prefix := slices.Clip(appendKeyPrefix(make([]byte, 0, 32+len(key)), segment, key))
 			for e := range scan(appendInt64(prefix, first), appendInt64(prefix, last+1)) {
 				if !yield(windowEntry{s.layout.id(e.Key), e.Value, e.Timestamp}) {

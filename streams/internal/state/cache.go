@@ -41,11 +41,13 @@ func (c *cached) unlink() {
 	}
 }
 
-// add returns a new entry in a map, which may be evicted.
+// add returns a new entry, which may be evicted. It is in a map unless that is nil.
 func (t *Txn) add(owner map[string]*cached, key, stored []byte) *cached {
 	t.evict()
 	c := &cached{key: string(key), stored: stored, owner: owner}
-	owner[c.key] = c
+	if owner != nil {
+		owner[c.key] = c
+	}
 	c.moveToEnd(t.evictable)
 	t.cacheBytes += c.size()
 	return c

@@ -60,6 +60,12 @@ func (s *Store) Put(key, value []byte, timestamp int64) {
 	s.account(cap(c.stored) - before)
 }
 
+// Append is a cheaper Put for a new key that is only read by scans, and never changed or deleted.
+func (s *Store) Append(key, value []byte, timestamp int64) {
+	stored := appendStored(make([]byte, 0, 8+len(value)), value, timestamp)
+	s.change(s.txn.add(nil, key, stored), timestamp)
+}
+
 // Delete deletes a key. The timestamp is for the tombstone in the changelog. A key that was created since the last commit may
 // leave nothing in the changelog.
 func (s *Store) Delete(key []byte, timestamp int64) {
@@ -106,9 +112,12 @@ func (s *Store) SetHint(key, hint []byte) {
 // transaction's caches mostly empty.
 func (s *Store) CacheShare() int { return s.txn.cacheLimit * 3 / 2 / len(s.txn.stores) }
 
+// IsAboveAll reports whether a key is known to be higher than all keys of the store.
+func (s *Store) IsAboveAll(key []byte) bool { return string(key) > s.highest }
+
 // Scan implements Reader.
 func (s *Store) Scan(from, to []byte) iter.Seq[Entry] {
-	if string(from) > s.highest {
+	if s.IsAboveAll(from) {
 		return noEntries
 	}
 	s.stage(from, to)
@@ -117,7 +126,7 @@ func (s *Store) Scan(from, to []byte) iter.Seq[Entry] {
 
 // ScanBackward implements Reader.
 func (s *Store) ScanBackward(from, to []byte) iter.Seq[Entry] {
-	if string(from) > s.highest {
+	if s.IsAboveAll(from) {
 		return noEntries
 	}
 	s.stage(from, to)
