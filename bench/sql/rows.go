@@ -9,7 +9,8 @@ import (
 	"github.com/klamm/klamm/bench/internal/contest"
 )
 
-const queryHeader = `| workload | input records | SQL, records/CPU-s | Flink | ratio | Go | ratio | SQL, MiB | Flink | ratio | Go | equal results |
+const queryHeader = "| workload | input records | SQL, records/CPU-s | Flink | SQL/Flink | Go | SQL/Go " +
+	`| SQL, MiB | Flink, MiB | SQL/Flink | Go, MiB | equal results |
 |---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|`
 
 const memoryHeader = `
@@ -24,6 +25,9 @@ var events = map[string]int{
 
 // fewEvents is the input of the passes that show what it costs to plan, start and end a query.
 const fewEvents = 1000
+
+// klammWarm is how much CPU time SQL and Go each spend on repeating a row. They need no warm-up, but a single short pass is noisy.
+const klammWarm = 2500 * time.Millisecond
 
 func scaled(row string) int { return int(float64(events[row]) * *scale) }
 
@@ -76,11 +80,11 @@ func (b *bench) measureQuery(ctx context.Context, name string, q contest.Query) 
 		}
 		return o, err
 	}
-	sql, err := best("sql", b.command("sql", name), 0)
+	sql, err := best("sql", b.command("sql", name), klammWarm)
 	if err != nil {
 		return err
 	}
-	byHand, err := best("go", b.command("go", name), 0)
+	byHand, err := best("go", b.command("go", name), klammWarm)
 	if err != nil {
 		return err
 	}

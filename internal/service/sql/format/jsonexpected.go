@@ -1,8 +1,8 @@
 package format
 
 import (
-	"encoding/binary"
-	"math/bits"
+	"bytes"
+	"unicode/utf8"
 
 	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/service/sql/types"
@@ -69,21 +69,14 @@ func wholeNumber(data []byte, start int) (n int64, end int) {
 	return 0, -1
 }
 
-// simpleStringEnd returns the position after the closing quote of a string that has only ASCII and no escapes, or else -1.
-func simpleStringEnd(data []byte, at int) int {
-	const ones, highBits = 0x0101010101010101, 0x8080808080808080
-	for ; at+8 <= len(data); at += 8 {
-		// Subtracting 1 sets the high bit of a byte that was 0. Only the lowest hit counts, because the others may be borrows.
-		word := binary.LittleEndian.Uint64(data[at : at+8])
-		if hits := (word | ((word ^ '"'*ones) - ones) | ((word ^ '\\'*ones) - ones)) & highBits; hits != 0 {
-			at += bits.TrailingZeros64(hits) / 8
-			break
-		}
+// simpleStringEnd returns the position after the closing quote of a valid string without escapes, or else -1.
+func simpleStringEnd(data []byte, start int) int {
+	length := bytes.IndexByte(data[start:], '"')
+	if length < 0 {
+		return -1
 	}
-	for ; at < len(data) && data[at] < 0x80 && data[at] != '\\'; at++ {
-		if data[at] == '"' {
-			return at + 1
-		}
+	if text := data[start : start+length]; bytes.IndexByte(text, '\\') >= 0 || !utf8.Valid(text) {
+		return -1
 	}
-	return -1
+	return start + length + 1
 }
