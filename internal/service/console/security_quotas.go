@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 
@@ -38,6 +39,9 @@ func listQuotas(q *request) (any, error) {
 	}
 	var all []row
 	for _, d := range found {
+		for i := range d.Values {
+			d.Values[i].Value = min(d.Values[i].Value, math.MaxFloat64) // brokers accept an infinite limit, but JSON has none
+		}
 		r := row{quotas.NewQuota(d), quotaEntity{}}
 		for _, c := range d.Entity {
 			r.Entity[c.Type] = c.Name

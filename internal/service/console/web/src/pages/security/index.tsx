@@ -21,7 +21,7 @@ const views = new Map<string, View>([
   ['users', { label: 'Users', facts: 'Who can log in with a password', action: <CreateUserButton />, content: <Users /> }],
   ['acls', {
     label: 'ACLs',
-    facts: 'Who may do what. A denial always wins.',
+    facts: 'Who may do what. A denial wins over a permission.',
     action: <GrantButton kind="primary" />,
     content: <><Filter label="Filter ACLs" /><AclList /></>,
   }],
