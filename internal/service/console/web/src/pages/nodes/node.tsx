@@ -3,7 +3,6 @@ import type { Int64 } from '../../lib/api';
 import { bytes, unknown } from '../../lib/format';
 import { Link, href } from '../../lib/router';
 import { Status } from '../../ui/Text';
-import '../../ui/breadcrumb.css';
 import './nodes.css';
 
 /** How often the pages of this section ask again, in milliseconds. */
