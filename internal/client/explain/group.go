@@ -195,7 +195,7 @@ func streamsCauses(g groups.Description, topics kadm.TopicDetails) (list []Cause
 			case slices.ContainsFunc(g.Topology, func(o groups.Subtopology) bool { return slices.Contains(o.Writes, name) }):
 				list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("Its internal topic %s does not exist. The broker creates it at the next heartbeat, unless that is refused.", name), Try: "see the application's log for the reason"})
 			default:
-				list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("It reads topic %s, which does not exist.", name), Try: "klamm topic create " + name})
+				list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("It reads topic %s, which does not exist.", name), Try: "klamm topic create " + humanize.Quote(name)})
 			}
 		}
 		if g.State == "NotReady" && differ {

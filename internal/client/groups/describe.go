@@ -403,7 +403,7 @@ func (c *cluster) missing(ctx context.Context, names []string) (fails []*failure
 			f = &failure.Error{Code: failure.CodeNotHere, What: fmt.Sprintf("group %s has the type %s", n, t), Why: "only groups of the types classic, consumer and streams are supported here", Try: "klamm group list --type " + t}
 		}
 		if types[n] == "share" {
-			f = &failure.Error{Code: failure.CodeNotHere, What: fmt.Sprintf("group %s is a share group", n), Why: "share groups have commands of their own", Try: "klamm share describe " + n}
+			f = &failure.Error{Code: failure.CodeNotHere, What: fmt.Sprintf("group %s is a share group", n), Why: "share groups have commands of their own", Try: "klamm share describe " + humanize.Quote(n)}
 		}
 		fails = append(fails, f)
 	}

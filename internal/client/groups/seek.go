@@ -287,7 +287,7 @@ func (c *cluster) theirs(ctx context.Context, group string) (map[Partition]int64
 	}
 	theirs := other.committed()
 	if len(theirs) == 0 {
-		return nil, &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("group %s has no committed offsets", group), Try: "klamm group describe " + group}
+		return nil, &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("group %s has no committed offsets", group), Try: "klamm group describe " + humanize.Quote(group)}
 	}
 	return theirs, nil
 }

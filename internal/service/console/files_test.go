@@ -6,10 +6,14 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+	"unicode/utf8"
 )
 
 var record = flag.Bool("record", false, "store the hash of the sources in dist, as make console does after a build")
@@ -47,5 +51,30 @@ func TestBuiltFilesAreCurrent(t *testing.T) {
 	}
 	if got, _ := os.ReadFile(file); strings.TrimSpace(string(got)) != want {
 		t.Fatal("the files in web have changed since dist was built; run make console, and commit dist")
+	}
+}
+
+func TestThePageAndItsFilesAreServedWithAndWithoutGzip(t *testing.T) {
+	get := func(path, encoding string) *httptest.ResponseRecorder {
+		r, w := httptest.NewRequest(http.MethodGet, path, nil), httptest.NewRecorder()
+		r.Header.Set("Accept-Encoding", encoding)
+		serveFile(w, r)
+		return w
+	}
+	page := get("/topics/orders", "")
+	nonce := regexp.MustCompile(`'nonce-(\w+)'`).FindStringSubmatch(page.Header().Get("Content-Security-Policy"))
+	script := regexp.MustCompile(`src="(/assets/[^"]+)"`).FindStringSubmatch(page.Body.String())
+	if nonce == nil || script == nil || !strings.Contains(page.Body.String(), nonce[1]) {
+		t.Fatalf("%v\n%s", page.Header(), page.Body)
+	}
+	plain, compressed := get(script[1], ""), get(script[1], "gzip, br")
+	if !utf8.Valid(plain.Body.Bytes()) || compressed.Header().Get("Content-Encoding") != "gzip" || compressed.Body.Len() >= plain.Body.Len() {
+		t.Errorf("%d bytes with %v, and %d with %v", plain.Body.Len(), plain.Header(), compressed.Body.Len(), compressed.Header())
+	}
+	if licences := get("/assets/licenses.txt", "").Body.String(); !strings.Contains(licences, "react") || !strings.Contains(licences, "ibm-plex-sans") {
+		t.Error("licences are missing")
+	}
+	if w := get("/assets/../sources.sha256", ""); w.Code != http.StatusNotFound {
+		t.Errorf("a file outside the assets: %d", w.Code)
 	}
 }

@@ -10,7 +10,7 @@ function fallBehind(klamm: Klamm, topic: string, group: string): void {
 }
 
 function lag(klamm: Klamm, group: string): number {
-  return (klamm.json(['group', 'lag', group]) as { lag: number }[])[0]?.lag ?? -1;
+  return [klamm.json(['group', 'lag', group]) as { lag: number }].flat()[0]?.lag ?? -1;
 }
 
 test('a group that lags is explained, moved and moved back', { tag: '@kafka' }, async ({ page, klamm }) => {

@@ -23,11 +23,15 @@ export function klamm(verbs: string, args: string[] = [], flags: Flags = {}): st
   return ['klamm', verbs, ...rest].join(' ');
 }
 
-/** Makes a command line that has klamm in it go to some brokers, unless they are the default. */
+/** Makes a command line that has klamm in it go to some brokers. */
 export function withBrokers(command: string, brokers: string): string {
-  if (['', 'localhost:9092', '127.0.0.1:9092'].includes(brokers)) return command;
   // Quoted words may have "| klamm " in them.
   return command.replace(/\$'(?:[^'\\]|\\.)*'|'[^']*'|\\.|(^|\| )klamm (?!console |dev|demo)/g, (match, before?: string) =>
     before === undefined ? match : `${before}klamm -b ${quote(brokers)} `,
   );
+}
+
+/** Reports whether advice from the server is one command and nothing else, in which a shell expands nothing. Only that is offered for copying. */
+export function isPlainCommand(text: string): boolean {
+  return text.startsWith('klamm ') && !/[^\w@%+=:,./ -]|, /.test(text.replace(/'[^']*'|\\'/g, '')) && oneLine(text) === text;
 }

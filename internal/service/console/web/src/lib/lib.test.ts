@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
-import { klamm, quote, withBrokers } from './command';
+import { isPlainCommand, klamm, quote, withBrokers } from './command';
 import { csv } from './csv';
 import { bytes, count, duration, time } from './format';
 import { href, segmentsOf } from './router';
@@ -26,6 +26,11 @@ test('a name that begins with a dash does not become a flag', () => {
 
 test('brokers are added to commands, and not to quoted text', () => {
   expect(withBrokers(`echo 'a | klamm b' | klamm produce t`, 'k:1')).toBe(`echo 'a | klamm b' | klamm -b k:1 produce t`);
+});
+
+test('advice is a command only if no name in it can run something', () => {
+  const advice = [`klamm group describe 'a $(b) '\\''c'`, 'klamm group describe $(b)', "klamm group describe a'b", 'klamm topic create a, or klamm topic list'];
+  expect(advice.map(isPlainCommand)).toEqual([true, false, false, false]);
 });
 
 test('every name survives a URL', () => {

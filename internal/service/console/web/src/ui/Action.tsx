@@ -87,7 +87,7 @@ export function ActionDialog(props: ActionDialogProps): ReactNode {
           </div>
         )}
         {props.confirm !== undefined && <Field label={`Type ${oneLine(props.confirm)} to confirm`} value={typed} onChange={setTyped} />}
-        <Command line={props.command} />
+        <Command line={props.command} destructive={props.loss !== undefined} />
         {error !== undefined && <Failure error={error} />}
         <div className="row end">
           <button type="button" data-cancel onClick={props.onClose}>Cancel</button>

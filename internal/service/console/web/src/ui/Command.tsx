@@ -31,9 +31,15 @@ export function CopyButton({ text, label }: { text: string; label: string }): Re
   );
 }
 
-/** Shows the command line that does the same as the page. Make it with klamm from lib/command. */
-export function Command({ line }: { line: string }): ReactNode {
-  const text = withBrokers(line, useSession().brokers);
+const defaultBrokers = ['localhost:9092', '127.0.0.1:9092'];
+
+/**
+ * Shows the command line that does the same as the page. Make it with klamm from lib/command. A destructive one names even the default
+ * brokers, because the user's terminal may have a profile for another cluster.
+ */
+export function Command({ line, destructive }: { line: string; destructive?: boolean }): ReactNode {
+  const { brokers } = useSession();
+  const text = destructive || !defaultBrokers.includes(brokers) ? withBrokers(line, brokers) : line;
   return (
     <div className="command">
       {/* oxlint-disable-next-line jsx-a11y/no-noninteractive-tabindex -- the keyboard must be able to scroll it */}

@@ -1,6 +1,7 @@
 import { Lock, PowerOff, SearchX } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { ApiError, problemOf, type Query } from '../lib/api';
+import { isPlainCommand } from '../lib/command';
 import { sentence, visible } from '../lib/text';
 import { Command } from './Command';
 import { Status } from './Text';
@@ -8,7 +9,7 @@ import { Status } from './Text';
 /** What to try: a command, or a sentence. */
 export function Remedy({ text }: { text: string }): ReactNode {
   if (text === '') return null;
-  return /^klamm [^,;]*(,\S[^,;]*)*$/.test(text) ? <Command line={visible(text)} /> : <p>Try: {visible(text)}</p>;
+  return isPlainCommand(text) ? <Command line={visible(text)} /> : <p>Try: {visible(text)}</p>;
 }
 
 /** Says what has failed, why, and what to try. */

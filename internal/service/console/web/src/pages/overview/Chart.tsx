@@ -27,6 +27,15 @@ function colour(element: HTMLElement, variable: string): () => string {
   };
 }
 
+/** Returns the index of the one value that gets a dot, so that even a single sample can be seen. */
+function latest({ data: [times] }: UPlot): number[] {
+  return [times.length - 1];
+}
+
+function span(first: number, last: number): [number, number] {
+  return [Math.min(first, last - minSpanSeconds), last];
+}
+
 function options(element: HTMLElement, { format, steps }: Pick<ChartProps, 'format' | 'steps'>, onCursor: (index: number | null) => void): UPlot.Options {
   const axis: UPlot.Axis = { stroke: colour(element, '--muted'), font: '12px "IBM Plex Sans", sans-serif', ticks: { show: false } };
   return {
@@ -36,10 +45,10 @@ function options(element: HTMLElement, { format, steps }: Pick<ChartProps, 'form
     legend: { show: false },
     cursor: { y: false, sync: { key: 'overview' }, drag: { x: false }, points: { show: false } },
     scales: {
-      x: { range: (_, min, max) => [Math.min(min, max - minSpanSeconds), max] },
+      x: { range: ({ data: [times] }) => span(times[0] ?? 0, times[times.length - 1] ?? 0) },
       y: { range: (_, __, max) => [0, Math.max(max * 1.15 || 0, 4)] },
     },
-    series: [{}, { stroke: colour(element, '--accent'), width: 1.5, points: { show: false } }],
+    series: [{}, { stroke: colour(element, '--accent'), width: 1.5, points: { show: true, size: 5, fill: colour(element, '--accent'), filter: latest } }],
     axes: [
       { ...axis, size: 24, space: 80, grid: { show: false }, values: (_, ticks) => ticks.map((tick) => time(tick * 1000).slice(11, 19)) },
       { ...axis, size: 72, space: 32, incrs: steps, grid: { stroke: colour(element, '--line'), width: 1 }, values: (_, ticks) => ticks.map(format) },

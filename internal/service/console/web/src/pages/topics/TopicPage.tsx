@@ -38,7 +38,7 @@ function facts(topic: Topic): ReactNode {
     plural(topic.partitions.length, 'partition'),
     Number(topic.records) > 0 ? `at most ${plural(topic.records, 'record')}` : 'no records',
     Number(topic.bytes) > 0 && bytes(topic.bytes),
-    topic.records_per_second && `${rate(topic.records_per_second)} in the last minute`,
+    (topic.records_per_second ?? 0) >= 0.1 && `${rate(topic.records_per_second)} in the last minute`,
   ];
   return <><Status tone={topic.healthy ? 'good' : 'error'}>{topic.healthy ? 'Healthy' : topic.health}</Status> · {parts.filter(Boolean).join(' · ')}</>;
 }
