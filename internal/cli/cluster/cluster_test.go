@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/nodes"
 	"github.com/klamm/klamm/internal/client/settings"
 )
 
@@ -23,11 +24,11 @@ func TestBrokersThatDifferHaveARowEach(t *testing.T) {
 		return settings.Row{Key: key, Value: &value, Source: "STATIC_BROKER_CONFIG"}
 	}
 	got := map[string]*settings.Resource{
-		"1": {Name: "1", Rows: []settings.Row{row("log.dirs", "/a"), row("same", "x")}},
-		"2": {Name: "2", Rows: []settings.Row{row("log.dirs", "/b"), row("same", "x")}},
+		"1": {Name: "1", Rows: []nodes.Settings.Row{row("log.dirs", "/a"), row("same", "x")}},
+		"2": {Name: "2", Rows: []nodes.Settings.Row{row("log.dirs", "/b"), row("same", "x")}},
 		"3": {Name: "3", Err: kerr.BrokerNotAvailable},
 	}
-	var rows []setting
+	var rows []nodes.Setting
 	var out strings.Builder
 	a := apptest.Discard()
 	a.Out = &out

@@ -125,9 +125,10 @@ func show(a *app.App, form *app.Form, got map[string]*settings.Resource, ids []i
 		rows = append(rows, list...)
 	}
 	return app.PrintFound(a, form, app.List[nodes.Setting]{
-		Items:   rows,
-		ID:      func(s nodes.Setting) string { return s.Key },
-		Columns: app.ConfigColumns(func(s nodes.Setting) settings.Row { return s.Row }, app.Column[nodes.Setting]{Name: "broker", Text: func(s nodes.Setting) string { return brokerText(s.Broker) }}),
+		Items: rows,
+		ID:    func(s nodes.Setting) string { return s.Key },
+		Columns: app.ConfigColumns(func(s nodes.Setting) settings.Row { return s.Row },
+			app.Column[nodes.Setting]{Name: "broker", Text: func(s nodes.Setting) string { return brokerText(s.Broker) }}),
 	}, fails, "all keys have their default values; --all shows them")
 }
 

@@ -144,7 +144,8 @@ func printNode(w io.Writer, p nodes.Details) {
 	if len(p.Configs) > 0 {
 		fmt.Fprintln(w)
 		_ = app.PrintTable(w, false, p.Configs, []app.Column[nodes.Setting]{
-			{Name: "configuration", JSON: "key"}, {Name: "value", Text: func(c nodes.Setting) string { return c.Text() }}, {Name: "source", Text: func(c nodes.Setting) string { return c.FromText() }},
+			{Name: "configuration", JSON: "key"}, {Name: "value", Text: func(c nodes.Setting) string { return c.Text() }},
+			{Name: "source", Text: func(c nodes.Setting) string { return c.FromText() }},
 		})
 	}
 	if p.Fenced || p.Unanswered != nil {

@@ -150,7 +150,10 @@ func createTopics(ctx context.Context, adm *kadm.Client) error {
 func (d *demo) start(ctx context.Context, files string) (stop func() error, err error) {
 	cfg, err := nodeconfig.Dev("/memory", d.listen, d.settings(files))
 	if err != nil {
-		return nil, &failure.Error{Code: failure.CodeConfig, Class: failure.CodeUsage, What: "the demo cannot start with these settings", Why: err.Error(), Try: "klamm demo --help"}
+		return nil, &failure.Error{
+			Code: failure.CodeConfig, Class: failure.CodeUsage,
+			What: "the demo cannot start with these settings", Why: err.Error(), Try: "klamm demo --help",
+		}
 	}
 	ready, ended := make(chan run.Addresses, 1), make(chan error, 1)
 	node := run.Memory{
@@ -355,7 +358,8 @@ func (d *demo) command(ctx context.Context, line string) bool {
 	case "quit", "exit", "q":
 		return false
 	case "help", "?":
-		d.app.Say("Type a klamm command (topic, group, produce, consume, tail, schema, connect, sql, cluster, node, ...), or:\nload N   produce N events per second\nquit     end the demo; nothing is saved")
+		d.app.Say("Type a klamm command (topic, group, produce, consume, tail, schema, connect, sql, cluster, node, ...), or:\n" +
+			"load N   produce N events per second\nquit     end the demo; nothing is saved")
 		return true
 	case "load":
 		n, err := strconv.Atoi(strings.TrimSuffix(strings.Join(words[1:], ""), "/s"))

@@ -69,7 +69,10 @@ func TestThePromptRunsCommandsAgainstTheShop(t *testing.T) {
 	if fmt.Sprint(ran) != fmt.Sprint(want) {
 		t.Errorf("ran %q, want %q", ran, want)
 	}
-	for _, s := range []string{"in memory", "Console   http://127.0.0.1:", "5 topics, 2 consumer groups", "200 events/s", "\n100 events/s\n", "load N: N must be from 0", "unclosed quote", "the demo is running already", "nothing was saved"} {
+	for _, s := range []string{
+		"in memory", "Console   http://127.0.0.1:", "5 topics, 2 consumer groups", "200 events/s", "\n100 events/s\n",
+		"load N: N must be from 0", "unclosed quote", "the demo is running already", "nothing was saved",
+	} {
 		if !strings.Contains(r.Err, s) {
 			t.Errorf("lacks %q:\n%s", s, r.Err)
 		}

@@ -45,9 +45,13 @@ func list(a *app.App) *cobra.Command {
 			return err
 		}
 		return app.PrintFound(a, form, app.List[users.User]{
-			Items:   rows,
-			ID:      func(r users.User) string { return r.Name },
-			Columns: []app.Column[users.User]{{Name: "user"}, {Name: "mechanisms", Text: func(r users.User) string { return strings.Join(r.Mechanisms, ",") }}, {Name: "iterations", Wide: true}},
+			Items: rows,
+			ID:    func(r users.User) string { return r.Name },
+			Columns: []app.Column[users.User]{
+				{Name: "user"},
+				{Name: "mechanisms", Text: func(r users.User) string { return strings.Join(r.Mechanisms, ",") }},
+				{Name: "iterations", Wide: true},
+			},
 		}, nil, "no users yet; create one with klamm user add NAME")
 	})
 	return c
