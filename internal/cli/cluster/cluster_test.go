@@ -24,8 +24,8 @@ func TestBrokersThatDifferHaveARowEach(t *testing.T) {
 		return settings.Row{Key: key, Value: &value, Source: "STATIC_BROKER_CONFIG"}
 	}
 	got := map[string]*settings.Resource{
-		"1": {Name: "1", Rows: []nodes.Settings.Row{row("log.dirs", "/a"), row("same", "x")}},
-		"2": {Name: "2", Rows: []nodes.Settings.Row{row("log.dirs", "/b"), row("same", "x")}},
+		"1": {Name: "1", Rows: []settings.Row{row("log.dirs", "/a"), row("same", "x")}},
+		"2": {Name: "2", Rows: []settings.Row{row("log.dirs", "/b"), row("same", "x")}},
 		"3": {Name: "3", Err: kerr.BrokerNotAvailable},
 	}
 	var rows []nodes.Setting
