@@ -16,8 +16,10 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"github.com/klamm/klamm/interop/internal/ledger"
 	"github.com/klamm/klamm/interop/internal/procs"
@@ -35,12 +37,15 @@ var (
 var statements = []string{
 	`CREATE STREAM IF NOT EXISTS numbers (id STRING KEY, n BIGINT) WITH (KAFKA_TOPIC = 'sql-numbers', FORMAT = 'KAFKA');`,
 	`CREATE STREAM IF NOT EXISTS digits WITH (VALUE_FORMAT = 'JSON') AS SELECT id, CAST(n % 10 AS STRING) AS digit FROM numbers;`,
-	`CREATE TABLE IF NOT EXISTS sums WITH (KAFKA_TOPIC = 'sql-results') AS
-		SELECT digit, SUM(n) AS total
-		FROM numbers JOIN digits WITHIN 1 SECOND GRACE PERIOD 1 HOUR ON numbers.id = digits.id
-		WINDOW TUMBLING (SIZE 5 SECONDS, GRACE PERIOD 1 HOUR)
-		GROUP BY digit;`,
+	// The ledger needs an update for each number. The second table has the default, and is checked at the end.
+	`SET 'klamm.merge.updates' = 'false'; CREATE TABLE IF NOT EXISTS sums WITH (KAFKA_TOPIC = 'sql-results') AS ` + sums,
+	`CREATE TABLE IF NOT EXISTS merged AS ` + sums,
 }
+
+const sums = `SELECT digit, SUM(n) AS total
+	FROM numbers JOIN digits WITHIN 1 SECOND GRACE PERIOD 1 HOUR ON numbers.id = digits.id
+	WINDOW TUMBLING (SIZE 5 SECONDS, GRACE PERIOD 1 HOUR)
+	GROUP BY digit;`
 
 func main() {
 	flag.Parse()
@@ -64,7 +69,8 @@ func run(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	defer l.Close()
+	closeLedger := sync.OnceFunc(l.Close)
+	defer closeLedger()
 	for i := range 2 {
 		name := filepath.Join(dir, fmt.Sprint("server-", i+1))
 		servers = append(servers, &procs.Process{Log: name + ".log", Args: []string{
@@ -92,6 +98,29 @@ func run(ctx context.Context, dir string) error {
 		}
 	}
 	fmt.Printf("ok exact-join-and-sums %d numbers\n", l.Added())
+	closeLedger()
+	if err := procs.Retry(ctx, func() error { return checkMerged(ctx, bootstrap) }); err != nil {
+		return err
+	}
+	fmt.Println("ok exact-merged-sums")
+	return nil
+}
+
+// checkMerged compares the table whose updates were merged with sums that a pull query computes from the input.
+func checkMerged(ctx context.Context, bootstrap string) error {
+	var answers [2][]byte
+	for i, query := range []string{
+		"SELECT digit, WINDOWSTART AS w, total FROM merged ORDER BY 1, 2",
+		"SELECT CAST(n % 10 AS STRING) AS digit, WINDOWSTART AS w, SUM(n) AS total FROM numbers WINDOW TUMBLING (SIZE 5 SECONDS) GROUP BY 1 ORDER BY 1, 2",
+	} {
+		var err error
+		if answers[i], err = exec.CommandContext(ctx, *klamm, "sql", "-b", bootstrap, "-o", "csv", query).CombinedOutput(); err != nil {
+			return fmt.Errorf("%s: %w: %s", query, err, answers[i])
+		}
+	}
+	if !bytes.Equal(answers[0], answers[1]) || bytes.Count(answers[0], []byte("\n")) <= ledger.Digits {
+		return fmt.Errorf("the merged sums are %q, and should be %q", answers[0], answers[1])
+	}
 	return nil
 }
 

@@ -24,6 +24,7 @@ func startServer(ctx context.Context, klamm string, port int) (s server, stop fu
 		"admin.listener=", "klamm.services=registry,sql", "klamm.registry.listeners=" + s.registry, "klamm.sql.listeners=" + s.sql,
 		"group.streams.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
 		"klamm.sql.auto.offset.reset=earliest", "klamm.sql.commit.interval.ms=10",
+		"klamm.sql.cache.max.bytes.buffering=0", // the cases expect every update
 	} {
 		args = append(args, "--override", setting)
 	}
