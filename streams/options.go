@@ -30,6 +30,8 @@ type options struct {
 	merge        any // a function of a key and two aggregates
 	history      *int64
 	grace        *int64
+	prune        any // a function of a value
+	pruneVersion string
 	cachedBytes  int // of a window, or 0
 }
 

@@ -17,9 +17,9 @@ func From[K, V any](b *Builder, topic string, opts ...Option) Stream[K, V] {
 }
 
 // FromTable reads a topic as a table, in which each record sets or deletes its key. It takes the options As, Keys, Values,
-// Timestamps, Watermarks and Versioned.
+// Timestamps, Watermarks, Versioned and Prune.
 func FromTable[K, V any](b *Builder, topic string, opts ...Option) Table[K, V] {
-	o := parseOptions(b, "FromTable", opts, "As", "Keys", "Values", "Timestamps", "Watermarks", "Versioned")
+	o := parseOptions(b, "FromTable", opts, "As", "Keys", "Values", "Timestamps", "Watermarks", "Versioned", "Prune")
 	if o.name == "" {
 		o.name = topic + "-table"
 	}

@@ -22,9 +22,9 @@ type Table[K, V any] struct {
 	needOld func()
 }
 
-// ToTable turns the stream into a table. It drops records with a null key. It takes the options As, Keys, Values and Versioned.
+// ToTable turns the stream into a table. It drops records with a null key. It takes the options As, Keys, Values, Versioned and Prune.
 func (s Stream[K, V]) ToTable(opts ...Option) Table[K, V] {
-	return s.toTable(parseOptions(s.b, "ToTable", opts, "As", "Keys", "Values", "Versioned"))
+	return s.toTable(parseOptions(s.b, "ToTable", opts, "As", "Keys", "Values", "Versioned", "Prune"))
 }
 
 func (s Stream[K, V]) toTable(o *options) Table[K, V] {
@@ -35,6 +35,10 @@ func (s Stream[K, V]) toTable(o *options) Table[K, V] {
 		return versionedTable(s, name, *o.history)
 	}
 	store := addKeyValueStore(s.b, name, s.keys, s.values)
+	keep := typed[func(V) bool](o, "Prune", o.prune)
+	if keep != nil {
+		store.prune(o.pruneVersion, keep)
+	}
 	sendOld := new(bool)
 	out := then(s.edge, "table", func(t *task.Task, next func(change[K, V])) func(record[K, V]) {
 		values := store.open(t)
@@ -44,7 +48,11 @@ func (s Stream[K, V]) toTable(o *options) Table[K, V] {
 			if *sendOld {
 				old = values.get(key)
 			}
-			values.put(key, r.value, r.noValue, r.time)
+			if keep != nil && !r.noValue && !keep(r.value) {
+				values.PutInChangelog(key, values.values.encode(r.value), r.time)
+			} else {
+				values.put(key, r.value, r.noValue, r.time)
+			}
 			next(change[K, V]{key: r.key, value: r.value, old: old.value, time: r.time, noValue: r.noValue, noOld: !old.found})
 		}
 	})

@@ -15,6 +15,7 @@ type cached struct {
 	dirty      bool
 	read       bool // entries that are only written or scanned are not worth keeping
 	recent     bool // it was read again since eviction last passed it
+	logOnly    bool // only the changelog gets its value, and the store has no such key
 	fresh      bool // neither the database nor the batch has the key
 }
 

@@ -43,14 +43,21 @@ func (s *Store) Get(key []byte) (Entry, bool) {
 		c = s.txn.add(s.cache, key, stored)
 		c.fresh = stored == nil
 	}
-	if c.recent, c.read = c.read, true; c.stored == nil {
+	if c.recent, c.read = c.read, true; c.stored == nil || c.logOnly {
 		return Entry{}, false
 	}
 	return decodeEntry(key, c.stored), true
 }
 
 // Put sets a key. It copies its arguments.
-func (s *Store) Put(key, value []byte, timestamp int64) {
+func (s *Store) Put(key, value []byte, timestamp int64) { s.put(key, value, timestamp) }
+
+// PutInChangelog is Put for the changelog, and Delete for the store.
+func (s *Store) PutInChangelog(key, value []byte, timestamp int64) {
+	s.put(key, value, timestamp).logOnly = true
+}
+
+func (s *Store) put(key, value []byte, timestamp int64) *cached {
 	c := s.change(s.entry(key), timestamp)
 	before := cap(c.stored)
 	if before < 8+len(value) {
@@ -58,6 +65,7 @@ func (s *Store) Put(key, value []byte, timestamp int64) {
 	}
 	c.stored = appendStored(c.stored[:0], value, timestamp)
 	s.account(cap(c.stored) - before)
+	return c
 }
 
 // Append is a cheaper Put for a new key that is only read by scans, and never changed or deleted.
@@ -70,7 +78,7 @@ func (s *Store) Append(key, value []byte, timestamp int64) {
 // leave nothing in the changelog.
 func (s *Store) Delete(key []byte, timestamp int64) {
 	c := s.entry(key)
-	if c.fresh && c.stored != nil {
+	if c.fresh && c.stored != nil && !s.Spec.Layout.Partial {
 		s.forget(c)
 		return
 	}
@@ -158,7 +166,7 @@ func (s *Store) change(c *cached, timestamp int64) *cached {
 		s.unstaged = append(s.unstaged, c)
 		c.unstagedAt = int32(len(s.unstaged))
 	}
-	c.dirty, c.timestamp = true, timestamp
+	c.dirty, c.logOnly, c.timestamp = true, false, timestamp
 	return c
 }
 
@@ -195,7 +203,7 @@ func (s *Store) stage(from, to []byte) {
 
 func (s *Store) write(batch *pebble.Batch, c *cached) {
 	key := s.staged.fullKey([]byte(c.key))
-	if c.unstagedAt, c.fresh = 0, false; c.stored == nil {
+	if c.unstagedAt, c.fresh = 0, false; c.stored == nil || c.logOnly {
 		must(batch.Delete(key, nil))
 	} else {
 		must(batch.Set(key, c.stored, nil))

@@ -114,8 +114,10 @@ func (t *Txn) Commit(position func(*Store) Position) error {
 // much faster.
 func (t *Txn) writeChanges(s *Store) {
 	for c := s.changes.next; c != s.changes; c = s.changes.next {
-		t.sorted = append(t.sorted, c)
-		if c.dirty = false; c.read && c.stored != nil {
+		if !c.logOnly || c.key <= s.highestCommitted {
+			t.sorted = append(t.sorted, c)
+		}
+		if c.dirty = false; c.read && c.stored != nil && !c.logOnly {
 			c.moveToEnd(t.evictable)
 		} else {
 			t.drop(c)

@@ -47,7 +47,7 @@ func (b *builder) join(s *plan.Step, left, right flow) flow {
 	case !s.Table && s.Kind == syntax.LeftJoin:
 		return flow{changes: pipelineOf(streams.LeftJoinTable(left.changes.stream(), right.table(), keepLeft, name, keys))}
 	case !s.Table:
-		return flow{changes: pipelineOf(streams.JoinTable(left.changes.stream(), right.table(), both, name, keys))}
+		return flow{changes: pipelineOf(streams.JoinTable(left.changes.stream(), right.table(b.pruning(s)...), both, name, keys))}
 	}
 	l, r := left.table(), right.table()
 	columns := b.CompileAll(s.Exprs)

@@ -144,11 +144,12 @@ func (f flow) pipeline() pipeline {
 	return f.changes
 }
 
-func (f flow) table() table {
+func (f flow) table(options ...streams.Option) table {
 	if f.stored != nil {
 		return *f.stored
 	}
-	return f.changes.stream().ToTable(streams.As(f.step.Name+"-table"), streams.Keys(keysOf(f.step.Keys)), streams.Values(rowsOf(f.step.Width)))
+	options = append(options, streams.As(f.step.Name+"-table"), streams.Keys(keysOf(f.step.Keys)), streams.Values(rowsOf(f.step.Width)))
+	return f.changes.stream().ToTable(options...)
 }
 
 func (b *builder) filter(s *plan.Step, in flow) flow {

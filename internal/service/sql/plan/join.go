@@ -96,7 +96,7 @@ func (p *Planner) splitCondition(on *check.Expr, width int) (pairs []equality, r
 					if err := checkKeyType(a); err != nil {
 						return nil, nil, err
 					}
-					pairs = append(pairs, equality{a, shift(b, width)})
+					pairs = append(pairs, equality{a, Shift(b, width)})
 					continue
 				}
 			}
@@ -289,7 +289,7 @@ func (p *Planner) joinKey(scope *check.Scope, left relation, pair equality, kind
 				k.equal = slices.Clone(before.equal)
 			}
 		}
-		k.equal = append(k.equal, pair.left, shift(pair.right, -left.Width))
+		k.equal = append(k.equal, pair.left, Shift(pair.right, -left.Width))
 	}
 	for _, e := range k.equal {
 		if e.Op == check.OpColumn && (*scope)[e.Index].Qualifier != "" && !slices.ContainsFunc(k.selectable, e.Equal) {
@@ -325,7 +325,7 @@ func pushDown(join *Step, condition *check.Expr) {
 			continue
 		case slices.Max(used) < width && (join.Kind == syntax.InnerJoin || join.Kind == syntax.LeftJoin):
 		case slices.Min(used) >= width && (join.Kind == syntax.InnerJoin || join.Kind == syntax.RightJoin):
-			side, e = 1, shift(e, width)
+			side, e = 1, Shift(e, width)
 		default:
 			continue
 		}

@@ -238,8 +238,8 @@ func columnsOf(exprs ...*check.Expr) map[int]bool {
 	return used
 }
 
-// shift returns an expression for rows that lack the first n columns.
-func shift(e *check.Expr, n int) *check.Expr {
+// Shift returns an expression for rows that lack the first n columns.
+func Shift(e *check.Expr, n int) *check.Expr {
 	return e.Rewrite(func(e *check.Expr) *check.Expr {
 		if e.Op != check.OpColumn {
 			return nil
