@@ -53,7 +53,7 @@ var printNothing = []string{
 	"profile edit", "profile delete", "debug bundle", "topic import", "topic replay", "topic delete", "topic purge",
 	"group delete", "group forget", "group export", "share delete", "share forget", "share redrive", "txn abort", "txn commit", "quota set", "quota clear", "acl grant", "acl revoke",
 	"local up", "local kill", "local pause", "local resume", "local split", "local heal", "local logs", "local down", "user add", "user passwd", "user delete", "token renew", "token delete",
-	"schema delete", "registry serve", "streams reset", "sql serve", "sql test",
+	"schema delete", "registry serve", "streams reset", "sql serve", "sql test", "console serve",
 	"connect run", "connect serve", "connect create", "connect pause", "connect resume", "connect stop", "connect restart", "connect delete",
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/service"
+	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/service/console"
 )
 
@@ -51,9 +52,11 @@ read.only, cluster.name, cluster.colour, schema.registry.url, schema.registry.ss
 			}
 		}
 		o.HTTP.Insecure = flags.insecure
-		env, err := serviceEnv(a, c, o.Client, lvl)
-		if err != nil {
-			return err
+		env := newServiceEnv(a, o.Client, lvl)
+		if _, direct := loginFreeConnection(a); !direct {
+			if env, err = serviceEnv(a, c, o.Client, lvl); err != nil {
+				return err
+			}
 		}
 		limitMemory()
 		s, err := console.New(o, env)
@@ -65,6 +68,17 @@ read.only, cluster.name, cluster.colour, schema.registry.url, schema.registry.ss
 		return nil
 	}
 	return c
+}
+
+// loginFreeConnection returns what -b and -X say if they name a listener with SASL and no login. Other commands refuse that, but the
+// console has only its users' logins.
+func loginFreeConnection(a *app.App) (properties map[string]string, ok bool) {
+	brokers, properties, err := a.Said()
+	if _, incomplete := a.ClientProperties(); err != nil || incomplete == nil || brokers == "" || !access.UsesSASL(properties) {
+		return nil, false
+	}
+	properties["bootstrap.servers"] = brokers
+	return properties, true
 }
 
 // readConsoleOptions reads what is known about the cluster, then the file, and then the flags.
@@ -80,7 +94,9 @@ func readConsoleOptions(a *app.App, c *cobra.Command, file string, overrides []s
 	if err != nil {
 		return o, err
 	}
-	if values["bootstrap.servers"] != "" && !c.Flags().Changed("brokers") { // the profile is about another cluster
+	connection, direct := loginFreeConnection(a)
+	maps.Copy(values, connection)
+	if direct || values["bootstrap.servers"] != "" && !c.Flags().Changed("brokers") { // the profile is about another cluster
 		return console.ParseOptions(values, "")
 	}
 	known, err := a.Environment()
@@ -110,7 +126,7 @@ func (s *services) newConsole(cfg nodeconfig.Config, i node.Info, env service.En
 	if err != nil {
 		return nil, err
 	}
-	if env.Client, err = s.clientProperties(cfg, i, o.Client, prefix); err != nil {
+	if env.Client, err = s.listenerProperties(cfg, i, o.Client, prefix); err != nil {
 		return nil, err
 	}
 	o.HTTP.Insecure = s.insecure

@@ -64,9 +64,13 @@ If the brokers require a login, so does the registry, and the cluster's ACLs dec
 	return c
 }
 
+func newServiceEnv(a *app.App, properties map[string]string, level slog.Level) service.Env {
+	return service.Env{Client: properties, Listen: net.Listen, Logger: serverLogger(a, level), Metrics: newRegistry()}
+}
+
 // serviceEnv returns the environment of a service that runs alone. configured holds the client properties from its file.
 func serviceEnv(a *app.App, c *cobra.Command, configured map[string]string, level slog.Level) (service.Env, error) {
-	env := service.Env{Client: configured, Listen: net.Listen, Logger: serverLogger(a, level), Metrics: newRegistry()}
+	env := newServiceEnv(a, configured, level)
 	// The file's credentials are for the file's brokers, and the profile's for the profile's.
 	if configured["bootstrap.servers"] != "" && !c.Flags().Changed("brokers") {
 		return env, nil

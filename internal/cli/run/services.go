@@ -247,6 +247,20 @@ func (s *services) registryURL() string {
 // clients. It gets the authorities that the node trusts, but never the node's own credentials. Errors name keys with prefix.
 func (s *services) clientProperties(cfg nodeconfig.Config, i node.Info, configured map[string]string,
 	prefix string) (map[string]string, error) {
+	properties, err := s.listenerProperties(cfg, i, configured, prefix)
+	if err != nil || configured["bootstrap.servers"] != "" {
+		return properties, err
+	}
+	if _, err := client.NewConfig(properties, nil); err != nil {
+		l := cfg.Listeners[slices.IndexFunc(cfg.Listeners, cfg.ForClients)]
+		return nil, fmt.Errorf("it cannot connect to listener %s: %w; client properties have the prefix %s here", l.Name, err, prefix)
+	}
+	return properties, nil
+}
+
+// listenerProperties is like clientProperties, but does not demand a login for a listener with SASL.
+func (s *services) listenerProperties(cfg nodeconfig.Config, i node.Info, configured map[string]string,
+	prefix string) (map[string]string, error) {
 	if configured["bootstrap.servers"] != "" {
 		return configured, nil
 	}
@@ -271,9 +285,6 @@ func (s *services) clientProperties(cfg nodeconfig.Config, i node.Info, configur
 	}
 	properties["bootstrap.servers"] = listenerAddr(cfg, l, i)
 	maps.Copy(properties, configured)
-	if _, err := client.NewConfig(properties, nil); err != nil {
-		return nil, fmt.Errorf("it cannot connect to listener %s: %w; client properties have the prefix %s here", l.Name, err, prefix)
-	}
 	return properties, nil
 }
 

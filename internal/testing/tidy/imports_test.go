@@ -146,7 +146,7 @@ var allowed = map[string][]string{
 
 	"cli": {"client", "acl", "auth", "jaas", "keystore", "properties", "node", "nodeconfig", "admin", "version", "config", "record",
 		"commitlog", "disk", "sasl", "scram", "schema", "service", "registry", "validation",
-		"sql", "console", "connect", "connectclient", "connector", "herder", "rest", "spec", "store", "task",
+		"access", "sql", "console", "connect", "connectclient", "connector", "herder", "rest", "spec", "store", "task",
 		"catalog", "engine", "exec", "format", "plan", "sqlclient", "sqltest", "syntax", "types"},
 }
 

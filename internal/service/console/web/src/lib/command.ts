@@ -26,7 +26,7 @@ export function klamm(verbs: string, args: string[] = [], flags: Flags = {}): st
 /** Makes a command line that has klamm in it go to some brokers. */
 export function withBrokers(command: string, brokers: string): string {
   // Quoted words may have "| klamm " in them.
-  return command.replace(/\$'(?:[^'\\]|\\.)*'|'[^']*'|\\.|(^|\| )klamm (?!console |dev|demo)/g, (match, before?: string) =>
+  return command.replace(/\$'(?:[^'\\]|\\.)*'|'[^']*'|\\.|(^|\| )klamm (?!console |dev|demo|kafka-)/g, (match, before?: string) =>
     before === undefined ? match : `${before}klamm -b ${quote(brokers)} `,
   );
 }

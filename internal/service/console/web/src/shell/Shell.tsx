@@ -3,6 +3,7 @@ import { Fragment, Suspense, useEffect, useState, type ReactNode } from 'react';
 import { post, queries } from '../lib/api';
 import { Link, href, useSegments } from '../lib/router';
 import { useSession } from '../lib/session';
+import { TitleContext } from '../ui/Page';
 import { Empty, Skeleton } from '../ui/States';
 import { Text } from '../ui/Text';
 import { Toast } from '../ui/Toast';
@@ -53,6 +54,7 @@ export function Shell(): ReactNode {
   const [id, ...path] = useSegments();
   const [menuOpen, setMenuOpen] = useState(false);
   const [finding, setFinding] = useState(false);
+  const [title, setTitle] = useState('');
   const current = id === undefined ? sections[0] : sections.find((section) => section.id === id);
   useEffect(() => {
     const onKeyDown = (event: KeyboardEvent): void => {
@@ -66,13 +68,15 @@ export function Shell(): ReactNode {
   return (
     <div className="shell" data-colour={useSession().colour}>
       <a className="skip" href="#content">Skip to the content</a>
-      <Bar current={current} name={path[0]} menuOpen={menuOpen} onMenu={() => setMenuOpen(!menuOpen)} onFind={() => setFinding(true)} />
+      <Bar current={current} name={title === '' || title === current?.title ? undefined : title} menuOpen={menuOpen} onMenu={() => setMenuOpen(!menuOpen)} onFind={() => setFinding(true)} />
       <Sidebar current={current} open={menuOpen} onLeave={() => setMenuOpen(false)} />
       <main id="content" tabIndex={-1}>
         <Outage />
         <Boundary key={href([id ?? '', path[0] ?? ''])}>
           <Suspense fallback={<Skeleton />}>
-            {current ? <current.page path={path} /> : <Empty title="There is no such page"><Link to="/">Go to the overview</Link></Empty>}
+            <TitleContext value={setTitle}>
+              {current ? <current.page path={path} /> : <Empty title="There is no such page"><Link to="/">Go to the overview</Link></Empty>}
+            </TitleContext>
           </Suspense>
         </Boundary>
         <Toast />

@@ -1,13 +1,19 @@
-import { useEffect, type ReactNode } from 'react';
+import { createContext, useContext, useEffect, type ReactNode } from 'react';
 import { Link, href } from '../lib/router';
 import { oneLine } from '../lib/text';
+
+/** Receives the title of the page that is shown, for the breadcrumb. */
+export const TitleContext = createContext<(title: string) => void>(() => undefined);
 
 /** A page: its title, one line of facts, and its actions on the right. At most one of them is primary. */
 export function Page(props: { title: string; facts?: ReactNode; actions?: ReactNode; children: ReactNode }): ReactNode {
   const title = oneLine(props.title);
+  const showTitle = useContext(TitleContext);
   useEffect(() => {
     document.title = `${title} · Klamm`;
-  }, [title]);
+    showTitle(title);
+    return () => showTitle('');
+  }, [title, showTitle]);
   return (
     <>
       <div className="page-head">
