@@ -45,11 +45,15 @@ import (
 // Process runs Main for a process. An interrupt or SIGTERM ends the command gracefully, a second one ends the process
 // immediately. connectors are added to the built-in ones.
 func Process(args []string, stdin io.Reader, stdout, stderr io.Writer, connectors ...connect.Connector) int {
+	a := app.New(stdin, stdout, stderr)
+	a.Connectors = connectors
+	return runUntilSignal(a, args)
+}
+
+func runUntilSignal(a *app.App, args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)
-	a := app.New(stdin, stdout, stderr)
-	a.Connectors = connectors
 	return Run(ctx, a, args)
 }
 

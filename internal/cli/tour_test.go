@@ -17,6 +17,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
 )
 
 // asKlamm is the environment variable that makes this test binary act as klamm, for scripts.
@@ -27,7 +28,12 @@ func TestMain(m *testing.M) {
 		os.Exit(Process(os.Args, os.Stdin, os.Stdout, os.Stderr))
 	}
 	testscript.Main(m, map[string]func(){
-		"klamm": func() { os.Exit(Process(os.Args, os.Stdin, os.Stdout, os.Stderr)) },
+		"klamm": func() {
+			a := app.New(os.Stdin, os.Stdout, os.Stderr)
+			// A script that lets commands find its nodes must not find the developer's own on the default port.
+			a.Listens = func(addr string) bool { return addr != app.DefaultBroker && client.Listens(addr, patience) }
+			os.Exit(runUntilSignal(a, os.Args))
+		},
 	})
 }
 

@@ -37,6 +37,8 @@ const (
 	// groupBilling keeps up; groupAnalytics lags on purpose.
 	groupBilling   = "billing"
 	groupAnalytics = "analytics"
+	// groupReports has no members, so that there is a group to move.
+	groupReports = "reports"
 	// settled is how long the demo waits for its groups before it shows the prompt.
 	settled = 10 * time.Second
 )
@@ -234,7 +236,8 @@ func (d *demo) history(ctx context.Context, s *shop) error {
 	if err != nil {
 		return err
 	}
-	return adm.CommitAllOffsets(ctx, groupAnalytics, starts.Offsets())
+	clicks := kadm.Offsets{topicClicks: starts.Offsets()[topicClicks]}
+	return errors.Join(adm.CommitAllOffsets(ctx, groupAnalytics, starts.Offsets()), adm.CommitAllOffsets(ctx, groupReports, clicks))
 }
 
 // trade produces events at the rate of load.
@@ -309,7 +312,7 @@ func (d *demo) block(took time.Duration, noDatabase error) {
 	a.Say("  Console   %s  open it in a browser", bold(d.at.Console))
 	a.Say("  Kafka     %s  any client, no authentication, this machine only", bold(fmt.Sprintf("%-16s", d.at.Broker)))
 	a.Say("  Schemas   %s\n  Connect   %s\n  SQL       %s\n", d.at.Registry, d.at.Connect, d.at.SQL)
-	a.Say("  Dataset   shop: 5 topics, 2 consumer groups (analytics lags on purpose), %d events/s of live traffic", d.load.Load())
+	a.Say("  Dataset   shop: 5 topics, 3 consumer groups (analytics is slow, reports has stopped), %d events/s of live traffic", d.load.Load())
 	a.Say("  Queue     the share group %s works through the orders, and leaves a few in %s", groupShipping, topicDeadLetters)
 	if noDatabase == nil {
 		a.Say("  Pipeline  SQLite → connector shop-reviews → topic reviews in Avro → SQL query → table ratings")

@@ -70,7 +70,7 @@ func TestThePromptRunsCommandsAgainstTheShop(t *testing.T) {
 		t.Errorf("ran %q, want %q", ran, want)
 	}
 	for _, s := range []string{
-		"in memory", "Console   http://127.0.0.1:", "5 topics, 2 consumer groups", "200 events/s", "\n100 events/s\n",
+		"in memory", "Console   http://127.0.0.1:", "5 topics, 3 consumer groups", "200 events/s", "\n100 events/s\n",
 		"load N: N must be from 0", "unclosed quote", "the demo is running already", "nothing was saved",
 	} {
 		if !strings.Contains(r.Err, s) {

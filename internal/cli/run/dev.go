@@ -250,7 +250,10 @@ func (d *dev) readyBlock(w io.Writer, i node.Info, addr string) {
 		who = "TLS, log in as " + secure.Admin + ", this machine only"
 	}
 	fmt.Fprintf(w, "  Kafka       %s  %s\n", bold(fmt.Sprintf("%-20s", addr)), who)
-	if d.console != "" {
+	switch {
+	case d.console != "" && d.files != nil:
+		fmt.Fprintf(w, "  Console     %s  the password is in %s\n", bold(d.console), filepath.Join(d.secure, "clients", "password"))
+	case d.console != "":
 		fmt.Fprintf(w, "  Console     %s\n", bold(d.console))
 	}
 	if d.registry != "" {

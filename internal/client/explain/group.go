@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/txns"
@@ -48,7 +50,11 @@ func groupCauses(g groups.Description, all []*facts) (list []Cause, held []*fact
 		return list, held
 	}
 	worst := map[string]int{} // the position in list of what holds up a member
-	for _, o := range g.Offsets {
+	oldestFirst := slices.Clone(g.Offsets)
+	client.Sort(oldestFirst, func(x, y groups.Offset) int {
+		return cmp.Compare(client.Deref(y.LagSeconds), client.Deref(x.LagSeconds))
+	})
+	for _, o := range oldestFirst {
 		if o.Note != "" && o.Lag != 0 {
 			list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("In %s/%d, %s.", o.Topic, o.Partition, o.Note), Try: describe + " --offsets"})
 			continue
@@ -74,10 +80,10 @@ func groupCauses(g groups.Description, all []*facts) (list []Cause, held []*fact
 			continue
 		}
 		k := Cause{State: Waiting, Why: fmt.Sprintf("Member %s is behind in %s/%d: %s unread, and the oldest has waited for %s.", memberText(o.ClientID, o.Host), o.Topic, o.Partition, areText(int(o.Lag), "record"), age(o.LagSeconds)),
-			Try: "klamm group watch " + humanize.Quote(g.Group) + " shows whether it catches up"}
+			Try: "klamm group watch " + humanize.Quote(g.Group) + "   # shows whether it catches up"}
 		if o.LagSeconds != nil && *o.LagSeconds > slow.Seconds() {
 			k.State = Stuck
-			k.Try += fmt.Sprintf("; klamm consume %s -o %d --partition %d -n 1 shows its next record", o.Topic, max(o.Committed, o.Start), o.Partition)
+			k.Try += fmt.Sprintf("; klamm consume %s -o %d -p %d -n 1 shows its next record", o.Topic, max(o.Committed, o.Start), o.Partition)
 		}
 		worst[o.MemberID] = len(list)
 		list = append(list, k)

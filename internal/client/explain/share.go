@@ -131,7 +131,7 @@ func holders(g shares.Description, records []shares.Unfinished, now time.Time) (
 		if l.Deliveries >= often && !l.GivenUp {
 			k.State = Stuck
 			k.Why += fmt.Sprintf(" Offset %d of %s/%d has been delivered %d times.", l.First, l.Topic, l.Partition, l.Deliveries)
-			k.Try = strings.TrimPrefix(fmt.Sprintf("%s; klamm consume %s -o %d --partition %d -n 1 shows the record", k.Try, l.Topic, l.First, l.Partition), "; ")
+			k.Try = strings.TrimPrefix(fmt.Sprintf("%s; klamm consume %s -o %d -p %d -n 1 shows the record", k.Try, l.Topic, l.First, l.Partition), "; ")
 		}
 		list = append(list, k)
 	}

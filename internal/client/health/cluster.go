@@ -160,8 +160,11 @@ func Versions(ctx context.Context, cl *client.Client, ids []int32) map[int32]Ver
 			if guess := answer.VersionGuess(); guess != "" {
 				v.Software = "Kafka " + strings.ReplaceAll(guess, "v", "")
 			}
-			if _, klamm := configs[strconv.Itoa(int(id))].Row(klammKey); klamm {
+			of := configs[strconv.Itoa(int(id))]
+			if _, klamm := of.Row(klammKey); klamm {
 				v.Software = "Klamm"
+			} else if errors.Is(of.Err, kerr.ClusterAuthorizationFailed) && v.Software != "" {
+				v.Software = "compatible with " + v.Software // only its configuration tells Klamm from Kafka
 			}
 			v.metadata = metadataVersion(answer.Raw())
 		}

@@ -68,7 +68,9 @@ func (m Pattern) Compile() (*Matcher, error) {
 		if err != nil {
 			return nil, failure.Invalid("%s: %s", m.Text, err)
 		}
-		w.find = re.Match
+		if w.find = re.Match; !m.Regex {
+			w.find = foldedFinder(m.Text, re.Match)
+		}
 		return w, nil
 	}
 	text := []byte(m.Text)

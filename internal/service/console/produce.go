@@ -1,14 +1,17 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/client/topics"
@@ -105,10 +108,16 @@ func (q *request) write(r *kgo.Record) (at position, err error) {
 	w.FitBatchesTo(q.ctx, r.Topic)
 	w.Write(r, func(written *kgo.Record) { at = position{written.Partition, written.Offset} })
 	w.Flush()
-	if f := w.Failure(r.Topic); f != nil {
-		return position{}, f
+	f := w.Failure(r.Topic)
+	if f == nil {
+		return at, nil
 	}
-	return at, nil
+	if f.What = "could not write to topic " + r.Topic; f.Code == failure.CodeAuth {
+		// A user who may write nowhere is refused a producer id, with an error about the cluster.
+		f.Why = "you lack the permission write on it"
+		f.Try = fmt.Sprintf("klamm acl grant %s write topic:%s", humanize.Quote(cmp.Or(q.session.user, "USER")), r.Topic)
+	}
+	return position{}, f
 }
 
 // connectWriter returns a client of the user for a records.Writer. The caller must close it.

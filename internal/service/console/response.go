@@ -30,6 +30,9 @@ func problemOf(err error) problem {
 	if f.Try == failure.TryTimeout { // that is about flags
 		f.Try = "klamm cluster health"
 	}
+	if name, _, _ := strings.Cut(f.Why, ":"); strings.HasSuffix(name, "_AUTHORIZATION_FAILED") { // its description only repeats the name
+		f.Why = "the cluster's ACLs do not allow it (" + name + ")"
+	}
 	return problem{f.Code, f.What, f.Why, f.Try}
 }
 

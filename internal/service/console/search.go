@@ -1,9 +1,12 @@
 package console
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -31,16 +34,8 @@ func (q *request) newSearch() (s *search, err error) {
 		}
 		s.partitions = []int32{int32(index)}
 	}
-	if s.rng, err = records.ParseRange(strings.TrimSpace(q.query.Get("range")), q.client.Now()); err != nil {
-		return nil, &failure.Error{
-			Code: failure.CodeUsage, What: "the range " + q.query.Get("range") + " is invalid", Why: err.Error(),
-			Try: "offsets such as 1000:2000, or times such as @-1h or @2026-01-31T15:04:now",
-		}
-	}
-	if s.rng.Unset {
-		s.rng = records.Whole()
-	} else if s.rng.To == nil {
-		s.rng.To = records.Whole().To
+	if s.rng, err = parseRange(strings.TrimSpace(q.query.Get("range")), q.client.Now()); err != nil {
+		return nil, err
 	}
 	if s.matcher, err = compile(q.query.Get("mode"), q.query.Get("text")); err != nil {
 		return nil, err
@@ -54,19 +49,51 @@ func (q *request) newSearch() (s *search, err error) {
 	return s, err
 }
 
+// parseRange returns a range with an end.
+func parseRange(text string, now time.Time) (records.Range, error) {
+	r, err := records.ParseRange(text, now)
+	var from, to int64
+	if n, _ := fmt.Sscanf(text, "%d:%d", &from, &to); n == 2 && isDigit(text[0]) && !strings.ContainsAny(text, "+-") && from > to {
+		err = errors.New("its first offset is after its last") // probably a time of day
+	}
+	switch {
+	case err != nil:
+		return r, &failure.Error{
+			Code: failure.CodeUsage, What: "the range " + text + " is invalid", Why: err.Error(),
+			Try: "offsets such as 1000:2000, or times such as @-1h or @2026-01-31T15:04Z",
+		}
+	case r.Unset:
+		return records.Whole(), nil
+	case r.To == nil:
+		r.To = records.Whole().To
+	}
+	return r, nil
+}
+
 // compile returns nil if there is no text. Plain text matches in any case.
 func compile(mode, text string) (*records.Matcher, error) {
-	switch {
-	case text == "":
-		return nil, nil
-	case mode == "cel":
-		return records.Pattern{CEL: text}.Compile()
-	case mode == "regex":
-		return records.Pattern{Text: text, Regex: true}.Compile()
-	case mode == "":
-		return records.Pattern{Text: text, IgnoreCase: true}.Compile()
+	pattern, known := map[string]records.Pattern{
+		"": {Text: text, IgnoreCase: true}, "regex": {Text: text, Regex: true}, "cel": {CEL: text},
+	}[mode]
+	if !known {
+		return nil, failure.Invalid("mode: %q is not regex or cel", mode)
 	}
-	return nil, failure.Invalid("mode: %q is not regex or cel", mode)
+	if text == "" {
+		return nil, nil
+	}
+	matcher, err := pattern.Compile()
+	if err == nil {
+		return matcher, nil
+	}
+	// The field shows the text, so the message need not repeat it.
+	_, why, _ := strings.Cut(err.Error(), text+": ")
+	why, _, _ = strings.Cut(why, " | ")
+	why, _, _ = strings.Cut(why, " expecting {")
+	f := &failure.Error{Code: failure.CodeUsage, What: "the expression is invalid", Why: cmp.Or(why, err.Error())}
+	if mode == "cel" {
+		f.Try = `fields of the value are under json, as in json.total > 100.0; there are also key, value, headers, partition, offset and timestamp`
+	}
+	return nil, f
 }
 
 // filter returns the Filter of records.ReadOptions. It sees what the user sees: the decoded record.

@@ -69,7 +69,7 @@ test('search', async ({ page, klamm }) => {
   const times: [number[], number[]] = [[], []];
   for (let round = 0; round < rounds; round++) {
     const began = performance.now();
-    expect(klamm.run(['topic', 'grep', 'orders', 'needle', '-i'])).toContain('Needle');
+    expect(klamm.run(['topic', 'grep', 'orders', 'Needle'])).toContain('Needle');
     times[0].push(performance.now() - began);
     times[1].push(await page.evaluate<number>(`new Promise((done) => {
       const began = performance.now();

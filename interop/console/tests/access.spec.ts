@@ -33,7 +33,7 @@ test('a user with few rights sees and does no more than the ACLs allow', async (
   await expect(page.getByRole('grid')).toContainText('an order');
   await page.getByRole('button', { name: 'Produce record' }).click();
   await page.getByRole('dialog').getByRole('button', { name: 'Produce' }).click();
-  await expect(page.getByRole('dialog').getByRole('alert')).toContainText('AUTHORIZATION_FAILED');
+  await expect(page.getByRole('dialog').getByRole('alert')).toContainText('acl grant reader write topic:orders');
   await page.keyboard.press('Escape');
   klamm.run(['acl', 'grant', 'reader', 'read', 'topic:orders', '--deny']);
   await expect(page.getByRole('heading', { name: 'No permission' })).toBeVisible();

@@ -33,5 +33,7 @@ export function withBrokers(command: string, brokers: string): string {
 
 /** Reports whether advice from the server is one command and nothing else, in which a shell expands nothing. Only that is offered for copying. */
 export function isPlainCommand(text: string): boolean {
-  return text.startsWith('klamm ') && !/[^\w@%+=:,./ -]|, /.test(text.replace(/'[^']*'|\\'/g, '')) && oneLine(text) === text;
+  const unquoted = text.replace(/'[^']*'|\\'/g, '').replace(/ # .*/, '');
+  const isProse = /, | (shows|lists|says|and|or|if|the|with|without)( |$)/.test(unquoted);
+  return text.startsWith('klamm ') && !isProse && !/[^\w@%+=:,./ -]/.test(unquoted) && oneLine(text) === text;
 }

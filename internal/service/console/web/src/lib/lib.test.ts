@@ -31,6 +31,7 @@ test('brokers are added to commands, and not to quoted text', () => {
 test('advice is a command only if no name in it can run something', () => {
   const advice = [`klamm group describe 'a $(b) '\\''c'`, 'klamm group describe $(b)', "klamm group describe a'b", 'klamm topic create a, or klamm topic list'];
   expect(advice.map(isPlainCommand)).toEqual([true, false, false, false]);
+  expect(['klamm group watch a   # shows more', 'klamm group watch a shows more'].map(isPlainCommand)).toEqual([true, false]);
 });
 
 test('every name survives a URL', () => {

@@ -48,6 +48,7 @@ export function Palette({ onClose }: { onClose: () => void }): ReactNode {
     else if (event.key === 'Enter' && chosen) {
       navigate(chosen.url);
       onClose();
+      requestAnimationFrame(() => document.getElementById('content')?.focus());
     } else return;
     event.preventDefault();
   };

@@ -81,7 +81,7 @@ export function Connector({ name, tab }: { name: string; tab?: string }): ReactN
         </>
       )}
     >
-      <Tabs base={['connectors', name]} current={tab} tabs={[['tasks', 'Tasks'], ['configuration', 'Configuration']]} />
+      {query.data && <Tabs base={['connectors', name]} current={tab} tabs={[['tasks', 'Tasks'], ['configuration', 'Configuration']]} />}
       <Loaded query={query}>{(data) => (tab === 'configuration' ? <Configuration config={data.config} /> : <Tasks name={name} details={data} />)}</Loaded>
     </Page>
   );

@@ -10,8 +10,9 @@ import { Loaded, Remedy } from '../../ui/States';
 import { Status, type Tone } from '../../ui/Text';
 import { GroupState } from './GroupTable';
 import { Members, Offsets, Rebalances } from './GroupTabs';
-import { RedriveDialog } from './Redrive';
+import { DeadLetters, RedriveDialog } from './Redrive';
 import { SeekDialog, Undo, type Seeked } from './Seek';
+import { Trend } from './Trend';
 import { commandNoun, type Group } from './group';
 
 interface Cause {
@@ -25,7 +26,7 @@ interface Cause {
 const verdicts: Record<Cause['state'], [Tone, string]> = { ok: ['good', 'OK'], waiting: ['warning', 'Waiting'], stuck: ['error', 'Stuck'] };
 const maxCauses = 5;
 
-function Explanation({ name }: { name: string }): ReactNode {
+function Explanation({ name, children }: { name: string; children: ReactNode }): ReactNode {
   const causes = useGet<Cause[] | null>('/group/explain', { name }, { every: 5000 });
   return (
     <Loaded query={causes} rows={2}>
@@ -38,6 +39,7 @@ function Explanation({ name }: { name: string }): ReactNode {
             </div>
           ))}
           {all && all.length > maxCauses && <Remedy text={klamm('explain group', [name])} />}
+          {children}
         </section>
       )}
     </Loaded>
@@ -81,7 +83,10 @@ export function GroupPage({ name, tab }: { name: string; tab?: string }): ReactN
         {(loaded) => (
           <>
             {seeked && <Undo group={loaded} seeked={seeked} onDone={() => setSeeked(undefined)} />}
-            <Explanation name={name} />
+            <Explanation name={name}>
+              <Trend group={loaded} at={query.dataUpdatedAt} />
+              {loaded.type === 'share' && <DeadLetters name={name} />}
+            </Explanation>
             <Tabs base={['groups', name]} current={tab} tabs={[['partitions', 'Partitions'], ['members', 'Members'], ['rebalances', 'Rebalances']]} />
             {tab === 'members' ? <Members group={loaded} /> : tab === 'rebalances' ? <Rebalances name={name} /> : <Offsets group={loaded} />}
           </>

@@ -16,11 +16,11 @@ export function GroupTable({ rows, sortable }: { rows: GroupSummary[]; sortable?
   return (
     <Table label="Groups" rows={rows} rowKey={(row) => row.group} columns={[
       { title: 'Group', sort: sortable ? 'name' : undefined, cell: (row) => <Link to={href(['groups', row.group])}><Text value={row.group} /></Link> },
-      { title: 'Type', cell: (row) => row.type || 'classic' },
-      { title: 'State', cell: (row) => <GroupState state={row.state} /> },
-      { title: 'Members', kind: 'number', cell: (row) => count(row.members) },
       { title: 'Lag in records', kind: 'number', sort: sortable ? 'lag' : undefined, cell: (row) => count(row.lag) },
       { title: 'Lag in time', kind: 'number', hint: 'The age of the oldest unread record', cell: (row) => <Amount text={duration(row.lag_seconds)} /> },
+      { title: 'Members', kind: 'number', cell: (row) => count(row.members) },
+      { title: 'State', cell: (row) => <GroupState state={row.state} /> },
+      { title: 'Type', cell: (row) => row.type || 'classic' },
     ]} />
   );
 }

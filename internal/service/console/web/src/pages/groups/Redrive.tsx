@@ -7,13 +7,24 @@ import { Link, href } from '../../lib/router';
 import { ActionDialog } from '../../ui/Action';
 import { Checkbox, Field } from '../../ui/Field';
 import { Failure, Skeleton } from '../../ui/States';
-import { Text } from '../../ui/Text';
+import { Status, Text } from '../../ui/Text';
 
 interface Redriven {
   from: string;
   found: number;
   written: number;
   gone: number;
+}
+
+/** Says how many dead letters of a share group wait for a redrive, if any do. */
+export function DeadLetters({ name }: { name: string }): ReactNode {
+  const letters = useGet<Redriven>('/group/redrive', { name }, { every: 15_000 }).data;
+  if (!letters?.found) return null;
+  return (
+    <Status tone="warning">
+      The group has given up on {plural(letters.found, 'record')}, now in <Link to={href(['topics', letters.from])}><Text value={letters.from} /></Link>.
+    </Status>
+  );
 }
 
 /** Gives a share group its dead letters again, after it has counted them. */

@@ -4,6 +4,7 @@ import { klamm } from '../../lib/command';
 import { useSettled } from '../../lib/debounce';
 import { count, offset, plural } from '../../lib/format';
 import { useSession } from '../../lib/session';
+import { sentence } from '../../lib/text';
 import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Field, Select, type Choices } from '../../ui/Field';
 import { PartitionBar } from '../../ui/PartitionBar';
@@ -50,7 +51,7 @@ function Preview({ moves }: { moves: Move[] }): ReactNode {
         { title: 'Partition', cell: (move) => <Text value={`${move.topic}:${move.partition}`} /> },
         { title: 'Position', cell: (move) => <PartitionBar start={move.start_offset} end={move.end_offset} marks={[{ label: 'Before', offset: move.from_offset, faint: true }, { label: 'After', offset: move.to_offset }]} /> },
         { title: 'Before', kind: 'number', cell: (move) => offset(move.from_offset) },
-        { title: 'After', kind: 'number', cell: (move) => <strong title={move.note}>{offset(move.to_offset)}</strong> },
+        { title: 'After', kind: 'number', cell: (move) => <strong>{offset(move.to_offset)}</strong> },
         { title: 'Read again', kind: 'number', cell: (move) => count(move.records_again) },
         { title: 'Skipped', kind: 'number', cell: (move) => count(move.records_skipped) },
       ]} />
@@ -74,6 +75,7 @@ export function SeekDialog({ group, onDone, onClose }: { group: Group; onDone: (
   const plan = useGet<SeekPlan>('/group/seek', { name: group.group, ...flags }, { enabled: complete, every: 3000 });
   const changed = plan.data?.moves.filter((move) => String(move.from_offset) !== String(move.to_offset)) ?? [];
   const ready = typed === asked && plan.isSuccess && changed.length > 0;
+  const notes = [...new Set(plan.data?.moves.flatMap((move) => move.note ?? []))];
   const run = async (): Promise<string> => {
     onDone(await post<Seeked>('/group/seek', { name: group.group, to: targetOf(changed) }));
     return '';
@@ -81,7 +83,7 @@ export function SeekDialog({ group, onDone, onClose }: { group: Group; onDone: (
   return (
     <ActionDialog title={`Move ${group.group}`} submit="Move offsets" wide run={run} onClose={onClose} disabled={!ready || readOnly || Boolean(plan.data?.busy)}
       command={klamm(`${commandNoun(group)} seek`, [group.group], { ...flags, apply: true })}
-      loss={ready && !plan.data.busy ? `${effect(changed)} You can undo this afterwards.` : undefined}>
+      loss={ready && !plan.data.busy && !readOnly ? `${effect(changed)} You can undo this afterwards.` : undefined}>
       <div className="row">
         <Select label="Move to" value={mode} onChange={setMode} choices={modes} />
         {input && <Field {...input} value={text} onChange={setText} />}
@@ -90,7 +92,14 @@ export function SeekDialog({ group, onDone, onClose }: { group: Group; onDone: (
       </div>
       {complete && (plan.error ? <Failure error={plan.error} /> : plan.data ? <Preview moves={plan.data.moves} /> : <Skeleton rows={3} />)}
       {plan.isSuccess && changed.length === 0 && <p className="muted">The group is there already.</p>}
-      {plan.data?.busy && <Failure error={new ApiError(409, plan.data.busy)} />}
+      {notes.length > 0 && <p className="muted">{notes.slice(0, 3).map(sentence).join(' ')}</p>}
+      {readOnly && <Status tone="warning">This console is read-only. The command below moves the group.</Status>}
+      {plan.data?.busy && (
+        <div className="notice warning" role="alert">
+          <Status tone="warning">A group can be moved only while it has no members. Stop its application first.</Status>
+          <p>{sentence(plan.data.busy.why)}</p>
+        </div>
+      )}
     </ActionDialog>
   );
 }

@@ -58,7 +58,7 @@ function DrainDialog({ id, onClose }: { id: number; onClose: () => void }): Reac
   return (
     <ActionDialog wide title={`Drain node ${id}`} submit="Drain" run={run} onClose={onClose} disabled={!plan.isSuccess || plan.isFetching}
       command={klamm('node drain', [String(id)], { 'fewer-replicas': fewer, throttle })}
-      loss={`Node ${id} gives up all its partitions and takes no new ones.${fewerCopies}`}>
+      loss={plan.isError ? undefined : `Node ${id} gives up all its partitions and takes no new ones.${fewerCopies}`}>
       <Checkbox label="Drop replicas that have no other node to go to" checked={fewer} onChange={setFewer} />
       <Loaded query={plan} rows={3}>{(data) => <Preview plan={data} />}</Loaded>
       <Field label="Limit per second" placeholder="No limit" value={throttle} onChange={setThrottle}

@@ -63,7 +63,7 @@ export function Subject({ name, tab }: { name: string; tab?: string }): ReactNod
         </>
       )}
     >
-      <Tabs base={['schemas', name]} current={tab} tabs={[['schema', 'Schema'], ['changes', 'Changes']]} />
+      {subject.data && <Tabs base={['schemas', name]} current={tab} tabs={[['schema', 'Schema'], ['changes', 'Changes']]} />}
       <Loaded query={subject}>
         {(data) => (tab === 'changes' ? <Changes name={name} history={data} /> : <Versions name={name} history={data} newest={newest} />)}
       </Loaded>

@@ -77,7 +77,7 @@ function extensions(onChange: (text: string) => void, onRun: () => void): Extens
     }),
     keymap.of([{ key: 'Mod-Enter', run }, ...defaultKeymap, ...historyKeymap]),
     autocompletion({ override: [complete], icons: false, maxRenderedOptions: 10 }),
-    placeholder('SELECT * FROM orders EMIT CHANGES;'),
+    placeholder('Type a statement, such as SELECT * FROM orders EMIT CHANGES;'),
     [history(), lineNumbers(), highlightSpecialChars(), EditorView.lineWrapping, dialect.language, syntaxHighlighting(colours), theme, mistakes],
   ];
 }

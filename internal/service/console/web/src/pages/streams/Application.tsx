@@ -114,7 +114,7 @@ export function Application({ name, tab }: { name: string; tab?: string }): Reac
         </>
       )}
     >
-      <Tabs base={['streams', name]} current={tab} tabs={[['topology', 'Topology'], ['stores', 'Stores'], ['tasks', 'Tasks']]} />
+      {query.data && <Tabs base={['streams', name]} current={tab} tabs={[['topology', 'Topology'], ['stores', 'Stores'], ['tasks', 'Tasks']]} />}
       <Loaded query={query}>
         {(data) => (
           <>

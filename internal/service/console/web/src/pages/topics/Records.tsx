@@ -15,10 +15,15 @@ import { useSearch, type Search } from './search';
 import { recordID, type RecordPreview, type Topic } from './topic';
 import { useRecords, type Records as Result } from './useRecords';
 
+/** Shows a record in the side panel. The Back button closes the panel, however many records it has shown. */
+function open(record: string | undefined): void {
+  setParams({ record }, !new URLSearchParams(location.search).has('record'));
+}
+
 const Row = memo(function Row({ record, selected, first }: { record: RecordPreview; selected: boolean; first: boolean }): ReactNode {
   const id = recordID(record);
   return (
-    <tr aria-selected={selected} tabIndex={selected || first ? 0 : -1} data-id={id} onClick={() => setParams({ record: id })}>
+    <tr aria-selected={selected} tabIndex={selected || first ? 0 : -1} data-id={id} onClick={() => open(id)}>
       <td className="muted">{time(Number(record.timestamp))}</td>
       <td className="number">{record.partition}</td>
       <td className="number">{record.offset}</td>
@@ -41,7 +46,7 @@ function RecordTable({ result, selected }: { result: Result; selected: string })
     if (!(next instanceof HTMLElement)) return;
     event.preventDefault();
     next.focus();
-    if (selected !== '' || next === row) setParams({ record: next.dataset.id });
+    if (selected !== '' || next === row) open(next.dataset.id);
   };
   return (
     <div ref={scroller} className={result.stale ? 'table records stale' : 'table records'} onScroll={(event) => event.currentTarget.scrollTop > 0 && result.pause()}>
