@@ -15,7 +15,8 @@ const cachedKeyBytes, cachedWindowBytes = 160, 80
 
 // Cached makes AggregateWindows keep its aggregates decoded in memory, like Java's record cache. It writes and emits each changed
 // window once before a commit, or earlier if the cache is full, instead of once for each record. A final window is not written
-// again when it closes, so do not query or join the store of final windows. aggregateBytes is about how much memory an aggregate takes, so aggregates must not grow.
+// again when it closes, so do not query or join the store of final windows. aggregateBytes is about how much memory an aggregate
+// takes, so aggregates must not grow.
 //
 // The aggregate is changed in place, so the operators that follow must not keep it, and add must not panic after it has changed it.
 // The option has no effect on sliding windows, on final sessions, and on final windows with a Retention.

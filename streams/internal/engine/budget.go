@@ -8,7 +8,8 @@ const minReserve = 8 << 20
 type budget struct {
 	database, restoring            int // for the process
 	transaction, fetched, produced int // for each thread
-	ballast, heapFloor             int // see ballast; without a floor, it stays
+	// ballast is the first size of the ballast. It shrinks when the live heap exceeds heapFloor, unless that is 0.
+	ballast, heapFloor int
 }
 
 // divideBudget hands out only half of the memory, because by default Go's heap grows to twice its live data.

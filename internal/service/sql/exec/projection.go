@@ -5,7 +5,7 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
-// The operators of a topology keep no row after they have returned: stores and topics have its bytes. So a row's memory can serve
+// The operators of a topology keep no row after they have returned: they copy or encode it. So a row's memory can serve
 // the next record, which saves most allocations. The values in a row are never reused.
 
 // projection returns a function that computes columns. Its result is valid until its next call.
