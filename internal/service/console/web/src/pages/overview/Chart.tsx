@@ -41,7 +41,7 @@ function options(element: HTMLElement, { format, steps }: Pick<ChartProps, 'form
   return {
     width: element.clientWidth,
     height,
-    padding: [8, 8, 0, 0],
+    padding: [8, 28, 0, 0],
     legend: { show: false },
     cursor: { y: false, sync: { key: 'overview' }, drag: { x: false }, points: { show: false } },
     scales: {
@@ -51,7 +51,7 @@ function options(element: HTMLElement, { format, steps }: Pick<ChartProps, 'form
     series: [{}, { stroke: colour(element, '--accent'), width: 1.5, points: { show: true, size: 5, fill: colour(element, '--accent'), filter: latest } }],
     axes: [
       { ...axis, size: 24, space: 80, grid: { show: false }, values: (_, ticks) => ticks.map((tick) => time(tick * 1000).slice(11, 19)) },
-      { ...axis, size: 72, space: 32, incrs: steps, grid: { stroke: colour(element, '--line'), width: 1 }, values: (_, ticks) => ticks.map(format) },
+      { ...axis, size: 64, space: 32, incrs: steps, grid: { stroke: colour(element, '--line'), width: 1 }, values: (_, ticks) => ticks.map(format) },
     ],
     hooks: { setCursor: [(plot) => onCursor(plot.cursor.idx ?? null)] },
   };
