@@ -86,6 +86,17 @@ type WriteBacker interface {
 	WriteBack(off, n int64) error
 }
 
+// Direct is a File that can be written past the page cache.
+type Direct interface {
+	// WriteDirect is like WriteAt, and saves the next Sync the work of finding and writing dirty pages (O_DIRECT). off and the
+	// length of p must be multiples of SectorSize. It writes through the page cache where the system demands more than that.
+	// Calls must not overlap, and the file must not be read or written in another way afterwards.
+	WriteDirect(p []byte, off int64) error
+}
+
+// SectorSize is the smallest unit that a disk writes.
+const SectorSize = 512
+
 // Sparse is a File that knows where nothing was written.
 type Sparse interface {
 	// DataEnd returns a position at or after off from which on nothing was written, so that the rest of the

@@ -52,3 +52,6 @@ func (f *osFile) Gone() bool {
 	open, err := f.f.Stat()
 	return err == nil && !os.SameFile(named, open)
 }
+
+// directState is empty, because only Linux has direct writes here.
+type directState struct{}

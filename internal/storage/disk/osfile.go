@@ -41,6 +41,8 @@ type osFile struct {
 	reopening sync.Mutex // lets one goroutine open the file again
 	syncing   sync.Mutex // guards failed, and lets one fsync run: of two, the system tells only one that a write was lost
 	failed    error
+
+	direct directState
 }
 
 // nameOf returns a path in its shortest form, with a zero byte behind it as the system wants it.

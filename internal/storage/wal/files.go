@@ -143,6 +143,16 @@ func (f *file) fill() error {
 	return nil
 }
 
+// write writes whole sectors, past the page cache if possible. The cache would cost a commit more time than the copy does, and
+// write its large pages whole.
+func (f *file) write(sectors []byte, pos int64) error {
+	if direct, ok := f.File.(disk.Direct); ok {
+		return direct.WriteDirect(sectors, pos)
+	}
+	_, err := f.WriteAt(sectors, pos)
+	return err
+}
+
 // oldest returns the first round with entries that some owner has not settled, or next if there is
 // none. mu is held.
 func (w *Log) oldest(next uint64) uint64 {
@@ -158,8 +168,9 @@ func (w *Log) oldest(next uint64) uint64 {
 const (
 	// settlers is how many owners settle at a time. On ext4, four are as fast as more.
 	settlers = 4
-	// settleStep is the most that is written between two owners' turns to settle.
-	settleStep = 512 << 10
+	// settleStep is the most that is written between two owners' turns to settle. Each turn flushes the disk, so less
+	// costs throughput, and more holds up commits for longer.
+	settleStep = 1 << 20
 )
 
 // due reports whether it is an owner's turn to settle. Turns are spread evenly over what is

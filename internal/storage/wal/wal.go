@@ -71,9 +71,9 @@ type Options struct {
 
 // Sizes of the format and of the files.
 const (
-	align     = 512 // rounds begin at multiples of a sector, so that no write touches an older one
-	roundHead = 32  // length, checksum, the log's id, number of this round, number of the first one that counts
-	entryHead = 4   // length
+	align     = disk.SectorSize // rounds begin at multiples of a sector, so that no write touches an older one
+	roundHead = 32              // length, checksum, the log's id, number of this round, number of the first one that counts
+	entryHead = 4               // length
 
 	maxRound = 4 << 20 // the most that one commit writes; entries that do not fit are refused
 	maxFile  = 16 << 20
@@ -418,10 +418,11 @@ func (w *Log) sync(r *round) error {
 	binary.BigEndian.PutUint64(b[16:], r.number)
 	binary.BigEndian.PutUint64(b[24:], r.first)
 	binary.BigEndian.PutUint32(b[4:], crc32.Checksum(b[8:], castagnoli))
-	if _, err := r.file.WriteAt(b, r.pos); err != nil {
+	r.buf = append(b, zeros[:(align-len(b)%align)%align]...)
+	began := time.Now()
+	if err := r.file.write(r.buf, r.pos); err != nil {
 		return err
 	}
-	began := time.Now()
 	if err := r.file.Sync(); err != nil {
 		w.opt.Fail(fmt.Errorf("fsync %s: %w; some of what was written is lost, so check the disk before you restart the broker", r.file.Name(), err))
 		return errFailed
