@@ -225,7 +225,7 @@ func (c *windowCache[K, A]) addStart(start int64, k *cachedKey[K, A]) {
 	c.starts[i].keys = append(c.starts[i].keys, sortedKey[K, A]{binary.BigEndian.Uint64(head[:]), k})
 }
 
-// closeCached is emitClosed with a cache. Windows of which the store may have more go through the store.
+// closeCached is emitClosed with a cache. Starts that are only partly cached are flushed and emitted from the store.
 func (a *windowAggregator[K, V, A]) closeCached(first, open int64) {
 	c := a.cache
 	if a.clock.Ending || c.completeFrom == task.NoTime { // at the end, windows keep their state

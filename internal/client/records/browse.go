@@ -38,9 +38,9 @@ type BrowseOptions struct {
 	ReadOptions
 }
 
-// Browse passes up to Limit selected records to each, in order. The spans must have ends, and be those of one topic with one for each
-// partition. rest is what another call needs to continue. Browse reads only about as far as the records that it returns, so the
-// newest records of a large topic come quickly.
+// Browse passes up to Limit selected records to each, in order. All spans must be bounded and belong to one topic, with at most one
+// for each partition. To get the next page, pass rest to another call. Browse reads little beyond the records that it returns, so it
+// finds the newest records of a large topic quickly.
 func Browse(ctx context.Context, cl *client.Client, spans []Span, o BrowseOptions, each func(*kgo.Record) error) (rest []Span, err error) {
 	b := &browser{o: o, left: o.Limit, byIndex: map[int32]*lane{}}
 	for _, s := range spans {
@@ -173,7 +173,7 @@ func (b *browser) read(ctx context.Context, cl *client.Client, lanes []*lane, si
 func (b *browser) filter(r *kgo.Record) bool {
 	l := b.byIndex[r.Partition]
 	if b.o.Order == Newest && r.Offset < l.window.Start+edgeOffsets || b.o.Order == Oldest && r.Offset >= l.window.End-edgeOffsets {
-		// A marker has the time of its commit, which can be far from that of the records.
+		// A marker carries the commit's timestamp, which can differ widely from the records' timestamps.
 		for old := l.frontier.Load(); !r.Attrs.IsControl() && b.rank(r) < old; old = l.frontier.Load() {
 			l.frontier.CompareAndSwap(old, b.rank(r))
 		}

@@ -7,8 +7,8 @@ import (
 	"github.com/klamm/klamm/internal/client/groups"
 )
 
-// AsGroups returns share groups in the form of the other types, for lists that have both. The committed offset is that of the first
-// record that is not finished, and the lag in time is the age of that record.
+// AsGroups describes share groups like other groups, so that one list can hold both. It reports the first unfinished record's offset
+// as the committed offset, and that record's age as the lag in time.
 func AsGroups(ctx context.Context, cl *client.Client, described []Description, depth groups.Depth) []groups.Description {
 	all := client.Map(described, func(d Description) groups.Description {
 		g := groups.Description{

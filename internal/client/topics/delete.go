@@ -19,7 +19,7 @@ const deletionTag = 0x6b73
 // Doomed says what Delete deletes.
 type Doomed struct {
 	Names []string
-	// IDs are those of topics that were deleted before, and can still be restored.
+	// IDs identify deleted topics that can still be restored.
 	IDs [][16]byte
 	// Now frees the space at once, so that the topics cannot be restored.
 	Now bool

@@ -63,7 +63,7 @@ func exportRecords(q *request) (any, error) {
 	}}, nil
 }
 
-// downloadRecord sends the bytes of a value, or with the parameter key those of a key.
+// downloadRecord sends a record's raw value, or its raw key if the parameter key is set.
 func downloadRecord(q *request) (any, error) {
 	r, err := q.readRecord()
 	if err != nil {

@@ -15,7 +15,7 @@ type Column struct {
 	types.Field
 	// IsRowTime says that it holds the time of a row or a bound of a window, in milliseconds.
 	IsRowTime bool
-	// Placeholder says that it stands in for the unknown columns of an empty topic.
+	// Placeholder marks a stand-in for the unknown columns of an empty topic.
 	Placeholder bool
 }
 
