@@ -36,6 +36,8 @@ type broker struct {
 type slowDisk struct {
 	*disk.Mem
 	Stall stall
+	// Latency is how long each fsync takes in a bubble.
+	Latency time.Duration
 	// Immutable lets changes of segments fail.
 	Immutable atomic.Bool
 }
@@ -60,6 +62,9 @@ type slowFile struct {
 }
 
 func (d *slowDisk) wait() {
+	if d.Latency > 0 {
+		<-time.After(d.Latency)
+	}
 	d.Stall.Lock()
 	defer d.Stall.Unlock()
 }

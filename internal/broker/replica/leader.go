@@ -157,6 +157,7 @@ func (p *Partition) Append(entries []*Produced, o AppendOptions) error {
 	p.mu.Lock()
 	wrote, err := p.write(entries, &o)
 	moved := wrote && p.advance()
+	deferred := wrote && o.Acks == -1 && opts.FlushBeforeAck && p.deferFlush()
 	p.mu.Unlock()
 	if !wrote {
 		return err
@@ -171,6 +172,7 @@ func (p *Partition) Append(entries []*Produced, o AppendOptions) error {
 		p.wake(OnEnd, woken)
 	}
 	switch {
+	case deferred:
 	case opts.FlushBeforeAck && o.FlushAlone && (o.Acks == -1 || p.flushEvery.Load() == 1):
 		p.Log().FlushAlone()
 	case opts.FlushBeforeAck:
@@ -183,6 +185,15 @@ func (p *Partition) Append(entries []*Produced, o AppendOptions) error {
 		}
 	}
 	return err
+}
+
+// deferFlush reports whether an append with acks=all can do without a flush of its own. Its producer has to wait for a follower
+// anyway, and by then this broker's busy fetchers have probably made it durable along with their records. If not, Followed requests
+// the flush, or lead does when the followers have left the ISR. mu is held.
+func (p *Partition) deferFlush() bool {
+	ok := len(p.state.ISR()) > 1 && p.Log().FlushLikely()
+	p.flushDeferred = ok // otherwise the flush of this append includes the earlier ones
+	return ok
 }
 
 // write appends the good entries to the log. mu is held. If the disk fills up
@@ -274,7 +285,12 @@ func (p *Partition) UnderMinISR() bool {
 func (p *Partition) Followed(q *ReadQuery, now time.Time) error {
 	f := isr.Fetch{Replica: q.FollowerID, LeaderEpoch: q.LeaderEpoch, BrokerEpoch: q.FollowerEpoch, Offset: q.Offset}
 	p.mu.Lock()
-	err := p.state.Fetched(f, p.Log().Bounds().End, now)
+	b := p.Log().Bounds()
+	if p.flushDeferred && q.Offset > b.Flushed {
+		p.flushDeferred = false
+		p.Log().RequestFlush()
+	}
+	err := p.state.Fetched(f, b.End, now)
 	moved := err == nil && p.advance()
 	moved = err == nil && p.state.Starts(q.FollowerID, q.FollowerStart) || moved
 	joins := err == nil && p.state.Joins(q.FollowerID, now) && now.Sub(p.refused) > patience

@@ -59,7 +59,9 @@ type Partition struct {
 	refused    time.Time      // when the controller last refused a change of the ISR
 	// keepsCommitted says that checkTruncation has refused a truncation in this leader epoch.
 	keepsCommitted bool
-	handover       handover
+	// flushDeferred says that the last append with acks=all has requested no flush; see deferFlush.
+	flushDeferred bool
+	handover      handover
 
 	fetcher *fetcher // copies the partition in the leader epoch fetched; both are guarded by the replicator's mu
 	fetched int32

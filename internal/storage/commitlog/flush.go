@@ -57,14 +57,22 @@ func (l *Log) RequestFlush() {
 // reports true. This saves a single writer two changes of goroutine. If other logs are being
 // flushed, or were a moment ago, it only requests a flush, so that writers share it.
 func (l *Log) FlushAlone() bool {
-	l.st.Lock()
-	shared := l.direct <= l.flushed
-	l.st.Unlock()
-	if shared {
+	if l.shared() {
 		return l.d.wal.CommitAlone()
 	}
 	l.RequestFlush()
 	return false
+}
+
+// FlushLikely reports whether callers of SyncAll are so busy that they will probably make everything durable that is appended now,
+// along with their own appends. It is no promise.
+func (l *Log) FlushLikely() bool { return l.shared() && l.d.wal.Joined() }
+
+// shared reports whether all appends that are not durable yet are in the write-ahead log.
+func (l *Log) shared() bool {
+	l.st.Lock()
+	defer l.st.Unlock()
+	return l.direct <= l.flushed
 }
 
 // Flushing reports whether any log of the directory is being flushed or waits for it.
@@ -198,9 +206,7 @@ func (l *Log) flush() error {
 		case done:
 			return nil
 		case shared:
-			l.mu.Lock() // an append reaches the write-ahead log a moment after readers see it
-			l.mu.Unlock()
-			l.d.wal.Commit()
+			l.d.wal.CommitThrough(l.lastCommit())
 		default:
 			if err := l.settle(); err != nil {
 				return err
@@ -209,16 +215,26 @@ func (l *Log) flush() error {
 	}
 }
 
-// SyncAll makes everything durable that logs of one directory have now, with as few fsyncs as possible.
-// If that fails, Bounds and Failed tell for which of them.
+// lastCommit returns the number of the last commit of the write-ahead log with appends of this log.
+func (l *Log) lastCommit() uint64 {
+	l.mu.Lock() // an append reaches the write-ahead log a moment after readers see it
+	defer l.mu.Unlock()
+	return l.d.wal.Last(&l.inWAL)
+}
+
+// SyncAll makes everything durable that logs of one directory have now, with as few fsyncs as possible. It is for callers
+// that do so in a loop, and may wait a moment for another one. If it fails, Bounds and Failed tell for which of the logs.
 func SyncAll(logs []*Log) {
+	var last uint64
 	for _, l := range logs {
-		l.st.Lock()
-		alone := l.direct > l.flushed
-		l.st.Unlock()
-		if alone && len(logs) > 1 {
+		if l.shared() {
+			last = max(last, l.lastCommit())
+		} else if len(logs) > 1 {
 			l.RequestFlush() // the directory flushes several at a time
 		}
+	}
+	if last > 0 {
+		logs[0].d.wal.Join(last)
 	}
 	for _, l := range logs {
 		_ = l.Sync()

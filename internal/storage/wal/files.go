@@ -245,17 +245,16 @@ func (w *Log) settle() bool {
 // longer count. Otherwise, after a crash that interrupts the next use of one, some of its rounds
 // would seem to be damaged. If there is no space to write that, a false alarm is better than no log.
 func (w *Log) forget() {
-	w.writing.Lock()
 	w.mu.Lock()
+	defer w.mu.Unlock()
+	for w.writing {
+		w.vacant.Wait()
+	}
 	if len(w.open.parts) == 0 && (w.cur == nil || w.cur.size-w.cur.at < align) {
 		w.first = w.oldest(w.open.number)
-		w.mu.Unlock()
-		w.writing.Unlock()
 		return
 	}
-	r := w.take(true)
-	w.mu.Unlock()
-	w.finish(r)
+	w.commit()
 }
 
 // Remove removes the log's files. Run has returned, and all owners have settled.

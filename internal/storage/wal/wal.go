@@ -14,7 +14,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -119,11 +118,14 @@ type Log struct {
 	stuck    bool        // a file is wanted and cannot be created, so others have to become free
 	again    time.Time   // nobody settles before, because somebody could not
 
-	// writing lets one commit write at a time, and telling lets one tell the owners, in the
-	// same order. Both are held across a wait: that is what they are for.
-	writing disk.Turn
-	telling disk.Turn
-	failed  bool // nobody may learn anything any more; guarded by writing
+	// One commit writes at a time, while the one before may still be telling its owners.
+	writing bool
+	vacant  sync.Cond // nobody is writing
+	told    uint64    // the last round whose owners were told
+	ended   sync.Cond // told has moved
+	failed  bool      // nobody may learn anything any more; belongs to whoever is writing
+
+	pairs pairing
 }
 
 // round is what one commit makes durable.
@@ -136,6 +138,7 @@ type round struct {
 	file   *file
 	pos    int64
 	first  uint64
+	took   time.Duration // to make it durable
 }
 
 // part is what a round has of one owner.
@@ -170,8 +173,8 @@ func New(fs disk.FS, dir string, o Options) *Log {
 	}
 	var id [8]byte
 	_, _ = rand.Read(id[:]) // never fails
-	w := &Log{fs: fs, dir: dir, opt: o, id: binary.BigEndian.Uint64(id[:]), work: make(chan struct{}, 1), first: 1, writing: disk.NewTurn(), telling: disk.NewTurn()}
-	w.wanted.L, w.aged.L = &w.mu, &w.mu
+	w := &Log{fs: fs, dir: dir, opt: o, id: binary.BigEndian.Uint64(id[:]), work: make(chan struct{}, 1), first: 1}
+	w.wanted.L, w.aged.L, w.vacant.L, w.ended.L = &w.mu, &w.mu, &w.mu, &w.mu
 	w.open = &round{number: 1, buf: make([]byte, roundHead)}
 	return w
 }
@@ -248,38 +251,6 @@ func (w *Log) First() uint64 {
 	return w.first
 }
 
-// Request requests a commit by Run.
-func (w *Log) Request() {
-	w.mu.Lock()
-	w.asked = true
-	if w.running > 0 {
-		w.crowded = time.Now()
-	}
-	w.mu.Unlock()
-	w.wanted.Signal()
-}
-
-// crowdTime is how long commits are left to Run after two were wanted at the same time.
-const crowdTime = 20 * time.Millisecond
-
-// CommitAlone commits in the caller's goroutine and reports true, which saves a single owner
-// two changes of goroutine. If somebody else was committing a moment ago, it only requests a
-// commit, so that owners share it.
-func (w *Log) CommitAlone() bool {
-	w.mu.Lock()
-	alone := w.running == 0 && len(w.open.parts) == 1 && time.Since(w.crowded) > crowdTime
-	w.mu.Unlock()
-	if !alone || !w.writing.TryLock() {
-		w.Request()
-		return false
-	}
-	w.mu.Lock()
-	r := w.take(false)
-	w.mu.Unlock()
-	w.finish(r)
-	return true
-}
-
 // Busy reports whether there are entries that no commit has made durable yet.
 func (w *Log) Busy() bool {
 	w.mu.Lock()
@@ -287,39 +258,24 @@ func (w *Log) Busy() bool {
 	return w.running > 0 || len(w.open.parts) > 0
 }
 
-// Commit makes everything durable that was added before the call, and returns after the
-// owners were told.
-func (w *Log) Commit() {
-	w.writing.Lock()
-	w.mu.Lock()
-	r := w.take(false)
+// commit writes the open round and tells its owners. Nobody else is writing. mu is held, but not while it waits.
+func (w *Log) commit() {
+	r := w.take()
+	w.writing = true
 	w.mu.Unlock()
-	w.finish(r)
+	err := w.write(r)
+	w.mu.Lock()
+	w.writing = false
+	w.vacant.Broadcast()
+	w.awaitTold(r.number - 1)
+	w.tell(r, err)
 }
 
-// finish writes a round, or none if r is nil, and tells its owners. writing is held, and
-// released.
-func (w *Log) finish(r *round) {
-	var err error
-	if r != nil {
-		err = w.write(r)
-	}
-	w.telling.Lock()
-	w.writing.Unlock()
-	defer w.telling.Unlock()
-	if r != nil {
-		w.tell(r, err)
-	}
-}
-
-// take returns the open round and begins another, or returns nil if the round is empty
-// and need not be written. mu is held.
-func (w *Log) take(empty bool) *round {
+// take returns the open round and begins another. mu is held.
+func (w *Log) take() *round {
 	r := w.open
 	w.asked = false
-	if len(r.parts) == 0 && !empty {
-		return nil
-	}
+	w.pairs.taken()
 	w.running++
 	if r.next != nil {
 		if w.cur != nil {
@@ -357,7 +313,7 @@ func (w *Log) take(empty bool) *round {
 
 // write writes a round and makes it durable. If that fails, its file is not written to again, and
 // the owners settle before anybody else writes: the next round says that everything before it is
-// durable. writing is held.
+// durable.
 func (w *Log) write(r *round) error {
 	if w.failed {
 		return errFailed
@@ -427,8 +383,8 @@ func (w *Log) sync(r *round) error {
 		w.opt.Fail(fmt.Errorf("fsync %s: %w; some of what was written is lost, so check the disk before you restart the broker", r.file.Name(), err))
 		return errFailed
 	}
-	if w.opt.Written != nil {
-		w.opt.Written(len(b), time.Since(began))
+	if r.took = time.Since(began); w.opt.Written != nil {
+		w.opt.Written(len(b), r.took)
 	}
 	return nil
 }
@@ -440,19 +396,20 @@ var (
 )
 
 // tell tells the owners that the commit has ended, unless err says why they may not know or have
-// settled instead. It keeps the round's memory for another. telling is held.
+// settled instead. It keeps the round's memory for another. mu is held, but not while it calls them.
 func (w *Log) tell(r *round, err error) {
 	if err == nil {
-		w.mu.Lock()
 		w.first = max(w.first, r.first)
+		w.pairs.committed(r.took)
 		w.mu.Unlock()
 		for i := range r.parts {
 			p := &r.parts[i]
 			p.owner.Committed(p.mark)
 		}
+		w.mu.Lock()
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	w.told = r.number
+	w.ended.Broadcast()
 	w.running--
 	clear(r.parts)
 	if cap(r.buf) > keptBuffer {
@@ -489,46 +446,4 @@ func (w *Log) Run(ctx context.Context) {
 	w.aged.Broadcast()
 	all.Wait()
 	w.Commit()
-}
-
-// gatherTime is how long a commit waits at most for as many entries as the last one had. The
-// writers that were told by the last one are likely to add something at once, and each commit costs
-// two processors as much as several entries. With 128 writers, 30 % more entries are committed in
-// the same time.
-const gatherTime = 100 * time.Microsecond
-
-// commits commits whenever somebody requests it.
-func (w *Log) commits() {
-	for last := 0; ; {
-		w.mu.Lock()
-		for !w.asked && !w.closed {
-			w.wanted.Wait()
-			last = 0
-		}
-		closed := w.closed
-		w.mu.Unlock()
-		if closed {
-			return
-		}
-		last = w.gather(last)
-		w.Commit()
-	}
-}
-
-// gatherTurns is how often gather looks at most. On a quiet machine that takes longer than gatherTime. In a
-// testing/synctest bubble the time stands still while anybody looks.
-const gatherTurns = 2000
-
-// gather waits until the open round has n entries, or for gatherTime. It returns how many there are.
-func (w *Log) gather(n int) int {
-	until := time.Now().Add(gatherTime)
-	for turns := 0; ; turns++ {
-		w.mu.Lock()
-		have := w.open.n
-		w.mu.Unlock()
-		if have >= n || n == 1 || turns == gatherTurns || !time.Now().Before(until) {
-			return have
-		}
-		runtime.Gosched()
-	}
 }

@@ -134,24 +134,30 @@ func TestACommitInABubbleDoesNotWaitForFurtherEntriesForEver(t *testing.T) {
 	})
 }
 
-// slowDisk takes an hour to sync.
-type slowDisk struct{ disk.FS }
+// slowDisk takes some virtual time to sync.
+type slowDisk struct {
+	disk.FS
+	sync time.Duration
+}
 
 func (d slowDisk) Create(path string) (disk.File, error) {
 	f, err := d.FS.Create(path)
-	return slowFile{f}, err
+	return slowFile{f, d.sync}, err
 }
 
-type slowFile struct{ disk.File }
+type slowFile struct {
+	disk.File
+	sync time.Duration
+}
 
 func (f slowFile) Sync() error {
-	time.Sleep(time.Hour)
+	time.Sleep(f.sync)
 	return f.File.Sync()
 }
 
 func TestTimeInABubbleGoesOnWhileCommitsWaitForTheDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newLog(t, slowDisk{disk.NewMem(1)}, "d")
+		w := newLog(t, slowDisk{disk.NewMem(1), time.Hour}, "d")
 		var a, b owner
 		add(w, &a, 1, "a")
 		go w.Commit()
