@@ -401,10 +401,11 @@ func (l *Log) put(s *segment, pieces [][]byte, n int, o *Options, buf *[]byte) e
 	return err
 }
 
-// makeRoom prepares space at the end of a busy log, in steps that double.
+// makeRoom prepares space at the end of a busy log, in steps that double. A durable log gets none, because each of its fsyncs would
+// have to mark a part of that space as written.
 func (l *Log) makeRoom(s *segment, n int, o *Options) {
 	need := s.size + int64(n)
-	if need <= s.alloc || l.appended < l.d.opt.hot || l.d.opt.NoPreallocation {
+	if need <= s.alloc || l.appended < l.d.opt.hot || l.d.opt.NoPreallocation || o.FlushBeforeAck {
 		return
 	}
 	to := min(need+min(l.appended, allocStep), o.SegmentBytes)

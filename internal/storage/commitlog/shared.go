@@ -24,8 +24,9 @@ import (
 // there 1.4 times as fast as with an fsync of each segment, and 125 KB half as fast.
 const maxSmall = 64 << 10
 
-// maxShared is the greatest size of the write-ahead log.
-const maxShared = 64 << 20
+// maxShared is the greatest size of the write-ahead log. It only gets that large with more than a hundred busy logs, each of which
+// needs an fsync for every half of it. A crash leaves about that half to be read.
+const maxShared = 256 << 20
 
 // newWAL returns the directory's write-ahead log.
 func (d *Dir) newWAL() *wal.Log {
