@@ -608,9 +608,9 @@ func (f *fetch) collect() []int32 {
 	return f.given
 }
 
-// copyLimit is the most bytes of records that are copied into the response. Copying that many costs about as
-// much as one more element in a vectored write.
-const copyLimit = 4 << 10
+// copyLimit is the size up to which records are copied into the response. Beyond that it only refers to them, so that its buffer
+// stays small enough to be reused.
+const copyLimit = 8 << 10
 
 // write appends one partition to the response.
 func (f *fetch) write(r *rpc.Reply, p *fetchPart, endpoints []wire.FetchResponseNodeEndpoint) []wire.FetchResponseNodeEndpoint {
@@ -658,7 +658,7 @@ func (f *fetch) write(r *rpc.Reply, p *fetchPart, endpoints []wire.FetchResponse
 	if bytes == nil {
 		bytes = res.Data.Bytes()
 	}
-	if bytes != nil && len(bytes) <= copyLimit {
+	if bytes != nil && f.writer.Len()+len(bytes) <= copyLimit {
 		d.Records = bytes
 		f.writer.Partition(d)
 		res.Release()

@@ -21,7 +21,7 @@ const (
 // nobody runs it, so a waiting reply costs no goroutine.
 type completer struct {
 	c    *conn
-	loop func() // run, made once
+	loop func() // run, for a new goroutine; made once
 
 	// Guarded by the connection's mu.
 	queue   []outgoing // queue[head:] are outstanding
@@ -47,8 +47,20 @@ type completer struct {
 
 func newCompleter() *completer {
 	k := &completer{room: make(chan struct{}, 1), rested: make(chan struct{}, 1)}
-	k.loop = k.run
+	k.loop = func() {
+		growStack(0)
+		k.run()
+	}
 	return k
+}
+
+// growStack gives a new goroutine the stack that completing a reply needs. That is cheap while the stack is empty. Later
+// the runtime would have to adjust a dozen frames, and do so twice.
+//
+//go:noinline
+func growStack(i int) byte {
+	var room [5 << 10]byte
+	return room[i]
 }
 
 // add appends to the queue.

@@ -329,6 +329,9 @@ func (w *FetchResponseWriter) PartitionGap(p *FetchResponsePartitionData, size i
 	return position
 }
 
+// Len returns the length of the buffer so far.
+func (w *FetchResponseWriter) Len() int { return len(w.b) }
+
 // partitionTags appends the tagged fields of a partition.
 func (w *FetchResponseWriter) partitionTags(b []byte, p *FetchResponsePartitionData) []byte {
 	count := len(b)
