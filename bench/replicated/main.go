@@ -182,10 +182,14 @@ func main() {
 		must(0, node.Start())
 		defer node.Wait()
 		defer node.Process.Kill()
-		dial(i, 'p').Close()
 	}
-	time.Sleep(200 * time.Millisecond) // until the nodes have connected to each other
 	request := append(binary.BigEndian.AppendUint32(nil, recordSize), make([]byte, recordSize)...)
+	for i := range 3 { // a node answers once it has connected to the other two
+		c := dial(i, 'p')
+		must(c.Write(request))
+		must(c.Read([]byte{0}))
+		c.Close()
+	}
 	latencies := make([][]time.Duration, *producers)
 	end := time.Now().Add(*duration)
 	var clients sync.WaitGroup
