@@ -168,10 +168,17 @@ func (w *Log) oldest(next uint64) uint64 {
 const (
 	// settlers is how many owners settle at a time. On ext4, four are as fast as more.
 	settlers = 4
-	// settleStep is the most that is written between two owners' turns to settle. Each turn flushes the disk, so less
-	// costs throughput, and more holds up commits for longer.
-	settleStep = 1 << 20
+	// settleCommits is how many commits lie between two owners' turns to settle, as long as those are between minSettleStep and
+	// maxSettleStep bytes. Each turn flushes the disk, so fewer cost throughput, and more hold up the next commit for longer.
+	settleCommits = 32
+	minSettleStep = 128 << 10
+	maxSettleStep = 1 << 20
 )
+
+// settleStep returns how much is written between two turns while so many owners wait for one. mu is held.
+func (w *Log) settleStep(owners int) int64 {
+	return min(w.opt.MaxBytes/2/int64(owners), max(settleCommits*w.roundSize, minSettleStep), maxSettleStep)
+}
 
 // due reports whether it is an owner's turn to settle. Turns are spread evenly over what is
 // written, so that each owner has one before half of the space is used: if they all come at once,
@@ -186,7 +193,7 @@ func (w *Log) due() bool {
 	if len(w.full) > 0 && len(w.free) == 0 && (w.stuck || w.bytes+w.largest > w.opt.MaxBytes) {
 		return true // there is no space left
 	}
-	return w.written-w.settled >= min(w.opt.MaxBytes/2/int64(len(w.dirty)), settleStep)
+	return w.written-w.settled >= w.settleStep(len(w.dirty))
 }
 
 // settles lets owners settle when it is their turn.
@@ -216,7 +223,7 @@ func (w *Log) settle() bool {
 	w.dirty = w.dirty[1:]
 	u.place.since = 0 // entries that are added from now on need another turn
 	w.settling = append(w.settling, u.since)
-	step := min(w.opt.MaxBytes/2/int64(len(w.dirty)+1), settleStep)
+	step := w.settleStep(len(w.dirty) + 1)
 	w.settled = max(w.settled+step, w.written-settlers*step)
 	if w.due() {
 		w.aged.Signal()

@@ -110,13 +110,14 @@ type Log struct {
 	later   time.Time     // no file is created before, because the last attempt failed
 	work    chan struct{} // there is work for keep
 
-	aged     sync.Cond   // it is an owner's turn to settle, or the log is closed
-	dirty    []unsettled // oldest first
-	settling []uint64    // since when the owners were dirty that are settling now
-	written  int64       // bytes, in all commits
-	settled  int64       // the value of written up to which owners had their turn
-	stuck    bool        // a file is wanted and cannot be created, so others have to become free
-	again    time.Time   // nobody settles before, because somebody could not
+	aged      sync.Cond   // it is an owner's turn to settle, or the log is closed
+	dirty     []unsettled // oldest first
+	settling  []uint64    // since when the owners were dirty that are settling now
+	written   int64       // bytes, in all commits
+	roundSize int64       // moving average of the bytes in a commit
+	settled   int64       // the value of written up to which owners had their turn
+	stuck     bool        // a file is wanted and cannot be created, so others have to become free
+	again     time.Time   // nobody settles before, because somebody could not
 
 	// One commit writes at a time, while the one before may still be telling its owners.
 	writing bool
@@ -291,6 +292,7 @@ func (w *Log) take() *round {
 		f.at += size
 		f.last = r.number
 		w.written += size
+		w.roundSize += (size - w.roundSize) / 16
 	}
 	for i := range r.parts {
 		if p := &r.parts[i]; p.place.since == 0 {

@@ -204,6 +204,26 @@ func TestFilesAreUsedAgainOnceTheirOwnersHaveSettled(t *testing.T) {
 	}
 }
 
+// A lone producer would notice a large fsync of a segment, and a crowd would be slowed down by many small ones.
+func TestOwnersSettleInSmallStepsWhileCommitsAreSmall(t *testing.T) {
+	for _, c := range []struct{ commit, least, most int }{{100, 30, 32}, {4000, 30, 32}, {60_000, 3, 5}} {
+		m := disk.NewMem(1)
+		w := New(m, "d", Options{MaxBytes: 64 << 20, Space: func(int64) bool { return true }, Fail: func(err error) { t.Error(err) }})
+		var o owner
+		for n := int64(1); w.written < 4<<20; n++ {
+			for w.Keep() {
+			}
+			if !add(w, &o, n, strings.Repeat("x", c.commit)) {
+				t.Fatal("refused")
+			}
+			w.Commit()
+		}
+		if w.Close(); o.settled < c.least || o.settled > c.most {
+			t.Errorf("4 MiB in commits of %d bytes were settled in %d steps", c.commit, o.settled)
+		}
+	}
+}
+
 func TestDamageIsReportedAndAnUnfinishedCommitIsNot(t *testing.T) {
 	for bad, want := range map[int]string{0: "b c", 1: "a c", 2: "a b"} {
 		m := disk.NewMem(1)
