@@ -32,7 +32,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // Client is connected to a cluster. Several goroutines may use it.
@@ -140,9 +139,6 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 		return false
 	}
 }
-
-// Sort sorts items, and keeps equal ones in their order.
-func Sort[T any](items []T, compare func(a, b T) int) { sorting.Sort(items, compare) }
 
 // AllTopics returns the names of all topics, or none if the cluster does not answer.
 func AllTopics(ctx context.Context, cl *Client) []string {

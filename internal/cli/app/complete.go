@@ -12,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // completeWithin is how long completion may take without --timeout.
@@ -123,7 +124,7 @@ func topicConfigs(ctx context.Context, cl *client.Client) []kadm.Config {
 	}
 	// Prefer a user's topic: the values of internal topics are unusual.
 	sorted := topics.Sorted()
-	client.Sort(sorted, func(x, y kadm.TopicDetail) int {
+	sorting.Sort(sorted, func(x, y kadm.TopicDetail) int {
 		switch {
 		case x.IsInternal == y.IsInternal:
 			return 0

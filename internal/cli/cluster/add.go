@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/nodes"
 	"github.com/klamm/klamm/internal/client/reassign"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // add returns klamm node add.
@@ -113,6 +114,6 @@ func controllers(ctx context.Context, cl *client.Client) (addrs []string) {
 	for _, b := range brokers {
 		addrs = append(addrs, net.JoinHostPort(b.Host, fmt.Sprint(b.Port)))
 	}
-	client.Sort(addrs, cmp.Compare[string])
+	sorting.Sort(addrs, cmp.Compare[string])
 	return addrs
 }

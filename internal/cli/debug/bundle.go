@@ -26,6 +26,7 @@ import (
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // index describes a bundle. It becomes index.json.
@@ -257,7 +258,7 @@ func (b *bundling) topicConfigs(ctx context.Context) (any, error) {
 			}
 		}
 	}
-	client.Sort(list, func(x, y topicConfig) int { return strings.Compare(x.Topic, y.Topic) })
+	sorting.Sort(list, func(x, y topicConfig) int { return strings.Compare(x.Topic, y.Topic) })
 	return list, errors.Join(errs...)
 }
 

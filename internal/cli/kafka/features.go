@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // metadataFeature is the feature whose levels have names.
@@ -234,7 +235,7 @@ func (r *run) describeFeatures() error {
 	if resp.FinalizedFeaturesEpoch >= 0 {
 		epoch = fmt.Sprint(resp.FinalizedFeaturesEpoch)
 	}
-	client.Sort(resp.SupportedFeatures, func(x, y kmsg.ApiVersionsResponseSupportedFeature) int { return strings.Compare(x.Name, y.Name) })
+	sorting.Sort(resp.SupportedFeatures, func(x, y kmsg.ApiVersionsResponseSupportedFeature) int { return strings.Compare(x.Name, y.Name) })
 	for _, f := range resp.SupportedFeatures {
 		final := int16(0)
 		for _, now := range resp.FinalizedFeatures {
@@ -284,7 +285,7 @@ func (r *run) updates(verb string) (all []update, err error) {
 	if len(all) == 0 {
 		return nil, plainf("You must specify at least one feature to %s", verb)
 	}
-	client.Sort(all, func(x, y update) int { return strings.Compare(x.name, y.name) })
+	sorting.Sort(all, func(x, y update) int { return strings.Compare(x.name, y.name) })
 	for i := range all[1:] {
 		if all[i].name == all[i+1].name {
 			return nil, plainf("Feature %s was specified more than once.", all[i].name)

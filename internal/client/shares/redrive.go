@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // RedriveOptions configure Redrive.
@@ -250,7 +251,7 @@ func (d *redrive) fetch(ctx context.Context) error {
 			}
 		}
 	}
-	client.Sort(spans, func(x, y records.Span) int {
+	sorting.Sort(spans, func(x, y records.Span) int {
 		return cmp.Or(strings.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition), cmp.Compare(x.Start, y.Start))
 	})
 	merged := spans[:0]

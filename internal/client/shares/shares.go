@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // Description describes a share group.
@@ -113,7 +114,7 @@ func newDescription(g kadm.DescribedShareGroup, at kadm.DescribedShareGroupOffse
 			p.Offsets = append(p.Offsets, row)
 		}
 	}
-	client.Sort(p.Offsets, func(x, y Offset) int {
+	sorting.Sort(p.Offsets, func(x, y Offset) int {
 		return cmp.Or(strings.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
 	})
 	if known {

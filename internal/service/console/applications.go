@@ -38,18 +38,15 @@ func listApplications(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var lags []groups.Description
-	if len(page) > 0 && !q.query.Has("brief") {
-		names := client.Map(page, func(a applications.Application) string { return a.Group })
-		lags, _ = groups.Describe(q.ctx, q.client, names, groups.WithTimes) // a failure leaves the lag unknown
+	lags := client.Map(page, func(a applications.Application) groups.Summary { return groups.Summary{Group: a.Group} })
+	if !q.query.Has("brief") {
+		addLags(q, lags, groups.WithTimes)
 	}
 	rows := make([]applicationRow, len(page))
 	for i, a := range page {
-		rows[i] = applicationRow{Name: a.Group, State: a.State, Type: a.Type, Members: len(a.Members), InternalTopics: len(a.InternalTopics)}
-		for _, d := range lags {
-			if d.Group == a.Group {
-				rows[i].Lag, rows[i].LagSeconds = &d.Lag, d.LagSeconds
-			}
+		rows[i] = applicationRow{
+			Name: a.Group, State: a.State, Type: a.Type, Members: len(a.Members), InternalTopics: len(a.InternalTopics),
+			Lag: lags[i].Lag, LagSeconds: lags[i].LagSeconds,
 		}
 	}
 	return list{rows, len(all)}, nil

@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/shares"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 func groupRoutes() []route {
@@ -44,7 +45,7 @@ func describeGroups(q *request, rows []groups.Summary, depth groups.Depth) (desc
 		found, _ := shares.Describe(q.ctx, q.client, shared)
 		described = append(described, shares.AsGroups(q.ctx, q.client, found, depth)...)
 	}
-	client.Sort(described, func(x, y groups.Description) int { return strings.Compare(x.Group, y.Group) })
+	sorting.Sort(described, func(x, y groups.Description) int { return strings.Compare(x.Group, y.Group) })
 	return described
 }
 
@@ -78,7 +79,7 @@ func listGroups(q *request) (any, error) {
 		addLags(q, rows, groups.WithOffsets)
 		compare = byLag
 	}
-	client.Sort(rows, func(x, y groups.Summary) int { return directed(compare(x, y), descending) })
+	sorting.Sort(rows, func(x, y groups.Summary) int { return directed(compare(x, y), descending) })
 	page, err := paginate(q, rows)
 	if !q.query.Has("brief") {
 		addLags(q, page, groups.WithTimes)

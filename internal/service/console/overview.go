@@ -8,6 +8,7 @@ import (
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 const (
@@ -85,7 +86,7 @@ func (s *sample) addBytes(q *request, cluster *health.Cluster) {
 func (s *sample) addGroups(q *request) {
 	rows, partly, err := groups.List(q.ctx, q.client)
 	addLags(q, rows, groups.WithOffsets)
-	client.Sort(rows, func(x, y groups.Summary) int { return byLag(y, x) })
+	sorting.Sort(rows, func(x, y groups.Summary) int { return byLag(y, x) })
 	// Reading times also finds the groups that have only transaction markers left.
 	top := rows[:min(len(rows), 4*furthestBehind)]
 	addLags(q, top, groups.WithTimes)

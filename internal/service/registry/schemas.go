@@ -8,6 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/service/registry/catalog"
 )
 
@@ -182,7 +183,7 @@ func versionsOf(schemas []*catalog.Schema, f catalog.Filter) (versions []subject
 			versions = append(versions, subjectVersion{v.Subject, v.Number})
 		}
 	}
-	client.Sort(versions, func(a, b subjectVersion) int {
+	sorting.Sort(versions, func(a, b subjectVersion) int {
 		return cmp.Or(cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
 	})
 	return versions

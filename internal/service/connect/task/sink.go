@@ -17,6 +17,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 )
 
@@ -406,7 +407,7 @@ func (s *sink) askStarts(added []connect.TopicPartition) error {
 	if !ok || len(added) == 0 {
 		return nil
 	}
-	client.Sort(added, comparePartitions)
+	sorting.Sort(added, comparePartitions)
 	return s.retry(s.stop, func() error {
 		starts, err := owner.Assign(s.work, added)
 		for _, p := range added {
@@ -445,7 +446,7 @@ func (s *sink) revoke(cl *kgo.Client, revoked map[string][]int32) {
 	}
 	s.mu.Unlock()
 	if owner, ok := s.task.(connect.PartitionOwner); ok && len(owned) > 0 {
-		client.Sort(owned, comparePartitions)
+		sorting.Sort(owned, comparePartitions)
 		_ = s.guarded(func() error { owner.Revoke(owned); return nil })
 	}
 }
