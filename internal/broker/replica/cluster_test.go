@@ -145,7 +145,7 @@ func (b *broker) start() {
 		Epoch: func() int64 { return b.epoch },
 	})
 	replica.Connect(b.set, b.dial, b.call)
-	b.table = api.New(api.Deps{Nodes: auth.Nodes{Listeners: []string{""}}, Endpoint: func(o *metadata.Broker, _ *rpc.Conn) (string, int32, bool) {
+	table := api.New(api.Deps{Nodes: auth.Nodes{Listeners: []string{""}}, Endpoint: func(o *metadata.Broker, _ *rpc.Conn) (string, int32, bool) {
 		return fmt.Sprint("broker", o.ID), 9092, true
 	}, NodeID: b.id, ClusterID: "cluster", Replicas: b.set, Codecs: c.codecs, Keys: c.keys, Static: c.static, Feed: c,
 		Telemetry: telemetry.NewManager(telemetry.Options{Logger: log, Registerer: prometheus.NewRegistry()}), Logger: log, Registerer: prometheus.NewRegistry()})
@@ -162,7 +162,9 @@ func (b *broker) start() {
 	b.epoch = a.(*wire.BrokerRegistrationResponse).BrokerEpoch
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = b.set.Run(ctx) })
-	b.life, b.cut = life, cut
+	c.mu.Lock() // other brokers may be dialling
+	b.table, b.life, b.cut = table, life, cut
+	c.mu.Unlock()
 	b.release()
 	wg.Go(func() { _ = b.set.Replicate(ctx) })
 	b.stop = sync.OnceFunc(func() { cancel(); wg.Wait() })
@@ -410,7 +412,9 @@ func (b *broker) dial(_ context.Context, addr string) (replica.Link, error) {
 	id, err := strconv.Atoi(addr)
 	must(b.c.t, err)
 	to := b.c.brokers[int32(id)]
+	b.c.mu.Lock()
 	l := &direct{from: b, to: to, table: to.table, life: to.life, woken: make(chan struct{}, 1), conn: new(rpc.Conn)}
+	b.c.mu.Unlock()
 	if l.down() {
 		return nil, errCut
 	}
