@@ -110,6 +110,9 @@ func newCrasher(seed uint64, h hooks) (*crasher, error) {
 	if seed%4 == 1 {
 		c.o.FileDeleteDelayMs = 1000
 	}
+	if seed%5 < 3 {
+		c.opt.wal = 4 << 10 // a run hardly fills the larger files, so it rarely sees a log settle or a file used again
+	}
 	c.faults = seed%2 == 1
 	if err := InitDir(c.mem, "data", Meta{ClusterID: "c", NodeID: 1}); err != nil {
 		return nil, err
@@ -247,7 +250,9 @@ func (c *crasher) step() error {
 	case 0, 1:
 		return c.neighbour()
 	case 2:
-		c.d.wal.Keep()
+		for range 1 + c.rng.IntN(4) {
+			c.d.wal.Keep()
+		}
 		return nil
 	}
 	r := c.rng.IntN(100)
