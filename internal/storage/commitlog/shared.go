@@ -24,8 +24,8 @@ import (
 // there 1.4 times as fast as with an fsync of each segment, and 125 KB half as fast.
 const maxSmall = 64 << 10
 
-// maxShared is the greatest size of the write-ahead log. It only gets that large with more than a hundred busy logs, each of which
-// needs an fsync for every half of it. A crash leaves about that half to be read.
+// maxShared is the maximum size of the write-ahead log, which it reaches only with more than a hundred busy logs. Each of those
+// needs an fsync whenever half of that size has been written, and recovery reads about as much.
 const maxShared = 256 << 20
 
 // newWAL returns the directory's write-ahead log.

@@ -12,13 +12,3 @@ func (t Turn) Lock() { t <- struct{}{} }
 
 // Unlock ends the caller's turn.
 func (t Turn) Unlock() { <-t }
-
-// TryLock is Lock, but reports false instead of waiting.
-func (t Turn) TryLock() bool {
-	select {
-	case t <- struct{}{}:
-		return true
-	default:
-		return false
-	}
-}

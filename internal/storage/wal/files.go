@@ -168,8 +168,8 @@ func (w *Log) oldest(next uint64) uint64 {
 const (
 	// settlers is how many owners settle at a time. On ext4, four are as fast as more.
 	settlers = 4
-	// settleCommits is how many commits lie between two owners' turns to settle, as long as those are between minSettleStep and
-	// maxSettleStep bytes. Each turn flushes the disk, so fewer cost throughput, and more hold up the next commit for longer.
+	// settleCommits is the number of commits from one owner's turn to the next, within minSettleStep and maxSettleStep bytes.
+	// Each turn flushes the disk: frequent turns cost throughput, and rare ones hold up the next commit for longer.
 	settleCommits = 32
 	minSettleStep = 128 << 10
 	maxSettleStep = 1 << 20

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// A broker in a cluster of three has two fetchers, each of which adds entries, waits for their commit and fetches again. Left
-// alone, they take turns: each arrives during the other's commit, and so waits for two. If one of them waits for the other
-// instead, they share a commit and fall into step. That only pays while both are busy, so the log keeps count of how often they meet.
+// In a cluster of three, a broker has two fetchers. Each adds entries, waits for their commit and fetches again. They tend to
+// alternate: each arrives during the other's commit, and so waits for two. If one waits for the other instead, they share a commit
+// and stay in step. That only pays while both are busy, so the log counts how often they overlap.
 
 const (
 	// minMet is how many of the last eight calls of Join must have met another one before the next waits.
@@ -16,7 +16,7 @@ const (
 	minPairedCommit = 150 * time.Microsecond
 	// maxPairedCommit is the most that a commit counts for, so that one stall of the disk does not lead to long waits.
 	maxPairedCommit = 5 * time.Millisecond
-	// maxPairedRound is the size from which on a round is not kept waiting. Its bytes cost more than its fsync.
+	// maxPairedRound is the size at which a round no longer waits, because writing its bytes costs more than its fsync.
 	maxPairedRound = 64 << 10
 )
 

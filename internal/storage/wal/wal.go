@@ -124,7 +124,7 @@ type Log struct {
 	vacant  sync.Cond // nobody is writing
 	told    uint64    // the last round whose owners were told
 	ended   sync.Cond // told has moved
-	failed  bool      // nobody may learn anything any more; belongs to whoever is writing
+	failed  bool      // no further commit may be reported; belongs to whoever is writing
 
 	pairs pairing
 }
@@ -392,7 +392,7 @@ func (w *Log) sync(r *round) error {
 }
 
 var (
-	// errFailed says that nobody may learn anything any more.
+	// errFailed means that data may be lost, so no further commit is reported to its owners.
 	errFailed = errors.New("the write-ahead log has failed")
 	errNoFile = errors.New("the write-ahead log has no file")
 )
