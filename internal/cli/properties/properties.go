@@ -266,7 +266,7 @@ func ours(name string) string {
 	case name == "klamm.slow.request.ms":
 		return "Klamm 0.2"
 	case name == nodeconfig.KeyServices, strings.HasPrefix(name, "confluent."), strings.HasSuffix(name, ".payload.validation"):
-		return "after Klamm 0.3"
+		return "Klamm 0.4"
 	case strings.HasPrefix(name, "klamm."):
 		return "Klamm 0.3"
 	}
