@@ -20,7 +20,7 @@ import (
 )
 
 // releases maps each release to its commit.
-var releases = map[string]string{"0.2": "74a86f7", "0.3": "75e7403"}
+var releases = map[string]string{"0.2": "74a86f7", "0.3": "75e7403", "0.4": "fbe3796"}
 
 // endings are the ways in which a recorded node was stopped.
 var endings = map[string]os.Signal{"stopped": syscall.SIGTERM, "killed": os.Kill}
@@ -46,12 +46,18 @@ func TestTheDataOfEachReleaseOpensWhole(t *testing.T) {
 	}
 }
 
-func openData(t *testing.T, archive string) {
+// unpack returns a program whose directory has the files of an archive.
+func unpack(t *testing.T, archive string) *program {
 	p := newProgram(t)
 	files, err := zip.OpenReader(archive)
 	must(t, err)
 	defer files.Close()
 	must(t, os.CopyFS(p.dir, files))
+	return p
+}
+
+func openData(t *testing.T, archive string) {
+	p := unpack(t, archive)
 	want, err := os.ReadFile(filepath.Join(p.dir, contentsFile))
 	must(t, err)
 	for _, when := range []string{"at the first start", "after this version was killed"} {
@@ -83,6 +89,12 @@ func recordData(t *testing.T, archive string, signal os.Signal) {
 	contents := p.contents()
 	stop(signal)
 	p.write(contentsFile, strings.Join(contents, "\n")+"\n")
+	p.pack(archive)
+}
+
+// pack writes the program's directory to an archive.
+func (p *program) pack(archive string) {
+	t := p.t
 	// The ballast only reserves space, and a node creates it again.
 	if err := os.Remove(filepath.Join(p.dir, "data", "klamm.ballast")); !errors.Is(err, os.ErrNotExist) {
 		must(t, err)
@@ -158,8 +170,7 @@ func (p *program) fill() {
 		"share seek jobs --topic orders --to 7 --apply",
 		"cluster config --set log.cleaner.backoff.ms=12345",
 	} {
-		_, err := p.run("", strings.Fields(line)...)
-		must(t, err)
+		p.output(strings.Fields(line)...)
 	}
 }
 
@@ -209,9 +220,7 @@ func (p *program) contents() (lines []string) {
 		"txn list -o name",
 		"share list -o name",
 	} {
-		out, err := p.run("", append(strings.Fields(line), "--timeout=5m")...)
-		must(t, err)
-		for item := range strings.Lines(out) {
+		for item := range strings.Lines(p.output(strings.Fields(line)...)) {
 			add("%s %s", strings.Fields(line)[0], strings.TrimSpace(item))
 		}
 	}

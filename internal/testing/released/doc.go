@@ -1,7 +1,7 @@
 // Package released tests the two promises to users of a release: its interfaces keep working, and its data opens whole.
 //
-// testdata/interfaces.txt lists what has been released, and testdata/data has a log directory from each release. To add a release,
-// build it and run:
+// testdata/interfaces.txt lists what has been released, and testdata/data has the data that each release wrote. To add a release,
+// enter its commit in data_test.go, build it and run:
 //
 //	go test ./internal/testing/released -record VERSION -klamm BINARY -source CHECKOUT
 package released

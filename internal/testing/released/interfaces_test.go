@@ -131,7 +131,8 @@ func (p *program) addFields(to entries) {
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	p.start()
+	p.start(services)
+	p.writeServiceFiles()
 	for line := range strings.Lines(string(text)) {
 		args := strings.Fields(strings.ReplaceAll(line, "$BROKER", p.broker))
 		if len(args) == 0 || args[0] == "#" {

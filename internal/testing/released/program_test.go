@@ -36,8 +36,9 @@ func TestMain(m *testing.M) {
 // program runs klamm as a process, so that the same code can examine this version and an older one.
 type program struct {
 	t      *testing.T
-	dir    string // working and home directory
-	broker string // address of the node that start has started
+	dir    string   // working and home directory
+	broker string   // address of the node that start has started
+	urls   []string // environment variables with the URLs of its services
 }
 
 func newProgram(t *testing.T) *program { return &program{t: t, dir: t.TempDir()} }
@@ -53,6 +54,7 @@ func (p *program) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, path, args...)
 	cmd.Dir = p.dir
 	cmd.Env = []string{asKlamm + "=1", "KLAMM_BROKERS=" + p.broker, "SYSTEMROOT=" + os.Getenv("SYSTEMROOT")}
+	cmd.Env = append(cmd.Env, p.urls...)
 	for _, name := range []string{"HOME", "XDG_RUNTIME_DIR", "AppData", "LocalAppData", "TMPDIR"} {
 		cmd.Env = append(cmd.Env, name+"="+p.dir)
 	}
@@ -68,6 +70,14 @@ func (p *program) run(input string, args ...string) (string, error) {
 		return out.String(), fmt.Errorf("klamm %s: %w\n%s", strings.Join(args, " "), err, &text)
 	}
 	return out.String(), nil
+}
+
+// output returns the standard output of a command that has to succeed.
+func (p *program) output(args ...string) string {
+	p.t.Helper()
+	out, err := p.run("", append(args, "--timeout=5m")...)
+	must(p.t, err)
+	return out
 }
 
 func (p *program) write(name, text string) {
@@ -96,13 +106,13 @@ super.users=User:ANONYMOUS
 delegation.token.secret.key=secret
 `
 
-// start runs a node on the directory data until the test ends, or until stop is called with the signal that ends it.
-func (p *program) start() (stop func(os.Signal)) {
+// start runs a node on the directory data until the test ends, or until stop is called with the signal that ends it. It can be given more properties.
+func (p *program) start(more ...string) (stop func(os.Signal)) {
 	p.t.Helper()
 	if *record == "0.2" {
 		p.write("server.properties", properties)
 	} else {
-		p.write("server.properties", properties+secured)
+		p.write("server.properties", properties+secured+strings.Join(more, ""))
 	}
 	cmd := p.command(context.Background(), "server", "--config", "server.properties")
 	log, err := cmd.StderrPipe()
@@ -129,7 +139,10 @@ func (p *program) start() (stop func(os.Signal)) {
 	var said strings.Builder
 	for lines := bufio.NewScanner(log); lines.Scan(); {
 		if ready := readyLine.FindStringSubmatch(lines.Text()); ready != nil {
-			p.broker = ready[1]
+			p.broker, p.urls = ready[1], nil
+			for _, url := range serviceURL.FindAllStringSubmatch(lines.Text(), -1) {
+				p.urls = append(p.urls, urlVariables[url[1]]+"="+url[2])
+			}
 			return stop
 		}
 		said.WriteString(lines.Text() + "\n")
@@ -138,4 +151,8 @@ func (p *program) start() (stop func(os.Signal)) {
 	return nil
 }
 
-var readyLine = regexp.MustCompile(`event\W+ready\W.*?((?:127\.0\.0\.1|localhost):\d+)`)
+var (
+	readyLine    = regexp.MustCompile(`event\W+ready\W.*?((?:127\.0\.0\.1|localhost):\d+)`)
+	serviceURL   = regexp.MustCompile(`"(registry|connect|sql)":"(http:[^"]+)"`)
+	urlVariables = map[string]string{"registry": "KLAMM_REGISTRY", "connect": "KLAMM_CONNECT", "sql": "KLAMM_SQL_SERVER"}
+)
