@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -11,17 +12,17 @@ import (
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
-// hungLog waits in Sync while there is a gate.
+// hungLog, once it is armed, closes inside in the next Sync and waits for gate.
 type hungLog struct {
 	Log
+	armed        atomic.Bool
 	gate, inside chan struct{}
 }
 
 func (l *hungLog) Sync() error {
-	select {
-	case l.inside <- struct{}{}:
+	if l.armed.Swap(false) {
+		close(l.inside)
 		<-l.gate
-	default: // nobody waits for the disk to hang
 	}
 	return l.Log.Sync()
 }
@@ -38,6 +39,7 @@ func TestHeartbeatsWaitForNoDisk(t *testing.T) {
 	}
 	epoch := response.(*wire.BrokerRegistrationResponse).BrokerEpoch
 	done := make(chan error)
+	hung.armed.Store(true)
 	go func() {
 		_, err := n.ask(create("t", 1))
 		done <- err
