@@ -118,13 +118,16 @@ func TestCrashesDuringASnapshotOfChangingTablesLoseAndDoubleNothing(t *testing.T
 			}
 		}
 		for step := 100; f.offset == nil || f.offset["snapshot"] != nil; step++ {
-			f.exec("BEGIN", fmt.Sprintf([]string{
-				insert,
-				"UPDATE IGNORE a SET k = 50 - k WHERE k %% 9 = %[1]d %% 9; DELETE FROM b WHERE v = %[1]d; " +
-					"UPDATE c SET v = '%[3]s' WHERE k = %[1]d %% 6; UPDATE d SET v = %[2]d WHERE k LIKE '%[3]s%%'",
-				"DELETE FROM a WHERE k = %[1]d; UPDATE IGNORE b SET k = '%[3]s' WHERE v %% 5 = %[1]d %% 5; DELETE FROM c WHERE k = %[1]d",
-			}[rng.IntN(3)], rng.IntN(50), step, letter()), "COMMIT")
-			apply(f.poll())
+			// The writes end at some point, because a task that keeps crashing may never catch up with them.
+			if step < 300 {
+				f.exec("BEGIN", fmt.Sprintf([]string{
+					insert,
+					"UPDATE IGNORE a SET k = 50 - k WHERE k %% 9 = %[1]d %% 9; DELETE FROM b WHERE v = %[1]d; " +
+						"UPDATE c SET v = '%[3]s' WHERE k = %[1]d %% 6; UPDATE d SET v = %[2]d WHERE k LIKE '%[3]s%%'",
+					"DELETE FROM a WHERE k = %[1]d; UPDATE IGNORE b SET k = '%[3]s' WHERE v %% 5 = %[1]d %% 5; DELETE FROM c WHERE k = %[1]d",
+				}[rng.IntN(3)], rng.IntN(50), step, letter()), "COMMIT")
+			}
+			apply(f.advance())
 			switch rng.IntN(4) {
 			case 0:
 				f.read()
@@ -133,7 +136,7 @@ func TestCrashesDuringASnapshotOfChangingTablesLoseAndDoubleNothing(t *testing.T
 				f.crash()
 			}
 			for range 3 * rng.IntN(3) {
-				apply(f.poll())
+				apply(f.advance())
 			}
 		}
 		apply(f.drain())

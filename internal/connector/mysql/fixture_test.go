@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"os"
 	"strings"
@@ -169,6 +170,16 @@ func (f *fixture) pending() func() bool {
 		pos, _ := f.offset["pos"].(int64)
 		return f.offset["file"] != file || pos < size || f.offset["snapshot"] != nil
 	}
+}
+
+// advance polls until the offset has moved or has reached the end of the log. A single poll returns nothing if the server is slow,
+// as MariaDB is while it disconnects the previous reader.
+func (f *fixture) advance() (records []connect.Record) {
+	f.Helper()
+	for from, pending := f.offset, f.pending(); maps.Equal(f.offset, from) && pending(); {
+		records = append(records, f.poll()...)
+	}
+	return records
 }
 
 // drain returns all events so far.

@@ -69,11 +69,14 @@ func TestCrashesDuringASnapshotOfChangingTablesLoseAndDoubleNothing(t *testing.T
 		}
 		for step := 100; f.offset == nil || f.offset["snapshot"] != nil; step++ {
 			k, letter := rng.IntN(50), 'A'+rng.IntN(20)+32*rng.IntN(2)
-			f.exec(fmt.Sprintf([]string{
-				"INSERT INTO a VALUES (%[1]d, %[2]d) ON CONFLICT (k) DO UPDATE SET v = %[2]d; UPDATE c SET v = %[2]d WHERE k = %[1]d %% 6",
-				"UPDATE a SET k = 50 - k WHERE k = %[1]d AND 50 - k NOT IN (SELECT k FROM a); DELETE FROM b WHERE k = '%[3]c'",
-				"DELETE FROM a WHERE k = %[1]d; UPDATE b SET k = '%[3]c' WHERE v = %[1]d %% 16; INSERT INTO c VALUES (%[1]d %% 6, 1)",
-			}[rng.IntN(3)], k, step, letter))
+			// The writes end at some point, because a task that keeps crashing may never catch up with them.
+			if step < 300 {
+				f.exec(fmt.Sprintf([]string{
+					"INSERT INTO a VALUES (%[1]d, %[2]d) ON CONFLICT (k) DO UPDATE SET v = %[2]d; UPDATE c SET v = %[2]d WHERE k = %[1]d %% 6",
+					"UPDATE a SET k = 50 - k WHERE k = %[1]d AND 50 - k NOT IN (SELECT k FROM a); DELETE FROM b WHERE k = '%[3]c'",
+					"DELETE FROM a WHERE k = %[1]d; UPDATE b SET k = '%[3]c' WHERE v = %[1]d %% 16; INSERT INTO c VALUES (%[1]d %% 6, 1)",
+				}[rng.IntN(3)], k, step, letter))
+			}
 			apply(f.poll())
 			switch rng.IntN(4) {
 			case 0:
