@@ -43,9 +43,13 @@ func (r *run) prepareRebalance(g *classic) {
 	r.maybeCompleteJoin(g)
 }
 
+// minJoinWait is the shortest join phase. The phase starts again for as long as only absent static members are left, so with a
+// rebalance timeout of 0, Expire would never return.
+const minJoinWait = 100 * time.Millisecond
+
 func (r *run) waitForJoins(g *classic) {
 	g.timer.Of = func(r *run) { r.completeJoin(g) }
-	r.m.deadlines.Set(&g.timer, r.env.Now.Add(g.rebalanceTimeout()))
+	r.m.deadlines.Set(&g.timer, r.env.Now.Add(max(g.rebalanceTimeout(), minJoinWait)))
 }
 
 // maybeCompleteJoin ends the join phase if all members have rejoined. The first join
