@@ -52,7 +52,7 @@ cross:
 release: # binaries, packages, an image, a Helm chart, an SBOM and checksums, in dist/
 	GO="$(GO)" release/build
 
-# Tests that take too long for .ci/run, about an hour on two cores. Run them before a release and after changes to how data is stored.
+# Tests that take too long for .ci/run, nearly two hours on two cores. Run them before a release and after changes to how data is stored.
 .PHONY: long crash
 long: crash race cross
 	interop/install
