@@ -54,14 +54,14 @@ release: # binaries, packages, an image, a Helm chart, an SBOM and checksums, in
 
 # Tests that take too long for .ci/run, nearly two hours on two cores. Run them before a release and after changes to how data is stored.
 .PHONY: long crash
-long: crash race cross
+long: build crash race cross
 	interop/install
 	ROUNDS=300 interop/run kill9
 	interop/run streams sql-crashes connect connect-systems connect-transforms jdbc debezium storage sql sql-duckdb sql-postgres
 	BROKER=kafka interop/run connect
 	EVENTS=1000000 interop/streams-differential/suite
 	$(MAKE) fuzz FUZZTIME=40s
-	bench/soak
+	KLAMM=$(abspath $(OUT)) bench/soak
 
 # The full crash test of the log: a million crash points, and bugs that are put in on purpose; about nine minutes on two idle cores.
 # SEED=N continues where another run ended.
