@@ -43,8 +43,8 @@ func (r *run) prepareRebalance(g *classic) {
 	r.maybeCompleteJoin(g)
 }
 
-// minJoinWait is the shortest join phase. The phase starts again for as long as only absent static members are left, so with a
-// rebalance timeout of 0, Expire would never return.
+// minJoinWait is the shortest timeout of a join phase. The phase restarts while only absent static members remain, so a
+// rebalance timeout of 0 would keep Expire from returning.
 const minJoinWait = 100 * time.Millisecond
 
 func (r *run) waitForJoins(g *classic) {

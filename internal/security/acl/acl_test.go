@@ -170,7 +170,7 @@ func FuzzEntries(f *testing.F) {
 	mutate.Add(f, 50, "*", "User:*", "*", uint8(0b0011), "*", "::1")
 	mutate.Add(f, 50, "a\x00", "User:alice", "2001:db8::/32", uint8(0b1101), "a", "2001:db8::1")
 	f.Fuzz(func(t *testing.T, name, principal, host string, how uint8, asked, from string) {
-		name, asked = strings.ToValidUTF8(name, "\uFFFD"), strings.ToValidUTF8(asked, "\uFFFD") // the wire decoder passes on no other names
+		name, asked = strings.ToValidUTF8(name, "\uFFFD"), strings.ToValidUTF8(asked, "\uFFFD") // the wire decoder does this to every name
 		addr, err := netip.ParseAddr(from)
 		r, noRange := netip.ParsePrefix(host)
 		if err != nil || addr.Zone() != "" || addr.Is4In6() || r.Addr().Is4In6() || noRange != nil && host != "*" && host != addr.String() || name == "" {

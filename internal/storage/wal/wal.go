@@ -124,7 +124,7 @@ type Log struct {
 	vacant  sync.Cond // nobody is writing
 	told    uint64    // the last round whose owners were told
 	ended   sync.Cond // told has moved
-	failed  bool      // no further commit may be reported; belongs to whoever is writing
+	failed  bool      // the log reports no more commits; only the current writer uses this
 
 	pairs pairing
 }
@@ -392,7 +392,7 @@ func (w *Log) sync(r *round) error {
 }
 
 var (
-	// errFailed means that data may be lost, so no further commit is reported to its owners.
+	// errFailed means that data may be lost, so the log reports no more commits to its owners.
 	errFailed = errors.New("the write-ahead log has failed")
 	errNoFile = errors.New("the write-ahead log has no file")
 )

@@ -106,7 +106,8 @@ super.users=User:ANONYMOUS
 delegation.token.secret.key=secret
 `
 
-// start runs a node on the directory data until the test ends, or until stop is called with the signal that ends it. It can be given more properties.
+// start runs a node on the directory data until the test ends, or until stop is called with the signal that ends it.
+// It adds more to the usual properties.
 func (p *program) start(more ...string) (stop func(os.Signal)) {
 	p.t.Helper()
 	if *record == "0.2" {

@@ -24,7 +24,7 @@ klamm.sql.ksql.streams.state.dir=` + stateDir + "\n"
 // stateDir has the local stores of the persistent queries.
 const stateDir = "state"
 
-// totals maps the tables that add up the sales to their windows. Each has another kind of store in package streams.
+// totals maps the tables that add up the sales to their windows. Each uses a different kind of store in package streams.
 var totals = map[string]string{
 	"TOTAL":    "",
 	"HOURLY":   "WINDOW TUMBLING (SIZE 1 HOUR, RETENTION 18000 DAYS)",
@@ -81,7 +81,8 @@ func recordServices(t *testing.T, archive string) {
 	}
 	p.output("sql", "CREATE STREAM SALES (SHOP STRING, AMOUNT BIGINT, SOLD BIGINT) WITH (KAFKA_TOPIC='sales', VALUE_FORMAT='JSON', TIMESTAMP='SOLD')")
 	for table, window := range totals {
-		p.output("sql", fmt.Sprintf("SET 'auto.offset.reset'='earliest'; CREATE TABLE %s AS SELECT SHOP, SUM(AMOUNT) AS AMOUNT FROM SALES %s GROUP BY SHOP", table, window))
+		create := fmt.Sprintf("CREATE TABLE %s AS SELECT SHOP, SUM(AMOUNT) AS AMOUNT FROM SALES %s GROUP BY SHOP", table, window)
+		p.output("sql", "SET 'auto.offset.reset'='earliest'; "+create)
 		p.awaitSum(table, 1+2+3)
 	}
 	p.write(contentsFile, p.definitions())
@@ -126,7 +127,7 @@ func (p *program) definitions() string {
 	return all.String()
 }
 
-// awaitSum returns the first committed sum in a table's topic that is at least so large.
+// awaitSum returns the first committed sum in a table's topic that reaches least.
 func (p *program) awaitSum(table string, least int) int {
 	cl := p.client(kgo.ConsumeTopics(table), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	for {

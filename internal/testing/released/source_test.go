@@ -21,7 +21,7 @@ var route = regexp.MustCompile(`^(GET|POST|PUT|PATCH|DELETE) /\S*$`)
 // addSource adds what only the source shows: the exported API of public packages, HTTP routes, and the names of JSON fields, which
 // cover the outputs that addFields cannot reach.
 func addSource(t *testing.T, to entries) {
-	// The output of Kafka's tools is compared with that of the originals instead, and the console's API is private to its page.
+	// Other tests compare Kafka's tools with the originals. Only the console's own page uses its API.
 	leftOut := []string{".git", "bench", "console", "docs", "gen", "interop", "kafka", "release", "sim", "testdata", "testing"}
 	err := filepath.WalkDir(*source, func(path string, d fs.DirEntry, err error) error {
 		switch {
