@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"math"
+	"slices"
 	"sort"
 
 	"github.com/klamm/klamm/internal/protocol/code"
@@ -11,6 +12,9 @@ import (
 // rememberedBatches is how many batches of a producer are remembered to detect duplicates (KIP-98).
 // A producer may have as many in flight.
 const rememberedBatches = 5
+
+// rememberedLeaders is for how many former leaders a producer's last batches are remembered, too.
+const rememberedLeaders = 4
 
 // ProducerState is the state of an idempotent or transactional producer (KIP-360, KIP-664).
 type ProducerState struct {
@@ -39,8 +43,7 @@ type sent struct {
 
 func (s sent) firstSeq() int32 { return int32((int64(s.seq) - int64(s.delta)) & math.MaxInt32) }
 
-// producer is the state of one producer. It contains no pointers, because it is copied to undo
-// changes.
+// producer is the state of one producer. It is copied to undo changes, so the elements of former are never modified.
 type producer struct {
 	id          int64
 	first       int64 // offset of its first batch, for truncation
@@ -49,9 +52,48 @@ type producer struct {
 	txnStart    int64
 	lastMarker  int64 // offset of the last marker, or -1
 	coordinator int32
+	leaderEpoch int32 // of its last batch
 	epoch       int16
 	n           uint8
 	batches     [rememberedBatches]sent // oldest first
+	// former has the last batches that former leaders appended, oldest first. The journal does not store them.
+	former []sent
+}
+
+// repeated returns the remembered batch with these first and last sequence numbers, or nil.
+func (p *producer) repeated(first, last int32) *sent {
+	for _, list := range [...][]sent{p.batches[:p.n], p.former} {
+		for i := range list {
+			if s := &list[i]; s.seq == last && s.firstSeq() == first {
+				return s
+			}
+		}
+	}
+	return nil
+}
+
+// remember adds a batch of records to the remembered ones.
+func (p *producer) remember(b record.Batch) {
+	// The limit on batches in flight is per connection. While its requests to a former leader hang, Java's producer sends any number
+	// of batches to the new one. If those displaced the old ones, it would retry them in vain until delivery.timeout.ms (KAFKA-9199).
+	if e := b.LeaderEpoch(); e != p.leaderEpoch {
+		p.leaderEpoch = e
+		if p.n > 0 {
+			all := slices.Concat(before(p.former, p.batches[0].offset), p.batches[:p.n])
+			p.former = all[max(0, len(all)-rememberedLeaders*rememberedBatches):]
+		}
+	}
+	if p.n == rememberedBatches {
+		copy(p.batches[:], p.batches[1:])
+		p.n--
+	}
+	p.batches[p.n] = sent{b.LastOffset(), b.LastOffsetDelta(), b.LastSequence()}
+	p.n++
+}
+
+// before returns the batches of a sorted list that end before offset.
+func before(list []sent, offset int64) []sent {
+	return list[:sort.Search(len(list), func(i int) bool { return list[i].offset >= offset })]
 }
 
 // producers is the producers' state of one log. The zero value is empty. The log's mu guards it.
@@ -91,10 +133,8 @@ func (s *producers) check(e *Entry, b record.Batch) (dup *sent, err error) {
 	}
 	epoch, first, last := b.ProducerEpoch(), b.BaseSequence(), b.LastSequence()
 	if epoch == p.epoch {
-		for i := range p.batches[:p.n] {
-			if s := &p.batches[i]; s.seq == last && s.firstSeq() == first {
-				return s, nil
-			}
+		if s := p.repeated(first, last); s != nil {
+			return s, nil
 		}
 	}
 	switch {
@@ -170,7 +210,7 @@ func (s *producers) apply(b record.Batch, now int64, u *[]undo) {
 		*u = append(*u, undo{p, *p, created, s.open, len(s.ended), len(s.aborted)})
 	}
 	if e := b.ProducerEpoch(); e > p.epoch {
-		p.epoch, p.n = e, 0
+		p.epoch, p.n, p.former = e, 0, nil
 	}
 	p.lastTime, p.appended = max(b.MaxTimestamp(), p.lastTime), now
 	if b.IsControl() {
@@ -178,12 +218,7 @@ func (s *producers) apply(b record.Batch, now int64, u *[]undo) {
 		return
 	}
 	if b.BaseSequence() >= 0 {
-		if p.n == rememberedBatches {
-			copy(p.batches[:], p.batches[1:])
-			p.n--
-		}
-		p.batches[p.n] = sent{b.LastOffset(), b.LastOffsetDelta(), b.LastSequence()}
-		p.n++
+		p.remember(b)
 	}
 	if b.IsTransactional() && p.txnStart < 0 {
 		p.txnStart = b.BaseOffset()
@@ -271,6 +306,7 @@ func (s *producers) cut(to int64) bool {
 			p.n--
 			changed = true
 		}
+		p.former = before(p.former, to)
 		if changed && p.n == 0 || p.lastMarker >= to {
 			exact = false
 		}

@@ -68,6 +68,59 @@ func TestProducerSequences(t *testing.T) {
 	}
 }
 
+// Java's producer goes on with a new leader while its requests to the old one hang, and repeats those after its timeout.
+func TestBatchesInFlightToAFormerLeaderStayDuplicates(t *testing.T) {
+	_, _, leader := memLog(t, DefaultOptions())
+	_, _, follower := memLog(t, DefaultOptions())
+	send := func(l *Log, leaderEpoch int32, epoch int16, seq int32) *Entry {
+		e := &Entry{Records: batch(t, idempotent(9, epoch, seq), 5, 1, 10), Client: true}
+		if err := l.Append([]*Entry{e}, leaderEpoch, time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		return e
+	}
+	// Each leader gets ten batches of one record, so a sequence number is also an offset.
+	const leaders = rememberedLeaders + 2
+	for seq := range int32(10 * leaders) {
+		if err := follower.AppendAsFollower(send(leader, seq/10, 0, seq).Records); err != nil {
+			t.Fatal(err)
+		}
+	}
+	check := func(l *Log, known func(seq int32) bool) {
+		t.Helper()
+		for seq := range int32(l.Bounds().End) {
+			switch e := send(l, leaders, 0, seq); {
+			case known(seq) && (e.Err != nil || !e.Duplicate || e.BaseOffset != int64(seq)):
+				t.Fatalf("%d is no duplicate: %+v", seq, e)
+			case !known(seq) && !errors.Is(e.Err, code.OutOfOrderSequenceNumber):
+				t.Fatalf("%d is not refused: %+v", seq, e)
+			}
+		}
+	}
+	inFlight := func(seq int32) bool { return seq >= 10 && seq%10 >= 10-rememberedBatches }
+	check(leader, inFlight)
+	check(follower, inFlight)
+
+	// A batch that was truncated has to be written again.
+	const cut = 10*leaders + 3
+	for seq := int32(10 * leaders); seq < cut+2; seq++ {
+		send(follower, leaders+seq/(cut+1), 0, seq)
+	}
+	if err := follower.Truncate(cut); err != nil {
+		t.Fatal(err)
+	}
+	if e := send(follower, leaders+2, 0, cut); e.Err != nil || e.Duplicate || e.BaseOffset != cut {
+		t.Fatalf("after the truncation: %+v", e)
+	}
+
+	// The producer's next epoch uses the same sequence numbers for other records.
+	for seq := range int32(20) {
+		if e := send(leader, leaders, 1, seq); e.Err != nil || e.Duplicate {
+			t.Fatalf("%d of the next epoch: %+v", seq, e)
+		}
+	}
+}
+
 func TestProducerSequenceWraps(t *testing.T) {
 	_, _, l := memLog(t, DefaultOptions())
 	appendOne(t, l, batch(t, idempotent(9, 0, math.MaxInt32-1), 5, 2, 10), true)
