@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/offheap"
 )
 
 // Sizes of the tail cache.
@@ -23,13 +24,15 @@ const (
 
 // TailCache keeps the newest bytes of logs that are read at their end. All directories that share
 // it share its limit. Bytes are copied into it, and readers share them by reference counts.
+// They are off the heap, where they would let as much garbage pile up again before each collection.
 type TailCache struct {
 	limit int64
 
 	mu   sync.Mutex
 	used int64
+	held int64    // used, and what is in free
 	ring []*chunk // oldest first
-	free [3][][]byte
+	free [3][]*offheap.Buffer
 }
 
 // NewTailCache returns a cache that keeps at most limit bytes; 0 or less means none.
@@ -47,7 +50,8 @@ func (c *TailCache) Used() int64 {
 type chunk struct {
 	cache     *TailCache
 	l         *Log
-	buf       []byte
+	mem       *offheap.Buffer
+	buf       []byte // of mem
 	n         int
 	base, end int64
 	dead      bool
@@ -86,24 +90,39 @@ func (c *TailCache) get(l *Log, n int) *chunk {
 		c.mu.Unlock()
 		return nil
 	}
-	ch := &chunk{cache: c, l: l}
-	if f := c.free[class]; len(f) > 0 {
-		ch.buf = f[len(f)-1]
-		f[len(f)-1] = nil
-		c.free[class] = f[:len(f)-1]
-	} else {
-		for i := range c.free { // free chunks of other sizes would exceed the limit
-			if i != class {
-				c.free[i] = nil
-			}
-		}
-		ch.buf = make([]byte, size)
+	if len(c.free[class]) == 0 {
+		c.grow(class, size)
 	}
+	ch := &chunk{cache: c, l: l, mem: c.take(class)}
+	ch.buf = ch.mem.Bytes()
 	c.used += size
 	ch.refs.Store(2)
 	c.ring = append(c.ring, ch)
 	c.mu.Unlock()
 	return ch
+}
+
+// grow adds a free buffer of a class, and gives up those of other classes that no longer fit. mu is held.
+func (c *TailCache) grow(class int, size int64) {
+	// Without some slack, appends of mixed sizes would get new memory from the system all the time.
+	most := c.limit + c.limit/8
+	c.held += size
+	for other := range c.free {
+		for c.held > most && len(c.free[other]) > 0 {
+			c.take(other).Free()
+			c.held -= minChunk << other
+		}
+	}
+	c.free[class] = append(c.free[class], offheap.New(int(size)))
+}
+
+// take removes a buffer from the free ones of a class. mu is held.
+func (c *TailCache) take(class int) *offheap.Buffer {
+	f := c.free[class]
+	mem := f[len(f)-1]
+	f[len(f)-1] = nil
+	c.free[class] = f[:len(f)-1]
+	return mem
 }
 
 func (ch *chunk) release() {
@@ -114,8 +133,8 @@ func (ch *chunk) release() {
 	c.mu.Lock()
 	c.used -= int64(len(ch.buf))
 	class := chunkClass(len(ch.buf))
-	c.free[class] = append(c.free[class], ch.buf)
-	ch.buf = nil
+	c.free[class] = append(c.free[class], ch.mem)
+	ch.mem, ch.buf = nil, nil
 	c.mu.Unlock()
 }
 

@@ -51,7 +51,8 @@ var allowed = map[string][]string{
 
 	"storage/disk":      {},
 	"storage/wal":       {"disk", "record"},
-	"storage/commitlog": {"record", "disk", "wal", "config"},
+	"storage/offheap":   {},
+	"storage/commitlog": {"record", "disk", "wal", "offheap", "config"},
 
 	"cluster/controller": {"metadata", "config", "machine", "quota", "scram", "wire"},
 	"cluster/quorum":     {"controller", "feed", "metadata", "commitlog", "record", "disk", "wire", "config"},

@@ -1,0 +1,36 @@
+// Package offheap allocates memory that the garbage collector does not count.
+//
+// The collector lets the heap grow to twice its live size, so a cache on the heap takes twice its own size.
+package offheap
+
+import "runtime"
+
+// Buffer is memory outside the heap. If the system has none to map, and on Windows, it is on the heap.
+type Buffer struct {
+	b       []byte
+	mapped  bool
+	cleanup runtime.Cleanup
+}
+
+// New returns a zeroed buffer of size bytes. It is freed by Free, or some time after it has become unreachable.
+func New(size int) *Buffer {
+	b, err := mapMemory(size)
+	if err != nil {
+		return &Buffer{b: make([]byte, size)}
+	}
+	buf := &Buffer{b: b, mapped: true}
+	buf.cleanup = runtime.AddCleanup(buf, unmapMemory, b)
+	return buf
+}
+
+// Bytes returns the memory. It does not keep the buffer reachable, and using it after the buffer was freed crashes the process.
+func (b *Buffer) Bytes() []byte { return b.b }
+
+// Free returns the memory to the system, and leaves the buffer empty.
+func (b *Buffer) Free() {
+	if b.mapped {
+		b.cleanup.Stop()
+		unmapMemory(b.b)
+	}
+	*b = Buffer{}
+}
