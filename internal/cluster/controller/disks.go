@@ -9,7 +9,7 @@ import (
 )
 
 // Unwritable says in a heartbeat which log directories the broker cannot write to at present, because they are full or
-// do not answer. It still reads from them. Once they can be written to again, the broker has to say so by an empty list.
+// do not answer. It still reads from them, and has to name them in every heartbeat until they can be written to again.
 // Directories that have failed for good belong into OfflineLogDirs.
 func Unwritable(q *wire.BrokerHeartbeatRequest, dirs []wire.UUID) {
 	q.Tags = wire.OneTag(unwritableTag, joinIDs(dirs))
@@ -60,11 +60,15 @@ const (
 	diskUnwritable
 )
 
+// DisksHealthy notes a heartbeat that names no slow or unwritable log directory. Each such heartbeat has to count, even an
+// idle one: an older heartbeat may have arrived after the one that reported the recovery.
+func (s *Sessions) DisksHealthy(id int32) { delete(s.disks, id) }
+
 // noteDisks notes what a heartbeat says about log directories.
 func (s *Sessions) noteDisks(q *wire.BrokerHeartbeatRequest, now time.Time) {
 	d := disks{unwritable: taggedIDs(q, unwritableTag), slow: taggedIDs(q, slowTag), since: now}
 	if len(d.unwritable)+len(d.slow) == 0 {
-		delete(s.disks, q.BrokerId)
+		s.DisksHealthy(q.BrokerId)
 		return
 	}
 	if old := s.disks[q.BrokerId]; len(old.unwritable) > 0 {

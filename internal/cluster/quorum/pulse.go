@@ -20,6 +20,7 @@ type pulse struct {
 type heartbeat struct {
 	epoch int64
 	at    time.Time
+	idle  bool // it was answered here, so the controller has not seen it
 }
 
 // follow replaces the image; nil means that this node is not the active controller.
@@ -47,8 +48,9 @@ func (p *pulse) answer(q *wire.BrokerHeartbeatRequest, now time.Time) *wire.Brok
 	if p.heard == nil {
 		p.heard = map[int32]heartbeat{}
 	}
-	p.heard[b.ID] = heartbeat{b.Epoch, now}
-	if !controller.Idle(b, q) {
+	idle := controller.Idle(b, q)
+	p.heard[b.ID] = heartbeat{b.Epoch, now, idle}
+	if !idle {
 		return nil
 	}
 	return &wire.BrokerHeartbeatResponse{IsCaughtUp: q.CurrentMetadataOffset >= b.Epoch}
@@ -60,6 +62,9 @@ func (p *pulse) renew(s *controller.Sessions) {
 	defer p.mu.Unlock()
 	for id, h := range p.heard {
 		s.Renew(id, h.epoch, h.at)
+		if h.idle {
+			s.DisksHealthy(id)
+		}
 	}
 	clear(p.heard)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -87,6 +88,57 @@ func TestAHeartbeatBesideTheLoopRenewsTheSession(t *testing.T) {
 	p.renew(&s)
 	if at, ok := s.NextExpiry(9 * time.Second); !ok || !at.Equal(now.Add(9*time.Second)) {
 		t.Errorf("the session ends at %v", at)
+	}
+}
+
+// A heartbeat that has timed out can reach the controller after the one that says that the disk answers again.
+func TestALateHeartbeatKeepsNoReplicaOutOfSync(t *testing.T) {
+	dir, topic := wire.UUID{1, 2, 3}, wire.UUID{4, 5, 6}
+	image, _, err := metadata.New("c").Apply([]metadata.Record{
+		&wire.RegisterBrokerRecord{BrokerId: 1, BrokerEpoch: 5},
+		&wire.RegisterBrokerRecord{BrokerId: 2, BrokerEpoch: 6, LogDirs: []wire.UUID{dir}},
+		&wire.TopicRecord{Name: "t", TopicId: topic},
+		&wire.PartitionRecord{TopicId: topic, Replicas: []int32{1, 2}, Isr: []int32{1}, Leader: 1},
+	}, 9, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := decider{env: controller.Env{Keys: keys(t), Sessions: new(controller.Sessions)}}
+	d.activate(image, time.Now())
+	decide := func(q wire.Message) wire.Message {
+		decision, err := controller.Decide(q, controller.Asker{Version: 2})
+		if err != nil {
+			t.Fatal(err)
+		}
+		d.at(9)
+		_, response, err := decision(image, &d.env)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return response
+	}
+	join := func() code.Error {
+		q := &wire.AlterPartitionRequest{BrokerId: 1, BrokerEpoch: 5, Topics: []wire.AlterPartitionRequestTopicData{
+			{TopicId: topic, Partitions: []wire.AlterPartitionRequestPartitionData{{NewIsr: []int32{1, 2}}}},
+		}}
+		return code.Error(decide(q).(*wire.AlterPartitionResponse).Topics[0].Partitions[0].ErrorCode)
+	}
+	healthy := wire.BrokerHeartbeatRequest{BrokerId: 2, BrokerEpoch: 6, CurrentMetadataOffset: 9}
+	late := healthy
+	controller.Unwritable(&late, []wire.UUID{dir})
+	d.pulse.answer(&healthy, time.Now())
+	if d.pulse.answer(&late, time.Now()) != nil {
+		t.Fatal("news about a disk was answered beside the loop")
+	}
+	decide(&late)
+	if e := join(); e != code.IneligibleReplica {
+		t.Fatalf("a replica with an unwritable disk joins: %v", e)
+	}
+	if d.pulse.answer(&healthy, time.Now()) == nil {
+		t.Fatal("a heartbeat without news was not answered beside the loop")
+	}
+	if e := join(); e != 0 {
+		t.Fatalf("after the next heartbeat: %v", e)
 	}
 }
 
