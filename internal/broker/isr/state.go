@@ -305,24 +305,46 @@ func (s *State) Propose(selfEpoch int64, now time.Time) *Change {
 	if !s.Leading() || s.pending != nil || now.Before(s.pause) {
 		return nil
 	}
-	due := false
+	var joining []int32
+	leaving := false
 	for i := range s.followers {
 		f := &s.followers[i]
-		due = due || s.belongs(f, now) != slices.Contains(s.part.ISR, f.id)
+		switch belongs, member := s.belongs(f, now), slices.Contains(s.part.ISR, f.id); {
+		case belongs && !member:
+			joining = append(joining, f.id)
+		case member && !belongs:
+			leaving = true
+		}
 	}
-	if !due {
+	if len(joining) == 0 && !leaving {
 		return nil
+	}
+	if s.refusals > 0 {
+		joining = inTurn(joining, leaving, s.refusals)
 	}
 	c := &Change{LeaderEpoch: s.part.LeaderEpoch, PartitionEpoch: s.part.PartitionEpoch}
 	for _, id := range s.part.Replicas {
 		if id == s.self {
 			c.ISR = append(c.ISR, Member{id, selfEpoch})
-		} else if f := s.follower(id); s.belongs(f, now) {
+		} else if f := s.follower(id); slices.Contains(joining, id) || slices.Contains(s.part.ISR, id) && s.belongs(f, now) {
 			c.ISR = append(c.ISR, Member{id, f.brokerEpoch})
 		}
 	}
 	s.pending, s.asked = c, now
 	return c
+}
+
+// inTurn returns who of the joining followers is proposed after a number of refusals: each one alone, and none if others are leaving.
+// The controller refuses a whole change for one of them, such as one with a full disk, and does not say for which.
+func inTurn(joining []int32, leaving bool, refusals int) []int32 {
+	turns := len(joining)
+	if leaving {
+		turns++
+	}
+	if i := refusals % turns; i < len(joining) {
+		return joining[i : i+1]
+	}
+	return nil
 }
 
 // Admit notes which of the followers outside the ISR the controller would accept now: those that
