@@ -105,6 +105,7 @@ var ErrCertificate = errors.New("cannot set up TLS")
 // Listen opens the listeners of a service. name is what messages call it. logins is what HTTPOptions.Logins has returned.
 func Listen(name string, o HTTPOptions, env Env, logins *access.Logins, api http.Handler) (*HTTP, error) {
 	h := &HTTP{env: env}
+	api = withAccount(env.Memory, api)
 	for _, u := range o.Listeners {
 		l := &listener{url: u, options: httpserver.Options{
 			Name: name, Addr: u.Host, Listen: env.Listen, API: api, HTTP2: o.HTTP2, Authenticates: logins != nil, Logger: env.Logger,

@@ -7,6 +7,8 @@ import (
 	"net"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/klamm/klamm/internal/process/budget"
 )
 
 // Env is what a service gets from the process that runs it.
@@ -21,4 +23,6 @@ type Env struct {
 	Logger *slog.Logger
 	// Metrics receives the service's metrics.
 	Metrics *prometheus.Registry
+	// Memory is the budget that all services of the process share. If it is nil, memory has no limit.
+	Memory *budget.Pool
 }

@@ -204,7 +204,6 @@ func ReadConnector(file string) (spec.Creation, error) {
 
 // run runs the worker until the command is interrupted. It gives up if the worker cannot start within --timeout.
 func (w *Worker) run(a *app.App, c *cobra.Command) error {
-	limitMemory()
 	defer raiseHeapFloor()()
 	worker, err := connect.New(w.Options, w.Env)
 	if err != nil {

@@ -58,7 +58,6 @@ read.only, cluster.name, cluster.colour, schema.registry.url, schema.registry.ss
 				return err
 			}
 		}
-		limitMemory()
 		s, err := console.New(o, env)
 		if err != nil {
 			return app.StartFailure(err, "the console", "klamm console serve --listen http://localhost:9022", "klamm console serve --help")

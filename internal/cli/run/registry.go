@@ -65,7 +65,10 @@ If the brokers require a login, so does the registry, and the cluster's ACLs dec
 }
 
 func newServiceEnv(a *app.App, properties map[string]string, level slog.Level) service.Env {
-	return service.Env{Client: properties, Listen: net.Listen, Logger: serverLogger(a, level), Metrics: newRegistry()}
+	limitMemory()
+	metrics := newRegistry()
+
+	return service.Env{Client: properties, Listen: net.Listen, Logger: serverLogger(a, level), Metrics: metrics, Memory: newBudget(metrics)}
 }
 
 // serviceEnv returns the environment of a service that runs alone. configured holds the client properties from its file.
@@ -88,7 +91,6 @@ func serviceEnv(a *app.App, c *cobra.Command, configured map[string]string, leve
 
 // runRegistry runs a registry until ctx ends. It gives up if it cannot read its topic within timeout.
 func runRegistry(ctx context.Context, o registry.Options, env service.Env, timeout time.Duration) error {
-	limitMemory()
 	r, err := registry.New(o, env)
 	if err != nil {
 		return app.StartFailure(err, "the schema registry", "klamm registry serve --listen http://localhost:8082", "klamm registry serve --help")

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -20,6 +21,28 @@ func limitMemory() {
 	if total, _, err := disk.Memory(); err == nil {
 		debug.SetMemoryLimit(total - total/4)
 	}
+}
+
+// newBudget returns the memory budget of the services in this process, and registers its metrics. Call limitMemory first.
+func newBudget(metrics prometheus.Registerer) *budget.Pool {
+	pool := budget.ForProcess()
+
+	metrics.MustRegister(
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "klamm_service_memory_limit_bytes",
+			Help: "The memory that requests to the services may take together.",
+		}, func() float64 { return float64(pool.Limit()) }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "klamm_service_memory_used_bytes",
+			Help: "The memory that is charged to requests, sessions and queries of the services.",
+		}, func() float64 { return float64(pool.Used()) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "klamm_service_memory_refusals_total",
+			Help: "How often the services have refused work for lack of memory.",
+		}, func() float64 { return float64(pool.Refusals()) }),
+	)
+
+	return pool
 }
 
 // raiseHeapFloor makes the collector run less often while the heap is small, until release is called. A Connect worker keeps a few

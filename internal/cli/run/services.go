@@ -118,7 +118,7 @@ func (s *services) start(cfg nodeconfig.Config, i node.Info, log *slog.Logger, m
 		cancel()
 		running.Wait()
 	}
-	env := service.Env{Listen: net.Listen, Logger: log.With("service", nodeconfig.Registry), Metrics: metrics}
+	env := service.Env{Listen: net.Listen, Logger: log.With("service", nodeconfig.Registry), Metrics: metrics, Memory: newBudget(metrics)}
 	r, err := s.newRegistry(cfg, i, env)
 	if err != nil {
 		return stop, app.StartFailure(err, "the schema registry", "another port in klamm.registry.listeners", "klamm.services= to do without it")

@@ -59,7 +59,6 @@ func readSQLOptions(file string, environ, overrides []string) (o sql.Options, er
 
 // runSQL runs a SQL server until ctx ends. It gives up if it cannot read its command topic within timeout.
 func runSQL(ctx context.Context, o sql.Options, env service.Env, timeout time.Duration) error {
-	limitMemory()
 	defer raiseHeapFloor()()
 	s, err := sql.New(o, env)
 	if err != nil {

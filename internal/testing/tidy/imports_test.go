@@ -44,6 +44,7 @@ var allowed = map[string][]string{
 	"security/jaas":     {},
 	"security/keystore": {},
 
+	"process/budget":     {},
 	"process/stages":     {},
 	"process/logging":    {"auth"},
 	"process/httpserver": {"auth", "sasl"},
@@ -152,7 +153,7 @@ var allowed = map[string][]string{
 }
 
 // basic lists the packages that every other may import.
-var basic = []string{"protocol/code", "protocol/sorting", "protocol/text"}
+var basic = []string{"process/budget", "protocol/code", "protocol/sorting", "protocol/text"}
 
 // embedding lists the packages under internal that the module's root package may import.
 var embedding = []string{"config", "disk", "faults", "memnet", "node", "nodeconfig"}

@@ -1,0 +1,189 @@
+// Package budget bounds the memory that requests take in all services of a process together. Work charges an Account before it
+// allocates, and is refused if the Pool has no room, so that no request can end the process.
+package budget
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+)
+
+const (
+	// processShare divides Go's memory limit. The rest is for garbage, caches and the broker.
+	processShare = 3
+	// defaultBytes is the budget of a process that does not know its memory limit.
+	defaultBytes = 2 << 30
+
+	// smallAccountBytes is the most that an account may hold and still use the reserve.
+	smallAccountBytes = 1 << 20
+	// reserveShare divides the budget. The reserve keeps small requests working while large ones have taken all the rest.
+	reserveShare = 8
+)
+
+// Pool is the memory that the accounts of a process share. A nil Pool has no limit. It is safe for concurrent use.
+type Pool struct {
+	limit int64
+	used  atomic.Int64
+
+	refusals atomic.Int64
+}
+
+// New returns a Pool of limit bytes.
+func New(limit int64) *Pool { return &Pool{limit: limit} }
+
+// ForProcess returns a Pool with a third of Go's memory limit, or with 2 GiB if no limit is set.
+func ForProcess() *Pool {
+	limit := debug.SetMemoryLimit(-1) // -1 only asks
+	if limit == math.MaxInt64 {
+		return New(defaultBytes)
+	}
+
+	return New(limit / processShare)
+}
+
+// Limit returns the size of the pool in bytes.
+func (p *Pool) Limit() int64 { return p.limit }
+
+// Used returns the bytes that all accounts hold.
+func (p *Pool) Used() int64 { return p.used.Load() }
+
+// Refusals returns how many charges the pool has refused.
+func (p *Pool) Refusals() int64 { return p.refusals.Load() }
+
+// Open returns an empty Account. The caller must close it.
+func (p *Pool) Open() *Account {
+	if p == nil {
+		return nil
+	}
+
+	return &Account{pool: p}
+}
+
+// take reserves n bytes for an account that then holds total bytes.
+func (p *Pool) take(what string, n, total int64) error {
+	limit := p.limit
+	if total > smallAccountBytes {
+		limit -= p.limit / reserveShare
+	}
+
+	for {
+		used := p.used.Load()
+		if n > limit-used {
+			p.refusals.Add(1)
+			return &ExceededError{What: what, Needed: total, Limit: p.limit, Temporary: total <= limit}
+		}
+
+		if p.used.CompareAndSwap(used, used+n) {
+			return nil
+		}
+	}
+}
+
+// Account is the memory of one request, session or query. A nil Account has no limit. It is safe for concurrent use.
+type Account struct {
+	pool *Pool
+
+	mu     sync.Mutex // guards what follows
+	held   int64
+	closed bool
+}
+
+// Charge adds n bytes to the account. If the pool has no room, it adds nothing and returns an *ExceededError. what names the
+// memory in that error, as in "the schema".
+func (a *Account) Charge(what string, n int64) error {
+	if a == nil || n <= 0 {
+		return nil
+	}
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	// Work that is ending after its request must not leave memory charged for good.
+	if a.closed {
+		return nil
+	}
+
+	total := a.held + min(n, math.MaxInt64-a.held)
+	if err := a.pool.take(what, n, total); err != nil {
+		return err
+	}
+
+	a.held = total
+	return nil
+}
+
+// Release returns n bytes to the pool, or all that the account holds if that is less.
+func (a *Account) Release(n int64) {
+	if a == nil || n <= 0 {
+		return
+	}
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	n = min(n, a.held)
+	a.held -= n
+	a.pool.used.Add(-n)
+}
+
+// Pool returns the pool of the account, from which work with another lifetime opens its own.
+func (a *Account) Pool() *Pool {
+	if a == nil {
+		return nil
+	}
+
+	return a.pool
+}
+
+// Close returns all that the account holds to the pool. Later charges do nothing.
+func (a *Account) Close() {
+	if a == nil {
+		return
+	}
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	a.pool.used.Add(-a.held)
+	a.held = 0
+	a.closed = true
+}
+
+type accountKey struct{}
+
+// NewContext returns a context that carries an account.
+func NewContext(ctx context.Context, a *Account) context.Context {
+	return context.WithValue(ctx, accountKey{}, a)
+}
+
+// FromContext returns the account of a context, or nil if it has none. Each HTTP request to a service has one.
+func FromContext(ctx context.Context) *Account {
+	a, _ := ctx.Value(accountKey{}).(*Account)
+	return a
+}
+
+// ExceededError says that a Pool has no room for a charge.
+type ExceededError struct {
+	// What names the memory that was refused.
+	What string
+	// Needed is the bytes that the account would have held.
+	Needed int64
+	// Limit is the size of the pool in bytes.
+	Limit int64
+	// Temporary reports that the charge would fit if other requests ended.
+	Temporary bool
+}
+
+// Error names the limit and a remedy.
+func (e *ExceededError) Error() string {
+	if e.Temporary {
+		return fmt.Sprintf("no memory for %s: other requests are using the server's memory limit of %d MiB for requests; try again later",
+			e.What, e.Limit>>20)
+	}
+
+	return fmt.Sprintf("no memory for %s: the request needs %d MiB, which is too much of the server's memory limit of %d MiB for requests; "+
+		"make the request smaller, or give the server more memory", e.What, e.Needed>>20, e.Limit>>20)
+}
