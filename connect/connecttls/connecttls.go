@@ -48,17 +48,20 @@ func (n Names) Keys() []connect.Key {
 	return keys
 }
 
-// Config returns a client's configuration. It reads only files that env.CheckPath allows.
+// Config returns a client's configuration. It reads only files that env allows.
 func (n Names) Config(env connect.Env) (*tls.Config, error) {
 	get := keystore.Settings(func(key string) string { return env.Config.String(n.name(key)) })
-	for _, key := range []string{"ssl.truststore.location", "ssl.keystore.location"} {
-		if get(key) == "" {
-			continue
-		}
-		if err := env.CheckPath(get(key)); err != nil {
-			return nil, fmt.Errorf("%s: %w", n.name(key), err)
+	if path := get("ssl.truststore.location"); path != "" {
+		if err := CheckTrustStore(env, path); err != nil {
+			return nil, fmt.Errorf("%s: %w", n.name("ssl.truststore.location"), err)
 		}
 	}
+	if path := get("ssl.keystore.location"); path != "" {
+		if err := env.CheckPath(path); err != nil {
+			return nil, fmt.Errorf("%s: %w", n.name("ssl.keystore.location"), err)
+		}
+	}
+
 	conf, _, err := get.Base()
 	if err == nil {
 		conf.RootCAs, err = get.Roots()
@@ -73,6 +76,14 @@ func (n Names) Config(env connect.Env) (*tls.Config, error) {
 		keystore.SkipHostCheck(conf)
 	}
 	return conf, nil
+}
+
+// CheckTrustStore returns an error unless the worker lets connectors read the certificates to trust from a file.
+func CheckTrustStore(env connect.Env, path string) error {
+	if env.CheckTrustStore == nil {
+		return env.CheckPath(path)
+	}
+	return env.CheckTrustStore(path)
 }
 
 // Unused returns a [*connect.KeyError] if a store is configured. Call it if the connection has no TLS, so that nobody believes it

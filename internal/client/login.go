@@ -51,17 +51,24 @@ func (c *Config) secure() error {
 	return nil
 }
 
-// parseModule reads sasl.jaas.config. Unlike Java, it needs no semicolon at the end, which a shell often swallows.
+// parseModule reads sasl.jaas.config.
 func (c *Config) parseModule() (err error) {
-	value := c.values["sasl.jaas.config"]
-	if c.module, err = jaas.Parse(value); err == nil {
-		return nil
+	if c.module, err = parseJAAS(c.values["sasl.jaas.config"]); err != nil {
+		return fmt.Errorf("sasl.jaas.config: %w", err)
 	}
-	if m, again := jaas.Parse(value + ";"); again == nil {
-		c.module = m
-		return nil
+	return nil
+}
+
+// parseJAAS reads a login module. Unlike Java, it needs no semicolon at the end, which a shell often swallows.
+func parseJAAS(value string) (jaas.Module, error) {
+	module, err := jaas.Parse(value)
+	if err == nil {
+		return module, nil
 	}
-	return fmt.Errorf("sasl.jaas.config: %w", err)
+	if completed, again := jaas.Parse(value + ";"); again == nil {
+		return completed, nil
+	}
+	return module, err
 }
 
 // sasl returns the SASL mechanism with its credentials.

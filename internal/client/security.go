@@ -14,6 +14,9 @@ import (
 	logins "github.com/klamm/klamm/internal/security/sasl"
 )
 
+// kerberosFilePrefix may come before the path of a keytab or a ticket cache.
+const kerberosFilePrefix = "FILE:"
+
 // kerberos logs in to brokers with Kerberos tickets. It is a sasl.Mechanism.
 type kerberos struct{ tickets *logins.Tickets }
 
@@ -26,7 +29,7 @@ func (c *Config) kerberos() sasl.Mechanism {
 			*field = v
 		}
 	}
-	o.Keytab = strings.TrimPrefix(o.Keytab, "FILE:")
+	o.Keytab = strings.TrimPrefix(o.Keytab, kerberosFilePrefix)
 	o.Service = cmp.Or(o.Service, "kafka")
 	return kerberos{logins.NewTickets(o)}
 }

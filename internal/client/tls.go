@@ -8,13 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/klamm/klamm/internal/security/keystore"
 )
+
+// systemTrustStore is librdkafka's name for the system's certificates, in place of a path.
+const systemTrustStore = "probe"
 
 // FirstToExpire connects to a broker, and returns the certificate in its chain that expires first. It returns nil if the client does
 // not use TLS.
@@ -115,14 +116,14 @@ func roots(get keystore.Settings) (*x509.CertPool, error) {
 	}
 	for _, name := range []string{"ssl.ca.location", "ssl.truststore.location"} {
 		path := get(name)
-		if path == "" || path == "probe" {
+		if path == "" || path == systemTrustStore {
 			continue
 		}
-		files := []string{path}
-		if info, err := os.Stat(path); err == nil && info.IsDir() {
-			if files, _ = filepath.Glob(filepath.Join(path, "*.pem")); len(files) == 0 {
-				return nil, fmt.Errorf("%s: %s has no *.pem files", name, path)
-			}
+		files, isDir := pemFiles(path)
+		if !isDir {
+			files = []string{path}
+		} else if len(files) == 0 {
+			return nil, fmt.Errorf("%s: %s has no *.pem files", name, path)
 		}
 		for _, file := range files {
 			data, err := keystore.ReadFile(file)

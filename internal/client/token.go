@@ -84,9 +84,9 @@ func (c *Config) newToken(ctx context.Context) (token string, err error) {
 	case c.values[keyToken] != "" || endpoint == "":
 		token, err = c.secretProperty(keyToken)
 	default:
-		var u *url.URL
-		if u, err = url.Parse(endpoint); err == nil {
-			token, err = textfile.ReadFile(cmp.Or(u.Path, u.Opaque), textfile.MaxSecret)
+		var path string
+		if path, err = urlPath(endpoint); err == nil {
+			token, err = textfile.ReadFile(path, textfile.MaxSecret)
 		}
 	}
 	if token = strings.TrimSpace(token); token == "" && err == nil {

@@ -139,6 +139,11 @@ func (f *WorkerFlags) Read(a *app.App, c *cobra.Command, files []string) (*Worke
 		return nil, err
 	}
 	worker.Client, worker.Secret = w.Env.Client, w.Env.Secret
+
+	worker.Reserve(configFiles(workerFile, nil, f.overrides)...)
+	worker.Reserve(files...) // they hold the passwords of other connectors
+	reserveUserFiles(worker, a)
+
 	for i, creation := range w.Connectors {
 		worker.Trusted = append(worker.Trusted, creation.Config.Set())
 		_, err := worker.Parse(creation.Config.Set())

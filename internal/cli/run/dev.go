@@ -101,6 +101,7 @@ func Dev(a *app.App) *cobra.Command {
 			cfg: cfg, host: host, log: log, services: &services{app: a, dev: true, ephemeral: d.ephemeral},
 			otherPort: d.elsewhere(f.Changed("data-dir")), otherwise: "klamm dev --data-dir ANOTHER",
 		}
+		p.services.private = append(configFiles("", nil, *overrides), d.secure)
 		login := ""
 		if d.files != nil {
 			login = secure.ClientFile(d.files.Path)

@@ -77,6 +77,7 @@ func Server(a *app.App) *cobra.Command {
 				}
 			},
 		}
+		p.services.private = configFiles(*file, a.Environ, *overrides)
 		return p.run(c.Context())
 	}
 	return c

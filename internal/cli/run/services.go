@@ -45,6 +45,8 @@ type services struct {
 	ephemeral bool
 	// login returns the client properties of the services' user at the node's address. It may be nil.
 	login func() (map[string]string, error)
+	// private are the files and directories with the node's configuration and secrets that its keys do not name.
+	private []string
 	// awaitTopic is the node's AwaitTopic.
 	awaitTopic func(context.Context, string) error
 
@@ -195,6 +197,11 @@ func (s *services) newWorker(cfg nodeconfig.Config, i node.Info, env service.Env
 	if env.Client, err = s.clientProperties(cfg, i, o.Worker.Client, prefix); err != nil {
 		return nil, err
 	}
+
+	o.Worker.Reserve(s.private...)
+	reserveNodeFiles(o.Worker, cfg)
+	reserveUserFiles(o.Worker, s.app)
+
 	o.Mode, o.HTTP.Insecure = mode, s.insecure
 	o.HTTP.AnyPort = s.dev && slices.ContainsFunc(o.HTTP.Listeners, connect.HasDefaultPort)
 	worker, err := connect.New(o, env)

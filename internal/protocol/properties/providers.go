@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -20,11 +21,16 @@ const KeyProviders = "config.providers"
 // allowedProviders is the system property that lists the classes that may be used as providers.
 const allowedProviders = "org.apache.kafka.automatic.config.providers"
 
+// referencePattern matches a reference. Its groups are the provider, the optional path and the key.
+const referencePattern = `\$\{([^}]*?):(?:([^}]*?):)?([^}]*?)\}`
+
 // Providers resolves references of the forms ${provider:key} and ${provider:path:key} to files, directories and environment variables
 // (KIP-297). It obeys allowed.paths (KIP-993) and allowlist.pattern (KIP-887).
 type Providers struct {
 	// Unusable says why providers cannot be used, by the key that is wrong. A reference to one of them is an error.
 	Unusable map[string]error
+	// CheckFile, if it is set, must also accept each file before a provider reads it. allowed is that provider's allowed.paths.
+	CheckFile func(path string, allowed []string) error
 
 	byName    map[string]provider
 	reference *regexp.Regexp
@@ -52,7 +58,7 @@ func NewProviders(get func(key string) string, environ []string) *Providers {
 	p := &Providers{
 		Unusable:  map[string]error{},
 		byName:    map[string]provider{},
-		reference: regexp.MustCompile(`\$\{([^}]*?):(?:([^}]*?):)?([^}]*?)\}`),
+		reference: regexp.MustCompile(referencePattern),
 	}
 	classes, restricted := SystemProperty(environ, allowedProviders)
 	for _, name := range config.SplitList(get(KeyProviders)) {
@@ -67,9 +73,9 @@ func NewProviders(get func(key string) string, environ []string) *Providers {
 		case restricted && !slices.Contains(config.SplitList(classes), class):
 			unusable("class", fmt.Errorf("-D%s does not allow this class; add it there", allowedProviders))
 		case short == "FileConfigProvider":
-			p.byName[name] = fileProvider(paths)
+			p.byName[name] = p.fileProvider(paths)
 		case short == "DirectoryConfigProvider":
-			p.byName[name] = directoryProvider(paths)
+			p.byName[name] = p.directoryProvider(paths)
 		case short == "EnvVarConfigProvider":
 			pattern := cmp.Or(strings.TrimSpace(get(prefix+"param.allowlist.pattern")), ".*")
 			allowed, err := regexp.Compile(`^(?:` + pattern + `)$`)
@@ -117,10 +123,30 @@ func (p *Providers) Expand(value string) (string, error) {
 	}
 }
 
+// ReferencedFiles returns the files that the references in a value name, whichever providers they have.
+func ReferencedFiles(value string) (files []string) {
+	if !strings.Contains(value, "${") {
+		return nil
+	}
+
+	for _, match := range regexp.MustCompile(referencePattern).FindAllStringSubmatch(value, -1) {
+		path, key := match[2], match[3]
+		if info, err := os.Stat(path); err == nil && info.IsDir() {
+			files = append(files, filepath.Join(path, key))
+		} else if err == nil {
+			files = append(files, path)
+		}
+	}
+	return files
+}
+
 // fileProvider reads keys from properties files.
-func fileProvider(allowed []string) provider {
+func (p *Providers) fileProvider(allowed []string) provider {
 	return func(path, key string) (string, error) {
 		if err := checkPath(allowed, path); err != nil {
+			return "", err
+		}
+		if err := p.checkFile(path, allowed); err != nil {
 			return "", err
 		}
 		f, err := ReadFile(path)
@@ -136,7 +162,7 @@ func fileProvider(allowed []string) provider {
 }
 
 // directoryProvider reads whole files from directories.
-func directoryProvider(allowed []string) provider {
+func (p *Providers) directoryProvider(allowed []string) provider {
 	return func(dir, name string) (string, error) {
 		if name != filepath.Base(name) {
 			return "", errors.New("the name of a file cannot have a directory")
@@ -144,9 +170,20 @@ func directoryProvider(allowed []string) provider {
 		if err := checkPath(allowed, dir); err != nil {
 			return "", err
 		}
-		data, err := text.ReadFileBytes(filepath.Join(dir, name), MaxBytes)
+		path := filepath.Join(dir, name)
+		if err := p.checkFile(path, allowed); err != nil {
+			return "", err
+		}
+		data, err := text.ReadFileBytes(path, MaxBytes)
 		return string(data), err
 	}
+}
+
+func (p *Providers) checkFile(path string, allowed []string) error {
+	if p.CheckFile == nil {
+		return nil
+	}
+	return p.CheckFile(path, allowed)
 }
 
 // environmentProvider reads the variables whose names are allowed.

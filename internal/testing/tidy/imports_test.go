@@ -98,7 +98,7 @@ var allowed = map[string][]string{
 	"service/connect/convert":   {"client", "schema", "values"},
 	"service/connect/transform": {"config", "values"},
 	"service/connect/store":     {"client", "statelog"},
-	"service/connect/spec":      {"client", "config", "convert", "properties", "store", "transform", "version"},
+	"service/connect/spec":      {"client", "config", "convert", "jaas", "properties", "store", "transform", "version"},
 	"service/connect/group":     {"client", "store"},
 	"service/connect/task":      {"client", "convert", "spec", "store", "transform"},
 	"service/connect/herder":    {"client", "group", "spec", "statelog", "store", "task"},

@@ -99,9 +99,5 @@ func (c *Connector) checkOverride(name, value string) error {
 	if !slices.Contains(allowed[policy], name) {
 		return fmt.Errorf("the worker's %s=%s does not allow overriding %s", keyPolicy, policy, name)
 	}
-	path, isURL := strings.CutPrefix(value, "file:")
-	if isURL || strings.HasSuffix(name, ".location") || strings.HasSuffix(name, ".file") || strings.HasSuffix(name, ".keytab") {
-		return c.CheckPath(path)
-	}
-	return nil
+	return c.checkFiles(name, value)
 }

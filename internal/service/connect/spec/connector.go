@@ -75,7 +75,10 @@ func (w *Worker) ParseTask(of, raw map[string]string) (*Connector, error) {
 
 // Env returns the environment for calls of the plugin.
 func (c *Connector) Env(task int, log *slog.Logger) connect.Env {
-	return connect.Env{Name: c.Name, Task: task, Config: c.Config, Logger: log, CheckPath: c.CheckPath}
+	return connect.Env{
+		Name: c.Name, Task: task, Config: c.Config, Logger: log,
+		CheckPath: c.CheckPath, CheckTrustStore: c.CheckTrustStore,
+	}
 }
 
 // Version returns the version of a plugin.
@@ -84,6 +87,7 @@ func Version(d connect.Definition) string { return cmp.Or(d.Version, version.Cur
 // resolve expands references, and notes what must not be shown.
 func (c *Connector) resolve(raw map[string]string) (values map[string]string, problems []*connect.KeyError) {
 	providers, secretKeys := c.Worker.providers(), c.Worker.secretKeys(raw)
+	providers.CheckFile = c.checkProviderPath
 	values = make(map[string]string, len(raw))
 	for _, key := range slices.Sorted(maps.Keys(raw)) {
 		value, err := providers.Expand(raw[key])

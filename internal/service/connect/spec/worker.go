@@ -27,10 +27,12 @@ type Worker struct {
 	Secret func(string) (string, error)
 	// Connectors are the connectors that the binary includes.
 	Connectors []connect.Connector
-	// Trusted are the configurations of connectors that the worker's own user has given it. They may use any path.
+	// Trusted are the configurations of connectors that the worker's own user has given it. They may use any path
+	// outside the data of nodes.
 	Trusted []map[string]string
 
-	environ []string
+	environ  []string
+	reserved []client.File // out of reach for connectors
 }
 
 // clientKinds are the prefixes of the client properties for connectors.
@@ -42,6 +44,7 @@ func ParseWorker(values map[string]string, prefix string, environ []string) (*Wo
 	definition := connect.Definition{Keys: WorkerKeys()}
 	config, err := definition.Parse(values)
 	w := &Worker{Config: config, Client: map[string]string{}, environ: environ}
+	w.reserveOwn()
 	problems := KeyErrors(err)
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		kind, rest, _ := strings.Cut(key, ".")
@@ -114,7 +117,17 @@ func (c *Connector) setConverters(own, worker connect.Config) (problems []*conne
 				c.Warnings = append(c.Warnings, fmt.Sprintf("%s.* has no effect unless the connector also sets %s", key, key))
 			}
 		}
-		for _, p := range KeyErrors(build(from.String(key), from.Prefixed(key+"."))) {
+
+		// The files in the worker's own keys need no check.
+		var err error
+		if own.String(key) != "" {
+			err = c.checkConverterFiles(own.Prefixed(key + "."))
+		}
+		if err == nil {
+			err = build(from.String(key), from.Prefixed(key+"."))
+		}
+
+		for _, p := range KeyErrors(err) {
 			problems = append(problems, &connect.KeyError{Key: strings.TrimSuffix(key+"."+p.Key, "."), Reason: p.Reason})
 		}
 	}
@@ -134,6 +147,17 @@ func (c *Connector) setConverters(own, worker connect.Config) (problems []*conne
 		return err
 	})
 	return problems
+}
+
+// checkConverterFiles checks the stores with which a converter connects to its registry.
+func (c *Connector) checkConverterFiles(props map[string]string) error {
+	var problems []error
+	for _, name := range slices.Sorted(maps.Keys(props)) {
+		if err := c.checkFiles(name, props[name]); err != nil {
+			problems = append(problems, &connect.KeyError{Key: name, Reason: err.Error()})
+		}
+	}
+	return errors.Join(problems...)
 }
 
 // KeyErrors returns the errors that err joins. One that is not a *connect.KeyError gets an empty key.
