@@ -23,7 +23,7 @@ func TestConnectorsReachNothingThatANodesConfigurationNames(t *testing.T) {
 
 	w, _ := spec.ParseWorker(map[string]string{"allowed.paths": "."}, "", nil)
 	w.Reserve(configFiles("server.properties", []string{"KAFKA_C=${file:more:key}"}, nil)...)
-	reserveUserFiles(w, &app.App{Environ: []string{"XDG_CONFIG_HOME=" + dir}})
+	reserveUserFiles(w, &app.App{Env: func(string) string { return dir }})
 	reserveNodeFiles(w, nodeconfig.Config{
 		LogDirs:     []string{"logs1", "logs2"},
 		MetadataDir: "metadata",
