@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -77,6 +78,15 @@ func (c *Client) Do(ctx context.Context, method, target string, header http.Head
 	if err != nil {
 		return nil, withoutURL(err)
 	}
+
+	// The library would add this header itself, but then an excerpt of the response could not hide it.
+	if login := q.URL.User; login != nil && header.Get("Authorization") == "" {
+		password, _ := login.Password()
+		own := http.Header{"Authorization": {Basic(login.Username(), password)}}
+		maps.Copy(own, header)
+		header = own
+	}
+
 	q.Header, q.Host = header, header.Get("Host")
 	// Paths and queries stay out of errors, because they hold the keys of records and the secrets of webhooks.
 	r := &Response{request: fmt.Sprintf("%s to %s://%s", method, q.URL.Scheme, q.URL.Host), header: header}

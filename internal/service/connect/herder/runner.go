@@ -141,7 +141,7 @@ func (r *runner) runTask(ctx context.Context) (err error) {
 	if r.spec, err = r.h.o.Worker.ParseTask(r.connector.Config, r.connector.Tasks[r.job.Task]); err != nil {
 		return err
 	}
-	t := task.Task{ID: r.job.Task, Spec: r.spec, Offsets: r.h.offsets, Verify: r.verify, Observer: r, Logger: r.log}
+	t := task.Task{ID: r.job.Task, Spec: r.spec, Offsets: r.h.offsets, Verify: r.verify, Observer: r, Logger: r.spec.Logger(r.log)}
 	return t.Run(ctx)
 }
 

@@ -146,7 +146,8 @@ func fail(w http.ResponseWriter, err error) {
 	case errors.Is(err, statelog.ErrTooLarge):
 		refusal.Status = http.StatusRequestEntityTooLarge
 	}
-	respond(w, refusal.Status, refusal)
+	// The errors of clients repeat URLs.
+	respond(w, refusal.Status, &herder.Error{Status: refusal.Status, Message: spec.Mask{}.Scrub(refusal.Message, nil)})
 }
 
 func respond(w http.ResponseWriter, status int, body any) {

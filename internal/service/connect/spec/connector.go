@@ -35,9 +35,9 @@ type Connector struct {
 	// Worker is the worker's configuration.
 	Worker *Worker
 
-	trusted bool
-	secrets []string
-	groups  []topicGroup
+	trusted  bool
+	scrubber scrubber
+	groups   []topicGroup
 }
 
 // Converter is a converter with the class that names it.
@@ -76,7 +76,7 @@ func (w *Worker) ParseTask(of, raw map[string]string) (*Connector, error) {
 // Env returns the environment for calls of the plugin.
 func (c *Connector) Env(task int, log *slog.Logger) connect.Env {
 	return connect.Env{
-		Name: c.Name, Task: task, Config: c.Config, Logger: log,
+		Name: c.Name, Task: task, Config: c.Config, Logger: c.Logger(log),
 		CheckPath: c.CheckPath, CheckTrustStore: c.CheckTrustStore,
 	}
 }
@@ -88,6 +88,7 @@ func Version(d connect.Definition) string { return cmp.Or(d.Version, version.Cur
 func (c *Connector) resolve(raw map[string]string) (values map[string]string, problems []*connect.KeyError) {
 	providers, secretKeys := c.Worker.providers(), c.Worker.secretKeys(raw)
 	providers.CheckFile = c.checkProviderPath
+	secrets := c.Worker.secrets()
 	values = make(map[string]string, len(raw))
 	for _, key := range slices.Sorted(maps.Keys(raw)) {
 		value, err := providers.Expand(raw[key])
@@ -96,16 +97,17 @@ func (c *Connector) resolve(raw map[string]string) (values map[string]string, pr
 		}
 		values[key] = value
 		if value != raw[key] {
-			c.secrets = append(c.secrets, value)
+			secrets = append(secrets, value)
 			for _, ref := range reference().FindAllString(raw[key], -1) {
 				part, _ := providers.Expand(ref)
-				c.secrets = append(c.secrets, part)
+				secrets = append(secrets, part)
 			}
 		} else {
 			c.warnOfUnresolved(key, value)
 		}
-		c.secrets = append(c.secrets, secretsIn(key, value, secretKeys)...)
+		secrets = append(secrets, secretsIn(key, value, secretKeys)...)
 	}
+	c.scrubber = newScrubber(secrets)
 	if values["name"] != raw["name"] {
 		problems = append(problems, &connect.KeyError{Key: "name", Reason: "a name cannot refer to a config provider"})
 	}

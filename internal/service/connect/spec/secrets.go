@@ -1,10 +1,9 @@
 package spec
 
 import (
-	"cmp"
+	"log/slog"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
@@ -14,14 +13,10 @@ import (
 // Hidden replaces a secret in what users see.
 const Hidden = "[hidden]"
 
-// minScrubbed is the length below which a secret is only removed where it is quoted. Removing it everywhere would garble the text,
-// and so reveal it.
-const minScrubbed = 4
-
 var (
-	reference     = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\$\{[^}:]+:[^}]*\}`) })
-	secretName    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(secretNames) })
-	passwordInURL = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(passwordsInURLs) })
+	reference   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\$\{[^}:]+:[^}]*\}`) })
+	secretName  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(secretNames) })
+	addressName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(addressNames) })
 )
 
 const (
@@ -29,8 +24,8 @@ const (
 	// It includes misspellings of "password".
 	secretNames = `(?i)(pas+w[or]*[dt]|pwd|\.pass|passphrase|secret|secret\.(access\.)?key|\.token|api\.?key|credentials|` +
 		`jaas\.config|user\.info|keystore\.key|\.key\.pem|private\.key|authorization)$`
-	passwordsInURLs = `(?i)://[^/:@\s]*:([^/\s]*)@|` +
-		`[?&;](?:[\w.-]*(?:password|pwd|token|secret|api[_-]?key|signature)|sig)=([^&;\s]*)`
+	// addressNames finds the keys that name servers.
+	addressNames = `(?i)(url|uri|host|hostname|server|endpoint)s?$`
 )
 
 // Mask hides the secrets of a configuration: keys with the names of secrets, passwords in URLs, and the keys in Passwords.
@@ -47,11 +42,7 @@ func (m Mask) Redact(raw map[string]string) map[string]string {
 
 // Scrub removes the secrets of a configuration from a message.
 func (m Mask) Scrub(message string, raw map[string]string) string {
-	var secrets []string
-	for key, value := range raw {
-		secrets = append(secrets, secretsIn(key, value, m.Passwords)...)
-	}
-	return scrub(message, secrets)
+	return newScrubber(secretsOf(raw, m.Passwords)).scrub(message)
 }
 
 // Restore puts the stored secrets back into a configuration that a user has read, edited and sent again. It returns the keys that
@@ -80,19 +71,19 @@ func (w *Worker) Restore(sent, stored map[string]string) (unknown []string) {
 }
 
 // Scrub removes the connector's secrets, and everything that came from a config provider, from a message.
-func (c *Connector) Scrub(message string) string { return scrub(message, c.secrets) }
+func (c *Connector) Scrub(message string) string { return c.scrubber.scrub(message) }
 
-func scrub(message string, secrets []string) string {
-	longestFirst := func(a, b string) int { return cmp.Compare(len(b), len(a)) }
-	for _, secret := range slices.SortedFunc(slices.Values(secrets), longestFirst) {
-		if secret = strings.TrimSpace(secret); secret != "" {
-			message = strings.ReplaceAll(message, strconv.Quote(secret), Hidden)
-		}
-		if len(secret) >= minScrubbed {
-			message = strings.ReplaceAll(message, secret, Hidden)
-		}
+// Logger returns a logger that passes events on to log without the secrets that Scrub removes.
+func (c *Connector) Logger(log *slog.Logger) *slog.Logger {
+	if log == nil {
+		return nil
 	}
-	return message
+	return slog.New(scrubbingHandler{log.Handler(), c.scrubber})
+}
+
+// secrets returns the worker's own secrets. Connectors inherit its converters and its login, and so may repeat them.
+func (w *Worker) secrets() []string {
+	return append(secretsOf(w.Config.Prefixed(""), nil), secretsOf(w.Client, nil)...)
 }
 
 // secretKeys returns the keys that the connector of a configuration defines as passwords.
@@ -104,30 +95,35 @@ func (w *Worker) secretKeys(raw map[string]string) []connect.Key {
 	return slices.DeleteFunc(slices.Clone(plugin.Definition().Keys), func(k connect.Key) bool { return k.Type != connect.KeyPassword })
 }
 
-// secretsIn returns the parts of a value that are secret.
+func secretsOf(raw map[string]string, secretKeys []connect.Key) (secrets []string) {
+	for key, value := range raw {
+		secrets = append(secrets, secretsIn(key, value, secretKeys)...)
+	}
+	return secrets
+}
+
+// secretsIn returns the parts of a value that are secret. A URL that is secret as a whole also has its passwords there, because
+// drivers repeat only parts of it.
 func secretsIn(key, value string, secretKeys []connect.Key) (secrets []string) {
 	if defines(secretKeys, key) || secretName().MatchString(key) {
-		return []string{value}
+		secrets = append(secrets, value)
 	}
-	for _, match := range passwordInURL().FindAllStringSubmatch(value, -1) {
-		secrets = append(secrets, match[1]+match[2])
+	for _, s := range findURLPasswords(value, addressName().MatchString(key)) {
+		secrets = append(secrets, urlSpellings(value[s.start:s.end])...)
 	}
 	return secrets
 }
 
 func redact(key, value string, secretKeys []connect.Key) string {
-	hide := func(secret string) string {
-		if reference().ReplaceAllString(secret, "") == "" {
-			return secret
-		}
-		return Hidden
-	}
 	if defines(secretKeys, key) || secretName().MatchString(key) {
-		return hide(value)
+		return hideUnlessReference(value)
 	}
-	for _, at := range slices.Backward(passwordInURL().FindAllStringSubmatchIndex(value, -1)) {
-		start, end := max(at[2], at[4]), max(at[3], at[5])
-		value = value[:start] + hide(value[start:end]) + value[end:]
+	return replaceSpans(value, findURLPasswords(value, addressName().MatchString(key)), hideUnlessReference)
+}
+
+func hideUnlessReference(secret string) string {
+	if reference().ReplaceAllString(secret, "") == "" {
+		return secret
 	}
-	return value
+	return Hidden
 }

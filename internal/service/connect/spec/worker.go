@@ -66,7 +66,13 @@ func ParseWorker(values map[string]string, prefix string, environ []string) (*Wo
 	if len(problems) == 0 {
 		problems = new(Connector).setConverters(connect.Config{}, config)
 	}
-	return w, errors.Join(client.Map(problems, func(p *connect.KeyError) error { return fmt.Errorf("%s%w", prefix, p) })...)
+
+	scrubber := newScrubber(w.secrets())
+	var errs []error
+	for _, p := range problems {
+		errs = append(errs, fmt.Errorf("%s%w", prefix, &connect.KeyError{Key: p.Key, Reason: scrubber.scrub(p.Reason)}))
+	}
+	return w, errors.Join(errs...)
 }
 
 // Find returns the connector that a value of connector.class names.
