@@ -23,6 +23,9 @@ type Definition struct {
 	// Validate checks rules that involve several keys, once each key is valid by itself. It does no I/O, and returns a [*KeyError]
 	// or several joined by errors.Join. It may be nil.
 	Validate func(Config) error
+	// CheckUndefined is called for each key that neither Keys nor the worker defines. Its error refuses the key, and holds no secret.
+	// used says that the connector reads the key, so that the worker does not warn about it. It may be nil.
+	CheckUndefined func(name, value string) (used bool, err error)
 }
 
 // KeyType is the type of a key's values.
@@ -137,11 +140,28 @@ func (d Definition) Parse(properties map[string]string) (Config, error) {
 			problems = append(problems, &KeyError{Key: key.Name, Reason: "a value is required"})
 		}
 	}
+	problems = append(problems, d.checkUndefined(names, properties)...)
 	config := Config{values}
 	if len(problems) == 0 && d.Validate != nil {
 		return config, d.Validate(config)
 	}
 	return config, errors.Join(problems...)
+}
+
+func (d Definition) checkUndefined(names []string, properties map[string]string) (problems []error) {
+	if d.CheckUndefined == nil {
+		return nil
+	}
+
+	for _, name := range names {
+		if slices.ContainsFunc(d.Keys, func(k Key) bool { return k.Matches(name) }) {
+			continue
+		}
+		if _, err := d.CheckUndefined(name, properties[name]); err != nil {
+			problems = append(problems, &KeyError{Key: name, Reason: err.Error()})
+		}
+	}
+	return problems
 }
 
 // parse returns a value in its normal form.

@@ -32,11 +32,21 @@ func kafkaKeys() []connect.Key {
 		{Name: "ssl.keystore.certificate.chain", Doc: "The client's certificates, as PEM text."},
 		{Name: "ssl.keystore.type", Doc: detected},
 		{Name: "ssl.key.password", Type: connect.KeyPassword, Doc: "The password of the private key."},
-		{Name: "ssl.enabled.protocols", Type: connect.KeyList, Doc: "TLSv1.2, TLSv1.3 or both."},
+		{Name: "ssl.enabled.protocols", Type: connect.KeyList, Validate: checkProtocols, Doc: "TLSv1.2, TLSv1.3 or both."},
 		{Name: "ssl.protocol", Doc: "Has no effect."},
 		{Name: "ssl.cipher.suites", Type: connect.KeyList, Doc: "The cipher suites of TLSv1.2."},
 		{Name: "ssl.endpoint.identification.algorithm", Default: "https", Doc: "Empty skips the check of the server's host name."},
 	}
+}
+
+// checkProtocols refuses a list that would have no effect.
+func checkProtocols(list string) error {
+	for name := range strings.FieldsSeq(strings.ReplaceAll(list, ",", " ")) {
+		if name == "TLSv1.2" || name == "TLSv1.3" {
+			return nil
+		}
+	}
+	return errors.New("expected TLSv1.2, TLSv1.3 or both")
 }
 
 // Keys returns the keys to add to the connector's definition.

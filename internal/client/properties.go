@@ -69,9 +69,7 @@ func NewConfig(properties map[string]string, secret func(string) (string, error)
 // ignore notes a property that has no effect, with a warning if a connection may be less secure without it.
 func (c *Config) ignore(name, value string) {
 	c.Ignored = append(c.Ignored, name)
-	value = strings.TrimSpace(value)
-	ownWork := strings.HasPrefix(value, "org.apache.kafka.") // what Kafka's own classes do is built in
-	if value != "" && !ownWork && slices.Contains(strings.Fields(securityWithoutEffect), name) {
+	if weakensIfIgnored(name, strings.TrimSpace(value)) {
 		c.warn("%s is not supported, and is ignored", name)
 	}
 }

@@ -25,7 +25,7 @@ func RegistryOptions(get func(key string) string, log *slog.Logger) (o schemas.O
 			return o, errors.New("basic.auth.user.info: write NAME:PASSWORD")
 		}
 	}
-	if slices.ContainsFunc(o.URLs, func(u string) bool { return strings.HasPrefix(u, "https:") }) {
+	if slices.ContainsFunc(o.URLs, func(u string) bool { return strings.HasPrefix(strings.ToLower(u), "https:") }) {
 		certificates, err := auth.NewTLS(func(key string) string {
 			if key == "ssl.endpoint.identification.algorithm" {
 				return "https" // always check the host name

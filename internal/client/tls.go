@@ -59,7 +59,7 @@ func (c *Config) tlsWithWarnings() (conf *tls.Config, warnings []string, err err
 			return nil, nil, err
 		}
 	}
-	if suites := values["ssl.cipher.suites"]; suites != "" && !strings.Contains(suites, "TLS_") {
+	if suites := values["ssl.cipher.suites"]; suites != "" && !hasStandardSuites(suites) {
 		warnings = append(warnings, "ssl.cipher.suites is ignored, because it has OpenSSL's names; write the standard ones, which begin with TLS_")
 		delete(values, "ssl.cipher.suites")
 	}

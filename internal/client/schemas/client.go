@@ -19,6 +19,9 @@ import (
 	"github.com/klamm/klamm/internal/protocol/schema"
 )
 
+// maxRedirects is the default of net/http.
+const maxRedirects = 10
+
 // Options say how to reach a registry.
 type Options struct {
 	// URLs are tried in order. A URL may hold a name and a password.
@@ -54,7 +57,7 @@ func New(o Options) (*Client, error) {
 	opts := []sr.ClientOpt{
 		sr.URLs(urls...),
 		sr.UserAgent("klamm"),
-		sr.HTTPClient(&http.Client{Transport: o.Transport, Timeout: cmp.Or(o.Timeout, 30*time.Second)}),
+		sr.HTTPClient(&http.Client{Transport: o.Transport, Timeout: cmp.Or(o.Timeout, 30*time.Second), CheckRedirect: keepTLS}),
 	}
 	if o.User != "" {
 		opts = append(opts, sr.BasicAuth(o.User, o.Password))
@@ -67,6 +70,17 @@ func New(o Options) (*Client, error) {
 		return nil, err
 	}
 	return &Client{cl}, nil
+}
+
+// keepTLS refuses a redirect from https to http, which would send the login without encryption.
+func keepTLS(next *http.Request, earlier []*http.Request) error {
+	if earlier[0].URL.Scheme == "https" && next.URL.Scheme != "https" {
+		return errors.New("the schema registry redirects to a URL without TLS; check the proxy in front of it")
+	}
+	if len(earlier) >= maxRedirects {
+		return fmt.Errorf("stopped after %d redirects", maxRedirects)
+	}
+	return nil
 }
 
 // ByHeader returns the schema that a record names. subject selects the context of an id, and may be empty.

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 	"net/url"
 	"strings"
@@ -26,6 +25,9 @@ const (
 	keyTimezone = "db.timezone"
 	keyQuote    = "quote.sql.identifiers"
 )
+
+// driverPrefix begins the keys that Confluent's connectors pass to the driver as parameters.
+const driverPrefix = "connection."
 
 // Keys returns the keys that Open reads, and Confluent's other keys for a connection.
 func Keys() []connect.Key {
@@ -52,6 +54,20 @@ func Keys() []connect.Key {
 	}
 }
 
+// CheckUndefined is the [connect.Definition.CheckUndefined] of a connector that has Keys.
+func CheckUndefined(name, value string) (used bool, err error) {
+	return PassToDriver(driverPrefix)(name, value)
+}
+
+// Validate refuses the parameters about security that cannot take effect, in the URL and in keys. It needs a valid URL.
+func Validate(config connect.Config) error {
+	dialect, u, err := parseURL(config.String(keyURL))
+	if err != nil {
+		return &connect.KeyError{Key: keyURL, Reason: err.Error()}
+	}
+	return dialect.checkSecurity(newTarget(connect.Env{Config: config}, u))
+}
+
 // DB is a connection to a database, which is opened again after it was lost.
 type DB struct {
 	*sql.DB
@@ -66,7 +82,20 @@ type target struct {
 	env            connect.Env
 	url            *url.URL
 	user, password string
+	security       *Security
 	readOnly       bool
+}
+
+func newTarget(env connect.Env, u *url.URL) target {
+	t := target{
+		env:      env,
+		url:      u,
+		user:     cmp.Or(env.Config.String(keyUser), u.Query().Get("user")),
+		password: cmp.Or(env.Config.String(keyPassword), u.Query().Get("password")),
+		security: ReadSecurity(env.Config, nil, driverPrefix),
+	}
+	t.security.addURL(u.Query())
+	return t
 }
 
 // Open connects to the database in the connector's configuration.
@@ -79,11 +108,8 @@ func Open(ctx context.Context, env connect.Env, readOnly bool) (*DB, error) {
 	if db.Zone, err = time.LoadLocation(env.Config.String(keyTimezone)); err != nil {
 		return nil, err
 	}
-	t := target{
-		env: env, url: u, readOnly: readOnly,
-		user:     cmp.Or(env.Config.String(keyUser), u.Query().Get("user")),
-		password: cmp.Or(env.Config.String(keyPassword), u.Query().Get("password")),
-	}
+	t := newTarget(env, u)
+	t.readOnly = readOnly
 	if db.DB, err = dialect.open(t); err != nil {
 		return nil, fmt.Errorf("%s: %w", keyURL, err)
 	}
@@ -95,48 +121,12 @@ func Open(ctx context.Context, env connect.Env, readOnly bool) (*DB, error) {
 	return db, nil
 }
 
-// parseURL parses a JDBC URL. Its errors do not repeat the URL, which may hold a password.
-func parseURL(text string) (*Dialect, *url.URL, error) {
-	scheme, rest, _ := strings.Cut(strings.TrimPrefix(text, "jdbc:"), ":")
-	dialect := map[string]func() *Dialect{"postgresql": postgres, "mysql": mysql, "mariadb": mysql, "sqlite": sqlite}[scheme]
-	if dialect == nil {
-		return nil, nil, errors.New("expected jdbc:postgresql:, jdbc:mysql:, jdbc:mariadb: or jdbc:sqlite:; " +
-			"for other databases, run Java's worker on this cluster")
-	}
-	if scheme == "sqlite" {
-		path, _, _ := strings.Cut(strings.TrimPrefix(rest, "file:"), "?")
-		if path == "" || strings.HasPrefix(path, ":") {
-			return nil, nil, errors.New("expected the path of a file, as in jdbc:sqlite:FILE")
-		}
-		return dialect(), &url.URL{Path: path}, nil
-	}
-	u, err := url.Parse(scheme + ":" + rest)
-	if err == nil {
-		_, err = url.ParseQuery(u.RawQuery)
-	}
-	if err != nil || u.Host == "" || u.User != nil {
-		return nil, nil, fmt.Errorf("expected jdbc:%s://HOST:PORT/DATABASE; put the login into %s and %s", scheme, keyUser, keyPassword)
-	}
-	return dialect(), u, nil
-}
-
-// refuseParameters returns an error if the URL has one of the parameters. They choose certificates or sockets in Java, so ignoring
-// them would weaken the connection.
-func (t target) refuseParameters(remedy string, names ...string) error {
-	for _, name := range names {
-		if t.url.Query().Has(name) {
-			return fmt.Errorf("the parameter %s is not supported; %s", name, remedy)
-		}
-	}
-	return nil
-}
-
 // Wrap says what has failed, and marks an outage as retriable. It returns nil for nil.
 func (db *DB) Wrap(action string, err error) error {
 	if err == nil {
 		return nil
 	}
-	err = fmt.Errorf("%s: %w", action, err)
+	err = fmt.Errorf("%s: %w", action, explainDenial(err))
 	if db.classify(err) == outage {
 		return connect.Retriable(err)
 	}

@@ -24,6 +24,9 @@ type Dialect struct {
 	// Name is the product's name.
 	Name string
 
+	// checkSecurity refuses the parameters about security that open cannot honour.
+	checkSecurity func(target) error
+
 	open     func(target) (*sql.DB, error)
 	classify func(error) errorClass
 	typeOf   func(name string) connect.Type // of a column that is no decimal, date or time

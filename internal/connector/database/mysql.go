@@ -3,12 +3,9 @@ package database
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"database/sql"
 	"errors"
-	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strings"
 
@@ -21,6 +18,8 @@ import (
 func mysql() *Dialect {
 	return &Dialect{
 		Name: "MySQL", open: openMySQL, classify: classifyMySQL, typeOf: serverType,
+		checkSecurity: checkMySQLSecurity,
+
 		quote: "`", maxNameLength: 64, ignoresCase: true, hasSchemas: true, hasRights: true, zonedType: "timestamp",
 		types: map[string]string{
 			"int8": "TINYINT", "int16": "SMALLINT", "int32": "INT", "int64": "BIGINT", "float32": "FLOAT", "float64": "DOUBLE",
@@ -45,6 +44,11 @@ func mysql() *Dialect {
 	}
 }
 
+func checkMySQLSecurity(t target) error {
+	_, err := t.security.CheckMySQL(t.url.Scheme == "mariadb")
+	return err
+}
+
 func openMySQL(t target) (*sql.DB, error) {
 	if strings.Contains(t.url.Host, ",") {
 		return nil, errors.New("only one host is supported; name the primary or a proxy")
@@ -53,7 +57,8 @@ func openMySQL(t target) (*sql.DB, error) {
 	config.DBName = strings.TrimPrefix(t.url.Path, "/")
 	// In strict mode, a value that does not fit is an error instead of being cut.
 	config.Params["sql_mode"] = "CONCAT_WS(',', NULLIF(@@sql_mode, ''), 'STRICT_ALL_TABLES')"
-	if err := errors.Join(configureTLS(config, t), config.Apply(driver.TinyInt1IsBool(false))); err != nil {
+	err := t.security.SecureMySQL(t.env, config, &tls.Config{}, t.url.Scheme == "mariadb")
+	if err := errors.Join(err, config.Apply(driver.TinyInt1IsBool(false))); err != nil {
 		return nil, err
 	}
 	connector, err := driver.NewConnector(config)
@@ -63,7 +68,8 @@ func openMySQL(t target) (*sql.DB, error) {
 	return sql.OpenDB(connector), nil
 }
 
-// MySQLConfig returns the driver's settings for sessions in the time zone UTC, without TLS.
+// MySQLConfig returns the driver's settings for sessions in the time zone UTC, without TLS. The driver sends no file for
+// LOAD DATA LOCAL INFILE, whatever a query or the server asks for.
 func MySQLConfig(address, user, password string) *driver.Config {
 	config := driver.NewConfig()
 	config.Net, config.Addr, config.User, config.Passwd = "tcp", address, user, password
@@ -75,86 +81,6 @@ func MySQLConfig(address, user, password string) *driver.Config {
 
 // IsMySQLOutage reports whether an error from MySQL's driver may end by itself.
 func IsMySQLOutage(err error) bool { return classifyMySQL(err) == outage }
-
-// configureTLS follows the parameters of MySQL's and MariaDB's Java drivers.
-func configureTLS(config *driver.Config, t target) error {
-	err := t.refuseParameters("use sslMode, and serverSslCert with a PEM file",
-		"trustCertificateKeyStoreUrl", "clientCertificateKeyStoreUrl", "trustStore", "keyStore", "socketFactory")
-	if err != nil {
-		return err
-	}
-	roots, err := authorities(t)
-	if err != nil {
-		return err
-	}
-	return SecureMySQL(config, tlsMode(t), &tls.Config{RootCAs: roots})
-}
-
-// SecureMySQL makes config use the certificates in base, in one of the TLS modes of MySQL's and MariaDB's Java drivers.
-func SecureMySQL(config *driver.Config, mode string, base *tls.Config) (err error) {
-	config.TLS = base
-	config.TLS.ServerName, _, _ = net.SplitHostPort(config.Addr)
-	switch mode = strings.ReplaceAll(strings.ToLower(mode), "-", "_"); mode {
-	case "disabled", "disable":
-		config.TLS = nil
-	case "preferred", "required", "trust":
-		config.TLS.InsecureSkipVerify, config.AllowFallbackToPlaintext = true, mode == "preferred"
-	case "verify_ca":
-		verifyChainOnly(config.TLS)
-	case "verify_identity", "verify_full":
-	default:
-		err = fmt.Errorf("sslMode=%s is unknown; use DISABLED, PREFERRED, REQUIRED, VERIFY_CA or VERIFY_IDENTITY", mode)
-	}
-	return err
-}
-
-func tlsMode(t target) string {
-	given := t.url.Query()
-	useSSL := cmp.Or(given.Get("useSSL"), given.Get("useSsl"))
-	switch {
-	case given.Has("sslMode"):
-		return given.Get("sslMode")
-	case useSSL == "false":
-		return "disabled"
-	case given.Get("verifyServerCertificate") == "true":
-		return "verify_ca"
-	case useSSL == "true" && t.url.Scheme == "mariadb" && given.Get("trustServerCertificate") != "true":
-		return "verify_full"
-	case useSSL == "true" || given.Get("requireSSL") == "true":
-		return "required"
-	}
-	return "preferred"
-}
-
-// authorities returns the certificates in the file serverSslCert, or nil for the system's.
-func authorities(t target) (*x509.CertPool, error) {
-	path := t.url.Query().Get("serverSslCert")
-	if path == "" {
-		return nil, nil
-	}
-	if err := t.env.CheckPath(path); err != nil {
-		return nil, err
-	}
-	text, err := os.ReadFile(path)
-	pool := x509.NewCertPool()
-	if err == nil && !pool.AppendCertsFromPEM(text) {
-		err = fmt.Errorf("%s holds no certificate in PEM format", path)
-	}
-	return pool, err
-}
-
-// verifyChainOnly makes config check the server's certificate, but not the names in it.
-func verifyChainOnly(config *tls.Config) {
-	config.InsecureSkipVerify = true
-	config.VerifyConnection = func(state tls.ConnectionState) error {
-		options := x509.VerifyOptions{Roots: config.RootCAs, Intermediates: x509.NewCertPool()}
-		for _, certificate := range state.PeerCertificates[1:] {
-			options.Intermediates.AddCert(certificate)
-		}
-		_, err := state.PeerCertificates[0].Verify(options)
-		return err
-	}
-}
 
 func classifyMySQL(err error) errorClass {
 	refusal, ok := errors.AsType[*driver.MySQLError](err)

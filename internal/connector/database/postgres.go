@@ -18,6 +18,8 @@ import (
 func postgres() *Dialect {
 	return &Dialect{
 		Name: "PostgreSQL", open: openPostgres, classify: classifyPostgres, typeOf: serverType, onConflict: standardOnConflict,
+		checkSecurity: func(t target) error { return t.security.CheckPostgres() },
+
 		quote: `"`, maxNameLength: 63, hasSchemas: true, hasRights: true, numbered: true, bindsText: true, zonedType: "timestamptz",
 		types: map[string]string{
 			"int8": "SMALLINT", "int16": "SMALLINT", "int32": "INTEGER", "int64": "BIGINT", "float32": "REAL", "float64": "DOUBLE PRECISION",
@@ -47,34 +49,26 @@ func openPostgres(t target) (*sql.DB, error) {
 	return stdlib.OpenDB(*config), nil
 }
 
-// PostgresConfig returns the driver's settings for a URL that has the parameters of Java's driver.
-func PostgresConfig(env connect.Env, u *url.URL, user, password string) (*pgx.ConnConfig, error) {
-	return postgresConfig(target{env: env, url: u, user: user, password: password})
+// PostgresConfig returns the driver's settings for a URL that has the parameters of Java's driver. Those about security are
+// in security, which it uses up.
+func PostgresConfig(env connect.Env, u *url.URL, security *Security, user, password string) (*pgx.ConnConfig, error) {
+	return postgresConfig(target{env: env, url: u, security: security, user: user, password: password})
 }
 
 // IsPostgresOutage reports whether an error from PostgreSQL's driver may end by itself.
 func IsPostgresOutage(err error) bool { return classifyPostgres(err) == outage }
 
 func postgresConfig(t target) (*pgx.ConnConfig, error) {
-	given := t.url.Query()
-	if given.Get("sslfactory") == "org.postgresql.ssl.NonValidatingFactory" {
-		given.Set("sslmode", cmp.Or(given.Get("sslmode"), "require"))
-	} else if err := t.refuseParameters("use sslmode and sslrootcert", "sslfactory", "sslhostnameverifier", "socketFactory"); err != nil {
+	settings, err := t.security.postgresSettings()
+	if err != nil {
 		return nil, err
 	}
-	if given.Has("ssl") && given.Get("ssl") != "false" {
-		given.Set("sslmode", cmp.Or(given.Get("sslmode"), "verify-full"))
+	if err := checkPostgresFiles(t.env, settings); err != nil {
+		return nil, err
 	}
-	// Empty settings keep the driver from using the worker's own password file and certificates.
-	settings := url.Values{"passfile": {""}, "sslmode": {cmp.Or(given.Get("sslmode"), "prefer")}}
-	for _, name := range []string{"sslrootcert", "sslcert", "sslkey"} {
-		if settings.Set(name, given.Get(name)); given.Get(name) != "" {
-			if err := t.env.CheckPath(given.Get(name)); err != nil {
-				return nil, err
-			}
-		}
-	}
-	for java, name := range map[string]string{"currentSchema": "search_path", "options": "options", "sslpassword": "sslpassword"} {
+
+	given := t.url.Query()
+	for java, name := range map[string]string{"currentSchema": "search_path", "options": "options"} {
 		if given.Has(java) {
 			settings.Set(name, given.Get(java))
 		}

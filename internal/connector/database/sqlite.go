@@ -1,12 +1,16 @@
 package database
 
 import (
+	"context"
 	"database/sql"
+	sqldriver "database/sql/driver"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	driver "modernc.org/sqlite"
@@ -18,6 +22,8 @@ import (
 func sqlite() *Dialect {
 	return &Dialect{
 		Name: "SQLite", open: openSQLite, classify: classifySQLite, typeOf: sqliteType, onConflict: standardOnConflict,
+		checkSecurity: checkSQLiteSecurity,
+
 		// SQLite takes an unknown name in double quotes for a string.
 		quote: "`", maxNameLength: 1000, ignoresCase: true,
 		types: map[string]string{
@@ -39,6 +45,17 @@ func sqlite() *Dialect {
 // maxUnixSeconds divides the integers that SQLite's users store as timestamps: smaller ones count seconds, and others milliseconds.
 const maxUnixSeconds int64 = 100_000_000_000
 
+// checkSQLiteSecurity refuses the parameters with which some of Java's drivers encrypt the file.
+func checkSQLiteSecurity(t target) error {
+	const remedy = "the file is not encrypted, so remove it"
+	for _, name := range slices.Sorted(maps.Keys(t.url.Query())) {
+		if slices.Contains([]string{"key", "hexkey", "password"}, fold(name)) {
+			t.security.refuse(parameter{key: keyURL, inURL: name}, "is not supported; "+remedy)
+		}
+	}
+	return t.security.finish(remedy)
+}
+
 func openSQLite(t target) (*sql.DB, error) {
 	path, err := filepath.Abs(t.url.Path)
 	if err = errors.Join(err, t.env.CheckPath(path)); err != nil {
@@ -56,7 +73,39 @@ func openSQLite(t target) (*sql.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sql.OpenDB(connector), nil
+	return sql.OpenDB(confinedSQLite{connector}), nil
+}
+
+// confinedSQLite opens connections whose statements reach no other file than the database.
+type confinedSQLite struct{ sqldriver.Connector }
+
+// Connect implements driver.Connector.
+func (c confinedSQLite) Connect(ctx context.Context) (sqldriver.Conn, error) {
+	conn, err := c.Connector.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	if err := conn.(driver.AuthorizerRegisterer).RegisterAuthorizer(denyOtherFiles); err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	return conn, nil
+}
+
+// denyOtherFiles denies ATTACH, VACUUM INTO, which attaches its target, and the pragmas that name a directory.
+func denyOtherFiles(action driver.AuthorizerActionCode, name, _, _, _ string) driver.AuthorizerReturnCode {
+	if action == driver.AuthAttach || action == driver.AuthPragma && strings.HasSuffix(strings.ToLower(name), "_directory") {
+		return driver.AuthorizerDeny
+	}
+	return driver.AuthorizerOK
+}
+
+// explainDenial adds the reason to an error that denyOtherFiles has caused.
+func explainDenial(err error) error {
+	if refusal, ok := errors.AsType[*driver.Error](err); ok && refusal.Code()&0xff == codes.SQLITE_AUTH {
+		return fmt.Errorf("%w; a query may use only the file in %s, so remove ATTACH, VACUUM or PRAGMA", err, keyURL)
+	}
+	return err
 }
 
 // sqliteType follows SQLite's rules for the affinity of a declared type.

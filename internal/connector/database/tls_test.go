@@ -79,6 +79,14 @@ func TestALoginIsSentOnlyToAServerThatTheTLSModeTrusts(t *testing.T) {
 		{"sslmode=verify-ca&sslrootcert=RENAMED", "sslMode=VERIFY_CA&serverSslCert=RENAMED", &right, ""},
 		{"sslmode=verify-full&sslrootcert=RIGHT", "sslMode=VERIFY_IDENTITY&serverSslCert=RIGHT", &right, "tls"},
 		{"sslmode=verify-full&sslrootcert=RENAMED", "sslMode=verify-full&serverSslCert=RENAMED", &renamed, ""},
+		{"SSLMODE=REQUIRE", "ssl-mode=required", nil, ""},
+		{"ssl", "usessl=TRUE", nil, ""},
+		{"channelBinding=require", "sslMode=PREFERRED&requireSSL=yes", nil, ""},
+		{"password=a#b&sslmode=require", "password=a#b&sslMode=REQUIRED", nil, ""},
+		{"a=b connection.sslmode=require", "a=b connection.sslMode=REQUIRED", nil, ""},
+		{"sslrootcert=RIGHT", "serverSslCert=RIGHT", nil, ""},
+		{"sslrootcert=RIGHT", "sslMode=REQUIRED&serverSslCert=RIGHT", &renamed, ""},
+		{"sslrootcert=RIGHT", "serverSslCert=RIGHT&tlsVersions=TLSv1.3", &right, "tls"},
 	} {
 		for scheme, parameters := range map[string]string{"postgresql": c.postgresql, "mysql": c.mysql} {
 			l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -96,7 +104,10 @@ func TestALoginIsSentOnlyToAServerThatTheTLSModeTrusts(t *testing.T) {
 				first <- how
 			}()
 			url := "jdbc:" + scheme + "://" + l.Addr().String() + "/db?" + files.Replace(parameters)
-			config, _ := connect.Definition{Keys: Keys()}.Parse(map[string]string{keyURL: url, keyUser: "me"})
+			config, err := configOf(url)
+			if err != nil {
+				t.Error(err)
+			}
 			_, err = Open(t.Context(), connect.Env{Config: config, CheckPath: func(string) error { return nil }}, true)
 			_ = l.Close()
 			if got := <-first; got != c.want {

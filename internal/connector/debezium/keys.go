@@ -43,6 +43,9 @@ const (
 	keyOldHeartbeatPrefix = "heartbeat.topics.prefix"
 )
 
+// DriverPrefixes returns the prefixes of the keys that Debezium passes to the driver as parameters.
+func DriverPrefixes() []string { return []string{"database.", "driver."} }
+
 // Placeholder is the default text in place of a large value that an update has not changed.
 const Placeholder = "__debezium_unavailable_value"
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/connect/connecttls"
 )
 
 // Sink appends the value of each record to a file, as a line.
@@ -22,7 +23,8 @@ type Sink struct{}
 // Definition implements connect.Connector.
 func (Sink) Definition() connect.Definition {
 	return connect.Definition{
-		Class: "org.apache.kafka.connect.file.FileStreamSinkConnector",
+		Class:          "org.apache.kafka.connect.file.FileStreamSinkConnector",
+		CheckUndefined: connecttls.RefuseDemands,
 		Keys: []connect.Key{
 			{Name: "file", Required: true, Importance: connect.High, Doc: "The file to append to. It is created if it does not exist."},
 		},

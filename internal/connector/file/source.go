@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/connect/connecttls"
 )
 
 const (
@@ -31,7 +32,8 @@ type Source struct{}
 // Definition implements connect.Connector.
 func (Source) Definition() connect.Definition {
 	return connect.Definition{
-		Class: "org.apache.kafka.connect.file.FileStreamSourceConnector",
+		Class:          "org.apache.kafka.connect.file.FileStreamSourceConnector",
+		CheckUndefined: connecttls.RefuseDemands,
 		Keys: []connect.Key{
 			{Name: "file", Required: true, Importance: connect.High, Doc: "The file to read. It need not exist yet."},
 			{Name: "topic", Required: true, Importance: connect.High, Doc: "The topic to write to."},

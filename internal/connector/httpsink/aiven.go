@@ -42,8 +42,9 @@ func (Aiven) Definition() connect.Definition {
 	}
 	ignored := connect.NoEffect("max.retries", "retry.backoff.ms", "kafka.retry.backoff.ms")
 	return connect.Definition{
-		Class: "io.aiven.kafka.connect.http.HttpSinkConnector",
-		Keys:  slices.Concat(keys, aivenOAuth.keys(), aivenTLS.Keys(), aivenProxy.Keys(), ignored),
+		Class:          "io.aiven.kafka.connect.http.HttpSinkConnector",
+		Keys:           slices.Concat(keys, aivenOAuth.keys(), aivenTLS.Keys(), aivenProxy.Keys(), ignored),
+		CheckUndefined: connecttls.RefuseDemands,
 		Validate: func(c connect.Config) error {
 			_, err := aivenOptions(c)
 			return err

@@ -49,9 +49,11 @@ func (Confluent) Definition() connect.Definition {
 		{Name: "regex.patterns", Unsupported: "change the records with transforms"},
 		{Name: "batch.key.pattern", Unsupported: "a request holds consecutive records that have the same URL"},
 	}
+	ignored := connect.NoEffect("retry.backoff.ms", "https.host.verifier.enabled")
 	return connect.Definition{
-		Class: "io.confluent.connect.http.HttpSinkConnector",
-		Keys:  slices.Concat(keys, confluentOAuth.keys(), confluentTLS.Keys(), confluentProxy.Keys(), connect.NoEffect("retry.backoff.ms")),
+		Class:          "io.confluent.connect.http.HttpSinkConnector",
+		Keys:           slices.Concat(keys, confluentOAuth.keys(), confluentTLS.Keys(), confluentProxy.Keys(), ignored),
+		CheckUndefined: connecttls.RefuseDemands,
 		Validate: func(c connect.Config) error {
 			_, err := confluentOptions(c)
 			return err

@@ -20,8 +20,9 @@ func (Sink) Definition() connect.Definition {
 		return connect.Key{Name: name, Type: connect.KeyBoolean, Default: value, Doc: doc}
 	}
 	return connect.Definition{
-		Class:    "io.confluent.connect.jdbc.JdbcSinkConnector",
-		Validate: validateSink,
+		Class:          "io.confluent.connect.jdbc.JdbcSinkConnector",
+		Validate:       validateSink,
+		CheckUndefined: database.CheckUndefined,
 		Keys: append(database.Keys(), []connect.Key{
 			{Name: "insert.mode", Default: "insert", Values: []string{"insert", "upsert", "update"}, Importance: connect.High,
 				Doc: "The statement to write with. Only upsert and update give the same table if records are repeated."},
@@ -44,7 +45,7 @@ func (Sink) Definition() connect.Definition {
 }
 
 func validateSink(c connect.Config) error {
-	var problems []error
+	problems := []error{database.Validate(c)}
 	refuse := func(key, reason string) { problems = append(problems, &connect.KeyError{Key: key, Reason: reason}) }
 	mode := c.String("pk.mode")
 	if mode == "none" && c.String("insert.mode") != "insert" {

@@ -34,8 +34,9 @@ func (Source) Definition() connect.Definition {
 		return connect.Key{Name: name, Type: connect.KeyLong, Default: value, Validate: connect.AtLeast(least), Doc: doc}
 	}
 	return connect.Definition{
-		Class:    "io.confluent.connect.jdbc.JdbcSourceConnector",
-		Validate: validateSource,
+		Class:          "io.confluent.connect.jdbc.JdbcSourceConnector",
+		Validate:       validateSource,
+		CheckUndefined: database.CheckUndefined,
 		Keys: append(append(database.Keys(), tableKeys()...), []connect.Key{
 			{Name: "mode", Required: true, Importance: connect.High, Values: []string{modeBulk, modeIncrementing, modeTimestamp, modeBoth},
 				Doc: "How to find the rows to copy: all each time, or those with a larger number, a later time, or both."},
@@ -63,7 +64,7 @@ func (Source) Definition() connect.Definition {
 }
 
 func validateSource(c connect.Config) error {
-	var problems []error
+	problems := []error{database.Validate(c)}
 	refuse := func(key, reason string) { problems = append(problems, &connect.KeyError{Key: key, Reason: reason}) }
 	if usesTimestamp(c) && len(c.List("timestamp.column.name")) == 0 {
 		refuse("timestamp.column.name", "mode="+c.String("mode")+" needs the column with the time of a change")

@@ -179,7 +179,8 @@ func TestConfigurationsAreCheckedWithoutShowingSecrets(t *testing.T) {
 	env.CheckPath = func(path string) error { return errors.New("not allowed: " + path) }
 	f.fails(jdbc.Source{}.Check(t.Context(), env), "not allowed", "x.db")
 	f.url = "jdbc:postgresql://127.0.0.1:1/db?sslfactory=com.example.Mine"
-	f.fails(jdbc.Source{}.Check(t.Context(), f.env(jdbc.Source{}, "mode=bulk")), "sslfactory is not supported")
+	_, err := jdbc.Source{}.Definition().Parse(f.properties("mode=bulk"))
+	f.fails(err, "sslfactory is not supported")
 }
 
 func TestAServerThatHangsUpIsAnOutage(t *testing.T) {

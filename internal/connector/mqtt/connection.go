@@ -62,8 +62,9 @@ func definition(class string, own ...connect.Key) connect.Definition {
 		{Name: "klamm.mqtt.client.id", Doc: "The client id; by default, klamm- and the connector's name. A sink adds the task's number."},
 	}
 	return connect.Definition{
-		Class: class,
-		Keys:  slices.Concat(keys, own, tlsNames.Keys(), connect.NoEffect("max.retry.time.ms")),
+		Class:          class,
+		Keys:           slices.Concat(keys, own, tlsNames.Keys(), connect.NoEffect("max.retry.time.ms")),
+		CheckUndefined: connecttls.RefuseDemands,
 		Validate: func(c connect.Config) error {
 			_, err := servers(c)
 			return err
@@ -84,6 +85,9 @@ func servers(c connect.Config) (list []*url.URL, _ error) {
 		}
 		if err := tlsNames.Unused(c, "use ssl:// or wss:// in mqtt.server.uri"); err != nil && !scheme.tls {
 			return nil, err
+		}
+		if err := connecttls.RefuseQuery(u.RawQuery); err != nil && u.Scheme != "ws" && u.Scheme != "wss" { // those send it
+			return nil, &connect.KeyError{Key: invalid.Key, Reason: err.Error()}
 		}
 		u.Host = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), scheme.port))
 		list = append(list, u)

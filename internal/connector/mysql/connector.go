@@ -16,6 +16,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/connect/connecttls"
+	"github.com/klamm/klamm/internal/connector/database"
 	"github.com/klamm/klamm/internal/connector/debezium"
 )
 
@@ -27,6 +28,9 @@ const (
 	keyLockTimeout  = "snapshot.lock.timeout.ms"
 	keyPollInterval = "poll.interval.ms"
 )
+
+// mariaDBFlavor is the name of MariaDbConnector in events.
+const mariaDBFlavor = "mariadb"
 
 // Source is Debezium's MySqlConnector or its MariaDbConnector. They differ in their names, and each works with both servers.
 type Source struct {
@@ -45,7 +49,7 @@ func (s Source) flavor() debezium.Flavor {
 		},
 	}
 	if s.MariaDB {
-		f.Name = "mariadb"
+		f.Name = mariaDBFlavor
 	}
 	return f
 }
@@ -56,10 +60,22 @@ func tlsNames() connecttls.Names {
 	}}
 }
 
+// tlsKeys returns the keys about TLS that are no parameters for the driver.
+func tlsKeys() []connect.Key {
+	return append(tlsNames().Keys(),
+		debezium.Unsupported("database.sslMode", "", "use "+keyTLSMode),
+		debezium.Unsupported("database.useSSL", "false", "use "+keyTLSMode),
+		debezium.Unsupported("database.requireSSL", "false", "use "+keyTLSMode))
+}
+
+func security(config connect.Config) *database.Security {
+	return database.ReadSecurity(config, tlsKeys(), debezium.DriverPrefixes()...)
+}
+
 // Definition lists the keys.
 func (s Source) Definition() connect.Definition {
 	const useJava = "remove the key, or run Debezium in Java's worker"
-	keys := slices.Concat(s.flavor().Keys(), tlsNames().Keys(), []connect.Key{
+	keys := slices.Concat(s.flavor().Keys(), tlsKeys(), []connect.Key{
 		{
 			Name: keyServerID, Type: connect.KeyLong, Required: true, Importance: connect.High, Validate: validateServerID,
 			Doc: "A number that no server, replica or other connector uses.",
@@ -90,15 +106,17 @@ func (s Source) Definition() connect.Definition {
 		debezium.Unsupported("gtid.source.excludes", "", useJava),
 		debezium.Unsupported("binlog.buffer.size", "0", useJava),
 		debezium.Unsupported("event.deserialization.failure.handling.mode", "fail", "it loses changes; remove the key"),
-		debezium.Unsupported("database.sslMode", "", "use "+keyTLSMode),
-		debezium.Unsupported("database.useSSL", "false", "use "+keyTLSMode),
-		debezium.Unsupported("database.requireSSL", "false", "use "+keyTLSMode),
 	})
 	class := "io.debezium.connector.mysql.MySqlConnector"
 	if s.MariaDB {
 		class = "io.debezium.connector.mariadb.MariaDbConnector"
 	}
-	return connect.Definition{Class: class, Keys: keys, Validate: s.validate}
+	return connect.Definition{
+		Class:          class,
+		Keys:           keys,
+		Validate:       s.validate,
+		CheckUndefined: database.PassToDriver(debezium.DriverPrefixes()...),
+	}
 }
 
 func validateServerID(text string) error {
@@ -109,11 +127,11 @@ func validateServerID(text string) error {
 }
 
 func (s Source) validate(config connect.Config) error {
-	err := s.flavor().Validate(config)
-	if mode := config.String(keyTLSMode); mode == "disabled" || mode == "disable" {
+	usesTLS, err := security(config).CheckMySQL(s.MariaDB)
+	if !usesTLS {
 		err = errors.Join(err, tlsNames().Unused(config, "set "+keyTLSMode+"=verify_identity"))
 	}
-	return err
+	return errors.Join(s.flavor().Validate(config), err)
 }
 
 // CanReplay reports true, because the server keeps its log for some time.

@@ -45,7 +45,7 @@ func openServer(ctx context.Context, env connect.Env, flavor debezium.Flavor) (*
 	if err != nil {
 		return nil, err
 	}
-	db, err := openPool(env)
+	db, err := openPool(env, flavor.Name == mariaDBFlavor)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func address(config connect.Config) string {
 	return net.JoinHostPort(config.String(debezium.KeyHostname), config.String(debezium.KeyPort))
 }
 
-func openPool(env connect.Env) (*sql.DB, error) {
+func openPool(env connect.Env, mariaDB bool) (*sql.DB, error) {
 	config := database.MySQLConfig(address(env.Config), env.Config.String(debezium.KeyUser), env.Config.String(debezium.KeyPassword))
 	// The snapshot and the log must spell values alike, and the server must wait while Kafka is slow.
 	config.Params["sql_mode"], config.Params["net_write_timeout"] = "''", "3600"
@@ -79,8 +79,8 @@ func openPool(env connect.Env) (*sql.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = errors.Join(database.SecureMySQL(config, env.Config.String(keyTLSMode), certificates), config.Apply(driver.TinyInt1IsBool(false)))
-	if err != nil {
+	err = security(env.Config).SecureMySQL(env, config, certificates, mariaDB)
+	if err := errors.Join(err, config.Apply(driver.TinyInt1IsBool(false))); err != nil {
 		return nil, err
 	}
 	connector, err := driver.NewConnector(config)

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/connector/database"
 	"github.com/klamm/klamm/internal/connector/debezium"
 )
 
@@ -79,7 +80,20 @@ func (Source) Definition() connect.Definition {
 		debezium.Unsupported("xmin.fetch.interval.ms", "0", useJava),
 		debezium.Unsupported("sourceinfo.struct.maker", "io.debezium.connector.postgresql.PostgresSourceInfoStructMaker", useJava),
 	}...)
-	return connect.Definition{Class: "io.debezium.connector.postgresql.PostgresConnector", Keys: keys, Validate: flavor().Validate}
+	return connect.Definition{
+		Class:          "io.debezium.connector.postgresql.PostgresConnector",
+		Keys:           keys,
+		Validate:       validate,
+		CheckUndefined: database.PassToDriver(debezium.DriverPrefixes()...),
+	}
+}
+
+func validate(config connect.Config) error {
+	return errors.Join(flavor().Validate(config), security(config).CheckPostgres())
+}
+
+func security(config connect.Config) *database.Security {
+	return database.ReadSecurity(config, nil, debezium.DriverPrefixes()...)
 }
 
 // validateSlot also keeps the name safe in replication commands, which take no parameters.

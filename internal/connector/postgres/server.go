@@ -42,7 +42,8 @@ func openServer(ctx context.Context, env connect.Env) (*server, error) {
 	s := &server{Env: env, events: events, name: env.Config.String(keyDatabase)}
 	host := net.JoinHostPort(env.Config.String(debezium.KeyHostname), env.Config.String(debezium.KeyPort))
 	u := &url.URL{Host: host, Path: "/" + s.name, RawQuery: parameters.Encode()}
-	config, err := database.PostgresConfig(env, u, env.Config.String(debezium.KeyUser), env.Config.String(debezium.KeyPassword))
+	user, password := env.Config.String(debezium.KeyUser), env.Config.String(debezium.KeyPassword)
+	config, err := database.PostgresConfig(env, u, security(env.Config), user, password)
 	if err != nil {
 		return nil, err
 	}

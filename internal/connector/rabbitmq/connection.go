@@ -46,8 +46,9 @@ func definition(class string, own ...connect.Key) connect.Definition {
 		"rabbitmq.network.recovery.interval.ms", "rabbitmq.handshake.timeout.ms", "rabbitmq.shutdown.timeout.ms",
 		"rabbitmq.requested.channel.max", "rabbitmq.requested.frame.max")
 	return connect.Definition{
-		Class: class,
-		Keys:  slices.Concat(keys, own, tlsNames.Keys(), ignored),
+		Class:          class,
+		Keys:           slices.Concat(keys, own, tlsNames.Keys(), ignored),
+		CheckUndefined: connecttls.RefuseDemands,
 		Validate: func(c connect.Config) error {
 			if c.String("rabbitmq.security.protocol") == "SSL" {
 				return nil

@@ -158,9 +158,10 @@ func definition(class string, optionsOf func(connect.Config) options, own []conn
 	ignored := connect.NoEffect("linger.ms", "flush.timeout.ms", "flush.synchronously", "max.in.flight.requests", "max.buffered.records",
 		"max.retries", "retry.backoff.ms", "connection.compression", "max.connection.idle.time.ms", "type.name")
 	return connect.Definition{
-		Class:    class,
-		Keys:     slices.Concat(keys, own, optionsOf(connect.Config{}).tls.Keys(), proxyNames.Keys(), ignored),
-		Validate: func(c connect.Config) error { return validate(c, optionsOf(c)) },
+		Class:          class,
+		Keys:           slices.Concat(keys, own, optionsOf(connect.Config{}).tls.Keys(), proxyNames.Keys(), ignored),
+		CheckUndefined: connecttls.RefuseDemands,
+		Validate:       func(c connect.Config) error { return validate(c, optionsOf(c)) },
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/connect/connecttls"
 )
 
 func hdfsKeys() []connect.Key {
@@ -47,8 +48,10 @@ func validateHDFS(config connect.Config) error {
 	if strings.Contains(config.String("topics.dir"), "${") {
 		return &connect.KeyError{Key: "topics.dir", Reason: "not supported: variables; each topic gets its own directory anyway"}
 	}
-	if !strings.HasPrefix(nameNodeURLs(config), "swebhdfs:") {
-		return tlsNames().Unused(config, "begin hdfs.url with swebhdfs://")
+
+	nodes, _, _ := parseNameNodes(nameNodeURLs(config), 1) // the keys have checked them
+	if slices.ContainsFunc(nodes, func(u url.URL) bool { return u.Scheme != "https" }) {
+		return tlsNames().Unused(config, "begin each URL in hdfs.url with swebhdfs://")
 	}
 	return nil
 }
@@ -60,6 +63,9 @@ func parseNameNodes(list string, httpPort int64) (nodes []url.URL, root string, 
 		u, err := url.Parse(strings.TrimSpace(text))
 		if err != nil || schemes[u.Scheme] == "" || u.Hostname() == "" || u.Port() == "" && u.Scheme != "hdfs" || u.User != nil {
 			return nil, "", errors.New("expected hdfs://HOST, webhdfs://HOST:PORT or swebhdfs://HOST:PORT")
+		}
+		if err := connecttls.RefuseQuery(u.RawQuery); err != nil {
+			return nil, "", err
 		}
 		if u.Scheme == "hdfs" {
 			u.Host = net.JoinHostPort(u.Hostname(), strconv.FormatInt(httpPort, 10))

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/connect/connecttls"
 	"github.com/klamm/klamm/internal/connector/storage/s3"
 )
 
@@ -79,17 +80,22 @@ func checkEndpoint(text string) error {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" {
 		return errors.New("expected http://HOST:PORT or https://HOST:PORT")
 	}
-	return nil
+	return connecttls.RefuseQuery(u.RawQuery)
 }
 
 func validateS3(config connect.Config) error {
 	if (config.String(keyAccessKey) == "") != (config.String(keySecretKey) == "") {
 		return &connect.KeyError{Key: keySecretKey, Reason: "set it together with " + keyAccessKey}
 	}
+	for key, value := range config.Prefixed("") {
+		if value != "" && key != keyAccessKey && strings.EqualFold(key, keyAccessKey) {
+			return &connect.KeyError{Key: key, Reason: "write it in lower case, or the sink would use the worker's own credentials"}
+		}
+	}
 	if config.String("s3.sse.kms.key.id") != "" && config.String("s3.ssea.name") != "aws:kms" {
 		return &connect.KeyError{Key: "s3.sse.kms.key.id", Reason: "it needs s3.ssea.name=aws:kms"}
 	}
-	if strings.HasPrefix(config.String(keyStoreURL), "http:") {
+	if strings.HasPrefix(strings.ToLower(config.String(keyStoreURL)), "http:") {
 		return tlsNames().Unused(config, "begin store.url with https://")
 	}
 	return nil

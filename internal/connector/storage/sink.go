@@ -78,8 +78,9 @@ func HDFS3() Sink { return Sink{hdfs3Class, hdfsKeys, validateHDFS, openHDFS, ne
 // Definition implements connect.Connector.
 func (s Sink) Definition() connect.Definition {
 	return connect.Definition{
-		Class: s.class,
-		Keys:  append(s.keys(), commonKeys()...),
+		Class:          s.class,
+		Keys:           append(s.keys(), commonKeys()...),
+		CheckUndefined: connecttls.RefuseDemands,
 		Validate: func(config connect.Config) error {
 			_, err := s.newLayout(config)
 			return errors.Join(s.validate(config), validateFormat(config), err)

@@ -121,7 +121,11 @@ func (w *webHDFS) send(ctx context.Context, method, address string, data []byte)
 	case err != nil:
 		return nil, "", connect.Retriable(err)
 	case response.StatusCode == http.StatusTemporaryRedirect && response.Header.Get("Location") != "":
-		return nil, response.Header.Get("Location"), nil
+		redirect = response.Header.Get("Location")
+		if request.URL.Scheme == "https" && !strings.HasPrefix(strings.ToLower(redirect), "https:") {
+			return nil, "", errors.New("the name node redirects to a data node without TLS; set dfs.http.policy=HTTPS_ONLY in Hadoop")
+		}
+		return nil, redirect, nil
 	case response.StatusCode >= 300:
 		return nil, "", remoteError(response.StatusCode, body)
 	}

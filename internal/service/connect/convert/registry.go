@@ -80,7 +80,7 @@ func registryPlugin(class string, t schema.Type, newFormat func(connect.Config) 
 		{Name: client.KeyRegistryToken, Type: connect.KeyPassword, Doc: "A bearer token for the registry."},
 		{Name: "basic.auth.credentials.source", Values: []string{"URL", "USER_INFO"}, Doc: "Has no effect: both sources are read."},
 		{Name: "bearer.auth.credentials.source", Values: []string{"STATIC_TOKEN"}, Doc: "Where the bearer token comes from."},
-		{Name: "schema.registry.*", Type: connect.KeyPassword, Doc: "Kafka's ssl keys and the login, for the registry."},
+		{Name: registryPrefix + "*", Type: connect.KeyPassword, Doc: "Kafka's ssl keys and the login, for the registry."},
 		flag("auto.register.schemas", "true", "Whether to register schemas that the subject lacks."),
 		flag("use.latest.version", "false", "Whether to write with the subject's latest version. Needs auto.register.schemas=false."),
 		flag("normalize.schemas", "false", "Whether the registry ignores differences in a schema that have no meaning."),
@@ -91,7 +91,8 @@ func registryPlugin(class string, t schema.Type, newFormat func(connect.Config) 
 	open := func(config connect.Config, part schema.Part) (Converter, error) {
 		return newRegistryConverter(config, part, t, newFormat(config))
 	}
-	return Plugin{Definition: connect.Definition{Class: class, Keys: keys}, ForRecords: true, open: open}
+	definition := connect.Definition{Class: class, Keys: keys, Validate: checkRegistrySecurity}
+	return Plugin{Definition: definition, ForRecords: true, open: open}
 }
 
 // unsupportedFlag defines a boolean key of Confluent's converters that works with only one value.
@@ -100,9 +101,8 @@ func unsupportedFlag(name, value string) connect.Key {
 }
 
 func newRegistryConverter(config connect.Config, part schema.Part, t schema.Type, f format) (Converter, error) {
-	options, err := client.RegistryOptions(func(key string) string {
-		return cmp.Or(config.String("schema.registry."+key), config.String(key))
-	}, slog.New(slog.DiscardHandler))
+	get := func(key string) string { return registryKey(config, key) }
+	options, err := client.RegistryOptions(get, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return nil, err
 	}

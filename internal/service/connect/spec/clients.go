@@ -2,12 +2,14 @@ package spec
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/connect/connecttls"
 	"github.com/klamm/klamm/internal/client"
 )
 
@@ -29,12 +31,25 @@ func (c *Connector) ClientProperties(kind string) map[string]string {
 	}
 	maps.Copy(properties, c.Worker.Client)
 	delete(properties, "client.id")
-	if brokers := c.Config.String(kind + ".override.bootstrap.servers"); brokers != "" && brokers != properties["bootstrap.servers"] {
+
+	overrides := c.Config.Prefixed(kind + ".override.")
+	changes := func(name string) bool { return overrides[name] != "" && overrides[name] != properties[name] }
+	if changes("bootstrap.servers") || changes("metadata.broker.list") {
 		// The worker's own login is not for brokers that a connector names.
 		maps.DeleteFunc(properties, func(name, _ string) bool { return isSecurity(name) })
 	}
+	if changes("sasl.oauthbearer.token.endpoint.url") {
+		// Nor is it for an OAuth provider that a connector names.
+		maps.DeleteFunc(properties, func(name, _ string) bool {
+			return name == "sasl.jaas.config" || strings.HasPrefix(name, "sasl.oauthbearer.")
+		})
+	}
+
 	maps.Copy(properties, c.Worker.Config.Prefixed(kind+"."))
-	maps.Copy(properties, c.Config.Prefixed(kind+".override."))
+	if overrides["sasl.username"] != "" {
+		delete(properties, "sasl.jaas.config") // its user would win
+	}
+	maps.Copy(properties, overrides)
 	maps.DeleteFunc(properties, func(name, _ string) bool { return !client.KnownProperty(name) })
 	if kind == "producer" && c.ExactlyOnce { // transactions need the defaults
 		for _, name := range []string{"acks", "request.required.acks", "enable.idempotence"} {
@@ -46,7 +61,16 @@ func (c *Connector) ClientProperties(kind string) map[string]string {
 
 // Client returns how a connector's producer, consumer or admin client connects.
 func (c *Connector) Client(kind string, task int) (*client.Config, error) {
-	config, err := client.NewConfig(c.ClientProperties(kind), c.Worker.Secret)
+	// A connector that repeats one of the worker's references must not get the secret behind it.
+	own := slices.Collect(maps.Values(c.Config.Prefixed(kind + ".override.")))
+	secret := func(value string) (string, error) {
+		if c.Worker.Secret == nil || !c.trusted && slices.Contains(own, value) {
+			return value, nil
+		}
+		return c.Worker.Secret(value)
+	}
+
+	config, err := client.NewConfig(c.ClientProperties(kind), secret)
 	if err != nil {
 		return nil, err
 	}
@@ -77,12 +101,27 @@ func (c *Connector) checkOverrides() (problems []*connect.KeyError) {
 				c.Warnings = append(c.Warnings, prefix+name+" is unknown and ignored")
 			}
 		}
-		if len(names) == 0 || len(problems) > before {
-			continue
+		if len(names) > 0 && len(problems) == before {
+			problems = append(problems, c.checkClient(kind, overrides)...)
 		}
-		if _, err := c.Client(kind, 0); err != nil {
-			culprit := max(0, slices.IndexFunc(names, func(name string) bool { return strings.HasPrefix(err.Error(), name) }))
-			problems = append(problems, &connect.KeyError{Key: prefix + names[culprit], Reason: err.Error()})
+	}
+	return problems
+}
+
+// checkClient checks what the overrides of one client mean together with the properties that it inherits.
+func (c *Connector) checkClient(kind string, overrides map[string]string) (problems []*connect.KeyError) {
+	prefix := kind + ".override."
+	names := slices.Sorted(maps.Keys(overrides))
+
+	config, err := c.Client(kind, 0)
+	if err != nil {
+		culprit := max(0, slices.IndexFunc(names, func(name string) bool { return strings.HasPrefix(err.Error(), name) }))
+		return []*connect.KeyError{{Key: prefix + names[culprit], Reason: err.Error()}}
+	}
+
+	for _, name := range names {
+		if err := config.CheckEffect(name, overrides[name]); err != nil {
+			problems = append(problems, &connect.KeyError{Key: prefix + name, Reason: err.Error()})
 		}
 	}
 	return problems
@@ -98,6 +137,10 @@ func (c *Connector) checkOverride(name, value string) error {
 	}
 	if !slices.Contains(allowed[policy], name) {
 		return fmt.Errorf("the worker's %s=%s does not allow overriding %s", keyPolicy, policy, name)
+	}
+	if !client.KnownProperty(name) && connecttls.Demands(name, value) {
+		return errors.New("the property is unknown, and the connection could be less secure without it; " +
+			"check its spelling and letter case, or remove it")
 	}
 	return c.checkFiles(name, value)
 }

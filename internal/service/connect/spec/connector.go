@@ -123,7 +123,7 @@ func (c *Connector) parse(values map[string]string) []*connect.KeyError {
 	problems := KeyErrors(err)
 	valid := err == nil
 	for _, key := range slices.Sorted(maps.Keys(values)) {
-		if !defines(definition.Keys, key) {
+		if !defines(definition.Keys, key) && !uses(definition, key, values[key]) {
 			c.Warnings = append(c.Warnings, unknownKey("", key, definition.Keys))
 		}
 	}

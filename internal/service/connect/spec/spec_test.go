@@ -59,6 +59,27 @@ func TestTheWorkersLoginDoesNotGoToBrokersThatAConnectorNames(t *testing.T) {
 	}
 }
 
+func TestOverridesNeitherBorrowTheWorkersSecretsNorYieldToThem(t *testing.T) {
+	w := newWorker(t, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "sasl.oauthbearer.client.secret=s",
+		`sasl.jaas.config=PlainLoginModule required username="worker" password="p";`)
+
+	for line, dropped := range map[string]string{
+		"metadata.broker.list=127.0.0.1:1":                       "sasl.jaas.config",
+		"sasl.oauthbearer.token.endpoint.url=http://127.0.0.1:1": "sasl.oauthbearer.client.secret",
+		"sasl.username=me":                                       "sasl.jaas.config",
+	} {
+		config, _ := connect.Definition{}.Parse(keysOf([]string{"admin.override." + line}))
+		if got := (&Connector{Config: config, Worker: w}).ClientProperties("admin"); got[dropped] != "" {
+			t.Errorf("%s: got %v", line, got)
+		}
+	}
+
+	w.Secret = func(value string) (string, error) { return "", fmt.Errorf("resolved %s", value) }
+	if _, err := w.Parse(sinkWith("admin.override.sasl.username=me", "admin.override.sasl.password=env:WORKERS")); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestRedactHidesSecretsButNotReferences(t *testing.T) {
 	for line, want := range map[string]string{
 		"connection.password x":                           Hidden,

@@ -24,6 +24,16 @@ func unknownKey(prefix, name string, keys []connect.Key) string {
 	return prefix + name + " is unknown and ignored" + suggestion
 }
 
+// uses reports whether a connector reads a key that it does not define.
+func uses(definition connect.Definition, name, value string) bool {
+	if definition.CheckUndefined == nil {
+		return false
+	}
+
+	used, _ := definition.CheckUndefined(name, value) // Parse has reported the error
+	return used
+}
+
 // warnOfUnlisted warns of transforms or predicates that have keys, but are missing from the list in the key kind.
 func (c *Connector) warnOfUnlisted(kind string) {
 	for _, key := range slices.Sorted(maps.Keys(c.Config.Prefixed(kind + "."))) {
