@@ -36,6 +36,9 @@ func newScrubber(secrets []string) scrubber {
 		replacements[quoted] = Hidden
 		if len(secret) < minScrubbed {
 			replacements[":"+secret+"@"] = ":" + Hidden + "@"
+			if strings.HasPrefix(secret, ":") { // the end of a quoted URL that was cut inside its password
+				replacements[secret+`"`] = Hidden + `"`
+			}
 			continue
 		}
 		replacements[secret] = Hidden

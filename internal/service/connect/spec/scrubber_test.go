@@ -72,6 +72,15 @@ func TestAShortPasswordIsHiddenInItsURL(t *testing.T) {
 	}
 }
 
+func TestNoShortPieceOfABrokenPasswordIsShown(t *testing.T) {
+	for _, text := range []string{"http://me:hunter2/X/Y@host", "http://me:XYZ/X/Y@host", "http://me:X#Y@host", "http://me:X/Y#Z@host"} {
+		_, err := url.Parse(text)
+		if got := (Mask{}).Scrub(err.Error(), map[string]string{"url": text}); strings.ContainsAny(got, "XYZ") {
+			t.Errorf("got %s", got)
+		}
+	}
+}
+
 func TestAConnectorsLogAndErrorsLackItsOwnAndTheWorkersPasswords(t *testing.T) {
 	w := newWorker(t, "value.converter=Avro", "value.converter.schema.registry.url=http://127.0.0.1/?token=swordfish")
 	c, err := w.Parse(sinkWith("password=jdbc:postgresql://host/db?password=hunter%32"))

@@ -148,7 +148,15 @@ func urlSpellings(password string) []string {
 	// A parser cuts a password at a character that should have been escaped, and reports the pieces as a port, a host or a path.
 	isDelimiter := func(r rune) bool { return strings.ContainsRune("/?#@,;:& ", r) }
 	if pieces := strings.FieldsFunc(password, isDelimiter); len(pieces) > 0 && pieces[0] != password {
-		forms = append(append(forms, pieces...), ":"+pieces[0])
+		forms = append(forms, pieces...)
+
+		// A short piece would stay in `invalid port ":ab"`. The whole password has the colon too, so that it remains the longer match.
+		if len(pieces[0]) < minScrubbed {
+			forms = append(forms, ":"+pieces[0], ":"+password)
+		}
+	}
+	if before, _, ok := strings.Cut(password, "#"); ok && before != "" { // the errors of net/url end there
+		forms = append(forms, ":"+before)
 	}
 	if i := strings.IndexByte(password, '%'); i >= 0 {
 		forms = append(forms, password[i:min(i+len("%00"), len(password))])
