@@ -1,6 +1,7 @@
 package share
 
 import (
+	"math"
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -26,8 +27,8 @@ func (p *Partition) Write() (w wire.WriteShareGroupStateRequestPartitionData, ok
 			w.StartOffset = r.last + 1
 			continue
 		}
-		if done {
-			w.DeliveryCompleteCount += int32(r.len())
+		if done { // compaction may have left a gap of any size
+			w.DeliveryCompleteCount = int32(min(int64(w.DeliveryCompleteCount)+int64(r.len()), math.MaxInt32))
 		}
 		if !news {
 			continue

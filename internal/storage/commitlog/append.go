@@ -51,6 +51,9 @@ const (
 	copyPieces = 64 << 10
 )
 
+// maxEndOffset is where a log ends at the latest. It leaves room to add the offsets of a segment to any offset.
+const maxEndOffset = math.MaxInt64 - 1<<32
+
 // scratch is memory for one append. A Dir reuses it.
 type scratch struct {
 	pieces [][]byte
@@ -207,6 +210,10 @@ func (a *appending) prepare(e *Entry) (first record.Batch, ok bool) {
 			e.Err = code.Errorf(code.CorruptMessage, "a batch for %s has the last offset delta %d", a.l.name(), b.LastOffsetDelta())
 			return nil, false
 		}
+		if a.next >= maxEndOffset-int64(b.LastOffsetDelta()) {
+			e.Err = code.Errorf(code.InvalidRecord, "%s has used up its offsets at %d; write to a new topic", a.l.name(), a.next)
+			return nil, false
+		}
 		if e.Client {
 			if a.o.MaxMessageBytes > 0 && len(b) > a.o.MaxMessageBytes {
 				e.Err = code.Errorf(code.MessageTooLarge, "a batch of %d bytes for %s is larger than max.message.bytes=%d", len(b), a.l.name(), a.o.MaxMessageBytes)
@@ -261,11 +268,10 @@ func (a *appending) prepare(e *Entry) (first record.Batch, ok bool) {
 
 // must reports whether the entry, whose first batch is first, has to start a new segment.
 func (a *appending) must(e *Entry, first record.Batch) bool {
-	segs := a.l.segs
-	if len(segs) == 0 {
+	if len(a.l.segs) == 0 && a.bytes == 0 {
 		return false
 	}
-	return a.l.mustRoll(segs[len(segs)-1], a.o, int64(a.bytes), int64(len(e.Records)), a.next-1, first.MaxTimestamp(), a.now)
+	return a.l.mustRoll(a.l.lastSegment(), a.o, int64(a.bytes), int64(len(e.Records)), a.next-1, first.MaxTimestamp(), a.now)
 }
 
 // mustRoll reports whether n more bytes after pending ones have to start a new segment. The

@@ -16,6 +16,10 @@ const rememberedBatches = 5
 // rememberedLeaders is for how many former leaders a producer's last batches are remembered, too.
 const rememberedLeaders = 4
 
+// rememberedRecords is after how many further records of its producer a batch is forgotten. That is half of all sequence numbers,
+// which wrap: the other half belongs to batches that are still to come.
+const rememberedRecords = 1 << 30
+
 // ProducerState is the state of an idempotent or transactional producer (KIP-360, KIP-664).
 type ProducerState struct {
 	// ID is the producer's id, and Epoch its greatest epoch so far.
@@ -43,6 +47,9 @@ type sent struct {
 
 func (s sent) firstSeq() int32 { return int32((int64(s.seq) - int64(s.delta)) & math.MaxInt32) }
 
+// distance returns how many records follow the batch, up to and including the one with sequence number seq.
+func (s sent) distance(seq int32) int64 { return (int64(seq) - int64(s.seq)) & math.MaxInt32 }
+
 // producer is the state of one producer. It is copied to undo changes, so the elements of former are never modified.
 type producer struct {
 	id          int64
@@ -62,6 +69,9 @@ type producer struct {
 
 // repeated returns the remembered batch with these first and last sequence numbers, or nil.
 func (p *producer) repeated(first, last int32) *sent {
+	if p.n > 0 && p.batches[p.n-1].distance(first) == 1 { // it continues the sequence, so it is new
+		return nil
+	}
 	for _, list := range [...][]sent{p.batches[:p.n], p.former} {
 		for i := range list {
 			if s := &list[i]; s.seq == last && s.firstSeq() == first {
@@ -83,12 +93,31 @@ func (p *producer) remember(b record.Batch) {
 			p.former = all[max(0, len(all)-rememberedLeaders*rememberedBatches):]
 		}
 	}
+	p.forgetDistant(b.LastSequence())
 	if p.n == rememberedBatches {
 		copy(p.batches[:], p.batches[1:])
 		p.n--
 	}
 	p.batches[p.n] = sent{b.LastOffset(), b.LastOffsetDelta(), b.LastSequence()}
 	p.n++
+}
+
+// forgetDistant forgets the batches that will be too far behind once the producer has reached sequence number seq.
+func (p *producer) forgetDistant(seq int32) {
+	if p.n == 0 {
+		return
+	}
+
+	// The distance has two parts, because their sum may exceed what sequence numbers can express.
+	newest := p.batches[p.n-1]
+	distant := func(s sent) bool { return s.distance(newest.seq)+newest.distance(seq) >= rememberedRecords }
+	for len(p.former) > 0 && distant(p.former[0]) {
+		p.former = p.former[1:]
+	}
+	for p.n > 0 && distant(p.batches[0]) {
+		copy(p.batches[:], p.batches[1:])
+		p.n--
+	}
 }
 
 // before returns the batches of a sorted list that end before offset.
