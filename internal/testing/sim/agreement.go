@@ -30,6 +30,9 @@ func (r *run) checkAgreement() {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
 	defer cancel()
 	for _, t := range r.topics().Sorted() {
+		if t.Topic == lapsTopic { // check compares its files
+			continue
+		}
 		for _, p := range t.Partitions.Sorted() {
 			began := time.Now()
 			agreed, err := compareReplicas(ctx, cl, t, p)

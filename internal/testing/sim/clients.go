@@ -27,6 +27,7 @@ type load struct {
 	topic      string
 	id         [16]byte // the topic's
 	partitions int32
+	skipped    int64     // the sum of the partitions' start offsets
 	producer   []kgo.Opt // for producers only
 	began      time.Time
 	values     atomic.Int64
@@ -271,7 +272,7 @@ func (l *load) readAll(ctx context.Context, process int) error {
 	if err != nil {
 		return fmt.Errorf("the ends of the partitions: %w", err)
 	}
-	left := int64(0)
+	left := -l.skipped
 	ends.Each(func(e kadm.ListedOffset) { left += e.Offset })
 	l.assigned(process)
 	for left > 0 {

@@ -32,6 +32,8 @@ type run struct {
 	careful bool
 	// transactions says that clients write transactions and copy them, which costs time.
 	transactions bool
+	// limits says that offsets, sequence numbers and producer epochs start near their limits.
+	limits bool
 	// Not every run has every group, because they cost time, too.
 	members  int          // of a consumer group
 	sharers  int          // members of a share group
@@ -104,7 +106,7 @@ func (r *run) run(length time.Duration) []string {
 	for _, m := range r.c.Machines[:3] {
 		m.revive()
 	}
-	if err := r.create(r.load.topic, r.load.partitions); err != nil {
+	if err := r.create(r.load.topic, r.load.partitions, r.topicConfig()...); err != nil {
 		return []string{"no topic: " + err.Error()}
 	}
 	for _, topic := range []string{paid, copied} {
@@ -135,6 +137,11 @@ func (r *run) run(length time.Duration) []string {
 			return []string{"no topic: " + err.Error()}
 		}
 	}
+	if r.limits {
+		if err := r.prepareLimits(); err != nil {
+			return []string{"no limits: " + err.Error()}
+		}
+	}
 	r.say("seed %d: %d machines, durable=%t", r.c.seed, len(r.c.Machines), r.durable)
 	ctx, cancel := context.WithCancel(context.Background())
 	late, giveUp := context.WithCancel(context.Background())
@@ -144,6 +151,10 @@ func (r *run) run(length time.Duration) []string {
 	}
 	for i := range r.members {
 		others.Go(func() { r.load.join(late, 60+i) })
+	}
+	var lapsErr error
+	if r.limits {
+		sending.Go(func() { lapsErr = r.load.runLaps(ctx, late, 180) })
 	}
 	if r.state != nil {
 		sending.Go(func() { r.load.keep(ctx, late, 120, r.state) })
@@ -169,7 +180,7 @@ func (r *run) run(length time.Duration) []string {
 	}
 	if r.transactions {
 		for i := range transacts {
-			sending.Go(func() { r.load.pay(ctx, late, 70+i) })
+			sending.Go(func() { r.load.pay(ctx, late, firstPayer+i) })
 		}
 		for i := range copiers {
 			others.Go(func() { r.load.copy(late, 80+i) })
@@ -243,6 +254,9 @@ func (r *run) run(length time.Duration) []string {
 	}
 	sending.Wait()
 	others.Wait()
+	if lapsErr != nil {
+		r.problem("%v", lapsErr)
+	}
 	if len(r.problems) == 0 {
 		r.checkAgreement()
 	}
@@ -396,7 +410,7 @@ func (r *run) notReady() string {
 func (r *run) check() {
 	end := history.Op{Process: 50, F: "replicas", Type: history.OK, Start: r.load.now()}
 	for _, m := range r.c.Running() {
-		topics := []string{r.load.topic, paid, copied}
+		topics := []string{r.load.topic, paid, copied, lapsTopic}
 		if r.revived != nil {
 			topics = append(topics, r.revived.topic)
 		}

@@ -23,6 +23,7 @@ var (
 	verbose   = flag.Bool("say", false, "print faults as they happen")
 	plain     = flag.Bool("plain", false, "leave out transactions, share groups and streams groups, which take most of the time")
 	only      = flag.String("faults", "", "only these faults of operators, separated by commas, such as oldCopy,absence")
+	limits    = flag.Bool("limits", false, "start offsets, sequence numbers and producer epochs near their limits in all runs")
 	keep      = flag.Bool("keep", false, "save histories and logs also when nothing fails")
 )
 
@@ -58,6 +59,7 @@ func simulate(t *testing.T, seed uint64) {
 	if err := r.chooseOperator(*only); err != nil {
 		t.Fatal(err)
 	}
+	r.limits = *limits || seed%7%3 == 1
 	if *verbose {
 		r.tell = os.Stderr
 	}
@@ -69,7 +71,8 @@ func simulate(t *testing.T, seed uint64) {
 		t.Errorf("seed %d: %s", seed, p)
 	}
 	if len(problems) > 0 {
-		t.Logf("the same faults again: make sim SIMTIME=%s SEED=%d SIMFLAGS='-plain=%t -faults=%s'", *eachTime, seed, *plain, *only)
+		t.Logf("the same faults again: make sim SIMTIME=%s SEED=%d SIMFLAGS='-plain=%t -limits=%t -faults=%s'",
+			*eachTime, seed, *plain, *limits, *only)
 	}
 	if len(problems) > 0 || *keep {
 		dir, err := r.save()
