@@ -104,8 +104,12 @@ func (l *load) useEpochs(ctx context.Context, id string, epochs int32) error {
 				if err == nil {
 					err = kerr.ErrorForCode(a.ErrorCode)
 				}
-				if err != nil {
+				if err != nil && ctx.Err() != nil {
 					return fmt.Errorf("use up the epochs of %s: %w", id, err)
+				}
+				if err != nil {
+					used.Add(-1)
+					time.Sleep(100 * time.Millisecond)
 				}
 			}
 			return nil
