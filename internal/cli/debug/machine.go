@@ -136,8 +136,11 @@ func shortText(d time.Duration) string {
 func checkSpace(dir string) check {
 	at := existing(dir)
 	total, free, err := disk.OS().Free(at)
-	if err != nil || total <= 0 {
+	if err != nil {
 		return check{"disk_space", warn, fmt.Sprintf("could not find out how much is free in %s: %v", at, err), ""}
+	}
+	if total <= 0 {
+		return check{"disk_space", warn, fmt.Sprintf("the file system of %s reports no size", at), ""}
 	}
 	c := check{"disk_space", ok, fmt.Sprintf("%s free of %s in %s", humanize.Bytes(free), humanize.Bytes(total), at), ""}
 	switch {

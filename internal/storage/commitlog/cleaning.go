@@ -150,7 +150,7 @@ func (c *cleaning) rewrite(i, n int) error {
 	for _, s := range old {
 		size += s.size
 	}
-	if _, free, err := c.dir.d.fs.Free(c.dir.d.path); err == nil && free-size < c.dir.d.opt.MinFree+2*c.dir.d.opt.BallastBytes {
+	if _, free, err := c.dir.d.space(); err == nil && free-size < c.dir.d.opt.MinFree+2*c.dir.d.opt.BallastBytes {
 		return errNoSpace
 	}
 	out := copyOf{c: c, with: c.log.replacement(old, until)}

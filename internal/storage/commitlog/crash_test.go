@@ -113,12 +113,19 @@ func newCrasher(seed uint64, h hooks) (*crasher, error) {
 	if seed%5 < 3 {
 		c.opt.wal = 4 << 10 // a run hardly fills the larger files, so it rarely sees a log settle or a file used again
 	}
+	sector := [...]int{512, 4096, 512, 512, 4096, 512, 512}[seed%7]
+	c.mem.SetSectors(sector, notSegment)
+	c.opt.wal *= int64(sector / disk.MinSectorSize)
 	c.faults = seed%2 == 1
 	if err := InitDir(c.mem, "data", Meta{ClusterID: "c", NodeID: 1}); err != nil {
 		return nil, err
 	}
 	return c, c.open()
 }
+
+// notSegment is true for the files in which a torn write may destroy its whole sector. Kafka's format has no padding that could
+// protect the last batches of a segment.
+func notSegment(path string) bool { return !strings.HasSuffix(path, ".log") }
 
 func (c *crasher) open() (err error) {
 	if c.d, err = OpenDir(c.mem, "data", c.opt); err == nil {

@@ -277,7 +277,7 @@ func (d *Dir) upgrade() error {
 // begin finds the logs, recovers them after a crash, and creates the ballast.
 func (d *Dir) begin() error {
 	if d.opt.MinFree == 0 {
-		total, _, err := d.fs.Free(d.path)
+		total, _, err := d.space()
 		if err != nil {
 			return err
 		}
@@ -468,10 +468,10 @@ func (d *Dir) fail(err error) error {
 // Full reports whether the disk is so full that appends are refused, except to Reserved logs.
 func (d *Dir) Full() bool { return d.full.Load() }
 
-// Usage returns the size of the directory's disk and its free space in bytes, or -1, -1.
+// Usage returns the size of the directory's disk and its free space in bytes, or -1, -1 if they are unknown.
 func (d *Dir) Usage() (total, free int64) {
 	total, free, err := d.fs.Free(d.path)
-	if err != nil {
+	if err != nil || total == 0 {
 		return -1, -1
 	}
 	return total, free

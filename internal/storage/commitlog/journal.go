@@ -40,6 +40,8 @@ type journal struct {
 	lost error  // why the last journal could not be used, or nil
 	// volatile means that nothing is synced, because it is about what is not synced either.
 	volatile bool
+	// sector is the disk's physical sector size, or 0 if the file need not survive a power failure.
+	sector int
 
 	mu    sync.Mutex
 	f     disk.File
@@ -122,9 +124,12 @@ func nextFrame(b []byte) (payload []byte, size int) {
 	return p, frameHead + int(n)
 }
 
-// appendHead appends the first frames of a journal.
+// appendHead appends the first frames of a journal. They fill a sector, so that no later write can destroy them: without them, the
+// next start would not know that the power has failed, and would mistake unfinished writes for damage.
 func (j *journal) appendHead(b []byte) []byte {
-	b = appendFrame(b, frameBegin, func(b []byte) []byte { return append(b, journalLevel) })
+	const unpadded = frameHead + 2 + frameHead + 1
+	padding := make([]byte, max(0, j.sector-unpadded-len(j.boot)))
+	b = appendFrame(b, frameBegin, func(b []byte) []byte { return append(append(b, journalLevel), padding...) })
 	return j.appendOpen(b)
 }
 
@@ -220,7 +225,7 @@ func (l *loaded) group(b []byte, pos int64) bool {
 // clean, and the journal is complete. Otherwise the logs have to be recovered, followed by a call of
 // recovered.
 func openJournal(f disk.FS, dir string) (j *journal, clean bool, err error) {
-	j = &journal{fs: f, name: path.Join(dir, journalFile), units: map[string]unitRef{}}
+	j = &journal{fs: f, name: path.Join(dir, journalFile), sector: f.SectorSize(dir), units: map[string]unitRef{}}
 	b, missing := readSmall(f, j.name, maxJournal)
 	if missing != nil && !errors.Is(missing, fs.ErrNotExist) {
 		return nil, false, missing
@@ -271,7 +276,11 @@ func (j *journal) recovered() error {
 	if j.boot == j.fs.CacheID(path.Dir(j.name)) {
 		return nil
 	}
+	anonymous := j.boot == ""
 	j.boot = j.fs.CacheID(path.Dir(j.name))
+	if anonymous { // the first sector has to name a page cache too
+		return j.compact()
+	}
 	return j.append(j.appendOpen(nil))
 }
 

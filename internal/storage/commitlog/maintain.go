@@ -391,10 +391,23 @@ func (d *Dir) setFull(err error) {
 	}
 }
 
+// unknownSize stands for the size and the free space of a file system that reports neither.
+const unknownSize = 1 << 60
+
+// space returns the size of the directory's disk and its free space in bytes. A file system that reports no size, such as ramfs,
+// always has room. Only a failed write shows that it is full.
+func (d *Dir) space() (total, free int64, err error) {
+	total, free, err = d.fs.Free(d.path)
+	if err == nil && total == 0 {
+		return unknownSize, unknownSize, nil
+	}
+	return total, free, err
+}
+
 // makeRoomToStart removes the ballast if the disk is so full that the small files of a start may
 // not fit. Appends are refused until lookAtSpace finds space for more than a new ballast.
 func (d *Dir) makeRoomToStart() {
-	if _, free, err := d.fs.Free(d.path); err == nil && free < d.opt.BallastBytes {
+	if _, free, err := d.space(); err == nil && free < d.opt.BallastBytes {
 		d.setFull(fmt.Errorf("%d bytes are free", free))
 		_ = d.fs.Remove(path.Join(d.path, ballastFile)) // if it does not exist, the start has to fit
 	}
@@ -403,7 +416,7 @@ func (d *Dir) makeRoomToStart() {
 // lookAtSpace refuses appends when there is too little free space, accepts them again when
 // there is enough, and keeps the ballast.
 func (d *Dir) lookAtSpace() {
-	_, free, err := d.fs.Free(d.path)
+	_, free, err := d.space()
 	if err != nil {
 		return
 	}
@@ -435,7 +448,7 @@ const roomForDeleted = 16
 
 // Short returns how many bytes should be free and are not, so that deleted topics have to go before appends are refused.
 func (d *Dir) Short() int64 {
-	_, free, err := d.fs.Free(d.path)
+	_, free, err := d.space()
 	if err != nil || d.opt.MinFree <= 0 {
 		return 0
 	}

@@ -33,7 +33,7 @@ func (d *Dir) newWAL() *wal.Log {
 	o := wal.Options{
 		FirstFile: d.opt.wal, LastFile: d.opt.wal, ReuseEarly: d.hooks.reuseEarly,
 		Space: func(n int64) bool {
-			_, free, err := d.fs.Free(d.path)
+			_, free, err := d.space()
 			return err == nil && !d.full.Load() && free-n > d.opt.MinFree+2*d.opt.BallastBytes
 		},
 		Written: func(n int, took time.Duration) {
@@ -45,7 +45,7 @@ func (d *Dir) newWAL() *wal.Log {
 	if _, ok := d.fs.(*disk.RAM); ok {
 		return wal.New(d.fs, d.path, o) // an fsync costs nothing there
 	}
-	if total, _, err := d.fs.Free(d.path); err == nil {
+	if total, _, err := d.space(); err == nil {
 		o.MaxBytes = min(maxShared, total/16)
 	}
 	if d.opt.wal > 0 {

@@ -35,8 +35,12 @@ type FS interface {
 	// CacheID identifies the page cache of path's file system. As long as it stays the same, what was written can be
 	// read, synced or not. A reboot changes it, and so does a new mount. It is empty where the system does not tell.
 	CacheID(path string) string
-	// Free returns the size of path's file system, and how many bytes of it this process can still use.
+	// Free returns the size of path's file system, and how many bytes of it this process can still use. Both are 0 if the
+	// file system reports no size, as ramfs does.
 	Free(path string) (total, free int64, err error)
+	// SectorSize returns the physical sector size of path's disk: a power of two from MinSectorSize to MaxSectorSize. The disk
+	// rewrites a whole sector to change a part of it, so a power failure may destroy the rest too.
+	SectorSize(path string) int
 	// Lock locks an existing directory for its caller alone, also against others in this process.
 	// The error names the process that holds the lock, if that is known.
 	Lock(dir string) (Unlocker, error)
@@ -89,13 +93,20 @@ type WriteBacker interface {
 // Direct is a File that can be written past the page cache.
 type Direct interface {
 	// WriteDirect is like WriteAt, and saves the next Sync the work of finding and writing dirty pages (O_DIRECT). off and the
-	// length of p must be multiples of SectorSize. It writes through the page cache where the system demands more than that.
+	// length of p must be multiples of MinSectorSize. It writes through the page cache where the system demands more than that.
 	// Calls must not overlap, and the file must not be read or written in another way afterwards.
 	WriteDirect(p []byte, off int64) error
 }
 
-// SectorSize is the smallest unit that a disk writes.
-const SectorSize = 512
+// Sizes of physical sectors, in bytes.
+const (
+	// MinSectorSize is the smallest unit that any disk writes.
+	MinSectorSize = 512
+	// MaxSectorSize is the most that counts. Devices that report more mean a stripe or an object.
+	MaxSectorSize = 64 << 10
+	// defaultSectorSize is assumed if the system does not tell.
+	defaultSectorSize = 4 << 10
+)
 
 // Sparse is a File that knows where nothing was written.
 type Sparse interface {

@@ -171,10 +171,10 @@ func TestACrashKeepsWhatWasSyncedAndSomeOfTheRest(t *testing.T) {
 		m := NewMem(seed)
 		f, err := m.Create("f")
 		must(t, err, m.SyncDir("."))
-		old, fresh := bytes.Repeat([]byte{1}, 4*sector), bytes.Repeat([]byte{2}, 4*sector)
+		old, fresh := bytes.Repeat([]byte{1}, 4*MinSectorSize), bytes.Repeat([]byte{2}, 4*MinSectorSize)
 		_, err = f.WriteAt(old, 0)
 		must(t, err, f.Sync())
-		_, err = f.WriteAt(fresh, 2*sector) // two sectors over the old, two behind
+		_, err = f.WriteAt(fresh, 2*MinSectorSize) // two sectors over the old, two behind
 		must(t, err)
 		_, err = m.Create("g")
 		must(t, err)
@@ -188,18 +188,18 @@ func TestACrashKeepsWhatWasSyncedAndSomeOfTheRest(t *testing.T) {
 		b := make([]byte, size)
 		_, err = f.ReadAt(b, 0)
 		must(t, err)
-		if size < 4*sector || !bytes.Equal(b[:2*sector], old[:2*sector]) {
+		if size < 4*MinSectorSize || !bytes.Equal(b[:2*MinSectorSize], old[:2*MinSectorSize]) {
 			t.Fatal("what was synced is gone")
 		}
-		for i, c := range b[2*sector:] {
-			if c != 2 && (c != 1 || i >= 2*sector) && (c != 0 || i < 2*sector) {
-				t.Fatalf("byte %d is %d", 2*sector+i, c)
+		for i, c := range b[2*MinSectorSize:] {
+			if c != 2 && (c != 1 || i >= 2*MinSectorSize) && (c != 0 || i < 2*MinSectorSize) {
+				t.Fatalf("byte %d is %d", 2*MinSectorSize+i, c)
 			}
 		}
-		switch tail := b[2*sector : 3*sector]; {
-		case bytes.Equal(tail, fresh[:sector]):
+		switch tail := b[2*MinSectorSize : 3*MinSectorSize]; {
+		case bytes.Equal(tail, fresh[:MinSectorSize]):
 			seen["kept"] = true
-		case bytes.Equal(tail, old[:sector]):
+		case bytes.Equal(tail, old[:MinSectorSize]):
 			seen["lost"] = true
 		default:
 			seen["torn"] = true

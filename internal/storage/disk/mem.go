@@ -22,9 +22,6 @@ var ErrPowerOff = errors.New("the memory disk has lost power")
 // ErrIO is the I/O error that a memory disk can inject.
 var ErrIO error = syscall.EIO
 
-// sector is how many bytes a disk writes completely or not at all, unless a write is torn.
-const sector = 512
-
 // Op is a kind of call that [Mem.Fail] can make fail.
 type Op string
 
@@ -36,7 +33,7 @@ const (
 )
 
 // Mem is a disk in memory that can lose power. Bytes that were written but not synced
-// are in dirty sectors of 512 bytes, and Crash decides at random which of them
+// are in dirty sectors, of 512 bytes by default, and Crash decides at random which of them
 // survive. Of the changes to a directory that were not synced, the first ones survive,
 // up to a random point. It is safe for concurrent use.
 type Mem struct {
@@ -53,6 +50,8 @@ type Mem struct {
 	fail     func(op Op, path string) error
 	watch    func(clone func(seed uint64) *Mem)
 	now      int64
+	sector   int64                  // bytes that are written completely or not at all, unless a write is torn
+	fragile  func(path string) bool // see SetSectors; may be nil
 }
 
 // memNode is a file or a directory.
@@ -67,6 +66,7 @@ type memNode struct {
 	disk     []byte
 	dirty    map[int64]struct{}
 	resized  bool // the size changed since the last sync
+	fragile  bool // a torn write destroys its whole sector
 	modified int64
 }
 
@@ -79,14 +79,31 @@ type memOp struct {
 // NewMem returns an empty disk. Everything random about it follows from seed.
 func NewMem(seed uint64) *Mem {
 	return &Mem{
-		rng:   rand.New(rand.NewPCG(seed, 0x6b6c616d6d)),
-		root:  newMemDir(),
-		locks: map[string]bool{},
+		rng:    rand.New(rand.NewPCG(seed, 0x6b6c616d6d)),
+		root:   newMemDir(),
+		locks:  map[string]bool{},
+		sector: MinSectorSize,
 	}
 }
 
 func newMemDir() *memNode {
 	return &memNode{dir: true, entries: map[string]*memNode{}, durable: map[string]*memNode{}}
+}
+
+// SetSectors sets the physical sector size of an empty disk. In the files for which fragile is true, a torn write destroys its whole
+// sector, including bytes that were durable. In other files it only stops early. fragile may be nil.
+func (m *Mem) SetSectors(bytes int, fragile func(path string) bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.sector = int64(bytes)
+	m.fragile = fragile
+}
+
+// SectorSize is [FS].
+func (m *Mem) SectorSize(string) int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return int(m.sector)
 }
 
 // SetCapacity limits the size of all files together; 0 removes the limit. Writes
@@ -162,6 +179,7 @@ func (m *Mem) Move(seed uint64) *Mem {
 	defer m.mu.Unlock()
 	to := NewMem(seed)
 	to.capacity, to.used, to.now, to.epoch = m.capacity, m.used, m.now, m.epoch
+	to.sector, to.fragile = m.sector, m.fragile
 	to.root, m.root = m.root, newMemDir()
 	m.off = true
 	return to
@@ -170,6 +188,7 @@ func (m *Mem) Move(seed uint64) *Mem {
 func (m *Mem) clone(seed uint64) *Mem {
 	c := NewMem(seed)
 	c.capacity, c.used, c.now, c.epoch = m.capacity, m.used, m.now, m.epoch
+	c.sector, c.fragile = m.sector, m.fragile
 	c.root = m.root.clone(map[*memNode]*memNode{})
 	return c
 }
@@ -181,7 +200,7 @@ func (n *memNode) clone(seen map[*memNode]*memNode) *memNode {
 	if c := seen[n]; c != nil {
 		return c
 	}
-	c := &memNode{dir: n.dir, resized: n.resized, modified: n.modified}
+	c := &memNode{dir: n.dir, resized: n.resized, fragile: n.fragile, modified: n.modified}
 	seen[n] = c
 	if n.dir {
 		c.entries = make(map[string]*memNode, len(n.entries))
@@ -259,10 +278,11 @@ func (m *Mem) crashFile(n *memNode, chance float64) {
 		if chance == 0 || chance == .5 && m.rng.IntN(2) == 0 {
 			continue
 		}
-		from := s * sector
-		to := min(from+sector, int64(len(n.data)))
-		if chance != 1 && m.rng.IntN(4) == 0 { // torn
-			to = min(to, from+m.rng.Int64N(sector))
+		from := s * m.sector
+		to := min(from+m.sector, int64(len(n.data)))
+		torn := chance != 1 && m.rng.IntN(4) == 0
+		if torn && !n.fragile {
+			to = min(to, from+m.rng.Int64N(m.sector))
 		}
 		if to <= from {
 			continue
@@ -271,11 +291,25 @@ func (m *Mem) crashFile(n *memNode, chance float64) {
 			out = append(out, make([]byte, to-int64(len(out)))...)
 		}
 		copy(out[from:to], n.data[from:to])
+		if torn && n.fragile {
+			m.destroy(out[from:to])
+		}
 		size = max(size, to)
 	}
 	n.disk = out[:size]
 	n.data = append([]byte(nil), n.disk...)
 	n.dirty, n.resized = nil, false
+}
+
+// destroy fills a sector with zeros or with garbage.
+func (m *Mem) destroy(sector []byte) {
+	if m.rng.IntN(2) == 0 {
+		clear(sector)
+		return
+	}
+	for i := range sector {
+		sector[i] = byte(m.rng.Uint32())
+	}
 }
 
 func (op memOp) apply(entries map[string]*memNode) {
@@ -536,7 +570,7 @@ func (m *Mem) SyncAll(p string) error {
 	var all func(n *memNode)
 	all = func(n *memNode) {
 		if !n.dir {
-			n.sync()
+			n.sync(m.sector)
 			return
 		}
 		n.syncDir()
@@ -688,7 +722,7 @@ func (f *memFile) write(p []byte, off int64) (int, error) {
 	if len(p) > 0 {
 		f.resize(max(int64(len(f.n.data)), off+int64(len(p))))
 		copy(f.n.data[off:], p)
-		f.n.touch(off, off+int64(len(p)))
+		f.touch(off, off+int64(len(p)))
 		f.n.modified = f.m.now
 	}
 	if dead != nil {
@@ -757,7 +791,7 @@ func (f *memFile) resize(size int64) {
 	if size < old {
 		clear(n.data[size:])
 		n.data = n.data[:size]
-		n.touch(size, old)
+		f.touch(size, old)
 		return
 	}
 	if size <= int64(cap(n.data)) {
@@ -770,7 +804,10 @@ func (f *memFile) resize(size int64) {
 	n.data = grown
 }
 
-func (n *memNode) touch(from, to int64) {
+// touch marks the sectors of a range as dirty.
+func (f *memFile) touch(from, to int64) {
+	n, sector := f.n, f.m.sector
+	n.fragile = f.m.fragile != nil && f.m.fragile(f.name)
 	if n.dirty == nil {
 		n.dirty = map[int64]struct{}{}
 	}
@@ -792,11 +829,11 @@ func (f *memFile) Sync() error {
 		f.n.dirty = nil // the pages count as clean, but are not on the disk
 		return err
 	}
-	f.n.sync()
+	f.n.sync(f.m.sector)
 	return nil
 }
 
-func (n *memNode) sync() {
+func (n *memNode) sync(sector int64) {
 	if n.resized {
 		if len(n.data) < len(n.disk) {
 			n.disk = n.disk[:len(n.data)]

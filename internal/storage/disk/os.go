@@ -64,6 +64,8 @@ func (osFS) CacheID(path string) string { return cacheID(path) }
 
 func (osFS) Free(path string) (total, free int64, err error) { return freeSpace(path) }
 
+func (osFS) SectorSize(path string) int { return sectorSize(path) }
+
 // lockFile is the file in a locked directory that names the process which holds the lock.
 const lockFile = ".lock"
 

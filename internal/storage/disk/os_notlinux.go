@@ -19,6 +19,8 @@ func allocate(f *osFile, off, n int64, keepSize bool) error {
 
 func cacheID(string) string { return "" }
 
+func sectorSize(string) int { return defaultSectorSize }
+
 func syncAll(path string) error {
 	return fmt.Errorf("sync all of %s: %w", path, errors.ErrUnsupported)
 }

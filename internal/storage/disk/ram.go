@@ -206,6 +206,9 @@ func (r *RAM) Free(string) (total, free int64, err error) {
 	return total, free, err
 }
 
+// SectorSize is [FS].
+func (r *RAM) SectorSize(string) int { return MinSectorSize }
+
 // Lock is [FS]. Nobody outside this process can hold a lock here.
 func (r *RAM) Lock(p string) (Unlocker, error) {
 	r.mu.Lock()

@@ -257,7 +257,7 @@ func (w *Log) forget() {
 	for w.writing {
 		w.vacant.Wait()
 	}
-	if len(w.open.parts) == 0 && (w.cur == nil || w.cur.size-w.cur.at < align) {
+	if len(w.open.parts) == 0 && (w.cur == nil || w.cur.size-w.cur.at < w.sector) {
 		w.first = w.oldest(w.open.number)
 		return
 	}

@@ -103,6 +103,8 @@ func (f *oldFile) read(buf []byte, whole func([]byte) bool) ([]byte, error) {
 	if n, err := f.f.ReadAt(b, 0); n < len(b) {
 		return buf, fmt.Errorf("read %s: %w", f.f.Name(), err)
 	}
+	// The writer's disk may have had any sector size, so a round can begin at any multiple of the smallest.
+	const step = disk.MinSectorSize
 	last := uint64(0)
 	for at := 0; at+roundHead <= len(b); {
 		r, ok := parseRound(b[at:], f.id)
@@ -113,7 +115,7 @@ func (f *oldFile) read(buf []byte, whole func([]byte) bool) ([]byte, error) {
 				}
 				continue
 			}
-			at += align
+			at += step
 			continue
 		}
 		if r.number > last {
@@ -121,7 +123,7 @@ func (f *oldFile) read(buf []byte, whole func([]byte) bool) ([]byte, error) {
 			r.pos = int64(at)
 			f.rounds = append(f.rounds, r)
 		}
-		at += (r.n + align - 1) / align * align
+		at += (r.n + step - 1) / step * step
 	}
 	return buf, nil
 }

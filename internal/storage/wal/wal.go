@@ -51,7 +51,7 @@ type Place struct {
 type Options struct {
 	// MaxBytes limits the size of all files together. Without it, Add refuses everything.
 	MaxBytes int64
-	// FirstFile and LastFile are the sizes of the first and the largest file, multiples of 4 KiB;
+	// FirstFile and LastFile are the sizes of the first and the largest file, multiples of the sector size;
 	// 0 means 1 MiB and 16 MiB. Each new file is twice as large as the one before.
 	FirstFile, LastFile int64
 	// Space reports whether the file system has space for a file of so many bytes.
@@ -70,9 +70,8 @@ type Options struct {
 
 // Sizes of the format and of the files.
 const (
-	align     = disk.SectorSize // rounds begin at multiples of a sector, so that no write touches an older one
-	roundHead = 32              // length, checksum, the log's id, number of this round, number of the first one that counts
-	entryHead = 4               // length
+	roundHead = 32 // length, checksum, the log's id, number of this round, number of the first one that counts
+	entryHead = 4  // length
 
 	maxRound = 4 << 20 // the most that one commit writes; entries that do not fit are refused
 	maxFile  = 16 << 20
@@ -90,6 +89,8 @@ type Log struct {
 	// id is random and in the files' names and in each round. It distinguishes rounds from records
 	// that look like one, because a client has made them so.
 	id uint64
+	// sector is the disk's physical sector size. Rounds begin at multiples of it, so that no write touches an older one.
+	sector int64
 
 	mu      sync.Mutex
 	wanted  sync.Cond // a commit was requested, or the log is closed
@@ -175,6 +176,7 @@ func New(fs disk.FS, dir string, o Options) *Log {
 	var id [8]byte
 	_, _ = rand.Read(id[:]) // never fails
 	w := &Log{fs: fs, dir: dir, opt: o, id: binary.BigEndian.Uint64(id[:]), work: make(chan struct{}, 1), first: 1}
+	w.sector = int64(fs.SectorSize(dir))
 	w.wanted.L, w.aged.L, w.vacant.L, w.ended.L = &w.mu, &w.mu, &w.mu, &w.mu
 	w.open = &round{number: 1, buf: make([]byte, roundHead)}
 	return w
@@ -214,7 +216,7 @@ func (w *Log) fits(r *round, size int) bool {
 	if size > maxRound || w.closed {
 		return false
 	}
-	need := int64(size+align-1)/align*align + align
+	need := w.padded(size) + w.sector
 	if r.next != nil {
 		return need <= r.next.size
 	}
@@ -229,6 +231,9 @@ func (w *Log) fits(r *round, size int) bool {
 	w.free = slices.Delete(w.free, i, i+1)
 	return true
 }
+
+// padded returns the size of the whole sectors that hold n bytes.
+func (w *Log) padded(n int) int64 { return (int64(n) + w.sector - 1) / w.sector * w.sector }
 
 // next returns the index of the free file that is used next, or -1. A file may only be
 // overwritten when it is durable that its rounds no longer count. mu is held.
@@ -287,7 +292,7 @@ func (w *Log) take() *round {
 		w.poke()
 	}
 	if f := w.cur; f != nil {
-		size := int64(len(r.buf)+align-1) / align * align
+		size := w.padded(len(r.buf))
 		r.file, r.pos = f, f.at
 		f.at += size
 		f.last = r.number
@@ -376,7 +381,7 @@ func (w *Log) sync(r *round) error {
 	binary.BigEndian.PutUint64(b[16:], r.number)
 	binary.BigEndian.PutUint64(b[24:], r.first)
 	binary.BigEndian.PutUint32(b[4:], crc32.Checksum(b[8:], castagnoli))
-	r.buf = append(b, zeros[:(align-len(b)%align)%align]...)
+	r.buf = append(b, zeros[:w.padded(len(b))-int64(len(b))]...)
 	began := time.Now()
 	if err := r.file.write(r.buf, r.pos); err != nil {
 		return err

@@ -237,7 +237,7 @@ func TestDamageIsReportedAndAnUnfinishedCommitIsNot(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := f.WriteAt([]byte("XX"), int64(bad)*align+roundHead+6); err != nil {
+		if _, err := f.WriteAt([]byte("XX"), int64(bad)*disk.MinSectorSize+roundHead+6); err != nil {
 			t.Fatal(err)
 		}
 		got, damaged := entries(t, m, "d")
@@ -255,8 +255,8 @@ func TestAChangedByteIsRepaired(t *testing.T) {
 		add(w, &o, int64(i), s)
 		w.Commit()
 	}
-	for at := range int64(3 * align) {
-		if at%align >= roundHead+entryHead+6 {
+	for at := range int64(3 * disk.MinSectorSize) {
+		if at%disk.MinSectorSize >= roundHead+entryHead+6 {
 			continue
 		}
 		f, err := m.Open(w.cur.Name())
@@ -561,7 +561,7 @@ func TestRecordsAreNotMistakenForCommits(t *testing.T) {
 	var o owner
 	add(w, &o, 1, strings.Repeat("x", 3000))
 	w.Commit()
-	evil := round{number: 99, first: 99, buf: append(make([]byte, roundHead), "\x00\x00\x00\x04evil"...), file: w.cur, pos: 2 * align}
+	evil := round{number: 99, first: 99, buf: append(make([]byte, roundHead), "\x00\x00\x00\x04evil"...), file: w.cur, pos: 2 * disk.MinSectorSize}
 	if err := New(m, "e", Options{}).sync(&evil); err != nil { // the log's id is different
 		t.Fatal(err)
 	}
@@ -582,11 +582,11 @@ func FuzzOld(f *testing.F) {
 		add(w, &o, int64(i), s)
 		w.Commit()
 	}
-	b := make([]byte, 4*align)
+	b := make([]byte, 4*disk.MinSectorSize)
 	if _, err := w.cur.ReadAt(b, 0); err != nil {
 		f.Fatal(err)
 	}
-	mutate.Add(f, 100, b, b[align:])
+	mutate.Add(f, 100, b, b[disk.MinSectorSize:])
 	f.Fuzz(func(t *testing.T, a, b []byte) {
 		m := disk.NewMem(1)
 		if err := m.MkdirAll("d/" + dirName); err != nil {
