@@ -6,6 +6,7 @@
 package engine
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -34,6 +35,9 @@ const (
 	checkpointInterval = 30 * time.Second
 	// cleanupInterval is about how long the state of a task that has moved away is kept.
 	cleanupInterval = 10 * time.Minute
+	// processIDFile is next to the database, and holds processIDLength characters.
+	processIDFile   = "process-id"
+	processIDLength = 16
 )
 
 // Options configure an Instance. All are set, unless they say otherwise.
@@ -84,8 +88,9 @@ func New(o Options) *Instance {
 	return in
 }
 
-// Run processes records until ctx ends, the bounded input ends, or an error stops it. It may be called once.
-func (in *Instance) Run(ctx context.Context) (err error) {
+// Run processes records until ctx ends, the bounded input ends, or an error stops it. It may be called once. Damaged local state
+// does not stop it.
+func (in *Instance) Run(ctx context.Context) error {
 	if in.o.Registerer != nil {
 		if err := in.o.Registerer.Register(in.metrics); err != nil {
 			return err
@@ -94,16 +99,60 @@ func (in *Instance) Run(ctx context.Context) (err error) {
 	}
 	in.ballast.fill(in.budget.ballast, in.budget.heapFloor)
 	defer func() { in.ballast.chunks = nil }()
-	if in.db, err = state.Open(state.Options{Dir: in.o.Dir, MemoryBytes: int64(in.budget.database), Logger: in.o.Logger}); err != nil {
-		if errors.Is(err, state.ErrLocked) {
-			return fmt.Errorf("%w; give each instance its own StateDir", err)
+
+	for delay := retryDelay; ; delay = min(2*delay, maxRestartDelay) {
+		err := in.runOnState(ctx)
+		if !errors.Is(err, state.ErrDamaged) {
+			return err
 		}
+		if err := in.setStateAside(err); err != nil {
+			return err
+		}
+		if in.ended.Load() {
+			return nil
+		}
+		pause(ctx, delay)
+		if ctx.Err() != nil {
+			return in.stopped(ctx)
+		}
+	}
+}
+
+// setStateAside makes room for an empty database, which the next run restores from the changelogs.
+func (in *Instance) setStateAside(damage error) error {
+	if in.o.Dir == "" {
+		return damage // memory is not damaged, so this is a bug
+	}
+	aside, err := state.SetAside(in.o.Dir, processIDFile)
+	if err != nil {
+		return fmt.Errorf("%w; they cannot be set aside: %w; delete %s, and the state is restored from the changelogs", damage, err, in.o.Dir)
+	}
+
+	in.metrics.damaged.Inc()
+	in.o.Logger.Error("the local state is damaged; it was set aside, and is restored from the changelogs", "event", "streams_state_damaged",
+		"directory", in.o.Dir, "moved_to", aside, "error", damage)
+	return nil
+}
+
+// runOnState opens the local state, and processes records until ctx ends or something fails.
+func (in *Instance) runOnState(ctx context.Context) (err error) {
+	in.db, err = state.Open(state.Options{Dir: in.o.Dir, MemoryBytes: int64(in.budget.database), Logger: in.o.Logger})
+	switch {
+	case errors.Is(err, state.ErrDamaged):
+		return err
+	case errors.Is(err, state.ErrLocked):
+		return fmt.Errorf("%w; give each instance its own StateDir", err)
+	case err != nil:
 		return fmt.Errorf("%w; choose another StateDir, and the state is restored from the changelogs", err)
 	}
 	defer func() {
 		in.board.close()
 		err = errors.Join(err, in.db.Close())
+		if failure := in.db.Err(); failure != nil {
+			err = failure // other errors may only follow from it
+		}
 	}()
+
 	if in.processID, err = processID(in.o.Dir); err != nil {
 		return err
 	}
@@ -114,6 +163,11 @@ func (in *Instance) Run(ctx context.Context) (err error) {
 	if err := in.run(ctx); err != nil && (ctx.Err() == nil || !errors.Is(err, context.Canceled) && !errors.Is(err, ctx.Err())) {
 		return err
 	}
+	return in.stopped(ctx)
+}
+
+// stopped returns the result of a run that has met no error.
+func (in *Instance) stopped(ctx context.Context) error {
 	if in.o.Bounded && !in.ended.Load() {
 		return fmt.Errorf("stopped before the end of the bounded input: %w; the next run continues from the last commit", ctx.Err())
 	}
@@ -180,7 +234,8 @@ func (in *Instance) runThreads(ctx context.Context) error {
 	return threads.Wait()
 }
 
-// maintain writes the state to disk, and deletes the state of tasks that have been elsewhere for a while.
+// maintain writes the state to disk, and deletes the state of tasks that have been elsewhere for a while. It returns when
+// the database fails, even if no thread uses it.
 func (in *Instance) maintain(ctx context.Context) error {
 	checkpoint, cleanup := time.Tick(checkpointInterval), time.Tick(cleanupInterval)
 	var away []task.ID
@@ -200,6 +255,8 @@ func (in *Instance) maintain(ctx context.Context) error {
 					}
 				}
 			}
+		case <-in.db.Failed():
+			return in.db.Err()
 		case <-ctx.Done():
 			return nil
 		}
@@ -279,14 +336,19 @@ func catchFailure(err *error) {
 // processID returns the id that belongs to a state directory. With the same id after a crash, an instance aborts its own open
 // transactions and replaces its own members at once.
 func processID(dir string) (string, error) {
-	id := rand.Text()[:16]
+	id := rand.Text()[:processIDLength]
 	if dir == "" {
 		return id, nil
 	}
-	path := filepath.Join(dir, "process-id")
+	path := filepath.Join(dir, processIDFile)
 	stored, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(stored) != len(id) {
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !isProcessID(stored) {
 		return id, os.WriteFile(path, []byte(id), 0o600)
 	}
 	return string(stored), err
+}
+
+// isProcessID reports whether rand.Text could have returned id. A damaged one may be no valid part of a transactional id.
+func isProcessID(id []byte) bool {
+	return len(id) == processIDLength && len(bytes.Trim(id, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567")) == 0
 }

@@ -3,8 +3,10 @@ package engine
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
+	"github.com/klamm/klamm/streams/internal/state"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -36,6 +38,11 @@ func (in *Instance) Query(ctx context.Context, store *task.Store, q task.Query, 
 	if b.db == nil {
 		return local, ErrUnavailable
 	}
+	defer func() {
+		if failure := b.db.Err(); errors.Is(failure, state.ErrDamaged) { // it is about to be restored
+			local, err = Local{}, fmt.Errorf("%w: %w", ErrUnavailable, failure)
+		}
+	}()
 	defer catchFailure(&err)
 	topic := t.Changelog(store)
 	b.update(func() { local.Size = store.Partitions(b.topics.sizes[topic]) })

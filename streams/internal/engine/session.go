@@ -269,6 +269,9 @@ func (s *session) commit() error {
 			return err
 		}
 	}
+	if err := s.in.db.Err(); err != nil { // an operator may have recovered the panic of a failed read
+		return err
+	}
 	s.env.Txn.EndScans() // even if nothing has changed
 	var changed []*slot
 	last := s.producer.sendChanges(s.env)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -19,7 +18,7 @@ type bufferedFS struct{ vfs.FS }
 // Create implements vfs.FS.
 func (fs bufferedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := fs.FS.Create(name, category)
-	if err != nil || !strings.HasSuffix(name, ".sst") {
+	if err != nil || !isTable(name) {
 		return f, err
 	}
 	return &bufferedFile{f, bufio.NewWriterSize(f, writeBufferBytes)}, nil

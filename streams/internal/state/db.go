@@ -4,16 +4,21 @@
 // the changelog offset that it reflects. After a crash the database therefore holds an earlier commit, never a mix of two, and
 // only the rest of the changelog has to be restored.
 //
+// For the same reason, damaged files are not repaired. The first error fails the whole database, and its owner starts over with an
+// empty one.
+//
 // A key is the store's name, a zero byte, the partition (4 bytes), and then either 'd' and the store's own key, or 'p' and the
 // changelog's partition. A value of data begins with its timestamp (8 bytes). position.go has the other kind.
 package state
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"iter"
 	"log/slog"
+	"math"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -32,46 +37,105 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// DB holds all stores of a process. It is safe for concurrent use.
-type DB struct{ pebble *pebble.DB }
+const (
+	// formatVersion is fixed, so that an update of the library does not keep an older build from opening the directory.
+	formatVersion = pebble.FormatColumnarBlocks
+	// maxSublevels is the depth of level 0 at which writers wait for a compaction.
+	maxSublevels = 40
+)
 
-// Open opens or creates a database.
+// DB holds all stores of a process. It is safe for concurrent use.
+type DB struct {
+	pebble *pebble.DB
+	health *health
+	turn   chan struct{} // held by the writer that checks level 0, while the others wait
+}
+
+// Open opens or creates a database. The error wraps ErrDamaged if that is the reason.
 func Open(o Options) (*DB, error) {
+	if o.Dir == "" {
+		return open(o, vfs.NewMem())
+	}
+	return open(o, bufferedFS{vfs.Default})
+}
+
+func open(o Options, fs vfs.FS) (*DB, error) {
+	h := newHealth(o.Logger)
+	names, _ := fs.List(o.Dir) // Pebble reports the errors that matter
 	options := &pebble.Options{
 		DisableWAL: true,
 		// Pebble charges its memtables to the cache.
 		CacheSize:                   o.MemoryBytes,
 		MemTableSize:                uint64(min(max(o.MemoryBytes/3, 512<<10), 64<<20)),
 		MemTableStopWritesThreshold: 2,
-		L0CompactionThreshold:       16, // fewer rewrites; the Bloom filters keep reads cheap
-		L0StopWritesThreshold:       40,
-		// Fixed, so that an update of the library does not keep an older build from opening the directory.
-		FormatMajorVersion: pebble.FormatColumnarBlocks,
-		Logger:             logger{o.Logger},
+		L0CompactionThreshold:       16,            // fewer rewrites; the Bloom filters keep reads cheap
+		L0StopWritesThreshold:       math.MaxInt32, // see awaitCompaction
+		FormatMajorVersion:          formatVersion,
+		ErrorIfNotExists:            slices.ContainsFunc(names, isTable), // otherwise Pebble would silently delete tables without a manifest
+		FS:                          guardedFS{fs, h},
+		EventListener:               h.listener(),
+		Logger:                      h,
 	}
 	options.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // the other levels inherit it
 	options.Levels[0].BlockSize = 8 << 10                   // also inherited; cheaper to write than 4 KiB, and hardly slower to read
 	// The first level is small and short-lived, so compressing it would gain little.
 	options.Levels[0].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
 	options.Levels[1].Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }
-	if options.FS = (bufferedFS{vfs.Default}); o.Dir == "" {
-		options.FS = vfs.NewMem()
-	}
+
 	db, err := pebble.Open(o.Dir, options)
-	if err != nil {
-		return nil, fmt.Errorf("open the state in %s: %w", o.Dir, err)
+	if h.check(err) != nil {
+		if err == nil {
+			_ = db.Close()
+		}
+		return nil, fmt.Errorf("open the state in %s: %w", o.Dir, h.failure.Err)
 	}
-	return &DB{db}, nil
+	return &DB{pebble: db, health: h, turn: make(chan struct{}, 1)}, nil
 }
+
+// Failed returns a channel that is closed when the database fails, in a call or in the background.
+func (db *DB) Failed() <-chan struct{} { return db.health.failed }
+
+// Err returns the first *Failure of the database, or nil. It wraps ErrDamaged if that is the reason. After a failure, writes are
+// refused, and nothing that was read may be relied on.
+func (db *DB) Err() error { return db.health.check(nil) }
 
 // Checkpoint starts writing all commits to disk, which shortens the restoration after a crash.
 func (db *DB) Checkpoint() error {
 	_, err := db.pebble.AsyncFlush()
-	return err
+	return db.health.check(err)
 }
 
-// Close writes all commits to disk, and closes the database.
-func (db *DB) Close() error { return errors.Join(db.pebble.Flush(), db.pebble.Close()) }
+// Close writes all commits to disk unless the database has failed, and closes it. It returns the first failure.
+func (db *DB) Close() error {
+	db.health.unlessFailed(db.pebble.Flush)
+	err := db.pebble.Close()
+	return cmp.Or(db.Err(), err)
+}
+
+// write commits a batch.
+func (db *DB) write(batch *pebble.Batch) error {
+	db.awaitCompaction()
+	db.health.unlessFailed(func() error { return batch.Commit(pebble.NoSync) })
+	return db.Err()
+}
+
+// awaitCompaction waits while level 0 is too deep. Pebble's own wait would never end if a damaged table made compactions fail.
+func (db *DB) awaitCompaction() {
+	db.turn <- struct{}{}
+	defer func() { <-db.turn }()
+
+	select {
+	case <-db.health.flushed:
+	default:
+		return
+	}
+	for db.Err() == nil && db.pebble.Metrics().Levels[0].Sublevels >= maxSublevels {
+		select {
+		case <-db.health.compacted:
+		case <-db.health.failed:
+		}
+	}
+}
 
 // Entry is a key of a store with its value.
 type Entry struct {
@@ -100,20 +164,15 @@ func (f *Failure) Error() string { return "the local state failed: " + f.Err.Err
 // Unwrap returns Pebble's error.
 func (f *Failure) Unwrap() error { return f.Err }
 
-func must(err error) {
-	if err != nil {
-		panic(&Failure{err})
-	}
-}
-
 // Committed returns a Reader for what was committed to a partition of a store. One goroutine may use it.
 func (db *DB) Committed(spec *Spec, partition int32) Reader {
-	return &view{source: db.pebble, prefix: spec.dataPrefix(partition)}
+	return &view{source: db.pebble, health: db.health, prefix: spec.dataPrefix(partition)}
 }
 
 // view reads one partition of a store from the database or a batch.
 type view struct {
 	source     pebble.Reader
+	health     *health
 	prefix     []byte
 	key, value []byte // reused
 	// If keepIterator is set, idle is the iterator of the last scan. It saves opening the same files again.
@@ -134,9 +193,9 @@ func (v *view) Get(key []byte) (Entry, bool) {
 	if errors.Is(err, pebble.ErrNotFound) {
 		return Entry{}, false
 	}
-	must(err)
+	v.health.must(err)
 	v.value = append(v.value[:0], stored...)
-	must(closer.Close())
+	v.health.must(closer.Close())
 	return decodeEntry(key, v.value), true
 }
 
@@ -158,7 +217,9 @@ func (v *view) scan(from, to []byte, first, next func(*pebble.Iterator) bool) it
 		it := v.iterator(from, to)
 		defer v.release(it)
 		for ok := first(it); ok; ok = next(it) {
-			if !yield(decodeEntry(it.Key()[len(v.prefix):], it.Value())) {
+			stored, err := it.ValueAndErr()
+			v.health.must(err)
+			if !yield(decodeEntry(it.Key()[len(v.prefix):], stored)) {
 				return
 			}
 		}
@@ -173,7 +234,7 @@ func (v *view) iterator(from, to []byte) *pebble.Iterator {
 		return it
 	}
 	it, err := v.source.NewIter(&v.bounds)
-	must(err)
+	v.health.must(err)
 	return it
 }
 
@@ -181,7 +242,7 @@ func (v *view) release(it *pebble.Iterator) {
 	if v.keepIterator && v.idle == nil && it.Error() == nil {
 		v.idle = it
 	} else {
-		must(it.Close())
+		v.health.must(it.Close())
 	}
 }
 
@@ -209,17 +270,3 @@ func appendStored(dst, value []byte, timestamp int64) []byte {
 func decodeEntry(key, stored []byte) Entry {
 	return Entry{Key: key, Value: stored[8:], Timestamp: int64(binary.BigEndian.Uint64(stored))}
 }
-
-// logger passes on Pebble's errors, and drops its progress reports.
-type logger struct{ log *slog.Logger }
-
-// Infof implements pebble.Logger.
-func (logger) Infof(string, ...any) {}
-
-// Errorf implements pebble.Logger.
-func (l logger) Errorf(format string, args ...any) {
-	l.log.Error("the local state reports an error", "event", "streams_state_error", "error", fmt.Sprintf(format, args...))
-}
-
-// Fatalf implements pebble.Logger.
-func (logger) Fatalf(format string, args ...any) { panic(&Failure{fmt.Errorf(format, args...)}) }

@@ -40,7 +40,7 @@ func (db *DB) Position(spec *Spec, partition int32) (p Position, ok bool, err er
 		return p, false, nil
 	}
 	if err != nil {
-		return p, false, &Failure{err}
+		return p, false, db.health.check(err)
 	}
 	defer closer.Close()
 	if len(stored) < 33 || stored[0] != positionFormat || string(stored[33:]) != spec.Layout.ID {
@@ -56,12 +56,13 @@ func (db *DB) Clear(spec *Spec, partition int32) error {
 	end := slices.Concat(prefix, []byte{0xff})
 	it, err := db.pebble.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: end})
 	if err != nil {
+		return db.health.check(err)
+	}
+	exists := it.First()
+	if err := db.health.check(it.Close()); err != nil || !exists {
 		return err
 	}
-	if exists := it.First(); it.Close() == nil && !exists {
-		return nil
-	}
-	return db.pebble.DeleteRange(prefix, end, pebble.NoSync)
+	return db.health.check(db.pebble.DeleteRange(prefix, end, pebble.NoSync))
 }
 
 // Restore applies records of a changelog, and stores the position after them. It overwrites records. If they take a
@@ -108,10 +109,7 @@ func (db *DB) Restore(spec *Spec, partition int32, records []Entry, after Positi
 		}
 	}
 	_ = batch.Set(spec.positionKey(partition), encodePosition(spec, after), nil)
-	if err := batch.Commit(pebble.NoSync); err != nil {
-		return &Failure{err}
-	}
-	return nil
+	return db.write(batch)
 }
 
 // hasBefore reports whether a store has a key before bound. Range deletions slow down reads, so none is written in vain.

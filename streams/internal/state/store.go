@@ -204,8 +204,8 @@ func (s *Store) stage(from, to []byte) {
 func (s *Store) write(batch *pebble.Batch, c *cached) {
 	key := s.staged.fullKey([]byte(c.key))
 	if c.unstagedAt, c.fresh = 0, false; c.stored == nil || c.logOnly {
-		must(batch.Delete(key, nil))
+		s.txn.db.health.must(batch.Delete(key, nil))
 	} else {
-		must(batch.Set(key, c.stored, nil))
+		s.txn.db.health.must(batch.Set(key, c.stored, nil))
 	}
 }

@@ -35,8 +35,9 @@ func (t *Txn) Open(spec *Spec, partition int32) *Store {
 	prefix := spec.dataPrefix(partition)
 	s := &Store{
 		Spec: spec, Partition: partition, txn: t,
-		committed: view{source: t.db.pebble, prefix: prefix}, staged: view{source: t.staged, prefix: prefix, keepIterator: true},
-		cache: map[string]*cached{}, hints: map[string]*cached{}, changes: newList(),
+		committed: view{source: t.db.pebble, health: t.db.health, prefix: prefix},
+		staged:    view{source: t.staged, health: t.db.health, prefix: prefix, keepIterator: true},
+		cache:     map[string]*cached{}, hints: map[string]*cached{}, changes: newList(),
 	}
 	for e := range s.committed.ScanBackward(nil, nil) {
 		s.highestCommitted, s.highest = string(e.Key), string(e.Key)
@@ -101,8 +102,8 @@ func (t *Txn) Commit(position func(*Store) Position) error {
 		}
 	}
 	t.dirtyBytes = 0
-	if err := t.commit.Commit(pebble.NoSync); err != nil {
-		return &Failure{err}
+	if err := t.db.write(t.commit); err != nil {
+		return err
 	}
 	t.commit.Reset()
 	t.staged.Reset()
