@@ -324,20 +324,9 @@ func PrintJSON(w io.Writer, v any) error {
 
 // Encoder returns an encoder that writes one JSON value per line and does not escape < > &.
 func Encoder(w io.Writer) *json.Encoder {
-	enc := json.NewEncoder(jsonFilter{w})
+	enc := json.NewEncoder(text.JSONWriter{Writer: w})
 	enc.SetEscapeHTML(false)
 	return enc
-}
-
-// jsonFilter escapes the control characters that encoding/json leaves in strings. An encoder writes a value at a time.
-type jsonFilter struct{ w io.Writer }
-
-// Write implements io.Writer.
-func (f jsonFilter) Write(b []byte) (int, error) {
-	if _, err := f.w.Write(text.VisibleJSON(b)); err != nil {
-		return 0, err
-	}
-	return len(b), nil
 }
 
 // printTemplate writes each item with a template. The fields have the names of -o json.

@@ -3,6 +3,7 @@ package app
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -27,6 +28,22 @@ func TestOnlyKlammsOwnSequencesReachATerminal(t *testing.T) {
 	}
 }
 
+func TestHiddenCharactersReachNoOutputForPeople(t *testing.T) {
+	const name = "a\u202eb\u200bc\u3164d\U000e0041"
+	var out bytes.Buffer
+	a := &App{Out: &out, Err: &out}
+	a.Say("%s", name)
+	table := NewTable(&out)
+	table.Row(name)
+	if err := errors.Join(table.Flush(), PrintJSON(&out, name), PrintYAML(&out, []string{name, "\u3164"})); err != nil {
+		t.Fatal(err)
+	}
+
+	if strings.ContainsFunc(out.String(), func(r rune) bool { return r > '~' && r != unicode.ReplacementChar }) {
+		t.Errorf("%+q", out.String())
+	}
+}
+
 func TestWordsThatOlderYAMLParsersConvertAreQuoted(t *testing.T) {
 	var out bytes.Buffer
 	if err := PrintYAML(&out, []string{"no", "On", "1:20", "127.0.0.1:9092", "north"}); err != nil {
@@ -38,7 +55,7 @@ func TestWordsThatOlderYAMLParsersConvertAreQuoted(t *testing.T) {
 }
 
 func FuzzNamesSurviveJSONAndYAML(f *testing.F) {
-	for _, name := range []string{"c\u0092d\x7f\x1b[45m", "\ufeff\uffff\u2028 a: #b\n\t- c ", "null", "0x10", strings.Repeat("k", 1100)} {
+	for _, name := range []string{"c\u0092d\x7f\x1b[45m", "\ufeff\uffff\u2028 a: #b\n\t- c ", "a\u202e\u3164\U000e0041\u00ad", "null", "0x10", strings.Repeat("k", 1100)} {
 		mutate.Add(f, 40, name)
 	}
 	f.Fuzz(func(t *testing.T, name string) {

@@ -3,6 +3,7 @@ package app
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -10,6 +11,8 @@ import (
 	"unicode"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // PrintYAML writes v as YAML, with the field names and order of its JSON.
@@ -25,12 +28,26 @@ func PrintYAML(w io.Writer, v any) error {
 	if err != nil {
 		return err
 	}
-	enc := yaml.NewEncoder(w)
+
+	var out bytes.Buffer
+	enc := yaml.NewEncoder(&out)
 	enc.SetIndent(2)
-	if err := enc.Encode(doc); err != nil {
+	if err := errors.Join(enc.Encode(doc), enc.Close()); err != nil {
 		return err
 	}
-	return enc.Close()
+	_, err = w.Write(text.ReplaceHidden(out.Bytes(), appendYAMLEscape))
+	return err
+}
+
+// appendYAMLEscape escapes a hidden character that the library has left in a quoted string.
+func appendYAMLEscape(b []byte, r rune, raw []byte) []byte {
+	switch {
+	case r < ' ': // the end of a line
+		return append(b, raw...)
+	case r > 0xffff:
+		return fmt.Appendf(b, `\U%08X`, r)
+	}
+	return fmt.Appendf(b, `\u%04X`, r)
 }
 
 // yamlNode converts the next value or key of d.
@@ -70,5 +87,5 @@ func yamlNode(d *json.Decoder) (*yaml.Node, error) {
 func needsQuotes(s string) bool {
 	return slices.Contains([]string{"", "y", "n", "yes", "no", "on", "off", "=", "<<"}, strings.ToLower(s)) ||
 		strings.Contains(s, ":") && strings.Trim(s, "0123456789:._+-") == "" && strings.Count(s, ".") < 2 ||
-		strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) })
+		strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) || text.Visible(s) != s
 }

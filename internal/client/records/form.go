@@ -6,8 +6,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -119,26 +117,27 @@ func (f *Form) show(v []byte, as Shown) []byte {
 	return v
 }
 
-// visible returns v with control characters and invalid UTF-8 as \xNN. Tabs and line endings stay.
+// visible returns v with hidden characters and invalid UTF-8 as \xNN. Tabs and line endings stay.
 func visible(v []byte) []byte {
-	plain := utf8.Valid(v) && !bytes.ContainsFunc(v, func(r rune) bool { return unicode.IsControl(r) && r != '\t' && r != '\n' })
-	if plain {
+	var b []byte
+	for line := range bytes.Lines(v) {
+		content := bytes.TrimSuffix(line, []byte("\r\n"))
+		b = append(b, text.ReplaceHidden(content, appendEscaped)...)
+		b = append(b, line[len(content):]...)
+	}
+	if len(b) == len(v) { // nothing has changed, and an empty value must not become null
 		return v
 	}
-	var b []byte
-	for len(v) > 0 {
-		r, n := utf8.DecodeRune(v)
-		switch {
-		case r == '\r' && len(v) > 1 && v[1] == '\n':
-			b = append(b, '\r')
-		case r == utf8.RuneError && n == 1, unicode.IsControl(r) && r != '\t' && r != '\n':
-			for _, c := range v[:n] {
-				b = fmt.Appendf(b, `\x%02x`, c)
-			}
-		default:
-			b = append(b, v[:n]...)
-		}
-		v = v[n:]
+	return b
+}
+
+// appendEscaped appends the bytes of a hidden character as \xNN, unless it is a tab or LF.
+func appendEscaped(b []byte, r rune, raw []byte) []byte {
+	if r == '\t' || r == '\n' {
+		return append(b, raw...)
+	}
+	for _, c := range raw {
+		b = fmt.Appendf(b, `\x%02x`, c)
 	}
 	return b
 }

@@ -57,7 +57,7 @@ func New(h slog.Handler, components ...string) *Loggers {
 		}
 	}
 	repeats := newRepeats()
-	ring := slog.NewJSONHandler(l.ring, &slog.HandlerOptions{Level: slog.LevelDebug - 4})
+	ring := NewJSONHandler(l.ring, &slog.HandlerOptions{Level: slog.LevelDebug - 4})
 	for _, component := range components {
 		name := prefix + component
 		l.names = append(l.names, name)

@@ -46,7 +46,7 @@ var allowed = map[string][]string{
 
 	"process/budget":     {},
 	"process/stages":     {},
-	"process/logging":    {"auth"},
+	"process/logging":    {"auth", "text"},
 	"process/httpserver": {"auth", "sasl"},
 	"process/version":    {},
 
