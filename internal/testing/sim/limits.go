@@ -8,20 +8,19 @@ import (
 	"hash/crc32"
 	"math"
 	"math/rand/v2"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/klamm/klamm/internal/protocol/record"
 )
 
 // This file brings offsets, sequence numbers and producer epochs near their limits. Writing billions of records would take too
-// long, so it sends claims: compressed batches whose header counts records that they do not contain.
+// long, so it sends claims: compressed batches whose header counts records that they do not contain. The epochs of
+// transactional ids are aged in accounts.go.
 
 const (
 	// trustClaims makes a topic accept claims.
@@ -59,11 +58,7 @@ func (r *run) prepareLimits() error {
 			return fmt.Errorf("start %s at offset %d: %w", r.load.key(partition), start, err)
 		}
 	}
-
-	if !r.transactions {
-		return nil
-	}
-	return r.load.useEpochs(ctx, transactionalID(firstPayer), math.MaxInt16-r.rand.Int32N(20)-2)
+	return nil
 }
 
 // startAt makes an empty partition of the load's topic start at an offset.
@@ -85,37 +80,6 @@ func (l *load) startAt(ctx context.Context, partition int32, start int64) error 
 	offsets.AddOffset(l.topic, partition, start, -1)
 	deleted, err := kadm.NewClient(c.cl).DeleteRecords(ctx, offsets)
 	return errors.Join(err, deleted.Error())
-}
-
-// useEpochs uses up the first epochs of a transactional id.
-func (l *load) useEpochs(ctx context.Context, id string, epochs int32) error {
-	var used atomic.Int32
-	var all errgroup.Group
-	for i := range 64 { // the coordinator stores their requests together
-		all.Go(func() error {
-			cl := l.client(fmt.Sprint("initializer", i))
-			defer cl.Close()
-
-			q := kmsg.NewPtrInitProducerIDRequest()
-			q.TransactionalID = &id
-			q.TransactionTimeoutMillis = int32(txnTimeout.Milliseconds())
-			for used.Add(1) <= epochs {
-				a, err := q.RequestWith(ctx, cl)
-				if err == nil {
-					err = kerr.ErrorForCode(a.ErrorCode)
-				}
-				if err != nil && ctx.Err() != nil {
-					return fmt.Errorf("use up the epochs of %s: %w", id, err)
-				}
-				if err != nil {
-					used.Add(-1)
-					time.Sleep(100 * time.Millisecond)
-				}
-			}
-			return nil
-		})
-	}
-	return all.Wait()
 }
 
 // runLaps writes laps until ctx ends, and repeats some batches. It waits for each answer until patience ends.

@@ -154,7 +154,7 @@ func (r *run) run(length time.Duration) []string {
 	}
 	var lapsErr error
 	if r.limits {
-		sending.Go(func() { lapsErr = r.load.runLaps(ctx, late, 180) })
+		sending.Go(func() { lapsErr = r.load.runLaps(ctx, late, 190) })
 	}
 	if r.state != nil {
 		sending.Go(func() { r.load.keep(ctx, late, 120, r.state) })
@@ -180,7 +180,7 @@ func (r *run) run(length time.Duration) []string {
 	}
 	if r.transactions {
 		for i := range transacts {
-			sending.Go(func() { r.load.pay(ctx, late, firstPayer+i) })
+			sending.Go(func() { r.load.pay(ctx, late, 70+i) })
 		}
 		for i := range copiers {
 			others.Go(func() { r.load.copy(late, 80+i) })

@@ -21,9 +21,8 @@ const (
 	paid       = "paid"
 	copied     = "copied"
 	paidParts  = 2
-	transacts  = 2  // processes that write transactions
-	firstPayer = 70 // the first of these processes
-	copiers    = 2  // processes that copy them
+	transacts  = 2 // processes that write transactions
+	copiers    = 2 // processes that copy them
 	txnTimeout = 8 * time.Second
 )
 
@@ -51,9 +50,6 @@ func (l *load) paidKeys() (keys []string) {
 	return keys
 }
 
-// transactionalID returns the id of a process that writes transactions.
-func transactionalID(process int) string { return fmt.Sprint("payer", process) }
-
 // pay writes transactions until ctx ends. Some are aborted. Sometimes a new client takes over while the last one has a transaction
 // open, which must not be committed then.
 func (l *load) pay(ctx, patience context.Context, process int) {
@@ -61,7 +57,7 @@ func (l *load) pay(ctx, patience context.Context, process int) {
 	lives := 0
 	begin := func() *kgo.Client {
 		lives++
-		return l.client(fmt.Sprintf("payer%d.%d", process, lives), kgo.TransactionalID(transactionalID(process)), kgo.TransactionTimeout(txnTimeout),
+		return l.client(fmt.Sprintf("payer%d.%d", process, lives), kgo.TransactionalID(fmt.Sprint("payer", process)), kgo.TransactionTimeout(txnTimeout),
 			kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProduceRequestTimeout(5*time.Second))
 	}
 	cl := begin()
