@@ -3,7 +3,10 @@
 // one by name. This package imports only the standard library, so a program links only the formats that it uses.
 package schema
 
-import "slices"
+import (
+	"crypto/sha256"
+	"slices"
+)
 
 // Type is a schema format, by its name in the registry's API.
 type Type string
@@ -35,6 +38,9 @@ type Schema interface {
 	Canonical() string
 	// Normalized returns the canonical text with everything sorted whose order has no meaning.
 	Normalized() string
+	// Resolution identifies what the names in the text stand for. Two schemas with the same text and the same imports can still
+	// differ in it, because the order of the imports decides if two of them define one name.
+	Resolution() [sha256.Size]byte
 	// Changes lists the differences from old to this schema. A breaking change keeps this schema from reading data that
 	// was written with old, by Confluent's rules for the level BACKWARD.
 	Changes(old Schema, o Options) []Change

@@ -5,6 +5,7 @@
 package avro
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"sync"
@@ -64,6 +65,12 @@ func (s *Schema) Canonical() string { return (&printer{}).print(s.root) }
 
 // Normalized returns the canonical text with sorted properties and aliases.
 func (s *Schema) Normalized() string { return (&printer{sorted: true}).print(s.root) }
+
+// Resolution returns a hash of the normalized text with all imported types written out. So it is equal for a schema with
+// references and the same schema without them.
+func (s *Schema) Resolution() [sha256.Size]byte {
+	return sha256.Sum256([]byte((&printer{sorted: true, standalone: true}).print(s.root)))
+}
 
 // Compiled returns the schema for encoding and decoding Go values. The first call compiles it.
 func (s *Schema) Compiled() (*avro.Schema, error) { return s.compiled() }

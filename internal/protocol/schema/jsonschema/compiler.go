@@ -1,6 +1,7 @@
 package jsonschema
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/url"
@@ -22,6 +23,7 @@ type compiler struct {
 	resources map[string]*resource                           // by URL, and imports also by name
 	members   map[*jsontree.Value]map[string]*jsontree.Value // of the objects that JSON pointers pass through
 	top       *jsontree.Value                                // the document that is being compiled
+	topHash   [sha256.Size]byte                              // of its text
 	patterns  patterns
 	annotates bool
 }
@@ -51,7 +53,9 @@ func (c *compiler) document(name, text string) (*node, error) {
 		u = defaultBase() // the name is no URL, and can only be matched as it is
 	}
 	c.top = v
+	c.topHash = sha256.Sum256([]byte(text))
 	r := newResource(u, draft7)
+	r.document = c.topHash
 	if d := draftOf(v.Get("$schema").Str()); d != 0 {
 		r.draft = d
 	}
@@ -60,6 +64,16 @@ func (c *compiler) document(name, text string) (*node, error) {
 	}
 	c.resources[u.String()], c.resources[name] = r.root.resource, r.root.resource
 	return r.root, nil
+}
+
+// resolution returns a hash of the document that each known URL and name stands for.
+func (c *compiler) resolution() [sha256.Size]byte {
+	documents := make(map[string][sha256.Size]byte, len(c.resources))
+	for name, r := range c.resources {
+		documents[name] = r.document
+	}
+
+	return walk.HashNames(documents)
 }
 
 // draftOf returns the draft of a metaschema's URL, or 0.
@@ -166,6 +180,7 @@ func (c *compiler) identify(n *node) error {
 	// Confluent's registry accepts an $id that is no URI.
 	if err == nil && u != n.resource.url {
 		n.resource = newResource(u, n.resource.draft)
+		n.resource.document = c.topHash
 		if d := draftOf(n.source.Get("$schema").Str()); d != 0 {
 			n.resource.draft = d
 		}

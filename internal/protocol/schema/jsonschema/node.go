@@ -1,6 +1,7 @@
 package jsonschema
 
 import (
+	"crypto/sha256"
 	"net/url"
 	"slices"
 	"strconv"
@@ -22,6 +23,7 @@ const (
 type resource struct {
 	url            *url.URL
 	draft          draft
+	document       [sha256.Size]byte // the hash of the text that contains it
 	root           *node
 	anchors        map[string]*node
 	dynamicAnchors map[string]*node // $recursiveAnchor has the empty name

@@ -7,6 +7,7 @@
 package jsonschema
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 
@@ -17,8 +18,9 @@ import (
 
 // Schema is a parsed JSON Schema. It implements [schema.Schema].
 type Schema struct {
-	root      *node
-	annotates bool // some subschema has unevaluatedProperties or unevaluatedItems
+	root       *node
+	resolution [sha256.Size]byte
+	annotates  bool // some subschema has unevaluatedProperties or unevaluatedItems
 }
 
 // Parse parses a schema. Without a known $schema, it follows draft 7.
@@ -32,6 +34,7 @@ func Parse(text string, imports []schema.Import) (*Schema, error) {
 			return nil, fmt.Errorf("reference %s: %w", walk.Clip(i.Name), err)
 		}
 	}
+	resolution := c.resolution()
 	root, err := c.document("", text)
 	if err != nil {
 		return nil, err
@@ -39,7 +42,7 @@ func Parse(text string, imports []schema.Import) (*Schema, error) {
 	if err := c.link(root); err != nil {
 		return nil, err
 	}
-	return &Schema{root: root, annotates: c.annotates}, nil
+	return &Schema{root: root, resolution: resolution, annotates: c.annotates}, nil
 }
 
 // Type returns [schema.JSON].
@@ -56,6 +59,9 @@ func (s *Schema) Normalized() string {
 	sorted := s.root.source.Sorted()
 	return sorted.String()
 }
+
+// Resolution returns a hash of the import that each URL and name stands for.
+func (s *Schema) Resolution() [sha256.Size]byte { return s.resolution }
 
 // Validate checks that payload is JSON that satisfies the schema. It treats "format" as a comment.
 func (s *Schema) Validate(payload []byte) error {

@@ -2,6 +2,7 @@
 package protobuf
 
 import (
+	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
 
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/protocol/schema/internal/walk"
 )
 
 // Schema is a parsed .proto file. It implements [schema.Schema].
@@ -18,6 +20,7 @@ type Schema struct {
 	file      protoreflect.FileDescriptor
 	types     *dynamicpb.Types // of the file and all that it imports
 	canonical string
+	sources   map[string]string // the imports by name
 	// explicitEntries says that the text spells out map entries as messages. Only then do they count in message indexes.
 	explicitEntries bool
 }
@@ -39,7 +42,7 @@ func Parse(text string, imports []schema.Import) (s *Schema, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s = &Schema{file: f.descriptor, types: dynamicpb.NewTypes(l.registry), explicitEntries: f.explicitEntries}
+	s = &Schema{file: f.descriptor, types: dynamicpb.NewTypes(l.registry), sources: l.sources, explicitEntries: f.explicitEntries}
 	s.canonical = (&printer{types: s.types, keepEntries: f.explicitEntries}).print(s.file)
 	if err := schema.CheckSize(s.canonical, nil); err != nil {
 		return nil, fmt.Errorf("in canonical form: %w", err)
@@ -67,6 +70,16 @@ func (s *Schema) Canonical() string { return s.canonical }
 // Normalized returns the canonical text with sorted imports, fields, enum values and reservations. Messages keep their
 // order, because payloads refer to them by position.
 func (s *Schema) Normalized() string { return (&printer{types: s.types, sorted: true}).print(s.file) }
+
+// Resolution returns a hash of the text that each import path stands for.
+func (s *Schema) Resolution() [sha256.Size]byte {
+	texts := make(map[string][sha256.Size]byte, len(s.sources))
+	for name, text := range s.sources {
+		texts[name] = sha256.Sum256([]byte(text))
+	}
+
+	return walk.HashNames(texts)
+}
 
 // Serialized returns the file's descriptor in base64, which the registry's API calls format=serialized.
 func (s *Schema) Serialized() string {
