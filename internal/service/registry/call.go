@@ -11,7 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/service/registry/catalog"
 	"github.com/klamm/klamm/internal/service/statelog"
@@ -24,7 +26,10 @@ const (
 	refreshTimeout = 2 * time.Second
 )
 
-var errTimeout = errors.New("timeout")
+var (
+	errTimeout = errors.New("timeout")
+	errTooSlow = errors.New("the schemas take too long")
+)
 
 // call is one request.
 type call struct {
@@ -59,7 +64,11 @@ func (c *call) run(e endpoint) (any, error) {
 	if err != nil && c.stale != nil && asRefusal(err).Code.Status() == http.StatusNotFound {
 		return nil, c.stale
 	}
-	return result, err
+	if err != nil {
+		return nil, err
+	}
+
+	return result, c.charge("the response", responseBytes(result))
 }
 
 // refresh reads what other instances have written. If the cluster is away, the state that the registry has will do.
@@ -151,9 +160,20 @@ func page[T any](c *call, items []T) []T {
 
 // decode reads the body of the request. code is for a body that is not the right JSON.
 func (c *call) decode(body any, code catalog.Code) error {
-	content, err := text.ReadAll(c.request.Body, maxRequestBytes)
+	raw, err := service.ReadBody(c.request, maxRequestBytes)
 	if _, ok := errors.AsType[*text.LimitError](err); ok {
 		return catalog.Errorf(catalog.SchemaTooLarge, "The request is too large. The limit is %d bytes.", maxRequestBytes)
+	}
+	if err == nil {
+		err = c.chargeBody(raw)
+	}
+	if _, ok := errors.AsType[*budget.ExceededError](err); ok {
+		return err
+	}
+
+	var content string
+	if err == nil {
+		content, err = text.Decode(raw)
 	}
 	if err == nil {
 		err = json.Unmarshal([]byte(content), body)

@@ -36,7 +36,7 @@ func BenchmarkLoad(b *testing.B) {
 }
 
 func load(b *testing.B, broker string, lastID int) time.Duration {
-	r, err := newRegistry(map[string]string{"bootstrap.servers": broker}, nil)
+	r, err := newRegistry(testEnv(map[string]string{"bootstrap.servers": broker}), nil)
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -11,19 +11,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/service/registry/catalog"
 	"github.com/klamm/klamm/internal/service/statelog"
-)
-
-const (
-	// maxRequestBytes limits the body of a request. Escapes make the JSON larger than the schema in it.
-	maxRequestBytes = 4 << 20
-	// maxRecordBytes limits a record in the topic.
-	maxRecordBytes = 2 * maxRequestBytes
-	// maxBodies is how many requests with a body are handled at a time, which limits the memory that they take.
-	maxBodies = 64
 )
 
 // Registry is one instance of the registry. It connects to the cluster on its first request.
@@ -31,6 +23,7 @@ type Registry struct {
 	o        Options
 	client   *client.Config
 	logger   *slog.Logger
+	memory   *budget.Pool     // nil if there is no limit
 	catalog  *catalog.Catalog // guarded by log
 	log      *statelog.Log
 	logins   *access.Logins // nil if anybody may do everything
@@ -48,7 +41,14 @@ func New(o Options, env service.Env) (*Registry, error) {
 		return nil, err
 	}
 	config.Name = "klamm-registry"
-	r := &Registry{o: o, client: config, logger: env.Logger, catalog: catalog.New(o.Level), bodies: make(chan struct{}, maxBodies)}
+	r := &Registry{
+		o:       o,
+		client:  config,
+		logger:  env.Logger,
+		memory:  env.Memory,
+		catalog: catalog.New(o.Level),
+		bodies:  make(chan struct{}, maxBodies),
+	}
 	r.log = statelog.New(statelog.Options{
 		Client: config, Topic: o.Topic, ReplicationFactor: o.ReplicationFactor, MaxRecordBytes: maxRecordBytes, Logger: env.Logger,
 	}, r.catalog)

@@ -34,16 +34,18 @@ func startBroker(t testing.TB) *klamm.Broker {
 	return b
 }
 
-func newRegistry(client, properties map[string]string) (*registry.Registry, error) {
+func testEnv(client map[string]string) service.Env {
+	return service.Env{Client: client, Listen: net.Listen, Logger: slog.New(slog.DiscardHandler), Metrics: prometheus.NewRegistry()}
+}
+
+func newRegistry(env service.Env, properties map[string]string) (*registry.Registry, error) {
 	all := map[string]string{"listeners": "http://127.0.0.1:0"}
 	maps.Copy(all, properties)
 	o, err := registry.ParseOptions(all, "")
 	if err != nil {
 		return nil, err
 	}
-	return registry.New(o, service.Env{
-		Client: client, Listen: net.Listen, Logger: slog.New(slog.DiscardHandler), Metrics: prometheus.NewRegistry(),
-	})
+	return registry.New(o, env)
 }
 
 // instance is a running registry, and the credentials for requests to it.
@@ -59,7 +61,12 @@ func start(t testing.TB, broker string) instance {
 
 func startWith(t testing.TB, client, properties map[string]string) instance {
 	t.Helper()
-	r, err := newRegistry(client, properties)
+	return startIn(t, testEnv(client), properties)
+}
+
+func startIn(t testing.TB, env service.Env, properties map[string]string) instance {
+	t.Helper()
+	r, err := newRegistry(env, properties)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -261,4 +268,21 @@ func TestWebPagesCannotUseARegistryOnLoopback(t *testing.T) {
 		t.Errorf("another host: %s", got)
 	}
 	i.want("GET /subjects", "200 []")
+}
+
+func TestOnlyAPermanentDeletionRemovesTheSettingsOfASubject(t *testing.T) {
+	i := start(t, startBroker(t).Addr())
+	for _, path := range []string{"/subjects/a", "/subjects/a/versions/1"} {
+		i.want(registration("a", "A"), "200")
+		i.want(`PUT /config/a {"compatibility":"FULL"}`, "200")
+		i.want(`PUT /mode/a {"mode":"READWRITE"}`, "200")
+
+		i.want("DELETE "+path, "200")
+		i.want("GET /config/a", "200", "FULL")
+		i.want("GET /mode/a", "200")
+
+		i.want("DELETE "+path+"?permanent=true", "200")
+		i.want("GET /config/a", "404")
+		i.want("GET /mode/a", "404")
+	}
 }

@@ -4,14 +4,18 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"io"
 	"net/http"
 	"net/url"
+	"reflect"
 	"strconv"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/process/version"
 	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/service/access"
@@ -125,20 +129,49 @@ func (r *Registry) respond(w http.ResponseWriter, result any, err error) (status
 		if refusal.Code == catalog.Unauthenticated {
 			w.Header().Set("WWW-Authenticate", `Basic realm="klamm", charset="UTF-8"`)
 		}
+		if refusal.Code == catalog.TooManyRequests {
+			w.Header().Set("Retry-After", "1")
+		}
 	}
 	w.Header().Set("Content-Type", contentType)
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(status)
-	if text, ok := result.(plainText); ok {
-		_, _ = w.Write([]byte(text))
-		return status
-	}
-	var body bytes.Buffer
-	e := json.NewEncoder(&body)
-	e.SetEscapeHTML(false)
-	_ = e.Encode(result) // results are plain data
-	_, _ = w.Write(bytes.TrimSuffix(body.Bytes(), []byte("\n")))
+	_ = writeResult(w, result) // the client has gone
 	return status
+}
+
+// writeResult writes a list an item at a time, because it may have all schemas.
+func writeResult(w io.Writer, result any) error {
+	if text, ok := result.(plainText); ok {
+		_, err := io.WriteString(w, string(text))
+		return err
+	}
+
+	list := reflect.ValueOf(result)
+	if list.Kind() != reflect.Slice || list.Len() == 0 {
+		return writeJSON(w, "", result)
+	}
+
+	separator := "["
+	for i := range list.Len() {
+		if err := writeJSON(w, separator, list.Index(i).Interface()); err != nil {
+			return err
+		}
+		separator = ","
+	}
+
+	_, err := io.WriteString(w, "]")
+	return err
+}
+
+func writeJSON(w io.Writer, prefix string, value any) error {
+	body := bytes.NewBufferString(prefix)
+	e := json.NewEncoder(body)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(value) // results are plain data
+
+	_, err := w.Write(bytes.TrimSuffix(body.Bytes(), []byte("\n")))
+	return err
 }
 
 // serveReadiness says whether the registry has its state. It stays ready while the brokers are away, because it can still be read.
@@ -156,7 +189,21 @@ func asRefusal(err error) *catalog.Error {
 	if refusal, ok := errors.AsType[*catalog.Error](err); ok {
 		return refusal
 	}
+
+	if exceeded, ok := errors.AsType[*budget.ExceededError](err); ok {
+		code := catalog.RequestTooLarge
+		if exceeded.Temporary {
+			code = catalog.TooManyRequests
+		}
+
+		return &catalog.Error{Code: code, Message: "The registry has " + exceeded.Error() + "."}
+	}
+
 	switch {
+	case errors.Is(err, errTooSlow):
+		message := fmt.Sprintf("Parsing and comparing the schemas has reached the time limit of %s. Try again, split the schema, "+
+			"or use a compatibility level that is not transitive.", workTimeout)
+		return &catalog.Error{Code: catalog.SchemaTooLarge, Message: message}
 	case errors.Is(err, access.ErrNoCredentials), errors.Is(err, access.ErrRejected):
 		return &catalog.Error{Code: catalog.Unauthenticated, Message: "Unauthorized: " + err.Error() + "."}
 	case errors.Is(err, statelog.ErrTooLarge):

@@ -44,11 +44,14 @@ func describeVersion(v *catalog.Version) schemaResponse {
 func (c *call) format(cat *catalog.Catalog, s *catalog.Schema, response schemaResponse) (schemaResponse, error) {
 	switch format := strings.ToLower(c.query.Get("format")); {
 	case format == "serialized" && s.Type == schema.Protobuf:
-		parsed, err := cat.Parse(s.Context, s.Definition)
+		parsed, err := cat.Parse(c.request.Context(), s.Context, s.Definition)
 		if err != nil {
 			return response, err
 		}
-		response.Text = parsed.(interface{ Serialized() string }).Serialized()
+		defer parsed.Release()
+
+		response.Text = parsed.Schema.(interface{ Serialized() string }).Serialized()
+		return response, c.charge("the response", int64(len(response.Text)))
 	case format == "resolved" && s.Type == schema.Avro && len(s.References) > 0:
 		return response, catalog.Errorf(catalog.NotPermitted, "format=resolved is not supported. Fetch the references of the schema instead.")
 	}
@@ -67,6 +70,10 @@ func (c *call) findSchema() (schemaResponse, error) {
 	var subjects []string
 	response, err := viewSchemas(c, func(cat *catalog.Catalog, schemas []*catalog.Schema) (schemaResponse, error) {
 		if c.caller != nil {
+			if err := c.chargeList(countVersions(schemas)); err != nil {
+				return schemaResponse{}, err
+			}
+
 			subjects = client.Map(versionsOf(schemas, catalog.IncludeDeleted), subjectVersion.subject)
 		}
 		return c.format(cat, schemas[0], describeSchema(schemas[0]))
@@ -96,6 +103,10 @@ func (c *call) findVersionsOfSchema() ([]subjectVersion, error) {
 		return nil, err
 	}
 	versions, err := viewSchemas(c, func(_ *catalog.Catalog, schemas []*catalog.Schema) ([]subjectVersion, error) {
+		if err := c.chargeList(countVersions(schemas)); err != nil {
+			return nil, err
+		}
+
 		return versionsOf(schemas, c.filter()), nil
 	})
 	if err != nil {
@@ -124,7 +135,11 @@ func (c *call) listSchemas() (any, error) {
 	if err := c.refresh(); err != nil {
 		return nil, err
 	}
-	all, _ := view(c, func(cat *catalog.Catalog) (all []schemaResponse, _ error) {
+	all, err := view(c, func(cat *catalog.Catalog) (all []schemaResponse, _ error) {
+		if err := c.chargeList(cat.VersionCount()); err != nil {
+			return nil, err
+		}
+
 		for _, subject := range cat.Subjects(c.subjectPrefix(), catalog.IncludeDeleted) {
 			versions, _ := cat.Versions(subject, c.filter()) // a subject may have none that match
 			if c.flag("latestOnly") {
@@ -134,7 +149,11 @@ func (c *call) listSchemas() (any, error) {
 		}
 		return all, nil
 	})
-	all, err := readable(c, all, func(s schemaResponse) string { return s.Subject })
+	if err != nil {
+		return nil, err
+	}
+
+	all, err = readable(c, all, func(s schemaResponse) string { return s.Subject })
 	return page(c, all), err
 }
 
@@ -174,6 +193,14 @@ func (c *call) schemasOfPath(cat *catalog.Catalog) ([]*catalog.Schema, error) {
 	}
 	s, err := cat.Schema(int32(id), c.qualify(c.query.Get("subject")))
 	return []*catalog.Schema{s}, err
+}
+
+func countVersions(schemas []*catalog.Schema) (n int) {
+	for _, s := range schemas {
+		n += len(s.Versions)
+	}
+
+	return n
 }
 
 // versionsOf returns the versions that have one of the schemas, sorted.

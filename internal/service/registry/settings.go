@@ -30,6 +30,10 @@ func (c *call) setConfig() (any, error) {
 		config := change.Config
 		config.Level = cmp.Or(change.Compatibility, config.Level)
 		records, err := cat.SetConfig(scope, config)
+		if err == nil {
+			err = c.registry.checkRoom(cat)
+		}
+
 		response := configChange{change.Config, catalog.Level(strings.ToUpper(string(config.Level)))}
 		response.Level = ""
 		return response, records, err
@@ -57,6 +61,11 @@ func (c *call) setMode() (any, error) {
 	return updateScope(c, &change, catalog.InvalidMode, func(cat *catalog.Catalog, scope string) (any, []statelog.Record, error) {
 		change.Mode = catalog.Mode(strings.ToUpper(string(change.Mode)))
 		records, err := cat.SetMode(scope, change)
+		if _, unset := cat.Mode(scope); err == nil && unset != nil {
+			// A mode that is set can always be changed, because READONLY keeps schemas from being deleted.
+			err = c.registry.checkRoom(cat)
+		}
+
 		return change, records, cmp.Or(c.checkModesMutable(), err)
 	})
 }

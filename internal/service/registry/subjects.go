@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -13,8 +14,19 @@ func (c *call) listSubjects() (any, error) {
 	if err := c.refresh(); err != nil {
 		return nil, err
 	}
-	subjects, _ := view(c, func(cat *catalog.Catalog) ([]string, error) { return cat.Subjects(c.subjectPrefix(), c.filter()), nil })
-	subjects, err := readable(c, subjects, strings.Clone)
+	subjects, err := view(c, func(cat *catalog.Catalog) ([]string, error) {
+		count, _ := cat.Size()
+		if err := c.chargeList(count); err != nil {
+			return nil, err
+		}
+
+		return cat.Subjects(c.subjectPrefix(), c.filter()), nil
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	subjects, err = readable(c, subjects, strings.Clone)
 	return page(c, subjects), err
 }
 
@@ -99,15 +111,18 @@ func (c *call) getVersionByMetadata() (any, error) {
 	for i, key := range keys {
 		properties[key] = values[i]
 	}
-	return c.viewFound(func(cat *catalog.Catalog) (*catalog.Version, error) {
+	return c.viewFound(func(_ context.Context, cat *catalog.Catalog) (*catalog.Version, error) {
 		return cat.VersionWith(subject, properties, c.filter())
 	})
 }
 
 // viewFound returns the response for the version that find returns.
-func (c *call) viewFound(find func(*catalog.Catalog) (*catalog.Version, error)) (schemaResponse, error) {
+func (c *call) viewFound(find func(context.Context, *catalog.Catalog) (*catalog.Version, error)) (schemaResponse, error) {
 	return view(c, func(cat *catalog.Catalog) (schemaResponse, error) {
-		v, err := find(cat)
+		ctx, cancel := c.work()
+		defer cancel()
+
+		v, err := find(ctx, cat)
 		if err != nil {
 			return schemaResponse{}, err
 		}
@@ -120,7 +135,14 @@ func (c *call) lookup() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.viewFound(func(cat *catalog.Catalog) (*catalog.Version, error) { return cat.Lookup(subject, q, c.filter()) })
+	return c.find(subject, q, c.filter())
+}
+
+// find returns the response for the version of a subject that has the schema of a request.
+func (c *call) find(subject string, q catalog.Request, f catalog.Filter) (schemaResponse, error) {
+	return c.viewFound(func(ctx context.Context, cat *catalog.Catalog) (*catalog.Version, error) {
+		return cat.Lookup(ctx, subject, q, f)
+	})
 }
 
 func (c *call) register() (any, error) {
@@ -135,13 +157,19 @@ func (c *call) register() (any, error) {
 		}
 	} else if q.Version <= 0 {
 		// Producers register their schemas at every start. That must work while the topic cannot be written.
-		known, err := c.viewFound(func(cat *catalog.Catalog) (*catalog.Version, error) { return cat.Lookup(subject, q, catalog.Live) })
-		if err == nil {
-			return known, nil
+		known, err := c.find(subject, q, catalog.Live)
+		if !catalog.IsRefusal(err) {
+			return known, err
 		}
 	}
 	return update(c, func(cat *catalog.Catalog) (schemaResponse, []statelog.Record, error) {
-		v, records, err := cat.Register(subject, q)
+		ctx, cancel := c.work()
+		defer cancel()
+
+		v, records, err := cat.Register(ctx, subject, q)
+		if len(records) > 0 {
+			err = c.registry.checkRoom(cat)
+		}
 		if err != nil {
 			return schemaResponse{}, nil, err
 		}
@@ -167,7 +195,11 @@ func (c *call) checkCompatibility() (any, error) {
 		if err != nil && number > 0 {
 			return nil, catalog.Errorf(catalog.VersionNotFound, "Version %d of subject %q not found.", number, subject)
 		}
-		return cat.Check(subject, q, against)
+
+		ctx, cancel := c.work()
+		defer cancel()
+
+		return cat.Check(ctx, subject, q, against)
 	})
 	if err != nil && c.flag("verbose") && asRefusal(err).Code == catalog.InvalidSchema {
 		problems, err = []string{err.Error()}, nil

@@ -2,7 +2,8 @@
 //
 // The state changes only through Apply, which takes the records of the topic _schemas in Confluent's format. Register, the
 // deletions and the setters decide, and return the records to write. A Catalog does no I/O and has no lock. Apply and Reset need
-// exclusive access, and the other methods may run concurrently.
+// exclusive access, and the other methods may run concurrently. Methods that take a context parse schemas. They charge the
+// context's account for that, and stop when it ends.
 package catalog
 
 import (
@@ -24,6 +25,8 @@ type Catalog struct {
 	contexts  map[string]bool          // except the default context
 	configs   map[string]Config        // by scope
 	modes     map[string]Mode          // by scope
+	versions  int                      // in all subjects
+	bytes     int64                    // about the memory that all of that takes
 }
 
 // Version is a schema under a subject.
@@ -69,6 +72,9 @@ func (c *Catalog) Reset() {
 // Size returns the number of subjects and of ids, including soft-deleted ones.
 func (c *Catalog) Size() (subjects, schemas int) { return len(c.subjects), len(c.schemas) }
 
+// VersionCount returns the number of versions in all subjects, including soft-deleted ones.
+func (c *Catalog) VersionCount() int { return c.versions }
+
 // find returns a version, deleted or not, or nil. i is its place among the versions of its subject.
 func (c *Catalog) find(subject string, number int32) (v *Version, i int) {
 	versions := c.subjects[subject]
@@ -85,11 +91,14 @@ func (c *Catalog) add(v *Version) {
 	c.subjects[v.Subject] = slices.Insert(c.subjects[v.Subject], i, v)
 	s := v.Schema
 	if len(s.Versions) == 0 {
+		c.bytes += s.Bytes()
 		c.schemas[schemaID{s.Context, s.ID}] = s
 		for _, guid := range s.guids() {
 			c.byGUID[guid] = append(c.byGUID[guid], s)
 		}
 	}
+	c.versions++
+	c.bytes += v.bytes()
 	s.Versions = append(s.Versions, v)
 	for _, r := range s.References {
 		target := r.target(s.Context)
@@ -103,6 +112,8 @@ func (c *Catalog) add(v *Version) {
 
 // remove removes a version, and its schema if no other version has it.
 func (c *Catalog) remove(v *Version) {
+	c.versions--
+	c.bytes -= v.bytes()
 	removeFrom(c.subjects, v.Subject, v)
 	s := v.Schema
 	for _, r := range s.References {
@@ -110,6 +121,7 @@ func (c *Catalog) remove(v *Version) {
 	}
 	s.Versions = slices.DeleteFunc(s.Versions, func(other *Version) bool { return other == v })
 	if len(s.Versions) == 0 {
+		c.bytes -= s.Bytes()
 		delete(c.schemas, schemaID{s.Context, s.ID})
 		for _, guid := range s.guids() {
 			removeFrom(c.byGUID, guid, s)

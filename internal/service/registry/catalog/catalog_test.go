@@ -70,7 +70,7 @@ func TestCompactionChangesNothingAndNoIDIsUsedTwice(t *testing.T) {
 					q.Text, q.References = `["null","F0"]`, []Reference{{"F0", "b", Latest}}
 				}
 				var v *Version
-				if v, records, _ = c.Register(subject, q); v != nil {
+				if v, records, _ = c.Register(t.Context(), subject, q); v != nil {
 					id := schemaID{v.Schema.Context, v.Schema.ID}
 					if text, used := texts[id]; used && text != v.Schema.Text {
 						t.Fatalf("seed %d: id %v was %s, and is %s", seed, id, text, v.Schema.Text)
@@ -89,7 +89,7 @@ func TestCompactionChangesNothingAndNoIDIsUsedTwice(t *testing.T) {
 			}
 		}
 		for id, s := range c.schemas {
-			if _, err := c.Parse(s.Context, s.Definition); err != nil {
+			if _, err := c.Parse(t.Context(), s.Context, s.Definition); err != nil {
 				t.Errorf("seed %d: schema %v has lost a reference: %v", seed, id, err)
 			}
 		}
@@ -129,7 +129,7 @@ func TestEachLevelChecksItsDirectionsAndVersions(t *testing.T) {
 			c := New(None)
 			request := func(text string) Request { return Request{Definition: Definition{Type: format, Text: text}} }
 			for _, text := range []string{f.first, f.second} {
-				_, records, err := c.Register("s", request(text))
+				_, records, err := c.Register(t.Context(), "s", request(text))
 				if err != nil {
 					t.Fatal(format, err)
 				}
@@ -141,7 +141,7 @@ func TestEachLevelChecksItsDirectionsAndVersions(t *testing.T) {
 				accepted[f.wider], accepted[f.narrower] = []Level{None, Backward}, []Level{None, Forward}
 			}
 			for text, by := range accepted {
-				if _, _, err := c.Register("s", request(text)); (err == nil) != slices.Contains(by, level) {
+				if _, _, err := c.Register(t.Context(), "s", request(text)); (err == nil) != slices.Contains(by, level) {
 					t.Errorf("%s %s %s: %v", format, level, text, err)
 				}
 			}
@@ -156,14 +156,14 @@ func FuzzApply(f *testing.F) {
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		c := New(FullTransitive)
 		q := Request{Definition: Definition{Text: `"int"`}}
-		_, records, _ := c.Register("a", q)
+		_, records, _ := c.Register(t.Context(), "a", q)
 		apply(t, c, records)
 		before := describe(c)
 		if err := c.Apply(key, value); err != nil && describe(c) != before {
 			t.Fatalf("a refused record has changed the state: %v", err)
 		}
 		q.Text = `"long"`
-		_, records, _ = c.Register("a", q)
+		_, records, _ = c.Register(t.Context(), "a", q)
 		apply(t, c, records)
 		_, records, _ = c.DeleteSubject("a", Soft)
 		apply(t, c, records)

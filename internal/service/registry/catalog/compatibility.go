@@ -2,11 +2,14 @@ package catalog
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/protocol/schema/formats"
 )
 
 // maxProblems is how many incompatibilities are listed.
@@ -44,42 +47,55 @@ func (l Level) transitive() bool { return strings.HasSuffix(string(l), "_TRANSIT
 
 // Check returns why a schema could not become the next version of a subject, a sentence for each reason. If against is not nil,
 // it compares with that version only.
-func (c *Catalog) Check(subject string, q Request, against *Version) ([]string, error) {
-	candidate, err := c.prepare(subject, q)
+func (c *Catalog) Check(ctx context.Context, subject string, q Request, against *Version) ([]string, error) {
+	candidate, err := c.prepare(ctx, subject, q)
 	if err != nil {
 		return nil, err
 	}
+	defer candidate.parsed.Release()
+
 	if err := candidate.checkDefaults(); err != nil {
 		return nil, err
 	}
 	if against != nil {
-		return c.incompatibilities(subject, candidate, []*Version{against}), nil
+		return c.incompatibilities(ctx, subject, candidate, []*Version{against})
 	}
-	return c.incompatibilities(subject, candidate, c.subjects[subject]), nil
+	return c.incompatibilities(ctx, subject, candidate, c.subjects[subject])
 }
 
 // incompatibilities compares a candidate with earlier versions, and returns the problems with the newest one that has any.
-func (c *Catalog) incompatibilities(subject string, candidate *candidate, earlier []*Version) []string {
+func (c *Catalog) incompatibilities(ctx context.Context, subject string, candidate *candidate, earlier []*Version) ([]string, error) {
 	config := c.EffectiveConfig(subject)
 	if config.Level == None {
-		return nil
+		return nil, nil
 	}
 	for _, v := range slices.Backward(earlier) {
 		if group := config.Group; v.Deleted || group != "" && v.Schema.Metadata.properties()[group] != candidate.Metadata.properties()[group] {
 			continue
 		}
-		if problems := c.compare(candidate, v, config); len(problems) > 0 || !config.Level.transitive() {
-			return problems
+		if problems, err := c.compare(ctx, candidate, v, config); err != nil || len(problems) > 0 || !config.Level.transitive() {
+			return problems, err
 		}
 	}
-	return nil
+	return nil, nil
 }
 
-func (c *Catalog) compare(candidate *candidate, v *Version, config Config) (problems []string) {
-	old, err := c.Parse(v.Schema.Context, v.Schema.Definition)
-	if err != nil {
-		return []string{fmt.Sprintf("Version %d cannot be compared, so delete it or set the level %s. %s", v.Number, None, err)}
+func (c *Catalog) compare(ctx context.Context, candidate *candidate, v *Version, config Config) (problems []string, err error) {
+	old, err := c.Parse(ctx, v.Schema.Context, v.Schema.Definition)
+	if IsRefusal(err) {
+		return []string{fmt.Sprintf("Version %d cannot be compared, so delete it or set the level %s. %s", v.Number, None, err)}, nil
 	}
+	if err != nil {
+		return nil, err
+	}
+	defer old.Release()
+
+	account, bytes := budget.FromContext(ctx), formats.CompareBytes(old.cost, candidate.parsed.cost)
+	if err := account.Charge("the compatibility check", bytes); err != nil {
+		return nil, err
+	}
+	defer account.Release(bytes)
+
 	list := func(direction string, changes []schema.Change) {
 		for _, change := range schema.Breaking(changes) {
 			problems = append(problems, fmt.Sprintf("%s: %s at %s: %s", direction, change.Rule, cmp.Or(change.Path, "the top"), change.Message))
@@ -87,13 +103,13 @@ func (c *Catalog) compare(candidate *candidate, v *Version, config Config) (prob
 	}
 	o := schema.Options{Lenient: config.Policy == lenient}
 	if config.Level.backward() {
-		list(fmt.Sprintf("The schema cannot read data of version %d", v.Number), candidate.parsed.Changes(old, o))
+		list(fmt.Sprintf("The schema cannot read data of version %d", v.Number), candidate.parsed.Changes(old.Schema, o))
 	}
 	if config.Level.forward() {
-		list(fmt.Sprintf("Version %d cannot read data of the schema", v.Number), old.Changes(candidate.parsed, o))
+		list(fmt.Sprintf("Version %d cannot read data of the schema", v.Number), old.Changes(candidate.parsed.Schema, o))
 	}
 	if len(problems) > maxProblems {
 		problems = append(problems[:maxProblems], fmt.Sprintf("There are %d more problems.", len(problems)-maxProblems))
 	}
-	return problems
+	return problems, nil
 }

@@ -11,7 +11,8 @@ type Deletion int
 
 // The kinds of deletion.
 const (
-	// Soft hides versions. Their schemas can still be found by id, so their records stay readable.
+	// Soft hides versions. Their schemas can still be found by id, so their records stay readable. The subject keeps its
+	// config and its mode.
 	Soft Deletion = iota
 	// Permanent removes versions that were soft-deleted before.
 	Permanent
@@ -38,11 +39,7 @@ func (c *Catalog) DeleteVersion(subject string, number int32, how Deletion) (int
 	}
 	deleted := *v
 	deleted.Deleted = true
-	records := []statelog.Record{versionRecord(deleted)}
-	if len(Live.Select(c.subjects[subject])) == 1 {
-		records = append(records, c.settingTombstones(subject)...)
-	}
-	return v.Number, records, nil
+	return v.Number, []statelog.Record{versionRecord(deleted)}, nil
 }
 
 // DeleteSubject decides on the deletion of all versions of a subject, and returns their numbers.
@@ -72,7 +69,7 @@ func (c *Catalog) DeleteSubject(subject string, how Deletion) ([]int32, []statel
 	}
 	// Compaction replaces an earlier record of this kind, so this one has to cover its versions too.
 	deletion := newRecord(subjectKey(keyDeleteSubject, subject), deleteSubjectValue{subject, all[len(all)-1].Number})
-	return numbers, append(c.settingTombstones(subject), deletion), nil
+	return numbers, []statelog.Record{deletion}, nil
 }
 
 // DeleteContext decides on the deletion of a context without subjects.
@@ -104,12 +101,17 @@ func (c *Catalog) checkDeletable(versions []*Version, how Deletion) error {
 	return nil
 }
 
-// removalRecords returns the records that remove versions of one subject.
+// removalRecords returns the records that remove versions of one subject. Its config and its mode go with its last version.
 func (c *Catalog) removalRecords(versions []*Version) []statelog.Record {
 	records := []statelog.Record{c.maxIDRecord(versions[0].Schema.Context)}
 	for _, v := range versions {
 		records = append(records, tombstone(schemaKey(v.Subject, v.Number)))
 	}
+
+	if subject := versions[0].Subject; len(versions) == len(c.subjects[subject]) {
+		records = append(records, c.settingTombstones(subject)...)
+	}
+
 	return records
 }
 

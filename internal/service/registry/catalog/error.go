@@ -1,6 +1,9 @@
 package catalog
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
 // Code is an error code of the REST API. Its first three digits are the HTTP status.
 type Code int
@@ -22,6 +25,7 @@ const (
 	ModeNotConfigured     Code = 40409
 	MethodNotAllowed      Code = 405
 	Incompatible          Code = 40901
+	RequestTooLarge       Code = 413
 	InvalidSchema         Code = 42201
 	InvalidVersion        Code = 42202
 	InvalidLevel          Code = 42203
@@ -32,6 +36,7 @@ const (
 	SchemaTooLarge        Code = 42209
 	InvalidRuleSet        Code = 42210
 	ContextNotEmpty       Code = 42211
+	TooManyRequests       Code = 429
 	StoreError            Code = 50001
 	Timeout               Code = 50002
 )
@@ -57,3 +62,9 @@ func Errorf(code Code, format string, args ...any) error {
 
 // Error returns the message.
 func (e *Error) Error() string { return e.Message }
+
+// IsRefusal reports whether err is an *Error. Other errors mean that the work was cut short, and must not pass for a verdict.
+func IsRefusal(err error) bool {
+	_, ok := errors.AsType[*Error](err)
+	return ok
+}

@@ -164,26 +164,38 @@ func newSchema(context string, v *schemaValue) *Schema {
 }
 
 func (c *Catalog) applyConfig(scope string, v *configValue) error {
-	if v == nil {
-		delete(c.configs, scope)
-		return nil
-	}
-	if v.Level != "" && !slices.Contains(levels, v.Level) {
+	if v != nil && v.Level != "" && !slices.Contains(levels, v.Level) {
 		return fmt.Errorf("unknown compatibility level %q", v.Level)
 	}
-	c.configs[scope] = v.Config
+
+	if old, ok := c.configs[scope]; ok {
+		c.bytes -= scopeBytes(scope) + old.Bytes()
+		delete(c.configs, scope)
+	}
+
+	if v != nil {
+		c.bytes += scopeBytes(scope) + v.Bytes()
+		c.configs[scope] = v.Config
+	}
+
 	return nil
 }
 
 func (c *Catalog) applyMode(scope string, v *modeValue) error {
-	if v == nil {
-		delete(c.modes, scope)
-		return nil
-	}
-	if v.Mode == "" {
+	if v != nil && v.Mode == "" {
 		return errors.New("the mode is missing")
 	}
-	c.modes[scope] = v.Mode
+
+	if _, ok := c.modes[scope]; ok {
+		c.bytes -= scopeBytes(scope)
+		delete(c.modes, scope)
+	}
+
+	if v != nil {
+		c.bytes += scopeBytes(scope)
+		c.modes[scope] = v.Mode
+	}
+
 	return nil
 }
 

@@ -2,15 +2,14 @@ package catalog
 
 import (
 	"cmp"
+	"context"
 	"math"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/protocol/schema/formats"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/service/statelog"
 )
 
@@ -36,7 +35,7 @@ func (q Request) CheckSize() error {
 // candidate is a schema from a request, ready to be compared and stored.
 type candidate struct {
 	Definition
-	parsed      schema.Schema
+	parsed      *Parsed
 	hashes      textHashes
 	normalize   bool
 	anyMetadata bool // neither the request nor the config has metadata
@@ -47,45 +46,55 @@ func (c *candidate) checkDefaults() error {
 	if !c.normalize {
 		return nil
 	}
-	if err := formats.CheckDefaults(c.parsed); err != nil {
+	if err := formats.CheckDefaults(c.parsed.Schema); err != nil {
 		return Errorf(InvalidSchema, "The schema is invalid: %s", err)
 	}
 	return nil
 }
 
 // Lookup returns the newest version of a subject that has the schema of a request.
-func (c *Catalog) Lookup(subject string, q Request, f Filter) (*Version, error) {
+func (c *Catalog) Lookup(ctx context.Context, subject string, q Request, f Filter) (*Version, error) {
 	if err := c.checkExists(subject, f); err != nil {
 		return nil, err
 	}
-	candidate, err := c.prepare(subject, q)
+	candidate, err := c.prepare(ctx, subject, q)
 	if err != nil {
 		return nil, err
 	}
-	if v := c.match(subject, candidate, f); v != nil {
-		return v, nil
+	defer candidate.parsed.Release()
+
+	if v, err := c.match(ctx, subject, candidate, f); err != nil || v != nil {
+		return v, err
 	}
 	return nil, Errorf(SchemaNotFound, "Subject %q does not have this schema.", subject)
 }
 
 // Register decides on a new version of a subject. If the subject has the schema already, it returns that version and no records.
-func (c *Catalog) Register(subject string, q Request) (*Version, []statelog.Record, error) {
+func (c *Catalog) Register(ctx context.Context, subject string, q Request) (*Version, []statelog.Record, error) {
 	if err := checkSubject(subject); err != nil {
 		return nil, nil, err
 	}
-	candidate, err := c.prepare(subject, q)
+	candidate, err := c.prepare(ctx, subject, q)
 	if err != nil {
 		return nil, nil, err
 	}
-	imported := q.ID != nil && *q.ID >= 0
-	if v := c.match(subject, candidate, Live); v != nil && (!imported || *q.ID == v.Schema.ID) && (q.Version <= 0 || q.Version == v.Number) {
-		return v, nil, nil
+	defer candidate.parsed.Release()
+
+	known, err := c.match(ctx, subject, candidate, Live)
+	if err != nil {
+		return nil, nil, err
 	}
+
+	imported := q.ID != nil && *q.ID >= 0
+	if known != nil && (!imported || *q.ID == known.Schema.ID) && (q.Version <= 0 || q.Version == known.Number) {
+		return known, nil, nil
+	}
+
 	v := &Version{Subject: subject}
 	if imported {
-		err = c.importVersion(v, candidate, q)
+		err = c.importVersion(ctx, v, candidate, q)
 	} else {
-		err = c.nextVersion(v, candidate, q)
+		err = c.nextVersion(ctx, v, candidate, q)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -101,7 +110,7 @@ func (c *Catalog) Register(subject string, q Request) (*Version, []statelog.Reco
 }
 
 // nextVersion gives v the next number, and the id of an equal schema or a new one.
-func (c *Catalog) nextVersion(v *Version, candidate *candidate, q Request) (err error) {
+func (c *Catalog) nextVersion(ctx context.Context, v *Version, candidate *candidate, q Request) (err error) {
 	if mode := c.EffectiveMode(v.Subject); mode != ReadWrite {
 		return Errorf(NotPermitted, "Subject %q is in mode %s. It accepts a schema without an id only in mode %s.", v.Subject, mode, ReadWrite)
 	}
@@ -117,7 +126,11 @@ func (c *Catalog) nextVersion(v *Version, candidate *candidate, q Request) (err 
 	if err := c.checkInheritance(v.Subject, q); err != nil {
 		return err
 	}
-	if problems := c.incompatibilities(v.Subject, candidate, c.subjects[v.Subject]); len(problems) > 0 {
+	problems, err := c.incompatibilities(ctx, v.Subject, candidate, c.subjects[v.Subject])
+	if err != nil {
+		return err
+	}
+	if len(problems) > 0 {
 		return Errorf(Incompatible, "The schema is incompatible with subject %q at level %s. %s",
 			v.Subject, c.EffectiveConfig(v.Subject).Level, strings.Join(problems, " "))
 	}
@@ -139,7 +152,7 @@ func (c *Catalog) nextVersion(v *Version, candidate *candidate, q Request) (err 
 }
 
 // importVersion gives v the id and the number of the request. It never replaces another schema.
-func (c *Catalog) importVersion(v *Version, candidate *candidate, q Request) (err error) {
+func (c *Catalog) importVersion(ctx context.Context, v *Version, candidate *candidate, q Request) (err error) {
 	if mode := c.EffectiveMode(v.Subject); mode != Import {
 		return Errorf(NotPermitted, "Subject %q is in mode %s. It accepts a schema with an id only in mode %s.", v.Subject, mode, Import)
 	}
@@ -149,10 +162,11 @@ func (c *Catalog) importVersion(v *Version, candidate *candidate, q Request) (er
 		}
 	}
 	context, _ := Split(v.Subject)
-	switch v.Schema = c.schemas[schemaID{context, *q.ID}]; {
-	case v.Schema == nil:
+	if v.Schema = c.schemas[schemaID{context, *q.ID}]; v.Schema == nil {
 		v.Schema = newSchema(context, &schemaValue{ID: *q.ID, Definition: candidate.Definition})
-	case !c.matches(v.Schema, candidate):
+	} else if same, err := c.matches(ctx, v.Schema, candidate); err != nil {
+		return err
+	} else if !same {
 		return Errorf(NotPermitted, "Id %d belongs to another schema. Import into an empty context instead.", *q.ID)
 	}
 	if old, _ := c.find(v.Subject, v.Number); old != nil && old.Schema != v.Schema {
@@ -196,7 +210,8 @@ func (c *Catalog) checkInheritance(subject string, q Request) error {
 }
 
 // prepare checks and parses the schema of a request, and completes it from the previous version and the config.
-func (c *Catalog) prepare(subject string, q Request) (*candidate, error) {
+// The caller must release its parsed schema.
+func (c *Catalog) prepare(ctx context.Context, subject string, q Request) (*candidate, error) {
 	if hasRules(q.RuleSet) {
 		return nil, refuseRules("ruleSet")
 	}
@@ -223,17 +238,30 @@ func (c *Catalog) prepare(subject string, q Request) (*candidate, error) {
 	if err := c.resolveReferences(context, d.References, importing); err != nil {
 		return nil, err
 	}
-	parsed, err := c.Parse(context, d)
+	parsed, err := c.Parse(ctx, context, d)
 	if err != nil {
 		return nil, err
 	}
-	normalize := q.Normalize || config.Normalize != nil && *config.Normalize
-	if d.Text = parsed.Canonical(); normalize {
-		d.Text = parsed.Normalized()
-		d.References = sortedReferences(d.References)
+
+	prepared := &candidate{
+		Definition:  d,
+		parsed:      parsed,
+		hashes:      hashTexts(parsed),
+		normalize:   q.Normalize || config.Normalize != nil && *config.Normalize,
+		anyMetadata: q.Metadata == nil && config.DefaultMetadata == nil && config.OverrideMetadata == nil,
 	}
-	anyMetadata := q.Metadata == nil && config.DefaultMetadata == nil && config.OverrideMetadata == nil
-	return &candidate{d, parsed, hashTexts(parsed), normalize, anyMetadata}, nil
+	if !prepared.normalize {
+		prepared.Text = parsed.Canonical()
+		return prepared, nil
+	}
+
+	prepared.Text = parsed.Normalized()
+	if err := c.normalizeReferences(ctx, context, prepared); err != nil {
+		parsed.Release()
+		return nil, err
+	}
+
+	return prepared, nil
 }
 
 // resolveReferences checks that references exist, and replaces Latest with a number. An import may reference deleted versions.
@@ -253,36 +281,4 @@ func (c *Catalog) resolveReferences(context string, references []Reference, impo
 		references[i].Version = v.Number
 	}
 	return nil
-}
-
-// match returns the newest version of a subject that has the candidate's schema, or nil.
-func (c *Catalog) match(subject string, candidate *candidate, f Filter) *Version {
-	return c.newest(subject, func(v *Version) bool { return f.Matches(v) && c.matches(v.Schema, candidate) })
-}
-
-// matches reports whether a stored schema is the candidate's.
-func (c *Catalog) matches(s *Schema, candidate *candidate) bool {
-	if s.Type != candidate.Type ||
-		!candidate.anyMetadata && !reflect.DeepEqual(s.Metadata.withoutVersion(), candidate.Metadata.withoutVersion()) {
-		return false
-	}
-	if s.Type == schema.Avro && len(s.References) > 0 && len(candidate.References) == 0 {
-		// Java's Avro serializer sends a schema with all referenced types written out.
-		stored, err := c.Parse(s.Context, s.Definition)
-		return err == nil && len(candidate.parsed.Changes(stored, schema.Options{})) == 0
-	}
-	if !slices.Equal(sortedReferences(s.References), sortedReferences(candidate.References)) {
-		return false
-	}
-	if s.Text == candidate.Text {
-		return true
-	}
-	stored := c.hashesOf(s)
-	return stored.canonical == candidate.hashes.canonical || candidate.normalize && stored.normalized == candidate.hashes.normalized
-}
-
-func sortedReferences(references []Reference) []Reference {
-	return slices.Compact(sorting.Sorted(slices.Values(references), func(a, b Reference) int {
-		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
-	}))
 }

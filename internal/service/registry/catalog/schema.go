@@ -2,10 +2,8 @@ package catalog
 
 import (
 	"crypto/md5"
-	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
-	"errors"
 	"io"
 	"maps"
 	"reflect"
@@ -13,7 +11,6 @@ import (
 	"sync/atomic"
 
 	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/formats"
 )
 
 // Latest is the version number that stands for the newest version of a subject.
@@ -46,73 +43,6 @@ type Schema struct {
 
 	digest schema.GUID // equals GUID, unless another registry stored a different one
 	hashes atomic.Pointer[textHashes]
-}
-
-// textHashes identify the text of a schema as this registry prints it. Another registry may have stored it differently.
-type textHashes struct{ canonical, normalized [sha256.Size]byte }
-
-// Parse parses a definition with the schemas that it references. context is where its references are looked up.
-func (c *Catalog) Parse(context string, d Definition) (schema.Schema, error) {
-	var imports []schema.Import
-	if err := c.collectImports(context, d.References, map[Reference]bool{}, &imports); err != nil {
-		return nil, err
-	}
-	parsed, err := formats.Parse(d.Type, d.Text, imports)
-	switch {
-	case errors.Is(err, schema.ErrTooLarge):
-		return nil, Errorf(SchemaTooLarge, "The schema is too large: %s", err)
-	case err != nil:
-		return nil, Errorf(InvalidSchema, "The schema is invalid: %s", err)
-	}
-	return parsed, nil
-}
-
-// collectImports appends the schemas behind references, each after its own. seen is false for those in progress.
-func (c *Catalog) collectImports(context string, references []Reference, seen map[Reference]bool, imports *[]schema.Import) error {
-	for _, r := range references {
-		r.Subject = Qualify(context, r.Subject)
-		if done, ok := seen[r]; done {
-			continue
-		} else if ok {
-			return Errorf(InvalidSchema, "The references form a cycle through version %d of subject %q.", r.Version, r.Subject)
-		}
-		if seen[r] = false; len(seen) > schema.MaxImports {
-			return Errorf(SchemaTooLarge, "The schema references more than %d others.", schema.MaxImports)
-		}
-		v, _ := c.find(r.Subject, r.Version)
-		if v == nil {
-			return missingReference(r)
-		}
-		if err := c.collectImports(v.Schema.Context, v.Schema.References, seen, imports); err != nil {
-			return err
-		}
-		seen[r] = true
-		*imports = append(*imports, schema.Import{Name: r.Name, Text: v.Schema.Text})
-	}
-	return nil
-}
-
-func missingReference(r Reference) error {
-	return Errorf(InvalidSchema, "Reference %q needs version %d of subject %q, which does not exist. Register that first.",
-		r.Name, r.Version, r.Subject)
-}
-
-// hashesOf returns the hashes of a stored schema. They are zero if it cannot be parsed.
-func (c *Catalog) hashesOf(s *Schema) textHashes {
-	if h := s.hashes.Load(); h != nil {
-		return *h
-	}
-	parsed, err := c.Parse(s.Context, s.Definition)
-	if err != nil {
-		return textHashes{} // not kept, because a missing reference may still be imported
-	}
-	h := hashTexts(parsed)
-	s.hashes.Store(&h)
-	return h
-}
-
-func hashTexts(s schema.Schema) textHashes {
-	return textHashes{sha256.Sum256([]byte(s.Canonical())), sha256.Sum256([]byte(s.Normalized()))}
 }
 
 // guids returns the keys of the schema in Catalog.byGUID.
