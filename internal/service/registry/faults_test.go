@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/klamm/klamm"
 	"github.com/klamm/klamm/internal/testing/testclient"
 )
@@ -94,13 +96,87 @@ func TestWithoutBrokersKnownSchemasAreServedAndOthersAreNotDenied(t *testing.T) 
 	i.want(registration("b", "B"), "200", `"id":2`)
 }
 
-func TestATopicThatIsCreatedAgainIsReadAgain(t *testing.T) {
-	b := startBroker(t)
-	i := start(t, b.Addr())
-	i.want(registration("a", "A"), "200")
-	if _, err := testclient.Connect(t, b.Addr()).Admin.DeleteTopic(t.Context(), "_schemas"); err != nil {
+func deleteTopic(t *testing.T, admin *kadm.Client) {
+	t.Helper()
+	if _, err := admin.DeleteTopic(t.Context(), "_schemas"); err != nil {
 		t.Fatal(err)
 	}
+}
+
+func createTopic(t *testing.T, admin *kadm.Client) {
+	t.Helper()
+	if _, err := admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"cleanup.policy": new("compact")}, "_schemas"); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func setPolicy(t *testing.T, admin *kadm.Client, policy string) {
+	t.Helper()
+	if _, err := admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "cleanup.policy", Value: &policy}}, "_schemas"); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestARegistryWhoseTopicIsUnsafeStopsWritingAndSaysSo(t *testing.T) {
+	for reason, damage := range map[string]func(*testing.T, *kadm.Client){
+		"was deleted, so": deleteTopic,
+		"was deleted and created again": func(t *testing.T, admin *kadm.Client) {
+			deleteTopic(t, admin)
+			createTopic(t, admin)
+		},
+		"has cleanup.policy=delete": func(t *testing.T, admin *kadm.Client) { setPolicy(t, admin, "delete") },
+	} {
+		t.Run(reason, func(t *testing.T) {
+			b := startBroker(t)
+			writer, reader := start(t, b.Addr()), start(t, b.Addr())
+			writer.want(registration("a", "A"), "200")
+			reader.want("GET /subjects", `["a"]`)
+
+			damage(t, testclient.Connect(t, b.Addr()).Admin)
+
+			for _, i := range []instance{writer, reader} {
+				i.want(registration("b", "B"), "500", "50001", "topic _schemas "+reason)
+				i.want("DELETE /subjects/a", "500", reason)
+				i.want("GET /readyz", "503", reason)
+				i.want("GET /schemas?deleted=true", "200", `"subject":"a"`)
+			}
+		})
+	}
+}
+
+func TestARegistryGoesOnWithACompactedTopicOnlyIfNothingHasExpired(t *testing.T) {
+	b := startBroker(t)
+	i, admin := start(t, b.Addr()), testclient.Connect(t, b.Addr()).Admin
+	i.want(registration("a", "A"), "200")
+
+	setPolicy(t, admin, "delete")
+	i.want(registration("b", "B"), "500")
+	setPolicy(t, admin, "compact")
+	i.want(registration("b", "B"), "200", `"id":2`)
+	i.want("GET /readyz", "200")
+
+	setPolicy(t, admin, "delete")
+	i.want(registration("c", "C"), "500")
+	var first kadm.Offsets
+	first.AddOffset("_schemas", 0, 1, -1)
+	if _, err := admin.DeleteRecords(t.Context(), first); err != nil {
+		t.Fatal(err)
+	}
+	setPolicy(t, admin, "compact")
+	i.want(registration("c", "C"), "500", "has lost records")
+}
+
+func TestARegistryThatStartsAfterTheDeletionWaitsForAnOperator(t *testing.T) {
+	b := startBroker(t)
+	admin := testclient.Connect(t, b.Addr()).Admin
+	start(t, b.Addr()).want(registration("a", "A"), "200")
+	deleteTopic(t, admin)
+
+	i := start(t, b.Addr())
+	i.want("GET /readyz", "503", "was deleted")
+	i.want("GET /schemas/ids/1", "500", "was deleted")
+	i.want(registration("b", "B"), "500", "was deleted")
+
+	createTopic(t, admin)
 	i.want(registration("b", "B"), "200")
-	i.want("GET /subjects", `200 ["b"]`)
 }

@@ -18,6 +18,9 @@ import (
 	"github.com/klamm/klamm/internal/service/statelog"
 )
 
+// stakes tells an operator what the loss of the topic means.
+const stakes = "the ids in existing records go to other schemas, so first save GET /schemas?deleted=true from a registry that still runs"
+
 // Registry is one instance of the registry. It connects to the cluster on its first request.
 type Registry struct {
 	o        Options
@@ -50,7 +53,12 @@ func New(o Options, env service.Env) (*Registry, error) {
 		bodies:  make(chan struct{}, maxBodies),
 	}
 	r.log = statelog.New(statelog.Options{
-		Client: config, Topic: o.Topic, ReplicationFactor: o.ReplicationFactor, MaxRecordBytes: maxRecordBytes, Logger: env.Logger,
+		Client:            config,
+		Topic:             o.Topic,
+		Stakes:            stakes,
+		ReplicationFactor: o.ReplicationFactor,
+		MaxRecordBytes:    maxRecordBytes,
+		Logger:            env.Logger,
 	}, r.catalog)
 	if r.logins, err = o.HTTP.Logins(env); err != nil {
 		return nil, err

@@ -175,9 +175,21 @@ func writeJSON(w io.Writer, prefix string, value any) error {
 }
 
 // serveReadiness says whether the registry has its state. It stays ready while the brokers are away, because it can still be read.
+// It is not ready if its topic is unsafe, which only an operator can fix.
 func (r *Registry) serveReadiness(w http.ResponseWriter, q *http.Request) {
 	c := &call{registry: r, w: w, request: q}
-	if !r.log.Loaded() && c.refresh() != nil {
+	unread := !r.log.Loaded() && c.refresh() != nil
+	if problem := r.log.Problem(); problem != nil {
+		message := "the registry's topic is unsafe; its log says why"
+		if r.logins == nil {
+			message = problem.Error()
+		}
+
+		http.Error(w, message, http.StatusServiceUnavailable)
+		return
+	}
+
+	if unread {
 		http.Error(w, "the registry has not read its topic yet", http.StatusServiceUnavailable)
 		return
 	}

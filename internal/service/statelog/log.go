@@ -3,6 +3,8 @@
 //
 // A write is a transaction, and all instances use one transactional id, so the latest writer fences the others. Before it
 // commits, a writer also checks that no record lies between the state that it decided on and its own records.
+//
+// A log never goes on with another topic than the one that it has read, and never creates a topic that has existed. See Guard.
 package statelog
 
 import (
@@ -40,6 +42,8 @@ type Options struct {
 	Client *client.Config
 	// Topic is the name of the topic. The first write creates it.
 	Topic string
+	// Stakes is for Guard.Stakes.
+	Stakes string
 	// TransactionalID is the id that all instances write with. Empty means Topic.
 	TransactionalID string
 	// ReplicationFactor is for a new topic. A cluster with fewer brokers gets one replica on each.
@@ -53,6 +57,7 @@ type Options struct {
 // Log applies a topic to a State. It does not connect before its first use. Its methods are safe for concurrent use, and need Run.
 type Log struct {
 	o     Options
+	guard *Guard
 	syncs chan syncRequest
 	turn  chan struct{} // holds a value while an Update runs
 
@@ -72,13 +77,21 @@ type Log struct {
 // syncRequest asks Run to read to the end of the topic.
 type syncRequest struct {
 	position int64 // wait a moment for new records if the log is before this offset
+	verify   bool  // also check that the topic is safe to write to
 	done     chan error
 }
 
 // New returns a log that applies the topic to state.
 func New(o Options, state State) *Log {
 	o.TransactionalID = cmp.Or(o.TransactionalID, o.Topic)
-	return &Log{o: o, state: state, syncs: make(chan syncRequest), turn: make(chan struct{}, 1), pending: -1}
+	return &Log{
+		o:       o,
+		guard:   &Guard{Topic: o.Topic, Stakes: o.Stakes, Logger: o.Logger},
+		state:   state,
+		syncs:   make(chan syncRequest),
+		turn:    make(chan struct{}, 1),
+		pending: -1,
+	}
 }
 
 // Run reads the topic whenever Sync asks for it, and from then on every second, until ctx ends.
@@ -99,23 +112,43 @@ func (l *Log) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		var position int64
+
+		var all syncRequest
 		for _, q := range requests {
-			position = max(position, q.position)
+			all.position = max(all.position, q.position)
+			all.verify = all.verify || q.verify
 		}
-		err := r.catchUp(ctx, position)
+
+		err := r.sync(ctx, all)
 		if ctx.Err() == nil {
 			l.noteResult(err)
 		}
 		for _, q := range requests {
 			q.done <- err
 		}
+
+		if err == nil {
+			r.watch(ctx)
+		}
 		refresh = time.After(refreshInterval)
 	}
 }
 
 // Sync returns once the state has every write that was acknowledged before the call.
-func (l *Log) Sync(ctx context.Context) error { return l.sync(ctx, 0) }
+func (l *Log) Sync(ctx context.Context) error { return l.sync(ctx, syncRequest{}) }
+
+// Verify is Sync, and also checks that the topic is safe to write to. If it is not, the error wraps a *TopicError.
+func (l *Log) Verify(ctx context.Context) error {
+	if err := l.sync(ctx, syncRequest{verify: true}); err != nil {
+		return err
+	}
+
+	return l.Problem()
+}
+
+// Problem returns a *TopicError if the topic was not safe to write to when it was last checked. A log that is in use checks every
+// second. It keeps the state that it has read.
+func (l *Log) Problem() error { return l.guard.Problem() }
 
 // Loaded reports whether the state has been complete at some time since it was last reset.
 func (l *Log) Loaded() bool { return l.loaded.Load() }
@@ -135,8 +168,8 @@ func (l *Log) View(f func()) {
 	f()
 }
 
-func (l *Log) sync(ctx context.Context, position int64) error {
-	q := syncRequest{position, make(chan error, 1)}
+func (l *Log) sync(ctx context.Context, q syncRequest) error {
+	q.done = make(chan error, 1)
 	select {
 	case l.syncs <- q:
 	case <-ctx.Done():
@@ -157,7 +190,7 @@ func (l *Log) await(ctx context.Context, position int64) error {
 		if l.View(func() { reached = l.position >= position }); reached {
 			return nil
 		}
-		if err := l.sync(ctx, position); err != nil {
+		if err := l.sync(ctx, syncRequest{position: position}); err != nil {
 			return err
 		}
 	}

@@ -20,18 +20,81 @@ const (
 	fetchWait = 200 * time.Millisecond
 )
 
-// errNoTopic says that the topic does not exist.
-var errNoTopic = errors.New("the topic does not exist")
-
 // reader fetches the topic for Log.Run. It sends its own Fetch requests, because a response tells where the committed records
 // end and which offsets compaction has removed, and the library's consumer hides both.
 type reader struct {
 	log     *Log
 	cl      *client.Client
 	topicID [16]byte
-	known   bool        // the topic was seen
 	leader  *kgo.Broker // nil if it has to be looked up
 	epoch   int32
+
+	searched bool      // it has looked for signs of a deleted topic
+	watched  time.Time // when it last checked the compaction
+}
+
+// sync carries out a request. A topic that can be read but not written is no failure; the guard has its problem.
+func (r *reader) sync(ctx context.Context, q syncRequest) error {
+	if q.verify {
+		r.leader = nil // before Kafka 3.1, a fetch does not name the topic's id
+	}
+
+	err := r.catchUp(ctx, q.position)
+	if errors.Is(err, ErrNoTopic) {
+		if r.searched && !q.verify {
+			return nil
+		}
+
+		return r.searchDeleted(ctx, q)
+	}
+	if err != nil || !q.verify {
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+
+	r.watched = time.Now()
+	if err := r.log.guard.CheckCompaction(ctx, r.cl); err != nil && !IsTopicError(err) {
+		return fmt.Errorf("check topic %s: %w", r.log.o.Topic, err)
+	}
+
+	return nil
+}
+
+// watch checks the compaction of the topic, unless it has just done so.
+func (r *reader) watch(ctx context.Context) {
+	if time.Since(r.watched) < refreshInterval || !r.log.guard.Seen() {
+		return
+	}
+
+	// Readers wait meanwhile.
+	ctx, cancel := context.WithTimeout(ctx, refreshInterval)
+	defer cancel()
+
+	_ = r.log.guard.CheckCompaction(ctx, r.cl) // the guard keeps a problem, and every write checks again
+	r.watched = time.Now()
+}
+
+// searchDeleted tells a topic that was deleted before this instance started from one that never existed. The brokers remember the
+// transactional id of its writers for transactional.id.expiration.ms, by default a week. Listing ids creates nothing, and needs no
+// right that a writer lacks.
+func (r *reader) searchDeleted(ctx context.Context, q syncRequest) error {
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+
+	// Brokers before Kafka 3.0 cannot list, and others may be away. The service has to start nevertheless.
+	listed, _ := r.cl.Admin.ListTransactions(limited, nil, nil)
+	if _, used := listed[r.log.o.TransactionalID]; !used {
+		r.searched = true
+		return nil
+	}
+
+	if _, err := r.log.guard.Expect(limited, r.cl); err != nil {
+		return err
+	}
+
+	return r.sync(ctx, q) // another instance has just created it
 }
 
 // catchUp applies all committed records. If the log is before position, it waits a moment for more.
@@ -46,8 +109,9 @@ func (r *reader) catchUp(ctx context.Context, position int64) error {
 	for retried := false; ; {
 		caughtUp, err := r.fetch(ctx, position)
 		switch {
-		case errors.Is(err, errNoTopic) && !r.known:
-			return nil
+		case errors.Is(err, ErrNoTopic), IsTopicError(err):
+			r.leader = nil
+			return err
 		case err != nil && (retried || r.leader == nil):
 			r.leader = nil
 			return fmt.Errorf("read topic %s: %w", r.log.o.Topic, err)
@@ -102,19 +166,8 @@ func (r *reader) fetch(ctx context.Context, awaited int64) (caughtUp bool, err e
 
 // findLeader looks up the topic and its leader. It refuses a topic that would lose or reorder records.
 func (r *reader) findLeader(ctx context.Context) error {
-	q := kmsg.NewPtrMetadataRequest()
-	q.Topics = []kmsg.MetadataRequestTopic{{Topic: &r.log.o.Topic}}
-	resp, err := q.RequestWith(ctx, r.cl)
-	if err != nil {
-		return err
-	}
-	if len(resp.Topics) != 1 {
-		return errors.New("the broker's response lacks the topic")
-	}
-	topic := resp.Topics[0]
-	switch err := kerr.ErrorForCode(topic.ErrorCode); {
-	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return errNoTopic
+	topic, err := r.log.guard.Describe(ctx, r.cl)
+	switch {
 	case err != nil:
 		return err
 	case len(topic.Partitions) != 1:
@@ -122,15 +175,13 @@ func (r *reader) findLeader(ctx context.Context) error {
 	case topic.Partitions[0].Leader < 0:
 		return kerr.LeaderNotAvailable
 	}
-	if r.known && topic.TopicID != r.topicID {
-		r.reset(0, "the topic was deleted and created again")
-	}
-	r.known, r.topicID = true, topic.TopicID
+
+	r.topicID = topic.TopicID
 	r.leader, r.epoch = r.cl.Broker(int(topic.Partitions[0].Leader)), topic.Partitions[0].LeaderEpoch
 	return nil
 }
 
-// rewind starts over at the first offset of the topic.
+// rewind starts over at the first offset of the topic, if compaction has moved that past the position.
 func (r *reader) rewind(ctx context.Context) error {
 	starts, err := r.cl.Admin.ListStartOffsets(ctx, r.log.o.Topic)
 	if err != nil {
@@ -140,6 +191,16 @@ func (r *reader) rewind(ctx context.Context) error {
 	if !ok || start.Err != nil {
 		return errors.Join(kerr.OffsetOutOfRange, start.Err)
 	}
+
+	if start.Offset <= r.log.position {
+		return r.log.guard.Lose("ends before the records that were read from it")
+	}
+
+	// The state is worth more than what is left of a topic whose records expire.
+	if err := r.log.guard.Check(ctx, r.cl); err != nil && r.log.position > 0 {
+		return err
+	}
+
 	r.reset(start.Offset, "records were removed from the topic")
 	return nil
 }

@@ -33,7 +33,7 @@ func (e *permanentError) Unwrap() error { return e.error }
 
 // Update calls decide with the current state and writes its records, all or none. No other write comes in between: if one does,
 // Update calls decide again. When it returns nil, the state has the records of the last call. An error of decide is returned as it
-// is. Other failures are retried until ctx ends; the records may have been written then.
+// is, and so is a *TopicError. Other failures are retried until ctx ends; the records may have been written then.
 func (l *Log) Update(ctx context.Context, decide func() ([]Record, error)) error {
 	select {
 	case l.turn <- struct{}{}:
@@ -76,8 +76,7 @@ func (u *update) attempt(ctx context.Context) error {
 			return err
 		}
 	}
-	// A topic that was deleted is created again by the writer.
-	if err := l.Sync(ctx); err != nil && !errors.Is(err, errNoTopic) {
+	if err := l.sync(ctx, syncRequest{verify: true}); err != nil {
 		return err
 	}
 	var records []Record
@@ -88,6 +87,9 @@ func (u *update) attempt(ctx context.Context) error {
 	})
 	if u.refusal != nil || len(records) == 0 {
 		return nil
+	}
+	if err := l.Problem(); err != nil {
+		return err
 	}
 	if l.writer == nil {
 		// Fencing only now leaves other instances alone as long as there is nothing to write.
@@ -108,6 +110,11 @@ func (u *update) write(ctx context.Context, records []Record, revision int64) er
 	defer context.AfterFunc(ctx, l.writer.close)()
 	first, last, err := l.writer.produce(ctx, records)
 	if err != nil {
+		return err
+	}
+
+	// If the topic was replaced since the decision, the records are in the new one, and must not be committed.
+	if err := l.Sync(ctx); err != nil {
 		return err
 	}
 	if err := l.await(ctx, first); err != nil {
@@ -151,7 +158,7 @@ func (u *update) outcome(ctx context.Context) (committed bool, err error) {
 
 // fence makes this instance the writer.
 func (l *Log) fence(ctx context.Context) (err error) {
-	l.writer, err = openWriter(ctx, l.o)
+	l.writer, err = openWriter(ctx, l.o, l.guard)
 	return err
 }
 
@@ -172,5 +179,5 @@ func isPermanent(err error) bool {
 		}
 	}
 	_, ok := errors.AsType[*permanentError](err)
-	return ok
+	return ok || IsTopicError(err)
 }

@@ -24,7 +24,7 @@ type writer struct {
 }
 
 // openWriter creates the topic if necessary, and fences all other writers. That also ends their open transactions.
-func openWriter(ctx context.Context, o Options) (*writer, error) {
+func openWriter(ctx context.Context, o Options, guard *Guard) (*writer, error) {
 	ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
 	defer cancel()
 	cl, err := o.Client.Connect(ctx,
@@ -42,8 +42,11 @@ func openWriter(ctx context.Context, o Options) (*writer, error) {
 	}
 	w := &writer{cl: cl, close: sync.OnceFunc(cl.Close)}
 	defer context.AfterFunc(ctx, w.close)()
-	if err := ensureTopic(ctx, cl, o); err != nil {
+	if err := ensureTopic(ctx, cl, o, guard); err != nil {
 		w.close()
+		if IsTopicError(err) {
+			return nil, err
+		}
 		return nil, fmt.Errorf("topic %s: %w", o.Topic, err)
 	}
 	if _, _, err := cl.ProducerID(ctx); err != nil {
@@ -71,32 +74,42 @@ func (w *writer) produce(ctx context.Context, records []Record) (first, last int
 	return batch[0].Offset, batch[len(batch)-1].Offset, nil
 }
 
+// commit waits for the broker's answer until ctx ends or the writer is closed. After an error the writer must be closed: the
+// library refuses to abort a transaction that may have been committed.
 func (w *writer) commit(ctx context.Context) error {
 	return client.EndTransaction(ctx, w.cl.Client, true)
 }
 
-// ensureTopic creates the topic, or checks that the existing one keeps its records.
-func ensureTopic(ctx context.Context, cl *client.Client, o Options) error {
-	configs, err := cl.Admin.DescribeTopicConfigs(ctx, o.Topic)
+// ensureTopic creates the topic if it has never existed, or checks that the existing one keeps its records.
+func ensureTopic(ctx context.Context, cl *client.Client, o Options, guard *Guard) error {
+	_, err := guard.Describe(ctx, cl)
+	if errors.Is(err, ErrNoTopic) {
+		err = createAndAwait(ctx, cl, o, guard)
+	}
 	if err != nil {
 		return err
 	}
-	topic, err := configs.On(o.Topic, nil)
-	switch {
-	case err != nil:
-		return err
-	case errors.Is(topic.Err, kerr.UnknownTopicOrPartition):
-		return createTopic(ctx, cl, o)
-	case topic.Err != nil:
-		return topic.Err
+
+	// The guard does without this right, but a writer has to know.
+	if _, err := cleanupPolicy(ctx, cl, o.Topic); errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return fmt.Errorf("a writer needs the right describe-configs, to check cleanup.policy: %w", err)
 	}
-	for _, c := range topic.Configs {
-		if c.Key == "cleanup.policy" && c.MaybeValue() != "compact" {
-			return &permanentError{fmt.Errorf("cleanup.policy is %s, so old records would expire; set cleanup.policy=compact on the topic",
-				c.MaybeValue())}
+
+	return guard.CheckCompaction(ctx, cl)
+}
+
+// createAndAwait returns once the guard has seen the new topic. Until then, a used transactional id would look like a deletion.
+func createAndAwait(ctx context.Context, cl *client.Client, o Options, guard *Guard) error {
+	if err := createTopic(ctx, cl, o); err != nil {
+		return err
+	}
+
+	for {
+		_, err := guard.Describe(ctx, cl)
+		if !errors.Is(err, ErrNoTopic) || !client.Sleep(ctx, confirmationDelay) {
+			return err
 		}
 	}
-	return nil
 }
 
 func createTopic(ctx context.Context, cl *client.Client, o Options) error {

@@ -43,7 +43,12 @@ func Topic(serviceID string) string { return "_klamm-sql-" + serviceID + "comman
 func Open(config *client.Config, serviceID string, replicationFactor int16, logger *slog.Logger) (*Store, *statelog.Log) {
 	s := newStore()
 	log := statelog.New(statelog.Options{
-		Client: config, Topic: Topic(serviceID), ReplicationFactor: replicationFactor, MaxRecordBytes: maxChangeBytes, Logger: logger,
+		Client:            config,
+		Topic:             Topic(serviceID),
+		Stakes:            "all streams, tables and queries are gone, and the state of the queries is removed",
+		ReplicationFactor: replicationFactor,
+		MaxRecordBytes:    maxChangeBytes,
+		Logger:            logger,
 	}, s)
 	s.log = log
 	return s, log

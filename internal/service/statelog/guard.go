@@ -1,0 +1,294 @@
+package statelog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+)
+
+const (
+	// A broker may not know of a new topic yet, so a topic counts as deleted only after several answers.
+	confirmations     = 5
+	confirmationDelay = 100 * time.Millisecond
+	// deniedPause is how long a guard that may not describe a topic's config does not ask. Brokers log each refusal.
+	deniedPause = 10 * time.Minute
+)
+
+// ErrNoTopic says that a topic does not exist, and that nothing shows that it ever did.
+var ErrNoTopic = errors.New("the topic does not exist")
+
+// TopicError says that the topic of a service has lost records, or would lose them. Nothing may be written to it.
+type TopicError struct {
+	// Topic is the topic's name.
+	Topic string
+	// Reason says what has happened to it.
+	Reason string
+	// Remedy says what an operator can do.
+	Remedy string
+}
+
+// Error names the topic, the reason and the remedy.
+func (e *TopicError) Error() string {
+	return fmt.Sprintf("topic %s %s, so nothing is written; %s", e.Topic, e.Reason, e.Remedy)
+}
+
+// IsTopicError reports whether err wraps a *TopicError.
+func IsTopicError(err error) bool {
+	_, ok := errors.AsType[*TopicError](err)
+	return ok
+}
+
+// Guard notices when the topic with a service's state is deleted, is replaced, or loses its compaction. It accepts the first topic
+// of that name that it sees, and never another. It is safe for concurrent use.
+type Guard struct {
+	// Topic is the topic's name.
+	Topic string
+	// Stakes completes the sentence "With an empty topic, ...".
+	Stakes string
+	// Logger receives each new problem. It is nil if the caller reports them.
+	Logger *slog.Logger
+
+	mu          sync.Mutex // guards what follows
+	seen        bool
+	id          [16]byte
+	starts      *int64 // the sum of the log start offsets at the first check
+	deniedAt    time.Time
+	lost        error // stays
+	missing     error // until the same topic is back
+	uncompacted error // until it is compacted again
+}
+
+// Problem returns the *TopicError that the latest checks have found, or nil.
+func (g *Guard) Problem() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return cmp.Or(g.lost, g.missing, g.uncompacted)
+}
+
+// Seen reports whether the guard has seen the topic. From then on, nobody may create it.
+func (g *Guard) Seen() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.seen
+}
+
+// Check is Describe and CheckCompaction.
+func (g *Guard) Check(ctx context.Context, cl *client.Client) error {
+	if _, err := g.Describe(ctx, cl); err != nil {
+		return err
+	}
+
+	return g.CheckCompaction(ctx, cl)
+}
+
+// Describe returns the metadata of the topic. Its error is a *TopicError if the topic is gone or is another one, and ErrNoTopic if
+// it has never been seen.
+func (g *Guard) Describe(ctx context.Context, cl *client.Client) (kmsg.MetadataResponseTopic, error) {
+	g.mu.Lock()
+	seen, lost, missing := g.seen, g.lost, g.missing
+	g.mu.Unlock()
+
+	if lost != nil {
+		return kmsg.MetadataResponseTopic{}, lost
+	}
+
+	topic, err := DescribeTopic(ctx, cl, g.Topic)
+	switch {
+	case !errors.Is(err, kerr.UnknownTopicOrPartition):
+		return topic, g.accept(topic, err)
+	case missing != nil:
+		return topic, missing
+	case !seen:
+		return topic, ErrNoTopic
+	}
+
+	return g.Expect(ctx, cl)
+}
+
+// Expect is Describe for a topic that is known to have existed, even if this guard has not seen it.
+func (g *Guard) Expect(ctx context.Context, cl *client.Client) (topic kmsg.MetadataResponseTopic, err error) {
+	for range confirmations {
+		topic, err = DescribeTopic(ctx, cl, g.Topic)
+		if !errors.Is(err, kerr.UnknownTopicOrPartition) {
+			return topic, g.accept(topic, err)
+		}
+
+		if !client.Sleep(ctx, confirmationDelay) {
+			return topic, ctx.Err()
+		}
+	}
+
+	remedy := "restore it from a copy, or create it with cleanup.policy=compact, and restart the service"
+	return topic, g.note(&g.missing, "was deleted", g.withStakes(remedy))
+}
+
+// Lose notes that the topic no longer has what the service has read. It returns the *TopicError.
+func (g *Guard) Lose(reason string) error {
+	return g.note(&g.lost, reason, g.withStakes("restore its records from a copy, and restart the service"))
+}
+
+// CheckCompaction returns a *TopicError if the records of the topic can expire, or have. Without the right to describe the topic's
+// config, it finds nothing.
+func (g *Guard) CheckCompaction(ctx context.Context, cl *client.Client) error {
+	g.mu.Lock()
+	deniedAt, first, wasUncompacted := g.deniedAt, g.starts == nil, g.uncompacted != nil
+	g.mu.Unlock()
+
+	if time.Since(deniedAt) < deniedPause {
+		return g.Problem()
+	}
+
+	policy, err := cleanupPolicy(ctx, cl, g.Topic)
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		g.mu.Lock()
+		g.deniedAt = time.Now()
+		g.mu.Unlock()
+		return g.Problem()
+	}
+	if err != nil {
+		return err
+	}
+
+	if policy != "compact" {
+		reason := fmt.Sprintf("has cleanup.policy=%s, with which its records expire", policy)
+		_ = g.note(&g.uncompacted, reason, "set cleanup.policy=compact on the topic")
+	}
+
+	// Compaction may move the start too, so that means a loss only while records can expire.
+	if first || wasUncompacted {
+		if err := g.checkStarts(ctx, cl); err != nil {
+			return cmp.Or(g.Problem(), err)
+		}
+	}
+
+	if policy == "compact" {
+		g.mu.Lock()
+		g.uncompacted = nil
+		g.mu.Unlock()
+	}
+
+	return g.Problem()
+}
+
+// checkStarts compares the log start offsets with those of its first call.
+func (g *Guard) checkStarts(ctx context.Context, cl *client.Client) error {
+	starts, err := cl.Admin.ListStartOffsets(ctx, g.Topic)
+	if err = cmp.Or(err, starts.Error()); err != nil {
+		return err
+	}
+
+	var sum int64
+	for _, start := range starts[g.Topic] {
+		sum += start.Offset
+	}
+
+	g.mu.Lock()
+	g.starts = cmp.Or(g.starts, &sum)
+	moved := sum > *g.starts
+	g.mu.Unlock()
+
+	if moved {
+		return g.Lose("has lost records while it was not compacted")
+	}
+
+	return nil
+}
+
+// accept checks that a topic that was described without an error is the one that the guard knows.
+func (g *Guard) accept(topic kmsg.MetadataResponseTopic, err error) error {
+	if err != nil {
+		return err
+	}
+
+	g.mu.Lock()
+	replaced := g.seen && g.id != topic.TopicID
+	if !replaced {
+		g.seen = true
+		g.id = topic.TopicID
+		g.missing = nil
+	}
+	g.mu.Unlock()
+
+	if replaced {
+		return g.Lose("was deleted and created again")
+	}
+
+	return nil
+}
+
+// note stores a problem in one of the guard's fields unless that has one, and returns what the field has then.
+func (g *Guard) note(field *error, reason, remedy string) error {
+	g.mu.Lock()
+	isNew := *field == nil
+	if isNew {
+		*field = &TopicError{Topic: g.Topic, Reason: reason, Remedy: remedy}
+	}
+	problem := *field
+	g.mu.Unlock()
+
+	if isNew && g.Logger != nil {
+		g.Logger.Error("the topic with the service's state is unsafe", "event", "state_unsafe", "topic", g.Topic, "error", problem)
+	}
+
+	return problem
+}
+
+func (g *Guard) withStakes(remedy string) string {
+	if g.Stakes == "" {
+		return remedy
+	}
+
+	return remedy + ". With an empty topic, " + g.Stakes
+}
+
+// DescribeTopic returns the metadata of a topic, and never creates it.
+func DescribeTopic(ctx context.Context, cl *client.Client, name string) (kmsg.MetadataResponseTopic, error) {
+	q := kmsg.NewPtrMetadataRequest()
+	q.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
+	resp, err := q.RequestWith(ctx, cl)
+	if err != nil {
+		return kmsg.MetadataResponseTopic{}, err
+	}
+
+	if len(resp.Topics) != 1 {
+		return kmsg.MetadataResponseTopic{}, errors.New("the broker's response lacks the topic")
+	}
+
+	return resp.Topics[0], kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+}
+
+// cleanupPolicy returns the cleanup.policy of a topic. A broker that does not report the key passes for one that compacts.
+func cleanupPolicy(ctx context.Context, cl *client.Client, topic string) (string, error) {
+	const key = "cleanup.policy"
+	q := kmsg.NewPtrDescribeConfigsRequest()
+	q.Resources = []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{key}},
+	}
+	resp, err := q.RequestWith(ctx, cl)
+	if err != nil {
+		return "", err
+	}
+
+	for _, resource := range resp.Resources {
+		if err := kerr.ErrorForCode(resource.ErrorCode); err != nil {
+			return "", err
+		}
+
+		for _, c := range resource.Configs {
+			if c.Name == key {
+				return client.Deref(c.Value), nil
+			}
+		}
+	}
+
+	return "compact", nil
+}
