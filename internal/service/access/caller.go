@@ -29,8 +29,9 @@ type Caller struct {
 	mechanism sasl.Mechanism
 	expires   time.Time
 
-	mu         sync.Mutex       // guards operations
-	operations map[string]int32 // by topic, a bit for each kmsg.ACLOperation
+	mu         sync.Mutex           // guards what follows
+	tried      map[configRight]bool // the answers of tryConfigRight
+	operations map[string]int32     // by topic, a bit for each kmsg.ACLOperation
 }
 
 // Allowed reports for each topic whether the cluster's ACLs allow the operation on it. The topics need not exist, but their names
@@ -73,6 +74,14 @@ func (c *Caller) Allowed(ctx context.Context, op kmsg.ACLOperation, topics []str
 	allowed := make([]bool, len(topics))
 	for i, topic := range topics {
 		allowed[i] = operations[topic]&(1<<op) != 0
+
+		// A broker reports no rights on a topic that the user may not describe, and the rights on its config do not imply that one.
+		if operations[topic] == 0 && (op == kmsg.ACLOperationDescribeConfigs || op == kmsg.ACLOperationAlterConfigs) {
+			var err error
+			if allowed[i], err = c.mayConfigure(ctx, op, topic); err != nil {
+				return nil, err
+			}
+		}
 	}
 	return allowed, nil
 }

@@ -17,7 +17,8 @@ func TestTheClustersLoginsAndACLsApplyToSubjects(t *testing.T) {
 		"listeners=SASL_PLAINTEXT://127.0.0.1:0", "security.inter.broker.protocol=SASL_PLAINTEXT",
 		"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN", "connection.failed.authentication.delay.ms=0",
 		`listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required `+
-			`username="admin" password="admin-pw" user_admin="admin-pw" user_writer="writer-pw" user_reader="reader-pw";`,
+			`username="admin" password="admin-pw" user_admin="admin-pw" user_writer="writer-pw" user_reader="reader-pw" `+
+			`user_operator="operator-pw";`,
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:admin")
 	acls := testclient.Connect(t, broker, kgo.SASL(plain.Auth{User: "admin", Pass: "admin-pw"}.AsMechanism())).Admin
 	for user, operation := range map[string]kadm.ACLOperation{"writer": kadm.OpWrite, "reader": kadm.OpRead} {
@@ -25,6 +26,10 @@ func TestTheClustersLoginsAndACLsApplyToSubjects(t *testing.T) {
 		if _, err := acls.CreateACLs(t.Context(), grant); err != nil {
 			t.Fatal(err)
 		}
+	}
+	grant := kadm.NewACLs().Allow("User:operator").Topics("_schemas", "orders").ResourcePatternType(kadm.ACLPatternLiteral)
+	if _, err := acls.CreateACLs(t.Context(), grant.Operations(kadm.OpAlterConfigs)); err != nil {
+		t.Fatal(err)
 	}
 	nobody := startWith(t, map[string]string{
 		"bootstrap.servers": broker, "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",
@@ -67,6 +72,12 @@ func TestTheClustersLoginsAndACLsApplyToSubjects(t *testing.T) {
 	admin.want(`PUT /config/orders-key {"alias": "salaries-value"}`, "200")
 	reader.want("GET /subjects/orders-key/versions/1", "403")
 	admin.want("GET /metrics", "200", "klamm_registry_schemas 2")
+
+	// The right that the refusals name is enough, although it does not imply describe.
+	for _, line := range []string{"GET /metrics", `PUT /config {"compatibility": "FULL"}`, `PUT /mode/orders-value {"mode": "READONLY"}`} {
+		as("operator", "operator-pw").want(line, "200")
+	}
+	as("operator", "operator-pw").want(`PUT /config/salaries-value {"compatibility": "NONE"}`, "403")
 }
 
 func TestARegistryWithoutLoginsStaysOnThisMachine(t *testing.T) {
