@@ -47,6 +47,8 @@ type services struct {
 	login func() (map[string]string, error)
 	// private are the files and directories with the node's configuration and secrets that its keys do not name.
 	private []string
+	// validator is the node's, or nil.
+	validator *validation.Validator
 	// awaitTopic is the node's AwaitTopic.
 	awaitTopic func(context.Context, string) error
 
@@ -98,7 +100,8 @@ func (s *services) equip(host *node.Host, cfg nodeconfig.Config, log *slog.Logge
 	if err != nil {
 		return err
 	}
-	host.SchemaValidator = validation.New(cl, log)
+	s.validator = validation.New(cl, log)
+	host.SchemaValidator = s.validator
 	return nil
 }
 
@@ -121,6 +124,9 @@ func (s *services) start(cfg nodeconfig.Config, i node.Info, log *slog.Logger, m
 		running.Wait()
 	}
 	env := service.Env{Listen: net.Listen, Logger: log.With("service", nodeconfig.Registry), Metrics: metrics, Memory: newBudget(metrics)}
+	if s.validator != nil {
+		s.validator.LimitMemory(env.Memory)
+	}
 	r, err := s.newRegistry(cfg, i, env)
 	if err != nil {
 		return stop, app.StartFailure(err, "the schema registry", "another port in klamm.registry.listeners", "klamm.services= to do without it")

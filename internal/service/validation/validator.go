@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/klamm/klamm/internal/client/schemas"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/formats"
 	"github.com/klamm/klamm/internal/protocol/schema/protobuf"
 )
 
@@ -31,9 +31,9 @@ const (
 
 // Validator validates records. It is safe for concurrent use.
 type Validator struct {
-	client   *schemas.Client
-	resolver *schemas.Resolver[schema.Schema]
-	log      *slog.Logger
+	client *schemas.Client
+	cache  *cache
+	log    *slog.Logger
 
 	mu       sync.RWMutex // guards what follows
 	accepted map[use]time.Time
@@ -49,8 +49,11 @@ type use struct {
 
 // New returns a Validator that asks the registry of client.
 func New(client *schemas.Client, log *slog.Logger) *Validator {
-	return &Validator{client: client, resolver: schemas.NewResolver(client, formats.Parse), log: log, accepted: map[use]time.Time{}}
+	return &Validator{client: client, cache: newCache(client), log: log, accepted: map[use]time.Time{}}
 }
+
+// LimitMemory charges the parsing of schemas to a budget from now on, and bounds the schemas that are kept.
+func (v *Validator) LimitMemory(memory *budget.Pool) { v.cache.memory.Store(memory) }
 
 // Validate checks a key or a value that is not null. recordHeader is the record header that names its schema, or nil. If the
 // registry cannot be asked, the error wraps schema.ErrUnavailable. Other errors say what is wrong with the data. steps is
@@ -82,11 +85,12 @@ func (v *Validator) Validate(ctx context.Context, validation schema.Validation, 
 }
 
 func (v *Validator) resolve(ctx context.Context, header schema.Header) (parsed schema.Schema, err error) {
-	if parsed, ok := v.resolver.Cached(header, ""); ok {
+	resolver := v.cache.resolver.Load()
+	if parsed, ok := resolver.Cached(header, ""); ok {
 		return parsed, nil
 	}
 	err = v.ask(ctx, header, func(ctx context.Context) (err error) {
-		parsed, err = v.resolver.Resolve(ctx, header, "")
+		parsed, err = resolver.Resolve(ctx, header, "")
 		return err
 	})
 	return parsed, err
@@ -152,7 +156,10 @@ func (v *Validator) ask(ctx context.Context, header schema.Header, requests func
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
 	defer cancel()
 	err := requests(ctx)
+	exceeded, noMemory := errors.AsType[*budget.ExceededError](err)
 	switch {
+	case noMemory && exceeded.Temporary:
+		return schema.ErrUnavailable // so that the producer tries again
 	case schemas.IsNotFound(err):
 		return fmt.Errorf("the registry has no schema %s", header)
 	case err != nil && !errors.Is(err, schemas.ErrUnusable) && !errors.Is(err, schema.ErrTooLarge):
