@@ -102,6 +102,15 @@ func (s *Service) RequiresLogin() bool { return s.logins != nil }
 // Load returns once the server has read the command topic. It needs Run.
 func (s *Service) Load(ctx context.Context) error { return s.log.Sync(ctx) }
 
+// Health is Load, and also fails if the command topic is unsafe to write to.
+func (s *Service) Health(ctx context.Context) error {
+	if err := s.log.Sync(ctx); err != nil {
+		return err
+	}
+
+	return s.log.Problem()
+}
+
 // Run serves and runs persistent queries until ctx ends, and then stops them.
 func (s *Service) Run(ctx context.Context) {
 	// The command topic and the processing log outlast everything that uses them.

@@ -49,7 +49,7 @@ func (a *api) health(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), healthTimeout)
 	defer cancel()
 	healthy, status := object{"isHealthy": true}, http.StatusOK
-	if a.server.Load(ctx) != nil {
+	if a.server.Health(ctx) != nil {
 		healthy["isHealthy"], status = false, http.StatusServiceUnavailable
 	}
 	details := object{"metastore": healthy, "kafka": healthy, "commandRunner": healthy}

@@ -30,8 +30,8 @@ const (
 type Server interface {
 	// Open returns a session with the rights of whoever makes a request. The caller must call end.
 	Open(r *http.Request) (session *engine.Session, end func(), err error)
-	// Load returns once the server has read the command topic.
-	Load(ctx context.Context) error
+	// Health returns why the server cannot read its command topic, or must not write to it.
+	Health(ctx context.Context) error
 	// ClusterID asks the brokers for the id of the cluster.
 	ClusterID(ctx context.Context) (string, error)
 }
