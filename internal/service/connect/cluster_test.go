@@ -197,11 +197,15 @@ func TestTheClustersLoginsAndACLsApplyToTheAPI(t *testing.T) {
 		"listeners=SASL_PLAINTEXT://127.0.0.1:0", "security.inter.broker.protocol=SASL_PLAINTEXT",
 		"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN", "connection.failed.authentication.delay.ms=0",
 		`listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required `+
-			`username="admin" password="pw" user_admin="pw" user_reader="pw" user_other="pw";`,
+			`username="admin" password="pw" user_admin="pw" user_reader="pw" user_other="pw" user_operator="pw";`,
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:admin")
 	admin := testclient.Connect(t, broker, kgo.SASL(plain.Auth{User: "admin", Pass: "pw"}.AsMechanism())).Admin
 	grant := kadm.NewACLs().Allow("User:reader").Topics("connect-configs").ResourcePatternType(kadm.ACLPatternLiteral)
-	if _, err := admin.CreateACLs(t.Context(), grant.Operations(kadm.OpDescribe, kadm.OpDescribeConfigs)); err != nil {
+	if _, err := admin.CreateACLs(t.Context(), grant.Operations(kadm.OpDescribeConfigs)); err != nil {
+		t.Fatal(err)
+	}
+	grant = kadm.NewACLs().Allow("User:operator").Topics("connect-configs").ResourcePatternType(kadm.ACLPatternLiteral)
+	if _, err := admin.CreateACLs(t.Context(), grant.Operations(kadm.OpAlterConfigs)); err != nil {
 		t.Fatal(err)
 	}
 	c := &cluster{t: t, connectors: []sdk.Connector{numbers{events: &syncBuffer{}}}, client: map[string]string{
@@ -217,7 +221,7 @@ func TestTheClustersLoginsAndACLsApplyToTheAPI(t *testing.T) {
 		as("admin", "wrong").want(line, "401")
 		as("other", "pw").want(line, "403", "klamm acl grant other")
 	}
-	as("admin", "pw").put("n", "Numbers")
+	as("operator", "pw").put("n", "Numbers")
 	as("reader", "pw").want("GET /connectors", `["n"]`)
 	as("reader", "pw").want("DELETE /connectors/n", "403", "alter-configs")
 	nobody.want("GET /health", "200")

@@ -19,6 +19,7 @@ import (
 	"github.com/klamm/klamm"
 	sdk "github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/connect"
 	"github.com/klamm/klamm/internal/service/connect/herder"
@@ -37,6 +38,7 @@ type cluster struct {
 	connectors []sdk.Connector
 	mode       herder.Mode
 	environ    []string
+	memory     *budget.Pool
 }
 
 func newCluster(t *testing.T, connectors ...sdk.Connector) *cluster {
@@ -76,6 +78,7 @@ func (c *cluster) newService(log io.Writer, settings ...string) (*connect.Servic
 	o.Mode = c.mode
 	return connect.New(o, service.Env{
 		Client: maps.Clone(c.client), Listen: net.Listen, Logger: slog.New(slog.NewTextHandler(log, nil)), Metrics: prometheus.NewRegistry(),
+		Memory: c.memory,
 	})
 }
 

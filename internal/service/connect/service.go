@@ -97,7 +97,8 @@ type Service struct {
 func New(o Options, env service.Env) (s *Service, err error) {
 	o.Worker.Client, o.Worker.Secret = env.Client, env.Secret
 	s = &Service{config: o.Worker.Config}
-	if s.Herder, err = herder.New(herder.Options{Worker: o.Worker, Mode: o.Mode, Logger: env.Logger, Metrics: env.Metrics}); err != nil {
+	s.Herder, err = herder.New(herder.Options{Worker: o.Worker, Mode: o.Mode, Logger: env.Logger, Metrics: env.Metrics, Memory: env.Memory})
+	if err != nil {
 		return nil, err
 	}
 	for _, warning := range o.Worker.Warnings {

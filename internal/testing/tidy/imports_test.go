@@ -100,9 +100,9 @@ var allowed = map[string][]string{
 	"service/connect/store":     {"client", "statelog"},
 	"service/connect/spec":      {"client", "config", "convert", "jaas", "properties", "store", "transform", "version"},
 	"service/connect/group":     {"client", "store"},
-	"service/connect/task":      {"client", "convert", "spec", "store", "transform"},
+	"service/connect/task":      {"client", "convert", "spec", "statelog", "store", "transform"},
 	"service/connect/herder":    {"client", "group", "spec", "statelog", "store", "task"},
-	"service/connect/rest":      {"access", "convert", "group", "herder", "spec", "statelog", "store", "transform", "version"},
+	"service/connect/rest":      {"access", "convert", "group", "herder", "service", "spec", "statelog", "store", "transform", "version"},
 	"service/connect":           {"client", "herder", "rest", "service", "spec"},
 
 	"service/sql/types":      {"schema", "values"},

@@ -135,7 +135,14 @@ func (h *Herder) put(ctx context.Context, name string, target store.Target,
 		if err != nil {
 			return nil, err
 		}
-		if c.Config, err = h.check(name, config, c.Config); err != nil {
+
+		release, err := ChargeConfig(ctx, config)
+		if err != nil {
+			return nil, err
+		}
+		defer release()
+
+		if c.Config, err = h.check(snapshot, name, config); err != nil {
 			return nil, err
 		}
 		c.Name = name
@@ -151,7 +158,7 @@ func (h *Herder) put(ctx context.Context, name string, target store.Target,
 }
 
 // check returns the configuration to store.
-func (h *Herder) check(name string, sent, stored map[string]string) (map[string]string, error) {
+func (h *Herder) check(snapshot store.Snapshot, name string, sent map[string]string) (map[string]string, error) {
 	if own, ok := sent["name"]; ok && own != name {
 		return nil, errorf(http.StatusBadRequest, "Connector name configuration (%s) doesn't match connector name in the URL (%s)", own, name)
 	}
@@ -160,15 +167,28 @@ func (h *Herder) check(name string, sent, stored map[string]string) (map[string]
 	}
 	config := map[string]string{"name": name}
 	maps.Copy(config, sent)
-	if keys := h.o.Worker.Restore(config, stored); len(keys) > 0 {
+	if keys := h.o.Worker.Restore(config, snapshot[name].Config); len(keys) > 0 {
 		return nil, errorf(http.StatusBadRequest, "The value of %s contains %s in place of a secret; send the secret itself, or a "+
 			"reference to a config provider.", strings.Join(keys, ", "), spec.Hidden)
 	}
-	if _, err := h.o.Worker.Parse(config); err != nil {
+
+	parsed, err := h.o.Worker.ParseNew(config)
+	if err != nil {
 		return nil, errorf(http.StatusBadRequest, "Connector configuration is invalid and contains the following %d error(s):\n%v\n"+
 			"You can also find the above list of errors at the endpoint `/connector-plugins/{connectorType}/config/validate`",
 			len(spec.KeyErrors(err)), err)
 	}
+
+	// Only a sink is sure to use all of tasks.max. The connector checks again when it knows its tasks.
+	next := usage{connectors: 1}
+	if spec.IsSink(parsed.Plugin) {
+		next.tasks = parsed.Config.Int("tasks.max")
+	}
+	next.bytes = (1 + next.tasks) * spec.Size(config)
+	if err := checkRoom(snapshot, name, next); err != nil {
+		return nil, errorf(http.StatusBadRequest, "There is no room for connector %s: %v.", name, err)
+	}
+
 	return config, nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/connect/group"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
@@ -60,6 +61,8 @@ type Options struct {
 	Logger *slog.Logger
 	// Metrics receives the worker's metrics.
 	Metrics prometheus.Registerer
+	// Memory is the budget from which the default limit of tasks is derived. It may be nil.
+	Memory *budget.Pool
 }
 
 // Herder runs a worker's jobs. Its methods are safe for concurrent use, and need Run.
@@ -75,6 +78,10 @@ type Herder struct {
 	wake     chan struct{}
 	activate func()
 	wanted   chan struct{} // closed once an on-demand worker is needed
+
+	capacity    *capacity
+	offsetGuard *statelog.Guard
+	statusGuard *statelog.Guard
 
 	// These are set before the herder first becomes available.
 	id       string
@@ -112,6 +119,9 @@ func New(o Options) (*Herder, error) {
 		runners: map[store.Job]*runner{},
 	}
 	h.log = h.Loggers.logger(workerLogger)
+	h.capacity = newCapacity(o.Worker, o.Memory)
+	h.offsetGuard = store.NewOffsetsGuard(o.Worker.Topic("offset").Name, h.log)
+	h.statusGuard = &statelog.Guard{Topic: o.Worker.Topic("status").Name, Stakes: "the workers write their statuses again", Logger: h.log}
 	h.activate = sync.OnceFunc(func() { close(h.wanted) })
 	h.metrics = newMetrics(h, o.Metrics)
 	var log *statelog.Options
@@ -120,6 +130,7 @@ func New(o Options) (*Herder, error) {
 		log = &statelog.Options{
 			Client:            config,
 			Topic:             topic.Name,
+			Stakes:            "all connectors have to be created again",
 			TransactionalID:   "connect-cluster-" + o.Worker.Config.String("group.id"),
 			ReplicationFactor: topic.ReplicationFactor,
 			MaxRecordBytes:    maxRecordBytes,
@@ -150,6 +161,7 @@ func (h *Herder) Run(ctx context.Context, id string) {
 	if !h.awaitUse(ctx) || !h.start(ctx) {
 		return
 	}
+	wg.Go(func() { h.watchTopics(background) })
 	if h.member == nil {
 		h.setProblem(nil)
 	} else {
@@ -181,6 +193,10 @@ func (h *Herder) Run(ctx context.Context, id string) {
 func (h *Herder) Ready(ctx context.Context) error {
 	h.activate()
 	for {
+		if err := h.topicProblem(); err != nil {
+			return err
+		}
+
 		h.mu.Lock()
 		problem, changed := h.problem, h.changed
 		h.mu.Unlock()
@@ -197,6 +213,10 @@ func (h *Herder) Ready(ctx context.Context) error {
 
 // Health returns why the worker cannot run jobs, or nil. An unused worker is healthy.
 func (h *Herder) Health() error {
+	if err := h.topicProblem(); err != nil {
+		return err
+	}
+
 	select {
 	case <-h.wanted:
 	default:
@@ -254,15 +274,15 @@ func (h *Herder) start(ctx context.Context) bool {
 		client.Sleep(ctx, retryDelay)
 	}
 	w := h.o.Worker
-	h.offsets = store.NewOffsets(h.cl, w.Topic("offset"))
+	h.offsets = store.NewOffsets(h.cl, w.Topic("offset"), h.offsetGuard)
 	if h.o.Mode == Standalone {
 		if file := w.Config.String("offset.storage.file.filename"); file != "" {
 			h.offsets = store.NewFileOffsets(file)
 		}
-		h.statuses = store.NewStatuses(nil, "")
+		h.statuses = store.NewStatuses(nil, h.statusGuard)
 		return true
 	}
-	h.statuses = store.NewStatuses(h.cl, w.Topic("status").Name)
+	h.statuses = store.NewStatuses(h.cl, h.statusGuard)
 	h.member = group.NewMember(group.Options{
 		Group:             w.Config.String("group.id"),
 		SessionTimeout:    w.Config.Millis("session.timeout.ms"),
@@ -286,13 +306,7 @@ func (h *Herder) connect(ctx context.Context) (err error) {
 	if err := h.cl.Ping(ctx); err != nil || h.o.Mode == Standalone {
 		return err
 	}
-	for _, kind := range []string{"status", "offset", "config"} {
-		if err := h.o.Worker.Topic(kind).CreateCompacted(ctx, h.cl); err != nil {
-			return err
-		}
-	}
-	_, err = h.configs.Sync(ctx)
-	return err
+	return h.createTopics(ctx)
 }
 
 func (h *Herder) setProblem(err error) {

@@ -91,6 +91,9 @@ func (h *Herder) parsed(ctx context.Context, name string) (store.Connector, *spe
 	if err != nil {
 		return c, nil, err
 	}
+	if _, err := ChargeConfig(ctx, c.Config); err != nil { // until the request ends
+		return c, nil, err
+	}
 	s, err := h.o.Worker.Parse(c.Config)
 	if err != nil {
 		return c, nil, errorf(http.StatusBadRequest, "The configuration of connector %s is invalid: %v", name, err)
@@ -99,7 +102,7 @@ func (h *Herder) parsed(ctx context.Context, name string) (store.Connector, *spe
 }
 
 func (h *Herder) withSourceOffsets(ctx context.Context, s *spec.Connector, f func(*task.SourceOffsets, []store.Offset) error) error {
-	o, err := task.OpenSourceOffsets(ctx, s, h.offsets)
+	o, err := task.OpenSourceOffsets(ctx, s, h.offsets, nil)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,8 @@ import (
 // abandonDelay is how long after its graceful timeout a job may still take to stop.
 const abandonDelay = 5 * time.Second
 
-// reconcile starts and stops jobs, and publishes their statuses. Once ctx has ended, it stops them all.
+// reconcile starts and stops jobs, and publishes their statuses. Once ctx has ended, and while an internal topic is unsafe, it
+// stops them all.
 func (h *Herder) reconcile(ctx context.Context) {
 	for _, request := range h.configs.TakeLevels() {
 		_, _ = h.Loggers.Set(request.Logger, request.Level) // the worker that took the request has checked it
@@ -20,6 +21,8 @@ func (h *Herder) reconcile(ctx context.Context) {
 	snapshot := h.configs.Snapshot()
 	jobs := snapshot.Jobs()
 	sorting.Sort(jobs, store.Job.Compare)
+	mayRun := ctx.Err() == nil && h.topicProblem() == nil
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	assigned := h.assigned
@@ -28,7 +31,7 @@ func (h *Herder) reconcile(ctx context.Context) {
 	}
 	wanted := map[store.Job]bool{}
 	for _, job := range assigned {
-		wanted[job] = snapshot.Has(job) && ctx.Err() == nil
+		wanted[job] = snapshot.Has(job) && mayRun
 	}
 	changed := !slices.Equal(jobs, h.jobs)
 	h.jobs = jobs

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
 	"github.com/klamm/klamm/internal/service/connect/task"
+	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 const (
@@ -35,6 +36,8 @@ type runner struct {
 	cancel    func()
 	done      chan struct{}
 	spec      *spec.Connector // of the current attempt; nil until it is parsed
+	// ownOffsets outlasts the attempts, so that none creates a deleted topic again. It is nil until a source with such a topic runs.
+	ownOffsets *statelog.Guard
 
 	// The herder's lock guards these.
 	restarts  store.Restarts
@@ -93,13 +96,47 @@ func (r *runner) run(ctx context.Context) {
 	case c.Target == store.Paused:
 		r.set(store.StatePaused, nil)
 	case !r.job.IsTask():
-		r.supervise(ctx, r.runConnector)
+		r.runWithinLimits(ctx, r.connector.Config, r.runConnector)
 	case c.Target == store.Started && c.Fenced && isTaskOf(c.Config, c.Tasks[r.job.Task]):
-		r.supervise(ctx, r.runTask)
+		r.runWithinLimits(ctx, c.Tasks[r.job.Task], r.runTask)
 	default: // until the connector has written new tasks, and fenced the old ones
 		r.set(store.StateUnassigned, nil)
 	}
 	<-ctx.Done()
+}
+
+// runWithinLimits supervises a job once the worker has room for it. Until then, the job shows as failed.
+func (r *runner) runWithinLimits(ctx context.Context, config map[string]string, attempt func(context.Context) error) {
+	// A configuration that is costly to hold counts as further tasks.
+	weight := spec.Cost(config) / taskBytes
+	if r.job.IsTask() {
+		weight++
+
+		if err := r.h.o.Worker.CheckTasks(int64(len(r.connector.Tasks))); err != nil {
+			r.set(store.StateFailed, err) // the connector logs it, once for all its tasks
+			return
+		}
+	}
+
+	for waited := false; ; waited = true {
+		err := r.h.capacity.acquire(weight)
+		if err == nil {
+			break
+		}
+
+		if !waited {
+			r.h.metrics.failures.WithLabelValues(labels(r.job)...).Inc()
+			r.log.Error("failed, and restarts", "event", "connect_failed", "error", r.set(store.StateFailed, err), "restart_in", tick.String())
+		}
+
+		if !client.Sleep(ctx, tick) {
+			return
+		}
+	}
+	defer r.h.capacity.release(weight)
+
+	r.set("", nil) // waiting for room is no error that the job has to get past
+	r.supervise(ctx, attempt)
 }
 
 // supervise repeats attempt until ctx ends. An outage leaves the job running; any other error shows it as failed until it works again.
@@ -141,7 +178,21 @@ func (r *runner) runTask(ctx context.Context) (err error) {
 	if r.spec, err = r.h.o.Worker.ParseTask(r.connector.Config, r.connector.Tasks[r.job.Task]); err != nil {
 		return err
 	}
-	t := task.Task{ID: r.job.Task, Spec: r.spec, Offsets: r.h.offsets, Verify: r.verify, Observer: r, Logger: r.spec.Logger(r.log)}
+
+	if topic, own := task.OwnOffsetsTopic(r.spec); own && r.ownOffsets == nil {
+		r.ownOffsets = store.NewOffsetsGuard(topic.Name, r.log)
+	}
+
+	t := task.Task{
+		ID:         r.job.Task,
+		Spec:       r.spec,
+		Offsets:    r.h.offsets,
+		OwnOffsets: r.ownOffsets,
+		FetchBytes: r.h.capacity.fetchBytes,
+		Verify:     r.verify,
+		Observer:   r,
+		Logger:     r.spec.Logger(r.log),
+	}
 	return t.Run(ctx)
 }
 

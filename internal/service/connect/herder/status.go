@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/klamm/klamm/internal/service/connect/store"
+	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 // Status is the status of a connector and its tasks.
@@ -118,6 +119,14 @@ func (h *Herder) syncStatuses(ctx context.Context) error {
 	if err := h.Ready(ctx); err != nil {
 		return err
 	}
+
+	// Writes to a topic that is gone would never end.
+	if h.statusGuard.Seen() {
+		if _, err := h.statusGuard.Describe(ctx, h.cl); statelog.IsTopicError(err) {
+			return err
+		}
+	}
+
 	if err := h.statuses.Flush(ctx); err != nil {
 		return err
 	}

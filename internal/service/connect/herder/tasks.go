@@ -53,8 +53,11 @@ func (r *runner) runConnector(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
+		if err := r.h.o.Worker.CheckTasks(int64(len(tasks))); err != nil {
+			return err
+		}
 		if err := r.writeTasks(ctx, tasks); err != nil {
-			return task.KafkaError(err)
+			return err
 		}
 		if err := r.h.fence(ctx, r.spec); err != nil {
 			return task.KafkaError(err)
@@ -72,15 +75,28 @@ func (r *runner) writeTasks(ctx context.Context, tasks []map[string]string) erro
 		config[keyOrigin] = origin
 		config[keyTaskClass] = strings.TrimSuffix(r.spec.Plugin.Definition().Class, "Connector") + "Task"
 	}
-	return r.h.update(ctx, func(snapshot store.Snapshot) ([]store.Record, error) {
+
+	var full error
+	err := r.h.update(ctx, func(snapshot store.Snapshot) ([]store.Record, error) {
 		switch c := snapshot[r.job.Connector]; {
 		case c.Target != store.Started || !maps.Equal(c.Config, r.connector.Config):
 			return nil, errChanged
 		case slices.EqualFunc(c.Tasks, tasks, maps.Equal):
 			return nil, nil
 		}
+
+		next := usageOf(store.Connector{Config: r.connector.Config, Tasks: tasks})
+		if full = checkRoom(snapshot, r.job.Connector, next); full != nil {
+			return nil, full
+		}
+
 		return store.TaskRecords(r.job.Connector, tasks), nil
 	})
+	if full != nil {
+		return full // not an outage
+	}
+
+	return task.KafkaError(err)
 }
 
 // fence lets the current tasks of a connector run, after it has made sure that no earlier one can commit (KIP-618). An earlier

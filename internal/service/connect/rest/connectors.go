@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/service/connect/herder"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
+	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 func (a *API) routes() map[string]endpoint {
@@ -22,9 +23,9 @@ func (a *API) routes() map[string]endpoint {
 		"GET /connectors":  a.list,
 		"POST /connectors": a.create,
 
-		"GET" + c:               a.show(func(c store.Connector) any { return a.herder.Describe(c) }),
-		"GET" + c + "/config":   a.show(func(c store.Connector) any { return a.herder.Describe(c).Config }),
-		"GET" + c + "/tasks":    a.show(func(c store.Connector) any { return a.herder.DescribeTasks(c) }),
+		"GET" + c:               a.show(configBytes, func(c store.Connector) any { return a.herder.Describe(c) }),
+		"GET" + c + "/config":   a.show(configBytes, func(c store.Connector) any { return a.herder.Describe(c).Config }),
+		"GET" + c + "/tasks":    a.show(tasksBytes, func(c store.Connector) any { return a.herder.DescribeTasks(c) }),
 		"PUT" + c + "/config":   a.putConfig,
 		"PATCH" + c + "/config": a.patchConfig,
 		"DELETE" + c:            a.delete,
@@ -60,11 +61,17 @@ func (a *API) root(r *http.Request) (int, any, error) {
 
 func (a *API) health(*http.Request) (int, any, error) {
 	if err := a.herder.Health(); err != nil {
-		message := "Worker cannot run connectors yet; its log says why."
-		if a.logins == nil {
-			message = "Worker cannot run connectors yet: " + err.Error()
+		status, message := "starting", "Worker cannot run connectors yet"
+		if statelog.IsTopicError(err) {
+			status, message = "unhealthy", "Worker has stopped its connectors"
 		}
-		return http.StatusServiceUnavailable, map[string]string{"status": "starting", "message": message}, nil
+
+		reason := "; its log says why."
+		if a.logins == nil {
+			reason = ": " + err.Error()
+		}
+
+		return http.StatusServiceUnavailable, map[string]string{"status": status, "message": message + reason}, nil
 	}
 	const message = "Worker has completed startup and is ready to handle requests."
 	return http.StatusOK, map[string]string{"status": "healthy", "message": message}, nil
@@ -84,9 +91,15 @@ func (a *API) list(r *http.Request) (int, any, error) {
 	for name, c := range connectors {
 		expanded[name] = map[string]any{}
 		if status, ok := statuses[name]; ok {
+			if err := chargeStatuses(r, status); err != nil {
+				return 0, nil, err
+			}
 			expanded[name]["status"] = status
 		}
 		if slices.Contains(expand, "info") {
+			if err := chargeResponse(r, configBytes(c)); err != nil {
+				return 0, nil, err
+			}
 			expanded[name]["info"] = a.herder.Describe(c)
 		}
 	}
@@ -106,10 +119,19 @@ func (a *API) create(r *http.Request) (int, any, error) {
 	return http.StatusCreated, info, err
 }
 
-func (a *API) show(view func(store.Connector) any) endpoint {
+// show returns the endpoint for a view of a connector. size returns the memory that it takes.
+func (a *API) show(size func(store.Connector) int64, view func(store.Connector) any) endpoint {
 	return func(r *http.Request) (int, any, error) {
 		c, err := a.herder.Connector(r.Context(), r.PathValue("name"))
-		return http.StatusOK, view(c), err
+		if err != nil {
+			return 0, nil, err
+		}
+
+		if err := chargeResponse(r, size(c)); err != nil {
+			return 0, nil, err
+		}
+
+		return http.StatusOK, view(c), nil
 	}
 }
 
@@ -140,7 +162,11 @@ func (a *API) delete(r *http.Request) (int, any, error) {
 
 func (a *API) status(r *http.Request) (int, any, error) {
 	status, err := a.herder.Status(r.Context(), r.PathValue("name"))
-	return http.StatusOK, status, err
+	if err != nil {
+		return 0, nil, err
+	}
+
+	return http.StatusOK, status, chargeStatuses(r, status)
 }
 
 func (a *API) taskStatus(r *http.Request) (int, any, error) {

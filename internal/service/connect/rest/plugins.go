@@ -9,6 +9,7 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/service/connect/convert"
+	"github.com/klamm/klamm/internal/service/connect/herder"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/transform"
 )
@@ -160,20 +161,30 @@ func (a *API) validate(r *http.Request) (int, any, error) {
 	if class := config["connector.class"]; !spec.Names(strings.TrimSpace(class), p.Class) {
 		return 0, nil, errorf(http.StatusBadRequest, "Included connector type %s does not match request type %s", class, name)
 	}
+
+	if _, err := herder.ChargeConfig(r.Context(), config); err != nil { // until the request ends
+		return 0, nil, err
+	}
+
 	shown := a.worker.Redact(config)
 	var results []keyResult
+	positions := map[string]int{}
 	add := func(d KeyDefinition) {
+		if _, listed := positions[d.Name]; !listed {
+			positions[d.Name] = len(results)
+		}
+
 		value := keyValue{d.Name, cmp.Or(orNull(shown[d.Name]), d.Default), append([]string{}, d.values...), []string{}, true}
 		results = append(results, keyResult{d, value})
 	}
 	for _, d := range p.Keys() {
 		add(d)
 	}
-	_, err = a.worker.Parse(config)
+	_, err = a.worker.ParseNew(config)
 	problems := spec.KeyErrors(err)
 	for _, problem := range problems {
-		i := slices.IndexFunc(results, func(r keyResult) bool { return r.Value.Name == problem.Key })
-		if i < 0 {
+		i, listed := positions[problem.Key]
+		if !listed {
 			i = len(results)
 			add(define(connect.Key{Name: problem.Key}))
 		}

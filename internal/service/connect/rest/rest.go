@@ -17,7 +17,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/service/connect/group"
 	"github.com/klamm/klamm/internal/service/connect/herder"
@@ -28,6 +30,8 @@ import (
 const (
 	// maxRequestBytes limits the body of a request.
 	maxRequestBytes = 512 << 10
+	// bodyCopies is the memory for each byte of a body once it is decoded, and for a response that repeats it.
+	bodyCopies = 64
 	// requestTimeout is how long a request waits for the cluster. That outlasts the election of a leader and a worker's session.
 	requestTimeout = 25 * time.Second
 )
@@ -137,7 +141,16 @@ func fail(w http.ResponseWriter, err error) {
 	if !ok {
 		refusal = &herder.Error{Status: http.StatusInternalServerError, Message: err.Error()}
 	}
+
+	exceeded, noMemory := errors.AsType[*budget.ExceededError](err)
 	switch {
+	case noMemory && exceeded.Temporary:
+		refusal.Status = http.StatusTooManyRequests
+		w.Header().Set("Retry-After", "1")
+	case noMemory:
+		refusal.Status = http.StatusRequestEntityTooLarge
+	case statelog.IsTopicError(err):
+		refusal.Status = http.StatusServiceUnavailable
 	case errors.Is(err, access.ErrNoCredentials), errors.Is(err, access.ErrRejected):
 		refusal.Status = http.StatusUnauthorized
 		w.Header().Set("WWW-Authenticate", `Basic realm="Klamm Connect"`)
@@ -165,10 +178,17 @@ func respond(w http.ResponseWriter, status int, body any) {
 
 // readBody parses the JSON of a request. It keeps numbers as json.Number.
 func readBody(r *http.Request, into any) error {
-	data, err := text.ReadAllBytes(r.Body, maxRequestBytes)
+	data, err := service.ReadBody(r, maxRequestBytes)
 	if _, tooLarge := errors.AsType[*text.LimitError](err); tooLarge {
 		return errorf(http.StatusRequestEntityTooLarge, "The request is larger than %d KiB.", maxRequestBytes>>10)
 	}
+	if err == nil {
+		err = budget.FromContext(r.Context()).Charge("the request", bodyCopies*int64(len(data)))
+	}
+	if _, noMemory := errors.AsType[*budget.ExceededError](err); noMemory {
+		return err
+	}
+
 	if err == nil {
 		d := json.NewDecoder(bytes.NewReader(data))
 		d.UseNumber()

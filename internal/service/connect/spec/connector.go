@@ -53,12 +53,19 @@ func (w *Worker) Parse(raw map[string]string) (*Connector, error) { return w.Par
 
 // ParseTask is like Parse for a task of the connector whose configuration is of.
 func (w *Worker) ParseTask(of, raw map[string]string) (*Connector, error) {
+	if err := checkKeyCount(of); err != nil {
+		return nil, err
+	}
+
 	c := &Connector{Worker: w}
 	c.trusted = slices.ContainsFunc(w.Trusted, func(trusted map[string]string) bool { return maps.Equal(trusted, of) })
 	values, problems := c.resolve(raw)
 	var err error
 	if c.Plugin, err = w.Find(strings.TrimSpace(values["connector.class"])); err != nil {
 		problems = append(problems, &connect.KeyError{Key: "connector.class", Reason: err.Error()})
+	}
+	if len(problems) == 0 {
+		problems = checkLimits(values)
 	}
 	if len(problems) == 0 {
 		problems = c.parse(values)

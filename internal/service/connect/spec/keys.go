@@ -53,6 +53,8 @@ func WorkerKeys() []connect.Key {
 		{Name: "topic.tracking.enable", Type: connect.KeyBoolean, Default: "true"},
 		{Name: "topic.tracking.allow.reset", Type: connect.KeyBoolean, Default: "true"},
 		{Name: "allowed.paths", Type: connect.KeyList},
+		{Name: KeyMaxTasks, Type: connect.KeyInt, Validate: connect.AtLeast(1)},
+		{Name: KeyMaxConnectorTasks, Type: connect.KeyInt, Default: "100", Validate: taskCount},
 		millis("offset.flush.interval.ms", "1000", 0),
 		millis("task.shutdown.graceful.timeout.ms", "5000", 0),
 		millis("scheduled.rebalance.max.delay.ms", "300000", 0),

@@ -14,7 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/service/statelog"
 )
 
-// MaxTasks limits the tasks of one connector.
+// MaxTasks limits the tasks of one connector in the config topic. A worker has a lower limit of its own.
 const MaxTasks = 10_000
 
 // Target is the state that a user wants a connector to be in.
@@ -172,6 +172,15 @@ func (c *Configs) Sync(ctx context.Context) (Snapshot, error) {
 		}
 	}
 	return c.Snapshot(), nil
+}
+
+// Problem returns a *statelog.TopicError if the topic was unsafe when it was last checked.
+func (c *Configs) Problem() error {
+	if c.log == nil {
+		return nil
+	}
+
+	return c.log.Problem()
 }
 
 // Snapshot returns the connectors as far as they have been read.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 // Offset is a source's position in one of its partitions.
@@ -25,6 +27,7 @@ type Offset struct {
 type Offsets struct {
 	cl    *client.Client // nil for a file
 	topic Topic
+	guard *statelog.Guard
 	file  string
 
 	turn    turn // guards what follows
@@ -38,16 +41,30 @@ type entry struct {
 	written time.Time
 }
 
-// NewOffsets returns offsets in a topic, which the first use creates.
-func NewOffsets(cl *client.Client, topic Topic) *Offsets {
-	o := &Offsets{cl: cl, topic: topic, turn: make(turn, 1), entries: map[string]entry{}}
-	o.reader = reader{topic: topic.Name, apply: o.apply, reset: func() { clear(o.entries) }}
+// NewOffsets returns offsets in a topic, which the first use creates unless guard has seen it.
+func NewOffsets(cl *client.Client, topic Topic, guard *statelog.Guard) *Offsets {
+	o := &Offsets{cl: cl, topic: topic, guard: guard, turn: make(turn, 1), entries: map[string]entry{}}
+	o.reader = reader{topic: topic.Name, guard: guard, apply: o.apply, reset: func() { clear(o.entries) }}
 	return o
+}
+
+// NewOffsetsGuard returns the guard for a topic with offsets. log may be nil.
+func NewOffsetsGuard(topic string, log *slog.Logger) *statelog.Guard {
+	return &statelog.Guard{Topic: topic, Stakes: "sources start from their beginning, and write their records again", Logger: log}
 }
 
 // NewFileOffsets returns offsets in a file that has the format of Java's standalone worker.
 func NewFileOffsets(path string) *Offsets {
 	return &Offsets{file: path, turn: make(turn, 1), entries: map[string]entry{}}
+}
+
+// Problem returns a *statelog.TopicError if the topic was unsafe when it was last checked.
+func (o *Offsets) Problem() error {
+	if o.guard == nil {
+		return nil
+	}
+
+	return o.guard.Problem()
 }
 
 // Read returns the committed offsets of a connector.
@@ -72,6 +89,9 @@ func (o *Offsets) Read(ctx context.Context, connector string) (*Positions, error
 func (o *Offsets) Write(ctx context.Context, records []*kgo.Record) error {
 	if len(records) == 0 {
 		return nil
+	}
+	if err := o.Problem(); err != nil {
+		return err
 	}
 	if o.cl != nil {
 		return Produce(ctx, o.cl, records...)
@@ -113,7 +133,7 @@ func (o *Offsets) load(ctx context.Context) (err error) {
 	switch {
 	case o.ready:
 	case o.cl != nil:
-		err = o.topic.CreateCompacted(ctx, o.cl)
+		err = o.topic.CreateCompacted(ctx, o.cl, o.guard)
 	default:
 		o.entries, err = readOffsetFile(o.file)
 	}

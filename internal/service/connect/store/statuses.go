@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 // State is the state of a connector or a task.
@@ -72,10 +73,10 @@ type Statuses struct {
 	topics   map[string]map[string]bool
 }
 
-// NewStatuses returns statuses in a topic, or in memory if cl is nil.
-func NewStatuses(cl *client.Client, topic string) *Statuses {
+// NewStatuses returns statuses in the topic of a guard, or in memory if cl is nil.
+func NewStatuses(cl *client.Client, guard *statelog.Guard) *Statuses {
 	s := &Statuses{cl: cl, turn: make(turn, 1)}
-	s.reader = reader{topic: topic, apply: s.apply, reset: s.reset}
+	s.reader = reader{topic: guard.Topic, guard: guard, apply: s.apply, reset: s.reset}
 	s.reset()
 	return s
 }
@@ -151,14 +152,16 @@ func (s *Statuses) Flush(ctx context.Context) error {
 	return s.cl.Flush(ctx)
 }
 
-// write drops a record if the producer's buffer is full. The job's worker notices that and writes it again.
+// write drops a record if the producer's buffer is full, or the topic is unsafe. The job's worker notices that and writes it again.
 func (s *Statuses) write(key string, value []byte) {
 	r := &kgo.Record{Topic: s.reader.topic, Key: []byte(key), Value: value}
 	if s.cl == nil {
 		s.apply(r)
 		return
 	}
-	s.cl.TryProduce(context.Background(), r, nil)
+	if s.reader.guard.Problem() == nil {
+		s.cl.TryProduce(context.Background(), r, nil)
+	}
 }
 
 func statusKey(job Job) string {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/service/statelog"
 	"github.com/klamm/klamm/internal/testing/mutate"
 )
 
@@ -54,7 +55,7 @@ func TestTheConfigTopicIsReadInAnyOrderThatCompactionLeaves(t *testing.T) {
 }
 
 func TestALateUnassignedDoesNotReplaceANewerStatus(t *testing.T) {
-	s, job := NewStatuses(nil, ""), Job{"c", 0}
+	s, job := NewStatuses(nil, &statelog.Guard{}), Job{"c", 0}
 	running := Status{State: StateRunning, Worker: "new", Generation: 5}
 	s.Put(job, running)
 	s.Put(job, Status{State: StateUnassigned, Worker: "old", Generation: 4})
@@ -125,7 +126,7 @@ func FuzzRecords(f *testing.F) {
 			}
 		}
 		key, value, _ := strings.Cut(lines, " ")
-		NewStatuses(nil, "").apply(&kgo.Record{Key: []byte(key), Value: []byte(value)})
+		NewStatuses(nil, &statelog.Guard{}).apply(&kgo.Record{Key: []byte(key), Value: []byte(value)})
 		_ = (&Positions{connector: "c", partitions: map[string]*position{}}).add(key, entry{value: []byte(value)})
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 const (
@@ -64,28 +65,26 @@ func (t Topic) Create(ctx context.Context, cl *client.Client) error {
 	return nil
 }
 
-// CreateCompacted creates the topic with compaction, or checks that the existing one keeps its records.
-func (t Topic) CreateCompacted(ctx context.Context, cl *client.Client) error {
+// CreateCompacted creates the topic with compaction, or checks that the existing one keeps its records. If guard has seen the topic,
+// it only checks. Like Java's worker, it does without the right to describe the topic's configuration.
+func (t Topic) CreateCompacted(ctx context.Context, cl *client.Client, guard *statelog.Guard) error {
 	configs := map[string]string{"segment.bytes": segmentBytes}
 	maps.Copy(configs, t.Configs)
 	configs["cleanup.policy"] = "compact"
 	t.Configs = configs
-	if err := t.Create(ctx, cl); err != nil {
-		return err
-	}
-	described, err := cl.Admin.DescribeTopicConfigs(ctx, t.Name)
-	if err != nil {
-		return err
-	}
-	// Like Java's worker, this one runs without the right to describe the topic's configuration.
-	topic, _ := described.On(t.Name, nil)
-	for _, c := range topic.Configs {
-		if c.Key == "cleanup.policy" && c.MaybeValue() != "compact" {
-			return fmt.Errorf("topic %s has cleanup.policy=%s, so its records would expire; set cleanup.policy=compact",
-				t.Name, c.MaybeValue())
+
+	if !guard.Seen() {
+		if err := t.Create(ctx, cl); err != nil {
+			return err
 		}
 	}
-	return nil
+
+	for failures := 1; ; failures++ {
+		err := guard.Check(ctx, cl)
+		if !tryAgain(ctx, err, failures) {
+			return err
+		}
+	}
 }
 
 // Exists reports whether the topic exists.
@@ -97,16 +96,8 @@ func (t Topic) Exists(ctx context.Context, cl *client.Client) (bool, error) {
 	return err == nil, err
 }
 
-func describe(ctx context.Context, cl *client.Client, name string) (topic kmsg.MetadataResponseTopic, err error) {
-	q := kmsg.NewPtrMetadataRequest()
-	q.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
-	resp, err := q.RequestWith(ctx, cl)
-	if err == nil && len(resp.Topics) != 1 {
-		err = errors.New("the broker's response lacks the topic")
-	}
-	if err == nil {
-		topic, err = resp.Topics[0], kerr.ErrorForCode(resp.Topics[0].ErrorCode)
-	}
+func describe(ctx context.Context, cl *client.Client, name string) (kmsg.MetadataResponseTopic, error) {
+	topic, err := statelog.DescribeTopic(ctx, cl, name)
 	if err != nil {
 		return topic, fmt.Errorf("topic %s: %w", name, err)
 	}
@@ -117,6 +108,7 @@ func describe(ctx context.Context, cl *client.Client, name string) (topic kmsg.M
 // response tells where a partition ends and whether a transaction is open. It is not safe for concurrent use.
 type reader struct {
 	topic string
+	guard *statelog.Guard
 	apply func(*kgo.Record)
 	reset func()
 
@@ -146,18 +138,19 @@ func (r *reader) catchUp(ctx context.Context, cl *client.Client) error {
 // tryAgain pauses and returns true if a read has failed only because its topic is new or its leader is changing.
 func tryAgain(ctx context.Context, err error, failures int) bool {
 	const attempts, pause = 200, 50 * time.Millisecond
-	return failures < attempts && kerr.IsRetriable(err) && client.Sleep(ctx, pause)
+	retriable := kerr.IsRetriable(err) || errors.Is(err, statelog.ErrNoTopic)
+	return failures < attempts && retriable && client.Sleep(ctx, pause)
 }
 
 // fetchAll fetches once from each leader, and notes in ends where each partition ended when it was first seen.
 func (r *reader) fetchAll(ctx context.Context, cl *client.Client, ends map[int32]int64) (done bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
-	topic, err := describe(ctx, cl, r.topic)
+	topic, err := r.guard.Describe(ctx, cl)
 	if err != nil {
 		return false, err
 	}
-	if r.positions == nil || topic.TopicID != r.id || time.Since(r.lastRead) > maxPause {
+	if r.positions == nil || time.Since(r.lastRead) > maxPause {
 		r.id, r.positions = topic.TopicID, map[int32]int64{}
 		r.reset()
 		clear(ends)

@@ -3,12 +3,14 @@ package task
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
+	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 // SourceOffsets are the offsets of one source. They are in the worker's topic, unless the connector names its own or writes
@@ -16,22 +18,37 @@ import (
 type SourceOffsets struct {
 	name            string
 	primary, worker *store.Offsets
-	cl              *client.Client // for its own topic, or nil
+	cl              *client.Client  // for its own topic, or nil
+	guard           *statelog.Guard // of its own topic
+	checked         time.Time
 }
 
-// OpenSourceOffsets returns the offsets of a source. The caller must close them.
-func OpenSourceOffsets(ctx context.Context, c *spec.Connector, worker *store.Offsets) (o *SourceOffsets, err error) {
-	o = &SourceOffsets{name: c.Name, primary: worker, worker: worker}
-	topic, own := c.Worker.Topic("offset"), c.Config.String("offsets.storage.topic")
+// checkInterval is how often a source that writes checks its own topic. The herder watches the worker's.
+const checkInterval = time.Second
+
+// OwnOffsetsTopic returns the topic for the offsets of a source, if that is not the worker's.
+func OwnOffsetsTopic(c *spec.Connector) (topic store.Topic, ok bool) {
+	topic = c.Worker.Topic("offset")
+	own := c.Config.String("offsets.storage.topic")
 	elsewhere := c.ClientProperties("producer")["bootstrap.servers"] != c.Worker.Client["bootstrap.servers"]
-	if own == "" && !(elsewhere && c.ExactlyOnce) {
+
+	topic.Name = cmp.Or(own, topic.Name)
+	return topic, own != "" || elsewhere && c.ExactlyOnce
+}
+
+// OpenSourceOffsets returns the offsets of a source. The caller must close them. guard is for the source's own topic, and may
+// be nil.
+func OpenSourceOffsets(ctx context.Context, c *spec.Connector, worker *store.Offsets, guard *statelog.Guard) (o *SourceOffsets, err error) {
+	o = &SourceOffsets{name: c.Name, primary: worker, worker: worker}
+	topic, own := OwnOffsetsTopic(c)
+	if !own {
 		return o, nil
 	}
 	if o.cl, err = dial(ctx, c, "producer", 0, kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil))); err != nil {
 		return nil, err
 	}
-	topic.Name = cmp.Or(own, topic.Name)
-	o.primary = store.NewOffsets(o.cl, topic)
+	o.guard = cmp.Or(guard, store.NewOffsetsGuard(topic.Name, nil))
+	o.primary = store.NewOffsets(o.cl, topic, o.guard)
 	return o, nil
 }
 
@@ -40,6 +57,16 @@ func (o *SourceOffsets) Close() {
 	if o.cl != nil {
 		o.cl.Close()
 	}
+}
+
+// Verify returns a *statelog.TopicError if offsets that are written now could get lost.
+func (o *SourceOffsets) Verify(ctx context.Context) error {
+	if o.guard != nil && time.Since(o.checked) >= checkInterval {
+		_ = o.guard.Check(ctx, o.cl) // it keeps a problem, and an outage is for the write to report
+		o.checked = time.Now()
+	}
+
+	return o.primary.Problem()
 }
 
 // Read returns the committed offsets.

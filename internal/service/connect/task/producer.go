@@ -115,6 +115,7 @@ func (p *producer) transact(ctx context.Context, batch []kgo.Record, offsets []*
 	}
 	err := p.produce(ctx, batch, offsets)
 	if err == nil {
+		// A commit that fails may have happened, so it is not aborted. The next attempt fences it, and then reads the offsets.
 		return KafkaError(client.EndTransaction(ctx, p.cl.Client, true))
 	}
 	// The next task would abort it too, but readers would wait until then.

@@ -133,6 +133,21 @@ func subscription(c *spec.Connector) []kgo.Opt {
 	return opts
 }
 
+// fetchLimiter returns a function that limits the fetches of a consumer to the task's share of the memory, which changes as other
+// tasks start and stop. A size in the configuration applies as it is.
+func (s *sink) fetchLimiter(cl *kgo.Client) func() {
+	if s.FetchBytes == nil || s.Spec.ClientProperties("consumer")["fetch.max.bytes"] != "" {
+		return func() {}
+	}
+
+	most, _ := cl.OptValue(kgo.FetchMaxBytes).(int32)
+	perPartition, _ := cl.OptValue(kgo.FetchMaxPartitionBytes).(int32)
+	return func() {
+		size := int32(max(min(s.FetchBytes(), int64(most)), 1))
+		cl.UpdateFetchMaxBytes(size, min(size, perPartition))
+	}
+}
+
 func (s *sink) loop(cl *kgo.Client) error {
 	limit, _ := strconv.Atoi(strings.TrimSpace(s.Spec.ClientProperties("consumer")["max.poll.records"]))
 	if limit <= 0 {
@@ -142,8 +157,10 @@ func (s *sink) loop(cl *kgo.Client) error {
 		limit = max(1, min(limit, limiter.MaxBatch()))
 	}
 	commitInterval := s.Spec.Worker.Config.Millis("offset.flush.interval.ms")
+	shareMemory := s.fetchLimiter(cl)
 	var flushed, committed time.Time
 	for s.stop.Err() == nil {
+		shareMemory()
 		ctx, cancel := context.WithTimeout(s.stop, flushInterval)
 		fetches := cl.PollRecords(ctx, limit)
 		cancel()

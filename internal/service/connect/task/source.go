@@ -34,7 +34,7 @@ func (t *Task) runSource(stop, work context.Context, plugin connect.Source) (err
 	if err := t.Verify(stop); err != nil {
 		return err
 	}
-	if s.offsets, err = OpenSourceOffsets(stop, t.Spec, t.Offsets); err != nil {
+	if s.offsets, err = OpenSourceOffsets(stop, t.Spec, t.Offsets, t.OwnOffsets); err != nil {
 		return KafkaError(err)
 	}
 	defer s.offsets.Close()
@@ -99,6 +99,9 @@ func (s *source) copy(records []connect.Record) error {
 	}
 	commits, err := s.positions.Records(offsets)
 	if err != nil {
+		return err
+	}
+	if err := s.offsets.Verify(s.work); err != nil {
 		return err
 	}
 	if s.Spec.ExactlyOnce {

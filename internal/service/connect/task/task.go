@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
+	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 // minRetryDelay is the first pause during an outage.
@@ -47,6 +48,10 @@ type Task struct {
 	Spec *spec.Connector
 	// Offsets are the worker's offsets of sources.
 	Offsets *store.Offsets
+	// OwnOffsets guards the topic of OwnOffsetsTopic across attempts. It may be nil.
+	OwnOffsets *statelog.Guard
+	// FetchBytes returns a sink's share of the worker's memory for one fetch. It may be nil.
+	FetchBytes func() int64
 	// Verify returns an error if the task's configuration is no longer the latest.
 	Verify func(context.Context) error
 	// Observer hears what the task does.
@@ -111,6 +116,10 @@ func (e *timeoutError) Error() string { return "still failing after errors.retry
 
 // KafkaError marks an error of a Kafka client as retriable, unless a person has to do something about it.
 func KafkaError(err error) error {
+	if statelog.IsTopicError(err) {
+		return err
+	}
+
 	for _, permanent := range []error{
 		kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed,
 		kerr.ClusterAuthorizationFailed, kerr.SaslAuthenticationFailed, kerr.InvalidTopicException, kerr.InvalidRecord,

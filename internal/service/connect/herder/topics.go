@@ -1,0 +1,76 @@
+package herder
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service/connect/store"
+	"github.com/klamm/klamm/internal/service/statelog"
+)
+
+// topicProblem returns a *statelog.TopicError if one of the internal topics is unsafe. The worker then runs no jobs.
+func (h *Herder) topicProblem() error {
+	return cmp.Or(h.configs.Problem(), h.offsetGuard.Problem(), h.statusGuard.Problem())
+}
+
+// createTopics creates the internal topics, except one that is known to have been deleted.
+func (h *Herder) createTopics(ctx context.Context) error {
+	snapshot, err := h.configs.Sync(ctx)
+	if err != nil {
+		return err
+	}
+
+	// Every worker creates the offset topic before it writes a task.
+	if h.hasSourceTasks(snapshot) {
+		if _, err := h.offsetGuard.Expect(ctx, h.cl); err != nil {
+			return err
+		}
+	}
+
+	w := h.o.Worker
+	if err := w.Topic("status").CreateCompacted(ctx, h.cl, h.statusGuard); err != nil {
+		return err
+	}
+	if err := w.Topic("offset").CreateCompacted(ctx, h.cl, h.offsetGuard); err != nil {
+		return err
+	}
+
+	// The log of the config topic has a guard of its own.
+	config := w.Topic("config")
+	if err := config.CreateCompacted(ctx, h.cl, &statelog.Guard{Topic: config.Name}); err != nil {
+		return err
+	}
+
+	_, err = h.configs.Sync(ctx)
+	return err
+}
+
+func (h *Herder) hasSourceTasks(snapshot store.Snapshot) bool {
+	for _, c := range snapshot {
+		if len(c.Tasks) > 0 && h.typeOf(c) == "source" {
+			return true
+		}
+	}
+
+	return false
+}
+
+// watchTopics checks the offset and status topics until ctx ends. The config topic's log checks that one.
+func (h *Herder) watchTopics(ctx context.Context) {
+	for client.Sleep(ctx, tick) {
+		for _, guard := range []*statelog.Guard{h.offsetGuard, h.statusGuard} {
+			if !guard.Seen() {
+				continue
+			}
+
+			limited, cancel := context.WithTimeout(ctx, requestTimeout)
+			err := guard.Check(limited, h.cl)
+			cancel()
+
+			if statelog.IsTopicError(err) {
+				h.notify()
+			}
+		}
+	}
+}

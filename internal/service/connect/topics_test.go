@@ -1,0 +1,115 @@
+package connect_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+func (c *cluster) deleteTopic(name string) {
+	c.t.Helper()
+	if _, err := c.cl.Admin.DeleteTopic(c.t.Context(), name); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *cluster) createCompacted(name string) {
+	c.t.Helper()
+	if _, err := c.cl.Admin.CreateTopic(c.t.Context(), 1, 1, map[string]*string{"cleanup.policy": new("compact")}, name); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *cluster) setPolicy(topic, policy string) {
+	c.t.Helper()
+	if _, err := c.cl.Admin.AlterTopicConfigs(c.t.Context(), []kadm.AlterConfig{{Name: "cleanup.policy", Value: &policy}}, topic); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func TestAWorkerWhoseTopicIsUnsafeStopsAndSaysSo(t *testing.T) {
+	damages := map[string]func(*cluster, string){
+		"was deleted": (*cluster).deleteTopic,
+		"was deleted and created again": func(c *cluster, topic string) {
+			c.deleteTopic(topic)
+			c.createCompacted(topic)
+		},
+		"has cleanup.policy=delete": func(c *cluster, topic string) { c.setPolicy(topic, "delete") },
+	}
+
+	for _, topic := range []string{"connect-configs", "connect-offsets", "connect-status"} {
+		for reason, damage := range damages {
+			t.Run(topic+" "+reason, func(t *testing.T) {
+				events := &syncBuffer{}
+				c := newCluster(t, numbers{events: events, replays: true})
+				w := c.start()
+				w.put("n", "Numbers", "count=3")
+				events.await(t, "acknowledge 3")
+
+				damage(c, topic)
+
+				// No request is needed for that.
+				events.await(t, "close 0")
+				w.log.await(t, "state_unsafe")
+
+				w.await("GET /health", "503", "unhealthy", topic+" "+reason)
+				w.want("GET /connectors/n/status", "503", topic)
+				w.want(configRequest("other", "Numbers"), "503", topic)
+				if strings.Count(events.String(), "open") != 1 {
+					t.Errorf("the task has started again:\n%s", events)
+				}
+			})
+		}
+	}
+}
+
+func TestAWorkerGoesOnOnceItsTopicIsCompactedAgain(t *testing.T) {
+	events := &syncBuffer{}
+	c := newCluster(t, numbers{events: events, replays: true})
+	w := c.start()
+	w.put("n", "Numbers", "count=3")
+	events.await(t, "acknowledge 3")
+
+	c.setPolicy("connect-offsets", "delete")
+	events.await(t, "close 0")
+
+	c.setPolicy("connect-offsets", "compact")
+	events.await(t, "open 0 at 3")
+	w.want("GET /health", "200")
+}
+
+func TestAWorkerThatStartsAfterTheDeletionWaitsForAnOperator(t *testing.T) {
+	for _, topic := range []string{"connect-configs", "connect-offsets"} {
+		t.Run(topic, func(t *testing.T) {
+			events := &syncBuffer{}
+			c := newCluster(t, numbers{events: events, replays: true})
+			w := c.start()
+			w.put("n", "Numbers", "count=3")
+			events.await(t, "acknowledge 3")
+			w.stop()
+			c.deleteTopic(topic)
+
+			w = c.start()
+			w.await("GET /health", "503", topic+" was deleted")
+
+			c.createCompacted(topic)
+			w.await("GET /health", "200")
+		})
+	}
+}
+
+func TestASourceDoesNotStartOverWhenItsOwnOffsetsAreDeleted(t *testing.T) {
+	events := &syncBuffer{}
+	c := newCluster(t, numbers{events: events})
+	w := c.start()
+	w.put("n", "Numbers", "count=1000000000", "offsets.storage.topic=own")
+	events.await(t, "acknowledge 3")
+
+	c.deleteTopic("own")
+	w.await("GET /connectors/n/status", "FAILED", "topic own was deleted")
+	w.log.await(t, "restart_in=2s")
+	if strings.Count(events.String(), "open") != 1 {
+		t.Error("the task has started again")
+	}
+}
