@@ -41,6 +41,16 @@ func (c *call) charge(what string, n int64) error {
 	return budget.FromContext(c.request.Context()).Charge(what, n)
 }
 
+// tryCharge returns the error that charge would, and charges nothing.
+func (c *call) tryCharge(what string, n int64) error {
+	if err := c.charge(what, n); err != nil {
+		return err
+	}
+
+	budget.FromContext(c.request.Context()).Release(n)
+	return nil
+}
+
 // chargeBody charges for decoding a body, and for storing what it has.
 func (c *call) chargeBody(body []byte) error {
 	return c.charge("the request", int64(bodyCopies*len(body)+bodyItemBytes*bytes.Count(body, []byte(","))))

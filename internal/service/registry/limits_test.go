@@ -31,6 +31,10 @@ func TestARequestBeyondTheMemoryBudgetIsRefusedWithTheLimit(t *testing.T) {
 	}
 	i.want(`POST /subjects/a/versions {"references":[`+strings.Repeat("{},", 500_000)+`{}]}`, "413", "memory limit")
 
+	tags := strings.Repeat(`"",`, 40_000)
+	i.want(`POST /subjects/b/versions {"schema":"\"int\"","metadata":{"tags":{"a":[`+tags+`""]}}}`, "413", "the response")
+	i.want("GET /subjects", `["a"]`)
+
 	// The request is small, but the version that it is compared with is not. That must not pass for a verdict.
 	other := memory.Open()
 	if err := other.Charge("another request", 24<<20); err != nil {

@@ -174,7 +174,12 @@ func (c *call) register() (any, error) {
 			return schemaResponse{}, nil, err
 		}
 		response, err := c.format(cat, v.Schema, describeVersion(v))
-		return response, records, err
+		if err != nil {
+			return response, nil, err
+		}
+
+		// A schema that is too large for a response must not be stored.
+		return response, records, c.tryCharge("the response", responseBytes(response))
 	})
 }
 
