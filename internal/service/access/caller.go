@@ -75,7 +75,8 @@ func (c *Caller) Allowed(ctx context.Context, op kmsg.ACLOperation, topics []str
 	for i, topic := range topics {
 		allowed[i] = operations[topic]&(1<<op) != 0
 
-		// A broker reports no rights on a topic that the user may not describe, and the rights on its config do not imply that one.
+		// A broker reports no rights on a topic that the user may not describe, and the rights on its config do not imply that
+		// one.
 		if operations[topic] == 0 && (op == kmsg.ACLOperationDescribeConfigs || op == kmsg.ACLOperationAlterConfigs) {
 			var err error
 			if allowed[i], err = c.mayConfigure(ctx, op, topic); err != nil {

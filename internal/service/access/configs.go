@@ -44,7 +44,8 @@ func (c *Caller) mayConfigure(ctx context.Context, op kmsg.ACLOperation, topic s
 	return allowed, nil
 }
 
-// tryConfigRight sends a request that needs the right and changes nothing. Brokers check the right before they look for the topic.
+// tryConfigRight sends a request that needs the right and changes nothing. Brokers check the right before they look for the
+// topic.
 func (c *Caller) tryConfigRight(ctx context.Context, right configRight) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()

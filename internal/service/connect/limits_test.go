@@ -37,7 +37,8 @@ func TestAConfigurationBeyondALimitIsRefusedWithThatLimit(t *testing.T) {
 		{"101 aliases, and the limit is 100", []string{"topic.creation.groups=" + aliases}},
 		{"keys, and the limit is 2000", numbered(2000, "k%d=")},
 		{"regular expression is too large", []string{
-			"transforms=r", "transforms.r.type=RegexRouter", "transforms.r.replacement=b", "transforms.r.regex=" + strings.Repeat("a{999}", 9),
+			"transforms=r", "transforms.r.type=RegexRouter", "transforms.r.replacement=b",
+			"transforms.r.regex=" + strings.Repeat("a{999}", 9),
 		}},
 	} {
 		w.want(configRequest("n", "Numbers", c.settings...), "400", c.want)

@@ -97,7 +97,13 @@ type Service struct {
 func New(o Options, env service.Env) (s *Service, err error) {
 	o.Worker.Client, o.Worker.Secret = env.Client, env.Secret
 	s = &Service{config: o.Worker.Config}
-	s.Herder, err = herder.New(herder.Options{Worker: o.Worker, Mode: o.Mode, Logger: env.Logger, Metrics: env.Metrics, Memory: env.Memory})
+	s.Herder, err = herder.New(herder.Options{
+		Worker:  o.Worker,
+		Mode:    o.Mode,
+		Logger:  env.Logger,
+		Metrics: env.Metrics,
+		Memory:  env.Memory,
+	})
 	if err != nil {
 		return nil, err
 	}

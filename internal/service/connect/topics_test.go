@@ -16,14 +16,16 @@ func (c *cluster) deleteTopic(name string) {
 
 func (c *cluster) createCompacted(name string) {
 	c.t.Helper()
-	if _, err := c.cl.Admin.CreateTopic(c.t.Context(), 1, 1, map[string]*string{"cleanup.policy": new("compact")}, name); err != nil {
+	configs := map[string]*string{"cleanup.policy": new("compact")}
+	if _, err := c.cl.Admin.CreateTopic(c.t.Context(), 1, 1, configs, name); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
 func (c *cluster) setPolicy(topic, policy string) {
 	c.t.Helper()
-	if _, err := c.cl.Admin.AlterTopicConfigs(c.t.Context(), []kadm.AlterConfig{{Name: "cleanup.policy", Value: &policy}}, topic); err != nil {
+	changes := []kadm.AlterConfig{{Name: "cleanup.policy", Value: &policy}}
+	if _, err := c.cl.Admin.AlterTopicConfigs(c.t.Context(), changes, topic); err != nil {
 		c.t.Fatal(err)
 	}
 }

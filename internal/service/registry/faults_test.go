@@ -105,14 +105,16 @@ func deleteTopic(t *testing.T, admin *kadm.Client) {
 
 func createTopic(t *testing.T, admin *kadm.Client) {
 	t.Helper()
-	if _, err := admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"cleanup.policy": new("compact")}, "_schemas"); err != nil {
+	configs := map[string]*string{"cleanup.policy": new("compact")}
+	if _, err := admin.CreateTopic(t.Context(), 1, 1, configs, "_schemas"); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func setPolicy(t *testing.T, admin *kadm.Client, policy string) {
 	t.Helper()
-	if _, err := admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "cleanup.policy", Value: &policy}}, "_schemas"); err != nil {
+	changes := []kadm.AlterConfig{{Name: "cleanup.policy", Value: &policy}}
+	if _, err := admin.AlterTopicConfigs(t.Context(), changes, "_schemas"); err != nil {
 		t.Fatal(err)
 	}
 }

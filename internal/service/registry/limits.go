@@ -87,6 +87,7 @@ func (r *Registry) checkRoom(cat *catalog.Catalog) error {
 		return nil
 	}
 
-	return catalog.Errorf(catalog.RequestTooLarge, "The registry is full: its schemas and settings have reached the memory limit of %d MiB. "+
-		"Give the server more memory, or permanently delete schemas that no record uses.", limit>>20)
+	return catalog.Errorf(catalog.RequestTooLarge,
+		"The registry is full: its schemas and settings have reached the memory limit of %d MiB. "+
+			"Give the server more memory, or permanently delete schemas that no record uses.", limit>>20)
 }

@@ -52,7 +52,8 @@ func TestARequestBeyondTheMemoryBudgetIsRefusedWithTheLimit(t *testing.T) {
 func TestAFullRegistryAcceptsOnlyDeletions(t *testing.T) {
 	i := startWithMemory(t, budget.New(4<<20))
 	large := func(n int) string {
-		return fmt.Sprintf("POST /subjects/s%d/versions {\"schema\":`{\"type\":\"int\",\"x\":\"%s%d\"}`}", n, strings.Repeat("x", 110_000), n)
+		return fmt.Sprintf("POST /subjects/s%d/versions {\"schema\":`{\"type\":\"int\",\"x\":\"%s%d\"}`}",
+			n, strings.Repeat("x", 110_000), n)
 	}
 	for n := range 10 {
 		i.want(large(n), "200")

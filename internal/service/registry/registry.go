@@ -19,7 +19,8 @@ import (
 )
 
 // stakes tells an operator what the loss of the topic means.
-const stakes = "the ids in existing records go to other schemas, so first save GET /schemas?deleted=true from a registry that still runs"
+const stakes = "the ids in existing records go to other schemas, " +
+	"so first save GET /schemas?deleted=true from a registry that still runs"
 
 // Registry is one instance of the registry. It connects to the cluster on its first request.
 type Registry struct {

@@ -74,7 +74,9 @@ func TestTheClustersLoginsAndACLsApplyToSubjects(t *testing.T) {
 	admin.want("GET /metrics", "200", "klamm_registry_schemas 2")
 
 	// The right that the refusals name is enough, although it does not imply describe.
-	for _, line := range []string{"GET /metrics", `PUT /config {"compatibility": "FULL"}`, `PUT /mode/orders-value {"mode": "READONLY"}`} {
+	for _, line := range []string{
+		"GET /metrics", `PUT /config {"compatibility": "FULL"}`, `PUT /mode/orders-value {"mode": "READONLY"}`,
+	} {
 		as("operator", "operator-pw").want(line, "200")
 	}
 	as("operator", "operator-pw").want(`PUT /config/salaries-value {"compatibility": "NONE"}`, "403")

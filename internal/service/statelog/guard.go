@@ -47,8 +47,8 @@ func IsTopicError(err error) bool {
 	return ok
 }
 
-// Guard notices when the topic with a service's state is deleted, is replaced, or loses its compaction. It accepts the first topic
-// of that name that it sees, and never another. It is safe for concurrent use.
+// Guard notices when the topic with a service's state is deleted, is replaced, or loses its compaction. It accepts the first
+// topic of that name that it sees, and never another. It is safe for concurrent use.
 type Guard struct {
 	// Topic is the topic's name.
 	Topic string
@@ -90,8 +90,8 @@ func (g *Guard) Check(ctx context.Context, cl *client.Client) error {
 	return g.CheckCompaction(ctx, cl)
 }
 
-// Describe returns the metadata of the topic. Its error is a *TopicError if the topic is gone or is another one, and ErrNoTopic if
-// it has never been seen.
+// Describe returns the metadata of the topic. Its error is a *TopicError if the topic is gone or is another one, and ErrNoTopic
+// if it has never been seen.
 func (g *Guard) Describe(ctx context.Context, cl *client.Client) (kmsg.MetadataResponseTopic, error) {
 	g.mu.Lock()
 	seen, lost, missing := g.seen, g.lost, g.missing
@@ -136,8 +136,8 @@ func (g *Guard) Lose(reason string) error {
 	return g.note(&g.lost, reason, g.withStakes("restore its records from a copy, and restart the service"))
 }
 
-// CheckCompaction returns a *TopicError if the records of the topic can expire, or have. Without the right to describe the topic's
-// config, it finds nothing.
+// CheckCompaction returns a *TopicError if the records of the topic can expire, or have. Without the right to describe the
+// topic's config, it finds nothing.
 func (g *Guard) CheckCompaction(ctx context.Context, cl *client.Client) error {
 	g.mu.Lock()
 	deniedAt, first, wasUncompacted := g.deniedAt, g.starts == nil, g.uncompacted != nil

@@ -146,8 +146,8 @@ func (l *Log) Verify(ctx context.Context) error {
 	return l.Problem()
 }
 
-// Problem returns a *TopicError if the topic was not safe to write to when it was last checked. A log that is in use checks every
-// second. It keeps the state that it has read.
+// Problem returns a *TopicError if the topic was not safe to write to when it was last checked. A log that is in use checks
+// every second. It keeps the state that it has read.
 func (l *Log) Problem() error { return l.guard.Problem() }
 
 // Loaded reports whether the state has been complete at some time since it was last reset.

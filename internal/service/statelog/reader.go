@@ -76,9 +76,9 @@ func (r *reader) watch(ctx context.Context) {
 	r.watched = time.Now()
 }
 
-// searchDeleted tells a topic that was deleted before this instance started from one that never existed. The brokers remember the
-// transactional id of its writers for transactional.id.expiration.ms, by default a week. Listing ids creates nothing, and needs no
-// right that a writer lacks.
+// searchDeleted tells a topic that was deleted before this instance started from one that never existed. The brokers remember
+// the transactional id of its writers for transactional.id.expiration.ms, by default a week. Listing ids creates nothing, and
+// needs no right that a writer lacks.
 func (r *reader) searchDeleted(ctx context.Context, q syncRequest) error {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

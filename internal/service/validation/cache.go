@@ -9,8 +9,8 @@ import (
 	"github.com/klamm/klamm/internal/protocol/schema/formats"
 )
 
-// cacheShare divides the memory budget, and gives the most that the estimates of the cached schemas add up to. A parsed schema keeps
-// about a third of its estimate.
+// cacheShare divides the memory budget, and gives the most that the estimates of the cached schemas add up to. A parsed schema
+// keeps about a third of its estimate.
 const cacheShare = 2
 
 // cache keeps parsed schemas, and starts afresh when they take too much memory. It is safe for concurrent use.

@@ -14,7 +14,8 @@ const (
 	defaultMaxTasks = 1000
 	// taskBytes is the part of the memory budget that allows one task by default.
 	taskBytes = 2 << 20
-	// taskDescriptors is the part of the descriptor limit that allows one task by default. A task beside its broker takes about ten.
+	// taskDescriptors is the part of the descriptor limit that allows one task by default. A task beside its broker takes about
+	// ten.
 	taskDescriptors = 32
 	// fetchCopies is the memory for each byte of a fetch: the one in progress, the one before it, and their decoded records.
 	fetchCopies = 8

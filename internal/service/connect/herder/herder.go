@@ -121,7 +121,11 @@ func New(o Options) (*Herder, error) {
 	h.log = h.Loggers.logger(workerLogger)
 	h.capacity = newCapacity(o.Worker, o.Memory)
 	h.offsetGuard = store.NewOffsetsGuard(o.Worker.Topic("offset").Name, h.log)
-	h.statusGuard = &statelog.Guard{Topic: o.Worker.Topic("status").Name, Stakes: "the workers write their statuses again", Logger: h.log}
+	h.statusGuard = &statelog.Guard{
+		Topic:  o.Worker.Topic("status").Name,
+		Stakes: "the workers write their statuses again",
+		Logger: h.log,
+	}
 	h.activate = sync.OnceFunc(func() { close(h.wanted) })
 	h.metrics = newMetrics(h, o.Metrics)
 	var log *statelog.Options

@@ -51,7 +51,8 @@ func checkRoom(snapshot store.Snapshot, name string, next usage) error {
 	case total.connectors > maxConnectors && next.connectors > before.connectors:
 		return fmt.Errorf("the cluster has reached its limit of %d connectors; delete one, %s", maxConnectors, remedy)
 	case total.tasks > maxClusterTasks && next.tasks > before.tasks:
-		return fmt.Errorf("the cluster would have %d tasks, and its limit is %d; lower tasks.max, %s", total.tasks, maxClusterTasks, remedy)
+		return fmt.Errorf("the cluster would have %d tasks, and its limit is %d; lower tasks.max, %s",
+			total.tasks, maxClusterTasks, remedy)
 	case total.bytes > maxConfigBytes && next.bytes > before.bytes:
 		return fmt.Errorf("the configurations of all connectors and tasks would exceed the limit of %d MiB; lower tasks.max, "+
 			"shorten the configuration, %s", maxConfigBytes>>20, remedy)

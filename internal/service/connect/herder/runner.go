@@ -36,7 +36,8 @@ type runner struct {
 	cancel    func()
 	done      chan struct{}
 	spec      *spec.Connector // of the current attempt; nil until it is parsed
-	// ownOffsets outlasts the attempts, so that none creates a deleted topic again. It is nil until a source with such a topic runs.
+	// ownOffsets outlasts the attempts, so that none creates a deleted topic again. It is nil until a source with such a topic
+	// runs.
 	ownOffsets *statelog.Guard
 
 	// The herder's lock guards these.
@@ -126,7 +127,8 @@ func (r *runner) runWithinLimits(ctx context.Context, config map[string]string, 
 
 		if !waited {
 			r.h.metrics.failures.WithLabelValues(labels(r.job)...).Inc()
-			r.log.Error("failed, and restarts", "event", "connect_failed", "error", r.set(store.StateFailed, err), "restart_in", tick.String())
+			trace := r.set(store.StateFailed, err)
+			r.log.Error("failed, and restarts", "event", "connect_failed", "error", trace, "restart_in", tick.String())
 		}
 
 		if !client.Sleep(ctx, tick) {

@@ -34,7 +34,8 @@ func tasksBytes(c store.Connector) (n int64) {
 	return n
 }
 
-// chargeStatuses charges for a response with the statuses of a connector and its tasks. Their traces are shared until they are encoded.
+// chargeStatuses charges for a response with the statuses of a connector and its tasks. Their traces are shared until they are
+// encoded.
 func chargeStatuses(r *http.Request, s herder.Status) error {
 	n := statusBytes + responseCopies*len(s.Connector.Trace)
 	for _, task := range s.Tasks {

@@ -65,8 +65,8 @@ func Cost(values map[string]string) int64 {
 // CheckTasks returns an error if a connector may not have n tasks.
 func (w *Worker) CheckTasks(n int64) error {
 	if limit := w.Config.Int(KeyMaxConnectorTasks); n > limit {
-		return fmt.Errorf("%d tasks exceed the limit of %d for one connector; lower tasks.max, or raise klamm.connect.%s on all workers",
-			n, limit, KeyMaxConnectorTasks)
+		return fmt.Errorf("%d tasks exceed the limit of %d for one connector; lower tasks.max, "+
+			"or raise klamm.connect.%s on all workers", n, limit, KeyMaxConnectorTasks)
 	}
 
 	return nil
@@ -124,7 +124,8 @@ func holdsPatterns(key string) bool {
 	return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(key, word) })
 }
 
-// isExcessive reports whether a regular expression, or one in a list, expands far beyond its text. Its plugin reports other faults.
+// isExcessive reports whether a regular expression, or one in a list, expands far beyond its text. Its plugin reports other
+// faults.
 func isExcessive(value string) bool {
 	tooLarge := func(pattern string) bool {
 		if !strings.Contains(pattern, "{") && countClasses(pattern) == 0 {

@@ -152,7 +152,8 @@ func (s *Statuses) Flush(ctx context.Context) error {
 	return s.cl.Flush(ctx)
 }
 
-// write drops a record if the producer's buffer is full, or the topic is unsafe. The job's worker notices that and writes it again.
+// write drops a record if the producer's buffer is full, or the topic is unsafe. The job's worker notices that and writes it
+// again.
 func (s *Statuses) write(key string, value []byte) {
 	r := &kgo.Record{Topic: s.reader.topic, Key: []byte(key), Value: value}
 	if s.cl == nil {

@@ -38,7 +38,8 @@ func OwnOffsetsTopic(c *spec.Connector) (topic store.Topic, ok bool) {
 
 // OpenSourceOffsets returns the offsets of a source. The caller must close them. guard is for the source's own topic, and may
 // be nil.
-func OpenSourceOffsets(ctx context.Context, c *spec.Connector, worker *store.Offsets, guard *statelog.Guard) (o *SourceOffsets, err error) {
+func OpenSourceOffsets(ctx context.Context, c *spec.Connector, worker *store.Offsets,
+	guard *statelog.Guard) (o *SourceOffsets, err error) {
 	o = &SourceOffsets{name: c.Name, primary: worker, worker: worker}
 	topic, own := OwnOffsetsTopic(c)
 	if !own {

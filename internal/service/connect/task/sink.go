@@ -133,8 +133,8 @@ func subscription(c *spec.Connector) []kgo.Opt {
 	return opts
 }
 
-// fetchLimiter returns a function that limits the fetches of a consumer to the task's share of the memory, which changes as other
-// tasks start and stop. A size in the configuration applies as it is.
+// fetchLimiter returns a function that limits the fetches of a consumer to the task's share of the memory, which changes as
+// other tasks start and stop. A size in the configuration applies as it is.
 func (s *sink) fetchLimiter(cl *kgo.Client) func() {
 	if s.FetchBytes == nil || s.Spec.ClientProperties("consumer")["fetch.max.bytes"] != "" {
 		return func() {}

@@ -64,7 +64,8 @@ func (c *Catalog) Check(ctx context.Context, subject string, q Request, against 
 }
 
 // incompatibilities compares a candidate with earlier versions, and returns the problems with the newest one that has any.
-func (c *Catalog) incompatibilities(ctx context.Context, subject string, candidate *candidate, earlier []*Version) ([]string, error) {
+func (c *Catalog) incompatibilities(ctx context.Context, subject string, candidate *candidate,
+	earlier []*Version) ([]string, error) {
 	config := c.EffectiveConfig(subject)
 	if config.Level == None {
 		return nil, nil
@@ -83,7 +84,8 @@ func (c *Catalog) incompatibilities(ctx context.Context, subject string, candida
 func (c *Catalog) compare(ctx context.Context, candidate *candidate, v *Version, config Config) (problems []string, err error) {
 	old, err := c.Parse(ctx, v.Schema.Context, v.Schema.Definition)
 	if IsRefusal(err) {
-		return []string{fmt.Sprintf("Version %d cannot be compared, so delete it or set the level %s. %s", v.Number, None, err)}, nil
+		problem := fmt.Sprintf("Version %d cannot be compared, so delete it or set the level %s. %s", v.Number, None, err)
+		return []string{problem}, nil
 	}
 	if err != nil {
 		return nil, err

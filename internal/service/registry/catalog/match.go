@@ -42,8 +42,8 @@ func (c *Catalog) match(ctx context.Context, subject string, candidate *candidat
 	return nil, nil
 }
 
-// matches reports whether a stored schema is the candidate's. They then share an id, so they must encode every value alike. It is
-// not enough that they are compatible: Avro writes fields, symbols and branches by their positions.
+// matches reports whether a stored schema is the candidate's. They then share an id, so they must encode every value alike. It
+// is not enough that they are compatible: Avro writes fields, symbols and branches by their positions.
 func (c *Catalog) matches(ctx context.Context, s *Schema, candidate *candidate) (bool, error) {
 	if s.Type != candidate.Type {
 		return false, nil

@@ -67,7 +67,8 @@ func families() map[schema.Type]family {
 		schema.Protobuf: {
 			name: "money.proto",
 			shared: func(v variant) string {
-				return `message Money { ` + v.join(" ", v.pick("int32", "sint32")+" euros = 1;", "int32 cents = "+v.pick("2", "3")+";") + ` }`
+				fields := v.join(" ", v.pick("int32", "sint32")+" euros = 1;", "int32 cents = "+v.pick("2", "3")+";")
+				return "message Money { " + fields + " }"
 			},
 			root: func(v variant, inline string) string {
 				if inline == "" {
