@@ -17,8 +17,8 @@ const (
 	// defaultBytes is the budget of a process that does not know its memory limit.
 	defaultBytes = 2 << 30
 
-	// smallAccountBytes is the most that an account may hold and still use the reserve.
-	smallAccountBytes = 1 << 20
+	// smallRequestBytes is the most that a request may hold and still use the reserve.
+	smallRequestBytes = 1 << 20
 	// reserveShare divides the budget. The reserve keeps small requests working while large ones have taken all the rest.
 	reserveShare = 8
 )
@@ -59,13 +59,13 @@ func (p *Pool) Open() *Account {
 		return nil
 	}
 
-	return &Account{pool: p}
+	return &Account{pool: p, family: new(atomic.Int64)}
 }
 
-// take reserves n bytes for an account that then holds total bytes.
+// take reserves n bytes for a request that then holds total bytes.
 func (p *Pool) take(what string, n, total int64) error {
 	limit := p.limit
-	if total > smallAccountBytes {
+	if total > smallRequestBytes {
 		limit -= p.limit / reserveShare
 	}
 
@@ -85,6 +85,8 @@ func (p *Pool) take(what string, n, total int64) error {
 // Account is the memory of one request, session or query. A nil Account has no limit. It is safe for concurrent use.
 type Account struct {
 	pool *Pool
+	// family is the bytes in the account that Open has returned, and in all that descend from it by Child.
+	family *atomic.Int64
 
 	mu     sync.Mutex // guards what follows
 	held   int64
@@ -106,12 +108,13 @@ func (a *Account) Charge(what string, n int64) error {
 		return nil
 	}
 
-	total := a.held + min(n, math.MaxInt64-a.held)
-	if err := a.pool.take(what, n, total); err != nil {
+	family := a.family.Load()
+	if err := a.pool.take(what, n, family+min(n, math.MaxInt64-family)); err != nil {
 		return err
 	}
 
-	a.held = total
+	a.held += n
+	a.family.Add(n)
 	return nil
 }
 
@@ -124,9 +127,22 @@ func (a *Account) Release(n int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	n = min(n, a.held)
+	a.release(min(n, a.held))
+}
+
+func (a *Account) release(n int64) {
 	a.held -= n
+	a.family.Add(-n)
 	a.pool.used.Add(-n)
+}
+
+// Child returns an empty account for a part of the same request that ends before or after it. The caller must close it.
+func (a *Account) Child() *Account {
+	if a == nil {
+		return nil
+	}
+
+	return &Account{pool: a.pool, family: a.family}
 }
 
 // Pool returns the pool of the account, from which work with another lifetime opens its own.
@@ -147,8 +163,7 @@ func (a *Account) Close() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	a.pool.used.Add(-a.held)
-	a.held = 0
+	a.release(a.held)
 	a.closed = true
 }
 
@@ -165,11 +180,17 @@ func FromContext(ctx context.Context) *Account {
 	return a
 }
 
+// Scope returns a context with a Child of ctx's account. The caller must close that.
+func Scope(ctx context.Context) (context.Context, *Account) {
+	a := FromContext(ctx).Child()
+	return NewContext(ctx, a), a
+}
+
 // ExceededError says that a Pool has no room for a charge.
 type ExceededError struct {
 	// What names the memory that was refused.
 	What string
-	// Needed is the bytes that the account would have held.
+	// Needed is the bytes that the request would have held.
 	Needed int64
 	// Limit is the size of the pool in bytes.
 	Limit int64
