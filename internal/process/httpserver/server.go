@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -34,6 +35,7 @@ const (
 	maxAPIConnections = 4096
 	maxAPIRequests    = 1024
 	apiBodyTimeout    = 30 * time.Second
+	maxAPIHeaderBytes = 64 << 10
 )
 
 // Options configure a Server.
@@ -120,6 +122,9 @@ func Listen(o Options) (*Server, error) {
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       time.Minute,
 		ErrorLog:          slog.NewLogLogger(o.Logger.Handler(), slog.LevelDebug),
+	}
+	if o.API != nil {
+		s.server.MaxHeaderBytes = maxAPIHeaderBytes
 	}
 	if o.HTTP2 {
 		s.server.Protocols = new(http.Protocols)
@@ -215,6 +220,13 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer s.inFlight.Done()
+
+	if s.api != nil {
+		var drain func()
+		r, drain = withDrainedBody(w, r)
+		defer drain()
+	}
+
 	// An earlier request on this connection may have left another deadline.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(queueTimeout + pageTimeout)) // works on all our listeners
 
@@ -226,7 +238,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		from := RemoteAddr(r).IP.String()
 		defer s.trackRequest(from, -1)
 		if s.trackRequest(from, 1) {
-			http.Error(w, "too many requests; try again later", http.StatusServiceUnavailable)
+			message := fmt.Sprintf("too many requests: the limit is %d at a time; try again later", s.maxRequests)
+			http.Error(w, message, http.StatusServiceUnavailable)
 			return
 		}
 	}
