@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/process/budget"
 )
 
 // Order is the order in which Browse returns records. Within a partition, it always follows the offsets.
@@ -42,7 +43,10 @@ type BrowseOptions struct {
 // for each partition. To get the next page, pass rest to another call. Browse reads little beyond the records that it returns, so it
 // finds the newest records of a large topic quickly.
 func Browse(ctx context.Context, cl *client.Client, spans []Span, o BrowseOptions, each func(*kgo.Record) error) (rest []Span, err error) {
-	b := &browser{o: o, left: o.Limit, byIndex: map[int32]*lane{}}
+	ctx, account := budget.Scope(ctx)
+	defer account.Close()
+
+	b := &browser{o: o, left: o.Limit, byIndex: map[int32]*lane{}, account: account}
 	for _, s := range spans {
 		l := &lane{unread: s}
 		l.frontier.Store(unknownRank)
@@ -77,6 +81,7 @@ type browser struct {
 	left    int64 // records until Limit
 	lanes   []*lane
 	byIndex map[int32]*lane
+	account *budget.Account // for the records that the lanes have found
 }
 
 // lane is one partition.
@@ -123,7 +128,7 @@ func (b *browser) merge(each func(*kgo.Record) error) (blocking []*lane, err err
 		if err := each(best.found[0]); err != nil {
 			return nil, err
 		}
-		best.found = best.found[1:]
+		b.dropFirst(best)
 	}
 	return nil, nil
 }
@@ -144,10 +149,12 @@ func (b *browser) read(ctx context.Context, cl *client.Client, lanes []*lane, si
 	err := Read(ctx, cl, windows, o, func(r *kgo.Record) error {
 		l := b.byIndex[r.Partition]
 		if int64(len(l.found)) == b.left { // going backwards, the last ones count
-			l.found[0] = nil
-			l.found = l.found[1:]
+			b.dropFirst(l)
 		}
-		l.found = append(l.found, detach(r))
+		if err := b.account.Charge("a page of records", Size(r)); err != nil {
+			return err
+		}
+		l.found = append(l.found, Detach(r))
 		return nil
 	})
 	for _, l := range lanes {
@@ -167,6 +174,12 @@ func (b *browser) read(ctx context.Context, cl *client.Client, lanes []*lane, si
 		}
 	}
 	return err
+}
+
+func (b *browser) dropFirst(l *lane) {
+	b.account.Release(Size(l.found[0]))
+	l.found[0] = nil
+	l.found = l.found[1:]
 }
 
 // filter notes how far a lane has got in time, and applies the caller's filter.
@@ -197,8 +210,8 @@ func (b *browser) rest() (spans []Span) {
 	return spans
 }
 
-// detach returns a copy of a record that does not keep the response in memory that it came with.
-func detach(r *kgo.Record) *kgo.Record {
+// Detach returns a copy of a record that does not keep the response in memory that it came with.
+func Detach(r *kgo.Record) *kgo.Record {
 	copied := *r
 	copied.Key, copied.Value, copied.Context = slices.Clone(r.Key), slices.Clone(r.Value), nil
 	copied.Headers = client.Map(r.Headers, func(h kgo.RecordHeader) kgo.RecordHeader {

@@ -22,6 +22,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/process/budget"
 )
 
 const (
@@ -104,13 +105,25 @@ func Scan(ctx context.Context, cl *client.Client, q Query, each func(*kgo.Record
 // partition are read in turn, and no record is read twice.
 //
 // Read returns after the last span or Limit records, when each returns an error, or with ctx's error when ctx ends. If a
-// topic is deleted in the meantime, Read returns an error after reading the others. Records belong to each.
+// topic is deleted in the meantime, Read returns an error after reading the others. Records belong to each. If ctx has a memory
+// budget, Read charges it for the records until each has returned, and fails with a *budget.ExceededError if it has no room.
 func Read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, each func(*kgo.Record) error) error {
 	r := &reader{o: o, each: each, open: map[kadm.Partition]*cursor{}, known: map[kadm.Partition]bool{}, gaps: map[string]bool{}, seeks: map[string]map[int32]kgo.EpochOffset{}, left: o.Limit}
 	from := r.add(spans)
 	if len(r.open) == 0 && o.Grow == nil {
 		return nil
 	}
+
+	ctx, account := budget.Scope(ctx)
+	defer account.Close()
+	if err := account.Charge("a consumer", consumerBytes); err != nil {
+		return err
+	}
+
+	ctx, refuse := context.WithCancelCause(ctx)
+	defer refuse(nil)
+	r.memory = &fetchMemory{account: account, refuse: refuse}
+
 	// A topic can hold a batch that is larger than the library's default for a response.
 	opts := append(slices.Insert(slices.Clone(cl.Opts()), 0, kgo.BrokerMaxReadBytes(maxBatchBytes)),
 		kgo.ConsumePartitions(from), kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.KeepControlRecords(),
@@ -119,14 +132,19 @@ func Read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, e
 	if o.Committed {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
-	consumer, err := kgo.NewClient(opts...)
+	consumer, err := kgo.NewClient(append(opts, r.memory.options(cl)...)...)
 	if err != nil {
 		return err
 	}
 	r.cl = &client.Client{Client: consumer, Admin: cl.Admin, Timeout: cl.Timeout, Now: cl.Now}
 	defer r.cl.Close()
-	if err = r.run(ctx); errors.Is(err, ErrStop) {
+
+	err = r.run(ctx)
+	if errors.Is(err, ErrStop) {
 		return nil
+	}
+	if refusal, ok := errors.AsType[*budget.ExceededError](context.Cause(ctx)); ok && err != nil {
+		return refusal
 	}
 	return err
 }
@@ -142,6 +160,8 @@ type reader struct {
 	gone  error                   // that a topic was deleted
 	gaps  map[string]bool         // topics that may have gaps between offsets
 	seeks map[string]map[int32]kgo.EpochOffset
+
+	memory *fetchMemory // nil in a GapCheck
 }
 
 // cursor is what is left to read of a partition. The first span starts at the next offset.
@@ -192,12 +212,14 @@ func (r *reader) run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
+		release := r.memory.polled()
 		var fail error
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 			if fail == nil {
 				fail = r.take(ctx, p)
 			}
 		})
+		release()
 		if fail != nil {
 			return fail
 		}
@@ -228,7 +250,10 @@ func (r *reader) take(ctx context.Context, got kgo.FetchTopicPartition) error {
 	if c == nil {
 		return nil
 	}
-	selected := r.filter(got.Records, c.spans)
+	selected := r.filter(ctx, got.Records, c.spans)
+	if err := ctx.Err(); err != nil { // the filter may have stopped early
+		return err
+	}
 	read, bytes, next := int64(0), int64(0), int64(0)
 	for i, rec := range got.Records {
 		if rec.Offset > c.spans[0].Start {
@@ -271,7 +296,7 @@ func (r *reader) take(ctx context.Context, got kgo.FetchTopicPartition) error {
 }
 
 // filter calls Filter for the records from the first span to the last, with all processors. It returns nil if there is no Filter.
-func (r *reader) filter(recs []*kgo.Record, spans []Span) []bool {
+func (r *reader) filter(ctx context.Context, recs []*kgo.Record, spans []Span) []bool {
 	if r.o.Filter == nil || len(spans) == 0 {
 		return nil
 	}
@@ -281,7 +306,7 @@ func (r *reader) filter(recs []*kgo.Record, spans []Span) []bool {
 	var wg sync.WaitGroup
 	for from := 0; from < len(recs); from += share {
 		wg.Go(func() {
-			for i := from; i < min(from+share, len(recs)); i++ {
+			for i := from; i < min(from+share, len(recs)) && ctx.Err() == nil; i++ {
 				offset := recs[i].Offset
 				selected[i] = offset >= start && (offset < end || end == Open) && r.o.Filter(recs[i])
 			}
@@ -396,7 +421,8 @@ func (r *reader) missed(ctx context.Context, c *cursor, to int64) error {
 			return nil
 		}
 		got.RecordBatches = firstBatch(got.RecordBatches)
-		if _, err := after(kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: at}, got, to); err != nil {
+		o := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: at}
+		if _, err := after(o, got, to, r.decompressor()); err != nil {
 			if err := r.unreadable(ctx, c, err); err != nil {
 				return err
 			}
@@ -586,7 +612,7 @@ func (r *reader) probe(ctx context.Context, c *cursor, leader int32, id kadm.Top
 	if err != nil {
 		return nil // the consumer tries again
 	}
-	next, err := after(o, got, end)
+	next, err := after(o, got, end, r.decompressor())
 	if err != nil {
 		if err := r.unreadable(ctx, c, err); err != nil {
 			return err
@@ -621,10 +647,15 @@ func (r *reader) fetch(ctx context.Context, leader int32, id kadm.TopicID, name 
 	return &res.Topics[0].Partitions[0], nil
 }
 
+// decompressor returns the consumer's, which may charge a budget.
+func (r *reader) decompressor() kgo.Decompressor {
+	return r.cl.OptValue(kgo.WithDecompressor).(kgo.Decompressor)
+}
+
 // after returns the offset after the batches of a response that have no records, and end if it has no batches at all.
 // Batches that are neither empty nor readable are an error.
-func after(o kgo.ProcessFetchPartitionOpts, raw *kmsg.FetchResponseTopicPartition, end int64) (int64, error) {
-	got, next := kgo.ProcessFetchPartition(o, raw, kgo.DefaultDecompressor(), nil)
+func after(o kgo.ProcessFetchPartitionOpts, raw *kmsg.FetchResponseTopicPartition, end int64, d kgo.Decompressor) (int64, error) {
+	got, next := kgo.ProcessFetchPartition(o, raw, d, nil)
 	switch {
 	case raw.ErrorCode == kerr.CorruptMessage.Code: // the consumer tries for ever
 		return 0, errors.New("the records are damaged on the broker's disk")

@@ -40,7 +40,7 @@ func TestSilenceOfTheConsumerIsExplained(t *testing.T) {
 	} {
 		answer := kmsg.NewFetchResponseTopicPartition()
 		answer.HighWatermark, answer.RecordBatches = 10, c.batches
-		next, err := after(kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: 5}, &answer, 10)
+		next, err := after(kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: 5}, &answer, 10, kgo.DefaultDecompressor())
 		if next != c.next || (err == nil) != (c.fails == "") || err != nil && !strings.Contains(err.Error(), c.fails) {
 			t.Errorf("%s: next is %d, %v", name, next, err)
 		}
@@ -61,7 +61,7 @@ func TestTheEndOfDamageIsFound(t *testing.T) {
 	}
 	answer := kmsg.NewFetchResponseTopicPartition()
 	answer.ErrorCode = kerr.CorruptMessage.Code
-	if _, err := after(kgo.ProcessFetchPartitionOpts{Offset: 5}, &answer, 10); err == nil {
+	if _, err := after(kgo.ProcessFetchPartitionOpts{Offset: 5}, &answer, 10, kgo.DefaultDecompressor()); err == nil {
 		t.Error("the consumer is left to try for ever")
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/schema"
 )
 
@@ -57,7 +58,11 @@ func New(o Options) (*Client, error) {
 	opts := []sr.ClientOpt{
 		sr.URLs(urls...),
 		sr.UserAgent("klamm"),
-		sr.HTTPClient(&http.Client{Transport: o.Transport, Timeout: cmp.Or(o.Timeout, 30*time.Second), CheckRedirect: keepTLS}),
+		sr.HTTPClient(&http.Client{
+			Transport:     chargingTransport{o.Transport},
+			Timeout:       cmp.Or(o.Timeout, 30*time.Second),
+			CheckRedirect: keepTLS,
+		}),
 	}
 	if o.User != "" {
 		opts = append(opts, sr.BasicAuth(o.User, o.Password))
@@ -137,4 +142,17 @@ func inContextOf(other, subject string) string {
 	}
 	context, _, _ := strings.Cut(other[1:], ":")
 	return ":" + context + ":" + subject
+}
+
+// chargingTransport charges the memory budget of a request's context for the response.
+type chargingTransport struct{ next http.RoundTripper }
+
+// RoundTrip implements http.RoundTripper.
+func (t chargingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := t.next.RoundTrip(r)
+	if err == nil {
+		resp.Body = budget.FromContext(r.Context()).Response("the answer of the schema registry", resp.Body)
+	}
+
+	return resp, err
 }

@@ -6,11 +6,18 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/protocol/schema/formats"
 )
 
-// maxCached is how many schemas a Resolver keeps.
-const maxCached = 10_000
+const (
+	// maxCached is how many schemas a Resolver keeps.
+	maxCached = 10_000
+	// cacheShare divides a memory budget, and gives the most that the estimates of the cached schemas add up to. A parsed schema
+	// keeps about a third of its estimate.
+	cacheShare = 4
+)
 
 // ErrUnusable is wrapped by the error for a schema that the registry has, and that cannot be parsed.
 var ErrUnusable = errors.New("cannot be used")
@@ -23,8 +30,9 @@ type Resolver[T any] struct {
 	client *Client
 	parse  Parser[T]
 
-	mu     sync.RWMutex // guards parsed
+	mu     sync.RWMutex // guards what follows
 	parsed map[cacheKey]T
+	bytes  int64 // the estimates of parsed
 }
 
 type cacheKey struct {
@@ -45,12 +53,17 @@ func (r *Resolver[T]) Cached(h schema.Header, subject string) (T, bool) {
 	return parsed, ok
 }
 
-// Resolve returns the schema that a record names. subject selects the context of an id, and may be empty.
+// Resolve returns the schema that a record names. subject selects the context of an id, and may be empty. It charges the
+// memory budget of ctx while it parses, and keeps no more schemas than suit that budget.
 func (r *Resolver[T]) Resolve(ctx context.Context, h schema.Header, subject string) (T, error) {
 	parsed, ok := r.Cached(h, subject)
 	if ok {
 		return parsed, nil
 	}
+
+	ctx, account := budget.Scope(ctx)
+	defer account.Close()
+
 	key := cacheKey{h, inContextOf(subject, "")}
 	found, err := r.client.ByHeader(ctx, h, key.context)
 	if err != nil {
@@ -60,14 +73,31 @@ func (r *Resolver[T]) Resolve(ctx context.Context, h schema.Header, subject stri
 	if err != nil {
 		return parsed, fmt.Errorf("schema %s: %w", h, err)
 	}
-	if parsed, err = r.parse(schema.Type(found.Type.String()), found.Schema, imports); err != nil {
+
+	t := schema.Type(found.Type.String())
+	cost := formats.Estimate(t, found.Schema, imports).Bytes
+	if err := account.Charge("the schema", cost); err != nil {
+		return parsed, err
+	}
+	if parsed, err = r.parse(t, found.Schema, imports); err != nil {
 		return parsed, fmt.Errorf("schema %s %w: %w", h, ErrUnusable, err)
 	}
+
+	r.keep(key, parsed, cost, account.Pool())
+	return parsed, nil
+}
+
+// keep adds a schema to the cache, after emptying that if it is full. So a schema that is too large on its own stays until the next
+// one comes; otherwise every record would parse it again.
+func (r *Resolver[T]) keep(key cacheKey, parsed T, cost int64, memory *budget.Pool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.parsed) >= maxCached {
+
+	if len(r.parsed) >= maxCached || memory != nil && r.bytes+cost > memory.Limit()/cacheShare {
 		clear(r.parsed)
+		r.bytes = 0
 	}
+
 	r.parsed[key] = parsed
-	return parsed, nil
+	r.bytes += cost
 }

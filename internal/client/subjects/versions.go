@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/schemas"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/protocol/schema/formats"
 )
@@ -209,6 +210,10 @@ func (r *Registry) parse(ctx context.Context, v Version, name string) (schema.Sc
 	if err != nil {
 		return nil, r.failed(err, "could not read the references of %s", name)
 	}
+	if err := budget.FromContext(ctx).Charge("the schema", formats.Estimate(v.Type, v.Schema, imports).Bytes); err != nil {
+		return nil, err
+	}
+
 	parsed, err := formats.Parse(v.Type, v.Schema, imports)
 	if err != nil {
 		return nil, failure.Input(err, "%s is not a valid %s schema", name, v.Type)
@@ -235,6 +240,12 @@ func (r *Registry) Diff(ctx context.Context, from, to Version) (changes []Change
 	if err != nil {
 		return nil, false, err
 	}
+
+	comparison := formats.CompareBytes(formats.Estimate(from.Type, from.Schema, nil), formats.Estimate(to.Type, to.Schema, nil))
+	if err := budget.FromContext(ctx).Charge("the comparison", comparison); err != nil {
+		return nil, false, err
+	}
+
 	changes = client.Map(newer.Changes(older, schema.Options{}), func(c schema.Change) Change {
 		return Change{Field: c.Path, Rule: c.Rule, Breaking: c.Breaking, Message: c.Message}
 	})

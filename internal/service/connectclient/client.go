@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/text"
 	"github.com/klamm/klamm/internal/service/connect/herder"
 )
@@ -56,7 +58,10 @@ func (c *Client) Call(ctx context.Context, method, path string, body, result any
 		}
 	}
 	defer resp.Body.Close()
-	data, err := text.ReadAllBytes(resp.Body, maxResponseBytes)
+	data, err := text.ReadAllBytes(budget.FromContext(ctx).Response("the answer of the Connect worker", resp.Body), maxResponseBytes)
+	if errors.As(err, new(*budget.ExceededError)) {
+		return err
+	}
 	if err == nil && resp.StatusCode >= http.StatusMultipleChoices {
 		return refusal(resp, data)
 	}

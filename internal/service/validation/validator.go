@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
@@ -15,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client/schemas"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/protocol/schema/formats"
 	"github.com/klamm/klamm/internal/protocol/schema/protobuf"
 )
 
@@ -31,9 +33,10 @@ const (
 
 // Validator validates records. It is safe for concurrent use.
 type Validator struct {
-	client *schemas.Client
-	cache  *cache
-	log    *slog.Logger
+	client   *schemas.Client
+	resolver *schemas.Resolver[schema.Schema]
+	memory   atomic.Pointer[budget.Pool] // nil without a limit
+	log      *slog.Logger
 
 	mu       sync.RWMutex // guards what follows
 	accepted map[use]time.Time
@@ -49,11 +52,11 @@ type use struct {
 
 // New returns a Validator that asks the registry of client.
 func New(client *schemas.Client, log *slog.Logger) *Validator {
-	return &Validator{client: client, cache: newCache(client), log: log, accepted: map[use]time.Time{}}
+	return &Validator{client: client, resolver: schemas.NewResolver(client, formats.Parse), log: log, accepted: map[use]time.Time{}}
 }
 
 // LimitMemory charges the parsing of schemas to a budget from now on, and bounds the schemas that are kept.
-func (v *Validator) LimitMemory(memory *budget.Pool) { v.cache.memory.Store(memory) }
+func (v *Validator) LimitMemory(memory *budget.Pool) { v.memory.Store(memory) }
 
 // Validate checks a key or a value that is not null. recordHeader is the record header that names its schema, or nil. If the
 // registry cannot be asked, the error wraps schema.ErrUnavailable. Other errors say what is wrong with the data. steps is
@@ -85,12 +88,14 @@ func (v *Validator) Validate(ctx context.Context, validation schema.Validation, 
 }
 
 func (v *Validator) resolve(ctx context.Context, header schema.Header) (parsed schema.Schema, err error) {
-	resolver := v.cache.resolver.Load()
-	if parsed, ok := resolver.Cached(header, ""); ok {
+	if parsed, ok := v.resolver.Cached(header, ""); ok {
 		return parsed, nil
 	}
 	err = v.ask(ctx, header, func(ctx context.Context) (err error) {
-		parsed, err = resolver.Resolve(ctx, header, "")
+		account := v.memory.Load().Open()
+		defer account.Close()
+
+		parsed, err = v.resolver.Resolve(budget.NewContext(ctx, account), header, "")
 		return err
 	})
 	return parsed, err

@@ -1,0 +1,71 @@
+package records_test
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/cli/apptest"
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/testing/testclient"
+)
+
+func TestReadChargesForResponsesAndForWhatTheyExpandTo(t *testing.T) {
+	addr := apptest.Broker(t)
+	large := bytes.Repeat([]byte("x"), 900_000)
+
+	for name, c := range map[string]struct {
+		codec   kgo.CompressionCodec
+		value   []byte
+		headers int
+		count   int
+	}{
+		"plain":   {kgo.NoCompression(), large, 0, 30},
+		"gzip":    {kgo.GzipCompression(), large, 0, 10},
+		"snappy":  {kgo.SnappyCompression(), large, 0, 10},
+		"lz4":     {kgo.Lz4Compression(), large, 0, 10},
+		"zstd":    {kgo.ZstdCompression(), large, 0, 10},
+		"tiny":    {kgo.ZstdCompression(), []byte("1"), 0, 50_000},
+		"headers": {kgo.ZstdCompression(), []byte("1"), 100_000, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cl := testclient.Connect(t, addr, kgo.ProducerBatchCompression(c.codec), kgo.MaxBufferedRecords(c.count))
+			if _, err := cl.Admin.CreateTopic(t.Context(), 1, 1, nil, name); err != nil {
+				t.Fatal(err)
+			}
+			written := make([]*kgo.Record, c.count)
+			for i := range written {
+				written[i] = &kgo.Record{Topic: name, Value: c.value, Headers: make([]kgo.RecordHeader, c.headers)}
+			}
+			if err := cl.ProduceSync(t.Context(), written...).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+
+			read := func(limit int64) (count int, err error) {
+				pool := budget.New(limit)
+				ctx := budget.NewContext(t.Context(), pool.Open())
+				err = records.Scan(ctx, cl, records.Query{Topics: []string{name}, Range: records.Whole()}, func(r *kgo.Record) error {
+					if bytes.Equal(r.Value, c.value) && len(r.Headers) == c.headers {
+						count++
+					}
+					return nil
+				})
+
+				if pool.Used() != 0 {
+					t.Errorf("%d bytes are still charged", pool.Used())
+				}
+				return count, err
+			}
+
+			if count, err := read(24 << 20); count != c.count || err != nil {
+				t.Errorf("with enough memory: read %d of %d records, %v", count, c.count, err)
+			}
+			if _, err := read(1 << 20); !errors.As(err, new(*budget.ExceededError)) {
+				t.Errorf("with too little: got %v", err)
+			}
+		})
+	}
+}
