@@ -25,7 +25,13 @@ func (a attachment) serve(ctx context.Context, out *output) {
 	out.w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": a.name}))
 	_, _ = out.Write(nil) // so that the browser shows the download while a search has found nothing
 	w := bufio.NewWriterSize(out, 64<<10)
-	if a.write(ctx, w) != nil || w.Flush() != nil {
+	err := a.write(ctx, w)
+	if err != nil {
+		reason, _ := marshal(map[string]problem{"error": problemOf(err)}) // strings can be encoded
+		_, _ = w.Write(append(reason, '\n'))                              // for a client that keeps the incomplete file
+	}
+
+	if w.Flush() != nil || err != nil {
 		panic(http.ErrAbortHandler) // the only way to tell the browser that the file is incomplete
 	}
 }

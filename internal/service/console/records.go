@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/process/budget"
 )
 
 const (
@@ -94,13 +95,23 @@ func (s *search) sendPage(ctx context.Context, cl *client.Client, order records.
 type tail struct {
 	mu      sync.Mutex // guards the rest
 	latest  [recordsPerPage]*kgo.Record
-	arrived int // since the last update
+	arrived int             // since the last update
+	account *budget.Account // for latest
 }
 
 func (t *tail) add(r *kgo.Record) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.latest[t.arrived%len(t.latest)] = r
+
+	if err := t.account.Charge("the latest records", records.Size(r)); err != nil {
+		return err
+	}
+
+	slot := &t.latest[t.arrived%len(t.latest)]
+	if *slot != nil {
+		t.account.Release(records.Size(*slot))
+	}
+	*slot = r
 	t.arrived++
 	return nil
 }
@@ -126,7 +137,7 @@ func (s *search) sendTail(ctx context.Context, cl *client.Client, send sender) e
 	o := records.ReadOptions{Filter: s.filter(), Grow: func(ctx context.Context) ([]records.Span, error) {
 		return records.Resolve(ctx, cl, []string{s.topic}, s.partitions, records.Range{}, false)
 	}}
-	var t tail
+	t := tail{account: budget.FromContext(ctx)}
 	ended := make(chan error, 1)
 	go func() { ended <- records.Read(ctx, cl, follow, o, t.add) }()
 	ticker := time.NewTicker(updateInterval)
@@ -138,6 +149,9 @@ func (s *search) sendTail(ctx context.Context, cl *client.Client, send sender) e
 		case <-ticker.C:
 			if newest, arrived := t.take(); arrived > 0 {
 				shown := client.Map(newest, func(r *kgo.Record) preview { return s.decoder.preview(r, rowBytes) })
+				for _, r := range newest {
+					t.account.Release(records.Size(r))
+				}
 				_ = send("tail", list{shown, arrived}) // ctx ends if the browser has gone
 			}
 		}
@@ -164,7 +178,7 @@ func (q *request) readRecord() (*kgo.Record, error) {
 		spans[0].Start, spans[0].End = offset, offset+1
 		err = records.Read(q.ctx, q.client, spans, records.ReadOptions{PartitionBytes: 1}, func(r *kgo.Record) error {
 			found = r
-			return nil
+			return budget.FromContext(q.ctx).Charge("the record", budget.JSONBytes(r.Key)+budget.JSONBytes(r.Value)+records.Size(r))
 		})
 	}
 	if err == nil && found == nil {

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,6 +14,9 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/subjects"
+	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/service"
 )
 
 const (
@@ -54,10 +58,17 @@ func (q *request) checkWritable() error {
 
 // decode reads the JSON body into v. Use json.Number for 64-bit numbers, which the page sends as strings.
 func (q *request) decode(v any) error {
-	decoder := json.NewDecoder(http.MaxBytesReader(nil, q.http.Body, maxBodyBytes))
-	decoder.DisallowUnknownFields()
-	err := decoder.Decode(v)
-	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+	body, err := service.ReadJSON(q.http, maxBodyBytes)
+	if errors.As(err, new(*budget.ExceededError)) {
+		return err
+	}
+	if err == nil {
+		decoder := json.NewDecoder(bytes.NewReader(body))
+		decoder.DisallowUnknownFields()
+		err = decoder.Decode(v)
+	}
+
+	if _, tooLarge := errors.AsType[*text.LimitError](err); tooLarge {
 		return &failure.Error{
 			Code: failure.CodeUsage, What: "the request is larger than " + humanize.Bytes(maxBodyBytes), Try: "run the command in a terminal",
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/process/budget"
 )
 
 const (
@@ -59,6 +60,9 @@ func writeError(w http.ResponseWriter, err error) {
 		status = http.StatusNotImplemented
 	case failure.CodeUnreachable, failure.CodeTimeout:
 		status = http.StatusServiceUnavailable
+	}
+	if errors.As(err, new(*budget.ExceededError)) {
+		status = http.StatusTooManyRequests
 	}
 	if errors.Is(err, errNoSession) {
 		p, status = problem{Code: failure.CodeAuth, What: errNoSession.Error()}, http.StatusUnauthorized

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"regexp/syntax"
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/process/budget"
 )
 
 // search selects records of one topic, by the parameters topic, partition, range, text, mode and cursor.
@@ -35,6 +38,9 @@ func (q *request) newSearch() (s *search, err error) {
 		s.partitions = []int32{int32(index)}
 	}
 	if s.rng, err = parseRange(strings.TrimSpace(q.query.Get("range")), q.client.Now()); err != nil {
+		return nil, err
+	}
+	if err := q.chargePattern(q.query.Get("mode"), q.query.Get("text")); err != nil {
 		return nil, err
 	}
 	if s.matcher, err = compile(q.query.Get("mode"), q.query.Get("text")); err != nil {
@@ -68,6 +74,24 @@ func parseRange(text string, now time.Time) (records.Range, error) {
 		r.To = records.Whole().To
 	}
 	return r, nil
+}
+
+// chargePattern charges the request for compiling and running the text of a search.
+func (q *request) chargePattern(mode, text string) error {
+	const what = "the expression"
+
+	account := budget.FromContext(q.ctx)
+	if err := account.Charge(what, int64(budget.PatternBytes(text))); err != nil || mode != "regex" {
+		return err
+	}
+
+	parsed, err := syntax.Parse(text, syntax.Perl)
+	if err != nil {
+		return nil // compile reports it
+	}
+
+	_, bytes := budget.ProgramSize(parsed)
+	return account.Charge(what, int64(bytes*runtime.GOMAXPROCS(0)))
 }
 
 // compile returns nil if there is no text. Plain text matches in any case.

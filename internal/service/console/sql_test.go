@@ -58,7 +58,7 @@ func TestResultsAreBounded(t *testing.T) {
 				batches = append(batches, batch)
 			}
 			return nil
-		})
+		}, nil)
 	}
 	fill := func(r *sqlResult, n int) (err error) {
 		for i := 0; i < n && err == nil; i++ {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sqlclient"
 )
 
@@ -32,6 +33,8 @@ type sqlResult struct {
 	batch resultBatch
 	// rows and size count what a live result has in its batch, and what another has had in all.
 	rows, size int
+	memory     budget.Reservation
+	batchBytes int // the memory of batch
 }
 
 type resultBatch struct {
@@ -47,7 +50,16 @@ type resultRow struct {
 	size    int
 }
 
-func newSQLResult(send sender) *sqlResult { return &sqlResult{send: send} }
+// memory returns what a row takes in a batch and in its event, with the escapes of its JSON.
+func (r resultRow) memory() int {
+	const copies, cellBytes = 8, 48
+
+	return copies*r.size + cellBytes*len(r.Cells)
+}
+
+func newSQLResult(send sender, account *budget.Account) *sqlResult {
+	return &sqlResult{send: send, memory: budget.NewReservation(account)}
+}
 
 // collect calls execute, and sends the rows that it has delivered at intervals.
 func (r *sqlResult) collect(execute func() error) error {
@@ -79,6 +91,7 @@ func (r *sqlResult) collect(execute func() error) error {
 func (r *sqlResult) sendBatch() {
 	r.mu.Lock()
 	batch := r.batch
+	r.batchBytes = 0
 	if r.batch = (resultBatch{}); r.live {
 		r.rows, r.size = 0, 0
 	}
@@ -122,9 +135,18 @@ func (r *sqlResult) Row(got sqlclient.Row) error {
 	if !r.live && (r.rows == maxResultRows || r.size+row.size > maxResultBytes) {
 		return errResultFull
 	}
+
+	// The last batch may still be on its way, so the reservation does not shrink.
+	r.batchBytes += row.memory()
+	if err := r.memory.Grow("the result", r.batchBytes); err != nil {
+		return err
+	}
+
 	r.batch.Rows, r.rows, r.size = append(r.batch.Rows, row), r.rows+1, r.size+row.size
 	for r.live && r.rows > 1 && (r.rows > maxLiveRows || r.size > maxLiveBytes) {
 		r.rows, r.size = r.rows-1, r.size-r.batch.Rows[0].size
+		r.batchBytes -= r.batch.Rows[0].memory()
+		r.batch.Rows[0] = resultRow{}
 		r.batch.Rows = r.batch.Rows[1:]
 		r.batch.Skipped++
 	}

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"strings"
 
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
 	"github.com/klamm/klamm/internal/service/sqlclient"
@@ -26,15 +29,21 @@ func runScript(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	statements := syntax.Split(body.SQL)
-	if len(statements) == 0 {
+
+	statements := syntax.SplitSeq(body.SQL)
+	count := 0
+	for range statements {
+		count++
+	}
+	if count == 0 {
 		return nil, failure.Invalid("there is no statement to run")
 	}
+
 	if losses := destructive(statements); len(losses) > 0 && !body.Confirmed && q.checkWritable() == nil {
 		return nil, &failure.Error{Code: failure.CodeRefused, What: "the script needs confirmation", Why: strings.Join(losses, "; ")}
 	}
 	return events(func(ctx context.Context, send sender) error {
-		for _, statement := range statements {
+		for statement := range statements {
 			err := runStatement(ctx, q, server, statement, send)
 			if err == nil {
 				continue
@@ -42,7 +51,7 @@ func runScript(q *request) (any, error) {
 			at := statement.Pos
 			if mistake, ok := errors.AsType[*syntax.Error](err); ok && mistake.Pos.Line > 0 {
 				at, err = mistake.Pos, failure.Invalid("%s", mistake)
-			} else if len(statements) > 1 {
+			} else if count > 1 {
 				f := failure.From(err)
 				f.What, err = fmt.Sprintf("line %d: %s", at.Line, f.What), f
 			}
@@ -53,26 +62,46 @@ func runScript(q *request) (any, error) {
 	}), nil
 }
 
-// destructive returns the statements that the page asks about first.
-func destructive(statements []syntax.Text) (found []string) {
-	for _, statement := range statements {
-		if word := sqlclient.FirstWord(statement); word == "DROP" || word == "TERMINATE" {
+// destructive returns the statements that the page asks about first, and the number of those that it has no room for.
+func destructive(statements iter.Seq[syntax.Text]) (found []string) {
+	const maxShown = 100
+
+	more := 0
+	for statement := range statements {
+		switch word := sqlclient.FirstWord(statement); {
+		case word != "DROP" && word != "TERMINATE":
+		case len(found) < maxShown:
 			found = append(found, statement.SQL)
+		default:
+			more++
 		}
+	}
+
+	if more > 0 {
+		found = append(found, fmt.Sprintf("and %d more", more))
 	}
 	return found
 }
 
 func runStatement(ctx context.Context, q *request, server *sqlclient.Client, statement syntax.Text, send sender) error {
+	ctx, account := budget.Scope(ctx)
+	defer account.Close()
+
+	treeBytes := syntax.ParseBytes(statement)
+	if err := account.Charge("the statement", treeBytes); err != nil {
+		return err
+	}
 	parsed, err := parseStatement(ctx, server, statement)
-	changing := err != nil || !onlyReads(parsed)
+	changing := err != nil || !engine.ChangesNothing(parsed)
+	account.Release(treeBytes)
+
 	if refusal := q.checkWritable(); refusal != nil && err != nil {
 		return err
 	} else if refusal != nil && changing {
 		return refusal
 	}
 	// A statement that does not parse here is still the server's to judge, because the server may be newer.
-	result := newSQLResult(send)
+	result := newSQLResult(send, account)
 	err = result.collect(func() error { return server.Execute(ctx, statement, result) })
 	if err == nil && changing {
 		q.logChange("POST /sql/run")
@@ -93,15 +122,4 @@ func parseStatement(ctx context.Context, server *sqlclient.Client, statement syn
 	}
 	parsed, _, err = syntax.Parse(statement, o)
 	return parsed, err
-}
-
-// onlyReads reports whether a statement is of a kind that changes nothing beyond its session.
-func onlyReads(statement syntax.Statement) bool {
-	switch s := statement.(type) {
-	case *syntax.Select, *syntax.Print, *syntax.Show, *syntax.Describe, *syntax.Explain, *syntax.Assert:
-		return true
-	case *syntax.Set:
-		return s.Verb != "ALTER SYSTEM"
-	}
-	return false
 }

@@ -27,9 +27,9 @@ var (
 	mayConfigure = right{kmsg.ACLOperationAlterConfigs, "alter-configs"}
 )
 
-// topicOf returns the topic name whose ACLs apply to a subject. That is "orders" for "orders-value", and ".test.orders" in the
+// TopicOf returns the topic name whose ACLs apply to a subject. That is "orders" for "orders-value", and ".test.orders" in the
 // context ".test". Other subjects keep their names, with an underscore for each character that a topic cannot have.
-func topicOf(subject string) string {
+func TopicOf(subject string) string {
 	context, name := catalog.Split(subject)
 	if topic, ok := strings.CutSuffix(name, "-value"); ok {
 		name = topic
@@ -70,7 +70,7 @@ func (c *call) subject(needed right) (string, error) {
 // authorize checks a right on a scope. Everybody may read the settings of a context, and only operators may change them.
 func (c *call) authorize(needed right, scope string) error {
 	if _, name := catalog.Split(scope); name != "" {
-		return c.authorizeTopic(needed, topicOf(scope), fmt.Sprintf("subject %q", scope))
+		return c.authorizeTopic(needed, TopicOf(scope), fmt.Sprintf("subject %q", scope))
 	}
 	if needed == mayRead {
 		return nil
@@ -104,7 +104,7 @@ func readable[T any](c *call, items []T, subject func(T) string) ([]T, error) {
 	if c.caller == nil {
 		return items, nil
 	}
-	allowed, err := c.caller.Allowed(c.request.Context(), mayRead.operation, client.Map(items, func(item T) string { return topicOf(subject(item)) }))
+	allowed, err := c.caller.Allowed(c.request.Context(), mayRead.operation, client.Map(items, func(item T) string { return TopicOf(subject(item)) }))
 	if err != nil {
 		return nil, err
 	}

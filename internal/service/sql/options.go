@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/settings"
@@ -89,6 +91,29 @@ func ParseOptions(properties map[string]string, prefix string) (Options, error) 
 	return o, errors.Join(errs...)
 }
 
+// fitInto derives the limits that depend on the memory budget, which may be nil.
+func (o *Options) fitInto(memory *budget.Pool) {
+	const (
+		tableCacheShare = 4
+		catalogShare    = 8
+		threadShare     = 64
+		maxThreadBytes  = 64 << 20
+	)
+
+	if memory == nil {
+		return
+	}
+
+	e := &o.Engine
+	e.Memory = memory
+	e.TableCacheBytes = min(e.TableCacheBytes, memory.Limit()/tableCacheShare)
+	e.MaxCatalogBytes = memory.Limit() / catalogShare
+	e.MaxPersistentQueries = cmp.Or(e.MaxPersistentQueries, int(max(memory.Limit()/minMemoryBytes, 1)))
+
+	threadBytes := min(max(memory.Limit()/threadShare, minMemoryBytes), maxThreadBytes)
+	o.PersistentMemoryBytes = cmp.Or(o.PersistentMemoryBytes, threadBytes)
+}
+
 // HasDefaultPort reports whether a listener has the port of DefaultURL.
 func HasDefaultPort(listener *url.URL) bool {
 	return strings.HasSuffix(DefaultURL, ":"+listener.Port())
@@ -128,6 +153,10 @@ func (o *Options) set(key, value string) (err error) {
 		o.Engine.TotalMemoryBytes, err = number(value, minMemoryBytes, 1<<50)
 	case "klamm.persistent.memory.bytes":
 		o.PersistentMemoryBytes, err = number(value, minMemoryBytes, 1<<50)
+	case "ksql.query.persistent.active.limit":
+		n, err := number(value, 1, math.MaxInt32)
+		o.Engine.MaxPersistentQueries = int(n)
+		return err
 	case "authentication.method":
 		o.HTTP.RequireLogin = o.HTTP.RequireLogin || !strings.EqualFold(value, "NONE")
 	case "ksql.security.extension.class", "ksql.authentication.plugin.class":

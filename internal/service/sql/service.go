@@ -42,6 +42,7 @@ type Service struct {
 
 // New opens the listeners of a server. The caller must call Run.
 func New(o Options, env service.Env) (s *Service, err error) {
+	o.fitInto(env.Memory)
 	s = &Service{env: env}
 	if s.config, err = client.NewConfig(env.Client, env.Secret); err != nil {
 		return nil, err
@@ -74,7 +75,7 @@ func New(o Options, env service.Env) (s *Service, err error) {
 		return nil, err
 	}
 	s.supervisor = supervisor.New(supervisor.Options{
-		Client: s.config, Registry: registry, StateDir: s.stateDir(), MemoryBytes: o.PersistentMemoryBytes,
+		Client: s.config, Registry: registryOf(registry), StateDir: s.stateDir(), MemoryBytes: o.PersistentMemoryBytes,
 		ReplicationFactor: o.ReplicationFactor, Logger: env.Logger, Metrics: env.Metrics,
 	})
 	return s, nil

@@ -19,18 +19,22 @@ import (
 // Login opens a session with the rights of a user. It ignores the name and the password unless RequiresLogin is true. The error is
 // as for access.Logins.Authenticate. Call end when the session and its queries are over.
 func (s *Service) Login(ctx context.Context, name, password string) (session *engine.Session, end func(), err error) {
-	return s.open(ctx, func() (*access.Caller, error) { return s.logins.Password(ctx, name, password) })
+	return s.open(ctx, func(ctx context.Context) (*access.Caller, error) { return s.logins.Password(ctx, name, password) })
 }
 
 // Open opens a session as Login does, with the credentials in an HTTP request.
 func (s *Service) Open(r *http.Request) (session *engine.Session, end func(), err error) {
-	return s.open(r.Context(), func() (*access.Caller, error) { return s.logins.Authenticate(r) })
+	credentials := &http.Request{Header: http.Header{"Authorization": {r.Header.Get("Authorization")}}}
+
+	return s.open(r.Context(), func(ctx context.Context) (*access.Caller, error) {
+		return s.logins.Authenticate(credentials.WithContext(ctx))
+	})
 }
 
-func (s *Service) open(ctx context.Context, authenticate func() (*access.Caller, error)) (*engine.Session, func(), error) {
+func (s *Service) open(ctx context.Context, authenticate authenticator) (*engine.Session, func(), error) {
 	config := s.config
 	if s.logins != nil {
-		caller, err := authenticate()
+		caller, err := authenticate(ctx)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -40,9 +44,24 @@ func (s *Service) open(ctx context.Context, authenticate func() (*access.Caller,
 	if err != nil {
 		return nil, nil, err
 	}
-	session := s.engine().NewSession(c.cluster)
+
+	registry := c.registry
+	if s.logins != nil && registry != nil && hasOwnLogin(s.o.Registry) {
+		registry = guardedRegistry{registry: registry, client: c.registryClient, authenticate: authenticate}
+	}
+
+	session := s.engine().NewSession(engine.NewCluster(c.client, registry))
 	session.Connect = engine.Connect{URL: s.o.ConnectURL, Client: c.web}
-	return session, sync.OnceFunc(func() { s.connections.release(c) }), nil
+
+	stopWatching := func() {}
+	if s.logins != nil {
+		session.Login, stopWatching = access.Watch(authenticate)
+	}
+
+	return session, sync.OnceFunc(func() {
+		stopWatching()
+		s.connections.release(c)
+	}), nil
 }
 
 // ClusterID asks the brokers for the id of the cluster.
@@ -63,22 +82,6 @@ func (s *Service) ClusterID(ctx context.Context) (string, error) {
 	return client.Deref(resp.ClusterID), nil
 }
 
-// openRegistry returns nil if there is none. It logs in as config does, unless the properties have a login.
-func openRegistry(config *client.Config, properties map[string]string) (format.Registry, error) {
-	if properties[client.KeyRegistryURL] == "" {
-		return nil, nil
-	}
-	o, err := config.Registry(properties, true)
-	if err != nil {
-		return nil, err
-	}
-	cl, err := schemas.New(o)
-	if err != nil {
-		return nil, err
-	}
-	return format.NewRegistry(cl), nil
-}
-
 // connections lets the sessions of one login share a client, and closes that when it has been unused for access.CacheTime.
 type connections struct {
 	registry map[string]string
@@ -88,9 +91,10 @@ type connections struct {
 }
 
 type connection struct {
-	client  *client.Client
-	cluster engine.Cluster
-	web     *http.Client
+	client         *client.Client
+	registry       format.Registry // nil if there is none
+	registryClient *schemas.Client
+	web            *http.Client
 
 	users int
 	idle  *time.Timer
@@ -108,7 +112,7 @@ func (p *connections) acquire(ctx context.Context, config *client.Config) (*conn
 	if err != nil {
 		return nil, err
 	}
-	fresh := &connection{client: cl, cluster: engine.NewCluster(cl, registry), web: config.HTTPClient()}
+	fresh := &connection{client: cl, registry: registryOf(registry), registryClient: registry, web: config.HTTPClient()}
 	c := p.share(config, fresh)
 	if c != fresh {
 		cl.Close()

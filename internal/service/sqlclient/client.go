@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/text"
 	"github.com/klamm/klamm/internal/service/sql/catalog"
 	"github.com/klamm/klamm/internal/service/sql/engine"
@@ -137,7 +138,7 @@ func (c *Client) post(ctx context.Context, path string, body map[string]any) (io
 			Try: "klamm dev or klamm sql serve to start one, or the command without --server",
 		}
 	case resp.StatusCode == http.StatusOK:
-		return resp.Body, nil
+		return newChargedBody(ctx, resp.Body), nil
 	}
 	defer resp.Body.Close()
 	refusal := entity{Message: c.url + " answers with status " + resp.Status}
@@ -147,6 +148,10 @@ func (c *Client) post(ctx context.Context, path string, body map[string]any) (io
 }
 
 func (c *Client) garbled(ctx context.Context, err error) error {
+	if refusal, ok := errors.AsType[*budget.ExceededError](err); ok {
+		return refusal
+	}
+
 	return cmp.Or(ctx.Err(), fmt.Errorf("the answer of %s is incomplete, or not what a SQL server sends: %v", c.url, err))
 }
 

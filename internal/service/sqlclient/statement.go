@@ -2,18 +2,17 @@ package sqlclient
 
 import (
 	"context"
-	"regexp"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 )
 
-var leadingWord = regexp.MustCompile(`^\w*`)
-
 // FirstWord returns the keyword that a statement begins with, in upper case.
 func FirstWord(statement syntax.Text) string {
-	return strings.ToUpper(leadingWord.FindString(statement.SQL))
+	rest := strings.TrimLeftFunc(statement.SQL, func(r rune) bool { return r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r) })
+	return strings.ToUpper(statement.SQL[:len(statement.SQL)-len(rest)])
 }
 
 // Limit limits the time of a statement, unless it has a timeout of its own.

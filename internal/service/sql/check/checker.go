@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/service/sql/function"
+	"github.com/klamm/klamm/internal/service/sql/meter"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
@@ -22,6 +23,8 @@ type Checker struct {
 	Params []Param
 	// Warnings collects advice about what was checked.
 	Warnings []string
+	// Meter is charged for the checked expressions. It can abort the checking, so the caller has to recover a *meter.Abort.
+	Meter *meter.Meter
 
 	scope     Scope
 	variables []types.Field
@@ -91,6 +94,9 @@ func (c *Checker) check(e syntax.Expr) (out *Expr, err error) {
 	}) {
 		return nil, out.Errorf("the type of %s is too large; cast a part of it to a smaller one", out)
 	}
+
+	c.Meter.Hold(out.Size())
+	c.Meter.Check()
 	return out, nil
 }
 

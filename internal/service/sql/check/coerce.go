@@ -92,6 +92,8 @@ func (c *Checker) unify(exprs []*Expr, what string) (common types.Type, err erro
 
 // adopt converts the literals in an expression towards a type. A number stays as wide as it has to be.
 func (c *Checker) adopt(e *Expr, to types.Type) (_ *Expr, err error) {
+	c.Meter.Check()
+
 	out := *e
 	out.Args = slices.Clone(e.Args)
 	switch {

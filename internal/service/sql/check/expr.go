@@ -68,6 +68,16 @@ func (c *Constant) UnmarshalJSON(text []byte) error {
 	return err
 }
 
+// equal reports whether two constants are stored alike.
+func (c Constant) equal(other Constant) bool {
+	switch c.V.(type) {
+	case nil, bool, int32, int64, string:
+		return c.V == other.V
+	}
+
+	return bytes.Equal(c.encoded(), other.encoded())
+}
+
 func (c Constant) encoded() []byte { return types.AppendRow(nil, types.Row{c.V}) }
 
 // ColumnAt returns the expression for a column of a row.
@@ -76,7 +86,20 @@ func ColumnAt(index int, t types.Type) *Expr { return &Expr{Op: OpColumn, Index:
 // Equal reports whether two expressions are the same, however they were spelled.
 func (e *Expr) Equal(o *Expr) bool {
 	return e.Op == o.Op && e.Index == o.Index && e.Name == o.Name && e.Distinct == o.Distinct && e.Type.Equal(o.Type) &&
-		slices.EqualFunc(e.Args, o.Args, (*Expr).Equal) && (e.Op != OpConstant || bytes.Equal(e.Value.encoded(), o.Value.encoded()))
+		slices.EqualFunc(e.Args, o.Args, (*Expr).Equal) && (e.Op != OpConstant || e.Value.equal(o.Value))
+}
+
+// Size estimates the memory that an expression takes in a plan and as code, without its arguments.
+func (e *Expr) Size() int {
+	const nodeBytes = 400
+
+	return nodeBytes + e.Type.Size() + types.Size(e.Value.V)
+}
+
+// TreeSize is Size with the arguments.
+func (e *Expr) TreeSize() (size int) {
+	e.Walk(func(e *Expr) { size += e.Size() })
+	return size
 }
 
 // Walk calls visit for the expression and for all expressions inside it.

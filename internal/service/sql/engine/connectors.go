@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 )
 
@@ -71,7 +72,9 @@ func (x *execution) callConnect(method, path string, body, answer any) error {
 		return fmt.Errorf("reach the Connect worker: %w; check ksql.connect.url", err)
 	}
 	defer resp.Body.Close()
-	decoder := json.NewDecoder(io.LimitReader(resp.Body, maxConnectBytes))
+
+	charged := budget.FromContext(ctx).Response("the answer of the Connect worker", resp.Body)
+	decoder := json.NewDecoder(io.LimitReader(charged, maxConnectBytes))
 	if resp.StatusCode >= http.StatusMultipleChoices {
 		refusal := &connectError{resp.StatusCode, http.StatusText(resp.StatusCode)}
 		_ = decoder.Decode(refusal) // the status says enough if the body is no JSON

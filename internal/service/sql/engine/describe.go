@@ -91,7 +91,7 @@ func (x *execution) sourceEntity(c *catalog.Catalog, s *plan.Source, extended bo
 		t, _ = x.Cluster.Topic(x.ctx, s.Topic) // a source outlives its topic, and has no partitions then
 	}
 	return object{
-		"name": s.Name, "type": s.Kind, "topic": s.Topic, "fields": fieldEntities(s.Columns), "windowType": windowType(s.Window),
+		"name": s.Name, "type": s.Kind, "topic": s.Topic, "fields": x.fieldEntities(s.Columns), "windowType": windowType(s.Window),
 		"keyFormat": s.Key.Format, "valueFormat": s.Value.Format, "timestamp": s.TimeColumn, "statement": s.Statement,
 		"readQueries": read, "writeQueries": written, "sourceConstraints": constraints, "extended": extended,
 		"partitions": t.Partitions, "replication": t.Replicas, "statistics": strings.Join(statistics, "\n"), "errorStats": "",
@@ -106,9 +106,10 @@ func windowType(w *plan.KeyWindow) any {
 	return w.Kind
 }
 
-func fieldEntities(columns []plan.Column) []object {
+func (x *execution) fieldEntities(columns []plan.Column) []object {
 	fields := []object{}
 	for _, c := range columns {
+		x.meter.Hold(entityCopies * (len(c.Name) + c.Type.Size()))
 		field := object{"name": c.Name, "schema": schemaEntity(c.Type)}
 		switch c.Role {
 		case plan.KeyRole:

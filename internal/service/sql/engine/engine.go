@@ -8,13 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
-	"strings"
 	"sync/atomic"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sql/catalog"
 	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/exec"
 	"github.com/klamm/klamm/internal/service/sql/function"
+	"github.com/klamm/klamm/internal/service/sql/meter"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/settings"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
@@ -38,6 +39,12 @@ type Options struct {
 	QueryMemoryBytes, TotalMemoryBytes int64
 	// TableCacheBytes is the memory for copies of tables, which make repeated lookups by key fast. 0 means none.
 	TableCacheBytes int64
+	// Memory is the budget that the copies of tables are part of. It may be nil. A statement charges the account of its context.
+	Memory *budget.Pool
+	// MaxPersistentQueries limits the threads of all persistent queries, and MaxCatalogBytes the memory of all that users have
+	// created. 0 means no limit.
+	MaxPersistentQueries int
+	MaxCatalogBytes      int64
 	// OnFault is told about the faults of pull and push queries, by their goroutines. It may be nil.
 	OnFault func(queryID string, f exec.Fault)
 	// StateOf says how a persistent query that is not paused is doing. It is nil unless this process runs them.
@@ -59,7 +66,7 @@ func New(o Options) *Engine {
 	o.TotalMemoryBytes = cmp.Or(o.TotalMemoryBytes, 4*o.QueryMemoryBytes)
 	e := &Engine{Options: o, Functions: function.NewLibrary()}
 	if o.TableCacheBytes > 0 {
-		e.tables = exec.NewTableCache(o.TableCacheBytes)
+		e.tables = exec.NewTableCache(o.TableCacheBytes, o.Memory)
 	}
 	return e
 }
@@ -74,11 +81,24 @@ type Session struct {
 	// Overrides are from SET, and Variables from DEFINE.
 	Overrides settings.Settings
 	Variables map[string]string
+	// Login ends when the cluster no longer accepts the user's credentials. Its cause says so.
+	Login context.Context
 }
 
 // NewSession returns a session without overrides and variables.
 func (e *Engine) NewSession(c Cluster) *Session {
-	return &Session{Engine: e, Cluster: c, Overrides: settings.Settings{}, Variables: map[string]string{}}
+	return &Session{Engine: e, Cluster: c, Overrides: settings.Settings{}, Variables: map[string]string{}, Login: context.Background()}
+}
+
+// WhileLoggedIn returns a context that also ends with the user's login. The caller must call stop.
+func (s *Session) WhileLoggedIn(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	unlink := context.AfterFunc(s.Login, func() { cancel(context.Cause(s.Login)) })
+
+	return ctx, func() {
+		unlink()
+		cancel(nil)
+	}
 }
 
 // Statement is a parsed statement.
@@ -87,6 +107,18 @@ type Statement struct {
 	// SQL is its text with a semicolon. Params is the highest number of a parameter in it.
 	SQL    string
 	Params int
+}
+
+// ChangesNothing reports whether a statement is of a kind that changes nothing beyond its session.
+func ChangesNothing(statement syntax.Statement) bool {
+	switch s := statement.(type) {
+	case *syntax.Select, *syntax.Print, *syntax.Show, *syntax.Describe, *syntax.Explain, *syntax.Assert:
+		return true
+	case *syntax.Set:
+		return s.Verb != "ALTER SYSTEM"
+	}
+
+	return false
 }
 
 // Result is a *Status, a *Query, a *Printout or a Listing.
@@ -108,8 +140,12 @@ type Status struct {
 
 func (*Status) isResult() {}
 
-// Parse parses a statement with the session's variables and the catalog's types.
+// Parse parses a statement with the session's variables and the catalog's types. It charges the account of ctx for the tree.
 func (s *Session) Parse(ctx context.Context, text syntax.Text) (*Statement, error) {
+	if err := budget.FromContext(ctx).Charge("the statement", syntax.ParseBytes(text)); err != nil {
+		return nil, err
+	}
+
 	c, err := s.Store.Read(ctx)
 	if err != nil {
 		c = catalog.New() // Execute reports the error if the statement needs the catalog
@@ -132,9 +168,12 @@ func (s *Session) Run(ctx context.Context, text syntax.Text) (Result, error) {
 
 // Execute carries out a statement. A query is only prepared, so executing one is also the way to learn its columns and, with params
 // that have neither a type nor a value, their types. A mistake in the statement is often a *syntax.Error. Missing rights give an
-// error that wraps ErrForbidden.
+// error that wraps ErrForbidden. It charges the account of ctx for the plan and the result.
 func (s *Session) Execute(ctx context.Context, statement *Statement, params []check.Param) (result Result, err error) {
 	defer recoverAsError(&err)
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
 	if set, ok := statement.Statement.(*syntax.Set); ok && set.Verb != "ALTER SYSTEM" {
 		return s.set(set)
 	}
@@ -146,9 +185,11 @@ func (s *Session) Execute(ctx context.Context, statement *Statement, params []ch
 		if err != nil {
 			return nil, fmt.Errorf("read the command topic %s: %w", catalog.Topic(s.ServiceID), err)
 		}
-		x := &execution{Session: s, ctx: ctx, catalog: c, sql: statement.SQL}
+		x := &execution{Session: s, ctx: ctx, catalog: c, sql: statement.SQL, meter: meter.New(ctx, "the statement")}
 		x.planner = &plan.Planner{
-			Checker: &check.Checker{Functions: s.Functions, Params: params}, Resolve: x.resolve, Settings: s.Settings.With(c.Settings, s.Overrides),
+			Checker:  &check.Checker{Functions: s.Functions, Params: params, Meter: x.meter},
+			Resolve:  x.resolve,
+			Settings: s.Settings.With(c.Settings, s.Overrides),
 		}
 		if result, err = x.execute(statement.Statement); err == nil {
 			return result, nil
@@ -161,9 +202,13 @@ func (s *Session) Execute(ctx context.Context, statement *Statement, params []ch
 // ErrBug is wrapped by the error of a statement that has panicked.
 var ErrBug = errors.New("the statement has met a bug in Klamm; please report it")
 
-// recoverAsError keeps a bug in one statement from ending the others.
+// recoverAsError returns the reason why a meter has aborted a statement, and keeps a bug in one statement from ending the others.
 func recoverAsError(err *error) {
-	if r := recover(); r != nil {
+	switch r := recover().(type) {
+	case nil:
+	case *meter.Abort:
+		*err = r.Err
+	default:
 		*err = fmt.Errorf("%w: %v\n%s", ErrBug, r, debug.Stack())
 	}
 }
@@ -174,6 +219,7 @@ type execution struct {
 	ctx     context.Context
 	catalog *catalog.Catalog
 	planner *plan.Planner
+	meter   *meter.Meter
 	sql     string
 	// topicIDs has the topics whose rights were checked.
 	topicIDs map[string][16]byte
@@ -219,15 +265,14 @@ func (s *Session) set(set *syntax.Set) (Result, error) {
 	case "UNSET":
 		delete(s.Overrides, settings.Canonical(name))
 		status.Message = "Unset " + name + "."
+	case "DEFINE":
+		if err := s.Define(name, set.Value); err != nil {
+			return nil, set.Name.Pos.Errorf("%v", err)
+		}
+		status.Message = "Defined " + name + "."
 	default:
-		for known := range s.Variables {
-			if strings.EqualFold(known, name) {
-				delete(s.Variables, known)
-			}
-		}
-		if status.Message = "Undefined " + name + "."; set.Verb == "DEFINE" {
-			s.Variables[name], status.Message = set.Value, "Defined "+name+"."
-		}
+		s.undefine(name)
+		status.Message = "Undefined " + name + "."
 	}
 	return status, nil
 }

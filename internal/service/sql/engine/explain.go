@@ -58,12 +58,12 @@ func (x *execution) explained(s *syntax.Explain) (_ object, err error) {
 	if p == nil {
 		return nil, errors.New("this statement has no query, so it has no plan; use EXPLAIN with a SELECT or with the id of a query")
 	}
-	return planEntity(p, x.sql), nil
+	return x.planEntity(p, x.sql), nil
 }
 
 // queryEntity returns the long form of a persistent query.
 func (x *execution) queryEntity(q *catalog.Query) object {
-	entity, state := planEntity(q.Plan, q.Statement), x.stateOf(q)
+	entity, state := x.planEntity(q.Plan, q.Statement), x.stateOf(q)
 	entity["id"], entity["state"], entity["consumerGroupId"] = q.ID, state.State, q.Application
 	entity["statistics"] = q.ID + ": " + state.String()
 	if state.Failure != nil {
@@ -72,7 +72,7 @@ func (x *execution) queryEntity(q *catalog.Query) object {
 	return entity
 }
 
-func planEntity(p *plan.Plan, statement string) object {
+func (x *execution) planEntity(p *plan.Plan, statement string) object {
 	sources, sinks := []string{}, []string{}
 	for _, s := range p.Sources() {
 		sources = append(sources, s.Name)
@@ -86,7 +86,7 @@ func planEntity(p *plan.Plan, statement string) object {
 		}
 	}
 	return object{
-		"id": "", "statementText": statement, "queryType": p.Mode, "state": nil, "fields": fieldEntities(columns),
+		"id": "", "statementText": statement, "queryType": p.Mode, "state": nil, "fields": x.fieldEntities(columns),
 		"windowType": windowType(p.Window), "sources": sources, "sinks": sinks, "executionPlan": p.Explain(), "topology": "",
 		"overriddenProperties": p.Settings.With(), "ksqlHostQueryStatus": object{}, "queryErrors": []object{}, "tasksMetadata": []object{},
 	}

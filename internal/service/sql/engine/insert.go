@@ -62,13 +62,24 @@ func (x *execution) insert(s *syntax.Insert) (Result, error) {
 	}
 	scope := target.Scope("")
 	var failed error
-	compiler := &eval.Compiler{Functions: x.Functions, OnError: func(err error) { failed = cmp.Or(failed, err) }}
+	compiler := &eval.Compiler{Functions: x.Functions, OnError: func(err error) { failed = cmp.Or(failed, err) }, Meter: x.meter}
+	emptyRowBytes := 0 // as a record, which names the columns that the statement leaves out too
+	for _, column := range scope {
+		emptyRowBytes += len(column.Name) + types.Size(nil)
+	}
+
 	var records []*kgo.Record
 	for _, exprs := range values.Rows {
 		row := make(types.Row, len(scope))
+		x.meter.Hold(emptyRowBytes)
+		x.meter.Check()
+
 		for i, e := range exprs {
 			column := scope[values.Indexes[i]]
-			if row[values.Indexes[i]], err = store(compiler.Compile(e)(nil), e.Type, column.Type); cmp.Or(failed, err) != nil {
+			v := compiler.Compile(e)(nil)
+			x.meter.Hold(storedCopies * types.CastSize(v, &e.Type, &column.Type))
+
+			if row[values.Indexes[i]], err = store(v, e.Type, column.Type); cmp.Or(failed, err) != nil {
 				return nil, e.Errorf("%s cannot be stored in the column %s: %v; nothing was written", e, column.Field, cmp.Or(failed, err))
 			}
 		}

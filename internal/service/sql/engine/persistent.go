@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -27,6 +28,9 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 		return nil, err
 	}
 	p.Sink.Statement = x.sql
+	if err := x.growCatalog(planSize(p) + sourceSize(p.Sink)); err != nil {
+		return nil, err
+	}
 	if err := x.checkReplacement(old, p.Sink, s.Name); err != nil {
 		return nil, err
 	}
@@ -43,6 +47,10 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 		}
 		q.ID, q.Application, q.Start, q.Paused = writers[i].ID, writers[i].Application, writers[i].Start, writers[i].Paused
 	}
+	if err := x.checkQueryLimit(q.ID, p); err != nil {
+		return nil, err
+	}
+
 	first, err := x.Cluster.Topic(x.ctx, p.Sources()[0].Topic)
 	if err == nil {
 		err = x.prepareTopic(p.Sink, spec, first)
@@ -67,6 +75,9 @@ func (x *execution) insertInto(s *syntax.Insert, target *plan.Source) (Result, e
 		return nil, s.With[0].Name.Pos.Errorf("the id %s is taken, reserved or invalid; choose another of letters, digits and underscores", syntax.Shorten(id))
 	}
 	p, err := x.planner.InsertInto(s, target)
+	if err == nil {
+		err = cmp.Or(x.growCatalog(planSize(p)), x.checkQueryLimit(id, p))
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +110,7 @@ func (x *execution) newQuery(id string, p *plan.Plan) (*catalog.Query, error) {
 	q := &catalog.Query{ID: id, Statement: x.sql, Plan: p, Revision: revision, Start: map[string][]int64{}}
 	// A user's id may come back after TERMINATE, and must not meet the old state.
 	q.Application = fmt.Sprintf("%s%s.%d", ApplicationPrefix(x.ServiceID), safeName(id), revision)
-	b, err := exec.Persistent(p, exec.Env{Functions: x.Functions})
+	b, err := exec.Persistent(p, exec.Env{Functions: x.Functions, Meter: x.meter})
 	if err == nil {
 		_, err = streams.New(b, streams.Config{ApplicationID: q.Application, Brokers: []string{"unused"}, InMemory: true})
 	}

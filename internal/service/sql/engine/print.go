@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/service/sql/exec"
 	"github.com/klamm/klamm/internal/service/sql/format"
@@ -61,11 +62,23 @@ func (p *Printout) Run(ctx context.Context, each func(line string) error) (err e
 	defer recoverAsError(&err)
 	key := &printer{title: "Key", header: schema.KeyHeader, registry: p.cluster.Registry(), window: p.window}
 	value := &printer{title: "Value", header: schema.ValueHeader, registry: p.cluster.Registry()}
+
+	ctx, account := budget.Scope(ctx)
+	defer account.Close()
+	memory := budget.NewReservation(account)
+
 	var seen, shown int64
 	err = p.cluster.Read(ctx, p.spans, func(r *kgo.Record) error {
 		if seen++; (seen-1)%max(p.statement.Interval, 1) != 0 {
 			return nil
 		}
+
+		const lineCopies = 16 // as escaped or hexadecimal text, in a line and in a message
+		size := budget.JSONBytes(r.Key) + budget.JSONBytes(r.Value) + lineCopies*records.Size(r)
+		if err := memory.Resize("a record", int(size)); err != nil {
+			return err
+		}
+
 		var lines []string
 		line := fmt.Sprintf("rowtime: %s Z, key: %s, value: %s, partition: %d", r.Timestamp.UTC().Format("2006/01/02 15:04:05.000"),
 			key.text(ctx, r, r.Key, &lines), value.text(ctx, r, r.Value, &lines), r.Partition)

@@ -13,7 +13,6 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/service/sql/exec"
 	"github.com/klamm/klamm/internal/service/sql/plan"
-	"github.com/klamm/klamm/streams"
 	"github.com/klamm/klamm/streams/local"
 )
 
@@ -22,8 +21,6 @@ const (
 	pushMemoryBytes = 8 << 20
 	// tickInterval is how often a push query without records looks at the clock.
 	tickInterval = 100 * time.Millisecond
-	// queuedRecords is how far the reading of a topic may be ahead of the query.
-	queuedRecords = 256
 )
 
 // pusher feeds a push query. It runs in this process with the caller's rights, so it needs no group and no internal topics.
@@ -72,25 +69,15 @@ func (q *Query) push(ctx context.Context, env exec.Env, each func(exec.Change) e
 	if err = p.catchUp(); err == nil {
 		err = p.follow()
 	}
-	if bad, ok := errors.AsType[*streams.RecordError](err); ok {
-		return bad.Err // its advice is for programs in Go
-	}
-	return err
+	return exec.Reason(err)
 }
 
-// read sends the records of spans to a channel, and then closes it. An error ends the query.
-func (p *pusher) read(spans []records.Span) <-chan *kgo.Record {
-	queue := make(chan *kgo.Record, queuedRecords)
+// read sends the records of spans to a queue, and then closes it. An error ends the query.
+func (p *pusher) read(spans []records.Span) *recordQueue {
+	queue := newRecordQueue()
 	p.readers.Go(func() {
-		defer close(queue)
-		if err := p.cluster.Read(p.ctx, spans, func(r *kgo.Record) error {
-			select {
-			case queue <- r:
-				return nil
-			case <-p.ctx.Done():
-				return p.ctx.Err()
-			}
-		}); err != nil {
+		defer close(queue.records)
+		if err := p.cluster.Read(p.ctx, spans, func(r *kgo.Record) error { return queue.add(p.ctx, r) }); err != nil {
 			p.cancel(err)
 		}
 	})
@@ -102,7 +89,7 @@ func (p *pusher) read(spans []records.Span) <-chan *kgo.Record {
 func (p *pusher) catchUp() error {
 	const maxReaders = 16 // for each topic; each has connections of its own
 	type backlog struct {
-		queue <-chan *kgo.Record
+		queue *recordQueue
 		head  *kgo.Record
 	}
 	var backlogs []*backlog
@@ -120,7 +107,7 @@ func (p *pusher) catchUp() error {
 		}
 	}
 	for _, b := range backlogs {
-		b.head = <-b.queue
+		b.head = b.queue.taken(<-b.queue.records)
 	}
 	for {
 		if backlogs = slices.DeleteFunc(backlogs, func(b *backlog) bool { return b.head == nil }); len(backlogs) == 0 || p.ctx.Err() != nil {
@@ -130,7 +117,7 @@ func (p *pusher) catchUp() error {
 		if err := p.runner.Process(next.head); err != nil {
 			return err
 		}
-		next.head = <-next.queue
+		next.head = next.queue.taken(<-next.queue.records)
 	}
 }
 
@@ -147,19 +134,19 @@ func (p *pusher) follow() error {
 	defer ticks.Stop()
 	for {
 		var err error
-		if len(queue) == 0 && p.idle != nil {
+		if len(queue.records) == 0 && p.idle != nil {
 			if err = p.idle(); err != nil {
 				return err
 			}
 		}
 		select {
-		case r, ok := <-queue:
+		case r, ok := <-queue.records:
 			if !ok {
 				return context.Cause(p.ctx)
 			}
-			err = p.runner.Process(r)
+			err = p.runner.Process(queue.taken(r))
 		case <-ticks.C:
-			if len(queue) == 0 {
+			if len(queue.records) == 0 {
 				err = p.runner.Tick()
 			}
 		}

@@ -10,7 +10,10 @@ import (
 
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/exec"
+	"github.com/klamm/klamm/internal/service/sql/meter"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
@@ -32,6 +35,7 @@ type Query struct {
 	skipped, failed atomic.Int64
 	first           atomic.Pointer[exec.Fault]
 	reserved        int64
+	memory          budget.Reservation // covers reserved
 }
 
 func (*Query) isResult() {}
@@ -60,7 +64,20 @@ func (x *execution) query(s *syntax.Select) (Result, error) {
 func (q *Query) Run(ctx context.Context, each func(exec.Change) error, idle func() error) (limited bool, err error) {
 	defer recoverAsError(&err)
 	defer func() { q.engine.reserved.Add(-q.reserved) }()
-	env := exec.Env{Functions: q.engine.Functions, Registry: q.cluster.Registry(), Tables: q.engine.tables, OnFault: q.onFault}
+
+	ctx, account := budget.Scope(ctx)
+	defer account.Close()
+	q.memory = budget.NewReservation(account)
+
+	env := exec.Env{
+		Functions: q.engine.Functions,
+		Registry:  q.cluster.Registry(),
+		Tables:    q.engine.tables,
+		OnFault:   q.onFault,
+		Meter:     meter.New(ctx, "a row of the query"),
+	}
+	each = q.weighed(env.Meter, each)
+
 	if q.Plan.Mode == plan.Push {
 		err = q.push(ctx, env, each, idle)
 	} else {
@@ -70,6 +87,26 @@ func (q *Query) Run(ctx context.Context, each func(exec.Change) error, idle func
 		return true, nil
 	}
 	return false, err
+}
+
+// weighed returns each with a charge for sending a row.
+func (q *Query) weighed(m *meter.Meter, each func(exec.Change) error) func(exec.Change) error {
+	columns := q.Plan.Columns
+
+	return func(c exec.Change) error {
+		size := 0
+		for i := 0; i < len(columns) && size <= eval.MaxRowBytes; i++ {
+			size += types.TextSize(c.Row[i], &columns[i].Type)
+		}
+		if size > eval.MaxRowBytes {
+			return eval.ErrRowTooLarge
+		}
+
+		m.Hold(rowCopies * size)
+		defer m.Release(rowCopies * size)
+
+		return each(c)
+	}
 }
 
 // Faults returns a sentence about the records that were skipped and the expressions that have failed so far, or "" if there are none.
@@ -130,5 +167,6 @@ func (q *Query) reserve(bytes int) error {
 		return fmt.Errorf("%w: all queries together hold more than %s; try again later, or raise klamm.total.memory.bytes",
 			exec.ErrMemory, humanize.Bytes(q.engine.TotalMemoryBytes))
 	}
-	return nil
+
+	return q.memory.Resize("the rows that the query holds", int(q.reserved))
 }

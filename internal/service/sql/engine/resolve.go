@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/service/sql/exec"
 	"github.com/klamm/klamm/internal/service/sql/format"
@@ -39,9 +40,13 @@ func (x *execution) authorize(topic string, op kmsg.ACLOperation) (Topic, error)
 	return t, err
 }
 
-// declared returns a stream or a table of the catalog.
+// declared returns a stream or a table of the catalog, if the user may describe its topic.
 func (x *execution) declared(name syntax.Name) (*plan.Source, error) {
 	if source := x.catalog.Sources[name.Value]; source != nil {
+		// Errors name the columns of a source, so nothing else is checked before this. A source outlives its topic.
+		if _, err := x.Cluster.Topic(x.ctx, source.Topic); err != nil && !errors.Is(err, ErrNoTopic) {
+			return nil, err
+		}
 		return source, nil
 	}
 	topics, _ := x.Cluster.Topics(x.ctx) // only for the advice
@@ -64,6 +69,7 @@ func (x *execution) sourcesOf(topics []string) []string {
 func (x *execution) resolve(name syntax.Name) (*plan.Source, int32, error) {
 	if source := x.catalog.Sources[name.Value]; source != nil {
 		t, err := x.authorize(source.Topic, kmsg.ACLOperationRead)
+		x.meter.Hold(sourceSize(source)) // for its scope and its decoder
 		return source, t.Partitions, err
 	}
 	topic := name.Spelling
@@ -96,7 +102,10 @@ func (x *execution) resolve(name syntax.Name) (*plan.Source, int32, error) {
 
 // infer returns the stream for a topic, from its first and last records. If it has none, its subject in the registry decides.
 func (x *execution) infer(topic string) (*plan.Source, error) {
-	keys, values, err := x.sample(topic)
+	scratch := budget.FromContext(x.ctx).Child()
+	defer scratch.Close()
+
+	keys, values, err := x.sample(topic, scratch)
 	if err != nil {
 		return nil, err
 	}
@@ -118,10 +127,12 @@ func (x *execution) infer(topic string) (*plan.Source, error) {
 	}
 	source := plan.Inferred(topic, key, keyType, value, valueType)
 	source.Empty = len(values) == 0
+	x.meter.Hold(sourceSize(source))
 	return source, nil
 }
 
-func (x *execution) sample(topic string) (keys, values []format.Sample, err error) {
+// sample charges an account for the records, and for reading them as JSON.
+func (x *execution) sample(topic string, account *budget.Account) (keys, values []format.Sample, err error) {
 	whole, err := x.Cluster.Spans(x.ctx, topic, exec.Everything())
 	if whole = slices.DeleteFunc(whole, func(s records.Span) bool { return s.Start == s.End }); err != nil || len(whole) == 0 {
 		return nil, nil, err
@@ -141,7 +152,11 @@ func (x *execution) sample(topic string) (keys, values []format.Sample, err erro
 	var sampled []*kgo.Record
 	size := 0
 	collect := func(r *kgo.Record) error {
-		sampled, size = append(sampled, r), size+len(r.Key)+len(r.Value)
+		if err := account.Charge("the sample of topic "+topic, budget.JSONBytes(r.Key)+budget.JSONBytes(r.Value)); err != nil {
+			return err
+		}
+
+		sampled, size = append(sampled, records.Detach(r)), size+len(r.Key)+len(r.Value)
 		if size > maxSampleBytes || len(sampled) > 2*wanted {
 			return exec.ErrLimit
 		}

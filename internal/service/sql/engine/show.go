@@ -167,6 +167,7 @@ func (x *execution) showFunctions() (Result, error) {
 func (x *execution) showTypes() (Result, error) {
 	l, entries := x.newListing("type_list", "name", "type"), object{}
 	for _, name := range slices.Sorted(maps.Keys(x.catalog.Types)) {
+		x.meter.Hold(entityCopies * x.catalog.Types[name].Size())
 		l.add(name, x.catalog.Types[name].String())
 		entries[name] = schemaEntity(x.catalog.Types[name])
 	}

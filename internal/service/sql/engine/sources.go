@@ -71,6 +71,9 @@ func (x *execution) createSource(s *syntax.CreateSource) (Result, error) {
 	source, spec, err := x.planner.Declare(x.ctx, s, x.Cluster.Registry())
 	if err == nil {
 		source.Statement = x.sql
+		err = x.growCatalog(sourceSize(source))
+	}
+	if err == nil {
 		err = x.checkReplacement(old, source, s.Name)
 	}
 	if err == nil {
@@ -179,6 +182,10 @@ func (x *execution) alterSource(s *syntax.AlterSource) (Result, error) {
 		return nil, err
 	}
 	source.Statement += "\n" + x.sql
+	if err := x.growCatalog(sourceSize(source) - sourceSize(old)); err != nil {
+		return nil, err
+	}
+
 	status := catalog.Status{Message: capitalized(s.Kind) + " " + source.Name + " altered."}
 	return x.commit(string(s.Kind), source.Name, "alter", status, catalog.Put(catalog.SourceRecord, source.Name, source))
 }
@@ -268,6 +275,10 @@ func (x *execution) createType(s *syntax.CreateType) (Result, error) {
 	case exists || syntax.IsBuiltInType(strings.ToUpper(name)):
 		return nil, s.Name.Pos.Errorf("the type %s exists already; choose another name", syntax.Spell(name))
 	}
+	if err := x.growCatalog(typeSize(name, s.Type)); err != nil {
+		return nil, err
+	}
+
 	status := catalog.Status{Message: fmt.Sprintf("Type %s created as %s.", syntax.Spell(name), syntax.Shorten(s.Type.String()))}
 	return x.commit("type", name, "create", status, catalog.Put(catalog.TypeRecord, name, s.Type))
 }

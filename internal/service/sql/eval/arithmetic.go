@@ -35,6 +35,11 @@ func (c *Compiler) arithmetic(e *check.Expr, args []Func) Func {
 		if len(a.(string))+len(b.(string)) > function.MaxResultBytes {
 			return fail(errTextTooLong)
 		}
+
+		size := len(a.(string)) + len(b.(string))
+		c.Meter.Hold(size)
+		defer c.Meter.Release(size)
+
 		return a.(string) + b.(string)
 	})
 }

@@ -7,21 +7,12 @@ import (
 
 	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/function"
+	"github.com/klamm/klamm/internal/service/sql/meter"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
-// Limits on the work for one row.
-const (
-	MaxSteps    = 10_000_000 // calls of lambdas in one expression; nested lambdas multiply them
-	MaxRowBytes = 64 << 20   // all values that functions build
-)
-
-var (
-	errTooManySteps = fmt.Errorf("its lambdas were called more than %d times for one row", MaxSteps)
-	errRowTooLarge  = fmt.Errorf("the functions of one row have built more than %d MiB", MaxRowBytes>>20)
-	errNullInLambda = errors.New("its lambda has calculated with NULL; use IFNULL")
-)
+var errNullInLambda = errors.New("its lambda has calculated with NULL; use IFNULL")
 
 // Func computes an expression for a row.
 type Func func(row types.Row) any
@@ -31,10 +22,12 @@ type Compiler struct {
 	Functions *function.Library
 	// OnError is told why an expression has failed. The expression is NULL then.
 	OnError func(error)
+	// Meter is charged for the expressions. It can abort them, so their caller has to recover a *meter.Abort.
+	Meter *meter.Meter
 
 	variables []any
 	steps     int
-	built     int // bytes
+	usage     *rowUsage // of the row that is being compiled
 	// nullOperand says that arithmetic has met NULL since the last call of a function began.
 	nullOperand bool
 	err         error
@@ -42,41 +35,6 @@ type Compiler struct {
 
 // Err returns the first expression that could not be compiled, such as a call in a stored plan that this version does not know.
 func (c *Compiler) Err() error { return c.err }
-
-// CompileAll compiles the expressions of a row, which have to be computed in order.
-func (c *Compiler) CompileAll(exprs []*check.Expr) []Func {
-	out, counting := make([]Func, len(exprs)), false
-	for i, e := range exprs {
-		if out[i] = c.compileLimited(e); !counting && mayBuild(e) {
-			f := out[i]
-			out[i], counting = func(row types.Row) any { c.built = 0; return f(row) }, true
-		}
-	}
-	return out
-}
-
-// mayBuild reports whether an expression can make a value that is larger than its operands.
-func mayBuild(e *check.Expr) (may bool) {
-	e.Walk(func(e *check.Expr) { may = may || isBuilder(e) })
-	return may
-}
-
-func isBuilder(e *check.Expr) bool {
-	isLarge := e.Type.IsNested() || e.Type.Kind == types.KindString || e.Type.Kind == types.KindBytes
-	return e.Op == check.OpExplode || isLarge && (e.Op == check.OpCall || e.Op == check.OpCast || e.Op == syntax.Add)
-}
-
-// counted makes an expression fail once the ones before it in the row have built too much.
-func (c *Compiler) counted(f Func) Func {
-	return func(row types.Row) any {
-		if c.built > MaxRowBytes {
-			return c.fail("an expression", errRowTooLarge)
-		}
-		v := f(row)
-		c.built += types.Size(v)
-		return v
-	}
-}
 
 // Row computes a new row.
 func Row(funcs []Func, row types.Row) types.Row {
@@ -90,26 +48,14 @@ func Row(funcs []Func, row types.Row) types.Row {
 // Compile compiles an expression without aggregate functions. A table function gives an array. Check Err before you use the result.
 func (c *Compiler) Compile(e *check.Expr) Func { return c.CompileAll([]*check.Expr{e})[0] }
 
-func (c *Compiler) compileLimited(e *check.Expr) Func {
-	f := c.compile(e)
-	if e.Find(check.OpLambda) == nil {
-		return f
-	}
-	return func(row types.Row) any {
-		c.steps = 0
-		if v := f(row); c.steps <= MaxSteps {
-			return v
-		}
-		return c.fail("an expression", errTooManySteps)
-	}
-}
-
 func (c *Compiler) fail(what string, err error) any {
 	c.OnError(fmt.Errorf("%s gave NULL: %w", what, err))
 	return nil
 }
 
 func (c *Compiler) compile(e *check.Expr) Func {
+	c.Meter.Check()
+
 	if isBuilder(e) {
 		return c.counted(c.operator(e))
 	}
@@ -122,6 +68,8 @@ func (c *Compiler) operator(e *check.Expr) Func {
 	for i, arg := range e.Args {
 		args[i] = c.compile(arg)
 	}
+	c.interruptible(e, args)
+
 	switch e.Op {
 	case check.OpConstant:
 		return func(types.Row) any { return value }
@@ -134,32 +82,19 @@ func (c *Compiler) operator(e *check.Expr) Func {
 	case check.OpCall, check.OpExplode:
 		return c.call(e, args)
 	case check.OpCast:
-		convert := types.Cast(e.Args[0].Type, e.Type)
-		return strict(args[0], func(v any) any {
-			v, err := convert(v)
-			if err != nil {
-				return c.fail("CAST to "+e.Type.String(), err)
-			}
-			return v
-		})
+		return c.cast(e, args[0])
 	case check.OpField:
 		return strict(args[0], func(v any) any { return v.(types.Struct)[index] })
 	case check.OpStruct:
-		return func(row types.Row) any { return types.Struct(Row(args, row)) }
+		return c.collection(args, func(values types.Row) any { return types.Struct(values) })
 	case check.OpCase:
 		return func(row types.Row) any { return choose(args, row, true) }
 	case check.OpSwitch:
 		return func(row types.Row) any { return choose(args[1:], row, args[0](row)) }
 	case syntax.Array:
-		return func(row types.Row) any { return Row(args, row) }
+		return c.collection(args, func(values types.Row) any { return values })
 	case syntax.Map:
-		return func(row types.Row) any {
-			m := make(types.Map, len(args)/2)
-			for i := range m {
-				m[i] = types.Entry{Key: args[2*i](row), Value: args[2*i+1](row)}
-			}
-			return m.Distinct()
-		}
+		return c.collection(args, mapOf)
 	case syntax.Index:
 		return strictPair(args, element)
 	case syntax.Negate:
@@ -175,7 +110,7 @@ func (c *Compiler) operator(e *check.Expr) Func {
 			return v
 		}
 	}
-	f := predicate(e, args)
+	f := c.predicate(e, args)
 	if f == nil {
 		c.err = fmt.Errorf("the plan has the unknown operator %s; upgrade this server", e.Op)
 	}
@@ -213,6 +148,16 @@ func choose(args []Func, row types.Row, want any) any {
 	return args[len(args)-1](row)
 }
 
+// mapOf returns the map of some keys, each followed by its value.
+func mapOf(values types.Row) any {
+	m := make(types.Map, len(values)/2)
+	for i := range m {
+		m[i] = types.Entry{Key: values[2*i], Value: values[2*i+1]}
+	}
+
+	return m.Distinct()
+}
+
 func element(collection, index any) any {
 	if m, ok := collection.(types.Map); ok {
 		return m.Get(index)
@@ -232,9 +177,14 @@ func (c *Compiler) lambda(e *check.Expr, body Func) Func {
 	for len(c.variables) < last {
 		c.variables = append(c.variables, nil)
 	}
+
+	nodes := 0
+	e.Walk(func(*check.Expr) { nodes++ })
+
 	var current types.Row
 	var call any = function.Lambda(func(x, y, z any) any {
-		if c.steps++; c.steps > MaxSteps {
+		c.steps++
+		if c.Meter.Work(nodes) != nil || c.steps > MaxSteps { // the whole expression fails
 			return nil
 		}
 		copy(c.variables[first:last], []any{x, y, z})
@@ -266,7 +216,7 @@ func (c *Compiler) call(e *check.Expr, args []Func) Func {
 	if call == nil {
 		return nil
 	}
-	body, values := call.Body(), make([]any, len(args))
+	body, values := call.Body(c.Meter), make([]any, len(args))
 	return func(row types.Row) any {
 		outer := c.nullOperand
 		for i, arg := range args {
@@ -274,6 +224,7 @@ func (c *Compiler) call(e *check.Expr, args []Func) Func {
 		}
 		c.nullOperand = false
 		v, err := body(values)
+		clear(values)      // or each call in the query would keep the arguments of some row
 		if c.nullOperand { // as in ksqlDB, that fails the function of a lambda
 			err = errNullInLambda
 		}

@@ -6,13 +6,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/klamm/klamm/internal/service/sql/check"
+	"github.com/klamm/klamm/internal/service/sql/meter"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
 // predicate returns the code of an operator with a BOOLEAN result, or nil for another operator. As in ksqlDB, a comparison with
 // NULL is false. AND, OR and NOT treat a BOOLEAN that is NULL as unknown.
-func predicate(e *check.Expr, args []Func) Func {
+func (c *Compiler) predicate(e *check.Expr, args []Func) Func {
 	switch e.Op {
 	case syntax.And, syntax.Or:
 		var decisive any = e.Op == syntax.Or
@@ -49,7 +50,15 @@ func predicate(e *check.Expr, args []Func) Func {
 		}
 		return func(row types.Row) any {
 			text, pattern := args[0](row), args[1](row)
-			return text != nil && pattern != nil && like(text.(string), pattern.(string), escape)
+			if text == nil || pattern == nil {
+				return false
+			}
+
+			matches, err := like(text.(string), pattern.(string), escape, c.Meter)
+			if err != nil {
+				return c.fail("LIKE", err)
+			}
+			return matches
 		}
 	}
 	return comparison(e.Op, args)
@@ -90,10 +99,19 @@ func comparison(op syntax.Operator, args []Func) Func {
 }
 
 // like matches a text against a pattern in which % is any text and _ any character. After a mismatch, only the last % takes more.
-func like(text, pattern string, escape rune) bool {
+// That can take the product of their lengths, so it counts its work.
+func like(text, pattern string, escape rune, m *meter.Meter) (bool, error) {
+	const stepsPerCount, stepWork = 256, 8
+
 	var retryText, retryPattern string
 	canRetry := false
-	for text != "" || pattern != "" {
+	for step := 1; text != "" || pattern != ""; step++ {
+		if step%stepsPerCount == 0 {
+			if err := m.Work(stepsPerCount * stepWork); err != nil {
+				return false, err
+			}
+		}
+
 		want, size := utf8.DecodeRuneInString(pattern)
 		escaped := want == escape && size < len(pattern)
 		if escaped {
@@ -112,8 +130,8 @@ func like(text, pattern string, escape rune) bool {
 			retryText = retryText[skipped:]
 			text, pattern = retryText, retryPattern
 		default:
-			return false
+			return false, nil
 		}
 	}
-	return true
+	return true, nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/function"
+	"github.com/klamm/klamm/internal/service/sql/meter"
 	"github.com/klamm/klamm/internal/service/sql/settings"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
@@ -20,20 +21,22 @@ type aggregates struct {
 	// stateBytes is about the memory of a state, or 0 if that depends on the values.
 	stateBytes  int
 	commutative bool
+	meter       *meter.Meter
 }
 
 func (q *query) aggregatesOf(exprs []*check.Expr) *aggregates {
-	a, isFixed := &aggregates{commutative: true}, true
+	a, isFixed := &aggregates{commutative: true, meter: q.meter}, true
+	var args []*check.Expr
 	for _, e := range exprs {
-		a.args = append(a.args, q.CompileAll(e.Args)...)
+		args = append(args, e.Args...)
 		if call := q.Resolve(e); call != nil {
 			call.Limit = q.plan.Settings.Int(settings.CollectListLimit)
 			if e.Name == "COLLECT_SET" {
 				call.Limit = q.plan.Settings.Int(settings.CollectSetLimit)
 			}
 			f, _ := call.Aggregator() // Resolve has tried it
-			a.functions, a.ends = append(a.functions, f), append(a.ends, len(a.args))
-			isFixed, a.commutative = isFixed && !f.Grows && hasFixedSize(e.Type), a.commutative && f.Commutative
+			a.functions, a.ends = append(a.functions, f), append(a.ends, len(args))
+			isFixed, a.commutative = isFixed && !f.Grows && e.Type.HasFixedSize(), a.commutative && f.Commutative
 			if a.stateBytes += 32; e.Type.Kind == types.KindDouble || e.Type.Kind == types.KindDecimal {
 				a.stateBytes += 192 // AVG and its like keep six numbers
 			}
@@ -42,11 +45,9 @@ func (q *query) aggregatesOf(exprs []*check.Expr) *aggregates {
 	if !isFixed {
 		a.stateBytes = 0
 	}
-	return a
-}
 
-func hasFixedSize(t types.Type) bool {
-	return !t.IsNested() && t.Kind != types.KindString && t.Kind != types.KindBytes
+	a.args = q.CompileAll(args)
+	return a
 }
 
 // partial returns an input that stands for all the rows of a state. It has the state in a column after the arguments. Repartition
@@ -76,6 +77,10 @@ func (a *aggregates) update(state, input types.Row, remove bool) (_ types.Row, e
 		state = make(types.Row, len(a.functions))
 	}
 	for i, f := range a.functions {
+		if f.Grows { // it may search its state
+			a.meter.Check()
+		}
+
 		step := f.Add
 		if remove {
 			step = f.Remove

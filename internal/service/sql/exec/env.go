@@ -2,11 +2,13 @@
 package exec
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/format"
 	"github.com/klamm/klamm/internal/service/sql/function"
+	"github.com/klamm/klamm/internal/service/sql/meter"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/settings"
 	"github.com/klamm/klamm/internal/service/sql/types"
@@ -21,6 +23,8 @@ type Env struct {
 	Tables *TableCache
 	// OnFault is told about each record that the query skips, and each expression that fails and gives NULL.
 	OnFault func(Fault)
+	// Meter is charged for rows, and can abort the query with a panic. If it is nil, only the limits for one row apply.
+	Meter *meter.Meter
 }
 
 // Position names a record.
@@ -47,10 +51,14 @@ func (f Fault) Error() string {
 	return fmt.Sprintf("topic %s, partition %d, offset %d: %v", f.Topic, f.Partition, f.Offset, f.Err)
 }
 
+// Unwrap returns the problem.
+func (f Fault) Unwrap() error { return f.Err }
+
 // query is what the operators of one running query share. One goroutine uses it.
 type query struct {
 	Env
 	*eval.Compiler
+	meter    *meter.Meter
 	plan     *plan.Plan
 	position Position
 }
@@ -59,8 +67,17 @@ func newQuery(p *plan.Plan, env Env) (*query, error) {
 	if p.Version > plan.Version {
 		return nil, fmt.Errorf("the query has a plan of version %d, and this server knows only %d; upgrade it", p.Version, plan.Version)
 	}
-	q := &query{Env: env, plan: p}
-	q.Compiler = &eval.Compiler{Functions: env.Functions, OnError: func(err error) { env.OnFault(Fault{q.position, false, err}) }}
+
+	q := &query{Env: env, plan: p, meter: env.Meter}
+	if q.meter == nil {
+		q.meter = meter.New(context.Background(), "")
+	}
+
+	q.Compiler = &eval.Compiler{
+		Functions: env.Functions,
+		OnError:   func(err error) { env.OnFault(Fault{q.position, false, err}) },
+		Meter:     q.meter,
+	}
 	return q, nil
 }
 

@@ -15,8 +15,8 @@ type group struct {
 	Key
 	state    types.Row
 	distinct []rowSet // for each function, the arguments that it has seen
-	rows     int
-	size     int // the bytes that it has reserved
+	size     int      // the bytes that it has reserved
+	added    int      // the bytes of its inputs since then
 }
 
 // grouper aggregates the rows of a pull query. As in standard SQL, NULL is a key like any other. No row is late.
@@ -29,7 +29,6 @@ type grouper struct {
 	// byKey has the sessions of a key in order, or its open count windows.
 	byKey map[string]*windowsOfKey
 	id    []byte
-	grows bool
 }
 
 type windowsOfKey struct {
@@ -39,9 +38,6 @@ type windowsOfKey struct {
 
 func (p *puller) aggregate(s *plan.Step, next consumer) error {
 	g := &grouper{puller: p, aggregates: p.aggregatesOf(s.Aggregates), step: s, byID: map[string]*group{}, byKey: map[string]*windowsOfKey{}}
-	for _, f := range g.functions {
-		g.grows = g.grows || f.Grows
-	}
 	columns := p.CompileAll(s.Exprs)
 	key, input := make(types.Row, len(columns)), make(types.Row, len(g.args))
 	fill := func(into types.Row, funcs []eval.Func, row types.Row) {
@@ -97,6 +93,10 @@ func (g *grouper) find(key types.Row, start, end int64) *group {
 
 func (g *grouper) add(to *group, input types.Row) (err error) {
 	for i, f := range g.functions {
+		if f.Grows { // it may search its state
+			g.puller.meter.Check()
+		}
+
 		args := g.argsOf(i, input)
 		if g.step.Aggregates[i].Distinct {
 			if to.distinct == nil {
@@ -112,13 +112,21 @@ func (g *grouper) add(to *group, input types.Row) (err error) {
 			return aggregateError(err)
 		}
 	}
-	// Measuring a growing state takes time, so it happens after 1, 2, 4, … rows, and then after every 64.
-	if to.rows++; to.rows == 1 || g.grows && (to.rows&(to.rows-1) == 0 || to.rows%64 == 0) {
-		before := to.size
-		to.size = 2*entrySize + len(g.id) + types.RowSize(to.Values) + types.RowSize(to.state)
-		return g.reserve(to.size - before)
+
+	if to.size > 0 && g.stateBytes > 0 {
+		return nil
 	}
-	return nil
+
+	// Measuring a state takes time in proportion to its size, so it waits until the inputs could have added an eighth.
+	to.added += types.RowSize(input)
+	if to.added < to.size/8 {
+		return nil
+	}
+
+	before := to.size
+	to.size = 2*entrySize + len(g.id) + types.RowSize(to.Values) + types.RowSize(to.state)
+	to.added = 0
+	return g.reserve(to.size - before)
 }
 
 func (g *grouper) addToWindows(key types.Row, ms int64, input types.Row) error {
@@ -127,7 +135,7 @@ func (g *grouper) addToWindows(key types.Row, ms int64, input types.Row) error {
 		size, advance, idSize := w.Size.Milliseconds(), w.Advance.Milliseconds(), len(g.id)
 		for start := (max(ms-size+1, 0) + advance - 1) / advance * advance; start <= ms; start += advance {
 			g.id = types.AppendValue(g.id[:idSize], start)
-			if err := g.add(g.find(key, start, start+size), input); err != nil {
+			if err := cmp.Or(g.ctx.Err(), g.add(g.find(key, start, start+size), input)); err != nil {
 				return err
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
@@ -23,8 +24,9 @@ var errTableTooLarge = errors.New("the table does not fit the cache")
 // TableCache keeps the rows of tables in memory, so that a lookup by key only reads what was written since the one before it. It
 // is safe for concurrent use. Users share it, so the caller has to check each one's right to read a table.
 type TableCache struct {
-	limit int64
-	used  atomic.Int64
+	limit   int64
+	used    atomic.Int64
+	account *budget.Account
 
 	mu     sync.Mutex // guards tables and their lastUse
 	tables map[tableID]*cachedTable
@@ -54,8 +56,9 @@ type cachedRow struct {
 }
 
 // NewTableCache returns a cache for rows of up to some bytes in all. A table that does not fit is read for each lookup.
-func NewTableCache(bytes int64) *TableCache {
-	return &TableCache{limit: bytes, tables: map[tableID]*cachedTable{}}
+// It charges memory for as long as the process runs.
+func NewTableCache(bytes int64, memory *budget.Pool) *TableCache {
+	return &TableCache{limit: bytes, account: memory.Open(), tables: map[tableID]*cachedTable{}}
 }
 
 // open returns the copy of a table, or nil if it is too large. It drops the ones that nobody uses.
@@ -89,8 +92,20 @@ func (c *TableCache) open(id tableID) *cachedTable {
 // drop frees a table whose turn the caller has. Whoever still waits for it reads the topic instead.
 func (c *TableCache) drop(t *cachedTable) {
 	c.used.Add(-t.size)
+	c.account.Release(t.size)
 	t.rows, t.size = nil, 0
 	t.tooLarge.Store(true)
+}
+
+// grow notes that a table whose turn the caller has has grown by some bytes, and reports whether it still fits.
+func (c *TableCache) grow(t *cachedTable, bytes int64) bool {
+	if c.account.Charge("the copy of a table", bytes) != nil {
+		return false
+	}
+	c.account.Release(-bytes)
+
+	t.size += bytes
+	return c.used.Add(bytes) <= c.limit
 }
 
 // lookUp returns the current rows of some keys of a table. Its error is errTableTooLarge if the caller has to scan the table.
@@ -132,7 +147,7 @@ func (p *puller) catchUp(t *cachedTable, s *plan.Step, spans []records.Span) err
 	for i := range s.Width {
 		whole.Used = append(whole.Used, i)
 	}
-	r, missing := newReader(&whole, p.Registry), slices.Clone(spans)
+	r, missing := p.newReader(&whole), slices.Clone(spans)
 	for i, span := range missing {
 		missing[i].Start = min(max(span.Start, t.next[span.Partition]), span.End)
 	}
@@ -144,7 +159,7 @@ func (p *puller) catchUp(t *cachedTable, s *plan.Step, spans []records.Span) err
 		if t.next[record.Partition] = record.Offset + 1; !ok || record.Key == nil {
 			return nil
 		}
-		if p.Tables.used.Add(t.put(k, cachedRow{row, k.Start, k.End, record.Partition, record.Offset})) > p.Tables.limit {
+		if !p.Tables.grow(t, t.put(k, cachedRow{row, k.Start, k.End, record.Partition, record.Offset})) {
 			p.Tables.drop(t)
 			return errTableTooLarge
 		}
@@ -175,6 +190,5 @@ func (t *cachedTable) put(k Key, r cachedRow) (grown int64) {
 	if t.rows[id] = windows; len(windows) == 0 {
 		delete(t.rows, id)
 	}
-	t.size += grown
 	return grown
 }

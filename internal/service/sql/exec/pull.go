@@ -154,7 +154,7 @@ func (p *puller) decode(r *reader, record *kgo.Record) (k Key, row types.Row, ok
 }
 
 func (p *puller) read(s *plan.Step, condition *check.Expr, next consumer) error {
-	r, bounds := newReader(s, p.Registry), p.boundsOf(s, condition)
+	r, bounds := p.newReader(s), p.boundsOf(s, condition)
 	if s.Table {
 		keys, isLookup := p.keysOf(condition, s.Source)
 		isRange := p.plan.Settings.Bool(settings.RangeScans) && isKeyRange(condition, s.Source)

@@ -1,12 +1,16 @@
 package exec
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/klamm/klamm/internal/service/sql/check"
+	"github.com/klamm/klamm/internal/service/sql/eval"
+	"github.com/klamm/klamm/internal/service/sql/meter"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
@@ -53,8 +57,22 @@ func (b *builder) pruning(join *plan.Step) []streams.Option {
 	}
 	condition := plan.Shift(join.Condition, join.Inputs[0].Width)
 	text, _ := json.Marshal(condition) // it is part of a plan
-	holds := b.Compile(condition)      // a pushable one has no state, so any goroutine may call it
-	return []streams.Option{streams.Prune(fmt.Sprintf("%x", sha256.Sum256(text)), func(row types.Row) bool { return holds(row) == true })}
+
+	// The goroutine that restores the table calls it too, so it shares nothing with the operators. A row for which it fails stays,
+	// and the filter after the join reports that.
+	var mu sync.Mutex // guards compiler and failed
+	var failed bool
+	compiler := &eval.Compiler{Functions: b.Env.Functions, OnError: func(error) { failed = true }, Meter: meter.New(context.Background(), "")}
+	holds := compiler.Compile(condition)
+	keep := func(row types.Row) bool {
+		mu.Lock()
+		defer mu.Unlock()
+
+		failed = false
+		return holds(row) == true || failed
+	}
+
+	return []streams.Option{streams.Prune(fmt.Sprintf("%x", sha256.Sum256(text)), keep)}
 }
 
 func withFirstInput(s, input *plan.Step) *plan.Step {
@@ -69,7 +87,8 @@ func hasWatermarks(s *plan.Step) (has bool) {
 	return has
 }
 
-// isPushable reports whether a condition uses only the columns from first to before end, cannot fail, and gives the same result twice.
+// isPushable reports whether a condition uses only the columns from first to before end, gives the same result twice, and
+// can fail only by taking too long.
 func isPushable(condition *check.Expr, first, end int) bool {
 	ok := true
 	condition.Walk(func(e *check.Expr) {

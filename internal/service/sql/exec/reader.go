@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/service/sql/format"
 	"github.com/klamm/klamm/internal/service/sql/plan"
@@ -30,9 +31,13 @@ type reader struct {
 	used          []bool
 	usesMetadata  bool
 	timeOf        func(types.Row) (int64, error) // nil without a column for the time
+
+	expansion format.Expansion
+	memory    budget.Reservation // for the last row
 }
 
-func newReader(s *plan.Step, registry format.Registry) *reader {
+func (q *query) newReader(s *plan.Step) *reader {
+	registry := q.Registry
 	r := &reader{Source: s.Source, keys: NewKeyCodec(s.Source, registry), width: s.Width, used: make([]bool, s.Width)}
 	for _, i := range s.Used {
 		r.used[i] = true
@@ -40,7 +45,8 @@ func newReader(s *plan.Step, registry format.Registry) *reader {
 	if r.timeOf = timeOf(s.Source); r.timeOf != nil {
 		r.used[r.Index(r.TimeColumn)] = true
 	}
-	_, r.keyIndexes = r.Part(plan.KeyRole)
+	decoded, keyIndexes := r.Part(plan.KeyRole)
+	r.keyIndexes = keyIndexes
 	for i, c := range r.Columns {
 		if index := plan.FirstColumn + i; r.used[index] && (c.Role == plan.HeadersRole || c.Role == plan.HeaderRole) {
 			r.headerIndexes = append(r.headerIndexes, index)
@@ -53,8 +59,11 @@ func newReader(s *plan.Step, registry format.Registry) *reader {
 			o.Positions[i] = -1
 		} else {
 			r.valueIndexes = append(r.valueIndexes, position)
+			decoded = append(decoded, o.Columns[i])
 		}
 	}
+	r.expansion = format.ExpansionOf(r.Value.Format, decoded)
+	r.memory = q.meter.NewReservation()
 	r.usesMetadata = r.used[plan.RowTime] || r.used[plan.RowPartition] || r.used[plan.RowOffset] || len(r.headerIndexes) > 0
 	if len(o.Columns) > 0 {
 		r.values = format.New(o)
@@ -95,6 +104,10 @@ func timeOf(s *plan.Source) func(types.Row) (int64, error) {
 // decode reads a record into a key and a row, whose values must be NULL. It reports false for a null value. The row also gets the
 // columns of the key. A null key has no values.
 func (r *reader) decode(ctx context.Context, record *kgo.Record, k *Key, row types.Row) (present bool, err error) {
+	if err := r.memory.Resize("a row of the source", r.expansion.Bytes(len(record.Key)+len(record.Value))); err != nil {
+		return false, err
+	}
+
 	k.Start, k.End = 0, 0
 	if record.Key != nil {
 		if err = r.keys.decodeInto(ctx, LastHeader(record.Headers, schema.KeyHeader), record.Key, k); err != nil {

@@ -28,7 +28,7 @@ type source struct {
 }
 
 func (b *builder) read(s *plan.Step) pipeline {
-	r := newReader(s, b.Registry)
+	r := b.newReader(s)
 	var options []streams.Option
 	if s.IdleAfter > 0 {
 		options = append(options, streams.Watermarks(0, s.IdleAfter))

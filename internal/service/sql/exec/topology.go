@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/service/sql/format"
+	"github.com/klamm/klamm/internal/service/sql/meter"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/settings"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
@@ -46,6 +47,18 @@ type flow struct {
 // The application's group must have offsets already if the query is to start at the end of its input.
 func Persistent(p *plan.Plan, env Env) (*streams.Builder, error) {
 	return build(p, env, (*builder).sink)
+}
+
+// Reason returns why a topology has failed, without the advice and the stack that package streams adds for programs in Go.
+func Reason(err error) error {
+	if abort, ok := errors.AsType[*meter.Abort](err); ok {
+		return abort.Err
+	}
+	if bad, ok := errors.AsType[*streams.RecordError](err); ok {
+		return bad.Err
+	}
+
+	return err
 }
 
 // Configure applies the settings of a persistent query to the configuration of its application.

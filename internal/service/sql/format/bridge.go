@@ -59,6 +59,12 @@ func (c *schemaCodec) fromConnect(v any, s *connect.Schema, t *types.Type) (_ an
 		if t.Kind != types.KindStruct {
 			break
 		}
+
+		c.decodedFields += len(t.Fields)
+		if c.decodedFields > maxDecodedFields {
+			return nil, errTooManyFields
+		}
+
 		out := make(types.Struct, len(t.Fields))
 		for i, j := range c.match(t, s) {
 			if j < 0 || t == c.json.read.t && !c.Unwrapped && c.Positions[i] < 0 {

@@ -9,6 +9,7 @@ import (
 	"math"
 	"unicode/utf8"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sql/types"
 	"github.com/klamm/klamm/serde"
 )
@@ -65,7 +66,9 @@ func (o Options) Subject() string {
 }
 
 // IsOutage reports whether an error of a codec is no fault of the record.
-func IsOutage(err error) bool { return errors.Is(err, serde.ErrUnavailable) }
+func IsOutage(err error) bool {
+	return errors.Is(err, serde.ErrUnavailable) || errors.As(err, new(*budget.ExceededError))
+}
 
 // rowType returns the type of what the format writes: the only column, or a struct of all.
 func (o Options) rowType() types.Type {

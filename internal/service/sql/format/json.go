@@ -142,6 +142,12 @@ func (r *jsonReader) value(s *jsonScanner) (v any) {
 		}
 		return entries.Distinct()
 	case first == '{' && kind == types.KindStruct:
+		s.fields += len(r.fields)
+		if s.fields > maxDecodedFields {
+			err = errTooManyFields
+			break
+		}
+
 		fields := make(types.Struct, len(r.fields))
 		r.members(s, fields, nil)
 		return fields

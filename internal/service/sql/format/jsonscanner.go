@@ -18,6 +18,7 @@ type jsonScanner struct {
 	depth  int
 	err    error
 	strict bool // see Spec.Strict
+	fields int  // in the structs that were read
 }
 
 func (s *jsonScanner) fail(err error) {

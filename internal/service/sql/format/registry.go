@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/klamm/klamm/internal/client/schemas"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/protocol/schema/formats"
 	"github.com/klamm/klamm/serde"
@@ -80,7 +81,7 @@ func classify(err error) error {
 		return nil
 	case schemas.IsNotFound(err):
 		return ErrNoSchema
-	case schemas.IsVerdict(err):
+	case schemas.IsVerdict(err), errors.As(err, new(*budget.ExceededError)):
 		return err
 	}
 	return fmt.Errorf("%w: %w", serde.ErrUnavailable, schemas.Brief(err))

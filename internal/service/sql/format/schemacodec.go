@@ -26,6 +26,8 @@ type schemaCodec struct {
 	readers map[schema.Header]*convert.Payloads
 	fields  fieldMatcher
 	buffer  []byte
+	// decodedFields counts the fields in the structs of the current record.
+	decodedFields int
 }
 
 // schemaWriter is the schema with which a codec writes.
@@ -158,6 +160,7 @@ func (c *schemaCodec) Decode(ctx context.Context, header, data []byte, into type
 	if err != nil {
 		return false, err
 	}
+	c.decodedFields = 0
 	s, v, err := payloads.Read(payload)
 	if err == nil {
 		v, err = c.fromConnect(v, s, c.json.read.t)

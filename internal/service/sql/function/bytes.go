@@ -23,7 +23,7 @@ func defineBytes(s section) {
 				text = strings.ToUpper(text)
 			}
 			return text, err
-		})))
+		}))).expanding(times(3))
 	s.add("ENCODE", "Converts a text from one of the encodings of TO_BYTES to another.",
 		variant("text STRING, from STRING, to STRING -> STRING", body(func(args []any) (any, error) {
 			data, err := toBytes(args[0].(string), args[1].(string))
@@ -31,7 +31,7 @@ func defineBytes(s section) {
 				return nil, err
 			}
 			return fromBytes(data, args[2].(string))
-		})))
+		}))).expanding(times(3))
 	const order = " The order is 'BIG_ENDIAN' unless it is given as 'LITTLE_ENDIAN'."
 	s.add("INT_FROM_BYTES", "Reads 4 bytes as an INTEGER."+order, variant("data BYTES, order STRING? -> INTEGER",
 		number(4, func(o binary.ByteOrder, b []byte) any { return int32(o.Uint32(b)) })))

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/service/sql/meter"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
@@ -33,6 +34,11 @@ type Call struct {
 
 	variant *Variant
 	given   []Arg
+
+	// meter is charged for the code from Body. held is what the running call has charged, and resultBytes the size of its result so far.
+	meter       *meter.Meter
+	held        int
+	resultBytes int
 }
 
 // Resolve chooses the variant that needs the fewest conversions of numbers, and among those the first. It calls each lambda once.
@@ -125,9 +131,11 @@ func (f *Function) mismatch(args []Arg) error {
 	return fmt.Errorf("%s does not take the arguments (%s); use %s", f.Name, strings.Join(given, ", "), strings.Join(signatures, " or "))
 }
 
-// Body returns the code of a scalar or table function.
-func (c *Call) Body() Body {
-	body := c.variant.bind(c)
+// Body returns the code of a scalar or table function, which charges m. Call it once.
+func (c *Call) Body(m *meter.Meter) Body {
+	c.meter = m
+
+	body := c.metered(c.variant.bind(c))
 	if c.variant.takesNull {
 		return body
 	}

@@ -13,9 +13,9 @@ const maxElements = MaxResultBytes / 32
 
 func defineCollections(s section) {
 	const twoArrays = "a ARRAY<T>, b ARRAY<T> -> ARRAY<T>"
-	s.add("ARRAY_LENGTH", "Counts the elements.", variant("array ARRAY<ANY> -> INTEGER", withOne(func(a []any) int32 { return int32(len(a)) })))
+	s.add("ARRAY_LENGTH", "Counts the elements.", variant("array ARRAY<ANY> -> INTEGER", withOne(func(a []any) int32 { return int32(len(a)) }))).inConstantTime()
 	s.add("ARRAY_CONTAINS", "Reports whether an array has a value.", variant("array ARRAY<T>, value T -> BOOLEAN",
-		body(func(args []any) (any, error) { return indexOf(asList(args[0]), args[1]) >= 0, nil })).withNulls())
+		body(func(args []any) (any, error) { return indexOf(asList(args[0]), args[1]) >= 0, nil })).withNulls()).readOnly()
 	s.add("ARRAY_CONCAT", "Returns the elements of both arrays. It skips an array that is NULL.",
 		variant(twoArrays, body(func(args []any) (any, error) {
 			if args[0] == nil && args[1] == nil {
@@ -41,13 +41,13 @@ func defineCollections(s section) {
 			return slices.DeleteFunc(slices.Clone(args[0].([]any)), func(v any) bool { return types.Equal(v, args[1]) }), nil
 		})).withNulls())
 	s.add("ARRAY_MIN", "Returns the lowest element that is not NULL.",
-		variant("array ARRAY<ORDERED> -> ORDERED", withOne(func(a []any) any { return extremeOf(a, -1) })))
+		variant("array ARRAY<ORDERED> -> ORDERED", withOne(func(a []any) any { return extremeOf(a, -1) }))).readOnly()
 	s.add("ARRAY_MAX", "Returns the highest element that is not NULL.",
-		variant("array ARRAY<ORDERED> -> ORDERED", withOne(func(a []any) any { return extremeOf(a, 1) })))
+		variant("array ARRAY<ORDERED> -> ORDERED", withOne(func(a []any) any { return extremeOf(a, 1) }))).readOnly()
 	s.add("ARRAY_SORT", "Sorts the elements in the direction 'ASC', which is the default, or 'DESC'. NULL comes last.",
 		variant("array ARRAY<ORDERED>, direction STRING? -> ARRAY<ORDERED>", body(arraySort)))
 	s.add("ARRAY_JOIN", "Joins the elements as text, with a comma or another delimiter between them.",
-		variant("array ARRAY<ORDERED>, delimiter STRING? -> STRING", arrayJoin).withNulls())
+		variant("array ARRAY<ORDERED>, delimiter STRING? -> STRING", arrayJoin).withNulls()).expanding(joinedSize)
 	s.add("SLICE", "Returns the elements from one position to another. Both are included, the first is 1, and NULL means the end.",
 		variant("array ARRAY<T>, from INTEGER, to INTEGER -> ARRAY<T>", body(func(args []any) (any, error) {
 			a := asList(args[0])
@@ -55,10 +55,10 @@ func defineCollections(s section) {
 				return a[from:to:to], nil
 			}
 			return nil, nil
-		})).withNulls())
+		})).withNulls()).inConstantTime()
 	s.add("GENERATE_SERIES", "Returns the numbers from start to end, both included, in steps of 1 or -1 unless a step is given.",
-		variant("start INTEGER, end INTEGER, step INTEGER? -> ARRAY<INTEGER>", body(series[int32])),
-		variant("start BIGINT, end BIGINT, step INTEGER? -> ARRAY<BIGINT>", body(series[int64])))
+		variant("start INTEGER, end INTEGER, step INTEGER? -> ARRAY<INTEGER>", withCall(series[int32])),
+		variant("start BIGINT, end BIGINT, step INTEGER? -> ARRAY<BIGINT>", withCall(series[int64])))
 	defineMaps(s)
 }
 
@@ -130,12 +130,12 @@ func defineLambdas(s section) {
 		})))
 	s.add("REDUCE", "Folds the elements or entries into a state. It returns the initial state for a collection that is NULL.",
 		variant("array ARRAY<T>, state U, f (U, T) => U -> U", body(reduce)).withNulls(),
-		variant("map MAP<K, V>, state U, f (U, K, V) => U -> U", body(reduce)).withNulls())
+		variant("map MAP<K, V>, state U, f (U, K, V) => U -> U", body(reduce)).withNulls()).readOnly()
 }
 
 func defineTableFunctions(s section) {
-	s.add("EXPLODE", "Returns a row for each element.", variant("array ARRAY<T> -> T", withOne(func(a []any) []any { return a })))
-	s.add("CUBE_EXPLODE", "Returns a row for each way to replace some elements with NULL.", variant("array ARRAY<T> -> ARRAY<T>", body(cube)))
+	s.add("EXPLODE", "Returns a row for each element.", variant("array ARRAY<T> -> T", withOne(func(a []any) []any { return a }))).inConstantTime()
+	s.add("CUBE_EXPLODE", "Returns a row for each way to replace some elements with NULL.", variant("array ARRAY<T> -> ARRAY<T>", withCall(cube)))
 }
 
 func defineNulls(s section) {
@@ -145,15 +145,15 @@ func defineNulls(s section) {
 		}
 		return nil, nil
 	})
-	s.add("COALESCE", "Returns the first argument that is not NULL.", variant("first T, rest T... -> T", coalesce).withNulls())
-	s.add("IFNULL", "Returns the value, or the replacement if it is NULL.", variant("value T, replacement T? -> T", coalesce).withNulls())
+	s.add("COALESCE", "Returns the first argument that is not NULL.", variant("first T, rest T... -> T", coalesce).withNulls()).inConstantTime()
+	s.add("IFNULL", "Returns the value, or the replacement if it is NULL.", variant("value T, replacement T? -> T", coalesce).withNulls()).inConstantTime()
 	s.add("NULLIF", "Returns NULL if the arguments are equal, and otherwise the first.", variant("a T, b T -> T", body(func(args []any) (any, error) {
 		if types.Equal(args[0], args[1]) {
 			return nil, nil
 		}
 		return args[0], nil
 	})).withNulls())
-	s.add("AS_VALUE", "Copies a key column into the value of the result.", variant("key T -> T", coalesce))
+	s.add("AS_VALUE", "Copies a key column into the value of the result.", variant("key T -> T", coalesce)).inConstantTime()
 }
 
 // set holds encoded values.
@@ -201,6 +201,11 @@ func arraySort(args []any) (any, error) {
 	return sorted, nil
 }
 
+func joinedSize(c *Call, args []any) int {
+	delimiters := len(asList(args[0])) * len(optional(args, 1, ""))
+	return asText(c, args) + min(delimiters, MaxResultBytes)
+}
+
 func arrayJoin(c *Call) Body {
 	return func(args []any) (any, error) {
 		if args[0] == nil {
@@ -217,7 +222,7 @@ func arrayJoin(c *Call) Body {
 	}
 }
 
-func series[T int32 | int64](args []any) (any, error) {
+func series[T int32 | int64](c *Call, args []any) (any, error) {
 	start, end := args[0].(T), args[1].(T)
 	step, distance := int64(1), uint64(end)-uint64(start)
 	if end < start {
@@ -231,6 +236,12 @@ func series[T int32 | int64](args []any) (any, error) {
 	if steps >= maxElements {
 		return nil, errTooLarge
 	}
+
+	c.hold(partBytes * int(steps+1))
+	if err := c.meter.Work(int(steps)); err != nil {
+		return nil, err
+	}
+
 	out := make([]any, steps+1)
 	for i := range out {
 		out[i] = start + T(int64(i)*given)
@@ -253,7 +264,7 @@ func reduce(args []any) (any, error) {
 	return state, nil
 }
 
-func cube(args []any) (any, error) {
+func cube(c *Call, args []any) (any, error) {
 	values := args[0].([]any)
 	rows := []any{make([]any, len(values))}
 	for i, v := range slices.Backward(values) {
@@ -263,6 +274,8 @@ func cube(args []any) (any, error) {
 		if 2*len(rows)*len(values) > maxElements {
 			return nil, errTooLarge
 		}
+
+		c.hold(len(rows) * partBytes * (len(values) + 1))
 		for _, row := range rows {
 			with := slices.Clone(row.([]any))
 			with[i] = v

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
@@ -15,19 +17,21 @@ var errNotJSON = errors.New("the text is not valid JSON")
 
 func defineJSON(s section) {
 	s.add("EXTRACTJSONFIELD", "Returns the value at a path such as $.items[0].name: a string without its quotes, anything else as JSON. "+
-		`Write a name with dots as $["a.b"].`, variant("json STRING, path STRING -> STRING", extractField))
+		`Write a name with dots as $["a.b"].`, variant("json STRING, path STRING -> STRING", extractField)).needing(treeSize)
 	s.add("IS_JSON_STRING", "Reports whether a text is valid JSON.", variant("text STRING -> BOOLEAN", body(func(args []any) (any, error) {
 		_, err := jsontree.ParseSchema(optional(args, 0, ""))
 		return err == nil, nil
-	})).withNulls())
+	})).withNulls()).needing(treeSize)
 	s.add("JSON_ARRAY_LENGTH", "Counts the elements of a JSON array.",
-		variant("json STRING -> INTEGER", ofJSON(jsontree.Array, func(items []jsontree.Value) any { return int32(len(items)) })))
+		variant("json STRING -> INTEGER", ofJSON(jsontree.Array, func(items []jsontree.Value) any { return int32(len(items)) })),
+	).needing(treeSize)
 	s.add("JSON_ITEMS", "Returns the elements of a JSON array, each as JSON.", variant("json STRING -> ARRAY<STRING>",
-		ofJSON(jsontree.Array, func(items []jsontree.Value) any { return eachItem(items, (*jsontree.Value).String) })))
+		ofJSON(jsontree.Array, func(items []jsontree.Value) any { return eachItem(items, (*jsontree.Value).String) })),
+	).needing(treeSize)
 	s.add("JSON_KEYS", "Returns the keys of a JSON object.", variant("json STRING -> ARRAY<STRING>",
 		ofJSON(jsontree.Object, func(items []jsontree.Value) any {
 			return eachItem(items, func(v *jsontree.Value) string { return v.Key })
-		})))
+		}))).needing(treeSize)
 	s.add("JSON_RECORDS", "Returns the members of a JSON object, with each value as EXTRACTJSONFIELD returns it.",
 		variant("json STRING -> MAP<STRING, STRING>", ofJSON(jsontree.Object, func(items []jsontree.Value) any {
 			m := make(types.Map, len(items))
@@ -35,14 +39,27 @@ func defineJSON(s section) {
 				m[i] = types.Entry{Key: items[i].Key, Value: unquoted(&items[i])}
 			}
 			return m
-		})))
+		}))).needing(treeSize)
 	s.add("JSON_ARRAY_CONTAINS", "Reports whether a JSON array has a value.",
-		variant("json STRING, value ORDERED -> BOOLEAN", jsonContains).withNulls())
+		variant("json STRING, value ORDERED -> BOOLEAN", jsonContains).withNulls()).needing(treeSize)
 	s.add("JSON_CONCAT", "Joins JSON objects into one, in which later members win. Other values become one array.",
-		variant("first STRING, rest STRING... -> STRING", body(jsonConcat)))
+		variant("first STRING, rest STRING... -> STRING", body(jsonConcat))).needing(treeSize)
 	s.add("TO_JSON_STRING", "Returns any value as JSON.", variant("value ANY -> STRING", func(c *Call) Body {
 		return func(args []any) (any, error) { return string(types.TimesAsText.Append(nil, args[0], &c.Args[0])), nil }
-	}).withNulls())
+	}).withNulls()).expanding(asText)
+}
+
+// treeSize returns the memory for the arguments that may be JSON as trees. The parser refuses a text with too many values.
+func treeSize(args []any) (size int) {
+	const largestTree = 160 * schema.MaxJSONValues
+
+	for _, arg := range args {
+		if text, ok := arg.(string); ok {
+			size += min(int(budget.JSONBytes(text)), largestTree)
+		}
+	}
+
+	return size
 }
 
 // ofJSON returns code that gives NULL for JSON of another kind.
@@ -74,8 +91,8 @@ func unquoted(v *jsontree.Value) string {
 	return v.String()
 }
 
-func extractField(*Call) Body {
-	compile := remember(parsePath)
+func extractField(c *Call) Body {
+	compile := remember(c, parsePath)
 	return func(args []any) (any, error) {
 		path, err := compile(args[1].(string))
 		if err != nil {

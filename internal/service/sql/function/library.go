@@ -37,6 +37,8 @@ type Function struct {
 	// Warning is for everybody who uses it, or empty.
 	Warning  string
 	Variants []*Variant
+
+	cost cost
 }
 
 // Variant is one signature of a function.
@@ -170,6 +172,13 @@ func (v *Variant) returning(resultOf func(args []types.Type) types.Type) *Varian
 // body returns a binder for code that needs neither types nor state.
 func body(b Body) binder { return func(*Call) Body { return b } }
 
+// withCall returns a binder for code that charges its call.
+func withCall(f func(c *Call, args []any) (any, error)) binder {
+	return func(c *Call) Body {
+		return func(args []any) (any, error) { return f(c, args) }
+	}
+}
+
 func withOne[A, R any](f func(A) R) binder {
 	return body(func(args []any) (any, error) { return f(args[0].(A)), nil })
 }
@@ -184,21 +193,4 @@ func optional[T any](args []any, i int, otherwise T) T {
 		return args[i].(T)
 	}
 	return otherwise
-}
-
-// remember returns parse with a memory of its last result, because an argument such as a pattern rarely changes between rows.
-func remember[T any](parse func(string) (T, error)) func(string) (T, error) {
-	var (
-		known  bool
-		last   string
-		result T
-		err    error
-	)
-	return func(text string) (T, error) {
-		if !known || text != last {
-			known, last = true, text
-			result, err = parse(text)
-		}
-		return result, err
-	}
 }

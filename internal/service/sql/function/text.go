@@ -25,10 +25,10 @@ func defineText(s section) {
 		variant("text STRING -> STRING", withOne(initcap)))
 	s.add("TRIM", "Removes spaces and control characters from both ends.", variant("text STRING -> STRING", withOne(func(text string) string {
 		return strings.TrimFunc(text, func(r rune) bool { return r <= ' ' })
-	})))
+	}))).readOnly()
 	s.add("LEN", "Counts the characters of a text, or the bytes.",
 		variant("text STRING -> INTEGER", withOne(func(text string) int32 { return int32(utf8.RuneCountInString(text)) })),
-		variant("data BYTES -> INTEGER", withOne(func(data []byte) int32 { return int32(len(data)) })))
+		variant("data BYTES -> INTEGER", withOne(func(data []byte) int32 { return int32(len(data)) }))).readOnly()
 	s.alias("LENGTH", "LEN")
 	s.add("CONCAT", "Joins the arguments, and skips NULL. The operator || does the same.",
 		textOrBytes("first _, rest _... -> _", func(args []any, _ units) (any, error) { return join("", args) }, true)...)
@@ -38,13 +38,13 @@ func defineText(s section) {
 				return nil, nil
 			}
 			return join(args[0].(string), args[1:])
-		}, true)...)
+		}, true)...).expanding(separatorsSize)
 	s.add("SUBSTRING", "Returns the part from a position on. The first position is 1, and negative ones count from the end.",
-		textOrBytes("value _, position INTEGER, length INTEGER? -> _", substring, false)...)
+		textOrBytes("value _, position INTEGER, length INTEGER? -> _", substring, false)...).readOnly().needing(copiesOfBytes)
 	s.add("LPAD", "Fills a value on the left until it has a length, or cuts it to that length.",
-		textOrBytes("value _, length INTEGER, padding _ -> _", pad(true), false)...)
+		textOrBytes("value _, length INTEGER, padding _ -> _", pad(true), false)...).expanding(paddedSize)
 	s.add("RPAD", "Fills a value on the right until it has a length, or cuts it to that length.",
-		textOrBytes("value _, length INTEGER, padding _ -> _", pad(false), false)...)
+		textOrBytes("value _, length INTEGER, padding _ -> _", pad(false), false)...).expanding(paddedSize)
 	s.add("SPLIT", "Splits a value at each delimiter. An empty delimiter splits it into characters or bytes.",
 		textOrBytes("value _, delimiter _ -> ARRAY<_>", func(args []any, u units) (any, error) {
 			if args[0] == "" {
@@ -54,12 +54,13 @@ func defineText(s section) {
 				return anys(u.split(args[0].(string))), nil
 			}
 			return anys(strings.Split(args[0].(string), args[1].(string))), nil
-		}, false)...)
+		}, false)...).expanding(asParts)
 	s.add("SPLIT_TO_MAP", "Splits a text into entries, and each entry into a key and a value. It skips entries without a value.",
-		variant("text STRING, entry_delimiter STRING, key_delimiter STRING -> MAP<STRING, STRING>", body(splitToMap)))
-	s.add("REPLACE", "Replaces each occurrence of old.", variant("text STRING, old STRING, new STRING -> STRING", body(replace)))
+		variant("text STRING, entry_delimiter STRING, key_delimiter STRING -> MAP<STRING, STRING>", body(splitToMap)),
+	).expanding(asEntries)
+	s.add("REPLACE", "Replaces each occurrence of old.", variant("text STRING, old STRING, new STRING -> STRING", body(replace))).expanding(replacedSize)
 	s.add("INSTR", "Returns the position of the nth occurrence of a part, or 0. A negative start searches backwards from the end.",
-		variant("text STRING, part STRING, start INTEGER?, n INTEGER? -> INTEGER", body(instr)).withNulls())
+		variant("text STRING, part STRING, start INTEGER?, n INTEGER? -> INTEGER", withCall(instr)).withNulls())
 	s.add("CHR", `Returns the character with a code, or with an escape such as '\u00e9'.`,
 		variant("code INTEGER -> STRING", withOne(func(code int32) any {
 			if !utf8.ValidRune(code) {
@@ -73,14 +74,14 @@ func defineText(s section) {
 			return args[n], nil
 		}
 		return nil, nil
-	})).withNulls())
+	})).withNulls()).inConstantTime()
 	s.add("FIELD", "Returns the position of a text among the values, or 0.",
 		variant("text STRING, values STRING... -> INTEGER", body(func(args []any) (any, error) {
 			if args[0] == nil {
 				return int32(0), nil
 			}
 			return int32(indexOf(args[1:], args[0]) + 1), nil
-		})).withNulls())
+		})).withNulls()).readOnly()
 	s.add("MD5", "Returns the MD5 hash of a text in hexadecimal.", variant("text STRING -> STRING", withOne(func(text string) string {
 		return fmt.Sprintf("%x", md5.Sum([]byte(text)))
 	})))
@@ -171,6 +172,16 @@ func join(separator string, values []any) (any, error) {
 	return strings.Join(parts, separator), nil
 }
 
+func separatorsSize(_ *Call, args []any) int {
+	return min(len(args)*bytesOf(args[0]), MaxResultBytes)
+}
+
+// copiesOfBytes returns the memory that a variant from textOrBytes needs to convert its first argument and its result.
+func copiesOfBytes(args []any) int {
+	data, _ := args[0].([]byte)
+	return 2 * len(data)
+}
+
 func substring(args []any, u units) (any, error) {
 	s, start := args[0].(string), int(args[1].(int32))
 	if start < 0 {
@@ -178,6 +189,15 @@ func substring(args []any, u units) (any, error) {
 	}
 	s = s[u.offset(s, max(start-1, 0)):]
 	return s[:u.offset(s, max(int(optional(args, 2, int32(len(s)))), 0))], nil
+}
+
+func paddedSize(_ *Call, args []any) int {
+	length := min(int(args[1].(int32)), MaxResultBytes)
+	if padding, _ := args[2].(string); utf8.RuneCountInString(padding) < len(padding) {
+		return utf8.UTFMax * length
+	}
+
+	return length
 }
 
 func pad(left bool) func([]any, units) (any, error) {
@@ -200,12 +220,24 @@ func pad(left bool) func([]any, units) (any, error) {
 	}
 }
 
+func replacedSize(_ *Call, args []any) int {
+	return min(strings.Count(args[0].(string), args[1].(string))*len(args[2].(string)), MaxResultBytes)
+}
+
 func replace(args []any) (any, error) {
 	text, old, with := args[0].(string), args[1].(string), args[2].(string)
 	if len(with) > len(old) && strings.Count(text, old)*(len(with)-len(old)) > MaxResultBytes {
 		return nil, errTooLarge
 	}
 	return strings.ReplaceAll(text, old, with), nil
+}
+
+// asEntries returns a bound for the result of splitToMap. An entry has two parts.
+func asEntries(_ *Call, args []any) int {
+	text := args[0].(string)
+	entries := min(strings.Count(text, args[1].(string))+1, strings.Count(text, args[2].(string)))
+
+	return len(text) + 2*partBytes*entries
 }
 
 func splitToMap(args []any) (any, error) {
@@ -221,7 +253,7 @@ func splitToMap(args []any) (any, error) {
 	return m.Distinct(), nil
 }
 
-func instr(args []any) (any, error) {
+func instr(c *Call, args []any) (any, error) {
 	start, n := int(optional(args, 2, int32(1))), int(optional(args, 3, int32(1)))
 	if args[0] == nil || args[1] == nil || start == 0 {
 		return int32(0), nil
@@ -232,7 +264,15 @@ func instr(args []any) (any, error) {
 		i, step = len(text)+start-len(part)+1, -1
 	}
 	for ; n > 0 && i >= 0 && i+len(part) <= len(text); i += step {
-		if slices.Equal(text[i:i+len(part)], part) {
+		same := 0
+		for same < len(part) && text[i+same] == part[same] {
+			same++
+		}
+		if err := c.meter.Work(same); err != nil {
+			return nil, err
+		}
+
+		if same == len(part) {
 			if n--; n == 0 {
 				return int32(i + 1), nil
 			}
@@ -253,18 +293,20 @@ func initcap(text string) string {
 }
 
 func unescape(text string) any {
-	escapes := strings.Split(text, `\u`)
+	text, ok := strings.CutPrefix(text, `\u`)
+	if !ok {
+		return nil
+	}
+
 	var codes []uint16
-	for _, digits := range escapes[1:] {
+	for digits := range strings.SplitSeq(text, `\u`) {
 		code, err := strconv.ParseUint(digits, 16, 16)
 		if err != nil || len(digits) != 4 {
 			return nil
 		}
 		codes = append(codes, uint16(code))
 	}
-	if escapes[0] != "" || codes == nil {
-		return nil
-	}
+
 	return string(utf16.Decode(codes))
 }
 

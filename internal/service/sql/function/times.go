@@ -59,8 +59,8 @@ func shift(sign int64, of func(types.Timestamp) any) binder {
 
 // withPattern adapts f to a function whose arguments are a value, a pattern and an optional time zone. The default zone is UTC.
 func withPattern(f func(v any, pattern *timeformat.Pattern, zone *time.Location) (any, error)) binder {
-	return func(*Call) Body {
-		compile, findZone := remember(timeformat.Compile), remember(timeformat.Zone)
+	return func(c *Call) Body {
+		compile, findZone := remember(c, timeformat.Compile), remember(c, timeformat.Zone)
 		return func(args []any) (any, error) {
 			pattern, patternErr := compile(args[1].(string))
 			zone, zoneErr := findZone(optional(args, 2, "UTC"))
@@ -89,8 +89,8 @@ func parsing(of func(types.Timestamp) any) binder {
 	})
 }
 
-func convertZone(*Call) Body {
-	findFrom, findTo := remember(timeformat.Zone), remember(timeformat.Zone)
+func convertZone(c *Call) Body {
+	findFrom, findTo := remember(c, timeformat.Zone), remember(c, timeformat.Zone)
 	return func(args []any) (any, error) {
 		from, fromErr := findFrom(args[1].(string))
 		to, toErr := findTo(args[2].(string))

@@ -10,7 +10,7 @@ import (
 func defineURLs(s section) {
 	s.add("URL_ENCODE_PARAM", "Escapes a text for the query of a URL.", variant("text STRING -> STRING", withOne(func(text string) string {
 		return strings.NewReplacer("%2A", "*", "~", "%7E").Replace(url.QueryEscape(text)) // as Java does
-	})))
+	}))).expanding(times(3))
 	s.add("URL_DECODE_PARAM", "Reverses URL_ENCODE_PARAM.", variant("text STRING -> STRING", body(func(args []any) (any, error) {
 		text, err := url.QueryUnescape(args[0].(string))
 		if err != nil {

@@ -60,28 +60,6 @@ func indexOf(tokens []syntax.Token, word string) int {
 	return slices.IndexFunc(tokens, func(t syntax.Token) bool { return t.Word == word })
 }
 
-// controlTransaction keeps the state that clients expect. Every statement takes effect at once, and a transaction only bounds cursors.
-func (c *conn) controlTransaction(tokens []syntax.Token) (tag string) {
-	switch tag = tokens[0].Word; tag {
-	case "BEGIN", "START":
-		c.changed, c.inTransaction = c.changed && c.inTransaction, true
-		return "BEGIN"
-	case "SAVEPOINT", "RELEASE":
-		return tag
-	case "COMMIT", "END":
-		tag = "COMMIT"
-	default:
-		if tag = "ROLLBACK"; c.inTransaction && c.changed {
-			c.notice("WARNING", "ROLLBACK has undone nothing, because every statement takes effect at once")
-		}
-	}
-	if indexOf(tokens, "TO") < 0 {
-		c.inTransaction = false
-		c.closePortals(false)
-	}
-	return tag
-}
-
 func (c *conn) discard(verb string, what syntax.Token) (tag string) {
 	if what.Word != "ALL" {
 		if verb == "DEALLOCATE" {
@@ -116,7 +94,7 @@ func (c *conn) around(inner *statement, run func(ctx context.Context, p *portal)
 			return err
 		},
 		run: func(ctx context.Context, params []check.Param) (string, error) {
-			inner.columns = nil // the client has not been told any
+			inner.shape = 0 // the client has not been told any
 			p, err := c.newPortal(ctx, inner, params, nil)
 			if err != nil {
 				return "", err
@@ -139,7 +117,7 @@ func (c *conn) prepareDeclare(ctx context.Context, text syntax.Text, tokens []sy
 	}
 	return c.around(inner, func(_ context.Context, p *portal) (string, error) {
 		p.held = indexOf(tokens[2:end], "WITH") >= 0
-		return "DECLARE CURSOR", c.addPortal(nameOf(tokens[1]), p)
+		return "DECLARE CURSOR", c.addPortal(nameOf(tokens[1]), p, inner, nil)
 	}), nil
 }
 

@@ -1,127 +1,243 @@
 package pgwire
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
-// The limits of one connection.
 const (
-	maxPortals       = 64
-	maxPreparedBytes = 16 << 20
-	statementCost    = 4 << 10 // what a prepared statement counts besides its text
+	// sessionBytes is the memory of a session's buffers.
+	sessionBytes = 192 << 10
+	// sessionMemory names that memory, with the prepared statements and the variables, in errors.
+	sessionMemory = "the session"
+	// hangUpDelay is how long the statements of a client that has left may go on. It may have sent some without waiting for the answers.
+	hangUpDelay = time.Second
+	// lingerTimeout is how long a client may take to finish a message that is too large.
+	lingerTimeout = 30 * time.Second
 )
 
 // conn is a connection that has logged in. Only secret and cancel are for other goroutines.
 type conn struct {
 	*wire
-	ctx     context.Context
+	in      *inbox
+	ctx     context.Context // ends with the login and with the client, and has the session's account
 	session *engine.Session
 	codec   codec
 	secret  [4]byte
 	cancel  atomic.Pointer[context.CancelCauseFunc] // of the current message
+	memory  budget.Reservation                      // covers sessionSize
 
 	user, database string
-	parameters     map[string]string // by their names in lower case
-	timeout        time.Duration     // of a statement, or 0
+	// parameters are by their names in lower case. initial has the values that RESET restores.
+	parameters, initial map[string]string
 
-	statements    map[string]*statement
+	statements    map[string]*prepared
 	preparedBytes int
 	portals       map[string]*portal
 	script        string // the text that the positions of errors refer to
-
-	inTransaction bool
-	changed       bool // the transaction has done something that ROLLBACK cannot undo
+	transaction   transaction
 }
 
-func newConn(ctx context.Context, w *wire, session *engine.Session, startup map[string]string) *conn {
+func newConn(ctx context.Context, w *wire, session *engine.Session, startup map[string]string) (*conn, error) {
 	c := &conn{
-		wire: w, ctx: ctx, session: session, codec: codec{pgtype.NewMap()}, user: startup["user"], database: startup["database"],
-		statements: map[string]*statement{}, portals: map[string]*portal{},
+		wire:       w,
+		ctx:        ctx,
+		session:    session,
+		codec:      codec{pgtype.NewMap()},
+		memory:     budget.NewReservation(budget.FromContext(ctx)),
+		user:       startup["user"],
+		database:   cmp.Or(startup["database"], startup["user"]),
+		parameters: defaultParameters(startup["user"], startup["application_name"]),
+		statements: map[string]*prepared{},
+		portals:    map[string]*portal{},
 	}
-	if c.database == "" {
-		c.database = c.user
+
+	if err := c.setStartupParameters(startup); err != nil {
+		return nil, err
 	}
-	c.parameters = defaultParameters(c.user, startup["application_name"])
-	return c
+
+	return c, c.memory.Resize(sessionMemory, c.sessionSize())
+}
+
+// sessionSize returns the memory that the session keeps between messages, except for its portals.
+func (c *conn) sessionSize() int {
+	return sessionBytes + c.preparedBytes + variablesSize(c.session.Variables)
 }
 
 // run answers messages until the connection ends.
 func (c *conn) run() {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, hangUp := context.WithCancel(c.ctx)
+	defer hangUp()
+	c.ctx = ctx
+
+	in, stop := openInbox(ctx, c.socket)
+	defer stop()
+	c.in = in
+
+	watching.Go(func() {
+		select {
+		case <-in.gone:
+			client.Sleep(ctx, hangUpDelay)
+			hangUp()
+		case <-ctx.Done():
+		}
+	})
+
 	defer c.closePortals(true)
 	c.ready()
-	for failed := false; c.failure == nil; {
-		message, err := c.Receive()
-		if _, large := errors.AsType[*pgproto3.ExceededMaxBodyLenErr](err); large {
-			c.fatal(errorf(programLimitExceeded, "a message may have %d bytes; send fewer or smaller statements at once", MaxMessageBytes))
-		} else if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
-			c.fatal(errorf(protocolViolation, "the message is invalid: %v", err))
-		}
-		switch message.(type) {
-		case nil, *pgproto3.Terminate:
-			return
-		case *pgproto3.Sync:
-			failed = false
-			c.ready()
-		case *pgproto3.Flush:
-			c.flush()
-		case *pgproto3.Query, *pgproto3.FunctionCall:
-			if !failed {
-				c.answer(message)
-				c.ready()
-			}
-		default: // after an error, the extended protocol skips everything up to Sync
-			failed = failed || !c.answer(message)
-		}
+	for skipping, open := false, true; open && c.failure == nil && ctx.Err() == nil; {
+		skipping, open = c.handleNext(skipping)
 	}
+
+	if c.session.Login.Err() != nil {
+		c.fatal(context.Cause(c.session.Login))
+	}
+}
+
+// handleNext reads and answers a message. After an error, the extended protocol is skipping everything up to Sync.
+func (c *conn) handleNext(skipping bool) (stillSkipping, open bool) {
+	ctx, account := budget.Scope(c.ctx)
+	defer account.Close()
+	defer c.releaseMessage()
+
+	message, err := c.in.receive(account)
+	switch {
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		return false, false
+	case errors.Is(err, errMessageTooLarge):
+		c.refuseAndLinger(err)
+		return false, false
+	case err != nil:
+		c.fatal(errorf(protocolViolation, "the message is invalid: %v", err))
+		return false, false
+	}
+
+	isSimple := false
+	switch m := message.(type) {
+	case *pgproto3.Terminate:
+		return false, false
+	case *pgproto3.Sync:
+		c.ready()
+		return false, true
+	case *pgproto3.Flush:
+		c.flush()
+		return skipping, true
+	case *pgproto3.Query, *pgproto3.FunctionCall:
+		isSimple = true
+	case *refusedMessage:
+		isSimple = m.isQuery
+	}
+
+	if skipping {
+		return true, true
+	}
+
+	succeeded := c.answer(ctx, message)
+	if isSimple {
+		c.ready()
+	}
+
+	return !isSimple && !succeeded, true
+}
+
+// refuseAndLinger ends the session, and lets the client finish its message. A client reads the reason only after that, and would see
+// a reset instead if the socket were closed.
+func (c *conn) refuseAndLinger(reason error) {
+	c.fatal(reason)
+	if socket, ok := c.socket.(interface{ CloseWrite() error }); ok {
+		_ = socket.CloseWrite() // the client may have left
+	}
+
+	_ = c.socket.SetDeadline(time.Now().Add(lingerTimeout))
+	_ = c.in.discard() // the session ends either way
+}
+
+// releaseMessage lets go of the memory of a message, and of what it has closed.
+func (c *conn) releaseMessage() {
+	c.script = ""
+	_ = c.memory.Resize(sessionMemory, c.sessionSize()) // what grows has charged for itself
 }
 
 func (c *conn) ready() {
 	status := byte('T')
-	if !c.inTransaction {
+	if !c.transaction.open {
 		status = 'I'
-		c.closePortals(false)
+		c.endTransaction(false)
 	}
 	c.send(&pgproto3.ReadyForQuery{TxStatus: status})
 	c.flush()
 }
 
 // answer handles a message, which the client can cancel, and reports whether it has succeeded.
-func (c *conn) answer(message pgproto3.FrontendMessage) bool {
-	ctx, cancel := context.WithCancelCause(c.ctx)
+func (c *conn) answer(ctx context.Context, message pgproto3.FrontendMessage) bool {
+	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	c.cancel.Store(&cancel)
-	if c.timeout > 0 {
-		timer := time.AfterFunc(c.timeout, func() { cancel(errorf(queryCanceled, "the statement has run longer than statement_timeout")) })
-		defer timer.Stop()
-	}
+
 	var err error
-	switch m := message.(type) {
-	case *pgproto3.Query:
+	if m, ok := message.(*pgproto3.Query); ok {
 		err = c.query(ctx, m.String)
+	} else {
+		err = c.withTimeout(ctx, func(ctx context.Context) error { return c.answerExtended(ctx, message) })
+	}
+
+	if err != nil && c.session.Login.Err() == nil { // the end of a login is fatal
+		c.send(response("ERROR", err, c.script))
+		c.flush()
+	}
+	return err == nil
+}
+
+// withTimeout runs a statement, or a step of one, under statement_timeout. If it is canceled, the error says why.
+func (c *conn) withTimeout(ctx context.Context, run func(context.Context) error) error {
+	if timeout := c.statementTimeout(); timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, timeout, errorf(queryCanceled, "the statement has run longer than statement_timeout"))
+		defer cancel()
+	}
+
+	err := run(ctx)
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+
+	return err
+}
+
+func (c *conn) answerExtended(ctx context.Context, message pgproto3.FrontendMessage) error {
+	switch m := message.(type) {
+	case *refusedMessage:
+		return m.reason
 	case *pgproto3.Parse:
-		err = c.parse(ctx, m)
+		return c.parse(ctx, m)
 	case *pgproto3.Bind:
-		err = c.bind(ctx, m)
+		return c.bind(ctx, m)
 	case *pgproto3.Describe:
-		err = c.describe(ctx, m)
+		return c.describe(ctx, m)
 	case *pgproto3.Execute:
-		var p *portal
-		if p, err = c.portal(m.Portal); err == nil {
-			c.script = p.statement.script
-			err = c.execute(ctx, p, int64(m.MaxRows))
+		p, err := c.portal(m.Portal)
+		if err != nil {
+			return err
 		}
+		c.script = p.script
+		return c.execute(ctx, p, int64(m.MaxRows))
 	case *pgproto3.Close:
 		if m.ObjectType == 'S' {
 			c.closeStatement(m.Name)
@@ -129,93 +245,56 @@ func (c *conn) answer(message pgproto3.FrontendMessage) bool {
 			c.closePortal(m.Name)
 		}
 		c.send(&pgproto3.CloseComplete{})
-	default:
-		err = errorf(featureNotSupported, "this server does not support the message %T", m)
+		return nil
 	}
-	if err != nil {
-		if ctx.Err() != nil {
-			err = context.Cause(ctx)
-		}
-		c.send(response("ERROR", err, c.script))
-		c.flush()
-	}
-	return err == nil
+
+	return errorf(featureNotSupported, "this server does not support the message %T", message)
 }
 
-// query runs the statements of the simple protocol.
+// query runs the statements of the simple protocol. As in Postgres, each has its own statement_timeout.
 func (c *conn) query(ctx context.Context, script string) error {
 	c.script = script
-	texts := syntax.Split(script)
-	if len(texts) == 0 {
+
+	empty := true
+	for text := range syntax.SplitSeq(script) {
+		empty = false
+		if err := c.withTimeout(ctx, func(ctx context.Context) error { return c.runSimple(ctx, text) }); err != nil {
+			return err
+		}
+		if err := cmp.Or(c.failure, context.Cause(ctx)); err != nil {
+			return err
+		}
+	}
+
+	if empty {
 		c.send(&pgproto3.EmptyQueryResponse{})
 	}
-	for _, text := range texts {
-		s, err := c.prepare(ctx, text)
-		if err != nil {
-			return err
-		}
-		p, err := c.newPortal(ctx, s, nil, nil)
-		if err != nil {
-			return err
-		}
-		if p.cursor != nil {
-			c.describeRows(p.cursor.columns, nil)
-		}
-		err = c.execute(ctx, p, 0)
-		if p.close(); err != nil {
-			return err
-		}
-	}
 	return nil
 }
 
-func (c *conn) parse(ctx context.Context, m *pgproto3.Parse) (err error) {
-	if m.Name == "" {
-		c.closeStatement("")
-	}
-	c.script = m.Query
-	s, cost := &statement{}, statementCost+len(m.Name)+len(m.Query)
-	switch texts := syntax.Split(m.Query); {
-	case c.statements[m.Name] != nil:
-		return errorf(duplicatePreparedStatement, "the prepared statement %q exists already", m.Name)
-	case len(texts) > 1:
-		return errorf(syntaxError, "a prepared statement cannot have several statements; send them one by one")
-	case len(texts) == 1:
-		if s, err = c.prepare(ctx, texts[0]); err != nil {
-			return err
-		}
-	}
-	count := max(s.params, len(m.ParameterOIDs))
-	if cost += 8 * count; count > maxParams || c.preparedBytes+cost > maxPreparedBytes {
-		return errorf(programLimitExceeded, "a statement may have %d parameters, and the prepared statements of a connection %d bytes; "+
-			"close some", maxParams, maxPreparedBytes)
-	}
-	s.script, s.cost, s.declared = m.Query, cost, make([]uint32, count)
-	copy(s.declared, m.ParameterOIDs)
-	c.statements[m.Name] = s
-	c.preparedBytes += cost
-	c.send(&pgproto3.ParseComplete{})
-	return nil
-}
+func (c *conn) runSimple(ctx context.Context, text syntax.Text) error {
+	ctx, account := budget.Scope(ctx)
+	defer account.Close()
 
-func (c *conn) statement(name string) (*statement, error) {
-	s := c.statements[name]
-	if s == nil {
-		return nil, errorf(invalidSQLStatementName, "there is no prepared statement %q", name)
+	s, err := c.prepare(ctx, text)
+	if err != nil {
+		return err
 	}
-	c.script = s.script
-	return s, nil
-}
 
-func (c *conn) closeStatement(name string) {
-	if s := c.statements[name]; s != nil {
-		c.preparedBytes -= s.cost
-		delete(c.statements, name)
+	p, err := c.newPortal(ctx, s, nil, nil)
+	if err != nil {
+		return err
 	}
+	defer p.close()
+
+	if p.cursor != nil {
+		c.describeRows(p.cursor.columns, nil)
+	}
+	return c.execute(ctx, p, 0)
 }
 
 func (c *conn) bind(ctx context.Context, m *pgproto3.Bind) error {
-	s, err := c.statement(m.PreparedStatement)
+	s, err := c.statement(ctx, m.PreparedStatement)
 	if err != nil {
 		return err
 	}
@@ -225,7 +304,7 @@ func (c *conn) bind(ctx context.Context, m *pgproto3.Bind) error {
 	}
 	p, err := c.newPortal(ctx, s, params, slices.Clone(m.ResultFormatCodes))
 	if err == nil {
-		err = c.addPortal(m.DestinationPortal, p)
+		err = c.addPortal(m.DestinationPortal, p, s, m.Parameters)
 	}
 	if err == nil {
 		c.send(&pgproto3.BindComplete{})
@@ -237,7 +316,7 @@ func (c *conn) describe(ctx context.Context, m *pgproto3.Describe) error {
 	var columns []types.Field
 	var formats formats
 	if m.ObjectType == 'S' {
-		s, err := c.statement(m.Name)
+		s, err := c.statement(ctx, m.Name)
 		if err == nil {
 			columns, err = s.describe(ctx)
 		}

@@ -51,9 +51,10 @@ func (c *conn) copyOut(ctx context.Context, from *cursor, format copyFormat) (ta
 		}
 		c.send(format.line(names))
 	}
-	var values [][]byte
-	count, _, err := c.sendRows(ctx, from, 0, func(row types.Row) (_ pgproto3.BackendMessage, err error) {
-		values, err = c.codec.encodeRow(values, row, from.columns, nil)
+	var buffers [][]byte
+	count, _, err := c.sendRows(ctx, from, 0, func(row types.Row) (pgproto3.BackendMessage, error) {
+		values, err := c.codec.encodeRow(buffers, row, from.columns, nil)
+		buffers = reusable(values)
 		return format.line(values), err
 	})
 	if err != nil {

@@ -1,7 +1,9 @@
 package pgwire
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +21,17 @@ import (
 // serverVersion tells clients which of Postgres's catalog queries to send.
 const serverVersion = "15.0 (Klamm " + version.Current + ")"
 
+// The parameters that have an effect.
+const (
+	applicationName  = "application_name"
+	statementTimeout = "statement_timeout"
+	readOnly         = "transaction_read_only"
+	defaultReadOnly  = "default_transaction_read_only"
+)
+
+// maxApplicationNameBytes limits application_name.
+const maxApplicationNameBytes = 1000
+
 // reportedParameters are sent at the start.
 var reportedParameters = []string{
 	"server_version", "server_encoding", "client_encoding", "DateStyle", "IntervalStyle", "TimeZone", "integer_datetimes",
@@ -30,8 +43,8 @@ func defaultParameters(user, application string) map[string]string {
 		"server_version": serverVersion, "server_version_num": "150000", "server_encoding": "UTF8", "client_encoding": "UTF8",
 		"datestyle": "ISO, MDY", "intervalstyle": "postgres", "timezone": "UTC", "integer_datetimes": "on", "standard_conforming_strings": "on",
 		"application_name": application, "session_authorization": user, "is_superuser": "off", "search_path": schemaName,
-		"transaction_isolation": "read committed", "transaction_read_only": "off", "statement_timeout": "0", "extra_float_digits": "3",
-		"max_identifier_length": "249",
+		"transaction_isolation": "read committed", readOnly: "off", defaultReadOnly: "off", statementTimeout: "0",
+		"extra_float_digits": "3", "max_identifier_length": "249",
 	}
 }
 
@@ -54,7 +67,7 @@ func (c *conn) prepareShow(tokens []syntax.Token) *statement {
 		return nil
 	}
 	return &statement{open: func(context.Context, []check.Param) (*result, error) {
-		return textResult([]string{name}, []types.Row{{c.parameters[name]}}), nil
+		return textResult([]string{name}, []types.Row{{c.parameter(name)}}), nil
 	}}
 }
 
@@ -64,6 +77,7 @@ func (c *conn) prepareSet(tokens []syntax.Token) *statement {
 	if len(rest) == 0 || rest[0].Raw[0] == '\'' {
 		return nil
 	}
+	isLocal := rest[0].Word == "LOCAL"
 	if len(rest) > 1 && (rest[0].Word == "SESSION" || rest[0].Word == "LOCAL") {
 		rest = rest[1:]
 	}
@@ -72,36 +86,104 @@ func (c *conn) prepareSet(tokens []syntax.Token) *statement {
 		if name = parameterName(rest[:at]); rest[at].Word == "ZONE" {
 			name = "timezone"
 		}
+
+		var joined strings.Builder
 		for _, t := range rest[at+1:] {
 			if t.Word != "DEFAULT" {
-				value += t.Text
+				joined.WriteString(t.Text)
 			}
 		}
+		value = joined.String()
 	}
 	return command(func() (string, error) {
 		switch {
+		case rest[0].Word == "CHARACTERISTICS":
+			if isReadOnly, ok := accessMode(rest); ok {
+				c.parameters[defaultReadOnly] = onOrOff(isReadOnly)
+			}
+			return verb, nil
 		case indexOf(rest, "TRANSACTION") >= 0:
+			c.setAccessMode(rest)
 			return verb, nil
 		case verb == "RESET" && name == "all":
 			c.resetAll()
 			return verb, nil
 		}
+
+		c.noteScope(name, isLocal)
 		return verb, c.set(name, value)
 	})
 }
 
+// parameter returns the current value of a parameter.
+func (c *conn) parameter(name string) string {
+	if name == readOnly {
+		return onOrOff(c.isReadOnly())
+	}
+
+	return c.parameters[name]
+}
+
+// noteScope records whether the next value of a parameter ends with the transaction.
+func (c *conn) noteScope(name string, isLocal bool) {
+	t := &c.transaction
+	_, noted := t.restore[name]
+
+	switch {
+	case !isLocal:
+		delete(t.restore, name)
+	case !noted && (name == statementTimeout || name == defaultReadOnly):
+		if t.restore == nil {
+			t.restore = map[string]string{}
+		}
+		t.restore[name] = c.parameters[name]
+	}
+}
+
+// setStartupParameters applies the parameters of a startup message, also those in "options", such as "-c statement_timeout=5s".
+func (c *conn) setStartupParameters(startup map[string]string) error {
+	given := map[string]string{}
+	for _, option := range startupOption().FindAllStringSubmatch(startup["options"], -1) {
+		name := strings.ReplaceAll(strings.ToLower(option[1]), "-", "_")
+		given[name] = strings.ReplaceAll(option[2], `\`, "")
+	}
+	for name, value := range startup {
+		given[strings.ToLower(name)] = value
+	}
+
+	for _, name := range []string{statementTimeout, defaultReadOnly} {
+		if value := given[name]; value != "" {
+			if err := c.set(name, value); err != nil {
+				return err
+			}
+		}
+	}
+
+	c.initial = maps.Clone(c.parameters)
+	return nil
+}
+
+// startupOption matches "-c name=value" and "--name=value". A backslash escapes a space.
+var startupOption = lazyRegexp(`(?:^|\s)(?:-c\s*|--)([\w.-]+)=((?:\\.|\S)*)`)
+
 // set sets a parameter, or resets it if the value is empty. Names with a dot are the settings of the engine.
 func (c *conn) set(name, value string) error {
 	switch {
-	case name == "application_name":
+	case name == applicationName && len(value) > maxApplicationNameBytes:
+		return errorf(programLimitExceeded, "the limit for %s is %d bytes; choose a shorter one", name, maxApplicationNameBytes)
+	case name == applicationName:
 		c.parameters[name] = cString(value)
 		c.send(&pgproto3.ParameterStatus{Name: name, Value: c.parameters[name]})
-	case name == "statement_timeout":
+	case value == "" && (name == statementTimeout || name == defaultReadOnly):
+		c.parameters[name] = c.initial[name]
+	case name == statementTimeout:
 		timeout, err := parseTimeout(value)
 		if err != nil || timeout < 0 {
 			return errorf(invalidParameterValue, "statement_timeout cannot be %q; write milliseconds, or a time such as '30s'", syntax.Shorten(value))
 		}
-		c.timeout, c.parameters[name] = timeout, strconv.FormatInt(timeout.Milliseconds(), 10)+"ms"
+		c.parameters[name] = strconv.FormatInt((timeout+time.Millisecond-1).Milliseconds(), 10) + "ms"
+	case name == readOnly || name == defaultReadOnly:
+		return c.setReadOnly(name, cmp.Or(value, c.parameters[defaultReadOnly]))
 	case strings.Contains(name, "."):
 		set := &syntax.Set{Verb: "SET", Name: syntax.Name{Spelling: name}, Value: value}
 		if value == "" {
@@ -115,15 +197,60 @@ func (c *conn) set(name, value string) error {
 	return nil
 }
 
+func (c *conn) setReadOnly(name, value string) error {
+	isOn, ok := types.ParseBoolean(value)
+	switch strings.ToLower(value) {
+	case "on", "1":
+		isOn, ok = true, true
+	case "off", "0":
+		isOn, ok = false, true
+	}
+	if !ok {
+		return errorf(invalidParameterValue, "%s cannot be %q; write on or off", name, syntax.Shorten(value))
+	}
+
+	if name == readOnly {
+		c.transaction.readOnly = isOn
+	} else {
+		c.parameters[name] = onOrOff(isOn)
+	}
+	return nil
+}
+
+func onOrOff(on bool) string {
+	if on {
+		return "on"
+	}
+
+	return "off"
+}
+
+// statementTimeout returns 0 if there is none.
+func (c *conn) statementTimeout() time.Duration {
+	timeout, _ := parseTimeout(c.parameters[statementTimeout]) // set has checked it
+	return timeout
+}
+
 func parseTimeout(value string) (time.Duration, error) {
-	if strings.Trim(value, "0123456789") == "" {
+	if strings.Trim(value, "0123456789.") == "" {
 		value = "0" + value + "ms"
 	}
-	return time.ParseDuration(strings.NewReplacer(" ", "", "min", "m").Replace(value))
+
+	value = strings.Replace(strings.ReplaceAll(value, " ", ""), "min", "m", 1)
+	if days, ok := strings.CutSuffix(value, "d"); ok {
+		hours, err := time.ParseDuration(days + "h")
+		return 24 * hours, err
+	}
+
+	return time.ParseDuration(value)
 }
 
 func (c *conn) resetAll() {
-	c.timeout, c.parameters = 0, defaultParameters(c.user, c.parameters["application_name"])
+	name := c.parameters[applicationName]
+	c.parameters = maps.Clone(c.initial)
+	c.parameters[applicationName] = name
+
+	clear(c.transaction.restore)
 	clear(c.session.Overrides)
 	clear(c.session.Variables)
 }

@@ -80,8 +80,15 @@ func (f *fixture) produce(values ...string) {
 
 func start(t *testing.T) (*fixture, *pgx.Conn) {
 	t.Parallel()
+	return startWith(t, func(*fixture) {})
+}
+
+// startWith lets configure change the server before it listens.
+func startWith(t *testing.T, configure func(*fixture)) (*fixture, *pgx.Conn) {
 	f := newFixture(t)
 	f.cluster.waiting = make(chan struct{}, 10)
+	configure(f)
+
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

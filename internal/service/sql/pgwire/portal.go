@@ -9,12 +9,20 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sql/check"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
-// readAheadRows is how many rows a query may be ahead of its client.
-const readAheadRows = 32
+const (
+	// maxPortals limits the cursors and portals of a connection.
+	maxPortals = 64
+	// readAheadRows is how many rows a query may be ahead of its client. It waits for a row beyond largeRowBytes to be sent,
+	// because it charges for the memory of a row only until it goes on.
+	readAheadRows = 32
+	largeRowBytes = 8 << 10
+)
 
 // result is rows that are ready to be produced, once.
 type result struct {
@@ -58,28 +66,54 @@ type cursor struct {
 	cancel   context.CancelFunc
 	closed   atomic.Bool
 	running  sync.WaitGroup
-	rows     chan types.Row
+	rows     chan pendingRow
 	failure  error  // valid once rows is closed
 	reported string // the faults that the client knows
 }
 
+// pendingRow is a row on its way to the client.
+type pendingRow struct {
+	types.Row
+	sent chan struct{} // nil unless the query waits for that
+}
+
 func newCursor(ctx context.Context, r *result) *cursor {
-	c := &cursor{result: r, rows: make(chan types.Row, readAheadRows)}
+	c := &cursor{result: r, rows: make(chan pendingRow, readAheadRows)}
 	ctx, c.cancel = context.WithCancel(ctx)
 	c.start = sync.OnceFunc(func() {
 		c.running.Go(func() {
 			defer close(c.rows)
-			c.failure = r.produce(ctx, func(row types.Row) error {
-				select {
-				case c.rows <- row:
-					return nil
-				case <-ctx.Done():
-					return ctx.Err()
-				}
-			})
+			c.failure = r.produce(ctx, func(row types.Row) error { return c.put(ctx, row) })
 		})
 	})
 	return c
+}
+
+func (c *cursor) put(ctx context.Context, row types.Row) error {
+	pending := pendingRow{Row: row}
+	size := 0
+	for i, v := range row {
+		size += types.TextSize(v, &c.columns[i].Type)
+	}
+	if size > largeRowBytes {
+		pending.sent = make(chan struct{})
+	}
+
+	select {
+	case c.rows <- pending:
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	if pending.sent == nil {
+		return nil
+	}
+
+	select {
+	case <-pending.sent:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 // read passes rows to each until it has had limit of them, if that is above 0. It reports whether they have ended, and stops the cursor
@@ -98,7 +132,10 @@ func (c *cursor) read(ctx context.Context, limit int64, gone <-chan struct{}, id
 			if !open {
 				return true, c.failure
 			}
-			err = each(row)
+			err = each(row.Row)
+			if row.sent != nil {
+				close(row.sent)
+			}
 		case <-ctx.Done():
 			err = context.Cause(ctx)
 		case <-gone:
@@ -119,26 +156,34 @@ func (c *cursor) close() {
 
 // portal is a statement with the values of its parameters.
 type portal struct {
-	statement *statement
-	params    []check.Param
-	cursor    *cursor // nil unless it returns rows
-	formats   formats
-	held      bool // it outlives its transaction
-	done      bool
+	script string
+	// cursor is nil unless it returns rows. run is nil if it does, and for an empty statement.
+	cursor  *cursor
+	run     func(ctx context.Context, params []check.Param) (tag string, err error)
+	params  []check.Param
+	formats formats
+	account *budget.Account
+	held    bool // it outlives its transaction
+	done    bool
 }
 
+// newPortal plans a statement that returns rows. The caller must close the portal, or pass it to addPortal.
 func (c *conn) newPortal(ctx context.Context, s *statement, params []check.Param, formats formats) (*portal, error) {
-	p := &portal{statement: s, params: params, formats: formats}
+	ctx, account := budget.Scope(ctx)
+	p := &portal{script: c.script, run: s.run, params: params, formats: formats, account: account}
 	if s.open == nil {
 		return p, nil
 	}
+
 	r, err := s.openChecked(ctx, params)
 	if err == nil {
 		err = formats.check(len(r.columns))
 	}
 	if err != nil {
+		p.close()
 		return nil, err
 	}
+
 	for _, warning := range r.warnings {
 		c.notice("WARNING", warning)
 	}
@@ -150,23 +195,38 @@ func (p *portal) close() {
 	if p.cursor != nil {
 		p.cursor.close()
 	}
+	p.account.Close()
 }
 
-func (c *conn) addPortal(name string, p *portal) (err error) {
+// addPortal keeps a portal of a statement beyond its message. It closes the portal if it cannot.
+func (c *conn) addPortal(name string, p *portal, s *statement, params [][]byte) (err error) {
 	if name == "" {
 		c.closePortal("")
 	}
+
+	size := int64(len(name) + len(p.script) + readAheadRows*largeRowBytes/4)
+	if p.cursor == nil { // run has the syntax tree
+		size += s.treeBytes
+	}
+	for _, param := range params {
+		size += messageCopies * int64(len(param))
+	}
+
 	switch {
 	case c.portals[name] != nil:
-		err = errorf(duplicateCursor, "the cursor or portal %q exists already", name)
+		err = errorf(duplicateCursor, "the cursor or portal %q exists already", syntax.Shorten(name))
 	case len(c.portals) >= maxPortals:
 		err = errorf(programLimitExceeded, "a connection may have %d cursors and portals; close some, or end the transaction", maxPortals)
 	default:
-		c.portals[name] = p
-		return nil
+		err = p.account.Charge("the cursor", size)
 	}
-	p.close()
-	return err
+	if err != nil {
+		p.close()
+		return err
+	}
+
+	c.portals[name] = p
+	return nil
 }
 
 func (c *conn) portal(name string) (*portal, error) {
@@ -196,10 +256,11 @@ func (c *conn) execute(ctx context.Context, p *portal, limit int64) (err error) 
 	var tag string
 	switch {
 	case p.cursor != nil:
-		var message pgproto3.DataRow
-		count, ended, err := c.sendRows(ctx, p.cursor, limit, func(row types.Row) (_ pgproto3.BackendMessage, err error) {
-			message.Values, err = c.codec.encodeRow(message.Values, row, p.cursor.columns, p.formats)
-			return &message, err
+		var buffers [][]byte
+		count, ended, err := c.sendRows(ctx, p.cursor, limit, func(row types.Row) (pgproto3.BackendMessage, error) {
+			values, err := c.codec.encodeRow(buffers, row, p.cursor.columns, p.formats)
+			buffers = reusable(values)
+			return &pgproto3.DataRow{Values: values}, err
 		})
 		if err != nil {
 			return err
@@ -210,14 +271,14 @@ func (c *conn) execute(ctx context.Context, p *portal, limit int64) (err error) 
 		if tag = fmt.Sprint("SELECT ", count); p.cursor.verb != "" {
 			tag = fmt.Sprint(p.cursor.verb, " ", count)
 		}
-	case p.statement.run == nil:
+	case p.run == nil:
 		c.send(&pgproto3.EmptyQueryResponse{})
 		return nil
 	case p.done:
 		return errorf(invalidCursorName, "the portal has run already")
 	default:
 		p.done = true
-		if tag, err = p.statement.run(ctx, p.params); err != nil {
+		if tag, err = p.run(ctx, p.params); err != nil {
 			return err
 		}
 	}
@@ -229,7 +290,7 @@ func (c *conn) execute(ctx context.Context, p *portal, limit int64) (err error) 
 func (c *conn) sendRows(
 	ctx context.Context, from *cursor, limit int64, encode func(types.Row) (pgproto3.BackendMessage, error),
 ) (count int64, ended bool, err error) {
-	ended, err = from.read(ctx, limit, c.gone, c.flush, func(row types.Row) error {
+	ended, err = from.read(ctx, limit, c.in.gone, c.flush, func(row types.Row) error {
 		message, err := encode(row)
 		if err != nil {
 			return err
@@ -245,4 +306,17 @@ func (c *conn) sendRows(
 		}
 	}
 	return count, ended, err
+}
+
+// reusable returns the buffers of a row for the next one, or nil if they are too large to keep.
+func reusable(buffers [][]byte) [][]byte {
+	size := 0
+	for _, buffer := range buffers {
+		size += cap(buffer)
+	}
+	if size > 4*largeRowBytes {
+		return nil
+	}
+
+	return buffers
 }

@@ -16,7 +16,9 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
+	"golang.org/x/sync/semaphore"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 )
@@ -26,6 +28,11 @@ const (
 	MaxSessions = 500
 	// MaxMessageBytes limits a message of a client.
 	MaxMessageBytes = 4 * syntax.MaxStatementBytes
+
+	// maxConnections limits all connections. Those beyond the sessions are logging in, or cancel a statement.
+	maxConnections = 2 * MaxSessions
+	// farewellTimeout is how long a client whose login has ended may take to read that.
+	farewellTimeout = 5 * time.Second
 
 	maxLoginBytes = 64 << 10
 	loginTimeout  = 30 * time.Second
@@ -44,6 +51,8 @@ type Server struct {
 	// TLS is required of all clients, unless it is nil.
 	TLS    *tls.Config
 	Logger *slog.Logger
+	// Memory is the budget for sessions and statements. It may be nil.
+	Memory *budget.Pool
 
 	mu     sync.Mutex
 	conns  map[uint32]*conn
@@ -58,14 +67,20 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) {
 	defer cancel()
 	defer listener.Close()
 	context.AfterFunc(ctx, func() { listener.Close() })
-	for {
+
+	slots := semaphore.NewWeighted(maxConnections) // further clients wait in the listener's queue
+	for slots.Acquire(ctx, 1) == nil {
 		socket, err := listener.Accept()
 		switch {
 		case err == nil:
-			running.Go(func() { s.serve(ctx, socket) })
+			running.Go(func() {
+				defer slots.Release(1)
+				s.serve(ctx, socket)
+			})
 		case ctx.Err() != nil || errors.Is(err, net.ErrClosed):
 			return
 		default: // too many open files, for example
+			slots.Release(1)
 			time.Sleep(acceptBackoff)
 		}
 	}
@@ -94,7 +109,17 @@ func (s *Server) serve(ctx context.Context, socket net.Conn) {
 		return
 	}
 	defer release()
-	c := newConn(ctx, w, session, startup.Parameters)
+
+	account := s.Memory.Open()
+	defer account.Close()
+	ctx, stop := session.WhileLoggedIn(budget.NewContext(ctx, account))
+	defer stop()
+
+	c, err := newConn(ctx, w, session, startup.Parameters)
+	if err != nil {
+		w.fatal(err)
+		return
+	}
 	id, ok := s.add(c)
 	if !ok {
 		w.fatal(errorf(tooManyConnections, "the server has %d sessions, which is its limit; close some, or use another server", MaxSessions))
@@ -102,13 +127,13 @@ func (s *Server) serve(ctx context.Context, socket net.Conn) {
 	}
 	defer s.remove(id)
 	_ = socket.SetDeadline(time.Time{})
-	w.SetMaxBodyLen(MaxMessageBytes)
+	defer context.AfterFunc(session.Login, func() { _ = socket.SetWriteDeadline(time.Now().Add(farewellTimeout)) })()
+
 	w.send(&pgproto3.AuthenticationOk{})
 	for _, name := range reportedParameters {
 		w.send(&pgproto3.ParameterStatus{Name: name, Value: c.parameters[strings.ToLower(name)]})
 	}
 	w.send(&pgproto3.BackendKeyData{ProcessID: id, SecretKey: c.secret[:]})
-	defer w.watch()()
 	c.run()
 }
 
@@ -134,7 +159,6 @@ func (s *Server) negotiate(socket net.Conn) (*wire, *pgproto3.StartupMessage) {
 		}
 		if _, wantsTLS := message.(*pgproto3.SSLRequest); wantsTLS && s.TLS != nil && !encrypted {
 			_, _ = socket.Write([]byte{'S'})
-			// A new wire drops whatever came unencrypted behind the request.
 			w, encrypted = newWire(tls.Server(socket, s.TLS)), true
 		} else {
 			_, _ = w.socket.Write([]byte{'N'})

@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/exec"
@@ -20,6 +22,8 @@ import (
 const (
 	maxParams  = math.MaxUint16
 	maxColumns = math.MaxInt16
+	// tokensShare divides the memory for parsing a statement. That much is for the tokens by which this package recognizes it.
+	tokensShare = 3
 )
 
 // statement is a parsed statement. It has open if it returns rows, run if it does not, and neither if it is empty.
@@ -31,12 +35,23 @@ type statement struct {
 	infer func(ctx context.Context, params []check.Param) error
 	// params is the highest number of a parameter.
 	params int
+	// treeBytes is the memory of its syntax tree.
+	treeBytes int64
 
-	script   string
-	cost     int
-	declared []uint32      // the types of the parameters that the client has named, or 0
-	oids     []uint32      // the same with the inferred ones; nil before describe
-	columns  []types.Field // the first that it has had, which clients remember
+	// prepared is what is remembered between uses. A statement that has no name has its own.
+	*prepared
+}
+
+// resultShape is a hash of the names and types of the first columns that a statement has had, which clients remember. 0 means none.
+type resultShape uint64
+
+func shapeOfResult(columns []types.Field) resultShape {
+	hash := xxhash.New()
+	for _, column := range columns {
+		fmt.Fprintf(hash, "%q %d,", column.Name, postgresType(column.Type).oid)
+	}
+
+	return resultShape(hash.Sum64() | 1)
 }
 
 // describe finds the types of the parameters, and returns the columns.
@@ -46,8 +61,9 @@ func (s *statement) describe(ctx context.Context) (columns []types.Field, err er
 		params[i].Type = typeOf(oid)
 	}
 	if s.open != nil {
-		if _, err = s.openChecked(ctx, params); err == nil {
-			columns = s.columns
+		var r *result
+		if r, err = s.openChecked(ctx, params); err == nil {
+			columns = r.columns
 		}
 	} else if s.infer != nil {
 		err = s.infer(ctx, params)
@@ -69,17 +85,14 @@ func isUnspecified(oid uint32) bool { return oid == 0 || oid == pgtype.UnknownOI
 // openChecked opens the statement, unless the client would misread its rows. The columns of a topic change with its records.
 func (s *statement) openChecked(ctx context.Context, params []check.Param) (*result, error) {
 	r, err := s.open(ctx, params)
-	same := func(a, b types.Field) bool {
-		return a.Name == b.Name && postgresType(a.Type).oid == postgresType(b.Type).oid
-	}
 	switch {
 	case err != nil:
 		return nil, err
 	case len(r.columns) > maxColumns:
 		return nil, errorf(programLimitExceeded, "the result has %d columns, and the protocol has room for %d; select fewer", len(r.columns), maxColumns)
-	case s.columns == nil:
-		s.columns = r.columns
-	case !slices.EqualFunc(s.columns, r.columns, same):
+	case s.shape == 0:
+		s.shape = shapeOfResult(r.columns)
+	case s.shape != shapeOfResult(r.columns):
 		// Drivers prepare the statement again when they see these words and this routine.
 		return nil, &stateError{featureNotSupported, "cached plan must not change result type", "RevalidateCachedQuery"}
 	}
@@ -114,8 +127,25 @@ func (s *statement) decodeParams(ctx context.Context, codec codec, formats forma
 	return params, nil
 }
 
-// prepare parses a statement.
+// prepare parses a statement, and charges the account of ctx for it.
 func (c *conn) prepare(ctx context.Context, text syntax.Text) (*statement, error) {
+	treeBytes := syntax.ParseBytes(text)
+	if err := budget.FromContext(ctx).Charge("the statement", treeBytes/tokensShare); err != nil {
+		return nil, err
+	}
+
+	s, err := c.recognize(ctx, text)
+	if err != nil {
+		return nil, err
+	}
+
+	s.treeBytes = treeBytes
+	s.prepared = &prepared{}
+	return s, nil
+}
+
+// recognize returns a statement of Postgres, a query on its catalog, or else a statement for the engine.
+func (c *conn) recognize(ctx context.Context, text syntax.Text) (*statement, error) {
 	if len(text.SQL) > syntax.MaxStatementBytes {
 		return c.prepareForEngine(ctx, text) // which refuses it
 	}
@@ -183,24 +213,28 @@ func (c *conn) open(ctx context.Context, parsed *engine.Statement, params []chec
 
 // change executes a statement that returns no rows, and returns its command tag.
 func (c *conn) change(ctx context.Context, parsed *engine.Statement, params []check.Param) (string, error) {
+	tag := commandTag(parsed.SQL)
+	if c.isReadOnly() && !engine.ChangesNothing(parsed.Statement) {
+		return "", errorf(readOnlySQLTransaction, "cannot execute %s in a read-only transaction; run it after BEGIN READ WRITE", tag)
+	}
+
+	if set, ok := parsed.Statement.(*syntax.Set); ok && set.Verb == "DEFINE" {
+		if err := c.memory.Resize(sessionMemory, c.sessionSize()+len(set.Name.Spelling)+len(set.Value)); err != nil {
+			return "", err
+		}
+	}
+
 	outcome, err := c.session.Execute(ctx, parsed, params)
 	if err != nil {
 		return "", err
 	}
-	tokens := syntax.Tokens(parsed.SQL)
-	tag := tokens[0].Word
-	for _, t := range tokens[1:min(len(tokens), 5)] {
-		if tag != "SET" && slices.Contains([]string{"STREAM", "TABLE", "TYPE", "CONNECTOR", "SYSTEM"}, t.Word) {
-			tag += " " + t.Word
-			break
-		}
-	}
+
 	status, ok := outcome.(*engine.Status)
 	if !ok {
-		c.changed = c.changed || strings.HasSuffix(tag, "CONNECTOR")
+		c.transaction.changed = c.transaction.changed || strings.HasSuffix(tag, "CONNECTOR")
 		return tag, nil
 	}
-	c.changed = c.changed || status.Rows > 0 || status.CommandID != ""
+	c.transaction.changed = c.transaction.changed || status.Rows > 0 || status.CommandID != ""
 	for _, warning := range status.Warnings {
 		c.notice("WARNING", warning)
 	}
@@ -211,6 +245,19 @@ func (c *conn) change(ctx context.Context, parsed *engine.Statement, params []ch
 		tag = fmt.Sprint("INSERT 0 ", status.Rows)
 	}
 	return tag, nil
+}
+
+// commandTag returns the words that name the kind of a statement, such as CREATE STREAM.
+func commandTag(sql string) string {
+	tokens := syntax.Tokens(sql)
+	tag := tokens[0].Word
+	for _, t := range tokens[1:min(len(tokens), 5)] {
+		if tag != "SET" && slices.Contains([]string{"STREAM", "TABLE", "TYPE", "CONNECTOR", "SYSTEM"}, t.Word) {
+			return tag + " " + t.Word
+		}
+	}
+
+	return tag
 }
 
 // inferInsert gives each parameter that is a whole value of INSERT the type of its column.

@@ -7,77 +7,39 @@ import (
 	"io"
 	"net"
 	"strings"
-	"sync"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/exec"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 )
 
-const (
-	writeBufferBytes = 32 << 10
-	readAheadChunks  = 32
-	chunkBytes       = 8 << 10
-)
+const writeBufferBytes = 32 << 10
 
-// wire reads and writes the messages of a connection. After a write has failed, it drops the others.
+// wire writes the messages of a connection, and reads those before the login. After a write has failed, it drops the others.
 type wire struct {
 	*pgproto3.Backend
 	socket  net.Conn
 	out     *bufio.Writer
 	failure error // of a write
-
-	chunks chan []byte // what watch has read; nil before it is called
-	rest   []byte
-	gone   chan struct{} // closed when the client has hung up
 }
 
 func newWire(socket net.Conn) *wire {
-	w := &wire{socket: socket, out: bufio.NewWriterSize(socket, writeBufferBytes), gone: make(chan struct{})}
-	w.Backend = pgproto3.NewBackend(w, io.Discard)
+	w := &wire{socket: socket, out: bufio.NewWriterSize(socket, writeBufferBytes)}
+	w.Backend = pgproto3.NewBackend(unbuffered{socket}, io.Discard)
 	w.SetMaxBodyLen(maxLoginBytes)
 	return w
 }
 
-// watch reads ahead until stop is called, so that a query which has no rows to send notices that its client is gone.
-func (w *wire) watch() (stop func()) {
-	w.chunks = make(chan []byte, readAheadChunks)
-	var reading sync.WaitGroup
-	reading.Go(func() {
-		defer close(w.chunks)
-		defer close(w.gone)
-		for buffer := make([]byte, chunkBytes); ; {
-			n, err := w.socket.Read(buffer)
-			if w.chunks <- append([]byte(nil), buffer[:n]...); err != nil {
-				return
-			}
-		}
-	})
-	return func() {
-		w.socket.Close()
-		for range w.chunks {
-		}
-		reading.Wait()
-	}
-}
+// unbuffered keeps a Backend from reading ahead, because an inbox takes over the messages after the login.
+type unbuffered struct{ io.Reader }
 
-// Read implements io.Reader for the Backend.
-func (w *wire) Read(b []byte) (int, error) {
-	if w.chunks == nil {
-		return w.socket.Read(b)
-	}
-	for len(w.rest) == 0 {
-		var open bool
-		if w.rest, open = <-w.chunks; !open {
-			return 0, io.EOF
-		}
-	}
-	n := copy(b, w.rest)
-	w.rest = w.rest[n:]
-	return n, nil
-}
+// Read implements io.Reader.
+func (r unbuffered) Read(b []byte) (int, error) { return r.Reader.Read(b[:min(len(b), 1)]) }
 
 func (w *wire) send(m pgproto3.BackendMessage) {
 	if w.failure != nil {
@@ -118,6 +80,7 @@ const (
 	protocolViolation          = "08P01"
 	featureNotSupported        = "0A000"
 	invalidParameterValue      = "22023"
+	readOnlySQLTransaction     = "25006"
 	invalidSQLStatementName    = "26000"
 	invalidAuthorization       = "28000"
 	invalidPassword            = "28P01"
@@ -157,8 +120,12 @@ func response(severity string, err error, script string) *pgproto3.ErrorResponse
 		r.Code = invalidPassword
 	case errors.Is(err, engine.ErrForbidden):
 		r.Code = insufficientPrivilege
-	case errors.Is(err, exec.ErrMemory):
+	case errors.Is(err, access.ErrLoginEnded):
+		r.Code = invalidAuthorization
+	case errors.Is(err, exec.ErrMemory), errors.As(err, new(*budget.ExceededError)):
 		r.Code = outOfMemory
+	case errors.Is(err, eval.ErrRowTooLarge):
+		r.Code = programLimitExceeded
 	case errors.Is(err, engine.ErrBug):
 		r.Code = internalError
 	}

@@ -92,6 +92,7 @@ func (p *Planner) groupKeys(r relation, s *syntax.Select, l *selection) (keys []
 			index, referenceErr := l.reference(by)
 			if err = cmp.Or(referenceErr, err); referenceErr == nil && index >= 0 {
 				e := l.items[index].Expr
+				p.Meter.Hold(e.TreeSize())
 				if exprs, err = []*check.Expr{e}, checkKeyType(e); e.Find(check.OpAggregate) != nil || usesBeyond(e, r.Width) {
 					err = by.Source().Pos.Errorf("GROUP BY cannot use %s, which is computed from a group", e)
 				}
@@ -112,14 +113,24 @@ func usesBeyond(e *check.Expr, width int) bool {
 
 // collectAggregates moves the aggregate functions of a selection to a step, and rewrites the selection for the step's rows.
 func (p *Planner) collectAggregates(step *Step, l *selection, width int) (err error) {
+	var computed check.List
+	for _, key := range step.Exprs {
+		computed.Add(key)
+	}
+
 	l.rewrite(func(e *check.Expr) *check.Expr {
-		if e.Op == check.OpAggregate && !slices.ContainsFunc(step.Aggregates, e.Equal) {
-			step.Aggregates, err = append(step.Aggregates, e), cmp.Or(err, p.checkAggregate(e, step.Inputs[0], width))
+		p.Meter.Check()
+		if e.Op == check.OpAggregate && computed.Index(e) < 0 {
+			computed.Add(e)
+			step.Aggregates = append(step.Aggregates, e)
+			err = cmp.Or(err, p.checkAggregate(e, step.Inputs[0], width))
 		}
 		return nil
 	})
+
 	l.rewrite(func(e *check.Expr) *check.Expr {
-		if i := slices.IndexFunc(slices.Concat(step.Exprs, step.Aggregates), e.Equal); i >= 0 {
+		p.Meter.Check()
+		if i := computed.Index(e); i >= 0 {
 			return at(e, i)
 		}
 		switch {

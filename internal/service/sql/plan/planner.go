@@ -112,6 +112,8 @@ func (p *Planner) plan(s *syntax.Select, mode Mode) (*Plan, error) {
 func (p *Planner) checkClauses(s *syntax.Select) error {
 	var problem string
 	switch running := p.mode != Pull; {
+	case max(len(s.GroupBy), len(s.PartitionBy), len(s.OrderBy)) > maxColumns:
+		problem = fmt.Sprintf("the limit for GROUP BY, PARTITION BY and ORDER BY is %d expressions each; use fewer", maxColumns)
 	case running && s.From == nil:
 		problem = "a query that keeps running needs FROM"
 	case running && (s.OrderBy != nil || s.Distinct || s.Offset != nil):
@@ -151,7 +153,7 @@ func (p *Planner) where(r relation, e syntax.Expr) (relation, error) {
 
 // keyExprs checks the expressions of a new key.
 func (p *Planner) keyExprs(exprs []syntax.Expr, scope check.Scope, clause string) ([]*check.Expr, error) {
-	var keys []*check.Expr
+	var keys check.List
 	for _, e := range exprs {
 		checked, err := p.Scalar(e, scope, clause)
 		if err == nil {
@@ -160,15 +162,15 @@ func (p *Planner) keyExprs(exprs []syntax.Expr, scope check.Scope, clause string
 		if err != nil {
 			return nil, err
 		}
-		if slices.ContainsFunc(keys, checked.Equal) {
+		if keys.Index(checked) >= 0 {
 			if p.mode == Pull {
 				continue
 			}
 			return nil, checked.Errorf("%s has %s twice; remove one", clause, checked)
 		}
-		keys = append(keys, checked)
+		keys.Add(checked)
 	}
-	return keys, nil
+	return keys.Exprs, nil
 }
 
 func checkKeyType(e *check.Expr) error {

@@ -8,10 +8,14 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
+// descriptionCopies is how often the names and types of a result are in memory while a client is told about them.
+const descriptionCopies = 4
+
 // project adds the step that computes the columns, and describes them in the plan.
 func (p *Planner) project(r relation, l *selection, plan *Plan) (relation, error) {
 	positions := make([]int, l.visible) // as Output.Key
 	for i, k := range r.keys {
+		p.Meter.Check()
 		selected := k.selectedBy(l.items[:l.visible])
 		for _, index := range selected {
 			positions[index] = i + 1
@@ -29,6 +33,9 @@ func (p *Planner) project(r relation, l *selection, plan *Plan) (relation, error
 	}
 	step := &Step{Op: Project}
 	for i, it := range l.items {
+		p.Meter.Hold(descriptionCopies * (len(it.name) + it.Type.Size()))
+		p.Meter.Check()
+
 		if i < l.visible {
 			if err := p.checkOutput(it, positions[i], l.items[:i]); err != nil {
 				return r, err

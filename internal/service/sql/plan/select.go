@@ -112,6 +112,9 @@ func (p *Planner) columnName(scope check.Scope, index int) string {
 
 func (p *Planner) expandStar(l *selection, r relation, star *syntax.Star, partitioned bool) (err error) {
 	add := func(e *check.Expr, name string) {
+		p.Meter.Hold(e.TreeSize()) // each field of a struct repeats the whole expression
+		p.Meter.Check()
+
 		e.Source.Pos = star.Pos
 		l.items = append(l.items, item{Expr: e, name: name})
 	}

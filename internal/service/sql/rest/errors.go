@@ -6,6 +6,8 @@ import (
 	"net/http"
 
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/exec"
 	"github.com/klamm/klamm/serde"
@@ -44,7 +46,9 @@ func asAPIError(err error) *apiError {
 		e.status, e.code = http.StatusForbidden, codeForbidden
 	case errors.Is(err, engine.ErrAssertion):
 		e.status = http.StatusExpectationFailed
-	case errors.Is(err, exec.ErrMemory):
+	case errors.Is(err, access.ErrLoginEnded):
+		e.status = http.StatusUnauthorized
+	case errors.Is(err, exec.ErrMemory), errors.As(err, new(*budget.ExceededError)):
 		e.status = http.StatusTooManyRequests
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, serde.ErrUnavailable), code == failure.CodeUnreachable, code == failure.CodeTimeout:
 		e.status = http.StatusServiceUnavailable
@@ -53,8 +57,8 @@ func asAPIError(err error) *apiError {
 }
 
 // statementError returns the error of a statement.
-func statementError(err error, statement string) *apiError {
-	e := asAPIError(err)
+func (c *call) statementError(err error, statement string) *apiError {
+	e := asAPIError(c.explain(err))
 	if e.statement = statement; e.status == http.StatusBadRequest && e.code == 0 {
 		e.code = codeBadStatement
 	}

@@ -16,28 +16,45 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/format"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
-// insertBufferBytes is how much of a request is read at once. The rows in it are written together.
-const insertBufferBytes = 256 << 10
+const (
+	// insertBufferBytes is how much of a request is read at once. The rows in it are written together, up to maxBatchBytes as records.
+	insertBufferBytes = 256 << 10
+	maxBatchBytes     = 4 << 20
+)
 
 // inserts serves /inserts-stream. It acknowledges rows in order, and ends at the first one that it cannot write.
 func (a *api) inserts(c *call) error {
 	control := http.NewResponseController(c.w)
 	_ = control.EnableFullDuplex() // HTTP/2 always is
-	in := bufio.NewReaderSize(c.r.Body, insertBufferBytes)
-	line, err := readLine(in)
+
+	account := budget.FromContext(c.r.Context())
+	if err := account.Charge("the request", insertBufferBytes); err != nil {
+		return err
+	}
+	in := &lineReader{Reader: bufio.NewReaderSize(c.r.Body, insertBufferBytes), memory: budget.NewReservation(account)}
+
+	line, err := in.next()
+	if errors.As(err, new(*budget.ExceededError)) {
+		return err
+	}
 	var head struct{ Target string }
 	if err != nil || json.Unmarshal(line, &head) != nil || head.Target == "" {
 		return errors.New(`the first line must name a stream or a table, as in {"target": "orders"}`)
 	}
 	_ = control.SetReadDeadline(time.Time{})
+	defer c.interruptReading(control)()
+
 	inserter, err := c.NewInserter(c.r.Context(), nameOf(head.Target))
 	if err != nil {
 		return err
@@ -46,16 +63,31 @@ func (a *api) inserts(c *call) error {
 	if accepted(c.r, media) == mediaJSON {
 		media = mediaJSON
 	}
-	i := &insertion{call: c, in: in, out: newStream(c, media), rows: newRowReader(inserter)}
+	i := &insertion{call: c, in: in, out: newStream(c, media), rows: newRowReader(inserter), memory: budget.NewReservation(account)}
 	defer i.out.close()
 	if err := i.run(); err != nil {
-		e := asAPIError(err)
+		e := asAPIError(c.explain(err))
 		entity := e.entity()
 		e.sent, entity["status"], entity["seq"] = true, "error", i.acknowledged
 		_ = i.out.add(marshal(entity)) // the client has left
 		return e
 	}
 	return nil
+}
+
+// interruptReading makes reading the body fail once the user's login ends, until stop is called.
+func (c *call) interruptReading(control *http.ResponseController) (stop func()) {
+	interrupted := make(chan struct{})
+	cancel := context.AfterFunc(c.Login, func() {
+		defer close(interrupted)
+		_ = control.SetReadDeadline(time.Now()) // works on all our listeners
+	})
+
+	return func() {
+		if !cancel() {
+			<-interrupted
+		}
+	}
 }
 
 // nameOf returns a name as a statement would read it.
@@ -67,40 +99,55 @@ func nameOf(text string) syntax.Name {
 	return syntax.Name{Value: strings.ToUpper(text), Spelling: text}
 }
 
-// readLine returns the next line, even if no line break ends it.
-func readLine(in *bufio.Reader) (line []byte, err error) {
+// lineReader reads the lines of a request, and charges for the current one.
+type lineReader struct {
+	*bufio.Reader
+	memory budget.Reservation
+}
+
+// next returns the next line, even if no line break ends it.
+func (in *lineReader) next() (line []byte, _ error) {
 	for {
 		part, err := in.ReadSlice('\n')
-		switch line = append(line, part...); {
-		case len(line) > maxBodyBytes:
-			return nil, fmt.Errorf("the line has more than %d MiB; send one row on each line", maxBodyBytes>>20)
-		case errors.Is(err, io.EOF) && len(line) > 0:
-			return line, nil
-		case !errors.Is(err, bufio.ErrBufferFull):
-			return line, err
+		if len(line)+len(part) > maxBodyBytes {
+			return nil, fmt.Errorf("the line exceeds the limit of %d MiB; send one row on each line", maxBodyBytes>>20)
+		}
+		if err := in.memory.Resize("a line of the request", 2*(len(line)+len(part))); err != nil {
+			return nil, err
+		}
+		line = append(line, part...)
+
+		switch {
+		case errors.Is(err, bufio.ErrBufferFull):
+		case err == nil, errors.Is(err, io.EOF) && len(line) > 0:
+			return line, in.memory.Resize("a line of the request", int(budget.JSONBytes(line)))
+		default:
+			return nil, err
 		}
 	}
 }
 
 type insertion struct {
 	*call
-	in   *bufio.Reader
+	in   *lineReader
 	out  *stream
 	rows *rowReader
 
 	batch        []*kgo.Record
+	batchBytes   int
+	memory       budget.Reservation // covers batchBytes
 	acknowledged int
 }
 
 func (i *insertion) run() error {
 	for {
 		// A client may wait for the acknowledgments before it sends more.
-		if waiting, _ := i.in.Peek(i.in.Buffered()); bytes.IndexByte(waiting, '\n') < 0 {
+		if waiting, _ := i.in.Peek(i.in.Buffered()); bytes.IndexByte(waiting, '\n') < 0 || i.batchBytes > maxBatchBytes {
 			if err := i.write(); err != nil {
 				return err
 			}
 		}
-		line, err := readLine(i.in)
+		line, err := i.in.next()
 		if errors.Is(err, io.EOF) {
 			return nil
 		} else if err == nil && len(bytes.TrimSpace(line)) == 0 {
@@ -108,19 +155,48 @@ func (i *insertion) run() error {
 		}
 		var record *kgo.Record
 		if err == nil {
-			record, err = i.rows.record(i.r.Context(), line)
+			record, err = i.record(line)
 		}
 		if err != nil {
 			return cmp.Or(i.write(), err)
 		}
 		i.batch = append(i.batch, record)
+		i.batchBytes += 2 * int(records.Size(record)) // the producer makes a copy
 	}
+}
+
+// record turns a line into a record, and charges for both steps.
+func (i *insertion) record(line []byte) (*kgo.Record, error) {
+	const what, encodedCopies = "the rows of the request", 3
+
+	decoded := i.batchBytes + i.rows.expansion.Bytes(len(line))
+	if err := i.memory.Resize(what, decoded); err != nil {
+		return nil, err
+	}
+	row, err := i.rows.row(i.r.Context(), line)
+	if err != nil {
+		return nil, err
+	}
+
+	size := 0
+	for column, v := range row {
+		size += len(i.rows.scope[column].Name) + types.TextSize(v, &i.rows.scope[column].Type)
+	}
+	if size > eval.MaxRowBytes {
+		return nil, eval.ErrRowTooLarge
+	}
+	if err := i.memory.Resize(what, decoded+encodedCopies*size); err != nil {
+		return nil, err
+	}
+
+	return i.rows.Record(i.r.Context(), row)
 }
 
 // write produces the batch, and acknowledges its rows.
 func (i *insertion) write() error {
 	batch := i.batch
-	if i.batch = nil; len(batch) > 0 {
+	i.batch, i.batchBytes = nil, 0
+	if len(batch) > 0 {
 		if err := i.Cluster.Produce(i.r.Context(), batch...); err != nil {
 			return fmt.Errorf("%w; some of the %d rows from this one on may have been written", err, len(batch))
 		}
@@ -139,20 +215,26 @@ type rowReader struct {
 	*engine.Inserter
 	scope  check.Scope
 	codecs map[int]format.Codec // by the index of each column that can be written
+
+	expansion format.Expansion
 }
 
 func newRowReader(inserter *engine.Inserter) *rowReader {
 	r := &rowReader{Inserter: inserter, scope: inserter.Target.Scope(""), codecs: map[int]format.Codec{}}
 	_, keys := inserter.Target.Part(plan.KeyRole)
 	_, values := inserter.Target.Part(plan.ValueRole)
+	var columns []types.Field
 	for _, i := range slices.Concat(keys, values, []int{plan.RowTime}) {
+		columns = append(columns, r.scope[i].Field)
 		spec := format.Spec{Format: format.JSON, Unwrapped: true, Strict: true}
 		r.codecs[i] = format.New(format.Options{Spec: spec, Columns: []types.Field{r.scope[i].Field}, Positions: []int{i}})
 	}
+
+	r.expansion = format.ExpansionOf(format.JSON, columns)
 	return r
 }
 
-func (r *rowReader) record(ctx context.Context, line []byte) (*kgo.Record, error) {
+func (r *rowReader) row(ctx context.Context, line []byte) (types.Row, error) {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(line, &fields); err != nil || fields == nil {
 		return nil, errors.New("the line is not a JSON object; send one on each line")
@@ -167,7 +249,7 @@ func (r *rowReader) record(ctx context.Context, line []byte) (*kgo.Record, error
 			return nil, fmt.Errorf("the column %s cannot hold its value: %w", r.scope[found[0]].Field, err)
 		}
 	}
-	return r.Record(ctx, row)
+	return row, nil
 }
 
 func (r *rowReader) decode(ctx context.Context, column int, value json.RawMessage, row types.Row) (err error) {

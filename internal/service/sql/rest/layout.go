@@ -83,6 +83,8 @@ func (l *layout) row(c exec.Change, events bool) ([]byte, error) {
 	case c.Deleted:
 		return nil, nil
 	}
-	l.buffer = append(types.TimesAsText.AppendArray(append(l.buffer[:0], before...), c.Row, l.fields), after...)
-	return l.buffer, nil
+
+	value := append(types.TimesAsText.AppendArray(append(l.buffer, before...), c.Row, l.fields), after...)
+	l.buffer = reusable(value)
+	return value, nil
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/exec"
 	"github.com/klamm/klamm/internal/service/sql/plan"
@@ -28,16 +29,26 @@ var errClosed = errors.New("the query was closed")
 
 // query serves /query and /query-stream, which differ in their default media type.
 func (a *api) query(c *call, media string) error {
-	texts, err := c.readScript()
+	script, err := c.readScript()
 	if err != nil {
 		return err
 	}
-	var result engine.Result
-	for i, text := range texts {
-		if result, err = c.prepare(text, i == len(texts)-1); err != nil {
-			return statementError(err, text.SQL+";")
+
+	var last syntax.Text
+	for text := range script {
+		if last.SQL != "" {
+			if err := c.prepareSetting(last); err != nil {
+				return c.statementError(err, last.SQL+";")
+			}
 		}
+		last = text
 	}
+
+	result, err := c.prepare(c.r.Context(), last, true)
+	if err != nil {
+		return c.statementError(err, last.SQL+";")
+	}
+
 	a.running.Inc()
 	defer a.running.Dec()
 	if printout, ok := result.(*engine.Printout); ok {
@@ -53,23 +64,32 @@ func (a *api) query(c *call, media string) error {
 		err = out.run(ctx, c.takeWarnings(q.Warnings))
 	}
 	if err != nil {
-		return out.fail(statementError(err, texts[len(texts)-1].SQL+";"))
+		return out.fail(c.statementError(err, last.SQL+";"))
 	}
 	return nil
 }
 
+// prepareSetting carries out a statement before the query.
+func (c *call) prepareSetting(text syntax.Text) error {
+	ctx, account := budget.Scope(c.r.Context())
+	defer account.Close()
+
+	_, err := c.prepare(ctx, text, false)
+	return err
+}
+
 // prepare carries out a statement of a query's request. The last one is the query, and SET and DEFINE may come before it.
-func (c *call) prepare(text syntax.Text, isLast bool) (engine.Result, error) {
-	statement, err := c.Parse(c.r.Context(), text)
+func (c *call) prepare(ctx context.Context, text syntax.Text, isLast bool) (engine.Result, error) {
+	statement, err := c.Parse(ctx, text)
 	if err != nil {
 		return nil, err
 	}
 	if set, ok := statement.Statement.(*syntax.Set); isLast && !isQuery(statement) || !isLast && (!ok || set.Verb == "ALTER SYSTEM") {
 		return nil, fmt.Errorf("%s takes one SELECT or PRINT; send other statements to /ksql", c.r.URL.Path)
 	}
-	result, err := c.Execute(c.r.Context(), statement, nil)
+	result, err := c.Execute(ctx, statement, nil)
 	if status, ok := result.(*engine.Status); ok {
-		c.warnings = append(c.warnings, status.Warnings...)
+		c.warn(status.Warnings...)
 	}
 	return result, err
 }
@@ -180,7 +200,7 @@ func (c *call) print(p *engine.Printout) error {
 	if err == nil {
 		return nil
 	}
-	e := asAPIError(err)
+	e := asAPIError(c.explain(err))
 	e.sent = true
 	_ = out.add(marshal(e.entity())) // the client has left
 	return e

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"strconv"
 	"sync"
@@ -15,6 +14,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/service/sql/engine"
 )
@@ -107,7 +108,7 @@ func (a *api) withSession(handle func(*call) error) http.HandlerFunc {
 		session, end, err := a.server.Open(r)
 		if err == nil {
 			defer end()
-			err = handle(&call{Session: session, w: w, r: r})
+			err = serve(handle, session, w, r)
 		} else if errors.Is(err, access.ErrNoCredentials) || errors.Is(err, access.ErrRejected) {
 			w.Header().Set("WWW-Authenticate", `Basic realm="klamm", charset="UTF-8"`)
 			err = &apiError{status: http.StatusUnauthorized, err: err}
@@ -125,6 +126,24 @@ func (a *api) withSession(handle func(*call) error) http.HandlerFunc {
 	}
 }
 
+// serve calls a handler, and ends it if the cluster stops accepting the user's credentials.
+func serve(handle func(*call) error, session *engine.Session, w http.ResponseWriter, r *http.Request) error {
+	ctx, stop := session.WhileLoggedIn(r.Context())
+	defer stop()
+
+	c := &call{Session: session, w: w, r: r.WithContext(ctx)}
+	return c.explain(handle(c))
+}
+
+// explain replaces an error with the end of the login, if that has caused it.
+func (c *call) explain(err error) error {
+	if _, explained := errors.AsType[*apiError](err); err != nil && !explained && c.Login.Err() != nil {
+		return context.Cause(c.Login)
+	}
+
+	return err
+}
+
 func (a *api) notFound(c *call) error {
 	return &apiError{status: http.StatusNotFound, err: fmt.Errorf("there is no %s %s; send statements to POST /ksql, and queries to "+
 		"POST /query-stream", c.r.Method, c.r.URL.Path)}
@@ -132,9 +151,9 @@ func (a *api) notFound(c *call) error {
 
 // read decodes the body of a request.
 func (c *call) read(into any) error {
-	body, err := io.ReadAll(http.MaxBytesReader(c.w, c.r.Body, maxBodyBytes))
-	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
-		return &apiError{status: http.StatusRequestEntityTooLarge, err: fmt.Errorf("the request has more than %d MiB; split it", maxBodyBytes>>20)}
+	body, err := service.ReadJSON(c.r, maxBodyBytes)
+	if _, tooLarge := errors.AsType[*text.LimitError](err); tooLarge {
+		return &apiError{status: http.StatusRequestEntityTooLarge, err: fmt.Errorf("the request exceeds the limit of %d MiB; split it", maxBodyBytes>>20)}
 	} else if err != nil {
 		return err
 	}

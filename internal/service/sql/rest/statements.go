@@ -2,12 +2,16 @@ package rest
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"iter"
 	"maps"
 	"net/http"
 	"slices"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 )
@@ -23,7 +27,7 @@ type request struct {
 }
 
 // readScript returns the statements of a request, and gives its properties and variables to the session.
-func (c *call) readScript() ([]syntax.Text, error) {
+func (c *call) readScript() (iter.Seq[syntax.Text], error) {
 	var q request
 	if err := c.read(&q); err != nil {
 		return nil, err
@@ -34,18 +38,23 @@ func (c *call) readScript() ([]syntax.Text, error) {
 			if err != nil {
 				return nil, err
 			} else if warning != "" {
-				c.warnings = append(c.warnings, warning)
+				c.warn(warning)
 			}
 		}
+	}
+	if len(q.SessionVariables) > engine.MaxVariables {
+		return nil, fmt.Errorf("the request has %d sessionVariables, and the limit is %d", len(q.SessionVariables), engine.MaxVariables)
 	}
 	for name, value := range q.SessionVariables {
 		c.Variables[name] = plainText(value)
 	}
-	texts := syntax.Split(cmp.Or(q.KSQL, q.SQL))
-	if len(texts) == 0 {
-		return nil, errors.New(`the request has no statement; send one as {"ksql": "SHOW STREAMS;"}`)
+
+	script := syntax.SplitSeq(cmp.Or(q.KSQL, q.SQL))
+	for range script {
+		return script, nil
 	}
-	return texts, nil
+
+	return nil, errors.New(`the request has no statement; send one as {"ksql": "SHOW STREAMS;"}`)
 }
 
 // plainText returns a JSON string without its quotes, and any other value as it was written.
@@ -53,6 +62,20 @@ func plainText(value json.RawMessage) string {
 	text := string(value)
 	_ = json.Unmarshal(value, &text) // it changes nothing unless the value is a string
 	return text
+}
+
+// warn keeps warnings for the caller. Beyond maxWarnings, it says once that there are more.
+func (c *call) warn(warnings ...string) {
+	const maxWarnings = 1000
+
+	for _, warning := range warnings {
+		switch {
+		case len(c.warnings) < maxWarnings:
+			c.warnings = append(c.warnings, warning)
+		case len(c.warnings) == maxWarnings:
+			c.warnings = append(c.warnings, fmt.Sprintf("the warnings beyond the limit of %d are left out", maxWarnings))
+		}
+	}
 }
 
 // takeWarnings returns the warnings that have not reached the caller, and some more.
@@ -74,27 +97,62 @@ func isQuery(s *engine.Statement) bool {
 }
 
 func (a *api) statements(c *call) error {
-	texts, err := c.readScript()
+	script, err := c.readScript()
 	if err != nil {
 		return err
 	}
+
 	entities := []any{}
-	for _, text := range texts {
-		entity, err := c.runStatement(text)
+	for text := range script {
+		entity, err := c.encodedEntity(text)
 		if err != nil {
-			e := statementError(err, text.SQL+";")
+			e := c.statementError(err, text.SQL+";")
 			e.entities = entities
 			return e
-		} else if entity != nil {
+		}
+		if entity != nil {
 			entities = append(entities, entity)
 		}
 	}
+
 	return c.reply(entities)
 }
 
+// encodedEntity carries out a statement, and returns its entity as JSON, or nil. The request keeps only the memory for that.
+func (c *call) encodedEntity(text syntax.Text) (json.RawMessage, error) {
+	const (
+		responseCopies = 4 // the entity, and the response in a buffer that grows
+		// statusBytes is about the entity of a change, besides its statement. It is charged first, because a refusal after the change
+		// would say that the statement has failed.
+		statusBytes = 1 << 10
+	)
+
+	request := budget.FromContext(c.r.Context())
+	charged := responseCopies * int64(statusBytes+len(text.SQL))
+	if err := request.Charge("the response", charged); err != nil {
+		return nil, err
+	}
+
+	ctx, account := budget.Scope(c.r.Context())
+	defer account.Close()
+
+	entity, err := c.runStatement(ctx, text)
+	if entity == nil || err != nil {
+		request.Release(charged)
+		return nil, err
+	}
+
+	encoded := marshal(entity)
+	if _, isStatus := entity.(object); isStatus {
+		return encoded, nil
+	}
+
+	return encoded, request.Charge("the response", responseCopies*int64(len(encoded)))
+}
+
 // runStatement returns nil for a statement that has no entity, such as SET and INSERT VALUES.
-func (c *call) runStatement(text syntax.Text) (entity any, err error) {
-	statement, err := c.Parse(c.r.Context(), text)
+func (c *call) runStatement(ctx context.Context, text syntax.Text) (entity any, err error) {
+	statement, err := c.Parse(ctx, text)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +160,7 @@ func (c *call) runStatement(text syntax.Text) (entity any, err error) {
 		err := errors.New("SELECT and PRINT return a stream of rows; send them to /query-stream or /query")
 		return nil, &apiError{status: http.StatusBadRequest, code: codeQueryEndpoint, err: err}
 	}
-	result, err := c.Execute(c.r.Context(), statement, nil)
+	result, err := c.Execute(ctx, statement, nil)
 	if listing, ok := result.(engine.Listing); ok && c.r.URL.Query().Get("table") == "true" {
 		return withTable(listing)
 	}
@@ -117,7 +175,7 @@ func (c *call) runStatement(text syntax.Text) (entity any, err error) {
 		}, nil
 	}
 	if _, isSet := statement.Statement.(*syntax.Set); isSet && len(status.Warnings) == 0 || status.Rows > 0 {
-		c.warnings = append(c.warnings, status.Warnings...)
+		c.warn(status.Warnings...)
 		return nil, nil
 	}
 	return object{"@type": "warning_entity", "statementText": statement.SQL, "message": status.Message, "warnings": c.takeWarnings(status.Warnings)}, nil

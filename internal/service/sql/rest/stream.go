@@ -84,7 +84,8 @@ func (s *stream) flush() error {
 	_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))
 	defer control.SetWriteDeadline(time.Time{}) // HTTP/2 would end an idle stream at the deadline
 	_, err := s.w.Write(s.buffer)
-	if s.buffer = s.buffer[:0]; err != nil {
+	s.buffer = reusable(s.buffer)
+	if err != nil {
 		return err
 	}
 	return control.Flush()
@@ -98,4 +99,13 @@ func (s *stream) close() {
 		s.buffer = append(s.buffer, ']')
 	}
 	_ = s.flush() // the client has left
+}
+
+// reusable returns an empty buffer. It drops a large one, whose memory is charged only while its row is sent.
+func reusable(buffer []byte) []byte {
+	if cap(buffer) > 4*flushBytes {
+		return nil
+	}
+
+	return buffer[:0]
 }

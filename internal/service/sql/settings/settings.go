@@ -33,6 +33,9 @@ const (
 	SampleRecords         = "klamm.sample.records"
 )
 
+// maxValueBytes limits the value of a setting.
+const maxValueBytes = 1000
+
 // Key describes a setting.
 type Key struct {
 	Name, Default, Doc string
@@ -102,6 +105,9 @@ func (s Settings) Set(name, value string) (warning string, err error) {
 	if !ok {
 		return unknown(name)
 	}
+	if len(value) > maxValueBytes {
+		return "", fmt.Errorf("%s cannot be %q; the limit for a value is %d bytes", name, syntax.Shorten(value), maxValueBytes)
+	}
 	if isCacheSize(name) && value != key.Default {
 		size, err := strconv.ParseUint(strings.TrimSpace(value), 10, 63)
 		if err != nil {
@@ -119,7 +125,7 @@ func (s Settings) Set(name, value string) (warning string, err error) {
 			return "", fmt.Errorf("%s cannot be %q; use a whole number from %d to %d", name, syntax.Shorten(value), key.Lowest, key.Highest)
 		}
 	}
-	s[key.Name] = value
+	s[key.Name] = strings.Clone(value) // it may be a part of a long script
 	return "", nil
 }
 

@@ -16,9 +16,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sql/catalog"
 	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/exec"
+	"github.com/klamm/klamm/internal/service/sql/meter"
 	"github.com/klamm/klamm/internal/service/sql/settings"
 	"github.com/klamm/klamm/streams"
 )
@@ -29,6 +31,8 @@ const (
 	maxBackoff = time.Minute
 	// recoveryTime is how long a query has to run after a failure until it no longer shows as ERROR.
 	recoveryTime = 10 * time.Second
+	// abortDelay is how long a query that is stopped may take for its current row.
+	abortDelay = 5 * time.Second
 )
 
 // job runs one revision of a query in this process.
@@ -80,9 +84,7 @@ func (j *job) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if bad, ok := errors.AsType[*streams.RecordError](err); ok {
-			err = bad.Err // its advice is for programs in Go
-		}
+		err = exec.Reason(err)
 		if time.Since(began) > maxBackoff {
 			backoff = minBackoff
 		}
@@ -100,9 +102,17 @@ func (j *job) runOnce(ctx context.Context) (err error) {
 	if err := j.commitStart(ctx); err != nil {
 		return fmt.Errorf("set the first offsets of group %s: %w", j.query.Application, err)
 	}
+
+	// A row that takes long must not keep the query from ending, but the others get time to commit.
+	account := j.engine.Memory.Open()
+	defer account.Close()
+	rows, abort := context.WithCancel(budget.NewContext(context.WithoutCancel(ctx), account))
+	defer abort()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(abortDelay, abort) })()
+
 	a := &attempt{began: time.Now(), threads: make([]*streams.App, j.query.Plan.Settings.Int(settings.Threads))}
 	for i := range a.threads {
-		if a.threads[i], err = j.newThread(i); err != nil {
+		if a.threads[i], err = j.newThread(rows, i); err != nil {
 			return err
 		}
 	}
@@ -118,14 +128,20 @@ func (j *job) runOnce(ctx context.Context) (err error) {
 	return context.Cause(ctx)
 }
 
-// newThread returns an instance with one thread, because the operators of a topology share state.
-func (j *job) newThread(number int) (_ *streams.App, err error) {
+// newThread returns an instance with one thread, because the operators of a topology share state. Its expressions charge the
+// account of rows, and are aborted when rows ends.
+func (j *job) newThread(rows context.Context, number int) (_ *streams.App, err error) {
 	defer func() {
 		if r := recover(); r != nil { // a damaged plan must not end the server
 			err = fmt.Errorf("the stored plan cannot run: %v; end the query, and create it again", r)
 		}
 	}()
-	b, err := exec.Persistent(j.query.Plan, exec.Env{Functions: j.engine.Functions, Registry: j.o.Registry, OnFault: j.onFault})
+	b, err := exec.Persistent(j.query.Plan, exec.Env{
+		Functions: j.engine.Functions,
+		Registry:  j.o.Registry,
+		OnFault:   j.onFault,
+		Meter:     meter.New(rows, "a row of the query"),
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,8 @@ package syntax
 
 import (
 	"fmt"
+	"iter"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -189,22 +191,30 @@ type Text struct {
 }
 
 // Split divides a script at its semicolons, and leaves out empty statements. It finds no mistakes; Parse does.
-func Split(script string) (texts []Text) {
-	l := lexer{text: script, pos: Pos{1, 1}}
-	var first, last token
-	for {
-		t := l.next()
-		if t.kind != endToken && t.upper != ";" {
-			if last = t; first.kind == endToken {
-				first = t
+func Split(script string) []Text { return slices.Collect(SplitSeq(script)) }
+
+// SplitSeq is like Split, but takes no memory for the statements. A server uses it, because a script can have millions.
+func SplitSeq(script string) iter.Seq[Text] {
+	return func(yield func(Text) bool) {
+		l := lexer{text: script, pos: Pos{1, 1}}
+		for {
+			text, more := l.statement()
+			if text.SQL != "" && !yield(text) || !more {
+				return
 			}
-			continue
-		}
-		if first.kind != endToken {
-			texts = append(texts, Text{SQL: script[first.start:last.end], Pos: first.pos, Terminated: t.kind != endToken})
-		}
-		if first = (token{}); t.kind == endToken {
-			return texts
 		}
 	}
+}
+
+// statement reads up to the next semicolon, and reports whether there was one.
+func (l *lexer) statement() (text Text, terminated bool) {
+	first := l.next()
+	t, end := first, first.start
+	for t.kind != endToken && t.upper != ";" {
+		end = t.end
+		t = l.next()
+	}
+
+	terminated = t.kind != endToken
+	return Text{SQL: l.text[first.start:end], Pos: first.pos, Terminated: terminated}, terminated
 }

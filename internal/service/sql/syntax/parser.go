@@ -20,6 +20,8 @@ const (
 	MaxDepth          = 500 // levels of expressions or of types; each operator in a chain such as a + b + c is one
 	MaxJoins          = 32
 	MaxTypeNodes      = 10_000 // types in a type, once named types are written out
+	// MaxTypeBytes limits all types in a statement together, once named types are written out.
+	MaxTypeBytes = 16 << 20
 )
 
 // Options are what the text of a statement may refer to.
@@ -40,6 +42,22 @@ func Parse(text Text, o Options) (s Statement, params int, err error) {
 		return nil, 0, err
 	}
 	return s, params, nil
+}
+
+// ParseBytes returns an upper bound for the memory that parsing a statement takes. One beyond MaxStatementBytes needs none.
+func ParseBytes(text Text) int64 {
+	const tokenBytes, copies = 256, 4
+
+	if len(text.SQL) > MaxStatementBytes {
+		return 0
+	}
+
+	size := copies*len(text.SQL) + tokenBytes*countTokens(text.SQL)
+	if strings.Contains(text.SQL, "${") {
+		size += copies * MaxStatementBytes
+	}
+
+	return int64(size)
 }
 
 // ParseColumns parses a list of columns, such as "id INT KEY, name STRING".
@@ -88,12 +106,13 @@ func Keywords() []string {
 // parser reports a mistake by panicking with an *Error, which run recovers.
 type parser struct {
 	Options
-	text     string
-	tokens   []token
-	at       int
-	expected []string // what was tried at the current token
-	depth    int
-	params   int
+	text      string
+	tokens    []token
+	at        int
+	expected  []string // what was tried at the current token
+	depth     int
+	params    int
+	typeBytes int
 }
 
 func run(text Text, o Options, parse func(*parser)) (err error) {

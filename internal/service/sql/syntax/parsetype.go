@@ -48,6 +48,12 @@ func (p *parser) dataType() types.Type {
 	if depthOf(t) > MaxDepth {
 		p.tooDeep(pos)
 	}
+
+	p.typeBytes += t.Size()
+	if p.typeBytes > MaxTypeBytes {
+		p.fail(pos, "written out, the types of the statement exceed the limit of %d MiB; declare only the fields that you need", MaxTypeBytes>>20)
+	}
+
 	return t
 }
 

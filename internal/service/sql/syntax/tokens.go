@@ -12,9 +12,21 @@ type Token struct {
 
 // Tokens returns the tokens of a text, without its comments.
 func Tokens(text string) (tokens []Token) {
+	tokens = make([]Token, 0, countTokens(text))
 	l := lexer{text: text}
 	for t := l.next(); t.kind != endToken; t = l.next() {
 		tokens = append(tokens, Token{Word: t.upper, Text: t.text, Raw: text[t.start:t.end], Offset: t.start})
 	}
 	return tokens
+}
+
+func countTokens(text string) (count int) {
+	l := lexer{text: text}
+	for l.skip(); l.offset < len(text); l.skip() {
+		_, _, size := scan(l.rest())
+		l.offset += size
+		count++
+	}
+
+	return count
 }

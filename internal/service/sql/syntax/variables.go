@@ -6,6 +6,7 @@ import "strings"
 func tokenize(text Text, variables map[string]string) (tokens []token, err error) {
 	l := lexer{text: text.SQL, pos: text.Pos}
 	size := len(text.SQL)
+	tokens = make([]token, 0, countTokens(text.SQL)+1)
 	for {
 		t := l.next()
 		switch t.kind {

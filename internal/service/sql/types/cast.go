@@ -173,8 +173,9 @@ func castMap(key, value Conversion) Conversion {
 // castStruct matches fields by name. It drops the ones that the target lacks, and makes the new ones NULL.
 func castStruct(from, to Type) Conversion {
 	sources, conversions := make([]int, len(to.Fields)), make([]Conversion, len(to.Fields))
+	indexOf := from.fieldIndexes()
 	for i, f := range to.Fields {
-		if sources[i] = from.FieldIndex(f.Name); sources[i] < 0 {
+		if sources[i] = indexOf(f.Name); sources[i] < 0 {
 			continue
 		}
 		if conversions[i] = Cast(from.Fields[sources[i]].Type, f.Type); conversions[i] == nil {

@@ -132,6 +132,21 @@ func (t Type) FieldIndex(name string) int {
 	return slices.IndexFunc(t.Fields, func(f Field) bool { return f.Name == name })
 }
 
+// fieldIndexes returns FieldIndex for many calls.
+func (t Type) fieldIndexes() func(name string) int {
+	const linearUpTo = 16
+	if len(t.Fields) <= linearUpTo {
+		return t.FieldIndex
+	}
+
+	positions := make(map[string]int, len(t.Fields)) // counted from 1
+	for i, f := range slices.Backward(t.Fields) {
+		positions[f.Name] = i + 1
+	}
+
+	return func(name string) int { return positions[name] - 1 }
+}
+
 // AsDecimal returns the DECIMAL that holds all values of an integer type. It returns other types as they are.
 func (t Type) AsDecimal() Type {
 	switch t.Kind {
@@ -194,8 +209,9 @@ func commonNumber(a, b Type) Type {
 
 func commonStruct(a, b Type) (Type, bool) {
 	common := StructOf(slices.Clone(a.Fields)...)
+	indexOf := a.fieldIndexes()
 	for _, f := range b.Fields {
-		i := a.FieldIndex(f.Name)
+		i := indexOf(f.Name)
 		if i < 0 {
 			common.Fields = append(common.Fields, f)
 			continue

@@ -166,37 +166,3 @@ func exact(v any) Decimal {
 	}
 	return v.(Decimal)
 }
-
-// Size estimates the bytes of memory that a value takes.
-func Size(v any) int {
-	const word, slice = 16, 40 // an interface, and one that holds a slice
-	switch v := v.(type) {
-	case nil, bool:
-		return word
-	case string:
-		return 2*word + len(v)
-	case []byte:
-		return slice + len(v)
-	case Decimal:
-		return 2*slice + v.Unscaled.BitLen()/8
-	case []any:
-		return slice + RowSize(v)
-	case Struct:
-		return slice + RowSize(v)
-	case Map:
-		size := slice
-		for _, e := range v {
-			size += Size(e.Key) + Size(e.Value)
-		}
-		return size
-	}
-	return word + 8
-}
-
-// RowSize is Size for the values of a row.
-func RowSize(row Row) (size int) {
-	for _, v := range row {
-		size += Size(v)
-	}
-	return size
-}
