@@ -21,6 +21,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/process/logging"
 	"github.com/klamm/klamm/internal/service/connect"
 	"github.com/klamm/klamm/internal/service/console"
 	"github.com/klamm/klamm/internal/service/registry"
@@ -211,7 +212,7 @@ func (d *dev) logs(level slog.Level) (h slog.Handler, end func(), err error) {
 	o := &slog.HandlerOptions{Level: level}
 	switch {
 	case !d.interactive:
-		return slog.NewJSONHandler(d.app.Err, o), func() {}, nil
+		return logging.NewJSONHandler(d.app.Err, o), func() {}, nil
 	case d.ephemeral:
 		return slog.NewTextHandler(d.app.Err, &slog.HandlerOptions{Level: max(level, slog.LevelWarn)}), func() {}, nil
 	}
@@ -222,7 +223,7 @@ func (d *dev) logs(level slog.Level) (h slog.Handler, end func(), err error) {
 	if err != nil {
 		return nil, nil, &failure.Error{Code: failure.CodeStart, What: "could not open the log file", Why: err.Error(), Try: "klamm dev --data-dir ANOTHER"}
 	}
-	return slog.NewJSONHandler(file, o), func() { _ = file.Close() }, nil
+	return logging.NewJSONHandler(file, o), func() { _ = file.Close() }, nil
 }
 
 // clientAddr returns the address to show: the host that was asked for, with the port that was bound.
@@ -275,10 +276,15 @@ func (d *dev) readyBlock(w io.Writer, i node.Info, addr string) {
 	case d.admin != "":
 		fmt.Fprintf(w, "  Metrics     none: %s is in use; try --override admin.listener=127.0.0.1:9645\n", d.admin)
 	}
+
+	free := ""
+	if i.Free >= 0 { // some file systems do not say
+		free = "; " + humanize.Bytes(i.Free) + " free"
+	}
 	if d.ephemeral {
-		fmt.Fprintf(w, "  Data        in memory  (gone after Ctrl-C; %s free)\n\n", humanize.Bytes(i.Free))
+		fmt.Fprintf(w, "  Data        in memory  (gone after Ctrl-C%s)\n\n", free)
 	} else {
-		fmt.Fprintf(w, "  Data        %s  (kept after Ctrl-C; %s free)\n\n", d.dir, humanize.Bytes(i.Free))
+		fmt.Fprintf(w, "  Data        %s  (kept after Ctrl-C%s)\n\n", d.dir, free)
 	}
 	if d.files == nil {
 		fmt.Fprintf(w, "  Clients can connect to %s, or to any other local name of this machine.\n\n", addr)

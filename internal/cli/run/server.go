@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/process/logging"
 	"github.com/klamm/klamm/internal/protocol/properties"
 	"github.com/klamm/klamm/internal/protocol/text"
 )
@@ -89,7 +90,7 @@ func serverLogger(a *app.App, level slog.Level) *slog.Logger {
 	if app.IsTerminal(a.Err) {
 		return slog.New(slog.NewTextHandler(a.Err, o))
 	}
-	return slog.New(slog.NewJSONHandler(a.Err, o))
+	return slog.New(logging.NewJSONHandler(a.Err, o))
 }
 
 // ReadConfig reads a node's configuration from a source.
