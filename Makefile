@@ -58,6 +58,8 @@ long: build crash race cross
 	interop/install
 	ROUNDS=300 interop/run kill9
 	interop/run streams sql-crashes connect connect-systems connect-transforms jdbc debezium storage sql sql-duckdb sql-postgres
+	DURATION=2m interop/run overload
+	$(GO) test ./internal/service/sql/function -run EveryFunction -largest
 	BROKER=kafka interop/run connect
 	EVENTS=1000000 interop/streams-differential/suite
 	$(MAKE) fuzz FUZZTIME=40s

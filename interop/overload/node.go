@@ -1,0 +1,133 @@
+//go:build linux
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/interop/internal/procs"
+)
+
+const (
+	// capBytes is the memory that the process may use. Go's limit is three quarters of it, as in a container of that size.
+	capBytes = 1 << 30
+	// addressBytes ends a process that runs away. It includes memory that is mapped and never touched.
+	addressBytes = capBytes + capBytes/4
+)
+
+// The ports of the node, counted from the first.
+const (
+	brokerPort = iota
+	adminPort
+	registryPort
+	connectPort
+	sqlPort
+	postgresPort
+	consolePort
+)
+
+// node is klamm dev with all services.
+type node struct {
+	process *procs.Process
+	pidFile string
+}
+
+func address(offset int) string { return fmt.Sprintf("127.0.0.1:%d", *port+offset) }
+
+func (*node) brokers() string { return address(brokerPort) }
+
+// startNode starts a node and waits for it. The caller must kill its process, also after an error.
+func startNode(ctx context.Context, dir string) (*node, error) {
+	binary, err := filepath.Abs(*klamm)
+
+	n := &node{pidFile: filepath.Join(dir, "pid")}
+	script := fmt.Sprintf(`cd "$1" && shift && echo $$ >pid && ulimit -d %d && GOMEMLIMIT=%d HOME=$PWD XDG_RUNTIME_DIR=$PWD exec "$@"`,
+		addressBytes>>10, capBytes-capBytes/4)
+	n.process = &procs.Process{Log: filepath.Join(dir, "klamm.log"), Args: []string{
+		"sh", "-c", script, "sh", dir, binary, "dev", "--listen", address(brokerPort),
+		"--override", "admin.listener=" + address(adminPort),
+		"--override", "klamm.registry.listeners=http://" + address(registryPort),
+		"--override", "klamm.connect.listeners=http://" + address(connectPort),
+		"--override", "klamm.sql.listeners=http://" + address(sqlPort),
+		"--override", "klamm.sql.klamm.postgres.listener=" + address(postgresPort),
+		"--override", "klamm.console.listeners=http://" + address(consolePort),
+	}}
+	if err == nil {
+		err = n.process.Start()
+	}
+	if err != nil {
+		return n, err
+	}
+
+	return n, procs.Retry(ctx, func() error { return succeeded(get(consolePort, "/livez")(ctx, n)) })
+}
+
+func succeeded(refusal string, err error) error {
+	if refusal != "" {
+		return errors.New(refusal)
+	}
+
+	return err
+}
+
+// memory is what the process has taken, in bytes. It is zero if the process has ended.
+type memory struct{ peak, mapped int }
+
+// String returns both figures in MiB.
+func (m memory) String() string {
+	return fmt.Sprintf("peak %d MiB resident, %d MiB mapped", m.peak>>20, m.mapped>>20)
+}
+
+func (n *node) memory() memory {
+	pid, _ := os.ReadFile(n.pidFile) // without these files, the figures are zero
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%s/status", bytes.TrimSpace(pid)))
+
+	figure := func(name string) int {
+		_, rest, _ := strings.Cut(string(status), name+":")
+		kib := 0
+		_, _ = fmt.Sscan(rest, &kib)
+		return kib << 10
+	}
+
+	return memory{peak: figure("VmHWM"), mapped: figure("VmData")}
+}
+
+// checkMemory fails if the process has taken more than its cap, or has ended.
+func (n *node) checkMemory() (figures string, _ error) {
+	switch m := n.memory(); {
+	case m.peak == 0:
+		return "", errors.New("the process has ended")
+	case m.peak > capBytes:
+		return "", errors.New(m.String())
+	default:
+		return m.String(), nil
+	}
+}
+
+// checkBudget waits until no memory is charged any more.
+func (n *node) checkBudget(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+
+	used := regexp.MustCompile(`(?m)^klamm_service_memory_used_bytes (.*)$`)
+	var last error
+	_ = procs.Retry(ctx, func() error { // last says more than its error
+		_, page, err := exchange(context.WithoutCancel(ctx), http.MethodGet, adminPort, "/metrics", nil)
+		last = err
+		if match := used.FindStringSubmatch(page); err == nil && (match == nil || match[1] != "0") {
+			last = fmt.Errorf("requests have ended, and memory is still charged: %q", match)
+		}
+		return last
+	})
+
+	return last
+}
