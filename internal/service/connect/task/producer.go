@@ -115,6 +115,10 @@ func (p *producer) transact(ctx context.Context, batch []kgo.Record, offsets []*
 	}
 	err := p.produce(ctx, batch, offsets)
 	if err == nil {
+		// The library would try for as long as the brokers are away, and the task would show no failure meanwhile.
+		ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
+		defer cancel()
+
 		// A commit that fails may have happened, so it is not aborted. The next attempt fences it, and then reads the offsets.
 		return KafkaError(client.EndTransaction(ctx, p.cl.Client, true))
 	}
