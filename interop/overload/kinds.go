@@ -20,16 +20,21 @@ type kind struct {
 	send sender
 	// mistake is a part of the error that is the right answer, if the request is wrong apart from its size.
 	mistake string
+	// small says that it must be answered, whatever the other requests take.
+	small bool
 }
 
 func allKinds() []kind {
-	return slices.Concat(functionKinds(), rowKinds(), statementKinds(), postgresKinds(), consoleKinds(), registryKinds(), connectKinds())
+	return slices.Concat(
+		smallKinds(), functionKinds(), rowKinds(), statementKinds(), postgresKinds(), consoleKinds(), registryKinds(), connectKinds(),
+	)
 }
 
 func ksql(script string) sender { return post(sqlPort, "/ksql", map[string]string{"ksql": script}) }
 
 func query(sql string) sender {
-	return post(sqlPort, "/query-stream", map[string]any{"sql": sql, "properties": map[string]string{"auto.offset.reset": "earliest"}})
+	properties := map[string]string{"auto.offset.reset": "earliest"}
+	return post(sqlPort, "/query-stream", map[string]any{"sql": sql, "properties": properties})
 }
 
 // longest returns as many copies of an item as fit into a statement.
@@ -38,19 +43,38 @@ func longest(item string) string { return strings.Repeat(item, (1<<20-200)/len(i
 // oversized is a body beyond the limit of every service.
 func oversized() []byte { return []byte(`{"schema":"` + strings.Repeat("x", 40<<20) + `"}`) }
 
+func smallKinds() []kind {
+	return []kind{
+		{name: "small-query", send: query("SELECT id FROM one"), small: true},
+		{name: "small-postgres-query", send: simpleQuery("SELECT id FROM one"), small: true},
+		{name: "small-schema", send: post(registryPort, "/subjects/small/versions", []byte(`{"schema":"\"int\""}`)), small: true},
+		{name: "small-health", send: get(connectPort, "/health"), small: true},
+		{name: "small-page", send: get(consolePort, "/api/v1/records?topic=one"), small: true},
+	}
+}
+
 func functionKinds() []kind {
 	const text = "LPAD('', 16000000, 'a')"
 
 	return []kind{
-		{name: "sql-regexp-groups", send: query("SELECT LEN(REGEXP_REPLACE(LPAD('', 1000000, 'a'), 'a|' || LPAD('', 600, '(b)'), 'b'))")},
+		{
+			name: "sql-regexp-groups",
+			send: query("SELECT LEN(REGEXP_REPLACE(LPAD('', 1000000, 'a'), 'a|' || LPAD('', 600, '(b)'), 'b'))"),
+		},
 		{name: "sql-regexp-matches", send: query("SELECT ARRAY_LENGTH(REGEXP_EXTRACT_ALL('a', " + text + "))")},
 		{name: "sql-regexp-backtracking", send: query("SELECT LEN(REGEXP_EXTRACT('(?=a)(a|b)*c', " + text + "))")},
 		{name: "sql-like", send: query("SELECT LPAD('', 2000000, 'a') LIKE '%' || LPAD('', 1000000, 'a') || 'b'")},
 		{name: "sql-split", send: query("SELECT ARRAY_LENGTH(ARRAY_DISTINCT(SPLIT(LPAD('', 1900000, 'ab'), '')))")},
 		{name: "sql-json", send: query("SELECT ARRAY_LENGTH(JSON_ITEMS('[' || LPAD('', 2000000, '1,') || '1]'))")},
 		{name: "sql-escapes", send: query("SELECT TO_JSON_STRING(LPAD('', 10000000, CHR(1)))")},
-		{name: "sql-lambdas", send: query("SELECT REDUCE(GENERATE_SERIES(1, 500000), 0, (sum, n) => sum + INSTR(s, 'y')) FROM big")},
-		{name: "sql-array-of-one-value", send: query("SELECT CAST(ARRAY[" + strings.Repeat("s,", 50_000) + "s] AS STRING) FROM big")},
+		{
+			name: "sql-lambdas",
+			send: query("SELECT REDUCE(GENERATE_SERIES(1, 500000), 0, (sum, n) => sum + INSTR(s, 'y')) FROM big"),
+		},
+		{
+			name: "sql-array-of-one-value",
+			send: query("SELECT CAST(ARRAY[" + strings.Repeat("s,", 50_000) + "s] AS STRING) FROM big"),
+		},
 	}
 }
 
@@ -60,9 +84,15 @@ func rowKinds() []kind {
 		{name: "sql-largest-row", send: query("SELECT " + numbered("s AS c%d", 35) + " FROM big")},
 		{name: "sql-wide-key", send: query("SELECT COUNT(*) FROM big GROUP BY " + strings.Repeat("s,", 2000) + "s")},
 		{name: "sql-sort", send: query("SELECT id, s FROM large ORDER BY s")},
-		{name: "sql-parts-of-large-rows", send: query("SELECT SUBSTRING(LPAD(s, 2000000, 'y'), 1, 1) AS c FROM large ORDER BY c")},
+		{
+			name: "sql-parts-of-large-rows",
+			send: query("SELECT SUBSTRING(LPAD(s, 2000000, 'y'), 1, 1) AS c FROM large ORDER BY c"),
+		},
 		{name: "sql-collect", send: query("SELECT ARRAY_LENGTH(COLLECT_LIST(LPAD(s, 8000000, 'y'))) FROM large")},
-		{name: "sql-push-collect", send: query("SELECT id, ARRAY_LENGTH(COLLECT_LIST(s)) FROM large GROUP BY id EMIT CHANGES LIMIT 100")},
+		{
+			name: "sql-push-collect",
+			send: query("SELECT id, ARRAY_LENGTH(COLLECT_LIST(s)) FROM large GROUP BY id EMIT CHANGES LIMIT 100"),
+		},
 		{name: "sql-compressed", send: query("SELECT COUNT(s) FROM compressed")},
 		{name: "sql-tiny-records", send: query("SELECT COUNT(*) FROM tiny")},
 		{name: "sql-empty-structs", send: query("SELECT a FROM structs")},
@@ -79,10 +109,16 @@ func statementKinds() []kind {
 		{name: "sql-many-aggregates", send: query("SELECT ARRAY[" + numbered("SUM(%d)", 20_000) + "] FROM one")},
 		{name: "sql-wide-types", send: query("SELECT " + numbered("w AS c%d", 10_000) + " FROM records")},
 		{name: "sql-wide-star", send: query("SELECT COALESCE(" + strings.Repeat("w,", 100) + "w)->* FROM records")},
-		{name: "sql-wide-declaration", send: ksql("CREATE STREAM x (" + numbered("c%d wide", 10_000) + ") WITH (KAFKA_TOPIC='one')")},
+		{
+			name: "sql-wide-declaration",
+			send: ksql("CREATE STREAM x (" + numbered("c%d wide", 10_000) + ") WITH (KAFKA_TOPIC='one')"),
+		},
 		{name: "sql-many-listings", send: ksql(strings.Repeat("SHOW FUNCTIONS;", 500_000))},
 		{name: "sql-many-settings", send: ksql(strings.Repeat("SET 'ksql.x'='';", 500_000))},
-		{name: "sql-many-properties", send: post(sqlPort, "/ksql", []byte(`{"ksql":"SHOW TYPES","properties":{`+numbered(`"ksql.%d":1`, 500_000)+`}}`))},
+		{
+			name: "sql-many-properties",
+			send: post(sqlPort, "/ksql", []byte(`{"ksql":"SHOW TYPES","properties":{`+numbered(`"ksql.%d":1`, 500_000)+`}}`)),
+		},
 		{name: "sql-many-rows", send: ksql("INSERT INTO inserted (n) VALUES " + longest("(1),") + "(1)")},
 		{name: "sql-long-line", send: post(sqlPort, "/inserts-stream", []byte(`{"target":"inserted"}`+"\n"+line))},
 		{name: "sql-oversized", send: post(sqlPort, "/ksql", oversized())},
@@ -107,7 +143,10 @@ func postgresKinds() []kind {
 		{name: "postgres-prepared", send: prepareMany},
 		{name: "postgres-cursors", send: simpleQuery("BEGIN;" + cursors.String())},
 		{name: "postgres-large-rows", send: simpleQuery("SELECT " + numbered("s AS c%d", 20) + " FROM large LIMIT 8")},
-		{name: "postgres-copy", send: simpleQuery("COPY (SELECT LPAD('', 16000000, CHR(10)) AS a, s FROM large LIMIT 3) TO STDOUT")},
+		{
+			name: "postgres-copy",
+			send: simpleQuery("COPY (SELECT LPAD('', 16000000, CHR(10)) AS a, s FROM large LIMIT 3) TO STDOUT"),
+		},
 		{name: "postgres-long-script", send: simpleQuery(strings.Repeat("a;", 2_000_000)), mistake: "expected"},
 		{name: "postgres-oversized", send: simpleQuery(strings.Repeat(" ", 40<<20))},
 	}
@@ -129,7 +168,10 @@ func consoleKinds() []kind {
 		{name: "console-page", send: search("large", "", "")},
 		{name: "console-search", send: search("tiny", "regex", strings.Repeat("(a|b){1000}", 300))},
 		{name: "console-export", send: get(consolePort, "/api/v1/records/export?topic=compressed&text=y&format=jsonl")},
-		{name: "console-produce", send: post(consolePort, "/api/v1/records/produce", map[string]string{"topic": "target", "line": line})},
+		{
+			name: "console-produce",
+			send: post(consolePort, "/api/v1/records/produce", map[string]string{"topic": "target", "line": line}),
+		},
 		{name: "console-oversized", send: post(consolePort, "/api/v1/sql/run", oversized())},
 	}
 }

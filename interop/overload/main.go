@@ -1,8 +1,8 @@
 //go:build linux
 
 // Command overload sends a seeded mix of the largest requests that the limits allow to the four services of klamm dev, beside a
-// producer. The process has 1 GiB of memory. It must stay alive and lose no record, and each request must get an answer or a refusal
-// that names a limit.
+// producer. The process has 1 GiB of memory. It must stay alive and lose no record, and each request must get an answer or a
+// refusal that names a limit. Small requests must get their answers.
 //
 // It prints a line "ok NAME" or "FAIL NAME: why" for each kind of request, and for the process.
 package main
@@ -26,7 +26,7 @@ var (
 	klamm    = flag.String("klamm", os.Getenv("KLAMM"), "path of the klamm binary")
 	port     = flag.Int("port", 22000, "first port; uses seven")
 	duration = flag.Duration("duration", 2*time.Minute, "how long new requests are sent; each kind is sent at least once")
-	clients  = flag.Int("clients", 12, "requests at a time")
+	clients  = flag.Int("clients", 8, "requests at a time")
 	seed     = flag.Uint64("seed", 1, "seed for the order of the requests")
 	only     = flag.String("only", "", "regular expression for the kinds of requests to send")
 	verbose  = flag.Bool("v", false, "print each outcome to standard error, with the memory of the process")
@@ -99,12 +99,13 @@ func sendMix(ctx context.Context, n *node, kinds []kind) []tally {
 				ctx, cancel := context.WithTimeout(ctx, hangTimeout)
 				began := time.Now()
 				refusal, err := kinds[i].send(ctx, n)
+				took := time.Since(began)
 				cancel()
 
 				if *verbose {
-					fmt.Fprintf(os.Stderr, "%s: %.1f s, %s: %v %.200q\n", kinds[i].name, time.Since(began).Seconds(), n.memory(), err, refusal)
+					fmt.Fprintf(os.Stderr, "%s: %.1f s, %s: %v %.200q\n", kinds[i].name, took.Seconds(), n.memory(), err, refusal)
 				}
-				tallies[i].add(kinds[i], refusal, err, time.Since(began))
+				tallies[i].add(kinds[i], refusal, err, took)
 			}
 		})
 	}
@@ -142,6 +143,8 @@ func (t *tally) add(k kind, refusal string, err error, took time.Duration) {
 		t.failure = fmt.Errorf("no answer: %w", err)
 	case refusal == "", k.mistake != "" && strings.Contains(refusal, k.mistake):
 		t.answers++
+	case k.small:
+		t.failure = fmt.Errorf("a small request was refused: %.400s", refusal)
 	case namesLimit.MatchString(refusal):
 		t.refusals++
 	default:

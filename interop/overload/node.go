@@ -50,8 +50,8 @@ func startNode(ctx context.Context, dir string) (*node, error) {
 	binary, err := filepath.Abs(*klamm)
 
 	n := &node{pidFile: filepath.Join(dir, "pid")}
-	script := fmt.Sprintf(`cd "$1" && shift && echo $$ >pid && ulimit -d %d && GOMEMLIMIT=%d HOME=$PWD XDG_RUNTIME_DIR=$PWD exec "$@"`,
-		addressBytes>>10, capBytes-capBytes/4)
+	script := fmt.Sprintf(`cd "$1" && shift && echo $$ >pid && ulimit -d %d && `, addressBytes>>10) +
+		fmt.Sprintf(`GOMEMLIMIT=%d HOME=$PWD XDG_RUNTIME_DIR=$PWD exec "$@"`, capBytes-capBytes/4)
 	n.process = &procs.Process{Log: filepath.Join(dir, "klamm.log"), Args: []string{
 		"sh", "-c", script, "sh", dir, binary, "dev", "--listen", address(brokerPort),
 		"--override", "admin.listener=" + address(adminPort),

@@ -52,8 +52,8 @@ func fill(ctx context.Context, n *node, topic, value string, count int, codec kg
 		batchBytes = 32 << 20
 	}
 
-	client, err := kgo.NewClient(kgo.SeedBrokers(n.brokers()), kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(codec),
-		kgo.ProducerBatchMaxBytes(batchBytes), kgo.MaxBufferedRecords(count+1))
+	client, err := kgo.NewClient(kgo.SeedBrokers(n.brokers()), kgo.DefaultProduceTopic(topic),
+		kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(batchBytes), kgo.MaxBufferedRecords(count+1))
 	if err != nil {
 		return err
 	}
