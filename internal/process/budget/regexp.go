@@ -59,3 +59,22 @@ func expandedSize(re *syntax.Regexp) (instructions, runes int) {
 
 	return copies * instructions, copies * runes
 }
+
+// ChargeRegexp charges for compiling a pattern of package regexp, and for running it in one goroutine. An invalid pattern is no
+// error here.
+func (a *Account) ChargeRegexp(what, pattern string) error {
+	if a == nil {
+		return nil
+	}
+	if err := a.Charge(what, int64(PatternBytes(pattern))); err != nil {
+		return err
+	}
+
+	parsed, err := syntax.Parse(pattern, syntax.Perl)
+	if err != nil {
+		return nil
+	}
+
+	_, bytes := ProgramSize(parsed)
+	return a.Charge(what, int64(bytes))
+}

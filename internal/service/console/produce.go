@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/schema"
 )
 
@@ -45,7 +46,10 @@ func produceRecord(q *request) (any, error) {
 	if r.Topic = body.Topic; !r.HasPartition {
 		r.Partition = -1
 	}
-	if body.EncodeKey {
+	if body.EncodeKey || body.EncodeValue {
+		err = budget.FromContext(q.ctx).Charge("the record", budget.JSONBytes(r.Key)+budget.JSONBytes(r.Value))
+	}
+	if body.EncodeKey && err == nil {
 		err = q.encode(r, schema.Key)
 	}
 	if body.EncodeValue && err == nil {

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp/syntax"
-	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -81,17 +79,11 @@ func (q *request) chargePattern(mode, text string) error {
 	const what = "the expression"
 
 	account := budget.FromContext(q.ctx)
-	if err := account.Charge(what, int64(budget.PatternBytes(text))); err != nil || mode != "regex" {
-		return err
+	if mode == "regex" {
+		return account.ChargeRegexp(what, text)
 	}
 
-	parsed, err := syntax.Parse(text, syntax.Perl)
-	if err != nil {
-		return nil // compile reports it
-	}
-
-	_, bytes := budget.ProgramSize(parsed)
-	return account.Charge(what, int64(bytes*runtime.GOMAXPROCS(0)))
+	return account.Charge(what, int64(budget.PatternBytes(text)))
 }
 
 // compile returns nil if there is no text. Plain text matches in any case.

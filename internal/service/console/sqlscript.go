@@ -64,12 +64,14 @@ func runScript(q *request) (any, error) {
 
 // destructive returns the statements that the page asks about first, and the number of those that it has no room for.
 func destructive(statements iter.Seq[syntax.Text]) (found []string) {
-	const maxShown = 100
+	const maxShown, maxShownBytes = 100, 1000
 
 	more := 0
 	for statement := range statements {
 		switch word := sqlclient.FirstWord(statement); {
 		case word != "DROP" && word != "TERMINATE":
+		case len(found) < maxShown && len(statement.SQL) > maxShownBytes:
+			found = append(found, syntax.Shorten(statement.SQL))
 		case len(found) < maxShown:
 			found = append(found, statement.SQL)
 		default:

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sql/catalog"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
@@ -124,7 +125,11 @@ func (x *execution) visible() (*catalog.Catalog, error) {
 	maps.DeleteFunc(c.Queries, func(_ string, q *catalog.Query) bool {
 		return isHidden(q.Plan.Sink) || slices.ContainsFunc(q.Plan.Sources(), isHidden)
 	})
-	return c, err
+	if err != nil {
+		return nil, err
+	}
+
+	return c, budget.FromContext(x.ctx).Charge("the listing", listingSize(c))
 }
 
 // sorted returns the values of a map in the order of their keys.

@@ -101,6 +101,20 @@ func catalogSize(c *catalog.Catalog) (size int) {
 	return size
 }
 
+// listingSize estimates the memory for listing the sources and queries of a catalog, without their columns.
+func listingSize(c *catalog.Catalog) (size int64) {
+	const entryBytes = 1 << 10
+
+	for _, source := range c.Sources {
+		size += entryBytes + storedCopies*int64(len(source.Statement))
+	}
+	for _, q := range c.Queries {
+		size += entryBytes + storedCopies*int64(len(q.Statement))
+	}
+
+	return size
+}
+
 // typeSize estimates the memory of a type that was read from the command topic. Such a type shares no parts.
 func typeSize(name string, t types.Type) int {
 	const entryBytes, decodedCopies = 256, 3

@@ -33,6 +33,8 @@ func largeSession(t *testing.T) *engine.Session {
 
 	for _, text := range syntax.Split(`CREATE TYPE wide AS STRUCT<` + numbered("f%d INT", 5000) + `>;
 		CREATE STREAM big (id INT, s STRING, w wide) WITH (KAFKA_TOPIC='big', VALUE_FORMAT='JSON', PARTITIONS=1);
+		CREATE STREAM other (id INT, s STRING) WITH (KAFKA_TOPIC='other', VALUE_FORMAT='JSON', PARTITIONS=1);
+		INSERT INTO other (ROWTIME, id, s) VALUES (2000000, 1, '');
 		CREATE STREAM empty (a ARRAY<wide>) WITH (KAFKA_TOPIC='empty', VALUE_FORMAT='JSON', PARTITIONS=1)`) {
 		if _, err := s.Run(t.Context(), text); err != nil {
 			t.Fatal(err)
@@ -95,6 +97,8 @@ func TestALackOfMemoryEndsAStatementAndChangesNoResult(t *testing.T) {
 		"SELECT ROWOFFSET, LEN(MAX(s)) FROM big GROUP BY ROWOFFSET",
 		"SELECT id, ARRAY_LENGTH(COLLECT_LIST(s)) FROM big GROUP BY id EMIT CHANGES",
 		"SELECT id, LEN(MAX(s)) FROM big WINDOW HOPPING (SIZE 100 SECONDS, ADVANCE BY 1 SECOND) GROUP BY id EMIT CHANGES",
+		"SELECT COUNT(*) FROM big WINDOW HOPPING (SIZE 100 SECONDS, ADVANCE BY 1 SECOND) GROUP BY s EMIT CHANGES",
+		"SELECT COUNT(*) FROM big a JOIN other b WITHIN 1 DAY ON a.id = b.id GROUP BY a.s, b.s EMIT CHANGES",
 		"SELECT a FROM empty",
 		"INSERT INTO big (s) VALUES " + strings.Repeat("(LPAD('', 900000, 'a')),", 30) + "('')",
 		"CREATE STREAM x (" + numbered("c%d wide", 50) + ") WITH (KAFKA_TOPIC='big', VALUE_FORMAT='JSON')",

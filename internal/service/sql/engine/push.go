@@ -50,7 +50,7 @@ func (q *Query) push(ctx context.Context, env exec.Env, each func(exec.Change) e
 	if left == 0 {
 		err = exec.ErrLimit
 	}
-	if err = cmp.Or(err, q.reserve(pushMemoryBytes)); err != nil {
+	if err = cmp.Or(err, q.reserveForPush()); err != nil {
 		return err
 	}
 	p, o := &pusher{Query: q, idle: idle}, local.Options{Partitions: map[string]int32{}, MemoryBytes: pushMemoryBytes}
@@ -70,6 +70,19 @@ func (q *Query) push(ctx context.Context, env exec.Env, each func(exec.Change) e
 		err = p.follow()
 	}
 	return exec.Reason(err)
+}
+
+// reserveForPush reserves the memory of a push query. All count alike towards the engine's own limits, but only one that may
+// have state needs as much of the process's budget.
+func (q *Query) reserveForPush() error {
+	hasState := false
+	q.Plan.Root.Walk(func(s *plan.Step) { hasState = hasState || s.Table || s.Op == plan.Join || s.Op == plan.Aggregate })
+
+	if hasState {
+		return q.reserve(pushMemoryBytes)
+	}
+
+	return cmp.Or(q.count(pushMemoryBytes), q.memory.Resize("the query", queuedBytes))
 }
 
 // read sends the records of spans to a queue, and then closes it. An error ends the query.

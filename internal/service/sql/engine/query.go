@@ -156,7 +156,17 @@ type topics struct {
 // ID implements exec.Topics.
 func (t topics) ID(name string) [16]byte { return t.ids[name] }
 
+// reserve implements exec.Reserver.
 func (q *Query) reserve(bytes int) error {
+	if err := q.count(bytes); err != nil {
+		return err
+	}
+
+	return q.memory.Resize("the rows that the query holds", int(q.reserved))
+}
+
+// count adds bytes to what the query holds, and checks the engine's own limits.
+func (q *Query) count(bytes int) error {
 	q.reserved += int64(bytes)
 	switch total := q.engine.reserved.Add(int64(bytes)); {
 	case bytes <= 0:
@@ -168,5 +178,5 @@ func (q *Query) reserve(bytes int) error {
 			exec.ErrMemory, humanize.Bytes(q.engine.TotalMemoryBytes))
 	}
 
-	return q.memory.Resize("the rows that the query holds", int(q.reserved))
+	return nil
 }

@@ -61,6 +61,8 @@ type query struct {
 	meter    *meter.Meter
 	plan     *plan.Plan
 	position Position
+	// queuedBytes is what a push query has passed to its repartition topics for the current record.
+	queuedBytes int
 }
 
 func newQuery(p *plan.Plan, env Env) (*query, error) {

@@ -72,6 +72,8 @@ func (s *source) Decode(raw *kgo.Record) (time.Time, error) {
 func (s *source) Process(headers []streams.Header) error {
 	r, out, isNullKey := s.reader, &s.out, s.raw.Key == nil
 	s.position = Position{s.raw.Topic, s.raw.Partition, s.raw.Offset}
+	s.releaseQueued()
+
 	switch {
 	case s.err != nil:
 		return s.skip(s.err, false)

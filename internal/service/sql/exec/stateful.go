@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/service/sql/eval"
-	"github.com/klamm/klamm/internal/service/sql/meter"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/settings"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
@@ -87,44 +86,12 @@ func must(state types.Row, err error) types.Row {
 	return state
 }
 
-// stateLimit returns a function that charges for the state of a group, and ends the query if that is too large. A row changes the
-// states of all its windows before any of them is on disk.
-func (b *builder) stateLimit(s *plan.Step, a *aggregates) func(state types.Row) types.Row {
-	// Each update writes the whole state, so several versions of it are in the store's caches, memtables and compactions at once.
-	const storedCopies = 24
-
-	if a.stateBytes > 0 {
-		return func(state types.Row) types.Row { return state }
-	}
-
-	windows := 1
-	switch w := s.Window; {
-	case w != nil && w.Kind == syntax.Hopping:
-		windows = int((w.Size + w.Advance - 1) / w.Advance)
-	case w != nil && w.Kind == syntax.Counting:
-		windows = (w.Rows + w.AdvanceRows - 1) / w.AdvanceRows
-	}
-
-	held := 0
-	return func(state types.Row) types.Row {
-		size := types.RowSize(state)
-		if size > eval.MaxRowBytes {
-			panic(&meter.Abort{Err: eval.ErrRowTooLarge})
-		}
-
-		needed := size * (storedCopies + windows)
-		b.meter.Hold(needed - held)
-		held = needed
-		return state
-	}
-}
-
 func (b *builder) aggregate(s *plan.Step, in flow) pipeline {
 	a, columns, name := b.aggregatesOf(s.Aggregates), b.CompileAll(s.Exprs), streams.As(s.Name)
 	keys, states := streams.Keys(keysOf(plan.Partitioning{})), streams.Values(rowsOf(len(s.Aggregates)))
 	keyOf := func(row types.Row) Key { return Key{Values: eval.Row(columns, row)} }
 	weigh := b.stateLimit(s, a)
-	add := func(_ Key, input, state types.Row) types.Row { return weigh(must(a.add(state, input))) }
+	add := func(k Key, input, state types.Row) types.Row { return weigh(k, must(a.add(state, input))) }
 	identity := func(k Key) Key { return k }
 	if in.step.Table {
 		rows := in.table().Filter(func(_ Key, row types.Row) bool { return !keyOf(row).hasNull() })
@@ -146,6 +113,9 @@ func (b *builder) aggregate(s *plan.Step, in flow) pipeline {
 	merges := b.plan.Mode == plan.Persistent && b.plan.Settings.Bool(settings.MergeUpdates) && a.stateBytes > 0
 	if merges && a.commutative && paneOf(s) > 0 {
 		grouped = grouped.then(a.combine(s))
+	}
+	if s.Repartition {
+		grouped = b.queued(grouped)
 	}
 	inputs := grouped.stream()
 	if s.Repartition {

@@ -219,7 +219,9 @@ func (b *builder) rekey(s *plan.Step, in pipeline) pipeline {
 	if !s.Repartition {
 		return in
 	}
-	return pipelineOf(in.stream().Repartition(streams.As(s.Name), streams.Keys(keysOf(s.Keys)), streams.Values(rowsOf(s.Width))))
+
+	rows := b.queued(in).stream()
+	return pipelineOf(rows.Repartition(streams.As(s.Name), streams.Keys(keysOf(s.Keys)), streams.Values(rowsOf(s.Width))))
 }
 
 // encoding is a serde that only writes.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
@@ -169,10 +170,11 @@ func (q catalogQuery) open(ctx context.Context, c *conn, params []check.Param) (
 	if q.entries == nil || q.empty {
 		return r, nil
 	}
+	account := budget.FromContext(ctx)
 	matchers := make([]func(string) bool, len(q.conditions))
 	for i, condition := range q.conditions {
 		var err error
-		if matchers[i], err = condition.matcher(params); err != nil {
+		if matchers[i], err = condition.matcher(account, params); err != nil {
 			return nil, err
 		}
 	}
@@ -184,6 +186,13 @@ func (q catalogQuery) open(ctx context.Context, c *conn, params []check.Param) (
 		}
 		return true
 	})
+	if err == nil {
+		err = account.Charge("the result", int64(len(entries)*len(q.keys)*types.Size("")))
+	}
+	if err != nil {
+		return nil, err
+	}
+
 	rows := make([]types.Row, len(entries))
 	for n, e := range entries {
 		rows[n] = make(types.Row, len(q.keys))
@@ -196,7 +205,7 @@ func (q catalogQuery) open(ctx context.Context, c *conn, params []check.Param) (
 			rows[n][at] = "TABLE" // JDBC's word for the standard's BASE TABLE
 		}
 	}
-	return textResult(q.names, rows), err
+	return textResult(q.names, rows), nil
 }
 
 // lazyRegexp compiles a pattern when it is first used, so that other commands do not pay for it at startup.

@@ -117,7 +117,7 @@ func (c *conn) prepareDeclare(ctx context.Context, text syntax.Text, tokens []sy
 	}
 	return c.around(inner, func(_ context.Context, p *portal) (string, error) {
 		p.held = indexOf(tokens[2:end], "WITH") >= 0
-		return "DECLARE CURSOR", c.addPortal(nameOf(tokens[1]), p, inner, nil)
+		return "DECLARE CURSOR", c.addPortal(nameOf(tokens[1]), p, inner)
 	}), nil
 }
 

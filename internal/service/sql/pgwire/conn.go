@@ -304,7 +304,7 @@ func (c *conn) bind(ctx context.Context, m *pgproto3.Bind) error {
 	}
 	p, err := c.newPortal(ctx, s, params, slices.Clone(m.ResultFormatCodes))
 	if err == nil {
-		err = c.addPortal(m.DestinationPortal, p, s, m.Parameters)
+		err = c.addPortal(m.DestinationPortal, p, s)
 	}
 	if err == nil {
 		c.send(&pgproto3.BindComplete{})

@@ -199,7 +199,7 @@ func (p *portal) close() {
 }
 
 // addPortal keeps a portal of a statement beyond its message. It closes the portal if it cannot.
-func (c *conn) addPortal(name string, p *portal, s *statement, params [][]byte) (err error) {
+func (c *conn) addPortal(name string, p *portal, s *statement) (err error) {
 	if name == "" {
 		c.closePortal("")
 	}
@@ -208,8 +208,8 @@ func (c *conn) addPortal(name string, p *portal, s *statement, params [][]byte) 
 	if p.cursor == nil { // run has the syntax tree
 		size += s.treeBytes
 	}
-	for _, param := range params {
-		size += messageCopies * int64(len(param))
+	for _, param := range p.params {
+		size += int64(types.Size(param.Value))
 	}
 
 	switch {

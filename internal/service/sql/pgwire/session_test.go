@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/access"
@@ -165,4 +166,23 @@ func TestASessionEndsWithItsLogin(t *testing.T) {
 
 	_, err := idle.PgConn().ReceiveMessage(t.Context())
 	f.wantPart(fmt.Sprint(err), "log in again (SQLSTATE 28000)")
+}
+
+func TestParametersAndCatalogQueriesAreChargedToo(t *testing.T) {
+	f, c := startWith(t, func(f *fixture) { f.server.Memory = budget.New(16 << 20) })
+	const refusal = "memory limit of 16 MiB for requests"
+
+	bind := func(format int16, array []byte) string {
+		oids := []uint32{pgtype.Int4ArrayOID}
+		_, err := c.PgConn().ExecParams(t.Context(), "SELECT ARRAY_LENGTH($1)", [][]byte{array}, oids, []int16{format}, nil).Close()
+		return fmt.Sprint(err)
+	}
+	f.wantPart(bind(pgtype.TextFormatCode, []byte("{"+strings.Repeat("1,", 500_000)+"1}")), refusal)
+
+	// One dimension that claims two billion elements, and has none.
+	claim := []byte{0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 23, 0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 1}
+	f.wantPart(bind(pgtype.BinaryFormatCode, claim), "the parameter $1 is invalid")
+
+	pattern := strings.Repeat("(a|b){1000}", 100)
+	f.wantPart(ask(c, "SELECT table_name FROM information_schema.tables WHERE table_name ~ '"+pattern+"'"), refusal)
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 )
@@ -143,7 +144,9 @@ func paramNumber(t syntax.Token) int {
 }
 
 // matcher returns the test for the values of the condition's column.
-func (c condition) matcher(params []check.Param) (func(string) bool, error) {
+func (c condition) matcher(account *budget.Account, params []check.Param) (func(string) bool, error) {
+	const what = "the condition"
+
 	var patterns []string
 	for _, t := range c.values {
 		value := t.Text
@@ -152,6 +155,10 @@ func (c condition) matcher(params []check.Param) (func(string) bool, error) {
 		} else if n > 0 {
 			value = fmt.Sprint(params[n-1].Value)
 		}
+		if err := account.Charge(what, messageCopies*int64(len(value))); err != nil {
+			return nil, err
+		}
+
 		switch c.operator {
 		case "=":
 			value = "^" + regexp.QuoteMeta(value) + "$"
@@ -160,7 +167,13 @@ func (c condition) matcher(params []check.Param) (func(string) bool, error) {
 		}
 		patterns = append(patterns, value)
 	}
-	pattern, err := regexp.Compile("(?s)" + strings.Join(patterns, "|"))
+
+	text := "(?s)" + strings.Join(patterns, "|")
+	if err := account.ChargeRegexp(what, text); err != nil {
+		return nil, err
+	}
+
+	pattern, err := regexp.Compile(text)
 	if err != nil {
 		return nil, errorf(invalidParameterValue, "the pattern for %s is invalid: %v", c.column, err)
 	}

@@ -115,6 +115,10 @@ func (s *statement) decodeParams(ctx context.Context, codec codec, formats forma
 	}
 	params := make([]check.Param, len(values))
 	for i, data := range values {
+		if err := budget.FromContext(ctx).Charge("the parameters", paramBytes(s.oids[i], data)); err != nil {
+			return nil, err
+		}
+
 		var err error
 		params[i], err = codec.decode(s.oids[i], formats.of(i), data)
 		switch open := isUnspecified(s.declared[i]); {
@@ -125,6 +129,17 @@ func (s *statement) decodeParams(ctx context.Context, codec codec, formats forma
 		}
 	}
 	return params, nil
+}
+
+// paramBytes returns the memory of a parameter once it is decoded. Two bytes can be an element of an array.
+func paramBytes(oid uint32, data []byte) int64 {
+	const elementByteCost = 32
+
+	if typeOf(oid).Kind == types.KindArray {
+		return elementByteCost * int64(len(data))
+	}
+
+	return int64(len(data))
 }
 
 // prepare parses a statement, and charges the account of ctx for it.

@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/exec"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/serde"
 )
 
@@ -59,7 +60,13 @@ func asAPIError(err error) *apiError {
 // statementError returns the error of a statement.
 func (c *call) statementError(err error, statement string) *apiError {
 	e := asAPIError(c.explain(err))
-	if e.statement = statement; e.status == http.StatusBadRequest && e.code == 0 {
+
+	e.statement = statement
+	if len(statement) > syntax.MaxStatementBytes+len(";") { // its escapes could take six times the request
+		e.statement = syntax.Shorten(statement)
+	}
+
+	if e.status == http.StatusBadRequest && e.code == 0 {
 		e.code = codeBadStatement
 	}
 	return e
