@@ -23,7 +23,8 @@ type Definition struct {
 	// Validate checks rules that involve several keys, once each key is valid by itself. It does no I/O, and returns a [*KeyError]
 	// or several joined by errors.Join. It may be nil.
 	Validate func(Config) error
-	// CheckUndefined is called for each key that neither Keys nor the worker defines. Its error refuses the key, and holds no secret.
+	// CheckUndefined is called for each key that neither Keys nor the worker defines. An error refuses the key, and
+	// must not contain a secret.
 	// used says that the connector reads the key, so that the worker does not warn about it. It may be nil.
 	CheckUndefined func(name, value string) (used bool, err error)
 }

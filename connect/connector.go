@@ -35,8 +35,8 @@ type Env struct {
 	DryRun bool
 	// CheckPath returns an error unless the worker lets connectors use a local file. Call it before opening a configured path.
 	CheckPath func(path string) error
-	// CheckTrustStore is like CheckPath for a file that is only read for the certificates to trust. It also accepts the worker's own
-	// trust stores. It may be nil; connecttls.CheckTrustStore then uses CheckPath.
+	// CheckTrustStore is like CheckPath for a file that is only read for the certificates to trust. It also accepts the
+	// worker's own trust stores. It may be nil; connecttls.CheckTrustStore then uses CheckPath.
 	CheckTrustStore func(path string) error
 }
 

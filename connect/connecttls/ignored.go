@@ -11,11 +11,13 @@ import (
 
 // The patterns are for text in lower case.
 const (
-	// securityNames match the names of settings for encryption, certificates, authentication, rights and the way to a server.
-	securityNames = `ssl|tls|https|cert|trust|key.?store|cipher|crypt|secure|security|verif|\bcrl\b|channel.?binding|public.?key|` +
+	// securityNames match the names of settings for encryption, certificates, authentication, rights and the route to a server.
+	securityNames = `ssl|tls|https|cert|trust|key.?store|cipher|crypt|secure|security|verif|\bcrl\b|` +
+		`channel.?binding|public.?key|` +
 		`auth($|[^o]|oriz)|sasl|jaas|gss|kerberos|krb|keytab|principal|credential|session.?token|role.?arn|` +
 		`\b(ssea?|kms|acl|sts|ssh)\b|proxy|socket.?factory`
-	// harmlessNames match those among them that only tune, or belong to a connection that no connector here makes.
+	// harmlessNames match the security names that only tune a connection, or belong to one that no connector here
+	// makes.
 	harmlessNames = `^(confluent|reporter|signal|database\.history|schema\.history)\.|` +
 		`(manager\.algorithm|random\.implementation|timeout|\.ms|\.seconds|\.capacity)$|(class|loss|access|address|process)l`
 	// negativeNames match the settings for which false asks for more security.
@@ -35,7 +37,8 @@ var patterns = sync.OnceValue(func() (p struct{ security, harmless, negative, of
 	return p
 })
 
-// ConcernsSecurity reports whether the name of a key or a parameter, in any letter case, is about encryption, authentication or rights.
+// ConcernsSecurity reports whether the name of a key or a parameter, in any letter case, is about encryption,
+// authentication or rights.
 func ConcernsSecurity(name string) bool {
 	name = strings.ToLower(name)
 	return patterns().security.MatchString(name) && !patterns().harmless.MatchString(name)

@@ -8,8 +8,9 @@ import (
 	"strings"
 )
 
-// CheckEffect returns an error if a known property, which the configuration has with this value, asks for security that the connection
-// will not have. NewConfig only warns about those, because files for other programs have them.
+// CheckEffect returns an error if a known property, set to this value in the configuration, asks for security that the
+// connection will not have. NewConfig only warns about such properties, because files written for other programs
+// contain them.
 func (c *Config) CheckEffect(name, value string) error {
 	value = strings.TrimSpace(value)
 	protocol := strings.ToUpper(cmp.Or(c.values["security.protocol"], "PLAINTEXT"))
@@ -20,7 +21,8 @@ func (c *Config) CheckEffect(name, value string) error {
 	case weakensIfIgnored(name, value):
 		return errors.New("it is not supported, and the connection could be less secure without it; remove it")
 	case isOneOf(storeProperties) && !c.encrypted():
-		return fmt.Errorf("the connection would not use TLS, because security.protocol is %s; set that to SSL or SASL_SSL", protocol)
+		return fmt.Errorf("the connection would not use TLS, because security.protocol is %s; set that to SSL or SASL_SSL",
+			protocol)
 	case isOneOf(loginProperties) && !strings.HasPrefix(protocol, "SASL_"):
 		return fmt.Errorf("the connection would not log in, because security.protocol is %s; set that to SASL_SSL", protocol)
 	case name == "ssl.cipher.suites" && !hasStandardSuites(value):
@@ -35,10 +37,11 @@ func (c *Config) CheckEffect(name, value string) error {
 const storeProperties = `ssl.ca.location ssl.ca.pem ssl.certificate.location ssl.certificate.pem ssl.key.location ssl.key.pem
 ssl.truststore.location ssl.truststore.certificates ssl.keystore.location ssl.keystore.key`
 
-// loginProperties say who logs in.
-const loginProperties = `sasl.jaas.config sasl.username sasl.kerberos.keytab sasl.oauthbearer.token sasl.oauthbearer.token.endpoint.url`
+// loginProperties identify the user that logs in.
+const loginProperties = `sasl.jaas.config sasl.username sasl.kerberos.keytab sasl.oauthbearer.token ` +
+	`sasl.oauthbearer.token.endpoint.url`
 
-// weakensIfIgnored reports whether a property has no effect, and a connection may be less secure for that.
+// weakensIfIgnored reports whether a property has no effect, and a connection may be less secure as a result.
 func weakensIfIgnored(name, value string) bool {
 	ownWork := strings.HasPrefix(value, "org.apache.kafka.") // what Kafka's own classes do is built in
 	return value != "" && !ownWork && slices.Contains(strings.Fields(securityWithoutEffect), name)

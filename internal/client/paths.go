@@ -15,7 +15,7 @@ import (
 type File struct {
 	// Path is the path as it is opened.
 	Path string
-	// TrustStore says that it is only read for the certificates to trust, which are no secret.
+	// TrustStore says that it is only read for the certificates to trust, which are not secret.
 	TrustStore bool
 }
 

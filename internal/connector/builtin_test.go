@@ -17,30 +17,37 @@ import (
 
 // samples has the keys with which each connector would connect to a closed port with TLS, by a part of its class.
 var samples = map[string]string{
-	"FileStreamSource":         "file=lines topic=t",
-	"FileStreamSink":           "file=lines",
-	"JdbcSource":               "connection.url=jdbc:postgresql://127.0.0.1:1/db mode=bulk topic.prefix=t",
-	"JdbcSink":                 "connection.url=jdbc:mysql://127.0.0.1:1/db",
-	"Postgres":                 "database.hostname=127.0.0.1 database.port=1 database.user=me database.dbname=db topic.prefix=t",
-	"MySql":                    "database.hostname=127.0.0.1 database.port=1 database.user=me database.server.id=1 topic.prefix=t",
-	"MariaDb":                  "database.hostname=127.0.0.1 database.port=1 database.user=me database.server.id=1 topic.prefix=t",
+	"FileStreamSource": "file=lines topic=t",
+	"FileStreamSink":   "file=lines",
+	"JdbcSource":       "connection.url=jdbc:postgresql://127.0.0.1:1/db mode=bulk topic.prefix=t",
+	"JdbcSink":         "connection.url=jdbc:mysql://127.0.0.1:1/db",
+	"Postgres":         "database.hostname=127.0.0.1 database.port=1 database.user=me database.dbname=db topic.prefix=t",
+	"MySql": "database.hostname=127.0.0.1 database.port=1 database.user=me " +
+		"database.server.id=1 topic.prefix=t",
+	"MariaDb": "database.hostname=127.0.0.1 database.port=1 database.user=me " +
+		"database.server.id=1 topic.prefix=t",
 	"searchSink":               "connection.url=https://127.0.0.1:1",
 	"confluent.connect.http":   "http.api.url=https://127.0.0.1:1",
 	"aiven.kafka.connect.http": "http.url=https://127.0.0.1:1",
 	"MqttSource":               "mqtt.server.uri=ssl://127.0.0.1:1 mqtt.topics=a kafka.topic=t",
 	"MqttSink":                 "mqtt.server.uri=ssl://127.0.0.1:1",
-	"RabbitMQSource":           "rabbitmq.host=127.0.0.1 rabbitmq.port=1 rabbitmq.security.protocol=SSL rabbitmq.queue=q kafka.topic=t",
-	"RabbitMQSink":             "rabbitmq.host=127.0.0.1 rabbitmq.port=1 rabbitmq.security.protocol=SSL rabbitmq.exchange=e rabbitmq.routing.key=k",
-	"S3": "store.url=https://127.0.0.1:1 s3.bucket.name=b s3.region=us-east-1 aws.access.key.id=a aws.secret.access.key=s flush.size=1 " +
+	"RabbitMQSource": "rabbitmq.host=127.0.0.1 rabbitmq.port=1 rabbitmq.security.protocol=SSL " +
+		"rabbitmq.queue=q kafka.topic=t",
+	"RabbitMQSink": "rabbitmq.host=127.0.0.1 rabbitmq.port=1 rabbitmq.security.protocol=SSL " +
+		"rabbitmq.exchange=e rabbitmq.routing.key=k",
+	"S3": "store.url=https://127.0.0.1:1 s3.bucket.name=b s3.region=us-east-1 " +
+		"aws.access.key.id=a aws.secret.access.key=s flush.size=1 " +
 		"format.class=io.confluent.connect.s3.format.json.JsonFormat",
 	"Hdfs": "hdfs.url=swebhdfs://127.0.0.1:1 klamm.hdfs.user=me flush.size=1",
 }
 
 // mayNameFile finds the keys that could name a local file, by their names or their descriptions.
-var mayNameFile = regexp.MustCompile(`(?i)(file|path|location|dir|directory|home|store|cert|key|keytab|socket)$|\bThe (PEM )?file (to|with)`)
+var mayNameFile = regexp.MustCompile(`(?i)(file|path|location|dir|directory|home|store|cert|key|keytab|socket)$|` +
+	`\bThe (PEM )?file (to|with)`)
 
 // noLocalFile are the keys that mayNameFile finds, and that name no local file.
-const noLocalFile = `klamm.api.key aws.secret.access.key rabbitmq.routing.key table.field.event.key topics.dir logs.dir hadoop.home`
+const noLocalFile = `klamm.api.key aws.secret.access.key rabbitmq.routing.key table.field.event.key ` +
+	`topics.dir logs.dir hadoop.home`
 
 // sample returns a valid configuration of a connector, and then sets the keys in lines.
 func sample(t *testing.T, c connect.Connector, lines string) map[string]string {
@@ -81,7 +88,8 @@ func fileKeys(keys []connect.Key) (names []string) {
 	for _, key := range keys {
 		isSuspect := mayNameFile.MatchString(key.Name) || mayNameFile.MatchString(key.Doc)
 		isText := key.Type == "" || key.Type == connect.KeyString || key.Type == connect.KeyList
-		if isSuspect && isText && key.Unsupported == "" && len(key.Values) == 0 && !slices.Contains(strings.Fields(noLocalFile), key.Name) {
+		if isSuspect && isText && key.Unsupported == "" && len(key.Values) == 0 &&
+			!slices.Contains(strings.Fields(noLocalFile), key.Name) {
 			names = append(names, key.Name)
 		}
 	}
@@ -132,7 +140,8 @@ func TestEveryConnectorRefusesDemandsForSecurityThatItDoesNotKnow(t *testing.T) 
 		"producer.override.ssl.truststore.certificates=x", "producer.override.sasl.username=me",
 		"producer.override.ssl.enabled.protocols=tlsv1.3",
 	}
-	const harmless = "ssl.enabled=false confluent.topic.security.protocol=SSL kerberos.ticket.renew.period.ms=1 author=me classloader=x"
+	const harmless = "ssl.enabled=false confluent.topic.security.protocol=SSL " +
+		"kerberos.ticket.renew.period.ms=1 author=me classloader=x"
 
 	for _, plugin := range Builtin() {
 		class := plugin.Definition().Class
@@ -176,7 +185,8 @@ func TestSettingsForTLSAreRefusedWhereTheyWouldHaveNoEffect(t *testing.T) {
 		{"MqttSink", registry + "127.0.0.1:1 value.converter.schema.registry." + roots, "would not use TLS"},
 		{"MqttSink", registry + "https://127.0.0.1:1,http://127.0.0.1:2 value.converter." + roots, "would not use TLS"},
 		{"MqttSink", registry + "HTTPS://127.0.0.1:1 value.converter." + roots, "no certificate"},
-		{"MqttSink", registry + "https://127.0.0.1:1 value.converter.schema.registry.SSL.truststore.type=x", "the key is unknown"},
+		{"MqttSink", registry + "https://127.0.0.1:1 value.converter.schema.registry.SSL.truststore.type=x",
+			"the key is unknown"},
 		{"MqttSink", registry + "https://127.0.0.1:1 value.converter.bearer.auth.client.id=x", "the key is unknown"},
 	} {
 		plugin, err := w.Find(c.class)

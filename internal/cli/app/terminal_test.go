@@ -55,7 +55,10 @@ func TestWordsThatOlderYAMLParsersConvertAreQuoted(t *testing.T) {
 }
 
 func FuzzNamesSurviveJSONAndYAML(f *testing.F) {
-	for _, name := range []string{"c\u0092d\x7f\x1b[45m", "\ufeff\uffff\u2028 a: #b\n\t- c ", "a\u202e\u3164\U000e0041\u00ad", "null", "0x10", strings.Repeat("k", 1100)} {
+	for _, name := range []string{
+		"c\u0092d\x7f\x1b[45m", "\ufeff\uffff\u2028 a: #b\n\t- c ", "a\u202e\u3164\U000e0041\u00ad",
+		"null", "0x10", strings.Repeat("k", 1100),
+	} {
 		mutate.Add(f, 40, name)
 	}
 	f.Fuzz(func(t *testing.T, name string) {

@@ -13,7 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/service/sql"
 )
 
-// reserveNodeFiles keeps connectors from the data and the keys of the node beside their worker.
+// reserveNodeFiles denies connectors access to the data and the keys of the node beside their worker.
 func reserveNodeFiles(w *spec.Worker, cfg nodeconfig.Config) {
 	w.Reserve(cfg.Dirs()...)
 	w.Reserve(cfg.Services[nodeconfig.SQL][sql.KeyStateDir])
@@ -24,7 +24,8 @@ func reserveNodeFiles(w *spec.Worker, cfg nodeconfig.Config) {
 	}
 }
 
-// reserveUserFiles keeps connectors from the user's profiles, and from the default places for the state of queries and streams.
+// reserveUserFiles denies connectors access to the user's profiles, and to the default places for the state of queries
+// and streams.
 func reserveUserFiles(w *spec.Worker, a *app.App) {
 	if profiles := a.ProfilesPath(); profiles != "" {
 		w.Reserve(filepath.Dir(profiles))

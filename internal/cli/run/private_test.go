@@ -38,8 +38,8 @@ func TestConnectorsReachNothingThatANodesConfigurationNames(t *testing.T) {
 	})
 
 	c := &spec.Connector{Worker: w}
-	for path := range strings.FieldsSeq(`server.properties passwords more secrets/node logs1/a logs2/a metadata/a node.p12 node.keytab
-		state/a registry.p12 klamm/config.yaml`) {
+	for path := range strings.FieldsSeq(`server.properties passwords more secrets/node logs1/a logs2/a metadata/a
+		node.p12 node.keytab state/a registry.p12 klamm/config.yaml`) {
 		if c.CheckPath(path) == nil {
 			t.Errorf("%s is allowed", path)
 		}

@@ -68,7 +68,13 @@ func newServiceEnv(a *app.App, properties map[string]string, level slog.Level) s
 	limitMemory()
 	metrics := newRegistry()
 
-	return service.Env{Client: properties, Listen: net.Listen, Logger: serverLogger(a, level), Metrics: metrics, Memory: newBudget(metrics)}
+	return service.Env{
+		Client:  properties,
+		Listen:  net.Listen,
+		Logger:  serverLogger(a, level),
+		Metrics: metrics,
+		Memory:  newBudget(metrics),
+	}
 }
 
 // serviceEnv returns the environment of a service that runs alone. configured holds the client properties from its file.

@@ -45,7 +45,7 @@ type services struct {
 	ephemeral bool
 	// login returns the client properties of the services' user at the node's address. It may be nil.
 	login func() (map[string]string, error)
-	// private are the files and directories with the node's configuration and secrets that its keys do not name.
+	// private lists the node's configuration and secret files and directories that no configuration key names.
 	private []string
 	// validator is the node's, or nil.
 	validator *validation.Validator
@@ -123,7 +123,12 @@ func (s *services) start(cfg nodeconfig.Config, i node.Info, log *slog.Logger, m
 		cancel()
 		running.Wait()
 	}
-	env := service.Env{Listen: net.Listen, Logger: log.With("service", nodeconfig.Registry), Metrics: metrics, Memory: newBudget(metrics)}
+	env := service.Env{
+		Listen:  net.Listen,
+		Logger:  log.With("service", nodeconfig.Registry),
+		Metrics: metrics,
+		Memory:  newBudget(metrics),
+	}
 	if s.validator != nil {
 		s.validator.LimitMemory(env.Memory)
 	}

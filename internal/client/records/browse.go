@@ -210,7 +210,7 @@ func (b *browser) rest() (spans []Span) {
 	return spans
 }
 
-// Detach returns a copy of a record that does not keep the response in memory that it came with.
+// Detach returns a copy of a record that does not keep its fetch response in memory.
 func Detach(r *kgo.Record) *kgo.Record {
 	copied := *r
 	copied.Key, copied.Value, copied.Context = slices.Clone(r.Key), slices.Clone(r.Value), nil

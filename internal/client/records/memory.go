@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// consumerBytes is about the memory of a consumer that has no records.
+	// consumerBytes is the approximate memory of a consumer that has no records.
 	consumerBytes = 256 << 10
 	// recordBytes and headerBytes are what the consumer allocates for a record and for a header.
 	recordBytes = 200
@@ -108,7 +108,7 @@ func (m *fetchMemory) Decompress(src []byte, codec kgo.CompressionCodecType) ([]
 			continue
 		}
 		if err != nil {
-			return nil, errors.New(err.Error()) // without its code, which would pass for the broker's
+			return nil, errors.New(err.Error()) // without its code, which would be mistaken for the broker's
 		}
 
 		return m.keep(output)

@@ -47,7 +47,8 @@ func TestReadChargesForResponsesAndForWhatTheyExpandTo(t *testing.T) {
 			read := func(limit int64) (count int, err error) {
 				pool := budget.New(limit)
 				ctx := budget.NewContext(t.Context(), pool.Open())
-				err = records.Scan(ctx, cl, records.Query{Topics: []string{name}, Range: records.Whole()}, func(r *kgo.Record) error {
+				query := records.Query{Topics: []string{name}, Range: records.Whole()}
+				err = records.Scan(ctx, cl, query, func(r *kgo.Record) error {
 					if bytes.Equal(r.Value, c.value) && len(r.Headers) == c.headers {
 						count++
 					}

@@ -40,7 +40,8 @@ func TestSilenceOfTheConsumerIsExplained(t *testing.T) {
 	} {
 		answer := kmsg.NewFetchResponseTopicPartition()
 		answer.HighWatermark, answer.RecordBatches = 10, c.batches
-		next, err := after(kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: 5}, &answer, 10, kgo.DefaultDecompressor())
+		opts := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: 5}
+		next, err := after(opts, &answer, 10, kgo.DefaultDecompressor())
 		if next != c.next || (err == nil) != (c.fails == "") || err != nil && !strings.Contains(err.Error(), c.fails) {
 			t.Errorf("%s: next is %d, %v", name, next, err)
 		}

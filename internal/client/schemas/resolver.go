@@ -14,7 +14,7 @@ import (
 const (
 	// maxCached is how many schemas a Resolver keeps.
 	maxCached = 10_000
-	// cacheShare divides a memory budget, and gives the most that the estimates of the cached schemas add up to. A parsed schema
+	// cacheShare divides a memory budget to give the limit on the total estimate of the cached schemas. A parsed schema
 	// keeps about a third of its estimate.
 	cacheShare = 4
 )
@@ -87,8 +87,8 @@ func (r *Resolver[T]) Resolve(ctx context.Context, h schema.Header, subject stri
 	return parsed, nil
 }
 
-// keep adds a schema to the cache, after emptying that if it is full. So a schema that is too large on its own stays until the next
-// one comes; otherwise every record would parse it again.
+// keep adds a schema to the cache, and first empties the cache if it is full. A schema that is too large on its own
+// therefore stays until the next one arrives; otherwise every record would parse it again.
 func (r *Resolver[T]) keep(key cacheKey, parsed T, cost int64, memory *budget.Pool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -40,14 +40,14 @@ type mysqlTLS struct {
 	versions []uint16 // empty for all
 }
 
-// CheckMySQL returns the errors of the parameters that cannot take effect in MySQL's driver. It uses s up. mariaDB chooses the
-// meaning that they have for MariaDB's Java driver.
+// CheckMySQL returns errors for the parameters that cannot take effect in MySQL's driver. It consumes s. If mariaDB is
+// set, the parameters mean what they do in MariaDB's Java driver.
 func (s *Security) CheckMySQL(mariaDB bool) (usesTLS bool, err error) {
 	t, err := s.mysqlTLS(mariaDB)
 	return t.mode != disabled, err
 }
 
-// SecureMySQL makes config follow the parameters, with the certificates in base. It uses s up.
+// SecureMySQL makes config follow the parameters, with the certificates in base. It consumes s.
 func (s *Security) SecureMySQL(env connect.Env, config *driver.Config, base *tls.Config, mariaDB bool) error {
 	t, err := s.mysqlTLS(mariaDB)
 	if err != nil || t.mode == disabled {
@@ -66,7 +66,7 @@ func (s *Security) SecureMySQL(env connect.Env, config *driver.Config, base *tls
 		}
 	}
 
-	// Whoever names the certificates to trust expects them to be checked.
+	// A user who names the certificates to trust expects them to be checked.
 	if base.RootCAs != nil && !t.trustAll {
 		t.mode = max(t.mode, verifyCA)
 	}
@@ -81,10 +81,11 @@ func (s *Security) SecureMySQL(env connect.Env, config *driver.Config, base *tls
 	return nil
 }
 
-// mysqlTLS reads the parameters of MySQL's and MariaDB's Java drivers. Where they differ, the strictest counts.
+// mysqlTLS reads the parameters of MySQL's and MariaDB's Java drivers. Where they differ, the strictest wins.
 func (s *Security) mysqlTLS(mariaDB bool) (t mysqlTLS, err error) {
 	modes := map[string]tlsMode{
-		"DISABLED": disabled, "PREFERRED": preferred, "REQUIRED": required, "VERIFY_CA": verifyCA, "VERIFY_IDENTITY": verifyIdentity,
+		"DISABLED": disabled, "PREFERRED": preferred, "REQUIRED": required,
+		"VERIFY_CA": verifyCA, "VERIFY_IDENTITY": verifyIdentity,
 		"disable": disabled, "trust": required, "verify-full": verifyIdentity,
 	}
 	choice := s.takeChoice("sslMode", slices.Sorted(maps.Keys(modes))...)

@@ -50,7 +50,7 @@ func openPostgres(t target) (*sql.DB, error) {
 }
 
 // PostgresConfig returns the driver's settings for a URL that has the parameters of Java's driver. Those about security are
-// in security, which it uses up.
+// in security, which it consumes.
 func PostgresConfig(env connect.Env, u *url.URL, security *Security, user, password string) (*pgx.ConnConfig, error) {
 	return postgresConfig(target{env: env, url: u, security: security, user: user, password: password})
 }

@@ -12,7 +12,7 @@ import (
 // systemRoots is the value of sslrootcert that stands for the system's certificates.
 const systemRoots = "system"
 
-// CheckPostgres returns the errors of the parameters that cannot take effect in PostgreSQL's driver. It uses s up.
+// CheckPostgres returns errors for the parameters that cannot take effect in PostgreSQL's driver. It consumes s.
 func (s *Security) CheckPostgres() error {
 	_, err := s.postgresSettings()
 	return err

@@ -16,8 +16,8 @@ import (
 // localParameters name files or sockets on the worker's machine that could hold a login or replace the network.
 var localParameters = []string{"passfile", "service", "servicefile", "localsocket", "unixsocket", "socket", "pipe"}
 
-// Security holds the parameters for Java's driver that concern security. A dialect takes those that it understands, and must refuse
-// the rest. They are found in any letter case, and with or without dots, hyphens and underscores.
+// Security holds the parameters for Java's driver that concern security. A dialect takes those that it understands, and
+// must refuse the rest. They are found in any letter case, and with or without dots, hyphens and underscores.
 type Security struct {
 	byName   map[string]parameter
 	problems []error

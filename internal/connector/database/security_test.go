@@ -60,9 +60,12 @@ func TestAParameterAboutSecurityThatCannotTakeEffectIsRefusedByName(t *testing.T
 
 func TestUsualParametersAreAccepted(t *testing.T) {
 	for _, text := range []string{
-		"postgresql://a:1,b:2/db?gssEncMode=prefer&ssl=false&jaasLogin=false&sslResponseTimeout=1&stringtype=unspecified&sslmode=disable",
-		"postgresql://[::1]/db?ssl=true&sslfactory=org.postgresql.ssl.NonValidatingFactory&sslmode=require connection.sslmode=REQUIRE",
-		"mysql://h/db?useSSL=false&verifyServerCertificate=false&allowPublicKeyRetrieval=true&serverTimezone=UTC&useCursorFetch=true",
+		"postgresql://a:1,b:2/db?gssEncMode=prefer&ssl=false&jaasLogin=false&sslResponseTimeout=1" +
+			"&stringtype=unspecified&sslmode=disable",
+		"postgresql://[::1]/db?ssl=true&sslfactory=org.postgresql.ssl.NonValidatingFactory&sslmode=require " +
+			"connection.sslmode=REQUIRE",
+		"mysql://h/db?useSSL=false&verifyServerCertificate=false&allowPublicKeyRetrieval=true" +
+			"&serverTimezone=UTC&useCursorFetch=true",
 		"mysql://h/db?enabledTLSProtocols=TLSv1,TLSv1.2&allowLoadLocalInfile=false&characterSetResults=utf8&autoReconnect=true",
 		"sqlite:a.db?journal_mode=WAL",
 	} {
@@ -101,7 +104,8 @@ func TestSQLiteStatementsReachNoOtherFile(t *testing.T) {
 	defer db.Close()
 
 	for _, statement := range []string{
-		"ATTACH 'other.db' AS o", "SELECT 1; ATTACH 'oth' || 'er.db' AS o", "VACUUM INTO 'other.db'", "PRAGMA TEMP_STORE_DIRECTORY = '.'",
+		"ATTACH 'other.db' AS o", "SELECT 1; ATTACH 'oth' || 'er.db' AS o",
+		"VACUUM INTO 'other.db'", "PRAGMA TEMP_STORE_DIRECTORY = '.'",
 	} {
 		_, err := db.ExecContext(t.Context(), statement)
 		if !strings.Contains(fmt.Sprint(db.Wrap("run", err)), "may use only the file") {

@@ -76,7 +76,7 @@ func openSQLite(t target) (*sql.DB, error) {
 	return sql.OpenDB(confinedSQLite{connector}), nil
 }
 
-// confinedSQLite opens connections whose statements reach no other file than the database.
+// confinedSQLite opens connections whose statements can access only the database file.
 type confinedSQLite struct{ sqldriver.Connector }
 
 // Connect implements driver.Connector.

@@ -17,7 +17,7 @@ func parseURL(text string) (*Dialect, *url.URL, error) {
 			"for other databases, run Java's worker on this cluster")
 	}
 
-	// A JDBC URL has no fragment, so the parameters go on after a # in a password.
+	// A JDBC URL has no fragment, so the parameters continue after a # in a password.
 	escaped := strings.ReplaceAll(rest, "#", "%23")
 	if scheme == "sqlite" {
 		u, err := parseSQLiteURL(rest, escaped)
@@ -29,7 +29,8 @@ func parseURL(text string) (*Dialect, *url.URL, error) {
 		_, err = url.ParseQuery(u.RawQuery)
 	}
 	if err != nil || u.User != nil || !namesHosts(u.Host) {
-		return nil, nil, fmt.Errorf("expected jdbc:%s://HOST:PORT/DATABASE; put the login into %s and %s", scheme, keyUser, keyPassword)
+		return nil, nil, fmt.Errorf("expected jdbc:%s://HOST:PORT/DATABASE; put the login into %s and %s",
+			scheme, keyUser, keyPassword)
 	}
 
 	// The server would get the password first, and only then refuse the database's name.

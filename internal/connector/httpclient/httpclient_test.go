@@ -15,7 +15,8 @@ func TestAnErrorLacksTheLoginInAURLEvenIfTheServerRepeatsIt(t *testing.T) {
 	client := New(Options{})
 	defer client.Close()
 
-	resp, err := client.Do(t.Context(), http.MethodGet, strings.Replace(server.URL, "://", "://me:hunter2@", 1), http.Header{}, nil)
+	withLogin := strings.Replace(server.URL, "://", "://me:hunter2@", 1)
+	resp, err := client.Do(t.Context(), http.MethodGet, withLogin, http.Header{}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -60,7 +60,7 @@ func tlsNames() connecttls.Names {
 	}}
 }
 
-// tlsKeys returns the keys about TLS that are no parameters for the driver.
+// tlsKeys returns the TLS keys that are not driver parameters.
 func tlsKeys() []connect.Key {
 	return append(tlsNames().Keys(),
 		debezium.Unsupported("database.sslMode", "", "use "+keyTLSMode),

@@ -89,7 +89,10 @@ func validateS3(config connect.Config) error {
 	}
 	for key, value := range config.Prefixed("") {
 		if value != "" && key != keyAccessKey && strings.EqualFold(key, keyAccessKey) {
-			return &connect.KeyError{Key: key, Reason: "write it in lower case, or the sink would use the worker's own credentials"}
+			return &connect.KeyError{
+				Key:    key,
+				Reason: "write it in lower case, or the sink would use the worker's own credentials",
+			}
 		}
 	}
 	if config.String("s3.sse.kms.key.id") != "" && config.String("s3.ssea.name") != "aws:kms" {

@@ -123,7 +123,8 @@ func (w *webHDFS) send(ctx context.Context, method, address string, data []byte)
 	case response.StatusCode == http.StatusTemporaryRedirect && response.Header.Get("Location") != "":
 		redirect = response.Header.Get("Location")
 		if request.URL.Scheme == "https" && !strings.HasPrefix(strings.ToLower(redirect), "https:") {
-			return nil, "", errors.New("the name node redirects to a data node without TLS; set dfs.http.policy=HTTPS_ONLY in Hadoop")
+			return nil, "", errors.New("the name node redirects to a data node without TLS; " +
+				"set dfs.http.policy=HTTPS_ONLY in Hadoop")
 		}
 		return nil, redirect, nil
 	case response.StatusCode >= 300:

@@ -103,7 +103,7 @@ func (a *Account) Charge(what string, n int64) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	// Work that is ending after its request must not leave memory charged for good.
+	// Work that is ending after its request must not leave memory charged forever.
 	if a.closed {
 		return nil
 	}
@@ -201,10 +201,12 @@ type ExceededError struct {
 // Error names the limit and a remedy.
 func (e *ExceededError) Error() string {
 	if e.Temporary {
-		return fmt.Sprintf("no memory for %s: other requests are using the server's memory limit of %d MiB for requests; try again later",
+		return fmt.Sprintf("no memory for %s: other requests are using the server's memory limit of %d MiB for requests; "+
+			"try again later",
 			e.What, e.Limit>>20)
 	}
 
-	return fmt.Sprintf("no memory for %s: the request needs %d MiB, which is too much of the server's memory limit of %d MiB for requests; "+
+	return fmt.Sprintf("no memory for %s: the request needs %d MiB, which is too much of the server's memory limit "+
+		"of %d MiB for requests; "+
 		"make the request smaller, or give the server more memory", e.What, e.Needed>>20, e.Limit>>20)
 }

@@ -104,7 +104,8 @@ func TestABodyWithoutAnEndIsRefused(t *testing.T) {
 
 func TestTheEstimatesCoverCompiledPatterns(t *testing.T) {
 	for _, pattern := range []string{
-		strings.Repeat(`(a|bc){1000}`, 10), strings.Repeat(`\pL`, 1000), `^\pL{900}$`, strings.Repeat(`(a)`, 500), strings.Repeat(`a?`, 5000),
+		strings.Repeat(`(a|bc){1000}`, 10), strings.Repeat(`\pL`, 1000), `^\pL{900}$`,
+		strings.Repeat(`(a)`, 500), strings.Repeat(`a?`, 5000),
 	} {
 		parsed, err := syntax.Parse(pattern, syntax.Perl)
 		if err != nil {

@@ -10,8 +10,8 @@ const (
 	responseByteCost = 12
 )
 
-// Request returns the body of a request with a charge for keeping each byte. It charges the bytes as they arrive, so a client cannot
-// hold memory by announcing a large body. Reading fails with an *ExceededError if the pool has no room.
+// Request returns the body of a request with a charge for keeping each byte. It charges the bytes as they arrive, so a
+// client cannot hold memory by announcing a large body. Reading fails with an *ExceededError if the pool has no room.
 func (a *Account) Request(body io.ReadCloser) io.ReadCloser {
 	return &chargedBody{ReadCloser: body, account: a, what: "the request", byteCost: requestByteCost}
 }

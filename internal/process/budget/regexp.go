@@ -60,8 +60,8 @@ func expandedSize(re *syntax.Regexp) (instructions, runes int) {
 	return copies * instructions, copies * runes
 }
 
-// ChargeRegexp charges for compiling a pattern of package regexp, and for running it in one goroutine. An invalid pattern is no
-// error here.
+// ChargeRegexp charges for compiling a pattern of package regexp, and for running it in one goroutine. An invalid pattern is not
+// an error here.
 func (a *Account) ChargeRegexp(what, pattern string) error {
 	if a == nil {
 		return nil

@@ -17,7 +17,7 @@ type Reservation struct {
 // NewReservation returns an empty Reservation in an account.
 func NewReservation(a *Account) Reservation { return Reservation{account: a} }
 
-// Resize makes the reservation cover size bytes. Its error is that of Account.Charge, and shrinking never fails.
+// Resize makes the reservation cover size bytes. It returns any error from Account.Charge. Shrinking never fails.
 func (r *Reservation) Resize(what string, size int) error {
 	if spare := r.held - int64(size); spare >= 0 && spare <= reservationSlack {
 		return nil

@@ -8,7 +8,7 @@ import (
 )
 
 // NewJSONHandler is like slog.NewJSONHandler, and also escapes the characters that would control a terminal or hide text from
-// somebody who reads the log. The values stay the same.
+// the log's reader. The values stay the same.
 func NewJSONHandler(w io.Writer, o *slog.HandlerOptions) slog.Handler {
 	return slog.NewJSONHandler(text.JSONWriter{Writer: w}, o)
 }

@@ -39,7 +39,7 @@ type Schema interface {
 	// Normalized returns the canonical text with everything sorted whose order has no meaning.
 	Normalized() string
 	// Resolution identifies what the names in the text stand for. Two schemas with the same text and the same imports can still
-	// differ in it, because the order of the imports decides if two of them define one name.
+	// differ in it, because the order of the imports decides which wins when two define the same name.
 	Resolution() [sha256.Size]byte
 	// Changes lists the differences from old to this schema. A breaking change keeps this schema from reading data that
 	// was written with old, by Confluent's rules for the level BACKWARD.

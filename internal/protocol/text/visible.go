@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// Visible returns s as one line that cannot control a terminal or hide anything. Tabs and line endings become spaces. Other hidden
-// characters, as ReplaceHidden defines them, become U+FFFD.
+// Visible returns s as one line that cannot control a terminal or hide anything. Tabs and line endings become spaces.
+// Other hidden characters, as ReplaceHidden defines them, become U+FFFD.
 func Visible(s string) string { return visible(s, "") }
 
 // VisibleLines is like Visible, but keeps tabs and LF.

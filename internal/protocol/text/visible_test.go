@@ -29,7 +29,9 @@ func TestHiddenCharactersAreMadeVisible(t *testing.T) {
 }
 
 func TestEmojiAndScriptsStayAsTheyAre(t *testing.T) {
-	for _, s := range []string{"👩\u200d💻", "❤\ufe0f\u200d🔥", "می\u200cخواهم", "שלום", "e\u0301", "日本\u3000語", "\u0600١", "\ufffd"} {
+	for _, s := range []string{
+		"👩\u200d💻", "❤\ufe0f\u200d🔥", "می\u200cخواهم", "שלום", "e\u0301", "日本\u3000語", "\u0600١", "\ufffd",
+	} {
 		if got := Visible(s); got != s || string(VisibleJSON([]byte(s))) != s {
 			t.Errorf("%q is shown as %q", s, got)
 		}

@@ -16,7 +16,7 @@ var ErrLoginEnded = errors.New("the cluster no longer accepts the login of this 
 	"the user was deleted, the password has changed, or the token has expired; log in again")
 
 // Watch returns a context that ends once the cluster rejects the credentials of a session. authenticate checks them again. While
-// no broker answers, the session goes on. The caller must call stop.
+// no broker answers, the session continues. The caller must call stop.
 func Watch(authenticate func(context.Context) (*Caller, error)) (login context.Context, stop func()) {
 	login, cancel := context.WithCancelCause(context.Background())
 	done := make(chan struct{})

@@ -82,7 +82,8 @@ func TestAStoredConnectorBeyondTheLimitFailsAndKeepsItsTasks(t *testing.T) {
 
 func TestTheCopiesOfAConfigurationCountAgainstTheClustersLimit(t *testing.T) {
 	w := newCluster(t, sink{put: func(sdk.SinkEnv, []sdk.Record) error { return nil }}).start()
-	w.want(configRequest("s", "Sink", "topics=in", "tasks.max=100", "url="+strings.Repeat("a", 400_000)), "400", "limit of 32 MiB")
+	request := configRequest("s", "Sink", "topics=in", "tasks.max=100", "url="+strings.Repeat("a", 400_000))
+	w.want(request, "400", "limit of 32 MiB")
 }
 
 func TestARequestBeyondTheMemoryBudgetIsRefusedWithTheLimit(t *testing.T) {

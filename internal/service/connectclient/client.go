@@ -58,7 +58,8 @@ func (c *Client) Call(ctx context.Context, method, path string, body, result any
 		}
 	}
 	defer resp.Body.Close()
-	data, err := text.ReadAllBytes(budget.FromContext(ctx).Response("the answer of the Connect worker", resp.Body), maxResponseBytes)
+	charged := budget.FromContext(ctx).Response("the answer of the Connect worker", resp.Body)
+	data, err := text.ReadAllBytes(charged, maxResponseBytes)
 	if errors.As(err, new(*budget.ExceededError)) {
 		return err
 	}

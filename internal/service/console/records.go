@@ -178,7 +178,8 @@ func (q *request) readRecord() (*kgo.Record, error) {
 		spans[0].Start, spans[0].End = offset, offset+1
 		err = records.Read(q.ctx, q.client, spans, records.ReadOptions{PartitionBytes: 1}, func(r *kgo.Record) error {
 			found = r
-			return budget.FromContext(q.ctx).Charge("the record", budget.JSONBytes(r.Key)+budget.JSONBytes(r.Value)+records.Size(r))
+			size := budget.JSONBytes(r.Key) + budget.JSONBytes(r.Value) + records.Size(r)
+			return budget.FromContext(q.ctx).Charge("the record", size)
 		})
 	}
 	if err == nil && found == nil {

@@ -16,7 +16,7 @@ const (
 	maxRecordBytes = 2 * maxRequestBytes
 	// maxBodies is how many requests with a body are handled at a time. Others wait, so that a burst is not refused for memory.
 	maxBodies = 64
-	// workTimeout is how long a request may go on to parse and compare further schemas. Changes wait for it meanwhile.
+	// workTimeout is how long a request may keep starting to parse and compare schemas. Changes wait for it meanwhile.
 	workTimeout = 10 * time.Second
 	// catalogShare divides the memory budget, and gives the size at which the catalog stops growing.
 	catalogShare = 4

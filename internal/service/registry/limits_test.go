@@ -35,7 +35,7 @@ func TestARequestBeyondTheMemoryBudgetIsRefusedWithTheLimit(t *testing.T) {
 	i.want(`POST /subjects/b/versions {"schema":"\"int\"","metadata":{"tags":{"a":[`+tags+`""]}}}`, "413", "the response")
 	i.want("GET /subjects", `["a"]`)
 
-	// The request is small, but the version that it is compared with is not. That must not pass for a verdict.
+	// The request is small, but the version that it is compared with is not. That must not be treated as a verdict.
 	other := memory.Open()
 	if err := other.Charge("another request", 24<<20); err != nil {
 		t.Fatal(err)

@@ -35,7 +35,12 @@ func startBroker(t testing.TB) *klamm.Broker {
 }
 
 func testEnv(client map[string]string) service.Env {
-	return service.Env{Client: client, Listen: net.Listen, Logger: slog.New(slog.DiscardHandler), Metrics: prometheus.NewRegistry()}
+	return service.Env{
+		Client:  client,
+		Listen:  net.Listen,
+		Logger:  slog.New(slog.DiscardHandler),
+		Metrics: prometheus.NewRegistry(),
+	}
 }
 
 func newRegistry(env service.Env, properties map[string]string) (*registry.Registry, error) {

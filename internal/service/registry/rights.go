@@ -104,7 +104,8 @@ func readable[T any](c *call, items []T, subject func(T) string) ([]T, error) {
 	if c.caller == nil {
 		return items, nil
 	}
-	allowed, err := c.caller.Allowed(c.request.Context(), mayRead.operation, client.Map(items, func(item T) string { return TopicOf(subject(item)) }))
+	topics := client.Map(items, func(item T) string { return TopicOf(subject(item)) })
+	allowed, err := c.caller.Allowed(c.request.Context(), mayRead.operation, topics)
 	if err != nil {
 		return nil, err
 	}

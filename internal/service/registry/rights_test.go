@@ -89,7 +89,8 @@ func TestARegistryWithoutLoginsStaysOnThisMachine(t *testing.T) {
 		"authentication.method": "BASIC",
 		"login.client.id":       "a login listener without SASL",
 	} {
-		if _, err := newRegistry(testEnv(plaintext), map[string]string{key: value}); err == nil || !strings.Contains(err.Error(), "SASL") {
+		_, err := newRegistry(testEnv(plaintext), map[string]string{key: value})
+		if err == nil || !strings.Contains(err.Error(), "SASL") {
 			t.Errorf("%s=%s: %v", key, value, err)
 		}
 	}

@@ -213,7 +213,8 @@ func asRefusal(err error) *catalog.Error {
 
 	switch {
 	case errors.Is(err, errTooSlow):
-		message := fmt.Sprintf("Parsing and comparing the schemas has reached the time limit of %s. Try again, split the schema, "+
+		message := fmt.Sprintf("Parsing and comparing the schemas has reached the time limit of %s. "+
+			"Try again, split the schema, "+
 			"or use a compatibility level that is not transitive.", workTimeout)
 		return &catalog.Error{Code: catalog.SchemaTooLarge, Message: message}
 	case errors.Is(err, access.ErrNoCredentials), errors.Is(err, access.ErrRejected):

@@ -105,14 +105,17 @@ func TestUsersHaveOnlyTheirOwnRights(t *testing.T) {
 func TestErrorsShowNothingOfASourceThatTheUserMayNotDescribe(t *testing.T) {
 	s := newSecureCluster(t).start()
 	alice, bob := s.as("alice"), s.as("bob")
-	alice.run(`CREATE STREAM pay (salary INT, bank STRUCT<iban STRING>) WITH (kafka_topic='alice-pay', partitions=1, value_format='JSON');
+	alice.run(`CREATE STREAM pay (salary INT, bank STRUCT<iban STRING>) ` +
+		`WITH (kafka_topic='alice-pay', partitions=1, value_format='JSON');
 		CREATE SOURCE TABLE staff (badge STRING PRIMARY KEY, salary INT) WITH (kafka_topic='alice-pay', value_format='JSON');`)
 	bob.run("CREATE STREAM mine (id STRING) WITH (kafka_topic='bob-mine', partitions=1, value_format='JSON');")
 
 	for _, statement := range []string{
 		"INSERT INTO pay (salery) VALUES (1)", "INSERT INTO pay VALUES (1)", "INSERT INTO pay VALUES ('x', NULL)",
-		"INSERT INTO pay (bank) VALUES (STRUCT(ibam := 'x'))", "INSERT INTO pay SELECT * FROM mine", "INSERT INTO staff VALUES ('x', 1)",
-		"EXPLAIN INSERT INTO pay SELECT * FROM mine", "EXPLAIN SELECT salery, bank->ibam FROM pay", "ALTER STREAM pay ADD COLUMN salary INT",
+		"INSERT INTO pay (bank) VALUES (STRUCT(ibam := 'x'))", "INSERT INTO pay SELECT * FROM mine",
+		"INSERT INTO staff VALUES ('x', 1)",
+		"EXPLAIN INSERT INTO pay SELECT * FROM mine", "EXPLAIN SELECT salery, bank->ibam FROM pay",
+		"ALTER STREAM pay ADD COLUMN salary INT",
 		"ALTER TABLE pay ADD COLUMN n INT", "DROP STREAM staff", "CREATE OR REPLACE STREAM pay AS SELECT * FROM mine",
 	} {
 		s.want(bob.do("/ksql", script(statement)), "403 ", "you may not", "!SALARY", "!IBAN", "!BANK", "!BADGE")
@@ -141,7 +144,8 @@ func TestAUserDoesNotBorrowTheServersLoginAtTheRegistry(t *testing.T) {
 
 	s := c.start("ksql.schema.registry.url="+registry.URL(), "ksql.schema.registry.basic.auth.user.info=app:right")
 	bob := s.as("bob")
-	const declare = "CREATE STREAM s%d WITH (kafka_topic='bob-mine', partitions=1, value_format='AVRO', value_schema_id=%[1]d); DESCRIBE s%[1]d;"
+	const declare = "CREATE STREAM s%d WITH (kafka_topic='bob-mine', partitions=1, value_format='AVRO', " +
+		"value_schema_id=%[1]d); DESCRIBE s%[1]d;"
 	bob.run(fmt.Sprintf(declare, own), "HOBBY")
 
 	for _, statement := range []string{

@@ -30,7 +30,8 @@ func TestAServerWhoseCommandTopicIsUnsafeChangesNothingAndSaysSo(t *testing.T) {
 	}
 	refused("was deleted")
 
-	if _, err := c.cl.Admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"cleanup.policy": new("compact")}, topic); err != nil {
+	compacted := map[string]*string{"cleanup.policy": new("compact")}
+	if _, err := c.cl.Admin.CreateTopic(t.Context(), 1, 1, compacted, topic); err != nil {
 		t.Fatal(err)
 	}
 	refused("was deleted and created again")

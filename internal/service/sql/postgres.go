@@ -58,7 +58,12 @@ func (s *Service) listenPostgres() (_ *postgres, err error) {
 	if o.Addr == "" {
 		return nil, nil
 	}
-	p := &postgres{server: &pgwire.Server{Open: s.openPostgres, NeedsPassword: s.RequiresLogin(), Logger: s.env.Logger, Memory: s.env.Memory}}
+	p := &postgres{server: &pgwire.Server{
+		Open:          s.openPostgres,
+		NeedsPassword: s.RequiresLogin(),
+		Logger:        s.env.Logger,
+		Memory:        s.env.Memory,
+	}}
 	if slices.ContainsFunc(s.o.HTTP.Listeners, func(u *url.URL) bool { return u.Scheme == "https" }) {
 		certificates, err := auth.NewTLS(func(key string) string { return s.o.HTTP.SSL[key] }, true, s.env.Logger)
 		if err != nil {

@@ -77,7 +77,8 @@ func (g guardedRegistry) Schema(ctx context.Context, h schema.Header) (schema.Sc
 		return nil, err
 	}
 	if !allowed {
-		return nil, fmt.Errorf("you may not read this schema: %w; ask for the right to describe the topic of its subject", engine.ErrForbidden)
+		return nil, fmt.Errorf("you may not read this schema: %w; ask for the right to describe the topic of its subject",
+			engine.ErrForbidden)
 	}
 
 	return g.registry.Schema(ctx, h)
@@ -143,7 +144,7 @@ func (g guardedRegistry) authorize(ctx context.Context, op kmsg.ACLOperation, su
 		subject, engine.ErrForbidden, strings.ToLower(op.String()), registry.TopicOf(subject))
 }
 
-// allows reports whether the user may do an operation on the topic of one of some subjects.
+// allows reports whether the user may perform an operation on the topic of any of the subjects.
 func (g guardedRegistry) allows(ctx context.Context, op kmsg.ACLOperation, subjects []string) (bool, error) {
 	caller, err := g.authenticate(ctx) // a Caller remembers its rights, and a session outlives that
 

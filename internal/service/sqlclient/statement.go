@@ -11,7 +11,8 @@ import (
 
 // FirstWord returns the keyword that a statement begins with, in upper case.
 func FirstWord(statement syntax.Text) string {
-	rest := strings.TrimLeftFunc(statement.SQL, func(r rune) bool { return r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r) })
+	isWordRune := func(r rune) bool { return r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r) }
+	rest := strings.TrimLeftFunc(statement.SQL, isWordRune)
 	return strings.ToUpper(statement.SQL[:len(statement.SQL)-len(rest)])
 }
 

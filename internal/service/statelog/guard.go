@@ -19,7 +19,8 @@ const (
 	// A broker may not know of a new topic yet, so a topic counts as deleted only after several answers.
 	confirmations     = 5
 	confirmationDelay = 100 * time.Millisecond
-	// deniedPause is how long a guard that may not describe a topic's config does not ask. Brokers log each refusal.
+	// deniedPause is how long a guard waits to ask again after it was denied a topic's config. Brokers log each
+	// refusal.
 	deniedPause = 10 * time.Minute
 )
 
@@ -81,7 +82,7 @@ func (g *Guard) Seen() bool {
 	return g.seen
 }
 
-// Check is Describe and CheckCompaction.
+// Check calls Describe and then CheckCompaction.
 func (g *Guard) Check(ctx context.Context, cl *client.Client) error {
 	if _, err := g.Describe(ctx, cl); err != nil {
 		return err
@@ -94,7 +95,9 @@ func (g *Guard) Check(ctx context.Context, cl *client.Client) error {
 // if it has never been seen.
 func (g *Guard) Describe(ctx context.Context, cl *client.Client) (kmsg.MetadataResponseTopic, error) {
 	g.mu.Lock()
-	seen, lost, missing := g.seen, g.lost, g.missing
+	seen := g.seen
+	lost := g.lost
+	missing := g.missing
 	g.mu.Unlock()
 
 	if lost != nil {
@@ -136,11 +139,13 @@ func (g *Guard) Lose(reason string) error {
 	return g.note(&g.lost, reason, g.withStakes("restore its records from a copy, and restart the service"))
 }
 
-// CheckCompaction returns a *TopicError if the records of the topic can expire, or have. Without the right to describe the
-// topic's config, it finds nothing.
+// CheckCompaction returns a *TopicError if the topic's records can expire or have expired. Without the right to
+// describe the topic's config, it finds nothing.
 func (g *Guard) CheckCompaction(ctx context.Context, cl *client.Client) error {
 	g.mu.Lock()
-	deniedAt, first, wasUncompacted := g.deniedAt, g.starts == nil, g.uncompacted != nil
+	deniedAt := g.deniedAt
+	first := g.starts == nil
+	wasUncompacted := g.uncompacted != nil
 	g.mu.Unlock()
 
 	if time.Since(deniedAt) < deniedPause {
@@ -179,7 +184,7 @@ func (g *Guard) CheckCompaction(ctx context.Context, cl *client.Client) error {
 	return g.Problem()
 }
 
-// checkStarts compares the log start offsets with those of its first call.
+// checkStarts compares the log start offsets with the ones that its first call saw.
 func (g *Guard) checkStarts(ctx context.Context, cl *client.Client) error {
 	starts, err := cl.Admin.ListStartOffsets(ctx, g.Topic)
 	if err = cmp.Or(err, starts.Error()); err != nil {
@@ -225,7 +230,7 @@ func (g *Guard) accept(topic kmsg.MetadataResponseTopic, err error) error {
 	return nil
 }
 
-// note stores a problem in one of the guard's fields unless that has one, and returns what the field has then.
+// note stores a problem in one of the guard's fields unless the field is already set, and returns the field's value.
 func (g *Guard) note(field *error, reason, remedy string) error {
 	g.mu.Lock()
 	isNew := *field == nil
@@ -236,7 +241,8 @@ func (g *Guard) note(field *error, reason, remedy string) error {
 	g.mu.Unlock()
 
 	if isNew && g.Logger != nil {
-		g.Logger.Error("the topic with the service's state is unsafe", "event", "state_unsafe", "topic", g.Topic, "error", problem)
+		g.Logger.Error("the topic with the service's state is unsafe",
+			"event", "state_unsafe", "topic", g.Topic, "error", problem)
 	}
 
 	return problem
@@ -266,7 +272,7 @@ func DescribeTopic(ctx context.Context, cl *client.Client, name string) (kmsg.Me
 	return resp.Topics[0], kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 }
 
-// cleanupPolicy returns the cleanup.policy of a topic. A broker that does not report the key passes for one that compacts.
+// cleanupPolicy returns the cleanup.policy of a topic. If the broker does not report the key, it assumes compact.
 func cleanupPolicy(ctx context.Context, cl *client.Client, topic string) (string, error) {
 	const key = "cleanup.policy"
 	q := kmsg.NewPtrDescribeConfigsRequest()

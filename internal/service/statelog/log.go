@@ -4,7 +4,7 @@
 // A write is a transaction, and all instances use one transactional id, so the latest writer fences the others. Before it
 // commits, a writer also checks that no record lies between the state that it decided on and its own records.
 //
-// A log never goes on with another topic than the one that it has read, and never creates a topic that has existed. See Guard.
+// A log never switches from the topic that it has read to another, and never recreates a deleted topic. See Guard.
 package statelog
 
 import (

@@ -33,7 +33,7 @@ type reader struct {
 	watched  time.Time // when it last checked the compaction
 }
 
-// sync carries out a request. A topic that can be read but not written is no failure; the guard has its problem.
+// sync carries out a request. A topic that can be read but not written is not a failure; the guard has its problem.
 func (r *reader) sync(ctx context.Context, q syncRequest) error {
 	if q.verify {
 		r.leader = nil // before Kafka 3.1, a fetch does not name the topic's id
@@ -83,7 +83,7 @@ func (r *reader) searchDeleted(ctx context.Context, q syncRequest) error {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
-	// Brokers before Kafka 3.0 cannot list, and others may be away. The service has to start nevertheless.
+	// Brokers before Kafka 3.0 cannot list, and others may be down. The service has to start anyway.
 	listed, _ := r.cl.Admin.ListTransactions(limited, nil, nil)
 	if _, used := listed[r.log.o.TransactionalID]; !used {
 		r.searched = true

@@ -90,7 +90,7 @@ func ensureTopic(ctx context.Context, cl *client.Client, o Options, guard *Guard
 		return err
 	}
 
-	// The guard does without this right, but a writer has to know.
+	// The guard does not need this right, but a writer has to know.
 	if _, err := cleanupPolicy(ctx, cl, o.Topic); errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return fmt.Errorf("a writer needs the right describe-configs, to check cleanup.policy: %w", err)
 	}

@@ -51,7 +51,7 @@ const (
 	copyPieces = 64 << 10
 )
 
-// maxEndOffset is where a log ends at the latest. It leaves room to add the offsets of a segment to any offset.
+// maxEndOffset is the highest end offset of a log. It leaves room to add the offsets of a segment to any offset.
 const maxEndOffset = math.MaxInt64 - 1<<32
 
 // scratch is memory for one append. A Dir reuses it.

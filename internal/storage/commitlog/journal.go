@@ -124,8 +124,9 @@ func nextFrame(b []byte) (payload []byte, size int) {
 	return p, frameHead + int(n)
 }
 
-// appendHead appends the first frames of a journal. They fill a sector, so that no later write can destroy them: without them, the
-// next start would not know that the power has failed, and would mistake unfinished writes for damage.
+// appendHead appends the first frames of a journal. They fill a sector, so that no later write can destroy them:
+// without them, the next start would not know that the power has failed, and would mistake unfinished writes for
+// damage.
 func (j *journal) appendHead(b []byte) []byte {
 	const unpadded = frameHead + 2 + frameHead + 1
 	padding := make([]byte, max(0, j.sector-unpadded-len(j.boot)))

@@ -16,8 +16,8 @@ const rememberedBatches = 5
 // rememberedLeaders is for how many former leaders a producer's last batches are remembered, too.
 const rememberedLeaders = 4
 
-// rememberedRecords is after how many further records of its producer a batch is forgotten. That is half of all sequence numbers,
-// which wrap: the other half belongs to batches that are still to come.
+// rememberedRecords is how many more records a producer writes before one of its batches is forgotten. That is half of
+// all sequence numbers, which wrap: the other half belongs to future batches.
 const rememberedRecords = 1 << 30
 
 // ProducerState is the state of an idempotent or transactional producer (KIP-360, KIP-664).

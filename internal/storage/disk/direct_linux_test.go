@@ -21,7 +21,9 @@ func TestDirectWritesArriveAlsoIfTheSystemRefusesThem(t *testing.T) {
 	defer f.Close()
 	random := rand.NewChaCha8([32]byte{1})
 	// No disk takes the third directly, just as one with larger sectors does not take the first.
-	for _, write := range []struct{ off, n int }{{MinSectorSize, MinSectorSize}, {4096, 2*directStep + MinSectorSize}, {1, 100}, {0, 4096}} {
+	for _, write := range []struct{ off, n int }{
+		{MinSectorSize, MinSectorSize}, {4096, 2*directStep + MinSectorSize}, {1, 100}, {0, 4096},
+	} {
 		data := want[write.off:][:write.n]
 		_, _ = random.Read(data)
 		if err := f.(Direct).WriteDirect(data, int64(write.off)); err != nil {

@@ -102,9 +102,9 @@ type Direct interface {
 const (
 	// MinSectorSize is the smallest unit that any disk writes.
 	MinSectorSize = 512
-	// MaxSectorSize is the most that counts. Devices that report more mean a stripe or an object.
+	// MaxSectorSize is the largest size that is used. Devices that report more mean a stripe or an object.
 	MaxSectorSize = 64 << 10
-	// defaultSectorSize is assumed if the system does not tell.
+	// defaultSectorSize is assumed if the system does not report a size.
 	defaultSectorSize = 4 << 10
 )
 

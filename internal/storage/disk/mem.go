@@ -90,8 +90,8 @@ func newMemDir() *memNode {
 	return &memNode{dir: true, entries: map[string]*memNode{}, durable: map[string]*memNode{}}
 }
 
-// SetSectors sets the physical sector size of an empty disk. In the files for which fragile is true, a torn write destroys its whole
-// sector, including bytes that were durable. In other files it only stops early. fragile may be nil.
+// SetSectors sets the physical sector size of an empty disk. In the files for which fragile is true, a torn write
+// destroys its whole sector, including bytes that were durable. In other files it only stops early. fragile may be nil.
 func (m *Mem) SetSectors(bytes int, fragile func(path string) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -64,6 +64,7 @@ func (osFS) CacheID(path string) string { return cacheID(path) }
 
 func (osFS) Free(path string) (total, free int64, err error) { return freeSpace(path) }
 
+// SectorSize implements [FS].
 func (osFS) SectorSize(path string) int { return sectorSize(path) }
 
 // lockFile is the file in a locked directory that names the process which holds the lock.

@@ -20,7 +20,8 @@ func sectorSize(name string) int {
 	}
 
 	// File systems such as Btrfs, ZFS and NFS have no single device, and so no entry.
-	device, err := filepath.EvalSymlinks(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(uint64(s.Dev)), unix.Minor(uint64(s.Dev))))
+	entry := fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(uint64(s.Dev)), unix.Minor(uint64(s.Dev)))
+	device, err := filepath.EvalSymlinks(entry)
 	if err != nil {
 		return defaultSectorSize
 	}
@@ -31,7 +32,7 @@ func sectorSize(name string) int {
 func deviceSectorSize(root fs.FS, device string) int {
 	const attribute = "queue/physical_block_size"
 	size, ok := number(root, path.Join(device, attribute))
-	if !ok { // a partition's directory is inside that of its disk
+	if !ok { // a partition's directory is inside its disk's directory
 		size, ok = number(root, path.Join(path.Dir(device), attribute))
 	}
 

@@ -561,7 +561,13 @@ func TestRecordsAreNotMistakenForCommits(t *testing.T) {
 	var o owner
 	add(w, &o, 1, strings.Repeat("x", 3000))
 	w.Commit()
-	evil := round{number: 99, first: 99, buf: append(make([]byte, roundHead), "\x00\x00\x00\x04evil"...), file: w.cur, pos: 2 * disk.MinSectorSize}
+	evil := round{
+		number: 99,
+		first:  99,
+		buf:    append(make([]byte, roundHead), "\x00\x00\x00\x04evil"...),
+		file:   w.cur,
+		pos:    2 * disk.MinSectorSize,
+	}
 	if err := New(m, "e", Options{}).sync(&evil); err != nil { // the log's id is different
 		t.Fatal(err)
 	}

@@ -176,7 +176,8 @@ func (f deviceFile) Sync() error {
 	return f.File.Sync()
 }
 
-// newDisk returns an empty disk. Every other one has sectors of 4 KiB. A torn write to the write-ahead log destroys its whole sector.
+// newDisk returns an empty disk. Every other one has sectors of 4 KiB. A torn write to the write-ahead log destroys its
+// whole sector.
 func newDisk(seed uint64) *disk.Mem {
 	d := disk.NewMem(seed)
 	d.SetSectors([...]int{512, 4096}[seed%2], func(path string) bool { return strings.Contains(path, "klamm.wal/") })

@@ -191,7 +191,13 @@ type Cluster struct {
 func NewCluster(seed uint64, n int, config ...string) *Cluster {
 	c := &Cluster{Net: NewNetwork(seed), LogDirs: []string{dataDir}, seed: seed, keys: config}
 	for i := range n {
-		m := &Machine{Name: fmt.Sprintf("n%d", i+1), ID: int32(i + 1), c: c, disk: newDisk(seed<<8 + uint64(i)), said: &journal{began: time.Now()}}
+		m := &Machine{
+			Name: fmt.Sprintf("n%d", i+1),
+			ID:   int32(i + 1),
+			c:    c,
+			disk: newDisk(seed<<8 + uint64(i)),
+			said: &journal{began: time.Now()},
+		}
 		c.Machines = append(c.Machines, m)
 	}
 	return c

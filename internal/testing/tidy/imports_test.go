@@ -102,8 +102,10 @@ var allowed = map[string][]string{
 	"service/connect/group":     {"client", "store"},
 	"service/connect/task":      {"client", "convert", "spec", "statelog", "store", "transform"},
 	"service/connect/herder":    {"client", "group", "spec", "statelog", "store", "task"},
-	"service/connect/rest":      {"access", "convert", "group", "herder", "service", "spec", "statelog", "store", "transform", "version"},
-	"service/connect":           {"client", "herder", "rest", "service", "spec"},
+	"service/connect/rest": {
+		"access", "convert", "group", "herder", "service", "spec", "statelog", "store", "transform", "version",
+	},
+	"service/connect": {"client", "herder", "rest", "service", "spec"},
 
 	"service/sql/types":      {"schema", "values"},
 	"service/sql/timeformat": {},

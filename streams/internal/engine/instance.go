@@ -125,11 +125,13 @@ func (in *Instance) setStateAside(damage error) error {
 	}
 	aside, err := state.SetAside(in.o.Dir, processIDFile)
 	if err != nil {
-		return fmt.Errorf("%w; they cannot be set aside: %w; delete %s, and the state is restored from the changelogs", damage, err, in.o.Dir)
+		return fmt.Errorf("%w; they cannot be set aside: %w; delete %s, and the state is restored from the changelogs",
+			damage, err, in.o.Dir)
 	}
 
 	in.metrics.damaged.Inc()
-	in.o.Logger.Error("the local state is damaged; it was set aside, and is restored from the changelogs", "event", "streams_state_damaged",
+	in.o.Logger.Error("the local state is damaged; it was set aside, and is restored from the changelogs",
+		"event", "streams_state_damaged",
 		"directory", in.o.Dir, "moved_to", aside, "error", damage)
 	return nil
 }
@@ -348,7 +350,7 @@ func processID(dir string) (string, error) {
 	return string(stored), err
 }
 
-// isProcessID reports whether rand.Text could have returned id. A damaged one may be no valid part of a transactional id.
+// isProcessID reports whether rand.Text could have returned id. A damaged one may be invalid in a transactional id.
 func isProcessID(id []byte) bool {
 	return len(id) == processIDLength && len(bytes.Trim(id, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567")) == 0
 }

@@ -34,7 +34,8 @@ func newMetrics(application string, b *board) *metrics {
 	m.restored = counter("restored_records_total", "Records that were applied from changelogs.")
 	m.commits = counter("commits_total", "Commits of offsets and state.")
 	m.restarts = counter("restarts_total", "Times that a thread went back to its last commit.")
-	m.damaged = counter("damaged_state_total", "Times that damaged local state was set aside, to be restored from the changelogs.")
+	m.damaged = counter("damaged_state_total",
+		"Times that damaged local state was set aside, to be restored from the changelogs.")
 	m.dropped = prometheus.NewCounterVec(prometheus.CounterOpts(opts("dropped_records_total", "Records that were ignored.")), []string{"reason"})
 	for _, reason := range []string{"null", "late", "bad"} {
 		m.dropped.WithLabelValues(reason) // so that an alert sees the first one as an increase

@@ -4,8 +4,8 @@
 // the changelog offset that it reflects. After a crash the database therefore holds an earlier commit, never a mix of two, and
 // only the rest of the changelog has to be restored.
 //
-// For the same reason, damaged files are not repaired. The first error fails the whole database, and its owner starts over with an
-// empty one.
+// For the same reason, damaged files are not repaired. The first error fails the whole database, and its owner starts
+// over with an empty one.
 //
 // A key is the store's name, a zero byte, the partition (4 bytes), and then either 'd' and the store's own key, or 'p' and the
 // changelog's partition. A value of data begins with its timestamp (8 bytes). position.go has the other kind.
@@ -71,10 +71,11 @@ func open(o Options, fs vfs.FS) (*DB, error) {
 		L0CompactionThreshold:       16,            // fewer rewrites; the Bloom filters keep reads cheap
 		L0StopWritesThreshold:       math.MaxInt32, // see awaitCompaction
 		FormatMajorVersion:          formatVersion,
-		ErrorIfNotExists:            slices.ContainsFunc(names, isTable), // otherwise Pebble would silently delete tables without a manifest
-		FS:                          guardedFS{fs, h},
-		EventListener:               h.listener(),
-		Logger:                      h,
+		// Otherwise Pebble would silently delete tables without a manifest.
+		ErrorIfNotExists: slices.ContainsFunc(names, isTable),
+		FS:               guardedFS{fs, h},
+		EventListener:    h.listener(),
+		Logger:           h,
 	}
 	options.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // the other levels inherit it
 	options.Levels[0].BlockSize = 8 << 10                   // also inherited; cheaper to write than 4 KiB, and hardly slower to read

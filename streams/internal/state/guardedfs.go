@@ -76,6 +76,7 @@ type guardedFile struct {
 	health *health
 }
 
+// Write implements vfs.File. An error fails the database and is not returned.
 func (f guardedFile) Write(p []byte) (int, error) {
 	f.health.unlessFailed(func() error {
 		_, err := f.File.Write(p)
@@ -84,16 +85,19 @@ func (f guardedFile) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// Sync implements vfs.File.
 func (f guardedFile) Sync() error {
 	f.health.unlessFailed(f.File.Sync)
 	return nil
 }
 
+// SyncData implements vfs.File.
 func (f guardedFile) SyncData() error {
 	f.health.unlessFailed(f.File.SyncData)
 	return nil
 }
 
+// SyncTo implements vfs.File.
 func (f guardedFile) SyncTo(length int64) (fullSync bool, _ error) {
 	f.health.unlessFailed(func() (err error) {
 		fullSync, err = f.File.SyncTo(length)
@@ -102,6 +106,7 @@ func (f guardedFile) SyncTo(length int64) (fullSync bool, _ error) {
 	return fullSync, nil
 }
 
+// Close implements vfs.File.
 func (f guardedFile) Close() error {
 	_ = f.health.check(f.File.Close())
 	return nil
@@ -109,8 +114,8 @@ func (f guardedFile) Close() error {
 
 func isTable(name string) bool { return strings.HasSuffix(name, ".sst") }
 
-// checkTableFormat checks the format's version at the end of a table. No checksum covers it, and Pebble panics if it reads a table
-// in the wrong format.
+// checkTableFormat checks the format's version at the end of a table. No checksum covers it, and Pebble panics if it
+// reads a table in the wrong format.
 func checkTableFormat(f vfs.File) error {
 	magic, version := sstable.TableFormatPebblev5.AsTuple() // what formatVersion writes
 	want := append(binary.LittleEndian.AppendUint32(nil, version), magic...)

@@ -45,7 +45,7 @@ func newCapacity(w *spec.Worker, memory *budget.Pool) *capacity {
 	return c
 }
 
-// acquire takes the place of n tasks, or returns why it cannot.
+// acquire reserves room for n tasks, or returns why it cannot.
 func (c *capacity) acquire(n int64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -19,7 +19,7 @@ const (
 // usage is what connectors count against the limits of the cluster.
 type usage struct{ connectors, tasks, bytes int64 }
 
-// usageOf takes all tasks to be as large as the first, because adding them up would take long.
+// usageOf assumes that all tasks are as large as the first, because adding them up would take long.
 func usageOf(c store.Connector) usage {
 	u := usage{connectors: 1, tasks: int64(len(c.Tasks)), bytes: spec.Size(c.Config)}
 	if u.tasks > 0 {
@@ -61,7 +61,7 @@ func checkRoom(snapshot store.Snapshot, name string, next usage) error {
 	return nil
 }
 
-// ChargeConfig charges the account of a request for parsing a configuration, and returns the function that releases that.
+// ChargeConfig charges the account of a request for parsing a configuration, and returns the function that releases the charge.
 func ChargeConfig(ctx context.Context, config map[string]string) (release func(), err error) {
 	account, cost := budget.FromContext(ctx), spec.Cost(config)
 	if err := account.Charge("the configuration", cost); err != nil {

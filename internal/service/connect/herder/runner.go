@@ -137,7 +137,7 @@ func (r *runner) runWithinLimits(ctx context.Context, config map[string]string, 
 	}
 	defer r.h.capacity.release(weight)
 
-	r.set("", nil) // waiting for room is no error that the job has to get past
+	r.set("", nil) // waiting for room is not an error that the job must recover from
 	r.supervise(ctx, attempt)
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 )
 
-// pathUse is a connector's wish to use a local file, which need not exist.
+// pathUse is a connector's request to use a local file, which need not exist.
 type pathUse struct {
 	client.File
 	// providerPaths are the allowed.paths of the config provider that reads the file. They replace the worker's.
@@ -45,8 +45,8 @@ func (c *Connector) checkFiles(name, value string) error {
 	return nil
 }
 
-// checkUse is the one check of all paths in a connector's configuration. Without it, whoever can create a connector could read and
-// write all files of the worker's user.
+// checkUse is the single check for all paths in a connector's configuration. Without it, anyone who can create a
+// connector could read and write all files of the worker's user.
 func (c *Connector) checkUse(use pathUse) error {
 	if c.trusted {
 		return refuseNodeData(use.Path)
@@ -67,19 +67,21 @@ func (c *Connector) checkUse(use pathUse) error {
 	return c.Worker.refuseUnlisted(use)
 }
 
-// refuseUnlisted refuses a file outside the allowed directories. Hidden files stay out of reach even in the worker's, because in a
-// home directory they hold keys and startup scripts.
+// refuseUnlisted refuses a file outside the allowed directories. It refuses hidden files even in the worker's allowed
+// directories, because in a home directory they hold keys and startup scripts.
 func (w *Worker) refuseUnlisted(use pathUse) error {
 	if len(use.providerPaths) > 0 {
 		if len(relativePaths(use.providerPaths, use.Path)) == 0 {
-			return fmt.Errorf("connectors may not use %s: it leads outside the provider's allowed.paths; add its target there", use.Path)
+			return fmt.Errorf("connectors may not use %s: it leads outside the provider's allowed.paths; add its target there",
+				use.Path)
 		}
 		return nil
 	}
 
 	allowed := w.Config.List("allowed.paths")
 	if len(allowed) == 0 {
-		return fmt.Errorf("connectors may not use %s: the worker's klamm.connect.allowed.paths is not set; list its directory there",
+		return fmt.Errorf("connectors may not use %s: the worker's klamm.connect.allowed.paths is not set; "+
+			"list its directory there",
 			use.Path)
 	}
 	if !slices.ContainsFunc(relativePaths(allowed, use.Path), isVisible) {
@@ -89,7 +91,8 @@ func (w *Worker) refuseUnlisted(use pathUse) error {
 	return nil
 }
 
-// isVisible reports whether no part of a relative path is hidden. Kubernetes mounts secrets through names that begin with two dots.
+// isVisible reports whether no part of a relative path is hidden. Kubernetes mounts secrets through names that begin
+// with two dots.
 func isVisible(relative string) bool {
 	isHidden := func(name string) bool { return len(name) > 1 && name[0] == '.' && name[1] != '.' }
 	return !slices.ContainsFunc(strings.Split(filepath.ToSlash(relative), "/"), isHidden)

@@ -1,10 +1,13 @@
 package spec
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/klamm/klamm/connect"
@@ -23,11 +26,24 @@ func touch(t *testing.T, paths ...string) {
 	}
 }
 
-// link creates a symbolic link, or skips the test where that needs privileges.
+// link creates a symbolic link. It skips the test if the platform cannot create one.
 func link(t *testing.T, target, name string) {
 	t.Helper()
-	if err := os.Symlink(target, name); err != nil {
-		t.Skip(err)
+	checkLinked(t, os.Symlink(target, name))
+}
+
+// checkLinked skips the test if err shows that links are unavailable on this platform, and fails it on any other error.
+func checkLinked(t *testing.T, err error) {
+	t.Helper()
+
+	// Windows returns ERROR_PRIVILEGE_NOT_HELD to a user who may not create symbolic links.
+	const privilegeNotHeld = syscall.Errno(1314)
+	lacksPrivilege := runtime.GOOS == "windows" && errors.Is(err, privilegeNotHeld)
+	if lacksPrivilege || errors.Is(err, errors.ErrUnsupported) {
+		t.Skipf("links are unavailable: %v", err)
+	}
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -59,16 +75,16 @@ func sinkWith(lines ...string) map[string]string {
 func TestPrivateFilesAreOutOfReachInAnAllowedDirectory(t *testing.T) {
 	t.Chdir(t.TempDir())
 	touch(t, "lines.txt", "data/log", "other/meta.properties", "secure/ca.key", "secure/node.password", "secure/clients/password",
-		"local/cluster.json", "local/node-1.properties", "worker.p12", "worker.keytab", "client.pem", "offsets", "mount/..2026/secret")
+		"local/cluster.json", "local/node-1.properties", "worker.p12", "worker.keytab", "client.pem",
+		"offsets", "mount/..2026/secret")
 	link(t, "data", "link")
 	link(t, "..2026/secret", "mount/secret")
 	link(t, "../mount", "data/moved")
 	link(t, "data/missing", "dangling")
-	if err := os.Link("worker.p12", "hard"); err != nil {
-		t.Skip(err)
-	}
+	checkLinked(t, os.Link("worker.p12", "hard"))
 
-	w := newWorker(t, "allowed.paths=.", "listeners.https.ssl.keystore.location=worker.p12", "offset.storage.file.filename=offsets",
+	w := newWorker(t, "allowed.paths=.", "listeners.https.ssl.keystore.location=worker.p12",
+		"offset.storage.file.filename=offsets",
 		`producer.sasl.jaas.config=Krb5LoginModule required keyTab="worker.keytab";`)
 	w.Reserve("data", "state", "")
 	w.Client = map[string]string{"ssl.key.location": "client.pem"}
@@ -159,7 +175,8 @@ func TestEveryPathInTheWorkersKeysForAConnectorIsChecked(t *testing.T) {
 				"value.converter=Avro", "value.converter.schema.registry.url=https://127.0.0.1"))
 
 			got := fmt.Sprint(err)
-			if !strings.Contains(got, "may not use") && !strings.Contains(got, "allowed.paths") && !strings.Contains(got, "contains ..") {
+			if !strings.Contains(got, "may not use") && !strings.Contains(got, "allowed.paths") &&
+				!strings.Contains(got, "contains ..") {
 				t.Errorf("%s: got %s", line, got)
 			}
 		}

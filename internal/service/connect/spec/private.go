@@ -11,14 +11,16 @@ import (
 	"github.com/klamm/klamm/internal/security/jaas"
 )
 
-// These files mark the directories of any node on the machine, because a worker in a process of its own is not told where they are.
+// These files mark the directories of any node on the machine, because a worker in a process of its own is not told
+// where they are.
 var (
 	dataMarks  = []string{"meta.properties"}                   // of a log or metadata directory
 	keysMarks  = []string{"ca.key", "node.password"}           // of klamm init --secure
 	localMarks = []string{"cluster.json", "node-1.properties"} // of klamm local
 )
 
-// Reserve keeps connectors from files and directories, even below an allowed path. It skips empty paths. Call it before the worker runs.
+// Reserve denies connectors access to files and directories, even below an allowed path. It skips empty paths. Call it
+// before the worker runs.
 func (w *Worker) Reserve(paths ...string) {
 	for _, path := range paths {
 		if path != "" {
@@ -47,7 +49,7 @@ func (w *Worker) reserveOwn() {
 	}
 	w.Reserve(path)
 
-	sections, _ := jaas.ReadFile(path, system) // whoever needs the file reports its errors
+	sections, _ := jaas.ReadFile(path, system) // the code that needs the file reports its errors
 	for _, modules := range sections {
 		for _, module := range modules {
 			w.reserved = append(w.reserved, client.ModuleFiles(module)...)
@@ -55,7 +57,7 @@ func (w *Worker) reserveOwn() {
 	}
 }
 
-// privateFiles returns the reserved files, and those of the worker's connection.
+// privateFiles returns the reserved files and the files that the worker's connection uses.
 func (w *Worker) privateFiles() []client.File { return slices.Concat(w.reserved, filesOf(w.Client)) }
 
 func filesOf(configuration map[string]string) (files []client.File) {
@@ -75,7 +77,8 @@ func refusePrivate(private []client.File, path string) error {
 
 	isPrivate := slices.ContainsFunc(private, func(f client.File) bool { return contains(f.Path, path) })
 	if isPrivate || isBelow(keysMarks, path) || isBelow(localMarks, path) {
-		return fmt.Errorf("connectors may not use %s: it belongs to the data, the configuration or the keys of a node or the worker; "+
+		return fmt.Errorf("connectors may not use %s: it belongs to the data, the configuration or the keys "+
+			"of a node or the worker; "+
 			"give the connector a file of its own in another directory", path)
 	}
 	return nil

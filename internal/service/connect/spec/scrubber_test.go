@@ -12,14 +12,18 @@ import (
 
 func TestNoSpellingOfAPasswordInAURLIsShown(t *testing.T) {
 	passwords := []string{
-		"hunter2", "hunter%32", "hunter2%40swordfish", "hunter2/swordfish", "hunter2#swordfish", "hunter2?swordfish", "hunter2,swordfish",
-		"hunter2@swordfish/x", `hunter2"swordfish`, `hunter2\swordfish`, "hunter2 swordfish", "hunter2%zzswordfish", "hunter2\x7fswordfish",
+		"hunter2", "hunter%32", "hunter2%40swordfish", "hunter2/swordfish",
+		"hunter2#swordfish", "hunter2?swordfish", "hunter2,swordfish",
+		"hunter2@swordfish/x", `hunter2"swordfish`, `hunter2\swordfish`,
+		"hunter2 swordfish", "hunter2%zzswordfish", "hunter2\x7fswordfish",
 		"hunter2:swordfish", "12,hunter2", "12#hunter2",
 	}
 	var urls []string
 	for _, form := range []string{
-		"http://me:PW@host/a", "https://me@corp:PW@host:bad", "tcp://:PW@[::1", "http://one:1,http://me:PW@two:2", "me:PW@host:8081",
-		"http:/me:PW@host", "http://host/?PASSWORD=PW", "http://host:bad/?a=1&%70asswd=PW&b=2", "jdbc:mysql://host/db?password2=PW",
+		"http://me:PW@host/a", "https://me@corp:PW@host:bad", "tcp://:PW@[::1",
+		"http://one:1,http://me:PW@two:2", "me:PW@host:8081",
+		"http:/me:PW@host", "http://host/?PASSWORD=PW", "http://host:bad/?a=1&%70asswd=PW&b=2",
+		"jdbc:mysql://host/db?password2=PW",
 		"jdbc:sqlserver://host;password={PW};a=1", "jdbc:db2://host/db:password=PW;", "jdbc:oracle:thin:me/PW@host:1521:db",
 	} {
 		for _, password := range passwords {
@@ -50,7 +54,8 @@ func TestNoSpellingOfAPasswordInAURLIsShown(t *testing.T) {
 
 func TestTextWithoutAPasswordStaysAsItIs(t *testing.T) {
 	for _, text := range []string{
-		"https://host:8443/users/a@example.com", "http://[::1]:80/a@b", "http://host:80?to=a@example.com", "postgres://me@host/db",
+		"https://host:8443/users/a@example.com", "http://[::1]:80/a@b",
+		"http://host:80?to=a@example.com", "postgres://me@host/db",
 		"http://one:1,http://two:2/a@b", "SELECT * FROM t WHERE (token=5)", "http://me:${env:P}@host?password=${file:/a:b}&n=1",
 		"http://${env:U}:${env:P}@host", "jdbc:mysql://host/db?allowPublicKeyRetrieval=true&bypass=1",
 	} {
@@ -73,7 +78,9 @@ func TestAShortPasswordIsHiddenInItsURL(t *testing.T) {
 }
 
 func TestNoShortPieceOfABrokenPasswordIsShown(t *testing.T) {
-	for _, text := range []string{"http://me:hunter2/X/Y@host", "http://me:XYZ/X/Y@host", "http://me:X#Y@host", "http://me:X/Y#Z@host"} {
+	for _, text := range []string{
+		"http://me:hunter2/X/Y@host", "http://me:XYZ/X/Y@host", "http://me:X#Y@host", "http://me:X/Y#Z@host",
+	} {
 		_, err := url.Parse(text)
 		if got := (Mask{}).Scrub(err.Error(), map[string]string{"url": text}); strings.ContainsAny(got, "XYZ") {
 			t.Errorf("got %s", got)

@@ -10,7 +10,9 @@ import (
 )
 
 // urlPatterns find passwords in URLs. They do not parse, because errors repeat exactly those URLs that no parser accepts.
-var urlPatterns = sync.OnceValue(func() (p struct{ next, login, bareLogin, port, token, oracle, parameter, secret *regexp.Regexp }) {
+var urlPatterns = sync.OnceValue(func() (p struct {
+	next, login, bareLogin, port, token, oracle, parameter, secret *regexp.Regexp
+}) {
 	const user = `(?:\$\{[^}]*\}|[^/:?#\s\[])*`
 
 	p.next = regexp.MustCompile(`[,\s][\w+:-]+://`)
@@ -21,7 +23,8 @@ var urlPatterns = sync.OnceValue(func() (p struct{ next, login, bareLogin, port,
 	p.token = regexp.MustCompile(`(?i)(?:http|ws)s?://([^/:@?#\s]+)@[^@:/]*(?::\d+)?(?:[/?#]|$)`)
 	p.oracle = regexp.MustCompile(`(?is)jdbc:oracle:\w+:[^/@]*/(.*)@`)
 	p.parameter = regexp.MustCompile(`[?&;:,(#] *([\w.%-]+)=`)
-	p.secret = regexp.MustCompile(`(?i)(pas+w[or]*[dt]\d?|pwd|passphrase|token|secret|(api|access|secret|private|account)[_.-]?key|` +
+	p.secret = regexp.MustCompile(`(?i)(pas+w[or]*[dt]\d?|pwd|passphrase|token|secret|` +
+		`(api|access|secret|private|account)[_.-]?key|` +
 		`signature|credentials?|authorization|(^|[_.-])(pass|pw|sig|auth))$`)
 	return p
 })
@@ -47,7 +50,7 @@ func findURLPasswords(text string, isAddress bool) (found []span) {
 	return merge(found)
 }
 
-// findLogin returns the password before the host, or a token that stands there alone.
+// findLogin returns the password before the host, or a token that appears there on its own.
 func findLogin(text string, isAddress bool) []span {
 	p := urlPatterns()
 	login := p.login
@@ -150,7 +153,8 @@ func urlSpellings(password string) []string {
 	if pieces := strings.FieldsFunc(password, isDelimiter); len(pieces) > 0 && pieces[0] != password {
 		forms = append(forms, pieces...)
 
-		// A short piece would stay in `invalid port ":ab"`. The whole password has the colon too, so that it remains the longer match.
+		// A short piece would stay in `invalid port ":ab"`. The whole password has the colon too, so that it remains
+		// the longer match.
 		if len(pieces[0]) < minScrubbed {
 			forms = append(forms, ":"+pieces[0], ":"+password)
 		}

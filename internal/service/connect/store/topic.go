@@ -66,7 +66,7 @@ func (t Topic) Create(ctx context.Context, cl *client.Client) error {
 }
 
 // CreateCompacted creates the topic with compaction, or checks that the existing one keeps its records. If guard has seen the
-// topic, it only checks. Like Java's worker, it does without the right to describe the topic's configuration.
+// topic, it only checks. Like Java's worker, it does not need the right to describe the topic's configuration.
 func (t Topic) CreateCompacted(ctx context.Context, cl *client.Client, guard *statelog.Guard) error {
 	configs := map[string]string{"segment.bytes": segmentBytes}
 	maps.Copy(configs, t.Configs)

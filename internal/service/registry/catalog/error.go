@@ -25,20 +25,22 @@ const (
 	ModeNotConfigured     Code = 40409
 	MethodNotAllowed      Code = 405
 	Incompatible          Code = 40901
-	RequestTooLarge       Code = 413
-	InvalidSchema         Code = 42201
-	InvalidVersion        Code = 42202
-	InvalidLevel          Code = 42203
-	InvalidMode           Code = 42204
-	NotPermitted          Code = 42205
-	ReferenceExists       Code = 42206
-	InvalidSubject        Code = 42208
-	SchemaTooLarge        Code = 42209
-	InvalidRuleSet        Code = 42210
-	ContextNotEmpty       Code = 42211
-	TooManyRequests       Code = 429
-	StoreError            Code = 50001
-	Timeout               Code = 50002
+	// RequestTooLarge means that the request can never fit in the memory budget, or that the catalog is full.
+	RequestTooLarge Code = 413
+	InvalidSchema   Code = 42201
+	InvalidVersion  Code = 42202
+	InvalidLevel    Code = 42203
+	InvalidMode     Code = 42204
+	NotPermitted    Code = 42205
+	ReferenceExists Code = 42206
+	InvalidSubject  Code = 42208
+	SchemaTooLarge  Code = 42209
+	InvalidRuleSet  Code = 42210
+	ContextNotEmpty Code = 42211
+	// TooManyRequests means that other requests are using the memory budget, so a retry may succeed.
+	TooManyRequests Code = 429
+	StoreError      Code = 50001
+	Timeout         Code = 50002
 )
 
 // Status returns the HTTP status of a response with this code.
@@ -63,7 +65,8 @@ func Errorf(code Code, format string, args ...any) error {
 // Error returns the message.
 func (e *Error) Error() string { return e.Message }
 
-// IsRefusal reports whether err is an *Error. Other errors mean that the work was cut short, and must not pass for a verdict.
+// IsRefusal reports whether err is an *Error. Other errors mean that the work was cut short, and must not be treated as
+// a verdict.
 func IsRefusal(err error) bool {
 	_, ok := errors.AsType[*Error](err)
 	return ok

@@ -59,8 +59,10 @@ func parseError(err error) error {
 	return Errorf(InvalidSchema, "The schema is invalid: %s", err)
 }
 
-// collectImports appends the schemas behind references, each after its own. seen is false for those in progress.
-func (c *Catalog) collectImports(context string, references []Reference, seen map[Reference]bool, imports *[]schema.Import) error {
+// collectImports appends the referenced schemas, each after its own imports. seen is false for those in progress.
+func (c *Catalog) collectImports(
+	context string, references []Reference, seen map[Reference]bool, imports *[]schema.Import,
+) error {
 	for _, r := range references {
 		r.Subject = Qualify(context, r.Subject)
 		if done, ok := seen[r]; done {
@@ -68,7 +70,9 @@ func (c *Catalog) collectImports(context string, references []Reference, seen ma
 		} else if ok {
 			return Errorf(InvalidSchema, "The references form a cycle through version %d of subject %q.", r.Version, r.Subject)
 		}
-		if seen[r] = false; len(seen) > schema.MaxImports {
+
+		seen[r] = false
+		if len(seen) > schema.MaxImports {
 			return Errorf(SchemaTooLarge, "The schema references more than %d others.", schema.MaxImports)
 		}
 		v, _ := c.find(r.Subject, r.Version)

@@ -91,7 +91,8 @@ func (x *execution) sourceEntity(c *catalog.Catalog, s *plan.Source, extended bo
 		t, _ = x.Cluster.Topic(x.ctx, s.Topic) // a source outlives its topic, and has no partitions then
 	}
 	return object{
-		"name": s.Name, "type": s.Kind, "topic": s.Topic, "fields": x.fieldEntities(s.Columns), "windowType": windowType(s.Window),
+		"name": s.Name, "type": s.Kind, "topic": s.Topic,
+		"fields": x.fieldEntities(s.Columns), "windowType": windowType(s.Window),
 		"keyFormat": s.Key.Format, "valueFormat": s.Value.Format, "timestamp": s.TimeColumn, "statement": s.Statement,
 		"readQueries": read, "writeQueries": written, "sourceConstraints": constraints, "extended": extended,
 		"partitions": t.Partitions, "replication": t.Replicas, "statistics": strings.Join(statistics, "\n"), "errorStats": "",

@@ -41,10 +41,10 @@ type Options struct {
 	TableCacheBytes int64
 	// Memory is the budget that the copies of tables are part of. It may be nil. A statement charges the account of its context.
 	Memory *budget.Pool
-	// MaxPersistentQueries limits the threads of all persistent queries, and MaxCatalogBytes the memory of all that users have
-	// created. 0 means no limit.
+	// MaxPersistentQueries limits the threads of all persistent queries. 0 means no limit.
 	MaxPersistentQueries int
-	MaxCatalogBytes      int64
+	// MaxCatalogBytes limits the memory of everything that users have created. 0 means no limit.
+	MaxCatalogBytes int64
 	// OnFault is told about the faults of pull and push queries, by their goroutines. It may be nil.
 	OnFault func(queryID string, f exec.Fault)
 	// StateOf says how a persistent query that is not paused is doing. It is nil unless this process runs them.
@@ -87,7 +87,13 @@ type Session struct {
 
 // NewSession returns a session without overrides and variables.
 func (e *Engine) NewSession(c Cluster) *Session {
-	return &Session{Engine: e, Cluster: c, Overrides: settings.Settings{}, Variables: map[string]string{}, Login: context.Background()}
+	return &Session{
+		Engine:    e,
+		Cluster:   c,
+		Overrides: settings.Settings{},
+		Variables: map[string]string{},
+		Login:     context.Background(),
+	}
 }
 
 // WhileLoggedIn returns a context that also ends with the user's login. The caller must call stop.

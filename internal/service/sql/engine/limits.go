@@ -17,8 +17,10 @@ import (
 
 // Limits on the variables of a session.
 const (
-	MaxVariables     = 1000
-	MaxVariableBytes = 4 << 20 // names and values together
+	// MaxVariables limits the number of variables.
+	MaxVariables = 1000
+	// MaxVariableBytes limits the total size of their names and values.
+	MaxVariableBytes = 4 << 20
 )
 
 const (
@@ -54,7 +56,8 @@ func (s *Session) undefine(name string) {
 	maps.DeleteFunc(s.Variables, func(known, _ string) bool { return strings.EqualFold(known, name) })
 }
 
-// checkQueryLimit refuses a further persistent query if the server runs as many as it may. id is the query that it replaces, if any.
+// checkQueryLimit refuses another persistent query if the server is at its limit. id is the query that it replaces, if
+// any.
 func (x *execution) checkQueryLimit(id string, p *plan.Plan) error {
 	before := 0
 	for _, q := range x.catalog.Queries {
@@ -79,7 +82,8 @@ func (x *execution) growCatalog(bytes int) error {
 	x.meter.Hold(storedCopies * bytes)
 
 	if x.MaxCatalogBytes > 0 && int64(catalogSize(x.catalog)+bytes) > x.MaxCatalogBytes {
-		return fmt.Errorf("the streams, tables, types and queries would exceed their limit of %s; drop some, or give the server more memory",
+		return fmt.Errorf("the streams, tables, types and queries would exceed their limit of %s; "+
+			"drop some, or give the server more memory",
 			humanize.Bytes(x.MaxCatalogBytes))
 	}
 

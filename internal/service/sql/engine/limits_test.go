@@ -73,10 +73,12 @@ func TestARowOrAValueBeyondItsLimitIsNamed(t *testing.T) {
 		"SELECT ARRAY[" + strings.Repeat("s,", 100) + "s] IS NULL FROM big LIMIT 1":                      valueLimit,
 		"SELECT ARRAY_LENGTH(SPLIT(LPAD('', 16000000, 'a'), ''))":                                        valueLimit,
 		"SELECT CAST(TRANSFORM(GENERATE_SERIES(1, 10000), n => STRUCT(f1 := n)) AS ARRAY<wide>) IS NULL": valueLimit,
-		"SELECT a FROM empty":                                                                            "skipped 1 unreadable record",
-		"SELECT REDUCE(GENERATE_SERIES(1, 10000), 0, (sum, n) => sum + FIELD(s, s)) FROM big LIMIT 1":    "the limit of 4 billion steps",
-		"CREATE STREAM x (" + numbered("c%d wide", 1000) + ") WITH (KAFKA_TOPIC='big')":                  "the limit of 16 MiB",
-		"SELECT id FROM big ORDER BY " + numbered("id + %d", 10_001):                                     "10000 expressions",
+
+		"SELECT a FROM empty": "skipped 1 unreadable record",
+		"SELECT REDUCE(GENERATE_SERIES(1, 10000), 0, (sum, n) => sum + FIELD(s, s)) " +
+			"FROM big LIMIT 1": "the limit of 4 billion steps",
+		"CREATE STREAM x (" + numbered("c%d wide", 1000) + ") WITH (KAFKA_TOPIC='big')": "the limit of 16 MiB",
+		"SELECT id FROM big ORDER BY " + numbered("id + %d", 10_001):                    "10000 expressions",
 	} {
 		if got := show(t.Context(), s, syntax.Text{SQL: sql}); !strings.Contains(got, want) {
 			t.Errorf("%.80s: want %q in %s", sql, want, got[max(len(got)-300, 0):])
@@ -107,7 +109,8 @@ func TestALackOfMemoryEndsAStatementAndChangesNoResult(t *testing.T) {
 		account := pool.Open()
 
 		got := show(budget.NewContext(t.Context(), account), s, syntax.Text{SQL: sql})
-		if !strings.Contains(got, "memory limit of 24 MiB") || strings.Contains(got, "gave NULL") || strings.Contains(got, "skipped") {
+		if !strings.Contains(got, "memory limit of 24 MiB") ||
+			strings.Contains(got, "gave NULL") || strings.Contains(got, "skipped") {
 			t.Errorf("%.80s: got %s", sql, got[max(len(got)-300, 0):])
 		}
 

@@ -89,7 +89,7 @@ func (q *Query) Run(ctx context.Context, each func(exec.Change) error, idle func
 	return false, err
 }
 
-// weighed returns each with a charge for sending a row.
+// weighed wraps each so that it charges for sending a row.
 func (q *Query) weighed(m *meter.Meter, each func(exec.Change) error) func(exec.Change) error {
 	columns := q.Plan.Columns
 

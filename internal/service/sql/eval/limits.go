@@ -13,8 +13,10 @@ import (
 
 // Limits on the work for one row.
 const (
-	MaxSteps    = 10_000_000 // calls of lambdas in one expression; nested lambdas multiply them
-	MaxRowBytes = 64 << 20   // all values that functions build; and the row itself, as text
+	// MaxSteps limits the lambda calls in one expression. Nested lambdas multiply them.
+	MaxSteps = 10_000_000
+	// MaxRowBytes limits all values that functions build, and also the row itself as text.
+	MaxRowBytes = 64 << 20
 )
 
 const (
@@ -25,7 +27,8 @@ const (
 )
 
 // ErrRowTooLarge ends a query that has a row beyond MaxRowBytes.
-var ErrRowTooLarge = fmt.Errorf("a row would have more than %d MiB, which is the limit; select fewer or smaller values", MaxRowBytes>>20)
+var ErrRowTooLarge = fmt.Errorf("a row would have more than %d MiB, which is the limit; select fewer or smaller values",
+	MaxRowBytes>>20)
 
 var (
 	errTooManySteps = fmt.Errorf("its lambdas were called more than %d times for one row", MaxSteps)
@@ -91,10 +94,11 @@ func isMetered(e *check.Expr) (metered bool) {
 }
 
 func isBuilder(e *check.Expr) bool {
-	return e.Op == check.OpExplode || !e.Type.HasFixedSize() && (e.Op == check.OpCall || e.Op == check.OpCast || e.Op == syntax.Add)
+	return e.Op == check.OpExplode ||
+		!e.Type.HasFixedSize() && (e.Op == check.OpCall || e.Op == check.OpCast || e.Op == syntax.Add)
 }
 
-// beginningRow makes an expression forget the row before.
+// beginningRow makes an expression forget the previous row.
 func (c *Compiler) beginningRow(f Func) Func {
 	usage := c.usage
 
@@ -225,7 +229,7 @@ func (c *Compiler) cast(e *check.Expr, operand Func) Func {
 	})
 }
 
-// interruptible makes the operands of an operator end the query if that was canceled, if the operator may take long for them.
+// interruptible makes the operands of a potentially slow operator end the query if it was canceled.
 // Comparing with a constant takes no longer than reading the statement did.
 func (c *Compiler) interruptible(e *check.Expr, args []Func) {
 	var large []int

@@ -97,7 +97,8 @@ func (c *TableCache) drop(t *cachedTable) {
 	t.tooLarge.Store(true)
 }
 
-// grow notes that a table whose turn the caller has has grown by some bytes, and reports whether it still fits.
+// grow records that a table has grown by some bytes, and reports whether it still fits. The caller holds the table's
+// turn.
 func (c *TableCache) grow(t *cachedTable, bytes int64) bool {
 	if c.account.Charge("the copy of a table", bytes) != nil {
 		return false

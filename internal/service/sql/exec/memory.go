@@ -49,8 +49,8 @@ func windowsPerRow(w *syntax.Window) int {
 	return 1
 }
 
-// queued charges for the rows that enter a repartition topic. A push query keeps that in memory until it has processed the current
-// record, which a join can turn into any number of rows.
+// queued charges for the rows that enter a repartition topic. A push query keeps that in memory until it has processed
+// the current record, which a join can turn into any number of rows.
 func (b *builder) queued(in pipeline) pipeline {
 	if b.plan.Mode != plan.Push {
 		return in

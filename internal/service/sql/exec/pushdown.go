@@ -58,11 +58,15 @@ func (b *builder) pruning(join *plan.Step) []streams.Option {
 	condition := plan.Shift(join.Condition, join.Inputs[0].Width)
 	text, _ := json.Marshal(condition) // it is part of a plan
 
-	// The goroutine that restores the table calls it too, so it shares nothing with the operators. A row for which it fails stays,
-	// and the filter after the join reports that.
+	// The goroutine that restores the table calls it too, so it shares nothing with the operators. A row for which it
+	// fails stays, and the filter after the join reports that.
 	var mu sync.Mutex // guards compiler and failed
 	var failed bool
-	compiler := &eval.Compiler{Functions: b.Env.Functions, OnError: func(error) { failed = true }, Meter: meter.New(context.Background(), "")}
+	compiler := &eval.Compiler{
+		Functions: b.Env.Functions,
+		OnError:   func(error) { failed = true },
+		Meter:     meter.New(context.Background(), ""),
+	}
 	holds := compiler.Compile(condition)
 	keep := func(row types.Row) bool {
 		mu.Lock()

@@ -10,7 +10,8 @@ import (
 // very many.
 const maxDecodedFields = 2_000_000
 
-var errTooManyFields = fmt.Errorf("its structs have more than %d fields together; declare only the fields that you need", maxDecodedFields)
+var errTooManyFields = fmt.Errorf("its structs have more than %d fields together; declare only the fields that you need",
+	maxDecodedFields)
 
 // Expansion bounds the memory that decoding a record takes.
 type Expansion struct {

@@ -35,7 +35,8 @@ type Call struct {
 	variant *Variant
 	given   []Arg
 
-	// meter is charged for the code from Body. held is what the running call has charged, and resultBytes the size of its result so far.
+	// meter is charged for the code from Body. held is what the running call has charged, and resultBytes the size of
+	// its result so far.
 	meter       *meter.Meter
 	held        int
 	resultBytes int

@@ -13,7 +13,8 @@ const maxElements = MaxResultBytes / 32
 
 func defineCollections(s section) {
 	const twoArrays = "a ARRAY<T>, b ARRAY<T> -> ARRAY<T>"
-	s.add("ARRAY_LENGTH", "Counts the elements.", variant("array ARRAY<ANY> -> INTEGER", withOne(func(a []any) int32 { return int32(len(a)) }))).inConstantTime()
+	s.add("ARRAY_LENGTH", "Counts the elements.",
+		variant("array ARRAY<ANY> -> INTEGER", withOne(func(a []any) int32 { return int32(len(a)) }))).inConstantTime()
 	s.add("ARRAY_CONTAINS", "Reports whether an array has a value.", variant("array ARRAY<T>, value T -> BOOLEAN",
 		body(func(args []any) (any, error) { return indexOf(asList(args[0]), args[1]) >= 0, nil })).withNulls()).readOnly()
 	s.add("ARRAY_CONCAT", "Returns the elements of both arrays. It skips an array that is NULL.",
@@ -134,8 +135,10 @@ func defineLambdas(s section) {
 }
 
 func defineTableFunctions(s section) {
-	s.add("EXPLODE", "Returns a row for each element.", variant("array ARRAY<T> -> T", withOne(func(a []any) []any { return a }))).inConstantTime()
-	s.add("CUBE_EXPLODE", "Returns a row for each way to replace some elements with NULL.", variant("array ARRAY<T> -> ARRAY<T>", withCall(cube)))
+	s.add("EXPLODE", "Returns a row for each element.",
+		variant("array ARRAY<T> -> T", withOne(func(a []any) []any { return a }))).inConstantTime()
+	s.add("CUBE_EXPLODE", "Returns a row for each way to replace some elements with NULL.",
+		variant("array ARRAY<T> -> ARRAY<T>", withCall(cube)))
 }
 
 func defineNulls(s section) {
@@ -145,8 +148,10 @@ func defineNulls(s section) {
 		}
 		return nil, nil
 	})
-	s.add("COALESCE", "Returns the first argument that is not NULL.", variant("first T, rest T... -> T", coalesce).withNulls()).inConstantTime()
-	s.add("IFNULL", "Returns the value, or the replacement if it is NULL.", variant("value T, replacement T? -> T", coalesce).withNulls()).inConstantTime()
+	s.add("COALESCE", "Returns the first argument that is not NULL.",
+		variant("first T, rest T... -> T", coalesce).withNulls()).inConstantTime()
+	s.add("IFNULL", "Returns the value, or the replacement if it is NULL.",
+		variant("value T, replacement T? -> T", coalesce).withNulls()).inConstantTime()
 	s.add("NULLIF", "Returns NULL if the arguments are equal, and otherwise the first.", variant("a T, b T -> T", body(func(args []any) (any, error) {
 		if types.Equal(args[0], args[1]) {
 			return nil, nil

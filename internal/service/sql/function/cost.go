@@ -39,7 +39,7 @@ var (
 	errPatternTooLarge   = fmt.Errorf("the pattern has more than %d KiB", maxPatternBytes>>10)
 )
 
-// cost says what a function needs, if its arguments do not tell.
+// cost says what a function needs, when that does not follow from its arguments.
 type cost struct {
 	// constant says that it neither reads nor copies the content of its arguments, and readOnly that it does not copy it.
 	constant, readOnly bool
@@ -178,7 +178,7 @@ func (c *Call) releaseAll() {
 	c.resultBytes = 0
 }
 
-// remember returns parse with a memory of its last result, because an argument such as a pattern rarely changes between rows.
+// remember wraps parse to cache its last result, because an argument such as a pattern rarely changes between rows.
 func remember[T any](c *Call, parse func(string) (T, error)) func(string) (T, error) {
 	const parsedByteCost, parsedCost = 64, 4 << 10
 

@@ -84,7 +84,8 @@ func (a arguments) samples(f *function.Function, p function.Param) (large, small
 		}
 		if kind == "ANY" {
 			named := types.ArrayOf(types.StructOf(types.Field{Name: strings.Repeat("n", 100_000), Type: number}))
-			large = append(large, sample{"structs with a long name", named, slices.Repeat([]any{types.Struct{int32(1)}}, 100_000)})
+			structs := slices.Repeat([]any{types.Struct{int32(1)}}, 100_000)
+			large = append(large, sample{"structs with a long name", named, structs})
 		}
 	case "BYTES":
 		large = []sample{{"bytes", types.Of(types.KindBytes), []byte(a.texts[1].text)}}
@@ -262,7 +263,8 @@ func invoke(t *testing.T, call *function.Call, values []any, limit int64) (alloc
 func checkCharge(t *testing.T, f *function.Function, params []function.Param, chosen []sample) (fitted bool) {
 	const (
 		processBudget = 256 << 20
-		// garbage is how many bytes a function may allocate for each that it holds. A slice that grows allocates five times its size.
+		// garbage is how many bytes a function may allocate for each that it holds. A slice that grows allocates five
+		// times its size.
 		garbage = 8
 		slack   = 1 << 20
 	)
@@ -297,8 +299,8 @@ func checkCharge(t *testing.T, f *function.Function, params []function.Param, ch
 	return true
 }
 
-// Each variant gets the largest argument that the limits allow in each place, and in all at once. Charges are in proportion to the
-// size, so the many combinations of awkward arguments are smaller, unless -largest is set.
+// Each variant gets the largest argument that the limits allow in each place, and in all at once. Charges are in
+// proportion to the size, so the many combinations of awkward arguments are smaller, unless -largest is set.
 func TestEveryFunctionChargesWhatItAllocates(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it has no goroutines, and is slow under the race detector")

@@ -60,8 +60,14 @@ type regexpCompiler struct {
 
 // compile prefers Go's engine, which takes linear time for each match. Lookaround and backreferences need the other.
 func (r *regexpCompiler) compile(pattern string) (finder, error) {
-	pattern = strings.NewReplacer(`\\`, `\\`, `\p{Alpha}`, `\p{L}`, `\p{Digit}`, `\d`, `\p{Upper}`, `\p{Lu}`, `\p{Lower}`, `\p{Ll}`,
-		`\p{Space}`, `\s`).Replace(pattern)
+	pattern = strings.NewReplacer(
+		`\\`, `\\`,
+		`\p{Alpha}`, `\p{L}`,
+		`\p{Digit}`, `\d`,
+		`\p{Upper}`, `\p{Lu}`,
+		`\p{Lower}`, `\p{Ll}`,
+		`\p{Space}`, `\s`,
+	).Replace(pattern)
 
 	parsedBytes := budget.PatternBytes(pattern)
 	if err := r.keep(parsedBytes, maxProgramBytes+budget.PatternBytes(" ")*maxPatternBytes); err != nil {

@@ -58,7 +58,8 @@ func defineText(s section) {
 	s.add("SPLIT_TO_MAP", "Splits a text into entries, and each entry into a key and a value. It skips entries without a value.",
 		variant("text STRING, entry_delimiter STRING, key_delimiter STRING -> MAP<STRING, STRING>", body(splitToMap)),
 	).expanding(asEntries)
-	s.add("REPLACE", "Replaces each occurrence of old.", variant("text STRING, old STRING, new STRING -> STRING", body(replace))).expanding(replacedSize)
+	s.add("REPLACE", "Replaces each occurrence of old.",
+		variant("text STRING, old STRING, new STRING -> STRING", body(replace))).expanding(replacedSize)
 	s.add("INSTR", "Returns the position of the nth occurrence of a part, or 0. A negative start searches backwards from the end.",
 		variant("text STRING, part STRING, start INTEGER?, n INTEGER? -> INTEGER", withCall(instr)).withNulls())
 	s.add("CHR", `Returns the character with a code, or with an escape such as '\u00e9'.`,

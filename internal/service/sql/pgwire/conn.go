@@ -25,7 +25,8 @@ const (
 	sessionBytes = 192 << 10
 	// sessionMemory names that memory, with the prepared statements and the variables, in errors.
 	sessionMemory = "the session"
-	// hangUpDelay is how long the statements of a client that has left may go on. It may have sent some without waiting for the answers.
+	// hangUpDelay is how long statements may keep running after their client disconnects. It may have sent some without
+	// waiting for the responses.
 	hangUpDelay = time.Second
 	// lingerTimeout is how long a client may take to finish a message that is too large.
 	lingerTimeout = 30 * time.Second
@@ -157,8 +158,8 @@ func (c *conn) handleNext(skipping bool) (stillSkipping, open bool) {
 	return !isSimple && !succeeded, true
 }
 
-// refuseAndLinger ends the session, and lets the client finish its message. A client reads the reason only after that, and would see
-// a reset instead if the socket were closed.
+// refuseAndLinger ends the session, and lets the client finish its message. A client reads the reason only after that,
+// and would see a reset instead if the socket were closed.
 func (c *conn) refuseAndLinger(reason error) {
 	c.fatal(reason)
 	if socket, ok := c.socket.(interface{ CloseWrite() error }); ok {
@@ -209,7 +210,8 @@ func (c *conn) answer(ctx context.Context, message pgproto3.FrontendMessage) boo
 func (c *conn) withTimeout(ctx context.Context, run func(context.Context) error) error {
 	if timeout := c.statementTimeout(); timeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, timeout, errorf(queryCanceled, "the statement has run longer than statement_timeout"))
+		cause := errorf(queryCanceled, "the statement has run longer than statement_timeout")
+		ctx, cancel = context.WithTimeoutCause(ctx, timeout, cause)
 		defer cancel()
 	}
 

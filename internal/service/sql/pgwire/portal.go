@@ -19,7 +19,7 @@ const (
 	// maxPortals limits the cursors and portals of a connection.
 	maxPortals = 64
 	// readAheadRows is how many rows a query may be ahead of its client. It waits for a row beyond largeRowBytes to be sent,
-	// because it charges for the memory of a row only until it goes on.
+	// because it charges for the memory of a row only until it continues.
 	readAheadRows = 32
 	largeRowBytes = 8 << 10
 )

@@ -18,8 +18,8 @@ const (
 	paramCost    = 8
 )
 
-// prepared is a prepared statement. It keeps only its text, which each use parses again: a syntax tree takes about a hundred times
-// the memory, and parsing takes less time than planning does.
+// prepared is a prepared statement. It keeps only its text, which each use parses again: a syntax tree takes about a
+// hundred times the memory, and parsing takes less time than planning does.
 type prepared struct {
 	script    string
 	variables map[string]string // as they were when it was prepared; nil if it has none
@@ -55,8 +55,9 @@ func (c *conn) parse(ctx context.Context, m *pgproto3.Parse) error {
 	count := max(s.params, len(m.ParameterOIDs))
 	p.cost += paramCost * count
 	if count > maxParams || c.preparedBytes+p.cost > maxPreparedBytes {
-		return errorf(programLimitExceeded, "a statement may have %d parameters, and the prepared statements of a connection %d bytes; "+
-			"close some", maxParams, maxPreparedBytes)
+		return errorf(programLimitExceeded,
+			"a statement may have %d parameters, and the prepared statements of a connection %d bytes; "+
+				"close some", maxParams, maxPreparedBytes)
 	}
 	if err := c.memory.Resize(sessionMemory, c.sessionSize()+p.cost); err != nil {
 		return err

@@ -22,7 +22,8 @@ const (
 	messageCopies = 4
 )
 
-var errMessageTooLarge = errorf(programLimitExceeded, "the limit for a message is %d bytes; send fewer or smaller statements at once",
+var errMessageTooLarge = errorf(programLimitExceeded,
+	"the limit for a message is %d bytes; send fewer or smaller statements at once",
 	MaxMessageBytes)
 
 // inbox reads the messages of a client that has logged in. It reads ahead, so that a statement with nothing to send notices that

@@ -31,7 +31,7 @@ const (
 
 	// maxConnections limits all connections. Those beyond the sessions are logging in, or cancel a statement.
 	maxConnections = 2 * MaxSessions
-	// farewellTimeout is how long a client whose login has ended may take to read that.
+	// farewellTimeout is how long a client may take to read the message that its login has ended.
 	farewellTimeout = 5 * time.Second
 
 	maxLoginBytes = 64 << 10

@@ -47,7 +47,8 @@ func connectAgain(t *testing.T, c *pgx.Conn, parameters map[string]string) *pgx.
 
 func TestAReadOnlyTransactionChangesNothing(t *testing.T) {
 	f, c := start(t)
-	const insert, refusal = "INSERT INTO s VALUES (1)", "in a read-only transaction; run it after BEGIN READ WRITE (SQLSTATE 25006)"
+	const insert = "INSERT INTO s VALUES (1)"
+	const refusal = "in a read-only transaction; run it after BEGIN READ WRITE (SQLSTATE 25006)"
 	f.want(run(c, "CREATE STREAM s (id INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1)"), "CREATE STREAM")
 
 	for _, begin := range []string{
@@ -62,7 +63,8 @@ func TestAReadOnlyTransactionChangesNothing(t *testing.T) {
 	} {
 		run(c, begin)
 		for _, change := range []string{
-			insert, "DROP STREAM s", "CREATE TYPE t AS INT", "CREATE STREAM t AS SELECT * FROM s", "TERMINATE ALL", "DROP CONNECTOR c",
+			insert, "DROP STREAM s", "CREATE TYPE t AS INT", "CREATE STREAM t AS SELECT * FROM s",
+			"TERMINATE ALL", "DROP CONNECTOR c",
 			"ALTER STREAM s ADD COLUMN n INT", "ALTER SYSTEM 'auto.offset.reset' = 'earliest'",
 		} {
 			f.wantPart(begin+": "+run(c, change), refusal)
@@ -75,7 +77,10 @@ func TestAReadOnlyTransactionChangesNothing(t *testing.T) {
 	}
 
 	f.want(run(c, "BEGIN READ ONLY; COMMIT; "+insert), "INSERT 0 1")
-	for _, parameters := range []map[string]string{{"default_transaction_read_only": "on"}, {"options": "-c default_transaction_read_only=1"}} {
+	for _, parameters := range []map[string]string{
+		{"default_transaction_read_only": "on"},
+		{"options": "-c default_transaction_read_only=1"},
+	} {
 		other := connectAgain(t, c, parameters)
 		f.wantPart(run(other, "RESET ALL; "+insert), refusal)
 		f.want(run(other, "BEGIN READ WRITE; "+insert), "INSERT 0 1")
@@ -88,7 +93,9 @@ func TestStatementTimeoutAppliesHoweverItIsSet(t *testing.T) {
 	const canceled = "statement_timeout (SQLSTATE 57014)"
 
 	for _, parameters := range []map[string]string{
-		{"statement_timeout": "20"}, {"options": `-c search_path=public -cstatement_timeout=20\ ms`}, {"options": "--statement-timeout=0.02s"},
+		{"statement_timeout": "20"},
+		{"options": `-c search_path=public -cstatement_timeout=20\ ms`},
+		{"options": "--statement-timeout=0.02s"},
 	} {
 		f.wantPart(run(connectAgain(t, c, parameters), endless), canceled)
 	}
@@ -174,7 +181,8 @@ func TestParametersAndCatalogQueriesAreChargedToo(t *testing.T) {
 
 	bind := func(format int16, array []byte) string {
 		oids := []uint32{pgtype.Int4ArrayOID}
-		_, err := c.PgConn().ExecParams(t.Context(), "SELECT ARRAY_LENGTH($1)", [][]byte{array}, oids, []int16{format}, nil).Close()
+		result := c.PgConn().ExecParams(t.Context(), "SELECT ARRAY_LENGTH($1)", [][]byte{array}, oids, []int16{format}, nil)
+		_, err := result.Close()
 		return fmt.Sprint(err)
 	}
 	f.wantPart(bind(pgtype.TextFormatCode, []byte("{"+strings.Repeat("1,", 500_000)+"1}")), refusal)

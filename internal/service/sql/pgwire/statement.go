@@ -42,7 +42,8 @@ type statement struct {
 	*prepared
 }
 
-// resultShape is a hash of the names and types of the first columns that a statement has had, which clients remember. 0 means none.
+// resultShape is a hash of the names and types of the first columns that a statement has had, which clients remember. 0
+// means none.
 type resultShape uint64
 
 func shapeOfResult(columns []types.Field) resultShape {
@@ -230,7 +231,8 @@ func (c *conn) open(ctx context.Context, parsed *engine.Statement, params []chec
 func (c *conn) change(ctx context.Context, parsed *engine.Statement, params []check.Param) (string, error) {
 	tag := commandTag(parsed.SQL)
 	if c.isReadOnly() && !engine.ChangesNothing(parsed.Statement) {
-		return "", errorf(readOnlySQLTransaction, "cannot execute %s in a read-only transaction; run it after BEGIN READ WRITE", tag)
+		return "", errorf(readOnlySQLTransaction,
+			"cannot execute %s in a read-only transaction; run it after BEGIN READ WRITE", tag)
 	}
 
 	if set, ok := parsed.Statement.(*syntax.Set); ok && set.Verb == "DEFINE" {

@@ -28,7 +28,8 @@ import (
 )
 
 const (
-	// insertBufferBytes is how much of a request is read at once. The rows in it are written together, up to maxBatchBytes as records.
+	// insertBufferBytes is how much of a request is read at once. The rows in it are written together, up to
+	// maxBatchBytes as records.
 	insertBufferBytes = 256 << 10
 	maxBatchBytes     = 4 << 20
 )
@@ -63,7 +64,13 @@ func (a *api) inserts(c *call) error {
 	if accepted(c.r, media) == mediaJSON {
 		media = mediaJSON
 	}
-	i := &insertion{call: c, in: in, out: newStream(c, media), rows: newRowReader(inserter), memory: budget.NewReservation(account)}
+	i := &insertion{
+		call:   c,
+		in:     in,
+		out:    newStream(c, media),
+		rows:   newRowReader(inserter),
+		memory: budget.NewReservation(account),
+	}
 	defer i.out.close()
 	if err := i.run(); err != nil {
 		e := asAPIError(c.explain(err))

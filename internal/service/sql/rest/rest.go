@@ -153,7 +153,10 @@ func (a *api) notFound(c *call) error {
 func (c *call) read(into any) error {
 	body, err := service.ReadJSON(c.r, maxBodyBytes)
 	if _, tooLarge := errors.AsType[*text.LimitError](err); tooLarge {
-		return &apiError{status: http.StatusRequestEntityTooLarge, err: fmt.Errorf("the request exceeds the limit of %d MiB; split it", maxBodyBytes>>20)}
+		return &apiError{
+			status: http.StatusRequestEntityTooLarge,
+			err:    fmt.Errorf("the request exceeds the limit of %d MiB; split it", maxBodyBytes>>20),
+		}
 	} else if err != nil {
 		return err
 	}

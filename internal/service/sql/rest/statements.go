@@ -43,7 +43,8 @@ func (c *call) readScript() (iter.Seq[syntax.Text], error) {
 		}
 	}
 	if len(q.SessionVariables) > engine.MaxVariables {
-		return nil, fmt.Errorf("the request has %d sessionVariables, and the limit is %d", len(q.SessionVariables), engine.MaxVariables)
+		return nil, fmt.Errorf("the request has %d sessionVariables, and the limit is %d",
+			len(q.SessionVariables), engine.MaxVariables)
 	}
 	for name, value := range q.SessionVariables {
 		c.Variables[name] = plainText(value)
@@ -122,8 +123,8 @@ func (a *api) statements(c *call) error {
 func (c *call) encodedEntity(text syntax.Text) (json.RawMessage, error) {
 	const (
 		responseCopies = 4 // the entity, and the response in a buffer that grows
-		// statusBytes is about the entity of a change, besides its statement. It is charged first, because a refusal after the change
-		// would say that the statement has failed.
+		// statusBytes is the approximate size of a change's entity, excluding its statement. It is charged first,
+		// because a refusal after the change would imply that the statement failed.
 		statusBytes = 1 << 10
 	)
 

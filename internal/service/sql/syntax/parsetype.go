@@ -51,7 +51,8 @@ func (p *parser) dataType() types.Type {
 
 	p.typeBytes += t.Size()
 	if p.typeBytes > MaxTypeBytes {
-		p.fail(pos, "written out, the types of the statement exceed the limit of %d MiB; declare only the fields that you need", MaxTypeBytes>>20)
+		p.fail(pos, "written out, the types of the statement exceed the limit of %d MiB; "+
+			"declare only the fields that you need", MaxTypeBytes>>20)
 	}
 
 	return t
