@@ -26,7 +26,8 @@ type kind struct {
 
 func allKinds() []kind {
 	return slices.Concat(
-		smallKinds(), functionKinds(), rowKinds(), statementKinds(), postgresKinds(), consoleKinds(), registryKinds(), connectKinds(),
+		smallKinds(), functionKinds(), rowKinds(), statementKinds(), postgresKinds(),
+		consoleKinds(), registryKinds(), connectKinds(),
 	)
 }
 

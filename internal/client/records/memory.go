@@ -36,8 +36,14 @@ type fetchMemory struct {
 	account *budget.Account
 	refuse  context.CancelCauseFunc
 	codecs  *record.Codecs
+	turns   turns
 	// unpolled is the bytes charged for records that have not been polled yet.
 	unpolled atomic.Int64
+}
+
+func newFetchMemory(ctx context.Context, refuse context.CancelCauseFunc) *fetchMemory {
+	account := budget.FromContext(ctx)
+	return &fetchMemory{account: account, refuse: refuse, turns: turns{ctx: ctx, pool: account.Pool()}}
 }
 
 // options returns the options that make a consumer charge its memory. It must connect as cl does.
@@ -70,7 +76,12 @@ func (m *fetchMemory) options(cl *client.Client) []kgo.Opt {
 // polled takes over the charges for the records that a poll has returned. Call release when they are processed.
 func (m *fetchMemory) polled() (release func()) {
 	bytes := m.unpolled.Swap(0)
-	return func() { m.account.Release(bytes) }
+	endTurns := m.turns.handOver()
+
+	return func() {
+		m.account.Release(bytes)
+		endTurns()
+	}
 }
 
 func (m *fetchMemory) charge(bytes int) error {
@@ -185,6 +196,8 @@ func (c *chargedConn) Read(b []byte) (int, error) {
 
 	c.left = int(binary.BigEndian.Uint32(c.size))
 	c.size = c.size[:0]
+
+	c.memory.turns.await(c.left)
 	if err := c.memory.charge(c.left); err != nil {
 		return 0, err
 	}

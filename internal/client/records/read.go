@@ -122,7 +122,7 @@ func Read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, e
 
 	ctx, refuse := context.WithCancelCause(ctx)
 	defer refuse(nil)
-	r.memory = &fetchMemory{account: account, refuse: refuse}
+	r.memory = newFetchMemory(ctx, refuse)
 
 	// A topic can hold a batch that is larger than the library's default for a response.
 	opts := append(slices.Insert(slices.Clone(cl.Opts()), 0, kgo.BrokerMaxReadBytes(maxBatchBytes)),
@@ -137,7 +137,11 @@ func Read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, e
 		return err
 	}
 	r.cl = &client.Client{Client: consumer, Admin: cl.Admin, Timeout: cl.Timeout, Now: cl.Now}
-	defer r.cl.Close()
+	defer func() {
+		refuse(nil) // a response may be waiting for its turn
+		r.cl.Close()
+		r.memory.polled()()
+	}()
 
 	err = r.run(ctx)
 	if errors.Is(err, ErrStop) {
@@ -212,6 +216,9 @@ func (r *reader) run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
+
+		// A response that is held up is no silence of the broker, and looking into that would need a turn too.
+		heldUp := r.memory.turns.busy()
 		release := r.memory.polled()
 		var fail error
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
@@ -225,7 +232,7 @@ func (r *reader) run(ctx context.Context) error {
 		}
 		r.cl.SetOffsets(r.seeks)
 		clear(r.seeks)
-		if fetches.NumRecords() > 0 {
+		if fetches.NumRecords() > 0 || heldUp {
 			last = time.Now()
 		}
 		if r.o.Grow != nil && time.Since(grown) > growEvery {

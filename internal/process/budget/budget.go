@@ -9,6 +9,8 @@ import (
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
+
+	"golang.org/x/sync/semaphore"
 )
 
 const (
@@ -29,10 +31,13 @@ type Pool struct {
 	used  atomic.Int64
 
 	refusals atomic.Int64
+	admitted *semaphore.Weighted
 }
 
 // New returns a Pool of limit bytes.
-func New(limit int64) *Pool { return &Pool{limit: limit} }
+func New(limit int64) *Pool {
+	return &Pool{limit: limit, admitted: semaphore.NewWeighted(limit / admittedShare)}
+}
 
 // ForProcess returns a Pool with a third of Go's memory limit, or with 2 GiB if no limit is set.
 func ForProcess() *Pool {

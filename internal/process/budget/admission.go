@@ -1,0 +1,22 @@
+package budget
+
+import "context"
+
+const (
+	// admittedShare divides the budget, and gives the most that admitted work is expected to charge.
+	admittedShare = 2
+	// admittedAtOnce is how many pieces of work are admitted together, however large they are.
+	admittedAtOnce = 4
+)
+
+// Admit waits until it is the turn of short work that will charge about some bytes, or until ctx ends. So a burst of such work
+// takes turns, instead of filling the pool with parts and being refused. Admit charges nothing. Unless it fails, the caller must
+// call done after the work.
+func (p *Pool) Admit(ctx context.Context, bytes int64) (done func(), _ error) {
+	weight := min(bytes, p.limit/admittedShare/admittedAtOnce)
+	if err := p.admitted.Acquire(ctx, weight); err != nil {
+		return nil, err
+	}
+
+	return func() { p.admitted.Release(weight) }, nil
+}
