@@ -15,7 +15,7 @@ func TestAServerWhoseCommandTopicIsUnsafeChangesNothingAndSaysSo(t *testing.T) {
 	topic := catalog.Topic("default_")
 	refused := func(reason string) {
 		t.Helper()
-		s.want(s.do("/ksql", script("CREATE TYPE second AS INT;")), "!200 [", reason)
+		s.want(s.do("/ksql", script("CREATE TYPE second AS INT;")), "503 ", reason)
 		s.want(s.do("/healthcheck", nil), "503")
 	}
 

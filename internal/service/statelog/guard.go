@@ -130,13 +130,15 @@ func (g *Guard) Expect(ctx context.Context, cl *client.Client) (topic kmsg.Metad
 		}
 	}
 
-	remedy := "restore it from a copy, or create it with cleanup.policy=compact, and restart the service"
+	remedy := "bring it back with klamm topic restore " + g.Topic + " or from a copy, and restart the service; " +
+		"to start afresh instead, create it with cleanup.policy=compact"
 	return topic, g.note(&g.missing, "was deleted", g.withStakes(remedy))
 }
 
 // Lose notes that the topic no longer has what the service has read. It returns the *TopicError.
 func (g *Guard) Lose(reason string) error {
-	return g.note(&g.lost, reason, g.withStakes("restore its records from a copy, and restart the service"))
+	const remedy = "restart the service once the topic has all its records again, from klamm topic restore or from a copy"
+	return g.note(&g.lost, reason, g.withStakes(remedy))
 }
 
 // CheckCompaction returns a *TopicError if the topic's records can expire or have expired. Without the right to

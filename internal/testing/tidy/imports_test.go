@@ -124,7 +124,7 @@ var allowed = map[string][]string{
 		"plan", "schema", "settings", "statelog", "syntax", "types"},
 	"service/sql/supervisor": {"catalog", "client", "engine", "exec", "format", "meter", "settings"},
 	"service/sql/rest": {"access", "check", "client", "engine", "eval", "exec", "format",
-		"plan", "service", "settings", "syntax", "types", "version"},
+		"plan", "service", "settings", "statelog", "syntax", "types", "version"},
 	"service/sql/pgwire": {"access", "check", "client", "engine", "eval", "exec",
 		"plan", "syntax", "types", "version"},
 	"service/sql": {"access", "auth", "catalog", "client", "engine", "exec", "format", "pgwire", "plan",

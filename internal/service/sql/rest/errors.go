@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/exec"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/statelog"
 	"github.com/klamm/klamm/serde"
 )
 
@@ -51,6 +52,8 @@ func asAPIError(err error) *apiError {
 		e.status = http.StatusUnauthorized
 	case errors.Is(err, exec.ErrMemory), errors.As(err, new(*budget.ExceededError)):
 		e.status = http.StatusTooManyRequests
+	case statelog.IsTopicError(err):
+		e.status = http.StatusServiceUnavailable
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, serde.ErrUnavailable), code == failure.CodeUnreachable, code == failure.CodeTimeout:
 		e.status = http.StatusServiceUnavailable
 	}
