@@ -26,17 +26,15 @@ type turns struct {
 	// waiting counts the responses that are waiting for their turn.
 	waiting atomic.Int32
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards taken
 	taken []func()
-	// impatient says that a wait has timed out. Stalled readers have the turns then, so waiting again would only slow this one.
-	impatient bool
 }
 
 // await waits for the turn of a response of some bytes, but not for long.
 func (t *turns) await(bytes int) {
 	// A consumer that has a turn must not wait for another, or those with turns could all wait for each other.
 	t.mu.Lock()
-	skip := len(t.taken) > 0 || t.impatient || bytes <= smallResponseBytes
+	skip := len(t.taken) > 0 || bytes <= smallResponseBytes
 	t.mu.Unlock()
 	if skip {
 		return
@@ -48,13 +46,12 @@ func (t *turns) await(bytes int) {
 	ctx, cancel := context.WithTimeout(t.ctx, turnTimeout)
 	defer cancel()
 	done, err := t.pool.Admit(ctx, responseExpansion*int64(bytes))
+	if err != nil {
+		return // the budget may have room all the same
+	}
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if err != nil {
-		t.impatient = true
-		return
-	}
 	t.taken = append(t.taken, done)
 }
 

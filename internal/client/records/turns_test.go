@@ -34,7 +34,7 @@ func TestReadersThatDoNotFitTogetherTakeTurns(t *testing.T) {
 	})
 }
 
-func TestAReaderWaitsOnlyOnceForStalledOnes(t *testing.T) {
+func TestStalledReadersLoseTheirTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pool := budget.New(256 << 20)
 
@@ -51,7 +51,7 @@ func TestAReaderWaitsOnlyOnceForStalledOnes(t *testing.T) {
 			reader.handOver()()
 		}
 
-		if waited := time.Since(began); waited != turnTimeout {
+		if waited := time.Since(began); waited != budget.MaxTurn {
 			t.Errorf("it has waited %v", waited)
 		}
 	})
