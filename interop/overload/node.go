@@ -68,7 +68,9 @@ func startNode(ctx context.Context, dir string) (*node, error) {
 		return n, err
 	}
 
-	return n, procs.Retry(ctx, func() error { return succeeded(get(consolePort, "/livez")(ctx, n)) })
+	// The Connect worker starts with its first request, and is not healthy until it has joined its group.
+	ready := inTurn(get(consolePort, "/livez"), get(connectPort, "/health"))
+	return n, procs.Retry(ctx, func() error { return succeeded(ready(ctx, n)) })
 }
 
 func succeeded(refusal string, err error) error {
