@@ -33,8 +33,8 @@ interop:
 
 nemesis: build # a cluster of three processes under every fault, then random pairs of faults; needs root for most of them
 	interop/install nemesis new-clients
-	$(GO) run ./interop/nemesis -klamm ./$(OUT) -pairs $(PAIRS)
-	$(GO) run ./interop/nemesis -klamm ./$(OUT) -pairs $(PAIRS) -clients java,librdkafka,franz-go
+	$(GO) run ./interop/broker/nemesis -klamm ./$(OUT) -pairs $(PAIRS)
+	$(GO) run ./interop/broker/nemesis -klamm ./$(OUT) -pairs $(PAIRS) -clients java,librdkafka,franz-go
 
 bench:
 	CGO_ENABLED=0 $(GO) test -p 1 -run '^$$' -bench . -benchmem -benchtime $(BENCHTIME) ./internal/...
@@ -61,7 +61,7 @@ long: build crash race cross
 	DURATION=2m interop/run overload
 	$(GO) test ./internal/service/sql/function -run EveryFunction -largest
 	BROKER=kafka interop/run connect
-	EVENTS=1000000 interop/streams-differential/suite
+	EVENTS=1000000 interop/streams/differential/suite
 	$(MAKE) fuzz FUZZTIME=40s
 	KLAMM=$(abspath $(OUT)) bench/soak
 

@@ -61,7 +61,7 @@ func (b bench) compareCapture(ctx context.Context, server string) (err error) {
 	s.config["key.converter"] = "org.apache.kafka.connect.json.JsonConverter"
 	s.config["value.converter"] = "org.apache.kafka.connect.json.JsonConverter"
 	s.config["key.converter.schemas.enable"], s.config["value.converter.schemas.enable"] = "false", "false"
-	return whileRunning(exec.Command("interop/systems", "run", server, filepath.Join(b.dir, server), dbPort), func() error {
+	return whileRunning(exec.Command("interop/internal/databases", "run", server, filepath.Join(b.dir, server), dbPort), func() error {
 		if err := await(ctx, func() bool { return s.db.PingContext(ctx) == nil }); err != nil {
 			return err
 		}

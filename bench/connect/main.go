@@ -1,9 +1,9 @@
 // Command connect compares the CPU time and the memory that Klamm's Connect worker and Java's need to copy a file into a topic, and
 // the topic into a file. With -capture, it compares Klamm's change data capture with Debezium's instead, on servers that
-// interop/systems has installed. It needs Linux, java and mvn, runs in the repository's root, and uses only 127.0.0.1.
+// interop/internal/databases has installed. It needs Linux, java and mvn, runs in the repository's root, and uses only 127.0.0.1.
 //
-//	go run ./bench/connect -klamm ./klamm -jars "$(interop/kafka/kafka cp tools)"
-//	go run ./bench/connect -klamm ./klamm -capture postgres,mariadb -debezium "$(interop/debezium/jars)"
+//	go run ./bench/connect -klamm ./klamm -jars "$(interop/internal/kafka/kafka cp tools)"
+//	go run ./bench/connect -klamm ./klamm -capture postgres,mariadb -debezium "$(interop/connect/debezium/jars)"
 package main
 
 import (
@@ -41,7 +41,7 @@ var (
 	lines = flag.Int64("lines", 1_000_000, "lines to copy in each pass; an equal pass warms each worker up")
 
 	capture  = flag.String("capture", "", "the servers to capture: postgres, mariadb, or both with a comma")
-	debezium = flag.String("debezium", "", "the directory from interop/debezium/jars, in place of -jars")
+	debezium = flag.String("debezium", "", "the directory from interop/connect/debezium/jars, in place of -jars")
 	rows     = flag.Int64("rows", 500_000, "rows in the captured table, and in the captured transaction")
 )
 

@@ -62,7 +62,7 @@ func compare() error {
 	defer c.Close()
 	b := &bench{Contest: c}
 	if *withJava {
-		jars, err := exec.Command("interop/kafka/kafka", "cp", "streams").Output()
+		jars, err := exec.Command("interop/internal/kafka/kafka", "cp", "streams").Output()
 		if err != nil {
 			return fmt.Errorf("find Kafka Streams: %w", err)
 		}

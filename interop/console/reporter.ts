@@ -5,7 +5,7 @@ function flat(error: TestError): string {
   return stripVTControlCharacters(`${error.message ?? ''} at ${error.location?.file}:${error.location?.line}`).replace(/\s+/g, ' ').slice(0, 900);
 }
 
-/** Prints the lines that interop/tally counts. */
+/** Prints the lines that interop/internal/tally counts. */
 export default class Lines implements Reporter {
   onTestEnd(test: TestCase, result: TestResult): void {
     const name = `${process.env.KAFKA_BROKERS ? 'kafka' : 'klamm'}/${test.title.replaceAll(' ', '-')}`;

@@ -164,7 +164,7 @@ func TestTheStateOfADeletedTopicStaysWhileItCanBeRestored(t *testing.T) {
 	}
 }
 
-// Kafka's CoordinatorRecordSerde writes these headers. interop/golden has the rest of each record.
+// Kafka's CoordinatorRecordSerde writes these headers. interop/broker/golden has the rest of each record.
 func TestRecordsAreKafkas(t *testing.T) {
 	s := newShard(t, 4)
 	k := Key{"s1", topic, 3}

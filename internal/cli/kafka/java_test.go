@@ -28,7 +28,7 @@ import (
 )
 
 // casesDir has the command lines, in cases and cluster-cases, and the output of Java's tools for them, in golden.txtar and cluster.txtar.
-const casesDir = "../../../interop/kafka-tools/"
+const casesDir = "../../../interop/clients/kafka-tools/"
 
 // The environment variables of the comparisons: the class path of Java's tools, to run them as well; whether
 // to save their output; another broker than the one in this process, as klamm=HOST:PORT or kafka=HOST:PORT; and

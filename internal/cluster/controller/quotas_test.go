@@ -30,7 +30,7 @@ func quotaEntry(text string) (e wire.AlterClientQuotasRequestEntryData) {
 	return e
 }
 
-// The same changes as in interop/conformance, which compares the answers with those of Apache Kafka.
+// The same changes as in interop/broker/conformance, which compares the answers with those of Apache Kafka.
 func TestAlterClientQuotas(t *testing.T) {
 	c := newCluster(t, 1)
 	alter := func(entries ...string) string {

@@ -18,7 +18,7 @@ import (
 )
 
 // recorded returns the events of a file that MySQL 9.6 or MariaDB 10.11 has written. It has the second row of the table types in
-// interop/debezium/mysql/tables.sql.
+// interop/connect/debezium/mysql/tables.sql.
 func recorded(t testing.TB, server string) (events [][]byte) {
 	data, err := os.ReadFile("testdata/" + server + ".binlog")
 	if err != nil {

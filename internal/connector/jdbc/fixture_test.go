@@ -25,7 +25,7 @@ type fixture struct {
 	table string
 }
 
-// eachDatabase runs a test on SQLite, and on the JDBC URLs in KLAMM_TEST_DATABASES, which interop/jdbc sets.
+// eachDatabase runs a test on SQLite, and on the JDBC URLs in KLAMM_TEST_DATABASES, which interop/connect/jdbc sets.
 func eachDatabase(t *testing.T, test func(f *fixture)) {
 	urls := append(strings.Fields(os.Getenv("KLAMM_TEST_DATABASES")), "jdbc:sqlite:"+filepath.Join(t.TempDir(), "a test #1.db"))
 	for _, url := range urls {

@@ -47,7 +47,7 @@ func TestSnapshotThenLogThroughSchemaChanges(t *testing.T) {
 // Debezium's snapshot and log have disagreed on unsigned numbers and on the spaces in JSON.
 func TestTheSnapshotAndTheLogAgreeOnEveryType(t *testing.T) {
 	f := newFixture(t, "table.include.list=.*types")
-	tables, err := os.ReadFile("../../../interop/debezium/mysql/tables.sql")
+	tables, err := os.ReadFile("../../../interop/connect/debezium/mysql/tables.sql")
 	f.ok(err)
 	f.exec(string(tables), "ALTER TABLE types ADD jp varchar(5) CHARACTER SET sjis DEFAULT '日本', ADD le enum('é') CHARACTER SET latin1")
 	if f.exec("UPDATE types SET le = 'é'"); f.mariaDB {

@@ -33,7 +33,7 @@ type fixture struct {
 	log        strings.Builder
 }
 
-// newFixture needs a server of its own in KLAMM_TEST_MYSQL, as USER:PASSWORD@tcp(HOST:PORT)/, which interop/debezium sets.
+// newFixture needs a server of its own in KLAMM_TEST_MYSQL, as USER:PASSWORD@tcp(HOST:PORT)/, which interop/connect/debezium sets.
 func newFixture(t *testing.T, pairs ...string) *fixture {
 	dsn := os.Getenv("KLAMM_TEST_MYSQL")
 	if dsn == "" {

@@ -30,7 +30,7 @@ type fixture struct {
 	log        strings.Builder
 }
 
-// newFixture needs the URL of a superuser in KLAMM_TEST_POSTGRES, which interop/debezium sets.
+// newFixture needs the URL of a superuser in KLAMM_TEST_POSTGRES, which interop/connect/debezium sets.
 func newFixture(t *testing.T, pairs ...string) *fixture {
 	url := os.Getenv("KLAMM_TEST_POSTGRES")
 	if url == "" {

@@ -59,7 +59,7 @@ func TestOffsets(t *testing.T) {
 	}
 }
 
-// samples have the values that Debezium gives, which interop/debezium checks.
+// samples have the values that Debezium gives, which interop/connect/debezium checks.
 var samples = []struct {
 	kind       string
 	modifier   int

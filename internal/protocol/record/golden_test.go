@@ -65,7 +65,7 @@ func unhex(t testing.TB, s *string) []byte {
 
 func goldenVectors(t testing.TB) []vector {
 	t.Helper()
-	f, err := os.Open("../../../interop/golden/vectors-4.4.0.txt.gz")
+	f, err := os.Open("../../../interop/broker/golden/vectors-4.4.0.txt.gz")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 	"testing"
 )
 
-// vector is one line of interop/golden: bytes written by Kafka's own serializer.
+// vector is one line of interop/broker/golden: bytes written by Kafka's own serializer.
 type vector struct {
 	release string
 	what    string // request, response, header or record
@@ -79,7 +79,7 @@ func records() []Message {
 func golden(t testing.TB, each func(v vector)) {
 	seen := map[string]bool{}
 	for _, release := range []string{"4.4.0", "3.9.2"} {
-		f, err := os.Open("../../../interop/golden/vectors-" + release + ".txt.gz")
+		f, err := os.Open("../../../interop/broker/golden/vectors-" + release + ".txt.gz")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -213,7 +213,7 @@ func TestGoldenVectors(t *testing.T) {
 
 // The table of APIs and the header versions must match Kafka's.
 func TestHeaderVersionsAreKafkas(t *testing.T) {
-	f, err := os.Open("../../../interop/golden/vectors-4.4.0.txt.gz")
+	f, err := os.Open("../../../interop/broker/golden/vectors-4.4.0.txt.gz")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,7 +31,7 @@ func nameOf(kind, rules, from string) string {
 	return p.Name
 }
 
-// The names are Apache Kafka's own, by interop/golden/Principals.java.
+// The names are Apache Kafka's own, by interop/broker/golden/Principals.java.
 func TestPrincipalsHaveTheNamesThatKafkaGivesThem(t *testing.T) {
 	text, err := os.ReadFile("testdata/names.tsv")
 	if err != nil {

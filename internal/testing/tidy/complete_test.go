@@ -31,7 +31,7 @@ func vectors(t *testing.T) map[side]bool {
 	t.Helper()
 	have := map[side]bool{}
 	for _, release := range []string{"3.9.2", "4.4.0"} {
-		f, err := os.Open(filepath.Join(root, "interop", "golden", "vectors-"+release+".txt.gz"))
+		f, err := os.Open(filepath.Join(root, "interop", "broker", "golden", "vectors-"+release+".txt.gz"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -107,7 +107,7 @@ func TestEveryAPIIsRecordedAndCalled(t *testing.T) {
 		for v := s.Min; v <= s.Max; v++ {
 			for _, what := range []string{"request", "response"} {
 				if !golden[side{s.Key, v, what}] {
-					t.Errorf("%s v%d has no golden vector for a %s; create it with interop/golden/generate", s.Name, v, what)
+					t.Errorf("%s v%d has no golden vector for a %s; create it with interop/broker/golden/generate", s.Name, v, what)
 				}
 			}
 		}

@@ -68,7 +68,7 @@ func transformed(t *testing.T, r connect.Record, class string, pairs ...string) 
 	return text
 }
 
-// interop/debezium compares these transforms with Debezium's own.
+// interop/connect/debezium compares these transforms with Debezium's own.
 func TestDebeziumsTransforms(t *testing.T) {
 	const unwrap, route, outbox = "ExtractNewRecordState ", "ByLogicalTableRouter ", "outbox.EventRouter "
 	const mode = "delete.tombstone.handling.mode="

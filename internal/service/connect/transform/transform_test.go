@@ -76,7 +76,7 @@ func parsed(text string) (v any) {
 	return v
 }
 
-// interop/connect-transforms checks that java.jsonl is what Java gives.
+// interop/connect/transforms checks that java.jsonl is what Java gives.
 func TestTransformsGiveJavasResults(t *testing.T) {
 	inputs := map[string]string{}
 	for _, line := range lines(t, "inputs.txt") {

@@ -1,0 +1,117 @@
+// Sql runs ksqlDB's cases for the REST API, which are not part of this repository. Each case gets a klamm dev of its own. A case
+// with several formats counts once, and only if all of them pass. Cases that expect an error are scored separately.
+//
+//	go run ./interop/sql/server -klamm ./klamm [-run PATTERN] [-v] FOLDER
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"log"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/klamm/klamm/internal/service/sql/sqltest"
+)
+
+// requiredShare is how many of the cases without an expected error must pass.
+const requiredShare = 0.9
+
+// restCase is a case with the fields that only the REST API's have.
+type restCase struct {
+	sqltest.Case
+	Responses       []map[string]json.RawMessage
+	InputConditions struct{ WaitForActivePushQuery bool }
+	AlsoAsProtobuf  bool `json:"testPullWithProtoFormat"`
+	ExpectedError   *struct {
+		Message string
+		Status  int
+	}
+}
+
+type score struct{ passed, all int }
+
+func main() {
+	klamm := flag.String("klamm", "klamm", "the binary")
+	port := flag.Int("port", 21600, "the first of three ports")
+	only := flag.String("run", "", "run only the cases whose file and name match this `pattern`")
+	verbose := flag.Bool("v", false, "also print each expected error beside Klamm's")
+	flag.Parse()
+	files, _ := filepath.Glob(filepath.Join(flag.Arg(0), "rest", "*.json"))
+	if len(files) == 0 {
+		log.Fatalf("%s has no cases in rest/", flag.Arg(0))
+	}
+	selected := regexp.MustCompile(*only)
+	var answers, refusals score
+	for _, file := range files {
+		for _, variants := range readCases(file) {
+			name := filepath.Base(file) + ": " + variants[0].Name
+			if !selected.MatchString(name) {
+				continue
+			}
+			s := &answers
+			if variants[0].ExpectedError != nil {
+				s = &refusals
+			}
+			if s.all++; passes(name, variants, *klamm, *port, *verbose) {
+				s.passed++
+			}
+		}
+	}
+	verdict := "ok"
+	if float64(answers.passed) < requiredShare*float64(answers.all) {
+		verdict = "FAIL"
+	}
+	fmt.Printf("%s rest-cases with answers: %d of %d pass; expecting an error: %d of %d fail as they should\n",
+		verdict, answers.passed, answers.all, refusals.passed, refusals.all)
+}
+
+// readCases returns each case of a file once for each of its formats.
+func readCases(path string) (cases [][]restCase) {
+	var file struct{ Tests []json.RawMessage }
+	text, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(text, &file)
+	}
+	for _, raw := range file.Tests {
+		variants := make([]restCase, 1)
+		err = cmp.Or(err, json.Unmarshal(raw, &variants[0]))
+		for _, format := range variants[0].Formats {
+			var c restCase
+			err = cmp.Or(err, json.Unmarshal(bytes.ReplaceAll(raw, []byte("{FORMAT}"), []byte(format)), &c))
+			variants = append(variants, c)
+		}
+		cases = append(cases, variants[min(1, len(variants)-1):])
+	}
+	if err != nil {
+		log.Fatalf("%s: %v", path, err)
+	}
+	return cases
+}
+
+func passes(name string, variants []restCase, klamm string, port int, verbose bool) bool {
+	for _, c := range variants {
+		err := runCase(c, klamm, port)
+		refused, _ := errors.AsType[*refusal](err)
+		switch want := c.ExpectedError; {
+		case want != nil && err == nil:
+			err = fmt.Errorf("it works, and ksqlDB says %q", want.Message)
+		case want != nil && refused != nil && refused.status == cmp.Or(want.Status, http.StatusBadRequest):
+			if err = nil; verbose {
+				fmt.Printf("refused %s: %q for %q\n", name, refused.Message, want.Message)
+			}
+		}
+		if err != nil {
+			fmt.Printf("differs %s: %s\n", name, strings.ReplaceAll(err.Error(), "\n", " "))
+			return false
+		}
+	}
+	return true
+}
