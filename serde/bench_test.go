@@ -11,7 +11,7 @@ import (
 	library "github.com/twmb/avro"
 	"google.golang.org/protobuf/proto"
 
-	format "github.com/klamm/klamm/internal/protocol/schema/jsonschema"
+	format "github.com/klamm/klamm/internal/data/schema/jsonschema"
 	"github.com/klamm/klamm/internal/testing/shoppb"
 	"github.com/klamm/klamm/serde"
 	"github.com/klamm/klamm/serde/avro"

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"time"
 
-	"github.com/klamm/klamm/internal/client/schemas"
+	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/serde/internal/handle"
 )
 
 // Registry is a client of a schema registry with Confluent's API, for the serdes of the packages avro, protobuf and
 // jsonschema. It is safe for concurrent use, and does not have to be closed.
-type Registry struct{ client *schemas.Client }
+type Registry struct{ client *registryclient.Client }
 
 // RegistryOptions say how to reach a registry. Only URLs is required.
 type RegistryOptions struct {
@@ -35,7 +35,7 @@ func NewRegistry(o RegistryOptions) (*Registry, error) {
 	case o.User != "" && o.Token != "":
 		return nil, errors.New("RegistryOptions has both User and Token; set only one")
 	}
-	client, err := schemas.New(schemas.Options{
+	client, err := registryclient.New(registryclient.Options{
 		URLs: o.URLs, User: o.User, Password: o.Password, Token: o.Token, TLS: o.TLS, Timeout: o.Timeout,
 	})
 	if err != nil {
@@ -45,7 +45,7 @@ func NewRegistry(o RegistryOptions) (*Registry, error) {
 }
 
 func init() {
-	handle.Client = func(registry any) *schemas.Client { return registry.(*Registry).client }
+	handle.Client = func(registry any) *registryclient.Client { return registry.(*Registry).client }
 }
 
 // Registration says how a serde finds the schema id that it writes. The zero value registers the serde's schema under

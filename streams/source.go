@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/serde"
 	"github.com/klamm/klamm/streams/internal/task"
 )

@@ -4,7 +4,7 @@ package connectavro
 
 import (
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/service/connect/convert"
+	"github.com/klamm/klamm/internal/data/convert"
 )
 
 // Options say how a schema is mapped.

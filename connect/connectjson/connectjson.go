@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
-	"github.com/klamm/klamm/internal/service/connect/values"
+	"github.com/klamm/klamm/internal/data/schema/jsontree"
+	"github.com/klamm/klamm/internal/data/values"
 )
 
 // Encoder writes values as JSON. Its zero value is JsonConverter with schemas.enable=false and replace.null.with.default=false:

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/service/connect/values"
+	"github.com/klamm/klamm/internal/data/values"
 )
 
 // Physical returns a value in the Go type of its schema's Type: a date becomes its number of days, and a decimal its digits in

@@ -27,8 +27,8 @@ import (
 
 	"github.com/twmb/avro"
 
-	"github.com/klamm/klamm/internal/protocol/schema"
-	format "github.com/klamm/klamm/internal/protocol/schema/avro"
+	"github.com/klamm/klamm/internal/data/schema"
+	format "github.com/klamm/klamm/internal/data/schema/avro"
 	"github.com/klamm/klamm/serde"
 	"github.com/klamm/klamm/serde/internal/binding"
 )

@@ -9,8 +9,8 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/klamm/klamm/internal/protocol/schema"
-	format "github.com/klamm/klamm/internal/protocol/schema/jsonschema"
+	"github.com/klamm/klamm/internal/data/schema"
+	format "github.com/klamm/klamm/internal/data/schema/jsonschema"
 	"github.com/klamm/klamm/serde"
 	"github.com/klamm/klamm/serde/internal/binding"
 )

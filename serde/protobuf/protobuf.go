@@ -17,8 +17,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 
-	"github.com/klamm/klamm/internal/protocol/schema"
-	format "github.com/klamm/klamm/internal/protocol/schema/protobuf"
+	"github.com/klamm/klamm/internal/data/schema"
+	format "github.com/klamm/klamm/internal/data/schema/protobuf"
 	"github.com/klamm/klamm/serde"
 	"github.com/klamm/klamm/serde/internal/binding"
 )

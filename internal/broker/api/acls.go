@@ -7,7 +7,6 @@ import (
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -51,7 +50,7 @@ func (api *aclAPIs) describeACLs(c *rpc.Call, q *wire.DescribeAclsRequest, r *rp
 			found = append(found, e)
 		}
 	}
-	sorting.Sort(found, metadata.CompareACLs)
+	slices.SortStableFunc(found, metadata.CompareACLs)
 	for _, e := range found {
 		last := len(a.Resources) - 1
 		if last < 0 || a.Resources[last].ResourceType != e.ResourceType || a.Resources[last].ResourceName != e.ResourceName || a.Resources[last].PatternType != e.PatternType {

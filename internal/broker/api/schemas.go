@@ -11,11 +11,11 @@ import (
 	"sync/atomic"
 
 	"github.com/klamm/klamm/internal/broker/replica"
+	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/record"
-	"github.com/klamm/klamm/internal/protocol/schema"
 )
 
 // maxInvalidRecords is how many records of a batch a refusal names. Each may cost a request to the registry.

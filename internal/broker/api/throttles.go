@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/klamm/klamm/internal/broker/rpc"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/quota"
@@ -184,7 +184,7 @@ func (m *throttleMetrics) Collect(ch chan<- prometheus.Metric) {
 		of.meter.mu.Lock()
 		used := of.meter.usage.Used(time.Now())
 		of.meter.mu.Unlock()
-		sorting.Sort(used, func(a, b quota.Used) int { return cmp.Compare(b.Rate, a.Rate) })
+		slices.SortStableFunc(used, func(a, b quota.Used) int { return cmp.Compare(b.Rate, a.Rate) })
 		for _, u := range used[:min(len(used), mostShown)] {
 			ch <- prometheus.MustNewConstMetric(of.rate, prometheus.GaugeValue, u.Rate, of.resource, u.User, u.ID)
 			ch <- prometheus.MustNewConstMetric(m.wait, prometheus.GaugeValue, float64(u.Throttled.Milliseconds()), of.resource, u.User, u.ID)

@@ -2,12 +2,12 @@ package delivery
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/klamm/klamm/internal/broker/share"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // Survey is what a share group has not finished on this broker. klamm explain gets it as JSON.
@@ -57,7 +57,7 @@ func (s *Set) Survey(group string, sees func(topic string) bool) Survey {
 			a.Records = append(a.Records, r)
 		}
 	}
-	sorting.Sort(a.Records, func(x, y Unfinished) int {
+	slices.SortStableFunc(a.Records, func(x, y Unfinished) int {
 		return cmp.Or(strings.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition), cmp.Compare(x.First, y.First))
 	})
 	if topic := s.Settings(group).LetterTopic; topic != "" && sees(topic) {

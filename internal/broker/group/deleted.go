@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -56,7 +55,7 @@ func (k keptOffsets) each(f func(t DeletedTopic, at place, o offset)) {
 	ids := slices.SortedFunc(maps.Keys(k), func(a, b wire.UUID) int { return bytes.Compare(a[:], b[:]) })
 	for _, id := range ids {
 		of := k[id]
-		places := sorting.Sorted(maps.Keys(of), func(a, b place) int {
+		places := slices.SortedStableFunc(maps.Keys(of), func(a, b place) int {
 			return cmp.Or(strings.Compare(a.group, b.group), cmp.Compare(a.index, b.index))
 		})
 		for _, at := range places {

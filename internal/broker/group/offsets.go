@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/broker/machine"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -191,7 +190,7 @@ func (g *groupOffsets) partitions() []partition {
 			all = append(all, at)
 		}
 	}
-	sorting.Sort(all, func(a, b partition) int {
+	slices.SortStableFunc(all, func(a, b partition) int {
 		return cmp.Or(strings.Compare(a.topic, b.topic), cmp.Compare(a.index, b.index))
 	})
 	return all

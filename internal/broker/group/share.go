@@ -8,7 +8,6 @@ import (
 	"github.com/klamm/klamm/internal/broker/machine"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -226,7 +225,7 @@ func (s sharedTopics) sorted() sharedTopics {
 	for i := range s {
 		slices.Sort(s[i].Partitions)
 	}
-	sorting.Sort(s, func(a, b wire.ShareGroupStatePartitionMetadataValueTopicPartitionsInfo) int {
+	slices.SortStableFunc(s, func(a, b wire.ShareGroupStatePartitionMetadataValueTopicPartitionsInfo) int {
 		return bytes.Compare(a.TopicId[:], b.TopicId[:])
 	})
 	return s

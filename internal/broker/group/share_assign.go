@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -49,7 +48,7 @@ func shareOut(topics map[string][]wire.UUID, assignable partitions, old func(mem
 
 // toPartitions sorts list and groups it by topic.
 func toPartitions(list []topicPartition) (p partitions) {
-	sorting.Sort(list, func(a, b topicPartition) int {
+	slices.SortStableFunc(list, func(a, b topicPartition) int {
 		return cmp.Or(bytes.Compare(a.topic[:], b.topic[:]), cmp.Compare(a.index, b.index))
 	})
 	for _, at := range list {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/group/streams"
 	"github.com/klamm/klamm/internal/protocol/code"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -199,7 +198,7 @@ func (g *streamsGroup) describeSubtopologies(r *run) []wire.StreamsGroupDescribe
 			}
 			list = append(list, t)
 		}
-		sorting.Sort(list, func(a, b wire.StreamsGroupDescribeResponseTopicInfo) int { return strings.Compare(a.Name, b.Name) })
+		slices.SortStableFunc(list, func(a, b wire.StreamsGroupDescribeResponseTopicInfo) int { return strings.Compare(a.Name, b.Name) })
 		return list
 	}
 	list := []wire.StreamsGroupDescribeResponseSubtopology{}
@@ -210,7 +209,7 @@ func (g *streamsGroup) describeSubtopologies(r *run) []wire.StreamsGroupDescribe
 			StateChangelogTopics: infos(s.StateChangelogTopics), RepartitionSourceTopics: infos(s.RepartitionSourceTopics),
 		})
 	}
-	sorting.Sort(list, func(a, b wire.StreamsGroupDescribeResponseSubtopology) int {
+	slices.SortStableFunc(list, func(a, b wire.StreamsGroupDescribeResponseSubtopology) int {
 		return strings.Compare(a.SubtopologyId, b.SubtopologyId)
 	})
 	return list

@@ -10,7 +10,6 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/group/streams"
 	"github.com/klamm/klamm/internal/protocol/code"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -118,7 +117,7 @@ func streamsTopology(t *wire.StreamsGroupHeartbeatRequestTopology) (*streams.Top
 func sameTopology(a, b *streams.Topology) bool {
 	sorted := func(t *streams.Topology) []byte {
 		c := *t
-		c.Subtopologies = sorting.Sorted(slices.Values(t.Subtopologies), func(x, y wire.StreamsGroupTopologyValueSubtopology) int {
+		c.Subtopologies = slices.SortedStableFunc(slices.Values(t.Subtopologies), func(x, y wire.StreamsGroupTopologyValueSubtopology) int {
 			return strings.Compare(x.SubtopologyId, y.SubtopologyId)
 		})
 		return modernValue(&c)
@@ -266,7 +265,7 @@ func (b *beat) describe(c Client) {
 		for _, t := range q.ClientTags {
 			a.ClientTags = append(a.ClientTags, wire.StreamsGroupMemberMetadataValueKeyValue{KeyField: t.KeyField, Value: t.Value})
 		}
-		sorting.Sort(a.ClientTags, func(x, y wire.StreamsGroupMemberMetadataValueKeyValue) int {
+		slices.SortStableFunc(a.ClientTags, func(x, y wire.StreamsGroupMemberMetadataValueKeyValue) int {
 			return strings.Compare(x.KeyField, y.KeyField)
 		})
 	}

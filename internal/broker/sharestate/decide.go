@@ -7,7 +7,6 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/machine"
 	"github.com/klamm/klamm/internal/protocol/code"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // Result is the reply to a decision about one partition.
@@ -137,7 +136,7 @@ func Summarize(k Key) Decision {
 func DeletedTopicsChanged() Decision {
 	return Decision{Decide: func(m *Machine, env machine.Env) (out machine.Output) {
 		image, heirs := env.Image, env.Image.Heirs()
-		for _, k := range sorting.Sorted(maps.Keys(m.partitions), compareKeys) {
+		for _, k := range slices.SortedStableFunc(maps.Keys(m.partitions), compareKeys) {
 			if image.TopicByID(k.Topic) == nil && image.DeletedTopic(k.Topic) == nil && heirs[k.Topic] == nil {
 				out.Records = append(out.Records, machine.Record{Key: snapshotKey(k)})
 			}

@@ -4,10 +4,10 @@ import (
 	"encoding/binary"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/klamm/klamm/internal/broker/machine"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -131,7 +131,7 @@ func (p *partition) update(value []byte) error {
 
 // Snapshot implements machine.Machine. The partitions are in order.
 func (m *Machine) Snapshot(emit func(machine.Record)) {
-	for _, k := range sorting.Sorted(maps.Keys(m.partitions), compareKeys) {
+	for _, k := range slices.SortedStableFunc(maps.Keys(m.partitions), compareKeys) {
 		p := m.partitions[k]
 		if p.fence > p.leader { // the next machine has to learn both
 			fenced := *p

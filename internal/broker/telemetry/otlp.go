@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/klamm/klamm/internal/protocol/code"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // Limits of a single push. Points beyond them are counted and skipped.
@@ -219,7 +218,7 @@ func (d *decoder) number(b []byte, common []label) (p point, ok bool) {
 			p.value = math.NaN()
 		}
 	})
-	sorting.Sort(p.labels, func(a, b label) int { return strings.Compare(a.name, b.name) })
+	slices.SortStableFunc(p.labels, func(a, b label) int { return strings.Compare(a.name, b.name) })
 	return p, ok && !math.IsNaN(p.value)
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -241,6 +240,6 @@ func (p *Pushed) rows(now time.Time) []row {
 		}
 	}
 	p.mu.Unlock()
-	sorting.Sort(all, func(a, b row) int { return cmp.Compare(a.name, b.name) })
+	slices.SortStableFunc(all, func(a, b row) int { return cmp.Compare(a.name, b.name) })
 	return all
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // completeWithin is how long completion may take without --timeout.
@@ -124,7 +123,7 @@ func topicConfigs(ctx context.Context, cl *client.Client) []kadm.Config {
 	}
 	// Prefer a user's topic: the values of internal topics are unusual.
 	sorted := topics.Sorted()
-	sorting.Sort(sorted, func(x, y kadm.TopicDetail) int {
+	slices.SortStableFunc(sorted, func(x, y kadm.TopicDetail) int {
 		switch {
 		case x.IsInternal == y.IsInternal:
 			return 0

@@ -16,7 +16,6 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // localNode is the file by which the commands of the same user find a node.
@@ -92,7 +91,7 @@ func (a *App) localNodes() (nodes []localNode) {
 		}
 		nodes = append(nodes, n)
 	}
-	sorting.Sort(nodes, func(a, b localNode) int { return a.Started.Compare(b.Started) })
+	slices.SortStableFunc(nodes, func(a, b localNode) int { return a.Started.Compare(b.Started) })
 	return nodes
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/subjects"
+	"github.com/klamm/klamm/internal/data/registryclient"
 )
 
 // defaultRegistry is the URL at which klamm dev runs its schema registry by default.
@@ -50,7 +51,7 @@ func (a *App) Registry(c *cobra.Command) (*subjects.Registry, error) {
 	if err != nil {
 		return nil, &failure.Error{Code: failure.CodeUsage, What: "invalid property of the schema registry", Why: err.Error()}
 	}
-	name := fmt.Sprintf("%s (%s)", WithoutPasswords(choice.properties[client.KeyRegistryURL]), choice.from)
+	name := fmt.Sprintf("%s (%s)", WithoutPasswords(choice.properties[registryclient.KeyURL]), choice.from)
 	if t.protect && Destroys(c) {
 		a.Say("%s", a.Paint(a.Err, cmp.Or(t.colour, "red"), "profile "+t.profile+" (protected)"))
 	}
@@ -78,7 +79,7 @@ func (a *App) chooseRegistry(t *target) (choice registryChoice, err error) {
 	if err != nil {
 		return choice, err
 	}
-	inProfile, announced, local := cmp.Or(profile.Registry, profile.Properties[client.KeyRegistryURL]), "", ""
+	inProfile, announced, local := cmp.Or(profile.Registry, profile.Properties[registryclient.KeyURL]), "", ""
 	for _, n := range a.localNodes() {
 		if slices.ContainsFunc(t.addrs, func(addr string) bool { return sameLocal(n.Addr, addr) }) {
 			announced = n.Registry
@@ -91,7 +92,7 @@ func (a *App) chooseRegistry(t *target) (choice registryChoice, err error) {
 		{a.registry, "from --registry"},
 		{a.Env("KLAMM_REGISTRY"), "from KLAMM_REGISTRY"},
 		{profile.Registry, "from profile " + t.profile},
-		{said[client.KeyRegistryURL], "from -X"},
+		{said[registryclient.KeyURL], "from -X"},
 		{inProfile, "from profile " + t.profile},
 		{announced, "beside the local node"},
 		{local, fromDefault},
@@ -113,7 +114,7 @@ func (a *App) chooseRegistry(t *target) (choice registryChoice, err error) {
 				}
 			}
 		}
-		choice.properties[client.KeyRegistryURL] = candidate.urls
+		choice.properties[registryclient.KeyURL] = candidate.urls
 		return choice, nil
 	}
 	return choice, &failure.Error{
@@ -144,8 +145,8 @@ func (a *App) checkRegistryArguments() error {
 		why := "others could see it in the list of processes"
 		return &failure.Error{Code: failure.CodeUsage, What: what + " cannot be an argument", Why: why, Try: try}
 	}
-	const tryLogin = "-X " + client.KeyRegistryLogin + "=NAME:env:VARIABLE; file:PATH and cmd:COMMAND work too"
-	if urls := a.registry + "," + said[client.KeyRegistryURL]; strings.Contains(urls, "@") {
+	const tryLogin = "-X " + registryclient.KeyLogin + "=NAME:env:VARIABLE; file:PATH and cmd:COMMAND work too"
+	if urls := a.registry + "," + said[registryclient.KeyURL]; strings.Contains(urls, "@") {
 		return refuse("a URL with a login", tryLogin)
 	}
 	for name, value := range said {
@@ -153,9 +154,9 @@ func (a *App) checkRegistryArguments() error {
 		_, password, _ := strings.Cut(value, ":")
 		switch {
 		case !ok || value == "" || IsReference(value):
-		case short == client.KeyRegistryLogin && !IsReference(password):
+		case short == registryclient.KeyLogin && !IsReference(password):
 			return refuse("the password in "+name, tryLogin)
-		case short == client.KeyRegistryToken || strings.HasSuffix(short, ".password"):
+		case short == registryclient.KeyToken || strings.HasSuffix(short, ".password"):
 			return refuse("the value of "+name, "-X "+name+"=env:VARIABLE; file:PATH and cmd:COMMAND work too")
 		}
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // ConfigFlags holds the flags of a command that changes configuration: --set, --unset, --append and --subtract.
@@ -63,7 +62,7 @@ func (f *ConfigFlags) Changes(c *cobra.Command) ([]settings.Change, error) {
 			changes = append(changes, ch)
 		}
 	}
-	sorting.Sort(changes, func(x, y settings.Change) int { return strings.Compare(x.Key, y.Key) })
+	slices.SortStableFunc(changes, func(x, y settings.Change) int { return strings.Compare(x.Key, y.Key) })
 	return changes, nil
 }
 

@@ -16,7 +16,6 @@ import (
 	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/settings"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // tally is a row of count.
@@ -83,7 +82,7 @@ func count(a *app.App) *cobra.Command {
 			return err
 		}
 		if *top > 0 {
-			sorting.Sort(rows, func(x, y tally) int { return cmp.Compare(y.Records, x.Records) })
+			slices.SortStableFunc(rows, func(x, y tally) int { return cmp.Compare(y.Records, x.Records) })
 			rows = rows[:min(*top, len(rows))]
 		}
 		if form.Human() && slices.ContainsFunc(rows, func(t tally) bool { return t.AtMost }) {
@@ -184,7 +183,7 @@ func (s *scan) ofRecords(ctx context.Context, by string) ([]tally, error) {
 	}
 	err := s.run(ctx, func(r *kgo.Record) error { add(r, 1); return nil })
 	var sorted []tally
-	for _, at := range sorting.Sorted(maps.Keys(rows), func(x, y id) int {
+	for _, at := range slices.SortedStableFunc(maps.Keys(rows), func(x, y id) int {
 		return cmp.Or(x.topic-y.topic, cmp.Compare(x.partition, y.partition), cmp.Compare(x.hour, y.hour), strings.Compare(x.key, y.key))
 	}) {
 		sorted = append(sorted, *rows[at])

@@ -18,7 +18,6 @@ import (
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/nodes"
 	"github.com/klamm/klamm/internal/client/reassign"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // add returns klamm node add.
@@ -114,6 +113,6 @@ func controllers(ctx context.Context, cl *client.Client) (addrs []string) {
 	for _, b := range brokers {
 		addrs = append(addrs, net.JoinHostPort(b.Host, fmt.Sprint(b.Port)))
 	}
-	sorting.Sort(addrs, cmp.Compare[string])
+	slices.SortStableFunc(addrs, cmp.Compare[string])
 	return addrs
 }

@@ -26,7 +26,6 @@ import (
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // index describes a bundle. It becomes index.json.
@@ -258,7 +257,7 @@ func (b *bundling) topicConfigs(ctx context.Context) (any, error) {
 			}
 		}
 	}
-	sorting.Sort(list, func(x, y topicConfig) int { return strings.Compare(x.Topic, y.Topic) })
+	slices.SortStableFunc(list, func(x, y topicConfig) int { return strings.Compare(x.Topic, y.Topic) })
 	return list, errors.Join(errs...)
 }
 

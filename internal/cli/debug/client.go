@@ -17,7 +17,6 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node/admin"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // Clients returns klamm client.
@@ -100,7 +99,7 @@ func connections(a *app.App, c *cobra.Command, said string) (rows []clientRow, d
 			return nil
 		})
 	}
-	sorting.Sort(rows, func(x, y clientRow) int {
+	slices.SortStableFunc(rows, func(x, y clientRow) int {
 		return cmp.Or(strings.Compare(x.ClientID, y.ClientID), strings.Compare(x.Address, y.Address))
 	})
 	return rows, done, fails, err

@@ -10,7 +10,6 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/acls"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/text"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -130,7 +129,7 @@ func (r *run) resources(pattern int8) (all []acl.Entry) {
 			all = append(all, acl.Entry{ResourceType: int8(o.kind), ResourceName: strings.TrimSpace(name), PatternType: pattern})
 		}
 	}
-	sorting.Sort(all, acl.Compare)
+	slices.SortStableFunc(all, acl.Compare)
 	return slices.Compact(all)
 }
 
@@ -211,7 +210,7 @@ func (r *run) wantedACLs(resources []acl.Entry) (all []resourceACLs, err error) 
 				}
 			}
 		}
-		sorting.Sort(w.entries, acl.Compare)
+		slices.SortStableFunc(w.entries, acl.Compare)
 		w.entries = slices.Compact(w.entries)
 		if len(w.entries) == 0 && r.has("add") {
 			return nil, usagef("You must specify one of: --allow-principal, --deny-principal when trying to add ACLs.")
@@ -313,7 +312,7 @@ func (r *run) listACLs(resources []acl.Entry) error {
 		}
 		found = append(found, more...)
 	}
-	sorting.Sort(found, acl.Compare)
+	slices.SortStableFunc(found, acl.Compare)
 	found = slices.Compact(found)
 	if !r.has("principal") {
 		r.printACLs(found)

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -9,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // clusterTool shows the cluster's id and nodes, and unregisters brokers.
@@ -92,7 +92,7 @@ func (r *run) printEndpoints(nodes []kmsg.DescribeClusterResponseBroker) {
 		host, rack = max(host, len(n.Host)), max(rack, len(client.Deref(n.Rack)))
 	}
 	rack = cmp.Or(rack, 10)
-	sorting.Sort(nodes, func(x, y kmsg.DescribeClusterResponseBroker) int { return int(x.NodeID) - int(y.NodeID) })
+	slices.SortStableFunc(nodes, func(x, y kmsg.DescribeClusterResponseBroker) int { return int(x.NodeID) - int(y.NodeID) })
 	if r.has("bootstrap-controller") {
 		r.printf("%-10s %-*s %-10s %-*s %-15s\n", "ID", host, "HOST", "PORT", rack, "RACK", "ENDPOINT_TYPE")
 		for _, n := range nodes {

@@ -12,7 +12,6 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // metadataFeature is the feature whose levels have names.
@@ -235,7 +234,7 @@ func (r *run) describeFeatures() error {
 	if resp.FinalizedFeaturesEpoch >= 0 {
 		epoch = fmt.Sprint(resp.FinalizedFeaturesEpoch)
 	}
-	sorting.Sort(resp.SupportedFeatures, func(x, y kmsg.ApiVersionsResponseSupportedFeature) int { return strings.Compare(x.Name, y.Name) })
+	slices.SortStableFunc(resp.SupportedFeatures, func(x, y kmsg.ApiVersionsResponseSupportedFeature) int { return strings.Compare(x.Name, y.Name) })
 	for _, f := range resp.SupportedFeatures {
 		final := int16(0)
 		for _, now := range resp.FinalizedFeatures {
@@ -285,7 +284,7 @@ func (r *run) updates(verb string) (all []update, err error) {
 	if len(all) == 0 {
 		return nil, plainf("You must specify at least one feature to %s", verb)
 	}
-	sorting.Sort(all, func(x, y update) int { return strings.Compare(x.name, y.name) })
+	slices.SortStableFunc(all, func(x, y update) int { return strings.Compare(x.name, y.name) })
 	for i := range all[1:] {
 		if all[i].name == all[i+1].name {
 			return nil, plainf("Feature %s was specified more than once.", all[i].name)

@@ -19,7 +19,6 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // groupsTool lists, describes, deletes and moves consumer groups.
@@ -269,7 +268,7 @@ func (g groupsRun) describe(names []string) error {
 func (g groupsRun) printOffsets(p groups.Description) {
 	rows := [][]string{{"GROUP", "TOPIC", "PARTITION", "LEADER-EPOCH", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"}}
 	members := append(slices.Clone(p.Members), groups.Member{})
-	sorting.Sort(members, func(a, b groups.Member) int { return b.Partitions - a.Partitions })
+	slices.SortStableFunc(members, func(a, b groups.Member) int { return b.Partitions - a.Partitions })
 	for _, m := range members {
 		for _, o := range p.Offsets {
 			if o.MemberID != m.MemberID {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -11,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // leaderElectionTool elects leaders.
@@ -116,7 +116,7 @@ func electionOrder(res kadm.ElectLeadersResults) (all []kadm.ElectLeadersResult)
 			all = append(all, p)
 		}
 	}
-	sorting.Sort(all, func(x, y kadm.ElectLeadersResult) int {
+	slices.SortStableFunc(all, func(x, y kadm.ElectLeadersResult) int {
 		return cmp.Or(strings.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
 	})
 	return all

@@ -17,7 +17,6 @@ import (
 	"github.com/klamm/klamm/internal/cli/benchcmd"
 	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/text"
 )
 
@@ -272,6 +271,6 @@ func (r *run) printMetrics(group, client string, metrics map[string]float64) {
 	for name, value := range metrics {
 		rows = append(rows, []string{fmt.Sprintf("%s:%s:{client-id=%s}", group, name, client), ":", fmt.Sprintf("%.3f", value)})
 	}
-	sorting.Sort(rows[1:], func(a, b []string) int { return strings.Compare(a[0], b[0]) })
+	slices.SortStableFunc(rows[1:], func(a, b []string) int { return strings.Compare(a[0], b[0]) })
 	r.printf("\n%s\n", table([]int{1, 0, 0}, rows))
 }

@@ -23,7 +23,6 @@ import (
 	"github.com/klamm/klamm/internal/client/reassign"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/text"
 )
 
@@ -177,7 +176,7 @@ func spaced(ids []int32) string { return strings.ReplaceAll(humanize.IDs(ids), "
 
 // sortPlan sorts by topic and partition.
 func sortPlan(plan []assignedTo) {
-	sorting.Sort(plan, func(x, y assignedTo) int {
+	slices.SortStableFunc(plan, func(x, y assignedTo) int {
 		return cmp.Or(strings.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,7 +15,6 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // logs returns klamm local logs.
@@ -56,7 +56,7 @@ func logs(a *app.App, dir *string) *cobra.Command {
 				}
 				lines = append(lines, more...)
 			}
-			sorting.Sort(lines, func(x, y logLine) int { return x.at.Compare(y.at) })
+			slices.SortStableFunc(lines, func(x, y logLine) int { return x.at.Compare(y.at) })
 			if first {
 				lines = lines[max(0, len(lines)-*last):]
 			}

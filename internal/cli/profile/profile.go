@@ -20,6 +20,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/data/registryclient"
 )
 
 // Noun returns klamm profile.
@@ -47,7 +48,7 @@ func newRow(name string, all *app.Profiles) row {
 	r := row{Name: name, Current: name == all.Current, Brokers: p.Brokers, Protect: p.Protect, Colour: p.Colour, Properties: map[string]string{}}
 	r.Registry = app.WithoutPasswords(p.Registry)
 	for k, v := range p.Properties {
-		if k == client.KeyRegistryURL {
+		if k == registryclient.KeyURL {
 			v = app.WithoutPasswords(v)
 		}
 		for _, secret := range []string{"password", "token", "jaas", "key.pem", "keystore.key", "secret", "user.info"} {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -23,7 +24,6 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/protocol/record"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/text"
 	"github.com/klamm/klamm/internal/security/scram"
 )
@@ -96,7 +96,7 @@ func readUsers(ctx context.Context, path string) ([]node.StoredUser, error) {
 		}
 		all = append(all, u)
 	}
-	sorting.Sort(all, func(x, y node.StoredUser) int {
+	slices.SortStableFunc(all, func(x, y node.StoredUser) int {
 		return cmp.Or(strings.Compare(x.Name, y.Name), cmp.Compare(x.Mechanism, y.Mechanism))
 	})
 	return all, nil

@@ -28,7 +28,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/subjects"
-	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/protocol/text"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/service"
@@ -83,7 +83,7 @@ func loginFreeConnection(a *app.App) (properties map[string]string, ok bool) {
 // readConsoleOptions reads what is known about the cluster, then the file, and then the flags.
 func readConsoleOptions(a *app.App, c *cobra.Command, file string, overrides []string) (o console.Options, err error) {
 	for flag, key := range map[string]string{
-		"read-only": console.KeyReadOnly, "registry": client.KeyRegistryURL, "connect": console.KeyConnectURL, "sql": console.KeySQLURL,
+		"read-only": console.KeyReadOnly, "registry": registryclient.KeyURL, "connect": console.KeyConnectURL, "sql": console.KeySQLURL,
 	} {
 		if f := c.Flags().Lookup(flag); f.Changed {
 			overrides = append(overrides, key+"="+f.Value.String())
@@ -118,7 +118,7 @@ func (s *services) newConsole(cfg nodeconfig.Config, i node.Info, env service.En
 	if !enabled {
 		return nil, nil
 	}
-	properties := map[string]string{client.KeyRegistryURL: s.registryURL(), console.KeyConnectURL: s.connectURL, console.KeySQLURL: s.sqlURL}
+	properties := map[string]string{registryclient.KeyURL: s.registryURL(), console.KeyConnectURL: s.connectURL, console.KeySQLURL: s.sqlURL}
 	maps.Copy(properties, configured)
 	prefix := nodeconfig.ServicePrefix(nodeconfig.Console)
 	o, err := console.ParseOptions(properties, prefix)

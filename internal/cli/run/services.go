@@ -19,7 +19,8 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/schemas"
+	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/data/registryconfig"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/service"
@@ -86,7 +87,7 @@ func registryOptions(cfg nodeconfig.Config) (*registry.Options, error) {
 
 // equip gives a host the validator of the registry that the configuration names, or else of the one in this process.
 func (s *services) equip(host *node.Host, cfg nodeconfig.Config, log *slog.Logger) error {
-	o, err := client.RegistryOptions(func(key string) string { return cfg.Static["confluent."+key] }, log)
+	o, err := registryconfig.Options(func(key string) string { return cfg.Static["confluent."+key] }, log)
 	if err != nil {
 		return fmt.Errorf("confluent.%w", err)
 	}
@@ -94,9 +95,9 @@ func (s *services) equip(host *node.Host, cfg nodeconfig.Config, log *slog.Logge
 		if cfg.Services[nodeconfig.Registry] == nil {
 			return nil
 		}
-		o = schemas.Options{URLs: []string{registry.DefaultURL}, Transport: s}
+		o = registryclient.Options{URLs: []string{registry.DefaultURL}, Transport: s}
 	}
-	cl, err := schemas.New(o)
+	cl, err := registryclient.New(o)
 	if err != nil {
 		return err
 	}

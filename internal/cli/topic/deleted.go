@@ -15,7 +15,6 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // Tagged fields that only Klamm knows.
@@ -74,7 +73,7 @@ func deletedTopics(ctx context.Context, cl *client.Client) ([]deletedRow, error)
 	for _, r := range found {
 		rows = append(rows, *r)
 	}
-	sorting.Sort(rows, func(x, y deletedRow) int { return int(min(max(y.at-x.at, -1), 1)) })
+	slices.SortStableFunc(rows, func(x, y deletedRow) int { return int(min(max(y.at-x.at, -1), 1)) })
 	return rows, nil
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -50,7 +49,7 @@ func Find(ctx context.Context, cl *client.Client, f Filter) (found []acl.Entry, 
 			found = append(found, acl.Entry{ResourceType: int8(r.ResourceType), ResourceName: r.ResourceName, PatternType: int8(r.ResourcePatternType), Principal: e.Principal, Host: e.Host, Operation: int8(e.Operation), PermissionType: int8(e.PermissionType)})
 		}
 	}
-	sorting.Sort(found, acl.Compare)
+	slices.SortStableFunc(found, acl.Compare)
 	return found, nil
 }
 

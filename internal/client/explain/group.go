@@ -13,7 +13,6 @@ import (
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/txns"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // slow is the age of an unread record from which on its reader counts as stuck.
@@ -52,7 +51,7 @@ func groupCauses(g groups.Description, all []*facts) (list []Cause, held []*fact
 	}
 	worst := map[string]int{} // the position in list of what holds up a member
 	oldestFirst := slices.Clone(g.Offsets)
-	sorting.Sort(oldestFirst, func(x, y groups.Offset) int {
+	slices.SortStableFunc(oldestFirst, func(x, y groups.Offset) int {
 		return cmp.Compare(client.Deref(y.LagSeconds), client.Deref(x.LagSeconds))
 	})
 	for _, o := range oldestFirst {

@@ -19,7 +19,6 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // Description describes a group.
@@ -220,7 +219,7 @@ func consumerDescription(g kadm.DescribedConsumerGroup) *Description {
 // newMember returns a member with its partitions sorted and counted.
 func newMember(id string, instance *string, clientID, host string, as []Assignment) Member {
 	m := Member{MemberID: id, InstanceID: instance, ClientID: clientID, Host: strings.TrimPrefix(host, "/"), Assigned: as}
-	sorting.Sort(as, func(x, y Assignment) int { return strings.Compare(x.Topic, y.Topic) })
+	slices.SortStableFunc(as, func(x, y Assignment) int { return strings.Compare(x.Topic, y.Topic) })
 	for _, a := range as {
 		slices.Sort(a.Partitions)
 		m.Partitions += len(a.Partitions)
@@ -470,7 +469,7 @@ func List(ctx context.Context, cl *client.Client) (rows []Summary, some, err err
 	if !answered && some != nil {
 		return nil, nil, some
 	}
-	sorting.Sort(rows, func(x, y Summary) int { return strings.Compare(x.Group, y.Group) })
+	slices.SortStableFunc(rows, func(x, y Summary) int { return strings.Compare(x.Group, y.Group) })
 	return slices.CompactFunc(rows, func(x, y Summary) bool { return x.Group == y.Group }), some, nil
 }
 

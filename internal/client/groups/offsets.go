@@ -18,7 +18,6 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/records"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // The special timestamps of ListOffsets.
@@ -44,7 +43,7 @@ func (p Partition) compare(o Partition) int {
 // sortedKeys returns the partitions of a map in order.
 func sortedKeys[V any](m map[Partition]V) []Partition {
 	keys := slices.Collect(maps.Keys(m))
-	sorting.Sort(keys, Partition.compare)
+	slices.SortStableFunc(keys, Partition.compare)
 	return keys
 }
 
@@ -167,7 +166,7 @@ func (c *cluster) times(ctx context.Context, spans []records.Span, o records.Rea
 	for i := range spans {
 		spans[i].Most = 1
 	}
-	sorting.Sort(spans, func(x, y records.Span) int { return cmp.Compare(x.Start, y.Start) })
+	slices.SortStableFunc(spans, func(x, y records.Span) int { return cmp.Compare(x.Start, y.Start) })
 	found := map[Partition][]place{}
 	o.PartitionBytes = 32 << 10
 	err := records.Read(ctx, c.cl, slices.Compact(spans), o, func(r *kgo.Record) error {

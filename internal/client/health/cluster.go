@@ -20,7 +20,6 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // Patience limits requests to every broker, so that one that does not answer does not delay the others.
@@ -86,7 +85,7 @@ func (s *Cluster) addFenced(ctx context.Context, cl *client.Client) {
 		}
 		s.Members = append(s.Members, Member{b.NodeID, b.Host, b.Port, client.Deref(b.Rack), b.IsFenced})
 	}
-	sorting.Sort(s.Members, func(x, y Member) int { return int(x.ID) - int(y.ID) })
+	slices.SortStableFunc(s.Members, func(x, y Member) int { return int(x.ID) - int(y.ID) })
 }
 
 // findController asks the quorum for its leader, because metadata can name any broker as controller. If the brokers do not
@@ -311,7 +310,7 @@ func APIs(node int32, res *kmsg.ApiVersionsResponse) []API {
 			rows = append(rows, API{NodeID: node, Key: key, Name: apiName(key), Min: -1, Max: -1, ClientMax: highest, Used: -1})
 		}
 	}
-	sorting.Sort(rows, func(x, y API) int { return int(x.Key) - int(y.Key) })
+	slices.SortStableFunc(rows, func(x, y API) int { return int(x.Key) - int(y.Key) })
 	return rows
 }
 

@@ -13,7 +13,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/text"
 )
 
@@ -141,7 +140,7 @@ func Ago(d time.Duration) string {
 // QuotaEntity names an entity for people, with the user first.
 func QuotaEntity(e kadm.ClientQuotaEntity) string {
 	e = slices.Clone(e)
-	sorting.Sort(e, func(x, y kadm.ClientQuotaEntityComponent) int { return strings.Compare(y.Type, x.Type) })
+	slices.SortStableFunc(e, func(x, y kadm.ClientQuotaEntityComponent) int { return strings.Compare(y.Type, x.Type) })
 	var parts []string
 	for _, c := range e {
 		if c.Name == nil {

@@ -5,8 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // Broker is a broker that can hold replicas.
@@ -73,7 +71,7 @@ func New(brokers []Broker, parts []Partition) *Plan {
 		brokers: slices.Clone(brokers), parts: slices.Clone(parts), before: make([][]int32, len(parts)),
 		held: map[int32]int{}, led: map[int32]int{}, topics: map[string]map[int32]int{}, rack: map[int32]string{},
 	}
-	sorting.Sort(p.brokers, func(x, y Broker) int { return cmp.Compare(x.ID, y.ID) })
+	slices.SortStableFunc(p.brokers, func(x, y Broker) int { return cmp.Compare(x.ID, y.ID) })
 	for _, b := range p.brokers {
 		p.rack[b.ID] = b.Rack
 	}
@@ -205,7 +203,7 @@ func (p *Plan) spread() {
 // partition gets more replicas in a rack than it had.
 func (p *Plan) level(target func(int32) bool) bool {
 	from := slices.Clone(p.brokers)
-	sorting.Sort(from, func(x, y Broker) int { return cmp.Compare(p.held[y.ID], p.held[x.ID]) })
+	slices.SortStableFunc(from, func(x, y Broker) int { return cmp.Compare(p.held[y.ID], p.held[x.ID]) })
 	for _, over := range from {
 		for i := len(from) - 1; i >= 0; i-- {
 			under := from[i]
@@ -269,7 +267,7 @@ func (p *Plan) LeadMoved() {
 // whether it could. It only changes the partitions for which may is true. A breadth-first search finds the shortest way.
 func (p *Plan) pass(may func(i int) bool) bool {
 	from := slices.Clone(p.brokers)
-	sorting.Sort(from, func(x, y Broker) int { return cmp.Compare(p.led[y.ID], p.led[x.ID]) })
+	slices.SortStableFunc(from, func(x, y Broker) int { return cmp.Compare(p.led[y.ID], p.led[x.ID]) })
 	// next lists, for each broker, one partition that it could pass to each other broker.
 	next := map[int32]map[int32]*Partition{}
 	for i := range p.parts {

@@ -12,7 +12,6 @@ import (
 	"github.com/klamm/klamm/internal/cli/apptest"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/records"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/testing/testclient"
 )
 
@@ -53,7 +52,7 @@ func TestThePagesOfBrowseAreTheSelectedRecordsInOrder(t *testing.T) {
 			if order == records.Newest {
 				slices.Reverse(want)
 			} else if order == records.ByOffset {
-				sorting.Sort(want, func(x, y *kgo.Record) int { return int(x.Partition - y.Partition) })
+				slices.SortStableFunc(want, func(x, y *kgo.Record) int { return int(x.Partition - y.Partition) })
 			}
 			var got []string
 			rest, err := records.Resolve(t.Context(), cl, []string{"t"}, nil, records.Whole(), false)

@@ -15,7 +15,6 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // Row is one key of a resource.
@@ -163,7 +162,7 @@ func Describe(ctx context.Context, cl *client.Client, q Query) map[string]*Resou
 			for i := range r.Configs {
 				res.Rows = append(res.Rows, newRow(&r.Configs[i]))
 			}
-			sorting.Sort(res.Rows, func(x, y Row) int { return strings.Compare(x.Key, y.Key) })
+			slices.SortStableFunc(res.Rows, func(x, y Row) int { return strings.Compare(x.Key, y.Key) })
 			got[r.ResourceName] = res
 		}
 	}

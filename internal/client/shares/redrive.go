@@ -17,7 +17,6 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/settings"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // RedriveOptions configure Redrive.
@@ -251,7 +250,7 @@ func (d *redrive) fetch(ctx context.Context) error {
 			}
 		}
 	}
-	sorting.Sort(spans, func(x, y records.Span) int {
+	slices.SortStableFunc(spans, func(x, y records.Span) int {
 		return cmp.Or(strings.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition), cmp.Compare(x.Start, y.Start))
 	})
 	merged := spans[:0]

@@ -18,7 +18,6 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // Description describes a share group.
@@ -114,7 +113,7 @@ func newDescription(g kadm.DescribedShareGroup, at kadm.DescribedShareGroupOffse
 			p.Offsets = append(p.Offsets, row)
 		}
 	}
-	sorting.Sort(p.Offsets, func(x, y Offset) int {
+	slices.SortStableFunc(p.Offsets, func(x, y Offset) int {
 		return cmp.Or(strings.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
 	})
 	if known {

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client/records"
-	"github.com/klamm/klamm/internal/client/schemas"
-	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/formats"
+	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/data/schema/formats"
 )
 
 // maxBadIDs is how many unknown or unusable ids a Decoder remembers.
@@ -20,7 +20,7 @@ const maxBadIDs = 10_000
 // Decoder converts the keys and values of records to JSON. It is safe for concurrent use.
 type Decoder struct {
 	registry   *Registry
-	resolver   *schemas.Resolver[schema.Schema]
+	resolver   *registryclient.Resolver[schema.Schema]
 	key, value bool
 
 	mu  sync.Mutex // guards bad, and lets one goroutine at a time ask the registry
@@ -29,7 +29,7 @@ type Decoder struct {
 
 // NewDecoder returns a Decoder for keys, values or both.
 func (r *Registry) NewDecoder(key, value bool) *Decoder {
-	resolver := schemas.NewResolver(r.api, formats.Parse)
+	resolver := registryclient.NewResolver(r.api, formats.Parse)
 	return &Decoder{registry: r, resolver: resolver, key: key, value: value, bad: map[schema.Header]error{}}
 }
 
@@ -83,11 +83,11 @@ func (d *Decoder) decode(ctx context.Context, r *kgo.Record, part schema.Part, d
 	}
 	s, err := d.resolve(ctx, header)
 	switch {
-	case schemas.IsNotFound(err) && mayBePlain:
+	case registryclient.IsNotFound(err) && mayBePlain:
 		return data, false, nil
-	case schemas.IsNotFound(err):
+	case registryclient.IsNotFound(err):
 		return invalid(fmt.Errorf("the registry has no schema %s", header))
-	case errors.Is(err, schemas.ErrUnusable):
+	case errors.Is(err, registryclient.ErrUnusable):
 		return invalid(err)
 	case err != nil:
 		return data, false, d.registry.failed(err, "could not decode topic %s, partition %d, offset %d", r.Topic, r.Partition, r.Offset)
@@ -109,7 +109,7 @@ func (d *Decoder) resolve(ctx context.Context, header schema.Header) (schema.Sch
 		return nil, err
 	}
 	s, err := d.resolver.Resolve(ctx, header, "")
-	if schemas.IsNotFound(err) || errors.Is(err, schemas.ErrUnusable) {
+	if registryclient.IsNotFound(err) || errors.Is(err, registryclient.ErrUnusable) {
 		if len(d.bad) >= maxBadIDs {
 			clear(d.bad)
 		}

@@ -16,9 +16,9 @@ import (
 
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/client/schemas"
-	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/protobuf"
+	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/data/schema/protobuf"
 	"github.com/klamm/klamm/internal/protocol/text"
 )
 
@@ -205,7 +205,7 @@ func (r *Registry) submit(ctx context.Context, subject string, d Draft, register
 	case err == nil:
 		verdict.Exists, verdict.Version, verdict.ID = true, &found.Version, &found.ID
 		return verdict, nil
-	case !schemas.IsNotFound(err):
+	case !registryclient.IsNotFound(err):
 		return verdict, r.failed(err, "could not use %s for subject %s", d.File, subject)
 	case !register:
 		return verdict, r.judge(ctx, &verdict, v, request, d.File)

@@ -3,7 +3,7 @@ package subjects
 import (
 	"testing"
 
-	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/data/schema"
 )
 
 func TestInferType(t *testing.T) {

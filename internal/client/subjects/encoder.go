@@ -13,7 +13,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/records"
-	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/data/schema"
 )
 
 // Choice selects the schema to encode with. The zero value is the latest version of the topic's subject.

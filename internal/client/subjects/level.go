@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/client/schemas"
+	"github.com/klamm/klamm/internal/data/registryclient"
 )
 
 // Compatibility is the compatibility level of a subject, or the registry's default if Subject is empty.
@@ -36,7 +36,7 @@ func (r *Registry) Level(ctx context.Context, subject string) (Compatibility, er
 	found, source := r.api.Compatibility(ctx, subject)[0], "subject"
 	if subject == "" {
 		source = "default"
-	} else if schemas.IsNotFound(found.Err) || found.Err == nil && found.Level == 0 {
+	} else if registryclient.IsNotFound(found.Err) || found.Err == nil && found.Level == 0 {
 		found, source = r.api.Compatibility(sr.WithParams(ctx, sr.DefaultToGlobal), subject)[0], "default"
 	}
 	if found.Err != nil {
@@ -60,7 +60,7 @@ func (r *Registry) SetLevel(ctx context.Context, subject string, level sr.Compat
 
 // ResetLevel removes the configuration of a subject, or the changes to the default if subject is empty.
 func (r *Registry) ResetLevel(ctx context.Context, subject string) error {
-	if err := r.api.ResetCompatibility(ctx, subject)[0].Err; err != nil && !schemas.IsNotFound(err) {
+	if err := r.api.ResetCompatibility(ctx, subject)[0].Err; err != nil && !registryclient.IsNotFound(err) {
 		return r.failed(err, "could not reset the compatibility level")
 	}
 	return nil

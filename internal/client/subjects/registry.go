@@ -16,18 +16,18 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/client/schemas"
+	"github.com/klamm/klamm/internal/data/registryclient"
 )
 
 // Registry is a schema registry. Its errors are failures. It is safe for concurrent use.
 type Registry struct {
-	api  *schemas.Client
+	api  *registryclient.Client
 	name string
 }
 
 // New returns a Registry. name is how failures refer to it, such as its URL.
-func New(o schemas.Options, name string) (*Registry, error) {
-	api, err := schemas.New(o)
+func New(o registryclient.Options, name string) (*Registry, error) {
+	api, err := registryclient.New(o)
 	if err != nil {
 		return nil, &failure.Error{Code: failure.CodeUsage, What: err.Error(), Try: "--registry http://HOST:PORT"}
 	}
@@ -35,7 +35,7 @@ func New(o schemas.Options, name string) (*Registry, error) {
 }
 
 // Client returns the client of its REST API.
-func (r *Registry) Client() *schemas.Client { return r.api }
+func (r *Registry) Client() *registryclient.Client { return r.api }
 
 // String returns the registry's name.
 func (r *Registry) String() string { return r.name }

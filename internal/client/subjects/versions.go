@@ -16,10 +16,11 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/client/schemas"
+	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/data/schema/footprint"
+	"github.com/klamm/klamm/internal/data/schema/formats"
 	"github.com/klamm/klamm/internal/process/budget"
-	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/formats"
 )
 
 // Latest is the number that selects a subject's latest version.
@@ -120,7 +121,7 @@ func (r *Registry) LatestOf(ctx context.Context, names []string) ([]Version, err
 		if err == nil {
 			return newVersion(found), nil
 		}
-		if !schemas.IsNotFound(err) {
+		if !registryclient.IsNotFound(err) {
 			return Version{}, r.failed(err, "could not read subject %s", subject)
 		}
 		numbers, err := r.Numbers(ctx, subject, true)
@@ -169,7 +170,7 @@ func (r *Registry) Numbers(ctx context.Context, subject string, deleted bool) ([
 // Get returns a version of a subject. deleted also finds a soft-deleted one.
 func (r *Registry) Get(ctx context.Context, subject string, version int, deleted bool) (Version, error) {
 	found, err := r.api.SchemaByVersion(ctx, subject, version)
-	isDeleted := deleted && schemas.IsNotFound(err)
+	isDeleted := deleted && registryclient.IsNotFound(err)
 	if isDeleted {
 		found, err = r.api.SchemaByVersion(withDeleted(ctx, true), subject, version)
 	}
@@ -190,7 +191,7 @@ func (r *Registry) Get(ctx context.Context, subject string, version int, deleted
 // ByID returns the schema with an id.
 func (r *Registry) ByID(ctx context.Context, id int) (Version, error) {
 	found, err := r.api.SchemaByID(ctx, id)
-	if schemas.IsNotFound(err) {
+	if registryclient.IsNotFound(err) {
 		return Version{}, failure.NotFound("schema id", strconv.Itoa(id), "klamm schema list")
 	}
 	if err != nil {
@@ -210,7 +211,7 @@ func (r *Registry) parse(ctx context.Context, v Version, name string) (schema.Sc
 	if err != nil {
 		return nil, r.failed(err, "could not read the references of %s", name)
 	}
-	if err := budget.FromContext(ctx).Charge("the schema", formats.Estimate(v.Type, v.Schema, imports).Bytes); err != nil {
+	if err := budget.FromContext(ctx).Charge("the schema", footprint.Estimate(v.Type, v.Schema, imports).Bytes); err != nil {
 		return nil, err
 	}
 
@@ -241,7 +242,7 @@ func (r *Registry) Diff(ctx context.Context, from, to Version) (changes []Change
 		return nil, false, err
 	}
 
-	comparison := formats.CompareBytes(formats.Estimate(from.Type, from.Schema, nil), formats.Estimate(to.Type, to.Schema, nil))
+	comparison := footprint.CompareBytes(footprint.Estimate(from.Type, from.Schema, nil), footprint.Estimate(to.Type, to.Schema, nil))
 	if err := budget.FromContext(ctx).Charge("the comparison", comparison); err != nil {
 		return nil, false, err
 	}
@@ -264,7 +265,7 @@ func (r *Registry) Delete(ctx context.Context, subject string, version int, perm
 	}
 	// A registry permanently deletes only what is soft-deleted.
 	err := remove(sr.SoftDelete)
-	if err != nil && !(permanent && schemas.IsNotFound(err)) {
+	if err != nil && !(permanent && registryclient.IsNotFound(err)) {
 		return r.failed(err, "could not delete from subject %s", subject)
 	}
 	if !permanent {

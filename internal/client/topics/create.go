@@ -12,7 +12,6 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/settings"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // CreateOptions configure Create.
@@ -32,7 +31,7 @@ func (n Spec) Create(ctx context.Context, cl *client.Client, names []string, o C
 	if err != nil {
 		return nil, nil, failure.Wrap(err, "could not create the topics")
 	}
-	sorting.Sort(resp.Topics, func(x, y kmsg.CreateTopicsResponseTopic) int {
+	slices.SortStableFunc(resp.Topics, func(x, y kmsg.CreateTopicsResponseTopic) int {
 		return slices.Index(names, x.Topic) - slices.Index(names, y.Topic)
 	})
 	var done []Summary

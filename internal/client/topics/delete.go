@@ -10,7 +10,6 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // deletionTag in DeleteTopics asks until when the topics can be restored, or deletes them for good if it is "now". Each result
@@ -59,7 +58,7 @@ func Delete(ctx context.Context, cl *client.Client, d Doomed) ([]Deletion, error
 		}
 		return slices.Index(d.Names, client.Deref(t.Topic))
 	}
-	sorting.Sort(resp.Topics, func(x, y kmsg.DeleteTopicsResponseTopic) int { return position(x) - position(y) })
+	slices.SortStableFunc(resp.Topics, func(x, y kmsg.DeleteTopicsResponseTopic) int { return position(x) - position(y) })
 	return client.Map(resp.Topics, func(t kmsg.DeleteTopicsResponseTopic) Deletion {
 		r := Deletion{Name: client.Deref(t.Topic)}
 		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {

@@ -20,7 +20,6 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // Description describes a topic in detail.
@@ -473,7 +472,7 @@ func Readers(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail, 
 		}
 	}
 	for _, list := range by {
-		sorting.Sort(list, func(x, y GroupLag) int { return strings.Compare(x.Group, y.Group) })
+		slices.SortStableFunc(list, func(x, y GroupLag) int { return strings.Compare(x.Group, y.Group) })
 	}
 	return by, note
 }

@@ -19,7 +19,6 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // The states of a transactional id that this package treats in a special way.
@@ -107,7 +106,7 @@ func List(ctx context.Context, cl *client.Client, f Filter) (ids []Listed, some,
 	if !answered && some != nil {
 		return nil, nil, some
 	}
-	sorting.Sort(ids, func(x, y Listed) int { return strings.Compare(x.TransactionalID, y.TransactionalID) })
+	slices.SortStableFunc(ids, func(x, y Listed) int { return strings.Compare(x.TransactionalID, y.TransactionalID) })
 	return ids, some, nil
 }
 
@@ -204,7 +203,7 @@ func Producers(ctx context.Context, cl *client.Client, set kadm.TopicsSet, broke
 			}
 		}
 	}
-	sorting.Sort(list, func(x, y Producer) int {
+	slices.SortStableFunc(list, func(x, y Producer) int {
 		return cmp.Or(strings.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition), cmp.Compare(x.ProducerID, y.ProducerID))
 	})
 	return list, refused

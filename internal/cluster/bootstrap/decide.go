@@ -16,7 +16,6 @@ import (
 	"syscall"
 
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -139,7 +138,7 @@ func Decide(self Node, listener string, answers []Answer) (Plan, error) {
 	for _, v := range voters {
 		plan.Voters = append(plan.Voters, v)
 	}
-	sorting.Sort(plan.Voters, func(a, b Voter) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortStableFunc(plan.Voters, func(a, b Voter) int { return cmp.Compare(a.ID, b.ID) })
 	if !explicit {
 		// An even number of voters survives no more failures than one less.
 		n := min(len(plan.Voters), mostVoters)

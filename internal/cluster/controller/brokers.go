@@ -7,7 +7,6 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -81,7 +80,7 @@ func registerBroker(req *wire.BrokerRegistrationRequest) Decision {
 		for _, f := range req.Features {
 			r.Features = append(r.Features, wire.RegisterBrokerRecordBrokerFeature{Name: f.Name, MinSupportedVersion: f.MinSupportedVersion, MaxSupportedVersion: f.MaxSupportedVersion})
 		}
-		sorting.Sort(r.Features, func(a, b wire.RegisterBrokerRecordBrokerFeature) int { return cmp.Compare(a.Name, b.Name) })
+		slices.SortStableFunc(r.Features, func(a, b wire.RegisterBrokerRecordBrokerFeature) int { return cmp.Compare(a.Name, b.Name) })
 		recs := []metadata.Record{r}
 		if old != nil && old.Incarnation == req.IncarnationId {
 			r.BrokerEpoch, r.Fenced, r.InControlledShutdown = old.Epoch, old.Fenced, old.InControlledShutdown

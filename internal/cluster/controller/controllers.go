@@ -6,7 +6,6 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -21,7 +20,7 @@ func registerController(req *wire.ControllerRegistrationRequest) Decision {
 			features = append(features, metadata.FeatureRange{Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion})
 			r.Features = append(r.Features, wire.RegisterControllerRecordControllerFeature{Name: f.Name, MinSupportedVersion: f.MinSupportedVersion, MaxSupportedVersion: f.MaxSupportedVersion})
 		}
-		sorting.Sort(r.Features, func(a, b wire.RegisterControllerRecordControllerFeature) int { return cmp.Compare(a.Name, b.Name) })
+		slices.SortStableFunc(r.Features, func(a, b wire.RegisterControllerRecordControllerFeature) int { return cmp.Compare(a.Name, b.Name) })
 		if err := CheckFeatures(img, "Controller", req.ControllerId, features); err != nil {
 			resp.ErrorCode, resp.ErrorMessage = int16(code.Of(err)), code.Message(err)
 			return nil, resp, nil

@@ -7,7 +7,6 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/quota"
 )
@@ -53,7 +52,7 @@ func entityOf(parts []wire.AlterClientQuotasRequestEntityData) (entity []wire.Cl
 			entity = append(entity, wire.ClientQuotaRecordEntityData{EntityType: p.EntityType, EntityName: p.EntityName})
 		}
 	}
-	sorting.Sort(entity, func(a, b wire.ClientQuotaRecordEntityData) int { return cmp.Compare(a.EntityType, b.EntityType) })
+	slices.SortStableFunc(entity, func(a, b wire.ClientQuotaRecordEntityData) int { return cmp.Compare(a.EntityType, b.EntityType) })
 	return entity
 }
 

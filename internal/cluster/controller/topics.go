@@ -7,7 +7,6 @@ import (
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -259,7 +258,7 @@ func (c *creation) assigned(t *wire.CreateTopicsRequestCreatableTopic, id wire.U
 		return nil, tooMany(t.Name, c.env)
 	}
 	sorted := slices.Clone(t.Assignments)
-	sorting.Sort(sorted, func(a, b wire.CreateTopicsRequestCreatableReplicaAssignment) int {
+	slices.SortStableFunc(sorted, func(a, b wire.CreateTopicsRequestCreatableReplicaAssignment) int {
 		return int(a.PartitionIndex) - int(b.PartitionIndex)
 	})
 	for i := 1; i < len(sorted); i++ {

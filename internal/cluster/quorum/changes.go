@@ -6,7 +6,6 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -188,7 +187,7 @@ func (c *changes) considerMember(r *memberRequest, now time.Time) (*members, err
 var errBehind = code.Errorf(code.RequestTimedOut, "The node does not follow the metadata log, or is still behind. Start it, and try again once DescribeQuorum shows it without lag.")
 
 func sorted(voters []Voter) []Voter {
-	sorting.Sort(voters, func(a, b Voter) int { return int(a.ID) - int(b.ID) })
+	slices.SortStableFunc(voters, func(a, b Voter) int { return int(a.ID) - int(b.ID) })
 	return voters
 }
 

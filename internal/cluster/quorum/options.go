@@ -22,7 +22,6 @@ import (
 	"github.com/klamm/klamm/internal/cluster/feed"
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -177,7 +176,7 @@ func (o *Options) setDefaults() error {
 		o.Voters = []Voter{{ID: o.NodeID, Directory: o.Directory}}
 	}
 	o.Voters = slices.Clone(o.Voters)
-	sorting.Sort(o.Voters, func(a, b Voter) int { return int(a.ID) - int(b.ID) })
+	slices.SortStableFunc(o.Voters, func(a, b Voter) int { return int(a.ID) - int(b.ID) })
 	seen := map[uint64]bool{}
 	for _, v := range o.Voters {
 		if seen[v.raftID()] {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/record"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
@@ -89,7 +88,7 @@ func openSnapshots(fsys disk.FS, dir string) (*snapshots, error) {
 			}
 		}
 	}
-	sorting.Sort(s.list, func(a, b snapshot) int { return int(int64(a.index) - int64(b.index)) })
+	slices.SortStableFunc(s.list, func(a, b snapshot) int { return int(int64(a.index) - int64(b.index)) })
 	return s, nil
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/database"
 	"github.com/klamm/klamm/internal/connector/jdbc"
-	"github.com/klamm/klamm/internal/service/connect/convert"
+	"github.com/klamm/klamm/internal/data/convert"
 )
 
 // fixture is a database, and the name of a table that does not exist yet.

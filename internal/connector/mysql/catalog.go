@@ -10,7 +10,6 @@ import (
 
 	"github.com/klamm/klamm/internal/connector/binlog"
 	"github.com/klamm/klamm/internal/connector/debezium"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // description describes a table. It has no columns if the table does not exist.
@@ -71,7 +70,7 @@ func (s *server) snapshotTables(ctx context.Context) (tables []debezium.TableNam
 			tables = append(tables, name)
 		}
 	}
-	sorting.Sort(tables, compareNames)
+	slices.SortStableFunc(tables, compareNames)
 	return tables, err
 }
 

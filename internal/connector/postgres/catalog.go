@@ -8,7 +8,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/klamm/klamm/internal/connector/debezium"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // relation is a table in the catalog.
@@ -96,7 +95,7 @@ func identityIndex(attributes []attribute) []string {
 
 func indexColumns(attributes []attribute, place func(attribute) int) (names []string) {
 	byPlace := func(a, b attribute) int { return cmp.Compare(place(a), place(b)) }
-	for _, a := range sorting.Sorted(slices.Values(attributes), byPlace) {
+	for _, a := range slices.SortedStableFunc(slices.Values(attributes), byPlace) {
 		if place(a) > 0 {
 			names = append(names, a.Name)
 		}

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/service/connect/convert"
+	"github.com/klamm/klamm/internal/data/convert"
 	"github.com/klamm/klamm/internal/testing/mutate"
 )
 

@@ -8,11 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
-
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 const (
@@ -76,7 +75,7 @@ func openCommitter(ctx context.Context, s store, l *layout, home string) (*commi
 // enqueue takes files that hold all records before end that no earlier file has.
 func (c *committer) enqueue(files map[fileKey]*file, end int64) {
 	byOffset := func(a, b *file) int { return cmp.Compare(a.lastOffset, b.lastOffset) }
-	c.queue, c.queueEnd = append(c.queue, sorting.Sorted(maps.Values(files), byOffset)...), end
+	c.queue, c.queueEnd = append(c.queue, slices.SortedStableFunc(maps.Values(files), byOffset)...), end
 }
 
 func (c *committer) isPending() bool {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/broker/server"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -80,7 +79,7 @@ func (p clientsPage) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	now := time.Now()
 	page := Clients{ClusterID: p.ClusterID, NodeID: p.nodeID, Time: now.UTC(), Clients: []Client{}}
 	p.Server.Connections(func(c *server.Connection) { page.Clients = append(page.Clients, p.clientLine(c, now)) })
-	sorting.Sort(page.Clients, func(a, b Client) int { return cmp.Compare(a.Connection, b.Connection) })
+	slices.SortStableFunc(page.Clients, func(a, b Client) int { return cmp.Compare(a.Connection, b.Connection) })
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(page) // an error means that the client has gone
 }
@@ -161,7 +160,7 @@ func few(count map[rpc.ClientSoftware]int, most int) []library {
 			list = append(list, library{name, n})
 		}
 	}
-	sorting.Sort(list, func(a, b library) int {
+	slices.SortStableFunc(list, func(a, b library) int {
 		return cmp.Or(b.n-a.n, strings.Compare(a.name.Name, b.name.Name), strings.Compare(a.name.Version, b.name.Version))
 	})
 	for len(list) > most {

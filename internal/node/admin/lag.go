@@ -3,13 +3,13 @@ package admin
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/coordinator"
 	"github.com/klamm/klamm/internal/broker/group"
 	"github.com/klamm/klamm/internal/broker/replica"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // The limits of a survey.
@@ -129,11 +129,11 @@ type unread struct {
 func (l *groupLag) compare(summaries []group.Summary, now time.Time) groupSurvey {
 	s := groupSurvey{at: now, groups: make([]groupFigures, 0, len(summaries))}
 	var reads []unread
-	sorting.Sort(summaries, func(a, b group.Summary) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortStableFunc(summaries, func(a, b group.Summary) int { return strings.Compare(a.ID, b.ID) })
 	for i := range summaries {
 		sum := &summaries[i]
 		s.offsets += len(sum.Offsets)
-		sorting.Sort(sum.Offsets, func(a, b group.CommittedOffset) int {
+		slices.SortStableFunc(sum.Offsets, func(a, b group.CommittedOffset) int {
 			return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 		})
 		g := groupFigures{id: label(sum.ID), members: sum.Members}

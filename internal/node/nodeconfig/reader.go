@@ -11,7 +11,6 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/properties"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/security/acl"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -368,7 +367,7 @@ func (r *reader) sorted() []property {
 			ps = append(ps, p)
 		}
 	}
-	sorting.Sort(ps, func(a, b property) int {
+	slices.SortStableFunc(ps, func(a, b property) int {
 		if c := cmp.Compare(a.line, b.line); c != 0 {
 			return c
 		}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -467,7 +466,7 @@ func (b *builder) registerBroker(r *wire.RegisterBrokerRecord) {
 	for _, f := range r.Features {
 		k.Features = append(k.Features, FeatureRange{Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion})
 	}
-	sorting.Sort(k.Features, func(a, b FeatureRange) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(k.Features, func(a, b FeatureRange) int { return strings.Compare(a.Name, b.Name) })
 	b.next.brokers.put(b.edit, k.ID, brokerItem{k})
 	b.brokers[k.ID] = true
 }
@@ -489,7 +488,7 @@ func (b *builder) changeBroker(id int32, epoch int64, change func(*Broker)) erro
 
 func (b *builder) quota(r *wire.ClientQuotaRecord) {
 	r = CloneRecord(r).(*wire.ClientQuotaRecord)
-	sorting.Sort(r.Entity, func(a, b wire.ClientQuotaRecordEntityData) int { return strings.Compare(a.EntityType, b.EntityType) })
+	slices.SortStableFunc(r.Entity, func(a, b wire.ClientQuotaRecordEntityData) int { return strings.Compare(a.EntityType, b.EntityType) })
 	key := quotaKey(r.Entity)
 	item, _ := b.next.quotas.get(key)
 	if !b.quotas[key] || item.values == nil {

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -113,8 +112,8 @@ func (d *Delta) sort() {
 	byTopic := func(a, b *Topic) int { return cmp.Or(strings.Compare(a.Name, b.Name), bytes.Compare(a.ID[:], b.ID[:])) }
 	slices.SortFunc(d.Created, byTopic)
 	slices.SortFunc(d.Deleted, byTopic)
-	sorting.Sort(d.Changed, func(a, b TopicChange) int { return byTopic(a.After, b.After) })
-	sorting.Sort(d.Configs, ConfigResource.compare)
+	slices.SortStableFunc(d.Changed, func(a, b TopicChange) int { return byTopic(a.After, b.After) })
+	slices.SortStableFunc(d.Configs, ConfigResource.compare)
 	slices.Sort(d.Brokers)
 	slices.SortFunc(d.ACLs, func(a, b wire.UUID) int { return bytes.Compare(a[:], b[:]) })
 	d.ACLs = slices.Compact(d.ACLs)

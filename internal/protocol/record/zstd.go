@@ -164,7 +164,8 @@ func (c *Codecs) zstd(dst, src []byte, level Level) []byte {
 	if level == DefaultLevel {
 		level = 3
 	}
-	l := zstd.EncoderLevelFromZstd(int(max(level, 1)))
+	// The library's ultra level is up to 40 times slower and takes 30 MB, which a topic's setting must not cost a broker.
+	l := min(zstd.EncoderLevelFromZstd(int(max(level, 1))), zstd.SpeedBestCompression)
 	w, _ := c.zstdWriters[l].Get().(*zstd.Encoder)
 	if w == nil {
 		// NewWriter accepts these constants.

@@ -11,7 +11,6 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/shares"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 func groupRoutes() []route {
@@ -45,7 +44,7 @@ func describeGroups(q *request, rows []groups.Summary, depth groups.Depth) (desc
 		found, _ := shares.Describe(q.ctx, q.client, shared)
 		described = append(described, shares.AsGroups(q.ctx, q.client, found, depth)...)
 	}
-	sorting.Sort(described, func(x, y groups.Description) int { return strings.Compare(x.Group, y.Group) })
+	slices.SortStableFunc(described, func(x, y groups.Description) int { return strings.Compare(x.Group, y.Group) })
 	return described
 }
 
@@ -79,7 +78,7 @@ func listGroups(q *request) (any, error) {
 		addLags(q, rows, groups.WithOffsets)
 		compare = byLag
 	}
-	sorting.Sort(rows, func(x, y groups.Summary) int { return directed(compare(x, y), descending) })
+	slices.SortStableFunc(rows, func(x, y groups.Summary) int { return directed(compare(x, y), descending) })
 	page, err := paginate(q, rows)
 	if !q.query.Has("brief") {
 		addLags(q, page, groups.WithTimes)

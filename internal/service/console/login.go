@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/process/version"
 	"github.com/klamm/klamm/internal/service/access"
 )
@@ -53,7 +54,7 @@ func describeSession(q *request) (any, error) {
 	info.Brokers = strings.Join(s.brokers, ",")
 	first, _, _ := strings.Cut(info.Brokers, ",")
 	info.Cluster = cmp.Or(s.o.Name, first)
-	info.Registry, info.Connect, info.SQL = s.o.Registry[client.KeyRegistryURL], s.o.ConnectURL, s.o.SQLURL
+	info.Registry, info.Connect, info.SQL = s.o.Registry[registryclient.KeyURL], s.o.ConnectURL, s.o.SQLURL
 	if strings.Contains(info.Registry, "@") { // it has a password
 		info.Registry = "URL"
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/service"
 )
 
@@ -97,8 +98,8 @@ func (o *Options) set(key, value string) (err error) {
 }
 
 func (o *Options) hasRegistryLogin() bool {
-	return o.Registry[client.KeyRegistryLogin] != "" || o.Registry[client.KeyRegistryToken] != "" ||
-		strings.Contains(o.Registry[client.KeyRegistryURL], "@")
+	return o.Registry[registryclient.KeyLogin] != "" || o.Registry[registryclient.KeyToken] != "" ||
+		strings.Contains(o.Registry[registryclient.KeyURL], "@")
 }
 
 func parseServiceURL(text string) (string, error) {

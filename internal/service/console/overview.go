@@ -8,7 +8,6 @@ import (
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/topics"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 const (
@@ -86,7 +85,7 @@ func (s *sample) addBytes(q *request, cluster *health.Cluster) {
 func (s *sample) addGroups(q *request) {
 	rows, partly, err := groups.List(q.ctx, q.client)
 	addLags(q, rows, groups.WithOffsets)
-	sorting.Sort(rows, func(x, y groups.Summary) int { return byLag(y, x) })
+	slices.SortStableFunc(rows, func(x, y groups.Summary) int { return byLag(y, x) })
 	// Reading times also finds the groups that have only transaction markers left.
 	top := rows[:min(len(rows), 4*furthestBehind)]
 	addLags(q, top, groups.WithTimes)

@@ -15,8 +15,8 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/client/topics"
+	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/process/budget"
-	"github.com/klamm/klamm/internal/protocol/schema"
 )
 
 // position says where a record was written.

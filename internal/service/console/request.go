@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/subjects"
+	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/text"
 	"github.com/klamm/klamm/internal/service"
@@ -126,7 +127,7 @@ func paginate[T any](q *request, items []T) ([]T, error) {
 // registry returns the schema registry, with the user's login.
 func (q *request) registry() (*subjects.Registry, error) {
 	properties := q.console.o.Registry
-	if properties[client.KeyRegistryURL] == "" {
+	if properties[registryclient.KeyURL] == "" {
 		return nil, errFeatureOff("schema registry", "--registry")
 	}
 	return q.session.openRegistry(properties)

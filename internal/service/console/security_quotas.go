@@ -10,7 +10,6 @@ import (
 
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/quotas"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // quotaEntity has the names of an entity by their types: user, client-id or ip. Null stands for the default.
@@ -50,7 +49,7 @@ func listQuotas(q *request) (any, error) {
 			all = append(all, r)
 		}
 	}
-	sorting.Sort(all, func(a, b row) int {
+	slices.SortStableFunc(all, func(a, b row) int {
 		return cmp.Or(strings.Compare(a.IP, b.IP), strings.Compare(a.User, b.User), strings.Compare(a.ClientID, b.ClientID))
 	})
 	page, err := paginate(q, all)

@@ -13,7 +13,6 @@ import (
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 func topicRoutes() []route {
@@ -63,7 +62,7 @@ func listTopics(q *request) (any, error) {
 		return list{summarize(page), len(names)}, err
 	}
 	rows := summarize(names)
-	sorting.Sort(rows, func(x, y topics.Summary) int { return directed(cmp.Compare(weight(x), weight(y)), descending) })
+	slices.SortStableFunc(rows, func(x, y topics.Summary) int { return directed(cmp.Compare(weight(x), weight(y)), descending) })
 	page, err := paginate(q, rows)
 	return list{page, len(rows)}, err
 }

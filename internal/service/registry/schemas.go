@@ -7,8 +7,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/sorting"
+	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/service/registry/catalog"
 )
 
@@ -210,7 +209,7 @@ func versionsOf(schemas []*catalog.Schema, f catalog.Filter) (versions []subject
 			versions = append(versions, subjectVersion{v.Subject, v.Number})
 		}
 	}
-	sorting.Sort(versions, func(a, b subjectVersion) int {
+	slices.SortStableFunc(versions, func(a, b subjectVersion) int {
 		return cmp.Or(cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
 	})
 	return versions

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/schemas"
-	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/service/registry"
 	"github.com/klamm/klamm/internal/service/sql/engine"
@@ -20,8 +20,8 @@ import (
 )
 
 // openRegistry returns nil if there is none. It logs in as config does, unless the properties have a login.
-func openRegistry(config *client.Config, properties map[string]string) (*schemas.Client, error) {
-	if properties[client.KeyRegistryURL] == "" {
+func openRegistry(config *client.Config, properties map[string]string) (*registryclient.Client, error) {
+	if properties[registryclient.KeyURL] == "" {
 		return nil, nil
 	}
 
@@ -30,11 +30,11 @@ func openRegistry(config *client.Config, properties map[string]string) (*schemas
 		return nil, err
 	}
 
-	return schemas.New(o)
+	return registryclient.New(o)
 }
 
 // registryOf returns the registry behind a client, or nil if that is nil.
-func registryOf(cl *schemas.Client) format.Registry {
+func registryOf(cl *registryclient.Client) format.Registry {
 	if cl == nil {
 		return nil
 	}
@@ -45,31 +45,31 @@ func registryOf(cl *schemas.Client) format.Registry {
 // hasOwnLogin reports whether the properties of a registry identify the server: by a password, a token or a certificate.
 func hasOwnLogin(properties map[string]string) bool {
 	for key, value := range properties {
-		isCredential := key == client.KeyRegistryLogin || key == client.KeyRegistryToken || strings.HasPrefix(key, "ssl.key")
+		isCredential := key == registryclient.KeyLogin || key == registryclient.KeyToken || strings.HasPrefix(key, "ssl.key")
 		if isCredential && value != "" {
 			return true
 		}
 	}
 
-	return strings.Contains(properties[client.KeyRegistryURL], "@")
+	return strings.Contains(properties[registryclient.KeyURL], "@")
 }
 
 // guardedRegistry is a registry that sees the server's login instead of the user's. It checks the user's rights as Klamm's
 // registry would, so that nobody borrows the server's.
 type guardedRegistry struct {
 	registry     format.Registry
-	client       *schemas.Client
+	client       *registryclient.Client
 	authenticate authenticator
 }
 
 // Schema implements format.Registry.
 func (g guardedRegistry) Schema(ctx context.Context, h schema.Header) (schema.Schema, error) {
 	subjects, err := g.subjectsOf(ctx, h)
-	if schemas.IsNotFound(err) {
+	if registryclient.IsNotFound(err) {
 		return nil, format.ErrNoSchema
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", serde.ErrUnavailable, schemas.Brief(err))
+		return nil, fmt.Errorf("%w: %w", serde.ErrUnavailable, registryclient.Brief(err))
 	}
 
 	allowed, err := g.allows(ctx, kmsg.ACLOperationDescribe, subjects)

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/schemas"
+	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/format"
@@ -93,7 +93,7 @@ type connections struct {
 type connection struct {
 	client         *client.Client
 	registry       format.Registry // nil if there is none
-	registryClient *schemas.Client
+	registryClient *registryclient.Client
 	web            *http.Client
 
 	users int

@@ -13,11 +13,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/klamm/klamm/internal/client/schemas"
+	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/data/schema/formats"
+	"github.com/klamm/klamm/internal/data/schema/protobuf"
 	"github.com/klamm/klamm/internal/process/budget"
-	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/formats"
-	"github.com/klamm/klamm/internal/protocol/schema/protobuf"
 )
 
 const (
@@ -33,8 +33,8 @@ const (
 
 // Validator validates records. It is safe for concurrent use.
 type Validator struct {
-	client   *schemas.Client
-	resolver *schemas.Resolver[schema.Schema]
+	client   *registryclient.Client
+	resolver *registryclient.Resolver[schema.Schema]
 	memory   atomic.Pointer[budget.Pool] // nil without a limit
 	log      *slog.Logger
 
@@ -51,8 +51,8 @@ type use struct {
 }
 
 // New returns a Validator that asks the registry of client.
-func New(client *schemas.Client, log *slog.Logger) *Validator {
-	return &Validator{client: client, resolver: schemas.NewResolver(client, formats.Parse), log: log, accepted: map[use]time.Time{}}
+func New(client *registryclient.Client, log *slog.Logger) *Validator {
+	return &Validator{client: client, resolver: registryclient.NewResolver(client, formats.Parse), log: log, accepted: map[use]time.Time{}}
 }
 
 // LimitMemory charges the parsing of schemas to a budget from now on, and bounds the schemas that are kept.
@@ -165,9 +165,9 @@ func (v *Validator) ask(ctx context.Context, header schema.Header, requests func
 	switch {
 	case noMemory && exceeded.Temporary:
 		return schema.ErrUnavailable // so that the producer tries again
-	case schemas.IsNotFound(err):
+	case registryclient.IsNotFound(err):
 		return fmt.Errorf("the registry has no schema %s", header)
-	case err != nil && !errors.Is(err, schemas.ErrUnusable) && !errors.Is(err, schema.ErrTooLarge):
+	case err != nil && !errors.Is(err, registryclient.ErrUnusable) && !errors.Is(err, schema.ErrTooLarge):
 		v.log.Warn("cannot validate records", "event", "schema_registry_unavailable", "error", err)
 		v.mu.Lock()
 		defer v.mu.Unlock()

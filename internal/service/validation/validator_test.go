@@ -19,11 +19,11 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/schemas"
+	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/record"
-	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/registry"
 	"github.com/klamm/klamm/internal/service/registry/catalog"
@@ -36,7 +36,7 @@ type fixture struct {
 	t        *testing.T
 	addr     string
 	kafka    *client.Client
-	schemas  *schemas.Client
+	schemas  *registryclient.Client
 	registry *registry.Registry
 	down     atomic.Bool
 	lookups  atomic.Int64
@@ -58,7 +58,7 @@ func must[T any](v T, err error) T {
 
 func start(t *testing.T) *fixture {
 	f, log := &fixture{t: t}, slog.New(slog.DiscardHandler)
-	f.schemas = must(schemas.New(schemas.Options{URLs: []string{"registry"}, Transport: f}))
+	f.schemas = must(registryclient.New(registryclient.Options{URLs: []string{"registry"}, Transport: f}))
 	host := node.MemHost()
 	host.SchemaValidator = validation.New(f.schemas, log)
 	n := must(node.New(must(nodeconfig.Dev("/memory", "127.0.0.1:0", []string{"admin.listener="})), host, log, prometheus.NewRegistry()))

@@ -12,8 +12,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // partitionDir is the directory of one partition: the operations on its files that need none of the log's state. It takes no lock.
@@ -61,7 +59,7 @@ func (p partitionDir) contents() (c contents, err error) {
 			c.segments = append(c.segments, f)
 		}
 	}
-	sorting.Sort(c.segments, func(a, b segmentFile) int { return cmp.Compare(a.base, b.base) })
+	slices.SortStableFunc(c.segments, func(a, b segmentFile) int { return cmp.Compare(a.base, b.base) })
 	return c, nil
 }
 

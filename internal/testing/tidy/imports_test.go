@@ -19,124 +19,160 @@ import (
 const module = "github.com/klamm/klamm"
 
 // layers are the folders of internal. Each imports only those before it.
-var layers = []string{"protocol", "security", "process", "storage", "cluster", "broker", "node", "client", "service", "connector", "cli", "testing"}
+var layers = []string{"protocol", "security", "process", "data", "storage", "cluster", "broker", "node", "client", "service", "connector", "cli", "testing"}
 
-// allowed lists, for each package under internal, the others that it may import, by their last names. A package that is not
-// listed counts as part of the nearest folder above it that is. Every package may import those in basic.
+// allowed lists, for each package under internal, the others that it may import, each by enough of the end of its path to be
+// unique. A package that is not listed counts as part of the nearest folder above it that is. Every package may import those in basic.
 var allowed = map[string][]string{
 	"protocol/code":     {},
 	"protocol/text":     {},
-	"protocol/sorting":  {},
-	"protocol/wire":     {"record"},
+	"protocol/wire":     {},
 	"protocol/record":   {},
 	"protocol/metadata": {"wire"},
 	"protocol/config":   {},
-	"protocol/schema":   {},
 
 	"protocol/properties": {"config"},
 
-	"security/auth":  {"metadata", "config", "keystore"},
+	"security/auth":  {"config", "keystore"},
 	"security/acl":   {"auth", "config", "metadata", "wire"},
 	"security/sasl":  {"auth", "config", "jaas", "keystore", "scram", "wire"},
 	"security/scram": {},
-	"security/quota": {"metadata", "wire"},
+	"security/quota": {"metadata"},
 
 	"security/jaas":     {},
 	"security/keystore": {},
 
 	"process/budget":     {},
 	"process/stages":     {},
-	"process/logging":    {"auth", "text"},
+	"process/logging":    {"auth"},
 	"process/httpserver": {"auth", "sasl"},
 	"process/version":    {},
+
+	"data/schema":         {},
+	"data/registryclient": {"schema"},
+	"data/registryconfig": {"auth", "config", "registryclient"},
+	"data/timeformat":     {},
+	"data/values":         {"schema"},
+	"data/convert":        {"registryclient", "registryconfig", "schema", "values"},
 
 	"storage/disk":      {},
 	"storage/wal":       {"disk", "record"},
 	"storage/offheap":   {},
-	"storage/commitlog": {"record", "disk", "wal", "offheap", "config"},
+	"storage/commitlog": {"config", "disk", "offheap", "record", "wal"},
 
-	"cluster/controller": {"metadata", "config", "machine", "quota", "scram", "wire"},
-	"cluster/quorum":     {"controller", "feed", "metadata", "commitlog", "record", "disk", "wire", "config"},
+	"cluster/controller": {"config", "metadata", "quota", "scram", "wire"},
+	"cluster/quorum":     {"commitlog", "config", "controller", "disk", "feed", "metadata", "record", "wire"},
 	"cluster/feed":       {"metadata"},
 	"cluster/bootstrap":  {"metadata", "wire"},
 	"cluster/detector":   {"controller", "metadata", "wire"},
 	"cluster/peer":       {"wire"},
 
-	"broker/isr":         {"metadata", "config", "machine", "wire"},
-	"broker/replica":     {"commitlog", "isr", "peer", "record", "metadata", "wire", "config"},
-	"broker/machine":     {"metadata", "wire"},
-	"broker/group":       {"metadata", "config", "machine", "wire"},
-	"broker/txn":         {"metadata", "config", "machine", "wire"},
-	"broker/sharestate":  {"config", "machine", "wire"},
-	"broker/coordinator": {"replica", "group", "txn", "sharestate", "machine", "record", "metadata", "wire", "config"},
-	"broker/share":       {"metadata", "config", "machine", "wire"},
-	"broker/delivery":    {"replica", "share", "commitlog", "record", "metadata", "wire", "config"},
-	"broker/telemetry":   {"config", "wire", "metadata"},
-	"broker/rpc":         {"wire", "auth", "sasl", "config", "disk"}, // disk: the handle of a file range
-	"broker/server":      {"rpc", "wire", "auth", "sasl", "config", "disk", "quota"},
-	"broker/api": {"rpc", "auth", "config", "controller", "coordinator", "commitlog", "delivery", "feed", "group", "machine", "metadata",
-		"quota", "record", "replica", "schema", "share", "sharestate", "telemetry", "txn", "wire"},
+	"broker/isr":        {},
+	"broker/replica":    {"commitlog", "config", "isr", "metadata", "peer", "record", "wire"},
+	"broker/machine":    {"metadata", "wire"},
+	"broker/group":      {"config", "machine", "metadata", "wire"},
+	"broker/txn":        {"config", "machine", "wire"},
+	"broker/sharestate": {"config", "machine", "wire"},
+	"broker/coordinator": {
+		"broker/group", "config", "machine", "metadata", "record", "replica", "sharestate", "txn", "wire",
+	},
+	"broker/share":     {"wire"},
+	"broker/delivery":  {"commitlog", "config", "metadata", "record", "replica", "share", "wire"},
+	"broker/telemetry": {"config", "metadata", "wire"},
+	"broker/rpc":       {"auth", "disk", "sasl", "wire"}, // disk: the handle of a file range
+	"broker/server":    {"auth", "config", "disk", "quota", "rpc", "sasl", "wire"},
+	"broker/api": {
+		"auth", "broker/group", "commitlog", "config", "controller", "coordinator", "delivery", "machine", "metadata",
+		"quota", "record", "replica", "rpc", "schema", "share", "sharestate", "telemetry", "txn", "wire",
+	},
 
 	"node/faults": {"api", "metadata", "rpc", "wire"},
 	"node/memnet": {},
 
-	"node/nodeconfig": {"acl", "api", "auth", "bootstrap", "commitlog", "config", "controller", "coordinator", "delivery", "group", "jaas", "keystore",
-		"metadata", "properties", "quorum", "replica", "sasl", "scram", "server", "sharestate", "telemetry", "txn"},
-	"node/membership": {"api", "bootstrap", "commitlog", "config", "controller", "detector", "disk", "feed", "metadata", "nodeconfig", "peer", "quorum", "replica", "version", "wire"},
-	"node/admin":      {"auth", "commitlog", "config", "coordinator", "feed", "group", "httpserver", "logging", "metadata", "nodeconfig", "quorum", "replica", "rpc", "sasl", "scram", "server", "telemetry", "version", "wire"},
-	"node":            {"acl", "admin", "api", "auth", "commitlog", "config", "controller", "coordinator", "delivery", "disk", "feed", "group", "logging", "membership", "metadata", "nodeconfig", "peer", "quorum", "quota", "record", "replica", "rpc", "sasl", "scram", "server", "sharestate", "stages", "telemetry", "txn", "version", "wire"},
+	"node/nodeconfig": {
+		"acl", "api", "auth", "bootstrap", "broker/group", "commitlog", "config", "controller", "coordinator",
+		"delivery", "jaas", "keystore", "metadata", "properties", "quorum", "replica", "sasl", "scram", "server",
+		"sharestate", "telemetry", "txn",
+	},
+	"node/membership": {
+		"api", "bootstrap", "commitlog", "config", "controller", "detector", "disk", "feed", "metadata", "nodeconfig",
+		"peer", "quorum", "replica", "version", "wire",
+	},
+	"node/admin": {
+		"auth", "broker/group", "commitlog", "config", "coordinator", "feed", "httpserver", "logging", "metadata",
+		"nodeconfig", "quorum", "replica", "rpc", "sasl", "scram", "server", "telemetry", "version", "wire",
+	},
+	"node": {
+		"acl", "admin", "api", "auth", "broker/group", "commitlog", "config", "controller", "coordinator", "delivery",
+		"disk", "feed", "logging", "membership", "metadata", "nodeconfig", "peer", "quorum", "quota", "record",
+		"replica", "rpc", "sasl", "scram", "server", "sharestate", "stages", "telemetry", "txn", "wire",
+	},
 
-	"client": {"acl", "auth", "config", "jaas", "keystore", "properties", "record", "sasl", "schema", "scram"},
+	"client": {
+		"acl", "auth", "config", "jaas", "keystore", "properties", "record", "registryclient", "sasl", "schema", "scram",
+	},
 
 	"service":            {"access", "auth", "client", "httpserver"},
 	"service/access":     {"client"},
 	"service/statelog":   {"client"},
 	"service/registry":   {"access", "auth", "client", "config", "schema", "service", "statelog", "version"},
-	"service/validation": {"client", "schema"},
+	"service/validation": {"registryclient", "schema"},
 
-	"service/connect/values":    {"schema"},
-	"service/connect/convert":   {"client", "schema", "values"},
-	"service/connect/transform": {"config", "values"},
+	"service/connect/transform": {"values"},
 	"service/connect/store":     {"client", "statelog"},
 	"service/connect/spec":      {"client", "config", "convert", "jaas", "properties", "store", "transform", "version"},
 	"service/connect/group":     {"client", "store"},
 	"service/connect/task":      {"client", "convert", "spec", "statelog", "store", "transform"},
-	"service/connect/herder":    {"client", "group", "spec", "statelog", "store", "task"},
+	"service/connect/herder":    {"client", "connect/group", "spec", "statelog", "store", "task"},
 	"service/connect/rest": {
-		"access", "convert", "group", "herder", "service", "spec", "statelog", "store", "transform", "version",
+		"access", "connect/group", "convert", "herder", "service", "spec", "statelog", "store", "transform", "version",
 	},
-	"service/connect": {"client", "herder", "rest", "service", "spec"},
+	"service/connect": {"client", "connect/rest", "herder", "service", "spec"},
 
-	"service/sql/types":      {"schema", "values"},
-	"service/sql/timeformat": {},
-	"service/sql/meter":      {},
-	"service/sql/syntax":     {"client", "types"},
-	"service/sql/settings":   {"syntax"},
-	"service/sql/function":   {"meter", "schema", "timeformat", "types"},
-	"service/sql/check":      {"function", "meter", "syntax", "types"},
-	"service/sql/eval":       {"check", "function", "meter", "syntax", "types"},
-	"service/sql/format":     {"client", "convert", "schema", "syntax", "types", "values"},
-	"service/sql/plan":       {"check", "eval", "format", "settings", "syntax", "timeformat", "types"},
-	"service/sql/exec": {"check", "client", "eval", "format", "function", "meter", "plan",
-		"schema", "settings", "syntax", "timeformat", "types"},
+	"service/sql/types":    {"schema", "values"},
+	"service/sql/meter":    {},
+	"service/sql/syntax":   {"client", "types"},
+	"service/sql/settings": {"syntax"},
+	"service/sql/function": {"meter", "schema", "timeformat", "types"},
+	"service/sql/check":    {"function", "meter", "syntax", "types"},
+	"service/sql/eval":     {"check", "function", "meter", "syntax", "types"},
+	"service/sql/format":   {"convert", "registryclient", "schema", "syntax", "types", "values"},
+	"service/sql/plan":     {"check", "eval", "format", "settings", "syntax", "timeformat", "types"},
+	"service/sql/exec": {
+		"check", "client", "eval", "format", "function", "meter", "plan", "schema", "settings", "syntax", "timeformat",
+		"types",
+	},
 	"service/sql/catalog": {"client", "plan", "settings", "statelog", "types"},
-	"service/sql/engine": {"catalog", "check", "client", "eval", "exec", "format", "function", "meter",
-		"plan", "schema", "settings", "statelog", "syntax", "types"},
+	"service/sql/engine": {
+		"catalog", "check", "client", "eval", "exec", "format", "function", "meter", "plan", "schema", "settings",
+		"statelog", "syntax", "types",
+	},
 	"service/sql/supervisor": {"catalog", "client", "engine", "exec", "format", "meter", "settings"},
-	"service/sql/rest": {"access", "check", "client", "engine", "eval", "exec", "format",
-		"plan", "service", "settings", "statelog", "syntax", "types", "version"},
-	"service/sql/pgwire": {"access", "check", "client", "engine", "eval", "exec",
-		"plan", "syntax", "types", "version"},
-	"service/sql": {"access", "auth", "catalog", "client", "engine", "exec", "format", "pgwire", "plan",
-		"registry", "rest", "schema", "service", "settings", "statelog", "supervisor"},
-	"service/sql/sqltest":   {"catalog", "client", "engine", "exec", "format", "plan", "schema", "settings", "syntax", "types"},
-	"service/connectclient": {"client", "herder", "rest", "spec", "store"},
+	"service/sql/rest": {
+		"access", "check", "client", "engine", "eval", "exec", "format", "plan", "service", "settings", "statelog",
+		"syntax", "types", "version",
+	},
+	"service/sql/pgwire": {
+		"access", "check", "client", "engine", "eval", "exec", "plan", "syntax", "types", "version",
+	},
+	"service/sql": {
+		"access", "auth", "catalog", "client", "engine", "exec", "format", "pgwire", "plan", "registry",
+		"registryclient", "schema", "service", "settings", "sql/rest", "statelog", "supervisor",
+	},
+	"service/sql/sqltest": {
+		"catalog", "client", "engine", "exec", "format", "plan", "schema", "settings", "syntax", "types",
+	},
+	"service/connectclient": {"client", "connect/rest", "herder", "spec", "store"},
 	"service/sqlclient":     {"catalog", "client", "engine", "syntax", "types"},
 
-	"service/console": {"access", "acl", "client", "connectclient", "engine", "herder", "schema",
-		"service", "spec", "sqlclient", "syntax", "types", "version"},
+	"service/console": {
+		"access", "acl", "client", "connectclient", "engine", "herder", "registryclient", "schema", "service", "spec",
+		"sqlclient", "syntax", "types", "version",
+	},
 
-	"connector":          {"file", "httpsink", "jdbc", "mqtt", "mysql", "postgres", "rabbitmq", "search", "storage"},
+	"connector": {
+		"file", "httpsink", "jdbc", "mqtt", "mysql", "postgres", "rabbitmq", "search", "storage",
+	},
 	"connector/database": {},
 	"connector/jdbc":     {"database", "debezium"},
 	"connector/debezium": {},
@@ -153,14 +189,17 @@ var allowed = map[string][]string{
 	"connector/mqtt":       {"ledger"},
 	"connector/rabbitmq":   {"ledger"},
 
-	"cli": {"client", "acl", "auth", "jaas", "keystore", "properties", "node", "nodeconfig", "admin", "version", "config", "record",
-		"commitlog", "disk", "logging", "sasl", "scram", "schema", "service", "registry", "validation",
-		"access", "sql", "console", "connect", "connectclient", "connector", "herder", "rest", "spec", "store", "task",
-		"catalog", "engine", "exec", "format", "plan", "sqlclient", "sqltest", "syntax", "types"},
+	"cli": {
+		"access", "acl", "admin", "auth", "catalog", "client", "config", "connect", "connect/rest", "connectclient",
+		"connector", "console", "disk", "engine", "exec", "format", "herder", "jaas", "keystore", "logging", "node",
+		"nodeconfig", "plan", "properties", "record", "registry", "registryclient", "registryconfig", "sasl", "schema",
+		"scram", "service", "spec", "sql", "sqlclient", "sqltest", "store", "syntax", "task", "types", "validation",
+		"version",
+	},
 }
 
 // basic lists the packages that every other may import.
-var basic = []string{"process/budget", "protocol/code", "protocol/sorting", "protocol/text"}
+var basic = []string{"process/budget", "protocol/code", "protocol/text"}
 
 // embedding lists the packages under internal that the module's root package may import.
 var embedding = []string{"config", "disk", "faults", "memnet", "node", "nodeconfig"}
@@ -215,6 +254,32 @@ func unitOf(importPath string) string {
 	return ""
 }
 
+// resolve returns the keys of allowed that names stand for. A name that fits none or several fails the test.
+func resolve(t *testing.T, names []string) []string {
+	t.Helper()
+
+	var units []string
+	for _, name := range names {
+		if _, ok := allowed[name]; ok {
+			units = append(units, name)
+			continue
+		}
+
+		var matches []string
+		for unit := range allowed {
+			if strings.HasSuffix(unit, "/"+name) {
+				matches = append(matches, unit)
+			}
+		}
+		if len(matches) != 1 {
+			t.Errorf("the name %q must fit one package, and fits %q", name, matches)
+		}
+		units = append(units, matches...)
+	}
+
+	return units
+}
+
 func TestLayersImportOnlyThoseBeforeThem(t *testing.T) {
 	for _, p := range packages(t) {
 		layer := layerOf(p.ImportPath)
@@ -242,11 +307,10 @@ func TestPackagesImportOnlyWhatIsListed(t *testing.T) {
 			t.Errorf("%s is not listed; give it a line in allowed and in ARCHITECTURE.md", p.ImportPath)
 			continue
 		}
+
+		permitted := slices.Concat([]string{unit}, basic, resolve(t, allowed[unit]))
 		for _, i := range p.Imports {
-			if layerOf(i) == "" {
-				continue
-			}
-			if other := unitOf(i); other != unit && !slices.Contains(basic, other) && !slices.Contains(allowed[unit], path.Base(other)) {
+			if layerOf(i) != "" && !slices.Contains(permitted, unitOf(i)) {
 				t.Errorf("%s must not import %s; see allowed", p.ImportPath, i)
 			}
 		}
@@ -276,7 +340,7 @@ func TestTheEmbeddedBrokerLinksOnlyTheNode(t *testing.T) {
 		t.Fatalf("package %s not found", module)
 	}
 	for _, d := range all[i].Imports {
-		if unit := unitOf(d); layerOf(d) != "" && unit != "protocol/code" && !slices.Contains(embedding, path.Base(unit)) {
+		if unit := unitOf(d); layerOf(d) != "" && unit != "protocol/code" && !slices.Contains(resolve(t, embedding), unit) {
 			t.Errorf("%s must not import %s; see embedding", module, d)
 		}
 	}
@@ -312,18 +376,48 @@ func TestTheClientLibraryDoesNotPrintPromptOrReadTheEnvironment(t *testing.T) {
 	})
 }
 
-func TestArchitectureNamesEveryPackage(t *testing.T) {
+// architectureRows returns the packages that ARCHITECTURE.md's table has rows for. A row belongs to the folder in the heading above it.
+func architectureRows(t *testing.T) []string {
+	t.Helper()
+
 	text, err := os.ReadFile(filepath.Join(root, "ARCHITECTURE.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, p := range packages(t) {
-		name := path.Base(unitOf(p.ImportPath))
-		if layerOf(p.ImportPath) == "testing" {
-			name = strings.Split(p.ImportPath, "/")[strings.Count(module, "/")+3]
+
+	var folder string
+	var rows []string
+	for line := range strings.Lines(string(text)) {
+		if heading, ok := strings.CutPrefix(line, "| **"); ok {
+			folder, _, _ = strings.Cut(heading, "/**")
 		}
-		if layerOf(p.ImportPath) != "" && !strings.Contains(string(text), "| `"+name+"` |") {
-			t.Errorf("ARCHITECTURE.md has no row for %s, the package of %s", name, p.ImportPath)
+
+		row, ok := strings.CutPrefix(line, "| `")
+		if !ok {
+			continue
+		}
+
+		name, _, _ := strings.Cut(row, "`")
+		if name == folder {
+			rows = append(rows, folder)
+		} else {
+			rows = append(rows, folder+"/"+name)
+		}
+	}
+
+	return rows
+}
+
+func TestArchitectureNamesEveryPackage(t *testing.T) {
+	rows := architectureRows(t)
+	for _, p := range packages(t) {
+		unit := unitOf(p.ImportPath)
+		if layerOf(p.ImportPath) == "testing" {
+			unit = "testing/" + strings.Split(p.ImportPath, "/")[strings.Count(module, "/")+3]
+		}
+
+		if layerOf(p.ImportPath) != "" && !slices.Contains(rows, unit) {
+			t.Errorf("ARCHITECTURE.md has no row for %s, the package of %s", unit, p.ImportPath)
 		}
 	}
 }

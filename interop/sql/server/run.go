@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/schemas"
+	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/service/sql/catalog"
 	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/exec"
@@ -59,7 +59,7 @@ func runCase(c restCase, klamm string, port int) error {
 	if err != nil {
 		return err
 	}
-	registry, err := schemas.New(schemas.Options{URLs: []string{s.registry}})
+	registry, err := registryclient.New(registryclient.Options{URLs: []string{s.registry}})
 	if err != nil {
 		return err
 	}

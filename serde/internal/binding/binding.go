@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/klamm/klamm/internal/client/schemas"
-	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/serde"
 	"github.com/klamm/klamm/serde/internal/handle"
 )
@@ -32,8 +32,8 @@ type Format[S schema.Schema, C any] struct {
 type Binding[S schema.Schema, C any] struct {
 	format       Format[S, C]
 	registration serde.Registration
-	client       *schemas.Client
-	resolver     *schemas.Resolver[S]
+	client       *registryclient.Client
+	resolver     *registryclient.Resolver[S]
 
 	keys, values cache[string, Bound[C]] // for writing, by topic
 	ids          cache[uint32, Bound[C]] // for reading
@@ -70,7 +70,7 @@ func New[S schema.Schema, C any](registry *serde.Registry, r serde.Registration,
 	if _, err := b.subject(serde.Field{}); err != nil {
 		return nil, err
 	}
-	b.resolver = schemas.NewResolver(b.client, func(t schema.Type, text string, imports []schema.Import) (parsed S, err error) {
+	b.resolver = registryclient.NewResolver(b.client, func(t schema.Type, text string, imports []schema.Import) (parsed S, err error) {
 		if t != f.Type {
 			return parsed, fmt.Errorf("its type is %s, but this serde is for %s", t, f.Type)
 		}

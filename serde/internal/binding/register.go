@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/klamm/klamm/internal/client/schemas"
-	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/serde"
 )
 
@@ -69,7 +69,7 @@ func (b *Binding[S, C]) findID(ctx context.Context, subject string) (int, error)
 
 // registrar registers one schema and its references.
 type registrar struct {
-	client     *schemas.Client
+	client     *registryclient.Client
 	format     sr.SchemaType
 	lookupOnly bool
 	done       map[string]sr.SchemaReference // by name; the version is 0 while its own references are being registered
@@ -86,7 +86,7 @@ func (r *registrar) register(ctx context.Context, subject, text string, referenc
 	}
 	// Looking first needs no right to write, which a producer often lacks for shared references.
 	found, err := r.client.LookupSchema(ctx, subject, s)
-	if !schemas.IsNotFound(err) {
+	if !registryclient.IsNotFound(err) {
 		return found, err
 	}
 	if r.lookupOnly {
@@ -113,8 +113,8 @@ func (r *registrar) reference(ctx context.Context, reference serde.Reference) (s
 
 // classify marks an error from the client with serde.ErrUnavailable, unless it is a verdict on the schema.
 func classify(err error) error {
-	if errors.Is(err, errNoSchema) || schemas.IsVerdict(err) {
+	if errors.Is(err, errNoSchema) || registryclient.IsVerdict(err) {
 		return err
 	}
-	return fmt.Errorf("%w: %w", serde.ErrUnavailable, schemas.Brief(err))
+	return fmt.Errorf("%w: %w", serde.ErrUnavailable, registryclient.Brief(err))
 }

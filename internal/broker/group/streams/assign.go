@@ -5,8 +5,6 @@ import (
 	"container/heap"
 	"slices"
 	"strings"
-
-	"github.com/klamm/klamm/internal/protocol/sorting"
 )
 
 // Member is a member of a group, as far as Assign needs to know it.
@@ -149,7 +147,7 @@ type replica struct {
 func newAssignment(members []Member, tags []string) *assignment {
 	a := &assignment{owner: make(map[Task]*slot), state: make(map[Task][]replica), holds: make(map[Task][]*process), tags: tags}
 	processes := make(map[string]*process)
-	byID := sorting.Sorted(slices.Values(members), func(x, y Member) int { return cmp.Compare(x.ID, y.ID) })
+	byID := slices.SortedStableFunc(slices.Values(members), func(x, y Member) int { return cmp.Compare(x.ID, y.ID) })
 	for i := range byID {
 		m := &byID[i]
 		p := processes[m.Process]
@@ -179,7 +177,7 @@ func newAssignment(members []Member, tags []string) *assignment {
 		}
 	}
 	for _, replicas := range a.state {
-		sorting.Sort(replicas, func(x, y replica) int {
+		slices.SortStableFunc(replicas, func(x, y replica) int {
 			if x.kept != y.kept {
 				return cmp.Compare(btoi(y.kept), btoi(x.kept))
 			}

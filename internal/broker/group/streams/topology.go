@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/protocol/code"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -366,11 +365,11 @@ func (f *fitting) plan() *Plan {
 			internal[t.Name] = t
 		}
 		byName := func(a, b Topic) int { return cmp.Compare(a.Name, b.Name) }
-		sorting.Sort(s.Repartitions, byName)
-		sorting.Sort(s.Changelogs, byName)
+		slices.SortStableFunc(s.Repartitions, byName)
+		slices.SortStableFunc(s.Changelogs, byName)
 		p.Subtopologies = append(p.Subtopologies, s)
 	}
-	sorting.Sort(p.Subtopologies, func(a, b Subtopology) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortStableFunc(p.Subtopologies, func(a, b Subtopology) int { return cmp.Compare(a.ID, b.ID) })
 
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(internal)) {

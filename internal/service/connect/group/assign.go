@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/service/connect/store"
 )
 
@@ -64,7 +63,7 @@ func assign(jobs []store.Job, reports map[string]report, maxDelay time.Duration)
 
 	var p plan
 	var connectors, tasks []slot
-	for _, job := range sorting.Sorted(slices.Values(jobs), store.Job.Compare) {
+	for _, job := range slices.SortedStableFunc(slices.Values(jobs), store.Job.Compare) {
 		previous, known := planned[job]
 		s := slot{Job: job, Owner: running[job]}
 		if _, present := reports[previous]; s.Owner == "" && present {

@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/service/connect/store"
 )
 
@@ -122,7 +121,7 @@ func (m *Member) join(ctx context.Context) error {
 	defer cancel()
 	r := report{Generation: m.generation, Running: slices.Concat(m.assigned, m.worker.Running()), Plan: m.plan}
 	r.Plan.DelayMillis = max(0, m.plan.DelayMillis-time.Since(m.planned).Milliseconds())
-	sorting.Sort(r.Running, store.Job.Compare)
+	slices.SortStableFunc(r.Running, store.Job.Compare)
 	r.Running = slices.Compact(r.Running)
 	metadata, _ := json.Marshal(r) // only strings and numbers
 	q := kmsg.NewPtrJoinGroupRequest()

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/service/connect/store"
 )
 
@@ -20,7 +19,7 @@ func (h *Herder) reconcile(ctx context.Context) {
 	}
 	snapshot := h.configs.Snapshot()
 	jobs := snapshot.Jobs()
-	sorting.Sort(jobs, store.Job.Compare)
+	slices.SortStableFunc(jobs, store.Job.Compare)
 	mayRun := ctx.Err() == nil && h.topicProblem() == nil
 
 	h.mu.Lock()

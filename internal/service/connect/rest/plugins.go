@@ -7,8 +7,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/protocol/sorting"
-	"github.com/klamm/klamm/internal/service/connect/convert"
+	"github.com/klamm/klamm/internal/data/convert"
 	"github.com/klamm/klamm/internal/service/connect/herder"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/transform"
@@ -38,7 +37,7 @@ func Plugins(connectors []connect.Connector, all bool) []Plugin {
 	for _, c := range connectors {
 		add(c.Definition(), spec.Type(c), spec.CommonKeys(c))
 	}
-	sorting.Sort(plugins, func(a, b Plugin) int { return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Class, b.Class)) })
+	slices.SortStableFunc(plugins, func(a, b Plugin) int { return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Class, b.Class)) })
 	if !all {
 		return plugins
 	}

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/convert"
 	"github.com/klamm/klamm/internal/process/version"
 	"github.com/klamm/klamm/internal/protocol/config"
-	"github.com/klamm/klamm/internal/service/connect/convert"
 	"github.com/klamm/klamm/internal/service/connect/transform"
 )
 

@@ -17,7 +17,6 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/protocol/sorting"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 )
 
@@ -424,7 +423,7 @@ func (s *sink) askStarts(added []connect.TopicPartition) error {
 	if !ok || len(added) == 0 {
 		return nil
 	}
-	sorting.Sort(added, comparePartitions)
+	slices.SortStableFunc(added, comparePartitions)
 	return s.retry(s.stop, func() error {
 		starts, err := owner.Assign(s.work, added)
 		for _, p := range added {
@@ -463,7 +462,7 @@ func (s *sink) revoke(cl *kgo.Client, revoked map[string][]int32) {
 	}
 	s.mu.Unlock()
 	if owner, ok := s.task.(connect.PartitionOwner); ok && len(owned) > 0 {
-		sorting.Sort(owned, comparePartitions)
+		slices.SortStableFunc(owned, comparePartitions)
 		_ = s.guarded(func() error { owner.Revoke(owned); return nil })
 	}
 }

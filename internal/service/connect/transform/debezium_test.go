@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/service/connect/convert"
+	"github.com/klamm/klamm/internal/data/convert"
+	"github.com/klamm/klamm/internal/data/values"
 	"github.com/klamm/klamm/internal/service/connect/transform"
-	"github.com/klamm/klamm/internal/service/connect/values"
 	"github.com/klamm/klamm/internal/testing/mutate"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/service/connect/values"
+	"github.com/klamm/klamm/internal/data/values"
 )
 
 func flattenPlugins() []Plugin {

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/service/connect/values"
+	"github.com/klamm/klamm/internal/data/values"
 )
 
 func headerPlugins() []Plugin {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/service/connect/values"
+	"github.com/klamm/klamm/internal/data/values"
 )
 
 func maskField(config connect.Config) (partTransform, error) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/service/connect/values"
+	"github.com/klamm/klamm/internal/data/values"
 )
 
 // cacheSize is how many schemas a transform remembers.

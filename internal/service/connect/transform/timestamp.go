@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/service/connect/values"
+	"github.com/klamm/klamm/internal/data/values"
 )
 
 func timestampPlugins() []Plugin {

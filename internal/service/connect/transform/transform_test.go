@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/service/connect/convert"
+	"github.com/klamm/klamm/internal/data/convert"
+	"github.com/klamm/klamm/internal/data/values"
 	"github.com/klamm/klamm/internal/service/connect/transform"
-	"github.com/klamm/klamm/internal/service/connect/values"
 )
 
 func lines(t *testing.T, name string) []string {

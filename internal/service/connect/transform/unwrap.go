@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/service/connect/values"
+	"github.com/klamm/klamm/internal/data/values"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/data/schema"
 )
 
 // Catalog holds all subjects, schemas and settings. Methods take subjects in the form that Qualify returns.

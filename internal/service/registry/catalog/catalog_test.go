@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/service/statelog"
 	"github.com/klamm/klamm/internal/testing/mutate"
 )

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/data/schema/footprint"
 	"github.com/klamm/klamm/internal/process/budget"
-	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/formats"
 )
 
 // maxProblems is how many incompatibilities are listed.
@@ -92,7 +92,7 @@ func (c *Catalog) compare(ctx context.Context, candidate *candidate, v *Version,
 	}
 	defer old.Release()
 
-	account, bytes := budget.FromContext(ctx), formats.CompareBytes(old.cost, candidate.parsed.cost)
+	account, bytes := budget.FromContext(ctx), footprint.CompareBytes(old.cost, candidate.parsed.cost)
 	if err := account.Charge("the compatibility check", bytes); err != nil {
 		return nil, err
 	}

@@ -7,8 +7,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/sorting"
+	"github.com/klamm/klamm/internal/data/schema"
 )
 
 // textHashes identify a schema as this registry prints and resolves it. Another registry may have stored its text differently.
@@ -117,7 +116,7 @@ func (c *Catalog) normalizeReferences(ctx context.Context, in string, candidate 
 }
 
 func sortedReferences(references []Reference) []Reference {
-	return slices.Compact(sorting.Sorted(slices.Values(references), func(a, b Reference) int {
+	return slices.Compact(slices.SortedStableFunc(slices.Values(references), func(a, b Reference) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
 	}))
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/data/schema"
 )
 
 // family makes schemas of one format that differ in little: the order of their parts, and where those are defined.

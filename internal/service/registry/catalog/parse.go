@@ -4,16 +4,17 @@ import (
 	"context"
 	"errors"
 
+	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/data/schema/footprint"
+	"github.com/klamm/klamm/internal/data/schema/formats"
 	"github.com/klamm/klamm/internal/process/budget"
-	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/formats"
 )
 
 // Parsed is a parsed schema, whose memory is charged to the account of a request.
 type Parsed struct {
 	schema.Schema
 
-	cost    formats.Cost
+	cost    footprint.Cost
 	account *budget.Account
 }
 
@@ -34,7 +35,7 @@ func (c *Catalog) Parse(ctx context.Context, in string, d Definition) (*Parsed, 
 		return nil, parseError(err)
 	}
 
-	p := &Parsed{cost: formats.Estimate(d.Type, d.Text, imports), account: budget.FromContext(ctx)}
+	p := &Parsed{cost: footprint.Estimate(d.Type, d.Text, imports), account: budget.FromContext(ctx)}
 	if err := p.account.Charge("the schema and its references", p.cost.Bytes); err != nil {
 		return nil, err
 	}

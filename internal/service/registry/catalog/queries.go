@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/data/schema"
 )
 
 // Filter selects versions by whether they are soft-deleted.

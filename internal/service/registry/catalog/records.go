@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/klamm/klamm/internal/protocol/schema"
+	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/service/statelog"
 )
 

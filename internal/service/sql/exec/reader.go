@@ -9,11 +9,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/data/timeformat"
 	"github.com/klamm/klamm/internal/process/budget"
-	"github.com/klamm/klamm/internal/protocol/schema"
 	"github.com/klamm/klamm/internal/service/sql/format"
 	"github.com/klamm/klamm/internal/service/sql/plan"
-	"github.com/klamm/klamm/internal/service/sql/timeformat"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 

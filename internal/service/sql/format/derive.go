@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/service/connect/convert"
+	"github.com/klamm/klamm/internal/data/convert"
+	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 

@@ -13,9 +13,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
-	"github.com/klamm/klamm/internal/service/connect/values"
+	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/data/schema/jsontree"
+	"github.com/klamm/klamm/internal/data/values"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 

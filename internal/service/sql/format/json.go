@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
+	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/data/schema/jsontree"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 

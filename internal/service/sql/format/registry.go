@@ -7,10 +7,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/klamm/klamm/internal/client/schemas"
+	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/data/schema/formats"
 	"github.com/klamm/klamm/internal/process/budget"
-	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/formats"
 	"github.com/klamm/klamm/serde"
 )
 
@@ -36,13 +36,13 @@ type Registry interface {
 func HeaderOf(id int) schema.Header { return schema.Header{Magic: schema.MagicID, ID: int32(id)} }
 
 // NewRegistry returns the registry behind a client.
-func NewRegistry(c *schemas.Client) Registry {
-	return remoteRegistry{c, schemas.NewResolver(c, formats.Parse)}
+func NewRegistry(c *registryclient.Client) Registry {
+	return remoteRegistry{c, registryclient.NewResolver(c, formats.Parse)}
 }
 
 type remoteRegistry struct {
-	client   *schemas.Client
-	resolver *schemas.Resolver[schema.Schema]
+	client   *registryclient.Client
+	resolver *registryclient.Resolver[schema.Schema]
 }
 
 // Schema implements Registry.
@@ -69,7 +69,7 @@ func (r remoteRegistry) Register(ctx context.Context, subject string, t schema.T
 
 // Delete implements Registry.
 func (r remoteRegistry) Delete(ctx context.Context, subject string) error {
-	if _, err := r.client.DeleteSubject(ctx, subject, sr.SoftDelete); !schemas.IsNotFound(err) {
+	if _, err := r.client.DeleteSubject(ctx, subject, sr.SoftDelete); !registryclient.IsNotFound(err) {
 		return classify(err)
 	}
 	return nil
@@ -79,10 +79,10 @@ func classify(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case schemas.IsNotFound(err):
+	case registryclient.IsNotFound(err):
 		return ErrNoSchema
-	case schemas.IsVerdict(err), errors.As(err, new(*budget.ExceededError)):
+	case registryclient.IsVerdict(err), errors.As(err, new(*budget.ExceededError)):
 		return err
 	}
-	return fmt.Errorf("%w: %w", serde.ErrUnavailable, schemas.Brief(err))
+	return fmt.Errorf("%w: %w", serde.ErrUnavailable, registryclient.Brief(err))
 }

@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/data/schema/jsontree"
 	"github.com/klamm/klamm/internal/process/budget"
-	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 

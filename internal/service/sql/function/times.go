@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/klamm/klamm/internal/service/sql/timeformat"
+	"github.com/klamm/klamm/internal/data/timeformat"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 

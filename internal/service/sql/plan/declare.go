@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/internal/data/timeformat"
 	"github.com/klamm/klamm/internal/service/sql/format"
 	"github.com/klamm/klamm/internal/service/sql/settings"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
-	"github.com/klamm/klamm/internal/service/sql/timeformat"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
+	"github.com/klamm/klamm/internal/data/schema/jsontree"
 )
 
 // Case is a test.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/formats"
+	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/data/schema/formats"
 	"github.com/klamm/klamm/internal/service/sql/catalog"
 	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/exec"

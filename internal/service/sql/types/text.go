@@ -6,8 +6,8 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/klamm/klamm/internal/protocol/schema/jsontree"
-	"github.com/klamm/klamm/internal/service/connect/values"
+	"github.com/klamm/klamm/internal/data/schema/jsontree"
+	"github.com/klamm/klamm/internal/data/values"
 )
 
 // Text returns a value as a cast to STRING does, which is how Java prints it: 1.0E10, [1, 3], {k=1}, Struct{F=1}. Bytes become base64.

@@ -7,8 +7,8 @@ import (
 	"log"
 	"os"
 
-	"github.com/klamm/klamm/internal/protocol/schema"
-	"github.com/klamm/klamm/internal/protocol/schema/avro"
+	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/data/schema/avro"
 )
 
 type pair struct {

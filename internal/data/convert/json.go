@@ -1,0 +1,145 @@
+package convert
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/data/schema/jsontree"
+)
+
+var errNoEnvelope = errors.New(`with schemas.enable=true, JSON must have exactly the members "schema" and "payload"; ` +
+	"for plain JSON, set the converter's schemas.enable=false")
+
+// jsonConverter writes JSON, by default in an envelope that also has the schema.
+type jsonConverter struct {
+	codec    jsonCodec
+	envelope bool
+	fixed    *connect.Schema // from schema.content, or nil
+	texts    cache[*connect.Schema, []byte]
+	schemas  cache[string, *connect.Schema]
+	buffer   []byte
+	// lastPrefix is the start of the last envelope, up to its payload, and lastSchema is the schema in it.
+	lastPrefix []byte
+	lastSchema *connect.Schema
+}
+
+func jsonPlugin() Plugin {
+	keys := append(jsonCodecKeys(),
+		connect.Key{Name: "schemas.enable", Type: connect.KeyBoolean, Default: "true", Importance: connect.High,
+			Doc: "Whether each record holds its schema, in an object with the members schema and payload."},
+		connect.Key{Name: "schema.content", Doc: "The schema of all records that a sink reads. They then have no envelope."},
+		connect.Key{Name: "schemas.cache.size", Type: connect.KeyInt, Default: "1000", Importance: connect.Low, Doc: "Has no effect."},
+	)
+	return Plugin{
+		Definition: connect.Definition{Class: "org.apache.kafka.connect.json.JsonConverter", Keys: keys},
+		ForRecords: true, ForHeaders: true, open: newJSONConverter,
+	}
+}
+
+func newJSONConverter(config connect.Config, _ schema.Part) (Converter, error) {
+	c := &jsonConverter{
+		codec: newJSONCodec(config), envelope: config.Bool("schemas.enable"),
+		texts: cache[*connect.Schema, []byte]{}, schemas: cache[string, *connect.Schema]{},
+	}
+	if text := config.String("schema.content"); text != "" && c.envelope {
+		tree, err := jsontree.ParseSchema(text)
+		if err == nil {
+			c.fixed, err = c.codec.readSchema(tree)
+		}
+		if err != nil {
+			return nil, &connect.KeyError{Key: "schema.content", Reason: err.Error()}
+		}
+	}
+	return c, nil
+}
+
+// Encode implements Converter.
+func (c *jsonConverter) Encode(_ context.Context, _ string, s *connect.Schema, v any) ([]byte, error) {
+	if s == nil && v == nil {
+		return nil, nil
+	}
+	out := c.buffer[:0]
+	if c.envelope {
+		text, err := c.texts.get(s, func() ([]byte, error) { return c.codec.appendSchema(nil, s, "") })
+		if err != nil {
+			return nil, err
+		}
+		out = append(append(append(out, `{"schema":`...), text...), `,"payload":`...)
+	}
+	out, err := c.codec.Append(out, s, v)
+	if err != nil {
+		return nil, err
+	}
+	if c.envelope {
+		out = append(out, '}')
+	}
+	c.buffer = out
+	return slices.Clone(out), nil
+}
+
+// Decode implements Converter.
+func (c *jsonConverter) Decode(_ context.Context, _ string, data []byte) (*connect.Schema, any, error) {
+	if data == nil || len(data) == 0 && !c.envelope {
+		return nil, nil, nil
+	}
+	if payload, ok := c.payloadAfterLastSchema(data); ok {
+		v, err := c.codec.read(c.lastSchema, &payload)
+		return c.lastSchema, v, err
+	}
+	tree, err := jsontree.ParsePayload(data)
+	if err != nil {
+		if _, _, headerErr := schema.ParseHeader(data); headerErr == nil {
+			err = errors.New("it begins with a schema id; use AvroConverter, ProtobufConverter or JsonSchemaConverter")
+		}
+		return nil, nil, fmt.Errorf("the record is not JSON: %w", err)
+	}
+	s := c.fixed
+	if c.envelope && s == nil {
+		if s, err = c.schemaOf(tree); err != nil {
+			return nil, nil, err
+		}
+		c.lastPrefix = append(tree.Get("schema").Append(append(c.lastPrefix[:0], `{"schema":`...)), `,"payload":`...)
+		c.lastSchema, tree = s, tree.Get("payload")
+	}
+	v, err := c.codec.read(s, tree)
+	return s, v, err
+}
+
+// payloadAfterLastSchema returns the payload of an envelope that begins like the last one. Most records repeat their
+// predecessor's schema, which is usually longer than the payload.
+func (c *jsonConverter) payloadAfterLastSchema(data []byte) (jsontree.Value, bool) {
+	rest, same := bytes.CutPrefix(data, c.lastPrefix)
+	rest, closed := bytes.CutSuffix(rest, []byte("}"))
+	if c.lastPrefix == nil || !same || !closed || bytes.HasPrefix(rest, []byte(jsontree.ByteOrderMark)) {
+		return jsontree.Value{}, false
+	}
+	payload, err := jsontree.ReadPayload(rest)
+	return payload, err == nil
+}
+
+// schemaOf returns the schema in an envelope. Equal schemas get one address, by which transforms and sinks cache their work.
+func (c *jsonConverter) schemaOf(envelope *jsontree.Value) (*connect.Schema, error) {
+	tree := envelope.Get("schema")
+	if tree == nil || envelope.Get("payload") == nil || len(envelope.Items) != 2 {
+		return nil, errNoEnvelope
+	}
+	if tree.Is(jsontree.Null) {
+		return nil, nil
+	}
+	c.buffer = tree.Append(c.buffer[:0])
+	if s, ok := c.schemas[string(c.buffer)]; ok {
+		return s, nil
+	}
+	return c.schemas.get(string(c.buffer), func() (*connect.Schema, error) {
+		s, err := c.codec.readSchema(tree)
+		if err != nil {
+			return nil, fmt.Errorf("the record's schema: %w", err)
+		}
+		return s, nil
+	})
+}

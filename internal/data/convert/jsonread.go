@@ -1,0 +1,174 @@
+package convert
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/schema/jsontree"
+	"github.com/klamm/klamm/internal/data/values"
+)
+
+// read returns the value of a JSON tree, which is nil for a missing member. Where Java silently makes a zero of a value that has
+// the wrong type or is too large, read returns an error.
+func (c jsonCodec) read(s *connect.Schema, tree *jsontree.Value) (any, error) {
+	switch {
+	case tree == nil || tree.Kind == jsontree.Null:
+		return values.OrDefault(s, nil, c.UseDefaults)
+	case s == nil:
+		return readSchemaless(tree)
+	case s.Name == connect.DecimalName && values.IsLogical(s) && tree.Kind == jsontree.Number:
+		scale, err := values.Scale(s)
+		if err != nil {
+			return nil, err
+		}
+		return readDecimal(tree, scale)
+	}
+	v, err := c.readPhysical(s, tree)
+	if err != nil {
+		return nil, err
+	}
+	return values.Logical(s, v)
+}
+
+func (c jsonCodec) readPhysical(s *connect.Schema, tree *jsontree.Value) (any, error) {
+	switch t, kind := s.Type, tree.Kind; {
+	case t == connect.TypeString && kind == jsontree.String:
+		return tree.Text, nil
+	case t == connect.TypeBoolean && kind == jsontree.Bool:
+		return isTrue(tree), nil
+	case t == connect.TypeBytes && kind == jsontree.String:
+		data, err := base64.StdEncoding.DecodeString(tree.Text)
+		if err != nil {
+			return nil, errors.New("expected bytes in base64")
+		}
+		return data, nil
+	case t == connect.TypeFloat32 || t == connect.TypeFloat64:
+		if f, ok := readFloat(tree); ok && t == connect.TypeFloat32 {
+			return float32(f), nil
+		} else if ok {
+			return f, nil
+		}
+	case strings.HasPrefix(string(t), "int") && kind == jsontree.Number:
+		n, whole := tree.Int()
+		if v, fits := values.Narrow(t, n); whole && fits {
+			return v, nil
+		}
+		return nil, fmt.Errorf("the number does not fit the type %s", t)
+	case t == connect.TypeArray && kind == jsontree.Array:
+		return c.readArray(s.Value, tree)
+	case t == connect.TypeMap && (kind == jsontree.Array || kind == jsontree.Object && s.Key.Type == connect.TypeString):
+		return c.readMap(s, tree)
+	case t == connect.TypeStruct && kind == jsontree.Object:
+		return c.readStruct(s, tree)
+	}
+	return nil, fmt.Errorf("expected %s, found %s", s.Type, tree.Describe())
+}
+
+func readFloat(tree *jsontree.Value) (float64, bool) {
+	special := tree.Text == "NaN" || tree.Text == "Infinity" || tree.Text == "-Infinity"
+	f, err := strconv.ParseFloat(tree.Text, 64)
+	return f, err == nil && (tree.Kind == jsontree.Number || special)
+}
+
+func readDecimal(tree *jsontree.Value, scale int) (any, error) {
+	unscaled, ok := tree.Decimal().Scaled(scale, values.MaxScale)
+	if !ok {
+		return nil, fmt.Errorf("the number does not fit a decimal with the scale %d", scale)
+	}
+	return connect.Decimal{Unscaled: unscaled, Scale: scale}, nil
+}
+
+func (c jsonCodec) readArray(element *connect.Schema, tree *jsontree.Value) (_ any, err error) {
+	items := make([]any, len(tree.Items))
+	for i := range items {
+		if items[i], err = c.read(element, &tree.Items[i]); err != nil {
+			return nil, err
+		}
+	}
+	return items, nil
+}
+
+func (c jsonCodec) readMap(s *connect.Schema, tree *jsontree.Value) (_ any, err error) {
+	entries := make(connect.Map, len(tree.Items))
+	for i := range entries {
+		item := &tree.Items[i]
+		key, value := &jsontree.Value{Kind: jsontree.String, Text: item.Key}, item
+		switch {
+		case tree.Kind == jsontree.Object:
+		case item.Kind == jsontree.Object:
+			key, value = item.Get("key"), item.Get("value")
+		case item.Kind == jsontree.Array && len(item.Items) == 2:
+			key, value = &item.Items[0], &item.Items[1]
+		default:
+			return nil, fmt.Errorf("expected a key and a value, found %s", item.Describe())
+		}
+		if entries[i].Key, err = c.read(s.Key, key); err != nil {
+			return nil, err
+		}
+		if entries[i].Value, err = c.read(s.Value, value); err != nil {
+			return nil, err
+		}
+	}
+	return values.MapOf(s, entries), nil
+}
+
+func (c jsonCodec) readStruct(s *connect.Schema, tree *jsontree.Value) (_ any, err error) {
+	v := connect.NewStruct(s)
+	var members map[string]*jsontree.Value // only needed once the members leave the schema's order
+	for i, f := range s.Fields {
+		var member *jsontree.Value
+		if i < len(tree.Items) && tree.Items[i].Key == f.Name {
+			member = &tree.Items[i]
+		} else {
+			if members == nil {
+				members = make(map[string]*jsontree.Value, len(tree.Items))
+				for j := range tree.Items {
+					members[tree.Items[j].Key] = &tree.Items[j]
+				}
+			}
+			member = members[f.Name]
+		}
+		if v.Values[i], err = c.read(f.Schema, member); err != nil {
+			return nil, values.InField(f.Name, err)
+		}
+	}
+	return v, nil
+}
+
+// readSchemaless reads integers as int64, or as decimals if they are too large for that, and other numbers as float64.
+func readSchemaless(tree *jsontree.Value) (_ any, err error) {
+	switch tree.Kind {
+	case jsontree.Null:
+		return nil, nil
+	case jsontree.Bool:
+		return isTrue(tree), nil
+	case jsontree.String:
+		return tree.Text, nil
+	case jsontree.Array:
+		return jsonCodec{}.readArray(nil, tree)
+	case jsontree.Object:
+		members := make(map[string]any, len(tree.Items))
+		for i := range tree.Items {
+			if members[tree.Items[i].Key], err = readSchemaless(&tree.Items[i]); err != nil {
+				return nil, values.InField(tree.Items[i].Key, err)
+			}
+		}
+		return members, nil
+	}
+	if strings.ContainsAny(tree.Text, ".eE") {
+		f, _ := strconv.ParseFloat(tree.Text, 64)
+		if math.IsInf(f, 0) {
+			return nil, errors.New("the number does not fit the type float64")
+		}
+		return f, nil
+	}
+	if n, ok := tree.Int(); ok {
+		return n, nil
+	}
+	return readDecimal(tree, 0)
+}

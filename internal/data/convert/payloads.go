@@ -1,0 +1,63 @@
+package convert
+
+import (
+	"errors"
+
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/connect/connectjson"
+	"github.com/klamm/klamm/internal/data/schema"
+)
+
+// Payloads converts the payloads of one registered schema, for a caller that talks to the registry itself. It is not safe for
+// concurrent use.
+type Payloads struct{ codec codec }
+
+// formatOf returns a format in which null stays null and JSON has decimals as numbers.
+func formatOf(t schema.Type) format {
+	switch t {
+	case schema.Protobuf:
+		return protobufFormat{}
+	case schema.JSON:
+		return jsonSchemaFormat{json: jsonCodec{connectjson.Encoder{NumericDecimals: true}}}
+	}
+	return avroFormat{metadata: true}
+}
+
+// Derive returns the text of the schema to register for a Connect schema.
+func Derive(t schema.Type, s *connect.Schema) (string, error) { return formatOf(t).derive(s) }
+
+// NewPayloads prepares a schema for use.
+func NewPayloads(s schema.Schema) (*Payloads, error) {
+	c, err := formatOf(s.Type()).compile(s)
+	return &Payloads{c}, err
+}
+
+// Schema returns the schema of the values. message names a Protobuf message, and "" means the first.
+func (p *Payloads) Schema(message string) (*connect.Schema, error) {
+	switch c := p.codec.(type) {
+	case *avroCodec:
+		return c.root.schema, nil
+	case *protobufCodec:
+		d, err := c.registered.Message(message)
+		if err != nil {
+			return nil, err
+		}
+		m, err := c.messageOf(d)
+		if err != nil {
+			return nil, err
+		}
+		return m.schema, nil
+	}
+	if s := p.codec.(*jsonSchemaCodec).schema; s != nil {
+		return s, nil
+	}
+	return nil, errors.New("the schema allows values of several types, contains itself or refers to another document")
+}
+
+// Append appends the payload for a value of a schema that Schema has returned.
+func (p *Payloads) Append(dst []byte, s *connect.Schema, v any) ([]byte, error) {
+	return p.codec.append(dst, s, v)
+}
+
+// Read returns the value of a payload, and may refer to it.
+func (p *Payloads) Read(payload []byte) (*connect.Schema, any, error) { return p.codec.read(payload) }
