@@ -7,9 +7,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/errclass"
 )
 
 const (
@@ -107,7 +106,7 @@ func (u *update) write(ctx context.Context, records []Record, revision int64) er
 	ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
 	defer cancel()
 	// The library does not give up a record that is in flight, unless its client is closed.
-	defer context.AfterFunc(ctx, l.writer.close)()
+	defer context.AfterFunc(ctx, l.writer.Close)()
 	first, last, err := l.writer.produce(ctx, records)
 	if err != nil {
 		return err
@@ -128,7 +127,7 @@ func (u *update) write(ctx context.Context, records []Record, revision int64) er
 		return errConflict // the next writer aborts the transaction
 	}
 	u.inDoubt = last
-	if err := l.writer.commit(ctx); err != nil {
+	if err := l.writer.Commit(ctx); err != nil {
 		return err
 	}
 	if committed, err := u.outcome(ctx); err != nil || committed {
@@ -164,20 +163,12 @@ func (l *Log) fence(ctx context.Context) (err error) {
 
 func (l *Log) dropWriter() {
 	if l.writer != nil {
-		l.writer.close()
+		l.writer.Close()
 		l.writer = nil
 	}
 }
 
 func isPermanent(err error) bool {
-	for _, target := range []error{
-		ErrTooLarge, kerr.TopicAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed, kerr.ClusterAuthorizationFailed,
-		kerr.SaslAuthenticationFailed, kerr.InvalidTopicException, kerr.PolicyViolation, kerr.InvalidRecord,
-	} {
-		if errors.Is(err, target) {
-			return true
-		}
-	}
-	_, ok := errors.AsType[*permanentError](err)
-	return ok || IsTopicError(err)
+	_, marked := errors.AsType[*permanentError](err)
+	return marked || errors.Is(err, ErrTooLarge) || IsTopicError(err) || errclass.IsPermanent(err)
 }

@@ -5,52 +5,46 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/transact"
 )
 
 // transactionTimeout limits one write.
 const transactionTimeout = 10 * time.Second
 
 // writer is a transactional producer that has fenced all earlier ones.
-type writer struct {
-	cl    *client.Client
-	close func() // may be called more than once
-}
+type writer struct{ *transact.Producer }
 
 // openWriter creates the topic if necessary, and fences all other writers. That also ends their open transactions.
 func openWriter(ctx context.Context, o Options, guard *Guard) (*writer, error) {
 	ctx, cancel := context.WithTimeout(ctx, transactionTimeout)
 	defer cancel()
-	cl, err := o.Client.Connect(ctx,
-		kgo.TransactionalID(o.TransactionalID),
-		kgo.TransactionTimeout(transactionTimeout),
+	cl, err := o.Client.Connect(ctx, append(transact.Options(o.TransactionalID, transactionTimeout),
 		kgo.DefaultProduceTopic(o.Topic),
 		kgo.ProducerLinger(0),
 		kgo.ProducerBatchMaxBytes(o.MaxRecordBytes),
 		kgo.ProduceRequestTimeout(requestTimeout),
 		kgo.RequestTimeoutOverhead(requestTimeout),
-		kgo.ConcurrentTransactionsBackoff(2*time.Millisecond),
-	)
+	)...)
 	if err != nil {
 		return nil, err
 	}
-	w := &writer{cl: cl, close: sync.OnceFunc(cl.Close)}
-	defer context.AfterFunc(ctx, w.close)()
+	w := &writer{transact.NewProducer(cl.Client)}
+	defer context.AfterFunc(ctx, w.Close)()
 	if err := ensureTopic(ctx, cl, o, guard); err != nil {
-		w.close()
+		w.Close()
 		if IsTopicError(err) {
 			return nil, err
 		}
 		return nil, fmt.Errorf("topic %s: %w", o.Topic, err)
 	}
-	if _, _, err := cl.ProducerID(ctx); err != nil {
-		w.close()
+	if err := w.Fence(ctx); err != nil {
+		w.Close()
 		return nil, fmt.Errorf("transactional id %s: %w (a cluster needs as many brokers as transaction.state.log.replication.factor says)",
 			o.TransactionalID, err)
 	}
@@ -59,11 +53,17 @@ func openWriter(ctx context.Context, o Options, guard *Guard) (*writer, error) {
 
 // produce begins a transaction with the records, and returns the first and the last offset.
 func (w *writer) produce(ctx context.Context, records []Record) (first, last int64, err error) {
-	if err := w.cl.BeginTransaction(); err != nil {
-		return 0, 0, err
-	}
 	batch := client.Map(records, func(r Record) *kgo.Record { return &kgo.Record{Key: r.Key, Value: r.Value} })
-	switch err := w.cl.ProduceSync(ctx, batch...).FirstErr(); {
+	for _, r := range batch {
+		w.Send(ctx, r)
+	}
+
+	err = w.Flush(ctx)
+	if failed, ok := errors.AsType[*transact.WriteError](err); ok {
+		err = failed.Err // Update names the topic
+	}
+
+	switch {
 	case errors.Is(err, kerr.MessageTooLarge), errors.Is(err, kerr.RecordListTooLarge):
 		return 0, 0, ErrTooLarge
 	case err != nil:
@@ -72,12 +72,6 @@ func (w *writer) produce(ctx context.Context, records []Record) (first, last int
 		return 0, 0, errors.New("the broker did not tell the offset of a repeated record")
 	}
 	return batch[0].Offset, batch[len(batch)-1].Offset, nil
-}
-
-// commit waits for the broker's answer until ctx ends or the writer is closed. After an error the writer must be closed: the
-// library refuses to abort a transaction that may have been committed.
-func (w *writer) commit(ctx context.Context) error {
-	return client.EndTransaction(ctx, w.cl.Client, true)
 }
 
 // ensureTopic creates the topic if it has never existed, or checks that the existing one keeps its records.
@@ -121,6 +115,10 @@ func createTopic(ctx context.Context, cl *client.Client, o Options) error {
 			return listErr
 		}
 		_, err = cl.Admin.CreateTopic(ctx, 1, min(o.ReplicationFactor, int16(len(brokers))), configs, o.Topic)
+	}
+	if errors.Is(err, kerr.InvalidReplicationFactor) {
+		// Not wrapped, because this one passes: the next attempt counts the brokers again.
+		return fmt.Errorf("a broker has just left the cluster: %s", err.Error())
 	}
 	if errors.Is(err, kerr.TopicAlreadyExists) {
 		return nil

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/transact"
 )
 
 // releases maps each release to its commit.
@@ -160,7 +160,7 @@ func (p *program) fill() {
 	for i := range 4 {
 		must(t, cl.BeginTransaction())
 		must(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "payments", Value: fmt.Append(nil, "payment ", i)}).FirstErr())
-		must(t, client.EndTransaction(ctx, cl, i%2 == 1))
+		must(t, transact.End(ctx, cl, i%2 == 1))
 	}
 	p.write("password", "correct horse battery")
 	for _, line := range []string{

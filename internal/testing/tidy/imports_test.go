@@ -19,7 +19,10 @@ import (
 const module = "github.com/klamm/klamm"
 
 // layers are the folders of internal. Each imports only those before it.
-var layers = []string{"protocol", "security", "process", "data", "storage", "cluster", "broker", "node", "client", "service", "connector", "cli", "testing"}
+var layers = []string{
+	"protocol", "kafka", "security", "process", "data", "storage", "cluster", "broker", "node", "client", "service", "connector",
+	"cli", "testing",
+}
 
 // allowed lists, for each package under internal, the others that it may import, each by enough of the end of its path to be
 // unique. A package that is not listed counts as part of the nearest folder above it that is. Every package may import those in basic.
@@ -32,6 +35,11 @@ var allowed = map[string][]string{
 	"protocol/config":   {},
 
 	"protocol/properties": {"config"},
+
+	"kafka/backoff":  {},
+	"kafka/errclass": {},
+	"kafka/member":   {},
+	"kafka/transact": {},
 
 	"security/auth":  {"config", "keystore"},
 	"security/acl":   {"auth", "config", "metadata", "wire"},
@@ -114,15 +122,15 @@ var allowed = map[string][]string{
 
 	"service":            {"access", "auth", "client", "httpserver"},
 	"service/access":     {"client"},
-	"service/statelog":   {"client"},
+	"service/statelog":   {"client", "errclass", "transact"},
 	"service/registry":   {"access", "auth", "client", "config", "schema", "service", "statelog", "version"},
 	"service/validation": {"registryclient", "schema"},
 
 	"service/connect/transform": {"values"},
 	"service/connect/store":     {"client", "statelog"},
 	"service/connect/spec":      {"client", "config", "convert", "jaas", "properties", "store", "transform", "version"},
-	"service/connect/group":     {"client", "store"},
-	"service/connect/task":      {"client", "convert", "spec", "statelog", "store", "transform"},
+	"service/connect/group":     {"client", "member", "store"},
+	"service/connect/task":      {"client", "convert", "errclass", "member", "spec", "statelog", "store", "transact", "transform"},
 	"service/connect/herder":    {"client", "connect/group", "spec", "statelog", "store", "task"},
 	"service/connect/rest": {
 		"access", "connect/group", "convert", "herder", "service", "spec", "statelog", "store", "transform", "version",
@@ -194,12 +202,12 @@ var allowed = map[string][]string{
 		"connector", "console", "disk", "engine", "exec", "format", "herder", "jaas", "keystore", "logging", "node",
 		"nodeconfig", "plan", "properties", "record", "registry", "registryclient", "registryconfig", "sasl", "schema",
 		"scram", "service", "spec", "sql", "sqlclient", "sqltest", "store", "syntax", "task", "types", "validation",
-		"version",
+		"transact", "version",
 	},
 }
 
 // basic lists the packages that every other may import.
-var basic = []string{"process/budget", "protocol/code", "protocol/text"}
+var basic = []string{"kafka/backoff", "process/budget", "protocol/code", "protocol/text"}
 
 // embedding lists the packages under internal that the module's root package may import.
 var embedding = []string{"config", "disk", "faults", "memnet", "node", "nodeconfig"}

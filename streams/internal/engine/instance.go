@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/klamm/klamm/internal/kafka/errclass"
 	"github.com/klamm/klamm/streams/internal/group"
 	"github.com/klamm/klamm/streams/internal/state"
 	"github.com/klamm/klamm/streams/internal/task"
@@ -299,7 +300,7 @@ func (in *Instance) retry(ctx context.Context, what string, f func(context.Conte
 		if cancel(); ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if !group.IsTransient(err) {
+		if !errclass.IsTransient(err) {
 			return wrap(what, err)
 		}
 		if !logged && time.Since(began) > requestTimeout {

@@ -9,7 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/streams/internal/group"
+	"github.com/klamm/klamm/internal/kafka/errclass"
+	"github.com/klamm/klamm/internal/kafka/transact"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -62,24 +63,7 @@ func (p *producer) commitOffsets(ctx context.Context, slots []*slot) error {
 
 // addOffsets adds offsets to the open transaction. The group refuses them from a member that has lost its tasks (KIP-447).
 func (p *producer) addOffsets(ctx context.Context, slots []*slot) error {
-	id, epoch, err := p.cl.ProducerID(ctx)
-	if err != nil {
-		return err
-	}
-	add := kmsg.NewPtrAddOffsetsToTxnRequest()
-	add.TransactionalID, add.ProducerID, add.ProducerEpoch, add.Group = p.s.name, id, epoch, p.s.env.Topology.ApplicationID
-	if err := retryCommit(ctx, func() error {
-		resp, err := add.RequestWith(ctx, p.cl)
-		if err != nil {
-			return err
-		}
-		return kerr.ErrorForCode(resp.ErrorCode)
-	}); err != nil {
-		return err
-	}
-
-	q := kmsg.NewPtrTxnOffsetCommitRequest()
-	q.TransactionalID, q.ProducerID, q.ProducerEpoch, q.Group = p.s.name, id, epoch, add.Group
+	all := transact.Offsets{Group: p.s.env.Topology.ApplicationID}
 	for topic, offsets := range offsetsOf(slots) {
 		t := kmsg.TxnOffsetCommitRequestTopic{Topic: topic, TopicID: p.s.topics.ids[topic]}
 		for _, o := range offsets {
@@ -87,20 +71,12 @@ func (p *producer) addOffsets(ctx context.Context, slots []*slot) error {
 				Partition: o.partition, Offset: o.Offset.Offset, LeaderEpoch: -1, Metadata: &o.Metadata,
 			})
 		}
-		q.Topics = append(q.Topics, t)
+		all.Topics = append(all.Topics, t)
 	}
+
 	return retryCommit(ctx, func() error {
-		q.MemberID, q.Generation = p.s.member.Identity()
-		resp, err := q.RequestWith(ctx, p.cl)
-		if err != nil {
-			return err
-		}
-		for _, t := range resp.Topics {
-			for _, partition := range t.Partitions {
-				err = cmp.Or(err, kerr.ErrorForCode(partition.ErrorCode))
-			}
-		}
-		return err
+		all.MemberID, all.Generation = p.s.member.Identity()
+		return p.txn.AddOffsets(ctx, all)
 	})
 }
 
@@ -109,7 +85,7 @@ func (p *producer) addOffsets(ctx context.Context, slots []*slot) error {
 func retryCommit(ctx context.Context, request func() error) error {
 	for {
 		err := request()
-		passes := group.IsTransient(err) || errors.Is(err, kerr.ConcurrentTransactions) || errors.Is(err, kerr.RebalanceInProgress) ||
+		passes := errclass.IsTransient(err) || errors.Is(err, kerr.ConcurrentTransactions) || errors.Is(err, kerr.RebalanceInProgress) ||
 			errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.StaleMemberEpoch)
 		if !passes || ctx.Err() != nil {
 			return err

@@ -4,14 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/errclass"
+	"github.com/klamm/klamm/internal/kafka/transact"
 	"github.com/klamm/klamm/streams/internal/state"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -28,12 +27,10 @@ const (
 
 // producer writes a session's records, and commits them with its offsets.
 type producer struct {
-	s           *session
-	cl          *kgo.Client
-	closeClient func()
-	records     recordPool
-	failure     atomic.Pointer[error] // of the first record that failed
-	hasSent     bool                  // since the last commit
+	s       *session
+	cl      *kgo.Client
+	txn     *transact.Producer
+	records recordPool
 }
 
 // newProducer returns a producer that has aborted the open transaction of its predecessor.
@@ -47,28 +44,24 @@ func newProducer(ctx context.Context, s *session) (*producer, error) {
 		kgo.MaxBufferedRecords(max(s.in.budget.produced/bufferedRecordBytes, 1000)),
 		kgo.ProduceRequestTimeout(requestTimeout),
 		// No delivery timeout: the library counts it from a record's timestamp, which is the time of the event here.
-		kgo.ConcurrentTransactionsBackoff(2 * time.Millisecond),
 	}
 	if !o.AtLeastOnce {
-		opts = append(opts, kgo.TransactionalID(s.name), kgo.TransactionTimeout(o.BacklogCommitInterval+transactionSlack))
+		opts = append(opts, transact.Options(s.name, o.BacklogCommitInterval+transactionSlack)...)
 	}
 	cl, err := s.in.connect("producer", opts...)
 	if err != nil {
 		return nil, err
 	}
-	p := &producer{s: s, cl: cl, closeClient: sync.OnceFunc(cl.Close)}
+	p := &producer{s: s, cl: cl, txn: transact.NewProducer(cl)}
 	p.records.finished = func(r *kgo.Record, err error) {
 		if errors.Is(err, kerr.UnknownTopicOrPartition) && s.topics.sizes[r.Topic] == 0 { // not an internal topic
 			err = fmt.Errorf("%w If it is missing, create it with: klamm topic create %s", err, r.Topic)
 		}
-		if err != nil {
-			p.failure.CompareAndSwap(nil, new(fmt.Errorf("write to topic %s: %w", r.Topic, err)))
-		}
+		p.txn.Done(r, err)
 	}
-	stop := context.AfterFunc(ctx, p.closeClient)
-	defer stop()
-	if _, _, err := cl.ProducerID(ctx); err != nil {
-		p.closeClient()
+
+	if err := p.txn.Fence(ctx); err != nil {
+		p.txn.Close()
 		return nil, classify(fmt.Errorf("start the producer %s: %w", s.name, err))
 	}
 	return p, nil
@@ -76,12 +69,8 @@ func newProducer(ctx context.Context, s *session) (*producer, error) {
 
 // send implements task.Env.Send. A failure shows at the next commit.
 func (p *producer) send(r *kgo.Record) {
-	if !p.hasSent && !p.s.in.o.AtLeastOnce {
-		p.records.finished(r, p.cl.BeginTransaction())
-	}
-	p.hasSent = true
 	r, promise := p.records.copy(r)
-	p.cl.Produce(p.s.ctx, r, promise)
+	p.txn.SendThen(p.s.ctx, r, promise)
 }
 
 // sendChanges sends the changes of all stores, and returns the last record of each store that has any.
@@ -95,36 +84,28 @@ func (p *producer) sendChanges(env *task.Env) map[*state.Store]*kgo.Record {
 func (p *producer) commit(slots []*slot) error {
 	ctx, cancel := context.WithTimeout(p.s.ctx, transactionSlack)
 	defer cancel()
-	if err := p.cl.Flush(ctx); err != nil {
+
+	if err := p.txn.Flush(ctx); err != nil {
 		return classify(err)
 	}
-	if err := p.failure.Load(); err != nil {
-		return classify(*err)
-	}
-	// Offsets alone need no transaction, and the library would not end one without records.
-	transactional := p.hasSent && !p.s.in.o.AtLeastOnce
-	p.hasSent = false
-	if !transactional {
+
+	// Offsets alone need no transaction.
+	if !p.txn.InTransaction() {
 		return classify(wrap("commit offsets", p.commitOffsets(ctx, slots)))
 	}
 	if err := p.addOffsets(ctx, slots); err != nil {
 		return classify(wrap("add offsets to the transaction", err))
 	}
-	return classify(wrap("commit the transaction", client.EndTransaction(ctx, p.cl, true)))
+	return classify(wrap("commit the transaction", p.txn.Commit(ctx)))
 }
 
 // close aborts an open transaction if the brokers answer soon. Otherwise the next producer or its timeout does.
 func (p *producer) close() {
-	defer p.closeClient()
-	if p.s.in.o.AtLeastOnce {
-		return
-	}
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
-	defer context.AfterFunc(ctx, p.closeClient)()
-	if p.cl.AbortBufferedRecords(ctx) == nil {
-		_ = p.cl.EndTransaction(ctx, kgo.TryAbort)
-	}
+
+	_ = p.txn.Abort(ctx)
+	p.txn.Close()
 }
 
 // commitState commits the local stores after their changelogs. last has the last record that each has written.
@@ -143,18 +124,11 @@ func (s *session) commitState(last map[*state.Store]*kgo.Record) error {
 
 // classify marks an error for a new session, unless that would fail in the same way.
 func classify(err error) error {
-	for _, permanent := range []error{
-		kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed, kerr.ClusterAuthorizationFailed,
-		kerr.SaslAuthenticationFailed, kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp,
-		kerr.InvalidTopicException, kerr.UnknownTopicOrPartition, kerr.InvalidTransactionTimeout, kerr.OffsetMetadataTooLarge,
-	} {
-		if errors.Is(err, permanent) {
-			return err
-		}
+	// The client reports a missing topic only after it has looked for it several times.
+	if err == nil || errclass.IsPermanent(err) || errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return err
 	}
-	if err == nil {
-		return nil
-	}
+
 	return restartError{err}
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/klamm/klamm/internal/kafka/member"
 	"github.com/klamm/klamm/streams/internal/fetch"
-	"github.com/klamm/klamm/streams/internal/group"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -151,7 +151,7 @@ func (s *session) fetchCommitted(ctx context.Context, topic string, partition in
 		g.Topics = []kmsg.OffsetFetchRequestGroupTopic{{Topic: topic, TopicID: s.topics.ids[topic], Partitions: []int32{partition}}}
 		q := kmsg.NewPtrOffsetFetchRequest()
 		q.RequireStable, q.Groups = true, []kmsg.OffsetFetchRequestGroup{g}
-		resp, err := q.RequestWith(ctx, group.NewCoordinator(s.in.admin, g.Group))
+		resp, err := q.RequestWith(ctx, member.NewCoordinator(s.in.admin, g.Group))
 		if err != nil {
 			return err
 		}

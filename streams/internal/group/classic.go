@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/kafka/errclass"
+	"github.com/klamm/klamm/internal/kafka/member"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -34,20 +36,29 @@ type subscription struct {
 
 // runClassic is Run for a classic group.
 func (m *Member) runClassic(ctx context.Context) error {
-	m.setIdentity("", -1)
+	classic := member.NewClassic(m.coordinator, member.Options{
+		Group:            m.o.Topology.ApplicationID,
+		ProtocolType:     "consumer",
+		Protocol:         m.protocolName(),
+		SessionTimeout:   m.o.SessionTimeout,
+		RebalanceTimeout: rebalanceTimeout,
+		Assign:           m.assignAll,
+	})
+	m.mu.Lock()
+	m.classic = classic
+	m.mu.Unlock()
+
 	m.removePredecessor(ctx)
-	defer func() {
-		id, _ := m.Identity()
-		m.leaveClassic(context.WithoutCancel(ctx), id)
-	}()
+	defer m.leaveClassic(ctx)
+
 	for began, warned := time.Now(), false; ctx.Err() == nil; {
 		err := m.join(ctx)
 		if err == nil {
 			err = m.heartbeatUntilRebalance(ctx)
 		}
 		switch {
-		case err == nil, errors.Is(err, kerr.RebalanceInProgress), errors.Is(err, kerr.MemberIDRequired), errors.Is(err, kerr.IllegalGeneration):
-		case IsTransient(err):
+		case err == nil, member.MustRejoin(err), errors.Is(err, kerr.IllegalGeneration):
+		case errclass.IsTransient(err):
 			m.coordinator.Forget()
 			m.pause(ctx, retryDelay)
 		case errors.Is(err, kerr.UnknownMemberID):
@@ -72,39 +83,15 @@ func (m *Member) runClassic(ctx context.Context) error {
 func (m *Member) join(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, rebalanceTimeout+requestTimeout)
 	defer cancel()
-	q := kmsg.NewPtrJoinGroupRequest()
-	q.Group, q.ProtocolType = m.o.Topology.ApplicationID, "consumer"
-	q.SessionTimeoutMillis, q.RebalanceTimeoutMillis = int32(m.o.SessionTimeout.Milliseconds()), int32(rebalanceTimeout.Milliseconds())
-	id, generation := m.Identity()
-	q.MemberID, q.Protocols = id, []kmsg.JoinGroupRequestProtocol{{Name: m.protocolName(), Metadata: m.subscription()}}
-	joined, err := q.RequestWith(ctx, m.coordinator)
-	if err != nil {
-		return err
-	}
-	if err := kerr.ErrorForCode(joined.ErrorCode); err != nil {
-		if errors.Is(err, kerr.MemberIDRequired) {
-			m.setIdentity(joined.MemberID, generation)
-		}
-		return err
-	}
-	m.setIdentity(joined.MemberID, joined.Generation)
 
-	sync := kmsg.NewPtrSyncGroupRequest()
-	sync.Group, sync.MemberID, sync.Generation = q.Group, joined.MemberID, joined.Generation
-	sync.ProtocolType, sync.Protocol = &q.ProtocolType, joined.Protocol
-	if joined.LeaderID == joined.MemberID {
-		sync.GroupAssignment = m.assignAll(joined.Members)
-	}
-	synced, err := sync.RequestWith(ctx, m.coordinator)
+	joined, err := m.classic.Join(ctx, m.subscription())
 	if err != nil {
 		return err
 	}
-	if err := kerr.ErrorForCode(synced.ErrorCode); err != nil {
-		return err
-	}
+
 	var wire kmsg.ConsumerMemberAssignment
 	var a Assignment
-	if err := errors.Join(wire.ReadFrom(synced.MemberAssignment), json.Unmarshal(wire.UserData, &a)); err != nil {
+	if err := errors.Join(wire.ReadFrom(joined.Assignment), json.Unmarshal(wire.UserData, &a)); err != nil {
 		return fmt.Errorf("the leader's assignment is unreadable: %w", err)
 	}
 	m.assign(a)
@@ -114,15 +101,11 @@ func (m *Member) join(ctx context.Context) error {
 // heartbeatUntilRebalance returns nil when the member has released a task, which another one can only get in a rebalance.
 func (m *Member) heartbeatUntilRebalance(ctx context.Context) error {
 	for !m.pause(ctx, m.o.SessionTimeout/20) && ctx.Err() == nil {
-		q := kmsg.NewPtrHeartbeatRequest()
-		q.Group = m.o.Topology.ApplicationID
-		q.MemberID, q.Generation = m.Identity()
 		requestCtx, cancel := context.WithTimeout(ctx, requestTimeout)
-		resp, err := q.RequestWith(requestCtx, m.coordinator)
-		if cancel(); err == nil {
-			err = kerr.ErrorForCode(resp.ErrorCode)
-		}
-		if IsTransient(err) {
+		err := m.classic.Heartbeat(requestCtx)
+		cancel()
+
+		if errclass.IsTransient(err) {
 			m.coordinator.Forget()
 		} else if err != nil {
 			return err
@@ -135,28 +118,15 @@ func (m *Member) heartbeatUntilRebalance(ctx context.Context) error {
 func (m *Member) removePredecessor(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	q := kmsg.NewPtrDescribeGroupsRequest()
-	q.Groups = []string{m.o.Topology.ApplicationID}
-	resp, err := q.RequestWith(ctx, m.coordinator)
-	if err != nil || len(resp.Groups) != 1 {
-		return
-	}
-	for _, member := range resp.Groups[0].Members {
-		if member.ClientID == m.o.Name {
-			m.leaveClassic(ctx, member.MemberID)
-		}
-	}
+
+	_ = m.classic.RemovePredecessor(ctx, m.o.Name) // otherwise its session times out
 }
 
-func (m *Member) leaveClassic(ctx context.Context, id string) {
-	if id == "" {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+func (m *Member) leaveClassic(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
-	q := kmsg.NewPtrLeaveGroupRequest()
-	q.Group, q.MemberID, q.Members = m.o.Topology.ApplicationID, id, []kmsg.LeaveGroupRequestMember{{MemberID: id}}
-	_, _ = q.RequestWith(ctx, m.coordinator) // otherwise the session times out
+
+	_ = m.classic.Leave(ctx) // otherwise the session times out
 }
 
 // protocolName only depends on what the assignor needs, so that instances with other stateless operators can work together.
@@ -183,14 +153,16 @@ func (m *Member) subscription() []byte {
 	return wire.AppendTo(nil)
 }
 
-func (m *Member) assignAll(members []kmsg.JoinGroupResponseMember) (all []kmsg.SyncGroupRequestGroupAssignment) {
+func (m *Member) assignAll(_ context.Context, members []member.Peer) (map[string][]byte, error) {
 	subscriptions := make([]subscription, len(members))
-	for i, member := range members {
+	for i, peer := range members {
 		var wire kmsg.ConsumerMemberMetadata
-		if wire.ReadFrom(member.ProtocolMetadata) == nil {
+		if wire.ReadFrom(peer.Metadata) == nil {
 			_ = json.Unmarshal(wire.UserData, &subscriptions[i]) // the name of the protocol vouches for the format
 		}
 	}
+
+	all := map[string][]byte{}
 	t := m.o.Topology
 	hasState := func(id task.ID) bool { return len(t.Subtopologies[id.Subtopology].Stores) > 0 }
 	for i, a := range assign(subscriptions, m.o.Sizes.AllTasks(t), hasState, m.o.Standbys) {
@@ -203,7 +175,7 @@ func (m *Member) assignAll(members []kmsg.JoinGroupResponseMember) (all []kmsg.S
 			}
 		}
 		wire.UserData, _ = json.Marshal(a) // plain data
-		all = append(all, kmsg.SyncGroupRequestGroupAssignment{MemberID: members[i].MemberID, MemberAssignment: wire.AppendTo(nil)})
+		all[members[i].ID] = wire.AppendTo(nil)
 	}
-	return all
+	return all, nil
 }

@@ -4,16 +4,15 @@ package group
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/kafka/member"
 	"github.com/klamm/klamm/streams/internal/fetch"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -66,10 +65,11 @@ type Assignment struct {
 // Member is a member of the group. Its methods are safe for concurrent use.
 type Member struct {
 	o           Options
-	released    chan struct{} // signals that claimed has shrunk
-	coordinator *Coordinator  // only Run uses it
+	released    chan struct{}       // signals that claimed has shrunk
+	coordinator *member.Coordinator // only Run uses it
 
-	mu         sync.Mutex // guards what follows
+	mu         sync.Mutex      // guards what follows
+	classic    *member.Classic // nil in a streams group; otherwise it replaces id and epoch
 	id         string
 	epoch      int32
 	assignment Assignment
@@ -78,7 +78,11 @@ type Member struct {
 
 // NewMember returns a member that has not joined yet.
 func NewMember(o Options) *Member {
-	return &Member{o: o, released: make(chan struct{}, 1), coordinator: NewCoordinator(o.Client, o.Topology.ApplicationID)}
+	return &Member{
+		o:           o,
+		released:    make(chan struct{}, 1),
+		coordinator: member.NewCoordinator(o.Client, o.Topology.ApplicationID),
+	}
 }
 
 // Run joins the group, and leaves it when ctx ends. The caller must have stopped its tasks by then.
@@ -100,6 +104,11 @@ func (m *Member) Run(ctx context.Context) error {
 func (m *Member) Identity() (id string, epoch int32) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+
+	if m.classic != nil {
+		return m.classic.Identity()
+	}
+
 	return m.id, m.epoch
 }
 
@@ -154,11 +163,4 @@ func (m *Member) pause(ctx context.Context, d time.Duration) (released bool) {
 	case <-ctx.Done():
 	}
 	return false
-}
-
-// IsTransient reports whether a request may succeed if it is repeated: the error is retriable, or comes from the network.
-func IsTransient(err error) bool {
-	_, fromBroker := errors.AsType[*kerr.Error](err)
-	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	return err != nil && !untrusted && (!fromBroker || kerr.IsRetriable(err))
 }

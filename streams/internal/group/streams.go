@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/kafka/errclass"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -40,7 +41,7 @@ func (m *Member) runStreams(ctx context.Context) error {
 		q := m.heartbeat(endpointEpoch, warmups)
 		resp, err := m.sendHeartbeat(ctx, q)
 		switch {
-		case IsTransient(err):
+		case errclass.IsTransient(err):
 			m.coordinator.Forget()
 			m.pause(ctx, retryDelay)
 			continue
@@ -87,7 +88,7 @@ func (m *Member) hasStreamsGroups(ctx context.Context) (bool, error) {
 				return k.ApiKey == kmsg.StreamsGroupHeartbeat.Int16()
 			}), nil
 		}
-		if m.pause(ctx, retryDelay); ctx.Err() != nil || !IsTransient(err) {
+		if m.pause(ctx, retryDelay); ctx.Err() != nil || !errclass.IsTransient(err) {
 			return false, err
 		}
 	}

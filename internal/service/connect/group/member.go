@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/member"
 	"github.com/klamm/klamm/internal/service/connect/store"
 )
 
@@ -60,13 +60,12 @@ type Options struct {
 
 // Member is one worker's membership.
 type Member struct {
-	o      Options
-	cl     *client.Client
-	worker Worker
-	pokes  chan struct{}
+	o       Options
+	classic *member.Classic
+	worker  Worker
+	pokes   chan struct{}
 
 	// Only Run uses what follows.
-	id         string
 	generation int32 // of plan; 0 without one
 	plan       plan
 	planned    time.Time
@@ -75,7 +74,17 @@ type Member struct {
 
 // NewMember returns a member that joins when Run is called.
 func NewMember(o Options, cl *client.Client, worker Worker) *Member {
-	return &Member{o: o, cl: cl, worker: worker, pokes: make(chan struct{}, 1)}
+	m := &Member{o: o, worker: worker, pokes: make(chan struct{}, 1)}
+	m.classic = member.NewClassic(cl, member.Options{
+		Group:            o.Group,
+		ProtocolType:     protocolType,
+		Protocol:         protocol,
+		SessionTimeout:   o.SessionTimeout,
+		RebalanceTimeout: o.RebalanceTimeout,
+		Assign:           m.lead,
+	})
+
+	return m
 }
 
 // Poke tells the member that the cluster's jobs have changed, or that one of its own has stopped.
@@ -96,10 +105,10 @@ func (m *Member) Run(ctx context.Context) {
 			contact, err = m.heartbeat(ctx)
 		}
 		switch {
-		case err == nil, ctx.Err() != nil, errors.Is(err, kerr.RebalanceInProgress), errors.Is(err, kerr.MemberIDRequired):
+		case err == nil, ctx.Err() != nil, member.MustRejoin(err):
 			continue
 		case errors.Is(err, kerr.UnknownMemberID):
-			m.id = ""
+			m.classic.Reset()
 			m.lose(err)
 		case errors.Is(err, kerr.InconsistentGroupProtocol):
 			m.lose(ErrMixed)
@@ -124,66 +133,54 @@ func (m *Member) join(ctx context.Context) error {
 	slices.SortStableFunc(r.Running, store.Job.Compare)
 	r.Running = slices.Compact(r.Running)
 	metadata, _ := json.Marshal(r) // only strings and numbers
-	q := kmsg.NewPtrJoinGroupRequest()
-	q.Group, q.MemberID, q.ProtocolType = m.o.Group, m.id, protocolType
-	q.SessionTimeoutMillis, q.RebalanceTimeoutMillis = int32(m.o.SessionTimeout.Milliseconds()), int32(m.o.RebalanceTimeout.Milliseconds())
-	q.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: protocol, Metadata: metadata}}
-	joined, err := client.Checked(q.RequestWith(ctx, m.cl))
-	if err == nil || errors.Is(err, kerr.MemberIDRequired) {
-		m.id = joined.MemberID
-	}
+
+	joined, err := m.classic.Join(ctx, metadata)
 	if err != nil {
 		return err
 	}
-	return m.sync(ctx, joined)
+
+	return m.follow(joined)
 }
 
-func (m *Member) sync(ctx context.Context, joined *kmsg.JoinGroupResponse) (err error) {
-	q := kmsg.NewPtrSyncGroupRequest()
-	q.Group, q.MemberID, q.Generation = m.o.Group, m.id, joined.Generation
-	q.ProtocolType, q.Protocol = new(protocolType), new(protocol)
-	if joined.LeaderID == m.id {
-		if q.GroupAssignment, err = m.lead(ctx, joined.Members); err != nil {
-			return err
-		}
-	}
-	synced, err := client.Checked(q.RequestWith(ctx, m.cl))
-	if err != nil {
-		return err
-	}
+// follow runs the jobs that the leader's plan gives to this member.
+func (m *Member) follow(joined member.Joined) error {
 	var p plan
-	if err := json.Unmarshal(synced.MemberAssignment, &p); err != nil {
+	if err := json.Unmarshal(joined.Assignment, &p); err != nil {
 		return fmt.Errorf("the leader's assignment is invalid: %w", err)
 	}
 	m.generation, m.plan, m.planned, m.assigned = joined.Generation, p, time.Now(), nil
 	for _, s := range p.Slots {
-		if s.Owner == m.id && s.From == "" {
+		if s.Owner == m.id() && s.From == "" {
 			m.assigned = append(m.assigned, s.Job)
 		}
 	}
 	m.o.Logger.Info("joined the group of workers", "event", "connect_rebalanced",
-		"generation", m.generation, "leader", joined.LeaderID == m.id, "jobs", len(m.assigned), "delay_ms", p.DelayMillis)
+		"generation", m.generation, "leader", joined.Leader, "jobs", len(m.assigned), "delay_ms", p.DelayMillis)
 	m.worker.Assign(m.generation, m.assigned)
 	return nil
 }
 
-func (m *Member) lead(ctx context.Context, members []kmsg.JoinGroupResponseMember) ([]kmsg.SyncGroupRequestGroupAssignment, error) {
+func (m *Member) lead(ctx context.Context, members []member.Peer) (map[string][]byte, error) {
 	jobs, err := m.worker.Jobs(ctx)
 	if err != nil {
 		return nil, err
 	}
-	reports := map[string]report{m.id: {}}
-	for _, member := range members {
+	reports := map[string]report{m.id(): {}}
+	for _, peer := range members {
 		var r report
-		if err := json.Unmarshal(member.ProtocolMetadata, &r); err != nil {
-			return nil, fmt.Errorf("the metadata of member %s is invalid: %w", member.MemberID, err)
+		if err := json.Unmarshal(peer.Metadata, &r); err != nil {
+			return nil, fmt.Errorf("the metadata of member %s is invalid: %w", peer.ID, err)
 		}
-		reports[member.MemberID] = r
+		reports[peer.ID] = r
 	}
 	encoded, _ := json.Marshal(assign(jobs, reports, m.o.MaxDelay)) // only strings and numbers
-	return client.Map(members, func(member kmsg.JoinGroupResponseMember) kmsg.SyncGroupRequestGroupAssignment {
-		return kmsg.SyncGroupRequestGroupAssignment{MemberID: member.MemberID, MemberAssignment: encoded}
-	}), nil
+
+	plans := map[string][]byte{}
+	for _, peer := range members {
+		plans[peer.ID] = encoded
+	}
+
+	return plans, nil
 }
 
 // heartbeat returns when the member has to join again, with the last time at which the coordinator knew it.
@@ -227,10 +224,7 @@ func (m *Member) heartbeat(ctx context.Context) (contact time.Time, err error) {
 func (m *Member) beat(ctx context.Context, deadline time.Time) error {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	q := kmsg.NewPtrHeartbeatRequest()
-	q.Group, q.MemberID, q.Generation = m.o.Group, m.id, m.generation
-	_, err := client.Checked(q.RequestWith(ctx, m.cl))
-	return err
+	return m.classic.Heartbeat(ctx)
 }
 
 // outdated reports whether the plan needs another round: the member has stopped what it had to hand over, or the jobs have changed.
@@ -240,7 +234,7 @@ func (m *Member) outdated(ctx context.Context) (bool, error) {
 	var released, releasing bool
 	for _, s := range m.plan.Slots {
 		planned[s.Job] = true
-		if s.From == m.id {
+		if s.From == m.id() {
 			released, releasing = true, releasing || slices.Contains(running, s.Job)
 		}
 	}
@@ -257,12 +251,13 @@ func (m *Member) outdated(ctx context.Context) (bool, error) {
 }
 
 func (m *Member) leave(ctx context.Context) {
-	if m.id == "" {
-		return
-	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
 	defer cancel()
-	q := kmsg.NewPtrLeaveGroupRequest()
-	q.Group, q.MemberID, q.Members = m.o.Group, m.id, []kmsg.LeaveGroupRequestMember{{MemberID: m.id}}
-	_, _ = q.RequestWith(ctx, m.cl) // otherwise the session expires
+
+	_ = m.classic.Leave(ctx) // otherwise the session expires
+}
+
+func (m *Member) id() string {
+	id, _ := m.classic.Identity()
+	return id
 }

@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/transact"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 )
 
@@ -30,8 +30,7 @@ const (
 // producer writes the records of a source.
 type producer struct {
 	task     *Task
-	cl       *client.Client
-	close    func() // may be called more than once
+	txn      *transact.Producer
 	maxBytes int
 	created  map[string]bool // topics
 }
@@ -49,21 +48,26 @@ func openProducer(ctx context.Context, t *Task) (*producer, error) {
 	}
 	opts := []kgo.Opt{kgo.RecordPartitioner(partitioner{base}), kgo.AllowAutoTopicCreation()}
 	if t.Spec.ExactlyOnce {
-		id := t.Spec.Worker.TransactionalID(t.Spec.Name, t.ID)
-		opts = append(opts, kgo.TransactionalID(id), kgo.ConcurrentTransactionsBackoff(2*time.Millisecond))
-		if properties["transaction.timeout.ms"] == "" {
-			opts = append(opts, kgo.TransactionTimeout(transactionTimeout))
+		timeout := transactionTimeout
+		if properties["transaction.timeout.ms"] != "" {
+			timeout = 0 // config has it
 		}
+		opts = append(opts, transact.Options(t.Spec.Worker.TransactionalID(t.Spec.Name, t.ID), timeout)...)
 	}
 	cl, err := config.Connect(ctx, opts...)
 	if err != nil {
 		return nil, KafkaError(err)
 	}
 	maxBytes, _ := strconv.Atoi(strings.TrimSpace(cmp.Or(properties["max.request.size"], properties["message.max.bytes"])))
-	p := &producer{task: t, cl: cl, close: sync.OnceFunc(cl.Close), maxBytes: cmp.Or(maxBytes, defaultMaxBytes), created: map[string]bool{}}
+	p := &producer{
+		task:     t,
+		txn:      transact.NewProducer(cl.Client),
+		maxBytes: cmp.Or(maxBytes, defaultMaxBytes),
+		created:  map[string]bool{},
+	}
 	if t.Spec.ExactlyOnce {
-		if _, _, err := cl.ProducerID(ctx); err != nil {
-			p.close()
+		if err := p.txn.Fence(ctx); err != nil {
+			p.txn.Close()
 			return nil, KafkaError(fmt.Errorf("transactional id %s: %w", t.Spec.Worker.TransactionalID(t.Spec.Name, t.ID), err))
 		}
 	}
@@ -79,7 +83,7 @@ func Fence(ctx context.Context, c *spec.Connector, tasks int) error {
 		if err != nil {
 			return err
 		}
-		p.close()
+		p.txn.Close()
 	}
 	return nil
 }
@@ -110,9 +114,6 @@ func (p *producer) transact(ctx context.Context, batch []kgo.Record, offsets []*
 	if err := p.prepareTopics(ctx, batch); err != nil {
 		return err
 	}
-	if err := p.cl.BeginTransaction(); err != nil {
-		return KafkaError(err)
-	}
 	err := p.produce(ctx, batch, offsets)
 	if err == nil {
 		// The library would try for as long as the brokers are away, and the task would show no failure meanwhile.
@@ -120,47 +121,30 @@ func (p *producer) transact(ctx context.Context, batch []kgo.Record, offsets []*
 		defer cancel()
 
 		// A commit that fails may have happened, so it is not aborted. The next attempt fences it, and then reads the offsets.
-		return KafkaError(client.EndTransaction(ctx, p.cl.Client, true))
+		return KafkaError(p.txn.Commit(ctx))
 	}
 	// The next task would abort it too, but readers would wait until then.
 	ctx, cancel := context.WithTimeout(ctx, abortTimeout)
 	defer cancel()
-	defer context.AfterFunc(ctx, p.close)()
-	if p.cl.AbortBufferedRecords(ctx) == nil {
-		_ = client.EndTransaction(ctx, p.cl.Client, false)
-	}
+	_ = p.txn.Abort(ctx)
 	return err
 }
 
 func (p *producer) produce(ctx context.Context, batch []kgo.Record, offsets []*kgo.Record) error {
-	failed := make(chan error, 1)
-	done := func(r *kgo.Record, err error) {
-		if err != nil {
-			select {
-			case failed <- fmt.Errorf("write to topic %s: %w", r.Topic, err):
-			default:
-			}
-		}
-	}
 	for i := range batch {
-		p.cl.Produce(ctx, &batch[i], done)
+		p.txn.Send(ctx, &batch[i])
 	}
 	for _, r := range offsets {
 		r.Partition = byKeyAlways
-		p.cl.Produce(ctx, r, done)
+		p.txn.Send(ctx, r)
 	}
-	if err := p.cl.Flush(ctx); err != nil {
-		return KafkaError(err)
+
+	err := p.txn.Flush(ctx)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		err = fmt.Errorf("%w; create the topic, or set topic.creation.default.partitions and .replication.factor", err)
 	}
-	select {
-	case err := <-failed:
-		if errors.Is(err, kerr.UnknownTopicOrPartition) {
-			err = fmt.Errorf("%w; create the topic, or set topic.creation.default.partitions and .replication.factor", err)
-		}
-		return KafkaError(err)
-	default:
-		return nil
-	}
+
+	return KafkaError(err)
 }
 
 // prepareTopics creates the topics of a batch if the connector has rules for that, and notes that it uses them.

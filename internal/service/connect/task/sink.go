@@ -17,6 +17,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/member"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 )
 
@@ -96,17 +97,14 @@ func (t *Task) runSink(stop, work context.Context, plugin connect.Sink) (err err
 // leaveGroup removes the member of a consumer that was cut off, for example while it waited for a rebalance. The group would
 // otherwise give partitions to that member, and leave them unread until its session expires.
 func (t *Task) leaveGroup(closed *kgo.Client) {
-	member, _ := closed.GroupMetadata()
-	if _, static := t.Spec.ClientProperties("consumer")["group.instance.id"]; member == "" || static {
+	id, _ := closed.GroupMetadata()
+	if _, static := t.Spec.ClientProperties("consumer")["group.instance.id"]; id == "" || static {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 	defer cancel()
-	q := kmsg.NewPtrLeaveGroupRequest()
-	q.Group, q.MemberID, q.Members = t.Spec.Group(), member, []kmsg.LeaveGroupRequestMember{{MemberID: member}}
 	err := WithClient(ctx, t.Spec, "consumer", func(cl *client.Client) error {
-		_, err := q.RequestWith(ctx, cl)
-		return err
+		return member.Remove(ctx, cl, t.Spec.Group(), id)
 	})
 	if err != nil {
 		t.Logger.Debug("could not leave the group", "error", err)

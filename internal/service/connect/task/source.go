@@ -28,8 +28,8 @@ func (t *Task) runSource(stop, work context.Context, plugin connect.Source) (err
 	if s.producer, err = openProducer(stop, t); err != nil {
 		return err
 	}
-	defer s.producer.close()
-	defer context.AfterFunc(work, s.producer.close)() // the library does not give up a record in flight otherwise
+	defer s.producer.txn.Close()
+	defer context.AfterFunc(work, s.producer.txn.Close)() // the library does not give up a record in flight otherwise
 	// An outdated task that took its transactional id after the fencing round must not write.
 	if err := t.Verify(stop); err != nil {
 		return err

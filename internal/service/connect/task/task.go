@@ -4,16 +4,14 @@ package task
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"runtime/debug"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/errclass"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
 	"github.com/klamm/klamm/internal/service/statelog"
@@ -116,19 +114,9 @@ func (e *timeoutError) Error() string { return "still failing after errors.retry
 
 // KafkaError marks an error of a Kafka client as retriable, unless a person has to do something about it.
 func KafkaError(err error) error {
-	if statelog.IsTopicError(err) {
+	if statelog.IsTopicError(err) || errclass.IsPermanent(err) {
 		return err
 	}
 
-	for _, permanent := range []error{
-		kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed,
-		kerr.ClusterAuthorizationFailed, kerr.SaslAuthenticationFailed, kerr.InvalidTopicException, kerr.InvalidRecord,
-		kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidTimestamp, kerr.PolicyViolation, kerr.InvalidConfig,
-		kerr.InvalidReplicationFactor, kerr.InvalidPartitions, kerr.InvalidTransactionTimeout, kerr.InconsistentGroupProtocol,
-	} {
-		if errors.Is(err, permanent) {
-			return err
-		}
-	}
 	return connect.Retriable(err)
 }

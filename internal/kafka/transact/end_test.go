@@ -1,4 +1,4 @@
-package client_test
+package transact_test
 
 import (
 	"fmt"
@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm"
-	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/transact"
 	"github.com/klamm/klamm/internal/testing/testclient"
 )
 
@@ -30,7 +30,7 @@ func TestTheFirstTransactionOfAClientCommits(t *testing.T) {
 		if err := cl.ProduceSync(t.Context(), kgo.StringRecord(fmt.Sprint(i))).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
-		if err := client.EndTransaction(t.Context(), cl.Client, true); err != nil {
+		if err := transact.End(t.Context(), cl.Client, true); err != nil {
 			t.Fatal(err)
 		}
 		cl.Close()

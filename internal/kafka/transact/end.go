@@ -1,4 +1,4 @@
-package client
+package transact
 
 import (
 	"context"
@@ -6,12 +6,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// EndTransaction waits for the records of cl's transaction, and commits or aborts it. Nobody may produce during the call, and the
+// End waits for the records of cl's transaction, and commits or aborts it. Nobody may produce during the call, and the
 // caller has to check the result of each record.
 //
 // Use it instead of the library's method. The library sends the first records of a topic before it stores the topic's partitions.
 // If it is asked to commit in between, it finds no partition, leaves the transaction uncommitted, and reports success.
-func EndTransaction(ctx context.Context, cl *kgo.Client, commit bool) error {
+func End(ctx context.Context, cl *kgo.Client, commit bool) error {
 	if err := cl.Flush(ctx); err != nil {
 		return err
 	}
