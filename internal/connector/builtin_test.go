@@ -35,7 +35,7 @@ var samples = map[string]string{
 		"rabbitmq.queue=q kafka.topic=t",
 	"RabbitMQSink": "rabbitmq.host=127.0.0.1 rabbitmq.port=1 rabbitmq.security.protocol=SSL " +
 		"rabbitmq.exchange=e rabbitmq.routing.key=k",
-	"S3": "store.url=https://127.0.0.1:1 s3.bucket.name=b s3.region=us-east-1 " +
+	"S3": "store.url=https://127.0.0.1:1 s3.bucket.name=bucket s3.region=us-east-1 " +
 		"aws.access.key.id=a aws.secret.access.key=s flush.size=1 " +
 		"format.class=io.confluent.connect.s3.format.json.JsonFormat",
 	"Hdfs": "hdfs.url=swebhdfs://127.0.0.1:1 klamm.hdfs.user=me flush.size=1",

@@ -47,6 +47,7 @@ func (s *fakeS3) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 		failS3(w, http.StatusNotFound, "NoSuchKey")
 	case q.Method != http.MethodPut:
 		w.Header().Set("ETag", fakeETag(data))
+		w.Header().Set("Last-Modified", "Sat, 01 Jan 2000 00:00:00 GMT")
 		w.Header().Set("Content-Length", strconv.Itoa(len(data)))
 		w.Write(data)
 	case exists && q.Header.Get("If-None-Match") == "*" || match != "" && match != fakeETag(data):
@@ -84,7 +85,7 @@ func (s *fakeS3) serveUpload(w http.ResponseWriter, q *http.Request, key string,
 		for _, part := range completion.Part {
 			s.objects[key] = append(s.objects[key], upload.parts[part.ETag]...)
 		}
-		fmt.Fprint(w, "<CompleteMultipartUploadResult/>")
+		fmt.Fprint(w, completed)
 		fallthrough
 	default:
 		delete(s.uploads, id)

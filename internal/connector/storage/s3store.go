@@ -118,24 +118,20 @@ func openS3(config connect.Config, httpClient *http.Client) (store, error) {
 	if err != nil {
 		return nil, err
 	}
-	client := &s3.Client{
-		HTTP:          httpClient,
-		Bucket:        url.URL{Scheme: endpoint.Scheme, Host: endpoint.Host, Path: "/" + bucket},
-		Region:        region,
-		Credentials:   s3Credentials(config),
-		ObjectHeaders: http.Header{},
-	}
-	if !config.Bool("s3.path.style.access.enabled") {
-		client.Bucket.Host, client.Bucket.Path = bucket+"."+endpoint.Host, ""
-	}
-	for key, header := range map[string]string{
-		"s3.acl.canned":     "X-Amz-Acl",
-		"s3.ssea.name":      "X-Amz-Server-Side-Encryption",
-		"s3.sse.kms.key.id": "X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id",
-	} {
-		if value := config.String(key); value != "" {
-			client.ObjectHeaders.Set(header, value)
-		}
+
+	client, err := s3.New(s3.Options{
+		Endpoint:    url.URL{Scheme: endpoint.Scheme, Host: endpoint.Host},
+		Bucket:      bucket,
+		Region:      region,
+		VirtualHost: !config.Bool("s3.path.style.access.enabled"),
+		HTTP:        httpClient,
+		Credentials: s3Credentials(config),
+		ACL:         config.String("s3.acl.canned"),
+		Encryption:  config.String("s3.ssea.name"),
+		KMSKeyID:    config.String("s3.sse.kms.key.id"),
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%w; check s3.bucket.name and %s", err, keyStoreURL)
 	}
 	return s3Store{client: client, bucket: bucket, partSize: int(config.Int("s3.part.size"))}, nil
 }
@@ -162,7 +158,7 @@ func (s s3Store) check(ctx context.Context, directory, home string) error {
 	for _, key := range []string{path.Join(directory, "check"), home} {
 		_, err := s.client.UploadPart(ctx, key, "bm8tc3VjaC11cGxvYWQ", 1, []byte("check"))
 		if err != nil && !s3.HasCode(err, "NoSuchUpload", "InvalidArgument") {
-			return fmt.Errorf("write to bucket %s under %s: %w", s.bucket, key, err)
+			return fmt.Errorf("write to bucket %s under %s: %w", s.bucket, key, explainS3(err))
 		}
 	}
 	return nil
@@ -173,7 +169,7 @@ func (s s3Store) load(ctx context.Context, home string) ([]byte, string, error) 
 	if s3.HasCode(err, "NoSuchKey") {
 		return nil, "", nil
 	}
-	return data, etag, err
+	return data, etag, explainS3(err)
 }
 
 func (s s3Store) save(ctx context.Context, home string, _ int64, version string, data []byte) (string, error) {
@@ -181,19 +177,19 @@ func (s s3Store) save(ctx context.Context, home string, _ int64, version string,
 	if s3.HasCode(err, "PreconditionFailed", "NoSuchKey") {
 		return "", errConflict
 	}
-	return etag, err
+	return etag, explainS3(err)
 }
 
 func (s s3Store) stage(ctx context.Context, _ string, _ int64, path string, data []byte) (f stagedFile, err error) {
 	f = stagedFile{Path: path, Size: int64(len(data))}
 	if f.ID, err = s.client.CreateUpload(ctx, path); err != nil {
-		return f, err
+		return f, explainS3(err)
 	}
 	for part := range slices.Chunk(data, max(s.partSize, len(data)/maxParts+1)) {
 		etag, err := s.client.UploadPart(ctx, path, f.ID, len(f.Parts)+1, part)
 		if err != nil {
 			_ = s.client.AbortUpload(ctx, path, f.ID) // otherwise the bucket's lifecycle rule removes it
-			return f, err
+			return f, explainS3(err)
 		}
 		f.Parts = append(f.Parts, etag)
 	}
@@ -205,12 +201,12 @@ func (s s3Store) publish(ctx context.Context, _ string, f stagedFile) error {
 	if s3.HasCode(err, "NoSuchUpload", "InvalidPart") {
 		return errNotStaged
 	}
-	return err
+	return explainS3(err)
 }
 
 func (s s3Store) exists(ctx context.Context, f stagedFile) (bool, error) {
 	size, err := s.client.Size(ctx, f.Path)
-	return err == nil && size == f.Size, err
+	return err == nil && size == f.Size, explainS3(err)
 }
 
 // sweep ignores errors, because the rights that it needs are optional.
@@ -219,4 +215,31 @@ func (s s3Store) sweep(ctx context.Context, path string) {
 	for _, upload := range uploads {
 		_ = s.client.AbortUpload(ctx, path, upload)
 	}
+}
+
+// explainS3 marks an outage as retriable, and adds a remedy to a refusal.
+func explainS3(err error) error {
+	if errors.Is(err, s3.ErrNoCredentials) {
+		err = fmt.Errorf("%w; set %s and %s, or give the worker a role", err, keyAccessKey, keySecretKey)
+	}
+	if s3.IsTransient(err) {
+		return connect.Retriable(err)
+	}
+	if errors.Is(err, s3.ErrNotS3) {
+		return fmt.Errorf("%w; check %s", err, keyStoreURL)
+	}
+
+	switch refusal, ok := errors.AsType[*s3.Error](err); {
+	case !ok:
+		return err
+	case refusal.Status == http.StatusNotImplemented:
+		return fmt.Errorf("%w; the store must support multipart uploads, conditional writes and the configured encryption", err)
+	case refusal.Status == http.StatusMovedPermanently || refusal.Code == "AuthorizationHeaderMalformed":
+		return fmt.Errorf("%w; set s3.region to %s", err, cmp.Or(refusal.Region, "the bucket's region"))
+	case refusal.Code == "NoSuchBucket":
+		return fmt.Errorf("%w; create it, or correct s3.bucket.name", err)
+	case refusal.Status == http.StatusForbidden:
+		return fmt.Errorf("%w; check the credentials, which need s3:GetObject, s3:PutObject and s3:ListBucket", err)
+	}
+	return err
 }

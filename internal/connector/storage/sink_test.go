@@ -1,12 +1,16 @@
 package storage
 
 import (
+	"encoding/xml"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/connector/storage/s3"
 )
 
 func TestKeysThatWouldChangeTheDataAreRefusedByName(t *testing.T) {
@@ -102,4 +106,64 @@ func TestTheActiveNameNodeIsFound(t *testing.T) {
 	if refusal := strings.Replace(standby, "Standby", "AccessControl", 1); connect.IsRetriable(remoteError(403, []byte(refusal))) {
 		t.Error("a missing right counts as an outage")
 	}
+}
+
+// answering returns the S3 store of a fixture whose every request gets one response.
+func answering(t *testing.T, respond func(*http.Request) (status int, body string)) store {
+	network := roundTripper(func(q *http.Request) (*http.Response, error) {
+		status, body := respond(q)
+		return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body))}, nil
+	})
+	opened, err := openS3(newFixture(t, fakeS3URL).env().Config, newClient(network))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return opened
+}
+
+const completed = "<CompleteMultipartUploadResult><Bucket>klamm</Bucket></CompleteMultipartUploadResult>"
+
+func TestOnlyAWholeResultCompletesAnUpload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, c := range []struct {
+			status     int
+			body, want string
+		}{
+			{200, "\n\n" + completed, "<nil> false"},
+			{200, "<Error><Code>InternalError</Code><Message>again</Message></Error>", "InternalError: again true"},
+			{200, "  ", "true"},
+			{200, "<CompleteMultipartUploadResult><Bucket>kl", "true"},
+			{503, "<Error><Code>SlowDown</Code></Error>", "true"},
+			{502, "<html>Bad Gateway", "HTTP status 502: no details true"},
+			{409, "<Error><Code>ConditionalRequestConflict</Code></Error>", "true"},
+			{400, "<Error><Code>ExpiredToken</Code></Error>", "true"},
+			{301, "<Error><Code>PermanentRedirect</Code></Error>", "set s3.region to the bucket's region false"},
+			{403, "<Error><Code>AccessDenied</Code></Error>", "s3:ListBucket false"},
+			{501, "<Error><Code>NotImplemented</Code></Error>", "encryption false"},
+		} {
+			bucket := answering(t, func(*http.Request) (int, string) { return c.status, c.body })
+			err := bucket.publish(t.Context(), "", stagedFile{Path: "key", ID: "1", Parts: []string{"etag"}})
+			if got := fmt.Sprintf("%v %t", err, connect.IsRetriable(err)); !strings.HasSuffix(got, c.want) {
+				t.Errorf("%d %s: got %q, want %q", c.status, c.body, got, c.want)
+			}
+		}
+	})
+}
+
+func TestAStoredETagIsSentAsItIs(t *testing.T) {
+	var sent struct{ Part []struct{ ETag string } }
+	bucket := answering(t, func(q *http.Request) (int, string) {
+		if err := xml.NewDecoder(q.Body).Decode(&sent); err != nil {
+			t.Error(err)
+		}
+		return 200, completed
+	})
+	err := bucket.publish(t.Context(), "", stagedFile{Path: "key", ID: "1", Parts: []string{`"a"`, "b"}})
+	if got := fmt.Sprint(sent.Part); err != nil || got != `[{"a"} {b}]` {
+		t.Errorf("sent %s: %v", got, err)
+	}
+}
+
+func TestMissingCredentialsNameTheKeys(t *testing.T) {
+	wantError(t, explainS3(s3.ErrNoCredentials), "set aws.access.key.id")
 }

@@ -5,7 +5,9 @@ import (
 	"compress/gzip"
 	"fmt"
 	"io"
+	"math"
 	"math/big"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -185,5 +187,43 @@ func TestParquetKeepsRowsWholeAcrossPagesAndStatesItsBounds(t *testing.T) {
 	lowest, highest, ok := chunks[0].(*parquet.FileColumnChunk).Bounds()
 	if nulls := chunks[2].(*parquet.FileColumnChunk).NullCount(); !ok || lowest.Int64() != -5 || highest.Int64() != 2999 || nulls != 3005 {
 		t.Errorf("the numbers are from %v to %v, and %d texts are null", lowest, highest, nulls)
+	}
+}
+
+func TestParquetStatesNoBoundsThatExcludeAFloat(t *testing.T) {
+	s := structOf("x", &connect.Schema{Type: connect.TypeFloat64})
+	file := mustEncode(t, format.Parquet{Codec: "none"}, s, row(s, 7.0), row(s, math.NaN()))
+	opened, err := parquet.OpenFile(file, file.Size())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	chunk := opened.RowGroups()[0].ColumnChunks()[0].(*parquet.FileColumnChunk)
+	if lowest, highest, ok := chunk.Bounds(); ok {
+		t.Errorf("the column is from %v to %v", lowest, highest)
+	}
+	index, err := chunk.ColumnIndex()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if lowest, highest := index.MinValue(0).Double(), index.MaxValue(0).Double(); lowest > 7 || highest < 7 {
+		t.Errorf("the page is from %v to %v", lowest, highest)
+	}
+}
+
+func TestASmallParquetFileWithManyColumnsTakesLittleMemory(t *testing.T) {
+	s := structOf()
+	var values []any
+	for i := range 2000 {
+		s.Fields = append(s.Fields, connect.Field{Name: fmt.Sprint("c", i), Schema: &connect.Schema{Type: connect.TypeInt64}})
+		values = append(values, int64(i))
+	}
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	mustEncode(t, format.Parquet{Codec: "snappy"}, s, row(s, values...))
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 64<<20 {
+		t.Errorf("allocated %d bytes", allocated)
 	}
 }

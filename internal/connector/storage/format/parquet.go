@@ -32,7 +32,7 @@ func (p Parquet) Encoder(s *connect.Schema) (Encoder, error) {
 	}
 	e := &parquetEncoder{codec: p.Codec}
 	var err error
-	if e.root, err = e.newColumn(required(s), nil, levels{}); err != nil {
+	if e.root, err = e.newColumn(required(s), nil); err != nil {
 		return nil, err
 	}
 	return e, nil
@@ -41,10 +41,9 @@ func (p Parquet) Encoder(s *connect.Schema) (Encoder, error) {
 // parquetEncoder splits values into columns as Parquet's specification describes under "Nested Encoding". A row is a series of
 // cells: the leaf's number, the repetition level, the definition level, the size plus one or 0 for null, and the bytes.
 type parquetEncoder struct {
-	root     *column
-	leaves   []*column
-	elements []thrift // the schema, depth first
-	codec    string
+	root   *column
+	leaves []*column
+	codec  string
 }
 
 // levels says where a cell belongs in its row.

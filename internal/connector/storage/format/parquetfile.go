@@ -1,214 +1,147 @@
 package format
 
 import (
-	"bytes"
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math"
 
-	"github.com/klauspost/compress/gzip"
-	"github.com/klauspost/compress/snappy"
-	"github.com/klauspost/compress/zstd"
-	"github.com/pierrec/lz4/v4"
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/compress"
 )
 
 const (
-	parquetMagic = "PAR1"
-	// A page and a row group end with the first row that makes them this large, before compression.
-	pageBytes     = 1 << 20
+	// A page and a row group end with the first batch that makes them this large, before compression.
+	maxPageBytes  = 1 << 20
 	rowGroupBytes = 128 << 20
-	// maxBoundBytes is the longest text that a column's statistics may have.
-	maxBoundBytes = 256
-
-	encodingPlain = 0
-	encodingRLE   = 3
+	// minPageBytes is the least that the writer reserves for each column.
+	minPageBytes = 4 << 10
+	// minBatchBytes of rows go to the writer together, because each call has a cost.
+	minBatchBytes = 32 << 10
 )
 
-// parquetFile writes the rows of one file. It uses pages of version 1 and the plain encoding, which every reader knows. The numbers
-// of fields are from parquet.thrift in the format's specification.
-type parquetFile struct {
-	*parquetEncoder
-	w         io.Writer
-	err       error
-	offset    int
-	chunks    []chunk // of the open row group, one for each leaf
-	rows      int     // in that group
-	size      int
-	allRows   int
-	rowGroups []thrift
-	compress  func(page []byte) []byte
-}
-
-// chunk is a column of a row group.
-type chunk struct {
-	pages                  bytes.Buffer
-	cells, nulls, size     int
-	lowest, highest        []byte // nil before the first value
-	repetition, definition []byte // of the open page, one for each cell
-	values                 []byte
-}
-
+// WriteFile uses pages of version 1 and the plain encoding, which every reader knows.
 func (e *parquetEncoder) WriteFile(w io.Writer, rows Rows) error {
-	f := &parquetFile{parquetEncoder: e, w: w, chunks: make([]chunk, len(e.leaves))}
-	codec, compress, err := compressor(e.codec)
-	if f.compress = compress; err != nil {
+	options, err := e.writerOptions(len(rows))
+	if err != nil {
 		return err
 	}
-	f.write([]byte(parquetMagic))
+	writer := parquet.NewWriter(w, options...)
+
+	cells := make([][]parquet.Value, len(e.leaves))
+	batchBytes, groupBytes := 0, 0
 	for row := range rows.all() {
-		if f.addRow(row); f.size >= rowGroupBytes {
-			f.endRowGroup(codec)
+		e.splitRow(row, cells)
+		batchBytes += len(row)
+		if batchBytes < minBatchBytes {
+			continue
+		}
+
+		if err := writeCells(writer, cells); err != nil {
+			return err
+		}
+		groupBytes += batchBytes
+		batchBytes = 0
+
+		if groupBytes >= rowGroupBytes {
+			if err := writer.Flush(); err != nil {
+				return err
+			}
+			groupBytes = 0
 		}
 	}
-	f.endRowGroup(codec)
-	typeOrders := make([]thrift, len(e.leaves))
-	for i := range typeOrders {
-		typeOrders[i] = thrift{}.nested(1, thrift{})
+
+	if err := writeCells(writer, cells); err != nil {
+		return err
 	}
-	footer := thrift{}.i32(1, 1).structs(2, e.elements).i64(3, f.allRows).structs(4, f.rowGroups).binary(6, "klamm").structs(7, typeOrders).bytes()
-	f.write(append(binary.LittleEndian.AppendUint32(footer, uint32(len(footer))), parquetMagic...))
-	return f.err
+	return writer.Close()
 }
 
-// compressor returns Parquet's number for a codec, and the codec. Neither gzip nor LZ4 can fail with these buffers.
-func compressor(name string) (codec int, compress func([]byte) []byte, err error) {
-	switch name {
-	case "none":
-		return 0, func(page []byte) []byte { return page }, nil
-	case "snappy":
-		return 1, func(page []byte) []byte { return snappy.Encode(nil, page) }, nil
-	case "gzip":
-		w := gzip.NewWriter(nil)
-		return 2, func(page []byte) []byte {
-			var out bytes.Buffer
-			w.Reset(&out)
-			_, _ = w.Write(page)
-			_ = w.Close()
-			return out.Bytes()
-		}, nil
-	case "zstd":
-		w, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
-		return 6, func(page []byte) []byte { return w.EncodeAll(page, nil) }, err
-	case "lz4":
-		var c lz4.Compressor
-		return 7, func(page []byte) []byte {
-			out := make([]byte, lz4.CompressBlockBound(len(page)))
-			n, _ := c.CompressBlock(page, out)
-			return out[:n]
-		}, nil
+// writeCells writes the cells of whole rows, and empties the list of each leaf.
+func writeCells(writer *parquet.Writer, cells [][]parquet.Value) error {
+	for leaf, column := range writer.ColumnWriters() {
+		if len(cells[leaf]) == 0 {
+			continue
+		}
+		if _, err := column.WriteRowValues(cells[leaf]); err != nil {
+			return err
+		}
+		cells[leaf] = cells[leaf][:0]
 	}
-	return 0, nil, fmt.Errorf("the codec %q is not one of Parquet's", name)
+	return nil
 }
 
-func (f *parquetFile) write(data []byte) {
-	if f.offset += len(data); f.err == nil {
-		_, f.err = f.w.Write(data)
+func (e *parquetEncoder) writerOptions(fileBytes int) ([]parquet.WriterOption, error) {
+	codec, ok := map[string]compress.Codec{
+		"none":   &parquet.Uncompressed,
+		"snappy": &parquet.Snappy,
+		"gzip":   &parquet.Gzip,
+		"zstd":   &parquet.Zstd,
+		"lz4":    &parquet.Lz4Raw,
+	}[e.codec]
+	if !ok {
+		return nil, fmt.Errorf("the codec %q is not one of Parquet's", e.codec)
 	}
+
+	// The writer allocates a whole page for each column at once, which a small file with thousands of columns must not cost.
+	pageBytes := min(max(fileBytes/len(e.leaves), minPageBytes), maxPageBytes)
+	options := []parquet.WriterOption{
+		parquet.NewSchema("record", e.root.node),
+		&parquet.WriterConfig{CreatedBy: "klamm"},
+		parquet.Compression(codec),
+		parquet.DataPageVersion(1),
+		parquet.DataPageStatistics(false),
+		parquet.DefaultEncoding(&parquet.Plain),
+		parquet.PageBufferSize(pageBytes),
+		parquet.ColumnPageBuffers(parquet.NewChunkBufferPool(minPageBytes)),
+	}
+	for _, leaf := range e.leaves {
+		if _, ok := leaf.node.Type().(unboundedFloat); ok {
+			options = append(options, parquet.SkipPageBounds(leaf.path...))
+		}
+	}
+	return options, nil
 }
 
-func (f *parquetFile) addRow(row []byte) {
-	f.rows, f.size = f.rows+1, f.size+len(row)
+// splitRow appends the cells of a row to those of their leaves. They alias the row.
+func (e *parquetEncoder) splitRow(row []byte, cells [][]parquet.Value) {
 	for len(row) > 0 {
 		leaf, n := binary.Uvarint(row)
 		repetition, definition := row[n], row[n+1]
 		size, m := binary.Uvarint(row[n+2:])
 		row = row[n+2+m:]
-		c := &f.chunks[leaf]
-		if repetition == 0 && len(c.values)+len(c.definition) >= pageBytes {
-			f.endPage(c, f.leaves[leaf])
+
+		value := parquet.NullValue()
+		if size > 0 {
+			value = e.leaves[leaf].kind.Value(row[:size-1])
+			row = row[size-1:]
 		}
-		if c.repetition, c.definition = append(c.repetition, repetition), append(c.definition, definition); size == 0 {
-			c.nulls++
-			continue
-		}
-		c.addValue(f.leaves[leaf].physical, row[:size-1])
-		row = row[size-1:]
+		cells[leaf] = append(cells[leaf], value.Level(int(repetition), int(definition), int(leaf)))
 	}
 }
 
-func (c *chunk) addValue(physical int, v []byte) {
-	if physical == typeByteArray {
-		c.values = binary.LittleEndian.AppendUint32(c.values, uint32(len(v)))
+// unboundedFloat is a floating-point column without bounds. Bounds leave out NaN, so readers that trust them would skip its rows.
+type unboundedFloat struct{ parquet.Type }
+
+// NewColumnIndexer corrects the page index of a column without bounds, in which the library says that every value is 0.
+func (t unboundedFloat) NewColumnIndexer(sizeLimit int) parquet.ColumnIndexer {
+	indexer := unboundedIndexer{
+		ColumnIndexer: t.Type.NewColumnIndexer(sizeLimit),
+		lowest:        parquet.DoubleValue(math.Inf(-1)),
+		highest:       parquet.DoubleValue(math.Inf(1)),
 	}
-	c.values = append(c.values, v...)
-	compare := bytes.Compare
-	switch physical {
-	case typeInt32:
-		compare = func(a, b []byte) int {
-			return cmp.Compare(int32(binary.LittleEndian.Uint32(a)), int32(binary.LittleEndian.Uint32(b)))
-		}
-	case typeInt64:
-		compare = func(a, b []byte) int {
-			return cmp.Compare(int64(binary.LittleEndian.Uint64(a)), int64(binary.LittleEndian.Uint64(b)))
-		}
-	case typeFloat, typeDouble, typeFixed: // NaN and signed bytes have orders of their own
-		return
+	if t.Kind() == parquet.Float {
+		indexer.lowest = parquet.FloatValue(float32(math.Inf(-1)))
+		indexer.highest = parquet.FloatValue(float32(math.Inf(1)))
 	}
-	if c.lowest == nil || compare(v, c.lowest) < 0 {
-		c.lowest = v
-	}
-	if c.highest == nil || compare(v, c.highest) > 0 {
-		c.highest = v
-	}
+	return indexer
 }
 
-func (f *parquetFile) endPage(c *chunk, leaf *column) {
-	page := appendLevels(appendLevels(nil, c.repetition, leaf.highest.depth), c.definition, leaf.highest.definition)
-	if leaf.physical == typeBoolean {
-		packed := make([]byte, (len(c.values)+7)/8)
-		for i, v := range c.values {
-			packed[i/8] |= v << (i % 8)
-		}
-		c.values = packed
-	}
-	page = append(page, c.values...)
-	compressed := f.compress(page)
-	data := thrift{}.i32(1, len(c.definition)).i32(2, encodingPlain).i32(3, encodingRLE).i32(4, encodingRLE)
-	header := thrift{}.i32(1, 0).i32(2, len(page)).i32(3, len(compressed)).nested(5, data).bytes()
-	c.pages.Write(header)
-	c.pages.Write(compressed)
-	c.cells, c.size = c.cells+len(c.definition), c.size+len(header)+len(page)
-	c.repetition, c.definition, c.values = c.repetition[:0], c.definition[:0], c.values[:0]
+type unboundedIndexer struct {
+	parquet.ColumnIndexer
+	lowest, highest parquet.Value
 }
 
-// appendLevels appends levels as runs, after their size. A column whose highest level is 0 has none.
-func appendLevels(dst, levels []byte, highest byte) []byte {
-	if highest == 0 {
-		return dst
-	}
-	var runs []byte
-	for len(levels) > 0 {
-		n := 1
-		for n < len(levels) && levels[n] == levels[0] {
-			n++
-		}
-		runs, levels = append(binary.AppendUvarint(runs, uint64(n)<<1), levels[0]), levels[n:]
-	}
-	return append(binary.LittleEndian.AppendUint32(dst, uint32(len(runs))), runs...)
-}
-
-func (f *parquetFile) endRowGroup(codec int) {
-	if f.rows == 0 {
-		return
-	}
-	columns, size := make([]thrift, len(f.leaves)), 0
-	for i, leaf := range f.leaves {
-		c := &f.chunks[i]
-		f.endPage(c, leaf)
-		statistics := thrift{}.i64(3, c.nulls)
-		if c.lowest != nil && max(len(c.lowest), len(c.highest)) <= maxBoundBytes {
-			statistics = statistics.binary(5, string(c.highest)).binary(6, string(c.lowest))
-		}
-		metadata := thrift{}.i32(1, leaf.physical).list(2, thriftI32, 2).varint(encodingPlain).varint(encodingRLE).list(3, thriftBinary, len(leaf.path))
-		for _, name := range leaf.path {
-			metadata = metadata.text(name)
-		}
-		metadata = metadata.i32(4, codec).i64(5, c.cells).i64(6, c.size).i64(7, c.pages.Len()).i64(9, f.offset).nested(12, statistics)
-		columns[i], size = thrift{}.i64(2, 0).nested(3, metadata), size+c.size
-		f.write(c.pages.Bytes())
-	}
-	f.rowGroups = append(f.rowGroups, thrift{}.structs(1, columns).i64(2, size).i64(3, f.rows))
-	f.allRows, f.rows, f.size = f.allRows+f.rows, 0, 0
-	clear(f.chunks)
+func (i unboundedIndexer) IndexPage(values, nulls int64, _, _ parquet.Value) {
+	i.ColumnIndexer.IndexPage(values, nulls, i.lowest, i.highest)
 }

@@ -1,208 +1,210 @@
-// Package s3 is a client for the few operations of S3's REST API that the sink needs. It never retries, and marks outages as
-// retriable.
+// Package s3 works on one bucket through minio-go. It sends each request once, and only to the configured endpoint. Callers decide
+// with [IsTransient] whether to send it again.
 package s3
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/base64"
-	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
-	"time"
 
-	"github.com/klamm/klamm/connect"
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
-// maxResponseBytes limits an object that is read.
-const maxResponseBytes = 256 << 20
-
-var errNotS3 = errors.New("the response is not S3's; check store.url")
-
-// Client works on one bucket. Its methods may run concurrently.
-type Client struct {
-	// HTTP sends the requests. It must follow no redirect.
-	HTTP *http.Client
-	// Bucket is the bucket's URL, with its name in the host or in the path.
-	Bucket url.URL
+// Options says which bucket a client uses, and how. Only the last three fields are optional.
+type Options struct {
+	// Endpoint has the scheme and the host of the store.
+	Endpoint url.URL
+	// Bucket is the bucket's name.
+	Bucket string
 	// Region is part of each signature.
 	Region string
+	// VirtualHost puts the bucket's name in the host, and not in the path.
+	VirtualHost bool
+	// HTTP sends the requests. It must follow no redirect.
+	HTTP *http.Client
 	// Credentials is called for each request.
 	Credentials func(context.Context) (Credentials, error)
-	// ObjectHeaders are sent with each new object.
-	ObjectHeaders http.Header
+	// ACL is the canned ACL of new objects.
+	ACL string
+	// Encryption is AES256 or aws:kms, and KMSKeyID the key for the latter.
+	Encryption, KMSKeyID string
 }
 
-type request struct {
-	method, key string
-	query       url.Values
-	header      http.Header
-	body        []byte
+// Endpoint returns the URL of an AWS service, such as s3, in a region.
+func Endpoint(service, region string) string {
+	if strings.HasPrefix(region, "cn-") {
+		return "https://" + service + "." + region + ".amazonaws.com.cn"
+	}
+	return "https://" + service + "." + region + ".amazonaws.com"
+}
+
+// Client works on one bucket. Its methods may run concurrently. ETags have their quotes, as in HTTP.
+type Client struct {
+	core          *minio.Core
+	bucket        string
+	objectHeaders map[string]string
+}
+
+// New returns a client. It sends no request.
+func New(o Options) (*Client, error) {
+	if err := s3utils.CheckValidBucketName(o.Bucket); err != nil {
+		return nil, fmt.Errorf("bucket %q: %w", o.Bucket, err)
+	}
+	if o.Region == "" { // minio-go would ask the store for it
+		return nil, errors.New("the region is missing")
+	}
+
+	lookup := minio.BucketLookupPath
+	if o.VirtualHost {
+		lookup = minio.BucketLookupDNS
+	}
+	core, err := minio.NewCore(o.Endpoint.Host, &minio.Options{
+		Creds:        credentials.NewStatic("", "", "", credentials.SignatureAnonymous), // the transport signs
+		Secure:       o.Endpoint.Scheme == "https",
+		Transport:    newTransport(o),
+		Region:       o.Region,
+		BucketLookup: lookup,
+		MaxRetries:   1, // counts the first attempt
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	headers := map[string]string{
+		"X-Amz-Acl":                                   o.ACL,
+		"X-Amz-Server-Side-Encryption":                o.Encryption,
+		"X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id": o.KMSKeyID,
+	}
+	maps.DeleteFunc(headers, func(_, value string) bool { return value == "" })
+	return &Client{core: core, bucket: o.Bucket, objectHeaders: headers}, nil
 }
 
 // Get returns an object and its ETag.
 func (c *Client) Get(ctx context.Context, key string) (data []byte, etag string, err error) {
-	header, data, err := c.send(ctx, request{method: http.MethodGet, key: key})
-	etag, err = entityTag(header, err)
+	if err := checkKey(key); err != nil {
+		return nil, "", err
+	}
+	body, info, _, err := c.core.GetObject(ctx, c.bucket, key, minio.GetObjectOptions{})
+	if err != nil {
+		return nil, "", translate(err)
+	}
+	defer body.Close()
+
+	data, err = io.ReadAll(body)
+	etag, err = quoteETag(info.ETag, err)
 	return data, etag, err
 }
 
 // Size returns the size of an object, or -1 if it does not exist.
 func (c *Client) Size(ctx context.Context, key string) (int64, error) {
-	header, _, err := c.send(ctx, request{method: http.MethodHead, key: key})
-	if e, ok := errors.AsType[*Error](err); ok && e.Status == http.StatusNotFound {
-		return -1, nil
-	} else if err != nil {
+	if err := checkKey(key); err != nil {
 		return 0, err
 	}
-	return strconv.ParseInt(header.Get("Content-Length"), 10, 64)
+	info, err := c.core.StatObject(ctx, c.bucket, key, minio.StatObjectOptions{})
+	if minio.ToErrorResponse(err).StatusCode == http.StatusNotFound {
+		return -1, nil
+	}
+	if err == nil && info.Size < 0 {
+		return 0, ErrNotS3
+	}
+	return info.Size, translate(err)
 }
 
 // Replace writes an object if it has the ETag, or if it does not exist and the ETag is empty. It returns the new ETag.
 func (c *Client) Replace(ctx context.Context, key, etag string, data []byte) (string, error) {
-	header := http.Header{"If-None-Match": {"*"}}
-	if etag != "" {
-		header = http.Header{"If-Match": {etag}}
+	if err := checkKey(key); err != nil {
+		return "", err
 	}
-	maps.Copy(header, c.ObjectHeaders)
-	header, _, err := c.send(ctx, request{method: http.MethodPut, key: key, header: header, body: data})
-	return entityTag(header, err)
+	options := minio.PutObjectOptions{UserMetadata: c.objectHeaders}
+	if etag == "" {
+		options.SetMatchETagExcept("*")
+	} else {
+		options.SetMatchETag(strings.Trim(etag, `"`))
+	}
+
+	info, err := c.core.PutObject(ctx, c.bucket, key, bytes.NewReader(data), int64(len(data)), checksum(data), "", options)
+	return quoteETag(info.ETag, err)
 }
 
 // CreateUpload begins a multipart upload, and returns its id.
 func (c *Client) CreateUpload(ctx context.Context, key string) (string, error) {
-	var result struct {
-		XMLName xml.Name `xml:"InitiateMultipartUploadResult"`
-		ID      string   `xml:"UploadId"`
+	if err := checkKey(key); err != nil {
+		return "", err
 	}
-	err := c.call(ctx, request{method: http.MethodPost, key: key, query: url.Values{"uploads": {""}}, header: c.ObjectHeaders}, &result)
-	return result.ID, err
+	id, err := c.core.NewMultipartUpload(ctx, c.bucket, key, minio.PutObjectOptions{UserMetadata: c.objectHeaders})
+	if err == nil && id == "" {
+		return "", &Error{Status: http.StatusOK}
+	}
+	return id, translate(err)
 }
 
 // UploadPart stores a part, whose numbers begin at 1, and returns its ETag.
 func (c *Client) UploadPart(ctx context.Context, key, upload string, number int, data []byte) (string, error) {
-	query := url.Values{"uploadId": {upload}, "partNumber": {strconv.Itoa(number)}}
-	header, _, err := c.send(ctx, request{method: http.MethodPut, key: key, query: query, body: data})
-	return entityTag(header, err)
+	if err := checkKey(key); err != nil {
+		return "", err
+	}
+	options := minio.PutObjectPartOptions{Md5Base64: checksum(data)}
+	part, err := c.core.PutObjectPart(ctx, c.bucket, key, upload, number, bytes.NewReader(data), int64(len(data)), options)
+	return quoteETag(part.ETag, err)
 }
 
 // CompleteUpload turns the parts with these ETags into the object.
 func (c *Client) CompleteUpload(ctx context.Context, key, upload string, etags []string) error {
-	type part struct {
-		PartNumber int
-		ETag       string
-	}
-	var completion struct {
-		XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ CompleteMultipartUpload"`
-		Part    []part
-	}
+	parts := make([]minio.CompletePart, len(etags))
 	for i, etag := range etags {
-		completion.Part = append(completion.Part, part{i + 1, etag})
+		parts[i] = minio.CompletePart{PartNumber: i + 1, ETag: etag}
 	}
-	body, err := xml.Marshal(completion)
-	if err != nil {
-		return err
-	}
-	var result struct {
-		XMLName xml.Name `xml:"CompleteMultipartUploadResult"`
-	}
-	return c.call(ctx, request{method: http.MethodPost, key: key, query: url.Values{"uploadId": {upload}}, body: body}, &result)
+	_, err := c.core.CompleteMultipartUpload(ctx, c.bucket, key, upload, parts, minio.PutObjectOptions{})
+	return translate(err)
 }
 
 // AbortUpload removes an upload and its parts.
 func (c *Client) AbortUpload(ctx context.Context, key, upload string) error {
-	_, _, err := c.send(ctx, request{method: http.MethodDelete, key: key, query: url.Values{"uploadId": {upload}}})
-	return err
+	return translate(c.core.AbortMultipartUpload(ctx, c.bucket, key, upload))
 }
 
 // Uploads returns the ids of the first thousand unfinished uploads of an object.
 func (c *Client) Uploads(ctx context.Context, key string) (ids []string, err error) {
-	var result struct {
-		Upload []struct {
-			Key string
-			ID  string `xml:"UploadId"`
-		}
-	}
-	err = c.call(ctx, request{method: http.MethodGet, query: url.Values{"uploads": {""}, "prefix": {key}}}, &result)
-	for _, upload := range result.Upload {
+	result, err := c.core.ListMultipartUploads(ctx, c.bucket, key, "", "", "", 0)
+	for _, upload := range result.Uploads {
 		if upload.Key == key {
-			ids = append(ids, upload.ID)
+			ids = append(ids, upload.UploadID)
 		}
 	}
-	return ids, err
+	return ids, translate(err)
 }
 
-// call reads an XML response. S3 may send the status 200 before it has done the work, and then an error or nothing.
-func (c *Client) call(ctx context.Context, r request, result any) error {
-	header, body, err := c.send(ctx, r)
-	if err != nil || xml.Unmarshal(body, result) == nil {
-		return err
+// checkKey refuses what minio-go refuses, whose error would look like an outage.
+func checkKey(key string) error {
+	if err := s3utils.CheckValidObjectName(key); err != nil {
+		return fmt.Errorf("object %.100q: %w", key, err)
 	}
-	return responseError(http.StatusOK, header, body)
+	return nil
 }
 
-func (c *Client) send(ctx context.Context, r request) (http.Header, []byte, error) {
-	credentials, err := c.Credentials(ctx)
+// checksum returns the value of Content-MD5, which buckets with Object Lock require.
+func checksum(data []byte) string {
+	sum := md5.Sum(data)
+	return base64.StdEncoding.EncodeToString(sum[:])
+}
+
+// quoteETag returns the result of a request that must yield an ETag.
+func quoteETag(etag string, err error) (string, error) {
 	if err != nil {
-		return nil, nil, err
+		return "", translate(err)
 	}
-	query := strings.ReplaceAll(r.query.Encode(), "+", "%20")
-	address := c.Bucket.String() + "/" + escapeKey(r.key) + strings.TrimSuffix("?"+query, "?")
-	q, err := http.NewRequestWithContext(ctx, r.method, address, bytes.NewReader(r.body))
-	if err != nil {
-		return nil, nil, err
+	if etag == "" {
+		return "", ErrNotS3
 	}
-	maps.Copy(q.Header, r.header)
-	if len(r.body) > 0 {
-		sum := md5.Sum(r.body) // the signature covers it, and buckets with Object Lock require it
-		q.Header.Set("Content-MD5", base64.StdEncoding.EncodeToString(sum[:]))
-	}
-	sign(q, credentials, c.Region, time.Now())
-	response, body, err := exchange(c.HTTP, q)
-	if err != nil {
-		return nil, nil, err
-	}
-	if response.StatusCode >= 300 {
-		return nil, nil, responseError(response.StatusCode, response.Header, body)
-	}
-	return response.Header, body, nil
-}
-
-// exchange sends a request and reads its response.
-func exchange(client *http.Client, q *http.Request) (*http.Response, []byte, error) {
-	response, err := client.Do(q)
-	if err != nil {
-		return nil, nil, connect.Retriable(err)
-	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
-	return response, body, connect.Retriable(err)
-}
-
-func entityTag(header http.Header, err error) (string, error) {
-	if etag := header.Get("ETag"); etag != "" {
-		return etag, err
-	}
-	return "", cmp.Or(err, errNotS3)
-}
-
-// escapeKey encodes a key in the one form that signatures allow.
-func escapeKey(key string) string {
-	var out []byte
-	for _, c := range []byte(key) {
-		if c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.IndexByte("-._~/", c) >= 0 {
-			out = append(out, c)
-		} else {
-			out = fmt.Appendf(out, "%%%02X", c)
-		}
-	}
-	return string(out)
+	return `"` + etag + `"`, nil
 }

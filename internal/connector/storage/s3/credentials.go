@@ -7,6 +7,7 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/http"
 	"net/url"
@@ -15,8 +16,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
-
-	"github.com/klamm/klamm/connect"
 )
 
 const (
@@ -28,6 +27,9 @@ const (
 	containerEndpoint = "http://169.254.170.2"
 	instanceEndpoint  = "http://169.254.169.254"
 )
+
+// ErrNoCredentials marks the errors of a [Chain].
+var ErrNoCredentials = errors.New("find the AWS credentials of this process")
 
 // Credentials sign requests.
 type Credentials struct {
@@ -42,6 +44,9 @@ type Credentials struct {
 
 // Chain finds the credentials of the process where AWS's SDK for Java does, in this order: variables, a web identity, the file of
 // credentials, the container's role and the instance's role.
+//
+// The providers of minio-go are not used: they run a profile's credential_process, ignore AWS_EC2_METADATA_DISABLED, and fall
+// back to version 1 of the instance metadata service.
 type Chain struct {
 	// Getenv reads a variable of the environment.
 	Getenv func(string) string
@@ -71,8 +76,7 @@ func (c *Chain) Credentials(ctx context.Context) (Credentials, error) {
 		err = errors.New("the access key or the secret key is missing")
 	}
 	if err != nil {
-		return Credentials{}, fmt.Errorf("find the worker's AWS credentials: %w; set aws.access.key.id and aws.secret.access.key, "+
-			"or give the worker a role", err)
+		return Credentials{}, fmt.Errorf("%w: %w", ErrNoCredentials, err)
 	}
 	c.cached.Store(&cachedCredentials{found, now.Add(max(refreshInterval, found.Expiration.Sub(now)/2))})
 	return found, nil
@@ -204,14 +208,20 @@ func fetch(ctx context.Context, client *http.Client, method, address string, hea
 		return nil, err
 	}
 	q.Header = header
-	response, data, err := exchange(client, q)
+	response, err := client.Do(q)
 	if err != nil {
-		return nil, err
+		return nil, outage{err}
 	}
+	defer response.Body.Close()
+	data, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
+	if err != nil {
+		return nil, outage{err}
+	}
+
 	if response.StatusCode == http.StatusOK {
 		return data, nil
 	}
 	refusal := struct{ Error Error }{Error{Status: response.StatusCode}}
 	_ = xml.Unmarshal(data, &refusal) // only the token service gives a reason
-	return nil, connect.Retriable(fmt.Errorf("ask %s: %v", q.Host, &refusal.Error))
+	return nil, outage{fmt.Errorf("ask %s: %v", q.Host, &refusal.Error)}
 }

@@ -2,15 +2,16 @@ package s3
 
 import (
 	"cmp"
-	"encoding/xml"
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
 
-	"github.com/klamm/klamm/connect"
+	"github.com/minio/minio-go/v7"
 )
+
+// ErrNotS3 means that a successful response lacks what S3 always sends.
+var ErrNotS3 = errors.New("the response is not S3's")
 
 // Error is an error in a response.
 type Error struct {
@@ -18,6 +19,8 @@ type Error struct {
 	Status int `xml:"-"`
 	// Code, such as NoSuchKey, and Message are empty if the response has no body from S3.
 	Code, Message string
+	// Region is the bucket's region, if the response names it.
+	Region string
 }
 
 // Error returns the code and the message.
@@ -31,22 +34,54 @@ func HasCode(err error, codes ...string) bool {
 	return ok && slices.Contains(codes, e.Code)
 }
 
-// responseError marks an outage as retriable, and adds a remedy to a refusal.
-func responseError(status int, header http.Header, body []byte) error {
-	e := &Error{Status: status}
-	_ = xml.Unmarshal(body, e) // a proxy's response has no code
-	transient := []int{http.StatusOK, http.StatusTemporaryRedirect, http.StatusRequestTimeout, http.StatusConflict, http.StatusTooManyRequests}
-	switch region := header.Get("X-Amz-Bucket-Region"); {
-	case status == http.StatusNotImplemented:
-		return fmt.Errorf("%w; the store must support multipart uploads, conditional writes and the configured encryption", e)
-	case status >= 500 || slices.Contains(transient, status) || HasCode(e, "RequestTimeout", "BadDigest", "ExpiredToken"):
-		return connect.Retriable(e)
-	case status == http.StatusMovedPermanently || e.Code == "AuthorizationHeaderMalformed":
-		return fmt.Errorf("%w; set s3.region to %s", e, cmp.Or(region, "the bucket's region"))
-	case e.Code == "NoSuchBucket":
-		return fmt.Errorf("%w; create it, or correct s3.bucket.name", e)
-	case status == http.StatusForbidden:
-		return fmt.Errorf("%w; check the credentials, which need s3:GetObject, s3:PutObject and s3:ListBucket", e)
+// IsTransient reports whether the same request may succeed later.
+func IsTransient(err error) bool {
+	if _, ok := errors.AsType[outage](err); ok {
+		return true
+	}
+	e, ok := errors.AsType[*Error](err)
+	if !ok {
+		return false
+	}
+
+	switch e.Status {
+	case http.StatusNotImplemented:
+		return false
+	case http.StatusOK: // S3 may send this status before it has done the work, and then an error or nothing
+		return true
+	case http.StatusTemporaryRedirect, http.StatusRequestTimeout, http.StatusConflict, http.StatusTooManyRequests:
+		return true
+	}
+	return e.Status >= 500 || HasCode(e, "RequestTimeout", "BadDigest", "ExpiredToken")
+}
+
+// outage is a failure to get a whole response.
+type outage struct{ error }
+
+func (o outage) Unwrap() error { return o.error }
+
+// translate turns an error of minio-go into one of this package.
+func translate(err error) error {
+	if err == nil {
+		return nil
+	}
+	if unsent, ok := errors.AsType[sendError](err); ok {
+		return unsent.cause
+	}
+
+	response, ok := errors.AsType[minio.ErrorResponse](err)
+	if !ok {
+		return outage{err}
+	}
+	if response.StatusCode == 0 && response.Code == minio.InternalError { // headers that it cannot parse
+		return ErrNotS3
+	}
+
+	// For a proxy's response it guesses a code, and quotes the body, which may repeat the request's credentials.
+	e := &Error{Status: response.StatusCode, Region: response.Region}
+	if response.XMLName.Local != "" || response.StatusCode == 0 {
+		e.Code = response.Code
+		e.Message = response.Message
 	}
 	return e
 }

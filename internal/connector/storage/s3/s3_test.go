@@ -1,7 +1,9 @@
 package s3
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,8 +14,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/klamm/klamm/connect"
 )
 
 // responder answers requests without a network.
@@ -24,44 +24,75 @@ func (r responder) RoundTrip(q *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body))}, nil
 }
 
-func TestTheSignatureMatchesAWSsExample(t *testing.T) {
-	q, _ := http.NewRequest(http.MethodGet, "https://examplebucket.s3.amazonaws.com/test.txt", nil)
-	q.Header.Set("Range", "bytes=0-9")
-	q.Header.Set("X-Amz-Content-Sha256", "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855")
-	example := Credentials{AccessKeyID: "example", SecretAccessKey: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"}
-	sign(q, example, "us-east-1", time.Date(2013, 5, 24, 0, 0, 0, 0, time.UTC))
-	if got := q.Header.Get("Authorization"); !strings.HasSuffix(got, "=f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41") {
-		t.Error(got)
+// newClient returns a client whose requests reach only the responder.
+func newClient(t *testing.T, o Options, store responder) *Client {
+	t.Helper()
+	o.Endpoint.Scheme = "http"
+	o.Endpoint.Host = cmp.Or(o.Endpoint.Host, "127.0.0.1:1")
+	o.Bucket = "klamm"
+	o.Region = cmp.Or(o.Region, "us-east-1")
+	o.HTTP = &http.Client{Transport: store}
+	o.Credentials = func(context.Context) (Credentials, error) {
+		return Credentials{AccessKeyID: "a", SecretAccessKey: "b", SessionToken: "session"}, nil
+	}
+	client, err := New(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return client
+}
+
+// minio-go replaces the host of a request to AWS with one from its own table, and with us-east-1 for a region that it lacks.
+func TestRequestsGoToTheConfiguredHost(t *testing.T) {
+	var got string
+	store := responder(func(q *http.Request) (int, string) {
+		got = q.URL.Host + " " + q.Host
+		return 200, ""
+	})
+	sender := newTransport(Options{
+		Endpoint: url.URL{Scheme: "http", Host: "127.0.0.1:1"},
+		Region:   "xx-new-1",
+		HTTP:     &http.Client{Transport: store},
+		Credentials: func(context.Context) (Credentials, error) {
+			return Credentials{AccessKeyID: "a", SecretAccessKey: "b"}, nil
+		},
+	})
+	q, err := http.NewRequest(http.MethodGet, "http://127.0.0.2:2/klamm/key", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := sender.RoundTrip(q); err != nil || got != "127.0.0.1:1 127.0.0.1:1" {
+		t.Errorf("asked %s: %v", got, err)
 	}
 }
 
-func TestOnlyAWholeResultCompletesAnUpload(t *testing.T) {
-	for _, c := range []struct {
-		status     int
-		body, want string
-	}{
-		{200, "\n\n<CompleteMultipartUploadResult/>", "<nil> false"},
-		{200, "<Error><Code>InternalError</Code><Message>again</Message></Error>", "InternalError: again true"},
-		{200, "  ", "true"},
-		{503, "<Error><Code>SlowDown</Code></Error>", "true"},
-		{502, "<html>Bad Gateway", "HTTP status 502: no details true"},
-		{409, "<Error><Code>ConditionalRequestConflict</Code></Error>", "true"},
-		{400, "<Error><Code>ExpiredToken</Code></Error>", "true"},
-		{301, "<Error><Code>PermanentRedirect</Code></Error>", "set s3.region to the bucket's region false"},
-		{403, "<Error><Code>AccessDenied</Code></Error>", "s3:ListBucket false"},
-		{501, "<Error><Code>NotImplemented</Code></Error>", "encryption false"},
-	} {
-		client := &Client{
-			HTTP:   &http.Client{Transport: responder(func(*http.Request) (int, string) { return c.status, c.body })},
-			Bucket: url.URL{Scheme: "http", Host: "127.0.0.1:1"},
-			Credentials: func(context.Context) (Credentials, error) {
-				return Credentials{AccessKeyID: "a", SecretAccessKey: "b"}, nil
-			},
+func TestARequestIsSignedAndSentOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sent []string
+		client := newClient(t, Options{Region: "xx-new-1"}, func(q *http.Request) (int, string) {
+			scope, _, _ := strings.Cut(q.Header.Get("Authorization"), ",")
+			sent = append(sent, fmt.Sprint(q.URL, " ", scope, " ", q.Header.Get("X-Amz-Security-Token"), " ", q.Header.Get("Content-Md5")))
+			return 503, "the proxy saw " + q.Header.Get("X-Amz-Security-Token")
+		})
+
+		_, err := client.Replace(t.Context(), "a+b c", "", []byte("x"))
+		want := "http://127.0.0.1:1/klamm/a%2Bb%20c AWS4-HMAC-SHA256 Credential=a/20000101/xx-new-1/s3/aws4_request session " +
+			"ndTkYSaMgDT1yFZOFVxnpg=="
+		if len(sent) != 1 || sent[0] != want || !IsTransient(err) || strings.Contains(err.Error(), "session") {
+			t.Errorf("sent %q, and got %v", sent, err)
 		}
-		err := client.CompleteUpload(t.Context(), "key", "1", []string{"etag"})
-		if got := fmt.Sprintf("%v %t", err, connect.IsRetriable(err)); !strings.HasSuffix(got, c.want) {
-			t.Errorf("%d %s: got %q, want %q", c.status, c.body, got, c.want)
-		}
+	})
+}
+
+func TestOnlyS3SaysThatAKeyDoesNotExist(t *testing.T) {
+	client := newClient(t, Options{}, func(*http.Request) (int, string) { return 404, "<html>Not Found" })
+	if _, _, err := client.Get(t.Context(), "key"); err == nil || HasCode(err, "NoSuchKey") || IsTransient(err) {
+		t.Errorf("got %v", err)
+	}
+
+	client = newClient(t, Options{}, func(*http.Request) (int, string) { return 200, "<html>Welcome" })
+	if _, _, err := client.Get(t.Context(), "key"); !errors.Is(err, ErrNotS3) {
+		t.Errorf("got %v", err)
 	}
 }
 
@@ -123,7 +154,7 @@ func TestCredentialsAreFoundInOrder(t *testing.T) {
 		web + "AWS_ROLE_ARN=wrong":                                                "AccessDenied",
 		file + "AWS_PROFILE=missing":                                              "profile missing has no",
 		"AWS_ACCESS_KEY_ID=env":                                                   "the secret key is missing",
-		"AWS_EC2_METADATA_DISABLED=true":                                          "set aws.access.key.id",
+		"AWS_EC2_METADATA_DISABLED=true":                                          "there are none",
 	} {
 		c, err := newChain(t, variables, answerAsAWS).Credentials(t.Context())
 		if got := fmt.Sprintf("%s/%s/%s %v", c.AccessKeyID, c.SecretAccessKey, c.SessionToken, err); !strings.Contains(got, want) {

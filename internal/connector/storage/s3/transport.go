@@ -1,0 +1,57 @@
+package s3
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/minio/minio-go/v7/pkg/signer"
+)
+
+// maxResponseBytes limits a response, and so an object that is read.
+const maxResponseBytes = 256 << 20
+
+// transport addresses and signs the requests of minio-go. Left to itself, the library replaces a host of AWS with one from its
+// table, which is us-east-1 for every region that is newer than the table. A signature covers the host, so it has to come second.
+type transport struct {
+	host, region string
+	credentials  func(context.Context) (Credentials, error)
+	http         *http.Client
+}
+
+func newTransport(o Options) transport {
+	defaultPort := map[string]string{"http": ":80", "https": ":443"}[o.Endpoint.Scheme]
+	host := strings.TrimSuffix(o.Endpoint.Host, defaultPort)
+	if o.VirtualHost {
+		host = o.Bucket + "." + host
+	}
+	return transport{host: host, region: o.Region, credentials: o.Credentials, http: o.HTTP}
+}
+
+func (t transport) RoundTrip(q *http.Request) (*http.Response, error) {
+	key, err := t.credentials(q.Context())
+	if err != nil {
+		return nil, sendError{err}
+	}
+
+	q = q.Clone(q.Context())
+	q.URL.Host = t.host
+	q.Host = t.host
+	q.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD") // the signature covers Content-MD5 instead
+	response, err := t.http.Do(signer.SignV4(*q, key.AccessKeyID, key.SecretAccessKey, key.SessionToken, t.region))
+	if err != nil {
+		return nil, sendError{outage{err}}
+	}
+
+	response.Body = struct {
+		io.Reader
+		io.Closer
+	}{io.LimitReader(response.Body, maxResponseBytes), response.Body}
+	return response, nil
+}
+
+// sendError carries an error through minio-go, which replaces every error whose text contains "EOF".
+type sendError struct{ cause error }
+
+func (sendError) Error() string { return "the request failed" }
