@@ -53,6 +53,8 @@ type TaskStatus struct {
 	Restoring int64 `json:"restoring"`
 	// Lag is how many offsets it is behind the ends of its inputs.
 	Lag int64 `json:"lag"`
+	// Stall says why one of its inputs cannot be fetched at the moment. It is empty otherwise.
+	Stall string `json:"stall,omitempty"`
 }
 
 // Tasks returns the tasks that this instance has at the moment.
@@ -64,6 +66,9 @@ func (a *App) Tasks() []TaskStatus {
 			status.State = "running"
 		} else if t.Role == engine.Standby {
 			status.State = "standby"
+		}
+		if t.Stall != nil {
+			status.Stall = t.Stall.Error()
 		}
 		tasks = append(tasks, status)
 	}

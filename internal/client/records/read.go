@@ -22,6 +22,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/process/budget"
 )
 
@@ -635,23 +636,15 @@ func (r *reader) probe(ctx context.Context, c *cursor, leader int32, id kadm.Top
 
 // fetch reads one partition once, with at least one batch if there is any.
 func (r *reader) fetch(ctx context.Context, leader int32, id kadm.TopicID, name string, index int32, offset int64, bytes int32) (*kmsg.FetchResponseTopicPartition, error) {
-	req, topic, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
-	if r.o.Committed {
-		req.IsolationLevel = 1
+	probe := fetch.Probe{
+		Topic:     fetch.Topic{Name: name, ID: id},
+		Partition: index,
+		Offset:    offset,
+		MaxBytes:  bytes,
+		Committed: r.o.Committed,
 	}
-	partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = index, offset, bytes
-	topic.Topic, topic.TopicID, topic.Partitions = name, id, append(topic.Partitions, partition)
-	req.MaxBytes, req.Topics = fetchBytes, append(req.Topics, topic)
-	res, err := req.RequestWith(ctx, r.cl.Broker(int(leader)))
-	switch {
-	case err != nil:
-		return nil, err
-	case res.ErrorCode != 0:
-		return nil, kerr.ErrorForCode(res.ErrorCode)
-	case len(res.Topics) != 1 || len(res.Topics[0].Partitions) != 1:
-		return nil, errors.New("the broker's response lacks the partition")
-	}
-	return &res.Topics[0].Partitions[0], nil
+
+	return probe.Send(ctx, r.cl.Broker(int(leader)))
 }
 
 // decompressor returns the consumer's, which may charge a budget.

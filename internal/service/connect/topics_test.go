@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/klamm/klamm/internal/testing/testclient"
 )
 
 func (c *cluster) deleteTopic(name string) {
@@ -114,4 +116,23 @@ func TestASourceDoesNotStartOverWhenItsOwnOffsetsAreDeleted(t *testing.T) {
 	if strings.Count(events.String(), "open") != 1 {
 		t.Error("the task has started again")
 	}
+}
+
+func TestASinkReadsATopicThatIsCreatedAgain(t *testing.T) {
+	target := &syncBuffer{}
+	c := newCluster(t, sink{put: recordTo(target)})
+	c.produce("in", "=old1", "=old2")
+	w := c.start()
+	w.put("s", "Sink", "topics=in")
+	target.await(t, "in:old2")
+
+	c.deleteTopic("in")
+	if _, err := c.cl.Admin.CreateTopic(t.Context(), 1, 1, nil, "in"); err != nil {
+		t.Fatal(err)
+	}
+	c.cl = testclient.Connect(t, c.broker.Addr()) // no client accepts the new topic
+	c.produce("in", "=new1", "=new2", "=new3")
+
+	target.await(t, "in:old1 in:old2 in:new1 in:new2 in:new3")
+	w.log.await(t, "connect_retrying", "topic in was deleted")
 }

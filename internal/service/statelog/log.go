@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/fetch"
 )
 
 const (
@@ -96,7 +97,7 @@ func New(o Options, state State) *Log {
 
 // Run reads the topic whenever Sync asks for it, and from then on every second, until ctx ends.
 func (l *Log) Run(ctx context.Context) {
-	r := &reader{log: l}
+	r := &reader{log: l, topic: fetch.NewReader(requestTimeout)}
 	defer r.close()
 	defer func() {
 		l.turn <- struct{}{}

@@ -8,26 +8,20 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/fetch"
 )
 
-const (
-	// fetchBytes is how much one fetch asks for.
-	fetchBytes = 4 << 20
-	// fetchWait is how long a fetch waits for a record that is expected.
-	fetchWait = 200 * time.Millisecond
-)
+// fetchWait is how long a fetch waits for a record that is expected.
+const fetchWait = 200 * time.Millisecond
 
-// reader fetches the topic for Log.Run. It sends its own Fetch requests, because a response tells where the committed records
-// end and which offsets compaction has removed, and the library's consumer hides both.
+// reader fetches the topic for Log.Run.
 type reader struct {
 	log     *Log
 	cl      *client.Client
-	topicID [16]byte
-	leader  *kgo.Broker // nil if it has to be looked up
-	epoch   int32
+	topic   *fetch.Reader
+	located bool // topic knows the leader
 
 	searched bool      // it has looked for signs of a deleted topic
 	watched  time.Time // when it last checked the compaction
@@ -36,7 +30,7 @@ type reader struct {
 // sync carries out a request. A topic that can be read but not written is not a failure; the guard has its problem.
 func (r *reader) sync(ctx context.Context, q syncRequest) error {
 	if q.verify {
-		r.leader = nil // before Kafka 3.1, a fetch does not name the topic's id
+		r.located = false // before Kafka 3.1, a fetch does not name the topic's id
 	}
 
 	err := r.catchUp(ctx, q.position)
@@ -110,13 +104,14 @@ func (r *reader) catchUp(ctx context.Context, position int64) error {
 		caughtUp, err := r.fetch(ctx, position)
 		switch {
 		case errors.Is(err, ErrNoTopic), IsTopicError(err):
-			r.leader = nil
+			r.located = false
 			return err
-		case err != nil && (retried || r.leader == nil):
-			r.leader = nil
+		case err != nil && (retried || !r.located):
+			r.located = false
 			return fmt.Errorf("read topic %s: %w", r.log.o.Topic, err)
 		case err != nil:
-			r.leader, retried = nil, true
+			r.located = false
+			retried = true
 		case caughtUp:
 			return nil
 		}
@@ -125,47 +120,43 @@ func (r *reader) catchUp(ctx context.Context, position int64) error {
 
 // fetch applies the records of one response, and reports whether those were the last.
 func (r *reader) fetch(ctx context.Context, awaited int64) (caughtUp bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	if r.leader == nil {
+	if !r.located {
 		if err := r.findLeader(ctx); err != nil {
 			return false, err
 		}
 	}
+
+	var wait time.Duration
 	position := r.log.position // only this goroutine changes it
-	partition := kmsg.NewFetchRequestTopicPartition()
-	partition.FetchOffset, partition.CurrentLeaderEpoch, partition.PartitionMaxBytes = position, r.epoch, fetchBytes
-	q := kmsg.NewPtrFetchRequest()
-	q.IsolationLevel, q.MaxBytes = 1, fetchBytes
-	q.Topics = []kmsg.FetchRequestTopic{{Topic: r.log.o.Topic, TopicID: r.topicID, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
 	if position < awaited {
-		q.MinBytes, q.MaxWaitMillis = 1, int32(fetchWait.Milliseconds())
+		wait = fetchWait
 	}
-	resp, err := client.Checked(q.RequestWith(ctx, r.leader))
+
+	var batch fetch.Batch
+	err = r.topic.Fetch(ctx, r.cl.Client, []int32{0}, wait, func(_ int32, fetched fetch.Batch) { batch = fetched })
+	if trimmed, ok := errors.AsType[*fetch.TrimmedError](err); ok {
+		return false, r.rewind(ctx, trimmed.Start)
+	}
+	if truncated, ok := errors.AsType[*fetch.TruncatedError](err); ok {
+		return false, r.lose(truncated)
+	}
 	if err != nil {
 		return false, err
 	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return false, errors.New("the broker's response lacks the partition")
-	}
-	raw := &resp.Topics[0].Partitions[0]
-	o := kgo.ProcessFetchPartitionOpts{Offset: position, IsolationLevel: kgo.ReadCommitted(), Topic: r.log.o.Topic}
-	fetched, next := kgo.ProcessFetchPartition(o, raw, kgo.DefaultDecompressor(), nil)
-	switch {
-	case errors.Is(fetched.Err, kerr.OffsetOutOfRange):
-		return false, r.rewind(ctx)
-	case fetched.Err != nil:
-		return false, fetched.Err
-	}
-	r.apply(fetched.Records, next)
-	if next == position && next < raw.LastStableOffset {
+
+	r.apply(batch.Records, batch.Next)
+	if batch.Next == position && batch.Next < batch.End {
 		return false, fmt.Errorf("the broker returned nothing at offset %d", position)
 	}
-	return next >= raw.LastStableOffset, nil
+
+	return batch.Next >= batch.End, nil
 }
 
 // findLeader looks up the topic and its leader. It refuses a topic that would lose or reorder records.
 func (r *reader) findLeader(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+
 	topic, err := r.log.guard.Describe(ctx, r.cl)
 	switch {
 	case err != nil:
@@ -176,32 +167,36 @@ func (r *reader) findLeader(ctx context.Context) error {
 		return kerr.LeaderNotAvailable
 	}
 
-	r.topicID = topic.TopicID
-	r.leader, r.epoch = r.cl.Broker(int(topic.Partitions[0].Leader)), topic.Partitions[0].LeaderEpoch
+	if err := r.topic.Update(&topic); err != nil {
+		return err
+	}
+
+	r.located = true
 	return nil
 }
 
-// rewind starts over at the first offset of the topic, if compaction has moved that past the position.
-func (r *reader) rewind(ctx context.Context) error {
-	starts, err := r.cl.Admin.ListStartOffsets(ctx, r.log.o.Topic)
-	if err != nil {
-		return err
-	}
-	start, ok := starts.Lookup(r.log.o.Topic, 0)
-	if !ok || start.Err != nil {
-		return errors.Join(kerr.OffsetOutOfRange, start.Err)
-	}
-
-	if start.Offset <= r.log.position {
+// lose stops all writes, because the state has records that the topic has lost.
+func (r *reader) lose(truncated *fetch.TruncatedError) error {
+	if truncated.Lost < 0 {
 		return r.log.guard.Lose("ends before the records that were read from it")
 	}
+
+	return r.log.guard.Lose(fmt.Sprintf("has lost the records that were read from it, from offset %d on", truncated.Lost))
+}
+
+// rewind starts over at the first offset of the topic, which compaction has moved past the position.
+func (r *reader) rewind(ctx context.Context, start int64) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
 
 	// The state is worth more than what is left of a topic whose records expire.
 	if err := r.log.guard.Check(ctx, r.cl); err != nil && r.log.position > 0 {
 		return err
 	}
 
-	r.reset(start.Offset, "records were removed from the topic")
+	r.reset(start, "records were removed from the topic")
+	r.topic.Seek(0, start)
+	r.located = false
 	return nil
 }
 

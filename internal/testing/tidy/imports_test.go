@@ -38,6 +38,7 @@ var allowed = map[string][]string{
 
 	"kafka/backoff":  {},
 	"kafka/errclass": {},
+	"kafka/fetch":    {"record"},
 	"kafka/member":   {},
 	"kafka/transact": {},
 
@@ -117,17 +118,17 @@ var allowed = map[string][]string{
 	},
 
 	"client": {
-		"acl", "auth", "config", "jaas", "keystore", "properties", "record", "registryclient", "sasl", "schema", "scram",
+		"acl", "auth", "config", "fetch", "jaas", "keystore", "properties", "record", "registryclient", "sasl", "schema", "scram",
 	},
 
 	"service":            {"access", "auth", "client", "httpserver"},
 	"service/access":     {"client"},
-	"service/statelog":   {"client", "errclass", "transact"},
+	"service/statelog":   {"client", "errclass", "fetch", "transact"},
 	"service/registry":   {"access", "auth", "client", "config", "schema", "service", "statelog", "version"},
 	"service/validation": {"registryclient", "schema"},
 
 	"service/connect/transform": {"values"},
-	"service/connect/store":     {"client", "statelog"},
+	"service/connect/store":     {"client", "fetch", "statelog"},
 	"service/connect/spec":      {"client", "config", "convert", "jaas", "properties", "store", "transform", "version"},
 	"service/connect/group":     {"client", "member", "store"},
 	"service/connect/task":      {"client", "convert", "errclass", "member", "spec", "statelog", "store", "transact", "transform"},

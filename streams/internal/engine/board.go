@@ -27,6 +27,8 @@ type TaskStatus struct {
 	Running bool
 	// Restoring is how many offsets of its changelogs it still has to restore, and Lag how many of its inputs it has to process.
 	Restoring, Lag int64
+	// Stall says why one of its inputs cannot be fetched at the moment, or is nil.
+	Stall error
 }
 
 // board is where the threads of an instance note what they do. It also keeps two of them from using the same local state.
@@ -85,10 +87,16 @@ func (b *board) release(id task.ID) {
 	})
 }
 
-func (b *board) setRunning(id task.ID)        { b.updateTask(id, func(t *TaskStatus) { t.Running = true }) }
-func (b *board) setLag(id task.ID, lag int64) { b.updateTask(id, func(t *TaskStatus) { t.Lag = lag }) }
-func (b *board) setTopics(t *topics)          { b.update(func() { b.topics = t }) }
-func (b *board) setEndpoints(all []string)    { b.update(func() { b.endpoints = all }) }
+func (b *board) setRunning(id task.ID)     { b.updateTask(id, func(t *TaskStatus) { t.Running = true }) }
+func (b *board) setTopics(t *topics)       { b.update(func() { b.topics = t }) }
+func (b *board) setEndpoints(all []string) { b.update(func() { b.endpoints = all }) }
+
+func (b *board) setProgress(id task.ID, lag int64, stall error) {
+	b.updateTask(id, func(t *TaskStatus) {
+		t.Lag = lag
+		t.Stall = stall
+	})
+}
 
 func (b *board) setRestoring(c *changelog, remaining int64) {
 	b.update(func() {

@@ -2,12 +2,11 @@ package engine
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// doChores deletes the processed records of repartition topics, and starts a new session if a source has changed. Whatever fails
+// doChores deletes the processed records of repartition topics, and ends the session if a source has changed. Whatever fails
 // is tried again the next time.
 func (s *session) doChores() {
 	var processed kadm.Offsets
@@ -29,8 +28,8 @@ func (s *session) doChores() {
 			return
 		}
 		for _, name := range s.in.o.Topology.SourceTopics() {
-			if now.sizes[name] != s.topics.sizes[name] {
-				s.fail(restartError{fmt.Errorf("topic %s has %d partitions now", name, now.sizes[name])})
+			if err := s.topics.checkSource(name, now); err != nil {
+				s.fail(err)
 			}
 		}
 	})

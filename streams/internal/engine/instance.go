@@ -16,6 +16,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,6 +25,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/klamm/klamm/internal/kafka/errclass"
+	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/streams/internal/group"
 	"github.com/klamm/klamm/streams/internal/state"
 	"github.com/klamm/klamm/streams/internal/task"
@@ -73,6 +75,8 @@ type Instance struct {
 	ballast ballast
 	metrics *metrics
 	board   *board
+	// diverged has the changelogs, as topicPartition, that have lost records which the local copy has.
+	diverged sync.Map
 
 	// Set by Run.
 	processID string
@@ -103,12 +107,19 @@ func (in *Instance) Run(ctx context.Context) error {
 
 	for delay := retryDelay; ; delay = min(2*delay, maxRestartDelay) {
 		err := in.runOnState(ctx)
-		if !errors.Is(err, state.ErrDamaged) {
+		_, restart := errors.AsType[restartError](err)
+		switch {
+		case errors.Is(err, state.ErrDamaged):
+			if err := in.setStateAside(err); err != nil {
+				return err
+			}
+		case restart: // the topic of a global table has changed, and all threads use its store
+			in.metrics.restarts.Inc()
+			in.o.Logger.Warn("going back to the last commit", "event", "streams_session_restarted", "error", err)
+		default:
 			return err
 		}
-		if err := in.setStateAside(err); err != nil {
-			return err
-		}
+
 		if in.ended.Load() {
 			return nil
 		}
@@ -290,6 +301,18 @@ func (in *Instance) connect(clientID string, opts ...kgo.Opt) (*kgo.Client, erro
 		kgo.MetadataMinAge(retryDelay),
 		kgo.DisableClientMetrics(),
 	}, in.o.Client, opts)...)
+}
+
+// newFetcher returns a fetcher that reports its stalls.
+func (in *Instance) newFetcher(cl *kgo.Client, partitionBytes int32, memoryBytes int) *fetch.Fetcher {
+	return fetch.New(cl, fetch.Options{
+		PartitionBytes: partitionBytes,
+		MemoryBytes:    memoryBytes,
+		OnStall: func(err error) {
+			in.metrics.stalls.Inc()
+			in.o.Logger.Warn("cannot fetch records, and keeps trying", "event", "streams_fetch_stalled", "error", err)
+		},
+	})
 }
 
 // retry calls f until it succeeds, fails for good, or ctx ends. It logs once if that takes a while.

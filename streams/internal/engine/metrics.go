@@ -5,7 +5,7 @@ import "github.com/prometheus/client_golang/prometheus"
 // metrics are the metrics of an instance, as one collector.
 type metrics struct {
 	processed, restored, commits, restarts prometheus.Counter
-	damaged                                prometheus.Counter
+	damaged, resets, stalls                prometheus.Counter
 	dropped                                *prometheus.CounterVec
 	all                                    []prometheus.Collector
 }
@@ -36,6 +36,8 @@ func newMetrics(application string, b *board) *metrics {
 	m.restarts = counter("restarts_total", "Times that a thread went back to its last commit.")
 	m.damaged = counter("damaged_state_total",
 		"Times that damaged local state was set aside, to be restored from the changelogs.")
+	m.resets = counter("offset_resets_total", "Times that a task continued at another offset, because its input had lost records.")
+	m.stalls = counter("fetch_stalls_total", "Times that an input or a changelog could not be fetched for several seconds.")
 	m.dropped = prometheus.NewCounterVec(prometheus.CounterOpts(opts("dropped_records_total", "Records that were ignored.")), []string{"reason"})
 	for _, reason := range []string{"null", "late", "bad"} {
 		m.dropped.WithLabelValues(reason) // so that an alert sees the first one as an increase

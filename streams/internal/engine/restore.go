@@ -2,13 +2,14 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/streams/internal/fetch"
+	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/streams/internal/state"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -38,23 +39,32 @@ type restorer struct {
 func newRestorer(in *Instance, cl *kgo.Client) *restorer {
 	slots := map[Role]chan struct{}{Active: make(chan struct{}, maxCatchingUp), Standby: make(chan struct{}, maxCatchingUp)}
 	bulk := map[Role]chan struct{}{Active: make(chan struct{}, 1), Standby: make(chan struct{}, 1)}
-	return &restorer{in, fetch.New(cl, restoreBytes, in.budget.restoring), slots, bulk}
+	return &restorer{in, in.newFetcher(cl, restoreBytes, in.budget.restoring), slots, bulk}
+}
+
+type topicPartition struct {
+	topic     string
+	partition int32
 }
 
 // changelog is a partition of a store's topic.
 type changelog struct {
-	store     *task.Store
-	topic     string
-	partition int32
-	position  state.Position
-	start     int64
-	end       int64 // the high watermark, so that restoring waits for the open transaction of an earlier owner
-	usable    bool  // the local copy can be continued at position
+	store *task.Store
+	topicPartition
+	size     int32 // the number of partitions of a global table's topic; otherwise 0
+	position state.Position
+	start    int64
+	end      int64 // the high watermark, so that restoring waits for the open transaction of an earlier owner
+	usable   bool  // the local copy can be continued at position
 }
 
 // inspect compares a local copy with its changelog.
 func (r *restorer) inspect(ctx context.Context, known *topics, store *task.Store, partition int32) (c *changelog, err error) {
-	c = &changelog{store: store, topic: r.in.o.Topology.Changelog(store), partition: partition}
+	c = &changelog{store: store, topicPartition: topicPartition{r.in.o.Topology.Changelog(store), partition}}
+	if store.GlobalTopic != "" {
+		c.size = known.sizes[c.topic]
+	}
+
 	if c.start, err = r.in.listOffset(ctx, c.topic, partition, earliest); err != nil {
 		return nil, err
 	}
@@ -67,6 +77,10 @@ func (r *restorer) inspect(ctx context.Context, known *topics, store *task.Store
 	p := c.position
 	missedTombstones := c.end > p.Offset+1 && time.Since(p.Stored) > tombstoneLife // the one offset is a transaction marker
 	c.usable = c.usable && p.TopicID == known.ids[c.topic] && p.Offset >= c.start && p.Offset <= c.end && !missedTombstones
+	if _, diverged := r.in.diverged.Load(c.topicPartition); diverged {
+		c.usable = false
+	}
+
 	c.position.TopicID = known.ids[c.topic]
 	return c, nil
 }
@@ -74,6 +88,7 @@ func (r *restorer) inspect(ctx context.Context, known *topics, store *task.Store
 // clear deletes the local copy, so that it is restored from the start.
 func (r *restorer) clear(c *changelog) error {
 	c.position.Offset = c.start
+	r.in.diverged.Delete(c.topicPartition)
 	return r.in.db.Clear(&c.store.Spec, c.partition)
 }
 
@@ -100,7 +115,7 @@ func (r *restorer) catchUp(ctx context.Context, c *changelog, role Role) error {
 // follow applies a changelog until an offset, which may be math.MaxInt64. It collects up to runBytes for each write.
 func (r *restorer) follow(ctx context.Context, c *changelog, until int64, runBytes int) error {
 	ready := make(chan struct{}, 1)
-	cursor := r.fetcher.Open(c.topic, c.position.TopicID, c.partition, c.position.Offset, ready)
+	cursor := r.fetcher.Open(fetch.Topic{Name: c.topic, ID: c.position.TopicID, Partitions: c.size}, c.partition, c.position.Offset, ready)
 	defer cursor.Close()
 	var run []state.Entry
 	for size := 0; c.position.Offset < until; {
@@ -108,8 +123,11 @@ func (r *restorer) follow(ctx context.Context, c *changelog, until int64, runByt
 			return err
 		}
 		batch := cursor.Take(restoreRecords)
+		if _, truncated := errors.AsType[*fetch.TruncatedError](batch.Err); truncated {
+			r.in.diverged.Store(c.topicPartition, true) // its offsets alone may look right again
+		}
 		if batch.Err != nil {
-			return restartIfOutOfRange(batch.Err)
+			return classifyFetch(batch.Err)
 		}
 		if batch.Next == c.position.Offset {
 			select {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/streams/internal/fetch"
+	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/streams/internal/group"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -75,7 +75,7 @@ func (t *thread) runSession(ctx context.Context) (err error) {
 	if s.producer, err = newProducer(ctx, s); err != nil {
 		return err
 	}
-	s.fetcher = fetch.New(s.producer.cl, inputBytes, in.budget.fetched)
+	s.fetcher = in.newFetcher(s.producer.cl, inputBytes, in.budget.fetched)
 	s.env = s.newEnv(ctx)
 
 	// The member leaves last, so that nobody gets a task whose transaction is still open.
@@ -210,7 +210,7 @@ func (s *session) tick() error {
 		if err := sl.task.Tick(func(in *task.Input) bool { return !s.in.o.Bounded && sl.caughtUp(in) }); err != nil {
 			return err
 		}
-		s.in.board.setLag(sl.id, sl.lag())
+		s.in.board.setProgress(sl.id, sl.lag(), sl.stall())
 	}
 	return nil
 }

@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"sync/atomic"
@@ -12,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/kafka/member"
-	"github.com/klamm/klamm/streams/internal/fetch"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -40,6 +42,7 @@ type input struct {
 	*task.Input
 	cursor    *fetch.Cursor
 	last      fetch.Batch // without its records
+	stall     error
 	committed int64
 	limit     int64 // where bounded input ends, or math.MaxInt64
 }
@@ -134,6 +137,7 @@ func (s *session) fetchStarts(ctx context.Context, id task.ID) (map[string]task.
 		case start.Offset < 0:
 			start.Offset = first
 		case start.Offset < first || start.Offset > end:
+			s.in.metrics.resets.Inc()
 			s.log.Warn("the committed offset is not in the partition, so the task starts at its beginning", "event", "streams_offset_reset",
 				"topic", topic, "partition", id.Partition, "committed", start.Offset, "start", first)
 			start.Offset = first
@@ -145,7 +149,9 @@ func (s *session) fetchStarts(ctx context.Context, id task.ID) (map[string]task.
 
 // fetchCommitted returns a negative offset if the group has none.
 func (s *session) fetchCommitted(ctx context.Context, topic string, partition int32) (committed task.Offset, err error) {
-	err = s.in.retry(ctx, "read the group's offset in topic "+topic, func(ctx context.Context) error {
+	err = s.in.retry(ctx, "read the group's offset in topic "+topic, func(ctx context.Context) (err error) {
+		defer func() { s.failIfReplaced(ctx, topic, err) }()
+
 		g := kmsg.NewOffsetFetchRequestGroup()
 		g.Group = s.env.Topology.ApplicationID
 		g.Topics = []kmsg.OffsetFetchRequestGroupTopic{{Topic: topic, TopicID: s.topics.ids[topic], Partitions: []int32{partition}}}
@@ -172,6 +178,21 @@ func (s *session) fetchCommitted(ctx context.Context, topic string, partition in
 	return committed, err
 }
 
+// failIfReplaced ends the session if err comes from the id of a topic that is gone. Otherwise the request would be repeated forever.
+func (s *session) failIfReplaced(ctx context.Context, topic string, err error) {
+	if !errors.Is(err, kerr.UnknownTopicID) {
+		return
+	}
+
+	now, err := s.in.listTopics(ctx)
+	if err != nil {
+		return // the request is repeated, and this check with it
+	}
+	if err := s.topics.checkSource(topic, now); err != nil {
+		s.fail(err)
+	}
+}
+
 // startRestoredTasks starts the active tasks whose state is ready.
 func (s *session) startRestoredTasks() (err error) {
 	if len(s.active) == len(s.slots) {
@@ -191,8 +212,14 @@ func (s *session) startRestoredTasks() (err error) {
 			if err != nil {
 				return err
 			}
-			cursor := s.fetcher.Open(in.Topic, s.topics.ids[in.Topic], sl.id.Partition, in.Position, s.wake)
-			sl.inputs = append(sl.inputs, &input{Input: in, cursor: cursor, committed: -1, limit: limit})
+			cursor := s.fetcher.Open(s.topics.source(in.Topic), sl.id.Partition, in.Position, s.wake)
+			sl.inputs = append(sl.inputs, &input{
+				Input:     in,
+				cursor:    cursor,
+				last:      fetch.Batch{Next: in.Position},
+				committed: -1,
+				limit:     limit,
+			})
 		}
 		sl.task.Touch() // so that a start at the end of a partition is committed
 		s.active = append(s.active, sl)
@@ -208,8 +235,15 @@ func (s *session) feed(sl *slot) error {
 			continue
 		}
 		batch := in.cursor.Take(recordsPerTurn)
+		in.stall = batch.Stall
+		if truncated, ok := errors.AsType[*fetch.TruncatedError](batch.Err); ok && truncated.Lost >= 0 {
+			if err := s.rewind(sl, in, truncated); err != nil {
+				return err
+			}
+			continue
+		}
 		if batch.Err != nil {
-			return restartIfOutOfRange(batch.Err)
+			return classifyFetch(batch.Err)
 		}
 		if batch.At.IsZero() {
 			continue
@@ -224,6 +258,30 @@ func (s *session) feed(sl *slot) error {
 	return nil
 }
 
+// rewind continues an empty input where its partition has lost records. A new session would start at the committed offset, and so
+// skip the records that have taken their place.
+func (s *session) rewind(sl *slot, in *input, truncated *fetch.TruncatedError) error {
+	offset := min(truncated.Lost, in.last.Next)
+	s.in.metrics.resets.Inc()
+	s.log.Warn("the partition has lost records, so the task continues with those that replace them", "event", "streams_offset_reset",
+		"topic", in.Topic, "partition", sl.id.Partition, "start", offset, "error", truncated)
+
+	limit, err := s.boundedLimit(in.Input, sl.id.Partition)
+	if err != nil {
+		return err
+	}
+
+	in.cursor.Close()
+	in.cursor = s.fetcher.Open(s.topics.source(in.Topic), sl.id.Partition, offset, s.wake)
+	in.last = fetch.Batch{Next: offset}
+	in.limit = limit
+	in.Position = offset
+	in.Add(nil, offset, math.MaxInt64) // until the first fetch tells the end
+
+	sl.task.Touch()
+	return s.commit()
+}
+
 // caughtUp reports whether a broker has just said that an input has no more records.
 func (sl *slot) caughtUp(of *task.Input) bool {
 	in := sl.inputs[slices.Index(sl.task.Inputs, of)]
@@ -235,4 +293,12 @@ func (sl *slot) lag() (lag int64) {
 		lag += max(in.last.End-in.Position, 0)
 	}
 	return lag
+}
+
+// stall returns why one of the inputs cannot be fetched, or nil.
+func (sl *slot) stall() (err error) {
+	for _, in := range sl.inputs {
+		err = cmp.Or(err, in.stall)
+	}
+	return err
 }

@@ -6,8 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
+	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/serde"
 	"github.com/klamm/klamm/streams/internal/group"
 )
@@ -29,10 +28,15 @@ type restartError struct{ error }
 
 func (e restartError) Unwrap() error { return e.error }
 
-func restartIfOutOfRange(err error) error {
-	if errors.Is(err, kerr.OffsetOutOfRange) {
+// classifyFetch marks the error of a cursor for a new session if that finds out where to continue.
+func classifyFetch(err error) error {
+	_, grown := errors.AsType[*fetch.GrownError](err)
+	_, trimmed := errors.AsType[*fetch.TrimmedError](err)
+	_, truncated := errors.AsType[*fetch.TruncatedError](err)
+	if grown || trimmed || truncated {
 		return restartError{err}
 	}
+
 	return err
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -82,6 +83,25 @@ func (in *Instance) awaitTopics(ctx context.Context, names []string) (*topics, e
 		}
 		pause(ctx, topicLookupDelay)
 	}
+}
+
+// source returns a topic for a cursor that ends when partitions are added.
+func (t *topics) source(name string) fetch.Topic {
+	return fetch.Topic{Name: name, ID: t.ids[name], Partitions: t.sizes[name]}
+}
+
+// checkSource returns an error if a source topic is no longer the one that it was. A new session overcomes a change of its size.
+func (t *topics) checkSource(name string, now *topics) error {
+	id, exists := now.ids[name]
+	if exists && id != t.ids[name] && t.ids[name] != [16]byte{} {
+		return fmt.Errorf("read topic %s: %w", name, fetch.ErrRecreated)
+	}
+
+	if now.sizes[name] != t.sizes[name] {
+		return restartError{fmt.Errorf("topic %s has %d partitions now", name, now.sizes[name])}
+	}
+
+	return nil
 }
 
 // firstMissing returns the first name that is not among the topics, or "".

@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/kafka/member"
-	"github.com/klamm/klamm/streams/internal/fetch"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 

@@ -14,14 +14,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 const (
-	fetchBytes = 4 << 20
 	// fetchWait is how long a fetch waits for an open transaction to end.
 	fetchWait = 100 * time.Millisecond
-	// fetchTimeout limits one round of fetches, so that a broker that hangs is replaced in time.
+	// fetchTimeout limits one request, so that a broker that hangs is replaced in time.
 	fetchTimeout = 10 * time.Second
 	// maxPause is how long a reader may pause and still continue. After that, compaction may have removed tombstones that it needs.
 	maxPause = time.Hour
@@ -104,17 +104,15 @@ func describe(ctx context.Context, cl *client.Client, name string) (kmsg.Metadat
 	return topic, nil
 }
 
-// reader reads the committed records of all partitions of a topic, on demand. It sends its own Fetch requests, because only a
-// response tells where a partition ends and whether a transaction is open. It is not safe for concurrent use.
+// reader reads the committed records of all partitions of a topic, on demand. It is not safe for concurrent use.
 type reader struct {
 	topic string
 	guard *statelog.Guard
 	apply func(*kgo.Record)
 	reset func()
 
-	id        [16]byte
-	positions map[int32]int64
-	lastRead  time.Time
+	source   *fetch.Reader // nil before the first read
+	lastRead time.Time
 }
 
 // catchUp applies every record that was committed before the call. That includes waiting for transactions that were open then,
@@ -135,92 +133,104 @@ func (r *reader) catchUp(ctx context.Context, cl *client.Client) error {
 	}
 }
 
-// tryAgain pauses and returns true if a read has failed only because its topic is new or its leader is changing.
+// tryAgain pauses and returns true if a read has failed only because its topic is new, its leader is changing, or its link
+// is slow.
 func tryAgain(ctx context.Context, err error, failures int) bool {
 	const attempts, pause = 200, 50 * time.Millisecond
-	retriable := kerr.IsRetriable(err) || errors.Is(err, statelog.ErrNoTopic)
+	retriable := kerr.IsRetriable(err) || errors.Is(err, statelog.ErrNoTopic) || errors.Is(err, fetch.ErrSlow)
 	return failures < attempts && retriable && client.Sleep(ctx, pause)
 }
 
 // fetchAll fetches once from each leader, and notes in ends where each partition ended when it was first seen.
 func (r *reader) fetchAll(ctx context.Context, cl *client.Client, ends map[int32]int64) (done bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
-	defer cancel()
-	topic, err := r.guard.Describe(ctx, cl)
+	if r.source == nil || time.Since(r.lastRead) > maxPause {
+		err = r.startOver(ctx, cl, ends)
+	} else {
+		err = r.describe(ctx, cl, r.source)
+	}
 	if err != nil {
 		return false, err
 	}
-	if r.positions == nil || time.Since(r.lastRead) > maxPause {
-		r.id, r.positions = topic.TopicID, map[int32]int64{}
-		r.reset()
-		clear(ends)
-	}
+
 	r.lastRead = time.Now()
-	byLeader := map[int32][]kmsg.FetchRequestTopicPartition{}
-	for _, p := range topic.Partitions {
-		if end, seen := ends[p.Partition]; seen && r.positions[p.Partition] >= end {
-			continue
-		}
-		if p.Leader < 0 {
-			return false, kerr.LeaderNotAvailable
-		}
-		partition := kmsg.NewFetchRequestTopicPartition()
-		partition.Partition, partition.CurrentLeaderEpoch = p.Partition, p.LeaderEpoch
-		partition.FetchOffset, partition.PartitionMaxBytes = r.positions[p.Partition], fetchBytes
-		byLeader[p.Leader] = append(byLeader[p.Leader], partition)
+	var wait time.Duration
+	if len(ends) == int(r.source.Partitions()) {
+		wait = fetchWait
 	}
-	for leader, partitions := range byLeader {
-		if err := r.fetch(ctx, cl, leader, partitions, ends); err != nil {
-			return false, err
+
+	err = r.source.Fetch(ctx, cl.Client, r.unread(ends), wait, func(partition int32, batch fetch.Batch) {
+		for _, record := range batch.Records {
+			r.apply(record)
 		}
-	}
-	for _, p := range topic.Partitions {
-		if end, seen := ends[p.Partition]; !seen || r.positions[p.Partition] < end {
-			return false, nil
+		if _, seen := ends[partition]; !seen {
+			ends[partition] = batch.HighWatermark
 		}
+	})
+
+	trimmed, isTrimmed := errors.AsType[*fetch.TrimmedError](err)
+	_, isTruncated := errors.AsType[*fetch.TruncatedError](err)
+	switch {
+	case isTrimmed && trimmed.Offset == 0: // the first read of a topic that starts later
+		return false, r.rewind(ctx, cl, ends)
+	case isTrimmed, isTruncated:
+		r.warn("reading the service's state again", "event", "state_reset", "reason", err.Error())
+		return false, r.rewind(ctx, cl, ends)
+	case errors.Is(err, fetch.ErrSlow):
+		r.warn("cannot read the topic with the service's state", "event", "state_unavailable", "error", err)
 	}
-	return true, nil
+
+	return err == nil && len(r.unread(ends)) == 0, err
 }
 
-func (r *reader) fetch(ctx context.Context, cl *client.Client, leader int32, partitions []kmsg.FetchRequestTopicPartition,
-	ends map[int32]int64) error {
-	q := kmsg.NewPtrFetchRequest()
-	q.IsolationLevel, q.MaxBytes = 1, fetchBytes
-	q.Topics = []kmsg.FetchRequestTopic{{Topic: r.topic, TopicID: r.id, Partitions: partitions}}
-	if _, seen := ends[partitions[0].Partition]; seen {
-		q.MinBytes, q.MaxWaitMillis = 1, int32(fetchWait.Milliseconds())
+// unread returns the partitions that have not been read up to their ends.
+func (r *reader) unread(ends map[int32]int64) (partitions []int32) {
+	for partition := range r.source.Partitions() {
+		if end, seen := ends[partition]; !seen || r.source.Offset(partition) < end {
+			partitions = append(partitions, partition)
+		}
 	}
-	resp, err := client.Checked(q.RequestWith(ctx, cl.Broker(int(leader))))
+
+	return partitions
+}
+
+// startOver forgets what was read, once the topic is known to be there.
+func (r *reader) startOver(ctx context.Context, cl *client.Client, ends map[int32]int64) error {
+	source := fetch.NewReader(fetchTimeout)
+	if err := r.describe(ctx, cl, source); err != nil {
+		return err
+	}
+
+	r.source = source
+	r.reset()
+	clear(ends)
+	return nil
+}
+
+// describe tells source the partitions of the topic and their leaders.
+func (r *reader) describe(ctx context.Context, cl *client.Client, source *fetch.Reader) error {
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+
+	topic, err := r.guard.Describe(ctx, cl)
 	if err != nil {
 		return err
 	}
-	if len(resp.Topics) != 1 {
-		return errors.New("the broker's response lacks the topic")
+
+	err = source.Update(&topic)
+	if grown, ok := errors.AsType[*fetch.GrownError](err); ok {
+		r.warn("partitions were added to the topic with the service's state, so a key may now be in two of them",
+			"event", "state_partitions_added", "partitions", grown.To)
+		return nil
 	}
-	for i := range resp.Topics[0].Partitions {
-		raw := &resp.Topics[0].Partitions[i]
-		o := kgo.ProcessFetchPartitionOpts{
-			Offset: r.positions[raw.Partition], IsolationLevel: kgo.ReadCommitted(), Topic: r.topic, Partition: raw.Partition,
-		}
-		fetched, next := kgo.ProcessFetchPartition(o, raw, kgo.DefaultDecompressor(), nil)
-		if errors.Is(fetched.Err, kerr.OffsetOutOfRange) {
-			return r.rewind(ctx, cl, ends)
-		} else if fetched.Err != nil {
-			return fetched.Err
-		}
-		for _, record := range fetched.Records {
-			r.apply(record)
-		}
-		r.positions[raw.Partition] = next
-		if _, seen := ends[raw.Partition]; !seen {
-			ends[raw.Partition] = raw.HighWatermark
-		}
-	}
-	return nil
+
+	return err
 }
 
 // rewind starts over at the first offsets of the topic.
 func (r *reader) rewind(ctx context.Context, cl *client.Client, ends map[int32]int64) error {
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+
 	starts, err := cl.Admin.ListStartOffsets(ctx, r.topic)
 	if err == nil {
 		err = starts.Error()
@@ -228,12 +238,20 @@ func (r *reader) rewind(ctx context.Context, cl *client.Client, ends map[int32]i
 	if err != nil {
 		return err
 	}
+
 	r.reset()
 	clear(ends)
-	for partition, start := range starts[r.topic] {
-		r.positions[partition] = start.Offset
+	for partition := range r.source.Partitions() {
+		r.source.Seek(partition, starts[r.topic][partition].Offset)
 	}
+
 	return nil
+}
+
+func (r *reader) warn(message string, args ...any) {
+	if r.guard.Logger != nil {
+		r.guard.Logger.Warn(message, append(args, "topic", r.topic)...)
+	}
 }
 
 // turn is a mutex whose waiters give up when their context ends.

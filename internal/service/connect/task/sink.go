@@ -207,9 +207,26 @@ func (s *sink) fetchError(fetches kgo.Fetches) error {
 		if !connect.IsRetriable(err) {
 			return err
 		}
+		if errors.Is(f.Err, kerr.UnknownTopicID) {
+			return s.abandon(f.Topic)
+		}
 		s.Logger.Warn("the consumer had an error, and continues", "event", "connect_consumer_error", "error", err)
 	}
 	return nil
+}
+
+// abandon ends the attempt, because a consumer never accepts another topic of the same name. The next attempt's consumer reads it.
+func (s *sink) abandon(topic string) error {
+	if err := s.flush(); err != nil {
+		return err
+	}
+
+	// Committed for a new topic, these offsets would skip its first records.
+	for _, state := range []offsets{s.handled, s.stored, s.committed} {
+		maps.DeleteFunc(state, func(p connect.TopicPartition, _ int64) bool { return p.Topic == topic })
+	}
+
+	return connect.Retriable(fmt.Errorf("topic %s was deleted; the task starts again, and reads any new topic of that name", topic))
 }
 
 // copy puts the records before a bad one too, so that the task stops exactly there.

@@ -59,7 +59,11 @@ func (s QueryState) String() string {
 	case QueryError:
 		return fmt.Sprintf("%s, %v", s.State, s.Failure)
 	case QueryRunning:
-		return fmt.Sprintf("%s, lag %d, unreadable records %d, failed expressions %d", s.State, s.Lag, s.Skipped, s.Failed)
+		text := fmt.Sprintf("%s, lag %d, unreadable records %d, failed expressions %d", s.State, s.Lag, s.Skipped, s.Failed)
+		if s.Stall != "" {
+			text += ", stalled: " + s.Stall
+		}
+		return text
 	}
 	return s.State
 }

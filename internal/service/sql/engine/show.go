@@ -20,6 +20,8 @@ type QueryState struct {
 	FailedAt int64
 	// Skipped counts its unreadable records, and Failed its failed expressions. Lag is how many offsets it is behind.
 	Skipped, Failed, Lag int64
+	// Stall says why one of its inputs cannot be fetched at the moment, or is empty.
+	Stall string
 }
 
 // The states of a persistent query.

@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,6 +70,7 @@ func (j *job) state() engine.QueryState {
 	for _, thread := range client.Deref(a).threads {
 		for _, task := range thread.Tasks() {
 			s.Lag += task.Lag
+			s.Stall = cmp.Or(s.Stall, task.Stall)
 		}
 	}
 	return s

@@ -35,28 +35,35 @@ type decoder struct {
 	used    int           // how many of them the current call has filled
 }
 
-// completeBatches cuts off a batch that a response has truncated, and returns the offset after the others, or 0 if there are none.
-func completeBatches(data []byte) (complete []byte, next int64, err error) {
+// completeBatches cuts off a batch that a response has truncated. It returns the offset after the others, or 0 if there are none,
+// and the leader epoch of the last.
+func completeBatches(data []byte) (complete []byte, next int64, epoch int32, err error) {
 	rest := data
 	for len(rest) >= record.PeekSize {
 		size, err := record.Peek(rest)
 		if err != nil {
-			return nil, 0, err
+			return nil, 0, 0, err
 		}
 		if size > len(rest) {
 			break
 		}
+
 		// An old message has the offset of its last record.
-		if next = int64(binary.BigEndian.Uint64(rest)) + 1; record.Magic(rest) == 2 {
+		next = int64(binary.BigEndian.Uint64(rest)) + 1
+		epoch = noEpoch
+		if record.Magic(rest) == 2 {
 			batch, _, err := record.Next(rest)
 			if err != nil {
-				return nil, 0, err
+				return nil, 0, 0, err
 			}
 			next = batch.NextOffset()
+			epoch = batch.LeaderEpoch()
 		}
+
 		rest = rest[size:]
 	}
-	return data[:len(data)-len(rest)], next, nil
+
+	return data[:len(data)-len(rest)], next, epoch, nil
 }
 
 // start continues with a response, which has complete batches only. The decoder must be empty.

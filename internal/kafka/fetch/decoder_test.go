@@ -72,7 +72,7 @@ func appendTexts(texts []string, records []*kgo.Record) []string {
 
 // decodeAll returns the records of a response, and the offset of the next fetch.
 func decodeAll(d *decoder, p kmsg.FetchResponseTopicPartition, limit int) (texts []string, next int64, err error) {
-	if p.RecordBatches, next, err = completeBatches(p.RecordBatches); err != nil {
+	if p.RecordBatches, next, _, err = completeBatches(p.RecordBatches); err != nil {
 		return nil, 0, err
 	}
 	for d.start(&p); !d.empty() && err == nil; {

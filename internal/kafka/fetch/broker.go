@@ -1,0 +1,103 @@
+package fetch
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// fetchFrom fetches for the cursors that a broker leads, until ctx ends.
+func (f *Fetcher) fetchFrom(ctx context.Context, broker int32, changed <-chan struct{}) {
+	l := &link{broker: broker, timeout: requestTimeout}
+	for round := 0; ctx.Err() == nil; round++ {
+		cursors, positions, lim := f.nextRequest(broker, round)
+		if len(cursors) > 0 && (f.exchange(ctx, l, cursors, positions, lim) || lim.wait > 0) {
+			continue
+		}
+
+		var again <-chan time.Time
+		if len(cursors) > 0 {
+			again = time.After(maxWait)
+		}
+
+		select {
+		case <-changed:
+		case <-again:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// nextRequest returns the cursors of a broker that have room, and what to ask for.
+func (f *Fetcher) nextRequest(broker int32, round int) (cursors []*Cursor, positions []position, lim limits) {
+	lim = limits{
+		maxBytes:       int32(min(max(f.o.MemoryBytes/2, minResponseBytes), maxResponseBytes)),
+		partitionBytes: f.o.PartitionBytes,
+		wait:           maxWait,
+	}
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	for i := range f.cursors {
+		c := f.cursors[(i+round)%len(f.cursors)] // in turns, because the first partitions get the room in a response
+		switch {
+		case c.at.leader != broker, c.status.Err != nil:
+		case c.hasRoom():
+			cursors = append(cursors, c)
+			positions = append(positions, c.at)
+		default:
+			lim.wait = 0 // it will soon want more, and must not wait behind the others
+		}
+	}
+
+	return cursors, positions, lim
+}
+
+// exchange fetches for some cursors and hands out the results. It reports whether any cursor has moved.
+func (f *Fetcher) exchange(ctx context.Context, l *link, cursors []*Cursor, positions []position, lim limits) (moved bool) {
+	began := time.Now()
+	results, err := l.fetch(ctx, f.cl, positions, lim)
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	for i, c := range cursors {
+		r := results[i]
+		switch {
+		case c.closed, c.status.Err != nil:
+		case c.at != positions[i]: // it has found a new leader meanwhile
+		case r.err == nil:
+			moved = c.deliver(r, began) || moved
+		case err != nil, kerr.IsRetriable(r.err) && !errors.Is(r.err, kerr.CorruptMessage):
+			c.at.advance(r)
+			c.delay(r.err, began)
+			Signal(f.lookup)
+		default:
+			c.fail(r.err)
+		}
+	}
+
+	return moved
+}
+
+// deliver takes the answer to a request that was sent at a time. It reports whether the cursor has moved.
+func (c *Cursor) deliver(r result, at time.Time) bool {
+	f := c.fetcher
+	moved := c.at.advance(r)
+	if moved {
+		c.waiting = r.data
+		f.held += len(r.data.RecordBatches)
+		f.starving = false
+	}
+
+	if moved || c.status.At.IsZero() || c.status.Stall != nil || r.data.LastStableOffset != c.status.End {
+		Signal(c.ready)
+	}
+
+	c.status = Batch{End: r.data.LastStableOffset, HighWatermark: r.data.HighWatermark, At: at}
+	c.delayed = nil
+	return moved
+}

@@ -1,0 +1,225 @@
+// Package fetch reads committed records from partitions that the caller chooses. A Fetcher reads ahead in the background, a Reader
+// reads on demand, and a Probe returns one response as it is.
+//
+// It sends its own Fetch requests, because the library's consumer hides what a stream processor needs: how far a partition
+// reaches, that it has no more records, and the offsets that transaction markers and compaction have used up.
+//
+// It never skips a record or changes topics by itself. It tells the caller, who decides:
+//
+//	ErrRecreated     the topic was deleted and created again
+//	*GrownError      partitions were added
+//	*TrimmedError    records were deleted before they were read
+//	*TruncatedError  records that were read are lost
+//	ErrSlow          a response took too long; reading continues
+package fetch
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// maxWait is how long a broker waits for records. A cursor that is added meanwhile waits as long.
+	maxWait = 100 * time.Millisecond
+	// requestTimeout limits a request, so that a broker that hangs is replaced in time.
+	requestTimeout = 5 * time.Second
+	// stallTime is how long a cursor may have only failures before the caller hears of them.
+	stallTime = 5 * time.Second
+
+	// A response has at most half of a fetcher's memory, within these bounds.
+	minResponseBytes = 128 << 10
+	maxResponseBytes = 8 << 20
+)
+
+// Options configure a Fetcher.
+type Options struct {
+	// PartitionBytes is how much to ask for from a partition at a time.
+	PartitionBytes int32
+	// MemoryBytes is about how much all cursors keep.
+	MemoryBytes int
+	// OnStall gets the Batch.Stall of a cursor that has begun to stall, or of one among several. Run calls it. It may be nil.
+	OnStall func(error)
+}
+
+// Fetcher fetches for its cursors, with a goroutine for each broker. Its methods are safe for concurrent use.
+type Fetcher struct {
+	cl           *kgo.Client
+	o            Options
+	decompressor kgo.Decompressor
+	lookup       chan struct{} // signals that a cursor has no leader
+
+	mu       sync.Mutex // guards what follows, and the cursors
+	cursors  []*Cursor
+	brokers  map[int32]chan struct{} // signals that a broker's cursors have changed
+	held     int                     // the bytes that the cursors have fetched and not yet decoded
+	starving bool                    // nothing can be processed until another response arrives
+}
+
+// Cursor reads one partition. It fetches one response ahead of the one that it decodes. One goroutine may use it.
+type Cursor struct {
+	fetcher *Fetcher
+	ready   chan<- struct{}
+	decoder decoder
+
+	closed   bool
+	at       position
+	status   Batch                             // without Records and Next
+	waiting  *kmsg.FetchResponseTopicPartition // fetched, and not yet in the decoder
+	decoding int                               // the size of the decoder's response
+
+	delayed      error // the latest failure since the last answer
+	delayedSince time.Time
+}
+
+// Batch is what was fetched from a partition.
+type Batch struct {
+	// Records are valid until the next Take. Their keys, values and headers stay valid.
+	Records []*kgo.Record
+	// Next is the offset after them and after what was skipped, and End the last stable offset of the partition.
+	Next, End int64
+	// HighWatermark is the end of the partition with its open transactions.
+	HighWatermark int64
+	// At is when the broker was asked. It is zero if it has not answered yet.
+	At time.Time
+	// Stall says why a cursor has had no answer for several seconds, or is nil. The cursor keeps trying.
+	Stall error
+	// Err ends a cursor. Records that it has fetched and not yet returned are dropped.
+	Err error
+}
+
+// New returns a fetcher, which needs Run. cl must not be used for other fetches.
+func New(cl *kgo.Client, o Options) *Fetcher {
+	return &Fetcher{
+		cl:           cl,
+		o:            o,
+		decompressor: kgo.DefaultDecompressor(),
+		lookup:       make(chan struct{}, 1),
+		brokers:      map[int32]chan struct{}{},
+	}
+}
+
+// Open starts reading a partition at an offset. ready gets a signal, without blocking, whenever there is news.
+func (f *Fetcher) Open(topic Topic, partition int32, offset int64, ready chan<- struct{}) *Cursor {
+	c := &Cursor{
+		fetcher: f,
+		ready:   ready,
+		decoder: decoder{topic: topic.Name, partition: partition, decompressor: f.decompressor, next: offset},
+		at:      newPosition(topic, partition, offset),
+	}
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	f.cursors = append(f.cursors, c)
+	Signal(f.lookup)
+	return c
+}
+
+// Take returns up to limit records, and what is known about the partition. It returns none only if none is left, and then ready
+// signals the next ones.
+func (c *Cursor) Take(limit int) (batch Batch) {
+	f := c.fetcher
+	if c.decoder.empty() {
+		c.decoder.dropRecords(0)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for len(batch.Records) == 0 && c.status.Err == nil && (c.decoding > 0 || c.waiting != nil) {
+		if c.decoding == 0 {
+			c.decoder.start(c.waiting)
+			c.decoding, c.waiting = len(c.waiting.RecordBatches), nil
+			Signal(f.brokers[c.at.leader])
+		}
+		f.mu.Unlock()
+		records, err := c.decoder.decode(limit)
+		f.mu.Lock()
+		if err != nil {
+			c.fail(err)
+		} else if batch.Records = records; c.decoder.empty() {
+			f.release(c.decoding)
+			c.decoding = 0
+		}
+	}
+
+	status := c.status
+	status.Records = batch.Records
+	status.Next = c.decoder.next
+	return status
+}
+
+// Close stops reading.
+func (c *Cursor) Close() {
+	f := c.fetcher
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.cursors = slices.DeleteFunc(f.cursors, func(other *Cursor) bool { return other == c })
+	if c.closed = true; c.waiting != nil {
+		c.decoding += len(c.waiting.RecordBatches)
+	}
+	f.release(c.decoding)
+	c.decoding, c.waiting = 0, nil
+}
+
+// Starving says that the caller cannot use what was fetched until other cursors have records too. Those may then exceed the memory.
+func (f *Fetcher) Starving() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.starving && f.held >= f.o.MemoryBytes {
+		f.starving = true
+		f.signalBrokers()
+	}
+}
+
+func (f *Fetcher) release(bytes int) {
+	f.held -= bytes
+	f.signalBrokers()
+}
+
+func (f *Fetcher) signalBrokers() {
+	for _, changed := range f.brokers {
+		Signal(changed)
+	}
+}
+
+// hasRoom reports whether a cursor may fetch. Fetching ahead leaves half of the memory to the cursors that have nothing.
+func (c *Cursor) hasRoom() bool {
+	f := c.fetcher
+	switch {
+	case c.waiting != nil:
+		return false
+	case c.decoding > 0:
+		return f.held < f.o.MemoryBytes/2
+	}
+	return f.held < f.o.MemoryBytes || f.starving
+}
+
+// Signal sends on a channel unless it has a signal already.
+func Signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// delay notes a failure that is retried, of an attempt that began at a time.
+func (c *Cursor) delay(err error, began time.Time) {
+	if c.delayed == nil {
+		c.delayedSince = began
+	}
+
+	c.delayed = err
+}
+
+func (c *Cursor) fail(err error) {
+	c.status.Err = c.describe(err)
+	Signal(c.ready)
+}
+
+func (c *Cursor) describe(err error) error {
+	return fmt.Errorf("read partition %d of topic %s: %w", c.at.partition, c.at.topic.Name, err)
+}

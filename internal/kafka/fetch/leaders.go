@@ -1,0 +1,145 @@
+package fetch
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// retryDelay is the pause between two lookups of leaders.
+	retryDelay = 50 * time.Millisecond
+	// refreshInterval is how often the topics are described while nothing fails. Only that shows added partitions.
+	refreshInterval = 10 * time.Second
+)
+
+// Run fetches until ctx ends.
+func (f *Fetcher) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+
+	for {
+		select {
+		case <-f.lookup:
+		case <-time.After(refreshInterval):
+		case <-ctx.Done():
+			return
+		}
+
+		for broker, changed := range f.findLeaders(ctx) {
+			wg.Go(func() { f.fetchFrom(ctx, broker, changed) })
+		}
+
+		if err := f.markStalls(); err != nil && ctx.Err() == nil && f.o.OnStall != nil {
+			f.o.OnStall(err)
+		}
+
+		sleep(ctx, retryDelay)
+	}
+}
+
+// findLeaders compares the cursors with their topics and gives them their leaders. It returns the brokers that need a goroutine.
+func (f *Fetcher) findLeaders(ctx context.Context) (started map[int32]chan struct{}) {
+	f.mu.Lock()
+	cursors := slices.DeleteFunc(slices.Clone(f.cursors), func(c *Cursor) bool { return c.status.Err != nil })
+	q := kmsg.NewPtrMetadataRequest()
+	for _, c := range cursors {
+		name := c.at.topic.Name
+		if !slices.ContainsFunc(q.Topics, func(t kmsg.MetadataRequestTopic) bool { return *t.Topic == name }) {
+			q.Topics = append(q.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+		}
+	}
+	f.mu.Unlock()
+
+	if len(cursors) == 0 {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+
+	began := time.Now()
+	resp, err := q.RequestWith(ctx, f.cl)
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	started = map[int32]chan struct{}{}
+	for _, c := range cursors {
+		if c.closed || c.status.Err != nil {
+			continue
+		}
+
+		reason := err
+		if err == nil {
+			reason = c.locate(resp)
+		}
+
+		switch leader := c.at.leader; {
+		case c.status.Err != nil:
+		case leader == noLeader:
+			c.delay(reason, began)
+			Signal(f.lookup)
+		case f.brokers[leader] == nil:
+			f.brokers[leader] = make(chan struct{}, 1)
+			started[leader] = f.brokers[leader]
+		default:
+			Signal(f.brokers[leader])
+		}
+	}
+
+	return started
+}
+
+// locate returns why a response has no leader for the cursor. It ends the cursor if its topic has changed.
+func (c *Cursor) locate(resp *kmsg.MetadataResponse) error {
+	i := slices.IndexFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool {
+		return t.Topic != nil && *t.Topic == c.at.topic.Name
+	})
+	if i < 0 {
+		return kerr.UnknownTopicOrPartition
+	}
+
+	topic := &resp.Topics[i]
+	if err := kerr.ErrorForCode(topic.ErrorCode); err != nil {
+		if errors.Is(err, kerr.TopicAuthorizationFailed) {
+			c.fail(err)
+		}
+		return err
+	}
+
+	if err := c.at.topic.compare(topic); err != nil {
+		c.fail(err)
+		return err
+	}
+
+	return c.at.locate(topic)
+}
+
+// markStalls updates the cursors that have had only failures for a while. It returns the stall of one that had none before.
+func (f *Fetcher) markStalls() (first error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	for _, c := range f.cursors {
+		if c.delayed == nil || c.status.Err != nil || time.Since(c.delayedSince) < stallTime {
+			continue
+		}
+
+		isNew := c.status.Stall == nil
+		c.status.Stall = c.describe(c.delayed)
+		if isNew {
+			Signal(c.ready)
+		}
+		if isNew && first == nil {
+			first = c.status.Stall
+		}
+	}
+
+	return first
+}

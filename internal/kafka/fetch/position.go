@@ -1,0 +1,182 @@
+package fetch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	noLeader = -1
+	noEpoch  = -1
+	// earliest is the timestamp with which ListOffsets asks for the start of a partition.
+	earliest = -2
+)
+
+// Topic is a topic as the caller knows it.
+type Topic struct {
+	// Name is its name.
+	Name string
+	// ID is zero before Kafka 2.8. A topic that is created again then goes unnoticed, unless it is shorter.
+	ID [16]byte
+	// Partitions is how many it has, or 0 if the caller need not hear of more.
+	Partitions int32
+}
+
+// compare returns ErrRecreated or a *GrownError if a broker describes the topic differently.
+func (t Topic) compare(now *kmsg.MetadataResponseTopic) error {
+	if t.ID != [16]byte{} && now.TopicID != t.ID {
+		return ErrRecreated
+	}
+
+	if size := int32(len(now.Partitions)); t.Partitions > 0 && size > t.Partitions {
+		return &GrownError{From: t.Partitions, To: size}
+	}
+
+	return nil
+}
+
+// position is where the next fetch of a partition goes, and what it asks for.
+type position struct {
+	topic     Topic
+	partition int32
+
+	leader      int32 // noLeader if it has to be looked up
+	leaderEpoch int32
+
+	next      int64
+	lastEpoch int32 // of the batch before next, or noEpoch; with it, the leader finds a truncation (KIP-595)
+}
+
+// result is a broker's answer for a position.
+type result struct {
+	data      *kmsg.FetchResponseTopicPartition // with complete batches only
+	next      int64
+	lastEpoch int32
+	err       error // the other fields are unset then
+}
+
+func newPosition(topic Topic, partition int32, offset int64) position {
+	return position{topic: topic, partition: partition, leader: noLeader, leaderEpoch: noEpoch, next: offset, lastEpoch: noEpoch}
+}
+
+// locate takes the leader from a topic's metadata, unless it knows a newer one.
+func (p *position) locate(topic *kmsg.MetadataResponseTopic) error {
+	for _, partition := range topic.Partitions {
+		if partition.Partition != p.partition {
+			continue
+		}
+
+		if p.leader == noLeader || partition.LeaderEpoch > p.leaderEpoch {
+			p.leader = partition.Leader
+			p.leaderEpoch = partition.LeaderEpoch
+		}
+		if p.leader == noLeader {
+			return kerr.LeaderNotAvailable
+		}
+
+		return nil
+	}
+
+	return kerr.UnknownTopicOrPartition
+}
+
+// advance moves past the batches of a result, and reports whether there were any. After an error, the leader is in doubt.
+func (p *position) advance(r result) (moved bool) {
+	if errors.Is(r.err, errEpochUnknown) {
+		p.lastEpoch = noEpoch
+	}
+	if r.err != nil {
+		p.leader = noLeader
+		return false
+	}
+	if r.next <= p.next {
+		return false
+	}
+
+	p.next = r.next
+	p.lastEpoch = r.lastEpoch
+	return true
+}
+
+// resultIn returns the position's part of a response from broker, which it may ask why an offset is out of range.
+func (p *position) resultIn(ctx context.Context, broker kmsg.Requestor, resp *kmsg.FetchResponse) result {
+	data := p.partitionIn(resp)
+	if data == nil {
+		return result{err: fmt.Errorf("the broker's response lacks the partition: %w", kerr.NotLeaderForPartition)}
+	}
+
+	switch err := kerr.ErrorForCode(data.ErrorCode); {
+	case errors.Is(err, kerr.OffsetOutOfRange):
+		return result{err: p.outOfRange(ctx, broker)}
+	case err != nil:
+		return result{err: err}
+	}
+
+	// A replica that has copied a compacted log may lack whole epochs, so only an earlier end is a loss. Java's consumer agrees.
+	switch end := data.DivergingEpoch.EndOffset; {
+	case p.lastEpoch == noEpoch || end < 0:
+	case end < p.next:
+		return result{err: &TruncatedError{Offset: p.next, Lost: end}}
+	default:
+		return result{err: errEpochUnknown}
+	}
+
+	r := result{data: data}
+	data.RecordBatches, r.next, r.lastEpoch, r.err = completeBatches(data.RecordBatches)
+	return r
+}
+
+// partitionIn returns the position's part of a response, or nil.
+func (p *position) partitionIn(resp *kmsg.FetchResponse) *kmsg.FetchResponseTopicPartition {
+	for _, t := range resp.Topics {
+		if t.Topic != p.topic.Name && (resp.Version < 13 || t.TopicID != p.topic.ID) {
+			continue
+		}
+
+		for _, partition := range t.Partitions {
+			if partition.Partition == p.partition {
+				return &partition // a copy, which does not keep the other partitions in memory
+			}
+		}
+	}
+
+	return nil
+}
+
+// outOfRange finds out on which side of the log the next offset is.
+func (p *position) outOfRange(ctx context.Context, broker kmsg.Requestor) error {
+	switch start, err := p.logStart(ctx, broker); {
+	case err != nil:
+		return fmt.Errorf("offset %d is out of range; find the start of the partition: %w", p.next, err)
+	case start > p.next:
+		return &TrimmedError{Offset: p.next, Start: start}
+	case p.lastEpoch != noEpoch:
+		return errEpochUnknown // a leader that knew it would have said where the logs diverge
+	}
+
+	return &TruncatedError{Offset: p.next, Lost: -1}
+}
+
+func (p *position) logStart(ctx context.Context, broker kmsg.Requestor) (int64, error) {
+	partition := kmsg.NewListOffsetsRequestTopicPartition()
+	partition.Partition = p.partition
+	partition.CurrentLeaderEpoch = p.leaderEpoch
+	partition.Timestamp = earliest
+
+	q := kmsg.NewPtrListOffsetsRequest()
+	q.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.topic.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{partition}}}
+	resp, err := q.RequestWith(ctx, broker)
+	if err != nil {
+		return 0, errors.Join(kerr.NetworkException, err) // retriable, like a failed fetch
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return 0, kerr.UnknownTopicOrPartition
+	}
+
+	found := resp.Topics[0].Partitions[0]
+	return found.Offset, kerr.ErrorForCode(found.ErrorCode)
+}
