@@ -1,8 +1,11 @@
 package connect_test
 
 import (
+	"context"
 	"strings"
 	"testing"
+
+	sdk "github.com/klamm/klamm/connect"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -126,13 +129,43 @@ func TestASinkReadsATopicThatIsCreatedAgain(t *testing.T) {
 	w.put("s", "Sink", "topics=in")
 	target.await(t, "in:old2")
 
-	c.deleteTopic("in")
-	if _, err := c.cl.Admin.CreateTopic(t.Context(), 1, 1, nil, "in"); err != nil {
-		t.Fatal(err)
-	}
-	c.cl = testclient.Connect(t, c.broker.Addr()) // no client accepts the new topic
-	c.produce("in", "=new1", "=new2", "=new3")
-
+	c.recreateInput("=new1", "=new2", "=new3")
 	target.await(t, "in:old1 in:old2 in:new1 in:new2 in:new3")
 	w.log.await(t, "connect_retrying", "topic in was deleted")
+}
+
+// keepsOffsets is a sink's task that could have offsets in its target.
+type keepsOffsets struct{ sdk.SinkTask }
+
+func (keepsOffsets) Assign(context.Context, []sdk.TopicPartition) (map[sdk.TopicPartition]int64, error) {
+	return nil, nil
+}
+
+func (keepsOffsets) Revoke([]sdk.TopicPartition) {}
+
+func TestASinkWithItsOwnOffsetsWaitsForAnOperatorWhenItsTopicIsCreatedAgain(t *testing.T) {
+	target := &syncBuffer{}
+	c := newCluster(t, sink{put: recordTo(target), wrap: func(task sdk.SinkTask) sdk.SinkTask { return keepsOffsets{task} }})
+	c.produce("in", "=old")
+	w := c.start()
+	w.put("s", "Sink", "topics=in")
+	target.await(t, "in:old")
+
+	c.recreateInput("=new")
+	w.await("GET /connectors/s/status", "FAILED", "topic in was deleted and created again")
+	w.log.await(t, "waits for a restart")
+
+	w.want("POST /connectors/s/tasks/0/restart", "204")
+	target.await(t, "in:old in:new")
+}
+
+func (c *cluster) recreateInput(keysAndValues ...string) {
+	c.t.Helper()
+	c.deleteTopic("in")
+	if _, err := c.cl.Admin.CreateTopic(c.t.Context(), 1, 1, nil, "in"); err != nil {
+		c.t.Fatal(err)
+	}
+
+	c.cl = testclient.Connect(c.t, c.broker.Addr()) // no client accepts the new topic
+	c.produce("in", keysAndValues...)
 }

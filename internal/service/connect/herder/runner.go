@@ -141,13 +141,19 @@ func (r *runner) runWithinLimits(ctx context.Context, config map[string]string, 
 	r.supervise(ctx, attempt)
 }
 
-// supervise repeats attempt until ctx ends. An outage leaves the job running; any other error shows it as failed until it works again.
+// supervise repeats attempt until ctx ends, or an operator is needed.
+// An outage leaves the job running; any other error shows it as failed until it works again.
 func (r *runner) supervise(ctx context.Context, attempt func(context.Context) error) {
 	var delay time.Duration
 	var outageSince time.Time
 	for {
 		err := attempt(ctx)
 		if ctx.Err() != nil {
+			return
+		}
+		if errors.Is(err, task.ErrNeedsOperator) {
+			r.h.metrics.failures.WithLabelValues(labels(r.job)...).Inc()
+			r.log.Error("failed, and waits for a restart", "event", "connect_failed", "error", r.set(store.StateFailed, err))
 			return
 		}
 		if r.takeWorked() {

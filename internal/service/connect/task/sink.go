@@ -164,7 +164,7 @@ func (s *sink) loop(cl *kgo.Client) error {
 		err := s.guarded(func() error {
 			polled := fetches.Records()
 			defer recycle(polled)
-			if err := errors.Join(s.copy(polled), s.fetchError(fetches)); err != nil {
+			if err := errors.Join(s.copy(polled), s.fetchError(cl, fetches)); err != nil {
 				return err
 			}
 			if time.Since(flushed) >= flushInterval {
@@ -198,7 +198,7 @@ func (s *sink) guarded(f func() error) error {
 }
 
 // fetchError returns an error that the consumer cannot get past by itself.
-func (s *sink) fetchError(fetches kgo.Fetches) error {
+func (s *sink) fetchError(cl *kgo.Client, fetches kgo.Fetches) error {
 	for _, f := range fetches.Errors() {
 		if errors.Is(f.Err, context.DeadlineExceeded) || errors.Is(f.Err, context.Canceled) {
 			continue
@@ -208,25 +208,13 @@ func (s *sink) fetchError(fetches kgo.Fetches) error {
 			return err
 		}
 		if errors.Is(f.Err, kerr.UnknownTopicID) {
-			return s.abandon(f.Topic)
+			if err := s.topicGone(cl, fetches, f.Topic); err != nil {
+				return err
+			}
 		}
 		s.Logger.Warn("the consumer had an error, and continues", "event", "connect_consumer_error", "error", err)
 	}
 	return nil
-}
-
-// abandon ends the attempt, because a consumer never accepts another topic of the same name. The next attempt's consumer reads it.
-func (s *sink) abandon(topic string) error {
-	if err := s.flush(); err != nil {
-		return err
-	}
-
-	// Committed for a new topic, these offsets would skip its first records.
-	for _, state := range []offsets{s.handled, s.stored, s.committed} {
-		maps.DeleteFunc(state, func(p connect.TopicPartition, _ int64) bool { return p.Topic == topic })
-	}
-
-	return connect.Retriable(fmt.Errorf("topic %s was deleted; the task starts again, and reads any new topic of that name", topic))
 }
 
 // copy puts the records before a bad one too, so that the task stops exactly there.
