@@ -3,14 +3,11 @@ package commitlog
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"math"
-	"syscall"
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/record"
-	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // Entry is what one request appends to a log, and the result.
@@ -114,14 +111,12 @@ func (l *Log) refuses(o *Options) error {
 	if l.d.full.Load() && !o.Reserved {
 		return errFull
 	}
-	return l.refusal(o)
+	return l.store.refusal(o)
 }
 
 // shut returns an error if the directory is stopping. mu is held.
 func (l *Log) shut() error {
-	l.st.Lock()
-	defer l.st.Unlock()
-	if l.sealed || l.gone {
+	if l.sealed || l.deleted() {
 		return code.Errorf(code.KafkaStorageError, "log %s is being closed", l.name())
 	}
 	return nil
@@ -155,7 +150,7 @@ func (a *appending) all(entries []*Entry) error {
 	if err := a.l.shut(); err != nil {
 		return err
 	}
-	a.next = a.l.end // changes only under mu
+	a.next = a.l.store.end // changes only under mu
 	a.from = a.next
 	for _, e := range entries {
 		mark, next := len(a.sc.undo), a.next
@@ -268,30 +263,10 @@ func (a *appending) prepare(e *Entry) (first record.Batch, ok bool) {
 
 // must reports whether the entry, whose first batch is first, has to start a new segment.
 func (a *appending) must(e *Entry, first record.Batch) bool {
-	if len(a.l.segs) == 0 && a.bytes == 0 {
+	if len(a.l.store.segs) == 0 && a.bytes == 0 {
 		return false
 	}
-	return a.l.mustRoll(a.l.lastSegment(), a.o, int64(a.bytes), int64(len(e.Records)), a.next-1, first.MaxTimestamp(), a.now)
-}
-
-// mustRoll reports whether n more bytes after pending ones have to start a new segment. The
-// rules are Kafka's: size, age by the batches' timestamps, and offsets that an index entry
-// could not hold (KAFKA-5413). mu is held.
-func (l *Log) mustRoll(s *segment, o *Options, pending, n, last, time, now int64) bool {
-	if s.size+pending == 0 {
-		return false
-	}
-	if s.full || s.size+pending+n > o.SegmentBytes || last-s.base > math.MaxInt32 {
-		return true
-	}
-	if o.SegmentMs == math.MaxInt64 || s.size == 0 {
-		return false
-	}
-	age := now - s.appended
-	if s.firstTime >= 0 {
-		age = time - s.firstTime
-	}
-	return age > o.SegmentMs-min(s.jitter, o.SegmentMs)
+	return a.l.writer.mustRoll(a.o, int64(a.bytes), int64(len(e.Records)), a.next-1, first.MaxTimestamp(), a.now)
 }
 
 // write appends the prepared entries to the last segment and publishes them.
@@ -300,9 +275,9 @@ func (a *appending) write() error {
 		return nil
 	}
 	l := a.l
-	s, err := l.ensure()
+	s, err := l.writer.ensure()
 	if err == nil {
-		err = l.put(s, a.sc.pieces, a.bytes, a.o, &a.sc.buf)
+		err = l.writer.put(s, a.sc.pieces, a.bytes, a.o, &a.sc.buf)
 	}
 	if err != nil {
 		for _, e := range a.sc.run {
@@ -310,25 +285,21 @@ func (a *appending) write() error {
 		}
 		return l.wrote(err)
 	}
-	l.cacheAppend(a.sc.pieces, a.bytes, a.from, a.next)
+	l.tail.append(a.sc.pieces, a.bytes, a.from, a.next)
 	pos := s.size
-	l.st.Lock()
-	shared := l.sharing(s, a.bytes, a.o)
-	if !shared {
-		l.direct = a.next
-	}
-	point := l.flushed
-	l.eps = l.eps.note(a.epoch, a.from)
-	l.publish(s, a.sc.pieces, a.now, a.next)
-	l.queueDirty(s, s.size-s.size%writebackStep, dirtyLimit(a.o)) // the next append must not touch pages that are being written
-	if l.records == 0 {
-		l.since = a.clock
-	}
-	l.records += a.next - a.from
-	a.flush = l.records >= a.o.FlushMessages
-	l.st.Unlock()
+	l.store.st.Lock()
+	shared := l.flusher.sharing(s, a.bytes, a.o)
+	point := l.flusher.flushed
+	a.flush = l.flusher.noteAppend(a.from, a.next, a.clock, shared) >= a.o.FlushMessages
+	l.store.eps = l.store.eps.note(a.epoch, a.from)
+	l.store.publish(s, a.sc.pieces, a.now, a.next)
+	l.txns.update(&l.prod)
+	// The next append must not touch pages that are being written.
+	l.writer.queueDirty(s, s.size-s.size%writebackStep, dirtyLimit(a.o))
+	l.store.st.Unlock()
 	if shared {
-		l.share(a, s, pos, point)
+		a.sc.head = appendSharedHead(a.sc.head[:0], l.id, s.segmentID, pos, point, a.next)
+		l.flusher.share(a.sc.head, a.sc.pieces, a.bytes, a.next)
 	}
 	for i, e := range a.sc.run {
 		end := a.next
@@ -338,7 +309,7 @@ func (a *appending) write() error {
 		e.LastOffset = end - 1
 	}
 	a.wrote += int64(a.bytes)
-	l.appended += int64(a.bytes)
+	l.writer.appended += int64(a.bytes)
 	l.sinceUnit += int64(a.bytes)
 	a.due = a.due || l.sinceUnit >= l.checkpointStep(a.o)
 	l.sinceRecent += int64(a.bytes)
@@ -349,127 +320,10 @@ func (a *appending) write() error {
 	return nil
 }
 
-// publish shows readers the written batches. mu and st are held.
-func (l *Log) publish(s *segment, pieces [][]byte, now, end int64) {
-	interval := l.opts.Load().IndexIntervalBytes
-	pos := s.size
-	for _, p := range pieces {
-		for len(p) > 0 {
-			b := record.Batch(p)
-			n := b.Size()
-			s.note(pos, b.BaseOffset(), b.MaxTimestamp(), interval)
-			pos += int64(n)
-			p = p[n:]
-		}
-	}
-	s.size, s.appended = pos, now
-	l.end = end
-	l.stale = true
-	l.txns.update(&l.prod)
-}
-
-// put writes the pieces to the end of the segment. After an error nothing of them is left,
-// or the log is offline. mu is held.
-func (l *Log) put(s *segment, pieces [][]byte, n int, o *Options, buf *[]byte) error {
-	f := s.h.f
-	l.makeRoom(s, n, o)
-	var done int
-	var err error
-	switch {
-	case len(pieces) == 1:
-		done, err = f.WriteAt(pieces[0], s.size)
-	case n <= copyPieces:
-		b := (*buf)[:0]
-		for _, p := range pieces {
-			b = append(b, p...)
-		}
-		*buf = b
-		done, err = f.WriteAt(b, s.size)
-	default:
-		done, err = f.WriteVecAt(pieces, s.size)
-	}
-	if err == nil {
-		s.alloc = max(s.alloc, s.size+int64(done))
-		return nil
-	}
-	if l.d.hooks.keepHalf {
-		s.size += int64(done)
-		return err
-	}
-	if terr := f.Truncate(s.size); terr != nil {
-		if errors.Is(err, syscall.EROFS) { // no other log of the directory can be written to either
-			l.d.fail(fmt.Errorf("write to the log of %s: %w", l.name(), err))
-		}
-		l.fail(retryable{fmt.Errorf("a write failed, and its incomplete records could not be removed: %w (%w)", err, terr)})
-		return err
-	}
-	s.alloc = s.size
-	return err
-}
-
-// makeRoom prepares space at the end of a busy log, in steps that double. A durable log gets none, because each of its fsyncs would
-// have to mark a part of that space as written.
-func (l *Log) makeRoom(s *segment, n int, o *Options) {
-	need := s.size + int64(n)
-	if need <= s.alloc || l.appended < l.d.opt.hot || l.d.opt.NoPreallocation || o.FlushBeforeAck {
-		return
-	}
-	to := min(need+min(l.appended, allocStep), o.SegmentBytes)
-	if to <= need || l.d.noAlloc.Load() {
-		return
-	}
-	switch err := s.h.f.Allocate(s.size, to-s.size, false); {
-	case err == nil:
-		s.alloc = to
-	case errors.Is(err, errors.ErrUnsupported):
-		l.d.noAlloc.Store(true)
-	}
-}
-
-// wrote handles the error of a write. On a full disk, appends are refused until there is
-// space. Without a file descriptor, this one is refused. If a file is missing, or exists
-// where it should not, this log goes offline. Anything else stops the directory.
-func (l *Log) wrote(err error) error {
-	switch {
-	case l.Failed() != nil:
-		return storageError(err)
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrExist):
-		return l.lost(l.path(""), err)
-	case errors.Is(err, disk.ErrFull):
-		l.d.setFull(err)
-		return errFull
-	case errors.Is(err, disk.ErrNoDescriptor):
-		return storageError(err)
-	}
-	l.d.fail(fmt.Errorf("write to the log of %s: %w", l.name(), err))
-	return storageError(err)
-}
-
 // roll starts a new segment at base.
 func (a *appending) roll(base int64) error {
 	a.rolled = true
-	return a.l.roll(base)
-}
-
-// roll seals the last segment and starts a new one at base. mu is held.
-func (l *Log) roll(base int64) error {
-	s := l.segs.last()
-	if s.alloc > s.size && s.h != nil {
-		if err := s.h.f.Truncate(s.size); err != nil {
-			return l.wrote(err)
-		}
-		s.alloc = s.size
-	}
-	if _, err := l.begin(base); err != nil {
-		return l.wrote(err)
-	}
-	if !l.opts.Load().FlushBeforeAck {
-		l.st.Lock()
-		l.queueDirty(s, s.size, 1)
-		l.st.Unlock()
-	}
-	l.d.opened(l, s)
-	return nil
+	return a.l.writer.roll(base)
 }
 
 // finish does what follows an append and needs no locks.
@@ -497,9 +351,9 @@ func (a *appending) finish() error {
 		l.noteRecent(1)
 	}
 	if a.rolled {
-		l.st.Lock()
+		l.store.st.Lock()
 		f := l.onRoll
-		l.st.Unlock()
+		l.store.st.Unlock()
 		if f != nil {
 			f()
 		}
@@ -547,7 +401,7 @@ func (a *appending) follow(batches []byte) error {
 	if err := l.shut(); err != nil {
 		return err
 	}
-	next, epoch := l.end, l.eps.last()
+	next, epoch := l.store.end, l.store.eps.last()
 	var gaps purges
 	for rest := batches; len(rest) > 0; {
 		b, r, err := record.Next(rest)
@@ -568,15 +422,15 @@ func (a *appending) follow(batches []byte) error {
 		next, epoch, rest = b.NextOffset(), b.LeaderEpoch(), r
 	}
 	if gaps.end > 0 {
-		l.st.Lock()
-		l.cleaned.purges.end = max(l.cleaned.purges.end, gaps.end)
-		l.st.Unlock()
+		l.store.st.Lock()
+		l.compactor.cleaned.purges.end = max(l.compactor.cleaned.purges.end, gaps.end)
+		l.store.st.Unlock()
 	}
 	for rest := batches; len(rest) > 0; {
 		b, r, _ := record.Next(rest)
-		if n := len(l.segs); n > 0 && l.mustRoll(l.segs[n-1], a.o, 0, int64(len(b)), b.LastOffset(), b.MaxTimestamp(), a.now) {
+		if l.writer.mustRoll(a.o, 0, int64(len(b)), b.LastOffset(), b.MaxTimestamp(), a.now) {
 			// The new segment begins where the last one ends, even if a gap follows.
-			if err := a.roll(l.end); err != nil {
+			if err := a.roll(l.store.end); err != nil {
 				return err
 			}
 		}
@@ -586,7 +440,7 @@ func (a *appending) follow(batches []byte) error {
 		end := b.NextOffset()
 		for len(r) > 0 {
 			c, r2, _ := record.Next(r)
-			if l.mustRoll(l.lastSegment(), a.o, int64(n), int64(len(c)), c.LastOffset(), c.MaxTimestamp(), a.now) || c.LeaderEpoch() != epoch {
+			if c.LeaderEpoch() != epoch || l.writer.mustRoll(a.o, int64(n), int64(len(c)), c.LastOffset(), c.MaxTimestamp(), a.now) {
 				break
 			}
 			n, r, end = n+len(c), r2, c.NextOffset()
@@ -607,12 +461,4 @@ func (a *appending) follow(batches []byte) error {
 		rest = r
 	}
 	return nil
-}
-
-// lastSegment returns the segment to append to, or what it will be if there is none. mu is held.
-func (l *Log) lastSegment() *segment {
-	if s := l.segs.last(); s != nil {
-		return s
-	}
-	return newSegment(segmentID{base: l.end})
 }

@@ -211,8 +211,8 @@ func TestCase23TheNextProcessWritesAgainWhatAFailedFsyncHasLost(t *testing.T) {
 		if _, l, err = openCase(m, hooks{}); err != nil {
 			t.Fatal(err)
 		}
-		if end := l.Bounds().End; end != acked || len(l.damage) > 0 {
-			t.Errorf("%d records were acknowledged, and the log ends at %d with the damage %v", acked, end, l.damage)
+		if end := l.Bounds().End; end != acked || len(l.store.damage) > 0 {
+			t.Errorf("%d records were acknowledged, and the log ends at %d with the damage %v", acked, end, l.store.damage)
 		}
 	}
 }

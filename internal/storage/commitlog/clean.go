@@ -8,7 +8,18 @@ import (
 	"github.com/klamm/klamm/internal/protocol/record"
 )
 
-// cleanState says how far compaction has come in a log. The log's st guards it.
+// logCompactor knows how far compaction has come in a log, what can be cleaned next, and which copies it has to wait for.
+// purge.go has the latter. A cleaning does the work.
+type logCompactor struct {
+	*logBase
+	store *segmentStore
+
+	// The store's st guards these.
+	txns    *txnIndex
+	cleaned cleanState
+}
+
+// cleanState says how far compaction has come in a log.
 type cleanState struct {
 	to     int64 // a cleaner has seen all records before this offset; at most the log's end, and may be before its start
 	at     int64 // when the last cleaning ran, in ms, or 0 for never
@@ -30,7 +41,7 @@ type cleanable struct {
 	clean int64  // bytes of the segments before from
 	dirty int64  // bytes of the others
 	delay int64  // ms since records have had to be cleaned because of max.compaction.lag.ms, or 0
-	cuts  uint32 // see Log
+	cuts  uint32 // see segmentStore
 }
 
 // choose adds the sealed segments that end at or before offset stable and are old enough at now, in ms.
@@ -90,20 +101,38 @@ type Cleaned struct {
 }
 
 // cleanable returns what can be cleaned at now, in ms.
-func (l *Log) cleanable(now int64) cleanable {
-	o := l.opts.Load()
-	l.st.Lock()
-	defer l.st.Unlock()
-	c := cleanable{from: l.cleaned.to, to: l.start, cuts: l.cuts}
-	if c.from < l.start || c.from > l.end {
-		c.from = l.start
+func (lc *logCompactor) cleanable(now int64) cleanable {
+	o := lc.opts.Load()
+	lc.store.st.Lock()
+	defer lc.store.st.Unlock()
+	c := cleanable{from: lc.cleaned.to, to: lc.store.start, cuts: lc.store.cuts}
+	if c.from < lc.store.start || c.from > lc.store.end {
+		c.from = lc.store.start
 	}
-	stable := l.hw
-	if first := l.txns.firstUnstable(); first >= 0 {
+	stable := lc.store.hw
+	if first := lc.txns.firstUnstable(); first >= 0 {
 		stable = min(stable, first)
 	}
-	c.choose(l.segs, stable, o, now)
+	c.choose(lc.store.segs, stable, o, now)
 	return c
+}
+
+// noteCleaned notes that a cleaning has seen all records before offset to at the time ms, unless the log was truncated meanwhile.
+func (lc *logCompactor) noteCleaned(to, ms int64, cuts uint32) {
+	lc.store.st.Lock()
+	defer lc.store.st.Unlock()
+
+	if lc.store.cuts == cuts {
+		lc.cleaned.to, lc.cleaned.at = to, ms
+		lc.store.stale = true
+	}
+}
+
+// abandon notes why the cleaner has given up.
+func (lc *logCompactor) abandon(err error) {
+	lc.store.st.Lock()
+	defer lc.store.st.Unlock()
+	lc.cleaned.err = err
 }
 
 // clean removes records that have a successor with the same key from c.segs. It replaces them segment by segment, or several small
@@ -117,11 +146,7 @@ func (l *Log) clean(ctx context.Context, c cleanable, memory cleanerMemory, pace
 	if err != nil {
 		return Cleaned{}, err
 	}
-	l.st.Lock()
-	if l.cuts == c.cuts {
-		l.cleaned.to, l.cleaned.at, l.stale = w.indexed, w.now, true
-	}
-	l.st.Unlock()
+	l.compactor.noteCleaned(w.indexed, w.now, c.cuts)
 	w.stats.From, w.stats.To, w.stats.Buffer, w.stats.Took = c.from, w.indexed, w.keys.used(), time.Since(began)
 	w.stats.RecordsBefore, w.stats.RecordsAfter = w.read, w.kept
 	return w.stats, nil
@@ -132,57 +157,35 @@ func (l *Log) newCleaning(ctx context.Context, c cleanable, memory cleanerMemory
 		return nil, err
 	}
 	o := l.opts.Load()
-	w := &cleaning{cleanable: c, log: l, dir: l.dir(), o: o, ctx: ctx, pace: pace, step: memory.step, compaction: compaction{
-		codecs: l.codecs(), limit: record.OutputLimit(o.MaxMessageBytes), now: l.Now().UnixMilli(), retention: o.DeleteRetentionMs,
-		first: c.from, indexed: c.from, keys: newOffsetMap(memory.keys, memory.load, c.to-c.from),
-		producers: l.lastBatches(), open: map[int64]bool{}, end: c.segs[0].base,
-	}}
-	l.st.Lock()
-	defer l.st.Unlock()
+
+	l.mu.Lock()
+	lastBatches := l.prod.lastBatches()
+	l.mu.Unlock()
+
+	w := &cleaning{
+		cleanable: c,
+		compaction: compaction{
+			codecs: l.codecs(), limit: record.OutputLimit(o.MaxMessageBytes), now: l.Now().UnixMilli(),
+			retention: o.DeleteRetentionMs, first: c.from, indexed: c.from, keys: newOffsetMap(memory.keys, memory.load, c.to-c.from),
+			producers: lastBatches, open: map[int64]bool{}, end: c.segs[0].base,
+		},
+		store:     &l.store,
+		compactor: &l.compactor,
+		commit:    l.replaceCleaned,
+		dir:       l.dir(),
+		o:         o,
+		ctx:       ctx,
+		pace:      pace,
+		step:      memory.step,
+	}
+
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
 	w.aborted = l.txns.abortedByProducer()
-	if i := slices.IndexFunc(l.damage, func(d *Damage) bool { return slices.Contains(c.segs, d.seg) }); i >= 0 {
-		return nil, l.damage[i]
+	if i := slices.IndexFunc(l.store.damage, func(d *Damage) bool { return slices.Contains(c.segs, d.seg) }); i >= 0 {
+		return nil, l.store.damage[i]
 	}
 	return w, nil
-}
-
-// lastBatches returns the last batch of each producer that the log knows.
-func (l *Log) lastBatches() map[int64]lastBatch {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	all := make(map[int64]lastBatch, len(l.prod.m))
-	for id, p := range l.prod.m {
-		b := lastBatch{-1, p.epoch}
-		if p.n > 0 {
-			b.offset = p.batches[p.n-1].offset
-		}
-		all[id] = b
-	}
-	return all
-}
-
-// walkFrom returns a walker over s that begins at or before the batch with offset.
-func (l *Log) walkFrom(s *segment, h *handle, offset int64, step int) *walker {
-	l.st.Lock()
-	pos, off := s.locate(offset)
-	size := s.size
-	l.st.Unlock()
-	return l.walk(s, h, pos, off, size, step)
-}
-
-// replacement returns an empty segment, without a file, that can replace old, which end at offset until.
-func (l *Log) replacement(old segmentList, until int64) *segment {
-	id := segmentID{base: old[0].base, until: until}
-	appended := int64(0)
-	l.st.Lock()
-	for _, s := range old {
-		id.gen = max(id.gen, s.gen+1)
-		appended = max(appended, s.appended)
-	}
-	l.st.Unlock()
-	s := newSegment(id)
-	s.indexed, s.appended = true, appended
-	return s
 }
 
 // replaceCleaned puts with in the place of old. gone are the markers of transactions that with lacks, and purged is the offset
@@ -193,26 +196,46 @@ func (l *Log) replaceCleaned(old []*segment, with *segment, cuts uint32, gone []
 	if err := l.Failed(); err != nil {
 		return err
 	}
-	l.st.Lock()
-	same := l.cuts == cuts && l.segs.hasSealed(old)
-	l.st.Unlock()
+	l.store.st.Lock()
+	same := l.store.cuts == cuts && l.store.segs.hasSealed(old)
+	l.store.st.Unlock()
 	if !same {
 		return errDropped
 	}
-	err := l.replace(old, with, 0, 0, func() {
+	err := l.store.replace(old, with, 0, 0, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.st.Lock()
-		defer l.st.Unlock()
-		l.segs, l.hints, l.stale = l.segs.replace(old, with), nil, true
-		l.gen = max(l.gen, with.gen)
-		l.cleaned.purges.purged(purged)
-		l.keepDamage()
+		l.store.st.Lock()
+		defer l.store.st.Unlock()
+		l.store.segs = l.store.segs.replace(old, with)
+		l.store.stale = true
+		l.reader.hints = nil
+		l.store.gen = max(l.store.gen, with.gen)
+		l.compactor.cleaned.purges.purged(purged)
+		l.store.keepDamage()
 		l.txns.forgetMarkers(gone)
 	})
 	if err == nil {
-		l.forgetTail(with.until)
+		l.tail.forgetBefore(with.until)
 		l.d.checkpoint(l) // until then, a start after a crash reads the whole log
 	}
 	return err
+}
+
+// dirt implements Log.Dirt.
+func (lc *logCompactor) dirt() (d Dirt) {
+	lc.store.st.Lock()
+	defer lc.store.st.Unlock()
+	d.From, d.Problem = max(lc.cleaned.to, lc.store.start), lc.cleaned.err
+	for i, s := range lc.store.segs {
+		if lc.store.segs.endOf(i, lc.store.end) <= d.From {
+			d.Clean += s.size
+		} else {
+			d.Dirty += s.size
+		}
+	}
+	if lc.cleaned.at > 0 {
+		d.Cleaned = time.UnixMilli(lc.cleaned.at)
+	}
+	return d
 }

@@ -216,7 +216,7 @@ func (c *compactor) end(t testing.TB, pid int64, kind record.ControlType) {
 // clean cleans the log and the model.
 func (c *compactor) clean(t testing.TB, keys int) {
 	c.l.SetHighWatermark(c.l.Bounds().End)
-	what := c.l.cleanable(c.now.UnixMilli())
+	what := c.l.compactor.cleanable(c.now.UnixMilli())
 	if what.dirty == 0 {
 		return
 	}
@@ -383,7 +383,7 @@ func compactOptions() Options {
 func seal(t testing.TB, l *Log) {
 	t.Helper()
 	l.mu.Lock()
-	err := l.roll(l.end)
+	err := l.writer.roll(l.store.end)
 	l.mu.Unlock()
 	if err != nil {
 		t.Fatal(err)
@@ -572,9 +572,9 @@ func TestCase33DirtyOffsetInTheActiveSegmentIsNoWork(t *testing.T) {
 		appendOne(t, l, keyed(t, plain(), "a", []byte("x")), true)
 	}
 	l.SetHighWatermark(20)
-	l.st.Lock()
-	l.cleaned.to = 20 // as after an election, when the segments of the new leader end elsewhere
-	l.st.Unlock()
+	l.store.st.Lock()
+	l.compactor.cleaned.to = 20 // as after an election, when the segments of the new leader end elsewhere
+	l.store.st.Unlock()
 	cleanAll(t, d)
 	if got := keys(t, l); strings.Count(got, "a") != 20 {
 		t.Errorf("left are %s", got)
@@ -597,7 +597,7 @@ func TestCase33NobodyWaitsForACleaning(t *testing.T) {
 			}
 			seal(t, l)
 			changed := false
-			_, err := l.clean(t.Context(), l.cleanable(0), cleanerMemory{1000, .9, 100}, func(context.Context, int64) error {
+			_, err := l.clean(t.Context(), l.compactor.cleanable(0), cleanerMemory{1000, .9, 100}, func(context.Context, int64) error {
 				if changed {
 					return nil
 				}
@@ -650,7 +650,7 @@ func BenchmarkClean(b *testing.B) {
 				}
 				seal(b, l)
 				b.StartTimer()
-				if _, err := l.clean(b.Context(), l.cleanable(0), cleanerMemory{128 << 20, .9, 256 << 10}, noPace); err != nil {
+				if _, err := l.clean(b.Context(), l.compactor.cleanable(0), cleanerMemory{128 << 20, .9, 256 << 10}, noPace); err != nil {
 					b.Fatal(err)
 				}
 				b.SetBytes(raw)
@@ -795,7 +795,7 @@ func TestCompactionLagsDecideWhatIsCleaned(t *testing.T) {
 		l.SetOptions(o)
 		appendOne(t, l, batch(t, plain(), now-c.age, 1, 10), true)
 		seal(t, l)
-		if what := l.cleanable(now); what.due(l.opts.Load()) != c.due {
+		if what := l.compactor.cleanable(now); what.due(l.opts.Load()) != c.due {
 			t.Errorf("%+v: due is %t", c, !c.due)
 		}
 		_ = d.Close()
@@ -856,7 +856,7 @@ func BenchmarkReadCompacted(b *testing.B) {
 		appendOne(b, l, keyed(b, plain(), fmt.Sprint(i*7%(2*keys)/2), make([]byte, 20)), true)
 	}
 	seal(b, l)
-	if _, err := l.clean(b.Context(), l.cleanable(0), cleanerMemory{1 << 20, .9, 256 << 10}, noPace); err != nil {
+	if _, err := l.clean(b.Context(), l.compactor.cleanable(0), cleanerMemory{1 << 20, .9, 256 << 10}, noPace); err != nil {
 		b.Fatal(err)
 	}
 	var s Slice

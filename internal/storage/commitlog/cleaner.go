@@ -143,9 +143,7 @@ func (c *Cleaner) cleanOne(ctx context.Context, o CleanerOptions) bool {
 		l.logger().Warn("the log cannot be cleaned now", "event", "log_not_cleaned", "err", err)
 	default:
 		state = abandoned
-		l.st.Lock()
-		l.cleaned.err = err
-		l.st.Unlock()
+		l.compactor.abandon(err)
 		l.logger().Error("the log cannot be cleaned; it keeps growing until the cause is removed and the broker restarted", "event", "log_uncleanable", "err", err)
 	}
 	c.mu.Lock()
@@ -166,7 +164,7 @@ func (c *Cleaner) choose() (dirtiest *Log, what cleanable) {
 		if c.logs[l] != idle {
 			continue
 		}
-		w := l.cleanable(l.Now().UnixMilli())
+		w := l.compactor.cleanable(l.Now().UnixMilli())
 		greatest, delay = max(greatest, w.ratio()), max(delay, w.delay)
 		if w.due(l.opts.Load()) && (dirtiest == nil || w.ratio() > what.ratio()) {
 			dirtiest, what = l, w
@@ -250,22 +248,7 @@ type Dirt struct {
 }
 
 // Dirt returns how dirty the log is.
-func (l *Log) Dirt() (d Dirt) {
-	l.st.Lock()
-	defer l.st.Unlock()
-	d.From, d.Problem = max(l.cleaned.to, l.start), l.cleaned.err
-	for i, s := range l.segs {
-		if l.segs.endOf(i, l.end) <= d.From {
-			d.Clean += s.size
-		} else {
-			d.Dirty += s.size
-		}
-	}
-	if l.cleaned.at > 0 {
-		d.Cleaned = time.UnixMilli(l.cleaned.at)
-	}
-	return d
-}
+func (l *Log) Dirt() (d Dirt) { return l.compactor.dirt() }
 
 // cleanerMetrics have the names that Kafka's JMX beans get from Prometheus' exporter.
 type cleanerMetrics struct {
@@ -310,7 +293,7 @@ func (c *Cleaner) uncleanable(d *Dir) (n int, bytes int64) {
 	defer c.mu.Unlock()
 	for l, state := range c.logs {
 		if state == abandoned && l.d == d && !l.deleted() {
-			w := l.cleanable(l.Now().UnixMilli())
+			w := l.compactor.cleanable(l.Now().UnixMilli())
 			n, bytes = n+1, bytes+w.dirty
 		}
 	}

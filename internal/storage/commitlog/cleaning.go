@@ -18,24 +18,17 @@ import (
 type cleaning struct {
 	cleanable
 	compaction
-	log   cleanedLog
+	store     *segmentStore
+	compactor *logCompactor
+	// commit is Log.replaceCleaned.
+	commit func(old []*segment, with *segment, cuts uint32, gone []int64, purged int64) error
+
 	dir   partitionDir
 	o     *Options
 	ctx   context.Context
 	pace  func(ctx context.Context, bytes int64) error
 	step  int // bytes to read and write at a time
 	stats Cleaned
-}
-
-// cleanedLog is what a cleaning needs of its log. Each method takes the locks that it needs.
-type cleanedLog interface {
-	acquire(s *segment) (*handle, error)
-	walkFrom(s *segment, h *handle, offset int64, step int) *walker
-	damaged(s *segment, w *walker, reason error) (*Damage, error)
-	deleted() bool
-	pinned() int64
-	replacement(old segmentList, until int64) *segment
-	replaceCleaned(old []*segment, with *segment, cuts uint32, gone []int64, purged int64) error
 }
 
 // run reads the keys of the dirty segments, and then rewrites the segments up to the last key that it had room for.
@@ -72,12 +65,12 @@ func (c *cleaning) indexKeys() error {
 // each calls f for the batches of s that end after offset from, until it returns false. last is set for the last one in s. end is
 // where the segment ends.
 func (c *cleaning) each(s *segment, from, end int64, f func(b record.Batch, last bool) (more bool, err error)) error {
-	h, err := c.log.acquire(s)
+	h, err := c.store.acquire(s)
 	if err != nil {
 		return err
 	}
 	defer h.release()
-	w := c.log.walkFrom(s, h, from, c.step)
+	w := c.store.walkFrom(s, h, from, c.step)
 	pos, size := w.pos, w.end
 	defer w.close()
 	for paced := pos; ; {
@@ -92,7 +85,7 @@ func (c *cleaning) each(s *segment, from, end int64, f func(b record.Batch, last
 			err = outOfOrder(b, w.off)
 		}
 		if err != nil {
-			d, err := c.log.damaged(s, w, err)
+			d, err := c.store.damaged(s, w, err)
 			if err == nil {
 				err = d
 			}
@@ -120,7 +113,7 @@ func (c *cleaning) each(s *segment, from, end int64, f func(b record.Batch, last
 
 // rest lets others run after n bytes were read or written.
 func (c *cleaning) rest(n int64) error {
-	if c.log.deleted() {
+	if c.store.deleted() {
 		return errDropped
 	}
 	runtime.Gosched()
@@ -153,14 +146,14 @@ func (c *cleaning) rewrite(i, n int) error {
 	if _, free, err := c.dir.d.space(); err == nil && free-size < c.dir.d.opt.MinFree+2*c.dir.d.opt.BallastBytes {
 		return errNoSpace
 	}
-	out := copyOf{c: c, with: c.log.replacement(old, until)}
+	out := copyOf{c: c, with: c.store.replacement(old, until)}
 	defer out.discard()
 	if len(old) == 1 {
 		out.original = old[0]
 	} else if err := out.create(); err != nil {
 		return err
 	}
-	c.gone, c.purged, c.pinned = c.gone[:0], 0, c.log.pinned()
+	c.gone, c.purged, c.pinned = c.gone[:0], 0, c.compactor.pinned()
 	for k, s := range old {
 		err := c.each(s, s.base, c.next(i+k), func(b record.Batch, end bool) (bool, error) {
 			left, err := c.filter(b, last && end && k+1 == len(old))
@@ -179,7 +172,7 @@ func (c *cleaning) rewrite(i, n int) error {
 	if err := out.finish(); err != nil {
 		return err
 	}
-	err := c.log.replaceCleaned(old, out.with, c.cuts, c.gone, c.purged)
+	err := c.commit(old, out.with, c.cuts, c.gone, c.purged)
 	if err != nil {
 		_ = c.dir.d.fs.Remove(out.name())
 	}
@@ -241,7 +234,7 @@ func (o *copyOf) begin() error {
 	if err := o.create(); err != nil {
 		return err
 	}
-	h, err := o.c.log.acquire(from)
+	h, err := o.c.store.acquire(from)
 	if err != nil {
 		return err
 	}

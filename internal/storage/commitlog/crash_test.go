@@ -471,7 +471,7 @@ func (c *crasher) clean() error {
 		return err
 	}
 	c.l.SetHighWatermark(c.m.acked)
-	what := c.l.cleanable(c.ts)
+	what := c.l.compactor.cleanable(c.ts)
 	if what.dirty == 0 {
 		return nil
 	}
@@ -508,9 +508,9 @@ func (c *crasher) clean() error {
 		i = n
 	}
 	if err == nil {
-		c.l.st.Lock()
-		c.l.cleaned.to, c.l.cleaned.at = w.indexed, w.now
-		c.l.st.Unlock()
+		c.l.store.st.Lock()
+		c.l.compactor.cleaned.to, c.l.compactor.cleaned.at = w.indexed, w.now
+		c.l.store.st.Unlock()
 		if c.rng.IntN(2) == 0 {
 			err = c.d.checkpointNow([]*Log{c.l})
 		}

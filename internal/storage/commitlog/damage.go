@@ -50,70 +50,70 @@ func (d *Damage) Next() int64 { return d.To }
 // Damage returns what is known to be damaged in the log, sorted by offset: what recovery found, and
 // what readers have found since.
 func (l *Log) Damage() []*Damage {
-	l.st.Lock()
-	defer l.st.Unlock()
-	return l.damage
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
+	return l.store.damage
 }
 
 // setDamage replaces the list. st is held.
-func (l *Log) setDamage(list []*Damage) {
-	before := len(l.damage)
-	l.replaceDamage(list)
-	l.damageChanged(before)
+func (ss *segmentStore) setDamage(list []*Damage) {
+	before := len(ss.damage)
+	ss.replaceDamage(list)
+	ss.damageChanged(before)
 }
 
 // damageChanged updates the metric and the reason to refuse appends. The list had before entries. st is held.
-func (l *Log) damageChanged(before int) {
-	l.d.metrics.damaged.Add(float64(len(l.damage) - before))
+func (ss *segmentStore) damageChanged(before int) {
+	ss.d.metrics.damaged.Add(float64(len(ss.damage) - before))
 	var held *Damage
-	if i := slices.IndexFunc(l.damage, func(d *Damage) bool { return d.tail }); i >= 0 {
-		held = l.damage[i]
+	if i := slices.IndexFunc(ss.damage, func(d *Damage) bool { return d.tail }); i >= 0 {
+		held = ss.damage[i]
 	}
-	l.held.Store(held)
+	ss.held.Store(held)
 }
 
 // addDamage adds d to the list, and reports false if it was known.
-func (l *Log) addDamage(d *Damage) bool {
-	l.st.Lock()
-	defer l.st.Unlock()
-	before := len(l.damage)
-	if !l.insertDamage(d) {
+func (ss *segmentStore) addDamage(d *Damage) bool {
+	ss.st.Lock()
+	defer ss.st.Unlock()
+	before := len(ss.damage)
+	if !ss.insertDamage(d) {
 		return false
 	}
-	l.damageChanged(before)
+	ss.damageChanged(before)
 	return true
 }
 
 // keepDamage removes from the list what is no longer in the log. st is held.
-func (l *Log) keepDamage() {
-	if before := len(l.damage); before > 0 {
-		l.pruneDamage()
-		l.damageChanged(before)
+func (ss *segmentStore) keepDamage() {
+	if before := len(ss.damage); before > 0 {
+		ss.pruneDamage()
+		ss.damageChanged(before)
 	}
 }
 
 // damaged returns the damage at the walker's position in s, where there is no batch for the given
 // reason. It looks for the next batch and remembers the result. If reason is not about the bytes, it
 // is returned as the error. If the segment was replaced or truncated, the error is errDropped.
-func (l *Log) damaged(s *segment, w *walker, reason error) (*Damage, error) {
-	l.st.Lock()
-	i := slices.Index(l.segs, s)
+func (ss *segmentStore) damaged(s *segment, w *walker, reason error) (*Damage, error) {
+	ss.st.Lock()
+	i := slices.Index(ss.segs, s)
 	if i < 0 || s.size < w.end || !isBad(reason) {
-		l.st.Unlock()
+		ss.st.Unlock()
 		if isBad(reason) {
 			reason = errDropped
 		}
 		return nil, reason
 	}
-	for _, d := range l.damage {
+	for _, d := range ss.damage {
 		if d.seg == s && d.Position <= w.pos && w.pos < d.Position+d.Bytes {
-			l.st.Unlock()
+			ss.st.Unlock()
 			return d, nil
 		}
 	}
-	d := &Damage{From: w.off, To: l.segs.endOf(i, l.end), Path: l.path(s.logName()), Position: w.pos, reason: reason, seg: s}
-	v := l.d.walk(w.f, w.pos, w.off, s.size, 64<<10)
-	l.st.Unlock()
+	d := &Damage{From: w.off, To: ss.segs.endOf(i, ss.end), Path: ss.path(s.logName()), Position: w.pos, reason: reason, seg: s}
+	v := ss.d.walk(w.f, w.pos, w.off, s.size, 64<<10)
+	ss.st.Unlock()
 	defer v.close()
 	if w.last >= 0 {
 		// Only the header of the previous batch was read, and its length may be wrong.
@@ -134,20 +134,21 @@ func (l *Log) damaged(s *segment, w *walker, reason error) (*Damage, error) {
 		d.To = b.BaseOffset()
 	}
 	d.Bytes = v.pos - d.Position
-	l.report(d)
+	ss.report(d)
 	return d, nil
 }
 
 // report adds damage to the list, and logs it if it is new.
-func (l *Log) report(d *Damage) {
-	if l.addDamage(d) {
-		l.logger().Error("records are damaged on disk", "event", "damaged_batch", "from_offset", d.From, "to_offset", d.To, "err", d)
+func (ss *segmentStore) report(d *Damage) {
+	if ss.addDamage(d) {
+		ss.logger().Error("records are damaged on disk",
+			"event", "damaged_batch", "from_offset", d.From, "to_offset", d.To, "err", d)
 	}
 }
 
 // over moves the walker past the damage that it has found, or returns the error.
-func (l *Log) over(s *segment, w *walker, err error) error {
-	d, err := l.damaged(s, w, err)
+func (ss *segmentStore) over(s *segment, w *walker, err error) error {
+	d, err := ss.damaged(s, w, err)
 	if err != nil {
 		return err
 	}
@@ -156,9 +157,9 @@ func (l *Log) over(s *segment, w *walker, err error) error {
 }
 
 // restored reports whether a damaged file was replaced by a good copy since the last start.
-func (l *Log) restored() (bool, error) {
-	for _, d := range l.damage {
-		if ok, err := l.healed(d); ok || err != nil {
+func (ss *segmentStore) restored() (bool, error) {
+	for _, d := range ss.damage {
+		if ok, err := ss.healed(d); ok || err != nil {
 			return ok, err
 		}
 	}
@@ -166,8 +167,8 @@ func (l *Log) restored() (bool, error) {
 }
 
 // healed reports whether there is a batch where the damage began.
-func (l *Log) healed(d *Damage) (bool, error) {
-	f, err := l.d.fs.Open(d.Path)
+func (ss *segmentStore) healed(d *Damage) (bool, error) {
+	f, err := ss.d.fs.Open(d.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -179,25 +180,25 @@ func (l *Log) healed(d *Damage) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	w := l.d.walk(f, d.Position, d.From, size, 64<<10)
+	w := ss.d.walk(f, d.Position, d.From, size, 64<<10)
 	defer w.close()
 	b, err := w.batch()
 	if err != nil && err != io.EOF && !isBad(err) {
 		return false, err
 	}
 	return err == nil && b.Check() == nil && b.NextOffset() <= d.To &&
-		b.LeaderEpoch() >= l.EpochAt(d.From-1) && b.LeaderEpoch() <= l.EpochAt(d.To), nil
+		b.LeaderEpoch() >= ss.epochAt(d.From-1) && b.LeaderEpoch() <= ss.epochAt(d.To), nil
 }
 
 // refusal returns the reason why a damaged log refuses appends, or nil.
 // unclean.leader.election.enable=true means that the topic may continue without lost records.
-func (l *Log) refusal(o *Options) error {
-	d := l.held.Load()
+func (ss *segmentStore) refusal(o *Options) error {
+	d := ss.held.Load()
 	if d == nil || o.UncleanLeaderElection {
 		return nil
 	}
 	return code.Errorf(code.KafkaStorageError, "%s accepts no records, because some that may have been acknowledged are damaged: %v. To continue without them, run klamm topic alter %s --set unclean.leader.election.enable=true",
-		l.name(), d, l.id.Topic)
+		ss.name(), d, ss.id.Topic)
 }
 
 // interrupted reports whether the bytes from the walker's position to written can be the beginning

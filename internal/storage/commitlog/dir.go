@@ -137,8 +137,8 @@ type trash struct {
 }
 
 type sealed struct {
-	l *Log
-	s *segment
+	store *segmentStore
+	s     *segment
 }
 
 const (
@@ -252,8 +252,8 @@ func (d *Dir) upgrade() error {
 			l = d.newLog(u.id)
 			l.adopt(u)
 		}
-		if l.made {
-			if err := l.dir().putMark(l.start, 0); err != nil {
+		if l.store.made {
+			if err := l.dir().putMark(l.store.start, 0); err != nil {
 				return err
 			}
 			made = append(made, l)
@@ -367,7 +367,7 @@ func (d *Dir) recoverAll(ids []ID) error {
 					err = l.recover(u, recent)
 				}
 				if err == nil && unsynced {
-					err = l.rewrite()
+					err = l.flusher.rewrite()
 				}
 				none := errors.Is(err, disk.ErrNoDescriptor) || errors.Is(err, disk.ErrFull)
 				if err != nil && !none {
@@ -398,7 +398,7 @@ func (d *Dir) recoverAll(ids []ID) error {
 		return err
 	}
 	for name := range shared {
-		if l := d.found[name]; l != nil && l.err != nil {
+		if l := d.found[name]; l != nil && l.failure() != nil {
 			kept, err := old.Keep()
 			if err == nil {
 				d.opt.Logger.Error("a partition could not be recovered, so the write-ahead log is kept: it may have records that the partition's files lack", "event", "wal_kept", "partition", name, "kept_as", kept)
@@ -411,12 +411,6 @@ func (d *Dir) recoverAll(ids []ID) error {
 
 // clock returns a time in ns that changes of the system's clock do not affect.
 func (d *Dir) clock(t time.Time) int64 { return int64(t.Sub(d.began)) }
-
-func (d *Dir) newLog(id ID) *Log {
-	l := &Log{d: d, id: id, logState: logState{txns: txnIndex{firstOpen: -1}}, fmu: disk.NewTurn()}
-	l.opts.Store(d.intern(Options{}))
-	return l
-}
 
 // intern returns one shared copy of equal options.
 func (d *Dir) intern(o Options) *Options {
@@ -571,41 +565,41 @@ func (d *Dir) Open(id ID, o Options, onFlush func(flushedEnd int64)) (*Log, erro
 			l.id = u.id
 			l.adopt(u)
 		} else if back, err = d.takeBack(l); err != nil {
-			l.err = err
+			l.setFailure(err)
 		}
-	} else if l.err != nil {
+	} else if l.failure() != nil {
 		l = d.recoverAgain(l)
 	}
-	if l.err != nil {
-		return nil, d.unusable(l)
+	if err := l.failure(); err != nil {
+		return nil, d.unusable(l, err)
 	}
 	if l.id.TopicID != id.TopicID && l.id.TopicID != ([16]byte{}) && id.TopicID != ([16]byte{}) {
-		if l.err = d.moveAside(l, unknown); l.err != nil {
-			return nil, d.unusable(l)
+		if err := d.moveAside(l, unknown); err != nil {
+			return nil, d.unusable(l, err)
 		}
 		l = d.newLog(id)
-		if back, l.err = d.takeBack(l); l.err != nil {
-			return nil, d.unusable(l)
+		var err error
+		if back, err = d.takeBack(l); err != nil {
+			return nil, d.unusable(l, err)
 		}
 	}
-	if len(l.damage) > 0 {
+	if len(l.store.damage) > 0 {
 		checked, err := d.lookAtDamage(l)
 		if err != nil {
-			l.err = err
-			return nil, d.unusable(l)
+			return nil, d.unusable(l, err)
 		}
 		l = checked
 	}
-	l.st.Lock() // storeWatermarks may be reading the id of a recovered log
+	l.store.st.Lock() // storeWatermarks may be reading the id of a recovered log
 	l.id.Topic, l.id.Partition = id.Topic, id.Partition
 	if id.TopicID != ([16]byte{}) {
 		l.id.TopicID = id.TopicID
 	}
-	l.st.Unlock()
+	l.store.st.Unlock()
 	l.opts.Store(opts)
-	l.onFlush = onFlush
+	l.flusher.onFlush = onFlush
 	d.mu.Lock()
-	l.gen = max(l.gen, d.former[name].gen)
+	l.store.gen = max(l.store.gen, d.former[name].gen)
 	d.logs[name] = l
 	d.mu.Unlock()
 	if opts.FlushBeforeAck || d.rebooted {
@@ -619,19 +613,21 @@ func (d *Dir) Open(id ID, o Options, onFlush func(flushedEnd int64)) (*Log, erro
 	return l, nil
 }
 
-// unusable keeps a log that has failed, and returns its error. Delete finds it, and the next Open recovers it.
+// unusable keeps a log that has failed with err, and returns the error. Delete finds it, and the next Open recovers it.
 // Otherwise, that would begin a new log where the old one is.
-func (d *Dir) unusable(l *Log) error {
+func (d *Dir) unusable(l *Log, err error) error {
+	l.setFailure(err)
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.found[l.name()] = l
-	return storageError(l.err)
+	return storageError(err)
 }
 
 // lookAtDamage logs what is damaged in l and returns l. If damaged files were restored, it
 // returns a new log that was read from them.
 func (d *Dir) lookAtDamage(l *Log) (*Log, error) {
-	ok, err := l.restored()
+	ok, err := l.store.restored()
 	if err != nil {
 		return nil, err
 	}
@@ -646,7 +642,7 @@ func (d *Dir) lookAtDamage(l *Log) (*Log, error) {
 			return nil, err
 		}
 	}
-	for _, bad := range l.damage {
+	for _, bad := range l.store.damage {
 		l.logger().Error("records are damaged on disk", "event", "damaged_batch", "from_offset", bad.From, "to_offset", bad.To, "err", bad)
 	}
 	return l, nil
@@ -703,7 +699,7 @@ func (d *Dir) detach(id ID) (*Log, error) {
 		if err != nil {
 			return nil, err
 		}
-		l.made = u != nil && len(u.segs) > 0
+		l.store.made = u != nil && len(u.segs) > 0
 	}
 	return l, nil
 }
@@ -735,27 +731,6 @@ func (d *Dir) Close() error {
 	d.watermarks.close()
 	d.metrics.unregister()
 	return d.lock.Unlock()
-}
-
-// close closes the log's files. Every call returns an error from then on.
-func (l *Log) close() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.dropTail(false)
-	l.st.Lock()
-	l.gone = true
-	l.setDamage(nil)
-	var open []*handle
-	for _, s := range l.segs {
-		if s.h != nil {
-			open = append(open, s.h)
-			s.h = nil
-		}
-	}
-	l.st.Unlock()
-	for _, h := range open {
-		h.release()
-	}
 }
 
 // Run flushes, checkpoints and deletes in the background until ctx ends. Then it flushes
@@ -810,16 +785,20 @@ func (d *Dir) stop() error {
 	var stale []*Log
 	for _, l := range logs {
 		l.seal()
-		l.st.Lock()
-		if l.err != nil {
+		l.store.st.Lock()
+		if l.failure() != nil {
 			whole = false // it has to be recovered
-		} else if l.stale && (l.made || l.end > 0) {
+		} else if l.store.stale && (l.store.made || l.store.end > 0) {
 			stale = append(stale, l)
 		}
-		l.st.Unlock()
+		l.store.st.Unlock()
 	}
 	if len(stale) >= d.opt.SyncAllMin {
-		d.flushAll(&group{logs: stale}) // the checkpoint flushes the rest one by one
+		var g group
+		for _, l := range stale {
+			g.logs = append(g.logs, &l.flusher)
+		}
+		d.flushAll(&g) // the checkpoint flushes the rest one by one
 	}
 	if err := d.checkpointNow(stale); err != nil {
 		return err
@@ -836,25 +815,4 @@ func (d *Dir) stop() error {
 		return fmt.Errorf("mark %s clean: %w", d.path, err)
 	}
 	return nil
-}
-
-// seal refuses appends from now on, releases prepared space and writes the indexes. The files of a log that has failed stay as they are:
-// if they could not be read to the end, what follows would look like prepared space.
-func (l *Log) seal() {
-	l.mu.Lock()
-	l.st.Lock()
-	l.sealed = true
-	failed := l.err != nil
-	l.st.Unlock()
-	if failed {
-		l.mu.Unlock()
-		return
-	}
-	if n := len(l.segs); n > 0 {
-		if s := l.segs[n-1]; s.alloc > s.size && s.h != nil && s.h.f.Truncate(s.size) == nil {
-			s.alloc = s.size
-		}
-	}
-	l.mu.Unlock()
-	l.writeIndexes(true)
 }

@@ -7,15 +7,13 @@ import (
 	"runtime"
 	"sync"
 	"time"
-
-	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // flushQueue holds the dirty logs, each once.
 type flushQueue struct {
 	mu   sync.Mutex
 	cond sync.Cond
-	logs []*Log
+	logs []*logFlusher
 	busy int  // running flushes
 	all  bool // a syncfs is running, and logs that become dirty wait for its end
 	done bool
@@ -34,30 +32,13 @@ const syncAllSlow = 25 * time.Millisecond
 
 // RequestFlush requests that everything is made durable that is appended now. onFlush is
 // called then.
-func (l *Log) RequestFlush() {
-	l.st.Lock()
-	if l.flushed >= l.end {
-		l.st.Unlock()
-		return
-	}
-	if l.direct <= l.flushed {
-		l.st.Unlock()
-		l.d.wal.Request()
-		return
-	}
-	queued := l.queued
-	l.queued = true
-	l.st.Unlock()
-	if !queued {
-		l.d.flushes.put(l)
-	}
-}
+func (l *Log) RequestFlush() { l.flusher.request() }
 
 // FlushAlone makes everything durable that is appended now, in the caller's goroutine, and
 // reports true. This saves a single writer two changes of goroutine. If other logs are being
 // flushed, or were a moment ago, it only requests a flush, so that writers share it.
 func (l *Log) FlushAlone() bool {
-	if l.shared() {
+	if l.flusher.shared() {
 		return l.d.wal.CommitAlone()
 	}
 	l.RequestFlush()
@@ -66,14 +47,7 @@ func (l *Log) FlushAlone() bool {
 
 // FlushLikely reports whether callers of SyncAll are so busy that they will probably make everything durable that is appended now,
 // along with their own appends. It is no promise.
-func (l *Log) FlushLikely() bool { return l.shared() && l.d.wal.Joined() }
-
-// shared reports whether all appends that are not durable yet are in the write-ahead log.
-func (l *Log) shared() bool {
-	l.st.Lock()
-	defer l.st.Unlock()
-	return l.direct <= l.flushed
-}
+func (l *Log) FlushLikely() bool { return l.flusher.shared() && l.d.wal.Joined() }
 
 // Flushing reports whether any log of the directory is being flushed or waits for it.
 func (d *Dir) Flushing() bool {
@@ -86,7 +60,7 @@ func (d *Dir) Flushing() bool {
 	return q.busy > 0 || len(q.logs) > 0
 }
 
-func (q *flushQueue) put(l *Log) {
+func (q *flushQueue) put(l *logFlusher) {
 	q.mu.Lock()
 	q.logs = append(q.logs, l)
 	q.mu.Unlock()
@@ -96,7 +70,7 @@ func (q *flushQueue) put(l *Log) {
 // take waits for dirty logs and moves them to into: one, or all if there are at least most.
 // In the second case, nobody else gets any before taken. It returns nil when the queue is
 // shut and empty. into holds what the caller has flushed before.
-func (q *flushQueue) take(into []*Log, most int) []*Log {
+func (q *flushQueue) take(into []*logFlusher, most int) []*logFlusher {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(into) > 0 {
@@ -163,9 +137,9 @@ func (d *Dir) flusher() {
 			}
 		}
 		for _, l := range g.logs {
-			l.st.Lock()
+			l.store.st.Lock()
 			l.queued = false
-			l.st.Unlock()
+			l.store.st.Unlock()
 			// Callers learn the error from the log.
 			_ = l.settle()
 		}
@@ -174,7 +148,7 @@ func (d *Dir) flusher() {
 
 // group is what one syncfs makes durable. Its flusher reuses the memory.
 type group struct {
-	logs  []*Log
+	logs  []*logFlusher
 	marks []groupMark
 	sizes []int64 // of the segments of all marks, in their order
 }
@@ -187,48 +161,15 @@ type groupMark struct {
 // Sync makes everything durable that was appended before the call, and calls onFlush.
 // Concurrent callers share an fsync. The error is a KAFKA_STORAGE_ERROR, and the log is
 // offline.
-func (l *Log) Sync() error { return l.flush() }
-
-// flush makes everything durable that is appended now.
-func (l *Log) flush() error {
-	l.st.Lock()
-	want := l.end
-	l.st.Unlock()
-	for {
-		if err := l.Failed(); err != nil {
-			return err
-		}
-		l.st.Lock()
-		want = min(want, l.end) // the log may have been truncated
-		done, shared := l.flushed >= want, l.direct <= l.flushed
-		l.st.Unlock()
-		switch {
-		case done:
-			return nil
-		case shared:
-			l.d.wal.CommitThrough(l.lastCommit())
-		default:
-			if err := l.settle(); err != nil {
-				return err
-			}
-		}
-	}
-}
-
-// lastCommit returns the number of the last commit of the write-ahead log with appends of this log.
-func (l *Log) lastCommit() uint64 {
-	l.mu.Lock() // an append reaches the write-ahead log a moment after readers see it
-	defer l.mu.Unlock()
-	return l.d.wal.Last(&l.inWAL)
-}
+func (l *Log) Sync() error { return l.flusher.flush() }
 
 // SyncAll makes everything durable that logs of one directory have now, with as few fsyncs as possible. It is for callers
 // that do so in a loop, and may wait a moment for another one. If it fails, Bounds and Failed tell for which of the logs.
 func SyncAll(logs []*Log) {
 	var last uint64
 	for _, l := range logs {
-		if l.shared() {
-			last = max(last, l.lastCommit())
+		if l.flusher.shared() {
+			last = max(last, l.flusher.lastCommit())
 		} else if len(logs) > 1 {
 			l.RequestFlush() // the directory flushes several at a time
 		}
@@ -241,116 +182,6 @@ func SyncAll(logs []*Log) {
 	}
 }
 
-// settle makes everything durable in the log's segments that is appended now.
-func (l *Log) settle() error {
-	l.fmu.Lock()
-	moved, err := l.syncSegments()
-	l.fmu.Unlock()
-	l.tell(moved)
-	return err
-}
-
-// tell calls onFlush if the flushed end has moved.
-func (l *Log) tell(moved int64) {
-	if moved >= 0 && l.onFlush != nil {
-		l.onFlush(moved)
-	}
-}
-
-// syncSegments fsyncs what is not durable in the segments. It returns the flushed end, or -1 if
-// that has not moved. fmu is held.
-func (l *Log) syncSegments() (int64, error) {
-	if err := l.Failed(); err != nil {
-		return -1, err
-	}
-	l.st.Lock()
-	end, segs := l.end, l.segs
-	l.st.Unlock()
-	if l.d.hooks.ackBeforeSync {
-		return l.noteFlushed(end), nil
-	}
-	for i, s := range segs {
-		l.st.Lock()
-		size, synced, named := s.size, s.synced, s.dirSynced
-		l.st.Unlock()
-		if synced >= size && named {
-			continue
-		}
-		if !named && !l.d.hooks.noDirSync {
-			if err := l.syncNames(); err != nil {
-				return -1, err
-			}
-		}
-		if synced < size {
-			h, err := l.acquire(segs[i])
-			if errors.Is(err, errDropped) {
-				continue
-			}
-			if errors.Is(err, disk.ErrNoDescriptor) {
-				return -1, err
-			}
-			if err != nil {
-				return -1, l.fail(err) // its records may not be durable
-			}
-			began := time.Now()
-			if size-synced > writebackFlush {
-				err = l.d.writeBack(h.f, synced, size)
-			}
-			if err == nil {
-				err = h.f.Sync()
-			}
-			h.release()
-			if err != nil && l.d.hooks.retrySync {
-				if h, err = l.acquire(segs[i]); err == nil {
-					err = h.f.Sync()
-					h.release()
-				}
-			}
-			if err != nil {
-				return -1, l.d.fail(fmt.Errorf("fsync %s: %w; some of what was written is lost, so check the disk before you restart the broker", l.path(s.logName()), err))
-			}
-			l.d.metrics.flushed(time.Since(began))
-			l.d.noteProgress(size - synced)
-		}
-		l.st.Lock()
-		s.synced, s.dirSynced = max(s.synced, size), true
-		l.st.Unlock()
-	}
-	if err := l.reachable(); err != nil {
-		return -1, err
-	}
-	return l.noteFlushed(end), nil
-}
-
-// noteFlushed moves the flushed end.
-func (l *Log) noteFlushed(end int64) int64 {
-	l.st.Lock()
-	defer l.st.Unlock()
-	if end <= l.flushed {
-		return -1
-	}
-	l.flushed = end
-	l.records = l.end - end
-	l.since = l.d.clock(time.Now())
-	return end
-}
-
-// syncNames makes the partition's directory and the names of its files durable.
-func (l *Log) syncNames() error {
-	l.st.Lock()
-	durable := l.durable
-	l.st.Unlock()
-	if !durable {
-		if err := l.dir().syncParent(); err != nil {
-			return err
-		}
-		l.st.Lock()
-		l.durable = true
-		l.st.Unlock()
-	}
-	return l.dir().sync(l.lost)
-}
-
 // flushAll makes many logs durable with one syncfs. It returns false if the system has no
 // syncfs, and each log has to be flushed.
 func (d *Dir) flushAll(g *group) bool {
@@ -360,17 +191,17 @@ func (d *Dir) flushAll(g *group) bool {
 	g.marks, g.sizes = g.marks[:0], g.sizes[:0]
 	for _, l := range g.logs {
 		l.fmu.Lock()
-		l.st.Lock()
+		l.store.st.Lock()
 		l.queued = false
-		first := len(l.segs)
-		for first > 0 && (l.segs[first-1].synced < l.segs[first-1].size || !l.segs[first-1].dirSynced) {
+		first := len(l.store.segs)
+		for first > 0 && (l.store.segs[first-1].synced < l.store.segs[first-1].size || !l.store.segs[first-1].dirSynced) {
 			first--
 		}
-		g.marks = append(g.marks, groupMark{l.end, l.segs[first:]})
-		for _, s := range l.segs[first:] {
+		g.marks = append(g.marks, groupMark{l.store.end, l.store.segs[first:]})
+		for _, s := range l.store.segs[first:] {
 			g.sizes = append(g.sizes, s.size)
 		}
-		l.st.Unlock()
+		l.store.st.Unlock()
 	}
 	began := time.Now()
 	err := d.Err()
@@ -395,14 +226,14 @@ func (d *Dir) flushAll(g *group) bool {
 	for i, l := range g.logs {
 		moved := int64(-1)
 		m := &g.marks[i]
-		if err == nil && l.reachable() == nil {
-			l.st.Lock()
+		if err == nil && l.store.reachable() == nil {
+			l.store.st.Lock()
 			for k, s := range m.segs {
 				written += max(sizes[k]-s.synced, 0)
 				s.synced, s.dirSynced = max(s.synced, sizes[k]), true
 			}
-			l.durable = true
-			l.st.Unlock()
+			l.store.durable = true
+			l.store.st.Unlock()
 			moved = l.noteFlushed(m.end)
 		}
 		sizes = sizes[len(m.segs):]
@@ -424,10 +255,7 @@ func (d *Dir) flushOverdue(ctx context.Context, now time.Time) {
 		if ctx.Err() != nil {
 			return
 		}
-		l.st.Lock()
-		due := l.flushed < l.end && (clock-l.since)/int64(time.Millisecond) >= l.opts.Load().FlushMs
-		l.st.Unlock()
-		if due {
+		if l.flusher.overdue(clock) {
 			l.RequestFlush()
 		}
 	}

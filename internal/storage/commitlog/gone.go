@@ -18,13 +18,13 @@ import (
 
 // reachable returns an error if the name of the log's last segment no longer leads to its file.
 // The log has stopped then, or the whole directory if that is the reason.
-func (l *Log) reachable() error {
-	l.st.Lock()
-	h := l.written()
+func (ss *segmentStore) reachable() error {
+	ss.st.Lock()
+	h := ss.written()
 	if h != nil {
 		h.refs.Add(1)
 	}
-	l.st.Unlock()
+	ss.st.Unlock()
 	if h == nil {
 		return nil // nobody is writing
 	}
@@ -33,22 +33,22 @@ func (l *Log) reachable() error {
 	if !gone {
 		return nil
 	}
-	l.st.Lock()
-	own := l.written() != h // it was deleted or replaced here
-	l.st.Unlock()
+	ss.st.Lock()
+	own := ss.written() != h // it was deleted or replaced here
+	ss.st.Unlock()
 	if own {
 		return nil
 	}
-	if err := l.d.reachable(); err != nil {
+	if err := ss.d.reachable(); err != nil {
 		return err
 	}
-	return l.fail(fmt.Errorf("%s was removed or renamed while the broker was running; restore it and restart the broker", name))
+	return ss.fail(fmt.Errorf("%s was removed or renamed while the broker was running; restore it and restart the broker", name))
 }
 
 // written returns the open file of the last segment, or nil. st is held.
-func (l *Log) written() *handle {
-	if n := len(l.segs); n > 0 {
-		return l.segs[n-1].h
+func (ss *segmentStore) written() *handle {
+	if n := len(ss.segs); n > 0 {
+		return ss.segs[n-1].h
 	}
 	return nil
 }
@@ -69,12 +69,12 @@ func (d *Dir) lookForFiles(now time.Time) {
 	}
 	d.wal.Look()
 	for l := range d.all() {
-		l.st.Lock()
-		n := len(l.segs)
-		written := n > 0 && l.segs[n-1].appended >= now.UnixMilli()-2000
-		l.st.Unlock()
+		l.store.st.Lock()
+		n := len(l.store.segs)
+		written := n > 0 && l.store.segs[n-1].appended >= now.UnixMilli()-2000
+		l.store.st.Unlock()
 		if written && l.Failed() == nil {
-			_ = l.reachable() // it logs the reason
+			_ = l.store.reachable() // it logs the reason
 		}
 	}
 }

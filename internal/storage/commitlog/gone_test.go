@@ -28,7 +28,7 @@ func TestNothingIsDurableInFilesThatAreGone(t *testing.T) {
 	} {
 		for how, flush := range map[string]func(d *Dir, l *Log){
 			"one log":   func(_ *Dir, l *Log) { _ = l.Sync() },
-			"many logs": func(d *Dir, l *Log) { d.flushAll(&group{logs: []*Log{l}}) },
+			"many logs": func(d *Dir, l *Log) { d.flushAll(&group{logs: []*logFlusher{&l.flusher}}) },
 			"no flush":  func(d *Dir, _ *Log) { d.lookForFiles(time.Now()) },
 		} {
 			t.Run(name+", "+how, func(t *testing.T) {
@@ -114,7 +114,7 @@ func TestFilesThatTheLogRemovesItselfAreNotGone(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if err := l.reachable(); err != nil || !looked {
+		if err := l.store.reachable(); err != nil || !looked {
 			t.Errorf("%s: looked %v, %v", name, looked, err)
 		}
 	}
@@ -141,7 +141,7 @@ func BenchmarkReachable(b *testing.B) {
 	appendOne(b, l, batch(b, plain(), 1, 1, 100), true)
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := l.reachable(); err != nil {
+		if err := l.store.reachable(); err != nil {
 			b.Fatal(err)
 		}
 	}

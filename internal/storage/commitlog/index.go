@@ -64,13 +64,13 @@ func parseIndex(b []byte, base, size int64) ([]indexEntry, error) {
 }
 
 // loadIndex loads the index of a segment from its file, or builds it from the segment.
-func (l *Log) loadIndex(s *segment, h *handle) error {
-	l.st.Lock()
+func (ss *segmentStore) loadIndex(s *segment, h *handle) error {
+	ss.st.Lock()
 	size := s.size
-	l.st.Unlock()
+	ss.st.Unlock()
 	probe := newSegment(s.segmentID)
 	probe.indexed = true
-	index, err := l.dir().readIndex(s.segmentID, size)
+	index, err := ss.dir().readIndex(s.segmentID, size)
 	fromFile := err == nil
 	if err != nil && !errors.Is(err, errIndex) && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -79,7 +79,7 @@ func (l *Log) loadIndex(s *segment, h *handle) error {
 	if n := len(index); n > 0 {
 		// If the last entry is wrong, the file belongs to an earlier segment with this name.
 		last := index[n-1]
-		w := l.walk(s, h, int64(last.pos), s.base, size, record.HeaderSize)
+		w := ss.walk(s, h, int64(last.pos), s.base, size, record.HeaderSize)
 		b, err := w.header()
 		if err == nil && b.BaseOffset() == s.base+int64(last.rel) {
 			probe.index, from, off = index, int64(last.pos), b.BaseOffset()
@@ -89,8 +89,8 @@ func (l *Log) loadIndex(s *segment, h *handle) error {
 		}
 		w.close()
 	}
-	interval := l.opts.Load().IndexIntervalBytes
-	w := l.walk(s, h, from, off, size, minIndexInterval)
+	interval := ss.opts.Load().IndexIntervalBytes
+	w := ss.walk(s, h, from, off, size, minIndexInterval)
 	defer w.close()
 	for {
 		b, err := w.header()
@@ -101,7 +101,7 @@ func (l *Log) loadIndex(s *segment, h *handle) error {
 			err = w.follows(b, -1)
 		}
 		if err != nil {
-			if err = l.over(s, w, err); err != nil {
+			if err = ss.over(s, w, err); err != nil {
 				return err
 			}
 			continue
@@ -114,8 +114,8 @@ func (l *Log) loadIndex(s *segment, h *handle) error {
 		w.next(b)
 	}
 	index = probe.index
-	l.st.Lock()
-	defer l.st.Unlock()
+	ss.st.Lock()
+	defer ss.st.Unlock()
 	if s.indexed || s.size < size { // somebody was faster, or truncated the segment
 		return nil
 	}
@@ -147,31 +147,31 @@ func (p partitionDir) readIndex(id segmentID, size int64) ([]indexEntry, error) 
 
 // writeIndexes writes the missing index files of sealed segments, and of the active one too if all is
 // set. It ignores errors, because an index can always be built again.
-func (l *Log) writeIndexes(all bool) {
+func (ss *segmentStore) writeIndexes(all bool) {
 	for {
-		l.st.Lock()
-		if l.gone {
-			l.st.Unlock()
+		ss.st.Lock()
+		if ss.deleted() {
+			ss.st.Unlock()
 			return
 		}
 		var s *segment
 		var b []byte
-		for i, c := range l.segs {
-			if (all || i+1 < len(l.segs)) && c.indexed && !c.indexFile && len(c.index) > 0 {
+		for i, c := range ss.segs {
+			if (all || i+1 < len(ss.segs)) && c.indexed && !c.indexFile && len(c.index) > 0 {
 				s = c
 				s.indexFile = true
 				b = appendIndex(nil, c.base, c.size, c.index)
 				break
 			}
 		}
-		l.st.Unlock()
+		ss.st.Unlock()
 		if s == nil {
 			return
 		}
-		name := l.path(s.indexName())
-		f, err := l.d.fs.Create(name)
+		name := ss.path(s.indexName())
+		f, err := ss.d.fs.Create(name)
 		if errors.Is(err, fs.ErrExist) {
-			f, err = l.d.fs.Open(name)
+			f, err = ss.d.fs.Open(name)
 		}
 		if err != nil {
 			return
@@ -181,7 +181,7 @@ func (l *Log) writeIndexes(all bool) {
 		}
 		f.Close()
 		if err != nil {
-			_ = l.d.fs.Remove(name)
+			_ = ss.d.fs.Remove(name)
 			return
 		}
 	}

@@ -1,67 +1,59 @@
 package commitlog
 
 import (
-	"errors"
-	"fmt"
-	"log/slog"
-	"slices"
-	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/klamm/klamm/internal/protocol/code"
-	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/disk"
-	"github.com/klamm/klamm/internal/storage/wal"
 )
 
-// Log is one partition's log. It is safe for concurrent use. Reads never wait for
-// appends. DESIGN.md has the locks and their order.
+// Log is one partition's log. It is safe for concurrent use. Reads never wait for appends.
+//
+// Its parts own the state. Log decides the order of the changes that concern several of them: appends, truncation and
+// checkpoints. DESIGN.md has the parts, the locks and their order.
 type Log struct {
-	d       *Dir
-	id      ID
-	onFlush func(int64)
-	opts    atomic.Pointer[Options]
-	held    atomic.Pointer[Damage] // why appends are refused, or nil
+	logBase
+	store     segmentStore
+	tail      logTail
+	reader    logReader
+	flusher   logFlusher
+	compactor logCompactor
 
 	// change allows one change of the segment list at a time. It is taken first and held
 	// across fsyncs. Appends and reads do not need it.
 	change sync.Mutex
 
-	mu        sync.Mutex // orders appends, and guards what follows
-	prod      producers
-	appended  int64 // bytes since the log was opened, to tell busy logs from idle ones
-	sinceUnit int64 // bytes since the journal's last unit of this log
-	// sinceRecent is the same for klamm.recent.
-	sinceRecent int64
+	mu          sync.Mutex // orders appends, and guards what follows
+	writer      segmentWriter
+	prod        producers
+	sealed      bool     // the directory is stopping; appends are refused
+	sinceUnit   int64    // bytes since the journal's last unit of this log
+	sinceRecent int64    // the same for klamm.recent
 	unread      []unread // for Dir.readUnread
 	// unreplayed are its entries in the last process's write-ahead log, until it is recovered.
 	unreplayed []sharedEntry
 
-	dirtyRanges atomic.Int32 // in the queue of the directory's writeback
-
-	inWAL wal.Place // guarded by the directory's write-ahead log
-
-	// fmu allows one fsync of this log at a time: of two, the kernel tells only one that a
-	// page was lost.
-	fmu disk.Turn
-
-	st sync.Mutex // guards what follows
-	logState
-	tail    *tail
-	hints   *hints
-	err     error
+	// The store's st guards the rest.
+	txns    txnIndex
 	onRoll  func()
-	cuts    uint32 // counts truncations since the log was opened
-	records int64  // appended and not flushed
-	since   int64  // when the oldest of these was appended, by the directory's clock
-	queued  bool   // waiting for a flusher
-	pending bool   // a checkpoint was requested
-	sealed  bool   // the directory is stopping; appends are refused
-	gone    bool
+	pending bool // a checkpoint was requested
 	hwKept  bool // the high watermark belongs in watermarksFile
 	hwMoved bool // and has moved since it was written there
+}
+
+// newLog returns an empty log without files.
+func (d *Dir) newLog(id ID) *Log {
+	l := &Log{logBase: logBase{d: d, id: id}, txns: txnIndex{firstOpen: -1}}
+	l.opts.Store(d.intern(Options{}))
+
+	base, store := &l.logBase, &l.store
+	l.store = segmentStore{logBase: base}
+	l.writer = segmentWriter{logBase: base, store: store}
+	l.tail = logTail{store: store}
+	l.reader = logReader{logBase: base, store: store, tail: &l.tail}
+	l.flusher = logFlusher{logBase: base, store: store, appends: &l.mu, fmu: disk.NewTurn()}
+	l.compactor = logCompactor{logBase: base, store: store, txns: &l.txns}
+	return l
 }
 
 // Bounds are the offsets that limit a log at one moment.
@@ -81,16 +73,41 @@ type Bounds struct {
 
 // Bounds returns the log's offsets at one moment.
 func (l *Log) Bounds() Bounds {
-	l.st.Lock()
-	defer l.st.Unlock()
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
 	return l.bounds()
 }
 
-// ID returns the id that the log was opened with.
-func (l *Log) ID() ID { return l.id }
+// Read returns batches, starting with the one that contains offset, below limit and up to max
+// bytes. limit is the end of a batch, such as the high watermark. With minOne, it returns one
+// batch even if that is larger than max (KIP-74). It may return less than there is, and the
+// caller asks again. s is empty if offset is not below limit.
+//
+// The bytes come from the tail cache, or from the file after a check of their CRC. Read
+// allocates nothing. Errors:
+//
+//	OFFSET_OUT_OF_RANGE  offset is before Start or after End
+//	CORRUPT_MESSAGE      the records are damaged; errors.As gives the *Damage
+//	KAFKA_STORAGE_ERROR  the log is offline
+func (l *Log) Read(s *Slice, offset, limit int64, max int, minOne bool, mode ReadMode) error {
+	return l.reader.read(s, offset, limit, max, minOne, mode)
+}
 
-// Options returns the current options, with defaults filled in.
-func (l *Log) Options() Options { return *l.opts.Load() }
+// OffsetForTime returns the first record below limit whose timestamp is at least ts, in ms: its
+// offset, timestamp and leader epoch; -1, -1, -1 if there is none. It skips damaged records.
+func (l *Log) OffsetForTime(ts, limit int64) (offset, timestamp int64, epoch int32, err error) {
+	return l.reader.offsetForTime(ts, limit)
+}
+
+// MaxTimestamp returns the first record below limit with the greatest timestamp: its offset,
+// timestamp and leader epoch; -1, -1, -1 if no record has a timestamp.
+func (l *Log) MaxTimestamp(limit int64) (offset, timestamp int64, epoch int32, err error) {
+	return l.reader.maxTimestamp(limit)
+}
+
+// Throttle waits a moment if the disk is far behind, and this log is one of the reasons. Call it without locks, before an
+// append.
+func (l *Log) Throttle() { l.writer.throttle() }
 
 // SetOptions changes the log's options. They apply immediately.
 func (l *Log) SetOptions(o Options) {
@@ -103,40 +120,36 @@ func (l *Log) SetOptions(o Options) {
 // HighWatermark returns the last value given to SetHighWatermark, or the one in the
 // journal.
 func (l *Log) HighWatermark() int64 {
-	l.st.Lock()
-	defer l.st.Unlock()
-	return l.hw
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
+	return l.store.hw
 }
 
 // SetHighWatermark sets the high watermark, which limits retention and truncation. It never
 // moves back, and never past the end.
 func (l *Log) SetHighWatermark(hw int64) {
-	l.st.Lock()
-	defer l.st.Unlock()
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
 	l.raise(hw)
 }
 
 // EpochAt returns the leader epoch of the record at offset, or -1.
-func (l *Log) EpochAt(offset int64) int32 {
-	l.st.Lock()
-	defer l.st.Unlock()
-	return l.eps.at(offset)
-}
+func (l *Log) EpochAt(offset int64) int32 { return l.store.epochAt(offset) }
 
 // LastEpoch returns the latest leader epoch in the log, or -1.
 func (l *Log) LastEpoch() int32 {
-	l.st.Lock()
-	defer l.st.Unlock()
-	return l.eps.last()
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
+	return l.store.eps.last()
 }
 
 // EndOffsetFor returns the greatest epoch in the log that is at most epoch, and the offset
 // after its last record; -1, -1 if the log knows nothing about it (KIP-101, KIP-279,
 // KIP-595).
 func (l *Log) EndOffsetFor(epoch int32) (foundEpoch int32, end int64) {
-	l.st.Lock()
-	defer l.st.Unlock()
-	return l.eps.endOf(epoch, l.end)
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
+	return l.store.eps.endOf(epoch, l.store.end)
 }
 
 // StartEpoch records that epoch starts at the log's end. A new leader calls it before its
@@ -147,10 +160,10 @@ func (l *Log) StartEpoch(epoch int32) error {
 	if err := l.Failed(); err != nil {
 		return err
 	}
-	l.st.Lock()
-	l.eps = l.eps.note(epoch, l.end)
-	l.stale = true
-	l.st.Unlock()
+	l.store.st.Lock()
+	l.store.eps = l.store.eps.note(epoch, l.store.end)
+	l.store.stale = true
+	l.store.st.Unlock()
 	return nil
 }
 
@@ -160,9 +173,6 @@ func (l *Log) Producers() []ProducerState {
 	defer l.mu.Unlock()
 	return l.prod.list()
 }
-
-// Now returns the time by the clock of the log directory's machine.
-func (l *Log) Now() time.Time { return l.d.opt.Now() }
 
 // ExpireProducers forgets producers that were silent for longer than
 // Options.ProducerExpirationMs and have no open transaction.
@@ -176,9 +186,9 @@ func (l *Log) ExpireProducers(now time.Time) {
 
 // Size returns the size of the log's segments in bytes.
 func (l *Log) Size() int64 {
-	l.st.Lock()
-	defer l.st.Unlock()
-	return l.segs.size()
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
+	return l.store.segs.size()
 }
 
 // SegmentInfo describes one segment.
@@ -195,11 +205,11 @@ type SegmentInfo struct {
 
 // Segments returns the log's segments, oldest first.
 func (l *Log) Segments() []SegmentInfo {
-	l.st.Lock()
-	defer l.st.Unlock()
-	out := make([]SegmentInfo, len(l.segs))
-	for i, s := range l.segs {
-		out[i] = SegmentInfo{s.base, l.segs.endOf(i, l.end), s.size, s.greatest.time, l.path(s.logName())}
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
+	out := make([]SegmentInfo, len(l.store.segs))
+	for i, s := range l.store.segs {
+		out[i] = SegmentInfo{s.base, l.store.segs.endOf(i, l.store.end), s.size, s.greatest.time, l.path(s.logName())}
 	}
 	return out
 }
@@ -207,211 +217,65 @@ func (l *Log) Segments() []SegmentInfo {
 // OnRoll sets a function that is called after a new segment was started, without locks and
 // in the goroutine that appended.
 func (l *Log) OnRoll(f func()) {
-	l.st.Lock()
-	defer l.st.Unlock()
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
 	l.onRoll = f
 }
 
-// Failed returns the reason why the log is offline, a KAFKA_STORAGE_ERROR, or nil.
-func (l *Log) Failed() error {
-	if err := l.d.Err(); err != nil {
-		return storageError(err)
+// bounds implements Bounds. st is held.
+func (l *Log) bounds() Bounds {
+	return Bounds{
+		Start:         l.store.start,
+		HighWatermark: l.store.hw,
+		Flushed:       l.flusher.flushed,
+		End:           l.store.end,
+		FirstUnstable: l.txns.firstUnstable(),
 	}
-	l.st.Lock()
-	defer l.st.Unlock()
-	if l.err != nil {
-		return storageError(l.err)
-	}
-	if l.gone {
-		return code.Errorf(code.KafkaStorageError, "log %s is closed", l.name())
-	}
-	return nil
 }
 
-// deleted reports whether the log was closed or deleted.
-func (l *Log) deleted() bool {
-	l.st.Lock()
-	defer l.st.Unlock()
-	return l.gone
+// raise moves the high watermark forward. st is held.
+func (l *Log) raise(hw int64) {
+	hw = min(hw, l.store.end)
+	if hw <= l.store.hw {
+		return
+	}
+
+	l.store.hw = hw
+	l.store.stale = true
+	l.txns.advance(hw)
 }
 
-// fail takes the log offline.
-func (l *Log) fail(err error) error {
-	l.st.Lock()
-	first := l.err == nil
-	if first {
-		l.err = err
+// state collects the state of the parts, before anybody else can use the log.
+func (l *Log) state() logState {
+	return logState{
+		segmentState: l.store.segmentState,
+		flushed:      l.flusher.flushed,
+		direct:       l.flusher.direct,
+		txns:         l.txns,
+		cleaned:      l.compactor.cleaned,
 	}
-	l.st.Unlock()
-	if first {
-		l.logger().Error("partition is offline", "event", "log_offline", "err", err)
-		select {
-		case l.d.logFailed <- struct{}{}:
-		default:
-		}
-	}
-	return storageError(err)
 }
 
-func storageError(err error) error {
-	if code.Of(err) == code.KafkaStorageError {
-		return err
-	}
-	return fmt.Errorf("%w: %w", code.KafkaStorageError, err)
+// install hands a state to the parts.
+func (l *Log) install(state logState) {
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
+
+	before := len(l.store.damage)
+	l.store.segmentState = state.segmentState
+	l.store.damageChanged(before)
+
+	l.flusher.flushed = state.flushed
+	l.flusher.direct = state.direct
+	l.txns = state.txns
+	l.compactor.cleaned = state.cleaned
 }
-
-func (l *Log) logger() *slog.Logger { return l.dir().logger() }
-
-func (id ID) dir() string { return id.Topic + "-" + strconv.Itoa(int(id.Partition)) }
-
-func (l *Log) name() string { return l.id.dir() }
-
-func (l *Log) dir() partitionDir { return partitionDir{l.d, &l.id} }
-
-func (l *Log) path(name string) string { return l.dir().path(name) }
-
-// ensure returns the segment to append to, and creates it and the partition's directory if
-// there is none. mu is held.
-func (l *Log) ensure() (*segment, error) {
-	l.st.Lock()
-	segs, end := l.segs, l.end
-	l.st.Unlock()
-	if s := segs.last(); s != nil {
-		return s, l.open(s)
-	}
-	if err := l.makeDir(); err != nil {
-		return nil, err
-	}
-	return l.begin(end)
-}
-
-// makeDir creates the partition's directory, with the file that marks the log's start. mu is
-// held.
-func (l *Log) makeDir() error {
-	if l.made {
-		return nil
-	}
-	if err := l.d.fs.MkdirAll(l.path("")); err != nil {
-		return err
-	}
-	if err := l.dir().putMark(l.start, 0); err != nil {
-		return err
-	}
-	l.st.Lock()
-	l.made = true
-	l.st.Unlock()
-	return nil
-}
-
-// begin starts a new last segment at base. mu is held.
-func (l *Log) begin(base int64) (*segment, error) {
-	s, err := l.dir().create(segmentID{base: base, gen: l.gen}, "", l.opts.Load())
-	if err != nil {
-		return nil, err
-	}
-	l.st.Lock()
-	l.segs = l.segs.add(s)
-	l.stale = true // also if nothing can be written to the file; otherwise the next start would create it again
-	l.st.Unlock()
-	return s, nil
-}
-
-// open opens the segment's file, unless it is open.
-func (l *Log) open(s *segment) error {
-	h, err := l.acquire(s)
-	if err == nil {
-		h.release()
-	}
-	return err
-}
-
-// acquire returns the segment's open file. The caller releases it.
-func (l *Log) acquire(s *segment) (*handle, error) {
-	l.st.Lock()
-	if h := s.h; h != nil {
-		h.refs.Add(1)
-		l.st.Unlock()
-		return h, nil
-	}
-	l.st.Unlock()
-	f, err := l.d.fs.Open(l.path(s.logName()))
-	if err != nil {
-		return nil, l.unopened(s, 0, err)
-	}
-	size, err := f.Size()
-	if err != nil {
-		f.Close()
-		return nil, l.unopened(s, 0, err)
-	}
-	h := newHandle(f)
-	l.st.Lock()
-	if s.h != nil { // somebody else was faster
-		other := s.h
-		other.refs.Add(1)
-		l.st.Unlock()
-		h.release()
-		return other, nil
-	}
-	if size < s.size {
-		want := s.size
-		l.st.Unlock()
-		h.release()
-		return nil, l.unopened(s, size, fmt.Errorf("it has %d bytes, and at least %d were written", size, want))
-	}
-	h.refs.Add(1)
-	s.h = h
-	s.alloc = max(s.alloc, size)
-	sealed := len(l.segs) > 0 && l.segs.last() != s
-	l.st.Unlock()
-	if sealed {
-		l.d.opened(l, s)
-	}
-	return h, nil
-}
-
-// unopened handles a segment whose file cannot be opened, or has only size bytes left. In a
-// sealed segment this is damage, and the rest of the log can still be used.
-func (l *Log) unopened(s *segment, size int64, err error) error {
-	l.st.Lock()
-	i := slices.Index(l.segs, s)
-	dropped, sealed := i < 0 && !l.gone, i >= 0 && i+1 < len(l.segs)
-	var d *Damage
-	if sealed {
-		d = &Damage{From: s.base, To: l.segs[i+1].base, Path: l.path(s.logName()), Position: size, reason: err, seg: s}
-	}
-	l.st.Unlock()
-	switch {
-	case dropped:
-		return errDropped
-	case errors.Is(err, disk.ErrNoDescriptor):
-		return storageError(err)
-	case !sealed:
-		return l.lost(l.path(s.logName()), retryable{err})
-	}
-	if err := l.d.reachable(); err != nil {
-		return err
-	}
-	l.report(d)
-	return d
-}
-
-// lost takes the log offline because one of its files or its directory is missing, or the
-// whole log directory if that is the reason. Other logs continue.
-func (l *Log) lost(name string, err error) error {
-	if err := l.d.reachable(); err != nil {
-		return err
-	}
-	return l.fail(fmt.Errorf("%s cannot be used: %w; restore it from a copy and restart the broker, or restart without a copy to read what is left of the partition", name, err))
-}
-
-// codecs decompress batches for lookups by time.
-func (l *Log) codecs() *record.Codecs { return l.d.codecs }
 
 // adopt takes the log's state from a unit of the journal, without opening a file.
 func (l *Log) adopt(u *unit) {
-	before := len(l.damage)
-	l.restore(u, &l.prod, l.dir())
-	l.damageChanged(before)
+	state := l.state()
+	state.restore(u, &l.prod, l.dir())
+	l.install(state)
 }
 
 // recover reads the log above the recovery point of u, or all of it if u is nil. It also reads
@@ -420,15 +284,40 @@ func (l *Log) adopt(u *unit) {
 func (l *Log) recover(u, recent *unit) error {
 	r := recovery{
 		dir: l.dir(), opts: l.opts.Load(), lost: l.lost,
-		state: l.logState, prod: l.prod, unreplayed: l.unreplayed, unread: l.unread, unsynced: l.sinceUnit,
+		state: l.state(), prod: l.prod, unreplayed: l.unreplayed, unread: l.unread, unsynced: l.sinceUnit,
 	}
 	err := r.run(u, recent)
+
 	// Also after an error, so that close finds the files that were opened.
-	l.prod, l.unreplayed, l.unread, l.sinceUnit = r.prod, r.unreplayed, r.unread, r.unsynced
-	l.st.Lock()
-	defer l.st.Unlock()
-	before := len(l.damage)
-	l.logState = r.state
-	l.damageChanged(before)
+	l.prod = r.prod
+	l.unreplayed = r.unreplayed
+	l.unread = r.unread
+	l.sinceUnit = r.unsynced
+	l.install(r.state)
 	return err
+}
+
+// seal refuses appends from now on, releases prepared space and writes the indexes. The files of a log that has failed
+// stay as they are: if they could not be read to the end, what follows would look like prepared space.
+func (l *Log) seal() {
+	l.mu.Lock()
+	l.sealed = true
+	failed := l.failure() != nil
+	if !failed {
+		l.writer.releaseSpace()
+	}
+	l.mu.Unlock()
+
+	if !failed {
+		l.store.writeIndexes(true)
+	}
+}
+
+// close closes the log's files. Every call returns an error from then on.
+func (l *Log) close() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	l.tail.drop(false)
+	l.store.close()
 }

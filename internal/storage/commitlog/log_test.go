@@ -311,9 +311,9 @@ func TestMovingTheClockChangesNoFlush(t *testing.T) {
 		due bool
 	}{{moved(now, time.Hour), false}, {moved(now.Add(time.Second), -time.Hour), true}} {
 		d.flushOverdue(t.Context(), c.at)
-		l.st.Lock()
-		due := l.queued
-		l.st.Unlock()
+		l.store.st.Lock()
+		due := l.flusher.queued
+		l.store.st.Unlock()
 		if due != c.due {
 			t.Errorf("%s after the append and at %s a flush is due: %t", c.at.Sub(now), c.at.Round(0), due)
 		}

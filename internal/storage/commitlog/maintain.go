@@ -64,9 +64,9 @@ const checkpointEvery = 30 * time.Second
 // it.
 func (d *Dir) checkpointFlushed() {
 	for l := range d.all() {
-		l.st.Lock()
-		due := l.stale && l.made && l.flushed == l.end
-		l.st.Unlock()
+		l.store.st.Lock()
+		due := l.store.stale && l.store.made && l.flusher.flushed == l.store.end
+		l.store.st.Unlock()
 		if due {
 			d.checkpoint(l)
 		}
@@ -90,10 +90,10 @@ func (d *Dir) Retain(ctx context.Context, now time.Time) {
 
 // checkpoint requests a checkpoint of a log.
 func (d *Dir) checkpoint(l *Log) {
-	l.st.Lock()
+	l.store.st.Lock()
 	told := l.pending
 	l.pending = true
-	l.st.Unlock()
+	l.store.st.Unlock()
 	if told {
 		return
 	}
@@ -128,9 +128,9 @@ func (d *Dir) checkpointNow(logs []*Log) error {
 		u := l.capture()
 		l.sinceUnit = 0
 		l.mu.Unlock()
-		err := l.settle()
+		err := l.flusher.settle()
 		if err == nil {
-			err = l.nameAll()
+			err = l.flusher.nameAll()
 		}
 		if err != nil {
 			if d.Err() != nil {
@@ -140,10 +140,10 @@ func (d *Dir) checkpointNow(logs []*Log) error {
 				continue
 			}
 			failed = err
-			l.markStale()
+			l.store.markStale()
 			continue
 		}
-		l.writeIndexes(false)
+		l.store.writeIndexes(false)
 		units = append(units, captured{l, u})
 	}
 	if err := d.write(units); err != nil {
@@ -152,42 +152,11 @@ func (d *Dir) checkpointNow(logs []*Log) error {
 	return failed
 }
 
-// markStale notes that the journal is behind.
-func (l *Log) markStale() {
-	l.st.Lock()
-	l.stale = true
-	l.st.Unlock()
-}
-
-// nameAll makes the names of all segments durable, even of empty ones.
-func (l *Log) nameAll() error {
-	l.fmu.Lock()
-	defer l.fmu.Unlock()
-	l.st.Lock()
-	named, segs := l.durable || len(l.segs) == 0, l.segs
-	for _, s := range segs {
-		named = named && s.dirSynced
-	}
-	l.st.Unlock()
-	if named || l.d.hooks.noDirSync {
-		return nil
-	}
-	if err := l.syncNames(); err != nil {
-		return err
-	}
-	l.st.Lock()
-	for _, s := range segs {
-		s.dirSynced = true
-	}
-	l.st.Unlock()
-	return nil
-}
-
 // capture returns a unit for the log as it is now, which will go into the journal. mu is held.
 func (l *Log) capture() *unit {
-	l.st.Lock()
-	l.pending, l.stale = false, false
-	l.st.Unlock()
+	l.store.st.Lock()
+	l.pending, l.store.stale = false, false
+	l.store.st.Unlock()
 	return l.unit()
 }
 
@@ -197,18 +166,18 @@ func (l *Log) unit() *unit {
 	for _, p := range l.prod.m {
 		u.prod = append(u.prod, *p)
 	}
-	l.st.Lock()
-	defer l.st.Unlock()
-	u.start, u.hw, u.point, u.gen = l.start, l.hw, l.end, l.gen
-	for _, s := range l.segs {
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
+	u.start, u.hw, u.point, u.gen = l.store.start, l.store.hw, l.store.end, l.store.gen
+	for _, s := range l.store.segs {
 		u.segs = append(u.segs, unitSegment{s.segmentID, s.size, s.greatest, s.firstTime, s.appended})
 		u.last = s.last
 	}
-	u.eps = append(u.eps, l.eps...)
+	u.eps = append(u.eps, l.store.eps...)
 	u.ended = append(u.ended, l.txns.ended...)
 	u.aborted = append(u.aborted, l.txns.aborted...)
-	u.cleaned, u.cleanedAt, u.purged = l.cleaned.to, l.cleaned.at, l.cleaned.purges.end
-	for _, d := range l.damage {
+	u.cleaned, u.cleanedAt, u.purged = l.compactor.cleaned.to, l.compactor.cleaned.at, l.compactor.cleaned.purges.end
+	for _, d := range l.store.damage {
 		u.bad = append(u.bad, unitDamage{path.Base(d.Path), d.Position, d.Bytes, d.From, d.To, d.tail})
 	}
 	return u
@@ -239,7 +208,7 @@ func (d *Dir) write(units []captured) error {
 		}
 		if err := d.noteJournal(b, refs); err != nil {
 			for _, c := range all {
-				c.l.markStale()
+				c.l.store.markStale()
 			}
 			return err
 		}
@@ -285,11 +254,11 @@ func (d *Dir) moveAside(l *Log, why string) error {
 	d.remember(l)
 	// A running flush still finds its files under their names. The next one finds the log
 	// closed.
-	l.fmu.Lock()
-	defer l.fmu.Unlock()
-	l.st.Lock()
-	made := l.made
-	l.st.Unlock()
+	l.flusher.fmu.Lock()
+	defer l.flusher.fmu.Unlock()
+	l.store.st.Lock()
+	made := l.store.made
+	l.store.st.Unlock()
 	if !made { // or the log could not be recovered
 		_, err := d.fs.Stat(path.Join(d.path, name))
 		made = err == nil
@@ -457,34 +426,16 @@ func (d *Dir) Short() int64 {
 
 // opened notes that a sealed segment's file is open. If there are too many, it closes the one
 // that has been open longest.
-func (d *Dir) opened(l *Log, s *segment) {
+func (d *Dir) opened(store *segmentStore, s *segment) {
 	d.mu.Lock()
-	d.sealed = append(d.sealed, sealed{l, s})
+	d.sealed = append(d.sealed, sealed{store, s})
 	var old sealed
 	if len(d.sealed) > d.opt.MaxOpenSealed {
 		old = d.sealed[0]
 		d.sealed = d.sealed[1:]
 	}
 	d.mu.Unlock()
-	if old.l == nil {
-		return
-	}
-	old.l.st.Lock()
-	h := old.s.h
-	back := h != nil && old.s.synced < old.s.size // it still needs an fsync
-	if back || h == nil {
-		h = nil
-	} else {
-		old.s.h = nil
-		if old.s.indexFile {
-			old.s.index, old.s.indexed = nil, false
-		}
-	}
-	old.l.st.Unlock()
-	if h != nil {
-		h.release()
-	}
-	if back {
+	if old.store != nil && !old.store.closeSealed(old.s) {
 		d.mu.Lock()
 		d.sealed = append(d.sealed, old)
 		d.mu.Unlock()

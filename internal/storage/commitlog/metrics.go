@@ -81,7 +81,7 @@ type Figures struct {
 
 // Figures returns the log's figures. It allocates nothing.
 func (l *Log) Figures() Figures {
-	l.st.Lock()
-	defer l.st.Unlock()
-	return Figures{l.bounds(), l.segs.size(), len(l.segs)}
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
+	return Figures{l.bounds(), l.store.segs.size(), len(l.store.segs)}
 }

@@ -1,6 +1,8 @@
 package commitlog
 
 import (
+	"errors"
+	"io"
 	"math"
 	"slices"
 	"sort"
@@ -13,7 +15,7 @@ import (
 // A producer may have as many in flight.
 const rememberedBatches = 5
 
-// rememberedLeaders is for how many former leaders a producer's last batches are remembered, too.
+// rememberedLeaders is the number of former leaders whose last batches are also remembered for each producer.
 const rememberedLeaders = 4
 
 // rememberedRecords is how many more records a producer writes before one of its batches is forgotten. That is half of
@@ -391,4 +393,64 @@ func (s *producers) restore(list []producer) {
 			s.open++
 		}
 	}
+}
+
+// rebuild builds the state from the batches below offset to.
+func (s *producers) rebuild(store *segmentStore, to int64) error {
+	*s = producers{}
+	now := store.Now().UnixMilli()
+	for _, seg := range store.segs {
+		if seg.base >= to {
+			break
+		}
+		if err := s.replay(store, seg, to, now); err != nil {
+			return store.readError(err)
+		}
+	}
+	s.ended, s.aborted = nil, nil // the log has them
+	return nil
+}
+
+// replay applies the batches of a segment below offset to.
+func (s *producers) replay(store *segmentStore, seg *segment, to, now int64) error {
+	h, err := store.acquire(seg)
+	if errors.Is(err, code.CorruptMessage) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer h.release()
+	w := store.walk(seg, h, 0, seg.base, seg.size, 64<<10)
+	defer w.close()
+	for {
+		b, err := w.header()
+		if err == io.EOF || err == nil && b.BaseOffset() >= to {
+			return nil
+		}
+		if err == nil && b.IsControl() {
+			b, err = w.batch()
+		}
+		if err != nil {
+			if err = store.over(seg, w, err); err != nil {
+				return err
+			}
+			continue
+		}
+		s.apply(b, now, nil)
+		w.next(b)
+	}
+}
+
+// lastBatches returns the last batch of each producer.
+func (s *producers) lastBatches() map[int64]lastBatch {
+	all := make(map[int64]lastBatch, len(s.m))
+	for id, p := range s.m {
+		b := lastBatch{-1, p.epoch}
+		if p.n > 0 {
+			b.offset = p.batches[p.n-1].offset
+		}
+		all[id] = b
+	}
+	return all
 }

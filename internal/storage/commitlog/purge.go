@@ -20,7 +20,7 @@ type Copy struct {
 // purges tracks the tombstones and transaction markers that compaction has purged from a log. A copy that has a
 // record and misses its tombstone or marker would keep a deleted key, or an open transaction, forever. So the cleaner
 // purges nothing that an active copy has yet to read, and any other copy that ends before a purge has to start over.
-// The log's st guards it.
+// The store's st guards it.
 type purges struct {
 	// end is an offset from which on nothing was purged, here or in the logs that this one was copied from.
 	end  int64
@@ -37,56 +37,74 @@ type pin struct {
 
 // Purged returns an offset from which on the log lacks no tombstone and no transaction marker. All records before it
 // are committed.
-func (l *Log) Purged() int64 {
-	l.st.Lock()
-	defer l.st.Unlock()
-	return l.cleaned.purges.end
-}
+func (l *Log) Purged() int64 { return l.compactor.purged() }
 
 // PinEmpty is Pin for a copy that has no records yet, and so cannot have missed anything.
 func (l *Log) PinEmpty(c Copy, offset int64, ttl time.Duration) {
-	l.st.Lock()
-	defer l.st.Unlock()
-	if l.purgeable() {
-		*l.cleaned.purges.pin(c.ID) = pin{Copy: c, offset: offset, expires: l.d.clock(time.Now().Add(ttl))}
-	}
+	l.compactor.pinEmpty(c, offset, ttl)
 }
 
 // Pin keeps the tombstones and markers from offset on for a copy that ends there, until the next call or for ttl. It
 // reports false if the copy may have missed some, and has to start over. Call it before a read for the copy, and again
 // afterwards, because a cleaning that was already running ignores a new pin.
 func (l *Log) Pin(c Copy, offset int64, ttl time.Duration) bool {
-	l.st.Lock()
-	defer l.st.Unlock()
-	if !l.purgeable() {
-		return true
-	}
-	p := l.cleaned.purges.pin(c.ID)
-	ok := offset >= l.cleaned.purges.end || p.Copy == c && !p.stale && offset >= p.offset
-	if !ok {
-		offset = l.start // where it will start over
-	}
-	*p = pin{Copy: c, offset: offset, expires: l.d.clock(time.Now().Add(ttl)), stale: !ok}
-	return ok
+	return l.compactor.pin(c, offset, ttl)
 }
 
 // Unpin forgets the copy with that id.
-func (l *Log) Unpin(id int32) {
-	l.st.Lock()
-	defer l.st.Unlock()
-	l.cleaned.purges.pins = slices.DeleteFunc(l.cleaned.purges.pins, func(p pin) bool { return p.ID == id })
+func (l *Log) Unpin(id int32) { l.compactor.unpin(id) }
+
+// purged implements Log.Purged.
+func (lc *logCompactor) purged() int64 {
+	lc.store.st.Lock()
+	defer lc.store.st.Unlock()
+	return lc.cleaned.purges.end
+}
+
+// pinEmpty implements Log.PinEmpty.
+func (lc *logCompactor) pinEmpty(c Copy, offset int64, ttl time.Duration) {
+	lc.store.st.Lock()
+	defer lc.store.st.Unlock()
+	if lc.purgeable() {
+		*lc.cleaned.purges.pin(c.ID) = pin{Copy: c, offset: offset, expires: lc.d.clock(time.Now().Add(ttl))}
+	}
+}
+
+// pin implements Log.Pin.
+func (lc *logCompactor) pin(c Copy, offset int64, ttl time.Duration) bool {
+	lc.store.st.Lock()
+	defer lc.store.st.Unlock()
+	if !lc.purgeable() {
+		return true
+	}
+	p := lc.cleaned.purges.pin(c.ID)
+	ok := offset >= lc.cleaned.purges.end || p.Copy == c && !p.stale && offset >= p.offset
+	if !ok {
+		offset = lc.store.start // where it will start over
+	}
+	*p = pin{Copy: c, offset: offset, expires: lc.d.clock(time.Now().Add(ttl)), stale: !ok}
+	return ok
+}
+
+// unpin implements Log.Unpin.
+func (lc *logCompactor) unpin(id int32) {
+	lc.store.st.Lock()
+	defer lc.store.st.Unlock()
+	lc.cleaned.purges.pins = slices.DeleteFunc(lc.cleaned.purges.pins, func(p pin) bool { return p.ID == id })
 }
 
 // purgeable reports whether the log is compacted, or once was. st is held.
-func (l *Log) purgeable() bool { return l.cleaned.purges.end > l.start || l.opts.Load().Compact }
+func (lc *logCompactor) purgeable() bool {
+	return lc.cleaned.purges.end > lc.store.start || lc.opts.Load().Compact
+}
 
 // pinned returns the offset from which on active copies need the tombstones and markers.
-func (l *Log) pinned() int64 {
-	now := l.d.clock(time.Now())
-	l.st.Lock()
-	defer l.st.Unlock()
+func (lc *logCompactor) pinned() int64 {
+	now := lc.d.clock(time.Now())
+	lc.store.st.Lock()
+	defer lc.store.st.Unlock()
 	offset := int64(math.MaxInt64)
-	for _, p := range l.cleaned.purges.pins {
+	for _, p := range lc.cleaned.purges.pins {
 		if p.expires > now {
 			offset = min(offset, p.offset)
 		}

@@ -40,7 +40,7 @@ type Slice struct {
 	off   int64
 	first int64
 	next  int64
-	l     *Log
+	pool  *buffers // of buf
 	h     *handle
 	ch    *chunk
 	buf   *buffer
@@ -79,9 +79,17 @@ func (s *Slice) Release() {
 		s.ch.release()
 	}
 	if s.buf != nil {
-		s.l.d.buffers.put(s.buf)
+		s.pool.put(s.buf)
 	}
 	*s = Slice{}
+}
+
+// logReader reads batches from the tail cache and the segments. search.go has its searches by time.
+type logReader struct {
+	*logBase
+	store *segmentStore
+	tail  *logTail
+	hints *hints // guarded by the store's st
 }
 
 // hints are the places where the last reads ended. A consumer that continues there is served
@@ -110,41 +118,32 @@ type place struct {
 	cutAt   int64
 }
 
-// Read returns batches, starting with the one that contains offset, below limit and up to max
-// bytes. limit is the end of a batch, such as the high watermark. With minOne, it returns one
-// batch even if that is larger than max (KIP-74). It may return less than there is, and the
-// caller asks again. s is empty if offset is not below limit.
-//
-// The bytes come from the tail cache, or from the file after a check of their CRC. Read
-// allocates nothing. Errors:
-//
-//	OFFSET_OUT_OF_RANGE  offset is before Start or after End
-//	CORRUPT_MESSAGE      the records are damaged; errors.As gives the *Damage
-//	KAFKA_STORAGE_ERROR  the log is offline
-func (l *Log) Read(s *Slice, offset, limit int64, max int, minOne bool, mode ReadMode) error {
+// read implements Log.Read.
+func (lr *logReader) read(s *Slice, offset, limit int64, max int, minOne bool, mode ReadMode) error {
 	s.Release()
-	s.l, s.first, s.next = l, offset, offset
-	if err := l.d.Err(); err != nil {
+	*s = Slice{pool: &lr.d.buffers, first: offset, next: offset}
+	if err := lr.d.Err(); err != nil {
 		return storageError(err)
 	}
-	l.st.Lock()
-	if l.err != nil || l.gone {
-		l.st.Unlock()
-		return l.Failed()
+	lr.store.st.Lock()
+	if lr.failure() != nil || lr.deleted() {
+		lr.store.st.Unlock()
+		return lr.Failed()
 	}
-	if offset < l.start || offset > l.end {
-		l.st.Unlock()
+	if offset < lr.store.start || offset > lr.store.end {
+		lr.store.st.Unlock()
 		return code.OffsetOutOfRange
 	}
-	if limit = min(limit, l.end); offset >= limit {
-		l.st.Unlock()
+	limit = min(limit, lr.store.end)
+	if offset >= limit {
+		lr.store.st.Unlock()
 		return nil
 	}
-	if l.damage != nil {
-		if d := l.damageFrom(offset); d != nil && d.From < limit {
-			l.st.Unlock()
+	if lr.store.damage != nil {
+		if d := lr.store.damageFrom(offset); d != nil && d.From < limit {
+			lr.store.st.Unlock()
 			if d.From > offset {
-				err := l.Read(s, offset, d.From, max, minOne, mode)
+				err := lr.read(s, offset, d.From, max, minOne, mode)
 				if err != nil || s.n > 0 || s.next < d.From {
 					return err
 				}
@@ -152,28 +151,28 @@ func (l *Log) Read(s *Slice, offset, limit int64, max int, minOne bool, mode Rea
 			return d
 		}
 	}
-	if len(l.segs) == 0 {
-		l.st.Unlock()
+	if len(lr.store.segs) == 0 {
+		lr.store.st.Unlock()
 		return nil
 	}
-	t := l.tail
+	t := lr.tail.cached
 	if t != nil {
 		if c := t.find(offset); c != nil {
 			c.refs.Add(1)
 			n := c.n
 			t.unread = 0
-			l.st.Unlock()
-			s.b, s.first, s.next = cut(c.buf[:n:n], offset, limit, max, minOne)
+			lr.store.st.Unlock()
+			s.b, s.first, s.next = cut(c.mem.Bytes()[:n:n], offset, limit, max, minOne)
 			if s.n, s.ch = len(s.b), c; s.n == 0 {
 				s.first = offset
 			}
 			return nil
 		}
 	}
-	p := l.place(offset, limit, max)
-	if p.last && p.s.size-p.pos <= tailNear && l.d.cache != nil {
+	p := lr.place(offset, limit, max)
+	if p.last && p.s.size-p.pos <= tailNear && lr.d.cache != nil {
 		if t == nil {
-			l.tail = &tail{}
+			lr.tail.cached = &tail{}
 		} else {
 			t.unread = 0
 		}
@@ -182,30 +181,30 @@ func (l *Log) Read(s *Slice, offset, limit int64, max int, minOne bool, mode Rea
 		p.h.refs.Add(1)
 	}
 	indexed := p.s.indexedAt(offset)
-	l.st.Unlock()
+	lr.store.st.Unlock()
 	var err error
 	if p.h == nil {
-		if p.h, err = l.acquire(p.s); err == errDropped {
-			return l.Read(s, offset, limit, max, minOne, mode)
+		if p.h, err = lr.store.acquire(p.s); err == errDropped {
+			return lr.read(s, offset, limit, max, minOne, mode)
 		} else if err != nil {
-			return l.readError(err)
+			return lr.readError(err)
 		}
 	}
 	if !indexed {
-		err := l.loadIndex(p.s, p.h)
+		err := lr.store.loadIndex(p.s, p.h)
 		p.h.release()
 		if err != nil && err != errDropped {
-			return l.readError(err)
+			return lr.readError(err)
 		}
-		return l.Read(s, offset, limit, max, minOne, mode)
+		return lr.read(s, offset, limit, max, minOne, mode)
 	}
 	for {
 		// What is not a batch is damage: either at the requested offset, or before it.
-		if err = l.read(s, &p, offset, limit, max, minOne, mode); err == nil {
+		if err = lr.readFile(s, &p, offset, limit, max, minOne, mode); err == nil {
 			break
 		}
 		var d *Damage
-		if d, err = l.damaged(p.s, &p.w, err); err == nil && offset < d.To {
+		if d, err = lr.store.damaged(p.s, &p.w, err); err == nil && offset < d.To {
 			err = d
 		}
 		if err != nil {
@@ -218,17 +217,17 @@ func (l *Log) Read(s *Slice, offset, limit int64, max int, minOne bool, mode Rea
 	}
 	switch {
 	case err == errDropped:
-		return l.Read(s, offset, limit, max, minOne, mode)
+		return lr.read(s, offset, limit, max, minOne, mode)
 	case err == io.EOF: // a cleaner removed the last batches of the segment
-		return l.Read(s, p.end, limit, max, minOne, mode)
+		return lr.read(s, p.end, limit, max, minOne, mode)
 	case err != nil:
 		s.Release()
-		return l.readError(err)
+		return lr.readError(err)
 	}
 	if s.n > 0 {
-		l.st.Lock()
-		if l.hints == nil {
-			l.hints = &hints{}
+		lr.store.st.Lock()
+		if lr.hints == nil {
+			lr.hints = &hints{}
 		}
 		end := p.w.pos
 		if s.h != nil {
@@ -236,42 +235,35 @@ func (l *Log) Read(s *Slice, offset, limit int64, max int, minOne bool, mode Rea
 		}
 		if s.h == nil || end == p.cut {
 			h := hint{p.s, s.next, end}
-			if l.hints.at[l.hints.next] != h {
-				l.hints.next = (l.hints.next + 1) % len(l.hints.at)
-				l.hints.at[l.hints.next] = h
+			if lr.hints.at[lr.hints.next] != h {
+				lr.hints.next = (lr.hints.next + 1) % len(lr.hints.at)
+				lr.hints.at[lr.hints.next] = h
 			}
 		}
-		l.st.Unlock()
+		lr.store.st.Unlock()
 	}
 	return nil
 }
 
-func (l *Log) readError(err error) error {
-	if c := code.Of(err); c == code.KafkaStorageError || c == code.CorruptMessage || c == code.OffsetOutOfRange {
-		return err
-	}
-	return storageError(fmt.Errorf("read %s: %w", l.name(), err))
-}
-
 // place finds the segment that contains offset, and where to read in it. st is held, and
 // offset is between start and end.
-func (l *Log) place(offset, limit int64, max int) place {
-	i := l.segs.search(offset)
-	return l.placeIn(l.segs[i], offset, limit, max)
+func (lr *logReader) place(offset, limit int64, max int) place {
+	i := lr.store.segs.search(offset)
+	return lr.placeIn(lr.store.segs[i], offset, limit, max)
 }
 
-func (l *Log) placeIn(s *segment, offset, limit int64, max int) place {
-	p := place{s: s, stop: s.size, end: l.end}
-	i := sort.Search(len(l.segs), func(i int) bool { return l.segs[i].base >= s.base })
-	if p.last = i >= len(l.segs)-1; !p.last {
-		p.end = l.segs[i+1].base
+func (lr *logReader) placeIn(s *segment, offset, limit int64, max int) place {
+	p := place{s: s, stop: s.size, end: lr.store.end}
+	i := sort.Search(len(lr.store.segs), func(i int) bool { return lr.store.segs[i].base >= s.base })
+	if p.last = i >= len(lr.store.segs)-1; !p.last {
+		p.end = lr.store.segs[i+1].base
 	}
 	if p.ends = p.end; s.until > 0 {
 		p.ends = -1
 	}
 	p.pos, p.at = s.locate(offset)
-	if l.hints != nil {
-		for _, h := range l.hints.at {
+	if lr.hints != nil {
+		for _, h := range lr.hints.at {
 			if h.s == s && h.offset <= offset && h.offset > p.at && h.pos <= s.size {
 				p.pos, p.at = h.pos, h.offset
 			}
@@ -281,15 +273,15 @@ func (l *Log) placeIn(s *segment, offset, limit int64, max int) place {
 		p.stop, _ = s.locate(limit)
 	}
 	p.cut, p.cutAt = s.floor(min(p.pos+int64(max), p.stop))
-	p.w = walker{pool: &l.d.buffers, pos: p.pos, off: p.at, end: s.size, at: p.pos, step: minIndexInterval, last: -1}
-	if l.damage != nil {
-		p.w.skip = l.damageIn(s)
+	p.w = walker{pool: &lr.d.buffers, pos: p.pos, off: p.at, end: s.size, at: p.pos, step: minIndexInterval, last: -1}
+	if lr.store.damage != nil {
+		p.w.skip = lr.store.damageIn(s)
 	}
 	return p
 }
 
-// read fills s from p. If it returns an error because of the bytes, p.w is where they are.
-func (l *Log) read(s *Slice, p *place, offset, limit int64, max int, minOne bool, mode ReadMode) error {
+// readFile fills s from p. If it returns an error because of the bytes, p.w is where they are.
+func (lr *logReader) readFile(s *Slice, p *place, offset, limit int64, max int, minOne bool, mode ReadMode) error {
 	w := &p.w
 	w.f = p.h.f
 	defer w.close()
@@ -314,7 +306,7 @@ func (l *Log) read(s *Slice, p *place, offset, limit int64, max int, minOne bool
 			least = eagerMin
 		}
 		if n := min(int64(max), p.stop-pos); n >= least {
-			head := l.d.buffers.get(record.HeaderSize)
+			head := lr.d.buffers.get(record.HeaderSize)
 			_, err := p.h.f.ReadAt(head.b[:record.HeaderSize], pos)
 			first, perr := record.Peek(head.b[:record.HeaderSize])
 			if err == nil {
@@ -324,7 +316,7 @@ func (l *Log) read(s *Slice, p *place, offset, limit int64, max int, minOne bool
 				err = w.begins(record.Batch(head.b), p.ends)
 			}
 			base := record.Batch(head.b).BaseOffset()
-			l.d.buffers.put(head)
+			lr.d.buffers.put(head)
 			if err != nil {
 				return err
 			}
@@ -344,7 +336,7 @@ func (l *Log) read(s *Slice, p *place, offset, limit int64, max int, minOne bool
 	if want < record.HeaderSize {
 		want = int(min(int64(record.HeaderSize), w.end-pos))
 	}
-	s.buf = l.d.buffers.get(want)
+	s.buf = lr.d.buffers.get(want)
 	b, err := pread(p.h.f, pos, s.buf.b[:want])
 	if err != nil {
 		return err
@@ -359,8 +351,8 @@ func (l *Log) read(s *Slice, p *place, offset, limit int64, max int, minOne bool
 		return nil
 	case first > want:
 		if first > len(s.buf.b) {
-			l.d.buffers.put(s.buf)
-			s.buf = l.d.buffers.get(first)
+			lr.d.buffers.put(s.buf)
+			s.buf = lr.d.buffers.get(first)
 		}
 		if b, err = pread(p.h.f, pos, s.buf.b[:first]); err != nil {
 			return err
@@ -411,175 +403,42 @@ func pread(f disk.File, pos int64, b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// OffsetForTime returns the first record below limit whose timestamp is at least ts, in ms: its
-// offset, timestamp and leader epoch; -1, -1, -1 if there is none. It skips damaged records.
-func (l *Log) OffsetForTime(ts, limit int64) (offset, timestamp int64, epoch int32, err error) {
-	l.st.Lock()
-	segs, start := l.segs, l.start
-	limit = min(limit, l.end)
-	l.st.Unlock()
-	for i, s := range segs {
-		l.st.Lock()
-		skip := s.greatest.time < ts || i+1 < len(segs) && segs[i+1].base <= start
-		l.st.Unlock()
-		if skip {
-			continue
+// cut returns the batches in b that end after offset and begin below limit, at most most bytes, but at
+// least one batch if minOne is set. next is the offset after them, or limit if there is none in
+// between. b begins with a batch.
+func cut(b []byte, offset, limit int64, most int, minOne bool) (out []byte, first, next int64) {
+	for len(b) >= record.HeaderSize && record.Batch(b).LastOffset() < offset {
+		n := record.Batch(b).Size()
+		if n < record.HeaderSize || n > len(b) {
+			return nil, offset, offset
 		}
-		if s.base >= limit {
+		b = b[n:]
+	}
+	n := 0
+	next = offset
+	for len(b)-n >= record.HeaderSize {
+		c := record.Batch(b[n:])
+		size := c.Size()
+		if size < record.HeaderSize {
 			break
 		}
-		o, t, e, err := l.timeInSegment(s, ts, start, limit)
-		if err == errDropped {
-			return l.OffsetForTime(ts, limit)
-		}
-		if err != nil {
-			return -1, -1, -1, l.readError(err)
-		}
-		if o >= 0 {
-			return o, t, e, nil
-		}
-	}
-	return -1, -1, -1, nil
-}
-
-func (l *Log) timeInSegment(s *segment, ts, start, limit int64) (int64, int64, int32, error) {
-	h, err := l.acquire(s)
-	if errors.Is(err, code.CorruptMessage) {
-		return -1, -1, -1, nil
-	}
-	if err != nil {
-		return -1, -1, -1, err
-	}
-	defer h.release()
-	l.st.Lock()
-	indexed := s.indexed
-	l.st.Unlock()
-	if !indexed {
-		if err := l.loadIndex(s, h); err != nil {
-			return -1, -1, -1, err
-		}
-	}
-	l.st.Lock()
-	size := s.size
-	pos, off := s.locate(start)
-	if i := sort.Search(len(s.index), func(i int) bool { return s.index[i].time >= ts }); i > 0 {
-		if e := s.index[i-1]; int64(e.pos) > pos {
-			pos, off = int64(e.pos), s.base+int64(e.rel)
-		}
-	}
-	l.st.Unlock()
-	w := l.walk(s, h, pos, off, size, 64<<10)
-	defer w.close()
-	for {
-		b, err := w.header()
-		if err == io.EOF || err == nil && b.BaseOffset() >= limit {
-			return -1, -1, -1, nil
-		}
-		if err == nil && b.MaxTimestamp() >= ts && b.LastOffset() >= start {
-			if b, err = w.batch(); err == nil {
-				err = b.Check()
+		if c.BaseOffset() >= limit {
+			if n == 0 {
+				next = limit
 			}
-			if err == nil {
-				if o, t, err := l.recordAt(b, ts, max(start, b.BaseOffset())); err != nil || o >= 0 {
-					return o, t, b.LeaderEpoch(), err
-				}
-			}
+			break
 		}
-		if err == nil {
-			w.next(b)
-		} else if err = l.over(s, w, err); err != nil {
-			return -1, -1, -1, err
+		if size > len(b)-n {
+			break
 		}
+		if n+size > most && !(n == 0 && minOne) {
+			break
+		}
+		if n == 0 {
+			first = c.BaseOffset()
+		}
+		n += size
+		next = c.NextOffset()
 	}
-}
-
-// recordAt returns the offset and the timestamp of the batch's first record from offset from on
-// whose timestamp is at least ts; -1, -1 if there is none.
-func (l *Log) recordAt(b record.Batch, ts, from int64) (int64, int64, error) {
-	if b.TimestampType() == record.LogAppendTime {
-		return from, b.MaxTimestamp(), nil
-	}
-	it := b.Iter(l.codecs(), record.OutputLimit(l.opts.Load().MaxMessageBytes))
-	defer it.Close()
-	var r record.Record
-	for it.Next(&r) {
-		if r.Offset >= from && r.Timestamp >= ts {
-			return r.Offset, r.Timestamp, nil
-		}
-	}
-	return -1, -1, it.Err()
-}
-
-// MaxTimestamp returns the first record below limit with the greatest timestamp: its offset,
-// timestamp and leader epoch; -1, -1, -1 if no record has a timestamp.
-func (l *Log) MaxTimestamp(limit int64) (offset, timestamp int64, epoch int32, err error) {
-	l.st.Lock()
-	segs, start, end := l.segs, l.start, l.end
-	best := stamp{-1, -1}
-	for i, s := range segs {
-		next := end
-		if i+1 < len(segs) {
-			next = segs[i+1].base
-		}
-		if next <= start || s.base >= limit {
-			continue
-		}
-		if s.base < start || next > limit { // only a part of the segment counts
-			l.st.Unlock()
-			part, err := l.greatestIn(s, start, limit)
-			if err == errDropped {
-				return l.MaxTimestamp(limit)
-			}
-			if err != nil {
-				return -1, -1, -1, l.readError(err)
-			}
-			if part.time > best.time {
-				best = part
-			}
-			l.st.Lock()
-			continue
-		}
-		if s.greatest.time > best.time {
-			best = s.greatest
-		}
-	}
-	l.st.Unlock()
-	if best.time < 0 {
-		return -1, -1, -1, nil
-	}
-	return l.OffsetForTime(best.time, limit)
-}
-
-// greatestIn returns the greatest timestamp in a segment between start and limit.
-func (l *Log) greatestIn(s *segment, start, limit int64) (stamp, error) {
-	h, err := l.acquire(s)
-	if errors.Is(err, code.CorruptMessage) {
-		return stamp{-1, -1}, nil
-	}
-	if err != nil {
-		return stamp{}, err
-	}
-	defer h.release()
-	l.st.Lock()
-	size := s.size
-	l.st.Unlock()
-	w := l.walk(s, h, 0, s.base, size, 64<<10)
-	defer w.close()
-	best := stamp{-1, -1}
-	for {
-		b, err := w.header()
-		if err == io.EOF || err == nil && b.BaseOffset() >= limit {
-			return best, nil
-		}
-		if err != nil {
-			if err = l.over(s, w, err); err != nil {
-				return best, err
-			}
-			continue
-		}
-		if b.LastOffset() >= start && b.MaxTimestamp() > best.time {
-			best = stamp{b.MaxTimestamp(), b.BaseOffset()}
-		}
-		w.next(b)
-	}
+	return b[:n], first, next
 }

@@ -41,7 +41,7 @@ func (d *Dir) renewRecent() error {
 		if len(l.unread) > 0 {
 			d.unread = append(d.unread, l)
 		}
-		if l.err == nil && l.sinceUnit >= l.recentStep()/recentPart {
+		if l.failure() == nil && l.sinceUnit >= l.recentStep()/recentPart {
 			at := len(b)
 			b = appendFrame(b, frameUnit, func(b []byte) []byte { return appendUnit(b, l.unit()) })
 			units[name] = unitRef{int64(at), int32(len(b) - at)}
@@ -77,7 +77,7 @@ func (d *Dir) closeRecent() {
 // A note takes 2 us, which is 2 ms for each GiB, and half a us more for each producer
 // (BenchmarkNoteRecent).
 func (l *Log) recentStep() int64 {
-	return l.d.opt.recent + int64(len(l.prod.m)+len(l.segs)+len(l.txns.aborted)/4)*l.d.opt.recent/16
+	return l.d.opt.recent + int64(len(l.prod.m)+len(l.store.segs)+len(l.txns.aborted)/4)*l.d.opt.recent/16
 }
 
 // recentPart is the part of recentStep that is worth a note at certain times, and less is not.
@@ -147,7 +147,7 @@ func (d *Dir) readUnread(ctx context.Context) {
 			if ctx.Err() != nil {
 				return
 			}
-			l.check(ctx, u)
+			l.store.check(ctx, u)
 		}
 		l.unread = nil
 	}
@@ -155,14 +155,14 @@ func (d *Dir) readUnread(ctx context.Context) {
 }
 
 // check reads the batches of u. Damage is logged, and its records are no longer served.
-func (l *Log) check(ctx context.Context, u unread) {
-	f, err := l.d.fs.Open(l.path(u.s.logName()))
+func (ss *segmentStore) check(ctx context.Context, u unread) {
+	f, err := ss.d.fs.Open(ss.path(u.s.logName()))
 	if err != nil {
 		return // deleted since, or whoever needs it will say what is wrong
 	}
 	h := newHandle(f)
 	defer h.release()
-	w := l.walk(u.s, h, u.from, u.off, u.to, 1<<20)
+	w := ss.walk(u.s, h, u.from, u.off, u.to, 1<<20)
 	defer w.close()
 	for paused := u.from; ctx.Err() == nil; {
 		b, err := w.batch()
@@ -174,7 +174,7 @@ func (l *Log) check(ctx context.Context, u unread) {
 		}
 		if err == nil {
 			w.next(b)
-		} else if l.over(u.s, w, err) != nil {
+		} else if ss.over(u.s, w, err) != nil {
 			return // truncated since
 		}
 		if w.pos-paused >= 1<<20 {

@@ -67,7 +67,7 @@ func TestAfterAKillOnlyTheEndOfALogIsRead(t *testing.T) {
 	if err := l.Read(&s, 2000, 2002, 1000, true, ReadBytes); err != nil || s.FirstOffset() != 2000 {
 		t.Errorf("read from %d, %v", s.FirstOffset(), err)
 	}
-	if l.lastSegment().indexed {
+	if l.writer.lastSegment().indexed {
 		t.Error("a consumer at the end had to wait for an index of the whole segment")
 	}
 	s.Release()

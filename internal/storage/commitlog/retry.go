@@ -19,34 +19,16 @@ func (d *Dir) LogFailures() <-chan struct{} { return d.logFailed }
 // returns why the log is offline. Other failures last until the next start.
 func (l *Log) Retry() error {
 	l.mu.Lock()
-	l.st.Lock()
-	retry := errors.As(l.err, new(retryable)) && !l.gone && !l.sealed && len(l.segs) > 0
-	l.st.Unlock()
-	if retry && l.d.Err() == nil && l.writable() {
-		l.st.Lock()
-		l.err = nil
-		l.st.Unlock()
+	l.store.st.Lock()
+	retry := errors.As(l.failure(), new(retryable)) && !l.deleted() && !l.sealed && len(l.store.segs) > 0
+	l.store.st.Unlock()
+	if retry && l.d.Err() == nil && l.writer.writable() {
+		l.store.st.Lock()
+		l.setFailure(nil)
+		l.store.st.Unlock()
 	}
 	l.mu.Unlock()
-	return l.settle() // the write-ahead log has dropped its entries meanwhile
-}
-
-// writable reports whether the last segment accepts writes, and removes what a failed one has left. mu is held.
-func (l *Log) writable() bool {
-	s := l.segs.last()
-	h, err := l.acquire(s)
-	if err != nil {
-		return false
-	}
-	defer h.release()
-	if h.f.Gone() {
-		return false
-	}
-	if _, err := h.f.WriteAt([]byte{0}, s.size); err != nil || h.f.Truncate(s.size) != nil {
-		return false
-	}
-	s.alloc = s.size
-	return true
+	return l.flusher.settle() // the write-ahead log has dropped its entries meanwhile
 }
 
 // keepShared keeps the write-ahead log's entries for a log that could not be recovered, for recoverAgain.
@@ -72,14 +54,14 @@ func (d *Dir) recoverAgain(failed *Log) *Log {
 	if err == nil {
 		err = l.recover(u, nil)
 	}
-	if err == nil && !l.made {
+	if err == nil && !l.store.made {
 		_, err = d.takeBack(l)
 	}
 	if err == nil {
-		err = l.rewrite() // the start has forgotten whether an fsync had failed
+		err = l.flusher.rewrite() // the start has forgotten whether an fsync had failed
 	}
 	if err != nil {
-		l.err = fmt.Errorf("recover %s: %w", l.name(), err)
+		l.setFailure(fmt.Errorf("recover %s: %w", l.name(), err))
 	}
 	return l
 }

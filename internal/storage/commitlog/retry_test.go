@@ -122,7 +122,7 @@ func TestFailedFsyncIsNotRetried(t *testing.T) {
 		return nil
 	})
 	_ = l.Append([]*Entry{{Records: valueBatch(t, "third")}}, 0, time.Now())
-	if l.settle() == nil {
+	if l.flusher.settle() == nil {
 		t.Fatal("the fsync has not failed")
 	}
 	if f.Fail(nil); l.Retry() == nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
-// segment is one file of batches. The log's st guards its fields, except for the id and
+// segment is one file of batches. The store's st guards its fields, except for the id and
 // alloc.
 type segment struct {
 	segmentID

@@ -57,44 +57,40 @@ func (d *Dir) newWAL() *wal.Log {
 // sharing reports whether an append of n bytes to s goes to the write-ahead log. That requires
 // that everything before it is durable or goes there too, and that the segment is found again
 // after a crash. mu and st are held.
-func (l *Log) sharing(s *segment, n int, o *Options) bool {
-	return o.FlushBeforeAck && n <= l.d.opt.small && l.direct <= l.flushed && s.dirSynced && !l.d.hooks.ackBeforeSync
+func (lf *logFlusher) sharing(s *segment, n int, o *Options) bool {
+	return o.FlushBeforeAck && n <= lf.d.opt.small && lf.direct <= lf.flushed && s.dirSynced && !lf.d.hooks.ackBeforeSync
 }
 
-// share adds what was appended at pos to the write-ahead log. Everything below offset point was
-// durable before. mu is held.
-func (l *Log) share(a *appending, s *segment, pos, point int64) {
-	h := appendSharedHead(a.sc.head[:0], l.id, s.segmentID, pos, point, a.next)
-	a.sc.head = h
-	if !l.d.wal.Add((*member)(l), &l.inWAL, wal.Mark{Offset: a.next, Epoch: l.cuts}, h, a.sc.pieces, a.bytes) {
-		l.st.Lock()
-		l.direct = a.next
-		l.st.Unlock()
-	}
-}
-
-// member is a log in its role as an owner of entries in the write-ahead log.
-type member Log
-
-// Committed implements wal.Owner.
-func (m *member) Committed(k wal.Mark) {
-	l := (*Log)(m)
-	if l.deleted() || l.reachable() != nil {
+// share adds an append of n bytes that ends at offset end to the write-ahead log. head is from appendSharedHead. mu is held.
+func (lf *logFlusher) share(head []byte, pieces [][]byte, n int, end int64) {
+	if lf.d.wal.Add(lf, &lf.inWAL, wal.Mark{Offset: end, Epoch: lf.store.cuts}, head, pieces, n) {
 		return
 	}
-	l.st.Lock()
-	current := l.cuts == k.Epoch
-	l.st.Unlock()
+
+	lf.store.st.Lock()
+	lf.direct = end
+	lf.store.st.Unlock()
+}
+
+// Committed implements wal.Owner.
+func (lf *logFlusher) Committed(k wal.Mark) {
+	if lf.deleted() || lf.store.reachable() != nil {
+		return
+	}
+
+	lf.store.st.Lock()
+	current := lf.store.cuts == k.Epoch
+	lf.store.st.Unlock()
+
 	if current {
-		l.tell(l.noteFlushed(k.Offset))
+		lf.tell(lf.noteFlushed(k.Offset))
 	}
 }
 
 // Settle implements wal.Owner.
-func (m *member) Settle() error {
-	l := (*Log)(m)
-	err := l.settle()
-	if err != nil && l.d.Err() == nil && l.Failed() != nil {
+func (lf *logFlusher) Settle() error {
+	err := lf.settle()
+	if err != nil && lf.d.Err() == nil && lf.Failed() != nil {
 		return nil // the log was deleted or is offline, and the others go on
 	}
 	return err
@@ -109,7 +105,7 @@ type former struct {
 
 // remember notes the generation of a log that is being deleted.
 func (d *Dir) remember(l *Log) {
-	last := d.wal.Last(&l.inWAL)
+	last := d.wal.Last(&l.flusher.inWAL)
 	if last == 0 || d.hooks.keepGone {
 		return
 	}
@@ -119,10 +115,11 @@ func (d *Dir) remember(l *Log) {
 	if len(d.former)%1000 == 999 {
 		maps.DeleteFunc(d.former, func(_ string, f former) bool { return f.last < first })
 	}
-	d.former[l.name()] = former{l.gen + 1, last}
+	d.former[l.name()] = former{l.store.gen + 1, last}
 }
 
-// appendSharedHead appends what the write-ahead log has of an append besides its batches.
+// appendSharedHead appends what the write-ahead log has of an append besides its batches. They begin at position pos and end at
+// offset end. Everything below offset point was durable before.
 func appendSharedHead(b []byte, id ID, s segmentID, pos, point, end int64) []byte {
 	b = append(b, sharedAppend)
 	b = binary.AppendUvarint(b, uint64(len(id.Topic)))

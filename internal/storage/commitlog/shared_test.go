@@ -162,7 +162,7 @@ func TestTruncationRequestsAFlushOfWhatIsLeft(t *testing.T) {
 	d, logs := sharedDir(t, disk.NewMem(1), "a")
 	defer d.Close()
 	l := logs[0]
-	d.flushes.logs, l.queued = nil, false // from before
+	d.flushes.logs, l.flusher.queued = nil, false // from before
 	for range 2 {
 		appendOne(t, l, batch(t, plain(), 1, 1, 100), true)
 	}
@@ -237,7 +237,7 @@ func TestRecordsBeforeTheStartLeaveNoHoleInTheirSegment(t *testing.T) {
 		}
 		appendOne(t, l, batch(t, plain(), 1, 1, 600), true)
 		l.mu.Lock()
-		err := l.roll(l.end)
+		err := l.writer.roll(l.store.end)
 		l.mu.Unlock()
 		if err != nil {
 			t.Fatal(err)

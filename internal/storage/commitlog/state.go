@@ -2,25 +2,28 @@ package commitlog
 
 import "slices"
 
-// logState is what a log contains, as readers see it. Recovery builds one, and the log then guards it with st. Its methods
-// take no lock and do no I/O.
-type logState struct {
-	start   int64 // the first offset that can be read
-	hw      int64 // the high watermark; at most end, and only a truncation or reset moves it back
-	flushed int64 // everything below is durable; at most end
-	direct  int64 // everything below needs an fsync of the segments; see sharing
-	end     int64 // the offset of the next record; changed only with the log's mu held too
+// segmentState is what the segments of a log contain, as readers see it. Its methods take no lock and do no I/O.
+type segmentState struct {
+	start int64 // the first offset that can be read
+	hw    int64 // the high watermark; at most end, and only a truncation or reset moves it back
+	end   int64 // the offset of the next record; changed only with the log's mu held too
 
-	segs    segmentList // changed only with the log's mu held too, so either lock is enough to read it
-	gen     uint32      // of new segments; each truncation increases it
-	eps     epochs
-	txns    txnIndex
-	cleaned cleanState
-	damage  []*Damage // by offset; replaced, never changed
+	segs   segmentList // changed only with the log's mu held too, so either lock is enough to read it
+	gen    uint32      // of new segments; each truncation increases it
+	eps    epochs
+	damage []*Damage // by offset; replaced, never changed
 
 	made    bool // the directory exists
 	durable bool // the directory's name is durable
 	stale   bool // the journal is behind
+}
+
+// logState is the state of all parts of a log, as the journal or recovery gives it. Log.install hands it to the parts.
+type logState struct {
+	segmentState
+	flushed, direct int64 // see logFlusher
+	txns            txnIndex
+	cleaned         cleanState
 }
 
 // restore sets the state and prod to what a unit of the journal says, without opening a file.
@@ -52,22 +55,8 @@ func (ls *logState) restore(u *unit, prod *producers, dir partitionDir) {
 	ls.replaceDamage(bad)
 }
 
-func (ls *logState) bounds() Bounds {
-	return Bounds{ls.start, ls.hw, ls.flushed, ls.end, ls.txns.firstUnstable()}
-}
-
-// raise moves the high watermark forward.
-func (ls *logState) raise(hw int64) {
-	if hw = min(hw, ls.end); hw <= ls.hw {
-		return
-	}
-	ls.hw = hw
-	ls.stale = true
-	ls.txns.advance(hw)
-}
-
 // replaceDamage replaces the list of damage, and closes segments with a damaged tail to appends.
-func (ls *logState) replaceDamage(list []*Damage) {
+func (ls *segmentState) replaceDamage(list []*Damage) {
 	ls.damage = list
 	for _, d := range list {
 		for i, s := range slices.Backward(ls.segs) {
@@ -80,7 +69,7 @@ func (ls *logState) replaceDamage(list []*Damage) {
 }
 
 // insertDamage adds d to the list of damage, and reports false if it was known.
-func (ls *logState) insertDamage(d *Damage) bool {
+func (ls *segmentState) insertDamage(d *Damage) bool {
 	at := len(ls.damage)
 	for i, k := range slices.Backward(ls.damage) {
 		if k.seg == d.seg && k.Position == d.Position {
@@ -96,7 +85,7 @@ func (ls *logState) insertDamage(d *Damage) bool {
 }
 
 // pruneDamage removes from the list of damage what is no longer in the log.
-func (ls *logState) pruneDamage() {
+func (ls *segmentState) pruneDamage() {
 	if len(ls.damage) == 0 {
 		return
 	}
@@ -106,7 +95,7 @@ func (ls *logState) pruneDamage() {
 }
 
 // damageIn returns the damage in a segment.
-func (ls *logState) damageIn(s *segment) (in []*Damage) {
+func (ls *segmentState) damageIn(s *segment) (in []*Damage) {
 	for _, d := range ls.damage {
 		if d.seg == s {
 			in = append(in, d)
@@ -116,7 +105,7 @@ func (ls *logState) damageIn(s *segment) (in []*Damage) {
 }
 
 // damageFrom returns the first damage that ends after offset, or nil.
-func (ls *logState) damageFrom(offset int64) *Damage {
+func (ls *segmentState) damageFrom(offset int64) *Damage {
 	for _, d := range ls.damage {
 		if offset < d.To && d.From < d.To {
 			return d

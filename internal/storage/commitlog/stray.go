@@ -274,14 +274,14 @@ func (d *Dir) Rename(from [16]byte, to ID) error {
 
 // finish makes a log durable that is about to be set aside, as far as its topic is, and returns its unit, or nil if it is unknown.
 func (d *Dir) finish(l *Log) *unit {
-	l.st.Lock()
-	loaded := len(l.segs) > 0 && l.err == nil && !l.gone
-	l.st.Unlock()
+	l.store.st.Lock()
+	loaded := len(l.store.segs) > 0 && l.failure() == nil && !l.deleted()
+	l.store.st.Unlock()
 	if loaded {
 		l.seal()
 	}
 	if loaded && l.opts.Load().FlushBeforeAck {
-		if l.settle() != nil {
+		if l.flusher.settle() != nil {
 			return nil
 		}
 		l.mu.Lock()
@@ -329,7 +329,7 @@ func (d *Dir) takeBack(l *Log) (bool, error) {
 	}
 	err := l.recover(u, nil)
 	if err == nil && u == nil { // an fsync may have failed when it was set aside
-		err = l.rewrite()
+		err = l.flusher.rewrite()
 	}
 	return true, err
 }

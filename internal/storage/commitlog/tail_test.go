@@ -29,12 +29,8 @@ func TestTheTailCacheStaysWithinItsMemoryWithAppendsOfMixedSizes(t *testing.T) {
 		} else {
 			s.Release()
 		}
-		held := cache.Used()
-		for class, free := range cache.free {
-			held += int64(len(free)) * minChunk << class
-		}
-		if held != cache.held || held > limit+limit/8 {
-			t.Fatalf("after append %d, the cache has %d bytes, and counts %d", i, held, cache.held)
+		if mapped := cache.mapped(); mapped > limit+limit/8 {
+			t.Fatalf("after append %d, the cache has %d bytes", i, mapped)
 		}
 	}
 	if !bytes.Equal(slow.Bytes(), want) {

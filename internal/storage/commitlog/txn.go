@@ -6,8 +6,8 @@ type AbortedTxn struct{ Producer, First int64 }
 // Aborted returns the aborted transactions with records from offset from to offset to, which a reader of committed records
 // has to leave out, ordered by their markers.
 func (l *Log) Aborted(from, to int64) (list []AbortedTxn) {
-	l.st.Lock()
-	defer l.st.Unlock()
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
 	return l.txns.abortedIn(from, to)
 }
 
@@ -28,7 +28,11 @@ func (g Guard) holds(marker int64) bool { return g == 0 || g == guard(marker) }
 func (l *Log) Transaction(producer int64, epoch int16) (open bool, g Guard) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	p := l.prod.m[producer]
+	return l.prod.transaction(producer, epoch)
+}
+
+func (s *producers) transaction(producer int64, epoch int16) (open bool, g Guard) {
+	p := s.m[producer]
 	if p == nil {
 		return false, guard(noMarker)
 	}
@@ -51,10 +55,14 @@ type OpenTransaction struct {
 func (l *Log) OpenTransactions() (list []OpenTransaction) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.prod.open == 0 {
+	return l.prod.openTransactions()
+}
+
+func (s *producers) openTransactions() (list []OpenTransaction) {
+	if s.open == 0 {
 		return nil
 	}
-	for _, p := range l.prod.m {
+	for _, p := range s.m {
 		if p.txnStart >= 0 {
 			list = append(list, OpenTransaction{p.id, p.epoch, p.coordinator, p.txnStart, p.lastTime, p.idle()})
 		}

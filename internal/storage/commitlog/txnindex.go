@@ -6,7 +6,7 @@ import (
 )
 
 // txnIndex is what readers need to know about a log's transactions: where the unstable records begin, and which transactions
-// were aborted. It follows the producers' state, which only appends may read. The log's st guards it.
+// were aborted. It follows the producers' state, which only appends may read. The store's st guards it.
 type txnIndex struct {
 	firstOpen int64        // the first offset of the oldest open transaction, or -1
 	ended     []endedTxn   // whose markers are not below the high watermark yet, in the order of their markers

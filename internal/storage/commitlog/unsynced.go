@@ -34,13 +34,13 @@ func (d *Dir) forgetUnsynced() error {
 }
 
 // rewrite writes everything again that the journal does not call durable, and syncs it.
-func (l *Log) rewrite() error {
+func (lf *logFlusher) rewrite() error {
 	buf := make([]byte, 256<<10)
-	for _, s := range l.segs {
+	for _, s := range lf.store.segs {
 		if s.synced >= s.size {
 			continue
 		}
-		h, err := l.acquire(s)
+		h, err := lf.store.acquire(s)
 		if err != nil {
 			return err
 		}
@@ -58,7 +58,7 @@ func (l *Log) rewrite() error {
 		}
 		h.release()
 		if err != nil {
-			return l.d.fail(err)
+			return lf.d.fail(err)
 		}
 	}
 	return nil

@@ -72,11 +72,11 @@ func (d *Dir) walk(f disk.File, pos, off, end int64, step int) *walker {
 }
 
 // walk returns a walker over the batches of s, which skips known damage.
-func (l *Log) walk(s *segment, h *handle, pos, off, end int64, step int) *walker {
-	w := l.d.walk(h.f, pos, off, end, step)
-	l.st.Lock()
-	w.skip = l.damageIn(s)
-	l.st.Unlock()
+func (ss *segmentStore) walk(s *segment, h *handle, pos, off, end int64, step int) *walker {
+	w := ss.d.walk(h.f, pos, off, end, step)
+	ss.st.Lock()
+	w.skip = ss.damageIn(s)
+	ss.st.Unlock()
 	return w
 }
 

@@ -22,10 +22,10 @@ type watermarks struct {
 // StoreHighWatermark is SetHighWatermark for a log that has other replicas. The directory makes the value durable in the
 // background, within about a second.
 func (l *Log) StoreHighWatermark(hw int64) {
-	l.st.Lock()
-	defer l.st.Unlock()
-	before := l.hw
-	if l.raise(hw); l.hw != before {
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
+	before := l.store.hw
+	if l.raise(hw); l.store.hw != before {
 		l.hwKept, l.hwMoved = true, true
 		if moved := &l.d.watermarks.moved; !moved.Load() { // all logs share the cache line
 			moved.Store(true)
@@ -85,17 +85,17 @@ func (w *watermarks) close() {
 // watermarkUnit returns a unit with the high watermark and the leader epoch of the last committed record. It returns nil
 // if there is nothing to store, or if the value has not moved since the last call and unmoved is false.
 func (l *Log) watermarkUnit(unmoved bool) *unit {
-	l.st.Lock()
-	defer l.st.Unlock()
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
 	if !l.hwMoved && !(unmoved && l.hwKept) {
 		return nil
 	}
 	l.hwMoved = false
-	epoch := l.eps.at(l.hw - 1)
-	if epoch < 0 || l.hw <= l.start {
+	epoch := l.store.eps.at(l.store.hw - 1)
+	if epoch < 0 || l.store.hw <= l.store.start {
 		return nil
 	}
-	return &unit{id: l.id, hw: l.hw, eps: epochs{{epoch, 0}}}
+	return &unit{id: l.id, hw: l.store.hw, eps: epochs{{epoch, 0}}}
 }
 
 // restoreWatermarks raises the high watermarks of the recovered logs to what the last process has stored.
@@ -113,7 +113,7 @@ func (d *Dir) restoreWatermarks() {
 	}
 	for name, ref := range stored.units {
 		l := d.found[name]
-		if l == nil || l.err != nil {
+		if l == nil || l.failure() != nil {
 			continue
 		}
 		payload, _ := nextFrame(b[ref.pos:])
@@ -121,11 +121,11 @@ func (d *Dir) restoreWatermarks() {
 		if err != nil || len(u.eps) != 1 || u.id.TopicID != l.id.TopicID {
 			continue
 		}
-		l.st.Lock()
-		if hw := min(u.hw, l.end); l.eps.at(hw-1) == u.eps[0].epoch {
+		l.store.st.Lock()
+		if hw := min(u.hw, l.store.end); l.store.eps.at(hw-1) == u.eps[0].epoch {
 			l.raise(hw)
 			l.hwKept = true
 		}
-		l.st.Unlock()
+		l.store.st.Unlock()
 	}
 }

@@ -34,7 +34,7 @@ func TestStoredHighWatermarkAfterACrash(t *testing.T) {
 	}{
 		{"kill", func(*testing.T, *disk.Mem, *Log) {}, 8},
 		{"loss of power", func(t *testing.T, m *disk.Mem, l *Log) {
-			must(t, l.settle())
+			must(t, l.flusher.settle())
 			m.Crash()
 		}, 8},
 		{"shorter log", func(t *testing.T, _ *disk.Mem, l *Log) { must(t, l.Truncate(6)) }, 6},

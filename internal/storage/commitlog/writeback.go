@@ -37,7 +37,7 @@ type writeback struct {
 
 // dirtyRange is a part of a segment that waits to be written.
 type dirtyRange struct {
-	l        *Log
+	writer   *segmentWriter
 	s        *segment
 	from, to int64
 }
@@ -59,11 +59,10 @@ func (d *Dir) SinceProgress() time.Duration {
 	return time.Duration(d.clock(time.Now()) - d.writeback.progress.Load())
 }
 
-// Throttle waits a moment if the disk is far behind, and this log is one of the reasons. Call it without locks, before an
-// append.
-func (l *Log) Throttle() {
-	w := &l.d.writeback
-	behind := func() bool { return l.dirtyRanges.Load() > 0 && w.backlog.Load() > w.limit }
+// throttle implements Log.Throttle.
+func (sw *segmentWriter) throttle() {
+	w := &sw.d.writeback
+	behind := func() bool { return sw.dirtyRanges.Load() > 0 && w.backlog.Load() > w.limit }
 	if !behind() {
 		return
 	}
@@ -87,15 +86,15 @@ func (w *writeback) signal() {
 }
 
 // queueDirty queues a segment up to position to, if that has at least that many dirty bytes. st is held.
-func (l *Log) queueDirty(s *segment, to, atLeast int64) {
-	w := &l.d.writeback
+func (sw *segmentWriter) queueDirty(s *segment, to, atLeast int64) {
+	w := &sw.d.writeback
 	from := max(s.queued, s.synced)
 	if to-from < atLeast || !w.enabled.Load() {
 		return
 	}
 	select {
-	case w.queue <- dirtyRange{l, s, from, to}:
-		l.dirtyRanges.Add(1)
+	case w.queue <- dirtyRange{sw, s, from, to}:
+		sw.dirtyRanges.Add(1)
 		w.backlog.Add(to - from)
 		s.queued = to
 	default: // the next range includes it
@@ -118,17 +117,17 @@ func (d *Dir) writeRanges(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case r := <-w.queue:
-			r.l.st.Lock()
+			r.writer.store.st.Lock()
 			h, from := r.s.h, max(r.from, r.s.synced)
 			if h != nil { // otherwise it was synced or deleted
 				h.refs.Add(1)
 			}
-			r.l.st.Unlock()
+			r.writer.store.st.Unlock()
 			if h != nil {
 				_ = d.writeBack(h.f, from, r.to) // an error stops the directory
 				h.release()
 			}
-			r.l.dirtyRanges.Add(-1)
+			r.writer.dirtyRanges.Add(-1)
 			w.backlog.Add(r.from - r.to)
 			w.signal()
 		}

@@ -5,7 +5,7 @@ package offheap
 
 import "runtime"
 
-// Buffer is memory outside the heap. If the system has none to map, and on Windows, it is on the heap.
+// Buffer is memory outside the heap. It falls back to the heap on Windows, and when mapping fails.
 type Buffer struct {
 	b       []byte
 	mapped  bool

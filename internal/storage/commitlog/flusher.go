@@ -1,0 +1,238 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/wal"
+)
+
+// logFlusher makes the appends of one log durable, and knows how far they are. flush.go has the goroutines that run it, and
+// shared.go its use of the write-ahead log.
+type logFlusher struct {
+	*logBase
+	store   *segmentStore
+	appends *sync.Mutex // the log's mu
+	onFlush func(int64)
+	inWAL   wal.Place // guarded by the directory's write-ahead log
+
+	// fmu allows one fsync of this log at a time: of two, the kernel tells only one that a page was lost.
+	fmu disk.Turn
+
+	// The store's st guards the rest.
+	flushed int64 // everything below is durable; at most the log's end
+	direct  int64 // everything below needs an fsync of the segments; see sharing
+	records int64 // appended and not flushed
+	since   int64 // when the oldest of these was appended, by the directory's clock
+	queued  bool  // waiting for a goroutine of the directory
+}
+
+// request implements Log.RequestFlush.
+func (lf *logFlusher) request() {
+	lf.store.st.Lock()
+	if lf.flushed >= lf.store.end {
+		lf.store.st.Unlock()
+		return
+	}
+	if lf.direct <= lf.flushed {
+		lf.store.st.Unlock()
+		lf.d.wal.Request()
+		return
+	}
+	queued := lf.queued
+	lf.queued = true
+	lf.store.st.Unlock()
+	if !queued {
+		lf.d.flushes.put(lf)
+	}
+}
+
+// noteAppend counts the records from offset from to end, which were appended at clock, and returns how many wait for a flush.
+// shared says whether they go to the write-ahead log. st is held.
+func (lf *logFlusher) noteAppend(from, end, clock int64, shared bool) int64 {
+	if !shared {
+		lf.direct = end
+	}
+	if lf.records == 0 {
+		lf.since = clock
+	}
+
+	lf.records += end - from
+	return lf.records
+}
+
+// truncate notes that the log now ends at offset end. st is held.
+func (lf *logFlusher) truncate(end int64) {
+	lf.flushed = min(lf.flushed, end)
+	lf.direct = end
+	lf.records = end - lf.flushed
+}
+
+// overdue reports whether records have waited for flush.ms at clock.
+func (lf *logFlusher) overdue(clock int64) bool {
+	lf.store.st.Lock()
+	defer lf.store.st.Unlock()
+	return lf.flushed < lf.store.end && (clock-lf.since)/int64(time.Millisecond) >= lf.opts.Load().FlushMs
+}
+
+// shared reports whether all appends that are not durable yet are in the write-ahead log.
+func (lf *logFlusher) shared() bool {
+	lf.store.st.Lock()
+	defer lf.store.st.Unlock()
+	return lf.direct <= lf.flushed
+}
+
+// flush makes everything durable that is appended now.
+func (lf *logFlusher) flush() error {
+	lf.store.st.Lock()
+	want := lf.store.end
+	lf.store.st.Unlock()
+	for {
+		if err := lf.Failed(); err != nil {
+			return err
+		}
+		lf.store.st.Lock()
+		want = min(want, lf.store.end) // the log may have been truncated
+		done, shared := lf.flushed >= want, lf.direct <= lf.flushed
+		lf.store.st.Unlock()
+		switch {
+		case done:
+			return nil
+		case shared:
+			lf.d.wal.CommitThrough(lf.lastCommit())
+		default:
+			if err := lf.settle(); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// lastCommit returns the number of the last commit of the write-ahead log with appends of this log.
+func (lf *logFlusher) lastCommit() uint64 {
+	lf.appends.Lock() // an append reaches the write-ahead log a moment after readers see it
+	defer lf.appends.Unlock()
+	return lf.d.wal.Last(&lf.inWAL)
+}
+
+// settle makes everything durable in the log's segments that is appended now.
+func (lf *logFlusher) settle() error {
+	lf.fmu.Lock()
+	moved, err := lf.syncSegments()
+	lf.fmu.Unlock()
+	lf.tell(moved)
+	return err
+}
+
+// tell calls onFlush if the flushed end has moved.
+func (lf *logFlusher) tell(moved int64) {
+	if moved >= 0 && lf.onFlush != nil {
+		lf.onFlush(moved)
+	}
+}
+
+// syncSegments fsyncs what is not durable in the segments. It returns the flushed end, or -1 if
+// that has not moved. fmu is held.
+func (lf *logFlusher) syncSegments() (int64, error) {
+	if err := lf.Failed(); err != nil {
+		return -1, err
+	}
+	lf.store.st.Lock()
+	end, segs := lf.store.end, lf.store.segs
+	lf.store.st.Unlock()
+	if lf.d.hooks.ackBeforeSync {
+		return lf.noteFlushed(end), nil
+	}
+	for i, s := range segs {
+		lf.store.st.Lock()
+		size, synced, named := s.size, s.synced, s.dirSynced
+		lf.store.st.Unlock()
+		if synced >= size && named {
+			continue
+		}
+		if !named && !lf.d.hooks.noDirSync {
+			if err := lf.store.syncNames(); err != nil {
+				return -1, err
+			}
+		}
+		if synced < size {
+			h, err := lf.store.acquire(segs[i])
+			if errors.Is(err, errDropped) {
+				continue
+			}
+			if errors.Is(err, disk.ErrNoDescriptor) {
+				return -1, err
+			}
+			if err != nil {
+				return -1, lf.fail(err) // its records may not be durable
+			}
+			began := time.Now()
+			if size-synced > writebackFlush {
+				err = lf.d.writeBack(h.f, synced, size)
+			}
+			if err == nil {
+				err = h.f.Sync()
+			}
+			h.release()
+			if err != nil && lf.d.hooks.retrySync {
+				if h, err = lf.store.acquire(segs[i]); err == nil {
+					err = h.f.Sync()
+					h.release()
+				}
+			}
+			if err != nil {
+				return -1, lf.d.fail(fmt.Errorf("fsync %s: %w; some of what was written is lost, "+
+					"so check the disk before you restart the broker", lf.path(s.logName()), err))
+			}
+			lf.d.metrics.flushed(time.Since(began))
+			lf.d.noteProgress(size - synced)
+		}
+		lf.store.st.Lock()
+		s.synced, s.dirSynced = max(s.synced, size), true
+		lf.store.st.Unlock()
+	}
+	if err := lf.store.reachable(); err != nil {
+		return -1, err
+	}
+	return lf.noteFlushed(end), nil
+}
+
+// noteFlushed moves the flushed end.
+func (lf *logFlusher) noteFlushed(end int64) int64 {
+	lf.store.st.Lock()
+	defer lf.store.st.Unlock()
+	if end <= lf.flushed {
+		return -1
+	}
+	lf.flushed = end
+	lf.records = lf.store.end - end
+	lf.since = lf.d.clock(time.Now())
+	return end
+}
+
+// nameAll makes the names of all segments durable, even of empty ones.
+func (lf *logFlusher) nameAll() error {
+	lf.fmu.Lock()
+	defer lf.fmu.Unlock()
+	lf.store.st.Lock()
+	named, segs := lf.store.durable || len(lf.store.segs) == 0, lf.store.segs
+	for _, s := range segs {
+		named = named && s.dirSynced
+	}
+	lf.store.st.Unlock()
+	if named || lf.d.hooks.noDirSync {
+		return nil
+	}
+	if err := lf.store.syncNames(); err != nil {
+		return err
+	}
+	lf.store.st.Lock()
+	for _, s := range segs {
+		s.dirSynced = true
+	}
+	lf.store.st.Unlock()
+	return nil
+}

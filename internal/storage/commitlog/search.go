@@ -1,0 +1,181 @@
+package commitlog
+
+import (
+	"errors"
+	"io"
+	"sort"
+
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/record"
+)
+
+// offsetForTime implements Log.OffsetForTime.
+func (lr *logReader) offsetForTime(ts, limit int64) (offset, timestamp int64, epoch int32, err error) {
+	lr.store.st.Lock()
+	segs, start := lr.store.segs, lr.store.start
+	limit = min(limit, lr.store.end)
+	lr.store.st.Unlock()
+	for i, s := range segs {
+		lr.store.st.Lock()
+		skip := s.greatest.time < ts || i+1 < len(segs) && segs[i+1].base <= start
+		lr.store.st.Unlock()
+		if skip {
+			continue
+		}
+		if s.base >= limit {
+			break
+		}
+		o, t, e, err := lr.timeInSegment(s, ts, start, limit)
+		if err == errDropped {
+			return lr.offsetForTime(ts, limit)
+		}
+		if err != nil {
+			return -1, -1, -1, lr.readError(err)
+		}
+		if o >= 0 {
+			return o, t, e, nil
+		}
+	}
+	return -1, -1, -1, nil
+}
+
+func (lr *logReader) timeInSegment(s *segment, ts, start, limit int64) (int64, int64, int32, error) {
+	h, err := lr.store.acquire(s)
+	if errors.Is(err, code.CorruptMessage) {
+		return -1, -1, -1, nil
+	}
+	if err != nil {
+		return -1, -1, -1, err
+	}
+	defer h.release()
+	lr.store.st.Lock()
+	indexed := s.indexed
+	lr.store.st.Unlock()
+	if !indexed {
+		if err := lr.store.loadIndex(s, h); err != nil {
+			return -1, -1, -1, err
+		}
+	}
+	lr.store.st.Lock()
+	size := s.size
+	pos, off := s.locate(start)
+	if i := sort.Search(len(s.index), func(i int) bool { return s.index[i].time >= ts }); i > 0 {
+		if e := s.index[i-1]; int64(e.pos) > pos {
+			pos, off = int64(e.pos), s.base+int64(e.rel)
+		}
+	}
+	lr.store.st.Unlock()
+	w := lr.store.walk(s, h, pos, off, size, 64<<10)
+	defer w.close()
+	for {
+		b, err := w.header()
+		if err == io.EOF || err == nil && b.BaseOffset() >= limit {
+			return -1, -1, -1, nil
+		}
+		if err == nil && b.MaxTimestamp() >= ts && b.LastOffset() >= start {
+			if b, err = w.batch(); err == nil {
+				err = b.Check()
+			}
+			if err == nil {
+				if o, t, err := lr.recordAt(b, ts, max(start, b.BaseOffset())); err != nil || o >= 0 {
+					return o, t, b.LeaderEpoch(), err
+				}
+			}
+		}
+		if err == nil {
+			w.next(b)
+		} else if err = lr.store.over(s, w, err); err != nil {
+			return -1, -1, -1, err
+		}
+	}
+}
+
+// recordAt returns the offset and the timestamp of the batch's first record from offset from on
+// whose timestamp is at least ts; -1, -1 if there is none.
+func (lr *logReader) recordAt(b record.Batch, ts, from int64) (int64, int64, error) {
+	if b.TimestampType() == record.LogAppendTime {
+		return from, b.MaxTimestamp(), nil
+	}
+	it := b.Iter(lr.codecs(), record.OutputLimit(lr.opts.Load().MaxMessageBytes))
+	defer it.Close()
+	var r record.Record
+	for it.Next(&r) {
+		if r.Offset >= from && r.Timestamp >= ts {
+			return r.Offset, r.Timestamp, nil
+		}
+	}
+	return -1, -1, it.Err()
+}
+
+// maxTimestamp implements Log.MaxTimestamp.
+func (lr *logReader) maxTimestamp(limit int64) (offset, timestamp int64, epoch int32, err error) {
+	lr.store.st.Lock()
+	segs, start, end := lr.store.segs, lr.store.start, lr.store.end
+	best := stamp{-1, -1}
+	for i, s := range segs {
+		next := end
+		if i+1 < len(segs) {
+			next = segs[i+1].base
+		}
+		if next <= start || s.base >= limit {
+			continue
+		}
+		if s.base < start || next > limit { // only a part of the segment counts
+			lr.store.st.Unlock()
+			part, err := lr.greatestIn(s, start, limit)
+			if err == errDropped {
+				return lr.maxTimestamp(limit)
+			}
+			if err != nil {
+				return -1, -1, -1, lr.readError(err)
+			}
+			if part.time > best.time {
+				best = part
+			}
+			lr.store.st.Lock()
+			continue
+		}
+		if s.greatest.time > best.time {
+			best = s.greatest
+		}
+	}
+	lr.store.st.Unlock()
+	if best.time < 0 {
+		return -1, -1, -1, nil
+	}
+	return lr.offsetForTime(best.time, limit)
+}
+
+// greatestIn returns the greatest timestamp in a segment between start and limit.
+func (lr *logReader) greatestIn(s *segment, start, limit int64) (stamp, error) {
+	h, err := lr.store.acquire(s)
+	if errors.Is(err, code.CorruptMessage) {
+		return stamp{-1, -1}, nil
+	}
+	if err != nil {
+		return stamp{}, err
+	}
+	defer h.release()
+	lr.store.st.Lock()
+	size := s.size
+	lr.store.st.Unlock()
+	w := lr.store.walk(s, h, 0, s.base, size, 64<<10)
+	defer w.close()
+	best := stamp{-1, -1}
+	for {
+		b, err := w.header()
+		if err == io.EOF || err == nil && b.BaseOffset() >= limit {
+			return best, nil
+		}
+		if err != nil {
+			if err = lr.store.over(s, w, err); err != nil {
+				return best, err
+			}
+			continue
+		}
+		if b.LastOffset() >= start && b.MaxTimestamp() > best.time {
+			best = stamp{b.MaxTimestamp(), b.BaseOffset()}
+		}
+		w.next(b)
+	}
+}

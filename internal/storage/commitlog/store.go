@@ -1,0 +1,301 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/disk"
+)
+
+// segmentStore owns the segments of a log: their list and their open files, the offsets and leader epochs in them, and what is
+// known to be damaged. It depends on no other part of the log. damage.go, index.go and gone.go have more of its methods.
+type segmentStore struct {
+	*logBase
+	held atomic.Pointer[Damage] // why appends are refused, or nil
+
+	// st guards what follows, and the fields of the segments. The log's other parts use it too for what readers have to see
+	// together with the offsets. It is never held across I/O.
+	st sync.Mutex
+	segmentState
+	cuts uint32 // counts truncations since the log was opened
+}
+
+// epochAt implements Log.EpochAt.
+func (ss *segmentStore) epochAt(offset int64) int32 {
+	ss.st.Lock()
+	defer ss.st.Unlock()
+	return ss.eps.at(offset)
+}
+
+// close closes the files of all segments, and marks the log as gone.
+func (ss *segmentStore) close() {
+	ss.st.Lock()
+	ss.gone.Store(true)
+	ss.setDamage(nil)
+
+	var open []*handle
+	for _, s := range ss.segs {
+		if s.h != nil {
+			open = append(open, s.h)
+			s.h = nil
+		}
+	}
+	ss.st.Unlock()
+
+	for _, h := range open {
+		h.release()
+	}
+}
+
+// closeSealed closes the file of a sealed segment, and drops an index that can be read again. It reports false if the
+// segment still needs an fsync, and so stays open.
+func (ss *segmentStore) closeSealed(s *segment) bool {
+	ss.st.Lock()
+	h := s.h
+	if h == nil || s.synced < s.size {
+		ss.st.Unlock()
+		return h == nil
+	}
+
+	s.h = nil
+	if s.indexFile {
+		s.index, s.indexed = nil, false
+	}
+	ss.st.Unlock()
+
+	h.release()
+	return true
+}
+
+// publish shows readers the written batches. mu and st are held.
+func (ss *segmentStore) publish(s *segment, pieces [][]byte, now, end int64) {
+	interval := ss.opts.Load().IndexIntervalBytes
+	pos := s.size
+	for _, p := range pieces {
+		for len(p) > 0 {
+			b := record.Batch(p)
+			n := b.Size()
+			s.note(pos, b.BaseOffset(), b.MaxTimestamp(), interval)
+			pos += int64(n)
+			p = p[n:]
+		}
+	}
+	s.size, s.appended = pos, now
+	ss.end = end
+	ss.stale = true
+}
+
+// open opens the segment's file, unless it is open.
+func (ss *segmentStore) open(s *segment) error {
+	h, err := ss.acquire(s)
+	if err == nil {
+		h.release()
+	}
+	return err
+}
+
+// acquire returns the segment's open file. The caller releases it.
+func (ss *segmentStore) acquire(s *segment) (*handle, error) {
+	ss.st.Lock()
+	if h := s.h; h != nil {
+		h.refs.Add(1)
+		ss.st.Unlock()
+		return h, nil
+	}
+	ss.st.Unlock()
+	f, err := ss.d.fs.Open(ss.path(s.logName()))
+	if err != nil {
+		return nil, ss.unopened(s, 0, err)
+	}
+	size, err := f.Size()
+	if err != nil {
+		f.Close()
+		return nil, ss.unopened(s, 0, err)
+	}
+	h := newHandle(f)
+	ss.st.Lock()
+	if s.h != nil { // somebody else was faster
+		other := s.h
+		other.refs.Add(1)
+		ss.st.Unlock()
+		h.release()
+		return other, nil
+	}
+	if size < s.size {
+		want := s.size
+		ss.st.Unlock()
+		h.release()
+		return nil, ss.unopened(s, size, fmt.Errorf("it has %d bytes, and at least %d were written", size, want))
+	}
+	h.refs.Add(1)
+	s.h = h
+	s.alloc = max(s.alloc, size)
+	sealed := len(ss.segs) > 0 && ss.segs.last() != s
+	ss.st.Unlock()
+	if sealed {
+		ss.d.opened(ss, s)
+	}
+	return h, nil
+}
+
+// unopened handles a segment whose file cannot be opened, or has only size bytes left. In a
+// sealed segment this is damage, and the rest of the log can still be used.
+func (ss *segmentStore) unopened(s *segment, size int64, err error) error {
+	ss.st.Lock()
+	i := slices.Index(ss.segs, s)
+	dropped, sealed := i < 0 && !ss.deleted(), i >= 0 && i+1 < len(ss.segs)
+	var d *Damage
+	if sealed {
+		d = &Damage{From: s.base, To: ss.segs[i+1].base, Path: ss.path(s.logName()), Position: size, reason: err, seg: s}
+	}
+	ss.st.Unlock()
+	switch {
+	case dropped:
+		return errDropped
+	case errors.Is(err, disk.ErrNoDescriptor):
+		return storageError(err)
+	case !sealed:
+		return ss.lost(ss.path(s.logName()), retryable{err})
+	}
+	if err := ss.d.reachable(); err != nil {
+		return err
+	}
+	ss.report(d)
+	return d
+}
+
+// walkFrom returns a walker over s that begins at or before the batch with offset.
+func (ss *segmentStore) walkFrom(s *segment, h *handle, offset int64, step int) *walker {
+	ss.st.Lock()
+	pos, off := s.locate(offset)
+	size := s.size
+	ss.st.Unlock()
+	return ss.walk(s, h, pos, off, size, step)
+}
+
+// boundary returns where the last batch of s before offset to ends, the first offset that is
+// removed, and the timestamps up to there.
+func (ss *segmentStore) boundary(s *segment, to int64) (pos, at, first int64, greatest stamp, firstTime int64, err error) {
+	h, err := ss.acquire(s)
+	if err != nil {
+		return 0, 0, 0, stamp{}, 0, err
+	}
+	defer h.release()
+	greatest, firstTime, at = stamp{-1, -1}, -1, s.base
+	w := ss.walk(s, h, 0, s.base, s.size, 64<<10)
+	defer w.close()
+	for {
+		b, err := w.header()
+		if err == io.EOF {
+			return pos, at, to, greatest, firstTime, nil
+		}
+		if err == nil && b.LastOffset() >= to {
+			return pos, at, min(to, b.BaseOffset()), greatest, firstTime, nil
+		}
+		if err != nil {
+			if err = ss.over(s, w, err); err != nil {
+				return 0, 0, 0, greatest, firstTime, ss.readError(err)
+			}
+			continue
+		}
+		if w.pos == 0 {
+			firstTime = b.MaxTimestamp()
+		}
+		if b.MaxTimestamp() > greatest.time {
+			greatest = stamp{b.MaxTimestamp(), b.BaseOffset()}
+		}
+		w.next(b)
+		pos, at = w.pos, w.off
+	}
+}
+
+// replacement returns an empty segment, without a file, that can replace old, which end at offset until.
+func (ss *segmentStore) replacement(old segmentList, until int64) *segment {
+	id := segmentID{base: old[0].base, until: until}
+	appended := int64(0)
+	ss.st.Lock()
+	for _, s := range old {
+		id.gen = max(id.gen, s.gen+1)
+		appended = max(appended, s.appended)
+	}
+	ss.st.Unlock()
+	s := newSegment(id)
+	s.indexed, s.appended = true, appended
+	return s
+}
+
+// replace is the only way by which records leave a log. It replaces old, which are consecutive
+// segments, by with, or by nothing if with is nil.
+//
+//	retention   old are the first segments, and the log begins at start from now on
+//	reset       old are all, and only generations from since on count
+//	truncation  old are the last ones, and with is empty
+//	cleaning    with holds what is left of old, and with.until is where they end
+//
+// It takes effect by renaming one file in the partition's directory: either the file of with,
+// which is complete and has .tmp added to its name, or the file that marks the log's start. A crash
+// before that leaves the log as it was, and a crash after it leaves the log as it is now. Recovery
+// removes the files of old. publish shows the change to readers. change is held.
+func (ss *segmentStore) replace(old []*segment, with *segment, start int64, since uint32, publish func()) error {
+	var err error
+	if with != nil {
+		err = ss.d.fs.Rename(ss.path(with.logName()+".tmp"), ss.path(with.logName()))
+	} else {
+		err = ss.dir().putMark(start, since)
+	}
+	if err == nil && !ss.d.hooks.noNameSync {
+		err = ss.syncNames()
+	}
+	if err != nil {
+		return ss.wrote(err)
+	}
+	publish()
+	for _, s := range old {
+		ss.remove(s)
+	}
+	return nil
+}
+
+// remove closes a replaced segment and deletes its files.
+func (ss *segmentStore) remove(s *segment) {
+	ss.st.Lock()
+	h := s.h
+	s.h = nil
+	ss.st.Unlock()
+	if h != nil {
+		h.release()
+	}
+	ss.dir().delete(s.segmentID, ss.opts.Load())
+}
+
+// syncNames makes the partition's directory and the names of its files durable.
+func (ss *segmentStore) syncNames() error {
+	ss.st.Lock()
+	durable := ss.durable
+	ss.st.Unlock()
+	if !durable {
+		if err := ss.dir().syncParent(); err != nil {
+			return err
+		}
+		ss.st.Lock()
+		ss.durable = true
+		ss.st.Unlock()
+	}
+	return ss.dir().sync(ss.lost)
+}
+
+// markStale notes that the journal is behind.
+func (ss *segmentStore) markStale() {
+	ss.st.Lock()
+	ss.stale = true
+	ss.st.Unlock()
+}
+
+// errDropped is returned for a segment that was replaced or truncated after a reader found it.
+// The reader tries again.
+var errDropped = errors.New("the segment was replaced")
