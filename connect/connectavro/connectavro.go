@@ -3,8 +3,11 @@
 package connectavro
 
 import (
+	"fmt"
+
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/data/convert"
+	"github.com/klamm/klamm/internal/data/convert/avrovalue"
+	"github.com/klamm/klamm/internal/data/schema/avro"
 )
 
 // Options say how a schema is mapped.
@@ -16,19 +19,33 @@ type Options struct {
 }
 
 // Encoder writes the values of one schema. It is not safe for concurrent use.
-type Encoder struct{ encoder *convert.AvroEncoder }
+type Encoder struct {
+	schema string
+	codec  *avrovalue.Codec
+}
 
 // NewEncoder returns an encoder, or an error if Avro cannot express the schema. It takes far longer than Append, so reuse it.
 func NewEncoder(s *connect.Schema, options Options) (*Encoder, error) {
-	encoder, err := convert.NewAvroEncoder(s, convert.AvroOptions(options))
+	format := avrovalue.Format{Metadata: options.Metadata, ScrubNames: options.ScrubNames}
+	text, err := format.Derive(s)
 	if err != nil {
 		return nil, err
 	}
-	return &Encoder{encoder}, nil
+
+	parsed, err := avro.Parse(text, nil)
+	if err != nil {
+		return nil, fmt.Errorf("the record's schema is not valid in Avro: %w", err)
+	}
+
+	codec, err := format.Compile(parsed)
+	if err != nil {
+		return nil, err
+	}
+	return &Encoder{schema: text, codec: codec}, nil
 }
 
 // Schema returns the text of the Avro schema.
-func (e *Encoder) Schema() string { return e.encoder.Schema }
+func (e *Encoder) Schema() string { return e.schema }
 
 // Append appends a value in Avro's binary encoding. An error means that the value does not fit the schema.
-func (e *Encoder) Append(dst []byte, v any) ([]byte, error) { return e.encoder.Append(dst, v) }
+func (e *Encoder) Append(dst []byte, v any) ([]byte, error) { return e.codec.AppendDatum(dst, v) }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/timeformat"
 	"github.com/klamm/klamm/internal/data/values"
 )
 
@@ -25,11 +26,11 @@ func Entries(v any) connect.Map { return values.Entries(v) }
 func Describe(v any) string { return values.Describe(v) }
 
 // JodaPattern is a date pattern of Joda-Time, such as 'year'=YYYY/'month'=MM, as Confluent's connectors take it.
-type JodaPattern struct{ pattern *values.DatePattern }
+type JodaPattern struct{ pattern *timeformat.Pattern }
 
 // ParseJodaPattern parses a pattern. It refuses eras, zones and fractions of seconds.
 func ParseJodaPattern(text string) (*JodaPattern, error) {
-	pattern, err := values.ParseJodaPattern(text)
+	pattern, err := timeformat.Joda.Compile(text)
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +38,7 @@ func ParseJodaPattern(text string) (*JodaPattern, error) {
 }
 
 // Format returns t in UTC, with English names.
-func (p *JodaPattern) Format(t time.Time) string { return p.pattern.Format(t) }
+func (p *JodaPattern) Format(t time.Time) string { return p.pattern.Format(t.UTC()) }
 
 // HasNames reports whether the pattern has names of months, days or halves of the day.
 func (p *JodaPattern) HasNames() bool { return p.pattern.HasNames() }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"strings"
 	"sync"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/data/timeformat"
 )
 
 // consumerPerfTool measures how fast records are read.
@@ -61,6 +61,10 @@ func runConsumerPerf(r *run) error {
 	if r.number("reporting-interval") <= 0 {
 		return saysf("Reporting interval must be greater than 0.")
 	}
+	dates, err := timeformat.SimpleDateFormat.Compile(r.text("date-format"))
+	if err != nil {
+		return saysf("--date-format: %s", err)
+	}
 	props, err := r.clientProperties(r.all("command-property"))
 	if err != nil {
 		return err
@@ -68,7 +72,7 @@ func runConsumerPerf(r *run) error {
 	props["client.id"] = cmp.Or(props["client.id"], "perf-consumer-client")
 	props["max.partition.fetch.bytes"] = r.text("fetch-size")
 	props["check.crcs"] = "false"
-	p := &consumerPerf{run: r, began: time.Now()}
+	p := &consumerPerf{run: r, dates: dates, began: time.Now()}
 	p.join.began = p.began
 	start := kgo.NewOffset().AtStart()
 	if r.has("from-latest") {
@@ -104,6 +108,7 @@ func runConsumerPerf(r *run) error {
 // consumerPerf is one measurement.
 type consumerPerf struct {
 	*run
+	dates          *timeformat.Pattern
 	began          time.Time
 	join           joining
 	records, bytes int64
@@ -133,7 +138,7 @@ func (p *consumerPerf) read(cl *client.Client) error {
 		}
 		_, joined := p.join.waited()
 		if p.has("show-detailed-stats") {
-			p.printf("%s, 0, ", p.date(now))
+			p.printf("%s, 0, ", p.dates.Format(now))
 			p.printRates(now.Sub(report), joined, p.records-records, p.bytes-bytes)
 			if err := p.out.Flush(); err != nil {
 				return err
@@ -146,7 +151,7 @@ func (p *consumerPerf) read(cl *client.Client) error {
 	}
 	end := time.Now()
 	if !p.has("show-detailed-stats") {
-		p.printf("%s, %s, ", p.date(p.began), p.date(end))
+		p.printf("%s, %s, ", p.dates.Format(p.began), p.dates.Format(end))
 		joined, _ := p.join.waited()
 		p.printRates(end.Sub(p.began), joined, p.records, p.bytes)
 	}
@@ -220,37 +225,4 @@ func (j *joining) waited() (total, recent time.Duration) {
 	total, recent = j.total, j.recent
 	j.recent = 0
 	return total, recent
-}
-
-// date formats a time as --date-format says.
-func (p *consumerPerf) date(t time.Time) string { return javaDate(p.text("date-format"), t) }
-
-// javaDate formats a time as Java's SimpleDateFormat does.
-func javaDate(format string, t time.Time) string {
-	words := map[string]string{
-		"yyyy": "2006", "yy": "06", "MMMM": "January", "MMM": "Jan", "MM": "01", "M": "1", "dd": "02", "d": "2", "HH": "15", "hh": "03", "h": "3",
-		"mm": "04", "m": "4", "ss": "05", "s": "5", "a": "PM", "EEEE": "Monday", "EEE": "Mon", "Z": "-0700", "z": "MST", "XXX": "Z07:00", "X": "Z07",
-	}
-	var b strings.Builder
-	for i := 0; i < len(format); {
-		n := 1
-		for i+n < len(format) && format[i+n] == format[i] {
-			n++
-		}
-		field := format[i : i+n]
-		switch {
-		case format[i] == '\'':
-			quoted, _, _ := strings.Cut(format[i+1:], "'")
-			b.WriteString(quoted)
-			n = min(len(quoted)+2, len(format)-i)
-		case format[i] == 'S':
-			fmt.Fprintf(&b, "%0*d", n, t.Nanosecond()/1e6)
-		case words[field] != "":
-			b.WriteString(t.Format(words[field]))
-		default:
-			b.WriteString(field)
-		}
-		i += n
-	}
-	return b.String()
 }

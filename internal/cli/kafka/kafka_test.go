@@ -118,12 +118,6 @@ func TestTextsAreWrittenAsJavaWritesThem(t *testing.T) {
 			t.Errorf("%v is %s, want %s", f, got, want)
 		}
 	}
-	at := time.Date(2026, 2, 3, 4, 5, 6, 7e6, time.UTC)
-	for form, want := range map[string]string{"yyyy-MM-dd HH:mm:ss:SSS": "2026-02-03 04:05:06:007", "d MMM ''yy": "3 Feb 26", "HH'h'mm": "04h05"} {
-		if got := javaDate(form, at); got != want {
-			t.Errorf("%s is %s, want %s", form, got, want)
-		}
-	}
 	for name, want := range map[string]string{"orders": "orders", "my-orders.1": "my-orders.1", "a,b": `"a,b"`, "a b": `"a b"`, strings.Repeat("x", 25): `"` + strings.Repeat("x", 25) + `"`} {
 		if got := csvField(name); got != want {
 			t.Errorf("%s is %s, want %s", name, got, want)

@@ -1,40 +1,21 @@
 package convert
 
 import (
-	"cmp"
-	"fmt"
-	"strings"
-
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/connect/connectjson"
+	"github.com/klamm/klamm/internal/data/convert/avrovalue"
 	"github.com/klamm/klamm/internal/data/schema"
-	"github.com/klamm/klamm/internal/data/schema/jsontree"
-	"github.com/klamm/klamm/internal/data/values"
 )
 
-// Names and parameters that Confluent's converter uses in Avro schemas.
-const (
-	avroNamespace    = "io.confluent.connect.avro"
-	avroDefaultName  = avroNamespace + ".ConnectDefault"
-	avroEntryName    = avroNamespace + ".MapEntry"
-	avroUnionName    = avroNamespace + ".Union"
-	precisionKey     = "connect.decimal.precision"
-	defaultPrecision = "64"
-)
-
-// avroFormat maps Connect's schemas to Avro's and back.
-type avroFormat struct {
-	metadata    bool // schemas get the attributes connect.name and so on
-	useDefaults bool // a default replaces null
-	scrub       scrubber
-}
+// avroFormat is the format of AvroConverter.
+type avroFormat struct{ avrovalue.Format }
 
 func avroPlugin() Plugin {
 	newFormat := func(c connect.Config) format {
-		return avroFormat{
-			metadata: c.Bool("connect.meta.data"), useDefaults: !c.Bool("ignore.default.for.nullables"),
-			scrub: scrubber(c.Bool("scrub.invalid.names")),
-		}
+		return avroFormat{avrovalue.Format{
+			Metadata:    c.Bool("connect.meta.data"),
+			UseDefaults: !c.Bool("ignore.default.for.nullables"),
+			ScrubNames:  c.Bool("scrub.invalid.names"),
+		}}
 	}
 	return registryPlugin("io.confluent.connect.avro.AvroConverter", schema.Avro, newFormat,
 		connect.Key{Name: "connect.meta.data", Type: connect.KeyBoolean, Default: "true", Importance: connect.Low,
@@ -45,216 +26,6 @@ func avroPlugin() Plugin {
 	)
 }
 
-func (f avroFormat) derive(s *connect.Schema) (string, error) {
-	p := avroPrinter{avroFormat: f, defined: map[string]bool{}, unnamed: map[*connect.Schema]string{}}
-	err := p.optional(s)
-	return string(p.out), err
-}
+func (f avroFormat) derive(s *connect.Schema) (string, error) { return f.Derive(s) }
 
-// avroPrinter writes the Avro schema for a Connect schema.
-type avroPrinter struct {
-	avroFormat
-	out     []byte
-	defined map[string]bool
-	unnamed map[*connect.Schema]string // the names given to structs that have none
-}
-
-func (p *avroPrinter) text(s string) { p.out = append(p.out, s...) }
-
-// optional writes a type, in a union with null if it is optional. The first branch of a union is the type of its default.
-func (p *avroPrinter) optional(s *connect.Schema) error {
-	if s.Name == avroUnionName && s.Type == connect.TypeStruct && s.Default == nil {
-		return p.union(s)
-	}
-	before, after := "", ""
-	switch {
-	case s.Optional && s.Default == nil:
-		before, after = `["null",`, "]"
-	case s.Optional:
-		before, after = "[", `,"null"]`
-	}
-	p.text(before)
-	defer p.text(after)
-	return p.required(s)
-}
-
-// union writes the union that a struct with one field for each branch came from.
-func (p *avroPrinter) union(s *connect.Schema) error {
-	p.text("[")
-	if s.Optional {
-		p.text(`"null",`)
-	}
-	for i, f := range s.Fields {
-		p.out = values.AppendComma(p.out, i)
-		if err := p.required(f.Schema); err != nil {
-			return err
-		}
-	}
-	p.text("]")
-	return nil
-}
-
-func (p *avroPrinter) required(s *connect.Schema) (err error) {
-	start := len(p.out)
-	switch {
-	case s.Type == connect.TypeStruct:
-		return p.record(s)
-	case s.Type == connect.TypeArray:
-		p.text(`{"type":"array","items":`)
-		err = p.optional(s.Value)
-	case s.Type == connect.TypeMap && values.HasStringKeys(s):
-		p.text(`{"type":"map","values":`)
-		err = p.optional(s.Value)
-	case s.Type == connect.TypeMap:
-		p.text(`{"type":"array","items":`)
-		err = p.entry(s)
-	default:
-		p.text(`{"type":"` + avroPrimitive(s.Type) + `"`)
-	}
-	if err != nil {
-		return err
-	}
-	plain := len(p.out)
-	if err := p.attributes(s); err != nil {
-		return err
-	}
-	if len(p.out) == plain && avroPrimitive(s.Type) != "" {
-		p.out = jsontree.AppendString(p.out[:start], avroPrimitive(s.Type))
-		return nil
-	}
-	p.text("}")
-	return nil
-}
-
-func avroPrimitive(t connect.Type) string {
-	switch t {
-	case connect.TypeInt8, connect.TypeInt16, connect.TypeInt32:
-		return "int"
-	case connect.TypeInt64:
-		return "long"
-	case connect.TypeArray, connect.TypeMap, connect.TypeStruct:
-		return ""
-	}
-	return envelopeTypeName(t)
-}
-
-// attributes writes the members that follow the type, in the order of Confluent's converter.
-func (p *avroPrinter) attributes(s *connect.Schema) error {
-	logical := ""
-	if values.IsLogical(s) {
-		logical = map[string]string{
-			connect.DecimalName: "decimal", connect.DateName: "date", connect.TimeName: "time-millis", connect.TimestampName: "timestamp-millis",
-		}[s.Name]
-	}
-	if logical == "decimal" {
-		scale, err := values.Scale(s)
-		if err != nil {
-			return err
-		}
-		p.out = fmt.Appendf(p.out, `,"scale":%d,"precision":%s`, scale, cmp.Or(s.Parameters[precisionKey], defaultPrecision))
-	}
-	if p.metadata {
-		p.out = appendMember(p.out, "connect.doc", s.Doc)
-		if s.Version != 0 {
-			p.out = fmt.Appendf(p.out, `,"connect.version":%d`, s.Version)
-		}
-		p.out = appendParameters(p.out, "connect.parameters", s.Parameters)
-		if err := p.defaultMember("connect.default", s); err != nil {
-			return err
-		}
-		p.out = appendMember(p.out, "connect.name", s.Name)
-		if s.Type == connect.TypeInt8 || s.Type == connect.TypeInt16 {
-			p.out = appendMember(p.out, "connect.type", string(s.Type))
-		}
-	}
-	p.out = appendMember(p.out, "logicalType", logical)
-	return nil
-}
-
-// defaultMember writes a schema's default, if it has one. Avro writes bytes as one character each.
-func (p *avroPrinter) defaultMember(key string, s *connect.Schema) error {
-	if s.Default == nil {
-		return nil
-	}
-	p.text(`,"` + key + `":`)
-	v, err := values.Physical(s, s.Default)
-	if data, ok := v.([]byte); ok {
-		text, _ := decodeLatin1(data)
-		p.out = jsontree.AppendString(p.out, text.(string))
-	} else if err == nil {
-		p.out, err = connectjson.Encoder{UseDefaults: true, EntryObjects: true}.Append(p.out, s, s.Default)
-	}
-	if err != nil {
-		return fmt.Errorf("its default: %w", err)
-	}
-	return nil
-}
-
-func (p *avroPrinter) record(s *connect.Schema) error {
-	name := p.scrub.fullName(s.Name)
-	if name == "" {
-		if name = p.unnamed[s]; name == "" {
-			name = p.unusedName(avroDefaultName)
-			p.unnamed[s] = name
-		}
-	}
-	if p.defined[name] {
-		p.out = jsontree.AppendString(p.out, name)
-		return nil
-	}
-	if err := p.fields(name, s.Fields); err != nil {
-		return err
-	}
-	defer p.text("}")
-	return p.attributes(s)
-}
-
-// entry writes the record for an entry of a map whose keys are not strings.
-func (p *avroPrinter) entry(s *connect.Schema) error {
-	name := p.unusedName(avroEntryName)
-	if err := p.fields(name, []connect.Field{{Name: "key", Schema: s.Key}, {Name: "value", Schema: s.Value}}); err != nil {
-		return err
-	}
-	if name != avroEntryName {
-		p.text(`,"connect.internal.type":"MapEntry"`)
-	}
-	p.text("}")
-	return nil
-}
-
-func (p *avroPrinter) unusedName(base string) string {
-	name := base
-	for n := 2; p.defined[name]; n++ {
-		name = fmt.Sprint(base, n)
-	}
-	return name
-}
-
-// fields writes a record up to the end of its fields.
-func (p *avroPrinter) fields(name string, fields []connect.Field) error {
-	p.defined[name] = true
-	dot := strings.LastIndexByte(name, '.')
-	if err := p.scrub.check(name[dot+1:]); err != nil {
-		return err
-	}
-	p.text(`{"type":"record"`)
-	p.out = appendMember(p.out, "name", name[dot+1:])
-	p.out = jsontree.AppendString(append(p.out, `,"namespace":`...), name[:max(dot, 0)])
-	p.text(`,"fields":[`)
-	for i, f := range fields {
-		if err := p.scrub.check(f.Name); err != nil {
-			return err
-		}
-		p.out = jsontree.AppendString(append(values.AppendComma(p.out, i), `{"name":`...), p.scrub.name(f.Name))
-		p.text(`,"type":`)
-		if err := cmp.Or(p.optional(f.Schema), p.defaultMember("default", f.Schema)); err != nil {
-			return values.InField(f.Name, err)
-		}
-		if f.Schema.Optional && f.Schema.Default == nil {
-			p.text(`,"default":null`)
-		}
-		p.text("}")
-	}
-	p.text("]")
-	return nil
-}
+func (f avroFormat) compile(s schema.Schema) (codec, error) { return f.Compile(s) }

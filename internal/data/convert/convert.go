@@ -11,9 +11,6 @@ import (
 	"github.com/klamm/klamm/internal/data/schema"
 )
 
-// cacheSize is how many schemas a converter remembers.
-const cacheSize = 1000
-
 // Converter converts the keys, the values or the headers of one task. It is not safe for concurrent use. An outage of the schema
 // registry gives a retriable error; any other error means that the record is bad.
 type Converter interface {
@@ -81,21 +78,4 @@ func SchemaHeader(c Converter) string {
 		return schema.KeyHeader
 	}
 	return schema.ValueHeader
-}
-
-// cache remembers up to cacheSize results, and starts over when it is full.
-type cache[K comparable, V any] map[K]V
-
-func (c cache[K, V]) get(key K, compute func() (V, error)) (V, error) {
-	if v, ok := c[key]; ok {
-		return v, nil
-	}
-	v, err := compute()
-	if err == nil {
-		if len(c) >= cacheSize {
-			clear(c)
-		}
-		c[key] = v
-	}
-	return v, err
 }

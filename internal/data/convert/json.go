@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/convert/internal/mapping"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/jsontree"
 )
@@ -20,8 +21,8 @@ type jsonConverter struct {
 	codec    jsonCodec
 	envelope bool
 	fixed    *connect.Schema // from schema.content, or nil
-	texts    cache[*connect.Schema, []byte]
-	schemas  cache[string, *connect.Schema]
+	texts    mapping.Cache[*connect.Schema, []byte]
+	schemas  mapping.Cache[string, *connect.Schema]
 	buffer   []byte
 	// lastPrefix is the start of the last envelope, up to its payload, and lastSchema is the schema in it.
 	lastPrefix []byte
@@ -44,7 +45,7 @@ func jsonPlugin() Plugin {
 func newJSONConverter(config connect.Config, _ schema.Part) (Converter, error) {
 	c := &jsonConverter{
 		codec: newJSONCodec(config), envelope: config.Bool("schemas.enable"),
-		texts: cache[*connect.Schema, []byte]{}, schemas: cache[string, *connect.Schema]{},
+		texts: mapping.Cache[*connect.Schema, []byte]{}, schemas: mapping.Cache[string, *connect.Schema]{},
 	}
 	if text := config.String("schema.content"); text != "" && c.envelope {
 		tree, err := jsontree.ParseSchema(text)
@@ -65,7 +66,7 @@ func (c *jsonConverter) Encode(_ context.Context, _ string, s *connect.Schema, v
 	}
 	out := c.buffer[:0]
 	if c.envelope {
-		text, err := c.texts.get(s, func() ([]byte, error) { return c.codec.appendSchema(nil, s, "") })
+		text, err := c.texts.Get(s, func() ([]byte, error) { return c.codec.appendSchema(nil, s, "") })
 		if err != nil {
 			return nil, err
 		}
@@ -135,7 +136,7 @@ func (c *jsonConverter) schemaOf(envelope *jsontree.Value) (*connect.Schema, err
 	if s, ok := c.schemas[string(c.buffer)]; ok {
 		return s, nil
 	}
-	return c.schemas.get(string(c.buffer), func() (*connect.Schema, error) {
+	return c.schemas.Get(string(c.buffer), func() (*connect.Schema, error) {
 		s, err := c.codec.readSchema(tree)
 		if err != nil {
 			return nil, fmt.Errorf("the record's schema: %w", err)

@@ -3,48 +3,37 @@ package convert
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/convert/internal/mapping"
 	"github.com/klamm/klamm/internal/data/schema/jsontree"
 	"github.com/klamm/klamm/internal/data/values"
 )
-
-// envelopeTypeName returns the name of a type in the schema of an envelope.
-func envelopeTypeName(t connect.Type) string {
-	switch t {
-	case connect.TypeFloat32:
-		return "float"
-	case connect.TypeFloat64:
-		return "double"
-	}
-	return string(t)
-}
 
 // appendSchema appends a schema in the form of an envelope. field is the name of the field that has it, or "".
 func (c jsonCodec) appendSchema(dst []byte, s *connect.Schema, field string) (_ []byte, err error) {
 	if s == nil {
 		return append(dst, "null"...), nil
 	}
-	dst = jsontree.AppendString(append(dst, `{"type":`...), envelopeTypeName(s.Type))
+	dst = jsontree.AppendString(append(dst, `{"type":`...), mapping.EnvelopeTypeName(s.Type))
 	if dst, err = c.appendChildren(dst, s); err != nil {
 		return nil, err
 	}
 	dst = strconv.AppendBool(append(dst, `,"optional":`...), s.Optional)
-	dst = appendMember(dst, "name", s.Name)
+	dst = mapping.AppendMember(dst, "name", s.Name)
 	if s.Version != 0 {
 		dst = fmt.Appendf(dst, `,"version":%d`, s.Version)
 	}
-	dst = appendMember(dst, "doc", s.Doc)
-	dst = appendParameters(dst, "parameters", s.Parameters)
+	dst = mapping.AppendMember(dst, "doc", s.Doc)
+	dst = mapping.AppendParameters(dst, "parameters", s.Parameters)
 	if s.Default != nil {
 		if dst, err = c.Append(append(dst, `,"default":`...), s, s.Default); err != nil {
 			return nil, fmt.Errorf("its default: %w", err)
 		}
 	}
-	return append(appendMember(dst, "field", field), '}'), nil
+	return append(mapping.AppendMember(dst, "field", field), '}'), nil
 }
 
 func (c jsonCodec) appendChildren(dst []byte, s *connect.Schema) (_ []byte, err error) {
@@ -75,7 +64,7 @@ func (c jsonCodec) readSchema(tree *jsontree.Value) (s *connect.Schema, err erro
 		connect.TypeBoolean, connect.TypeString, connect.TypeBytes, connect.TypeArray, connect.TypeMap, connect.TypeStruct,
 	}
 	name := tree.Get("type").Str()
-	i := slices.IndexFunc(types, func(t connect.Type) bool { return envelopeTypeName(t) == name })
+	i := slices.IndexFunc(types, func(t connect.Type) bool { return mapping.EnvelopeTypeName(t) == name })
 	if i < 0 {
 		return nil, fmt.Errorf("the type %.50q is unknown; use int8 to int64, float, double, boolean, string, bytes, array, map or struct", name)
 	}
@@ -125,26 +114,6 @@ func (c jsonCodec) readChildren(s *connect.Schema, tree *jsontree.Value) (err er
 }
 
 func isTrue(v *jsontree.Value) bool { return v.Is(jsontree.Bool) && v.Text == "true" }
-
-// appendMember appends a comma and a member with a string, unless the string is empty.
-func appendMember(dst []byte, key, value string) []byte {
-	if value == "" {
-		return dst
-	}
-	return jsontree.AppendString(fmt.Appendf(dst, `,"%s":`, key), value)
-}
-
-// appendParameters appends a comma and a member with a schema's parameters, unless it has none.
-func appendParameters(dst []byte, key string, parameters map[string]string) []byte {
-	if len(parameters) == 0 {
-		return dst
-	}
-	dst = fmt.Appendf(dst, `,"%s":{`, key)
-	for i, name := range slices.Sorted(maps.Keys(parameters)) {
-		dst = jsontree.AppendString(append(jsontree.AppendString(values.AppendComma(dst, i), name), ':'), parameters[name])
-	}
-	return append(dst, '}')
-}
 
 func readParameters(tree *jsontree.Value) map[string]string {
 	if !tree.Is(jsontree.Object) || len(tree.Items) == 0 {

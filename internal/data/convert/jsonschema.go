@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/convert/internal/mapping"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/jsontree"
 	"github.com/klamm/klamm/internal/data/values"
@@ -52,11 +53,11 @@ func (f jsonSchemaFormat) appendSchema(dst []byte, s *connect.Schema, extra stri
 	if dst, err = f.appendType(append(dst, `{"type":`...), s); err != nil {
 		return nil, err
 	}
-	dst = appendMember(appendMember(dst, "title", s.Name), "description", s.Doc)
+	dst = mapping.AppendMember(mapping.AppendMember(dst, "title", s.Name), "description", s.Doc)
 	if s.Version != 0 {
 		dst = fmt.Appendf(dst, `,"connect.version":%d`, s.Version)
 	}
-	dst = appendParameters(dst, "connect.parameters", s.Parameters)
+	dst = mapping.AppendParameters(dst, "connect.parameters", s.Parameters)
 	if s.Default != nil {
 		dst, err = f.json.Append(append(dst, `,"default":`...), s, s.Default)
 	}
@@ -92,7 +93,7 @@ func (f jsonSchemaFormat) appendType(dst []byte, s *connect.Schema) (_ []byte, e
 			name = "number"
 		}
 	}
-	return appendMember(jsontree.AppendString(dst, name), "connect.type", string(s.Type)), nil
+	return mapping.AppendMember(jsontree.AppendString(dst, name), "connect.type", string(s.Type)), nil
 }
 
 // jsonSchemaCodec converts the payloads of one JSON Schema.
@@ -111,7 +112,8 @@ func (f jsonSchemaFormat) compile(s schema.Schema) (codec, error) {
 	return &jsonSchemaCodec{jsonSchemaFormat: f, registered: s, schema: m.schemaOf(root, 0)}, nil
 }
 
-func (c *jsonSchemaCodec) append(dst []byte, s *connect.Schema, v any) ([]byte, error) {
+// Append implements codec.
+func (c *jsonSchemaCodec) Append(dst []byte, s *connect.Schema, v any) ([]byte, error) {
 	out, err := c.json.Append(dst, s, v)
 	if err == nil && c.validate {
 		err = c.registered.Validate(out[len(dst):])
@@ -119,7 +121,8 @@ func (c *jsonSchemaCodec) append(dst []byte, s *connect.Schema, v any) ([]byte, 
 	return out, err
 }
 
-func (c *jsonSchemaCodec) read(payload []byte) (*connect.Schema, any, error) {
+// Read implements codec.
+func (c *jsonSchemaCodec) Read(payload []byte) (*connect.Schema, any, error) {
 	tree, err := jsontree.ParsePayload(payload)
 	if err == nil && c.validate {
 		err = c.registered.Validate(payload)
@@ -141,7 +144,7 @@ type jsonSchemaMapper struct {
 // schemaOf returns nil for a schema that allows values of several types, contains itself or refers to another document. Its
 // records are then read without a schema, which keeps all their data.
 func (m *jsonSchemaMapper) schemaOf(node *jsontree.Value, depth int) *connect.Schema {
-	if m.nodes++; m.nodes > maxSchemaNodes || depth > schema.MaxSchemaDepth || !node.Is(jsontree.Object) || node.Get("allOf") != nil {
+	if m.nodes++; m.nodes > mapping.MaxSchemaNodes || depth > schema.MaxSchemaDepth || !node.Is(jsontree.Object) || node.Get("allOf") != nil {
 		return nil
 	}
 	if ref := node.Get("$ref"); ref != nil {

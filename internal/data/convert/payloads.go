@@ -5,6 +5,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/connect/connectjson"
+	"github.com/klamm/klamm/internal/data/convert/avrovalue"
 	"github.com/klamm/klamm/internal/data/schema"
 )
 
@@ -20,7 +21,7 @@ func formatOf(t schema.Type) format {
 	case schema.JSON:
 		return jsonSchemaFormat{json: jsonCodec{connectjson.Encoder{NumericDecimals: true}}}
 	}
-	return avroFormat{metadata: true}
+	return avroFormat{avrovalue.Format{Metadata: true}}
 }
 
 // Derive returns the text of the schema to register for a Connect schema.
@@ -35,8 +36,8 @@ func NewPayloads(s schema.Schema) (*Payloads, error) {
 // Schema returns the schema of the values. message names a Protobuf message, and "" means the first.
 func (p *Payloads) Schema(message string) (*connect.Schema, error) {
 	switch c := p.codec.(type) {
-	case *avroCodec:
-		return c.root.schema, nil
+	case *avrovalue.Codec:
+		return c.Schema(), nil
 	case *protobufCodec:
 		d, err := c.registered.Message(message)
 		if err != nil {
@@ -56,8 +57,8 @@ func (p *Payloads) Schema(message string) (*connect.Schema, error) {
 
 // Append appends the payload for a value of a schema that Schema has returned.
 func (p *Payloads) Append(dst []byte, s *connect.Schema, v any) ([]byte, error) {
-	return p.codec.append(dst, s, v)
+	return p.codec.Append(dst, s, v)
 }
 
 // Read returns the value of a payload, and may refer to it.
-func (p *Payloads) Read(payload []byte) (*connect.Schema, any, error) { return p.codec.read(payload) }
+func (p *Payloads) Read(payload []byte) (*connect.Schema, any, error) { return p.codec.Read(payload) }

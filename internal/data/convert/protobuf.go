@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/convert/internal/mapping"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/values"
 )
@@ -22,11 +23,13 @@ const (
 
 // protobufFormat maps Connect's schemas to Protobuf's and back.
 type protobufFormat struct {
-	scrub scrubber
+	scrub mapping.Scrubber
 }
 
 func protobufPlugin() Plugin {
-	newFormat := func(c connect.Config) format { return protobufFormat{scrub: scrubber(c.Bool("scrub.invalid.names"))} }
+	newFormat := func(c connect.Config) format {
+		return protobufFormat{scrub: mapping.Scrubber(c.Bool("scrub.invalid.names"))}
+	}
 	return registryPlugin("io.confluent.connect.protobuf.ProtobufConverter", schema.Protobuf, newFormat,
 		connect.Key{Name: "optional.for.nullables", Type: connect.KeyBoolean, Default: "true",
 			Doc: "Has no effect: an optional field always gets the keyword optional, so that null does not become zero."},
@@ -40,7 +43,7 @@ func (f protobufFormat) derive(s *connect.Schema) (string, error) {
 		return "", fmt.Errorf("the value's type is %s, and Protobuf needs a struct; wrap it with the transform HoistField", s.Type)
 	}
 	p := protoPrinter{protobufFormat: f, imports: map[string]bool{}}
-	name := f.scrub.fullName(s.Name)
+	name := f.scrub.FullName(s.Name)
 	dot := strings.LastIndexByte(name, '.')
 	message, err := p.message(p.nameOf(s), s.Fields)
 	text := "syntax = \"proto3\";\n"
@@ -72,22 +75,22 @@ func (p *protoPrinter) nameOf(s *connect.Schema) string {
 		p.unnamed++
 		return fmt.Sprint("ConnectDefault", p.unnamed)
 	}
-	return p.scrub.name(s.Name[strings.LastIndexByte(s.Name, '.')+1:])
+	return p.scrub.Name(s.Name[strings.LastIndexByte(s.Name, '.')+1:])
 }
 
 func (p *protoPrinter) message(name string, fields []connect.Field) (string, error) {
 	body, err := p.body(fields)
-	return "message " + name + " {\n" + body + "}\n", errors.Join(err, p.scrub.check(name))
+	return "message " + name + " {\n" + body + "}\n", errors.Join(err, p.scrub.Check(name))
 }
 
 func (p *protoPrinter) body(fields []connect.Field) (string, error) {
 	scope := &protoScope{names: map[string]string{}, used: map[string]bool{}}
 	for _, f := range fields {
-		scope.used[p.scrub.name(f.Name)] = true
+		scope.used[p.scrub.Name(f.Name)] = true
 	}
 	var body strings.Builder
 	for i, f := range fields {
-		if err := p.scrub.check(f.Name); err != nil {
+		if err := p.scrub.Check(f.Name); err != nil {
 			return "", err
 		}
 		label, element := "", f.Schema
@@ -100,7 +103,7 @@ func (p *protoPrinter) body(fields []connect.Field) (string, error) {
 		if err != nil {
 			return "", values.InField(f.Name, err)
 		}
-		fmt.Fprintf(&body, "%s%s %s = %d%s;\n", label, t, p.scrub.name(f.Name), i+1, p.options(element))
+		fmt.Fprintf(&body, "%s%s %s = %d%s;\n", label, t, p.scrub.Name(f.Name), i+1, p.options(element))
 	}
 	return body.String() + scope.text, nil
 }
@@ -129,7 +132,7 @@ func (p *protoPrinter) fieldType(scope *protoScope, s *connect.Schema, mayBeMap 
 		value, valueErr := p.fieldType(scope, s.Value, false)
 		return "map<" + key + ", " + value + ">", errors.Join(keyErr, valueErr)
 	}
-	return envelopeTypeName(s.Type), nil
+	return mapping.EnvelopeTypeName(s.Type), nil
 }
 
 // nested returns the name of the message for a struct. Structs with the same name and fields share one message.
@@ -144,7 +147,7 @@ func (p *protoPrinter) nested(scope *protoScope, s *connect.Schema) (string, err
 		scope.names[key], scope.used[name] = name, true
 		scope.text += "message " + name + " {\n" + body + "}\n"
 	}
-	return scope.names[key], errors.Join(err, p.scrub.check(name))
+	return scope.names[key], errors.Join(err, p.scrub.Check(name))
 }
 
 // options returns the options that keep what a field's type does not say.

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/convert/internal/mapping"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/protobuf"
 	"github.com/klamm/klamm/internal/data/values"
@@ -31,7 +32,8 @@ func (f protobufFormat) compile(s schema.Schema) (codec, error) {
 	return &protobufCodec{f, s.(*protobuf.Schema), map[protoreflect.MessageDescriptor]*protoMessage{}}, nil
 }
 
-func (c *protobufCodec) append(dst []byte, s *connect.Schema, v any) ([]byte, error) {
+// Append implements codec.
+func (c *protobufCodec) Append(dst []byte, s *connect.Schema, v any) ([]byte, error) {
 	messages := c.registered.Compiled().Messages()
 	if messages.Len() == 0 {
 		return nil, errors.New("the registered schema has no message")
@@ -52,9 +54,9 @@ func (c *protobufCodec) fill(m protoreflect.Message, v any) error {
 	}
 	for i, field := range s.Schema.Fields {
 		value, err := values.OrDefault(field.Schema, s.Values[i], true)
-		switch f := m.Descriptor().Fields().ByName(protoreflect.Name(c.scrub.name(field.Name))); {
+		switch f := m.Descriptor().Fields().ByName(protoreflect.Name(c.scrub.Name(field.Name))); {
 		case f == nil:
-			err = errFieldNotRegistered
+			err = mapping.ErrFieldNotRegistered
 		case value != nil:
 			err = c.setField(m, f, value)
 		}
@@ -123,7 +125,7 @@ func (c *protobufCodec) element(f protoreflect.FieldDescriptor, v any) (protoref
 		return protoreflect.ValueOfInt32(int32(n)), nil
 	case isInt && (kind == "uint32" || kind == "fixed32") && n == int64(uint32(n)):
 		return protoreflect.ValueOfUint32(uint32(n)), nil
-	case !isInt && kind == envelopeTypeName(t), kind == "bool" && t == connect.TypeBoolean:
+	case !isInt && kind == mapping.EnvelopeTypeName(t), kind == "bool" && t == connect.TypeBoolean:
 		return protoreflect.ValueOf(v), nil
 	}
 	return protoreflect.Value{}, fmt.Errorf("the registered type %s cannot hold this %s", f.Kind(), values.Describe(v))
@@ -153,7 +155,8 @@ func fillLogical(m protoreflect.Message, v any) error {
 	return nil
 }
 
-func (c *protobufCodec) read(payload []byte) (*connect.Schema, any, error) {
+// Read implements codec.
+func (c *protobufCodec) Read(payload []byte) (*connect.Schema, any, error) {
 	if err := c.registered.Validate(payload); err != nil {
 		return nil, nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/convert/internal/mapping"
 	"github.com/klamm/klamm/internal/data/values"
 )
 
@@ -99,8 +100,8 @@ func (c *protobufCodec) fieldSchema(m *protoMessage, f protoreflect.FieldDescrip
 }
 
 func (c *protobufCodec) elementSchema(m *protoMessage, f protoreflect.FieldDescriptor) (*connect.Schema, error) {
-	if m.nodes++; m.nodes > maxSchemaNodes {
-		return nil, errSchemaTooLarge
+	if m.nodes++; m.nodes > mapping.MaxSchemaNodes {
+		return nil, mapping.ErrSchemaTooLarge
 	}
 	t := connect.TypeInt64 // also for unsigned integers, whose upper half becomes negative if they have 64 bits
 	switch f.Kind() {
@@ -130,7 +131,7 @@ func (c *protobufCodec) messageSchema(m *protoMessage, f protoreflect.FieldDescr
 		scale, err := strconv.Atoi(cmp.Or(c.parameter(f, "scale"), "0"))
 		s := connect.DecimalSchema(scale)
 		if precision := c.parameter(f, "precision"); precision != "" {
-			s.Parameters[precisionKey] = precision
+			s.Parameters[mapping.PrecisionKey] = precision
 		}
 		return s, err
 	case protoDate:

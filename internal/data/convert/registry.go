@@ -12,17 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/convert/internal/mapping"
 	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/data/registryconfig"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/formats"
 	"github.com/klamm/klamm/internal/data/values"
 )
-
-// maxSchemaNodes limits the types in a schema once each use of a named type is expanded, as Connect's schemas do.
-const maxSchemaNodes = 100_000
-
-var errSchemaTooLarge = fmt.Errorf("the schema expands to more than %d types", maxSchemaNodes)
 
 // format is what differs between the converters that use a schema registry.
 type format interface {
@@ -34,8 +30,8 @@ type format interface {
 
 // codec converts the payloads of one schema from the registry.
 type codec interface {
-	append(dst []byte, s *connect.Schema, v any) ([]byte, error)
-	read(payload []byte) (*connect.Schema, any, error)
+	Append(dst []byte, s *connect.Schema, v any) ([]byte, error)
+	Read(payload []byte) (*connect.Schema, any, error)
 }
 
 // registryConverter writes Confluent's wire format: the id of a schema in the registry, and then the payload.
@@ -47,8 +43,8 @@ type registryConverter struct {
 	strategy schema.Strategy
 	client   *registryclient.Client
 	resolver *registryclient.Resolver[codec]
-	writers  cache[writerKey, writer]
-	ids      cache[[2]string, int] // by subject and text, for sources that build a schema for each record
+	writers  mapping.Cache[writerKey, writer]
+	ids      mapping.Cache[[2]string, int] // by subject and text, for sources that build a schema for each record
 	buffer   []byte
 }
 
@@ -106,7 +102,7 @@ func newRegistryConverter(config connect.Config, part schema.Part, t schema.Type
 	if err != nil {
 		return nil, err
 	}
-	c := &registryConverter{format: f, typ: t, part: part, config: config, writers: cache[writerKey, writer]{}, ids: cache[[2]string, int]{}}
+	c := &registryConverter{format: f, typ: t, part: part, config: config, writers: mapping.Cache[writerKey, writer]{}, ids: mapping.Cache[[2]string, int]{}}
 	if c.client, err = registryclient.New(options); err != nil {
 		return nil, &connect.KeyError{Key: registryclient.KeyURL, Reason: err.Error()}
 	}
@@ -134,11 +130,11 @@ func (c *registryConverter) Encode(ctx context.Context, topic string, s *connect
 			return nil, fmt.Errorf("a %s without a schema cannot be registered; use JsonConverter", values.Describe(v))
 		}
 	}
-	w, err := c.writers.get(writerKey{topic, s}, func() (writer, error) { return c.newWriter(ctx, topic, s) })
+	w, err := c.writers.Get(writerKey{topic, s}, func() (writer, error) { return c.newWriter(ctx, topic, s) })
 	if err != nil {
 		return nil, err
 	}
-	out, err := w.codec.append(w.header.Append(c.buffer[:0]), s, v)
+	out, err := w.codec.Append(w.header.Append(c.buffer[:0]), s, v)
 	if err != nil {
 		return nil, fmt.Errorf("schema %s: %w", w.header, err)
 	}
@@ -159,7 +155,7 @@ func (c *registryConverter) Decode(ctx context.Context, _ string, data []byte) (
 	if err != nil {
 		return nil, nil, classify(err)
 	}
-	s, v, err := codec.read(payload)
+	s, v, err := codec.Read(payload)
 	if err != nil {
 		return nil, nil, fmt.Errorf("schema %s: %w", header, err)
 	}
@@ -179,7 +175,7 @@ func (c *registryConverter) newWriter(ctx context.Context, topic string, s *conn
 	if err != nil {
 		return w, err
 	}
-	id, err := c.ids.get([2]string{subject, text}, func() (int, error) { return c.findID(ctx, subject, text) })
+	id, err := c.ids.Get([2]string{subject, text}, func() (int, error) { return c.findID(ctx, subject, text) })
 	if err == nil {
 		w.header.ID = int32(id)
 		w.codec, err = c.resolver.Resolve(ctx, w.header, "")
@@ -245,5 +241,13 @@ func primitiveSchema(v any) *connect.Schema {
 		return v.(*connect.Struct).Schema
 	default:
 		return &connect.Schema{Type: t}
+	}
+}
+
+// scrubKey defines the key that turns the scrubbing of names on.
+func scrubKey() connect.Key {
+	return connect.Key{
+		Name: "scrub.invalid.names", Type: connect.KeyBoolean, Default: "false",
+		Doc: "Whether to replace the characters that the format does not allow in names.",
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/convert/internal/mapping"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/values"
 )
@@ -73,7 +74,7 @@ func newStringConverter(config connect.Config, _ schema.Part) (Converter, error)
 		decode: func(data []byte) (any, error) { return string(data), nil },
 	}
 	if config.String("converter.encoding") == "ISO-8859-1" {
-		c.encode, c.decode = encodeLatin1, decodeLatin1
+		c.encode, c.decode = encodeLatin1, mapping.DecodeLatin1
 	}
 	return c, nil
 }
@@ -87,14 +88,6 @@ func encodeLatin1(v any) ([]byte, error) {
 		data = append(data, byte(r))
 	}
 	return data, nil
-}
-
-func decodeLatin1(data []byte) (any, error) {
-	runes := make([]rune, len(data))
-	for i, b := range data {
-		runes[i] = rune(b)
-	}
-	return string(runes), nil
 }
 
 func newBytesConverter() Converter {
@@ -121,7 +114,7 @@ func newNumberConverter(t connect.Type, size int) Converter {
 			if values.TypeOf(v) != t {
 				return nil, fmt.Errorf("%w; choose a converter for that type, or add a Cast", values.Mismatch(s, v))
 			}
-			data, bits := make([]byte, size), numberBits(v)
+			data, bits := make([]byte, size), mapping.NumberBits(v)
 			for i := range data {
 				data[size-1-i] = byte(bits >> (8 * i))
 			}
@@ -138,21 +131,6 @@ func newNumberConverter(t connect.Type, size int) Converter {
 			return numberFromBits(t, bits), nil
 		},
 	}
-}
-
-func numberBits(v any) uint64 {
-	switch v := v.(type) {
-	case float32:
-		return uint64(math.Float32bits(v))
-	case float64:
-		return math.Float64bits(v)
-	case bool:
-		if v {
-			return 1
-		}
-	}
-	n, _ := values.Int(v)
-	return uint64(n)
 }
 
 func numberFromBits(t connect.Type, bits uint64) any {

@@ -12,13 +12,20 @@ var errMismatch = errors.New("the text does not match the pattern")
 
 // reader holds the rest of a text, and the fields that it has read.
 type reader struct {
-	text                                                   string
-	year, month, day, yearDay, hour, minute, second, nanos int
-	afternoon, lenient                                     bool
-	zone                                                   *time.Location
+	text    string
+	simple  bool // the dialect is SimpleDateFormat
+	lenient bool // see ParseStart
+
+	year, month, day, yearDay   int
+	hour, minute, second, nanos int
+	afternoon, hasFullHour      bool
+	zone                        *time.Location
 }
 
-// Parse reads a whole text. Missing fields are as in 1970-01-01T00:00 in zone. Names may have any case.
+// Parse reads a time. Missing fields are as in 1970-01-01T00:00 in zone. Names may have any case.
+//
+// DateTimeFormatter reads the whole text. SimpleDateFormat ignores text after the pattern's end, and carries over a field that is
+// too large: January 32 is February 1.
 func (p *Pattern) Parse(text string, zone *time.Location) (time.Time, error) {
 	return p.parse(reader{text: text, zone: zone})
 }
@@ -29,23 +36,42 @@ func (p *Pattern) ParseStart(text string, zone *time.Location) (time.Time, error
 }
 
 func (p *Pattern) parse(r reader) (time.Time, error) {
-	r.year, r.month, r.day = 1970, 1, 1
-	if !r.read(p.parts) || r.text != "" && !r.lenient {
+	r.simple = p.dialect == SimpleDateFormat
+	r.year = 1970
+	r.month, r.day = 1, 1
+	if !r.read(p.parts) || r.text != "" && !r.lenient && !r.simple {
 		return time.Time{}, errMismatch
 	}
-	if r.afternoon && r.hour < 12 {
-		r.hour += 12
+
+	if r.simple {
+		if r.afternoon && !r.hasFullHour {
+			r.hour += 12
+		}
+	} else if err := r.resolveStrictly(); err != nil {
+		return time.Time{}, err
 	}
-	midnight := r.hour == 24 && r.minute+r.second+r.nanos == 0
-	if r.month < 1 || r.month > 12 || r.day < 1 || r.day > 31 || r.yearDay > 366 || r.hour > 23 && !midnight || max(r.minute, r.second) > 59 {
-		return time.Time{}, errors.New("a field of the time is out of range")
-	}
-	// As in Java, a day that its month lacks becomes the last one.
-	r.day = min(r.day, time.Date(r.year, time.Month(r.month+1), 0, 0, 0, 0, 0, time.UTC).Day())
+
 	if r.yearDay > 0 {
 		r.month, r.day = 1, r.yearDay
 	}
 	return time.Date(r.year, time.Month(r.month), r.day, r.hour, r.minute, r.second, r.nanos, r.zone), nil
+}
+
+// resolveStrictly applies DateTimeFormatter's rules to the fields.
+func (r *reader) resolveStrictly() error {
+	if r.afternoon && r.hour < 12 {
+		r.hour += 12
+	}
+
+	midnight := r.hour == 24 && r.minute+r.second+r.nanos == 0
+	badDate := r.month < 1 || r.month > 12 || r.day < 1 || r.day > 31 || r.yearDay > 366
+	if badDate || r.hour > 23 && !midnight || max(r.minute, r.second) > 59 {
+		return errors.New("a field of the time is out of range")
+	}
+
+	// As in Java, a day that its month lacks becomes the last one.
+	r.day = min(r.day, time.Date(r.year, time.Month(r.month+1), 0, 0, 0, 0, 0, time.UTC).Day())
+	return nil
 }
 
 func (r *reader) read(parts []part) bool {
@@ -56,6 +82,8 @@ func (r *reader) read(parts []part) bool {
 			if attempt := *r; attempt.read(p.optional) {
 				*r = attempt
 			}
+		case p.letter == 0 && r.simple:
+			r.text, ok = strings.CutPrefix(r.text, p.literal)
 		case p.letter == 0:
 			ok = r.accept(p.literal)
 		case p.isNumber():
@@ -82,7 +110,15 @@ func (r *reader) accept(word string) bool {
 	return true
 }
 
-func (r *reader) number(p part, reserved int) bool {
+// digits returns how many digits belong to a number. reserved are those of the numbers that follow without a separator.
+func (r *reader) digits(p part, reserved int) int {
+	switch {
+	case r.simple && reserved > 0:
+		return digitsAt(r.text, p.count)
+	case r.simple:
+		return digitsAt(r.text, len(r.text))
+	}
+
 	size := p.count
 	if p.letter != 'S' && (p.count == 1 || p.letter == 'D' || p.isYear() && p.count != 2) {
 		size = max(min(digitsAt(r.text, 40)-reserved, 9), p.count)
@@ -90,16 +126,28 @@ func (r *reader) number(p part, reserved int) bool {
 	if r.lenient && !p.isYear() {
 		size = max(digitsAt(r.text, size), 1)
 	}
+
 	if digitsAt(r.text, size) < size || size > 9 {
+		return 0
+	}
+	return size
+}
+
+func (r *reader) number(p part, reserved int) bool {
+	if r.simple {
+		r.text = strings.TrimLeft(r.text, " ")
+	}
+
+	size := r.digits(p, reserved)
+	parsed, err := strconv.ParseInt(r.text[:size], 10, 32)
+	if err != nil {
 		return false
 	}
-	n, _ := strconv.Atoi(r.text[:size])
 	r.text = r.text[size:]
-	switch p.letter {
+
+	switch n := int(parsed); p.letter {
 	case 'y', 'u', 'Y':
-		if r.year = n; p.count == 2 {
-			r.year += 2000
-		}
+		r.year = r.fullYear(n, p.count, size)
 	case 'M', 'L':
 		r.month = n
 	case 'd':
@@ -107,12 +155,11 @@ func (r *reader) number(p part, reserved int) bool {
 	case 'D':
 		r.yearDay = n
 	case 'H':
-		r.hour = n
+		r.hour, r.hasFullHour = n, true
 	case 'k':
-		r.hour = n % 24
+		r.hour, r.hasFullHour = n%24, true
 	case 'h', 'K':
-		r.hour = n % 12
-		return n <= 12
+		return r.halfDayHour(p, n)
 	case 'm':
 		r.minute = n
 	case 's':
@@ -121,24 +168,58 @@ func (r *reader) number(p part, reserved int) bool {
 		for r.nanos = n; size < 9; size++ {
 			r.nanos *= 10
 		}
+	case millisecond:
+		r.nanos = n * 1e6
 	case 'n':
 		r.nanos = n
 	}
 	return true
 }
 
+// fullYear adds the century to a year that was read from size digits for count letters.
+func (r *reader) fullYear(year, count, size int) int {
+	switch {
+	case r.simple && count <= 2 && size == 2: // within 80 years before and 20 years after today
+		first := time.Now().Year() - 80
+		return first + (year-first%100+100)%100
+	case !r.simple && count == 2:
+		return 2000 + year
+	}
+	return year
+}
+
+// halfDayHour takes the hour of a clock with 12 hours, and reports whether it is valid.
+func (r *reader) halfDayHour(p part, hour int) bool {
+	switch {
+	case r.simple && r.hasFullHour:
+	case r.simple && p.letter == 'K':
+		r.hour = hour
+	default:
+		r.hour = hour % 12
+	}
+	return r.simple || hour <= 12
+}
+
+// acceptName reads the name of a month or a day. SimpleDateFormat accepts the full name and the short one for any part.
+func (r *reader) acceptName(p part, name string) bool {
+	if r.simple {
+		return r.accept(name) || r.accept(name[:3])
+	}
+	return r.accept(p.shorten(name))
+}
+
 func (r *reader) name(p part) bool {
 	switch p.letter {
 	case 'M', 'L':
 		for r.month = 1; r.month <= 12; r.month++ {
-			if r.accept(p.shorten(time.Month(r.month).String())) {
+			if r.acceptName(p, time.Month(r.month).String()) {
 				return true
 			}
 		}
 		return false
 	case 'E':
 		for day := range time.Saturday + 1 {
-			if r.accept(p.shorten(day.String())) {
+			if r.acceptName(p, day.String()) {
 				return true
 			}
 		}

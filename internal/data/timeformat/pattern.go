@@ -1,219 +1,187 @@
-// Package timeformat writes and reads times in the patterns of Java's DateTimeFormatter, such as yyyy-MM-dd'T'HH:mm:ssXXX, with
-// English names. Unlike the SimpleDateFormat of Connect's transforms, these patterns are strict, and know time zones.
+// Package timeformat writes and reads times in Java's patterns, such as yyyy-MM-dd'T'HH:mm:ssXXX, with English names and
+// American weeks.
 package timeformat
 
 import (
 	"errors"
 	"fmt"
-	"strconv"
+	"slices"
 	"strings"
-	"time"
-	_ "time/tzdata" // for machines without zone files
+	"unicode/utf8"
+)
+
+// Dialect is a Java library whose patterns these are. They agree on most letters.
+type Dialect uint8
+
+const (
+	// DateTimeFormatter is the dialect of java.time, which SQL uses. It has optional sections, and reads strictly.
+	DateTimeFormatter Dialect = iota
+	// SimpleDateFormat is the dialect of Connect's transforms and of Kafka's tools. S is a number of milliseconds, and u the day
+	// of the week.
+	SimpleDateFormat
+	// Joda is the dialect of Confluent's storage connectors, for Format only. Y is the calendar year, and weeks are ISO's.
+	Joda
 )
 
 // Pattern is a parsed pattern.
-type Pattern struct{ parts []part }
+type Pattern struct {
+	dialect Dialect
+	text    string
+	parts   []part
+}
 
 // part is a run of one letter, literal text, or an optional section.
 type part struct {
-	letter   byte
+	letter   byte // DateTimeFormatter's, one of the constants below, or 0
 	count    int
 	literal  string
 	optional []part
 }
 
+// Fields that only the other dialects have. They are no letters, so no pattern has them by mistake.
 const (
-	numberLetters = "yuYMLdDHkKhmsSnw"
-	otherLetters  = "EaXxZzVG"
-	maxPattern    = 200
+	isoWeekYear = iota + 1
+	isoWeek
+	isoWeekday
+	millisecond
+	longZone
 )
 
+// maxPattern limits patterns with optional sections, which users send in queries.
+const maxPattern = 200
+
 // Compile parses a pattern.
-func Compile(text string) (*Pattern, error) {
-	if len(text) > maxPattern {
+func (d Dialect) Compile(text string) (*Pattern, error) {
+	if d == DateTimeFormatter && len(text) > maxPattern {
 		return nil, fmt.Errorf("the pattern has more than %d bytes", maxPattern)
 	}
-	parts, rest, err := compile(text)
-	if err == nil && rest != "" {
-		err = errors.New("the pattern has a ] without a [")
+
+	parts, rest, err := d.compile(text)
+	if err != nil {
+		return nil, err
 	}
-	return &Pattern{parts}, err
+	if rest != "" {
+		return nil, errors.New("the pattern has a ] without a [")
+	}
+
+	return &Pattern{dialect: d, text: text, parts: parts}, nil
+}
+
+// String returns the text that the pattern was compiled from.
+func (p *Pattern) String() string { return p.text }
+
+// HasNames reports whether the pattern has a part whose text depends on the language.
+func (p *Pattern) HasNames() bool {
+	return slices.ContainsFunc(p.parts, func(p part) bool { return p.letter != 0 && !p.isNumber() })
 }
 
 // compile reads up to the end of the text or of an optional section.
-func compile(text string) (parts []part, rest string, err error) {
-	for text != "" && text[0] != ']' {
+func (d Dialect) compile(text string) (parts []part, rest string, err error) {
+	sections := d == DateTimeFormatter
+
+	for text != "" && !(sections && text[0] == ']') {
 		var p part
 		switch c := text[0]; {
-		case c == '[':
-			if p.optional, text, err = compile(text[1:]); err != nil {
-				return nil, "", err
-			}
+		case c == '[' && sections:
+			p.optional, text, err = d.compile(text[1:])
 			text = strings.TrimPrefix(text, "]")
 		case c == '\'':
-			var closed bool
-			if p.literal, text, closed = strings.Cut(text[1:], "'"); !closed {
-				return nil, "", errors.New("the pattern lacks a closing quote")
-			}
-			if p.literal == "" || strings.HasPrefix(text, "'") {
-				p.literal += "'"
-			}
+			p.literal, text, err = unquote(text)
 		case c|0x20 >= 'a' && c|0x20 <= 'z':
-			if !strings.ContainsRune(numberLetters+otherLetters, rune(c)) {
-				return nil, "", fmt.Errorf("the pattern has the unknown letter %c; put text in single quotes", c)
-			}
-			rest := strings.TrimLeft(text, text[:1])
-			p.letter, p.count, text = c, len(text)-len(rest), rest
+			after := strings.TrimLeft(text, text[:1])
+			p, err = d.field(c, len(text)-len(after))
+			text = after
 		default:
-			p.literal, text = text[:1], text[1:]
+			_, size := utf8.DecodeRuneInString(text)
+			p.literal, text = text[:size], text[size:]
 		}
+		if err != nil {
+			return nil, "", err
+		}
+
 		parts = append(parts, p)
 	}
+
 	return parts, text, nil
 }
 
-func (p part) isNumber() bool {
-	return p.letter != 0 && strings.IndexByte(numberLetters, p.letter) >= 0 && !(p.count > 2 && (p.letter == 'M' || p.letter == 'L'))
-}
+// unquote reads the literal at the start of text, which begins with a quote. Two quotes stand for one, also inside a literal.
+func unquote(text string) (literal, rest string, err error) {
+	if rest, ok := strings.CutPrefix(text, "''"); ok {
+		return "'", rest, nil
+	}
 
-func (p part) isYear() bool { return p.letter == 'y' || p.letter == 'u' || p.letter == 'Y' }
+	for rest = text; strings.HasPrefix(rest, "'"); {
+		piece, after, closed := strings.Cut(rest[1:], "'")
+		if !closed {
+			return "", "", errors.New("the pattern lacks a closing quote")
+		}
 
-// Format returns t in its own zone.
-func (p *Pattern) Format(t time.Time) string { return string(appendParts(nil, p.parts, t)) }
-
-func appendParts(dst []byte, parts []part, t time.Time) []byte {
-	for _, p := range parts {
-		switch {
-		case p.letter == 0:
-			dst = appendParts(append(dst, p.literal...), p.optional, t)
-		case p.letter == 'S':
-			dst = append(dst, fmt.Sprintf("%09d", t.Nanosecond())[:min(p.count, 9)]...)
-		case p.isYear() && p.count == 2:
-			dst = fmt.Appendf(dst, "%02d", p.number(t)%100)
-		case p.isNumber():
-			dst = fmt.Appendf(dst, "%0*d", p.count, p.number(t))
-		default:
-			dst = append(dst, p.text(t)...)
+		literal += piece
+		rest = after
+		if strings.HasPrefix(rest, "'") {
+			literal += "'"
 		}
 	}
-	return dst
+
+	return literal, rest, nil
 }
 
-func (p part) number(t time.Time) int {
-	// In the American locale, a week begins on Sunday and belongs to the year of its Saturday.
-	saturday := t.AddDate(0, 0, int(time.Saturday-t.Weekday()))
+// letters returns the letters that the dialect's patterns may have.
+func (d Dialect) letters() string {
+	switch d {
+	case SimpleDateFormat:
+		return "yYMLwDdEuaHkKhmsSzZX"
+	case Joda:
+		return "yYxMwDdEeaHkKhms"
+	}
+	return "GyuYMLwDdEaHkKhmsSnVzZXx"
+}
+
+// field translates a run of a letter into DateTimeFormatter's terms.
+func (d Dialect) field(letter byte, count int) (part, error) {
+	if !strings.Contains(d.letters(), string(letter)) {
+		return part{}, fmt.Errorf("the pattern has the unknown letter %c; use one of %s, and put text in single quotes",
+			letter, d.letters())
+	}
+
+	p := part{letter: letter, count: count}
+	if d == DateTimeFormatter {
+		return p, nil
+	}
+
+	switch {
+	case letter == 'u', letter == 'e':
+		p.letter = isoWeekday
+	case letter == 'S':
+		p.letter = millisecond
+	case letter == 'x':
+		p.letter = isoWeekYear
+	case letter == 'w' && d == Joda:
+		p.letter = isoWeek
+	case letter == 'Y' && d == Joda:
+		p.letter = 'y'
+	case letter == 'z' && count >= 4:
+		p.letter = longZone
+	case letter == 'Z': // it has one form
+		p.count = 1
+	case !p.isNumber(): // names have no narrow form
+		p.count = min(count, 4)
+	}
+
+	return p, nil
+}
+
+func (p part) isNumber() bool {
 	switch p.letter {
-	case 'Y':
-		return saturday.Year()
-	case 'w':
-		return (saturday.YearDay() + 6) / 7
 	case 'M', 'L':
-		return int(t.Month())
-	case 'd':
-		return t.Day()
-	case 'D':
-		return t.YearDay()
-	case 'H':
-		return t.Hour()
-	case 'k':
-		return (t.Hour()+23)%24 + 1
-	case 'K':
-		return t.Hour() % 12
-	case 'h':
-		return (t.Hour()+11)%12 + 1
-	case 'm':
-		return t.Minute()
-	case 's':
-		return t.Second()
-	case 'n':
-		return t.Nanosecond()
+		return p.count <= 2
+	case 0, 'E', 'a', 'G', 'V', 'z', 'Z', 'X', 'x', longZone:
+		return false
 	}
-	return t.Year()
+	return true
 }
 
-func (p part) text(t time.Time) string {
-	switch p.letter {
-	case 'M', 'L':
-		return p.shorten(t.Month().String())
-	case 'E':
-		return p.shorten(t.Weekday().String())
-	case 'a':
-		return t.Format("PM")
-	case 'G':
-		return "AD"
-	case 'z':
-		return t.Format("MST")
-	case 'V':
-		return t.Location().String()
-	case 'Z':
-		return t.Format([]string{"-0700", "-0700", "-0700", "GMT-07:00", "Z07:00"}[min(p.count, 5)-1])
-	}
-	layout := []string{"07", "0700", "07:00", "0700", "07:00"}[min(p.count, 5)-1]
-	if _, offset := t.Zone(); offset%3600 != 0 && p.count == 1 {
-		layout = "0700"
-	}
-	if p.letter == 'X' {
-		return t.Format("Z" + layout)
-	}
-	return t.Format("-" + layout)
-}
-
-func (p part) shorten(name string) string {
-	switch p.count {
-	case 4:
-		return name
-	case 5:
-		return name[:1]
-	}
-	return name[:3]
-}
-
-// Zone returns a zone by its name, such as Europe/Berlin, or by its offset, such as +02:00 or UTC-5.
-func Zone(name string) (*time.Location, error) {
-	offset := strings.TrimPrefix(strings.TrimPrefix(strings.TrimPrefix(name, "GMT"), "UTC"), "UT")
-	if name != "" && (offset == "" || strings.EqualFold(offset, "Z")) {
-		return time.UTC, nil
-	}
-	if seconds, size := parseOffset(offset); size > 0 && size == len(offset) {
-		return time.FixedZone(name, seconds), nil
-	}
-	if hours, ok := americanOffset(name); ok {
-		return time.FixedZone(name, hours*3600), nil
-	}
-	zone, err := time.LoadLocation(name)
-	if err != nil || name == "" || name == "Local" {
-		return nil, errors.New("the time zone is unknown; use a name such as Europe/Berlin, or an offset such as +02:00")
-	}
-	return zone, nil
-}
-
-// americanOffset knows the abbreviations that are common in logs, and that the zone files lack.
-func americanOffset(name string) (hours int, ok bool) {
-	hours, ok = map[string]int{"EDT": -4, "CDT": -5, "CST": -6, "MDT": -6, "PDT": -7, "PST": -8}[name]
-	return hours, ok
-}
-
-// parseOffset reads +h, +hh, +hhmm or +hh:mm at the start of a text. size is 0 if there is none.
-func parseOffset(text string) (seconds, size int) {
-	if text == "" || text[0] != '+' && text[0] != '-' {
-		return 0, 0
-	}
-	n := digitsAt(text[1:], 2)
-	hours, _ := strconv.Atoi(text[1 : 1+n])
-	if n == 0 || hours > 18 {
-		return 0, 0
-	}
-	seconds, size = hours*3600, 1+n
-	if rest := strings.TrimPrefix(text[size:], ":"); digitsAt(rest, 2) == 2 {
-		minutes, _ := strconv.Atoi(rest[:2])
-		seconds, size = seconds+minutes*60, len(text)-len(rest)+2
-	}
-	if text[0] == '-' {
-		seconds = -seconds
-	}
-	return seconds, size
-}
-
-func digitsAt(text string, most int) int {
-	return min(len(text)-len(strings.TrimLeft(text, "0123456789")), most)
+func (p part) isYear() bool {
+	return p.letter == 'y' || p.letter == 'u' || p.letter == 'Y' || p.letter == isoWeekYear
 }

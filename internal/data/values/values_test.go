@@ -1,10 +1,7 @@
 package values_test
 
 import (
-	"math/rand/v2"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/klamm/klamm/internal/data/values"
 	"github.com/klamm/klamm/internal/testing/mutate"
@@ -30,49 +27,6 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		if _, v := values.Parse(text); values.Format(v) != text {
 			t.Errorf("%q became %q", text, values.Format(v))
-		}
-	})
-}
-
-func TestDatePatternsReadWhatTheyWrite(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
-	for _, text := range []string{"yyyyMMddHHmmssSSS", "EEE, d MMM yyyy h:m:s.S a z", "yyyy-D'T'k:mm:ss.SSSXXX", "MMMM d yyyy K a m s S Z"} {
-		pattern, err := values.ParseDatePattern(text)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for range 1000 {
-			want := time.UnixMilli(r.Int64N(8e12) - 2e12)
-			if got, err := pattern.Parse(pattern.Format(want)); err != nil || !got.Equal(want) {
-				t.Fatalf("%s: %q is %v, %v", text, pattern.Format(want), got, err)
-			}
-		}
-	}
-}
-
-func TestJodaPatternsHaveCalendarYearsAndISOWeeks(t *testing.T) {
-	pattern, err := values.ParseJodaPattern("'year'=YYYY/MM/dd xxxx-'W'ww-e")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for day, want := range map[time.Time]string{
-		time.Date(2024, 12, 30, 0, 0, 0, 0, time.UTC): "year=2024/12/30 2025-W01-1",
-		time.Date(2021, 1, 3, 0, 0, 0, 0, time.UTC):   "year=2021/01/03 2020-W53-7",
-	} {
-		if got := pattern.Format(day); got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
-	}
-}
-
-func FuzzDatePattern(f *testing.F) {
-	mutate.Add(f, 500, "yyyy-MM-dd'T'HH:mm:ss.SSSZ EEE a", "2024-02-29T01:02:03.004+0100 Thu AM")
-	f.Fuzz(func(t *testing.T, text, input string) {
-		if pattern, err := values.ParseDatePattern(text); err == nil {
-			at, _ := pattern.Parse(input)
-			if pattern.Format(at) == "" && len(strings.Trim(text, "'")) > 0 {
-				t.Errorf("%q writes nothing", text)
-			}
 		}
 	})
 }

@@ -60,6 +60,7 @@ var allowed = map[string][]string{
 	"data/schema":         {},
 	"data/registryclient": {"schema"},
 	"data/registryconfig": {"auth", "config", "registryclient"},
+	"data/jsonscan":       {},
 	"data/timeformat":     {},
 	"data/values":         {"schema"},
 	"data/convert":        {"registryclient", "registryconfig", "schema", "values"},

@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"unicode/utf8"
 
+	"github.com/klamm/klamm/internal/data/jsonscan"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/internal/walk"
 )
@@ -49,10 +49,10 @@ type parser struct {
 	maxDepth int
 	lastWins bool
 
-	text   string
-	pos    int
-	values int     // how many measure has seen
-	sizes  []int32 // the items in each array and object that begins after pos
+	scanner jsonscan.Scanner
+	text    string  // a copy of the scanner's data, which the strings of the tree share
+	values  int     // how many measure has seen
+	sizes   []int32 // the items in each array and object that value has not begun
 }
 
 func parse(text []byte, p parser) (Value, error) {
@@ -60,14 +60,56 @@ func parse(text []byte, p parser) (Value, error) {
 	if !utf8.Valid(text) {
 		return Value{}, errors.New("invalid JSON: the text is not UTF-8")
 	}
-	p.text = string(text)
-	if err := p.measure(); err != nil {
-		if errors.Is(err, errSyntax) {
-			err = syntaxError(text)
-		}
+
+	p.scanner = jsonscan.Scanner{Data: text, MaxDepth: p.maxDepth}
+	p.measure()
+	switch err := p.scanner.End(); {
+	case errors.Is(err, jsonscan.ErrTooDeep):
+		return Value{}, fmt.Errorf("%w: the JSON is nested more than %d levels deep", schema.ErrTooLarge, p.maxDepth)
+	case errors.Is(err, schema.ErrTooLarge):
 		return Value{}, err
+	case err != nil:
+		return Value{}, syntaxError(text)
 	}
+
+	p.scanner.Pos = 0
+	p.text = string(text)
 	return p.value()
+}
+
+// measure skips a value. It checks the syntax and the limits before the tree takes memory, and counts the items so that the
+// tree takes no more than it needs.
+func (p *parser) measure() {
+	s := &p.scanner
+	p.values++
+	if p.values > schema.MaxJSONValues {
+		s.Fail(fmt.Errorf("%w: the JSON has more than %d values", schema.ErrTooLarge, schema.MaxJSONValues))
+	}
+
+	switch s.Peek() {
+	case '"':
+		s.Quoted()
+	case '[':
+		p.measureItems(']')
+	case '{':
+		p.measureItems('}')
+	default:
+		s.Literal()
+	}
+}
+
+func (p *parser) measureItems(closing byte) {
+	at := len(p.sizes)
+	p.sizes = append(p.sizes, 0)
+
+	for i := 0; p.scanner.More(i, closing); i++ {
+		if closing == '}' {
+			p.scanner.Quoted()
+			p.scanner.Colon()
+		}
+		p.measure()
+		p.sizes[at]++
+	}
 }
 
 // syntaxError leaves the wording to encoding/json.
@@ -83,68 +125,52 @@ func syntaxError(text []byte) error {
 	return fmt.Errorf("invalid JSON at line %d, column %d: %w", line, column, err)
 }
 
-// peek skips to the next value or closing bracket, and returns its first byte.
-func (p *parser) peek() byte {
-	for {
-		switch c := p.text[p.pos]; c {
-		case ' ', '\t', '\r', '\n', ',', ':':
-			p.pos++
-		default:
-			return c
-		}
-	}
-}
-
 func (p *parser) value() (Value, error) {
 	kind := Number
-	switch p.peek() {
+	switch p.scanner.Peek() {
 	case '"':
 		return Value{Kind: String, Text: p.string()}, nil
 	case '[':
-		return p.container(Array)
+		return p.container(Array, ']')
 	case '{':
-		return p.container(Object)
+		return p.container(Object, '}')
 	case 'n':
 		kind = Null
 	case 't', 'f':
 		kind = Bool
 	}
-	literal := p.text[p.pos:]
-	if end := strings.IndexAny(literal, ",]} \t\r\n"); end >= 0 {
-		literal = literal[:end]
-	}
-	if len(literal) > maxNumber {
+
+	start := p.scanner.Pos
+	if len(p.scanner.Literal()) > maxNumber {
 		return Value{}, fmt.Errorf("%w: a number has more than %d characters", schema.ErrTooLarge, maxNumber)
 	}
-	p.pos += len(literal)
-	return Value{Kind: kind, Text: literal}, nil
+	return Value{Kind: kind, Text: p.text[start:p.scanner.Pos]}, nil
 }
 
 func (p *parser) string() string {
-	start := p.pos
-	content := p.text[start+1:]
-	if content = content[:strings.IndexByte(content, '"')]; strings.IndexByte(content, '\\') < 0 {
-		p.pos += len(content) + 2
-		return content
+	quoted, escaped := p.scanner.Quoted()
+	if escaped {
+		return jsonscan.Unquote(quoted)
 	}
-	p.skipString()
-	var s string
-	_ = json.Unmarshal([]byte(p.text[start:p.pos]), &s) // the text is valid
-	return s
+
+	end := p.scanner.Pos
+	return p.text[end-len(quoted)+1 : end-1]
 }
 
-func (p *parser) container(kind Kind) (Value, error) {
+func (p *parser) container(kind Kind, closing byte) (Value, error) {
 	v := Value{Kind: kind, Items: make([]Value, 0, p.sizes[0])}
 	p.sizes = p.sizes[1:]
+
 	var index map[string]int // of the keys, if there are too many to search
 	if kind == Object && cap(v.Items) > 16 {
 		index = make(map[string]int, cap(v.Items))
 	}
-	p.pos++
-	for c := p.peek(); c != ']' && c != '}'; c = p.peek() {
+
+	for i := 0; p.scanner.More(i, closing); i++ {
 		var key string
 		if kind == Object {
 			key = p.string()
+			p.scanner.Colon()
 		}
 		item, err := p.value()
 		if err != nil {
@@ -163,7 +189,6 @@ func (p *parser) container(kind Kind) (Value, error) {
 			return v, fmt.Errorf("the key %q appears twice in one object; remove one", walk.Clip(key))
 		}
 	}
-	p.pos++
 	return v, nil
 }
 

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/klamm/klamm/internal/data/jsonscan"
 )
 
 // Kind is the type of a JSON value.
@@ -109,7 +111,7 @@ func (v *Value) String() string { return string(v.Append(nil)) }
 // AppendString appends s as a JSON string. It escapes what Java's Jackson escapes, and replaces invalid UTF-8.
 func AppendString(dst []byte, s string) []byte {
 	dst = append(dst, '"')
-	if plainPrefix(s) == len(s) && utf8.ValidString(s) {
+	if jsonscan.PlainPrefix(s) == len(s) && utf8.ValidString(s) {
 		return append(append(dst, s...), '"')
 	}
 	for _, r := range s {

@@ -3,10 +3,10 @@ package transform
 import (
 	"encoding/json"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/jsonscan"
 )
 
 // maxExpandedDepth is the nesting beyond which a payload stays text.
@@ -32,58 +32,57 @@ func (set schemaSet) intern(s *connect.Schema) *connect.Schema {
 // expandJSON turns a JSON object or array into a value with a schema. Members that are null or empty arrays have no type, and are
 // left out. It fails for other text, and for an array whose elements have different types.
 func (set schemaSet) expandJSON(text, name string) (s *connect.Schema, v any, ok bool) {
-	if !json.Valid([]byte(text)) {
+	scanner := &jsonscan.Scanner{Data: []byte(text), MaxDepth: maxExpandedDepth}
+	v, ok = inferJSON(scanner, &s, name)
+	if !ok || scanner.End() != nil || s == nil || s.Type != connect.TypeStruct && s.Type != connect.TypeArray {
 		return nil, nil, false
 	}
-	decoder := json.NewDecoder(strings.NewReader(text))
-	decoder.UseNumber()
-	if v, ok = inferJSON(decoder, &s, name, 0); !ok || s == nil || s.Type != connect.TypeStruct && s.Type != connect.TypeArray {
-		return nil, nil, false
-	}
+
 	s = set.intern(s)
 	return s, conform(s, v), true
 }
 
-// inferJSON reads a value of valid JSON, and widens *s to hold it.
-func inferJSON(decoder *json.Decoder, s **connect.Schema, name string, depth int) (v any, ok bool) {
-	token, err := decoder.Token()
-	switch token := token.(type) {
-	case bool:
-		return token, widen(s, connect.TypeBoolean)
-	case string:
-		return token, widen(s, connect.TypeString)
-	case json.Number:
-		if n, err := strconv.ParseInt(string(token), 10, 64); err == nil && n == int64(int32(n)) {
-			return token, widen(s, connect.TypeInt32)
-		} else if err == nil {
-			return token, widen(s, connect.TypeInt64)
-		}
-		// A longer integer would lose digits.
-		_, err := token.Float64()
-		return token, err == nil && strings.ContainsAny(string(token), ".eE") && widen(s, connect.TypeFloat64)
-	case json.Delim:
-		if depth >= maxExpandedDepth {
-			return nil, false
-		}
-		infer := inferObject
-		if token == '[' {
-			infer = inferArray
-		}
-		v, ok = infer(decoder, s, name, depth+1)
-		_, _ = decoder.Token()
-		return v, ok
+// inferJSON reads a value, and widens *s to hold it.
+func inferJSON(scanner *jsonscan.Scanner, s **connect.Schema, name string) (v any, ok bool) {
+	switch scanner.Peek() {
+	case '{':
+		return inferObject(scanner, s, name)
+	case '[':
+		return inferArray(scanner, s, name)
+	case '"':
+		return string(scanner.Text()), widen(s, connect.TypeString)
 	}
-	return nil, err == nil
+
+	literal := string(scanner.Literal())
+	switch literal {
+	case "null":
+		return nil, true
+	case "true", "false":
+		return literal == "true", widen(s, connect.TypeBoolean)
+	}
+
+	number := json.Number(literal)
+	n, err := number.Int64()
+	switch {
+	case err == nil && n == int64(int32(n)):
+		return number, widen(s, connect.TypeInt32)
+	case err == nil:
+		return number, widen(s, connect.TypeInt64)
+	}
+
+	// A longer integer would lose digits.
+	_, err = number.Float64()
+	return number, err == nil && strings.ContainsAny(literal, ".eE") && widen(s, connect.TypeFloat64)
 }
 
-func inferArray(decoder *json.Decoder, s **connect.Schema, name string, depth int) (any, bool) {
+func inferArray(scanner *jsonscan.Scanner, s **connect.Schema, name string) (any, bool) {
 	var element *connect.Schema
 	if *s != nil {
 		element = (*s).Value
 	}
 	elements := []any{}
-	for decoder.More() {
-		v, ok := inferJSON(decoder, &element, name, depth)
+	for scanner.More(len(elements), ']') {
+		v, ok := inferJSON(scanner, &element, name)
 		if !ok {
 			return nil, false
 		}
@@ -98,25 +97,25 @@ func inferArray(decoder *json.Decoder, s **connect.Schema, name string, depth in
 	return elements, true
 }
 
-func inferObject(decoder *json.Decoder, s **connect.Schema, name string, depth int) (any, bool) {
+func inferObject(scanner *jsonscan.Scanner, s **connect.Schema, name string) (any, bool) {
 	if !widen(s, connect.TypeStruct) {
 		return nil, false
 	}
 	object, members := *s, map[string]any{}
 	object.Name = name
-	for decoder.More() {
-		token, _ := decoder.Token()
-		key, _ := token.(string)
+	for n := 0; scanner.More(n, '}'); n++ {
+		key := string(scanner.Key())
 		var field *connect.Schema
 		i := object.FieldIndex(key)
 		if i >= 0 {
 			field = object.Fields[i].Schema
 		}
-		v, ok := inferJSON(decoder, &field, name+"."+key, depth)
+		v, ok := inferJSON(scanner, &field, name+"."+key)
 		if !ok {
 			return nil, false
 		}
-		if members[key] = v; i < 0 && field != nil {
+		members[key] = v
+		if i < 0 && field != nil {
 			object.Fields = append(object.Fields, connect.Field{Name: key, Schema: field})
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/data/values"
+	"github.com/klamm/klamm/internal/data/timeformat"
 )
 
 // routerPlugins returns the transforms that decide where a record goes.
@@ -128,12 +128,12 @@ func cutGroup(text string, pattern *regexp.Regexp) (group, rest string) {
 
 func timestampRouter(config connect.Config) (transform, error) {
 	format := config.String("topic.format")
-	pattern, err := values.ParseDatePattern(config.String("timestamp.format"))
+	pattern, err := timeformat.SimpleDateFormat.Compile(config.String("timestamp.format"))
 	return func(r *connect.Record) (bool, error) {
 		if r.Timestamp.IsZero() {
 			return false, errors.New("the record has no timestamp; route it in a sink, where every record has one")
 		}
-		r.Topic = strings.ReplaceAll(strings.ReplaceAll(format, "${topic}", r.Topic), "${timestamp}", pattern.Format(r.Timestamp))
+		r.Topic = strings.ReplaceAll(strings.ReplaceAll(format, "${topic}", r.Topic), "${timestamp}", pattern.Format(r.Timestamp.UTC()))
 		return true, nil
 	}, err
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/timeformat"
 	"github.com/klamm/klamm/internal/data/values"
 )
 
@@ -21,14 +22,14 @@ func timestampPlugins() []Plugin {
 }
 
 func validatePattern(text string) error {
-	_, err := values.ParseDatePattern(text)
+	_, err := timeformat.SimpleDateFormat.Compile(text)
 	return err
 }
 
 // timestampConverter converts between the forms of a point in time. As in Java, it keeps milliseconds.
 type timestampConverter struct {
 	target  string
-	pattern *values.DatePattern // nil without a format
+	pattern *timeformat.Pattern // nil without a format
 	unit    time.Duration
 }
 
@@ -37,7 +38,7 @@ func newTimestampConverter(config connect.Config) (partTransform, error) {
 		"seconds": time.Second, "milliseconds": time.Millisecond, "microseconds": time.Microsecond, "nanoseconds": time.Nanosecond,
 	}[config.String("unix.precision")]}
 	if format := config.String("format"); format != "" {
-		t.pattern, _ = values.ParseDatePattern(format) // the key has checked it
+		t.pattern, _ = timeformat.SimpleDateFormat.Compile(format) // the key has checked it
 	} else if t.target == "string" {
 		return nil, &connect.KeyError{Key: "format", Reason: "target.type=string needs a pattern, such as yyyy-MM-dd"}
 	}
@@ -70,7 +71,7 @@ func (t timestampConverter) convert(_ *connect.Schema, v any) (any, error) {
 	midnight := at.UTC().Truncate(24 * time.Hour)
 	switch t.target {
 	case "string":
-		return t.pattern.Format(at), nil
+		return t.pattern.Format(at.UTC()), nil
 	case "unix":
 		if t.unit == time.Second {
 			return at.UnixMilli() / 1000, nil
@@ -97,7 +98,11 @@ func (t timestampConverter) read(v any) (time.Time, error) {
 		if t.pattern == nil {
 			return time.Time{}, errors.New("the value is a string; set the key format")
 		}
-		return t.pattern.Parse(v)
+		at, err := t.pattern.Parse(v, time.UTC)
+		if err != nil {
+			return at, fmt.Errorf("the text does not match the format %q", t.pattern)
+		}
+		return at.UTC(), nil
 	}
 	return time.Time{}, fmt.Errorf("expected a string, an int64, a date, a time or a timestamp, found %s; add a Cast", values.Describe(v))
 }

@@ -77,7 +77,7 @@ func timeOf(s *plan.Source) func(types.Row) (int64, error) {
 		return nil
 	}
 	index := s.Index(s.TimeColumn)
-	pattern, _ := timeformat.Compile(s.TimePattern) // the planner has checked it
+	pattern, _ := timeformat.DateTimeFormatter.Compile(s.TimePattern) // the planner has checked it
 	return func(row types.Row) (ms int64, err error) {
 		switch v := row[index].(type) {
 		case nil:

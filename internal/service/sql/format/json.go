@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/klamm/klamm/internal/data/jsonscan"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/jsontree"
 	"github.com/klamm/klamm/internal/service/sql/types"
@@ -57,19 +58,26 @@ func (c *jsonCodec) Decode(_ context.Context, _, data []byte, into types.Row) (b
 	if len(data) > 0 && data[0] == jsontree.ByteOrderMark[0] {
 		data = bytes.TrimPrefix(data, []byte(jsontree.ByteOrderMark))
 	}
-	s := jsonScanner{data: data, strict: c.Strict}
+	s := jsonScanner{
+		Scanner: jsonscan.Scanner{Data: data, MaxDepth: schema.MaxPayloadDepth, Lenient: true},
+		strict:  c.Strict,
+	}
 	present := true
-	if s.peek() == '{' && !c.Unwrapped {
+	if s.Peek() == '{' && !c.Unwrapped {
 		c.read.members(&s, into, c.Positions)
 	} else if v := c.read.value(&s); v != nil {
 		c.set(into, 0, v)
 	} else {
 		present = false
 	}
-	if s.peek(); s.at < len(s.data) {
-		s.malformed()
-	}
-	return present, s.err
+	return present, s.End()
+}
+
+// jsonScanner reads one key or value. It builds no tree, so that the members that a query does not use cost no memory.
+type jsonScanner struct {
+	jsonscan.Scanner
+	strict bool // see Spec.Strict
+	fields int  // in the structs that were read
 }
 
 // jsonReader reads the values of one type.
@@ -120,25 +128,25 @@ func newJSONReader(t *types.Type) *jsonReader {
 
 func (r *jsonReader) value(s *jsonScanner) (v any) {
 	var err error
-	switch first, kind := s.peek(), r.t.Kind; {
+	switch first, kind := s.Peek(), r.t.Kind; {
 	case first == 'n':
-		s.literal()
+		s.Literal()
 	case first == '"' && !r.t.IsNested():
-		v, err = parseScalar(string(s.text()), r.t)
+		v, err = parseScalar(string(s.Text()), r.t)
 	case kind == types.KindString:
 		var compact bytes.Buffer
-		_ = json.Compact(&compact, s.skip()) // the scanner reports faults
+		_ = json.Compact(&compact, s.Skip()) // the scanner reports faults
 		return compact.String()
 	case first == '[' && kind == types.KindArray:
 		items := []any{}
-		for s.more(len(items), ']') {
+		for s.More(len(items), ']') {
 			items = append(items, r.elem.value(s))
 		}
 		return items
 	case first == '{' && kind == types.KindMap:
 		entries := types.Map{}
-		for s.more(len(entries), '}') {
-			entries = append(entries, types.Entry{Key: string(s.key()), Value: r.elem.value(s)})
+		for s.More(len(entries), '}') {
+			entries = append(entries, types.Entry{Key: string(s.Key()), Value: r.elem.value(s)})
 		}
 		return entries.Distinct()
 	case first == '{' && kind == types.KindStruct:
@@ -152,16 +160,16 @@ func (r *jsonReader) value(s *jsonScanner) (v any) {
 		r.members(s, fields, nil)
 		return fields
 	case (first == 't' || first == 'f') && kind == types.KindBoolean:
-		s.literal()
+		s.Literal()
 		return first == 't'
 	case (first == '-' || first >= '0' && first <= '9') && (r.integer || r.t.IsNumber()):
 		v, err = r.number(s)
 	default:
-		s.skip()
+		s.Skip()
 		err = fmt.Errorf("expected %s, found %s", kind, describeJSON(first))
 	}
 	if err != nil {
-		s.fail(err)
+		s.Fail(err)
 		return nil
 	}
 	return v
@@ -184,13 +192,13 @@ func describeJSON(first byte) string {
 // number reads a number. As in ksqlDB, an integer drops a fraction.
 func (r *jsonReader) number(s *jsonScanner) (any, error) {
 	if !r.integer {
-		return parseScalar(string(s.literal()), r.t)
+		return parseScalar(string(s.Literal()), r.t)
 	}
-	if n, end := wholeNumber(s.data, s.at); end >= 0 {
-		s.at = end
+	if n, end := jsonscan.WholeNumber(s.Data, s.Pos); end >= 0 {
+		s.Pos = end
 		return fromInteger(n, r.t)
 	}
-	text := s.literal()
+	text := s.Literal()
 	n, err := strconv.ParseInt(string(text), 10, 64)
 	if err != nil {
 		d, err := types.ParseDecimal(string(text))
@@ -208,14 +216,14 @@ func (r *jsonReader) number(s *jsonScanner) (any, error) {
 // too, unless another member has exactly its name.
 func (r *jsonReader) members(s *jsonScanner, into types.Row, positions []int) {
 	for i := 0; ; i++ {
-		if i = r.expectedMembers(s, i, into, positions); !s.more(i, '}') {
+		if i = r.expectedMembers(s, i, into, positions); !s.More(i, '}') {
 			return
 		}
 		m := r.member(i, s)
 		if target := m.target(into, positions); target < 0 {
-			s.skip()
-		} else if into[target] = r.fields[m.field].value(s); s.err != nil {
-			s.err = inField(r.t.Fields[m.field].Name, s.err)
+			s.Skip()
+		} else if into[target] = r.fields[m.field].value(s); s.Err != nil {
+			s.Err = inField(r.t.Fields[m.field].Name, s.Err)
 		}
 	}
 }
@@ -223,15 +231,15 @@ func (r *jsonReader) members(s *jsonScanner, into types.Row, positions []int) {
 // member reads the name of the member at a position, and its colon.
 func (r *jsonReader) member(position int, s *jsonScanner) (m jsonMember) {
 	const remembered, longestRemembered = 1000, 200
-	start := s.at
+	start := s.Pos
 	if position < len(r.recent) {
 		m := r.recent[position]
-		if end := start + len(m.source); end <= len(s.data) && string(s.data[start:end]) == m.source {
-			s.at = end
+		if end := start + len(m.source); end <= len(s.Data) && string(s.Data[start:end]) == m.source {
+			s.Pos = end
 			return m
 		}
 	}
-	name := s.key()
+	name := s.Key()
 	if m.field, m.exact = r.byName[string(name)]; !m.exact {
 		others := r.byName
 		if s.strict {
@@ -245,8 +253,8 @@ func (r *jsonReader) member(position int, s *jsonScanner) (m jsonMember) {
 	if m.field >= 0 {
 		m.kind = r.t.Fields[m.field].Type.Kind
 	}
-	if s.err == nil && position <= len(r.recent) && position < remembered && s.at-start <= longestRemembered {
-		m.source = string(s.data[start:s.at])
+	if s.Err == nil && position <= len(r.recent) && position < remembered && s.Pos-start <= longestRemembered {
+		m.source = string(s.Data[start:s.Pos])
 		r.recent = append(r.recent[:position], m)
 	}
 	return m

@@ -1,12 +1,12 @@
 package function
 
 import (
-	"encoding/json"
 	"errors"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/klamm/klamm/internal/data/jsonscan"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/jsontree"
 	"github.com/klamm/klamm/internal/process/budget"
@@ -99,9 +99,11 @@ func extractField(c *Call) Body {
 			return nil, err
 		}
 		node, err := jsontree.ParseSchema(args[0].(string))
-		var first json.RawMessage // as in ksqlDB, what follows the first value does not matter
-		if err != nil && json.NewDecoder(strings.NewReader(args[0].(string))).Decode(&first) == nil {
-			node, err = jsontree.ParseSchema(string(first))
+		if err != nil { // as in ksqlDB, what follows the first value does not matter
+			scanner := jsonscan.Scanner{Data: []byte(args[0].(string)), MaxDepth: schema.MaxSchemaDepth}
+			if first := scanner.Skip(); scanner.Err == nil {
+				node, err = jsontree.ParseSchema(string(first))
+			}
 		}
 		if err != nil {
 			return nil, errNotJSON

@@ -60,7 +60,7 @@ func shift(sign int64, of func(types.Timestamp) any) binder {
 // withPattern adapts f to a function whose arguments are a value, a pattern and an optional time zone. The default zone is UTC.
 func withPattern(f func(v any, pattern *timeformat.Pattern, zone *time.Location) (any, error)) binder {
 	return func(c *Call) Body {
-		compile, findZone := remember(c, timeformat.Compile), remember(c, timeformat.Zone)
+		compile, findZone := remember(c, timeformat.DateTimeFormatter.Compile), remember(c, timeformat.Zone)
 		return func(args []any) (any, error) {
 			pattern, patternErr := compile(args[1].(string))
 			zone, zoneErr := findZone(optional(args, 2, "UTC"))

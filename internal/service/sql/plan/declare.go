@@ -209,7 +209,7 @@ func (s *Source) setTime(w *With) {
 		return
 	}
 	column := s.Columns[found[0]]
-	_, err := timeformat.Compile(s.TimePattern)
+	_, err := timeformat.DateTimeFormatter.Compile(s.TimePattern)
 	switch s.TimeColumn = column.Name; {
 	case column.Role != ValueRole && column.Role != KeyRole,
 		!slices.Contains([]types.Kind{types.KindBigInt, types.KindTimestamp, types.KindString}, column.Type.Kind):

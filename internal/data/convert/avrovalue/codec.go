@@ -1,4 +1,4 @@
-package convert
+package avrovalue
 
 import (
 	"encoding/binary"
@@ -8,26 +8,34 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/convert/internal/mapping"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/values"
 )
 
-// avroCodec converts between Connect's values and Avro's binary encoding. It does so directly, because the library would build a
-// second tree of values for each record.
-type avroCodec struct {
-	avroFormat
+// Codec converts between Connect's values and Avro's binary encoding. It does so directly, because the library would build a
+// second tree of values for each record. It is not safe for concurrent use.
+type Codec struct {
+	Format
 	registered schema.Schema
 	root       *avroType
 }
 
-func (c *avroCodec) append(dst []byte, _ *connect.Schema, v any) ([]byte, error) {
+// Schema returns the Connect schema of the values that Read returns.
+func (c *Codec) Schema() *connect.Schema { return c.root.schema }
+
+// AppendDatum appends a value in Avro's binary encoding.
+func (c *Codec) AppendDatum(dst []byte, v any) ([]byte, error) { return c.appendValue(dst, c.root, v) }
+
+// Append appends the payload of a record.
+func (c *Codec) Append(dst []byte, _ *connect.Schema, v any) ([]byte, error) {
 	if data, ok := v.([]byte); ok && c.root.kind == "bytes" { // Confluent's serializer writes these without a length
 		return append(dst, data...), nil
 	}
 	return c.appendValue(dst, c.root, v)
 }
 
-func (c *avroCodec) appendValue(dst []byte, t *avroType, v any) ([]byte, error) {
+func (c *Codec) appendValue(dst []byte, t *avroType, v any) ([]byte, error) {
 	switch {
 	case t.kind == "union":
 		return c.appendUnion(dst, t, v)
@@ -48,11 +56,11 @@ func (c *avroCodec) appendValue(dst []byte, t *avroType, v any) ([]byte, error) 
 		n, _ := values.Int(v)
 		return binary.AppendVarint(dst, n), nil
 	case "boolean":
-		return append(dst, byte(numberBits(v))), nil
+		return append(dst, byte(mapping.NumberBits(v))), nil
 	case "float":
-		return binary.LittleEndian.AppendUint32(dst, uint32(numberBits(v))), nil
+		return binary.LittleEndian.AppendUint32(dst, uint32(mapping.NumberBits(v))), nil
 	case "double":
-		return binary.LittleEndian.AppendUint64(dst, numberBits(v)), nil
+		return binary.LittleEndian.AppendUint64(dst, mapping.NumberBits(v)), nil
 	case "string":
 		return appendSized(dst, v.(string)), nil
 	case "bytes":
@@ -88,7 +96,7 @@ func appendFixed(dst []byte, t *avroType, data []byte) ([]byte, error) {
 }
 
 // appendUnion appends the first branch that can hold the value.
-func (c *avroCodec) appendUnion(dst []byte, t *avroType, v any) ([]byte, error) {
+func (c *Codec) appendUnion(dst []byte, t *avroType, v any) ([]byte, error) {
 	if s, ok := v.(*connect.Struct); ok && s.Schema.Name == avroUnionName {
 		v = nil
 		if i := slices.IndexFunc(s.Values, func(v any) bool { return v != nil }); i >= 0 {
@@ -107,8 +115,8 @@ func (c *avroCodec) appendUnion(dst []byte, t *avroType, v any) ([]byte, error) 
 	return nil, err
 }
 
-func (c *avroCodec) appendRecord(dst []byte, t *avroType, v *connect.Struct) ([]byte, error) {
-	sources, err := t.sources.get(v.Schema, func() ([]int, error) { return c.scrub.sources(v.Schema, t.names) })
+func (c *Codec) appendRecord(dst []byte, t *avroType, v *connect.Struct) ([]byte, error) {
+	sources, err := t.sources.Get(v.Schema, func() ([]int, error) { return c.scrubber().Sources(v.Schema, t.names) })
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +125,7 @@ func (c *avroCodec) appendRecord(dst []byte, t *avroType, v *connect.Struct) ([]
 		if sources[i] >= 0 {
 			value = v.Values[sources[i]]
 		}
-		if value, err = values.OrDefault(f.Schema, value, c.useDefaults || sources[i] < 0); err == nil {
+		if value, err = values.OrDefault(f.Schema, value, c.UseDefaults || sources[i] < 0); err == nil {
 			dst, err = c.appendValue(dst, t.children[i], value)
 		}
 		if err != nil {
@@ -127,7 +135,7 @@ func (c *avroCodec) appendRecord(dst []byte, t *avroType, v *connect.Struct) ([]
 	return dst, nil
 }
 
-func (c *avroCodec) appendCollection(dst []byte, t *avroType, v any) (_ []byte, err error) {
+func (c *Codec) appendCollection(dst []byte, t *avroType, v any) (_ []byte, err error) {
 	items, _ := v.([]any)
 	entries, element := values.Entries(v), t.children[0]
 	if n := len(items) + len(entries); n > 0 {
@@ -153,14 +161,15 @@ func (c *avroCodec) appendCollection(dst []byte, t *avroType, v any) (_ []byte, 
 	return append(dst, 0), nil
 }
 
-func (c *avroCodec) read(payload []byte) (*connect.Schema, any, error) {
+// Read returns the value of a payload, and may refer to it.
+func (c *Codec) Read(payload []byte) (*connect.Schema, any, error) {
 	if c.root.kind == "bytes" && !values.IsLogical(c.root.schema) {
 		return c.root.schema, payload, nil
 	}
 	if err := c.registered.Validate(payload); err != nil {
 		return nil, nil, err
 	}
-	v, err := (&avroReader{in: payload, useDefaults: c.useDefaults}).read(c.root)
+	v, err := (&avroReader{in: payload, useDefaults: c.UseDefaults}).read(c.root)
 	return c.root.schema, v, err
 }
 

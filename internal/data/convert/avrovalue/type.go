@@ -1,4 +1,4 @@
-package convert
+package avrovalue
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/avro"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/convert/internal/mapping"
 	"github.com/klamm/klamm/internal/data/schema"
 	avroschema "github.com/klamm/klamm/internal/data/schema/avro"
 	"github.com/klamm/klamm/internal/data/values"
@@ -28,7 +29,7 @@ type avroType struct {
 	isEntry  bool // a record for an entry of a map
 	isSum    bool // a union whose values are structs with a field for each branch
 
-	sources cache[*connect.Schema, []int] // of a record's fields
+	sources mapping.Cache[*connect.Schema, []int] // of a record's fields
 }
 
 // avroCompiler builds the types of one schema.
@@ -36,14 +37,15 @@ type avroCompiler struct {
 	named map[string]*avroType // nil while a type is being built
 }
 
-func (f avroFormat) compile(s schema.Schema) (codec, error) {
+// Compile prepares an Avro schema for use.
+func (f Format) Compile(s schema.Schema) (*Codec, error) {
 	compiled, err := s.(*avroschema.Schema).Compiled()
 	if err != nil {
 		return nil, err
 	}
 	node := compiled.Root()
 	root, err := avroCompiler{map[string]*avroType{}}.build(node, "")
-	return &avroCodec{avroFormat: f, registered: s, root: root}, err
+	return &Codec{Format: f, registered: s, root: root}, err
 }
 
 func (c avroCompiler) build(n *avro.SchemaNode, namespace string) (t *avroType, err error) {
@@ -94,14 +96,14 @@ func (c avroCompiler) add(t *avroType, n *avro.SchemaNode, namespace string) (*a
 		return nil, err
 	}
 	t.children = append(t.children, child)
-	if t.nodes += child.nodes; t.nodes > maxSchemaNodes {
-		return nil, errSchemaTooLarge
+	if t.nodes += child.nodes; t.nodes > mapping.MaxSchemaNodes {
+		return nil, mapping.ErrSchemaTooLarge
 	}
 	return child, nil
 }
 
 func (c avroCompiler) record(t *avroType, n *avro.SchemaNode) error {
-	t.kind, t.schema.Type, t.schema.Doc, t.sources = "record", connect.TypeStruct, n.Doc, cache[*connect.Schema, []int]{}
+	t.kind, t.schema.Type, t.schema.Doc, t.sources = "record", connect.TypeStruct, n.Doc, mapping.Cache[*connect.Schema, []int]{}
 	for _, f := range n.Fields {
 		child, err := c.add(t, &f.Type, t.name[:max(strings.LastIndexByte(t.name, '.'), 0)])
 		if err != nil {
@@ -203,7 +205,7 @@ func (t *avroType) describe(n *avro.SchemaNode) {
 	case "decimal bytes":
 		s.Name, s.Version, parameters["scale"] = connect.DecimalName, 1, strconv.Itoa(n.Scale)
 		if precision := strconv.Itoa(n.Precision); precision != defaultPrecision {
-			parameters[precisionKey] = precision
+			parameters[mapping.PrecisionKey] = precision
 		}
 	case "date int32":
 		s.Name, s.Version = connect.DateName, 1

@@ -1,0 +1,61 @@
+package jsonscan_test
+
+import (
+	"encoding/json"
+	"errors"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/klamm/klamm/internal/data/jsonscan"
+	"github.com/klamm/klamm/internal/testing/mutate"
+)
+
+func scan(text string, lenient bool) error {
+	s := jsonscan.Scanner{Data: []byte(text), MaxDepth: 10_000, Lenient: lenient}
+	s.Skip()
+	return s.End()
+}
+
+func FuzzScannerAgreesWithTheStandardLibrary(f *testing.F) {
+	mutate.Add(f, 1000, `{"a":[1,-0.5e+3,0,true,false,null,"x\u00e9\n\"",{}],"long name of a member":[[]], "é" : 10E2}`)
+	mutate.Add(f, 300, `"a\ud83d\ude00\\ and some plain text"`)
+	f.Fuzz(func(t *testing.T, text string) {
+		valid := json.Valid([]byte(text)) && utf8.ValidString(text)
+		if err := scan(text, false); (err == nil) != valid {
+			t.Fatalf("%q: got %v, and valid is %v", text, err, valid)
+		}
+		if err := scan(text, true); valid && err != nil {
+			t.Fatalf("%q: a lenient scanner says %v", text, err)
+		}
+
+		var want string
+		s := jsonscan.Scanner{Data: []byte(text)}
+		if valid && s.Peek() == '"' && json.Unmarshal(s.Data, &want) == nil && string(s.Text()) != want {
+			t.Fatalf("%q is not read as %q", text, want)
+		}
+	})
+}
+
+func TestOnlyALenientScannerAcceptsLeadingZerosAndRawControls(t *testing.T) {
+	for text, accepted := range map[string]bool{
+		"[007]": true, "\"a\tb\"": true,
+		"-007": false, "00.5": false, "\"a\t\\n\"": false,
+	} {
+		if scan(text, false) == nil || (scan(text, true) == nil) != accepted {
+			t.Errorf("%q: strict %v, lenient %v", text, scan(text, false), scan(text, true))
+		}
+	}
+}
+
+func TestFaultsAreNamed(t *testing.T) {
+	if err := scan(strings.Repeat("[", 10_001), false); !errors.Is(err, jsonscan.ErrTooDeep) {
+		t.Errorf("deep nesting: %v", err)
+	}
+	if err := scan("[\"\xff\"]", false); !errors.Is(err, jsonscan.ErrNotUTF8) {
+		t.Errorf("invalid UTF-8: %v", err)
+	}
+	if syntax, ok := errors.AsType[*jsonscan.SyntaxError](scan("[1, x]", false)); !ok || syntax.Offset != 4 {
+		t.Errorf("a bad literal: %v", syntax)
+	}
+}

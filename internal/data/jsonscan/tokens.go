@@ -1,0 +1,149 @@
+package jsonscan
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+	"unicode/utf8"
+)
+
+// Unquote returns the content of a string that Scanner.Quoted has returned. It replaces invalid UTF-8.
+func Unquote(quoted []byte) string {
+	var text string
+	_ = json.Unmarshal(quoted, &text) // the scanner has checked the escapes
+	return text
+}
+
+// PlainEnd returns the position after the closing quote of a string whose content begins at start, if that content is UTF-8 and
+// has neither escapes nor control characters. Otherwise it returns -1.
+func PlainEnd(data []byte, start int) int {
+	end := start + PlainPrefix(data[start:])
+	if end == len(data) || data[end] != '"' || !utf8.Valid(data[start:end]) {
+		return -1
+	}
+	return end + 1
+}
+
+// WholeNumber reads digits at start that surely fit an int64, and that end a member or an element. end is -1 for anything
+// else. Like a lenient Scanner, it accepts leading zeros.
+func WholeNumber(data []byte, start int) (n int64, end int) {
+	const maxDigits = 18
+
+	for end = start; end < len(data); end++ {
+		c := data[end]
+		if isDigit(c) {
+			n = 10*n + int64(c-'0')
+			continue
+		}
+		if end == start || end-start > maxDigits || c != ',' && c != '}' && c != ']' {
+			break
+		}
+		return n, end
+	}
+
+	return 0, -1
+}
+
+// PlainPrefix returns the number of bytes before the first quote, backslash or control character.
+func PlainPrefix[T string | []byte](s T) int {
+	const ones, highBits = 0x0101010101010101, 0x8080808080808080
+
+	n := 0
+	for ; n+8 <= len(s); n += 8 {
+		b := s[n : n+8]
+		word := uint64(b[0]) | uint64(b[1])<<8 | uint64(b[2])<<16 | uint64(b[3])<<24 |
+			uint64(b[4])<<32 | uint64(b[5])<<40 | uint64(b[6])<<48 | uint64(b[7])<<56
+		// Subtracting k from each byte sets the high bit of a byte that was below k.
+		borrows := (word - ' '*ones) | ((word ^ '"'*ones) - ones) | ((word ^ '\\'*ones) - ones)
+		if borrows&^word&highBits != 0 {
+			break
+		}
+	}
+
+	for n < len(s) && s[n] >= ' ' && s[n] != '"' && s[n] != '\\' {
+		n++
+	}
+	return n
+}
+
+// stringEnd returns the position after the closing quote of a string whose content begins at pos, or -1 if it is malformed.
+func stringEnd(data []byte, pos int, lenient bool) (end int, escaped bool) {
+	controls := false
+	for {
+		pos += PlainPrefix(data[pos:])
+		if pos == len(data) {
+			return -1, false
+		}
+
+		switch data[pos] {
+		case '"':
+			if controls && (escaped || !lenient) {
+				return -1, false
+			}
+			return pos + 1, escaped
+		case '\\':
+			size := escapeSize(data[pos:])
+			if size == 0 {
+				return -1, false
+			}
+			escaped = true
+			pos += size
+		default:
+			controls = true
+			pos++
+		}
+	}
+}
+
+// escapeSize returns the length of the escape at the start of b, or 0 if it is malformed.
+func escapeSize(b []byte) int {
+	const unicodeSize = len(`\u0000`)
+
+	switch {
+	case len(b) >= 2 && strings.IndexByte(`"\/bfnrt`, b[1]) >= 0:
+		return 2
+	case len(b) >= unicodeSize && b[1] == 'u' && len(bytes.TrimLeft(b[2:unicodeSize], "0123456789abcdefABCDEF")) == 0:
+		return unicodeSize
+	}
+	return 0
+}
+
+// isLiteral reports whether text is a number, true, false or null.
+func isLiteral(text []byte) bool {
+	switch string(text) {
+	case "true", "false", "null":
+		return true
+	}
+
+	text = skipOneOf(text, "-")
+	rest, ok := skipDigits(text)
+	if !ok || text[0] == '0' && len(text)-len(rest) > 1 {
+		return false
+	}
+
+	if len(rest) > 0 && rest[0] == '.' {
+		rest, ok = skipDigits(rest[1:])
+	}
+	if ok && len(rest) > 0 && rest[0]|0x20 == 'e' {
+		rest, ok = skipDigits(skipOneOf(rest[1:], "+-"))
+	}
+	return ok && len(rest) == 0
+}
+
+func isDigit(c byte) bool { return c-'0' <= 9 }
+
+// skipDigits also reports whether there were any.
+func skipDigits(b []byte) (rest []byte, found bool) {
+	n := 0
+	for n < len(b) && isDigit(b[n]) {
+		n++
+	}
+	return b[n:], n > 0
+}
+
+func skipOneOf(b []byte, set string) []byte {
+	if len(b) > 0 && strings.IndexByte(set, b[0]) >= 0 {
+		return b[1:]
+	}
+	return b
+}
