@@ -305,37 +305,36 @@ func (s *State) Propose(selfEpoch int64, now time.Time) *Change {
 	if !s.Leading() || s.pending != nil || now.Before(s.pause) {
 		return nil
 	}
-	var joining []int32
-	leaving := false
+	var joining, leaving []int32
 	for i := range s.followers {
 		f := &s.followers[i]
 		switch belongs, member := s.belongs(f, now), slices.Contains(s.part.ISR, f.id); {
 		case belongs && !member:
 			joining = append(joining, f.id)
 		case member && !belongs:
-			leaving = true
+			leaving = append(leaving, f.id)
 		}
 	}
-	if len(joining) == 0 && !leaving {
+	if len(joining)+len(leaving) == 0 {
 		return nil
 	}
 	if s.refusals > 0 {
-		joining = inTurn(joining, leaving, s.refusals)
+		joining = inTurn(joining, len(leaving) > 0, s.refusals)
 	}
 	c := &Change{LeaderEpoch: s.part.LeaderEpoch, PartitionEpoch: s.part.PartitionEpoch}
 	for _, id := range s.part.Replicas {
 		if id == s.self {
 			c.ISR = append(c.ISR, Member{id, selfEpoch})
-		} else if f := s.follower(id); slices.Contains(joining, id) || slices.Contains(s.part.ISR, id) && s.belongs(f, now) {
-			c.ISR = append(c.ISR, Member{id, f.brokerEpoch})
+		} else if slices.Contains(joining, id) || slices.Contains(s.part.ISR, id) && !slices.Contains(leaving, id) {
+			c.ISR = append(c.ISR, Member{id, s.follower(id).brokerEpoch})
 		}
 	}
 	s.pending, s.asked = c, now
 	return c
 }
 
-// inTurn returns who of the joining followers is proposed after a number of refusals: each one alone, and none if others are leaving.
-// The controller refuses a whole change for one of them, such as one with a full disk, and does not say for which.
+// inTurn picks the joining followers to propose after a number of refusals: each one alone, and then none if others are leaving.
+// The controller refuses a whole change because of one follower, such as one with a full disk, and does not say which.
 func inTurn(joining []int32, leaving bool, refusals int) []int32 {
 	turns := len(joining)
 	if leaving {
@@ -396,6 +395,9 @@ func (s *State) Refused(c *Change) {
 		s.refusals++
 	}
 }
+
+// Refusals returns how many changes in a row the controller has refused.
+func (s *State) Refusals() int { return s.refusals }
 
 // Followers calls visit for every other replica, with its log end, -1 if unknown, and
 // the time when it was last caught up.

@@ -61,7 +61,13 @@ type slowFile struct {
 	d *slowDisk
 }
 
-func (d *slowDisk) wait() {
+// Attach makes the memory disk wait as d says.
+func (d *slowDisk) Attach() { d.DelaySyncs(d.wait) }
+
+func (d *slowDisk) wait(kind disk.SyncKind) {
+	if kind == disk.SyncOfDir {
+		return
+	}
 	if d.Latency > 0 {
 		<-time.After(d.Latency)
 	}
@@ -78,16 +84,6 @@ func (d *slowDisk) slow(f disk.File, err error) (disk.File, error) {
 		return nil, err
 	}
 	return &slowFile{f, d}, nil
-}
-
-func (f *slowFile) Sync() error {
-	f.d.wait()
-	return f.File.Sync()
-}
-
-func (d *slowDisk) SyncAll(path string) error {
-	d.wait()
-	return d.Mem.SyncAll(path)
 }
 
 // lockedBuffer collects log lines.
@@ -115,6 +111,7 @@ func startBroker(t *testing.T) *broker { return startBrokerOn(t, &slowDisk{Mem: 
 // startBrokerOn starts a broker with some log directories on a disk. They run until the
 // test ends or stop is called.
 func startBrokerOn(t *testing.T, d *slowDisk, dirs int) *broker {
+	d.Attach()
 	b := &broker{t: t, disk: d, img: metadata.New("cluster"), log: &lockedBuffer{}}
 	logger := slog.New(slog.NewTextHandler(b.log, nil))
 	cfg := Config{NodeID: self, Codecs: record.NewCodecs(2), MaxLag: 30 * time.Second, TopicOptions: topicOptions, Logger: logger}

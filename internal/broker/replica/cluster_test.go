@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math"
 	"math/rand/v2"
@@ -49,6 +50,8 @@ type cluster struct {
 	mu    sync.Mutex // guards the fields below
 	image *metadata.Image
 	cut   map[[2]int32]bool // links that are down, from one broker to another
+	// intercept answers in the place of the controller, unless it returns nil. It may be nil.
+	intercept func(q wire.Message) wire.Message
 }
 
 // broker is one broker of a cluster.
@@ -60,6 +63,7 @@ type broker struct {
 	set   *replica.Set
 	table rpc.Table
 	epoch int64
+	log   replica.LockedBuffer
 	// previous proves to the controller that the broker still has everything: its machine kept running.
 	previous int64
 	life     context.Context // of the process, as others see it
@@ -119,8 +123,9 @@ func (b *broker) path(i int) string { return fmt.Sprint("/data", i) }
 // start starts a broker on its disk, with a new broker epoch.
 func (b *broker) start() {
 	c, t := b.c, b.c.t
-	log := slog.New(slog.NewTextHandler(testLog{t, b.id}, &slog.HandlerOptions{Level: slog.LevelInfo}))
+	log := slog.New(slog.NewTextHandler(io.MultiWriter(testLog{t, b.id}, &b.log), &slog.HandlerOptions{Level: slog.LevelInfo}))
 	b.slow = &replica.SlowDisk{Mem: b.disk}
+	b.slow.Attach()
 	var dirs []*commitlog.Dir
 	var ids []wire.UUID
 	for i := range c.dirs {
@@ -281,7 +286,13 @@ func (c *cluster) ask(from int32, q wire.Message) (wire.Message, error) {
 		return nil, errCut
 	}
 	_, version := q.Versions()
+	intercept := c.intercept
 	c.mu.Unlock()
+	if intercept != nil {
+		if response := intercept(q); response != nil {
+			return response, nil
+		}
+	}
 	decide, err := controller.Decide(q, controller.Asker{Version: version, Broker: from})
 	if err != nil {
 		return nil, err

@@ -20,3 +20,6 @@ func Connect(s *Set, dial func(ctx context.Context, addr string) (Link, error), 
 
 // Dirs returns the log directories of s.
 func Dirs(s *Set) []*commitlog.Dir { return s.cfg.Dirs }
+
+// LockedBuffer collects log lines.
+type LockedBuffer = lockedBuffer

@@ -31,6 +31,9 @@ const (
 	// patience is how long a follower that the controller has refused is not proposed again,
 	// unless the metadata changes before.
 	patience = 200 * time.Millisecond
+	// reportedRefusals is how many changes in a row the controller refuses before that is logged. A few are normal while a broker
+	// restarts.
+	reportedRefusals = 5
 	// askTimeout is how long the controller may take to answer.
 	askTimeout = 10 * time.Second
 )
@@ -152,13 +155,23 @@ func (r *proposer) propose(ctx context.Context) (again []*Partition) {
 			results[partKey{t.TopicId, t.Partitions[k].PartitionIndex}] = code.Error(t.Partitions[k].ErrorCode)
 		}
 	}
+	var stuck []proposal
 	for _, c := range list {
 		e, answered := results[partKey{c.partition.id, c.partition.index}]
 		if !answered || e == code.NotController {
 			again = append(again, c.partition)
 			continue
 		}
-		c.partition.answered(c.change, e, now)
+		if c.partition.answered(c.change, e, now) >= reportedRefusals {
+			stuck = append(stuck, c)
+		}
+	}
+
+	if len(stuck) > 0 {
+		p := stuck[0].partition
+		r.s.log.Warn("the controller keeps refusing changes of in-sync replicas; run klamm cluster health to find the broker",
+			"event", "isr_change_refused", "partitions", len(stuck), "topic", p.topic, "partition", p.index,
+			"error", results[partKey{p.id, p.index}])
 	}
 	return again
 }
@@ -203,13 +216,14 @@ func (p *Partition) propose(s *Set, epoch int64, now time.Time) *isr.Change {
 	return p.state.Propose(epoch, now)
 }
 
-// answered applies the controller's answer to a change.
-func (p *Partition) answered(c *isr.Change, e code.Error, now time.Time) {
+// answered applies the controller's answer to a change. If that is a refusal, it returns how many there were in a row.
+func (p *Partition) answered(c *isr.Change, e code.Error, now time.Time) (refusals int) {
 	switch e {
 	case code.IneligibleReplica, code.OperationNotAttempted, code.InvalidRequest:
 		p.mu.Lock()
 		p.state.Refused(c)
 		p.refused = now
+		refusals = p.state.Refusals()
 		moved := p.advance()
 		p.mu.Unlock()
 		if moved {
@@ -218,4 +232,5 @@ func (p *Partition) answered(c *isr.Change, e code.Error, now time.Time) {
 		time.AfterFunc(isr.RefusalPause, func() { p.proposer.look(p) })
 	}
 	// After any other answer, the metadata has the change or will have something newer.
+	return refusals
 }

@@ -14,32 +14,6 @@ import (
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
-// slowDisk is a disk whose fsyncs take half a second each.
-type slowDisk struct{ disk.FS }
-
-func (d slowDisk) Create(path string) (disk.File, error) { return slowed(d.FS.Create(path)) }
-
-func (d slowDisk) Open(path string) (disk.File, error) { return slowed(d.FS.Open(path)) }
-
-func (d slowDisk) SyncDir(path string) error {
-	time.Sleep(slowSync)
-	return d.FS.SyncDir(path)
-}
-
-type slowFile struct{ disk.File }
-
-func slowed(f disk.File, err error) (disk.File, error) {
-	if err != nil {
-		return nil, err
-	}
-	return slowFile{f}, nil
-}
-
-func (f slowFile) Sync() error {
-	time.Sleep(slowSync)
-	return f.File.Sync()
-}
-
 const slowSync = 500 * time.Millisecond
 
 // Each fsync takes half a second on all nodes, and there is something to decide all the time.
@@ -53,7 +27,7 @@ func TestSlowDisksFenceNobody(t *testing.T) {
 				tweak(o)
 				o.ElectionTimeout, o.Defaults = time.Second, controller.DefaultDefaults()
 			}
-			n.fs = slowDisk{n.fs}
+			n.fs.(*disk.Mem).DelaySyncs(func(disk.SyncKind) { <-time.After(slowSync) })
 		}
 		begin := time.Now()
 		var started sync.WaitGroup

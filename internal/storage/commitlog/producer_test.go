@@ -68,7 +68,7 @@ func TestProducerSequences(t *testing.T) {
 	}
 }
 
-// Java's producer goes on with a new leader while its requests to the old one hang, and repeats those after its timeout.
+// Java's producer keeps sending to a new leader while its requests to the old one hang, and repeats those after its timeout.
 func TestBatchesInFlightToAFormerLeaderStayDuplicates(t *testing.T) {
 	_, _, leader := memLog(t, DefaultOptions())
 	_, _, follower := memLog(t, DefaultOptions())

@@ -49,6 +49,7 @@ type Mem struct {
 	locks    map[string]bool
 	fail     func(op Op, path string) error
 	watch    func(clone func(seed uint64) *Mem)
+	delay    func(kind SyncKind) // see DelaySyncs; may be nil
 	now      int64
 	sector   int64                  // bytes that are written completely or not at all, unless a write is torn
 	fragile  func(path string) bool // see SetSectors; may be nil
@@ -104,6 +105,33 @@ func (m *Mem) SectorSize(string) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return int(m.sector)
+}
+
+// SyncKind says what a sync makes durable.
+type SyncKind int
+
+// The kinds of syncs.
+const (
+	SyncOfFile SyncKind = iota
+	SyncOfDir
+	SyncOfAll
+)
+
+// DelaySyncs has each sync call wait first, without a lock. Clones do not inherit it.
+func (m *Mem) DelaySyncs(wait func(kind SyncKind)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.delay = wait
+}
+
+func (m *Mem) waitToSync(kind SyncKind) {
+	m.mu.Lock()
+	wait := m.delay
+	m.mu.Unlock()
+
+	if wait != nil {
+		wait(kind)
+	}
 }
 
 // SetCapacity limits the size of all files together; 0 removes the limit. Writes
@@ -534,6 +562,7 @@ func (m *Mem) Stat(p string) (fs.FileInfo, error) {
 
 // SyncDir is [FS].
 func (m *Mem) SyncDir(p string) error {
+	m.waitToSync(SyncOfDir)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := m.change(); err != nil {
@@ -559,6 +588,7 @@ func (n *memNode) syncDir() {
 
 // SyncAll is [FS].
 func (m *Mem) SyncAll(p string) error {
+	m.waitToSync(SyncOfAll)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := m.change(); err != nil {
@@ -817,6 +847,7 @@ func (f *memFile) touch(from, to int64) {
 }
 
 func (f *memFile) Sync() error {
+	f.m.waitToSync(SyncOfFile)
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 	if err := f.alive(); err != nil {

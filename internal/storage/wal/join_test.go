@@ -5,8 +5,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 const syncTime = time.Millisecond
@@ -14,11 +12,11 @@ const syncTime = time.Millisecond
 // slowLog returns a log that has room for a hundred commits of syncTime each.
 func slowLog(t *testing.T) *Log {
 	t.Helper()
-	m := disk.NewMem(1)
+	m := slowDisk(syncTime)
 	if err := m.MkdirAll("d"); err != nil {
 		t.Fatal(err)
 	}
-	w := New(slowDisk{m, syncTime}, "d", Options{MaxBytes: 1 << 20, FirstFile: 256 << 10, LastFile: 256 << 10,
+	w := New(m, "d", Options{MaxBytes: 1 << 20, FirstFile: 256 << 10, LastFile: 256 << 10,
 		Space: func(int64) bool { return true }, Fail: func(err error) { t.Error(err) }})
 	t.Cleanup(w.Close)
 	for w.Keep() {

@@ -134,30 +134,20 @@ func TestACommitInABubbleDoesNotWaitForFurtherEntriesForEver(t *testing.T) {
 	})
 }
 
-// slowDisk takes some virtual time to sync.
-type slowDisk struct {
-	disk.FS
-	sync time.Duration
-}
-
-func (d slowDisk) Create(path string) (disk.File, error) {
-	f, err := d.FS.Create(path)
-	return slowFile{f, d.sync}, err
-}
-
-type slowFile struct {
-	disk.File
-	sync time.Duration
-}
-
-func (f slowFile) Sync() error {
-	time.Sleep(f.sync)
-	return f.File.Sync()
+// slowDisk returns a disk that takes some virtual time to sync a file.
+func slowDisk(took time.Duration) *disk.Mem {
+	m := disk.NewMem(1)
+	m.DelaySyncs(func(kind disk.SyncKind) {
+		if kind == disk.SyncOfFile {
+			<-time.After(took)
+		}
+	})
+	return m
 }
 
 func TestTimeInABubbleGoesOnWhileCommitsWaitForTheDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newLog(t, slowDisk{disk.NewMem(1), time.Hour}, "d")
+		w := newLog(t, slowDisk(time.Hour), "d")
 		var a, b owner
 		add(w, &a, 1, "a")
 		go w.Commit()

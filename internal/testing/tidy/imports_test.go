@@ -57,7 +57,7 @@ var allowed = map[string][]string{
 	"process/httpserver": {"auth", "sasl"},
 	"process/version":    {},
 
-	"data/schema":         {},
+	"data/schema":         {"jsonscan"},
 	"data/registryclient": {"schema"},
 	"data/registryconfig": {"auth", "config", "registryclient"},
 	"data/jsonscan":       {},
@@ -132,8 +132,10 @@ var allowed = map[string][]string{
 	"service/connect/store":     {"client", "fetch", "statelog"},
 	"service/connect/spec":      {"client", "config", "convert", "jaas", "properties", "store", "transform", "version"},
 	"service/connect/group":     {"client", "member", "store"},
-	"service/connect/task":      {"client", "convert", "errclass", "member", "spec", "statelog", "store", "transact", "transform"},
-	"service/connect/herder":    {"client", "connect/group", "spec", "statelog", "store", "task"},
+	"service/connect/task": {
+		"client", "convert", "errclass", "member", "spec", "statelog", "store", "transact", "transform",
+	},
+	"service/connect/herder": {"client", "connect/group", "spec", "statelog", "store", "task"},
 	"service/connect/rest": {
 		"access", "connect/group", "convert", "herder", "service", "spec", "statelog", "store", "transform", "version",
 	},
@@ -143,10 +145,10 @@ var allowed = map[string][]string{
 	"service/sql/meter":    {},
 	"service/sql/syntax":   {"client", "types"},
 	"service/sql/settings": {"syntax"},
-	"service/sql/function": {"meter", "schema", "timeformat", "types"},
+	"service/sql/function": {"jsonscan", "meter", "schema", "timeformat", "types"},
 	"service/sql/check":    {"function", "meter", "syntax", "types"},
 	"service/sql/eval":     {"check", "function", "meter", "syntax", "types"},
-	"service/sql/format":   {"convert", "registryclient", "schema", "syntax", "types", "values"},
+	"service/sql/format":   {"convert", "jsonscan", "registryclient", "schema", "syntax", "types", "values"},
 	"service/sql/plan":     {"check", "eval", "format", "settings", "syntax", "timeformat", "types"},
 	"service/sql/exec": {
 		"check", "client", "eval", "format", "function", "meter", "plan", "schema", "settings", "syntax", "timeformat",
@@ -203,8 +205,8 @@ var allowed = map[string][]string{
 		"access", "acl", "admin", "auth", "catalog", "client", "config", "connect", "connect/rest", "connectclient",
 		"connector", "console", "disk", "engine", "exec", "format", "herder", "jaas", "keystore", "logging", "node",
 		"nodeconfig", "plan", "properties", "record", "registry", "registryclient", "registryconfig", "sasl", "schema",
-		"scram", "service", "spec", "sql", "sqlclient", "sqltest", "store", "syntax", "task", "types", "validation",
-		"transact", "version",
+		"scram", "service", "spec", "sql", "sqlclient", "sqltest", "store", "syntax", "task", "timeformat", "transact",
+		"types", "validation", "version",
 	},
 }
 
