@@ -185,7 +185,7 @@ func TestEveryDependencyHasAReason(t *testing.T) {
 	for line := range strings.Lines(string(text)) {
 		rest, ok := strings.CutPrefix(line, "| `")
 		name, _, _ := strings.Cut(rest, "`")
-		if first, _, _ := strings.Cut(name, "/"); ok && strings.Contains(first, ".") && !direct[name] {
+		if first, _, _ := strings.Cut(name, "/"); ok && strings.Contains(first, ".") && !strings.Contains(name, " ") && !direct[name] {
 			t.Errorf("CONTRIBUTING.md gives a reason for %s, which is not used", name)
 		}
 	}
