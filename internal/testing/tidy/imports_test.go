@@ -119,7 +119,8 @@ var allowed = map[string][]string{
 	},
 
 	"client": {
-		"acl", "auth", "config", "fetch", "jaas", "keystore", "properties", "record", "registryclient", "sasl", "schema", "scram",
+		"acl", "auth", "config", "fetch", "jaas", "keystore", "properties", "record", "registryclient", "sasl", "schema",
+		"scram",
 	},
 
 	"service":            {"access", "auth", "client", "httpserver"},
@@ -128,7 +129,7 @@ var allowed = map[string][]string{
 	"service/registry":   {"access", "auth", "client", "config", "schema", "service", "statelog", "version"},
 	"service/validation": {"registryclient", "schema"},
 
-	"service/connect/transform": {"values"},
+	"service/connect/transform": {"jsonscan", "timeformat", "values"},
 	"service/connect/store":     {"client", "fetch", "statelog"},
 	"service/connect/spec":      {"client", "config", "convert", "jaas", "properties", "store", "transform", "version"},
 	"service/connect/group":     {"client", "member", "store"},
