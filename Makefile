@@ -56,12 +56,9 @@ release: # binaries, packages, an image, a Helm chart, an SBOM and checksums, in
 .PHONY: long crash
 long: build crash race cross
 	interop/install
-	ROUNDS=300 interop/run kill9
-	interop/run streams sql-crashes connect connect-systems connect-transforms jdbc debezium storage sql sql-duckdb sql-postgres
-	DURATION=2m interop/run overload
+	interop/run -long
 	$(GO) test ./internal/service/sql/function -run EveryFunction -largest
 	BROKER=kafka interop/run connect
-	EVENTS=1000000 interop/streams/differential/suite
 	$(MAKE) fuzz FUZZTIME=40s
 	KLAMM=$(abspath $(OUT)) bench/soak
 

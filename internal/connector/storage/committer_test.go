@@ -90,8 +90,14 @@ func (f *fixture) copyRecords(end int) error {
 // The task after a crash closes its files at other offsets, as it does if they are closed by the clock.
 func TestAFaultAtAnyRequestLeavesEachRecordOnce(t *testing.T) {
 	onEachStore(t, func(t *testing.T, address string) {
-		for _, c := range []fault{{}, {afterEffect: true}, {crashes: true}, {afterEffect: true, crashes: true}} {
-			for at, reached := int64(1), true; reached; at++ {
+		// On a real server all requests take minutes. The short form gives each kind of fault another sample of them.
+		stride := int64(1)
+		if testing.Short() && address != fakeS3URL && address != fakeHDFSURL {
+			stride = 12
+		}
+
+		for i, c := range []fault{{}, {afterEffect: true}, {crashes: true}, {afterEffect: true, crashes: true}} {
+			for at, reached := 1+int64(i)*stride/4, true; reached; at += stride {
 				reached = false
 				t.Run(fmt.Sprintf("%+v at %d", c, at), func(t *testing.T) {
 					f := newFixture(t, address, keyPartitioner, "FieldPartitioner", "partition.field.name", "odd")

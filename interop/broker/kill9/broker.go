@@ -1,54 +1,57 @@
+//go:build unix
+
 package main
 
 import (
-	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"time"
+
+	"github.com/klamm/klamm/interop/internal/launcher"
 )
 
 // broker is the process that is killed and started again. One goroutine uses it.
 type broker struct {
 	addr string
-	cmd  *exec.Cmd // as the launcher printed it; run anew at each start
+	cmd  *exec.Cmd // nil while it is down
 	args []string
 	log  *os.File
 	done chan error // receives the end of the process
 }
 
-// prepareBroker asks a launcher (see bench/brokers) for the command of a broker
-// with its data in dir and a listener on port of loopback.
-func prepareBroker(launcher, dir string, port int) (*broker, error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, fmt.Errorf("make data directory: %w", err)
+// prepareBroker configures a broker, with a listener on loopback.
+func prepareBroker(ctx context.Context, o options) (*broker, error) {
+	dir := filepath.Join(o.dir, "broker")
+	c := launcher.Cluster{
+		Broker:        o.broker,
+		Binary:        o.klamm,
+		Dir:           dir,
+		DynamicVoters: o.broker == launcher.Klamm,
+		Nodes:         launcher.Loopback(dir, o.port, 1),
 	}
-	launcher, err := filepath.Abs(launcher)
+	node := c.Nodes[0]
+
+	if conn, err := net.DialTimeout("tcp", node.Address, time.Second); err == nil {
+		conn.Close()
+		return nil, fmt.Errorf("something listens on %s already; choose another -port", node.Address)
+	}
+
+	args, err := c.Prepare(ctx, node)
 	if err != nil {
 		return nil, err
 	}
-	addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-	if c, err := net.DialTimeout("tcp", addr, time.Second); err == nil {
-		c.Close()
-		return nil, fmt.Errorf("something listens on %s already; choose another -port", addr)
-	}
-	cmd := exec.Command(launcher, dir, strconv.Itoa(port))
-	cmd.Stderr = os.Stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return nil, fmt.Errorf("launcher %s: %w", launcher, err)
-	}
-	args := strings.Split(strings.TrimRight(string(out), "\n"), "\n")
-	log, err := os.OpenFile(filepath.Join(dir, "broker.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+
+	log, err := os.OpenFile(c.Log(node), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return nil, err
 	}
-	return &broker{addr: addr, args: args, log: log}, nil
+
+	return &broker{addr: node.Address, args: args, log: log}, nil
 }
 
 // start runs the broker; it does not wait until it serves.
@@ -88,11 +91,4 @@ func (b *broker) close() {
 }
 
 // tail is the end of the broker's log.
-func (b *broker) tail() []byte {
-	text, err := os.ReadFile(b.log.Name())
-	if err != nil {
-		return nil
-	}
-	lines := bytes.Split(bytes.TrimSpace(text), []byte("\n"))
-	return bytes.Join(lines[max(len(lines)-5, 0):], []byte("\n"))
-}
+func (b *broker) tail() string { return launcher.Tail(b.log.Name(), 5) }

@@ -1,3 +1,5 @@
+//go:build unix
+
 // Command kill9 repeatedly kills a broker under load with SIGKILL, and checks that no acknowledged data is
 // lost.
 //
@@ -12,6 +14,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -19,7 +22,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -31,7 +33,8 @@ import (
 )
 
 type options struct {
-	launcher   string
+	broker     string
+	klamm      string
 	dir        string
 	port       int
 	rounds     int
@@ -46,14 +49,13 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	o := options{rounds: 50}
-	var klamm string
 	if r, err := strconv.Atoi(os.Getenv("ROUNDS")); err == nil {
 		o.rounds = r
 	}
-	flag.StringVar(&klamm, "klamm", "", "path of the klamm binary; empty for $KLAMM")
-	flag.StringVar(&o.launcher, "broker", "bench/brokers/klamm", "launcher: is given a directory and a port and prints the broker's command, an argument a line")
+	flag.StringVar(&o.klamm, "klamm", cmp.Or(os.Getenv("KLAMM"), "klamm"), "path of the klamm binary")
+	flag.StringVar(&o.broker, "broker", "klamm", "klamm or kafka")
 	flag.StringVar(&o.dir, "dir", "", "where the broker keeps its data; empty for a temporary directory")
-	flag.IntVar(&o.port, "port", 20990, "port of the broker's listener on loopback")
+	flag.IntVar(&o.port, "port", 20990, "the first of two ports on loopback")
 	flag.IntVar(&o.rounds, "rounds", o.rounds, "how often to kill")
 	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().UnixNano()), "seed of the moments")
 	flag.IntVar(&o.producers, "producers", 4, "idempotent producers")
@@ -63,12 +65,6 @@ func main() {
 	flag.Parse()
 	if o.deadline == 0 {
 		o.deadline = time.Duration(o.rounds)*6*time.Second + 100*time.Second
-	}
-	if klamm != "" {
-		os.Setenv("KLAMM", klamm)
-	}
-	if os.Getenv("CLASS") == "" {
-		os.Setenv("CLASS", "durable")
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.deadline)
 	defer cancel()
@@ -100,7 +96,7 @@ func run(ctx context.Context, o options) error {
 		defer os.RemoveAll(dir)
 		o.dir = dir
 	}
-	b, err := prepareBroker(o.launcher, filepath.Join(o.dir, "broker"), o.port)
+	b, err := prepareBroker(ctx, o)
 	if err != nil {
 		return err
 	}

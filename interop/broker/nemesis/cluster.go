@@ -35,7 +35,7 @@ type cluster struct {
 }
 
 // newCluster prepares the nodes; nothing runs yet. Close it even after an error.
-func newCluster(o options, p product, r rights) (*cluster, error) {
+func newCluster(ctx context.Context, o options, r rights) (*cluster, error) {
 	c := &cluster{o: o}
 	var err error
 	if c.net, err = newNetwork(r.network == nil); err != nil {
@@ -77,7 +77,7 @@ func newCluster(o options, p product, r rights) (*cluster, error) {
 	}
 	c.adm = kadm.NewClient(c.client)
 	c.adm.SetTimeoutMillis(5000)
-	return c, p(o, c.nodes)
+	return c, configure(ctx, o, c.nodes)
 }
 
 func (c *cluster) addrs() (addrs []string) {

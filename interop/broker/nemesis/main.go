@@ -85,8 +85,7 @@ var errFailed = errors.New("some faults were not survived")
 func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", " | ") }
 
 func run(ctx context.Context, o options) (err error) {
-	p, ok := map[string]product{"klamm": klamm, "kafka": kafka}[o.broker]
-	if !ok {
+	if o.broker != "klamm" && o.broker != "kafka" {
 		return fmt.Errorf("-broker %s: want klamm or kafka", o.broker)
 	}
 	if o.broker == "klamm" && o.klamm == "" {
@@ -128,7 +127,7 @@ func run(ctx context.Context, o options) (err error) {
 	if !o.loopback {
 		r = probeRights(o.dir)
 	}
-	c, err := newCluster(o, p, r)
+	c, err := newCluster(ctx, o, r)
 	defer func() { err = errors.Join(err, c.close()) }()
 	if err != nil {
 		return err

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +17,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/interop/internal/launcher"
 )
 
 // node is one broker, which is also a controller: a process with an address, a network and a disk of its own.
@@ -116,103 +117,69 @@ func (n *node) memory() int64 {
 }
 
 // tail is the end of the log.
-func (n *node) tail() []byte {
-	text, err := os.ReadFile(n.log.Name())
+func (n *node) tail() string { return launcher.Tail(n.log.Name(), 6) }
+
+// configure writes the configuration of each node, and sets the command that runs it.
+func configure(ctx context.Context, o options, nodes []*node) error {
+	properties, err := launcher.ReadProperties(o.properties)
 	if err != nil {
-		return nil
+		return err
 	}
-	lines := bytes.Split(bytes.TrimSpace(text), []byte("\n"))
-	return bytes.Join(lines[max(len(lines)-6, 0):], []byte("\n"))
-}
 
-// product prepares the nodes of one kind of broker: it writes their configurations and sets the commands that run them.
-type product func(o options, nodes []*node) error
-
-// klamm gives each node a small file, like an operator would.
-func klamm(o options, nodes []*node) error {
-	var voters []string
-	for _, n := range nodes {
-		voters = append(voters, n.voter)
+	c := launcher.Cluster{
+		Broker: o.broker,
+		Binary: o.klamm,
+		// Those of Kafka's own start script, because we compare how long the brokers take to recover.
+		JavaOptions:   []string{"-server", "-Xms" + o.heap, "-Xmx" + o.heap, "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20"},
+		Dir:           o.dir,
+		DynamicVoters: o.broker == launcher.Klamm,
+		Properties:    properties,
 	}
 	for _, n := range nodes {
-		n.args = []string{o.klamm, "server", "--config", filepath.Join(o.dir, fmt.Sprintf("%d.properties", n.id))}
-		listeners, between := "PLAINTEXT://"+n.addr+",CONTROLLER://"+n.voter, "PLAINTEXT"
-		if n.net.bridge != "" {
-			n.args = append(n.args, "--insecure-listen")
-			host, _, _ := net.SplitHostPort(n.addr) // clients and nodes share a listener only on loopback
-			listeners, between = listeners+",REPLICATION://"+net.JoinHostPort(host, "9094"), "REPLICATION"
-		}
-		var more []string
-		if o.secure {
-			listeners, between, more = "PLAINTEXT://"+n.addr+",SECURE://"+n.secure+",CONTROLLER://"+n.voter, "SECURE", secured(o.dir)
-		}
-		if err := writeProperties(n.args[3], o.properties, append([]string{
-			"node.id=" + strconv.Itoa(n.id),
-			"listeners=" + listeners,
-			"inter.broker.listener.name=" + between,
-			"controller.listener.names=CONTROLLER",
-			"controller.quorum.bootstrap.servers=" + strings.Join(voters, ","),
-			"log.dirs=" + filepath.Join(n.disk.path, "data"),
-			"broker.rack=rack-" + strconv.Itoa(n.id),
-			"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector",
-			"log.cleaner.backoff.ms=1000",
-			"admin.listener=" + n.admin,
-		}, more...)...); err != nil {
-			return err
-		}
+		c.Nodes = append(c.Nodes, launcher.Node{
+			ID:         n.id,
+			Address:    n.addr,
+			Controller: n.voter,
+			Data:       filepath.Join(n.disk.path, "data"),
+			Properties: n.properties(o),
+		})
 	}
-	return nil
-}
 
-// kafka runs the project's own copy of Apache Kafka; see interop/internal/kafka.
-func kafka(o options, nodes []*node) error {
-	out, err := exec.Command("interop/internal/kafka/kafka", "cp", "broker").Output()
-	if err != nil {
-		return fmt.Errorf("interop/internal/kafka/kafka cp broker, from the root of the repository: %w", err)
-	}
-	jars := strings.TrimSpace(string(out))
-	var voters []string
-	for _, n := range nodes {
-		voters = append(voters, fmt.Sprintf("%d@%s", n.id, n.voter))
-	}
-	for _, n := range nodes {
-		file := filepath.Join(o.dir, fmt.Sprintf("%d.properties", n.id))
-		if err := writeProperties(file, o.properties,
-			"process.roles=broker,controller",
-			"node.id="+strconv.Itoa(n.id),
-			"controller.quorum.voters="+strings.Join(voters, ","),
-			"listeners=PLAINTEXT://"+n.addr+",CONTROLLER://"+n.voter,
-			"controller.listener.names=CONTROLLER",
-			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
-			"log.dirs="+filepath.Join(n.disk.path, "data"),
-			"offsets.topic.replication.factor=3",
-			"min.insync.replicas=2",
-			"broker.rack=rack-"+strconv.Itoa(n.id),
-			"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector",
-			"group.initial.rebalance.delay.ms=0", "log.cleaner.backoff.ms=1000"); err != nil {
-			return err
-		}
-		format := exec.Command("java", "-cp", jars, "kafka.tools.StorageTool", "format", "-t", "bmVtZXNpcy1vZi1rbGFtbQ", "-c", file)
-		if out, err := format.CombinedOutput(); err != nil {
-			return fmt.Errorf("format the directory of node %d: %w: %s", n.id, err, out)
-		}
-		n.args = []string{"java", "-server", "-Xms" + o.heap, "-Xmx" + o.heap, "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-Djava.awt.headless=true",
-			"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", jars, "kafka.Kafka", file}
-	}
-	return nil
-}
-
-// writeProperties writes lines, and those of the file more, which take precedence.
-func writeProperties(path, more string, lines ...string) error {
-	text := strings.Join(lines, "\n") + "\n"
-	if more != "" {
-		own, err := os.ReadFile(more)
+	for i, n := range nodes {
+		n.args, err = c.Prepare(ctx, c.Nodes[i])
 		if err != nil {
 			return err
 		}
-		text += string(own)
+		if o.broker == launcher.Klamm && n.net.bridge != "" {
+			n.args = append(n.args, "--insecure-listen")
+		}
 	}
-	return os.WriteFile(path, []byte(text), 0o644)
+
+	return nil
+}
+
+// properties returns what the node needs besides the launcher's defaults.
+func (n *node) properties(o options) []string {
+	lines := []string{
+		"broker.rack=rack-" + strconv.Itoa(n.id),
+		"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector",
+		"log.cleaner.backoff.ms=1000",
+	}
+	if o.broker == launcher.Kafka {
+		return append(lines, "min.insync.replicas=2")
+	}
+
+	lines = append(lines, "admin.listener="+n.admin)
+	listeners := "listeners=PLAINTEXT://" + n.addr + ",CONTROLLER://" + n.voter
+	switch {
+	case o.secure:
+		return slices.Concat(lines, []string{listeners + ",SECURE://" + n.secure, "inter.broker.listener.name=SECURE"}, secured(o.dir))
+	case n.net.bridge != "": // clients and nodes share a listener only on loopback
+		host, _, _ := net.SplitHostPort(n.addr)
+		return append(lines, listeners+",REPLICATION://"+net.JoinHostPort(host, "9094"), "inter.broker.listener.name=REPLICATION")
+	default:
+		return append(lines, "inter.broker.listener.name=PLAINTEXT")
+	}
 }
 
 // dial is the options of all our clients. They look for a new leader often, so that we measure the cluster and not the client.

@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/klamm/klamm/interop/internal/launcher"
 	"github.com/klamm/klamm/interop/internal/procs"
 )
 
@@ -45,7 +46,7 @@ func run(ctx context.Context, o options, dir string) error {
 	}()
 	if o.bootstrap == "" {
 		var err error
-		if brokers, o.bootstrap, err = procs.StartBrokers(ctx, o.klamm, dir, o.port); err != nil {
+		if brokers, o.bootstrap, err = launcher.StartThree(ctx, o.klamm, dir, o.port); err != nil {
 			return err
 		}
 	}

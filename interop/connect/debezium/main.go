@@ -16,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/interop/internal/launcher"
 	"github.com/klamm/klamm/interop/internal/procs"
 )
 
@@ -52,7 +53,7 @@ func main() {
 		if r.bootstrap == "" {
 			test := func(ctx context.Context, s *server) error { return s.test(ctx) }
 			parts = []part{{"tests", test}, {"debezium", r.compare}, {"crashes", r.crash}}
-			r.brokers, r.bootstrap, err = procs.StartBrokers(ctx, r.klamm, dir, r.port,
+			r.brokers, r.bootstrap, err = launcher.StartThree(ctx, r.klamm, dir, r.port,
 				"default.replication.factor=3", "offsets.topic.num.partitions=3")
 			for _, b := range r.brokers {
 				defer b.Kill()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/interop/internal/launcher"
 	"github.com/klamm/klamm/interop/internal/procs"
 )
 
@@ -30,7 +31,7 @@ type pipeline struct {
 }
 
 func (p *pipeline) run(ctx context.Context) error {
-	brokers, bootstrap, err := procs.StartBrokers(ctx, p.klamm, p.dir, p.port, "offsets.topic.num.partitions=3", "default.replication.factor=3")
+	brokers, bootstrap, err := launcher.StartThree(ctx, p.klamm, p.dir, p.port, "offsets.topic.num.partitions=3", "default.replication.factor=3")
 	for _, b := range brokers {
 		defer b.Kill()
 	}

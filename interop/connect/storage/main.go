@@ -31,6 +31,9 @@ func main() {
 	flag.StringVar(&p.python, "python", "python3", "a Python that has boto3, duckdb and fastavro")
 	flag.IntVar(&p.port, "port", 21900, "the first of twelve ports")
 	flag.IntVar(&p.records, "records", 300_000, "the records to copy")
+	flag.IntVar(&p.rounds, "rounds", 3, "how often a worker is killed and paused")
+	flag.DurationVar(&p.outage, "outage", workerOutage, "how long a fault of a broker or store lasts")
+	short := flag.Bool("short", false, "let the sinks' tests break only a sample of their requests")
 	installed := flag.String("stores", "", "the stores that are installed")
 	flag.Parse()
 	procs.Main("storage", func(ctx context.Context, dir string) error {
@@ -48,7 +51,7 @@ func main() {
 			if err := s.start(ctx, &p); err != nil {
 				return fmt.Errorf("start %s: %w", s.name, err)
 			}
-			report(s.name, s.test(ctx))
+			report(s.name, s.test(ctx, fmt.Sprint("-short=", *short)))
 			p.stores = append(p.stores, s)
 		}
 		if len(p.stores) == 0 {
@@ -87,8 +90,8 @@ func (s *store) kill() {
 }
 
 // test runs the sink's own tests on the store.
-func (s *store) test(ctx context.Context) error {
-	cmd := exec.CommandContext(ctx, "go", "test", "-count=1", "-timeout=20m", "./internal/connector/storage")
+func (s *store) test(ctx context.Context, testFlag string) error {
+	cmd := exec.CommandContext(ctx, "go", "test", "-count=1", "-timeout=20m", testFlag, "./internal/connector/storage")
 	cmd.Env = append(os.Environ(), "KLAMM_TEST_STORES="+s.url)
 	return runCommand(cmd)
 }

@@ -17,15 +17,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/interop/internal/launcher"
 	"github.com/klamm/klamm/interop/internal/procs"
 )
 
 const (
 	topic      = "orders"
 	partitions = 4
-	// faultTime is longer than the workers' sessions, so that a paused worker loses its partitions without knowing it.
-	faultTime = 8 * time.Second
-	schema    = `{"type":"struct","name":"Order","fields":[{"field":"id","type":"int64"},{"field":"shop","type":"string"},` +
+	// workerOutage is longer than the workers' sessions, so that a paused worker loses its partitions without knowing it.
+	workerOutage = 8 * time.Second
+	schema       = `{"type":"struct","name":"Order","fields":[{"field":"id","type":"int64"},{"field":"shop","type":"string"},` +
 		`{"field":"small","type":"int16"},{"field":"half","type":"double"},{"field":"even","type":"boolean"},{"field":"raw","type":"bytes"},` +
 		`{"field":"price","type":"bytes","name":"org.apache.kafka.connect.data.Decimal","parameters":{"scale":"2"}},` +
 		`{"field":"day","type":"int32","name":"org.apache.kafka.connect.data.Date"},` +
@@ -51,6 +52,8 @@ func order(id int) []byte {
 type pipeline struct {
 	klamm, python, dir string
 	port, records      int
+	rounds             int           // of faults for workers
+	outage             time.Duration // of a broker or store
 	stores             []*store
 
 	client     *kgo.Client
@@ -59,7 +62,7 @@ type pipeline struct {
 }
 
 func (p *pipeline) run(ctx context.Context) error {
-	brokers, bootstrap, err := procs.StartBrokers(ctx, p.klamm, p.dir, p.port, "offsets.topic.num.partitions=3")
+	brokers, bootstrap, err := launcher.StartThree(ctx, p.klamm, p.dir, p.port, "offsets.topic.num.partitions=3")
 	for _, b := range brokers {
 		defer b.Kill()
 	}
@@ -131,13 +134,13 @@ func (p *pipeline) writeConnectors() (files []string, err error) {
 
 // attack produces the records in parts. Each fault begins while the sinks write the last part.
 func (p *pipeline) attack(ctx context.Context, workers, brokers []*procs.Process) error {
-	groups := [][]*procs.Process{workers, workers, workers, brokers}
+	groups := [][]*procs.Process{brokers}
 	for _, s := range p.stores {
 		for _, process := range s.processes {
 			groups = append(groups, []*procs.Process{process})
 		}
 	}
-	part := p.records/(2*len(groups)+1) + 1
+	part := p.records/(2*(p.rounds+len(groups))+1) + 1
 	after := func() error {
 		if err := p.awaitOffsets(ctx); err != nil {
 			return err
@@ -146,16 +149,26 @@ func (p *pipeline) attack(ctx context.Context, workers, brokers []*procs.Process
 		time.Sleep(rand.N(500 * time.Millisecond))
 		return err
 	}
-	during := func() error {
-		time.Sleep(faultTime)
-		return nil
+	lasting := func(outage time.Duration) func() error {
+		return func() error {
+			time.Sleep(outage)
+			return nil
+		}
 	}
 	if err := after(); err != nil {
 		return err
 	}
-	if err := procs.Attack(rand.New(rand.NewPCG(1, 1)), during, after, groups...); err != nil {
+
+	rng := rand.New(rand.NewPCG(1, 1))
+	for range p.rounds {
+		if err := procs.Attack(rng, lasting(workerOutage), after, workers); err != nil {
+			return err
+		}
+	}
+	if err := procs.Attack(rng, lasting(p.outage), after, groups...); err != nil {
 		return err
 	}
+
 	return p.awaitOffsets(ctx)
 }
 

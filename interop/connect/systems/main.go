@@ -16,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/interop/internal/launcher"
 	"github.com/klamm/klamm/interop/internal/procs"
 )
 
@@ -38,7 +39,7 @@ func main() {
 		if err := os.Chmod(dir, 0o711); err != nil {
 			return err
 		}
-		brokers, bootstrap, err := procs.StartBrokers(ctx, s.klamm, dir, *first, "offsets.topic.num.partitions=3")
+		brokers, bootstrap, err := launcher.StartThree(ctx, s.klamm, dir, *first, "offsets.topic.num.partitions=3")
 		for _, b := range brokers {
 			defer b.Kill()
 		}

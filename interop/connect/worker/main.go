@@ -16,13 +16,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/interop/internal/launcher"
 	"github.com/klamm/klamm/interop/internal/procs"
 )
 
 // suite is one run. Its topics and groups begin with prefix, because the brokers may have seen earlier runs.
 type suite struct {
 	klamm, jars, bootstrap string
-	port, rounds           int
+	port, rounds, backlog  int
 	dir, prefix            string
 	brokers                []*procs.Process
 }
@@ -34,6 +35,7 @@ func main() {
 	flag.StringVar(&s.bootstrap, "bootstrap", "", "brokers to use instead of three new ones")
 	flag.IntVar(&s.port, "port", 21800, "the first of ten ports")
 	flag.IntVar(&s.rounds, "rounds", 1, "rounds of faults")
+	flag.IntVar(&s.backlog, "backlog", 20_000, "the lines that wait to be copied when a fault begins")
 	flag.Parse()
 	procs.Main("connect", s.run)
 }
@@ -41,7 +43,7 @@ func main() {
 func (s *suite) run(ctx context.Context, dir string) (err error) {
 	s.dir = dir
 	if s.bootstrap == "" {
-		s.brokers, s.bootstrap, err = procs.StartBrokers(ctx, s.klamm, dir, s.port, "offsets.topic.num.partitions=3")
+		s.brokers, s.bootstrap, err = launcher.StartThree(ctx, s.klamm, dir, s.port, "offsets.topic.num.partitions=3")
 		defer kill(s.brokers...)
 		if err != nil {
 			return err

@@ -238,7 +238,6 @@ func (s *suite) crash(ctx context.Context) error {
 		return err
 	}
 	// Each step ends with a backlog, so that the next fault hits the tasks in the middle of their work.
-	const backlog = 20_000
 	step := func() error {
 		if err := p.grow(100); err != nil {
 			return err
@@ -246,7 +245,7 @@ func (s *suite) crash(ctx context.Context) error {
 		if _, err := p.copied(ctx); err != nil {
 			return err
 		}
-		err := p.grow(backlog)
+		err := p.grow(s.backlog)
 		time.Sleep(150 * time.Millisecond)
 		return err
 	}

@@ -1,21 +1,12 @@
-import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
-import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { expect, inspect, markup, shownCommand, test } from '../fixtures';
+import { expect, freePort, inspect, markup, shownCommand, test } from '../fixtures';
 import type { Klamm, Server } from '../klamm';
-
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
-  await Promise.all(servers.map((server) => once(server, 'listening')));
-  const ports = servers.map((server) => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map((server) => once(server.close(), 'close')));
-  return ports;
-}
 
 /** Starts three nodes and a console. The third node has markup as its rack. */
 async function startCluster(klamm: Klamm): Promise<Server[]> {
-  const addresses = (await freePorts(6)).map((port) => `127.0.0.1:${port}`);
+  const first = await freePort(6);
+  const addresses = Array.from({ length: 6 }, (_, i) => `127.0.0.1:${first + i}`);
   const nodes = await Promise.all(
     ['east', 'west', markup].map((rack, i) => {
       const file = join(klamm.dir, `${i + 1}.properties`);

@@ -1,6 +1,6 @@
 //go:build unix
 
-// Package procs starts, kills and pauses the processes of a suite: a cluster of three, and the programs that use it.
+// Package procs starts, kills and pauses the processes of a suite.
 package procs
 
 import (
@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -87,53 +86,6 @@ func Attack(rng *rand.Rand, during, after func() error, groups ...[]*Process) er
 		}
 	}
 	return nil
-}
-
-// QuickStreamsGroups are properties for StartBrokers, with which topics have three replicas and streams groups soon notice a failure.
-var QuickStreamsGroups = []string{
-	"default.replication.factor=3", "group.initial.rebalance.delay.ms=0", "group.streams.initial.rebalance.delay.ms=0",
-	"group.streams.min.session.timeout.ms=6000", "group.streams.session.timeout.ms=6000",
-	"group.streams.min.heartbeat.interval.ms=500", "group.streams.heartbeat.interval.ms=500",
-}
-
-// StartBrokers starts three Klamm nodes on six ports, with more lines for their properties, and returns their addresses once all
-// have joined. The caller must kill them, also after an error.
-func StartBrokers(ctx context.Context, klamm, dir string, port int, more ...string) (brokers []*Process, bootstrap string, err error) {
-	var addrs, controllers []string
-	for i := range 3 {
-		addrs = append(addrs, fmt.Sprintf("127.0.0.1:%d", port+i))
-		controllers = append(controllers, fmt.Sprintf("127.0.0.1:%d", port+3+i))
-	}
-	for i := range 3 {
-		name := filepath.Join(dir, fmt.Sprintf("broker-%d", i+1))
-		properties := append([]string{
-			fmt.Sprintf("node.id=%d", i+1),
-			"process.roles=broker,controller",
-			fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://%s", addrs[i], controllers[i]),
-			"controller.listener.names=CONTROLLER",
-			"controller.quorum.bootstrap.servers=" + strings.Join(controllers, ","),
-			"log.dirs=" + name,
-			"admin.listener=",
-			"transaction.state.log.num.partitions=3",
-		}, more...)
-		if err := os.WriteFile(name+".properties", []byte(strings.Join(properties, "\n")), 0o600); err != nil {
-			return brokers, "", err
-		}
-		p := &Process{Log: name + ".log", Args: []string{klamm, "server", "--config", name + ".properties"}}
-		if err := p.Start(); err != nil {
-			return brokers, "", err
-		}
-		brokers = append(brokers, p)
-	}
-	bootstrap = strings.Join(addrs, ",")
-	// A topic that is created before all brokers have registered would get too few replicas.
-	return brokers, bootstrap, Retry(ctx, func() error {
-		out, err := exec.Command(klamm, "topic", "create", "three-replicas", "-r", "3", "--if-not-exists", "-b", bootstrap).CombinedOutput()
-		if err != nil {
-			return fmt.Errorf("%w: %s", err, out)
-		}
-		return nil
-	})
 }
 
 // Retry calls f until it succeeds, and returns its last error after some minutes.

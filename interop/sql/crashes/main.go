@@ -21,6 +21,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/klamm/klamm/interop/internal/launcher"
 	"github.com/klamm/klamm/interop/internal/ledger"
 	"github.com/klamm/klamm/interop/internal/procs"
 )
@@ -56,7 +57,7 @@ func serverURL(i int) string { return fmt.Sprintf("http://127.0.0.1:%d", *port+6
 
 func run(ctx context.Context, dir string) error {
 	var servers []*procs.Process
-	brokers, bootstrap, err := procs.StartBrokers(ctx, *klamm, dir, *port, procs.QuickStreamsGroups...)
+	brokers, bootstrap, err := launcher.StartThree(ctx, *klamm, dir, *port, launcher.QuickStreamsGroups...)
 	defer func() {
 		for _, p := range slices.Concat(servers, brokers) {
 			p.Kill()

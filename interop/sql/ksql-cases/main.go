@@ -1,11 +1,12 @@
-// Ksql-cases scores Klamm's SQL on ksqlDB's validation cases, which are not part of this repository. It counts a case with several
-// formats once, and only if all of them pass. Cases that expect an error are scored separately.
+// Ksql-cases runs ksqlDB's validation cases, which are not part of this repository. A case with several formats passes only if all
+// of them do. Exactly the cases in known-failures must fail.
 //
 //	go run ./interop/sql/ksql-cases [-v] FOLDER [FILE-PATTERN]
 package main
 
 import (
 	"context"
+	_ "embed"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -17,45 +18,53 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/service/sql/sqltest"
+	"github.com/klamm/klamm/interop/internal/known"
 )
 
-// requiredShare is how many of the cases with outputs must pass.
-const requiredShare = 0.95
-
-type score struct{ passed, all int }
+//go:embed known-failures
+var knownFailures string
 
 func main() {
-	verbose := flag.Bool("v", false, "also print each expected error beside Klamm's")
+	verbose := flag.Bool("v", false, "also print why each case fails, and each expected error beside Klamm's")
 	flag.Parse()
+
 	index, err := os.ReadFile(filepath.Join(flag.Arg(0), "index.tsv"))
 	if err != nil {
 		log.Fatal(err)
 	}
-	selected, inapplicable := regexp.MustCompile("^query/.*"+flag.Arg(1)), regexp.MustCompile("java-|disabled")
+
+	selected := regexp.MustCompile("^query/.*" + flag.Arg(1))
+	inapplicable := regexp.MustCompile("java-|disabled")
 	files := map[string][]json.RawMessage{}
-	var outputs, failures score
+	score := known.NewScore(os.Stdout, knownFailures)
 	for line := range strings.Lines(string(index)) {
 		// The file, the position in it, the name, the number of formats, and the tags.
 		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
-		if !selected.MatchString(fields[0]) || inapplicable.MatchString(fields[4]) {
+		file := fields[0]
+		if !selected.MatchString(file) || inapplicable.MatchString(fields[4]) {
 			continue
 		}
-		if files[fields[0]] == nil {
-			files[fields[0]] = readTests(filepath.Join(flag.Arg(0), fields[0]))
+		if files[file] == nil {
+			files[file] = readTests(filepath.Join(flag.Arg(0), file))
 		}
-		position, _ := strconv.Atoi(fields[1])
-		s := &outputs
-		if strings.Contains(fields[4], "error") {
-			s = &failures
+
+		position, err := strconv.Atoi(fields[1])
+		if err != nil {
+			log.Fatal(err)
 		}
-		if s.all++; passes(fields[0], files[fields[0]][position], *verbose) {
-			s.passed++
+
+		name := filepath.Base(file) + ": " + fields[2]
+		err = run(name, files[file][position], *verbose)
+		if err != nil && *verbose {
+			fmt.Printf("differs %s: %v\n", name, err)
 		}
+		score.Add(name, err)
 	}
-	fmt.Printf("with outputs: %d of %d pass; expecting an error: %d of %d fail as they should\n", outputs.passed, outputs.all, failures.passed, failures.all)
-	if float64(outputs.passed) < requiredShare*float64(outputs.all) {
-		os.Exit(1)
+
+	if flag.Arg(1) == "" {
+		score.CheckAllRan()
 	}
+	score.Report("ksql-cases")
 }
 
 func readTests(path string) []json.RawMessage {
@@ -70,21 +79,22 @@ func readTests(path string) []json.RawMessage {
 	return file.Tests
 }
 
-func passes(file string, test json.RawMessage, verbose bool) bool {
+// run runs a case in each of its formats.
+func run(name string, test json.RawMessage, verbose bool) error {
 	cases, err := sqltest.ReadCases(fmt.Appendf(nil, `{"tests":[%s]}`, test))
 	if err != nil {
-		fmt.Printf("differs %s: %v\n", file, err)
-		return false
+		return err
 	}
+
 	for _, c := range cases {
 		refusal, err := sqltest.Run(context.Background(), c)
 		if err != nil {
-			fmt.Printf("differs %s: %s: %s\n", file, c.Name, strings.ReplaceAll(err.Error(), "\n", " "))
-			return false
+			return fmt.Errorf("%s: %w", c.Name, err)
 		}
 		if refusal != nil && verbose {
-			fmt.Printf("refused %s: %s: %q for %q\n", file, c.Name, refusal, c.Failure.Message)
+			fmt.Printf("refused %s: %q for %q\n", name, refusal, c.Failure.Message)
 		}
 	}
-	return true
+
+	return nil
 }

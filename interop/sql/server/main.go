@@ -1,5 +1,5 @@
 // Sql runs ksqlDB's cases for the REST API, which are not part of this repository. Each case gets a klamm dev of its own. A case
-// with several formats counts once, and only if all of them pass. Cases that expect an error are scored separately.
+// with several formats passes only if all of them do. Exactly the cases in known-failures must fail.
 //
 //	go run ./interop/sql/server -klamm ./klamm [-run PATTERN] [-v] FOLDER
 package main
@@ -7,6 +7,7 @@ package main
 import (
 	"bytes"
 	"cmp"
+	_ "embed"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -16,13 +17,13 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strings"
 
 	"github.com/klamm/klamm/internal/service/sql/sqltest"
+	"github.com/klamm/klamm/interop/internal/known"
 )
 
-// requiredShare is how many of the cases without an expected error must pass.
-const requiredShare = 0.9
+//go:embed known-failures
+var knownFailures string
 
 // restCase is a case with the fields that only the REST API's have.
 type restCase struct {
@@ -36,41 +37,37 @@ type restCase struct {
 	}
 }
 
-type score struct{ passed, all int }
-
 func main() {
 	klamm := flag.String("klamm", "klamm", "the binary")
 	port := flag.Int("port", 21600, "the first of three ports")
 	only := flag.String("run", "", "run only the cases whose file and name match this `pattern`")
-	verbose := flag.Bool("v", false, "also print each expected error beside Klamm's")
+	verbose := flag.Bool("v", false, "also print why each case fails, and each expected error beside Klamm's")
 	flag.Parse()
 	files, _ := filepath.Glob(filepath.Join(flag.Arg(0), "rest", "*.json"))
 	if len(files) == 0 {
 		log.Fatalf("%s has no cases in rest/", flag.Arg(0))
 	}
 	selected := regexp.MustCompile(*only)
-	var answers, refusals score
+	score := known.NewScore(os.Stdout, knownFailures)
 	for _, file := range files {
 		for _, variants := range readCases(file) {
 			name := filepath.Base(file) + ": " + variants[0].Name
 			if !selected.MatchString(name) {
 				continue
 			}
-			s := &answers
-			if variants[0].ExpectedError != nil {
-				s = &refusals
+
+			err := runVariants(name, variants, *klamm, *port, *verbose)
+			if err != nil && *verbose {
+				fmt.Printf("differs %s: %v\n", name, err)
 			}
-			if s.all++; passes(name, variants, *klamm, *port, *verbose) {
-				s.passed++
-			}
+			score.Add(name, err)
 		}
 	}
-	verdict := "ok"
-	if float64(answers.passed) < requiredShare*float64(answers.all) {
-		verdict = "FAIL"
+
+	if *only == "" {
+		score.CheckAllRan()
 	}
-	fmt.Printf("%s rest-cases with answers: %d of %d pass; expecting an error: %d of %d fail as they should\n",
-		verdict, answers.passed, answers.all, refusals.passed, refusals.all)
+	score.Report("rest-cases")
 }
 
 // readCases returns each case of a file once for each of its formats.
@@ -96,22 +93,23 @@ func readCases(path string) (cases [][]restCase) {
 	return cases
 }
 
-func passes(name string, variants []restCase, klamm string, port int, verbose bool) bool {
+// runVariants runs a case in each of its formats.
+func runVariants(name string, variants []restCase, klamm string, port int, verbose bool) error {
 	for _, c := range variants {
 		err := runCase(c, klamm, port)
 		refused, _ := errors.AsType[*refusal](err)
+
 		switch want := c.ExpectedError; {
 		case want != nil && err == nil:
-			err = fmt.Errorf("it works, and ksqlDB says %q", want.Message)
+			return fmt.Errorf("it works, and ksqlDB says %q", want.Message)
 		case want != nil && refused != nil && refused.status == cmp.Or(want.Status, http.StatusBadRequest):
-			if err = nil; verbose {
+			if verbose {
 				fmt.Printf("refused %s: %q for %q\n", name, refused.Message, want.Message)
 			}
-		}
-		if err != nil {
-			fmt.Printf("differs %s: %s\n", name, strings.ReplaceAll(err.Error(), "\n", " "))
-			return false
+		case err != nil:
+			return err
 		}
 	}
-	return true
+
+	return nil
 }

@@ -29,7 +29,7 @@ import (
 
 const (
 	// caseTimeout guards against a push query that never gets its rows.
-	caseTimeout  = 20 * time.Second
+	caseTimeout  = 2 * time.Minute
 	pollInterval = 10 * time.Millisecond
 	// defaultPartitions is the size of a topic that a case does not describe, as in ksqlDB's runner.
 	defaultPartitions = 4

@@ -20,6 +20,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/interop/internal/launcher"
 	"github.com/klamm/klamm/interop/internal/ledger"
 	"github.com/klamm/klamm/interop/internal/procs"
 	"github.com/klamm/klamm/streams"
@@ -81,7 +82,7 @@ func run(ctx context.Context, o options, dir string) (err error) {
 	var brokers []*procs.Process
 	defer func() { kill(brokers) }()
 	if o.bootstrap == "" {
-		brokers, o.bootstrap, err = procs.StartBrokers(ctx, o.klamm, dir, o.port, procs.QuickStreamsGroups...)
+		brokers, o.bootstrap, err = launcher.StartThree(ctx, o.klamm, dir, o.port, launcher.QuickStreamsGroups...)
 		if err != nil {
 			return err
 		}

@@ -1,0 +1,235 @@
+//go:build unix
+
+package launcher
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/klamm/klamm/interop/internal/procs"
+)
+
+const (
+	// timeout guards against a node that hangs while it starts or stops.
+	timeout      = 3 * time.Minute
+	pollInterval = 20 * time.Millisecond
+)
+
+// Start starts the nodes that are not running, and waits until they serve. They outlive the caller, who must call Stop,
+// also after an error.
+//
+// Each node inherits a lock on its file N.pid. So any process can tell whether the node runs, and never signals a reused id.
+func (c Cluster) Start(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	logSizes := map[int]int64{}
+	for _, n := range c.Nodes {
+		if c.Running(n) {
+			continue
+		}
+
+		args, err := c.Prepare(ctx, n)
+		if err != nil {
+			return err
+		}
+
+		logSizes[n.ID], err = c.spawn(n, args)
+		if err != nil {
+			return fmt.Errorf("start node %d: %w", n.ID, err)
+		}
+	}
+
+	// No node of a cluster is ready before a majority runs.
+	for _, n := range c.Nodes {
+		if size, started := logSizes[n.ID]; started {
+			if err := c.await(ctx, n, size); err != nil {
+				return fmt.Errorf("node %d did not start: %w; its log %s ends with:\n%s", n.ID, err, c.Log(n), Tail(c.Log(n), 5))
+			}
+		}
+	}
+
+	return nil
+}
+
+// Running reports whether the process that Start has started for a node still runs.
+func (c Cluster) Running(n Node) bool { return locked(nodeFile(c.Dir, n.ID, "pid")) }
+
+// spawn starts a node's process, and returns the size that its log had before.
+func (c Cluster) spawn(n Node, args []string) (int64, error) {
+	log, err := os.OpenFile(c.Log(n), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	if err != nil {
+		return 0, err
+	}
+	defer log.Close()
+
+	info, err := log.Stat()
+	if err != nil {
+		return 0, err
+	}
+
+	pidFile, err := os.Create(nodeFile(c.Dir, n.ID, "pid"))
+	if err != nil {
+		return 0, err
+	}
+	defer pidFile.Close()
+
+	if err := syscall.Flock(int(pidFile.Fd()), syscall.LOCK_EX); err != nil {
+		return 0, err
+	}
+
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Stdout = log
+	cmd.Stderr = log
+	cmd.ExtraFiles = []*os.File{pidFile}
+	if err := cmd.Start(); err != nil {
+		return 0, err
+	}
+
+	_, err = fmt.Fprint(pidFile, cmd.Process.Pid)
+	go cmd.Wait() // ends with the node, and only reaps it
+
+	return info.Size(), err
+}
+
+func (c Cluster) await(ctx context.Context, n Node, logStart int64) error {
+	for !c.serves(n, logStart) {
+		if !c.Running(n) {
+			return errors.New("its process has ended")
+		}
+
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(pollInterval):
+		}
+	}
+
+	return nil
+}
+
+func (c Cluster) serves(n Node, logStart int64) bool {
+	if c.Broker == Klamm {
+		log, _ := os.ReadFile(c.Log(n)) // without a log, it is not ready
+		return int64(len(log)) > logStart && bytes.Contains(log[logStart:], []byte(`"event":"ready"`))
+	}
+
+	// Kafka opens this port last.
+	conn, err := net.DialTimeout("tcp", n.Address, time.Second)
+	return err == nil && conn.Close() == nil
+}
+
+// Stop sends a signal to the nodes that Start has started in dir, or only to those with the given ids, and waits until they have
+// ended. A node that hangs is killed, which is an error.
+func Stop(dir string, signal syscall.Signal, ids ...int) error {
+	var pidFiles []string
+	for _, id := range ids {
+		pidFiles = append(pidFiles, nodeFile(dir, id, "pid"))
+	}
+	if len(ids) == 0 {
+		entries, _ := os.ReadDir(dir) // without the directory, nothing runs
+		for _, entry := range entries {
+			if filepath.Ext(entry.Name()) == ".pid" {
+				pidFiles = append(pidFiles, filepath.Join(dir, entry.Name()))
+			}
+		}
+	}
+
+	for _, path := range pidFiles {
+		signalNode(path, signal)
+	}
+
+	var err error
+	deadline := time.Now().Add(timeout)
+	for _, path := range pidFiles {
+		for locked(path) && time.Now().Before(deadline) {
+			time.Sleep(pollInterval)
+		}
+		if locked(path) {
+			signalNode(path, syscall.SIGKILL)
+			err = errors.Join(err, fmt.Errorf("the node of %s did not stop within %v, and was killed", path, timeout))
+		}
+	}
+
+	return err
+}
+
+func signalNode(pidFile string, signal syscall.Signal) {
+	text, _ := os.ReadFile(pidFile) // without the file, there is no id
+	if pid, err := strconv.Atoi(string(text)); err == nil && locked(pidFile) {
+		_ = syscall.Kill(pid, signal) // it may just have ended
+	}
+}
+
+func locked(path string) bool {
+	file, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+
+	return errors.Is(syscall.Flock(int(file.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
+}
+
+// Tail returns the last lines of a file, or nothing if it cannot be read.
+func Tail(path string, count int) string {
+	text, _ := os.ReadFile(path)
+	lines := bytes.Split(bytes.TrimSpace(text), []byte("\n"))
+
+	return string(bytes.Join(lines[max(len(lines)-count, 0):], []byte("\n")))
+}
+
+// QuickStreamsGroups are properties for StartThree, with which topics have three replicas and streams groups soon
+// notice a failure.
+var QuickStreamsGroups = []string{
+	"default.replication.factor=3", "group.initial.rebalance.delay.ms=0", "group.streams.initial.rebalance.delay.ms=0",
+	"group.streams.min.session.timeout.ms=6000", "group.streams.session.timeout.ms=6000",
+	"group.streams.min.heartbeat.interval.ms=500", "group.streams.heartbeat.interval.ms=500",
+}
+
+// StartThree starts three Klamm nodes on six ports, for a suite that kills and pauses them. It returns their processes and
+// addresses once all have joined. The caller must kill them, also after an error.
+func StartThree(ctx context.Context, klamm, dir string, port int, properties ...string) ([]*procs.Process, string, error) {
+	dir = filepath.Join(dir, "brokers")
+	c := Cluster{
+		Broker:        Klamm,
+		Binary:        klamm,
+		Dir:           dir,
+		DynamicVoters: true,
+		Properties:    append([]string{"transaction.state.log.num.partitions=3"}, properties...),
+		Nodes:         Loopback(dir, port, 3),
+	}
+
+	var processes []*procs.Process
+	for _, n := range c.Nodes {
+		args, err := c.Prepare(ctx, n)
+		if err != nil {
+			return processes, "", err
+		}
+
+		p := &procs.Process{Args: args, Log: c.Log(n)}
+		if err := p.Start(); err != nil {
+			return processes, "", err
+		}
+		processes = append(processes, p)
+	}
+
+	// A topic that is created before all brokers have registered would get too few replicas.
+	return processes, c.Bootstrap(), procs.Retry(ctx, func() error {
+		create := exec.Command(klamm, "topic", "create", "three-replicas", "-r", "3", "--if-not-exists", "-b", c.Bootstrap())
+		if out, err := create.CombinedOutput(); err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+
+		return nil
+	})
+}

@@ -1,0 +1,248 @@
+//go:build unix
+
+package main
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// suite is a folder with an executable file named suite, which prints its totals on its last line.
+type suite struct {
+	name   string
+	folder string // below interop
+	// needs must be installed, or the suite is skipped. Without one of wants, the suite skips a part.
+	needs, wants []*need
+	// short and long are the variables of its two forms. The caller's variables take precedence.
+	short, long []string
+	// seconds is about how long the short form takes. The longest suites start first.
+	seconds int
+	// limit guards against a hang of the short form. The default is defaultLimit.
+	limit  time.Duration
+	broker brokerUse
+	// klammOnly leaves it out with BROKER=kafka, unless it is named.
+	klammOnly bool
+	// alone gives it all cores.
+	alone bool
+	// maySkip matches the checks that it may skip although everything is installed. In CI, any other skip is a failure.
+	maySkip string
+}
+
+// brokerUse says when a suite gets a broker in BOOTSTRAP.
+type brokerUse int
+
+const (
+	ownBrokers   brokerUse = iota // it starts its own, or needs none
+	givenBroker                   // always
+	givenOnKafka                  // with BROKER=kafka; it starts Klamm's nodes itself
+)
+
+const (
+	defaultLimit = 15 * time.Minute
+	// longFactor extends the limit for a long form, and for a size that the caller has chosen.
+	longFactor = 6
+)
+
+var suites = []suite{
+	{
+		name: "kcat", folder: "clients/kcat", seconds: 45, broker: givenBroker,
+		needs: []*need{kcat},
+	},
+	{
+		name: "old-clients", folder: "clients/old-clients", seconds: 10, broker: givenBroker,
+		needs: []*need{kcat, clientsOf("clients/old-clients", venv)},
+	},
+	{
+		name: "new-clients", folder: "clients/new-clients", seconds: 25, broker: givenBroker,
+		needs: []*need{newClients},
+	},
+	{
+		name: "kafka-tests", folder: "clients/kafka-tests", seconds: 50, broker: givenBroker,
+		maySkip: ".*", // the tests that need a fake broker
+	},
+	{
+		name: "franz-go", folder: "clients/franz-go", seconds: 130, broker: givenBroker,
+		needs:   []*need{franzGo},
+		maySkip: ".*", // franz-go's tests decide that
+	},
+	{
+		name: "java-tools", folder: "clients/java-tools", seconds: 135, broker: givenBroker,
+		needs: []*need{toolJars, unzip},
+	},
+	{
+		name: "kafka-tools", folder: "clients/kafka-tools", seconds: 25, broker: givenBroker,
+		needs: []*need{toolJars},
+	},
+	{
+		name: "kafka-streams", folder: "clients/kafka-streams", seconds: 35, broker: givenBroker,
+		needs: []*need{streamsJars},
+	},
+	{
+		name: "events", folder: "clients/events", seconds: 55, broker: givenBroker,
+		needs: []*need{kcat},
+	},
+	{
+		name: "command-line", folder: "clients/command-line", seconds: 40,
+		needs:   []*need{brokerJars},
+		maySkip: ".*", // the scripts that are only for Klamm
+	},
+	{
+		name: "logins", folder: "clients/logins", seconds: 15, klammOnly: true,
+		needs: []*need{newClients, franzGo, kcat, openssl},
+		wants: []*need{kerberos, clientsOf("clients/logins", npm)},
+	},
+	{
+		name: "schemas", folder: "clients/schemas", seconds: 10,
+		needs: []*need{clientsOf("clients/schemas", venv)},
+	},
+	{
+		name: "serializers", folder: "clients/serializers", seconds: 20, klammOnly: true,
+		needs:   []*need{clientsOf("clients/serializers", venv)},
+		wants:   []*need{npm},
+		maySkip: "javascript-reads-.*", // a fault of that client with nested messages
+	},
+
+	{
+		name: "conformance", folder: "broker/conformance", seconds: 50,
+	},
+	{
+		name: "dump-log", folder: "broker/dump-log", seconds: 50,
+		needs: []*need{toolJars, kcat},
+	},
+	{
+		name: "kill9", folder: "broker/kill9", seconds: 60,
+		short: []string{"ROUNDS=50"},
+		long:  []string{"ROUNDS=300"},
+	},
+	{
+		name: "nemesis", folder: "broker/nemesis", seconds: 80,
+		wants:   []*need{faultTools},
+		maySkip: ".*", // faults of networks and disks need rights that a container may lack
+	},
+	{
+		name: "rules", folder: "broker/rules", seconds: 15,
+	},
+	{
+		name: "properties", folder: "broker/properties", seconds: 3,
+		needs: []*need{java},
+	},
+	{
+		name: "registry", folder: "broker/registry", seconds: 30, broker: givenOnKafka, klammOnly: true,
+	},
+	{
+		name: "mirror-maker", folder: "broker/mirror-maker", seconds: 120, broker: givenBroker,
+		needs: []*need{brokerJars, toolJars, mirrorJars, kcat},
+	},
+	{
+		name: "migrate", folder: "broker/migrate", seconds: 200, broker: givenBroker, klammOnly: true,
+		needs: []*need{brokerJars, mirrorJars},
+	},
+	{
+		name: "overload", folder: "broker/overload", seconds: 60, klammOnly: true, alone: true,
+		needs: []*need{linux},
+		short: []string{"DURATION=30s"},
+		long:  []string{"DURATION=2m"},
+	},
+
+	{
+		name: "streams", folder: "streams/crashes", seconds: 90, broker: givenOnKafka, klammOnly: true,
+		wants: []*need{streamsJars},
+	},
+	{
+		name: "streams-differential", folder: "streams/differential", seconds: 20,
+		needs: []*need{jars("streams-test")},
+		short: []string{"EVENTS=12000"},
+		long:  []string{"EVENTS=1000000"},
+	},
+	{
+		name: "streams-flink", folder: "streams/flink", seconds: 10, klammOnly: true,
+		needs: []*need{jars("flink")},
+	},
+	{
+		name: "examples", folder: "streams/examples", seconds: 10, klammOnly: true,
+		needs:   []*need{chromium, streamsJars},
+		maySkip: "TestEveryBidArrives/Ruby", // Debian lacks the gem
+	},
+
+	{
+		name: "connect", folder: "connect/worker", seconds: 60, broker: givenOnKafka, klammOnly: true,
+		wants: []*need{toolJars},
+		short: []string{"BACKLOG=3000"},
+		long:  []string{"BACKLOG=20000"},
+	},
+	{
+		name: "connect-transforms", folder: "connect/transforms", seconds: 3, klammOnly: true,
+		needs: []*need{toolJars},
+	},
+	{
+		name: "connect-systems", folder: "connect/systems", seconds: 150, klammOnly: true,
+		wants: []*need{mosquitto, rabbitMQ, searchServer("opensearch"), searchServer("elasticsearch")},
+		short: []string{"RECORDS=200"},
+		long:  []string{"RECORDS=1000"},
+	},
+	{
+		name: "jdbc", folder: "connect/jdbc", seconds: 60, klammOnly: true,
+		needs: []*need{postgres, mariaDB},
+		wants: []*need{mySQL},
+		short: []string{"ROWS=22000"},
+		long:  []string{"ROWS=1000000"},
+	},
+	{
+		name: "capture", folder: "connect/capture", seconds: 10, broker: givenBroker,
+		needs: []*need{postgres, mariaDB},
+	},
+	{
+		name: "debezium", folder: "connect/debezium", seconds: 200, klammOnly: true,
+		needs: []*need{postgres, mariaDB},
+		wants: []*need{mySQL, debezium},
+		short: []string{"CHANGES=10000", "SERVERS=postgres mysql"},
+		long:  []string{"CHANGES=1000000"},
+	},
+	{
+		name: "storage", folder: "connect/storage", seconds: 150, klammOnly: true,
+		needs: []*need{clientsOf("connect/storage", venv)},
+		wants: []*need{minIO, hadoop},
+		short: []string{"RECORDS=10000", "ROUNDS=1", "OUTAGE=1s", "SHORT=true"},
+		long:  []string{"RECORDS=300000", "ROUNDS=3", "OUTAGE=8s"},
+	},
+
+	{
+		name: "sql", folder: "sql/server", seconds: 90, klammOnly: true,
+		needs: []*need{clientsOf("sql/server", venv)},
+		wants: []*need{npm, ksqlCases},
+	},
+	{
+		name: "ksql-cases", folder: "sql/ksql-cases", seconds: 10, klammOnly: true,
+		needs: []*need{ksqlCases},
+	},
+	{
+		name: "sql-crashes", folder: "sql/crashes", seconds: 60, klammOnly: true,
+		short: []string{"ROUNDS=1"},
+		long:  []string{"ROUNDS=2"},
+	},
+	{
+		name: "sql-duckdb", folder: "sql/duckdb", seconds: 20, broker: givenBroker, klammOnly: true,
+		needs: []*need{clientsOf("sql/duckdb", venv)},
+		short: []string{"QUERIES=1000"},
+		long:  []string{"QUERIES=10000"},
+	},
+	{
+		name: "sql-postgres", folder: "sql/postgres", seconds: 15, broker: givenBroker, klammOnly: true,
+		needs: []*need{psql, clientsOf("sql/postgres", venv, maven)},
+	},
+
+	{
+		name: "console", folder: "console", seconds: 200, klammOnly: true,
+		needs: []*need{chromium, brokerJars, clientsOf("console", npm)},
+	},
+}
+
+func findSuite(name string) (suite, error) {
+	i := slices.IndexFunc(suites, func(s suite) bool { return s.name == name })
+	if i < 0 {
+		return suite{}, fmt.Errorf("there is no suite %q; interop/run -list names them", name)
+	}
+
+	return suites[i], nil
+}
