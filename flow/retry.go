@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"time"
+
+	"github.com/klamm/klamm/internal/kafka/backoff"
 )
 
 // Backoff says how [Retry] repeats a call. The zero value repeats after every error, until the run ends.
@@ -28,16 +30,17 @@ func Retry[A, B any](b Backoff, f func(context.Context, A) (B, error)) func(cont
 			return zero, fmt.Errorf("flow: Backoff has Attempts %d, Min %s and Max %s; none may be negative", b.Attempts, b.Min, b.Max)
 		}
 		longest := cmp.Or(b.Max, max(b.Min, 30*time.Second))
-		delay := min(cmp.Or(b.Min, 100*time.Millisecond), longest)
+		delays := backoff.New(cmp.Or(b.Min, 100*time.Millisecond), longest)
 		for attempt := 1; ; attempt++ {
 			result, err := f(ctx, value)
 			if err == nil || b.Retryable != nil && !b.Retryable(err) {
 				return result, err
 			}
+
+			delay := delays.Next()
 			if attempt == b.Attempts || sleep(ctx, delay-rand.N(delay/5+1)) != nil {
 				return result, fmt.Errorf("gave up after attempt %d: %w", attempt, err)
 			}
-			delay += min(delay, longest-delay)
 		}
 	}
 }

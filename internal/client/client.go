@@ -32,6 +32,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 )
 
 // Client is connected to a cluster. Several goroutines may use it.
@@ -129,16 +130,7 @@ func Deref[T any](p *T) (v T) {
 }
 
 // Sleep waits for d. It returns false if ctx ends first.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
+func Sleep(ctx context.Context, d time.Duration) bool { return backoff.Sleep(ctx, d) }
 
 // AllTopics returns the names of all topics, or none if the cluster does not answer.
 func AllTopics(ctx context.Context, cl *Client) []string {

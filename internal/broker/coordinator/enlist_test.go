@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/klamm/klamm/internal/broker/txn"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -20,7 +21,7 @@ func TestTheNextTransactionBeginsTheMomentThatTheLastHasItsMarkers(t *testing.T)
 			c.topic, c.reg = TransactionsTopic, prometheus.NewRegistry()
 			cfg := c.config()
 			cfg.Send = func(ctx context.Context, _ int32, q wire.Message) (wire.Message, error) {
-				sleep(ctx, markersTake)
+				backoff.Sleep(ctx, markersTake)
 				return new(Router).WriteMarkers(ctx, q.(*wire.WriteTxnMarkersRequest), code.UnsupportedForMessageFormat), nil // it counts as written
 			}
 			x := NewTransactions(txn.Options{MaxTimeout: time.Hour, Expiration: time.Hour}, cfg)

@@ -38,7 +38,7 @@ func (s *shard[M]) load(ctx context.Context) {
 	}
 	s.mu.Unlock()
 	if s.refusal == nil {
-		s.retry = firstRetry
+		s.retry.Reset()
 	}
 	took := time.Since(begun)
 	s.c.loads.Observe(took.Seconds())
@@ -62,7 +62,7 @@ func (s *shard[M]) notLoaded(ctx context.Context, err error) {
 		return
 	}
 	disk := errors.Is(err, code.KafkaStorageError)
-	if disk && s.retry == firstRetry {
+	if disk && s.retry.Last() == 0 {
 		s.logger().Error("a shard cannot be loaded, because the disk does not read its log; trying again", "event", "coordinator_load_failed", "error", err)
 	}
 	if disk || errors.Is(err, code.NotLeaderOrFollower) || errors.Is(err, code.OffsetOutOfRange) {

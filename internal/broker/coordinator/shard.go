@@ -14,6 +14,7 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/machine"
 	"github.com/klamm/klamm/internal/broker/replica"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/protocol/code"
 )
 
@@ -67,10 +68,10 @@ type shard[M hosted] struct {
 	records []machine.Record // decided since the last append
 	batch   batch
 
-	retry    time.Duration // the wait after the next failure
-	retryAt  time.Time     // when to load again
-	refusal  error         // why the log accepted no write the last time; nil if it did
-	writable time.Time     // when to write again after a refusal
+	retry    backoff.Backoff // the waits after failures
+	retryAt  time.Time       // when to load again
+	refusal  error           // why the log accepted no write the last time; nil if it did
+	writable time.Time       // when to write again after a refusal
 
 	rolled   atomic.Bool // the log has started a segment
 	written  int64       // bytes since the last snapshot
@@ -102,7 +103,7 @@ type send struct {
 }
 
 func newShard[M hosted](c *Shards[M], index, epoch int32, p Partition) *shard[M] {
-	return &shard[M]{c: c, index: index, epoch: epoch, p: p, retry: firstRetry}
+	return &shard[M]{c: c, index: index, epoch: epoch, p: p, retry: backoff.New(firstRetry, lastRetry)}
 }
 
 func (s *shard[M]) logger() *slog.Logger {
@@ -638,14 +639,12 @@ func (s *shard[M]) fail(err error, tasks []task[M]) {
 
 // backOff returns when to try again, twice as far away each time.
 func (s *shard[M]) backOff(now time.Time) time.Time {
-	at := now.Add(s.retry)
-	s.retry = min(2*s.retry, lastRetry)
-	return at
+	return now.Add(s.retry.Next())
 }
 
 // accepted is called after a successful write.
 func (s *shard[M]) accepted() {
-	s.retry = firstRetry
+	s.retry.Reset()
 	if s.refusal == nil {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/klamm/klamm/internal/broker/sharestate"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -60,7 +61,8 @@ func (r *Router) ShareState(ctx context.Context, q wire.Message) wire.Message {
 	for i := range left {
 		left[i] = i
 	}
-	for wait := firstShareRetry; len(left) > 0; wait = min(2*wait, lastShareRetry) {
+	delays := backoff.New(firstShareRetry, lastShareRetry)
+	for len(left) > 0 {
 		r.askCoordinators(ctx, q, parts, left)
 		left = slices.DeleteFunc(left, func(i int) bool {
 			switch code.Of(parts[i].result.Err) {
@@ -69,7 +71,7 @@ func (r *Router) ShareState(ctx context.Context, q wire.Message) wire.Message {
 			}
 			return true
 		})
-		if len(left) == 0 || !sleep(ctx, wait) {
+		if len(left) == 0 || !delays.Wait(ctx) {
 			break
 		}
 	}
@@ -115,16 +117,4 @@ func (r *Router) askCoordinators(ctx context.Context, q wire.Message, parts []ab
 		})
 	}
 	_ = group.Wait() // each part has its own error
-}
-
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

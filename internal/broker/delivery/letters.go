@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/share"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
@@ -66,7 +67,7 @@ func (p *Partition) bury(ctx context.Context) {
 
 // send writes dead letters, and tries again after errors that may pass.
 func (p *Partition) send(ctx context.Context, s *Settings, l share.Letter) error {
-	pause := firstPause
+	delays := backoff.New(firstPause, lastPause)
 	for attempt := 1; ; attempt++ {
 		topic, err := p.set.letterTopic(ctx, s.LetterTopic)
 		for err == nil && l.First <= l.Last {
@@ -79,13 +80,12 @@ func (p *Partition) send(ctx context.Context, s *Settings, l share.Letter) error
 			return err
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(delays.Next()):
 		case <-p.life.Done():
 			return nil // the next leader does it
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		pause = min(2*pause, lastPause)
 	}
 }
 

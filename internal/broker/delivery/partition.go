@@ -8,6 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/share"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -343,7 +344,7 @@ func (p *Partition) persist(ctx context.Context, what string, q wire.Message, re
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(p.life, cancel)()
-	pause := firstPause
+	delays := backoff.New(firstPause, lastPause)
 	for attempt := 1; ; attempt++ {
 		e, reason := result(p.set.cfg.Persist(ctx, q))
 		switch e {
@@ -366,10 +367,9 @@ func (p *Partition) persist(ctx context.Context, what string, q wire.Message, re
 			}
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(delays.Next()):
 		case <-ctx.Done():
 			return code.NotLeaderOrFollower
 		}
-		pause = min(2*pause, lastPause)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/group/streams"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -43,7 +44,7 @@ func (d *descriptions) wanted(r *run, epoch int32) bool {
 	if d.epoch != epoch {
 		*d = descriptions{epoch: epoch}
 	}
-	d.wait = min(max(2*d.wait, firstDescriptionWait), maxDescriptionWait)
+	d.wait = backoff.After(d.wait, firstDescriptionWait, maxDescriptionWait)
 	d.askAgain = r.env.Now.Add(d.wait)
 	return true
 }

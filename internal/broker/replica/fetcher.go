@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"
@@ -94,7 +95,7 @@ const retryFirst = 5 * time.Millisecond
 
 // delay returns how long to wait after that many failures in a row.
 func (r *replicator) delay(failures int) time.Duration {
-	return min(retryFirst<<min(failures-1, 20), max(r.opt.Backoff, retryFirst))
+	return backoff.Nth(failures, retryFirst, max(r.opt.Backoff, retryFirst))
 }
 
 func newFetcher(r *replicator, s source) *fetcher {

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 )
 
@@ -33,19 +34,20 @@ func (s *Set) watchOffline(ctx context.Context) {
 		})
 	}
 	var due <-chan time.Time // nil while nothing is offline
-	for delay := retryOfflineMin; ; {
+	delays := backoff.New(retryOfflineMin, retryOfflineMax)
+	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.wentOffline:
 			if due == nil {
-				delay = retryOfflineMin
-				due = time.After(delay)
+				delays.Reset()
+				due = time.After(delays.Next())
 			}
 		case <-due:
-			if due = nil; s.retryOffline() {
-				delay = min(2*delay, retryOfflineMax)
-				due = time.After(delay)
+			due = nil
+			if s.retryOffline() {
+				due = time.After(delays.Next())
 			}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/klamm/klamm/internal/broker/rpc"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -142,8 +143,7 @@ func (l *listener) close() {
 // accept takes connections until the socket is closed.
 func (l *listener) accept(n net.Listener) {
 	s := l.s
-	const firstPause, lastPause = 5 * time.Millisecond, time.Second
-	pause := firstPause
+	delays := backoff.New(5*time.Millisecond, time.Second)
 	for {
 		nc, err := n.Accept()
 		if s.stopping.Load() {
@@ -160,14 +160,14 @@ func (l *listener) accept(n net.Listener) {
 			}
 			// Most often the process has too many open files, which passes when one is closed.
 			s.metrics.acceptErrors.Inc()
+			pause := delays.Next()
 			if s.warnings.allow(time.Now()) {
 				s.log.Warn("a connection could not be accepted; if too many files are open, raise the limit (ulimit -n, or LimitNOFILE= in a systemd unit)", "event", "accept_failed", "listener", l.Name, "error", err, "pause", pause)
 			}
 			s.pause(pause)
-			pause = min(2*pause, lastPause)
 			continue
 		}
-		pause = firstPause
+		delays.Reset()
 		l.admit(nc)
 	}
 }

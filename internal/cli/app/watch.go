@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 )
 
 // Watchable adds --watch to a command, which repeats it until Ctrl-C. RunE must be set before.
@@ -85,12 +86,13 @@ func WaitFlag(c *cobra.Command) *bool {
 func (a *App) Wait(ctx context.Context, what string, done func(context.Context) (bool, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout())
 	defer cancel()
-	for pause := 20 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+	delays := backoff.New(20*time.Millisecond, time.Second)
+	for {
 		ok, err := done(ctx)
 		if ok || err != nil {
 			return err
 		}
-		if !client.Sleep(ctx, pause) {
+		if !delays.Wait(ctx) {
 			return &failure.Error{Code: failure.CodeTimeout, What: fmt.Sprintf("%s after %s", what, humanize.Duration(a.Timeout())), Try: "a longer --timeout"}
 		}
 	}

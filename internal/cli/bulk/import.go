@@ -25,6 +25,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 )
 
 // importCommand returns klamm topic import.
@@ -354,14 +355,15 @@ func (i *importing) ends(ctx context.Context) (map[int32]int64, error) {
 func (i *importing) offsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error)) (map[int32]int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, i.app.Timeout())
 	defer cancel()
-	for pause := 20 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+	delays := backoff.New(20*time.Millisecond, time.Second)
+	for {
 		listed, err := list(ctx, i.topic)
 		if err = cmp.Or(err, listed.Error()); err == nil {
 			all := map[int32]int64{}
 			listed.Each(func(o kadm.ListedOffset) { all[o.Partition] = o.Offset })
 			return all, nil
 		}
-		if !kerr.IsRetriable(err) || !client.Sleep(ctx, pause) {
+		if !kerr.IsRetriable(err) || !delays.Wait(ctx) {
 			return nil, err
 		}
 	}

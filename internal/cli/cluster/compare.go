@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 )
 
 // compare returns klamm cluster compare.
@@ -39,12 +40,13 @@ records are missing. While producers write, a mirror is always a little behind.`
 			return err
 		}
 		return both(a, b, c, func(ctx context.Context, from, to end) error {
-			for pause := 100 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
+			delays := backoff.New(100*time.Millisecond, 2*time.Second)
+			for {
 				rows, n, err := lacking(ctx, a, b, from, to, topics)
 				if err != nil {
 					return err
 				}
-				if len(rows) > 0 && *wait && client.Sleep(ctx, pause) {
+				if len(rows) > 0 && *wait && delays.Wait(ctx) {
 					continue
 				}
 				if len(rows) == 0 {

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 )
 
 // healthCommand returns klamm cluster health.
@@ -102,7 +103,8 @@ func await(a *app.App, c *cobra.Command, free int) (checks health.Report, err er
 	defer cancel()
 	c.SetContext(ctx) // limits every attempt too
 	defer c.SetContext(whole)
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+	delays := backoff.New(50*time.Millisecond, time.Second)
+	for {
 		now, err := examine(a, c, free)
 		if now != nil {
 			checks = now
@@ -114,7 +116,7 @@ func await(a *app.App, c *cobra.Command, free int) (checks health.Report, err er
 		if errors.As(err, &f) && f.Code != failure.CodeUnreachable && f.Code != failure.CodeTimeout {
 			return nil, err
 		}
-		if !client.Sleep(ctx, pause) {
+		if !delays.Wait(ctx) {
 			late := &failure.Error{Code: failure.CodeTimeout, What: "the cluster is not ready after " + humanize.Duration(a.Timeout()), Try: "a longer --timeout"}
 			switch v := checks.Err(); {
 			case checks != nil && v != nil:

@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/placement"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 )
 
 // Moving is a partition that is moving now.
@@ -119,7 +120,8 @@ func Follow(ctx context.Context, cl *client.Client, moves []placement.Move, repo
 		return nil
 	}
 	began, first := cl.Now(), int64(-1)
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+	delays := backoff.New(50*time.Millisecond, time.Second)
+	for {
 		moving, err := List(ctx, cl, set)
 		if err != nil {
 			return err
@@ -137,7 +139,7 @@ func Follow(ctx context.Context, cl *client.Client, moves []placement.Move, repo
 			first = total - left
 		}
 		report(Progress{moving, total - left, total, total - left - first, cl.Now().Sub(began)})
-		if !client.Sleep(ctx, pause) {
+		if !delays.Wait(ctx) {
 			return &failure.Error{
 				Code: failure.CodeTimeout, What: fmt.Sprintf("%s still moving", humanize.Count(len(moving), "partition")), Why: "the moves go on without this command",
 				Try: "klamm partition moves, which shows them; klamm partition cancel ends them",

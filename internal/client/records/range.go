@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 )
 
 // kind is what a point is relative to.
@@ -280,7 +281,8 @@ func LookUp(ctx context.Context, cl *client.Client, topics []string) (kadm.Topic
 
 // everywhere lists offsets until it has those of every partition in spans. Some are missing while a leader changes.
 func everywhere(ctx context.Context, topics []string, spans []Span, list func(context.Context, ...string) (kadm.ListedOffsets, error), fails string) (kadm.ListedOffsets, error) {
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+	delays := backoff.New(50*time.Millisecond, time.Second)
+	for {
 		listed, err := list(ctx, topics...)
 		var missing error
 		for _, s := range spans {
@@ -296,7 +298,7 @@ func everywhere(ctx context.Context, topics []string, spans []Span, list func(co
 		if missing == nil {
 			return listed, nil
 		}
-		if ctx.Err() != nil || !client.Sleep(ctx, pause) {
+		if ctx.Err() != nil || !delays.Wait(ctx) {
 			return nil, failure.Wrap(missing, "%s", fails)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 )
 
 // Settle waits up to three seconds until a broker knows about new and deleted topics, so that the next command sees them.
@@ -20,9 +21,10 @@ func Settle(ctx context.Context, cl *client.Client, wanted map[string]int) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	req := metadataOf(wanted)
-	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
+	delays := backoff.New(5*time.Millisecond, 200*time.Millisecond)
+	for {
 		resp, err := req.RequestWith(ctx, cl)
-		if err != nil || settled(resp, wanted) || !client.Sleep(ctx, pause) {
+		if err != nil || settled(resp, wanted) || !delays.Wait(ctx) {
 			return
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"time"
+
+	"github.com/klamm/klamm/internal/kafka/backoff"
 )
 
 const (
@@ -37,7 +39,8 @@ type Options struct {
 // one cluster, or is the context's.
 func Meet(ctx context.Context, o Options) (Plan, error) {
 	began, said, told := time.Now(), time.Time{}, ""
-	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+	delays := backoff.New(firstPause, longestPause)
+	for {
 		plan, err := o.round(ctx)
 		if err != nil || plan.Action != Wait {
 			return plan, err
@@ -49,10 +52,10 @@ func Meet(ctx context.Context, o Options) (Plan, error) {
 			told, said = text, now
 			o.Logger.Warn("not in a cluster yet: "+text, "event", "cluster_waiting", "missing", plan.Missing)
 		}
-		t := time.NewTimer(pause)
+		t := time.NewTimer(delays.Next())
 		select {
 		case <-o.Heard:
-			pause = firstPause
+			delays = backoff.New(2*firstPause, longestPause)
 		case <-t.C:
 		case <-ctx.Done():
 		}

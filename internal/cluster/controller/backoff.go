@@ -1,6 +1,10 @@
 package controller
 
-import "time"
+import (
+	"time"
+
+	"github.com/klamm/klamm/internal/kafka/backoff"
+)
 
 // Every change of a leader interrupts clients, and restarts the session timers of the groups that it coordinates. So a
 // broker that keeps failing gets its leaderships back later each time.
@@ -36,5 +40,5 @@ func (s *Sessions) backoff(id int32, since time.Time) time.Duration {
 	if f.count < 2 || since.Sub(f.last) > failureMemory {
 		return settled
 	}
-	return min(firstBackoff<<min(f.count-2, 8), maxBackoff)
+	return backoff.Nth(f.count-1, firstBackoff, maxBackoff)
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Backoff is a series of delays. Next and Reset use no clock, so a machine may call them. It is not safe for concurrent use.
+// Backoff is a series of delays. Only Wait uses the clock, so a machine may have one. It is not safe for concurrent use.
 type Backoff struct {
 	first, limit time.Duration
 	last         time.Duration // 0 before the first delay
@@ -23,6 +23,9 @@ func (b *Backoff) Next() time.Duration {
 	return b.last
 }
 
+// Last returns the delay that Next has returned last, or 0 at the start.
+func (b *Backoff) Last() time.Duration { return b.last }
+
 // Wait sleeps for the next delay. It returns false if ctx ends first.
 func (b *Backoff) Wait(ctx context.Context) bool { return Sleep(ctx, b.Next()) }
 
@@ -36,6 +39,16 @@ func After(last, first, limit time.Duration) time.Duration {
 	}
 
 	return min(max(2*last, first), limit)
+}
+
+// Nth returns the delay after n failures in a row, for callers that count them anyway. The first has n = 1.
+func Nth(n int, first, limit time.Duration) time.Duration {
+	delay := After(0, first, limit)
+	for ; n > 1 && delay > 0 && delay < limit; n-- {
+		delay = After(delay, first, limit)
+	}
+
+	return delay
 }
 
 // Sleep waits for d. It returns false if ctx ends first.

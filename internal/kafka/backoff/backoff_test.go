@@ -22,8 +22,11 @@ func TestDelaysDoubleUpToTheLimit(t *testing.T) {
 		delays := New(c.first, c.limit)
 		for range 2 {
 			var got []time.Duration
-			for range c.want {
+			for i := range c.want {
 				got = append(got, delays.Next())
+				if nth := Nth(i+1, c.first, c.limit); nth != got[i] || delays.Last() != got[i] {
+					t.Errorf("delay %d is %d, but Nth is %d and Last is %d", i+1, got[i], nth, delays.Last())
+				}
 			}
 			if !slices.Equal(got, c.want) {
 				t.Errorf("got %d, want %d", got, c.want)

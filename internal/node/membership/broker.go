@@ -12,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/process/version"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/config"
@@ -189,7 +190,8 @@ func (b *Broker) alive(ctx context.Context, now []wire.BrokerRegistrationRequest
 // If there is no controller, the whole cluster is probably being stopped, and it gives up early.
 func (b *Broker) ControlledShutdown(ctx context.Context) {
 	b.Replicas.Drain(ctx)
-	for pause := time.Duration(0); ; pause = min(2*pause+time.Millisecond, 100*time.Millisecond) {
+	delays := backoff.New(time.Millisecond, 101*time.Millisecond)
+	for {
 		try, cancel := context.WithTimeout(ctx, shutdownRequestTimeout)
 		mayStop, err := b.beat(try, true, dirState{}, false)
 		cancel()
@@ -201,12 +203,10 @@ func (b *Broker) ControlledShutdown(ctx context.Context) {
 			b.Logger.Warn("could not tell the controller that this broker is stopping", "event", "resign_failed", "error", err)
 			return
 		}
-		t := time.NewTimer(pause)
-		select {
-		case <-ctx.Done():
-			t.Stop()
+
+		// The second heartbeat follows at once.
+		if !backoff.Sleep(ctx, delays.Next()-time.Millisecond) {
 			return
-		case <-t.C:
 		}
 	}
 }

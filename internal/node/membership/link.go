@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/cluster/feed"
 	"github.com/klamm/klamm/internal/cluster/peer"
 	"github.com/klamm/klamm/internal/cluster/quorum"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -117,7 +118,8 @@ func (l *Link) Ask(ctx context.Context, by controller.Asker, q wire.Message) (re
 	began := time.Now()
 	var last leadership // that was asked
 	reason := errNoController
-	for pause := firstRetry; ; pause = min(2*pause, lastRetry) {
+	delays := backoff.New(firstRetry, lastRetry)
+	for {
 		local := l.here()
 		if local {
 			last, _ = l.leader()
@@ -152,7 +154,7 @@ func (l *Link) Ask(ctx context.Context, by controller.Asker, q wire.Message) (re
 		if _, _, led := l.o.Leader(); question && !led && time.Since(began) >= questionTimeout {
 			return nil, 0, code.Errorf(code.RequestTimedOut, "No controller leads at present: %v. Check that most controllers run and reach each other.", reason)
 		}
-		if !l.awaitLeader(ctx, last, local, pause) {
+		if !l.awaitLeader(ctx, last, local, delays.Next()) {
 			return nil, 0, l.unsent(ctx, reason)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"golang.org/x/sync/singleflight"
 
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/protocol/text"
 	"github.com/klamm/klamm/internal/security/keystore"
 )
@@ -39,17 +40,16 @@ type keyring struct {
 
 // run fetches the keys again and again until ctx ends.
 func (k *keyring) run(ctx context.Context) {
-	retry := k.o.Retry
+	delays := backoff.New(k.o.Retry, k.o.MostRetry)
 	for {
 		wait := k.o.Refresh
 		if err := k.fetch(ctx); err != nil {
 			if ctx.Err() == nil {
 				k.log.Warn("could not fetch the keys of the OAuth provider; trying again", "event", "oauth_keys_missing", "url", k.o.URL, "error", err)
 			}
-			wait = retry
-			retry = min(2*retry, k.o.MostRetry)
+			wait = delays.Next()
 		} else {
-			retry = k.o.Retry
+			delays.Reset()
 		}
 		t := time.NewTimer(wait)
 		select {

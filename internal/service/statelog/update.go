@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/kafka/errclass"
 )
 
@@ -42,7 +42,8 @@ func (l *Log) Update(ctx context.Context, decide func() ([]Record, error)) error
 	}
 	u := &update{log: l, decide: decide, inDoubt: -1}
 	var last error
-	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	delays := backoff.New(minBackoff, maxBackoff)
+	for {
 		err := u.attempt(ctx)
 		if err == nil {
 			return u.refusal
@@ -54,7 +55,9 @@ func (l *Log) Update(ctx context.Context, decide func() ([]Record, error)) error
 		if ctx.Err() == nil {
 			last = err
 		}
-		if !client.Sleep(ctx, backoff/2+rand.N(backoff)) {
+
+		delay := delays.Next()
+		if !backoff.Sleep(ctx, delay/2+rand.N(delay)) {
 			return fmt.Errorf("write to topic %s: %w", l.o.Topic, errors.Join(ctx.Err(), last))
 		}
 	}

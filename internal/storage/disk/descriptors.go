@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/klamm/klamm/internal/kafka/backoff"
 )
 
 // ErrNoDescriptor is wrapped by errors of a process or a system that has no file
@@ -94,7 +96,9 @@ func (d *Descriptors) crowded() bool {
 // that of an idle file, or waits, for at most patience.
 func (d *Descriptors) opening(patience time.Duration, open func() error) error {
 	var waited time.Duration
-	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
+	delays := backoff.New(time.Millisecond, 100*time.Millisecond)
+	for {
+		pause := delays.Next()
 		err := open()
 		if !isOutOfDescriptors(err) {
 			return err

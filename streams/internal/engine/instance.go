@@ -24,6 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/kafka/errclass"
 	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/streams/internal/group"
@@ -105,7 +106,8 @@ func (in *Instance) Run(ctx context.Context) error {
 	in.ballast.fill(in.budget.ballast, in.budget.heapFloor)
 	defer func() { in.ballast.chunks = nil }()
 
-	for delay := retryDelay; ; delay = min(2*delay, maxRestartDelay) {
+	delays := backoff.New(retryDelay, maxRestartDelay)
+	for {
 		err := in.runOnState(ctx)
 		_, restart := errors.AsType[restartError](err)
 		switch {
@@ -123,7 +125,7 @@ func (in *Instance) Run(ctx context.Context) error {
 		if in.ended.Load() {
 			return nil
 		}
-		pause(ctx, delay)
+		delays.Wait(ctx)
 		if ctx.Err() != nil {
 			return in.stopped(ctx)
 		}
@@ -330,7 +332,7 @@ func (in *Instance) retry(ctx context.Context, what string, f func(context.Conte
 			in.o.Logger.Warn("waiting for the cluster", "event", "streams_waiting", "to", what, "error", err)
 			logged = true
 		}
-		pause(ctx, retryDelay)
+		backoff.Sleep(ctx, retryDelay)
 	}
 }
 
@@ -339,13 +341,6 @@ func wrap(what string, err error) error {
 		return nil
 	}
 	return fmt.Errorf("%s: %w", what, err)
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }
 
 // catchFailure turns a panic of the database into an error. It must be deferred.

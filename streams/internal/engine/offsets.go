@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/kafka/errclass"
 	"github.com/klamm/klamm/internal/kafka/transact"
 	"github.com/klamm/klamm/streams/internal/task"
@@ -90,6 +91,6 @@ func retryCommit(ctx context.Context, request func() error) error {
 		if !passes || ctx.Err() != nil {
 			return err
 		}
-		pause(ctx, commitRetryDelay)
+		backoff.Sleep(ctx, commitRetryDelay)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/streams/internal/group"
 	"github.com/klamm/klamm/streams/internal/task"
@@ -58,7 +59,7 @@ func (t *thread) runSession(ctx context.Context) (err error) {
 	s.ctx, s.fail = context.WithCancelCause(context.WithoutCancel(ctx))
 	defer s.fail(nil)
 	defer context.AfterFunc(ctx, func() {
-		pause(s.ctx, stopTimeout)
+		backoff.Sleep(s.ctx, stopTimeout)
 		s.fail(ctx.Err())
 	})()
 

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/serde"
 	"github.com/klamm/klamm/streams/internal/group"
@@ -41,7 +42,8 @@ func classifyFetch(err error) error {
 }
 
 func (t *thread) run(ctx context.Context) error {
-	for delay := retryDelay; ; delay = min(2*delay, maxRestartDelay) {
+	delays := backoff.New(retryDelay, maxRestartDelay)
+	for {
 		began := time.Now()
 		err := t.runSession(ctx)
 		_, restart := errors.AsType[restartError](err)
@@ -54,8 +56,8 @@ func (t *thread) run(ctx context.Context) error {
 		t.in.metrics.restarts.Inc()
 		t.log.Warn("going back to the last commit", "event", "streams_session_restarted", "error", err)
 		if time.Since(began) > maxRestartDelay {
-			delay = retryDelay
+			delays.Reset()
 		}
-		pause(ctx, delay)
+		delays.Wait(ctx)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -81,7 +82,7 @@ func (in *Instance) awaitTopics(ctx context.Context, names []string) (*topics, e
 		if lookup == 1 {
 			in.o.Logger.Info("waiting for the cluster", "event", "streams_waiting", "to", "find topic "+name)
 		}
-		pause(ctx, topicLookupDelay)
+		backoff.Sleep(ctx, topicLookupDelay)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
 	"github.com/klamm/klamm/internal/service/connect/task"
@@ -163,10 +164,10 @@ func (r *runner) supervise(ctx context.Context, attempt func(context.Context) er
 			outageSince = time.Now()
 		}
 		if connect.IsRetriable(err) && r.spec != nil && !r.exceedsRetryTimeout(outageSince) {
-			delay = min(max(2*delay, minOutageBackoff), max(r.spec.Config.Millis("errors.retry.delay.max.ms"), minOutageBackoff))
+			delay = backoff.After(delay, minOutageBackoff, max(r.spec.Config.Millis("errors.retry.delay.max.ms"), minOutageBackoff))
 			r.Waiting(err)
 		} else {
-			delay = min(max(2*delay, minBackoff), maxBackoff)
+			delay = backoff.After(delay, minBackoff, maxBackoff)
 			r.h.metrics.failures.WithLabelValues(labels(r.job)...).Inc()
 			trace := r.set(store.StateFailed, err)
 			r.log.Error("failed, and restarts", "event", "connect_failed", "error", trace, "restart_in", delay.String())

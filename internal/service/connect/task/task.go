@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/kafka/errclass"
 	"github.com/klamm/klamm/internal/service/connect/spec"
 	"github.com/klamm/klamm/internal/service/connect/store"
@@ -91,12 +91,13 @@ func (t *Task) retry(stop context.Context, f func() error) error {
 	}
 	began, timeout := time.Now(), t.Spec.Config.Millis("errors.retry.timeout")
 	limit := max(t.Spec.Config.Millis("errors.retry.delay.max.ms"), time.Millisecond)
-	for delay := min(minRetryDelay, limit); connect.IsRetriable(err); delay = min(2*delay, limit) {
+	delays := backoff.New(minRetryDelay, limit)
+	for connect.IsRetriable(err) {
 		if timeout > 0 && time.Since(began) > timeout {
 			return &timeoutError{err.Error()}
 		}
 		t.Observer.Waiting(err)
-		if !client.Sleep(stop, delay) {
+		if !delays.Wait(stop) {
 			return err
 		}
 		err = f()

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sql/catalog"
 	"github.com/klamm/klamm/internal/service/sql/engine"
@@ -80,7 +81,8 @@ func (j *job) state() engine.QueryState {
 func (j *job) run(ctx context.Context) {
 	j.logger.Info("a persistent query starts", "event", "query_started", "revision", j.query.Revision)
 	defer j.logger.Info("a persistent query has stopped", "event", "query_stopped")
-	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	delays := backoff.New(minBackoff, maxBackoff)
+	for {
 		began := time.Now()
 		err := j.runOnce(ctx)
 		if ctx.Err() != nil {
@@ -88,11 +90,12 @@ func (j *job) run(ctx context.Context) {
 		}
 		err = exec.Reason(err)
 		if time.Since(began) > maxBackoff {
-			backoff = minBackoff
+			delays.Reset()
 		}
+		delay := delays.Next()
 		j.failure.Store(&failure{time.Now(), err})
-		j.logger.Error("a persistent query has failed, and will start again", "event", "query_failed", "error", err, "in", backoff.String())
-		if !client.Sleep(ctx, backoff) {
+		j.logger.Error("a persistent query has failed, and will start again", "event", "query_failed", "error", err, "in", delay.String())
+		if !backoff.Sleep(ctx, delay) {
 			return
 		}
 		j.restarts.Add(1)

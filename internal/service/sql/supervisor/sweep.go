@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/service/sql/catalog"
 	"github.com/klamm/klamm/internal/service/sql/engine"
 )
@@ -19,19 +20,21 @@ import (
 // sweepOnRequest sweeps whenever it is asked to, and tries again after a failure.
 func (s *Supervisor) sweepOnRequest(ctx context.Context) {
 	var again <-chan time.Time
-	for backoff := minBackoff; ; {
+	delays := backoff.New(minBackoff, maxBackoff)
+	for {
 		select {
 		case <-s.sweeps:
-			backoff = minBackoff
+			delays.Reset()
 		case <-again:
-			backoff = min(2*backoff, maxBackoff)
 		case <-ctx.Done():
 			return
 		}
 		again = nil
 		if err := s.sweep(ctx); err != nil && ctx.Err() == nil {
+			again = time.After(delays.Next())
+
 			// At first, it is normal that another server is still running the query.
-			if again = time.After(backoff); backoff == maxBackoff {
+			if delays.Last() == maxBackoff {
 				s.o.Logger.Warn("cannot remove the state of terminated queries", "event", "query_cleanup_failed", "error", err)
 			}
 		}
