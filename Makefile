@@ -1,6 +1,7 @@
 # Targets for contributors; CONTRIBUTING.md explains when to use them. test, build and cross need only Go.
 GO ?= go
-PARALLEL ?= 2
+# Packages that are tested at a time. Many tests wait for timeouts, so two cores have room for more than two.
+PARALLEL ?= 3
 FUZZTIME ?= 10s
 TESTFLAGS ?=
 BENCHTIME ?= 1s
@@ -73,4 +74,4 @@ crash:
 .PHONY: sim
 SIMTIME ?= 10m
 sim:
-	CGO_ENABLED=0 $(GO) test -tags synctests ./internal/testing/sim -v -count=1 -timeout 0 -simtime $(SIMTIME) -seed $(SEED) $(SIMFLAGS)
+	CGO_ENABLED=0 $(GO) test -vet=off -tags synctests ./internal/testing/sim -v -count=1 -timeout 0 -simtime $(SIMTIME) -seed $(SEED) $(SIMFLAGS)

@@ -17,6 +17,7 @@ import (
 
 // A client may do what an ACL allows, on every broker and after a restart, and nothing else.
 func TestACLsDecideWhatClientsMayDo(t *testing.T) {
+	t.Parallel()
 	c, as := mutualTLS(t, "authorizer.class.name="+acl.StandardAuthorizer, "super.users=User:node1;User:node2;User:node3;User:admin")
 	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Patience)
 	defer cancel()

@@ -14,6 +14,7 @@ import (
 // Nodes' clocks are set forward and back by hours, one after another. Nothing is lost or repeated, clients hardly notice, and the
 // members of a group stay in it.
 func TestClocksThatJumpLoseNothing(t *testing.T) {
+	t.Parallel()
 	const jump = 11 * time.Hour
 	c := testcluster.Start(t, 3, "log.retention.check.interval.ms=1000")
 	c.CreateTopic(t, "events", 3, 3, "min.insync.replicas=2", "message.timestamp.type=LogAppendTime", "segment.ms=1000")

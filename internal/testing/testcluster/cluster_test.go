@@ -103,6 +103,7 @@ func more(t *testing.T, c *testcluster.Cluster, acked func() int, n int) {
 // The leader's machine loses power, or its process is killed. Nothing that was acknowledged is lost, and clients go on by
 // themselves. The dead node comes back and takes part again.
 func TestADeadLeaderLosesNothing(t *testing.T) {
+	t.Parallel()
 	for _, how := range []string{"kill", "power"} {
 		t.Run(how, func(t *testing.T) {
 			c := testcluster.Start(t, 3)
@@ -127,6 +128,7 @@ func TestADeadLeaderLosesNothing(t *testing.T) {
 
 // Nodes restart one after another. Clients hardly notice.
 func TestARollingRestart(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3)
 	c.CreateTopic(t, "events", 3, 3, "min.insync.replicas=2")
 	acked, stop := load(t, c, "events")
@@ -173,6 +175,7 @@ func directories(t *testing.T, c *testcluster.Cluster) (of map[int32][16]byte) {
 
 // A node that was alone gets company: others join without any command, and get votes in pairs.
 func TestGrowingFromOneNodeToThree(t *testing.T) {
+	t.Parallel()
 	c := testcluster.New(t, 0)
 	c.Add(1)
 	c.Start()
@@ -199,6 +202,7 @@ func TestGrowingFromOneNodeToThree(t *testing.T) {
 
 // It is enough to name any node of the cluster, even at its address for other brokers.
 func TestJoiningThroughABroker(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3)
 	c.Add(4, "controller.quorum.bootstrap.servers=node2:9094")
 	c.Start(4)
@@ -208,6 +212,7 @@ func TestJoiningThroughABroker(t *testing.T) {
 
 // When most controllers are down, a node that is left still serves clients, and says what is wrong.
 func TestReadyWithoutAController(t *testing.T) {
+	t.Parallel()
 	c := testcluster.New(t, 3)
 	c.Nodes[3].Config = append(c.Nodes[3].Config, "admin.listener=node3:9644")
 	c.Start()
@@ -228,6 +233,7 @@ func TestReadyWithoutAController(t *testing.T) {
 
 // Brokers and controllers can be separate processes.
 func TestSeparateRoles(t *testing.T) {
+	t.Parallel()
 	c := testcluster.New(t, 0)
 	const servers = "controller.quorum.bootstrap.servers=node1:9093,node2:9093,node3:9093"
 	for id := range int32(3) {
@@ -249,6 +255,7 @@ func TestSeparateRoles(t *testing.T) {
 
 // A node whose disk was replaced comes back by itself, with a new vote and all its replicas.
 func TestANodeWithANewDiskRejoins(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3)
 	c.CreateTopic(t, "events", 3, 3, "min.insync.replicas=2")
 	acked, stop := load(t, c, "events")
@@ -270,6 +277,7 @@ func TestANodeWithANewDiskRejoins(t *testing.T) {
 
 // Two nodes that were alone cannot become one cluster. The one with the higher id says so and ends.
 func TestDataOfTwoClustersIsRefusedByName(t *testing.T) {
+	t.Parallel()
 	c := testcluster.New(t, 0)
 	c.Add(1)
 	c.Add(2)
@@ -289,6 +297,7 @@ func TestDataOfTwoClustersIsRefusedByName(t *testing.T) {
 
 // The first node that finds out says which nodes cannot be in one cluster.
 func TestANodeIDUsedTwiceIsRefusedByName(t *testing.T) {
+	t.Parallel()
 	c := testcluster.New(t, 2)
 	c.Nodes[2].Config = append(c.Nodes[2].Config, "node.id=1")
 	for _, n := range c.Nodes {
@@ -312,6 +321,7 @@ func TestANodeIDUsedTwiceIsRefusedByName(t *testing.T) {
 // A copy of a node's disk cannot run beside the node, whichever of the two starts later, and whatever their roles are. A disk that
 // moves to another machine can.
 func TestACopiedDiskIsRefusedByName(t *testing.T) {
+	t.Parallel()
 	for _, roles := range []string{"broker,controller", "broker", "controller"} {
 		t.Run(roles, func(t *testing.T) {
 			c := testcluster.Start(t, 3)
@@ -372,6 +382,7 @@ func TestACopiedDiskIsRefusedByName(t *testing.T) {
 
 // All nodes get new addresses while they are stopped, and their files name the new ones.
 func TestAClusterMovesToOtherAddresses(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3)
 	c.CreateTopic(t, "old", 1, 3)
 	c.Stop(1, 2, 3)
@@ -386,6 +397,7 @@ func TestAClusterMovesToOtherAddresses(t *testing.T) {
 
 // Without a listener for controllers, the one between brokers serves them too, while clients wait until the node is ready.
 func TestOneListenerIsEnough(t *testing.T) {
+	t.Parallel()
 	c := testcluster.New(t, 0)
 	for id := range int32(3) {
 		addr := fmt.Sprintf("127.0.0.1:%d9092", id+1)
@@ -410,6 +422,7 @@ func TestOneListenerIsEnough(t *testing.T) {
 
 // The disk of a leader hangs or is full. Others take over, and clients go on.
 func TestALeaderThatCannotWriteIsReplaced(t *testing.T) {
+	t.Parallel()
 	t.Run("hung", func(t *testing.T) {
 		c := testcluster.Start(t, 3)
 		c.CreateTopic(t, "events", 1, 3, "min.insync.replicas=2")
@@ -463,6 +476,7 @@ func readyz(t *testing.T, c *testcluster.Cluster, id int32) (int, string) {
 
 // A rolling restart can rely on /readyz: a node is ready once its replicas are in sync again.
 func TestReadyzTellsWhenTheNextNodeMayStop(t *testing.T) {
+	t.Parallel()
 	c := testcluster.New(t, 3)
 	for id, n := range c.Nodes {
 		n.Config = append(n.Config, fmt.Sprintf("admin.listener=node%d:9644", id))
@@ -504,6 +518,7 @@ func TestReadyzTellsWhenTheNextNodeMayStop(t *testing.T) {
 
 // A node can be stopped while it waits for others.
 func TestAWaitingNodeStopsAtOnce(t *testing.T) {
+	t.Parallel()
 	c := testcluster.New(t, 3)
 	if err := c.Nodes[1].Start(); err != nil {
 		t.Fatal(err)
@@ -513,6 +528,7 @@ func TestAWaitingNodeStopsAtOnce(t *testing.T) {
 
 // The directory of a single node of version 0.2 becomes that of the first node of a cluster.
 func TestDataOfVersion02BecomesNode1(t *testing.T) {
+	t.Parallel()
 	c := testcluster.New(t, 0)
 	old := os.DirFS("../../storage/commitlog/testdata/0.2/clean")
 	mem := c.Add(1, "offsets.topic.num.partitions=1").Disk
@@ -555,6 +571,7 @@ func TestDataOfVersion02BecomesNode1(t *testing.T) {
 
 // A cluster begins with one snapshot, which each voter has written by itself.
 func TestAllVotersBeginWithTheSameSnapshot(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 5)
 	var first []byte
 	for id, n := range c.Nodes {
@@ -587,6 +604,7 @@ func TestAllVotersBeginWithTheSameSnapshot(t *testing.T) {
 
 // The cluster and its voters keep the ids that klamm format has assigned.
 func TestIDsAssignedBeforehandAreKept(t *testing.T) {
+	t.Parallel()
 	c := testcluster.New(t, 3)
 	const cluster = "4L6g3nShT-eMCtK--X86sw"
 	want := map[int32][16]byte{}
@@ -618,6 +636,7 @@ func TestIDsAssignedBeforehandAreKept(t *testing.T) {
 // A broker tells clients that ask for partitions by an old epoch who leads them now (KIP-951). It names each leader once: the Java client
 // ends with an error otherwise.
 func TestResponsesNameEachNewLeaderOnce(t *testing.T) {
+	t.Parallel()
 	const partitions = 12
 	c := testcluster.Start(t, 3)
 	c.CreateTopic(t, "moved", partitions, 3)

@@ -38,6 +38,7 @@ func partition(t *testing.T, c *testcluster.Cluster, topic string, n int32, what
 }
 
 func TestTopicsAreSafeByDefault(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3)
 	c.CreateTopic(t, "events", 3, -1)
 	partition(t, c, "events", 0, "a topic has three replicas", func(p kadm.PartitionDetail) bool { return len(p.Replicas) == 3 })
@@ -51,6 +52,7 @@ func TestTopicsAreSafeByDefault(t *testing.T) {
 // The first controller's file says what min.insync.replicas is in the whole cluster. Another value in a node's file has no effect,
 // and the node says so.
 func TestNodesAgreeOnMinInsyncReplicas(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3, "min.insync.replicas=3")
 	c.Stop(3)
 	c.Nodes[3].Config = append(c.Nodes[3].Config, "min.insync.replicas=1")
@@ -75,6 +77,7 @@ func TestNodesAgreeOnMinInsyncReplicas(t *testing.T) {
 
 // The committed offsets of a group are where its partition of __consumer_offsets is.
 func TestGroupsMoveWithTheirPartition(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3)
 	c.CreateTopic(t, "events", 1, 3)
 	adm := kadm.NewClient(c.Client(t))
@@ -127,6 +130,7 @@ func TestGroupsMoveWithTheirPartition(t *testing.T) {
 
 // One of a node's log directories fails. Others lead what it had, and the node goes on with the rest.
 func TestALogDirectoryFailsAlone(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3, "log.dirs=/data,/more")
 	c.CreateTopic(t, "events", 12, 3)
 	acked, stop := load(t, c, "events")
@@ -160,6 +164,7 @@ func TestALogDirectoryFailsAlone(t *testing.T) {
 
 // A partition gets two more replicas and then moves to one of them, while a producer goes on.
 func TestPartitionsMoveUnderLoad(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3)
 	c.CreateTopic(t, "events", 1, 1)
 	acked, stop := load(t, c, "events")
@@ -191,6 +196,7 @@ func TestPartitionsMoveUnderLoad(t *testing.T) {
 
 // Leaderships return to the preferred replica by themselves.
 func TestLeadersReturn(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3)
 	c.CreateTopic(t, "events", 6, 3)
 	acked, stop := load(t, c, "events")
@@ -208,6 +214,7 @@ func TestLeadersReturn(t *testing.T) {
 // The disk of a leader fills up. The other brokers take over what they have, and producers go on. Only where there is no other
 // replica, records are refused.
 func TestAFullDiskLosesItsLeaderships(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3)
 	c.CreateTopic(t, "events", 3, 3)
 	c.CreateTopic(t, "single", 3, 1)
@@ -238,6 +245,7 @@ func TestAFullDiskLosesItsLeaderships(t *testing.T) {
 // The disk of a leader hangs, and so does every call that needs it. The broker still says so, and others take over, also if it was
 // the active controller.
 func TestAHungDiskLosesItsLeaderships(t *testing.T) {
+	t.Parallel()
 	for name, of := range map[string]func(controller int32) int32{
 		"a broker": func(c int32) int32 { return c%3 + 1 }, "the active controller": func(c int32) int32 { return c },
 	} {
@@ -290,6 +298,7 @@ func set(t *testing.T, adm *kadm.Client, id int32, configs ...string) {
 
 // A throttled move goes on for as long as its rate wants, and can be cancelled. Then everything is as before.
 func TestAThrottledMoveIsCancelled(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3)
 	c.CreateTopic(t, "events", 1, 2, "leader.replication.throttled.replicas=*", "follower.replication.throttled.replicas=*")
 	acked, stop := load(t, c, "events")
@@ -333,6 +342,7 @@ func TestAThrottledMoveIsCancelled(t *testing.T) {
 
 // A replica moves to another log directory of its broker under load, and is there after a crash.
 func TestReplicasMoveBetweenLogDirectories(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3, "log.dirs=/data,/more")
 	c.CreateTopic(t, "events", 1, 3)
 	acked, stop := load(t, c, "events")
@@ -370,6 +380,7 @@ func TestReplicasMoveBetweenLogDirectories(t *testing.T) {
 
 // A broker whose log directories are cordoned takes no new replicas, and keeps those it has.
 func TestCordonedBrokersTakeNoNewReplicas(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3)
 	c.CreateTopic(t, "old", 3, 3)
 	adm := kadm.NewClient(c.Client(t))

@@ -24,6 +24,7 @@ func partitionsAt(ctx context.Context, broker *kgo.Broker, topic string) ([]kmsg
 }
 
 func TestANodeThatIsCutOffSendsItsClientsAway(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3, "broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=300")
 	c.CreateTopic(t, "events", 3, 3)
 	c.InSync(t, "events")
@@ -56,6 +57,7 @@ func TestANodeThatIsCutOffSendsItsClientsAway(t *testing.T) {
 }
 
 func TestALeaderWithoutTheClientsListenerIsNotNamed(t *testing.T) {
+	t.Parallel()
 	c := testcluster.New(t, 3)
 	c.Nodes[1].Config = append(c.Nodes[1].Config,
 		"listeners=PLAINTEXT://node1:9092,CONTROLLER://node1:9093,REPLICATION://node1:9094,NEW://node1:9095",

@@ -40,6 +40,7 @@ func restoreTopic(t *testing.T, c *testcluster.Cluster, from, name string) {
 // A topic is deleted while producers write to it, a transaction is open and a node is dead. Another topic gets its name. Restored under
 // a new name, it has everything that was acknowledged, and the offsets of its consumers.
 func TestADeletedTopicIsRestoredWithRecordsAndOffsets(t *testing.T) {
+	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			c := testcluster.Start(t, nodes)
@@ -135,6 +136,7 @@ func TestADeletedTopicIsRestoredWithRecordsAndOffsets(t *testing.T) {
 
 // A broker cannot read the logs of a topic when it is restored. The others lead it, until the broker has restarted and can.
 func TestARestoredLogThatCannotBeReadIsLedElsewhere(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3)
 	c.CreateTopic(t, "t", 3, 3)
 	acked, stop := load(t, c, "t")
@@ -164,6 +166,7 @@ func TestARestoredLogThatCannotBeReadIsLedElsewhere(t *testing.T) {
 
 // Records that were deleted do not come back when the leader dies at once.
 func TestDeletedRecordsStayDeletedWhenTheLeaderDies(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3)
 	c.CreateTopic(t, "t", 1, 3, "min.insync.replicas=2")
 	client := c.Client(t, kgo.DefaultProduceTopic("t"))
@@ -195,6 +198,7 @@ func TestDeletedRecordsStayDeletedWhenTheLeaderDies(t *testing.T) {
 
 // A share group has processed some records, and others out of turn, when its topic is deleted. It continues there once the topic is restored.
 func TestAShareGroupGoesOnWhereItWasInARestoredTopic(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 1)
 	c.CreateTopic(t, "jobs", 1, 1)
 	const group = "workers"

@@ -15,6 +15,7 @@ import (
 )
 
 func TestPlannedChangesOfTheLeaderKeepRecordsWithAcksOne(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3, "auto.leader.rebalance.enable=false")
 	c.CreateTopic(t, "t", 1, 3)
 	adm := kadm.NewClient(c.Client(t))

@@ -19,6 +19,7 @@ import (
 
 // Three nodes log in at each other with SCRAM, before there is a cluster that could know any user, and clients with PLAIN.
 func TestAClusterWithLogins(t *testing.T) {
+	t.Parallel()
 	c := testcluster.New(t, 3, "controller.listener.names=CONTROLLER", "listener.security.protocol.map=CLIENTS:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "inter.broker.listener.name=CLIENTS",
 		"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512", "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512", "sasl.mechanism.controller.protocol=SCRAM-SHA-512", "super.users=User:node", "delegation.token.secret.key=signature",
 		`listener.name.clients.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";`,

@@ -34,6 +34,7 @@ func awaitLogged(t *testing.T, c *testcluster.Cluster, id int32, event string) {
 }
 
 func TestAnOldCopyLosesNothingAfterAllCrash(t *testing.T) {
+	t.Parallel()
 	for _, copied := range []string{"while stopped", "while running", "before a restart"} {
 		t.Run(copied, func(t *testing.T) {
 			c := testcluster.Start(t, 3, "klamm.unclean.recovery.timeout.ms=3600000")
@@ -66,6 +67,7 @@ func TestAnOldCopyLosesNothingAfterAllCrash(t *testing.T) {
 
 // The only other replica stays away for longer than the election waits, so a snapshot leads.
 func TestAFollowerKeepsCommittedRecordsUntilAnOperatorDecides(t *testing.T) {
+	t.Parallel()
 	c := testcluster.New(t, 1, "klamm.unclean.recovery.timeout.ms=0")
 	for _, id := range []int32{2, 3} {
 		c.Add(id, "process.roles=broker", "controller.quorum.bootstrap.servers=node1:9093")

@@ -12,6 +12,7 @@ import (
 )
 
 func TestAReplacedVoterIsReadyOnlyOnceItVotesAgain(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3)
 	web := &http.Client{Transport: &http.Transport{DialContext: c.Dial, DisableKeepAlives: true}}
 	readyz := func(status int, text string) {

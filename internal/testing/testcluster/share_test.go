@@ -31,6 +31,7 @@ func configureGroup(t *testing.T, c *testcluster.Cluster, group, key, value stri
 // Members of a share group process records while the brokers die that hand them out. Each record is processed, and one that
 // was acknowledged does not come again.
 func TestAShareGroupProcessesEverythingWhileLeadersDie(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3)
 	c.CreateTopic(t, "jobs", 3, 3, "min.insync.replicas=2")
 	const group = "workers"

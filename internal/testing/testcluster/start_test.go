@@ -43,6 +43,7 @@ func brokers(ctx context.Context, client *kgo.Client) (int, error) {
 
 // A broker registers fenced, copies what it lacks, and only then gets clients: by its first heartbeat, which this test holds back.
 func TestABrokerFetchesBeforeItServes(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3)
 	c.CreateTopic(t, "events", 1, 3)
 	c.InSync(t, "events")
@@ -92,6 +93,7 @@ func TestABrokerFetchesBeforeItServes(t *testing.T) {
 
 // The disk fails while a node registers its broker, which cannot succeed any more.
 func TestANodeWhoseDiskFailsDuringItsStartEnds(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3)
 	c.Stop(3)
 	n := c.Nodes[3]

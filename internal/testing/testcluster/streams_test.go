@@ -72,6 +72,7 @@ func (i *instance) beat(ctx context.Context) error {
 // Instances of an application share its tasks, and each has copies of the other's state. They keep both when the group's coordinator
 // dies. When one leaves, the other one runs everything.
 func TestAStreamsGroupKeepsItsTasksWhenItsCoordinatorDies(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3, "group.streams.initial.rebalance.delay.ms=0", "group.streams.num.standby.replicas=1",
 		"group.streams.max.session.timeout.ms=3600000", "group.streams.session.timeout.ms=3600000") // however slow the machine is
 	c.CreateTopic(t, "lines", 4, 3, "min.insync.replicas=2")

@@ -92,6 +92,7 @@ func mutualTLS(t *testing.T, more ...string) (c *testcluster.Cluster, as func(na
 // Three nodes know each other by their certificates. A client with a certificate of the same authority may produce and consume,
 // but not pose as a broker.
 func TestAClusterWithMutualTLS(t *testing.T) {
+	t.Parallel()
 	c, as := mutualTLS(t)
 	client := c.Client(t, as("alice"), kgo.DefaultProduceTopic("events"), kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics("events"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Patience)

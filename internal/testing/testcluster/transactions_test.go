@@ -34,6 +34,7 @@ func committed(t *testing.T, c *testcluster.Cluster, topic string, n int) (value
 // Transactions write to several partitions of a topic, and every third is aborted. Readers of committed records get the
 // others, whole.
 func TestTransactionsAreCommittedWhole(t *testing.T) {
+	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			c := testcluster.Start(t, nodes)
@@ -76,6 +77,7 @@ func TestTransactionsAreCommittedWhole(t *testing.T) {
 // Two processes copy records from one topic to another, exactly once, while nodes die: the leaders of the records, and the
 // coordinators of the group and of the transactions.
 func TestRecordsAreCopiedExactlyOnceWhileNodesDie(t *testing.T) {
+	t.Parallel()
 	const records = 3000
 	c := testcluster.Start(t, 3)
 	c.CreateTopic(t, "in", 4, 3, "min.insync.replicas=2")
@@ -169,6 +171,7 @@ func copyRecords(working, ctx context.Context, c *testcluster.Cluster, id string
 // A leader hangs after it has taken the records of a transaction. The transaction is committed all the same, and readers get its records
 // from the next leader, although the one that hangs never answers the coordinator.
 func TestATransactionEndsWhileALeaderHangs(t *testing.T) {
+	t.Parallel()
 	c := testcluster.New(t, 3, "request.timeout.ms=2147483647")
 	var hanging atomic.Int32
 	over := make(chan struct{})

@@ -1,5 +1,5 @@
 // Command typecheck checks the types of packages and their tests from source, for the system that -target names. It finds what
-// a build for that system would refuse, in seconds instead of minutes, because it generates no code.
+// a build for that system would refuse, in seconds instead of minutes, because it generates no code. Run it in the module's root:
 //
 //	go run ./internal/testing/typecheck -target windows/amd64 ./...
 package main

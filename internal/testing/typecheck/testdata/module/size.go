@@ -1,0 +1,4 @@
+package module
+
+// Size is defined for each system.
+var Size int = pageSize

@@ -1,0 +1,3 @@
+package module
+
+const pageSize = 16384

@@ -1,0 +1,3 @@
+package module
+
+func wrong() string { return Size }
