@@ -44,7 +44,7 @@ var allowed = map[string][]string{
 
 	"security/auth":  {"config", "keystore"},
 	"security/acl":   {"auth", "config", "metadata", "wire"},
-	"security/sasl":  {"auth", "config", "jaas", "keystore", "scram", "wire"},
+	"security/sasl":  {"auth", "backoff", "config", "jaas", "keystore", "scram", "wire"},
 	"security/scram": {},
 	"security/quota": {"metadata"},
 
@@ -65,32 +65,32 @@ var allowed = map[string][]string{
 	"data/values":         {"schema"},
 	"data/convert":        {"registryclient", "registryconfig", "schema", "values"},
 
-	"storage/disk":      {},
+	"storage/disk":      {"backoff"},
 	"storage/wal":       {"disk", "record"},
 	"storage/offheap":   {},
 	"storage/commitlog": {"config", "disk", "offheap", "record", "wal"},
 
-	"cluster/controller": {"config", "metadata", "quota", "scram", "wire"},
+	"cluster/controller": {"backoff", "config", "metadata", "quota", "scram", "wire"},
 	"cluster/quorum":     {"commitlog", "config", "controller", "disk", "feed", "metadata", "record", "wire"},
 	"cluster/feed":       {"metadata"},
-	"cluster/bootstrap":  {"metadata", "wire"},
+	"cluster/bootstrap":  {"backoff", "metadata", "wire"},
 	"cluster/detector":   {"controller", "metadata", "wire"},
 	"cluster/peer":       {"wire"},
 
 	"broker/isr":        {},
-	"broker/replica":    {"commitlog", "config", "isr", "metadata", "peer", "record", "wire"},
+	"broker/replica":    {"backoff", "commitlog", "config", "isr", "metadata", "peer", "record", "wire"},
 	"broker/machine":    {"metadata", "wire"},
-	"broker/group":      {"config", "machine", "metadata", "wire"},
+	"broker/group":      {"backoff", "config", "machine", "metadata", "wire"},
 	"broker/txn":        {"config", "machine", "wire"},
 	"broker/sharestate": {"config", "machine", "wire"},
 	"broker/coordinator": {
-		"broker/group", "config", "machine", "metadata", "record", "replica", "sharestate", "txn", "wire",
+		"backoff", "broker/group", "config", "machine", "metadata", "record", "replica", "sharestate", "txn", "wire",
 	},
 	"broker/share":     {"wire"},
-	"broker/delivery":  {"commitlog", "config", "metadata", "record", "replica", "share", "wire"},
+	"broker/delivery":  {"backoff", "commitlog", "config", "metadata", "record", "replica", "share", "wire"},
 	"broker/telemetry": {"config", "metadata", "wire"},
 	"broker/rpc":       {"auth", "disk", "sasl", "wire"}, // disk: the handle of a file range
-	"broker/server":    {"auth", "config", "disk", "quota", "rpc", "sasl", "wire"},
+	"broker/server":    {"auth", "backoff", "config", "disk", "quota", "rpc", "sasl", "wire"},
 	"broker/api": {
 		"auth", "broker/group", "commitlog", "config", "controller", "coordinator", "delivery", "machine", "metadata",
 		"quota", "record", "replica", "rpc", "schema", "share", "sharestate", "telemetry", "txn", "wire",
@@ -105,8 +105,8 @@ var allowed = map[string][]string{
 		"sharestate", "telemetry", "txn",
 	},
 	"node/membership": {
-		"api", "bootstrap", "commitlog", "config", "controller", "detector", "disk", "feed", "metadata", "nodeconfig",
-		"peer", "quorum", "replica", "version", "wire",
+		"api", "backoff", "bootstrap", "commitlog", "config", "controller", "detector", "disk", "feed", "metadata",
+		"nodeconfig", "peer", "quorum", "replica", "version", "wire",
 	},
 	"node/admin": {
 		"auth", "broker/group", "commitlog", "config", "coordinator", "feed", "httpserver", "logging", "metadata",
@@ -119,13 +119,13 @@ var allowed = map[string][]string{
 	},
 
 	"client": {
-		"acl", "auth", "config", "fetch", "jaas", "keystore", "properties", "record", "registryclient", "sasl", "schema",
-		"scram",
+		"acl", "auth", "backoff", "config", "fetch", "jaas", "keystore", "properties", "record", "registryclient",
+		"sasl", "schema", "scram",
 	},
 
 	"service":            {"access", "auth", "client", "httpserver"},
 	"service/access":     {"client"},
-	"service/statelog":   {"client", "errclass", "fetch", "transact"},
+	"service/statelog":   {"backoff", "client", "errclass", "fetch", "transact"},
 	"service/registry":   {"access", "auth", "client", "config", "schema", "service", "statelog", "version"},
 	"service/validation": {"registryclient", "schema"},
 
@@ -134,9 +134,9 @@ var allowed = map[string][]string{
 	"service/connect/spec":      {"client", "config", "convert", "jaas", "properties", "store", "transform", "version"},
 	"service/connect/group":     {"client", "member", "store"},
 	"service/connect/task": {
-		"client", "convert", "errclass", "member", "spec", "statelog", "store", "transact", "transform",
+		"backoff", "client", "convert", "errclass", "member", "spec", "statelog", "store", "transact", "transform",
 	},
-	"service/connect/herder": {"client", "connect/group", "spec", "statelog", "store", "task"},
+	"service/connect/herder": {"backoff", "client", "connect/group", "spec", "statelog", "store", "task"},
 	"service/connect/rest": {
 		"access", "connect/group", "convert", "herder", "service", "spec", "statelog", "store", "transform", "version",
 	},
@@ -160,7 +160,7 @@ var allowed = map[string][]string{
 		"catalog", "check", "client", "eval", "exec", "format", "function", "meter", "plan", "schema", "settings",
 		"statelog", "syntax", "types",
 	},
-	"service/sql/supervisor": {"catalog", "client", "engine", "exec", "format", "meter", "settings"},
+	"service/sql/supervisor": {"backoff", "catalog", "client", "engine", "exec", "format", "meter", "settings"},
 	"service/sql/rest": {
 		"access", "check", "client", "engine", "eval", "exec", "format", "plan", "service", "settings", "statelog",
 		"syntax", "types", "version",
@@ -203,11 +203,11 @@ var allowed = map[string][]string{
 	"connector/rabbitmq":   {"ledger"},
 
 	"cli": {
-		"access", "acl", "admin", "auth", "catalog", "client", "config", "connect", "connect/rest", "connectclient",
-		"connector", "console", "disk", "engine", "exec", "format", "herder", "jaas", "keystore", "logging", "node",
-		"nodeconfig", "plan", "properties", "record", "registry", "registryclient", "registryconfig", "sasl", "schema",
-		"scram", "service", "spec", "sql", "sqlclient", "sqltest", "store", "syntax", "task", "timeformat", "transact",
-		"types", "validation", "version",
+		"access", "acl", "admin", "auth", "backoff", "catalog", "client", "config", "connect", "connect/rest",
+		"connectclient", "connector", "console", "disk", "engine", "exec", "format", "herder", "jaas", "keystore",
+		"logging", "node", "nodeconfig", "plan", "properties", "record", "registry", "registryclient", "registryconfig",
+		"sasl", "schema", "scram", "service", "spec", "sql", "sqlclient", "sqltest", "store", "syntax", "task",
+		"timeformat", "transact", "types", "validation", "version",
 	},
 }
 
