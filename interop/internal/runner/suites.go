@@ -161,7 +161,8 @@ var suites = []suite{
 	},
 	{
 		name: "examples", folder: "streams/examples", seconds: 10, klammOnly: true,
-		needs:   []*need{chromium, streamsJars},
+		needs:   []*need{chromium, streamsJars, clientsOf("streams/examples", venv)},
+		wants:   []*need{npm},
 		maySkip: "TestEveryBidArrives/Ruby", // Debian lacks the gem
 	},
 
