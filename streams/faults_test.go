@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,6 +34,7 @@ type bubble struct {
 	ended   chan error
 	output  *kgo.Client
 	got     map[string]int
+	cutOff  atomic.Bool // the application can only connect to node 1
 }
 
 func inBubble(t *testing.T, test func(*bubble)) {
@@ -46,7 +49,7 @@ func inBubble(t *testing.T, test func(*bubble)) {
 		b.config = streams.Config{
 			ApplicationID: "app",
 			Brokers:       []string{c.Nodes[1].Addr},
-			Dial:          c.Dial,
+			Dial:          b.dial,
 			StateDir:      t.TempDir(),
 			MemoryBytes:   8 << 20,
 			Logger:        slog.New(b.log),
@@ -123,18 +126,30 @@ func (b *bubble) moveInput(nodes ...int32) {
 		b.cluster.Add(id, "process.roles=broker", "controller.quorum.bootstrap.servers=node1:9093")
 	}
 	b.cluster.Start()
+	b.move("in", 2, nodes...)
+}
 
+func (b *bubble) move(topic string, partitions int32, nodes ...int32) {
 	var move kadm.AlterPartitionAssignmentsReq
-	move.Assign("in", 0, nodes)
-	move.Assign("in", 1, nodes)
+	for p := range partitions {
+		move.Assign(topic, p, nodes)
+	}
 	_, err := b.admin.AlterPartitionAssignments(b.Context(), move)
 	b.must(err)
 
-	b.cluster.Until(b, "the input has moved", func(ctx context.Context) bool {
-		topics, err := b.admin.ListTopics(ctx, "in")
-		partitions := topics["in"].Partitions
-		return err == nil && slices.Equal(partitions[0].Replicas, nodes) && slices.Equal(partitions[1].Replicas, nodes)
+	b.cluster.Until(b, topic+" has moved", func(ctx context.Context) bool {
+		topics, err := b.admin.ListTopics(ctx, topic)
+		elsewhere := func(p kadm.PartitionDetail) bool { return !slices.Equal(p.Replicas, nodes) }
+		return err == nil && !slices.ContainsFunc(topics[topic].Partitions.Sorted(), elsewhere)
 	})
+}
+
+func (b *bubble) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	if b.cutOff.Load() && addr != b.config.Brokers[0] {
+		return nil, net.ErrClosed
+	}
+
+	return b.cluster.Dial(ctx, network, addr)
 }
 
 func TestARecreatedInputEndsTheApplication(t *testing.T) {
@@ -234,4 +249,38 @@ func TestAPolicyViolationEndsTheApplication(t *testing.T) {
 	if err := app.Run(ctx); !errors.Is(err, kerr.PolicyViolation) || !strings.Contains(err.Error(), "write to topic") {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestAStoreForgetsRecordsThatItsTopicHasLost(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		b.moveInput(2, 3)
+		b.cluster.CreateTopic(b, "keys", 1, 1)
+		b.move("keys", 1, 1)
+
+		builder := streams.NewBuilder()
+		table := streams.FromGlobalTable[string, string](builder, "in")
+		keyOf := func(key, _ string) string { return key }
+		join := func(key, _ string, found *string) string { return fmt.Sprint(key, " ", found != nil) }
+		streams.LeftJoinGlobal(streams.From[string, string](builder, "keys"), table, keyOf, join).To("out")
+
+		b.write("in", 0, "kept")
+		b.write("in", 1, "other")
+		b.cluster.Stop(3)
+		b.write("in", 0, "lost")
+		b.start(builder)
+		b.write("keys", 0, "lost")
+		b.expect("lost true")
+
+		// With two records for the lost one, the local copy's offset is in the partition again when the instance restarts.
+		b.cluster.Stop(2)
+		b.cutOff.Store(true)
+		b.cluster.Start(3)
+		b.write("in", 0, "x", "y")
+		b.cutOff.Store(false)
+		time.Sleep(time.Minute)
+
+		b.write("keys", 0, "lost", "x", "kept", "other")
+		b.expect("lost false", "x true", "kept true", "other true")
+		b.expectEvent("has lost offsets 1 to 1", "restarts_total")
+	})
 }

@@ -41,6 +41,7 @@ type world struct {
 	rate atomic.Int64 // in bytes per second, or 0
 
 	poll   func() // reads for a moment
+	seek   func(partition int32, offset int64)
 	values [partitions][]string
 	ended  [partitions]error
 
@@ -89,8 +90,8 @@ func (w *world) createTopic() {
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment, replicas)
 	}
 
-	w.writer = w.cluster.Client(w, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.DisableIdempotentWrite())
+	w.writer = w.cluster.Client(w, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite(),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	q := kmsg.NewPtrCreateTopicsRequest()
 	q.Topics = append(q.Topics, topic)
 	resp, err := q.RequestWith(w.Context(), w.writer)
@@ -110,7 +111,8 @@ func (w *world) must(err error) {
 func (w *world) write(partition int32, values ...string) {
 	w.Helper()
 	for _, value := range values {
-		w.must(w.writer.ProduceSync(w.Context(), &kgo.Record{Topic: topicName, Partition: partition, Value: []byte(value)}).FirstErr())
+		r := &kgo.Record{Topic: topicName, Partition: partition, Value: []byte(value)}
+		w.must(w.writer.ProduceSync(w.Context(), r).FirstErr())
 	}
 }
 
@@ -133,7 +135,8 @@ func (w *world) until(what string, holds func() bool) {
 
 func (w *world) expect(partition int32, values ...string) {
 	w.Helper()
-	w.until(fmt.Sprintf("partition %d has %.10q", partition, values), func() bool { return slices.Equal(w.values[partition], values) })
+	what := fmt.Sprintf("partition %d has %.10q", partition, values)
+	w.until(what, func() bool { return slices.Equal(w.values[partition], values) })
 	w.must(w.ended[partition])
 }
 
@@ -169,6 +172,17 @@ func (w *world) take(partition int32, batch fetch.Batch) {
 	}
 }
 
+// reopen starts again at an offset of each partition, and reads for a while.
+func (w *world) reopen(offsets ...int64) {
+	for p, offset := range offsets {
+		w.seek(int32(p), offset)
+	}
+
+	for began := time.Now(); time.Since(began) < 2*time.Second; {
+		w.poll()
+	}
+}
+
 // unseen runs f while the reader is cut off.
 func (w *world) unseen(f func()) {
 	w.down.Store(true)
@@ -197,12 +211,17 @@ func startFetcher(w *world, cl *kgo.Client) {
 	running.Go(func() { f.Run(w.Context()) })
 	w.Cleanup(running.Wait)
 
+	known := fetch.Topic{Name: topicName, ID: topic.TopicID, Partitions: partitions}
 	ready := make(chan struct{}, 1)
 	var cursors []*fetch.Cursor
 	for p := range int32(partitions) {
-		cursors = append(cursors, f.Open(fetch.Topic{Name: topicName, ID: topic.TopicID, Partitions: partitions}, p, 0, ready))
+		cursors = append(cursors, f.Open(known, p, 0, ready))
 	}
 
+	w.seek = func(p int32, offset int64) {
+		cursors[p].Close()
+		cursors[p] = f.Open(known, p, offset, ready)
+	}
 	w.poll = func() {
 		select {
 		case <-ready:
@@ -232,6 +251,7 @@ func startReader(w *world, cl *kgo.Client) {
 	}
 	w.must(read(0))
 
+	w.seek = r.Seek
 	w.poll = func() {
 		time.Sleep(100 * time.Millisecond)
 		for p := range int32(partitions) {

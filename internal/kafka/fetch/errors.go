@@ -3,8 +3,6 @@ package fetch
 import (
 	"errors"
 	"fmt"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 var (
@@ -14,8 +12,8 @@ var (
 	// ErrSlow says that a response took too long. If the broker is alive, the next fetch asks for less and waits longer.
 	ErrSlow = errors.New("the link is slow, or the broker hangs")
 
-	// errEpochUnknown says that the leader cannot compare its log with what was read. The next fetch does not ask it to.
-	errEpochUnknown = fmt.Errorf("the leader does not know the epoch of the last record: %w", kerr.UnknownLeaderEpoch)
+	// errEpochUnknown says that the leader cannot compare its log with what was read. A link then fetches without an epoch.
+	errEpochUnknown = errors.New("the leader does not know the epoch of the last record")
 )
 
 // GrownError says that partitions were added to a topic.
@@ -45,8 +43,8 @@ func (e *TrimmedError) Error() string {
 type TruncatedError struct {
 	// Offset is the reader's next offset.
 	Offset int64
-	// Lost is the first offset that was lost, or -1 if that is unknown. It is known if the reader has fetched a batch and the
-	// broker is as new as Kafka 2.7.
+	// Lost is the first offset that was lost, or -1 if that is unknown. It is known if a fetch had succeeded before the
+	// loss, and the broker is as new as Kafka 2.7.
 	Lost int64
 }
 

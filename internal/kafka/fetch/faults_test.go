@@ -81,33 +81,41 @@ func TestTrimmedRecordsAreReportedAndNotSkipped(t *testing.T) {
 }
 
 func TestAnUncleanElectionIsReportedWhereItHasLostRecords(t *testing.T) {
-	withBothReaders(t, func(w *world) {
-		w.writeAll("a")
-		w.cluster.Stop(3)
-		w.write(0, "lost", "lost")
-		w.write(1, "lost", "lost")
-		w.expect(0, "a", "lost", "lost")
-		w.expect(1, "a", "lost", "lost")
-		w.expect(2, "a")
+	// A reader that starts at the end has fetched no batch that tells it an epoch.
+	for name, reopen := range map[string]bool{"after reading": false, "after starting at the end": true} {
+		t.Run(name, func(t *testing.T) {
+			withBothReaders(t, func(w *world) {
+				w.writeAll("a")
+				w.cluster.Stop(3)
+				w.write(0, "lost", "lost")
+				w.write(1, "lost", "lost")
+				w.expect(0, "a", "lost", "lost")
+				w.expect(1, "a", "lost", "lost")
+				w.expect(2, "a")
+				if reopen {
+					w.reopen(3, 3, 1)
+				}
 
-		// Partition 0 stays shorter than it was, and partition 1 grows past the reader's offset.
-		w.unseen(func() {
-			w.cluster.Stop(2)
-			w.cluster.Start(3)
-			w.write(0, "x")
-			w.write(1, "x", "y", "z")
-			w.write(2, "x")
+				// Partition 0 stays shorter than it was, and partition 1 grows past the reader's offset.
+				w.unseen(func() {
+					w.cluster.Stop(2)
+					w.cluster.Start(3)
+					w.write(0, "x")
+					w.write(1, "x", "y", "z")
+					w.write(2, "x")
+				})
+
+				for p := range int32(2) {
+					err := w.awaitEnd(p)
+					truncated := as[*fetch.TruncatedError](err)
+					if truncated == nil || *truncated != (fetch.TruncatedError{Offset: 3, Lost: 1}) || len(w.values[p]) != 3 {
+						w.Errorf("partition %d has %q, and ends with %v", p, w.values[p], err)
+					}
+				}
+				w.expect(2, "a", "x")
+			})
 		})
-
-		for p := range int32(2) {
-			err := w.awaitEnd(p)
-			truncated := as[*fetch.TruncatedError](err)
-			if truncated == nil || *truncated != (fetch.TruncatedError{Offset: 3, Lost: 1}) || len(w.values[p]) != 3 {
-				w.Errorf("partition %d has %q, and ends with %v", p, w.values[p], err)
-			}
-		}
-		w.expect(2, "a", "x")
-	})
+	}
 }
 
 func TestACleanChangeOfLeadersIsNoLoss(t *testing.T) {
@@ -119,9 +127,15 @@ func TestACleanChangeOfLeadersIsNoLoss(t *testing.T) {
 		w.writeAll("b")
 		w.expectAll("a", "b")
 
+		// The readers now know only the epoch of a leader that writes nothing.
 		w.cluster.Start(2)
 		w.cluster.InSync(w, topicName)
-		w.cluster.Kill(3)
+		w.cluster.Stop(3)
+		w.reopen(2, 2, 2)
+
+		w.cluster.Start(3)
+		w.cluster.InSync(w, topicName)
+		w.cluster.Kill(2)
 		w.writeAll("c")
 		w.expectAll("a", "b", "c")
 	})

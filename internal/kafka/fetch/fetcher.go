@@ -1,5 +1,5 @@
-// Package fetch reads committed records from partitions that the caller chooses. A Fetcher reads ahead in the background, a Reader
-// reads on demand, and a Probe returns one response as it is.
+// Package fetch reads committed records from partitions that the caller chooses. A Fetcher reads ahead in the background, a
+// Reader reads on demand, and a Probe returns one response as it is.
 //
 // It sends its own Fetch requests, because the library's consumer hides what a stream processor needs: how far a partition
 // reaches, that it has no more records, and the offsets that transaction markers and compaction have used up.

@@ -45,7 +45,25 @@ type limits struct {
 
 // fetch returns a result for each position. If the request fails, all have its error.
 func (l *link) fetch(ctx context.Context, cl *kgo.Client, positions []position, lim limits) ([]result, error) {
-	broker := cl.Broker(int(l.broker))
+	positions = slices.Clone(positions)
+	for {
+		results, err := l.fetchOnce(ctx, cl.Broker(int(l.broker)), positions, lim)
+
+		// This ends, because a position without epochs does not get that error.
+		again := false
+		for i, r := range results {
+			if errors.Is(r.err, errEpochUnknown) {
+				positions[i].forgetEpochs()
+				again = true
+			}
+		}
+		if !again {
+			return results, err
+		}
+	}
+}
+
+func (l *link) fetchOnce(ctx context.Context, broker *kgo.Broker, positions []position, lim limits) ([]result, error) {
 	resp, err := l.exchange(ctx, broker, positions, lim)
 	if err != nil {
 		return slices.Repeat([]result{{err: err}}, len(positions)), err
@@ -149,7 +167,7 @@ func newRequest(positions []position, lim limits) *kmsg.FetchRequest {
 		partition.Partition = p.partition
 		partition.CurrentLeaderEpoch = p.leaderEpoch
 		partition.FetchOffset = p.next
-		partition.LastFetchedEpoch = p.lastEpoch
+		partition.LastFetchedEpoch = p.fetchedEpoch()
 		partition.PartitionMaxBytes = lim.partitionBytes
 		q.Topics[t].Partitions = append(q.Topics[t].Partitions, partition)
 	}

@@ -48,7 +48,8 @@ type position struct {
 	leaderEpoch int32
 
 	next      int64
-	lastEpoch int32 // of the batch before next, or noEpoch; with it, the leader finds a truncation (KIP-595)
+	lastEpoch int32 // of the batch before next, or noEpoch
+	seenEpoch int32 // of the last leader that has accepted next, or noEpoch
 }
 
 // result is a broker's answer for a position.
@@ -60,7 +61,24 @@ type result struct {
 }
 
 func newPosition(topic Topic, partition int32, offset int64) position {
-	return position{topic: topic, partition: partition, leader: noLeader, leaderEpoch: noEpoch, next: offset, lastEpoch: noEpoch}
+	p := position{topic: topic, partition: partition, leader: noLeader, leaderEpoch: noEpoch, next: offset}
+	p.forgetEpochs()
+	return p
+}
+
+// fetchedEpoch returns the epoch with which the leader finds a truncation (KIP-595), or noEpoch. Before the first batch, an earlier
+// leader's epoch serves: the records before next cannot be newer than that.
+func (p *position) fetchedEpoch() int32 {
+	if p.lastEpoch == noEpoch && p.next > 0 && p.seenEpoch < p.leaderEpoch {
+		return p.seenEpoch
+	}
+
+	return p.lastEpoch
+}
+
+func (p *position) forgetEpochs() {
+	p.lastEpoch = noEpoch
+	p.seenEpoch = noEpoch
 }
 
 // locate takes the leader from a topic's metadata, unless it knows a newer one.
@@ -86,20 +104,16 @@ func (p *position) locate(topic *kmsg.MetadataResponseTopic) error {
 
 // advance moves past the batches of a result, and reports whether there were any. After an error, the leader is in doubt.
 func (p *position) advance(r result) (moved bool) {
-	if errors.Is(r.err, errEpochUnknown) {
-		p.lastEpoch = noEpoch
-	}
 	if r.err != nil {
 		p.leader = noLeader
 		return false
 	}
-	if r.next <= p.next {
-		return false
-	}
 
+	moved = r.next > p.next
 	p.next = r.next
 	p.lastEpoch = r.lastEpoch
-	return true
+	p.seenEpoch = p.leaderEpoch
+	return moved
 }
 
 // resultIn returns the position's part of a response from broker, which it may ask why an offset is out of range.
@@ -118,7 +132,7 @@ func (p *position) resultIn(ctx context.Context, broker kmsg.Requestor, resp *km
 
 	// A replica that has copied a compacted log may lack whole epochs, so only an earlier end is a loss. Java's consumer agrees.
 	switch end := data.DivergingEpoch.EndOffset; {
-	case p.lastEpoch == noEpoch || end < 0:
+	case p.fetchedEpoch() == noEpoch || end < 0:
 	case end < p.next:
 		return result{err: &TruncatedError{Offset: p.next, Lost: end}}
 	default:
@@ -127,6 +141,11 @@ func (p *position) resultIn(ctx context.Context, broker kmsg.Requestor, resp *km
 
 	r := result{data: data}
 	data.RecordBatches, r.next, r.lastEpoch, r.err = completeBatches(data.RecordBatches)
+	if r.next <= p.next {
+		r.next = p.next
+		r.lastEpoch = p.lastEpoch
+	}
+
 	return r
 }
 
@@ -154,7 +173,7 @@ func (p *position) outOfRange(ctx context.Context, broker kmsg.Requestor) error 
 		return fmt.Errorf("offset %d is out of range; find the start of the partition: %w", p.next, err)
 	case start > p.next:
 		return &TrimmedError{Offset: p.next, Start: start}
-	case p.lastEpoch != noEpoch:
+	case p.fetchedEpoch() != noEpoch:
 		return errEpochUnknown // a leader that knew it would have said where the logs diverge
 	}
 
@@ -167,8 +186,10 @@ func (p *position) logStart(ctx context.Context, broker kmsg.Requestor) (int64, 
 	partition.CurrentLeaderEpoch = p.leaderEpoch
 	partition.Timestamp = earliest
 
+	topic := kmsg.ListOffsetsRequestTopic{Topic: p.topic.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{partition}}
 	q := kmsg.NewPtrListOffsetsRequest()
-	q.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.topic.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{partition}}}
+	q.Topics = append(q.Topics, topic)
+
 	resp, err := q.RequestWith(ctx, broker)
 	if err != nil {
 		return 0, errors.Join(kerr.NetworkException, err) // retriable, like a failed fetch

@@ -69,12 +69,13 @@ func (r *Reader) Offset(partition int32) int64 { return r.positions[partition].n
 func (r *Reader) Seek(partition int32, offset int64) {
 	p := &r.positions[partition]
 	p.next = offset
-	p.lastEpoch = noEpoch
+	p.forgetEpochs()
 }
 
 // Fetch fetches some partitions once, and passes a batch for each to apply. Each leader waits up to wait for records. Fetch stops
 // at the first error, which may wrap ErrSlow, a *TrimmedError or a *TruncatedError. The last two last until Seek.
-func (r *Reader) Fetch(ctx context.Context, cl *kgo.Client, partitions []int32, wait time.Duration, apply func(int32, Batch)) error {
+func (r *Reader) Fetch(ctx context.Context, cl *kgo.Client, partitions []int32, wait time.Duration,
+	apply func(partition int32, batch Batch)) error {
 	var leaders []int32
 	byLeader := map[int32][]position{}
 	for _, partition := range partitions {
@@ -89,6 +90,7 @@ func (r *Reader) Fetch(ctx context.Context, cl *kgo.Client, partitions []int32, 
 		byLeader[p.leader] = append(byLeader[p.leader], p)
 	}
 
+	lim := limits{maxBytes: readerBytes, partitionBytes: readerBytes, wait: wait}
 	for _, leader := range leaders {
 		if r.links[leader] == nil {
 			r.links[leader] = &link{broker: leader, timeout: r.timeout}
@@ -96,7 +98,7 @@ func (r *Reader) Fetch(ctx context.Context, cl *kgo.Client, partitions []int32, 
 
 		began := time.Now()
 		asked := byLeader[leader]
-		results, err := r.links[leader].fetch(ctx, cl, asked, limits{maxBytes: readerBytes, partitionBytes: readerBytes, wait: wait})
+		results, err := r.links[leader].fetch(ctx, cl, asked, lim)
 		if err != nil {
 			return err
 		}

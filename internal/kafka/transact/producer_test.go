@@ -106,7 +106,8 @@ func TestATransactionThatHasLostARecordDoesNotCommit(t *testing.T) {
 		c.send(p, "other", "refused")
 
 		err = p.Commit(c.Context())
-		if failed, ok := errors.AsType[*transact.WriteError](err); !ok || failed.Topic != "other" || !errors.Is(err, kerr.PolicyViolation) {
+		failed, ok := errors.AsType[*transact.WriteError](err)
+		if !ok || failed.Topic != "other" || !errors.Is(err, kerr.PolicyViolation) {
 			c.Fatalf("got %v", err)
 		}
 

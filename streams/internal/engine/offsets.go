@@ -86,8 +86,9 @@ func (p *producer) addOffsets(ctx context.Context, slots []*slot) error {
 func retryCommit(ctx context.Context, request func() error) error {
 	for {
 		err := request()
-		passes := errclass.IsTransient(err) || errors.Is(err, kerr.ConcurrentTransactions) || errors.Is(err, kerr.RebalanceInProgress) ||
-			errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.StaleMemberEpoch)
+		passes := errclass.IsTransient(err) || errors.Is(err, kerr.ConcurrentTransactions) ||
+			errors.Is(err, kerr.RebalanceInProgress) || errors.Is(err, kerr.IllegalGeneration) ||
+			errors.Is(err, kerr.StaleMemberEpoch)
 		if !passes || ctx.Err() != nil {
 			return err
 		}

@@ -115,7 +115,8 @@ func (r *restorer) catchUp(ctx context.Context, c *changelog, role Role) error {
 // follow applies a changelog until an offset, which may be math.MaxInt64. It collects up to runBytes for each write.
 func (r *restorer) follow(ctx context.Context, c *changelog, until int64, runBytes int) error {
 	ready := make(chan struct{}, 1)
-	cursor := r.fetcher.Open(fetch.Topic{Name: c.topic, ID: c.position.TopicID, Partitions: c.size}, c.partition, c.position.Offset, ready)
+	topic := fetch.Topic{Name: c.topic, ID: c.position.TopicID, Partitions: c.size}
+	cursor := r.fetcher.Open(topic, c.partition, c.position.Offset, ready)
 	defer cursor.Close()
 	var run []state.Entry
 	for size := 0; c.position.Offset < until; {

@@ -178,7 +178,7 @@ func (s *session) fetchCommitted(ctx context.Context, topic string, partition in
 	return committed, err
 }
 
-// failIfReplaced ends the session if err comes from the id of a topic that is gone. Otherwise the request would be repeated forever.
+// failIfReplaced ends the session if err comes from the id of a topic that is gone, which no retry overcomes.
 func (s *session) failIfReplaced(ctx context.Context, topic string, err error) {
 	if !errors.Is(err, kerr.UnknownTopicID) {
 		return
@@ -263,8 +263,8 @@ func (s *session) feed(sl *slot) error {
 func (s *session) rewind(sl *slot, in *input, truncated *fetch.TruncatedError) error {
 	offset := min(truncated.Lost, in.last.Next)
 	s.in.metrics.resets.Inc()
-	s.log.Warn("the partition has lost records, so the task continues with those that replace them", "event", "streams_offset_reset",
-		"topic", in.Topic, "partition", sl.id.Partition, "start", offset, "error", truncated)
+	s.log.Warn("the partition has lost records, so the task continues with those that replace them",
+		"event", "streams_offset_reset", "topic", in.Topic, "partition", sl.id.Partition, "start", offset, "error", truncated)
 
 	limit, err := s.boundedLimit(in.Input, sl.id.Partition)
 	if err != nil {
