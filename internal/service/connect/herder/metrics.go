@@ -11,9 +11,9 @@ import (
 
 // metrics describe the jobs on this worker.
 type metrics struct {
-	h                                   *Herder
-	state                               *prometheus.Desc
-	records, skipped, retries, failures *prometheus.CounterVec
+	h                                           *Herder
+	state                                       *prometheus.Desc
+	records, skipped, retries, failures, resets *prometheus.CounterVec
 }
 
 func newMetrics(h *Herder, registry prometheus.Registerer) *metrics {
@@ -30,6 +30,7 @@ func newMetrics(h *Herder, registry prometheus.Registerer) *metrics {
 		skipped:  counter("klamm_connect_skipped_records_total", "Bad records that were skipped or sent to a dead-letter topic."),
 		retries:  counter("klamm_connect_retries_total", "Attempts that failed because of an outage."),
 		failures: counter("klamm_connect_failures_total", "Failures after which a connector or a task was restarted."),
+		resets:   counter("klamm_connect_offset_resets_total", "Times that a sink's offset was no longer in its partition."),
 	}
 	registry.MustRegister(m)
 	return m
@@ -54,7 +55,7 @@ func (m *metrics) Collect(collected chan<- prometheus.Metric) {
 }
 
 func (m *metrics) forget(job store.Job) {
-	for _, c := range []*prometheus.CounterVec{m.records, m.skipped, m.retries, m.failures} {
+	for _, c := range []*prometheus.CounterVec{m.records, m.skipped, m.retries, m.failures, m.resets} {
 		c.DeleteLabelValues(labels(job)...)
 	}
 }

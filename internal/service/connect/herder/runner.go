@@ -164,7 +164,8 @@ func (r *runner) supervise(ctx context.Context, attempt func(context.Context) er
 			outageSince = time.Now()
 		}
 		if connect.IsRetriable(err) && r.spec != nil && !r.exceedsRetryTimeout(outageSince) {
-			delay = backoff.After(delay, minOutageBackoff, max(r.spec.Config.Millis("errors.retry.delay.max.ms"), minOutageBackoff))
+			limit := max(r.spec.Config.Millis("errors.retry.delay.max.ms"), minOutageBackoff)
+			delay = backoff.After(delay, minOutageBackoff, limit)
 			r.Waiting(err)
 		} else {
 			delay = backoff.After(delay, minBackoff, maxBackoff)
@@ -274,6 +275,9 @@ func (r *runner) Copied(records int) {
 
 // Skipped implements task.Observer.
 func (r *runner) Skipped() { r.h.metrics.skipped.WithLabelValues(labels(r.job)...).Inc() }
+
+// OffsetReset implements task.Observer.
+func (r *runner) OffsetReset() { r.h.metrics.resets.WithLabelValues(labels(r.job)...).Inc() }
 
 // Waiting implements task.Observer.
 func (r *runner) Waiting(err error) {

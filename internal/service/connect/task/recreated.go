@@ -18,7 +18,7 @@ var ErrNeedsOperator = errors.New("the task stays failed until you restart it")
 // topicGone is for a topic whose id the brokers no longer know. A consumer never accepts another topic of the same name, so the
 // error ends the attempt. It is nil if the task can continue with its other topics.
 func (s *sink) topicGone(cl *kgo.Client, fetches kgo.Fetches, topic string) error {
-	reason := connect.Retriable(fmt.Errorf("topic %s was deleted; the task starts again, and reads any new topic of that name", topic))
+	reason := connect.Retriable(fmt.Errorf("topic %s was deleted; the task starts again, and reads any new one of that name", topic))
 
 	// Such a plugin may keep offsets in its target, and would apply them to the new topic.
 	if _, ok := s.task.(connect.PartitionOwner); ok {
@@ -26,7 +26,7 @@ func (s *sink) topicGone(cl *kgo.Client, fetches kgo.Fetches, topic string) erro
 			return nil
 		}
 
-		reason = fmt.Errorf("topic %s was deleted and created again, and the connector's target may have offsets of the old topic; "+
+		reason = fmt.Errorf("topic %s was deleted and created again, and the target may have offsets of the old topic; "+
 			"%w, so first give the connector a new target or remove those offsets", topic, ErrNeedsOperator)
 	}
 

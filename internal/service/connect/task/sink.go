@@ -79,6 +79,7 @@ func (t *Task) runSink(stop, work context.Context, plugin connect.Sink) (err err
 		kgo.OnPartitionsRevoked(func(_ context.Context, cl *kgo.Client, revoked map[string][]int32) { s.revoke(cl, revoked) }),
 		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, lost map[string][]int32) { s.revoke(nil, lost) }),
 		kgo.WithContext(work),
+		kgo.WithLogger(resetReporter{t}),
 	)...)
 	if err != nil {
 		return KafkaError(err)
