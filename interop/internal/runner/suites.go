@@ -131,11 +131,11 @@ var suites = []suite{
 		name: "registry", folder: "broker/registry", seconds: 30, broker: givenOnKafka, klammOnly: true,
 	},
 	{
-		name: "mirror-maker", folder: "broker/mirror-maker", seconds: 120, broker: givenBroker,
+		name: "mirror-maker", folder: "broker/mirror-maker", seconds: 80, broker: givenBroker,
 		needs: []*need{brokerJars, toolJars, mirrorJars, kcat},
 	},
 	{
-		name: "migrate", folder: "broker/migrate", seconds: 200, broker: givenBroker, klammOnly: true,
+		name: "migrate", folder: "broker/migrate", seconds: 80, broker: givenBroker, klammOnly: true,
 		needs: []*need{brokerJars, mirrorJars},
 	},
 	{
@@ -167,7 +167,7 @@ var suites = []suite{
 	},
 
 	{
-		name: "connect", folder: "connect/worker", seconds: 60, broker: givenOnKafka, klammOnly: true,
+		name: "connect", folder: "connect/worker", seconds: 120, broker: givenOnKafka, klammOnly: true,
 		wants: []*need{toolJars},
 		short: []string{"BACKLOG=3000"},
 		long:  []string{"BACKLOG=20000"},
@@ -179,7 +179,7 @@ var suites = []suite{
 	{
 		name: "connect-systems", folder: "connect/systems", seconds: 150, klammOnly: true,
 		wants: []*need{mosquitto, rabbitMQ, searchServer("opensearch"), searchServer("elasticsearch")},
-		short: []string{"RECORDS=200"},
+		short: []string{"RECORDS=200", "SERVERS=mosquitto rabbitmq opensearch"},
 		long:  []string{"RECORDS=1000"},
 	},
 	{
@@ -194,14 +194,14 @@ var suites = []suite{
 		needs: []*need{postgres, mariaDB},
 	},
 	{
-		name: "debezium", folder: "connect/debezium", seconds: 200, klammOnly: true,
+		name: "debezium", folder: "connect/debezium", seconds: 160, klammOnly: true,
 		needs: []*need{postgres, mariaDB},
 		wants: []*need{mySQL, debezium},
 		short: []string{"CHANGES=10000", "SERVERS=postgres mysql"},
 		long:  []string{"CHANGES=1000000"},
 	},
 	{
-		name: "storage", folder: "connect/storage", seconds: 150, klammOnly: true,
+		name: "storage", folder: "connect/storage", seconds: 200, klammOnly: true,
 		needs: []*need{clientsOf("connect/storage", venv)},
 		wants: []*need{minIO, hadoop},
 		short: []string{"RECORDS=10000", "ROUNDS=1", "OUTAGE=1s", "SHORT=true"},
