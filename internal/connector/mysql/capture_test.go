@@ -14,6 +14,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/connector/mysql"
+	"github.com/klamm/klamm/internal/testing/capturetest"
 )
 
 const items = "CREATE TABLE items (id int PRIMARY KEY, name text)"
@@ -22,33 +23,33 @@ func TestSnapshotThenLogThroughSchemaChanges(t *testing.T) {
 	f := newFixture(t, "max.batch.size=2", "skipped.operations=none")
 	f.exec(items, "INSERT INTO items VALUES (1, 'a'), (2, 'b'), (3, 'c')",
 		"CREATE TABLE `o'd``d` (id int PRIMARY KEY)", "INSERT INTO `o'd``d` VALUES (8), (9)")
-	records := f.poll()
+	records := f.Poll()
 	f.exec("UPDATE items SET name = 'C' WHERE id = 3")
-	records = append(records, f.drain()...)
-	f.expect(records, "r[1 a] r[2 b] r[3 c] r[8] r[9] u[3 c][3 C]")
+	records = append(records, f.Drain()...)
+	f.Expect(records, "r[1 a] r[2 b] r[3 c] r[8] r[9] u[3 c][3 C]")
 	for i, want := range []any{"first", "true", "last_in_data_collection", "first_in_data_collection", "last", nil} {
-		if got := field(records[i].Value, "source", "snapshot"); got != want {
+		if got := capturetest.Field(records[i].Value, "source", "snapshot"); got != want {
 			t.Errorf("event %d is marked %v, want %v", i, got, want)
 		}
 	}
-	if !slices.ContainsFunc(f.progress, func(p connect.Progress) bool { return p.Step == "snapshot of "+f.name+".items" && p.Done == 2 }) {
-		t.Errorf("the progress was %v", f.progress)
+	if !slices.ContainsFunc(f.Progress, func(p connect.Progress) bool { return p.Step == "snapshot of "+f.name+".items" && p.Done == 2 }) {
+		t.Errorf("the progress was %v", f.Progress)
 	}
 	// The task sees these changes only when the catalog has moved on.
-	f.crash()
+	f.Crash()
 	f.exec("INSERT INTO items VALUES (4, NULL)", "UPDATE items SET id = 5, name = 'e' WHERE id = 4",
 		"ALTER TABLE items MODIFY name text NOT NULL", "FLUSH BINARY LOGS",
 		"ALTER TABLE items ADD n int FIRST", "INSERT INTO items VALUES (1, 6, 'f')", "ALTER TABLE items RENAME COLUMN id TO k",
 		"DELETE FROM items WHERE k = 6", "/* all */ truncate `$DB`.items",
 		"CREATE TABLE brief (id int PRIMARY KEY) SELECT 7 id", "DROP TABLE brief")
-	f.expect(f.drain(), "c[4 <nil>] d[4 <nil>] -[4] c[5 e] c[1 6 f] d[1 6 f] -[6] t c[7]")
+	f.Expect(f.Drain(), "c[4 <nil>] d[4 <nil>] -[4] c[5 e] c[1 6 f] d[1 6 f] -[6] t c[7]")
 }
 
 // Debezium's snapshot and log have disagreed on unsigned numbers and on the spaces in JSON.
 func TestTheSnapshotAndTheLogAgreeOnEveryType(t *testing.T) {
 	f := newFixture(t, "table.include.list=.*types")
 	tables, err := os.ReadFile("../../../interop/connect/debezium/mysql/tables.sql")
-	f.ok(err)
+	f.OK(err)
 	f.exec(string(tables), "ALTER TABLE types ADD jp varchar(5) CHARACTER SET sjis DEFAULT '日本', ADD le enum('é') CHARACTER SET latin1")
 	if f.exec("UPDATE types SET le = 'é'"); f.mariaDB {
 		f.exec("ALTER TABLE types ADD u uuid, ADD i6 inet6, ADD i4 inet4, ADD UNIQUE (te)",
@@ -56,14 +57,14 @@ func TestTheSnapshotAndTheLogAgreeOnEveryType(t *testing.T) {
 	} else {
 		f.exec("ALTER TABLE types ADD ve vector(2)", "UPDATE types SET ve = STRING_TO_VECTOR('[1.5, 2]')")
 	}
-	copied := f.drain()
+	copied := f.Drain()
 	f.exec("DELETE FROM types")
-	deleted := slices.DeleteFunc(f.drain(), func(r connect.Record) bool { return r.Value == nil })
+	deleted := slices.DeleteFunc(f.Drain(), func(r connect.Record) bool { return r.Value == nil })
 	if len(copied) != 3 || len(deleted) != 3 {
 		t.Fatalf("%d rows were copied, and %d deleted", len(copied), len(deleted))
 	}
 	for i := range copied {
-		want, got := field(copied[i].Value, "after").(*connect.Struct), field(deleted[i].Value, "before").(*connect.Struct)
+		want, got := capturetest.Field(copied[i].Value, "after").(*connect.Struct), capturetest.Field(deleted[i].Value, "before").(*connect.Struct)
 		if len(got.Values) != len(want.Values) {
 			t.Fatalf("the log has the fields %v", got.Schema.Fields)
 		}
@@ -76,13 +77,12 @@ func TestTheSnapshotAndTheLogAgreeOnEveryType(t *testing.T) {
 		}
 	}
 	for name, want := range map[string]any{"iu": int64(4294967295), "la": "é€", "jp": "日本", "le": "é", "f": float32(1.2345678)} {
-		if got := field(copied[1].Value, "after", name); got != want {
+		if got := capturetest.Field(copied[1].Value, "after", name); got != want {
 			t.Errorf("%s is %v, want %v", name, got, want)
 		}
 	}
 }
 
-// Each event must apply to the state that the earlier ones have built, so a lost or doubled one fails.
 func TestCrashesDuringASnapshotOfChangingTablesLoseAndDoubleNothing(t *testing.T) {
 	tables := map[string]string{
 		"a": "k int PRIMARY KEY, v int",
@@ -104,52 +104,25 @@ func TestCrashesDuringASnapshotOfChangingTablesLoseAndDoubleNothing(t *testing.T
 			f.exec(fmt.Sprintf(insert, 3*n, 0, letter()))
 		}
 		f.exec("COMMIT")
-		state := map[string]int{}
-		apply := func(records []connect.Record) {
-			for _, r := range records {
-				if before := row(field(r.Value, "before")); before != "" {
-					if state[r.Topic+before]--; state[r.Topic+before] < 0 {
-						t.Fatalf("seed %d: %s has no row %s", seed, r.Topic, before)
-					}
-				}
-				if after := row(field(r.Value, "after")); after != "" {
-					state[r.Topic+after]++
-				}
-			}
-		}
-		for step := 100; f.offset == nil || f.offset["snapshot"] != nil; step++ {
-			// The writes end at some point, because a task that keeps crashing may never catch up with them.
-			if step < 300 {
-				f.exec("BEGIN", fmt.Sprintf([]string{
-					insert,
-					"UPDATE IGNORE a SET k = 50 - k WHERE k %% 9 = %[1]d %% 9; DELETE FROM b WHERE v = %[1]d; " +
-						"UPDATE c SET v = '%[3]s' WHERE k = %[1]d %% 6; UPDATE d SET v = %[2]d WHERE k LIKE '%[3]s%%'",
-					"DELETE FROM a WHERE k = %[1]d; UPDATE IGNORE b SET k = '%[3]s' WHERE v %% 5 = %[1]d %% 5; DELETE FROM c WHERE k = %[1]d",
-				}[rng.IntN(3)], rng.IntN(50), step, letter()), "COMMIT")
-			}
-			apply(f.advance())
-			switch rng.IntN(4) {
-			case 0:
-				f.read()
-				f.crash()
-			case 1:
-				f.crash()
-			}
-			for range 3 * rng.IntN(3) {
-				apply(f.advance())
-			}
-		}
-		apply(f.drain())
+		t.Logf("seed %d", seed)
+		state := f.CrashThroughSnapshot(rng, f.advance, func(step int) {
+			f.exec("BEGIN", fmt.Sprintf([]string{
+				insert,
+				"UPDATE IGNORE a SET k = 50 - k WHERE k %% 9 = %[1]d %% 9; DELETE FROM b WHERE v = %[1]d; " +
+					"UPDATE c SET v = '%[3]s' WHERE k = %[1]d %% 6; UPDATE d SET v = %[2]d WHERE k LIKE '%[3]s%%'",
+				"DELETE FROM a WHERE k = %[1]d; UPDATE IGNORE b SET k = '%[3]s' WHERE v %% 5 = %[1]d %% 5; DELETE FROM c WHERE k = %[1]d",
+			}[rng.IntN(3)], rng.IntN(50), step, letter()), "COMMIT")
+		})
 		want := map[string]int{}
 		for table := range tables {
 			for _, line := range f.column("SELECT k, v FROM " + table) {
 				want["db."+f.name+"."+table+"["+line+"]"]++
 			}
 		}
-		if maps.DeleteFunc(state, func(_ string, n int) bool { return n == 0 }); !maps.Equal(state, want) {
+		if !maps.Equal(state, want) {
 			t.Errorf("seed %d\n got %v\nwant %v", seed, state, want)
 		}
-		f.crash()
+		f.Crash()
 	}
 }
 
@@ -168,13 +141,13 @@ func TestASnapshotContinuesAfterEveryKindOfKey(t *testing.T) {
 				return
 			}
 			f.exec("CREATE TABLE t (k "+kind+" PRIMARY KEY, v float)", "INSERT INTO t VALUES ("+values[0]+", 1), ("+values[1]+", 1)")
-			records := f.poll()
-			f.crash()
+			records := f.Poll()
+			f.Crash()
 			f.exec("UPDATE t SET v = 2")
-			records = append(records, f.drain()...)
+			records = append(records, f.Drain()...)
 			var got []string
 			for _, r := range records {
-				got = append(got, fmt.Sprint(field(r.Value, "op"), field(r.Value, "after", "v"), reflect.DeepEqual(r.Key, records[0].Key)))
+				got = append(got, fmt.Sprint(capturetest.Field(r.Value, "op"), capturetest.Field(r.Value, "after", "v"), reflect.DeepEqual(r.Key, records[0].Key)))
 			}
 			if want := "r1 true, u2 true, r2 false"; strings.Join(got, ", ") != want {
 				t.Errorf("got %q, want %s", got, want)
@@ -186,61 +159,61 @@ func TestASnapshotContinuesAfterEveryKindOfKey(t *testing.T) {
 func TestEachRowOfATransactionComesOnceAndKeepsItsGTID(t *testing.T) {
 	f := newFixture(t, "max.batch.size=2")
 	f.exec(items)
-	f.drain()
+	f.Drain()
 	f.exec("BEGIN", "INSERT INTO items VALUES (1, 'a'), (2, 'b'), (3, 'c')", "SAVEPOINT s", "UPDATE items SET name = 'x'", "COMMIT",
 		"XA START 'x'", "INSERT INTO items VALUES (4, 'd'), (5, 'e'), (6, 'f')", "XA END 'x'", "XA PREPARE 'x'", "XA COMMIT 'x'")
 	var records []connect.Record
-	for pending := f.pending(); pending(); f.crash() {
+	for pending := f.Pending(); pending(); f.Crash() {
 		for before := len(records); len(records) == before && pending(); {
-			records = append(records, f.poll()...)
+			records = append(records, f.Poll()...)
 		}
 	}
-	f.expect(records, "c[1 a] c[2 b] c[3 c] u[1 a][1 x] u[2 b][2 x] u[3 c][3 x] c[4 d] c[5 e] c[6 f]")
-	if first, last := field(records[0].Value, "source", "gtid"), field(records[5].Value, "source", "gtid"); first == nil || first != last {
+	f.Expect(records, "c[1 a] c[2 b] c[3 c] u[1 a][1 x] u[2 b][2 x] u[3 c][3 x] c[4 d] c[5 e] c[6 f]")
+	if first, last := capturetest.Field(records[0].Value, "source", "gtid"), capturetest.Field(records[5].Value, "source", "gtid"); first == nil || first != last {
 		t.Errorf("the GTIDs are %v and %v", first, last)
 	}
 	executed := "SELECT @@gtid_executed"
 	if f.mariaDB {
 		executed = "SELECT @@gtid_binlog_pos"
 	}
-	if want := f.column(executed)[0]; f.offset["gtids"] != want {
-		t.Errorf("the offset is %v, and the server has %s", f.offset, want)
+	if want := f.column(executed)[0]; f.Offset["gtids"] != want {
+		t.Errorf("the offset is %v, and the server has %s", f.Offset, want)
 	}
 }
 
 func TestAnOffsetFromAnotherLogFailsTheTask(t *testing.T) {
 	f := newFixture(t)
 	f.exec(items)
-	f.drain()
-	good := maps.Clone(f.offset)
+	f.Drain()
+	good := maps.Clone(f.Offset)
 	f.exec("INSERT INTO items VALUES (1, 'a')")
-	f.offset["klamm.file_identity"] = "2@1"
-	f.fails(f.failure(), "another server", "delete its offsets")
-	f.offset = map[string]any{"file": good["file"], "pos": good["pos"].(int64) + 1}
-	f.fails(f.failure(), "no event begins")
-	f.offset["file"] = "binlog.000000"
-	f.fails(f.failure(), "no longer has", "delete its offsets")
-	f.offset = map[string]any{"file": good["file"], "pos": good["pos"]}
-	f.expect(f.drain(), "c[1 a]")
+	f.Offset["klamm.file_identity"] = "2@1"
+	f.Fails(f.failure(), "another server", "delete its offsets")
+	f.Offset = map[string]any{"file": good["file"], "pos": good["pos"].(int64) + 1}
+	f.Fails(f.failure(), "no event begins")
+	f.Offset["file"] = "binlog.000000"
+	f.Fails(f.failure(), "no longer has", "delete its offsets")
+	f.Offset = map[string]any{"file": good["file"], "pos": good["pos"]}
+	f.Expect(f.Drain(), "c[1 a]")
 }
 
 func TestALogWithoutNamesOrWholeRowsIsRefused(t *testing.T) {
 	f := newFixture(t)
 	f.exec(items, "INSERT INTO items VALUES (1, 'a')")
-	f.drain()
+	f.Drain()
 	f.exec("SET GLOBAL binlog_row_metadata = MINIMAL", "INSERT INTO items VALUES (2, 'b')")
 	err := f.failure()
 	f.exec("SET GLOBAL binlog_row_metadata = FULL")
-	f.fails(err, "SET GLOBAL binlog_row_metadata = 'FULL'")
-	f.fails(f.failure(), "binlog_row_metadata", "delete its offsets")
-	f.offset = nil
-	f.drain()
+	f.Fails(err, "SET GLOBAL binlog_row_metadata = 'FULL'")
+	f.Fails(f.failure(), "binlog_row_metadata", "delete its offsets")
+	f.Offset = nil
+	f.Drain()
 	f.exec("SET binlog_format = STATEMENT", "DELETE FROM items WHERE id = 2", "SET binlog_format = ROW")
-	if f.drain(); !strings.Contains(f.log.String(), "connect_log_inexact") {
-		t.Errorf("a statement in the log gives the warnings %s", &f.log)
+	if f.Drain(); !strings.Contains(f.Messages.String(), "connect_log_inexact") {
+		t.Errorf("a statement in the log gives the warnings %s", &f.Messages)
 	}
 	f.exec("SET binlog_row_image = MINIMAL", "DELETE FROM items")
-	f.fails(f.failure(), "binlog_row_image")
+	f.Fails(f.failure(), "binlog_row_image")
 }
 
 func TestCheckNamesMissingRightsAndTheFewestSuffice(t *testing.T) {
@@ -248,39 +221,39 @@ func TestCheckNamesMissingRightsAndTheFewestSuffice(t *testing.T) {
 	const user = " $DB@'127.0.0.1'"
 	f.exec(items, "INSERT INTO items VALUES (1, 'a')", "CREATE USER"+user+" IDENTIFIED BY 'secret'")
 	defer f.exec("DROP USER" + user)
-	f.set("database.user="+f.name, "database.password=wrong")
-	check := func() error { return mysql.Source{}.Check(f.ctx, f.env()) }
-	f.fails(check(), "database.password")
-	f.set("database.password=secret")
-	f.fails(check(), "REPLICATION CLIENT")
+	f.Set("database.user="+f.name, "database.password=wrong")
+	check := func() error { return mysql.Source{}.Check(f.Ctx, f.Env()) }
+	f.Fails(check(), "database.password")
+	f.Set("database.password=secret")
+	f.Fails(check(), "REPLICATION CLIENT")
 	f.exec("GRANT REPLICATION CLIENT ON *.* TO" + user)
-	f.fails(check(), "REPLICATION SLAVE")
+	f.Fails(check(), "REPLICATION SLAVE")
 	f.exec("GRANT REPLICATION SLAVE ON *.* TO"+user, "GRANT SELECT, LOCK TABLES ON $DB.* TO"+user)
-	f.ok(check())
-	env := f.env()
+	f.OK(check())
+	env := f.Env()
 	env.DryRun = true
-	f.ok(f.open(env))
-	f.expect(f.read()[:1], "r[1 a]")
-	f.crash()
-	f.expect(f.drain(), "r[1 a]")
+	f.OK(f.Open(env))
+	f.Expect(f.Read()[:1], "r[1 a]")
+	f.Crash()
+	f.Expect(f.Drain(), "r[1 a]")
 }
 
 func TestModesWithoutASnapshotAndHeartbeats(t *testing.T) {
 	f := newFixture(t, "snapshot.mode=no_data", "heartbeat.interval.ms=60000")
 	f.exec(items, "INSERT INTO items VALUES (1, 'a')")
-	f.set("heartbeat.action.query=INSERT INTO " + f.name + ".items VALUES (2, 'b')")
-	if topic := f.poll()[0].Topic; topic != "__debezium-heartbeat.db" {
+	f.Set("heartbeat.action.query=INSERT INTO " + f.name + ".items VALUES (2, 'b')")
+	if topic := f.Poll()[0].Topic; topic != "__debezium-heartbeat.db" {
 		t.Errorf("the heartbeat went to %s", topic)
 	}
-	f.expect(f.drain(), "c[2 b]")
-	f.crash()
-	f.offset = nil
-	f.set("snapshot.mode=schema_only", "heartbeat.interval.ms=0")
-	f.expect(f.drain(), "")
-	f.crash()
-	f.offset = nil
-	f.set("snapshot.mode=never", "heartbeat.interval.ms=0")
-	f.expect(f.drain(), "c[1 a] c[2 b]")
+	f.Expect(f.Drain(), "c[2 b]")
+	f.Crash()
+	f.Offset = nil
+	f.Set("snapshot.mode=schema_only", "heartbeat.interval.ms=0")
+	f.Expect(f.Drain(), "")
+	f.Crash()
+	f.Offset = nil
+	f.Set("snapshot.mode=never", "heartbeat.interval.ms=0")
+	f.Expect(f.Drain(), "c[1 a] c[2 b]")
 }
 
 func TestMemoryDoesNotGrowWithATableOrATransaction(t *testing.T) {
@@ -293,7 +266,7 @@ func TestMemoryDoesNotGrowWithATableOrATransaction(t *testing.T) {
 	}
 	for seen := 0; seen < 2*rows; {
 		before := seen
-		if seen += len(f.poll()); before == 0 && seen > 0 {
+		if seen += len(f.Poll()); before == 0 && seen > 0 {
 			double(rows)
 		}
 		var stats runtime.MemStats
@@ -310,27 +283,27 @@ func TestASnapshotRefusesTablesThatTheUserCannotSee(t *testing.T) {
 	f.exec(items, "CREATE TABLE other (id int PRIMARY KEY)", "CREATE USER"+user+" IDENTIFIED BY 'secret'")
 	defer f.exec("DROP USER" + user)
 	f.exec("GRANT REPLICATION CLIENT, REPLICATION SLAVE, RELOAD ON *.* TO" + user)
-	f.set("database.user="+f.name, "database.password=secret")
+	f.Set("database.user="+f.name, "database.password=secret")
 	refused := func(words ...string) {
 		t.Helper()
-		f.fails(mysql.Source{}.Check(f.ctx, f.env()), words...)
-		f.fails(f.open(f.env()), words...)
-		f.crash()
+		f.Fails(mysql.Source{}.Check(f.Ctx, f.Env()), words...)
+		f.Fails(f.Open(f.Env()), words...)
+		f.Crash()
 	}
 	refused("database.include.list", "grant SELECT")
 	f.exec("GRANT SELECT ON $DB.other TO" + user)
-	f.set("table.include.list=" + f.name + ".other," + f.name + `\.items`)
+	f.Set("table.include.list=" + f.name + ".other," + f.name + `\.items`)
 	refused("table.include.list", "items", "grant SELECT")
 
 	f.exec("GRANT SELECT ON $DB.* TO" + user)
-	f.set("table.include.list="+f.name+".items,"+f.name+".later", "column.exclude.list=items.name")
-	f.ok(mysql.Source{}.Check(f.ctx, f.env()))
-	log := f.log.String()
+	f.Set("table.include.list="+f.name+".items,"+f.name+".later", "column.exclude.list=items.name")
+	f.OK(mysql.Source{}.Check(f.Ctx, f.Env()))
+	log := f.Messages.String()
 	if strings.Count(log, "\n") != 2 || !strings.Contains(log, ".later") || !strings.Contains(log, "pattern=items.name") {
 		t.Errorf("the warnings are %q", log)
 	}
-	f.ok(f.open(f.env()))
+	f.OK(f.Open(f.Env()))
 	f.exec("GRANT SELECT ON *.* TO" + user)
-	f.set("table.include.list=items")
-	f.fails(mysql.Source{}.Check(f.ctx, f.env()), "DATABASE.TABLE")
+	f.Set("table.include.list=items")
+	f.Fails(mysql.Source{}.Check(f.Ctx, f.Env()), "DATABASE.TABLE")
 }

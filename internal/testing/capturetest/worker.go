@@ -1,0 +1,216 @@
+// Package capturetest plays the Connect worker's part for one task of change data capture, a step at a time, so that a test
+// decides when the task polls, commits and crashes.
+package capturetest
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/klamm/klamm/connect"
+)
+
+// Server is what a Worker needs to know about a database server.
+type Server interface {
+	// Pending returns a function that reports whether the worker's offset is still before the present end of the server's log.
+	Pending() func() bool
+	// AwaitRelease waits until the server has let go of a task that has crashed.
+	AwaitRelease()
+}
+
+// Worker runs one task. Its methods fail the test on an error that they do not return.
+type Worker struct {
+	*testing.T
+	Ctx        context.Context
+	Source     connect.Source
+	Server     Server
+	Properties map[string]string
+
+	// Task is nil before the first poll and after a crash.
+	Task connect.SourceTask
+	// Offset is the committed offset, or nil.
+	Offset map[string]any
+	// Progress and Messages have what all tasks so far have reported and logged.
+	Progress []connect.Progress
+	Messages strings.Builder
+}
+
+// Set sets properties, each given as KEY=VALUE.
+func (w *Worker) Set(pairs ...string) {
+	for _, pair := range pairs {
+		key, value, _ := strings.Cut(pair, "=")
+		w.Properties[key] = value
+	}
+}
+
+// OK ends the test if err is not nil.
+func (w *Worker) OK(err error) {
+	w.Helper()
+	if err != nil {
+		w.Fatal(err)
+	}
+}
+
+// Env returns the environment for a task with the present properties.
+func (w *Worker) Env() connect.Env {
+	config, err := w.Source.Definition().Parse(w.Properties)
+	w.OK(err)
+	return connect.Env{Config: config, Logger: slog.New(slog.NewTextHandler(&w.Messages, nil))}
+}
+
+// Open starts a task at the committed offset.
+func (w *Worker) Open(env connect.Env) (err error) {
+	w.Task, err = w.Source.OpenSource(w.Ctx, connect.SourceEnv{
+		Env:      env,
+		Offset:   func(map[string]any) map[string]any { return w.Offset },
+		Progress: func(p connect.Progress) { w.Progress = append(w.Progress, p) },
+	})
+	return err
+}
+
+// Crash closes the task, if there is one, and commits nothing.
+func (w *Worker) Crash() {
+	if w.Task != nil {
+		w.OK(w.Task.Close())
+		w.Task = nil
+	}
+	w.Server.AwaitRelease()
+}
+
+// Read polls once, from a new task after a crash, and commits nothing.
+func (w *Worker) Read() []connect.Record {
+	w.Helper()
+	if w.Task == nil {
+		w.OK(w.Open(w.Env()))
+	}
+
+	records, err := w.Task.Poll(w.Ctx)
+	w.OK(err)
+	return records
+}
+
+// Poll commits a batch, and returns its records that have a topic.
+func (w *Worker) Poll() (written []connect.Record) {
+	w.Helper()
+	records := w.Read()
+	for _, r := range records {
+		if r.SourceOffset != nil {
+			w.Offset = r.SourceOffset
+		}
+		if r.Topic != "" {
+			written = append(written, r)
+		}
+	}
+
+	if task, ok := w.Task.(connect.Acknowledger); ok && len(records) > 0 {
+		w.OK(task.Acknowledge(w.Ctx))
+	}
+	return written
+}
+
+// Drain returns all events so far.
+func (w *Worker) Drain() (records []connect.Record) {
+	w.Helper()
+	for pending := w.Server.Pending(); pending(); {
+		records = append(records, w.Poll()...)
+	}
+	return records
+}
+
+// Expect compares events, each as its operation and its rows.
+func (w *Worker) Expect(records []connect.Record, want string) {
+	w.Helper()
+	var got []string
+	for _, r := range records {
+		op, _ := Field(r.Value, "op").(string)
+		if r.Value == nil {
+			op = "-" + Row(r.Key)
+		}
+		got = append(got, op+Row(Field(r.Value, "before"))+Row(Field(r.Value, "after")))
+	}
+
+	if strings.Join(got, " ") != want {
+		w.Errorf("\n got %s\nwant %s", strings.Join(got, " "), want)
+	}
+}
+
+// Fails checks that err is final, and has all the words.
+func (w *Worker) Fails(err error, words ...string) {
+	w.Helper()
+	for _, word := range words {
+		if err == nil || connect.IsRetriable(err) || !strings.Contains(err.Error(), word) {
+			w.Errorf("got %v, want a final error with %q", err, word)
+		}
+	}
+}
+
+// CrashThroughSnapshot takes a snapshot with poll while write changes the tables and the task crashes at random. It returns how
+// often the events have left each row, by its topic and its Row. Each event must apply to the state that the earlier ones have
+// built, so a lost or doubled one fails the test.
+func (w *Worker) CrashThroughSnapshot(rng *rand.Rand, poll func() []connect.Record, write func(step int)) map[string]int {
+	w.Helper()
+	rows := map[string]int{}
+
+	for step := 100; w.Offset == nil || w.Offset["snapshot"] != nil; step++ {
+		// The writes end at some point, because a task that keeps crashing may never catch up with them.
+		if step < 300 {
+			write(step)
+		}
+		w.apply(rows, poll())
+
+		switch rng.IntN(4) {
+		case 0:
+			w.Read()
+			w.Crash()
+		case 1:
+			w.Crash()
+		}
+
+		for range 3 * rng.IntN(3) {
+			w.apply(rows, poll())
+		}
+	}
+
+	w.apply(rows, w.Drain())
+	maps.DeleteFunc(rows, func(_ string, n int) bool { return n == 0 })
+	return rows
+}
+
+func (w *Worker) apply(rows map[string]int, events []connect.Record) {
+	w.Helper()
+	for _, r := range events {
+		if before := Row(Field(r.Value, "before")); before != "" {
+			if rows[r.Topic+before] == 0 {
+				w.Fatalf("%s has no row %s", r.Topic, before)
+			}
+			rows[r.Topic+before]--
+		}
+		if after := Row(Field(r.Value, "after")); after != "" {
+			rows[r.Topic+after]++
+		}
+	}
+}
+
+// Field returns the value at a path of names in nested structs, or nil.
+func Field(v any, path ...string) any {
+	for _, name := range path {
+		s, ok := v.(*connect.Struct)
+		if !ok {
+			return nil
+		}
+		v = s.Get(name)
+	}
+	return v
+}
+
+// Row returns the values of a struct as text, or "" for another value.
+func Row(v any) string {
+	if s, ok := v.(*connect.Struct); ok {
+		return fmt.Sprint(s.Values)
+	}
+	return ""
+}
