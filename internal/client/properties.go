@@ -381,3 +381,13 @@ func KnownProperty(name string) bool {
 	_, forRegistry := RegistryProperty(name)
 	return ok || forRegistry || declaresProvider(name)
 }
+
+// WithoutLogin returns the properties of a listener with SASL as they are before a login: with its encryption, and without SASL.
+func WithoutLogin(properties map[string]string) map[string]string {
+	transport := maps.Clone(properties)
+	maps.DeleteFunc(transport, func(key, _ string) bool { return strings.HasPrefix(key, "sasl.") })
+	if protocol, ok := strings.CutPrefix(strings.ToUpper(strings.TrimSpace(properties["security.protocol"])), "SASL_"); ok {
+		transport["security.protocol"] = protocol
+	}
+	return transport
+}

@@ -96,7 +96,8 @@ func newHandlers(
 		Endpoint: func(b *metadata.Broker, conn *rpc.Conn) (string, int32, bool) { return clientEndpoint(cfg, b, conn) },
 
 		Dirs: dirs, Replicas: data.replicas, Codecs: data.codecs, Delivery: data.delivery, Telemetry: data.telemetry, Schemas: data.schemas,
-		Groups: data.groups, Transactions: data.transactions, Shares: data.shares, Router: data.router, Send: data.brokers.send,
+		Services: e.host.Services,
+		Groups:   data.groups, Transactions: data.transactions, Shares: data.shares, Router: data.router, Send: data.brokers.send,
 
 		Controller: control.link, Quorum: control.quorum, MetadataLog: control.quorum, Feed: control.feed,
 		Meet: discovery.Meet, Raft: control.receive,

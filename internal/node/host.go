@@ -13,6 +13,9 @@ import (
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
+// ServiceHealth is the health of a service beside the node.
+type ServiceHealth = api.ServiceHealth
+
 // Host is the machine that a node runs on, or a substitute for it.
 type Host struct {
 	// Listen opens a listening socket like net.Listen.
@@ -29,6 +32,8 @@ type Host struct {
 	Interceptor Interceptor
 	// SchemaValidator checks records against a schema registry. If it is nil, topics that ask for that accept no records.
 	SchemaValidator api.SchemaValidator
+	// Services returns the health of the services in this process, without waiting. It may be nil.
+	Services func() []ServiceHealth
 }
 
 // Interceptor can change how requests are handled, for example to inject faults.

@@ -52,7 +52,7 @@ func (n *Node) openNetwork(context.Context) (err error) {
 	}
 	n.admin, err = admin.Open(admin.Options{
 		Config: n.cfg, Listen: n.host.Listen, Loggers: n.loggers, Registerer: n.reg, Started: n.started,
-		Logins: n.network.logins, Credentials: n.network.credentials, Joining: n.network.discovery.Waiting,
+		Logins: n.network.logins, Credentials: n.network.credentials, Joining: n.network.discovery.Waiting, Warnings: n.serviceProblems,
 	})
 	if err != nil {
 		return err

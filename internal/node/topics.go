@@ -66,3 +66,19 @@ func (n *Node) AwaitTopic(ctx context.Context, name string) error {
 	}
 	return nil
 }
+
+// HasTopic reports whether a topic exists. The node must be ready.
+func (n *Node) HasTopic(name string) bool { return n.control.feed.Image().Topic(name) != nil }
+
+// serviceProblems returns a line for each service in this process that cannot do its work.
+func (n *Node) serviceProblems() (lines []string) {
+	if n.host.Services == nil {
+		return nil
+	}
+	for _, s := range n.host.Services() {
+		if s.Problem != "" && !s.Unknown {
+			lines = append(lines, "service "+s.Name+" is unhealthy: "+s.Problem)
+		}
+	}
+	return lines
+}

@@ -40,6 +40,8 @@ type HTTPOptions struct {
 	RequireLogin bool
 	// Insecure allows a service without logins that other machines can reach, or whose own connection is authenticated.
 	Insecure bool
+	// OwnMetrics says that the API serves /metrics, with a rule of its own for who may see it.
+	OwnMetrics bool
 }
 
 // ParseListeners parses a list of URLs. An empty host means all interfaces.
@@ -105,7 +107,7 @@ var ErrCertificate = errors.New("cannot set up TLS")
 // Listen opens the listeners of a service. name is what messages call it. logins is what HTTPOptions.Logins has returned.
 func Listen(name string, o HTTPOptions, env Env, logins *access.Logins, api http.Handler) (*HTTP, error) {
 	h := &HTTP{env: env}
-	api = withAccount(env.Memory, api)
+	api = withAccount(env.Memory, newPages(o, env, logins, api))
 	for _, u := range o.Listeners {
 		l := &listener{url: u, options: httpserver.Options{
 			Name: name, Addr: u.Host, Listen: env.Listen, API: api, HTTP2: o.HTTP2, Authenticates: logins != nil, Logger: env.Logger,
@@ -138,16 +140,30 @@ func (h *HTTP) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for _, l := range h.listeners {
-		wg.Go(func() {
-			for err := l.server.Run(ctx); ctx.Err() == nil; err = l.reopen(ctx) {
-				h.env.Logger.Error("a listener of a service failed, and is opened again", "event", "service_restarting",
-					"url", l.url.String(), "error", err)
-				if !client.Sleep(ctx, reopenDelay) {
-					return
-				}
-			}
-		})
+		wg.Go(func() { h.serve(ctx, l) })
 	}
+}
+
+func (h *HTTP) serve(ctx context.Context, l *listener) {
+	for server := l.server; server != nil; {
+		err := server.Run(ctx)
+		server = h.reopen(ctx, l, err)
+	}
+}
+
+// reopen opens a listener that has ended with err. It returns nil when ctx ends.
+func (h *HTTP) reopen(ctx context.Context, l *listener, err error) (server *httpserver.Server) {
+	h.env.Health.countFailedListeners(1)
+	defer h.env.Health.countFailedListeners(-1)
+
+	for server == nil && ctx.Err() == nil {
+		h.env.Logger.Error("a listener of a service failed, and is opened again", "event", "service_restarting",
+			"url", l.url.String(), "error", err)
+		if client.Sleep(ctx, reopenDelay) {
+			server, err = httpserver.Listen(l.options)
+		}
+	}
+	return server
 }
 
 func (l *listener) open(o HTTPOptions, env Env) (err error) {
@@ -175,12 +191,4 @@ func (l *listener) open(o HTTPOptions, env Env) (err error) {
 	l.url = &url.URL{Scheme: l.url.Scheme, Host: net.JoinHostPort(l.url.Hostname(), cmp.Or(port, l.url.Port()))}
 	l.options.Addr = l.url.Host
 	return nil
-}
-
-func (l *listener) reopen(ctx context.Context) error {
-	server, err := httpserver.Listen(l.options)
-	if err != nil {
-		return err
-	}
-	return server.Run(ctx)
 }

@@ -1,5 +1,5 @@
-// Package service has what the servers beside the broker share: their environment, their HTTP listeners, and the rule for when
-// they require a login. A service is a client of the cluster, so it works with Apache Kafka too.
+// Package service has what the servers beside the broker share: their environment, their HTTP listeners, their health, and the
+// rule for when they require a login. A service is a client of the cluster, so it works with Apache Kafka too.
 package service
 
 import (
@@ -25,4 +25,16 @@ type Env struct {
 	Metrics *prometheus.Registry
 	// Memory is the budget that all services of the process share. If it is nil, memory has no limit.
 	Memory *budget.Pool
+	// Health is what /healthz reports. If it is nil, there is no such page.
+	Health *Monitor
+	// HasTopic is set if the cluster is the node in this process, and health checks can ask it without a connection.
+	HasTopic func(name string) bool
+}
+
+// Endpoint is an address at which a service listens.
+type Endpoint struct {
+	// Name is its field in the event ready, and Label what klamm dev prints before it.
+	Name, Label string
+	// URL is "" if it is turned off.
+	URL string
 }

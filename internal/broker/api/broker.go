@@ -32,9 +32,11 @@ type Deps struct {
 	ClusterID  string
 	Authorizer auth.Authorizer
 	// Nodes tells other nodes from clients.
-	Nodes        auth.Nodes
-	Replicas     *replica.Set
-	Dirs         []*commitlog.Dir
+	Nodes    auth.Nodes
+	Replicas *replica.Set
+	Dirs     []*commitlog.Dir
+	// Services returns the health of the services in this process, without waiting. It may be nil.
+	Services     func() []ServiceHealth
 	Controller   Controller
 	Feed         Feed
 	Groups       *coordinator.Groups
@@ -151,7 +153,7 @@ func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 			sessions: newShareSessions(d.Delivery, s.int("group.share.max.share.sessions"), d.Registerer)},
 		producers: &producerAPIs{permissions: p, failures: f, feed: d.Feed, controller: cc, nodeID: d.NodeID},
 		cluster: &clusterAPIs{permissions: p, failures: f, endpoints: e, controller: cc, replicas: d.Replicas, dirs: d.Dirs,
-			nodeID: d.NodeID, clusterID: d.ClusterID, controllerListeners: d.ControllerListeners},
+			nodeID: d.NodeID, clusterID: d.ClusterID, controllerListeners: d.ControllerListeners, services: d.Services},
 		operations: &operationAPIs{permissions: p, failures: f, controller: cc},
 		acls:       &aclAPIs{permissions: p, failures: f, controller: cc},
 		quotas:     &quotaAPIs{permissions: p, failures: f, controller: cc},

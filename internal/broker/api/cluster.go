@@ -31,6 +31,7 @@ type clusterAPIs struct {
 	controller          *controllerClient
 	replicas            *replica.Set
 	dirs                []*commitlog.Dir
+	services            func() []ServiceHealth // may be nil
 	nodeID              int32
 	clusterID           string
 	controllerListeners []string
@@ -218,6 +219,9 @@ func (api *clusterAPIs) describeLogDirs(c *rpc.Call, q *wire.DescribeLogDirsRequ
 		return q.Topics == nil || slices.ContainsFunc(q.Topics, func(t wire.DescribeLogDirsRequestDescribableLogDirTopic) bool {
 			return t.Topic == p.Topic() && slices.Contains(t.Partitions, p.Index())
 		})
+	}
+	if _, asked := q.Tags.Field(servicesTag); asked && api.services != nil {
+		a.Tags = ownTag(servicesTag, api.services())
 	}
 	_, dirt := q.Tags.Field(dirtTag)
 	_, deleted := q.Tags.Field(deletedTag)

@@ -58,10 +58,11 @@ type App struct {
 	verbose    bool
 	noColor    bool
 
-	fallback    *target           // set by SetDefaultBroker
-	moreBrokers string            // set by SetConnection
-	more        map[string]string // set by SetConnection
-	found       *target           // the cached result of target
+	fallback      *target           // set by SetDefaultBroker
+	moreBrokers   string            // set by SetConnection
+	more          map[string]string // set by SetConnection
+	found         *target           // the cached result of target
+	loginOptional bool              // see DoWithoutLogin
 }
 
 // New returns an App that uses the environment of this process.

@@ -118,6 +118,9 @@ func (a *App) target() (*target, error) {
 	maps.Copy(properties, said)
 	if err = client.ResolveProviders(properties, a.Environ); err == nil {
 		t.conn, err = client.NewConfig(properties, Secret)
+		if err != nil && a.loginOptional {
+			t.conn, err = client.NewConfig(client.WithoutLogin(properties), Secret)
+		}
 	}
 	if err != nil {
 		return nil, &failure.Error{Code: failure.CodeUsage, What: "invalid client property", Why: err.Error(), Try: "-X NAME=VALUE with a name from librdkafka or Java; klamm profile edit changes the properties of a profile"}
@@ -158,6 +161,10 @@ func (a *App) said() (map[string]string, error) {
 func (a *App) SetConnection(brokers string, properties map[string]string) {
 	a.moreBrokers, a.more, a.found = brokers, properties, nil
 }
+
+// DoWithoutLogin accepts a connection that names a listener with SASL and no login. It is for a server that connects only with
+// its users' logins.
+func (a *App) DoWithoutLogin() { a.loginOptional = true }
 
 // SetDefaultBroker sets the broker to use if no flag, variable or profile names one. from says where the address is from.
 func (a *App) SetDefaultBroker(addr, from string) {

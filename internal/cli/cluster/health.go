@@ -20,8 +20,8 @@ import (
 func healthCommand(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "health", Short: "Check the health of the cluster", Args: app.Exactly(),
-		Long: "Check the health of the cluster. The exit code is 6 if a check fails. A warning does not fail.\n\n" +
-			"With --wait, the command ends when the cluster is healthy: all nodes serve clients, all voters vote\nand all replicas are in sync. In a rolling restart, the next node may stop then.",
+		Long: "Check the health of the cluster and its services. The exit code is 6 if a check fails. A warning does not fail.\n\n" +
+			"With --wait, the command ends when the cluster is healthy: all nodes serve clients, all voters vote\nand all replicas are in sync. In a rolling restart, the next node may stop then.\nIt does not wait for services.",
 		Example: "  klamm cluster health\n  klamm cluster health --wait --timeout 5m              # then the next node may stop\n  klamm cluster health --exit-when ready --timeout 1m   # the same\n  klamm cluster health --watch",
 	}
 	form := app.OutputFlag(c)
@@ -38,7 +38,8 @@ func healthCommand(a *app.App) *cobra.Command {
 		}
 		var checks health.Report
 		var err error
-		if *when == "" && !*wait {
+		waits := *when != "" || *wait
+		if !waits {
 			checks, err = examine(a, c, *free)
 		} else {
 			checks, err = await(a, c, *free)
@@ -51,6 +52,9 @@ func healthCommand(a *app.App) *cobra.Command {
 			for _, k := range checks {
 				if k.Check == health.SingleCopies && k.Status == health.StatusWarning {
 					a.Say("note: partitions with one replica are offline while its node is down: %s", k.Detail)
+				}
+				if k.Check == health.Services && (health.Report{k}).Err() != nil {
+					a.Say("note: a service cannot do its work: %s", k.Detail)
 				}
 			}
 			return nil
@@ -69,10 +73,10 @@ func healthCommand(a *app.App) *cobra.Command {
 		}); err != nil {
 			return err
 		}
-		if err == nil {
+		if err == nil && !waits {
 			err = checks.Err()
 		}
-		if err == nil && form.Human() {
+		if err == nil && form.Human() && checks.Err() == nil {
 			sum(a, checks)
 		}
 		if err != nil && c.Flags().Changed("watch") {
@@ -109,7 +113,7 @@ func await(a *app.App, c *cobra.Command, free int) (checks health.Report, err er
 		if now != nil {
 			checks = now
 		}
-		if err == nil && now.Err() == nil {
+		if err == nil && now.OfNodes().Err() == nil {
 			return now, nil
 		}
 		var f *failure.Error
@@ -118,7 +122,7 @@ func await(a *app.App, c *cobra.Command, free int) (checks health.Report, err er
 		}
 		if !delays.Wait(ctx) {
 			late := &failure.Error{Code: failure.CodeTimeout, What: "the cluster is not ready after " + humanize.Duration(a.Timeout()), Try: "a longer --timeout"}
-			switch v := checks.Err(); {
+			switch v := checks.OfNodes().Err(); {
 			case checks != nil && v != nil:
 				late.Why = failure.From(v).Why
 			case err != nil:
@@ -132,7 +136,14 @@ func await(a *app.App, c *cobra.Command, free int) (checks health.Report, err er
 // examine runs all checks.
 func examine(a *app.App, c *cobra.Command, free int) (checks health.Report, err error) {
 	err = a.Run(c, func(ctx context.Context, cl *client.Client) error {
-		checks, err = health.Check(ctx, cl, health.Options{MinFree: free})
+		known, err := a.Environment()
+		if err != nil {
+			return err
+		}
+		checks, err = health.Check(ctx, cl, health.Options{
+			MinFree:  free,
+			Services: health.NamedServices{Registry: known.Registry, Connect: known.Connect, SQL: known.SQL},
+		})
 		return err
 	})
 	return checks, err

@@ -27,6 +27,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/service/services"
 )
 
 const (
@@ -182,15 +183,14 @@ func (d *demo) start(ctx context.Context, files string) (stop func() error, err 
 
 // settings returns the node's configuration. Retention by size bounds the memory, because a demo can run for days.
 func (d *demo) settings(files string) []string {
-	services := []string{nodeconfig.Registry, nodeconfig.Connect, nodeconfig.SQL, nodeconfig.Console}
 	settings := []string{
 		"admin.listener=", "log.retention.bytes=16777216", "log.segment.bytes=4194304",
-		nodeconfig.KeyServices + "=" + strings.Join(services, ","),
-		nodeconfig.ServicePrefix(nodeconfig.Connect) + "allowed.paths=" + files,
-		nodeconfig.ServicePrefix(nodeconfig.Console) + "cluster.name=demo",
+		nodeconfig.KeyServices + "=" + strings.Join(services.Names(), ","),
+		nodeconfig.ServicePrefix(services.Connect) + "allowed.paths=" + files,
+		nodeconfig.ServicePrefix(services.Console) + "cluster.name=demo",
 	}
 	if strings.HasSuffix(d.listen, ":0") { // this demo wants no fixed ports
-		for _, name := range services {
+		for _, name := range services.Names() {
 			settings = append(settings, nodeconfig.ServicePrefix(name)+"listeners=http://127.0.0.1:0")
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/service/services"
 )
 
 // Noun returns klamm config.
@@ -157,7 +158,7 @@ func valueText(v *string) string {
 // explanation describes a key in one scope.
 type explanation struct {
 	Key      string   `json:"key"`
-	Scope    string   `json:"scope"` // broker, topic, group or client-metrics
+	Scope    string   `json:"scope"` // broker, topic, group, client-metrics, or the name of a service
 	Doc      string   `json:"doc"`
 	Type     string   `json:"type"`
 	Default  *string  `json:"default"`
@@ -172,9 +173,9 @@ type explanation struct {
 func explain(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "explain KEY...", Short: "Explain what configuration keys do", Args: app.AtLeast("KEY"),
-		Example: "  klamm config explain log.retention.hours\n  klamm config explain retention.ms min.insync.replicas\n  klamm config explain zookeeper.connect          # also keys that Kafka has removed",
+		Example: "  klamm config explain log.retention.hours\n  klamm config explain retention.ms min.insync.replicas\n  klamm config explain klamm.connect.group.id     # a key of a service\n  klamm config explain zookeeper.connect          # also keys that Kafka has removed",
 		ValidArgsFunction: func(_ *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
-			return slices.DeleteFunc(names(keys()), func(n string) bool { return !strings.HasPrefix(n, begun) || slices.Contains(args, n) }), cobra.ShellCompDirectiveNoFileComp
+			return slices.DeleteFunc(explainable(keys()), func(n string) bool { return !strings.HasPrefix(n, begun) || slices.Contains(args, n) }), cobra.ShellCompDirectiveNoFileComp
 		},
 	}
 	form := app.OutputFlag(c)
@@ -186,11 +187,10 @@ func explain(a *app.App) *cobra.Command {
 			found := explanations(set, key)
 			if len(found) == 0 {
 				f := failure.NotFound("key", key, "klamm config init --all, which lists every key")
-				if service := nodeconfig.ServiceOf(key); service == nodeconfig.Connect {
-					f.What, f.Try = key+" is a key of the Connect worker, not of the node", "docs/connect.md explains the worker's keys"
-				} else if service == nodeconfig.Registry {
-					f.What, f.Try = key+" is a key of the schema registry, not of the node", "docs/registry.md explains the registry's keys"
-				} else if near := failure.Nearest(key, names(set)); near != "" {
+				if service := nodeconfig.ServiceOf(key); service != "" {
+					f.Try = "docs/keys.md, which lists the keys of " + services.Named(service).Title
+				}
+				if near := failure.Nearest(key, explainable(set)); near != "" {
 					f.Try = "did you mean klamm config explain " + near + "?"
 				}
 				fails = append(fails, f)
@@ -251,6 +251,9 @@ func explanations(set *config.Set, name string) (all []explanation) {
 			e.Since = h.text()
 		}
 		all = append(all, e)
+	}
+	if len(all) == 0 {
+		all = serviceExplanations(name)
 	}
 	if len(all) == 0 {
 		if h, ok := historyOf(config.Broker, name); ok {

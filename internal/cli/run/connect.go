@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,12 +16,12 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/connector"
-	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/properties"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/connect"
 	"github.com/klamm/klamm/internal/service/connect/herder"
 	"github.com/klamm/klamm/internal/service/connect/spec"
+	"github.com/klamm/klamm/internal/service/services"
 )
 
 // Connectors returns the connectors of this binary.
@@ -45,7 +46,7 @@ where this one ended, even after a crash.`,
 			return err
 		}
 		w.Options.Mode = herder.Standalone
-		w.Options.HTTP.AnyPort = slices.ContainsFunc(w.Options.HTTP.Listeners, connect.HasDefaultPort)
+		w.Options.HTTP.AnyPort = services.Named(services.Connect).HasDefaultPort(w.Options.HTTP.Listeners)
 		return w.run(a, c)
 	}
 	return c
@@ -142,7 +143,7 @@ func (f *WorkerFlags) Read(a *app.App, c *cobra.Command, files []string) (*Worke
 
 	worker.Reserve(configFiles(workerFile, nil, f.overrides)...)
 	worker.Reserve(files...) // they hold the passwords of other connectors
-	reserveUserFiles(worker, a)
+	worker.Reserve(userFiles(a)...)
 
 	for i, creation := range w.Connectors {
 		worker.Trusted = append(worker.Trusted, creation.Config.Set())
@@ -183,7 +184,7 @@ func (f *WorkerFlags) options(a *app.App, c *cobra.Command, file string, standal
 		values[strings.TrimSpace(key)] = value
 	}
 	for key, value := range maps.Clone(values) {
-		if short, ok := strings.CutPrefix(key, nodeconfig.ServicePrefix(nodeconfig.Connect)); ok {
+		if short, ok := strings.CutPrefix(key, services.Named(services.Connect).Prefix()); ok {
 			delete(values, key)
 			values[short] = value
 		}
@@ -209,35 +210,28 @@ func ReadConnector(file string) (spec.Creation, error) {
 
 // run runs the worker until the command is interrupted. It gives up if the worker cannot start within --timeout.
 func (w *Worker) run(a *app.App, c *cobra.Command) error {
-	defer raiseHeapFloor()()
-	worker, err := connect.New(w.Options, w.Env)
-	if err != nil {
-		return app.StartFailure(err, "the Connect worker", c.CommandPath()+" --listen http://localhost:8084", c.CommandPath()+" --help")
-	}
-	ctx, stop := context.WithCancel(c.Context())
-	defer stop()
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		worker.Run(ctx)
-	}()
-	defer func() { <-ended }()
+	return runAlone(c, services.Worker(w.Options), w.Env, func(ctx context.Context, worker services.Service) error {
+		if err := w.start(ctx, worker.(*connect.Service), a.Timeout()); err != nil {
+			return failure.Wrap(err, "the Connect worker could not start")
+		}
+		return nil
+	})
+}
+
+// start waits until the worker can run connectors, and creates those in the files.
+func (w *Worker) start(ctx context.Context, worker *connect.Service, timeout time.Duration) error {
 	// The first rebalance may have to wait for the session of this worker's previous process.
-	starting, cancel := context.WithTimeout(ctx, a.Timeout()+w.Options.Worker.Config.Millis("session.timeout.ms"))
+	starting, cancel := context.WithTimeout(ctx, timeout+w.Options.Worker.Config.Millis("session.timeout.ms"))
 	defer cancel()
-	err = worker.Herder.Ready(starting)
+	if err := worker.Load(starting); err != nil {
+		return err
+	}
+
 	for _, creation := range w.Connectors {
-		if target, _ := creation.Target(); err == nil {
-			_, err = worker.Herder.Create(ctx, creation.Name, creation.Config.Set(), target)
+		target, _ := creation.Target() // Read has checked it
+		if _, err := worker.Herder.Create(ctx, creation.Name, creation.Config.Set(), target); err != nil {
+			return err
 		}
 	}
-	if ctx.Err() != nil {
-		return nil
-	}
-	if err != nil {
-		stop()
-		return failure.Wrap(err, "the Connect worker could not start")
-	}
-	w.Env.Logger.Info("ready", "event", "ready", "version", app.Version, "connect", worker.URL())
 	return nil
 }

@@ -1,21 +1,16 @@
 package run
 
 import (
-	"errors"
-	"fmt"
 	"maps"
-	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
-	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/data/registryclient"
-	"github.com/klamm/klamm/internal/node"
-	"github.com/klamm/klamm/internal/node/nodeconfig"
-	"github.com/klamm/klamm/internal/service"
-	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/service/console"
+	"github.com/klamm/klamm/internal/service/services"
 )
 
 // Console returns klamm console.
@@ -35,104 +30,60 @@ read.only, cluster.name, cluster.colour, schema.registry.url, schema.registry.ss
   klamm console serve --profile prod --read-only
   klamm console serve -b kafka:9092 --registry http://registry:8081 --connect http://connect:8083`,
 	}
-	flags := addServeFlags(c, "properties of the console", "URLs to listen on (default "+console.DefaultURL+")")
 	c.Flags().Bool("read-only", false, "refuse every change")
 	c.Flags().String("registry", "", "URL of the schema registry (env KLAMM_REGISTRY; default: from the profile or klamm dev)")
 	c.Flags().String("connect", "", "URL of a Connect worker (env KLAMM_CONNECT; default: the one of klamm dev)")
 	c.Flags().String("sql", "", "URL of a SQL server (env KLAMM_SQL_SERVER; default: the one of klamm dev)")
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		lvl, overrides, err := flags.read(c)
-		if err != nil {
-			return err
-		}
-		o, err := readConsoleOptions(a, c, flags.file, overrides)
-		if err != nil {
-			return &failure.Error{
-				Code: failure.CodeConfig, What: "the configuration of the console is invalid", Why: err.Error(), Try: "klamm console serve --help",
-			}
-		}
-		o.HTTP.Insecure = flags.insecure
-		env := newServiceEnv(a, o.Client, lvl)
-		if _, direct := loginFreeConnection(a); !direct {
-			if env, err = serviceEnv(a, c, o.Client, lvl); err != nil {
-				return err
-			}
-		}
-		s, err := console.New(o, env)
-		if err != nil {
-			return app.StartFailure(err, "the console", "klamm console serve --listen http://localhost:9022", "klamm console serve --help")
-		}
-		env.Logger.Info("ready", "event", "ready", "version", app.Version, "console", s.URL(), "login", s.RequiresLogin())
-		s.Run(c.Context())
-		return nil
+
+	serve := &serveCommand{
+		kind:       services.Named(services.Console),
+		configHelp: "properties of the console",
+		listenHelp: "URLs to listen on",
+		override:   "cluster.name=production",
+		complete:   func(c *cobra.Command, properties map[string]string) error { return completeConsole(a, c, properties) },
 	}
-	return c
+	return serve.attach(a, c)
 }
 
-// loginFreeConnection returns what -b and -X say if they name a listener with SASL and no login. Other commands refuse that, but the
-// console has only its users' logins.
-func loginFreeConnection(a *app.App) (properties map[string]string, ok bool) {
-	brokers, properties, err := a.Said()
-	if _, incomplete := a.ClientProperties(); err != nil || incomplete == nil || brokers == "" || !access.UsesSASL(properties) {
-		return nil, false
-	}
-	properties["bootstrap.servers"] = brokers
-	return properties, true
-}
-
-// readConsoleOptions reads what is known about the cluster, then the file, and then the flags.
-func readConsoleOptions(a *app.App, c *cobra.Command, file string, overrides []string) (o console.Options, err error) {
+// completeConsole adds the console's own flags to its properties, and what is known about the cluster where they say nothing.
+func completeConsole(a *app.App, c *cobra.Command, properties map[string]string) error {
 	for flag, key := range map[string]string{
 		"read-only": console.KeyReadOnly, "registry": registryclient.KeyURL, "connect": console.KeyConnectURL, "sql": console.KeySQLURL,
 	} {
 		if f := c.Flags().Lookup(flag); f.Changed {
-			overrides = append(overrides, key+"="+f.Value.String())
+			properties[key] = f.Value.String()
 		}
 	}
-	values, err := readServiceProperties(nodeconfig.Console, file, a.Environ, nil, overrides, "cluster.name=production")
-	if err != nil {
-		return o, err
+	if namesOwnBrokers(c, properties) { // the profile is about another cluster
+		return nil
 	}
-	connection, direct := loginFreeConnection(a)
-	maps.Copy(values, connection)
-	if direct || values["bootstrap.servers"] != "" && !c.Flags().Changed("brokers") { // the profile is about another cluster
-		return console.ParseOptions(values, "")
-	}
+
 	known, err := a.Environment()
 	if err != nil {
-		return o, err
+		return err
 	}
-	properties := map[string]string{
-		console.KeyName: known.Profile, console.KeyColour: known.Colour, console.KeyConnectURL: known.Connect, console.KeySQLURL: known.SQL,
+	defaults := map[string]string{
+		console.KeyName:       known.Profile,
+		console.KeyColour:     known.Colour,
+		console.KeyConnectURL: known.Connect,
+		console.KeySQLURL:     known.SQL,
 	}
-	maps.Copy(properties, values)
-	if o, err = console.ParseOptions(properties, ""); len(o.Registry) == 0 {
-		maps.Copy(o.Registry, known.Registry)
+	if !namesRegistry(properties) { // a login for one registry is not for another
+		for name, value := range known.Registry {
+			defaults["schema.registry."+strings.TrimPrefix(name, "schema.registry.")] = value
+		}
 	}
-	return o, err
+
+	maps.Copy(defaults, properties)
+	maps.Copy(properties, defaults)
+	return nil
 }
 
-// newConsole returns nil if the node has no console. By default, that uses the node's other services.
-func (s *services) newConsole(cfg nodeconfig.Config, i node.Info, env service.Env) (*console.Service, error) {
-	configured, enabled := cfg.Services[nodeconfig.Console]
-	if !enabled {
-		return nil, nil
+func namesRegistry(properties map[string]string) bool {
+	for key := range properties {
+		if _, ok := client.RegistryProperty(key); ok {
+			return true
+		}
 	}
-	properties := map[string]string{registryclient.KeyURL: s.registryURL(), console.KeyConnectURL: s.connectURL, console.KeySQLURL: s.sqlURL}
-	maps.Copy(properties, configured)
-	prefix := nodeconfig.ServicePrefix(nodeconfig.Console)
-	o, err := console.ParseOptions(properties, prefix)
-	if err != nil {
-		return nil, err
-	}
-	if env.Client, err = s.listenerProperties(cfg, i, o.Client, prefix); err != nil {
-		return nil, err
-	}
-	o.HTTP.Insecure = s.insecure
-	o.HTTP.AnyPort = s.dev && slices.ContainsFunc(o.HTTP.Listeners, console.HasDefaultPort)
-	server, err := console.New(o, env)
-	if errors.Is(err, service.ErrCertificate) {
-		return nil, fmt.Errorf("%w; the console has its own ssl keys, such as %slisteners.https.ssl.keystore.location", err, prefix)
-	}
-	return server, err
+	return false
 }

@@ -22,10 +22,8 @@ import (
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/process/logging"
-	"github.com/klamm/klamm/internal/service/connect"
-	"github.com/klamm/klamm/internal/service/console"
-	"github.com/klamm/klamm/internal/service/registry"
-	"github.com/klamm/klamm/internal/service/sql"
+	"github.com/klamm/klamm/internal/service"
+	"github.com/klamm/klamm/internal/service/services"
 )
 
 // Dev returns klamm dev, which runs a node that only this machine can reach.
@@ -99,7 +97,7 @@ func Dev(a *app.App) *cobra.Command {
 		}
 		log := slog.New(logs)
 		p := process{
-			cfg: cfg, host: host, log: log, services: &services{app: a, dev: true, ephemeral: d.ephemeral},
+			cfg: cfg, host: host, log: log, services: &beside{app: a, dev: true, ephemeral: d.ephemeral},
 			otherPort: d.elsewhere(f.Changed("data-dir")), otherwise: "klamm dev --data-dir ANOTHER",
 		}
 		p.services.private = append(configFiles("", nil, *overrides), d.secure)
@@ -111,11 +109,10 @@ func Dev(a *app.App) *cobra.Command {
 		}
 		p.ready = func(i node.Info) {
 			addr := clientAddr(d.listen, i.Addr)
-			d.registry, d.console = p.services.registryURL(), p.services.consoleURL
-			d.connect, d.sql, d.postgres = p.services.connectURL, p.services.sqlURL, p.services.postgresURL
-			forget = a.Announce(addr, d.dir, login, d.registry, d.connect, d.sql)
+			urls := p.services.urls()
+			forget = a.Announce(addr, d.dir, login, urls[services.Registry], urls[services.Connect], urls[services.SQL])
 			if d.interactive && !a.Quiet() {
-				d.readyBlock(a.Err, i, addr)
+				d.readyBlock(a.Err, i, addr, p.services.endpoints())
 			}
 		}
 		return p.run(c.Context())
@@ -128,11 +125,6 @@ type dev struct {
 	app         *app.App
 	dir, listen string
 	admin       string // the configured address of the admin listener, or ""
-	registry    string // the URL of the schema registry once it runs
-	connect     string // the URL of the Connect worker once it runs
-	sql         string // the URL of the SQL server once it runs
-	postgres    string // the same for its Postgres protocol
-	console     string // the URL of the console once it runs
 	ephemeral   bool
 	interactive bool        // standard error is a terminal
 	secure      string      // the directory for --secure, or ""
@@ -141,8 +133,8 @@ type dev struct {
 
 // config returns the configuration of the node.
 func (d *dev) config(listen string, overrides []string) (nodeconfig.Config, error) {
-	const services = nodeconfig.KeyServices + "=" + nodeconfig.Registry + "," + nodeconfig.Connect + "," + nodeconfig.SQL + "," + nodeconfig.Console
-	cfg, err := nodeconfig.Dev(d.dir, listen, append([]string{services}, overrides...))
+	all := nodeconfig.KeyServices + "=" + strings.Join(services.Names(), ",")
+	cfg, err := nodeconfig.Dev(d.dir, listen, append([]string{all}, overrides...))
 	if err == nil {
 		err = checkServices(cfg, d.app.Environ)
 	}
@@ -163,18 +155,14 @@ func (d *dev) secureConfig(overrides []string) (cfg nodeconfig.Config, err error
 	}
 	// The node's own account always works, even if the data is older than the files and knows no users.
 	settings := append(d.files.Settings(id, secure.Admin, ""), "admin.listener="+secure.Protocol+"://"+nodeconfig.DefaultAdminListener)
-	prefix, connectPrefix := nodeconfig.ServicePrefix(nodeconfig.Registry), nodeconfig.ServicePrefix(nodeconfig.Connect)
-	sqlPrefix, consolePrefix := nodeconfig.ServicePrefix(nodeconfig.SQL), nodeconfig.ServicePrefix(nodeconfig.Console)
-	for _, setting := range d.files.Settings(id, secure.Admin, "") {
-		if strings.HasPrefix(setting, "ssl.keystore.") {
-			settings = append(settings, prefix+setting, connectPrefix+"listeners.https."+setting, sqlPrefix+"listeners.https."+setting,
-				consolePrefix+"listeners.https."+setting)
+	for _, kind := range services.All() {
+		settings = append(settings, kind.Prefix()+"listeners="+strings.Replace(kind.DefaultURL, "http:", "https:", 1))
+		for _, setting := range d.files.Settings(id, secure.Admin, "") {
+			if strings.HasPrefix(setting, "ssl.keystore.") {
+				settings = append(settings, kind.Prefix()+kind.TLSPrefix+setting)
+			}
 		}
 	}
-	settings = append(settings, prefix+"listeners="+strings.Replace(registry.DefaultURL, "http:", "https:", 1))
-	settings = append(settings, connectPrefix+"listeners="+strings.Replace(connect.DefaultURL, "http:", "https:", 1))
-	settings = append(settings, sqlPrefix+"listeners="+strings.Replace(sql.DefaultURL, "http:", "https:", 1))
-	settings = append(settings, consolePrefix+"listeners="+strings.Replace(console.DefaultURL, "http:", "https:", 1))
 	return d.config(secure.Protocol+"://"+d.listen, append(settings, overrides...))
 }
 
@@ -240,7 +228,7 @@ func clientAddr(asked, bound string) string {
 }
 
 // readyBlock prints what runs, where it keeps its data, and three commands to try next.
-func (d *dev) readyBlock(w io.Writer, i node.Info, addr string) {
+func (d *dev) readyBlock(w io.Writer, i node.Info, addr string, endpoints []service.Endpoint) {
 	bold := func(s string) string { return d.app.Paint(w, "bold", s) }
 	cluster := fmt.Sprintf("new cluster %q", i.ClusterID)
 	if !i.New {
@@ -252,24 +240,7 @@ func (d *dev) readyBlock(w io.Writer, i node.Info, addr string) {
 		who = "TLS, log in as " + secure.Admin + ", this machine only"
 	}
 	fmt.Fprintf(w, "  Kafka       %s  %s\n", bold(fmt.Sprintf("%-20s", addr)), who)
-	switch {
-	case d.console != "" && d.files != nil:
-		fmt.Fprintf(w, "  Console     %s  the password is in %s\n", bold(d.console), filepath.Join(d.secure, "clients", "password"))
-	case d.console != "":
-		fmt.Fprintf(w, "  Console     %s\n", bold(d.console))
-	}
-	if d.registry != "" {
-		fmt.Fprintf(w, "  Schemas     %s\n", d.registry)
-	}
-	if d.connect != "" {
-		fmt.Fprintf(w, "  Connect     %s\n", d.connect)
-	}
-	if d.sql != "" {
-		fmt.Fprintf(w, "  SQL         %s\n", d.sql)
-	}
-	if d.postgres != "" {
-		fmt.Fprintf(w, "  psql        %s\n", d.postgres)
-	}
+	d.printEndpoints(w, endpoints)
 	switch {
 	case i.Admin != "":
 		fmt.Fprintf(w, "  Metrics     %s/metrics\n", i.Admin)
@@ -305,6 +276,24 @@ func (d *dev) readyBlock(w io.Writer, i node.Info, addr string) {
 		logs = ""
 	}
 	fmt.Fprintf(w, "  For development only. %sStop: Ctrl-C\n", logs)
+}
+
+// printEndpoints prints where the services listen. The console comes first, because people open it.
+func (d *dev) printEndpoints(w io.Writer, endpoints []service.Endpoint) {
+	var others strings.Builder
+	for _, e := range endpoints {
+		switch {
+		case e.URL == "":
+		case e.Name != services.Console:
+			fmt.Fprintf(&others, "  %-12s%s\n", e.Label, e.URL)
+		case d.files == nil:
+			fmt.Fprintf(w, "  %-12s%s\n", e.Label, d.app.Paint(w, "bold", e.URL))
+		default:
+			password := filepath.Join(d.secure, "clients", "password")
+			fmt.Fprintf(w, "  %-12s%s  the password is in %s\n", e.Label, d.app.Paint(w, "bold", e.URL), password)
+		}
+	}
+	fmt.Fprint(w, others.String())
 }
 
 // levelFlag adds --log-level to a command.

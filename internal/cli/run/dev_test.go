@@ -23,7 +23,7 @@ import (
 func block(d dev, env map[string]string, i node.Info, addr string) string {
 	var b bytes.Buffer
 	d.app = &app.App{Env: func(k string) string { return env[k] }}
-	d.readyBlock(&b, i, addr)
+	d.readyBlock(&b, i, addr, nil)
 	return b.String()
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/service/services"
 )
 
 // Memory is a node that keeps its data in memory, with services that behave as in klamm dev.
@@ -28,10 +29,17 @@ type Addresses struct {
 
 // Run runs the node until ctx ends.
 func (m Memory) Run(ctx context.Context, a *app.App) error {
-	s := &services{app: a, dev: true, ephemeral: true}
+	s := &beside{app: a, dev: true, ephemeral: true}
 	p := process{cfg: m.Config, host: node.MemHost(), log: m.Logger, services: s, otherPort: m.OtherPort, otherwise: m.Otherwise}
 	p.ready = func(i node.Info) {
-		m.Ready(Addresses{Broker: i.Addr, Registry: s.registryURL(), Connect: s.connectURL, SQL: s.sqlURL, Console: s.consoleURL})
+		urls := s.urls()
+		m.Ready(Addresses{
+			Broker:   i.Addr,
+			Registry: urls[services.Registry],
+			Connect:  urls[services.Connect],
+			SQL:      urls[services.SQL],
+			Console:  urls[services.Console],
+		})
 	}
 	return p.run(ctx)
 }

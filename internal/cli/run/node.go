@@ -16,7 +16,7 @@ type process struct {
 	cfg      nodeconfig.Config
 	host     node.Host
 	log      *slog.Logger
-	services *services
+	services *beside
 	// otherPort is the advice if a port is in use, and otherwise the advice if the node does not start for another reason.
 	otherPort, otherwise string
 	// announce is called when the node serves clients, before the services start. It may be nil.
@@ -61,6 +61,7 @@ func (p *process) run(ctx context.Context) error {
 		p.announce(i)
 	}
 	p.services.awaitTopic = n.AwaitTopic
+	p.services.hasTopic = n.HasTopic
 	stopServices, err := p.services.start(p.cfg, i, p.log, metrics)
 	if err == nil {
 		p.ready(i)
@@ -89,17 +90,8 @@ func (p *process) run(ctx context.Context) error {
 
 func (p *process) logReady(i node.Info, began time.Time) {
 	log := p.log
-	if url := p.services.registryURL(); url != "" {
-		log = log.With("registry", url)
-	}
-	if url := p.services.connectURL; url != "" {
-		log = log.With("connect", url)
-	}
-	if url := p.services.consoleURL; url != "" {
-		log = log.With("console", url)
-	}
-	if url := p.services.sqlURL; url != "" {
-		log = log.With("sql", url, "postgres", p.services.postgresURL)
+	for _, e := range p.services.endpoints() {
+		log = log.With(e.Name, e.URL)
 	}
 	log.Info("ready", "event", "ready", "version", app.Version, "cluster_id", i.ClusterID, "node_id", p.cfg.NodeID, "new", i.New,
 		"topics", i.Topics, "bytes", i.Bytes, "addr", i.Addr, "ready_ms", i.ReadyIn.Milliseconds(), "process_ms", time.Since(began).Milliseconds())

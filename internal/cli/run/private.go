@@ -9,26 +9,22 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/properties"
-	"github.com/klamm/klamm/internal/service/connect/spec"
+	"github.com/klamm/klamm/internal/service/services"
 	"github.com/klamm/klamm/internal/service/sql"
 )
 
-// reserveNodeFiles denies connectors access to the data and the keys of the node beside their worker.
-func reserveNodeFiles(w *spec.Worker, cfg nodeconfig.Config) {
-	w.Reserve(cfg.Dirs()...)
-	w.Reserve(cfg.Services[nodeconfig.SQL][sql.KeyStateDir])
-
-	w.ReserveFilesOf(cfg.Static)
-	for _, service := range cfg.Services {
-		w.ReserveFilesOf(service)
-	}
+// nodeFiles returns the paths with a node's data, and the configurations that name its keys. Connectors must reach neither.
+func nodeFiles(cfg nodeconfig.Config) (paths []string, configs []map[string]string) {
+	paths = append(slices.Clone(cfg.Dirs()), cfg.Services[services.SQL][sql.KeyStateDir])
+	configs = append(slices.Collect(maps.Values(cfg.Services)), cfg.Static)
+	return paths, configs
 }
 
-// reserveUserFiles denies connectors access to the user's profiles, and to the default places for the state of queries
-// and streams.
-func reserveUserFiles(w *spec.Worker, a *app.App) {
+// userFiles returns the user's profiles, and the default places for the state of queries and streams. Connectors must not reach
+// them.
+func userFiles(a *app.App) (paths []string) {
 	if profiles := a.ProfilesPath(); profiles != "" {
-		w.Reserve(filepath.Dir(profiles))
+		paths = append(paths, filepath.Dir(profiles))
 	}
 
 	cache, err := os.UserCacheDir()
@@ -36,8 +32,9 @@ func reserveUserFiles(w *spec.Worker, a *app.App) {
 		cache = os.TempDir()
 	}
 	for _, name := range []string{"klamm", "klamm-sql", "klamm-streams"} {
-		w.Reserve(filepath.Join(cache, name))
+		paths = append(paths, filepath.Join(cache, name))
 	}
+	return paths
 }
 
 // configFiles returns a configuration file, which may be "", and the files from which config providers take its secrets.

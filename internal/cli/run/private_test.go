@@ -9,6 +9,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/service/connect/spec"
+	"github.com/klamm/klamm/internal/service/services"
 )
 
 func TestConnectorsReachNothingThatANodesConfigurationNames(t *testing.T) {
@@ -23,8 +24,8 @@ func TestConnectorsReachNothingThatANodesConfigurationNames(t *testing.T) {
 
 	w, _ := spec.ParseWorker(map[string]string{"allowed.paths": "."}, "", nil)
 	w.Reserve(configFiles("server.properties", []string{"KAFKA_C=${file:more:key}"}, nil)...)
-	reserveUserFiles(w, &app.App{Env: func(string) string { return dir }})
-	reserveNodeFiles(w, nodeconfig.Config{
+	w.Reserve(userFiles(&app.App{Env: func(string) string { return dir }})...)
+	paths, configs := nodeFiles(nodeconfig.Config{
 		LogDirs:     []string{"logs1", "logs2"},
 		MetadataDir: "metadata",
 		Static: map[string]string{
@@ -32,10 +33,14 @@ func TestConnectorsReachNothingThatANodesConfigurationNames(t *testing.T) {
 			"listener.name.a.gssapi.sasl.jaas.config": `Krb5LoginModule required keyTab="node.keytab";`,
 		},
 		Services: map[string]map[string]string{
-			nodeconfig.SQL:      {"ksql.streams.state.dir": "state"},
-			nodeconfig.Registry: {"ssl.keystore.location": "registry.p12"},
+			services.SQL:      {"ksql.streams.state.dir": "state"},
+			services.Registry: {"ssl.keystore.location": "registry.p12"},
 		},
 	})
+	w.Reserve(paths...)
+	for _, config := range configs {
+		w.ReserveFilesOf(config)
+	}
 
 	c := &spec.Connector{Worker: w}
 	for path := range strings.FieldsSeq(`server.properties passwords more secrets/node logs1/a logs2/a metadata/a

@@ -69,7 +69,7 @@ func Server(a *app.App) *cobra.Command {
 			defer cancel()
 		}
 		p := process{
-			cfg: cfg, host: host, log: serverLogger(a, lvl), services: &services{app: a, insecure: *insecure},
+			cfg: cfg, host: host, log: serverLogger(a, lvl), services: &beside{app: a, insecure: *insecure},
 			otherPort: "another port in listeners", otherwise: "klamm doctor --config " + *file,
 			announce: func(node.Info) { node.MarkDirs(cfg, host) },
 			ready: func(node.Info) {

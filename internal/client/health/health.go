@@ -28,7 +28,7 @@ const (
 // Result is the result of one check.
 type Result struct {
 	// Check is brokers, controller, quorum, offline_partitions, under_replicated_partitions, under_min_isr_partitions,
-	// single_copies, leaders, topics, log_dirs, disk_space, compaction or certificates.
+	// single_copies, leaders, topics, log_dirs, disk_space, compaction, certificates or services.
 	// Clusters of one broker have no quorum, single_copies and leaders.
 	Check  string `json:"check"`
 	Status string `json:"status"` // ok, bad, warning or unknown
@@ -42,6 +42,8 @@ type Report []Result
 // Options configure Check.
 type Options struct {
 	MinFree int // the free space that each disk needs, in percent
+	// Services are checked besides those in the brokers' processes.
+	Services NamedServices
 }
 
 // Check runs all checks. It fails only if it cannot describe the cluster.
@@ -51,7 +53,7 @@ func Check(ctx context.Context, cl *client.Client, o Options) (Report, error) {
 		return nil, err
 	}
 	report := s.checks(Versions(ctx, cl, s.Active()), minISRs(ctx, cl, s.Topics), LogDirs(ctx, cl), o.MinFree)
-	return slices.Concat(report, s.checkCompaction(ctx, cl), s.checkCertificates(ctx, cl)), nil
+	return slices.Concat(report, s.checkCompaction(ctx, cl), s.checkCertificates(ctx, cl), s.checkServices(ctx, cl, o.Services)), nil
 }
 
 // Err returns a failure if a check is bad.
@@ -70,6 +72,12 @@ func (checks Report) Err() error {
 		Code: failure.CodeUnhealthy, What: fmt.Sprintf("the cluster is unhealthy: %d of %s failed", len(failed), humanize.Count(len(checks), "check")),
 		Why: failed[0].Detail, Try: failed[0].Try,
 	}
+}
+
+// OfNodes returns the checks without the one for services. Only these decide whether a node may stop, because a service may
+// need that restart, or an operator.
+func (checks Report) OfNodes() Report {
+	return slices.DeleteFunc(slices.Clone(checks), func(k Result) bool { return k.Check == Services })
 }
 
 // checkCompaction looks for partitions that a broker cannot compact. It returns nothing if there are none.

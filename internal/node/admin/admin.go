@@ -44,6 +44,8 @@ type Options struct {
 	Credentials Credentials
 	// Joining returns what a node without a cluster is waiting for, or nil.
 	Joining func() *string
+	// Warnings returns problems that /readyz lists, although they leave the node ready.
+	Warnings func() []string
 	// Started is when the node was created.
 	Started time.Time
 }
@@ -80,7 +82,7 @@ type Admin struct {
 // Open opens the admin listener, if the node has one. Call it early, so that it can report on a node that is still starting.
 func Open(o Options) (*Admin, error) {
 	a := &Admin{o: o}
-	a.readiness = &readiness{cfg: o.Config, components: &a.components, joining: o.Joining}
+	a.readiness = &readiness{cfg: o.Config, components: &a.components, joining: o.Joining, warnings: o.Warnings}
 	if o.Config.AdminListener != "" {
 		if err := a.listen(); err != nil {
 			return nil, err

@@ -27,6 +27,7 @@ type readiness struct {
 	cfg        *nodeconfig.Config
 	components *atomic.Pointer[Components]
 	joining    func() *string
+	warnings   func() []string
 	guard      *httpserver.Guard
 
 	current  atomic.Int32 // a Phase
@@ -129,7 +130,9 @@ func (r *readiness) behind(image *metadata.Image) (list []string) {
 // ServeHTTP answers with 200 and "ok" if the node is ready, else with 503, and adds a line for all that is wrong, unless the client would
 // have to log in to see as much elsewhere.
 func (r *readiness) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	// A service never makes the node unready: a probe would take the broker from its clients, among them that service.
 	ready, wrong := r.condition()
+	wrong = append(wrong, r.warnings()...)
 	if !r.guard.Authorized(req) {
 		if wrong = nil; !ready {
 			wrong = []string{"not ready; log in to see why"}

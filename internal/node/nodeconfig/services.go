@@ -6,33 +6,25 @@ import (
 	"github.com/klamm/klamm/internal/protocol/config"
 )
 
-const (
-	// KeyServices lists the services that run in the node's process.
-	KeyServices = "klamm.services"
-	// Registry is the name of the schema registry in KeyServices.
-	Registry = "registry"
-	// Connect is the name of the Connect worker in KeyServices.
-	Connect = "connect"
-	// SQL is the name of the SQL server in KeyServices.
-	SQL = "sql"
-	// Console is the name of the web console in KeyServices.
-	Console = "console"
-)
+// KeyServices lists the services that run in the node's process.
+const KeyServices = "klamm.services"
+
+// ServiceNames returns what KeyServices may list. The table in package services has a row for each, but a node must not link that.
+func ServiceNames() []string { return []string{"registry", "connect", "sql", "console"} }
 
 // ServicePrefix returns the prefix that the keys of a service have in a node's configuration.
 func ServicePrefix(service string) string { return "klamm." + service + "." }
 
 func servicesKey() config.Key {
 	return config.Key{
-		Name: KeyServices, Scope: config.Broker, Kind: config.List, Default: "", Check: config.ListOf(Registry, Connect, SQL, Console),
-		Doc: "The services that run beside this node: registry (the schema registry), connect (a Connect worker), sql (a SQL server) and " +
-			"console (the web console). Their keys have the prefixes klamm.registry., klamm.connect., klamm.sql. and klamm.console.",
+		Name: KeyServices, Scope: config.Broker, Kind: config.List, Default: "", Check: config.ListOf(ServiceNames()...),
+		Doc: "The services that run beside this node. The keys of each begin with klamm. and its name, as in klamm.connect.listeners.",
 	}
 }
 
 // ServiceOf returns the service that a key belongs to, or "". A service checks its keys by itself.
 func ServiceOf(key string) string {
-	for _, service := range []string{Registry, Connect, SQL, Console} {
+	for _, service := range ServiceNames() {
 		if strings.HasPrefix(key, ServicePrefix(service)) {
 			return service
 		}

@@ -233,7 +233,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	if r.ContentLength != 0 { // the server reads the body, too
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(s.bodyTimeout))
 	}
-	health := r.URL.Path == "/livez" || r.URL.Path == "/readyz"
+	health := r.URL.Path == "/livez" || r.URL.Path == "/readyz" || s.api != nil && r.URL.Path == "/healthz"
 	if !health || r.Header.Get("Authorization") != "" {
 		from := RemoteAddr(r).IP.String()
 		defer s.trackRequest(from, -1)

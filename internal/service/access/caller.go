@@ -86,3 +86,22 @@ func (c *Caller) Allowed(ctx context.Context, op kmsg.ACLOperation, topics []str
 	}
 	return allowed, nil
 }
+
+// MayDescribeCluster reports whether the cluster's ACLs allow the user to describe the cluster.
+func (c *Caller) MayDescribeCluster(ctx context.Context) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
+	defer cancel()
+	cl, err := c.Client.Connect(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer cl.Close()
+
+	q := kmsg.NewPtrDescribeClusterRequest()
+	q.IncludeClusterAuthorizedOperations = true
+	response, err := q.RequestWith(ctx, cl)
+	if err != nil {
+		return false, err
+	}
+	return response.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationDescribe) != 0, nil
+}

@@ -10,7 +10,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -66,10 +65,7 @@ func NewLogins(properties map[string]string, secret func(string) (string, error)
 	if !UsesSASL(properties) {
 		return nil, errors.New("security.protocol must be SASL_SSL or SASL_PLAINTEXT, or the brokers cannot check a login")
 	}
-	transport := maps.Clone(properties)
-	maps.DeleteFunc(transport, func(key, _ string) bool { return strings.HasPrefix(key, "sasl.") })
-	transport["security.protocol"] = strings.TrimPrefix(strings.ToUpper(strings.TrimSpace(properties["security.protocol"])), "SASL_")
-	config, err := client.NewConfig(transport, secret)
+	config, err := client.NewConfig(client.WithoutLogin(properties), secret)
 	if err != nil {
 		return nil, err
 	}
@@ -113,6 +109,23 @@ func (l *Logins) Authenticate(r *http.Request) (*Caller, error) {
 		return caller, nil
 	}
 	return nil, ErrRejected
+}
+
+// Ping checks that a broker answers, without a login.
+func (l *Logins) Ping(ctx context.Context) error {
+	cl, err := l.config.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+
+	// Any other request, and so any other broker, would need a login.
+	for _, broker := range cl.SeedBrokers() {
+		if _, err = broker.Request(ctx, kmsg.NewPtrApiVersionsRequest()); err == nil {
+			break
+		}
+	}
+	return err
 }
 
 // Password is Authenticate for a protocol other than HTTP.

@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 
 	sdk "github.com/klamm/klamm/connect"
@@ -21,6 +20,7 @@ import (
 	"github.com/klamm/klamm/internal/service/connect/herder"
 	"github.com/klamm/klamm/internal/service/connect/rest"
 	"github.com/klamm/klamm/internal/service/connect/spec"
+	"github.com/klamm/klamm/internal/service/statelog"
 )
 
 // DefaultURL is where a worker listens by default.
@@ -63,11 +63,6 @@ func ParseOptions(properties map[string]string, prefix string, environ []string,
 	return o, errors.Join(problems...)
 }
 
-// HasDefaultPort reports whether a listener has the port of DefaultURL.
-func HasDefaultPort(listener *url.URL) bool {
-	return strings.HasSuffix(DefaultURL, ":"+listener.Port())
-}
-
 func checkConnectors(connectors []sdk.Connector) error {
 	seen := map[string]bool{}
 	for _, c := range connectors {
@@ -88,6 +83,9 @@ type Service struct {
 	// Herder carries out requests.
 	Herder *herder.Herder
 
+	env     service.Env
+	client  *client.Config
+	logins  bool
 	config  sdk.Config
 	http    *service.HTTP // nil without listeners
 	exposed bool          // other machines can reach it, so "localhost" would not tell it from other workers
@@ -96,7 +94,11 @@ type Service struct {
 // New opens the listeners of a worker. The caller must call Run.
 func New(o Options, env service.Env) (s *Service, err error) {
 	o.Worker.Client, o.Worker.Secret = env.Client, env.Secret
-	s = &Service{config: o.Worker.Config}
+	s = &Service{env: env, config: o.Worker.Config}
+	if s.client, err = client.NewConfig(env.Client, env.Secret); err != nil {
+		return nil, err
+	}
+	s.client.Name = "klamm-connect"
 	s.Herder, err = herder.New(herder.Options{
 		Worker:  o.Worker,
 		Mode:    o.Mode,
@@ -118,6 +120,8 @@ func New(o Options, env service.Env) (s *Service, err error) {
 	if err != nil {
 		return nil, err
 	}
+	s.logins = logins != nil
+	o.HTTP.OwnMetrics = true
 	api := rest.New(s.Herder, o.Worker, logins, env.Logger, env.Metrics)
 	if s.http, err = service.Listen("the Connect worker", o.HTTP, env, logins, api); err != nil {
 		return nil, err
@@ -131,6 +135,31 @@ func (s *Service) URL() string {
 		return ""
 	}
 	return s.http.URL()
+}
+
+// RequiresLogin reports whether users have to log in.
+func (s *Service) RequiresLogin() bool { return s.logins }
+
+// Load makes the worker start, and waits until it can run connectors.
+func (s *Service) Load(ctx context.Context) error { return s.Herder.Ready(ctx) }
+
+// Health returns why the worker cannot run connectors, or nil. A connector that has failed shows that in its own status.
+func (s *Service) Health(ctx context.Context) *service.Problem {
+	if err := s.Herder.Health(); statelog.IsTopicError(err) {
+		return &service.Problem{Reason: service.UnsafeTopic, Cause: err}
+	}
+	if _, problem := s.env.Probe(ctx, s.client, ""); problem != nil {
+		return problem
+	}
+
+	switch err := s.Herder.Health(); {
+	case err == nil:
+		return nil
+	case errors.Is(err, herder.ErrStarting):
+		return &service.Problem{Reason: service.Starting}
+	default:
+		return &service.Problem{Reason: service.NotMember, Cause: err}
+	}
 }
 
 // Run serves and runs connectors until ctx ends, and then stops them.

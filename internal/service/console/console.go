@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/service"
+	"github.com/klamm/klamm/internal/service/access"
 )
 
 // contentPolicy lets the page load nothing from other hosts, and keeps other pages from framing it.
@@ -20,6 +21,7 @@ type Service struct {
 	o        Options
 	env      service.Env
 	brokers  []string
+	logins   *access.Logins // nil if anybody may use it
 	sessions *sessions
 	api      http.Handler
 	http     *service.HTTP
@@ -31,7 +33,7 @@ func New(o Options, env service.Env) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Service{o: o, env: env, brokers: client.SplitBrokers(env.Client["bootstrap.servers"])}
+	s := &Service{o: o, env: env, logins: logins, brokers: client.SplitBrokers(env.Client["bootstrap.servers"])}
 	if logins != nil {
 		if o.hasRegistryLogin() {
 			return nil, errors.New("all users would share the login for the schema registry; remove it, and each user's own is sent")
@@ -56,6 +58,25 @@ func (s *Service) URL() string { return s.http.URL() }
 
 // RequiresLogin reports whether users have to log in.
 func (s *Service) RequiresLogin() bool { return s.sessions.shared == nil }
+
+// Load returns nil, because a console has no state.
+func (s *Service) Load(context.Context) error { return nil }
+
+// Health returns why the console cannot reach the cluster, or nil.
+func (s *Service) Health(ctx context.Context) *service.Problem {
+	if s.logins == nil {
+		_, problem := s.env.Probe(ctx, s.sessions.shared.config, "")
+		return problem
+	}
+	if s.env.HasTopic != nil { // the cluster is this process
+		return nil
+	}
+
+	if err := s.logins.Ping(ctx); err != nil {
+		return &service.Problem{Reason: service.Unreachable, Cause: err}
+	}
+	return nil
+}
 
 // Run serves until ctx ends.
 func (s *Service) Run(ctx context.Context) {

@@ -57,11 +57,6 @@ func ParseOptions(properties map[string]string, prefix string) (Options, error) 
 	return o, errors.Join(errs...)
 }
 
-// HasDefaultPort reports whether a listener has the port of DefaultURL.
-func HasDefaultPort(listener *url.URL) bool {
-	return strings.HasSuffix(DefaultURL, ":"+listener.Port())
-}
-
 func (o *Options) set(key, value string) (err error) {
 	registryKey, isRegistry := client.RegistryProperty(key)
 	switch {

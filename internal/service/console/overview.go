@@ -25,7 +25,11 @@ func overviewRoutes() []route {
 }
 
 func checkHealth(q *request) (any, error) {
-	return health.Check(q.ctx, q.client, health.Options{MinFree: minFreePercent})
+	o := q.console.o
+	return health.Check(q.ctx, q.client, health.Options{
+		MinFree:  minFreePercent,
+		Services: health.NamedServices{Registry: o.Registry, Connect: o.ConnectURL, SQL: o.SQLURL},
+	})
 }
 
 // sample is the part of the cluster that the user may describe, at one moment. The page makes charts of consecutive samples.

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -68,11 +67,6 @@ func ParseOptions(properties map[string]string, prefix string) (Options, error) 
 func KnownKey(key string) bool {
 	o, _ := ParseOptions(nil, "")
 	return !errors.Is(o.set(key, ""), errUnknownKey)
-}
-
-// HasDefaultPort reports whether a listener has the port of DefaultURL.
-func HasDefaultPort(listener *url.URL) bool {
-	return strings.HasSuffix(DefaultURL, ":"+listener.Port())
 }
 
 var (

@@ -25,6 +25,7 @@ const stakes = "the ids in existing records go to other schemas, " +
 // Registry is one instance of the registry. It connects to the cluster on its first request.
 type Registry struct {
 	o        Options
+	env      service.Env
 	client   *client.Config
 	logger   *slog.Logger
 	memory   *budget.Pool     // nil if there is no limit
@@ -47,6 +48,7 @@ func New(o Options, env service.Env) (*Registry, error) {
 	config.Name = "klamm-registry"
 	r := &Registry{
 		o:       o,
+		env:     env,
 		client:  config,
 		logger:  env.Logger,
 		memory:  env.Memory,
@@ -66,6 +68,7 @@ func New(o Options, env service.Env) (*Registry, error) {
 	}
 	r.registerMetrics(env.Metrics)
 	r.mux = r.routes(env.Metrics)
+	o.HTTP.OwnMetrics = true
 	if r.http, err = service.Listen("the schema registry", o.HTTP, env, r.logins, r); err != nil {
 		return nil, err
 	}
@@ -83,6 +86,11 @@ func (r *Registry) RequiresLogin() bool { return r.logins != nil }
 
 // Load reads the topic, which the first request does otherwise.
 func (r *Registry) Load(ctx context.Context) error { return r.log.Sync(ctx) }
+
+// Health returns why the registry cannot serve current schemas or accept new ones, or nil.
+func (r *Registry) Health(ctx context.Context) *service.Problem {
+	return r.env.CheckState(ctx, r.client, r.o.Topic, r.log)
+}
 
 // Run serves until ctx ends.
 func (r *Registry) Run(ctx context.Context) {

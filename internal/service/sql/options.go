@@ -114,11 +114,6 @@ func (o *Options) fitInto(memory *budget.Pool) {
 	o.PersistentMemoryBytes = cmp.Or(o.PersistentMemoryBytes, threadBytes)
 }
 
-// HasDefaultPort reports whether a listener has the port of DefaultURL.
-func HasDefaultPort(listener *url.URL) bool {
-	return strings.HasSuffix(DefaultURL, ":"+listener.Port())
-}
-
 var errNoEffect = errors.New("has no effect")
 
 func (o *Options) set(key, value string) (err error) {
@@ -188,10 +183,7 @@ func (o *Options) setPrefixed(key, value string) error {
 	case strings.HasPrefix(key, "login."):
 		o.HTTP.Login[strings.TrimPrefix(key, "login.")] = value
 		return client.CheckProperty(strings.TrimPrefix(key, "login."))
-	case short == "bootstrap.servers" || short == "security.protocol" || strings.HasPrefix(short, "ssl.") || strings.HasPrefix(short, "sasl."):
-		if !client.KnownProperty(short) {
-			return errNoEffect
-		}
+	case isConnectionProperty(short):
 		o.Client[short] = value
 	default:
 		return errNoEffect

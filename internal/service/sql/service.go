@@ -103,13 +103,14 @@ func (s *Service) RequiresLogin() bool { return s.logins != nil }
 // Load returns once the server has read the command topic. It needs Run.
 func (s *Service) Load(ctx context.Context) error { return s.log.Sync(ctx) }
 
-// Health is Load, and also fails if the command topic is unsafe to write to.
-func (s *Service) Health(ctx context.Context) error {
-	if err := s.log.Sync(ctx); err != nil {
-		return err
-	}
+// Health returns why the server cannot carry out statements, or nil.
+func (s *Service) Health(ctx context.Context) *service.Problem {
+	return s.env.CheckState(ctx, s.config, catalog.Topic(s.o.Engine.ServiceID), s.log)
+}
 
-	return s.log.Problem()
+// OtherEndpoints returns the address of the Postgres protocol.
+func (s *Service) OtherEndpoints() []service.Endpoint {
+	return []service.Endpoint{{Name: "postgres", Label: "psql", URL: s.PostgresURL()}}
 }
 
 // Run serves and runs persistent queries until ctx ends, and then stops them.

@@ -123,7 +123,7 @@ var allowed = map[string][]string{
 		"sasl", "schema", "scram",
 	},
 
-	"service":            {"access", "auth", "client", "httpserver"},
+	"service":            {"access", "auth", "client", "config", "httpserver", "statelog"},
 	"service/access":     {"client"},
 	"service/statelog":   {"backoff", "client", "errclass", "fetch", "transact"},
 	"service/registry":   {"access", "auth", "client", "config", "schema", "service", "statelog", "version"},
@@ -140,7 +140,7 @@ var allowed = map[string][]string{
 	"service/connect/rest": {
 		"access", "connect/group", "convert", "herder", "service", "spec", "statelog", "store", "transform", "version",
 	},
-	"service/connect": {"client", "connect/rest", "herder", "service", "spec"},
+	"service/connect": {"client", "config", "connect/rest", "herder", "service", "spec", "statelog"},
 
 	"service/sql/types":    {"schema", "values"},
 	"service/sql/meter":    {},
@@ -169,7 +169,7 @@ var allowed = map[string][]string{
 		"access", "check", "client", "engine", "eval", "exec", "plan", "syntax", "types", "version",
 	},
 	"service/sql": {
-		"access", "auth", "catalog", "client", "engine", "exec", "format", "pgwire", "plan", "registry",
+		"access", "auth", "catalog", "client", "config", "engine", "exec", "format", "pgwire", "plan", "registry",
 		"registryclient", "schema", "service", "settings", "sql/rest", "statelog", "supervisor",
 	},
 	"service/sql/sqltest": {
@@ -179,9 +179,10 @@ var allowed = map[string][]string{
 	"service/sqlclient":     {"catalog", "client", "engine", "syntax", "types"},
 
 	"service/console": {
-		"access", "acl", "client", "connectclient", "engine", "herder", "registryclient", "schema", "service", "spec",
-		"sqlclient", "syntax", "types", "version",
+		"access", "acl", "client", "config", "connectclient", "engine", "herder", "registryclient", "schema", "service",
+		"spec", "sqlclient", "syntax", "types", "version",
 	},
+	"service/services": {"client", "connect", "console", "herder", "registry", "registryclient", "service", "sql"},
 
 	"connector": {
 		"file", "httpsink", "jdbc", "mqtt", "mysql", "postgres", "rabbitmq", "search", "storage",
@@ -206,7 +207,7 @@ var allowed = map[string][]string{
 		"access", "acl", "admin", "auth", "backoff", "catalog", "client", "config", "connect", "connect/rest",
 		"connectclient", "connector", "console", "disk", "engine", "exec", "format", "herder", "jaas", "keystore",
 		"logging", "node", "nodeconfig", "plan", "properties", "record", "registry", "registryclient", "registryconfig",
-		"sasl", "schema", "scram", "service", "spec", "sql", "sqlclient", "sqltest", "store", "syntax", "task",
+		"sasl", "schema", "scram", "service", "services", "spec", "sql", "sqlclient", "sqltest", "store", "syntax", "task",
 		"timeformat", "transact", "types", "validation", "version",
 	},
 }

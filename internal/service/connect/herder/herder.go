@@ -99,7 +99,8 @@ type Herder struct {
 	runners    map[store.Job]*runner
 }
 
-var errStarting = errors.New("the worker is starting")
+// ErrStarting is the health of a worker that has met no problem yet, and cannot run jobs yet.
+var ErrStarting = errors.New("the worker is starting")
 
 // New returns a herder. It does not connect.
 func New(o Options) (*Herder, error) {
@@ -114,7 +115,7 @@ func New(o Options) (*Herder, error) {
 		client:  config,
 		wake:    make(chan struct{}, 1),
 		wanted:  make(chan struct{}),
-		problem: errStarting,
+		problem: ErrStarting,
 		changed: make(chan struct{}),
 		runners: map[store.Job]*runner{},
 	}

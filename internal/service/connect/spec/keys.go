@@ -15,63 +15,6 @@ import (
 // DefaultURL is where a worker listens by default.
 const DefaultURL = "http://localhost:8083"
 
-// workerKeysWithoutEffect are keys of Java's worker about its class loaders and the requests between workers, which this one
-// does not need.
-const workerKeysWithoutEffect = `plugin.discovery connect.protocol worker.sync.timeout.ms worker.unsync.backoff.ms
-rest.advertised.listener inter.worker.key.generation.algorithm inter.worker.key.size inter.worker.key.ttl.ms
-inter.worker.signature.algorithm inter.worker.verification.algorithms offset.flush.timeout.ms`
-
-// WorkerKeys returns the keys of a worker, except client properties.
-func WorkerKeys() []connect.Key {
-	const jsonConverter = "org.apache.kafka.connect.json.JsonConverter"
-	millis := func(name, value string, least int64) connect.Key {
-		return connect.Key{Name: name, Type: connect.KeyInt, Default: value, Validate: connect.AtLeast(least)}
-	}
-	keys := []connect.Key{
-		{Name: "group.id", Default: "connect-cluster", Required: true},
-		{Name: "listeners", Default: DefaultURL},
-		{Name: "listeners.https.*"},
-		{Name: "login.*"},
-		{Name: "rest.advertised.host.name"},
-		{Name: "rest.advertised.port", Type: connect.KeyInt},
-		{Name: "rest.extension.classes", Type: connect.KeyList, Validate: onlyBasicAuth},
-		{Name: "admin.listeners", Unsupported: "the routes below /admin are on the usual listeners; remove the key"},
-		{Name: "key.converter", Default: jsonConverter, Required: true},
-		{Name: "value.converter", Default: jsonConverter, Required: true},
-		{Name: "header.converter", Default: "org.apache.kafka.connect.storage.SimpleHeaderConverter", Required: true},
-		{Name: "key.converter.*"},
-		{Name: "value.converter.*"},
-		{Name: "header.converter.*"},
-		{Name: "config.providers*"},
-		{Name: "offset.storage.file.filename"},
-		{Name: "offset.storage.partitions", Type: connect.KeyInt, Default: "25", Validate: countOrDefault},
-		{Name: "status.storage.partitions", Type: connect.KeyInt, Default: "5", Validate: countOrDefault},
-		{Name: "exactly.once.source.support", Default: "enabled", Values: []string{"enabled", "preparing", "disabled"}},
-		{Name: "connector.client.config.override.policy", Default: "All", Values: []string{"All", "Allowlist", "Principal", "None"}},
-		{Name: "connector.client.config.override.allowlist", Type: connect.KeyList},
-		{Name: "topic.creation.enable", Type: connect.KeyBoolean, Default: "true"},
-		{Name: "topic.tracking.enable", Type: connect.KeyBoolean, Default: "true"},
-		{Name: "topic.tracking.allow.reset", Type: connect.KeyBoolean, Default: "true"},
-		{Name: "allowed.paths", Type: connect.KeyList},
-		{Name: KeyMaxTasks, Type: connect.KeyInt, Validate: connect.AtLeast(1)},
-		{Name: KeyMaxConnectorTasks, Type: connect.KeyInt, Default: "100", Validate: taskCount},
-		millis("offset.flush.interval.ms", "1000", 0),
-		millis("task.shutdown.graceful.timeout.ms", "5000", 0),
-		millis("scheduled.rebalance.max.delay.ms", "300000", 0),
-		millis("session.timeout.ms", "10000", 1),
-		millis("heartbeat.interval.ms", "1000", 1),
-		millis("rebalance.timeout.ms", "60000", 1),
-	}
-	for _, topic := range [][2]string{{"config", "connect-configs"}, {"offset", "connect-offsets"}, {"status", "connect-status"}} {
-		keys = append(keys,
-			connect.Key{Name: topic[0] + ".storage.topic", Default: topic[1], Required: true, Validate: CheckTopic},
-			connect.Key{Name: topic[0] + ".storage.replication.factor", Type: connect.KeyInt, Default: "3", Validate: countOrDefault},
-			connect.Key{Name: topic[0] + ".storage.*"},
-		)
-	}
-	return keys
-}
-
 // CommonKeys returns the keys that the worker reads from the configuration of every source or every sink.
 func CommonKeys(c connect.Connector) []connect.Key {
 	keys := []connect.Key{

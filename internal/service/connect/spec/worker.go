@@ -49,7 +49,7 @@ func ParseWorker(values map[string]string, prefix string, environ []string) (*Wo
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		kind, rest, _ := strings.Cut(key, ".")
 		switch {
-		case defines(definition.Keys, key), slices.Contains(strings.Fields(workerKeysWithoutEffect), key):
+		case defines(definition.Keys, key), slices.Contains(strings.Fields(WorkerKeysWithoutEffect), key):
 		case slices.Contains(clientKinds, kind) && client.KnownProperty(rest):
 			if _, err := client.NewConfig(map[string]string{rest: values[key]}, nil); err != nil && !isSecurity(rest) {
 				problems = append(problems, &connect.KeyError{Key: key, Reason: strings.TrimPrefix(err.Error(), rest+": ")})

@@ -44,16 +44,24 @@ func (a *api) metadata(c *call) error {
 	return c.reply(object{"version": version.Current, "clusterId": cluster})
 }
 
-// health needs no login, so it says no more than yes or no.
+// health needs no login, so a server that has logins keeps the details to itself.
 func (a *api) health(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), healthTimeout)
 	defer cancel()
-	healthy, status := object{"isHealthy": true}, http.StatusOK
-	if a.server.Health(ctx) != nil {
-		healthy["isHealthy"], status = false, http.StatusServiceUnavailable
+	problem := a.server.Health(ctx)
+
+	part := object{"isHealthy": problem == nil}
+	body := object{"isHealthy": problem == nil, "details": object{"metastore": part, "kafka": part, "commandRunner": part}}
+	if problem == nil {
+		writeJSON(w, http.StatusOK, body)
+		return
 	}
-	details := object{"metastore": healthy, "kafka": healthy, "commandRunner": healthy}
-	writeJSON(w, status, object{"isHealthy": healthy["isHealthy"], "details": details})
+
+	body["message"] = problem.Error()
+	if a.server.RequiresLogin() {
+		body["message"] = problem.Public()
+	}
+	writeJSON(w, http.StatusServiceUnavailable, body)
 }
 
 // clusterStatus lists only this server, since servers do not know each other.

@@ -31,8 +31,10 @@ const (
 type Server interface {
 	// Open returns a session with the rights of whoever makes a request. The caller must call end.
 	Open(r *http.Request) (session *engine.Session, end func(), err error)
-	// Health returns why the server cannot read its command topic, or must not write to it.
-	Health(ctx context.Context) error
+	// Health returns why the server cannot read its command topic or must not write to it, or nil.
+	Health(ctx context.Context) *service.Problem
+	// RequiresLogin reports whether users have to log in.
+	RequiresLogin() bool
 	// ClusterID asks the brokers for the id of the cluster.
 	ClusterID(ctx context.Context) (string, error)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 )
@@ -18,7 +19,7 @@ func TestARegistryWithoutACertificateNamesThePrefixOfItsKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stop, err := new(services).start(cfg, node.Info{}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	stop, err := (&beside{app: &app.App{Env: func(string) string { return "" }}}).start(cfg, node.Info{}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	defer stop()
 	if err == nil || !strings.Contains(err.Error(), "ssl.keystore.location") || !strings.Contains(err.Error(), "prefix klamm.registry.") {
 		t.Errorf("got %v", err)

@@ -1,0 +1,263 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/data/registryconfig"
+	"github.com/klamm/klamm/internal/node"
+	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/service"
+	"github.com/klamm/klamm/internal/service/registry"
+	"github.com/klamm/klamm/internal/service/services"
+	"github.com/klamm/klamm/internal/service/validation"
+)
+
+// beside is the services that run beside a node. They start when the node is ready, and stop before it.
+type beside struct {
+	app *app.App
+	// insecure allows services without logins that other machines can reach.
+	insecure bool
+	// dev and ephemeral are for services.Node.
+	dev, ephemeral bool
+	// login returns the client properties of the services' user at the node's address. It may be nil.
+	login func() (map[string]string, error)
+	// private lists the node's configuration and secret files and directories that no configuration key names.
+	private []string
+	// validator is the node's, or nil.
+	validator *validation.Validator
+	// awaitTopic and hasTopic are the node's.
+	awaitTopic func(context.Context, string) error
+	hasTopic   func(string) bool
+
+	mu        sync.Mutex           // guards instances
+	instances []*services.Instance // those that have started
+}
+
+// enabledServices returns the services that a node runs, in the order in which they start.
+func enabledServices(cfg nodeconfig.Config) []services.Kind {
+	return slices.DeleteFunc(services.All(), func(k services.Kind) bool { return cfg.Services[k.Name] == nil })
+}
+
+// checkServices checks the keys of a node's services.
+func checkServices(cfg nodeconfig.Config, environ []string) error {
+	for _, kind := range enabledServices(cfg) {
+		if _, err := kind.Parse(cfg.Services[kind.Name], services.Process{Environ: environ, Node: &services.Node{}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// equip gives a host the health of the services, and the validator of the registry that the configuration names, or else of the
+// one in this process.
+func (s *beside) equip(host *node.Host, cfg nodeconfig.Config, log *slog.Logger) error {
+	host.Services = s.health
+
+	o, err := registryconfig.Options(func(key string) string { return cfg.Static["confluent."+key] }, log)
+	if err != nil {
+		return fmt.Errorf("confluent.%w", err)
+	}
+	if len(o.URLs) == 0 {
+		if cfg.Services[services.Registry] == nil {
+			return nil
+		}
+		o = registryclient.Options{URLs: []string{registry.DefaultURL}, Transport: s}
+	}
+	cl, err := registryclient.New(o)
+	if err != nil {
+		return err
+	}
+	s.validator = validation.New(cl, log)
+	host.SchemaValidator = s.validator
+	return nil
+}
+
+// RoundTrip passes a request to the registry in this process.
+func (s *beside) RoundTrip(q *http.Request) (*http.Response, error) {
+	for _, i := range s.started() {
+		if r, ok := i.Service.(*registry.Registry); ok && !i.Health.Stopped() {
+			return r.RoundTrip(q)
+		}
+	}
+	return nil, errors.New("the registry in this process is not running")
+}
+
+// start starts the services of a node that is ready. The caller must call stop, also after an error.
+func (s *beside) start(cfg nodeconfig.Config, i node.Info, log *slog.Logger, metrics *prometheus.Registry) (stop func(), err error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+
+	env := service.Env{Listen: net.Listen, Metrics: metrics, Memory: newBudget(metrics)}
+	if s.validator != nil {
+		s.validator.LimitMemory(env.Memory)
+	}
+
+	for _, kind := range enabledServices(cfg) {
+		env.Logger = log.With("service", kind.Name)
+		instance, err := s.open(kind, cfg, i, env)
+		if err != nil {
+			otherPort := "another port in " + kind.Prefix() + "listeners"
+			return stop, app.StartFailure(err, kind.Title, otherPort, "klamm.services without "+kind.Name)
+		}
+
+		s.mu.Lock()
+		s.instances = append(s.instances, instance)
+		s.mu.Unlock()
+		running.Go(func() { instance.Run(ctx) })
+	}
+	return stop, nil
+}
+
+func (s *beside) open(kind services.Kind, cfg nodeconfig.Config, i node.Info, env service.Env) (*services.Instance, error) {
+	config, err := kind.Parse(cfg.Services[kind.Name], s.process(cfg))
+	if err != nil {
+		return nil, err
+	}
+
+	connection := s.clientProperties
+	if kind.UsersOnly {
+		connection = s.listenerProperties
+	}
+	if env.Client, err = connection(cfg, i, config.Client, kind.Prefix()+kind.ClientPrefix); err != nil {
+		return nil, err
+	}
+	if s.dev && len(config.Client) == 0 { // nothing can be wrong with its connection, so an idle klamm dev needs none
+		env.HasTopic = s.hasTopic
+	}
+
+	instance, err := config.Open(env)
+	if errors.Is(err, service.ErrCertificate) {
+		return nil, fmt.Errorf("%w; %s has its own ssl keys, with the prefix %s", err, kind.Title, kind.Prefix()+kind.TLSPrefix)
+	}
+	return instance, err
+}
+
+// process describes this process to the service that starts next.
+func (s *beside) process(cfg nodeconfig.Config) services.Process {
+	paths, configs := nodeFiles(cfg)
+	return services.Process{
+		Environ:    s.app.Environ,
+		Connectors: Connectors(s.app),
+		Insecure:   s.insecure,
+		Node: &services.Node{
+			Dev:            s.dev,
+			Ephemeral:      s.ephemeral,
+			DataDir:        cfg.LogDirs[0],
+			AwaitTopic:     s.awaitTopic,
+			URLs:           s.urls(),
+			PrivatePaths:   slices.Concat(s.private, paths, userFiles(s.app)),
+			PrivateConfigs: configs,
+		},
+	}
+}
+
+func (s *beside) started() []*services.Instance {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.instances)
+}
+
+// endpoints returns where the services listen.
+func (s *beside) endpoints() (all []service.Endpoint) {
+	for _, i := range s.started() {
+		all = append(all, i.Endpoints()...)
+	}
+	return all
+}
+
+// urls returns the URLs of the endpoints by their names.
+func (s *beside) urls() map[string]string {
+	urls := map[string]string{}
+	for _, e := range s.endpoints() {
+		urls[e.Name] = e.URL
+	}
+	return urls
+}
+
+func (s *beside) health() (all []node.ServiceHealth) {
+	for _, i := range s.started() {
+		health := node.ServiceHealth{Name: i.Kind.Name, URL: i.Service.URL()}
+		if problem := i.Health.Problem(); problem != nil {
+			health.Problem = problem.Error()
+			health.Unknown = problem.Reason == service.Starting
+		}
+		all = append(all, health)
+	}
+	return all
+}
+
+// clientProperties returns how a service connects: as its configuration says, and by default to the node's first listener for
+// clients. It gets the authorities that the node trusts, but never the node's own credentials. Errors name keys with prefix.
+func (s *beside) clientProperties(cfg nodeconfig.Config, i node.Info, configured map[string]string,
+	prefix string) (map[string]string, error) {
+	properties, err := s.listenerProperties(cfg, i, configured, prefix)
+	if err != nil || configured["bootstrap.servers"] != "" {
+		return properties, err
+	}
+	if _, err := client.NewConfig(properties, nil); err != nil {
+		l := cfg.Listeners[slices.IndexFunc(cfg.Listeners, cfg.ForClients)]
+		return nil, fmt.Errorf("it cannot connect to listener %s: %w; client properties have the prefix %s here", l.Name, err, prefix)
+	}
+	return properties, nil
+}
+
+// listenerProperties is like clientProperties, but does not demand a login for a listener with SASL.
+func (s *beside) listenerProperties(cfg nodeconfig.Config, i node.Info, configured map[string]string,
+	prefix string) (map[string]string, error) {
+	if configured["bootstrap.servers"] != "" {
+		return configured, nil
+	}
+	first := slices.IndexFunc(cfg.Listeners, cfg.ForClients)
+	if first < 0 || !cfg.Broker {
+		return nil, fmt.Errorf("this node has no listener for clients; name the brokers in %sbootstrap.servers", prefix)
+	}
+	l := cfg.Listeners[first]
+	properties := map[string]string{"security.protocol": l.Protocol}
+	if s.login != nil {
+		login, err := s.login()
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(properties, login)
+	} else if l.TLS() {
+		for _, key := range []string{"location", "password", "type", "certificates"} {
+			if value := cfg.SSLValues(l)("ssl.truststore." + key); value != "" {
+				properties["ssl.truststore."+key] = value
+			}
+		}
+	}
+	properties["bootstrap.servers"] = listenerAddr(cfg, l, i)
+	maps.Copy(properties, configured)
+	return properties, nil
+}
+
+// listenerAddr returns the address at which this process reaches the node's first listener for clients. A certificate has the
+// advertised name.
+func listenerAddr(cfg nodeconfig.Config, l nodeconfig.Listener, i node.Info) string {
+	if e, ok := cfg.Advertised[l.Name]; ok && e.Host != "" && e.Port > 0 {
+		return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
+	}
+	if host, port, _ := net.SplitHostPort(i.Addr); strings.Trim(host, "0.:") == "" {
+		return net.JoinHostPort("localhost", port)
+	}
+	return i.Addr
+}

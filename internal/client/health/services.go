@@ -1,0 +1,195 @@
+package health
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/protocol/config"
+)
+
+// Services is the name of the check for the registry, Connect, SQL and the console.
+const Services = "services"
+
+// servicesTag is a tagged field of DescribeLogDirs that only Klamm knows: an empty one in the request asks for the health of the
+// services in the broker's process, and the response has it in the same field, as JSON.
+const servicesTag = 0x6b73
+
+// maxReasonBytes limits what is read of a service's /healthz.
+const maxReasonBytes = 2 << 10
+
+// NamedServices are services that the user has named. They may run in processes of their own.
+type NamedServices struct {
+	// Registry holds the registry's URLs and ssl keys, by the names of client.RegistryProperty. It may be nil.
+	Registry map[string]string
+	// Connect and SQL are URLs, or "".
+	Connect, SQL string
+}
+
+// serviceHealth is what is known about one instance of a service.
+type serviceHealth struct {
+	Name, URL string
+	Problem   string // "" if it works
+	Unknown   bool   // Problem says why its health is not known
+
+	place string // such as "on node 1"
+}
+
+// checkServices asks the brokers for the services beside them, and then the named services that are not among those. It returns
+// nothing if there are no services.
+func (s *Cluster) checkServices(ctx context.Context, cl *client.Client, named NamedServices) []Result {
+	all := s.servicesBesideBrokers(ctx, cl)
+	all = append(all, askServices(ctx, cl, named, all)...)
+	if len(all) == 0 {
+		return nil
+	}
+	return []Result{summarizeServices(all)}
+}
+
+func summarizeServices(all []serviceHealth) Result {
+	var working, failed, unknown []string
+	for _, h := range all {
+		problem := fmt.Sprintf("%s %s: %s", h.Name, h.place, h.Problem)
+		switch {
+		case h.Unknown:
+			unknown = append(unknown, problem)
+		case h.Problem != "":
+			failed = append(failed, problem)
+		case !slices.Contains(working, h.Name):
+			working = append(working, h.Name)
+		}
+	}
+
+	switch {
+	case len(failed) > 0:
+		return Result{Services, statusBad, strings.Join(failed, "; "), "look for the event service_unhealthy in the service's log"}
+	case len(unknown) > 0:
+		return Result{Services, statusUnknown, strings.Join(unknown, "; "), ""}
+	}
+	return Result{Services, statusOK, strings.Join(working, ", "), ""}
+}
+
+// servicesBesideBrokers leaves out brokers that do not answer, which another check reports.
+func (s *Cluster) servicesBesideBrokers(ctx context.Context, cl *client.Client) []serviceHealth {
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+
+	brokers := s.Active()
+	found := make([][]serviceHealth, len(brokers))
+	var requests sync.WaitGroup
+	for i, id := range brokers {
+		requests.Go(func() { found[i] = servicesBeside(ctx, cl, id) })
+	}
+	requests.Wait()
+	return slices.Concat(found...)
+}
+
+func servicesBeside(ctx context.Context, cl *client.Client, broker int32) (found []serviceHealth) {
+	request := kmsg.NewPtrDescribeLogDirsRequest()
+	request.Topics = []kmsg.DescribeLogDirsRequestTopic{} // not nil, which would ask for all
+	request.UnknownTags.Set(servicesTag, nil)
+	response, err := cl.Broker(int(broker)).RetriableRequest(ctx, request)
+	if err != nil {
+		return nil
+	}
+
+	response.(*kmsg.DescribeLogDirsResponse).UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == servicesTag && json.Unmarshal(value, &found) != nil {
+			found = nil
+		}
+	})
+	for i := range found {
+		found[i].place = fmt.Sprintf("on node %d", broker)
+	}
+	return found
+}
+
+// askServices reads /healthz of the named services, except those that are known. It sends no login.
+func askServices(ctx context.Context, cl *client.Client, named NamedServices, known []serviceHealth) []serviceHealth {
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+
+	var wanted []serviceHealth
+	want := func(name, address string) {
+		u, err := url.Parse(strings.TrimRight(address, "/"))
+		if err != nil || u.Host == "" {
+			return
+		}
+		u.User = nil
+		if !slices.ContainsFunc(known, func(h serviceHealth) bool { return h.URL == u.String() }) {
+			wanted = append(wanted, serviceHealth{Name: name, URL: u.String(), place: "at " + u.String()})
+		}
+	}
+	for _, address := range config.SplitList(named.Registry[registryclient.KeyURL]) {
+		want("registry", address)
+	}
+	want("connect", named.Connect)
+	want("sql", named.SQL)
+
+	var requests sync.WaitGroup
+	for i := range wanted {
+		requests.Go(func() { wanted[i].ask(ctx, cl.Config, named) })
+	}
+	requests.Wait()
+	return wanted
+}
+
+func (h *serviceHealth) ask(ctx context.Context, cluster *client.Config, named NamedServices) {
+	transport := &http.Transport{DisableKeepAlives: true}
+	var properties map[string]string
+	if h.Name == "registry" {
+		properties = named.Registry
+		transport.Proxy = http.ProxyFromEnvironment // as for its other requests
+	}
+	options, err := cluster.Registry(properties, true)
+	if err != nil {
+		h.Problem, h.Unknown = err.Error(), true
+		return
+	}
+	transport.TLSClientConfig = options.TLS
+
+	status, text, err := get(ctx, transport, h.URL+"/healthz")
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	switch {
+	case err != nil:
+		h.Problem, h.Unknown = "it does not answer: "+err.Error(), untrusted
+	case status == http.StatusServiceUnavailable:
+		h.Problem = cmp.Or(text, http.StatusText(status))
+	case status >= 500:
+		h.Problem = fmt.Sprintf("it answers with HTTP status %d", status)
+	case status != http.StatusOK: // another product, or an older release
+		h.Problem, h.Unknown = "it does not report its health", true
+	}
+}
+
+// get returns the status of a page, and its text on one line if it is plain text. It follows no redirect.
+func get(ctx context.Context, transport *http.Transport, address string) (status int, text string, err error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	if err != nil {
+		return 0, "", err
+	}
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return 0, "", err
+	}
+	defer response.Body.Close()
+
+	if !strings.HasPrefix(response.Header.Get("Content-Type"), "text/plain") {
+		return response.StatusCode, "", nil
+	}
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxReasonBytes))
+	return response.StatusCode, strings.Join(strings.Fields(string(body)), " "), err
+}

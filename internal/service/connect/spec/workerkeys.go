@@ -1,0 +1,145 @@
+package spec
+
+import (
+	"slices"
+
+	"github.com/klamm/klamm/connect"
+)
+
+// WorkerKeysWithoutEffect are keys of Java's worker about its class loaders and the requests between workers, which this one
+// does not need.
+const WorkerKeysWithoutEffect = `plugin.discovery connect.protocol worker.sync.timeout.ms worker.unsync.backoff.ms
+rest.advertised.listener inter.worker.key.generation.algorithm inter.worker.key.size inter.worker.key.ttl.ms
+inter.worker.signature.algorithm inter.worker.verification.algorithms offset.flush.timeout.ms`
+
+// WorkerKeys returns the keys of a worker, except client properties.
+func WorkerKeys() []connect.Key {
+	return slices.Concat(listenerKeys(), connectorDefaultKeys(), policyKeys(), groupKeys(), storageKeys())
+}
+
+func listenerKeys() []connect.Key {
+	return []connect.Key{
+		{Name: "listeners", Default: DefaultURL, Doc: "The URLs of the REST API, or nothing for none."},
+		{Name: "listeners.https.*", Doc: "One of Kafka's ssl keys, for the certificate of the https listeners. By default, ssl.*."},
+		{Name: "login.*", Doc: "A client property that replaces the worker's own when it checks its users' logins."},
+		{Name: "rest.advertised.host.name", Doc: "The host that names the worker in statuses. By default, the first listener's."},
+		{Name: "rest.advertised.port", Type: connect.KeyInt, Doc: "The port in that name. By default, the first listener's."},
+		{
+			Name: "rest.extension.classes", Type: connect.KeyList, Validate: onlyBasicAuth,
+			Doc: "Only BasicAuthSecurityRestExtension. With it, the worker refuses to start unless the brokers can check logins.",
+		},
+		{
+			Name: "admin.listeners", Unsupported: "the routes below /admin are on the usual listeners; remove the key",
+			Doc: "Refused, because the routes below /admin are on the usual listeners.",
+		},
+	}
+}
+
+func connectorDefaultKeys() []connect.Key {
+	const jsonConverter = "org.apache.kafka.connect.json.JsonConverter"
+	return []connect.Key{
+		{Name: "key.converter", Default: jsonConverter, Required: true, Doc: "The format of keys, for connectors that name none."},
+		{Name: "value.converter", Default: jsonConverter, Required: true, Doc: "The format of values, for connectors that name none."},
+		{
+			Name: "header.converter", Default: "org.apache.kafka.connect.storage.SimpleHeaderConverter", Required: true,
+			Doc: "The format of headers, for connectors that name none.",
+		},
+		{Name: "key.converter.*", Doc: "A key of the worker's key.converter."},
+		{Name: "value.converter.*", Doc: "A key of the worker's value.converter."},
+		{Name: "header.converter.*", Doc: "A key of the worker's header.converter."},
+		{
+			Name: "exactly.once.source.support", Default: "enabled", Values: []string{"enabled", "preparing", "disabled"},
+			Doc: "Whether sources commit their offsets in transactions. Unless it is enabled, they are at least once.",
+		},
+		millis("offset.flush.interval.ms", "1000", 0, "How often sinks commit their offsets."),
+		millis("task.shutdown.graceful.timeout.ms", "5000", 0, "How long a task that stops may take for its last commit."),
+	}
+}
+
+func policyKeys() []connect.Key {
+	return []connect.Key{
+		{Name: "config.providers*", Doc: "Kafka's file, directory and environment providers, for references in connectors."},
+		{
+			Name: "connector.client.config.override.policy", Default: "All", Values: []string{"All", "Allowlist", "Principal", "None"},
+			Doc: "Which client properties a connector may override.",
+		},
+		{
+			Name: "connector.client.config.override.allowlist", Type: connect.KeyList,
+			Doc: "The client properties that the policy Allowlist allows.",
+		},
+		{
+			Name: "topic.creation.enable", Type: connect.KeyBoolean, Default: "true",
+			Doc: "Whether sources create their topics by their topic.creation keys.",
+		},
+		{
+			Name: "topic.tracking.enable", Type: connect.KeyBoolean, Default: "true",
+			Doc: "Whether the worker records which topics each connector uses.",
+		},
+		{
+			Name: "topic.tracking.allow.reset", Type: connect.KeyBoolean, Default: "true",
+			Doc: "Whether a request may clear a connector's list of topics.",
+		},
+		{
+			Name: "allowed.paths", Type: connect.KeyList,
+			Doc: "The directories whose files connectors may use. By default none, and the current directory in klamm dev.",
+		},
+		{
+			Name: KeyMaxTasks, Type: connect.KeyInt, Validate: connect.AtLeast(1),
+			Doc: "The most tasks that this worker runs. By default, the memory budget decides.",
+		},
+		{
+			Name: KeyMaxConnectorTasks, Type: connect.KeyInt, Default: "100", Validate: taskCount,
+			Doc: "The most tasks of one connector, up to 10,000. Use the same value on all workers.",
+		},
+	}
+}
+
+func groupKeys() []connect.Key {
+	return []connect.Key{
+		{Name: "group.id", Default: "connect-cluster", Required: true, Doc: "Workers with the same id share their connectors."},
+		millis("scheduled.rebalance.max.delay.ms", "300000", 0, "How long tasks wait for their worker to return."),
+		millis("session.timeout.ms", "10000", 1, "How long a worker or a sink task may be silent before it leaves its group."),
+		millis("heartbeat.interval.ms", "1000", 1, "How often a worker or a sink task sends a heartbeat to its group."),
+		millis("rebalance.timeout.ms", "60000", 1, "How long a worker may take to join a rebalance."),
+	}
+}
+
+func storageKeys() []connect.Key {
+	keys := []connect.Key{
+		{
+			Name: "offset.storage.file.filename",
+			Doc:  "A file in which a standalone worker keeps offsets, instead of a topic. Sources are then at least once.",
+		},
+		{
+			Name: "offset.storage.partitions", Type: connect.KeyInt, Default: "25", Validate: countOrDefault,
+			Doc: "The partitions of a new offset.storage.topic, or -1 for the broker's default.",
+		},
+		{
+			Name: "status.storage.partitions", Type: connect.KeyInt, Default: "5", Validate: countOrDefault,
+			Doc: "The partitions of a new status.storage.topic, or -1 for the broker's default.",
+		},
+	}
+
+	for _, topic := range []struct{ prefix, name, holds string }{
+		{"config.storage.", "connect-configs", "the configurations of connectors"},
+		{"offset.storage.", "connect-offsets", "the offsets of sources"},
+		{"status.storage.", "connect-status", "the statuses of connectors and tasks"},
+	} {
+		keys = append(keys,
+			connect.Key{
+				Name: topic.prefix + "topic", Default: topic.name, Required: true, Validate: CheckTopic,
+				Doc: "The topic with " + topic.holds + ".",
+			},
+			connect.Key{
+				Name: topic.prefix + "replication.factor", Type: connect.KeyInt, Default: "3", Validate: countOrDefault,
+				Doc: "The replicas of a new " + topic.prefix + "topic, up to the number of brokers, or -1 for the broker's default.",
+			},
+			connect.Key{Name: topic.prefix + "*", Doc: "A topic key for a new " + topic.prefix + "topic."},
+		)
+	}
+	return keys
+}
+
+func millis(name, value string, least int64, doc string) connect.Key {
+	return connect.Key{Name: name, Type: connect.KeyInt, Default: value, Validate: connect.AtLeast(least), Doc: doc}
+}

@@ -1,0 +1,74 @@
+package service
+
+import (
+	"strings"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/protocol/config"
+)
+
+// Key explains one key of a service.
+type Key struct {
+	// Name is the key without the prefix that it has in a node's file. A name that ends in "*" stands for a family of keys.
+	Name string
+	// Kind is the type of its value. Zero means text.
+	Kind config.Kind
+	// Default is empty if there is none, or if Doc says how it is derived.
+	Default string
+	// Allowed describes the values, if the type allows more.
+	Allowed string
+	// Doc is one or more sentences.
+	Doc string
+	// NoEffect says why a key of the Java product is accepted but changes nothing.
+	NoEffect string
+	// Includes reports whether a family has a key, given the part that "*" stands for. Nil includes all.
+	Includes func(rest string) bool
+}
+
+// Matches reports whether name is the key, or belongs to its family.
+func (k Key) Matches(name string) bool {
+	prefix, family := strings.CutSuffix(k.Name, "*")
+	rest, ok := strings.CutPrefix(name, prefix)
+	if name == k.Name || !family || !ok {
+		return name == k.Name
+	}
+	return k.Includes == nil || k.Includes(rest)
+}
+
+// ListenersKey returns the key for a service's URLs.
+func ListenersKey(defaultURL string) Key {
+	return Key{Name: "listeners", Kind: config.List, Default: defaultURL, Doc: "The URLs to listen on, with http or https."}
+}
+
+// LoginKeys returns the family for HTTPOptions.Login.
+func LoginKeys() Key {
+	return Key{
+		Name:     "login.*",
+		Includes: client.KnownProperty,
+		Doc:      "A client property that replaces the service's own when it checks its users' logins, such as bootstrap.servers.",
+	}
+}
+
+// ClientKeys returns the keys of a service's own connection to the cluster. includes says which client properties it takes.
+func ClientKeys(prefix string, includes func(string) bool) []Key {
+	return []Key{
+		{
+			Name: prefix + "bootstrap.servers",
+			Kind: config.List,
+			Doc:  "The brokers. By default, those of -b or the profile, or the node's first listener for clients.",
+		},
+		{
+			Name:     prefix + "*",
+			Includes: includes,
+			Doc:      "A client property of the service's own connection, such as security.protocol, sasl.* or ssl.*.",
+		},
+	}
+}
+
+// KeysWithoutEffect returns a key for each of the names, which spaces separate.
+func KeysWithoutEffect(names, why string) (keys []Key) {
+	for name := range strings.FieldsSeq(names) {
+		keys = append(keys, Key{Name: name, Doc: "Accepted so that an existing file keeps working.", NoEffect: why})
+	}
+	return keys
+}

@@ -1,0 +1,101 @@
+package services
+
+import (
+	"path/filepath"
+
+	"github.com/klamm/klamm/internal/data/registryclient"
+	"github.com/klamm/klamm/internal/service"
+	"github.com/klamm/klamm/internal/service/connect"
+	"github.com/klamm/klamm/internal/service/connect/herder"
+	"github.com/klamm/klamm/internal/service/console"
+	"github.com/klamm/klamm/internal/service/registry"
+	"github.com/klamm/klamm/internal/service/sql"
+)
+
+// devSQLState is the directory in the data of klamm dev that holds the state of persistent queries.
+const devSQLState = ".sql"
+
+func parseRegistry(properties map[string]string, prefix string, _ Process) (*Config, error) {
+	o, err := registry.ParseOptions(properties, prefix)
+	return &Config{
+		HTTP:   &o.HTTP,
+		Client: o.Client,
+		State:  "topic " + o.Topic,
+		open:   func(env service.Env) (Service, error) { return registry.New(o, env) },
+	}, err
+}
+
+func connectDefaults(n *Node) map[string]string {
+	if n.Dev {
+		return map[string]string{"allowed.paths": "."}
+	}
+	return map[string]string{}
+}
+
+func parseConnect(properties map[string]string, prefix string, p Process) (*Config, error) {
+	o, err := connect.ParseOptions(properties, prefix, p.Environ, p.Connectors)
+	if n := p.Node; n != nil {
+		o.Mode = herder.OnDemand
+		if n.Dev {
+			o.Mode = herder.OnDemandAlone
+		}
+
+		o.Worker.Reserve(n.PrivatePaths...)
+		for _, config := range n.PrivateConfigs {
+			o.Worker.ReserveFilesOf(config)
+		}
+	}
+	return Worker(o), err
+}
+
+// Worker returns the Config of a Connect worker whose options the caller has read, to check connectors with them first.
+func Worker(o connect.Options) *Config {
+	return &Config{
+		Kind:   Named(Connect),
+		HTTP:   &o.HTTP,
+		Client: o.Worker.Client,
+		open:   func(env service.Env) (Service, error) { return connect.New(o, env) },
+	}
+}
+
+func sqlDefaults(n *Node) map[string]string {
+	properties := map[string]string{sql.KeyRegistryURL: n.URLs[Registry], sql.KeyConnectURL: n.URLs[Connect]}
+	if n.Dev {
+		properties[sql.KeyStateDir] = filepath.Join(n.DataDir, devSQLState)
+	}
+	return properties
+}
+
+func parseSQL(properties map[string]string, prefix string, p Process) (*Config, error) {
+	o, err := sql.ParseOptions(properties, prefix)
+	if n := p.Node; n != nil {
+		o.InMemory = n.Ephemeral
+		if n.Dev {
+			o.AwaitTopic = n.AwaitTopic
+		}
+	}
+
+	return &Config{
+		HTTP:   &o.HTTP,
+		Client: o.Client,
+		State:  "its command topic",
+		open:   func(env service.Env) (Service, error) { return sql.New(o, env) },
+	}, err
+}
+
+func consoleDefaults(n *Node) map[string]string {
+	return map[string]string{
+		registryclient.KeyURL: n.URLs[Registry],
+		console.KeyConnectURL: n.URLs[Connect],
+		console.KeySQLURL:     n.URLs[SQL],
+	}
+}
+
+func parseConsole(properties map[string]string, prefix string, _ Process) (*Config, error) {
+	o, err := console.ParseOptions(properties, prefix)
+	return &Config{
+		HTTP:   &o.HTTP,
+		Client: o.Client,
+		open:   func(env service.Env) (Service, error) { return console.New(o, env) },
+	}, err
+}

@@ -1,0 +1,36 @@
+package services
+
+import (
+	"context"
+
+	"github.com/klamm/klamm/connect"
+)
+
+// Process is what a service's configuration depends on, besides its keys.
+type Process struct {
+	// Environ is for config providers, as NAME=value.
+	Environ []string
+	// Connectors are the connectors of this binary.
+	Connectors []connect.Connector
+	// Insecure allows services without logins that other machines can reach.
+	Insecure bool
+	// Node is nil for a service that runs alone.
+	Node *Node
+}
+
+// Node is the node that services run beside.
+type Node struct {
+	// Dev makes a service take a free port if its default one is in use, and lets connectors use the current directory.
+	Dev bool
+	// Ephemeral says that the node keeps its data in memory.
+	Ephemeral bool
+	// DataDir is its first log directory.
+	DataDir string
+	// AwaitTopic returns nil once a topic exists.
+	AwaitTopic func(ctx context.Context, name string) error
+	// URLs has the services that have started, by name.
+	URLs map[string]string
+	// PrivatePaths are out of reach for connectors, and so are the files that Kafka's security keys name in PrivateConfigs.
+	PrivatePaths   []string
+	PrivateConfigs []map[string]string
+}

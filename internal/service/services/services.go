@@ -1,0 +1,172 @@
+// Package services is the table of the services that Klamm has. klamm dev, klamm server and each klamm NAME serve start them from
+// it, and klamm config explain reads their keys from it.
+//
+// To add a service, give it a row in All, and put its name into nodeconfig.ServiceNames. It then has its keys in a node's file,
+// /healthz and /metrics, and a place in klamm cluster health.
+package services
+
+import (
+	"context"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/internal/service"
+	"github.com/klamm/klamm/internal/service/connect"
+	"github.com/klamm/klamm/internal/service/console"
+	"github.com/klamm/klamm/internal/service/registry"
+	"github.com/klamm/klamm/internal/service/sql"
+)
+
+// The names of the services.
+const (
+	Registry = "registry"
+	Connect  = "connect"
+	SQL      = "sql"
+	Console  = "console"
+)
+
+// httpsKeys is where most services take the certificate of their listeners.
+const httpsKeys = "listeners.https."
+
+// Kind is a row of the table.
+type Kind struct {
+	// Name is the service's name in klamm.services, in the prefix of its keys, and in logs and metrics.
+	Name string
+	// Title is what messages call it, and Label what klamm dev prints before its URL.
+	Title, Label string
+	// DefaultURL is where it listens by default.
+	DefaultURL string
+	// ClientPrefix comes before the client properties of its own connection, and TLSPrefix before the ssl keys of its listeners.
+	ClientPrefix, TLSPrefix string
+	// UsersOnly says that it connects only with its users' logins, and needs none of its own.
+	UsersOnly bool
+	// ProcessesRecords says that it allocates much and keeps little.
+	ProcessesRecords bool
+	// Keys explains its keys.
+	Keys func() []service.Key
+
+	// defaults returns the values that a node gives to keys that are not set. It may be nil.
+	defaults func(*Node) map[string]string
+	parse    func(properties map[string]string, prefix string, p Process) (*Config, error)
+}
+
+// All returns the services in the order in which they start. Each may use those before it.
+func All() []Kind {
+	return []Kind{
+		{
+			Name:         Registry,
+			Title:        "the schema registry",
+			Label:        "Schemas",
+			DefaultURL:   registry.DefaultURL,
+			ClientPrefix: "kafkastore.",
+			Keys:         registry.Keys,
+			parse:        parseRegistry,
+		},
+		{
+			Name:             Connect,
+			Title:            "the Connect worker",
+			Label:            "Connect",
+			DefaultURL:       connect.DefaultURL,
+			TLSPrefix:        httpsKeys,
+			ProcessesRecords: true,
+			Keys:             connect.Keys,
+			defaults:         connectDefaults,
+			parse:            parseConnect,
+		},
+		{
+			Name:             SQL,
+			Title:            "the SQL server",
+			Label:            "SQL",
+			DefaultURL:       sql.DefaultURL,
+			TLSPrefix:        httpsKeys,
+			ProcessesRecords: true,
+			Keys:             sql.Keys,
+			defaults:         sqlDefaults,
+			parse:            parseSQL,
+		},
+		{
+			Name:       Console,
+			Title:      "the console",
+			Label:      "Console",
+			DefaultURL: console.DefaultURL,
+			TLSPrefix:  httpsKeys,
+			UsersOnly:  true,
+			Keys:       console.Keys,
+			defaults:   consoleDefaults,
+			parse:      parseConsole,
+		},
+	}
+}
+
+// Names returns the names of all services.
+func Names() (names []string) {
+	for _, k := range All() {
+		names = append(names, k.Name)
+	}
+	return names
+}
+
+// Named returns the row of a service, which must exist.
+func Named(name string) Kind {
+	return All()[slices.Index(Names(), name)]
+}
+
+// Prefix returns what the service's keys begin with in a node's file.
+func (k Kind) Prefix() string { return "klamm." + k.Name + "." }
+
+// Key returns the key with a name, or else the narrowest family that includes it.
+func (k Kind) Key(name string) (found service.Key, ok bool) {
+	for _, key := range k.Keys() {
+		if key.Name == name {
+			return key, true
+		}
+		if key.Matches(name) && (!ok || len(key.Name) > len(found.Name)) {
+			found, ok = key, true
+		}
+	}
+	return found, ok
+}
+
+// Parse reads the service's properties, whose names have no prefix. It opens nothing.
+func (k Kind) Parse(properties map[string]string, p Process) (*Config, error) {
+	prefix := ""
+	if p.Node != nil {
+		prefix = k.Prefix()
+	}
+
+	if p.Node != nil && k.defaults != nil {
+		configured := properties
+		properties = k.defaults(p.Node)
+		maps.Copy(properties, configured)
+	}
+
+	c, err := k.parse(properties, prefix, p)
+	if err != nil {
+		return nil, err
+	}
+	c.Kind = k
+	c.HTTP.Insecure = p.Insecure
+	c.HTTP.AnyPort = p.Node != nil && p.Node.Dev && k.HasDefaultPort(c.HTTP.Listeners)
+	return c, nil
+}
+
+// HasDefaultPort reports whether a listener has the port of DefaultURL.
+func (k Kind) HasDefaultPort(listeners []*url.URL) bool {
+	return slices.ContainsFunc(listeners, func(u *url.URL) bool { return strings.HasSuffix(k.DefaultURL, ":"+u.Port()) })
+}
+
+// Service is what each service implements.
+type Service interface {
+	// URL returns the URL at which this machine reaches it, or "" if it has no listeners.
+	URL() string
+	// RequiresLogin reports whether users have to log in.
+	RequiresLogin() bool
+	// Run serves until ctx ends.
+	Run(ctx context.Context)
+	// Load returns once it can serve requests without delay. It needs Run.
+	Load(ctx context.Context) error
+	// Health returns why it cannot do its work, or nil. It needs Run, and must not make an unused service create anything.
+	Health(ctx context.Context) *service.Problem
+}
