@@ -8,6 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
 )
@@ -23,37 +24,61 @@ func remove(a *app.App) *cobra.Command {
 	_ = c.RegisterFlagCompletionFunc("confirm", a.CompleteGroups())
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, names []string) error {
 		pages, fails := groups.Describe(ctx, cl, names, groups.WithOffsets)
-		var able []groups.Description
+		var doomed []Doomed
 		for _, p := range pages {
 			if len(p.Members) > 0 {
 				fails = append(fails, p.Busy("deleted"))
 				continue
 			}
-			able = append(able, p)
-			a.Say("%s delete group %s: %s, %s", harm.Will(), p.Group, p.State, committedText(p))
+			doomed = append(doomed, Doomed{
+				Summary:  groups.Summary{Group: p.Group, Type: p.Type},
+				Contents: p.State + ", " + committedText(p),
+				Undo:     func() []string { return restoring(p, a, c, nil) },
+			})
 		}
-		if *harm.DryRun || len(able) == 0 {
-			return app.Partly(a, len(able), fails)
+		return Delete(ctx, a, cl, harm, doomed, fails)
+	})
+	return c
+}
+
+// Doomed is a group of any type that a command is about to delete.
+type Doomed struct {
+	groups.Summary
+	// Contents says what is lost with it.
+	Contents string
+	// Undo returns the commands that bring that back. It may be nil.
+	Undo func() []string
+}
+
+// Delete lists the groups, asks for confirmation and deletes them. fails are about the groups that the command has left out.
+func Delete(ctx context.Context, a *app.App, cl *client.Client, harm *app.Harm, doomed []Doomed, fails []*failure.Error) error {
+	for _, g := range doomed {
+		a.Say("%s delete %s %s: %s", harm.Will(), g.Noun(), g.Group, g.Contents)
+	}
+	if *harm.DryRun || len(doomed) == 0 {
+		return app.Partly(a, len(doomed), fails)
+	}
+	if f := harm.AskAll(a, client.Map(doomed, func(g Doomed) string { return g.Group }), "delete it"); f != nil {
+		return f
+	}
+
+	done := 0
+	for i, f := range groups.Delete(ctx, cl, client.Map(doomed, func(g Doomed) groups.Summary { return g.Summary })) {
+		if f != nil {
+			fails = append(fails, f)
+			continue
 		}
-		doomed := client.Map(able, func(p groups.Description) string { return p.Group })
-		if f := harm.AskAll(a, doomed, "delete it"); f != nil {
-			return f
-		}
-		done := 0
-		for i, f := range groups.Delete(ctx, cl, "group", doomed) {
-			if f != nil {
-				fails = append(fails, f)
-				continue
-			}
-			done++
-			a.Say("deleted group %s", doomed[i])
-			for _, line := range restoring(able[i], a, c, nil) {
+
+		done++
+		g := doomed[i]
+		a.Say("deleted %s %s", g.Noun(), g.Group)
+		if g.Undo != nil {
+			for _, line := range g.Undo() {
 				a.Say("to undo: %s", line)
 			}
 		}
-		return app.Partly(a, done, fails)
-	})
-	return c
+	}
+	return app.Partly(a, done, fails)
 }
 
 // committedText describes where a group has committed offsets.

@@ -122,7 +122,7 @@ func TestTheTimeBehindOfManyPartitionsIsReadWithFewRequests(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer ask.Close()
-	for tries := 0; ; tries++ {
+	for {
 		count.mu.Lock()
 		clear(count.byKey)
 		count.mu.Unlock()
@@ -150,9 +150,8 @@ func TestTheTimeBehindOfManyPartitionsIsReadWithFewRequests(t *testing.T) {
 		if took < 200*time.Millisecond {
 			t.Fatalf("%d requests for %d partitions: %v", total, partitions, count.byKey)
 		}
-		if tries == 20 { // a reader asks about each partition when a broker has been silent for that long
-			t.Skipf("the machine is too busy: %d requests in %s", total, took)
-		}
+		// A reader asks about each partition when a broker has been silent for that long. The test fails when ctx ends.
+		t.Logf("%d requests in %s", total, took)
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/secure"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/protocol/properties"
 )
 
 // defaultDir is the directory of the cluster without --dir.
@@ -156,6 +157,26 @@ func (c *cluster) grow(count, port int, free func(addr string) bool) {
 
 // adminAddr returns the address of an admin listener.
 func adminAddr(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
+
+// adminListener returns where a node serves its metrics. Its file decides, because overrides and edits end up there. addr is "" if
+// the listener is turned off.
+func (c *cluster) adminListener(n member) (scheme, addr string) {
+	value := n.Admin
+	if file, err := properties.ReadFile(c.file(n, ".properties")); err == nil {
+		if set, ok := file.Map()["admin.listener"]; ok {
+			value = strings.TrimSpace(set)
+		}
+	}
+
+	protocol, addr, ok := strings.Cut(value, "://")
+	switch {
+	case !ok:
+		return "http", value
+	case strings.HasSuffix(strings.ToUpper(protocol), "SSL"):
+		return "https", addr
+	}
+	return "http", addr
+}
 
 // properties returns the file with which a node starts. settings and extra are further lines.
 func (c *cluster) properties(n member, settings, extra []string) []byte {

@@ -47,7 +47,8 @@ func list(a *app.App, dir *string) *cobra.Command {
 		}
 		rows := make([]row, len(c.Nodes))
 		for i, n := range c.Nodes {
-			rows[i] = row{n.ID, n.state(), n.Addr, nil, append([]int32{}, c.cutOff(n)...), n.Admin, c.file(n, ".properties"), c.file(n, ""), c.file(n, ".log")}
+			_, admin := c.adminListener(n)
+			rows[i] = row{n.ID, n.state(), n.Addr, nil, append([]int32{}, c.cutOff(n)...), admin, c.file(n, ".properties"), c.file(n, ""), c.file(n, ".log")}
 			if rows[i].State != stateDown {
 				rows[i].PID = &n.PID
 			}

@@ -43,7 +43,7 @@ func up(a *app.App, dir *string) *cobra.Command {
 	}
 	var f upFlags
 	c.Flags().IntVarP(&f.count, "nodes", "n", 3, "number of nodes; a cluster that exists can only grow")
-	c.Flags().IntVar(&f.port, "port", 9092, "port of the first node; each further one has the next port")
+	c.Flags().IntVar(&f.port, "port", 9092, "port of the first node; each further one has the next port, and the ports for metrics move with it (9644 for 9092)")
 	c.Flags().StringArrayVar(&f.overrides, "override", nil, "property for the files of new nodes, as key=value (repeatable)")
 	c.Flags().BoolVar(&f.secure, "secure", false, "create a cluster with TLS, logins and ACLs; klamm connects by itself, and the directory has files for other clients")
 	f.dry = app.DryRunFlag(c)
@@ -339,7 +339,11 @@ func (c *cluster) welcome(a *app.App, id string, took time.Duration, existed int
 	}
 	a.Say("\n  %s  new cluster %q of %s, ready in %d ms\n", bold("klamm "+app.Version), id, humanize.Count(len(c.Nodes), "node"), took.Milliseconds())
 	for _, n := range c.Nodes {
-		a.Say("  Node %-6d %s  process %d, metrics at %s://%s/metrics", n.ID, bold(n.Addr), n.PID, map[bool]string{true: "https", false: "http"}[c.Secure], n.Admin)
+		metrics := "no metrics, as admin.listener is empty"
+		if scheme, addr := c.adminListener(n); addr != "" {
+			metrics = "metrics at " + scheme + "://" + addr + "/metrics"
+		}
+		a.Say("  Node %-6d %s  process %d, %s", n.ID, bold(n.Addr), n.PID, metrics)
 	}
 	a.Say("  Files       %s", c.dir)
 	if c.Secure {

@@ -23,7 +23,7 @@ const keysPageHead = `# All keys
 This page lists every configuration key. 'klamm config explain KEY' also shows a key's type, its allowed values and how to change it.
 [Configure a node](configure-a-node.md) explains the keys that most clusters need.
 
-In a node's file, the keys of a service have a prefix. In the file of 'klamm NAME serve', the prefix is optional. A name that ends in
+In a node's file, the keys of a service have a prefix. In the file of a service that runs alone, the prefix is optional. A name that ends in
 '*' stands for a family of keys. 'klamm connect plugins NAME' lists the keys of a connector.
 `
 

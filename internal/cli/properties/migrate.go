@@ -73,7 +73,7 @@ separate JAAS file.`,
 	controllers := c.Flags().String("controllers", "", "make it a node of a new cluster with these controllers, as host:port,host:port,host:port")
 	jaasFile := c.Flags().String("jaas", "", "file with the logins of the old broker, which java.security.auth.login.config names")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		data, err := run.ReadFile(args[0])
+		data, err := run.ReadFile(args[0], "the path of the Kafka broker's server.properties, which is usually in its config directory")
 		if err != nil {
 			return err
 		}

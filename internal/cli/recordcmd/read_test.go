@@ -158,8 +158,8 @@ func TestARangeThatEndsInControlRecordsOrAbortedOnesEnds(t *testing.T) {
 			fetches.EachRecord(func(r *kgo.Record) { marked = r.Attrs.IsControl() })
 		}
 	}
-	if _, _, err := tx.ProducerID(ctx); errors.Is(err, kerr.UnsupportedVersion) {
-		t.Skip("this broker has no transactions")
+	if _, _, err := tx.ProducerID(ctx); err != nil {
+		t.Fatal(err)
 	}
 	write(kgo.TryCommit, "yes")
 	write(kgo.TryAbort, "no", "nor this")
@@ -308,7 +308,7 @@ func TestReadSkipsWhatCannotBeReadOnlyWhenTold(t *testing.T) {
 	c := newCluster(t)
 	trust := "false"
 	if _, err := c.adm.CreateTopic(t.Context(), 1, 1, map[string]*string{"klamm.check.compressed.batches": &trust}, "a"); err != nil {
-		t.Skipf("this broker accepts no batches that cannot be read: %v", err)
+		t.Fatal(err)
 	}
 	put := func(value string) {
 		if err := c.cl.ProduceSync(t.Context(), &kgo.Record{Topic: "a", Value: []byte(value)}).FirstErr(); err != nil {

@@ -102,7 +102,7 @@ func ReadConfig(c *cobra.Command, s nodeconfig.Source) (nodeconfig.Config, error
 		return nodeconfig.Config{}, err
 	}
 	var err error
-	if s.Data, err = ReadFile(s.File); err != nil {
+	if s.Data, err = ReadFile(s.File, "klamm config init > "+s.File); err != nil {
 		return nodeconfig.Config{}, err
 	}
 	cfg, err := nodeconfig.Read(s)
@@ -144,11 +144,11 @@ func RefuseSecrets(c *cobra.Command, overrides []string, try string) error {
 	return nil
 }
 
-// ReadFile reads a configuration file.
-func ReadFile(name string) ([]byte, error) {
+// ReadFile reads a configuration file. try is the advice if it does not exist.
+func ReadFile(name, try string) ([]byte, error) {
 	data, err := text.ReadFileBytes(name, properties.MaxBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, failure.NotFound("file", name, "klamm config init > "+name)
+		return nil, failure.NotFound("file", name, try)
 	}
 	if err != nil {
 		return nil, failure.Input(err, "could not read %s", name)

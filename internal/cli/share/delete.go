@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/group"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
@@ -25,31 +26,18 @@ func remove(a *app.App) *cobra.Command {
 	_ = c.RegisterFlagCompletionFunc("confirm", a.CompleteGroups())
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, names []string) error {
 		pages, fails := shares.Describe(ctx, cl, names)
-		var doomed []string
+		var doomed []group.Doomed
 		for _, p := range pages {
 			if len(p.Members) > 0 {
 				fails = append(fails, p.Busy("deleted"))
 				continue
 			}
-			doomed = append(doomed, p.Group)
-			a.Say("%s delete share group %s: %s, lag %s", harm.Will(), p.Group, humanize.Count(len(p.Offsets), "partition"), countText(p.Lag))
+			doomed = append(doomed, group.Doomed{
+				Summary:  groups.Summary{Group: p.Group, Type: shares.Type},
+				Contents: humanize.Count(len(p.Offsets), "partition") + ", lag " + countText(p.Lag),
+			})
 		}
-		if *harm.DryRun || len(doomed) == 0 {
-			return app.Partly(a, len(doomed), fails)
-		}
-		if f := harm.AskAll(a, doomed, "delete it"); f != nil {
-			return f
-		}
-		done := 0
-		for i, f := range groups.Delete(ctx, cl, "share group", doomed) {
-			if f != nil {
-				fails = append(fails, f)
-				continue
-			}
-			done++
-			a.Say("deleted share group %s", doomed[i])
-		}
-		return app.Partly(a, done, fails)
+		return group.Delete(ctx, a, cl, harm, doomed, fails)
 	})
 	return c
 }

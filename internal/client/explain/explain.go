@@ -177,7 +177,7 @@ func (e *explainer) group(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	found, held := groupCauses(pages[0], facts)
+	found, held := groupCauses(pages[0], facts, watchCommits(ctx, e.cl, pages[0]))
 	found = append(streamsCauses(pages[0], topics), found...)
 	e.add("group", name, found, groupFine(pages[0]))
 	e.addPartitions(held)

@@ -100,7 +100,7 @@ func TestAGroupSaysWhatHoldsItUp(t *testing.T) {
 		"nobody is subscribed": {groups.Description{Group: "g", State: "Stable", Lag: 3, Members: []groups.Member{member("a", 1)},
 			Offsets: []groups.Offset{{Topic: "t", Committed: 7, End: 10, Lag: 3, LagSeconds: &old}}}, nil, Stuck, "No member reads t/0, where 3 records are waiting", "klamm group forget g --topic t", 0},
 	} {
-		found, held := groupCauses(c.g, c.facts)
+		found, held := groupCauses(c.g, c.facts, nil)
 		if len(found) != 1 || len(held) != c.held {
 			t.Errorf("%s: %+v, held up by %d partitions", name, found, len(held))
 			continue
@@ -191,4 +191,15 @@ func TestATransactionSaysWhatItWaitsFor(t *testing.T) {
 	has(t, "marked", transactionCause(open("PrepareCommit", 10), nil, now), Waiting, "It is committed, and 1 partition has to note it", "")
 	has(t, "offline", transactionCause(open("PrepareAbort", 10), offline, now), Stuck, "It is aborted, but 1 partition has no leader", "")
 	has(t, "ended", transactionCause(open("CompleteCommit", 10), nil, now), Moving, "no open transaction", "")
+}
+
+func TestASlowMemberThatCommitsIsNotStuck(t *testing.T) {
+	behind := groups.Offset{Topic: "t", Committed: 1, End: 9, Lag: 8, LagSeconds: new(3600.0), MemberID: "m"}
+	g := groups.Description{Group: "g", State: "Stable", Lag: 8, LagSeconds: behind.LagSeconds, Offsets: []groups.Offset{behind}}
+	for advances, want := range map[bool]string{true: Waiting, false: Stuck} {
+		found, _ := groupCauses(g, nil, map[groups.Partition]bool{behind.Key(): advances})
+		if len(found) != 1 || found[0].State != want {
+			t.Errorf("advances=%t: %+v", advances, found)
+		}
+	}
 }

@@ -15,11 +15,12 @@ import (
 	"github.com/klamm/klamm/internal/client/txns"
 )
 
-// slow is the age of an unread record from which on its reader counts as stuck.
+// slow is the age of an unread record from which on its reader counts as stuck, unless it advances.
 const slow = time.Minute
 
-// groupCauses returns what holds up a group, and the partitions that do. facts are about the partitions in which it is behind.
-func groupCauses(g groups.Description, all []*facts) (list []Cause, held []*facts) {
+// groupCauses returns what holds up a group, and the partitions that do. facts are about the partitions in which it is behind,
+// and advancing has those in which it was seen to commit a later offset.
+func groupCauses(g groups.Description, all []*facts, advancing map[groups.Partition]bool) (list []Cause, held []*facts) {
 	describe := "klamm group describe " + humanize.Quote(g.Group)
 	oldest := 0.0
 	if g.LagSeconds != nil {
@@ -81,7 +82,9 @@ func groupCauses(g groups.Description, all []*facts) (list []Cause, held []*fact
 		}
 		k := Cause{State: Waiting, Why: fmt.Sprintf("Member %s is behind in %s/%d: %s unread, and the oldest has waited for %s.", memberText(o.ClientID, o.Host), o.Topic, o.Partition, areText(int(o.Lag), "record"), age(o.LagSeconds)),
 			Try: "klamm group watch " + humanize.Quote(g.Group) + "   # shows whether it catches up"}
-		if o.LagSeconds != nil && *o.LagSeconds > slow.Seconds() {
+		if advancing[o.Key()] {
+			k.Why += " It is advancing."
+		} else if isOld(o) {
 			k.State = Stuck
 			k.Try += fmt.Sprintf("; klamm consume %s -o %d -p %d -n 1 shows its next record", o.Topic, max(o.Committed, o.Start), o.Partition)
 		}

@@ -294,7 +294,6 @@ func (c *cluster) lags(ctx context.Context, pages []Description, deep Depth) err
 		return err
 	}
 	starts, ends := c.bounds(ctx, keys)
-	var unread []records.Span
 	for i := range pages {
 		for j := range pages[i].Offsets {
 			o := &pages[i].Offsets[j]
@@ -302,19 +301,38 @@ func (c *cluster) lags(ctx context.Context, pages []Description, deep Depth) err
 			end, too := ends[o.Key()]
 			_, exists := c.leader(o.Key())
 			o.place(start.offset, end.offset, ok && too, exists)
-			if deep >= WithTimes && o.Lag > 0 {
+		}
+		pages[i].sum(nil, WithOffsets, c.cl.Now())
+	}
+
+	if deep >= WithTimes {
+		c.addTimes(ctx, pages)
+	}
+	return nil
+}
+
+// AddTimes takes descriptions from WithOffsets to WithTimes, without describing the groups again.
+func AddTimes(ctx context.Context, cl *client.Client, described []Description) {
+	(&cluster{cl: cl}).addTimes(ctx, described)
+}
+
+func (c *cluster) addTimes(ctx context.Context, pages []Description) {
+	var unread []records.Span
+	for _, p := range pages {
+		for _, o := range p.Offsets {
+			if o.Lag > 0 && o.End >= 0 {
 				unread = append(unread, records.Span{Topic: o.Topic, Partition: o.Partition, Start: o.next(), End: o.End})
 			}
 		}
 	}
+
 	times, complete := c.times(ctx, unread, records.ReadOptions{})
 	for i := range pages {
-		if complete && deep >= WithTimes {
+		if complete {
 			pages[i].discountMarkers(times)
 		}
-		pages[i].sum(times, deep, c.cl.Now())
+		pages[i].sum(times, WithTimes, c.cl.Now())
 	}
-	return nil
 }
 
 // place adds the range of the partition's log, and the lag.
@@ -346,7 +364,7 @@ func (o *Offset) next() int64 { return max(o.Committed, o.Start) }
 // ends a transaction would count as lag forever.
 func (p *Description) discountMarkers(times func(Partition, int64) (int64, bool)) {
 	for i := range p.Offsets {
-		if o := &p.Offsets[i]; o.Lag > 0 {
+		if o := &p.Offsets[i]; o.Lag > 0 && o.End >= 0 {
 			if _, found := times(o.Key(), o.next()); !found {
 				o.Lag = 0
 			}
@@ -356,6 +374,7 @@ func (p *Description) discountMarkers(times func(Partition, int64) (int64, bool)
 
 // sum adds up the lag of all partitions. times returns the timestamps of records.
 func (p *Description) sum(times func(Partition, int64) (int64, bool), deep Depth, now time.Time) {
+	p.Lag = 0
 	all := true
 	var most *float64
 	for i := range p.Offsets {
@@ -482,6 +501,11 @@ func AddLags(ctx context.Context, cl *client.Client, rows []Summary) {
 		}
 	}
 	pages, _ := Describe(ctx, cl, names, WithTimes) // a group that is gone by now has a dash
+	SetLags(rows, pages)
+}
+
+// SetLags copies members and lag from descriptions to the rows of the same groups.
+func SetLags(rows []Summary, pages []Description) {
 	by := map[string]Description{}
 	for _, p := range pages {
 		by[p.Group] = p

@@ -45,7 +45,7 @@ func TestHealthNamesWhatIsWrongAndWhereToLook(t *testing.T) {
 	s, told, minISR, dirs := broken()
 	checks := s.checks(told, minISR, dirs, 5)
 	for i, want := range []Result{
-		{"brokers", statusBad, "2 of 3: broker 2 is fenced; broker 3 at c:3 does not answer: it hung up", "start node 3 again, or look at its log"},
+		{"brokers", statusBad, "2 of 3 brokers are unavailable: broker 2 is fenced; broker 3 at c:3 does not answer: it hung up", "start node 3 again, or look at its log"},
 		{"controller", statusBad, "no active controller: topics cannot be changed, and no leader can be elected", startVoters},
 		{"quorum", statusUnknown, "the brokers do not report it", ""},
 		{"offline_partitions", statusBad, "1 of 3 partitions without a leader: gone/0", "klamm explain gone:0"},

@@ -2,9 +2,14 @@ package shares
 
 import (
 	"context"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/groups"
+	"github.com/klamm/klamm/internal/client/settings"
 )
 
 // AsGroups describes share groups like other groups, so that one list can hold both. It reports the first unfinished record's offset
@@ -37,4 +42,48 @@ func AsGroups(ctx context.Context, cl *client.Client, described []Description, d
 		}
 	}
 	return all
+}
+
+// DescribeAny describes groups of all types, in the order of their names. It leaves out those that are gone or forbidden.
+func DescribeAny(ctx context.Context, cl *client.Client, rows []groups.Summary, depth groups.Depth) (described []groups.Description) {
+	var shared, others []string
+	for _, row := range rows {
+		if row.Type == Type {
+			shared = append(shared, row.Group)
+		} else {
+			others = append(others, row.Group)
+		}
+	}
+
+	if len(others) > 0 {
+		described, _ = groups.Describe(ctx, cl, others, depth)
+	}
+	if len(shared) > 0 {
+		found, _ := Describe(ctx, cl, shared)
+		described = append(described, AsGroups(ctx, cl, found, depth)...)
+	}
+	slices.SortStableFunc(described, func(x, y groups.Description) int { return strings.Compare(x.Group, y.Group) })
+	return described
+}
+
+// AddLags adds members and lag to the rows of a list with groups of all types.
+func AddLags(ctx context.Context, cl *client.Client, rows []groups.Summary, depth groups.Depth) {
+	groups.SetLags(rows, DescribeAny(ctx, cl, rows, depth))
+}
+
+// WithLetterTopic returns the share groups that write their dead letters to a topic, as far as the user may see that.
+func WithLetterTopic(ctx context.Context, cl *client.Client, topic string) ([]string, error) {
+	rows, _, err := groups.List(ctx, cl)
+	names := []string{}
+	for _, row := range rows {
+		if row.Type == Type {
+			names = append(names, row.Group)
+		}
+	}
+	if len(names) == 0 {
+		return names, err
+	}
+
+	configs := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeGroupConfig, Names: names})
+	return slices.DeleteFunc(names, func(name string) bool { return configs[name].Value(letterTopicKey) != topic }), nil
 }

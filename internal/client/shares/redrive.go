@@ -70,6 +70,8 @@ type letter struct {
 }
 
 const (
+	// letterTopicKey is the key of a share group that names its dead letter topic.
+	letterTopicKey = "errors.deadletterqueue.topic.name"
 	// letterHeader begins the names of the headers of dead letters (KIP-1191).
 	letterHeader = "__dlq.errors."
 	// atOnce is how many dead letters are written before the position is committed.
@@ -82,7 +84,7 @@ func (d *redrive) run(ctx context.Context) error {
 		if f := of.Failure("could not read the configuration of share group %s", d.group); f != nil {
 			return f
 		}
-		if d.From = of.Value("errors.deadletterqueue.topic.name"); d.From == "" {
+		if d.From = of.Value(letterTopicKey); d.From == "" {
 			return &failure.Error{Code: failure.CodeNotFound, What: fmt.Sprintf("share group %s has no dead letter topic", d.group), Try: "--from TOPIC, if it had one before"}
 		}
 	}

@@ -111,7 +111,7 @@ func Describe(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail,
 		if window > 0 {
 			p.Window = "for " + humanize.Duration(window)
 		}
-		silent := 0
+		silent, written := 0, writtenFor(t, recent, m.ends, now)
 		for _, d := range t.Partitions.Sorted() {
 			i := Partition{Partition: d.Partition, Leader: d.Leader, LeaderEpoch: d.LeaderEpoch, Replicas: d.Replicas, ISR: d.ISR, Start: -1, End: -1, Bytes: -1, last: -1}
 			key := Key(d)
@@ -132,7 +132,7 @@ func Describe(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail,
 			if later != nil {
 				i.RecordRate, i.ByteRate = m.rates(*later, key)
 			} else if o, ok := recent[key]; ok && i.End >= 0 {
-				i.RecordRate = lastMinute(o, i, now)
+				i.RecordRate = lastMinute(o, i, written, now)
 			}
 			p.add(i)
 		}
@@ -191,15 +191,32 @@ func (m measured) rates(later measured, key kadm.Partition) (records, bytes *flo
 	return records, bytes
 }
 
+// writtenFor returns the part of the last minute that rates refer to: all of it, or the time since a young topic's first record.
+// recent has the first offset of each partition in that minute.
+func writtenFor(t kadm.TopicDetail, recent, ends map[kadm.Partition]kadm.ListedOffset, now time.Time) time.Duration {
+	age := time.Second // so that a record of this moment is no flood
+	for _, d := range t.Partitions {
+		if end, ok := ends[Key(d)]; ok && end.Offset == 0 {
+			continue
+		}
+		first, ok := recent[Key(d)]
+		if !ok || first.Offset != 0 {
+			return time.Minute
+		}
+		age = max(age, now.Sub(time.UnixMilli(first.Timestamp)))
+	}
+	return min(age, time.Minute)
+}
+
 // lastMinute returns the rate of the last minute, from the records' timestamps. It returns nil if the timestamps are ahead
 // of the clock, because then they do not say when a record was written.
-func lastMinute(first kadm.ListedOffset, i Partition, now time.Time) *float64 {
+func lastMinute(first kadm.ListedOffset, i Partition, written time.Duration, now time.Time) *float64 {
 	if i.last > now.Add(10*time.Second).UnixMilli() {
 		return nil
 	}
 	r := 0.0
 	if first.Offset >= 0 {
-		r = float64(max(i.End-first.Offset, 0)) / 60
+		r = float64(max(i.End-first.Offset, 0)) / written.Seconds()
 	}
 	return &r
 }

@@ -43,7 +43,7 @@ func TestRatesAreOfWhatWasWrittenAndNotGuessed(t *testing.T) {
 		{-1, now.UnixMilli() - 90_000, 0},
 		{40, now.UnixMilli() + 3_600_000, -1}, // timestamps in the future are ignored
 	} {
-		got := lastMinute(kadm.ListedOffset{Offset: c.first}, Partition{End: 100, last: c.last}, now)
+		got := lastMinute(kadm.ListedOffset{Offset: c.first}, Partition{End: 100, last: c.last}, time.Minute, now)
 		if (got == nil) != (c.want < 0) || got != nil && *got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}

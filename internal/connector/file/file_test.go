@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -81,7 +82,10 @@ func TestTheSourceDoesNotContinueInAReplacedFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := os.Rename(write(t, "other\nlines\n"), path); err != nil {
-		t.Skip("this system cannot replace an open file:", err)
+		if runtime.GOOS == "windows" {
+			t.Skip("this system cannot replace an open file:", err)
+		}
+		t.Fatal(err)
 	}
 	if _, err := task.Poll(t.Context()); !strings.Contains(fmt.Sprint(err), "replaced") {
 		t.Errorf("got %v", err)

@@ -8,6 +8,7 @@ import (
 	"github.com/klamm/klamm/internal/client/applications"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
+	"github.com/klamm/klamm/internal/client/shares"
 )
 
 func applicationRoutes() []route {
@@ -40,7 +41,7 @@ func listApplications(q *request) (any, error) {
 	}
 	lags := client.Map(page, func(a applications.Application) groups.Summary { return groups.Summary{Group: a.Group} })
 	if !q.query.Has("brief") {
-		addLags(q, lags, groups.WithTimes)
+		shares.AddLags(q.ctx, q.client, lags, groups.WithTimes)
 	}
 	rows := make([]applicationRow, len(page))
 	for i, a := range page {

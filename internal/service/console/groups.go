@@ -27,40 +27,6 @@ func groupRoutes() []route {
 	}
 }
 
-// describeGroups describes groups of all types in the order of their names. It leaves out those that are gone or forbidden.
-func describeGroups(q *request, rows []groups.Summary, depth groups.Depth) (described []groups.Description) {
-	var shared, others []string
-	for _, row := range rows {
-		if row.Type == shares.Type {
-			shared = append(shared, row.Group)
-		} else {
-			others = append(others, row.Group)
-		}
-	}
-	if len(others) > 0 {
-		described, _ = groups.Describe(q.ctx, q.client, others, depth)
-	}
-	if len(shared) > 0 {
-		found, _ := shares.Describe(q.ctx, q.client, shared)
-		described = append(described, shares.AsGroups(q.ctx, q.client, found, depth)...)
-	}
-	slices.SortStableFunc(described, func(x, y groups.Description) int { return strings.Compare(x.Group, y.Group) })
-	return described
-}
-
-// addLags adds members and lag to the rows of a list.
-func addLags(q *request, rows []groups.Summary, depth groups.Depth) {
-	byName := map[string]groups.Description{}
-	for _, g := range describeGroups(q, rows, depth) {
-		byName[g.Group] = g
-	}
-	for i := range rows {
-		if g, ok := byName[rows[i].Group]; ok {
-			rows[i].Members, rows[i].Lag, rows[i].LagSeconds = new(len(g.Members)), &g.Lag, g.LagSeconds
-		}
-	}
-}
-
 func byLag(x, y groups.Summary) int { return cmp.Compare(client.Deref(x.Lag), client.Deref(y.Lag)) }
 
 func listGroups(q *request) (any, error) {
@@ -75,13 +41,13 @@ func listGroups(q *request) (any, error) {
 	compare := func(x, y groups.Summary) int { return strings.Compare(x.Group, y.Group) }
 	column, descending := strings.CutPrefix(q.query.Get("sort"), "-")
 	if column == "lag" {
-		addLags(q, rows, groups.WithOffsets)
+		shares.AddLags(q.ctx, q.client, rows, groups.WithOffsets)
 		compare = byLag
 	}
 	slices.SortStableFunc(rows, func(x, y groups.Summary) int { return directed(compare(x, y), descending) })
 	page, err := paginate(q, rows)
 	if !q.query.Has("brief") {
-		addLags(q, page, groups.WithTimes)
+		shares.AddLags(q.ctx, q.client, page, groups.WithTimes)
 	}
 	return list{page, len(rows)}, err
 }
@@ -122,10 +88,15 @@ func deleteGroup(q *request) (any, error) {
 	if found, _ := groups.Describe(q.ctx, q.client, []string{body.Name}, groups.WithMembers); len(found) > 0 && len(found[0].Members) > 0 {
 		return nil, found[0].Busy("deleted")
 	}
-	if shared := findShareGroup(q, body.Name); shared != nil && len(shared.Members) > 0 {
-		return nil, shared.Busy("deleted")
+
+	doomed := groups.Summary{Group: body.Name}
+	if shared := findShareGroup(q, body.Name); shared != nil {
+		if len(shared.Members) > 0 {
+			return nil, shared.Busy("deleted")
+		}
+		doomed.Type = shares.Type
 	}
-	if f := groups.Delete(q.ctx, q.client, "group", []string{body.Name})[0]; f != nil {
+	if f := groups.Delete(q.ctx, q.client, []groups.Summary{doomed})[0]; f != nil {
 		return nil, f
 	}
 	return nil, nil

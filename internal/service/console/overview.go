@@ -1,12 +1,14 @@
 package console
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/health"
+	"github.com/klamm/klamm/internal/client/shares"
 	"github.com/klamm/klamm/internal/client/topics"
 )
 
@@ -88,11 +90,14 @@ func (s *sample) addBytes(q *request, cluster *health.Cluster) {
 
 func (s *sample) addGroups(q *request) {
 	rows, partly, err := groups.List(q.ctx, q.client)
-	addLags(q, rows, groups.WithOffsets)
-	slices.SortStableFunc(rows, func(x, y groups.Summary) int { return byLag(y, x) })
+	described := shares.DescribeAny(q.ctx, q.client, rows, groups.WithOffsets)
+	slices.SortStableFunc(described, func(x, y groups.Description) int { return cmp.Compare(y.Lag, x.Lag) })
+
 	// Reading times also finds the groups that have only transaction markers left.
-	top := rows[:min(len(rows), 4*furthestBehind)]
-	addLags(q, top, groups.WithTimes)
+	groups.AddTimes(q.ctx, q.client, described[:min(len(described), 4*furthestBehind)])
+	groups.SetLags(rows, described)
+	slices.SortStableFunc(rows, func(x, y groups.Summary) int { return byLag(y, x) })
+
 	var sum int64
 	for _, g := range rows {
 		if sum += client.Deref(g.Lag); client.Deref(g.Lag) > 0 && len(s.Behind) < furthestBehind {

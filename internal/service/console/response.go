@@ -34,7 +34,7 @@ func problemOf(err error) problem {
 	if name, _, _ := strings.Cut(f.Why, ":"); strings.HasSuffix(name, "_AUTHORIZATION_FAILED") { // its description only repeats the name
 		f.Why = "the cluster's ACLs do not allow it (" + name + ")"
 	}
-	return problem{f.Code, f.What, f.Why, f.Try}
+	return problem{f.Code, withFieldNames(f.What), withFieldNames(f.Why), adviceWithoutFlags(f.Try)}
 }
 
 // firstFailure returns the first of some failures, or nil.

@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/shares"
 	"github.com/klamm/klamm/internal/client/topics"
 )
 
@@ -20,6 +21,7 @@ func topicRoutes() []route {
 		{"GET /topics", reads, listTopics},
 		{"GET /topic", reads, describeTopic},
 		{"GET /topic/groups", reads, listReaders},
+		{"GET /topic/redrive", reads, listLetterWriters},
 		{"GET /topic/config", reads, describeTopicConfig},
 		{"POST /topics/create", changes, createTopic},
 		{"POST /topic/config", changes, alterTopicConfig},
@@ -93,13 +95,16 @@ func listReaders(q *request) (any, error) {
 	if err != nil {
 		return nil, failure.Wrap(err, "could not list the groups")
 	}
-	inTopic := func(o groups.Offset) bool { return o.Topic == topic }
-	var reading []groups.Summary
-	for _, g := range describeGroups(q, rows, groups.WithOffsets) {
-		if slices.ContainsFunc(g.Offsets, inTopic) {
-			reading = append(reading, groups.Summary{Group: g.Group, Type: g.Type})
+
+	var reading []groups.Description
+	for _, g := range shares.DescribeAny(q.ctx, q.client, rows, groups.WithOffsets) {
+		g.Offsets = slices.DeleteFunc(g.Offsets, func(o groups.Offset) bool { return o.Topic != topic })
+		if len(g.Offsets) > 0 {
+			reading = append(reading, g)
 		}
 	}
+	groups.AddTimes(q.ctx, q.client, reading)
+
 	type reader struct {
 		Group string `json:"group"`
 		Type  string `json:"type"`
@@ -107,7 +112,7 @@ func listReaders(q *request) (any, error) {
 		groups.TopicLag
 	}
 	readers := []reader{}
-	for _, g := range describeGroups(q, reading, groups.WithTimes) {
+	for _, g := range reading {
 		for _, lag := range groups.LagOf(g).Topics {
 			if lag.Topic == topic {
 				readers = append(readers, reader{g.Group, g.Type, g.State, lag})
@@ -115,6 +120,11 @@ func listReaders(q *request) (any, error) {
 		}
 	}
 	return readers, nil
+}
+
+// listLetterWriters returns the share groups whose dead letter topic this is.
+func listLetterWriters(q *request) (any, error) {
+	return shares.WithLetterTopic(q.ctx, q.client, q.query.Get("name"))
 }
 
 func describeTopicConfig(q *request) (any, error) {

@@ -11,7 +11,8 @@ function median(values: number[]): number {
 }
 
 function orders(n: number): string {
-  const order = (i: number): string => `{"id":${i},"customer":"customer-${i % 9973}","total":${i % 500}.5,"note":"${(i * 2654435761).toString(36).repeat(8)}"}\n`;
+  const order = (i: number): string =>
+    `{"id":${i},"customer":"customer-${i % 9973}","total":${i % 500}.5,"note":"${(i * 2654435761).toString(36).repeat(8)}"}\n`;
   return Array.from({ length: n }, (_, i) => order(i)).join('');
 }
 
@@ -106,7 +107,8 @@ test('tail', async ({ page, context, klamm }) => {
   const late = await heapAfter(perSecond * seconds);
   const rate = (perSecond * seconds * 1000) / (performance.now() - began);
   const longest = Math.max(50, ...(await page.evaluate<number[]>('stalls')));
-  console.log(`tail: ${rate.toFixed(0)} records/s, longest frame ${longest.toFixed(0)} ms, heap ${early.toFixed(1)} MiB after 15 s and ${late.toFixed(1)} MiB after 60 s`);
+  console.log(`tail: ${rate.toFixed(0)} records/s, longest frame ${longest.toFixed(0)} ms, ` +
+    `heap ${early.toFixed(1)} MiB after 15 s and ${late.toFixed(1)} MiB after 60 s`);
   expect(rate).toBeGreaterThanOrEqual(0.95 * perSecond);
   expect(longest).toBeLessThanOrEqual(200);
   expect(late).toBeLessThanOrEqual(1.2 * early);

@@ -5,7 +5,13 @@ export const csvNote = 'CSV puts an apostrophe before text that a spreadsheet wo
 export type Cell = string | { number: string } | null;
 
 /** Text that a spreadsheet would run, or turn into a number, a date or a truth value. */
-const unsafeText = /^[\t\r\n]|^\s*[=+\-@＝＋－＠]|^[\s$€£(]*[.,]?\d[\d\s.,:/%)TZeE+-]*$|^\s*(true|false)\s*$|^\s*(\d+[ -]?)?(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*[ ,-]*\d[\d ,-]*$/i;
+const unsafeText = new RegExp([
+  /^[\t\r\n]/,
+  /^\s*[=+\-@＝＋－＠]/,
+  /^[\s$€£(]*[.,]?\d[\d\s.,:/%)TZeE+-]*$/,
+  /^\s*(true|false)\s*$/,
+  /^\s*(\d+[ -]?)?(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*[ ,-]*\d[\d ,-]*$/,
+].map(({ source }) => source).join('|'), 'i');
 
 function field(cell: Cell): string {
   if (cell === null) return '""';

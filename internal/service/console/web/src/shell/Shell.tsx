@@ -68,7 +68,8 @@ export function Shell(): ReactNode {
   return (
     <div className="shell" data-colour={useSession().colour}>
       <a className="skip" href="#content">Skip to the content</a>
-      <Bar current={current} name={title === '' || title === current?.title ? undefined : title} menuOpen={menuOpen} onMenu={() => setMenuOpen(!menuOpen)} onFind={() => setFinding(true)} />
+      <Bar current={current} name={title === '' || title === current?.title ? undefined : title}
+        menuOpen={menuOpen} onMenu={() => setMenuOpen(!menuOpen)} onFind={() => setFinding(true)} />
       <Sidebar current={current} open={menuOpen} onLeave={() => setMenuOpen(false)} />
       <main id="content" tabIndex={-1}>
         <Outage />

@@ -11,10 +11,14 @@ function saved(): string | null {
   }
 }
 
+function systemTheme(): Theme {
+  return matchMedia('(prefers-color-scheme: dark)').matches ? 'dark' : 'light';
+}
+
 /** Returns the theme that the user has chosen, or else the system's. */
 export function currentTheme(): Theme {
   const chosen = document.documentElement.dataset.theme;
-  return chosen === 'dark' || (chosen !== 'light' && matchMedia('(prefers-color-scheme: dark)').matches) ? 'dark' : 'light';
+  return chosen === 'dark' || chosen === 'light' ? chosen : systemTheme();
 }
 
 /** Applies the theme that the user has chosen earlier. */
@@ -23,12 +27,16 @@ export function applyTheme(): void {
   if (chosen) document.documentElement.dataset.theme = chosen;
 }
 
-/** Changes to the other theme, and remembers that. */
+/** Changes to the other theme, and remembers that. A change to the system's theme forgets the choice, so the page follows the system again. */
 export function toggleTheme(): void {
   const next = currentTheme() === 'dark' ? 'light' : 'dark';
-  document.documentElement.dataset.theme = next;
+  const followsSystem = next === systemTheme();
+  if (followsSystem) delete document.documentElement.dataset.theme;
+  else document.documentElement.dataset.theme = next;
+
   try {
-    localStorage.setItem(key, next);
+    if (followsSystem) localStorage.removeItem(key);
+    else localStorage.setItem(key, next);
   } catch {
     // The choice then lasts until the page is loaded again.
   }

@@ -91,7 +91,8 @@ export function ActionDialog(props: ActionDialogProps): ReactNode {
         {error !== undefined && <Failure error={error} />}
         <div className="row end">
           <button type="button" data-cancel onClick={props.onClose}>Cancel</button>
-          <button type="submit" className={props.loss === undefined ? 'primary' : 'primary danger'} disabled={unconfirmed || props.disabled} aria-busy={running}>
+          <button type="submit" className={props.loss === undefined ? 'primary' : 'primary danger'}
+            disabled={unconfirmed || props.disabled} aria-busy={running}>
             {running ? 'Working…' : props.submit}
           </button>
         </div>

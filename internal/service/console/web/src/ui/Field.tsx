@@ -28,7 +28,9 @@ export function Field({ label, hint, onChange, ...rest }: FieldProps & Omit<Inpu
 }
 
 /** An input of several monospaced lines with its label. */
-export function TextArea({ label, hint, onChange, ...rest }: FieldProps & { rows?: number; placeholder?: string; required?: boolean; disabled?: boolean }): ReactNode {
+export function TextArea(
+  { label, hint, onChange, ...rest }: FieldProps & { rows?: number; placeholder?: string; required?: boolean; disabled?: boolean },
+): ReactNode {
   return (
     <Labelled label={label} hint={hint}>
       {(ids) => <textarea rows={6} spellCheck={false} {...ids} {...rest} onChange={(event) => onChange(event.target.value)} />}

@@ -27,7 +27,12 @@ export function Offsets({ group }: { group: Group }): ReactNode {
       <Table label="Partitions" rows={group.offsets.slice(page.offset, page.offset + page.limit)} rowKey={(at) => `${at.topic}:${at.partition}`} columns={[
         { title: 'Topic', cell: (at) => <Link to={href(['topics', at.topic])}><Text value={at.topic} /></Link> },
         { title: 'Partition', kind: 'number', cell: (at) => at.partition },
-        { title: 'Position', cell: (at) => (at.note ? <Status tone="warning">{at.note}</Status> : <PartitionBar start={at.start_offset} end={at.end_offset} marks={[{ label: group.group, offset: at.committed_offset }]} />) },
+        {
+          title: 'Position',
+          cell: (at) => (at.note
+            ? <Status tone="warning">{at.note}</Status>
+            : <PartitionBar start={at.start_offset} end={at.end_offset} marks={[{ label: group.group, offset: at.committed_offset }]} />),
+        },
         { title: 'Offset', kind: 'number', cell: (at) => <Next at={at} /> },
         { title: 'End', kind: 'number', cell: (at) => offset(at.end_offset) },
         { title: 'Lag in records', kind: 'number', cell: (at) => count(at.lag) },

@@ -4,7 +4,7 @@ import { klamm } from '../../lib/command';
 import { readEvents } from '../../lib/events';
 import { plural } from '../../lib/format';
 import { Link, href } from '../../lib/router';
-import { ActionDialog } from '../../ui/Action';
+import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Checkbox, Field } from '../../ui/Field';
 import { Failure, Skeleton } from '../../ui/States';
 import { Status, Text } from '../../ui/Text';
@@ -27,6 +27,16 @@ export function DeadLetters({ name }: { name: string }): ReactNode {
   );
 }
 
+/** A button for each share group that writes its dead letters to a topic. */
+export function RedriveButtons({ topic }: { topic: string }): ReactNode {
+  const groups = useGet<string[]>('/topic/redrive', { name: topic }).data ?? [];
+  return groups.map((name) => (
+    <ActionButton key={name} label={groups.length === 1 ? 'Redrive dead letters' : `Redrive for ${name}`}>
+      {(close) => <RedriveDialog name={name} onClose={close} />}
+    </ActionButton>
+  ));
+}
+
 /** Gives a share group its dead letters again, after it has counted them. */
 export function RedriveDialog({ name, onClose }: { name: string; onClose: () => void }): ReactNode {
   const [to, setTo] = useState('');
@@ -41,12 +51,14 @@ export function RedriveDialog({ name, onClose }: { name: string; onClose: () => 
     return result;
   };
   return (
-    <ActionDialog title={`Redrive the dead letters of ${name}`} submit="Redrive" run={run} onClose={onClose} disabled={letters?.found === 0 || (!letters && !error)}
+    <ActionDialog title={`Redrive the dead letters of ${name}`} submit="Redrive" run={run} onClose={onClose}
+      disabled={letters?.found === 0 || (!letters && !error)}
       command={klamm('share redrive', [name], { to: to.trim(), all })}
       loss={letters?.found ? `The records are written again, so every group that reads ${to.trim() || 'their topics'} gets them.` : undefined}>
       {error ? <Failure error={error} /> : !letters ? <Skeleton rows={1} /> : (
         <p>
-          <Link to={href(['topics', letters.from])}><Text value={letters.from} /></Link> has <strong>{plural(letters.found, all ? 'dead letter' : 'new dead letter')}</strong> of this group.
+          <Link to={href(['topics', letters.from])}><Text value={letters.from} /></Link> has{' '}
+          <strong>{plural(letters.found, all ? 'dead letter' : 'new dead letter')}</strong> of this group.
         </p>
       )}
       <Field label="Write to" placeholder="The topic that each record came from" value={to} onChange={setTo} />

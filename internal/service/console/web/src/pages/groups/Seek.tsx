@@ -49,7 +49,11 @@ function Preview({ moves }: { moves: Move[] }): ReactNode {
     <div className="preview">
       <Table label="Preview" rows={moves.slice(0, maxPreviewRows)} rowKey={(move) => `${move.topic}:${move.partition}`} columns={[
         { title: 'Partition', cell: (move) => <Text value={`${move.topic}:${move.partition}`} /> },
-        { title: 'Position', cell: (move) => <PartitionBar start={move.start_offset} end={move.end_offset} marks={[{ label: 'Before', offset: move.from_offset, faint: true }, { label: 'After', offset: move.to_offset }]} /> },
+        {
+          title: 'Position',
+          cell: (move) => <PartitionBar start={move.start_offset} end={move.end_offset}
+            marks={[{ label: 'Before', offset: move.from_offset, faint: true }, { label: 'After', offset: move.to_offset }]} />,
+        },
         { title: 'Before', kind: 'number', cell: (move) => offset(move.from_offset) },
         { title: 'After', kind: 'number', cell: (move) => <strong>{offset(move.to_offset)}</strong> },
         { title: 'Read again', kind: 'number', cell: (move) => count(move.records_again) },
@@ -117,7 +121,9 @@ export function Undo({ group, seeked, onDone }: { group: Group; seeked: Seeked; 
     <>
       <output className="notice" aria-label="Last move">
         <span className="row">
-          <span className="grow"><Status tone="good">Moved the group{seeked.undo.length > 0 && ` in ${plural(seeked.undo.length, 'partition')}`}.</Status></span>
+          <span className="grow">
+            <Status tone="good">Moved the group{seeked.undo.length > 0 && ` in ${plural(seeked.undo.length, 'partition')}`}.</Status>
+          </span>
           {seeked.undo.length > 0 && (
             <ActionButton label="Undo">
               {(close) => (

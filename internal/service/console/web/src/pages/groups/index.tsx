@@ -16,7 +16,8 @@ function GroupList(): ReactNode {
   const groups = useGet<List<GroupSummary>>('/groups', params, { every: 5000, keep: true });
   const none =
     params.filter === '' && params.type === '' ? (
-      <Empty title="No groups yet" text="A group appears when a consumer joins it, if you may describe it." command="klamm consume orders -g billing -o start" />
+      <Empty title="No groups yet" text="A group appears when a consumer joins it, if you may describe it."
+        command="klamm consume orders -g billing -o start" />
     ) : (
       <Empty title="No group matches"><button type="button" onClick={() => setParams({ filter: '', type: '' })}>Show all groups</button></Empty>
     );

@@ -86,7 +86,9 @@ export function Chart({ title, times, values, format, steps }: ChartProps): Reac
     <figure className="card chart" aria-label={title}>
       <figcaption>
         <span className="muted">{title}</span>
-        <strong>{values.length === 1 && values[0] === null ? <span className="muted">Measuring…</span> : <Amount text={format(values.at(cursor ?? -1))} />}</strong>
+        <strong>
+          {values.length === 1 && values[0] === null ? <span className="muted">Measuring…</span> : <Amount text={format(values.at(cursor ?? -1))} />}
+        </strong>
       </figcaption>
       <div ref={element} aria-hidden />
     </figure>

@@ -46,7 +46,8 @@ export default function Overview(): ReactNode {
   const sample = useGet<Sample>('/sample', {}, { every: sampleEveryMs });
   const s = sample.data;
   return (
-    <Page title="Overview" facts={s && [plural(s.nodes, 'node'), plural(s.topics, 'topic'), plural(s.partitions, 'partition'), plural(s.groups, 'group')].join(' · ')}>
+    <Page title="Overview"
+      facts={s && [plural(s.nodes, 'node'), plural(s.topics, 'topic'), plural(s.partitions, 'partition'), plural(s.groups, 'group')].join(' · ')}>
       <Health />
       <Loaded query={sample}>
         {(latest) => (

@@ -62,12 +62,21 @@ export function Config({ topic }: { topic: string }): ReactNode {
           return (
             <Table label="Configuration" rows={rows} rowKey={({ key }) => key} columns={[
               { title: 'Key', kind: 'code', cell: ({ key }) => key },
-              { title: 'Value', kind: 'code', cell: ({ key, value, sensitive }) => (sensitive ? 'hidden' : <><Text value={value} /> <span className="muted">{readable(key, value)}</span></>) },
-              { title: 'Set by', cell: (setting) => (isOwn(setting) ? <strong>this topic</strong> : <span className="muted">{setting.source === 'DEFAULT_CONFIG' ? 'default' : 'the broker'}</span>) },
+              {
+                title: 'Value', kind: 'code',
+                cell: ({ key, value, sensitive }) => (sensitive ? 'hidden' : <><Text value={value} /> <span className="muted">{readable(key, value)}</span></>),
+              },
+              {
+                title: 'Set by',
+                cell: (setting) => (isOwn(setting) ? <strong>this topic</strong>
+                  : <span className="muted">{setting.source === 'DEFAULT_CONFIG' ? 'default' : 'the broker'}</span>),
+              },
               {
                 title: 'Actions', kind: 'actions',
                 cell: (setting) => !setting.read_only && (
-                  <ActionButton label="Change" kind="small" name={`Change ${setting.key}`}>{(close) => <EditDialog topic={topic} setting={setting} onClose={close} />}</ActionButton>
+                  <ActionButton label="Change" kind="small" name={`Change ${setting.key}`}>
+                    {(close) => <EditDialog topic={topic} setting={setting} onClose={close} />}
+                  </ActionButton>
                 ),
               },
             ]} />

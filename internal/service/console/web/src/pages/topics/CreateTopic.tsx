@@ -16,7 +16,9 @@ function CreateDialog({ onClose }: { onClose: () => void }): ReactNode {
   const run = async (): Promise<string> => {
     const bare = pairs.find(([, value]) => value === null);
     if (bare) throw new Error(`the configuration line ${bare[0]} has no value; write key=value`);
-    await post('/topics/create', { name: name.trim(), partitions: Number(partitions || -1), replicas: Number(replicas || -1), configs: Object.fromEntries(pairs) });
+    await post('/topics/create', {
+      name: name.trim(), partitions: Number(partitions || -1), replicas: Number(replicas || -1), configs: Object.fromEntries(pairs),
+    });
     navigate(href(['topics', name.trim()]));
     return `Created topic ${name.trim()}.`;
   };
@@ -28,7 +30,8 @@ function CreateDialog({ onClose }: { onClose: () => void }): ReactNode {
         <Field label="Partitions" type="number" min={1} max={1_000_000} placeholder="The cluster's default" value={partitions} onChange={setPartitions} />
         <Field label="Replicas" type="number" min={1} max={1000} placeholder="The cluster's default" value={replicas} onChange={setReplicas} />
       </div>
-      <TextArea label="Configuration" rows={2} placeholder="cleanup.policy=compact" hint="Optional, one key=value in each line" value={config} onChange={setConfig} />
+      <TextArea label="Configuration" rows={2} placeholder="cleanup.policy=compact" hint="Optional, one key=value in each line"
+        value={config} onChange={setConfig} />
     </ActionDialog>
   );
 }

@@ -42,7 +42,10 @@ export function Partitions({ topic }: { topic: Topic }): ReactNode {
       <Table label="Partitions" rows={topic.partitions.slice(page.offset, page.offset + page.limit)} rowKey={(p) => p.partition} columns={[
         { title: 'Partition', cell: (p) => <Link to={href(['topics', topic.name], { partition: p.partition })}>{p.partition}</Link> },
         { title: 'Start', kind: 'number', cell: (p) => offset(p.start_offset) },
-        { title: 'Groups', hint: 'A mark for each group; the coloured part is unread', cell: (p) => <PartitionBar start={p.start_offset} end={p.end_offset} marks={marks(p.partition)} /> },
+        {
+          title: 'Groups', hint: 'A mark for each group; the coloured part is unread',
+          cell: (p) => <PartitionBar start={p.start_offset} end={p.end_offset} marks={marks(p.partition)} />,
+        },
         { title: 'End', kind: 'number', cell: (p) => offset(p.end_offset) },
         { title: 'Size', kind: 'number', cell: (p) => <Amount text={bytes(p.bytes)} /> },
         { title: 'Leader', kind: 'number', cell: (p) => offset(p.leader) },
@@ -61,7 +64,8 @@ export function Readers({ topic }: { topic: Topic }): ReactNode {
     <Loaded query={useReaders(topic)}>
       {(readers) =>
         readers.length === 0 ? (
-          <Empty title="No group reads this topic" text="A group appears when it has committed an offset." command={klamm('consume', [topic.name], { g: 'billing', o: 'start' })} />
+          <Empty title="No group reads this topic" text="A group appears when it has committed an offset."
+            command={klamm('consume', [topic.name], { g: 'billing', o: 'start' })} />
         ) : (
           <Table label="Groups" rows={readers} rowKey={({ group }) => group} columns={[
             { title: 'Group', cell: ({ group }) => <Link to={href(['groups', group])}><Text value={group} /></Link> },

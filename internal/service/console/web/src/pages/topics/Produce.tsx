@@ -32,7 +32,9 @@ function ProduceDialog({ topic, onClose }: { topic: Topic; onClose: () => void }
     partition: partition === '' ? undefined : Number(partition),
   });
   const run = async (): Promise<string> => {
-    const at = await post<{ partition: number; offset: Int64 }>('/records/produce', { topic: topic.name, line, encode_key: encodeKey, encode_value: encodeValue });
+    const at = await post<{ partition: number; offset: Int64 }>('/records/produce', {
+      topic: topic.name, line, encode_key: encodeKey, encode_value: encodeValue,
+    });
     noteWritten();
     return `Wrote offset ${at.offset} of partition ${at.partition}.`;
   };
@@ -54,5 +56,9 @@ function ProduceDialog({ topic, onClose }: { topic: Topic; onClose: () => void }
 
 /** The button that writes a record. */
 export function Produce({ topic, primary }: { topic: Topic; primary?: boolean }): ReactNode {
-  return <ActionButton label="Produce record" kind={primary ? 'primary' : undefined}>{(close) => <ProduceDialog topic={topic} onClose={close} />}</ActionButton>;
+  return (
+    <ActionButton label="Produce record" kind={primary ? 'primary' : undefined}>
+      {(close) => <ProduceDialog topic={topic} onClose={close} />}
+    </ActionButton>
+  );
 }

@@ -30,7 +30,8 @@ function Part({ title, part, url }: { title: string; part: Excerpt | null; url: 
         {part?.hex && <span className="tag">hex</span>}
         <span className="grow muted">{part?.text && bytes(part.bytes)}</span>
         {part?.text && !part.cut && <CopyButton text={part.text} label={`Copy the ${title.toLowerCase()}`} />}
-        {part?.text && <a className="download" href={url} download aria-label={`Download the ${title.toLowerCase()}`} title="Download the bytes"><Download /></a>}
+        {part?.text && <a className="download" href={url} download aria-label={`Download the ${title.toLowerCase()}`}
+          title="Download the bytes"><Download /></a>}
       </div>
       {part?.text && <Code text={part.hex ? part.text.replace(/..(?=.)/g, '$& ') : indentJSON(part.text)} />}
       {part?.cut && <p className="muted">This is only the beginning. The download has all of it.</p>}

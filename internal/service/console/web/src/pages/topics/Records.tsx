@@ -49,7 +49,8 @@ function RecordTable({ result, selected }: { result: Result; selected: string })
     if (selected !== '' || next === row) open(next.dataset.id);
   };
   return (
-    <div ref={scroller} className={result.stale ? 'table records stale' : 'table records'} onScroll={(event) => event.currentTarget.scrollTop > 0 && result.pause()}>
+    <div ref={scroller} className={result.stale ? 'table records stale' : 'table records'}
+      onScroll={(event) => event.currentTarget.scrollTop > 0 && result.pause()}>
       {/* oxlint-disable-next-line jsx-a11y/no-noninteractive-element-to-interactive-role -- a table is the element for a grid */}
       <table role="grid" aria-label="Records" onKeyDown={onKeyDown} onFocus={result.pause} onPointerDown={result.pause}>
         <thead>

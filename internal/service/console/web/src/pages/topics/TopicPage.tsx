@@ -7,6 +7,7 @@ import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Page, Tabs } from '../../ui/Page';
 import { Loaded, Skeleton } from '../../ui/States';
 import { Status } from '../../ui/Text';
+import { RedriveButtons } from '../groups/Redrive';
 import { Config } from './Config';
 import { Partitions, Readers } from './Partitions';
 import { Produce } from './Produce';
@@ -26,10 +27,11 @@ function DeleteDialog({ topic, onClose }: { topic: Topic; onClose: () => void })
     navigate('/topics');
     return `Deleted topic ${topic.name}.${until ? ` ${klamm('topic restore', [topic.name])} brings it back until ${time(until).slice(0, 16)}.` : ''}`;
   };
+  const contents = `${plural(topic.partitions.length, 'partition')} with up to ${plural(topic.records, 'record')}`;
   return (
     <ActionDialog title={`Delete topic ${topic.name}`} submit="Delete topic" run={run} onClose={onClose} confirm={topic.name}
       command={klamm('topic delete', [topic.name], { confirm: topic.name })}
-      loss={`This deletes ${plural(topic.partitions.length, 'partition')} with up to ${plural(topic.records, 'record')}, and the offsets of all groups in them.`} />
+      loss={`This deletes ${contents}, and the offsets of all groups in them.`} />
   );
 }
 
@@ -67,6 +69,7 @@ export default function TopicPage({ name, tab }: { name: string; tab?: string })
   const actions = topic && (
     <>
       <ActionButton label="Delete" kind="danger">{(close) => <DeleteDialog topic={topic} onClose={close} />}</ActionButton>
+      <RedriveButtons topic={topic.name} />
       <Produce topic={topic} primary />
     </>
   );

@@ -43,7 +43,9 @@ const columns: Column<TopicSummary>[] = [
 function TopicList(): ReactNode {
   const params = { ...useListParams(), internal: useParam('internal') !== '' };
   const topics = useGet<List<TopicSummary>>('/topics', params, { every: 10_000, keep: true });
-  const none = params.filter === '' ? <NoTopics /> : <Empty title="No topic matches"><button type="button" onClick={() => setParams({ filter: '' })}>Show all topics</button></Empty>;
+  const none = params.filter === ''
+    ? <NoTopics />
+    : <Empty title="No topic matches"><button type="button" onClick={() => setParams({ filter: '' })}>Show all topics</button></Empty>;
   return (
     <Page title="Topics" facts={topics.data && plural(topics.data.total, 'topic')} actions={<CreateTopic primary />}>
       <div className="row">
@@ -51,7 +53,9 @@ function TopicList(): ReactNode {
         <Checkbox label="Show internal topics" checked={params.internal} onChange={(internal) => setParams({ internal, page: '' })} />
       </div>
       <Loaded query={topics}>
-        {({ items, total }) => (total === 0 ? none : <><Table label="Topics" columns={columns} rows={items} rowKey={({ name }) => name} /><Pager total={total} /></>)}
+        {({ items, total }) => (total === 0
+          ? none
+          : <><Table label="Topics" columns={columns} rows={items} rowKey={({ name }) => name} /><Pager total={total} /></>)}
       </Loaded>
     </Page>
   );
