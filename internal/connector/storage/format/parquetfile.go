@@ -37,7 +37,7 @@ func (e *parquetEncoder) WriteFile(w io.Writer, rows Rows) error {
 			continue
 		}
 
-		if err := writeCells(writer, cells); err != nil {
+		if err := writeCells(writer.ColumnWriters(), cells); err != nil {
 			return err
 		}
 		groupBytes += batchBytes
@@ -51,15 +51,15 @@ func (e *parquetEncoder) WriteFile(w io.Writer, rows Rows) error {
 		}
 	}
 
-	if err := writeCells(writer, cells); err != nil {
+	if err := writeCells(writer.ColumnWriters(), cells); err != nil {
 		return err
 	}
 	return writer.Close()
 }
 
 // writeCells writes the cells of whole rows, and empties the list of each leaf.
-func writeCells(writer *parquet.Writer, cells [][]parquet.Value) error {
-	for leaf, column := range writer.ColumnWriters() {
+func writeCells(columns []*parquet.ColumnWriter, cells [][]parquet.Value) error {
+	for leaf, column := range columns {
 		if len(cells[leaf]) == 0 {
 			continue
 		}
