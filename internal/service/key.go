@@ -55,7 +55,7 @@ func ClientKeys(prefix string, includes func(string) bool) []Key {
 		{
 			Name: prefix + "bootstrap.servers",
 			Kind: config.List,
-			Doc:  "The brokers. By default, those of -b or the profile, or the node's first listener for clients.",
+			Doc:  "The brokers. The default comes from -b or the profile, or is the node's first client listener.",
 		},
 		{
 			Name:     prefix + "*",

@@ -21,7 +21,8 @@ func healthCommand(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "health", Short: "Check the health of the cluster", Args: app.Exactly(),
 		Long: "Check the health of the cluster and its services. The exit code is 6 if a check fails. A warning does not fail.\n\n" +
-			"With --wait, the command ends when the cluster is healthy: all nodes serve clients, all voters vote\nand all replicas are in sync. In a rolling restart, the next node may stop then.\nIt does not wait for services.",
+			"With --wait, the command ends when the cluster is healthy: all nodes serve clients, all voters vote\nand all replicas are in sync. In a rolling restart, the next node may stop then.\n" +
+			"It does not wait for services.",
 		Example: "  klamm cluster health\n  klamm cluster health --wait --timeout 5m              # then the next node may stop\n  klamm cluster health --exit-when ready --timeout 1m   # the same\n  klamm cluster health --watch",
 	}
 	form := app.OutputFlag(c)

@@ -43,7 +43,8 @@ func up(a *app.App, dir *string) *cobra.Command {
 	}
 	var f upFlags
 	c.Flags().IntVarP(&f.count, "nodes", "n", 3, "number of nodes; a cluster that exists can only grow")
-	c.Flags().IntVar(&f.port, "port", 9092, "port of the first node; each further one has the next port, and the ports for metrics move with it (9644 for 9092)")
+	c.Flags().IntVar(&f.port, "port", 9092,
+		"port of the first node; each further one has the next port, and the ports for metrics move with it (9644 for 9092)")
 	c.Flags().StringArrayVar(&f.overrides, "override", nil, "property for the files of new nodes, as key=value (repeatable)")
 	c.Flags().BoolVar(&f.secure, "secure", false, "create a cluster with TLS, logins and ACLs; klamm connects by itself, and the directory has files for other clients")
 	f.dry = app.DryRunFlag(c)

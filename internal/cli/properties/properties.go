@@ -173,7 +173,8 @@ type explanation struct {
 func explain(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "explain KEY...", Short: "Explain what configuration keys do", Args: app.AtLeast("KEY"),
-		Example: "  klamm config explain log.retention.hours\n  klamm config explain retention.ms min.insync.replicas\n  klamm config explain klamm.connect.group.id     # a key of a service\n  klamm config explain zookeeper.connect          # also keys that Kafka has removed",
+		Example: "  klamm config explain log.retention.hours\n  klamm config explain retention.ms min.insync.replicas\n" +
+			"  klamm config explain klamm.connect.group.id     # a key of a service\n  klamm config explain zookeeper.connect          # also keys that Kafka has removed",
 		ValidArgsFunction: func(_ *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
 			return slices.DeleteFunc(explainable(keys()), func(n string) bool { return !strings.HasPrefix(n, begun) || slices.Contains(args, n) }), cobra.ShellCompDirectiveNoFileComp
 		},

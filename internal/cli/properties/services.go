@@ -15,7 +15,8 @@ import (
 // serviceSettings returns the keys that are set for services. They have no declared types, so a value is shown only
 // if its key is known to hold no secret.
 func serviceSettings(cfg nodeconfig.Config) (rows []setting) {
-	public := strings.Fields("listeners servers topic factor level mutability protocol mechanism location type converter paths ms partitions")
+	public := strings.Fields("listeners servers topic factor level mutability protocol mechanism " +
+		"location type converter paths ms partitions")
 	values := map[string]string{}
 	for service, properties := range cfg.Services {
 		for name, value := range properties {

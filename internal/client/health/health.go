@@ -197,7 +197,8 @@ func (s *Cluster) checkBrokers(versions map[int32]Version) Result {
 	case len(s.Members) == 0:
 		return Result{"brokers", statusBad, "no brokers", try}
 	case len(wrong) > 0:
-		down := fmt.Sprintf("%d of %s %s unavailable", len(wrong), humanize.Count(len(s.Members), "broker"), humanize.Pick(len(wrong), "is", "are"))
+		down := fmt.Sprintf("%d of %s %s unavailable",
+			len(wrong), humanize.Count(len(s.Members), "broker"), humanize.Pick(len(wrong), "is", "are"))
 		return Result{"brokers", statusBad, down + ": " + strings.Join(wrong, "; "), try}
 	case len(s.Members) == 1:
 		return Result{"brokers", statusOK, "1 broker answers", ""}

@@ -102,7 +102,14 @@ func newRegistryConverter(config connect.Config, part schema.Part, t schema.Type
 	if err != nil {
 		return nil, err
 	}
-	c := &registryConverter{format: f, typ: t, part: part, config: config, writers: mapping.Cache[writerKey, writer]{}, ids: mapping.Cache[[2]string, int]{}}
+	c := &registryConverter{
+		format:  f,
+		typ:     t,
+		part:    part,
+		config:  config,
+		writers: mapping.Cache[writerKey, writer]{},
+		ids:     mapping.Cache[[2]string, int]{},
+	}
 	if c.client, err = registryclient.New(options); err != nil {
 		return nil, &connect.KeyError{Key: registryclient.KeyURL, Reason: err.Error()}
 	}

@@ -110,7 +110,7 @@ func (r *reader) accept(word string) bool {
 	return true
 }
 
-// digits returns how many digits belong to a number. reserved are those of the numbers that follow without a separator.
+// digits returns how many digits belong to a number. It leaves reserved digits for numbers that follow without a separator.
 func (r *reader) digits(p part, reserved int) int {
 	switch {
 	case r.simple && reserved > 0:

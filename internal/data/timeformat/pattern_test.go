@@ -12,7 +12,9 @@ import (
 
 func TestDatePatternsReadWhatTheyWrite(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	for _, text := range []string{"yyyyMMddHHmmssSSS", "EEE, d MMM yyyy h:m:s.S a z", "yyyy-D'T'k:mm:ss.SSSXXX", "MMMM d yyyy K a m s S Z"} {
+	for _, text := range []string{
+		"yyyyMMddHHmmssSSS", "EEE, d MMM yyyy h:m:s.S a z", "yyyy-D'T'k:mm:ss.SSSXXX", "MMMM d yyyy K a m s S Z",
+	} {
 		pattern, err := timeformat.SimpleDateFormat.Compile(text)
 		if err != nil {
 			t.Fatal(err)

@@ -140,7 +140,11 @@ func (c *Cursor) Take(limit int) (batch Batch) {
 		f.mu.Lock()
 		if err != nil {
 			c.fail(err)
-		} else if batch.Records = records; c.decoder.empty() {
+			break
+		}
+
+		batch.Records = records
+		if c.decoder.empty() {
 			f.release(c.decoding)
 			c.decoding = 0
 		}
@@ -158,7 +162,8 @@ func (c *Cursor) Close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.cursors = slices.DeleteFunc(f.cursors, func(other *Cursor) bool { return other == c })
-	if c.closed = true; c.waiting != nil {
+	c.closed = true
+	if c.waiting != nil {
 		c.decoding += len(c.waiting.RecordBatches)
 	}
 	f.release(c.decoding)

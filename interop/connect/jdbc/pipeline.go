@@ -31,7 +31,8 @@ type pipeline struct {
 }
 
 func (p *pipeline) run(ctx context.Context) error {
-	brokers, bootstrap, err := launcher.StartThree(ctx, p.klamm, p.dir, p.port, "offsets.topic.num.partitions=3", "default.replication.factor=3")
+	brokers, bootstrap, err := launcher.StartThree(ctx, p.klamm, p.dir, p.port,
+		"offsets.topic.num.partitions=3", "default.replication.factor=3")
 	for _, b := range brokers {
 		defer b.Kill()
 	}

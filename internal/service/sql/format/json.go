@@ -220,9 +220,14 @@ func (r *jsonReader) members(s *jsonScanner, into types.Row, positions []int) {
 			return
 		}
 		m := r.member(i, s)
-		if target := m.target(into, positions); target < 0 {
+		target := m.target(into, positions)
+		if target < 0 {
 			s.Skip()
-		} else if into[target] = r.fields[m.field].value(s); s.Err != nil {
+			continue
+		}
+
+		into[target] = r.fields[m.field].value(s)
+		if s.Err != nil {
 			s.Err = inField(r.t.Fields[m.field].Name, s.Err)
 		}
 	}
