@@ -67,8 +67,11 @@ func (n *Node) AwaitTopic(ctx context.Context, name string) error {
 	return nil
 }
 
-// HasTopic reports whether a topic exists. The node must be ready.
-func (n *Node) HasTopic(name string) bool { return n.control.feed.Image().Topic(name) != nil }
+// HasTopic reports whether a topic exists, or was deleted and can be restored. The node must be ready.
+func (n *Node) HasTopic(name string) bool {
+	image := n.control.feed.Image()
+	return image.Topic(name) != nil || image.FindDeleted(name) != nil
+}
 
 // serviceProblems returns a line for each service in this process that cannot do its work.
 func (n *Node) serviceProblems() (lines []string) {

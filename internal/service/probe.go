@@ -29,13 +29,17 @@ func (e Env) Probe(ctx context.Context, config *client.Config, topic string) (ex
 	return exists, nil
 }
 
-// CheckState returns the health of a service that keeps its state in a log. It starts to read the log only if the topic exists, so
-// that an unused service stays unconnected.
+// CheckState returns the health of a service that keeps its state in a log. It starts to read the log only if the topic exists or
+// has existed, so that an unused service stays unconnected.
 func (e Env) CheckState(ctx context.Context, config *client.Config, topic string, log *statelog.Log) *Problem {
 	read := log.Sync
 	if !log.Loaded() && log.Failure() == nil {
-		if exists, problem := e.Probe(ctx, config, topic); !exists {
+		exists, problem := e.Probe(ctx, config, topic)
+		if problem != nil {
 			return problem
+		}
+		if !exists && (e.HasTopic != nil || !log.WasWritten(ctx)) { // HasTopic knows deleted topics too
+			return nil
 		}
 		read = log.Verify
 	}

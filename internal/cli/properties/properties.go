@@ -187,7 +187,7 @@ func explain(a *app.App) *cobra.Command {
 		for _, key := range args {
 			found := explanations(set, key)
 			if len(found) == 0 {
-				f := failure.NotFound("key", key, "klamm config init --all, which lists every key")
+				f := failure.NotFound("key", key, "klamm config init --all, which lists the keys of a node")
 				if service := nodeconfig.ServiceOf(key); service != "" {
 					f.Try = "docs/keys.md, which lists the keys of " + services.Named(service).Title
 				}

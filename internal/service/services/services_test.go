@@ -18,6 +18,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/connector/file"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/console"
@@ -144,15 +146,24 @@ func TestAMonitorFollowsItsServiceAndLogsEachChangeOnce(t *testing.T) {
 }
 
 func startWithoutBrokers(t *testing.T, kind Kind, protocol string) (instance *Instance, stop func()) {
-	config, err := kind.Parse(map[string]string{"listeners": "http://127.0.0.1:0"}, Process{Node: &Node{Ephemeral: true}})
-	if err != nil {
-		t.Fatal(err)
-	}
 	client := map[string]string{"bootstrap.servers": "127.0.0.1:1", "security.protocol": protocol}
 	if protocol != "PLAINTEXT" {
 		client["sasl.mechanism"] = "PLAIN"
 		client["sasl.username"] = "service"
 		client["sasl.password"] = "test"
+	}
+	return start(t, kind, client)
+}
+
+// start runs a service as it runs beside a node.
+func start(t *testing.T, kind Kind, client map[string]string) (instance *Instance, stop func()) {
+	properties := map[string]string{"listeners": "http://127.0.0.1:0"}
+	if kind.Name == SQL {
+		properties["klamm.postgres.listener"] = ""
+	}
+	config, err := kind.Parse(properties, Process{Connectors: []connect.Connector{file.Sink{}}, Node: &Node{Ephemeral: true}})
+	if err != nil {
+		t.Fatal(err)
 	}
 	instance, err = config.Open(service.Env{
 		Client:  client,

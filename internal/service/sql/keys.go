@@ -109,6 +109,9 @@ func memoryKeys() []service.Key {
 // settingKey explains a setting as the server's default for statements.
 func settingKey(s settings.Key) service.Key {
 	key := service.Key{Name: s.Name, Default: s.Default, Allowed: strings.Join(s.Values, ", "), Doc: s.Doc + " SET overrides it."}
+	if slices.Equal(s.Values, []string{"true", "false"}) {
+		key.Kind = config.Boolean
+	}
 	if s.Highest > 0 {
 		key.Kind = config.Long
 		key.Allowed = fmt.Sprintf("from %d to %d", s.Lowest, s.Highest)

@@ -258,6 +258,18 @@ func (g *Guard) withStakes(remedy string) string {
 	return remedy + ". With an empty topic, " + g.Stakes
 }
 
+// WasWritten reports whether the brokers know the transactional id of a log's writers, which they remember for
+// transactional.id.expiration.ms, by default a week. It creates nothing, and needs no right that a writer lacks. After an error,
+// only true is certain.
+func WasWritten(ctx context.Context, cl *client.Client, transactionalID string) (bool, error) {
+	listed, err := cl.Admin.ListTransactions(ctx, nil, nil)
+	if _, known := listed[transactionalID]; known {
+		return true, nil
+	}
+
+	return false, err
+}
+
 // DescribeTopic returns the metadata of a topic, and never creates it.
 func DescribeTopic(ctx context.Context, cl *client.Client, name string) (kmsg.MetadataResponseTopic, error) {
 	q := kmsg.NewPtrMetadataRequest()

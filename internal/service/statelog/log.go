@@ -62,8 +62,9 @@ type Log struct {
 	syncs chan syncRequest
 	turn  chan struct{} // holds a value while an Update runs
 
-	loaded  atomic.Bool
-	failure atomic.Pointer[error] // of the latest attempt to read
+	loaded    atomic.Bool
+	unwritten atomic.Bool           // see WasWritten
+	failure   atomic.Pointer[error] // of the latest attempt to read
 
 	mu       sync.RWMutex // guards what follows
 	state    State
@@ -150,6 +151,26 @@ func (l *Log) Verify(ctx context.Context) error {
 // Problem returns a *TopicError if the topic was not safe to write to when it was last checked. A log that is in use checks
 // every second. It keeps the state that it has read.
 func (l *Log) Problem() error { return l.guard.Problem() }
+
+// WasWritten reports whether the log had writers before this instance started, without starting to read it. It is for a topic that
+// does not exist, and asks the brokers only until they have said no.
+func (l *Log) WasWritten(ctx context.Context) bool {
+	if l.unwritten.Load() {
+		return false
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	cl, err := l.o.Client.Connect(ctx)
+	if err != nil {
+		return false
+	}
+	defer cl.Close()
+
+	written, err := WasWritten(ctx, cl, l.o.TransactionalID)
+	l.unwritten.Store(!written && err == nil)
+	return written
+}
 
 // Loaded reports whether the state has been complete at some time since it was last reset.
 func (l *Log) Loaded() bool { return l.loaded.Load() }

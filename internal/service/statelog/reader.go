@@ -70,16 +70,13 @@ func (r *reader) watch(ctx context.Context) {
 	r.watched = time.Now()
 }
 
-// searchDeleted tells a topic that was deleted before this instance started from one that never existed. The brokers remember
-// the transactional id of its writers for transactional.id.expiration.ms, by default a week. Listing ids creates nothing, and
-// needs no right that a writer lacks.
+// searchDeleted tells a topic that was deleted before this instance started from one that never existed.
 func (r *reader) searchDeleted(ctx context.Context, q syncRequest) error {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 
 	// Brokers before Kafka 3.0 cannot list, and others may be down. The service has to start anyway.
-	listed, _ := r.cl.Admin.ListTransactions(limited, nil, nil)
-	if _, used := listed[r.log.o.TransactionalID]; !used {
+	if written, _ := WasWritten(limited, r.cl, r.log.o.TransactionalID); !written {
 		r.searched = true
 		return nil
 	}

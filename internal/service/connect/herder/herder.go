@@ -136,7 +136,7 @@ func New(o Options) (*Herder, error) {
 			Client:            config,
 			Topic:             topic.Name,
 			Stakes:            "all connectors have to be created again",
-			TransactionalID:   "connect-cluster-" + o.Worker.Config.String("group.id"),
+			TransactionalID:   h.writerID(),
 			ReplicationFactor: topic.ReplicationFactor,
 			MaxRecordBytes:    maxRecordBytes,
 			Logger:            h.log,
@@ -232,14 +232,20 @@ func (h *Herder) Health() error {
 	return h.problem
 }
 
-// awaitUse waits until a request needs the worker, or the config topic exists.
+// awaitUse waits until a request needs the worker, or the config topic exists or has existed. A worker whose topic
+// was deleted then starts, and reports that.
 func (h *Herder) awaitUse(ctx context.Context) bool {
+	unwritten := false
 	var next <-chan time.Time
 	for probe := h.o.Mode == OnDemand || h.o.Mode == OnDemandAlone; ; probe = true {
 		if next = nil; probe {
 			var exists bool
 			err := h.withClient(ctx, func(ctx context.Context, cl *client.Client) (err error) {
 				exists, err = h.o.Worker.Topic("config").Exists(ctx, cl)
+				if err == nil && !exists && !unwritten {
+					exists, err = statelog.WasWritten(ctx, cl, h.writerID())
+					unwritten = err == nil
+				}
 				return err
 			})
 			if exists {
@@ -257,6 +263,9 @@ func (h *Herder) awaitUse(ctx context.Context) bool {
 		}
 	}
 }
+
+// writerID returns the transactional id with which workers write the config topic.
+func (h *Herder) writerID() string { return "connect-cluster-" + h.o.Worker.Config.String("group.id") }
 
 func (h *Herder) withClient(ctx context.Context, f func(context.Context, *client.Client) error) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)

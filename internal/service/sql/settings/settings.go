@@ -52,7 +52,8 @@ func Keys() []Key {
 		{Name: Guarantee, Default: "exactly_once_v2", Values: []string{"exactly_once_v2", "exactly_once", "at_least_once"},
 			Doc: "Whether a persistent query uses transactions."},
 		{Name: CommitInterval, Default: "100", Lowest: 1, Highest: 30_000, Doc: "How often a persistent query commits its results."},
-		{Name: BacklogCommitInterval, Default: "1000", Lowest: 1, Highest: 30_000, Doc: "The same while it catches up with a backlog, if that is longer."},
+		{Name: BacklogCommitInterval, Default: "1000", Lowest: 1, Highest: 30_000,
+			Doc: "How often a persistent query commits while it has a backlog, if that is longer than usual."},
 		{Name: MergeUpdates, Default: "true", Values: flag, Doc: "Whether a persistent aggregation may merge the updates of a key within a commit."},
 		{Name: Threads, Default: "1", Lowest: 1, Highest: 16, Doc: "The threads of a persistent query on each server."},
 		{Name: Standbys, Default: "0", Highest: 8, Doc: "How many other servers keep a copy of a persistent query's state."},
@@ -63,9 +64,11 @@ func Keys() []Key {
 		{Name: CollectListLimit, Default: "1000", Lowest: 1, Highest: 1_000_000, Doc: "The most values in a COLLECT_LIST."},
 		{Name: CollectSetLimit, Default: "1000", Lowest: 1, Highest: 100_000, Doc: "The most values in a COLLECT_SET."},
 		{Name: FailOnBadRecord, Default: "false", Values: flag, Doc: "Whether an unreadable record fails the query, instead of being skipped."},
-		{Name: FailOnBadTimestamp, Default: "false", Values: flag, Doc: "The same for a TIMESTAMP column that has no valid time."},
+		{Name: FailOnBadTimestamp, Default: "false", Values: flag,
+			Doc: "Whether a record without a valid time in its TIMESTAMP column fails the query, instead of being skipped."},
 		{Name: TableScans, Default: "true", Values: flag, Doc: "Whether a pull query may read a table without naming keys."},
-		{Name: RangeScans, Default: "true", Values: flag, Doc: "Whether it may do so anyway if it has one bound on a STRING key."},
+		{Name: RangeScans, Default: "true", Values: flag,
+			Doc: "Whether a pull query with one bound on a STRING key may run although table scans are off."},
 		{Name: SampleRecords, Default: "1000", Lowest: 1, Highest: 100_000, Doc: "How many records decide the columns of an undeclared topic."},
 	}
 }
