@@ -182,7 +182,7 @@ var allowed = map[string][]string{
 		"access", "acl", "client", "config", "connectclient", "engine", "herder", "registryclient", "schema", "service",
 		"spec", "sqlclient", "syntax", "types", "version",
 	},
-	"service/services": {"client", "connect", "console", "herder", "registry", "registryclient", "service", "sql"},
+	"service/services": {"connect", "console", "herder", "registry", "registryclient", "service", "sql"},
 
 	"connector": {
 		"file", "httpsink", "jdbc", "mqtt", "mysql", "postgres", "rabbitmq", "search", "storage",
@@ -204,11 +204,11 @@ var allowed = map[string][]string{
 	"connector/rabbitmq":   {"ledger"},
 
 	"cli": {
-		"access", "acl", "admin", "auth", "backoff", "catalog", "client", "config", "connect", "connect/rest",
-		"connectclient", "connector", "console", "disk", "engine", "exec", "format", "herder", "jaas", "keystore",
-		"logging", "node", "nodeconfig", "plan", "properties", "record", "registry", "registryclient", "registryconfig",
-		"sasl", "schema", "scram", "service", "services", "spec", "sql", "sqlclient", "sqltest", "store", "syntax", "task",
-		"timeformat", "transact", "types", "validation", "version",
+		"acl", "admin", "auth", "backoff", "catalog", "client", "config", "connect", "connect/rest", "connectclient",
+		"connector", "console", "disk", "engine", "exec", "format", "herder", "jaas", "keystore", "logging", "node",
+		"nodeconfig", "plan", "properties", "record", "registry", "registryclient", "registryconfig", "sasl", "schema",
+		"scram", "service", "services", "spec", "sql", "sqlclient", "sqltest", "store", "syntax", "task", "timeformat",
+		"transact", "types", "validation", "version",
 	},
 }
 
