@@ -3,9 +3,11 @@
 package main
 
 import (
+	"crypto/rand"
 	"errors"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -202,5 +204,25 @@ func TestBlocksOfPortsAreDisjoint(t *testing.T) {
 
 	if distance := max(second.first-first.first, first.first-second.first); distance < blockSize {
 		t.Errorf("the blocks begin at %d and %d", first.first, second.first)
+	}
+}
+
+func TestAProcessThatReplacesItsProgramIsNotOverlooked(t *testing.T) {
+	const script = `exec /bin/sh -c "$0" "$0"`
+	marker := "INTEROP_TEST_" + rand.Text() + "=1"
+	cmd := exec.Command("/bin/sh", "-c", script, script)
+	cmd.Env = []string{marker}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	}()
+
+	for range 2000 {
+		if environment, whole := environmentOf(cmd.Process.Pid); whole && !strings.Contains(string(environment), marker) {
+			t.Fatalf("the environment %q counts as whole", environment)
+		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -47,8 +48,8 @@ func runInSession(cmd *exec.Cmd) error {
 // awaitEnd sends a signal to a suite's processes until none is left, or for stopTimeout. The signal 0 only waits.
 func awaitEnd(session int, marker string, signal syscall.Signal) {
 	for deadline := time.Now().Add(stopTimeout); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-		left := processesOf(session, marker)
-		if len(left) == 0 {
+		left, complete := processesOf(session, marker)
+		if len(left) == 0 && complete {
 			return
 		}
 
@@ -58,30 +59,65 @@ func awaitEnd(session int, marker string, signal syscall.Signal) {
 	}
 }
 
-// processesOf returns the live processes that are in the session or have the marker in their environment.
-func processesOf(session int, marker string) []int {
+// processesOf returns the live processes that are in the session or have the marker in their environment. The list is not complete
+// if a process was replacing its program meanwhile.
+func processesOf(session int, marker string) (pids []int, complete bool) {
 	entries, _ := os.ReadDir("/proc") // other systems have none
 
-	var pids []int
+	complete = true
 	for _, entry := range entries {
 		pid, err := strconv.Atoi(entry.Name())
 		if err != nil {
 			continue
 		}
 
-		// The files of a process that has ended, or is another user's, count as empty.
 		sid, _ := unix.Getsid(pid)
-		environment, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
+		environment, whole := environmentOf(pid)
+		complete = complete && whole
 		if (sid == session || bytes.Contains(environment, []byte(marker))) && alive(pid) {
 			pids = append(pids, pid)
 		}
 	}
 
-	return pids
+	return pids, complete
 }
 
-// alive reports whether a process exists, and is not a zombie.
+// Fields of /proc/PID/stat, numbered as in proc(5).
+const (
+	statState       = 3
+	statMemoryBytes = 23
+	statCodeStart   = 26
+	statEnvStart    = 50
+	statEnvEnd      = 51
+)
+
+// environmentOf returns a process's environment, and whether that is all of it. During an exec, Linux returns none or a part of it.
+func environmentOf(pid int) (environment []byte, whole bool) {
+	environment, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
+	stat := statOf(pid)
+	if err != nil || len(stat) <= statEnvEnd || stat[statMemoryBytes] == "0" {
+		return environment, true // it has ended, or is another user's or the kernel's
+	}
+
+	start, _ := strconv.ParseUint(stat[statEnvStart], 10, 64)
+	end, _ := strconv.ParseUint(stat[statEnvEnd], 10, 64)
+	loaded := stat[statCodeStart] != "0"
+	return environment, loaded && uint64(len(environment)) == end-start
+}
+
+// statOf returns the fields of a process's status by their numbers, or nil. The first three elements are empty.
+func statOf(pid int) []string {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		return nil
+	}
+
+	afterName := stat[bytes.LastIndexByte(stat, ')')+1:] // the name may have spaces
+	return append(make([]string, statState), strings.Fields(string(afterName))...)
+}
+
+// alive reports whether a process exists, and is neither a zombie nor dead.
 func alive(pid int) bool {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	return err == nil && !bytes.Contains(status, []byte("State:\tZ"))
+	stat := statOf(pid)
+	return len(stat) > statState && stat[statState] != "Z" && stat[statState] != "X"
 }
