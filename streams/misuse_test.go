@@ -47,10 +47,11 @@ func TestAStoreThatChangesItsKindIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, b := range map[string]*streams.Builder{
-		"values by key":             countLines(),
-		"windows of 24h0m0s":        countLines(streams.Tumbling(24 * time.Hour)),
-		"sliding windows of 1h0m0s": countLines(streams.Sliding(time.Hour)),
-		"sessions":                  countLines(streams.Sessions(time.Hour)),
+		"values by key":                      countLines(),
+		"windows of 24h0m0s":                 countLines(streams.Tumbling(24 * time.Hour)),
+		"sliding windows of 1h0m0s":          countLines(streams.Sliding(time.Hour)),
+		"windows of 1h0m0s with offset 1m0s": countLines(streams.Tumbling(time.Hour).Offset(time.Minute)),
+		"sessions":                           countLines(streams.Sessions(time.Hour)),
 	} {
 		expectError(t, c.run(b, c.config()), "store s holds windows of 1h0m0s, but now needs "+want+";")
 	}

@@ -78,7 +78,7 @@ func mergerOf[K, A any](o *options, w Windows) merger[K, A] {
 }
 
 func (w Windows) layout() windowLayout {
-	l := windowLayout{idSize: windowIDSize, segment: 1, retention: max(w.retention, w.minRetention())}
+	l := windowLayout{idSize: windowIDSize, segment: 1, retention: max(w.retention, w.minRetention()+w.maxStretch())}
 	if w.kind != hoppingWindows {
 		l.segment, l.indexed = expiryInterval(l.retention), w.final
 	}
@@ -97,7 +97,15 @@ func (w Windows) format() string {
 	case slidingWindows:
 		return "sliding windows of " + size.String()
 	}
-	return "windows of " + size.String()
+
+	format := "windows of " + size.String()
+	if w.grid != nil && w.grid.offset != 0 {
+		format += " with offset " + (time.Duration(w.grid.offset) * time.Millisecond).String()
+	}
+	if w.grid != nil && w.grid.location != time.UTC {
+		format += " in " + w.grid.location.String()
+	}
+	return format
 }
 
 func aggregateWindows[K, V, A any](g GroupedWindows[K, V], o *options, agg aggregator[K, V, A], merge merger[K, A]) Table[Windowed[K], A] {
@@ -139,10 +147,11 @@ func aggregateWindows[K, V, A any](g GroupedWindows[K, V], o *options, agg aggre
 	lookup := func(t *task.Task) func(Windowed[K]) timestamped[A] {
 		results := store.open(t)
 		return func(k Windowed[K]) timestamped[A] {
-			if k.Start.UnixMilli() < 0 {
+			id := k.id(&w)
+			if id.time < 0 || id.suffix < 0 {
 				return timestamped[A]{}
 			}
-			result := results.get(store.layout.appendKey(nil, results.keys.encode(k.Key), k.id(w)))
+			result := results.get(store.layout.appendKey(nil, results.keys.encode(k.Key), id))
 			if w.kind == sessionWindows {
 				result.time = k.End.UnixMilli()
 			}

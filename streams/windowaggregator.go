@@ -69,7 +69,7 @@ func (a *windowAggregator[K, V, A]) emitClosed(first, open int64) {
 		if a.windows.kind == sessionWindows {
 			e.timestamp = e.id.time
 		}
-		k := windowed(a.windows, a.store.keys.decode(key), e.id)
+		k := windowed(&a.windows, a.store.keys.decode(key), e.id)
 		a.next(change[Windowed[K], A]{key: k, value: a.store.values.decode(e.value), time: e.timestamp, noOld: true})
 	}
 	if !a.clock.Ending {
@@ -100,7 +100,7 @@ func (a *windowAggregator[K, V, A]) set(key []byte, k K, id windowID, result tim
 		a.due = min(a.due, id.time)
 		return
 	}
-	if c.key = windowed(a.windows, k, id); a.windows.kind == sessionWindows {
+	if c.key = windowed(&a.windows, k, id); a.windows.kind == sessionWindows {
 		c.time = id.time
 	}
 	a.next(c)
@@ -124,14 +124,13 @@ func (a *windowAggregator[K, V, A]) update(key []byte, r record[K, V], start int
 }
 
 func (a *windowAggregator[K, V, A]) addToHopping(key []byte, r *record[K, V]) (added bool) {
-	w := a.windows
-	first := max(r.time-w.size+1, w.openFrom(a.clock.Now), 0)
-	start := (first + w.advance - 1) / w.advance * w.advance
+	w := &a.windows
+	start := w.firstHopping(r.time, w.openFrom(a.clock.Now))
 	if a.cache != nil && start <= r.time {
 		a.addToCachedHopping(key, r, start)
 		return true
 	}
-	for ; start <= r.time; start += w.advance {
+	for ; start <= r.time; start = w.nextHopping(start) {
 		id := windowID{time: start}
 		if e, ok := a.store.Get(a.store.localKey(key, id)); ok {
 			added = a.update(key, *r, start, &windowEntry{id, e.Value, e.Timestamp})

@@ -196,7 +196,7 @@ func (a *windowAggregator[K, V, A]) addToCachedHopping(key []byte, r *record[K, 
 		k.windows = make([]cachedWindow[A], 0, (r.time-start)/a.windows.advance+1)
 	}
 	defer a.markDirty(k) // also if add fails for a later window
-	for i, _ := k.find(start); start <= r.time; i, start = i+1, start+a.windows.advance {
+	for i, _ := k.find(start); start <= r.time; i, start = i+1, a.windows.nextHopping(start) {
 		if i < len(k.windows) && k.windows[i].id.time == start {
 			w := &k.windows[i]
 			w.value, w.timestamp, w.dirty = a.add(r.key, r.value, w.value, false), max(w.timestamp, r.time), true
@@ -240,7 +240,7 @@ func (a *windowAggregator[K, V, A]) closeCached(first, open int64) {
 		a.due = task.EndOfTime
 	}
 	a.takeClosed(open, func(k *cachedKey[K, A], w *cachedWindow[A]) {
-		a.next(change[Windowed[K], A]{key: windowed(a.windows, k.key, w.id), value: w.value, time: w.timestamp, noOld: true})
+		a.next(change[Windowed[K], A]{key: windowed(&a.windows, k.key, w.id), value: w.value, time: w.timestamp, noOld: true})
 	})
 	if len(c.starts) > 0 {
 		a.due = min(a.due, c.starts[0].start)

@@ -213,6 +213,9 @@ func (s windowStore[K, V]) scanKeys(r state.Reader, w Windows, q task.Query, fro
 	if w.kind == sessionWindows {
 		first, last = max(q.Since, 0), task.EndOfTime
 	}
+	if w.grid != nil {
+		first = w.firstHopping(min(max(q.Since, 0), task.EndOfTime), 0)
+	}
 	return func(yield func(state.Entry) bool) {
 		for _, segment := range segmentsBetween(r, first/s.layout.segment, last/s.layout.segment) {
 			end := append(appendInt64(nil, segment), indexEntry)
