@@ -178,3 +178,46 @@ func TestAHeldBackRecordKeepsItsHeaders(t *testing.T) {
 		t.Errorf("got %v, want one record with the headers %v", out, headers)
 	}
 }
+
+// changes reads records whose values are lists such as "a:1,b:", and turns each into as many changes of a table. An answer of a
+// foreign-key join then arrives after all of them, as in a backlog.
+func changes(b *streams.Builder, topic string) streams.Table[string, string] {
+	split := func(c *streams.Context[string, string]) streams.Processor[string, string] {
+		return func(r streams.Record[string, string]) error {
+			for change := range strings.SplitSeq(r.Value, ",") {
+				if name, value, _ := strings.Cut(change, ":"); name == topic {
+					c.Forward(streams.Record[string, string]{Key: r.Key, Value: value, NullValue: value == "", Time: r.Time})
+				}
+			}
+			return nil
+		}
+	}
+	return streams.ProcessValues(from(b, topic), split).ToTable()
+}
+
+func TestAForeignKeyJoinDeletesAResultWhoseAnswerIsOvertaken(t *testing.T) {
+	values := []string{"", "-1", "-2", "a1", "a2", "b1", "b2", "c1"} // only a and c have a match
+	b := streams.NewBuilder()
+	streams.JoinForeignKey(changes(b, "l"), table(b, "r"), firstLetter, inner, streams.As("joined"))
+	d := streamstest.New(t, b, streamstest.Options{Partitions: 3})
+	play(d, "r a=x@0")
+	play(d, "r c=x@0")
+
+	n := len(values)
+	for i := range n * n * n {
+		first, second, last := values[i%n], values[i/n%n], values[i/n/n]
+		play(d, "l k=l:a1@1")
+		play(d, fmt.Sprintf("l k=l:%s,l:%s,l:%s@1", first, second, last))
+
+		var got, want string
+		for _, row := range d.Store("joined") {
+			got = row.Value.(string)
+		}
+		if strings.ContainsAny(last, "ac") {
+			want = last + "x"
+		}
+		if got != want {
+			t.Fatalf("after %q, %q and %q: got %q, want %q", first, second, last, got, want)
+		}
+	}
+}

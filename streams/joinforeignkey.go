@@ -54,6 +54,7 @@ func joinForeignKey[K, L, FK, R, V any](
 		requests:  &task.Topic{Name: o.name + "-subscription-registration-topic", Internal: true},
 		responses: &task.Topic{Name: o.name + "-subscription-response-topic", Internal: true},
 	}
+	checkCarried(b, j.responses.Name, right.values)
 	then(left.edge, "subscribe", func(t *task.Task, _ func(struct{})) func(change[K, L]) {
 		return j.subscriber(t, foreignKey)
 	}).node.Sink = j.requests
@@ -63,8 +64,9 @@ func joinForeignKey[K, L, FK, R, V any](
 	responses := addSource(b, &task.Source{Topic: j.responses, Watermarks: left.watermarks}, serde.For[[]byte](), serde.For[[]byte](), nil)
 	out := newJoinEdge[record[K, V]](b, "foreign-key-join", responses.node, b, left.node)
 	out.node.Stores = left.stores
+	results := Stream[K, V]{edge: out, keys: left.keys, watermarks: watermarks}.toTable(o)
 	connect(responses, out, func(t *task.Task, next func(record[K, V])) func(rawRecord) {
-		c, lookup := j.codecs(t), left.lookup(t)
+		c, lookup, lookupResult, resubscribe := j.codecs(t), left.lookup(t), results.lookup(t), j.resubscriber(t, foreignKey)
 		return func(r rawRecord) {
 			response := fields{data: r.value}
 			hash := readHash(&response, response.byte())
@@ -72,6 +74,11 @@ func joinForeignKey[K, L, FK, R, V any](
 			result := record[K, V]{key: c.responseKeys.decode(r.key), time: r.time}
 			current := lookup(result.key)
 			if !bytes.Equal(hash, c.hash(current.value, !current.found)) {
+				// The change that has overtaken the answer of an inner join may get none, and then nothing else deletes the result.
+				if !keepLeft && len(response.data) == 0 && !resubscribe(result.key, current, r.time) && lookupResult(result.key).found {
+					result.noValue = true
+					next(result)
+				}
 				return
 			}
 			var match *R
@@ -84,7 +91,7 @@ func joinForeignKey[K, L, FK, R, V any](
 			next(result)
 		}
 	})
-	return Stream[K, V]{edge: out, keys: left.keys, watermarks: watermarks}.toTable(o)
+	return results
 }
 
 // foreignKeyCodecs are a task's codecs for a join. Their topics are Java's, because a schema registry derives subjects from them.
@@ -146,6 +153,33 @@ func (j *foreignKeyJoin[K, L, FK, R]) subscriber(t *task.Task, foreignKey func(K
 		case newKey != nil:
 			send(newKey, answerIfFound)
 		}
+	}
+}
+
+// resubscriber returns the function that asks for an answer to the current value of a left entry, even if it has no match. The
+// function reports false if the entry refers to nothing. Asking like that for every change would make the topics differ from Java's.
+func (j *foreignKeyJoin[K, L, FK, R]) resubscriber(t *task.Task, foreignKey func(K, L) (FK, bool)) func(K, timestamped[L], int64) bool {
+	codecs, topic := j.codecs(t), t.Env.Topology.TopicName(j.requests)
+	return func(key K, current timestamped[L], time int64) bool {
+		if !current.found {
+			return false
+		}
+		fk, ok := foreignKey(key, current.value)
+		if !ok {
+			return false
+		}
+
+		s := subscription{
+			instruction: answerAlways,
+			hash:        codecs.hash(current.value, false),
+			key:         codecs.primaryKeys.encode(key),
+			partition:   t.ID.Partition,
+		}
+		t.Send(task.Output{
+			Topic: topic, Partition: -1, Timestamp: max(time, current.time), Headers: t.Headers,
+			Key: codecs.requestKeys.encode(fk), Value: s.encode(),
+		})
+		return true
 	}
 }
 
