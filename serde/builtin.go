@@ -1,6 +1,7 @@
 package serde
 
 import (
+	"context"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -18,7 +19,7 @@ import (
 //	float32        IEEE 754, big-endian   FloatSerializer
 //	float64        IEEE 754, big-endian   DoubleSerializer
 //
-// Every other type gets [JSON], including a named type such as `type UserID string`.
+// Every other type gets [JSON], including a named type such as `type UserID string`. For keys, see [Plain], [Time] and [Ordered].
 func For[T any]() Serde[T] {
 	var s any
 	switch any(*new(T)).(type) {
@@ -31,44 +32,52 @@ func For[T any]() Serde[T] {
 	case bool:
 		s = fixed(1, fromBool, func(bits uint64) bool { return bits != 0 })
 	case int16:
-		s = integer[int16](2)
+		s = kafkaNumber[int16]{integer[int16](2)}
 	case int32:
-		s = integer[int32](4)
+		s = kafkaNumber[int32]{integer[int32](4)}
 	case int64:
-		s = integer[int64](8)
+		s = kafkaNumber[int64]{integer[int64](8)}
 	case int:
-		s = integer[int](8)
+		s = kafkaNumber[int]{integer[int](8)}
 	case float32:
-		s = fixed(4, func(v float32) uint64 { return uint64(math.Float32bits(v)) },
-			func(bits uint64) float32 { return math.Float32frombits(uint32(bits)) })
+		s = kafkaNumber[float32]{fixed(4, func(v float32) uint64 { return uint64(math.Float32bits(v)) },
+			func(bits uint64) float32 { return math.Float32frombits(uint32(bits)) })}
 	case float64:
-		s = fixed(8, math.Float64bits, math.Float64frombits)
+		s = kafkaNumber[float64]{fixed(8, math.Float64bits, math.Float64frombits)}
 	default:
-		return JSON[T]()
+		return jsonSerde[T]{isDefault: true}
 	}
 	return s.(Serde[T])
 }
 
 // JSON returns the serde for plain JSON without a schema id, as package encoding/json writes and reads it.
-func JSON[T any]() Serde[T] {
-	return New(
-		func(dst []byte, v T) ([]byte, error) {
-			data, err := json.Marshal(v)
-			return append(dst, data...), err
-		},
-		func(data []byte) (v T, err error) {
-			err = json.Unmarshal(data, &v)
-			return v, err
-		})
+func JSON[T any]() Serde[T] { return jsonSerde[T]{} }
+
+// jsonSerde has a type of its own and is comparable, so that package streams can recognize JSON, and tell whether it was chosen.
+type jsonSerde[T any] struct{ isDefault bool }
+
+// Append implements Serde.
+func (jsonSerde[T]) Append(_ context.Context, dst []byte, _ Field, v T) ([]byte, error) {
+	data, err := json.Marshal(v)
+	return append(dst, data...), err
 }
 
-func integer[T int | int16 | int32 | int64](size int) Serde[T] {
+// Decode implements Serde.
+func (jsonSerde[T]) Decode(_ context.Context, _ Field, data []byte) (v T, err error) {
+	err = json.Unmarshal(data, &v)
+	return v, err
+}
+
+// kafkaNumber has a type of its own, so that package streams can tell that its negative numbers sort last.
+type kafkaNumber[T any] struct{ *funcs[T] }
+
+func integer[T int | int16 | int32 | int64](size int) *funcs[T] {
 	return fixed(size, func(v T) uint64 { return uint64(v) }, func(bits uint64) T { return T(bits) })
 }
 
 // fixed returns the serde for a big-endian value of size bytes.
-func fixed[T any](size int, toBits func(T) uint64, fromBits func(uint64) T) Serde[T] {
-	return New(
+func fixed[T any](size int, toBits func(T) uint64, fromBits func(uint64) T) *funcs[T] {
+	return &funcs[T]{
 		func(dst []byte, v T) ([]byte, error) {
 			var b [8]byte
 			binary.BigEndian.PutUint64(b[:], toBits(v))
@@ -81,7 +90,8 @@ func fixed[T any](size int, toBits func(T) uint64, fromBits func(uint64) T) Serd
 			var b [8]byte
 			copy(b[8-size:], data)
 			return fromBits(binary.BigEndian.Uint64(b[:])), nil
-		})
+		},
+	}
 }
 
 func fromBool(v bool) uint64 {

@@ -20,6 +20,7 @@ func FromGlobalTable[K, V any](b *Builder, topic string, opts ...Option) GlobalT
 	b.graph().CheckName("topic", topic)
 	store := addKeyValueStore(b, cmp.Or(o.name, topic+"-table"), keysOr[K](o, nil), valuesOr[V](o, nil))
 	store.Global, store.GlobalTopic = true, topic
+	checkExchanged(b, topic, jsonUse{decodes: true}, store.keys, store.values)
 	return GlobalTable[K, V]{b, store}
 }
 

@@ -22,7 +22,9 @@ type typedStore[K, V any] struct {
 // addStore adds a store with a layout. The serdes may be nil.
 func addStore[K, V any](b *Builder, name string, layout state.Layout, keys serde.Serde[K], values serde.Serde[V]) *typedStore[K, V] {
 	store := b.graph().AddStore(&task.Store{Spec: state.Spec{Name: name, Layout: layout}, Format: layout.ID})
-	return &typedStore[K, V]{store, orDefault(b, keys), orDefault(b, values)}
+	s := &typedStore[K, V]{store, orDefault(b, keys), orDefault(b, values)}
+	checkStored(b, name, s.keys, s.values)
+	return s
 }
 
 // keyValueFormat is the format of plain and of versioned tables, whose changelogs are alike.

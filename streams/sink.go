@@ -54,6 +54,12 @@ type partitionKeyer interface {
 
 // addSink adds the node that writes a topic. If topic is nil, topicOf chooses one.
 func addSink[K, V any](in *edge[record[K, V]], topic *task.Topic, keys serde.Serde[K], values serde.Serde[V], topicOf func(K, V) string) {
+	if topic == nil {
+		checkExchanged(in.b, "of ToFunc", jsonUse{encodes: true}, keys, values)
+	} else if !topic.Internal {
+		checkExchanged(in.b, topic.Name, jsonUse{encodes: true}, keys, values)
+	}
+
 	partial, _ := keys.(partitionKeyer)
 	out := then(in, "sink", func(t *task.Task, _ func(struct{})) func(record[K, V]) {
 		var name string

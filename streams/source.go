@@ -76,6 +76,13 @@ func from[K, V any](topic string, o *options) Stream[K, V] {
 func addSource[K, V any](b *Builder, source *task.Source, keys serde.Serde[K], values serde.Serde[V], timeOf func(K, V) time.Time) *edge[record[K, V]] {
 	out := newEdge[record[K, V]](b, "source")
 	out.node.Source = source
+	if source.Topic.Internal {
+		checkCarried(b, source.Topic.Name, keys)
+		checkCarried(b, source.Topic.Name, values)
+	} else {
+		checkExchanged(b, source.Topic.Name, jsonUse{decodes: true}, keys, values)
+	}
+
 	source.Open = func(t *task.Task) task.Decoder {
 		topic, next := t.Env.Topology.TopicName(source.Topic), out.open(t)
 		keyCodec, valueCodec := newCodec(t, keys, serde.Key(topic)), newCodec(t, values, serde.Value(topic))

@@ -15,7 +15,9 @@ type Store[K, V any] struct{ store *typedStore[K, V] }
 // NewStore adds a store to a topology. Pass it to Process with the option Stores. It takes the options Keys and Values.
 func NewStore[K, V any](b *Builder, name string, opts ...Option) Store[K, V] {
 	o := parseOptions(b, "NewStore", opts, "Keys", "Values")
-	return Store[K, V]{addKeyValueStore(b, name, keysOr[K](o, nil), valuesOr[V](o, nil))}
+	store := addKeyValueStore(b, name, keysOr[K](o, nil), valuesOr[V](o, nil))
+	warnOfSlowRanges(b, name, store.keys)
+	return Store[K, V]{store}
 }
 
 // Stores gives a processor access to stores. Processors that share a store run in the same task.
@@ -68,10 +70,12 @@ func (kv *KeyValues[K, V]) Delete(key K) {
 // All iterates over all keys. The loop may change the store, and does not see those changes.
 func (kv *KeyValues[K, V]) All() iter.Seq2[K, V] { return kv.scan(nil, nil) }
 
-// Range is All for the keys from first to last, both included.
+// Range is All for the keys from first to last, both included. Times and numbers with the default serdes come in their own order,
+// even where their bytes have another. Range then reads more keys than it returns, and sorts the result in memory; [serde.Time] and
+// [serde.Ordered] avoid that.
 func (kv *KeyValues[K, V]) Range(first, last K) iter.Seq2[K, V] {
-	from := slices.Clone(kv.store.keys.encode(first))
-	return kv.scan(from, append(slices.Clone(kv.store.keys.encode(last)), 0))
+	r := newKeyRange(kv.store.keys.serde, first, last, kv.store.keys.encode)
+	return within(r, kv.scan(r.from, r.to))
 }
 
 func (kv *KeyValues[K, V]) scan(from, to []byte) iter.Seq2[K, V] {

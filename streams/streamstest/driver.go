@@ -78,6 +78,10 @@ func New(t testing.TB, b *streams.Builder, o Options) *Driver {
 	d.topology, err = d.graph.Build(cmp.Or(o.ApplicationID, "test"))
 	d.check(err)
 	d.check(d.topology.CheckDeadLetterTopic(o.DeadLetterTopic))
+	for _, warning := range d.topology.Warnings {
+		t.Logf("streamstest: warning: %s", warning)
+	}
+
 	external := task.Sizes{}
 	for _, name := range d.topology.SourceTopics() {
 		external[name] = d.o.Partitions
@@ -134,6 +138,9 @@ func (d *Driver) Store(name string) (rows []streams.Row) {
 	}
 	return rows
 }
+
+// Warnings returns what is probably a mistake in the topology. An application logs the same when it starts.
+func (d *Driver) Warnings() []string { return slices.Clone(d.topology.Warnings) }
 
 // Topics returns the sorted names of the topics that have records, including internal ones.
 func (d *Driver) Topics() (names []string) {

@@ -17,11 +17,12 @@ import (
 
 // Graph collects the nodes of a topology. The zero value is empty.
 type Graph struct {
-	nodes  []*Node
-	stores []*Store
-	counts map[string]int
-	serdes map[reflect.Type]any
-	errs   []error
+	nodes    []*Node
+	stores   []*Store
+	counts   map[string]int
+	serdes   map[reflect.Type]any
+	errs     []error
+	warnings []string
 }
 
 // Node is an operator.
@@ -163,9 +164,14 @@ func (g *Graph) Errorf(format string, args ...any) {
 	g.errs = append(g.errs, fmt.Errorf(format, args...))
 }
 
+// Warnf notes something in the topology that is probably a mistake.
+func (g *Graph) Warnf(format string, args ...any) {
+	g.warnings = appendNew(g.warnings, fmt.Sprintf(format, args...))
+}
+
 // Build returns the topology of an application.
 func (g *Graph) Build(applicationID string) (*Topology, error) {
-	t := &Topology{ApplicationID: applicationID}
+	t := &Topology{ApplicationID: applicationID, Warnings: slices.Clone(g.warnings)}
 	errs := append(slices.Clone(g.errs), checkName("application", applicationID))
 	read := map[string]bool{}
 	for _, nodes := range g.components() {

@@ -13,6 +13,8 @@ type Topology struct {
 	ApplicationID string
 	Subtopologies []*Subtopology
 	Globals       []*Store
+	// Warnings describe what is probably a mistake, each with its remedy.
+	Warnings []string
 }
 
 // Subtopology is the part of a topology that a task runs on one partition of each source.

@@ -1,0 +1,109 @@
+package streams
+
+import (
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/serde"
+)
+
+const exportRemedy = `export what you need, tag the rest with json:"-", or choose another serde`
+
+// jsonType is a type that a serde encodes with encoding/json.
+type jsonType struct {
+	reflect.Type      // nil if the serde has another format
+	isDefault    bool // the user has not asked for JSON
+}
+
+// serdeWrapper is a serde that adds something to the bytes of another one.
+type serdeWrapper interface{ wrappedJSON() jsonType }
+
+func (s windowedSerde[K]) wrappedJSON() jsonType { return jsonTypeOf(s.keys) }
+func (s deltaSerde[V]) wrappedJSON() jsonType    { return jsonTypeOf(s.values) }
+
+func jsonTypeOf[T any](s serde.Serde[T]) jsonType {
+	if wrapper, ok := s.(serdeWrapper); ok {
+		return wrapper.wrappedJSON()
+	}
+
+	chosen := serde.JSON[T]()
+	if reflect.TypeOf(s) != reflect.TypeOf(chosen) {
+		return jsonType{}
+	}
+	return jsonType{Type: reflect.TypeFor[T](), isDefault: s != chosen}
+}
+
+// checkStored refuses a type of which a store would keep no field, and warns about one of which it would lose some.
+func checkStored[K, V any](b *Builder, store string, keys serde.Serde[K], values serde.Serde[V]) {
+	key := jsonTypeOf(keys)
+	for _, t := range []jsonType{key, jsonTypeOf(values)} {
+		lost, keeps := t.lostFields(jsonUse{encodes: true, decodes: true})
+		switch {
+		case lost == "":
+		case keeps:
+			b.graph().Warnf("store %s keeps %s as JSON, which loses the unexported %s; %s", store, t.Type, lost, exportRemedy)
+		default:
+			b.graph().Errorf("store %s cannot keep %s as JSON: the type has no exported field, so it would lose the %s; %s",
+				store, t.Type, lost, exportRemedy)
+		}
+	}
+
+	if key.isDefault && key.Type == reflect.TypeFor[time.Time]() {
+		b.graph().Warnf("store %s keeps keys of type time.Time as JSON, so they are not in the order of time, and one instant in two "+
+			"time zones is two keys; use Keys(serde.Time()) for a new store, or Keys(serde.JSON[time.Time]()) to keep this format", store)
+	}
+}
+
+// checkCarried warns about a type that loses fields on its way through an internal topic. Later operators may not need them.
+func checkCarried[T any](b *Builder, topic string, s serde.Serde[T]) {
+	t := jsonTypeOf(s)
+	if lost, _ := t.lostFields(jsonUse{encodes: true, decodes: true}); lost != "" {
+		b.graph().Warnf("internal topic %s carries %s as JSON, which loses the unexported %s; %s", topic, t.Type, lost, exportRemedy)
+	}
+}
+
+// checkExchanged warns about types that probably do not fit a topic that other programs write or read.
+func checkExchanged[K, V any](b *Builder, topic string, use jsonUse, keys serde.Serde[K], values serde.Serde[V]) {
+	key := jsonTypeOf(keys)
+	for _, t := range []jsonType{key, jsonTypeOf(values)} {
+		if lost, keeps := t.lostFields(use); lost != "" && !keeps {
+			b.graph().Warnf("topic %s has %s as JSON, which ignores the unexported %s; %s", topic, t.Type, lost, exportRemedy)
+		}
+	}
+
+	if key.isNamedPlain() {
+		b.graph().Warnf("topic %s has keys of the named type %[2]s, which are JSON by default, so they do not match keys that are "+
+			"a plain %[3]s; use Keys(serde.Plain[%[2]s]()) for plain keys, or Keys(serde.JSON[%[2]s]()) to keep this format",
+			topic, key.Type, key.Kind())
+	}
+}
+
+// lostFields names the fields that JSON ignores, or returns "". It also reports whether JSON keeps any field.
+func (t jsonType) lostFields(use jsonUse) (lost string, keeps bool) {
+	if t.Type == nil {
+		return "", true
+	}
+
+	f := inspectJSON(t.Type, use)
+	switch len(f.lost) {
+	case 0:
+		return "", true
+	case 1:
+		return "field " + f.lost[0], f.keeps
+	}
+	return "fields " + strings.Join(f.lost, ", "), f.keeps
+}
+
+// isNamedPlain reports whether the type is only JSON because it has a name, and serde.Plain would take it.
+func (t jsonType) isNamedPlain() bool {
+	if !t.isDefault {
+		return false
+	}
+
+	switch t.Kind() {
+	case reflect.String, reflect.Bool, reflect.Int, reflect.Int16, reflect.Int32, reflect.Int64, reflect.Float32, reflect.Float64:
+		return true
+	}
+	return t.Kind() == reflect.Slice && t.Elem() == reflect.TypeFor[byte]()
+}

@@ -1,0 +1,145 @@
+package streams_test
+
+import (
+	"math/big"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/klamm/klamm/serde"
+	"github.com/klamm/klamm/streams"
+	"github.com/klamm/klamm/streams/internal/task"
+	"github.com/klamm/klamm/streams/streamstest"
+)
+
+type (
+	userID string
+	hidden struct{ n int }
+	partly struct {
+		Sum   int
+		Inner []hidden
+	}
+	whole struct {
+		embedded
+		At    time.Time
+		Big   *big.Int
+		Next  *whole
+		Set   map[string]struct{}
+		cache int `json:"-"`
+		mu    sync.Mutex
+	}
+	embedded struct{ N int }
+)
+
+var _ = []any{hidden{}.n, whole{}.cache, &new(whole).mu} // only reflection reads them
+
+func storeOf[K, V any](opts ...streams.Option) func(*streams.Builder) {
+	return func(b *streams.Builder) { streams.NewStore[K, V](b, "s", opts...) }
+}
+
+func TestTypesThatJSONDoesNotSuitAreNamedAtTheStart(t *testing.T) {
+	toHidden := func(b *streams.Builder) streams.Stream[string, hidden] {
+		return streams.MapValues(from(b, "other"), func(string) hidden { return hidden{} })
+	}
+	for i, c := range []struct {
+		build            func(*streams.Builder)
+		refusal, warning string
+	}{
+		{build: storeOf[string, hidden](), refusal: "field streams_test.hidden.n"},
+		{build: storeOf[hidden, string](), refusal: "no exported field"},
+		{build: storeOf[string, map[string][]*hidden](), refusal: "no exported field"},
+		{build: storeOf[string, struct{ hidden }](), refusal: "no exported field"},
+		{build: storeOf[string, big.Int](), refusal: "big.Int.abs"},
+		{build: storeOf[string, hidden](streams.Values(serde.JSON[hidden]())), refusal: "no exported field"},
+		{build: func(b *streams.Builder) { toHidden(b).ToTable(streams.Versioned(day)) }, refusal: "no exported field"},
+		{build: storeOf[string, partly](), warning: "loses the unexported field streams_test.hidden.n"},
+		{build: func(b *streams.Builder) { toHidden(b).Repartition() }, warning: "topic stream-1-repartition carries"},
+		{build: func(b *streams.Builder) { toHidden(b).To("out") }, warning: "topic out has streams_test.hidden"},
+		{build: storeOf[time.Time, string](), warning: "serde.Time()"},
+		{build: storeOf[uint64, string](), warning: "serde.Ordered[uint64]()"},
+		{build: storeOf[userID, string](), warning: "serde.Plain[streams_test.userID]()"},
+		{build: func(b *streams.Builder) { streams.FromTable[userID, string](b, "t") }, warning: "serde.Plain[streams_test.userID]()"},
+		{build: func(b *streams.Builder) { streams.FromGlobalTable[userID, string](b, "t") }, warning: "a plain string"},
+		{build: storeOf[string, *whole]()},
+		{build: storeOf[int64, struct{}]()},
+		{build: storeOf[string, any]()},
+		{build: storeOf[time.Time, string](streams.Keys(serde.JSON[time.Time]()))},
+		{build: storeOf[string, hidden](streams.Values(serde.New[hidden](nil, nil)))},
+	} {
+		b := streams.NewBuilder()
+		from(b, "in")
+		c.build(b)
+
+		topology, err := (*task.Graph)(b).Build("app")
+		if (err != nil) != (c.refusal != "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
+			t.Errorf("case %d: got the error %v, want %q", i, err, c.refusal)
+		}
+		if got := strings.Join(topology.Warnings, "\n"); (got != "") != (c.warning != "") || !strings.Contains(got, c.warning) {
+			t.Errorf("case %d: got the warnings %q, want %q", i, got, c.warning)
+		}
+	}
+}
+
+func TestPlainKeysOfANamedTypeMatchThoseOfOtherPrograms(t *testing.T) {
+	b := streams.NewBuilder()
+	streams.UseSerde(b, serde.Plain[userID]())
+	users := streams.FromGlobalTable[userID, string](b, "users")
+	streams.JoinGlobal(from(b, "in"), users, func(_, value string) userID { return userID(value) }, inner).To("out")
+
+	d := streamstest.New(t, b, streamstest.Options{})
+	play(d, "users ann=A@1")
+	play(d, "in k=ann@2")
+	expect(t, streamstest.NewTopic[string, string](d, "out"), "k=annA@2")
+	if warnings := d.Warnings(); len(warnings) > 0 {
+		t.Error(warnings)
+	}
+}
+
+// expectRanges checks all ranges between some keys, which must ascend.
+func expectRanges[K any](t *testing.T, keys []K, opts ...streams.Option) {
+	t.Helper()
+	b := streams.NewBuilder()
+	store := streams.NewStore[K, int](b, "s", opts...)
+	streams.Process(from(b, "in"), func(c *streams.Context[string, string]) streams.Processor[string, string] {
+		return func(streams.Record[string, string]) error {
+			var all []int
+			for i, key := range keys {
+				store.In(c).Put(key, i)
+				all = append(all, i)
+			}
+
+			for first := range keys {
+				for last := first; last < len(keys); last++ {
+					var got []int
+					for _, i := range store.In(c).Range(keys[first], keys[last]) {
+						got = append(got, i)
+					}
+					if !slices.Equal(got, all[first:last+1]) {
+						t.Errorf("from %v to %v: got the keys %v", keys[first], keys[last], got)
+					}
+				}
+			}
+			c.Forward(streams.Record[string, string]{})
+			return nil
+		}
+	}, streams.Stores(store)).To("out")
+
+	d := streamstest.New(t, b, streamstest.Options{})
+	play(d, "in k=v@1")
+	expect(t, streamstest.NewTopic[string, string](d, "out"), "=@1")
+}
+
+func TestRangeFindsAllTimesAndNumbers(t *testing.T) {
+	noon := parseTime(t, "2026-01-01T12:00Z")
+	east, west := time.FixedZone("", 14*3600), time.FixedZone("", -13*3600)
+	times := []time.Time{{}, noon, noon.Add(ms), noon.Add(time.Second).In(east), noon.Add(time.Minute).In(west), noon.Add(9 * day)}
+
+	expectRanges(t, times)
+	expectRanges(t, times, streams.Keys(serde.Time()))
+	expectRanges(t, []int64{-10, -9, 0, 9, 10})
+	expectRanges(t, []float64{-10, -0.5, 0, 0.5, 10})
+	expectRanges(t, []uint32{0, 9, 10, 100})
+	expectRanges(t, []time.Duration{-10, -9, 0, 9, 10}, streams.Keys(serde.Ordered[time.Duration]()))
+}
