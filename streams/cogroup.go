@@ -33,16 +33,17 @@ func (c Cogrouped[K, A]) With(other Cogrouped[K, A]) Cogrouped[K, A] {
 	return Cogrouped[K, A]{c.b, slices.Concat(c.inputs, other.inputs)}
 }
 
-// Aggregate folds all streams into an aggregate for each key, which starts as the zero value. It takes the options As, Keys and Values.
+// Aggregate folds all streams into an aggregate for each key, which starts as the zero value. It takes the options As, Keys,
+// Values and Initial.
 func (c Cogrouped[K, A]) Aggregate(opts ...Option) Table[K, A] {
-	o := parseOptions(c.b, "Aggregate", opts, "As", "Keys", "Values")
-	return aggregate(mergeCogroup(c, o), o, folding(applyStep[K, A]))
+	o := parseOptions(c.b, "Aggregate", opts, "As", "Keys", "Values", "Initial")
+	return aggregate(mergeCogroup(c, o), o, folding(o, applyStep[K, A]))
 }
 
 // CogroupWindows is [AggregateWindows] for a cogroup, and takes the same options. All streams share one time.
 func CogroupWindows[K, A any](c Cogrouped[K, A], w Windows, opts ...Option) Table[Windowed[K], A] {
-	o := parseOptions(c.b, "CogroupWindows", opts, "As", "Keys", "Values", "MergeSessions")
-	return aggregateWindows(Window(mergeCogroup(c, o), w), o, folding(applyStep[K, A]), mergerOf[K, A](o, w))
+	o := parseOptions(c.b, "CogroupWindows", opts, "As", "Keys", "Values", "Initial", "MergeSessions")
+	return aggregateWindows(Window(mergeCogroup(c, o), w), o, folding(o, applyStep[K, A]), mergerOf[K, A](o, w))
 }
 
 func applyStep[K, A any](_ K, step func(A) A, aggregate A) A { return step(aggregate) }

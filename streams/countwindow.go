@@ -11,9 +11,10 @@ import (
 // CountWindows emits the aggregate of a key's last size records after each slide records, as Flink's countWindow does. With slide
 // equal to size, each record is in one window. With a smaller slide the windows overlap, and the first ones have fewer records.
 // An aggregate starts as the zero value, and a result has the time of its last record. A window that is not complete stays open,
-// even at the end of the input. It ignores null values, and takes the options As, Keys and Values.
+// even at the end of the input. It ignores null values, and takes the options As, Keys, Values and Initial.
 func CountWindows[K, V, A any](g Grouped[K, V], size, slide int, add func(key K, value V, aggregate A) A, opts ...Option) Stream[K, A] {
-	o := parseOptions(g.stream.b, "CountWindows", opts, "As", "Keys", "Values")
+	o := parseOptions(g.stream.b, "CountWindows", opts, "As", "Keys", "Values", "Initial")
+	initial := initialOf[A](o)
 	if size < 1 || slide < 1 {
 		o.b.graph().Errorf("CountWindows: size and slide must be at least 1, and are %d and %d", size, slide)
 	}
@@ -39,6 +40,8 @@ func CountWindows[K, V, A any](g Grouped[K, V], size, slide int, add func(key K,
 				if len(open.data) > 0 {
 					aggregate = windows.values.decode(open.sized())
 					open.check(name)
+				} else {
+					aggregate = initial()
 				}
 				if aggregate = add(r.key, r.value, aggregate); end == position {
 					result = aggregate
@@ -61,9 +64,10 @@ func CountWindows[K, V, A any](g Grouped[K, V], size, slide int, add func(key K,
 
 // WindowUntil folds the values of each key into an aggregate until done returns true for it. Then it emits the aggregate with the
 // time of that record, and starts again with the zero value. Queries see the open windows, which stay open at the end of the
-// input. It ignores null values, and takes the options As, Keys and Values.
+// input. It ignores null values, and takes the options As, Keys, Values and Initial.
 func WindowUntil[K, V, A any](g Grouped[K, V], add func(key K, value V, aggregate A) A, done func(K, A) bool, opts ...Option) Stream[K, A] {
-	o := parseOptions(g.stream.b, "WindowUntil", opts, "As", "Keys", "Values")
+	o := parseOptions(g.stream.b, "WindowUntil", opts, "As", "Keys", "Values", "Initial")
+	initial := initialOf[A](o)
 	name := o.nameOr("window-until")
 	in := g.input(name).dropNulls(func(r record[K, V]) bool { return r.noValue })
 	store := addKeyValueStore(in.b, name, keysOr(o, in.keys), valuesOr[A](o, nil))
@@ -71,7 +75,12 @@ func WindowUntil[K, V, A any](g Grouped[K, V], add func(key K, value V, aggregat
 		windows := store.open(t)
 		return func(r record[K, V]) {
 			key := windows.keys.encode(r.key)
-			aggregate := add(r.key, r.value, windows.get(key).value)
+			before := windows.get(key)
+			if !before.found {
+				before.value = initial()
+			}
+
+			aggregate := add(r.key, r.value, before.value)
 			closed := done(r.key, aggregate)
 			if windows.put(key, aggregate, closed, r.time); closed {
 				next(record[K, A]{key: r.key, value: aggregate, time: r.time})

@@ -37,6 +37,13 @@ func (f *fields) int32() int {
 	return 0
 }
 
+func (f *fields) int64() int64 {
+	if b := f.bytes(8); b != nil {
+		return readInt64(b)
+	}
+	return 0
+}
+
 // sized reads what appendSized wrote.
 func (f *fields) sized() []byte {
 	if n := f.int32(); n != -1 {

@@ -50,9 +50,26 @@ func (g Grouped[K, V]) Reduce(combine func(result, value V) V, opts ...Option) T
 	return aggregate(g, parseOptions(g.stream.b, "Reduce", opts, "As", "Keys", "Values"), reducing[K](combine, g.stream.values))
 }
 
-// Aggregate folds the values of each key into an aggregate, which starts as the zero value. It takes the options As, Keys and Values.
+// Aggregate folds the values of each key into an aggregate, which starts as the zero value. It takes the options As, Keys, Values
+// and Initial.
 func Aggregate[K, V, A any](g Grouped[K, V], add func(key K, value V, aggregate A) A, opts ...Option) Table[K, A] {
-	return aggregate(g, parseOptions(g.stream.b, "Aggregate", opts, "As", "Keys", "Values"), folding(add))
+	o := parseOptions(g.stream.b, "Aggregate", opts, "As", "Keys", "Values", "Initial")
+	return aggregate(g, o, folding(o, add))
+}
+
+// Initial makes each aggregate start as the result of a function instead of as the zero value, like Java's Initializer. The function
+// must return a new value each time if the aggregate is changed in place, as a map is. Sessions are merged into a new one, so there
+// it must not change the result.
+func Initial[A any](initial func() A) Option {
+	return Option{"Initial", func(o *options) { o.initial = initial }}
+}
+
+// initialOf returns the function that starts an aggregate.
+func initialOf[A any](o *options) func() A {
+	if initial := typed[func() A](o, "Initial", o.initial); initial != nil {
+		return initial
+	}
+	return func() (zero A) { return zero }
 }
 
 // aggregator is what Count, Reduce and Aggregate differ in.
@@ -75,8 +92,14 @@ func reducing[K, V any](combine func(V, V) V, values serde.Serde[V]) aggregator[
 	}, values}
 }
 
-func folding[K, V, A any](add func(K, V, A) A) aggregator[K, V, A] {
-	return aggregator[K, V, A]{kind: "aggregate", add: func(key K, value V, aggregate A, _ bool) A { return add(key, value, aggregate) }}
+func folding[K, V, A any](o *options, add func(K, V, A) A) aggregator[K, V, A] {
+	initial := initialOf[A](o)
+	return aggregator[K, V, A]{kind: "aggregate", add: func(key K, value V, aggregate A, first bool) A {
+		if first {
+			aggregate = initial()
+		}
+		return add(key, value, aggregate)
+	}}
 }
 
 func aggregate[K, V, A any](g Grouped[K, V], o *options, agg aggregator[K, V, A]) Table[K, A] {

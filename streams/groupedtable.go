@@ -71,10 +71,11 @@ func (g GroupedTable[K, V]) Reduce(add, subtract func(result, value V) V, opts .
 	return aggregateTable(g, o, reducing[K](add, g.values), func(_ K, value, result V) V { return subtract(result, value) })
 }
 
-// AggregateTable folds the values of each group into an aggregate, which starts as the zero value. It takes the options As, Keys
-// and Values.
+// AggregateTable folds the values of each group into an aggregate, which starts as the zero value. It takes the options As, Keys,
+// Values and Initial.
 func AggregateTable[K, V, A any](g GroupedTable[K, V], add, subtract func(key K, value V, aggregate A) A, opts ...Option) Table[K, A] {
-	return aggregateTable(g, parseOptions(g.deltas.stream.b, "AggregateTable", opts, "As", "Keys", "Values"), folding(add), subtract)
+	o := parseOptions(g.deltas.stream.b, "AggregateTable", opts, "As", "Keys", "Values", "Initial")
+	return aggregateTable(g, o, folding(o, add), subtract)
 }
 
 func aggregateTable[K, V, A any](g GroupedTable[K, V], o *options, agg aggregator[K, V, A], subtract func(K, V, A) A) Table[K, A] {

@@ -2,8 +2,7 @@ package streams
 
 import (
 	"math"
-
-	"github.com/twmb/franz-go/pkg/kgo"
+	"slices"
 
 	"github.com/klamm/klamm/streams/internal/state"
 	"github.com/klamm/klamm/streams/internal/task"
@@ -48,7 +47,7 @@ func (b *joinBuffer[K, V]) add(r record[K, V]) {
 		return
 	}
 	key := append(appendInt64([]byte{0}, r.time), b.store.keys.encode(r.key)...)
-	value := appendBuffered(r.time, b.task.Record(), b.task.Headers, b.store.values.encode(r.value))
+	value := heldUpdate{time: r.time, headers: b.task.Headers, value: b.store.values.encode(r.value)}.encode(b.task.Record())
 	b.store.Put(appendInt32(key, int(nextSequence(b.sequence))), value, r.time)
 	b.due = min(b.due, r.time)
 	b.clock.Observe(r.time)
@@ -82,31 +81,9 @@ func (b *joinBuffer[K, V]) release() {
 	b.task.Headers = headers
 }
 
-// appendBuffered returns a value of the store: where the record came from, its headers, two null values, its value and a zero.
-func appendBuffered(time int64, input *kgo.Record, headers []Header, value []byte) []byte {
-	if input == nil {
-		input = &kgo.Record{Partition: -1, Offset: -1}
-	}
-	b := appendInt64(appendInt64(nil, time), input.Offset)
-	b = appendInt32(appendInt32(append(appendInt32(b, len(input.Topic)), input.Topic...), int(input.Partition)), len(headers))
-	for _, h := range headers {
-		b = appendSized(append(appendInt32(b, len(h.Key)), h.Key...), h.Value)
-	}
-	return appendInt64(appendSized(appendSized(appendSized(b, nil), nil), value), 0)
-}
-
-// decode returns the value in what appendBuffered wrote, and gives its headers to the task.
+// decode returns the value in an entry of the store, and gives its headers to the task.
 func (b *joinBuffer[K, V]) decode(stored []byte) V {
-	f := fields{data: append([]byte{}, stored...)} // the headers outlive the scan
-	f.bytes(16)
-	f.sized()
-	f.int32()
-	b.task.Headers = nil
-	for n := f.int32(); n > 0 && !f.bad; n-- {
-		b.task.Headers = append(b.task.Headers, Header{Key: string(f.sized()), Value: f.sized()})
-	}
-	f.bytes(8)
-	value := f.sized()
-	f.check(b.store.Spec.Name)
-	return b.store.values.decode(value)
+	u := parseHeldUpdate(slices.Clone(stored), b.store.Spec.Name) // the headers outlive the scan
+	b.task.Headers = u.headers
+	return b.store.values.decode(u.value)
 }

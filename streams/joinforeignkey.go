@@ -13,11 +13,11 @@ import (
 // JoinForeignKey joins each entry of the left table with the entry of the right table that foreignKey names, and follows the changes
 // of both. foreignKey returns false for an entry that refers to nothing. The result has the keys of the left table that have a match.
 // The tables may have different numbers of partitions. As in Java, a right value that is encoded as no bytes counts as missing.
-// It takes the options As and Values, which are for the result.
+// It takes the options As and Values, which are for the result, and PartitionBy, which names the right table's partitioner.
 func JoinForeignKey[K, L, FK, R, V any](
 	left Table[K, L], right Table[FK, R], foreignKey func(K, L) (FK, bool), join func(K, L, R) V, opts ...Option,
 ) Table[K, V] {
-	o := parseOptions(left.b, "JoinForeignKey", opts, "As", "Values")
+	o := parseOptions(left.b, "JoinForeignKey", opts, "As", "Values", "PartitionBy")
 	return joinForeignKey(left, right, foreignKey, false, func(key K, l L, r *R) V { return join(key, l, *r) }, o)
 }
 
@@ -25,7 +25,8 @@ func JoinForeignKey[K, L, FK, R, V any](
 func LeftJoinForeignKey[K, L, FK, R, V any](
 	left Table[K, L], right Table[FK, R], foreignKey func(K, L) (FK, bool), join func(K, L, *R) V, opts ...Option,
 ) Table[K, V] {
-	return joinForeignKey(left, right, foreignKey, true, join, parseOptions(left.b, "LeftJoinForeignKey", opts, "As", "Values"))
+	o := parseOptions(left.b, "LeftJoinForeignKey", opts, "As", "Values", "PartitionBy")
+	return joinForeignKey(left, right, foreignKey, true, join, o)
 }
 
 // foreignKeyJoin works as Java's does. A left entry subscribes to its foreign key through one topic. The task with that key answers
@@ -35,6 +36,7 @@ type foreignKeyJoin[K, L, FK, R any] struct {
 	right               Table[FK, R]
 	keepLeft            bool
 	requests, responses *task.Topic
+	partitioner         Partitioner // of the right table, or nil
 }
 
 // rawRecord is a record of the join's topics.
@@ -50,7 +52,7 @@ func joinForeignKey[K, L, FK, R, V any](
 	left.keys, left.values = orDefault(b, left.keys), orDefault(b, left.values)
 	right.keys, right.values = orDefault(b, right.keys), orDefault(b, right.values)
 	j := &foreignKeyJoin[K, L, FK, R]{
-		left: left, right: right, keepLeft: keepLeft,
+		left: left, right: right, keepLeft: keepLeft, partitioner: o.partitioner,
 		requests:  &task.Topic{Name: o.name + "-subscription-registration-topic", Internal: true},
 		responses: &task.Topic{Name: o.name + "-subscription-response-topic", Internal: true},
 	}
@@ -123,7 +125,7 @@ func (c foreignKeyCodecs[K, L, FK, R]) hash(value L, null bool) []byte {
 
 // subscriber returns the function that turns the changes of the left table into subscriptions.
 func (j *foreignKeyJoin[K, L, FK, R]) subscriber(t *task.Task, foreignKey func(K, L) (FK, bool)) func(change[K, L]) {
-	codecs, topic := j.codecs(t), t.Env.Topology.TopicName(j.requests)
+	codecs, request := j.codecs(t), j.requester(t)
 	encodedKey := func(key K, value L, null bool) []byte {
 		if null {
 			return nil
@@ -139,7 +141,7 @@ func (j *foreignKeyJoin[K, L, FK, R]) subscriber(t *task.Task, foreignKey func(K
 		s := subscription{hash: codecs.hash(c.value, c.noValue), key: codecs.primaryKeys.encode(c.key), partition: t.ID.Partition}
 		send := func(key []byte, instruction byte) {
 			s.instruction = instruction
-			t.Send(task.Output{Topic: topic, Key: key, Value: s.encode(), Timestamp: c.time, Headers: t.Headers, Partition: -1})
+			request(key, s, c.time)
 		}
 		moved := oldKey != nil && (newKey == nil || !bytes.Equal(oldKey, newKey))
 		switch {
@@ -159,7 +161,7 @@ func (j *foreignKeyJoin[K, L, FK, R]) subscriber(t *task.Task, foreignKey func(K
 // resubscriber returns the function that asks for an answer to the current value of a left entry, even if it has no match. The
 // function reports false if the entry refers to nothing. Asking like that for every change would make the topics differ from Java's.
 func (j *foreignKeyJoin[K, L, FK, R]) resubscriber(t *task.Task, foreignKey func(K, L) (FK, bool)) func(K, timestamped[L], int64) bool {
-	codecs, topic := j.codecs(t), t.Env.Topology.TopicName(j.requests)
+	codecs, request := j.codecs(t), j.requester(t)
 	return func(key K, current timestamped[L], time int64) bool {
 		if !current.found {
 			return false
@@ -175,11 +177,18 @@ func (j *foreignKeyJoin[K, L, FK, R]) resubscriber(t *task.Task, foreignKey func
 			key:         codecs.primaryKeys.encode(key),
 			partition:   t.ID.Partition,
 		}
-		t.Send(task.Output{
-			Topic: topic, Partition: -1, Timestamp: max(time, current.time), Headers: t.Headers,
-			Key: codecs.requestKeys.encode(fk), Value: s.encode(),
-		})
+		request(codecs.requestKeys.encode(fk), s, max(time, current.time))
 		return true
+	}
+}
+
+// requester returns the function that sends a subscription to the task that has an encoded foreign key.
+func (j *foreignKeyJoin[K, L, FK, R]) requester(t *task.Task) func(key []byte, s subscription, time int64) {
+	topic, p := t.Env.Topology.TopicName(j.requests), partitioning[struct{}, struct{}]{byKey: j.partitioner}
+	return func(key []byte, s subscription, time int64) {
+		o := task.Output{Topic: topic, Key: key, Value: s.encode(), Timestamp: time, Headers: t.Headers}
+		o.Partition = p.choose(t, struct{}{}, struct{}{}, &o)
+		t.Send(o)
 	}
 }
 

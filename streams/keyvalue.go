@@ -15,14 +15,16 @@ import (
 // typedStore is a store of a topology with its serdes.
 type typedStore[K, V any] struct {
 	*task.Store
-	keys   serde.Serde[K]
-	values serde.Serde[V]
+	keys     serde.Serde[K]
+	values   serde.Serde[V]
+	windowed bool // its rows have windows
 }
 
 // addStore adds a store with a layout. The serdes may be nil.
 func addStore[K, V any](b *Builder, name string, layout state.Layout, keys serde.Serde[K], values serde.Serde[V]) *typedStore[K, V] {
 	store := b.graph().AddStore(&task.Store{Spec: state.Spec{Name: name, Layout: layout}, Format: layout.ID})
-	s := &typedStore[K, V]{store, orDefault(b, keys), orDefault(b, values)}
+	s := &typedStore[K, V]{Store: store, keys: orDefault(b, keys), values: orDefault(b, values)}
+	store.Typed = s
 	checkStored(b, name, s.keys, s.values)
 	return s
 }
@@ -97,7 +99,7 @@ func (s *typedStore[K, V]) queryKeyValues(ctx context.Context, topic string, r s
 			yield(task.Row{}, err)
 			return
 		}
-		for e := range r.Scan(from, to) {
+		for e := range r.Scan(q.Start(from), to) {
 			if row, err := s.row(ctx, topic, e.Key, e); !yield(row, err) || err != nil {
 				return
 			}
@@ -121,6 +123,7 @@ func (s *typedStore[K, V]) keyRange(ctx context.Context, topic string, q task.Qu
 		}
 		return serde.Encode(ctx, s.keys, serde.Key(topic), key)
 	}
+	from, to = q.FromBytes, q.ToBytes
 	if q.From != nil {
 		if from, err = encode(*q.From); err != nil {
 			return nil, nil, err

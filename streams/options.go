@@ -33,6 +33,11 @@ type options struct {
 	prune        any // a function of a value
 	pruneVersion string
 	cachedBytes  int // of a window, or 0
+	initial      any // a function that returns an aggregate
+	maxKeys      int
+	attachments  []attachment
+	partitioner  Partitioner
+	partitionOf  any // a function of a key, a value and a number of partitions
 }
 
 // As names an operator's state. The name is part of the names of its internal topics, and queries use it. State without a name is

@@ -16,6 +16,8 @@ type Context[K, V any] struct {
 	task *task.Task
 	node *task.Node
 	next func(record[K, V])
+
+	attachments map[any]any // opened, by their keys
 }
 
 // TimeKind says which clock a timer follows.
@@ -30,7 +32,7 @@ const (
 )
 
 // Process adds your own operator, with stores and timers. newProcessor is called once for each task, and must not read or write
-// a store itself. Like Map, the operator may change keys. It takes the option Stores.
+// a store itself. Like Map, the operator may change keys. It takes the options Stores and Tables.
 //
 // The stream is not repartitioned for it. If its state is by key and the key has changed, call Repartition first.
 func Process[K, V, K2, V2 any](s Stream[K, V], newProcessor func(*Context[K2, V2]) Processor[K, V], opts ...Option) Stream[K2, V2] {
@@ -44,10 +46,10 @@ func ProcessValues[K, V, V2 any](s Stream[K, V], newProcessor func(*Context[K, V
 }
 
 func process[K, V, K2, V2 any](s Stream[K, V], operator string, newProcessor func(*Context[K2, V2]) Processor[K, V], opts []Option) *edge[record[K2, V2]] {
-	out := newEdge[record[K2, V2]](s.b, "process", s.node)
-	out.node.Stores = parseOptions(s.b, operator, opts, "Stores").stores
+	o := parseOptions(s.b, operator, opts, "Stores", "Tables")
+	out := addProcessorEdge[record[K2, V2]](s, o)
 	connect(s.edge, out, func(t *task.Task, next func(record[K2, V2])) func(record[K, V]) {
-		processor := newProcessor(&Context[K2, V2]{t, out.node, next})
+		processor := newProcessor(&Context[K2, V2]{t, out.node, next, openAttachments(t, out.node, o.attachments)})
 		return func(r record[K, V]) {
 			// Clipped, so that appending a header leaves the other operators' headers alone.
 			headers := t.Headers[:len(t.Headers):len(t.Headers)]
@@ -104,6 +106,9 @@ func (c *Context[K, V]) Context() context.Context { return c.task.Env.Context }
 
 // Partition returns the partition of the task.
 func (c *Context[K, V]) Partition() int32 { return c.task.ID.Partition }
+
+// Partitions returns the number of partitions of a topic that the topology reads, and 0 for any other.
+func (c *Context[K, V]) Partitions(topic string) int32 { return c.task.Env.Sizes[topic] }
 
 // Position returns the topic and the offset of the input record that is being processed. In a timer, they are "" and -1.
 func (c *Context[K, V]) Position() (topic string, offset int64) {

@@ -6,43 +6,50 @@ import (
 )
 
 // To writes the stream to a topic, which must exist unless the brokers create topics on first use. Records with the same key go
-// to the same partition as in Java. It takes the options Keys and Values.
+// to the same partition as in Java. It takes the options Keys, Values, and PartitionBy or PartitionFunc.
 func (s Stream[K, V]) To(topic string, opts ...Option) {
-	o := parseOptions(s.b, "To", opts, "Keys", "Values")
+	o := parseOptions(s.b, "To", opts, "Keys", "Values", "PartitionBy", "PartitionFunc")
 	s.b.graph().CheckName("topic", topic)
-	addSink(s.edge, &task.Topic{Name: topic}, orDefault(s.b, keysOr(o, s.keys)), orDefault(s.b, valuesOr(o, s.values)), nil)
+	keys, values := orDefault(s.b, keysOr(o, s.keys)), orDefault(s.b, valuesOr(o, s.values))
+	addSink(s.edge, &task.Topic{Name: topic}, keys, values, nil, partitioningOf[K, V](o))
 }
 
 // ToFunc is To with a topic for each record.
 func (s Stream[K, V]) ToFunc(topicOf func(K, V) string, opts ...Option) {
-	o := parseOptions(s.b, "ToFunc", opts, "Keys", "Values")
-	addSink(s.edge, nil, orDefault(s.b, keysOr(o, s.keys)), orDefault(s.b, valuesOr(o, s.values)), topicOf)
+	o := parseOptions(s.b, "ToFunc", opts, "Keys", "Values", "PartitionBy", "PartitionFunc")
+	addSink(s.edge, nil, orDefault(s.b, keysOr(o, s.keys)), orDefault(s.b, valuesOr(o, s.values)), topicOf, partitioningOf[K, V](o))
 }
 
 // Repartition sends the stream through an internal topic, which brings records with the same key to the same task. Operators with
-// state do that by themselves after the key has changed. It takes the options As, Keys, Values and Partitions.
+// state do that by themselves after the key has changed. It takes the options As, Keys, Values, Partitions, and PartitionBy or
+// PartitionFunc.
 func (s Stream[K, V]) Repartition(opts ...Option) Stream[K, V] {
-	o := parseOptions(s.b, "Repartition", opts, "As", "Keys", "Values", "Partitions")
+	o := parseOptions(s.b, "Repartition", opts, "As", "Keys", "Values", "Partitions", "PartitionBy", "PartitionFunc")
 	s.keys, s.values = keysOr(o, s.keys), valuesOr(o, s.values)
 	if o.partitions < 0 {
 		s.b.graph().Errorf("Repartition: %d is not a number of partitions", o.partitions)
 	}
-	return s.through(o.nameOr("stream"), o.partitions)
+	return s.through(o.nameOr("stream"), o.partitions, partitioningOf[K, V](o))
 }
 
 // partitioned returns the stream in the tasks that own its keys. name is for the topic, if one is needed.
 func (s Stream[K, V]) partitioned(name string) Stream[K, V] {
-	if !s.rekeyed {
-		return s
+	if s.rekeyed {
+		return s.through(name, 0, partitioning[K, V]{})
 	}
-	return s.through(name, 0)
+
+	if s.topics != nil {
+		s.topics.Copartitioned = true
+	}
+	return s
 }
 
-func (s Stream[K, V]) through(name string, partitions int32) Stream[K, V] {
+func (s Stream[K, V]) through(name string, partitions int32, p partitioning[K, V]) Stream[K, V] {
 	s.b.graph().CheckName("topic", name)
 	topic := &task.Topic{Name: name + "-repartition", Internal: true, Partitions: partitions}
 	keys, values := orDefault(s.b, s.keys), orDefault(s.b, s.values)
-	addSink(s.edge, topic, keys, values, nil)
+	addSink(s.edge, topic, keys, values, nil, p)
+	s.topics = nil
 	s.edge, s.rekeyed = addSource(s.b, &task.Source{Topic: topic, Watermarks: s.watermarks}, keys, values, nil), false
 	return s
 }
@@ -53,7 +60,10 @@ type partitionKeyer interface {
 }
 
 // addSink adds the node that writes a topic. If topic is nil, topicOf chooses one.
-func addSink[K, V any](in *edge[record[K, V]], topic *task.Topic, keys serde.Serde[K], values serde.Serde[V], topicOf func(K, V) string) {
+func addSink[K, V any](
+	in *edge[record[K, V]], topic *task.Topic, keys serde.Serde[K], values serde.Serde[V],
+	topicOf func(K, V) string, p partitioning[K, V],
+) {
 	if topic == nil {
 		checkExchanged(in.b, "of ToFunc", jsonUse{encodes: true}, keys, values)
 	} else if !topic.Internal {
@@ -61,6 +71,7 @@ func addSink[K, V any](in *edge[record[K, V]], topic *task.Topic, keys serde.Ser
 	}
 
 	partial, _ := keys.(partitionKeyer)
+	partitions := p.isSet()
 	out := then(in, "sink", func(t *task.Task, _ func(struct{})) func(record[K, V]) {
 		var name string
 		if topic != nil {
@@ -77,6 +88,9 @@ func addSink[K, V any](in *edge[record[K, V]], topic *task.Topic, keys serde.Ser
 			o.Key, o.Value = keyCodec.encodeUnless(r.noKey, r.key), valueCodec.encodeUnless(r.noValue, r.value)
 			if partial != nil && !r.noKey {
 				o.KeySuffix = len(o.Key) - len(partial.partitionKey(o.Key))
+			}
+			if partitions {
+				o.Partition = p.choose(t, r.key, r.value, &o)
 			}
 			t.Send(o)
 		}

@@ -1,6 +1,8 @@
 package streams
 
 import (
+	"cmp"
+	"regexp"
 	"slices"
 	"time"
 
@@ -14,6 +16,48 @@ import (
 // From reads a topic as a stream of events. It takes the options Keys, Values, Timestamps, Watermarks and FromEnd.
 func From[K, V any](b *Builder, topic string, opts ...Option) Stream[K, V] {
 	return from[K, V](topic, parseOptions(b, "From", opts, "Keys", "Values", "Timestamps", "Watermarks", "FromEnd"))
+}
+
+// FromTopics reads several topics as one stream, and takes the options of [From]. A task reads the same partition of each, in the
+// order of time. So an operator with state by key needs them to have the same number of partitions and the same partitioner, unless
+// you call Repartition first.
+func FromTopics[K, V any](b *Builder, topics []string, opts ...Option) Stream[K, V] {
+	o := parseOptions(b, "FromTopics", opts, "Keys", "Values", "Timestamps", "Watermarks", "FromEnd")
+	if len(topics) == 0 {
+		b.graph().Errorf("FromTopics needs at least one topic")
+		return Stream[K, V]{edge: newEdge[record[K, V]](b, "source")}
+	}
+
+	var all []Stream[K, V]
+	for _, topic := range topics {
+		all = append(all, from[K, V](topic, o))
+	}
+
+	merged := all[0].Merge(all[1:]...)
+	merged.topics = merged.node
+	return merged
+}
+
+// FromPattern reads all topics whose whole name matches a regular expression, such as `orders\..*`, and takes the options of
+// [From]. The application picks up new topics within seconds, and waits while none matches. It leaves out internal topics, and those
+// that the topology reads or writes by name.
+//
+// The topics may have any numbers of partitions, so operators with state repartition the stream, as after a change of its keys.
+func FromPattern[K, V any](b *Builder, pattern string, opts ...Option) Stream[K, V] {
+	o := parseOptions(b, "FromPattern", opts, "Keys", "Values", "Timestamps", "Watermarks", "FromEnd")
+	source := &task.Source{Topic: &task.Topic{Name: "/" + pattern + "/"}, FromEnd: o.fromEnd, Watermarks: o.watermarks}
+
+	_, err := regexp.Compile(pattern) // alone, because the group around it could hide a mistake
+	names, wrappedErr := regexp.Compile("^(?:" + pattern + ")$")
+	if err = cmp.Or(err, wrappedErr); err != nil {
+		b.graph().Errorf("FromPattern: %q is not a regular expression: %v", pattern, err)
+	} else {
+		source.Pattern = &task.Pattern{Names: names}
+	}
+
+	s := fromSource[K, V](source, o)
+	s.rekeyed = true
+	return s
 }
 
 // FromTable reads a topic as a table, in which each record sets or deletes its key. It takes the options As, Keys, Values,
@@ -44,7 +88,7 @@ func FromRecords[K, V any](b *Builder, topic string, newDecoder func(*Context[K,
 	out := newEdge[record[K, V]](b, "source")
 	out.node.Source = &task.Source{Topic: &task.Topic{Name: topic}, FromEnd: o.fromEnd, Watermarks: o.watermarks}
 	out.node.Source.Open = func(t *task.Task) task.Decoder {
-		d := newDecoder(&Context[K, V]{t, out.node, out.open(t)})
+		d := newDecoder(&Context[K, V]{task: t, node: out.node, next: out.open(t)})
 		decode := func(raw *kgo.Record) int64 {
 			at, err := d.Decode(raw)
 			if err != nil {
@@ -66,7 +110,10 @@ func FromRecords[K, V any](b *Builder, topic string, newDecoder func(*Context[K,
 
 func from[K, V any](topic string, o *options) Stream[K, V] {
 	o.b.graph().CheckName("topic", topic)
-	source := &task.Source{Topic: &task.Topic{Name: topic}, FromEnd: o.fromEnd, Watermarks: o.watermarks}
+	return fromSource[K, V](&task.Source{Topic: &task.Topic{Name: topic}, FromEnd: o.fromEnd, Watermarks: o.watermarks}, o)
+}
+
+func fromSource[K, V any](source *task.Source, o *options) Stream[K, V] {
 	s := Stream[K, V]{keys: keysOr[K](o, nil), values: valuesOr[V](o, nil), watermarks: o.watermarks}
 	s.edge = addSource(o.b, source, orDefault(o.b, s.keys), orDefault(o.b, s.values), typed[func(K, V) time.Time](o, "Timestamps", o.timestamps))
 	return s
@@ -83,8 +130,8 @@ func addSource[K, V any](b *Builder, source *task.Source, keys serde.Serde[K], v
 		checkExchanged(b, source.Topic.Name, jsonUse{decodes: true}, keys, values)
 	}
 
-	source.Open = func(t *task.Task) task.Decoder {
-		topic, next := t.Env.Topology.TopicName(source.Topic), out.open(t)
+	open := func(t *task.Task, topic string) task.Decoder {
+		next := out.open(t)
 		keyCodec, valueCodec := newCodec(t, keys, serde.Key(topic)), newCodec(t, values, serde.Value(topic))
 		var head record[K, V]
 		hadHeaders := false
@@ -106,6 +153,11 @@ func addSource[K, V any](b *Builder, source *task.Source, keys serde.Serde[K], v
 			}
 			next(head)
 		}}
+	}
+
+	source.Open = func(t *task.Task) task.Decoder { return open(t, t.Env.Topology.TopicName(source.Topic)) }
+	if source.Pattern != nil {
+		source.Pattern.Open = open
 	}
 	return out
 }

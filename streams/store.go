@@ -20,11 +20,14 @@ func NewStore[K, V any](b *Builder, name string, opts ...Option) Store[K, V] {
 	return Store[K, V]{store}
 }
 
-// Stores gives a processor access to stores. Processors that share a store run in the same task.
+// Stores gives a processor access to each [Store], [WindowStore] and [SessionStore]. Processors that share a store run in the same task.
 func Stores(stores ...interface{ declared() *task.Store }) Option {
 	return Option{"Stores", func(o *options) {
 		for _, s := range stores {
 			o.stores = append(o.stores, s.declared())
+			if timed, ok := s.(interface{ attachment() attachment }); ok {
+				o.attachments = append(o.attachments, timed.attachment())
+			}
 		}
 	}}
 }
@@ -68,22 +71,11 @@ func (kv *KeyValues[K, V]) Delete(key K) {
 }
 
 // All iterates over all keys. The loop may change the store, and does not see those changes.
-func (kv *KeyValues[K, V]) All() iter.Seq2[K, V] { return kv.scan(nil, nil) }
+func (kv *KeyValues[K, V]) All() iter.Seq2[K, V] { return kv.store.scanner().scan(nil, nil) }
 
 // Range is All for the keys from first to last, both included. Times and numbers with the default serdes come in their own order,
 // even where their bytes have another. Range then reads more keys than it returns, and sorts the result in memory; [serde.Time] and
 // [serde.Ordered] avoid that.
 func (kv *KeyValues[K, V]) Range(first, last K) iter.Seq2[K, V] {
-	r := newKeyRange(kv.store.keys.serde, first, last, kv.store.keys.encode)
-	return within(r, kv.scan(r.from, r.to))
-}
-
-func (kv *KeyValues[K, V]) scan(from, to []byte) iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) {
-		for e := range kv.store.Scan(from, to) {
-			if !yield(kv.store.keys.decode(e.Key), kv.store.values.decode(e.Value)) {
-				return
-			}
-		}
-	}
+	return kv.store.scanner().between(first, last)
 }

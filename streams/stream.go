@@ -14,6 +14,7 @@ type Stream[K, V any] struct {
 	values     serde.Serde[V]
 	rekeyed    bool // records may be in the wrong partition for their keys
 	watermarks *task.Watermarks
+	topics     *task.Node // the node of FromTopics, while the records are in the partitions of those topics; otherwise nil
 }
 
 // Filter keeps the records for which keep returns true.
@@ -70,8 +71,12 @@ func (s Stream[K, V]) Merge(others ...Stream[K, V]) Stream[K, V] {
 	for _, in := range all {
 		parents = append(parents, in.node)
 		merged.rekeyed, merged.watermarks = merged.rekeyed || in.rekeyed, cmp.Or(merged.watermarks, in.watermarks)
+		merged.topics = cmp.Or(merged.topics, in.topics)
 	}
 	merged.edge = newEdge[record[K, V]](s.b, "merge", parents...)
+	if merged.topics != nil {
+		merged.topics = merged.node
+	}
 	for _, in := range all {
 		connect(in.edge, merged.edge, func(_ *task.Task, next func(record[K, V])) func(record[K, V]) { return next })
 	}
@@ -170,7 +175,7 @@ func (s Stream[K, V]) dropNulls(isNull func(record[K, V]) bool) Stream[K, V] {
 
 // withValues returns the stream of an operator that keeps the keys of s.
 func withValues[K, V, V2 any](s Stream[K, V], out *edge[record[K, V2]]) Stream[K, V2] {
-	return Stream[K, V2]{edge: out, keys: s.keys, rekeyed: s.rekeyed, watermarks: s.watermarks}
+	return Stream[K, V2]{edge: out, keys: s.keys, rekeyed: s.rekeyed, watermarks: s.watermarks, topics: s.topics}
 }
 
 // withKeys returns the stream of an operator that may change the keys of s.

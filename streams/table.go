@@ -15,6 +15,8 @@ type Table[K, V any] struct {
 	// lookup returns a function that reads the current value of a key. A node that uses it must list stores.
 	lookup func(*task.Task) func(K) timestamped[V]
 	stores []*task.Store
+	// keyValues is the store that has exactly the entries of the table, or nil.
+	keyValues *typedStore[K, V]
 	// lookupAt is lookup as of a time. It is nil unless the table is versioned.
 	lookupAt func(*task.Task) func(K, int64) timestamped[V]
 	history  int64 // how long a versioned table keeps old versions, in ms
@@ -64,7 +66,7 @@ func storedTable[K, V any](out *edge[change[K, V]], store *typedStore[K, V], sen
 	out.node.Stores = append(out.node.Stores, store.Store)
 	return Table[K, V]{
 		edge: out, keys: store.keys, values: store.values, watermarks: watermarks,
-		lookup: store.lookup, stores: []*task.Store{store.Store}, needOld: func() { *sendOld = true },
+		keyValues: store, lookup: store.lookup, stores: []*task.Store{store.Store}, needOld: func() { *sendOld = true },
 	}
 }
 

@@ -85,7 +85,7 @@ func versionedTable[K, V any](s Stream[K, V], name string, history int64) Table[
 		}
 	})
 	tb := storedTable(out, store, sendOld, s.watermarks)
-	tb.history = history
+	tb.history, tb.keyValues = history, nil
 	tb.lookup = func(t *task.Task) func(K) timestamped[V] {
 		v := open(t)
 		return func(key K) timestamped[V] { return v.at(v.keys.encode(key), math.MaxInt64) }
@@ -144,7 +144,10 @@ func (s *typedStore[K, V]) queryVersions(ctx context.Context, topic string, r st
 			to = appendEscaped(nil, to)
 		}
 		var previous []byte
-		for e := range r.Scan(appendEscaped(nil, from), to) {
+		if q.After != nil {
+			previous = keyOfVersion(q.After)
+		}
+		for e := range r.Scan(q.Start(appendEscaped(nil, from)), to) {
 			key := keyOfVersion(e.Key)
 			isLatest := previous == nil || !bytes.Equal(key, previous)
 			if previous = key; !isLatest || len(e.Value) == 0 {

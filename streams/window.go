@@ -40,14 +40,14 @@ func (g GroupedWindows[K, V]) Reduce(combine func(result, value V) V, opts ...Op
 }
 
 // AggregateWindows folds the values of each key and window into an aggregate, which starts as the zero value. It takes the options
-// As, Keys, Values, Cached and MergeSessions, which sessions require.
+// As, Keys, Values, Initial, Cached and MergeSessions, which sessions require.
 func AggregateWindows[K, V, A any](g GroupedWindows[K, V], add func(key K, value V, aggregate A) A, opts ...Option) Table[Windowed[K], A] {
-	o := parseOptions(g.grouped.stream.b, "AggregateWindows", opts, "As", "Keys", "Values", "Cached", "MergeSessions")
-	return aggregateWindows(g, o, folding(add), mergerOf[K, A](o, g.windows))
+	o := parseOptions(g.grouped.stream.b, "AggregateWindows", opts, "As", "Keys", "Values", "Initial", "Cached", "MergeSessions")
+	return aggregateWindows(g, o, folding(o, add), mergerOf[K, A](o, g.windows))
 }
 
 // MergeSessions says how to combine the aggregates of sessions. merge is called for each session that a record extends or
-// connects, from the earliest on, and the first call gets the zero value as result.
+// connects, from the earliest on, and the first call gets the zero value as result, or that of [Initial].
 func MergeSessions[K, A any](merge func(key K, result, session A) A) Option {
 	return Option{"MergeSessions", func(o *options) { o.merge = merge }}
 }
@@ -74,7 +74,14 @@ func mergerOf[K, A any](o *options, w Windows) merger[K, A] {
 	if (o.merge != nil) != (w.kind == sessionWindows) {
 		o.b.graph().Errorf("%s needs the option MergeSessions for sessions, and only for them", o.operator)
 	}
-	return func(key K, session, result A, _ bool) A { return merge(key, result, session) }
+
+	initial := initialOf[A](o)
+	return func(key K, session, result A, first bool) A {
+		if first {
+			result = initial()
+		}
+		return merge(key, result, session)
+	}
 }
 
 func (w Windows) layout() windowLayout {
@@ -115,7 +122,7 @@ func aggregateWindows[K, V, A any](g GroupedWindows[K, V], o *options, agg aggre
 		in = in.dropNulls(func(r record[K, V]) bool { return r.noValue })
 	}
 	store := addWindowStore(in.b, name, w.layout(), keysOr(o, in.keys), valuesOr(o, agg.values))
-	store.Query, store.Format = store.query(w), w.format()
+	store.setWindows(w)
 	out := newEdge[change[Windowed[K], A]](in.b, "window-"+agg.kind, in.node)
 	out.node.Stores = []*task.Store{store.Store}
 	if g.first == nil {

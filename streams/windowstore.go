@@ -180,6 +180,12 @@ func (s *openWindows[K, V]) scanByTime(first int64) iter.Seq2[[]byte, windowEntr
 	}
 }
 
+// setWindows says which windows the store holds, and lets queries read them.
+func (s windowStore[K, V]) setWindows(w Windows) {
+	s.Query, s.Format = s.query(w), w.format()
+	s.windowed = true
+}
+
 // query returns the task.QueryFunc of a store that holds the results of windows.
 func (s windowStore[K, V]) query(w Windows) task.QueryFunc {
 	return func(ctx context.Context, topic string, r state.Reader, q task.Query) iter.Seq2[task.Row, error] {
@@ -216,13 +222,16 @@ func (s windowStore[K, V]) scanKeys(r state.Reader, w Windows, q task.Query, fro
 	if w.grid != nil {
 		first = w.firstHopping(min(max(q.Since, 0), task.EndOfTime), 0)
 	}
+	if q.After != nil {
+		first = max(first, readInt64(q.After)*s.layout.segment)
+	}
 	return func(yield func(state.Entry) bool) {
 		for _, segment := range segmentsBetween(r, first/s.layout.segment, last/s.layout.segment) {
 			end := append(appendInt64(nil, segment), indexEntry)
 			if to != nil {
 				end = appendKeyPrefix(nil, segment, to)
 			}
-			for e := range r.Scan(appendKeyPrefix(nil, segment, from), end) {
+			for e := range r.Scan(q.Start(appendKeyPrefix(nil, segment, from)), end) {
 				if !yield(e) {
 					return
 				}

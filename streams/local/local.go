@@ -10,7 +10,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -24,7 +26,7 @@ const defaultMemoryBytes = 16 << 20
 
 // Options configure a Runner. The zero value is usable.
 type Options struct {
-	// Partitions has the sizes of the input topics. A topic that it lacks has one partition.
+	// Partitions has the sizes of the input topics. A topic that it lacks has one partition, and matches no pattern.
 	Partitions map[string]int32
 	// Output receives the records for topics that are not internal, and may keep them. They have no partition yet. It may be nil.
 	Output func(*kgo.Record)
@@ -60,6 +62,9 @@ type input struct {
 // New starts a topology. ctx is for its serdes and processors. The caller must close the Runner.
 func New(ctx context.Context, b *streams.Builder, o Options) (_ *Runner, err error) {
 	topology, err := (*task.Graph)(b).Build("local")
+	if err == nil {
+		topology, err = topology.Expand(slices.Collect(maps.Keys(o.Partitions)))
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ package streamstest
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"log/slog"
 	"math"
 	"slices"
@@ -41,7 +42,8 @@ type Driver struct {
 	t         testing.TB
 	o         Options
 	graph     *task.Graph
-	topology  *task.Topology
+	declared  *task.Topology
+	topology  *task.Topology // with the topics that match its patterns
 	sizes     task.Sizes
 	now       int64
 	processed int
@@ -75,19 +77,14 @@ func New(t testing.TB, b *streams.Builder, o Options) *Driver {
 		d.now = o.Start.UnixMilli()
 	}
 	var err error
-	d.topology, err = d.graph.Build(cmp.Or(o.ApplicationID, "test"))
+	d.declared, err = d.graph.Build(cmp.Or(o.ApplicationID, "test"))
 	d.check(err)
-	d.check(d.topology.CheckDeadLetterTopic(o.DeadLetterTopic))
-	for _, warning := range d.topology.Warnings {
+	d.check(d.declared.CheckDeadLetterTopic(o.DeadLetterTopic))
+	for _, warning := range d.declared.Warnings {
 		t.Logf("streamstest: warning: %s", warning)
 	}
 
-	external := task.Sizes{}
-	for _, name := range d.topology.SourceTopics() {
-		external[name] = d.o.Partitions
-	}
-	d.sizes, err = d.topology.ResolveSizes(external)
-	d.check(err)
+	d.expand(nil)
 	t.Cleanup(d.stop)
 	d.start()
 	return d
@@ -123,14 +120,12 @@ func (d *Driver) Store(name string) (rows []streams.Row) {
 	if i < 0 {
 		d.t.Fatalf("streamstest: the topology has no store %q that can be queried; name one with streams.As", name)
 	}
+	answer, err := d.query(d.t.Context(), stores[i], task.Query{Until: math.MaxInt64}, math.MaxInt)
+	d.check(err)
+
 	var found []task.Row
-	store := stores[i]
-	changelog := d.topology.Changelog(store)
-	for p := range store.Partitions(d.sizes[changelog]) {
-		for row, err := range store.Query(d.t.Context(), changelog, d.env.DB.Committed(&store.Spec, p), task.Query{Until: math.MaxInt64}) {
-			d.check(err)
-			found = append(found, row)
-		}
+	for p := range answer.Size {
+		found = append(found, answer.Rows[p]...)
 	}
 	task.SortRows(found)
 	for _, row := range found {
@@ -138,6 +133,9 @@ func (d *Driver) Store(name string) (rows []streams.Row) {
 	}
 	return rows
 }
+
+// State implements [streams.Queryable], so that views read the driver's stores.
+func (d *Driver) State() *streams.State { return (*streams.State)(task.NewState(d.declared, d.query)) }
 
 // Warnings returns what is probably a mistake in the topology. An application logs the same when it starts.
 func (d *Driver) Warnings() []string { return slices.Clone(d.topology.Warnings) }
@@ -160,15 +158,56 @@ func (d *Driver) check(err error) {
 	}
 }
 
+// expand makes the topology read those of some topics that match its patterns.
+func (d *Driver) expand(topics []string) {
+	var err error
+	d.topology, err = d.declared.Expand(topics)
+	d.check(err)
+
+	external := task.Sizes{}
+	for _, name := range d.topology.SourceTopics() {
+		external[name] = d.o.Partitions
+	}
+	d.sizes, err = d.topology.ResolveSizes(external)
+	d.check(err)
+}
+
+// discover starts to read a new topic if it matches a pattern. As in an application, the tasks are created again.
+func (d *Driver) discover(topic string) {
+	inputs := d.topology.SourceTopics()
+	if !d.declared.HasPatterns() || slices.Contains(inputs, topic) {
+		return
+	}
+
+	d.expand(append(inputs, topic))
+	if slices.Contains(d.topology.SourceTopics(), topic) {
+		d.stop()
+		d.start()
+	}
+}
+
+// query implements the function of task.NewState.
+func (d *Driver) query(ctx context.Context, store *task.Store, q task.Query, limit int) (answer task.Answer, err error) {
+	answer.Size = max(store.Partitions(d.sizes[d.topology.Changelog(store)]), 1) // no topic may match a pattern yet
+
+	var partitions []int32
+	for p := range answer.Size {
+		partitions = append(partitions, p)
+	}
+	answer.Rows, err = d.topology.ReadRows(ctx, d.env.DB, store, partitions, q, limit)
+	return answer, err
+}
+
 // start restores the stores and creates the tasks.
 func (d *Driver) start() {
 	db, err := state.Open(state.Options{MemoryBytes: memoryBytes, Logger: slog.New(slog.DiscardHandler)})
 	d.check(err)
 	d.env = &task.Env{
 		Context: d.t.Context(), Topology: d.topology, Sizes: d.sizes, DB: db, Txn: db.Begin(memoryBytes),
-		Send:   d.send,
-		Now:    func() int64 { return d.now },
-		OnDrop: func(string) {},
+		Send:       d.send,
+		Now:        func() int64 { return d.now },
+		OnDrop:     func(string) {},
+		Partitions: func(string) (int32, error) { return d.o.Partitions, nil },
 	}
 	d.env.OnBadRecord = task.BadRecordPolicy{Skip: d.o.SkipBadRecords, DeadLetterTopic: d.o.DeadLetterTopic}.Handler(d.env.Send)
 	for _, store := range d.topology.Stores() {

@@ -1,6 +1,7 @@
 package streamstest
 
 import (
+	"cmp"
 	"reflect"
 	"slices"
 	"strings"
@@ -17,6 +18,9 @@ type Topic[K, V any] struct {
 	// Keys and Values are the serdes. They start as the topology's defaults for their types.
 	Keys   serde.Serde[K]
 	Values serde.Serde[V]
+
+	// Partitioner chooses the partition of a written record that has a key; nil means streams.Murmur2.
+	Partitioner streams.Partitioner
 
 	d    *Driver
 	name string
@@ -43,6 +47,7 @@ func (t *Topic[K, V]) PipeAt(key K, value V, at time.Time) {
 // PipeRecord writes a record, and processes it. Without a Time, it gets the time of the driver's wall clock.
 func (t *Topic[K, V]) PipeRecord(r streams.Record[K, V]) {
 	t.d.t.Helper()
+	t.d.discover(t.name)
 	if inputs := t.d.topology.SourceTopics(); !slices.Contains(inputs, t.name) && t.d.sizes[t.name] == 0 {
 		t.d.t.Fatalf("streamstest: the topology does not read topic %q; it reads %s", t.name, strings.Join(inputs, ", "))
 	}
@@ -59,6 +64,9 @@ func (t *Topic[K, V]) PipeRecord(r streams.Record[K, V]) {
 		raw.Value, err = serde.Encode(t.d.t.Context(), t.Values, serde.Value(t.name), r.Value)
 		t.d.check(err)
 	}
+	if t.Partitioner != nil && !r.NullKey {
+		raw.Partition = t.Partitioner(raw.Key, cmp.Or(t.d.sizes[t.name], t.d.o.Partitions))
+	}
 	t.d.append(raw)
 	t.d.run()
 }
@@ -67,7 +75,20 @@ func (t *Topic[K, V]) PipeRecord(r streams.Record[K, V]) {
 func (t *Topic[K, V]) Read() (records []streams.Record[K, V]) {
 	t.d.t.Helper()
 	all := t.d.topic(t.name).all
-	for _, raw := range all[t.read:] {
+	records = t.decode(all[t.read:])
+	t.read = len(all)
+	return records
+}
+
+// Partition returns all committed records of a partition, whether Read has returned them or not.
+func (t *Topic[K, V]) Partition(p int32) []streams.Record[K, V] {
+	t.d.t.Helper()
+	return t.decode(t.d.topic(t.name).partitions[p])
+}
+
+func (t *Topic[K, V]) decode(raws []*kgo.Record) (records []streams.Record[K, V]) {
+	t.d.t.Helper()
+	for _, raw := range raws {
 		r := streams.Record[K, V]{Time: raw.Timestamp, Headers: raw.Headers, NullKey: raw.Key == nil, NullValue: raw.Value == nil}
 		var err error
 		if !r.NullKey {
@@ -80,7 +101,6 @@ func (t *Topic[K, V]) Read() (records []streams.Record[K, V]) {
 		}
 		records = append(records, r)
 	}
-	t.read = len(all)
 	return records
 }
 

@@ -71,11 +71,13 @@ type Options struct {
 
 // Instance is one process of an application.
 type Instance struct {
-	o       Options
-	budget  budget
-	ballast ballast
-	metrics *metrics
-	board   *board
+	o Options
+	// declared is o.Topology without the topics that match its patterns. It never changes, so any goroutine may use it.
+	declared *task.Topology
+	budget   budget
+	ballast  ballast
+	metrics  *metrics
+	board    *board
 	// diverged has the changelogs, as topicPartition, that have lost records which the local copy has.
 	diverged sync.Map
 
@@ -90,6 +92,7 @@ type Instance struct {
 // New returns an instance that is not running yet.
 func New(o Options) *Instance {
 	in := &Instance{o: o, budget: divideBudget(o.MemoryBytes, o.Threads, len(o.Topology.Stores()) > 0), board: newBoard()}
+	in.declared = o.Topology
 	in.metrics = newMetrics(o.Topology.ApplicationID, in.board)
 	return in
 }
@@ -176,7 +179,7 @@ func (in *Instance) runOnState(ctx context.Context) (err error) {
 		return err
 	}
 	defer in.admin.Close()
-	if err := in.run(ctx); err != nil && (ctx.Err() == nil || !errors.Is(err, context.Canceled) && !errors.Is(err, ctx.Err())) {
+	if err := in.runMatching(ctx); err != nil && (ctx.Err() == nil || !errors.Is(err, context.Canceled) && !errors.Is(err, ctx.Err())) {
 		return err
 	}
 	return in.stopped(ctx)

@@ -31,6 +31,7 @@ type producer struct {
 	cl      *kgo.Client
 	txn     *transact.Producer
 	records recordPool
+	sizes   map[string]outputSize // of the topics with a partitioner of the user
 }
 
 // newProducer returns a producer that has aborted the open transaction of its predecessor.

@@ -14,15 +14,10 @@ import (
 var ErrUnavailable = errors.New("the state is not available yet")
 
 // Local is an instance's part of the answer to a query.
-type Local struct {
-	// Size is the number of partitions of the store.
-	Size int32 `json:"size"`
-	// Rows has the rows of each partition that the instance has, even if there are none.
-	Rows map[int32][]task.Row `json:"rows"`
-}
+type Local = task.Answer
 
 // Status returns the tasks of the instance.
-func (in *Instance) Status() []TaskStatus { return in.board.status(in.o.Topology) }
+func (in *Instance) Status() []TaskStatus { return in.board.status(in.declared) }
 
 // Endpoints returns the addresses at which the instances of the application answer queries.
 func (in *Instance) Endpoints() (all []string) {
@@ -32,7 +27,7 @@ func (in *Instance) Endpoints() (all []string) {
 
 // Query returns up to limit rows from each partition of a store that runs here. It sees committed state only.
 func (in *Instance) Query(ctx context.Context, store *task.Store, q task.Query, limit int) (local Local, err error) {
-	b, t := in.board, in.o.Topology
+	b, t := in.board, in.declared
 	b.reading.RLock()
 	defer b.reading.RUnlock()
 	if b.db == nil {
@@ -46,20 +41,8 @@ func (in *Instance) Query(ctx context.Context, store *task.Store, q task.Query, 
 	defer catchFailure(&err)
 	topic := t.Changelog(store)
 	b.update(func() { local.Size = store.Partitions(b.topics.sizes[topic]) })
-	local.Rows = map[int32][]task.Row{}
-	for _, p := range in.runningPartitions(store) {
-		rows := []task.Row{}
-		for row, err := range store.Query(ctx, topic, b.db.Committed(&store.Spec, p), q) {
-			if err != nil {
-				return local, err
-			}
-			if rows = append(rows, row); len(rows) == limit {
-				break
-			}
-		}
-		local.Rows[p] = rows
-	}
-	return local, nil
+	local.Rows, err = t.ReadRows(ctx, b.db, store, in.runningPartitions(store), q, limit)
+	return local, err
 }
 
 func (in *Instance) runningPartitions(store *task.Store) (partitions []int32) {
@@ -67,7 +50,7 @@ func (in *Instance) runningPartitions(store *task.Store) (partitions []int32) {
 		return []int32{0}
 	}
 	for _, status := range in.Status() {
-		if status.Running && slices.Contains(in.o.Topology.Subtopologies[status.ID.Subtopology].Stores, store) {
+		if status.Running && slices.Contains(in.declared.Subtopologies[status.ID.Subtopology].Stores, store) {
 			partitions = append(partitions, status.ID.Partition)
 		}
 	}

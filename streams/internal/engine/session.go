@@ -100,10 +100,11 @@ func (s *session) newEnv(ctx context.Context) *task.Env {
 	handle := in.o.BadRecords.Handler(s.producer.send)
 	return &task.Env{
 		Context: ctx, Topology: in.o.Topology, Sizes: s.topics.sizes, DB: in.db,
-		Txn:    in.db.Begin(in.budget.transaction),
-		Send:   s.producer.send,
-		Now:    func() int64 { return time.Now().UnixMilli() },
-		OnDrop: func(reason string) { in.metrics.dropped.WithLabelValues(reason).Inc() },
+		Txn:        in.db.Begin(in.budget.transaction),
+		Send:       s.producer.send,
+		Partitions: s.producer.partitions,
+		Now:        func() int64 { return time.Now().UnixMilli() },
+		OnDrop:     func(reason string) { in.metrics.dropped.WithLabelValues(reason).Inc() },
 		OnBadRecord: func(bad *task.RecordError) error {
 			if err := handle(bad); err != nil {
 				return err

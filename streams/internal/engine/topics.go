@@ -37,11 +37,16 @@ func (in *Instance) prepareTopics(ctx context.Context) (*topics, error) {
 			return nil, missingTopic(name, "read")
 		}
 	}
+	configs := internalTopicConfigs(t)
+	if t.HasPatterns() { // the topics that match come and go, and the state after a repartition topic outlives them
+		for name := range configs {
+			external[name] = existing.sizes[name]
+		}
+	}
 	sizes, err := t.ResolveSizes(external)
 	if err != nil {
 		return nil, err
 	}
-	configs := internalTopicConfigs(t)
 	var missing []string
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
 		switch have := existing.sizes[name]; {
@@ -58,6 +63,9 @@ func (in *Instance) prepareTopics(ctx context.Context) (*topics, error) {
 		}
 		if existing, err = in.createTopics(ctx, missing, sizes, configs); err != nil {
 			return nil, err
+		}
+		if t.HasPatterns() { // another instance may have created them first, for other matches
+			return in.prepareTopics(ctx)
 		}
 	}
 	found := &topics{sizes, existing.ids}

@@ -132,8 +132,8 @@ func (m *Member) leaveClassic(ctx context.Context) {
 // protocolName only depends on what the assignor needs, so that instances with other stateless operators can work together.
 func (m *Member) protocolName() string {
 	h := fnv.New32a()
-	for _, sub := range m.wireTopology().Subtopologies {
-		fmt.Fprint(h, sub.SourceTopics, "|")
+	for i, sub := range m.wireTopology().Subtopologies {
+		fmt.Fprint(h, m.o.Topology.Subtopologies[i].DeclaredInputs(), "|")
 		for _, topic := range slices.Concat(sub.RepartitionSourceTopics, sub.StateChangelogTopics) {
 			fmt.Fprint(h, topic.Topic, "|")
 		}

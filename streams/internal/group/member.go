@@ -88,7 +88,8 @@ func NewMember(o Options) *Member {
 // Run joins the group, and leaves it when ctx ends. The caller must have stopped its tasks by then.
 func (m *Member) Run(ctx context.Context) error {
 	err := errNoStreamsGroup
-	if !m.o.Classic {
+	// A streams group refuses a member with other sources, and members see a new topic at different times.
+	if !m.o.Classic && !m.o.Topology.HasPatterns() {
 		err = m.runStreams(ctx)
 	}
 	if errors.Is(err, errNoStreamsGroup) {

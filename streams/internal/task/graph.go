@@ -53,6 +53,8 @@ type Topic struct {
 // Source is a topic that tasks read.
 type Source struct {
 	Topic *Topic
+	// Pattern is nil unless the source stands for all topics that match, or is one of them.
+	Pattern *Pattern
 	// FromEnd starts at the end of a partition without a committed offset, instead of its beginning.
 	FromEnd bool
 	// Watermarks is nil for stream time.
@@ -84,6 +86,8 @@ type Store struct {
 	ChangelogConfigs map[string]string
 	// Query answers a query from a partition of the store. It is nil if the store cannot be queried.
 	Query QueryFunc
+	// Typed is the store with its serdes, for typed queries. It may be nil.
+	Typed any
 }
 
 // AddNode adds a node after its parents, and names it after its kind.
@@ -132,7 +136,7 @@ func (t *Topology) CheckDeadLetterTopic(name string) error {
 	if name == "" {
 		return nil
 	}
-	if slices.Contains(t.SourceTopics(), name) {
+	if slices.Contains(t.SourceTopics(), name) || t.matchingPattern(name) != "" {
 		return fmt.Errorf("Config.DeadLetterTopic %s is an input, so a bad record would go around forever; choose another topic", name)
 	}
 	return checkName("dead-letter topic", name)
@@ -193,6 +197,7 @@ func (g *Graph) Build(applicationID string) (*Topology, error) {
 	if len(t.Subtopologies)+len(t.Globals) == 0 {
 		errs = append(errs, errors.New("the topology reads no topic; begin with From"))
 	}
+	t.Warnings = append(t.Warnings, t.patternWarnings()...)
 	return t, errors.Join(errs...)
 }
 

@@ -40,6 +40,19 @@ func PartitionOf(key []byte, partitions int32) int32 {
 	return int32(kgo.StickyKeyPartitioner(nil).ForTopic("").Partition(&kgo.Record{Key: key}, int(partitions)))
 }
 
+// Partitions returns the size of a topic that the task writes or reads, or 0 if that is unknown.
+func (t *Task) Partitions(topic string) int32 {
+	if size := t.Env.Sizes[topic]; size > 0 || t.Env.Partitions == nil {
+		return size
+	}
+
+	size, err := t.Env.Partitions(topic)
+	if err != nil {
+		Stop(err)
+	}
+	return size
+}
+
 // Send produces a record for the task. It copies the key and the value.
 func (t *Task) Send(o Output) {
 	t.changed = true

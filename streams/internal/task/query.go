@@ -18,8 +18,20 @@ var ErrBadQuery = errors.New("invalid query")
 type Query struct {
 	// Key selects one key. From and To select the keys between them, both included, in the order of their bytes. Each may be nil.
 	Key, From, To *string
+	// FromBytes and ToBytes select encoded keys instead. ToBytes is excluded, and nil is no bound.
+	FromBytes, ToBytes []byte
+	// After leaves out the rows up to the one with this Order. It may be nil.
+	After []byte
 	// Since and Until select the windows that overlap this time, in ms since 1970. Both are included.
 	Since, Until int64
+}
+
+// Start returns the local key at which a scan from a key continues.
+func (q Query) Start(from []byte) []byte {
+	if q.After != nil && bytes.Compare(from, q.After) <= 0 {
+		return append(slices.Clip(q.After), 0)
+	}
+	return from
 }
 
 // Row is an entry of a store, as a query returns it.

@@ -24,6 +24,8 @@ type Env struct {
 	// Send produces a record. Its partition is negative unless the task has chosen one. The record, its key and its value are
 	// only valid during the call.
 	Send func(*kgo.Record)
+	// Partitions returns the size of a topic that Sizes lacks. If it is nil, records for such a topic get no partition.
+	Partitions func(topic string) (int32, error)
 	// Now returns the wall clock in ms since 1970.
 	Now func() int64
 	// OnBadRecord is called for a record that cannot be processed. If it returns an error, the task stops with that.

@@ -22,8 +22,10 @@ type Subtopology struct {
 	ID      int
 	Nodes   []*Node
 	Sources []*Source
-	Sinks   []*Topic
-	Stores  []*Store // except global ones
+	// Patterns are the sources with a pattern. Sources has their topics after Expand.
+	Patterns []*Source
+	Sinks    []*Topic
+	Stores   []*Store // except global ones
 	// Copartitioned are groups of topics that must have the same number of partitions.
 	Copartitioned [][]*Topic
 }
@@ -46,7 +48,9 @@ func newSubtopology(id int, nodes []*Node) *Subtopology {
 	sub := &Subtopology{ID: id, Nodes: nodes}
 	upstream := map[*Node][]*Topic{}
 	for _, n := range nodes {
-		if n.Source != nil {
+		if n.Source != nil && n.Source.Pattern != nil {
+			sub.Patterns = append(sub.Patterns, n.Source)
+		} else if n.Source != nil {
 			sub.Sources = append(sub.Sources, n.Source)
 			upstream[n] = []*Topic{n.Source.Topic}
 		}
@@ -180,12 +184,21 @@ func (s Sizes) AllTasks(t *Topology) (ids []ID) {
 }
 
 // ResolveSizes adds the internal topics to the sizes of the external ones. As in Java, a repartition topic is as large as the
-// topics that it is joined with, or else as the subtopology that writes it. A changelog has a partition for each task.
+// topics that it is joined with, or else as the subtopology that writes it. A changelog has a partition for each task. A
+// repartition topic that external has keeps that size.
 func (t *Topology) ResolveSizes(external Sizes) (Sizes, error) {
 	sizes := maps.Clone(external)
+	for _, sub := range t.Subtopologies {
+		for _, sink := range sub.Sinks {
+			if sink.Internal {
+				delete(sizes, t.TopicName(sink)) // or it could not shrink to a size that the topology demands
+			}
+		}
+	}
+
 	fixed := func(topic *Topic) int32 {
 		if topic.Internal {
-			return topic.Partitions
+			return cmp.Or(topic.Partitions, external[t.TopicName(topic)])
 		}
 		return external[topic.Name]
 	}

@@ -1,0 +1,70 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// outputSize is the number of partitions that an output topic had at a time.
+type outputSize struct {
+	partitions int32
+	at         time.Time
+}
+
+// partitions implements task.Env.Partitions. It asks the cluster again after a while, because partitions may be added.
+func (p *producer) partitions(topic string) (int32, error) {
+	known := p.sizes[topic]
+	if time.Since(known.at) < choreInterval {
+		return known.partitions, nil
+	}
+
+	partitions, err := p.s.in.outputPartitions(p.s.ctx, topic)
+	if err != nil {
+		return 0, err
+	}
+	if known.partitions != 0 && known.partitions != partitions {
+		// The client refuses a record for a partition that it does not know yet. That would only cost a new session.
+		p.cl.ForceMetadataRefresh()
+	}
+
+	if p.sizes == nil {
+		p.sizes = map[string]outputSize{}
+	}
+	p.sizes[topic] = outputSize{partitions, time.Now()}
+	return partitions, nil
+}
+
+// outputPartitions returns the size of a topic. Like a producer, it lets the brokers create the topic.
+func (in *Instance) outputPartitions(ctx context.Context, topic string) (partitions int32, err error) {
+	q := kmsg.NewPtrMetadataRequest()
+	q.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	q.AllowAutoTopicCreation = true
+
+	began := time.Now()
+	err = in.retry(ctx, "find the partitions of topic "+topic, func(ctx context.Context) error {
+		resp, err := q.RequestWith(ctx, in.admin)
+		if err != nil {
+			return err
+		}
+
+		err = kerr.UnknownTopicOrPartition
+		for _, t := range resp.Topics {
+			partitions = int32(len(t.Partitions))
+			if t.ErrorCode != 0 || partitions > 0 {
+				err = kerr.ErrorForCode(t.ErrorCode)
+			}
+		}
+		if errors.Is(err, kerr.UnknownTopicOrPartition) && time.Since(began) > requestTimeout {
+			return nil
+		}
+		return err
+	})
+	if err == nil && partitions == 0 {
+		return 0, missingTopic(topic, "write")
+	}
+	return partitions, err
+}
