@@ -27,9 +27,21 @@ func formatOf(t schema.Type) format {
 // Derive returns the text of the schema to register for a Connect schema.
 func Derive(t schema.Type, s *connect.Schema) (string, error) { return formatOf(t).derive(s) }
 
+// The parameters in which Payloads.Schema keeps the logical type and the aliases of an Avro field.
+const (
+	LogicalTypeParameter = avrovalue.LogicalTypeParameter
+	AliasesParameter     = avrovalue.AliasesParameter
+)
+
 // NewPayloads prepares a schema for use.
 func NewPayloads(s schema.Schema) (*Payloads, error) {
-	c, err := formatOf(s.Type()).compile(s)
+	f := formatOf(s.Type())
+	if avro, ok := f.(avroFormat); ok {
+		avro.Annotate = true
+		f = avro
+	}
+
+	c, err := f.compile(s)
 	return &Payloads{c}, err
 }
 

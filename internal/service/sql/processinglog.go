@@ -57,9 +57,10 @@ func newProcessingLog(config *client.Config, o Options, env service.Env) *proces
 
 // add never waits.
 func (l *processingLog) add(query string, f exec.Fault) {
-	if f.Skipped {
+	switch f.Kind {
+	case exec.Unreadable:
 		l.skipped.Inc()
-	} else {
+	case exec.FailedExpression:
 		l.failed.Inc()
 	}
 	select {
@@ -119,10 +120,17 @@ func (l *processingLog) write(ctx context.Context, cluster engine.Cluster, batch
 func (l *processingLog) record(f loggedFault) *kgo.Record {
 	detail := map[string]any{"errorMessage": f.Err.Error(), "topic": f.Topic, "partition": f.Partition, "offset": f.Offset}
 	message := map[string]any{"type": 1, "recordProcessingError": detail}
-	if f.Skipped {
+	level := "ERROR"
+	switch f.Kind {
+	case exec.Unreadable:
 		message = map[string]any{"type": 0, "deserializationError": detail}
+	case exec.Dropped:
+		message = map[string]any{"type": 2, "productionError": detail}
+	case exec.Late, exec.Warning:
+		level = "WARN"
 	}
-	entry := map[string]any{"logger": "processing." + f.query, "level": "ERROR", "time": f.at.UnixMilli(), "message": message}
+
+	entry := map[string]any{"logger": "processing." + f.query, "level": level, "time": f.at.UnixMilli(), "message": message}
 	value, _ := json.Marshal(entry) // it has only strings and integers
 	return &kgo.Record{Topic: l.topic, Value: value, Timestamp: f.at}
 }

@@ -30,7 +30,17 @@ type Format struct {
 	UseDefaults bool
 	// ScrubNames replaces the characters that Avro does not allow in names. Otherwise they are an error.
 	ScrubNames bool
+	// Annotate keeps what Connect's schemas cannot express in the parameters LogicalTypeParameter and AliasesParameter.
+	Annotate bool
 }
+
+// The parameters of Format.Annotate.
+const (
+	// LogicalTypeParameter is Avro's logical type, such as timestamp-micros.
+	LogicalTypeParameter = "klamm.avro.logical.type"
+	// AliasesParameter has the other names of a field, with commas between them.
+	AliasesParameter = "klamm.avro.aliases"
+)
 
 func (f Format) scrubber() mapping.Scrubber { return mapping.Scrubber(f.ScrubNames) }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,7 +35,8 @@ type avroType struct {
 
 // avroCompiler builds the types of one schema.
 type avroCompiler struct {
-	named map[string]*avroType // nil while a type is being built
+	named    map[string]*avroType // nil while a type is being built
+	annotate bool
 }
 
 // Compile prepares an Avro schema for use.
@@ -44,7 +46,7 @@ func (f Format) Compile(s schema.Schema) (*Codec, error) {
 		return nil, err
 	}
 	node := compiled.Root()
-	root, err := avroCompiler{map[string]*avroType{}}.build(node, "")
+	root, err := avroCompiler{named: map[string]*avroType{}, annotate: f.Annotate}.build(node, "")
 	return &Codec{Format: f, registered: s, root: root}, err
 }
 
@@ -79,7 +81,21 @@ func (c avroCompiler) build(n *avro.SchemaNode, namespace string) (t *avroType, 
 		return c.lookup(n.Type, namespace)
 	}
 	t.describe(n)
+	if c.annotate && !values.IsLogical(t.schema) {
+		setParameter(t.schema, LogicalTypeParameter, n.LogicalType)
+	}
 	return t, err
+}
+
+// setParameter does nothing for an empty value. It copies the parameters, because fields share them with their types.
+func setParameter(s *connect.Schema, name, value string) {
+	if value == "" {
+		return
+	}
+
+	parameters := map[string]string{name: value}
+	maps.Copy(parameters, s.Parameters)
+	s.Parameters = parameters
 }
 
 func (c avroCompiler) lookup(name, namespace string) (*avroType, error) {
@@ -111,6 +127,9 @@ func (c avroCompiler) record(t *avroType, n *avro.SchemaNode) error {
 		}
 		s := *child.schema
 		s.Default = child.defaultOf(f)
+		if c.annotate {
+			setParameter(&s, AliasesParameter, strings.Join(f.Aliases, ","))
+		}
 		t.names = append(t.names, f.Name)
 		t.schema.Fields = append(t.schema.Fields, connect.Field{Name: f.Name, Schema: &s})
 	}

@@ -60,8 +60,20 @@ func (s QueryState) String() string {
 		return fmt.Sprintf("%s, %v", s.State, s.Failure)
 	case QueryRunning:
 		text := fmt.Sprintf("%s, lag %d, unreadable records %d, failed expressions %d", s.State, s.Lag, s.Skipped, s.Failed)
+		if s.Late > 0 {
+			text += fmt.Sprintf(", late rows %d", s.Late)
+		}
+		if s.Dropped > 0 {
+			text += fmt.Sprintf(", dropped rows %d", s.Dropped)
+		}
+		if s.Warned > 0 {
+			text += fmt.Sprintf(", records with warnings %d", s.Warned)
+		}
 		if s.Stall != "" {
 			text += ", stalled: " + s.Stall
+		}
+		for _, warning := range s.Warnings {
+			text += "; warning: " + warning
 		}
 		return text
 	}

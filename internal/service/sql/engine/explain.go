@@ -66,6 +66,7 @@ func (x *execution) queryEntity(q *catalog.Query) object {
 	entity, state := x.planEntity(q.Plan, q.Statement), x.stateOf(q)
 	entity["id"], entity["state"], entity["consumerGroupId"] = q.ID, state.State, q.Application
 	entity["statistics"] = q.ID + ": " + state.String()
+	entity["queryWarnings"] = append([]string{}, state.Warnings...)
 	if state.Failure != nil {
 		entity["queryErrors"] = []object{{"timestamp": state.FailedAt, "errorMessage": state.Failure.Error(), "type": "UNKNOWN"}}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/service/sql/catalog"
 	"github.com/klamm/klamm/internal/service/sql/exec"
 	"github.com/klamm/klamm/internal/service/sql/plan"
@@ -23,6 +24,12 @@ import (
 func ApplicationPrefix(serviceID string) string { return "_klamm-sql-" + serviceID + "query_" }
 
 func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, error) {
+	var replaced *catalog.Query
+	_, writers := x.catalog.QueriesOf(s.Name.Value)
+	if i := slices.IndexFunc(writers, func(q *catalog.Query) bool { return q.Creates }); i >= 0 {
+		replaced = writers[i]
+	}
+
 	p, spec, err := x.planner.CreateAs(s)
 	if err != nil {
 		return nil, err
@@ -34,18 +41,25 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 	if err := x.checkReplacement(old, p.Sink, s.Name); err != nil {
 		return nil, err
 	}
+	if replaced != nil {
+		warning, err := p.Replace(replaced.Plan)
+		if err != nil {
+			return nil, s.As.Pos.Errorf("the new query cannot continue with the state of %s: %v; drop %s and create it again",
+				replaced.ID, err, old.Noun())
+		}
+		x.warn(warning)
+	}
+
 	q, err := x.newQuery(fmt.Sprintf("C%cAS_%s_%d", s.Kind[0], s.Name.Value, x.catalog.Head.Sequence), p)
 	if err != nil {
 		return nil, err
 	}
 	q.Creates = true
-	_, writers := x.catalog.QueriesOf(s.Name.Value)
-	if i := slices.IndexFunc(writers, func(q *catalog.Query) bool { return q.Creates }); i >= 0 {
-		if !p.CanReplace(writers[i].Plan) {
-			return nil, s.As.Pos.Errorf("the new query cannot continue with the state of %s: it may change conditions and columns, but not "+
-				"sources, keys, joins, windows, aggregates, or whether it filters a table; drop %s and create it again", writers[i].ID, old.Noun())
-		}
-		q.ID, q.Application, q.Start, q.Paused = writers[i].ID, writers[i].Application, writers[i].Start, writers[i].Paused
+	if replaced != nil {
+		q.ID = replaced.ID
+		q.Application = replaced.Application
+		q.Start = replaced.Start
+		q.Paused = replaced.Paused
 	}
 	if err := x.checkQueryLimit(q.ID, p); err != nil {
 		return nil, err
@@ -58,8 +72,31 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 	if err != nil {
 		return nil, err
 	}
+	if replaced == nil {
+		x.warnAboutOldRows(p.Sink)
+	}
 	return x.commit(string(s.Kind), s.Name.Value, "create", catalog.Status{Message: "Created query with ID " + q.ID, QueryID: q.ID},
 		catalog.Put(catalog.SourceRecord, p.Sink.Name, p.Sink), catalog.Put(catalog.QueryRecord, q.ID, q))
+}
+
+// warn adds a warning to the result of the statement, unless it is empty.
+func (x *execution) warn(warning string) {
+	if warning != "" {
+		x.planner.Warnings = append(x.planner.Warnings, warning)
+	}
+}
+
+// warnAboutOldRows warns if a query without state takes over a table that has rows, as it does after TERMINATE or DROP.
+func (x *execution) warnAboutOldRows(sink *plan.Source) {
+	if sink.Kind != syntax.Table {
+		return
+	}
+
+	spans, _ := x.Cluster.Spans(x.ctx, sink.Topic, exec.Everything()) // the user needs no right to read the result
+	if slices.ContainsFunc(spans, func(s records.Span) bool { return s.Start < s.End }) {
+		x.warn(fmt.Sprintf("topic %s has records, and the new query starts without state, so the table keeps the old rows that it does not "+
+			"overwrite; to start empty, drop it with DELETE TOPIC and create it again", sink.Topic))
+	}
 }
 
 func (x *execution) insertInto(s *syntax.Insert, target *plan.Source) (Result, error) {

@@ -32,10 +32,10 @@ type Query struct {
 	topicIDs map[string][16]byte
 	spans    map[string][]records.Span // for a push query: what each topic had at the start
 
-	skipped, failed atomic.Int64
-	first           atomic.Pointer[exec.Fault]
-	reserved        int64
-	memory          budget.Reservation // covers reserved
+	faults   exec.Faults
+	first    atomic.Pointer[exec.Fault]
+	reserved int64
+	memory   budget.Reservation // covers reserved
 }
 
 func (*Query) isResult() {}
@@ -109,21 +109,35 @@ func (q *Query) weighed(m *meter.Meter, each func(exec.Change) error) func(exec.
 	}
 }
 
-// Faults returns a sentence about the records that were skipped and the expressions that have failed so far, or "" if there are none.
-// Any goroutine may call it.
+// Faults returns a sentence about the records that were skipped, dropped or changed and the expressions that have failed so far, or
+// "" if there are none. Any goroutine may call it.
 func (q *Query) Faults() string {
 	first := q.first.Load()
 	if first == nil {
 		return ""
 	}
+
 	var counts []string
-	if n := q.skipped.Load(); n > 0 {
-		counts = append(counts, fmt.Sprintf("skipped %d unreadable %s", n, plural(n, "record")))
+	examples := "the first: " + first.Error()
+	for _, wording := range []struct {
+		kind         exec.FaultKind
+		format, noun string
+	}{
+		{exec.Unreadable, "skipped %d unreadable %s", "record"},
+		{exec.FailedExpression, "%d %s failed", "expression"},
+		{exec.Late, "dropped %d late %s", "row"},
+		{exec.Warning, "%d %s had a warning", "record"},
+	} {
+		n := q.faults.Count(wording.kind)
+		if n == 0 {
+			continue
+		}
+		counts = append(counts, fmt.Sprintf(wording.format, n, plural(n, wording.noun)))
+		if wording.kind != first.Kind {
+			examples += "; also: " + q.faults.First(wording.kind).Error()
+		}
 	}
-	if n := q.failed.Load(); n > 0 {
-		counts = append(counts, fmt.Sprintf("%d %s failed", n, plural(n, "expression")))
-	}
-	return fmt.Sprintf("%s; the first: %v", strings.Join(counts, ", and "), first)
+	return strings.Join(counts, ", and ") + "; " + examples
 }
 
 func plural(n int64, noun string) string {
@@ -134,11 +148,7 @@ func plural(n int64, noun string) string {
 }
 
 func (q *Query) onFault(f exec.Fault) {
-	if f.Skipped {
-		q.skipped.Add(1)
-	} else {
-		q.failed.Add(1)
-	}
+	q.faults.Add(f)
 	if q.first.Load() == nil {
 		q.first.Store(&f)
 	}

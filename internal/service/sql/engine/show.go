@@ -20,8 +20,13 @@ type QueryState struct {
 	FailedAt int64
 	// Skipped counts its unreadable records, and Failed its failed expressions. Lag is how many offsets it is behind.
 	Skipped, Failed, Lag int64
-	// Stall says why one of its inputs cannot be fetched at the moment, or is empty.
+	// Late counts the rows that came after their windows had closed, Dropped the ones that it could not write or store, and Warned
+	// the records that it has processed with a warning.
+	Late, Dropped, Warned int64
+	// Stall says why it makes no progress at the moment, or is empty.
 	Stall string
+	// Warnings says what may have changed its results since this server started it.
+	Warnings []string
 }
 
 // The states of a persistent query.
@@ -133,7 +138,8 @@ func (x *execution) showQueries(s *syntax.Show) (Result, error) {
 	l, entries := x.newListing("queries", "id", "state", "sink", "topic", "error", "statement"), []object{}
 	field, entity := "queries", x.runningQuery
 	if s.Extended {
-		l.entity["@type"], field, entity = "query_descriptions", "queryDescriptions", x.queryEntity
+		l = x.newListing("query_descriptions", "id", "state", "sink", "topic", "error", "statement", "statistics")
+		field, entity = "queryDescriptions", x.queryEntity
 	}
 	for _, q := range sorted(c.Queries) {
 		state := x.stateOf(q)
@@ -141,7 +147,11 @@ func (x *execution) showQueries(s *syntax.Show) (Result, error) {
 		if state.State == QueryError {
 			failure = state.Failure.Error()
 		}
-		l.add(q.ID, state.State, q.Plan.Sink.Name, q.Plan.Sink.Topic, failure, q.Statement)
+		row := []any{q.ID, state.State, q.Plan.Sink.Name, q.Plan.Sink.Topic, failure, q.Statement}
+		if s.Extended {
+			row = append(row, state.String())
+		}
+		l.add(row...)
 		entries = append(entries, entity(q))
 	}
 	return l.with(field, entries)
@@ -149,10 +159,11 @@ func (x *execution) showQueries(s *syntax.Show) (Result, error) {
 
 // runningQuery returns the short form of a query.
 func (x *execution) runningQuery(q *catalog.Query) object {
-	state := x.stateOf(q).State
+	state := x.stateOf(q)
 	return object{
 		"id": q.ID, "queryString": q.Statement, "sinks": []string{q.Plan.Sink.Name}, "sinkKafkaTopics": []string{q.Plan.Sink.Topic},
-		"queryType": "PERSISTENT", "state": state, "statusCount": object{state: 1},
+		"queryType": "PERSISTENT", "state": state.State, "statusCount": object{state.State: 1},
+		"queryWarnings": append([]string{}, state.Warnings...),
 	}
 }
 

@@ -22,10 +22,12 @@ type aggregates struct {
 	stateBytes  int
 	commutative bool
 	meter       *meter.Meter
+	names       []string // of the functions
+	onError     func(error)
 }
 
 func (q *query) aggregatesOf(exprs []*check.Expr) *aggregates {
-	a, isFixed := &aggregates{commutative: true, meter: q.meter}, true
+	a, isFixed := &aggregates{commutative: true, meter: q.meter, onError: q.OnError}, true
 	var args []*check.Expr
 	for _, e := range exprs {
 		args = append(args, e.Args...)
@@ -36,6 +38,7 @@ func (q *query) aggregatesOf(exprs []*check.Expr) *aggregates {
 			}
 			f, _ := call.Aggregator() // Resolve has tried it
 			a.functions, a.ends = append(a.functions, f), append(a.ends, len(args))
+			a.names = append(a.names, e.Name)
 			isFixed, a.commutative = isFixed && !f.Grows && e.Type.HasFixedSize(), a.commutative && f.Commutative
 			if a.stateBytes += 32; e.Type.Kind == types.KindDouble || e.Type.Kind == types.KindDecimal {
 				a.stateBytes += 192 // AVG and its like keep six numbers
@@ -118,11 +121,25 @@ func (a *aggregates) result(k Key, state types.Row) types.Row {
 func (a *aggregates) appendResult(row, key, state types.Row) types.Row {
 	row = append(row, key...)
 	for i, f := range a.functions {
-		row = append(row, f.Result(state[i]))
+		if f.Check != nil && !a.fits(i, state[i]) {
+			row = append(row, nil)
+		} else {
+			row = append(row, f.Result(state[i]))
+		}
 	}
 	return row
 }
 
+// fits checks the result of a function, and reports a failure.
+func (a *aggregates) fits(i int, state any) bool {
+	err := a.functions[i].Check(state)
+	if err != nil {
+		a.onError(fmt.Errorf("%s gave NULL: %w; cast its argument to a wider type, in a new table if the query is persistent",
+			a.names[i], err))
+	}
+	return err == nil
+}
+
 func aggregateError(err error) error {
-	return fmt.Errorf("an aggregate has failed: %w; cast its argument to a wider type", err)
+	return fmt.Errorf("an aggregate has failed: %w", err)
 }

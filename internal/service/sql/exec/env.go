@@ -21,38 +21,13 @@ type Env struct {
 	Registry format.Registry
 	// Tables makes lookups by key fast. It may be nil.
 	Tables *TableCache
-	// OnFault is told about each record that the query skips, and each expression that fails and gives NULL.
+	// OnFault is told about each record that the query skips, drops or changes, and each expression that fails and gives NULL.
 	OnFault func(Fault)
 	// Meter is charged for rows, and can abort the query with a panic. If it is nil, only the limits for one row apply.
 	Meter *meter.Meter
+	// Limits are those of a persistent query's topics.
+	Limits TopicLimits
 }
-
-// Position names a record.
-type Position struct {
-	Topic     string
-	Partition int32
-	Offset    int64
-}
-
-// Fault is a problem with one record. Its error shows no values.
-type Fault struct {
-	// Position is the record that was read last.
-	Position
-	// Skipped says that the record is unreadable. Otherwise an expression has failed.
-	Skipped bool
-	Err     error
-}
-
-// Error names the record and the problem.
-func (f Fault) Error() string {
-	if f.Topic == "" {
-		return f.Err.Error()
-	}
-	return fmt.Sprintf("topic %s, partition %d, offset %d: %v", f.Topic, f.Partition, f.Offset, f.Err)
-}
-
-// Unwrap returns the problem.
-func (f Fault) Unwrap() error { return f.Err }
 
 // query is what the operators of one running query share. One goroutine uses it.
 type query struct {
@@ -77,7 +52,7 @@ func newQuery(p *plan.Plan, env Env) (*query, error) {
 
 	q.Compiler = &eval.Compiler{
 		Functions: env.Functions,
-		OnError:   func(err error) { env.OnFault(Fault{q.position, false, err}) },
+		OnError:   func(err error) { env.OnFault(Fault{q.position, FailedExpression, err}) },
 		Meter:     q.meter,
 	}
 	return q, nil
@@ -85,13 +60,27 @@ func newQuery(p *plan.Plan, env Env) (*query, error) {
 
 // skip reports an unreadable record. It returns an error if the query must not go on without it.
 func (q *query) skip(err error, isAboutTime bool) error {
-	fault := Fault{q.position, true, err}
+	fault := Fault{q.position, Unreadable, err}
 	if format.IsOutage(err) || q.plan.Settings.Bool(settings.FailOnBadRecord) || isAboutTime && q.plan.Settings.Bool(settings.FailOnBadTimestamp) {
 		return fault
 	}
 	q.OnFault(fault)
 	return nil
 }
+
+// drop reports a row that cannot be written or stored. It returns an error if the query must not go on without it.
+func (q *query) drop(err error) error {
+	fault := Fault{q.position, Dropped, err}
+	if q.plan.Settings.Bool(settings.FailOnBadResult) {
+		return fault
+	}
+
+	q.OnFault(fault)
+	return nil
+}
+
+// warn reports a row that is processed in spite of a problem.
+func (q *query) warn(err error) { q.OnFault(Fault{q.position, Warning, err}) }
 
 // explode calls each for the rows of an Explode step.
 func explode(calls []eval.Func, row types.Row, each func(types.Row) error) error {

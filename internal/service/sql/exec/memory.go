@@ -1,6 +1,11 @@
 package exec
 
 import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/meter"
 	"github.com/klamm/klamm/internal/service/sql/plan"
@@ -8,9 +13,11 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
-// stateLimit returns a function that charges for the state of a group, and ends the query if that is too large. A row changes the
-// states of all its windows before any of them is on disk.
-func (b *builder) stateLimit(s *plan.Step, a *aggregates) func(k Key, state types.Row) types.Row {
+// limitedState returns a function that changes the state of a group, and charges for it. A row changes the states of all its
+// windows before any of them is on disk. If a state gets too large, a push query ends, and a persistent one keeps the old state.
+func (b *builder) limitedState(
+	s *plan.Step, a *aggregates, change func(state, input types.Row) (types.Row, error),
+) func(k Key, input, state types.Row) types.Row {
 	// Each update writes the whole state, so several versions of it are in the store's caches, memtables and compactions at once.
 	const storedCopies = 24
 	// fewWindows is how many states of a fixed size are not worth measuring.
@@ -18,11 +25,15 @@ func (b *builder) stateLimit(s *plan.Step, a *aggregates) func(k Key, state type
 
 	windows := windowsPerRow(s.Window)
 	if a.stateBytes > 0 && windows <= fewWindows {
-		return func(_ Key, state types.Row) types.Row { return state }
+		return func(_ Key, input, state types.Row) types.Row { return must(change(state, input)) }
+	}
+	if b.plan.Mode == plan.Persistent && b.Limits.StateBytes > 0 {
+		change = b.storable(a, change)
 	}
 
 	held := 0
-	return func(k Key, state types.Row) types.Row {
+	return func(k Key, input, state types.Row) types.Row {
+		state = must(change(state, input))
 		size := types.RowSize(state)
 		if size > eval.MaxRowBytes {
 			panic(&meter.Abort{Err: eval.ErrRowTooLarge})
@@ -37,6 +48,67 @@ func (b *builder) stateLimit(s *plan.Step, a *aggregates) func(k Key, state type
 	}
 }
 
+// storable makes a function take back a change after which the changelog would refuse the state.
+func (b *builder) storable(
+	a *aggregates, change func(state, input types.Row) (types.Row, error),
+) func(state, input types.Row) (types.Row, error) {
+	// keyBytes is left for the key, whose size is not worth measuring for each row.
+	const keyBytes = 4096
+	limit := min(b.Limits.StateBytes, eval.MaxRowBytes/2) - recordOverhead - keyBytes
+
+	return func(state, input types.Row) (types.Row, error) {
+		// A value takes more bytes in memory than encoded, and a function adds little more than its input.
+		if types.RowSize(state)+types.RowSize(input) < limit/2 {
+			return change(state, input)
+		}
+
+		before := types.AppendRow(nil, state)
+		state, err := change(state, input)
+		if err != nil || len(types.AppendRow(nil, state)) <= limit {
+			return state, err
+		}
+
+		err = b.drop(fmt.Errorf("a row is not aggregated, because the state of its group would have more than %d bytes; "+
+			"keep fewer or smaller values", limit))
+		if err != nil {
+			return nil, err
+		}
+		return types.DecodeRow(before, len(a.functions))
+	}
+}
+
+// droppingLarge makes a persistent query drop a row for which some expressions exceed the limit of a row.
+func (b *builder) droppingLarge(in pipeline, exprs []*check.Expr) pipeline {
+	mayBeLarge := func(e *check.Expr) bool { return !e.Type.HasFixedSize() || e.Op == check.OpExplode }
+	if b.plan.Mode != plan.Persistent || !slices.ContainsFunc(exprs, mayBeLarge) {
+		return in
+	}
+
+	return in.then(func(_ *taskContext, next handler) handler {
+		return func(r *record) (err error) {
+			returned := false
+			defer func() {
+				if !returned {
+					err = b.dropAborted(recover())
+				}
+			}()
+
+			err = next(r)
+			returned = true
+			return err
+		}
+	})
+}
+
+// dropAborted handles the panic for a row that is too large, and continues any other.
+func (b *builder) dropAborted(recovered any) error {
+	abort, ok := recovered.(*meter.Abort)
+	if !ok || !errors.Is(abort, eval.ErrRowTooLarge) {
+		panic(recovered)
+	}
+	return b.drop(abort.Err)
+}
+
 // windowsPerRow returns how many windows a row belongs to. w may be nil.
 func windowsPerRow(w *syntax.Window) int {
 	switch {
@@ -49,11 +121,33 @@ func windowsPerRow(w *syntax.Window) int {
 	return 1
 }
 
+// fitting drops the rows that an internal topic would refuse.
+func (b *builder) fitting(in pipeline) pipeline {
+	limit := b.Limits.StateBytes - recordOverhead
+	if limit <= 0 {
+		return in
+	}
+
+	return in.then(func(_ *taskContext, next handler) handler {
+		return func(r *record) error {
+			room := limit - headersSize(r.Headers)
+			if types.RowSize(r.Key.Values)+types.RowSize(r.Value) <= room {
+				return next(r)
+			}
+			if len(types.AppendRow(types.AppendRow(nil, r.Key.Values), r.Value)) <= room {
+				return next(r)
+			}
+			return b.drop(fmt.Errorf("a row is dropped, because the query's internal topics take at most %d bytes; "+
+				"select fewer or smaller values", limit))
+		}
+	})
+}
+
 // queued charges for the rows that enter a repartition topic. A push query keeps that in memory until it has processed
 // the current record, which a join can turn into any number of rows.
 func (b *builder) queued(in pipeline) pipeline {
 	if b.plan.Mode != plan.Push {
-		return in
+		return b.fitting(in)
 	}
 
 	return in.apply(func(r *record) bool {

@@ -149,6 +149,9 @@ func (p *puller) decode(r *reader, record *kgo.Record) (k Key, row types.Row, ok
 			return k, nil, false, p.skip(err, true)
 		}
 	}
+	if r.mismatch != nil {
+		p.warn(r.mismatch)
+	}
 	r.setMetadata(row, ms, p.position, record.Headers)
 	return k, row, true, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -16,6 +17,15 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
+
+// maxTime is the latest time of a row in milliseconds. It leaves room for the end of any window.
+const maxTime = math.MaxInt64/4 - 1
+
+// keyError says that the key of a record is unreadable.
+type keyError struct{ error }
+
+// Unwrap returns the reason.
+func (e keyError) Unwrap() error { return e.error }
 
 // reader turns the records of a source into the rows of a Read step.
 type reader struct {
@@ -31,6 +41,11 @@ type reader struct {
 	used          []bool
 	usesMetadata  bool
 	timeOf        func(types.Row) (int64, error) // nil without a column for the time
+
+	// mismatch says how the last record differs from columns that were guessed, or is nil.
+	mismatch error
+	// wantsKey says that the query would select the key, if the sample had had one.
+	wantsKey bool
 
 	expansion format.Expansion
 	memory    budget.Reservation // for the last row
@@ -65,10 +80,53 @@ func (q *query) newReader(s *plan.Step) *reader {
 	r.expansion = format.ExpansionOf(r.Value.Format, decoded)
 	r.memory = q.meter.NewReservation()
 	r.usesMetadata = r.used[plan.RowTime] || r.used[plan.RowPartition] || r.used[plan.RowOffset] || len(r.headerIndexes) > 0
+	if r.Inferred {
+		o.Guess = r.watchGuess(s, registry)
+	}
 	if len(o.Columns) > 0 {
 		r.values = format.New(o)
 	}
+	r.applyTimeUnit()
 	return r
+}
+
+// watchGuess makes the reader note records that differ from the sample. It returns the option for the codec of the values.
+func (r *reader) watchGuess(s *plan.Step, registry format.Registry) *format.Guess {
+	guess := func(part string) *format.Guess {
+		return &format.Guess{AllMembers: s.Star, OnMismatch: func(err error) { r.noteMismatch(part, err) }}
+	}
+
+	r.wantsKey = s.Star && len(r.keyIndexes) == 0
+	if len(r.keyIndexes) > 0 && r.used[r.keyIndexes[0]] {
+		o := r.FormatOptions(plan.KeyRole, registry)
+		o.Guess = guess("key")
+		r.keys.codec = format.New(o)
+	}
+	if len(r.valueIndexes) == 0 {
+		return nil
+	}
+	return guess("value")
+}
+
+func (r *reader) noteMismatch(part string, err error) {
+	if r.mismatch == nil {
+		r.mismatch = fmt.Errorf("the %s differs from the sampled ones: %w; declare the columns with CREATE STREAM", part, err)
+	}
+}
+
+// applyTimeUnit makes a BIGINT column give the right time if its schema counts microseconds or nanoseconds.
+func (r *reader) applyTimeUnit() {
+	columns, indexes := r.Part(plan.ValueRole)
+	column := slices.Index(indexes, r.Index(r.TimeColumn))
+	if r.timeOf == nil || column < 0 || r.Value.Format != format.Avro || columns[column].Type.Kind != types.KindBigInt {
+		return
+	}
+
+	timeOf := r.timeOf
+	r.timeOf = func(row types.Row) (int64, error) {
+		n, err := timeOf(row)
+		return format.Millis(r.values, column, n), err
+	}
 }
 
 // timeOf returns the function that reads the time of a row from its column, or nil if the source has none.
@@ -94,6 +152,9 @@ func timeOf(s *plan.Source) func(types.Row) (int64, error) {
 		if err == nil && ms < 0 {
 			err = errors.New("it is before 1970")
 		}
+		if err == nil && ms > maxTime {
+			err = errors.New("it is too far in the future")
+		}
 		if err != nil {
 			return 0, fmt.Errorf("the column %s has no valid time: %w", s.TimeColumn, err)
 		}
@@ -109,9 +170,13 @@ func (r *reader) decode(ctx context.Context, record *kgo.Record, k *Key, row typ
 	}
 
 	k.Start, k.End = 0, 0
+	r.mismatch = nil
 	if record.Key != nil {
+		if r.wantsKey {
+			r.noteMismatch("key", errors.New("it is left out, because it has no column"))
+		}
 		if err = r.keys.decodeInto(ctx, LastHeader(record.Headers, schema.KeyHeader), record.Key, k); err != nil {
-			err = fmt.Errorf("the key is not readable as %s: %w", r.Key.Format, err)
+			err = keyError{fmt.Errorf("the key is not readable as %s: %w", r.Key.Format, err)}
 		}
 	}
 	for i, index := range r.keyIndexes {

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -12,6 +13,8 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/types"
 	"github.com/klamm/klamm/streams"
 )
+
+var errNoTimestamp = errors.New("the record has no valid timestamp; name a column that has the time with WITH (TIMESTAMP='…')")
 
 // source reads a task's partition of a topic. It holds one record, and uses the same rows for all.
 type source struct {
@@ -25,6 +28,7 @@ type source struct {
 	out      record
 	// err says why the record is unreadable, and timeErr why it has no time. They are reported when its turn comes.
 	err, timeErr error
+	mismatch     error // see reader
 }
 
 func (b *builder) read(s *plan.Step) pipeline {
@@ -58,12 +62,18 @@ func (s *source) Decode(raw *kgo.Record) (time.Time, error) {
 		return out.Time, s.err
 	}
 	out.NullValue = !present
+	s.mismatch = r.mismatch
 	if r.timeOf != nil && raw.Value != nil {
 		var ms int64 // 0 moves no clock
 		if s.err == nil && present {
 			ms, s.timeErr = r.timeOf(s.row)
 		}
 		out.Time = time.UnixMilli(ms)
+	} else if ms := raw.Timestamp.UnixMilli(); ms < 0 || ms > maxTime {
+		out.Time = time.UnixMilli(0)
+		if r.timeOf == nil { // otherwise this deletes a row, which needs no time
+			s.timeErr = errNoTimestamp
+		}
 	}
 	return out.Time, nil
 }
@@ -81,6 +91,8 @@ func (s *source) Process(headers []streams.Header) error {
 		return nil
 	case s.timeErr != nil:
 		return s.skip(s.timeErr, true)
+	case s.mismatch != nil:
+		s.warn(s.mismatch)
 	}
 	out.Headers, out.NullKey = headers, isNullKey || len(r.keyIndexes) == 0 && r.Window == nil
 	if r.usesMetadata {

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"slices"
 	"time"
 
 	"github.com/klamm/klamm/internal/service/sql/eval"
@@ -90,8 +91,11 @@ func (b *builder) aggregate(s *plan.Step, in flow) pipeline {
 	a, columns, name := b.aggregatesOf(s.Aggregates), b.CompileAll(s.Exprs), streams.As(s.Name)
 	keys, states := streams.Keys(keysOf(plan.Partitioning{})), streams.Values(rowsOf(len(s.Aggregates)))
 	keyOf := func(row types.Row) Key { return Key{Values: eval.Row(columns, row)} }
-	weigh := b.stateLimit(s, a)
-	add := func(k Key, input, state types.Row) types.Row { return weigh(k, must(a.add(state, input))) }
+	add := b.limitedState(s, a, a.add)
+	evaluated := slices.Clone(s.Exprs)
+	for _, e := range s.Aggregates {
+		evaluated = append(evaluated, e.Args...)
+	}
 	identity := func(k Key) Key { return k }
 	if in.step.Table {
 		rows := in.table().Filter(func(_ Key, row types.Row) bool { return !keyOf(row).hasNull() })
@@ -100,7 +104,7 @@ func (b *builder) aggregate(s *plan.Step, in flow) pipeline {
 		return results(b, s, a, streams.AggregateTable(groups, add, remove, name, states), identity)
 	}
 	groupOf, argsOf := projection(columns), projection(a.args)
-	grouped := in.changes.apply(func(r *record) bool {
+	grouped := b.droppingLarge(in.changes, evaluated).apply(func(r *record) bool {
 		if r.NullValue {
 			return false
 		}
@@ -138,7 +142,8 @@ func (b *builder) aggregate(s *plan.Step, in flow) pipeline {
 	windows, options := streams.Hopping(s.Window.Size, s.Window.Advance), []streams.Option{name, states}
 	if s.Window.Kind == syntax.Session {
 		windows = streams.Sessions(s.Window.Size)
-		options = append(options, streams.MergeSessions(func(_ Key, state, later types.Row) types.Row { return must(a.merge(state, later)) }))
+		merge := b.limitedState(s, a, a.merge)
+		options = append(options, streams.MergeSessions(func(k Key, state, later types.Row) types.Row { return merge(k, later, state) }))
 	}
 	if merges {
 		options = append(options, streams.Cached(a.stateBytes))
@@ -153,14 +158,16 @@ func (b *builder) aggregate(s *plan.Step, in flow) pipeline {
 
 // results turns the states of an aggregation into rows, and applies HAVING.
 func results[K any](b *builder, s *plan.Step, a *aggregates, states streams.Table[K, types.Row], keyOf func(K) Key) pipeline {
+	var condition eval.Func
 	if s.Condition != nil {
-		condition := b.Compile(s.Condition)
-		states = states.Filter(func(k K, state types.Row) bool { return condition(a.result(keyOf(k), state)) == true })
+		condition = b.Compile(s.Condition)
+		passed := b.anyCondition(s, condition)
+		states = states.Filter(func(k K, state types.Row) bool { return passed(a.result(keyOf(k), state)) })
 	}
 	var row types.Row
 	var bounds Key // of the last row
 	var start, end any = bounds.Start, bounds.End
-	return pipelineOf(streams.Map(states.ToStream(), func(k K, state types.Row) (Key, types.Row) {
+	rows := pipelineOf(streams.Map(states.ToStream(), func(k K, state types.Row) (Key, types.Row) {
 		key := keyOf(k)
 		if state == nil {
 			return key, nil
@@ -171,4 +178,8 @@ func results[K any](b *builder, s *plan.Step, a *aggregates, states streams.Tabl
 		row = append(a.appendResult(row[:0], key.Values, state), start, end)
 		return key, row
 	}))
+	if s.Replaced != nil {
+		return deleteUnless(rows, condition)
+	}
+	return rows
 }

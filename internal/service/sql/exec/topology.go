@@ -1,19 +1,16 @@
 package exec
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"github.com/klamm/klamm/internal/service/sql/format"
+	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/meter"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/settings"
-	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
-	"github.com/klamm/klamm/serde"
 	"github.com/klamm/klamm/streams"
 )
 
@@ -168,14 +165,45 @@ func (f flow) table(options ...streams.Option) table {
 func (b *builder) filter(s *plan.Step, in flow) flow {
 	condition := b.Compile(s.Condition)
 	if s.Table {
-		return flow{stored: new(in.table().Filter(func(_ Key, row types.Row) bool { return condition(row) == true }))}
+		passed := b.anyCondition(s, condition)
+		rows := in.table().Filter(func(_ Key, row types.Row) bool { return passed(row) })
+		if s.Replaced == nil {
+			return flow{stored: &rows}
+		}
+		return flow{changes: deleteUnless(pipelineOf(rows.ToStream()), condition)}
 	}
 	return flow{changes: in.changes.apply(func(r *record) bool { return !r.NullValue && condition(r.Value) == true })}
 }
 
+// anyCondition returns a function that reports whether a row may be in a table: by the step's compiled condition, or by one that
+// the step had before its query was replaced.
+func (b *builder) anyCondition(s *plan.Step, condition eval.Func) func(types.Row) bool {
+	conditions := []eval.Func{condition}
+	for _, e := range s.Replaced {
+		conditions = append(conditions, b.Compile(e))
+	}
+
+	return func(row types.Row) bool {
+		for _, holds := range conditions {
+			if holds(row) == true {
+				return true
+			}
+		}
+		return false
+	}
+}
+
+// deleteUnless turns the rows of a table into deletions unless a condition holds.
+func deleteUnless(in pipeline, condition eval.Func) pipeline {
+	return in.apply(func(r *record) bool {
+		r.NullValue = r.NullValue || condition(r.Value) != true
+		return true
+	})
+}
+
 func (b *builder) project(s *plan.Step, in pipeline) pipeline {
 	project := projection(b.CompileAll(s.Exprs))
-	return in.apply(func(r *record) bool {
+	return b.droppingLarge(in, s.Exprs).apply(func(r *record) bool {
 		if r.NullValue {
 			r.Value = nil
 		} else {
@@ -187,7 +215,7 @@ func (b *builder) project(s *plan.Step, in pipeline) pipeline {
 
 func (b *builder) explode(s *plan.Step, in pipeline) pipeline {
 	calls := b.CompileAll(s.Exprs)
-	return in.then(func(_ *taskContext, next handler) handler {
+	return b.droppingLarge(in, s.Exprs).then(func(_ *taskContext, next handler) handler {
 		out := new(record)
 		return func(r *record) error {
 			if r.NullValue {
@@ -205,7 +233,7 @@ func (b *builder) explode(s *plan.Step, in pipeline) pipeline {
 func (b *builder) rekey(s *plan.Step, in pipeline) pipeline {
 	columns, key := b.CompileAll(s.Exprs), make(types.Row, len(s.Exprs))
 	if !s.Table { // of a table, only the partition changes, and a deletion may have no row
-		in = in.apply(func(r *record) bool {
+		in = b.droppingLarge(in, s.Exprs).apply(func(r *record) bool {
 			for i, column := range columns {
 				if key[i] = nil; !r.NullValue || s.OfKey[i] && r.Value != nil {
 					key[i] = column(r.Value)
@@ -222,64 +250,4 @@ func (b *builder) rekey(s *plan.Step, in pipeline) pipeline {
 
 	rows := b.queued(in).stream()
 	return pipelineOf(rows.Repartition(streams.As(s.Name), streams.Keys(keysOf(s.Keys)), streams.Values(rowsOf(s.Width))))
-}
-
-// encoding is a serde that only writes.
-type encoding struct{ format.Codec }
-
-// Append implements serde.Serde.
-func (e encoding) Append(ctx context.Context, dst []byte, _ serde.Field, row types.Row) ([]byte, error) {
-	return e.Codec.Append(ctx, dst, row)
-}
-
-// Decode implements serde.Serde.
-func (encoding) Decode(context.Context, serde.Field, []byte) (types.Row, error) {
-	return nil, errors.New("the serde of a sink cannot read")
-}
-
-func (b *builder) sink(in pipeline) {
-	sink := b.plan.Sink
-	_, keyIndexes := sink.Part(plan.KeyRole)
-	_, valueIndexes := sink.Part(plan.ValueRole)
-	rowTime, row := timeOf(sink), make(types.Row, plan.FirstColumn+len(sink.Columns))
-	prepare := func(r *record, next handler) error {
-		if rowTime != nil && !r.NullValue {
-			clear(row)
-			for i, v := range r.Key.Values {
-				row[keyIndexes[i]] = v
-			}
-			for i, v := range r.Value {
-				row[valueIndexes[i]] = v
-			}
-			ms, err := rowTime(row)
-			if err != nil {
-				return b.skip(err, true)
-			}
-			r.Time = time.UnixMilli(ms)
-		}
-		r.NullKey = r.NullKey || sink.Key.IsNull(r.Key.Values) && (sink.Window == nil || len(keyIndexes) > 0)
-		r.NullValue = r.NullValue || sink.Value.IsNull(r.Value)
-		return next(r)
-	}
-	out := in.then(func(_ *taskContext, next handler) handler { return func(r *record) error { return prepare(r, next) } }).stream()
-	values := streams.Values[types.Row](encoding{format.New(sink.FormatOptions(plan.ValueRole, b.Registry))})
-	keys := NewKeyCodec(sink, b.Registry)
-	if sink.Window == nil {
-		out.To(sink.Topic, streams.Keys[Key](keys), values)
-		return
-	}
-	// This serde keeps the windows of a key in one partition.
-	windows := streams.Tumbling(sink.Window.Size)
-	if keys.window = nil; sink.Window.Kind == syntax.Session {
-		windows = streams.Sessions(time.Millisecond)
-	}
-	streams.Process(out, func(c *streams.Context[streams.Windowed[Key], types.Row]) streams.Processor[Key, types.Row] {
-		return func(r record) error {
-			c.Forward(streams.Record[streams.Windowed[Key], types.Row]{
-				Key:   streams.Windowed[Key]{Key: r.Key, Start: time.UnixMilli(r.Key.Start), End: time.UnixMilli(r.Key.End)},
-				Value: r.Value, Time: r.Time, Headers: r.Headers, NullKey: r.NullKey, NullValue: r.NullValue,
-			})
-			return nil
-		}
-	}).To(sink.Topic, streams.Keys(streams.WindowedSerde[Key](keys, windows)), values)
 }

@@ -2,6 +2,7 @@ package format
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -10,28 +11,6 @@ import (
 	"github.com/klamm/klamm/internal/data/values"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
-
-// fieldMatcher remembers, for each field of a type, which field of a schema it is, or -1.
-type fieldMatcher map[typeAndSchema][]int
-
-type typeAndSchema struct {
-	t *types.Type
-	s *connect.Schema
-}
-
-func (c *schemaCodec) match(t *types.Type, s *connect.Schema) []int {
-	indexes, known := c.fields[typeAndSchema{t, s}]
-	if !known {
-		for _, f := range t.Fields {
-			indexes = append(indexes, fieldIndex(s, f.Name))
-		}
-		if c.fields == nil {
-			c.fields = fieldMatcher{}
-		}
-		c.fields[typeAndSchema{t, s}] = indexes
-	}
-	return indexes
-}
 
 // isWrapper reports whether a schema is one of Protobuf's messages for a value that may be absent.
 func isWrapper(s *connect.Schema) bool {
@@ -65,16 +44,7 @@ func (c *schemaCodec) fromConnect(v any, s *connect.Schema, t *types.Type) (_ an
 			return nil, errTooManyFields
 		}
 
-		out := make(types.Struct, len(t.Fields))
-		for i, j := range c.match(t, s) {
-			if j < 0 || t == c.json.read.t && !c.Unwrapped && c.Positions[i] < 0 {
-				continue
-			}
-			if out[i], err = c.fromConnect(v.Values[j], s.Fields[j].Schema, &t.Fields[i].Type); err != nil {
-				return nil, inField(t.Fields[i].Name, err)
-			}
-		}
-		return out, nil
+		return c.structFromConnect(v, s, t)
 	case []any:
 		if t.Kind == types.KindMap && isEntryList(s) {
 			entries := make(connect.Map, len(v))
@@ -98,9 +68,42 @@ func (c *schemaCodec) fromConnect(v any, s *connect.Schema, t *types.Type) (_ an
 			return c.mapFromConnect(values.Entries(v), s.Key, s.Value, t)
 		}
 	default:
+		if c.Guess != nil && c.mismatch == nil {
+			c.mismatch = scalarMismatch(v, s, t)
+		}
 		return scalarFromConnect(v, s, t)
 	}
 	return nil, mismatch(t, s)
+}
+
+func (c *schemaCodec) structFromConnect(v *connect.Struct, s *connect.Schema, t *types.Type) (_ any, err error) {
+	sources := c.match(t, s)
+	isRow := t == c.json.read.t && !c.Unwrapped
+
+	out := make(types.Struct, len(t.Fields))
+	for i, source := range sources {
+		f := &t.Fields[i]
+		fitted := c.mismatch == nil
+		switch {
+		case isRow && c.Positions[i] < 0:
+		case source.index >= 0:
+			out[i], err = c.fromConnect(v.Values[source.index], s.Fields[source.index].Schema, &f.Type)
+		case source.fallback != nil:
+			out[i], err = c.fromConnect(source.fallback.Default, source.fallback, &f.Type)
+		}
+
+		if err != nil {
+			return nil, inField(f.Name, err)
+		}
+		if fitted && c.mismatch != nil {
+			c.mismatch = inField(f.Name, c.mismatch)
+		}
+	}
+
+	if c.Guess != nil && c.mismatch == nil && (!isRow || c.Guess.AllMembers) && hasOtherValues(v, sources) {
+		c.mismatch = errNewMember
+	}
+	return out, nil
 }
 
 func (c *schemaCodec) mapFromConnect(entries connect.Map, key, value *connect.Schema, t *types.Type) (_ any, err error) {
@@ -116,8 +119,16 @@ func (c *schemaCodec) mapFromConnect(entries connect.Map, key, value *connect.Sc
 func scalarFromConnect(v any, s *connect.Schema, t *types.Type) (any, error) {
 	if moment, ok := v.(time.Time); ok {
 		ms := moment.UnixMilli()
-		if v = ms; s.Name == connect.DateName && t.Kind != types.KindTimestamp {
+		v = ms
+		switch {
+		case s.Name == connect.DateName && t.Kind == types.KindTime:
+			return nil, errors.New("the schema has a date, which is no TIME; declare the column as DATE")
+		case s.Name == connect.DateName && t.Kind != types.KindTimestamp:
 			v = int64(types.Timestamp(ms).Date())
+		case s.Name == connect.TimeName && t.IsTemporal():
+			return timeUnit{types.KindTime, 1}.read(ms, t)
+		case t.IsTemporal():
+			return timeUnit{types.KindTimestamp, 1}.read(ms, t)
 		}
 	}
 	n, isInt := values.Int(v)
@@ -129,6 +140,9 @@ func scalarFromConnect(v any, s *connect.Schema, t *types.Type) (any, error) {
 	case []byte:
 		if t.Kind == types.KindBytes {
 			return bytes.Clone(v), nil
+		}
+		if t.Kind == types.KindString && len(v) == uuidBytes && isBinaryUUID(s) {
+			return formatUUID(v), nil
 		}
 		return nil, mismatch(t, s)
 	case bool:
@@ -153,6 +167,8 @@ func scalarFromConnect(v any, s *connect.Schema, t *types.Type) (any, error) {
 		return values.String(v), nil
 	case isInt && (t.Kind == types.KindDouble || t.Kind == types.KindDecimal):
 		return types.Cast(types.Of(types.KindBigInt), *t)(n)
+	case isInt && t.IsTemporal() && timeUnitOf(s).perMilli > 0:
+		return timeUnitOf(s).read(n, t)
 	case isInt && (t.IsNumber() || t.IsTemporal()):
 		return fromInteger(n, t)
 	}
@@ -177,7 +193,8 @@ func (c *schemaCodec) toConnect(v any, t *types.Type, s *connect.Schema) (_ any,
 		for j, f := range s.Fields {
 			out.Values[j] = f.Schema.Default
 		}
-		for i, j := range c.match(t, s) {
+		for i, source := range c.match(t, s) {
+			j := source.index
 			if j < 0 {
 				return nil, fmt.Errorf("the schema has no field %s", t.Fields[i].Name)
 			}
@@ -200,7 +217,7 @@ func (c *schemaCodec) toConnect(v any, t *types.Type, s *connect.Schema) (_ any,
 			return c.mapToConnect(v, t, s)
 		}
 	default:
-		return scalarToConnect(v, s), nil
+		return scalarToConnect(v, s)
 	}
 	return nil, mismatch(t, s)
 }
@@ -249,25 +266,32 @@ func (c *schemaCodec) mapToConnect(m types.Map, t *types.Type, s *connect.Schema
 }
 
 // scalarToConnect leaves it to Connect's codec to refuse a value that does not fit.
-func scalarToConnect(v any, s *connect.Schema) any {
+func scalarToConnect(v any, s *connect.Schema) (any, error) {
 	switch v := v.(type) {
 	case types.Decimal:
 		if scale, err := values.Scale(s); err == nil && scale >= v.Scale {
 			v = v.Round(scale, types.Down)
 		}
-		return connect.Decimal(v)
+		return connect.Decimal(v), nil
 	case types.Date, types.Time, types.Timestamp:
 		if values.IsLogical(s) {
-			return types.GoTime(v)
+			return types.GoTime(v), nil
+		}
+		if unit := timeUnitOf(s); unit.perMilli > 0 {
+			return unit.write(v)
 		}
 		if d, isDate := v.(types.Date); isDate {
-			return int32(d)
+			return int32(d), nil
 		}
-		return types.Millis(v)
+		return types.Millis(v), nil
 	case float64:
 		if s.Type == connect.TypeFloat32 {
-			return float32(v)
+			return float32(v), nil
+		}
+	case string:
+		if isBinaryUUID(s) {
+			return parseUUID(v)
 		}
 	}
-	return v
+	return v, nil
 }

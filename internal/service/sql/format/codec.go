@@ -37,6 +37,8 @@ type Options struct {
 	Registry Registry
 	// PreferLatest writes with the latest schema of the subject if that has all the columns, instead of registering one.
 	PreferLatest bool
+	// Guess is nil unless the columns come from a sample.
+	Guess *Guess
 }
 
 // New returns a codec. It does no I/O.
@@ -121,6 +123,7 @@ func (c *kafkaCodec) Decode(_ context.Context, _, data []byte, into types.Row) (
 		c.set(into, 0, string(data))
 	case kind == types.KindString:
 		c.set(into, 0, string([]rune(string(data)))) // as in Java, so that a binary key does not cost the record
+		c.Guess.report(errBinary)
 	case kind == types.KindBytes:
 		c.set(into, 0, bytes.Clone(data))
 	case kind == types.KindInt && len(data) == 4:

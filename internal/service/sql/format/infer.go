@@ -123,7 +123,11 @@ func inferRegistered(ctx context.Context, r Registry, h schema.Header) (Spec, ty
 		return Spec{}, types.Type{}, err
 	}
 	t, err := typeOf(w.schema, func(name string) string { return name })
-	return Spec{Format: Of(parsed.Type()), Unwrapped: t.Kind != types.KindStruct}, t, err
+	spec := Spec{Format: Of(parsed.Type()), Unwrapped: t.Kind != types.KindStruct}
+	if spec.Format == Avro {
+		spec.ReaderID = int(h.ID) // 0 for a GUID
+	}
+	return spec, t, err
 }
 
 // inferJSON returns the type that reads all of some values. STRING reads any mixture.

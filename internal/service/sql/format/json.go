@@ -60,7 +60,8 @@ func (c *jsonCodec) Decode(_ context.Context, _, data []byte, into types.Row) (b
 	}
 	s := jsonScanner{
 		Scanner: jsonscan.Scanner{Data: data, MaxDepth: schema.MaxPayloadDepth, Lenient: true},
-		strict:  c.Strict,
+		strict:  c.Strict || c.Guess != nil,
+		guess:   c.Guess,
 	}
 	present := true
 	if s.Peek() == '{' && !c.Unwrapped {
@@ -70,7 +71,11 @@ func (c *jsonCodec) Decode(_ context.Context, _, data []byte, into types.Row) (b
 	} else {
 		present = false
 	}
-	return present, s.End()
+	err := s.End()
+	if err == nil {
+		c.Guess.report(s.mismatch)
+	}
+	return present, err
 }
 
 // jsonScanner reads one key or value. It builds no tree, so that the members that a query does not use cost no memory.
@@ -78,6 +83,16 @@ type jsonScanner struct {
 	jsonscan.Scanner
 	strict bool // see Spec.Strict
 	fields int  // in the structs that were read
+
+	guess    *Guess
+	mismatch error // the first one, if the columns were guessed
+}
+
+// note remembers that a value differs from what a sample has suggested.
+func (s *jsonScanner) note(mismatch error) {
+	if s.mismatch == nil {
+		s.mismatch = mismatch
+	}
 }
 
 // jsonReader reads the values of one type.
@@ -133,7 +148,13 @@ func (r *jsonReader) value(s *jsonScanner) (v any) {
 		s.Literal()
 	case first == '"' && !r.t.IsNested():
 		v, err = parseScalar(string(s.Text()), r.t)
+		if s.guess != nil && kind != types.KindString && (r.t.IsNumber() || kind == types.KindBoolean) {
+			s.note(errConverted("a string", r.t))
+		}
 	case kind == types.KindString:
+		if s.guess != nil {
+			s.note(errConverted(describeJSON(first), r.t))
+		}
 		var compact bytes.Buffer
 		_ = json.Compact(&compact, s.Skip()) // the scanner reports faults
 		return compact.String()
@@ -192,7 +213,12 @@ func describeJSON(first byte) string {
 // number reads a number. As in ksqlDB, an integer drops a fraction.
 func (r *jsonReader) number(s *jsonScanner) (any, error) {
 	if !r.integer {
-		return parseScalar(string(s.Literal()), r.t)
+		text := string(s.Literal())
+		v, err := parseScalar(text, r.t)
+		if f, isDouble := v.(float64); isDouble && s.guess != nil && isRounded(text, f) {
+			s.note(errRounded)
+		}
+		return v, err
 	}
 	if n, end := jsonscan.WholeNumber(s.Data, s.Pos); end >= 0 {
 		s.Pos = end
@@ -215,21 +241,47 @@ func (r *jsonReader) number(s *jsonScanner) (any, error) {
 // members reads an object into a row. positions is as in Options. A member whose name is a field's in upper case fills that field
 // too, unless another member has exactly its name.
 func (r *jsonReader) members(s *jsonScanner, into types.Row, positions []int) {
+	wantsAll := s.guess != nil && (positions == nil || s.guess.AllMembers)
 	for i := 0; ; i++ {
 		if i = r.expectedMembers(s, i, into, positions); !s.More(i, '}') {
 			return
 		}
 		m := r.member(i, s)
+		if s.guess != nil {
+			r.checkMember(s, i, m, wantsAll, into, positions)
+		}
+
 		target := m.target(into, positions)
 		if target < 0 {
 			s.Skip()
 			continue
 		}
 
+		fitted := s.mismatch == nil
 		into[target] = r.fields[m.field].value(s)
 		if s.Err != nil {
 			s.Err = inField(r.t.Fields[m.field].Name, s.Err)
+		} else if fitted && s.mismatch != nil {
+			s.mismatch = inField(r.t.Fields[m.field].Name, s.mismatch)
 		}
+	}
+}
+
+// checkMember notes a member that guessed columns have no place for. expectedMembers checks nothing, so it has to forget such members.
+func (r *jsonReader) checkMember(s *jsonScanner, position int, m jsonMember, wantsAll bool, into types.Row, positions []int) {
+	if !m.exact && (m.field >= 0 || wantsAll) {
+		r.recent = r.recent[:min(position, len(r.recent))]
+	}
+	if s.Peek() == 'n' {
+		return
+	}
+
+	m.exact = true // to learn its place, even if that is taken
+	switch target := m.target(into, positions); {
+	case m.field < 0 && wantsAll:
+		s.note(errNewMember)
+	case target >= 0 && into[target] != nil:
+		s.note(inField(r.t.Fields[m.field].Name, errSameMember))
 	}
 }
 

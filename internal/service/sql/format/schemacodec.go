@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/data/convert"
@@ -26,6 +25,11 @@ type schemaCodec struct {
 	readers map[schema.Header]*convert.Payloads
 	fields  fieldMatcher
 	buffer  []byte
+	// expected has the reader's schema for each part of the columns. It is nil until a record lacks a field.
+	expected map[*types.Type]*connect.Schema
+	// decoded is the schema of the current record, and mismatch how that record differs from guessed columns.
+	decoded  *connect.Schema
+	mismatch error
 	// decodedFields counts the fields in the structs of the current record.
 	decodedFields int
 }
@@ -36,6 +40,18 @@ type schemaWriter struct {
 	payloads *convert.Payloads
 	schema   *connect.Schema
 }
+
+// SubjectError says that a codec has no schema to write with, whatever the row.
+type SubjectError struct {
+	Subject string
+	Err     error
+}
+
+// Error names the subject and the reason.
+func (e *SubjectError) Error() string { return fmt.Sprintf("subject %s: %v", e.Subject, e.Err) }
+
+// Unwrap returns the reason.
+func (e *SubjectError) Unwrap() error { return e.Err }
 
 // Prepare finds or registers the schema with which a codec of the options writes. It does nothing for a format without a schema.
 func Prepare(ctx context.Context, o Options) error {
@@ -51,7 +67,7 @@ func (c *schemaCodec) prepare(ctx context.Context) (err error) {
 	}
 	w, err := c.findWriter(ctx)
 	if err != nil {
-		return fmt.Errorf("subject %s: %w", c.Subject(), err)
+		return &SubjectError{c.Subject(), err}
 	}
 	if c.writer = w; c.Format == JSONSchema {
 		c.json.written = respell(c.json.written, w.schema)
@@ -161,13 +177,16 @@ func (c *schemaCodec) Decode(ctx context.Context, header, data []byte, into type
 		return false, err
 	}
 	c.decodedFields = 0
+	c.mismatch = nil
 	s, v, err := payloads.Read(payload)
 	if err == nil {
+		c.decoded = s
 		v, err = c.fromConnect(v, s, c.json.read.t)
 	}
 	if err != nil || v == nil {
 		return false, err
 	}
+	c.Guess.report(c.mismatch)
 	if c.Unwrapped {
 		v = types.Struct{v}
 	}
@@ -206,6 +225,14 @@ func (c *schemaCodec) reader(ctx context.Context, header, data []byte) (_ *conve
 	if err != nil {
 		return nil, nil, fmt.Errorf("schema %s: %w", h, err)
 	}
+	if c.Format == Avro && c.expected == nil {
+		written, _ := payloads.Schema("") // only other formats can fail
+		if lacksFields(written, c.json.read.t) {
+			if err := c.loadReaderSchema(ctx); err != nil {
+				return nil, nil, err
+			}
+		}
+	}
 	if len(c.readers) >= maxCachedSchemas || c.readers == nil {
 		c.readers, c.fields = map[schema.Header]*convert.Payloads{}, nil
 	}
@@ -225,12 +252,4 @@ func respell(t types.Type, s *connect.Schema) types.Type {
 		}
 	}
 	return t
-}
-
-// fieldIndex finds a field by its name, and then by its name in upper case.
-func fieldIndex(s *connect.Schema, name string) int {
-	if i := s.FieldIndex(name); i >= 0 {
-		return i
-	}
-	return slices.IndexFunc(s.Fields, func(f connect.Field) bool { return strings.ToUpper(f.Name) == name })
 }

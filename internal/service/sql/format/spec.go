@@ -71,11 +71,20 @@ type Spec struct {
 	FullName string `json:"fullName,omitempty"`
 	// SchemaID is the registered schema to write with, or 0.
 	SchemaID int `json:"schemaId,omitempty"`
+	// ReaderID is the Avro schema whose defaults and aliases apply to records that lack a field. 0 means SchemaID, or else the latest
+	// schema of the subject.
+	ReaderID int `json:"readerId,omitempty"`
 	// Nulls is NullsAsOptional, NullsAsWrapper or empty.
 	Nulls string `json:"nulls,omitempty"`
 	// Strict makes a JSON number with a fraction unreadable as an integer. Inferred types need that, since a sample may have had none.
 	// It also lets a member in any case fill a field, whose name is only the first spelling in the sample.
 	Strict bool `json:"strict,omitempty"`
+}
+
+// SameBytes reports whether two formats write the same rows alike.
+func (s Spec) SameBytes(other Spec) bool {
+	other.ReaderID = s.ReaderID
+	return s == other
 }
 
 // IsNull reports whether a row is written as a null key or value.

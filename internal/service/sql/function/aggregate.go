@@ -18,6 +18,8 @@ type Aggregator struct {
 	Merge func(a, b any) (any, error)
 	// Result returns the value of the function. It shares no memory that Add or Remove would change.
 	Result func(state any) any
+	// Check returns an error if the result of a state does not fit its type. It is nil if all results fit.
+	Check func(state any) error
 	// Grows says that the size of a state depends on the rows.
 	Grows bool
 	// Commutative says that Merge gives exactly the result of Add, however the rows were divided and ordered.
@@ -35,7 +37,7 @@ func defineAggregates(s section) {
 	s.add("COUNT_DISTINCT", "Counts the different values. The result is exact up to 2,048 values, and beyond that usually within 2 %.",
 		aggregate("value ANY -> BIGINT", countDistinct))
 	s.add("SUM", "Adds the values. The sum has their type, and is 0 if all are NULL. An integer wraps around, and a DECIMAL that overflows "+
-		"fails the query, so cast the values to a wider type if needed.", aggregate("value NUMBER -> NUMBER", sum))
+		"is NULL, which the query reports, so cast the values to a wider type if needed.", aggregate("value NUMBER -> NUMBER", sum))
 	s.add("SUM_LIST", "Adds the elements of all arrays, as SUM does.", aggregate("values ARRAY<NUMBER> -> NUMBER", sum))
 	s.add("AVG", "Returns the mean, or 0 if all values are NULL.", aggregate("value DOUBLE -> DOUBLE", moments(1, mean)))
 	s.add("MIN", "Returns the lowest value.", aggregate("value ORDERED -> ORDERED", extreme(-1)))
@@ -75,7 +77,7 @@ func orElse(empty any) func(any) any {
 	}
 }
 
-// sum's state is the sum.
+// sum's state is the sum. A decimal stays exact beyond the precision of its type, because later rows may bring it back.
 func sum(c *Call) (*Aggregator, error) {
 	zero, err := types.Cast(types.Of(types.KindInt), c.Result)(int32(0))
 	total := orElse(zero)
@@ -88,7 +90,7 @@ func sum(c *Call) (*Aggregator, error) {
 		case float64:
 			return a + b.(float64), nil
 		}
-		return a.(types.Decimal).Add(b.(types.Decimal)).Fit(c.Result)
+		return a.(types.Decimal).Add(b.(types.Decimal)), nil
 	}
 	step := func(sign func(any) any) func(any, []any) (any, error) {
 		return func(state any, args []any) (_ any, err error) {
@@ -103,8 +105,16 @@ func sum(c *Call) (*Aggregator, error) {
 			return state, err
 		}
 	}
-	isInteger := c.Result.Kind == types.KindInt || c.Result.Kind == types.KindBigInt // a DOUBLE rounds, and a DECIMAL may overflow midway
-	return &Aggregator{Add: step(func(v any) any { return v }), Remove: step(Negate), Merge: add, Result: total, Commutative: isInteger}, err
+
+	a := &Aggregator{Add: step(func(v any) any { return v }), Remove: step(Negate), Merge: add, Result: total}
+	a.Commutative = c.Result.Kind == types.KindInt || c.Result.Kind == types.KindBigInt
+	if c.Result.Kind == types.KindDecimal {
+		a.Check = func(state any) error {
+			_, err := total(state).(types.Decimal).Fit(c.Result)
+			return err
+		}
+	}
+	return a, err
 }
 
 // extreme's state is the result.

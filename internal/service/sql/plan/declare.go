@@ -45,8 +45,23 @@ func (p *Planner) Declare(ctx context.Context, s *syntax.CreateSource, registry 
 		err = s.Name.Pos.Errorf("a table needs a primary key; declare one such as (id STRING PRIMARY KEY)")
 	default:
 		err = p.complete(source, w)
+		source.SetReaderSchemas(ctx, registry)
 	}
 	return source, topic, err
+}
+
+// SetReaderSchemas fixes the Avro schemas whose defaults and aliases the columns have: the latest of their subjects. If it cannot find
+// one, queries look for it when they need it. The registry may be nil.
+func (s *Source) SetReaderSchemas(ctx context.Context, registry format.Registry) {
+	for role, spec := range map[Role]*format.Spec{KeyRole: &s.Key, ValueRole: &s.Value} {
+		spec.ReaderID = 0
+		if spec.Format != format.Avro || spec.SchemaID != 0 || registry == nil {
+			continue
+		}
+		if id, err := registry.Latest(ctx, s.FormatOptions(role, registry).Subject()); err == nil {
+			spec.ReaderID = id
+		}
+	}
 }
 
 // Altered returns a source with more columns.

@@ -45,10 +45,10 @@ func (p *Planner) read(from syntax.Relation, offset int, idleAfter time.Duration
 				source.Topic, source.Kind)
 		}
 	}
-	p.sources = append(p.sources, placed{source, alias.Value, offset})
 	r := relation{scope: source.Scope(alias.Value), window: source.Window, bounds: WindowStart, partitions: partitions, what: source.Noun()}
 	r.Step = &Step{Op: Read, Source: source, Width: len(r.scope), Table: source.Kind == syntax.Table, IdleAfter: idleAfter}
 	r.Name = p.name(Read, "source")
+	p.sources = append(p.sources, placed{source, alias.Value, offset, r.Step})
 	columns, indexes := source.Part(KeyRole)
 	for _, i := range indexes {
 		r.keys = append(r.keys, keyOf(r.scope.Expr(i)))

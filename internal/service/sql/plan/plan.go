@@ -3,8 +3,6 @@
 package plan
 
 import (
-	"encoding/json"
-	"slices"
 	"time"
 
 	"github.com/klamm/klamm/internal/service/sql/check"
@@ -14,8 +12,8 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
-// Version is the version of the plans that this package makes.
-const Version = 1
+// Version is the latest version of plans. A plan has the lowest one that knows its steps, so that an older server runs it if it can.
+const Version = 2
 
 // Mode is how a query runs.
 type Mode string
@@ -116,6 +114,12 @@ type Step struct {
 	Order       []Order         `json:"order,omitempty"`
 	Limit       int64           `json:"limit,omitempty"`
 	Offset      int64           `json:"offset,omitempty"`
+
+	// Star says that the query selects all columns of a Read whose Source is inferred.
+	Star bool `json:"star,omitempty"`
+	// Replaced has the conditions of a table's Filter or Aggregate before CREATE OR REPLACE. The result may still have rows that
+	// passed them, and has to delete those when they change.
+	Replaced []*check.Expr `json:"replaced,omitempty"`
 }
 
 // Order sorts by a column.
@@ -142,6 +146,16 @@ func (s *Step) Walk(visit func(*Step)) {
 		in.Walk(visit)
 	}
 	visit(s)
+}
+
+// setVersion marks a plan that version 1 would run with another meaning.
+func (p *Plan) setVersion() {
+	p.Version = 1
+	p.Root.Walk(func(s *Step) {
+		if s.Replaced != nil {
+			p.Version = 2
+		}
+	})
 }
 
 // Sources returns what the query reads, in the order of FROM.
@@ -176,34 +190,4 @@ func (p *Plan) Fields() []types.Field {
 		fields[i] = c.Field
 	}
 	return fields
-}
-
-// CanReplace reports whether a plan can continue with the offsets and the state of another. They may differ in filters and
-// projections, and in columns that were added to a source whose rows no join stores.
-func (p *Plan) CanReplace(old *Plan) bool {
-	return slices.Equal(stateOf(p.Root), stateOf(old.Root))
-}
-
-func stateOf(root *Step) (state []string) {
-	hasJoin := false
-	root.Walk(func(s *Step) { hasJoin = hasJoin || s.Op == Join })
-	root.Walk(func(s *Step) {
-		part := *s
-		part.Inputs, part.Condition = nil, nil
-		switch {
-		case s.Op == Filter && s.Table && s.Inputs[0].Op == Read:
-			part.Width = 0 // it stores the table, to know what it has to delete
-		case s.Op == Filter || s.Op == Project || s.Op == Explode:
-			return
-		case s.Op == Read && !hasJoin:
-			part = Step{Op: Read, Table: s.Table, Name: s.Source.Topic}
-		case s.Op == Read:
-			part.Source = &Source{Topic: s.Source.Topic, Columns: s.Source.Columns}
-		case s.Op == Rekey:
-			part.Width = 0
-		}
-		text, _ := json.Marshal(part) // a step has nothing that JSON cannot hold
-		state = append(state, string(text))
-	})
-	return state
 }

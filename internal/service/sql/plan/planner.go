@@ -28,6 +28,7 @@ type placed struct {
 	*Source
 	alias  string
 	offset int
+	read   *Step
 }
 
 // relation is a step, with what the planner knows about its rows.
@@ -97,7 +98,7 @@ func (p *Planner) plan(s *syntax.Select, mode Mode) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	plan := &Plan{Version: Version, Mode: mode, Window: r.window, Settings: p.Settings}
+	plan := &Plan{Mode: mode, Window: r.window, Settings: p.Settings}
 	if r, err = p.project(r, list, plan); err == nil {
 		r, err = p.finish(r, s, list)
 	}
@@ -105,8 +106,48 @@ func (p *Planner) plan(s *syntax.Select, mode Mode) (*Plan, error) {
 		return nil, err
 	}
 	plan.Root = r.Step
+	plan.setVersion()
 	p.markUsed(plan.Root, nil)
+	p.warnAbout(plan)
 	return plan, nil
+}
+
+func (p *Planner) warnf(format string, args ...any) {
+	if warning := fmt.Sprintf(format, args...); !slices.Contains(p.Warnings, warning) {
+		p.Warnings = append(p.Warnings, warning)
+	}
+}
+
+// warnAbout warns about what can make the results of a plan wrong later.
+func (p *Planner) warnAbout(plan *Plan) {
+	if plan.Mode == Pull {
+		return
+	}
+
+	plan.Root.Walk(func(s *Step) {
+		if s.Op == Read && s.Source.Inferred && plan.Mode == Persistent {
+			p.warnf("the columns of %s come from a sample, and the query keeps them; it reports later records that do not fit in "+
+				"its status and in the processing log; to choose the columns, declare them with CREATE STREAM", s.Source.Noun())
+		}
+		if takesRowsBack := (s.Op == Filter || s.Op == Aggregate) && s.Inputs[0].Table; takesRowsBack && s.dependsOnMoment() {
+			p.warnf("a function such as RANDOM or UNIX_TIMESTAMP gives another value when a row of the table changes, so the old " +
+				"row cannot be taken back; compute the value in a table of its own first")
+		}
+	})
+}
+
+// dependsOnMoment reports whether a step can compute different values for the same row.
+func (s *Step) dependsOnMoment() (depends bool) {
+	for _, e := range slices.Concat(s.Exprs, s.Aggregates, []*check.Expr{s.Condition}) {
+		if e == nil {
+			continue
+		}
+		depends = depends || isVolatile(e)
+		e.Walk(func(e *check.Expr) {
+			depends = depends || len(e.Args) == 0 && (e.Name == "UNIX_TIMESTAMP" || e.Name == "UNIX_DATE")
+		})
+	}
+	return depends
 }
 
 func (p *Planner) checkClauses(s *syntax.Select) error {

@@ -149,6 +149,7 @@ func (p *Planner) expandStar(l *selection, r relation, star *syntax.Star, partit
 		if only != "" && only != source.alias {
 			continue
 		}
+		source.read.Star = source.Inferred
 		for _, index := range p.starOrder(source, r, partitioned) {
 			if c := l.scope[index]; c.Name != "" && len(p.sources) > 1 {
 				add(l.scope.Expr(index), c.Qualifier+"_"+c.Name)

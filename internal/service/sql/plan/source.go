@@ -135,6 +135,8 @@ func (s *Source) FormatOptions(role Role, r format.Registry) format.Options {
 	return o
 }
 
+func (s *Source) isTable() bool { return s.Kind == syntax.Table }
+
 // Noun returns "stream" or "table" and the name, for a message.
 func (s *Source) Noun() string {
 	if s.Inferred {

@@ -28,6 +28,9 @@ const (
 	CollectSetLimit       = "ksql.functions.collect_set.limit"
 	FailOnBadRecord       = "ksql.fail.on.deserialization.error"
 	FailOnBadTimestamp    = "ksql.timestamp.throw.on.invalid"
+	FailOnBadResult       = "ksql.fail.on.production.error"
+	MaxTimeAhead          = "klamm.max.time.ahead.ms"
+	Repartition           = "klamm.repartition"
 	TableScans            = "ksql.query.pull.table.scan.enabled"
 	RangeScans            = "ksql.query.pull.range.scan.enabled"
 	SampleRecords         = "klamm.sample.records"
@@ -66,6 +69,12 @@ func Keys() []Key {
 		{Name: FailOnBadRecord, Default: "false", Values: flag, Doc: "Whether an unreadable record fails the query, instead of being skipped."},
 		{Name: FailOnBadTimestamp, Default: "false", Values: flag,
 			Doc: "Whether a record without a valid time in its TIMESTAMP column fails the query, instead of being skipped."},
+		{Name: FailOnBadResult, Default: "false", Values: flag,
+			Doc: "Whether a row that cannot be written or stored fails a persistent query, instead of being dropped."},
+		{Name: MaxTimeAhead, Default: "3600000", Highest: 1 << 42,
+			Doc: "How far ahead of the wall clock a row may move a query's time. 0 means no limit, as in a push query that does not set it."},
+		{Name: Repartition, Default: "auto", Values: []string{"auto", "always"},
+			Doc: "Whether a new query repartitions its sources by their keys even if a sample finds every key in its place."},
 		{Name: TableScans, Default: "true", Values: flag, Doc: "Whether a pull query may read a table without naming keys."},
 		{Name: RangeScans, Default: "true", Values: flag,
 			Doc: "Whether a pull query with one bound on a STRING key may run although table scans are off."},

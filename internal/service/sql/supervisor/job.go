@@ -45,9 +45,10 @@ type job struct {
 	stop   func()
 	ended  atomic.Bool
 
-	skipped, failed, restarts atomic.Int64
-	attempt                   atomic.Pointer[attempt] // nil while it does not run
-	failure                   atomic.Pointer[failure] // the latest, or nil
+	faults   exec.Faults
+	restarts atomic.Int64
+	attempt  atomic.Pointer[attempt] // nil while it does not run
+	failure  atomic.Pointer[failure] // the latest, or nil
 }
 
 type attempt struct {
@@ -61,7 +62,20 @@ type failure struct {
 }
 
 func (j *job) state() engine.QueryState {
-	s := engine.QueryState{State: engine.QueryRunning, Skipped: j.skipped.Load(), Failed: j.failed.Load()}
+	s := engine.QueryState{
+		State:   engine.QueryRunning,
+		Skipped: j.faults.Count(exec.Unreadable),
+		Failed:  j.faults.Count(exec.FailedExpression),
+		Late:    j.faults.Count(exec.Late),
+		Dropped: j.faults.Count(exec.Dropped),
+		Warned:  j.faults.Count(exec.Warning),
+	}
+	for _, kind := range []exec.FaultKind{exec.Late, exec.Dropped, exec.Warning} {
+		if first := j.faults.First(kind); first != nil {
+			s.Warnings = append(s.Warnings, first.Error())
+		}
+	}
+
 	a := j.attempt.Load()
 	if f := j.failure.Load(); f != nil {
 		if s.Failure, s.FailedAt = f.err, f.at.UnixMilli(); a == nil || time.Since(a.began) < recoveryTime {
@@ -104,8 +118,9 @@ func (j *job) run(ctx context.Context) {
 
 // runOnce returns the error that has ended the query, which is never nil.
 func (j *job) runOnce(ctx context.Context) (err error) {
-	if err := j.commitStart(ctx); err != nil {
-		return fmt.Errorf("set the first offsets of group %s: %w", j.query.Application, err)
+	limits, err := j.prepare(ctx)
+	if err != nil {
+		return err
 	}
 
 	// A row that takes long must not keep the query from ending, but the others get time to commit.
@@ -117,7 +132,7 @@ func (j *job) runOnce(ctx context.Context) (err error) {
 
 	a := &attempt{began: time.Now(), threads: make([]*streams.App, j.query.Plan.Settings.Int(settings.Threads))}
 	for i := range a.threads {
-		if a.threads[i], err = j.newThread(rows, i); err != nil {
+		if a.threads[i], err = j.newThread(rows, i, limits); err != nil {
 			return err
 		}
 	}
@@ -135,7 +150,7 @@ func (j *job) runOnce(ctx context.Context) (err error) {
 
 // newThread returns an instance with one thread, because the operators of a topology share state. Its expressions charge the
 // account of rows, and are aborted when rows ends.
-func (j *job) newThread(rows context.Context, number int) (_ *streams.App, err error) {
+func (j *job) newThread(rows context.Context, number int, limits exec.TopicLimits) (_ *streams.App, err error) {
 	defer func() {
 		if r := recover(); r != nil { // a damaged plan must not end the server
 			err = fmt.Errorf("the stored plan cannot run: %v; end the query, and create it again", r)
@@ -146,6 +161,7 @@ func (j *job) newThread(rows context.Context, number int) (_ *streams.App, err e
 		Registry:  j.o.Registry,
 		OnFault:   j.onFault,
 		Meter:     meter.New(rows, "a row of the query"),
+		Limits:    limits,
 	})
 	if err != nil {
 		return nil, err
@@ -166,26 +182,33 @@ func (j *job) newThread(rows context.Context, number int) (_ *streams.App, err e
 }
 
 func (j *job) onFault(f exec.Fault) {
-	if f.Skipped {
-		j.skipped.Add(1)
-	} else {
-		j.failed.Add(1)
-	}
+	j.faults.Add(f)
 	j.engine.OnFault(j.query.ID, f)
 }
 
+// prepare sets the query's first offsets, and returns the limits of its topics.
+func (j *job) prepare(ctx context.Context) (exec.TopicLimits, error) {
+	ctx, cancel := context.WithTimeout(ctx, j.o.Client.Timeout)
+	defer cancel()
+
+	cl, err := j.o.Client.Connect(ctx)
+	if err != nil {
+		return exec.TopicLimits{}, err
+	}
+	defer cl.Close()
+
+	if err := j.commitStart(ctx, cl); err != nil {
+		return exec.TopicLimits{}, fmt.Errorf("set the first offsets of group %s: %w", j.query.Application, err)
+	}
+	return limitsOf(ctx, cl, j.query.Plan.Sink)
+}
+
 // commitStart commits the query's first offsets for the partitions that have none.
-func (j *job) commitStart(ctx context.Context) error {
+func (j *job) commitStart(ctx context.Context, cl *client.Client) error {
 	if len(j.query.Start) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, j.o.Client.Timeout)
-	defer cancel()
-	cl, err := j.o.Client.Connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
+
 	missing, err := j.missingOffsets(ctx, cl)
 	if err != nil || len(missing) == 0 {
 		return err

@@ -10,6 +10,7 @@ import (
 type collector struct {
 	supervisor                         *Supervisor
 	up, lag, skipped, failed, restarts *prometheus.Desc
+	late, dropped, warned              *prometheus.Desc
 }
 
 func newCollector(s *Supervisor) collector {
@@ -23,12 +24,15 @@ func newCollector(s *Supervisor) collector {
 		skipped:    desc("klamm_sql_query_skipped_records_total", "Records that a persistent query could not read."),
 		failed:     desc("klamm_sql_query_failed_expressions_total", "Expressions of a persistent query that have failed and given NULL."),
 		restarts:   desc("klamm_sql_query_restarts_total", "How often a persistent query has started again after a failure."),
+		late:       desc("klamm_sql_query_late_rows_total", "Rows that reached a persistent query after their windows had closed."),
+		dropped:    desc("klamm_sql_query_dropped_rows_total", "Rows that a persistent query could not write or store."),
+		warned:     desc("klamm_sql_query_warnings_total", "Records that a persistent query has processed with a warning."),
 	}
 }
 
 // Describe implements prometheus.Collector.
 func (c collector) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{c.up, c.lag, c.skipped, c.failed, c.restarts} {
+	for _, d := range []*prometheus.Desc{c.up, c.lag, c.skipped, c.failed, c.restarts, c.late, c.dropped, c.warned} {
 		out <- d
 	}
 }
@@ -51,5 +55,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		out <- prometheus.MustNewConstMetric(c.skipped, prometheus.CounterValue, float64(state.Skipped), id)
 		out <- prometheus.MustNewConstMetric(c.failed, prometheus.CounterValue, float64(state.Failed), id)
 		out <- prometheus.MustNewConstMetric(c.restarts, prometheus.CounterValue, float64(j.restarts.Load()), id)
+		out <- prometheus.MustNewConstMetric(c.late, prometheus.CounterValue, float64(state.Late), id)
+		out <- prometheus.MustNewConstMetric(c.dropped, prometheus.CounterValue, float64(state.Dropped), id)
+		out <- prometheus.MustNewConstMetric(c.warned, prometheus.CounterValue, float64(state.Warned), id)
 	}
 }

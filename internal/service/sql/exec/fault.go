@@ -1,0 +1,65 @@
+package exec
+
+import (
+	"fmt"
+	"sync/atomic"
+)
+
+// Position names a record.
+type Position struct {
+	Topic     string
+	Partition int32
+	Offset    int64
+}
+
+// FaultKind says what has happened to a record.
+type FaultKind int
+
+// The kinds of faults.
+const (
+	Unreadable       FaultKind = iota // the record is skipped
+	FailedExpression                  // an expression or an aggregate is NULL
+	Late                              // the row is dropped, because its windows have closed
+	Dropped                           // a result cannot be written, or a state cannot be stored
+	Warning                           // the row is processed, but its result may differ from what the user expects
+	faultKinds
+)
+
+// Fault is a problem with one record. Its error shows no values.
+type Fault struct {
+	// Position is the record that was read last.
+	Position
+	Kind FaultKind
+	Err  error
+}
+
+// Error names the record and the problem.
+func (f Fault) Error() string {
+	if f.Topic == "" {
+		return f.Err.Error()
+	}
+	return fmt.Sprintf("topic %s, partition %d, offset %d: %v", f.Topic, f.Partition, f.Offset, f.Err)
+}
+
+// Unwrap returns the problem.
+func (f Fault) Unwrap() error { return f.Err }
+
+// Faults counts the faults of a query, and keeps the first of each kind. The zero value has none. It is safe for concurrent use.
+type Faults struct {
+	counts [faultKinds]atomic.Int64
+	first  [faultKinds]atomic.Pointer[Fault]
+}
+
+// Add counts a fault.
+func (f *Faults) Add(fault Fault) {
+	if f.first[fault.Kind].Load() == nil {
+		f.first[fault.Kind].CompareAndSwap(nil, new(fault))
+	}
+	f.counts[fault.Kind].Add(1)
+}
+
+// Count returns how many faults of a kind there were.
+func (f *Faults) Count(kind FaultKind) int64 { return f.counts[kind].Load() }
+
+// First returns the first fault of a kind, or nil.
+func (f *Faults) First(kind FaultKind) *Fault { return f.first[kind].Load() }
