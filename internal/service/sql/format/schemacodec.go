@@ -164,7 +164,22 @@ func (c *schemaCodec) Append(ctx context.Context, dst []byte, row types.Row) ([]
 	if dst, err = c.writer.payloads.Append(dst, c.writer.schema, v); err == nil && c.Format == ProtobufNoSR {
 		dst = slices.Delete(dst, start, start+1) // the index of the message
 	}
+	if err != nil && c.lacksRequiredColumn() {
+		return nil, &SubjectError{c.Subject(), err}
+	}
 	return dst, err
+}
+
+// lacksRequiredColumn reports whether the writer's schema needs a field that no row has.
+func (c *schemaCodec) lacksRequiredColumn() bool {
+	sources := c.match(c.json.read.t, c.writer.schema)
+	for i, f := range c.writer.schema.Fields {
+		hasColumn := slices.ContainsFunc(sources, func(source fieldSource) bool { return source.index == i })
+		if !hasColumn && !f.Schema.Optional && f.Schema.Default == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // Decode implements Codec.
