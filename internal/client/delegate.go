@@ -21,6 +21,12 @@ func (c *Config) As(mechanism sasl.Mechanism, authorization string) *Config {
 	return &other
 }
 
+// UseDialer makes all connections to brokers with dial, which replaces the network and TLS.
+func (c *Config) UseDialer(dial func(ctx context.Context, network, addr string) (net.Conn, error)) {
+	c.network = dial
+	c.opts = append(slices.Clip(c.opts), kgo.DialTLSConfig(nil), kgo.Dialer(dial))
+}
+
 // Transport returns how the configuration connects and logs in, for a library that takes no options of franz-go. mechanism may be nil.
 func (c *Config) Transport() (dial func(ctx context.Context, network, addr string) (net.Conn, error), mechanism sasl.Mechanism, err error) {
 	// The library reveals both only through a client. This one never connects.

@@ -29,6 +29,7 @@ type Config struct {
 	authorization string // the header for HTTP servers, if As has set one
 
 	opts    []kgo.Opt
+	network dialFunc                     // nil unless UseDialer has replaced the network
 	values  map[string]string            // of the properties that secure evaluates together, by their first name
 	resolve func(string) (string, error) // may be nil
 	module  jaas.Module                  // of sasl.jaas.config

@@ -33,12 +33,15 @@ const (
 func (c *Config) seeds(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, min(5*time.Second, c.Timeout))
 	defer cancel()
-	dial := c.dialer()
+	dial, connect := c.dialer(), c.network
+	if connect == nil {
+		connect = new(net.Dialer).DialContext
+	}
 	states, errs := make([]seedState, len(c.Brokers)), make([]error, len(c.Brokers))
 	var probes sync.WaitGroup
 	for i, addr := range c.Brokers {
 		probes.Go(func() {
-			if states[i], errs[i] = probeSeed(ctx, addr, dial); states[i] == seedAnswers {
+			if states[i], errs[i] = probeSeed(ctx, addr, connect, dial); states[i] == seedAnswers {
 				time.AfterFunc(seedGrace, cancel)
 			}
 		})
@@ -78,8 +81,8 @@ func (c *Config) dialer() dialFunc {
 
 // probeSeed connects to an address. With dial, it also sends ApiVersions, which needs no login. Any reaction counts as an
 // answer, because the first real request explains a wrong protocol or certificate better.
-func probeSeed(ctx context.Context, addr string, dial dialFunc) (seedState, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+func probeSeed(ctx context.Context, addr string, connect, dial dialFunc) (seedState, error) {
+	conn, err := connect(ctx, "tcp", addr)
 	if err != nil && expired(ctx) {
 		return seedSilent, err
 	} else if err != nil {

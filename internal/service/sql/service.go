@@ -48,6 +48,9 @@ func New(o Options, env service.Env) (s *Service, err error) {
 		return nil, err
 	}
 	s.config.Name = "klamm-sql"
+	if env.Dial != nil {
+		s.config.UseDialer(env.Dial)
+	}
 	if s.logins, err = o.logins(env); err != nil {
 		return nil, err
 	}
