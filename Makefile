@@ -53,7 +53,7 @@ cross:
 release: # binaries, packages, an image, a Helm chart, an SBOM and checksums, in dist/
 	GO="$(GO)" release/build
 
-# Tests that take too long for .ci/run, nearly two hours on two cores. Run them before a release and after changes to how data is stored.
+# Tests that take too long for .ci/run, over two hours on two cores. Run them before a release and after changes to how data is stored.
 .PHONY: long crash
 long: build crash race cross
 	interop/install
@@ -61,6 +61,7 @@ long: build crash race cross
 	$(GO) test ./internal/service/sql/function -run EveryFunction -largest
 	BROKER=kafka interop/run connect
 	$(MAKE) fuzz FUZZTIME=40s
+	$(MAKE) oracle ORACLEFLAGS=-for=30m
 	KLAMM=$(abspath $(OUT)) bench/soak
 
 # The full crash test of the log: a million crash points, and bugs that are put in on purpose; about nine minutes on two idle cores.
@@ -75,3 +76,11 @@ crash:
 SIMTIME ?= 10m
 sim:
 	CGO_ENABLED=0 $(GO) test -vet=off -tags synctests ./internal/testing/sim -v -count=1 -timeout 0 -simtime $(SIMTIME) -seed $(SEED) $(SIMFLAGS)
+
+# Stream applications and SQL queries against a batch, in virtual time: `make oracle SEED=1 SEEDS=500`.
+# ORACLEFLAGS='-only=REGEXP' chooses scenarios by their description, -say prints what happens, and -for=30m runs for that long.
+.PHONY: oracle
+SEEDS ?= 100
+oracle:
+	CGO_ENABLED=0 $(GO) test -vet=off -tags synctests ./internal/testing/sim/oracle -run TestSeeds -v -count=1 -timeout 0 \
+		-seed $(SEED) -seeds $(SEEDS) $(ORACLEFLAGS)

@@ -26,6 +26,9 @@ import (
 // what was sent through a cut arrives when the cut ends, and what was lost is sent again, unless the connection has ended
 // by then. Connections do not wait for each other, so what is sent on two of them arrives in any order.
 type Network struct {
+	// Instant delivers packets without a delay. Set it before the network is used.
+	Instant bool
+
 	mu        sync.Mutex // guards the fields below
 	rand      *rand.Rand
 	listeners map[string]*listener // by host:port
@@ -95,6 +98,22 @@ func (n *Network) Pause(name string, pause bool) {
 	n.host(name).off = pause
 	n.change()
 }
+
+// Process is how one process of a host uses the network. Both functions fail once it has ended.
+type Process struct {
+	Dial   func(ctx context.Context, network, addr string) (net.Conn, error)
+	Listen func(network, addr string) (net.Listener, error)
+}
+
+// Spawn ends the process of a host, if it has one, and returns a new one.
+func (n *Network) Spawn(name string) Process {
+	n.Kill(name)
+	life := n.boot(name)
+	return Process{Dial: n.dialer(name, life), Listen: n.listen(name, life)}
+}
+
+// Kill ends the process of a host, and with it its connections and listeners.
+func (n *Network) Kill(name string) { n.kill(name, false) }
 
 // Hosts returns the names of all hosts, sorted.
 func (n *Network) Hosts() []string {
@@ -196,7 +215,7 @@ func (n *Network) pass(ctx context.Context, from, to string, alive func() bool) 
 			case <-ctx.Done():
 				return false
 			}
-		case slept:
+		case slept, n.Instant:
 			return true
 		default:
 			time.Sleep(delay)

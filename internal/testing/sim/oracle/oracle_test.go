@@ -1,0 +1,128 @@
+package oracle
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime/debug"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/klamm/klamm/streams"
+)
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // there is little memory to collect, and a lot of time to save
+	installStateDisk()
+	m.Run()
+}
+
+// play runs a scenario in a bubble, and returns its outcome and its journal.
+func play(t *testing.T, s *scenario) (outcome string, journal fmt.Stringer, err error) {
+	// A goroutine that spins or waits for a mutex stops the virtual clock.
+	const realTimeout = 5 * time.Minute
+	watchdog := time.AfterFunc(realTimeout, func() {
+		debug.SetTraceback("all")
+		panic(fmt.Sprintf("seed %d has not ended after %s of real time: %s", s.seed, realTimeout, s))
+	})
+	defer watchdog.Stop()
+
+	dir := t.TempDir()
+	synctest.Test(t, func(*testing.T) {
+		r := newRun(s, dir)
+		journal = r.journal
+		outcome, err = r.play()
+	})
+	return outcome, journal, err
+}
+
+// check fails the test if a scenario breaks the invariant.
+func check(t *testing.T, s *scenario) (journal fmt.Stringer) {
+	t.Logf("seed %d: %s", s.seed, s)
+	outcome, journal, err := play(t, s)
+	if err == nil {
+		t.Logf("seed %d: %.300s", s.seed, outcome)
+		return journal
+	}
+
+	path := filepath.Join(os.TempDir(), fmt.Sprintf("klamm-oracle-%d.log", s.seed))
+	if err := os.WriteFile(path, fmt.Appendln(nil, s, "\n", journal), 0o644); err != nil {
+		t.Error(err)
+	}
+	t.Errorf("seed %d: %v\nthe journal is in %s; replay it with: make oracle SEED=%[1]d SEEDS=1", s.seed, err, path)
+	return journal
+}
+
+// firstScenario returns the first one whose description matches. It has an instant network, because without the build tag
+// synctests the client's mutexes would stop the virtual clock while a packet is under way.
+func firstScenario(pattern string) *scenario {
+	matches := regexp.MustCompile(pattern).MatchString
+	for seed := uint64(1); ; seed++ {
+		if s := newScenario(seed); s.instant && matches(s.String()) {
+			return s
+		}
+	}
+}
+
+func TestFixedScenarios(t *testing.T) {
+	for name, pattern := range map[string]string{
+		"windows":           `hazard=none streams\[events\S+ (sleep\S+ )?hopping.* disturbances=\w`,
+		"tables":            `hazard=none streams\[orders.*joinTables.*regroupTable`,
+		"a chain of tables": `hazard=none sql\[orders.*; regroupTable`,
+		"a deleted input":   `hazard=deleteInput\S* streams`,
+		"a full disk":       `hazard=fillState streams\[orders`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			check(t, firstScenario(pattern))
+		})
+	}
+}
+
+func TestASilentlyWrongProgramFails(t *testing.T) {
+	t.Parallel()
+	s := firstScenario(`hazard=none streams\[events\S+\]`)
+	s.topology = func(b *streams.Builder) {
+		streams.From[string, row](b, events).Filter(func(_ string, r row) bool { return r.Total != 7 }).To(output)
+	}
+
+	_, _, err := play(t, s)
+	if err == nil || !regexp.MustCompile(`^wrong: 1 of .* total=7"\], and 0 are extra`).MatchString(err.Error()) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestAStopWithoutTheCauseFails(t *testing.T) {
+	t.Parallel()
+	s := firstScenario(`hazard=none streams\[events\S+\]`)
+	s.hazard.cause = stopOrWarn("changelog")
+	s.topology = func(b *streams.Builder) { streams.From[string, row](b, events).To("elsewhere") }
+
+	_, _, err := play(t, s)
+	if err == nil || !regexp.MustCompile(`^stopped without a cause: .*elsewhere`).MatchString(err.Error()) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestOnlyTheCauseExcusesADifference(t *testing.T) {
+	d := compare(result{"a": 1, "odd": 1}, result{"a": 1, "odd": 2})
+	for name, c := range map[string]struct {
+		cause   *cause
+		notice  notice
+		excused bool
+	}{
+		"no hazard":                   {nil, notice{warned, "late"}, false},
+		"a warning with the cause":    {warnAbout("odd", "late"), notice{warned, "late"}, true},
+		"another warning":             {warnAbout("odd", "late"), notice{warned, "slow"}, false},
+		"other rows":                  {warnAbout("a", "late"), notice{warned, "late"}, false},
+		"a failure that is no remedy": {warnAbout("odd", "late"), notice{failed, "late"}, false},
+		"a stop with the cause":       {stopOrWarn("deleted"), notice{stopped, "deleted"}, true},
+		"the promise of a recovery":   {stopOrWarn("deleted"), notice{restarted, "deleted"}, false},
+	} {
+		if excused := c.cause.excuse(d, []notice{c.notice}) != nil; excused != c.excused {
+			t.Errorf("%s: excused is %t", name, excused)
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package oracle
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// reader follows the committed records of the output and of the processing log.
+type reader struct {
+	r *run
+	// stop ends the reading until the next start.
+	stop func()
+
+	mu      sync.Mutex // guards records
+	records []record
+}
+
+// start reads the topics from their beginning. The records of an earlier start stay.
+func (rd *reader) start() {
+	topics := []string{output}
+	if rd.r.isSQL() {
+		topics = append(topics, processingLog)
+	}
+	client := rd.r.connect(kgo.ConsumeTopics(topics...), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+
+	ctx, cancel := context.WithCancel(context.Background())
+	var reading sync.WaitGroup
+	reading.Go(func() {
+		for ctx.Err() == nil {
+			client.PollFetches(ctx).EachRecord(rd.add)
+		}
+	})
+
+	rd.stop = sync.OnceFunc(func() {
+		cancel()
+		reading.Wait()
+		client.Close()
+	})
+}
+
+func (rd *reader) add(in *kgo.Record) {
+	if in.Topic == processingLog {
+		rd.r.journal.note(processingLog, notice{warned, string(in.Value)})
+		return
+	}
+
+	out := record{key: string(in.Key), deleted: in.Value == nil}
+	if rd.r.keyOf != nil {
+		out.key = rd.r.keyOf(in.Key)
+	}
+	if err := json.Unmarshal(in.Value, &out.row); err != nil && !out.deleted {
+		out = record{key: fmt.Sprintf("unreadable value %q", in.Value), row: row{N: 1}}
+	}
+
+	rd.mu.Lock()
+	defer rd.mu.Unlock()
+	rd.records = append(rd.records, out)
+}
+
+// count returns how many records were read.
+func (rd *reader) count() int {
+	rd.mu.Lock()
+	defer rd.mu.Unlock()
+	return len(rd.records)
+}
+
+func (rd *reader) result() result {
+	rd.mu.Lock()
+	records := slices.Clone(rd.records)
+	rd.mu.Unlock()
+
+	if rd.r.isTable {
+		records = latest(records)
+	}
+	return resultOf(records)
+}

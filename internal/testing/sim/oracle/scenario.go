@@ -1,0 +1,158 @@
+// Package oracle checks that stream applications and persistent SQL queries give the answer that a batch would give.
+//
+// A seed selects a scenario: a program, its input, how it is deployed, the disturbances that it must survive, and at most one
+// hazard, after which it may be wrong if it says why. The scenario runs on the real engine and real brokers in virtual time.
+// Its final result must equal the batch's, or the application must have stopped or warned with the hazard's cause.
+//
+// The seed repeats the scenario, but not the order in which goroutines run.
+package oracle
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+)
+
+// scenario is everything that a seed decides before a run.
+type scenario struct {
+	seed uint64
+	*program
+	deployment
+	hazard hazard
+	// offline says that no instance runs while the operator acts.
+	offline bool
+	// early says that the operator does not wait until the program has read the first phase.
+	early bool
+	// rounds has the disturbances that follow each phase of the input.
+	rounds [phases][]disturbance
+}
+
+// deployment says where and how a program runs.
+type deployment struct {
+	brokers int
+	// instant says that the network has no delays and no faults.
+	instant        bool
+	instances      int
+	threads        int
+	standbys       int
+	classicGroup   bool
+	commitInterval time.Duration
+}
+
+// newScenario returns the scenario of a seed. Consecutive seeds take the hazards in turn, and every other one has none.
+func newScenario(seed uint64) *scenario {
+	dice := dice{rand.New(rand.NewPCG(seed, 1))}
+	s := &scenario{seed: seed, hazard: hazard{name: "none"}}
+	if all := hazards(); seed%2 == 0 {
+		s.hazard = all[seed/2%uint64(len(all))]
+	}
+
+	s.program = s.hazard.newProgram(dice)
+	s.offline = s.hazard.offline || !s.hazard.online && dice.oneIn(2)
+	s.early = s.hazard.anytime && dice.oneIn(2)
+	s.deployment = deployment{
+		brokers:        oneOf(dice, 1, 1, 1, 1, 3),
+		instances:      oneOf(dice, 1, 2, 2, 3),
+		threads:        oneOf(dice, 1, 1, 2),
+		standbys:       oneOf(dice, 0, 0, 1),
+		classicGroup:   !s.isSQL() && dice.oneIn(3),
+		commitInterval: oneOf(dice, 100*time.Millisecond, 100*time.Millisecond, 500*time.Millisecond),
+	}
+	s.instant = s.brokers == 1 && dice.oneIn(3)
+	s.instances = max(s.instances, s.hazard.instances)
+
+	possible := s.disturbances()
+	for phase := range s.rounds {
+		for range oneOf(dice, 0, 1, 1, 2) {
+			s.rounds[phase] = append(s.rounds[phase], oneOf(dice, possible...))
+		}
+	}
+	return s
+}
+
+// String describes the scenario in one line, which the flag -only matches.
+func (s *scenario) String() string {
+	var rounds []string
+	for _, round := range s.rounds {
+		var names []string
+		for _, d := range round {
+			names = append(names, d.name)
+		}
+		rounds = append(rounds, strings.Join(names, ","))
+	}
+
+	hazard := s.hazard.name
+	if s.hazard.act != nil && s.offline {
+		hazard += ",offline"
+	}
+	if s.early {
+		hazard += ",early"
+	}
+	return fmt.Sprintf("hazard=%s %s disturbances=%s %+v", hazard, s.program, strings.Join(rounds, "/"), struct {
+		Brokers, Instances, Threads, Standbys int
+		Instant, Classic                      bool
+		Commit                                time.Duration
+	}{s.brokers, s.instances, s.threads, s.standbys, s.instant, s.classicGroup, s.commitInterval})
+}
+
+// program is a topology or some persistent queries, with the input and the result of a batch.
+type program struct {
+	// steps describe it.
+	steps []string
+	// inputs are the topics that it reads. The first is the one that hazards act on.
+	inputs     []*input
+	partitions int32
+	// topology is nil for SQL, and statements is empty otherwise.
+	topology   topology
+	statements []string
+	// isTable says that only the last output record of a key counts.
+	isTable bool
+	// keyOf turns the key of an output record into the batch's form. It may be nil.
+	keyOf func([]byte) string
+	want  result
+	// replacement is a statement that replaces the last query, and replaced is the result of a batch if it is accepted.
+	replacement string
+	replaced    result
+
+	stateful      bool
+	repartitioned bool
+	// timed says that the result depends on the order between partitions, so only a backlog must equal the batch.
+	timed bool
+	// oneBacklog says that an operator holds records back for another that is timed. A task that has read all its input holds
+	// nobody back, so such a program gets all phases at once.
+	oneBacklog bool
+	// idles says that the wall clock closes windows.
+	idles   bool
+	fromEnd bool
+}
+
+func (p *program) String() string {
+	engine := "streams"
+	if p.isSQL() {
+		engine = "sql"
+	}
+	return fmt.Sprintf("%s[%s] partitions=%d", engine, strings.Join(p.steps, " "), p.partitions)
+}
+
+func (p *program) isSQL() bool { return p.topology == nil }
+
+// input returns nil if the program does not read a topic.
+func (p *program) input(topic string) *input {
+	if i := slices.IndexFunc(p.inputs, func(in *input) bool { return in.topic == topic }); i >= 0 {
+		return p.inputs[i]
+	}
+	return nil
+}
+
+// dice make the choices of a seed.
+type dice struct{ *rand.Rand }
+
+func (d dice) oneIn(n int) bool { return d.IntN(n) == 0 }
+
+func (d dice) upTo(longest time.Duration) time.Duration {
+	return time.Duration(1+d.Int64N(longest.Milliseconds())) * time.Millisecond
+}
+
+func oneOf[T any](d dice, choices ...T) T { return choices[d.IntN(len(choices))] }

@@ -1,0 +1,58 @@
+//go:build synctests
+
+package oracle
+
+import (
+	"flag"
+	"fmt"
+	"regexp"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 1, "the seed of the first scenario")
+	seeds     = flag.Int64("seeds", 20, "how many scenarios run")
+	duration  = flag.Duration("for", 0, "start scenarios for this long in real time, whatever -seeds says")
+	only      = flag.String("only", "", "run only the scenarios whose description matches this regular expression")
+	except    = flag.String("except", "^$", "leave out the scenarios whose description matches this regular expression")
+	verbose   = flag.Bool("say", false, "print the journal of each scenario")
+)
+
+// TestSeeds runs the scenarios of consecutive seeds, as many at a time as there are processors.
+func TestSeeds(t *testing.T) {
+	wanted, unwanted := regexp.MustCompile(*only), regexp.MustCompile(*except)
+	began := time.Now()
+	var tried, started, failed atomic.Int64
+
+	var workers sync.WaitGroup
+	for range runtime.GOMAXPROCS(0) {
+		workers.Go(func() {
+			for *duration == 0 || time.Since(began) < *duration {
+				s := newScenario(*firstSeed + uint64(tried.Add(1)) - 1)
+				if !wanted.MatchString(s.String()) || unwanted.MatchString(s.String()) {
+					continue
+				}
+				if started.Add(1) > *seeds && *duration == 0 {
+					started.Add(-1)
+					return
+				}
+
+				passed := t.Run(fmt.Sprint(s.seed), func(t *testing.T) {
+					if journal := check(t, s); *verbose {
+						t.Log("\n", journal)
+					}
+				})
+				if !passed {
+					failed.Add(1)
+				}
+			}
+		})
+	}
+	workers.Wait()
+
+	t.Logf("%d of %d scenarios have failed, from seed %d on", failed.Load(), started.Load(), *firstSeed)
+}
