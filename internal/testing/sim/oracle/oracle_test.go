@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime/debug"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -38,8 +39,8 @@ func play(t *testing.T, s *scenario) (outcome string, journal fmt.Stringer, err 
 	return outcome, journal, err
 }
 
-// check fails the test if a scenario breaks the invariant.
-func check(t *testing.T, s *scenario) (journal fmt.Stringer) {
+// check fails the test if a scenario breaks the invariant. replay is the command that runs it again.
+func check(t *testing.T, s *scenario, replay string) (journal fmt.Stringer) {
 	t.Logf("seed %d: %s", s.seed, s)
 	outcome, journal, err := play(t, s)
 	if err == nil {
@@ -51,39 +52,46 @@ func check(t *testing.T, s *scenario) (journal fmt.Stringer) {
 	if err := os.WriteFile(path, fmt.Appendln(nil, s, "\n", journal), 0o644); err != nil {
 		t.Error(err)
 	}
-	t.Errorf("seed %d: %v\nthe journal is in %s; replay it with: make oracle SEED=%[1]d SEEDS=1", s.seed, err, path)
+	t.Errorf("seed %d: %v\nthe journal is in %s; replay it with: %s", s.seed, err, path, replay)
 	return journal
 }
 
-// firstScenario returns the first one whose description matches. It has an instant network, because without the build tag
-// synctests the client's mutexes would stop the virtual clock while a packet is under way.
-func firstScenario(pattern string) *scenario {
-	matches := regexp.MustCompile(pattern).MatchString
+// fixedScenario returns the first disturbed scenario of a hazard that has an instant network. Without the build tag synctests,
+// the client's mutexes would stop the virtual clock while a packet is under way.
+func fixedScenario(h hazard) *scenario {
 	for seed := uint64(1); ; seed++ {
-		if s := newScenario(seed); s.instant && matches(s.String()) {
+		if s := h.newScenario(seed); s.instant && len(s.rounds[0]) > 0 {
 			return s
 		}
 	}
 }
 
+func withShape(shape func(*generator)) hazard {
+	return hazard{name: "none", shapes: []func(*generator){shape}}
+}
+
+func named(name string) hazard {
+	all := hazards()
+	return all[slices.IndexFunc(all, func(h hazard) bool { return h.name == name })]
+}
+
 func TestFixedScenarios(t *testing.T) {
-	for name, pattern := range map[string]string{
-		"windows":           `hazard=none streams\[events\S+ (sleep\S+ )?hopping.* disturbances=\w`,
-		"tables":            `hazard=none streams\[orders.*joinTables.*regroupTable`,
-		"a chain of tables": `hazard=none sql\[orders.*; regroupTable`,
-		"a deleted input":   `hazard=deleteInput\S* streams`,
-		"a full disk":       `hazard=fillState streams\[orders`,
+	for name, h := range map[string]hazard{
+		"windows":     withShape(tumblingTopology),
+		"query":       withShape(statelessQuery),
+		"globalTable": named("addGlobalPartitions"),
+		"lostInput":   named("deleteInput"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			check(t, firstScenario(pattern))
+			check(t, fixedScenario(h), "go test ./internal/testing/sim/oracle -run "+t.Name())
 		})
 	}
 }
 
 func TestASilentlyWrongProgramFails(t *testing.T) {
 	t.Parallel()
-	s := firstScenario(`hazard=none streams\[events\S+\]`)
+	s := fixedScenario(withShape(copyingTopology))
 	s.topology = func(b *streams.Builder) {
 		streams.From[string, row](b, events).Filter(func(_ string, r row) bool { return r.Total != 7 }).To(output)
 	}
@@ -96,7 +104,7 @@ func TestASilentlyWrongProgramFails(t *testing.T) {
 
 func TestAStopWithoutTheCauseFails(t *testing.T) {
 	t.Parallel()
-	s := firstScenario(`hazard=none streams\[events\S+\]`)
+	s := fixedScenario(withShape(copyingTopology))
 	s.hazard.cause = stopOrWarn("changelog")
 	s.topology = func(b *streams.Builder) { streams.From[string, row](b, events).To("elsewhere") }
 

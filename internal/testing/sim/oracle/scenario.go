@@ -43,12 +43,16 @@ type deployment struct {
 
 // newScenario returns the scenario of a seed. Consecutive seeds take the hazards in turn, and every other one has none.
 func newScenario(seed uint64) *scenario {
-	dice := dice{rand.New(rand.NewPCG(seed, 1))}
-	s := &scenario{seed: seed, hazard: hazard{name: "none"}}
 	if all := hazards(); seed%2 == 0 {
-		s.hazard = all[seed/2%uint64(len(all))]
+		return all[seed/2%uint64(len(all))].newScenario(seed)
 	}
+	return hazard{name: "none"}.newScenario(seed)
+}
 
+// newScenario returns the scenario of a seed with this hazard.
+func (h hazard) newScenario(seed uint64) *scenario {
+	dice := dice{rand.New(rand.NewPCG(seed, 1))}
+	s := &scenario{seed: seed, hazard: h}
 	s.program = s.hazard.newProgram(dice)
 	s.offline = s.hazard.offline || !s.hazard.online && dice.oneIn(2)
 	s.early = s.hazard.anytime && dice.oneIn(2)

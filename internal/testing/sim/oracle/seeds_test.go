@@ -42,7 +42,8 @@ func TestSeeds(t *testing.T) {
 				}
 
 				passed := t.Run(fmt.Sprint(s.seed), func(t *testing.T) {
-					if journal := check(t, s); *verbose {
+					journal := check(t, s, fmt.Sprintf("make oracle SEED=%d SEEDS=1", s.seed))
+					if *verbose {
 						t.Log("\n", journal)
 					}
 				})
