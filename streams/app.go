@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"sync/atomic"
+	"time"
 
 	"github.com/klamm/klamm/streams/internal/engine"
 	"github.com/klamm/klamm/streams/internal/task"
@@ -53,15 +54,22 @@ type TaskStatus struct {
 	Restoring int64 `json:"restoring"`
 	// Lag is how many offsets it is behind the ends of its inputs.
 	Lag int64 `json:"lag"`
-	// Stall says why one of its inputs cannot be fetched at the moment. It is empty otherwise.
+	// Stall says why it does not get on: an input cannot be fetched, a function does not return, or its clock has been held for
+	// long. It is empty otherwise.
 	Stall string `json:"stall,omitempty"`
+	// Clock is its event time, or zero if it has none yet.
+	Clock time.Time `json:"clock,omitzero"`
+	// HeldBy names the task upstream that keeps the clock from passing Bound. It is empty if none does.
+	HeldBy string    `json:"held_by,omitempty"`
+	Bound  time.Time `json:"bound,omitzero"`
 }
 
 // Tasks returns the tasks that this instance has at the moment.
 func (a *App) Tasks() []TaskStatus {
 	tasks := []TaskStatus{}
 	for _, t := range a.instance.Status() {
-		status := TaskStatus{ID: t.ID.String(), State: "restoring", Restoring: t.Restoring, Lag: t.Lag}
+		status := TaskStatus{ID: t.ID.String(), State: "restoring", Restoring: t.Restoring, Lag: t.Lag, HeldBy: t.HeldBy}
+		status.Clock, status.Bound = timeOrZero(t.Clock), timeOrZero(t.Bound)
 		if t.Running {
 			status.State = "running"
 		} else if t.Role == engine.Standby {
@@ -73,4 +81,14 @@ func (a *App) Tasks() []TaskStatus {
 		tasks = append(tasks, status)
 	}
 	return tasks
+}
+
+func timeOrZero(ms int64) time.Time {
+	if ms == task.NoTime {
+		return time.Time{}
+	}
+
+	// JSON has no form for later years.
+	last := time.Date(9999, time.December, 31, 0, 0, 0, 0, time.UTC)
+	return time.UnixMilli(min(ms, last.UnixMilli())).UTC()
 }

@@ -28,6 +28,8 @@ import (
 const (
 	defaultMemoryBytes = 64 << 20
 	minMemoryBytes     = 8 << 20
+
+	defaultCommitInterval = 100 * time.Millisecond
 )
 
 // Config says how an application runs. Only ApplicationID and Brokers must be set.
@@ -42,6 +44,14 @@ type Config struct {
 	SASL sasl.Mechanism
 	// Dial replaces the network, and TLS with it. It may be nil.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+
+	// Rack is where the instance runs. Brokers with a replica selector then let it read from a replica in the same rack.
+	Rack string
+	// Compression is for the records that it writes: "none", which is the default, "gzip", "snappy", "lz4" or "zstd".
+	Compression string
+	// MaxRecordBytes limits the records that it writes, and is the max.message.bytes of new internal topics. With 0, each topic's
+	// own limit counts, and internal topics take the highest limit of the inputs.
+	MaxRecordBytes int
 
 	// StateDir holds the local copy of the state, in a directory named after the application. Each instance needs its own. The
 	// default is klamm-streams in the user's cache directory. Losing it only costs a restoration from the changelogs.
@@ -64,6 +74,9 @@ type Config struct {
 	// BacklogCommitInterval is a longer interval for the time in which the application catches up, that is, while more input waits
 	// than it processes in a CommitInterval. Fewer commits save writes of state. 0 means CommitInterval.
 	BacklogCommitInterval time.Duration
+	// TransactionTimeout is how long a transaction may take, and so how long consumers wait for one after a crash. 0 means 10 s
+	// more than the longer commit interval, and more if your functions turn out to need it.
+	TransactionTimeout time.Duration
 	// Threads is the number of goroutines that process records; 0 means 1.
 	Threads int
 	// Bounded makes Run end at the offsets where the input ends now, after closing all windows. It needs all tasks, so it takes one
@@ -74,6 +87,16 @@ type Config struct {
 	// SessionTimeout is how long a classic group waits for an instance that has failed; 0 means 10 s. A streams group has the
 	// setting streams.session.timeout.ms at the brokers.
 	SessionTimeout time.Duration
+
+	// MaxTimeAhead is how far a record's time may be ahead of the wall clock. A later record is processed and reported, but moves
+	// no clock, so it does not make the others late. 0 means no limit.
+	MaxTimeAhead time.Duration
+	// OnLate is called for each record that comes too late for a window, a join or a versioned table, unless a Late stream takes it.
+	// The threads call it, and may do so again after a failure. It may be nil.
+	OnLate func(LateRecord)
+	// Upstream returns other applications that may write this one's input. Event time then waits for their slowest task, as it does
+	// behind a repartition topic. They need not run in this process. It is called often, by several goroutines, and may be nil.
+	Upstream func() []*App
 
 	// SkipBadRecords goes on after a record that cannot be decoded, or on which your code fails or panics. DeadLetterTopic does
 	// the same, and writes the record to that topic with the headers of KIP-1034. What the record has caused until then stays.
@@ -110,8 +133,15 @@ func (c Config) check() error {
 		}
 	}
 	refuse(c.MemoryBytes != 0 && c.MemoryBytes < minMemoryBytes, "Config.MemoryBytes must be at least 8 MiB")
-	refuse(min(c.Standbys, c.Threads, c.ReplicationFactor) < 0 || min(c.CommitInterval, c.BacklogCommitInterval, c.SessionTimeout) < 0,
-		"Config has a negative number")
+	shortest := min(c.CommitInterval, c.BacklogCommitInterval, c.SessionTimeout, c.TransactionTimeout, c.MaxTimeAhead)
+	refuse(min(c.Standbys, c.Threads, c.ReplicationFactor) < 0 || shortest < 0, "Config has a negative number")
+	refuse(c.MaxRecordBytes != 0 && (c.MaxRecordBytes < engine.MinBatchBytes || c.MaxRecordBytes > engine.MaxBatchBytes),
+		"Config.MaxRecordBytes must be from 512 bytes to 96 MiB")
+	refuse(c.TransactionTimeout > 0 && c.TransactionTimeout <= max(c.CommitInterval, c.BacklogCommitInterval, defaultCommitInterval),
+		"Config.TransactionTimeout must be longer than the commit intervals")
+	if _, known := codecOf(c.Compression); !known {
+		errs = append(errs, fmt.Errorf("Config.Compression %q is unknown; use none, gzip, snappy, lz4 or zstd", c.Compression))
+	}
 	refuse(c.Bounded && c.Threads > 1, "Config.Bounded needs all tasks in one thread; remove Threads")
 	refuse(c.InMemory && c.StateDir != "", "Config has both InMemory and StateDir; choose one")
 	refuse(c.Dial != nil && c.TLS != nil, "Config has both Dial and TLS; let Dial return a TLS connection")
@@ -131,6 +161,34 @@ func validBroker(addr string) bool {
 	return addr != "" && !strings.ContainsAny(addr, ", ")
 }
 
+func codecOf(name string) (codec kgo.CompressionCodec, known bool) {
+	switch name {
+	case "", "none":
+		return kgo.NoCompression(), true
+	case "gzip":
+		return kgo.GzipCompression(), true
+	case "snappy":
+		return kgo.SnappyCompression(), true
+	case "lz4":
+		return kgo.Lz4Compression(), true
+	case "zstd":
+		return kgo.ZstdCompression(), true
+	}
+
+	return codec, false
+}
+
+// upstream returns the topologies of Upstream.
+func (c Config) upstream() (all []*task.Topology) {
+	for _, app := range c.Upstream() {
+		if app != nil {
+			all = append(all, app.topology)
+		}
+	}
+
+	return all
+}
+
 // engineOptions returns the options of a configuration that was checked.
 func (c Config) engineOptions(topology *task.Topology, endpoint *url.URL) engine.Options {
 	o := engine.Options{
@@ -139,7 +197,7 @@ func (c Config) engineOptions(topology *task.Topology, endpoint *url.URL) engine
 		MemoryBytes:       cmp.Or(c.MemoryBytes, defaultMemoryBytes),
 		Threads:           max(c.Threads, 1),
 		AtLeastOnce:       c.AtLeastOnce,
-		CommitInterval:    cmp.Or(c.CommitInterval, 100*time.Millisecond),
+		CommitInterval:    cmp.Or(c.CommitInterval, defaultCommitInterval),
 		Bounded:           c.Bounded,
 		ReplicationFactor: int16(cmp.Or(c.ReplicationFactor, -1)),
 		BadRecords:        task.BadRecordPolicy{Skip: c.SkipBadRecords, DeadLetterTopic: c.DeadLetterTopic},
@@ -148,6 +206,18 @@ func (c Config) engineOptions(topology *task.Topology, endpoint *url.URL) engine
 		},
 		Logger:     cmp.Or(c.Logger, slog.Default()).With("application", c.ApplicationID),
 		Registerer: c.Registerer,
+
+		MaxRecordBytes:     c.MaxRecordBytes,
+		TransactionTimeout: c.TransactionTimeout,
+		Rack:               c.Rack,
+		MaxTimeAhead:       c.MaxTimeAhead,
+	}
+	o.Compression, _ = codecOf(c.Compression)
+	if c.OnLate != nil {
+		o.OnLate = func(late task.LateRecord) { c.OnLate(publicLate(late)) }
+	}
+	if c.Upstream != nil {
+		o.Upstream = c.upstream
 	}
 	o.BacklogCommitInterval = max(c.BacklogCommitInterval, o.CommitInterval)
 	if c.TLS != nil {

@@ -71,12 +71,13 @@ func (b *bubble) start(builder *streams.Builder) {
 	b.app, err = streams.New(builder, b.config)
 	b.must(err)
 
-	b.ended = make(chan error, 1)
+	app, ended := b.app, make(chan error, 1)
+	b.ended = ended
 	go func() {
-		b.ended <- b.app.Run(b.Context())
-		close(b.ended)
+		ended <- app.Run(b.Context())
+		close(ended)
 	}()
-	b.Cleanup(func() { <-b.ended })
+	b.Cleanup(func() { <-ended })
 }
 
 func (b *bubble) startCopying() {

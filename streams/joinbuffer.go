@@ -28,6 +28,7 @@ func (s Stream[K, V]) delayed(name string, delay int64) Stream[K, V] {
 	connect(s.edge, out, func(t *task.Task, next func(record[K, V])) func(record[K, V]) {
 		b := &joinBuffer[K, V]{task: t, store: store.open(t), delay: delay, next: next}
 		b.clock = t.NewClock(out.node, name, task.EventTime, func(int64) { b.release() })
+		b.clock.Hold = delay
 		b.sequence = t.NewRegister(out.node, name+"/sequence")
 		return b.add
 	})

@@ -118,6 +118,7 @@ func joinStreams[K, L, R, V any](
 			l.hinted, r.hinted = true, true
 			if unmatched != nil {
 				keys := lefts.open(t).keys
+				j.clock.Hold = max(before, after) + grace
 				j.unmatched = &unmatchedRecords{store: t.Store(unmatched), checkFrom: t.NewRegister(out.node, name+"/unmatched")}
 				j.unmatched.emit = func(side byte, encoded, value []byte, time int64) {
 					result := record[K, V]{key: keys.decode(encoded), time: time}
@@ -186,6 +187,9 @@ func joinRecords[K, A, B, V any](
 		if r.noValue {
 			this.Delete(this.localKey(key, id), r.time) // Java logs a null value too, without moving the store's time
 			return
+		}
+		if r.time-j.reach[other.side] < other.retainedFrom()-1 { // some of its matches may have expired
+			j.task.Late(j.clock, r.time)
 		}
 		match(key, r)
 		this.write(key, id, this.values.encode(r.value), r.time)

@@ -45,7 +45,7 @@ func joinTable[K, V, T, R any](
 		s = s.delayed(name+"-Buffer", *o.grace)
 	}
 	out := newJoinEdge[record[K, R]](s.b, "table-join", s.node, tb.b, tb.node)
-	out.node.Stores = tb.stores
+	out.node.Stores, out.node.Lookup = tb.stores, true
 	connect(s.edge, out, func(t *task.Task, next func(record[K, R])) func(record[K, V]) {
 		lookup := tb.lookupForStream(t)
 		return func(r record[K, V]) {

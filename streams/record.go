@@ -46,5 +46,4 @@ type change[K, V any] struct {
 // The reasons for which operators drop records, as metrics call them.
 const (
 	droppedNull = "null"
-	droppedLate = "late"
 )

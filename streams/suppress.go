@@ -28,6 +28,7 @@ func (tb Table[K, V]) Suppress(limit time.Duration, opts ...Option) Table[K, V] 
 	connect(tb.edge, out, func(t *task.Task, next func(change[K, V])) func(change[K, V]) {
 		s := &suppressor[K, V]{task: t, store: store.open(t), delay: delay, maxKeys: o.maxKeys, sendOld: sendOld, next: next}
 		s.clock = t.NewClock(out.node, store.Name, task.EventTime, func(int64) { s.release() })
+		s.clock.Hold = delay
 		return s.add
 	})
 

@@ -164,7 +164,7 @@ func (e *timedEntries[K, V]) put(k Windowed[K], value V) {
 		task.Fail(errors.New("a processor has stored a window that starts before 1970"))
 	}
 	if !e.isRetained(id) {
-		e.task.Env.OnDrop(droppedLate)
+		e.task.Late(e.store.clock, id.time)
 		return
 	}
 

@@ -69,7 +69,7 @@ func versionedTable[K, V any](s Stream[K, V], name string, history int64) Table[
 		v := open(t)
 		return func(r record[K, V]) {
 			if v.clock.Observe(r.time); r.time < v.clock.Now-history {
-				t.Env.OnDrop(droppedLate)
+				t.Late(v.clock, r.time)
 				return
 			}
 			key := v.keys.encode(r.key)

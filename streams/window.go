@@ -140,12 +140,15 @@ func aggregateWindows[K, V, A any](g GroupedWindows[K, V], o *options, agg aggre
 		if w.kind == sessionWindows {
 			a.clock.CloseDelay += w.size
 		}
+		if w.final {
+			a.clock.Hold = w.size + w.maxStretch() + w.grace
+		}
 		a.store = store.openFor(t, out.node, a.clock)
 		if o.cachedBytes > 0 && w.canCache() {
 			a.cache = &windowCache[K, A]{windowBytes: o.cachedBytes, keys: map[string]*cachedKey[K, A]{}, completeFrom: task.NoTime}
 			t.OnFlush(out.node, a.flush)
 		}
-		a.late = func(record[K, V]) { t.Env.OnDrop(droppedLate) }
+		a.late = func(r record[K, V]) { t.Late(a.clock, r.time) }
 		if g.late != nil && g.first == out.node {
 			a.late = g.late.open(t)
 		}

@@ -36,6 +36,9 @@ type Options struct {
 	InMemory bool
 	// HoldBack lets operators with a cache merge their results until the next Tick, as an application does until its next commit.
 	HoldBack bool
+	// MaxTimeAhead and OnLate are as in [streams.Config].
+	MaxTimeAhead time.Duration
+	OnLate       func(streams.LateRecord)
 }
 
 // Runner runs a topology without global tables. It is not safe for concurrent use. After an error, only Close may be called.
@@ -79,6 +82,18 @@ func New(ctx context.Context, b *streams.Builder, o Options) (_ *Runner, err err
 			return &streams.RecordError{Topic: e.Record.Topic, Partition: e.Record.Partition, Offset: e.Record.Offset, Err: e.Err, Stack: e.Stack}
 		},
 	}
+	r.env.MaxTimeAhead = o.MaxTimeAhead.Milliseconds()
+	if o.OnLate != nil {
+		r.env.OnLate = func(late task.LateRecord) {
+			o.OnLate(streams.LateRecord{
+				RecordID: streams.RecordID(late.RecordID),
+				Time:     late.Time,
+				Clock:    late.Clock,
+				MovedBy:  streams.RecordID(late.MovedBy),
+			})
+		}
+	}
+
 	external := task.Sizes{}
 	for _, name := range topology.SourceTopics() {
 		external[name] = max(o.Partitions[name], 1)

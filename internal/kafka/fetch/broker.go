@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// fetchFrom fetches for the cursors that a broker leads, until ctx ends.
+// fetchFrom fetches for the cursors that read from a broker, until ctx ends.
 func (f *Fetcher) fetchFrom(ctx context.Context, broker int32, changed <-chan struct{}) {
 	l := &link{broker: broker, timeout: requestTimeout}
 	for round := 0; ctx.Err() == nil; round++ {
@@ -41,10 +41,14 @@ func (f *Fetcher) nextRequest(broker int32, round int) (cursors []*Cursor, posit
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
+	if time.Since(f.replicaFailed) > replicaLease {
+		lim.rack = f.o.Rack
+	}
+
 	for i := range f.cursors {
 		c := f.cursors[(i+round)%len(f.cursors)] // in turns, because the first partitions get the room in a response
 		switch {
-		case c.at.leader != broker, c.status.Err != nil:
+		case c.at.broker() != broker, c.status.Err != nil:
 		case c.hasRoom():
 			cursors = append(cursors, c)
 			positions = append(positions, c.at)
@@ -69,8 +73,16 @@ func (f *Fetcher) exchange(ctx context.Context, l *link, cursors []*Cursor, posi
 		switch {
 		case c.closed, c.status.Err != nil:
 		case c.at != positions[i]: // it has found a new leader meanwhile
+		case r.redirected:
+			c.readFrom(r.data.PreferredReadReplica)
 		case r.err == nil:
 			moved = c.deliver(r, began) || moved
+			if c.at.replica != noLeader && time.Since(c.replicaSince) > replicaLease {
+				c.readFrom(noLeader)
+			}
+		case c.at.replica != noLeader: // only the leader's errors count
+			f.replicaFailed = time.Now()
+			c.readFrom(noLeader)
 		case err != nil, kerr.IsRetriable(r.err) && !errors.Is(r.err, kerr.CorruptMessage):
 			c.at.advance(r)
 			c.delay(r.err, began)
@@ -81,6 +93,13 @@ func (f *Fetcher) exchange(ctx context.Context, l *link, cursors []*Cursor, posi
 	}
 
 	return moved
+}
+
+// readFrom sends the cursor to a replica, or back to its leader.
+func (c *Cursor) readFrom(replica int32) {
+	c.at.replica = replica
+	c.replicaSince = time.Now()
+	Signal(c.fetcher.lookup)
 }
 
 // deliver takes the answer to a request that was sent at a time. It reports whether the cursor has moved.

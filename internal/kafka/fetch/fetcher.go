@@ -30,6 +30,9 @@ const (
 	requestTimeout = 5 * time.Second
 	// stallTime is how long a cursor may have only failures before the caller hears of them.
 	stallTime = 5 * time.Second
+	// replicaLease is how long a cursor reads from a follower before it asks the leader again, which knows whether that is still in
+	// sync. After a follower has failed, all cursors read from their leaders for as long.
+	replicaLease = 30 * time.Second
 
 	// A response has at most half of a fetcher's memory, within these bounds.
 	minResponseBytes = 128 << 10
@@ -42,6 +45,8 @@ type Options struct {
 	PartitionBytes int32
 	// MemoryBytes is about how much all cursors keep.
 	MemoryBytes int
+	// Rack lets a leader send the fetcher to a replica in that rack (KIP-392). It may be empty.
+	Rack string
 	// OnStall gets the Batch.Stall of a cursor that has begun to stall, or of one among several. Run calls it. It may be nil.
 	OnStall func(error)
 }
@@ -58,6 +63,8 @@ type Fetcher struct {
 	brokers  map[int32]chan struct{} // signals that a broker's cursors have changed
 	held     int                     // the bytes that the cursors have fetched and not yet decoded
 	starving bool                    // nothing can be processed until another response arrives
+
+	replicaFailed time.Time
 }
 
 // Cursor reads one partition. It fetches one response ahead of the one that it decodes. One goroutine may use it.
@@ -74,6 +81,7 @@ type Cursor struct {
 
 	delayed      error // the latest failure since the last answer
 	delayedSince time.Time
+	replicaSince time.Time
 }
 
 // Batch is what was fetched from a partition.
@@ -133,7 +141,7 @@ func (c *Cursor) Take(limit int) (batch Batch) {
 		if c.decoding == 0 {
 			c.decoder.start(c.waiting)
 			c.decoding, c.waiting = len(c.waiting.RecordBatches), nil
-			Signal(f.brokers[c.at.leader])
+			Signal(f.brokers[c.at.broker()])
 		}
 		f.mu.Unlock()
 		records, err := c.decoder.decode(limit)

@@ -80,7 +80,7 @@ func (f *Fetcher) findLeaders(ctx context.Context) (started map[int32]chan struc
 			reason = c.locate(resp)
 		}
 
-		switch leader := c.at.leader; {
+		switch leader := c.at.broker(); {
 		case c.status.Err != nil:
 		case leader == noLeader:
 			c.delay(reason, began)

@@ -41,6 +41,7 @@ type link struct {
 type limits struct {
 	maxBytes, partitionBytes int32
 	wait                     time.Duration
+	rack                     string // lets the leader name a closer replica
 }
 
 // fetch returns a result for each position. If the request fails, all have its error.
@@ -151,6 +152,7 @@ func (l *link) speedUp(took, timeout time.Duration) {
 func newRequest(positions []position, lim limits) *kmsg.FetchRequest {
 	q := kmsg.NewPtrFetchRequest()
 	q.MaxBytes = lim.maxBytes
+	q.Rack = lim.rack
 	if lim.wait > 0 {
 		q.MinBytes = 1
 		q.MaxWaitMillis = int32(lim.wait.Milliseconds())

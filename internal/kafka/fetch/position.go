@@ -46,6 +46,7 @@ type position struct {
 
 	leader      int32 // noLeader if it has to be looked up
 	leaderEpoch int32
+	replica     int32 // that the leader has sent the reader to, or noLeader
 
 	next      int64
 	lastEpoch int32 // of the batch before next, or noEpoch
@@ -57,13 +58,24 @@ type result struct {
 	data      *kmsg.FetchResponseTopicPartition // with complete batches only
 	next      int64
 	lastEpoch int32
-	err       error // the other fields are unset then
+	// redirected says that the leader has sent no records, and names a closer replica in data.
+	redirected bool
+	err        error // the other fields are unset then
 }
 
 func newPosition(topic Topic, partition int32, offset int64) position {
-	p := position{topic: topic, partition: partition, leader: noLeader, leaderEpoch: noEpoch, next: offset}
+	p := position{topic: topic, partition: partition, leader: noLeader, leaderEpoch: noEpoch, replica: noLeader, next: offset}
 	p.forgetEpochs()
 	return p
+}
+
+// broker returns the broker to fetch from, or noLeader.
+func (p *position) broker() int32 {
+	if p.replica != noLeader {
+		return p.replica
+	}
+
+	return p.leader
 }
 
 // fetchedEpoch returns the epoch with which the leader finds a truncation (KIP-595), or noEpoch. Before the first batch, an earlier
@@ -128,6 +140,8 @@ func (p *position) resultIn(ctx context.Context, broker kmsg.Requestor, resp *km
 		return result{err: p.outOfRange(ctx, broker)}
 	case err != nil:
 		return result{err: err}
+	case data.PreferredReadReplica >= 0 && data.PreferredReadReplica != p.broker():
+		return result{data: data, redirected: true}
 	}
 
 	// A replica that has copied a compacted log may lack whole epochs, so only an earlier end is a loss. Java's consumer agrees.

@@ -28,6 +28,7 @@ var layers = []string{
 // unique. A package that is not listed counts as part of the nearest folder above it that is. Every package may import those in basic.
 var allowed = map[string][]string{
 	"protocol/code":     {},
+	"protocol/taskmeta": {},
 	"protocol/text":     {},
 	"protocol/wire":     {},
 	"protocol/record":   {},

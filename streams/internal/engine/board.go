@@ -27,8 +27,11 @@ type TaskStatus struct {
 	Running bool
 	// Restoring is how many offsets of its changelogs it still has to restore, and Lag how many of its inputs it has to process.
 	Restoring, Lag int64
-	// Stall says why one of its inputs cannot be fetched at the moment, or is nil.
+	// Stall says why it does not get on at the moment, or is nil.
 	Stall error
+	// Clock is its event time. If HeldBy is not empty, it says who keeps that from passing Bound. Both times may be task.NoTime.
+	Clock, Bound int64
+	HeldBy       string
 }
 
 // board is where the threads of an instance note what they do. It also keeps two of them from using the same local state.
@@ -66,7 +69,7 @@ func (b *board) claim(ctx context.Context, id task.ID, role Role) error {
 		b.mu.Lock()
 		holder := b.tasks[id]
 		if holder == nil {
-			b.tasks[id] = &boardEntry{TaskStatus{ID: id, Role: role}, make(chan struct{})}
+			b.tasks[id] = &boardEntry{TaskStatus{ID: id, Role: role, Clock: task.NoTime, Bound: task.NoTime}, make(chan struct{})}
 		}
 		b.mu.Unlock()
 		if holder == nil {
@@ -91,10 +94,17 @@ func (b *board) setRunning(id task.ID)     { b.updateTask(id, func(t *TaskStatus
 func (b *board) setTopics(t *topics)       { b.update(func() { b.topics = t }) }
 func (b *board) setEndpoints(all []string) { b.update(func() { b.endpoints = all }) }
 
-func (b *board) setProgress(id task.ID, lag int64, stall error) {
-	b.updateTask(id, func(t *TaskStatus) {
-		t.Lag = lag
+func (b *board) setStall(id task.ID, stall error) {
+	b.updateTask(id, func(t *TaskStatus) { t.Stall = stall })
+}
+
+func (b *board) setProgress(sl *slot, stall error) {
+	b.updateTask(sl.id, func(t *TaskStatus) {
+		t.Lag = sl.lag()
 		t.Stall = stall
+		t.Clock = sl.task.EventTime()
+		t.Bound = sl.hold.bound
+		t.HeldBy = sl.hold.by
 	})
 }
 

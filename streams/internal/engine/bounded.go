@@ -56,6 +56,7 @@ func (s *session) finish() (done bool, err error) {
 // inputEnded reports whether the members of a cycle, or a single subtopology, have processed everything. All that feeds them from
 // outside must have finished.
 func (s *session) inputEnded(cycle []*task.Subtopology) (ended bool, err error) {
+	ended = true
 	for _, sl := range s.active {
 		if !slices.Contains(cycle, s.subtopology(sl.id)) {
 			continue
@@ -74,10 +75,9 @@ func (s *session) inputEnded(cycle []*task.Subtopology) (ended bool, err error) 
 					in.limit = end
 				}
 			}
-			if in.Position < end {
-				return false, nil
-			}
+			// The other inputs get their limits too, because this one may be waiting for the end of a table.
+			ended = ended && in.Position >= end
 		}
 	}
-	return true, nil
+	return ended, nil
 }

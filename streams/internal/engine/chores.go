@@ -1,12 +1,13 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// doChores deletes the processed records of repartition topics, and ends the session if a source has changed. Whatever fails
+// doChores deletes the processed records of repartition topics, and ends the session if a topic has changed. Whatever fails
 // is tried again the next time.
 func (s *session) doChores() {
 	var processed kadm.Offsets
@@ -31,6 +32,9 @@ func (s *session) doChores() {
 			if err := s.topics.checkSource(name, now); err != nil {
 				s.fail(err)
 			}
+		}
+		if err := cmp.Or(s.checkWrittenTopics(now), s.checkWriters()); err != nil {
+			s.fail(err)
 		}
 	})
 }

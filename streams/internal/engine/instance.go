@@ -6,15 +6,10 @@
 package engine
 
 import (
-	"bytes"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -39,9 +34,6 @@ const (
 	checkpointInterval = 30 * time.Second
 	// cleanupInterval is about how long the state of a task that has moved away is kept.
 	cleanupInterval = 10 * time.Minute
-	// processIDFile is next to the database, and holds processIDLength characters.
-	processIDFile   = "process-id"
-	processIDLength = 16
 )
 
 // Options configure an Instance. All are set, unless they say otherwise.
@@ -63,6 +55,15 @@ type Options struct {
 	// ReplicationFactor is for internal topics; -1 is the brokers' default.
 	ReplicationFactor int16
 	BadRecords        task.BadRecordPolicy
+	// MaxRecordBytes and TransactionTimeout are 0 to derive them. Rack may be empty.
+	MaxRecordBytes     int
+	TransactionTimeout time.Duration
+	Compression        kgo.CompressionCodec
+	Rack               string
+	// MaxTimeAhead and OnLate are as in task.Env. Upstream returns other applications that may write the sources, and may be nil.
+	MaxTimeAhead time.Duration
+	OnLate       func(task.LateRecord)
+	Upstream     func() []*task.Topology
 	// Group has the options for members that do not depend on a session.
 	Group      group.Options
 	Logger     *slog.Logger
@@ -80,19 +81,21 @@ type Instance struct {
 	board    *board
 	// diverged has the changelogs, as topicPartition, that have lost records which the local copy has.
 	diverged sync.Map
+	warnings warnings
 
 	// Set by Run.
-	processID string
-	db        *state.DB
-	admin     *kgo.Client
-	restorer  *restorer
-	ended     atomic.Bool // the bounded input is processed
+	identity identity
+	db       *state.DB
+	admin    *kgo.Client
+	restorer *restorer
+	ended    atomic.Bool // the bounded input is processed
 }
 
 // New returns an instance that is not running yet.
 func New(o Options) *Instance {
 	in := &Instance{o: o, budget: divideBudget(o.MemoryBytes, o.Threads, len(o.Topology.Stores()) > 0), board: newBoard()}
 	in.declared = o.Topology
+	in.identity.dir = o.Dir
 	in.metrics = newMetrics(o.Topology.ApplicationID, in.board)
 	return in
 }
@@ -109,6 +112,10 @@ func (in *Instance) Run(ctx context.Context) error {
 	in.ballast.fill(in.budget.ballast, in.budget.heapFloor)
 	defer func() { in.ballast.chunks = nil }()
 
+	for _, warning := range in.declared.Warnings {
+		in.warnings.warn(in.o.Logger, "streams_topology_warning", warning)
+	}
+
 	delays := backoff.New(retryDelay, maxRestartDelay)
 	for {
 		err := in.runOnState(ctx)
@@ -118,7 +125,12 @@ func (in *Instance) Run(ctx context.Context) error {
 			if err := in.setStateAside(err); err != nil {
 				return err
 			}
-		case restart: // the topic of a global table has changed, and all threads use its store
+		case restart: // all threads are affected, as by a change of a global table's topic
+			if errors.Is(err, errSameID) {
+				if err := in.identity.renew(); err != nil {
+					return err
+				}
+			}
 			in.metrics.restarts.Inc()
 			in.o.Logger.Warn("going back to the last commit", "event", "streams_session_restarted", "error", err)
 		default:
@@ -140,7 +152,7 @@ func (in *Instance) setStateAside(damage error) error {
 	if in.o.Dir == "" {
 		return damage // memory is not damaged, so this is a bug
 	}
-	aside, err := state.SetAside(in.o.Dir, processIDFile)
+	aside, err := state.SetAside(in.o.Dir, processIDFile, committedFile)
 	if err != nil {
 		return fmt.Errorf("%w; they cannot be set aside: %w; delete %s, and the state is restored from the changelogs",
 			damage, err, in.o.Dir)
@@ -172,7 +184,7 @@ func (in *Instance) runOnState(ctx context.Context) (err error) {
 		}
 	}()
 
-	if in.processID, err = processID(in.o.Dir); err != nil {
+	if err := in.identity.load(); err != nil {
 		return err
 	}
 	if in.admin, err = in.connect("admin"); err != nil {
@@ -198,7 +210,7 @@ func (in *Instance) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(in.checkOutputs(ctx, first), in.checkFormats(ctx)); err != nil {
+	if err := errors.Join(in.checkOutputs(ctx, first), in.checkFormats(ctx), in.checkOffsetsExist(ctx)); err != nil {
 		return err
 	}
 	cl, err := in.connect("restore")
@@ -246,7 +258,8 @@ func (in *Instance) runThreads(ctx context.Context) error {
 	}
 	threads, ctx := errgroup.WithContext(ctx)
 	for i := range in.o.Threads {
-		t := &thread{in: in, name: fmt.Sprintf("%s-%s-%d", in.o.Topology.ApplicationID, in.processID, i+1)}
+		t := &thread{in: in, name: fmt.Sprintf("%s-%s-%d", in.o.Topology.ApplicationID, in.identity.id, i+1)}
+		t.bufferBytes = max(in.budget.produced, minBufferBytes, in.o.MaxRecordBytes)
 		t.log = in.o.Logger.With("thread", i+1)
 		threads.Go(func() error { return t.run(ctx) })
 	}
@@ -313,6 +326,7 @@ func (in *Instance) newFetcher(cl *kgo.Client, partitionBytes int32, memoryBytes
 	return fetch.New(cl, fetch.Options{
 		PartitionBytes: partitionBytes,
 		MemoryBytes:    memoryBytes,
+		Rack:           in.o.Rack,
 		OnStall: func(err error) {
 			in.metrics.stalls.Inc()
 			in.o.Logger.Warn("cannot fetch records, and keeps trying", "event", "streams_fetch_stalled", "error", err)
@@ -355,24 +369,4 @@ func catchFailure(err *error) {
 	default:
 		panic(p)
 	}
-}
-
-// processID returns the id that belongs to a state directory. With the same id after a crash, an instance aborts its own open
-// transactions and replaces its own members at once.
-func processID(dir string) (string, error) {
-	id := rand.Text()[:processIDLength]
-	if dir == "" {
-		return id, nil
-	}
-	path := filepath.Join(dir, processIDFile)
-	stored, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && !isProcessID(stored) {
-		return id, os.WriteFile(path, []byte(id), 0o600)
-	}
-	return string(stored), err
-}
-
-// isProcessID reports whether rand.Text could have returned id. A damaged one may be invalid in a transactional id.
-func isProcessID(id []byte) bool {
-	return len(id) == processIDLength && len(bytes.Trim(id, "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567")) == 0
 }

@@ -24,11 +24,12 @@ type partitionOffset struct {
 	task.Offset
 }
 
-func offsetsOf(slots []*slot) map[string][]partitionOffset {
+func (s *session) offsetsOf(slots []*slot) map[string][]partitionOffset {
 	byTopic := map[string][]partitionOffset{}
 	for _, sl := range slots {
 		for _, in := range sl.inputs {
-			byTopic[in.Topic] = append(byTopic[in.Topic], partitionOffset{sl.id.Partition, sl.task.Offset(in.Input)})
+			offset := sl.task.Offset(in.Input, s.notes(sl, in)...)
+			byTopic[in.Topic] = append(byTopic[in.Topic], partitionOffset{sl.id.Partition, offset})
 		}
 	}
 	return byTopic
@@ -38,7 +39,7 @@ func offsetsOf(slots []*slot) map[string][]partitionOffset {
 func (p *producer) commitOffsets(ctx context.Context, slots []*slot) error {
 	q := kmsg.NewPtrOffsetCommitRequest()
 	q.Group = p.s.env.Topology.ApplicationID
-	for topic, offsets := range offsetsOf(slots) {
+	for topic, offsets := range p.s.offsetsOf(slots) {
 		t := kmsg.OffsetCommitRequestTopic{Topic: topic, TopicID: p.s.topics.ids[topic]}
 		for _, o := range offsets {
 			t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{
@@ -65,7 +66,7 @@ func (p *producer) commitOffsets(ctx context.Context, slots []*slot) error {
 // addOffsets adds offsets to the open transaction. The group refuses them from a member that has lost its tasks (KIP-447).
 func (p *producer) addOffsets(ctx context.Context, slots []*slot) error {
 	all := transact.Offsets{Group: p.s.env.Topology.ApplicationID}
-	for topic, offsets := range offsetsOf(slots) {
+	for topic, offsets := range p.s.offsetsOf(slots) {
 		t := kmsg.TxnOffsetCommitRequestTopic{Topic: topic, TopicID: p.s.topics.ids[topic]}
 		for _, o := range offsets {
 			t.Partitions = append(t.Partitions, kmsg.TxnOffsetCommitRequestTopicPartition{

@@ -2,12 +2,10 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -60,13 +58,8 @@ func (in *Instance) checkFormats(ctx context.Context) error {
 	if len(t.Stores()) == len(t.Globals) {
 		return nil
 	}
-	var committed kadm.OffsetResponses
-	if err := in.retry(ctx, "read the offsets of group "+t.ApplicationID, func(ctx context.Context) (err error) {
-		if committed, err = kadm.NewClient(in.admin).FetchOffsets(ctx, t.ApplicationID); errors.Is(err, kerr.GroupIDNotFound) {
-			return nil
-		}
-		return err
-	}); err != nil {
+	committed, err := in.fetchOffsets(ctx)
+	if err != nil {
 		return err
 	}
 	for _, sub := range t.Subtopologies {

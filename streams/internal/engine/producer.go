@@ -19,7 +19,9 @@ const (
 	// transactionSlack is how much longer than the commit interval a transaction may take, and so limits a commit. It is also how
 	// long the others wait for the transaction of an instance that has died.
 	transactionSlack = 10 * time.Second
-	// minBufferBytes has room for the largest record that the client takes.
+	// abortTimeout is how long a session that ends tries to abort its transaction.
+	abortTimeout = 2 * time.Second
+	// minBufferBytes has room for the largest record that brokers take by default.
 	minBufferBytes = 1 << 20
 	// bufferedRecordBytes is about what a small record takes while it waits.
 	bufferedRecordBytes = 400
@@ -32,33 +34,34 @@ type producer struct {
 	txn     *transact.Producer
 	records recordPool
 	sizes   map[string]outputSize // of the topics with a partitioner of the user
+	outputs *outputs
 }
 
 // newProducer returns a producer that has aborted the open transaction of its predecessor.
 func newProducer(ctx context.Context, s *session) (*producer, error) {
 	o := s.in.o
+	outputs := &outputs{s: s}
 	opts := []kgo.Opt{
 		kgo.RecordPartitioner(partitioner{}),
-		kgo.AllowAutoTopicCreation(),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), // as in Java; a topic's compression.type can change that
-		kgo.MaxBufferedBytes(max(s.in.budget.produced, minBufferBytes)),
+		kgo.ProducerBatchCompression(o.Compression),
+		kgo.ProducerBatchMaxBytesFn(outputs.limit),
+		kgo.MaxBufferedBytes(s.bufferBytes),
 		kgo.MaxBufferedRecords(max(s.in.budget.produced/bufferedRecordBytes, 1000)),
 		kgo.ProduceRequestTimeout(requestTimeout),
 		// No delivery timeout: the library counts it from a record's timestamp, which is the time of the event here.
 	}
 	if !o.AtLeastOnce {
-		opts = append(opts, transact.Options(s.name, o.BacklogCommitInterval+transactionSlack)...)
+		opts = append(opts, transact.Options(s.name, s.transactionTimeout())...)
 	}
 	cl, err := s.in.connect("producer", opts...)
 	if err != nil {
 		return nil, err
 	}
-	p := &producer{s: s, cl: cl, txn: transact.NewProducer(cl)}
+	p := &producer{s: s, cl: cl, txn: transact.NewProducer(cl), outputs: outputs}
 	p.records.finished = func(r *kgo.Record, err error) {
-		if errors.Is(err, kerr.UnknownTopicOrPartition) && s.topics.sizes[r.Topic] == 0 { // not an internal topic
-			err = fmt.Errorf("%w If it is missing, create it with: klamm topic create %s", err, r.Topic)
+		if err != nil {
+			p.txn.Done(r, outputs.explain(r, err))
 		}
-		p.txn.Done(r, err)
 	}
 
 	if err := p.txn.Fence(ctx); err != nil {
@@ -70,8 +73,25 @@ func newProducer(ctx context.Context, s *session) (*producer, error) {
 
 // send implements task.Env.Send. A failure shows at the next commit.
 func (p *producer) send(r *kgo.Record) {
+	p.outputs.prepare(r.Topic)
+	p.makeRoom(r)
+
 	r, promise := p.records.copy(r)
 	p.txn.SendThen(p.s.ctx, r, promise)
+}
+
+// makeRoom ends the session if a record is larger than the client's buffer, and enlarges the next one's. A buffer for the
+// largest record that the topics allow would break the memory budget of all applications that have no such record.
+func (p *producer) makeRoom(r *kgo.Record) {
+	size := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += len(h.Key) + len(h.Value)
+	}
+
+	if size > p.s.bufferBytes && size <= int(p.outputs.limit(r.Topic)) {
+		p.s.bufferBytes = 2 * size
+		p.s.fail(restartError{fmt.Errorf("a record of %d bytes needs a larger buffer; set Config.MaxRecordBytes to avoid this", size)})
+	}
 }
 
 // sendChanges sends the changes of all stores, and returns the last record of each store that has any.
@@ -81,13 +101,17 @@ func (p *producer) sendChanges(env *task.Env) map[*state.Store]*kgo.Record {
 	return last
 }
 
-// commit waits for all records, and commits them with the offsets of some tasks.
-func (p *producer) commit(slots []*slot) error {
-	ctx, cancel := context.WithTimeout(p.s.ctx, transactionSlack)
+// commit waits for all records, and commits them with the offsets of some tasks. last is from sendChanges.
+func (p *producer) commit(slots []*slot, last map[*state.Store]*kgo.Record) error {
+	ctx, cancel := context.WithTimeout(p.s.ctx, max(transactionSlack, p.s.in.o.TransactionTimeout))
 	defer cancel()
 
 	if err := p.txn.Flush(ctx); err != nil {
 		return classify(err)
+	}
+
+	if err := p.s.noteChangelogEnds(last); err != nil {
+		return err
 	}
 
 	// Offsets alone need no transaction.
@@ -102,7 +126,7 @@ func (p *producer) commit(slots []*slot) error {
 
 // close aborts an open transaction if the brokers answer soon. Otherwise the next producer or its timeout does.
 func (p *producer) close() {
-	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), abortTimeout)
 	defer cancel()
 
 	_ = p.txn.Abort(ctx)

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/protocol/taskmeta"
 	"github.com/klamm/klamm/streams/internal/state"
 	"github.com/klamm/klamm/streams/internal/task"
 )
@@ -56,6 +58,38 @@ type changelog struct {
 	start    int64
 	end      int64 // the high watermark, so that restoring waits for the open transaction of an earlier owner
 	usable   bool  // the local copy can be continued at position
+	replaced bool  // the local copy is from an earlier topic with this name
+
+	// clock is a time that the store's operator has reached. Restoration drops what has expired by then.
+	clock atomic.Int64
+
+	// Set by the restoration.
+	fromStart bool
+	restored  int   // records
+	afterLast int64 // the offset after the last of them, or 0
+}
+
+// committedClock returns a time that the clocks of a task had reached when it committed some offsets.
+func committedClock(offsets []task.Offset) int64 {
+	clock, held := int64(task.NoTime), int64(math.MaxInt64)
+	for _, o := range offsets {
+		m, _ := taskmeta.Parse(o.Metadata)
+		p := m.Progress()
+
+		clock = max(clock, p.Time)
+		if p.Pending || p.Active {
+			held = min(held, p.Time)
+		}
+	}
+
+	return min(clock, held)
+}
+
+// mayLackOpenWindows reports whether retention may have deleted records that were still needed. It goes by the wall clock, and
+// keeps windows for a day longer than they last.
+func (c *changelog) mayLackOpenWindows() bool {
+	behind := time.Since(time.UnixMilli(c.clock.Load())) > 24*time.Hour
+	return c.store.Layout.ExpiredBefore != nil && c.fromStart && c.start > 0 && behind
 }
 
 // inspect compares a local copy with its changelog.
@@ -75,6 +109,7 @@ func (r *restorer) inspect(ctx context.Context, known *topics, store *task.Store
 		return nil, err
 	}
 	p := c.position
+	c.replaced = c.usable && p.TopicID != known.ids[c.topic]
 	missedTombstones := c.end > p.Offset+1 && time.Since(p.Stored) > tombstoneLife // the one offset is a transaction marker
 	c.usable = c.usable && p.TopicID == known.ids[c.topic] && p.Offset >= c.start && p.Offset <= c.end && !missedTombstones
 	if _, diverged := r.in.diverged.Load(c.topicPartition); diverged {
@@ -88,12 +123,18 @@ func (r *restorer) inspect(ctx context.Context, known *topics, store *task.Store
 // clear deletes the local copy, so that it is restored from the start.
 func (r *restorer) clear(c *changelog) error {
 	c.position.Offset = c.start
+	c.usable, c.fromStart = true, true
 	r.in.diverged.Delete(c.topicPartition)
 	return r.in.db.Clear(&c.store.Spec, c.partition)
 }
 
-// catchUp restores a changelog up to the end that it had when it was inspected.
+// catchUp restores a changelog up to the end that it had when it was inspected. It first clears a copy that is not usable.
 func (r *restorer) catchUp(ctx context.Context, c *changelog, role Role) error {
+	if !c.usable {
+		if err := r.clear(c); err != nil {
+			return err
+		}
+	}
 	if c.position.Offset >= c.end {
 		return nil
 	}
@@ -140,11 +181,13 @@ func (r *restorer) follow(ctx context.Context, c *changelog, until int64, runByt
 		c.position.Offset, run = batch.Next, task.AppendChangelog(run, batch.Records)
 		for _, record := range batch.Records {
 			size += len(record.Key) + len(record.Value) + entryBytes
+			c.restored++
+			c.afterLast = record.Offset + 1
 		}
 		if size < runBytes && batch.Next < until {
 			continue
 		}
-		if err := r.in.db.Restore(&c.store.Spec, c.partition, run, c.position); err != nil {
+		if err := r.in.db.RestoreAt(&c.store.Spec, c.partition, run, c.position, c.clock.Load()); err != nil {
 			return fmt.Errorf("restore store %s from topic %s: %w", c.store.Name, c.topic, err)
 		}
 		r.in.metrics.restored.Add(float64(len(run)))
@@ -171,6 +214,7 @@ func (r *restorer) startGlobals(ctx context.Context, known *topics, start func(f
 			changelogs, usable = append(changelogs, c), usable && (c.usable || c.end == 0 && c.position.Offset == 0)
 		}
 		for _, c := range changelogs {
+			c.usable = true
 			if !usable { // all partitions are in one store
 				if err := r.clear(c); err != nil {
 					return err

@@ -1,11 +1,13 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -22,7 +24,7 @@ const (
 	// choreInterval is how often repartition topics are trimmed, and the sizes of the sources checked.
 	choreInterval = 30 * time.Second
 	// stopTimeout is how long a thread that is stopped tries to commit.
-	stopTimeout = 30 * time.Second
+	stopTimeout = 5 * time.Second
 	// recordsPerTurn is how many records a task processes before the next one has its turn.
 	recordsPerTurn = 256
 	inputBytes     = 256 << 10 // from one partition at a time
@@ -36,6 +38,10 @@ type session struct {
 	member   *group.Member
 	producer *producer
 	fetcher  *fetch.Fetcher
+	poller   boundPoller
+	watchdog *watchdog
+	// latestTopics is topics as the last chore has seen them.
+	latestTopics atomic.Pointer[topics]
 
 	// ctx outlives the application's context by the last commit. fail ends it.
 	ctx     context.Context
@@ -48,6 +54,7 @@ type session struct {
 	active     []*slot // the slots whose tasks are running
 	lastCommit time.Time
 	processed  int // records since then
+	ticks      int
 }
 
 func (t *thread) runSession(ctx context.Context) (err error) {
@@ -56,6 +63,8 @@ func (t *thread) runSession(ctx context.Context) (err error) {
 	if s.topics, err = in.prepareTopics(ctx); err != nil {
 		return err
 	}
+	s.latestTopics.Store(s.topics)
+	s.poller.results = make(chan *poll, 1)
 	s.ctx, s.fail = context.WithCancelCause(context.WithoutCancel(ctx))
 	defer s.fail(nil)
 	defer context.AfterFunc(ctx, func() {
@@ -71,13 +80,14 @@ func (t *thread) runSession(ctx context.Context) (err error) {
 	defer memberClient.Close()
 	o := in.o.Group
 	o.Client, o.Topology, o.Sizes, o.Changed, o.Logger = memberClient, in.o.Topology, s.topics.sizes, s.wake, t.log
-	o.Process, o.Name = in.processID, t.name
+	o.Process, o.Name = in.identity.id, t.name
 	s.member = group.NewMember(o)
 	if s.producer, err = newProducer(ctx, s); err != nil {
 		return err
 	}
 	s.fetcher = in.newFetcher(s.producer.cl, inputBytes, in.budget.fetched)
 	s.env = s.newEnv(ctx)
+	s.watchdog = newWatchdog(s)
 
 	// The member leaves last, so that nobody gets a task whose transaction is still open.
 	memberCtx, leave := context.WithCancel(context.WithoutCancel(ctx))
@@ -110,9 +120,14 @@ func (s *session) newEnv(ctx context.Context) *task.Env {
 				return err
 			}
 			in.metrics.dropped.WithLabelValues("bad").Inc()
-			s.log.Warn("skipped a record", "event", "streams_record_skipped", "error", bad.Error())
+			s.warn("streams_record_skipped", "skipped a record", "error", bad.Error())
 			return nil
 		},
+		OnLate:       s.reportLate,
+		MaxTimeAhead: in.o.MaxTimeAhead.Milliseconds(),
+		OnTimeAhead:  s.reportTimeAhead,
+		Writers:      s.findWriters(),
+		Bounded:      in.o.Bounded,
 	}
 }
 
@@ -150,7 +165,7 @@ func (s *session) loop(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		n, err := s.step()
+		n, err := s.step(ctx)
 		if err != nil {
 			return err
 		}
@@ -169,27 +184,56 @@ func (s *session) loop(ctx context.Context) error {
 }
 
 // step gives each task a turn, commits if that is due, and returns how many records were processed.
-func (s *session) step() (total int, err error) {
+func (s *session) step(ctx context.Context) (total int, err error) {
 	if err := errors.Join(s.applyAssignment(), s.startRestoredTasks()); err != nil {
 		return 0, err
 	}
+
+	s.pollBounds()
+	aligns := len(s.env.Writers) > 0
+	if aligns {
+		s.slowestFirst()
+	}
+
+	var slower *slot // the first task of the current subtopology that has more to do
 	for _, sl := range s.active {
-		if err := s.feed(sl); err != nil {
-			return 0, err
+		if ctx.Err() != nil || aligns && s.isAhead(sl, slower) {
+			continue
 		}
-		n, err := sl.task.Process(recordsPerTurn)
+
+		n, err := s.turn(sl)
 		if err != nil {
 			return 0, err
 		}
-		total, s.processed = total+n, s.processed+n
+		total += n
+
+		if n > 0 && sl.lag() > 0 && (slower == nil || slower.id.Subtopology != sl.id.Subtopology) {
+			slower = sl
+		}
 		if s.env.Txn.Full() || s.commitIsDue() {
 			if err := s.commit(); err != nil {
 				return 0, err
 			}
 		}
 	}
+
 	s.in.metrics.processed.Add(float64(total))
 	return total, nil
+}
+
+// turn lets a task process some records, and returns how many.
+func (s *session) turn(sl *slot) (int, error) {
+	if err := s.feed(sl); err != nil {
+		return 0, err
+	}
+
+	s.watchdog.begin(sl.id)
+	defer s.watchdog.end()
+
+	n, err := sl.task.Process(recordsPerTurn)
+	s.processed += n
+	sl.lastTurn = s.ticks
+	return n, err
 }
 
 // commitIsDue reports whether it is time to commit. A backlog is more input than the thread processes in a CommitInterval.
@@ -206,13 +250,18 @@ func (s *session) commitIsDue() bool {
 }
 
 func (s *session) tick() error {
+	s.ticks++
 	s.in.ballast.shrink()
 	for _, sl := range s.active {
 		// The end of bounded input closes the windows, whatever the wall clock says.
-		if err := sl.task.Tick(func(in *task.Input) bool { return !s.in.o.Bounded && sl.caughtUp(in) }); err != nil {
+		s.watchdog.begin(sl.id)
+		err := sl.task.Tick(func(in *task.Input) bool { return !s.in.o.Bounded && sl.caughtUp(in) })
+		s.watchdog.end()
+		if err != nil {
 			return err
 		}
-		s.in.board.setProgress(sl.id, sl.lag(), sl.stall())
+
+		s.in.board.setProgress(sl, cmp.Or(sl.stall(), s.checkHold(sl)))
 	}
 	return nil
 }
@@ -267,7 +316,10 @@ func (s *session) subtopology(id task.ID) *task.Subtopology {
 func (s *session) commit() error {
 	s.lastCommit, s.processed = time.Now(), 0
 	for _, sl := range s.active {
-		if err := sl.task.Flush(); err != nil {
+		s.watchdog.begin(sl.id)
+		err := sl.task.Flush()
+		s.watchdog.end()
+		if err != nil {
 			return err
 		}
 	}
@@ -286,7 +338,7 @@ func (s *session) commit() error {
 	if len(changed) == 0 {
 		return nil
 	}
-	if err := s.producer.commit(changed); err != nil {
+	if err := s.producer.commit(changed, last); err != nil {
 		return err
 	}
 	for _, sl := range changed {
@@ -296,6 +348,7 @@ func (s *session) commit() error {
 		}
 	}
 	s.in.metrics.commits.Inc()
+	s.in.identity.noteCommit()
 	return s.commitState(last)
 }
 

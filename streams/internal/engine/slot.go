@@ -9,13 +9,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/klamm/klamm/internal/kafka/fetch"
-	"github.com/klamm/klamm/internal/kafka/member"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -31,10 +28,14 @@ type slot struct {
 	ended  chan struct{}
 
 	restored atomic.Bool
-	starts   map[string]task.Offset // by topic; the goroutine sets it before restored
+	// The goroutine sets these before restored. Both are by topic.
+	starts        map[string]start
+	changelogEnds map[string]int64 // the offset after the task's last record, or 0
 
-	task   *task.Task // nil until it runs
-	inputs []*input
+	task     *task.Task // nil until it runs
+	inputs   []*input
+	hold     hold
+	lastTurn int // the session's ticks at the task's last turn
 }
 
 // input feeds a partition to a task.
@@ -80,117 +81,56 @@ func (s *session) stopSlot(sl *slot) {
 
 // restore runs in the slot's goroutine.
 func (s *session) restore(ctx context.Context, sl *slot) (err error) {
-	// First the offsets: the coordinator holds them back while the transaction of an earlier owner may still commit.
-	if sl.role == Active {
-		if sl.starts, err = s.fetchStarts(ctx, sl.id); err != nil {
-			return err
-		}
+	if sl.role == Standby {
+		return s.runStandby(ctx, sl.id)
 	}
-	r := s.in.restorer
-	stores, storesCtx := errgroup.WithContext(ctx)
-	for _, store := range s.subtopology(sl.id).Stores {
-		stores.Go(func() (err error) {
+
+	// First the offsets: the coordinator holds them back while the transaction of an earlier owner may still commit.
+	if sl.starts, err = s.fetchStarts(ctx, sl.id); err != nil {
+		return err
+	}
+	s.checkSinks(sl)
+
+	stores := s.subtopology(sl.id).Stores
+	changelogs := make([]*changelog, len(stores))
+	restoring, restoringCtx := errgroup.WithContext(ctx)
+	for i, store := range stores {
+		restoring.Go(func() (err error) {
 			defer catchFailure(&err)
-			c, err := r.inspect(storesCtx, s.topics, store, sl.id.Partition)
-			if err == nil && !c.usable {
-				err = r.clear(c)
-			}
-			if err == nil {
-				err = r.catchUp(storesCtx, c, sl.role)
-			}
-			if err == nil && sl.role == Standby {
-				err = r.follow(storesCtx, c, math.MaxInt64, 0)
-			}
+			changelogs[i], err = s.restoreStore(restoringCtx, sl, store)
 			return err
 		})
 	}
-	if err := stores.Wait(); err != nil || sl.role == Standby {
+	if err := restoring.Wait(); err != nil {
 		return err
 	}
+
+	sl.changelogEnds = map[string]int64{}
+	for _, c := range changelogs {
+		sl.changelogEnds[c.topic] = min(max(sl.written(c.topic).end, c.afterLast), c.end)
+	}
+
 	sl.restored.Store(true)
 	fetch.Signal(s.wake)
 	return nil
 }
 
-// fetchStarts returns where a task continues in each of its topics.
-func (s *session) fetchStarts(ctx context.Context, id task.ID) (map[string]task.Offset, error) {
-	starts := map[string]task.Offset{}
-	for _, source := range s.subtopology(id).Sources {
-		topic := s.env.Topology.TopicName(source.Topic)
-		if id.Partition >= s.topics.sizes[topic] {
-			continue
-		}
-		start, err := s.fetchCommitted(ctx, topic, id.Partition)
-		if err != nil {
-			return nil, err
-		}
-		first, err := s.in.listOffset(ctx, topic, id.Partition, earliest)
-		if err != nil {
-			return nil, err
-		}
-		end, err := s.in.listOffset(ctx, topic, id.Partition, latest)
-		switch {
-		case err != nil:
-			return nil, err
-		case start.Offset < 0 && source.FromEnd:
-			start.Offset = end
-		case start.Offset < 0:
-			start.Offset = first
-		case start.Offset < first || start.Offset > end:
-			s.in.metrics.resets.Inc()
-			s.log.Warn("the committed offset is not in the partition, so the task starts at its beginning", "event", "streams_offset_reset",
-				"topic", topic, "partition", id.Partition, "committed", start.Offset, "start", first)
-			start.Offset = first
-		}
-		starts[topic] = start
-	}
-	return starts, nil
-}
-
-// fetchCommitted returns a negative offset if the group has none.
-func (s *session) fetchCommitted(ctx context.Context, topic string, partition int32) (committed task.Offset, err error) {
-	err = s.in.retry(ctx, "read the group's offset in topic "+topic, func(ctx context.Context) (err error) {
-		defer func() { s.failIfReplaced(ctx, topic, err) }()
-
-		g := kmsg.NewOffsetFetchRequestGroup()
-		g.Group = s.env.Topology.ApplicationID
-		g.Topics = []kmsg.OffsetFetchRequestGroupTopic{{Topic: topic, TopicID: s.topics.ids[topic], Partitions: []int32{partition}}}
-		q := kmsg.NewPtrOffsetFetchRequest()
-		q.RequireStable, q.Groups = true, []kmsg.OffsetFetchRequestGroup{g}
-		resp, err := q.RequestWith(ctx, member.NewCoordinator(s.in.admin, g.Group))
-		if err != nil {
-			return err
-		}
-		for _, g := range resp.Groups {
-			if err := kerr.ErrorForCode(g.ErrorCode); err != nil {
-				return err
-			}
-			if len(g.Topics) == 1 && len(g.Topics[0].Partitions) == 1 {
-				p := g.Topics[0].Partitions[0]
-				if committed.Offset = p.Offset; p.Metadata != nil {
-					committed.Metadata = *p.Metadata
-				}
-				return kerr.ErrorForCode(p.ErrorCode)
-			}
-		}
-		return kerr.UnknownTopicOrPartition
-	})
-	return committed, err
-}
-
-// failIfReplaced ends the session if err comes from the id of a topic that is gone, which no retry overcomes.
-func (s *session) failIfReplaced(ctx context.Context, topic string, err error) {
-	if !errors.Is(err, kerr.UnknownTopicID) {
-		return
-	}
-
-	now, err := s.in.listTopics(ctx)
+func (s *session) restoreStore(ctx context.Context, sl *slot, store *task.Store) (*changelog, error) {
+	r := s.in.restorer
+	c, err := r.inspect(ctx, s.topics, store, sl.id.Partition)
 	if err != nil {
-		return // the request is repeated, and this check with it
+		return nil, err
 	}
-	if err := s.topics.checkSource(topic, now); err != nil {
-		s.fail(err)
+	if err := s.checkChangelog(ctx, sl, c, false); err != nil {
+		return nil, err
 	}
+
+	c.clock.Store(committedClock(sl.ownOffsets()))
+	if err := r.catchUp(ctx, c, Active); err != nil {
+		return nil, err
+	}
+
+	return c, s.checkChangelog(ctx, sl, c, true)
 }
 
 // startRestoredTasks starts the active tasks whose state is ready.
@@ -206,7 +146,7 @@ func (s *session) startRestoredTasks() (err error) {
 			return err
 		}
 		for _, in := range sl.task.Inputs {
-			sl.task.Resume(in, sl.starts[in.Topic])
+			sl.task.Resume(in, sl.starts[in.Topic].Offset)
 			in.Add(nil, in.Position, math.MaxInt64) // until the first fetch tells the end
 			limit, err := s.boundedLimit(in, sl.id.Partition)
 			if err != nil {
@@ -231,6 +171,9 @@ func (s *session) startRestoredTasks() (err error) {
 // feed moves fetched records to the inputs of a task that are empty.
 func (s *session) feed(sl *slot) error {
 	for _, in := range sl.inputs {
+		if in.Position >= in.limit {
+			sl.task.EndInput(in.Input)
+		}
 		if !in.Empty() || in.last.Next >= in.limit && !in.last.At.IsZero() {
 			continue
 		}
@@ -263,8 +206,8 @@ func (s *session) feed(sl *slot) error {
 func (s *session) rewind(sl *slot, in *input, truncated *fetch.TruncatedError) error {
 	offset := min(truncated.Lost, in.last.Next)
 	s.in.metrics.resets.Inc()
-	s.log.Warn("the partition has lost records, so the task continues with those that replace them",
-		"event", "streams_offset_reset", "topic", in.Topic, "partition", sl.id.Partition, "start", offset, "error", truncated)
+	s.warn("streams_offset_reset", "the partition has lost records, so the task continues with those that replace them",
+		"topic", in.Topic, "partition", sl.id.Partition, "start", offset, "error", truncated)
 
 	limit, err := s.boundedLimit(in.Input, sl.id.Partition)
 	if err != nil {

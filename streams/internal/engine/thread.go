@@ -3,8 +3,12 @@ package engine
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/kafka/fetch"
@@ -15,6 +19,15 @@ import (
 // maxRestartDelay limits the pause between two sessions.
 const maxRestartDelay = 5 * time.Second
 
+// A thread whose sessions are fenced maxFencings times within fencingTime takes it that another instance has its id.
+const (
+	maxFencings = 4
+	fencingTime = 5 * time.Minute
+)
+
+// errSameID ends a run, so that the next one has another id.
+var errSameID = errors.New("the instance is fenced again and again, perhaps by one with a copy of its state directory; it takes a new id")
+
 // thread runs sessions, one after another.
 type thread struct {
 	in   *Instance
@@ -22,6 +35,10 @@ type thread struct {
 	log  *slog.Logger
 	// finished is how many subtopologies have closed their windows at the end of bounded input.
 	finished int
+
+	// What earlier sessions have learned.
+	bufferBytes int // of the producer
+	longestTurn time.Duration
 }
 
 // restartError ends a session for a reason that a new one overcomes.
@@ -43,6 +60,7 @@ func classifyFetch(err error) error {
 
 func (t *thread) run(ctx context.Context) error {
 	delays := backoff.New(retryDelay, maxRestartDelay)
+	var fencings []time.Time
 	for {
 		began := time.Now()
 		err := t.runSession(ctx)
@@ -53,6 +71,14 @@ func (t *thread) run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil // the next start repeats what was not committed
 		}
+
+		if errors.Is(err, group.ErrFenced) || errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch) {
+			fencings = slices.DeleteFunc(append(fencings, time.Now()), func(at time.Time) bool { return time.Since(at) > fencingTime })
+		}
+		if len(fencings) == maxFencings && t.longestTurn < slowCallTime {
+			return restartError{fmt.Errorf("%w: %v", errSameID, err)}
+		}
+
 		t.in.metrics.restarts.Inc()
 		t.log.Warn("going back to the last commit", "event", "streams_session_restarted", "error", err)
 		if time.Since(began) > maxRestartDelay {

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -59,6 +61,9 @@ func (in *Instance) prepareTopics(ctx context.Context) (*topics, error) {
 	}
 	if len(missing) > 0 {
 		if err := in.checkOrphans(ctx, existing, configs, missing); err != nil {
+			return nil, err
+		}
+		if err := in.checkMissingChangelogs(ctx, missing); err != nil {
 			return nil, err
 		}
 		if existing, err = in.createTopics(ctx, missing, sizes, configs); err != nil {
@@ -195,15 +200,26 @@ func (in *Instance) checkOrphans(ctx context.Context, existing *topics, used map
 		strings.Join(missing, ", "), strings.Join(orphans, ", "), id)
 }
 
+const timestampLimitKey = "message.timestamp.after.max.ms"
+
 // createTopics creates topics, which another instance may be doing too, and returns all topics once the cluster lists them.
 func (in *Instance) createTopics(ctx context.Context, names []string, sizes task.Sizes, configs map[string]map[string]string) (all *topics, err error) {
+	limit := in.internalBatchLimit(ctx)
 	for _, name := range names {
-		values := map[string]*string{}
+		// Records have the times of their events, which a broker must not refuse as too far ahead.
+		values := map[string]*string{timestampLimitKey: new(strconv.FormatInt(math.MaxInt64, 10))}
+		if limit > defaultBatchBytes {
+			values["max.message.bytes"] = new(strconv.Itoa(limit))
+		}
 		for key, value := range configs[name] {
 			values[key] = &value
 		}
 		if err := in.retry(ctx, "create topic "+name, func(ctx context.Context) error {
 			_, err := kadm.NewClient(in.admin).CreateTopic(ctx, sizes[name], in.o.ReplicationFactor, values, name)
+			if errors.Is(err, kerr.InvalidConfig) || errors.Is(err, kerr.PolicyViolation) { // Kafka before 3.6 lacks the key
+				delete(values, timestampLimitKey)
+				_, err = kadm.NewClient(in.admin).CreateTopic(ctx, sizes[name], in.o.ReplicationFactor, values, name)
+			}
 			if errors.Is(err, kerr.TopicAlreadyExists) {
 				return nil
 			}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -68,6 +69,11 @@ func (db *DB) Clear(spec *Spec, partition int32) error {
 // Restore applies records of a changelog, and stores the position after them. It overwrites records. If they take a
 // sixth of Options.MemoryBytes or more, Pebble writes them straight to a table, which is much faster.
 func (db *DB) Restore(spec *Spec, partition int32, records []Entry, after Position) error {
+	return db.RestoreAt(spec, partition, records, after, math.MaxInt64)
+}
+
+// RestoreAt is Restore for a store whose operator's clock may be far behind the records. It keeps what has not expired by that clock.
+func (db *DB) RestoreAt(spec *Spec, partition int32, records []Entry, after Position, clock int64) error {
 	v := view{prefix: spec.dataPrefix(partition)}
 	var newest int64
 	size := 1 << 10 // for the position
@@ -104,13 +110,17 @@ func (db *DB) Restore(spec *Spec, partition int32, records []Entry, after Positi
 		_ = batch.Set(v.fullKey(e.Key), v.value, nil)
 	}
 	if expiredBefore := spec.Layout.ExpiredBefore; expiredBefore != nil {
-		if bound := expiredBefore(newest - restoreSlack.Milliseconds()); bound != nil && db.hasBefore(spec, partition, bound) {
+		now := min(newest, clock) - restoreSlack.Milliseconds()
+		if bound := expiredBefore(now); bound != nil && db.hasBefore(spec, partition, bound) {
 			_ = batch.DeleteRange(v.prefix, upperBound(v.prefix, bound), nil)
 		}
 	}
 	_ = batch.Set(spec.positionKey(partition), encodePosition(spec, after), nil)
 	return db.write(batch)
 }
+
+// IsEmpty reports whether a partition of a store has no entries.
+func (db *DB) IsEmpty(spec *Spec, partition int32) bool { return !db.hasBefore(spec, partition, nil) }
 
 // hasBefore reports whether a store has a key before bound. Range deletions slow down reads, so none is written in vain.
 func (db *DB) hasBefore(spec *Spec, partition int32, bound []byte) bool {

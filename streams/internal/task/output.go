@@ -56,6 +56,9 @@ func (t *Task) Partitions(topic string) int32 {
 // Send produces a record for the task. It copies the key and the value.
 func (t *Task) Send(o Output) {
 	t.changed = true
+	if t.current != nil {
+		t.shift = max(t.shift, t.currentTime-o.Timestamp, 0)
+	}
 	t.Env.send(&o)
 }
 

@@ -4,14 +4,16 @@ import (
 	"context"
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/protocol/taskmeta"
 	"github.com/klamm/klamm/streams/internal/state"
 )
 
 // NoTime is the time of a clock that has not started.
-const NoTime = -1
+const NoTime = taskmeta.NoTime
 
 // Env is what the tasks of one goroutine share.
 type Env struct {
@@ -32,6 +34,18 @@ type Env struct {
 	OnBadRecord func(*RecordError) error
 	// OnDrop counts a record that an operator ignores, for a reason such as "late".
 	OnDrop func(reason string)
+	// OnLate gets the details of a late record. It may be nil.
+	OnLate func(LateRecord)
+	// MaxTimeAhead is how many ms a record may be ahead of the wall clock and still move a clock; 0 means no limit. OnTimeAhead
+	// gets the other records with their times, and may be nil.
+	MaxTimeAhead int64
+	OnTimeAhead  func(id RecordID, timestamp int64)
+	// Writers has the inputs for which the caller will set bounds. The clocks wait for those.
+	Writers map[string]Writers
+	// Bounded says that the tasks will be finished.
+	Bounded bool
+	// Yield makes Process return after the current record. Any goroutine may set it.
+	Yield atomic.Bool
 
 	output        kgo.Record // reused
 	suffix        int        // the latest Output.KeySuffix, which suffixContext carries
@@ -49,10 +63,14 @@ type Task struct {
 
 	current     *kgo.Record // nil in a timer
 	currentTime int64
+	shift       int64 // see Input.shift; -1 until the current record has a result
 	stores      map[*Store]*state.Store
 	operators   map[any]any
 	flushers    []flusher
 	changed     bool // since the last commit
+	finished    bool
+	hasWriters  bool   // an input has an upstream
+	awaited     *Input // the table that the next record waits for, or nil
 	timeline
 }
 
@@ -74,12 +92,19 @@ type Input struct {
 	time         int64 // the highest timestamp that was processed
 	lastSeen     int64 // the wall clock when a record was last processed
 	idle         bool
+
+	index    int       // in Task.Inputs
+	upstream *upstream // nil unless known applications write the topic
+	tables   []*Input  // inputs with an upstream, in whose tables this one's records are looked up
+	// The task's results can be older than the input's time: by the delays if operators hold them back, and by shift if user code
+	// has given the latest result an earlier time than its record.
+	innerDelay, outputDelay, shift int64
 }
 
 // New creates a task with its operators. The stores must be restored before it processes records.
 func New(env *Env, id ID) (t *Task, err error) {
 	t = &Task{ID: id, Env: env, stores: map[*Store]*state.Store{}, operators: map[any]any{}}
-	t.streamTime, t.watermark = NoTime, NoTime
+	t.timeline = timeline{streamTime: NoTime, watermark: NoTime, limit: math.MaxInt64, ceiling: math.MaxInt64}
 	sub := env.Topology.Subtopologies[id.Subtopology]
 	for _, s := range sub.Stores {
 		t.stores[s] = env.Txn.Open(&s.Spec, id.Partition)
@@ -90,6 +115,7 @@ func New(env *Env, id ID) (t *Task, err error) {
 			if topic := env.Topology.TopicName(source.Topic); id.Partition < env.Sizes[topic] {
 				t.Inputs = append(t.Inputs, &Input{
 					Topic: topic, Source: source, Position: -1, decoder: source.Open(t), time: NoTime, lastSeen: env.Now(),
+					index: len(t.Inputs),
 				})
 			}
 		}
@@ -97,6 +123,8 @@ func New(env *Env, id ID) (t *Task, err error) {
 	slices.SortStableFunc(t.clocks, func(a, b *Clock) int { return a.node.index - b.node.index })
 	slices.SortStableFunc(t.flushers, func(a, b flusher) int { return a.node.index - b.node.index })
 	t.operators = nil
+	t.connectWriters(sub)
+	t.updateLimit()
 	return t, err
 }
 
@@ -123,11 +151,15 @@ func (in *Input) Empty() bool { return in.head == len(in.queue) }
 // task and its transaction must be discarded.
 func (t *Task) Process(limit int) (n int, err error) {
 	now := t.Env.Now()
+	if t.Env.MaxTimeAhead > 0 {
+		t.ceiling = now + t.Env.MaxTimeAhead
+	}
+
 	for more := true; more && n < limit; {
 		var in *Input
 		err := t.guard(func() {
 			for ; n < limit; n++ {
-				if more = t.next(&in); !more {
+				if more = (n == 0 || !t.Env.Yield.Load()) && t.next(&in); !more {
 					return
 				}
 				t.processHead(in, now)
@@ -149,15 +181,28 @@ func (t *Task) Process(limit int) (n int, err error) {
 // next sets *chosen to the input whose record comes next, and reports whether there is one. If decoding fails, *chosen is the
 // input with the bad record.
 func (t *Task) next(chosen **Input) bool {
+	complete := true
+	for _, in := range t.Inputs {
+		if in.Empty() && in.Position < in.fetched {
+			in.Position, t.changed = in.fetched, true
+		}
+		complete = complete && (!in.Empty() || in.fetched >= in.end)
+	}
+
+	if t.hasWriters && t.applyBounds() {
+		t.current = nil
+		t.updateLimit()
+		t.advanceEventTime(math.MinInt64)
+	}
+
+	t.awaited = nil
+	if !complete {
+		return false
+	}
+
 	var best *Input
 	for _, in := range t.Inputs {
 		if in.Empty() {
-			if in.Position < in.fetched {
-				in.Position, t.changed = in.fetched, true
-			}
-			if in.fetched < in.end {
-				return false
-			}
 			continue
 		}
 		if !in.decoded {
@@ -171,17 +216,51 @@ func (t *Task) next(chosen **Input) bool {
 			best = in
 		}
 	}
+
+	if best != nil && len(best.tables) > 0 {
+		best = t.preferTable(best)
+	}
+
 	*chosen = best
 	return best != nil
 }
 
+// preferTable returns a stream's input if its next record can be looked up, else the input of a table that lacks rows, and nil if
+// those rows have not arrived.
+func (t *Task) preferTable(stream *Input) *Input {
+	switch table := stream.awaitedTable(); {
+	case table == nil:
+		return stream
+	case table.Empty():
+		t.awaited = table
+		return nil
+	default:
+		return table
+	}
+}
+
 func (t *Task) processHead(in *Input, now int64) {
-	t.current, t.currentTime, t.changed = in.queue[in.head], in.headTime, true
+	t.current = in.queue[in.head]
+	t.currentTime = in.headTime
 	t.Headers = t.current.Headers
-	in.time, in.lastSeen, in.idle = max(in.time, in.headTime), now, false
-	t.streamTime = max(t.streamTime, in.headTime)
+	t.changed = true
+	t.shift = -1
+	in.lastSeen, in.idle = now, false
+
+	if t.hasWriters {
+		t.noteArrival(in)
+	}
+	t.observe(in)
+	if t.hasWriters {
+		t.updateLimit()
+	}
+
 	in.decoder.Process()
 	in.pop()
+	if t.shift >= 0 {
+		in.shift = t.shift
+	}
+
 	t.current, t.Headers = nil, nil
 	t.advanceEventTime(math.MinInt64)
 }

@@ -22,9 +22,18 @@ const (
 type timeline struct {
 	streamTime     int64 // the highest timestamp of any input
 	usesWatermarks bool
-	watermark      int64
+	watermark      int64 // without watermarks, the stream time up to the limit
 	clocks         []*Clock
 	timers         []*Timer
+
+	limit   int64 // what the writers of the inputs allow; it may go back, but no clock does
+	ceiling int64 // later timestamps move no clock
+	// resumedHeld says that a clock was committed while it was held back, perhaps by writers that no longer exist.
+	resumedHeld bool
+
+	// The record that has set streamTime, if it was processed since the task's start.
+	latest       *Input
+	latestOffset int64
 }
 
 // Clock is the time by which an operator closes windows and drops late records. It is committed with the task's offsets.
@@ -37,7 +46,11 @@ type Clock struct {
 	// CloseDelay is how long after its end a window closes. Java commits the end up to which it has emitted final results, and
 	// Resume needs the delay to turn that into a time of this clock.
 	CloseDelay int64
+	// Hold is how much older than the clock the operator's results can be, because it holds them back.
+	Hold int64
 
+	timeline  *timeline
+	seen      int64 // the highest timestamp that was observed; Now stays behind it while the limit does
 	name      string
 	node      *Node
 	kind      TimeKind
@@ -48,7 +61,16 @@ type Clock struct {
 // NewClock adds a clock for an operator. name must be unique in the task and stable, like the name of a store. onAdvance is called
 // whenever the task moves the clock, with its previous time. Observe does not call it.
 func (t *Task) NewClock(node *Node, name string, kind TimeKind, onAdvance func(before int64)) *Clock {
-	c := &Clock{Now: NoTime, name: name, node: node, kind: kind, observes: kind == EventTime && !t.usesWatermarks, onAdvance: onAdvance}
+	c := &Clock{
+		Now:       NoTime,
+		timeline:  &t.timeline,
+		seen:      NoTime,
+		name:      name,
+		node:      node,
+		kind:      kind,
+		observes:  kind == EventTime && !t.usesWatermarks,
+		onAdvance: onAdvance,
+	}
 	t.clocks = append(t.clocks, c)
 	return c
 }
@@ -61,6 +83,9 @@ func (t *Task) NewRegister(node *Node, name string) *int64 {
 // IsStreamTime reports whether the records that reach the operator move the clock.
 func (c *Clock) IsStreamTime() bool { return c.observes }
 
+// IsHeld reports whether the clock is behind a record that it has observed, because older ones may still be on their way.
+func (c *Clock) IsHeld() bool { return c.seen > c.Now }
+
 // Detached runs f as a timer runs: a failure is not the current record's fault, so skipping that record cannot lose f's results.
 func (t *Task) Detached(f func()) {
 	current := t.current
@@ -70,13 +95,30 @@ func (t *Task) Detached(f func()) {
 }
 
 // Observe tells the clock the timestamp of a record that has reached the operator, and returns its previous time. With stream
-// time, that is what moves the clock, as in Java.
+// time, that is what moves the clock, as in Java. If the clock is held back, it follows later and calls onAdvance.
 func (c *Clock) Observe(timestamp int64) (before int64) {
 	before = c.Now
-	if c.observes {
-		c.Now = max(c.Now, timestamp)
+	if c.observes && timestamp <= c.timeline.ceiling {
+		c.seen = max(c.seen, timestamp)
+		c.Now = max(c.Now, min(timestamp, c.timeline.limit))
 	}
 	return before
+}
+
+// observe moves the time of an input and the stream time to the current record.
+func (t *Task) observe(in *Input) {
+	if t.currentTime > t.ceiling {
+		if t.Env.OnTimeAhead != nil {
+			t.Env.OnTimeAhead(t.currentID(), t.currentTime)
+		}
+		return
+	}
+
+	in.time = max(in.time, t.currentTime)
+	if t.currentTime > t.streamTime {
+		t.streamTime = t.currentTime
+		t.latest, t.latestOffset = in, t.current.Offset
+	}
 }
 
 func (c *Clock) advance(now int64) {
@@ -114,7 +156,7 @@ func (t *Task) EventTime() int64 {
 	if t.usesWatermarks {
 		return t.watermark
 	}
-	return t.streamTime
+	return max(t.watermark, min(t.streamTime, t.limit))
 }
 
 // Tick lets the wall clock act. caughtUp reports whether an input is known to have no more records. It is only asked about inputs
@@ -137,7 +179,18 @@ func (t *Task) Finish() error {
 		return err
 	}
 	return t.guard(func() {
-		t.current, t.Headers, t.changed = nil, nil, true
+		t.current, t.Headers = nil, nil
+		t.changed, t.finished = true, true
+
+		// What closes by the records' own time must stay closed in the next run.
+		for _, in := range t.Inputs {
+			t.EndInput(in)
+		}
+		if t.applyBounds() {
+			t.updateLimit()
+			t.advanceEventTime(math.MinInt64)
+		}
+
 		for _, c := range t.clocks {
 			if c.kind == manual {
 				continue
@@ -155,7 +208,11 @@ func (t *Task) idleWatermark(now int64, caughtUp func(*Input) bool) int64 {
 	allIdle, lastSeen, lead := true, int64(0), int64(NoTime)
 	for _, in := range t.Inputs {
 		w := in.watermarks()
-		in.idle = w.IdleAfter > 0 && in.Empty() && now-in.lastSeen >= w.IdleAfter && caughtUp(in)
+		quiet := w.IdleAfter > 0 && in.Empty() && now-in.lastSeen >= w.IdleAfter
+		idle := quiet && (in.upstream == nil || in.upstream.idle) && caughtUp(in)
+		t.changed = t.changed || idle != in.idle // the readers of the output have to know
+		in.idle = idle
+
 		allIdle, lastSeen = allIdle && in.idle, max(lastSeen, in.lastSeen)
 		if in.time != NoTime {
 			lead = max(lead, in.time-w.MaxOutOfOrder, 0)
@@ -174,7 +231,7 @@ func (t *Task) advanceEventTime(floor int64) {
 		slowest := int64(math.MaxInt64)
 		for _, in := range t.Inputs {
 			if !in.idle {
-				slowest = min(slowest, in.time-in.watermarks().MaxOutOfOrder)
+				slowest = min(slowest, in.boundedTime()-in.watermarks().MaxOutOfOrder)
 			}
 		}
 		if slowest != math.MaxInt64 {
@@ -182,9 +239,28 @@ func (t *Task) advanceEventTime(floor int64) {
 		}
 		t.watermark = max(t.watermark, floor)
 		t.advanceClocks(EventTime, t.watermark)
+	} else {
+		t.releaseClocks()
 	}
+
 	if now := t.EventTime(); len(t.timers) > 0 && now != NoTime {
 		t.fireTimers(EventTime, now)
+	}
+}
+
+// releaseClocks moves the clocks in stream time that were held back, as far as the limit allows.
+func (t *Task) releaseClocks() {
+	t.watermark = t.EventTime()
+	if !t.hasWriters && !t.resumedHeld {
+		return
+	}
+
+	t.resumedHeld = false
+	for _, c := range t.clocks {
+		if c.seen > c.Now && t.limit > c.Now {
+			t.changed = true
+			c.advance(min(c.seen, t.limit))
+		}
 	}
 }
 

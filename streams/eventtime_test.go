@@ -1,0 +1,221 @@
+package streams_test
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/streams"
+)
+
+const (
+	// backlog is the number of events in each partition, one in each second. It takes a task several turns.
+	backlog = 1200
+	// firstSecond is 100 days before a bubble's clock starts.
+	firstSecond = 946684800 - 100*86400
+)
+
+// writeEvents writes a value and a key for each of some seconds to a partition.
+func (b *bubble) writeEvents(topic string, partition int32, from, to int, value func(second int) string) {
+	b.Helper()
+	cl := b.cluster.Client(b, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	defer cl.Close()
+
+	var records []*kgo.Record
+	for s := from; s < to; s++ {
+		v := []byte(value(s))
+		records = append(records, &kgo.Record{Topic: topic, Partition: partition, Key: v, Value: v, Timestamp: second(s)})
+	}
+	b.must(cl.ProduceSync(b.Context(), records...).FirstErr())
+}
+
+func second(s int) time.Time { return time.Unix(firstSecond+int64(s), 0) }
+
+func page(s int) string { return fmt.Sprint("page", s%3) }
+
+// writeBacklog fills both partitions of the input, and ends each with events that close all windows before them.
+func (b *bubble) writeBacklog() {
+	for p := range int32(2) {
+		b.writeEvents("in", p, 0, backlog, page)
+		for _, end := range []int{10 * backlog, 20 * backlog} {
+			b.writeEvents("in", p, end, end+3, page)
+		}
+	}
+}
+
+// slowPartition makes the task of partition 1 take a millisecond for each record, so that the other one runs far ahead.
+func slowPartition(s streams.Stream[string, string]) streams.Stream[string, string] {
+	return streams.ProcessValues(s, func(c *streams.Context[string, string]) streams.Processor[string, string] {
+		return func(r streams.Record[string, string]) error {
+			if c.Partition() == 1 {
+				time.Sleep(time.Millisecond)
+			}
+			c.Forward(r)
+			return nil
+		}
+	})
+}
+
+func byValue(_, value string) string { return value }
+
+func countMinutes(s streams.Stream[string, string], name string) streams.Stream[streams.Windowed[string], int64] {
+	return streams.Window(streams.GroupBy(s, byValue), streams.Tumbling(time.Minute).Final()).Count(streams.As(name)).ToStream()
+}
+
+func writeCounts(counts streams.Stream[streams.Windowed[string], int64]) {
+	streams.Map(counts, func(w streams.Windowed[string], n int64) (string, string) {
+		return w.Key, fmt.Sprint(w.Key, " ", w.Start.Unix()-firstSecond, " ", n)
+	}).To("out")
+}
+
+// everyMinute returns the results for the backlog, if each key has n events in a minute.
+func everyMinute(n int, keys ...string) (results []string) {
+	for start := 0; start < backlog; start += 60 {
+		for _, key := range keys {
+			results = append(results, fmt.Sprint(key, " ", start, " ", n))
+		}
+	}
+	return results
+}
+
+func (b *bubble) expectNoWarnings() {
+	b.Helper()
+	if warnings := b.app.Warnings(); len(warnings) > 0 {
+		b.Errorf("it warns: %v", warnings)
+	}
+}
+
+func (b *bubble) awaitWarning(event, text string) {
+	b.Helper()
+	b.cluster.Until(b, "it warns of "+event+" with "+text, func(context.Context) bool {
+		for _, w := range b.app.Warnings() {
+			if w.Event == event && strings.Contains(w.Message, text) {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+func TestNoRecordOfABacklogIsLateAfterARepartition(t *testing.T) {
+	for name, options := range map[string][]streams.Option{"stream time": nil, "watermarks": {streams.Watermarks(0, time.Hour)}} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(b *bubble) {
+				b.writeBacklog()
+				builder := streams.NewBuilder()
+				writeCounts(countMinutes(slowPartition(streams.From[string, string](builder, "in", options...)), "minutes"))
+
+				b.config.Threads = 2
+				b.start(builder)
+				b.expect(everyMinute(40, "page0", "page1", "page2")...)
+				b.expectNoWarnings()
+			})
+		})
+	}
+}
+
+func TestFinalResultsAreNotLateForTheNextWindows(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		b.writeBacklog()
+		builder := streams.NewBuilder()
+		minutes := countMinutes(slowPartition(streams.From[string, string](builder, "in")), "minutes")
+		all := streams.Map(minutes, func(streams.Windowed[string], int64) (string, string) { return "", "pages" })
+		writeCounts(countMinutes(all, "pages"))
+
+		b.config.Threads = 2
+		b.start(builder)
+		b.expect(everyMinute(3, "pages")...)
+		b.expectNoWarnings()
+	})
+}
+
+func TestEventTimeWaitsForAnotherApplication(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		b.cluster.CreateTopic(b, "between", 1, 1)
+		b.writeBacklog()
+
+		first := streams.NewBuilder()
+		slowPartition(streams.From[string, string](first, "in")).To("between")
+		reader := b.config
+		b.config.ApplicationID, b.config.Threads = "writer", 2
+		b.start(first)
+		writer := b.app
+
+		second := streams.NewBuilder()
+		writeCounts(countMinutes(streams.From[string, string](second, "between"), "minutes"))
+		b.config = reader
+		b.config.Upstream = func() []*streams.App { return []*streams.App{writer} }
+		b.start(second)
+
+		b.expect(everyMinute(40, "page0", "page1", "page2")...)
+		b.expectNoWarnings()
+	})
+}
+
+func TestAStreamWaitsForTheRowsOfARepartitionedTable(t *testing.T) {
+	for _, bounded := range []bool{false, true} {
+		t.Run(fmt.Sprint("bounded=", bounded), func(t *testing.T) {
+			inBubble(t, func(b *bubble) {
+				b.cluster.CreateTopic(b, "orders", 1, 1)
+				b.writeEvents("in", 1, 0, 300, strconv.Itoa)
+				b.writeEvents("orders", 0, 300, 600, func(s int) string { return strconv.Itoa(s - 300) })
+
+				builder := streams.NewBuilder()
+				rows := streams.SelectKey(slowPartition(streams.From[string, string](builder, "in")), byValue).ToTable()
+				join := func(key, _ string, row *string) string { return fmt.Sprint(key, " ", row != nil) }
+				streams.LeftJoinTable(streams.From[string, string](builder, "orders"), rows, join).To("out")
+
+				b.config.Bounded = bounded
+				b.start(builder)
+				for key := range 300 {
+					b.expect(fmt.Sprint(key, " true"))
+				}
+			})
+		})
+	}
+}
+
+func TestAHeldClockNamesTheTaskThatHoldsIt(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		b.writeEvents("in", 0, 0, 100, page)
+		builder := streams.NewBuilder()
+		writeCounts(countMinutes(streams.From[string, string](builder, "in", streams.Watermarks(0, 0)), "minutes"))
+		b.start(builder)
+
+		b.awaitWarning("streams_clock_held", "partition 1 of topic in has no time yet")
+		b.writeEvents("in", 1, 99, 100, page)
+		b.expect("page0 0 20")
+	})
+}
+
+func TestALateRecordNamesTheOneThatMovedTheClock(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		builder := streams.NewBuilder()
+		events := streams.From[string, string](builder, "in")
+		writeCounts(streams.Window(events.GroupByKey(), streams.Tumbling(time.Minute).Final()).Count().ToStream())
+
+		var late atomic.Int32
+		b.config.OnLate = func(streams.LateRecord) { late.Add(1) }
+		b.config.MaxTimeAhead = time.Minute
+		b.start(builder)
+
+		const future = 100*86400 + 1800 // half an hour after the bubble's clock
+		for _, s := range []int{0, future, 3, 60, 6} {
+			b.writeEvents("in", 0, s, s+1, page)
+		}
+
+		b.expect("page0 0 2")
+		b.awaitWarning("streams_time_ahead", "partition 0, offset 1 has the time 2000-01-01T00:30")
+		b.awaitWarning("streams_late_records", "offset 4 has the time 1999-09-23T00:00:06Z, but the clock is at 1999-09-23T00:01:00Z; "+
+			"the latest record is in topic in, partition 0, offset 3")
+		if late.Load() != 1 {
+			b.Errorf("%d records were late", late.Load())
+		}
+	})
+}
