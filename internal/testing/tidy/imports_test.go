@@ -161,7 +161,9 @@ var allowed = map[string][]string{
 		"catalog", "check", "client", "eval", "exec", "format", "function", "meter", "plan", "schema", "settings",
 		"statelog", "syntax", "types",
 	},
-	"service/sql/supervisor": {"backoff", "catalog", "client", "engine", "exec", "format", "meter", "settings"},
+	"service/sql/supervisor": {
+		"backoff", "catalog", "client", "engine", "exec", "format", "meter", "plan", "settings", "syntax",
+	},
 	"service/sql/rest": {
 		"access", "check", "client", "engine", "eval", "exec", "format", "plan", "service", "settings", "statelog",
 		"syntax", "types", "version",
