@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 const (
@@ -19,24 +19,36 @@ const (
 	maxPollRecords = 500
 	commitInterval = time.Second
 	commitTimeout  = 10 * time.Second
+	// lastCommitTimeout and leaveTimeout limit how long the end of a run takes.
+	lastCommitTimeout = 3 * time.Second
+	leaveTimeout      = time.Second
 	// never disables the client's commit loop. It waits for a mutex in every rebalance, which stops the clock of testing/synctest.
 	never = 100 * 365 * 24 * time.Hour
 )
 
 // consumer reads a topic, and marks offsets for committing as records are finished.
 type consumer struct {
-	client       *kgo.Client
-	topic, group string
-	polled       []polledRecord
+	consumerOptions
+	client          client
+	firstPartitions int32 // how many the topic had at the start; it is set before the consumer joins its group
+
+	// Only the goroutine that reads uses these.
+	polled           []polledRecord
+	resets           []*OffsetResetError // not reported yet
+	state            topicState
+	checkedAt        time.Time
+	missing, deleted bool // the last check has not found the topic; it is gone for sure
 
 	marked      chan struct{} // has a value if there may be something to commit
 	stopCommits context.CancelFunc
 	committer   sync.WaitGroup
 
-	mu sync.Mutex // guards owned, and the lists in it
+	mu sync.Mutex // guards what follows, and the lists in owned
 	// owned has a list for each partition, with an entry for each unfinished record. The entry is the offset to commit when the
 	// record and all before it are finished. A partition that is assigned again gets a new list, so late acks have no effect.
 	owned map[int32]*list.List
+	// positions has the next offset to poll from each partition, if it is known.
+	positions map[int32]int64
 }
 
 // polledRecord is a record with the list that its partition had when it was polled.
@@ -45,23 +57,27 @@ type polledRecord struct {
 	unfinished *list.List
 }
 
-func newConsumer(ctx context.Context, cluster Cluster, topic, group string, fromEnd bool) (*consumer, error) {
-	c := &consumer{topic: topic, group: group, marked: make(chan struct{}, 1), owned: map[int32]*list.List{}}
+// consumerOptions are the parts of SourceOptions that do not depend on types.
+type consumerOptions struct {
+	topic, group string
+	fromEnd      bool
+	onReset      func(context.Context, *OffsetResetError) error
+}
+
+func newConsumer(ctx context.Context, cluster Cluster, o consumerOptions) (*consumer, error) {
+	c := &consumer{consumerOptions: o, marked: make(chan struct{}, 1), owned: map[int32]*list.List{}, positions: map[int32]int64{}}
 	opts := []kgo.Opt{
-		kgo.ConsumeTopics(topic),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.FetchMaxBytes(maxFetchBytes),
 		kgo.KeepControlRecords(), // so that the committed offset passes the marker at the end of a transaction
 	}
-	if fromEnd {
-		opts = append(opts, kgo.ConsumeStartOffset(kgo.NewOffset().AtEnd()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	}
-	if group != "" {
+	if o.group != "" {
 		opts = append(opts,
-			kgo.ConsumerGroup(group),
+			kgo.ConsumerGroup(o.group),
 			kgo.AutoCommitMarks(),
 			kgo.AutoCommitInterval(never),
 			kgo.BlockRebalanceOnPoll(),
+			kgo.AdjustFetchOffsetsFn(c.assigned),
 			kgo.OnPartitionsLost(c.forget),
 			kgo.OnPartitionsRevoked(func(ctx context.Context, client *kgo.Client, partitions map[string][]int32) {
 				c.forget(ctx, client, partitions)
@@ -69,45 +85,68 @@ func newConsumer(ctx context.Context, cluster Cluster, topic, group string, from
 			}),
 		)
 	}
+
 	var err error
 	if c.client, err = cluster.connect(ctx, opts...); err != nil {
 		return nil, err
 	}
-	// The client would wait in silence for a topic that does not exist.
-	topics, err := kadm.NewClient(c.client).ListTopics(ctx, topic)
-	if err == nil && errors.Is(topics[topic].Err, kerr.UnknownTopicOrPartition) {
-		err = fmt.Errorf("%w Create the topic first", topics[topic].Err)
-	} else if err == nil && !kerr.IsRetriable(topics[topic].Err) {
-		err = topics[topic].Err
-	}
-	if err != nil {
+	defer context.AfterFunc(ctx, c.client.abort)()
+	if err := c.findTopic(ctx); err != nil {
 		c.client.Close()
 		return nil, err
 	}
-	ctx, c.stopCommits = context.WithCancel(context.WithoutCancel(ctx))
-	c.committer.Go(func() { c.commitLoop(ctx) })
+
+	commitCtx, stopCommits := context.WithCancel(context.WithoutCancel(ctx))
+	c.stopCommits = stopCommits
+	c.committer.Go(func() { c.commitLoop(commitCtx) })
 	return c, nil
 }
 
-// Close commits what is finished, and leaves the group.
+// Close commits what is finished, and leaves the group. It waits neither for a rebalance nor for brokers that are away.
 func (c *consumer) Close() error {
 	defer c.client.Close()
+	defer time.AfterFunc(lastCommitTimeout+2*leaveTimeout, c.client.abort).Stop()
+
 	c.stopCommits()
 	c.committer.Wait()
 	if c.group == "" {
 		return nil
 	}
-	if err := commit(context.Background(), c.client); err != nil && !isRebalance(err) {
+	defer c.leave()
+
+	ctx, cancel := context.WithTimeout(context.Background(), lastCommitTimeout)
+	defer cancel()
+	if err := commit(ctx, c.client.Client); err != nil && !isRebalance(err) && !c.deleted {
 		return fmt.Errorf("commit the offsets of group %q: %w; the next run repeats some records", c.group, err)
 	}
 	return nil
+}
+
+// leave leaves the group, so that the others do not wait for this member's session to end.
+func (c *consumer) leave() {
+	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
+	defer cancel()
+	if c.client.LeaveGroupContext(ctx) == nil {
+		return
+	}
+
+	// The client waits for its join to end, which takes as long as the slowest member. The request itself does not.
+	q := kmsg.NewPtrLeaveGroupRequest()
+	q.Group = c.group
+	q.MemberID, _ = c.client.GroupMetadata()
+	q.Members = []kmsg.LeaveGroupRequestMember{{MemberID: q.MemberID}}
+
+	ctx, cancel = context.WithTimeout(context.Background(), leaveTimeout)
+	defer cancel()
+	_, _ = q.RequestWith(ctx, c.client) // otherwise the session times out
 }
 
 // next returns the next record, and its ack if the consumer has a group.
 func (c *consumer) next(ctx context.Context) (*kgo.Record, func(), error) {
 	for {
 		for len(c.polled) == 0 {
-			if err := c.poll(ctx); err != nil {
+			if err := c.refill(ctx); err != nil {
+				c.deleted = errors.Is(err, ErrTopicDeleted)
 				return nil, nil, fmt.Errorf("read topic %q: %w", c.topic, err)
 			}
 		}
@@ -124,25 +163,75 @@ func (c *consumer) next(ctx context.Context) (*kgo.Record, func(), error) {
 	}
 }
 
+// refill waits for records until the next check of the topic, and reports what has happened to the input.
+func (c *consumer) refill(ctx context.Context) error {
+	if time.Since(c.checkedAt) >= checkInterval {
+		if err := c.checkTopic(ctx); err != nil {
+			return err
+		}
+	}
+
+	pollCtx, cancel := context.WithTimeout(ctx, checkInterval)
+	defer cancel()
+	err := c.poll(pollCtx)
+
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case errors.Is(err, kerr.UnknownTopicID):
+		return fmt.Errorf("%w: %w", ErrTopicDeleted, err)
+	case pollCtx.Err() != nil && errors.Is(err, context.DeadlineExceeded):
+		c.checkStarts(ctx)
+	case err != nil:
+		return err
+	}
+	return c.reportResets(ctx)
+}
+
 // poll holds rebalances back only until it has noted which assignment the records belong to, and never while a sink works.
 func (c *consumer) poll(ctx context.Context) error {
 	defer c.client.AllowRebalance()
-	fetches := c.client.PollRecords(ctx, maxPollRecords)
+	if err := c.accept(c.client.PollRecords(ctx, maxPollRecords)); err != nil {
+		return err
+	}
+
+	for _, reset := range c.resets {
+		if reset.To < reset.From && c.group != "" {
+			c.rewind(reset.Partition, reset.To)
+		}
+	}
+	return nil
+}
+
+// accept queues the records of a poll.
+func (c *consumer) accept(fetches kgo.Fetches) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	for _, failure := range fetches.Errors() {
-		if !recovers(failure.Err) {
+		if loss, ok := errors.AsType[*kgo.ErrDataLoss](failure.Err); ok {
+			c.reset(loss.Partition, loss.ConsumedTo, loss.ResetTo)
+		} else if !recovers(failure.Err) {
 			return failure.Err
 		}
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for r := range fetches.RecordsAll() {
-		if c.group != "" && c.owned[r.Partition] == nil {
-			c.owned[r.Partition] = list.New()
-			// Without a committed offset, a later run that starts at the end would skip this record.
-			c.mark(r.Partition, kgo.EpochOffset{Epoch: r.LeaderEpoch, Offset: r.Offset})
+
+	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+		if len(p.Records) == 0 {
+			return
 		}
-		c.polled = append(c.polled, polledRecord{r, c.owned[r.Partition]})
-	}
+		if c.group != "" && c.owned[p.Partition] == nil {
+			c.owned[p.Partition] = list.New()
+		}
+		// Without a committed offset, a later run that starts at the end would skip these records.
+		if _, known := c.positions[p.Partition]; !known && c.group != "" {
+			c.mark(p.Partition, kgo.EpochOffset{Epoch: p.Records[0].LeaderEpoch, Offset: p.Records[0].Offset})
+		}
+
+		c.advance(p.FetchPartition)
+		for _, r := range p.Records {
+			c.polled = append(c.polled, polledRecord{r, c.owned[p.Partition]})
+		}
+	})
 	return nil
 }
 
@@ -193,7 +282,7 @@ func (c *consumer) commitLoop(ctx context.Context) {
 		}
 		select {
 		case <-c.marked:
-			if commit(ctx, c.client) != nil {
+			if commit(ctx, c.client.Client) != nil {
 				c.requestCommit()
 			}
 		default:
@@ -206,6 +295,7 @@ func (c *consumer) forget(_ context.Context, _ *kgo.Client, partitions map[strin
 	defer c.mu.Unlock()
 	for _, partition := range partitions[c.topic] {
 		delete(c.owned, partition)
+		delete(c.positions, partition)
 	}
 }
 
@@ -217,9 +307,6 @@ func commit(ctx context.Context, client *kgo.Client) error {
 
 // recovers says whether the client goes on by itself after an error of a poll.
 func recovers(err error) bool {
-	if _, ok := errors.AsType[*kgo.ErrDataLoss](err); ok {
-		return true
-	}
 	if _, ok := errors.AsType[*kgo.ErrGroupSession](err); ok {
 		refusal, refused := errors.AsType[*kerr.Error](err)
 		return !refused || refusal.Retriable || isRebalance(err)

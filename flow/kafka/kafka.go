@@ -47,10 +47,22 @@ type Record[K, V any] struct {
 	Offset    int64
 }
 
+// client is a client whose requests can be aborted. Some ignore their context, such as one that waits behind a slow dial.
+type client struct {
+	*kgo.Client
+	abort context.CancelFunc
+}
+
+// Close ends all requests at once, and closes the connections.
+func (c client) Close() {
+	c.abort()
+	c.Client.Close()
+}
+
 // connect returns a client that has reached a broker.
-func (c Cluster) connect(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
+func (c Cluster) connect(ctx context.Context, opts ...kgo.Opt) (client, error) {
 	if len(c.Brokers) == 0 {
-		return nil, errors.New("Cluster.Brokers is empty; give a broker's address, such as localhost:9092")
+		return client{}, errors.New("Cluster.Brokers is empty; give a broker's address, such as localhost:9092")
 	}
 	opts = append(opts, kgo.SeedBrokers(c.Brokers...))
 	if c.Dial != nil {
@@ -61,15 +73,21 @@ func (c Cluster) connect(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, err
 	if c.SASL != nil {
 		opts = append(opts, kgo.SASL(c.SASL))
 	}
-	client, err := kgo.NewClient(opts...)
+
+	clientCtx, abort := context.WithCancel(context.Background())
+	connected, err := kgo.NewClient(append(opts, kgo.WithContext(clientCtx))...)
 	if err != nil {
-		return nil, err
+		abort()
+		return client{}, err
 	}
-	if err := client.Ping(ctx); err != nil {
-		client.Close()
-		return nil, fmt.Errorf("cannot reach the brokers %v: %w; check their addresses, TLS and SASL", c.Brokers, err)
+
+	defer context.AfterFunc(ctx, abort)()
+	cl := client{connected, abort}
+	if err := cl.Ping(ctx); err != nil {
+		cl.Close()
+		return client{}, fmt.Errorf("cannot reach the brokers %v: %w; check their addresses, TLS and SASL", c.Brokers, err)
 	}
-	return client, nil
+	return cl, nil
 }
 
 func orDefault[T any](s serde.Serde[T]) serde.Serde[T] {

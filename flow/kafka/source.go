@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -16,7 +17,8 @@ type SourceOptions[K, V any] struct {
 	// Group is the consumer group, whose members share the partitions and continue at its committed offsets. Without a group,
 	// the source reads all partitions and commits nothing.
 	Group string
-	// FromEnd starts at the end of partitions without a committed offset, instead of at their beginning.
+	// FromEnd starts at the end of partitions without a committed offset, instead of at their beginning. Partitions that are
+	// added during a run start at their beginning.
 	FromEnd bool
 	// Keys and Values decode the records; nil means serde.For.
 	Keys   serde.Serde[K]
@@ -24,6 +26,10 @@ type SourceOptions[K, V any] struct {
 	// OnBadRecord is called for a record that cannot be decoded. If it returns nil, the record is skipped and finished. Without
 	// it, such a record ends the run. An unavailable schema registry always ends the run.
 	OnBadRecord func(context.Context, *RecordError) error
+	// OnOffsetReset is called when records were deleted before they were read, or a partition has lost records. If it returns nil,
+	// the source continues at the next record that exists. An error ends the run before that. Without it, the source logs a warning
+	// to slog.Default, and continues.
+	OnOffsetReset func(context.Context, *OffsetResetError) error
 }
 
 // RecordError says which record could not be decoded.
@@ -43,19 +49,31 @@ func (e *RecordError) Error() string {
 func (e *RecordError) Unwrap() error { return e.Err }
 
 // From returns an endless source of a topic's records. It skips aborted transactions, and waits for open ones. It fails if it reaches
-// no broker at the start or the topic does not exist, and later waits for brokers that are away.
+// no broker at the start or the topic does not exist, and later waits for brokers that are away. If the topic is deleted, it fails
+// with [ErrTopicDeleted].
 //
 // A group commits every second, when it gives up a partition, and at the end of the run. While the sink is stalled, the source
 // stops fetching, and stays in its group.
 func From[K, V any](c Cluster, topic string, o SourceOptions[K, V]) flow.Source[Record[K, V]] {
 	o.Keys, o.Values = orDefault(o.Keys), orDefault(o.Values)
+	options := consumerOptions{topic: topic, group: o.Group, fromEnd: o.FromEnd, onReset: o.OnOffsetReset}
+	if options.onReset == nil {
+		options.onReset = logReset
+	}
+
 	return flow.Open(func(ctx context.Context) (flow.Reader[Record[K, V]], error) {
-		consumer, err := newConsumer(ctx, c, topic, o.Group, o.FromEnd)
+		consumer, err := newConsumer(ctx, c, options)
 		if err != nil {
 			return nil, fmt.Errorf("read topic %q: %w", topic, err)
 		}
 		return reader[K, V]{consumer, o}, nil
 	})
+}
+
+func logReset(ctx context.Context, reset *OffsetResetError) error {
+	slog.WarnContext(ctx, "cannot continue at the next offset, so records are missing", "event", "flow_offset_reset",
+		"topic", reset.Topic, "partition", reset.Partition, "from", reset.From, "to", reset.To, "error", reset)
+	return nil
 }
 
 // reader decodes the records of a consumer.
