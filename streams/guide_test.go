@@ -108,6 +108,49 @@ func TestTheProcessorOfTheGuideForgetsAfterADay(t *testing.T) {
 	expect(t, streamstest.NewTopic[string, string](d, "first-payments"), "a=1@0 a=3@90000000")
 }
 
+func pricedItems(b *streams.Builder, items streams.Stream[string, string]) {
+	prices := streams.FromGlobalTable[string, float64](b, "prices")
+	streams.ProcessValues(items, func(c *streams.Context[string, string]) streams.Processor[string, string] {
+		return func(r streams.Record[string, string]) error {
+			if _, found := prices.In(c).Get(r.Value); !found {
+				return fmt.Errorf("%s has no price", r.Value)
+			}
+			c.Forward(r)
+			return nil
+		}
+	}, streams.Tables(prices)).To("priced-items")
+}
+
+func TestTheProcessorOfTheGuideReadsPrices(t *testing.T) {
+	b := streams.NewBuilder()
+	pricedItems(b, from(b, "items"))
+	d := streamstest.New(t, b, streamstest.Options{SkipBadRecords: true})
+	streamstest.NewTopic[string, float64](d, "prices").Pipe("tea", 2)
+	play(d, "items a=milk@1")
+	play(d, "items b=tea@2")
+	expect(t, streamstest.NewTopic[string, string](d, "priced-items"), "b=tea@2")
+}
+
+func countOf(ctx context.Context, app streams.Queryable, word string) (int64, error) {
+	counts, err := streams.NewView[string, int64](app, "counts")
+	if err != nil {
+		return 0, err
+	}
+	if err := counts.Wait(ctx); err != nil {
+		return 0, err
+	}
+	n, _, err := counts.Get(ctx, word)
+	return n, err
+}
+
+func TestTheViewOfTheGuideReadsACount(t *testing.T) {
+	d := streamstest.New(t, wordCount(), streamstest.Options{})
+	streamstest.NewTopic[string, string](d, "lines").Pipe("", "to be or not to be")
+	if n, err := countOf(t.Context(), d, "be"); n != 2 || err != nil {
+		t.Errorf("got %d, %v", n, err)
+	}
+}
+
 // A bounded application processes what its topics hold, and ends.
 func Example() {
 	ctx := context.Background()
