@@ -138,13 +138,17 @@ func joinedAsOf(stream, updates []record, kind joinKind) (results []record) {
 type window struct {
 	size, advance int64
 	final         bool
+	// sliding windows have no advance either.
+	sliding bool
 }
 
-func (w window) isSession() bool { return w.advance == 0 }
+func (w window) isSession() bool { return w.advance == 0 && !w.sliding }
 
 func (w window) String() string {
 	text := fmt.Sprintf("hopping(%ds,%ds)", w.size/1000, w.advance/1000)
 	switch {
+	case w.sliding:
+		text = fmt.Sprintf("sliding(%ds)", w.size/1000)
 	case w.isSession():
 		text = fmt.Sprintf("session(%ds)", w.size/1000)
 	case w.size == w.advance:
@@ -162,6 +166,10 @@ func windowKey(key string, start, end int64) string { return fmt.Sprintf("%s@%d/
 
 // sums returns one record for each key and window.
 func (w window) sums(records []record) []record {
+	if w.sliding {
+		return w.slidingSums(records)
+	}
+
 	var members []record
 	for _, r := range records {
 		if w.isSession() {
@@ -172,6 +180,24 @@ func (w window) sums(records []record) []record {
 
 		for start := r.time / w.advance * w.advance; start+w.size > r.time; start -= w.advance {
 			members = append(members, record{key: windowKey(r.key, start, start+w.size), row: r.row, time: r.time})
+		}
+	}
+	return summed(members)
+}
+
+// slidingSums has a window that ends at each record, and one that starts just after it. Both bounds are included.
+func (w window) slidingSums(records []record) []record {
+	var members []record
+	seen := map[string]bool{}
+	for _, r := range records {
+		for _, start := range []int64{r.time - w.size, r.time + 1} {
+			key := windowKey(r.key, start, start+w.size)
+			for _, other := range records {
+				if other.key == r.key && other.time >= start && other.time <= start+w.size && !seen[key] {
+					members = append(members, record{key: key, row: other.row, time: other.time})
+				}
+			}
+			seen[key] = true
 		}
 	}
 	return summed(members)

@@ -13,8 +13,8 @@ type disturbance struct {
 	do   func(r *run, victim *instance) error
 }
 
-// disturbances returns those that a deployment allows. What is listed more often happens more often.
-func (d deployment) disturbances() []disturbance {
+// disturbances returns those that a scenario allows. What is listed more often happens more often.
+func (s *scenario) disturbances() []disturbance {
 	all := []disturbance{
 		{"restart", restart},
 		{"scaleOut", scaleOut},
@@ -22,7 +22,10 @@ func (d deployment) disturbances() []disturbance {
 		{"damageState", damageState},
 		{"oldState", oldState},
 	}
-	if d.instant {
+	if s.isSQL() {
+		all = append(all, disturbance{"pauseQueries", pauseQueries})
+	}
+	if s.instant {
 		return all
 	}
 
@@ -33,8 +36,9 @@ func (d deployment) disturbances() []disturbance {
 		disturbance{"pause", pause},
 		disturbance{"slowLinks", slowLinks},
 		disturbance{"stopInRebalance", stopInRebalance},
+		disturbance{"stopCutOff", stopCutOff},
 	)
-	if d.brokers > 1 {
+	if s.brokers > 1 {
 		for range len(all) {
 			all = append(all, disturbance{"brokerFault", brokerFault})
 		}
@@ -101,19 +105,48 @@ func slowLinks(r *run, in *instance) error {
 }
 
 func scaleOut(r *run, _ *instance) error {
-	r.addInstance().start()
+	in, err := r.addInstance()
+	if err != nil {
+		return err
+	}
+
+	in.start()
 	return nil
 }
 
 // stopInRebalance stops a new instance while the group waits for a member that has died.
 func stopInRebalance(r *run, in *instance) error {
 	return r.whileDown(in, func() error {
-		joining := r.addInstance()
+		joining, err := r.addInstance()
+		if err != nil {
+			return err
+		}
+
 		joining.start()
 		time.Sleep(r.dice.upTo(2 * time.Second))
 		r.fleet = r.fleet[:len(r.fleet)-1]
 		return joining.stop()
 	})
+}
+
+// stopCutOff stops an instance that cannot reach the brokers.
+func stopCutOff(r *run, in *instance) error {
+	r.cluster.Net.Pause(in.name, true)
+	time.Sleep(r.dice.upTo(time.Second))
+	err := in.stopWithin(cutOffStopTimeout)
+
+	r.cluster.Net.Kill(in.name) // what it has sent meanwhile is lost
+	in.start()
+	return err
+}
+
+func pauseQueries(r *run, _ *instance) error {
+	if err := r.execute("PAUSE ALL;"); err != nil {
+		return err
+	}
+
+	time.Sleep(r.absence())
+	return r.execute("RESUME ALL;")
 }
 
 func loseState(r *run, in *instance) error {

@@ -44,8 +44,10 @@ func hazards() []hazard {
 	tumbling := shapes{tumblingTopology, tumblingQuery}
 	stateful := func(p *program) bool { return p.stateful }
 	quiet := func(p *program) bool { return !p.idles } // nothing is written while the operator acts
-	const gone = `(missing|not exist|deleted|created again|recreated|UNKNOWN_TOPIC|no longer)`
+	const gone = `(missing|not exist|deleted|created again|recreated|replaced|UNKNOWN_TOPIC|no longer)`
 	lost := func(topic string) *cause { return stopOrWarn(topic + `.*` + gone + `|` + gone + `.*` + topic) }
+
+	lostState := stopOrWarn(`streams_state_lost|` + lost(`changelog`).pattern.String())
 
 	return []hazard{
 		{name: "addPartitions", act: addPartitions, cause: stopOrWarn(`\d+ partitions|number of partitions`), fits: stateful},
@@ -57,8 +59,8 @@ func hazards() []hazard {
 		{name: "trimInput", act: trimInput, offline: true, cause: stopOrWarn(`offset_reset|trimmed|no longer has`)},
 		{name: "deleteOutput", act: deleteOutput, fits: quiet, cause: lost(output)},
 		{name: "recreateOutput", act: recreateOutput, fits: quiet, cause: lost(output)},
-		{name: "deleteChangelog", act: deleteInternal("-changelog"), anytime: true, fits: stateful, cause: lost(`changelog`)},
-		{name: "recreateChangelog", act: recreateChangelog, anytime: true, fits: stateful, cause: lost(`changelog`)},
+		{name: "deleteChangelog", act: deleteInternal("-changelog"), anytime: true, fits: stateful, cause: lostState},
+		{name: "recreateChangelog", act: recreateChangelog, anytime: true, fits: stateful, cause: lostState},
 		{
 			name:    "deleteRepartition",
 			act:     deleteInternal("-repartition"),
@@ -71,7 +73,7 @@ func hazards() []hazard {
 			act:     expireOffsets,
 			offline: true,
 			fits:    func(p *program) bool { return p.stateful && len(p.statements) <= len(p.inputs)+1 },
-			cause:   stopOrWarn(`no (committed )?offset|offsets.*(expired|deleted|missing)`),
+			cause:   stopOrWarn(`offset.*expired`),
 		},
 		{name: "copyState", act: copyState, offline: true, instances: 2, cause: stopOrWarn(`StateDir|state directory|process.id`)},
 		{name: "fillState", act: fillState, online: true, fits: stateful, cause: stopOrWarn(`no space`), repair: freeState},
@@ -81,7 +83,7 @@ func hazards() []hazard {
 			name:   "stuckFunction",
 			shapes: shapes{statelessTopology},
 			twists: twists{stuck: true},
-			cause:  &cause{pattern: regexp.MustCompile(`(?i)transaction ?timeout`), mayStop: true, mayRestart: true},
+			cause:  &cause{pattern: regexp.MustCompile(`streams_slow_function|TransactionTimeout`), mayStop: true, mayRestart: true},
 		},
 		{name: "largeRecord", shapes: shapes{copyingTopology, copyingQuery}, twists: twists{large: true}},
 		{name: "lateRecord", shapes: tumbling, twists: twists{late: true}, cause: warnAbout(fmt.Sprint("@", lateTime), `\blate\b`)},

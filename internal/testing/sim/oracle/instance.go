@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"sync/atomic"
 	"testing/synctest"
 	"time"
@@ -19,7 +20,9 @@ const (
 	sessionTimeout = 10 * time.Second
 	// stopTimeout is how long an instance may take to stop while the network works.
 	stopTimeout = 8 * time.Second
-	memoryBytes = 8 << 20
+	// cutOffStopTimeout is how long it may take without a network.
+	cutOffStopTimeout = 15 * time.Second
+	memoryBytes       = 8 << 20
 )
 
 // instance is a host that runs the application or a SQL server, one process at a time.
@@ -28,6 +31,7 @@ type instance struct {
 	name string
 	// home is its disk, and dir the state directory on it.
 	home, dir string
+	dirs      int      // how many directories it has had
 	process   *process // nil if none was started since the last stop
 }
 
@@ -112,7 +116,9 @@ func (in *instance) openApplication(p *process) (serve func(context.Context) err
 }
 
 // stop ends the process cleanly. It returns an error if that takes too long.
-func (in *instance) stop() error {
+func (in *instance) stop() error { return in.stopWithin(stopTimeout) }
+
+func (in *instance) stopWithin(timeout time.Duration) error {
 	if !in.running() {
 		return nil
 	}
@@ -122,16 +128,19 @@ func (in *instance) stop() error {
 	in.process = nil
 	p.cancel()
 
-	timeout := stopTimeout
 	if in.r.hazard.twists.stuck {
 		timeout += stuckTime // nothing can interrupt a function
 	}
+	began := time.Now()
 	select {
 	case <-p.ended:
-		return nil
-	case <-time.After(timeout):
-		return fmt.Errorf("slow stop: %s is still running %s after its context has ended", in.name, timeout)
+	case <-time.After(maxTime):
 	}
+
+	if took := time.Since(began); took > timeout {
+		return fmt.Errorf("slow stop: %s has run for %s after the end of its context", in.name, took.Round(time.Millisecond))
+	}
+	return nil
 }
 
 // kill ends the process as kill -9 does. Its goroutines end later, without a network, and the next process gets a copy of its
@@ -171,16 +180,10 @@ func (in *instance) replaceState(from string) (err error) {
 }
 
 func (in *instance) newDir(from string) (string, error) {
-	if err := os.MkdirAll(in.home, 0o700); err != nil {
-		return "", err
-	}
-
-	dir, err := os.MkdirTemp(in.home, "")
-	if err != nil || from == "" {
-		return dir, err
-	}
-	if _, err := os.Stat(from); os.IsNotExist(err) { // no process has used it yet
-		return dir, nil
+	in.dirs++
+	dir := filepath.Join(in.home, fmt.Sprint(in.dirs))
+	if from == "" {
+		return dir, os.MkdirAll(dir, 0o700)
 	}
 	return dir, os.CopyFS(dir, os.DirFS(from))
 }

@@ -174,7 +174,7 @@ func (g queryGenerator) source(kind string, in *input) relation {
 // create adds a query, and returns r under its name.
 func (g queryGenerator) create(kind, name string, r relation, query string) relation {
 	g.statements = append(g.statements, fmt.Sprintf("CREATE %s %s WITH (kafka_topic='%[2]s') AS %s;", kind, name, query))
-	g.isTable = kind == "TABLE" && !strings.HasSuffix(query, "EMIT FINAL")
+	g.isTable = kind == "TABLE" && !strings.Contains(query, "EMIT FINAL")
 	r.name = name
 	return r
 }
@@ -260,6 +260,11 @@ func (g queryGenerator) aggregate(r relation, w window) relation {
 	query += fmt.Sprintf(" WINDOW %s GROUP BY %s", w.clause(r.grace), key)
 	if w.final {
 		query += " EMIT FINAL"
+	}
+	if w.final && g.oneIn(3) {
+		query += " IDLE AFTER 5 SECONDS"
+		step += " idle"
+		g.idles = true
 	}
 	g.timed = true
 	g.oneBacklog = r.held

@@ -112,7 +112,9 @@ func (r *run) prepare() error {
 		}
 	}
 	for range r.instances {
-		r.addInstance()
+		if _, err := r.addInstance(); err != nil {
+			return err
+		}
 	}
 
 	if r.isSQL() {
@@ -175,6 +177,9 @@ func (r *run) act() error {
 	}
 	if stop := firstStop(r.journal.noticed()); stop != nil {
 		return fmt.Errorf("stopped without a cause: %s", stop.text)
+	}
+	if alarm := firstAlarm(r.journal.noticed()); alarm != nil {
+		return fmt.Errorf("false alarm: %s", alarm.text)
 	}
 
 	r.journal.forgetNotices()
@@ -306,6 +311,9 @@ func (r *run) judge(c *cause) (outcome string, excused bool, err error) {
 		stop := firstStop(notices)
 		switch excuse := c.excuse(d, notices); {
 		case d.none() && stop == nil && (w.caughtUp || w.expired()):
+			if alarm := firstAlarm(notices); alarm != nil && c == nil && r.hazard.act == nil {
+				return "", false, fmt.Errorf("false alarm: %s", alarm.text)
+			}
 			return "equal to the batch", false, nil
 		case excuse != nil && (stop == nil || c.mayStop):
 			return "excused by: " + excuse.text, true, nil
@@ -319,13 +327,13 @@ func (r *run) judge(c *cause) (outcome string, excused bool, err error) {
 	}
 }
 
-func (r *run) addInstance() *instance {
+// addInstance adds a host with an empty state directory.
+func (r *run) addInstance() (*instance, error) {
 	r.hosts++
 	name := fmt.Sprint("host", r.hosts)
-	home := filepath.Join(r.dir, name)
-	in := &instance{r: r, name: name, home: home, dir: filepath.Join(home, "state")}
+	in := &instance{r: r, name: name, home: filepath.Join(r.dir, name)}
 	r.fleet = append(r.fleet, in)
-	return in
+	return in, in.replaceState("")
 }
 
 // startAll starts the instances one after another, so that the first may get ahead.

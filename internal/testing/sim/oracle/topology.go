@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -75,7 +76,7 @@ func anyTopology(base *generator) {
 		f = g.joinGlobal(f)
 	}
 	steps := []func(flow[stream]) flow[stream]{
-		g.filter, g.rekey, g.rekey, g.rekey, g.flatMap, g.repartition, g.joinStreams, g.joinTable, g.finalWindows,
+		g.filter, g.rekey, g.rekey, g.rekey, g.flatMap, g.repartition, g.merge, g.joinStreams, g.joinTable, g.finalWindows,
 	}
 	for range g.IntN(4) {
 		f = oneOf(g.dice, steps...)(f)
@@ -189,6 +190,25 @@ func (g *topologyGenerator) table(in *input, options ...streams.Option) flow[tab
 	}
 }
 
+// repartitionedTable reads a table from a topic whose partitions are not those of the other inputs.
+func (g *topologyGenerator) repartitionedTable(in *input) flow[table] {
+	in.partitions = oneOf[int32](g.dice, 2, 3, 6)
+	f := g.repartitionTo(g.stream(in), g.partitions)
+	name := streams.As(g.step("toTable"))
+	return then(f, latest(f.records), func(_ *streams.Builder, s stream) table { return s.ToTable(name) })
+}
+
+// merge adds the records of another topic.
+func (g *topologyGenerator) merge(f flow[stream]) flow[stream] {
+	if g.input(others) != nil || f.resized {
+		return f
+	}
+
+	other := g.stream(g.streamInput(others))
+	g.step("merge")
+	return then(f, slices.Concat(f.records, other.records), func(b *streams.Builder, s stream) stream { return s.Merge(other.build(b)) })
+}
+
 func (g *topologyGenerator) filter(f flow[stream]) flow[stream] {
 	g.step("filter")
 	return then(f, filtered(f.records, passes), func(_ *streams.Builder, s stream) stream { return s.Filter(passes) })
@@ -290,6 +310,8 @@ func (g *topologyGenerator) joinTable(f flow[stream]) flow[stream] {
 	case g.oneIn(3):
 		g.step("versioned")
 		right = g.table(g.tableInput(users), streams.Versioned(24*time.Hour))
+	case g.oneIn(3):
+		right = g.repartitionedTable(g.staticInput(users))
 	case f.shuffled:
 		g.step("static")
 		right = g.table(g.staticInput(users))
@@ -331,6 +353,14 @@ func (g *generator) anyWindow() window {
 	return w
 }
 
+// anyWindow adds the kind that SQL lacks.
+func (g *topologyGenerator) anyWindow() window {
+	if g.oneIn(8) {
+		return window{size: 20_000, sliding: true, final: g.oneIn(2)}
+	}
+	return g.generator.anyWindow()
+}
+
 // windows returns the updates of the sum in each window, with the keys of windowKey.
 func (g *topologyGenerator) windows(f flow[stream], w window) flow[stream] {
 	options := []streams.Option{streams.As(g.step("%s", w))}
@@ -340,6 +370,9 @@ func (g *topologyGenerator) windows(f flow[stream], w window) flow[stream] {
 	if w.isSession() {
 		windows = streams.Sessions(milliseconds(w.size))
 		options = append(options, streams.MergeSessions(func(_ string, a, b row) row { return add(a, b) }))
+	}
+	if w.sliding {
+		windows = streams.Sliding(milliseconds(w.size))
 	}
 	windows = windows.Grace(milliseconds(f.grace))
 	if w.final {
