@@ -13,42 +13,56 @@ import (
 // keyRange is the keys from first to last. The default serdes do not keep the order of times and of all numbers, so the range of
 // bytes that holds such keys also holds others, and has them in another order.
 type keyRange[K any] struct {
-	first, last K
+	first, last *K               // nil is no bound
 	from, to    []byte           // encoded; to is excluded, and nil is no bound
 	compare     func(a, b K) int // nil if the bytes decide
 }
 
 // newKeyRange returns a range for the keys of a serde. encode may reuse its result.
-func newKeyRange[K any](keys serde.Serde[K], first, last K, encode func(K) []byte) keyRange[K] {
+func newKeyRange[K any](keys serde.Serde[K], first, last *K, encode func(K) []byte) keyRange[K] {
 	r := keyRange[K]{first: first, last: last}
 	isJSON := jsonTypeOf(keys).Type == reflect.TypeFor[K]()
-	isKafkas := !isJSON && reflect.TypeOf(keys) == reflect.TypeOf(serde.For[K]())
-	compare := numberOrder[K]()
-
-	switch from, isTime := any(first).(time.Time); {
-	case isJSON && isTime:
+	if from, isTime := any(first).(*time.Time); isJSON && isTime {
 		r.compare = func(a, b K) int { return any(a).(time.Time).Compare(any(b).(time.Time)) }
-		r.from, r.to = jsonTimeBounds(from, any(last).(time.Time))
-	case compare != nil && (isJSON || isKafkas && compare(first, *new(K)) < 0):
+		r.from, r.to = jsonDate(from, -1), jsonDate(any(last).(*time.Time), 2)
+		return r
+	}
+
+	compare := numberOrder[K]()
+	isKafkas := compare != nil && !isJSON && reflect.TypeOf(keys) == reflect.TypeOf(serde.For[K]())
+	if compare != nil && isJSON || isKafkas && (first == nil || compare(*first, *new(K)) < 0) {
 		r.compare = compare
-	default:
-		r.from = slices.Clone(encode(first))
-		r.to = append(slices.Clone(encode(last)), 0)
+		return r
+	}
+
+	if first != nil {
+		r.from = slices.Clone(encode(*first))
+	}
+	if last != nil {
+		r.to = append(slices.Clone(encode(*last)), 0)
+	} else if isKafkas {
+		r.to = []byte{0x80} // the negative numbers follow
 	}
 	return r
 }
 
-// jsonTimeBounds returns the bytes between which the JSON of a range of times is. It starts with the date in the time's own zone,
-// which is less than a day from UTC.
-func jsonTimeBounds(first, last time.Time) (from, to []byte) {
-	first, last = first.UTC().AddDate(0, 0, -1), last.UTC().AddDate(0, 0, 2)
-	if first.Year() >= 0 && first.Year() <= 9999 {
-		from = first.AppendFormat([]byte{'"'}, time.DateOnly)
+// contains reports whether a key between the bytes of the range belongs to it.
+func (r keyRange[K]) contains(key K) bool {
+	return r.compare == nil || (r.first == nil || r.compare(*r.first, key) <= 0) && (r.last == nil || r.compare(key, *r.last) <= 0)
+}
+
+// jsonDate returns how the JSON of a time begins that is some days after t, or nil for no bound. JSON has the date in the time's own
+// zone, which is less than a day from UTC.
+func jsonDate(t *time.Time, days int) []byte {
+	if t == nil {
+		return nil
 	}
-	if last.Year() >= 0 && last.Year() <= 9999 {
-		to = last.AppendFormat([]byte{'"'}, time.DateOnly)
+
+	date := t.UTC().AddDate(0, 0, days)
+	if date.Year() < 0 || date.Year() > 9999 {
+		return nil
 	}
-	return from, to
+	return date.AppendFormat([]byte{'"'}, time.DateOnly)
 }
 
 // numberOrder returns the order of a type of numbers, or nil for another type.
@@ -73,7 +87,7 @@ func within[K, V any](r keyRange[K], scan iter.Seq2[K, V]) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		var found []Pair[K, V]
 		for key, value := range scan {
-			if r.compare(r.first, key) <= 0 && r.compare(key, r.last) <= 0 {
+			if r.contains(key) {
 				found = append(found, Pair[K, V]{key, value})
 			}
 		}

@@ -2,8 +2,6 @@ package streams
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"iter"
 	"slices"
 
@@ -35,7 +33,7 @@ const keyValueFormat = "values by key"
 // addKeyValueStore adds a store with one value for each key.
 func addKeyValueStore[K, V any](b *Builder, name string, keys serde.Serde[K], values serde.Serde[V]) *typedStore[K, V] {
 	s := addStore(b, name, state.Layout{ID: "key-value"}, keys, values)
-	s.Query, s.Format = s.queryKeyValues, keyValueFormat
+	s.Query, s.Format = s.withTextKeys(s.queryKeyValues), keyValueFormat
 	return s
 }
 
@@ -94,46 +92,12 @@ func (s *typedStore[K, V]) lookup(t *task.Task) func(K) timestamped[V] {
 // queryKeyValues implements task.QueryFunc for a key-value store.
 func (s *typedStore[K, V]) queryKeyValues(ctx context.Context, topic string, r state.Reader, q task.Query) iter.Seq2[task.Row, error] {
 	return func(yield func(task.Row, error) bool) {
-		from, to, err := s.keyRange(ctx, topic, q)
-		if err != nil {
-			yield(task.Row{}, err)
-			return
-		}
-		for e := range r.Scan(q.Start(from), to) {
+		for e := range r.Scan(q.Start(q.FromBytes), q.ToBytes) {
 			if row, err := s.row(ctx, topic, e.Key, e); !yield(row, err) || err != nil {
 				return
 			}
 		}
 	}
-}
-
-// keyRange returns the encoded keys that a query selects, from the first up to, and not including, the second. nil is no bound.
-func (s *typedStore[K, V]) keyRange(ctx context.Context, topic string, q task.Query) (from, to []byte, err error) {
-	if q.Key != nil {
-		q.From, q.To = q.Key, q.Key
-	}
-	encode := func(text string) ([]byte, error) {
-		key, isString := any(text).(K)
-		// A named string type or a time may come without quotes.
-		if !isString && json.Unmarshal([]byte(text), &key) != nil {
-			quoted, _ := json.Marshal(text)
-			if err := json.Unmarshal(quoted, &key); err != nil {
-				return nil, fmt.Errorf("%w: %q is not the JSON of a key of type %T", task.ErrBadQuery, text, key)
-			}
-		}
-		return serde.Encode(ctx, s.keys, serde.Key(topic), key)
-	}
-	from, to = q.FromBytes, q.ToBytes
-	if q.From != nil {
-		if from, err = encode(*q.From); err != nil {
-			return nil, nil, err
-		}
-	}
-	if q.To != nil {
-		to, err = encode(*q.To)
-		to = append(to, 0)
-	}
-	return from, to, err
 }
 
 // row decodes a local entry. key is the part of its key that the serde wrote.

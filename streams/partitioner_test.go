@@ -3,6 +3,7 @@ package streams_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -39,6 +40,33 @@ func TestJoinsFindATableWithAnotherPartitioner(t *testing.T) {
 		r.Pipe(string(letter), "x")
 		play(d, fmt.Sprintf("in %c=%[1]c@1", letter))
 		expect(t, out, fmt.Sprintf("%c=%[1]cx@1 %[1]c=%[1]cx@1", letter))
+	}
+}
+
+func TestAJoinOfTopicsWithDifferentPartitionersWarns(t *testing.T) {
+	byLastDigit := func(key []byte, n int32) int32 { return int32(key[len(key)-1]) % n }
+	for _, c := range []struct {
+		left, right streams.Partitioner
+		want        string
+	}{
+		{streams.Murmur2, streams.CRC32, "topic r fit CRC32"},
+		{streams.FNV1a, byLastDigit, "topic r fit no known partitioner"},
+		{streams.CRC32, streams.CRC32, ""},
+		{byLastDigit, byLastDigit, ""},
+	} {
+		b := streams.NewBuilder()
+		streams.JoinTable(from(b, "in").Repartition(streams.PartitionBy(c.left)), table(b, "r"), inner).To("out")
+		d := streamstest.New(t, b, streamstest.Options{Partitions: 4})
+
+		r := streamstest.NewTopic[string, string](d, "r")
+		r.Partitioner = c.right
+		for i := range 40 {
+			r.Pipe(fmt.Sprint("key", i), "x")
+			play(d, fmt.Sprintf("in key%d=y@1", i))
+		}
+		if got := strings.Join(d.Warnings(), "\n"); (got != "") != (c.want != "") || !strings.Contains(got, c.want) {
+			t.Errorf("got the warnings %q, want %q", got, c.want)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package streams_test
 
 import (
+	"encoding/json"
 	"math/big"
 	"slices"
 	"strings"
@@ -142,4 +143,39 @@ func TestRangeFindsAllTimesAndNumbers(t *testing.T) {
 	expectRanges(t, []float64{-10, -0.5, 0, 0.5, 10})
 	expectRanges(t, []uint32{0, 9, 10, 100})
 	expectRanges(t, []time.Duration{-10, -9, 0, 9, 10}, streams.Keys(serde.Ordered[time.Duration]()))
+}
+
+// expectTextRanges checks how many keys HTTP queries find from and up to each of some keys, which must ascend.
+func expectTextRanges[K any](t *testing.T, keys ...K) {
+	t.Helper()
+	b := streams.NewBuilder()
+	streams.FromTable[K, string](b, "in")
+	d := streamstest.New(t, b, streamstest.Options{})
+	for _, key := range keys {
+		streamstest.NewTopic[K, string](d, "in").Pipe(key, "v")
+	}
+
+	state := (*task.State)(d.State())
+	for i, key := range keys {
+		encoded, err := json.Marshal(key)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		text := new(string(encoded))
+		queries := []task.Query{{From: text}, {To: text}, {From: text, To: text}, {Key: text}}
+		for j, want := range []int{len(keys) - i, i + 1, 1, 1} {
+			answer, err := state.Query(t.Context(), state.Topology().Stores()[0], queries[j], 100)
+			if err != nil || len(answer.Rows[0]) != want {
+				t.Errorf("query %d for %v: got %d rows and %v, want %d", j, key, len(answer.Rows[0]), err, want)
+			}
+		}
+	}
+}
+
+func TestRangesOfQueriesFindAllTimesAndNumbers(t *testing.T) {
+	noon := parseTime(t, "2026-01-01T12:00Z")
+	expectTextRanges(t, noon, noon.Add(ms), noon.Add(time.Second).In(time.FixedZone("", -13*3600)), noon.Add(9*day))
+	expectTextRanges[int64](t, -10, -9, 0, 9, 10)
+	expectTextRanges[uint32](t, 0, 9, 10, 100)
 }

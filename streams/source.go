@@ -133,6 +133,8 @@ func addSource[K, V any](b *Builder, source *task.Source, keys serde.Serde[K], v
 	open := func(t *task.Task, topic string) task.Decoder {
 		next := out.open(t)
 		keyCodec, valueCodec := newCodec(t, keys, serde.Key(topic)), newCodec(t, values, serde.Value(topic))
+		check := newPartitionCheck(t, source.Topic)
+		window, _ := keys.(partitionKeyer)
 		var head record[K, V]
 		hadHeaders := false
 		decode := func(raw *kgo.Record) int64 {
@@ -142,6 +144,9 @@ func addSource[K, V any](b *Builder, source *task.Source, keys serde.Serde[K], v
 				hadHeaders = raw.Headers != nil
 			}
 			keyCodec.decodeInput(raw.Key, &head.key)
+			if check != nil && !head.noKey {
+				check.observe(raw.Key, window)
+			}
 			if valueCodec.decodeInput(raw.Value, &head.value); timeOf != nil && !head.noValue {
 				head.time = timeOf(head.key, head.value).UnixMilli()
 			}

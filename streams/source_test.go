@@ -1,6 +1,7 @@
 package streams_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -66,7 +67,13 @@ func TestAPatternFollowsTheTopicsThatMatch(t *testing.T) {
 
 	b := streams.NewBuilder()
 	streams.FromPattern[string, string](b, `in-\d`).GroupByKey().Count(streams.As("counts"))
-	view := newView[string, int64](t, c.start(b, c.config()), "counts")
+	app := c.start(b, c.config())
+	view := newView[string, int64](t, app, "counts")
+	awaitWarning := func(event string) {
+		await(t, "there is the warning "+event, func() bool {
+			return slices.ContainsFunc(app.Warnings(), func(w streams.Warning) bool { return w.Event == event })
+		})
+	}
 	awaitCount := func(want int64) {
 		await(t, "the new topic is counted", func() bool {
 			got, _, _ := view.Get(t.Context(), "key")
@@ -75,6 +82,7 @@ func TestAPatternFollowsTheTopicsThatMatch(t *testing.T) {
 	}
 
 	create("not-in-1", 1)
+	awaitWarning("streams_pattern_unmatched")
 	create("in-1", 2)
 	awaitCount(1)
 
@@ -83,4 +91,5 @@ func TestAPatternFollowsTheTopicsThatMatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitCount(2)
+	awaitWarning("streams_input_deleted")
 }

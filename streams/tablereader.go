@@ -99,7 +99,7 @@ func (s *openStore[K, V]) scanner() *keyValueScanner[K, V] {
 }
 
 func (s *keyValueScanner[K, V]) between(first, last K) iter.Seq2[K, V] {
-	r := newKeyRange(s.keys.serde, first, last, s.keys.encode)
+	r := newKeyRange(s.keys.serde, &first, &last, s.keys.encode)
 	return within(r, s.scan(r.from, r.to))
 }
 

@@ -58,7 +58,7 @@ type versions[K, V any] struct {
 func versionedTable[K, V any](s Stream[K, V], name string, history int64) Table[K, V] {
 	store := addStore(s.b, name, versionLayout(), s.keys, s.values)
 	store.ChangelogConfigs = map[string]string{"min.compaction.lag.ms": strconv.FormatInt(history+changelogSlack, 10)}
-	store.Query, store.Format = store.queryVersions, keyValueFormat
+	store.Query, store.Format = store.withTextKeys(store.queryVersions), keyValueFormat
 	out := newEdge[change[K, V]](s.b, "versioned-table", s.node)
 	open := func(t *task.Task) *versions[K, V] {
 		clock := task.Operator(t, store, func() *task.Clock { return t.NewClock(out.node, name, task.EventTime, func(int64) {}) })
@@ -135,11 +135,7 @@ func (v *versions[K, V]) prune(key []byte) {
 // queryVersions implements task.QueryFunc for a versioned table. It returns the latest version of each key.
 func (s *typedStore[K, V]) queryVersions(ctx context.Context, topic string, r state.Reader, q task.Query) iter.Seq2[task.Row, error] {
 	return func(yield func(task.Row, error) bool) {
-		from, to, err := s.keyRange(ctx, topic, q)
-		if err != nil {
-			yield(task.Row{}, err)
-			return
-		}
+		from, to := q.FromBytes, q.ToBytes
 		if to != nil {
 			to = appendEscaped(nil, to)
 		}

@@ -68,7 +68,7 @@ func (v *View[K, V]) All(ctx context.Context) iter.Seq2[Pair[K, V], error] {
 func (v *View[K, V]) Range(ctx context.Context, first, last K) iter.Seq2[Pair[K, V], error] {
 	return func(yield func(Pair[K, V], error) bool) {
 		var failure error
-		r := newKeyRange(v.rows.store.keys, first, last, func(key K) []byte {
+		r := newKeyRange(v.rows.store.keys, &first, &last, func(key K) []byte {
 			encoded, err := v.rows.encode(ctx, key)
 			failure = errors.Join(failure, err)
 			return encoded

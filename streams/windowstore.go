@@ -186,7 +186,7 @@ func (s *openWindows[K, V]) scanByTime(first int64) iter.Seq2[[]byte, windowEntr
 
 // setWindows says which windows the store holds, and lets queries read them.
 func (s windowStore[K, V]) setWindows(w Windows) {
-	s.Query, s.Format = s.query(w), w.format()
+	s.Query, s.Format = s.withTextKeys(s.query(w)), w.format()
 	s.windowed = true
 }
 
@@ -194,12 +194,7 @@ func (s windowStore[K, V]) setWindows(w Windows) {
 func (s windowStore[K, V]) query(w Windows) task.QueryFunc {
 	return func(ctx context.Context, topic string, r state.Reader, q task.Query) iter.Seq2[task.Row, error] {
 		return func(yield func(task.Row, error) bool) {
-			from, to, err := s.keyRange(ctx, topic, q)
-			if err != nil {
-				yield(task.Row{}, err)
-				return
-			}
-			for e := range s.scanKeys(r, w, q, from, to) {
+			for e := range s.scanKeys(r, w, q) {
 				key, id := s.layout.parse(e.Key)
 				start, end := w.bounds(id)
 				if start > q.Until || end < q.Since || end == q.Since && w.kind == hoppingWindows {
@@ -218,7 +213,7 @@ func (s windowStore[K, V]) query(w Windows) task.QueryFunc {
 }
 
 // scanKeys iterates over a range of keys in the segments that may hold the windows of a query.
-func (s windowStore[K, V]) scanKeys(r state.Reader, w Windows, q task.Query, from, to []byte) iter.Seq[state.Entry] {
+func (s windowStore[K, V]) scanKeys(r state.Reader, w Windows, q task.Query) iter.Seq[state.Entry] {
 	first, last := max(q.Since, w.size)-w.size, min(q.Until, task.EndOfTime)
 	if w.kind == sessionWindows {
 		first, last = max(q.Since, 0), task.EndOfTime
@@ -232,10 +227,10 @@ func (s windowStore[K, V]) scanKeys(r state.Reader, w Windows, q task.Query, fro
 	return func(yield func(state.Entry) bool) {
 		for _, segment := range segmentsBetween(r, first/s.layout.segment, last/s.layout.segment) {
 			end := append(appendInt64(nil, segment), indexEntry)
-			if to != nil {
-				end = appendKeyPrefix(nil, segment, to)
+			if q.ToBytes != nil {
+				end = appendKeyPrefix(nil, segment, q.ToBytes)
 			}
-			for e := range r.Scan(q.Start(appendKeyPrefix(nil, segment, from)), end) {
+			for e := range r.Scan(q.Start(appendKeyPrefix(nil, segment, q.FromBytes)), end) {
 				if !yield(e) {
 					return
 				}

@@ -47,6 +47,7 @@ type Driver struct {
 	sizes     task.Sizes
 	now       int64
 	processed int
+	warnings  []string
 
 	// What survives a crash.
 	topics  map[string]*topic
@@ -81,7 +82,7 @@ func New(t testing.TB, b *streams.Builder, o Options) *Driver {
 	d.check(err)
 	d.check(d.declared.CheckDeadLetterTopic(o.DeadLetterTopic))
 	for _, warning := range d.declared.Warnings {
-		t.Logf("streamstest: warning: %s", warning)
+		d.warn(warning)
 	}
 
 	d.expand(nil)
@@ -137,8 +138,8 @@ func (d *Driver) Store(name string) (rows []streams.Row) {
 // State implements [streams.Queryable], so that views read the driver's stores.
 func (d *Driver) State() *streams.State { return (*streams.State)(task.NewState(d.declared, d.query)) }
 
-// Warnings returns what is probably a mistake in the topology. An application logs the same when it starts.
-func (d *Driver) Warnings() []string { return slices.Clone(d.topology.Warnings) }
+// Warnings returns what is probably a mistake in the topology or in the partitions of its input. An application logs the same.
+func (d *Driver) Warnings() []string { return slices.Clone(d.warnings) }
 
 // Topics returns the sorted names of the topics that have records, including internal ones.
 func (d *Driver) Topics() (names []string) {
@@ -155,6 +156,13 @@ func (d *Driver) check(err error) {
 	if err != nil {
 		d.t.Helper()
 		d.t.Fatalf("streamstest: %v", err)
+	}
+}
+
+func (d *Driver) warn(warning string) {
+	if !slices.Contains(d.warnings, warning) {
+		d.warnings = append(d.warnings, warning)
+		d.t.Logf("streamstest: warning: %s", warning)
 	}
 }
 
@@ -207,6 +215,7 @@ func (d *Driver) start() {
 		Send:       d.send,
 		Now:        func() int64 { return d.now },
 		OnDrop:     func(string) {},
+		OnWarning:  func(_, message, facts string) { d.warn(message + ": " + facts) },
 		Partitions: func(string) (int32, error) { return d.o.Partitions, nil },
 	}
 	d.env.OnBadRecord = task.BadRecordPolicy{Skip: d.o.SkipBadRecords, DeadLetterTopic: d.o.DeadLetterTopic}.Handler(d.env.Send)

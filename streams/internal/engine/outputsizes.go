@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,10 +23,18 @@ func (p *producer) partitions(topic string) (int32, error) {
 		return known.partitions, nil
 	}
 
+	p.outputs.prepare(topic) // which may create it
 	partitions, err := p.s.in.outputPartitions(p.s.ctx, topic)
 	if err != nil {
 		return 0, err
 	}
+	if _, existed := p.s.topics.ids[topic]; partitions == 0 && existed {
+		return 0, restartError{fmt.Errorf("topic %s was deleted", topic)}
+	}
+	if partitions == 0 {
+		return 0, missingTopic(topic, "write")
+	}
+
 	if known.partitions != 0 && known.partitions != partitions {
 		// The client refuses a record for a partition that it does not know yet. That would only cost a new session.
 		p.cl.ForceMetadataRefresh()
@@ -38,11 +47,10 @@ func (p *producer) partitions(topic string) (int32, error) {
 	return partitions, nil
 }
 
-// outputPartitions returns the size of a topic. Like a producer, it lets the brokers create the topic.
+// outputPartitions returns the size of a topic. It is 0 if the topic stays missing for a while.
 func (in *Instance) outputPartitions(ctx context.Context, topic string) (partitions int32, err error) {
 	q := kmsg.NewPtrMetadataRequest()
 	q.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
-	q.AllowAutoTopicCreation = true
 
 	began := time.Now()
 	err = in.retry(ctx, "find the partitions of topic "+topic, func(ctx context.Context) error {
@@ -63,8 +71,5 @@ func (in *Instance) outputPartitions(ctx context.Context, topic string) (partiti
 		}
 		return err
 	})
-	if err == nil && partitions == 0 {
-		return 0, missingTopic(topic, "write")
-	}
 	return partitions, err
 }

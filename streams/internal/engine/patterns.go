@@ -92,6 +92,10 @@ func (in *Instance) awaitMatches(ctx context.Context) (*task.Topology, error) {
 			return nil, err
 		}
 
+		if !warned {
+			in.warnOfDeletedMatches(expanded)
+		}
+
 		pattern := expanded.UnmatchedPattern()
 		if pattern == "" {
 			return expanded, nil
@@ -100,10 +104,21 @@ func (in *Instance) awaitMatches(ctx context.Context) (*task.Topology, error) {
 			return nil, fmt.Errorf("no topic that this user may read matches the pattern %s; it must match a whole name", pattern)
 		}
 		if !warned {
-			in.o.Logger.Warn("no topic matches a pattern, so the application waits", "event", "streams_waiting",
-				"to", "find a topic whose whole name matches "+pattern)
+			in.warnings.warn(in.o.Logger, "streams_pattern_unmatched", "the application waits until a topic's whole name matches a pattern",
+				"pattern", pattern)
 		}
 		backoff.Sleep(ctx, time.Second)
+	}
+}
+
+// warnOfDeletedMatches warns about the topics that the last run has read, and that the next one lacks.
+func (in *Instance) warnOfDeletedMatches(next *task.Topology) {
+	remaining := next.SourceTopics()
+	for _, topic := range in.o.Topology.SourceTopics() {
+		if !slices.Contains(remaining, topic) {
+			in.warnings.warn(in.o.Logger, "streams_input_deleted", "a topic that matched a pattern is gone, with any records that were "+
+				"not processed yet", "topic", topic)
+		}
 	}
 }
 

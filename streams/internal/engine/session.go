@@ -123,6 +123,7 @@ func (s *session) newEnv(ctx context.Context) *task.Env {
 			s.warn("streams_record_skipped", "skipped a record", "error", bad.Error())
 			return nil
 		},
+		OnWarning:    func(event, message, facts string) { s.warn(event, message, "cause", facts) },
 		OnLate:       s.reportLate,
 		MaxTimeAhead: in.o.MaxTimeAhead.Milliseconds(),
 		OnTimeAhead:  s.reportTimeAhead,

@@ -16,7 +16,7 @@ var ErrBadQuery = errors.New("invalid query")
 
 // Query selects entries of a store. Keys are text: a string as it is, and any other type as JSON.
 type Query struct {
-	// Key selects one key. From and To select the keys between them, both included, in the order of their bytes. Each may be nil.
+	// Key selects one key. From and To select the keys between them, both included, as Range does. Each may be nil.
 	Key, From, To *string
 	// FromBytes and ToBytes select encoded keys instead. ToBytes is excluded, and nil is no bound.
 	FromBytes, ToBytes []byte

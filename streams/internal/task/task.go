@@ -34,6 +34,8 @@ type Env struct {
 	OnBadRecord func(*RecordError) error
 	// OnDrop counts a record that an operator ignores, for a reason such as "late".
 	OnDrop func(reason string)
+	// OnWarning gets something that may make the results wrong. The message is constant, and facts are not. It may be nil.
+	OnWarning func(event, message, facts string)
 	// OnLate gets the details of a late record. It may be nil.
 	OnLate func(LateRecord)
 	// MaxTimeAhead is how many ms a record may be ahead of the wall clock and still move a clock; 0 means no limit. OnTimeAhead
