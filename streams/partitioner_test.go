@@ -26,6 +26,20 @@ func TestPartitionersHaveTheHashesOfTheirClients(t *testing.T) {
 	}
 }
 
+func TestMurmur2EqualsTheProducersAndNoPartitionerAllocates(t *testing.T) {
+	producers, key := kgo.StickyKeyPartitioner(nil).ForTopic(""), []byte{}
+	for i := range 40 {
+		if got, want := streams.Murmur2(key, 1009), producers.Partition(&kgo.Record{Key: key}, 1009); int(got) != want {
+			t.Errorf("key %x: got %d, want %d", key, got, want)
+		}
+		key = append(key, byte(i*77))
+	}
+
+	if n := testing.AllocsPerRun(100, func() { _ = streams.Murmur2(key, 7) + streams.CRC32(key, 7) + streams.FNV1a(key, 7) }); n > 0 {
+		t.Errorf("the partitioners allocate %v times", n)
+	}
+}
+
 func TestJoinsFindATableWithAnotherPartitioner(t *testing.T) {
 	crc := streams.PartitionBy(streams.CRC32)
 	b := streams.NewBuilder()

@@ -2,6 +2,8 @@ package task
 
 import (
 	"context"
+	"encoding/binary"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -37,7 +39,27 @@ func PartitionOf(key []byte, partitions int32) int32 {
 	if key == nil || partitions == 1 {
 		return 0
 	}
-	return int32(kgo.StickyKeyPartitioner(nil).ForTopic("").Partition(&kgo.Record{Key: key}, int(partitions)))
+	return int32(murmur2(key) & math.MaxInt32 % uint32(partitions))
+}
+
+// murmur2 is MurmurHash2 with Kafka's seed. The client has it only inside a partitioner, which is slow to create.
+func murmur2(data []byte) uint32 {
+	const seed, m = 0x9747b28c, 0x5bd1e995
+
+	h := seed ^ uint32(len(data))
+	for ; len(data) >= 4; data = data[4:] {
+		k := binary.LittleEndian.Uint32(data) * m
+		h = h*m ^ (k^k>>24)*m
+	}
+
+	if len(data) > 0 {
+		var tail [4]byte
+		copy(tail[:], data)
+		h = (h ^ binary.LittleEndian.Uint32(tail[:])) * m
+	}
+
+	h = (h ^ h>>13) * m
+	return h ^ h>>15
 }
 
 // Partitions returns the size of a topic that the task writes or reads, or 0 if that is unknown.
