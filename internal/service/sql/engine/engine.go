@@ -195,6 +195,7 @@ func (s *Session) Execute(ctx context.Context, statement *Statement, params []ch
 		x.planner = &plan.Planner{
 			Checker:  &check.Checker{Functions: s.Functions, Params: params, Meter: x.meter},
 			Resolve:  x.resolve,
+			Place:    x.place,
 			Settings: s.Settings.With(c.Settings, s.Overrides),
 		}
 		if result, err = x.execute(statement.Statement); err == nil {

@@ -28,6 +28,8 @@ func (x *execution) createAs(s *syntax.CreateSource, old *plan.Source) (Result, 
 	_, writers := x.catalog.QueriesOf(s.Name.Value)
 	if i := slices.IndexFunc(writers, func(q *catalog.Query) bool { return q.Creates }); i >= 0 {
 		replaced = writers[i]
+		// The state is where the old query has put it, whatever a new sample would say.
+		x.planner.Place = func(s *plan.Source) (plan.Placement, error) { return replaced.Plan.Placement(s.Topic), nil }
 	}
 
 	p, spec, err := x.planner.CreateAs(s)

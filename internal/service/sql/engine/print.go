@@ -61,6 +61,7 @@ func (x *execution) print(s *syntax.Print) (Result, error) {
 func (p *Printout) Run(ctx context.Context, each func(line string) error) (err error) {
 	defer recoverAsError(&err)
 	key := &printer{title: "Key", header: schema.KeyHeader, registry: p.cluster.Registry(), window: p.window}
+	key.cutter = exec.NewWindowCutter(p.window)
 	value := &printer{title: "Value", header: schema.ValueHeader, registry: p.cluster.Registry()}
 
 	ctx, account := budget.Scope(ctx)
@@ -103,6 +104,7 @@ type printer struct {
 	title, header string
 	registry      format.Registry
 	window        *plan.KeyWindow
+	cutter        exec.WindowCutter
 	format        string // the last one that it has named
 }
 
@@ -111,7 +113,7 @@ func (p *printer) text(ctx context.Context, r *kgo.Record, data []byte, notes *[
 	if data == nil {
 		return "<null>"
 	}
-	data, start, end, isWindowed := exec.CutWindow(data, p.window)
+	data, start, end, isWindowed := p.cutter.Cut(data)
 	name, text := p.guess(ctx, format.Sample{Header: exec.LastHeader(r.Headers, p.header), Data: data})
 	if isWindowed {
 		name, text = fmt.Sprintf("%s(%s)", p.window.Kind, name), fmt.Sprintf("[%s@%d/%d]", text, start, end)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -66,7 +65,7 @@ func (q *Query) push(ctx context.Context, env exec.Env, each func(exec.Change) e
 		p.readers.Wait()
 		err = errors.Join(err, p.runner.Close())
 	}()
-	if err = p.catchUp(); err == nil {
+	if err = p.catchUp(env); err == nil {
 		err = p.follow()
 	}
 	return exec.Reason(err)
@@ -95,43 +94,6 @@ func (p *pusher) read(spans []records.Span) *recordQueue {
 		}
 	})
 	return queue
-}
-
-// catchUp processes the records that existed at the start. It takes the earliest of all partitions next, so that joins and windows
-// see them roughly as they happened.
-func (p *pusher) catchUp() error {
-	const maxReaders = 16 // for each topic; each has connections of its own
-	type backlog struct {
-		queue *recordQueue
-		head  *kgo.Record
-	}
-	var backlogs []*backlog
-	for _, source := range slices.Backward(p.Plan.Sources()) { // a table wins a tie with the stream that looks it up
-		spans := slices.DeleteFunc(slices.Clone(p.spans[source.Topic]), func(s records.Span) bool { return s.Start == s.End })
-		if len(spans) == 0 || p.Plan.StartsAtEnd(source) {
-			continue
-		}
-		perReader := len(spans)
-		if p.Plan.DependsOnTime() {
-			perReader = (len(spans) + maxReaders - 1) / maxReaders
-		}
-		for some := range slices.Chunk(spans, perReader) {
-			backlogs = append(backlogs, &backlog{queue: p.read(some)})
-		}
-	}
-	for _, b := range backlogs {
-		b.head = b.queue.taken(<-b.queue.records)
-	}
-	for {
-		if backlogs = slices.DeleteFunc(backlogs, func(b *backlog) bool { return b.head == nil }); len(backlogs) == 0 || p.ctx.Err() != nil {
-			return context.Cause(p.ctx)
-		}
-		next := slices.MinFunc(backlogs, func(a, b *backlog) int { return a.head.Timestamp.Compare(b.head.Timestamp) })
-		if err := p.runner.Process(next.head); err != nil {
-			return err
-		}
-		next.head = next.queue.taken(<-next.queue.records)
-	}
 }
 
 // follow processes new records as they arrive.

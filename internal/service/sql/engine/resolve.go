@@ -105,10 +105,16 @@ func (x *execution) infer(topic string) (*plan.Source, error) {
 	scratch := budget.FromContext(x.ctx).Child()
 	defer scratch.Close()
 
-	keys, values, err := x.sample(topic, scratch)
+	whole, err := x.Cluster.Spans(x.ctx, topic, exec.Everything())
 	if err != nil {
 		return nil, err
 	}
+	sampled, err := x.sample(whole, scratch)
+	if err != nil {
+		return nil, err
+	}
+
+	keys, values := partsOf(sampled)
 	registry := x.Cluster.Registry()
 	if len(values) == 0 && registry != nil {
 		if id, err := registry.Latest(x.ctx, topic+"-value"); err == nil {
@@ -131,11 +137,31 @@ func (x *execution) infer(topic string) (*plan.Source, error) {
 	return source, nil
 }
 
-// sample charges an account for the records, and for reading them as JSON.
-func (x *execution) sample(topic string, account *budget.Account) (keys, values []format.Sample, err error) {
-	whole, err := x.Cluster.Spans(x.ctx, topic, exec.Everything())
-	if whole = slices.DeleteFunc(whole, func(s records.Span) bool { return s.Start == s.End }); err != nil || len(whole) == 0 {
-		return nil, nil, err
+// place finds out which partitions the keys of a source are in.
+func (x *execution) place(s *plan.Source) (plan.Placement, error) {
+	whole, err := x.Cluster.Spans(x.ctx, s.Topic, exec.Everything())
+	switch {
+	case err != nil || len(whole) <= 1:
+		return plan.Placement{}, err
+	case x.planner.Settings.String(settings.Repartition) == "always":
+		return plan.Placement{Scattered: true}, nil
+	case s.Key.Format.UsesRegistry():
+		// The id of the schema is part of a key's bytes, so a new version moves the key. A query never changes its own.
+		return plan.Placement{Scattered: !s.Derived}, nil
+	}
+
+	scratch := budget.FromContext(x.ctx).Child()
+	defer scratch.Close()
+
+	sampled, err := x.sample(whole, scratch)
+	return exec.PlacementOf(x.ctx, s, len(whole), sampled), err
+}
+
+// sample returns the first and last records of a topic's partitions. It charges an account for them, and for reading them as JSON.
+func (x *execution) sample(whole []records.Span, account *budget.Account) (sampled []*kgo.Record, err error) {
+	whole = slices.DeleteFunc(slices.Clone(whole), func(s records.Span) bool { return s.Start == s.End })
+	if len(whole) == 0 {
+		return nil, nil
 	}
 	wanted := x.planner.Settings.Int(settings.SampleRecords)
 	whole = whole[:min(len(whole), wanted)]
@@ -149,10 +175,9 @@ func (x *execution) sample(topic string, account *budget.Account) (keys, values 
 			spans = append(spans, s)
 		}
 	}
-	var sampled []*kgo.Record
 	size := 0
 	collect := func(r *kgo.Record) error {
-		if err := account.Charge("the sample of topic "+topic, budget.JSONBytes(r.Key)+budget.JSONBytes(r.Value)); err != nil {
+		if err := account.Charge("the sample of topic "+r.Topic, budget.JSONBytes(r.Key)+budget.JSONBytes(r.Value)); err != nil {
 			return err
 		}
 
@@ -166,8 +191,13 @@ func (x *execution) sample(topic string, account *budget.Account) (keys, values 
 		err = x.Cluster.Read(x.ctx, whole, collect) // compaction or aborted transactions have emptied both ends
 	}
 	if err != nil && !errors.Is(err, exec.ErrLimit) {
-		return nil, nil, err
+		return nil, err
 	}
+	return sampled, nil
+}
+
+// partsOf returns the keys and the values of some records that are not null, the latest last.
+func partsOf(sampled []*kgo.Record) (keys, values []format.Sample) {
 	// Partitions arrive in any order, and the order of the columns should not depend on that.
 	slices.SortStableFunc(sampled, func(a, b *kgo.Record) int { return int(a.Partition - b.Partition) })
 	slices.SortStableFunc(sampled, func(a, b *kgo.Record) int { return a.Timestamp.Compare(b.Timestamp) })
@@ -179,5 +209,5 @@ func (x *execution) sample(topic string, account *budget.Account) (keys, values 
 			values = append(values, format.Sample{Header: exec.LastHeader(r.Headers, schema.ValueHeader), Data: r.Value})
 		}
 	}
-	return keys, values, nil
+	return keys, values
 }

@@ -18,6 +18,8 @@ const (
 	// minGracePanes is how many panes the grace period must have for sessions, which close at any time, and before a repartition
 	// topic, after which other tasks move the time too. A row that is held back for a pane loses that much of its grace.
 	minGracePanes = 100
+	// zoneStep divides the distance from UTC of every time zone since 1970.
+	zoneStep = 30 * time.Second
 )
 
 // combiner aggregates a task's inputs in advance, so that a group crosses the repartition topic and changes its state once for many
@@ -57,7 +59,12 @@ func paneOf(s *plan.Step) (pane int64) {
 	if w.Kind == syntax.Session {
 		return min(size, grace/minGracePanes)
 	}
-	if pane = gcd(gcd(size, w.Advance.Milliseconds()), grace); s.Repartition && pane > grace/minGracePanes {
+
+	pane = gcd(gcd(size, w.Advance.Milliseconds()), gcd(grace, w.Offset.Abs().Milliseconds()))
+	if w.Zone != "" {
+		pane = gcd(pane, zoneStep.Milliseconds())
+	}
+	if s.Repartition && pane > grace/minGracePanes {
 		return 0
 	}
 	return pane

@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/format"
 	"github.com/klamm/klamm/internal/service/sql/function"
@@ -27,6 +29,8 @@ type Env struct {
 	Meter *meter.Meter
 	// Limits are those of a persistent query's topics.
 	Limits TopicLimits
+	// Colocations lets the threads and restarts of a persistent query share what they know about its keys. It may be nil.
+	Colocations *Colocations
 }
 
 // query is what the operators of one running query share. One goroutine uses it.
@@ -36,6 +40,8 @@ type query struct {
 	meter    *meter.Meter
 	plan     *plan.Plan
 	position Position
+	// current is the record of a source that a topology is processing.
+	current *kgo.Record
 	// queuedBytes is what a push query has passed to its repartition topics for the current record.
 	queuedBytes int
 }

@@ -2,12 +2,15 @@ package exec
 
 import (
 	"cmp"
+	"encoding/binary"
 	"slices"
+	"time"
 
 	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/streams"
 )
 
 // group is a key, in one window if there are any, with the state of its aggregates.
@@ -23,9 +26,10 @@ type group struct {
 type grouper struct {
 	*puller
 	*aggregates
-	step   *plan.Step
-	groups []*group
-	byID   map[string]*group
+	step    *plan.Step
+	windows streams.Windows // if they are tumbling or hopping
+	groups  []*group
+	byID    map[string]*group
 	// byKey has the sessions of a key in order, or its open count windows.
 	byKey map[string]*windowsOfKey
 	id    []byte
@@ -38,6 +42,9 @@ type windowsOfKey struct {
 
 func (p *puller) aggregate(s *plan.Step, next consumer) error {
 	g := &grouper{puller: p, aggregates: p.aggregatesOf(s.Aggregates), step: s, byID: map[string]*group{}, byKey: map[string]*windowsOfKey{}}
+	if s.Window != nil {
+		g.windows = hoppingWindows(s.Window)
+	}
 	columns := p.CompileAll(s.Exprs)
 	key, input := make(types.Row, len(columns)), make(types.Row, len(g.args))
 	fill := func(into types.Row, funcs []eval.Func, row types.Row) {
@@ -132,14 +139,7 @@ func (g *grouper) add(to *group, input types.Row) (err error) {
 func (g *grouper) addToWindows(key types.Row, ms int64, input types.Row) error {
 	w := g.step.Window
 	if w.Kind == syntax.Tumbling || w.Kind == syntax.Hopping {
-		size, advance, idSize := w.Size.Milliseconds(), w.Advance.Milliseconds(), len(g.id)
-		for start := (max(ms-size+1, 0) + advance - 1) / advance * advance; start <= ms; start += advance {
-			g.id = types.AppendValue(g.id[:idSize], start)
-			if err := cmp.Or(g.ctx.Err(), g.add(g.find(key, start, start+size), input)); err != nil {
-				return err
-			}
-		}
-		return nil
+		return g.addToHopping(key, ms, input)
 	}
 	windows := g.byKey[string(g.id)]
 	if windows == nil {
@@ -150,6 +150,17 @@ func (g *grouper) addToWindows(key types.Row, ms int64, input types.Row) error {
 		return g.addToSession(windows, key, ms, input)
 	}
 	return g.addToCountWindows(windows, key, ms, input)
+}
+
+func (g *grouper) addToHopping(key types.Row, ms int64, input types.Row) error {
+	idSize := len(g.id)
+	for start, end := range g.windows.Containing(time.UnixMilli(ms)) {
+		g.id = binary.AppendVarint(g.id[:idSize], start.UnixMilli())
+		if err := cmp.Or(g.ctx.Err(), g.add(g.find(key, start.UnixMilli(), end.UnixMilli()), input)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (g *grouper) addToSession(windows *windowsOfKey, key types.Row, ms int64, input types.Row) (err error) {

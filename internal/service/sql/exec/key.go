@@ -27,24 +27,24 @@ func (k Key) isNull() bool { return len(k.Values) == 0 || k.hasNull() }
 
 // KeyCodec converts the keys of a topic. A window follows the key as in Kafka Streams: its start, and before that the end of a session.
 type KeyCodec struct {
-	codec  format.Codec // nil for the internal format
-	width  int
-	window *plan.KeyWindow
+	codec format.Codec // nil for the internal format
+	width int
+	WindowCutter
 }
 
 // NewKeyCodec returns the codec for the keys of a source. It is not safe for concurrent use.
 func NewKeyCodec(s *plan.Source, r format.Registry) *KeyCodec {
 	o := s.FormatOptions(plan.KeyRole, r)
-	return &KeyCodec{format.New(o), len(o.Columns), s.Window}
+	return &KeyCodec{format.New(o), len(o.Columns), NewWindowCutter(s.Window)}
 }
 
 // keysOf returns the codec for the stores and internal topics of a step.
 func keysOf(p plan.Partitioning) serde.Serde[Key] {
 	if p.Columns == nil {
-		return &KeyCodec{window: p.Window}
+		return &KeyCodec{WindowCutter: NewWindowCutter(p.Window)}
 	}
 	o := format.Options{Spec: p.Spec, Columns: p.Columns, IsKey: true}
-	return &KeyCodec{format.New(o), len(o.Columns), p.Window}
+	return &KeyCodec{format.New(o), len(o.Columns), NewWindowCutter(p.Window)}
 }
 
 // Append implements serde.Serde.
@@ -79,7 +79,7 @@ func (c *KeyCodec) Decode(ctx context.Context, f serde.Field, data []byte) (k Ke
 func (c *KeyCodec) decodeInto(ctx context.Context, header, data []byte, k *Key) (err error) {
 	if c.window != nil {
 		var ok bool
-		if data, k.Start, k.End, ok = CutWindow(data, c.window); !ok {
+		if data, k.Start, k.End, ok = c.Cut(data); !ok {
 			return errors.New("it is too short to have a window; check WINDOW_TYPE")
 		}
 	}
@@ -90,23 +90,6 @@ func (c *KeyCodec) decodeInto(ctx context.Context, header, data []byte, k *Key) 
 		_, err = c.codec.Decode(ctx, header, data, k.Values)
 	}
 	return err
-}
-
-// CutWindow divides the key of a record into the key itself and the bounds of its window. It returns data and false if w is nil, or
-// if data is too short.
-func CutWindow(data []byte, w *plan.KeyWindow) (key []byte, start, end int64, ok bool) {
-	size := 8
-	if w != nil && w.Kind == syntax.Session {
-		size = 16
-	}
-	if w == nil || len(data) < size {
-		return data, 0, 0, false
-	}
-	start = int64(binary.BigEndian.Uint64(data[len(data)-8:]))
-	if end = start + w.Size.Milliseconds(); w.Kind == syntax.Session {
-		end = int64(binary.BigEndian.Uint64(data[len(data)-16:]))
-	}
-	return data[:len(data)-size], start, end, true
 }
 
 // rowsOf returns the serde for rows in stores and internal topics. A row from before a column was added gets NULL for it.

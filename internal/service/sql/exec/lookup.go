@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -13,13 +14,17 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sql/plan"
+	"github.com/klamm/klamm/internal/service/sql/settings"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
 // keepUnused is how long the copy of a table stays without a lookup, and how long a table counts as too large.
 const keepUnused = 10 * time.Minute
 
-var errTableTooLarge = errors.New("the table does not fit the cache")
+var (
+	errNeedsScan = errors.New("the copy of the table cannot answer the lookup")
+	errScattered = errors.New("a key of the table may be in several partitions")
+)
 
 // TableCache keeps the rows of tables in memory, so that a lookup by key only reads what was written since the one before it. It
 // is safe for concurrent use. Users share it, so the caller has to check each one's right to read a table.
@@ -46,13 +51,22 @@ type cachedTable struct {
 	rows map[string][]cachedRow // by key; one for each window
 	next map[int32]int64
 	size int64
+	// locator has the number of partitions, and candidates explain all keys so far. Without any, a key may be in several partitions,
+	// so the copy has a row or a deletion for each of them.
+	locator    *locator
+	candidates partitionerSet
+	// hasUnreadable says that a record could not be read. unknownKey is the first whose key could not be read either, or nil.
+	hasUnreadable bool
+	unknownKey    *Fault
 }
 
 type cachedRow struct {
 	types.Row
+	origin
 	start, end int64
-	partition  int32
 	offset     int64
+	// unreadable says that some column of the record is. A query that does not use that column still gets its row.
+	unreadable bool
 }
 
 // NewTableCache returns a cache for rows of up to some bytes in all. A table that does not fit is read for each lookup.
@@ -79,7 +93,7 @@ func (c *TableCache) open(id tableID) *cachedTable {
 	}
 	t := c.tables[id]
 	if t == nil {
-		t = &cachedTable{turn: make(chan struct{}, 1), rows: map[string][]cachedRow{}, next: map[int32]int64{}}
+		t = &cachedTable{turn: make(chan struct{}, 1)}
 		c.tables[id] = t
 	}
 	if t.tooLarge.Load() {
@@ -91,10 +105,18 @@ func (c *TableCache) open(id tableID) *cachedTable {
 
 // drop frees a table whose turn the caller has. Whoever still waits for it reads the topic instead.
 func (c *TableCache) drop(t *cachedTable) {
+	c.reset(t)
+	t.tooLarge.Store(true)
+}
+
+// reset empties a table whose turn the caller has.
+func (c *TableCache) reset(t *cachedTable) {
 	c.used.Add(-t.size)
 	c.account.Release(t.size)
-	t.rows, t.size = nil, 0
-	t.tooLarge.Store(true)
+
+	t.size = 0
+	t.rows = map[string][]cachedRow{}
+	t.next = map[int32]int64{}
 }
 
 // grow records that a table has grown by some bytes, and reports whether it still fits. The caller holds the table's
@@ -109,11 +131,11 @@ func (c *TableCache) grow(t *cachedTable, bytes int64) bool {
 	return c.used.Add(bytes) <= c.limit
 }
 
-// lookUp returns the current rows of some keys of a table. Its error is errTableTooLarge if the caller has to scan the table.
+// lookUp returns the current rows of some keys of a table. Its error is errNeedsScan if the caller has to scan the table.
 func (p *puller) lookUp(s *plan.Step, keys []types.Row) (found []types.Row, err error) {
 	t := p.Tables.open(tableID{s.Source, p.topics.ID(s.Source.Topic)})
 	if t == nil {
-		return nil, errTableTooLarge
+		return nil, errNeedsScan
 	}
 	spans, err := p.topics.Spans(p.ctx, s.Source.Topic, Everything())
 	if err != nil {
@@ -125,71 +147,141 @@ func (p *puller) lookUp(s *plan.Step, keys []types.Row) (found []types.Row, err 
 	case <-p.ctx.Done():
 		return nil, context.Cause(p.ctx)
 	}
-	if err := p.catchUp(t, s, spans); err != nil {
+
+	if t.locator == nil || int(t.locator.partitions) != len(spans) {
+		p.Tables.reset(t)
+		t.locator = newLocator(s.Source, len(spans))
+		t.candidates = allPartitioners
+	}
+	err = p.catchUp(t, s, spans)
+	if errors.Is(err, errScattered) { // the copy has forgotten deletions that matter now
+		p.Tables.reset(t)
+		err = p.catchUp(t, s, spans)
+	}
+	if err != nil {
 		return nil, err
 	}
+
+	isStrict := p.plan.Settings.Bool(settings.FailOnBadRecord) || p.plan.Settings.Bool(settings.FailOnBadTimestamp)
+	if t.hasUnreadable && isStrict {
+		return nil, errNeedsScan
+	}
 	for _, key := range keys {
-		for _, r := range t.rows[string(types.AppendRow(nil, key))] {
-			// Retention deletes old windows without a tombstone.
-			if !slices.ContainsFunc(spans, func(s records.Span) bool { return s.Partition == r.partition && s.First > r.offset }) {
-				found = append(found, r.Row)
-			}
+		if found, err = t.appendRows(found, key, spans); err != nil {
+			return nil, err
+		}
+	}
+	if t.unknownKey != nil {
+		p.OnFault(*t.unknownKey)
+	}
+	return found, nil
+}
+
+// appendRows appends the row of a key, or one for each of its windows.
+func (t *cachedTable) appendRows(found []types.Row, key types.Row, spans []records.Span) ([]types.Row, error) {
+	// Retention deletes old windows without a tombstone.
+	exists := func(r cachedRow) bool {
+		return !slices.ContainsFunc(spans, func(s records.Span) bool { return s.Partition == r.partition && s.First > r.offset })
+	}
+
+	rows := t.rows[string(types.AppendRow(nil, key))]
+	for _, r := range rows {
+		overtakes := func(other cachedRow) bool { return r.isInWindowOf(other) && r.isBefore(other.origin) && exists(other) }
+		switch {
+		case !exists(r):
+		case r.unreadable:
+			return nil, errNeedsScan
+		case r.Row != nil && (t.candidates != 0 || !slices.ContainsFunc(rows, overtakes)):
+			found = append(found, r.Row)
 		}
 	}
 	return found, nil
 }
 
+func (r cachedRow) isInWindowOf(other cachedRow) bool {
+	return r.start == other.start && r.end == other.end
+}
+
 // catchUp reads the records that a copy lacks.
 func (p *puller) catchUp(t *cachedTable, s *plan.Step, spans []records.Span) error {
 	if t.tooLarge.Load() {
-		return errTableTooLarge
+		return errNeedsScan
 	}
+
 	whole := plan.Step{Source: s.Source, Width: s.Width}
 	for i := range s.Width {
 		whole.Used = append(whole.Used, i)
 	}
-	r, missing := p.newReader(&whole), slices.Clone(spans)
+	r := p.newReader(&whole)
+
+	missing := slices.Clone(spans)
 	for i, span := range missing {
 		missing[i].Start = min(max(span.Start, t.next[span.Partition]), span.End)
 	}
-	err := p.topics.Read(p.ctx, missing, func(record *kgo.Record) error {
-		k, row, ok, err := p.decode(r, record)
-		if err != nil {
-			return err
-		}
-		if t.next[record.Partition] = record.Offset + 1; !ok || record.Key == nil {
-			return nil
-		}
-		if !p.Tables.grow(t, t.put(k, cachedRow{row, k.Start, k.End, record.Partition, record.Offset})) {
-			p.Tables.drop(t)
-			return errTableTooLarge
-		}
-		return nil
-	})
-	for _, span := range missing {
-		if err == nil { // the markers of transactions follow the last record
-			t.next[span.Partition] = max(t.next[span.Partition], span.End)
-		}
+	if err := p.topics.Read(p.ctx, missing, func(record *kgo.Record) error { return p.copyRecord(t, r, record) }); err != nil {
+		return err
 	}
-	return err
+
+	for _, span := range missing { // the markers of transactions follow the last record
+		t.next[span.Partition] = max(t.next[span.Partition], span.End)
+	}
+	return nil
 }
 
-// put replaces the row of a key and a window, or deletes it if the new one is nil. It returns by how much the table has grown.
+func (p *puller) copyRecord(t *cachedTable, r *reader, record *kgo.Record) error {
+	d, err := p.decodeQuietly(r, record)
+	if err != nil {
+		return err
+	}
+	t.next[record.Partition] = record.Offset + 1
+	t.hasUnreadable = t.hasUnreadable || d.fault != nil
+
+	if _, isAboutKey := errors.AsType[keyError](d.fault); isAboutKey {
+		t.unknownKey = cmp.Or(t.unknownKey, &Fault{p.position, Unreadable, d.fault})
+		return nil
+	}
+	if record.Key == nil {
+		return nil
+	}
+
+	if t.candidates != 0 {
+		if t.candidates = t.locator.narrow(p.ctx, t.candidates, record, &d.key); t.candidates == 0 {
+			return errScattered
+		}
+	}
+
+	row := cachedRow{
+		Row: d.row, origin: originOf(record), start: d.key.Start, end: d.key.End, offset: record.Offset, unreadable: d.fault != nil,
+	}
+	if !p.Tables.grow(t, t.put(d.key, row)) {
+		p.Tables.drop(t)
+		return errNeedsScan
+	}
+	return nil
+}
+
+// put replaces the row of a key and a window in a partition. It returns by how much the table has grown.
 func (t *cachedTable) put(k Key, r cachedRow) (grown int64) {
 	id := string(types.AppendRow(nil, k.Values))
 	sizeOf := func(r cachedRow) int64 { return int64(2*entrySize + len(id) + types.RowSize(r.Row)) }
+
 	windows := t.rows[id]
 	for i, old := range slices.Backward(windows) {
-		if old.start == r.start && old.end == r.end {
-			windows, grown = slices.Delete(windows, i, i+1), -sizeOf(old)
+		if old.isInWindowOf(r) && old.partition == r.partition {
+			windows = slices.Delete(windows, i, i+1)
+			grown = -sizeOf(old)
 			break
 		}
 	}
-	if r.Row != nil {
-		windows, grown = append(windows, r), grown+sizeOf(r)
+	if r.Row != nil || r.unreadable || t.candidates == 0 {
+		windows = append(windows, r)
+		grown += sizeOf(r)
 	}
-	if t.rows[id] = windows; len(windows) == 0 {
+
+	if len(windows) == 0 {
 		delete(t.rows, id)
+	} else {
+		t.rows[id] = windows
 	}
 	return grown
 }

@@ -1,7 +1,6 @@
 package exec
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/eval"
+	"github.com/klamm/klamm/internal/service/sql/format"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/settings"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
@@ -133,27 +133,54 @@ func (p *puller) each(rows []types.Row, next consumer) error {
 	return nil
 }
 
-// decode returns the key and the row of a record. ok is false for one that is skipped, and the row is nil for a null value.
-func (p *puller) decode(r *reader, record *kgo.Record) (k Key, row types.Row, ok bool, err error) {
+// decoded is a record of a source.
+type decoded struct {
+	key Key
+	// row is nil for a null value, and for a record with a fault.
+	row         types.Row
+	fault       error
+	isAboutTime bool
+}
+
+// decodeQuietly reports nothing. Its error is an outage.
+func (p *puller) decodeQuietly(r *reader, record *kgo.Record) (d decoded, err error) {
 	p.position = Position{record.Topic, record.Partition, record.Offset}
-	k.Values, row = make(types.Row, len(r.keyIndexes)), make(types.Row, r.width)
-	switch present, err := r.decode(p.ctx, record, &k, row); {
-	case err != nil:
-		return k, nil, false, p.skip(err, false)
-	case !present:
-		return k, nil, true, nil
+	d.key.Values = make(types.Row, len(r.keyIndexes))
+	row := make(types.Row, r.width)
+
+	var present bool
+	present, d.fault = r.decode(p.ctx, record, &d.key, row)
+	if d.fault != nil && format.IsOutage(d.fault) {
+		return d, Fault{p.position, Unreadable, d.fault}
 	}
+	if d.fault != nil || !present {
+		return d, nil
+	}
+
 	ms := record.Timestamp.UnixMilli()
 	if r.timeOf != nil {
-		if ms, err = r.timeOf(row); err != nil {
-			return k, nil, false, p.skip(err, true)
+		if ms, d.fault = r.timeOf(row); d.fault != nil {
+			d.isAboutTime = true
+			return d, nil
 		}
 	}
-	if r.mismatch != nil {
+	r.setMetadata(row, ms, p.position, record.Headers)
+	d.row = row
+	return d, nil
+}
+
+// decode returns the key and the row of a record. ok is false for one that is skipped, and the row is nil for a null value.
+func (p *puller) decode(r *reader, record *kgo.Record) (k Key, row types.Row, ok bool, err error) {
+	d, err := p.decodeQuietly(r, record)
+	switch {
+	case err != nil:
+		return d.key, nil, false, err
+	case d.fault != nil:
+		return d.key, nil, false, p.skip(d.fault, d.isAboutTime)
+	case d.row != nil && r.mismatch != nil:
 		p.warn(r.mismatch)
 	}
-	r.setMetadata(row, ms, p.position, record.Headers)
-	return k, row, true, nil
+	return d.key, d.row, true, nil
 }
 
 func (p *puller) read(s *plan.Step, condition *check.Expr, next consumer) error {
@@ -167,7 +194,7 @@ func (p *puller) read(s *plan.Step, condition *check.Expr, next consumer) error 
 		if isLookup && p.Tables != nil {
 			if rows, err := p.lookUp(s, keys); err == nil {
 				return p.each(rows, p.filter(condition, next))
-			} else if !errors.Is(err, errTableTooLarge) {
+			} else if !errors.Is(err, errNeedsScan) {
 				return err
 			}
 		}
@@ -189,53 +216,6 @@ func (p *puller) scan(topic string, b Bounds, each func(*kgo.Record) error) erro
 		return err
 	}
 	return p.topics.Read(p.ctx, spans, each)
-}
-
-// readTable keeps the last row of each key, if the condition holds for it. So a lookup needs memory only for its result. As in
-// ksqlDB, the rows come by partition, and within one in the order of their keys' bytes.
-func (p *puller) readTable(r *reader, bounds Bounds, condition *check.Expr, next consumer) error {
-	type latest struct {
-		row       types.Row
-		partition int32
-		key       string
-	}
-	rows := map[string]latest{}
-	var id []byte
-	var current *kgo.Record
-	sizeOf := func(l latest) int { return entrySize + len(id) + len(l.key) + types.RowSize(l.row) }
-	keep := p.filter(condition, func(row types.Row) error {
-		l := latest{row, current.Partition, string(current.Key)}
-		rows[string(id)] = l
-		return p.reserve(sizeOf(l))
-	})
-	if err := p.scan(r.Topic, bounds, func(record *kgo.Record) error {
-		k, row, ok, err := p.decode(r, record)
-		if !ok || record.Key == nil {
-			return err
-		}
-		id = types.AppendRow(types.AppendRow(id[:0], k.Values), types.Row{k.Start, k.End})
-		if old, found := rows[string(id)]; found {
-			delete(rows, string(id))
-			err = p.reserve(-sizeOf(old))
-		}
-		if row == nil {
-			return err
-		}
-		current = record
-		return keep(row)
-	}); err != nil {
-		return err
-	}
-	sorted := make([]latest, 0, len(rows))
-	for _, l := range rows {
-		sorted = append(sorted, l)
-	}
-	slices.SortFunc(sorted, func(a, b latest) int { return cmp.Or(cmp.Compare(a.partition, b.partition), cmp.Compare(a.key, b.key)) })
-	result := make([]types.Row, len(sorted))
-	for i, l := range sorted {
-		result[i] = l.row
-	}
-	return p.each(result, next)
 }
 
 // entrySize is what a map and a slice need for an entry, besides its key and value.

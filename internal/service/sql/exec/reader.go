@@ -241,3 +241,25 @@ func LastHeader(headers []kgo.RecordHeader, name string) []byte {
 	}
 	return nil
 }
+
+// EventTimes returns a function that gives the time of a source's record in milliseconds, as a query sees it. It is 0 for a record
+// that the query skips for its time. The function is not safe for concurrent use.
+func EventTimes(ctx context.Context, s *plan.Source, env Env) func(*kgo.Record) int64 {
+	if s.TimeColumn == "" {
+		return func(record *kgo.Record) int64 { return record.Timestamp.UnixMilli() }
+	}
+
+	row := make(types.Row, plan.FirstColumn+len(s.Columns))
+	r := (&query{Env: env, meter: env.Meter}).newReader(&plan.Step{Source: s, Width: len(row)})
+	key := make(types.Row, len(r.keyIndexes))
+	return func(record *kgo.Record) int64 {
+		clear(row)
+		clear(key)
+		if present, err := r.decode(ctx, record, &Key{Values: key}, row); err != nil || !present {
+			return 0
+		}
+
+		ms, _ := r.timeOf(row)
+		return ms
+	}
+}

@@ -22,6 +22,7 @@ type source struct {
 	reader *reader
 	ctx    context.Context
 	next   handler
+	watch  *keyWatch // may be nil
 
 	key, row types.Row
 	raw      *kgo.Record
@@ -42,6 +43,7 @@ func (b *builder) read(s *plan.Step) pipeline {
 			return &source{
 				query: b.query, reader: r, ctx: c.Context(), next: start(c, op),
 				key: make(types.Row, len(r.keyIndexes)), row: make(types.Row, s.Width),
+				watch: b.Colocations.newKeyWatch(s, c.Partitions(r.Topic), b.warn),
 			}
 		}, options...)
 	}}
@@ -82,6 +84,7 @@ func (s *source) Decode(raw *kgo.Record) (time.Time, error) {
 func (s *source) Process(headers []streams.Header) error {
 	r, out, isNullKey := s.reader, &s.out, s.raw.Key == nil
 	s.position = Position{s.raw.Topic, s.raw.Partition, s.raw.Offset}
+	s.current = s.raw
 	s.releaseQueued()
 
 	switch {
@@ -94,6 +97,13 @@ func (s *source) Process(headers []streams.Header) error {
 	case s.mismatch != nil:
 		s.warn(s.mismatch)
 	}
+	if s.watch != nil && !isNullKey && (!out.NullValue || r.Kind == syntax.Table) {
+		if err := s.watch.check(s.ctx, s.raw, &out.Key); err != nil {
+			s.warn(err)
+			return Fault{s.position, Warning, err}
+		}
+	}
+
 	out.Headers, out.NullKey = headers, isNullKey || len(r.keyIndexes) == 0 && r.Window == nil
 	if r.usesMetadata {
 		r.setMetadata(s.row, out.Time.UnixMilli(), s.position, headers)

@@ -139,7 +139,7 @@ func (b *builder) aggregate(s *plan.Step, in flow) pipeline {
 		}
 		return out
 	}
-	windows, options := streams.Hopping(s.Window.Size, s.Window.Advance), []streams.Option{name, states}
+	windows, options := hoppingWindows(s.Window), []streams.Option{name, states}
 	if s.Window.Kind == syntax.Session {
 		windows = streams.Sessions(s.Window.Size)
 		merge := b.limitedState(s, a, a.merge)

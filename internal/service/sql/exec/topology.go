@@ -102,6 +102,9 @@ func build(p *plan.Plan, env Env, end func(*builder, pipeline)) (*streams.Builde
 	if err != nil {
 		return nil, err
 	}
+	if q.Colocations == nil {
+		q.Colocations = NewColocations(p)
+	}
 	b := &builder{q, streams.NewBuilder()}
 	streams.UseSerde(b.b, rowsOf(0))
 	streams.UseSerde(b.b, keysOf(plan.Partitioning{}))
@@ -248,6 +251,15 @@ func (b *builder) rekey(s *plan.Step, in pipeline) pipeline {
 		return in
 	}
 
-	rows := b.queued(in).stream()
-	return pipelineOf(rows.Repartition(streams.As(s.Name), streams.Keys(keysOf(s.Keys)), streams.Values(rowsOf(s.Width))))
+	options := []streams.Option{streams.As(s.Name), streams.Keys(keysOf(s.Keys)), streams.Values(rowsOf(s.Width))}
+	for _, p := range partitioners {
+		if p.name == s.Keys.Partitioner {
+			options = append(options, streams.PartitionBy(p.partition))
+		}
+	}
+
+	if !s.Ordered {
+		return pipelineOf(b.queued(in).stream().Repartition(options...))
+	}
+	return pipelineOf(b.inOrder(s, b.queued(b.withOrigins(in)).stream().Repartition(options...)))
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/klamm/klamm/internal/data/timeformat"
 	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
@@ -63,7 +64,7 @@ func (p *Planner) aggregate(r relation, s *syntax.Select, l *selection) (_ relat
 	if step.Exprs, err = p.groupKeys(r, s, l); err != nil {
 		return r, err
 	}
-	step.Repartition = p.mode != Pull && (!r.hasKey(step.Exprs) || r.window != nil || r.Table)
+	step.Repartition = p.mode != Pull && (!r.hasKey(step.Exprs) || r.window != nil || r.Table || !r.placement.isRegular())
 	if err := p.collectAggregates(step, l, r.Width); err != nil {
 		return r, err
 	}
@@ -182,6 +183,16 @@ func (r *relation) setWindow(w syntax.Window) error {
 	}
 	if r.window = (&KeyWindow{Kind: w.Kind}); w.Kind != syntax.Session {
 		r.window.Size = w.Size
+	}
+	if w.Zone == "" {
+		return nil
+	}
+
+	r.window.Zone = w.Zone
+	r.window.Advance = w.Advance
+	r.window.Offset = w.Offset
+	if _, err := timeformat.Zone(w.Zone); err != nil {
+		return w.Pos.Errorf("TIME ZONE '%s': %v", syntax.Shorten(w.Zone), err)
 	}
 	return nil
 }

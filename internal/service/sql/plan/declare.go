@@ -20,7 +20,7 @@ func DeclaredTopic(s *syntax.CreateSource) string { return ReadWith(s.With).Stri
 
 // Declare returns the source of a CREATE without a query. Missing columns come from the registry, which may be nil.
 func (p *Planner) Declare(ctx context.Context, s *syntax.CreateSource, registry format.Registry) (*Source, TopicSpec, error) {
-	w := ReadWith(s.With, sourceProperties("WINDOW_TYPE", "WINDOW_SIZE")...)
+	w := ReadWith(s.With, sourceProperties(append(zoneProperties(), "WINDOW_TYPE", "WINDOW_SIZE")...)...)
 	source := &Source{Name: s.Name.Value, Kind: s.Kind, Topic: w.String("KAFKA_TOPIC"), ReadOnly: s.ReadOnly, Window: w.window()}
 	if source.Topic == "" {
 		w.fail("KAFKA_TOPIC", "the property is missing; add WITH (KAFKA_TOPIC='…', VALUE_FORMAT='JSON')")

@@ -62,6 +62,9 @@ func explainStep(s *Step, qualify bool) (lines []string, out labels) {
 		if s.Repartition {
 			text += ", through an internal topic"
 		}
+		if s.Repartition && s.Keys.Partitioner != "" {
+			text += " with the partitioner " + string(s.Keys.Partitioner)
+		}
 	case Join:
 		text, out = explainJoin(s, in, right), slices.Concat(in, labels{"ROWKEY"})
 	case Aggregate:
@@ -122,6 +125,12 @@ func explainAggregate(s *Step, in, out labels) string {
 		text += fmt.Sprintf(" in windows of %d rows", w.Rows)
 	} else if w != nil {
 		text += fmt.Sprintf(" in %s windows of %s", w.Kind, w.Size)
+		if w.Offset != 0 {
+			text += fmt.Sprintf(" with the offset %s", w.Offset)
+		}
+		if w.Zone != "" {
+			text += " in the time zone " + w.Zone
+		}
 	}
 	if s.Condition != nil {
 		text += " having " + out.expr(s.Condition)

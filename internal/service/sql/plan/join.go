@@ -16,10 +16,13 @@ func (p *Planner) from(s *syntax.Select) (r relation, err error) {
 	if s.From == nil {
 		return relation{Step: &Step{Op: Single}}, nil
 	}
-	r, err = p.read(*s.From, 0, s.IdleAfter)
+	r, err = p.read(*s.From, 0, s)
+	if err == nil && r.Table && len(s.Joins) == 0 && !r.placement.isRegular() {
+		r = p.gather(r)
+	}
 	for i := 0; err == nil && i < len(s.Joins); i++ {
 		var right relation
-		if right, err = p.read(s.Joins[i].Relation, r.Width, s.IdleAfter); err == nil {
+		if right, err = p.read(s.Joins[i].Relation, r.Width, s); err == nil {
 			r, err = p.join(r, right, &s.Joins[i], len(s.Joins) == 1)
 		}
 	}
@@ -27,7 +30,7 @@ func (p *Planner) from(s *syntax.Select) (r relation, err error) {
 }
 
 // read returns the relation of a source whose columns will start at an offset.
-func (p *Planner) read(from syntax.Relation, offset int, idleAfter time.Duration) (relation, error) {
+func (p *Planner) read(from syntax.Relation, offset int, s *syntax.Select) (relation, error) {
 	source, partitions, err := p.Resolve(from.Name)
 	if err != nil {
 		return relation{}, err
@@ -46,7 +49,7 @@ func (p *Planner) read(from syntax.Relation, offset int, idleAfter time.Duration
 		}
 	}
 	r := relation{scope: source.Scope(alias.Value), window: source.Window, bounds: WindowStart, partitions: partitions, what: source.Noun()}
-	r.Step = &Step{Op: Read, Source: source, Width: len(r.scope), Table: source.Kind == syntax.Table, IdleAfter: idleAfter}
+	r.Step = &Step{Op: Read, Source: source, Width: len(r.scope), Table: source.Kind == syntax.Table, IdleAfter: s.IdleAfter}
 	r.Name = p.name(Read, "source")
 	p.sources = append(p.sources, placed{source, alias.Value, offset, r.Step})
 	columns, indexes := source.Part(KeyRole)
@@ -57,7 +60,13 @@ func (p *Planner) read(from syntax.Relation, offset int, idleAfter time.Duration
 		r.Keys = Partitioning{Unknown: true}
 	}
 	r.Keys.Window = source.Window
-	return r, nil
+
+	reliesOnKeys := r.Table || len(s.Joins) > 0 || s.GroupBy != nil
+	if p.mode != Pull && p.Place != nil && reliesOnKeys && len(columns) > 0 && source.Window == nil {
+		r.placement, err = p.Place(source)
+		r.Placement = r.placement
+	}
+	return r, err
 }
 
 // equality is a pair of expressions in ON, each for the rows of its own side.
@@ -212,13 +221,6 @@ func inKeyOrder(pairs []equality, left, right relation) []equality {
 	return pairs
 }
 
-// repartition moves the rows of a relation to the partitions of a key.
-func (p *Planner) repartition(r relation, exprs []*check.Expr, to Partitioning) relation {
-	r = r.rekey(exprs)
-	r.Repartition, r.Name, r.Keys, r.partitions = true, p.name(Rekey, "rekey"), to, 0
-	return r
-}
-
 func (p *Planner) foreignKeyJoin(out, left, right relation, j *syntax.Join, foreignKey []*check.Expr, isOnly bool) (relation, error) {
 	switch {
 	case j.Kind == syntax.RightJoin || j.Kind == syntax.FullJoin:
@@ -228,13 +230,14 @@ func (p *Planner) foreignKeyJoin(out, left, right relation, j *syntax.Join, fore
 	case !isOnly && left.Op != Read:
 		return out, j.Pos.Errorf("a join by a foreign key must be the first of a query; create a table from the joins before it")
 	}
-	if right.Keys.Unknown {
-		var exprs []*check.Expr
-		for _, k := range right.keys {
-			exprs = append(exprs, k.equal[0])
-		}
-		right = p.repartition(right, exprs, Partitioning{})
+	if !left.placement.isRegular() {
+		left = p.gather(left)
 	}
+	// The left rows look for their matches with the default partitioner.
+	if right.Keys.Unknown || !right.placement.isRegular() || right.placement.partitioner() != "" {
+		right = p.gather(right)
+	}
+	out.placement = left.placement
 	out.Inputs, out.Exprs, out.Keys = []*Step{left.Step, right.Step}, foreignKey, left.Keys
 	out.keys, out.partitions = left.keys, left.partitions
 	out.scope = append(out.scope, make(check.Scope, len(left.keys))...)
@@ -247,10 +250,7 @@ func (p *Planner) keyJoin(out, left, right relation, j *syntax.Join, pairs []equ
 	for i, pair := range pairs {
 		out.keys = append(out.keys, p.joinKey(&out.scope, left, pair, j.Kind, i))
 	}
-	leftStays, rightStays := left.hasKey(leftKeys) && !left.Keys.Unknown, right.hasKey(rightKeys) && !right.Keys.Unknown
-	if leftStays && rightStays && !sameBytes(left.Keys, right.Keys) {
-		leftStays, rightStays = !right.Table || left.Table, right.Table && !left.Table
-	}
+	leftStays, rightStays := stayingSides(left, right, leftKeys, rightKeys)
 	switch {
 	case left.window != nil && !(left.hasKey(leftKeys) && right.hasKey(rightKeys)):
 		return out, j.Pos.Errorf("the windows of a source belong to its key, so it can only be joined by that")
@@ -259,10 +259,18 @@ func (p *Planner) keyJoin(out, left, right relation, j *syntax.Join, pairs []equ
 	case leftStays && rightStays && left.partitions != right.partitions && min(left.partitions, right.partitions) > 0:
 		return out, j.Pos.Errorf("%s has %d partitions and %s has %d, so equal keys would not meet; join a copy from CREATE … WITH (PARTITIONS=%[2]d) AS SELECT *",
 			left.what, left.partitions, right.what, right.partitions)
+	case leftStays && rightStays:
+		out.Keys = left.Keys
+		out.placement, _ = left.placement.common(right.placement)
 	case leftStays:
 		out.Keys = left.Keys
+		out.Keys.Partitioner = left.placement.partitioner()
 	case rightStays:
 		out.Keys = right.Keys
+		out.Keys.Partitioner = right.placement.partitioner()
+	}
+	if !leftStays || !rightStays {
+		out.placement = placementOf(out.Keys)
 	}
 	out.window, out.bounds = left.window, left.bounds
 	if !leftStays {
@@ -274,6 +282,29 @@ func (p *Planner) keyJoin(out, left, right relation, j *syntax.Join, pairs []equ
 	out.Inputs, out.Width = []*Step{left.Step, right.Step}, len(out.scope)
 	out.partitions = max(left.partitions, right.partitions)
 	return out, nil
+}
+
+// stayingSides reports which sides of a join need no repartition topic.
+func stayingSides(left, right relation, leftKeys, rightKeys []*check.Expr) (leftStays, rightStays bool) {
+	if right.placement.Custom && left.placement.contradicts(right.placement) {
+		// The step keeps that, because a replacement of the query has no sample and must come to the same plan.
+		right.placement.Scattered = true
+		right.Placement.Scattered = true
+	}
+
+	leftStays = left.hasKey(leftKeys) && !left.Keys.Unknown && !left.placement.Scattered
+	rightStays = right.hasKey(rightKeys) && !right.Keys.Unknown && !right.placement.Scattered
+	if _, meet := left.placement.common(right.placement); leftStays && rightStays && meet && sameBytes(left.Keys, right.Keys) {
+		return true, true
+	}
+
+	leftStays = leftStays && left.placement.isRegular()
+	rightStays = rightStays && right.placement.isRegular()
+	if leftStays && rightStays {
+		streamMoves := right.Table && !left.Table
+		return !streamMoves, streamMoves
+	}
+	return leftStays, rightStays
 }
 
 func sameBytes(a, b Partitioning) bool {

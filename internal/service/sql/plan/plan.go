@@ -115,6 +115,10 @@ type Step struct {
 	Limit       int64           `json:"limit,omitempty"`
 	Offset      int64           `json:"offset,omitempty"`
 
+	// Placement is where the Source of a Read had its keys when the query was planned.
+	Placement Placement `json:"placement,omitzero"`
+	// Ordered makes the Rekey of a table drop a record if it has seen a later one of its key from another partition.
+	Ordered bool `json:"ordered,omitempty"`
 	// Star says that the query selects all columns of a Read whose Source is inferred.
 	Star bool `json:"star,omitempty"`
 	// Replaced has the conditions of a table's Filter or Aggregate before CREATE OR REPLACE. The result may still have rows that
@@ -136,6 +140,8 @@ type Partitioning struct {
 	Columns []types.Field `json:"columns,omitempty"`
 	// Unknown says that equal keys share a partition, but that nobody else can tell which: their bytes contain the id of a schema.
 	Unknown bool `json:"unknown,omitempty"`
+	// Partitioner chooses the partitions of a repartition topic. Empty means Murmur2.
+	Partitioner Partitioner `json:"partitioner,omitempty"`
 	// Window is the window that each key has, or nil.
 	Window *KeyWindow `json:"window,omitempty"`
 }
@@ -152,7 +158,9 @@ func (s *Step) Walk(visit func(*Step)) {
 func (p *Plan) setVersion() {
 	p.Version = 1
 	p.Root.Walk(func(s *Step) {
-		if s.Replaced != nil {
+		hasLocalWindows := s.Window != nil && (s.Window.Offset != 0 || s.Window.Zone != "") ||
+			s.Source != nil && s.Source.Window != nil && s.Source.Window.Zone != ""
+		if s.Replaced != nil || s.Ordered || s.Keys.Partitioner != "" || hasLocalWindows {
 			p.Version = 2
 		}
 	})

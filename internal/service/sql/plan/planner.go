@@ -17,6 +17,8 @@ type Planner struct {
 	// Resolve returns what a name in FROM means, and the number of its partitions.
 	Resolve  func(syntax.Name) (source *Source, partitions int32, err error)
 	Settings settings.Settings
+	// Place says where a source has its keys. It may be nil.
+	Place func(*Source) (Placement, error)
 
 	mode    Mode
 	sources []placed
@@ -39,6 +41,7 @@ type relation struct {
 	window     *KeyWindow
 	bounds     int   // the index of WINDOWSTART if there is a window; WINDOWEND follows
 	partitions int32 // or 0 if a repartition topic can have any number
+	placement  Placement
 	what       string
 }
 

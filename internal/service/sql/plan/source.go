@@ -56,6 +56,10 @@ type KeyWindow struct {
 	Kind syntax.WindowKind `json:"kind"`
 	// Size is 0 for sessions.
 	Size time.Duration `json:"size,omitempty"`
+	// Zone is empty unless the windows follow the clock of a time zone. Their ends then also depend on Advance and Offset.
+	Zone    string        `json:"zone,omitempty"`
+	Advance time.Duration `json:"advance,omitempty"`
+	Offset  time.Duration `json:"offset,omitempty"`
 }
 
 // A row of a source begins with the pseudocolumns, so that adding a column moves no other.

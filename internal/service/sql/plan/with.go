@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/klamm/klamm/internal/data/timeformat"
 	"github.com/klamm/klamm/internal/service/sql/format"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 )
@@ -177,10 +178,51 @@ func (w *With) window() *KeyWindow {
 		if err != nil || size == 0 {
 			w.fail("WINDOW_SIZE", "use a duration such as '30 SECONDS'")
 		}
-		return &KeyWindow{kind, size}
+		return w.inZone(&KeyWindow{Kind: kind, Size: size})
+	}
+	for _, name := range zoneProperties() {
+		if w.has(name) {
+			w.fail(name, "it needs TUMBLING or HOPPING as WINDOW_TYPE")
+		}
 	}
 	if kind == "" {
 		return nil
 	}
 	return &KeyWindow{Kind: kind}
+}
+
+func zoneProperties() []string {
+	return []string{"WINDOW_TIME_ZONE", "WINDOW_ADVANCE", "WINDOW_OFFSET"}
+}
+
+// inZone adds what the ends of windows depend on in a time zone. Without one, a window always has its size.
+func (w *With) inZone(window *KeyWindow) *KeyWindow {
+	if !w.has("WINDOW_TIME_ZONE") {
+		return window
+	}
+
+	window.Zone = w.String("WINDOW_TIME_ZONE")
+	if _, err := timeformat.Zone(window.Zone); err != nil {
+		w.fail("WINDOW_TIME_ZONE", "%v", err)
+	}
+
+	var err error
+	window.Advance = window.Size
+	if window.Kind == syntax.Hopping {
+		window.Advance, err = syntax.ParseDuration(w.String("WINDOW_ADVANCE"))
+		if err != nil || window.Advance == 0 || window.Advance > window.Size {
+			w.fail("WINDOW_ADVANCE", "hopping windows in a time zone need a duration of at most WINDOW_SIZE, such as '1 HOUR'")
+		}
+	}
+
+	if w.has("WINDOW_OFFSET") {
+		text, isNegative := strings.CutPrefix(strings.TrimSpace(w.String("WINDOW_OFFSET")), "-")
+		if window.Offset, err = syntax.ParseDuration(text); err != nil {
+			w.fail("WINDOW_OFFSET", "use a duration such as '6 HOURS'")
+		}
+		if isNegative {
+			window.Offset = -window.Offset
+		}
+	}
+	return window
 }

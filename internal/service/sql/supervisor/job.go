@@ -45,6 +45,9 @@ type job struct {
 	stop   func()
 	ended  atomic.Bool
 
+	// colocations outlives a restart, so that a key in the wrong partition stops the query again. Only run uses the field.
+	colocations *exec.Colocations
+
 	faults   exec.Faults
 	restarts atomic.Int64
 	attempt  atomic.Pointer[attempt] // nil while it does not run
@@ -156,12 +159,16 @@ func (j *job) newThread(rows context.Context, number int, limits exec.TopicLimit
 			err = fmt.Errorf("the stored plan cannot run: %v; end the query, and create it again", r)
 		}
 	}()
+	if j.colocations == nil {
+		j.colocations = exec.NewColocations(j.query.Plan)
+	}
 	b, err := exec.Persistent(j.query.Plan, exec.Env{
-		Functions: j.engine.Functions,
-		Registry:  j.o.Registry,
-		OnFault:   j.onFault,
-		Meter:     meter.New(rows, "a row of the query"),
-		Limits:    limits,
+		Functions:   j.engine.Functions,
+		Registry:    j.o.Registry,
+		OnFault:     j.onFault,
+		Meter:       meter.New(rows, "a row of the query"),
+		Limits:      limits,
+		Colocations: j.colocations,
 	})
 	if err != nil {
 		return nil, err

@@ -155,15 +155,38 @@ func (p *parser) window() *Window {
 		p.checkAdvance(w.Pos, int64(w.Size), int64(w.Advance))
 	}
 	for p.accept(",") {
-		if p.expectOne("RETENTION", "GRACE") == "RETENTION" {
-			w.Retention = p.duration()
-		} else {
-			p.expect("PERIOD")
-			w.Grace = new(p.duration())
-		}
+		p.windowOption(w)
 	}
 	p.expect(")")
 	return w
+}
+
+func (p *parser) windowOption(w *Window) {
+	pos := p.peek().pos
+	option := p.expectOne("RETENTION", "GRACE", "OFFSET", "TIME")
+	if w.Kind == Session && (option == "OFFSET" || option == "TIME") {
+		p.fail(pos, "a session starts with its first row, so it has no offset and no time zone; remove it")
+	}
+
+	switch option {
+	case "RETENTION":
+		w.Retention = p.duration()
+	case "GRACE":
+		p.expect("PERIOD")
+		w.Grace = new(p.duration())
+	case "OFFSET":
+		if p.accept("-") {
+			w.Offset = -p.duration()
+		} else {
+			w.Offset = p.duration()
+		}
+	default:
+		p.expect("ZONE")
+		w.Zone = p.stringLiteral("a time zone such as 'Europe/Berlin'")
+		if w.Zone == "" {
+			p.fail(pos, "the time zone is empty; use a name such as 'Europe/Berlin'")
+		}
+	}
 }
 
 func (p *parser) countWindow(w *Window) *Window {

@@ -106,6 +106,9 @@ type Window struct {
 	// Retention is 0, and Grace is nil, unless they are given.
 	Retention time.Duration  `json:"retention,omitempty"`
 	Grace     *time.Duration `json:"grace,omitempty"`
+	// Offset moves the starts of tumbling and hopping windows. Zone is the time zone whose clock they follow, or empty for UTC.
+	Offset time.Duration `json:"offset,omitempty"`
+	Zone   string        `json:"zone,omitempty"`
 }
 
 // Order is an item of ORDER BY.

@@ -1,0 +1,209 @@
+package sql_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/testing/testclient"
+	"github.com/klamm/klamm/streams"
+)
+
+const (
+	keyCount = 24
+	earliest = "SET 'auto.offset.reset'='earliest';"
+	sources  = `CREATE STREAM e (k STRING KEY, ref STRING) WITH (kafka_topic='e', value_format='JSON');
+		CREATE TABLE u (k STRING PRIMARY KEY, ref STRING) WITH (kafka_topic='u', value_format='JSON');`
+)
+
+// lastByte is a partitioner that SQL does not know.
+func lastByte(key []byte, partitions int32) int32 { return int32(key[len(key)-1]) % partitions }
+
+func (c *cluster) createTopics(partitions int32, names ...string) {
+	c.t.Helper()
+	for _, name := range names {
+		if _, err := c.cl.Admin.CreateTopic(c.t.Context(), partitions, 1, nil, name); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+}
+
+// write produces records to the partitions that they name.
+func (c *cluster) write(records ...*kgo.Record) {
+	c.t.Helper()
+	cl := testclient.Connect(c.t, c.client["bootstrap.servers"], kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
+	if err := cl.ProduceSync(c.t.Context(), records...).FirstErr(); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// fill writes each key once to a topic of three partitions. Its value refers to the next key.
+func (c *cluster) fill(topic string, partitioner streams.Partitioner, ms int64) {
+	c.t.Helper()
+	var records []*kgo.Record
+	for i := range keyCount {
+		key := fmt.Append(nil, "k", i)
+		records = append(records, &kgo.Record{
+			Topic: topic, Partition: partitioner(key, 3), Timestamp: time.UnixMilli(ms),
+			Key: key, Value: fmt.Appendf(nil, `{"ref": "k%d"}`, (i+1)%keyCount),
+		})
+	}
+	c.write(records...)
+}
+
+func (c *cluster) awaitRows(s server, query, want string) {
+	c.t.Helper()
+	c.eventually(query+" gave "+want, func() bool { return s.rows(query) == want })
+}
+
+func (c *cluster) awaitStatus(s server, part string) {
+	c.t.Helper()
+	c.eventually("a query showed "+part, func() bool { return strings.Contains(s.do("/ksql", script("SHOW QUERIES EXTENDED;")), part) })
+}
+
+func TestJoinsFindTheKeysOfEveryPartitioner(t *testing.T) {
+	t.Parallel()
+	const (
+		byKey   = "SELECT e.k, u.ref AS found FROM e JOIN u ON e.k = u.k"
+		byValue = "SELECT e.ref, u.ref AS found FROM e JOIN u ON e.ref = u.k"
+	)
+	for _, test := range []struct {
+		name          string
+		stream, table streams.Partitioner
+		query         string
+		repartitions  int
+	}{
+		{"the stream follows the table", streams.Murmur2, streams.CRC32, byValue, 1},
+		{"different partitioners", streams.CRC32, streams.FNV1a, byKey, 1},
+		{"librdkafka's on both sides", streams.CRC32, streams.CRC32, byKey, 0},
+		{"an unknown one on both sides", lastByte, lastByte, byKey, 0},
+		{"an unknown one for the stream", lastByte, streams.Murmur2, byKey, 1},
+		{"an unknown one for the table", streams.Murmur2, lastByte, byKey, 1},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			c := newCluster(t)
+			s := c.start()
+			c.createTopics(3, "e", "u")
+			c.fill("u", test.table, 1000)
+			c.fill("e", test.stream, 2000)
+
+			s.run(sources + earliest + "CREATE STREAM j AS " + test.query + ";")
+			if plan := s.do("/ksql", script("EXPLAIN CSAS_J_2;")); strings.Count(plan, "through an internal topic") != test.repartitions {
+				t.Errorf("want %d repartition topics in %s", test.repartitions, plan)
+			}
+			s.changes(test.query, keyCount)
+			c.awaitRows(s, "SELECT COUNT(*) FROM j", fmt.Sprintf("[%d]", keyCount))
+		})
+	}
+}
+
+func TestAForeignKeyFindsATableOfLibrdkafka(t *testing.T) {
+	c := newCluster(t)
+	s := c.start()
+	c.createTopics(3, "e", "u")
+	c.fill("u", streams.CRC32, 1000)
+	c.fill("e", streams.CRC32, 2000)
+
+	s.run(sources + `CREATE TABLE l (k STRING PRIMARY KEY, ref STRING) WITH (kafka_topic='e', value_format='JSON');
+		CREATE TABLE j AS SELECT l.k, u.ref FROM l JOIN u ON l.ref = u.k;`)
+	c.awaitRows(s, "SELECT COUNT(*) FROM j", fmt.Sprintf("[%d]", keyCount))
+}
+
+func TestKeysInSeveralPartitionsCountOnce(t *testing.T) {
+	c := newCluster(t)
+	s := c.start()
+	c.createTopics(3, "e", "u")
+	for _, topic := range []string{"e", "u"} {
+		c.fill(topic, streams.CRC32, 1000)
+		c.fill(topic, streams.Murmur2, 2000)
+	}
+
+	s.run(sources + earliest + `CREATE TABLE counts AS SELECT k, COUNT(*) AS n FROM e GROUP BY k;
+		CREATE TABLE total AS SELECT 1 AS one, COUNT(*) AS n, SUM(ROWTIME) AS times FROM u GROUP BY 1;`)
+	c.awaitRows(s, "SELECT SUM(n) FROM counts", fmt.Sprintf("[%d]", 2*keyCount))
+	c.awaitRows(s, "SELECT n, times FROM total", fmt.Sprintf("[%d,%d]", keyCount, 2000*keyCount))
+}
+
+func TestAKeyThatArrivesInTheWrongPartitionStopsTheQuery(t *testing.T) {
+	t.Parallel()
+	for query, reason := range map[string]string{
+		"STREAM j AS SELECT e.ref, u.ref FROM e JOIN u ON e.ref = u.k": "the partitioner murmur2 chooses; SET 'klamm.repartition'='always'",
+		"STREAM j AS SELECT e.k, u.ref FROM e JOIN u ON e.k = u.k":     "the same key is in partition",
+		"TABLE j AS SELECT k, COUNT(*) FROM e GROUP BY k":              "the same key is in partition",
+	} {
+		t.Run(query, func(t *testing.T) {
+			c := newCluster(t)
+			s := c.start()
+			c.createTopics(3, "e", "u")
+			s.run(sources + "CREATE " + query + ";")
+
+			c.fill("u", streams.CRC32, 1000)
+			c.fill("e", streams.CRC32, 2000)
+			c.fill("e", streams.Murmur2, 3000)
+			c.awaitStatus(s, `"state":"ERROR"`)
+			c.awaitStatus(s, reason)
+		})
+	}
+}
+
+func TestLookupsAndScansTakeTheLatestRecordOfAnyPartition(t *testing.T) {
+	c := newCluster(t)
+	s := c.start()
+	c.createTopics(3, "u")
+	s.run("CREATE TABLE u (k STRING PRIMARY KEY, n INT, unused INT) WITH (kafka_topic='u', value_format='JSON');")
+
+	for _, step := range []struct {
+		partition   int32
+		ms          int64
+		value, want string
+	}{
+		{streams.Murmur2([]byte("a"), 3), 10, "", ""},
+		{0, 5, `{"n": 1}`, ""},
+		{2, 20, `{"n": 2}`, "[2]"},
+		{0, 30, `{"n": 3}`, "[3]"},
+		{2, 40, `{"n": -1}`, ""},
+		{0, 50, `{"n": 4, "unused": "unreadable"}`, "[4]"},
+		{1, 60, "", ""},
+	} {
+		record := &kgo.Record{Topic: "u", Partition: step.partition, Timestamp: time.UnixMilli(step.ms), Key: []byte("a")}
+		if step.value != "" {
+			record.Value = []byte(step.value)
+		}
+		c.write(record)
+
+		lookup, scan := s.rows("SELECT n FROM u WHERE k = 'a' AND n > 0"), s.rows("SELECT n FROM u WHERE n > 0")
+		if lookup != step.want || scan != step.want {
+			t.Fatalf("at %d, a lookup gives %q and a scan %q, want %q", step.ms, lookup, scan, step.want)
+		}
+	}
+}
+
+func TestAPushQueryReadsABacklogInTheOrderOfItsTimeColumn(t *testing.T) {
+	t.Parallel()
+	for _, partitions := range []int32{3, 18} {
+		t.Run(fmt.Sprint(partitions), func(t *testing.T) {
+			c := newCluster(t)
+			s := c.start()
+			c.createTopics(partitions, "e")
+
+			// The timestamps of the records would put one partition after the other.
+			var records []*kgo.Record
+			for p := range partitions {
+				for minute := 1; minute <= 3; minute++ {
+					value := fmt.Appendf(nil, `{"g": 1, "t": %d}`, minute*60_000)
+					records = append(records, &kgo.Record{Topic: "e", Partition: p, Timestamp: time.UnixMilli(int64(p + 1)), Value: value})
+				}
+			}
+			c.write(records...)
+
+			s.run("CREATE STREAM e (g INT, t BIGINT) WITH (kafka_topic='e', value_format='JSON', timestamp='t');")
+			got := s.rows(earliest + "SELECT COUNT(*) FROM e WINDOW TUMBLING (SIZE 1 MINUTE) GROUP BY g EMIT FINAL LIMIT 2;")
+			if want := fmt.Sprintf("[%d] [%[1]d]", partitions); got != want {
+				t.Errorf("got %s, want %s", got, want)
+			}
+		})
+	}
+}
