@@ -1,6 +1,13 @@
 package sql_test
 
-import "testing"
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
 
 func TestAPersistentQueryHasTheDaysOfATimeZone(t *testing.T) {
 	c := newCluster(t)
@@ -18,4 +25,68 @@ func TestAPersistentQueryHasTheDaysOfATimeZone(t *testing.T) {
 		c.awaitRows(s, "SELECT WINDOWSTART, (WINDOWEND - WINDOWSTART) / 3600000, total FROM "+table,
 			"[1729980000000,25,3] [1730070000000,24,4]")
 	}
+}
+
+const timedEvents = `CREATE STREAM e (k STRING KEY, t BIGINT) WITH (kafka_topic='e', value_format='JSON', partitions=1, timestamp='t');`
+
+func TestLateRowsAreCountedAndReported(t *testing.T) {
+	c := newCluster(t)
+	s := c.start()
+	const query = "SELECT k, COUNT(*) AS n FROM e WINDOW TUMBLING (SIZE 1 MINUTE, GRACE PERIOD 1 MINUTE) GROUP BY k"
+	s.run(timedEvents + "CREATE TABLE h AS " + query + "; INSERT INTO e VALUES ('a', 1), ('fast', 1800000), ('a', 2), ('b', 3), ('c', 1800000);")
+
+	const first = "topic e, partition 0, offset 2: a row is late: its time is 1970-01-01T00:00:00.002Z, and that of the query is " +
+		"1970-01-01T00:30:00.000Z, since the record in topic e, partition 0, offset 1"
+	c.awaitStatus(s, "late rows 2")
+	for _, statement := range []string{"SHOW QUERIES EXTENDED;", "EXPLAIN CTAS_H_1;", "DESCRIBE h EXTENDED;"} {
+		s.run(statement, "RUNNING", "late rows 2", first)
+	}
+
+	c.eventually("the processing log exists", func() bool { return strings.Contains(c.topics(), "default_ksql_processing_log") })
+	s.want(s.do("/query", script("PRINT default_ksql_processing_log FROM BEGINNING LIMIT 1;")), "a row is late", `"offset":2`, "CTAS_H_1")
+	s.want(s.do("/query", script(earliest+query+" EMIT CHANGES LIMIT 3;")), "dropped 2 late rows; the first: "+first)
+}
+
+func TestARowFromTheFutureNeitherStopsAQueryNorMakesOthersLate(t *testing.T) {
+	c := newCluster(t)
+	s := c.start()
+	now := time.Now()
+	s.run(timedEvents + fmt.Sprintf(`CREATE STREAM c AS SELECT * FROM e;
+		CREATE TABLE h AS SELECT UCASE(k), COUNT(*) AS n FROM e WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY UCASE(k);
+		INSERT INTO e VALUES ('a', %d), ('ahead', %d), ('b', %[1]d);`, now.UnixMilli(), now.AddDate(1, 0, 0).UnixMilli()))
+
+	c.awaitRows(s, "SELECT k FROM c", `["a"] ["ahead"] ["b"]`)
+	c.awaitRows(s, "SELECT SUM(n) FROM h", "[3]")
+	s.run("EXPLAIN CSAS_C_1;", "RUNNING", "message.timestamp.after.max.ms")
+}
+
+func TestWindowsWaitForTheQueryThatWritesTheirInput(t *testing.T) {
+	c := newCluster(t)
+	s := c.start()
+	c.createTopics(3, "e")
+
+	// Each partition is in order, and far from the others.
+	const rows = 300
+	var records []*kgo.Record
+	for i := range rows {
+		records = append(records, &kgo.Record{
+			Topic: "e", Partition: int32(i * 3 / rows), Timestamp: time.UnixMilli(int64(i) * 60_000), Value: []byte(`{"g": "x", "v": 1}`),
+		})
+	}
+	c.write(records[rows/3:]...)
+
+	// The first query is paused with a backlog in the earliest partition, when the second one reads what it has written.
+	s.run(earliest + `CREATE STREAM e (g STRING, v INT) WITH (kafka_topic='e', value_format='JSON');
+		CREATE STREAM keyed AS SELECT g, v FROM e PARTITION BY g;`)
+	c.awaitRows(s, "SELECT COUNT(*) FROM keyed", fmt.Sprintf("[%d]", 2*rows/3))
+	s.run("PAUSE ALL;")
+	s.stop()
+	c.write(records[:rows/3]...)
+
+	s = c.start()
+	s.run(earliest + `CREATE TABLE h AS SELECT g, COUNT(*) AS n FROM keyed
+		WINDOW TUMBLING (SIZE 1 MINUTE, GRACE PERIOD 0 SECONDS) GROUP BY g;`)
+	c.awaitRows(s, "SELECT SUM(n) FROM h", fmt.Sprintf("[%d]", 2*rows/3))
+	s.run("RESUME ALL;")
+	c.awaitRows(s, "SELECT SUM(n) FROM h", fmt.Sprintf("[%d]", rows))
 }

@@ -53,31 +53,32 @@ func (x *execution) describeSource(s *syntax.Describe) (Result, error) {
 	return l.with("sourceDescription", entity)
 }
 
-// String returns the state with its counts and its failure.
+// String returns the state with its counts, its failure and its warnings.
 func (s QueryState) String() string {
+	text := s.State
 	switch s.State {
 	case QueryError:
-		return fmt.Sprintf("%s, %v", s.State, s.Failure)
+		text += fmt.Sprintf(", %v", s.Failure)
 	case QueryRunning:
-		text := fmt.Sprintf("%s, lag %d, unreadable records %d, failed expressions %d", s.State, s.Lag, s.Skipped, s.Failed)
-		if s.Late > 0 {
-			text += fmt.Sprintf(", late rows %d", s.Late)
-		}
-		if s.Dropped > 0 {
-			text += fmt.Sprintf(", dropped rows %d", s.Dropped)
-		}
-		if s.Warned > 0 {
-			text += fmt.Sprintf(", records with warnings %d", s.Warned)
-		}
-		if s.Stall != "" {
-			text += ", stalled: " + s.Stall
-		}
-		for _, warning := range s.Warnings {
-			text += "; warning: " + warning
-		}
-		return text
+		text += fmt.Sprintf(", lag %d, unreadable records %d, failed expressions %d", s.Lag, s.Skipped, s.Failed)
 	}
-	return s.State
+
+	if s.Late > 0 {
+		text += fmt.Sprintf(", late rows %d", s.Late)
+	}
+	if s.Dropped > 0 {
+		text += fmt.Sprintf(", dropped rows %d", s.Dropped)
+	}
+	if s.Warned > 0 {
+		text += fmt.Sprintf(", records with warnings %d", s.Warned)
+	}
+	if s.Stall != "" && s.State == QueryRunning {
+		text += ", stalled: " + s.Stall
+	}
+	for _, warning := range s.Warnings {
+		text += "; warning: " + warning
+	}
+	return text
 }
 
 // roleOf returns what follows the type in the declaration of a column.

@@ -12,6 +12,8 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/service/sql/exec"
 	"github.com/klamm/klamm/internal/service/sql/plan"
+	"github.com/klamm/klamm/internal/service/sql/settings"
+	"github.com/klamm/klamm/streams"
 	"github.com/klamm/klamm/streams/local"
 )
 
@@ -53,6 +55,10 @@ func (q *Query) push(ctx context.Context, env exec.Env, each func(exec.Change) e
 		return err
 	}
 	p, o := &pusher{Query: q, idle: idle}, local.Options{Partitions: map[string]int32{}, MemoryBytes: pushMemoryBytes}
+	o.OnLate = func(r streams.LateRecord) { env.OnFault(exec.LateFault(r)) }
+	if _, isSet := q.Plan.Settings[settings.MaxTimeAhead]; isSet {
+		o.MaxTimeAhead = time.Duration(q.Plan.Settings.Int(settings.MaxTimeAhead)) * time.Millisecond
+	}
 	for topic, spans := range q.spans {
 		o.Partitions[topic] = int32(len(spans))
 	}

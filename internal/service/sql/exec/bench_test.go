@@ -18,12 +18,21 @@ import (
 	"github.com/klamm/klamm/streams/local"
 )
 
+const windowQuery = "CREATE TABLE results AS SELECT k, MAX(price) FROM bids WINDOW TUMBLING (SIZE 10 SECONDS) GROUP BY k EMIT FINAL"
+
+func BenchmarkCopy(b *testing.B) { benchmarkQuery(b, "CREATE STREAM results AS SELECT * FROM bids") }
+
 func BenchmarkFilter(b *testing.B) {
 	benchmarkQuery(b, "CREATE STREAM results AS SELECT k, price FROM bids WHERE id % 123 = 0")
 }
 
+// With several partitions, a query that groups by the key checks the partition of each key.
+func BenchmarkWindowInPartitions(b *testing.B) {
+	benchmarkPartitions(b, windowQuery, 4)
+}
+
 func BenchmarkWindow(b *testing.B) {
-	benchmarkQuery(b, "CREATE TABLE results AS SELECT k, MAX(price) FROM bids WINDOW TUMBLING (SIZE 10 SECONDS) GROUP BY k EMIT FINAL")
+	benchmarkQuery(b, windowQuery)
 }
 
 // persistentQuery returns the topology of the last statement, which may read the stream bids.
@@ -47,9 +56,12 @@ func persistentQuery(t testing.TB, statement string) *streams.Builder {
 	return topology
 }
 
-// benchmarkQuery measures what a persistent query costs for each record, without the network.
-func benchmarkQuery(b *testing.B, statement string) {
-	runner, err := local.New(b.Context(), persistentQuery(b, statement), local.Options{InMemory: true, HoldBack: true})
+func benchmarkQuery(b *testing.B, statement string) { benchmarkPartitions(b, statement, 1) }
+
+// benchmarkPartitions measures what a persistent query costs for each record, without the network.
+func benchmarkPartitions(b *testing.B, statement string, partitions int32) {
+	o := local.Options{InMemory: true, HoldBack: true, Partitions: map[string]int32{"bids": partitions}}
+	runner, err := local.New(b.Context(), persistentQuery(b, statement), o)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -58,6 +70,7 @@ func benchmarkQuery(b *testing.B, statement string) {
 	for i := range records {
 		value := fmt.Appendf(nil, `{"id":%d,"person":%[1]d,"price":%d,"kind":0,"text":%q}`, 1000+i, 7919*i, strings.Repeat("x", 68))
 		records[i] = &kgo.Record{Topic: "bids", Key: binary.BigEndian.AppendUint64(nil, uint64(1000+i)), Value: value, Timestamp: time.Unix(1, 0)}
+		records[i].Partition = streams.Murmur2(records[i].Key, partitions)
 	}
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {

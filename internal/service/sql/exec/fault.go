@@ -1,8 +1,11 @@
 package exec
 
 import (
+	"errors"
 	"fmt"
 	"sync/atomic"
+
+	"github.com/klamm/klamm/streams"
 )
 
 // Position names a record.
@@ -63,3 +66,14 @@ func (f *Faults) Count(kind FaultKind) int64 { return f.counts[kind].Load() }
 
 // First returns the first fault of a kind, or nil.
 func (f *Faults) First(kind FaultKind) *Fault { return f.first[kind].Load() }
+
+// LateFault returns the fault for a late record of a topology.
+func LateFault(r streams.LateRecord) Fault {
+	const layout = "2006-01-02T15:04:05.000Z"
+	text := fmt.Sprintf("a row is late: its time is %s, and that of the query is %s", r.Time.UTC().Format(layout), r.Clock.UTC().Format(layout))
+	if by := r.MovedBy; by.Topic != "" {
+		text += fmt.Sprintf(", since the record in topic %s, partition %d, offset %d", by.Topic, by.Partition, by.Offset)
+	}
+
+	return Fault{Position(r.RecordID), Late, errors.New(text + "; to include such rows, use a longer GRACE PERIOD")}
+}

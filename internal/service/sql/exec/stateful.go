@@ -34,6 +34,9 @@ func (b *builder) join(s *plan.Step, left, right flow) flow {
 	name, keys := streams.As(s.Name), streams.Keys(keysOf(s.Keys))
 	switch {
 	case s.Within != nil:
+		if left.step.Op == plan.Join { // its rows, which this join stores, may be larger than any input
+			left.changes = b.fitting(left.changes)
+		}
 		l, r, w := left.changes.stream(), right.changes.stream(), joinWindow(s.Within)
 		switch s.Kind {
 		case syntax.LeftJoin:

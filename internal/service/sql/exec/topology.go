@@ -62,6 +62,7 @@ func Reason(err error) error {
 func Configure(c *streams.Config, s settings.Settings) {
 	c.Standbys, c.AtLeastOnce = s.Int(settings.Standbys), s.String(settings.Guarantee) == "at_least_once"
 	c.CommitInterval = time.Duration(s.Int(settings.CommitInterval)) * time.Millisecond
+	c.MaxTimeAhead = time.Duration(s.Int(settings.MaxTimeAhead)) * time.Millisecond
 	c.BacklogCommitInterval = time.Duration(s.Int(settings.BacklogCommitInterval)) * time.Millisecond
 }
 

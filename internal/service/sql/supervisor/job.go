@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -35,6 +36,8 @@ const (
 	recoveryTime = 10 * time.Second
 	// abortDelay is how long a query that is stopped may take for its current row.
 	abortDelay = 5 * time.Second
+	// lateEvent is the warning of package streams about late records.
+	lateEvent = "streams_late_records"
 )
 
 // job runs one revision of a query in this process.
@@ -50,8 +53,9 @@ type job struct {
 
 	faults   exec.Faults
 	restarts atomic.Int64
-	attempt  atomic.Pointer[attempt] // nil while it does not run
-	failure  atomic.Pointer[failure] // the latest, or nil
+	attempt  atomic.Pointer[attempt]           // nil while it does not run
+	failure  atomic.Pointer[failure]           // the latest, or nil
+	earlier  atomic.Pointer[[]streams.Warning] // of the attempts that have ended
 }
 
 type attempt struct {
@@ -91,7 +95,28 @@ func (j *job) state() engine.QueryState {
 			s.Stall = cmp.Or(s.Stall, task.Stall)
 		}
 	}
+	for _, w := range j.warnings(a) {
+		s.Warnings = append(s.Warnings, w.Message)
+	}
 	return s
+}
+
+// warnings returns the latest warning of package streams for each event, from all attempts up to one, which may be nil.
+func (j *job) warnings(a *attempt) []streams.Warning {
+	all := slices.Clone(client.Deref(j.earlier.Load()))
+	for _, thread := range client.Deref(a).threads {
+		for _, w := range thread.Warnings() {
+			i := slices.IndexFunc(all, func(other streams.Warning) bool { return other.Event == w.Event })
+			switch {
+			case w.Event == lateEvent: // the faults have these
+			case i < 0:
+				all = append(all, w)
+			case w.Time.After(all[i].Time):
+				all[i] = w
+			}
+		}
+	}
+	return all
 }
 
 // run runs the query until ctx ends, and starts it again whenever it fails.
@@ -140,7 +165,10 @@ func (j *job) runOnce(ctx context.Context) (err error) {
 		}
 	}
 	j.attempt.Store(a)
-	defer j.attempt.Store(nil)
+	defer func() {
+		j.earlier.Store(new(j.warnings(a)))
+		j.attempt.Store(nil)
+	}()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var running sync.WaitGroup
@@ -179,7 +207,10 @@ func (j *job) newThread(rows context.Context, number int, limits exec.TopicLimit
 		ReplicationFactor: int(j.o.ReplicationFactor),
 		Logger:            j.logger, Registerer: prometheus.WrapRegistererWith(prometheus.Labels{"thread": name}, j.o.Metrics),
 	}
-	if exec.Configure(&c, j.query.Plan.Settings); !c.InMemory {
+	c.Upstream = j.upstream
+	c.OnLate = func(r streams.LateRecord) { j.onFault(exec.LateFault(r)) }
+	exec.Configure(&c, j.query.Plan.Settings)
+	if !c.InMemory {
 		c.StateDir = filepath.Join(j.o.StateDir, j.query.Application, name)
 	}
 	if c.Dial, c.SASL, err = j.o.Client.Transport(); err != nil {
@@ -207,7 +238,7 @@ func (j *job) prepare(ctx context.Context) (exec.TopicLimits, error) {
 	if err := j.commitStart(ctx, cl); err != nil {
 		return exec.TopicLimits{}, fmt.Errorf("set the first offsets of group %s: %w", j.query.Application, err)
 	}
-	return limitsOf(ctx, cl, j.query.Plan.Sink)
+	return limitsOf(ctx, cl, j.query)
 }
 
 // commitStart commits the query's first offsets for the partitions that have none.

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -39,7 +40,8 @@ type Supervisor struct {
 	o      Options
 	engine *engine.Engine
 	// sweeps asks for a look for leftovers.
-	sweeps chan struct{}
+	sweeps  chan struct{}
+	writers atomic.Pointer[writers]
 
 	mu   sync.Mutex      // guards jobs, which only Run changes
 	jobs map[string]*job // by application, until a job has stopped
@@ -48,6 +50,7 @@ type Supervisor struct {
 // New returns a supervisor that does nothing until Run.
 func New(o Options) *Supervisor {
 	s := &Supervisor{o: o, sweeps: make(chan struct{}, 1), jobs: map[string]*job{}}
+	s.writers.Store(&writers{})
 	o.Metrics.MustRegister(newCollector(s))
 	return s
 }
@@ -78,6 +81,7 @@ func (s *Supervisor) Run(ctx context.Context, e *engine.Engine) {
 		_, changed := e.Store.Current()
 		// Queries go on as they are while the catalog is unavailable.
 		if c, err := e.Store.Read(ctx); err == nil {
+			s.updateWriters(c)
 			wanted := map[string]*catalog.Query{}
 			for _, q := range c.Queries {
 				wanted[q.Application] = q

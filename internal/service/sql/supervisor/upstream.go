@@ -1,0 +1,69 @@
+package supervisor
+
+import (
+	"github.com/klamm/klamm/internal/service/sql/catalog"
+	"github.com/klamm/klamm/internal/service/sql/exec"
+	"github.com/klamm/klamm/streams"
+)
+
+// writers are the queries whose results other queries read. A reader's time waits for the slowest task of its writers, because a
+// partition of a result mixes the rows of all of them.
+type writers struct {
+	// apps never run. They only describe the queries.
+	apps       []*streams.App
+	byRevision map[revision]*streams.App
+}
+
+type revision struct {
+	application string
+	number      int64
+}
+
+// updateWriters must see a catalog before its queries start. Paused queries count, because their rows are still to come.
+func (s *Supervisor) updateWriters(c *catalog.Catalog) {
+	isRead := map[string]bool{}
+	for _, q := range c.Queries {
+		for _, topic := range inputsOf(q) {
+			isRead[topic] = true
+		}
+	}
+
+	before := s.writers.Load()
+	now := &writers{byRevision: map[revision]*streams.App{}}
+	for _, q := range c.Queries {
+		if !isRead[q.Plan.Sink.Topic] {
+			continue
+		}
+
+		id := revision{q.Application, q.Revision}
+		app, known := before.byRevision[id]
+		if !known {
+			app = s.describe(q)
+		}
+		now.byRevision[id] = app
+		now.apps = append(now.apps, app)
+	}
+	s.writers.Store(now)
+}
+
+// inputsOf returns nothing for a damaged plan, which must not end the server.
+func inputsOf(q *catalog.Query) (topics []string) {
+	defer func() { _ = recover() }()
+
+	for _, source := range q.Plan.Sources() {
+		topics = append(topics, source.Topic)
+	}
+	return topics
+}
+
+// describe returns nil for a plan that cannot run. Its own job reports that.
+func (s *Supervisor) describe(q *catalog.Query) (app *streams.App) {
+	defer func() { _ = recover() }()
+
+	if b, err := exec.Persistent(q.Plan, exec.Env{Functions: s.engine.Functions}); err == nil {
+		app, _ = streams.New(b, streams.Config{ApplicationID: q.Application, Brokers: s.o.Client.Brokers, InMemory: true})
+	}
+	return app
+}
+
+func (s *Supervisor) upstream() []*streams.App { return s.writers.Load().apps }
