@@ -1,13 +1,22 @@
 package sql_test
 
 import (
+	"encoding/binary"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/service/sql/catalog"
+	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/service/sql/exec"
+	"github.com/klamm/klamm/internal/service/sql/format"
+	"github.com/klamm/klamm/internal/service/sql/sqltest"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/testing/testclient"
 	"github.com/klamm/klamm/streams"
 )
@@ -98,6 +107,104 @@ func TestJoinsFindTheKeysOfEveryPartitioner(t *testing.T) {
 			c.awaitRows(s, "SELECT COUNT(*) FROM j", fmt.Sprintf("[%d]", keyCount))
 		})
 	}
+}
+
+func TestInsertUsesThePartitionerThatAJoinFollows(t *testing.T) {
+	c := newCluster(t)
+	s := c.start()
+	c.createTopics(3, "e", "u")
+	c.fill("u", streams.CRC32, 1000)
+	s.run(sources + "CREATE STREAM j AS SELECT e.ref, u.ref AS found FROM e JOIN u ON e.ref = u.k;")
+
+	var rows []string
+	for i := range keyCount {
+		rows = append(rows, fmt.Sprintf("('k%d', 'new')", i))
+	}
+	s.run("INSERT INTO u VALUES " + strings.Join(rows, ", ") + ";")
+
+	for p := range int32(3) {
+		keys := s.rows(fmt.Sprintf("SELECT k FROM u WHERE ref = 'new' AND ROWPARTITION = %d", p))
+		for key := range strings.FieldsSeq(keys) {
+			if streams.CRC32([]byte(strings.Trim(key, `["]`)), 3) != p {
+				t.Errorf("the key %s is in partition %d", key, p)
+			}
+		}
+	}
+	c.awaitRows(s, "SELECT COUNT(*) FROM u WHERE ref = 'new'", fmt.Sprintf("[%d]", keyCount))
+}
+
+func TestANewSchemaOfTheKeyReplacesTheOldRows(t *testing.T) {
+	c := newCluster(t)
+	c.createTopics(3, "u")
+	registry := new(sqltest.Cluster).Registry()
+	s := engine.New(engine.Options{Store: catalog.InMemory(), TableCacheBytes: 1 << 20}).NewSession(engine.NewCluster(c.cl, registry))
+
+	for version := range 2 {
+		text := fmt.Sprintf(`{"type": "record", "name": "K%d", "fields": [{"name": "id", "type": "int"}]}`, version)
+		id, err := registry.Register(t.Context(), "u-key", schema.Avro, text)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		var records []*kgo.Record
+		for i := range int64(keyCount) {
+			key := binary.AppendVarint(format.HeaderOf(id).Append(nil), i)
+			records = append(records, &kgo.Record{
+				Topic: "u", Partition: streams.Murmur2(key, 3), Timestamp: time.UnixMilli(int64(1 + version)),
+				Key: key, Value: fmt.Appendf(nil, `{"v": %d}`, version),
+			})
+		}
+		c.write(records...)
+	}
+
+	// lastRow runs a statement. A push query ends after the records that exist.
+	lastRow := func(statement string) (row string) {
+		t.Helper()
+		result, err := s.Run(t.Context(), syntax.Text{SQL: statement})
+		if q, ok := result.(*engine.Query); ok {
+			_, err = q.Run(t.Context(), func(c exec.Change) error { row = fmt.Sprint(c.Row); return nil }, func() error { return exec.ErrLimit })
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return row
+	}
+
+	lastRow("CREATE TABLE u (k STRUCT<id INT> PRIMARY KEY, v INT) WITH (kafka_topic='u', key_format='AVRO', value_format='JSON')")
+	want := fmt.Sprintf("[%d %[1]d]", keyCount)
+	for _, query := range []string{"SELECT COUNT(*), SUM(v) FROM u", "SELECT COUNT(*), SUM(v) FROM u GROUP BY 1 + 1 EMIT CHANGES"} {
+		if got := lastRow(query); got != want {
+			t.Errorf("%s gives %s, want %s", query, got, want)
+		}
+	}
+	for i := range keyCount {
+		if got := lastRow(fmt.Sprintf("SELECT COUNT(*), SUM(v) FROM u WHERE k = STRUCT(id := %d)", i)); got != "[1 1]" {
+			t.Errorf("the lookup of %d gives %s", i, got)
+		}
+	}
+}
+
+func TestAQueryChecksATableThatItHasReadBefore(t *testing.T) {
+	c := newCluster(t)
+	s := c.start()
+	c.createTopics(3, "e", "u")
+	s.run(sources + "CREATE STREAM j AS SELECT e.k, u.ref FROM e JOIN u ON e.k = u.k;")
+	c.fill("u", streams.CRC32, 1000)
+	c.fill("e", streams.CRC32, 2000)
+	c.eventually("the join has committed", func() bool { return c.lag("CSAS_J_2.3") == 0 })
+	s.stop()
+
+	s = c.start()
+	c.fill("e", streams.Murmur2, 3000)
+	c.awaitStatus(s, "the same key is in partition")
+}
+
+// lag returns how many of the keys in the topics e and u a query has not committed.
+func (c *cluster) lag(query string) int64 {
+	offsets, _ := c.cl.Admin.FetchOffsets(c.t.Context(), engine.ApplicationPrefix(engine.DefaultServiceID)+query)
+	lag := int64(2 * keyCount)
+	offsets.Each(func(o kadm.OffsetResponse) { lag -= o.At })
+	return lag
 }
 
 func TestAForeignKeyFindsATableOfLibrdkafka(t *testing.T) {

@@ -42,6 +42,8 @@ func TestLateRowsAreCountedAndReported(t *testing.T) {
 		s.run(statement, "RUNNING", "late rows 2", first)
 	}
 
+	s.run("SHOW QUERIES;", "the query CTAS_H_1 has warnings")
+
 	c.eventually("the processing log exists", func() bool { return strings.Contains(c.topics(), "default_ksql_processing_log") })
 	s.want(s.do("/query", script("PRINT default_ksql_processing_log FROM BEGINNING LIMIT 1;")), "a row is late", `"offset":2`, "CTAS_H_1")
 	s.want(s.do("/query", script(earliest+query+" EMIT CHANGES LIMIT 3;")), "dropped 2 late rows; the first: "+first)

@@ -52,6 +52,8 @@ type Cluster interface {
 	Read(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error
 	// Produce writes records, and waits until they are acknowledged.
 	Produce(ctx context.Context, rs ...*kgo.Record) error
+	// ProduceToPartitions is Produce for records that name their partitions. Those with a negative one go to any.
+	ProduceToPartitions(ctx context.Context, rs ...*kgo.Record) error
 	// Registry returns the schema registry, or nil.
 	Registry() format.Registry
 }
@@ -209,4 +211,17 @@ func (r remote) Produce(ctx context.Context, rs ...*kgo.Record) error {
 	ctx, cancel := context.WithTimeout(ctx, r.client.Timeout)
 	defer cancel()
 	return explain(r.client.ProduceSync(ctx, rs...).FirstErr(), "write", rs[0].Topic)
+}
+
+// ProduceToPartitions implements Cluster. It needs a producer of its own, because the client's always chooses the partition.
+func (r remote) ProduceToPartitions(ctx context.Context, rs ...*kgo.Record) error {
+	producer, err := kgo.NewClient(append(slices.Clone(r.client.Opts()), records.FixedPartitioner())...)
+	if err != nil {
+		return err
+	}
+	defer producer.Close()
+
+	ctx, cancel := context.WithTimeout(ctx, r.client.Timeout)
+	defer cancel()
+	return explain(producer.ProduceSync(ctx, rs...).FirstErr(), "write", rs[0].Topic)
 }

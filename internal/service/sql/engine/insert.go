@@ -14,15 +14,21 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/streams"
 )
 
 // Inserter turns rows into the records of a stream or a table, which its user may write. It is not safe for concurrent use.
 type Inserter struct {
 	*exec.Writer
 	Target *plan.Source
+
+	cluster    Cluster
+	partitions int32
+	// partitioner is the one by which queries look for the target's keys, or nil if that is the default.
+	partitioner streams.Partitioner
 }
 
-// NewInserter returns an inserter for a declared source. Pass its records to the session's Cluster.Produce.
+// NewInserter returns an inserter for a declared source.
 func (s *Session) NewInserter(ctx context.Context, name syntax.Name) (*Inserter, error) {
 	c, err := s.Store.Read(ctx)
 	if err != nil {
@@ -37,11 +43,36 @@ func (s *Session) NewInserter(ctx context.Context, name syntax.Name) (*Inserter,
 }
 
 func (x *execution) inserter(target *plan.Source, name syntax.Name) (*Inserter, error) {
-	_, err := plan.InsertedColumns(target, name, nil)
-	if err == nil {
-		_, err = x.authorize(target.Topic, kmsg.ACLOperationWrite)
+	if _, err := plan.InsertedColumns(target, name, nil); err != nil {
+		return nil, err
 	}
-	return &Inserter{exec.NewWriter(target, x.Cluster.Registry()), target}, err
+	t, err := x.authorize(target.Topic, kmsg.ACLOperationWrite)
+	if err != nil {
+		return nil, err
+	}
+
+	i := &Inserter{Writer: exec.NewWriter(target, x.Cluster.Registry()), Target: target, cluster: x.Cluster, partitions: t.Partitions}
+	for _, q := range sorted(x.catalog.Queries) {
+		if name := q.Plan.Placement(target.Topic).Partitioner(); name != "" {
+			i.partitioner = exec.PartitionerOf(name)
+		}
+	}
+	return i, nil
+}
+
+// Produce writes records from Record, and waits until they are acknowledged.
+func (i *Inserter) Produce(ctx context.Context, rs ...*kgo.Record) error {
+	if i.partitioner == nil {
+		return i.cluster.Produce(ctx, rs...)
+	}
+
+	for _, r := range rs {
+		r.Partition = -1
+		if r.Key != nil {
+			r.Partition = i.partitioner(r.Key, i.partitions)
+		}
+	}
+	return i.cluster.ProduceToPartitions(ctx, rs...)
 }
 
 func (x *execution) insert(s *syntax.Insert) (Result, error) {
@@ -89,7 +120,7 @@ func (x *execution) insert(s *syntax.Insert) (Result, error) {
 		}
 		records = append(records, record)
 	}
-	if err := x.Cluster.Produce(x.ctx, records...); err != nil {
+	if err := inserter.Produce(x.ctx, records...); err != nil {
 		return nil, err
 	}
 	return &Status{Message: fmt.Sprintf("Rows inserted: %d.", len(records)), Rows: len(records), Warnings: x.planner.Warnings}, nil

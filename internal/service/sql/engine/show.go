@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -135,6 +136,12 @@ func (x *execution) showQueries(s *syntax.Show) (Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, q := range sorted(c.Queries) {
+		if !s.Extended && len(x.stateOf(q).Warnings) > 0 {
+			x.warn(fmt.Sprintf("the query %s has warnings; EXPLAIN %[1]s shows them", q.ID))
+		}
+	}
+
 	l, entries := x.newListing("queries", "id", "state", "sink", "topic", "error", "statement"), []object{}
 	field, entity := "queries", x.runningQuery
 	if s.Extended {

@@ -5,15 +5,19 @@ import (
 	"context"
 	"fmt"
 	"hash/maphash"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/settings"
 	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/serde"
 )
 
 const (
@@ -109,6 +113,53 @@ func (c *Colocations) watch(group *colocation) *colocation {
 		c.byRead[read.Name] = group
 	}
 	return group
+}
+
+// CheckTables checks the keys that the tables of a plan have now. A query that continues has read most of them before, and would never
+// see them again. sample returns the number of partitions of a topic, and some of its records.
+func (c *Colocations) CheckTables(
+	ctx context.Context, p *plan.Plan, env Env, sample func(topic string) (partitions int, records []*kgo.Record),
+) error {
+	for _, name := range slices.Sorted(maps.Keys(c.byRead)) {
+		reads := c.byRead[name].reads
+		read := reads[slices.IndexFunc(reads, func(s *plan.Step) bool { return s.Name == name })]
+		if !read.Table || p.StartsAtEnd(read.Source) {
+			continue
+		}
+
+		partitions, records := sample(read.Source.Topic)
+		if err := c.checkRecords(ctx, read, env, partitions, records); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Colocations) checkRecords(ctx context.Context, read *plan.Step, env Env, partitions int, records []*kgo.Record) error {
+	var at Position
+	warn := func(err error) { env.OnFault(Fault{at, Warning, err}) }
+	w := c.newKeyWatch(read, int32(partitions), warn)
+	if w == nil {
+		return nil
+	}
+
+	keys := NewKeyCodec(read.Source, env.Registry)
+	for _, record := range records {
+		if record.Key == nil {
+			continue
+		}
+		k, err := keys.Decode(ctx, serde.Field{SchemaHeader: LastHeader(record.Headers, schema.KeyHeader)}, record.Key)
+		if err != nil { // the query reports that itself
+			continue
+		}
+
+		at = Position{record.Topic, record.Partition, record.Offset}
+		if err := w.check(ctx, record, &k); err != nil {
+			warn(err)
+			return Fault{at, Warning, err}
+		}
+	}
+	return nil
 }
 
 // keyWatch checks the keys of one partition of a source.

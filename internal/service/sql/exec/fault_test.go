@@ -80,6 +80,17 @@ func TestOneRowDoesNotStopAPersistentQuery(t *testing.T) {
 	}
 }
 
+func TestALargeRowOfATableIsLeftOutOfItsAggregate(t *testing.T) {
+	t.Parallel()
+	r := run(t, `CREATE TABLE s (k STRING PRIMARY KEY, g STRING) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);
+		CREATE TABLE r AS SELECT g, COUNT(*) AS n FROM s GROUP BY g`, exec.TopicLimits{StateBytes: 10_000}, nil)
+	r.send(1, "a", fmt.Sprintf(`{"g": %q}`, strings.Repeat("x", 20_000)))
+	r.send(1, "b", `{"g": "y"}`)
+
+	r.wantTable(`y={"N":1}`)
+	r.wantFault(exec.Dropped, "not aggregated")
+}
+
 func TestADroppedRowCanFailTheQueryInstead(t *testing.T) {
 	t.Parallel()
 	const query = "SET 'ksql.fail.on.production.error'='true'; CREATE STREAM r AS SELECT k, n FROM s"

@@ -20,6 +20,16 @@ var partitioners = [...]struct {
 	partition streams.Partitioner
 }{{plan.Murmur2, streams.Murmur2}, {plan.CRC32, streams.CRC32}, {plan.FNV1a, streams.FNV1a}}
 
+// PartitionerOf returns a partitioner by its name, or nil.
+func PartitionerOf(name plan.Partitioner) streams.Partitioner {
+	for _, p := range partitioners {
+		if p.name == name {
+			return p.partition
+		}
+	}
+	return nil
+}
+
 // partitionerSet has a bit for each of partitioners.
 type partitionerSet = uint32
 

@@ -143,6 +143,30 @@ func (b *builder) fitting(in pipeline) pipeline {
 	})
 }
 
+// fitsChange returns a function that reports whether a row of a table can reach its aggregate with some expressions. A change has
+// them twice, for the old and for the new row.
+func (b *builder) fitsChange(exprs []*check.Expr) func(types.Row) bool {
+	limit := (b.Limits.StateBytes - recordOverhead) / 2
+	large := slices.DeleteFunc(slices.Clone(exprs), func(e *check.Expr) bool { return e.Type.HasFixedSize() })
+	if limit <= 0 || len(large) == 0 {
+		return func(types.Row) bool { return true }
+	}
+
+	valuesOf := projection(b.CompileAll(large))
+	return func(row types.Row) bool {
+		values := valuesOf(row)
+		if types.RowSize(values) <= limit || len(types.AppendRow(nil, values)) <= limit {
+			return true
+		}
+
+		err := b.drop(fmt.Errorf("a row is not aggregated, because its values have more than %d bytes; use smaller ones", limit))
+		if err != nil {
+			panic(&meter.Abort{Err: err})
+		}
+		return false
+	}
+}
+
 // queued charges for the rows that enter a repartition topic. A push query keeps that in memory until it has processed
 // the current record, which a join can turn into any number of rows.
 func (b *builder) queued(in pipeline) pipeline {

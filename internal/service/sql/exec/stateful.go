@@ -101,7 +101,8 @@ func (b *builder) aggregate(s *plan.Step, in flow) pipeline {
 	}
 	identity := func(k Key) Key { return k }
 	if in.step.Table {
-		rows := in.table().Filter(func(_ Key, row types.Row) bool { return !keyOf(row).hasNull() })
+		fits := b.fitsChange(evaluated)
+		rows := in.table().Filter(func(_ Key, row types.Row) bool { return !keyOf(row).hasNull() && fits(row) })
 		groups := streams.GroupTableBy(rows, func(_ Key, row types.Row) (Key, types.Row) { return keyOf(row), eval.Row(a.args, row) }, name)
 		remove := func(_ Key, input, state types.Row) types.Row { return must(a.update(state, input, true)) }
 		return results(b, s, a, streams.AggregateTable(groups, add, remove, name, states), identity)

@@ -253,10 +253,8 @@ func (b *builder) rekey(s *plan.Step, in pipeline) pipeline {
 	}
 
 	options := []streams.Option{streams.As(s.Name), streams.Keys(keysOf(s.Keys)), streams.Values(rowsOf(s.Width))}
-	for _, p := range partitioners {
-		if p.name == s.Keys.Partitioner {
-			options = append(options, streams.PartitionBy(p.partition))
-		}
+	if s.Keys.Partitioner != "" {
+		options = append(options, streams.PartitionBy(PartitionerOf(s.Keys.Partitioner)))
 	}
 
 	if !s.Ordered {

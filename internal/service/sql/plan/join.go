@@ -234,7 +234,7 @@ func (p *Planner) foreignKeyJoin(out, left, right relation, j *syntax.Join, fore
 		left = p.gather(left)
 	}
 	// The left rows look for their matches with the default partitioner.
-	if right.Keys.Unknown || !right.placement.isRegular() || right.placement.partitioner() != "" {
+	if right.Keys.Unknown || !right.placement.isRegular() || right.placement.Partitioner() != "" {
 		right = p.gather(right)
 	}
 	out.placement = left.placement
@@ -264,10 +264,10 @@ func (p *Planner) keyJoin(out, left, right relation, j *syntax.Join, pairs []equ
 		out.placement, _ = left.placement.common(right.placement)
 	case leftStays:
 		out.Keys = left.Keys
-		out.Keys.Partitioner = left.placement.partitioner()
+		out.Keys.Partitioner = left.placement.Partitioner()
 	case rightStays:
 		out.Keys = right.Keys
-		out.Keys.Partitioner = right.placement.partitioner()
+		out.Keys.Partitioner = right.placement.Partitioner()
 	}
 	if !leftStays || !rightStays {
 		out.placement = placementOf(out.Keys)

@@ -31,8 +31,8 @@ type Placement struct {
 // isRegular reports whether another source can be repartitioned to meet the keys.
 func (p Placement) isRegular() bool { return !p.Custom && !p.Scattered }
 
-// partitioner returns what Partitioning.Partitioner has to be to meet the keys.
-func (p Placement) partitioner() Partitioner {
+// Partitioner returns the one with which other records meet the keys, or "" if that is the default or unknown.
+func (p Placement) Partitioner() Partitioner {
 	if len(p.Partitioners) == 0 || p.Partitioners[0] == Murmur2 {
 		return ""
 	}

@@ -135,6 +135,11 @@ func (c *Cluster) Produce(_ context.Context, rs ...*kgo.Record) error {
 	return nil
 }
 
+// ProduceToPartitions implements engine.Cluster.
+func (c *Cluster) ProduceToPartitions(ctx context.Context, rs ...*kgo.Record) error {
+	return c.Produce(ctx, rs...)
+}
+
 // registry is a schema registry that accepts every change.
 type registry struct {
 	mu      sync.Mutex

@@ -16,8 +16,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sql/catalog"
@@ -182,14 +184,8 @@ func (j *job) runOnce(ctx context.Context) (err error) {
 // newThread returns an instance with one thread, because the operators of a topology share state. Its expressions charge the
 // account of rows, and are aborted when rows ends.
 func (j *job) newThread(rows context.Context, number int, limits exec.TopicLimits) (_ *streams.App, err error) {
-	defer func() {
-		if r := recover(); r != nil { // a damaged plan must not end the server
-			err = fmt.Errorf("the stored plan cannot run: %v; end the query, and create it again", r)
-		}
-	}()
-	if j.colocations == nil {
-		j.colocations = exec.NewColocations(j.query.Plan)
-	}
+	defer recoverPlan(&err)
+
 	b, err := exec.Persistent(j.query.Plan, exec.Env{
 		Functions:   j.engine.Functions,
 		Registry:    j.o.Registry,
@@ -219,13 +215,22 @@ func (j *job) newThread(rows context.Context, number int, limits exec.TopicLimit
 	return streams.New(b, c)
 }
 
+// recoverPlan keeps a damaged plan from ending the server.
+func recoverPlan(err *error) {
+	if r := recover(); r != nil {
+		*err = fmt.Errorf("the stored plan cannot run: %v; end the query, and create it again", r)
+	}
+}
+
 func (j *job) onFault(f exec.Fault) {
 	j.faults.Add(f)
 	j.engine.OnFault(j.query.ID, f)
 }
 
-// prepare sets the query's first offsets, and returns the limits of its topics.
-func (j *job) prepare(ctx context.Context) (exec.TopicLimits, error) {
+// prepare sets the query's first offsets, checks the keys of its tables, and returns the limits of its topics.
+func (j *job) prepare(ctx context.Context) (_ exec.TopicLimits, err error) {
+	defer recoverPlan(&err)
+
 	ctx, cancel := context.WithTimeout(ctx, j.o.Client.Timeout)
 	defer cancel()
 
@@ -238,7 +243,43 @@ func (j *job) prepare(ctx context.Context) (exec.TopicLimits, error) {
 	if err := j.commitStart(ctx, cl); err != nil {
 		return exec.TopicLimits{}, fmt.Errorf("set the first offsets of group %s: %w", j.query.Application, err)
 	}
-	return limitsOf(ctx, cl, j.query)
+
+	limits, err := limitsOf(ctx, cl, j.query)
+	if err != nil {
+		return limits, err
+	}
+	return limits, j.checkTables(ctx, engine.NewCluster(cl, nil))
+}
+
+// checkTables checks the partitions of the latest keys in the query's tables, as far as it can read them in time.
+func (j *job) checkTables(ctx context.Context, cluster engine.Cluster) error {
+	const offsetsPerPartition, maxKeys = 16, 4096
+
+	sample := func(topic string) (partitions int, keys []*kgo.Record) {
+		spans, err := cluster.Spans(ctx, topic, exec.Everything())
+		if err != nil || len(spans) <= 1 {
+			return len(spans), nil // package streams reports a missing topic or right
+		}
+
+		for i := range spans {
+			spans[i].Start = max(spans[i].Start, spans[i].End-offsetsPerPartition)
+		}
+		err = cluster.Read(ctx, spans[:min(len(spans), maxKeys/offsetsPerPartition)], func(r *kgo.Record) error {
+			key := *r
+			key.Value = nil
+			keys = append(keys, records.Detach(&key))
+			return nil
+		})
+		if err != nil {
+			j.logger.Debug("cannot read the latest keys of a table", "topic", topic, "error", err)
+		}
+		return len(spans), keys
+	}
+
+	if j.colocations == nil {
+		j.colocations = exec.NewColocations(j.query.Plan)
+	}
+	return j.colocations.CheckTables(ctx, j.query.Plan, exec.Env{Registry: j.o.Registry, OnFault: j.onFault}, sample)
 }
 
 // commitStart commits the query's first offsets for the partitions that have none.
