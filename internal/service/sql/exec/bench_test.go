@@ -49,7 +49,11 @@ func persistentQuery(t testing.TB, statement string) *streams.Builder {
 		id = result.(*engine.Status).QueryID
 	}
 	current, _ := s.Store.Current()
-	topology, err := exec.Persistent(current.Queries[id].Plan, exec.Env{Functions: s.Functions, OnFault: func(f exec.Fault) { t.Fatal(f) }})
+	topology, err := exec.Persistent(current.Queries[id].Plan, exec.Env{
+		Functions: s.Functions,
+		OnFault:   func(f exec.Fault) { t.Fatal(f) },
+		Limits:    exec.TopicLimits{ResultBytes: 1 << 20, StateBytes: 1 << 20, Ahead: time.Hour},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -204,7 +204,7 @@ func (i *insertion) write() error {
 	batch := i.batch
 	i.batch, i.batchBytes = nil, 0
 	if len(batch) > 0 {
-		if err := i.Produce(i.r.Context(), batch...); err != nil {
+		if err := i.rows.Produce(i.r.Context(), batch...); err != nil {
 			return fmt.Errorf("%w; some of the %d rows from this one on may have been written", err, len(batch))
 		}
 	}
