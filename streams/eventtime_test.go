@@ -111,7 +111,7 @@ func TestNoRecordOfABacklogIsLateAfterARepartition(t *testing.T) {
 				builder := streams.NewBuilder()
 				writeCounts(countMinutes(slowPartition(streams.From[string, string](builder, "in", options...)), "minutes"))
 
-				b.config.Threads = 2
+				b.config.Threads = 4
 				b.start(builder)
 				b.expect(everyMinute(40, "page0", "page1", "page2")...)
 				b.expectNoWarnings()
@@ -128,7 +128,7 @@ func TestFinalResultsAreNotLateForTheNextWindows(t *testing.T) {
 		all := streams.Map(minutes, func(streams.Windowed[string], int64) (string, string) { return "", "pages" })
 		writeCounts(countMinutes(all, "pages"))
 
-		b.config.Threads = 2
+		b.config.Threads = 4
 		b.start(builder)
 		b.expect(everyMinute(3, "pages")...)
 		b.expectNoWarnings()
@@ -217,5 +217,50 @@ func TestALateRecordNamesTheOneThatMovedTheClock(t *testing.T) {
 		if late.Load() != 1 {
 			b.Errorf("%d records were late", late.Load())
 		}
+	})
+}
+
+func TestATaskThatIsFarAheadWaitsForAWorkingOneOnly(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it needs many records")
+	}
+
+	inBubble(t, func(b *bubble) {
+		const events = 150_000
+		b.writeEvents("in", 0, 0, events, page)
+		b.writeEvents("in", 1, 0, events/5, page)
+
+		var fast atomic.Int64
+		var stuck atomic.Bool
+		builder := streams.NewBuilder()
+		counted := streams.ProcessValues(streams.From[string, string](builder, "in"),
+			func(c *streams.Context[string, string]) streams.Processor[string, string] {
+				return func(r streams.Record[string, string]) error {
+					if c.Partition() == 0 && fast.Add(1)%10 == 0 {
+						time.Sleep(time.Millisecond)
+					}
+					for c.Partition() == 1 && c.Context().Err() == nil {
+						time.Sleep(10 * time.Millisecond)
+						if !stuck.Load() {
+							break
+						}
+					}
+					if r.Time.Unix()%100 == 0 {
+						c.Forward(r)
+					}
+					return nil
+				}
+			})
+		writeCounts(countMinutes(counted, "minutes"))
+
+		b.config.Threads = 4 // one for each task
+		b.start(builder)
+		time.Sleep(30 * time.Second)
+		if n := fast.Load(); n < 100_000 || n == events {
+			b.Fatalf("the fast task has processed %d records:\n%s", n, b.log)
+		}
+
+		stuck.Store(true)
+		b.cluster.Until(b, "the fast task goes on", func(context.Context) bool { return fast.Load() >= events })
 	})
 }

@@ -179,6 +179,7 @@ func (e *explainer) group(ctx context.Context, name string) error {
 	}
 	found, held := groupCauses(pages[0], facts, watchCommits(ctx, e.cl, pages[0]))
 	found = append(streamsCauses(pages[0], topics), found...)
+	found = append(found, eventTimeCauses(pages[0])...)
 	e.add("group", name, found, groupFine(pages[0]))
 	e.addPartitions(held)
 	return nil

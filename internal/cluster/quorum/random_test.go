@@ -45,7 +45,7 @@ func (h *history) Observe(_ *metadata.Delta, image *metadata.Image) {
 func TestNothingAcknowledgedIsLost(t *testing.T) {
 	first, count := uint64(1), uint64(25)
 	if testing.Short() {
-		count = 8
+		count = 4
 	}
 	if s := os.Getenv("KLAMM_SEEDS"); s != "" {
 		count, _ = strconv.ParseUint(s, 10, 64)

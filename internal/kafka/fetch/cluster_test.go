@@ -37,6 +37,7 @@ type world struct {
 	admin   *kadm.Client
 
 	// The reader's link.
+	rack string
 	down atomic.Bool
 	rate atomic.Int64 // in bytes per second, or 0
 
@@ -206,7 +207,7 @@ func startFetcher(w *world, cl *kgo.Client) {
 	topic, err := describe(w.Context(), cl)
 	w.must(err)
 
-	f := fetch.New(cl, fetch.Options{PartitionBytes: 1 << 20, MemoryBytes: 16 << 20, OnStall: w.report})
+	f := fetch.New(cl, fetch.Options{PartitionBytes: 1 << 20, MemoryBytes: 16 << 20, OnStall: w.report, Rack: w.rack})
 	var running sync.WaitGroup
 	running.Go(func() { f.Run(w.Context()) })
 	w.Cleanup(running.Wait)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -104,7 +105,7 @@ func (b *board) setProgress(sl *slot, stall error) {
 		t.Stall = stall
 		t.Clock = sl.task.EventTime()
 		t.Bound = sl.hold.bound
-		t.HeldBy = sl.hold.by
+		t.HeldBy = cmp.Or(sl.hold.by, sl.lead.pausedBy)
 	})
 }
 

@@ -23,6 +23,7 @@ type bound struct {
 	// drained says that they have processed all their input, and idle that none holds the time back.
 	drained, idle bool
 	slowest       holder
+	moved         time.Time // when time was last seen to rise
 	// ends has the topic's high watermarks, below which is all that the writers had committed.
 	ends map[int32]int64
 }
@@ -31,7 +32,7 @@ type bound struct {
 type holder struct {
 	task.Feeder
 	partition int32
-	time      int64
+	clock     int64
 	unread    int64 // offsets
 	pending   bool  // it waits for writers of its own
 }
@@ -39,8 +40,8 @@ type holder struct {
 // String says where the writer is, for a status.
 func (h holder) String() string {
 	at := "has no time yet"
-	if h.time > task.NoTime {
-		at = "is at " + task.FormatTime(time.UnixMilli(h.time))
+	if h.clock > task.NoTime {
+		at = "is at " + task.FormatTime(time.UnixMilli(h.clock))
 	}
 
 	rest := "and is not idle"
@@ -114,18 +115,20 @@ func boundOf(
 			m, _ := taskmeta.Parse(offset.Metadata)
 			progress := m.Progress()
 
-			h := holder{Feeder: f, partition: partition, pending: progress.Pending}
+			h := holder{Feeder: f, partition: partition, clock: progress.Time, pending: progress.Pending}
 			h.unread = max(inputEnds[partition]-max(offset.At, 0), 0)
-			h.time = max(progress.Time-progress.OutputDelay, task.NoTime)
+
+			delay := progress.OutputDelay
 			if f.Application == reader {
-				h.time = max(progress.Time-progress.InnerDelay, task.NoTime)
+				delay = progress.InnerDelay
 			}
+			reached := max(progress.Time-delay, task.NoTime)
 
 			drained := h.unread == 0 && !h.pending
 			b.drained = b.drained && drained
-			if (!drained || progress.Active) && (b.idle || h.time < b.time) {
+			if (!drained || progress.Active) && (b.idle || reached < b.time) {
 				b.idle = false
-				b.time, b.slowest = h.time, h
+				b.time, b.slowest = reached, h
 			}
 		}
 	}

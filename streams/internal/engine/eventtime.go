@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -77,12 +76,14 @@ func (s *session) pollBounds() {
 	}
 
 	next := &poll{marks: map[*slot]task.Mark{}}
+	mayLead := false
 	for _, sl := range s.active {
 		if sl.task.NeedsBounds() {
 			next.marks[sl] = sl.task.Mark()
 		}
+		mayLead = mayLead || sl.lag() > recordsPerTurn && len(s.boundedSinks(sl)) > 0
 	}
-	if len(next.marks) == 0 {
+	if len(next.marks) == 0 && !mayLead {
 		return
 	}
 
@@ -135,6 +136,13 @@ func (s *session) takeBounds(result *poll) {
 	if !maps.EqualFunc(p.latest, result.bounds, unchanged) {
 		p.repeats = 0
 	}
+	for topic, b := range result.bounds {
+		b.moved = p.latest[topic].moved
+		if b.time > p.latest[topic].time {
+			b.moved = time.Now()
+		}
+		result.bounds[topic] = b
+	}
 	p.latest = result.bounds
 
 	for sl, mark := range result.marks {
@@ -178,7 +186,7 @@ func (s *session) checkHold(sl *slot) error {
 
 	// A watermark that rests at the end of its input is no fault.
 	slowest := latest.slowest
-	resting := s.poller.err == nil && latest.drained && slowest.time > task.NoTime
+	resting := s.poller.err == nil && latest.drained && slowest.clock > task.NoTime
 	if resting || time.Since(sl.hold.since) < holdTime {
 		return nil
 	}
@@ -190,20 +198,6 @@ func (s *session) checkHold(sl *slot) error {
 	}
 
 	return stall
-}
-
-// slowestFirst sorts the active tasks from upstream to downstream, and those of a subtopology by their event time.
-func (s *session) slowestFirst() {
-	slices.SortFunc(s.active, func(a, b *slot) int {
-		return cmp.Or(cmp.Compare(a.id.Subtopology, b.id.Subtopology), cmp.Compare(a.task.EventTime(), b.task.EventTime()))
-	})
-}
-
-// isAhead reports whether a task should leave its turn to a slower one, which has more records. Results that are far
-// ahead keep windows open downstream. This cannot deadlock: a task only waits for one that works, and at most until the next tick.
-func (s *session) isAhead(sl, slower *slot) bool {
-	return slower != nil && slower.id.Subtopology == sl.id.Subtopology && sl.lastTurn == s.ticks &&
-		sl.task.EventTime() > slower.task.EventTime()
 }
 
 func (s *session) reportLate(late task.LateRecord) {

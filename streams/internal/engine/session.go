@@ -233,6 +233,7 @@ func (s *session) turn(sl *slot) (int, error) {
 
 	n, err := sl.task.Process(recordsPerTurn)
 	s.processed += n
+	sl.lead.records += n
 	sl.lastTurn = s.ticks
 	return n, err
 }
@@ -262,6 +263,7 @@ func (s *session) tick() error {
 			return err
 		}
 
+		s.checkLead(sl)
 		s.in.board.setProgress(sl, cmp.Or(sl.stall(), s.checkHold(sl)))
 	}
 	return nil

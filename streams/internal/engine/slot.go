@@ -32,10 +32,13 @@ type slot struct {
 	starts        map[string]start
 	changelogEnds map[string]int64 // the offset after the task's last record, or 0
 
-	task     *task.Task // nil until it runs
-	inputs   []*input
-	hold     hold
-	lastTurn int // the session's ticks at the task's last turn
+	task   *task.Task // nil until it runs
+	inputs []*input
+	hold   hold
+	lead   lead
+	// boundedSinks caches the session's method.
+	boundedSinks []string
+	lastTurn     int // the session's ticks at the task's last turn
 }
 
 // input feeds a partition to a task.

@@ -103,6 +103,10 @@ func damages(content []byte, random *rand.Rand) [][]byte {
 }
 
 func TestDamageToAnyFileIsReportedOrHarmless(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it opens hundreds of databases, which is slow under the race detector")
+	}
+
 	whole := vfs.NewMem()
 	if err := filled(t, "d", whole).Close(); err != nil {
 		t.Fatal(err)
