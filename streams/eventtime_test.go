@@ -226,7 +226,7 @@ func TestATaskThatIsFarAheadWaitsForAWorkingOneOnly(t *testing.T) {
 	}
 
 	inBubble(t, func(b *bubble) {
-		const events = 150_000
+		const events = 60_000
 		b.writeEvents("in", 0, 0, events, page)
 		b.writeEvents("in", 1, 0, events/5, page)
 
@@ -256,7 +256,7 @@ func TestATaskThatIsFarAheadWaitsForAWorkingOneOnly(t *testing.T) {
 		b.config.Threads = 4 // one for each task
 		b.start(builder)
 		time.Sleep(30 * time.Second)
-		if n := fast.Load(); n < 100_000 || n == events {
+		if n := fast.Load(); n < 20_000 || n == events {
 			b.Fatalf("the fast task has processed %d records:\n%s", n, b.log)
 		}
 

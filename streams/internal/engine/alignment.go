@@ -12,8 +12,8 @@ import (
 // other. That cannot deadlock: a task only waits for one that is getting on, and the slowest task never waits.
 
 const (
-	// maxLeadRecords is how many records a task may process beyond its sink's bound before it pauses.
-	maxLeadRecords = 100_000
+	// maxLeadRecords is how many records a task may process beyond a point that its sink's bound has not reached.
+	maxLeadRecords = 20_000
 	// leadTime is how long, on top of two commit intervals, a bound may take to follow a writer's work.
 	leadTime = 2 * time.Second
 )
