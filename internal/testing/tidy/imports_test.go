@@ -121,7 +121,7 @@ var allowed = map[string][]string{
 
 	"client": {
 		"acl", "auth", "backoff", "config", "fetch", "jaas", "keystore", "properties", "record", "registryclient",
-		"sasl", "schema", "scram",
+		"sasl", "schema", "scram", "taskmeta",
 	},
 
 	"service":            {"access", "auth", "client", "config", "httpserver", "statelog"},
@@ -162,7 +162,7 @@ var allowed = map[string][]string{
 		"statelog", "syntax", "types",
 	},
 	"service/sql/supervisor": {
-		"backoff", "catalog", "client", "engine", "exec", "format", "meter", "plan", "settings", "syntax",
+		"backoff", "catalog", "client", "engine", "exec", "format", "meter", "settings", "syntax",
 	},
 	"service/sql/rest": {
 		"access", "check", "client", "engine", "eval", "exec", "format", "plan", "service", "settings", "statelog",
