@@ -5,22 +5,47 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// stateDisk is the file system below the state of all instances. It can be full for some directories, and it never syncs, because
-// no instance loses power.
+// stateDisk is the file system below the state of all instances. It never syncs, because no instance loses power.
 type stateDisk struct {
 	vfs.FS
-	full *sync.Map // has the directories as keys
+	troubles *sync.Map // from trouble to bool
+}
+
+// condition is what is wrong with a disk.
+type condition int
+
+const (
+	// full makes writes fail.
+	full condition = iota
+	// worn makes reads of tables take time. Pebble reads a damaged one again and again, which would stop the virtual clock.
+	worn
+)
+
+// trouble is a condition of everything below a directory.
+type trouble struct {
+	dir string
+	condition
 }
 
 // installStateDisk replaces Pebble's default file system, which the engine uses. Call it once, before any run.
 func installStateDisk() { vfs.Default = stateDisk{vfs.Default, new(sync.Map)} }
 
-// setFull decides whether writes below a directory fail.
-func setFull(dir string, full bool) { vfs.Default.(stateDisk).full.Store(dir, full) }
+func (t trouble) begin() { vfs.Default.(stateDisk).troubles.Store(t, true) }
+
+func (t trouble) end() { vfs.Default.(stateDisk).troubles.Delete(t) }
+
+func (d stateDisk) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
+	f, err := d.FS.Open(name, options...)
+	if err != nil {
+		return nil, err
+	}
+	return stateFile{File: f, disk: d, name: name}, nil
+}
 
 func (d stateDisk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := d.FS.Create(name, category)
@@ -38,9 +63,9 @@ func (d stateDisk) OpenDir(name string) (vfs.File, error) {
 	return stateFile{File: f, disk: d, name: name}, nil
 }
 
-func (d stateDisk) isFull(path string) bool {
+func (d stateDisk) has(path string, c condition) bool {
 	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
-		if full, _ := d.full.Load(path); full == true {
+		if _, found := d.troubles.Load(trouble{path, c}); found {
 			return true
 		}
 	}
@@ -55,10 +80,17 @@ type stateFile struct {
 }
 
 func (f stateFile) Write(p []byte) (int, error) {
-	if f.disk.isFull(f.name) {
+	if f.disk.has(f.name, full) {
 		return 0, &fs.PathError{Op: "write", Path: f.name, Err: syscall.ENOSPC}
 	}
 	return f.File.Write(p)
+}
+
+func (f stateFile) ReadAt(p []byte, offset int64) (int, error) {
+	if filepath.Ext(f.name) == ".sst" && f.disk.has(f.name, worn) {
+		time.Sleep(time.Millisecond)
+	}
+	return f.File.ReadAt(p, offset)
 }
 
 func (stateFile) Sync() error { return nil }

@@ -167,6 +167,8 @@ func oldState(r *run, in *instance) error {
 // damageState deletes, shortens or changes one file.
 func damageState(r *run, in *instance) error {
 	return r.whileDown(in, func() error {
+		trouble{in.home, worn}.begin()
+
 		var files []string
 		err := filepath.WalkDir(in.dir, func(path string, entry fs.DirEntry, err error) error {
 			if err == nil && !entry.IsDir() {

@@ -97,7 +97,7 @@ func hazards() []hazard {
 			twists: twists{crc32: true},
 			cause:  stopOrWarn(`partitioner|wrong partition|belongs (in|to) partition`),
 		},
-		{name: "inferredTypes", shapes: shapes{inferredQuery}, cause: warnAbout(oddKey, `sample|guess|infer`)},
+		{name: "inferredTypes", shapes: shapes{inferredQuery}, cause: warnAbout(oddKey, `sample.*offset|offset.*sample`)},
 		{name: "decimalSum", shapes: shapes{decimalQuery}, cause: warnAbout(oddKey, `DECIMAL|overflow`)},
 	}
 }
@@ -203,13 +203,13 @@ func copyState(r *run) error { return r.fleet[1].replaceState(r.fleet[0].dir) }
 
 // fillState fills the disk of one instance, for long enough that it tries to write its state.
 func fillState(r *run) error {
-	setFull(r.fleet[0].home, true)
+	trouble{r.fleet[0].home, full}.begin()
 	r.soak = 35 * time.Second
 	return nil
 }
 
 func freeState(r *run) {
-	setFull(r.fleet[0].home, false)
+	trouble{r.fleet[0].home, full}.end()
 	r.startAll()
 }
 

@@ -210,7 +210,7 @@ func (g *generator) lookupInput(of *input) *input {
 		for _, r := range records {
 			key := lookupKey(r.key, r.row)
 			if !seen[key] && !g.oneIn(5) {
-				in.phases[phase] = append(in.phases[phase], g.newRecord(key, firstTime))
+				in.phases[phase] = append(in.phases[phase], g.newRecord(key, firstTime-hour))
 			}
 			seen[key] = true
 		}

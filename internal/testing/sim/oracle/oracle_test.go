@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 // play runs a scenario in a bubble, and returns its outcome and its journal.
 func play(t *testing.T, s *scenario) (outcome string, journal fmt.Stringer, err error) {
 	// A goroutine that spins or waits for a mutex stops the virtual clock.
-	const realTimeout = 5 * time.Minute
+	const realTimeout = 2 * time.Minute
 	watchdog := time.AfterFunc(realTimeout, func() {
 		debug.SetTraceback("all")
 		panic(fmt.Sprintf("seed %d has not ended after %s of real time: %s", s.seed, realTimeout, s))

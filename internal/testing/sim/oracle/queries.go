@@ -122,7 +122,7 @@ func decimalQuery(base *generator) {
 	g.finish(g.create("TABLE", g.step("sum(decimal)"), r, "SELECT k, "+sumsSQL+", SUM(price) AS price FROM "+r.name+" GROUP BY k"))
 }
 
-// inferredQuery copies a topic without a declaration. Its prices are whole numbers until after the query was created.
+// inferredQuery copies a topic without a declaration. After its start, one event has a fraction or a new member.
 func inferredQuery(base *generator) {
 	g := queryGenerator{base}
 	in := g.streamInput(events)
@@ -131,8 +131,14 @@ func inferredQuery(base *generator) {
 			phase[i].Price = 10
 		}
 	}
-	in.phases[1][1].key = oddKey
-	in.phases[1][1].Price = 10.5
+
+	odd := &in.phases[1][1]
+	odd.key = oddKey
+	if g.oneIn(2) {
+		odd.Price = 10.5
+	} else {
+		odd.Pad = "new"
+	}
 
 	g.finish(g.create("STREAM", g.step("copy(inferred)"), relation{records: in.all()}, "SELECT * FROM "+events))
 }

@@ -82,7 +82,8 @@ func (t *topics) grow(topic string) error {
 		return err
 	}
 
-	// The producer refuses a partition that it does not know yet.
+	// The producer refuses a partition that it does not know yet, and so may the broker that it asks.
+	time.Sleep(time.Second)
 	t.client.ForceMetadataRefresh()
 	time.Sleep(time.Second)
 	return nil
