@@ -1,6 +1,10 @@
 package streams
 
-import "github.com/twmb/franz-go/pkg/kgo"
+import (
+	"bytes"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
 
 // sameAsPrior is the length of an old value that equals the prior one.
 const sameAsPrior = -2
@@ -8,9 +12,11 @@ const sameAsPrior = -2
 // heldUpdate is an entry in a buffer, in Java's format: the time of a record, where it came from, its headers, the prior, the old
 // and the new value, and the time at which the wait began. A buffer of a join has only the new value.
 type heldUpdate struct {
-	time, since  int64
-	headers      []Header
-	prior, value []byte // nil is null; prior is the value that was emitted last
+	time, since int64
+	headers     []Header
+
+	// nil is null. prior is the value that was emitted last, and old the one before value, which only Java reads.
+	prior, old, value []byte
 }
 
 // encode returns the entry for an update that an input record has caused. input is nil in a timer.
@@ -27,10 +33,10 @@ func (u heldUpdate) encode(input *kgo.Record) []byte {
 	}
 
 	b = appendSized(b, u.prior)
-	if u.prior == nil {
-		b = appendSized(b, nil)
-	} else {
+	if u.prior != nil && u.old != nil && bytes.Equal(u.old, u.prior) {
 		b = appendInt32(b, sameAsPrior)
+	} else {
+		b = appendSized(b, u.old)
 	}
 	return appendInt64(appendSized(b, u.value), u.since)
 }

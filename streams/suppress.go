@@ -83,14 +83,15 @@ func (s *suppressor[K, V]) add(c change[K, V]) {
 
 	key := s.store.keys.encode(c.key)
 	u := heldUpdate{since: c.time, time: c.time, headers: s.task.Headers}
+	u.old = slices.Clone(s.store.values.encodeUnless(c.noOld, c.old))
+	u.value = s.store.values.encodeUnless(c.noValue, c.value)
+	u.prior = u.old
+
 	e, isHeld := s.store.Get(key)
 	if isHeld {
 		before := parseHeldUpdate(e.Value, s.store.Spec.Name)
 		u.since, u.prior = before.since, before.prior
-	} else {
-		u.prior = slices.Clone(s.store.values.encodeUnless(c.noOld, c.old))
 	}
-	u.value = s.store.values.encodeUnless(c.noValue, c.value)
 
 	s.store.Put(key, u.encode(s.task.Record()), c.time)
 	if !isHeld {

@@ -129,3 +129,39 @@ func TestOnlyTumblingAndHoppingWindowsCanBeMoved(t *testing.T) {
 		expectError(t, err, want)
 	}
 }
+
+func TestWindowsInAZoneLeaveNoGapAndAgreeWithEachOther(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]string{
+		"Europe/Berlin": "2026-10-25T01:00Z", "America/New_York": "2026-03-08T07:00Z", "Australia/Lord_Howe": "2025-04-05T15:00Z",
+		"Pacific/Apia": "2011-12-30T10:00Z", "Antarctica/Troll": "2045-10-29T01:00Z", "Asia/Kathmandu": "1985-12-31T18:30Z",
+	} {
+		for _, advance := range []time.Duration{25 * time.Minute, time.Hour, 90 * time.Minute, 7 * time.Hour, day} {
+			for _, overlap := range []time.Duration{1, 3} {
+				w := streams.Hopping(overlap*advance, advance).In(zone(t, name)).Offset(10 * time.Minute)
+
+				// Each window must contain exactly the times between its bounds.
+				const step = 5 * time.Minute
+				first := parseTime(t, change).Add(-4 * advance).Truncate(step)
+				last := first.Add(8 * advance)
+				covered := map[[2]time.Time]time.Duration{}
+				for when := first; when.Before(last); when = when.Add(step) {
+					var n time.Duration
+					for start, end := range w.Containing(when) {
+						covered[[2]time.Time{start, end}] += step
+						n++
+					}
+					if n < 1 || n > overlap {
+						t.Fatalf("%s, advance %v: %v is in %d windows", name, advance, when, n)
+					}
+				}
+
+				for bounds, got := range covered {
+					if !bounds[0].Before(first) && !bounds[1].After(last) && got != bounds[1].Sub(bounds[0]) {
+						t.Errorf("%s, advance %v: the window %v contains %v", name, advance, bounds, got)
+					}
+				}
+			}
+		}
+	}
+}

@@ -100,6 +100,7 @@ public final class Reference {
             case "aggregate" -> aggregate(name[1]);
             case "table" -> tables(name[1]);
             case "windows" -> windows(name[1], name[2], name[3]);
+            case "suppress" -> suppress(name[1].equals("full"));
             case "cogroup" -> cogroup(name[1]);
             case "stream-table" -> streamTable(name[1].equals("left"), name[2]);
             case "global" -> global(name[1].equals("left"));
@@ -155,6 +156,13 @@ public final class Reference {
             default -> stream("a").groupBy((k, v) -> head(v), Grouped.as("g"))
                 .aggregate(() -> "", (k, v, a) -> add(a, k + v), as("s")).toStream().to("out");
         }
+    }
+
+    private void suppress(boolean full) {
+        Suppressed.BufferConfig<?> buffer = full ? Suppressed.BufferConfig.maxRecords(2) : Suppressed.BufferConfig.unbounded();
+        KTable<String, String> suppressed = table("a", "plain").suppress(Suppressed.<String>untilTimeLimit(ms(10), buffer).withName("s"));
+        suppressed.toStream().to("out");
+        stream("b").leftJoin(suppressed, Reference::pair).to("joined");
     }
 
     private void tables(String how) {

@@ -244,7 +244,7 @@ func normalize(lines []string) (result []string) {
 	topics, changes := map[string][]string{}, map[string]string{}
 	for _, line := range lines {
 		f := strings.Fields(line)
-		if strings.HasSuffix(f[0], "-Buffer-changelog") {
+		if strings.HasSuffix(f[0], "-Buffer-changelog") || strings.HasSuffix(f[0], "-s-store-changelog") {
 			f = f[:3] // Java's producer adds the wall clock
 		}
 		if line = strings.Join(f, " "); strings.HasSuffix(f[0], "-changelog") {
@@ -253,6 +253,10 @@ func normalize(lines []string) (result []string) {
 			topics[f[0]] = append(topics[f[0]], line)
 		}
 	}
+	// Go logs no deletion of a suppressed update that it emits at once.
+	maps.DeleteFunc(changes, func(_, line string) bool {
+		return strings.HasPrefix(line, "test-s-store-changelog ") && strings.HasSuffix(line, " "+null)
+	})
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		result = append(result, topics[name]...)
 	}

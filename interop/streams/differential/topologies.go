@@ -30,6 +30,7 @@ func topologies() (names []string) {
 		"table grouped,versioned,to-table,materialize",
 		"windows tumbling,hopping,sliding,session count,reduce,aggregate grace",
 		"windows tumbling,hopping,sliding,session aggregate strict,final",
+		"suppress plain,full",
 		"cogroup plain,hopping,sliding,session",
 		"stream-table inner,left plain,rekeyed,versioned,grace",
 		"global inner,left",
@@ -72,6 +73,8 @@ func define(topologyName string) *topology {
 		t.tables(name[1])
 	case "windows":
 		t.windows(name[1], name[2], name[3])
+	case "suppress":
+		t.suppress(name[1] == "full")
 	case "cogroup":
 		t.cogroup(name[1])
 	case "stream-table":
@@ -153,6 +156,17 @@ func (t *topology) tables(how string) {
 		g.Reduce(add, func(a, v string) string { return add(a, "-"+v) }, streams.As("reduce")).ToStream().To("reduce")
 		streams.AggregateTable(g, fold, func(_, v, a string) string { return add(a, "-"+v) }, streams.As("fold")).ToStream().To("fold")
 	}
+}
+
+func (t *topology) suppress(full bool) {
+	opts := []streams.Option{streams.As("s")}
+	if full {
+		opts = append(opts, streams.MaxKeys(2))
+	}
+
+	suppressed := t.table("a", "plain").Suppress(10*ms, opts...)
+	suppressed.ToStream().To("out")
+	streams.LeftJoinTable(t.stream("b"), suppressed, leftPair).To("joined")
 }
 
 func windowsOf(kind string) (streams.Windows, []streams.Option) {
