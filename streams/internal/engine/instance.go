@@ -191,7 +191,21 @@ func (in *Instance) runOnState(ctx context.Context) (err error) {
 		return err
 	}
 	defer in.admin.Close()
-	if err := in.runMatching(ctx); err != nil && (ctx.Err() == nil || !errors.Is(err, context.Canceled) && !errors.Is(err, ctx.Err())) {
+
+	// Pebble repeats a read of a damaged file without a pause, so a failure also ends the waits for the brokers.
+	runCtx, stop := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer stop()
+	watcher.Go(func() {
+		select {
+		case <-in.db.Failed():
+			stop()
+		case <-runCtx.Done():
+		}
+	})
+
+	if err := in.runMatching(runCtx); err != nil && (ctx.Err() == nil || !errors.Is(err, context.Canceled) && !errors.Is(err, ctx.Err())) {
 		return err
 	}
 	return in.stopped(ctx)
@@ -266,8 +280,7 @@ func (in *Instance) runThreads(ctx context.Context) error {
 	return threads.Wait()
 }
 
-// maintain writes the state to disk, and deletes the state of tasks that have been elsewhere for a while. It returns when
-// the database fails, even if no thread uses it.
+// maintain writes the state to disk, and deletes the state of tasks that have been elsewhere for a while.
 func (in *Instance) maintain(ctx context.Context) error {
 	checkpoint, cleanup := time.Tick(checkpointInterval), time.Tick(cleanupInterval)
 	var away []task.ID
@@ -287,8 +300,6 @@ func (in *Instance) maintain(ctx context.Context) error {
 					}
 				}
 			}
-		case <-in.db.Failed():
-			return in.db.Err()
 		case <-ctx.Done():
 			return nil
 		}

@@ -17,8 +17,9 @@ import (
 const (
 	// defaultBatchBytes is the brokers' default of max.message.bytes.
 	defaultBatchBytes = 1<<20 + 12
-	// MaxBatchBytes is what fits in the largest request that brokers take by default, and MinBatchBytes the least that the client takes.
+	// MaxBatchBytes is what fits in the largest request that brokers take by default.
 	MaxBatchBytes = 96 << 20
+	// MinBatchBytes is the lowest limit that the client takes.
 	MinBatchBytes = 512
 )
 
