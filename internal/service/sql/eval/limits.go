@@ -65,6 +65,12 @@ func (c *Compiler) CompileAll(exprs []*check.Expr) []Func {
 	return out
 }
 
+// MayBeTooLarge reports whether the expressions of a row can end with ErrRowTooLarge.
+func MayBeTooLarge(exprs []*check.Expr) bool {
+	selected := map[int]bool{}
+	return slices.ContainsFunc(exprs, func(e *check.Expr) bool { return mayEnlargeRow(e, selected) })
+}
+
 // mayEnlargeRow reports whether an expression can make a row larger than its input. selected has the columns that the row has
 // already.
 func mayEnlargeRow(e *check.Expr, selected map[int]bool) bool {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"maps"
+	"math/bits"
 	"slices"
 	"strings"
 	"sync"
@@ -14,10 +15,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/service/sql/format"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/settings"
 	"github.com/klamm/klamm/internal/service/sql/types"
 	"github.com/klamm/klamm/serde"
+	"github.com/klamm/klamm/streams"
 )
 
 const (
@@ -169,6 +172,9 @@ type keyWatch struct {
 	read       *plan.Step
 	warn       func(error)
 	remembered int
+	// settled is the only candidate once the early keys are remembered, or 0. It is for keys whose bytes are hashed as they are.
+	settled     partitionerSet
+	partitioner streams.Partitioner
 }
 
 // newKeyWatch returns nil if the keys of a Read step cannot be in the wrong partition.
@@ -184,8 +190,19 @@ func (c *Colocations) newKeyWatch(read *plan.Step, partitions int32, warn func(e
 // because it cannot remember them all.
 func (w *keyWatch) check(ctx context.Context, record *kgo.Record, k *Key) error {
 	before := w.candidates.Load()
+	if before == w.settled && before != 0 && w.partitioner(record.Key, w.partitions) == record.Partition {
+		return nil
+	}
+	if k.hasNull() {
+		return nil
+	}
+
 	after := w.narrow(ctx, before, record, k)
-	if after == before && after != 0 && w.remembered == earlyKeys || k.hasNull() {
+	if after == before && after != 0 && w.remembered == earlyKeys {
+		if w.format == format.Kafka && bits.OnesCount32(after) == 1 {
+			w.settled = after
+			w.partitioner = partitioners[bits.TrailingZeros32(after)].partition
+		}
 		return nil
 	}
 

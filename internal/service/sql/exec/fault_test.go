@@ -1,6 +1,7 @@
 package exec_test
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/service/sql/exec"
+	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/sqltest"
 )
 
@@ -80,15 +82,31 @@ func TestOneRowDoesNotStopAPersistentQuery(t *testing.T) {
 	}
 }
 
-func TestALargeRowOfATableIsLeftOutOfItsAggregate(t *testing.T) {
+func TestALargeRowOfATableIsLeftOut(t *testing.T) {
 	t.Parallel()
-	r := run(t, `CREATE TABLE s (k STRING PRIMARY KEY, g STRING) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);
-		CREATE TABLE r AS SELECT g, COUNT(*) AS n FROM s GROUP BY g`, exec.TopicLimits{StateBytes: 10_000}, nil)
-	r.send(1, "a", fmt.Sprintf(`{"g": %q}`, strings.Repeat("x", 20_000)))
-	r.send(1, "b", `{"g": "y"}`)
+	for size, fault := range map[int]string{7000: "not aggregated", 20_000: "internal topics"} {
+		r := run(t, `CREATE TABLE s (k STRING PRIMARY KEY, g STRING) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);
+			CREATE TABLE r AS SELECT g, COUNT(*) AS n FROM s GROUP BY g`, exec.TopicLimits{StateBytes: 10_000}, nil)
+		r.send(1, "a", fmt.Sprintf(`{"g": %q}`, strings.Repeat("x", size)))
+		r.send(1, "b", `{"g": "y"}`)
 
-	r.wantTable(`y={"N":1}`)
-	r.wantFault(exec.Dropped, "not aggregated")
+		r.wantTable(`y={"N":1}`)
+		r.wantFault(exec.Dropped, fault)
+	}
+}
+
+func TestACopyOfAnUndeclaredTopicReportsAKeyThatItChanges(t *testing.T) {
+	t.Parallel()
+	r := run(t, "CREATE STREAM r AS SELECT ROWKEY, n FROM s", exec.TopicLimits{}, func(cluster *sqltest.Cluster) {
+		err := errors.Join(cluster.CreateTopic(t.Context(), "s", plan.TopicSpec{Partitions: 1}),
+			cluster.Produce(t.Context(), &kgo.Record{Topic: "s", Key: []byte("text"), Value: []byte(`{"n": 1}`)}))
+		if err != nil {
+			t.Fatal(err)
+		}
+	})
+
+	r.send(1, "\xff", `{"n": 1}`)
+	r.wantFault(exec.Warning, "the key differs from the sampled ones: bytes that are not UTF-8")
 }
 
 func TestADroppedRowCanFailTheQueryInstead(t *testing.T) {

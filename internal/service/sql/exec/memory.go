@@ -69,7 +69,7 @@ func (b *builder) storable(
 		}
 
 		err = b.drop(fmt.Errorf("a row is not aggregated, because the state of its group would have more than %d bytes; "+
-			"keep fewer or smaller values", limit))
+			"keep fewer values, or raise max.message.bytes of the query's topics, then PAUSE and RESUME it", limit))
 		if err != nil {
 			return nil, err
 		}
@@ -79,8 +79,7 @@ func (b *builder) storable(
 
 // droppingLarge makes a persistent query drop a row for which some expressions exceed the limit of a row.
 func (b *builder) droppingLarge(in pipeline, exprs []*check.Expr) pipeline {
-	mayBeLarge := func(e *check.Expr) bool { return !e.Type.HasFixedSize() || e.Op == check.OpExplode }
-	if b.plan.Mode != plan.Persistent || !slices.ContainsFunc(exprs, mayBeLarge) {
+	if b.plan.Mode != plan.Persistent || !eval.MayBeTooLarge(exprs) {
 		return in
 	}
 
@@ -123,24 +122,31 @@ func windowsPerRow(w *syntax.Window) int {
 
 // fitting drops the rows that an internal topic would refuse.
 func (b *builder) fitting(in pipeline) pipeline {
-	limit := b.Limits.StateBytes - recordOverhead
-	if limit <= 0 {
+	if b.Limits.StateBytes == 0 {
 		return in
 	}
 
 	return in.then(func(_ *taskContext, next handler) handler {
 		return func(r *record) error {
-			room := limit - headersSize(r.Headers)
-			if types.RowSize(r.Key.Values)+types.RowSize(r.Value) <= room {
-				return next(r)
+			if !b.fits(r) {
+				return b.dropLarge()
 			}
-			if len(types.AppendRow(types.AppendRow(nil, r.Key.Values), r.Value)) <= room {
-				return next(r)
-			}
-			return b.drop(fmt.Errorf("a row is dropped, because the query's internal topics take at most %d bytes; "+
-				"select fewer or smaller values", limit))
+			return next(r)
 		}
 	})
+}
+
+// fits reports whether an internal topic takes a row.
+func (q *query) fits(r *record) bool {
+	room := q.Limits.StateBytes - recordOverhead - headersSize(r.Headers)
+
+	return types.RowSize(r.Key.Values)+types.RowSize(r.Value) <= room ||
+		len(types.AppendRow(types.AppendRow(nil, r.Key.Values), r.Value)) <= room
+}
+
+func (q *query) dropLarge() error {
+	return q.drop(fmt.Errorf("a row is dropped, because the query's internal topics take at most %d bytes; "+
+		"raise their max.message.bytes, then PAUSE and RESUME the query", q.Limits.StateBytes))
 }
 
 // fitsChange returns a function that reports whether a row of a table can reach its aggregate with some expressions. A change has

@@ -81,7 +81,7 @@ func (q *query) newReader(s *plan.Step) *reader {
 	r.memory = q.meter.NewReservation()
 	r.usesMetadata = r.used[plan.RowTime] || r.used[plan.RowPartition] || r.used[plan.RowOffset] || len(r.headerIndexes) > 0
 	if r.Inferred {
-		o.Guess = r.watchGuess(s, registry)
+		o.Guess = r.watchGuess(s, q.plan.Mode, registry)
 	}
 	if len(o.Columns) > 0 {
 		r.values = format.New(o)
@@ -91,13 +91,13 @@ func (q *query) newReader(s *plan.Step) *reader {
 }
 
 // watchGuess makes the reader note records that differ from the sample. It returns the option for the codec of the values.
-func (r *reader) watchGuess(s *plan.Step, registry format.Registry) *format.Guess {
+func (r *reader) watchGuess(s *plan.Step, mode plan.Mode, registry format.Registry) *format.Guess {
 	guess := func(part string) *format.Guess {
 		return &format.Guess{AllMembers: s.Star, OnMismatch: func(err error) { r.noteMismatch(part, err) }}
 	}
 
 	r.wantsKey = s.Star && len(r.keyIndexes) == 0
-	if len(r.keyIndexes) > 0 && r.used[r.keyIndexes[0]] {
+	if len(r.keyIndexes) > 0 && (r.used[r.keyIndexes[0]] || mode == plan.Persistent) { // that writes the key without a column
 		o := r.FormatOptions(plan.KeyRole, registry)
 		o.Guess = guess("key")
 		r.keys.codec = format.New(o)

@@ -3,6 +3,7 @@ package exec
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,6 +24,8 @@ type source struct {
 	ctx    context.Context
 	next   handler
 	watch  *keyWatch // may be nil
+	// measureFrom is the size of a record from which its row may be too large for a changelog. Producers can compress it.
+	measureFrom int
 
 	key, row types.Row
 	raw      *kgo.Record
@@ -38,12 +41,21 @@ func (b *builder) read(s *plan.Step) pipeline {
 	if s.IdleAfter > 0 {
 		options = append(options, streams.Watermarks(0, s.IdleAfter))
 	}
+
+	// A row is at most this many times as large as its record, unless that consists of empty structs.
+	const maxExpansion = 16
+	measureFrom := math.MaxInt
+	if b.stored[s] && b.Limits.StateBytes > 0 {
+		measureFrom = b.Limits.StateBytes / maxExpansion
+	}
+
 	return pipeline{attach: func(op operator) stream {
 		return streams.FromRecords(b.b, r.Topic, func(c *taskContext) streams.RecordDecoder {
 			return &source{
 				query: b.query, reader: r, ctx: c.Context(), next: start(c, op),
 				key: make(types.Row, len(r.keyIndexes)), row: make(types.Row, s.Width),
-				watch: b.Colocations.newKeyWatch(s, c.Partitions(r.Topic), b.warn),
+				watch:       b.Colocations.newKeyWatch(s, c.Partitions(r.Topic), b.warn),
+				measureFrom: measureFrom,
 			}
 		}, options...)
 	}}
@@ -107,6 +119,9 @@ func (s *source) Process(headers []streams.Header) error {
 	out.Headers, out.NullKey = headers, isNullKey || len(r.keyIndexes) == 0 && r.Window == nil
 	if r.usesMetadata {
 		r.setMetadata(s.row, out.Time.UnixMilli(), s.position, headers)
+	}
+	if len(s.raw.Value) > s.measureFrom && !s.fits(out) {
+		return s.dropLarge()
 	}
 	return s.next(out)
 }

@@ -31,6 +31,8 @@ type Change struct {
 type builder struct {
 	*query
 	b *streams.Builder
+	// stored has the steps whose rows go to a changelog as they are.
+	stored map[*plan.Step]bool
 }
 
 // flow is the result of a step. A table gets a store only when a step needs its earlier rows.
@@ -106,7 +108,7 @@ func build(p *plan.Plan, env Env, end func(*builder, pipeline)) (*streams.Builde
 	if q.Colocations == nil {
 		q.Colocations = NewColocations(p)
 	}
-	b := &builder{q, streams.NewBuilder()}
+	b := &builder{q, streams.NewBuilder(), map[*plan.Step]bool{}}
 	streams.UseSerde(b.b, rowsOf(0))
 	streams.UseSerde(b.b, keysOf(plan.Partitioning{}))
 	result, err := b.flow(p.Root)
@@ -123,6 +125,7 @@ func (b *builder) flow(s *plan.Step) (out flow, err error) {
 	}
 	inputs := make([]flow, len(s.Inputs))
 	for i, in := range s.Inputs {
+		b.stored[in] = s.Within != nil || in.Table && (s.Op == plan.Filter || s.Op == plan.Join || s.Op == plan.Aggregate)
 		if inputs[i], err = b.flow(in); err != nil {
 			return out, err
 		}
