@@ -256,6 +256,23 @@ func TestAKeyThatArrivesInTheWrongPartitionStopsTheQuery(t *testing.T) {
 	}
 }
 
+func TestTheEmptyKeysOfLibrdkafkaDoNotStopAJoin(t *testing.T) {
+	c := newCluster(t)
+	s := c.start()
+	c.createTopics(3, "e", "u")
+	s.run(sources + "CREATE STREAM j AS SELECT e.k, u.ref FROM e JOIN u ON e.k = u.k;")
+
+	c.fill("u", streams.CRC32, 1000)
+	c.eventually("the join has read the table", func() bool { return c.lag("CSAS_J_2.3") == keyCount })
+	for p := range int32(3) {
+		c.write(&kgo.Record{Topic: "e", Partition: p, Key: []byte{}, Value: []byte("{}")})
+	}
+	c.fill("e", streams.CRC32, 2000)
+
+	c.awaitRows(s, "SELECT COUNT(*) FROM j", fmt.Sprintf("[%d]", keyCount))
+	s.run("EXPLAIN CSAS_J_2;", "RUNNING", "empty keys may be in several partitions", "!no common partitioner")
+}
+
 func TestLookupsAndScansTakeTheLatestRecordOfAnyPartition(t *testing.T) {
 	c := newCluster(t)
 	s := c.start()

@@ -44,7 +44,8 @@ type colocation struct {
 	// required is the partitioner of the repartition topics that the sources have to meet, or empty if there are none.
 	required plan.Partitioner
 	// candidates explain all keys so far.
-	candidates atomic.Uint32
+	candidates         atomic.Uint32
+	hasSpreadEmptyKeys atomic.Bool
 
 	mu     sync.Mutex // guards what follows
 	seed   maphash.Seed
@@ -196,6 +197,10 @@ func (w *keyWatch) check(ctx context.Context, record *kgo.Record, k *Key) error 
 	if k.hasNull() {
 		return nil
 	}
+	if len(record.Key) == 0 {
+		w.checkEmptyKey(ctx, before, record, k)
+		return nil
+	}
 
 	after := w.narrow(ctx, before, record, k)
 	if after == before && after != 0 && w.remembered == earlyKeys {
@@ -225,6 +230,14 @@ func (w *keyWatch) check(ctx context.Context, record *kgo.Record, k *Key) error 
 			"share a partition; to be safe, %s", w.topics(), repartitionAdvice))
 	}
 	return nil
+}
+
+// checkEmptyKey only warns, once. librdkafka spreads empty keys like null ones, and they usually mean no key.
+func (w *keyWatch) checkEmptyKey(ctx context.Context, candidates partitionerSet, record *kgo.Record, k *Key) {
+	if w.narrow(ctx, candidates, record, k) == 0 && !w.hasSpreadEmptyKeys.Swap(true) {
+		w.warn(fmt.Errorf("empty keys may be in several partitions, so the results for that key may be wrong; if they matter, %s",
+			repartitionAdvice))
+	}
 }
 
 // remember returns where a key was first seen, and whether the candidates have just run out.

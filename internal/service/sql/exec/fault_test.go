@@ -95,6 +95,24 @@ func TestALargeRowOfATableIsLeftOut(t *testing.T) {
 	}
 }
 
+func TestAForeignKeyJoinLeavesOutWhatItCannotStore(t *testing.T) {
+	t.Parallel()
+	r := run(t, `CREATE TABLE s (k STRING PRIMARY KEY, ref STRING, text STRING) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);
+		CREATE TABLE u (k STRING PRIMARY KEY, text STRING) WITH (KAFKA_TOPIC='u', VALUE_FORMAT='JSON', PARTITIONS=1);
+		CREATE TABLE r AS SELECT s.k, LEN(s.text) AS l, LEN(u.text) AS r FROM s JOIN u ON ref = u.k`,
+		exec.TopicLimits{StateBytes: 10_000}, nil)
+
+	match := &kgo.Record{Topic: "u", Key: []byte("x"), Timestamp: time.UnixMilli(1)}
+	match.Value = fmt.Appendf(nil, `{"text": %q}`, strings.Repeat("x", 7000))
+	if err := r.runner.Process(match); err != nil {
+		t.Fatal(err)
+	}
+	r.send(1, "a", fmt.Sprintf(`{"ref": "x", "text": %q}`, strings.Repeat("x", 6000)))
+
+	r.wantTable(`a={"L":6000,"R":null}`)
+	r.wantFault(exec.FailedExpression, "the joined row has more than 10000 bytes")
+}
+
 func TestACopyOfAnUndeclaredTopicReportsAKeyThatItChanges(t *testing.T) {
 	t.Parallel()
 	r := run(t, "CREATE STREAM r AS SELECT ROWKEY, n FROM s", exec.TopicLimits{}, func(cluster *sqltest.Cluster) {

@@ -149,6 +149,27 @@ func (q *query) dropLarge() error {
 		"raise their max.message.bytes, then PAUSE and RESUME the query", q.Limits.StateBytes))
 }
 
+// trimmed makes the largest values of a row NULL until a changelog takes it. That is for an operator that cannot drop rows.
+func (b *builder) trimmed(k Key, row types.Row) types.Row {
+	for range row {
+		if b.fits(&record{Key: k, Value: row}) {
+			break
+		}
+
+		largest := 0
+		for i, v := range row {
+			if types.Size(v) > types.Size(row[largest]) {
+				largest = i
+			}
+		}
+		row[largest] = nil
+
+		b.OnError(fmt.Errorf("a column of the join gave NULL: the joined row has more than %d bytes; "+
+			"raise max.message.bytes of the query's internal topics, then PAUSE and RESUME it", b.Limits.StateBytes))
+	}
+	return row
+}
+
 // fitsChange returns a function that reports whether a row of a table can reach its aggregate with some expressions. A change has
 // them twice, for the old and for the new row.
 func (b *builder) fitsChange(exprs []*check.Expr) func(types.Row) bool {

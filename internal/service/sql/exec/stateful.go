@@ -54,6 +54,10 @@ func (b *builder) join(s *plan.Step, left, right flow) flow {
 		return flow{changes: pipelineOf(streams.JoinTable(left.changes.stream(), right.table(b.pruning(s)...), both, name, keys))}
 	}
 	l, r := left.table(), right.table()
+	if s.Exprs != nil && b.Limits.StateBytes > 0 { // this join stores its results
+		whole := both
+		both = func(k Key, l, r types.Row) types.Row { return b.trimmed(k, whole(k, l, r)) }
+	}
 	columns := b.CompileAll(s.Exprs)
 	foreignKey := func(_ Key, row types.Row) (Key, bool) {
 		k := Key{Values: eval.Row(columns, row)}
