@@ -43,7 +43,8 @@ func (c *cluster) createTopics(partitions int32, names ...string) {
 // write produces records to the partitions that they name.
 func (c *cluster) write(records ...*kgo.Record) {
 	c.t.Helper()
-	cl := testclient.Connect(c.t, c.client["bootstrap.servers"], kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
+	cl := testclient.Connect(c.t, c.client["bootstrap.servers"],
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
 	if err := cl.ProduceSync(c.t.Context(), records...).FirstErr(); err != nil {
 		c.t.Fatal(err)
 	}
@@ -70,7 +71,9 @@ func (c *cluster) awaitRows(s server, query, want string) {
 
 func (c *cluster) awaitStatus(s server, part string) {
 	c.t.Helper()
-	c.eventually("a query showed "+part, func() bool { return strings.Contains(s.do("/ksql", script("SHOW QUERIES EXTENDED;")), part) })
+	c.eventually("a query showed "+part, func() bool {
+		return strings.Contains(s.do("/ksql", script("SHOW QUERIES EXTENDED;")), part)
+	})
 }
 
 func TestJoinsFindTheKeysOfEveryPartitioner(t *testing.T) {
@@ -100,7 +103,8 @@ func TestJoinsFindTheKeysOfEveryPartitioner(t *testing.T) {
 			c.fill("e", test.stream, 2000)
 
 			s.run(sources + earliest + "CREATE STREAM j AS " + test.query + ";")
-			if plan := s.do("/ksql", script("EXPLAIN CSAS_J_2;")); strings.Count(plan, "through an internal topic") != test.repartitions {
+			plan := s.do("/ksql", script("EXPLAIN CSAS_J_2;"))
+			if strings.Count(plan, "through an internal topic") != test.repartitions {
 				t.Errorf("want %d repartition topics in %s", test.repartitions, plan)
 			}
 			s.changes(test.query, keyCount)
@@ -137,7 +141,8 @@ func TestANewSchemaOfTheKeyReplacesTheOldRows(t *testing.T) {
 	c := newCluster(t)
 	c.createTopics(3, "u")
 	registry := new(sqltest.Cluster).Registry()
-	s := engine.New(engine.Options{Store: catalog.InMemory(), TableCacheBytes: 1 << 20}).NewSession(engine.NewCluster(c.cl, registry))
+	e := engine.New(engine.Options{Store: catalog.InMemory(), TableCacheBytes: 1 << 20})
+	s := e.NewSession(engine.NewCluster(c.cl, registry))
 
 	for version := range 2 {
 		text := fmt.Sprintf(`{"type": "record", "name": "K%d", "fields": [{"name": "id", "type": "int"}]}`, version)
@@ -162,7 +167,11 @@ func TestANewSchemaOfTheKeyReplacesTheOldRows(t *testing.T) {
 		t.Helper()
 		result, err := s.Run(t.Context(), syntax.Text{SQL: statement})
 		if q, ok := result.(*engine.Query); ok {
-			_, err = q.Run(t.Context(), func(c exec.Change) error { row = fmt.Sprint(c.Row); return nil }, func() error { return exec.ErrLimit })
+			keep := func(c exec.Change) error {
+				row = fmt.Sprint(c.Row)
+				return nil
+			}
+			_, err = q.Run(t.Context(), keep, func() error { return exec.ErrLimit })
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -171,8 +180,9 @@ func TestANewSchemaOfTheKeyReplacesTheOldRows(t *testing.T) {
 	}
 
 	lastRow("CREATE TABLE u (k STRUCT<id INT> PRIMARY KEY, v INT) WITH (kafka_topic='u', key_format='AVRO', value_format='JSON')")
+	const totals = "SELECT COUNT(*), SUM(v) FROM u"
 	want := fmt.Sprintf("[%d %[1]d]", keyCount)
-	for _, query := range []string{"SELECT COUNT(*), SUM(v) FROM u", "SELECT COUNT(*), SUM(v) FROM u GROUP BY 1 + 1 EMIT CHANGES"} {
+	for _, query := range []string{totals, totals + " GROUP BY 1 + 1 EMIT CHANGES"} {
 		if got := lastRow(query); got != want {
 			t.Errorf("%s gives %s, want %s", query, got, want)
 		}
@@ -237,7 +247,7 @@ func TestKeysInSeveralPartitionsCountOnce(t *testing.T) {
 func TestAKeyThatArrivesInTheWrongPartitionStopsTheQuery(t *testing.T) {
 	t.Parallel()
 	for query, reason := range map[string]string{
-		"STREAM j AS SELECT e.ref, u.ref FROM e JOIN u ON e.ref = u.k": "the partitioner murmur2 chooses; SET 'klamm.repartition'='always'",
+		"STREAM j AS SELECT e.ref, u.ref FROM e JOIN u ON e.ref = u.k": "murmur2 chooses; SET 'klamm.repartition'='always'",
 		"STREAM j AS SELECT e.k, u.ref FROM e JOIN u ON e.k = u.k":     "the same key is in partition",
 		"TABLE j AS SELECT k, COUNT(*) FROM e GROUP BY k":              "the same key is in partition",
 	} {
@@ -318,7 +328,9 @@ func TestAPushQueryReadsABacklogInTheOrderOfItsTimeColumn(t *testing.T) {
 			for p := range partitions {
 				for minute := 1; minute <= 3; minute++ {
 					value := fmt.Appendf(nil, `{"g": 1, "t": %d}`, minute*60_000)
-					records = append(records, &kgo.Record{Topic: "e", Partition: p, Timestamp: time.UnixMilli(int64(p + 1)), Value: value})
+					records = append(records, &kgo.Record{
+						Topic: "e", Partition: p, Timestamp: time.UnixMilli(int64(p + 1)), Value: value,
+					})
 				}
 			}
 			c.write(records...)

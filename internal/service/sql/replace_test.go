@@ -16,7 +16,8 @@ func TestAReplacedConditionStillDeletesTheRowsThatItLetPass(t *testing.T) {
 		return s.rows("SELECT * FROM filtered") == "[1,5] [2,6]" && s.rows("SELECT * FROM sums") == "[1,5] [2,6]"
 	})
 
-	s.run("CREATE OR REPLACE "+filtered+"10; CREATE OR REPLACE "+sums+" HAVING SUM(v) > 10;", "the table keeps results of the old query")
+	s.run("CREATE OR REPLACE "+filtered+"10; CREATE OR REPLACE "+sums+" HAVING SUM(v) > 10;",
+		"the table keeps results of the old query")
 	s.stop()
 
 	s = c.start()

@@ -13,13 +13,15 @@ func TestAPersistentQueryHasTheDaysOfATimeZone(t *testing.T) {
 	c := newCluster(t)
 	s := c.start()
 
-	// Berlin's clocks went back on 27 October 2024. Two rows are at 0:30 and 23:30 of that day, and the last is at 0:30 of the next.
+	// Berlin's clocks went back on 27 October 2024. Two rows are at 0:30 and 23:30 of that day, and the last is at 0:30 of the
+	// next.
 	s.run(orders + earliest + `INSERT INTO orders (ROWTIME, id, amount)
 			VALUES (1729981800000, 'a', 1), (1730068200000, 'a', 2), (1730071800000, 'a', 4);
 		CREATE TABLE days AS SELECT id, SUM(amount) AS total FROM orders
 			WINDOW TUMBLING (SIZE 1 DAY, TIME ZONE 'Europe/Berlin', RETENTION 10000 DAYS) GROUP BY id;
 		CREATE TABLE declared (id STRING PRIMARY KEY, total INT)
-			WITH (kafka_topic='DAYS', value_format='JSON', window_type='TUMBLING', window_size='1 DAY', window_time_zone='Europe/Berlin');`)
+			WITH (kafka_topic='DAYS', value_format='JSON', window_type='TUMBLING',
+				window_size='1 DAY', window_time_zone='Europe/Berlin');`)
 
 	for _, table := range []string{"days", "declared"} {
 		c.awaitRows(s, "SELECT WINDOWSTART, (WINDOWEND - WINDOWSTART) / 3600000, total FROM "+table,
@@ -27,16 +29,18 @@ func TestAPersistentQueryHasTheDaysOfATimeZone(t *testing.T) {
 	}
 }
 
-const timedEvents = `CREATE STREAM e (k STRING KEY, t BIGINT) WITH (kafka_topic='e', value_format='JSON', partitions=1, timestamp='t');`
+const timedEvents = `CREATE STREAM e (k STRING KEY, t BIGINT)
+	WITH (kafka_topic='e', value_format='JSON', partitions=1, timestamp='t');`
 
 func TestLateRowsAreCountedAndReported(t *testing.T) {
 	c := newCluster(t)
 	s := c.start()
 	const query = "SELECT k, COUNT(*) AS n FROM e WINDOW TUMBLING (SIZE 1 MINUTE, GRACE PERIOD 1 MINUTE) GROUP BY k"
-	s.run(timedEvents + "CREATE TABLE h AS " + query + "; INSERT INTO e VALUES ('a', 1), ('fast', 1800000), ('a', 2), ('b', 3), ('c', 1800000);")
+	s.run(timedEvents + "CREATE TABLE h AS " + query + ";")
+	s.run("INSERT INTO e VALUES ('a', 1), ('fast', 1800000), ('a', 2), ('b', 3), ('c', 1800000);")
 
-	const first = "topic e, partition 0, offset 2: a row is late: its time is 1970-01-01T00:00:00.002Z, and that of the query is " +
-		"1970-01-01T00:30:00.000Z, since the record in topic e, partition 0, offset 1"
+	const first = "topic e, partition 0, offset 2: a row is late: its time is 1970-01-01T00:00:00.002Z, and that of " +
+		"the query is 1970-01-01T00:30:00.000Z, since the record in topic e, partition 0, offset 1"
 	c.awaitStatus(s, "late rows 2")
 	for _, statement := range []string{"SHOW QUERIES EXTENDED;", "EXPLAIN CTAS_H_1;", "DESCRIBE h EXTENDED;"} {
 		s.run(statement, "RUNNING", "late rows 2", first)
@@ -45,7 +49,8 @@ func TestLateRowsAreCountedAndReported(t *testing.T) {
 	s.run("SHOW QUERIES;", "the query CTAS_H_1 has warnings")
 
 	c.eventually("the processing log exists", func() bool { return strings.Contains(c.topics(), "default_ksql_processing_log") })
-	s.want(s.do("/query", script("PRINT default_ksql_processing_log FROM BEGINNING LIMIT 1;")), "a row is late", `"offset":2`, "CTAS_H_1")
+	s.want(s.do("/query", script("PRINT default_ksql_processing_log FROM BEGINNING LIMIT 1;")),
+		"a row is late", `"offset":2`, "CTAS_H_1")
 	s.want(s.do("/query", script(earliest+query+" EMIT CHANGES LIMIT 3;")), "dropped 2 late rows; the first: "+first)
 }
 
@@ -72,7 +77,8 @@ func TestWindowsWaitForTheQueryThatWritesTheirInput(t *testing.T) {
 	var records []*kgo.Record
 	for i := range rows {
 		records = append(records, &kgo.Record{
-			Topic: "e", Partition: int32(i * 3 / rows), Timestamp: time.UnixMilli(int64(i) * 60_000), Value: []byte(`{"g": "x", "v": 1}`),
+			Topic: "e", Partition: int32(i * 3 / rows), Timestamp: time.UnixMilli(int64(i) * 60_000),
+			Value: []byte(`{"g": "x", "v": 1}`),
 		})
 	}
 	c.write(records[rows/3:]...)

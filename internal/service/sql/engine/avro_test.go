@@ -38,7 +38,8 @@ func newAvroTopic(t *testing.T) avroTopic {
 // register returns the header of a record with some fields.
 func (a avroTopic) register(fields string) []byte {
 	a.t.Helper()
-	id, err := a.cluster.Registry().Register(a.t.Context(), "t-value", schema.Avro, `{"type":"record","name":"R","fields":[`+fields+`]}`)
+	text := `{"type":"record","name":"R","fields":[` + fields + `]}`
+	id, err := a.cluster.Registry().Register(a.t.Context(), "t-value", schema.Avro, text)
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -47,7 +48,8 @@ func (a avroTopic) register(fields string) []byte {
 
 func (a avroTopic) produce(parts ...[]byte) {
 	a.t.Helper()
-	if err := a.cluster.Produce(a.t.Context(), &kgo.Record{Topic: "t", Value: slices.Concat(parts...), Timestamp: time.UnixMilli(1)}); err != nil {
+	record := &kgo.Record{Topic: "t", Value: slices.Concat(parts...), Timestamp: time.UnixMilli(1)}
+	if err := a.cluster.Produce(a.t.Context(), record); err != nil {
 		a.t.Fatal(err)
 	}
 }
@@ -109,32 +111,38 @@ func TestATimeColumnOfMicrosecondsGivesTheRightRowTime(t *testing.T) {
 func TestAFixedUUIDIsText(t *testing.T) {
 	t.Parallel()
 	a := newAvroTopic(t)
-	a.produce(a.register(`{"name":"v","type":{"type":"fixed","name":"U","size":16,"logicalType":"uuid"}}`), []byte("0123456789abcdef"))
+	header := a.register(`{"name":"v","type":{"type":"fixed","name":"U","size":16,"logicalType":"uuid"}}`)
+	a.produce(header, []byte("0123456789abcdef"))
 
 	const id = "30313233-3435-3637-3839-616263646566"
-	a.want("CREATE STREAM s (v STRING) WITH (KAFKA_TOPIC='t', VALUE_FORMAT='AVRO'); INSERT INTO s VALUES ('"+id+"'); SELECT DISTINCT v FROM s",
+	a.want("CREATE STREAM s (v STRING) WITH (KAFKA_TOPIC='t', VALUE_FORMAT='AVRO'); INSERT INTO "+
+		"s VALUES ('"+id+"'); SELECT DISTINCT v FROM s",
 		`"`+id+`"`)
 }
 
 func TestOldAvroRecordsGetTheDefaultsAndAliasesOfTheReader(t *testing.T) {
 	t.Parallel()
 	a := newAvroTopic(t)
-	a.produce(a.register(`{"name":"old","type":"long"}, {"name":"inner","type":{"type":"record","name":"I","fields":[{"name":"x","type":"long"}]}}`),
+	a.produce(a.register(`{"name":"old","type":"long"},
+		{"name":"inner","type":{"type":"record","name":"I","fields":[{"name":"x","type":"long"}]}}`),
 		avroLong(1), avroLong(2))
 	a.want("CREATE STREAM first WITH (KAFKA_TOPIC='t', VALUE_FORMAT='AVRO'); SELECT old FROM first", "1")
 
 	second := a.register(`{"name":"renamed","type":"long","aliases":["old"]},
 		{"name":"inner","type":{"type":"record","name":"I","fields":[
-			{"name":"y","type":"long","aliases":["x"]}, {"name":"e","type":{"type":"enum","name":"E","symbols":["A","B"]},"default":"B"}]}},
+			{"name":"y","type":"long","aliases":["x"]},
+			{"name":"e","type":{"type":"enum","name":"E","symbols":["A","B"]},"default":"B"}]}},
 		{"name":"again","type":"E","default":"B"},
 		{"name":"n","type":["long","null"],"default":7},
 		{"name":"at","type":{"type":"long","logicalType":"timestamp-millis"},"default":1000},
 		{"name":"price","type":{"type":"bytes","logicalType":"decimal","precision":4,"scale":1},"default":"\u000f"}`)
 	a.produce(second, avroLong(3), avroLong(4), avroLong(0), avroLong(0), avroLong(1), avroLong(0), avroLong(1), []byte{0})
 
-	const want = `1,{"y":2,"e":"B"},"B",7,"1970-01-01T00:00:01.000",1.5` + "\n" + `3,{"y":4,"e":"A"},"A",null,"1970-01-01T00:00:00.000",0.0`
+	const want = `1,{"y":2,"e":"B"},"B",7,"1970-01-01T00:00:01.000",1.5` + "\n" +
+		`3,{"y":4,"e":"A"},"A",null,"1970-01-01T00:00:00.000",0.0`
 	a.want("SELECT * FROM t", want)
-	a.want("CREATE STREAM listed (renamed BIGINT, n BIGINT) WITH (KAFKA_TOPIC='t', VALUE_FORMAT='AVRO'); SELECT * FROM listed", "1,7\n3,null")
+	a.want("CREATE STREAM listed (renamed BIGINT, n BIGINT) WITH (KAFKA_TOPIC='t', VALUE_FORMAT='AVRO'); SELECT * "+
+		"FROM listed", "1,7\n3,null")
 	a.want("SELECT old FROM first", "1\n3")
 	a.want("ALTER STREAM first ADD COLUMN n BIGINT; SELECT n FROM first", "7\nnull")
 
@@ -150,6 +158,6 @@ func TestASampledAvroSchemaReportsTheFieldsOfOthers(t *testing.T) {
 	a.produce(a.register(`{"name":"a","type":"long"}`), avroLong(3))
 
 	a.want("SELECT a FROM t", "1\n3")
-	a.want("SELECT * FROM t", "1\n3\nwarning: 1 record had a warning; the first: topic t, partition 0, offset 0: the value differs from the "+
-		"sampled ones: a member that the sample lacks is left out; declare the columns with CREATE STREAM")
+	a.want("SELECT * FROM t", "1\n3\nwarning: 1 record had a warning; the first: topic t, partition 0, offset 0: the "+
+		"value differs from the sampled ones: a member that the sample lacks is left out; declare the columns with CREATE STREAM")
 }

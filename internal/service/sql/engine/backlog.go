@@ -23,7 +23,8 @@ const (
 
 var errPieceFull = errors.New("the piece is full")
 
-// backlog has the records of a partition that existed when a push query started, or those of several if their order does not matter.
+// backlog has the records of a partition that existed when a push query started, or those of several if their order does not
+// matter.
 type backlog struct {
 	// read returns the next record, or nil at the end and after an error.
 	read    func() *kgo.Record
@@ -40,8 +41,8 @@ func (b *backlog) advance() {
 	}
 }
 
-// catchUp processes the records that existed at the start. It takes the earliest of all partitions next, so that no row of an ordered
-// partition is late.
+// catchUp processes the records that existed at the start. It takes the earliest of all partitions next, so that no row of an
+// ordered partition is late.
 func (p *pusher) catchUp(env exec.Env) error {
 	backlogs, err := p.openBacklogs(env)
 	if err != nil {
@@ -65,7 +66,8 @@ func (p *pusher) catchUp(env exec.Env) error {
 	}
 }
 
-// earliest returns the backlog whose record comes next. A stream sees the rows of a table that were written no later than its own.
+// earliest returns the backlog whose record comes next. A stream sees the rows of a table that were written no later than its
+// own.
 func earliest(backlogs []*backlog) *backlog {
 	var stream, table *backlog
 	for _, b := range backlogs {

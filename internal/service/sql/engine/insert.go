@@ -51,7 +51,12 @@ func (x *execution) inserter(target *plan.Source, name syntax.Name) (*Inserter, 
 		return nil, err
 	}
 
-	i := &Inserter{Writer: exec.NewWriter(target, x.Cluster.Registry()), Target: target, cluster: x.Cluster, partitions: t.Partitions}
+	i := &Inserter{
+		Writer:     exec.NewWriter(target, x.Cluster.Registry()),
+		Target:     target,
+		cluster:    x.Cluster,
+		partitions: t.Partitions,
+	}
 	for _, q := range sorted(x.catalog.Queries) {
 		if name := q.Plan.Placement(target.Topic).Partitioner(); name != "" {
 			i.partitioner = exec.PartitionerOf(name)

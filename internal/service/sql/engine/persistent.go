@@ -96,8 +96,8 @@ func (x *execution) warnAboutOldRows(sink *plan.Source) {
 
 	spans, _ := x.Cluster.Spans(x.ctx, sink.Topic, exec.Everything()) // the user needs no right to read the result
 	if slices.ContainsFunc(spans, func(s records.Span) bool { return s.Start < s.End }) {
-		x.warn(fmt.Sprintf("topic %s has records, and the new query starts without state, so the table keeps the old rows that it does not "+
-			"overwrite; to start empty, drop it with DELETE TOPIC and create it again", sink.Topic))
+		x.warn(fmt.Sprintf("topic %s has records, and the new query starts without state, so the table keeps the old "+
+			"rows that it does not overwrite; to start empty, drop it with DELETE TOPIC and create it again", sink.Topic))
 	}
 }
 

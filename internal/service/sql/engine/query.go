@@ -109,8 +109,8 @@ func (q *Query) weighed(m *meter.Meter, each func(exec.Change) error) func(exec.
 	}
 }
 
-// Faults returns a sentence about the records that were skipped, dropped or changed and the expressions that have failed so far, or
-// "" if there are none. Any goroutine may call it.
+// Faults returns a sentence about the records that were skipped, dropped or changed and the expressions that have failed so far,
+// or "" if there are none. Any goroutine may call it.
 func (q *Query) Faults() string {
 	first := q.first.Load()
 	if first == nil {

@@ -157,7 +157,8 @@ func (x *execution) place(s *plan.Source) (plan.Placement, error) {
 	return exec.PlacementOf(x.ctx, s, len(whole), sampled), err
 }
 
-// sample returns the first and last records of a topic's partitions. It charges an account for them, and for reading them as JSON.
+// sample returns the first and last records of a topic's partitions. It charges an account for them, and for reading them as
+// JSON.
 func (x *execution) sample(whole []records.Span, account *budget.Account) (sampled []*kgo.Record, err error) {
 	whole = slices.DeleteFunc(slices.Clone(whole), func(s records.Span) bool { return s.Start == s.End })
 	if len(whole) == 0 {

@@ -21,8 +21,8 @@ type QueryState struct {
 	FailedAt int64
 	// Skipped counts its unreadable records, and Failed its failed expressions. Lag is how many offsets it is behind.
 	Skipped, Failed, Lag int64
-	// Late counts the rows that came after their windows had closed, Dropped the ones that it could not write or store, and Warned
-	// the records that it has processed with a warning.
+	// Late counts the rows that came after their windows had closed, Dropped the ones that it could not write or store, and
+	// Warned the records that it has processed with a warning.
 	Late, Dropped, Warned int64
 	// Stall says why it makes no progress at the moment, or is empty.
 	Stall string

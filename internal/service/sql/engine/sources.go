@@ -104,7 +104,8 @@ func (x *execution) checkReplacement(old, source *plan.Source, name syntax.Name)
 		changed = "what it is"
 	case old.Topic != source.Topic:
 		changed = "its topic"
-	case !old.Key.SameBytes(source.Key) || !old.Value.SameBytes(source.Value) || client.Deref(old.Window) != client.Deref(source.Window):
+	case !old.Key.SameBytes(source.Key) || !old.Value.SameBytes(source.Value),
+		client.Deref(old.Window) != client.Deref(source.Window):
 		changed = "its formats or windows"
 	case plan.Describe(kept) != plan.Describe(old.Columns) || len(keys) != len(oldKeys):
 		changed = "its columns, except for adding values at the end"

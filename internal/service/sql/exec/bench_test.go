@@ -18,7 +18,8 @@ import (
 	"github.com/klamm/klamm/streams/local"
 )
 
-const windowQuery = "CREATE TABLE results AS SELECT k, MAX(price) FROM bids WINDOW TUMBLING (SIZE 10 SECONDS) GROUP BY k EMIT FINAL"
+const windowQuery = "CREATE TABLE results AS SELECT k, MAX(price) FROM bids WINDOW TUMBLING (SIZE 10 SECONDS) GROUP BY " +
+	"k EMIT FINAL"
 
 func BenchmarkCopy(b *testing.B) { benchmarkQuery(b, "CREATE STREAM results AS SELECT * FROM bids") }
 

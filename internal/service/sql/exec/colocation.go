@@ -34,8 +34,8 @@ const (
 const repartitionAdvice = "SET '" + settings.Repartition + "'='always', and start the query again; " +
 	"for a persistent one, drop its result with DELETE TOPIC first"
 
-// Colocations knows which sources of a plan must have equal keys in the same partitions, and what their records have shown so far.
-// It is safe for concurrent use.
+// Colocations knows which sources of a plan must have equal keys in the same partitions, and what their records have shown so
+// far. It is safe for concurrent use.
 type Colocations struct{ byRead map[string]*colocation }
 
 // colocation is a group of sources that a step with state reads without a repartition topic.
@@ -119,8 +119,8 @@ func (c *Colocations) watch(group *colocation) *colocation {
 	return group
 }
 
-// CheckTables checks the keys that the tables of a plan have now. A query that continues has read most of them before, and would never
-// see them again. sample returns the number of partitions of a topic, and some of its records.
+// CheckTables checks the keys that the tables of a plan have now. A query that continues has read most of them before, and would
+// never see them again. sample returns the number of partitions of a topic, and some of its records.
 func (c *Colocations) CheckTables(
 	ctx context.Context, p *plan.Plan, env Env, sample func(topic string) (partitions int, records []*kgo.Record),
 ) error {
@@ -226,8 +226,8 @@ func (w *keyWatch) check(ctx context.Context, record *kgo.Record, k *Key) error 
 			other.partition, other.read.Source.Topic, repartitionAdvice)
 	}
 	if isFirstDoubt {
-		w.warn(fmt.Errorf("no common partitioner explains the partitions of the keys in %s, so the results are wrong unless equal keys "+
-			"share a partition; to be safe, %s", w.topics(), repartitionAdvice))
+		w.warn(fmt.Errorf("no common partitioner explains the partitions of the keys in %s, so the results are wrong "+
+			"unless equal keys share a partition; to be safe, %s", w.topics(), repartitionAdvice))
 	}
 	return nil
 }

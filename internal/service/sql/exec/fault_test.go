@@ -43,16 +43,17 @@ func TestOneRowDoesNotStopAPersistentQuery(t *testing.T) {
 	}{
 		{name: "a large result", query: "STREAM r AS SELECT k, LPAD('', n, 'x') AS v FROM s", key: "a", value: large,
 			kind: exec.Dropped, fault: "max.message.bytes"},
-		{name: "a large state", query: "TABLE r AS SELECT k, ARRAY_LENGTH(COLLECT_LIST(text)) AS v FROM s GROUP BY k HAVING k = 'b'",
-			key: "a", value: large, kind: exec.Dropped, fault: "the state of its group"},
+		{name: "a large state",
+			query: "TABLE r AS SELECT k, ARRAY_LENGTH(COLLECT_LIST(text)) AS v FROM s GROUP BY k HAVING k = 'b'",
+			key:   "a", value: large, kind: exec.Dropped, fault: "the state of its group"},
 		{name: "a large repartitioned row", query: "TABLE r AS SELECT UCASE(k), LEN(MAX(text)) AS v FROM s GROUP BY UCASE(k)",
 			key: "a", value: large, kind: exec.Dropped, fault: "internal topics"},
 		{name: "a row beyond the limit", query: "STREAM r AS SELECT k" + strings.Repeat(", text", 70) + " FROM s", key: "a",
 			value: fmt.Sprintf(`{"text": %q}`, strings.Repeat("x", 1<<20)), kind: exec.Dropped, fault: "64 MiB"},
 		{name: "no key for a compacted topic", query: "STREAM r AS SELECT k, n FROM s", value: `{"n": 1}`,
 			kind: exec.Dropped, fault: "compacted"},
-		{name: "NULL in a required field", query: "STREAM r WITH (VALUE_FORMAT='AVRO', VALUE_SCHEMA_ID=1) AS SELECT k, n FROM s", key: "a",
-			value: `{}`, kind: exec.Dropped, fault: "field N"},
+		{name: "NULL in a required field", query: "STREAM r WITH (VALUE_FORMAT='AVRO', VALUE_SCHEMA_ID=1) AS SELECT k, n FROM s",
+			key: "a", value: `{}`, kind: exec.Dropped, fault: "field N"},
 		{name: "no timestamp", query: "STREAM r AS SELECT k, n FROM s", key: "a", value: `{}`, ms: -1,
 			kind: exec.Unreadable, fault: "no valid timestamp"},
 		{name: "the end of time", query: "TABLE r AS SELECT k, COUNT(*) FROM s WINDOW TUMBLING (SIZE 1 DAY) GROUP BY k", key: "a",
@@ -97,7 +98,8 @@ func TestALargeRowOfATableIsLeftOut(t *testing.T) {
 
 func TestAForeignKeyJoinLeavesOutWhatItCannotStore(t *testing.T) {
 	t.Parallel()
-	r := run(t, `CREATE TABLE s (k STRING PRIMARY KEY, ref STRING, text STRING) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);
+	r := run(t, `CREATE TABLE s (k STRING PRIMARY KEY, ref STRING, text STRING)
+			WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);
 		CREATE TABLE u (k STRING PRIMARY KEY, text STRING) WITH (KAFKA_TOPIC='u', VALUE_FORMAT='JSON', PARTITIONS=1);
 		CREATE TABLE r AS SELECT s.k, LEN(s.text) AS l, LEN(u.text) AS r FROM s JOIN u ON ref = u.k`,
 		exec.TopicLimits{StateBytes: 10_000}, nil)

@@ -51,8 +51,8 @@ type cachedTable struct {
 	rows map[string][]cachedRow // by key; one for each window
 	next map[int32]int64
 	size int64
-	// locator has the number of partitions, and candidates explain all keys so far. Without any, a key may be in several partitions,
-	// so the copy has a row or a deletion for each of them.
+	// locator has the number of partitions, and candidates explain all keys so far. Without any, a key may be in several
+	// partitions, so the copy has a row or a deletion for each of them.
 	locator    *locator
 	candidates partitionerSet
 	// hasUnreadable says that a record could not be read. unknownKey is the first whose key could not be read either, or nil.
@@ -251,7 +251,12 @@ func (p *puller) copyRecord(t *cachedTable, r *reader, record *kgo.Record) error
 	}
 
 	row := cachedRow{
-		Row: d.row, origin: originOf(record), start: d.key.Start, end: d.key.End, offset: record.Offset, unreadable: d.fault != nil,
+		Row:        d.row,
+		origin:     originOf(record),
+		start:      d.key.Start,
+		end:        d.key.End,
+		offset:     record.Offset,
+		unreadable: d.fault != nil,
 	}
 	if !p.Tables.grow(t, t.put(d.key, row)) {
 		p.Tables.drop(t)

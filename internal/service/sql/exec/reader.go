@@ -242,8 +242,8 @@ func LastHeader(headers []kgo.RecordHeader, name string) []byte {
 	return nil
 }
 
-// EventTimes returns a function that gives the time of a source's record in milliseconds, as a query sees it. It is 0 for a record
-// that the query skips for its time. The function is not safe for concurrent use.
+// EventTimes returns a function that gives the time of a source's record in milliseconds, as a query sees it. It is 0 for a
+// record that the query skips for its time. The function is not safe for concurrent use.
 func EventTimes(ctx context.Context, s *plan.Source, env Env) func(*kgo.Record) int64 {
 	if s.TimeColumn == "" {
 		return func(record *kgo.Record) int64 { return record.Timestamp.UnixMilli() }

@@ -23,8 +23,8 @@ const (
 	maxClockSkew = time.Minute
 )
 
-// TopicLimits say which records the topics of a persistent query refuse. One such record would stop the query for good. Zero means
-// no limit.
+// TopicLimits say which records the topics of a persistent query refuse. One such record would stop the query for good. Zero
+// means no limit.
 type TopicLimits struct {
 	// ResultBytes is the largest batch of the result's topic, and StateBytes that of the internal topics.
 	ResultBytes, StateBytes int
@@ -150,7 +150,8 @@ func (s *sink) encode(ctx context.Context, r *record) (err error) {
 
 	size := recordOverhead + len(s.key) + len(s.value) + headersSize(r.Headers)
 	if limit := s.Limits.ResultBytes; limit > 0 && size > limit {
-		return fmt.Errorf("it has %d bytes, and the limit is %d; raise the topic's max.message.bytes, then PAUSE and RESUME the query",
+		return fmt.Errorf("it has %d bytes, and the limit is %d; raise the topic's max.message.bytes, then PAUSE and "+
+			"RESUME the query",
 			size, limit)
 	}
 	return nil

@@ -151,7 +151,9 @@ func (b *builder) aggregate(s *plan.Step, in flow) pipeline {
 	if s.Window.Kind == syntax.Session {
 		windows = streams.Sessions(s.Window.Size)
 		merge := b.limitedState(s, a, a.merge)
-		options = append(options, streams.MergeSessions(func(k Key, state, later types.Row) types.Row { return merge(k, later, state) }))
+		options = append(options, streams.MergeSessions(func(k Key, state, later types.Row) types.Row {
+			return merge(k, later, state)
+		}))
 	}
 	if merges {
 		options = append(options, streams.Cached(a.stateBytes))

@@ -16,7 +16,8 @@ import (
 // partitionBytes is the size of the partition at the end of an id.
 const partitionBytes = 4
 
-// tableScan keeps the last row of each key in each partition, if the condition holds for it. So it needs memory only for its result.
+// tableScan keeps the last row of each key in each partition, if the condition holds for it. So it needs memory only for its
+// result.
 type tableScan struct {
 	*puller
 	reader *reader
@@ -35,7 +36,8 @@ type scannedRow struct {
 	key string
 }
 
-// readTable passes the current rows of a table. As in ksqlDB, they come by partition, and within one in the order of their keys' bytes.
+// readTable passes the current rows of a table. As in ksqlDB, they come by partition, and within one in the order of their keys'
+// bytes.
 func (p *puller) readTable(r *reader, bounds Bounds, condition *check.Expr, next consumer) error {
 	spans, err := p.topics.Spans(p.ctx, r.Topic, Everything())
 	if err != nil {
@@ -108,8 +110,8 @@ func (t *tableScan) setID(k Key, partition int32) {
 
 func withoutPartition[T string | []byte](id T) T { return id[:len(id)-partitionBytes] }
 
-// dropOvertaken removes the rows whose keys have a later record in another partition. That happens after the partitioner, the number
-// of partitions or the schema of the keys has changed.
+// dropOvertaken removes the rows whose keys have a later record in another partition. That happens after the partitioner, the
+// number of partitions or the schema of the keys has changed.
 func (t *tableScan) dropOvertaken(spans []records.Span) error {
 	if err := t.reserve(len(t.rows) * entrySize); err != nil {
 		return err

@@ -267,7 +267,8 @@ func (r *jsonReader) members(s *jsonScanner, into types.Row, positions []int) {
 	}
 }
 
-// checkMember notes a member that guessed columns have no place for. expectedMembers checks nothing, so it has to forget such members.
+// checkMember notes a member that guessed columns have no place for. expectedMembers checks nothing, so it has to forget such
+// members.
 func (r *jsonReader) checkMember(s *jsonScanner, position int, m jsonMember, wantsAll bool, into types.Row, positions []int) {
 	if !m.exact && (m.field >= 0 || wantsAll) {
 		r.recent = r.recent[:min(position, len(r.recent))]

@@ -28,8 +28,8 @@ type fieldSource struct {
 	fallback *connect.Schema
 }
 
-// match follows Avro's schema resolution: a field is found by its name or by the reader's aliases, or else has the reader's default.
-// A column also finds a field that a later schema has renamed.
+// match follows Avro's schema resolution: a field is found by its name or by the reader's aliases, or else has the reader's
+// default. A column also finds a field that a later schema has renamed.
 func (c *schemaCodec) match(t *types.Type, s *connect.Schema) []fieldSource {
 	sources, known := c.fields[typeAndSchema{t, s}]
 	if known {
@@ -110,8 +110,8 @@ func elementOf(s *connect.Schema, t *types.Type) *connect.Schema {
 	return s.Value
 }
 
-// loadReaderSchema finds the Avro schema that has the defaults and the aliases of the columns. It fails only for an outage, because
-// a topic needs no subject.
+// loadReaderSchema finds the Avro schema that has the defaults and the aliases of the columns. It fails only for an outage,
+// because a topic needs no subject.
 func (c *schemaCodec) loadReaderSchema(ctx context.Context) (err error) {
 	id := cmp.Or(c.SchemaID, c.ReaderID)
 	if id == 0 {

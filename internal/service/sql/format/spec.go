@@ -71,8 +71,8 @@ type Spec struct {
 	FullName string `json:"fullName,omitempty"`
 	// SchemaID is the registered schema to write with, or 0.
 	SchemaID int `json:"schemaId,omitempty"`
-	// ReaderID is the Avro schema whose defaults and aliases apply to records that lack a field. 0 means SchemaID, or else the latest
-	// schema of the subject.
+	// ReaderID is the Avro schema whose defaults and aliases apply to records that lack a field. 0 means SchemaID, or else the
+	// latest schema of the subject.
 	ReaderID int `json:"readerId,omitempty"`
 	// Nulls is NullsAsOptional, NullsAsWrapper or empty.
 	Nulls string `json:"nulls,omitempty"`

@@ -37,7 +37,8 @@ func defineAggregates(s section) {
 	s.add("COUNT_DISTINCT", "Counts the different values. The result is exact up to 2,048 values, and beyond that usually within 2 %.",
 		aggregate("value ANY -> BIGINT", countDistinct))
 	s.add("SUM", "Adds the values. The sum has their type, and is 0 if all are NULL. An integer wraps around, and a DECIMAL that overflows "+
-		"is NULL, which the query reports, so cast the values to a wider type if needed.", aggregate("value NUMBER -> NUMBER", sum))
+		"is NULL, which the query reports, so cast the values to a wider type if needed.",
+		aggregate("value NUMBER -> NUMBER", sum))
 	s.add("SUM_LIST", "Adds the elements of all arrays, as SUM does.", aggregate("values ARRAY<NUMBER> -> NUMBER", sum))
 	s.add("AVG", "Returns the mean, or 0 if all values are NULL.", aggregate("value DOUBLE -> DOUBLE", moments(1, mean)))
 	s.add("MIN", "Returns the lowest value.", aggregate("value ORDERED -> ORDERED", extreme(-1)))

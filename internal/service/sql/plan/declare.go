@@ -50,8 +50,8 @@ func (p *Planner) Declare(ctx context.Context, s *syntax.CreateSource, registry 
 	return source, topic, err
 }
 
-// SetReaderSchemas fixes the Avro schemas whose defaults and aliases the columns have: the latest of their subjects. If it cannot find
-// one, queries look for it when they need it. The registry may be nil.
+// SetReaderSchemas fixes the Avro schemas whose defaults and aliases the columns have: the latest of their subjects. If it cannot
+// find one, queries look for it when they need it. The registry may be nil.
 func (s *Source) SetReaderSchemas(ctx context.Context, registry format.Registry) {
 	for role, spec := range map[Role]*format.Spec{KeyRole: &s.Key, ValueRole: &s.Value} {
 		spec.ReaderID = 0

@@ -16,7 +16,8 @@ const (
 	FNV1a   Partitioner = "fnv1a"   // Sarama's
 )
 
-// Placement says which partitions the keys of a source are in, as far as a sample shows. The zero value means that nothing is known.
+// Placement says which partitions the keys of a source are in, as far as a sample shows. The zero value means that nothing is
+// known.
 type Placement struct {
 	// Partitioners are those that put every sampled key where it is, the most common first.
 	Partitioners []Partitioner `json:"partitioners,omitempty"`

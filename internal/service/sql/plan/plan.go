@@ -12,7 +12,8 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
-// Version is the latest version of plans. A plan has the lowest one that knows its steps, so that an older server runs it if it can.
+// Version is the latest version of plans. A plan has the lowest one that knows its steps, so that an older server runs it if it
+// can.
 const Version = 2
 
 // Mode is how a query runs.

@@ -129,12 +129,13 @@ func (p *Planner) warnAbout(plan *Plan) {
 
 	plan.Root.Walk(func(s *Step) {
 		if s.Op == Read && s.Source.Inferred && plan.Mode == Persistent {
-			p.warnf("the columns of %s come from a sample, and the query keeps them; it reports later records that do not fit in "+
-				"its status and in the processing log; to choose the columns, declare them with CREATE STREAM", s.Source.Noun())
+			p.warnf("the columns of %s come from a sample, and the query keeps them; it reports later records that do "+
+				"not fit in its status and in the processing log; to choose the columns, declare them with "+
+				"CREATE STREAM", s.Source.Noun())
 		}
 		if takesRowsBack := (s.Op == Filter || s.Op == Aggregate) && s.Inputs[0].Table; takesRowsBack && s.dependsOnMoment() {
-			p.warnf("a function such as RANDOM or UNIX_TIMESTAMP gives another value when a row of the table changes, so the old " +
-				"row cannot be taken back; compute the value in a table of its own first")
+			p.warnf("a function such as RANDOM or UNIX_TIMESTAMP gives another value when a row of the table changes, " +
+				"so the old row cannot be taken back; compute the value in a table of its own first")
 		}
 	})
 }

@@ -12,13 +12,14 @@ import (
 var (
 	errOtherState = errors.New("it may change conditions and columns, but not sources, keys, joins, windows, aggregates, " +
 		"or whether it filters a table")
-	errOtherFilter = errors.New("it changes the condition on a table that it joins or aggregates, so rows would be taken back by " +
-		"another condition than the one that added them")
+	errOtherFilter = errors.New("it changes the condition on a table that it joins or aggregates, so rows would be " +
+		"taken back by another condition than the one that added them")
 	errOtherColumns = errors.New("its source has other columns or formats than the rows in that state")
 )
 
-// Replace prepares a plan to continue with the offsets and the state of another. They may differ in filters and projections, and in
-// columns that were added to a source whose rows no join stores. The warning is "" unless the earlier results stay as they are.
+// Replace prepares a plan to continue with the offsets and the state of another. They may differ in filters and projections, and
+// in columns that were added to a source whose rows no join stores. The warning is "" unless the earlier results stay as they
+// are.
 func (p *Plan) Replace(old *Plan) (warning string, err error) {
 	if !slices.Equal(stateOf(p.Root), stateOf(old.Root)) {
 		return "", errOtherState
@@ -74,8 +75,8 @@ func jsonOf(v any) string {
 	return string(text)
 }
 
-// sameRows reports whether the columns that state refers to by their positions mean the same in two plans of one shape. A topic may
-// have several declarations, and a sample may find its columns in another order.
+// sameRows reports whether the columns that state refers to by their positions mean the same in two plans of one shape. A topic
+// may have several declarations, and a sample may find its columns in another order.
 func sameRows(p, old *Plan) bool {
 	stored := map[int]bool{}
 	hasState := false

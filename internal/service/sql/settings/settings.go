@@ -72,7 +72,8 @@ func Keys() []Key {
 		{Name: FailOnBadResult, Default: "false", Values: flag,
 			Doc: "Whether a row that cannot be written or stored fails a persistent query, instead of being dropped."},
 		{Name: MaxTimeAhead, Default: "3600000", Highest: 1 << 42,
-			Doc: "How far ahead of the wall clock a row may move a query's time. 0 means no limit, as in a push query that does not set it."},
+			Doc: "How far ahead of the wall clock a row may move a query's time. 0 means no limit, as in a push query " +
+				"that does not set it."},
 		{Name: Repartition, Default: "auto", Values: []string{"auto", "always"},
 			Doc: "Whether a new query repartitions its sources by their keys even if a sample finds every key in its place."},
 		{Name: TableScans, Default: "true", Values: flag, Doc: "Whether a pull query may read a table without naming keys."},

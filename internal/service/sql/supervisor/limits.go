@@ -26,7 +26,8 @@ const (
 	defaultTimeAhead  = time.Hour
 )
 
-// limitsOf returns the limits of a query's topics. It assumes the defaults for a topic whose configuration this user may not read.
+// limitsOf returns the limits of a query's topics. It assumes the defaults for a topic whose configuration this user may not
+// read.
 func limitsOf(ctx context.Context, cl *client.Client, q *catalog.Query) (limits exec.TopicLimits, err error) {
 	if limits.StateBytes, err = stateLimit(ctx, cl, q); err != nil {
 		return limits, err
