@@ -264,3 +264,23 @@ func TestATaskThatIsFarAheadWaitsForAWorkingOneOnly(t *testing.T) {
 		b.cluster.Until(b, "the fast task goes on", func(context.Context) bool { return fast.Load() >= events })
 	})
 }
+
+func TestBranchesThatCloseTogetherDoNotMakeEachOtherLate(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		b.writeBacklog()
+		builder := streams.NewBuilder()
+		pages := streams.SelectKey(slowPartition(streams.From[string, string](builder, "in")), byValue).Repartition().GroupByKey()
+		minutes := streams.Tumbling(time.Minute).Final()
+		first, second := streams.Window(pages, minutes).Count(), streams.Window(pages, minutes).Count()
+
+		both := streams.Window(first.ToStream().Merge(second.ToStream()).GroupByKey(), minutes).Count().ToStream()
+		writeCounts(streams.SelectKey(both, func(k streams.Windowed[streams.Windowed[string]], _ int64) streams.Windowed[string] {
+			return k.Key
+		}))
+
+		b.config.Threads = 4
+		b.start(builder)
+		b.expect(everyMinute(2, "page0", "page1", "page2")...)
+		b.expectNoWarnings()
+	})
+}

@@ -28,6 +28,9 @@ type timeline struct {
 
 	limit   int64 // what the writers of the inputs allow; it may go back, but no clock does
 	ceiling int64 // later timestamps move no clock
+	// leaping is set while the clocks take a large step, one after another. The results of one operator must not move the next
+	// clock meanwhile, or those of another operator, or of the other side of a join, would be late.
+	leaping bool
 	// resumedHeld says that a clock was committed while it was held back, perhaps by writers that no longer exist.
 	resumedHeld bool
 
@@ -100,7 +103,9 @@ func (c *Clock) Observe(timestamp int64) (before int64) {
 	before = c.Now
 	if c.observes && timestamp <= c.timeline.ceiling {
 		c.seen = max(c.seen, timestamp)
-		c.Now = max(c.Now, min(timestamp, c.timeline.limit))
+		if !c.timeline.leaping {
+			c.Now = max(c.Now, min(timestamp, c.timeline.limit))
+		}
 	}
 	return before
 }
@@ -191,10 +196,14 @@ func (t *Task) Finish() error {
 			t.advanceEventTime(math.MinInt64)
 		}
 
+		t.leaping = true
+		defer func() { t.leaping = false }()
 		for _, c := range t.clocks {
 			if c.kind == manual {
 				continue
 			}
+
+			t.release(c)
 			before := c.Now
 			c.Ending = true
 			c.advance(EndOfTime)
@@ -256,11 +265,17 @@ func (t *Task) releaseClocks() {
 	}
 
 	t.resumedHeld = false
+	t.leaping = true
 	for _, c := range t.clocks {
-		if c.seen > c.Now && t.limit > c.Now {
-			t.changed = true
-			c.advance(min(c.seen, t.limit))
-		}
+		t.release(c)
+	}
+	t.leaping = false
+}
+
+func (t *Task) release(c *Clock) {
+	if c.seen > c.Now && t.limit > c.Now {
+		t.changed = true
+		c.advance(min(c.seen, t.limit))
 	}
 }
 
