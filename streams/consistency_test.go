@@ -108,6 +108,23 @@ func TestLostOffsetsAndOutputsAreReported(t *testing.T) {
 	}
 }
 
+func TestStateThatIsAheadOfItsOffsetsIsReported(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		b.write("in", 0, "a")
+		b.must(b.runToEnd(counting()))
+		backup, err := b.admin.FetchOffsets(b.Context(), "app")
+		b.must(err)
+
+		b.write("in", 0, "a")
+		b.must(b.runToEnd(counting()))
+		b.expectNoWarnings()
+
+		b.must(b.admin.CommitAllOffsets(b.Context(), "app", backup.Offsets()))
+		b.start(counting())
+		b.awaitWarning("streams_state_without_offsets", "from after the task's last commit")
+	})
+}
+
 func TestFromEndReadsPartitionsThatWereAddedLater(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		fromEnd := func() *streams.Builder {

@@ -156,6 +156,9 @@ func (s *session) checkChangelog(ctx context.Context, sl *slot, c *changelog, re
 		s.warn("streams_state_without_offsets", "a task has state, but the offset of an input has expired, was reset, or belonged to "+
 			"a deleted topic; records may count twice, or not at all. To start over, run: klamm streams reset "+s.env.Topology.ApplicationID,
 			"task", sl.id, "store", c.store.Name, "inputs", strings.Join(slices.Sorted(maps.Keys(sl.starts)), " "))
+	case w.id == shortID(c.position.TopicID) && c.afterLast > w.end && !s.in.o.AtLeastOnce:
+		s.warn("streams_state_without_offsets", "a changelog has records from after the task's last commit; if older offsets were "+
+			"put back, records count twice", "task", sl.id, "topic", c.topic, "committed", w.end)
 	case c.fromStart && c.start > 0 && c.store.Layout.ExpiredBefore == nil && s.in.deletesRecords(ctx, c.topic):
 		s.warn("streams_state_lost", "a changelog's first records were deleted, so the state may lack keys; set its cleanup.policy "+
 			"to compact", "task", sl.id, "topic", c.topic)

@@ -128,6 +128,11 @@ func (s *session) restoreStore(ctx context.Context, sl *slot, store *task.Store)
 		return nil, err
 	}
 
+	// Reading from the last commit on shows whether the state is ahead of the offsets. Usually only a transaction marker follows.
+	if w := sl.written(c.topic); w.id == shortID(c.position.TopicID) && w.end >= c.start {
+		c.position.Offset = min(c.position.Offset, w.end)
+	}
+
 	c.clock.Store(committedClock(sl.ownOffsets()))
 	if err := r.catchUp(ctx, c, Active); err != nil {
 		return nil, err
