@@ -48,7 +48,8 @@ func Time() Serde[time.Time] {
 		},
 		func(data []byte) (time.Time, error) {
 			if len(data) != size {
-				return time.Time{}, fmt.Errorf("serde: Time has %d bytes, but the data has %d; choose the serde that wrote it", size, len(data))
+				return time.Time{}, fmt.Errorf("serde: Time has %d bytes, but the data has %d; choose the serde that wrote it",
+					size, len(data))
 			}
 			seconds, nanoseconds := binary.BigEndian.Uint64(data)^signBit, binary.BigEndian.Uint32(data[8:])
 			return time.Unix(int64(seconds), int64(nanoseconds)).UTC(), nil
@@ -57,7 +58,9 @@ func Time() Serde[time.Time] {
 
 // Ordered returns a serde for numbers whose bytes sort as the numbers do, negative ones included, so that a range of keys is a
 // range of numbers. It writes 8 bytes for every type, in a format that Kafka's own serializers do not have.
-func Ordered[T ~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64 | ~float32 | ~float64]() Serde[T] {
+func Ordered[
+	T ~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64 | ~float32 | ~float64,
+]() Serde[T] {
 	switch zero := reflect.ValueOf(T(0)); {
 	case zero.CanUint():
 		return fixed(8, func(v T) uint64 { return uint64(v) }, func(bits uint64) T { return T(bits) })

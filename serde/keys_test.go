@@ -31,7 +31,8 @@ func TestOrderedSerdesSortAsTheirValues(t *testing.T) {
 	expectAscending(t, serde.Ordered[time.Duration](), math.MinInt64, -1, 0, 9, 10, math.MaxInt64)
 	expectAscending(t, serde.Ordered[uint64](), 0, 9, 10, math.MaxUint64)
 	expectAscending(t, serde.Ordered[float64](), math.Inf(-1), -2, -0.5, 0, 0.5, 2, math.Inf(1))
-	expectAscending(t, serde.Time(), time.Time{}, time.Unix(-1, 5).UTC(), time.Unix(0, 0).UTC(), time.Unix(0, 5e8).UTC(), time.Unix(1, 0).UTC())
+	expectAscending(t, serde.Time(), time.Time{}, time.Unix(-1, 5).UTC(), time.Unix(0, 0).UTC(), time.Unix(0, 5e8).UTC(),
+		time.Unix(1, 0).UTC())
 }
 
 func TestPlainWritesTheBytesOfTheUnderlyingType(t *testing.T) {

@@ -40,8 +40,10 @@ func addProcessorEdge[Out, K, V any](in Stream[K, V], o *options) *edge[Out] {
 	out.node.Copartitioned = len(parents) > 1
 	out.node.Lookup = len(parents) > 1
 	if out.node.Copartitioned && in.rekeyed {
-		in.b.graph().Warnf("%s reads a table, but the keys of its stream may belong to other partitions, so it may not find them; "+
-			"call Repartition on the stream first", out.node.Name)
+		in.b.graph().Warnf(
+			"%s reads a table, but the keys of its stream may belong to other partitions, so it may not find them; call "+
+				"Repartition on the stream first",
+			out.node.Name)
 	}
 	return out
 }

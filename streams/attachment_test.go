@@ -13,6 +13,7 @@ import (
 
 type (
 	textContext = streams.Context[string, string]
+	textReader  = streams.TableReader[string, string]
 	textRecord  = streams.Record[string, string]
 )
 
@@ -48,8 +49,8 @@ func TestProcessorsReadTables(t *testing.T) {
 			computed := streams.MapTable(stored, func(_, value string) string { return strings.ToUpper(value) })
 			versioned := streams.FromTable[string, string](b, "v", streams.Versioned(day))
 			answering(in, func(c *textContext, r textRecord) (all string) {
-				for _, reader := range []*streams.TableReader[string, string]{stored.In(c), computed.In(c), versioned.In(c), global.In(c)} {
-					if value, found := reader.Get(r.Key); found {
+				for _, readable := range []*textReader{stored.In(c), computed.In(c), versioned.In(c), global.In(c)} {
+					if value, found := readable.Get(r.Key); found {
 						all += value
 					}
 				}
@@ -66,7 +67,8 @@ func TestAProcessorWithATableNeedsItsPartitions(t *testing.T) {
 	nothing := func(*textContext, textRecord) string { return "" }
 	b := streams.NewBuilder()
 	answering(streams.SelectKey(from(b, "in"), concat), nothing, streams.Tables(table(b, "t")))
-	if got := streamstest.New(t, b, streamstest.Options{}).Warnings(); len(got) != 1 || !strings.Contains(got[0], "call Repartition") {
+	got := streamstest.New(t, b, streamstest.Options{}).Warnings()
+	if len(got) != 1 || !strings.Contains(got[0], "call Repartition") {
 		t.Errorf("got the warnings %q", got)
 	}
 
@@ -93,7 +95,8 @@ func TestProcessorsHaveWindowAndSessionStores(t *testing.T) {
 				return listWindows(windows.Fetch(r.Key, r.Time.Add(-10*ms), r.Time))
 			}, streams.Stores(store))
 		}, []string{
-			"in a=x@1 -> a=a[1,6]x@1", "in a=y@11 -> a=a[1,6]xa[11,16]y@11", "in a=z@1 -> a=a[1,6]xz@1", "in b=w@12 -> b=b[12,17]w@12",
+			"in a=x@1 -> a=a[1,6]x@1", "in a=y@11 -> a=a[1,6]xa[11,16]y@11", "in a=z@1 -> a=a[1,6]xz@1",
+			"in b=w@12 -> b=b[12,17]w@12",
 			"in a=delete@11 -> a=a[1,6]xz@11", "in a=delete@999999 -> a=@999999", "in a=all@0 -> a=a[1,6]xzb[12,17]w@0",
 			"in c=v@60001 -> c=c[60001,60006]v@60001", "in a=late@1 -> a=@1", "in a=all@0 -> a=b[12,17]wc[60001,60006]v@0",
 		}},

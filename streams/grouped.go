@@ -57,9 +57,9 @@ func Aggregate[K, V, A any](g Grouped[K, V], add func(key K, value V, aggregate 
 	return aggregate(g, o, folding(o, add))
 }
 
-// Initial makes each aggregate start as the result of a function instead of as the zero value, like Java's Initializer. The function
-// must return a new value each time if the aggregate is changed in place, as a map is. Sessions are merged into a new one, so there
-// it must not change the result.
+// Initial makes each aggregate start as the result of a function instead of as the zero value, like Java's Initializer. The
+// function must return a new value each time if the aggregate is changed in place, as a map is. Sessions are merged into a new
+// one, so there it must not change the result.
 func Initial[A any](initial func() A) Option {
 	return Option{"Initial", func(o *options) { o.initial = initial }}
 }

@@ -76,8 +76,13 @@ func joinForeignKey[K, L, FK, R, V any](
 			result := record[K, V]{key: c.responseKeys.decode(r.key), time: r.time}
 			current := lookup(result.key)
 			if !bytes.Equal(hash, c.hash(current.value, !current.found)) {
-				// The change that has overtaken the answer of an inner join may get none, and then nothing else deletes the result.
-				if !keepLeft && len(response.data) == 0 && !resubscribe(result.key, current, r.time) && lookupResult(result.key).found {
+				// The change that has overtaken the answer of an inner join may get none, and then nothing else deletes the
+				// result.
+				if keepLeft || len(response.data) > 0 {
+					return
+				}
+				asked := resubscribe(result.key, current, r.time)
+				if !asked && lookupResult(result.key).found {
 					result.noValue = true
 					next(result)
 				}
@@ -159,8 +164,11 @@ func (j *foreignKeyJoin[K, L, FK, R]) subscriber(t *task.Task, foreignKey func(K
 }
 
 // resubscriber returns the function that asks for an answer to the current value of a left entry, even if it has no match. The
-// function reports false if the entry refers to nothing. Asking like that for every change would make the topics differ from Java's.
-func (j *foreignKeyJoin[K, L, FK, R]) resubscriber(t *task.Task, foreignKey func(K, L) (FK, bool)) func(K, timestamped[L], int64) bool {
+// function reports false if the entry refers to nothing. Asking like that for every change would make the topics differ from
+// Java's.
+func (j *foreignKeyJoin[K, L, FK, R]) resubscriber(
+	t *task.Task, foreignKey func(K, L) (FK, bool),
+) func(K, timestamped[L], int64) bool {
 	codecs, request := j.codecs(t), j.requester(t)
 	return func(key K, current timestamped[L], time int64) bool {
 		if !current.found {

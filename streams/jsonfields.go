@@ -78,6 +78,7 @@ func (f *jsonFields) encodesItself(t reflect.Type, addressable bool) bool {
 	}
 
 	encodes := t.Implements(reflect.TypeFor[json.Marshaler]()) || t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
-	decodes := pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) || pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
+	decodes := pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) ||
+		pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 	return (encodes || !f.use.encodes) && (decodes || !f.use.decodes)
 }

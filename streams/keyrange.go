@@ -48,11 +48,14 @@ func newKeyRange[K any](keys serde.Serde[K], first, last *K, encode func(K) []by
 
 // contains reports whether a key between the bytes of the range belongs to it.
 func (r keyRange[K]) contains(key K) bool {
-	return r.compare == nil || (r.first == nil || r.compare(*r.first, key) <= 0) && (r.last == nil || r.compare(key, *r.last) <= 0)
+	if r.compare == nil {
+		return true
+	}
+	return (r.first == nil || r.compare(*r.first, key) <= 0) && (r.last == nil || r.compare(key, *r.last) <= 0)
 }
 
-// jsonDate returns how the JSON of a time begins that is some days after t, or nil for no bound. JSON has the date in the time's own
-// zone, which is less than a day from UTC.
+// jsonDate returns how the JSON of a time begins that is some days after t, or nil for no bound. JSON has the date in the time's
+// own zone, which is less than a day from UTC.
 func jsonDate(t *time.Time, days int) []byte {
 	if t == nil {
 		return nil
@@ -107,10 +110,14 @@ func warnOfSlowRanges[K any](b *Builder, store string, keys serde.Serde[K]) {
 	switch {
 	case !key.isDefault || key.Type != reflect.TypeFor[K]():
 	case numberOrder[K]() != nil:
-		b.graph().Warnf("store %s keeps keys of type %[2]s as JSON, so they are not in numeric order, and Range reads all of them; "+
-			"use Keys(serde.Ordered[%[2]s]()) for a new store, or Keys(serde.JSON[%[2]s]()) to keep this format", store, key.Type)
+		b.graph().Warnf(
+			"store %s keeps keys of type %[2]s as JSON, so they are not in numeric order, and Range reads all of them; use "+
+				"Keys(serde.Ordered[%[2]s]()) for a new store, or Keys(serde.JSON[%[2]s]()) to keep this format",
+			store, key.Type)
 	case key.Kind() == reflect.String:
-		b.graph().Warnf("store %s keeps keys of type %[2]s as JSON, whose quotes and escapes change their order, so Range may miss "+
-			"some; use Keys(serde.Plain[%[2]s]()) for a new store, or Keys(serde.JSON[%[2]s]()) to keep this format", store, key.Type)
+		b.graph().Warnf(
+			"store %s keeps keys of type %[2]s as JSON, whose quotes and escapes change their order, so Range may miss some; "+
+				"use Keys(serde.Plain[%[2]s]()) for a new store, or Keys(serde.JSON[%[2]s]()) to keep this format",
+			store, key.Type)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
-// Partitioner chooses one of a topic's partitions for an encoded key. It must not keep the key. [Murmur2], [CRC32] and [FNV1a] are
-// those of the common clients.
+// Partitioner chooses one of a topic's partitions for an encoded key. It must not keep the key. [Murmur2], [CRC32] and [FNV1a]
+// are those of the common clients.
 type Partitioner func(key []byte, partitions int32) int32
 
 // Murmur2 is the default [Partitioner]. Java and franz-go have the same, and librdkafka calls it murmur2_random.
@@ -48,8 +48,8 @@ func PartitionBy(p Partitioner) Option {
 	}}
 }
 
-// PartitionFunc chooses the partition of each record that an operator writes from its key and value, and the number of partitions.
-// After Repartition, operators with state assume that all records of a key are in one partition.
+// PartitionFunc chooses the partition of each record that an operator writes from its key and value, and the number of
+// partitions. After Repartition, operators with state assume that all records of a key are in one partition.
 func PartitionFunc[K, V any](partitionOf func(key K, value V, partitions int32) int32) Option {
 	return Option{"PartitionFunc", func(o *options) {
 		o.partitionOf = partitionOf

@@ -35,7 +35,8 @@ func TestMurmur2EqualsTheProducersAndNoPartitionerAllocates(t *testing.T) {
 		key = append(key, byte(i*77))
 	}
 
-	if n := testing.AllocsPerRun(100, func() { _ = streams.Murmur2(key, 7) + streams.CRC32(key, 7) + streams.FNV1a(key, 7) }); n > 0 {
+	hash := func() { _ = streams.Murmur2(key, 7) + streams.CRC32(key, 7) + streams.FNV1a(key, 7) }
+	if n := testing.AllocsPerRun(100, hash); n > 0 {
 		t.Errorf("the partitioners allocate %v times", n)
 	}
 }

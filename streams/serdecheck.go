@@ -50,8 +50,10 @@ func checkStored[K, V any](b *Builder, store string, keys serde.Serde[K], values
 	}
 
 	if key.isDefault && key.Type == reflect.TypeFor[time.Time]() {
-		b.graph().Warnf("store %s keeps keys of type time.Time as JSON, so they are not in the order of time, and one instant in two "+
-			"time zones is two keys; use Keys(serde.Time()) for a new store, or Keys(serde.JSON[time.Time]()) to keep this format", store)
+		b.graph().Warnf(
+			"store %s keeps keys of type time.Time as JSON, so they are not in the order of time, and one instant in two time"+
+				" zones is two keys; use Keys(serde.Time()) for a new store, or Keys(serde.JSON[time.Time]()) to keep this format",
+			store)
 	}
 }
 
@@ -59,7 +61,8 @@ func checkStored[K, V any](b *Builder, store string, keys serde.Serde[K], values
 func checkCarried[T any](b *Builder, topic string, s serde.Serde[T]) {
 	t := jsonTypeOf(s)
 	if lost, _ := t.lostFields(jsonUse{encodes: true, decodes: true}); lost != "" {
-		b.graph().Warnf("internal topic %s carries %s as JSON, which loses the unexported %s; %s", topic, t.Type, lost, exportRemedy)
+		b.graph().Warnf("internal topic %s carries %s as JSON, which loses the unexported %s; %s", topic, t.Type, lost,
+			exportRemedy)
 	}
 }
 
@@ -73,8 +76,9 @@ func checkExchanged[K, V any](b *Builder, topic string, use jsonUse, keys serde.
 	}
 
 	if key.isNamedPlain() {
-		b.graph().Warnf("topic %s has keys of the named type %[2]s, which are JSON by default, so they do not match keys that are "+
-			"a plain %[3]s; use Keys(serde.Plain[%[2]s]()) for plain keys, or Keys(serde.JSON[%[2]s]()) to keep this format",
+		b.graph().Warnf(
+			"topic %s has keys of the named type %[2]s, which are JSON by default, so they do not match keys that are a plain"+
+				" %[3]s; use Keys(serde.Plain[%[2]s]()) for plain keys, or Keys(serde.JSON[%[2]s]()) to keep this format",
 			topic, key.Type, key.Kind())
 	}
 }

@@ -61,7 +61,8 @@ func TestTypesThatJSONDoesNotSuitAreNamedAtTheStart(t *testing.T) {
 		{build: storeOf[time.Time, string](), warning: "serde.Time()"},
 		{build: storeOf[uint64, string](), warning: "serde.Ordered[uint64]()"},
 		{build: storeOf[userID, string](), warning: "serde.Plain[streams_test.userID]()"},
-		{build: func(b *streams.Builder) { streams.FromTable[userID, string](b, "t") }, warning: "serde.Plain[streams_test.userID]()"},
+		{build: func(b *streams.Builder) { streams.FromTable[userID, string](b, "t") },
+			warning: "serde.Plain[streams_test.userID]()"},
 		{build: func(b *streams.Builder) { streams.FromGlobalTable[userID, string](b, "t") }, warning: "a plain string"},
 		{build: storeOf[string, *whole]()},
 		{build: storeOf[int64, struct{}]()},
@@ -135,7 +136,8 @@ func expectRanges[K any](t *testing.T, keys []K, opts ...streams.Option) {
 func TestRangeFindsAllTimesAndNumbers(t *testing.T) {
 	noon := parseTime(t, "2026-01-01T12:00Z")
 	east, west := time.FixedZone("", 14*3600), time.FixedZone("", -13*3600)
-	times := []time.Time{{}, noon, noon.Add(ms), noon.Add(time.Second).In(east), noon.Add(time.Minute).In(west), noon.Add(9 * day)}
+	times := []time.Time{{}, noon, noon.Add(ms), noon.Add(time.Second).In(east), noon.Add(time.Minute).In(west),
+		noon.Add(9 * day)}
 
 	expectRanges(t, times)
 	expectRanges(t, times, streams.Keys(serde.Time()))

@@ -17,7 +17,8 @@ func (s Stream[K, V]) To(topic string, opts ...Option) {
 // ToFunc is To with a topic for each record.
 func (s Stream[K, V]) ToFunc(topicOf func(K, V) string, opts ...Option) {
 	o := parseOptions(s.b, "ToFunc", opts, "Keys", "Values", "PartitionBy", "PartitionFunc")
-	addSink(s.edge, nil, orDefault(s.b, keysOr(o, s.keys)), orDefault(s.b, valuesOr(o, s.values)), topicOf, partitioningOf[K, V](o))
+	keys, values := orDefault(s.b, keysOr(o, s.keys)), orDefault(s.b, valuesOr(o, s.values))
+	addSink(s.edge, nil, keys, values, topicOf, partitioningOf[K, V](o))
 }
 
 // Repartition sends the stream through an internal topic, which brings records with the same key to the same task. Operators with

@@ -19,8 +19,8 @@ func From[K, V any](b *Builder, topic string, opts ...Option) Stream[K, V] {
 }
 
 // FromTopics reads several topics as one stream, and takes the options of [From]. A task reads the same partition of each, in the
-// order of time. So an operator with state by key needs them to have the same number of partitions and the same partitioner, unless
-// you call Repartition first.
+// order of time. So an operator with state by key needs them to have the same number of partitions and the same partitioner,
+// unless you call Repartition first.
 func FromTopics[K, V any](b *Builder, topics []string, opts ...Option) Stream[K, V] {
 	o := parseOptions(b, "FromTopics", opts, "Keys", "Values", "Timestamps", "Watermarks", "FromEnd")
 	if len(topics) == 0 {
@@ -39,8 +39,8 @@ func FromTopics[K, V any](b *Builder, topics []string, opts ...Option) Stream[K,
 }
 
 // FromPattern reads all topics whose whole name matches a regular expression, such as `orders\..*`, and takes the options of
-// [From]. The application picks up new topics within seconds, and waits while none matches. It leaves out internal topics, and those
-// that the topology reads or writes by name.
+// [From]. The application picks up new topics within seconds, and waits while none matches. It leaves out internal topics, and
+// those that the topology reads or writes by name.
 //
 // The topics may have any numbers of partitions, so operators with state repartition the stream, as after a change of its keys.
 func FromPattern[K, V any](b *Builder, pattern string, opts ...Option) Stream[K, V] {

@@ -40,7 +40,8 @@ func TestMistakesInSourcesAreNamed(t *testing.T) {
 
 	b := streams.NewBuilder()
 	streams.FromPattern[string, string](b, "o.*").To("out")
-	if got := streamstest.New(t, b, streamstest.Options{}).Warnings(); len(got) != 1 || !strings.Contains(got[0], "not read topic out") {
+	got := streamstest.New(t, b, streamstest.Options{}).Warnings()
+	if len(got) != 1 || !strings.Contains(got[0], "not read topic out") {
 		t.Errorf("got the warnings %q", got)
 	}
 }
@@ -60,7 +61,8 @@ func TestAPatternFollowsTheTopicsThatMatch(t *testing.T) {
 		if _, err := admin.CreateTopic(t.Context(), partitions, 1, nil, topic); err != nil {
 			t.Fatal(err)
 		}
-		if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Key: []byte("key"), Value: []byte("v")}).FirstErr(); err != nil {
+		r := &kgo.Record{Topic: topic, Key: []byte("key"), Value: []byte("v")}
+		if err := cl.ProduceSync(t.Context(), r).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}

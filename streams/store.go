@@ -20,7 +20,8 @@ func NewStore[K, V any](b *Builder, name string, opts ...Option) Store[K, V] {
 	return Store[K, V]{store}
 }
 
-// Stores gives a processor access to each [Store], [WindowStore] and [SessionStore]. Processors that share a store run in the same task.
+// Stores gives a processor access to each [Store], [WindowStore] and [SessionStore]. Processors that share a store run in the
+// same task.
 func Stores(stores ...interface{ declared() *task.Store }) Option {
 	return Option{"Stores", func(o *options) {
 		for _, s := range stores {
@@ -74,8 +75,8 @@ func (kv *KeyValues[K, V]) Delete(key K) {
 func (kv *KeyValues[K, V]) All() iter.Seq2[K, V] { return kv.store.scanner().scan(nil, nil) }
 
 // Range is All for the keys from first to last, both included. Times and numbers with the default serdes come in their own order,
-// even where their bytes have another. Range then reads more keys than it returns, and sorts the result in memory; [serde.Time] and
-// [serde.Ordered] avoid that.
+// even where their bytes have another. Range then reads more keys than it returns, and sorts the result in memory; [serde.Time]
+// and [serde.Ordered] avoid that.
 func (kv *KeyValues[K, V]) Range(first, last K) iter.Seq2[K, V] {
 	return kv.store.scanner().between(first, last)
 }

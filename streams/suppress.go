@@ -9,12 +9,12 @@ import (
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
-// Suppress limits how often the table emits the updates of a key. It holds an update back until the operator's time is limit later,
-// and then emits the latest value; updates in between do not restart the wait. Until then, joins see the value before. At the end
-// of bounded input it emits everything. For one result for each window, use [Windows.Final] instead.
+// Suppress limits how often the table emits the updates of a key. It holds an update back until the operator's time is limit
+// later, and then emits the latest value; updates in between do not restart the wait. Until then, joins see the value before. At
+// the end of bounded input it emits everything. For one result for each window, use [Windows.Final] instead.
 //
-// With stream time, only later records move the time; see [Watermarks]. The values wait in a store, and their keys also in memory.
-// It takes the options As, Keys, Values and MaxKeys.
+// With stream time, only later records move the time; see [Watermarks]. The values wait in a store, and their keys also in
+// memory. It takes the options As, Keys, Values and MaxKeys.
 func (tb Table[K, V]) Suppress(limit time.Duration, opts ...Option) Table[K, V] {
 	o := parseOptions(tb.b, "Suppress", opts, "As", "Keys", "Values", "MaxKeys")
 	name, delay := o.nameOr("suppress"), *o.millis("its limit", limit)

@@ -30,7 +30,9 @@ func TestSuppress(t *testing.T) {
 			}).To("out")
 		}, []string{"r a=1@0", "l a=x@1 -> a=x@1", "r a=2@10", "r a=3@11", "r a=4@12", "l a=x@13 -> a=x2@13"}},
 		{"regrouping subtracts what was emitted", func(b *streams.Builder) {
-			byValue := streams.GroupTableBy(table(b, "in").Suppress(10*ms), func(key, value string) (string, string) { return value, key })
+			byValue := streams.GroupTableBy(table(b, "in").Suppress(10*ms), func(key, value string) (string, string) {
+				return value, key
+			})
 			byValue.Reduce(concat, func(all, key string) string { return all + "-" + key }).ToStream().To("out")
 		}, []string{"in a=x@0", "in a=y@10 -> y=a@10", "in a=x@11", "in a=z@21 -> y=a-a@21 z=a@21"}},
 	})

@@ -29,7 +29,8 @@ type TableReader[K, V any] struct {
 	entries *keyValueScanner[K, V] // nil if the table has no key-value store of its own
 }
 
-// In returns the partition of the table that belongs to the task of a processor's [Context]. The processor needs the option Tables.
+// In returns the partition of the table that belongs to the task of a processor's [Context]. The processor needs the option
+// Tables.
 func (tb Table[K, V]) In(c ProcessorContext) *TableReader[K, V] {
 	return c.attached(tb.edge, "table "+tb.node.Name, "Tables").(*TableReader[K, V])
 }
@@ -56,7 +57,8 @@ func (r *TableReader[K, V]) Range(first, last K) iter.Seq2[K, V] {
 
 func (r *TableReader[K, V]) scanner() *keyValueScanner[K, V] {
 	if r.entries == nil {
-		task.Stop(errors.New("a processor iterates over a table that is computed, windowed or versioned; read the result of Materialize"))
+		task.Stop(errors.New("a processor iterates over a table that is computed, windowed or versioned; read the result " +
+			"of Materialize"))
 	}
 	return r.entries
 }

@@ -13,12 +13,14 @@ import (
 type WindowStore[K, V any] struct{ store *timedStore[K, V] }
 
 // NewWindowStore adds a store for windows of a size to a topology. They may start at any time, and expire when their start is
-// retention before the latest one, or before the watermark. Pass it to Process with the option Stores. It takes the options Keys and
-// Values.
+// retention before the latest one, or before the watermark. Pass it to Process with the option Stores. It takes the options Keys
+// and Values.
 func NewWindowStore[K, V any](b *Builder, name string, size, retention time.Duration, opts ...Option) WindowStore[K, V] {
 	o := parseOptions(b, "NewWindowStore", opts, "Keys", "Values")
 	if size < time.Millisecond || retention < size {
-		b.graph().Errorf("NewWindowStore: store %s needs a size of at least a millisecond, and a retention of at least its size", name)
+		b.graph().Errorf(
+			"NewWindowStore: store %s needs a size of at least a millisecond, and a retention of at least its size",
+			name)
 	}
 	return WindowStore[K, V]{addTimedStore[K, V](o, name, Tumbling(size), windowIDSize, retention)}
 }
@@ -50,8 +52,8 @@ func (w *WindowValues[K, V]) Delete(key K, start time.Time) {
 	w.entries.delete(Windowed[K]{Key: key, Start: start})
 }
 
-// Fetch iterates over the windows of a key that start from first to last, both included, from the earliest on. The loop may change
-// the store, and may or may not see those changes.
+// Fetch iterates over the windows of a key that start from first to last, both included, from the earliest on. The loop may
+// change the store, and may or may not see those changes.
 func (w *WindowValues[K, V]) Fetch(key K, first, last time.Time) iter.Seq2[Windowed[K], V] {
 	return w.entries.scan(key, first.UnixMilli(), last.UnixMilli(), task.EndOfTime)
 }
@@ -63,8 +65,8 @@ func (w *WindowValues[K, V]) All() iter.Seq2[Windowed[K], V] { return w.entries.
 // itself. Its changelog has the format of Java's session stores.
 type SessionStore[K, V any] struct{ store *timedStore[K, V] }
 
-// NewSessionStore adds a store for sessions to a topology. They expire when their end is retention before the latest one, or before
-// the watermark. Pass it to Process with the option Stores. It takes the options Keys and Values.
+// NewSessionStore adds a store for sessions to a topology. They expire when their end is retention before the latest one, or
+// before the watermark. Pass it to Process with the option Stores. It takes the options Keys and Values.
 func NewSessionStore[K, V any](b *Builder, name string, retention time.Duration, opts ...Option) SessionStore[K, V] {
 	o := parseOptions(b, "NewSessionStore", opts, "Keys", "Values")
 	if retention < time.Millisecond {

@@ -89,10 +89,12 @@ func TestAggregatesStartWithTheirInitialValue(t *testing.T) {
 			streams.AggregateTable(all, appendValue, appendValue, initial).ToStream().To("out")
 		}, []string{"in a=1@1 -> all=>1@1", "in b=2@2 -> all=>12@2"}},
 		{"cached windows", func(b *streams.Builder) {
-			writeWindows(streams.AggregateWindows(streams.Window(grouped(b), streams.Tumbling(5*ms)), appendValue, initial, streams.Cached(8)))
+			writeWindows(streams.AggregateWindows(streams.Window(grouped(b), streams.Tumbling(5*ms)), appendValue, initial,
+				streams.Cached(8)))
 		}, []string{"in a=1@1 -> a[0,5]=>1@1", "in a=2@2 -> a[0,5]=>12@2", "in a=3@5 -> a[5,10]=>3@5"}},
 		{"sessions", func(b *streams.Builder) {
-			writeWindows(streams.AggregateWindows(streams.Window(grouped(b), streams.Sessions(5*ms).Final()), appendValue, initial, merge))
+			writeWindows(streams.AggregateWindows(streams.Window(grouped(b), streams.Sessions(5*ms).Final()), appendValue,
+				initial, merge))
 		}, []string{"in a=1@1", "in a=2@2", "finish -> a[1,2]=>12@2"}},
 		{"count windows", func(b *streams.Builder) { streams.CountWindows(grouped(b), 2, 1, appendValue, initial).To("out") },
 			[]string{"in a=1@1 -> a=>1@1", "in a=2@2 -> a=>12@2", "in a=3@3 -> a=>23@3"}},

@@ -29,8 +29,8 @@ func (a *App) State() *State { return (*State)(task.NewState(a.topology, a.insta
 
 // View reads the committed values of a table, a global table or a [Store] in this process. It is safe for concurrent use.
 //
-// A view never takes a part of the state for the whole: it returns [ErrUnavailable] unless this instance has all partitions, or has
-// the key. To read every key in each of several instances, view a global table, or use [App.Handler].
+// A view never takes a part of the state for the whole: it returns [ErrUnavailable] unless this instance has all partitions, or
+// has the key. To read every key in each of several instances, view a global table, or use [App.Handler].
 type View[K, V any] struct{ rows viewRows[K, V] }
 
 // NewView returns a view of the store with a name, which the option As gives. K and V must be the store's types. The application
@@ -58,8 +58,8 @@ func (v *View[K, V]) Get(ctx context.Context, key K) (value V, found bool, err e
 	return pairOf[K, V](latest).Value, true, nil
 }
 
-// All iterates over all keys, in the order of their encoded bytes. After a failure, the last pair has the error. It is no snapshot:
-// it may or may not see what is committed meanwhile.
+// All iterates over all keys, in the order of their encoded bytes. After a failure, the last pair has the error. It is no
+// snapshot: it may or may not see what is committed meanwhile.
 func (v *View[K, V]) All(ctx context.Context) iter.Seq2[Pair[K, V], error] {
 	return mapRows(v.rows.scan(ctx, task.Query{}), pairOf[K, V])
 }

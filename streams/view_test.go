@@ -62,7 +62,8 @@ func TestViewsReadEveryKindOfStoreAcrossPages(t *testing.T) {
 		}
 
 		all := collect(t, view.All(t.Context()))
-		if len(all) != n || slices.ContainsFunc(all, func(p streams.Pair[int64, string]) bool { return p.Value != fmt.Sprint(p.Key) }) {
+		isOutdated := func(p streams.Pair[int64, string]) bool { return p.Value != fmt.Sprint(p.Key) }
+		if len(all) != n || slices.ContainsFunc(all, isOutdated) {
 			t.Errorf("%s: got %d entries: %v", store, len(all), all)
 		}
 	}
@@ -111,7 +112,9 @@ func TestAViewDoesNotTakeItsPartitionsForAll(t *testing.T) {
 	await(t, "the view has all counts", func() bool { return maps.Equal(counts(view), c.want) })
 
 	second := newView[string, int64](t, c.start(wordCount(), c.config()), "counts").Local()
-	await(t, "both have a part", func() bool { return len(counts(second)) > 0 && maps.Equal(counts(view.Local(), second), c.want) })
+	await(t, "both have a part", func() bool {
+		return len(counts(second)) > 0 && maps.Equal(counts(view.Local(), second), c.want)
+	})
 	for word := range counts(second) {
 		if _, _, err := view.Get(t.Context(), word); !errors.Is(err, streams.ErrUnavailable) {
 			t.Errorf("got %v for a key of the other instance", err)

@@ -150,7 +150,8 @@ func (v viewRows[K, V]) checkComplete(answer task.Answer) error {
 	if v.partial || len(answer.Rows) >= int(answer.Size) && answer.Size > 0 {
 		return nil
 	}
-	return v.wrap(fmt.Errorf("%w: this instance has %d of %d partitions, and the others are being restored or belong to other instances",
+	return v.wrap(fmt.Errorf(
+		"%w: this instance has %d of %d partitions, and the others are being restored or belong to other instances",
 		ErrUnavailable, len(answer.Rows), answer.Size))
 }
 

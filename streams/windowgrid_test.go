@@ -41,7 +41,8 @@ func TestWindowsWithAnOffset(t *testing.T) {
 			"in a=1@2", "in a=2@3", "in a=3@0", "in a=4@4 -> a[-7,3]=13@2", "finish -> a[3,13]=24@4",
 		}},
 		{"hopping", reduced(streams.Hopping(10*ms, 5*ms).Offset(ms)), []string{
-			"in a=1@20 -> a[11,21]=1@20 a[16,26]=1@20", "in a=2@21 -> a[16,26]=12@21 a[21,31]=2@21", "in a=3@20 -> a[16,26]=123@21",
+			"in a=1@20 -> a[11,21]=1@20 a[16,26]=1@20", "in a=2@21 -> a[16,26]=12@21 a[21,31]=2@21",
+			"in a=3@20 -> a[16,26]=123@21",
 		}},
 	})
 }
@@ -63,7 +64,8 @@ func TestWindowsFollowTheClockOfTheirZone(t *testing.T) {
 		{"Europe/Berlin", hours, "2026-10-25T02:30+02:00", "10-25T02:00+02:00 1h0m0s"},
 		{"Europe/Berlin", hours, "2026-10-25T02:30+01:00", "10-25T02:00+01:00 1h0m0s"},
 		{"Europe/Berlin", streams.Tumbling(7 * day).Offset(4 * day), "2026-03-29T12:00+02:00", "03-23T00:00+01:00 167h0m0s"},
-		{"Europe/Berlin", streams.Hopping(2*day, day), "2026-03-30T00:00+02:00", "03-29T00:00+01:00 47h0m0s 03-30T00:00+02:00 48h0m0s"},
+		{"Europe/Berlin", streams.Hopping(2*day, day), "2026-03-30T00:00+02:00",
+			"03-29T00:00+01:00 47h0m0s 03-30T00:00+02:00 48h0m0s"},
 		{"Asia/Kolkata", hours, "2026-01-01T10:59+05:30", "01-01T10:00+05:30 1h0m0s"},
 		{"America/Havana", days, "2025-11-02T00:30-05:00", "11-02T00:00-04:00 25h0m0s"},
 		{"America/Sao_Paulo", days, "2018-11-04T01:00-02:00", "11-04T01:00-02:00 23h0m0s"},

@@ -61,9 +61,9 @@ func (w Windows) Offset(d time.Duration) Windows {
 
 // In makes tumbling or hopping windows follow the wall clock of a time zone instead of UTC. So does their [Windows.Offset].
 //
-// A window that spans a change of the clock is shorter or longer: a day from midnight to midnight has 23 or 25 hours. A bound that
-// the clock skips moves to the change, and one that it repeats counts the first time. Windows keep their length if the change is a
-// multiple of their advance, so an hour that is repeated has two hourly windows.
+// A window that spans a change of the clock is shorter or longer: a day from midnight to midnight has 23 or 25 hours. A bound
+// that the clock skips moves to the change, and one that it repeats counts the first time. Windows keep their length if the
+// change is a multiple of their advance, so an hour that is repeated has two hourly windows.
 func (w Windows) In(location *time.Location) Windows {
 	if location == nil {
 		w.mistake = "In needs a time zone, and got nil; check the error of time.LoadLocation"
@@ -114,8 +114,8 @@ func (w Windows) ProcessingTime() Windows {
 	return w
 }
 
-// Containing iterates over the starts and ends of the tumbling or hopping windows that contain t, from the earliest on and in UTC.
-// It yields nothing for other kinds of windows, for invalid ones, and for a time before 1970.
+// Containing iterates over the starts and ends of the tumbling or hopping windows that contain t, from the earliest on and in
+// UTC. It yields nothing for other kinds of windows, for invalid ones, and for a time before 1970.
 func (w Windows) Containing(t time.Time) iter.Seq2[time.Time, time.Time] {
 	return func(yield func(start, end time.Time) bool) {
 		if w.kind != hoppingWindows || w.check() != nil {
@@ -132,8 +132,8 @@ func (w Windows) Containing(t time.Time) iter.Seq2[time.Time, time.Time] {
 	}
 }
 
-// End returns the end of the window with a start, in UTC. It is the start plus the size, unless the clock of the windows' time zone
-// changes in between. It has no meaning for sessions.
+// End returns the end of the window with a start, in UTC. It is the start plus the size, unless the clock of the windows' time
+// zone changes in between. It has no meaning for sessions.
 func (w Windows) End(start time.Time) time.Time {
 	_, end := w.bounds(windowID{time: start.UnixMilli()})
 	return time.UnixMilli(end).UTC()

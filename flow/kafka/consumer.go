@@ -65,7 +65,13 @@ type consumerOptions struct {
 }
 
 func newConsumer(ctx context.Context, cluster Cluster, o consumerOptions) (*consumer, error) {
-	c := &consumer{consumerOptions: o, marked: make(chan struct{}, 1), owned: map[int32]*list.List{}, positions: map[int32]int64{}}
+	c := &consumer{
+		consumerOptions: o,
+		marked:          make(chan struct{}, 1),
+		owned:           map[int32]*list.List{},
+		positions:       map[int32]int64{},
+	}
+
 	opts := []kgo.Opt{
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.FetchMaxBytes(maxFetchBytes),

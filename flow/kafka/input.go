@@ -22,25 +22,29 @@ const (
 )
 
 // ErrTopicDeleted is wrapped by the error of a source whose topic is deleted while it runs, whether or not it is created again.
-var ErrTopicDeleted = errors.New("the topic was deleted, and records that were not read yet are lost; a new run reads its successor")
+var ErrTopicDeleted = errors.New("the topic was deleted, with any records that were not read yet; run again once it exists")
 
 // OffsetResetError says that a source could not continue at its offset in a partition.
 type OffsetResetError struct {
 	Topic     string
 	Partition int32
-	// From is the offset that was next, and To is where the source continues. If To is higher, the records in between were deleted
-	// before they were read. Otherwise the partition has lost records, and others may have their offsets now.
+	// From is the offset that was next, and To is where the source continues. If To is higher, the records in between were
+	// deleted before they were read. Otherwise the partition has lost records, and others may have their offsets now.
 	From, To int64
 }
 
 // Error names the partition, the offsets and the remedy.
 func (e *OffsetResetError) Error() string {
 	if e.To > e.From {
-		return fmt.Sprintf("topic %q, partition %d: the offsets %d to %d were deleted before they were read; "+
-			"read faster, or raise the topic's retention", e.Topic, e.Partition, e.From, e.To-1)
+		return fmt.Sprintf(
+			"topic %q, partition %d: the offsets %d to %d were deleted before they were read; read faster, or raise the "+
+				"topic's retention",
+			e.Topic, e.Partition, e.From, e.To-1)
 	}
-	return fmt.Sprintf("topic %q, partition %d: the partition has lost records before offset %d, so reading continues at offset %d; "+
-		"look for an unclean election or a wrong committed offset", e.Topic, e.Partition, e.From, e.To)
+	return fmt.Sprintf(
+		"topic %q, partition %d: the partition has lost records before offset %d, so reading continues at offset %d; look for"+
+			" an unclean election or a wrong committed offset",
+		e.Topic, e.Partition, e.From, e.To)
 }
 
 // topicState is what a broker says about a topic.
@@ -123,7 +127,8 @@ func (c *consumer) follow(state topicState) {
 	}
 }
 
-// startOffset returns where a partition without a committed offset starts. One that was added during the run has only new records.
+// startOffset returns where a partition without a committed offset starts. One that was added during the run has only new
+// records.
 func (c *consumer) startOffset(partition int32) kgo.Offset {
 	if c.fromEnd && partition < c.firstPartitions {
 		return kgo.NewOffset().AtEnd()
@@ -150,7 +155,8 @@ func (c *consumer) assigned(_ context.Context, offsets map[string]map[int32]kgo.
 // shows. Compaction and aborted transactions leave gaps too, but not before the start of the log. The caller must hold mu.
 func (c *consumer) advance(p kgo.FetchPartition) {
 	first := p.Records[0].Offset
-	if position, known := c.positions[p.Partition]; known && (first < position || first > position && p.LogStartOffset > position) {
+	position, known := c.positions[p.Partition]
+	if known && (first < position || first > position && p.LogStartOffset > position) {
 		c.reset(p.Partition, position, first)
 	}
 	c.positions[p.Partition] = p.Records[len(p.Records)-1].Offset + 1
@@ -177,8 +183,8 @@ func (c *consumer) reset(partition int32, from, to int64) {
 	c.resets = append(c.resets, &OffsetResetError{Topic: c.topic, Partition: partition, From: from, To: to})
 }
 
-// rewind reads a partition again from an offset. Otherwise the client would never commit an offset below the one that is lost, and
-// the next run would skip the records in between.
+// rewind reads a partition again from an offset. Otherwise the client would never commit an offset below the one that is lost,
+// and the next run would skip the records in between.
 func (c *consumer) rewind(partition int32, offset int64) {
 	c.polled = slices.DeleteFunc(c.polled, func(r polledRecord) bool { return r.Partition == partition })
 

@@ -173,7 +173,8 @@ func TestARunEndsPromptlyDuringARebalance(t *testing.T) {
 
 		// This member holds every rebalance up, because it has polled.
 		slow, err := kgo.NewClient(kgo.SeedBrokers(f.broker.Addr()), kgo.Dialer(f.broker.Dialer()), kgo.ConsumerGroup("g"),
-			kgo.ConsumeTopics("in"), kgo.BlockRebalanceOnPoll(), kgo.DisableAutoCommit(), kgo.Balancers(kgo.CooperativeStickyBalancer()))
+			kgo.ConsumeTopics("in"), kgo.BlockRebalanceOnPoll(), kgo.DisableAutoCommit(),
+			kgo.Balancers(kgo.CooperativeStickyBalancer()))
 		f.must(err)
 		defer slow.CloseAllowingRebalance()
 		f.must(slow.PollFetches(f.Context()).Err())

@@ -26,9 +26,9 @@ type SourceOptions[K, V any] struct {
 	// OnBadRecord is called for a record that cannot be decoded. If it returns nil, the record is skipped and finished. Without
 	// it, such a record ends the run. An unavailable schema registry always ends the run.
 	OnBadRecord func(context.Context, *RecordError) error
-	// OnOffsetReset is called when records were deleted before they were read, or a partition has lost records. If it returns nil,
-	// the source continues at the next record that exists. An error ends the run before that. Without it, the source logs a warning
-	// to slog.Default, and continues.
+	// OnOffsetReset is called when records were deleted before they were read, or a partition has lost records. If it returns
+	// nil, the source continues at the next record that exists. An error ends the run before that. Without it, the source logs a
+	// warning to slog.Default, and continues.
 	OnOffsetReset func(context.Context, *OffsetResetError) error
 }
 
@@ -49,8 +49,8 @@ func (e *RecordError) Error() string {
 func (e *RecordError) Unwrap() error { return e.Err }
 
 // From returns an endless source of a topic's records. It skips aborted transactions, and waits for open ones. It fails if it reaches
-// no broker at the start or the topic does not exist, and later waits for brokers that are away. If the topic is deleted, it fails
-// with [ErrTopicDeleted].
+// no broker at the start or the topic does not exist, and later waits for brokers that are away. If the topic is deleted, it
+// fails with [ErrTopicDeleted].
 //
 // A group commits every second, when it gives up a partition, and at the end of the run. While the sink is stalled, the source
 // stops fetching, and stays in its group.

@@ -79,8 +79,8 @@ func (in *Instance) hasNewMatches(ctx context.Context) bool {
 	return err != nil || !slices.Equal(expanded.SourceTopics(), in.o.Topology.SourceTopics()) // the next run reports the error
 }
 
-// awaitMatches returns the topology with the topics that match, once each pattern has one. Without a topic, the sizes of the internal
-// topics are unknown.
+// awaitMatches returns the topology with the topics that match, once each pattern has one. Without a topic, the sizes of the
+// internal topics are unknown.
 func (in *Instance) awaitMatches(ctx context.Context) (*task.Topology, error) {
 	for warned := false; ; warned = true {
 		all, err := in.listTopics(ctx)
@@ -104,7 +104,8 @@ func (in *Instance) awaitMatches(ctx context.Context) (*task.Topology, error) {
 			return nil, fmt.Errorf("no topic that this user may read matches the pattern %s; it must match a whole name", pattern)
 		}
 		if !warned {
-			in.warnings.warn(in.o.Logger, "streams_pattern_unmatched", "the application waits until a topic's whole name matches a pattern",
+			in.warnings.warn(in.o.Logger, "streams_pattern_unmatched",
+				"the application waits until a topic's whole name matches a pattern",
 				"pattern", pattern)
 		}
 		backoff.Sleep(ctx, time.Second)
@@ -116,8 +117,9 @@ func (in *Instance) warnOfDeletedMatches(next *task.Topology) {
 	remaining := next.SourceTopics()
 	for _, topic := range in.o.Topology.SourceTopics() {
 		if !slices.Contains(remaining, topic) {
-			in.warnings.warn(in.o.Logger, "streams_input_deleted", "a topic that matched a pattern is gone, with any records that were "+
-				"not processed yet", "topic", topic)
+			in.warnings.warn(in.o.Logger, "streams_input_deleted",
+				"a topic that matched a pattern is gone, with any records that were not processed yet",
+				"topic", topic)
 		}
 	}
 }

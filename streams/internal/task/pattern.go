@@ -39,7 +39,8 @@ func (t *Topology) Expand(topics []string) (*Topology, error) {
 					continue
 				}
 				if other := readBy[topic]; other != nil {
-					return nil, fmt.Errorf("topic %s matches the patterns %s and %s, and can only be read once; narrow one of them",
+					return nil, fmt.Errorf(
+						"topic %s matches the patterns %s and %s, and can only be read once; narrow one of them",
 						topic, other.Topic.Name, pattern.Topic.Name)
 				}
 				readBy[topic] = pattern
@@ -93,8 +94,8 @@ func (t *Topology) reads(pattern *Source, topic string) bool {
 	return pattern.Pattern.Names.MatchString(topic) && !slices.Contains(t.namedTopics(), topic)
 }
 
-// namedTopics returns the external topics that tasks read or write by name. A pattern leaves them out: a topic has only one offset
-// in the group, and an output would go around forever.
+// namedTopics returns the external topics that tasks read or write by name. A pattern leaves them out: a topic has only one
+// offset in the group, and an output would go around forever.
 func (t *Topology) namedTopics() (names []string) {
 	for _, sub := range t.Subtopologies {
 		for _, source := range sub.Sources {
@@ -126,8 +127,9 @@ func (t *Topology) matchingPattern(name string) string {
 func (t *Topology) patternWarnings() (warnings []string) {
 	for _, name := range t.namedTopics() {
 		if pattern := t.matchingPattern(name); pattern != "" {
-			warnings = append(warnings, fmt.Sprintf("pattern %s does not read topic %s, because the topology reads or writes it by name; "+
-				"narrow the pattern", pattern, name))
+			warnings = append(warnings, fmt.Sprintf(
+				"pattern %s does not read topic %s, because the topology reads or writes it by name; narrow the pattern",
+				pattern, name))
 		}
 	}
 	return warnings

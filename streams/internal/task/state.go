@@ -14,7 +14,8 @@ type Answer struct {
 	Rows map[int32][]Row `json:"rows"`
 }
 
-// State is the committed state of a topology, in an application or in a test. Its fields are private, because streams.State has them.
+// State is the committed state of a topology, in an application or in a test. Its fields are private, because streams.State has
+// them.
 type State struct {
 	topology *Topology
 	query    func(context.Context, *Store, Query, int) (Answer, error)
