@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/streams"
+	"github.com/klamm/klamm/streams/streamstest"
 )
 
 const (
@@ -283,4 +284,19 @@ func TestBranchesThatCloseTogetherDoNotMakeEachOtherLate(t *testing.T) {
 		b.expect(everyMinute(2, "page0", "page1", "page2")...)
 		b.expectNoWarnings()
 	})
+}
+
+func TestAWatermarkDoesNotWaitForTheTasksOwnResults(t *testing.T) {
+	builder := streams.NewBuilder()
+	orders := streams.FromTable[string, string](builder, "orders", streams.Watermarks(0, 0)).Suppress(time.Second)
+	customers := streams.FromTable[string, string](builder, "customers")
+	customerOf := func(_, customer string) (string, bool) { return customer, true }
+	streams.JoinForeignKey(orders, customers, customerOf, func(_, _, name string) string { return name }).ToStream().To("out")
+
+	d := streamstest.New(t, builder, streamstest.Options{})
+	streamstest.NewTopic[string, string](d, "customers").PipeAt("c", "Ada", at(0))
+	in := streamstest.NewTopic[string, string](d, "orders")
+	in.PipeAt("first", "c", at(0))
+	in.PipeAt("second", "c", at(5000))
+	expect(t, streamstest.NewTopic[string, string](d, "out"), "first=Ada@0")
 }

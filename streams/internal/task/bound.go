@@ -120,6 +120,17 @@ func (t *Task) progress(in *Input) taskmeta.Progress {
 		p.Pending = p.Pending || !u.drained
 	}
 
+	// The operators that hold results back go by the task's watermark, which another input may keep behind this one.
+	if _, outside := t.slowestInputs(); t.usesWatermarks && outside != math.MinInt64 {
+		behind := max(p.Time-in.watermarks().MaxOutOfOrder-outside, 0)
+		if in.innerDelay > 0 {
+			p.InnerDelay += behind
+		}
+		if in.outputDelay > 0 {
+			p.OutputDelay += behind
+		}
+	}
+
 	return p
 }
 

@@ -70,7 +70,7 @@ func (t *Task) Resume(in *Input, o Offset) {
 	for _, c := range t.clocks {
 		c.resume(&m)
 		t.resumedHeld = t.resumedHeld || c.IsHeld()
-		if c.kind == EventTime && t.usesWatermarks {
+		if c.kind == EventTime && t.usesWatermarks && !c.beforeLoop {
 			t.watermark = max(t.watermark, c.Now)
 		}
 	}

@@ -97,6 +97,7 @@ type Input struct {
 
 	index    int       // in Task.Inputs
 	upstream *upstream // nil unless known applications write the topic
+	looped   bool      // the task's own results lead to its records
 	tables   []*Input  // inputs with an upstream, in whose tables this one's records are looked up
 	// The task's results can be older than the input's time: by the delays if operators hold them back, and by shift if user code
 	// has given the latest result an earlier time than its record.
@@ -125,6 +126,7 @@ func New(env *Env, id ID) (t *Task, err error) {
 	slices.SortStableFunc(t.clocks, func(a, b *Clock) int { return a.node.index - b.node.index })
 	slices.SortStableFunc(t.flushers, func(a, b flusher) int { return a.node.index - b.node.index })
 	t.operators = nil
+	t.findLoops(sub)
 	t.connectWriters(sub)
 	t.updateLimit()
 	return t, err

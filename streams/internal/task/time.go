@@ -1,6 +1,9 @@
 package task
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // EndOfTime is the time of all clocks at the end of bounded input. Adding a window's size to it does not overflow.
 const EndOfTime = math.MaxInt64 / 4
@@ -22,8 +25,8 @@ const (
 type timeline struct {
 	streamTime     int64 // the highest timestamp of any input
 	usesWatermarks bool
-	watermark      int64 // without watermarks, the stream time up to the limit
-	clocks         []*Clock
+	watermark      int64    // without watermarks, the stream time up to the limit
+	clocks         []*Clock // they move from upstream to downstream, so that what an operator emits is not late for the next one
 	timers         []*Timer
 
 	limit   int64 // what the writers of the inputs allow; it may go back, but no clock does
@@ -52,13 +55,16 @@ type Clock struct {
 	// Hold is how much older than the clock the operator's results can be, because it holds them back.
 	Hold int64
 
-	timeline  *timeline
-	seen      int64 // the highest timestamp that was observed; Now stays behind it while the limit does
-	name      string
-	node      *Node
-	kind      TimeKind
-	observes  bool
-	onAdvance func(before int64)
+	timeline *timeline
+	seen     int64 // the highest timestamp that was observed; Now stays behind it while the limit does
+	name     string
+	node     *Node
+	kind     TimeKind
+	observes bool
+	// beforeLoop says that the task feeds one of its own inputs, whose records do not reach this operator. Its watermark leaves such
+	// inputs out, because their records may depend on what the operator holds back.
+	beforeLoop bool
+	onAdvance  func(before int64)
 }
 
 // NewClock adds a clock for an operator. name must be unique in the task and stable, like the name of a store. onAdvance is called
@@ -173,7 +179,7 @@ func (t *Task) Tick(caughtUp func(*Input) bool) error {
 		if t.usesWatermarks {
 			t.advanceEventTime(t.idleWatermark(now, caughtUp))
 		}
-		t.advanceClocks(WallTime, now)
+		t.advanceWallClocks(now)
 		t.fireTimers(WallTime, now)
 	})
 }
@@ -237,23 +243,63 @@ func (t *Task) idleWatermark(now int64, caughtUp func(*Input) bool) int64 {
 // advanceEventTime moves the watermark to the slowest active input, or to at least floor, and fires the timers in event time.
 func (t *Task) advanceEventTime(floor int64) {
 	if t.usesWatermarks {
-		slowest := int64(math.MaxInt64)
-		for _, in := range t.Inputs {
-			if !in.idle {
-				slowest = min(slowest, in.boundedTime()-in.watermarks().MaxOutOfOrder)
+		all, outside := t.slowestInputs()
+		t.watermark = max(t.watermark, floor, all)
+		for _, c := range t.clocks {
+			if c.beforeLoop {
+				c.advance(max(t.watermark, outside))
+			} else if c.kind == EventTime {
+				c.advance(t.watermark)
 			}
 		}
-		if slowest != math.MaxInt64 {
-			floor = max(floor, slowest)
-		}
-		t.watermark = max(t.watermark, floor)
-		t.advanceClocks(EventTime, t.watermark)
 	} else {
 		t.releaseClocks()
 	}
 
 	if now := t.EventTime(); len(t.timers) > 0 && now != NoTime {
 		t.fireTimers(EventTime, now)
+	}
+}
+
+// slowestInputs returns the lowest watermark of the active inputs, and of those that the task does not feed itself. Each is
+// math.MinInt64 if there is no such input.
+func (t *Task) slowestInputs() (all, outside int64) {
+	all, outside = math.MaxInt64, math.MaxInt64
+	for _, in := range t.Inputs {
+		if in.idle {
+			continue
+		}
+
+		watermark := in.boundedTime() - in.watermarks().MaxOutOfOrder
+		all = min(all, watermark)
+		if !in.looped {
+			outside = min(outside, watermark)
+		}
+	}
+
+	if all == math.MaxInt64 {
+		all = math.MinInt64
+	}
+	if outside == math.MaxInt64 {
+		outside = math.MinInt64
+	}
+
+	return all, outside
+}
+
+// findLoops marks the inputs that the task feeds itself, and the clocks before them.
+func (t *Task) findLoops(sub *Subtopology) {
+	topology := t.Env.Topology
+	cycle := topology.Cycle(sub)
+	isLooped := func(in *Input) bool { return in.looped }
+	for _, in := range t.Inputs {
+		writes := func(other *Subtopology) bool { return topology.Writes(other, in.Topic) }
+		in.looped = in.Source.Topic.Internal && slices.ContainsFunc(cycle, writes)
+	}
+
+	for _, c := range t.clocks {
+		c.beforeLoop = c.kind == EventTime && c.Hold > 0 &&
+			slices.ContainsFunc(t.Inputs, isLooped) && !slices.ContainsFunc(t.inputsOf(c.node), isLooped)
 	}
 }
 
@@ -279,10 +325,9 @@ func (t *Task) release(c *Clock) {
 	}
 }
 
-// advanceClocks goes downstream, so that what an operator emits is not late for the next one.
-func (t *Task) advanceClocks(kind TimeKind, now int64) {
+func (t *Task) advanceWallClocks(now int64) {
 	for _, c := range t.clocks {
-		if c.kind == kind {
+		if c.kind == WallTime {
 			c.advance(now)
 		}
 	}
