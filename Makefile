@@ -80,7 +80,7 @@ sim:
 # Stream applications and SQL queries against a batch, in virtual time: `make oracle SEED=1 SEEDS=500`.
 # ORACLEFLAGS='-only=REGEXP' chooses scenarios by their description, -say prints what happens, and -for=30m runs for that long.
 .PHONY: oracle
-SEEDS ?= 100
+SEEDS ?= 200
 oracle:
 	CGO_ENABLED=0 $(GO) test -vet=off -tags synctests ./internal/testing/sim/oracle -run TestSeeds -v -count=1 -timeout 0 \
 		-seed $(SEED) -seeds $(SEEDS) $(ORACLEFLAGS)

@@ -89,6 +89,7 @@ func hazards() []hazard {
 		{name: "lateRecord", shapes: tumbling, twists: twists{late: true}, cause: warnAbout(fmt.Sprint("@", lateTime), `\blate\b`)},
 		{name: "recordAhead", shapes: tumbling, twists: twists{ahead: true}, cause: warnAbout("", `\blate\b|\bahead\b`)},
 		{name: "futureColumn", shapes: shapes{futureQuery}, cause: warnAbout(oddKey, `\bahead\b|future`)},
+		{name: "bounded", shapes: shapes{anyTopology}, twists: twists{bounded: true}, fits: func(p *program) bool { return p.timed }},
 		{name: "foreignKeys", shapes: shapes{foreignKeyTopology}},
 		{name: "unexportedFields", shapes: shapes{unexportedTopology}, cause: stopOrWarn(`exported`)},
 		{

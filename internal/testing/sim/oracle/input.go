@@ -82,7 +82,7 @@ func (in *input) all() (records []record) {
 
 // twists are the unusual features that a hazard gives to a program or its input.
 type twists struct {
-	slow, stuck, large, late, ahead, fromEnd, crc32 bool
+	slow, stuck, large, late, ahead, fromEnd, crc32, bounded bool
 }
 
 // generator makes a program and its input.
@@ -134,7 +134,7 @@ func (g *generator) streamInput(topic string) *input {
 	if topic == events {
 		g.twist(&in.phases[1][count/2])
 	}
-	in.addClosers()
+	g.addClosers(in)
 	return in
 }
 
@@ -184,7 +184,7 @@ func (g *generator) tableInput(topic string) *input {
 		}
 	}
 
-	in.addClosers()
+	g.addClosers(in)
 	return in
 }
 
@@ -196,7 +196,7 @@ func (g *generator) staticInput(topic string) *input {
 	}
 
 	in.phases[1] = nil
-	in.addClosers()
+	g.addClosers(in)
 	return in
 }
 
@@ -223,7 +223,12 @@ func (g *generator) newRecord(key string, time int64) record {
 	return record{key: key, row: row{N: 1, Total: g.lastID}, time: time}
 }
 
-func (in *input) addClosers() {
+// addClosers leaves them out if the end of the input closes the windows.
+func (g *generator) addClosers(in *input) {
+	if g.bounded {
+		return
+	}
+
 	keys := closerKeys()
 	for wave := range int64(closerWaves) {
 		for _, key := range keys {

@@ -85,7 +85,8 @@ func (in *instance) start() {
 		if err == nil {
 			err = serve(ctx)
 		}
-		if !p.killed.Load() && (err != nil || ctx.Err() == nil) {
+		expected := err == nil && (ctx.Err() != nil || r.hazard.twists.bounded)
+		if !expected && !p.killed.Load() {
 			r.journal.note(in.name, notice{stopped, fmt.Sprint("ended: ", err)})
 		}
 	})
@@ -107,6 +108,7 @@ func (in *instance) openApplication(p *process) (serve func(context.Context) err
 		ClassicGroup:   r.classicGroup,
 		SessionTimeout: sessionTimeout,
 		CommitInterval: r.commitInterval,
+		Bounded:        r.hazard.twists.bounded,
 		Logger:         p.logger,
 	})
 	if err != nil {

@@ -76,11 +76,18 @@ func named(name string) hazard {
 }
 
 func TestFixedScenarios(t *testing.T) {
+	timedBehindRepartition := func(p *program) bool { return p.timed && p.repartitioned && p.partitions > 2 && len(p.steps) > 2 }
+
 	for name, h := range map[string]hazard{
-		"windows":     withShape(tumblingTopology),
-		"query":       withShape(statelessQuery),
-		"globalTable": named("addGlobalPartitions"),
-		"lostInput":   named("deleteInput"),
+		"windows":              withShape(tumblingTopology),
+		"repartitionedWindows": {name: "none", shapes: []func(*generator){anyTopology}, fits: timedBehindRepartition},
+		"chainedQueries":       {name: "none", shapes: []func(*generator){anyQueries}, fits: timedBehindRepartition},
+		"foreignKeys":          named("foreignKeys"),
+		"lostChangelog":        named("deleteChangelog"),
+		"fullDisk":             named("fillState"),
+		"query":                withShape(statelessQuery),
+		"globalTable":          named("addGlobalPartitions"),
+		"lostInput":            named("deleteInput"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

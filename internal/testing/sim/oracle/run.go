@@ -136,7 +136,7 @@ func (r *run) firstPhase() error {
 	if err := r.writeBacklog(0); err != nil {
 		return err
 	}
-	if r.oneBacklog {
+	if r.arrival == atOnce {
 		if err := r.writeBacklog(1); err != nil {
 			return err
 		}
@@ -202,9 +202,13 @@ func (r *run) awaitFirstPhase() error {
 	}
 }
 
-// secondPhase writes the rest of the input. A program that goes by time gets it as a backlog, and any other while it runs.
+// secondPhase writes the rest of the input.
 func (r *run) secondPhase() error {
-	if r.timed && !r.written[1] {
+	if r.hazard.twists.bounded {
+		return nil
+	}
+
+	if r.arrival != live && !r.written[1] {
 		if err := r.buildUpBacklog(); err != nil {
 			return err
 		}
@@ -227,12 +231,10 @@ func (r *run) secondPhase() error {
 	return errors.Join(err, <-written)
 }
 
-// buildUpBacklog writes the second phase while all instances are down or paused. A task that is paused takes an input for empty until
-// its next fetch, so only programs with one input are paused.
+// buildUpBacklog writes the second phase while all instances are down or paused.
 func (r *run) buildUpBacklog() error {
-	paused := len(r.inputs) == 1 && !r.instant && r.dice.oneIn(2)
 	for _, in := range r.fleet {
-		if paused {
+		if r.arrival == whilePaused {
 			r.journal.say("pause %s", in.name)
 			r.cluster.Net.Pause(in.name, true)
 			defer r.cluster.Net.Pause(in.name, false)
@@ -254,9 +256,15 @@ func (r *run) writeBacklog(phase int) error {
 	return nil
 }
 
-// writeSlowly spreads a phase over some seconds. It leaves out the global table.
+// writeSlowly spreads a phase over some seconds. It leaves out the global table. A program that goes by time gets one record after
+// another, so that its partitions are in order with each other too.
 func (r *run) writeSlowly(phase int) error {
-	const parts = 10
+	const length = 4 * time.Second
+
+	parts := 10
+	if r.timed {
+		parts = len(r.inputs[0].phases[phase])
+	}
 
 	r.journal.say("write phase %d slowly", phase)
 	for part := range parts {
@@ -270,7 +278,7 @@ func (r *run) writeSlowly(phase int) error {
 				return err
 			}
 		}
-		time.Sleep(300 * time.Millisecond)
+		time.Sleep(length / time.Duration(parts))
 	}
 	return nil
 }
@@ -310,6 +318,10 @@ func (r *run) judge(c *cause) (outcome string, excused bool, err error) {
 		d := compare(r.reader.result(), r.want)
 		stop := firstStop(notices)
 		switch excuse := c.excuse(d, notices); {
+		case r.hazard.twists.bounded && r.fleet[0].running():
+			if w.expired() {
+				return "", false, fmt.Errorf("stalled: the bounded run does not end; it says %s", summary(notices))
+			}
 		case d.none() && stop == nil && (w.caughtUp || w.expired()):
 			if alarm := firstAlarm(notices); alarm != nil && c == nil && r.hazard.act == nil {
 				return "", false, fmt.Errorf("false alarm: %s", alarm.text)

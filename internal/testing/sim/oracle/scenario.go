@@ -25,9 +25,21 @@ type scenario struct {
 	offline bool
 	// early says that the operator does not wait until the program has read the first phase.
 	early bool
+	// arrival says how the second phase is written.
+	arrival arrival
 	// rounds has the disturbances that follow each phase of the input.
 	rounds [phases][]disturbance
 }
+
+// arrival says what the instances do while input is written.
+type arrival string
+
+const (
+	live        arrival = "live"
+	whilePaused arrival = "paused"
+	whileDown   arrival = "down"
+	atOnce      arrival = "once" // with the first phase, before the start
+)
 
 // deployment says where and how a program runs.
 type deployment struct {
@@ -66,6 +78,12 @@ func (h hazard) newScenario(seed uint64) *scenario {
 	}
 	s.instant = s.brokers == 1 && dice.oneIn(3)
 	s.instances = max(s.instances, s.hazard.instances)
+	s.arrival = oneOf(dice, s.arrivals()...)
+	if h.twists.bounded { // it takes one thread, and a second run would close its windows again
+		s.instances = 1
+		s.threads = 1
+		return s
+	}
 
 	possible := s.disturbances()
 	for phase := range s.rounds {
@@ -74,6 +92,27 @@ func (h hazard) newScenario(seed uint64) *scenario {
 		}
 	}
 	return s
+}
+
+// arrivals returns the ways to write the second phase after which the result has to equal the batch's.
+func (s *scenario) arrivals() []arrival {
+	switch {
+	case s.oneBacklog || s.hazard.twists.bounded:
+		return []arrival{atOnce}
+	case !s.timed:
+		return []arrival{live}
+	case len(s.inputs) > 1: // a running task takes an input for empty until its next fetch, and goes on with the others
+		return []arrival{whileDown}
+	}
+
+	all := []arrival{whileDown}
+	if !s.instant {
+		all = append(all, whilePaused)
+	}
+	if !s.idles { // otherwise a writer that is delayed is late
+		all = append(all, live, live)
+	}
+	return all
 }
 
 // String describes the scenario in one line, which the flag -only matches.
@@ -94,11 +133,12 @@ func (s *scenario) String() string {
 	if s.early {
 		hazard += ",early"
 	}
-	return fmt.Sprintf("hazard=%s %s disturbances=%s %+v", hazard, s.program, strings.Join(rounds, "/"), struct {
-		Brokers, Instances, Threads, Standbys int
-		Instant, Classic                      bool
-		Commit                                time.Duration
-	}{s.brokers, s.instances, s.threads, s.standbys, s.instant, s.classicGroup, s.commitInterval})
+	return fmt.Sprintf("hazard=%s %s arrival=%s disturbances=%s %s", hazard, s.program, s.arrival, strings.Join(rounds, "/"), s.deployment)
+}
+
+func (d deployment) String() string {
+	return fmt.Sprintf("brokers=%d instant=%t instances=%d threads=%d standbys=%d classic=%t commit=%s",
+		d.brokers, d.instant, d.instances, d.threads, d.standbys, d.classicGroup, d.commitInterval)
 }
 
 // program is a topology or some persistent queries, with the input and the result of a batch.
@@ -122,7 +162,7 @@ type program struct {
 
 	stateful      bool
 	repartitioned bool
-	// timed says that the result depends on the order between partitions, so only a backlog must equal the batch.
+	// timed says that the result depends on the order between partitions, which limits how its input may arrive.
 	timed bool
 	// oneBacklog says that an operator holds records back for another that is timed. A task that has read all its input holds
 	// nobody back, so such a program gets all phases at once.

@@ -82,12 +82,12 @@ func anyTopology(base *generator) {
 		f = oneOf(g.dice, steps...)(f)
 	}
 
-	switch g.IntN(7) {
-	case 0:
+	switch last := g.IntN(7); {
+	case last == 0:
 		g.toStream(f)
-	case 1:
+	case last == 1:
 		g.toTable(g.tableSteps(g.aggregate(f)))
-	case 2:
+	case last == 2 && !g.bounded: // the end of the input fires no timer
 		g.toStream(g.timerWindows(f))
 	default:
 		g.toWindows(f, g.anyWindow())
@@ -446,7 +446,14 @@ func (g *topologyGenerator) timerWindows(f flow[stream]) flow[stream] {
 func (g *topologyGenerator) aggregate(f flow[stream]) flow[table] {
 	name := streams.As(g.step("aggregate"))
 	g.stateful = true
-	return then(f, summed(f.records), func(_ *streams.Builder, s stream) table { return streams.Aggregate(s.GroupByKey(), addTo, name) })
+	sums := then(f, summed(f.records), func(_ *streams.Builder, s stream) table { return streams.Aggregate(s.GroupByKey(), addTo, name) })
+	if g.oneIn(2) {
+		return sums
+	}
+
+	held := streams.As(g.step("suppress"))
+	g.dependOnTime(f)
+	return then(sums, sums.records, func(_ *streams.Builder, t table) table { return t.Suppress(time.Minute, held) })
 }
 
 func (g *topologyGenerator) tableSteps(f flow[table]) flow[table] {
