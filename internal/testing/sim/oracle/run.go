@@ -326,7 +326,7 @@ func (r *run) judge(c *cause) (outcome string, excused bool, err error) {
 			if alarm := firstAlarm(notices); alarm != nil && c == nil && r.hazard.act == nil {
 				return "", false, fmt.Errorf("false alarm: %s", alarm.text)
 			}
-			return "equal to the batch", false, nil
+			return fmt.Sprintf("equal to the batch's %d rows", d.wanted), false, nil
 		case excuse != nil && (stop == nil || c.mayStop):
 			return "excused by: " + excuse.text, true, nil
 		case stop != nil:
