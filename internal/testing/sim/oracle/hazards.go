@@ -50,7 +50,7 @@ func hazards() []hazard {
 	lostState := stopOrWarn(`streams_state_lost|` + lost(`changelog`).pattern.String())
 
 	return []hazard{
-		{name: "addPartitions", act: addPartitions, cause: stopOrWarn(`\d+ partitions|number of partitions`), fits: stateful},
+		{name: "addPartitions", act: addPartitions, cause: stopOrWarn(`\d+ partitions|same key is in partition`), fits: stateful},
 		{name: "addPartitionsStateless", act: addPartitions, anytime: true, shapes: stateless},
 		{name: "addPartitionsFromEnd", act: addPartitions, shapes: stateless, twists: twists{fromEnd: true}},
 		{name: "addGlobalPartitions", act: addGlobalPartitions, shapes: shapes{globalTopology}},
@@ -96,7 +96,7 @@ func hazards() []hazard {
 			name:   "otherPartitioner",
 			shapes: shapes{tableJoinQuery},
 			twists: twists{crc32: true},
-			cause:  stopOrWarn(`partitioner|wrong partition|belongs (in|to) partition`),
+			cause:  stopOrWarn(`partitioner|same key is in partition`),
 		},
 		{name: "inferredTypes", shapes: shapes{inferredQuery}, cause: warnAbout(oddKey, `sample.*offset|offset.*sample`)},
 		{name: "decimalSum", shapes: shapes{decimalQuery}, cause: warnAbout(oddKey, `DECIMAL|overflow`)},
