@@ -18,7 +18,9 @@ func NewNemesis(c *Cluster, topic string) *Nemesis {
 		load:    &load{c: c, seed: c.seed, topic: topic, partitions: 1, began: time.Now()},
 		rand:    rand.New(rand.NewPCG(c.seed, 8)),
 		careful: true,
-		faults:  []fault{kill, kill, powerOff, roll, pause, isolate, isolate, link, slow, drop, fill, broken, lag, hang, wipe, move},
+		faults: []fault{
+			kill, kill, powerOff, roll, pause, isolate, isolate, link, slow, drop, fill, broken, lag, hang, wipe, move,
+		},
 	}}
 }
 

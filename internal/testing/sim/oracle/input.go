@@ -179,7 +179,8 @@ func (g *generator) tableInput(topic string) *input {
 		// Only the last updates of a key show in a result, so some keys end with a deletion that is overtaken at once.
 		for i := range int64(keyCount) {
 			if end := timeAt(phase, count, count) + 1; g.oneIn(3) {
-				in.phases[phase] = append(in.phases[phase], record{key: keyName(i), time: end, deleted: true}, g.newRecord(keyName(i), end))
+				deletion := record{key: keyName(i), time: end, deleted: true}
+				in.phases[phase] = append(in.phases[phase], deletion, g.newRecord(deletion.key, end))
 			}
 		}
 	}

@@ -119,7 +119,9 @@ func decimalQuery(base *generator) {
 	r.records = summed(r.records)
 	r.records[slices.IndexFunc(r.records, func(r record) bool { return r.key == oddKey })].Price = price * overflowing
 	g.stateful = true
-	g.finish(g.create("TABLE", g.step("sum(decimal)"), r, "SELECT k, "+sumsSQL+", SUM(price) AS price FROM "+r.name+" GROUP BY k"))
+
+	query := fmt.Sprintf("SELECT k, %s, SUM(price) AS price FROM %s GROUP BY k", sumsSQL, r.name)
+	g.finish(g.create("TABLE", g.step("sum(decimal)"), r, query))
 }
 
 // inferredQuery copies a topic without a declaration. After its start, one event has a fraction or a new member.
@@ -219,7 +221,8 @@ func (g queryGenerator) joinStreams(l relation) relation {
 	r := g.source("STREAM", g.streamInput(others))
 	kind := oneOf(g.dice, innerJoin, leftJoin)
 	column, lefts := g.joinColumn(l)
-	query := fmt.Sprintf("SELECT l.%s AS k, %s FROM %s l %s JOIN %s r WITHIN %d MILLISECONDS GRACE PERIOD %d MILLISECONDS ON l.%[1]s = r.k",
+	query := fmt.Sprintf("SELECT l.%s AS k, %s FROM %s l %s JOIN %s r "+
+		"WITHIN %d MILLISECONDS GRACE PERIOD %d MILLISECONDS ON l.%[1]s = r.k",
 		column, combineSQL, l.name, kind, r.name, reach, l.grace)
 	g.stateful = true
 	g.timed = true
@@ -324,7 +327,8 @@ func (w window) clause(grace int64) string {
 	case w.size == w.advance:
 		return fmt.Sprintf("TUMBLING (SIZE %d MILLISECONDS, GRACE PERIOD %d MILLISECONDS)", w.size, grace)
 	}
-	return fmt.Sprintf("HOPPING (SIZE %d MILLISECONDS, ADVANCE BY %d MILLISECONDS, GRACE PERIOD %d MILLISECONDS)", w.size, w.advance, grace)
+	return fmt.Sprintf("HOPPING (SIZE %d MILLISECONDS, ADVANCE BY %d MILLISECONDS, GRACE PERIOD %d MILLISECONDS)",
+		w.size, w.advance, grace)
 }
 
 // parseKey turns a key in Java's format for windows into what windowKey returns.

@@ -53,7 +53,8 @@ func (d difference) none() bool { return len(d.missing)+len(d.extra) == 0 }
 
 // confinedTo reports whether all lines that differ contain a text.
 func (d difference) confinedTo(text string) bool {
-	return !slices.ContainsFunc(slices.Concat(d.missing, d.extra), func(line string) bool { return !strings.Contains(line, text) })
+	lacksText := func(line string) bool { return !strings.Contains(line, text) }
+	return !slices.ContainsFunc(slices.Concat(d.missing, d.extra), lacksText)
 }
 
 func (d difference) String() string {

@@ -256,8 +256,8 @@ func (r *run) writeBacklog(phase int) error {
 	return nil
 }
 
-// writeSlowly spreads a phase over some seconds. It leaves out the global table. A program that goes by time gets one record after
-// another, so that its partitions are in order with each other too.
+// writeSlowly spreads a phase over some seconds. It leaves out the global table. A program that goes by time gets one record
+// after another, so that its partitions are in order with each other too.
 func (r *run) writeSlowly(phase int) error {
 	const length = 4 * time.Second
 

@@ -133,7 +133,8 @@ func (s *scenario) String() string {
 	if s.early {
 		hazard += ",early"
 	}
-	return fmt.Sprintf("hazard=%s %s arrival=%s disturbances=%s %s", hazard, s.program, s.arrival, strings.Join(rounds, "/"), s.deployment)
+	return fmt.Sprintf("hazard=%s %s arrival=%s disturbances=%s %s",
+		hazard, s.program, s.arrival, strings.Join(rounds, "/"), s.deployment)
 }
 
 func (d deployment) String() string {

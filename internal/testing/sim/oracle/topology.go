@@ -133,7 +133,8 @@ func unexportedTopology(base *generator) {
 	name := g.step("aggregate(unexported)")
 	g.toTable(then(f, summed(f.records), func(_ *streams.Builder, s stream) table {
 		fold := func(_ string, r row, h hidden) hidden { return hidden{add(h.sum, r)} }
-		return streams.MapTable(streams.Aggregate(s.GroupByKey(), fold, streams.As(name)), func(_ string, h hidden) row { return h.sum })
+		sums := streams.Aggregate(s.GroupByKey(), fold, streams.As(name))
+		return streams.MapTable(sums, func(_ string, h hidden) row { return h.sum })
 	}))
 }
 
@@ -206,7 +207,9 @@ func (g *topologyGenerator) merge(f flow[stream]) flow[stream] {
 
 	other := g.stream(g.streamInput(others))
 	g.step("merge")
-	return then(f, slices.Concat(f.records, other.records), func(b *streams.Builder, s stream) stream { return s.Merge(other.build(b)) })
+	return then(f, slices.Concat(f.records, other.records), func(b *streams.Builder, s stream) stream {
+		return s.Merge(other.build(b))
+	})
 }
 
 func (g *topologyGenerator) filter(f flow[stream]) flow[stream] {
@@ -446,7 +449,9 @@ func (g *topologyGenerator) timerWindows(f flow[stream]) flow[stream] {
 func (g *topologyGenerator) aggregate(f flow[stream]) flow[table] {
 	name := streams.As(g.step("aggregate"))
 	g.stateful = true
-	sums := then(f, summed(f.records), func(_ *streams.Builder, s stream) table { return streams.Aggregate(s.GroupByKey(), addTo, name) })
+	sums := then(f, summed(f.records), func(_ *streams.Builder, s stream) table {
+		return streams.Aggregate(s.GroupByKey(), addTo, name)
+	})
 	if g.oneIn(2) {
 		return sums
 	}
@@ -477,7 +482,8 @@ func (g *topologyGenerator) regroupTable(f flow[table]) flow[table] {
 
 	return then(f, filtered(summed(rekeyed(f.records, keyOf)), inUse), func(_ *streams.Builder, t table) table {
 		groups := streams.GroupTableBy(t, func(key string, r row) (string, row) { return keyOf(key, r), r }, name)
-		return streams.AggregateTable(groups, addTo, func(_ string, r, sum row) row { return subtract(sum, r) }, name).Filter(inUse)
+		remove := func(_ string, r, sum row) row { return subtract(sum, r) }
+		return streams.AggregateTable(groups, addTo, remove, name).Filter(inUse)
 	})
 }
 
