@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"reflect"
 	"slices"
+	"strings"
 )
 
 // jsonUse says what a topology does with the JSON of a type.
@@ -54,7 +55,7 @@ func (f *jsonFields) visitField(parent reflect.Type, field reflect.StructField, 
 	if target.Kind() == reflect.Pointer {
 		target = target.Elem()
 	}
-	_, isProtobuf := reflect.PointerTo(parent).MethodByName("ProtoReflect")
+	isProtobuf := strings.HasPrefix(parent.Field(0).Type.PkgPath(), "google.golang.org/protobuf/")
 
 	switch {
 	case field.Tag.Get("json") == "-", field.Name == "_", field.Type.Size() == 0, target.PkgPath() == "sync":

@@ -21,7 +21,7 @@ type keyRange[K any] struct {
 // newKeyRange returns a range for the keys of a serde. encode may reuse its result.
 func newKeyRange[K any](keys serde.Serde[K], first, last *K, encode func(K) []byte) keyRange[K] {
 	r := keyRange[K]{first: first, last: last}
-	isJSON := jsonTypeOf(keys).Type == reflect.TypeFor[K]()
+	isJSON := jsonTypeOf(keys).of == reflect.TypeFor[K]()
 	if from, isTime := any(first).(*time.Time); isJSON && isTime {
 		r.compare = func(a, b K) int { return any(a).(time.Time).Compare(any(b).(time.Time)) }
 		r.from, r.to = jsonDate(from, -1), jsonDate(any(last).(*time.Time), 2)
@@ -108,16 +108,16 @@ func within[K, V any](r keyRange[K], scan iter.Seq2[K, V]) iter.Seq2[K, V] {
 func warnOfSlowRanges[K any](b *Builder, store string, keys serde.Serde[K]) {
 	key := jsonTypeOf(keys)
 	switch {
-	case !key.isDefault || key.Type != reflect.TypeFor[K]():
+	case !key.isDefault || key.of != reflect.TypeFor[K]():
 	case numberOrder[K]() != nil:
 		b.graph().Warnf(
 			"store %s keeps keys of type %[2]s as JSON, so they are not in numeric order, and Range reads all of them; use "+
 				"Keys(serde.Ordered[%[2]s]()) for a new store, or Keys(serde.JSON[%[2]s]()) to keep this format",
-			store, key.Type)
-	case key.Kind() == reflect.String:
+			store, key.of)
+	case key.of.Kind() == reflect.String:
 		b.graph().Warnf(
 			"store %s keeps keys of type %[2]s as JSON, whose quotes and escapes change their order, so Range may miss some; "+
 				"use Keys(serde.Plain[%[2]s]()) for a new store, or Keys(serde.JSON[%[2]s]()) to keep this format",
-			store, key.Type)
+			store, key.of)
 	}
 }

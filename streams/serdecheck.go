@@ -12,8 +12,9 @@ const exportRemedy = `export what you need, tag the rest with json:"-", or choos
 
 // jsonType is a type that a serde encodes with encoding/json.
 type jsonType struct {
-	reflect.Type      // nil if the serde has another format
-	isDefault    bool // the user has not asked for JSON
+	// of is nil if the serde has another format. Embedding it would keep the linker from dropping any unused method.
+	of        reflect.Type
+	isDefault bool // the user has not asked for JSON
 }
 
 // serdeWrapper is a serde that adds something to the bytes of another one.
@@ -31,7 +32,7 @@ func jsonTypeOf[T any](s serde.Serde[T]) jsonType {
 	if reflect.TypeOf(s) != reflect.TypeOf(chosen) {
 		return jsonType{}
 	}
-	return jsonType{Type: reflect.TypeFor[T](), isDefault: s != chosen}
+	return jsonType{of: reflect.TypeFor[T](), isDefault: s != chosen}
 }
 
 // checkStored refuses a type of which a store would keep no field, and warns about one of which it would lose some.
@@ -42,14 +43,14 @@ func checkStored[K, V any](b *Builder, store string, keys serde.Serde[K], values
 		switch {
 		case lost == "":
 		case keeps:
-			b.graph().Warnf("store %s keeps %s as JSON, which loses the unexported %s; %s", store, t.Type, lost, exportRemedy)
+			b.graph().Warnf("store %s keeps %s as JSON, which loses the unexported %s; %s", store, t.of, lost, exportRemedy)
 		default:
 			b.graph().Errorf("store %s cannot keep %s as JSON: the type has no exported field, so it would lose the %s; %s",
-				store, t.Type, lost, exportRemedy)
+				store, t.of, lost, exportRemedy)
 		}
 	}
 
-	if key.isDefault && key.Type == reflect.TypeFor[time.Time]() {
+	if key.isDefault && key.of == reflect.TypeFor[time.Time]() {
 		b.graph().Warnf(
 			"store %s keeps keys of type time.Time as JSON, so they are not in the order of time, and one instant in two time"+
 				" zones is two keys; use Keys(serde.Time()) for a new store, or Keys(serde.JSON[time.Time]()) to keep this format",
@@ -61,7 +62,7 @@ func checkStored[K, V any](b *Builder, store string, keys serde.Serde[K], values
 func checkCarried[T any](b *Builder, topic string, s serde.Serde[T]) {
 	t := jsonTypeOf(s)
 	if lost, _ := t.lostFields(jsonUse{encodes: true, decodes: true}); lost != "" {
-		b.graph().Warnf("internal topic %s carries %s as JSON, which loses the unexported %s; %s", topic, t.Type, lost,
+		b.graph().Warnf("internal topic %s carries %s as JSON, which loses the unexported %s; %s", topic, t.of, lost,
 			exportRemedy)
 	}
 }
@@ -71,7 +72,7 @@ func checkExchanged[K, V any](b *Builder, topic string, use jsonUse, keys serde.
 	key := jsonTypeOf(keys)
 	for _, t := range []jsonType{key, jsonTypeOf(values)} {
 		if lost, keeps := t.lostFields(use); lost != "" && !keeps {
-			b.graph().Warnf("topic %s has %s as JSON, which ignores the unexported %s; %s", topic, t.Type, lost, exportRemedy)
+			b.graph().Warnf("topic %s has %s as JSON, which ignores the unexported %s; %s", topic, t.of, lost, exportRemedy)
 		}
 	}
 
@@ -79,17 +80,17 @@ func checkExchanged[K, V any](b *Builder, topic string, use jsonUse, keys serde.
 		b.graph().Warnf(
 			"topic %s has keys of the named type %[2]s, which are JSON by default, so they do not match keys that are a plain"+
 				" %[3]s; use Keys(serde.Plain[%[2]s]()) for plain keys, or Keys(serde.JSON[%[2]s]()) to keep this format",
-			topic, key.Type, key.Kind())
+			topic, key.of, key.of.Kind())
 	}
 }
 
 // lostFields names the fields that JSON ignores, or returns "". It also reports whether JSON keeps any field.
 func (t jsonType) lostFields(use jsonUse) (lost string, keeps bool) {
-	if t.Type == nil {
+	if t.of == nil {
 		return "", true
 	}
 
-	f := inspectJSON(t.Type, use)
+	f := inspectJSON(t.of, use)
 	switch len(f.lost) {
 	case 0:
 		return "", true
@@ -105,9 +106,9 @@ func (t jsonType) isNamedPlain() bool {
 		return false
 	}
 
-	switch t.Kind() {
+	switch t.of.Kind() {
 	case reflect.String, reflect.Bool, reflect.Int, reflect.Int16, reflect.Int32, reflect.Int64, reflect.Float32, reflect.Float64:
 		return true
 	}
-	return t.Kind() == reflect.Slice && t.Elem() == reflect.TypeFor[byte]()
+	return t.of.Kind() == reflect.Slice && t.of.Elem() == reflect.TypeFor[byte]()
 }
