@@ -59,8 +59,8 @@ type TaskStatus struct {
 	Stall string `json:"stall,omitempty"`
 	// Clock is its event time, or zero if it has none yet.
 	Clock time.Time `json:"clock,omitzero"`
-	// HeldBy names the task upstream that keeps the clock from passing Bound, or the slower one that this task is paused for. It is
-	// empty if there is none.
+	// HeldBy names the task upstream that keeps the clock from passing Bound, or the slower one that this task is paused for.
+	// It is empty if there is none.
 	HeldBy string    `json:"held_by,omitempty"`
 	Bound  time.Time `json:"bound,omitzero"`
 }

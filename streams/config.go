@@ -91,11 +91,13 @@ type Config struct {
 	// MaxTimeAhead is how far a record's time may be ahead of the wall clock. A later record is processed and reported, but moves
 	// no clock, so it does not make the others late. 0 means no limit.
 	MaxTimeAhead time.Duration
-	// OnLate is called for each record that comes too late for a window, a join or a versioned table, unless a Late stream takes it.
+	// OnLate is called for each record that comes too late for a window, a join or a versioned table, unless a Late stream
+	// takes it.
 	// The threads call it, and may do so again after a failure. It may be nil.
 	OnLate func(LateRecord)
-	// Upstream returns other applications that may write this one's input. Event time then waits for their slowest task, as it does
-	// behind a repartition topic. They need not run in this process. It is called often, by several goroutines, and may be nil.
+	// Upstream returns other applications that may write this one's input. Event time then waits for their slowest task, as
+	// it does behind a repartition topic. They need not run in this process. It is called often, by several goroutines, and
+	// may be nil.
 	Upstream func() []*App
 
 	// SkipBadRecords goes on after a record that cannot be decoded, or on which your code fails or panics. DeadLetterTopic does
@@ -137,7 +139,8 @@ func (c Config) check() error {
 	refuse(min(c.Standbys, c.Threads, c.ReplicationFactor) < 0 || shortest < 0, "Config has a negative number")
 	refuse(c.MaxRecordBytes != 0 && (c.MaxRecordBytes < engine.MinBatchBytes || c.MaxRecordBytes > engine.MaxBatchBytes),
 		"Config.MaxRecordBytes must be from 512 bytes to 96 MiB")
-	refuse(c.TransactionTimeout > 0 && c.TransactionTimeout <= max(c.CommitInterval, c.BacklogCommitInterval, defaultCommitInterval),
+	longestInterval := max(cmp.Or(c.CommitInterval, defaultCommitInterval), c.BacklogCommitInterval)
+	refuse(c.TransactionTimeout > 0 && c.TransactionTimeout <= longestInterval,
 		"Config.TransactionTimeout must be longer than the commit intervals")
 	if _, known := codecOf(c.Compression); !known {
 		errs = append(errs, fmt.Errorf("Config.Compression %q is unknown; use none, gzip, snappy, lz4 or zstd", c.Compression))

@@ -73,7 +73,8 @@ func TestALostChangelogEndsTheApplication(t *testing.T) {
 				}
 
 				// While a streams group has members, the brokers create its internal topics.
-				if topics, err := b.admin.ListTopics(b.Context()); err != nil || topics.Has(changelog) && !c.recreated && !c.running {
+				topics, err := b.admin.ListTopics(b.Context())
+				if err != nil || topics.Has(changelog) && !c.recreated && !c.running {
 					b.Errorf("the topics are %v, %v", topics.Names(), err)
 				}
 			})
@@ -177,7 +178,8 @@ func TestRecordsMayBeAsLargeAsTheirTopicsAllow(t *testing.T) {
 		b.must(err)
 
 		builder := streams.NewBuilder()
-		large := streams.MapValues(streams.From[string, string](builder, "in"), func(v string) string { return strings.Repeat(v, 2e6) })
+		enlarge := func(v string) string { return strings.Repeat(v, 2e6) }
+		large := streams.MapValues(streams.From[string, string](builder, "in"), enlarge)
 		large.Repartition().ToTable().ToStream().To("out")
 		b.start(builder)
 
@@ -185,7 +187,8 @@ func TestRecordsMayBeAsLargeAsTheirTopicsAllow(t *testing.T) {
 		b.expect(strings.Repeat("x", 2e6))
 
 		b.write("in", 0, "too large")
-		if err := b.awaitEnd(); err == nil || !strings.Contains(err.Error(), "the limit is 5000000; raise the topic's max.message.bytes") {
+		const want = "the limit is 5000000; raise the topic's max.message.bytes"
+		if err := b.awaitEnd(); err == nil || !strings.Contains(err.Error(), want) {
 			b.Errorf("got %v", err)
 		}
 	})
@@ -207,7 +210,9 @@ func TestInstancesWithACopiedStateDirectoryStopFencingEachOther(t *testing.T) {
 			b.write("in", 0, "a")
 			b.expect(fmt.Sprint("a", i))
 		}
-		b.cluster.Until(b, "each has one task", func(context.Context) bool { return len(first.Tasks()) == 1 && len(b.app.Tasks()) == 1 })
+		b.cluster.Until(b, "each has one task", func(context.Context) bool {
+			return len(first.Tasks()) == 1 && len(b.app.Tasks()) == 1
+		})
 	})
 }
 

@@ -213,8 +213,8 @@ func TestALateRecordNamesTheOneThatMovedTheClock(t *testing.T) {
 
 		b.expect("page0 0 2")
 		b.awaitWarning("streams_time_ahead", "partition 0, offset 1 has the time 2000-01-01T00:30")
-		b.awaitWarning("streams_late_records", "offset 4 has the time 1999-09-23T00:00:06Z, but the clock is at 1999-09-23T00:01:00Z; "+
-			"the latest record is in topic in, partition 0, offset 3")
+		b.awaitWarning("streams_late_records", "offset 4 has the time 1999-09-23T00:00:06Z, "+
+			"but the clock is at 1999-09-23T00:01:00Z; the latest record is in topic in, partition 0, offset 3")
 		if late.Load() != 1 {
 			b.Errorf("%d records were late", late.Load())
 		}

@@ -46,7 +46,8 @@ type LateRecord struct {
 
 // String says what is late, and why.
 func (r LateRecord) String() string {
-	return task.LateRecord{RecordID: task.RecordID(r.RecordID), Time: r.Time, Clock: r.Clock, MovedBy: task.RecordID(r.MovedBy)}.String()
+	late := task.LateRecord{RecordID: task.RecordID(r.RecordID), Time: r.Time, Clock: r.Clock, MovedBy: task.RecordID(r.MovedBy)}
+	return late.String()
 }
 
 func publicLate(r task.LateRecord) LateRecord {

@@ -93,8 +93,8 @@ func (s *openWindows[K, V]) assumeAbsent(key []byte, id windowID) {
 	}
 }
 
-// retainedFrom returns the lowest id.time that has not expired. With stream time, a store goes by its own newest entry, as in Java,
-// unless the clock has not followed that entry.
+// retainedFrom returns the lowest id.time that has not expired. With stream time, a store goes by its own newest entry, as in
+// Java, unless the clock has not followed that entry.
 func (s *openWindows[K, V]) retainedFrom() int64 {
 	if s.clock.IsStreamTime() && *s.newest <= s.clock.Now+1 && !s.clock.IsHeld() {
 		return *s.newest - s.layout.retention + 1

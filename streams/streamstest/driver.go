@@ -166,7 +166,7 @@ func (d *Driver) warn(warning string) {
 	}
 }
 
-// expand makes the topology read those of some topics that match its patterns.
+// expand makes the topology read the given topics if they match its patterns.
 func (d *Driver) expand(topics []string) {
 	var err error
 	d.topology, err = d.declared.Expand(topics)

@@ -48,7 +48,8 @@ func eventTimeCauses(g groups.Description) []Cause {
 			slowest.name(), eventTimeText(slowest.Time), humanize.Count(slowest.Lag, "record"))
 		try = "wait until that partition has caught up: klamm group describe " + humanize.Quote(g.Group) + " --watch"
 	default:
-		why += fmt.Sprintf(" It waits for the watermark of %s, which is %s and not idle.", slowest.name(), eventTimeText(slowest.Time))
+		why += fmt.Sprintf(" It waits for the watermark of %s, which is %s and not idle.",
+			slowest.name(), eventTimeText(slowest.Time))
 		try = "write to that partition, or give the source an idle timeout"
 	}
 

@@ -30,8 +30,8 @@ const (
 	requestTimeout = 5 * time.Second
 	// stallTime is how long a cursor may have only failures before the caller hears of them.
 	stallTime = 5 * time.Second
-	// replicaLease is how long a cursor reads from a follower before it asks the leader again, which knows whether that is still in
-	// sync. After a follower has failed, all cursors read from their leaders for as long.
+	// replicaLease is how long a cursor reads from a follower before it asks the leader again, which knows whether that is
+	// still in sync. After a follower has failed, all cursors read from their leaders for as long.
 	replicaLease = 30 * time.Second
 
 	// A response has at most half of a fetcher's memory, within these bounds.

@@ -59,8 +59,8 @@ func awaitEnd(session int, marker string, signal syscall.Signal) {
 	}
 }
 
-// processesOf returns the live processes that are in the session or have the marker in their environment. The list is not complete
-// if a process was replacing its program meanwhile.
+// processesOf returns the live processes that are in the session or have the marker in their environment. The list is not
+// complete if a process was replacing its program meanwhile.
 func processesOf(session int, marker string) (pids []int, complete bool) {
 	entries, _ := os.ReadDir("/proc") // other systems have none
 
@@ -91,7 +91,8 @@ const (
 	statEnvEnd      = 51
 )
 
-// environmentOf returns a process's environment, and whether that is all of it. During an exec, Linux returns none or a part of it.
+// environmentOf returns a process's environment, and whether that is all of it. During an exec, Linux returns none or a part
+// of it.
 func environmentOf(pid int) (environment []byte, whole bool) {
 	environment, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
 	stat := statOf(pid)

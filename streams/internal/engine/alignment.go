@@ -33,8 +33,8 @@ func (s *session) slowestFirst() {
 	})
 }
 
-// isAhead reports whether a task should leave its turn to slower, which may be nil, or to a writer in another thread. It waits for
-// one in its own thread only until the next tick.
+// isAhead reports whether a task should leave its turn to slower, which may be nil, or to a writer in another thread. It
+// waits for one in its own thread only until the next tick.
 func (s *session) isAhead(sl, slower *slot) bool {
 	if sl.lead.pausedBy != "" {
 		return true

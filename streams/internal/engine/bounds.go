@@ -54,8 +54,8 @@ func (h holder) String() string {
 	return fmt.Sprintf("in %s, partition %d of topic %s %s, %s", h.Application, h.partition, h.Topic, at, rest)
 }
 
-// readBounds returns the bounds of some topics. It reads the writers' offsets first, and the ends of the topics afterwards, so the
-// results of all that the offsets cover are below the ends.
+// readBounds returns the bounds of some topics. It reads the writers' offsets first, and the ends of the topics afterwards,
+// so the results of all that the offsets cover are below the ends.
 func (in *Instance) readBounds(ctx context.Context, writers map[string]task.Writers) (map[string]bound, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -3,110 +3,16 @@ package engine
 import (
 	"context"
 	"fmt"
-	"hash/crc32"
 	"maps"
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/klamm/klamm/internal/protocol/taskmeta"
-	"github.com/klamm/klamm/streams/internal/state"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
-// A task commits an entry for each topic that it writes, so that the next owner can tell whether the topic is still the same.
-// The entry's name has a checksum of the topic's name and the beginning of its id. For a changelog, the value is the offset
-// after the task's last record.
-
-func writtenPrefix(topic string) string {
-	return fmt.Sprintf("klamm#%08x:", crc32.ChecksumIEEE([]byte(topic)))
-}
-
-func shortID(id [16]byte) string { return fmt.Sprintf("%x", id[:4]) }
-
-// written is what an offset says about a topic that its task has written.
-type written struct {
-	known bool
-	id    string // as from shortID
-	end   int64
-}
-
-func writtenIn(metadata, topic string) written {
-	m, _ := taskmeta.Parse(metadata)
-	for _, e := range m.Entries {
-		if id, ok := strings.CutPrefix(e.Name, writtenPrefix(topic)); ok {
-			return written{known: true, id: id, end: e.Value}
-		}
-	}
-
-	return written{}
-}
-
-// written returns what the offsets that a task starts from say about a topic.
-func (sl *slot) written(topic string) (w written) {
-	for _, start := range sl.starts {
-		if found := writtenIn(start.Metadata, topic); found.known && found.end >= w.end {
-			w = found
-		}
-	}
-
-	return w
-}
-
-// notes returns the entries that a task commits for the checks of its next start.
-func (s *session) notes(sl *slot, in *input) (notes []taskmeta.Entry) {
-	if size := sl.starts[in.Topic].firstSize; size != 0 {
-		notes = append(notes, taskmeta.Entry{Name: firstSizeEntry, Value: int64(size)})
-	}
-
-	ids := s.latestTopics.Load().ids
-	for _, topic := range s.writtenTopics(s.subtopology(sl.id)) {
-		if id, exists := ids[topic]; exists {
-			notes = append(notes, taskmeta.Entry{Name: writtenPrefix(topic) + shortID(id), Value: sl.changelogEnds[topic]})
-		}
-	}
-
-	return notes
-}
-
-// writtenTopics returns the changelogs and the sinks of a subtopology.
-func (s *session) writtenTopics(sub *task.Subtopology) (names []string) {
-	t := s.in.o.Topology
-	for _, store := range sub.Stores {
-		names = append(names, t.Changelog(store))
-	}
-	for _, sink := range sub.Sinks {
-		if name := t.TopicName(sink); !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
-
-	return names
-}
-
-// noteChangelogEnds takes the offsets of the last changelog records, which the brokers have acknowledged. It refuses one before an
-// earlier record, because the changelog has then lost the state that it builds on.
-func (s *session) noteChangelogEnds(last map[*state.Store]*kgo.Record) error {
-	for _, r := range last {
-		for _, sl := range s.active {
-			end, owns := sl.changelogEnds[r.Topic]
-			if !owns || sl.id.Partition != r.Partition {
-				continue
-			}
-
-			if r.Offset < end {
-				s.in.diverged.Store(topicPartition{r.Topic, r.Partition}, true)
-				return restartError{fmt.Errorf("partition %d of changelog %s has lost records", r.Partition, r.Topic)}
-			}
-			sl.changelogEnds[r.Topic] = r.Offset + 1
-		}
-	}
-
-	return nil
-}
-
-// checkWrittenTopics asks for a new session, with its checks, if a topic that the tasks write is gone. It is safe for concurrent use.
+// checkWrittenTopics asks for a new session, with its checks, if a topic that the tasks write is gone. It is safe for
+// concurrent use.
 func (s *session) checkWrittenTopics(now *topics) error {
 	before := s.latestTopics.Load()
 	for _, sub := range s.in.o.Topology.Subtopologies {
@@ -126,7 +32,8 @@ func (s *session) checkSinks(sl *slot) {
 	for _, sink := range s.subtopology(sl.id).Sinks {
 		topic := s.env.Topology.TopicName(sink)
 		if w := sl.written(topic); w.known && w.id != shortID(s.topics.ids[topic]) {
-			s.warn("streams_output_deleted", "a topic that the task writes was deleted or replaced, and may lack its earlier records",
+			s.warn("streams_output_deleted",
+				"a topic that the task writes was deleted or replaced, and may lack its earlier records",
 				"task", sl.id, "topic", topic)
 		}
 	}
@@ -147,24 +54,32 @@ func (s *session) checkChangelog(ctx context.Context, sl *slot, c *changelog, re
 		return s.in.lostChangelog(c.store, "was deleted and created again")
 	case !restored:
 	case c.end < w.end && (replaced || w.id == shortID(c.position.TopicID)):
-		s.warn("streams_state_lost", "a changelog is shorter than at the last commit, so the state may lack updates",
+		s.warn("streams_state_lost",
+			"a changelog is shorter than at the last commit, so the state may lack updates",
 			"task", sl.id, "topic", c.topic, "end", c.end, "committed", w.end)
 	case replaced:
-		s.warn("streams_state_lost", "a changelog was replaced by another topic with its name, so the state may differ",
+		s.warn("streams_state_lost",
+			"a changelog was replaced by another topic with its name, so the state may differ",
 			"task", sl.id, "topic", c.topic)
 	case !empty && len(sl.ownOffsets()) < len(sl.starts) && !s.in.db.IsEmpty(&c.store.Spec, c.partition):
-		s.warn("streams_state_without_offsets", "a task has state, but the offset of an input has expired, was reset, or belonged to "+
-			"a deleted topic; records may count twice, or not at all. To start over, run: klamm streams reset "+s.env.Topology.ApplicationID,
+		s.warn("streams_state_without_offsets",
+			"a task has state, but the offset of an input has expired, was reset, or belonged to a deleted topic; "+
+				"records may count twice, or not at all. To start over, run: klamm streams reset "+s.env.Topology.ApplicationID,
 			"task", sl.id, "store", c.store.Name, "inputs", strings.Join(slices.Sorted(maps.Keys(sl.starts)), " "))
 	case w.id == shortID(c.position.TopicID) && c.afterLast > w.end && !s.in.o.AtLeastOnce:
-		s.warn("streams_state_without_offsets", "a changelog has records from after the task's last commit; if older offsets were "+
-			"put back, records count twice", "task", sl.id, "topic", c.topic, "committed", w.end)
+		s.warn("streams_state_without_offsets",
+			"a changelog has records from after the task's last commit; if older offsets were put back, records count "+
+				"twice",
+			"task", sl.id, "topic", c.topic, "committed", w.end)
 	case c.fromStart && c.start > 0 && c.store.Layout.ExpiredBefore == nil && s.in.deletesRecords(ctx, c.topic):
-		s.warn("streams_state_lost", "a changelog's first records were deleted, so the state may lack keys; set its cleanup.policy "+
-			"to compact", "task", sl.id, "topic", c.topic)
+		s.warn("streams_state_lost",
+			"a changelog's first records were deleted, so the state may lack keys; set its cleanup.policy to compact",
+			"task", sl.id, "topic", c.topic)
 	case c.mayLackOpenWindows():
-		s.warn("streams_state_lost", "retention has deleted a changelog's first records while event time was far behind the wall "+
-			"clock, so open windows may lack records", "task", sl.id, "topic", c.topic)
+		s.warn("streams_state_lost",
+			"retention has deleted a changelog's first records while event time was far behind the wall clock, so open "+
+				"windows may lack records",
+			"task", sl.id, "topic", c.topic)
 	}
 
 	return nil
@@ -243,8 +158,10 @@ func (in *Instance) checkMissingChangelog(ctx context.Context, store *task.Store
 
 	if !hadState {
 		if isNew {
-			in.warnings.warn(in.o.Logger, "streams_state_lost", "a store has no changelog, so it starts empty, without the records "+
-				"that the application has processed so far", "store", store.Name, "topic", topic)
+			in.warnings.warn(in.o.Logger, "streams_state_lost",
+				"a store has no changelog, so it starts empty, without the records that the application has processed so "+
+					"far",
+				"store", store.Name, "topic", topic)
 		}
 		return nil
 	}
@@ -272,8 +189,10 @@ func (in *Instance) checkOffsetsExist(ctx context.Context) error {
 	for _, sub := range in.o.Topology.Subtopologies {
 		for _, source := range sub.Sources {
 			if topic := source.Topic.Name; !source.Topic.Internal && source.Pattern == nil && len(committed[topic]) == 0 {
-				in.warnings.warn(in.o.Logger, "streams_offsets_missing", "the application has run before, but has no offsets for an "+
-					"input; unless the input is new or you have reset them, they have expired or their topic was deleted", "topic", topic)
+				in.warnings.warn(in.o.Logger, "streams_offsets_missing",
+					"the application has run before, but has no offsets for an input; unless the input is new or you have "+
+						"reset them, they have expired or their topic was deleted",
+					"topic", topic)
 			}
 		}
 	}

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// A session reads the bounds once in a commit interval. It begins at minPollDelay while a record waits for them, and slows down
-	// to maxPollDelay while nothing changes.
+	// A session reads the bounds once in a commit interval. It begins at minPollDelay while a record waits for them, and
+	// slows down to maxPollDelay while nothing changes.
 	minPollDelay = 5 * time.Millisecond
 	maxPollDelay = time.Second
 	// holdTime is how long a bound may keep a task waiting without moving, before that counts as a stall.
@@ -48,7 +48,8 @@ func (s *session) findWriters() map[string]task.Writers {
 	return s.in.o.Topology.FindWriters(s.topics.sizes, others)
 }
 
-// checkWriters asks for a new session if another application has begun to write a source, because the tasks would not wait for it.
+// checkWriters asks for a new session if another application has begun to write a source, because the tasks would not wait
+// for it.
 func (s *session) checkWriters() error {
 	for topic := range s.findWriters() {
 		if _, known := s.env.Writers[topic]; !known {
@@ -194,7 +195,8 @@ func (s *session) checkHold(sl *slot) error {
 	stall := errors.New("event time does not advance: " + sl.hold.by)
 	if !sl.hold.reported {
 		sl.hold.reported = true
-		s.warn("streams_clock_held", "a task waits for the writers of its input", "task", sl.id, "topic", in.Topic, "cause", sl.hold.by)
+		s.warn("streams_clock_held", "a task waits for the writers of its input",
+			"task", sl.id, "topic", in.Topic, "cause", sl.hold.by)
 	}
 
 	return stall

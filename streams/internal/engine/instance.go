@@ -205,7 +205,9 @@ func (in *Instance) runOnState(ctx context.Context) (err error) {
 		}
 	})
 
-	if err := in.runMatching(runCtx); err != nil && (ctx.Err() == nil || !errors.Is(err, context.Canceled) && !errors.Is(err, ctx.Err())) {
+	err = in.runMatching(runCtx)
+	interrupted := ctx.Err() != nil && (errors.Is(err, context.Canceled) || errors.Is(err, ctx.Err()))
+	if err != nil && !interrupted {
 		return err
 	}
 	return in.stopped(ctx)

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 const (
@@ -44,7 +43,7 @@ func (o *outputs) prepare(topic string) {
 
 	in := o.s.in
 	if _, exists := o.s.topics.ids[topic]; !exists {
-		o.create(topic)
+		_, _ = in.outputPartitions(o.s.ctx, topic) // if the brokers do not create it, the record fails
 	}
 
 	limit := in.batchLimit(o.s.ctx, topic)
@@ -55,18 +54,6 @@ func (o *outputs) prepare(topic string) {
 		limit = min(limit, configured)
 	}
 	o.limits.Store(topic, int32(min(max(limit, MinBatchBytes), MaxBatchBytes)))
-}
-
-// create lets the brokers create a topic if they do that on first use. Otherwise its first record fails.
-func (o *outputs) create(topic string) {
-	_ = o.s.in.retry(o.s.ctx, "create topic "+topic, func(ctx context.Context) error {
-		q := kmsg.NewPtrMetadataRequest()
-		q.AllowAutoTopicCreation = true
-		q.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
-
-		_, err := q.RequestWith(ctx, o.s.in.admin)
-		return err
-	})
 }
 
 // limit returns the size of a topic's batches. It is safe for concurrent use.
@@ -89,7 +76,8 @@ func (o *outputs) explain(r *kgo.Record, err error) error {
 		return fmt.Errorf("%w If it is missing, create it with: klamm topic create %s", err, r.Topic)
 	case errors.Is(err, kerr.MessageTooLarge):
 		return fmt.Errorf("%w; a record has %d bytes, and the limit is %d; raise the topic's max.message.bytes, and "+
-			"Config.MaxRecordBytes if it is set or this user may not read the topic's configuration", err, len(r.Key)+len(r.Value), o.limit(r.Topic))
+			"Config.MaxRecordBytes if it is set or this user may not read the topic's configuration",
+			err, len(r.Key)+len(r.Value), o.limit(r.Topic))
 	case errors.Is(err, kerr.InvalidTimestamp):
 		return fmt.Errorf("%w; raise the topic's message.timestamp.after.max.ms or message.timestamp.before.max.ms", err)
 	}

@@ -90,7 +90,8 @@ func (p *producer) makeRoom(r *kgo.Record) {
 
 	if size > p.s.bufferBytes && size <= int(p.outputs.limit(r.Topic)) {
 		p.s.bufferBytes = 2 * size
-		p.s.fail(restartError{fmt.Errorf("a record of %d bytes needs a larger buffer; set Config.MaxRecordBytes to avoid this", size)})
+		err := fmt.Errorf("a record of %d bytes needs a larger buffer; set Config.MaxRecordBytes to avoid this", size)
+		p.s.fail(restartError{err})
 	}
 }
 

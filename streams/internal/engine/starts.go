@@ -108,7 +108,8 @@ func (s *session) firstSize(ctx context.Context, source *task.Source, topic stri
 
 	// The task of partition 0 commits an offset for all topics that match when it starts.
 	for other := range committed {
-		if o, ok := committed.Lookup(other, 0); ok && o.At >= 0 && source.Pattern != nil && source.Pattern.Names.MatchString(other) {
+		matches := source.Pattern != nil && source.Pattern.Names.MatchString(other)
+		if o, ok := committed.Lookup(other, 0); ok && o.At >= 0 && matches {
 			return matchedLater, nil
 		}
 	}
@@ -136,7 +137,9 @@ func (s *session) fetchCommitted(ctx context.Context, topic string, partition in
 
 		g := kmsg.NewOffsetFetchRequestGroup()
 		g.Group = s.env.Topology.ApplicationID
-		g.Topics = []kmsg.OffsetFetchRequestGroupTopic{{Topic: topic, TopicID: s.topics.ids[topic], Partitions: []int32{partition}}}
+		g.Topics = []kmsg.OffsetFetchRequestGroupTopic{
+			{Topic: topic, TopicID: s.topics.ids[topic], Partitions: []int32{partition}},
+		}
 		q := kmsg.NewPtrOffsetFetchRequest()
 		q.RequireStable, q.Groups = true, []kmsg.OffsetFetchRequestGroup{g}
 		resp, err := q.RequestWith(ctx, member.NewCoordinator(s.in.admin, g.Group))
@@ -149,7 +152,8 @@ func (s *session) fetchCommitted(ctx context.Context, topic string, partition in
 			}
 			if len(g.Topics) == 1 && len(g.Topics[0].Partitions) == 1 {
 				p := g.Topics[0].Partitions[0]
-				if committed.Offset = p.Offset; p.Metadata != nil {
+				committed.Offset = p.Offset
+				if p.Metadata != nil {
 					committed.Metadata = *p.Metadata
 				}
 				return kerr.ErrorForCode(p.ErrorCode)

@@ -26,7 +26,7 @@ const (
 )
 
 // errSameID ends a run, so that the next one has another id.
-var errSameID = errors.New("the instance is fenced again and again, perhaps by one with a copy of its state directory; it takes a new id")
+var errSameID = errors.New("the instance keeps being fenced, perhaps by a copy of its state directory, so it takes a new id")
 
 // thread runs sessions, one after another.
 type thread struct {
@@ -73,7 +73,8 @@ func (t *thread) run(ctx context.Context) error {
 		}
 
 		if errors.Is(err, group.ErrFenced) || errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch) {
-			fencings = slices.DeleteFunc(append(fencings, time.Now()), func(at time.Time) bool { return time.Since(at) > fencingTime })
+			fencings = slices.DeleteFunc(fencings, func(at time.Time) bool { return time.Since(at) > fencingTime })
+			fencings = append(fencings, time.Now())
 		}
 		if len(fencings) == maxFencings && t.longestTurn < slowCallTime {
 			return restartError{fmt.Errorf("%w: %v", errSameID, err)}

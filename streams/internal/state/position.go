@@ -72,7 +72,8 @@ func (db *DB) Restore(spec *Spec, partition int32, records []Entry, after Positi
 	return db.RestoreAt(spec, partition, records, after, math.MaxInt64)
 }
 
-// RestoreAt is Restore for a store whose operator's clock may be far behind the records. It keeps what has not expired by that clock.
+// RestoreAt is Restore for a store whose operator's clock may be far behind the records. It keeps what has not expired by
+// that clock.
 func (db *DB) RestoreAt(spec *Spec, partition int32, records []Entry, after Position, clock int64) error {
 	v := view{prefix: spec.dataPrefix(partition)}
 	var newest int64

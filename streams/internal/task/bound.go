@@ -143,7 +143,8 @@ func (t *Task) NeedsBounds() bool {
 // Blocked reports whether the next record waits for a table's writers.
 func (t *Task) Blocked() bool { return t.awaited != nil }
 
-// Held returns the input whose writers keep a record, a window or a timer waiting, with its bound. It returns nil if there is none.
+// Held returns the input whose writers keep a record, a window or a timer waiting, with its bound. It returns nil if there is
+// none.
 func (t *Task) Held() (by *Input, bound int64) {
 	if t.awaited != nil {
 		return t.awaited, t.awaited.upstream.bound

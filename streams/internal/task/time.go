@@ -32,7 +32,7 @@ type timeline struct {
 	limit   int64 // what the writers of the inputs allow; it may go back, but no clock does
 	ceiling int64 // later timestamps move no clock
 	// leaping is set while the clocks take a large step, one after another. The results of one operator must not move the next
-	// clock meanwhile, or those of another operator, or of the other side of a join, would be late.
+	// clock meanwhile, or the results of another operator, or of a join's other side, would be late.
 	leaping bool
 	// resumedHeld says that a clock was committed while it was held back, perhaps by writers that no longer exist.
 	resumedHeld bool
@@ -61,8 +61,8 @@ type Clock struct {
 	node     *Node
 	kind     TimeKind
 	observes bool
-	// beforeLoop says that the task feeds one of its own inputs, whose records do not reach this operator. Its watermark leaves such
-	// inputs out, because their records may depend on what the operator holds back.
+	// beforeLoop says that the task feeds one of its own inputs, whose records do not reach this operator. Its watermark
+	// leaves such inputs out, because their records may depend on what the operator holds back.
 	beforeLoop bool
 	onAdvance  func(before int64)
 }
@@ -252,12 +252,12 @@ func (t *Task) advanceEventTime(floor int64) {
 				c.advance(t.watermark)
 			}
 		}
-	} else {
+	} else if t.hasWriters || t.resumedHeld {
 		t.releaseClocks()
 	}
 
-	if now := t.EventTime(); len(t.timers) > 0 && now != NoTime {
-		t.fireTimers(EventTime, now)
+	if len(t.timers) > 0 && t.EventTime() != NoTime {
+		t.fireTimers(EventTime, t.EventTime())
 	}
 }
 
@@ -306,10 +306,6 @@ func (t *Task) findLoops(sub *Subtopology) {
 // releaseClocks moves the clocks in stream time that were held back, as far as the limit allows.
 func (t *Task) releaseClocks() {
 	t.watermark = t.EventTime()
-	if !t.hasWriters && !t.resumedHeld {
-		return
-	}
-
 	t.resumedHeld = false
 	t.leaping = true
 	for _, c := range t.clocks {

@@ -23,7 +23,7 @@ const (
 
 var errPieceFull = errors.New("the piece is full")
 
-// backlog has the records of a partition that existed when a push query started, or those of several if their order does not
+// backlog has the records of a partition that existed when a push query started, or of several if their order does not
 // matter.
 type backlog struct {
 	// read returns the next record, or nil at the end and after an error.

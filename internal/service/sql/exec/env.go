@@ -27,7 +27,7 @@ type Env struct {
 	OnFault func(Fault)
 	// Meter is charged for rows, and can abort the query with a panic. If it is nil, only the limits for one row apply.
 	Meter *meter.Meter
-	// Limits are those of a persistent query's topics.
+	// Limits describe a persistent query's topics.
 	Limits TopicLimits
 	// Colocations lets the threads and restarts of a persistent query share what they know about its keys. It may be nil.
 	Colocations *Colocations

@@ -50,7 +50,7 @@ type locator struct {
 	format     format.Format
 	keys       *KeyCodec
 	partitions int32
-	// schema is that of the first key, in a format with a registry.
+	// schema is the first key's schema, in a format with a registry.
 	schema  *schema.Header
 	encoded []byte
 }

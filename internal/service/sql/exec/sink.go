@@ -26,7 +26,7 @@ const (
 // TopicLimits say which records the topics of a persistent query refuse. One such record would stop the query for good. Zero
 // means no limit.
 type TopicLimits struct {
-	// ResultBytes is the largest batch of the result's topic, and StateBytes that of the internal topics.
+	// ResultBytes is the largest batch for the result's topic, and StateBytes for the internal topics.
 	ResultBytes, StateBytes int
 	// Ahead and Behind are how far the timestamp of a result may be from the wall clock.
 	Ahead, Behind time.Duration

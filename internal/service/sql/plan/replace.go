@@ -111,7 +111,7 @@ func lastFilter(root *Step) *Step {
 	return nil
 }
 
-// innerFilters returns the conditions on tables, except for that of the last filter.
+// innerFilters returns the conditions on tables, except the last filter's.
 func innerFilters(root, last *Step) (conditions []*check.Expr) {
 	root.Walk(func(s *Step) {
 		if s.Op == Filter && s.Table && s != last {

@@ -1,0 +1,105 @@
+package engine
+
+import (
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/protocol/taskmeta"
+	"github.com/klamm/klamm/streams/internal/state"
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+// A task commits an entry for each topic that it writes, so that the next owner can tell whether the topic is still the same.
+// The entry's name has a checksum of the topic's name and the beginning of its id. For a changelog, the value is the offset
+// after the task's last record.
+
+func writtenPrefix(topic string) string {
+	return fmt.Sprintf("klamm#%08x:", crc32.ChecksumIEEE([]byte(topic)))
+}
+
+func shortID(id [16]byte) string { return fmt.Sprintf("%x", id[:4]) }
+
+// written is what an offset says about a topic that its task has written.
+type written struct {
+	known bool
+	id    string // as from shortID
+	end   int64
+}
+
+func writtenIn(metadata, topic string) written {
+	m, _ := taskmeta.Parse(metadata)
+	for _, e := range m.Entries {
+		if id, ok := strings.CutPrefix(e.Name, writtenPrefix(topic)); ok {
+			return written{known: true, id: id, end: e.Value}
+		}
+	}
+
+	return written{}
+}
+
+// written returns what the offsets that a task starts from say about a topic.
+func (sl *slot) written(topic string) (w written) {
+	for _, start := range sl.starts {
+		if found := writtenIn(start.Metadata, topic); found.known && found.end >= w.end {
+			w = found
+		}
+	}
+
+	return w
+}
+
+// notes returns the entries that a task commits for the checks of its next start.
+func (s *session) notes(sl *slot, in *input) (notes []taskmeta.Entry) {
+	if size := sl.starts[in.Topic].firstSize; size != 0 {
+		notes = append(notes, taskmeta.Entry{Name: firstSizeEntry, Value: int64(size)})
+	}
+
+	ids := s.latestTopics.Load().ids
+	for _, topic := range s.writtenTopics(s.subtopology(sl.id)) {
+		if id, exists := ids[topic]; exists {
+			notes = append(notes, taskmeta.Entry{Name: writtenPrefix(topic) + shortID(id), Value: sl.changelogEnds[topic]})
+		}
+	}
+
+	return notes
+}
+
+// writtenTopics returns the changelogs and the sinks of a subtopology.
+func (s *session) writtenTopics(sub *task.Subtopology) (names []string) {
+	t := s.in.o.Topology
+	for _, store := range sub.Stores {
+		names = append(names, t.Changelog(store))
+	}
+	for _, sink := range sub.Sinks {
+		if name := t.TopicName(sink); !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+
+	return names
+}
+
+// noteChangelogEnds takes the offsets of the last changelog records, which the brokers have acknowledged. It refuses one
+// before an earlier record, because the changelog has then lost the state that it builds on.
+func (s *session) noteChangelogEnds(last map[*state.Store]*kgo.Record) error {
+	for _, r := range last {
+		for _, sl := range s.active {
+			end, owns := sl.changelogEnds[r.Topic]
+			if !owns || sl.id.Partition != r.Partition {
+				continue
+			}
+
+			if r.Offset < end {
+				s.in.diverged.Store(topicPartition{r.Topic, r.Partition}, true)
+				return restartError{fmt.Errorf("partition %d of changelog %s has lost records", r.Partition, r.Topic)}
+			}
+			sl.changelogEnds[r.Topic] = r.Offset + 1
+		}
+	}
+
+	return nil
+}
