@@ -50,7 +50,12 @@ func hazards() []hazard {
 	lostState := stopOrWarn(`streams_state_lost|` + lost(`changelog`).pattern.String())
 
 	return []hazard{
-		{name: "addPartitions", act: addPartitions, cause: stopOrWarn(`\d+ partitions|same key is in partition`), fits: stateful},
+		{
+			name:  "addPartitions",
+			act:   addPartitions,
+			fits:  stateful,
+			cause: stopOrWarn(`\d+ partitions|number of partitions|same key is in partition`),
+		},
 		{name: "addPartitionsStateless", act: addPartitions, anytime: true, shapes: stateless},
 		{name: "addPartitionsFromEnd", act: addPartitions, shapes: stateless, twists: twists{fromEnd: true}},
 		{name: "addGlobalPartitions", act: addGlobalPartitions, shapes: shapes{globalTopology}},

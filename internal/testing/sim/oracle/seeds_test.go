@@ -26,21 +26,14 @@ var (
 func TestSeeds(t *testing.T) {
 	wanted, unwanted := regexp.MustCompile(*only), regexp.MustCompile(*except)
 	began := time.Now()
-	var tried, started, failed atomic.Int64
+	var started int64
+	var failed atomic.Int64
 
+	scenarios := make(chan *scenario)
 	var workers sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
-			for *duration == 0 || time.Since(began) < *duration {
-				s := newScenario(*firstSeed + uint64(tried.Add(1)) - 1)
-				if !wanted.MatchString(s.String()) || unwanted.MatchString(s.String()) {
-					continue
-				}
-				if started.Add(1) > *seeds && *duration == 0 {
-					started.Add(-1)
-					return
-				}
-
+			for s := range scenarios {
 				passed := t.Run(fmt.Sprint(s.seed), func(t *testing.T) {
 					journal := check(t, s, fmt.Sprintf("make oracle SEED=%d SEEDS=1", s.seed))
 					if *verbose {
@@ -53,7 +46,15 @@ func TestSeeds(t *testing.T) {
 			}
 		})
 	}
+
+	for seed := *firstSeed; *duration == 0 && started < *seeds || time.Since(began) < *duration; seed++ {
+		if s := newScenario(seed); wanted.MatchString(s.String()) && !unwanted.MatchString(s.String()) {
+			scenarios <- s
+			started++
+		}
+	}
+	close(scenarios)
 	workers.Wait()
 
-	t.Logf("%d of %d scenarios have failed, from seed %d on", failed.Load(), started.Load(), *firstSeed)
+	t.Logf("%d of %d scenarios have failed, from seed %d on", failed.Load(), started, *firstSeed)
 }
