@@ -300,3 +300,17 @@ func TestAWatermarkDoesNotWaitForTheTasksOwnResults(t *testing.T) {
 	in.PipeAt("second", "c", at(5000))
 	expect(t, streamstest.NewTopic[string, string](d, "out"), "first=Ada@0")
 }
+
+func TestAJoinWithLaterRowsIsReported(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		b.cluster.CreateTopic(b, "prices", 1, 1)
+		b.writeEvents("prices", 0, 0, 9, page)
+		b.writeEvents("in", 1, 0, 9, page)
+
+		builder := streams.NewBuilder()
+		orders := streams.SelectKey(streams.From[string, string](builder, "in"), byValue)
+		streams.JoinTable(orders, streams.FromTable[string, string](builder, "prices"), func(k, _, _ string) string { return k }).To("out")
+		b.start(builder)
+		b.awaitWarning("streams_table_ahead", "a record from 1999-09-23T00:00:00Z has met a row from 1999-09-23T00:00:06Z")
+	})
+}

@@ -53,6 +53,9 @@ func joinTable[K, V, T, R any](
 			if !r.noKey {
 				found = lookup(r.key, r.time)
 			}
+			if found.found && found.time > r.time {
+				t.NoteLaterRow(r.time, found.time)
+			}
 			if found.found || keepLeft {
 				next(record[K, R]{key: r.key, value: join(r.key, r.value, found), time: r.time, noKey: r.noKey})
 			}

@@ -59,19 +59,33 @@ func (a *windowAggregator[K, V, A]) sessionsNear(key []byte, time int64) (sessio
 		}
 	}
 	// A session leaves a deleted entry behind at each of its former ends, so the search jumps from its end to its start.
-	isLatest = true
 	for last := int64(task.EndOfTime); last >= time; {
 		before := int64(-1)
 		for e := range a.store.scan(key, time-gap, last, true) {
-			if before = e.id.suffix - 1; e.id.suffix <= time+gap {
-				sessions = append(sessions, e.clone())
-			} else {
-				isLatest = false
+			if e.id.suffix > time+gap {
+				return a.earlierSessionsNear(key, time), false
 			}
+
+			sessions = append(sessions, e.clone())
+			before = e.id.suffix - 1
 			break
 		}
 		last = before
 	}
 	slices.Reverse(sessions)
-	return sessions, isLatest
+	return sessions, true
+}
+
+// earlierSessionsNear is sessionsNear for a time before the key's last session. It searches forward, because behind a repartition
+// topic any number of sessions may follow.
+func (a *windowAggregator[K, V, A]) earlierSessionsNear(key []byte, time int64) (sessions []*windowEntry) {
+	gap := a.windows.size
+	for e := range a.store.scan(key, time-gap, task.EndOfTime, false) {
+		if e.id.suffix > time+gap {
+			break
+		}
+		sessions = append(sessions, e.clone())
+	}
+
+	return sessions
 }

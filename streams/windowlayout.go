@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"iter"
 	"slices"
 	"strconv"
 
@@ -126,22 +127,47 @@ func appendKeyPrefix(dst []byte, segment int64, key []byte) []byte {
 	return appendEscaped(append(appendInt64(dst, segment), dataEntry), key)
 }
 
-// segmentsBetween returns, in ascending order, the segments from first to last that may have entries.
-func segmentsBetween(r state.Reader, first, last int64) (segments []int64) {
-	for first <= last {
-		// For a short range, looking costs more than trying.
-		if last-first > 3 {
-			e, ok := firstEntry(r, appendInt64(nil, first), appendInt64(nil, last+1))
-			if !ok {
-				break
+// segmentsBetween iterates, in ascending order, over the segments from first to last that may have entries.
+func segmentsBetween(r state.Reader, first, last int64) iter.Seq[int64] {
+	return func(yield func(int64) bool) {
+		for ; first <= last; first++ {
+			if last-first > shortRange {
+				e, ok := firstEntry(r, appendInt64(nil, first), appendInt64(nil, last+1))
+				if !ok {
+					return
+				}
+				first = readInt64(e.Key)
 			}
-			first = readInt64(e.Key)
+
+			if !yield(first) {
+				return
+			}
 		}
-		segments = append(segments, first)
-		first++
 	}
-	return segments
 }
+
+// segmentsBackward is segmentsBetween in descending order.
+func segmentsBackward(r state.Reader, first, last int64) iter.Seq[int64] {
+	return func(yield func(int64) bool) {
+		for ; last >= first; last-- {
+			if last-first > shortRange {
+				found := first - 1
+				for e := range r.ScanBackward(appendInt64(nil, first), appendInt64(nil, last+1)) {
+					found = readInt64(e.Key)
+					break
+				}
+				last = found
+			}
+
+			if last < first || !yield(last) {
+				return
+			}
+		}
+	}
+}
+
+// shortRange is a number of segments for which looking costs more than trying each.
+const shortRange = 3
 
 // firstEntry returns a copy of the first entry in a range, and whether it exists.
 func firstEntry(r state.Reader, from, to []byte) (state.Entry, bool) {

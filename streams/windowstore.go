@@ -127,12 +127,11 @@ func (s *openWindows[K, V]) scan(key []byte, first, last int64, backward bool) i
 				break
 			}
 		}
-		segments, scan := segmentsBetween(s.Store, first/s.layout.segment, min(last/s.layout.segment, s.lastSegment)), s.Scan
+		segments, scan := segmentsBetween, s.Scan
 		if backward {
-			slices.Reverse(segments)
-			scan = s.ScanBackward
+			segments, scan = segmentsBackward, s.ScanBackward
 		}
-		for _, segment := range segments {
+		for segment := range segments(s.Store, first/s.layout.segment, min(last/s.layout.segment, s.lastSegment)) {
 			if s.hinted {
 				s.buf = appendKeyPrefix(s.buf[:0], segment, key)
 				if entries, ok := s.hintedEntries(s.buf); ok {
@@ -225,7 +224,7 @@ func (s windowStore[K, V]) scanKeys(r state.Reader, w Windows, q task.Query) ite
 		first = max(first, readInt64(q.After)*s.layout.segment)
 	}
 	return func(yield func(state.Entry) bool) {
-		for _, segment := range segmentsBetween(r, first/s.layout.segment, last/s.layout.segment) {
+		for segment := range segmentsBetween(r, first/s.layout.segment, last/s.layout.segment) {
 			end := append(appendInt64(nil, segment), indexEntry)
 			if q.ToBytes != nil {
 				end = appendKeyPrefix(nil, segment, q.ToBytes)

@@ -57,7 +57,7 @@ func (s *session) checkChangelog(ctx context.Context, sl *slot, c *changelog, re
 		s.warn("streams_state_lost",
 			"a changelog is shorter than at the last commit, so the state may lack updates",
 			"task", sl.id, "topic", c.topic, "end", c.end, "committed", w.end)
-	case replaced:
+	case replaced && c.afterLast != w.end: // a topic that was restored has a new id, and the same records
 		s.warn("streams_state_lost",
 			"a changelog was replaced by another topic with its name, so the state may differ",
 			"task", sl.id, "topic", c.topic)
@@ -109,9 +109,10 @@ func keepsFormat(o task.Offset, store *task.Store) bool {
 
 func (in *Instance) lostChangelog(store *task.Store, how string) error {
 	t := in.o.Topology
-	return fmt.Errorf("changelog %s %s, but the application's offsets depend on the state in it; stop all instances, "+
-		"delete any new topic with its name, and bring it back with: klamm topic restore %[1]s, or start again from the input "+
-		"with: klamm streams reset %[3]s", t.Changelog(store), how, t.ApplicationID)
+	return fmt.Errorf("changelog %s %s, but the application's offsets depend on the state in it; stop all instances "+
+		"(in SQL, PAUSE the query), delete any new topic with its name, and bring the old one back with: klamm topic restore %[1]s/ID, "+
+		"where klamm topic list --deleted shows the ID; or start again from the input with: klamm streams reset %[3]s",
+		t.Changelog(store), how, t.ApplicationID)
 }
 
 // checkMissingChangelogs refuses to create a changelog that has had state. The name then stays free for the deleted topic.

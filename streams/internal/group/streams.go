@@ -3,6 +3,7 @@ package group
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
@@ -28,16 +29,24 @@ func (m *Member) runStreams(ctx context.Context) error {
 	if supported, err := m.hasStreamsGroups(ctx); err != nil || !supported {
 		return cmp.Or(err, errNoStreamsGroup)
 	}
-	m.setIdentity(m.o.Name, 0)
+
+	// A member id is never used twice. An instance with a copy of this one's directory could otherwise commit old offsets with it.
+	id := m.o.Name + "-" + rand.Text()[:8]
+	m.setIdentity(id, 0)
+
 	var endpointEpoch int32
 	var warmups []kmsg.TaskIDs
 	var joined bool
 	defer func() {
 		if joined {
-			m.leaveStreams(ctx)
+			m.leaveStreams(context.WithoutCancel(ctx), id)
 		}
 	}()
 	for changedAt := time.Now(); ctx.Err() == nil; {
+		if !joined {
+			m.removeStreamsPredecessors(ctx)
+		}
+
 		q := m.heartbeat(endpointEpoch, warmups)
 		resp, err := m.sendHeartbeat(ctx, q)
 		switch {
@@ -60,7 +69,7 @@ func (m *Member) runStreams(ctx context.Context) error {
 			joined = true
 			m.configureStandbys(ctx)
 		}
-		m.setIdentity(m.o.Name, resp.MemberEpoch)
+		m.setIdentity(id, resp.MemberEpoch)
 		interval := time.Duration(resp.HeartbeatIntervalMillis) * time.Millisecond
 		if resp.WarmupTasks != nil {
 			warmups = resp.WarmupTasks
@@ -143,10 +152,34 @@ func (m *Member) takeAssignment(resp *kmsg.StreamsGroupHeartbeatResponse) (chang
 	return changed
 }
 
-func (m *Member) leaveStreams(ctx context.Context) {
+// removeStreamsPredecessors removes the members that this one was before a crash, so that the group does not wait for them.
+func (m *Member) removeStreamsPredecessors(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+
+	q := kmsg.NewPtrStreamsGroupDescribeRequest()
+	q.Groups = []string{m.o.Topology.ApplicationID}
+	resp, err := q.RequestWith(ctx, m.coordinator)
+	if err != nil {
+		m.coordinator.Forget()
+		return // their sessions time out
+	}
+
+	for _, group := range resp.Groups {
+		for _, other := range group.Members {
+			if other.ClientID == m.o.Name {
+				m.leaveStreams(ctx, other.MemberID)
+			}
+		}
+	}
+}
+
+func (m *Member) leaveStreams(ctx context.Context, id string) {
 	q := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	q.Group, q.MemberID, q.MemberEpoch = m.o.Topology.ApplicationID, m.o.Name, -1
-	_, _ = m.sendHeartbeat(context.WithoutCancel(ctx), q) // otherwise the session times out
+	q.Group = m.o.Topology.ApplicationID
+	q.MemberID = id
+	q.MemberEpoch = -1
+	_, _ = m.sendHeartbeat(ctx, q) // otherwise the session times out
 }
 
 // configureStandbys sets the number of standby replicas, which the broker decides on in a streams group.

@@ -58,6 +58,21 @@ func (t *Task) Late(c *Clock, timestamp int64) {
 	t.Env.OnLate(late)
 }
 
+// NoteLaterRow warns, once, that a record was joined with a row from after its time, if other tasks write one of the inputs. The
+// order of the two is then a matter of chance.
+func (t *Task) NoteLaterRow(recordTime, rowTime int64) {
+	if !t.hasWriters || t.sawLaterRow || t.Env.OnWarning == nil {
+		return
+	}
+
+	t.sawLaterRow = true
+	t.Env.OnWarning("streams_table_ahead",
+		"records were joined with later rows of a table, because one side comes through a repartition or another application; "+
+			"to join as of each record's time, write both topics with the join's key, or in Go use a Versioned table",
+		fmt.Sprintf("in task %s, a record from %s has met a row from %s",
+			t.ID, FormatTime(time.UnixMilli(recordTime)), FormatTime(time.UnixMilli(rowTime))))
+}
+
 func (t *Task) currentID() RecordID {
 	if t.current == nil {
 		return RecordID{}

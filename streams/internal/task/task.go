@@ -71,6 +71,7 @@ type Task struct {
 	flushers    []flusher
 	changed     bool // since the last commit
 	finished    bool
+	sawLaterRow bool
 	hasWriters  bool   // an input has an upstream
 	awaited     *Input // the table that the next record waits for, or nil
 	timeline
