@@ -68,8 +68,14 @@ func startNode(ctx context.Context, dir string) (*node, error) {
 		return n, err
 	}
 
-	// The Connect worker starts with its first request, and is not healthy until it has joined its group.
-	ready := inTurn(get(consolePort, "/livez"), get(connectPort, "/health"))
+	// An unused Connect worker counts as healthy. It starts with its first connector, and is unhealthy until it has joined its group.
+	sink := []byte(`{"connector.class":"FileStreamSink","topics":"unused","file":"unused"}`)
+	ready := inTurn(
+		get(consolePort, "/livez"),
+		request(http.MethodPut, connectPort, "/connectors/first/config", sink),
+		request(http.MethodDelete, connectPort, "/connectors/first", nil),
+		get(connectPort, "/health"),
+	)
 	return n, procs.Retry(ctx, func() error { return succeeded(ready(ctx, n)) })
 }
 
