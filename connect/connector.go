@@ -13,6 +13,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/netip"
 	"strings"
 )
 
@@ -39,6 +40,9 @@ type Env struct {
 	// CheckTrustStore is like CheckPath for a file that is only read for the certificates to trust. It also accepts the
 	// worker's own trust stores. It may be nil; connecttls.CheckTrustStore then uses CheckPath.
 	CheckTrustStore func(path string) error
+	// AllowsListener reports whether the worker lets connectors listen on an address beyond loopback. It may be nil, so call
+	// [Env.CheckListener] instead.
+	AllowsListener func(address netip.AddrPort) bool
 	// ShowWarning adds a warning to the task's status. It may be nil, so call [Env.Warn] instead.
 	ShowWarning func(text string)
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/internal/data/convert/internal/mapping"
-	"github.com/klamm/klamm/internal/data/jsonscan"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/jsontree"
 )
@@ -120,12 +119,6 @@ func (c *jsonConverter) payloadAfterLastSchema(data []byte) (jsontree.Value, boo
 	if c.lastPrefix == nil || !same || !closed || bytes.HasPrefix(rest, []byte(jsontree.ByteOrderMark)) {
 		return jsontree.Value{}, false
 	}
-
-	// A line of text needs no parser.
-	if bytes.HasPrefix(rest, []byte(`"`)) && len(rest) <= schema.MaxJSONSize && jsonscan.PlainEnd(rest, 1) == len(rest) {
-		return jsontree.Value{Kind: jsontree.String, Text: string(rest[1 : len(rest)-1])}, true
-	}
-
 	payload, err := jsontree.ReadPayload(rest)
 	return payload, err == nil
 }

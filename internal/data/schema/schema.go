@@ -52,6 +52,9 @@ type Schema interface {
 	AppendJSON(dst, payload []byte) ([]byte, error)
 	// AppendPayload is the reverse of AppendJSON. For Protobuf, message names the message; "" is the first.
 	AppendPayload(dst, json []byte, message string) ([]byte, error)
+	// FieldKinds returns the kinds of JSON that AppendPayload expects in each top-level field, for input that has no types, such
+	// as CSV. message is as above.
+	FieldKinds(message string) map[string]Kinds
 }
 
 // Options adjusts a comparison of schemas. The zero value means Confluent's defaults.

@@ -330,6 +330,9 @@ func (p Partition) Merge(r *wire.PartitionChangeRecord) Partition {
 	if r.LeaderRecoveryState >= 0 {
 		p.RecoveryState = r.LeaderRecoveryState
 	}
+	if len(r.AddingReplicas) > 0 { // a new move is not the balancer's unless it says so
+		p.PlacedAt, p.PlacedBy = 0, PlacedByController
+	}
 	p.readTags(r.Tags)
 	p.PartitionEpoch++
 	return p

@@ -56,6 +56,9 @@ func (p *Partition) tags() *wire.Tags {
 	if p.Handover {
 		fields = append(fields, wire.Tag{ID: handoverTag, Data: []byte{1}})
 	}
+	if p.PlacedBy != PlacedByController {
+		fields = append(fields, placedField(p.PlacedBy, p.PlacedAt))
+	}
 	if fields == nil {
 		return nil
 	}
@@ -69,5 +72,8 @@ func (p *Partition) readTags(tags *wire.Tags) {
 	}
 	if data, _ := tags.Field(handoverTag); len(data) == 1 {
 		p.Handover = data[0] != 0
+	}
+	if data, _ := tags.Field(placedTag); len(data) == 5 {
+		p.PlacedAt, p.PlacedBy = binary.BigEndian.Uint32(data), Placer(data[4])
 	}
 }

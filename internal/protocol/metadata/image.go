@@ -60,12 +60,14 @@ type Topic struct {
 // Partition is the state of a partition, as the controller decides it.
 type Partition struct {
 	*Placement
-	Leader         int32 // broker id, NoLeader when there is none
-	LeaderEpoch    int32 // one more at each election
-	PartitionEpoch int32 // one more at each change
-	UncleanEpoch   int32 // the leader epoch of the latest election that was allowed to lose records; 0 for none
-	RecoveryState  int8  // Recovered, or Recovering after an unclean election
-	Handover       bool  // the leader is about to be replaced, and lets its followers catch up first
+	Leader         int32  // broker id, NoLeader when there is none
+	LeaderEpoch    int32  // one more at each election
+	PartitionEpoch int32  // one more at each change
+	UncleanEpoch   int32  // the leader epoch of the latest election that was allowed to lose records; 0 for none
+	PlacedAt       uint32 // when a client or the balancer last chose the replicas, in seconds since 1970; 0 for never
+	PlacedBy       Placer
+	RecoveryState  int8 // Recovered, or Recovering after an unclean election
+	Handover       bool // the leader is about to be replaced, and lets its followers catch up first
 }
 
 // Placement says which brokers have a partition, and which of them are in sync. Partitions with equal lists
@@ -236,6 +238,12 @@ func (i *Image) Controllers() []*wire.RegisterControllerRecord {
 	return list
 }
 
+// Controller returns the registration of a controller, or nil.
+func (i *Image) Controller(id int32) *wire.RegisterControllerRecord {
+	c, _ := i.controllers.get(id)
+	return c.RegisterControllerRecord
+}
+
 // Feature returns the finalized level of a feature, 0 when it is not finalized.
 func (i *Image) Feature(name string) int16 {
 	f, _ := i.features.get(name)
@@ -362,5 +370,6 @@ func (p *Placement) Equal(q *Placement) bool {
 // Equal reports whether two partitions are in the same state.
 func (p Partition) Equal(q Partition) bool {
 	return p.Leader == q.Leader && p.LeaderEpoch == q.LeaderEpoch && p.PartitionEpoch == q.PartitionEpoch &&
-		p.UncleanEpoch == q.UncleanEpoch && p.Handover == q.Handover && p.RecoveryState == q.RecoveryState && p.Placement.Equal(q.Placement)
+		p.UncleanEpoch == q.UncleanEpoch && p.Handover == q.Handover && p.RecoveryState == q.RecoveryState &&
+		p.PlacedAt == q.PlacedAt && p.PlacedBy == q.PlacedBy && p.Placement.Equal(q.Placement)
 }

@@ -10,6 +10,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/klamm/klamm/internal/protocol/balancing"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -27,6 +28,9 @@ const (
 	ELRFeature = "eligible.leader.replicas.version"
 	// GroupFeature says whether consumer groups can use the protocol of KIP-848.
 	GroupFeature = "group.version"
+	// QueueFeature says whether there can be delay topics, and share groups that hand out one record of each key at a time.
+	// Release 0.4 would ignore both.
+	QueueFeature = "klamm.queue.version"
 	// ShareFeature says whether consumers can have share groups (KIP-932), and from level 2 on whether these have dead letters
 	// (KIP-1191).
 	ShareFeature = "share.version"
@@ -47,6 +51,10 @@ const (
 	MaxELR     int16 = 1
 	MaxGroup   int16 = 1
 	MaxStreams int16 = 1
+	// MaxBalancer is the level of new clusters: the controller moves replicas by itself.
+	MaxBalancer int16 = 1
+	// MaxQueue is the level of new clusters.
+	MaxQueue int16 = 1
 	// MaxShare is the level of new clusters: share groups with dead letters.
 	MaxShare int16 = 2
 	// MaxTransaction is the level of new clusters: producers get another epoch after each transaction.
@@ -55,7 +63,18 @@ const (
 
 // SupportedFeatures returns the levels that this build supports, sorted by name.
 func SupportedFeatures() []FeatureRange {
-	return []FeatureRange{{ELRFeature, 0, MaxELR}, {GroupFeature, 0, MaxGroup}, {KRaftFeature, 0, MaxKRaft}, {VersionFeature, MinVersion, MaxVersion}, {ShareFeature, 0, MaxShare}, {StreamsFeature, 0, MaxStreams}, {TransactionFeature, 0, MaxTransaction}}
+	return []FeatureRange{
+		{ELRFeature, 0, MaxELR},
+		{GroupFeature, 0, MaxGroup},
+		{balancing.Feature, 0, MaxBalancer},
+		{QueueFeature, 0, MaxQueue},
+		{TeamsFeature, 0, MaxTeams},
+		{KRaftFeature, 0, MaxKRaft},
+		{VersionFeature, MinVersion, MaxVersion},
+		{ShareFeature, 0, MaxShare},
+		{StreamsFeature, 0, MaxStreams},
+		{TransactionFeature, 0, MaxTransaction},
+	}
 }
 
 // MaxRecordBytes is the size limit of an encoded record.

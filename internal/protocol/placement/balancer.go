@@ -83,6 +83,14 @@ func (b *Balancer) Plan(now time.Time, policy Policy, brokers []Broker, parts []
 	return Round{Moves: p.Moves(), DirMoves: p.dirMoves, Cancellations: cancellations, Unmet: p.unmet}
 }
 
+// Watch is for a round that cannot be planned yet. It notes which brokers are empty, so that they are filled even if a new topic
+// reaches them first.
+func (b *Balancer) Watch(brokers []Broker, parts []Partition) {
+	p := newPlan(brokers, parts, rules{Policy: DefaultPolicy()}, b.rand)
+	b.recall(p)
+	b.remember(p)
+}
+
 func (b *Balancer) recall(p *Plan) {
 	for _, broker := range p.brokers {
 		broker.work = b.work[broker.ID]

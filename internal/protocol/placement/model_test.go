@@ -170,7 +170,7 @@ func (m *model) checkMove(move Move, p *Partition) {
 		m.fail("%+v has no leader to copy from", move)
 	case len(move.Adding()) > 1 && move.Goal != Rebuild:
 		m.fail("%+v replaces several replicas", move)
-	case evens && (p.Excluded || m.now.Sub(p.PlacedAt) < rest):
+	case evens && (p.Excluded || m.now.Sub(p.PlacedAt) < rest && (p.ByClient || !m.lacksReplicas(move.Adding()))):
 		m.fail("%+v disturbs %+v", move, *p)
 	case move.Goal != Rebuild && move.Goal != Drain && m.racks(move.To) < m.racks(move.From):
 		m.fail("%+v gives up a rack", move)
@@ -186,6 +186,18 @@ func (m *model) checkMove(move Move, p *Partition) {
 			m.fail("%+v takes a replica from %+v", move, b)
 		}
 	}
+}
+
+// lacksReplicas reports whether a move adds a replica to a broker that has fewer than the mean of the open ones.
+func (m *model) lacksReplicas(adding []int32) bool {
+	totals, sum, open := m.totals(), 0.0, 0.0
+	for id, b := range m.brokers {
+		if b.Open() {
+			sum += totals[id][replicaCount]
+			open++
+		}
+	}
+	return len(adding) == 1 && totals[adding[0]][replicaCount] < sum/open
 }
 
 // checkLimits checks the brokers that have just got a copy to do.
@@ -320,15 +332,6 @@ func (m *model) deviation() (worst float64) {
 		}
 	}
 	return worst
-}
-
-// leastCopy returns a lower bound of the bytes that have to be copied to bring all brokers to some part of the mean.
-func (m *model) leastCopy(share float64) (bytes float64) {
-	mean := m.means()
-	for _, total := range m.totals() {
-		bytes += max(0, share*mean[diskBytes]-total[diskBytes])
-	}
-	return bytes
 }
 
 // stayStill fails if anything moves under a steady load. Then it runs two days in which each partition's traffic is up to 30 %

@@ -17,6 +17,9 @@ const (
 	Leaders  Goal = "leaders"
 )
 
+// Goals returns all goals in their order.
+func Goals() []Goal { return []Goal{Rebuild, Drain, Racks, Disks, Bytes, Traffic, Replicas, Leaders} }
+
 // Move is a partition that gets other replicas, or the same ones in another order.
 type Move struct {
 	Topic    string

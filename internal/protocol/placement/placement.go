@@ -48,6 +48,17 @@ type Dir struct {
 	Cordoned bool // it takes no new replicas
 }
 
+// SetDisk sets Capacity and Other from the size of the directory's disk, its free space, and the bytes that the directory's
+// replicas hold. total is the size of one copy of all partitions. Negative sizes are unknown.
+func (d *Dir) SetDisk(capacity, free, held, total int64) {
+	// No plan matters to a disk on which all partitions together would hardly show. Without this exception, a small cluster
+	// on a well-filled laptop could never move anything.
+	unaffected := total < capacity/100 && total < free/2
+	if capacity > 0 && free >= 0 && !unaffected {
+		d.Capacity, d.Other = capacity, max(0, capacity-free-held)
+	}
+}
+
 // NoDir stands for a directory that is unknown, or for none.
 const NoDir = -1
 

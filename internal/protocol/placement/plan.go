@@ -60,6 +60,7 @@ type partition struct {
 	current  []replica // never changed in place, because it may be original
 	load     loads     // capped
 	price    float64   // of copying it, in bytes
+	pinned   obstacle  // what keeps it from moving to even out the load
 	heavy    bool
 	touched  bool // the plan has changed it, perhaps back again
 	cause    *cause
@@ -185,6 +186,7 @@ func (p *Plan) broker(id int32) *broker {
 func (p *Plan) addPartition(part *partition, given *Partition, replicas []replica) {
 	*part = partition{Partition: given, original: replicas, current: replicas}
 	part.load, part.heavy = cappedLoad(given, &p.caps)
+	part.pinned = p.mayEven(part)
 
 	for i, id := range given.Replicas {
 		b := p.broker(id)

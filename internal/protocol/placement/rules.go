@@ -89,7 +89,7 @@ func (p *Plan) mayEven(part *partition) obstacle {
 	if part.ByClient {
 		rest = restAfterClient
 	}
-	if p.rules.round && !part.moving() && p.rules.now.Sub(part.PlacedAt) < rest {
+	if p.rules.round && !part.PlacedAt.IsZero() && !part.moving() && p.rules.now.Sub(part.PlacedAt) < rest {
 		return resting
 	}
 	return none

@@ -84,7 +84,11 @@ func (s *search) sampleList(b *broker, list []*partition, n int, try func(*parti
 
 	offset := s.plan.rand.IntN(len(list))
 	for i := range n {
-		if part := list[(offset+i*len(list)/n)%len(list)]; part.holds(b) {
+		part := list[(offset+i*len(list)/n)%len(list)]
+		if part.pinned != none && part.pinned == s.obstacle && s.load != replicaCount {
+			continue // it could only confirm the obstacle
+		}
+		if part.holds(b) {
 			try(part)
 		}
 	}
@@ -180,6 +184,13 @@ func (c change) topicGap() int {
 	return c.from.replicasOf(c.part.Topic) - c.to.replicasOf(c.part.Topic)
 }
 
+// fills reports whether a change may end the rest after a move of the balancer's, because it goes to a broker that lacks
+// replicas. The rest is against noise, which a count does not have. And when three brokers become five, there are fewer
+// partitions than replicas to move.
+func (p *Plan) fills(c change) bool {
+	return c.part.pinned == resting && !c.part.ByClient && c.to != nil && c.to.excess(replicaCount) < -p.rules.stop
+}
+
 // allows returns what rules out a change. It names lasting obstacles first, so that nothing waits for a change in vain.
 func (p *Plan) allows(c change) obstacle {
 	if c.to != nil && c.part.mates(c.to.rack, c.from) > c.part.mates(c.from.rack, c.from) {
@@ -194,8 +205,8 @@ func (p *Plan) allows(c change) obstacle {
 	if c.leader != c.part.preferred() && !c.part.canLead(c.leader) {
 		return fewInSync
 	}
-	if why := p.mayEven(c.part); why != none {
-		return why
+	if c.part.pinned != none && !p.fills(c) {
+		return c.part.pinned
 	}
 
 	if c.to == nil {

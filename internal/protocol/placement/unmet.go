@@ -7,6 +7,7 @@ type Unmet struct {
 	Goal   Goal
 	Reason string // for people: what is wrong, and why no move corrects it
 	Paused bool   // the balancer holds back on purpose, and continues by itself
+	NoRoom bool   // the obstacle is the limit on the disks' load
 }
 
 // obstacle is why a replica cannot move, as the end of a sentence.
@@ -18,7 +19,7 @@ const (
 	resting    obstacle = "the partitions that would help have moved recently"
 	excluded   obstacle = "the topics that would help are excluded"
 	clientMove obstacle = "a client's move is running"
-	noLeader   obstacle = "there is no leader to copy from"
+	noLeader   obstacle = "there is no leader to copy from; start a node that has the records, or delete the topic"
 	fewInSync  obstacle = "too few replicas are in sync"
 	noBroker   obstacle = "no other node can take a replica"
 	noRoom     obstacle = "no suitable node has enough disk space"
@@ -67,5 +68,5 @@ func (p *Plan) reportStalls(verb string) {
 
 func (p *Plan) report(goal Goal, why obstacle, problem string) {
 	paused := why == resting || why == clientMove || why == stale
-	p.unmet = append(p.unmet, Unmet{Goal: goal, Reason: problem + ": " + string(why), Paused: paused})
+	p.unmet = append(p.unmet, Unmet{Goal: goal, Reason: problem + ": " + string(why), Paused: paused, NoRoom: why == noRoom})
 }

@@ -63,6 +63,12 @@ func checkLineSizes(s string) error {
 	return nil
 }
 
+// Delimiter returns the delimiter that Rows uses for s.
+func Delimiter(s string) rune {
+	delimiter, _ := findDelimiter(s)
+	return delimiter
+}
+
 // findDelimiter returns the delimiter of s, and s with an empty line in place of "sep=".
 func findDelimiter(s string) (delimiter rune, body string) {
 	first, _, _ := strings.Cut(s, "\n")

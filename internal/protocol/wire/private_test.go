@@ -41,6 +41,23 @@ var privateVectors = []privateVector{
 	{0, 1002, &FindTransactionsRequest{Shards: []FindTransactionsRequestShard{{PartitionIndex: 3, LeaderEpoch: 7}}, Transactions: []FindTransactionsRequestTransaction{{ProducerId: 9, TopicName: "t", PartitionIndex: 1}}},
 		"02 00000003 00000007 00 02 0000000000000009 0274 00000001 00 00"},
 	{1, 1002, &FindTransactionsResponse{ErrorCode: 16, Known: []int32{1}}, "0010 02 00000001 00"},
+	{0, 1003, &ReportLoadRequest{BrokerId: 2, BrokerEpoch: 7,
+		Directories: []ReportLoadRequestDirectory{{Id: directory, Path: "d", Capacity: 9, Free: 8}},
+		Replicas:    []ReportLoadRequestReplica{{TopicId: directory, PartitionIndex: 1, FutureDirectory: -1, Bytes: 3, BytesIn: 4, BytesOut: 5}}},
+		"00000002 0000000000000007 02 " + directoryHex + " 0264 0000000000000009 0000000000000008 00 " +
+			"02 " + directoryHex + " 00000001 0000 ffff 0000000000000003 0000000000000000 0000000000000004 0000000000000005 00 00"},
+	{1, 1003, &ReportLoadResponse{IntervalMs: 3, SendRate: 1, ReceiveRate: 2,
+		Moves: []ReportLoadResponseMove{{TopicId: directory, Path: "d"}}},
+		"0000 00000003 0000000000000001 0000000000000002 02 " + directoryHex + " 00000000 0264 00 00"},
+	{0, 1004, &DescribeBalancerRequest{}, "00"},
+	{1, 1004, &DescribeBalancerResponse{Status: []byte("{}")}, "03 7b7d 00"},
+	{0, 1005, &ReportTeamsRequest{BrokerId: 2, Teams: []ReportTeamsRequestTeam{{Name: "t",
+		Demands: []ReportTeamsRequestDemand{{Rate: 2, Throttled: true}},
+		Sizes:   []ReportTeamsRequestSize{{TopicId: directory, PartitionIndex: 1, Bytes: 3}}}}},
+		"00000002 02 0274 02 4000000000000000 01 00 02 " + directoryHex + " 00000001 0000000000000003 00 00 00"},
+	{1, 1005, &ReportTeamsResponse{Teams: []ReportTeamsResponseTeam{{Name: "t", Stored: 3, Complete: true,
+		Grants: []ReportTeamsResponseGrant{{Share: 2, Fallback: 1, Used: 4}}}}},
+		"02 0274 0000000000000003 01 02 4000000000000000 3ff0000000000000 4010000000000000 00 00 00"},
 }
 
 // Nodes of different versions must understand each other, so the bytes of a version never change.

@@ -102,6 +102,9 @@ var privateAPIs = [...]API{
 	0: {1000, "Meet", 0, 0, 0, ListenerController | ListenerBroker},
 	1: {1001, "Raft", 0, 0, 0, ListenerController | ListenerBroker},
 	2: {1002, "FindTransactions", 0, 0, 0, ListenerBroker},
+	3: {1003, "ReportLoad", 0, 0, 0, ListenerController | ListenerBroker},
+	4: {1004, "DescribeBalancer", 0, 0, 0, ListenerController | ListenerBroker},
+	5: {1005, "ReportTeams", 0, 0, 0, ListenerController | ListenerBroker},
 }
 
 // NewRequest returns the request of an API with its defaults, or nil if there is none.
@@ -295,6 +298,12 @@ func NewRequest(key int16) Message {
 		return NewRaftRequest()
 	case 1002:
 		return NewFindTransactionsRequest()
+	case 1003:
+		return NewReportLoadRequest()
+	case 1004:
+		return NewDescribeBalancerRequest()
+	case 1005:
+		return NewReportTeamsRequest()
 	}
 	return nil
 }
@@ -490,6 +499,12 @@ func NewResponse(key int16) Message {
 		return NewRaftResponse()
 	case 1002:
 		return NewFindTransactionsResponse()
+	case 1003:
+		return NewReportLoadResponse()
+	case 1004:
+		return NewDescribeBalancerResponse()
+	case 1005:
+		return NewReportTeamsResponse()
 	}
 	return nil
 }

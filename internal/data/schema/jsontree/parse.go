@@ -41,6 +41,11 @@ func ReadPayload(text []byte) (Value, error) {
 	if len(text) > schema.MaxJSONSize {
 		return Value{}, walk.ErrSize
 	}
+
+	// A line of text needs no parser.
+	if bytes.HasPrefix(text, []byte(`"`)) && jsonscan.PlainEnd(text, 1) == len(text) {
+		return Value{Kind: String, Text: string(text[1 : len(text)-1])}, nil
+	}
 	return parse(text, parser{maxDepth: schema.MaxPayloadDepth})
 }
 

@@ -51,3 +51,13 @@ func FuzzParseAgreesWithEncodingJSON(f *testing.F) {
 	mutate.Add(f, 500, `{"id": 12, "tags": ["a\"b", "a longer text with \ud83d\ude00 and é"], "x": [-0.5E-7, false, null, {}, []]}`)
 	f.Fuzz(checkAgainstStandardLibrary)
 }
+
+func TestAPlainStringIsReadAsTheParserReadsIt(t *testing.T) {
+	for _, text := range []string{`""`, `"`, `"a"`, `"Zoë"`, `"a\n"`, `"a" `, `"a"b"`, "\"\xff\"", "\"\t\"", `"more than sixteen bytes of text"`} {
+		got, err := jsontree.ReadPayload([]byte(text))
+		want, wantErr := jsontree.ReadPayload([]byte(" " + text)) // which only the parser reads
+		if got.Kind != want.Kind || got.Text != want.Text || (err == nil) != (wantErr == nil) {
+			t.Errorf("%q gives %+v and %v, want %+v and %v", text, got, err, want, wantErr)
+		}
+	}
+}

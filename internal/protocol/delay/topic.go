@@ -1,0 +1,66 @@
+// Package delay has what brokers, the scheduler and clients agree on about delay topics: their keys, the headers that say when a
+// record is due, and the checkpoint that says which records have been delivered.
+package delay
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/klamm/klamm/internal/protocol/config"
+)
+
+// The keys of a delay topic.
+const (
+	// KeyTarget names the topic that gets the records when they are due. It makes a topic a delay topic.
+	KeyTarget = "klamm.delay.target"
+	// KeyMaxDelay limits the delay of a record, in milliseconds.
+	KeyMaxDelay = "klamm.delay.max.ms"
+)
+
+const (
+	// DefaultMaxDelay is the default of KeyMaxDelay: 365 days.
+	DefaultMaxDelay = 365 * 24 * 3600 * 1000
+	// longestDelay is the greatest value of KeyMaxDelay. It keeps due times below MaxDue.
+	longestDelay = 100 * DefaultMaxDelay
+)
+
+// groupPrefix begins the group ids and the transactional ids of schedulers.
+const groupPrefix = "klamm-scheduler-"
+
+// ProtocolType is the protocol type of the schedulers' groups.
+const ProtocolType = "klamm-scheduler"
+
+// Topic is a delay topic.
+type Topic struct {
+	// Name and ID identify it.
+	Name string
+	ID   [16]byte
+	// Partitions is how many it has.
+	Partitions int32
+	// Target is the value of KeyTarget.
+	Target string
+}
+
+// Group returns the group of the schedulers that serve a delay topic. It is also their transactional id.
+func Group(topic string) string { return groupPrefix + topic }
+
+// IsGroup reports whether Group may have returned an id.
+func IsGroup(id string) bool { return strings.HasPrefix(id, groupPrefix) }
+
+// Target returns the target among a topic's configs, or "" if it is not a delay topic.
+func Target(configs map[string]string) string { return strings.TrimSpace(configs[KeyTarget]) }
+
+// ConfigKeys returns the keys of delay topics.
+func ConfigKeys() []config.Key {
+	return []config.Key{
+		{
+			Name: KeyTarget, Scope: config.Topic, Kind: config.String, Default: "",
+			Doc: "Makes a new topic a delay topic: the scheduler copies each record to this topic when the record is due.",
+		},
+		{
+			Name: KeyMaxDelay, Scope: config.Topic, Kind: config.Long, Default: strconv.Itoa(DefaultMaxDelay),
+			Check: config.Range(0, longestDelay),
+			Doc:   "The longest delay that a delay topic accepts.",
+		},
+	}
+}

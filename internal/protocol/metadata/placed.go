@@ -1,0 +1,38 @@
+package metadata
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+// placedTag is a tagged field of our own in PartitionRecord and PartitionChangeRecord, which release 0.4 ignores. It has
+// Partition.PlacedAt in four bytes, and Partition.PlacedBy in one.
+const placedTag = 0x6b77
+
+// Placer is who chose the replicas of a partition.
+type Placer int8
+
+// The placers.
+const (
+	PlacedByController Placer = iota // when it created the partition or grew an internal topic; also if it is unknown
+	PlacedByClient
+	PlacedByBalancer
+)
+
+// WithPlacer returns the tagged fields of a record, with one more that says who places the partition and when.
+func WithPlacer(tags *wire.Tags, by Placer, at time.Time) *wire.Tags {
+	if tags == nil {
+		tags = new(wire.Tags)
+	}
+	tags.Fields = append(tags.Fields, placedField(by, uint32(at.Unix())))
+	return tags
+}
+
+func placedField(by Placer, at uint32) wire.Tag {
+	return wire.Tag{ID: placedTag, Data: append(binary.BigEndian.AppendUint32(nil, at), byte(by))}
+}
+
+// Moving reports whether a reassignment of the partition is running.
+func (p *Placement) Moving() bool { return len(p.Adding)+len(p.Removing) > 0 }
