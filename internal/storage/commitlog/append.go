@@ -68,6 +68,7 @@ type scratch struct {
 //
 // Append allocates nothing, and keeps neither the entries nor their bytes.
 func (l *Log) Append(entries []*Entry, epoch int32, now time.Time) error {
+	l.d.beginAppend()
 	o := l.opts.Load()
 	if err := l.refuses(o); err != nil {
 		for _, e := range entries {
@@ -378,6 +379,7 @@ func (l *Log) AppendAsFollower(batches []byte) error {
 	if len(batches) == 0 {
 		return nil
 	}
+	l.d.beginAppend()
 	o := l.opts.Load()
 	if err := l.refuses(o); err != nil {
 		return err

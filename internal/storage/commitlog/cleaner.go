@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -117,7 +118,7 @@ func (c *Cleaner) work(ctx context.Context, o CleanerOptions) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(max(o.Backoff, time.Millisecond)):
+		case <-time.After(cadence.Until(cadence.Round(max(o.Backoff, time.Millisecond)))):
 		}
 	}
 }

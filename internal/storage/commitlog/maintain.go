@@ -10,14 +10,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
 // maintain does what is due every second, every few minutes, or when somebody asks, until ctx
-// ends.
+// ends. See rest.go for an idle directory.
 func (d *Dir) maintain(ctx context.Context) {
-	tick := time.NewTicker(time.Second)
+	tick := time.NewTimer(cadence.Until(time.Second))
 	defer tick.Stop()
+	idle, rests := 0, false
 	retention := time.Now().Add(d.opt.RetentionCheckInterval)
 	remind := time.Now().Add(checkpointEvery)
 	for {
@@ -25,6 +27,10 @@ func (d *Dir) maintain(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-d.wake:
+			if rests && d.use.Load() == used {
+				rests = false
+				tick.Reset(0)
+			}
 		case <-tick.C:
 			now := d.opt.Now()
 			d.lookForFiles(now)
@@ -42,6 +48,12 @@ func (d *Dir) maintain(ctx context.Context) {
 				retention = now.Add(d.opt.RetentionCheckInterval)
 				d.Retain(ctx, now)
 			}
+
+			interval := time.Second
+			if rests = d.rest(&idle); rests {
+				interval = restInterval
+			}
+			tick.Reset(cadence.Until(interval))
 		}
 		d.mu.Lock()
 		due := d.due
@@ -316,6 +328,7 @@ func (d *Dir) discard(name string, at time.Time) {
 	d.mu.Lock()
 	d.trash = append(d.trash, trash{name, at})
 	d.mu.Unlock()
+	d.stir()
 }
 
 // takeOut removes what is due at now, or everything if now is zero.

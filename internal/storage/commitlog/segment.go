@@ -25,6 +25,8 @@ type segment struct {
 	firstTime int64
 	// appended is the broker's time of the last append, in ms.
 	appended int64
+	// trimmed is how many bytes are before the offset trimmedTo, which was the log's start when Retained last looked.
+	trimmed, trimmedTo int64
 
 	index     []indexEntry
 	h         *handle
