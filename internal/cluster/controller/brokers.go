@@ -414,6 +414,7 @@ func unregisterBroker(req *wire.UnregisterBrokerRequest) Decision {
 		}
 		env.Sessions.end(b.ID)
 		recs := []metadata.Record{&wire.UnregisterBrokerRecord{BrokerId: b.ID, BrokerEpoch: b.Epoch}}
+		recs = append(recs, forgetDrain(img, b.ID)...)
 		return append(recs, withoutBrokers(apply(img, recs...), env, b.ID)...), resp, nil
 	}
 }

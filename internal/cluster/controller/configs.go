@@ -222,6 +222,12 @@ func (a *alteration) decide(img *metadata.Image, env *Env, receiver int32) ([]*w
 	}
 	switch scope {
 	case config.Topic:
+		if err := alterDelayTopic(a.name, old, next); err != nil {
+			return nil, err
+		}
+		if err := limitTeamTopic(img, env, a.name, old, next); err != nil {
+			return nil, err
+		}
 		if err := validateTogether(next); err != nil {
 			return nil, err
 		}
@@ -263,6 +269,9 @@ func (a *alteration) exists(img *metadata.Image, receiver int32) error {
 		if err != nil {
 			return code.Errorf(code.InvalidRequest, "Broker '%s' is no number; give the broker's id, or '' for the default of all brokers.", a.name)
 		}
+		if a.onlyDrains() {
+			receiver = AnyReceiver
+		}
 		if receiver != AnyReceiver && int32(id) != receiver {
 			return code.Errorf(code.InvalidRequest, "Configs of broker %d were sent to broker %d; send them to the broker itself.", id, receiver)
 		}
@@ -282,6 +291,9 @@ func (a *alteration) validate(env *Env, scope config.Scope, key, value string) e
 	k, known := env.Keys.Lookup(scope, key)
 	switch scope {
 	case config.Broker:
+		if err := checkBalancerKey(env, key, a.name); err != nil {
+			return err
+		}
 		if !known {
 			if k, ok := env.Keys.LookupListener(key); ok && (k.NoEffect == "" || k.Secret()) {
 				if k.Update == config.ReadOnly {
@@ -390,6 +402,10 @@ func settleAfter(img *metadata.Image, env *Env, recs []metadata.Record, resource
 // validateGroup checks a group's configs against the limits that the brokers set for groups. If the limits change later, groups
 // obey the nearest value that is allowed.
 func validateGroup(img *metadata.Image, env *Env, values map[string]string) error {
+	if err := checkQueueFeature(img, values); err != nil {
+		return err
+	}
+
 	layers := env.layers(img, nil)
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if n, err := strconv.ParseInt(values[key], 10, 64); err == nil {

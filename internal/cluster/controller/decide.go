@@ -76,6 +76,8 @@ func Decide(q wire.Message, by Asker) (Decision, error) {
 		return incrementalAlterConfigs(q, by.Broker), nil
 	case *wire.RenewDelegationTokenRequest:
 		return renewDelegationToken(q, by.Principal), nil
+	case *wire.ReportTeamsRequest:
+		return reportTeams(q), nil
 	case *wire.UnregisterBrokerRequest:
 		return unregisterBroker(q), nil
 	case *wire.UnregisterControllerRequest:

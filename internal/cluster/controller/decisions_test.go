@@ -338,6 +338,8 @@ func TestDecisions(t *testing.T) {
 				r := c.ask(&wire.UpdateFeaturesRequest{FeatureUpdates: []wire.UpdateFeaturesRequestFeatureUpdateKey{{Feature: d.CmdArgs[0].Key,
 					MaxVersionLevel: int16(number(d.CmdArgs[1].Key)), UpgradeType: int8(number(d.CmdArgs[2].Key))}}}).(*wire.UpdateFeaturesResponse)
 				line(out, d.CmdArgs[0].Key, r.ErrorCode, r.ErrorMessage)
+			case "team-keys", "quota", "stored", "restore":
+				c.teams(d, out)
 			case "grant", "revoke":
 				c.acls(d, out)
 			case "show": // show topic...

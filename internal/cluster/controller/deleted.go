@@ -119,6 +119,9 @@ func (c *creation) restore(t *wire.CreateTopicsRequestCreatableTopic, from strin
 	if slices.Contains(c.restored, old.ID) {
 		return code.Errorf(code.InvalidRequest, "The deleted topic '%s' comes more than once in the request; name it once.", from)
 	}
+	if err := checkDelayRestoration(c.img, old, t.Name); err != nil {
+		return err
+	}
 	epoch := int32(0)
 	for _, p := range old.Partitions {
 		epoch = max(epoch, p.LeaderEpoch+1)
@@ -134,7 +137,7 @@ func (c *creation) restore(t *wire.CreateTopicsRequestCreatableTopic, from strin
 		p.TopicId, p.PartitionId, p.LeaderEpoch = id, int32(n), epoch
 		recs = append(recs, p)
 	}
-	if err := c.quota.take(len(old.Partitions)); err != nil {
+	if err := c.teams.restore(t.Name, id, old, c.quota.take); err != nil {
 		return err
 	}
 	c.restored = append(c.restored, old.ID)

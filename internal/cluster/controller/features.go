@@ -155,6 +155,10 @@ func needed(img *metadata.Image, name string, level int16) string {
 	switch name {
 	case metadata.KRaftFeature:
 		return "the voters are known by their directories"
+	case metadata.QueueFeature:
+		return queuesNeeded(img)
+	case metadata.TeamsFeature:
+		return teamsNeeded(img)
 	case metadata.VersionFeature:
 	default:
 		return ""

@@ -34,7 +34,7 @@ func newPlacer(img *metadata.Image, r *rand.Rand) *placer {
 	racks := map[string]int{}
 	at := map[int32]int{}
 	for _, b := range img.Brokers() {
-		if cordoned(img, b) {
+		if !takesReplicas(img, b) {
 			continue
 		}
 		rack, ok := racks[rackOf(b)]

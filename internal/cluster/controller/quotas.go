@@ -9,6 +9,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/quota"
+	"github.com/klamm/klamm/internal/security/team"
 )
 
 // alterClientQuotas decides on an AlterClientQuotas request (KIP-546). The response is a *wire.AlterClientQuotasResponse with one
@@ -74,7 +75,6 @@ func alterQuotas(img *metadata.Image, entity []wire.ClientQuotaRecordEntityData,
 	if err := checkEntity(entity); err != nil {
 		return nil, err
 	}
-	ofAddress := entity[0].EntityType == quota.IP
 	now := img.QuotasOf(entity)
 	seen := map[string]bool{}
 	for _, op := range ops {
@@ -89,19 +89,34 @@ func alterQuotas(img *metadata.Image, entity []wire.ClientQuotaRecordEntityData,
 			}
 			continue
 		}
-		kind, known := quota.KindOf(op.KeyField)
-		if !known || ofAddress != (kind == quota.Connections) {
-			return nil, code.Errorf(code.InvalidRequest, "%s has no quota %s; addresses have %s, and users and client ids %s, %s, %s and %s.", entityText(entity), op.KeyField,
-				quota.Connections, quota.Produced, quota.Fetched, quota.RequestTime, quota.Mutations)
-		}
-		if err := kind.Check(op.Value); err != nil {
-			return nil, code.Errorf(code.InvalidRequest, "For %s, %v.", entityText(entity), err)
+		if err := checkQuota(img, entity, op.KeyField, op.Value); err != nil {
+			return nil, err
 		}
 		if !set || value != op.Value {
 			recs = append(recs, &wire.ClientQuotaRecord{Entity: entity, KeyField: op.KeyField, Value: op.Value})
 		}
 	}
+	if err := checkTeamIsWhole(entity, now, ops); err != nil {
+		return nil, err
+	}
 	return recs, nil
+}
+
+// checkQuota returns an error if an entity cannot have that quota.
+func checkQuota(img *metadata.Image, entity []wire.ClientQuotaRecordEntityData, key string, value float64) error {
+	if team.IsKey(key) {
+		return checkTeamQuota(img, entity, key, value)
+	}
+
+	kind, known := quota.KindOf(key)
+	if ofAddress := entity[0].EntityType == quota.IP; !known || ofAddress != (kind == quota.Connections) {
+		return code.Errorf(code.InvalidRequest, "%s has no quota %s; addresses have %s, and users and client ids %s, %s, %s and %s.", entityText(entity), key,
+			quota.Connections, quota.Produced, quota.Fetched, quota.RequestTime, quota.Mutations)
+	}
+	if err := kind.Check(value); err != nil {
+		return code.Errorf(code.InvalidRequest, "For %s, %v.", entityText(entity), err)
+	}
+	return nil
 }
 
 // checkEntity returns an error if nothing can have quotas that is called like this. Brokers look up host names before they ask.

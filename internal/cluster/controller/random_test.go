@@ -15,10 +15,10 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
-func testKeys(t testing.TB) *config.Set {
+func testKeys(t testing.TB, more ...config.Key) *config.Set {
 	t.Helper()
 	positive := config.Range(1, 1<<31-1)
-	set, err := config.NewSet(ConfigKeys(), []config.Key{
+	set, err := config.NewSet(ConfigKeys(), more, []config.Key{
 		{Name: minInsyncReplicas, Scope: config.Topic, Kind: config.Int, Default: "1", Doc: "d", Check: positive, Synonyms: []string{minInsyncReplicas}},
 		{Name: uncleanLeaderElection, Scope: config.Topic, Kind: config.Boolean, Default: "false", Doc: "d", Synonyms: []string{uncleanLeaderElection}},
 		{Name: flushBeforeAck, Scope: config.Topic, Kind: config.Boolean, Default: "false", Doc: "d"},
@@ -40,6 +40,7 @@ func testKeys(t testing.TB) *config.Set {
 		{Name: "group.consumer.max.assignment.interval.ms", Scope: config.Broker, Kind: config.Int, Default: "15000", Doc: "d"},
 		{Name: "streams.num.standby.replicas", Scope: config.Group, Kind: config.Int, Default: "0", Doc: "d"},
 		{Name: "group.streams.max.standby.replicas", Scope: config.Broker, Kind: config.Int, Default: "2", Doc: "d"},
+		{Name: "klamm.share.ordering", Scope: config.Group, Kind: config.String, Default: "none", Doc: "d"},
 		{Name: rackTags, Scope: config.Group, Kind: config.List, Default: "", Doc: "d"},
 		{Name: deadLetterTopic, Scope: config.Group, Kind: config.String, Default: "", Doc: "d"},
 	})

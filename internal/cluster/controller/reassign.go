@@ -43,6 +43,7 @@ func alterPartitionReassignments(req *wire.AlterPartitionReassignmentsRequest) D
 				}
 				seen[key] = true
 				if r != nil {
+					r.Tags = placedByClient(img, env, r.Tags)
 					recs = append(recs, r)
 				}
 				result.Partitions = append(result.Partitions, wire.AlterPartitionReassignmentsResponseReassignablePartitionResponse{
@@ -63,6 +64,9 @@ func reassign(img *metadata.Image, env *Env, t *metadata.Topic, n int32, target 
 	}
 	if !newFactor && len(target) != len(base) {
 		return nil, code.Errorf(code.InvalidReplicationFactor, "Partition %s-%d has %d replica(s), and the request gives it %d but does not allow another replication factor.", t.Name, n, len(base), len(target))
+	}
+	if err := checkTeamReplicas(img, t.Name, len(base), len(target)); err != nil {
+		return nil, err
 	}
 	c := newChange(img, env, t.ID, n, p, env.minISR(img, t.Name))
 	// What an earlier reassignment was about to add, and this one does not want, leaves at once, unless no other replica has
@@ -91,6 +95,10 @@ func checkTarget(img *metadata.Image, p metadata.Partition, topic string, n int3
 			return code.Errorf(code.InvalidReplicaAssignment, "The new replicas of %s-%d include broker %d, but no such broker is registered.", topic, n, id)
 		case cordoned(img, b) && !slices.Contains(p.Replicas, id):
 			return code.Errorf(code.InvalidReplicaAssignment, "The new replicas of %s-%d include broker %d, whose log directories are all cordoned; open one, or choose another broker.", topic, n, id)
+		case draining(img, id) && !slices.Contains(p.Replicas, id):
+			return code.Errorf(code.InvalidReplicaAssignment,
+				"The new replicas of %s-%d include broker %d, which has klamm.drain=true; delete that config, or choose another broker.",
+				topic, n, id)
 		}
 	}
 	return nil

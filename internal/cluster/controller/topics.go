@@ -40,6 +40,7 @@ func ValidateTopicName(name string) error {
 func createTopics(req *wire.CreateTopicsRequest, by Asker) Decision {
 	return func(img *metadata.Image, env *Env) ([]metadata.Record, wire.Message, error) {
 		c := &creation{img: img, env: env, quota: env.mutation(img, by, 6), left: env.Defaults.MaxPartitionsPerRequest, folded: map[string]string{}}
+		c.teams = newTeamGrowth(img, env)
 		resp := &wire.CreateTopicsResponse{}
 		asked := map[string]int{}
 		for i := range req.Topics {
@@ -81,6 +82,7 @@ type creation struct {
 	env    *Env
 	recs   []metadata.Record
 	quota  *mutation
+	teams  *teamGrowth
 	left   int // partitions that may still be created
 	placer *placer
 	// folded has the names of topics that contain '.' or '_'. The keys have '.' instead of '_'.
@@ -112,13 +114,20 @@ func (c *creation) create(t *wire.CreateTopicsRequestCreatableTopic, result *wir
 		}
 		values[k.Name] = *k.Value
 	}
+	t, err := prepareDelayTopic(c.img, t, values)
+	if err != nil {
+		return err
+	}
+	if err := limitTeamTopic(c.img, c.env, t.Name, nil, values); err != nil {
+		return err
+	}
 	if err := validateTogether(values); err != nil {
 		return err
 	}
 	id := c.unusedID()
 	parts, err := c.partitions(t, id)
 	if err == nil {
-		err = c.quota.take(len(parts))
+		err = c.teams.add(t.Name, len(parts), int64(len(parts[0].Replicas)), c.quota.take)
 	}
 	if err != nil {
 		return err
@@ -178,7 +187,7 @@ func (c *creation) partitions(t *wire.CreateTopicsRequestCreatableTopic, id wire
 		c.placer = newPlacer(c.img, c.env.Rand)
 	}
 	if factor == -1 {
-		factor = c.env.replicationFactor(c.placer.brokers)
+		factor = max(c.env.replicationFactor(c.placer.brokers), leastReplicas(c.img, t.Name))
 	}
 	return place(c.img, c.placer, id, 0, int(n), factor)
 }
@@ -268,7 +277,7 @@ func (c *creation) assigned(t *wire.CreateTopicsRequestCreatableTopic, id wire.U
 	}
 	parts := make([]wire.PartitionRecord, len(sorted))
 	for i, a := range sorted {
-		p, err := manual(c.img, id, a.PartitionIndex, a.BrokerIds, len(sorted[0].BrokerIds))
+		p, err := manual(c.img, c.env, id, a.PartitionIndex, a.BrokerIds, len(sorted[0].BrokerIds))
 		if err != nil {
 			return nil, err
 		}
@@ -283,7 +292,7 @@ func (c *creation) assigned(t *wire.CreateTopicsRequestCreatableTopic, id wire.U
 }
 
 // manual makes a partition on the given brokers, which must be as many as factor.
-func manual(img *metadata.Image, topic wire.UUID, n int32, brokers []int32, factor int) (wire.PartitionRecord, error) {
+func manual(img *metadata.Image, env *Env, topic wire.UUID, n int32, brokers []int32, factor int) (wire.PartitionRecord, error) {
 	var none wire.PartitionRecord
 	if len(brokers) == 0 {
 		return none, code.Errorf(code.InvalidReplicaAssignment, "The manual assignment of partition %d names no broker; name at least one.", n)
@@ -303,6 +312,7 @@ func manual(img *metadata.Image, topic wire.UUID, n int32, brokers []int32, fact
 	if len(p.Isr) == 0 {
 		return none, code.Errorf(code.InvalidReplicaAssignment, "All brokers of the manual assignment of partition %d are fenced or in controlled shutdown; name one that is alive.", n)
 	}
+	p.Tags = placedByClient(img, env, nil)
 	return p, nil
 }
 
@@ -452,7 +462,7 @@ func createPartitions(req *wire.CreatePartitionsRequest, by Asker) Decision {
 			asked[req.Topics[i].Name]++
 		}
 		left := env.Defaults.MaxPartitionsPerRequest
-		placer := newPlacer(img, env.Rand)
+		placer, teams := newPlacer(img, env.Rand), newTeamGrowth(img, env)
 		for i := range req.Topics {
 			t := &req.Topics[i]
 			n := asked[t.Name]
@@ -468,7 +478,7 @@ func createPartitions(req *wire.CreatePartitionsRequest, by Asker) Decision {
 				parts, err = morePartitions(img, env, placer, t, left)
 			}
 			if err == nil {
-				err = quota.take(len(parts))
+				err = teams.add(t.Name, len(parts), int64(len(parts[0].Replicas)), quota.take)
 			}
 			if err != nil {
 				parts = nil
@@ -503,6 +513,9 @@ func morePartitions(img *metadata.Image, env *Env, p *placer, t *wire.CreatePart
 	case want-have > left:
 		return nil, tooMany(t.Name, env)
 	}
+	if err := checkDelayPartitions(img, t.Name, want); err != nil {
+		return nil, err
+	}
 	factor := len(topic.Partitions[0].Replicas)
 	if t.Assignments == nil {
 		return place(img, p, topic.ID, have, want-have, int16(factor))
@@ -510,7 +523,7 @@ func morePartitions(img *metadata.Image, env *Env, p *placer, t *wire.CreatePart
 	parts := make([]wire.PartitionRecord, len(t.Assignments))
 	for i, a := range t.Assignments {
 		var err error
-		if parts[i], err = manual(img, topic.ID, int32(have+i), a.BrokerIds, factor); err != nil {
+		if parts[i], err = manual(img, env, topic.ID, int32(have+i), a.BrokerIds, factor); err != nil {
 			return nil, err
 		}
 	}

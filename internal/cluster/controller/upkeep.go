@@ -121,7 +121,7 @@ func returnLeaders(img *metadata.Image, env *Env, ready map[int32]bool) (recs []
 func grow(img *metadata.Image, env *Env, t *metadata.Topic, ready map[int32]bool) (recs []metadata.Record) {
 	var takers []*metadata.Broker
 	for _, b := range img.Brokers() {
-		if ready[b.ID] && !cordoned(img, b) {
+		if ready[b.ID] && takesReplicas(img, b) {
 			takers = append(takers, b)
 		}
 	}

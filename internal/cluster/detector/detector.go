@@ -1,6 +1,6 @@
 // Package detector finds out within moments which nodes of the cluster have failed. The active controller watches all
-// brokers, and tells it which ones to fence. The other voters watch each other, and give up the lease of a leader that
-// has died, so that they can elect another one at once.
+// brokers, and tells it which ones to fence. The other voters watch the leader, and give up its lease when it
+// has died, so that they can elect another one at once. While it is in doubt, they also watch each other.
 //
 // A node is dead as soon as it refuses a connection, or another process answers in its place. A node that is silent
 // for a second is probed, and given up after 2.5 s. Only round trips count, because a node that can only speak, or
@@ -14,28 +14,35 @@
 //	d := detector.New(detector.Options{NodeID: id, Peers: peer.New(...), Quorum: quorum, Image: feed.Image, Address: ...})
 //	stages.start("failure detector", d.Run)
 //
-// It needs a peer.Client of its own, so that probes do not queue behind larger requests. Only voters need one.
+// It needs a peer.Client of its own, so that probes do not queue behind larger requests. On a node without a vote it watches
+// nobody. Call [Detector.Wake] when the leader, the voters or the metadata have changed.
 package detector
 
 import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
 const (
-	// tick is how often the detector looks at what it knows.
+	// tick is how often the detector looks at what it knows while an answer is overdue, or the metadata changes.
 	tick = 100 * time.Millisecond
 	// probeAfter is how long a node may be silent before it is probed.
 	probeAfter = time.Second
-	// retryAfter is the time between two probes of a node that does not answer.
+	// overdueAfter is how long a probe may take before others follow.
+	overdueAfter = 500 * time.Millisecond
+	// firstRetry is the pause after a probe that has failed. A process that is dying may reset a connection, and refuses the next.
+	firstRetry = 10 * time.Millisecond
+	// retryAfter is the time between two further probes of a node that does not answer.
 	retryAfter = 250 * time.Millisecond
 	// giveUpAfter is how long a node may be silent before it is given up.
 	giveUpAfter = 2500 * time.Millisecond
@@ -90,10 +97,11 @@ type Quorum interface {
 
 // Detector watches other nodes. Make it with New, and Run it.
 type Detector struct {
-	opt  Options
-	log  *slog.Logger
-	news chan struct{} // holds one token while a watch has something to tell
-	work sync.WaitGroup
+	opt     Options
+	log     *slog.Logger
+	news    chan struct{} // holds one token while a watch has something to tell
+	changed chan struct{} // holds one token after Wake
+	work    sync.WaitGroup
 
 	// What follows belongs to Run.
 
@@ -102,6 +110,7 @@ type Detector struct {
 	last    time.Time     // when the clock was moved
 	reign   reign
 	forgot  time.Duration // when the leader was last forgotten
+	pending bool          // it has said something that it may have to repeat
 }
 
 // reign is one node's time as the leader.
@@ -116,27 +125,64 @@ func New(o Options) *Detector {
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
-	return &Detector{opt: o, log: o.Logger, news: make(chan struct{}, 1), watches: map[int32]*watch{}}
+	return &Detector{
+		opt: o, log: o.Logger, news: make(chan struct{}, 1), changed: make(chan struct{}, 1), watches: map[int32]*watch{},
+	}
 }
+
+// Wake tells the detector that the leader, the voters or the metadata may have changed. It does not wait.
+func (d *Detector) Wake() { cadence.Wake(d.changed) }
 
 // Run watches the other nodes until ctx ends, and returns nil.
 func (d *Detector) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer d.work.Wait()
 	defer cancel()
-	t := time.NewTicker(tick)
+	t := time.NewTimer(0)
 	defer t.Stop()
+	ticking := false
 	d.last = time.Now()
 	for {
+		busy := false
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-t.C:
 			d.listened(time.Now())
+			d.look(ctx)
+			ticking = false
+			t.Reset(cadence.Until(cadence.Idle))
 		case <-d.news:
+			d.look(ctx)
+		case <-d.changed:
+			// The metadata can change thousands of times in a second, so it waits for the next tick.
+			busy = true
+			if d.currentReign() != d.reign {
+				d.look(ctx)
+			}
 		}
-		d.look(ctx)
+
+		if !ticking && (busy || d.waits()) {
+			ticking, d.last = true, time.Now()
+			t.Reset(tick)
+		}
 	}
+}
+
+// waits reports whether the mere passing of time can give the detector something to say.
+func (d *Detector) waits() bool {
+	for _, w := range d.watches {
+		if w.isOverdue() && !w.health(wire.UUID{}).dead() {
+			return true
+		}
+	}
+	return d.pending
+}
+
+func (d *Detector) currentReign() reign {
+	r := reign{leading: d.opt.Quorum.Leading()}
+	r.leader, r.epoch, r.known = d.opt.Quorum.Leader()
+	return r
 }
 
 // listened moves the clock. Of the time since the last call, what is beyond two ticks does not count, because this
@@ -146,21 +192,20 @@ func (d *Detector) listened(now time.Time) {
 	d.last = now
 	d.clock += passed
 	for _, w := range d.watches {
-		w.listened(passed)
+		w.listened(now, passed)
 	}
 }
 
 // look compares what the watches know with what the cluster believes.
 func (d *Detector) look(ctx context.Context) {
 	image := d.opt.Image()
-	r := reign{leading: d.opt.Quorum.Leading()}
-	r.leader, r.epoch, r.known = d.opt.Quorum.Leader()
-	crowned := r != d.reign
-	d.reign = r
+	r := d.currentReign()
+	crowned, cutOff := r != d.reign, d.cutOff()
+	d.reign, d.pending = r, false
 	d.settle(ctx, image)
 	if crowned {
 		answer := grace
-		if d.cutOff() { // it hears a leader again, and connections take a little longer
+		if cutOff { // it hears a leader again, and connections take a little longer
 			answer = giveUpAfter
 		}
 		for _, w := range d.watches {
@@ -171,8 +216,10 @@ func (d *Detector) look(ctx context.Context) {
 	switch {
 	case r.leading:
 		d.judge(ctx, image)
-	case r.known && d.watches[r.leader] != nil && d.clock-d.forgot >= repeatAfter:
-		if h := d.watches[r.leader].health(wire.UUID{}); h.dead() {
+	case r.known && d.watches[r.leader] != nil:
+		h := d.watches[r.leader].health(wire.UUID{})
+		d.pending = h.dead()
+		if h.dead() && d.clock-d.forgot >= repeatAfter {
 			d.forgot = d.clock
 			d.log.Warn("the leader of the quorum has failed; electing another one", "event", "leader_failed", "node", r.leader, "epoch", r.epoch, "reason", h.String())
 			d.opt.Quorum.ForgetLeader(r.leader)
@@ -183,7 +230,7 @@ func (d *Detector) look(ctx context.Context) {
 // cutOff reports whether all others are silent, so that this node is probably the one in trouble.
 func (d *Detector) cutOff() bool {
 	for _, w := range d.watches {
-		if w.health(wire.UUID{}) != silent {
+		if !w.isOverdue() || w.health(wire.UUID{}) == refused {
 			return false
 		}
 	}
@@ -193,7 +240,7 @@ func (d *Detector) cutOff() bool {
 // settle starts to watch the nodes that have to be watched, and ends the other watches.
 func (d *Detector) settle(ctx context.Context, image *metadata.Image) {
 	wanted := map[int32]int64{} // the epoch of the broker, if it is one
-	for _, id := range d.opt.Voters() {
+	for _, id := range d.watchedVoters() {
 		wanted[id] = -1
 		if b := image.Broker(id); b != nil {
 			wanted[id] = b.Epoch
@@ -240,6 +287,21 @@ func (d *Detector) settle(ctx context.Context, image *metadata.Image) {
 	}
 }
 
+// watchedVoters returns the voters that this node has to watch. It may soon lead if the leader does not answer, and should
+// then know how long the others have been silent.
+func (d *Detector) watchedVoters() []int32 {
+	voters := d.opt.Voters()
+	if !d.reign.leading && !slices.Contains(voters, d.opt.NodeID) {
+		return nil
+	}
+
+	w := d.watches[d.reign.leader]
+	if !d.reign.leading && d.reign.known && w != nil && !w.isOverdue() && !w.health(wire.UUID{}).dead() {
+		return []int32{w.id}
+	}
+	return voters
+}
+
 // judge tells the controller on this node which brokers have died, and which ones live again.
 func (d *Detector) judge(ctx context.Context, image *metadata.Image) {
 	var dead, alive []controller.Health
@@ -249,7 +311,9 @@ func (d *Detector) judge(ctx context.Context, image *metadata.Image) {
 		if w == nil {
 			continue
 		}
-		switch h := w.health(b.Incarnation); {
+		h := w.health(b.Incarnation)
+		d.pending = d.pending || h.dead() && !b.Fenced
+		switch {
 		case h.dead() && (!w.condemned || !b.Fenced && d.clock-w.told >= repeatAfter):
 			if !w.condemned {
 				d.log.Warn("a broker has failed", "event", "broker_failed", "broker", b.ID, "reason", h.String(), "address", w.addr)
@@ -284,33 +348,52 @@ func (d *Detector) run(ctx context.Context, w *watch) {
 	next := time.NewTimer(0)
 	defer next.Stop()
 	var lost <-chan struct{}
+	registration := w.registration()
+	asking, heard := false, time.Now() // whether a probe is unanswered, and since when the node is silent
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-w.hurry:
-			next.Reset(0)
+			if latest := w.registration(); latest != registration { // another process, whose silence begins now
+				registration, asking, heard = latest, false, time.Now()
+			}
 		case <-lost:
 			lost = nil
-			next.Reset(0)
 		case answered := <-answers:
 			if answered {
+				asking, heard = false, time.Now()
 				lost = d.opt.Peers.Lost(w.addr)
-				next.Reset(probeAfter)
+				next.Reset(cadence.Until(probeAfter))
+			} else if !w.isOverdue() && !w.health(wire.UUID{}).dead() {
+				next.Reset(firstRetry)
 			}
+			continue
 		case <-next.C:
-			// A new probe does not wait for the answer to the one before: on a bad line, one of them gets through.
-			probes.Go(func() {
-				answered := d.probe(ctx, w)
-				select {
-				case answers <- answered:
-				case <-ctx.Done():
-				}
-			})
-			if next.Reset(retryAfter); w.health(wire.UUID{}).dead() {
-				next.Reset(probeAfter)
+			// If more time has passed than was planned, this process was paused.
+			if asking && w.miss(min(time.Since(heard), probeAfter+overdueAfter)) {
+				cadence.Wake(d.news)
 			}
 		}
+
+		// A new probe does not wait for the answer to the one before: on a bad line, one of them gets through.
+		probes.Go(func() {
+			answered := d.probe(ctx, w)
+			select {
+			case answers <- answered:
+			case <-ctx.Done():
+			}
+		})
+
+		switch {
+		case w.health(wire.UUID{}).dead():
+			next.Reset(cadence.Until(probeAfter))
+		case asking:
+			next.Reset(retryAfter)
+		default:
+			next.Reset(overdueAfter)
+		}
+		asking = true
 	}
 }
 
@@ -331,10 +414,7 @@ func (d *Detector) probe(ctx context.Context, w *watch) bool {
 		return false
 	}
 	if changed {
-		select {
-		case d.news <- struct{}{}:
-		default:
-		}
+		cadence.Wake(d.news)
 	}
 	return err == nil
 }

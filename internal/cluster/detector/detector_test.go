@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,10 +23,13 @@ import (
 type world struct {
 	t     *testing.T
 	begin time.Time
+	wake  func() // tells the detector of a change
 
 	mu     sync.Mutex
 	nodes  map[int32]*process
 	image  *metadata.Image
+	voters []int32
+	probes map[int32]int // how many each node has got
 	leader int32
 	epoch  int32
 	street map[int32]int // by node, if it has moved: the number in front of its id in its address, as the cluster knows it
@@ -41,7 +45,10 @@ type process struct {
 }
 
 func newWorld(t *testing.T, brokers ...int32) *world {
-	w := &world{t: t, begin: time.Now(), nodes: map[int32]*process{}, street: map[int32]int{}, image: metadata.New("cluster"), leader: 1, epoch: 1}
+	w := &world{
+		t: t, voters: []int32{1, 2, 3}, begin: time.Now(), wake: func() {}, probes: map[int32]int{},
+		nodes: map[int32]*process{}, street: map[int32]int{}, image: metadata.New("cluster"), leader: 1, epoch: 1,
+	}
 	for _, id := range brokers {
 		w.start(id)
 	}
@@ -81,6 +88,7 @@ func (w *world) apply(r metadata.Record) {
 		w.t.Fatal(err)
 	}
 	w.image = image
+	w.wake()
 }
 
 func (w *world) kill(id int32) {
@@ -106,6 +114,16 @@ func (w *world) lead(id int32) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.leader, w.epoch = id, w.epoch+1
+	w.wake()
+}
+
+// takeProbes returns how many probes each node has got since the last call.
+func (w *world) takeProbes() map[int32]int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	probes := w.probes
+	w.probes = map[int32]int{}
+	return probes
 }
 
 func (w *world) say(format string, args ...any) {
@@ -146,6 +164,7 @@ func (w *world) Call(ctx context.Context, addr string, q wire.Message) (wire.Mes
 	id := at % 10
 	w.mu.Lock()
 	p := w.nodes[int32(id)]
+	w.probes[int32(id)]++
 	up, resumed, died := p.up && p.street == at/10, p.resumed, p.died
 	w.mu.Unlock()
 	if !up {
@@ -184,6 +203,7 @@ func (w *world) ForgetLeader(id int32) {
 	defer w.mu.Unlock()
 	w.say("forget %d", id)
 	w.leader = -1
+	w.wake()
 }
 
 func (w *world) Observe(_ context.Context, found []controller.Health) {
@@ -208,8 +228,9 @@ func watched(t *testing.T, test func(t *testing.T, w *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, 2, 3, 4)
 		d := New(Options{
-			NodeID: 1, Peers: w, Quorum: w, Voters: func() []int32 { return []int32{1, 2, 3} }, Logger: slog.New(slog.DiscardHandler),
-			Image: func() *metadata.Image { w.mu.Lock(); defer w.mu.Unlock(); return w.image },
+			NodeID: 1, Peers: w, Quorum: w, Logger: slog.New(slog.DiscardHandler),
+			Voters: func() []int32 { w.mu.Lock(); defer w.mu.Unlock(); return w.voters },
+			Image:  func() *metadata.Image { w.mu.Lock(); defer w.mu.Unlock(); return w.image },
 			Address: func(id int32) (string, bool) {
 				w.mu.Lock()
 				defer w.mu.Unlock()
@@ -217,6 +238,7 @@ func watched(t *testing.T, test func(t *testing.T, w *world)) {
 			},
 			Self: func() *wire.MeetRequest { return &wire.MeetRequest{NodeId: 1} },
 		})
+		w.wake = d.Wake
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { done <- d.Run(ctx) }()
@@ -257,6 +279,7 @@ func TestABrokerThatWasMissedAtItsOldAddressIsFoundAtTheNewOne(t *testing.T) {
 		w.mu.Lock()
 		w.street[3] = 1
 		w.mu.Unlock()
+		w.wake()
 		time.Sleep(tick)
 		w.expect("0.1s found 3")
 		time.Sleep(time.Minute)
@@ -318,17 +341,16 @@ func TestANewControllerProbesEveryBroker(t *testing.T) {
 		w.kill(4)
 		w.expect()
 		w.lead(1)
-		time.Sleep(tick)
 		synctest.Wait()
 		slices.Sort(w.log)
-		w.expect("0.1s fence 3", "0.1s fence 4")
+		w.expect("0.0s fence 3", "0.0s fence 4")
 	})
 }
 
 func TestTheSilenceOfAnOldLeaderCounts(t *testing.T) {
 	watched(t, func(t *testing.T, w *world) {
 		w.lead(2)
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute + probeAfter - tick) // just before a probe
 		w.expect()
 		w.pause(2)
 		time.Sleep(1900 * time.Millisecond) // raft has elected another one meanwhile
@@ -374,9 +396,38 @@ func TestANodeThatWasCutOffGivesALeaderItsFullTime(t *testing.T) {
 	})
 }
 
+// Otherwise each voter would answer a probe of every node in every second.
+func TestOnlyTheControllerProbesMoreThanOneNode(t *testing.T) {
+	for role, c := range map[string]struct {
+		leader int32
+		voters []int32
+		want   map[int32]int
+	}{
+		"controller": {1, []int32{1, 2, 3}, map[int32]int{2: 10, 3: 10, 4: 10}},
+		"voter":      {2, []int32{1, 2, 3}, map[int32]int{2: 10}},
+		"non-voter":  {2, []int32{2, 3, 4}, map[int32]int{}},
+	} {
+		watched(t, func(t *testing.T, w *world) {
+			w.mu.Lock()
+			w.voters = c.voters
+			w.mu.Unlock()
+			w.lead(c.leader)
+			time.Sleep(5 * time.Second)
+			w.expect()
+
+			w.takeProbes()
+			time.Sleep(10 * time.Second)
+			w.expect()
+			if got := w.takeProbes(); !maps.Equal(got, c.want) {
+				t.Errorf("in ten seconds, a %s has sent the probes %v, want %v", role, got, c.want)
+			}
+		})
+	}
+}
+
 // Two processes are paused and go on together: nobody listened, so nobody was silent.
 func TestTheDetectorsOwnPauseDoesNotCount(t *testing.T) {
-	w := &watch{}
+	w := &watch{overdue: true}
 	now := time.Unix(1000, 0)
 	d := &Detector{watches: map[int32]*watch{2: w}, last: now}
 	for _, pause := range []time.Duration{tick, time.Hour, tick, time.Hour, time.Hour} {

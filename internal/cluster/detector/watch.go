@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -23,8 +24,9 @@ type watch struct {
 
 	mu          sync.Mutex         // guards what follows
 	renewed     int                // how often its broker has registered anew; what earlier probes find does not count
-	quiet       time.Duration      // how long nothing was heard of it while this node listened
-	heard       bool               // it has answered since this node last looked at the clock
+	quiet       time.Duration      // how long nothing was heard of it while this node listened; 0 unless overdue
+	overdue     bool               // a probe has been unanswered for overdueAfter
+	missed      time.Time          // when that was noticed
 	refused     bool               // nobody, or somebody else, was found at its address
 	met         bool               // it has answered
 	incarnation wire.UUID          // the process that answered last
@@ -73,13 +75,30 @@ func (w *watch) health(incarnation wire.UUID) health {
 }
 
 // listened adds to the time during which the node could have been heard.
-func (w *watch) listened(passed time.Duration) {
+func (w *watch) listened(now time.Time, passed time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.heard { // else it was silent for only a part of that time
-		w.quiet += passed
+	if w.overdue {
+		w.quiet += min(passed, now.Sub(w.missed))
 	}
-	w.heard = false
+}
+
+// miss notes that an answer is overdue, after the node has been silent for some time. It reports whether that is news.
+func (w *watch) miss(silence time.Duration) (news bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.overdue {
+		return false
+	}
+	w.overdue, w.missed, w.quiet = true, time.Now(), silence
+	return true
+}
+
+// isOverdue reports whether the node has not answered in time, and not since.
+func (w *watch) isOverdue() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.overdue
 }
 
 // registration identifies what a probe that starts now is about.
@@ -96,8 +115,8 @@ func (w *watch) answered(registration int, incarnation wire.UUID) (news bool) {
 	if registration != w.renewed {
 		return false
 	}
-	news = !w.met || w.refused || w.quiet >= giveUpAfter || w.incarnation != incarnation
-	w.quiet, w.heard, w.refused, w.met, w.incarnation = 0, true, false, true, incarnation
+	news = !w.met || w.refused || w.overdue || w.incarnation != incarnation
+	w.quiet, w.overdue, w.refused, w.met, w.incarnation = 0, false, false, true, incarnation
 	if w.first.IsZero() {
 		w.first = incarnation
 	}
@@ -124,7 +143,7 @@ func (w *watch) refuse(registration int) (news bool) {
 func (w *watch) renew() {
 	w.mu.Lock()
 	w.renewed++
-	w.quiet, w.refused, w.met, w.first = 0, false, false, wire.UUID{}
+	w.quiet, w.overdue, w.refused, w.met, w.first = 0, false, false, false, wire.UUID{}
 	w.mu.Unlock()
 	w.condemned = false
 	w.probe()
@@ -141,12 +160,7 @@ func (w *watch) crowned(answer time.Duration) {
 }
 
 // probe asks for a probe at once.
-func (w *watch) probe() {
-	select {
-	case w.hurry <- struct{}{}:
-	default:
-	}
-}
+func (w *watch) probe() { cadence.Wake(w.hurry) }
 
 // pardon sets what takes back a verdict once the node answers. It replaces the one before.
 func (w *watch) pardon(cancel context.CancelFunc) {

@@ -233,15 +233,25 @@ func (s *shared) write(nc net.Conn) error {
 			}
 			continue
 		}
-		frames := make(net.Buffers, len(batch))
-		for i, c := range batch {
-			frames[i] = c.frame
-		}
-		if n, err := frames.WriteTo(nc); err != nil {
+		if n, err := writeFrames(nc, batch); err != nil {
 			s.torn(batch, n)
 			return err
 		}
 	}
+}
+
+// writeFrames writes the requests of a batch together, and returns how many bytes were written.
+func writeFrames(nc net.Conn, batch []*call) (int64, error) {
+	if len(batch) == 1 { // a node's connections have a cheaper Write than their writev
+		n, err := nc.Write(batch[0].frame)
+		return int64(n), err
+	}
+
+	frames := make(net.Buffers, len(batch))
+	for i, c := range batch {
+		frames[i] = c.frame
+	}
+	return frames.WriteTo(nc)
 }
 
 // errIdle is why connections end that nobody uses.

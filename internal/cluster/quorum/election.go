@@ -140,7 +140,7 @@ func (e *election) sent(m *raftpb.Message) {
 func (v *voter) leave(now time.Time) bool {
 	var best, match uint64
 	for id, p := range v.rn.Status().Progress {
-		recent := now.Sub(v.membership.seen[id]) < v.opt.ElectionTimeout/2
+		recent := now.Sub(v.membership.seen[id]) < v.opt.ElectionTimeout*3/4 // more than between two heartbeats at rest
 		_, votes := v.membership.voters[id]
 		if votes && id != v.membership.self && recent && (best == 0 || p.Match > match || p.Match == match && id < best) {
 			best, match = id, p.Match

@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -149,8 +150,8 @@ func (f *fetcher) fetch(ctx context.Context, addr string, p *position) (*fetched
 	r := wire.NewFetchRequest()
 	r.ClusterId = &o.ClusterID
 	r.ReplicaState.ReplicaId = o.NodeID
-	wait := o.ElectionTimeout / 2
-	r.MaxWaitMs, r.MinBytes, r.MaxBytes = int32(wait/time.Millisecond), 1, maxFetch
+	wait := cadence.Until(o.ElectionTimeout / 2) // so that the leader answers all observers at once
+	r.MaxWaitMs, r.MinBytes, r.MaxBytes = int32((wait+time.Millisecond-1)/time.Millisecond), 1, maxFetch
 	part := wire.FetchRequestFetchPartition{FetchOffset: p.next, LastFetchedEpoch: p.epoch, CurrentLeaderEpoch: p.leaderEpoch, LogStartOffset: -1,
 		PartitionMaxBytes: maxFetch, ReplicaDirectoryId: o.Directory, HighWatermark: p.next}
 	if f.reset > 0 || p.next < firstOffset {

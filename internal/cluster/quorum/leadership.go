@@ -9,6 +9,8 @@ import (
 
 // leadership says who leads. Any goroutine may read it.
 type leadership struct {
+	changed func() // called after each change
+
 	status atomic.Pointer[status] // written by the loop; never nil once New has returned
 	newer  atomic.Pointer[status] // the latest leader that the transport has heard, perhaps while the loop waits; nil for none
 }
@@ -40,6 +42,7 @@ func (l *leadership) noteLeader(m *raftpb.Message, voters []Voter) {
 	for _, v := range voters {
 		if v.raftID() == m.GetFrom() {
 			l.newer.Store(&status{leader: v.ID, epoch: int32(m.GetTerm()), known: true})
+			l.changed()
 		}
 	}
 }
@@ -48,6 +51,7 @@ func (l *leadership) noteLeader(m *raftpb.Message, voters []Voter) {
 func (l *leadership) set(s status) {
 	if old := l.status.Load(); old == nil || *old != s {
 		l.status.Store(&s)
+		l.changed()
 	}
 }
 
@@ -55,5 +59,6 @@ func (l *leadership) set(s status) {
 func (l *leadership) forget(term uint64) {
 	if n := l.newer.Load(); n != nil && uint64(n.epoch) <= term {
 		l.newer.CompareAndSwap(n, nil)
+		l.changed()
 	}
 }

@@ -67,6 +67,21 @@ func (ms *membership) moved() bool {
 	return votes && ms.opt.Endpoints != nil && !slices.Equal(me.Endpoints, ms.opt.Endpoints)
 }
 
+// majoritySeen returns the latest time since which a majority of the voters was heard. This voter counts as heard now.
+func (ms *membership) majoritySeen(now time.Time) time.Time {
+	times := make([]time.Time, 0, mostVoters)
+	for id := range ms.voters {
+		if id == ms.self {
+			times = append(times, now)
+		} else {
+			times = append(times, ms.seen[id])
+		}
+	}
+
+	slices.SortFunc(times, time.Time.Compare)
+	return times[(len(times)-1)/2]
+}
+
 // rank returns this voter's place among those that can lead, in the order of their node ids.
 func (ms *membership) rank(dead uint64) time.Duration {
 	rank := 0

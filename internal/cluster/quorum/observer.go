@@ -81,6 +81,11 @@ func (o *observer) accept(f *fetched) bool {
 	return true
 }
 
+// wantsVote reports whether there is a vote that this node could get: that of its own lost disk, or a further one.
+func (o *observer) wantsVote() bool {
+	return o.membership.awaitsVote() || !o.removed && len(o.membership.members.voters) < mostVoters
+}
+
 // update gives the fetcher this node's position, and wakes it if its task has changed.
 func (o *observer) update(s *status, leading bool) {
 	if o.opt.Call == nil {
@@ -91,7 +96,7 @@ func (o *observer) update(s *status, leading bool) {
 		next: int64(o.store.applied) + 1, epoch: int32(o.store.appliedTerm), leader: s.leader, leaderEpoch: s.epoch,
 		voters: o.membership.members.voters,
 		follow: !votes || o.lost,
-		join:   o.opt.AutoJoin && !votes && o.store.live && (!o.removed || o.membership.awaitsVote()) && len(o.opt.Endpoints) > 0,
+		join:   o.opt.AutoJoin && !votes && o.store.live && o.wantsVote() && len(o.opt.Endpoints) > 0,
 		moved:  votes && !leading && s.known && o.membership.moved(),
 	}
 	if old := o.position.Load(); old != nil && old.follow == p.follow && old.moved == p.moved {

@@ -64,7 +64,7 @@ type Options struct {
 	observe  bool // see NewObserver
 
 	// ElectionTimeout is controller.quorum.election.timeout.ms; 0 means 1 s. Leaders send ten heartbeats in
-	// that time.
+	// that time, and two while the log does not change.
 	ElectionTimeout time.Duration
 	// SnapshotBytes is metadata.log.max.record.bytes.between.snapshots; 0 means 20 MiB.
 	SnapshotBytes int64

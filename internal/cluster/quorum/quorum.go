@@ -42,6 +42,7 @@ func New(o Options) (*Quorum, error) {
 		return nil, err
 	}
 	q.server = &server{opt: q.opt, log: o.Logger, inbox: q.inbox, activity: q.activity, snaps: st.snaps}
+	q.leader.changed = q.server.watchers.wake
 	q.observer = newObserver(q.opt, q.membership, st)
 	q.voter = &voter{
 		opt: q.opt, log: o.Logger, metrics: metrics, inbox: q.inbox, leader: q.leader, activity: q.activity,
@@ -105,6 +106,19 @@ func (q *Quorum) Leader() (id, epoch int32, ok bool) {
 // Leading reports whether this voter is the leader, and so the active controller.
 func (q *Quorum) Leading() bool { return q.leader.latest().leading }
 
+// InTouch reports whether this node would know by now of what was decided an election timeout ago: it has heard from the
+// leader since, or it leads and has heard a majority.
+func (q *Quorum) InTouch(now time.Time) bool {
+	s, last := q.leader.latest(), q.activity.heardAt.Load()
+	if s.leading {
+		if len(q.Voters()) == 1 {
+			return true
+		}
+		last = q.activity.followedAt.Load()
+	}
+	return s.known && last > 0 && now.Sub(q.activity.born)-time.Duration(last) <= q.opt.ElectionTimeout
+}
+
 // Voters returns the members of the quorum, ordered by node id. The caller must not change them.
 func (q *Quorum) Voters() []Voter { return q.membership.current.Load().voters }
 
@@ -134,17 +148,25 @@ func (q *Quorum) Ask(ctx context.Context, by controller.Asker, m wire.Message) (
 			return nil, 0, err
 		}
 	}
-	if !q.inbox.put(func(i *inbox) { i.questions = append(i.questions, ask) }) {
-		return nil, 0, errStopped
+
+	a := q.submit(ask)
+	if isDescribe && a.err == nil {
+		a.response = describe(a.response.(*wire.DescribeQuorumResponse), about)
 	}
+	return a.response, a.at, a.err
+}
+
+// submit hands a question to the voter, and waits for its answer.
+func (q *Quorum) submit(ask *question) answer {
+	if !q.inbox.put(func(i *inbox) { i.questions = append(i.questions, ask) }) {
+		return answer{err: errStopped}
+	}
+
 	select {
 	case a := <-ask.done:
-		if isDescribe && a.err == nil {
-			a.response = describe(a.response.(*wire.DescribeQuorumResponse), about)
-		}
-		return a.response, a.at, a.err
-	case <-ctx.Done():
-		return nil, 0, ctx.Err()
+		return a
+	case <-ask.ctx.Done():
+		return answer{err: ask.ctx.Err()}
 	}
 }
 
@@ -171,6 +193,13 @@ func (q *Quorum) Observe(ctx context.Context, found []controller.Health) {
 	q.inbox.put(func(i *inbox) { i.questions = append(i.questions, ask) })
 }
 
+// Decide has the controller, which this node must be, make a decision of the caller's. It returns once that is committed. The
+// errors are those of Ask.
+func (q *Quorum) Decide(ctx context.Context, decide controller.Decision) error {
+	ask := &question{ctx: ctx, api: -1, decide: decide, done: make(chan answer, 1)}
+	return q.submit(ask).err
+}
+
 // Step hands over a message that another voter sent. The message is the quorum's afterwards.
 func (q *Quorum) Step(m *raftpb.Message) {
 	if t := m.GetType(); t == raftpb.MsgHeartbeat || t == raftpb.MsgApp || t == raftpb.MsgSnap {
@@ -192,7 +221,7 @@ func (q *Quorum) ForgetLeader(id int32) {
 	q.inbox.put(func(i *inbox) { i.dead = append(i.dead, id) })
 }
 
-// Watch wakes w whenever Fetch may have another answer, until Unwatch.
+// Watch wakes w whenever Fetch, Leader or Voters may have another answer, until Unwatch.
 func (q *Quorum) Watch(w Waker) { q.server.watch(w) }
 
 // Unwatch ends a Watch.

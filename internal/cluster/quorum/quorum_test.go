@@ -175,10 +175,9 @@ func register(id int32) *wire.BrokerRegistrationRequest {
 	q := &wire.BrokerRegistrationRequest{
 		BrokerId: id, ClusterId: "cluster", IncarnationId: wire.UUID{0: byte(id), 1: 9}, LogDirs: []wire.UUID{directory(id)}, PreviousBrokerEpoch: -1,
 		Listeners: []wire.BrokerRegistrationRequestListener{{Name: "PLAINTEXT", Host: "localhost", Port: 9092}},
-		Features: []wire.BrokerRegistrationRequestFeature{{Name: metadata.VersionFeature, MinSupportedVersion: metadata.MinVersion, MaxSupportedVersion: metadata.MaxVersion},
-			{Name: metadata.ELRFeature, MaxSupportedVersion: metadata.MaxELR}, {Name: metadata.KRaftFeature, MaxSupportedVersion: metadata.MaxKRaft},
-			{Name: metadata.TransactionFeature, MaxSupportedVersion: metadata.MaxTransaction}, {Name: metadata.GroupFeature, MaxSupportedVersion: metadata.MaxGroup},
-			{Name: metadata.ShareFeature, MaxSupportedVersion: metadata.MaxShare}, {Name: metadata.StreamsFeature, MaxSupportedVersion: metadata.MaxStreams}},
+	}
+	for _, f := range metadata.SupportedFeatures() {
+		q.Features = append(q.Features, wire.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
 	}
 	controller.Serving(q)
 	return q

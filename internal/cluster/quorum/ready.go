@@ -55,6 +55,10 @@ func (v *voter) advance() error {
 
 // persist makes durable what has to be before any message is sent.
 func (v *voter) persist(rd raft.Ready) error {
+	if rd.HardState == nil && len(rd.Entries) == 0 && raft.IsEmptySnap(rd.Snapshot) && !rd.MustSync {
+		return nil
+	}
+
 	defer v.activity.storing()()
 	begin := time.Now()
 	if h := rd.HardState; h != nil {
@@ -64,7 +68,7 @@ func (v *voter) persist(rd raft.Ready) error {
 		}
 		if saved {
 			v.election.vote = time.Since(begin)
-			v.voted(v.election.vote)
+			v.election.took = v.election.vote
 			if h.GetVote() != 0 {
 				v.election.gave = time.Now()
 			}
@@ -83,6 +87,7 @@ func (v *voter) persist(rd raft.Ready) error {
 // role notes who leads.
 func (v *voter) role(s *raft.SoftState) {
 	v.lead = s.Lead
+	v.restartClock(time.Now())
 	v.coldStart.over = v.coldStart.over || s.Lead != 0
 	if v.lead == 0 {
 		v.leader.forget(v.store.term)
@@ -92,7 +97,7 @@ func (v *voter) role(s *raft.SoftState) {
 	}
 	leading := s.RaftState == raft.StateLeader
 	if leading && !v.leading && !v.membership.alone() {
-		v.voted(time.Since(v.election.stood))
+		v.election.took = time.Since(v.election.stood)
 	}
 	if v.leading && !leading {
 		v.log.Info("resigned as the active controller", "event", "controller_resigned", "epoch", v.store.term)
@@ -138,9 +143,6 @@ func (v *voter) settleRole() error {
 
 // votersChanged is called by the store after it has applied a new list of voters. conf is nil if raft need not be told.
 func (v *voter) votersChanged(conf *raftpb.ConfChangeV2, lostVote bool) {
-	if v.ticker != nil {
-		v.ticker.Reset(v.tick())
-	}
 	if conf != nil {
 		v.rn.ApplyConfChange(conf)
 	}
@@ -179,6 +181,9 @@ func (v *voter) adopt(f *fetched) error {
 		return nil // a leader has taken care of this node meanwhile
 	}
 	defer func() { v.setStatus(); v.publish() }()
+	if f.leader >= 0 && f.high > 0 && !v.membership.votes() {
+		v.activity.heardAt.Store(v.activity.now())
+	}
 	leader := uint64(1)
 	for id, peer := range v.membership.voters {
 		if peer.ID == f.leader {

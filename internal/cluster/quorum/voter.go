@@ -37,9 +37,9 @@ type voter struct {
 	observer   *observer
 
 	rn       *raft.RawNode // replaced when the observer fetches a snapshot
-	ticker   *time.Ticker  // nil until the loop runs
-	lastTick time.Time
-	lead     uint64 // raft id of the leader; 0 when unknown
+	clock    clock
+	lastTick time.Time // when the periodic work was last done
+	lead     uint64    // raft id of the leader; 0 when unknown
 	leading  bool
 	muted    bool                 // raft's messages are not sent
 	sending  map[uint64]time.Time // until when a voter has to have installed the snapshot that it was sent
@@ -76,6 +76,7 @@ func (v *voter) init() error {
 		}
 		seed = binary.BigEndian.Uint64(b[:])
 	}
+	v.clock = newClock()
 	v.election = newElection(v.opt.ElectionTimeout, seed^v.membership.self)
 	v.decider = decider{log: v.log, env: controller.Env{
 		Rand: rand.New(rand.NewPCG(seed, 0)), Sessions: new(controller.Sessions),
@@ -124,8 +125,8 @@ func (v *voter) loop(ctx context.Context, work *sync.WaitGroup) (err error) {
 			return fmt.Errorf("quorum: campaign: %w", err)
 		}
 	}
-	v.ticker = time.NewTicker(v.tick())
-	defer v.ticker.Stop()
+	v.clock.from = v.lastTick
+	defer v.clock.timer.Stop()
 	defer v.election.settled()
 	stopping := ctx.Done()
 	var left leftovers
@@ -137,6 +138,7 @@ func (v *voter) loop(ctx context.Context, work *sync.WaitGroup) (err error) {
 		if !v.leaving.IsZero() && !v.leading && v.lead != 0 {
 			return nil // the successor leads
 		}
+		v.schedule(time.Now())
 		var ticked, stand bool
 		select {
 		case <-stopping:
@@ -145,8 +147,8 @@ func (v *voter) loop(ctx context.Context, work *sync.WaitGroup) (err error) {
 				return nil
 			}
 			stopping, v.leaving = nil, now.Add(v.opt.ElectionTimeout/2)
-		case <-v.ticker.C:
-			ticked = true
+		case <-v.clock.timer.C:
+			ticked, v.clock.fired = true, true
 		case <-v.election.timer.C:
 			stand = true
 		case r := <-v.store.snaps.done:
@@ -167,6 +169,7 @@ func (v *voter) loop(ctx context.Context, work *sync.WaitGroup) (err error) {
 		}
 		for _, d := range left.damage {
 			v.store.raft.report(d)
+			v.stir(now)
 		}
 		if len(left.dead) > 0 {
 			if err := v.forget(left.dead, now); err != nil {
@@ -193,6 +196,11 @@ func (v *voter) loop(ctx context.Context, work *sync.WaitGroup) (err error) {
 			if !v.leaving.IsZero() && now.After(v.leaving) {
 				return nil // nobody took over
 			}
+			if err := v.tickRaft(now); err != nil {
+				return err
+			}
+		}
+		if ticked || v.clock.heardAt.Sub(v.lastTick) >= v.tick() {
 			if err := v.onTick(now, work); err != nil {
 				return err
 			}
@@ -207,10 +215,7 @@ func (v *voter) loop(ctx context.Context, work *sync.WaitGroup) (err error) {
 
 // onTick does the periodic work.
 func (v *voter) onTick(now time.Time, work *sync.WaitGroup) error {
-	if !v.membership.alone() {
-		v.rn.Tick()
-		v.resendSnapshots(now)
-	}
+	v.resendSnapshots(now)
 	if !v.yields(now) {
 		if err := v.expire(now); err != nil {
 			return err
@@ -272,15 +277,6 @@ func (v *voter) tick() time.Duration {
 // slowestClock limits how much slower raft's clock can go.
 const slowestClock = 10
 
-// voted notes how long it has taken to make votes durable, on this voter or on most.
-func (v *voter) voted(took time.Duration) {
-	before := v.tick()
-	v.election.took = took
-	if now := v.tick(); now != before && v.ticker != nil {
-		v.ticker.Reset(now)
-	}
-}
-
 // step hands a message of another voter to raft. The error says that this voter's log contradicts the leader's.
 func (v *voter) step(m *raftpb.Message, now time.Time) error {
 	if v.election.late(m, v.store.term, now) {
@@ -300,6 +296,10 @@ func (v *voter) step(m *raftpb.Message, now time.Time) error {
 	if m.GetFrom() == v.lead {
 		v.activity.heardAt.Store(int64(now.Sub(v.activity.born)))
 	}
+	if v.leading {
+		v.activity.followedAt.Store(int64(v.membership.majoritySeen(now).Sub(v.activity.born)))
+	}
+	v.noteMessage(m, now)
 	v.election.heard(m, now)
 	for _, m := range v.admit(m, now) {
 		if err := v.rn.Step(m); err != nil && !errors.Is(err, raft.ErrStepPeerNotFound) && !errors.Is(err, raft.ErrProposalDropped) {

@@ -15,33 +15,46 @@ var ErrHung = errors.New("the disk of the metadata log hangs")
 // activity says when the loop and the leader last did something, for goroutines that cannot ask the loop because it may be
 // waiting for the disk. Times are in nanoseconds since born.
 type activity struct {
-	born      time.Time
-	heardAt   atomic.Int64 // when the loop last heard the leader
-	ledAt     atomic.Int64 // when another voter last acted as the leader; also while the loop waits
-	storingAt atomic.Int64 // when the current write began; 0 without one
+	born       time.Time
+	heardAt    atomic.Int64 // when the loop last heard the leader
+	ledAt      atomic.Int64 // when another voter last acted as the leader; also while the loop waits
+	storingAt  atomic.Int64 // when the current write began; 0 without one
+	followedAt atomic.Int64 // on a leader, when it last had heard a majority
+
+	stored chan struct{} // holds a token when a write has begun
 }
 
-func newActivity() *activity { return &activity{born: time.Now()} }
+func newActivity() *activity { return &activity{born: time.Now(), stored: make(chan struct{}, 1)} }
 
 func (a *activity) now() int64 { return int64(time.Since(a.born)) }
 
 // storing notes that a write begins. The function that it returns notes the end.
 func (a *activity) storing() (done func()) {
 	a.storingAt.Store(max(1, a.now()))
+	select {
+	case a.stored <- struct{}{}:
+	default:
+	}
 	return func() { a.storingAt.Store(0) }
 }
 
 // watchdog looks after the loop, which cannot look at the clock while it waits for the disk. It sends an error when
 // the process has to end.
 func (a *activity) watchdog(ctx context.Context, o *Options, hung chan<- error) {
-	t := time.NewTicker(o.WriteTimeout / 10)
-	defer t.Stop()
 	reported := int64(0)
 	for {
+		if a.storingAt.Load() == 0 {
+			select {
+			case <-ctx.Done():
+				return
+			case <-a.stored:
+			}
+		}
+
 		select {
 		case <-ctx.Done():
 			return
-		case <-t.C:
+		case <-time.After(o.WriteTimeout / 10):
 		}
 		now, begin := time.Since(a.born), a.storingAt.Load()
 		took := now - time.Duration(begin)

@@ -1,0 +1,41 @@
+package controller
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+)
+
+// queueSetting returns one of a resource's configs that needs metadata.QueueFeature, as key=value, or "".
+func queueSetting(values map[string]string) string {
+	const ordering, strict = "klamm.share.ordering", "key_strict"
+	if strings.TrimSpace(values[ordering]) == strict {
+		return ordering + "=" + strict
+	}
+	if target := delay.Target(values); target != "" {
+		return delay.KeyTarget + "=" + target
+	}
+	return ""
+}
+
+// checkQueueFeature refuses configs that a node of an older release would ignore.
+func checkQueueFeature(img *metadata.Image, values map[string]string) error {
+	if setting := queueSetting(values); setting != "" && img.Feature(metadata.QueueFeature) == 0 {
+		return code.Errorf(code.InvalidConfig, "%s needs the feature level %s=1. Once all nodes run this release, run klamm cluster upgrade.",
+			setting, metadata.QueueFeature)
+	}
+	return nil
+}
+
+// queuesNeeded returns what keeps metadata.QueueFeature from being lowered, or "".
+func queuesNeeded(img *metadata.Image) string {
+	for resource, values := range img.ConfigResources() {
+		if setting := queueSetting(values); setting != "" {
+			return fmt.Sprintf("%s has %s; change or delete that first", resource.Name, setting)
+		}
+	}
+	return ""
+}

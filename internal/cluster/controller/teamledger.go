@@ -1,0 +1,146 @@
+package controller
+
+import (
+	"maps"
+
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/security/team"
+)
+
+// teamLedger is what teams use, as the brokers have reported it. It is soft state: a new controller begins without any, and the
+// brokers then report all sizes again. The zero value is empty.
+type teamLedger struct {
+	offset int64 // of the image that it was last pruned for
+	teams  map[string]*teamUse
+	sizes  map[partitionID]int64 // the bytes of the leader's log; also of deleted topics that can be restored
+}
+
+// teamUse is what one team uses.
+type teamUse struct {
+	pools [team.Directions]team.Pool
+
+	// These follow from the sizes and the image at offset.
+	offset  int64
+	stored  int64 // with all replicas
+	unknown int   // partitions with a leader that has not reported their size
+}
+
+// reportTeams notes what teams use of a broker, gives the broker its shares of their rates, and records which teams have
+// run out of storage or have room again. The response is a *wire.ReportTeamsResponse.
+func reportTeams(req *wire.ReportTeamsRequest) Decision {
+	return func(img *metadata.Image, env *Env) ([]metadata.Record, wire.Message, error) {
+		ledger, brokers := env.Sessions.teams.current(img), img.NumActive()
+		var recs []metadata.Record
+		resp := &wire.ReportTeamsResponse{}
+		for _, report := range req.Teams {
+			t, ok := team.Find(img, report.Name)
+			if !ok {
+				continue
+			}
+
+			use := ledger.of(t, img)
+			for _, size := range report.Sizes {
+				ledger.note(use, img, req.BrokerId, size)
+			}
+			if r := use.storageRecord(t); r != nil {
+				recs = append(recs, r)
+			}
+
+			result := wire.ReportTeamsResponseTeam{Name: t.Name, Stored: use.stored, Complete: use.unknown == 0}
+			for d := range team.Directions {
+				var grant team.Grant
+				if int(d) < len(report.Demands) {
+					demand := team.Demand{Rate: report.Demands[d].Rate, Throttled: report.Demands[d].Throttled}
+					grant = use.pools[d].Report(req.BrokerId, demand, t.Rate(d), brokers, env.Now)
+				}
+				result.Grants = append(result.Grants, wire.ReportTeamsResponseGrant{
+					Share:    grant.Share,
+					Fallback: grant.Fallback,
+					Used:     use.pools[d].Rate(t.Rate(d), env.Now),
+				})
+			}
+			resp.Teams = append(resp.Teams, result)
+		}
+		return recs, resp, nil
+	}
+}
+
+// storageRecord returns the record that brings a team's team.KeyFull up to date, or nil. A new controller has not heard of all
+// partitions yet, which must not lift the limit.
+func (use *teamUse) storageRecord(t team.Team) *wire.ClientQuotaRecord {
+	switch full := t.CheckStorage(use.stored) != nil; {
+	case full && t.Full < t.Storage:
+		return &wire.ClientQuotaRecord{Entity: team.Entity(t.Name), KeyField: team.KeyFull, Value: float64(use.stored)}
+	case !full && t.Full > 0 && use.unknown == 0:
+		return &wire.ClientQuotaRecord{Entity: team.Entity(t.Name), KeyField: team.KeyFull, Remove: true}
+	}
+	return nil
+}
+
+// current returns the ledger without the teams and topics that the image no longer has.
+func (l *teamLedger) current(img *metadata.Image) *teamLedger {
+	if l.teams == nil {
+		l.teams, l.sizes = map[string]*teamUse{}, map[partitionID]int64{}
+	}
+	offset, _ := img.Offset()
+	if offset == l.offset {
+		return l
+	}
+
+	maps.DeleteFunc(l.teams, func(name string, _ *teamUse) bool {
+		_, exists := team.Find(img, name)
+		return !exists
+	})
+	if img.TopicsOffset() > l.offset {
+		maps.DeleteFunc(l.sizes, func(id partitionID, _ int64) bool {
+			return img.TopicByID(id.topic) == nil && img.DeletedTopic(id.topic) == nil
+		})
+	}
+	l.offset = offset
+	return l
+}
+
+// of returns what a team uses of the topics in the image.
+func (l *teamLedger) of(t team.Team, img *metadata.Image) *teamUse {
+	use := l.teams[t.Name]
+	if use == nil {
+		use = &teamUse{offset: -1}
+		l.teams[t.Name] = use
+	}
+	if use.offset == l.offset {
+		return use
+	}
+
+	use.offset, use.stored, use.unknown = l.offset, 0, 0
+	for topic := range t.Topics(img) {
+		for n, p := range topic.Partitions {
+			size, known := l.sizes[partitionID{topic.ID, int32(n)}]
+			use.stored += size * team.Copies(p)
+			if !known && p.Leader != metadata.NoLeader {
+				use.unknown++
+			}
+		}
+	}
+	return use
+}
+
+// note records the size of one of a team's partitions. Only its leader's word counts, so that no partition counts twice.
+func (l *teamLedger) note(use *teamUse, img *metadata.Image, broker int32, size wire.ReportTeamsRequestSize) {
+	topic := img.TopicByID(size.TopicId)
+	if topic == nil || size.PartitionIndex < 0 || int(size.PartitionIndex) >= len(topic.Partitions) {
+		return
+	}
+	p := topic.Partitions[size.PartitionIndex]
+	if p.Leader == metadata.NoLeader || p.Leader != broker {
+		return
+	}
+
+	id := partitionID{size.TopicId, size.PartitionIndex}
+	old, known := l.sizes[id]
+	l.sizes[id] = size.Bytes
+	use.stored += (size.Bytes - old) * team.Copies(p)
+	if !known {
+		use.unknown--
+	}
+}
