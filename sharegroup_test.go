@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -192,5 +193,44 @@ func TestWorkersGetTheRecordsOfAKeyInOrder(t *testing.T) {
 	workers.Wait()
 	if done != customers*orders {
 		t.Errorf("%d of %d orders are billed", done, customers*orders)
+	}
+}
+
+// One job fails and waits for an hour. The jobs behind it are more than the group may lock, and those of other keys are all done.
+func TestOtherJobsAreDoneWhileOneWaitsForItsRetry(t *testing.T) {
+	for _, ordering := range []string{"none", "key_strict"} {
+		t.Run(ordering, func(t *testing.T) {
+			const others = 6000
+			records := []*kgo.Record{{Topic: "jobs", Key: []byte("bad"), Value: []byte("first")}}
+			for i := range others {
+				records = append(records, &kgo.Record{Topic: "jobs", Key: fmt.Append(nil, i%1000)})
+			}
+			records = slices.Insert(records, 1, &kgo.Record{Topic: "jobs", Key: []byte("bad"), Value: []byte("second")})
+			client := share(t, "workers", map[string]string{
+				"share.auto.offset.reset": "earliest", "klamm.share.ordering": ordering, "klamm.share.redelivery.delay.ms": "3600000",
+			}, records)
+
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			defer cancel()
+			worker := client(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
+			defer worker.Close()
+
+			done, failed := 0, []string{}
+			work(ctx, worker, func(r *kgo.Record) error {
+				if string(r.Key) == "bad" {
+					failed = append(failed, string(r.Value))
+					return errors.New("it fails")
+				}
+				if done++; done == others {
+					cancel()
+				}
+				return nil
+			})
+
+			want := map[string][]string{"none": {"first", "second"}, "key_strict": {"first"}}[ordering]
+			if done != others || !slices.Equal(failed, want) {
+				t.Errorf("%d of %d jobs are done, and %v have failed, want %v", done, others, failed, want)
+			}
+		})
 	}
 }

@@ -16,12 +16,14 @@ import (
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/broker/telemetry"
+	"github.com/klamm/klamm/internal/protocol/balancing"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/security/team"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
@@ -36,7 +38,9 @@ type Deps struct {
 	Replicas *replica.Set
 	Dirs     []*commitlog.Dir
 	// Services returns the health of the services in this process, without waiting. It may be nil.
-	Services     func() []ServiceHealth
+	Services func() []ServiceHealth
+	// Balancer returns the balancer's status. It may be nil.
+	Balancer     func(context.Context) *balancing.Status
 	Controller   Controller
 	Feed         Feed
 	Groups       *coordinator.Groups
@@ -52,6 +56,11 @@ type Deps struct {
 	Telemetry *telemetry.Manager
 	// Schemas validates the records of topics that ask for it; nil means that none does.
 	Schemas *SchemaChecks
+	// Delays checks the records of delay topics; nil means that there are none.
+	Delays *DelayTopics
+	// Teams enforce the limits of teams, and TeamListeners are where teams can log in, the best first. Either may be nil.
+	Teams         *team.Meters
+	TeamListeners []team.Listener
 	// Keys are all configuration keys, and Static the values from the configuration file.
 	Keys   *config.Set
 	Static map[string]string
@@ -135,17 +144,17 @@ func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 	p, f, e := d.permissions(), failures{d.Logger}, endpoints{d.Feed, d.Endpoint, d.NodeID, d.Replicas.CutOff}
 	s := settings{d.NodeID, d.Keys, d.Static}
 	cc := &controllerClient{d.Controller, d.Feed, d.NodeID, d.ControllerListeners, d.Quorum, d.Authorizer.Enabled(), d.permissions().audit}
-	t := newThrottles(d.Nodes)
+	t := newThrottles(d.Nodes, d.Teams)
 	d.Registerer.MustRegister(newThrottleMetrics(t))
 	all := &domains{
 		versions: &versionAPI{feed: d.Feed, nodeID: d.NodeID, clusterID: d.ClusterID, table: table, telemetry: d.Telemetry, controllerListeners: d.ControllerListeners, lists: map[listing][]wire.ApiVersionsResponseApiVersion{}},
 		produce: &produceAPI{permissions: p, failures: f, endpoints: e, replicas: d.Replicas, errors: errors,
-			metrics: newMetrics(d.Registerer), throttles: t, schemas: d.Schemas},
+			metrics: newMetrics(d.Registerer), throttles: t, teams: d.Teams, schemas: d.Schemas, delays: d.Delays},
 		fetch: &fetchAPI{throttles: t, permissions: p, failures: f, endpoints: e, replicas: d.Replicas, clusterID: d.ClusterID, metadata: d.MetadataLog, codecs: d.Codecs, errors: errors,
 			sessions: newSessions(s.int("max.incremental.fetch.session.cache.slots"), d.Registerer), maxBytes: int(s.int("fetch.max.bytes")), nearest: s.string("replica.selector.class") == replica.RackAware},
 		partitions: &partitionAPIs{permissions: p, failures: f, replicas: d.Replicas},
 		metadata:   &metadataAPI{permissions: p, failures: f, endpoints: e, settings: s, controller: cc, clusterID: d.ClusterID},
-		topics:     &topicAPIs{permissions: p, failures: f, endpoints: e, settings: s, feed: d.Feed, controller: cc},
+		topics:     &topicAPIs{permissions: p, failures: f, endpoints: e, settings: s, feed: d.Feed, controller: cc, balancer: d.Balancer},
 		configs:    &configAPIs{permissions: p, failures: f, endpoints: e, settings: s, controller: cc, loggers: d.Loggers},
 		groups: &groupAPIs{permissions: p, failures: f, endpoints: e, settings: s, controller: cc, groups: d.Groups, transactions: d.Transactions, shares: d.Shares, router: d.Router, delivery: d.Delivery, errors: errors,
 			protocols: strings.FieldsFunc(s.string(keyGroupProtocols), func(c rune) bool { return c == ',' || c == ' ' })},
@@ -162,6 +171,7 @@ func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 		users:      &userAPIs{permissions: p, failures: f, feed: d.Feed, controller: cc},
 		telemetry:  &telemetryAPIs{log: d.Logger, clients: d.Telemetry, codecs: d.Codecs},
 	}
+	all.quotas.teams = &teamAPI{permissions: p, failures: f, endpoints: e, settings: s, controller: cc, listeners: d.TeamListeners}
 	all.transactions = &transactionAPIs{groupAPIs: all.groups, producers: all.producers}
 	all.shareGroups = &shareGroupAPIs{groupAPIs: all.groups, replicas: d.Replicas, send: d.Send}
 	all.producers.transactions, all.produce.transactions = all.transactions, all.transactions

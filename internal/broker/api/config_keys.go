@@ -4,9 +4,11 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
 // ConfigKeys returns the configuration keys of this package.
 func ConfigKeys() []config.Key {
-	return slices.Concat(configKeysOfFetch(), configKeysOfQuotas(), configKeysOfSchemas(), configKeysOfShareSessions(), configKeysOfTopics())
+	return slices.Concat(configKeysOfFetch(), configKeysOfQuotas(), configKeysOfSchemas(), configKeysOfShareSessions(), configKeysOfTopics(),
+		delay.ConfigKeys())
 }

@@ -98,7 +98,8 @@ func (api *fetchAPI) fetch(_ context.Context, c *rpc.Call, r *rpc.Reply) {
 		f.postpone(r, owes)
 		return
 	}
-	if f.began, f.bytes = began, bytes; bytes != nil {
+	f.began, f.bytes = began, bytes
+	if bytes != (account{}) {
 		f.maxBytes = min(f.maxBytes, api.throttles.fetched.most(bytes))
 		f.minBytes = min(f.minBytes, f.maxBytes)
 	}
@@ -106,6 +107,7 @@ func (api *fetchAPI) fetch(_ context.Context, c *rpc.Call, r *rpc.Reply) {
 		f.time, _ = api.throttles.spent.open(c)
 	}
 	f.deadline = c.Arrived.Add(time.Duration(max(q.MaxWaitMs, 0)) * time.Millisecond)
+	f.hold(c.Arrived)
 	if f.due(c.Arrived) {
 		f.answer(r)
 		return

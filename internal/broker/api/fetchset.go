@@ -14,7 +14,6 @@ import (
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
-	"github.com/klamm/klamm/internal/security/quota"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
@@ -61,13 +60,15 @@ type fetch struct {
 	held      int  // how many bytes it keeps
 	failed    bool // there is something besides records that the client has to know at once
 	deadline  time.Time
-	judged    int64          // the authorizer's count of changes when denied was set
-	swept     time.Time      // when a follower's session last told all its partitions that the follower is alive
-	hurried   bool           // the follower wants its response now, because it has another request
-	flushing  bool           // it would be answered without records, and waits for the disk until deadline
-	bytes     *quota.Account // that the response is charged to; nil if the client has no quota
-	time      *quota.Account // the same for the time that it takes
-	began     time.Time      // of that time
+	judged    int64     // the authorizer's count of changes when denied was set
+	swept     time.Time // when a follower's session last told all its partitions that the follower is alive
+	hurried   bool      // the follower wants its response now, because it has another request
+	idle      bool      // the follower's last request has timed out without news
+	onHold    bool      // so this one waits longer than it has asked for; see replica.Set.Hold
+	flushing  bool      // it would be answered without records, and waits for the disk until deadline
+	bytes     account   // that the response is charged to
+	time      account   // the same for the time that it takes
+	began     time.Time // of that time
 	writer    wire.FetchResponseWriter
 	data      wire.FetchResponsePartitionData
 }
@@ -468,7 +469,8 @@ func (f *fetch) due(now time.Time) bool {
 	f.poll()
 	switch {
 	case f.follower:
-		return f.hurried || f.enough() || !now.Before(f.deadline)
+		f.idle = f.session && !now.Before(f.deadline) && f.quiet()
+		return f.hurried || f.enough() || !now.Before(f.deadline) || f.onHold && (!f.quiet() || !f.api.replicas.MayHold(now))
 	case !f.flushing && !f.enough() && now.Before(f.deadline):
 		return false
 	case f.total > 0 || f.failed || f.flushing && !now.Before(f.deadline):
@@ -483,6 +485,18 @@ func (f *fetch) due(now time.Time) bool {
 		f.flushing, f.deadline = true, now.Add(flushPatience)
 	}
 	return false
+}
+
+// hold lets the request of a follower wait longer if its last one has brought nothing, and this one names nothing.
+func (f *fetch) hold(now time.Time) {
+	if f.follower && f.idle && !f.full && len(f.queue) == 0 && f.deadline.After(now) {
+		f.deadline, f.onHold = f.api.replicas.Hold(f.waiter, now, f.deadline)
+	}
+}
+
+// quiet reports whether the response would be empty, and no partition waits for its turn or for a throttle.
+func (f *fetch) quiet() bool {
+	return len(f.queue) == 0 && !slices.ContainsFunc(f.given, func(slot int32) bool { return f.news(f.parts[slot]) })
 }
 
 // sendAway refuses partitions without news while this broker hears from nobody. Consumers would wait here for records that
@@ -713,7 +727,11 @@ func (f *fetch) fail(d *wire.FetchResponsePartitionData, p *fetchPart, endpoints
 
 // rest ends the request. A session is kept for the next one; anything else returns to the pool.
 func (f *fetch) rest() {
-	f.busy, f.conn, f.bytes, f.time = false, nil, nil, nil
+	f.busy, f.conn, f.bytes, f.time = false, nil, account{}, account{}
+	if f.onHold {
+		f.onHold = false
+		f.api.replicas.Release(f.waiter)
+	}
 	if f.session && !f.closed {
 		f.waiter.Await(nil)
 		return
@@ -755,7 +773,7 @@ func (f *fetch) Finish(r *rpc.Reply, now time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.room = cmp.Or(r.Room, math.MaxInt)
-	if f.time != nil {
+	if f.time.quota != nil {
 		f.began = time.Now()
 	}
 	if !f.due(now) && !f.closed {

@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/security/team"
 )
 
 // listenerErrorVersion is the first version of Metadata whose clients know LISTENER_NOT_FOUND.
@@ -114,8 +115,8 @@ func askedTopics(topics []wire.MetadataRequestMetadataRequestTopic) []wire.Metad
 	return list
 }
 
-// metadataOf describes one requested topic, by name or id. refused are those that the client may not create.
-func (api *metadataAPI) metadataOf(leaders *leaderView, c *rpc.Call, q *wire.MetadataRequest, asked *wire.MetadataRequestMetadataRequestTopic, refused []string) wire.MetadataResponseMetadataResponseTopic {
+// metadataOf describes one requested topic, by name or id. refused says why topics were not created.
+func (api *metadataAPI) metadataOf(leaders *leaderView, c *rpc.Call, q *wire.MetadataRequest, asked *wire.MetadataRequestMetadataRequestTopic, refused map[string]code.Error) wire.MetadataResponseMetadataResponseTopic {
 	fail := func(e code.Error) wire.MetadataResponseMetadataResponseTopic {
 		t := wire.MetadataResponseMetadataResponseTopic{}
 		t.Default()
@@ -139,10 +140,12 @@ func (api *metadataAPI) metadataOf(leaders *leaderView, c *rpc.Call, q *wire.Met
 	}
 	name := *asked.Name
 	switch t := leaders.image.Topic(name); {
-	case !api.allowed(c, auth.Describe, auth.Topic, name) || t == nil && slices.Contains(refused, name):
+	case !api.allowed(c, auth.Describe, auth.Topic, name):
 		return fail(code.TopicAuthorizationFailed)
 	case t != nil:
 		return api.describeTopic(leaders, c, q, t)
+	case refused[name] != code.None:
+		return fail(refused[name])
 	case controller.ValidateTopicName(name) != nil:
 		return fail(code.InvalidTopicException)
 	default:
@@ -173,9 +176,9 @@ func (api *metadataAPI) describeTopic(leaders *leaderView, c *rpc.Call, q *wire.
 	return a
 }
 
-// autoCreate creates requested topics that do not exist, and returns those that the client may not create. The response that
-// follows reports other failures.
-func (api *metadataAPI) autoCreate(ctx context.Context, c *rpc.Call, q *wire.MetadataRequest) (refused []string) {
+// autoCreate creates requested topics that do not exist, and returns the errors of those that the client's rights or a
+// team's limits forbid. The response that follows reports other failures.
+func (api *metadataAPI) autoCreate(ctx context.Context, c *rpc.Call, q *wire.MetadataRequest) (refused map[string]code.Error) {
 	if !q.AllowAutoTopicCreation || len(q.Topics) == 0 || api.cutOff(c.Arrived) { // it would wait for the controller in vain
 		return nil
 	}
@@ -194,9 +197,10 @@ func (api *metadataAPI) autoCreate(ctx context.Context, c *rpc.Call, q *wire.Met
 	all := api.sees(c, auth.Create, auth.Cluster, auth.ClusterName)
 	create := &wire.CreateTopicsRequest{}
 	create.Default()
+	refused = map[string]code.Error{}
 	for _, name := range names {
 		if !all && !api.allowed(c, auth.Create, auth.Topic, name) {
-			refused = append(refused, name)
+			refused[name] = code.TopicAuthorizationFailed
 		} else if controller.ValidateTopicName(name) == nil {
 			create.Topics = append(create.Topics, coordinator.NewTopic(api.keys, api.static, image, name))
 		}
@@ -210,7 +214,11 @@ func (api *metadataAPI) autoCreate(ctx context.Context, c *rpc.Call, q *wire.Met
 		return refused
 	}
 	for _, t := range response.(*wire.CreateTopicsResponse).Topics {
-		if e := code.Error(t.ErrorCode); e != code.None && e != code.TopicAlreadyExists && e != code.ThrottlingQuotaExceeded {
+		e := code.Error(t.ErrorCode)
+		if _, owned := team.Owner(image, t.Name); owned && e == code.PolicyViolation {
+			refused[t.Name] = e
+		}
+		if e != code.None && e != code.TopicAlreadyExists && e != code.ThrottlingQuotaExceeded {
 			reason := ""
 			if t.ErrorMessage != nil {
 				reason = *t.ErrorMessage

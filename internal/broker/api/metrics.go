@@ -64,6 +64,6 @@ func (p *fetchPart) looked() {
 // sent counts the bytes that a consumer gets from a partition.
 func (p *fetchPart) sent(follower bool) {
 	if !follower && p.partition != nil {
-		p.partition.Stats().BytesOut.Add(int64(p.size))
+		p.partition.Consumed(p.size)
 	}
 }

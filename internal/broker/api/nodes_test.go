@@ -47,8 +47,10 @@ func TestPrivateRequestsAreServedWhereNodesCallAndNeverAdvertised(t *testing.T) 
 		if b.Lookup("CLIENTS", keyMeet) != nil {
 			t.Error("clients can use Meet")
 		}
-		if _, known := wire.APIOf(keyFind + 1); known || b.Lookup(test.served, keyFind+1) != nil {
-			t.Error("a private key without an API is served")
+		for key := int16(keyFind + 1); key <= keyMeet+int16(len(wire.PrivateAPIs())); key++ {
+			if b.Lookup(test.served, key) != nil {
+				t.Errorf("the private key %d is served, which travels in envelopes or has no API", key)
+			}
 		}
 		for _, key := range []int16{52, 53, 54} { // Vote, BeginQuorumEpoch and EndQuorumEpoch belong to Kafka's own raft
 			if b.Lookup(test.served, key) != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/security/team"
 )
 
 // produceAPI answers Produce.
@@ -26,7 +28,9 @@ type produceAPI struct {
 	errors       *errorCounts
 	metrics      *metrics
 	throttles    *throttles
+	teams        *team.Meters
 	schemas      *SchemaChecks
+	delays       *DelayTopics
 	parked       sync.Pool // *parkedProduce
 }
 
@@ -145,9 +149,7 @@ func (api *produceAPI) readProduce(ctx context.Context, s *scratch, i int32, c *
 			l.err = api.admit(c, l)
 		}
 		if l.err == nil {
-			if validations := api.schemas.Validations(l.partition.Topic()); validations != nil {
-				l.err = api.schemas.check(ctx, l.partition, &l.produced, validations)
-			}
+			l.err = api.checkRecords(ctx, c, l)
 		}
 		if l.err != nil {
 			noteRefusal(c, l)
@@ -155,6 +157,23 @@ func (api *produceAPI) readProduce(ctx context.Context, s *scratch, i int32, c *
 			l.produced.Entry.FromZero = followsRefusal(c, l)
 		}
 	}
+}
+
+// checkRecords makes the checks that a topic asks for. A record in a delay topic must pass its target's validation too.
+func (api *produceAPI) checkRecords(ctx context.Context, c *rpc.Call, l *slot) error {
+	target, err := api.delays.check(l.partition, &l.produced, c.Arrived)
+	if err != nil {
+		return err
+	}
+
+	validations := api.schemas.Validations(l.partition.Topic())
+	if target != "" {
+		validations = slices.Concat(validations, api.schemas.Validations(target))
+	}
+	if len(validations) == 0 {
+		return nil
+	}
+	return api.schemas.check(ctx, l.partition, &l.produced, validations)
 }
 
 // admit looks up the slot's partition and makes all checks that do not need its log.
@@ -182,6 +201,14 @@ func (api *produceAPI) admit(c *rpc.Call, l *slot) (err error) {
 	}
 	if isInternal(name) && c.Header.ClientID != "__admin_client" {
 		return code.Errorf(code.InvalidTopicException, "topic %s is internal, and clients cannot write to it", name)
+	}
+	if owner := api.teams.OfTopic(name); owner != nil {
+		// Brokers write dead letters, which would be lost if they were refused.
+		if exempt(api.nodes, c.Conn) {
+			owner.Touch()
+		} else if err := owner.Admit(); err != nil {
+			return err
+		}
 	}
 	return zstdAllowed(c.Header.Version, l.produced.Records)
 }

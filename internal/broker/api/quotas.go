@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/quota"
+	"github.com/klamm/klamm/internal/security/team"
 )
 
 // quotaAPIs serves the APIs that set and describe the quotas of clients (KIP-546).
@@ -20,6 +21,7 @@ type quotaAPIs struct {
 	permissions
 	failures
 	controller *controllerClient
+	teams      *teamAPI
 }
 
 // alterClientQuotas sets and removes quotas.
@@ -84,8 +86,12 @@ const (
 	matchAny     = 2
 )
 
-// describeClientQuotas lists the quotas of the entities that match a filter.
-func (api *quotaAPIs) describeClientQuotas(c *rpc.Call, q *wire.DescribeClientQuotasRequest, _ *rpc.Reply) wire.Message {
+// describeClientQuotas lists the quotas of the entities that match a filter, or describes teams.
+func (api *quotaAPIs) describeClientQuotas(ctx context.Context, c *rpc.Call, q *wire.DescribeClientQuotasRequest, _ *rpc.Reply) wire.Message {
+	if name, ok := q.Tags.Field(team.StatusTag); ok {
+		return api.teams.describe(ctx, c, string(name))
+	}
+
 	a := &wire.DescribeClientQuotasResponse{}
 	err := checkQuotaFilter(q.Components)
 	if !api.allowed(c, auth.DescribeConfigs, auth.Cluster, auth.ClusterName) {

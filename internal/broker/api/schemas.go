@@ -118,11 +118,7 @@ func (s *SchemaChecks) check(ctx context.Context, p *replica.Partition, produced
 			break
 		}
 	}
-	if len(produced.RecordErrors) == 0 {
-		return nil
-	}
-	first := produced.RecordErrors[0]
-	return code.Errorf(code.InvalidRecord, "record %d of the batch for %s-%d is invalid: %s", first.Index, p.Topic(), p.Index(), first.Message)
+	return refuseInvalid(p, produced)
 }
 
 func (s *SchemaChecks) checkRecord(ctx context.Context, r *record.Record, validations []schema.Validation) (steps int, err error) {

@@ -15,7 +15,6 @@ import (
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
-	"github.com/klamm/klamm/internal/security/quota"
 )
 
 // shareAPIs serves the APIs by which members of share groups get records and acknowledge them (KIP-932).
@@ -150,8 +149,8 @@ type shareCall struct {
 	waiter        *replica.Waiter
 	waits         bool // registered with its partitions
 	moved         []int32
-	bytes         *quota.Account // that the response is charged to; nil if the client has no quota
-	owes          time.Duration  // how long the client still has to wait for records that it got before
+	bytes         account       // that the response is charged to
+	owes          time.Duration // how long the client still has to wait for records that it got before
 }
 
 // sharePart is a partition to fetch from.
@@ -204,6 +203,10 @@ func (f *shareCall) submit(c *rpc.Call, r *rpc.Reply) wire.Message {
 	if f.fetches {
 		f.bytes, f.owes = f.api.throttles.fetched.open(c)
 		f.fetches = f.owes == 0
+		if f.bytes.team != nil {
+			f.maxBytes = min(f.maxBytes, f.bytes.team.Most())
+			f.minBytes = min(f.minBytes, f.maxBytes)
+		}
 	}
 	if f.ready(c.Arrived) || f.await(c.Arrived) {
 		f.send(r)
@@ -505,7 +508,10 @@ func (f *shareCall) send(r *rpc.Reply) {
 	}
 	size := 0
 	for i := range f.parts {
-		size += len(f.parts[i].data)
+		if p := &f.parts[i]; len(p.data) > 0 {
+			size += len(p.data)
+			p.partition.Replica().Consumed(len(p.data))
+		}
 	}
 	response := f.answer()
 	throttled(r, response, max(f.owes, f.api.throttles.fetched.charge(f.bytes, float64(size))))

@@ -301,6 +301,22 @@ func TestMembersOfAShareGroupShareAPartition(t *testing.T) {
 	}
 }
 
+func TestWhatAShareGroupGetsCountsAsOutgoingTraffic(t *testing.T) {
+	b := newShareBench(t, nil)
+	one := b.join("one")
+	b.put("a", "b", "c")
+	one.wants(one.fetch(long), "0-2(1)")
+	one.wants(one.fetch(0), "")
+
+	p, err := b.replicas.Partition("t", 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := p.Stats().Totals().BytesOut, p.Log().Size(); got != want {
+		t.Errorf("%d of %d bytes are counted", got, want)
+	}
+}
+
 func TestAShareSessionHasOneRequestAfterTheOther(t *testing.T) {
 	b := newShareBench(t, map[string]string{"group.share.max.share.sessions": "1"})
 	one, two := b.join("one"), b.join("second")

@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"math"
 	"reflect"
 	"slices"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/quota"
+	"github.com/klamm/klamm/internal/security/team"
 )
 
 // throttles applies the quotas of clients to their requests. Each response says how long the client should wait, and the server does
@@ -27,13 +29,24 @@ type meter struct {
 	nodes   auth.Nodes
 	limited atomic.Bool // somebody has a quota
 
+	teams     *team.Meters // nil if teams have no such limit
+	direction team.Direction
+
 	mu    sync.Mutex // guards usage
 	usage quota.Usage
 }
 
-func newThrottles(nodes auth.Nodes) *throttles {
+// account is what a client's use is charged to: its quota on this broker, and its team's share. Either may be nil.
+type account struct {
+	quota *quota.Account
+	team  *team.Bucket
+}
+
+func newThrottles(nodes auth.Nodes, teams *team.Meters) *throttles {
 	t := new(throttles)
 	t.produced.nodes, t.fetched.nodes, t.spent.nodes = nodes, nodes, nodes
+	t.produced.teams, t.produced.direction = teams, team.Produce
+	t.fetched.teams, t.fetched.direction = teams, team.Consume
 	return t
 }
 
@@ -51,36 +64,63 @@ func (m *meter) set(l quota.Limits, w quota.Window) {
 	m.limited.Store(m.usage.Limited())
 }
 
-// open returns the account of the caller, and how long it still has to wait for what it used before. A client without a quota has
-// none.
-func (m *meter) open(c *rpc.Call) (a *quota.Account, owes time.Duration) {
-	if !m.limited.Load() || c.Conn.Node.Load() || c.Conn.Client.Name == wire.NodeSoftware && m.nodes.Include(c.Conn.Listener, c.Conn.Principal) {
-		return nil, 0
+// open returns the account of the caller, and how long it still has to wait for what it used before. The account of a client
+// without limits is zero.
+func (m *meter) open(c *rpc.Call) (a account, owes time.Duration) {
+	limited, ofTeam := m.limited.Load(), m.teams.OfUser(c.Conn.Principal.Name)
+	if !limited && ofTeam == nil || exempt(m.nodes, c.Conn) {
+		return a, 0
 	}
+
 	now := time.Now()
+	if ofTeam != nil {
+		a.team = &ofTeam.Buckets[m.direction]
+		owes = a.team.Owes(now)
+	}
+	if !limited {
+		return a, owes
+	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if a = m.usage.Of(quota.Client{User: c.Conn.Principal.Name, ID: c.Header.ClientID}, now); a != nil {
-		owes = m.usage.Owes(a, now)
+	if a.quota = m.usage.Of(quota.Client{User: c.Conn.Principal.Name, ID: c.Header.ClientID}, now); a.quota != nil {
+		owes = max(owes, m.usage.Owes(a.quota, now))
 	}
 	return a, owes
 }
 
-// charge adds n to an account, which may be nil, and returns how long the client has to wait.
-func (m *meter) charge(a *quota.Account, n float64) time.Duration {
-	if a == nil {
-		return 0
+// exempt reports whether a connection comes from another node, which has no limits.
+func exempt(nodes auth.Nodes, c *rpc.Conn) bool {
+	return c.Node.Load() || c.Client.Name == wire.NodeSoftware && nodes.Include(c.Listener, c.Principal)
+}
+
+// charge adds n to an account, and returns how long the client has to wait.
+func (m *meter) charge(a account, n float64) (wait time.Duration) {
+	if a.team != nil {
+		wait = a.team.Charge(int(n), time.Now())
 	}
+	if a.quota == nil {
+		return wait
+	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.usage.Charge(a, n, time.Now())
+	return max(wait, m.usage.Charge(a.quota, n, time.Now()))
 }
 
 // most returns how many bytes a client can get at once without having to wait longer than it did for them.
-func (m *meter) most(a *quota.Account) int {
+func (m *meter) most(a account) int {
+	most := math.MaxInt
+	if a.team != nil {
+		most = a.team.Most()
+	}
+	if a.quota == nil {
+		return most
+	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return max(1, int(min(m.usage.Most(a), 1<<30)))
+	return min(most, max(1, int(min(m.usage.Most(a.quota), 1<<30))))
 }
 
 // bytes counts what the caller has produced, and returns how long it has to wait.
@@ -116,8 +156,8 @@ func (t *throttles) time(c *rpc.Call, began time.Time, waits bool) time.Duration
 	return t.since(a, began, waits)
 }
 
-func (t *throttles) since(a *quota.Account, began time.Time, waits bool) time.Duration {
-	if a == nil || began.IsZero() {
+func (t *throttles) since(a account, began time.Time, waits bool) time.Duration {
+	if a.quota == nil || began.IsZero() {
 		return 0
 	}
 	took := time.Since(began)

@@ -2,12 +2,14 @@ package api
 
 import (
 	"testing"
+	"time"
 
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/quota"
+	"github.com/klamm/klamm/internal/security/team"
 )
 
 // limited returns throttles with large quotas of each kind for all users.
@@ -21,14 +23,14 @@ func limited(t *testing.T) *throttles {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := newThrottles(auth.Nodes{Listeners: []string{"NODES"}})
+	all := newThrottles(auth.Nodes{Listeners: []string{"NODES"}}, nil)
 	all.limit(quota.From(image, nil), quota.DefaultWindow)
 	return all
 }
 
 func TestQuotasAllocateNothingForEachRequest(t *testing.T) {
 	c := &rpc.Call{Conn: &rpc.Conn{Principal: auth.Principal{Type: "User", Name: "alice"}}, Header: wire.Header{ClientID: "app"}, Body: make([]byte, 100)}
-	for name, q := range map[string]*throttles{"none": newThrottles(auth.Nodes{}), "some": limited(t)} {
+	for name, q := range map[string]*throttles{"none": newThrottles(auth.Nodes{}, nil), "some": limited(t)} {
 		request := func() {
 			began := q.now()
 			q.bytes(c)
@@ -43,6 +45,27 @@ func TestQuotasAllocateNothingForEachRequest(t *testing.T) {
 	}
 }
 
+func TestTeamsTakeNoLockAndAllocateNothing(t *testing.T) {
+	payments := team.NewMeter(time.Now(), func() {})
+	payments.Buckets[team.Produce].SetShare(1, time.Now())
+	meters := new(team.Meters)
+	meters.Set(map[string]*team.Meter{"payments": payments})
+
+	q := newThrottles(auth.Nodes{}, meters)
+	q.produced.mu.Lock() // a request that needed it would hang
+	defer q.produced.mu.Unlock()
+
+	c := &rpc.Call{Conn: &rpc.Conn{Principal: auth.Principal{Type: "User", Name: "payments"}}, Body: make([]byte, 100)}
+	n := testing.AllocsPerRun(100, func() {
+		if err := meters.OfTopic("payments.orders").Admit(); err != nil || q.bytes(c) == 0 {
+			t.Fatal("the request is refused or not throttled:", err)
+		}
+	})
+	if n != 0 {
+		t.Errorf("%v allocations", n)
+	}
+}
+
 func TestNodesHaveNoQuotas(t *testing.T) {
 	q := limited(t)
 	node := rpc.ClientSoftware{Name: wire.NodeSoftware}
@@ -52,8 +75,8 @@ func TestNodesHaveNoQuotas(t *testing.T) {
 		exempt   bool
 	}{{"NODES", node, true}, {"NODES", rpc.ClientSoftware{Name: "java"}, false}, {"CLIENTS", node, false}} {
 		a, _ := q.produced.open(&rpc.Call{Conn: &rpc.Conn{Principal: auth.Anonymous, Listener: c.listener, Client: c.software}})
-		if (a == nil) != c.exempt {
-			t.Errorf("%s on listener %s has an account: %t", c.software.Name, c.listener, a != nil)
+		if (a == account{}) != c.exempt {
+			t.Errorf("%s on listener %s has an account: %t", c.software.Name, c.listener, a != account{})
 		}
 	}
 }

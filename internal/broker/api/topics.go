@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -9,8 +10,10 @@ import (
 	"github.com/klamm/klamm/internal/broker/coordinator"
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/protocol/balancing"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -36,6 +39,7 @@ type topicAPIs struct {
 	settings
 	feed       Feed
 	controller *controllerClient
+	balancer   func(context.Context) *balancing.Status
 }
 
 // createTopics creates topics.
@@ -51,7 +55,7 @@ func (api *topicAPIs) createTopics(ctx context.Context, c *rpc.Call, q *wire.Cre
 		case t.Name == "__cluster_metadata":
 			err = code.Errorf(code.InvalidRequest, "topic %s holds the cluster's metadata and cannot be created", t.Name)
 		default:
-			if err = api.restorable(c, &t); err == nil {
+			if err = cmp.Or(api.restorable(c, &t), api.mayWriteToTarget(c, &t)); err == nil {
 				return false
 			}
 		}
@@ -83,6 +87,21 @@ func (api *topicAPIs) createTopics(ctx context.Context, c *rpc.Call, q *wire.Cre
 	}
 	a.Topics, a.ThrottleTimeMs = append(a.Topics, done.Topics...), done.ThrottleTimeMs
 	return a
+}
+
+// mayWriteToTarget returns an error if the client asks for a delay topic, and may not write to its target: the scheduler would do
+// that on its behalf.
+func (api *topicAPIs) mayWriteToTarget(c *rpc.Call, t *wire.CreateTopicsRequestCreatableTopic) error {
+	for _, k := range t.Configs {
+		if k.Name != delay.KeyTarget || k.Value == nil {
+			continue
+		}
+		if target := strings.TrimSpace(*k.Value); target != "" && !api.allowed(c, auth.Write, auth.Topic, target) {
+			return code.Errorf(code.TopicAuthorizationFailed,
+				"not allowed to write to topic %s, and so not to create a delay topic for it", target)
+		}
+	}
+	return nil
 }
 
 // restorable returns an error if the client asks for a deleted topic that it may not restore: only those may who could have deleted it. Under
@@ -222,12 +241,18 @@ func (api *topicAPIs) electLeaders(ctx context.Context, c *rpc.Call, q *wire.Ele
 	return response.(*wire.ElectLeadersResponse)
 }
 
-// listPartitionReassignments lists partitions whose replicas are being reassigned (KIP-455).
-func (api *topicAPIs) listPartitionReassignments(c *rpc.Call, q *wire.ListPartitionReassignmentsRequest, _ *rpc.Reply) wire.Message {
+// listPartitionReassignments lists partitions whose replicas are being reassigned (KIP-455), and describes the balancer if
+// the request asks for that.
+func (api *topicAPIs) listPartitionReassignments(
+	ctx context.Context, c *rpc.Call, q *wire.ListPartitionReassignmentsRequest, _ *rpc.Reply,
+) wire.Message {
 	a := &wire.ListPartitionReassignmentsResponse{}
 	if !api.allowed(c, auth.Describe, auth.Cluster, auth.ClusterName) {
 		a.ErrorCode = int16(code.ClusterAuthorizationFailed)
 		return a
+	}
+	if _, asked := q.Tags.Field(balancing.StatusTag); asked && api.balancer != nil {
+		a.Tags = ownTag(balancing.StatusTag, api.balancer(ctx))
 	}
 	one := func(t *metadata.Topic, wanted func(int32) bool) {
 		var list []wire.ListPartitionReassignmentsResponseOngoingPartitionReassignment

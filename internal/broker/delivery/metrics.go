@@ -30,7 +30,26 @@ func newMetrics(s *Set, r prometheus.Registerer) *metrics {
 		defer s.mu.Unlock()
 		return float64(len(s.partitions))
 	}))
+	r.MustRegister(
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "klamm_share_records_waiting", Help: "Records that wait for their delay, their key's turn or a member.",
+		}, func() float64 { records, _ := s.waiting(); return float64(records) }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "klamm_share_partitions_blocked", Help: "Partitions that deliver no later records because too many wait, counted for each group.",
+		}, func() float64 { _, blocked := s.waiting(); return float64(blocked) }))
 	return m
+}
+
+// waiting returns how many records wait in all share partitions, and how many of those are blocked by that.
+func (s *Set) waiting() (records, blocked int) {
+	for _, p := range s.matching(func(*Partition) bool { return true }) {
+		n, full := p.waiting()
+		records += n
+		if full {
+			blocked++
+		}
+	}
+	return records, blocked
 }
 
 // got counts records that a member has acquired.

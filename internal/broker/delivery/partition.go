@@ -225,6 +225,7 @@ func (p *Partition) load(ctx context.Context) {
 	if p.err == nil {
 		p.state, p.stateEpoch = state, epoch
 		p.refresh(time.Now())
+		p.state.Resume(time.Now(), &p.settings.Options)
 		p.changed()
 		p.wake(OnRecords)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/klamm/klamm/internal/broker/share"
 	"github.com/klamm/klamm/internal/protocol/code"
@@ -13,9 +14,28 @@ import (
 // Survey is what a share group has not finished on this broker. klamm explain gets it as JSON.
 type Survey struct {
 	Records []Unfinished `json:"records"`
+	// Blocked are the partitions in which so many records wait that later ones are not delivered.
+	Blocked []Blocked `json:"blocked,omitempty"`
 	// LetterTopic is the group's dead letter topic, and LetterProblem why it cannot be used, or empty.
 	LetterTopic   string `json:"letter_topic"`
 	LetterProblem string `json:"letter_problem"`
+}
+
+// Blocked is a partition at its limit of waiting records.
+type Blocked struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Waiting   int    `json:"waiting"`
+}
+
+// waiting returns how many records wait, and whether that keeps later ones from being delivered.
+func (p *Partition) waiting() (records int, blocked bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.state == nil {
+		return 0, false
+	}
+	return p.state.Waiting(time.Now(), &p.settings.Options)
 }
 
 // Unfinished is neighbouring records of a partition that were delivered and are not done.
@@ -49,6 +69,9 @@ func (s *Set) Survey(group string, sees func(topic string) bool) Survey {
 			list = p.state.Unfinished(mostUnfinished)
 		}
 		p.mu.Unlock()
+		if records, blocked := p.waiting(); blocked {
+			a.Blocked = append(a.Blocked, Blocked{Topic: p.replica.Topic(), Partition: p.key.Index, Waiting: records})
+		}
 		for _, u := range list {
 			r := Unfinished{Topic: p.replica.Topic(), Partition: p.key.Index, First: u.First, Last: u.Last, Deliveries: u.Deliveries, Member: u.Member, GivenUp: u.State == share.Archiving}
 			if !u.Until.IsZero() {

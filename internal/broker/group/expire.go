@@ -2,6 +2,7 @@ package group
 
 import (
 	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -128,7 +129,7 @@ func (r *run) expireOffsets(g anyGroup) bool {
 		return true
 	}
 	unusedSince, ok := g.unused()
-	if !ok {
+	if !ok || delay.IsGroup(id) { // without its checkpoint, a scheduler would deliver records again
 		return false
 	}
 	now, all := r.nowMs(), true

@@ -147,7 +147,8 @@ func (b *broker) start() {
 			}
 			return c.ask(b.id, q)
 		},
-		Epoch: func() int64 { return b.epoch },
+		Epoch:   func() int64 { return b.epoch },
+		InTouch: func(time.Time) bool { return true },
 	})
 	replica.Connect(b.set, b.dial, b.call)
 	table := api.New(api.Deps{Nodes: auth.Nodes{Listeners: []string{""}}, Endpoint: func(o *metadata.Broker, _ *rpc.Conn) (string, int32, bool) {

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/klamm/klamm/internal/process/cadence"
 )
 
 // contact knows when this broker last heard from others. A leader that is cut off from the
@@ -11,7 +13,9 @@ import (
 // the next leader will not have. If only the controllers are gone, everybody else keeps working.
 type contact struct {
 	timeout                      time.Duration
-	controller, follower, leader atomic.Int64 // times in ns, 0 for never
+	controller, follower, leader atomic.Int64             // times in ns, 0 for never
+	inTouch                      func(now time.Time) bool // see Config.InTouch
+	holds                        heldFetches
 }
 
 // HeardController notes that the controller has answered this broker, for example a heartbeat.
@@ -35,6 +39,14 @@ func (f *fetcher) heardLeader() {
 func (c *contact) lost(now time.Time) bool {
 	controller := c.controller.Load()
 	return controller != 0 && c.timeout > 0 && now.UnixNano()-max(controller, c.follower.Load()) > int64(c.timeout)
+}
+
+// lookInterval returns how often to look whether the broker is cut off. That matters little before it has met another broker.
+func (c *contact) lookInterval() time.Duration {
+	if c.follower.Load() == 0 && c.leader.Load() == 0 {
+		return cadence.Idle
+	}
+	return time.Second
 }
 
 // CutOff reports whether neither other brokers nor the controller were heard for the session timeout.
@@ -70,10 +82,16 @@ func (p *Partition) Outdated(now time.Time) bool {
 	return !slices.Contains(p.state.ISR(), p.self)
 }
 
-// followerSilence is the time after which a leader doubts that it still leads. Followers fetch at least twice in that time.
+// followerSilence is the time after which a leader doubts that it still leads. Followers fetch at least twice in that time,
+// unless it holds their fetches.
 const followerSilence = time.Second
 
-// doubtful reports whether others are in sync with this leader, as far as it knows, and none was heard of late. mu is held.
+// doubtful reports whether others are in sync with this leader, as far as it knows, and none was heard of late. A follower whose
+// fetch is held counts as heard while this broker would know of an election. mu is held.
 func (p *Partition) doubtful(now time.Time) bool {
-	return len(p.state.ISR()) > 1 && p.contact != nil && now.UnixNano()-p.contact.follower.Load() > int64(followerSilence)
+	c := p.contact
+	if len(p.state.ISR()) < 2 || c == nil || now.UnixNano()-c.follower.Load() <= int64(followerSilence) {
+		return false
+	}
+	return c.holds.count.Load() == 0 || !c.inTouch(now)
 }

@@ -21,5 +21,12 @@ func Connect(s *Set, dial func(ctx context.Context, addr string) (Link, error), 
 // Dirs returns the log directories of s.
 func Dirs(s *Set) []*commitlog.Dir { return s.cfg.Dirs }
 
+// ShareFetcher reports whether two partitions of s come over one connection.
+func ShareFetcher(s *Set, p, q *Partition) bool {
+	s.replicator.mu.Lock()
+	defer s.replicator.mu.Unlock()
+	return p.fetcher == q.fetcher
+}
+
 // LockedBuffer collects log lines.
 type LockedBuffer = lockedBuffer

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/kafka/backoff"
+	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"
@@ -18,12 +19,14 @@ import (
 
 // source is where a fetcher gets its partitions from. Partitions whose records count only
 // once they are on disk have a fetcher of their own, and so has each log directory, so that
-// a slow disk holds up nobody else.
+// a slow disk holds up nobody else. So have throttled partitions: they come by the megabyte,
+// and producers would wait for that in the others.
 type source struct {
-	leader  int32
-	dir     *commitlog.Dir
-	durable bool
-	number  int32 // of the fetcher, less than num.replica.fetchers
+	leader    int32
+	dir       *commitlog.Dir
+	durable   bool
+	throttled bool
+	number    int32 // of the fetcher, less than num.replica.fetchers
 }
 
 // fetcher copies partitions from one leader. It has one connection and one fetch session
@@ -163,7 +166,8 @@ func (f *fetcher) rest(ctx context.Context, d time.Duration) {
 // answer, with a request of the same session: it fails, and ends the wait of the one before.
 func (f *fetcher) assist(ctx context.Context) {
 	limit := max(f.r.opt.Timeout, f.r.opt.MaxWait+time.Second)
-	tick := time.NewTicker(limit / 4)
+	every := cadence.Round(limit / 3)
+	tick := time.NewTimer(cadence.Until(every))
 	defer tick.Stop()
 	for {
 		select {
@@ -175,11 +179,12 @@ func (f *fetcher) assist(ctx context.Context) {
 				f.hang()
 			}
 			f.mu.Unlock()
+			tick.Reset(cadence.Until(every))
 			continue
 		case <-f.stirred:
 		}
 		f.mu.Lock()
-		asking, session, epoch := f.asking && f.due, f.session, f.epoch
+		asking, since, session, epoch := f.asking && f.due, f.since, f.session, f.epoch
 		f.mu.Unlock()
 		if !asking {
 			select {
@@ -197,7 +202,16 @@ func (f *fetcher) assist(ctx context.Context) {
 		q := wire.NewFetchRequest()
 		q.ReplicaState = wire.FetchRequestReplicaState{ReplicaId: f.r.self, ReplicaEpoch: f.r.epoch()}
 		q.SessionId, q.SessionEpoch = session, epoch
-		f.r.hurry(ctx, f.leader, q)
+		if f.r.hurry(ctx, f.leader, q) {
+			continue
+		}
+
+		// The leader may hold the fetch for many seconds (see Set.Hold), and the new partitions cannot wait for that.
+		f.mu.Lock()
+		if f.asking && f.since.Equal(since) {
+			f.hang()
+		}
+		f.mu.Unlock()
 	}
 }
 
@@ -376,10 +390,15 @@ func (f *fetcher) ask() *wire.FetchRequest {
 			continue
 		}
 		c.named = false
-		if d := f.r.following.wait(now); d > 0 && c.partition.throttled.follower.Load() && !c.partition.inSync(f.r.self) {
-			f.drop(c)
-			f.later(c, d)
-			continue
+		if t := f.r.throttle(c.partition); t != nil {
+			if d := t.wait(now, writeBurst); d > 0 {
+				f.drop(c)
+				f.later(c, d)
+				continue
+			}
+			if f.throttled {
+				q.MaxBytes = min(q.MaxBytes, int32(t.portion()))
+			}
 		}
 		at, err := c.partition.position(c.epoch)
 		if err == nil && f.durable && at.flushed < at.end {
@@ -551,8 +570,8 @@ func (f *fetcher) apply(c *copied, d *wire.FetchResponsePartitionData) {
 		return
 	}
 	c.failures = 0
-	if len(d.Records) > 0 && c.partition.throttled.follower.Load() && !c.partition.inSync(f.r.self) {
-		f.r.following.add(len(d.Records), time.Now())
+	if t := f.r.throttle(c.partition); t != nil && len(d.Records) > 0 {
+		t.add(len(d.Records), time.Now())
 	}
 	if changed {
 		f.name(c)

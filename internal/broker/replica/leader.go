@@ -220,7 +220,10 @@ func (p *Partition) write(entries []*Produced, o *AppendOptions) (wrote bool, er
 	}
 	err = p.Log().Append(list, epoch, o.Now)
 	for _, e := range list {
-		wrote = wrote || e.Err == nil && !e.Duplicate
+		if e.Err == nil && !e.Duplicate {
+			wrote = true
+			p.traffic.in.Add(int64(len(e.Records)))
+		}
 		if errors.Is(e.Err, code.OutOfOrderSequenceNumber) && p.doubtful(o.Now) {
 			e.Err = code.NotLeaderOrFollower // the next leader may have what is missing
 		}

@@ -55,11 +55,15 @@ const chunk = 1 << 20
 //
 //	code.LogDirNotFound     this broker has no such directory
 //	code.KafkaStorageError  the directory has failed
-func (s *Set) Move(p *Partition, path string) error {
+func (s *Set) Move(p *Partition, path string) error { return s.move(p, path, &s.moving) }
+
+// move is Move at the pace of a throttle.
+func (s *Set) move(p *Partition, path string, pace *throttle) error {
 	d, err := s.directory(path)
 	if err != nil {
 		return err
 	}
+	p.throttled.moving.Store(pace)
 	m := s.mover
 	m.mu.Lock()
 	m.wanted[p] = d
@@ -374,7 +378,8 @@ func (m *mover) catchUp(ctx context.Context, p *Partition, from, c *place) error
 		if c.log.Bounds().End >= end {
 			return nil
 		}
-		if d := m.s.moving.wait(time.Now()); d > 0 {
+		pace := p.throttled.moving.Load()
+		if d := pace.wait(time.Now(), writeBurst); d > 0 {
 			if m.redirected(p, c.dir) {
 				return errRedirected
 			}
@@ -389,7 +394,7 @@ func (m *mover) catchUp(ctx context.Context, p *Partition, from, c *place) error
 		if err != nil {
 			return err
 		}
-		m.s.moving.add(n, time.Now())
+		pace.add(n, time.Now())
 		if n == 0 || c.log.Bounds().End >= end {
 			return nil
 		}

@@ -61,6 +61,7 @@ func (s *Set) Observe(delta *metadata.Delta, image *metadata.Image) {
 	if first || delta.Kept {
 		s.review(image)
 	}
+	s.loads.observe(delta)
 }
 
 // metadataLog is the topic of the metadata log, which is in no image.
@@ -174,6 +175,7 @@ func (s *Set) assign(m *metadata.Topic, changed []int32, image *metadata.Image) 
 				s.logOnline(m.Name, i)
 			}
 		}
+		t.partitions[i].throttled.place(d)
 		decision := decisionOf(d)
 		switch {
 		case d.Leader != s.cfg.NodeID:

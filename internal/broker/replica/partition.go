@@ -44,6 +44,7 @@ type Partition struct {
 	// were appended before the last time may have lost them.
 	cuts atomic.Uint32
 
+	traffic   traffic
 	throttled throttled
 	contact   *contact              // of the Set; nil in some tests, like proposer
 	copying   atomic.Pointer[place] // the copy that a move is making

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/isr"
+	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -61,9 +62,10 @@ func (r *proposer) run(ctx context.Context) {
 	var reporting sync.WaitGroup
 	defer reporting.Wait()
 	reporting.Go(func() { r.reporter.run(ctx) })
-	lag := time.NewTicker(max(r.s.cfg.MaxLag/4, time.Millisecond))
+	lagEvery := cadence.Round(max(r.s.cfg.MaxLag/4, time.Millisecond))
+	lag := time.NewTimer(cadence.Until(lagEvery))
 	defer lag.Stop()
-	contact := time.NewTicker(time.Second)
+	contact := time.NewTimer(0)
 	defer contact.Stop()
 	lost := false
 	for failures := 0; ; {
@@ -71,6 +73,7 @@ func (r *proposer) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-lag.C: // followers leave because nothing is heard from them
+			lag.Reset(cadence.Until(lagEvery))
 			for _, p := range r.s.unsorted() {
 				if p.leads() {
 					r.look(p)
@@ -78,6 +81,11 @@ func (r *proposer) run(ctx context.Context) {
 			}
 			continue
 		case now := <-contact.C:
+			contact.Reset(cadence.Until(r.s.contact.lookInterval()))
+			if !r.s.MayHold(now) {
+				r.s.contact.holds.wake()
+			}
+
 			before := lost
 			if lost = r.s.contact.lost(now); lost && !before {
 				r.s.log.Warn("neither the controller nor another broker was heard for the session timeout, so producers are sent elsewhere", "event", "broker_cut_off")

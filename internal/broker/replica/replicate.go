@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -74,10 +75,12 @@ type replicator struct {
 	self int32
 	log  *slog.Logger
 	opt  FetchOptions
-	// following throttles what this broker fetches.
-	following *throttle
-	epoch     func() int64
-	address   func(leader int32) (string, error)
+	// longestHold is how long this broker holds an idle follower's fetch. The follower must neither time out nor seem to lag.
+	longestHold time.Duration
+	// throttle returns the throttle of what this broker fetches of a partition, or nil.
+	throttle func(*Partition) *throttle
+	epoch    func() int64
+	address  func(leader int32) (string, error)
 	// fetchersEach is num.replica.fetchers.
 	fetchersEach atomic.Int32
 	dial         func(ctx context.Context, addr string) (link, error)
@@ -89,8 +92,9 @@ type replicator struct {
 }
 
 func newReplicator(s *Set) *replicator {
-	r := &replicator{self: s.cfg.NodeID, log: s.log, opt: s.cfg.Fetch, following: &s.following, epoch: s.cfg.Epoch, address: s.address}
+	r := &replicator{self: s.cfg.NodeID, log: s.log, opt: s.cfg.Fetch, throttle: s.receiving, epoch: s.cfg.Epoch, address: s.address}
 	r.opt.defaults()
+	r.longestHold = cadence.Round(max(min(s.cfg.MaxLag, r.opt.Timeout)/3, time.Millisecond))
 	if c := s.cfg.Peers; c != nil {
 		r.call = c.Call
 		r.dial = func(ctx context.Context, addr string) (link, error) { return c.Connect(ctx, addr) }
@@ -122,7 +126,7 @@ func (s *Set) Replicate(ctx context.Context) error {
 }
 
 // assign gives partitions the fetchers that they need now, if any. Call it after each change of
-// their role, leader epoch or durability. Calls may overlap.
+// their role, leader epoch, durability or in-sync replicas. Calls may overlap.
 func (r *replicator) assign(partitions ...*Partition) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -143,7 +147,13 @@ func (r *replicator) assignOne(p *Partition, told map[*fetcher]bool) {
 	leader, epoch := p.Leader()
 	var f *fetcher
 	if leader >= 0 && leader != r.self {
-		s := source{leader: leader, dir: p.dir(), durable: p.Log().Options().FlushBeforeAck, number: p.index % r.fetchersEach.Load()}
+		s := source{
+			leader:    leader,
+			dir:       p.dir(),
+			durable:   p.Log().Options().FlushBeforeAck,
+			throttled: r.throttle(p) != nil,
+			number:    p.index % r.fetchersEach.Load(),
+		}
 		if f = r.fetchers[s]; f == nil {
 			f = newFetcher(r, s)
 			r.fetchers[s] = f
@@ -185,14 +195,21 @@ func (r *replicator) connect(ctx context.Context, leader int32) (link, error) {
 	return r.dial(ctx, addr)
 }
 
-// hurry sends a leader a request whose response does not matter.
-func (r *replicator) hurry(ctx context.Context, leader int32, q wire.Message) {
-	if addr, err := r.address(leader); err == nil {
-		ctx, cancel := context.WithTimeout(ctx, r.opt.Timeout)
-		_, _ = r.call(ctx, addr, q)
-		cancel()
+// hurry sends a leader a request whose response does not matter, and reports whether that has arrived.
+func (r *replicator) hurry(ctx context.Context, leader int32, q wire.Message) bool {
+	addr, err := r.address(leader)
+	if err != nil {
+		return false
 	}
+
+	ctx, cancel := context.WithTimeout(ctx, max(r.opt.MaxWait, hurryTimeout))
+	defer cancel()
+	_, err = r.call(ctx, addr, q)
+	return err == nil
 }
+
+// hurryTimeout is the least time that a leader gets to answer hurry.
+const hurryTimeout = time.Second
 
 // address returns where a broker is reached.
 func (s *Set) address(id int32) (string, error) {

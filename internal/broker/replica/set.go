@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/klamm/klamm/internal/cluster/peer"
+	"github.com/klamm/klamm/internal/protocol/balancing"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/record"
@@ -36,6 +37,9 @@ type Config struct {
 	// SessionTimeout is broker.session.timeout.ms. A leader that hears nobody for so long refuses
 	// records; see HeardController. 0 means that it never does.
 	SessionTimeout time.Duration
+	// InTouch reports whether this broker would know by now of an election that was held a second ago. If it is nil, the
+	// broker holds no fetches; see Hold.
+	InTouch func(now time.Time) bool
 	// TopicOptions returns a topic's effective configuration: its own values over the broker's.
 	TopicOptions func(image *metadata.Image, topic string) (commitlog.Options, error)
 	// Fetch says how to fetch from other brokers.
@@ -77,10 +81,14 @@ type Set struct {
 	byID   map[wire.UUID]*topic
 	image  *metadata.Image // the latest
 
-	contact    contact
-	leading    throttle // what throttled replicas get from this broker
-	following  throttle // what they get from others
-	moving     throttle // between log directories
+	contact   contact
+	leading   throttle // what throttled replicas get from this broker
+	following throttle // what they get from others
+	moving    throttle // between log directories
+	// balancedOut and balancedIn are like leading and following, for the replicas that the balancer adds.
+	balancedOut, balancedIn throttle
+
+	loads      *loadReporter
 	replicator *replicator
 	proposer   *proposer
 	mover      *mover
@@ -109,7 +117,11 @@ func New(cfg Config) *Set {
 	s := &Set{cfg: cfg, log: cfg.Logger, byName: make(map[string]*topic), byID: make(map[wire.UUID]*topic)}
 	s.wentOffline = make(chan struct{}, 1)
 	s.contact.timeout = cfg.SessionTimeout
+	s.contact.inTouch = cfg.InTouch
 	s.replicator, s.proposer, s.mover = newReplicator(s), newProposer(s), newMover(s)
+	s.loads = &loadReporter{s: s, wake: make(chan struct{}, 1)}
+	s.balancedOut.rate.Store(balancing.DefaultThrottle)
+	s.balancedIn.rate.Store(balancing.DefaultThrottle)
 	s.limit(Limits{cfg.Fetch.Fetchers, math.MaxInt64, math.MaxInt64, math.MaxInt64})
 	if len(cfg.Dirs) > 1 {
 		s.found = make(map[commitlog.ID][]*commitlog.Dir)

@@ -2,12 +2,14 @@ package replica
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
@@ -54,7 +56,15 @@ func (s *Set) limit(l Limits) {
 	}
 }
 
-// throttle keeps a transfer at a rate on average. Up to a second's worth may go at once.
+// How far a throttled transfer may be ahead of its rate.
+const (
+	// writeBurst is short, because what is written at once delays the fsyncs that producers wait for.
+	writeBurst = 20 * time.Millisecond
+	// sendBurst outlasts a fetch's wait, because a leader looks at a throttled partition again only after that.
+	sendBurst = time.Second
+)
+
+// throttle keeps a transfer at a rate on average.
 type throttle struct {
 	rate atomic.Int64 // bytes per second
 
@@ -75,7 +85,7 @@ func (t *throttle) add(n int, now time.Time) {
 }
 
 // wait returns how long to wait before the next transfer, 0 for not at all.
-func (t *throttle) wait(now time.Time) time.Duration {
+func (t *throttle) wait(now time.Time, burst time.Duration) time.Duration {
 	rate := t.rate.Load()
 	if rate == math.MaxInt64 {
 		return 0
@@ -83,10 +93,17 @@ func (t *throttle) wait(now time.Time) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.pay(now)
-	if t.debt <= float64(rate) {
+	early := t.debt/float64(max(rate, 1)) - burst.Seconds()
+	if early <= 0 {
 		return 0
 	}
-	return min(time.Duration((t.debt-float64(rate))/float64(max(rate, 1))*float64(time.Second))+time.Millisecond, time.Second)
+	return time.Duration(min(early, 1)*float64(time.Second)) + time.Millisecond
+}
+
+// portion returns how many bytes to ask for at once.
+func (t *throttle) portion() int {
+	const least, most = 64 << 10, math.MaxInt32
+	return int(min(max(float64(t.rate.Load())*writeBurst.Seconds(), least), most))
 }
 
 // pay reduces the debt by what the rate has allowed since the last call. mu is held.
@@ -98,7 +115,26 @@ func (t *throttle) pay(now time.Time) {
 }
 
 // throttled are the directions in which a replica is throttled.
-type throttled struct{ leader, follower atomic.Bool }
+type throttled struct {
+	leader, follower atomic.Bool
+	balanced         atomic.Pointer[metadata.Placement] // set while the balancer adds replicas
+	moving           atomic.Pointer[throttle]           // of the latest move to another log directory
+}
+
+// place notes whether the balancer is adding replicas to the partition.
+func (t *throttled) place(p *metadata.Partition) {
+	if p.PlacedBy == metadata.PlacedByBalancer && len(p.Adding) > 0 {
+		t.balanced.Store(p.Placement)
+	} else {
+		t.balanced.Store(nil)
+	}
+}
+
+// byBalancer reports whether the balancer is adding a broker's replica.
+func (t *throttled) byBalancer(broker int32) bool {
+	p := t.balanced.Load()
+	return p != nil && slices.Contains(p.Adding, broker)
+}
 
 // set reads the lists of a topic's configuration.
 func (t *throttled) set(o *commitlog.Options, partition, broker int32) {
@@ -123,15 +159,40 @@ func listed(list string, partition, broker int32) bool {
 	return false
 }
 
-// Throttled reports whether this broker has sent throttled replicas too much to serve a follower now. Followers that
-// are in sync are never throttled.
+// throttleOf returns the throttle for a follower of a partition, or nil. One that the topic names ranks above the balancer's.
+// Followers that are in sync are never throttled.
+func throttleOf(p *Partition, follower int32, named *atomic.Bool, ofNamed, ofBalancer *throttle) (t *throttle) {
+	switch {
+	case named.Load() && ofNamed.rate.Load() != math.MaxInt64:
+		t = ofNamed
+	case p.throttled.byBalancer(follower):
+		t = ofBalancer
+	}
+	if t == nil || p.inSync(follower) {
+		return nil
+	}
+	return t
+}
+
+// sending returns the throttle of what a follower gets of a partition from this broker, or nil.
+func (s *Set) sending(p *Partition, follower int32) *throttle {
+	return throttleOf(p, follower, &p.throttled.leader, &s.leading, &s.balancedOut)
+}
+
+// receiving returns the throttle of what this broker fetches of a partition, or nil.
+func (s *Set) receiving(p *Partition) *throttle {
+	return throttleOf(p, s.cfg.NodeID, &p.throttled.follower, &s.following, &s.balancedIn)
+}
+
+// Throttled reports whether this broker has sent throttled replicas too much to serve a follower now.
 func (s *Set) Throttled(p *Partition, follower int32) bool {
-	return p.throttled.leader.Load() && s.leading.wait(time.Now()) > 0 && !p.inSync(follower)
+	t := s.sending(p, follower)
+	return t != nil && t.wait(time.Now(), sendBurst) > 0
 }
 
 // Sent notes that a follower gets n bytes of a partition.
 func (s *Set) Sent(p *Partition, follower int32, n int) {
-	if p.throttled.leader.Load() && !p.inSync(follower) {
-		s.leading.add(n, time.Now())
+	if t := s.sending(p, follower); t != nil {
+		t.add(n, time.Now())
 	}
 }

@@ -10,11 +10,11 @@ func TestThrottleKeepsTheRateOnAverage(t *testing.T) {
 	var th throttle
 	th.rate.Store(math.MaxInt64)
 	th.add(1<<40, now)
-	equal(t, th.wait(now), 0)
+	equal(t, th.wait(now, sendBurst), 0)
 	th.rate.Store(1000)
 	at, sent := now, 0
 	for at.Before(now.Add(time.Minute)) {
-		if d := th.wait(at); d > 0 {
+		if d := th.wait(at, sendBurst); d > 0 {
 			at = at.Add(d)
 			continue
 		}

@@ -10,6 +10,7 @@ import (
 // those. It can be reused.
 type Waiter struct {
 	ready chan struct{}
+	eager atomic.Bool // NoteWatermark wakes it too; see Set.Hold
 
 	mu    sync.Mutex // guards what follows, and every Watch's marked
 	waker Waker
@@ -167,7 +168,7 @@ func (h *Watch) mark(later *[]Waker) {
 	}
 }
 
-// note lists the slot as moved and wakes nobody.
+// note lists the slot as moved, and wakes only a waiter whose fetch is held.
 func (h *Watch) note() {
 	w := h.waiter
 	w.mu.Lock()
@@ -176,6 +177,9 @@ func (h *Watch) note() {
 		w.moved = append(w.moved, h.slot)
 	}
 	w.mu.Unlock()
+	if w.eager.Load() {
+		w.Wake()
+	}
 }
 
 // watchers is the part of a partition that keeps its watches.

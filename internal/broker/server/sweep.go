@@ -1,10 +1,14 @@
 package server
 
-import "time"
+import (
+	"time"
+
+	"github.com/klamm/klamm/internal/process/cadence"
+)
 
 const (
 	// sweepEvery is how often all connections are looked at.
-	sweepEvery = 5 * time.Second
+	sweepEvery = 2 * cadence.Idle
 	// settled is when an idle connection moves to a fresh goroutine, once, and starts again with small reads.
 	// So it keeps neither the stack nor the buffer that its work needed.
 	settled = 10 * time.Second
@@ -16,7 +20,8 @@ func (s *Server) sweepUntilStopped() {
 	if idle := s.cfg.ConnectionsMaxIdle; idle > 0 {
 		every = max(min(every, idle/4), 10*time.Millisecond)
 	}
-	t := time.NewTicker(min(every, s.budgetPatience))
+	every = min(every, s.budgetPatience)
+	t := time.NewTimer(cadence.Until(every))
 	defer t.Stop()
 	for {
 		select {
@@ -24,6 +29,7 @@ func (s *Server) sweepUntilStopped() {
 			now := time.Now()
 			s.sweep(now)
 			s.metrics.requests.turn(now)
+			t.Reset(cadence.Until(every))
 		case <-s.stopped:
 			return
 		}

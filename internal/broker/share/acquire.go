@@ -45,8 +45,13 @@ type Acquisition struct {
 
 // Next returns where to read for a member. ok is false if nobody can get anything until something changes.
 func (p *Partition) Next(now time.Time, o *Options) (offset int64, ok bool) {
+	locks, fresh := p.room(o)
+	if locks <= 0 {
+		return p.end, false
+	}
+
 	if o.Ordered {
-		p.turns(now, func(at int64, _ bool) bool {
+		p.turns(now, o, func(at int64, _ bool) bool {
 			offset, ok = at, true
 			return false
 		})
@@ -56,7 +61,7 @@ func (p *Partition) Next(now time.Time, o *Options) (offset int64, ok bool) {
 	} else if i := slices.IndexFunc(p.runs, func(r run) bool { return r.free(now) }); i >= 0 {
 		return p.runs[i].first, true
 	}
-	return p.end, p.InFlight() < o.MaxLocks
+	return p.end, fresh > 0
 }
 
 // Acquire gives a member what it can get of the records that were read.
@@ -65,6 +70,10 @@ func (p *Partition) Acquire(now time.Time, o *Options, w *Want, read *Read) []Ac
 	if a.at > p.end || read.Last < a.at {
 		return nil
 	}
+
+	p.wide = p.wide || o.waits()
+	locks, fresh := p.room(o)
+	a.locks, a.horizon = locks, p.end+int64(fresh)
 	if o.Ordered {
 		a.ordered(read)
 	} else {
@@ -77,14 +86,19 @@ func (p *Partition) Acquire(now time.Time, o *Options, w *Want, read *Read) []Ac
 // acquisition is an Acquire under way.
 type acquisition struct {
 	*Partition
-	now   time.Time
-	o     *Options
-	w     *Want
-	at    int64 // where it has got to
-	count int
-	got   []Acquisition
-	fresh bool // the next record begins a batch of the log
+	now     time.Time
+	o       *Options
+	w       *Want
+	at      int64 // where it has got to
+	count   int
+	locks   int   // how many records members could get when it began
+	horizon int64 // where the records begin that there is no room for
+	got     []Acquisition
+	fresh   bool // the next record begins a batch of the log
 }
+
+// limit returns how many records the member may get. Without Exact, it also gets the rest of the last batch.
+func (a *acquisition) limit() int { return min(a.w.Records, a.locks) }
 
 // batches acquires the records of one batch after the other.
 func (a *acquisition) batches(read *Read) {
@@ -103,7 +117,7 @@ func (a *acquisition) batches(read *Read) {
 
 // batch acquires what is free up to the end of a batch. It returns false if the member should get no more.
 func (a *acquisition) batch(last int64) bool {
-	if a.count >= a.w.Records {
+	if a.count >= a.limit() {
 		return false
 	}
 	if a.at < a.end {
@@ -114,7 +128,7 @@ func (a *acquisition) batch(last int64) bool {
 			}
 			n := min(r.last, last) - r.first + 1
 			if a.w.Exact {
-				n = min(n, int64(a.w.Records-a.count))
+				n = min(n, int64(a.limit()-a.count))
 			}
 			suspect := a.suspect(r, &n)
 			if n == 0 {
@@ -122,7 +136,7 @@ func (a *acquisition) batch(last int64) bool {
 			}
 			a.cut(r.first + n)
 			a.take(&a.runs[i])
-			if suspect || a.w.Exact && a.count >= a.w.Records {
+			if suspect || a.w.Exact && a.count >= a.limit() {
 				return false
 			}
 		}
@@ -131,12 +145,12 @@ func (a *acquisition) batch(last int64) bool {
 		a.at = last + 1
 		return true
 	}
-	room, whole := a.o.MaxLocks-a.InFlight(), last
+	room, whole := int(a.horizon-a.end), last
 	if room <= 0 {
 		return false
 	}
 	if a.w.Exact {
-		last = min(last, a.at+int64(min(a.w.Records-a.count, room))-1)
+		last = min(last, a.at+int64(min(a.limit()-a.count, room))-1)
 	}
 	a.extend(last, run{})
 	a.take(&a.runs[len(a.runs)-1])

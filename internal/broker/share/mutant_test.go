@@ -11,6 +11,8 @@ type bugs struct {
 	uncounted bool // deliveries from before a failover do not count
 	ahead     bool // a new leader begins one record too late
 	unordered bool // klamm.share.ordering=key is ignored
+	greedy    bool // key_strict counts as key
+	impatient bool // a new leader forgets the delays
 }
 
 func TestTheDriverCatchesMutants(t *testing.T) {
@@ -24,6 +26,8 @@ func TestTheDriverCatchesMutants(t *testing.T) {
 		"a new leader does not know earlier deliveries": {uncounted: true},
 		"a new leader begins one record too late":       {ahead: true},
 		"records of a key are delivered out of order":   {unordered: true},
+		"a member gets two records of a key":            {greedy: true},
+		"a failover ends all delays":                    {impatient: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for seed := range uint64(500) {

@@ -6,7 +6,7 @@ import "time"
 // turn if nobody holds any record of its key, and all earlier ones of the key are done or among those that f gets. A
 // member that holds records gets no further ones of their keys either: they would come before those that it releases. If the record's
 // key is not known, it has to be read first.
-func (p *Partition) turns(now time.Time, f func(offset int64, known bool) bool) {
+func (p *Partition) turns(now time.Time, o *Options, f func(offset int64, known bool) bool) {
 	held := make(map[uint64]bool)
 	for i := range p.runs {
 		if r := &p.runs[i]; r.state == Acquired {
@@ -27,7 +27,7 @@ func (p *Partition) turns(now time.Time, f func(offset int64, known bool) bool) 
 			free := r.free(now)
 			if key != 0 {
 				free = free && !waiting[key] && !held[key]
-				waiting[key] = waiting[key] || !free
+				waiting[key] = waiting[key] || !free || o.OnePerKey
 			}
 			if (free || !known) && !f(at, known) {
 				return
@@ -39,7 +39,7 @@ func (p *Partition) turns(now time.Time, f func(offset int64, known bool) bool) 
 // ordered acquires the records whose turn it is. Those that have to wait are remembered with their keys, so that other
 // members can be given later records without reading these again.
 func (a *acquisition) ordered(read *Read) {
-	last := min(read.Last, a.start+int64(a.o.MaxLocks)-1)
+	last := min(read.Last, max(a.horizon, a.end)-1)
 	if a.keys == nil {
 		a.keys = make(map[int64]uint64)
 	}
@@ -65,8 +65,8 @@ func (a *acquisition) ordered(read *Read) {
 		}
 	}
 	var turns []int64
-	a.turns(a.now, func(offset int64, known bool) bool {
-		if !known || offset < read.First || offset > last || len(turns) >= a.w.Records {
+	a.turns(a.now, a.o, func(offset int64, known bool) bool {
+		if !known || offset < read.First || offset > last || len(turns) >= a.limit() {
 			return false
 		}
 		turns = append(turns, offset)

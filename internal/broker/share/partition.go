@@ -11,7 +11,6 @@ package share
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -36,14 +35,18 @@ type Options struct {
 	MaxDeliveries int16
 	// Lock is how long a member may hold a record.
 	Lock time.Duration
-	// MaxLocks is how many records after the start offset may be under way.
-	MaxLocks int
-	// Delay is how long a record that a member released is held back. It doubles with each delivery.
-	Delay time.Duration
+	// MaxLocks is how many records after the start offset may be under way. With a Delay or an order, only those count that
+	// members hold, and MaxWaiting limits the ones that wait.
+	MaxLocks, MaxWaiting int
+	// Delay is how long a record is held back after a member has released it, or its lock has run out. It doubles with each
+	// delivery, up to MaxDelay.
+	Delay, MaxDelay time.Duration
 	// DeadLetters says that records which the group gives up on go to a dead letter topic.
 	DeadLetters bool
 	// Ordered says that no two members hold records of the same key, and that each key's records are delivered in order.
 	Ordered bool
+	// OnePerKey says that an ordered group holds at most one record of each key.
+	OnePerKey bool
 }
 
 // Partition is the state of a share partition. It is not safe for concurrent use.
@@ -56,6 +59,10 @@ type Partition struct {
 	sending int64  // start, in the write that is under way
 	writing bool   // a write is under way
 	writes  uint64 // how many were begun
+
+	// wide says that any number of records may be finished behind one that waits. Then neighbours that are done are joined, here
+	// and at the coordinator, however they ended.
+	wide bool
 
 	soonest time.Time        // when Expire has something to do, or earlier; zero for never
 	keys    map[int64]uint64 // what a record's key hashes to, if the group is ordered; 0 means that it has none
@@ -90,6 +97,17 @@ func (r *run) done() bool { return r.state == Acknowledged || r.state == Archive
 func (r *run) free(now time.Time) bool { return r.state == Available && !r.until.After(now) }
 
 func (r *run) len() int { return int(r.last - r.first + 1) }
+
+// compare says whether the run is before an offset, has it, or is behind it.
+func (r run) compare(at int64) int {
+	switch {
+	case r.last < at:
+		return -1
+	case r.first > at:
+		return 1
+	}
+	return 0
+}
 
 // like reports whether both runs have everything in common except their place.
 func (r run) like(o run) bool {
@@ -168,6 +186,7 @@ func (p *Partition) Expire(now time.Time, o *Options) (more bool) {
 			r.until, more = time.Time{}, true
 		default:
 			p.release(r, o)
+			p.holdBack(r, now, o)
 			more = true
 		}
 	}
@@ -196,7 +215,6 @@ func (p *Partition) StartMoved(start int64) {
 		p.runs = slices.Delete(p.runs, 0, p.cut(start))
 	}
 	p.start = start
-	maps.DeleteFunc(p.keys, func(at int64, _ uint64) bool { return at < start })
 	p.settle()
 }
 
@@ -235,15 +253,7 @@ func (p *Partition) extend(last int64, r run) {
 // cut makes a run begin at an offset, and returns its index. The offset is between start and end; at the end, the index
 // is the number of runs.
 func (p *Partition) cut(at int64) int {
-	i, exact := slices.BinarySearchFunc(p.runs, at, func(r run, at int64) int {
-		switch {
-		case r.last < at:
-			return -1
-		case r.first > at:
-			return 1
-		}
-		return 0
-	})
+	i, exact := slices.BinarySearchFunc(p.runs, at, run.compare)
 	if !exact || p.runs[i].first == at {
 		return i
 	}
@@ -264,7 +274,6 @@ func (p *Partition) between(first, last int64) []run {
 
 // settle moves the start offset past everything that is done, and joins neighbours. Every change ends with it.
 func (p *Partition) settle() {
-	start := p.start
 	kept := p.runs[:0]
 	for _, r := range p.runs {
 		n := len(kept)
@@ -273,13 +282,13 @@ func (p *Partition) settle() {
 			p.start = r.last + 1
 		case n > 0 && kept[n-1].like(r):
 			kept[n-1].last = r.last
+		case n > 0 && p.wide && r.done() && kept[n-1].done() && r.phase == stored && kept[n-1].phase == stored:
+			kept[n-1].absorb(&r)
 		default:
 			kept = append(kept, r)
 		}
 	}
 	clear(p.runs[len(kept):])
 	p.runs = kept
-	if p.start > start {
-		maps.DeleteFunc(p.keys, func(at int64, _ uint64) bool { return at < p.start })
-	}
+	p.forgetKeys()
 }

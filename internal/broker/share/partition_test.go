@@ -16,7 +16,7 @@ type group struct {
 }
 
 func newGroup(t *testing.T) *group {
-	return &group{New(0), t, Options{MaxDeliveries: 5, Lock: 30 * time.Second, MaxLocks: 2000}, time.Unix(1_800_000_000, 0), 100}
+	return &group{New(0), t, Options{MaxDeliveries: 5, Lock: 30 * time.Second, MaxLocks: 2000, MaxWaiting: 10_000, MaxDelay: time.Hour}, time.Unix(1_800_000_000, 0), 100}
 }
 
 // get acquires records, and returns them as first-last(deliveries).
@@ -124,9 +124,9 @@ func TestAReleasedRecordIsHeldBackLongerEachTime(t *testing.T) {
 	for i := range 4 {
 		g.wants(g.get(Want{Member: "a", Records: 1, Exact: true}), fmt.Sprintf("0-0(%d) ", i+1))
 		g.answer("a", Release, 0, 0)
-		delay := time.Second << i
-		if next := g.NextExpiry(); !next.Equal(g.now.Add(delay)) {
-			t.Errorf("after %d deliveries the record is available again in %v, want %v", i+1, next.Sub(g.now), delay)
+		delay := g.NextExpiry().Sub(g.now)
+		if least := time.Second << i; delay < least || delay > least*6/5 {
+			t.Errorf("after %d deliveries the record is available again in %v, want %v and up to a fifth more", i+1, delay, least)
 		}
 		g.now = g.now.Add(delay - 1)
 		g.wants(g.get(Want{Member: "b", Records: 1, Exact: true}), fmt.Sprintf("%d-%d(1) ", i+1, i+1))
@@ -172,4 +172,58 @@ func TestKeysAreDeliveredInOrderToOneMemberAtATime(t *testing.T) {
 	g.wants(get("a", 9), "[]")
 	g.answer("b", Release, 5, 5)
 	g.wants(get("a", 9), "[{5 5 2} {8 8 1}]")
+}
+
+func TestOtherRecordsFlowWhileOneWaitsForItsRetry(t *testing.T) {
+	g := newGroup(t)
+	g.o.Delay, g.log = time.Minute, 1
+	g.wants(g.get(Want{Member: "a", Records: 1, Exact: true}), "0-0(1) ")
+	g.answer("a", Release, 0, 0)
+
+	// The records end in different ways, as they do between transactions' markers.
+	for at := int64(1); at < 50_000; at++ {
+		g.log = at + 1
+		g.wants(g.get(Want{Member: "a", Records: 1, Exact: true}), fmt.Sprintf("%d-%[1]d(1) ", at))
+		acks := Acks{{FirstOffset: at, LastOffset: at, AcknowledgeTypes: []int8{[]int8{Accept, Gap}[at%2]}}}
+		if _, err := g.Acknowledge(g.now, &g.o, "a", acks); err != nil {
+			t.Fatal(err)
+		}
+
+		w, _ := g.Write()
+		g.Written(g.now, &g.o)
+		if len(w.StateBatches) != 1 || w.StateBatches[0].FirstOffset != 1 || len(g.runs) != 2 {
+			t.Fatalf("at offset %d, the write has %+v, and there are %d runs", at, w.StateBatches, len(g.runs))
+		}
+	}
+
+	g.now = g.now.Add(time.Minute * 6 / 5)
+	g.wants(g.get(Want{Member: "a", Records: 1, Exact: true}), "0-0(2) ")
+}
+
+func TestAPartitionAtItsLimitOfWaitingRecordsSaysSo(t *testing.T) {
+	g := newGroup(t)
+	g.o.Delay, g.o.MaxWaiting = time.Minute, 10
+	g.wants(g.get(Want{Member: "a", Records: 10}), "0-9(1) ")
+	g.answer("a", Release, 0, 9)
+	g.wants(g.get(Want{Member: "a", Records: 10}), "nothing")
+	if records, full := g.Waiting(g.now, &g.o); records != 10 || !full {
+		t.Errorf("%d records wait, and the partition is full: %t", records, full)
+	}
+}
+
+func TestRecordsThatFailTogetherDoNotAllReturnTogether(t *testing.T) {
+	g := newGroup(t)
+	g.o.Delay, g.o.MaxDelay = 50*time.Minute, time.Hour
+	times := map[time.Time]bool{}
+	for at := range int64(100) {
+		r := run{first: at, last: at, deliveries: 4}
+		g.holdBack(&r, g.now, &g.o)
+		if wait := r.until.Sub(g.now); wait < g.o.Delay || wait > g.o.MaxDelay {
+			t.Fatalf("offset %d waits for %s", at, wait)
+		}
+		times[r.until] = true
+	}
+	if len(times) < 50 {
+		t.Errorf("100 records return at %d times", len(times))
+	}
 }

@@ -54,6 +54,7 @@ type entry struct {
 	holder  string
 	turn    int       // the acquisition that it came with
 	until   time.Time // of the lock, or when it may be delivered again
+	due     time.Time // when its delay has ended at the latest
 	answer  int8      // acknowledged, but not written; -1 for none
 	inWrite bool      // answer is in the write that is under way
 	dead    bool      // waits for the dead letter topic
@@ -89,8 +90,9 @@ func newDriver(seed uint64) *driver {
 	d := &driver{rand: rand.New(rand.NewPCG(seed, 7)), now: time.Unix(1_800_000_000, 0), model: map[int64]*entry{}, stored: map[int64]wire.WriteShareGroupStateRequestStateBatch{}, durable: map[int64]entry{}, keys: map[int64]uint64{}, seen: map[string]int{}}
 	d.o = Options{MaxDeliveries: int16(2 + d.rand.IntN(5)), Lock: 30 * time.Second, MaxLocks: 5 + d.rand.IntN(60), DeadLetters: d.rand.IntN(2) == 0, Ordered: d.rand.IntN(3) == 0}
 	if d.rand.IntN(2) == 0 {
-		d.o.Delay = time.Second
+		d.o.Delay, d.o.MaxDelay = time.Second, time.Duration(1+d.rand.IntN(10))*time.Second
 	}
+	d.o.MaxWaiting, d.o.OnePerKey = 5+d.rand.IntN(60), d.o.Ordered && d.rand.IntN(2) == 0
 	d.begin = int64(d.rand.IntN(5))
 	d.end, d.start = d.begin, d.begin
 	d.p = New(d.begin)
@@ -186,6 +188,7 @@ func (d *driver) expire() {
 		if e.holder != "" && e.answer < 0 && !e.until.After(d.now) {
 			d.seen["expired"]++
 			d.release(e)
+			d.holdBack(e)
 		}
 	}
 	if !d.bugs.endless {
@@ -197,6 +200,7 @@ func (d *driver) expire() {
 func (d *driver) acquire(member string) int {
 	offset, ok := d.p.Next(d.now, &d.o)
 	if !ok {
+		d.checkNothingIsDue()
 		return 0
 	}
 	read := Read{First: offset, Last: offset - 1}
@@ -213,6 +217,7 @@ func (d *driver) acquire(member string) int {
 	w := Want{Member: member, Records: 1 + d.rand.IntN(20), Exact: d.rand.IntN(2) == 0, BatchSize: 1 + d.rand.IntN(10)}
 	o := d.o
 	o.Ordered = o.Ordered && !d.bugs.unordered
+	o.OnePerKey = o.OnePerKey && !d.bugs.greedy
 	got := d.p.Acquire(d.now, &o, &w, &read)
 	d.note("%s reads %d to %d and asks for %+v: %+v", member, read.First, read.Last, w, got)
 	d.turn++
@@ -233,6 +238,30 @@ func (d *driver) acquire(member string) int {
 	return count
 }
 
+// checkNothingIsDue is for when nobody can get anything. In a group whose records wait, only its limits may be the reason.
+func (d *driver) checkNothingIsDue() {
+	held, waiting := 0, 0
+	for at, e := range d.model {
+		if e.holder != "" {
+			held++
+		} else if !e.done && at < d.p.end {
+			waiting++
+		}
+	}
+	if !d.o.waits() || held >= d.o.MaxLocks {
+		return
+	}
+
+	if waiting < d.o.MaxWaiting && d.seen["failover"] == 0 { // afterwards, gaps wait until they have been read again
+		d.fail("no further record is read although %d are held and %d wait", held, waiting)
+	}
+	for at, e := range d.model {
+		if !d.o.Ordered && at < d.p.end && e.holder == "" && !e.done && !e.dead && !e.due.After(d.now) {
+			d.fail("offset %d is not delivered although its delay has passed", at)
+		}
+	}
+}
+
 // deliver checks that a member may get a record.
 func (d *driver) deliver(member string, at int64, deliveries int) {
 	e := d.model[at]
@@ -251,7 +280,7 @@ func (d *driver) deliver(member string, at int64, deliveries int) {
 	}
 	if key := d.keys[at]; d.o.Ordered && key != 0 {
 		for other, o := range d.model {
-			together := o.holder != "" && o.turn == d.turn
+			together := o.holder != "" && o.turn == d.turn && !d.o.OnePerKey
 			if d.keys[other] == key && !o.done && !o.dead && !together && (o.holder != "" || other < at) {
 				d.fail("offset %d is delivered to %s before its turn: offset %d has the same key", at, member, other)
 			}
@@ -375,9 +404,17 @@ func (d *driver) settle(e *entry) {
 	case Release:
 		if e.count >= int(d.o.MaxDeliveries) {
 			d.giveUp(e)
-		} else if d.o.Delay > 0 {
-			e.until = d.now.Add(d.o.Delay << (e.count - 1))
 		}
+		d.holdBack(e)
+	}
+}
+
+// holdBack notes the earliest time of the next delivery, and the time from which it has to be possible.
+func (d *driver) holdBack(e *entry) {
+	if d.o.Delay > 0 && e.count > 0 && !e.done && !e.dead {
+		delay := d.o.Delay << (e.count - 1)
+		e.until = d.now.Add(max(min(delay, d.o.MaxDelay*5/6-time.Microsecond), d.o.Delay))
+		e.due = d.now.Add(min(delay*6/5, d.o.MaxDelay))
 	}
 }
 
@@ -453,6 +490,9 @@ func (d *driver) failover() {
 	}
 	d.p, d.write = p, nil
 	p.StartMoved(d.begin)
+	if !d.bugs.impatient {
+		p.Resume(d.now, &d.o)
+	}
 	for at, e := range d.model {
 		was := d.durable[at]
 		if e.told && !was.done {
@@ -463,6 +503,7 @@ func (d *driver) failover() {
 			was.done = true
 		}
 		*e = was
+		d.holdBack(e)
 	}
 }
 

@@ -33,6 +33,12 @@ func (p *Partition) Write() (w wire.WriteShareGroupStateRequestPartitionData, ok
 		if !news {
 			continue
 		}
+		if done && p.wide {
+			if n := len(w.StateBatches); n == 0 || w.StateBatches[n-1].LastOffset < r.last {
+				w.StateBatches = append(w.StateBatches, p.finishedAround(i))
+			}
+			continue
+		}
 		if n := len(w.StateBatches); n > 0 {
 			if b := &w.StateBatches[n-1]; b.LastOffset+1 == r.first && b.DeliveryState == int8(state) && b.DeliveryCount == deliveries {
 				b.LastOffset = r.last
@@ -47,6 +53,30 @@ func (p *Partition) Write() (w wire.WriteShareGroupStateRequestPartitionData, ok
 	p.writing, p.sending = true, w.StartOffset
 	p.writes++
 	return w, true
+}
+
+// finishedAround returns one batch for a run that the coordinator should know as done, and for all its neighbours of that kind.
+func (p *Partition) finishedAround(i int) wire.WriteShareGroupStateRequestStateBatch {
+	all := run{first: p.runs[i].first, last: p.runs[i].last}
+	cover := func(at int) bool {
+		if at < 0 || at == len(p.runs) {
+			return false
+		}
+		r := p.runs[at]
+		if r.state, r.deliveries = r.durable(); !r.done() {
+			return false
+		}
+		all.absorb(&r)
+		return true
+	}
+
+	for at := i; cover(at); at-- {
+	}
+	for at := i + 1; cover(at); at++ {
+	}
+	return wire.WriteShareGroupStateRequestStateBatch{
+		FirstOffset: all.first, LastOffset: all.last, DeliveryState: int8(all.state), DeliveryCount: all.deliveries,
+	}
 }
 
 // durable returns what the coordinator should know of a run. Of records that a member holds, it knows the deliveries
@@ -78,10 +108,7 @@ func (p *Partition) Written(now time.Time, o *Options) {
 			continue
 		}
 		r.state, r.settling, r.then, r.member, r.until = r.then, false, 0, "", time.Time{}
-		if r.state == Available && o.Delay > 0 {
-			r.until = now.Add(o.Delay << min(max(r.deliveries-1, 0), 20))
-			p.expect(r.until)
-		}
+		p.holdBack(r, now, o)
 	}
 	p.settle()
 }

@@ -1,0 +1,185 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/klamm/klamm/internal/broker/replica"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/storage/commitlog"
+)
+
+// copyOverhead is what the scheduler's producer may need besides a record's key, value and headers.
+const copyOverhead = 512
+
+// DelayTopics knows the delay topics, and refuses records that the scheduler could not deliver: one of those would hold up all
+// others. It must observe the metadata before the replicas do, so that a new topic never accepts an unchecked record.
+type DelayTopics struct {
+	codecs  *record.Codecs
+	options func(*metadata.Image, string) (commitlog.Options, error)
+	current atomic.Pointer[delaySet]
+}
+
+// delaySet is immutable.
+type delaySet struct {
+	topics   map[string]delayTopic // nil if there are none
+	replaced chan struct{}         // closed when another set is current
+}
+
+type delayTopic struct {
+	delay.Topic
+	maxDelay       int64 // in milliseconds
+	targetMaxBytes int   // 0 means no limit
+	targetNeedsKey bool
+}
+
+// NewDelayTopics returns an empty set. options returns the effective configuration of a topic.
+func NewDelayTopics(codecs *record.Codecs, options func(*metadata.Image, string) (commitlog.Options, error)) *DelayTopics {
+	d := &DelayTopics{codecs: codecs, options: options}
+	d.current.Store(&delaySet{replaced: make(chan struct{})})
+	return d
+}
+
+// Observe implements feed.Observer.
+func (d *DelayTopics) Observe(delta *metadata.Delta, image *metadata.Image) {
+	before := d.current.Load()
+	names := slices.Collect(maps.Keys(before.topics))
+	for _, t := range delta.Created { // only a new topic can become a delay topic
+		if delay.Target(image.Config(metadata.TopicResource, t.Name)) != "" {
+			names = append(names, t.Name)
+		}
+	}
+	if len(names) == 0 {
+		return
+	}
+
+	topics := map[string]delayTopic{}
+	for _, name := range names {
+		if t, ok := d.describe(image, name); ok {
+			topics[name] = t
+		}
+	}
+
+	if !maps.Equal(topics, before.topics) {
+		d.current.Store(&delaySet{topics: topics, replaced: make(chan struct{})})
+		close(before.replaced)
+	}
+}
+
+// Await returns the delay topics, sorted by name, once they differ from known. It fails only if ctx ends.
+func (d *DelayTopics) Await(ctx context.Context, known []delay.Topic) ([]delay.Topic, error) {
+	for {
+		set := d.current.Load()
+		var topics []delay.Topic
+		for _, name := range slices.Sorted(maps.Keys(set.topics)) {
+			topics = append(topics, set.topics[name].Topic)
+		}
+		if !slices.Equal(topics, known) {
+			return topics, nil
+		}
+
+		select {
+		case <-set.replaced:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func (d *DelayTopics) describe(image *metadata.Image, name string) (delayTopic, bool) {
+	configs := image.Config(metadata.TopicResource, name)
+	topic := image.Topic(name)
+	target := delay.Target(configs)
+	if topic == nil || target == "" {
+		return delayTopic{}, false
+	}
+
+	t := delayTopic{
+		Topic:    delay.Topic{Name: name, ID: topic.ID, Partitions: int32(len(topic.Partitions)), Target: target},
+		maxDelay: delay.DefaultMaxDelay,
+	}
+	if limit, err := strconv.ParseInt(strings.TrimSpace(configs[delay.KeyMaxDelay]), 10, 64); err == nil {
+		t.maxDelay = limit
+	}
+	if options, err := d.options(image, target); err == nil {
+		t.targetMaxBytes = options.MaxMessageBytes
+		t.targetNeedsKey = options.Compact
+	}
+
+	return t, true
+}
+
+// check checks the records for a partition if it belongs to a delay topic, and notes the invalid ones in produced. It returns the
+// topic's target, or "" for other topics. d may be nil.
+func (d *DelayTopics) check(p *replica.Partition, produced *replica.Produced, now time.Time) (target string, err error) {
+	if d == nil {
+		return "", nil
+	}
+	t, ok := d.current.Load().topics[p.Topic()]
+	if !ok {
+		return "", nil
+	}
+
+	return t.Target, t.checkBatch(p, produced, d.codecs, now.UnixMilli())
+}
+
+func (t delayTopic) checkBatch(p *replica.Partition, produced *replica.Produced, codecs *record.Codecs, now int64) error {
+	var index int32
+	for r, err := range record.All(produced.Records, codecs, record.OutputLimit(p.Options().MaxMessageBytes)) {
+		if err != nil {
+			return err
+		}
+		if err := t.checkRecord(r, now); err != nil {
+			produced.RecordErrors = append(produced.RecordErrors, record.RecordError{Index: index, Message: err.Error()})
+		}
+		if len(produced.RecordErrors) == maxInvalidRecords {
+			break
+		}
+		index++
+	}
+
+	return refuseInvalid(p, produced)
+}
+
+func (t delayTopic) checkRecord(r *record.Record, now int64) error {
+	if t.targetNeedsKey && r.Key == nil {
+		return errors.New("it has no key, which the compacted topic " + t.Target + " needs")
+	}
+
+	size := len(r.Key) + len(r.Value) + len(r.Headers)
+	if limit := t.targetMaxBytes - copyOverhead; t.targetMaxBytes > 0 && size > limit {
+		return fmt.Errorf("it has %d bytes without compression, and at most %d fit into topic %s; raise max.message.bytes there",
+			size, limit, t.Target)
+	}
+
+	var schedule delay.Schedule
+	headers := r.Headers.Iter()
+	for h, ok := headers.Next(); ok; h, ok = headers.Next() {
+		if err := schedule.Add(string(h.Key), h.Value); err != nil {
+			return err
+		}
+	}
+
+	return schedule.Check(now, t.maxDelay)
+}
+
+// refuseInvalid returns the error for a batch that has RecordErrors, and nil for others.
+func refuseInvalid(p *replica.Partition, produced *replica.Produced) error {
+	if len(produced.RecordErrors) == 0 {
+		return nil
+	}
+
+	first := produced.RecordErrors[0]
+	return code.Errorf(code.InvalidRecord, "record %d of the batch for %s-%d is invalid: %s",
+		first.Index, p.Topic(), p.Index(), first.Message)
+}
