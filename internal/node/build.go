@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/node/admin"
 	"github.com/klamm/klamm/internal/node/membership"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/protocol/balancing"
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/security/acl"
@@ -51,7 +52,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 
 	authorizer, observers := newAuthorizer(e.cfg)
 	observers = append(observers,
-		data.schemas, data.replicas, data.groups, data.transactions, data.shares, data.delivery, data.telemetry,
+		data.schemas, data.delays, data.replicas, data.groups, data.transactions, data.shares, data.delivery, data.telemetry, data.teams,
 		&reconfigurer{keys: e.cfg.Keys, dynamic: data.dynamic, server: net.server, cleaner: data.cleaner, broker: n.broker, log: e.log},
 		n.quotas, observer(data.noticeRestoredTopics), e.cluster, n.broker, data.brokers.fences)
 	if n.control, err = openControlPlane(ctx, e, net, addresses, &n.dirs, observers); err != nil {
@@ -96,11 +97,13 @@ func newHandlers(
 		Endpoint: func(b *metadata.Broker, conn *rpc.Conn) (string, int32, bool) { return clientEndpoint(cfg, b, conn) },
 
 		Dirs: dirs, Replicas: data.replicas, Codecs: data.codecs, Delivery: data.delivery, Telemetry: data.telemetry, Schemas: data.schemas,
-		Services: e.host.Services,
-		Groups:   data.groups, Transactions: data.transactions, Shares: data.shares, Router: data.router, Send: data.brokers.send,
+		Delays:   data.delays,
+		Services: e.host.Services, Teams: &data.teams.meters, TeamListeners: teamListeners(cfg),
+		Groups: data.groups, Transactions: data.transactions, Shares: data.shares, Router: data.router, Send: data.brokers.send,
 
-		Controller: control.link, Quorum: control.quorum, MetadataLog: control.quorum, Feed: control.feed,
+		Controller: control.link, Quorum: control.balancer, MetadataLog: control.quorum, Feed: control.feed,
 		Meet: discovery.Meet, Raft: control.receive,
+		Balancer: func(ctx context.Context) *balancing.Status { return control.balancer.Describe(ctx, e.cluster.Ask) },
 
 		Loggers: apiLoggers{e.loggers}, Logger: e.loggers.Logger("api"), Audit: e.loggers.Logger("audit"), Registerer: e.reg,
 	})

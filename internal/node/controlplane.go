@@ -4,6 +4,7 @@ import (
 	"context"
 	"path"
 
+	"github.com/klamm/klamm/internal/cluster/balancer"
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/cluster/feed"
 	"github.com/klamm/klamm/internal/cluster/quorum"
@@ -17,6 +18,7 @@ type controlPlane struct {
 	feed      *feed.Feed
 	transport *membership.Transport // between the voters
 	quorum    *quorum.Quorum
+	balancer  *balancer.Engine // the quorum, with the balancer beside it
 	link      *membership.Link // to the active controller, wherever it runs
 }
 
@@ -35,8 +37,15 @@ func openControlPlane(
 		return nil, err
 	}
 	self, listeners := quorum.Voter{ID: cfg.NodeID, Directory: dir.Meta().DirectoryID}, []string{cfg.NodeListener()}
+	engine, err := balancer.New(balancer.Options{
+		Keys: cfg.Keys, Static: cfg.Static, Logger: e.loggers.Logger("balancer"), Registerer: e.reg,
+	})
+	if err != nil {
+		return nil, err
+	}
 	p := &controlPlane{
-		feed:      feed.New(clusterID, observers...),
+		balancer:  engine,
+		feed:      feed.New(clusterID, append(observers, engine)...),
 		transport: membership.NewTransport(net.peers, clusterID, self, listeners, e.loggers.Logger("quorum")),
 	}
 	p.transport.Find = net.discovery.FindVoter
@@ -57,10 +66,12 @@ func openControlPlane(
 	if p.quorum, err = open(o); err != nil {
 		return nil, err
 	}
+	p.balancer.Quorum = p.quorum
 	p.link = membership.NewLink(membership.LinkOptions{
-		ClusterID: clusterID, NodeID: cfg.NodeID, Local: p.quorum, Leader: p.quorum.Leader, Voters: p.quorum.Voters,
+		ClusterID: clusterID, NodeID: cfg.NodeID, Local: p.balancer, Leader: p.quorum.Leader, Voters: p.quorum.Voters,
 		Servers: o.Servers, Listeners: listeners, Peers: net.peers, Meet: net.discovery.MeetRequest, Feed: p.feed,
 	})
+	p.quorum.Watch(p.link)
 	e.cluster.Attach(p.feed, p.quorum, p.link)
 	if len(users) > 0 && len(p.feed.Image().Brokers()) > 0 { // they exist, or somebody has deleted them
 		if err := forgetFirstUsers(e.host.Disk, dir.Path()); err != nil {

@@ -27,6 +27,7 @@ type dataPlane struct {
 	dynamic      *nodeconfig.Dynamic
 	codecs       *record.Codecs
 	schemas      *api.SchemaChecks
+	delays       *api.DelayTopics
 	brokers      *brokerClient
 	replicas     *replica.Set
 	cleaner      *commitlog.Cleaner
@@ -37,6 +38,7 @@ type dataPlane struct {
 	watchdog     *coordinator.Watchdog
 	delivery     *delivery.Set
 	telemetry    *telemetry.Manager
+	teams        *teams
 }
 
 // newDataPlane creates the engines. epoch returns the epoch of the broker's registration.
@@ -48,11 +50,13 @@ func newDataPlane(e environment, dirs []*commitlog.Dir, peers *peer.Client, epoc
 		brokers: newBrokerClient(cfg, peers, e.cluster.Image),
 	}
 	p.schemas = api.NewSchemaChecks(e.host.SchemaValidator, p.codecs)
+	p.delays = api.NewDelayTopics(p.codecs, p.dynamic.TopicOptions)
 	p.replicas = replica.New(replica.Config{
 		NodeID: cfg.NodeID, Incarnation: e.identity.Incarnation, Epoch: epoch, Dirs: dirs, Codecs: p.codecs,
 		MaxLag: cfg.Duration("replica.lag.time.max.ms"), SessionTimeout: cfg.Duration("broker.session.timeout.ms"),
 		Limits: p.dynamic.ReplicationLimits, TopicOptions: p.dynamic.TopicOptions, Fetch: replica.FetchOptionsFrom(cfg.Value),
-		Peers: peers, Address: cfg.BrokerAddress, Ask: e.cluster.Ask, Logger: e.loggers.Logger("replica"), Registerer: e.reg,
+		Peers: peers, Address: cfg.BrokerAddress, Ask: e.cluster.Ask, InTouch: e.cluster.InTouch,
+		Logger: e.loggers.Logger("replica"), Registerer: e.reg,
 	})
 	if p.cleaner, err = commitlog.NewCleaner(dirs, commitlog.CleanerOptionsFrom(cfg.Value), e.reg); err != nil {
 		return nil, err
@@ -68,6 +72,8 @@ func newDataPlane(e environment, dirs []*commitlog.Dir, peers *peer.Client, epoc
 		MaxBytes: int(cfg.Int("telemetry.max.bytes")), Always: cfg.Value(telemetry.KeyOffer) == telemetry.OfferAlways,
 		Logger: e.loggers.Logger("telemetry"), Registerer: e.reg,
 	})
+	p.teams = newTeams(cfg.NodeID, p.replicas, e.log)
+	e.reg.MustRegister(newTeamMetrics(p.teams))
 	return p, nil
 }
 

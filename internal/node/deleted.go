@@ -9,6 +9,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/node/membership"
+	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"
@@ -16,7 +17,7 @@ import (
 
 const (
 	// roomInterval is how often the node looks whether deleted topics have to go.
-	roomInterval = time.Second
+	roomInterval = cadence.Idle
 	// roomPause is how long it waits then for their space.
 	roomPause = 5 * time.Second
 )
@@ -31,7 +32,7 @@ type spaceReclaimer struct {
 // run has deleted topics forgotten earlier than promised while a log directory is short of space: the oldest first, and no more than
 // necessary. Whether they can be restored is for the controller to say, as other brokers have them too.
 func (r spaceReclaimer) run(ctx context.Context) error {
-	pause := time.NewTimer(roomInterval)
+	pause := time.NewTimer(cadence.Until(roomInterval))
 	defer pause.Stop()
 	for {
 		select {
@@ -39,8 +40,11 @@ func (r spaceReclaimer) run(ctx context.Context) error {
 			return nil
 		case <-pause.C:
 		}
-		next := roomInterval
+		next := cadence.Until(roomInterval)
 		for _, d := range r.dirs {
+			if !r.anyDeleted() {
+				break
+			}
 			short := d.Short()
 			if short == 0 {
 				continue
@@ -58,6 +62,14 @@ func (r spaceReclaimer) run(ctx context.Context) error {
 		}
 		pause.Reset(next)
 	}
+}
+
+// anyDeleted reports whether there is a deleted topic. That costs less than a look at a disk.
+func (r spaceReclaimer) anyDeleted() bool {
+	for range r.cluster.Image().DeletedTopics() {
+		return true
+	}
+	return false
 }
 
 // oldest returns the deleted topics that were deleted first and together have at least so many bytes here, or all that have any.

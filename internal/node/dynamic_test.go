@@ -18,7 +18,7 @@ import (
 // other returns an allowed value of a key that differs from the default.
 func other(keys *config.Set, k *config.Key) string {
 	lowest, highest := keys.Limits(k.Name, config.Layers{})
-	candidates := []string{"true", "false", "127.0.0.1:7", "RecordNameStrategy"}
+	candidates := []string{"true", "false", "127.0.0.1:7", "RecordNameStrategy", "0.5"}
 	for _, n := range []int64{-1, 0, 1, 2, 7, 1 << 21, 1 << 40} {
 		candidates = append(candidates, strconv.FormatInt(n, 10))
 	}
@@ -75,7 +75,8 @@ func TestEveryKeyThatMayChangeWhileANodeRunsIsObeyed(t *testing.T) {
 		change(metadata.BrokerResource, map[bool]string{true: "1"}[k.Update == config.PerBroker], k)
 	}
 	for _, k := range keys.Keys(config.Topic) {
-		if k.NoEffect == "" {
+		if k.NoEffect == "" &&
+			!strings.HasPrefix(k.Name, "klamm.delay.") { // these need a delay topic, as in the scheduler's tests
 			tried++
 			part, isStrategy := strings.CutSuffix(k.Name, ".subject.name.strategy")
 			if isStrategy { // it only counts in a topic that validates

@@ -1,10 +1,12 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
 	"github.com/klamm/klamm/internal/broker/txn"
+	"github.com/klamm/klamm/internal/cluster/balancer"
 	"github.com/klamm/klamm/internal/cluster/controller"
 )
 
@@ -14,6 +16,7 @@ func (n *Node) InForce() string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "%+v\n%+v\n%v\n%+v\n", n.network.server.Limits(), n.data.replicas.Limits(), n.broker.CordonedPaths(), n.data.delivery.LetterRules("t"))
 	fmt.Fprintf(&s, "%+v\n%+v\n", n.data.cleaner.Options(), n.data.schemas.Validations("t"))
+	fmt.Fprintf(&s, "%+v\n", n.balancerInForce())
 	for _, p := range n.data.replicas.All() {
 		fmt.Fprintf(&s, "%+v\n", p.Options())
 	}
@@ -21,4 +24,13 @@ func (n *Node) InForce() string {
 		fmt.Fprintln(&s, n.data.dynamic.GroupValue(n.cluster.Image(), "g", key))
 	}
 	return s.String()
+}
+
+// balancerInForce describes what the balancer's next round obeys.
+func (n *Node) balancerInForce() string {
+	var survey controller.Survey
+	if err := n.control.quorum.Decide(context.Background(), survey.Take); err != nil {
+		return err.Error()
+	}
+	return fmt.Sprintf("%+v %t", balancer.ReadSettings(survey.Configs()), survey.Draining(n.cfg.NodeID))
 }

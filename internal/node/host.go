@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/api"
@@ -58,6 +59,7 @@ const silence = 3 * time.Second
 // dialed is a connection to another node, which counts among the descriptors until it is closed.
 type dialed struct {
 	*net.TCPConn
+	raw    syscall.RawConn
 	closed func()
 }
 
@@ -72,8 +74,9 @@ func counted(fds *disk.Descriptors, dial func(ctx context.Context, network, addr
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		c, err := dial(ctx, network, addr)
 		if t, ok := c.(*net.TCPConn); ok && err == nil {
+			raw, _ := t.SyscallConn() // fails only for a nil connection
 			fds.Dialed()
-			return dialed{t, sync.OnceFunc(fds.Disconnect)}, nil
+			return dialed{t, raw, sync.OnceFunc(fds.Disconnect)}, nil
 		}
 		return c, err
 	}

@@ -14,6 +14,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/protocol/balancing"
 
 	"github.com/klamm/klamm/internal/cli/generate"
 )
@@ -102,10 +105,22 @@ func busy(t *testing.T) (all exposed, pages map[string]exposed) {
 	if _, err := kadm.NewClient(w.cl).AlterClientQuotas(context.Background(), []kadm.AlterClientQuotaEntry{{Entity: kadm.ClientQuotaEntity{{Type: "client-id"}}, Ops: quotas}}); err != nil {
 		t.Fatal(err)
 	}
+	team := kadm.AlterClientQuotaEntry{
+		Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("payments")}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: "klamm.team.version", Value: 1}, {Key: "klamm.team.producer_byte_rate", Value: 1e9}},
+	}
+	if _, err := kadm.NewClient(w.cl).AlterClientQuotas(context.Background(), []kadm.AlterClientQuotaEntry{team}); err != nil {
+		t.Fatal(err)
+	}
 	w.topic(t, "orders", 2)
 	w.produce(t, "orders", 0, 3, time.Now())
 	w.drain(t, "readers", "orders", 3)
 	if err := w.cl.ProduceSync(context.Background(), &kgo.Record{Topic: "orders", Partition: 1, Value: make([]byte, 900_000)}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	round := kmsg.NewPtrListPartitionReassignmentsRequest() // which has the balancer look at the node
+	round.UnknownTags.Set(balancing.StatusTag, nil)
+	if _, err := round.RequestWith(context.Background(), w.cl); err != nil {
 		t.Fatal(err)
 	}
 	pages = map[string]exposed{"/metrics": w.page(t, "/metrics"), "/metrics/detail": w.page(t, "/metrics/detail")}

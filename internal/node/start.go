@@ -89,6 +89,7 @@ func (n *Node) startMetadata(ctx context.Context) error {
 	}
 	n.stages.Start("connections between voters", control.transport.Run)
 	n.stages.Start(quorumStage, control.quorum.Run)
+	n.stages.Start("balancer", control.balancer.Run)
 	n.stages.Start("failure detector", func(ctx context.Context) error {
 		return n.cluster.DetectFailures(ctx, net.probes, net.discovery.MeetRequest, n.loggers.Logger("detector"))
 	})
@@ -123,11 +124,13 @@ func (n *Node) registerBroker(ctx context.Context) error {
 	n.stages.Start("replication", n.data.replicas.Replicate)
 	n.stages.Start("log cleaner", n.data.cleaner.Run)
 	n.stages.Start("heartbeat", n.broker.SendHeartbeats)
+	n.stages.Start("teams", func(ctx context.Context) error { return n.data.teams.run(ctx, n.control.link) })
 	n.stages.Start("watchdog of transactions", n.data.watchdog.Run)
 	n.stages.Start("space of deleted topics", spaceReclaimer{dirs: n.dirs.data, cluster: n.cluster, log: n.log}.run)
 	if err := await(ctx, n.broker.Unfenced()); err != nil {
 		return err
 	}
+	n.stages.Start("load reports", n.data.replicas.ReportLoad)
 	logDifferences(n.log, n.cfg, n.cluster.Image())
 	return nil
 }

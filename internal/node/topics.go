@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -65,6 +66,12 @@ func (n *Node) AwaitTopic(ctx context.Context, name string) error {
 		}
 	}
 	return nil
+}
+
+// AwaitDelayTopics returns the delay topics, sorted by name, once they differ from known. It fails only if ctx ends. The node
+// must be ready.
+func (n *Node) AwaitDelayTopics(ctx context.Context, known []delay.Topic) ([]delay.Topic, error) {
+	return n.data.delays.Await(ctx, known)
 }
 
 // HasTopic reports whether a topic exists, or was deleted and can be restored. The node must be ready.

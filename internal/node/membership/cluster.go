@@ -8,6 +8,8 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"sync/atomic"
+	"time"
 
 	"github.com/klamm/klamm/internal/broker/api"
 	"github.com/klamm/klamm/internal/cluster/controller"
@@ -27,7 +29,8 @@ type Cluster struct {
 	feed      *feed.Feed
 	quorum    *quorum.Quorum
 	link      api.Controller
-	multiNode chan struct{} // closed once the cluster has other nodes
+	multiNode chan struct{}                     // closed once the cluster has other nodes
+	detector  atomic.Pointer[detector.Detector] // nil until it runs
 }
 
 // NewCluster returns a Cluster that is not attached yet.
@@ -44,8 +47,12 @@ func (c *Cluster) Attach(f *feed.Feed, q *quorum.Quorum, link api.Controller) {
 // Image returns the current metadata.
 func (c *Cluster) Image() *metadata.Image { return c.feed.Image() }
 
-// Observe implements feed.Observer. It notices when the cluster first has other nodes.
+// Observe implements feed.Observer. It notices when the cluster first has other nodes, and tells the detector of changes.
 func (c *Cluster) Observe(_ *metadata.Delta, image *metadata.Image) {
+	if d := c.detector.Load(); d != nil {
+		d.Wake()
+	}
+
 	select {
 	case <-c.multiNode:
 	default:
@@ -62,11 +69,19 @@ func (c *Cluster) DetectFailures(ctx context.Context, probes *peer.Client, self 
 	case <-ctx.Done():
 		return nil
 	}
-	return detector.New(detector.Options{
+	d := detector.New(detector.Options{
 		NodeID: c.cfg.NodeID, Peers: probes, Quorum: c.quorum, Image: c.feed.Image,
 		Voters: c.voterIDs, Address: c.nodeAddress, Self: self, Logger: log,
-	}).Run(ctx)
+	})
+
+	c.detector.Store(d)
+	c.quorum.Watch(d)
+	defer c.quorum.Unwatch(d)
+	return d.Run(ctx)
 }
+
+// InTouch reports whether this node has heard of what the controller decided until a moment ago.
+func (c *Cluster) InTouch(now time.Time) bool { return c.quorum.InTouch(now) }
 
 // Ask sends a request of this broker to the controller, and waits until the broker has applied the result.
 func (c *Cluster) Ask(ctx context.Context, q wire.Message) (wire.Message, error) {
@@ -106,10 +121,8 @@ func (c *Cluster) nodeAddress(id int32) (addr string, ok bool) {
 		}
 	}
 	image := c.feed.Image()
-	for _, r := range image.Controllers() {
-		if r.ControllerId == id && len(r.EndPoints) > 0 {
-			return net.JoinHostPort(r.EndPoints[0].Host, strconv.Itoa(int(r.EndPoints[0].Port))), true
-		}
+	if r := image.Controller(id); r != nil && len(r.EndPoints) > 0 {
+		return net.JoinHostPort(r.EndPoints[0].Host, strconv.Itoa(int(r.EndPoints[0].Port))), true
 	}
 	if b := image.Broker(id); b != nil {
 		return c.cfg.BrokerAddress(b)

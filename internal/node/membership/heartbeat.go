@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/cluster/quorum"
+	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -37,18 +38,18 @@ func (b *Broker) SendHeartbeats(ctx context.Context) error {
 	}
 	interval := b.Config.Duration("broker.heartbeat.interval.ms")
 	last := time.Now()
-	t := time.NewTicker(interval)
+	t := time.NewTimer(interval)
 	defer t.Stop()
 	multiNode := b.Cluster.multiNode
 	var before, now dirState
 	unsure := false // the controller may or may not know the state that the last heartbeat had
 	for {
+		t.Reset(cadence.Until(lookInterval(interval, multiNode == nil, probes)))
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-multiNode:
 			multiNode = nil
-			t.Reset(min(interval, probeInterval/2))
 			for i, d := range b.Dirs {
 				d.PaceWriteback() // from now on, a slow fsync can cost this node its leaderships
 				wg.Go(func() { probes[i].run(ctx, func() int64 { return b.Replicas.Totals().ProduceRequests }) })
@@ -82,6 +83,20 @@ func (b *Broker) SendHeartbeats(ctx context.Context) error {
 			b.Logger.Warn("heartbeat failed", "event", "heartbeat_failed", "error", err)
 		}
 	}
+}
+
+// lookInterval returns how often to look at the log directories, given the time between two heartbeats. Their state is urgent
+// only if they are probed, because other nodes could take over, and most of all while they are in use.
+func lookInterval(heartbeats time.Duration, probed bool, probes []diskProbe) time.Duration {
+	if !probed {
+		return heartbeats
+	}
+	for i := range probes {
+		if probes[i].busy.Load() || probes[i].pending() > 0 {
+			return min(heartbeats, probeInterval/2)
+		}
+	}
+	return min(heartbeats, probeInterval)
 }
 
 // dirState says which log directories have failed, which cannot be written to at present, which are slow, and which take no

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,10 +27,6 @@ const (
 	firstRetry, lastRetry = 5 * time.Millisecond, 100 * time.Millisecond
 	// questionTimeout is how long the question who leads the quorum waits for a leader. Elections take less, so there is no majority.
 	questionTimeout = 500 * time.Millisecond
-	// leaderPoll is how often a waiting request looks whether this node has heard of a new leader.
-	leaderPoll = 2 * time.Millisecond
-	// supersededPoll is how often a request that was sent looks whether its controller still leads.
-	supersededPoll = 50 * time.Millisecond
 	// heartbeatTimeout is how long a controller may take to answer a heartbeat, which waits for nothing.
 	heartbeatTimeout = 2 * time.Second
 	// meetTimeout is how long a controller may take to say who leads.
@@ -71,6 +68,9 @@ type Link struct {
 	o       LinkOptions
 	heard   atomic.Pointer[leadership] // the latest leader that other controllers have named; nil for none
 	looking atomic.Bool                // one of the requests asks the other controllers
+
+	mu         sync.Mutex // guards conditions
+	conditions map[*condition]struct{}
 }
 
 // leadership says who leads the quorum in an epoch.
@@ -79,8 +79,17 @@ type leadership struct {
 	addr      string // host:port, or "" if it is not known
 }
 
-// NewLink returns a Link.
-func NewLink(o LinkOptions) *Link { return &Link{o: o} }
+// NewLink returns a Link. Call its Wake whenever the leader or the voters have changed.
+func NewLink(o LinkOptions) *Link { return &Link{o: o, conditions: map[*condition]struct{}{}} }
+
+// Wake lets the requests that wait for a controller look who leads. It does not wait.
+func (l *Link) Wake() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for c := range l.conditions {
+		c.check()
+	}
+}
 
 // Leader implements api.Controller.
 func (l *Link) Leader() (id, epoch int32, ok bool) {
@@ -123,7 +132,7 @@ func (l *Link) Ask(ctx context.Context, by controller.Asker, q wire.Message) (re
 		local := l.here()
 		if local {
 			last, _ = l.leader()
-			here, stop := while(ctx, l.here)
+			here, stop := l.while(ctx, l.here)
 			response, at, err = l.o.Local.Ask(here, by, q)
 			if err != nil && context.Cause(here) == errSuperseded {
 				err = errSuperseded
@@ -169,7 +178,7 @@ var (
 func repeatable(q wire.Message) bool {
 	switch q.(type) {
 	case *wire.BrokerHeartbeatRequest, *wire.BrokerRegistrationRequest, *wire.ControllerRegistrationRequest, *wire.AssignReplicasToDirsRequest,
-		*wire.AllocateProducerIdsRequest, *wire.DescribeQuorumRequest:
+		*wire.AllocateProducerIdsRequest, *wire.DescribeQuorumRequest, *wire.DescribeBalancerRequest:
 		return true
 	}
 	return false
@@ -192,7 +201,7 @@ func (l *Link) forward(ctx context.Context, to leadership, by controller.Asker, 
 	if to.addr == "" {
 		return nil, 0, fmt.Errorf("%w: the address of controller %d is not known yet", peer.ErrNotSent, to.id)
 	}
-	ctx, stop := while(ctx, func() bool {
+	ctx, stop := l.while(ctx, func() bool {
 		newest, ok := l.leader()
 		return !l.here() && (!ok || newest.epoch <= to.epoch)
 	})
@@ -224,27 +233,35 @@ func (l *Link) forward(ctx context.Context, to leadership, by controller.Asker, 
 	return response, at, err
 }
 
-// while returns a context that ends when a controller no longer leads, as far as this node has heard: it may be frozen, and would
-// not say anything for long. stop releases it.
-func while(ctx context.Context, leads func() bool) (limited context.Context, stop func()) {
+// while returns a context that ends with errSuperseded once a condition about the leader no longer holds, as far as this node has
+// heard: a controller may be frozen, and would not say anything for long. stop releases it.
+func (l *Link) while(ctx context.Context, holds func() bool) (limited context.Context, stop func()) {
 	limited, cancel := context.WithCancelCause(ctx)
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		t := time.NewTicker(supersededPoll)
-		defer t.Stop()
-		for {
-			select {
-			case <-limited.Done():
-				return
-			case <-t.C:
-				if !leads() {
-					cancel(errSuperseded)
-				}
-			}
-		}
-	}()
-	return limited, func() { cancel(nil); <-ended }
+	c := &condition{holds: holds, cancel: cancel}
+
+	l.mu.Lock()
+	l.conditions[c] = struct{}{}
+	l.mu.Unlock()
+	c.check()
+
+	return limited, func() {
+		cancel(nil)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		delete(l.conditions, c)
+	}
+}
+
+// condition is a call of while.
+type condition struct {
+	holds  func() bool
+	cancel context.CancelCauseFunc
+}
+
+func (c *condition) check() {
+	if !c.holds() {
+		c.cancel(errSuperseded)
+	}
 }
 
 // uncertain returns the error of a request that may have been executed.
@@ -274,24 +291,25 @@ func (l *Link) awaitLeader(ctx context.Context, last leadership, local bool, pau
 		to, ok := l.leader()
 		return !local && l.here() || ok && to.epoch > last.epoch && to.addr != ""
 	}
-	if !newer() && l.looking.CompareAndSwap(false, true) {
-		l.ask(ctx, newer)
+	waiting, stop := l.while(ctx, func() bool { return !newer() })
+	defer stop()
+
+	if waiting.Err() == nil && l.looking.CompareAndSwap(false, true) {
+		l.ask(waiting)
 		l.looking.Store(false)
 	}
-	for end := time.Now().Add(pause); !newer() && time.Now().Before(end); {
-		t := time.NewTimer(leaderPoll)
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
-			return false
-		}
+
+	t := time.NewTimer(pause)
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-waiting.Done():
 	}
 	return ctx.Err() == nil
 }
 
-// ask asks the other controllers who leads, until all have answered or enough is known.
-func (l *Link) ask(ctx context.Context, enough func() bool) {
+// ask asks the other controllers who leads, until all have answered or ctx ends.
+func (l *Link) ask(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, meetTimeout)
 	defer cancel()
 	addrs := slices.Clone(l.o.Servers)
@@ -311,18 +329,10 @@ func (l *Link) ask(ctx context.Context, enough func() bool) {
 			answers <- m
 		}()
 	}
-	poll := time.NewTicker(leaderPoll)
-	defer poll.Stop()
-	for left := len(addrs); left > 0; {
-		select {
-		case a := <-answers:
-			if left--; a != nil {
-				l.hear(a)
-			}
-		case <-poll.C:
-		}
-		if enough() {
-			cancel() // ends the other calls
+	for range addrs {
+		if a := <-answers; a != nil {
+			l.hear(a)
+			l.Wake()
 		}
 	}
 }

@@ -281,7 +281,7 @@ func TestAFrozenControllerHoldsUpNobody(t *testing.T) {
 			t.Fatal(err)
 		}
 		v.frozen.Store(3)
-		go func() { time.Sleep(2500 * time.Millisecond); v.elect(2) }()
+		go func() { time.Sleep(2500 * time.Millisecond); v.elect(2); l.Wake() }()
 		began := time.Now()
 		var both sync.WaitGroup
 		both.Go(func() {
@@ -295,7 +295,7 @@ func TestAFrozenControllerHoldsUpNobody(t *testing.T) {
 			}
 		})
 		both.Wait()
-		if took := time.Since(began); took > 2500*time.Millisecond+supersededPoll+lastRetry {
+		if took := time.Since(began); took > 2500*time.Millisecond+lastRetry {
 			t.Errorf("it took %v", took)
 		}
 		if _, at, err := l.Ask(t.Context(), controller.Asker{}, unregister); at != 2 || err != nil {

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
@@ -33,6 +34,7 @@ type diskProbe struct {
 	fs  disk.FS
 	dir *commitlog.Dir
 
+	busy     atomic.Bool               // somebody waited for the directory during the last probeInterval
 	began    atomic.Pointer[time.Time] // of the write that is under way, or nil
 	lastSlow atomic.Pointer[time.Time] // when the last write ended if it was slow, or nil
 }
@@ -40,11 +42,12 @@ type diskProbe struct {
 // run writes to the directory from time to time until ctx ends. produced counts the node's produce requests. A write
 // that hangs does not keep the node from stopping.
 func (p *diskProbe) run(ctx context.Context, produced func() int64) {
-	t := time.NewTicker(probeInterval)
+	t := time.NewTimer(0)
 	defer t.Stop()
 	done := make(chan error, 1)
 	before := int64(0)
 	for i := 1; ; i++ {
+		t.Reset(cadence.Until(probeInterval))
 		select {
 		case <-t.C:
 		case <-ctx.Done():
@@ -53,6 +56,7 @@ func (p *diskProbe) run(ctx context.Context, produced func() int64) {
 		requests := produced()
 		idle := requests == before && !p.dir.Flushing()
 		before = requests
+		p.busy.Store(!idle)
 		switch {
 		case p.dir.Err() != nil:
 			return

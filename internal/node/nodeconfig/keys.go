@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/sharestate"
 	"github.com/klamm/klamm/internal/broker/telemetry"
 	"github.com/klamm/klamm/internal/broker/txn"
+	"github.com/klamm/klamm/internal/cluster/balancer"
 	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/cluster/quorum"
 	"github.com/klamm/klamm/internal/protocol/config"
@@ -33,6 +34,7 @@ func declaredKeys() [][]config.Key {
 		acl.ConfigKeys(),
 		api.ConfigKeys(),
 		auth.ConfigKeys(),
+		balancer.ConfigKeys(),
 		commitlog.BrokerConfigKeys(),
 		commitlog.TopicConfigKeys(),
 		controller.ConfigKeys(),

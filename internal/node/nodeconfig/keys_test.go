@@ -16,6 +16,9 @@ func differences() map[string]string {
 		"broker admin.listener":                        "ours alone",
 		"broker klamm.check.compressed.batches":        "ours alone",
 		"topic klamm.check.compressed.batches":         "ours alone",
+		"topic klamm.delay.max.ms":                     "ours alone",
+		"topic klamm.delay.target":                     "ours alone",
+		"broker klamm.drain":                           "ours alone",
 		"broker klamm.services":                        "ours alone",
 		"topic klamm.key.payload.validation":           "ours alone",
 		"topic klamm.value.payload.validation":         "ours alone",
@@ -26,6 +29,8 @@ func differences() map[string]string {
 		"broker klamm.delete.retention.ms":             "ours alone",
 		"broker klamm.slow.request.ms":                 "ours alone",
 		"group klamm.streams.warmup.replicas":          "ours alone",
+		"group klamm.share.max.waiting.records":        "ours alone",
+		"group klamm.share.redelivery.delay.max.ms":    "ours alone",
 		"group klamm.share.ordering":                   "ours alone",
 		"group klamm.share.redelivery.delay.ms":        "ours alone",
 		"broker klamm.transaction.hanging.abort.ms":    "ours alone",
@@ -104,7 +109,10 @@ func TestKeysAreThoseOfKafka(t *testing.T) {
 	}
 	for text, scope := range scopes { // the keys for schema validation are Confluent's
 		for _, k := range set.Keys(scope) {
-			if id := text + " " + k.Name; !seen[id] && differences()[id] == "" && !strings.HasPrefix(k.Name, "confluent.") {
+			if strings.HasPrefix(k.Name, "confluent.") || strings.HasPrefix(k.Name, "klamm.balancer.") { // Kafka has no balancer
+				continue
+			}
+			if id := text + " " + k.Name; !seen[id] && differences()[id] == "" {
 				t.Errorf("%s is not Kafka's; list it with its reason", id)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/klamm/klamm/internal/protocol/balancing"
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/properties"
 	"github.com/klamm/klamm/internal/security/acl"
@@ -209,6 +210,8 @@ func (r *reader) check() {
 			name = k.Name
 		}
 		switch {
+		case p.key == balancing.KeyDrain:
+			r.fail(p.key, "The controller does not read this node's file", "remove it, and run klamm node drain")
 		case known:
 			if p.dropped != "" && !k.Secret() {
 				r.warn("%s%s loses the backslash in %s, as it does in Java; write two backslashes to keep one", r.place(p), p.key, p.dropped)

@@ -10,7 +10,9 @@ import (
 const KeyServices = "klamm.services"
 
 // ServiceNames returns what KeyServices may list. The table in package services has a row for each, but a node must not link that.
-func ServiceNames() []string { return []string{"registry", "connect", "sql", "console"} }
+func ServiceNames() []string {
+	return []string{"registry", "connect", "sql", "scheduler", "console", "rest"}
+}
 
 // ServicePrefix returns the prefix that the keys of a service have in a node's configuration.
 func ServicePrefix(service string) string { return "klamm." + service + "." }
