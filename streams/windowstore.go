@@ -119,7 +119,7 @@ func (s *openWindows[K, V]) scan(key []byte, first, last int64, backward bool) i
 	return func(yield func(windowEntry) bool) { s.visit(key, first, last, backward, yield) }
 }
 
-// visit is scan with a function in the place of the loop's body. It allocates nothing while hints have the entries.
+// visit is scan with a function in the place of the loop's body, for callers that run for each record.
 func (s *openWindows[K, V]) visit(key []byte, first, last int64, backward bool, yield func(windowEntry) bool) {
 	if first = max(first, s.retainedFrom(), 0); first > last {
 		return

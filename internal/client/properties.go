@@ -164,7 +164,11 @@ func knownProperties() map[string]property {
 	add("acks request.required.acks", choice(map[string][]kgo.Opt{"all": {all}, "-1": {all}, "1": {kgo.RequiredAcks(kgo.LeaderAck()), sloppy}, "0": {kgo.RequiredAcks(kgo.NoAck()), sloppy}}))
 	add("compression.type compression.codec", func(c *Config, v string) error {
 		k, err := Codec(v)
-		c.opts = append(c.opts, kgo.ProducerBatchCompression(k))
+		codecs := []kgo.CompressionCodec{k}
+		if k == kgo.NoCompression() { // each new client writes to the list, so only an empty one is safe to share
+			codecs = nil
+		}
+		c.opts = append(c.opts, kgo.ProducerBatchCompression(codecs...))
 		return err
 	})
 	add("linger.ms queue.buffering.max.ms", millisWithin(0, time.Minute, func(d time.Duration) kgo.Opt { return kgo.ProducerLinger(d) }))

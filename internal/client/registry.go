@@ -30,6 +30,12 @@ func RegistryProperty(name string) (short string, ok bool) {
 	return short, prefixed && strings.HasPrefix(short, "ssl.") && KnownProperty(short)
 }
 
+// HasRegistryLogin reports whether properties with the names of RegistryProperty hold a password or a token.
+func HasRegistryLogin(properties map[string]string) bool {
+	return properties[registryclient.KeyLogin] != "" || properties[registryclient.KeyToken] != "" ||
+		strings.Contains(properties[registryclient.KeyURL], "@")
+}
+
 // Registry returns the options for a registry. properties has its URL, login and ssl keys by the names of RegistryProperty; their
 // secrets may be references. If sameCluster is set, the cluster's login and certificates replace those that the registry lacks.
 // That login never goes over plain HTTP beyond loopback.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"maps"
@@ -38,6 +39,20 @@ func (c *Config) FirstToExpire(ctx context.Context, addr string) (*x509.Certific
 		chain = state.VerifiedChains[0]
 	}
 	return slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }), nil
+}
+
+// Authorities returns the certificates that the client trusts, as PEM, or nil if it trusts the system's.
+func (c *Config) Authorities() (text []byte, err error) {
+	values := maps.Clone(c.values)
+	if values["ssl.truststore.password"], err = c.secretProperty("ssl.truststore.password"); err != nil {
+		return nil, err
+	}
+
+	certificates, err := authorities(func(key string) string { return values[key] })
+	for _, certificate := range certificates {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate.Raw})...)
+	}
+	return text, err
 }
 
 // encrypted reports whether the connections to brokers use TLS.
@@ -89,9 +104,23 @@ func (c *Config) tlsWithWarnings() (conf *tls.Config, warnings []string, err err
 	return conf, append(warnings, skipped...), nil
 }
 
-// roots returns the authorities that Java's and librdkafka's properties name, or nil for the system's.
+// roots returns the authorities as a pool, or nil for the system's.
 func roots(get keystore.Settings) (*x509.CertPool, error) {
-	var pool *x509.CertPool
+	certificates, err := authorities(get)
+	if certificates == nil {
+		return nil, err
+	}
+
+	pool := x509.NewCertPool()
+	for _, c := range certificates {
+		pool.AddCert(c)
+	}
+	return pool, nil
+}
+
+// authorities returns the certificates that Java's and librdkafka's properties name, or nil if they name no source of any.
+func authorities(get keystore.Settings) ([]*x509.Certificate, error) {
+	var all []*x509.Certificate
 	add := func(source string, data []byte) error {
 		certificates, err := keystore.Certificates(data, get("ssl.truststore.password"))
 		if errors.Is(err, keystore.ErrPassword) {
@@ -99,12 +128,10 @@ func roots(get keystore.Settings) (*x509.CertPool, error) {
 		} else if err != nil {
 			return fmt.Errorf("%s: %w", source, err)
 		}
-		if pool == nil {
-			pool = x509.NewCertPool()
+		if all == nil {
+			all = []*x509.Certificate{} // an empty store trusts nobody
 		}
-		for _, c := range certificates {
-			pool.AddCert(c)
-		}
+		all = append(all, certificates...)
 		return nil
 	}
 	for _, name := range []string{"ssl.ca.pem", "ssl.truststore.certificates"} {
@@ -135,7 +162,7 @@ func roots(get keystore.Settings) (*x509.CertPool, error) {
 			}
 		}
 	}
-	return pool, nil
+	return all, nil
 }
 
 // keyPairs returns the client's certificates by Java's properties, or else by librdkafka's. It returns nil if there are none.

@@ -59,6 +59,14 @@ func shareCauses(g shares.Description, d shares.Deliveries, all []*facts, commit
 		}
 		return list, held
 	}
+	for _, b := range d.Blocked {
+		list = append(list, Cause{
+			State: Stuck,
+			Why: fmt.Sprintf("In %s/%d, %s for a retry or for their key's turn, so later records are not delivered.",
+				b.Topic, b.Partition, humanize.Count(b.Waiting, "record")+humanize.Pick(b.Waiting, " waits", " wait")),
+			Try: "see why its workers fail, or klamm config explain klamm.share.max.waiting.records",
+		})
+	}
 	list = append(list, holders(g, d.Records, now)...)
 	for _, o := range g.Offsets {
 		at := slices.IndexFunc(all, func(p *facts) bool { return p.Topic == o.Topic && p.Partition == o.Partition })

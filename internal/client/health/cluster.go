@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/balancer"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
@@ -49,6 +50,10 @@ type Cluster struct {
 	Members    []Member
 	Topics     kadm.TopicDetails
 	quorum     Quorum
+
+	// Only Check sets these.
+	balancer    *balancer.Status  // nil if there is none
+	laterTopics kadm.TopicDetails // as of after the balancer's status; usually nil
 }
 
 // Describe asks the cluster for its brokers, and with topics for its topics too.

@@ -28,7 +28,8 @@ const (
 // Result is the result of one check.
 type Result struct {
 	// Check is brokers, controller, quorum, offline_partitions, under_replicated_partitions, under_min_isr_partitions,
-	// single_copies, leaders, topics, log_dirs, disk_space, compaction, certificates or services.
+	// single_copies, leaders, topics, log_dirs, disk_space, balancer, feature_levels, compaction, certificates, delay_topics
+	// or services.
 	// Clusters of one broker have no quorum, single_copies and leaders.
 	Check  string `json:"check"`
 	Status string `json:"status"` // ok, bad, warning or unknown
@@ -52,8 +53,13 @@ func Check(ctx context.Context, cl *client.Client, o Options) (Report, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.askBalancer(ctx, cl)
+
 	report := s.checks(Versions(ctx, cl, s.Active()), minISRs(ctx, cl, s.Topics), LogDirs(ctx, cl), o.MinFree)
-	return slices.Concat(report, s.checkCompaction(ctx, cl), s.checkCertificates(ctx, cl), s.checkServices(ctx, cl, o.Services)), nil
+	return slices.Concat(
+		report, s.checkBalancer(cl.Now()), checkFeatures(ctx, cl),
+		s.checkCompaction(ctx, cl), s.checkCertificates(ctx, cl), s.checkDelayTopics(ctx, cl), s.checkServices(ctx, cl, o.Services),
+	), nil
 }
 
 // Err returns a failure if a check is bad.
@@ -74,10 +80,10 @@ func (checks Report) Err() error {
 	}
 }
 
-// OfNodes returns the checks without the one for services. Only these decide whether a node may stop, because a service may
-// need that restart, or an operator.
+// OfNodes returns the checks without those for services, delay topics and the balancer. Only these decide whether a node may
+// stop, because the others may need that restart, or an operator.
 func (checks Report) OfNodes() Report {
-	return slices.DeleteFunc(slices.Clone(checks), func(k Result) bool { return k.Check == Services })
+	return slices.DeleteFunc(slices.Clone(checks), func(k Result) bool { return k.Check == Services || k.Check == DelayTopics || k.Check == Balancer })
 }
 
 // checkCompaction looks for partitions that a broker cannot compact. It returns nothing if there are none.
@@ -168,7 +174,9 @@ func (s *Cluster) checkLeaders() Result {
 	// Half more or less than the fair share, and enough of them to matter.
 	fair, gap := float64(len(all))/float64(len(holders)), led[most]-led[least]
 	if gap > 2 && (float64(led[most]) > 1.5*fair || float64(led[least]) < 0.5*fair) {
-		return Result{name, StatusWarning, fmt.Sprintf("broker %d leads %s, and broker %d leads %d", most, humanize.Count(led[most], "partition"), least, led[least]), "klamm cluster rebalance"}
+		detail := fmt.Sprintf("broker %d leads %s, and broker %d leads %d",
+			most, humanize.Count(led[most], "partition"), least, led[least])
+		return Result{name, StatusWarning, detail, s.evenOut()}
 	}
 	if gap > 1 {
 		return Result{name, statusOK, fmt.Sprintf("from %d to %d on each broker", led[least], led[most]), ""}
@@ -185,6 +193,9 @@ func (s *Cluster) checkBrokers(versions map[int32]Version) Result {
 		case m.Fenced:
 			wrong = append(wrong, fmt.Sprintf("broker %d is fenced", m.ID))
 			try = fmt.Sprintf("%s; if it never comes back, klamm node drain %d", s.quorum.StartAdvice(m.ID, fmt.Sprintf("start node %d again", m.ID)), m.ID)
+			if s.balancer != nil && s.balancer.Emptied(m.ID) {
+				try = fmt.Sprintf("start node %d again; it holds no partitions, so if it is gone for good, klamm node remove %[1]d", m.ID)
+			}
 		case err != nil:
 			wrong = append(wrong, fmt.Sprintf("broker %d at %s does not answer: %s", m.ID, m.Addr(), ErrorText(err)))
 			try = fmt.Sprintf("start node %d again, or look at its log", m.ID)
@@ -224,7 +235,7 @@ func (s *Cluster) checkPartitions(minISR map[string]int) []Result {
 		} else if settings.RefusesAcksAll(p, minISR[p.Topic]) {
 			few = append(few, p)
 		}
-		if len(p.ISR) < len(p.Replicas) {
+		if s.underReplicated(p) {
 			thin = append(thin, p)
 		}
 	}

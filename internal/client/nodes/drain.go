@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/reassign"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/protocol/balancing"
 	"github.com/klamm/klamm/internal/protocol/placement"
 )
 
@@ -22,14 +24,19 @@ import (
 type DrainOptions struct {
 	// FewerReplicas lets a partition do without the replica if no other node is left for it.
 	FewerReplicas bool
+	// Throttled says that the caller makes the moves itself, at a rate of its own.
+	Throttled bool
 }
 
-// Drain is a plan that takes all partitions from a node. Call Prepare, and then begin its Moves with package reassign.
+// Drain is a plan that takes all partitions from a node. Call Prepare, and then begin its Moves with package reassign;
+// or call Delegate instead.
 type Drain struct {
 	// Moves copy the node's replicas to others.
 	Moves []placement.Move
 	// Ongoing are the moves away from the node that have begun already.
 	Ongoing []placement.Move
+	// Delegable says that the balancer can carry out the drain: it is on, and no option needs the caller to make the moves.
+	Delegable bool
 
 	id      int32
 	state   *reassign.State
@@ -48,10 +55,13 @@ func PlanDrain(s *reassign.State, id int32, o DrainOptions) (*Drain, error) {
 
 	plan := placement.New(brokers, s.Partitions)
 	plan.Demote(id)
-	d := &Drain{id: id, state: s, leaders: plan.Moves()}
+	d := &Drain{Delegable: s.Balancer.On() && !o.FewerReplicas && !o.Throttled, id: id, state: s, leaders: plan.Moves()}
+
+	// A drain that the balancer has begun changes faster than it can be looked at, and the balancer says if it stalls.
+	begun := d.Delegable && s.Balancer.Draining(id)
 
 	stuck := plan.Empty(id, func(placement.Partition) bool { return true })
-	if err := relieve(plan, stuck, id, o.FewerReplicas); err != nil {
+	if err := relieve(plan, stuck, id, o.FewerReplicas); err != nil && !begun {
 		return nil, err
 	}
 	if err := reassign.CheckRoom(plan); err != nil {
@@ -85,9 +95,58 @@ func (d *Drain) Prepare(ctx context.Context, cl *client.Client, note func(string
 	return err
 }
 
-// Undrain lets a node take new replicas again. It tells note what the user should know.
+// Delegate closes the node for new replicas, and leaves all moves to the balancer. The node may be down.
+func (d *Drain) Delegate(ctx context.Context, cl *client.Client) error {
+	outcome := alterDrain(ctx, cl, d.state, d.id, settings.Change{Key: balancing.KeyDrain, Value: new("true")})
+	if outcome.Err != nil {
+		return outcome.Failure("could not drain node %d", d.id)
+	}
+	return nil
+}
+
+// KeepEmpty keeps a balancer from filling the node again, as it would if the node was down and could not be cordoned. Call it
+// after the Moves have begun.
+func (d *Drain) KeepEmpty(ctx context.Context, cl *client.Client) error {
+	if !d.state.Balancer.On() && !d.state.Balancer.Paused {
+		return nil
+	}
+	return d.Delegate(ctx, cl)
+}
+
+// Undrain ends a node's drain, and lets it take new replicas again. It tells note what the user should know.
 func Undrain(ctx context.Context, cl *client.Client, s *reassign.State, id int32, note func(string)) error {
+	if s.Balancer.Supported {
+		outcome := alterDrain(ctx, cl, s, id, settings.Change{Key: balancing.KeyDrain, Op: kmsg.IncrementalAlterConfigOpDelete})
+
+		// During an upgrade, some nodes are too old for the key.
+		unknown := errors.Is(outcome.Err, kerr.InvalidConfig) || errors.Is(outcome.Err, kerr.InvalidRequest)
+		if outcome.Err != nil && (!unknown || s.Balancer.On() || s.Balancer.Paused) {
+			return outcome.Failure("could not undrain node %d", id)
+		}
+	}
+
+	if node, _ := s.Balancer.Node(id); node.Cordoned && slices.Contains(s.Fenced, id) {
+		note(fmt.Sprintf("warning: node %d is down, so it stays cordoned; undrain it again once it runs", id))
+	}
 	return cordon(ctx, cl, s, id, settings.Change{Key: reassign.CordonKey, Op: kmsg.IncrementalAlterConfigOpDelete}, note)
+}
+
+// alterDrain changes a node's balancing.KeyDrain. Unlike other keys of a node, any broker accepts it.
+func alterDrain(ctx context.Context, cl *client.Client, s *reassign.State, id int32, change settings.Change) settings.Outcome {
+	request := settings.Request(kmsg.ConfigResourceTypeBroker, []string{fmt.Sprint(id)}, []settings.Change{change}, false)
+	outcome := settings.Outcome{Err: kerr.BrokerNotAvailable}
+	for _, broker := range slices.Sorted(maps.Keys(s.Addrs)) {
+		response, err := request.RequestWith(ctx, cl.Broker(int(broker)))
+		if err != nil {
+			outcome.Err = err
+			continue
+		}
+
+		for _, r := range response.Resources {
+			return settings.Outcome{Err: kerr.ErrorForCode(r.ErrorCode), Message: client.Deref(r.ErrorMessage)}
+		}
+	}
+	return outcome
 }
 
 // Held returns how many partitions a node holds.

@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/security/team"
 )
 
 // Default is how a Quota names the default for all that have no quota of their own.
@@ -93,13 +94,16 @@ func CheckEntity(e kadm.ClientQuotaEntity) error {
 	return nil
 }
 
-// List returns the quotas of an entity and the more specific ones. An empty entity finds all.
+// List returns the quotas of an entity and the more specific ones. An empty entity finds all. Users that have only the limits of
+// a team are left out.
 func List(ctx context.Context, cl *client.Client, e kadm.ClientQuotaEntity) (kadm.DescribedClientQuotas, error) {
 	found, err := cl.Admin.DescribeClientQuotas(ctx, false, filter(e))
 	if err != nil {
 		return nil, failure.Wrap(err, "could not list the quotas")
 	}
-	return found, nil
+	return slices.DeleteFunc(found, func(d kadm.DescribedClientQuota) bool {
+		return !slices.ContainsFunc(d.Values, func(v kadm.ClientQuotaValue) bool { return !team.IsKey(v.Key) })
+	}), nil
 }
 
 // PlanRemoval returns the change that removes those quotas of exactly one entity whose keys remove accepts. It fails if there are

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/balancer"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/protocol/placement"
 )
@@ -24,6 +25,7 @@ type State struct {
 	Topics     kadm.TopicDetails
 	Fenced     []int32 // brokers that are registered and do not serve clients
 	Addrs      map[int32]string
+	Balancer   *balancer.Status
 }
 
 // Look asks the cluster for its brokers and partitions.
@@ -37,15 +39,29 @@ func Look(ctx context.Context, cl *client.Client) (*State, error) {
 		return nil, failure.Wrap(err, "could not list the current moves")
 	}
 
-	s := &State{Topics: meta.Topics, Addrs: map[int32]string{}}
+	status, err := balancer.Describe(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+
+	s := &State{Topics: meta.Topics, Addrs: map[int32]string{}, Balancer: status}
 	cordoned := Cordoned(ctx, cl, meta.Brokers.NodeIDs())
 	for _, b := range meta.Brokers {
-		s.Brokers = append(s.Brokers, placement.Broker{ID: b.NodeID, Rack: client.Deref(b.Rack), Cordoned: cordoned[b.NodeID]})
+		closed := cordoned[b.NodeID] || status.Draining(b.NodeID)
+		s.Brokers = append(s.Brokers, placement.Broker{ID: b.NodeID, Rack: client.Deref(b.Rack), Cordoned: closed})
 		s.Addrs[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 	}
 	s.addFenced(ctx, cl)
+	dirs := logDirs(ctx, cl)
+
+	later, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, cl) // not the admin client, which has a cache
+	if err != nil {
+		return nil, failure.Wrap(err, "could not describe the cluster")
+	}
+	s.forgetEndedMoves(later, moving)
+
 	s.addPartitions(moving)
-	s.addSizes(logDirs(ctx, cl))
+	s.addSizes(dirs)
 	return s, nil
 }
 
@@ -85,6 +101,26 @@ func (s *State) addFenced(ctx context.Context, cl *client.Client) {
 		if _, serves := s.Addrs[b.NodeID]; b.IsFenced && !serves {
 			s.Brokers = append(s.Brokers, placement.Broker{ID: b.NodeID, Rack: client.Deref(b.Rack), Fenced: true})
 			s.Fenced = append(s.Fenced, b.NodeID)
+		}
+	}
+}
+
+// forgetEndedMoves corrects the partitions whose move ended between the first metadata and the list of moves. They would seem to
+// need both their old and their new replicas.
+func (s *State) forgetEndedMoves(later *kmsg.MetadataResponse, moving kadm.ListPartitionReassignmentsResponses) {
+	for _, t := range later.Topics {
+		name := client.Deref(t.Topic)
+		for _, now := range t.Partitions {
+			p := s.Topics[name].Partitions[now.Partition]
+			_, moves := moving[name][now.Partition]
+			if moves || len(now.Replicas) == 0 || len(now.Replicas) >= len(p.Replicas) {
+				continue
+			}
+
+			p.Replicas = now.Replicas
+			p.ISR = now.ISR
+			p.Leader = now.Leader
+			s.Topics[name].Partitions[now.Partition] = p
 		}
 	}
 }
@@ -168,14 +204,7 @@ func locate(dirs []kadm.DescribedLogDir, part *placement.Partition) (index int, 
 // dirOf converts a directory that holds some bytes of replicas. total is the size of one copy of all partitions.
 func dirOf(d kadm.DescribedLogDir, held, total int64) placement.Dir {
 	dir := placement.Dir{Path: d.Dir, Cordoned: d.IsCordoned}
-
-	// No plan matters to a disk on which all partitions together would hardly show. Without this exception, a small cluster
-	// on a well-filled laptop could never move anything.
-	unaffected := total < d.TotalBytes/100 && total < d.UsableBytes/2
-	if d.TotalBytes > 0 && d.UsableBytes >= 0 && !unaffected {
-		dir.Capacity = d.TotalBytes
-		dir.Other = max(0, d.TotalBytes-d.UsableBytes-held)
-	}
+	dir.SetDisk(d.TotalBytes, d.UsableBytes, held, total)
 	return dir
 }
 

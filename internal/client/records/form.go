@@ -9,13 +9,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/table"
 	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // FormOptions say how to format records.
 type FormOptions struct {
-	// Layout is json, for one object per line, or a text in the record format of franz-go.
+	// Layout is json, for one object per line, CSV, or a text in the record format of franz-go.
 	Layout     string
+	Columns    []string // of the layout CSV, as table.NewWriter takes them
 	Key, Value Shown
 	Pretty     bool // indent JSON
 	Escape     bool // show control characters as \xNN
@@ -24,20 +27,54 @@ type FormOptions struct {
 // Form formats records. Only one goroutine may use it.
 type Form struct {
 	o    FormOptions
-	text *kgo.RecordFormatter // nil for json
+	text *kgo.RecordFormatter // nil for json and CSV
+	rows *table.Writer        // only for CSV
 }
 
 // NewForm returns a Form. It fails if the layout is invalid.
 func NewForm(o FormOptions) (f *Form, err error) {
 	f = &Form{o: o}
-	if o.Layout != "json" {
+	switch o.Layout {
+	case "json":
+	case CSV:
+		f.rows, err = table.NewWriter(o.Columns)
+	default:
 		f.text, err = kgo.NewRecordFormatter(o.Layout)
 	}
 	return f, err
 }
 
-// Append appends a record to b. It does not change the record.
+// Append appends a record to b, in any layout but CSV. It does not change the record.
 func (f *Form) Append(b []byte, r *kgo.Record) []byte { return f.append(b, r, f.o.Key, f.o.Value) }
+
+// Format is AppendDecoded for all layouts, CSV included. It fails if a record does not fit the table.
+func (f *Form) Format(b []byte, r *Decoded) ([]byte, error) {
+	if f.rows == nil {
+		return f.AppendDecoded(b, r), nil
+	}
+
+	b, err := f.appendRow(b, &r.Record)
+	if err != nil {
+		return b, failure.Input(err, "the record at offset %d of %s/%d does not fit the table", r.Offset, r.Topic, r.Partition)
+	}
+	return b, nil
+}
+
+func (f *Form) appendRow(b []byte, r *kgo.Record) ([]byte, error) {
+	shown := *r
+	if f.o.Key == Hex || f.o.Key == Base64 {
+		shown.Key = f.show(r.Key, f.o.Key)
+	}
+	if f.o.Value == Hex || f.o.Value == Base64 {
+		shown.Value = f.show(r.Value, f.o.Value)
+	}
+
+	row, err := f.rows.Append(b, &shown)
+	if err != nil || !f.o.Escape {
+		return row, err
+	}
+	return append(b, visible(row[len(b):])...), nil
+}
 
 // Decoded is a record whose key or value may have been converted to JSON.
 type Decoded struct {

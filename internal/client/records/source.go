@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/client/table"
 	"github.com/klamm/klamm/internal/protocol/text"
 )
 
@@ -24,8 +26,12 @@ const (
 
 // SourceOptions say how to read records.
 type SourceOptions struct {
-	// Layout is json, or a text in the record format of franz-go.
+	// Layout is json, CSV, Array, or a text in the record format of franz-go.
 	Layout string
+	// Table says how to read the layout CSV.
+	Table table.ReadOptions
+	// Arrays lets the layout json be one array instead of lines.
+	Arrays bool
 	// Binary keeps every byte of the input. Otherwise, if the layout consists of lines and the first line is text, byte order
 	// marks, UTF-16 and CRLF are converted. JSON is always text.
 	Binary bool
@@ -40,6 +46,7 @@ type Source struct {
 	o     SourceOptions
 	next  func() (*JSONRecord, error)
 	line  func() int // of the last record; nil if records are not lines
+	stop  func()     // releases a document; may be nil
 	read  int64
 	noted map[string]bool
 }
@@ -47,12 +54,20 @@ type Source struct {
 // NewSource returns a Source. It fails if the layout is invalid.
 func NewSource(r io.Reader, o SourceOptions) (*Source, error) {
 	s := &Source{o: o, noted: map[string]bool{}}
-	if o.Layout == "json" {
+	switch o.Layout {
+	case "json":
 		lines := text.NewLines(r, MaxLine)
 		s.line = lines.Number
 		s.next = func() (*JSONRecord, error) { return s.nextJSON(lines) }
 		return s, nil
+	case CSV:
+		s.readDocument(func() (iter.Seq[placed], error) { return s.readTable(r) })
+		return s, nil
+	case Array:
+		s.readDocument(func() (iter.Seq[placed], error) { return readArray(r) })
+		return s, nil
 	}
+
 	reader, err := kgo.NewRecordReader(strings.NewReader(""), o.Layout)
 	if err != nil {
 		return nil, err
@@ -70,6 +85,9 @@ func NewSource(r io.Reader, o SourceOptions) (*Source, error) {
 	case l.valueOnly:
 		s.next = func() (*JSONRecord, error) {
 			line, err := lines.next()
+			if s.read == 0 && (string(line) == "[" || bytes.HasPrefix(line, []byte("[{"))) {
+				s.noteOnce("each line is a record; -f array makes one of each element of a JSON array")
+			}
 			return &JSONRecord{Record: kgo.Record{Value: whole(bytes.Clone(line))}}, err
 		}
 	case l.oneLine:
@@ -101,7 +119,17 @@ func (s *Source) Next() (*JSONRecord, error) {
 	case errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF):
 		return nil, io.EOF
 	}
+	if _, whole := errors.AsType[documentError](err); whole {
+		return nil, err
+	}
 	return nil, fmt.Errorf("record %d: %w", s.read+1, err)
+}
+
+// Close releases a table or an array that has not been read to its end.
+func (s *Source) Close() {
+	if s.stop != nil {
+		s.stop()
+	}
 }
 
 // Position names the place of the record that Next returned last: its line, or its number if records are not lines.
@@ -122,14 +150,14 @@ func (s *Source) nextJSON(lines *text.Lines) (*JSONRecord, error) {
 		if line = bytes.TrimSpace(line); len(line) == 0 {
 			continue
 		}
-		r, err := ParseJSON(line)
+		if s.o.Arrays && s.read == 0 && line[0] == '[' {
+			s.readDocument(func() (iter.Seq[placed], error) { return s.readRestOfArray(line, lines) })
+			return s.next()
+		}
+
+		r, err := s.parseJSON(line)
 		if err != nil && int64(lines.Number()) != s.read+1 {
 			err = &text.LineError{Line: lines.Number(), Err: err}
-		}
-		if err == nil && s.o.Quotes {
-			var raw struct{ Key, Value json.RawMessage }
-			err = json.Unmarshal(line, &raw)
-			r.KeyQuoted, r.ValueQuoted = bytes.HasPrefix(raw.Key, []byte(`"`)), bytes.HasPrefix(raw.Value, []byte(`"`))
 		}
 		// Seconds since 1970 and dates such as 20260131 are in this range.
 		if err == nil && r.HasTime && r.Timestamp.UnixMilli() >= 1e7 && r.Timestamp.UnixMilli() < 1e10 {
@@ -137,6 +165,19 @@ func (s *Source) nextJSON(lines *text.Lines) (*JSONRecord, error) {
 		}
 		return r, err
 	}
+}
+
+// parseJSON is ParseJSON with the option Quotes.
+func (s *Source) parseJSON(object []byte) (*JSONRecord, error) {
+	r, err := ParseJSON(object)
+	if err != nil || !s.o.Quotes {
+		return r, err
+	}
+
+	var raw struct{ Key, Value json.RawMessage }
+	err = json.Unmarshal(object, &raw)
+	r.KeyQuoted, r.ValueQuoted = bytes.HasPrefix(raw.Key, []byte(`"`)), bytes.HasPrefix(raw.Value, []byte(`"`))
+	return r, err
 }
 
 // lineParser returns a function that parses the next line with reader, so that no field continues into the line after it.

@@ -60,12 +60,17 @@ func (r *refusals) why(prefix string) string {
 	if reason == nil {
 		return ""
 	}
-	// The library has only the standard text of an error. The broker's own message says more, unless it is about an earlier error.
-	name, _, _ := strings.Cut(*reason, ":")
+	return prefix + r.inBrokersWords(*reason)
+}
+
+// inBrokersWords replaces the standard text of an error, which is all that the library has, by the broker's own message.
+// It keeps the text if that message is about another error.
+func (r *refusals) inBrokersWords(standard string) string {
+	name, _, _ := strings.Cut(standard, ":")
 	if message := r.message.Load(); message != nil && strings.HasPrefix(*message, name+":") {
-		reason = message
+		return *message
 	}
-	return prefix + *reason
+	return standard
 }
 
 const (
@@ -248,6 +253,7 @@ func (w *Writer) Failure(to string) *failure.Error {
 		return nil
 	}
 	f := failure.Wrap(w.failure, "could not write record %d to %s; %s before it were written", w.failed, to, humanize.Count(w.done, "record"))
+	f.Why = w.refusals().inBrokersWords(f.Why)
 	if f.Code == failure.CodeStopped {
 		f.Why = strings.Replace(w.failure.Error(), context.Canceled.Error(), "interrupted", 1)
 	}

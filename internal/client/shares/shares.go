@@ -148,11 +148,19 @@ type Unfinished struct {
 	Until      int64  `json:"until"`    // when the lock ends or when they are available again, in ms since 1970; 0 for never
 }
 
+// Blocked is a partition in which so many records wait that later ones are not delivered.
+type Blocked struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Waiting   int64  `json:"waiting"`
+}
+
 // Deliveries is what brokers know about a share group's records.
 type Deliveries struct {
 	// Known is false if no broker has answered. Apache Kafka does not know the question.
 	Known   bool         `json:"-"`
 	Records []Unfinished `json:"records"`
+	Blocked []Blocked    `json:"blocked,omitempty"`
 	// LetterTopic is the group's dead letter topic, and LetterProblem why it cannot be used, or empty.
 	LetterTopic   string `json:"letter_topic"`
 	LetterProblem string `json:"letter_problem"`
@@ -178,6 +186,7 @@ func Ask(ctx context.Context, cl *client.Client, name string) (all Deliveries) {
 				return
 			}
 			d.Known, d.Records = true, append(all.Records, d.Records...)
+			d.Blocked = append(all.Blocked, d.Blocked...)
 			all = d
 		})
 	}

@@ -68,6 +68,14 @@ func (e *Encoder) Prepare(ctx context.Context, topic string) (err error) {
 	return err
 }
 
+// FieldKinds returns what the schema of a prepared topic expects in the fields of values. It is nil for an Encoder of keys.
+func (e *Encoder) FieldKinds(topic string) map[string]schema.Kinds {
+	if e.part != schema.Value {
+		return nil
+	}
+	return e.byTopic[topic].schema.FieldKinds(e.choice.Message)
+}
+
 // MismatchError says why a key or value does not match its schema.
 type MismatchError struct {
 	Part schema.Part

@@ -1,6 +1,7 @@
 package fetch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -35,7 +36,7 @@ func (f *Fetcher) nextRequest(broker int32, round int) (cursors []*Cursor, posit
 	lim = limits{
 		maxBytes:       int32(min(max(f.o.MemoryBytes/2, minResponseBytes), maxResponseBytes)),
 		partitionBytes: f.o.PartitionBytes,
-		wait:           maxWait,
+		wait:           cmp.Or(f.o.MaxWait, maxWait),
 	}
 
 	f.mu.Lock()

@@ -45,6 +45,8 @@ type Options struct {
 	PartitionBytes int32
 	// MemoryBytes is about how much all cursors keep.
 	MemoryBytes int
+	// MaxWait replaces maxWait for a caller that is mostly idle. It must be well below five seconds.
+	MaxWait time.Duration
 	// Rack lets a leader send the fetcher to a replica in that rack (KIP-392). It may be empty.
 	Rack string
 	// OnStall gets the Batch.Stall of a cursor that has begun to stall, or of one among several. Run calls it. It may be nil.

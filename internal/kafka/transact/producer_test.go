@@ -140,13 +140,26 @@ func TestOffsetsCommitWithEachTransaction(t *testing.T) {
 			c.must(p.AddOffsets(c.Context(), offsets))
 			c.must(p.Commit(c.Context()))
 
-			committed, err := admin.FetchOffsets(kadm.RequireStable(c.Context()), "g")
-			c.must(err)
-			if got, _ := committed.Lookup("other", 0); got.At != offset {
-				c.Errorf("the group's offset is %d, want %d", got.At, offset)
+			if got := c.stableOffset(admin, "g", "other"); got != offset {
+				c.Errorf("the group's offset is %d, want %d", got, offset)
 			}
 		}
 	})
+}
+
+// stableOffset returns a group's offset in partition 0 once a commit's marker has arrived, which follows its answer.
+func (c cluster) stableOffset(admin *kadm.Client, group, topic string) int64 {
+	for {
+		committed, err := admin.FetchOffsets(kadm.RequireStable(c.Context()), group)
+		c.must(err)
+
+		offset, _ := committed.Lookup(topic, 0)
+		if !errors.Is(offset.Err, kerr.UnstableOffsetCommit) {
+			c.must(offset.Err)
+			return offset.At
+		}
+		time.Sleep(time.Millisecond)
+	}
 }
 
 func TestAProducerWithoutAnIDWritesAtOnce(t *testing.T) {

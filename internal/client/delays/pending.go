@@ -1,0 +1,215 @@
+package delays
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/protocol/delay"
+)
+
+const (
+	// overdueAfter is how late a record must be to count as overdue.
+	overdueAfter = time.Second
+	// excerptBytes limits the key and the value of a Record.
+	excerptBytes = 200
+)
+
+// Pending describes the records of a delay topic that have not been delivered.
+type Pending struct {
+	Topic  string `json:"topic"`
+	Target string `json:"target"`
+	// Scheduler says whether a scheduler serves the topic.
+	Scheduler bool  `json:"scheduler"`
+	Records   int64 `json:"records"`
+	// Overdue counts the records that were due more than a second ago.
+	Overdue int64 `json:"overdue"`
+	// LastDue is when the last record is due, or nil.
+	LastDue *string `json:"last_due_time"`
+	// Complete is false if the time ran out before the end of the topic. The other fields then describe its oldest part.
+	Complete bool `json:"complete"`
+	// Next has the records that are due first.
+	Next []Record `json:"next"`
+}
+
+// Record is a pending record.
+type Record struct {
+	Due string `json:"due_time"`
+	// DueInSeconds is negative if the time has passed.
+	DueInSeconds float64 `json:"due_in_seconds"`
+	Partition    int32   `json:"partition"`
+	Offset       int64   `json:"offset"`
+	// Key and Value are the first 200 bytes as text, or nil.
+	Key   *string `json:"key"`
+	Value *string `json:"value"`
+
+	position delay.Position
+}
+
+// PendingOptions configure FindPending.
+type PendingOptions struct {
+	// Limit is how many records Pending.Next may have.
+	Limit int
+	// ReadFor limits how long the topic is read; 0 means until its end.
+	ReadFor time.Duration
+}
+
+// FindPending reads a delay topic from its oldest pending record. It needs no scheduler.
+func FindPending(ctx context.Context, cl *client.Client, name string, o PendingOptions) (*Pending, error) {
+	topic, err := Describe(ctx, cl, name)
+	if err != nil {
+		return nil, err
+	}
+
+	s := &survey{
+		Pending: Pending{Topic: name, Target: topic.Target, Next: []Record{}},
+		options: o,
+		now:     cl.Now(),
+	}
+	if s.checkpoints, err = Checkpoints(ctx, cl, topic); err == nil {
+		s.Scheduler, err = Served(ctx, cl, name)
+	}
+	if err == nil {
+		err = s.read(ctx, cl)
+	}
+	if err != nil {
+		return nil, failure.Wrap(err, "could not find the pending records of topic %s", name)
+	}
+
+	if s.Records > 0 {
+		s.LastDue = new(humanize.Time(s.lastDue))
+	}
+
+	return &s.Pending, nil
+}
+
+// survey is one run of FindPending.
+type survey struct {
+	Pending
+	options     PendingOptions
+	now         time.Time
+	checkpoints []delay.Checkpoint
+	lastDue     int64
+}
+
+// read reads each partition up to where it ended at first.
+func (s *survey) read(ctx context.Context, cl *client.Client) error {
+	reader := fetch.NewReader(cl.Timeout)
+	if err := findLeaders(ctx, cl, reader, s.Topic); err != nil {
+		return err
+	}
+
+	began := time.Now()
+	for partition := range min(reader.Partitions(), int32(len(s.checkpoints))) {
+		reader.Seek(partition, s.checkpoints[partition].Start)
+
+		for end := int64(-1); end < 0 || reader.Offset(partition) < end; {
+			if s.options.ReadFor > 0 && time.Since(began) > s.options.ReadFor {
+				return nil
+			}
+
+			var malformed error
+			err := reader.Fetch(ctx, cl.Client, []int32{partition}, 0, func(_ int32, batch fetch.Batch) {
+				if end < 0 {
+					end = batch.End
+				}
+				for _, r := range batch.Records {
+					malformed = cmp.Or(malformed, s.add(r))
+				}
+			})
+			if trimmed, ok := errors.AsType[*fetch.TrimmedError](err); ok {
+				reader.Seek(partition, trimmed.Start)
+				err = findLeaders(ctx, cl, reader, s.Topic) // the reader forgets a leader after any error
+			}
+			if err := cmp.Or(err, malformed); err != nil {
+				return err
+			}
+		}
+	}
+
+	s.Complete = true
+	return nil
+}
+
+func (s *survey) add(r *kgo.Record) error {
+	position, err := PositionOf(r)
+	if err != nil {
+		return fmt.Errorf("offset %d of partition %d: %w", r.Offset, r.Partition, err)
+	}
+	if s.checkpoints[r.Partition].Covers(position) {
+		return nil
+	}
+
+	dueIn := time.UnixMilli(position.Due).Sub(s.now)
+	s.Records++
+	s.lastDue = max(s.lastDue, position.Due)
+	if dueIn < -overdueAfter {
+		s.Overdue++
+	}
+
+	i, _ := slices.BinarySearchFunc(s.Next, position, func(r Record, p delay.Position) int { return r.position.Compare(p) })
+	if i >= s.options.Limit {
+		return nil
+	}
+
+	s.Next = slices.Insert(s.Next, i, Record{
+		Due:          humanize.Time(position.Due),
+		DueInSeconds: dueIn.Round(time.Millisecond).Seconds(),
+		Partition:    r.Partition,
+		Offset:       r.Offset,
+		Key:          excerpt(r.Key),
+		Value:        excerpt(r.Value),
+		position:     position,
+	})
+	s.Next = s.Next[:min(len(s.Next), s.options.Limit)]
+	return nil
+}
+
+// PositionOf returns the position of a record that was read from a delay topic.
+func PositionOf(r *kgo.Record) (delay.Position, error) {
+	var schedule delay.Schedule
+	for _, h := range r.Headers {
+		if err := schedule.Add(h.Key, h.Value); err != nil {
+			return delay.Position{}, err
+		}
+	}
+
+	return delay.Position{Due: schedule.Due(r.Timestamp.UnixMilli()), Offset: r.Offset}, nil
+}
+
+func findLeaders(ctx context.Context, cl *client.Client, reader *fetch.Reader, topic string) error {
+	q := kmsg.NewPtrMetadataRequest()
+	q.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	resp, err := q.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	if len(resp.Topics) != 1 {
+		return kerr.UnknownTopicOrPartition
+	}
+	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
+		return err
+	}
+
+	return reader.Update(&resp.Topics[0])
+}
+
+func excerpt(data []byte) *string {
+	if data == nil {
+		return nil
+	}
+
+	return new(strings.ToValidUTF8(string(data[:min(len(data), excerptBytes)]), "\uFFFD"))
+}
