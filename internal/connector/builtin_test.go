@@ -20,6 +20,9 @@ import (
 var samples = map[string]string{
 	"FileStreamSource": "file=lines topic=t",
 	"FileStreamSink":   "file=lines",
+	"LogSource":        "path=*.log topic=t",
+	"SyslogSource":     "listeners=tls://127.0.0.1:1",
+	"OtlpSource":       "listeners=https://127.0.0.1:1",
 	"Datagen":          "kafka.topic=t schema.filename=schema.avsc",
 	"JdbcSource":       "connection.url=jdbc:postgresql://127.0.0.1:1/db mode=bulk topic.prefix=t",
 	"JdbcSink":         "connection.url=jdbc:mysql://127.0.0.1:1/db",

@@ -5,10 +5,14 @@ import (
 	"math"
 	"math/big"
 	"regexp"
+	"sync"
 )
 
 // decimalPattern leaves out what else big.Rat reads: fractions, other bases, and exponents that would take long.
-var decimalPattern = regexp.MustCompile(`^[-+]?\d{1,1000}(\.\d{1,1000})?([eE][-+]?\d{1,3})?$`)
+// It is compiled on first use, because its repetitions take more than a megabyte.
+var decimalPattern = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[-+]?\d{1,1000}(\.\d{1,1000})?([eE][-+]?\d{1,3})?$`)
+})
 
 // compileDecimal gives values of up to 15 digits.
 func compileDecimal(t *avroType) (generator, error) {
@@ -42,7 +46,7 @@ func (t *avroType) isDecimal() bool {
 
 // writeDecimal adds the decimal that an option spells, and reports whether it fits.
 func (t *avroType) writeDecimal(d *datum, text string) bool {
-	if !decimalPattern.MatchString(text) {
+	if !decimalPattern().MatchString(text) {
 		return false
 	}
 

@@ -33,14 +33,7 @@ func env(t *testing.T, c connect.Connector, path string) connect.Env {
 }
 
 func open(t *testing.T, path string, position int64) connect.SourceTask {
-	task, err := file.Source{}.OpenSource(t.Context(), connect.SourceEnv{
-		Env: env(t, file.Source{}, path), Offset: func(map[string]any) map[string]any { return map[string]any{"position": position} },
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = task.Close() })
-	return task
+	return resume(t, path, map[string]any{"position": position})
 }
 
 func TestTheSourceCountsBytesAndSurvivesCrashes(t *testing.T) {

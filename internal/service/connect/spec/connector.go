@@ -85,7 +85,7 @@ func (w *Worker) ParseTask(of, raw map[string]string) (*Connector, error) {
 func (c *Connector) Env(task int, log *slog.Logger) connect.Env {
 	return connect.Env{
 		Name: c.Name, Task: task, Config: c.Config, Logger: c.Logger(log),
-		CheckPath: c.CheckPath, CheckTrustStore: c.CheckTrustStore,
+		CheckPath: c.CheckPath, CheckTrustStore: c.CheckTrustStore, AllowsListener: c.Worker.allowsListener,
 	}
 }
 

@@ -84,6 +84,10 @@ func policyKeys() []connect.Key {
 			Doc: "The directories whose files connectors may use. By default none, and the current directory in klamm dev.",
 		},
 		{
+			Name: keyAllowedListeners, Type: connect.KeyList, Validate: checkAddresses,
+			Doc: "The addresses beyond loopback on which connectors may listen, such as 0.0.0.0:514. By default none.",
+		},
+		{
 			Name: KeyMaxTasks, Type: connect.KeyInt, Validate: connect.AtLeast(1),
 			Doc: "The most tasks that this worker runs. By default, the memory budget decides.",
 		},
