@@ -28,6 +28,7 @@ const (
 	UnsafeTopic Reason = "a topic with its state is lost or unsafe"
 	Behind      Reason = "it has not caught up with its state"
 	NotMember   Reason = "it cannot join its group"
+	Late        Reason = "it cannot deliver delayed records on time"
 	NoListener  Reason = "a listener has failed"
 	Stopped     Reason = "it has stopped"
 )

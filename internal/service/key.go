@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/protocol/config"
 )
 
@@ -62,6 +63,22 @@ func ClientKeys(prefix string, includes func(string) bool) []Key {
 			Includes: includes,
 			Doc:      "A client property of the service's own connection, such as security.protocol, sasl.* or ssl.*.",
 		},
+	}
+}
+
+// RegistryLoginKeys returns the keys with which a service that acts for its users reaches a schema registry, except the URL.
+// title is what they call the service.
+func RegistryLoginKeys(title string) []Key {
+	isRegistryKey := func(rest string) bool {
+		_, ok := client.RegistryProperty("schema.registry." + rest)
+		return ok
+	}
+
+	return []Key{
+		{Name: "schema.registry.*", Includes: isRegistryKey, Doc: "An ssl key or a login for the schema registry."},
+		{Name: registryclient.KeyLogin, Kind: config.Password,
+			Doc: "NAME:PASSWORD for the registry, if " + title + " has no logins."},
+		{Name: registryclient.KeyToken, Kind: config.Password, Doc: "A token for the registry, if " + title + " has no logins."},
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/service/access"
 	"github.com/klamm/klamm/internal/service/statelog"
 )
 
@@ -27,6 +28,22 @@ func (e Env) Probe(ctx context.Context, config *client.Config, topic string) (ex
 		return false, &Problem{Reason: Unreachable, Cause: err}
 	}
 	return exists, nil
+}
+
+// Reach returns the health of a service without state: whether a broker answers. config is for a service without logins.
+func (e Env) Reach(ctx context.Context, logins *access.Logins, config *client.Config) *Problem {
+	if logins == nil {
+		_, problem := e.Probe(ctx, config, "")
+		return problem
+	}
+	if e.HasTopic != nil { // the cluster is this process
+		return nil
+	}
+
+	if err := logins.Ping(ctx); err != nil {
+		return &Problem{Reason: Unreachable, Cause: err}
+	}
+	return nil
 }
 
 // CheckState returns the health of a service that keeps its state in a log. It starts to read the log only if the topic exists or

@@ -35,7 +35,7 @@ func New(o Options, env service.Env) (*Service, error) {
 	}
 	s := &Service{o: o, env: env, logins: logins, brokers: client.SplitBrokers(env.Client["bootstrap.servers"])}
 	if logins != nil {
-		if o.hasRegistryLogin() {
+		if client.HasRegistryLogin(o.Registry) {
 			return nil, errors.New("all users would share the login for the schema registry; remove it, and each user's own is sent")
 		}
 		s.sessions = newSessions(logins)
@@ -65,17 +65,9 @@ func (s *Service) Load(context.Context) error { return nil }
 // Health returns why the console cannot reach the cluster, or nil.
 func (s *Service) Health(ctx context.Context) *service.Problem {
 	if s.logins == nil {
-		_, problem := s.env.Probe(ctx, s.sessions.shared.config, "")
-		return problem
+		return s.env.Reach(ctx, nil, s.sessions.shared.config)
 	}
-	if s.env.HasTopic != nil { // the cluster is this process
-		return nil
-	}
-
-	if err := s.logins.Ping(ctx); err != nil {
-		return &service.Problem{Reason: service.Unreachable, Cause: err}
-	}
-	return nil
+	return s.env.Reach(ctx, s.logins, nil)
 }
 
 // Run serves until ctx ends.

@@ -1,6 +1,8 @@
 package console
 
 import (
+	"slices"
+
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/protocol/config"
@@ -9,11 +11,6 @@ import (
 
 // Keys explains the keys that ParseOptions reads.
 func Keys() []service.Key {
-	isRegistryKey := func(rest string) bool {
-		_, ok := client.RegistryProperty("schema.registry." + rest)
-		return ok
-	}
-
 	own := []service.Key{
 		service.ListenersKey(DefaultURL),
 		service.LoginKeys(),
@@ -30,9 +27,6 @@ func Keys() []service.Key {
 			Name: registryclient.KeyURL, Kind: config.List,
 			Doc: "The URLs of the schema registry. By default, the profile's, or the one in the same process.",
 		},
-		{Name: "schema.registry.*", Includes: isRegistryKey, Doc: "An ssl key or a login for the schema registry."},
-		{Name: registryclient.KeyLogin, Kind: config.Password, Doc: "NAME:PASSWORD for the registry, if the console has no logins."},
-		{Name: registryclient.KeyToken, Kind: config.Password, Doc: "A token for the registry, if the console has no logins."},
 	}
-	return append(own, service.ClientKeys("", client.KnownProperty)...)
+	return slices.Concat(own, service.RegistryLoginKeys("the console"), service.ClientKeys("", client.KnownProperty))
 }

@@ -49,7 +49,7 @@ func listNodes(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	dirs, cordoned := health.LogDirs(q.ctx, q.client), reassign.Cordoned(q.ctx, q.client, cluster.Active())
+	dirs, cordoned := health.LogDirs(q.ctx, q.client), closedNodes(q, cluster.Active())
 	rows := []row{}
 	for _, n := range cluster.Nodes(dirs) {
 		rows = append(rows, row{n, nodes.LogDirs(dirs[n.ID]), cordoned[n.ID]})
@@ -100,8 +100,10 @@ func describeNode(q *request) (any, error) {
 	}{Details: found[0]}
 	if err := found[0].Unanswered; err != nil {
 		page.Unanswered = health.ErrorText(err)
-	} else if !page.Fenced {
-		page.Cordoned = reassign.Cordoned(q.ctx, q.client, []int32{id})[id]
+	} else if page.Fenced {
+		page.Cordoned = closedNodes(q, nil)[id]
+	} else {
+		page.Cordoned = closedNodes(q, []int32{id})[id]
 	}
 	return page, nil
 }

@@ -16,6 +16,8 @@ type drainResult struct {
 	Bytes   int64    `json:"bytes_to_copy"`
 	Ongoing int      `json:"ongoing"` // moves away from the node that had begun already
 	Notes   []string `json:"notes"`
+	// Balancer says that the balancer makes the moves, which may then differ from the plan.
+	Balancer bool `json:"balancer"`
 }
 
 func bytesToCopy(moves []placement.Move) (n int64) {
@@ -43,7 +45,12 @@ func previewDrain(q *request) (any, error) {
 		return nil, err
 	}
 	page, err := paginate(q, d.Moves)
-	return drainResult{list: list{reassign.Describe(page), len(d.Moves)}, Bytes: bytesToCopy(d.Moves), Ongoing: len(d.Ongoing)}, err
+	return drainResult{
+		list:     list{reassign.Describe(page), len(d.Moves)},
+		Bytes:    bytesToCopy(d.Moves),
+		Ongoing:  len(d.Ongoing),
+		Balancer: d.Delegable,
+	}, err
 }
 
 func drainNode(q *request) (any, error) {
@@ -70,6 +77,12 @@ func drainNode(q *request) (any, error) {
 		return nil, err
 	}
 	result := drainResult{Bytes: bytesToCopy(d.Moves), Ongoing: len(d.Ongoing), Notes: []string{}}
+	if d.Delegable && rate == 0 {
+		result.Balancer = true
+		result.Total = len(d.Moves)
+		return result, d.Delegate(q.ctx, q.client)
+	}
+
 	if err := d.Prepare(q.ctx, q.client, func(note string) { result.Notes = append(result.Notes, note) }); err != nil {
 		return nil, err
 	}
@@ -81,7 +94,10 @@ func drainNode(q *request) (any, error) {
 		return nil, err
 	}
 	result.Total = len(started)
-	return result, firstFailure(fails)
+	if err := firstFailure(fails); err != nil {
+		return nil, err
+	}
+	return result, d.KeepEmpty(q.ctx, q.client)
 }
 
 func undrainNode(q *request) (any, error) {
@@ -99,7 +115,7 @@ func undrainNode(q *request) (any, error) {
 	if _, ok := state.Broker(*body.ID); !ok {
 		return nil, nodes.Missing(*body.ID)
 	}
-	// The only note is about clusters that cannot close a node, so this one is open either way.
+	// The page shows whether the node stays closed, which is all that the notes are about.
 	return nil, nodes.Undrain(q.ctx, q.client, state, *body.ID, func(string) {})
 }
 

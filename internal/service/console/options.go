@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/service"
 )
 
@@ -90,11 +89,6 @@ func (o *Options) set(key, value string) (err error) {
 		return errors.New("the console has no such key; klamm console serve --help lists them")
 	}
 	return err
-}
-
-func (o *Options) hasRegistryLogin() bool {
-	return o.Registry[registryclient.KeyLogin] != "" || o.Registry[registryclient.KeyToken] != "" ||
-		strings.Contains(o.Registry[registryclient.KeyURL], "@")
 }
 
 func parseServiceURL(text string) (string, error) {

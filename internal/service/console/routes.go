@@ -43,6 +43,7 @@ func routes() []route {
 		applicationRoutes(),
 		sqlRoutes(),
 		nodeRoutes(),
+		balancerRoutes(),
 		securityRoutes(),
 		overviewRoutes(),
 		topicRoutes(),

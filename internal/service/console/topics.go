@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/delays"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/settings"
@@ -22,6 +23,7 @@ func topicRoutes() []route {
 		{"GET /topic", reads, describeTopic},
 		{"GET /topic/groups", reads, listReaders},
 		{"GET /topic/redrive", reads, listLetterWriters},
+		{"GET /topic/pending", reads, listPending},
 		{"GET /topic/config", reads, describeTopicConfig},
 		{"POST /topics/create", changes, createTopic},
 		{"POST /topic/config", changes, alterTopicConfig},
@@ -85,7 +87,13 @@ func describeTopic(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return topics.Describe(q.ctx, q.client, []kadm.TopicDetail{t}, q.client.Now(), 0, false)[0], nil
+
+	type page struct {
+		topics.Description
+		IsDelayTopic bool `json:"is_delay_topic"`
+	}
+	delayed, _ := delays.Among(q.ctx, q.client, kadm.TopicDetails{t.Topic: t}) // the page is useful without it
+	return page{topics.Describe(q.ctx, q.client, []kadm.TopicDetail{t}, q.client.Now(), 0, false)[0], len(delayed) > 0}, nil
 }
 
 // listReaders returns the groups of all types that have offsets in a topic, with only those offsets.

@@ -2,6 +2,7 @@ package services
 
 import (
 	"path/filepath"
+	"strconv"
 
 	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/service"
@@ -9,6 +10,8 @@ import (
 	"github.com/klamm/klamm/internal/service/connect/herder"
 	"github.com/klamm/klamm/internal/service/console"
 	"github.com/klamm/klamm/internal/service/registry"
+	"github.com/klamm/klamm/internal/service/restproxy"
+	"github.com/klamm/klamm/internal/service/scheduler"
 	"github.com/klamm/klamm/internal/service/sql"
 )
 
@@ -80,6 +83,34 @@ func parseSQL(properties map[string]string, prefix string, p Process) (*Config, 
 		Client: o.Client,
 		State:  "its command topic",
 		open:   func(env service.Env) (Service, error) { return sql.New(o, env) },
+	}, err
+}
+
+func restDefaults(n *Node) map[string]string {
+	return map[string]string{registryclient.KeyURL: n.URLs[Registry]}
+}
+
+func parseREST(properties map[string]string, prefix string, _ Process) (*Config, error) {
+	o, err := restproxy.ParseOptions(properties, prefix)
+	return &Config{
+		HTTP:   &o.HTTP,
+		Client: o.Client,
+		open:   func(env service.Env) (Service, error) { return restproxy.New(o, env) },
+	}, err
+}
+
+func parseScheduler(properties map[string]string, prefix string, p Process) (*Config, error) {
+	o, err := scheduler.ParseOptions(properties, prefix)
+	if n := p.Node; n != nil && o.Client["bootstrap.servers"] == "" { // otherwise it may serve another cluster
+		o.Name = "klamm-scheduler-node-" + strconv.Itoa(int(n.ID))
+		o.AwaitTopics = n.AwaitDelayTopics
+	}
+
+	return &Config{
+		HTTP:   &o.HTTP,
+		Client: o.Client,
+		State:  "the list of delay topics",
+		open:   func(env service.Env) (Service, error) { return scheduler.New(o, env) },
 	}, err
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/protocol/delay"
 )
 
 // Process is what a service's configuration depends on, besides its keys.
@@ -20,6 +21,8 @@ type Process struct {
 
 // Node is the node that services run beside.
 type Node struct {
+	// ID is the node's id.
+	ID int32
 	// Dev makes a service take a free port if its default one is in use, and lets connectors use the current directory.
 	Dev bool
 	// Ephemeral says that the node keeps its data in memory.
@@ -28,6 +31,8 @@ type Node struct {
 	DataDir string
 	// AwaitTopic returns nil once a topic exists.
 	AwaitTopic func(ctx context.Context, name string) error
+	// AwaitDelayTopics returns the delay topics once they differ from known.
+	AwaitDelayTopics func(ctx context.Context, known []delay.Topic) ([]delay.Topic, error)
 	// URLs has the services that have started, by name.
 	URLs map[string]string
 	// PrivatePaths are out of reach for connectors, and so are the files that Kafka's security keys name in PrivateConfigs.

@@ -16,15 +16,19 @@ import (
 	"github.com/klamm/klamm/internal/service/connect"
 	"github.com/klamm/klamm/internal/service/console"
 	"github.com/klamm/klamm/internal/service/registry"
+	"github.com/klamm/klamm/internal/service/restproxy"
+	"github.com/klamm/klamm/internal/service/scheduler"
 	"github.com/klamm/klamm/internal/service/sql"
 )
 
 // The names of the services.
 const (
-	Registry = "registry"
-	Connect  = "connect"
-	SQL      = "sql"
-	Console  = "console"
+	Registry  = "registry"
+	Connect   = "connect"
+	SQL       = "sql"
+	Scheduler = "scheduler"
+	Console   = "console"
+	REST      = "rest"
 )
 
 // httpsKeys is where most services take the certificate of their listeners.
@@ -36,7 +40,7 @@ type Kind struct {
 	Name string
 	// Title is what messages call it, and Label what klamm dev prints before its URL.
 	Title, Label string
-	// DefaultURL is where it listens by default.
+	// DefaultURL is where it listens by default, or "".
 	DefaultURL string
 	// ClientPrefix comes before the client properties of its own connection, and TLSPrefix before the ssl keys of its listeners.
 	ClientPrefix, TLSPrefix string
@@ -87,6 +91,14 @@ func All() []Kind {
 			parse:            parseSQL,
 		},
 		{
+			Name:      Scheduler,
+			Title:     "the scheduler",
+			Label:     "Scheduler",
+			TLSPrefix: httpsKeys,
+			Keys:      scheduler.Keys,
+			parse:     parseScheduler,
+		},
+		{
 			Name:       Console,
 			Title:      "the console",
 			Label:      "Console",
@@ -96,6 +108,19 @@ func All() []Kind {
 			Keys:       console.Keys,
 			defaults:   consoleDefaults,
 			parse:      parseConsole,
+		},
+		// It comes after the older services, so that klamm dev can still give one of them port 8082.
+		{
+			Name:             REST,
+			Title:            "the REST proxy",
+			Label:            "REST",
+			DefaultURL:       restproxy.DefaultURL,
+			TLSPrefix:        httpsKeys,
+			UsersOnly:        true,
+			ProcessesRecords: true,
+			Keys:             restproxy.Keys,
+			defaults:         restDefaults,
+			parse:            parseREST,
 		},
 	}
 }

@@ -22,6 +22,8 @@ interface Plan extends List<Planned> {
   bytes_to_copy: Int64;
   ongoing: number;
   notes: string[] | null;
+  /** The balancer makes the moves, unless there is a limit. */
+  balancer: boolean;
 }
 
 const columns: Column<Planned>[] = [
@@ -61,7 +63,8 @@ function DrainDialog({ id, onClose }: { id: number; onClose: () => void }): Reac
       loss={plan.isError ? undefined : `Node ${id} gives up all its partitions and takes no new ones.${fewerCopies}`}>
       <Checkbox label="Drop replicas that have no other node to go to" checked={fewer} onChange={setFewer} />
       <Loaded query={plan} rows={3}>{(data) => <Preview plan={data} />}</Loaded>
-      <Field label="Limit per second" placeholder="No limit" value={throttle} onChange={setThrottle}
+      {plan.data?.balancer && throttle === '' && <p className="muted">The balancer makes the moves, and may choose other nodes.</p>}
+      <Field label="Limit per second" placeholder={plan.data?.balancer ? "The balancer's limit" : 'No limit'} value={throttle} onChange={setThrottle}
         hint="What each node may copy, such as 50MB. After the moves, klamm partition verify removes the limit." />
     </ActionDialog>
   );
@@ -74,7 +77,7 @@ function UndrainDialog({ id, onClose }: { id: number; onClose: () => void }): Re
   };
   return (
     <ActionDialog title={`Undrain node ${id}`} submit="Undrain" command={klamm('node undrain', [String(id)])} run={run} onClose={onClose}>
-      <p>The node takes new partitions again. <code>klamm cluster rebalance</code> gives it its share of the existing ones.</p>
+      <p>The node takes new partitions again. The balancer or <code>klamm cluster rebalance</code> gives it its share of the existing ones.</p>
     </ActionDialog>
   );
 }

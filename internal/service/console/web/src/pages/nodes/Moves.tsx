@@ -32,7 +32,7 @@ function CancelButton({ move }: { move?: Move }): ReactNode {
       {(close) => (
         <ActionDialog title={`Cancel ${name}`} submit={move ? 'Stop the move' : 'Stop all moves'} run={run} onClose={close}
           command={klamm('partition cancel', move ? [`${move.topic}:${move.partition}`] : [])}
-          loss="What was copied so far is deleted, and partitions keep the replicas that they had before." />
+          loss="What was copied so far is deleted, and partitions keep the replicas that they had before. The balancer may start its own moves again unless it is paused." />
       )}
     </ActionButton>
   );
@@ -66,7 +66,7 @@ export function Moves(): ReactNode {
       {({ items, total }) =>
         total === 0 ? (
           <Empty title="No partitions are moving" command={klamm('cluster rebalance')}
-            text="Draining a node starts moves, and so does a rebalance. This command shows whether one is needed." />
+            text="The balancer, a drain and a rebalance start moves. This command shows whether any are needed." />
         ) : (
           <>
             <div className="row"><span className="muted grow">Moving {plural(total, 'partition')}</span><CancelButton /></div>

@@ -9,6 +9,7 @@ import { Page, Tabs } from '../../ui/Page';
 import { Loaded } from '../../ui/States';
 import { Table, type Column } from '../../ui/Table';
 import { Amount, Text } from '../../ui/Text';
+import { Balancer } from './Balancer';
 import { DrainButton } from './Drain';
 import { Moves } from './Moves';
 import { NodePage } from './NodePage';
@@ -48,9 +49,10 @@ function Cluster({ tab }: { tab: string | undefined }): ReactNode {
   const nodes = useGet<List<Node>>('/nodes', {}, { every });
   return (
     <Page title="Nodes" facts={nodes.data && facts(nodes.data.items)}>
-      <Tabs base={['nodes']} current={tab} tabs={[['nodes', 'Nodes'], ['placement', 'Placement'], ['moves', 'Moves']]} />
+      <Tabs base={['nodes']} current={tab} tabs={[['nodes', 'Nodes'], ['placement', 'Placement'], ['moves', 'Moves'], ['balancer', 'Balancer']]} />
       {tab === 'placement' && <Placement />}
       {tab === 'moves' && <Moves />}
+      {tab === 'balancer' && <Balancer />}
       {tab === undefined && (
         <Loaded query={nodes} rows={4}>
           {({ items }) => (
@@ -65,7 +67,7 @@ function Cluster({ tab }: { tab: string | undefined }): ReactNode {
   );
 }
 
-/** The nodes of the cluster, where replicas are, and which of them are moving. */
+/** The nodes of the cluster, where replicas are, which of them are moving, and why. */
 export default function Nodes({ path: [first, second] }: PageProps): ReactNode {
-  return first === undefined || first === 'placement' || first === 'moves' ? <Cluster tab={first} /> : <NodePage id={first} tab={second} />;
+  return first === undefined || ['placement', 'moves', 'balancer'].includes(first) ? <Cluster tab={first} /> : <NodePage id={first} tab={second} />;
 }

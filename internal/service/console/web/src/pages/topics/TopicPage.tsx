@@ -10,6 +10,7 @@ import { Status } from '../../ui/Text';
 import { RedriveButtons } from '../groups/Redrive';
 import { Config } from './Config';
 import { Partitions, Readers } from './Partitions';
+import { Pending } from './Pending';
 import { Produce } from './Produce';
 import { Records } from './Records';
 import type { Topic } from './topic';
@@ -20,6 +21,7 @@ const TopicAccess = lazy(async () => ({ default: (await import('../security/Topi
 const tabs: [string, string][] = [
   ['records', 'Records'], ['partitions', 'Partitions'], ['groups', 'Groups'], ['schema', 'Schema'], ['config', 'Configuration'], ['access', 'Access'],
 ];
+const delayTabs: [string, string][] = [...tabs.slice(0, 1), ['pending', 'Pending'], ...tabs.slice(1)];
 
 function DeleteDialog({ topic, onClose }: { topic: Topic; onClose: () => void }): ReactNode {
   const run = async (): Promise<string> => {
@@ -49,6 +51,8 @@ function View({ topic, tab }: { topic: Topic; tab?: string }): ReactNode {
   switch (tab) {
     case 'partitions':
       return <Partitions topic={topic} />;
+    case 'pending':
+      return <Pending topic={topic.name} />;
     case 'groups':
       return <Readers topic={topic} />;
     case 'schema':
@@ -78,7 +82,7 @@ export default function TopicPage({ name, tab }: { name: string; tab?: string })
       <Loaded query={query}>
         {(loaded) => (
           <>
-            <Tabs base={['topics', name]} current={tab} tabs={tabs} />
+            <Tabs base={['topics', name]} current={tab} tabs={loaded.is_delay_topic ? delayTabs : tabs} />
             <Suspense fallback={<Skeleton />}><View topic={loaded} tab={tab} /></Suspense>
           </>
         )}

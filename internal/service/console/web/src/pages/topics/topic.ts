@@ -21,6 +21,7 @@ export interface Topic {
   bytes: Int64;
   records_per_second: number | null;
   partitions: Partition[];
+  is_delay_topic: boolean;
 }
 
 /** The beginning of a key or a value. */

@@ -1,0 +1,48 @@
+package console
+
+import (
+	"context"
+
+	"github.com/klamm/klamm/internal/client/balancer"
+	"github.com/klamm/klamm/internal/client/health"
+	"github.com/klamm/klamm/internal/client/reassign"
+)
+
+func balancerRoutes() []route {
+	return []route{
+		{"GET /balancer", reads, describeBalancer},
+		{"POST /balancer/pause", changes, func(q *request) (any, error) { return nil, balancer.Pause(q.ctx, q.client) }},
+		{"POST /balancer/resume", changes, func(q *request) (any, error) { return nil, balancer.Resume(q.ctx, q.client) }},
+	}
+}
+
+func describeBalancer(q *request) (any, error) {
+	status, err := balancer.Describe(q.ctx, q.client)
+	if err != nil {
+		return nil, err
+	}
+
+	return struct {
+		*balancer.Status
+		Supported bool   `json:"supported"`
+		Summary   string `json:"summary"`
+		Remedy    string `json:"remedy"`
+	}{status, status.Supported, status.Summary(q.client.Now()), status.Remedy()}, nil
+}
+
+// closedNodes returns the nodes that take no new replicas: those among active that are cordoned, and all that are draining.
+func closedNodes(q *request, active []int32) map[int32]bool {
+	closed := reassign.Cordoned(q.ctx, q.client, active)
+
+	ctx, cancel := context.WithTimeout(q.ctx, health.Patience)
+	defer cancel()
+	status, err := balancer.Describe(ctx, q.client)
+	if err != nil {
+		return closed // the nodes are shown without a controller too
+	}
+
+	for _, n := range status.Nodes {
+		closed[n.ID] = closed[n.ID] || n.Draining
+	}
+	return closed
+}
