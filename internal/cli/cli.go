@@ -35,6 +35,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/share"
 	"github.com/klamm/klamm/internal/cli/sql"
 	"github.com/klamm/klamm/internal/cli/streams"
+	"github.com/klamm/klamm/internal/cli/team"
 	"github.com/klamm/klamm/internal/cli/token"
 	"github.com/klamm/klamm/internal/cli/topic"
 	"github.com/klamm/klamm/internal/cli/txn"
@@ -127,11 +128,12 @@ func Root(a *app.App) *cobra.Command {
 		root.AddCommand(cmds...)
 		top = append(top, cmds...)
 	}
-	add("run", run.Dev(a), demo.Command(a, Run), local.Noun(a), run.Server(a), run.Registry(a), run.Console(a),
+	add("run", run.Dev(a), demo.Command(a, Run), local.Noun(a), run.Server(a), run.Registry(a), run.Console(a), run.REST(a),
+		run.Scheduler(a),
 		properties.Init(a), properties.Noun(a), run.Format(a))
 	add("data", topic.Noun(a), recordcmd.Produce(a), recordcmd.Consume(a), recordcmd.Tail(a), group.Noun(a),
 		share.Noun(a), sql.Noun(a), streams.Noun(a), schemacmd.Noun(a), connectcmd.Noun(a), txn.Noun(a))
-	add("operate", cluster.Noun(a), cluster.Nodes(a), partition.Noun(a), user.Noun(a), token.Noun(a), acls.Noun(a), quota.Noun(a), explain.Command(a), debug.Clients(a), debug.Doctor(a), benchcmd.Noun(a), generate.Noun(a), dump.Noun(a), debug.Noun(a), profile.Noun(a))
+	add("operate", cluster.Noun(a), cluster.Nodes(a), partition.Noun(a), team.Noun(a), user.Noun(a), token.Noun(a), acls.Noun(a), quota.Noun(a), explain.Command(a), debug.Clients(a), debug.Doctor(a), benchcmd.Noun(a), generate.Noun(a), dump.Noun(a), debug.Noun(a), profile.Noun(a))
 	add(other, completion(a), man(a), version(a))
 	add(compat, kafka.Commands(a)...)
 	return root

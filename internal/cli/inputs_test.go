@@ -80,7 +80,7 @@ func TestFilesAreReadAsPeopleSaveThem(t *testing.T) {
 	}
 	u.run(0, `{"timestamp":"2026-01-31 15:04:05Z"}`+"\n"+`{"timestamp":"2026-01-31T15:04:05+0000"}`, "produce times -f json")
 	u.expect(0, "1769871845000,1769871845000,", "", "consume times -o start:end -f %d,")
-	u.expect(2, "has no field", "", "consume orders -o start -n 3 -f csv")
+	u.expect(2, "has no field", "", "consume orders -o start -n 3 -f xml")
 
 	u.run(0, "", "group import --apply", u.file("\ufeffbilling,orders,0,2\r\n"))
 	u.expect(0, "orders,0,2\n", "", "group export billing -f csv")

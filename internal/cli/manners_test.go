@@ -30,6 +30,7 @@ func leaves(f func(path string, c *cobra.Command)) {
 var verbsThatChange = []string{
 	"abort", "create", "alter", "clone", "delete", "redrive", "add-partitions", "trim", "empty", "import", "replay", "seek", "forget", "log-level", "use", "edit", "init", "man", "format", "produce",
 	"passwd", "renew", "move", "cancel", "elect", "add", "drain", "undrain", "remove", "rebalance", "up", "kill", "pause", "resume", "split", "heal", "down", "restore", "purge",
+	"upgrade", "downgrade",
 }
 
 // TestEveryCommandThatChangesSomethingHasADryRun covers commands with such a name, and those that are marked.
@@ -53,9 +54,9 @@ var printNothing = []string{
 	"profile edit", "profile delete", "debug bundle", "topic import", "topic replay", "topic delete", "topic purge",
 	"group delete", "group forget", "group export", "share delete", "share forget", "share redrive", "txn abort", "txn commit", "quota set", "quota clear", "acl grant", "acl revoke",
 	"local up", "local kill", "local pause", "local resume", "local split", "local heal", "local logs", "local down", "user add", "user passwd", "user delete", "token renew", "token delete",
-	"schema delete", "registry serve", "streams reset", "sql serve", "sql test", "console serve",
+	"schema delete", "registry serve", "streams reset", "sql serve", "sql test", "console serve", "scheduler serve", "rest serve",
 	"connect run", "connect serve", "connect create", "connect pause", "connect resume", "connect stop", "connect restart", "connect delete",
-	"connect snapshot",
+	"connect snapshot", "team delete", "cluster balancer pause", "cluster balancer resume",
 }
 
 // readRecords are the commands whose -o is the offset to start at and whose -f is the format.

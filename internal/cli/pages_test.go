@@ -31,6 +31,7 @@ type page struct {
 	dir  string
 	addr string // of the broker, for localhost:9092
 	node string // of its admin listener, for localhost:9644
+	rest string // of its REST proxy, for localhost:8082; empty unless the page uses it
 	ran  int
 
 	again int // how often commands with --timeout were repeated
@@ -89,6 +90,10 @@ func TestPagesAreTrue(t *testing.T) {
 			if filepath.Base(path) == "schemas.md" {
 				p.addr = runDev(t, env, "--data-dir", filepath.Join(p.dir, "klamm-data"), "--override", "admin.listener="+p.node,
 					"--override", "klamm.registry.listeners=http://127.0.0.1:"+p.ports[0])
+			} else if filepath.Base(path) == "use-http.md" {
+				p.rest = net.JoinHostPort("127.0.0.1", p.ports[0])
+				p.addr = runDev(t, env, "--data-dir", filepath.Join(p.dir, "klamm-data"), "--override", "admin.listener="+p.node,
+					"--override", "klamm.rest.listeners=http://"+p.rest)
 			} else if filepath.Base(path) == "secure.md" {
 				p.addr = runDev(t, env, "--data-dir", filepath.Join(p.dir, "klamm-data"), "--secure="+filepath.Join(p.dir, "klamm-secure"), "--override", "admin.listener="+p.node)
 			} else {
@@ -206,11 +211,17 @@ func (p *page) run(text string, blocks []transcript.Block) {
 
 // here replaces the addresses and the directory in a page with those of the test.
 func (p *page) here(text string) string {
+	if p.rest != "" {
+		text = strings.ReplaceAll(text, "localhost:8082", p.rest)
+	}
 	return strings.NewReplacer("localhost:9092", p.addr, "localhost:9644", p.node).Replace(text)
 }
 
 // there is the reverse of here.
 func (p *page) there(text string) string {
+	if p.rest != "" {
+		text = strings.ReplaceAll(text, p.rest, "localhost:8082")
+	}
 	host, port, _ := net.SplitHostPort(p.addr)
 	_, admin, _ := net.SplitHostPort(p.node)
 	text = strings.NewReplacer(p.addr, "localhost:9092", p.node, "localhost:9644", p.dir+"/", "", p.dir, ".").Replace(text)

@@ -293,11 +293,14 @@ func (e *exporting) record(r *kgo.Record) error {
 	if e.blocks != nil {
 		return e.blocks.record(r)
 	}
-	e.line = e.form.Append(e.line[:0], r)
+	var err error
+	if e.line, err = e.form.Format(e.line[:0], &records.Decoded{Record: *r}); err != nil {
+		return err
+	}
 	if len(e.line) > records.MaxLine { // it could not be imported
 		return fmt.Errorf("offset %d of partition %d: its line is %w; use --binary", r.Offset, r.Partition, &text.LimitError{Limit: records.MaxLine})
 	}
-	_, err := e.w.Write(e.line)
+	_, err = e.w.Write(e.line)
 	return err
 }
 

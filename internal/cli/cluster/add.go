@@ -25,8 +25,10 @@ func add(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "add ID", Short: "Give a new node its share of the partitions, or print the configuration to start it with", Args: app.Exactly("ID"),
 		Example: "  klamm node add 4 --print-config 10.0.0.4:9092 >server.properties   # for klamm server on the new machine\n  klamm node add 4 --wait            # once it runs; waits until it has joined\n  klamm node add 4 --dry-run",
-		Long: "A node joins the cluster by itself when it starts, and gets replicas of new topics. This command\nalso moves its share of the existing partitions there. " +
-			"With --print-config, it prints the\nserver.properties of a node that is yet to be started.",
+		Long: "A node joins the cluster by itself when it starts, and gets replicas of new topics. The balancer\n" +
+			"also moves its share of the existing partitions there, and this command watches. If the balancer is\n" +
+			"off or holds back, or with --throttle, the command moves them itself. With --print-config, it prints\n" +
+			"the server.properties of a node that is yet to be started.",
 	}
 	flags := planning.AddFlags(c)
 	listen := c.Flags().String("print-config", "", "print the server.properties of a new node that listens on this host:port")
@@ -60,6 +62,18 @@ func add(a *app.App) *cobra.Command {
 			if b, _ := s.Broker(id); b.Cordoned {
 				return &failure.Error{Code: failure.CodeRefused, What: fmt.Sprintf("node %d was drained", id), Try: fmt.Sprintf("klamm node undrain %d", id)}
 			}
+
+			if !flags.Throttled() && balancerFills(ctx, cl, s, id) {
+				if done, err := fillByBalancer(ctx, a, cl, flags, s, id); done || err != nil {
+					return err
+				}
+
+				a.Say("the balancer holds back, so this command fills node %d itself", id)
+				if s, err = reassign.Look(ctx, cl); err != nil {
+					return err
+				}
+			}
+
 			plan := s.Plan()
 			unmet := plan.Fill(id, tolerance)
 			sayGaps(a, s, unmet)

@@ -11,9 +11,10 @@ import (
 func Noun(a *app.App) *cobra.Command {
 	return app.Noun("cluster", "", "Inspect and balance a cluster: health, version, configuration", `  klamm cluster info
   klamm cluster health
-  klamm cluster rebalance
+  klamm cluster balancer
   klamm cluster config --all`,
-		info(a), healthCommand(a), rebalance(a), config(a), id(a), copyCluster(a), compare(a), recoverCluster(a))
+		info(a), healthCommand(a), balancerCommand(a), rebalance(a), config(a), id(a), upgrade(a), downgrade(a),
+		copyCluster(a), compare(a), recoverCluster(a))
 }
 
 // Nodes returns klamm node.

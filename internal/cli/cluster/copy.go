@@ -23,6 +23,7 @@ import (
 	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/security/acl"
+	"github.com/klamm/klamm/internal/security/team"
 )
 
 // copyCluster returns klamm cluster copy.
@@ -377,6 +378,9 @@ func (p *copying) quotas(ctx context.Context) {
 		p.compared++
 		name, entry, said := humanize.QuotaEntity(q.Entity), kadm.AlterClientQuotaEntry{Entity: q.Entity}, []string(nil)
 		for _, v := range q.Values {
+			if v.Key == team.KeyFull { // it describes the records of this cluster, which are not copied
+				continue
+			}
 			if has, ok := there[name][v.Key]; !ok || has != v.Value {
 				entry.Ops = append(entry.Ops, kadm.AlterClientQuotaOp{Key: v.Key, Value: v.Value})
 				said = append(said, v.Key+"="+strconv.FormatFloat(v.Value, 'f', -1, 64))

@@ -25,50 +25,71 @@ func drain(a *app.App) *cobra.Command {
 		Use: "drain ID", Short: "Move all partitions away from a node, so that it can be removed", Args: app.Exactly("ID"),
 		Example: "  klamm node drain 3 --dry-run\n  klamm node drain 3 --wait --throttle 50MB\n  klamm node drain 3 --fewer-replicas   # where no other node is left for a replica",
 		Long: "Move all partitions away from a node. It takes no new ones from then on, its leaderships move at\nonce, and its replicas are copied to other nodes. " +
-			"A node that has failed for good can be drained too.\nRun the command again to continue or to see the progress.",
+			"A node that has failed for good can be drained too.\nRun the command again to continue or to see the progress.\n\n" +
+			"If the balancer is on, it makes the moves, and continues without this command. With --throttle or\n" +
+			"--fewer-replicas, the command makes them itself. klamm node undrain ends a drain.",
 	}
 	flags := planning.AddFlags(c)
 	fewer := c.Flags().Bool("fewer-replicas", false, "where no other node is left for a replica, do without it")
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteNodes())
 	c.RunE = withNodeID(func(c *cobra.Command, id int32) error {
 		return flags.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
-			d, err := nodes.PlanDrain(s, id, nodes.DrainOptions{FewerReplicas: *fewer})
+			d, err := nodes.PlanDrain(s, id, nodes.DrainOptions{FewerReplicas: *fewer, Throttled: flags.Throttled()})
 			if err != nil {
 				return err
 			}
-			if !*flags.Dry {
-				if err := d.Prepare(ctx, cl, func(note string) { a.Say("%s", note) }); err != nil {
-					return err
-				}
+
+			if d.Delegable {
+				return drainByBalancer(ctx, a, cl, flags, s, d, id)
 			}
-			if err := flags.CarryOut(ctx, a, c, cl, d.Moves, nil, d.Ongoing...); err != nil || *flags.Dry {
-				return err
-			}
-			holds := true
-			for pause := 0; holds && (pause == 0 || flags.Waits() && pause < 50 && client.Sleep(ctx, 100*time.Millisecond)); pause++ {
-				// Even if all moves have ended, the broker that is asked may need a moment to notice.
-				s, err := reassign.Look(ctx, cl)
-				if err != nil {
-					return err
-				}
-				holds = nodes.Held(s, id) > 0
-			}
-			if holds {
-				a.Say("run klamm node drain %d --wait to wait for the end", id)
-				return nil
-			}
-			a.Say("node %d holds no partitions; stop it, and run klamm node remove %d", id, id)
-			return nil
+			return drainByMoves(ctx, a, c, cl, flags, d, id)
 		})
 	})
 	return c
 }
 
+// drainByMoves starts the moves of a drain itself.
+func drainByMoves(
+	ctx context.Context, a *app.App, c *cobra.Command, cl *client.Client, flags *planning.Flags, d *nodes.Drain, id int32,
+) error {
+	if !*flags.Dry {
+		if err := d.Prepare(ctx, cl, func(note string) { a.Say("%s", note) }); err != nil {
+			return err
+		}
+	}
+	if err := flags.CarryOut(ctx, a, c, cl, d.Moves, nil, d.Ongoing...); err != nil || *flags.Dry {
+		return err
+	}
+	if err := d.KeepEmpty(ctx, cl); err != nil {
+		return err
+	}
+
+	holds := true
+	for pause := 0; holds && (pause == 0 || flags.Waits() && pause < 50 && client.Sleep(ctx, 100*time.Millisecond)); pause++ {
+		// Even if all moves have ended, the broker that is asked may need a moment to notice.
+		s, err := reassign.Look(ctx, cl)
+		if err != nil {
+			return err
+		}
+		holds = nodes.Held(s, id) > 0
+	}
+	if holds {
+		a.Say("run klamm node drain %d --wait to wait for the end", id)
+		return nil
+	}
+	sayDrained(a, id)
+	return nil
+}
+
+func sayDrained(a *app.App, id int32) {
+	a.Say("node %d holds no partitions; stop it, and run klamm node remove %[1]d", id)
+}
+
 // undrain returns klamm node undrain.
 func undrain(a *app.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "undrain ID", Short: "Let a drained node take partitions again", Args: app.Exactly("ID"),
-		Example: "  klamm node undrain 3 && klamm cluster rebalance --apply --wait",
+		Use: "undrain ID", Short: "End a drain, and let the node take partitions again", Args: app.Exactly("ID"),
+		Example: "  klamm node undrain 3",
 	}
 	dry := app.DryRunFlag(c)
 	form := app.OutputFlag(c)
@@ -84,7 +105,11 @@ func undrain(a *app.App) *cobra.Command {
 				}
 			}
 			if form.Human() {
-				a.Say("node %d %s new partitions again; klamm cluster rebalance gives it its share of the others", id, app.Verb(*dry, "takes", "would take"))
+				filler := "klamm cluster rebalance"
+				if s.Balancer.On() {
+					filler = "the balancer"
+				}
+				a.Say("node %d %s new partitions again; %s gives it its share of the others", id, app.Verb(*dry, "takes", "would take"), filler)
 				return nil
 			}
 			return app.PrintList(a, form, app.List[nodeID]{Items: []nodeID{{id}}, Columns: []app.Column[nodeID]{{Name: "node_id"}}})

@@ -22,7 +22,7 @@ func healthCommand(a *app.App) *cobra.Command {
 		Use: "health", Short: "Check the health of the cluster", Args: app.Exactly(),
 		Long: "Check the health of the cluster and its services. The exit code is 6 if a check fails. A warning does not fail.\n\n" +
 			"With --wait, the command ends when the cluster is healthy: all nodes serve clients, all voters vote\nand all replicas are in sync. In a rolling restart, the next node may stop then.\n" +
-			"It does not wait for services.",
+			"It does not wait for services or the balancer.",
 		Example: "  klamm cluster health\n  klamm cluster health --wait --timeout 5m              # then the next node may stop\n  klamm cluster health --exit-when ready --timeout 1m   # the same\n  klamm cluster health --watch",
 	}
 	form := app.OutputFlag(c)
@@ -56,6 +56,9 @@ func healthCommand(a *app.App) *cobra.Command {
 				}
 				if k.Check == health.Services && (health.Report{k}).Err() != nil {
 					a.Say("note: a service cannot do its work: %s", k.Detail)
+				}
+				if k.Check == health.Balancer && (health.Report{k}).Err() != nil {
+					a.Say("note: the balancer has %s", k.Detail)
 				}
 			}
 			return nil

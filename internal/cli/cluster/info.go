@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -11,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/features"
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
 )
@@ -27,6 +29,9 @@ type infoPage struct {
 	InternalTopics  int     `json:"internal_topics"`
 	Partitions      int     `json:"partitions"`
 	Bytes           *int64  `json:"bytes"` // of all replicas; null if unknown
+
+	// UnraisedFeatures are Klamm's own features that klamm cluster upgrade would raise.
+	UnraisedFeatures []string `json:"unraised_features"`
 }
 
 // info returns klamm cluster info.
@@ -48,6 +53,8 @@ func info(a *app.App) *cobra.Command {
 				p.Partitions += len(t.Partitions)
 			}
 			p.Version, p.MetadataVersion = health.CommonVersion(health.Versions(ctx, cl, p.Brokers))
+			levels, _ := features.Describe(ctx, cl) // like the version, they may be unknown
+			p.UnraisedFeatures = features.Unraised(levels)
 			if dirs := health.LogDirs(ctx, cl); len(dirs) > 0 {
 				n := int64(0)
 				dirs.Each(func(d kadm.DescribedLogDir) { n += d.Size() })
@@ -83,6 +90,9 @@ func (p *infoPage) print(w io.Writer) {
 	}
 	t.Row("Version", humanize.OrDash(p.Version))
 	t.Row("Metadata version", humanize.OrDash(p.MetadataVersion))
+	if len(p.UnraisedFeatures) > 0 {
+		t.Row("Not raised", strings.Join(p.UnraisedFeatures, ", ")+"; klamm cluster upgrade raises the feature levels")
+	}
 	topics := fmt.Sprint(p.Topics)
 	if p.InternalTopics > 0 {
 		topics += fmt.Sprintf(" and %d internal", p.InternalTopics)

@@ -41,6 +41,9 @@ func rebalance(a *app.App) *cobra.Command {
 				sayHoldings(a, s, before, plan.Holdings())
 			}
 			sayGaps(a, s, unmet)
+			if len(moves) > 0 && s.Balancer.On() {
+				a.Say("note: the balancer is on, and evens out the load by itself; it leaves what this command moves in place for a day")
+			}
 
 			if err := flags.CarryOut(ctx, a, c, cl, moves, nil); err != nil {
 				return err
@@ -72,6 +75,8 @@ func sayGaps(a *app.App, s *reassign.State, unmet []placement.Unmet) {
 		switch {
 		case b.Stale:
 			a.Say("warning: node %d did not report its sizes, so the plan may be uneven; try: klamm node describe %[1]d", b.ID)
+		case s.Balancer.On() && s.Balancer.Draining(b.ID) && nodes.Held(s, b.ID) > 0:
+			a.Say("the balancer is draining node %d, so this plan leaves it out", b.ID)
 		case b.Fenced && nodes.Held(s, b.ID) > 0:
 			a.Say("node %d is down and keeps its replicas; if it never comes back: klamm node drain %[1]d", b.ID)
 		case b.Cordoned && nodes.Held(s, b.ID) > 0:

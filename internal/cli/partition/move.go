@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/planning"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/balancer"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/reassign"
@@ -94,7 +95,11 @@ func move(a *app.App) *cobra.Command {
 				plan.LeadMoved()
 			}
 			ongoing := slices.DeleteFunc(s.Moving, func(mv placement.Move) bool { return !picked.Lookup(mv.Topic, mv.ID) })
-			return flags.CarryOut(ctx, a, c, cl, plan.Moves(), fails, ongoing...)
+			moves := plan.Moves()
+			if s.Balancer.On() && len(moves) > 0 && *factor == 0 {
+				a.Say("note: after a day, the balancer may move these partitions again to even out the load")
+			}
+			return flags.CarryOut(ctx, a, c, cl, moves, fails, ongoing...)
 		})
 	})
 	return c
@@ -242,6 +247,9 @@ func cancel(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if len(now) > 0 {
+				warnOfRestarts(ctx, a, cl, now)
+			}
 			if !*dry {
 				var more []*failure.Error
 				if now, more, err = reassign.Cancel(ctx, cl, now); err != nil {
@@ -262,6 +270,21 @@ func cancel(a *app.App) *cobra.Command {
 	return c
 }
 
+// warnOfRestarts says that the balancer may start again what is about to be canceled.
+func warnOfRestarts(ctx context.Context, a *app.App, cl *client.Client, moving []reassign.Moving) {
+	status, err := balancer.Describe(ctx, cl)
+	if err != nil || !status.On() {
+		return // the moves can be canceled all the same
+	}
+
+	for _, mv := range moving {
+		if _, own := status.Move(mv.Topic, mv.Partition); own || slices.ContainsFunc(mv.Removing, status.Draining) {
+			a.Say("warning: the balancer may start such moves again; to prevent that, run klamm cluster balancer pause first")
+			return
+		}
+	}
+}
+
 // result is a row of verify.
 type result struct {
 	Topic     string  `json:"topic"`
@@ -275,7 +298,8 @@ func verify(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "verify [TOPIC[:PARTITIONS]...]", Short: "Check that all moves have ended, and remove their limits",
 		Example: "  klamm partition verify\n  klamm partition verify orders && echo done",
-		Long:    "Check that no partition is moving or has replicas that are not in sync. Then remove the limits\nthat --throttle has left behind. The exit code is 6 if a partition is not done yet. " + topics.SelectionHelp,
+		Long: "Check that no partition is moving or has replicas that are not in sync. Then remove the limits\nthat --throttle has left behind. The exit code is 6 if a partition is not done yet.\n" +
+			"The balancer's moves count only if they drain a node or replace a replica that is out of sync. " + topics.SelectionHelp,
 	}
 	form := app.OutputFlag(c)
 	dry := app.DryRunFlag(c)
@@ -283,21 +307,14 @@ func verify(a *app.App) *cobra.Command {
 	c.RunE = withSelections(func(c *cobra.Command, want []topics.Selection) error {
 		return planning.Run(a, c, func(ctx context.Context, cl *client.Client, s *reassign.State) error {
 			found, fails := topics.Select(ctx, cl, s.Topics, want)
-			now, err := reassign.List(ctx, cl, nil)
-			if err != nil {
-				return err
-			}
 			var open []result
 			for _, p := range found {
-				r := result{p.Topic, p.Partition, p.Replicas, reassign.NewPartition(p).State}
-				if slices.ContainsFunc(now, func(mv reassign.Moving) bool { return mv.Topic == p.Topic && mv.Partition == p.Partition }) {
-					r.State = "moving"
-				}
+				r := result{p.Topic, p.Partition, p.Replicas, s.Verify(p)}
 				if r.State != reassign.StateOK && r.State != reassign.StateElsewhere {
 					open = append(open, r)
 				}
 			}
-			if !*dry && len(now) == 0 {
+			if !*dry && !s.ClientsMove() {
 				var ids []int32
 				for _, b := range s.Brokers {
 					if !slices.Contains(s.Fenced, b.ID) {

@@ -37,6 +37,9 @@ func AddFlags(c *cobra.Command) *Flags {
 // Waits reports whether --wait was given.
 func (f *Flags) Waits() bool { return *f.wait }
 
+// Throttled reports whether --throttle was given.
+func (f *Flags) Throttled() bool { return *f.throttle != "" }
+
 // Rate returns the value of --throttle, 0 for none.
 func (f *Flags) Rate(c *cobra.Command) (int64, error) {
 	if *f.throttle == "" {

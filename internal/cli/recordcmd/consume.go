@@ -157,6 +157,9 @@ func (o *consuming) run(c *cobra.Command, flags *FormFlags, topics []string) err
 	if err != nil {
 		return err
 	}
+	if o.offsets && flags.layout == records.CSV {
+		return app.Usage(c, "--offsets cannot be combined with -f csv; add %%p and %%o to --columns")
+	}
 	committed, err := o.Committed(c)
 	if err != nil {
 		return err

@@ -18,35 +18,43 @@ after the start (in TO: after FROM), -N before the end, or a time (@2026-01-31T1
 For example, start:end is everything so far, @-1h:now the last hour, and @2026-01-31:1d one day.`
 
 // FormHelp is the part of a command's help that explains -f.
-const FormHelp = `-f is json, for one object per line, or a text in the record format of franz-go and rpk:
+const FormHelp = `-f is json, for one object per line; csv, for a column for each field of JSON values; or a text in
+the record format of franz-go and rpk:
   %k key, %v value, %h{%k=%v } headers, %t topic, %p partition, %o offset, %d timestamp,
   %d{go[2006-01-02 15:04:05]} timestamp as a date, %K %V %H lengths, %% percent sign, \t \n`
 
 // FormFlags holds the flags of a command that prints records.
 type FormFlags struct {
 	layout, key, value string
+	columns            []string
 	changed            func(string) bool
 }
 
 // NewFormFlags adds -f, --key and --value to a command. layout is the default of -f.
 func NewFormFlags(c *cobra.Command, layout string) *FormFlags {
 	f := &FormFlags{changed: c.Flags().Changed}
-	c.Flags().StringVarP(&f.layout, "format", "f", layout, `output format: json, or a text such as %p %o %k %v\n (default "`+layout+`")`)
+	c.Flags().StringVarP(&f.layout, "format", "f", layout,
+		`output format: json, csv, or a text such as %p %o %k %v\n (default "`+layout+`")`)
 	c.Flags().Lookup("format").DefValue = "" // pflag would double the backslash
 	c.Flags().StringVar(&f.key, "key", "text", "print keys as text, json, hex or base64")
 	c.Flags().StringVar(&f.value, "value", "text", "print values as text, json, hex or base64")
+	c.Flags().StringSliceVar(&f.columns, "columns", nil,
+		"with -f csv: fields, or %k %v %t %p %o %d (default: the first record's fields)")
 	for _, name := range []string{"key", "value"} {
 		_ = c.RegisterFlagCompletionFunc(name, app.CompleteValues(records.ShownAs()...))
 	}
-	_ = c.RegisterFlagCompletionFunc("format", app.CompleteValues("json", `%k\t%v\n`, `%p %o %k %v\n`))
+	_ = c.RegisterFlagCompletionFunc("format", app.CompleteValues("json", records.CSV, `%k\t%v\n`, `%p %o %k %v\n`))
 	return f
 }
 
 // Form returns the Form that the flags describe. pretty reports whether the output is a terminal.
 func (f *FormFlags) Form(c *cobra.Command, pretty bool) (*records.Form, error) {
-	form := records.FormOptions{Layout: f.layout, Pretty: pretty, Escape: pretty}
-	if f.layout != "json" && !strings.Contains(f.layout, "%") {
-		return nil, app.Usage(c, `-f %s: the format has no field; use json, or a text such as '%%k,%%v\n'`, f.layout)
+	form := records.FormOptions{Layout: f.layout, Columns: f.columns, Pretty: pretty, Escape: pretty}
+	if f.layout != "json" && f.layout != records.CSV && !strings.Contains(f.layout, "%") {
+		return nil, app.Usage(c, `-f %s: the format has no field; use json, csv, or a text such as '%%k,%%v\n'`, f.layout)
+	}
+	if len(f.columns) > 0 && f.layout != records.CSV {
+		return nil, app.Usage(c, "--columns needs -f csv")
 	}
 	var err error
 	if form.Key, err = records.ParseShown(f.key); err != nil {
@@ -106,6 +114,8 @@ type Sink struct {
 	prefix func([]byte, *kgo.Record) []byte
 	line   []byte
 
+	current records.Decoded // a field, so that no record allocates one
+
 	decoding *Decoding // nil without --decode
 	hint     func()    // called for the first value that seems to have a schema; may be nil
 }
@@ -123,11 +133,7 @@ func (s *Sink) Print(r *kgo.Record) error {
 	if s.prefix != nil {
 		s.line = s.prefix(s.line, r)
 	}
-	if s.decoding == nil {
-		s.line = s.form.Append(s.line, r)
-	} else if decoded, err := s.decoding.convert(r, !s.decoding.filtered); err == nil {
-		s.line = s.form.AppendDecoded(s.line, &decoded)
-	} else {
+	if err := s.format(r); err != nil {
 		return err
 	}
 	if s.hint != nil && subjects.LooksEncoded(r) {
@@ -140,6 +146,19 @@ func (s *Sink) Print(r *kgo.Record) error {
 	s.Records++
 	s.Bytes += int64(len(r.Key) + len(r.Value))
 	return nil
+}
+
+// format appends a record to the line.
+func (s *Sink) format(r *kgo.Record) (err error) {
+	s.current = records.Decoded{Record: *r}
+	if s.decoding != nil {
+		if s.current, err = s.decoding.convert(r, !s.decoding.filtered); err != nil {
+			return err
+		}
+	}
+
+	s.line, err = s.form.Format(s.line, &s.current)
+	return err
 }
 
 // Flush writes the buffer.

@@ -13,6 +13,7 @@ import (
 	"maps"
 	"math"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,19 +41,22 @@ func Produce(a *app.App) *cobra.Command {
   seq 1000 | klamm produce orders
   printf 'a\t1\nb\t2\n' | klamm produce orders -f '%k\t%v\n'
   klamm produce orders -k customer-7 -H source=shop < events.txt
+  klamm produce orders --file orders.csv -f csv --key-column id
+  echo hello | klamm produce orders.later --delay 5m
   klamm produce orders --encode < orders.jsonl   # as Avro, Protobuf or JSON Schema
   klamm consume orders -o start:end -f json | klamm produce copy -f json
   klamm produce orders -f json --file a.jsonl --file b.jsonl --dry-run`,
 		Long: "Produce records from standard input or files. By default, every line is the value of a record.\n" +
 			"Without TOPIC, the input must name the topic of each record.\n\n" +
-			"-f is json, for objects like those of klamm consume -f json, or a text in the record format of\nfranz-go and rpk:\n" +
+			"-f csv turns each row into a JSON object, and -f array each element of a JSON array into a value.\n" +
+			"-f json reads what klamm consume -f json writes. Any other text is a record format of franz-go and rpk:\n" +
 			"  %k key, %v value, %h headers, %t topic, %p partition, %d timestamp in ms, %K %V %H lengths, \\t \\n",
 	}
 	f := c.Flags()
 	p := producing{app: a}
-	f.StringVarP(&p.layout, "format", "f", `%v\n`, `input format: json, or a text such as %k\t%v\n (default "%v\n")`)
+	f.StringVarP(&p.layout, "format", "f", `%v\n`, `input format: json, csv, array, or a text such as %k\t%v\n (default "%v\n")`)
 	f.Lookup("format").DefValue = "" // pflag would double the backslash
-	_ = c.RegisterFlagCompletionFunc("format", app.CompleteValues("json", `%v\n`, `%k\t%v\n`))
+	_ = c.RegisterFlagCompletionFunc("format", app.CompleteValues("json", records.CSV, records.Array, `%v\n`, `%k\t%v\n`))
 	f.StringArrayVar(&p.files, "file", nil, "input file, or - for standard input (repeatable; default: standard input)")
 	f.StringVarP(&p.key, "key", "k", "", "key of every record")
 	f.Int32VarP(&p.partition, "partition", "p", -1, "partition of every record (default: from the input or the key)")
@@ -62,6 +66,8 @@ func Produce(a *app.App) *cobra.Command {
 	f.BoolVar(&p.tombstone, "tombstone", false, "turn empty values into null, which deletes the key in a compacted topic")
 	f.BoolVar(&p.binary, "binary", false, "keep byte order marks, UTF-16 and CRLF in lines as they are")
 	f.StringVar(&p.rate, "rate", "", "maximum number of records per second")
+	p.table = newTableFlags(c)
+	p.delay = newDelayFlags(c)
 	encodings := []*encodeFlags{newEncodeFlags(a, c, schema.Key, "encode-key", "key-"), newEncodeFlags(a, c, schema.Value, "encode", "")}
 	a.RegistryFlag(c)
 	client := NewProducerFlags(c, "", 10*time.Millisecond)
@@ -86,6 +92,9 @@ func Produce(a *app.App) *cobra.Command {
 			}
 			if encoder != nil {
 				p.encoders = append(p.encoders, encoder)
+			}
+			if encoder != nil && p.layout == records.CSV {
+				p.table.Fields = encoder.FieldKinds(p.topic) // the encoder of values comes last
 			}
 		}
 		if *dry {
@@ -198,6 +207,8 @@ type producing struct {
 	tombstone   bool
 	binary      bool
 	rate        string
+	table       *tableFlags
+	delay       *delayFlags
 
 	base   kgo.Record
 	time   time.Time // of every record; zero for none
@@ -215,6 +226,12 @@ func (p *producing) check(c *cobra.Command) error {
 	}
 	if p.topic == "" && p.layout != "json" && !strings.Contains(strings.ReplaceAll(p.layout, "%%", ""), "%t") {
 		return app.Usage(c, "TOPIC is missing")
+	}
+	if err := p.table.check(c, p.layout); err != nil {
+		return err
+	}
+	if err := p.delay.check(c, p.topic, p.app.Time()); err != nil {
+		return err
 	}
 	if p.keyed {
 		p.base.Key = []byte(p.key)
@@ -298,6 +315,7 @@ func (p *producing) prepare(in *records.JSONRecord) (*kgo.Record, error) {
 		r.Timestamp = p.time
 	}
 	r.Headers = append(r.Headers, p.base.Headers...)
+	p.delay.apply(r)
 	return r, nil
 }
 
@@ -327,8 +345,19 @@ func (p *producing) eachOf(ctx context.Context, name string, write func(*kgo.Rec
 	}
 	note := func(format string, args ...any) { p.app.Say("%s: %s", where, fmt.Sprintf(format, args...)) }
 	encodes := len(p.encoders) > 0
-	options := records.SourceOptions{Layout: p.layout, Binary: p.binary, Quotes: encodes, Note: note}
+	if p.layout == `%v\n` && strings.EqualFold(filepath.Ext(name), ".csv") {
+		note("each line is a record; -f csv makes a JSON object of each row")
+	}
+
+	options := records.SourceOptions{
+		Layout: p.layout, Table: p.table.ReadOptions, Arrays: true, Binary: p.binary, Quotes: encodes, Note: note,
+	}
 	src, err := records.NewSource(Interruptible(ctx, in), options)
+	if err != nil {
+		return err
+	}
+	defer src.Close()
+
 	for err == nil {
 		var read *records.JSONRecord
 		if read, err = src.Next(); err != nil {
@@ -358,12 +387,19 @@ func (p *producing) eachOf(ctx context.Context, name string, write func(*kgo.Rec
 // run writes all input.
 func (p *producing) run(c *cobra.Command, opts []kgo.Opt) error {
 	a, ctx := p.app, c.Context()
-	cl, err := a.Client(ctx, c, append(append(opts, records.WriterOptions()...), kgo.AllowAutoTopicCreation())...)
+	opts = append(opts, records.WriterOptions()...)
+	if !p.delay.isSet() { // a topic that the broker creates is no delay topic
+		opts = append(opts, kgo.AllowAutoTopicCreation())
+	}
+	cl, err := a.Client(ctx, c, opts...)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
 	p.client = cl
+	if err := p.delay.checkTopic(ctx, cl, p.topic); err != nil {
+		return err
+	}
 	p.announce(ctx)
 	var bar *app.Progress
 	if app.IsTerminal(a.In) && len(p.files) == 0 { // without a progress line, which would overwrite what is typed
@@ -387,10 +423,13 @@ func (p *producing) run(c *cobra.Command, opts []kgo.Opt) error {
 	}
 	records, bytes := w.Written()
 	a.Say("%s", app.Summary(records, bytes, " written to "+to, time.Since(began)))
-	if in != nil {
-		return p.unreadable(in, "; the records before it were written")
+	switch {
+	case in == nil:
+		return nil
+	case records == 0:
+		return p.unreadable(in, "; nothing was written")
 	}
-	return nil
+	return p.unreadable(in, "; the records before it were written")
 }
 
 // unreadable returns the failure for input that does not match its format.
@@ -444,6 +483,9 @@ func (p *producing) dryRun(c *cobra.Command, flags *ProducerFlags) error {
 		return err
 	}
 	defer cl.Close()
+	if err := p.delay.checkTopic(c.Context(), cl, p.topic); err != nil {
+		return err
+	}
 	err = p.each(c.Context(), func(r *kgo.Record) error {
 		t := topics[r.Topic]
 		if t == nil {

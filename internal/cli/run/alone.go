@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -27,6 +28,9 @@ import (
 // loadRetryDelay is the pause between two attempts to read a service's state at the start.
 const loadRetryDelay = 250 * time.Millisecond
 
+// anyURL stands in for the default URL of a service that has none, when an error suggests another port.
+const anyURL = "http://localhost:9030"
+
 // serveCommand is what tells one klamm NAME serve from the others.
 type serveCommand struct {
 	kind services.Kind
@@ -47,7 +51,7 @@ type serveCommand struct {
 func (s *serveCommand) attach(a *app.App, c *cobra.Command) *cobra.Command {
 	s.level = levelFlag(c)
 	c.Flags().StringVar(&s.file, "config", "", s.configHelp)
-	c.Flags().StringVar(&s.listen, "listen", "", s.listenHelp+" (default "+s.kind.DefaultURL+")")
+	c.Flags().StringVar(&s.listen, "listen", "", s.listenHelp+" (default "+cmp.Or(s.kind.DefaultURL, "none")+")")
 	c.Flags().StringArrayVar(&s.overrides, "override", nil, "property that overrides the file, as key=value (repeatable)")
 	c.Flags().BoolVar(&s.insecure, "insecure-listen", false, "allow a service without logins that other machines can reach")
 	c.RunE = func(c *cobra.Command, _ []string) error { return s.run(a, c) }
@@ -173,7 +177,8 @@ func runAlone(c *cobra.Command, config *services.Config, env service.Env, prepar
 	}
 	instance, err := config.Open(env)
 	if err != nil {
-		return app.StartFailure(err, kind.Title, c.CommandPath()+" --listen "+nextPort(kind.DefaultURL), c.CommandPath()+" --help")
+		return app.StartFailure(err, kind.Title, c.CommandPath()+" --listen "+nextPort(cmp.Or(kind.DefaultURL, anyURL)),
+			c.CommandPath()+" --help")
 	}
 
 	ctx, stop := context.WithCancel(c.Context())
@@ -219,9 +224,14 @@ func load(ctx context.Context, s services.Service, timeout time.Duration, what s
 	}
 }
 
-// nextPort returns a service's default URL with the port after its own.
+// nextPort returns a service's default URL with the next port that is not the default of another.
 func nextPort(defaultURL string) string {
 	host, port, _ := humanize.CutLast(defaultURL, ":")
 	number, _ := strconv.Atoi(port)
-	return host + ":" + strconv.Itoa(number+1)
+	next := host + ":" + strconv.Itoa(number+1)
+
+	if slices.ContainsFunc(services.All(), func(k services.Kind) bool { return k.DefaultURL == next }) {
+		return nextPort(next)
+	}
+	return next
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/klamm/klamm/internal/data/registryconfig"
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/service"
 	"github.com/klamm/klamm/internal/service/registry"
 	"github.com/klamm/klamm/internal/service/services"
@@ -40,9 +41,10 @@ type beside struct {
 	private []string
 	// validator is the node's, or nil.
 	validator *validation.Validator
-	// awaitTopic and hasTopic are the node's.
-	awaitTopic func(context.Context, string) error
-	hasTopic   func(string) bool
+	// awaitTopic, hasTopic and awaitDelayTopics are the node's.
+	awaitTopic       func(context.Context, string) error
+	hasTopic         func(string) bool
+	awaitDelayTopics func(context.Context, []delay.Topic) ([]delay.Topic, error)
 
 	mu        sync.Mutex           // guards instances
 	instances []*services.Instance // those that have started
@@ -159,13 +161,15 @@ func (s *beside) process(cfg nodeconfig.Config) services.Process {
 		Connectors: Connectors(s.app),
 		Insecure:   s.insecure,
 		Node: &services.Node{
-			Dev:            s.dev,
-			Ephemeral:      s.ephemeral,
-			DataDir:        cfg.LogDirs[0],
-			AwaitTopic:     s.awaitTopic,
-			URLs:           s.urls(),
-			PrivatePaths:   slices.Concat(s.private, paths, userFiles(s.app)),
-			PrivateConfigs: configs,
+			ID:               cfg.NodeID,
+			Dev:              s.dev,
+			Ephemeral:        s.ephemeral,
+			DataDir:          cfg.LogDirs[0],
+			AwaitTopic:       s.awaitTopic,
+			AwaitDelayTopics: s.awaitDelayTopics,
+			URLs:             s.urls(),
+			PrivatePaths:     slices.Concat(s.private, paths, userFiles(s.app)),
+			PrivateConfigs:   configs,
 		},
 	}
 }

@@ -68,22 +68,23 @@ func completeConsole(a *app.App, c *cobra.Command, properties map[string]string)
 		console.KeyConnectURL: known.Connect,
 		console.KeySQLURL:     known.SQL,
 	}
-	if !namesRegistry(properties) { // a login for one registry is not for another
-		for name, value := range known.Registry {
-			defaults["schema.registry."+strings.TrimPrefix(name, "schema.registry.")] = value
-		}
-	}
+	addRegistry(properties, known.Registry)
 
 	maps.Copy(defaults, properties)
 	maps.Copy(properties, defaults)
 	return nil
 }
 
-func namesRegistry(properties map[string]string) bool {
+// addRegistry adds the properties of a known registry to those of a service, unless they say anything about a registry. A login
+// for one is not for another.
+func addRegistry(properties, known map[string]string) {
 	for key := range properties {
 		if _, ok := client.RegistryProperty(key); ok {
-			return true
+			return
 		}
 	}
-	return false
+
+	for name, value := range known {
+		properties["schema.registry."+strings.TrimPrefix(name, "schema.registry.")] = value
+	}
 }

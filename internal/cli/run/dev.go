@@ -38,7 +38,7 @@ func Dev(a *app.App) *cobra.Command {
 		Long: "Run a broker for development. Only this machine can connect to it. It keeps its data in\n" +
 			"./klamm-data, and creates topics when they are first used. A schema registry runs beside it on port 8081,\n" +
 			"a Connect worker on port 8083, whose connectors may use files in the current directory, a SQL server on port 8088,\n" +
-			"and the web console on port 9021.\n\n" +
+			"a REST proxy on port 8082, and the web console on port 9021.\n\n" +
 			"With --secure, clients need TLS and a login, as in production. ./klamm-secure has files with which the usual\n" +
 			"clients connect; klamm itself needs none.",
 	}

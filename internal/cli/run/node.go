@@ -62,6 +62,7 @@ func (p *process) run(ctx context.Context) error {
 	}
 	p.services.awaitTopic = n.AwaitTopic
 	p.services.hasTopic = n.HasTopic
+	p.services.awaitDelayTopics = n.AwaitDelayTopics
 	stopServices, err := p.services.start(p.cfg, i, p.log, metrics)
 	if err == nil {
 		p.ready(i)

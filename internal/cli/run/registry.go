@@ -27,7 +27,7 @@ _schemas, and takes over an existing one with its ids. You can run several insta
 If the brokers require a login, so does the registry, and the cluster's ACLs decide what a user may do.`,
 		Example: `  klamm registry serve -b localhost:9092
   klamm registry serve --config schema-registry.properties     # Confluent's file
-  klamm registry serve -b localhost:9092 --listen http://localhost:8082`,
+  klamm registry serve -b localhost:9092 --listen http://localhost:8084`,
 	}
 	serve := &serveCommand{
 		kind:       services.Named(services.Registry),

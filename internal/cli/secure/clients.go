@@ -8,9 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
 	"path/filepath"
-	"strings"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client/failure"
@@ -78,15 +76,16 @@ func (d *Dir) WriteClients(brokers []string, force bool) (kept []string, err err
 
 // client returns the content of a file for clients.
 func (d *Dir) client(name string, brokers []string) []byte {
-	text, err := templates.ReadFile(path.Join("clients", name+".txt"))
-	if err != nil {
-		panic(err) // the file is part of this program
+	l := Login{
+		Dir:         d.clients(""),
+		Brokers:     brokers,
+		User:        Admin,
+		Password:    d.passwords[Admin],
+		Mechanism:   "SCRAM-SHA-512",
+		TLS:         true,
+		Authorities: d.ca,
 	}
-	list, _ := json.Marshal(brokers)
-	return []byte(strings.NewReplacer(
-		"{{brokers}}", strings.Join(brokers, ","), "{{list}}", strings.Trim(string(list), "[]"), "{{user}}", Admin, "{{password}}", d.passwords[Admin], "{{jaas}}", d.jaas(Admin),
-		"{{ca}}", filepath.ToSlash(d.clients(authorityFile)), "{{pem}}", strings.ReplaceAll(strings.TrimSpace(string(d.ca)), "\n", "\\n\\\n"), "{{file}}", d.clients(name),
-	).Replace(string(text)))
+	return l.client(name)
 }
 
 // ClientFile returns the path of the file in dir with which klamm itself connects.

@@ -344,5 +344,5 @@ func (d *Dir) Settings(id int32, account, at string) []string {
 
 // jaas returns the line of JAAS configuration with which a user logs in.
 func (d *Dir) jaas(user string) string {
-	return fmt.Sprintf(`org.apache.kafka.common.security.scram.ScramLoginModule required username="%s" password="%s";`, user, d.passwords[user])
+	return jaas(user, d.passwords[user])
 }

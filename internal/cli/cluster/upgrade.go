@@ -1,0 +1,148 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/features"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/protocol/balancing"
+)
+
+// upgrade returns klamm cluster upgrade.
+func upgrade(a *app.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "upgrade", Short: "Raise all feature levels, once every node runs the new release", Args: app.Exactly(),
+		Example: "  klamm cluster upgrade --dry-run\n  klamm cluster upgrade",
+		Long: "Raise each feature level to the highest that every node supports. This turns on what a new release\n" +
+			"has added, such as the balancer. Older releases cannot join the cluster afterward, until\n" +
+			"klamm cluster downgrade has lowered the levels again. The command fails if some nodes run an older\n" +
+			"release than others. It installs nothing, and leaves kraft.version as it is.",
+	}
+	form := app.OutputFlag(c)
+	dry := app.DryRunFlag(c)
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, _ []string) error {
+		all, err := features.Describe(ctx, cl)
+		if err != nil {
+			return err
+		}
+
+		changes := features.Upgrade(all)
+		if err := changeLevels(ctx, a, cl, form, changes, dry); err != nil {
+			return err
+		}
+
+		tooOld := checkReleases(all)
+		if len(changes) > 0 {
+			a.Say("%s %s", app.Verb(*dry, "raised", "would raise"), humanize.Count(len(changes), "feature level"))
+			sayConsequences(a, changes)
+		} else if tooOld == nil {
+			a.Say("nothing to raise: the feature levels are the highest that the nodes support")
+		}
+		return tooOld
+	})
+	return c
+}
+
+// downgrade returns klamm cluster downgrade.
+func downgrade(a *app.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "downgrade", Short: "Turn off Klamm's own feature levels, before a rollback to release 0.4", Args: app.Exactly(),
+		Example: "  klamm cluster downgrade --dry-run\n  klamm cluster downgrade",
+		Long: "Lower the feature levels that begin with klamm. to 0, so that nodes of release 0.4 can join the\n" +
+			"cluster again. What depends on them stops, such as the balancer. Partitions stay where they are,\n" +
+			"and running moves finish. klamm cluster upgrade raises the levels again.",
+	}
+	form := app.OutputFlag(c)
+	dry := app.DryRunFlag(c)
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, _ []string) error {
+		all, err := features.Describe(ctx, cl)
+		if err != nil {
+			return err
+		}
+
+		changes := features.Downgrade(all)
+		if err := changeLevels(ctx, a, cl, form, changes, dry); err != nil {
+			return err
+		}
+
+		levels := humanize.Count(len(changes), "feature level")
+		switch {
+		case len(changes) == 0:
+			a.Say("nothing to lower: none of Klamm's own features is on")
+		case *dry:
+			a.Say("would lower %s", levels)
+		default:
+			a.Say("lowered %s; you can now install release 0.4, on one node at a time", levels)
+		}
+		return nil
+	})
+	return c
+}
+
+// changeLevels makes the changes, or only validates them in a dry run, and prints them.
+func changeLevels(ctx context.Context, a *app.App, cl *client.Client, form *app.Form, changes []features.Change, dry *bool) error {
+	change := features.Apply
+	if *dry {
+		change = features.Validate
+	}
+	if err := change(ctx, cl, changes); err != nil {
+		return err
+	}
+
+	if len(changes) == 0 && form.Human() {
+		return nil
+	}
+	return app.PrintList(a, form, app.List[features.Change]{
+		Items:   changes,
+		Columns: []app.Column[features.Change]{{Name: "feature"}, {Name: "from_level"}, {Name: "to_level"}},
+	})
+}
+
+// sayConsequences says what raised levels start, and how to go back.
+func sayConsequences(a *app.App, changes []features.Change) {
+	if slices.ContainsFunc(changes, func(c features.Change) bool { return c.Feature == balancing.Feature }) {
+		a.Say("this lets the balancer move partitions, unless it is paused; klamm cluster balancer shows what it does")
+	}
+	if slices.ContainsFunc(changes, func(c features.Change) bool { return c.Own }) {
+		a.Say("to roll back to release 0.4, run klamm cluster downgrade first")
+	}
+
+	for _, c := range changes {
+		if !c.Own {
+			a.Say("to go back, if the cluster allows it: klamm kafka-features --bootstrap-server HOST:PORT downgrade --feature %s=%d",
+				c.Feature, c.From)
+		}
+	}
+}
+
+// checkReleases returns a failure that names the nodes that support less than others.
+func checkReleases(all []features.Feature) error {
+	var old []int32
+	var levels []string
+	for _, f := range all {
+		if len(f.OldNodes) > 0 {
+			old = append(old, f.OldNodes...)
+			levels = append(levels, fmt.Sprintf("%s=%d", f.Name, f.Newest))
+		}
+	}
+	if len(old) == 0 {
+		return nil
+	}
+
+	slices.Sort(old)
+	old = slices.Compact(old)
+	return &failure.Error{
+		Code: failure.CodeRefused,
+		What: fmt.Sprintf(humanize.Pick(len(old), "node %s is too old", "nodes %s are too old"), humanize.IDs(old)),
+		Why:  "only the other nodes support " + strings.Join(levels, ", "),
+		Try:  "install the same release on all nodes, and run klamm cluster upgrade again",
+	}
+}
