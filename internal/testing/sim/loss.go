@@ -131,5 +131,10 @@ func (r *run) chooseOldCopy() (*Machine, kadm.TopicDetails) {
 // in sync, and is nil otherwise.
 func (r *run) loseData(m *Machine, inSync kadm.TopicDetails) {
 	r.degraded = true
+	for _, p := range inSync[thinTopic].Partitions {
+		if r.balanced && len(p.Replicas) < 3 { // its only copy may have moved to this machine since
+			r.thin.moved(p.Partition)
+		}
+	}
 	r.thin.lose(m.ID, inSync[thinTopic].Partitions)
 }

@@ -44,6 +44,13 @@ func (r *run) remove(m *Machine) error {
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
+	for err := r.setDrain(m, true); err != nil; err = r.setDrain(m, true) { // or the balancer would fill it again
+		if ctx.Err() != nil {
+			return fmt.Errorf("it cannot be drained: %w", err)
+		}
+		time.Sleep(time.Second)
+	}
+
 	adm := kadm.NewClient(cl)
 	for {
 		topics, err := adm.ListTopicsWithInternal(ctx)

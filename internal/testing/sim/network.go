@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -54,6 +55,7 @@ type host struct {
 	off   bool // it has no power, or is paused: it is silent
 	life  int  // counts its processes; those before are dead
 	conns map[*connection]struct{}
+	sent  atomic.Int64 // bytes
 }
 
 // connection has the network's side of both ends.
@@ -120,6 +122,14 @@ func (n *Network) Hosts() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Sorted(maps.Keys(n.hosts))
+}
+
+// Traffic returns how many bytes a host has sent, and how many connections it has now.
+func (n *Network) Traffic(name string) (sent int64, connections int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	h := n.host(name)
+	return h.sent.Load(), len(h.conns)
 }
 
 func (n *Network) set(from, to string, t trouble) {
@@ -275,6 +285,9 @@ func (n *Network) carry(c *connection, from, to *memnet.Conn, sender, receiver s
 		_, there := n.host(receiver).conns[c]
 		return here && there
 	}
+	n.mu.Lock()
+	sent := &n.host(sender).sent
+	n.mu.Unlock()
 	buf := make([]byte, 16<<10)
 	for {
 		k, err := from.Read(buf)
@@ -285,6 +298,7 @@ func (n *Network) carry(c *connection, from, to *memnet.Conn, sender, receiver s
 			break
 		}
 		if k > 0 {
+			sent.Add(int64(k))
 			if _, err := to.Write(buf[:k]); err != nil {
 				_ = from.CloseRead()
 				break

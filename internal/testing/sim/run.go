@@ -41,13 +41,17 @@ type run struct {
 	state    *state       // of the compacted topic; nil in runs without it
 	rights   *rights      // of clients that log in; nil in runs without them
 	revived  *restoration // a topic that is deleted and restored; nil in runs without it
+	queues   *queues      // nil in runs without delayed records and retries
 	accounts *accounts    // nil in runs without an operator
 	thin     *thin        // nil in runs without an operator
 	// degraded says that a copy of the data or a vote was lost, and that the cluster has not been seen in sync since.
 	degraded bool
 	// cautious says that a partition waits for a second log to compare with, however long that takes.
 	cautious bool
-	victim   *Machine // the one that was picked last
+	// balanced says that the balancer is quick, and that nodes are drained.
+	balanced bool
+	draining []*Machine // whose drains are to end
+	victim   *Machine   // the one that was picked last
 	faults   []fault
 	heal     []func() // ends the present faults
 	said     []string
@@ -132,6 +136,11 @@ func (r *run) run(length time.Duration) []string {
 			return []string{"no topic: " + err.Error()}
 		}
 	}
+	if r.queues != nil {
+		if err := r.queues.prepare(r); err != nil {
+			return []string{"no queues: " + err.Error()}
+		}
+	}
 	if r.operated() {
 		if err := r.prepareOperator(); err != nil {
 			return []string{"no topic: " + err.Error()}
@@ -186,6 +195,9 @@ func (r *run) run(length time.Duration) []string {
 			others.Go(func() { r.load.copy(late, 80+i) })
 		}
 		others.Go(func() { r.load.audit(late, 90) })
+	}
+	if r.queues != nil {
+		r.queues.start(ctx, late, &sending, &others)
 	}
 	if r.sharers > 0 {
 		if err := r.load.fromTheStart(late); err != nil {
@@ -247,6 +259,11 @@ func (r *run) run(length time.Duration) []string {
 		if r.sharers > 0 {
 			r.shared()
 		}
+		if r.queues != nil {
+			for _, problem := range r.queues.finish(late) {
+				r.problem("%s", problem)
+			}
+		}
 	}
 	giveUp()
 	if len(r.problems) > 0 {
@@ -256,6 +273,9 @@ func (r *run) run(length time.Duration) []string {
 	others.Wait()
 	if lapsErr != nil {
 		r.problem("%v", lapsErr)
+	}
+	if len(r.problems) == 0 {
+		r.stopBalancer()
 	}
 	if len(r.problems) == 0 {
 		r.checkAgreement()
@@ -370,6 +390,9 @@ func (r *run) recover() {
 	for len(r.problems) == 0 {
 		r.supervise()
 		why := r.notReady()
+		if why == "" {
+			why = r.endDrains()
+		}
 		if why == "" {
 			why = r.load.inSync(context.Background(), cl)
 		}

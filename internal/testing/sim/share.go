@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"time"
 
@@ -22,12 +23,25 @@ const sharers = "sharers"
 
 // fromTheStart lets the share group begin with the first record.
 func (l *load) fromTheStart(ctx context.Context) error {
+	configs := []string{"share.auto.offset.reset=earliest"}
+	if l.seed%2 == 0 { // released records wait, also across failovers, while others pass them
+		configs = append(configs, "klamm.share.redelivery.delay.ms=500", "klamm.share.redelivery.delay.max.ms=4000")
+	}
+	return l.configureGroup(ctx, sharers, configs...)
+}
+
+// configureGroup sets a group's configs, each of which is key=value.
+func (l *load) configureGroup(ctx context.Context, group string, configs ...string) error {
 	cl := l.client("admin")
 	defer cl.Close()
-	earliest := "earliest"
+
 	q, r := kmsg.NewPtrIncrementalAlterConfigsRequest(), kmsg.NewIncrementalAlterConfigsRequestResource()
-	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeGroupConfig, sharers
-	r.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: &earliest}}
+	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeGroupConfig, group
+	for _, config := range configs {
+		key, value, _ := strings.Cut(config, "=")
+		r.Configs = append(r.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: &value})
+	}
+
 	q.Resources = append(q.Resources, r)
 	for {
 		a, err := q.RequestWith(ctx, cl)

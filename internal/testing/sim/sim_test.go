@@ -24,6 +24,8 @@ var (
 	plain     = flag.Bool("plain", false, "leave out transactions, share groups and streams groups, which take most of the time")
 	only      = flag.String("faults", "", "only these faults of operators, separated by commas, such as oldCopy,absence")
 	limits    = flag.Bool("limits", false, "start offsets, sequence numbers and producer epochs near their limits in all runs")
+	balanced  = flag.Bool("balanced", false, "hasten the balancer and drain nodes in all runs")
+	queued    = flag.Bool("queues", false, "run delayed records and share groups with retries in all runs")
 	keep      = flag.Bool("keep", false, "save histories and logs also when nothing fails")
 )
 
@@ -59,7 +61,13 @@ func simulate(t *testing.T, seed uint64) {
 	if err := r.chooseOperator(*only); err != nil {
 		t.Fatal(err)
 	}
+	if *balanced || *only == "" && seed%11 < 4 {
+		r.hastenBalancer()
+	}
 	r.limits = *limits || seed%7%3 == 1
+	if *queued || !*plain && seed%5 == 2 {
+		r.queues = newQueues(r.load)
+	}
 	if *verbose {
 		r.tell = os.Stderr
 	}
@@ -71,8 +79,8 @@ func simulate(t *testing.T, seed uint64) {
 		t.Errorf("seed %d: %s", seed, p)
 	}
 	if len(problems) > 0 {
-		t.Logf("the same faults again: make sim SIMTIME=%s SEED=%d SIMFLAGS='-plain=%t -limits=%t -faults=%s'",
-			*eachTime, seed, *plain, *limits, *only)
+		t.Logf("the same faults again: make sim SIMTIME=%s SEED=%d SIMFLAGS='-plain=%t -limits=%t -balanced=%t -queues=%t -faults=%s'",
+			*eachTime, seed, *plain, *limits, *balanced, *queued, *only)
 	}
 	if len(problems) > 0 || *keep {
 		dir, err := r.save()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 
@@ -18,7 +19,8 @@ import (
 // A client may do what an ACL allows, on every broker and after a restart, and nothing else.
 func TestACLsDecideWhatClientsMayDo(t *testing.T) {
 	t.Parallel()
-	c, as := mutualTLS(t, "authorizer.class.name="+acl.StandardAuthorizer, "super.users=User:node1;User:node2;User:node3;User:admin")
+	c, as := mutualTLS(t, "authorizer.class.name="+acl.StandardAuthorizer,
+		"super.users=User:node1;User:node2;User:node3;User:admin")
 	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Patience)
 	defer cancel()
 	admin := kadm.NewClient(c.Client(t, as("admin")))
@@ -71,4 +73,37 @@ func create(t *testing.T, ctx context.Context, admin *kadm.Client, b *kadm.ACLBu
 	if err != nil || len(r) != 1 || r[0].Err != nil {
 		t.Errorf("creating an ACL: %v, %v", r, err)
 	}
+}
+
+// The scheduler writes to a delay topic's target on behalf of whoever has created the topic.
+func TestADelayTopicGivesNoRightToItsTarget(t *testing.T) {
+	t.Parallel()
+	c, as := mutualTLS(t, "authorizer.class.name="+acl.StandardAuthorizer,
+		"super.users=User:node1;User:node2;User:node3;User:admin")
+	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Patience)
+	defer cancel()
+
+	admin, alice := kadm.NewClient(c.Client(t, as("admin"))), kadm.NewClient(c.Client(t, as("alice")))
+	if _, err := admin.CreateTopic(ctx, 1, 3, nil, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	allow := func(topic string, op kadm.ACLOperation) {
+		rule := kadm.NewACLs().Topics(topic).Allow("User:alice").AllowHosts("*").Operations(op)
+		create(t, ctx, admin, rule.ResourcePatternType(kadm.ACLPatternLiteral))
+	}
+	createLater := func() kadm.CreateTopicResponse {
+		result, _ := alice.CreateTopic(ctx, -1, 3, map[string]*string{"klamm.delay.target": new(" orders")}, "later")
+		return result
+	}
+
+	allow("later", kadm.OpCreate)
+	c.Until(t, "only the right to write is missing", func(context.Context) bool {
+		return strings.Contains(createLater().ErrMessage, "not allowed to write to topic orders")
+	})
+
+	allow("orders", kadm.OpWrite)
+	c.Until(t, "the delay topic is created", func(context.Context) bool {
+		result := createLater()
+		return result.Topic == "later" && (result.Err == nil || errors.Is(result.Err, kerr.TopicAlreadyExists))
+	})
 }

@@ -37,6 +37,8 @@ var allowed = map[string][]string{
 
 	"protocol/properties": {"config"},
 	"protocol/placement":  {},
+	"protocol/balancing":  {},
+	"protocol/delay":      {"config"},
 
 	"kafka/backoff":  {},
 	"kafka/errclass": {},
@@ -49,11 +51,13 @@ var allowed = map[string][]string{
 	"security/sasl":  {"auth", "backoff", "config", "jaas", "keystore", "scram", "wire"},
 	"security/scram": {},
 	"security/quota": {"metadata"},
+	"security/team":  {"config", "metadata", "wire"},
 
 	"security/jaas":     {},
 	"security/keystore": {},
 
 	"process/budget":     {},
+	"process/cadence":    {},
 	"process/stages":     {},
 	"process/logging":    {"auth"},
 	"process/httpserver": {"auth", "sasl"},
@@ -66,15 +70,16 @@ var allowed = map[string][]string{
 	"data/apicurio":       {"schema"},
 	"data/timeformat":     {},
 	"data/values":         {"schema"},
-	"data/convert":        {"apicurio", "jsonscan", "registryclient", "registryconfig", "schema", "values"},
+	"data/convert":        {"apicurio", "registryclient", "registryconfig", "schema", "values"},
 
 	"storage/disk":      {"backoff"},
 	"storage/wal":       {"disk", "record"},
 	"storage/offheap":   {},
 	"storage/commitlog": {"config", "disk", "offheap", "record", "wal"},
 
-	"cluster/controller": {"backoff", "config", "metadata", "quota", "scram", "wire"},
+	"cluster/controller": {"backoff", "config", "metadata", "quota", "scram", "security/team", "wire"},
 	"cluster/quorum":     {"commitlog", "config", "controller", "disk", "feed", "metadata", "record", "wire"},
+	"cluster/balancer":   {"config", "controller", "metadata", "placement", "wire"},
 	"cluster/feed":       {"metadata"},
 	"cluster/bootstrap":  {"backoff", "metadata", "wire"},
 	"cluster/detector":   {"controller", "metadata", "wire"},
@@ -95,15 +100,15 @@ var allowed = map[string][]string{
 	"broker/rpc":       {"auth", "disk", "sasl", "wire"}, // disk: the handle of a file range
 	"broker/server":    {"auth", "backoff", "config", "disk", "quota", "rpc", "sasl", "wire"},
 	"broker/api": {
-		"auth", "broker/group", "commitlog", "config", "controller", "coordinator", "delivery", "machine", "metadata",
-		"quota", "record", "replica", "rpc", "schema", "share", "sharestate", "telemetry", "txn", "wire",
+		"acl", "auth", "broker/group", "commitlog", "config", "controller", "coordinator", "delivery", "machine", "metadata",
+		"quota", "record", "replica", "rpc", "schema", "security/team", "share", "sharestate", "telemetry", "txn", "wire",
 	},
 
 	"node/faults": {"api", "metadata", "rpc", "wire"},
 	"node/memnet": {},
 
 	"node/nodeconfig": {
-		"acl", "api", "auth", "bootstrap", "broker/group", "commitlog", "config", "controller", "coordinator",
+		"acl", "api", "auth", "balancer", "bootstrap", "broker/group", "commitlog", "config", "controller", "coordinator",
 		"delivery", "jaas", "keystore", "metadata", "properties", "quorum", "replica", "sasl", "scram", "server",
 		"sharestate", "telemetry", "txn",
 	},
@@ -116,20 +121,21 @@ var allowed = map[string][]string{
 		"nodeconfig", "quorum", "replica", "rpc", "sasl", "scram", "server", "telemetry", "version", "wire",
 	},
 	"node": {
-		"acl", "admin", "api", "auth", "broker/group", "commitlog", "config", "controller", "coordinator", "delivery",
+		"acl", "admin", "api", "auth", "balancer", "broker/group", "commitlog", "config", "controller", "coordinator", "delivery",
 		"disk", "feed", "logging", "membership", "metadata", "nodeconfig", "peer", "quorum", "quota", "record",
-		"replica", "rpc", "sasl", "scram", "server", "sharestate", "stages", "telemetry", "txn", "wire",
+		"replica", "rpc", "sasl", "scram", "security/team", "server", "sharestate", "stages", "telemetry", "txn", "wire",
 	},
 
 	"client": {
-		"acl", "auth", "backoff", "config", "fetch", "jaas", "keystore", "placement", "properties", "record",
-		"registryclient", "sasl", "schema", "scram", "taskmeta",
+		"acl", "auth", "backoff", "balancing", "config", "fetch", "jaas", "keystore", "placement", "properties", "record",
+		"registryclient", "sasl", "schema", "scram", "security/team", "taskmeta",
 	},
 
-	"service":            {"access", "auth", "client", "config", "httpserver", "statelog"},
+	"service":            {"access", "auth", "client", "config", "httpserver", "registryclient", "statelog"},
 	"service/access":     {"client"},
 	"service/statelog":   {"backoff", "client", "errclass", "fetch", "transact"},
 	"service/registry":   {"access", "auth", "client", "config", "schema", "service", "statelog", "version"},
+	"service/scheduler":  {"client", "config", "errclass", "fetch", "member", "record", "service", "transact"},
 	"service/validation": {"registryclient", "schema"},
 
 	"service/connect/transform": {"jsonscan", "timeformat", "values"},
@@ -187,10 +193,11 @@ var allowed = map[string][]string{
 		"access", "acl", "client", "config", "connectclient", "engine", "herder", "placement", "registryclient", "schema",
 		"service", "spec", "sqlclient", "syntax", "types", "version",
 	},
-	"service/services": {"connect", "console", "herder", "registry", "registryclient", "service", "sql"},
+	"service/restproxy": {"access", "client", "config", "delay", "jsonscan", "registryclient", "schema", "service", "version"},
+	"service/services":  {"connect", "console", "herder", "registry", "registryclient", "restproxy", "scheduler", "service", "sql"},
 
 	"connector": {
-		"file", "httpsink", "jdbc", "mqtt", "mysql", "postgres", "rabbitmq", "search", "storage",
+		"file", "httpsink", "jdbc", "logfile", "mqtt", "mysql", "otlp", "postgres", "rabbitmq", "search", "storage", "syslog",
 	},
 	"connector/database": {},
 	"connector/jdbc":     {"database", "unavailable"},
@@ -199,7 +206,12 @@ var allowed = map[string][]string{
 	"connector/binlog":   {},
 	"connector/ddl":      {},
 	"connector/mysql":    {"binlog", "database", "ddl", "debezium"},
-	"connector/file":     {"unavailable"},
+	"connector/file":     {"tail", "unavailable"},
+	"connector/tail":     {},
+	"connector/logfile":  {"intake", "tail"},
+	"connector/intake":   {},
+	"connector/syslog":   {"intake"},
+	"connector/otlp":     {"intake"},
 
 	"connector/unavailable": {},
 	"connector/ledger":      {"unavailable"},
@@ -211,16 +223,16 @@ var allowed = map[string][]string{
 	"connector/rabbitmq":    {"ledger", "unavailable"},
 
 	"cli": {
-		"acl", "admin", "auth", "backoff", "catalog", "client", "config", "connect", "connect/rest", "connectclient",
+		"acl", "admin", "auth", "backoff", "balancing", "catalog", "client", "config", "connect", "connect/rest", "connectclient",
 		"connector", "console", "disk", "engine", "exec", "format", "herder", "jaas", "keystore", "logging", "node",
 		"nodeconfig", "placement", "plan", "properties", "record", "registry", "registryclient", "registryconfig", "sasl", "schema",
 		"scram", "service", "services", "spec", "sql", "sqlclient", "sqltest", "store", "syntax", "task", "timeformat",
-		"transact", "types", "validation", "version",
+		"security/team", "transact", "types", "validation", "version",
 	},
 }
 
 // basic lists the packages that every other may import.
-var basic = []string{"kafka/backoff", "process/budget", "protocol/code", "protocol/text"}
+var basic = []string{"kafka/backoff", "process/budget", "process/cadence", "protocol/balancing", "protocol/code", "protocol/delay", "protocol/text"}
 
 // embedding lists the packages under internal that the module's root package may import.
 var embedding = []string{"config", "disk", "faults", "memnet", "node", "nodeconfig"}

@@ -1,0 +1,253 @@
+package sim
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/kafka/backoff"
+	"github.com/klamm/klamm/internal/kafka/transact"
+	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/service"
+	"github.com/klamm/klamm/internal/service/scheduler"
+)
+
+// Transactions write delayed records to one topic, and schedulers that are killed and paused move them to another.
+const (
+	delayedTopic = "later"
+	dueTopic     = "due"
+	dueParts     = 2
+	schedulers   = 2
+	longestDelay = 30 * time.Second // some records are read twice
+)
+
+// delayed checks that a committed record arrives once, never early, and within a second while all is well, and that an aborted
+// one never arrives.
+type delayed struct {
+	load *load
+
+	mu       sync.Mutex // guards what follows
+	records  []*delayedRecord
+	problems []string
+}
+
+type delayedRecord struct {
+	due                time.Time // at the earliest
+	committed, aborted bool      // neither while the outcome is unknown
+	arrived            time.Time
+}
+
+// schedule runs one scheduler after another. It kills and pauses them until faults ends, and stops the last one when ctx ends.
+func (d *delayed) schedule(faults, ctx context.Context, process int) {
+	r := rand.New(rand.NewPCG(d.load.seed, uint64(process)))
+	network := d.load.c.Net
+	name := fmt.Sprint("scheduler", process)
+
+	for ctx.Err() == nil {
+		life, kill := context.WithCancel(ctx)
+		s := d.newScheduler(name)
+		var running sync.WaitGroup
+		running.Go(func() { s.Run(life) })
+
+		if backoff.Sleep(faults, time.Duration(r.IntN(20_000))*time.Millisecond) && r.IntN(2) == 0 {
+			network.Pause(name, true) // for so long that another one may take over, and this one returns as a zombie
+			backoff.Sleep(faults, time.Duration(r.IntN(12_000))*time.Millisecond)
+			network.Pause(name, false)
+		}
+		if !backoff.Sleep(faults, time.Duration(r.IntN(20_000))*time.Millisecond) {
+			<-ctx.Done()
+		}
+
+		network.boot(name)
+		kill()
+		running.Wait()
+	}
+}
+
+func (d *delayed) newScheduler(name string) *scheduler.Service {
+	connect := d.load.c.Net.dialer(name, d.load.c.Net.boot(name))
+	options, _ := scheduler.ParseOptions(nil, "")
+	s, err := scheduler.New(options, service.Env{
+		Client:  map[string]string{"bootstrap.servers": strings.Join(d.load.c.Servers(), ",")},
+		Logger:  slog.New(slog.DiscardHandler),
+		Metrics: prometheus.NewRegistry(),
+		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // a machine without power never answers
+			defer cancel()
+			return connect(ctx, network, addr)
+		},
+	})
+	if err != nil {
+		panic(err) // the options are wrong
+	}
+
+	return s
+}
+
+// write writes transactions until ctx ends, and aborts some.
+func (d *delayed) write(ctx, patience context.Context, process int) {
+	r := rand.New(rand.NewPCG(d.load.seed, uint64(process)))
+	for ctx.Err() == nil {
+		producer := d.newProducer()
+		for ctx.Err() == nil {
+			waits := make([]time.Duration, 1+r.IntN(8))
+			for i := range waits {
+				waits[i] = time.Duration(r.Int64N(longestDelay.Milliseconds())) * time.Millisecond
+			}
+
+			if _, err := d.transact(patience, producer, waits, r.IntN(4) > 0); err != nil {
+				break
+			}
+			backoff.Sleep(ctx, time.Duration(r.IntN(1000))*time.Millisecond)
+		}
+		producer.Close()
+	}
+}
+
+func (d *delayed) newProducer() *transact.Producer {
+	opts := append(transact.Options("delayer", txnTimeout), kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	return transact.NewProducer(d.load.client("delayer", opts...))
+}
+
+// transact writes a record for each delay in one transaction.
+func (d *delayed) transact(ctx context.Context, p *transact.Producer, waits []time.Duration, commit bool) ([]*delayedRecord, error) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	defer context.AfterFunc(ctx, p.Close)()
+
+	if err := p.Fence(ctx); err != nil {
+		return nil, err
+	}
+
+	var sent []*delayedRecord
+	for _, wait := range waits {
+		record := &delayedRecord{due: time.Now().Add(wait), aborted: !commit}
+		sent = append(sent, record)
+
+		d.mu.Lock()
+		number := len(d.records)
+		d.records = append(d.records, record)
+		d.mu.Unlock()
+
+		p.Send(ctx, &kgo.Record{
+			Topic:     delayedTopic,
+			Partition: int32(number % dueParts),
+			Value:     binary.AppendUvarint(nil, uint64(number)),
+			Headers:   []kgo.RecordHeader{{Key: delay.HeaderDelay, Value: strconv.AppendInt(nil, wait.Milliseconds(), 10)}},
+		})
+	}
+
+	if err := p.Flush(ctx); err != nil {
+		return nil, err
+	}
+	if !commit {
+		return sent, p.Abort(ctx)
+	}
+	if err := p.Commit(ctx); err != nil {
+		return nil, err
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, record := range sent {
+		record.committed = true
+	}
+
+	return sent, nil
+}
+
+// read reads the target until ctx ends.
+func (d *delayed) read(ctx context.Context) {
+	cl := d.load.client("receiver", kgo.ConsumeTopics(dueTopic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	defer cl.Close()
+
+	for ctx.Err() == nil {
+		cl.PollFetches(ctx).EachRecord(d.receive)
+	}
+}
+
+func (d *delayed) receive(r *kgo.Record) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	number, _ := binary.Uvarint(r.Value)
+	record := d.records[number]
+	switch {
+	case record.aborted:
+		d.problems = append(d.problems, fmt.Sprintf("delayed-aborted: record %d was aborted, and has arrived", number))
+	case !record.arrived.IsZero():
+		d.problems = append(d.problems, fmt.Sprintf("delayed-twice: record %d has arrived again, at offset %d", number, r.Offset))
+	case r.Timestamp.Before(record.due):
+		d.problems = append(d.problems,
+			fmt.Sprintf("delayed-early: record %d was sent %s early", number, record.due.Sub(r.Timestamp)))
+	}
+
+	record.arrived = time.Now()
+}
+
+// finish returns what went wrong. The faults and write must have ended.
+func (d *delayed) finish(ctx context.Context) []string {
+	if missing := d.await(); missing > 0 {
+		return []string{fmt.Sprintf("delayed-lost: %d committed records have not arrived %s after the last fault",
+			missing, patience)}
+	}
+
+	// Leaders still move now and then, so one of a few records has to be on time.
+	best := patience
+	for range 3 {
+		if best > time.Second {
+			best = min(best, d.probe(ctx))
+		}
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if best > time.Second {
+		d.problems = append(d.problems, fmt.Sprintf("delayed-late: in a healthy cluster, records are %s late", best))
+	}
+
+	return d.problems[:min(len(d.problems), 10)]
+}
+
+// probe returns how late a new record arrives.
+func (d *delayed) probe(ctx context.Context) time.Duration {
+	producer := d.newProducer()
+	defer producer.Close()
+
+	sent, err := d.transact(ctx, producer, []time.Duration{3 * time.Second}, true)
+	if err != nil || d.await() > 0 {
+		return patience
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return sent[0].arrived.Sub(sent[0].due)
+}
+
+// await waits for all committed records, and returns how many are missing when its patience ends.
+func (d *delayed) await() (missing int) {
+	for began := time.Now(); ; time.Sleep(time.Second) {
+		missing = 0
+		d.mu.Lock()
+		for _, record := range d.records {
+			if record.committed && record.arrived.IsZero() {
+				missing++
+			}
+		}
+		d.mu.Unlock()
+
+		if missing == 0 || time.Since(began) > patience {
+			return missing
+		}
+	}
+}
