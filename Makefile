@@ -36,6 +36,7 @@ nemesis: build # a cluster of three processes under every fault, then random pai
 	interop/install nemesis new-clients
 	$(GO) run ./interop/broker/nemesis -klamm ./$(OUT) -pairs $(PAIRS)
 	$(GO) run ./interop/broker/nemesis -klamm ./$(OUT) -pairs $(PAIRS) -clients java,librdkafka,franz-go
+	$(GO) run ./interop/broker/nemesis -klamm ./$(OUT) -pairs $(PAIRS) -nodes 5 -balancer
 
 bench:
 	CGO_ENABLED=0 $(GO) test -p 1 -run '^$$' -bench . -benchmem -benchtime $(BENCHTIME) ./internal/...
@@ -55,7 +56,7 @@ release: # binaries, packages, an image, a Helm chart, an SBOM and checksums, in
 
 # Tests that take too long for .ci/run, over two hours on two cores. Run them before a release and after changes to how data is stored.
 .PHONY: long crash
-long: build crash race cross
+long: build crash scale race cross
 	interop/install
 	interop/run -long
 	$(GO) test ./internal/service/sql/function -run EveryFunction -largest
@@ -76,6 +77,14 @@ crash:
 SIMTIME ?= 10m
 sim:
 	CGO_ENABLED=0 $(GO) test -vet=off -tags synctests ./internal/testing/sim -v -count=1 -timeout 0 -simtime $(SIMTIME) -seed $(SEED) $(SIMFLAGS)
+
+# Clusters of up to 300 nodes in virtual time: the traffic of an idle broker, and then each fault once. The tests collect garbage
+# rarely, so this one gets a limit on its memory.
+.PHONY: scale
+NODES ?= 3,30,300
+scale:
+	CGO_ENABLED=0 GOMEMLIMIT=12GiB $(GO) test -vet=off -tags synctests ./internal/testing/sim -run LargeClusters -v -count=1 -timeout 0 \
+		-nodes $(NODES) -seed $(SEED) $(SIMFLAGS)
 
 # Stream applications and SQL queries against a batch, in virtual time: `make oracle SEED=1 SEEDS=500`.
 # ORACLEFLAGS='-only=REGEXP' chooses scenarios by their description, -say prints what happens, and -for=1m runs for that long.

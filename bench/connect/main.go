@@ -4,6 +4,10 @@
 //
 //	go run ./bench/connect -klamm ./klamm -jars "$(interop/internal/kafka/kafka cp tools)"
 //	go run ./bench/connect -klamm ./klamm -capture postgres,mariadb -debezium "$(interop/connect/debezium/jars)"
+//
+// With -rsyslog, it compares the log source with rsyslog's imfile and omkafka, which are in Debian's rsyslog-kafka.
+//
+//	go run ./bench/connect -klamm ./klamm -rsyslog /usr/sbin/rsyslogd
 package main
 
 import (
@@ -43,6 +47,8 @@ var (
 	capture  = flag.String("capture", "", "the servers to capture: postgres, mariadb, or both with a comma")
 	debezium = flag.String("debezium", "", "the directory from interop/connect/debezium/jars, in place of -jars")
 	rows     = flag.Int64("rows", 500_000, "rows in the captured table, and in the captured transaction")
+
+	rsyslog = flag.String("rsyslog", "", "the rsyslogd to compare the log source with")
 )
 
 // cost is what one pass has taken.
@@ -95,6 +101,9 @@ func run() (err error) {
 		"--override", "admin.listener=", "--override", "klamm.services=")
 	broker.Env = append(os.Environ(), "XDG_RUNTIME_DIR="+b.dir) // so that no other command finds it
 	return whileRunning(broker, func() error {
+		if *rsyslog != "" {
+			return b.compareLogs(ctx)
+		}
 		if *capture == "" {
 			return b.compareFiles(ctx)
 		}

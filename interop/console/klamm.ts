@@ -75,7 +75,7 @@ export class Klamm {
   /** Starts klamm dev on free ports. With --secure among the flags, commands run as its admin. */
   async dev(...flags: string[]): Promise<Server> {
     const scheme = flags.includes('--secure') ? 'https' : 'http';
-    const ports = ['registry', 'connect', 'sql', 'console'].map((service) => `--override=klamm.${service}.listeners=${scheme}://localhost:0`);
+    const ports = ['registry', 'connect', 'sql', 'console', 'rest'].map((service) => `--override=klamm.${service}.listeners=${scheme}://localhost:0`);
     const server = await this.start(['dev', '--ephemeral', '--listen=localhost:0', '--override=admin.listener=', ...ports, ...flags]);
     this.url = server.ready.console ?? '';
     this.brokers = `localhost:${server.ready.addr?.split(':').pop()}`;

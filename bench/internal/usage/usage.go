@@ -36,3 +36,40 @@ func PeakMemory(pid int) (int64, error) {
 	}
 	return kib << 10, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)
 }
+
+// Scheduling returns how long the threads of a process have run, to the nanosecond, and how often one of them got a processor.
+// Unlike CPUTime it is exact enough for an idle process, but it leaves out threads that have ended.
+func Scheduling(pid int) (ran time.Duration, wakeUps int64, err error) {
+	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
+	if err != nil {
+		return 0, 0, err
+	}
+
+	for _, thread := range threads {
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%s/schedstat", pid, thread.Name()))
+		if err != nil {
+			return 0, 0, err
+		}
+
+		var running, waiting, slices int64
+		if _, err := fmt.Sscan(string(stat), &running, &waiting, &slices); err != nil {
+			return 0, 0, err
+		}
+		ran += time.Duration(running)
+		wakeUps += slices
+	}
+	return ran, wakeUps, nil
+}
+
+// Memory returns the resident memory of a process in bytes, and the part of it that is no file's, such as the heap and the stacks.
+func Memory(pid int) (resident, anonymous int64, err error) {
+	statm, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
+	if err != nil {
+		return 0, 0, err
+	}
+
+	var size, pages, shared int64
+	_, err = fmt.Sscan(string(statm), &size, &pages, &shared)
+	page := int64(os.Getpagesize())
+	return pages * page, (pages - shared) * page, err
+}

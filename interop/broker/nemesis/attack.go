@@ -46,10 +46,10 @@ func (a attack) begin(ctx context.Context, c *cluster, victims []*node) error {
 	return errors.Join(errs...)
 }
 
-// end undoes them, also when ctx has ended.
+// end undoes them in reverse order, also when ctx has ended.
 func (a attack) end(ctx context.Context, c *cluster, victims []*node) error {
 	var errs []error
-	for i, f := range a {
+	for i, f := range slices.Backward(a) {
 		if err := f.end(context.WithoutCancel(ctx), c, victims[i]); err != nil {
 			errs = append(errs, fmt.Errorf("end %s on node %d: %w", f.name, victims[i].id, err))
 		}
@@ -62,7 +62,7 @@ func pairs(single []attack, n int, rng *rand.Rand) (drawn []attack) {
 	var all []attack
 	for _, a := range single {
 		for _, b := range single {
-			if !a[0].alone && !b[0].alone && (a[0].name != b[0].name || a[0].needs == nil) {
+			if !a[0].alone && !b[0].alone && !b[0].first && (a[0].name != b[0].name || a[0].needs == nil) {
 				all = append(all, attack{a[0], b[0]})
 			}
 		}

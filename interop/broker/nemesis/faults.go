@@ -27,6 +27,7 @@ type fault struct {
 	fresh bool          // old clients wait for answers from the node, so look how new ones fare
 	short bool          // belongs to the short form, which CI runs
 	alone bool          // cannot be one of a pair
+	first bool          // can only be the first of a pair, because it needs a cluster that works
 	ends  bool          // the node may end itself, and is started again
 	power int           // how many nodes lose power; page-cache topics may lose their tail if it is all of them
 }
@@ -143,19 +144,6 @@ func rollingRestart(ctx context.Context, c *cluster, _ *node) error {
 		}
 	}
 	return nil
-}
-
-// releases are an upgrade to another release, node by node, and the way back.
-func releases(from, to string) []fault {
-	change := func(binary string) func(context.Context, *cluster, *node) error {
-		return func(ctx context.Context, c *cluster, n *node) error {
-			for _, n := range c.nodes {
-				n.args[0] = binary
-			}
-			return rollingRestart(ctx, c, n)
-		}
-	}
-	return []fault{{name: "upgrade", begin: change(to), end: revive, alone: true}, {name: "rollback", begin: change(from), end: revive, alone: true}}
 }
 
 // traced is a fault in the system calls of a process.

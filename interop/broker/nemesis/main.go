@@ -40,6 +40,7 @@ type options struct {
 	seed       uint64
 	loopback   bool
 	secure     bool
+	balancer   bool
 	deadline   time.Duration
 	command    string
 	clients    string
@@ -64,6 +65,7 @@ func main() {
 	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().UnixNano()), "seed of the pairs")
 	flag.BoolVar(&o.loopback, "loopback", false, "use no network namespaces and mount no disks, even with the rights to do so")
 	flag.BoolVar(&o.secure, "secure", false, "all nodes and half of the clients log in over TLS, and users get and lose permissions and passwords during each fault; Klamm only")
+	flag.BoolVar(&o.balancer, "balancer", false, "the balancer rebuilds nodes within a second, and drains are among the faults; needs -nodes 4 or more")
 	flag.StringVar(&o.command, "command", "", "instead of our own load, run this shell command, with BOOTSTRAP, NODES and RF set; the faults happen in turn while it runs")
 	flag.StringVar(&o.clients, "clients", "", "instead of our own load, these clients produce, consume and run transactions during the faults: java,librdkafka,franz-go")
 	flag.DurationVar(&o.deadline, "deadline", 2*time.Hour, "time that all may take")
@@ -93,6 +95,9 @@ func run(ctx context.Context, o options) (err error) {
 	}
 	if o.secure && o.broker != "klamm" {
 		return errors.New("-secure works only with -broker klamm")
+	}
+	if o.balancer && (o.broker != "klamm" || o.nodes < 4 || o.next != "") {
+		return errors.New("-balancer needs -broker klamm and -nodes 4 or more, and does not work with -next")
 	}
 	only, err := regexp.Compile("^(" + o.only + ")$")
 	if err != nil {
@@ -145,6 +150,9 @@ func run(ctx context.Context, o options) (err error) {
 	}
 
 	all := faults()
+	if o.balancer {
+		all = slices.Concat(balancerFaults(), all)
+	}
 	if o.next != "" {
 		all = slices.Concat(releases(o.klamm, o.next), all)
 	}

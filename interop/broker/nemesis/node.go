@@ -170,6 +170,10 @@ func (n *node) properties(o options) []string {
 	}
 
 	lines = append(lines, "admin.listener="+n.admin)
+	if o.balancer {
+		lines = append(lines, eagerBalancer()...)
+	}
+
 	listeners := "listeners=PLAINTEXT://" + n.addr + ",CONTROLLER://" + n.voter
 	switch {
 	case o.secure:

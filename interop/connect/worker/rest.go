@@ -90,6 +90,10 @@ func blank(value any, fields ...string) {
 				v[field] = ""
 			}
 		}
+		// Klamm's file source adds these to its offsets.
+		delete(v, "klamm.checksum")
+		delete(v, "klamm.inode")
+
 		for _, element := range v {
 			blank(element, fields...)
 		}

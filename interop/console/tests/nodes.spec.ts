@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, freePort, inspect, markup, shownCommand, test } from '../fixtures';
@@ -75,6 +76,39 @@ test('a node is drained after a preview of the plan', async ({ page, idle: klamm
   await page.getByRole('button', { name: 'Undrain node 3' }).click();
   await dialog.getByRole('button', { name: 'Undrain' }).click();
   await expect(page.getByText('Up', { exact: true })).toBeVisible();
+});
+
+test('the balancer shows its loads, its moves and a stall, and can be paused', async ({ page, idle: klamm }) => {
+  const nodes = await startCluster(klamm);
+  const settings = ['interval.ms=200', 'throttle.bytes.per.second=10000', 'heal.broker.failure.threshold.ms=1000'];
+  klamm.run(['cluster', 'config', ...settings.flatMap((setting) => ['--set', `klamm.balancer.${setting}`])]);
+  klamm.run(['topic', 'create', 'orders', '-p', '3', '-r', '2']);
+  await page.goto(`${klamm.url}/nodes/balancer`);
+  const state = page.getByRole('region', { name: 'State' });
+  await expect(state).toContainText('Ready');
+  await expect(page.getByRole('row', { name: /^Node 3/ })).toContainText('2 +0 %');
+
+  const dialog = page.getByRole('dialog');
+  await page.getByRole('button', { name: 'Pause the balancer' }).click();
+  expect(await shownCommand(dialog)).toContain('cluster balancer pause');
+  await dialog.getByRole('button', { name: 'Pause', exact: true }).click();
+  await expect(state).toContainText('Paused');
+  expect(klamm.json(['cluster', 'balancer'])).toMatchObject({ state: 'off', paused: true });
+  await inspect(page, 'nodes-balancer-paused');
+
+  // orders is rebuilt slowly, and payments has no other node to go to.
+  klamm.run(['topic', 'create', 'payments', '-p', '1', '-r', '3']);
+  klamm.run(['produce', 'orders'], Array.from({ length: 3000 }, () => `${randomBytes(7500).toString('base64')}\n`).join(''));
+  await nodes[2]?.stop('SIGKILL');
+  await page.getByRole('button', { name: 'Resume the balancer' }).click();
+  await dialog.getByRole('button', { name: 'Resume', exact: true }).click();
+  await expect(state).toContainText('Stalled');
+  await expect(page.getByRole('table', { name: 'Goals' })).toContainText('payments/0');
+  await expect(page.getByRole('table', { name: 'Moves' })).toContainText('rebuild');
+  await inspect(page, 'nodes-balancer');
+
+  await page.goto(klamm.url);
+  await expect(page.getByRole('region', { name: 'Health' })).toContainText('Balancer: stalled');
 });
 
 test('a move to a node that has died waits, and can be canceled', async ({ page, idle: klamm }) => {

@@ -97,6 +97,11 @@ func setDefaults(r *runner) error {
 		return err
 	}
 
+	openAPI, err := filepath.Abs(cmp.Or(os.Getenv("STRIMZI_OPENAPI"), filepath.Join(shared, "data", "strimzi", "openapi.json")))
+	if err != nil {
+		return err
+	}
+
 	// Without cgo, all builds share the compiled packages of make test.
-	return errors.Join(os.Setenv("KSQL_CASES", cases), os.Setenv("CGO_ENABLED", "0"))
+	return errors.Join(os.Setenv("KSQL_CASES", cases), os.Setenv("STRIMZI_OPENAPI", openAPI), os.Setenv("CGO_ENABLED", "0"))
 }

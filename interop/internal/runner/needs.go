@@ -41,10 +41,18 @@ var (
 	mosquitto = program("mosquitto", "mosquitto")
 	rabbitMQ  = program("rabbitmq-server", "rabbitmq-server")
 
+	logTools = &need{
+		name:     "logger, logrotate and rsyslog with OpenSSL",
+		probe:    "PATH=$PATH:/usr/sbin; command -v logger && command -v logrotate && ls /usr/lib/*/rsyslog/lmnsd_ossl.so",
+		packages: []string{"bsdutils", "logrotate", "rsyslog", "rsyslog-openssl"},
+	}
+
 	npm        = program("npm") // Debian's Node is too old
 	micromamba = program("micromamba")
 	linux      = &need{name: "Linux", probe: `[ "$(uname)" = Linux ]`}
 	ksqlCases  = &need{name: "the folder of ksqlDB's cases (KSQL_CASES)", probe: `[ -f "$KSQL_CASES/index.tsv" ]`}
+
+	strimziOpenAPI = &need{name: "the OpenAPI file of Strimzi's bridge (STRIMZI_OPENAPI)", probe: `[ -f "$STRIMZI_OPENAPI" ]`}
 
 	venv = &need{name: "Python's venv", probe: "python3 -c 'import ensurepip, venv'", packages: []string{"python3-venv"}}
 	java = &need{

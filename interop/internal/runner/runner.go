@@ -127,7 +127,7 @@ func (r *runner) runAll(ctx context.Context, selected []suite) []result {
 	var together, alone []suite
 	for _, s := range selected {
 		// On the caller's broker, suites would see each other's topics and groups.
-		if s.alone || r.bootstrap != "" {
+		if s.alone || s.aloneWhenLong && r.long || r.bootstrap != "" {
 			alone = append(alone, s)
 		} else {
 			together = append(together, s)

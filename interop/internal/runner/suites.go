@@ -23,8 +23,8 @@ type suite struct {
 	broker brokerUse
 	// klammOnly leaves it out with BROKER=kafka, unless it is named.
 	klammOnly bool
-	// alone gives it all cores.
-	alone bool
+	// alone gives it all cores, and aloneWhenLong does so only for its long form.
+	alone, aloneWhenLong bool
 	// maySkip matches the checks that it may skip although everything is installed. In CI, any other skip is a failure.
 	maySkip string
 }
@@ -56,6 +56,11 @@ var suites = []suite{
 	{
 		name: "new-clients", folder: "clients/new-clients", seconds: 25, broker: givenBroker,
 		needs: []*need{newClients},
+	},
+	{
+		name: "rest", folder: "clients/rest", seconds: 10, broker: givenBroker,
+		needs: []*need{program("curl", "curl"), clientsOf("clients/rest", venv)},
+		wants: []*need{strimziOpenAPI},
 	},
 	{
 		name: "kafka-tests", folder: "clients/kafka-tests", seconds: 50, broker: givenBroker,
@@ -93,6 +98,10 @@ var suites = []suite{
 		wants: []*need{kerberos, clientsOf("clients/logins", npm)},
 	},
 	{
+		name: "teams", folder: "clients/teams", seconds: 70, klammOnly: true,
+		needs: []*need{toolJars, kcat},
+	},
+	{
 		name: "schemas", folder: "clients/schemas", seconds: 10,
 		needs: []*need{clientsOf("clients/schemas", venv)},
 	},
@@ -119,6 +128,16 @@ var suites = []suite{
 		name: "nemesis", folder: "broker/nemesis", seconds: 80,
 		wants:   []*need{faultTools},
 		maySkip: ".*", // faults of networks and disks need rights that a container may lack
+	},
+	{
+		name: "balancing", folder: "broker/balancing", seconds: 45, klammOnly: true, aloneWhenLong: true,
+		needs: []*need{newClients, brokerJars},
+		long:  []string{"MEGABYTES=500", "THROTTLE=10", "REST=30s", "SLOWDOWN=2"},
+	},
+	{
+		name: "delays", folder: "broker/delays", seconds: 25, klammOnly: true, aloneWhenLong: true,
+		needs: []*need{newClients, brokerJars},
+		long:  []string{"RECORDS=1000000", "SPREAD=120s", "KILLS=3", "SCALE=true"},
 	},
 	{
 		name: "rules", folder: "broker/rules", seconds: 15,
@@ -187,6 +206,10 @@ var suites = []suite{
 		wants: []*need{mosquitto, rabbitMQ, searchServer("opensearch"), searchServer("elasticsearch")},
 		short: []string{"RECORDS=200", "SERVERS=mosquitto rabbitmq opensearch"},
 		long:  []string{"RECORDS=1000"},
+	},
+	{
+		name: "logs", folder: "connect/logs", seconds: 15, broker: givenBroker, klammOnly: true,
+		needs: []*need{logTools, openssl, venv},
 	},
 	{
 		name: "jdbc", folder: "connect/jdbc", seconds: 60, klammOnly: true,
