@@ -77,24 +77,25 @@ func attempt(ctx context.Context, klamm string, lines []string) ([]step, error) 
 	if err := os.Symlink(klamm, filepath.Join(bin, "klamm")); err != nil {
 		return nil, err
 	}
-	ports, err := freePorts(7)
+	ports, err := freePorts(8)
 	if err != nil {
 		return nil, err
 	}
 	client, admin, registry, worker, sql, postgres, console := ports[0], ports[1], ports[2], ports[3], ports[4], ports[5], ports[6]
+	rest := ports[7]
 	t := terminal{
 		dir: dir,
 		env: append(os.Environ(), "PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"), "HOME="+dir, "XDG_RUNTIME_DIR="+dir, "XDG_CONFIG_HOME="+dir,
 			"KLAMM_BROKERS=", "KAFKA_BOOTSTRAP_SERVERS=", "KLAMM_PROFILE=", "NO_COLOR=", "TERM=xterm-256color", "TZ=UTC"),
 		here: strings.NewReplacer("localhost:9092", "localhost:"+client),
 		there: strings.NewReplacer("localhost:"+client, "localhost:9092", "127.0.0.1:"+admin, "127.0.0.1:9644",
-			"localhost:"+registry, "localhost:8081", "localhost:"+worker, "localhost:8083",
+			"localhost:"+registry, "localhost:8081", "localhost:"+worker, "localhost:8083", "localhost:"+rest, "localhost:8082",
 			"localhost:"+sql, "localhost:8088", "127.0.0.1:"+postgres, "127.0.0.1:5433", "localhost:"+console, "localhost:9021"),
 	}
 	broker, err := t.start(ctx, lines[0]+" --listen localhost:"+client+" --override admin.listener=127.0.0.1:"+admin+
 		" --override klamm.registry.listeners=http://localhost:"+registry+" --override klamm.connect.listeners=http://localhost:"+worker+
 		" --override klamm.sql.listeners=http://localhost:"+sql+" --override klamm.sql.klamm.postgres.listener=127.0.0.1:"+postgres+
-		" --override klamm.console.listeners=http://localhost:"+console)
+		" --override klamm.console.listeners=http://localhost:"+console+" --override klamm.rest.listeners=http://localhost:"+rest)
 	if err != nil {
 		return nil, err
 	}
