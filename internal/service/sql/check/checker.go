@@ -28,6 +28,7 @@ type Checker struct {
 
 	scope     Scope
 	variables []types.Field
+	queries
 }
 
 // Expr checks an expression, which may have aggregate and table functions. The error is a *syntax.Error.
@@ -48,7 +49,7 @@ func (c *Checker) Scalar(e syntax.Expr, scope Scope, clause string) (*Expr, erro
 	if call := checked.Find(OpExplode); call != nil {
 		return nil, call.Errorf("%s cannot use the table function %s; table functions belong in SELECT", clause, call.Name)
 	}
-	return checked, nil
+	return checked, refuseWindows(checked, clause)
 }
 
 // Condition returns an expression that has to be a BOOLEAN.
@@ -71,7 +72,7 @@ func (c *Checker) check(e syntax.Expr) (out *Expr, err error) {
 	case *syntax.Operation:
 		out, err = c.operation(e)
 	case *syntax.Call:
-		out, err = c.call(e)
+		out, err = c.callWithClauses(e)
 	case *syntax.Cast:
 		out, err = c.explicitCast(e)
 	case *syntax.Field:
@@ -81,7 +82,7 @@ func (c *Checker) check(e syntax.Expr) (out *Expr, err error) {
 	case *syntax.Case:
 		out, err = c.caseOf(e)
 	default:
-		err = e.Source().Pos.Errorf("%s is not a value here", syntax.Shorten(e.Source().Text))
+		out, err = c.queryExpr(e)
 	}
 	if err != nil {
 		return nil, err
@@ -131,11 +132,7 @@ func (c *Checker) column(e *syntax.Column) (*Expr, error) {
 			return &Expr{Op: OpVariable, Index: i, Type: v.Type}, nil
 		}
 	}
-	index, err := c.scope.Resolve(e)
-	if err != nil {
-		return nil, err
-	}
-	return c.scope.Expr(index), nil
+	return c.resolveColumn(e)
 }
 
 func (c *Checker) explicitCast(e *syntax.Cast) (*Expr, error) {

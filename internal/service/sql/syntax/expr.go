@@ -106,6 +106,7 @@ type Call struct {
 	Name     Name
 	Args     []Expr
 	Distinct bool
+	CallClauses
 }
 
 // Cast converts a value.

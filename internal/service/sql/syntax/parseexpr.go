@@ -71,6 +71,9 @@ func (p *parser) negation() Expr {
 func (p *parser) predicate() Expr {
 	first := p.peek()
 	left := p.concatenation()
+	if e := p.queryPredicate(first, left); e != nil {
+		return e
+	}
 	if op := p.acceptOne("=", "<>", "!=", "<", "<=", ">", ">="); op != "" {
 		if op == "=" && p.peek().upper == "=" {
 			p.fail(p.peek().pos, "== is not an operator; compare with a single =")
@@ -164,6 +167,10 @@ func (p *parser) memberName(what string) Name {
 }
 
 func (p *parser) primary() Expr {
+	if e := p.subquery(); e != nil {
+		return e
+	}
+
 	first := p.peek()
 	literal := func(v any, kind types.Kind) Expr {
 		return &Literal{Node: p.node(first), Value: v, Type: types.Of(kind)}
@@ -185,11 +192,7 @@ func (p *parser) primary() Expr {
 	case p.acceptOne("TRUE", "FALSE") != "":
 		return literal(first.upper == "TRUE", types.KindBoolean)
 	case p.accept("("):
-		e := p.expr()
-		p.expect(")")
-		return e
-	case first.upper == "SELECT":
-		p.refuseSubquery()
+		return p.parenthesized(first)
 	case p.accept("CASE"):
 		return p.caseExpr(first)
 	case p.acceptClause("CAST", "("):
@@ -311,8 +314,9 @@ func (p *parser) call() Expr {
 	}
 	if !p.accept("*", ")") {
 		e.Distinct = p.accept("DISTINCT")
-		e.Args = append(e.Args, listUntil(p, ")", p.argument)...)
+		e.Args = append(e.Args, p.callArguments(e)...)
 	}
+	p.callClauses(e)
 	e.Node = p.node(first, e.Args...)
 	return e
 }

@@ -113,6 +113,8 @@ type parser struct {
 	depth     int
 	params    int
 	typeBytes int
+	closers   []int32 // for each opening parenthesis, the index of the closing one; see closing
+	queries   int     // how many queries enclose the current token
 }
 
 func run(text Text, o Options, parse func(*parser)) (err error) {
