@@ -25,6 +25,10 @@ type Checker struct {
 	Warnings []string
 	// Meter is charged for the checked expressions. It can abort the checking, so the caller has to recover a *meter.Abort.
 	Meter *meter.Meter
+	// Standard chooses the standard dialect.
+	Standard bool
+	// Bounded says that the statement ends by itself, so that NOW has one value in it.
+	Bounded bool
 
 	scope     Scope
 	variables []types.Field

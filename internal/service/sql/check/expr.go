@@ -38,6 +38,9 @@ type Expr struct {
 	Name     string          `json:"name,omitempty"`
 	Distinct bool            `json:"distinct,omitempty"`
 	Value    Constant        `json:"value,omitzero"`
+	// Standard gives the operator, the cast or the function the meaning that it has in Postgres. Plans of versions 1
+	// and 2 do not have it.
+	Standard bool `json:"standard,omitempty"`
 	// Source is where the expression was written. It is not stored.
 	Source syntax.Node `json:"-"`
 

@@ -156,7 +156,11 @@ func (s *Session) Parse(ctx context.Context, text syntax.Text) (*Statement, erro
 	if err != nil {
 		c = catalog.New() // Execute reports the error if the statement needs the catalog
 	}
-	parsed, params, err := syntax.Parse(text, syntax.Options{Variables: s.Variables, Types: c.Types})
+	parsed, params, err := syntax.Parse(text, syntax.Options{
+		Variables: s.Variables,
+		Types:     c.Types,
+		Standard:  s.Settings.With(c.Settings, s.Overrides).IsStandard(),
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -198,6 +202,7 @@ func (s *Session) Execute(ctx context.Context, statement *Statement, params []ch
 			Place:    x.place,
 			Settings: s.Settings.With(c.Settings, s.Overrides),
 		}
+		x.planner.Standard = x.planner.Settings.IsStandard()
 		if result, err = x.execute(statement.Statement); err == nil {
 			return result, nil
 		} else if !errors.Is(err, catalog.ErrStale) {

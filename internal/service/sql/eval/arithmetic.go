@@ -17,7 +17,7 @@ var (
 )
 
 func (c *Compiler) arithmetic(e *check.Expr, args []Func) Func {
-	fail := func(err error) any { return c.fail("the operator "+string(e.Op), err) }
+	fail := func(err error) any { return c.Fail("the operator "+string(e.Op), err) }
 	switch e.Type.Kind {
 	case types.KindInt:
 		return strictPair(args, integers[int32](e.Op, fail))

@@ -24,6 +24,8 @@ type Compiler struct {
 	OnError func(error)
 	// Meter is charged for the expressions. It can abort them, so their caller has to recover a *meter.Abort.
 	Meter *meter.Meter
+	// Strict makes an expression that fails abort the query with a *Failure, instead of calling OnError.
+	Strict bool
 
 	variables []any
 	steps     int
@@ -48,7 +50,24 @@ func Row(funcs []Func, row types.Row) types.Row {
 // Compile compiles an expression without aggregate functions. A table function gives an array. Check Err before you use the result.
 func (c *Compiler) Compile(e *check.Expr) Func { return c.CompileAll([]*check.Expr{e})[0] }
 
-func (c *Compiler) fail(what string, err error) any {
+// Failure is an operator, a cast or a function that has ended a query.
+type Failure struct {
+	What string
+	Err  error
+}
+
+// Error names the operation and the reason.
+func (f *Failure) Error() string { return f.What + " has failed: " + f.Err.Error() }
+
+// Unwrap returns the reason.
+func (f *Failure) Unwrap() error { return f.Err }
+
+// Fail reports an operation that has no result, and returns NULL unless that ends the query.
+func (c *Compiler) Fail(what string, err error) any {
+	if c.Strict {
+		panic(&meter.Abort{Err: &Failure{What: what, Err: err}})
+	}
+
 	c.OnError(fmt.Errorf("%s gave NULL: %w", what, err))
 	return nil
 }
@@ -230,7 +249,7 @@ func (c *Compiler) call(e *check.Expr, args []Func) Func {
 		}
 		c.nullOperand = outer
 		if err != nil {
-			return c.fail(e.Name, err)
+			return c.Fail(e.Name, err)
 		}
 		return v
 	}

@@ -150,13 +150,13 @@ func (c *Compiler) counted(f Func) Func {
 
 	return func(row types.Row) any {
 		if usage.built > MaxRowBytes {
-			return c.fail("an expression", errBuiltTooMuch)
+			return c.Fail("an expression", errBuiltTooMuch)
 		}
 
 		v := f(row)
 		size := types.Size(v)
 		if size > function.MaxValueBytes {
-			return c.fail("an expression", function.ErrValueTooLarge)
+			return c.Fail("an expression", function.ErrValueTooLarge)
 		}
 
 		c.Meter.Hold(size)
@@ -177,10 +177,10 @@ func (c *Compiler) compileLimited(e *check.Expr) Func {
 		clear(c.variables)
 
 		if c.steps > MaxSteps {
-			return c.fail("an expression", errTooManySteps)
+			return c.Fail("an expression", errTooManySteps)
 		}
 		if err := c.Meter.Work(0); err != nil {
-			return c.fail("an expression", err)
+			return c.Fail("an expression", err)
 		}
 		return v
 	}
@@ -198,7 +198,7 @@ func (c *Compiler) collection(args []Func, build func(values types.Row) any) Fun
 			size += types.Size(values[i])
 			if size > function.MaxValueBytes {
 				c.Meter.Check()
-				return c.fail("an expression", function.ErrValueTooLarge)
+				return c.Fail("an expression", function.ErrValueTooLarge)
 			}
 		}
 
@@ -220,7 +220,7 @@ func (c *Compiler) cast(e *check.Expr, operand Func) Func {
 		if from.IsNested() {
 			size := types.CastSize(v, &from, &to)
 			if size > function.MaxValueBytes {
-				return c.fail(what, function.ErrValueTooLarge)
+				return c.Fail(what, function.ErrValueTooLarge)
 			}
 
 			c.Meter.Hold(encodedCopies * size)
@@ -229,7 +229,7 @@ func (c *Compiler) cast(e *check.Expr, operand Func) Func {
 
 		v, err := convert(v)
 		if err != nil {
-			return c.fail(what, err)
+			return c.Fail(what, err)
 		}
 		return v
 	})

@@ -56,7 +56,7 @@ func (c *Compiler) predicate(e *check.Expr, args []Func) Func {
 
 			matches, err := like(text.(string), pattern.(string), escape, c.Meter)
 			if err != nil {
-				return c.fail("LIKE", err)
+				return c.Fail("LIKE", err)
 			}
 			return matches
 		}

@@ -61,6 +61,7 @@ func newQuery(p *plan.Plan, env Env) (*query, error) {
 		Functions: env.Functions,
 		OnError:   func(err error) { env.OnFault(Fault{q.position, FailedExpression, err}) },
 		Meter:     q.meter,
+		Strict:    p.Mode == plan.Pull && p.Settings.IsStandard(),
 	}
 	return q, nil
 }

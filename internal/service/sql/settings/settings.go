@@ -34,7 +34,11 @@ const (
 	TableScans            = "ksql.query.pull.table.scan.enabled"
 	RangeScans            = "ksql.query.pull.range.scan.enabled"
 	SampleRecords         = "klamm.sample.records"
+	Dialect               = "klamm.dialect"
 )
+
+// Standard is the value of Dialect that gives statements the meaning that they have in Postgres.
+const Standard = "standard"
 
 // maxValueBytes limits the value of a setting.
 const maxValueBytes = 1000
@@ -80,6 +84,8 @@ func Keys() []Key {
 		{Name: RangeScans, Default: "true", Values: flag,
 			Doc: "Whether a pull query with one bound on a STRING key may run although table scans are off."},
 		{Name: SampleRecords, Default: "1000", Lowest: 1, Highest: 100_000, Doc: "How many records decide the columns of an undeclared topic."},
+		{Name: Dialect, Default: "ksql", Values: []string{"ksql", Standard},
+			Doc: "Whether NULL, arithmetic, casts, functions and names follow ksqlDB or Postgres."},
 	}
 }
 
@@ -182,3 +188,6 @@ func (s Settings) Int(name string) int {
 
 // Bool is String for true or false.
 func (s Settings) Bool(name string) bool { return s.String(name) == "true" }
+
+// IsStandard reports whether statements are in the standard dialect.
+func (s Settings) IsStandard() bool { return s[Dialect] == Standard }

@@ -14,11 +14,16 @@ type Name struct {
 	// Spelling is the name in the case in which it was written.
 	Spelling string
 	Quoted   bool
+
+	folded bool // it means its spelling in lower case, if that exists
 }
 
 // Find returns the indexes of the n candidates that the name refers to. A name without quotes that matches none exactly matches
 // its own spelling, and then any case, so that the fields of a topic need no quotes.
 func (n Name) Find(count int, candidate func(i int) string) (found []int) {
+	if n.folded {
+		found = Name{Value: n.Label(), Quoted: true}.Find(count, candidate)
+	}
 	for attempt := 0; attempt < 3 && len(found) == 0 && (attempt == 0 || !n.Quoted); attempt++ {
 		for i := range count {
 			switch name := candidate(i); {

@@ -51,7 +51,8 @@ type token struct {
 	text       string // without quotes and escapes
 	upper      string // of a word or a symbol
 	pos        Pos
-	start, end int // in the text
+	start, end int  // in the text
+	folded     bool // it is a name that the standard dialect takes to be in lower case
 }
 
 type lexer struct {

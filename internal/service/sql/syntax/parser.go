@@ -30,6 +30,8 @@ type Options struct {
 	Variables map[string]string
 	// Types are the names from CREATE TYPE.
 	Types map[string]types.Type
+	// Standard chooses the standard dialect.
+	Standard bool
 }
 
 // Parse parses one statement. The error is an *Error. It also returns the highest number of a parameter such as $1.
@@ -127,6 +129,9 @@ func run(text Text, o Options, parse func(*parser)) (err error) {
 	p := &parser{Options: o, text: text.SQL}
 	if p.tokens, err = tokenize(text, o.Variables); err != nil {
 		return err
+	}
+	if o.Standard {
+		p.foldNames()
 	}
 	defer func() {
 		if r := recover(); r != nil {
@@ -259,6 +264,9 @@ func (t *token) isName() bool {
 }
 
 func (t *token) name() Name {
+	if t.folded {
+		return Name{Pos: t.pos, Value: strings.ToUpper(t.text), Spelling: t.text, folded: true}
+	}
 	if t.kind == wordToken {
 		return Name{Pos: t.pos, Value: t.upper, Spelling: t.text}
 	}

@@ -4,6 +4,7 @@
 package types
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,6 +29,8 @@ const (
 	KindArray     Kind = "ARRAY"     // []any
 	KindMap       Kind = "MAP"       // Map
 	KindStruct    Kind = "STRUCT"    // Struct
+	KindInterval  Kind = "INTERVAL"  // Interval
+	KindJSON      Kind = "JSON"      // string, as CanonicalJSON writes it
 	KindUnit      Kind = "UNIT"      // int64, the milliseconds in a unit such as DAYS
 )
 
@@ -122,6 +125,24 @@ func (t Type) IsNested() bool {
 func (t Type) Contains(match func(Type) bool) bool {
 	return match(t) || t.Key != nil && t.Key.Contains(match) || t.Elem != nil && t.Elem.Contains(match) ||
 		slices.ContainsFunc(t.Fields, func(f Field) bool { return f.Type.Contains(match) })
+}
+
+// IsUnconstrained reports whether the type is the NUMERIC without a precision.
+func (t Type) IsUnconstrained() bool { return t.Kind == KindDecimal && t.Precision == 0 }
+
+// CheckStorable returns an error if only the results of queries can have the type, and the columns of a topic cannot.
+func (t Type) CheckStorable() error {
+	switch {
+	case t.Has(KindInterval):
+		return errors.New("a topic cannot hold an INTERVAL; store its seconds, as in EXTRACT(EPOCH FROM value), or text")
+	case t.Has(KindJSON):
+		return errors.New("a topic cannot hold the type JSON; store it as TEXT, on which -> and ->> work too")
+	case t.Contains(Type.IsUnconstrained):
+		return errors.New("a topic cannot hold a NUMERIC without a precision, such as a quotient or a mean; " +
+			"use a type such as NUMERIC(18, 4) or DOUBLE PRECISION, with a CAST in a query")
+	}
+
+	return nil
 }
 
 // Has reports whether the type, or a type inside it, has a kind.
@@ -222,4 +243,32 @@ func commonStruct(a, b Type) (Type, bool) {
 		}
 	}
 	return common, true
+}
+
+// CatalogName returns the short name that Postgres has for the type, or for its elements.
+func (t Type) CatalogName() string {
+	switch t.Kind {
+	case KindArray:
+		return t.Elem.CatalogName()
+	case KindBoolean:
+		return "bool"
+	case KindInt:
+		return "int4"
+	case KindBigInt:
+		return "int8"
+	case KindDecimal:
+		return "numeric"
+	case KindDouble:
+		return "float8"
+	case KindString:
+		return "text"
+	case KindBytes:
+		return "bytea"
+	case KindJSON:
+		return "jsonb"
+	case KindTimestamp:
+		return "timestamptz"
+	}
+
+	return strings.ToLower(string(t.Kind))
 }
