@@ -16,6 +16,7 @@ const (
 	OpConstant  syntax.Operator = "CONSTANT"  // Value
 	OpColumn    syntax.Operator = "COLUMN"    // Index in the row
 	OpVariable  syntax.Operator = "VARIABLE"  // Index among the variables of the enclosing lambdas
+	OpOuter     syntax.Operator = "OUTER"     // the value that a dependent join has bound to the slot Index
 	OpLambda    syntax.Operator = "LAMBDA"    // the body; its Params variables start at Index
 	OpCall      syntax.Operator = "CALL"      // the scalar function Name
 	OpAggregate syntax.Operator = "AGGREGATE" // the aggregate function Name

@@ -3,12 +3,10 @@ package engine
 import (
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/service/sql/catalog"
-	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/settings"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
@@ -142,10 +140,8 @@ func planSize(p *plan.Plan) int {
 	}
 
 	p.Root.Walk(func(s *plan.Step) {
-		for _, e := range slices.Concat(s.Exprs, s.RightExprs, s.Aggregates, []*check.Expr{s.Condition}) {
-			if e != nil {
-				size += e.TreeSize()
-			}
+		for _, e := range s.Exprs() {
+			size += e.TreeSize()
 		}
 	})
 

@@ -36,8 +36,8 @@ type pusher struct {
 
 func (q *Query) push(ctx context.Context, env exec.Env, each func(exec.Change) error, idle func() error) (err error) {
 	left := int64(-1)
-	if q.Plan.Root.Op == plan.Limit {
-		left = q.Plan.Root.Limit
+	if limit, ok := q.Plan.Root.Op.(*plan.Limit); ok {
+		left = limit.Count
 	}
 	b, err := exec.Push(q.Plan, env, func(c exec.Change) error {
 		if err := each(c); err != nil {
@@ -81,7 +81,9 @@ func (q *Query) push(ctx context.Context, env exec.Env, each func(exec.Change) e
 // have state needs as much of the process's budget.
 func (q *Query) reserveForPush() error {
 	hasState := false
-	q.Plan.Root.Walk(func(s *plan.Step) { hasState = hasState || s.Table || s.Op == plan.Join || s.Op == plan.Aggregate })
+	q.Plan.Root.Walk(func(s *plan.Step) {
+		hasState = hasState || s.Table || plan.Is[*plan.KeyJoin](s) || plan.Is[*plan.Aggregate](s)
+	})
 
 	if hasState {
 		return q.reserve(pushMemoryBytes)

@@ -26,6 +26,8 @@ type Compiler struct {
 	Meter *meter.Meter
 	// Strict makes an expression that fails abort the query with a *Failure, instead of calling OnError.
 	Strict bool
+	// Outer has the values of check.OpOuter.
+	Outer []any
 
 	variables []any
 	steps     int
@@ -96,6 +98,8 @@ func (c *Compiler) operator(e *check.Expr) Func {
 		return func(row types.Row) any { return row[index] }
 	case check.OpVariable:
 		return func(types.Row) any { return c.variables[index] }
+	case check.OpOuter:
+		return func(types.Row) any { return c.Outer[index] }
 	case check.OpLambda:
 		return c.lambda(e, args[0])
 	case check.OpCall, check.OpExplode:

@@ -29,13 +29,13 @@ func Everything() Bounds {
 
 // boundsOf returns the bounds that a condition, which may be nil, sets on a source. A table needs all records of a key, and a key
 // stays in its partition.
-func (q *query) boundsOf(s *plan.Step, condition *check.Expr) Bounds {
+func (q *query) boundsOf(s *plan.Source, condition *check.Expr) Bounds {
 	b := Everything()
 	if condition == nil {
 		return b
 	}
-	if !s.Table {
-		if b.Offsets = q.intervalOf(condition, plan.RowOffset); s.Source.TimeColumn == "" {
+	if s.Kind == syntax.Stream {
+		if b.Offsets = q.intervalOf(condition, plan.RowOffset); s.TimeColumn == "" {
 			b.Times = q.intervalOf(condition, plan.RowTime)
 		}
 	}

@@ -67,7 +67,7 @@ func NewColocations(p *plan.Plan) *Colocations {
 	for _, group := range c.byRead {
 		candidates := allPartitioners
 		for _, read := range group.reads {
-			if sampled := read.Placement.Partitioners; sampled != nil {
+			if sampled := read.Op.(*plan.Read).Placement.Partitioners; sampled != nil {
 				candidates &= setOf(sampled...)
 			}
 		}
@@ -87,26 +87,33 @@ func (c *Colocations) groupOf(s *plan.Step) *colocation {
 		inputs = append(inputs, c.groupOf(in))
 	}
 
-	switch {
-	case s.Op == plan.Read:
-		if keys, _ := s.Source.Part(plan.KeyRole); len(keys) > 0 && s.Source.Window == nil {
+	switch op := s.Op.(type) {
+	case *plan.Read:
+		if keys, _ := op.Source.Part(plan.KeyRole); len(keys) > 0 && op.Source.Window == nil {
 			return &colocation{reads: []*plan.Step{s}}
 		}
-	case s.Op == plan.Rekey && s.Repartition:
-		return &colocation{required: cmp.Or(s.Keys.Partitioner, plan.Murmur2)}
-	case s.Op == plan.Join && s.Exprs != nil:
-		inputs[1].required = plan.Murmur2
-		c.watch(inputs[1])
-		return c.watch(inputs[0])
-	case s.Op == plan.Join:
+	case *plan.Rekey:
+		if op.Repartition {
+			return &colocation{required: cmp.Or(s.Keys.Partitioner, plan.Murmur2)}
+		}
+	case *plan.KeyJoin:
+		if op.ForeignKey != nil {
+			inputs[1].required = plan.Murmur2
+			c.watch(inputs[1])
+			return c.watch(inputs[0])
+		}
+
 		inputs[0].reads = append(inputs[0].reads, inputs[1].reads...)
 		inputs[0].required = cmp.Or(inputs[0].required, inputs[1].required)
 		return c.watch(inputs[0])
-	case s.Op == plan.Aggregate && (!s.Repartition || s.Inputs[0].Table):
-		c.watch(inputs[0])
-	case s.Op == plan.Filter && s.Table:
-		return c.watch(inputs[0])
-	case s.Op == plan.Filter:
+	case *plan.Aggregate:
+		if !op.Repartition || s.Inputs[0].Table {
+			c.watch(inputs[0])
+		}
+	case *plan.Filter:
+		if s.Table {
+			return c.watch(inputs[0])
+		}
 		return inputs[0]
 	}
 	return &colocation{}
@@ -127,11 +134,11 @@ func (c *Colocations) CheckTables(
 	for _, name := range slices.Sorted(maps.Keys(c.byRead)) {
 		reads := c.byRead[name].reads
 		read := reads[slices.IndexFunc(reads, func(s *plan.Step) bool { return s.Name == name })]
-		if !read.Table || p.StartsAtEnd(read.Source) {
+		if !read.Table || p.StartsAtEnd(sourceOf(read)) {
 			continue
 		}
 
-		partitions, records := sample(read.Source.Topic)
+		partitions, records := sample(sourceOf(read).Topic)
 		if err := c.checkRecords(ctx, read, env, partitions, records); err != nil {
 			return err
 		}
@@ -147,7 +154,7 @@ func (c *Colocations) checkRecords(ctx context.Context, read *plan.Step, env Env
 		return nil
 	}
 
-	keys := NewKeyCodec(read.Source, env.Registry)
+	keys := NewKeyCodec(sourceOf(read), env.Registry)
 	for _, record := range records {
 		if record.Key == nil {
 			continue
@@ -184,7 +191,7 @@ func (c *Colocations) newKeyWatch(read *plan.Step, partitions int32, warn func(e
 	if group == nil || partitions <= 1 {
 		return nil
 	}
-	return &keyWatch{colocation: group, locator: newLocator(read.Source, int(partitions)), read: read, warn: warn}
+	return &keyWatch{colocation: group, locator: newLocator(sourceOf(read), int(partitions)), read: read, warn: warn}
 }
 
 // check returns an error if a key is certainly in the wrong partition. It warns once if no common partitioner explains the keys,
@@ -223,7 +230,7 @@ func (w *keyWatch) check(ctx context.Context, record *kgo.Record, k *Key) error 
 	other, isFirstDoubt := w.remember(k, record.Partition, after)
 	if other.partition != record.Partition {
 		return fmt.Errorf("the same key is in partition %d of topic %s, so its rows do not meet; %s",
-			other.partition, other.read.Source.Topic, repartitionAdvice)
+			other.partition, sourceOf(other.read).Topic, repartitionAdvice)
 	}
 	if isFirstDoubt {
 		w.warn(fmt.Errorf("no common partitioner explains the partitions of the keys in %s, so the results are wrong "+
@@ -265,7 +272,9 @@ func (w *keyWatch) remember(k *Key, partition int32, candidates partitionerSet) 
 func (c *colocation) topics() string {
 	var names []string
 	for _, read := range c.reads {
-		names = append(names, "topic "+read.Source.Topic)
+		names = append(names, "topic "+sourceOf(read).Topic)
 	}
 	return strings.Join(names, " and ")
 }
+
+func sourceOf(read *plan.Step) *plan.Source { return read.Op.(*plan.Read).Source }

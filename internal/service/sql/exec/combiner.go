@@ -48,7 +48,8 @@ type combinedGroup struct{ first, last int64 }
 
 // paneOf returns the length of the panes of an aggregation in ms, or 0 if its rows cannot be held back.
 func paneOf(s *plan.Step) (pane int64) {
-	w := s.Window
+	op := s.Op.(*plan.Aggregate)
+	w := op.Window
 	if w == nil {
 		return math.MaxInt64
 	}
@@ -64,7 +65,7 @@ func paneOf(s *plan.Step) (pane int64) {
 	if w.Zone != "" {
 		pane = gcd(pane, zoneStep.Milliseconds())
 	}
-	if s.Repartition && pane > grace/minGracePanes {
+	if op.Repartition && pane > grace/minGracePanes {
 		return 0
 	}
 	return pane
@@ -79,7 +80,8 @@ func gcd(a, b int64) int64 {
 
 // combine returns the operator that turns the inputs of an aggregation into partial states.
 func (a *aggregates) combine(s *plan.Step) operator {
-	held, isSession := new(int), s.Window != nil && s.Window.Kind == syntax.Session
+	w := s.Op.(*plan.Aggregate).Window
+	held, isSession := new(int), w != nil && w.Kind == syntax.Session
 	return func(task *taskContext, next handler) handler {
 		c := &combiner{aggregates: a, next: next, pane: paneOf(s), isSession: isSession, held: held}
 		task.BeforeCommit(func() error {

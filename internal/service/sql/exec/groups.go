@@ -26,7 +26,7 @@ type group struct {
 type grouper struct {
 	*puller
 	*aggregates
-	step    *plan.Step
+	step    *plan.Aggregate
 	windows streams.Windows // if they are tumbling or hopping
 	groups  []*group
 	byID    map[string]*group
@@ -40,19 +40,19 @@ type windowsOfKey struct {
 	rows int
 }
 
-func (p *puller) aggregate(s *plan.Step, next consumer) error {
-	g := &grouper{puller: p, aggregates: p.aggregatesOf(s.Aggregates), step: s, byID: map[string]*group{}, byKey: map[string]*windowsOfKey{}}
+func (p *puller) aggregate(in *plan.Step, s *plan.Aggregate, next consumer) error {
+	g := &grouper{puller: p, aggregates: p.aggregatesOf(s.Functions()), step: s, byID: map[string]*group{}, byKey: map[string]*windowsOfKey{}}
 	if s.Window != nil {
 		g.windows = hoppingWindows(s.Window)
 	}
-	columns := p.CompileAll(s.Exprs)
+	columns := p.CompileAll(s.GroupBy)
 	key, input := make(types.Row, len(columns)), make(types.Row, len(g.args))
 	fill := func(into types.Row, funcs []eval.Func, row types.Row) {
 		for i, f := range funcs {
 			into[i] = f(row)
 		}
 	}
-	if err := p.run(s.Inputs[0], func(row types.Row) error {
+	if err := p.run(in, func(row types.Row) error {
 		fill(key, columns, row)
 		fill(input, g.args, row)
 		if g.id = types.AppendRow(g.id[:0], key); s.Window == nil {
@@ -105,7 +105,7 @@ func (g *grouper) add(to *group, input types.Row) (err error) {
 		}
 
 		args := g.argsOf(i, input)
-		if g.step.Aggregates[i].Distinct {
+		if g.step.Calls[i].Expr.Distinct {
 			if to.distinct == nil {
 				to.distinct = slices.Repeat([]rowSet{{reserve: g.reserve}}, len(g.functions))
 			}

@@ -132,12 +132,12 @@ func (c *TableCache) grow(t *cachedTable, bytes int64) bool {
 }
 
 // lookUp returns the current rows of some keys of a table. Its error is errNeedsScan if the caller has to scan the table.
-func (p *puller) lookUp(s *plan.Step, keys []types.Row) (found []types.Row, err error) {
-	t := p.Tables.open(tableID{s.Source, p.topics.ID(s.Source.Topic)})
+func (p *puller) lookUp(s *plan.Source, keys []types.Row) (found []types.Row, err error) {
+	t := p.Tables.open(tableID{s, p.topics.ID(s.Topic)})
 	if t == nil {
 		return nil, errNeedsScan
 	}
-	spans, err := p.topics.Spans(p.ctx, s.Source.Topic, Everything())
+	spans, err := p.topics.Spans(p.ctx, s.Topic, Everything())
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +150,7 @@ func (p *puller) lookUp(s *plan.Step, keys []types.Row) (found []types.Row, err 
 
 	if t.locator == nil || int(t.locator.partitions) != len(spans) {
 		p.Tables.reset(t)
-		t.locator = newLocator(s.Source, len(spans))
+		t.locator = newLocator(s, len(spans))
 		t.candidates = allPartitioners
 	}
 	err = p.catchUp(t, s, spans)
@@ -203,13 +203,13 @@ func (r cachedRow) isInWindowOf(other cachedRow) bool {
 }
 
 // catchUp reads the records that a copy lacks.
-func (p *puller) catchUp(t *cachedTable, s *plan.Step, spans []records.Span) error {
+func (p *puller) catchUp(t *cachedTable, s *plan.Source, spans []records.Span) error {
 	if t.tooLarge.Load() {
 		return errNeedsScan
 	}
 
-	whole := plan.Step{Source: s.Source, Width: s.Width}
-	for i := range s.Width {
+	whole := plan.Read{Source: s}
+	for i := range plan.FirstColumn + len(s.Columns) {
 		whole.Used = append(whole.Used, i)
 	}
 	r := p.newReader(&whole)

@@ -16,7 +16,7 @@ import (
 // limitedState returns a function that changes the state of a group, and charges for it. A row changes the states of all its
 // windows before any of them is on disk. If a state gets too large, a push query ends, and a persistent one keeps the old state.
 func (b *builder) limitedState(
-	s *plan.Step, a *aggregates, change func(state, input types.Row) (types.Row, error),
+	s *plan.Aggregate, a *aggregates, change func(state, input types.Row) (types.Row, error),
 ) func(k Key, input, state types.Row) types.Row {
 	// Each update writes the whole state, so several versions of it are in the store's caches, memtables and compactions at once.
 	const storedCopies = 24

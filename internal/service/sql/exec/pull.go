@@ -14,7 +14,6 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/format"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/settings"
-	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
@@ -59,27 +58,27 @@ func Pull(ctx context.Context, p *plan.Plan, env Env, topics Topics, reserve Res
 }
 
 func (p *puller) run(s *plan.Step, next consumer) error {
-	switch s.Op {
-	case plan.Single:
+	switch op := s.Op.(type) {
+	case *plan.Values:
 		return next(nil)
-	case plan.Read:
+	case *plan.Read:
 		return p.read(s, nil, next)
-	case plan.Filter:
-		if s.Inputs[0].Op == plan.Read {
-			return p.read(s.Inputs[0], s.Condition, next)
+	case *plan.Filter:
+		if plan.Is[*plan.Read](s.Inputs[0]) {
+			return p.read(s.Inputs[0], op.Condition, next)
 		}
-		return p.run(s.Inputs[0], p.filter(s.Condition, next))
-	case plan.Project:
-		columns := p.CompileAll(s.Exprs)
+		return p.run(s.Inputs[0], p.filter(op.Condition, next))
+	case *plan.Project:
+		columns := p.CompileAll(op.Exprs)
 		return p.run(s.Inputs[0], func(row types.Row) error { return next(eval.Row(columns, row)) })
-	case plan.Explode:
-		calls := p.CompileAll(s.Exprs)
+	case *plan.Explode:
+		calls := p.CompileAll(op.Exprs)
 		return p.run(s.Inputs[0], func(row types.Row) error { return explode(calls, row, next) })
-	case plan.Join:
-		return p.join(s, next)
-	case plan.Aggregate:
-		return p.aggregate(s, p.filter(s.Condition, next))
-	case plan.Distinct:
+	case *plan.Join:
+		return p.join(s, op, next)
+	case *plan.Aggregate:
+		return p.aggregate(s.Inputs[0], op, p.filter(op.Having, next))
+	case *plan.Distinct:
 		seen := rowSet{reserve: p.reserve}
 		return p.run(s.Inputs[0], func(row types.Row) error {
 			if added, err := seen.add(row); !added {
@@ -87,10 +86,12 @@ func (p *puller) run(s *plan.Step, next consumer) error {
 			}
 			return next(row)
 		})
-	case plan.Sort:
-		return p.sort(s, next)
+	case *plan.Sort:
+		return p.sort(s, op, next)
+	case *plan.Limit:
+		return p.limit(s, op, next)
 	}
-	return p.limit(s, next)
+	return fmt.Errorf("a pull query cannot run the operator %T", s.Op)
 }
 
 // filter passes the rows for which a condition holds. The condition may be nil.
@@ -107,16 +108,16 @@ func (p *puller) filter(e *check.Expr, next consumer) consumer {
 	}
 }
 
-func (p *puller) limit(s *plan.Step, next consumer) error {
-	if s.Limit == 0 {
+func (p *puller) limit(s *plan.Step, op *plan.Limit, next consumer) error {
+	if op.Count == 0 {
 		return ErrLimit
 	}
 	seen := int64(0)
 	return p.run(s.Inputs[0], func(row types.Row) error {
-		if seen++; seen <= s.Offset {
+		if seen++; seen <= op.Offset {
 			return nil
 		}
-		if err := next(row); err != nil || seen-s.Offset != s.Limit {
+		if err := next(row); err != nil || seen-op.Offset != op.Count {
 			return err
 		}
 		return ErrLimit
@@ -184,15 +185,16 @@ func (p *puller) decode(r *reader, record *kgo.Record) (k Key, row types.Row, ok
 }
 
 func (p *puller) read(s *plan.Step, condition *check.Expr, next consumer) error {
-	r, bounds := p.newReader(s), p.boundsOf(s, condition)
+	read := s.Op.(*plan.Read)
+	r, bounds := p.newReader(read), p.boundsOf(read.Source, condition)
 	if s.Table {
-		keys, isLookup := p.keysOf(condition, s.Source)
-		isRange := p.plan.Settings.Bool(settings.RangeScans) && isKeyRange(condition, s.Source)
+		keys, isLookup := p.keysOf(condition, read.Source)
+		isRange := p.plan.Settings.Bool(settings.RangeScans) && isKeyRange(condition, read.Source)
 		if !isLookup && !isRange && !p.plan.Settings.Bool(settings.TableScans) {
 			return fmt.Errorf("the query would scan %s, which %s forbids; compare each key column with = or IN", r.Noun(), settings.TableScans)
 		}
 		if isLookup && p.Tables != nil {
-			if rows, err := p.lookUp(s, keys); err == nil {
+			if rows, err := p.lookUp(read.Source, keys); err == nil {
 				return p.each(rows, p.filter(condition, next))
 			} else if !errors.Is(err, errNeedsScan) {
 				return err
@@ -242,9 +244,9 @@ func (s *rowSet) add(row types.Row) (added bool, err error) {
 	return true, nil
 }
 
-func (p *puller) sort(s *plan.Step, next consumer) error {
+func (p *puller) sort(s *plan.Step, op *plan.Sort, next consumer) error {
 	compare := func(a, b types.Row) int {
-		for _, o := range s.Order {
+		for _, o := range op.Order {
 			x, y := a[o.Column], b[o.Column]
 			order := types.Compare(x, y)
 			if hasNull := x == nil || y == nil; hasNull && o.NullsFirst || !hasNull && o.Descending {
@@ -258,11 +260,11 @@ func (p *puller) sort(s *plan.Step, next consumer) error {
 	}
 	const slack = 1024 // rows beyond twice the limit, so that a small one does not sort for each row
 	var rows []types.Row
-	needed := int(s.Limit + s.Offset)
+	needed := int(op.Top)
 	err := p.run(s.Inputs[0], func(row types.Row) error {
 		rows = append(rows, row)
 		size := entrySize/2 + types.RowSize(row)
-		if s.Limit >= 0 && len(rows) >= 2*needed+slack {
+		if op.Top > 0 && len(rows) >= 2*needed+slack {
 			slices.SortStableFunc(rows, compare)
 			for _, dropped := range rows[needed:] {
 				size -= entrySize/2 + types.RowSize(dropped)
@@ -279,7 +281,7 @@ func (p *puller) sort(s *plan.Step, next consumer) error {
 }
 
 // join keeps the rows of the right side in memory, and matches each row of the left side with them.
-func (p *puller) join(s *plan.Step, next consumer) error {
+func (p *puller) join(s *plan.Step, op *plan.Join, next consumer) error {
 	var rights []types.Row
 	var id []byte
 	index := map[string][]int{}
@@ -288,7 +290,10 @@ func (p *puller) join(s *plan.Step, next consumer) error {
 		id = types.AppendRow(id[:0], k.Values)
 		return !k.hasNull()
 	}
-	leftKey, rightKey := p.CompileAll(s.Exprs), p.CompileAll(s.RightExprs)
+	var leftKey, rightKey []eval.Func
+	for _, k := range op.Keys {
+		leftKey, rightKey = append(leftKey, p.Compile(k.Left)), append(rightKey, p.Compile(k.Right))
+	}
 	if err := p.run(s.Inputs[1], func(row types.Row) error {
 		if keyOf(rightKey, row) {
 			index[string(id)] = append(index[string(id)], len(rights))
@@ -301,7 +306,7 @@ func (p *puller) join(s *plan.Step, next consumer) error {
 	matched := make([]bool, len(rights))
 	var right int
 	var found bool
-	match := p.filter(s.Condition, func(row types.Row) error {
+	match := p.filter(op.Condition, func(row types.Row) error {
 		found, matched[right] = true, true
 		return next(row)
 	})
@@ -315,13 +320,13 @@ func (p *puller) join(s *plan.Step, next consumer) error {
 				return err
 			}
 		}
-		if !found && (s.Kind == syntax.LeftJoin || s.Kind == syntax.FullJoin) {
+		if !found && (op.Kind == plan.LeftJoin || op.Kind == plan.FullJoin) {
 			return next(joined(s, left, nil, nil))
 		}
 		return p.ctx.Err()
 	})
 	for i := 0; err == nil && i < len(rights); i++ {
-		if !matched[i] && (s.Kind == syntax.RightJoin || s.Kind == syntax.FullJoin) {
+		if !matched[i] && (op.Kind == plan.RightJoin || op.Kind == plan.FullJoin) {
 			err = next(joined(s, nil, rights[i], nil))
 		}
 	}

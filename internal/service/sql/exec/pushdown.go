@@ -18,44 +18,45 @@ import (
 )
 
 // pushDown returns the input of a filter. If that joins a stream with a table, the parts of the condition that only need the stream
-// are also applied before the join and its repartition topic. In an inner join, those that only need the table become the join's
-// Condition, which prunes the table's local state. Neither changes a changelog, so this is not part of the stored plan.
-func pushDown(filter *plan.Step) *plan.Step {
+// are also applied before the join and its repartition topic. In an inner join, those that only need the table become the
+// condition that prunes the table's local state. Neither changes a changelog, so this is not part of the stored plan.
+func (b *builder) pushDown(filter *plan.Step) *plan.Step {
 	join := filter.Inputs[0]
-	if join.Op != plan.Join || join.Table || join.Within != nil || hasWatermarks(join) {
+	op, isJoin := join.Op.(*plan.KeyJoin)
+	if !isJoin || join.Table || op.Within != nil || hasWatermarks(join) {
 		return join
 	}
 	left := join.Inputs[0]
 	rekey := left
-	if left.Op == plan.Rekey {
+	if plan.Is[*plan.Rekey](left) {
 		left = left.Inputs[0]
 	}
 	var ofTable *check.Expr
-	for _, e := range filter.Condition.Conjuncts() {
+	for _, e := range filter.Op.(*plan.Filter).Condition.Conjuncts() {
 		switch {
 		case isPushable(e, 0, left.Width):
-			left = &plan.Step{Op: plan.Filter, Inputs: []*plan.Step{left}, Width: left.Width, Condition: e}
-		case join.Kind != syntax.InnerJoin || !isPushable(e, left.Width, left.Width+join.Inputs[1].Width):
+			left = &plan.Step{Op: &plan.Filter{Condition: e}, Inputs: []*plan.Step{left}, Width: left.Width}
+		case op.Kind != syntax.InnerJoin || !isPushable(e, left.Width, left.Width+join.Inputs[1].Width):
 		case ofTable == nil:
 			ofTable = e
 		default:
 			ofTable = &check.Expr{Op: syntax.And, Type: e.Type, Args: []*check.Expr{ofTable, e}}
 		}
 	}
-	if rekey.Op == plan.Rekey {
+	if plan.Is[*plan.Rekey](rekey) {
 		left = withFirstInput(rekey, left)
 	}
 	join = withFirstInput(join, left)
-	join.Condition = ofTable
+	b.pruned[join] = ofTable
 	return join
 }
 
 // pruning returns the options for the table of a join that pushDown has returned.
 func (b *builder) pruning(join *plan.Step) []streams.Option {
-	if join.Condition == nil {
+	if b.pruned[join] == nil {
 		return nil
 	}
-	condition := plan.Shift(join.Condition, join.Inputs[0].Width)
+	condition := plan.Shift(b.pruned[join], join.Inputs[0].Width)
 	text, _ := json.Marshal(condition) // it is part of a plan
 
 	// The goroutine that restores the table calls it too, so it shares nothing with the operators. A row for which it
@@ -87,7 +88,10 @@ func withFirstInput(s, input *plan.Step) *plan.Step {
 
 // hasWatermarks reports whether even the records that a filter drops move the time of a step.
 func hasWatermarks(s *plan.Step) (has bool) {
-	s.Walk(func(s *plan.Step) { has = has || s.IdleAfter > 0 })
+	s.Walk(func(s *plan.Step) {
+		read, isRead := s.Op.(*plan.Read)
+		has = has || isRead && read.IdleAfter > 0
+	})
 	return has
 }
 

@@ -51,9 +51,10 @@ type reader struct {
 	memory    budget.Reservation // for the last row
 }
 
-func (q *query) newReader(s *plan.Step) *reader {
+func (q *query) newReader(s *plan.Read) *reader {
+	width := plan.FirstColumn + len(s.Source.Columns)
 	registry := q.Registry
-	r := &reader{Source: s.Source, keys: NewKeyCodec(s.Source, registry), width: s.Width, used: make([]bool, s.Width)}
+	r := &reader{Source: s.Source, keys: NewKeyCodec(s.Source, registry), width: width, used: make([]bool, width)}
 	for _, i := range s.Used {
 		r.used[i] = true
 	}
@@ -91,7 +92,7 @@ func (q *query) newReader(s *plan.Step) *reader {
 }
 
 // watchGuess makes the reader note records that differ from the sample. It returns the option for the codec of the values.
-func (r *reader) watchGuess(s *plan.Step, mode plan.Mode, registry format.Registry) *format.Guess {
+func (r *reader) watchGuess(s *plan.Read, mode plan.Mode, registry format.Registry) *format.Guess {
 	guess := func(part string) *format.Guess {
 		return &format.Guess{AllMembers: s.Star, OnMismatch: func(err error) { r.noteMismatch(part, err) }}
 	}
@@ -250,7 +251,7 @@ func EventTimes(ctx context.Context, s *plan.Source, env Env) func(*kgo.Record) 
 	}
 
 	row := make(types.Row, plan.FirstColumn+len(s.Columns))
-	r := (&query{Env: env, meter: env.Meter}).newReader(&plan.Step{Source: s, Width: len(row)})
+	r := (&query{Env: env, meter: env.Meter}).newReader(&plan.Read{Source: s})
 	key := make(types.Row, len(r.keyIndexes))
 	return func(record *kgo.Record) int64 {
 		clear(row)

@@ -38,11 +38,11 @@ type source struct {
 	mismatch     error // see reader
 }
 
-func (b *builder) read(s *plan.Step) pipeline {
-	r := b.newReader(s)
+func (b *builder) read(s *plan.Step, op *plan.Read) pipeline {
+	r := b.newReader(op)
 	var options []streams.Option
-	if s.IdleAfter > 0 {
-		options = append(options, streams.Watermarks(0, s.IdleAfter))
+	if op.IdleAfter > 0 {
+		options = append(options, streams.Watermarks(0, op.IdleAfter))
 	}
 
 	// A row is at most this many times as large as its record, unless that consists of empty structs.

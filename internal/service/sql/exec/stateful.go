@@ -19,7 +19,7 @@ func orNil(row *types.Row) types.Row {
 	return *row
 }
 
-func (b *builder) join(s *plan.Step, left, right flow) flow {
+func (b *builder) join(s *plan.Step, op *plan.KeyJoin, left, right flow) flow {
 	both := func(k Key, l, r types.Row) types.Row { return joined(s, l, r, k.Values) }
 	if !s.Table { // a change of a table has two rows at once
 		row := make(types.Row, s.Width)
@@ -33,12 +33,12 @@ func (b *builder) join(s *plan.Step, left, right flow) flow {
 	keepBoth := func(k Key, l, r *types.Row) types.Row { return both(k, orNil(l), orNil(r)) }
 	name, keys := streams.As(s.Name), streams.Keys(keysOf(s.Keys))
 	switch {
-	case s.Within != nil:
-		if left.step.Op == plan.Join { // its rows, which this join stores, may be larger than any input
+	case op.Within != nil:
+		if plan.Is[*plan.KeyJoin](left.step) { // its rows, which this join stores, may be larger than any input
 			left.changes = b.fitting(left.changes)
 		}
-		l, r, w := left.changes.stream(), right.changes.stream(), joinWindow(s.Within)
-		switch s.Kind {
+		l, r, w := left.changes.stream(), right.changes.stream(), joinWindow(op.Within)
+		switch op.Kind {
 		case syntax.LeftJoin:
 			return flow{changes: pipelineOf(streams.LeftJoinStreams(l, r, w, keepLeft, name, keys))}
 		case syntax.RightJoin:
@@ -50,36 +50,36 @@ func (b *builder) join(s *plan.Step, left, right flow) flow {
 		return flow{changes: pipelineOf(streams.JoinStreams(l, r, w, both, name, keys))}
 	case !s.Table:
 		options := b.pruning(s)
-		if s.AsOf {
+		if op.AsOf {
 			options = append(options, streams.AsOf())
 		}
 
 		l, r := left.changes.stream(), right.table(options...)
-		if s.Kind == syntax.LeftJoin {
+		if op.Kind == syntax.LeftJoin {
 			return flow{changes: pipelineOf(streams.LeftJoinTable(l, r, keepLeft, name, keys))}
 		}
 		return flow{changes: pipelineOf(streams.JoinTable(l, r, both, name, keys))}
 	}
 	l, r := left.table(), right.table()
-	if s.Exprs != nil && b.Limits.StateBytes > 0 { // this join stores its results
+	if op.ForeignKey != nil && b.Limits.StateBytes > 0 { // this join stores its results
 		whole := both
 		both = func(k Key, l, r types.Row) types.Row { return b.trimmed(k, whole(k, l, r)) }
 	}
-	columns := b.CompileAll(s.Exprs)
+	columns := b.CompileAll(op.ForeignKey)
 	foreignKey := func(_ Key, row types.Row) (Key, bool) {
 		k := Key{Values: eval.Row(columns, row)}
 		return k, !k.isNull()
 	}
 	switch {
-	case s.Exprs != nil && s.Kind == syntax.LeftJoin:
+	case op.ForeignKey != nil && op.Kind == syntax.LeftJoin:
 		return flow{stored: new(streams.LeftJoinForeignKey(l, r, foreignKey, keepLeft, name))}
-	case s.Exprs != nil:
+	case op.ForeignKey != nil:
 		return flow{stored: new(streams.JoinForeignKey(l, r, foreignKey, both, name))}
-	case s.Kind == syntax.LeftJoin:
+	case op.Kind == syntax.LeftJoin:
 		return flow{stored: new(streams.LeftJoinTables(l, r, keepLeft))}
-	case s.Kind == syntax.RightJoin:
+	case op.Kind == syntax.RightJoin:
 		return flow{stored: new(streams.LeftJoinTables(r, l, keepRight))}
-	case s.Kind == syntax.FullJoin:
+	case op.Kind == syntax.FullJoin:
 		return flow{stored: new(streams.OuterJoinTables(l, r, keepBoth))}
 	}
 	return flow{stored: new(streams.JoinTables(l, r, both))}
@@ -101,13 +101,13 @@ func must(state types.Row, err error) types.Row {
 	return state
 }
 
-func (b *builder) aggregate(s *plan.Step, in flow) pipeline {
-	a, columns, name := b.aggregatesOf(s.Aggregates), b.CompileAll(s.Exprs), streams.As(s.Name)
-	keys, states := streams.Keys(keysOf(plan.Partitioning{})), streams.Values(rowsOf(len(s.Aggregates)))
+func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline {
+	a, columns, name := b.aggregatesOf(op.Functions()), b.CompileAll(op.GroupBy), streams.As(s.Name)
+	keys, states := streams.Keys(keysOf(plan.Partitioning{})), streams.Values(rowsOf(len(op.Calls)))
 	keyOf := func(row types.Row) Key { return Key{Values: eval.Row(columns, row)} }
-	add := b.limitedState(s, a, a.add)
-	evaluated := slices.Clone(s.Exprs)
-	for _, e := range s.Aggregates {
+	add := b.limitedState(op, a, a.add)
+	evaluated := slices.Clone(op.GroupBy)
+	for _, e := range op.Functions() {
 		evaluated = append(evaluated, e.Args...)
 	}
 	identity := func(k Key) Key { return k }
@@ -123,7 +123,7 @@ func (b *builder) aggregate(s *plan.Step, in flow) pipeline {
 		rows := all.Filter(func(_ Key, row types.Row) bool { return !keyOf(row).hasNull() && fits(row) })
 		groups := streams.GroupTableBy(rows, func(_ Key, row types.Row) (Key, types.Row) { return keyOf(row), eval.Row(a.args, row) }, name)
 		remove := func(_ Key, input, state types.Row) types.Row { return must(a.update(state, input, true)) }
-		return results(b, s, a, streams.AggregateTable(groups, add, remove, name, states), identity)
+		return results(b, op, a, streams.AggregateTable(groups, add, remove, name, states), identity)
 	}
 	groupOf, argsOf := projection(columns), projection(a.args)
 	grouped := b.droppingLarge(in.changes, evaluated).apply(func(r *record) bool {
@@ -141,31 +141,31 @@ func (b *builder) aggregate(s *plan.Step, in flow) pipeline {
 	if merges && a.commutative && paneOf(s) > 0 {
 		grouped = grouped.then(a.combine(s))
 	}
-	if s.Repartition {
+	if op.Repartition {
 		grouped = b.queued(grouped)
 	}
 	inputs := grouped.stream()
-	if s.Repartition {
+	if op.Repartition {
 		inputs = inputs.Repartition(name, keys, streams.Values(rowsOf(0)))
 	}
 	groups := inputs.GroupByKey(keys)
-	switch w := s.Window; {
+	switch w := op.Window; {
 	case w == nil:
-		return results(b, s, a, streams.Aggregate(groups, add, name, states), identity)
+		return results(b, op, a, streams.Aggregate(groups, add, name, states), identity)
 	case w.Kind == syntax.Counting:
 		out := pipelineOf(streams.CountWindows(groups, w.Rows, w.AdvanceRows, add, name, states)).apply(func(r *record) bool {
 			r.Value = a.result(r.Key, r.Value)
 			return true
 		})
-		if s.Condition != nil {
-			out = b.filter(s, flow{changes: out}).changes
+		if op.Having != nil {
+			out = b.filter(op.Having, out)
 		}
 		return out
 	}
-	windows, options := hoppingWindows(s.Window), []streams.Option{name, states}
-	if s.Window.Kind == syntax.Session {
-		windows = streams.Sessions(s.Window.Size)
-		merge := b.limitedState(s, a, a.merge)
+	windows, options := hoppingWindows(op.Window), []streams.Option{name, states}
+	if op.Window.Kind == syntax.Session {
+		windows = streams.Sessions(op.Window.Size)
+		merge := b.limitedState(op, a, a.merge)
 		options = append(options, streams.MergeSessions(func(k Key, state, later types.Row) types.Row {
 			return merge(k, later, state)
 		}))
@@ -173,20 +173,20 @@ func (b *builder) aggregate(s *plan.Step, in flow) pipeline {
 	if merges {
 		options = append(options, streams.Cached(a.stateBytes))
 	}
-	if windows = windows.Grace(*s.Window.Grace); s.Final {
+	if windows = windows.Grace(*op.Window.Grace); op.Final {
 		windows = windows.Final()
 	}
-	return results(b, s, a, streams.AggregateWindows(streams.Window(groups, windows), add, options...), func(k streams.Windowed[Key]) Key {
+	return results(b, op, a, streams.AggregateWindows(streams.Window(groups, windows), add, options...), func(k streams.Windowed[Key]) Key {
 		return Key{Values: k.Key.Values, Start: k.Start.UnixMilli(), End: k.End.UnixMilli()}
 	})
 }
 
 // results turns the states of an aggregation into rows, and applies HAVING.
-func results[K any](b *builder, s *plan.Step, a *aggregates, states streams.Table[K, types.Row], keyOf func(K) Key) pipeline {
+func results[K any](b *builder, op *plan.Aggregate, a *aggregates, states streams.Table[K, types.Row], keyOf func(K) Key) pipeline {
 	var condition eval.Func
-	if s.Condition != nil {
-		condition = b.Compile(s.Condition)
-		passed := b.anyCondition(s, condition)
+	if op.Having != nil {
+		condition = b.Compile(op.Having)
+		passed := b.anyCondition(condition, op.Replaced)
 		states = states.Filter(func(k K, state types.Row) bool { return passed(a.result(keyOf(k), state)) })
 	}
 	var row types.Row
@@ -203,7 +203,7 @@ func results[K any](b *builder, s *plan.Step, a *aggregates, states streams.Tabl
 		row = append(a.appendResult(row[:0], key.Values, state), start, end)
 		return key, row
 	}))
-	if s.Replaced != nil {
+	if op.Replaced != nil {
 		return deleteUnless(rows, condition)
 	}
 	return rows

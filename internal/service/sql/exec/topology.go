@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/meter"
 	"github.com/klamm/klamm/internal/service/sql/plan"
@@ -34,6 +35,8 @@ type builder struct {
 	b *streams.Builder
 	// stored has the steps whose rows go to a changelog as they are.
 	stored map[*plan.Step]bool
+	// pruned has the condition that the rows of a join's table must meet to be of any use.
+	pruned map[*plan.Step]*check.Expr
 }
 
 // flow is the result of a step. A table gets a store only when a step needs its earlier rows.
@@ -120,7 +123,7 @@ func build(p *plan.Plan, env Env, end func(*builder, pipeline)) (*streams.Builde
 	if q.Colocations == nil {
 		q.Colocations = NewColocations(p)
 	}
-	b := &builder{q, streams.NewBuilder(), map[*plan.Step]bool{}}
+	b := &builder{q, streams.NewBuilder(), map[*plan.Step]bool{}, map[*plan.Step]*check.Expr{}}
 	streams.UseSerde(b.b, rowsOf(0))
 	streams.UseSerde(b.b, keysOf(plan.Partitioning{}))
 	result, err := b.flow(p.Root)
@@ -132,38 +135,55 @@ func build(p *plan.Plan, env Env, end func(*builder, pipeline)) (*streams.Builde
 }
 
 func (b *builder) flow(s *plan.Step) (out flow, err error) {
-	if s.Op == plan.Filter {
-		s = withFirstInput(s, pushDown(s))
+	if plan.Is[*plan.Filter](s) {
+		s = withFirstInput(s, b.pushDown(s))
 	}
 	inputs := make([]flow, len(s.Inputs))
 	for i, in := range s.Inputs {
-		b.stored[in] = s.Within != nil || in.Table && (s.Op == plan.Filter || s.Op == plan.Join || s.Op == plan.Aggregate)
+		b.stored[in] = storesInput(s, in)
 		if inputs[i], err = b.flow(in); err != nil {
 			return out, err
 		}
 	}
-	switch s.Op {
-	case plan.Read:
-		out.changes = b.read(s)
-	case plan.Filter:
-		out = b.filter(s, inputs[0])
-	case plan.Project:
-		out.changes = b.project(s, inputs[0].pipeline())
-	case plan.Explode:
-		out.changes = b.explode(s, inputs[0].pipeline())
-	case plan.Rekey:
-		out.changes = b.rekey(s, inputs[0].pipeline())
-	case plan.Join:
-		out = b.join(s, inputs[0], inputs[1])
-	case plan.Aggregate:
-		out.changes = b.aggregate(s, inputs[0])
-	case plan.Limit:
+	switch op := s.Op.(type) {
+	case *plan.Read:
+		out.changes = b.read(s, op)
+	case *plan.Filter:
+		if s.Table {
+			out = b.filterTable(op, inputs[0])
+		} else {
+			out.changes = b.filter(op.Condition, inputs[0].changes)
+		}
+	case *plan.Project:
+		out.changes = b.project(op, inputs[0].pipeline())
+	case *plan.Explode:
+		out.changes = b.explode(op, inputs[0].pipeline())
+	case *plan.Rekey:
+		out.changes = b.rekey(s, op, inputs[0].pipeline())
+	case *plan.KeyJoin:
+		out = b.join(s, op, inputs[0], inputs[1])
+	case *plan.Aggregate:
+		out.changes = b.aggregate(s, op, inputs[0])
+	case *plan.Limit:
 		out = inputs[0]
+	case *plan.Unknown:
+		return out, fmt.Errorf("the plan has the step %s, which this version cannot run; upgrade this server", op.Name)
 	default:
-		return out, fmt.Errorf("the plan has the step %s, which this version cannot run; upgrade this server", s.Op)
+		return out, fmt.Errorf("only a pull query can run the operator %T", op)
 	}
 	out.step = s
 	return out, nil
+}
+
+// storesInput reports whether a step writes the rows of an input to a changelog as they are.
+func storesInput(s, in *plan.Step) bool {
+	switch op := s.Op.(type) {
+	case *plan.KeyJoin:
+		return in.Table || op.Within != nil
+	case *plan.Filter, *plan.Aggregate:
+		return in.Table
+	}
+	return false
 }
 
 func (f flow) pipeline() pipeline {
@@ -181,24 +201,26 @@ func (f flow) table(options ...streams.Option) table {
 	return f.changes.stream().ToTable(options...)
 }
 
-func (b *builder) filter(s *plan.Step, in flow) flow {
-	condition := b.Compile(s.Condition)
-	if s.Table {
-		passed := b.anyCondition(s, condition)
-		rows := in.table().Filter(func(_ Key, row types.Row) bool { return passed(row) })
-		if s.Replaced == nil {
-			return flow{stored: &rows}
-		}
-		return flow{changes: deleteUnless(pipelineOf(rows.ToStream()), condition)}
+func (b *builder) filter(e *check.Expr, in pipeline) pipeline {
+	condition := b.Compile(e)
+	return in.apply(func(r *record) bool { return !r.NullValue && condition(r.Value) == true })
+}
+
+func (b *builder) filterTable(op *plan.Filter, in flow) flow {
+	condition := b.Compile(op.Condition)
+	passed := b.anyCondition(condition, op.Replaced)
+	rows := in.table().Filter(func(_ Key, row types.Row) bool { return passed(row) })
+	if op.Replaced == nil {
+		return flow{stored: &rows}
 	}
-	return flow{changes: in.changes.apply(func(r *record) bool { return !r.NullValue && condition(r.Value) == true })}
+	return flow{changes: deleteUnless(pipelineOf(rows.ToStream()), condition)}
 }
 
 // anyCondition returns a function that reports whether a row may be in a table: by the step's compiled condition, or by one that
 // the step had before its query was replaced.
-func (b *builder) anyCondition(s *plan.Step, condition eval.Func) func(types.Row) bool {
+func (b *builder) anyCondition(condition eval.Func, replaced []*check.Expr) func(types.Row) bool {
 	conditions := []eval.Func{condition}
-	for _, e := range s.Replaced {
+	for _, e := range replaced {
 		conditions = append(conditions, b.Compile(e))
 	}
 
@@ -220,9 +242,9 @@ func deleteUnless(in pipeline, condition eval.Func) pipeline {
 	})
 }
 
-func (b *builder) project(s *plan.Step, in pipeline) pipeline {
-	project := projection(b.CompileAll(s.Exprs))
-	return b.droppingLarge(in, s.Exprs).apply(func(r *record) bool {
+func (b *builder) project(op *plan.Project, in pipeline) pipeline {
+	project := projection(b.CompileAll(op.Exprs))
+	return b.droppingLarge(in, op.Exprs).apply(func(r *record) bool {
 		if r.NullValue {
 			r.Value = nil
 		} else {
@@ -232,9 +254,9 @@ func (b *builder) project(s *plan.Step, in pipeline) pipeline {
 	})
 }
 
-func (b *builder) explode(s *plan.Step, in pipeline) pipeline {
-	calls := b.CompileAll(s.Exprs)
-	return b.droppingLarge(in, s.Exprs).then(func(_ *taskContext, next handler) handler {
+func (b *builder) explode(op *plan.Explode, in pipeline) pipeline {
+	calls := b.CompileAll(op.Exprs)
+	return b.droppingLarge(in, op.Exprs).then(func(_ *taskContext, next handler) handler {
 		out := new(record)
 		return func(r *record) error {
 			if r.NullValue {
@@ -249,21 +271,21 @@ func (b *builder) explode(s *plan.Step, in pipeline) pipeline {
 	})
 }
 
-func (b *builder) rekey(s *plan.Step, in pipeline) pipeline {
-	columns, key := b.CompileAll(s.Exprs), make(types.Row, len(s.Exprs))
+func (b *builder) rekey(s *plan.Step, op *plan.Rekey, in pipeline) pipeline {
+	columns, key := b.CompileAll(op.Exprs), make(types.Row, len(op.Exprs))
 	if !s.Table { // of a table, only the partition changes, and a deletion may have no row
-		in = b.droppingLarge(in, s.Exprs).apply(func(r *record) bool {
+		in = b.droppingLarge(in, op.Exprs).apply(func(r *record) bool {
 			for i, column := range columns {
-				if key[i] = nil; !r.NullValue || s.OfKey[i] && r.Value != nil {
+				if key[i] = nil; !r.NullValue || op.OfKey[i] && r.Value != nil {
 					key[i] = column(r.Value)
 				}
 			}
 			r.Key.Values = key
-			r.NullKey = len(columns) == 0 || s.Repartition && r.Key.hasNull()
+			r.NullKey = len(columns) == 0 || op.Repartition && r.Key.hasNull()
 			return true
 		})
 	}
-	if !s.Repartition {
+	if !op.Repartition {
 		return in
 	}
 
@@ -272,7 +294,7 @@ func (b *builder) rekey(s *plan.Step, in pipeline) pipeline {
 		options = append(options, streams.PartitionBy(PartitionerOf(s.Keys.Partitioner)))
 	}
 
-	if !s.Ordered {
+	if !op.Ordered {
 		return pipelineOf(b.queued(in).stream().Repartition(options...))
 	}
 	return pipelineOf(b.inOrder(s, b.queued(b.withOrigins(in)).stream().Repartition(options...)))

@@ -22,7 +22,8 @@ func (p *Planner) explode(r relation, l *selection) (_ relation, err error) {
 	case r.Table && p.mode != Pull:
 		return r, call.Errorf("%s would give a table several rows for a key; declare the topic as a stream", call.Name)
 	}
-	r = r.then(&Step{Op: Explode})
+	explode := &Explode{}
+	r = r.then(explode)
 	l.rewrite(func(e *check.Expr) *check.Expr {
 		if e.Op != check.OpExplode {
 			return nil
@@ -30,7 +31,7 @@ func (p *Planner) explode(r relation, l *selection) (_ relation, err error) {
 		if inner := e.Args[0].Find(check.OpExplode); inner != nil {
 			err = inner.Errorf("table functions cannot be nested; create a stream with the inner one")
 		}
-		r.Exprs, r.Width = append(r.Exprs, e), r.Width+1
+		explode.Exprs, r.Width = append(explode.Exprs, e), r.Width+1
 		return at(e, r.Width-1)
 	})
 	return r, err
@@ -57,23 +58,24 @@ func (p *Planner) aggregate(r relation, s *syntax.Select, l *selection) (_ relat
 		return r, call.Errorf("a table needs a key, so %s needs GROUP BY; for one total, select a constant and group by it", call)
 	case s.Window != nil && r.Table && p.mode != Pull:
 		return r, s.Window.Pos.Errorf("a table cannot be divided into windows; declare the topic as a stream")
-	case r.Op == Explode:
+	case Is[*Explode](r.Step):
 		return r, s.Pos.Errorf("a table function cannot be in a query with GROUP BY; create a stream with it, and group that")
 	}
-	step := &Step{Op: Aggregate, Inputs: []*Step{r.Step}, Table: true, Name: p.name(Aggregate, "aggregate"), Final: s.Emit == syntax.EmitFinal}
-	if step.Exprs, err = p.groupKeys(r, s, l); err != nil {
+	op := &Aggregate{Final: s.Emit == syntax.EmitFinal}
+	step := &Step{Op: op, Inputs: []*Step{r.Step}, Table: true, Name: p.name("aggregate")}
+	if op.GroupBy, err = p.groupKeys(r, s, l); err != nil {
 		return r, err
 	}
-	step.Repartition = p.mode != Pull && (!r.hasKey(step.Exprs) || r.window != nil || r.Table || !r.placement.isRegular())
+	op.Repartition = p.mode != Pull && (!r.hasKey(op.GroupBy) || r.window != nil || r.Table || !r.placement.isRegular())
 	if err := p.collectAggregates(step, l, r.Width); err != nil {
 		return r, err
 	}
-	if i := slices.IndexFunc(step.Aggregates, func(e *check.Expr) bool { return e.Distinct }); i >= 0 && s.Window != nil && s.Window.Kind == syntax.Session {
-		return r, step.Aggregates[i].Errorf("DISTINCT does not work in sessions; use COUNT_DISTINCT or COLLECT_SET")
+	if i := slices.IndexFunc(op.Functions(), func(e *check.Expr) bool { return e.Distinct }); i >= 0 && s.Window != nil && s.Window.Kind == syntax.Session {
+		return r, op.Calls[i].Expr.Errorf("DISTINCT does not work in sessions; use COUNT_DISTINCT or COLLECT_SET")
 	}
-	step.Condition, step.Width = l.having, len(step.Exprs)+len(step.Aggregates)+2
+	op.Having, step.Width = l.having, len(op.GroupBy)+len(op.Calls)+2
 	out := relation{Step: step, bounds: step.Width - 2}
-	for i, e := range step.Exprs {
+	for i, e := range op.GroupBy {
 		out.keys = append(out.keys, keyOf(at(e, i)))
 	}
 	if s.Window != nil {
@@ -114,8 +116,9 @@ func usesBeyond(e *check.Expr, width int) bool {
 
 // collectAggregates moves the aggregate functions of a selection to a step, and rewrites the selection for the step's rows.
 func (p *Planner) collectAggregates(step *Step, l *selection, width int) (err error) {
+	op := step.Op.(*Aggregate)
 	var computed check.List
-	for _, key := range step.Exprs {
+	for _, key := range op.GroupBy {
 		computed.Add(key)
 	}
 
@@ -123,7 +126,7 @@ func (p *Planner) collectAggregates(step *Step, l *selection, width int) (err er
 		p.Meter.Check()
 		if e.Op == check.OpAggregate && computed.Index(e) < 0 {
 			computed.Add(e)
-			step.Aggregates = append(step.Aggregates, e)
+			op.Calls = append(op.Calls, AggregateCall{Expr: e})
 			err = cmp.Or(err, p.checkAggregate(e, step.Inputs[0], width))
 		}
 		return nil
@@ -140,7 +143,7 @@ func (p *Planner) collectAggregates(step *Step, l *selection, width int) (err er
 		case e.Index < width:
 			err = cmp.Or(err, e.Errorf("%s has several values in a group; add it to GROUP BY, or use an aggregate such as LATEST_BY_OFFSET", e))
 		}
-		return at(e, len(step.Exprs)+len(step.Aggregates)+e.Index-width)
+		return at(e, len(op.GroupBy)+len(op.Calls)+e.Index-width)
 	})
 	return err
 }
@@ -167,12 +170,14 @@ func (p *Planner) checkAggregate(e *check.Expr, input *Step, width int) error {
 
 // setWindow gives an aggregation its window, with ksqlDB's defaults written out.
 func (r *relation) setWindow(w syntax.Window) error {
-	if r.Window = &w; w.Kind == syntax.Counting {
+	op := r.Op.(*Aggregate)
+	op.Window = &w
+	if w.Kind == syntax.Counting {
 		r.Table = false // each window has one result
 		return nil
 	}
 	if w.Grace == nil {
-		if w.Grace = new(max(24*time.Hour-w.Size, 0)); r.Final {
+		if w.Grace = new(max(24*time.Hour-w.Size, 0)); op.Final {
 			w.Grace = new(time.Duration)
 		} else if w.Retention > 0 {
 			*w.Grace = min(*w.Grace, max(w.Retention-w.Size, 0))

@@ -47,49 +47,63 @@ func explainStep(s *Step, qualify bool) (lines []string, out labels) {
 			right = columns
 		}
 	}
-	out, exprs := in, in.all(s.Exprs)
-	text := exprs.String()
-	switch s.Op {
-	case Read:
-		text, out = explainRead(s, qualify)
-	case Filter:
-		text = in.expr(s.Condition)
-	case Project:
-		out = exprs
-	case Explode:
-		out = slices.Concat(in, exprs)
-	case Rekey:
-		if s.Repartition {
+	text, out := explainOperator(s, in, right, qualify)
+	return append([]string{strings.TrimSpace(text)}, lines...), out
+}
+
+func explainOperator(s *Step, in, right labels, qualify bool) (text string, out labels) {
+	switch op := s.Op.(type) {
+	case *Read:
+		return explainRead(op, qualify)
+	case *Values:
+		return "SINGLE", nil
+	case *Filter:
+		return "FILTER " + in.expr(op.Condition), in
+	case *Project:
+		out = in.all(op.Exprs)
+		return "PROJECT " + out.String(), out
+	case *Explode:
+		exprs := in.all(op.Exprs)
+		return "EXPLODE " + exprs.String(), slices.Concat(in, exprs)
+	case *Rekey:
+		text = "REKEY " + in.all(op.Exprs).String()
+		if op.Repartition {
 			text += ", through an internal topic"
 		}
-		if s.Repartition && s.Keys.Partitioner != "" {
+		if op.Repartition && s.Keys.Partitioner != "" {
 			text += " with the partitioner " + string(s.Keys.Partitioner)
 		}
-	case Join:
-		text, out = explainJoin(s, in, right), slices.Concat(in, labels{"ROWKEY"})
-	case Aggregate:
-		out = slices.Concat(exprs, in.all(s.Aggregates), labels{"WINDOWSTART", "WINDOWEND"})
-		text = explainAggregate(s, in, out)
-	case Sort:
+	case *KeyJoin:
+		return explainKeyJoin(op, in), slices.Concat(in, labels{"ROWKEY"})
+	case *Join:
+		text = explainJoin(op, in, right)
+	case *Aggregate:
+		out = slices.Concat(in.all(op.GroupBy), in.all(op.Functions()), labels{"WINDOWSTART", "WINDOWEND"})
+		return "AGGREGATE " + explainAggregate(op, in, out), out
+	case *Distinct:
+		text = "DISTINCT"
+	case *Sort:
 		var keys labels
-		for _, o := range s.Order {
+		for _, o := range op.Order {
 			if keys = append(keys, in.at(o.Column)); o.Descending {
 				keys[len(keys)-1] += " DESC"
 			}
 		}
-		text = keys.String()
-	case Limit:
-		if text = "ALL"; s.Limit >= 0 {
-			text = fmt.Sprint(s.Limit)
+		text = "SORT " + keys.String()
+	case *Limit:
+		if text = "LIMIT ALL"; op.Count >= 0 {
+			text = fmt.Sprint("LIMIT ", op.Count)
 		}
-		if s.Offset > 0 {
-			text += fmt.Sprint(" OFFSET ", s.Offset)
+		if op.Offset > 0 {
+			text += fmt.Sprint(" OFFSET ", op.Offset)
 		}
+	case *Unknown:
+		text = op.Name
 	}
-	return append([]string{strings.TrimSpace(string(s.Op) + " " + text)}, lines...), out
+	return text, in
 }
 
-func explainRead(s *Step, qualify bool) (text string, out labels) {
+func explainRead(s *Read, qualify bool) (text string, out labels) {
 	for _, c := range s.Source.Scope("") {
 		if qualify {
 			c.Name = s.Source.Name + "." + c.Name
@@ -99,27 +113,39 @@ func explainRead(s *Step, qualify bool) (text string, out labels) {
 	if text = s.Source.Noun(); !s.Source.Inferred {
 		text += " from topic " + s.Source.Topic
 	}
-	return fmt.Sprintf("%s as %s", text, s.Source.Value.Format), out
+	return fmt.Sprintf("READ %s as %s", text, s.Source.Value.Format), out
 }
 
-func explainJoin(s *Step, in, right labels) string {
-	text := string(s.Kind) + " on the keys"
-	if len(s.Exprs) > 0 {
-		text = fmt.Sprintf("%s on %s = %s", s.Kind, in.all(s.Exprs), cmp.Or(right.all(s.RightExprs).String(), "the key"))
+func explainKeyJoin(j *KeyJoin, in labels) string {
+	text := fmt.Sprintf("JOIN %s on the keys", j.Kind)
+	if j.ForeignKey != nil {
+		text = fmt.Sprintf("JOIN %s on %s = the key", j.Kind, in.all(j.ForeignKey))
 	}
-	if s.Within != nil {
-		text += fmt.Sprintf(" within %s before and %s after", s.Within.Before, s.Within.After)
-	}
-	if s.Condition != nil {
-		text += " and " + in.expr(s.Condition)
+	if j.Within != nil {
+		text += fmt.Sprintf(" within %s before and %s after", j.Within.Before, j.Within.After)
 	}
 	return text
 }
 
-func explainAggregate(s *Step, in, out labels) string {
-	text := in.all(s.Aggregates).String()
-	if len(s.Exprs) > 0 {
-		text += " by " + in.all(s.Exprs).String()
+func explainJoin(j *Join, in, right labels) string {
+	var leftKeys, rightKeys, conditions labels
+	for _, k := range j.Keys {
+		leftKeys = append(leftKeys, in.expr(k.Left))
+		rightKeys = append(rightKeys, right.expr(k.Right))
+	}
+	if j.Keys != nil {
+		conditions = append(conditions, fmt.Sprintf("%s = %s", leftKeys, rightKeys))
+	}
+	if j.Condition != nil {
+		conditions = append(conditions, in.expr(j.Condition))
+	}
+	return fmt.Sprintf("JOIN %s on %s", j.Kind, cmp.Or(strings.Join(conditions, " and "), "TRUE"))
+}
+
+func explainAggregate(s *Aggregate, in, out labels) string {
+	text := in.all(s.Functions()).String()
+	if len(s.GroupBy) > 0 {
+		text += " by " + in.all(s.GroupBy).String()
 	}
 	if w := s.Window; w != nil && w.Kind == syntax.Counting {
 		text += fmt.Sprintf(" in windows of %d rows", w.Rows)
@@ -132,8 +158,8 @@ func explainAggregate(s *Step, in, out labels) string {
 			text += " in the time zone " + w.Zone
 		}
 	}
-	if s.Condition != nil {
-		text += " having " + out.expr(s.Condition)
+	if s.Having != nil {
+		text += " having " + out.expr(s.Having)
 	}
 	if s.Final {
 		text += ", only final results"

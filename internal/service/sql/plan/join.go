@@ -14,7 +14,7 @@ import (
 
 func (p *Planner) from(s *syntax.Select) (r relation, err error) {
 	if s.From == nil {
-		return relation{Step: &Step{Op: Single}}, nil
+		return relation{Step: &Step{Op: &Values{Rows: [][]*check.Expr{nil}}}}, nil
 	}
 	r, err = p.read(*s.From, 0, s)
 	if err == nil && r.Table && len(s.Joins) == 0 && !r.placement.isRegular() {
@@ -49,9 +49,10 @@ func (p *Planner) read(from syntax.Relation, offset int, s *syntax.Select) (rela
 		}
 	}
 	r := relation{scope: source.Scope(alias.Value), window: source.Window, bounds: WindowStart, partitions: partitions, what: source.Noun()}
-	r.Step = &Step{Op: Read, Source: source, Width: len(r.scope), Table: source.Kind == syntax.Table, IdleAfter: s.IdleAfter}
-	r.Name = p.name(Read, "source")
-	p.sources = append(p.sources, placed{source, alias.Value, offset, r.Step})
+	read := &Read{Source: source, IdleAfter: s.IdleAfter}
+	r.Step = &Step{Op: read, Width: len(r.scope), Table: source.Kind == syntax.Table}
+	r.Name = p.name("source")
+	p.sources = append(p.sources, placed{source, alias.Value, offset, read})
 	columns, indexes := source.Part(KeyRole)
 	for _, i := range indexes {
 		r.keys = append(r.keys, keyOf(r.scope.Expr(i)))
@@ -64,7 +65,7 @@ func (p *Planner) read(from syntax.Relation, offset int, s *syntax.Select) (rela
 	reliesOnKeys := r.Table || len(s.Joins) > 0 || s.GroupBy != nil
 	if p.mode != Pull && p.Place != nil && reliesOnKeys && len(columns) > 0 && source.Window == nil {
 		r.placement, err = p.Place(source)
-		r.Placement = r.placement
+		read.Placement = r.placement
 	}
 	return r, err
 }
@@ -137,10 +138,14 @@ func (p *Planner) join(left, right relation, j *syntax.Join, isOnly bool) (out r
 	if err != nil {
 		return out, err
 	}
-	out.Step = &Step{Op: Join, Kind: j.Kind, Within: j.Within, Name: p.name(Join, "join"), Table: left.Table && right.Table}
+	out.Step = &Step{Op: &KeyJoin{Kind: j.Kind, Within: j.Within}, Name: p.name("join"), Table: left.Table && right.Table}
 	if p.mode == Pull {
-		out.Exprs, out.RightExprs = sides(pairs)
-		out.Inputs, out.Width, out.Condition = []*Step{left.Step, right.Step}, len(out.scope), p.within(rest, j.Within, left.Width)
+		join := &Join{Kind: JoinKind(j.Kind), Condition: p.within(rest, j.Within, left.Width)}
+		for _, pair := range pairs {
+			join.Keys = append(join.Keys, JoinKey{Left: pair.left, Right: pair.right})
+		}
+		out.Op = join
+		out.Inputs, out.Width = []*Step{left.Step, right.Step}, len(out.scope)
 		return out, nil
 	}
 	if err := checkJoin(left, right, j, pairs, rest); err != nil {
@@ -158,7 +163,7 @@ func (p *Planner) join(left, right relation, j *syntax.Join, isOnly bool) (out r
 		out, err = p.keyJoin(out, left, right, j, pairs)
 	}
 	if rest != nil && err == nil {
-		out = out.then(&Step{Op: Filter, Condition: rest})
+		out = out.then(&Filter{Condition: rest})
 	}
 	return out, err
 }
@@ -227,7 +232,7 @@ func (p *Planner) foreignKeyJoin(out, left, right relation, j *syntax.Join, fore
 		return out, j.Pos.Errorf("a join by a foreign key has the keys of its left table; use JOIN or LEFT JOIN")
 	case left.window != nil:
 		return out, j.Pos.Errorf("tables with windows can only be joined by their keys")
-	case !isOnly && left.Op != Read:
+	case !isOnly && !Is[*Read](left.Step):
 		return out, j.Pos.Errorf("a join by a foreign key must be the first of a query; create a table from the joins before it")
 	}
 	if !left.placement.isRegular() {
@@ -238,7 +243,8 @@ func (p *Planner) foreignKeyJoin(out, left, right relation, j *syntax.Join, fore
 		right = p.gather(right)
 	}
 	out.placement = left.placement
-	out.Inputs, out.Exprs, out.Keys = []*Step{left.Step, right.Step}, foreignKey, left.Keys
+	out.Op.(*KeyJoin).ForeignKey = foreignKey
+	out.Inputs, out.Keys = []*Step{left.Step, right.Step}, left.Keys
 	out.keys, out.partitions = left.keys, left.partitions
 	out.scope = append(out.scope, make(check.Scope, len(left.keys))...)
 	out.Width = len(out.scope)
@@ -281,13 +287,22 @@ func (p *Planner) keyJoin(out, left, right relation, j *syntax.Join, pairs []equ
 	}
 	out.Inputs, out.Width = []*Step{left.Step, right.Step}, len(out.scope)
 	out.partitions = max(left.partitions, right.partitions)
-	out.AsOf = p.mode == Persistent && right.Table && !left.Table && mixesTimes(out.Step)
+	out.Op.(*KeyJoin).AsOf = p.mode == Persistent && right.Table && !left.Table && mixesTimes(out.Step)
 	return out, nil
 }
 
 // mixesTimes reports whether rows reach a step through a topic that several tasks write.
 func mixesTimes(s *Step) (mixes bool) {
-	s.Walk(func(s *Step) { mixes = mixes || s.Repartition || s.Source != nil && s.Source.Derived })
+	s.Walk(func(s *Step) {
+		switch op := s.Op.(type) {
+		case *Read:
+			mixes = mixes || op.Source.Derived
+		case *Rekey:
+			mixes = mixes || op.Repartition
+		case *Aggregate:
+			mixes = mixes || op.Repartition
+		}
+	})
 	return mixes
 }
 
@@ -296,7 +311,7 @@ func stayingSides(left, right relation, leftKeys, rightKeys []*check.Expr) (left
 	if right.placement.Custom && left.placement.contradicts(right.placement) {
 		// The step keeps that, because a replacement of the query has no sample and must come to the same plan.
 		right.placement.Scattered = true
-		right.Placement.Scattered = true
+		right.Op.(*Read).Placement.Scattered = true
 	}
 
 	leftStays = left.hasKey(leftKeys) && !left.Keys.Unknown && !left.placement.Scattered
@@ -354,26 +369,27 @@ func hasColumn(scope check.Scope, name string) bool {
 
 // pushDown copies the parts of a pull query's WHERE that concern one side of a join to that side, where they limit what is read.
 func pushDown(join *Step, condition *check.Expr) {
-	width := join.Inputs[0].Width
+	width, kind := join.Inputs[0].Width, join.Op.(*Join).Kind
 	for _, e := range condition.Conjuncts() {
 		used := slices.Collect(maps.Keys(columnsOf(e)))
 		side := 0
 		switch {
 		case len(used) == 0 || isVolatile(e):
 			continue
-		case slices.Max(used) < width && (join.Kind == syntax.InnerJoin || join.Kind == syntax.LeftJoin):
-		case slices.Min(used) >= width && (join.Kind == syntax.InnerJoin || join.Kind == syntax.RightJoin):
+		case slices.Max(used) < width && (kind == InnerJoin || kind == LeftJoin):
+		case slices.Min(used) >= width && (kind == InnerJoin || kind == RightJoin):
 			side, e = 1, Shift(e, width)
 		default:
 			continue
 		}
-		switch in := join.Inputs[side]; in.Op {
-		case Join:
+		in := join.Inputs[side]
+		switch op := in.Op.(type) {
+		case *Join:
 			pushDown(in, e)
-		case Filter:
-			in.Condition = and(in.Condition, e)
+		case *Filter:
+			op.Condition = and(op.Condition, e)
 		default:
-			join.Inputs[side] = relation{Step: in}.then(&Step{Op: Filter, Condition: e}).Step
+			join.Inputs[side] = relation{Step: in}.then(&Filter{Condition: e}).Step
 		}
 	}
 }

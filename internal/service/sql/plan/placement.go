@@ -70,8 +70,8 @@ func (p Placement) contradicts(other Placement) bool {
 // Placement returns what the plan assumes about a topic that it reads.
 func (p *Plan) Placement(topic string) (placement Placement) {
 	p.Root.Walk(func(s *Step) {
-		if s.Op == Read && s.Source.Topic == topic {
-			placement = s.Placement
+		if read, ok := s.Op.(*Read); ok && read.Source.Topic == topic {
+			placement = read.Placement
 		}
 	})
 	return placement
@@ -79,12 +79,13 @@ func (p *Plan) Placement(topic string) (placement Placement) {
 
 // repartition moves the rows of a relation to the partitions of a key.
 func (p *Planner) repartition(r relation, exprs []*check.Expr, to Partitioning) relation {
-	ordered := r.Table && r.Op == Read && !r.placement.isRegular()
+	ordered := r.Table && Is[*Read](r.Step) && !r.placement.isRegular()
 
 	r = r.rekey(exprs)
-	r.Repartition = true
-	r.Ordered = ordered
-	r.Name = p.name(Rekey, "rekey")
+	rekey := r.Op.(*Rekey)
+	rekey.Repartition = true
+	rekey.Ordered = ordered
+	r.Name = p.name("rekey")
 	r.Keys = to
 	r.partitions = 0
 	r.placement = placementOf(to)

@@ -22,7 +22,7 @@ type Planner struct {
 
 	mode    Mode
 	sources []placed
-	counts  map[Op]int
+	counts  map[string]int
 }
 
 // placed is a source, with the place of its columns in the rows of FROM.
@@ -30,7 +30,7 @@ type placed struct {
 	*Source
 	alias  string
 	offset int
-	read   *Step
+	read   *Read
 }
 
 // relation is a step, with what the planner knows about its rows.
@@ -56,16 +56,15 @@ type key struct {
 func keyOf(e *check.Expr) key { return key{equal: []*check.Expr{e}, selectable: []*check.Expr{e}} }
 
 // then returns the relation of a step that reads r, and that keeps its columns and keys.
-func (r relation) then(s *Step) relation {
-	s.Inputs, s.Width, s.Table, s.Keys = []*Step{r.Step}, r.Width, r.Table, r.Keys
-	r.Step = s
+func (r relation) then(op Operator) relation {
+	r.Step = &Step{Op: op, Inputs: []*Step{r.Step}, Width: r.Width, Table: r.Table, Keys: r.Keys}
 	return r
 }
 
 // name returns the next name for the state of an operation.
-func (p *Planner) name(op Op, noun string) string {
-	p.counts[op]++
-	return fmt.Sprint(noun, "-", p.counts[op])
+func (p *Planner) name(noun string) string {
+	p.counts[noun]++
+	return fmt.Sprint(noun, "-", p.counts[noun])
 }
 
 // Query plans a pull or push query. The error is a *syntax.Error, or one from Resolve.
@@ -77,7 +76,7 @@ func (p *Planner) Query(s *syntax.Select) (*Plan, error) {
 }
 
 func (p *Planner) plan(s *syntax.Select, mode Mode) (*Plan, error) {
-	p.mode, p.sources, p.counts = mode, nil, map[Op]int{}
+	p.mode, p.sources, p.counts = mode, nil, map[string]int{}
 	if err := p.checkClauses(s); err != nil {
 		return nil, err
 	}
@@ -128,12 +127,12 @@ func (p *Planner) warnAbout(plan *Plan) {
 	}
 
 	plan.Root.Walk(func(s *Step) {
-		if s.Op == Read && s.Source.Inferred && plan.Mode == Persistent {
+		if read, ok := s.Op.(*Read); ok && read.Source.Inferred && plan.Mode == Persistent {
 			p.warnf("the columns of %s come from a sample, and the query keeps them; it reports later records that do "+
 				"not fit in its status and in the processing log; to choose the columns, declare them with "+
-				"CREATE STREAM", s.Source.Noun())
+				"CREATE STREAM", read.Source.Noun())
 		}
-		if takesRowsBack := (s.Op == Filter || s.Op == Aggregate) && s.Inputs[0].Table; takesRowsBack && s.dependsOnMoment() {
+		if takesRowsBack := (Is[*Filter](s) || Is[*Aggregate](s)) && s.Inputs[0].Table; takesRowsBack && s.dependsOnMoment() {
 			p.warnf("a function such as RANDOM or UNIX_TIMESTAMP gives another value when a row of the table changes, " +
 				"so the old row cannot be taken back; compute the value in a table of its own first")
 		}
@@ -142,10 +141,7 @@ func (p *Planner) warnAbout(plan *Plan) {
 
 // dependsOnMoment reports whether a step can compute different values for the same row.
 func (s *Step) dependsOnMoment() (depends bool) {
-	for _, e := range slices.Concat(s.Exprs, s.Aggregates, []*check.Expr{s.Condition}) {
-		if e == nil {
-			continue
-		}
+	for _, e := range s.Exprs() {
 		depends = depends || isVolatile(e)
 		e.Walk(func(e *check.Expr) {
 			depends = depends || len(e.Args) == 0 && (e.Name == "UNIX_TIMESTAMP" || e.Name == "UNIX_DATE")
@@ -190,10 +186,10 @@ func (p *Planner) where(r relation, e syntax.Expr) (relation, error) {
 	if err != nil {
 		return r, err
 	}
-	if p.mode == Pull && r.Op == Join {
+	if p.mode == Pull && Is[*Join](r.Step) {
 		pushDown(r.Step, condition)
 	}
-	return r.then(&Step{Op: Filter, Condition: condition}), nil
+	return r.then(&Filter{Condition: condition}), nil
 }
 
 // keyExprs checks the expressions of a new key.
@@ -260,7 +256,7 @@ func (r relation) rekey(exprs []*check.Expr) relation {
 			return slices.ContainsFunc(k.equal, func(e *check.Expr) bool { return e.Op == check.OpColumn && e.Index == column })
 		})
 	}
-	step := &Step{Op: Rekey, Exprs: exprs}
+	step := &Rekey{Exprs: exprs}
 	for _, e := range exprs {
 		step.OfKey = append(step.OfKey, !slices.ContainsFunc(slices.Collect(maps.Keys(columnsOf(e))), isValue))
 	}
@@ -299,38 +295,53 @@ func Shift(e *check.Expr, n int) *check.Expr {
 
 // markUsed tells each Read which columns the steps after it use, so that it decodes no others.
 func (p *Planner) markUsed(s *Step, used map[int]bool) {
-	own := columnsOf(s.Condition)
-	switch s.Op {
-	case Read:
+	switch op := s.Op.(type) {
+	case *Read:
 		for i := range s.Width {
 			// The state of a table outlives the query's text, and a replacement may use other columns.
 			if used[i] || s.Table && p.mode == Persistent && i >= FirstColumn {
-				s.Used = append(s.Used, i)
+				op.Used = append(op.Used, i)
 			}
 		}
-	case Project, Aggregate:
-		input := columnsOf(slices.Concat(s.Exprs, s.Aggregates)...)
-		if s.Window != nil && p.mode == Pull {
+	case *Project:
+		p.markUsed(s.Inputs[0], columnsOf(op.Exprs...))
+	case *Aggregate:
+		input := columnsOf(slices.Concat(op.GroupBy, op.Functions())...)
+		if op.Window != nil && p.mode == Pull {
 			input[RowTime] = true
 		}
 		p.markUsed(s.Inputs[0], input)
-	case Join:
-		left, right, width := columnsOf(s.Exprs...), columnsOf(s.RightExprs...), s.Inputs[0].Width
+	case *KeyJoin:
+		own := columnsOf(op.ForeignKey...)
 		maps.Copy(own, used)
-		for i := range own {
-			if i < width {
-				left[i] = true
-			} else {
-				right[i-width] = true
-			}
+		p.markSides(s, own)
+	case *Join:
+		own := columnsOf(op.Condition)
+		for _, k := range op.Keys {
+			maps.Copy(own, columnsOf(k.Left, Shift(k.Right, -s.Inputs[0].Width)))
 		}
-		p.markUsed(s.Inputs[0], left)
-		p.markUsed(s.Inputs[1], right)
-	default:
 		maps.Copy(own, used)
-		maps.Copy(own, columnsOf(s.Exprs...))
+		p.markSides(s, own)
+	default:
+		own := columnsOf(s.Exprs()...)
+		maps.Copy(own, used)
 		for _, in := range s.Inputs {
 			p.markUsed(in, own)
 		}
 	}
+}
+
+// markSides divides the columns that a join needs between its inputs.
+func (p *Planner) markSides(join *Step, used map[int]bool) {
+	left, right := map[int]bool{}, map[int]bool{}
+	for i := range used {
+		if width := join.Inputs[0].Width; i < width {
+			left[i] = true
+		} else {
+			right[i-width] = true
+		}
+	}
+
+	p.markUsed(join.Inputs[0], left)
+	p.markUsed(join.Inputs[1], right)
 }

@@ -31,7 +31,7 @@ func (p *Planner) project(r relation, l *selection, plan *Plan) (relation, error
 		}
 		plan.keys = append(plan.keys, types.Field{Name: l.items[selected[0]].name, Type: k.selectable[0].Type})
 	}
-	step := &Step{Op: Project}
+	step := &Project{}
 	for i, it := range l.items {
 		p.Meter.Hold(descriptionCopies * (len(it.name) + it.Type.Size()))
 		p.Meter.Check()
@@ -91,17 +91,21 @@ func (p *Planner) checkOutput(it item, keyPosition int, before []item) error {
 // finish adds the steps that work on the columns of the result.
 func (p *Planner) finish(r relation, s *syntax.Select, l *selection) (_ relation, err error) {
 	if s.Distinct {
-		r = r.then(&Step{Op: Distinct})
+		r = r.then(&Distinct{})
 	}
-	limit := &Step{Op: Limit}
-	if limit.Limit, err = p.count(s.Limit, "LIMIT", -1); err == nil {
+	limit := &Limit{}
+	if limit.Count, err = p.count(s.Limit, "LIMIT", -1); err == nil {
 		limit.Offset, err = p.count(s.Offset, "OFFSET", 0)
 	}
 	if l.order != nil {
 		// Sort gets the limit too, so that it keeps no more rows than it needs.
-		r = r.then(&Step{Op: Sort, Order: l.order, Limit: limit.Limit, Offset: limit.Offset})
+		sort := &Sort{Order: l.order}
+		if limit.Count >= 0 {
+			sort.Top = limit.Count + limit.Offset
+		}
+		r = r.then(sort)
 	}
-	if limit.Limit >= 0 || limit.Offset > 0 {
+	if limit.Count >= 0 || limit.Offset > 0 {
 		r = r.then(limit)
 	}
 	return r, err

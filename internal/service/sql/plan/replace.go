@@ -49,33 +49,49 @@ func (p *Plan) Replace(old *Plan) (warning string, err error) {
 // inheritJoins gives each join the stores that it has in the old plan, whose planner may not have known AsOf.
 func (p *Plan) inheritJoins(old *Plan) {
 	asOf := map[string]bool{}
-	old.Root.Walk(func(s *Step) { asOf[s.Name] = s.AsOf })
+	old.Root.Walk(func(s *Step) {
+		if join, ok := s.Op.(*KeyJoin); ok {
+			asOf[s.Name] = join.AsOf
+		}
+	})
 
-	p.Root.Walk(func(s *Step) { s.AsOf = asOf[s.Name] })
+	p.Root.Walk(func(s *Step) {
+		if join, ok := s.Op.(*KeyJoin); ok {
+			join.AsOf = asOf[s.Name]
+		}
+	})
 	p.setVersion()
 }
 
 func stateOf(root *Step) (state []string) {
 	hasJoin := false
-	root.Walk(func(s *Step) { hasJoin = hasJoin || s.Op == Join })
+	root.Walk(func(s *Step) { hasJoin = hasJoin || Is[*KeyJoin](s) })
 	root.Walk(func(s *Step) {
 		part := *s
-		part.Inputs, part.Condition = nil, nil
-		part.Replaced = nil
-		part.Star = false
-		switch {
-		case s.Op == Filter && s.Table && (s.Inputs[0].Op == Read || s.Inputs[0].Op == Rekey):
-			part.Width = 0 // it stores the table, to know what it has to delete
-		case s.Op == Filter || s.Op == Project || s.Op == Explode:
+		part.Inputs = nil
+		switch op := s.Op.(type) {
+		case *Filter:
+			if !s.Table || !Is[*Read](s.Inputs[0]) && !Is[*Rekey](s.Inputs[0]) {
+				return
+			}
+			part.Op, part.Width = &Filter{}, 0 // it stores the table, to know what it has to delete
+		case *Project, *Explode:
 			return
-		case s.Op == Read && !hasJoin:
-			part = Step{Op: Read, Table: s.Table, Name: s.Source.Topic}
-		case s.Op == Read:
-			part.Source = &Source{Topic: s.Source.Topic, Columns: s.Source.Columns}
-		case s.Op == Rekey:
+		case *Read:
+			read := *op
+			read.Source, read.Star = &Source{Topic: op.Source.Topic, Columns: op.Source.Columns}, false
+			part.Op = &read
+			if !hasJoin {
+				part = Step{Op: &Read{}, Table: s.Table, Name: op.Source.Topic}
+			}
+		case *Rekey:
 			part.Width = 0
+		case *Aggregate:
+			aggregate := *op
+			aggregate.Having, aggregate.Replaced = nil, nil
+			part.Op = &aggregate
 		}
-		state = append(state, jsonOf(part))
+		state = append(state, jsonOf(&part))
 	})
 	return state
 }
@@ -91,9 +107,9 @@ func sameRows(p, old *Plan) bool {
 	stored := map[int]bool{}
 	hasState := false
 	old.Root.Walk(func(s *Step) {
-		hasState = hasState || s.Op == Join || s.Op == Aggregate || s.Op == Filter && s.Table
-		if s.Op == Aggregate {
-			stored = columnsOf(slices.Concat(s.Exprs, s.Aggregates)...)
+		hasState = hasState || Is[*KeyJoin](s) || Is[*Aggregate](s) || Is[*Filter](s) && s.Table
+		if a, ok := s.Op.(*Aggregate); ok {
+			stored = columnsOf(slices.Concat(a.GroupBy, a.Functions())...)
 		}
 	})
 	if !hasState {
@@ -115,7 +131,7 @@ func sameRows(p, old *Plan) bool {
 
 // lastFilter returns the step whose Condition decides which rows of a table reach its Project, or nil.
 func lastFilter(root *Step) *Step {
-	if s := root.Inputs[0]; s.Table && (s.Op == Filter || s.Op == Aggregate) {
+	if s := root.Inputs[0]; s.Table && (Is[*Filter](s) || Is[*Aggregate](s)) {
 		return s
 	}
 	return nil
@@ -124,36 +140,52 @@ func lastFilter(root *Step) *Step {
 // innerFilters returns the conditions on tables, except the last filter's.
 func innerFilters(root, last *Step) (conditions []*check.Expr) {
 	root.Walk(func(s *Step) {
-		if s.Op == Filter && s.Table && s != last {
-			conditions = append(conditions, s.Condition)
+		if filter, ok := s.Op.(*Filter); ok && s.Table && s != last {
+			conditions = append(conditions, filter.Condition)
 		}
 	})
 	return conditions
 }
 
+// conditionsOf returns the condition of a Filter or an Aggregate, and the ones that it has replaced. s may be nil.
+func conditionsOf(s *Step) (condition *check.Expr, replaced *[]*check.Expr) {
+	if s == nil {
+		return nil, nil
+	}
+
+	switch op := s.Op.(type) {
+	case *Filter:
+		return op.Condition, &op.Replaced
+	case *Aggregate:
+		return op.Having, &op.Replaced
+	}
+	return nil, nil
+}
+
 // inheritConditions notes the conditions of the step that s replaces. That is nil if every row has passed.
 func (s *Step) inheritConditions(old *Step) {
-	if s.Condition == nil {
+	condition, replaced := conditionsOf(s)
+	if condition == nil {
 		return
 	}
 
 	earlier := []*check.Expr{{Op: check.OpConstant, Type: types.Of(types.KindBoolean), Value: check.Constant{V: true}}}
-	if old != nil && old.Condition != nil {
-		earlier = append(slices.Clone(old.Replaced), old.Condition)
+	if oldCondition, oldReplaced := conditionsOf(old); oldCondition != nil {
+		earlier = append(slices.Clone(*oldReplaced), oldCondition)
 	}
 	for _, e := range earlier {
-		if !e.Equal(s.Condition) {
-			s.Replaced = append(s.Replaced, e)
+		if !e.Equal(condition) {
+			*replaced = append(*replaced, e)
 		}
 	}
 
 	// Columns of the record itself, such as ROWTIME, are only read if a condition uses them.
-	read := s.Inputs[0]
-	if read.Op == Rekey {
-		read = read.Inputs[0]
+	input := s.Inputs[0]
+	if Is[*Rekey](input) {
+		input = input.Inputs[0]
 	}
-	if s.Op == Filter && read.Op == Read {
-		for i := range columnsOf(s.Replaced...) {
+	if read, ok := input.Op.(*Read); ok && Is[*Filter](s) {
+		for i := range columnsOf(*replaced...) {
 			if !slices.Contains(read.Used, i) {
 				read.Used = append(read.Used, i)
 			}
@@ -164,9 +196,10 @@ func (s *Step) inheritConditions(old *Step) {
 // computationOf returns what may differ between two plans with the same state.
 func computationOf(root *Step) (parts []string) {
 	root.Walk(func(s *Step) {
-		parts = append(parts, jsonOf(s.Condition), jsonOf(s.Exprs))
-		if s.Op == Read {
-			parts = append(parts, s.Source.TimeColumn, s.Source.TimePattern)
+		stored, _ := storeOperator(s.Op)
+		parts = append(parts, jsonOf(stored.Condition), jsonOf(stored.Exprs))
+		if read, ok := s.Op.(*Read); ok {
+			parts = append(parts, read.Source.TimeColumn, read.Source.TimePattern)
 		}
 	})
 	return parts

@@ -110,9 +110,10 @@ func (p *Planner) InsertInto(s *syntax.Insert, target *Source) (*Plan, error) {
 		return nil, s.Target.Pos.Errorf("%s has columns for headers, which cannot be written; declare the topic again without them", target.Noun())
 	}
 	values, _ := target.Part(ValueRole)
-	for i, e := range plan.Root.Exprs[:min(len(values), len(plan.Columns))] {
+	exprs := plan.Root.Op.(*Project).Exprs
+	for i, e := range exprs[:min(len(values), len(plan.Columns))] {
 		if converted, ok := check.Convert(e, values[i].Type); ok {
-			plan.Root.Exprs[i], plan.Columns[i].Type = converted, values[i].Type
+			exprs[i], plan.Columns[i].Type = converted, values[i].Type
 		}
 	}
 	got := plan.sinkColumns()
@@ -134,8 +135,8 @@ func Describe(columns []Column) string {
 	return strings.Join(texts, ", ")
 }
 
-// Values is the plan of INSERT INTO … VALUES.
-type Values struct {
+// Insertion is the plan of INSERT INTO … VALUES.
+type Insertion struct {
 	// Indexes says where the values belong in a row of the target.
 	Indexes []int
 	// Rows have the expressions, which use no columns. A number may still have another kind than its column.
@@ -143,7 +144,7 @@ type Values struct {
 }
 
 // InsertValues plans INSERT INTO … VALUES.
-func (p *Planner) InsertValues(s *syntax.Insert, target *Source) (v Values, err error) {
+func (p *Planner) InsertValues(s *syntax.Insert, target *Source) (v Insertion, err error) {
 	if v.Indexes, err = InsertedColumns(target, s.Target, s.Columns); err != nil {
 		return v, err
 	}
