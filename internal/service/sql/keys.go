@@ -85,12 +85,18 @@ func memoryKeys() []service.Key {
 	return []service.Key{
 		{
 			Name: "klamm.query.memory.bytes", Kind: config.Long, Default: usual, Allowed: enough,
-			Doc: "The memory for the rows that one pull query holds.",
+			Doc: "The memory for the rows that one pull query holds. Sorts, groups and joins use the disk for more.",
 		},
 		{
 			Name: "klamm.total.memory.bytes", Kind: config.Long, Allowed: enough,
 			Doc: "The memory for all pull and push queries together. By default, four times klamm.query.memory.bytes.",
 		},
+		{
+			Name: "klamm.spill.bytes", Kind: config.Long, Default: strconv.FormatInt(engine.DefaultSpillBytes, 10),
+			Allowed: "0 or more",
+			Doc:     "The disk space for the rows of all pull queries that exceed their memory. With 0, such queries fail.",
+		},
+		{Name: "klamm.spill.dir", Doc: "The directory for the files within klamm.spill.bytes. By default, ksql.streams.state.dir."},
 		{
 			Name: "klamm.table.cache.bytes", Kind: config.Long, Default: usual, Allowed: "0 or more",
 			Doc: "The copies of tables that answer lookups by key, up to a quarter of the memory budget. 0 turns them off.",

@@ -142,6 +142,11 @@ func (o *Options) set(key, value string) (err error) {
 		o.ProcessingLog = value
 	case "klamm.query.memory.bytes":
 		o.Engine.QueryMemoryBytes, err = number(value, minMemoryBytes, 1<<50)
+	case "klamm.spill.bytes":
+		o.Engine.SpillBytes, err = number(value, 0, 1<<60)
+		o.Engine.SpillBytes = cmp.Or(o.Engine.SpillBytes, -1)
+	case "klamm.spill.dir":
+		o.Engine.SpillDir = value
 	case "klamm.table.cache.bytes":
 		o.Engine.TableCacheBytes, err = number(value, 0, 1<<50)
 	case "klamm.total.memory.bytes":

@@ -160,12 +160,16 @@ var allowed = map[string][]string{
 	"service/sql/eval":     {"check", "function", "meter", "syntax", "types"},
 	"service/sql/format":   {"convert", "jsonscan", "registryclient", "schema", "syntax", "types", "values"},
 	"service/sql/plan":     {"check", "eval", "format", "settings", "syntax", "timeformat", "types"},
+	"service/sql/spill":    {"client", "types"},
+	"service/sql/bounded":  {"check", "eval", "function", "plan", "spill", "syntax", "types"},
 	"service/sql/exec": {
+		"bounded", "spill",
 		"check", "client", "eval", "format", "function", "meter", "plan", "schema", "settings", "syntax", "timeformat",
 		"types",
 	},
 	"service/sql/catalog": {"client", "plan", "settings", "statelog", "types"},
 	"service/sql/engine": {
+		"spill",
 		"catalog", "check", "client", "eval", "exec", "format", "function", "meter", "plan", "schema", "settings",
 		"statelog", "syntax", "types",
 	},

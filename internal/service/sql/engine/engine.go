@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/meter"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/settings"
+	"github.com/klamm/klamm/internal/service/sql/spill"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 )
 
@@ -25,6 +26,7 @@ import (
 const (
 	DefaultServiceID        = "default_"
 	DefaultQueryMemoryBytes = 256 << 20
+	DefaultSpillBytes       = 16 << 30
 )
 
 // Options configure an Engine. Only Store must be set.
@@ -37,6 +39,10 @@ type Options struct {
 	// QueryMemoryBytes limits the rows that one pull query holds. TotalMemoryBytes limits all pull and push queries together; 0 means
 	// four times as much.
 	QueryMemoryBytes, TotalMemoryBytes int64
+	// SpillBytes limits what all pull queries together write to disk when their rows do not fit in memory. A negative
+	// number keeps all rows in memory. SpillDir is where they write; "" means the directory for temporary files.
+	SpillBytes int64
+	SpillDir   string
 	// TableCacheBytes is the memory for copies of tables, which make repeated lookups by key fast. 0 means none.
 	TableCacheBytes int64
 	// Memory is the budget that the copies of tables are part of. It may be nil. A statement charges the account of its context.
@@ -57,6 +63,7 @@ type Engine struct {
 	Functions *function.Library
 
 	tables   *exec.TableCache
+	disk     *spill.Disk  // may be nil
 	reserved atomic.Int64 // bytes of all queries
 }
 
@@ -65,6 +72,9 @@ func New(o Options) *Engine {
 	o.ServiceID, o.QueryMemoryBytes = cmp.Or(o.ServiceID, DefaultServiceID), cmp.Or(o.QueryMemoryBytes, DefaultQueryMemoryBytes)
 	o.TotalMemoryBytes = cmp.Or(o.TotalMemoryBytes, 4*o.QueryMemoryBytes)
 	e := &Engine{Options: o, Functions: function.NewLibrary()}
+	if o.SpillBytes >= 0 {
+		e.disk = spill.NewDisk(o.SpillDir, cmp.Or(o.SpillBytes, DefaultSpillBytes))
+	}
 	if o.TableCacheBytes > 0 {
 		e.tables = exec.NewTableCache(o.TableCacheBytes, o.Memory)
 	}

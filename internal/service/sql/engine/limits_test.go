@@ -88,6 +88,7 @@ func TestARowOrAValueBeyondItsLimitIsNamed(t *testing.T) {
 
 func TestALackOfMemoryEndsAStatementAndChangesNoResult(t *testing.T) {
 	s := largeSession(t)
+	s.Engine = engine.New(engine.Options{Store: s.Store, QueryMemoryBytes: 1 << 40, SpillBytes: -1})
 
 	for _, sql := range []string{
 		"SELECT 1 IN (" + strings.Repeat("1,", 100_000) + "1)",

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"sync/atomic"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/exec"
 	"github.com/klamm/klamm/internal/service/sql/meter"
 	"github.com/klamm/klamm/internal/service/sql/plan"
+	"github.com/klamm/klamm/internal/service/sql/spill"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
@@ -81,7 +83,9 @@ func (q *Query) Run(ctx context.Context, each func(exec.Change) error, idle func
 	if q.Plan.Mode == plan.Push {
 		err = q.push(ctx, env, each, idle)
 	} else {
-		err = exec.Pull(ctx, q.Plan, env, topics{q.cluster, q.topicIDs}, q.reserve, func(row types.Row) error { return each(exec.Change{Row: row}) })
+		err = exec.Pull(ctx, q.Plan, env, topics{q.cluster, q.topicIDs}, q.spillOptions(account), func(row types.Row) error {
+			return each(exec.Change{Row: row})
+		})
 	}
 	if errors.Is(err, exec.ErrLimit) {
 		return true, nil
@@ -167,7 +171,16 @@ type topics struct {
 // ID implements exec.Topics.
 func (t topics) ID(name string) [16]byte { return t.ids[name] }
 
-// reserve implements exec.Reserver.
+// spillOptions makes a query spill before it exhausts the process's budget too, which its reading needs as well.
+func (q *Query) spillOptions(account *budget.Account) spill.Options {
+	bytes := min(q.engine.QueryMemoryBytes, q.engine.TotalMemoryBytes, math.MaxInt)
+	if pool := account.Pool(); pool != nil {
+		bytes = min(bytes, pool.Limit()/2)
+	}
+	return spill.Options{Reserve: q.reserve, MemoryBytes: int(bytes), Disk: q.engine.disk}
+}
+
+// reserve takes bytes from the budgets, or gives them back if they are negative.
 func (q *Query) reserve(bytes int) error {
 	if err := q.count(bytes); err != nil {
 		return err
@@ -182,8 +195,8 @@ func (q *Query) count(bytes int) error {
 	switch total := q.engine.reserved.Add(int64(bytes)); {
 	case bytes <= 0:
 	case q.reserved > q.engine.QueryMemoryBytes:
-		return fmt.Errorf("%w: it holds more than %s of rows; add WHERE or LIMIT, put the smaller source of a join last, or raise "+
-			"klamm.query.memory.bytes", exec.ErrMemory, humanize.Bytes(q.engine.QueryMemoryBytes))
+		return fmt.Errorf("%w: it holds more than %s of rows that cannot go to disk; add WHERE or LIMIT, "+
+			"or raise klamm.query.memory.bytes", exec.ErrMemory, humanize.Bytes(q.engine.QueryMemoryBytes))
 	case total > q.engine.TotalMemoryBytes:
 		return fmt.Errorf("%w: all queries together hold more than %s; try again later, or raise klamm.total.memory.bytes",
 			exec.ErrMemory, humanize.Bytes(q.engine.TotalMemoryBytes))

@@ -22,23 +22,15 @@ type aggregates struct {
 	stateBytes  int
 	commutative bool
 	meter       *meter.Meter
-	names       []string // of the functions
-	onError     func(error)
 }
 
 func (q *query) aggregatesOf(exprs []*check.Expr) *aggregates {
-	a, isFixed := &aggregates{commutative: true, meter: q.meter, onError: q.OnError}, true
+	a, isFixed := &aggregates{commutative: true, meter: q.meter}, true
 	var args []*check.Expr
 	for _, e := range exprs {
 		args = append(args, e.Args...)
-		if call := q.Resolve(e); call != nil {
-			call.Limit = q.plan.Settings.Int(settings.CollectListLimit)
-			if e.Name == "COLLECT_SET" {
-				call.Limit = q.plan.Settings.Int(settings.CollectSetLimit)
-			}
-			f, _ := call.Aggregator() // Resolve has tried it
+		if f := q.aggregatorOf(e); f != nil {
 			a.functions, a.ends = append(a.functions, f), append(a.ends, len(args))
-			a.names = append(a.names, e.Name)
 			isFixed, a.commutative = isFixed && !f.Grows && e.Type.HasFixedSize(), a.commutative && f.Commutative
 			if a.stateBytes += 32; e.Type.Kind == types.KindDouble || e.Type.Kind == types.KindDecimal {
 				a.stateBytes += 192 // AVG and its like keep six numbers
@@ -51,6 +43,37 @@ func (q *query) aggregatesOf(exprs []*check.Expr) *aggregates {
 
 	a.args = q.CompileAll(args)
 	return a
+}
+
+// aggregatorOf returns the function of a call, or nil if the plan cannot be compiled. Its Result reports a failed Check.
+func (q *query) aggregatorOf(e *check.Expr) *function.Aggregator {
+	call := q.Resolve(e)
+	if call == nil {
+		return nil
+	}
+
+	call.Limit = q.plan.Settings.Int(settings.CollectListLimit)
+	if e.Name == "COLLECT_SET" {
+		call.Limit = q.plan.Settings.Int(settings.CollectSetLimit)
+	}
+
+	f, _ := call.Aggregator() // Resolve has tried it
+	if f.Check == nil {
+		return f
+	}
+
+	checked := *f
+	checked.Result = func(state any) any {
+		err := f.Check(state)
+		if err == nil {
+			return f.Result(state)
+		}
+		if !q.Strict {
+			err = fmt.Errorf("%w; cast its argument to a wider type, in a new table if the query is persistent", err)
+		}
+		return q.Fail(e.Name, err)
+	}
+	return &checked
 }
 
 // partial returns an input that stands for all the rows of a state. It has the state in a column after the arguments. Repartition
@@ -121,23 +144,9 @@ func (a *aggregates) result(k Key, state types.Row) types.Row {
 func (a *aggregates) appendResult(row, key, state types.Row) types.Row {
 	row = append(row, key...)
 	for i, f := range a.functions {
-		if f.Check != nil && !a.fits(i, state[i]) {
-			row = append(row, nil)
-		} else {
-			row = append(row, f.Result(state[i]))
-		}
+		row = append(row, f.Result(state[i]))
 	}
 	return row
-}
-
-// fits checks the result of a function, and reports a failure.
-func (a *aggregates) fits(i int, state any) bool {
-	err := a.functions[i].Check(state)
-	if err != nil {
-		a.onError(fmt.Errorf("%s gave NULL: %w; cast its argument to a wider type, in a new table if the query is persistent",
-			a.names[i], err))
-	}
-	return err == nil
 }
 
 func aggregateError(err error) error {

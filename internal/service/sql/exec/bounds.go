@@ -113,12 +113,15 @@ func (q *query) keysOf(condition *check.Expr, s *plan.Source) (keys []types.Row,
 			return nil, false
 		}
 		var longer []types.Row
-		seen := rowSet{reserve: func(int) error { return nil }}
+		seen := map[string]bool{}
 		for _, e := range values {
 			v, err := types.Cast(e.Type, columns[i].Type).Apply(q.Compile(e)(nil))
-			if added, _ := seen.add(types.Row{v}); err != nil || !added {
+			id := string(types.AppendValue(nil, v))
+			if err != nil || seen[id] {
 				continue
 			}
+
+			seen[id] = true
 			for _, key := range keys {
 				longer = append(longer, append(slices.Clip(key), v))
 			}

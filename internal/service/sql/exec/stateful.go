@@ -111,16 +111,20 @@ func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline 
 		evaluated = append(evaluated, e.Args...)
 	}
 	identity := func(k Key) Key { return k }
+	isNullGroup := Key.hasNull
+	if b.plan.Settings.IsStandard() {
+		isNullGroup = func(Key) bool { return false }
+	}
 	if in.step.Table {
 		fits := b.fitsChange(evaluated)
 		all := in.table()
 		all.ToStream().Peek(func(_ Key, row types.Row) { // the filter would also count the rows that are taken back
-			if row != nil && keyOf(row).hasNull() {
+			if row != nil && isNullGroup(keyOf(row)) {
 				b.dropNullGroup()
 			}
 		})
 
-		rows := all.Filter(func(_ Key, row types.Row) bool { return !keyOf(row).hasNull() && fits(row) })
+		rows := all.Filter(func(_ Key, row types.Row) bool { return !isNullGroup(keyOf(row)) && fits(row) })
 		groups := streams.GroupTableBy(rows, func(_ Key, row types.Row) (Key, types.Row) { return keyOf(row), eval.Row(a.args, row) }, name)
 		remove := func(_ Key, input, state types.Row) types.Row { return must(a.update(state, input, true)) }
 		return results(b, op, a, streams.AggregateTable(groups, add, remove, name, states), identity)
@@ -130,7 +134,7 @@ func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline 
 		if r.NullValue {
 			return false
 		}
-		if r.Key, r.NullKey = (Key{Values: groupOf(r.Value)}), false; r.Key.hasNull() {
+		if r.Key, r.NullKey = (Key{Values: groupOf(r.Value)}), false; isNullGroup(r.Key) {
 			b.dropNullGroup()
 			return false
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/service/sql/check"
+	"github.com/klamm/klamm/internal/service/sql/spill"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
@@ -21,6 +22,7 @@ const partitionBytes = 4
 type tableScan struct {
 	*puller
 	reader *reader
+	memory spill.Holder
 	rows   map[string]scannedRow // by id
 	id     []byte                // the key, the window and the partition of the current record
 
@@ -38,13 +40,16 @@ type scannedRow struct {
 
 // readTable passes the current rows of a table. As in ksqlDB, they come by partition, and within one in the order of their keys'
 // bytes.
-func (p *puller) readTable(r *reader, bounds Bounds, condition *check.Expr, next consumer) error {
+func (p *puller) readTable(r *reader, bounds Bounds, condition *check.Expr, space *spill.Space, next consumer) error {
 	spans, err := p.topics.Spans(p.ctx, r.Topic, Everything())
 	if err != nil {
 		return err
 	}
 
 	t := &tableScan{puller: p, reader: r, rows: map[string]scannedRow{}, candidates: allPartitioners}
+	t.memory = space.NewHolder()
+	defer t.memory.Release()
+
 	wanted := slices.DeleteFunc(slices.Clone(spans), func(s records.Span) bool { return !bounds.Partitions(s.Partition) })
 	err = t.collect(wanted, newLocator(r.Source, len(spans)), condition)
 	if err == nil && t.candidates == 0 {
@@ -98,7 +103,7 @@ func (t *tableScan) collect(spans []records.Span, l *locator, condition *check.E
 		if grown == 0 {
 			return nil
 		}
-		return t.reserve(grown)
+		return t.memory.Add(grown)
 	})
 }
 
@@ -113,7 +118,7 @@ func withoutPartition[T string | []byte](id T) T { return id[:len(id)-partitionB
 // dropOvertaken removes the rows whose keys have a later record in another partition. That happens after the partitioner, the
 // number of partitions or the schema of the keys has changed.
 func (t *tableScan) dropOvertaken(spans []records.Span) error {
-	if err := t.reserve(len(t.rows) * entrySize); err != nil {
+	if err := t.memory.Add(len(t.rows) * entrySize); err != nil {
 		return err
 	}
 

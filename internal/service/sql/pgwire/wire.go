@@ -89,6 +89,7 @@ const (
 	syntaxError                = "42601"
 	duplicateCursor            = "42P03"
 	duplicatePreparedStatement = "42P05"
+	diskFull                   = "53100"
 	outOfMemory                = "53200"
 	tooManyConnections         = "53300"
 	programLimitExceeded       = "54000"
@@ -122,6 +123,8 @@ func response(severity string, err error, script string) *pgproto3.ErrorResponse
 		r.Code = insufficientPrivilege
 	case errors.Is(err, access.ErrLoginEnded):
 		r.Code = invalidAuthorization
+	case errors.Is(err, exec.ErrDisk):
+		r.Code = diskFull
 	case errors.Is(err, exec.ErrMemory), errors.As(err, new(*budget.ExceededError)):
 		r.Code = outOfMemory
 	case errors.Is(err, eval.ErrRowTooLarge):

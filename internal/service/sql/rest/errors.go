@@ -50,7 +50,7 @@ func asAPIError(err error) *apiError {
 		e.status = http.StatusExpectationFailed
 	case errors.Is(err, access.ErrLoginEnded):
 		e.status = http.StatusUnauthorized
-	case errors.Is(err, exec.ErrMemory), errors.As(err, new(*budget.ExceededError)):
+	case errors.Is(err, exec.ErrMemory), errors.Is(err, exec.ErrDisk), errors.As(err, new(*budget.ExceededError)):
 		e.status = http.StatusTooManyRequests
 	case statelog.IsTopicError(err):
 		e.status = http.StatusServiceUnavailable

@@ -1,0 +1,54 @@
+package bounded
+
+import (
+	"math"
+
+	"github.com/klamm/klamm/internal/service/sql/check"
+	"github.com/klamm/klamm/internal/service/sql/plan"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+func (c *compiler) sort(op *plan.Sort, in source) source {
+	return func(next Consumer) error {
+		sorter := c.space.NewSorter(ordering(op.Order).compare, int(min(op.Top, math.MaxInt)))
+		defer sorter.Close()
+
+		if err := in(sorter.Add); err != nil {
+			return err
+		}
+		return sorter.Each(next)
+	}
+}
+
+// ordering compares rows by some of their columns.
+type ordering []plan.Order
+
+// orderingOf returns the expressions of some keys, and the ordering of rows that have their values from a column on.
+func orderingOf(keys []plan.SortKey, first int) (exprs []*check.Expr, o ordering) {
+	for i, key := range keys {
+		exprs = append(exprs, key.Expr)
+		o = append(o, plan.Order{Column: first + i, Descending: key.Descending, NullsFirst: key.NullsFirst})
+	}
+	return exprs, o
+}
+
+func (o ordering) compare(a, b types.Row) int {
+	for _, by := range o {
+		if order := compareBy(by, a[by.Column], b[by.Column]); order != 0 {
+			return order
+		}
+	}
+	return 0
+}
+
+func compareBy(by plan.Order, x, y any) int {
+	reversed := by.Descending
+	if x == nil || y == nil {
+		reversed = by.NullsFirst
+	}
+
+	if reversed {
+		return types.Compare(y, x)
+	}
+	return types.Compare(x, y)
+}
