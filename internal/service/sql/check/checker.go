@@ -30,6 +30,7 @@ type Checker struct {
 	// Bounded says that the statement ends by itself, so that NOW has one value in it.
 	Bounded bool
 
+	started   types.Timestamp // of a bounded statement, once NOW has asked
 	scope     Scope
 	variables []types.Field
 	queries
@@ -69,6 +70,7 @@ func (c *Checker) check(e syntax.Expr) (out *Expr, err error) {
 	switch e := e.(type) {
 	case *syntax.Literal:
 		out = constant(e.Value, e.Type)
+		out.untyped = c.Standard && e.Type.Kind == types.KindString
 	case *syntax.Param:
 		out, err = c.param(e)
 	case *syntax.Column:
@@ -115,7 +117,9 @@ func (c *Checker) checkAll(exprs []syntax.Expr) (out []*Expr, err error) {
 	return out, nil
 }
 
-func constant(v any, t types.Type) *Expr { return &Expr{Op: OpConstant, Value: Constant{v}, Type: t} }
+func constant(v any, t types.Type) *Expr {
+	return &Expr{Op: OpConstant, Value: Constant{v}, Type: t, Standard: isNewType(t)}
+}
 
 func (c *Checker) param(e *syntax.Param) (*Expr, error) {
 	if e.Number > len(c.Params) {
@@ -136,16 +140,26 @@ func (c *Checker) column(e *syntax.Column) (*Expr, error) {
 			return &Expr{Op: OpVariable, Index: i, Type: v.Type}, nil
 		}
 	}
-	return c.resolveColumn(e)
+
+	out, err := c.resolveColumn(e)
+	if err != nil {
+		if now := c.currentTime(e); now != nil {
+			return now, nil
+		}
+	}
+	return out, err
 }
 
 func (c *Checker) explicitCast(e *syntax.Cast) (*Expr, error) {
 	value, err := c.check(e.Value)
-	if err == nil {
+	if err == nil && value.param > 0 {
 		value, err = c.typeParam(value, e.Type)
 	}
 	if err != nil {
 		return nil, err
+	}
+	if c.Standard || isNewType(e.Type) || isNewType(value.Type) {
+		return c.standardCast(value, e.Type, e.Pos)
 	}
 	if types.Cast(value.Type, e.Type) == nil {
 		advice := "the reference of functions has other conversions, such as FROM_UNIXTIME and FROM_BYTES"
@@ -232,12 +246,13 @@ func (c *Checker) caseOf(e *syntax.Case) (*Expr, error) {
 }
 
 func (c *Checker) call(e *syntax.Call) (*Expr, error) {
-	f := c.Functions.Lookup(e.Name.Value)
+	if e.Name.Value == "NOW" && len(e.Args) == 0 {
+		return c.now(), nil
+	}
+
+	f := c.lookup(e.Name.Value)
 	if f == nil {
 		advice := syntax.Suggest(e.Name.Value, c.Functions.Names(), "SHOW FUNCTIONS lists them")
-		if e.Name.Value == "NOW" {
-			advice = "UNIX_TIMESTAMP() is the current time in milliseconds, like ROWTIME"
-		}
 		return nil, e.Pos.Errorf("the function %s does not exist; %s", syntax.Shorten(e.Name.Value), advice)
 	}
 	if e.Distinct && (f.Kind != function.KindAggregate || len(e.Args) == 0) {
@@ -246,7 +261,7 @@ func (c *Checker) call(e *syntax.Call) (*Expr, error) {
 	if f.Warning != "" && !slices.Contains(c.Warnings, f.Warning) {
 		c.Warnings = append(c.Warnings, f.Warning)
 	}
-	out := &Expr{Name: f.Name, Distinct: e.Distinct, Args: make([]*Expr, len(e.Args))}
+	out := &Expr{Name: f.Name, Distinct: e.Distinct, Args: make([]*Expr, len(e.Args)), Source: e.Node}
 	out.Op = map[function.Kind]syntax.Operator{function.KindScalar: OpCall, function.KindAggregate: OpAggregate, function.KindTable: OpExplode}[f.Kind]
 	args := make([]function.Arg, len(e.Args))
 	for i, arg := range e.Args {
@@ -260,9 +275,19 @@ func (c *Checker) call(e *syntax.Call) (*Expr, error) {
 		}
 		args[i] = out.Args[i].Arg()
 	}
+	return c.bind(out, f, args)
+}
+
+// bind chooses the variant of a call, and converts its arguments.
+func (c *Checker) bind(out *Expr, f *function.Function, args []function.Arg) (*Expr, error) {
+	out.Standard = c.Standard || f.Standard
+
 	call, err := c.resolve(f, args, out.Args)
+	if err != nil && f.Standard && !slices.Contains(out.Args, nil) {
+		call, err = c.resolveWithTimes(f, args, out.Args, err)
+	}
 	if _, located := err.(*syntax.Error); err != nil && !located {
-		err = e.Pos.Errorf("%v", err)
+		err = out.Errorf("%v", err)
 	}
 	for i := 0; err == nil && i < len(args); i++ {
 		if arg := out.Args[i]; arg.Op == OpLambda {
@@ -278,6 +303,19 @@ func (c *Checker) call(e *syntax.Call) (*Expr, error) {
 	}
 	out.Type = call.Result
 	return out, nil
+}
+
+// resolveWithTimes tries a call again with ROWTIME and text as timestamps. If that fails too, it returns the first error.
+func (c *Checker) resolveWithTimes(f *function.Function, args []function.Arg, checked []*Expr, first error) (*function.Call, error) {
+	for i, e := range checked {
+		checked[i] = asTimestamp(e)
+		args[i] = checked[i].Arg()
+	}
+
+	if call, err := c.resolve(f, args, checked); err == nil && f.Category == "Dates and times" {
+		return call, nil
+	}
+	return nil, first
 }
 
 // resolve lets parameters without a type fit any variant, and otherwise takes them as text. A literal may be a date or a time too.
@@ -300,11 +338,15 @@ func (c *Checker) resolve(f *function.Function, args []function.Arg, checked []*
 		}
 		return call
 	}
-	if call := withOpen(func(e *Expr) bool { return e.untyped }, func(t types.Type) bool { return !t.Has(types.KindNull) }); call != nil {
+	isTyped := func(t types.Type) bool { return !t.Has(types.KindNull) }
+	if call := withOpen(func(e *Expr) bool { return e.untyped && e.param > 0 }, isTyped); call != nil {
 		return call, nil
 	}
 	call, err := f.Resolve(args)
 	if err != nil {
+		if call := withOpen(func(e *Expr) bool { return e.untyped }, isTyped); call != nil {
+			return call, nil
+		}
 		isText := func(e *Expr) bool { return e.Op == OpConstant && e.Type.Kind == types.KindString }
 		if call := withOpen(isText, func(t types.Type) bool { return t.IsTemporal() || t.Kind == types.KindString }); call != nil {
 			return call, nil

@@ -126,7 +126,11 @@ func (c *Checker) adopt(e *Expr, to types.Type) (_ *Expr, err error) {
 }
 
 func (c *Checker) adoptConstant(e *Expr, to types.Type) (*Expr, error) {
-	if e.untyped && !to.IsNested() && e.Value.V == nil {
+	isParsable := !to.IsNested() || e.untyped && to.Kind == types.KindArray && !to.Elem.IsNested()
+	if isParsable && to.Kind == types.KindArray && to.Elem.Kind == types.KindDecimal {
+		to = types.ArrayOf(types.Numeric()) // so that no element is rounded
+	}
+	if e.untyped && isParsable && e.Value.V == nil {
 		c.Params[e.param-1].Type = to
 	}
 	out := constant(nil, to)
@@ -137,11 +141,17 @@ func (c *Checker) adoptConstant(e *Expr, to types.Type) (*Expr, error) {
 		return out, nil
 	case to.Kind == types.KindString && (e.Type.IsNumber() || e.Type.Kind == types.KindBoolean):
 		return cast(e, to), nil
-	case !isText || to.IsNested() || to.Kind == types.KindBytes && !e.untyped:
+	case !isText || !isParsable || to.Kind == types.KindBytes && !e.untyped:
 		return e, nil
 	}
+
 	var err error
-	if out.Value.V, out.Type, err = parseLiteral(text, to); err != nil {
+	if to.IsNested() || c.Standard && !to.IsNumber() {
+		out.Value.V, err = types.StandardCast(e.Type, to)(text)
+	} else {
+		out.Value.V, out.Type, err = parseLiteral(text, to)
+	}
+	if err != nil {
 		return nil, e.Errorf("%s cannot be used as %s: %v", e, to, err)
 	}
 	return out, nil

@@ -47,7 +47,7 @@ type Expr struct {
 
 	isRowTime bool // the column is ROWTIME or a bound of a window, which can be compared with text
 	param     int  // the number of the parameter that gave this constant, or 0
-	untyped   bool // it is the text of a parameter, which takes the type that its place needs
+	untyped   bool // it is the text of a parameter or of a standard literal, which takes the type that its place needs
 }
 
 // Constant is a value that JSON stores exactly.
@@ -90,6 +90,7 @@ func ColumnAt(index int, t types.Type) *Expr { return &Expr{Op: OpColumn, Index:
 // Equal reports whether two expressions are the same, however they were spelled.
 func (e *Expr) Equal(o *Expr) bool {
 	return e.Op == o.Op && e.Index == o.Index && e.Name == o.Name && e.Distinct == o.Distinct && e.Type.Equal(o.Type) &&
+		e.Standard == o.Standard &&
 		slices.EqualFunc(e.Args, o.Args, (*Expr).Equal) && (e.Op != OpConstant || e.Value.equal(o.Value))
 }
 

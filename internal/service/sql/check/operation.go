@@ -13,7 +13,14 @@ func (c *Checker) operation(e *syntax.Operation) (*Expr, error) {
 		return nil, err
 	}
 	out := &Expr{Op: e.Op, Args: args, Type: types.Of(types.KindBoolean), Source: e.Node}
+	out.Standard = c.Standard && dependsOnDialect(e.Op)
 	switch e.Op {
+	case syntax.Concatenate:
+		return c.concatenate(out)
+	case syntax.Member, syntax.MemberText:
+		return c.member(out)
+	case syntax.Any:
+		err = c.anyElement(out)
 	case syntax.And, syntax.Or, syntax.Not:
 		for i := 0; err == nil && i < len(args); i++ {
 			args[i], err = c.Condition(args[i], string(e.Op))
@@ -28,9 +35,7 @@ func (c *Checker) operation(e *syntax.Operation) (*Expr, error) {
 	case syntax.Add, syntax.Subtract, syntax.Multiply, syntax.Divide, syntax.Remainder:
 		err = c.arithmetic(out)
 	case syntax.Negate:
-		if out.Type = args[0].Type; !out.Type.IsNumber() {
-			err = out.Errorf("- needs a number, and %s is of type %s; add a CAST", args[0], out.Type)
-		}
+		err = c.negate(out)
 	case syntax.Index:
 		err = c.index(out)
 	case syntax.Array, syntax.Map:
@@ -39,6 +44,15 @@ func (c *Checker) operation(e *syntax.Operation) (*Expr, error) {
 		err = c.comparison(out)
 	}
 	return out, err
+}
+
+func dependsOnDialect(op syntax.Operator) bool {
+	switch op {
+	case syntax.And, syntax.Or, syntax.Not, syntax.IsNull, syntax.IsDistinct, syntax.Array, syntax.Map:
+		return false
+	}
+
+	return true
 }
 
 // convertRowTimes turns the times that are compared with ROWTIME or a bound of a window into milliseconds.
@@ -60,8 +74,9 @@ func (c *Checker) convertRowTimes(args []*Expr) error {
 		case types.Timestamp, types.Date:
 			args[i] = constant(types.Millis(v), types.Of(types.KindBigInt))
 		default:
-			if e.Type.Kind == types.KindTimestamp {
-				args[i] = &Expr{Op: OpCall, Name: "UNIX_TIMESTAMP", Args: []*Expr{e}, Type: types.Of(types.KindBigInt)}
+			if e.Type.Kind == types.KindTimestamp || e.Type.Kind == types.KindDate {
+				instant := cast(e, types.Of(types.KindTimestamp))
+				args[i] = &Expr{Op: OpCall, Name: "UNIX_TIMESTAMP", Args: []*Expr{instant}, Type: types.Of(types.KindBigInt)}
 			}
 		}
 		args[i].Source = e.Source
@@ -97,13 +112,16 @@ func (c *Checker) comparison(e *Expr) error {
 		}
 		x, y := (*a).Type, (*b).Type
 		isNull := func(e *Expr) bool { return e.Type.Kind == types.KindNull && e.param == 0 }
-		if (isNull(*a) || isNull(*b)) && e.Op != syntax.IsDistinct {
+		if (isNull(*a) || isNull(*b)) && e.Op != syntax.IsDistinct && !c.Standard {
 			return e.Errorf("a comparison with NULL is never true; use IS NULL or IS NOT NULL")
+		}
+		if c.Standard && x.Kind == types.KindDouble && y.IsNumber() && (*b).Op == OpConstant {
+			*b = cast(*b, x) // once, instead of for each row
 		}
 		if x.IsNumber() && y.IsNumber() || x.IsTemporal() && y.IsTemporal() && (x.Kind == types.KindTime) == (y.Kind == types.KindTime) {
 			continue
 		}
-		if ordered && (x.IsNested() || x.Kind == types.KindBoolean) {
+		if ordered && !c.hasOrder(x) {
 			return e.Errorf("%s has no order, so %s cannot compare %s; use = or <>", x, e.Op, *a)
 		}
 		var ok bool
@@ -112,6 +130,14 @@ func (c *Checker) comparison(e *Expr) error {
 		}
 	}
 	return nil
+}
+
+func (c *Checker) hasOrder(t types.Type) bool {
+	if c.Standard {
+		return !t.Has(types.KindMap) && !t.Has(types.KindJSON)
+	}
+
+	return !t.IsNested() && t.Kind != types.KindBoolean && t.Kind != types.KindJSON
 }
 
 // readAsTime converts text that is compared with a date, a time or a timestamp.
@@ -133,45 +159,10 @@ func (c *Checker) like(e *Expr) error {
 		}
 	}
 	if len(e.Args) == 3 {
-		if escape, _ := e.Args[2].Value.V.(string); utf8.RuneCountInString(escape) != 1 {
+		escape, isText := e.Args[2].Value.V.(string)
+		if utf8.RuneCountInString(escape) != 1 && !(c.Standard && isText && escape == "") {
 			return e.Args[2].Errorf("ESCAPE needs one character in single quotes")
 		}
-	}
-	return nil
-}
-
-func (c *Checker) arithmetic(e *Expr) error {
-	if err := c.typeParams(&e.Args[0], &e.Args[1]); err != nil {
-		return err
-	}
-	a, b := e.Args[0].Type, e.Args[1].Type
-	if e.Op == syntax.Add && a.Kind == types.KindString && b.Kind == types.KindString {
-		e.Type = a
-		return nil
-	}
-	if !a.IsNumber() || !b.IsNumber() {
-		advice := "add a CAST"
-		if a.IsTemporal() {
-			advice = "use " + string(a.Kind) + "ADD or " + string(a.Kind) + "SUB"
-		}
-		return e.Errorf("%s needs numbers, and %s has the types %s and %s; %s", e.Op, e, a, b, advice)
-	}
-	if e.Type, _ = types.Common(a, b); e.Type.Kind != types.KindDecimal {
-		e.Args[0], e.Args[1] = cast(e.Args[0], e.Type), cast(e.Args[1], e.Type)
-		return nil
-	}
-	a, b = a.AsDecimal(), b.AsDecimal()
-	e.Args[0], e.Args[1] = cast(e.Args[0], a), cast(e.Args[1], b)
-	switch e.Op {
-	case syntax.Add, syntax.Subtract:
-		e.Type.Precision++
-	case syntax.Multiply:
-		e.Type = types.DecimalOf(a.Precision+b.Precision+1, a.Scale+b.Scale)
-	case syntax.Divide:
-		scale := max(6, a.Scale+b.Precision+1)
-		e.Type = types.DecimalOf(a.Precision-a.Scale+b.Scale+scale, scale)
-	default:
-		e.Type.Precision = max(min(a.Precision-a.Scale, b.Precision-b.Scale)+e.Type.Scale, 1)
 	}
 	return nil
 }
@@ -210,7 +201,7 @@ func (c *Checker) typeCollection(e *Expr) error {
 		if found[p], err = c.unify(exprs, what); err != nil {
 			return err
 		}
-		if found[p].Kind == types.KindNull {
+		if found[p].Kind == types.KindNull && !(c.Standard && e.Op == syntax.Array) { // a cast can follow
 			return e.Errorf("%s have no type, because there are none or all are NULL; add one, or write CAST(NULL AS type)", what)
 		}
 		for i, converted := range exprs {

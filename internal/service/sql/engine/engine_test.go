@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -120,7 +121,11 @@ func hasType(v any, t types.Type) bool {
 	case types.Struct:
 		return t.Kind == types.KindStruct && slices.EqualFunc(v, t.Fields, func(v any, f types.Field) bool { return hasType(v, f.Type) })
 	case types.Decimal:
-		return t.Kind == types.KindDecimal && v.Scale == t.Scale
+		return t.Kind == types.KindDecimal && v.Scale == t.Scale || t.IsUnconstrained() && v.Scale == v.Trimmed().Scale
+	case types.Interval:
+		return t.Kind == types.KindInterval
+	case string:
+		return t.Kind == types.KindString || t.Kind == types.KindJSON && json.Valid([]byte(v))
 	}
 	return t.Kind == map[string]types.Kind{
 		"bool": types.KindBoolean, "int32": types.KindInt, "int64": types.KindBigInt, "float64": types.KindDouble, "string": types.KindString,

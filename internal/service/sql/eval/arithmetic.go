@@ -11,9 +11,8 @@ import (
 )
 
 var (
-	errDivisionByZero = errors.New("division by zero")
-	errInexact        = errors.New("the quotient of the decimals would need rounding; cast one of them to DOUBLE")
-	errTextTooLong    = errors.New("the text would be too long")
+	errInexact     = errors.New("the quotient of the decimals would need rounding; cast one of them to DOUBLE")
+	errTextTooLong = errors.New("the text would be too long")
 )
 
 func (c *Compiler) arithmetic(e *check.Expr, args []Func) Func {
@@ -64,7 +63,7 @@ func integers[T int32 | int64](op syntax.Operator, fail func(error) any) func(a,
 	return func(a, b any) any {
 		switch {
 		case b.(T) == 0:
-			return fail(errDivisionByZero)
+			return fail(types.ErrDivisionByZero)
 		case isQuotient:
 			return a.(T) / b.(T)
 		}
@@ -83,7 +82,7 @@ func decimals(op syntax.Operator, scale int, fail func(error) any) func(a, b any
 		case op == syntax.Multiply:
 			return a.Mul(b)
 		case b.Unscaled.Sign() == 0:
-			return fail(errDivisionByZero)
+			return fail(types.ErrDivisionByZero)
 		case op == syntax.Remainder:
 			return a.Rem(b)
 		}

@@ -31,6 +31,7 @@ type Compiler struct {
 
 	variables []any
 	steps     int
+	failures  int
 	usage     *rowUsage // of the row that is being compiled
 	// nullOperand says that arithmetic has met NULL since the last call of a function began.
 	nullOperand bool
@@ -70,6 +71,7 @@ func (c *Compiler) Fail(what string, err error) any {
 		panic(&meter.Abort{Err: &Failure{What: what, Err: err}})
 	}
 
+	c.failures++
 	c.OnError(fmt.Errorf("%s gave NULL: %w", what, err))
 	return nil
 }
@@ -79,6 +81,9 @@ func (c *Compiler) compile(e *check.Expr) Func {
 
 	if isBuilder(e) {
 		return c.counted(c.operator(e))
+	}
+	if e.Op != check.OpConstant && e.Type.HasFixedSize() && isFoldable(e) {
+		return c.folded(c.operator(e))
 	}
 	return c.operator(e)
 }
@@ -90,6 +95,12 @@ func (c *Compiler) operator(e *check.Expr) Func {
 		args[i] = c.compile(arg)
 	}
 	c.interruptible(e, args)
+
+	if e.Standard {
+		if f := c.standard(e, args); f != nil {
+			return f
+		}
+	}
 
 	switch e.Op {
 	case check.OpConstant:
@@ -225,7 +236,11 @@ func (c *Compiler) Resolve(e *check.Expr) *function.Call {
 	for i, arg := range e.Args {
 		args[i] = arg.Arg()
 	}
-	if f := c.Functions.Lookup(e.Name); f != nil {
+	lookup := c.Functions.Lookup
+	if e.Standard {
+		lookup = c.Functions.LookupStandard
+	}
+	if f := lookup(e.Name); f != nil {
 		if call, err := f.Resolve(args); err == nil && call.Result.Equal(e.Type) {
 			return call
 		}

@@ -214,6 +214,9 @@ func (c *Compiler) collection(args []Func, build func(values types.Row) any) Fun
 func (c *Compiler) cast(e *check.Expr, operand Func) Func {
 	from, to := e.Args[0].Type, e.Type
 	convert := types.Cast(from, to)
+	if e.Standard {
+		convert = types.StandardCast(from, to)
+	}
 	what := "CAST to " + syntax.Shorten(to.String())
 
 	return strict(operand, func(v any) any {

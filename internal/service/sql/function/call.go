@@ -72,6 +72,9 @@ func (f *Function) Resolve(args []Arg) (*Call, error) {
 	if c.Result = bound.instance(best.result, types.Of(types.KindNull)); best.resultOf != nil {
 		c.Result = best.resultOf(c.Args)
 	}
+	if best.resultFor != nil {
+		c.Result = best.resultFor(c)
+	}
 	if c.Result.Has(types.KindNull) {
 		return nil, fmt.Errorf("%s cannot tell its type from NULL; write CAST(NULL AS type)", f.Name)
 	}

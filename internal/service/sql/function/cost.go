@@ -98,7 +98,7 @@ func (e *extent) addAll(values []any) {
 // metered returns a body that counts its work, and charges for its memory before it runs.
 func (c *Call) metered(body Body) Body {
 	isFixed := c.Result.HasFixedSize() && !slices.ContainsFunc(c.Args, func(t types.Type) bool { return !t.HasFixedSize() })
-	if isFixed || c.cost.constant {
+	if isFixed && c.Kind != KindTable || c.cost.constant {
 		return body
 	}
 

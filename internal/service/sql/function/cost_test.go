@@ -73,7 +73,7 @@ func (a arguments) samples(f *function.Function, p function.Param) (large, small
 	}
 
 	switch kind, _, _ := strings.Cut(p.Type, "<"); kind {
-	case "STRING", "ANY", "ORDERED", "T", "U":
+	case "STRING", "JSON", "ANY", "ORDERED", "T", "U":
 		for _, shape := range a.texts {
 			if shape.categories == "" || strings.Contains(shape.categories, f.Category) {
 				large = append(large, sample{shape.name, text, shape.text})
@@ -110,12 +110,18 @@ func (a arguments) samples(f *function.Function, p function.Param) (large, small
 	case "BIGINT", "UNIT":
 		large = []sample{{"the most elements", types.Of(types.Kind(kind)), int64(a.elements)}}
 		small = []sample{{"1", types.Of(types.Kind(kind)), int64(1)}}
-	case "DECIMAL":
+	case "DATETIME":
+		small = []sample{{kind, types.Of(types.KindTimestamp), types.Timestamp(1)}}
+	case "DECIMAL", "NUMERIC":
 		d, _ := types.ParseDecimal(strings.Repeat("9", types.MaxPrecision))
 		small = []sample{{"the most digits", d.Type(), d}}
 	default:
 		values := map[string]any{
 			"DOUBLE": 1e308, "BOOLEAN": true, "DATE": types.Date(1), "TIME": types.Time(1), "TIMESTAMP": types.Timestamp(1),
+			"INTERVAL": types.Interval{Days: 1},
+		}
+		if p.Name == "fraction" {
+			values[kind] = 0.5
 		}
 		small = []sample{{kind, types.Of(types.Kind(kind)), values[kind]}}
 	}
@@ -129,6 +135,10 @@ func smallTexts(f *function.Function, p function.Param) []string {
 	case p.Name == "pattern" && f.Category == "Regular expressions":
 		// With many more groups, the offsets of each match, which are garbage at once, would count as if they were kept.
 		return []string{"a{16}", "a|" + strings.Repeat("(b)", 10), "(?=a)(a|b)*c", strings.Repeat(`\pL{1000}`, 100)}
+	case p.Name == "flags":
+		return []string{"g"}
+	case p.Name == "replacement" && f.Standard:
+		return []string{strings.Repeat(`\&`, 100)}
 	case p.Name == "replacement":
 		return []string{strings.Repeat("$0", 100)}
 	case p.Name == "encoding" || p.Name == "to" && f.Name == "ENCODE":
@@ -313,17 +323,30 @@ func TestEveryFunctionChargesWhatItAllocates(t *testing.T) {
 		sizes = append(sizes, argumentsOf(16))
 	}
 
-	library := function.NewLibrary()
-	for _, name := range library.Names() {
-		f, fitted := library.Lookup(name), false
-		for _, size := range sizes {
-			for _, v := range f.Variants {
-				size.eachCall(f, v.Params, func(chosen []sample) { fitted = checkCharge(t, f, v.Params, chosen) || fitted })
-			}
-		}
+	ksql, standard := functionsOf(function.NewLibrary())
+	for _, f := range ksql {
+		checkFunction(t, f, sizes)
+	}
 
-		if !fitted {
-			t.Errorf("no arguments have fitted %s", name)
+	if !*allLargest {
+		sizes = []arguments{argumentsOf(32)}
+	}
+	for _, f := range standard {
+		if *allLargest || !strings.HasPrefix(f.Doc, "Another name") {
+			checkFunction(t, f, sizes)
 		}
+	}
+}
+
+func checkFunction(t *testing.T, f *function.Function, sizes []arguments) {
+	fitted := false
+	for _, size := range sizes {
+		for _, v := range f.Variants {
+			size.eachCall(f, v.Params, func(chosen []sample) { fitted = checkCharge(t, f, v.Params, chosen) || fitted })
+		}
+	}
+
+	if !fitted {
+		t.Errorf("no arguments have fitted %s", f.Name)
 	}
 }

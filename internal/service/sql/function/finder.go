@@ -7,6 +7,7 @@ import (
 	"io"
 	"regexp"
 	"regexp/syntax"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -56,6 +57,8 @@ type finder func(text string, matches int, each func(match []int) error) error
 type regexpCompiler struct {
 	call *Call
 	kept int
+	// longest prefers the longest of the first matches, as POSIX does, unless the pattern has a lazy repetition.
+	longest bool
 }
 
 // compile prefers Go's engine, which takes linear time for each match. Lookaround and backreferences need the other.
@@ -89,9 +92,16 @@ func (r *regexpCompiler) compile(pattern string) (finder, error) {
 		return nil, errNotARegexp
 	}
 
-	search := &linearSearch{call: r.call, re: re, parsed: parsed}
+	search := &linearSearch{call: r.call, re: re, parsed: parsed, longest: r.longest && !isLazy(parsed)}
+	if search.longest {
+		re.Longest()
+	}
 	search.workPerRune = stepWork * instructions * (1 + re.NumSubexp()/groupsPerStep)
 	return search.find, nil
+}
+
+func isLazy(re *syntax.Regexp) bool {
+	return re.Flags&syntax.NonGreedy != 0 || slices.ContainsFunc(re.Sub, isLazy)
 }
 
 // keep charges for the current pattern instead of the last one, and counts compiling it as work.
@@ -114,6 +124,7 @@ type linearSearch struct {
 	re          *regexp.Regexp
 	parsed      *syntax.Regexp
 	workPerRune int
+	longest     bool
 	// afterRune matches any character, and then the pattern as its first group. It is compiled when it is needed.
 	afterRune *regexp.Regexp
 }
@@ -213,6 +224,9 @@ func (s *linearSearch) compileAfterRune() (_ *regexp.Regexp, err error) {
 	if s.afterRune == nil {
 		if s.afterRune, err = regexp.Compile("(?s:.)(" + s.parsed.String() + ")"); err != nil {
 			return nil, errProgramTooLarge
+		}
+		if s.longest {
+			s.afterRune.Longest()
 		}
 	}
 

@@ -27,21 +27,55 @@ This page is generated from the code, and so is the answer to ` + "`DESCRIBE FUN
 - Positions and lengths count Unicode characters. Regular expressions and patterns for times have Java's syntax, and the default zone is UTC.
 `
 
-func TestTheReferenceIsCurrent(t *testing.T) {
-	l := function.NewLibrary()
+const standardIntroduction = `
+## Functions from Postgres
+
+These work in both dialects. Where a name is also listed above, it has the meaning below only in
+[the standard dialect](standard-sql.md), in which a function that fails ends a pull query.
+
+NUMERIC is a DECIMAL or an integer. DATETIME is a timestamp, a date, ROWTIME or a column of text. JSON can also be text.
+`
+
+// tablesOf returns a table for each category that has some of the functions.
+func tablesOf(l *function.Library, functions []*function.Function, heading string) (tables string) {
 	rows := map[string]string{}
-	for _, name := range l.Names() {
-		f := l.Lookup(name)
+	for _, f := range functions {
 		var signatures []string
 		for _, v := range f.Variants {
 			signatures = append(signatures, "`"+f.Signature(v)+"`")
 		}
-		rows[f.Category] += fmt.Sprintf("| %s | %s |\n", strings.Join(signatures, "<br>"), strings.NewReplacer("|", `\|`, "*", `\*`).Replace(f.Doc))
+
+		doc := strings.NewReplacer("|", `\|`, "*", `\*`).Replace(f.Doc)
+		rows[f.Category] += fmt.Sprintf("| %s | %s |\n", strings.Join(signatures, "<br>"), doc)
 	}
-	page := referenceIntroduction
+
 	for _, category := range l.Categories() {
-		page += fmt.Sprintf("\n## %s\n\n| function | what it does |\n|---|---|\n%s", category, rows[category])
+		if rows[category] != "" {
+			tables += fmt.Sprintf("\n%s %s\n\n| function | what it does |\n|---|---|\n%s", heading, category, rows[category])
+		}
 	}
+	return tables
+}
+
+// functionsOf returns the functions from ksqlDB, and the ones from Postgres.
+func functionsOf(l *function.Library) (ksql, standard []*function.Function) {
+	for _, name := range l.Names() {
+		if f := l.Lookup(name); !f.Standard {
+			ksql = append(ksql, f)
+		}
+		if f := l.LookupStandard(name); f.Standard {
+			standard = append(standard, f)
+		}
+	}
+
+	return ksql, standard
+}
+
+func TestTheReferenceIsCurrent(t *testing.T) {
+	l := function.NewLibrary()
+	ksql, standard := functionsOf(l)
+	page := referenceIntroduction + tablesOf(l, ksql, "##") + standardIntroduction + tablesOf(l, standard, "###")
+
 	const path = "../../../../docs/sql-functions.md"
 	if *rewrite {
 		if err := os.WriteFile(path, []byte(page), 0o644); err != nil {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
@@ -37,6 +38,8 @@ type Function struct {
 	// Warning is for everybody who uses it, or empty.
 	Warning  string
 	Variants []*Variant
+	// Standard says that it comes from Postgres. Plans of versions 1 and 2 do not call it.
+	Standard bool
 
 	cost cost
 }
@@ -49,6 +52,7 @@ type Variant struct {
 
 	result    pattern
 	resultOf  func(args []types.Type) types.Type // replaces result if it is set
+	resultFor func(*Call) types.Type             // the same, for a type that depends on a literal
 	takesNull bool                               // otherwise a NULL argument gives NULL
 	bind      binder
 	aggregate func(*Call) (*Aggregator, error)
@@ -77,11 +81,12 @@ type binder func(*Call) Body
 type Library struct {
 	functions  map[string]*Function
 	categories []string
+	standard   func() map[string]*Function // built on first use
 }
 
 // NewLibrary returns the built-in functions.
 func NewLibrary() *Library {
-	l := &Library{functions: map[string]*Function{}}
+	l := &Library{functions: map[string]*Function{}, standard: sync.OnceValue(newStandardFunctions)}
 	for _, s := range []struct {
 		category string
 		kind     Kind
@@ -101,17 +106,28 @@ func NewLibrary() *Library {
 		{"URLs", KindScalar, defineURLs},
 		{"NULL and keys", KindScalar, defineNulls},
 	} {
-		s.define(section{l, s.category, s.kind})
+		s.define(section{l.functions, s.category, s.kind})
 		l.categories = slices.Compact(append(l.categories, s.category))
 	}
 	return l
 }
 
-// Lookup returns a function by its name in upper case, or nil.
-func (l *Library) Lookup(name string) *Function { return l.functions[name] }
+// Lookup returns a function by its name in upper case, or nil. It prefers ksqlDB's meaning of the name.
+func (l *Library) Lookup(name string) *Function {
+	if f := l.functions[name]; f != nil {
+		return f
+	}
+
+	return l.standard()[name]
+}
 
 // Names returns the sorted names of all functions.
-func (l *Library) Names() []string { return slices.Sorted(maps.Keys(l.functions)) }
+func (l *Library) Names() []string {
+	names := slices.AppendSeq(l.StandardNames(), maps.Keys(l.functions))
+	slices.Sort(names)
+
+	return slices.Compact(names)
+}
 
 // Categories returns the categories in the order of the manual.
 func (l *Library) Categories() []string { return slices.Clone(l.categories) }
@@ -132,22 +148,22 @@ func (f *Function) Signature(v *Variant) string {
 
 // section adds the functions of one category.
 type section struct {
-	library  *Library
-	category string
-	kind     Kind
+	functions map[string]*Function
+	category  string
+	kind      Kind
 }
 
 func (s section) add(name, doc string, variants ...*Variant) *Function {
 	f := &Function{Name: name, Kind: s.kind, Category: s.category, Doc: doc, Variants: variants}
-	s.library.functions[name] = f
+	s.functions[name] = f
 	return f
 }
 
 // alias adds another name for a function.
 func (s section) alias(name, of string) {
-	f := *s.library.functions[of]
+	f := *s.functions[of]
 	f.Name, f.Doc = name, "Another name for "+of+"."
-	s.library.functions[name] = &f
+	s.functions[name] = &f
 }
 
 // variant defines a variant. See parseSignature for its text.

@@ -8,7 +8,8 @@ import (
 )
 
 // pattern describes the types that a parameter takes. Its name is a kind, ANY, or one of the variables T, U, K and V. The variables
-// NUMBER and ORDERED take only numbers, and only types that have an order.
+// NUMBER and ORDERED take only numbers, and only types that have an order. DATETIME is a variable
+// for timestamps that also takes dates. NUMERIC takes decimals and integers, and JSON also takes text.
 type pattern struct {
 	name   string
 	parts  []pattern // of an array or a map; of a lambda, its parameters and then its result
@@ -76,6 +77,13 @@ func (b bindings) match(p pattern, t types.Type) (steps int, ok bool) {
 		return 0, t.Kind != types.KindUnit
 	case p.name == "NUMBER" && !t.IsNumber(), p.name == "ORDERED" && t.IsNested():
 		return 0, false
+	case p.name == "NUMERIC":
+		steps = t.Widening(types.KindDecimal)
+		return steps, steps >= 0
+	case p.name == "JSON" && t.Kind == types.KindString:
+		return 1, true
+	case p.name == "DATETIME":
+		return b.matchDateTime(t)
 	case p.isVariable():
 		if before, bound := b[p.name]; bound {
 			if t, ok = types.Common(before, t); !ok {
@@ -98,6 +106,18 @@ func (b bindings) match(p pattern, t types.Type) (steps int, ok bool) {
 	return 0, true
 }
 
+// matchDateTime takes a date as an instant, unless another argument is a wall clock.
+func (b bindings) matchDateTime(t types.Type) (steps int, ok bool) {
+	if t.Kind == types.KindDate {
+		return 1, true
+	}
+
+	if before, bound := b["DATETIME"]; !bound || before.Local {
+		b["DATETIME"] = t
+	}
+	return 0, t.Kind == types.KindTimestamp
+}
+
 // instance returns the type that a pattern demands. given is the type of the argument, for patterns that leave a choice.
 func (b bindings) instance(p pattern, given types.Type) types.Type {
 	inner := func(t *types.Type) types.Type {
@@ -112,6 +132,14 @@ func (b bindings) instance(p pattern, given types.Type) types.Type {
 			return t
 		}
 		return types.Of(types.KindNull)
+	case p.name == "DATETIME":
+		return types.Type{Kind: types.KindTimestamp, Local: b[p.name].Local}
+	case p.name == "NUMERIC" && given.Kind == types.KindNull:
+		return types.Numeric()
+	case p.name == "NUMERIC":
+		return given.AsDecimal()
+	case kind == types.KindJSON && given.Kind == types.KindString:
+		return given
 	case p.name == "ANY" || kind == types.KindDecimal || kind == types.KindStruct:
 		return given
 	case kind == types.KindArray:

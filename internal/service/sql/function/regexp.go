@@ -83,6 +83,19 @@ func regexpExtractAll(c *Call, find finder, args []any) (any, error) {
 func regexpReplace(c *Call, find finder, args []any) (any, error) {
 	text, replacement := args[0].(string), args[2].(string)
 
+	return replaceWith(c, find, text, allMatches, func(match []int, write func(string) error) error {
+		if err := c.meter.Work(len(replacement)); err != nil {
+			return err
+		}
+		return expand(replacement, text, match, write)
+	})
+}
+
+// replacer passes the replacement for a match to write.
+type replacer func(match []int, write func(string) error) error
+
+// replaceWith replaces the first or all matches.
+func replaceWith(c *Call, find finder, text string, matches int, replace replacer) (any, error) {
 	var out strings.Builder
 	write := func(part string) error {
 		if out.Len() > MaxResultBytes {
@@ -97,14 +110,11 @@ func regexpReplace(c *Call, find finder, args []any) (any, error) {
 	}
 
 	done := 0
-	err := find(text, allMatches, func(match []int) error {
+	err := find(text, matches, func(match []int) error {
 		out.WriteString(text[done:match[0]]) // the charge for the arguments covers it
 		done = match[1]
 
-		if err := c.meter.Work(len(replacement)); err != nil {
-			return err
-		}
-		return expand(replacement, text, match, write)
+		return replace(match, write)
 	})
 	if err != nil {
 		return nil, err

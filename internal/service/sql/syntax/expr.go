@@ -96,6 +96,12 @@ const (
 	Index          Operator = "INDEX" // an array or a map, and the index or the key
 	Array          Operator = "ARRAY" // the elements
 	Map            Operator = "MAP"   // each key with its value
+	Any            Operator = "ANY"   // a value, an array, and the comparison as text
+
+	// These become calls when they are checked.
+	Concatenate Operator = "||"
+	Member      Operator = "->"
+	MemberText  Operator = "->>"
 )
 
 // Operation applies an operator to its operands.

@@ -1,6 +1,10 @@
 package syntax
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
 
 // foldNames marks the names that Postgres takes to be in lower case: the ones without quotes, and the ones that have
 // lower case in double quotes. Backticks stay exact.
@@ -42,6 +46,10 @@ func LabelOf(e Expr) string {
 		return e.Type.CatalogName()
 	case *Case:
 		return "case"
+	case *Literal:
+		if e.Type.Kind == types.KindInterval {
+			return "interval"
+		}
 	}
 
 	return "?column?"

@@ -50,12 +50,7 @@ func (p *parser) chain(operand func() Expr, operators ...string) Expr {
 	first := p.peek()
 	left := operand()
 	for op := p.acceptOne(operators...); op != ""; op = p.acceptOne(operators...) {
-		right := operand()
-		if op == "||" {
-			left = &Call{Node: p.node(first, left, right), Name: Name{Pos: first.pos, Value: "CONCAT"}, Args: []Expr{left, right}}
-		} else {
-			left = p.operation(first, Operator(op), left, right)
-		}
+		left = p.operation(first, Operator(op), left, operand())
 	}
 	return left
 }
@@ -68,55 +63,8 @@ func (p *parser) negation() Expr {
 	return p.predicate()
 }
 
-func (p *parser) predicate() Expr {
-	first := p.peek()
-	left := p.concatenation()
-	if e := p.queryPredicate(first, left); e != nil {
-		return e
-	}
-	if op := p.acceptOne("=", "<>", "!=", "<", "<=", ">", ">="); op != "" {
-		if op == "=" && p.peek().upper == "=" {
-			p.fail(p.peek().pos, "== is not an operator; compare with a single =")
-		}
-		return p.operation(first, Operator(strings.Replace(op, "!=", "<>", 1)), left, p.concatenation())
-	}
-	is := p.accept("IS")
-	negated := p.accept("NOT")
-	var e Expr
-	switch {
-	case is && p.expectOne("NULL", "DISTINCT") == "NULL":
-		e = p.operation(first, IsNull, left)
-	case is:
-		p.expect("FROM")
-		e = p.operation(first, IsDistinct, left, p.concatenation())
-	case p.accept("BETWEEN"):
-		lowest := p.concatenation()
-		p.expect("AND")
-		e = p.operation(first, Between, left, lowest, p.concatenation())
-	case p.acceptClause("IN", "("):
-		args := append([]Expr{left}, list(p, p.expr)...)
-		p.expect(")")
-		e = p.operation(first, In, args...)
-	case p.accept("LIKE"):
-		args := []Expr{left, p.concatenation()}
-		if p.accept("ESCAPE") {
-			args = append(args, p.primary())
-		}
-		e = p.operation(first, Like, args...)
-	case negated:
-		p.unexpected("BETWEEN, IN or LIKE")
-	default:
-		return left
-	}
-	if negated {
-		return p.operation(first, Not, e)
-	}
-	return e
-}
-
-func (p *parser) concatenation() Expr {
-	product := func() Expr { return p.chain(p.signed, "*", "/", "%") }
-	return p.chain(func() Expr { return p.chain(product, "+", "-") }, "||")
+func (p *parser) sum() Expr {
+	return p.chain(func() Expr { return p.chain(p.power, "*", "/", "%") }, "+", "-")
 }
 
 func (p *parser) signed() Expr {
@@ -146,12 +94,13 @@ func (p *parser) postfix() Expr {
 			e = p.operation(first, Index, e, index)
 		case p.accept("->", "*"):
 			e = &Star{Node: p.node(first, e), Struct: e}
+		case p.hasJSONStep():
+			e = p.jsonStep(first, e)
 		case p.accept("->"):
 			name := p.memberName("the name of a field")
 			e = &Field{Node: p.node(first, e), Struct: e, Name: name}
 		case p.accept("::"):
-			t := p.dataType()
-			e = &Cast{Node: p.node(first, e), Value: e, Type: t}
+			e = p.castTo(first, e)
 		default:
 			return e
 		}
@@ -170,14 +119,14 @@ func (p *parser) primary() Expr {
 	if e := p.subquery(); e != nil {
 		return e
 	}
+	if e := p.standardPrimary(); e != nil {
+		return e
+	}
 
 	first := p.peek()
-	literal := func(v any, kind types.Kind) Expr {
-		return &Literal{Node: p.node(first), Value: v, Type: types.Of(kind)}
-	}
 	switch {
 	case first.kind == stringToken:
-		return literal(p.next().text, types.KindString)
+		return p.literal(first, p.next().text, types.KindString)
 	case first.kind == numberToken || first.upper == "-" && p.ahead(1).kind == numberToken:
 		return p.number()
 	case first.kind == paramToken:
@@ -188,9 +137,9 @@ func (p *parser) primary() Expr {
 		p.params = max(p.params, int(n))
 		return &Param{Node: p.node(first), Number: int(n)}
 	case p.accept("NULL"):
-		return literal(nil, types.KindNull)
+		return p.literal(first, nil, types.KindNull)
 	case p.acceptOne("TRUE", "FALSE") != "":
-		return literal(first.upper == "TRUE", types.KindBoolean)
+		return p.literal(first, first.upper == "TRUE", types.KindBoolean)
 	case p.accept("("):
 		return p.parenthesized(first)
 	case p.accept("CASE"):
@@ -198,15 +147,7 @@ func (p *parser) primary() Expr {
 	case p.acceptClause("CAST", "("):
 		value := p.expr()
 		p.expect("AS")
-		t := p.dataType()
-		p.expect(")")
-		return &Cast{Node: p.node(first, value), Value: value, Type: t}
-	case p.ahead(1).kind == stringToken && types.Of(kindOf(first.upper)).IsTemporal():
-		t := p.dataType()
-		value := p.primary()
-		return &Cast{Node: p.node(first, value), Value: value, Type: t}
-	case first.upper == "INTERVAL" && (p.ahead(1).kind == stringToken || p.ahead(1).kind == numberToken):
-		p.fail(first.pos, "there is no INTERVAL type; use TIMESTAMPADD or TIMESTAMPSUB, as in TIMESTAMPSUB(HOURS, 1, t), or milliseconds for ROWTIME")
+		return p.castTo(first, value, ")")
 	case p.accept("ARRAY", "["):
 		return p.operation(first, Array, listUntil(p, "]", p.expr)...)
 	case p.accept("MAP", "("):
@@ -231,17 +172,19 @@ func (p *parser) primary() Expr {
 	return &Column{Node: p.node(first), Name: name}
 }
 
-// number reads an INTEGER or a BIGINT, a DECIMAL if it has a point, or a DOUBLE if it has an exponent.
+// number reads an INTEGER or a BIGINT, a DECIMAL if it has a point, or a DOUBLE if it has an exponent. In the
+// standard dialect, all except integers that fit are DECIMAL.
 func (p *parser) number() Expr {
 	first := p.peek()
 	text := p.acceptOne("-") + p.next().text
 	e := &Literal{Node: p.node(first)}
 	var err error
+	_, notInteger := strconv.ParseInt(text, 10, 64)
 	switch {
-	case strings.ContainsAny(text, "eE"):
+	case strings.ContainsAny(text, "eE") && !p.Standard:
 		e.Type = types.Of(types.KindDouble)
 		e.Value, err = strconv.ParseFloat(text, 64)
-	case strings.Contains(text, "."):
+	case strings.Contains(text, ".") || p.Standard && notInteger != nil:
 		var d types.Decimal
 		e.Type.Kind = types.KindDecimal
 		if d, err = types.ParseDecimal(text); err == nil {

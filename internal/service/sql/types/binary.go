@@ -27,6 +27,7 @@ const (
 	tagArray           = 13 // the count as a varint, and the elements
 	tagStruct          = 14 // the same
 	tagMap             = 15 // the count as a varint, and each key with its value
+	tagInterval        = 16 // the months, the days and the microseconds as varints
 )
 
 // maxEncodedDepth is above the nesting of any type that a statement or a schema can declare.
@@ -78,6 +79,9 @@ func AppendValue(dst []byte, v any) []byte {
 		return appendTagged(dst, tagTime, int64(v))
 	case Timestamp:
 		return appendTagged(dst, tagTimestamp, int64(v))
+	case Interval:
+		dst = appendTagged(dst, tagInterval, int64(v.Months))
+		return binary.AppendVarint(binary.AppendVarint(dst, int64(v.Days)), v.Micros)
 	case []any:
 		return AppendRow(append(dst, tagArray), v)
 	case Struct:
@@ -190,6 +194,8 @@ func (d *decoder) value(depth int) any {
 		return Time(d.int())
 	case tagTimestamp:
 		return Timestamp(d.int())
+	case tagInterval:
+		return Interval{Months: int32(d.int()), Days: int32(d.int()), Micros: d.int()}
 	case tagArray:
 		return d.row(0, depth)
 	case tagStruct:

@@ -22,7 +22,7 @@ func (c Conversion) Apply(v any) (any, error) {
 // Cast returns the conversion of CAST, or nil if there is none between the types.
 func Cast(from, to Type) Conversion {
 	switch {
-	case from.Kind == KindNull || from.Equal(to):
+	case from.Kind == KindNull || from.Equal(to) || from.Kind == KindTimestamp && to.Kind == KindTimestamp:
 		return func(v any) (any, error) { return v, nil }
 	case to.Kind == KindString && from.Kind != KindBytes:
 		return func(v any) (any, error) { return Text(v, from), nil }
@@ -43,7 +43,7 @@ func Cast(from, to Type) Conversion {
 	case to.Kind == KindMap:
 		return castMap(Cast(*from.Key, *to.Key), Cast(*from.Elem, *to.Elem))
 	}
-	return castStruct(from, to)
+	return castStruct(from, to, Cast)
 }
 
 // ParseBoolean reads any beginning of true, yes, false or no, in any case.
@@ -85,6 +85,8 @@ func parse(text string, to Type) (v any, err error) {
 		v, err = ParseTime(text)
 	case KindTimestamp:
 		v, err = ParseTimestamp(text)
+	case KindInterval, KindJSON:
+		v, err = parseStandard(text, to)
 	}
 	if err != nil {
 		return nil, err
@@ -171,14 +173,14 @@ func castMap(key, value Conversion) Conversion {
 }
 
 // castStruct matches fields by name. It drops the ones that the target lacks, and makes the new ones NULL.
-func castStruct(from, to Type) Conversion {
+func castStruct(from, to Type, cast func(from, to Type) Conversion) Conversion {
 	sources, conversions := make([]int, len(to.Fields)), make([]Conversion, len(to.Fields))
 	indexOf := from.fieldIndexes()
 	for i, f := range to.Fields {
 		if sources[i] = indexOf(f.Name); sources[i] < 0 {
 			continue
 		}
-		if conversions[i] = Cast(from.Fields[sources[i]].Type, f.Type); conversions[i] == nil {
+		if conversions[i] = cast(from.Fields[sources[i]].Type, f.Type); conversions[i] == nil {
 			return nil
 		}
 	}

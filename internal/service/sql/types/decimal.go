@@ -69,6 +69,11 @@ func (d Decimal) Type() Type { return DecimalOf(max(d.digits(), d.Scale+1), d.Sc
 
 // Float returns the nearest DOUBLE.
 func (d Decimal) Float() float64 {
+	const exactBits, exactPowers = 53, 22
+	if d.Unscaled.BitLen() <= exactBits && d.Scale <= exactPowers { // both are exact, so the quotient is the nearest
+		return float64(d.Unscaled.Int64()) / math.Pow10(d.Scale)
+	}
+
 	f, _ := strconv.ParseFloat(d.String(), 64) // too large a number becomes infinite
 	return f
 }
@@ -146,6 +151,9 @@ func (d Decimal) Round(scale int, mode Rounding) Decimal {
 
 // Fit rounds the number half up to a DECIMAL type. It fails if the digits before the point do not fit.
 func (d Decimal) Fit(t Type) (Decimal, error) {
+	if t.IsUnconstrained() {
+		return d.unconstrained()
+	}
 	if d = d.Round(t.Scale, HalfUp); d.digits() > t.Precision {
 		return Decimal{}, fmt.Errorf("the number is too large for %s", t)
 	}

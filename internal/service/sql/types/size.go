@@ -57,6 +57,8 @@ func TextSize(v any, t *Type) int {
 		size += escapedSize(v)
 	case []byte:
 		size += (len(v) + 2) / 3 * 4
+	case Interval:
+		size += len("-178956970 years -11 mons -2147483648 days -2562047788:00:54.775808")
 	case Decimal:
 		size += len("-0.") + max(v.Unscaled.BitLen()/3+1, v.Scale)
 	case []any:
@@ -129,7 +131,7 @@ func CastSize(v any, from, to *Type) int {
 	}
 
 	switch to.Kind {
-	case KindString:
+	case KindString, KindJSON:
 		return size + TextSize(v, from)
 	case KindDecimal:
 		return size + Size(DecimalFromInt(0)) + to.Precision/2
@@ -171,7 +173,7 @@ func (t Type) Size() int {
 
 // HasFixedSize reports whether all values of a type take about the same memory.
 func (t Type) HasFixedSize() bool {
-	return !t.IsNested() && t.Kind != KindString && t.Kind != KindBytes
+	return !t.IsNested() && t.Kind != KindString && t.Kind != KindBytes && t.Kind != KindJSON
 }
 
 // HasRepeatedStruct reports whether a type has a struct inside an array or a map.

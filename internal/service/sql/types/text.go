@@ -83,12 +83,15 @@ func (s JSONStyle) Append(dst []byte, v any, t *Type) []byte {
 	case int64:
 		return strconv.AppendInt(dst, v, 10)
 	case string:
+		if t.Kind == KindJSON {
+			return append(dst, v...)
+		}
 		return jsontree.AppendString(dst, v)
 	case float64:
 		if math.IsNaN(v) || math.IsInf(v, 0) {
 			return appendQuoted(dst, v, t)
 		}
-	case []byte:
+	case []byte, Interval:
 		return appendQuoted(dst, v, t)
 	case Date:
 		if s == TimesAsText {

@@ -43,6 +43,8 @@ type Type struct {
 	// Precision and Scale are the digits of a DECIMAL: all of them, and the ones after the point.
 	Precision int `json:"precision,omitempty"`
 	Scale     int `json:"scale,omitempty"`
+	// Local marks a TIMESTAMP that shows a wall clock, as Postgres's timestamp without time zone does. Others are instants.
+	Local bool `json:"local,omitempty"`
 	// Key is the type of a map's keys. Elem is the type of its values, or of an array's elements.
 	Key  *Type `json:"key,omitempty"`
 	Elem *Type `json:"elem,omitempty"`
@@ -64,6 +66,9 @@ func DecimalOf(precision, scale int) Type {
 	return Type{Kind: KindDecimal, Precision: precision, Scale: scale}
 }
 
+// LocalTimestamp returns the TIMESTAMP without a time zone.
+func LocalTimestamp() Type { return Type{Kind: KindTimestamp, Local: true} }
+
 // ArrayOf returns an ARRAY type.
 func ArrayOf(elem Type) Type { return Type{Kind: KindArray, Elem: &elem} }
 
@@ -77,6 +82,9 @@ func StructOf(fields ...Field) Type { return Type{Kind: KindStruct, Fields: fiel
 func (t Type) String() string {
 	switch t.Kind {
 	case KindDecimal:
+		if t.IsUnconstrained() {
+			return "NUMERIC"
+		}
 		return fmt.Sprintf("DECIMAL(%d, %d)", t.Precision, t.Scale)
 	case KindArray:
 		return "ARRAY<" + t.Elem.String() + ">"
@@ -100,7 +108,7 @@ func Quote(name string) string { return "`" + strings.ReplaceAll(name, "`", "``"
 
 // Equal reports whether two types are the same, including the names of their fields.
 func (t Type) Equal(u Type) bool {
-	return t.Kind == u.Kind && t.Precision == u.Precision && t.Scale == u.Scale &&
+	return t.Kind == u.Kind && t.Precision == u.Precision && t.Scale == u.Scale && t.Local == u.Local &&
 		(t.Key == nil || t.Key.Equal(*u.Key)) && (t.Elem == nil || t.Elem.Equal(*u.Elem)) &&
 		slices.EqualFunc(t.Fields, u.Fields, Field.Equal)
 }
@@ -201,6 +209,10 @@ func Common(a, b Type) (Type, bool) {
 		return a, true
 	case a.IsNumber() && b.IsNumber():
 		return commonNumber(a, b), true
+	case a.Kind == KindDate && b.Kind == KindTimestamp:
+		return b, true
+	case a.Kind == KindTimestamp && b.Kind == KindDate:
+		return a, true
 	case a.Kind != b.Kind:
 		return Type{}, false
 	case a.Kind == KindArray:
@@ -212,6 +224,8 @@ func Common(a, b Type) (Type, bool) {
 		return MapOf(key, value), keyOK && valueOK
 	case a.Kind == KindStruct:
 		return commonStruct(a, b)
+	case a.Local:
+		return b, true
 	}
 	return a, true
 }
@@ -222,6 +236,9 @@ func commonNumber(a, b Type) Type {
 	}
 	if a.Kind != KindDecimal {
 		return a
+	}
+	if a.IsUnconstrained() || b.IsUnconstrained() {
+		return Numeric()
 	}
 	b = b.AsDecimal()
 	scale := max(a.Scale, b.Scale)
@@ -267,6 +284,9 @@ func (t Type) CatalogName() string {
 	case KindJSON:
 		return "jsonb"
 	case KindTimestamp:
+		if t.Local {
+			return "timestamp"
+		}
 		return "timestamptz"
 	}
 

@@ -102,6 +102,8 @@ func Compare(a, b any) int {
 		return bytes.Compare(a, b.([]byte))
 	case Date, Time, Timestamp:
 		return cmp.Compare(Millis(a), Millis(b))
+	case Interval:
+		return a.Compare(b.(Interval))
 	case []any:
 		return slices.CompareFunc(a, b.([]any), Compare)
 	case Struct:

@@ -1,0 +1,180 @@
+package types
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+)
+
+// The lengths of units, in microseconds.
+const (
+	SecondMicros = 1_000_000
+	MinuteMicros = 60 * SecondMicros
+	HourMicros   = 60 * MinuteMicros
+	DayMicros    = 24 * HourMicros
+)
+
+// monthDays is the length of a month where an interval has no date to start from.
+const monthDays = 30
+
+// The timestamps that arithmetic may give: the years 1 to 9999.
+const (
+	firstTimestamp Timestamp = -62135596800000
+	lastTimestamp  Timestamp = 253402300799999
+)
+
+var (
+	errIntervalRange = fmt.Errorf("%w for INTERVAL", ErrOutOfRange)
+	errTimeRange     = fmt.Errorf("%w for times, which is the years 1 to 9999", ErrOutOfRange)
+)
+
+// Interval is a span of time. As in Postgres, its parts are separate, because months differ in length.
+type Interval struct {
+	Months, Days int32
+	Micros       int64
+}
+
+// intervalOf returns an interval if its parts fit.
+func intervalOf(months, days, micros int64) (Interval, error) {
+	if months != int64(int32(months)) || days != int64(int32(days)) {
+		return Interval{}, errIntervalRange
+	}
+
+	return Interval{Months: int32(months), Days: int32(days), Micros: micros}, nil
+}
+
+// Add returns the sum.
+func (i Interval) Add(other Interval) (Interval, error) {
+	micros := i.Micros + other.Micros
+	if micros > i.Micros != (other.Micros > 0) {
+		return Interval{}, errIntervalRange
+	}
+
+	return intervalOf(int64(i.Months)+int64(other.Months), int64(i.Days)+int64(other.Days), micros)
+}
+
+// Neg returns the interval with the other sign.
+func (i Interval) Neg() (Interval, error) {
+	if i.Micros == math.MinInt64 {
+		return Interval{}, errIntervalRange
+	}
+
+	return intervalOf(-int64(i.Months), -int64(i.Days), -i.Micros)
+}
+
+// Scale returns the interval times a factor, divided by a divisor. A fraction of a month becomes days, and a fraction
+// of a day becomes time.
+func (i Interval) Scale(factor, divisor float64) (Interval, error) {
+	const daySeconds = DayMicros / SecondMicros
+
+	if divisor == 0 {
+		return Interval{}, ErrDivisionByZero
+	}
+
+	toMicroseconds := func(f float64) float64 { return math.RoundToEven(f*SecondMicros) / SecondMicros }
+	months, monthFraction := math.Modf(float64(i.Months) * factor / divisor)
+	days, dayFraction := math.Modf(float64(i.Days) * factor / divisor)
+
+	extraDays := toMicroseconds(monthFraction * monthDays)
+	seconds := toMicroseconds((dayFraction + extraDays - math.Trunc(extraDays)) * daySeconds)
+	days += math.Trunc(extraDays) + math.Trunc(seconds/daySeconds)
+	seconds = math.Mod(seconds, daySeconds)
+
+	micros := math.RoundToEven(float64(i.Micros)*factor/divisor + float64(seconds*SecondMicros))
+	if !(max(math.Abs(months), math.Abs(days), math.Abs(micros)) < math.MaxInt64) {
+		return Interval{}, errIntervalRange
+	}
+
+	return intervalOf(int64(months), int64(days), int64(micros))
+}
+
+// Compare orders intervals by their length, with 30 days in a month.
+func (i Interval) Compare(other Interval) int {
+	days, micros := i.span()
+	otherDays, otherMicros := other.span()
+
+	return cmp.Or(cmp.Compare(days, otherDays), cmp.Compare(micros, otherMicros))
+}
+
+// span returns the length as days and a rest that is not negative.
+func (i Interval) span() (days, micros int64) {
+	days = int64(i.Months)*monthDays + int64(i.Days) + i.Micros/DayMicros
+	micros = i.Micros % DayMicros
+	if micros < 0 {
+		return days - 1, micros + DayMicros
+	}
+
+	return days, micros
+}
+
+// String returns the interval as Postgres writes it, such as 1 year 2 mons 3 days 04:05:06.
+func (i Interval) String() string {
+	var parts []string
+	plus := "" // a positive part after a negative one shows its sign
+	for n, count := range []int32{i.Months / 12, i.Months % 12, i.Days} {
+		if count == 0 {
+			continue
+		}
+
+		part := fmt.Sprint(count, " ", []string{"year", "mon", "day"}[n])
+		if count != 1 {
+			part += "s"
+		}
+
+		if count < 0 {
+			parts, plus = append(parts, part), "+"
+		} else {
+			parts, plus = append(parts, plus+part), ""
+		}
+	}
+
+	if i.Micros < 0 {
+		parts = append(parts, "-"+clockText(-uint64(i.Micros)))
+	} else if i.Micros > 0 || parts == nil {
+		parts = append(parts, plus+clockText(uint64(i.Micros)))
+	}
+
+	return strings.Join(parts, " ")
+}
+
+func clockText(micros uint64) string {
+	text := fmt.Sprintf("%02d:%02d:%02d", micros/HourMicros, micros/MinuteMicros%60, micros/SecondMicros%60)
+	return text + strings.TrimRight(fmt.Sprintf(".%06d", micros%SecondMicros), ".0")
+}
+
+// Add returns a later timestamp in UTC. A day that the new month lacks becomes its last one.
+func (t Timestamp) Add(i Interval) (Timestamp, error) {
+	if _, err := t.Checked(); err != nil {
+		return 0, err
+	}
+
+	if i.Months != 0 {
+		year, month, day := GoTime(t).Date()
+		last := time.Date(year, month+time.Month(i.Months)+1, 0, 0, 0, 0, 0, time.UTC)
+		date := last.AddDate(0, 0, min(day-last.Day(), 0))
+		t = Timestamp(date.UnixMilli()) + Timestamp(t.Time())
+	}
+
+	return (t + Timestamp(i.Days)*DayMillis + Timestamp(i.Micros/1000)).Checked()
+}
+
+// Sub returns the days and the time from an earlier timestamp.
+func (t Timestamp) Sub(earlier Timestamp) (Interval, error) {
+	if math.Abs(float64(t)-float64(earlier)) > math.MaxInt64/1000 {
+		return Interval{}, errIntervalRange
+	}
+
+	millis := int64(t - earlier)
+	return intervalOf(0, millis/DayMillis, millis%DayMillis*1000)
+}
+
+// Checked returns the timestamp, or an error if its year is not from 1 to 9999.
+func (t Timestamp) Checked() (Timestamp, error) {
+	if t < firstTimestamp || t > lastTimestamp {
+		return 0, errTimeRange
+	}
+
+	return t, nil
+}
