@@ -305,12 +305,16 @@ func TestAJoinWithLaterRowsIsReported(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		b.cluster.CreateTopic(b, "prices", 1, 1)
 		b.writeEvents("prices", 0, 0, 9, page)
-		b.writeEvents("in", 1, 0, 9, page)
+		b.writeEvents("in", 1, 9, 10, page)
 
 		builder := streams.NewBuilder()
 		orders := streams.SelectKey(streams.From[string, string](builder, "in"), byValue)
 		streams.JoinTable(orders, streams.FromTable[string, string](builder, "prices"), func(k, _, _ string) string { return k }).To("out")
 		b.start(builder)
+		b.expect("page0")
+
+		// Only now is it certain that the table has all its rows. Records that arrive with them meet the rows of their time.
+		b.writeEvents("in", 1, 0, 1, page)
 		b.awaitWarning("streams_table_ahead", "a record from 1999-09-23T00:00:00Z has met a row from 1999-09-23T00:00:06Z")
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"net"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -22,6 +23,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
@@ -314,22 +316,30 @@ func (c *Cluster) Leader(tb testing.TB, topic string, partition int32) (id int32
 	return id
 }
 
-// InSync waits until all replicas of a topic are in sync.
+// InSync waits until all replicas of a topic are in sync, and every broker says so.
 func (c *Cluster) InSync(tb testing.TB, topic string) {
 	tb.Helper()
-	adm := kadm.NewClient(c.Client(tb))
+	cl := c.Client(tb)
+	q := kmsg.NewPtrMetadataRequest()
+	q.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+
 	c.Until(tb, "all replicas of "+topic+" are in sync", func(ctx context.Context) bool {
-		m, err := adm.Metadata(ctx, topic)
-		if err != nil || len(m.Topics[topic].Partitions) == 0 {
+		first, err := q.RequestWith(ctx, cl)
+		if err != nil || !inSync(first.Topics[0]) {
 			return false
 		}
-		for _, p := range m.Topics[topic].Partitions {
-			if p.Err != nil || len(p.ISR) < len(p.Replicas) {
-				return false
-			}
-		}
-		return true
+
+		// Each broker learns of a change at its own time, and the test's next request may reach any of them.
+		return !slices.ContainsFunc(first.Brokers, func(b kmsg.MetadataResponseBroker) bool {
+			m, err := q.RequestWith(ctx, cl.Broker(int(b.NodeID)))
+			return err != nil || !inSync(m.Topics[0])
+		})
 	})
+}
+
+func inSync(topic kmsg.MetadataResponseTopic) bool {
+	lags := func(p kmsg.MetadataResponseTopicPartition) bool { return p.ErrorCode != 0 || len(p.ISR) < len(p.Replicas) }
+	return len(topic.Partitions) > 0 && !slices.ContainsFunc(topic.Partitions, lags)
 }
 
 // Until waits for a condition.
