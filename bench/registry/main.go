@@ -5,13 +5,10 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -24,7 +21,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/klamm/klamm/bench/internal/usage"
+	"github.com/klamm/klamm/bench/internal/webserver"
 )
 
 const (
@@ -38,8 +35,6 @@ var (
 	port     = flag.Int("port", 21800, "the first of four free ports")
 	warmUp   = flag.Duration("warm-up", 40*time.Second, "how long Apicurio gets load before it is measured; Klamm gets a tenth")
 	duration = flag.Duration("duration", 8*time.Second, "how long each registry is measured")
-
-	client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: connections}, Timeout: time.Minute}
 )
 
 func main() {
@@ -53,14 +48,9 @@ func main() {
 func run() error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	var address [4]string
-	for i := range address {
-		address[i] = fmt.Sprint("127.0.0.1:", *port+i)
-		l, err := net.Listen("tcp", address[i])
-		if err != nil {
-			return fmt.Errorf("choose another -port: %w", err)
-		}
-		_ = l.Close()
+	address, err := webserver.Addresses(*port, 4)
+	if err != nil {
+		return err
 	}
 	jar, err := installApicurio(ctx)
 	if err != nil {
@@ -82,16 +72,16 @@ func run() error {
 	if err := os.WriteFile(config, []byte(properties), 0o644); err != nil {
 		return err
 	}
-	ours, err := measure(ctx, "klamm", exec.Command(*klamm, "server", "--config", config), "http://"+address[2], *warmUp/10)
+	ours, err := measure(ctx, "klamm", "http://"+address[2], *warmUp/10, *klamm, "server", "--config", config)
 	if err != nil {
 		return err
 	}
 	// Apicurio's defaults name other servers on this machine. It does not need them, so they point to itself.
 	self := "http://" + address[3]
-	java := exec.Command("java", "-Dquarkus.http.host=127.0.0.1", fmt.Sprint("-Dquarkus.http.port=", *port+3),
-		"-Dquarkus.oidc.tenant-enabled=false", "-Dregistry.keycloak.url="+self, "-Dregistry.tenant.manager.url="+self,
-		"-Dregistry.tenant.manager.auth.url="+self, "-jar", jar)
-	theirs, err := measure(ctx, "apicurio", java, self+"/apis/ccompat/v6", *warmUp)
+	java := []string{"java", "-Dquarkus.http.host=127.0.0.1", fmt.Sprint("-Dquarkus.http.port=", *port+3),
+		"-Dquarkus.oidc.tenant-enabled=false", "-Dregistry.keycloak.url=" + self, "-Dregistry.tenant.manager.url=" + self,
+		"-Dregistry.tenant.manager.auth.url=" + self, "-jar", jar}
+	theirs, err := measure(ctx, "apicurio", self+"/apis/ccompat/v6", *warmUp, java...)
 	if err != nil {
 		return err
 	}
@@ -122,47 +112,25 @@ func installApicurio(ctx context.Context) (jar string, err error) {
 }
 
 // measure starts a registry, and prints and returns its CPU time per lookup.
-func measure(ctx context.Context, name string, server *exec.Cmd, url string, warmUp time.Duration) (perLookup time.Duration, err error) {
-	var output bytes.Buffer
-	server.Stdout, server.Stderr = &output, &output
-	if err := server.Start(); err != nil {
+func measure(ctx context.Context, name, url string, warmUp time.Duration, args ...string) (time.Duration, error) {
+	server, err := webserver.Start(ctx, url+"/subjects", args...)
+	if err != nil {
 		return 0, err
 	}
-	defer func() {
-		_ = server.Process.Kill()
-		_ = server.Wait()
-		if err != nil {
-			err = fmt.Errorf("%s: %w; the end of its output:\n%s", name, err, output.Bytes()[max(0, output.Len()-2000):])
-		}
-	}()
-	for start := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-		if _, err := request(ctx, http.MethodGet, url+"/subjects", nil); err == nil {
-			break
-		} else if time.Since(start) > time.Minute || ctx.Err() != nil {
-			return 0, err
-		}
-	}
+	defer server.Stop()
+
 	urls, err := register(ctx, url)
 	if err != nil {
-		return 0, err
+		return 0, server.Failure(err)
 	}
-	if _, err := lookUp(ctx, urls, warmUp); err != nil {
-		return 0, err
-	}
-	before, err := usage.CPUTime(server.Process.Pid)
+
+	load := func(d time.Duration) (int64, error) { return lookUp(ctx, urls, d) }
+	perLookup, err := server.CPUPerRequest(load, warmUp, *duration)
 	if err != nil {
 		return 0, err
 	}
-	count, err := lookUp(ctx, urls, *duration)
-	if err != nil {
-		return 0, err
-	}
-	after, err := usage.CPUTime(server.Process.Pid)
-	if err != nil {
-		return 0, err
-	}
-	perLookup = (after - before) / time.Duration(max(count, 1))
-	fmt.Printf("%s: %v of CPU per lookup, %d lookups\n", name, perLookup, count)
+
+	fmt.Printf("%s: %v of CPU per lookup\n", name, perLookup)
 	return perLookup, nil
 }
 
@@ -208,18 +176,5 @@ func lookUp(ctx context.Context, urls []string, d time.Duration) (int64, error) 
 }
 
 func request(ctx context.Context, method, url string, body []byte) ([]byte, error) {
-	q, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	q.Header.Set("Content-Type", "application/vnd.schemaregistry.v1+json")
-	response, err := client.Do(q)
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-	if body, err = io.ReadAll(response.Body); err == nil && response.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s %s: %s: %s", method, url, response.Status, body)
-	}
-	return body, err
+	return webserver.Request(ctx, method, url, "application/vnd.schemaregistry.v1+json", body)
 }

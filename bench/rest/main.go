@@ -10,8 +10,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -25,24 +23,24 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/klamm/klamm/bench/internal/usage"
+	"github.com/klamm/klamm/bench/internal/webserver"
 )
 
 const (
 	connections = 32
 	topic       = "orders"
+	contentType = "application/vnd.kafka.json.v2+json"
 )
 
 var (
 	klamm    = flag.String("klamm", "./klamm", "the klamm binary")
-	port     = flag.Int("port", 21900, "the first of four free ports")
+	port     = flag.Int("port", 21900, "the first of three free ports")
 	warmUp   = flag.Duration("warm-up", 30*time.Second, "how long Java gets each load before it is measured; Klamm gets a tenth")
 	duration = flag.Duration("duration", 8*time.Second, "how long each load is measured")
+	floor    = flag.String("floor", "", "only serve at this address, as the server that does the least")
 
 	// batchSizes are the records in a request, for each load.
 	batchSizes = []int{1, 100}
-
-	client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: connections}, Timeout: time.Minute}
 )
 
 func main() {
@@ -54,16 +52,20 @@ func main() {
 }
 
 func run() error {
+	if *floor != "" {
+		return serveFloor(*floor)
+	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
-	for i := range 4 {
-		l, err := net.Listen("tcp", address(i))
-		if err != nil {
-			return fmt.Errorf("choose another -port: %w", err)
-		}
-		_ = l.Close()
+	addresses, err := webserver.Addresses(*port, 3)
+	if err != nil {
+		return err
 	}
+	brokerAddr := addresses[0]
+	proxyAddr := addresses[2]
+
 	dir, err := os.MkdirTemp("", "klamm-bench-rest")
 	if err != nil {
 		return err
@@ -78,31 +80,33 @@ func run() error {
 		return err
 	}
 
-	broker, err := startBroker(ctx, dir)
+	broker, err := startBroker(ctx, dir, brokerAddr, addresses[1])
 	if err != nil {
 		return err
 	}
-	defer broker.stop()
+	defer broker.Stop()
 
-	ours, err := measure(ctx, address(2), *warmUp/10, *klamm, "rest", "serve", "-b", address(0), "--listen", "http://"+address(2))
+	ours, err := measure(ctx, proxyAddr, *warmUp/10, *klamm, "rest", "serve", "-b", brokerAddr, "--listen", "http://"+proxyAddr)
 	if err != nil {
 		return err
 	}
-	theirs, err := measure(ctx, address(3), *warmUp, "java", "-cp", dir+":"+jars, "VertxBridge",
-		address(0), strconv.Itoa(*port+3))
+	theirs, err := measure(ctx, proxyAddr, *warmUp, "java", "-cp", dir+":"+jars, "VertxBridge", brokerAddr, strconv.Itoa(*port+2))
+	if err != nil {
+		return err
+	}
+	least, err := measure(ctx, proxyAddr, *warmUp/10, os.Args[0], "-floor", proxyAddr)
 	if err != nil {
 		return err
 	}
 
-	fmt.Println("| records in a request | Klamm's CPU per request | Java's | ratio |\n|--:|--:|--:|--:|")
+	fmt.Println("| records in a request | Klamm, CPU-µs | Java | floor | Klamm / Java | floor / Java |")
+	fmt.Println("|--:|--:|--:|--:|--:|--:|")
 	for i, size := range batchSizes {
-		fmt.Printf("| %d | %d µs | %d µs | %.2f |\n", size, ours[i].Microseconds(), theirs[i].Microseconds(),
-			float64(ours[i])/float64(theirs[i]))
+		fmt.Printf("| %d | %d | %d | %d | %.2f | %.2f |\n", size, ours[i].Microseconds(), theirs[i].Microseconds(),
+			least[i].Microseconds(), float64(ours[i])/float64(theirs[i]), float64(least[i])/float64(theirs[i]))
 	}
 	return nil
 }
-
-func address(i int) string { return fmt.Sprint("127.0.0.1:", *port+i) }
 
 func output(ctx context.Context, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
@@ -114,54 +118,22 @@ func output(ctx context.Context, args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), nil
 }
 
-// server is a process that runs until it is stopped.
-type server struct {
-	*exec.Cmd
-	output bytes.Buffer
-}
-
-// start returns once a server answers at a URL.
-func start(ctx context.Context, ready string, args ...string) (*server, error) {
-	s := &server{Cmd: exec.Command(args[0], args[1:]...)}
-	s.Stdout = &s.output
-	s.Stderr = &s.output
-	if err := s.Start(); err != nil {
-		return nil, err
-	}
-
-	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-		_, err := request(ctx, http.MethodGet, ready, nil)
-		if err == nil {
-			return s, nil
-		}
-		if time.Since(began) > time.Minute || ctx.Err() != nil {
-			s.stop()
-			return nil, fmt.Errorf("%s: %w; its output:\n%s", args[0], err, &s.output)
-		}
-	}
-}
-
-func (s *server) stop() {
-	_ = s.Process.Kill()
-	_ = s.Wait()
-}
-
-func startBroker(ctx context.Context, dir string) (*server, error) {
+func startBroker(ctx context.Context, dir, addr, adminAddr string) (*webserver.Server, error) {
 	config := filepath.Join(dir, "server.properties")
 	properties := strings.Join([]string{
-		"process.roles=broker,controller", "node.id=1", "listeners=PLAINTEXT://" + address(0), "admin.listener=" + address(1),
+		"process.roles=broker,controller", "node.id=1", "listeners=PLAINTEXT://" + addr, "admin.listener=" + adminAddr,
 		"log.dirs=" + filepath.Join(dir, "data"),
 	}, "\n")
 	if err := os.WriteFile(config, []byte(properties), 0o644); err != nil {
 		return nil, err
 	}
 
-	broker, err := start(ctx, "http://"+address(1)+"/readyz", *klamm, "server", "--config", config)
+	broker, err := webserver.Start(ctx, "http://"+adminAddr+"/readyz", *klamm, "server", "--config", config)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := output(ctx, *klamm, "-b", address(0), "topic", "create", topic, "-p", "4"); err != nil {
-		broker.stop()
+	if _, err := output(ctx, *klamm, "-b", addr, "topic", "create", topic, "-p", "4"); err != nil {
+		broker.Stop()
 		return nil, err
 	}
 	return broker, nil
@@ -169,31 +141,20 @@ func startBroker(ctx context.Context, dir string) (*server, error) {
 
 // measure starts a proxy, and returns its CPU time per request for each of batchSizes.
 func measure(ctx context.Context, addr string, warmUp time.Duration, args ...string) (perRequest []time.Duration, err error) {
-	proxy, err := start(ctx, "http://"+addr+"/ready", args...)
+	proxy, err := webserver.Start(ctx, "http://"+addr+"/ready", args...)
 	if err != nil {
 		return nil, err
 	}
-	defer proxy.stop()
+	defer proxy.Stop()
 
 	url := "http://" + addr + "/topics/" + topic
 	for _, size := range batchSizes {
-		if _, err := produce(ctx, url, size, warmUp); err != nil {
-			return nil, err
-		}
-
-		before, err := usage.CPUTime(proxy.Process.Pid)
+		load := func(d time.Duration) (int64, error) { return produce(ctx, url, size, d) }
+		cost, err := proxy.CPUPerRequest(load, warmUp, *duration)
 		if err != nil {
 			return nil, err
 		}
-		count, err := produce(ctx, url, size, *duration)
-		if err != nil {
-			return nil, err
-		}
-		after, err := usage.CPUTime(proxy.Process.Pid)
-		if err != nil {
-			return nil, err
-		}
-		perRequest = append(perRequest, (after-before)/time.Duration(max(count, 1)))
+		perRequest = append(perRequest, cost)
 	}
 	return perRequest, nil
 }
@@ -208,7 +169,7 @@ func produce(ctx context.Context, url string, size int, d time.Duration) (int64,
 		body := orders(connection*size, size)
 		group.Go(func() error {
 			for time.Now().Before(end) {
-				answer, err := request(ctx, http.MethodPost, url, body)
+				answer, err := webserver.Request(ctx, http.MethodPost, url, contentType, body)
 				if err != nil {
 					return err
 				}
@@ -234,24 +195,4 @@ func orders(first, n int) []byte {
 			`"note":"Please leave it with the neighbours"}}`, id))
 	}
 	return []byte(`{"records":[` + strings.Join(records, ",") + `]}`)
-}
-
-func request(ctx context.Context, method, url string, body []byte) ([]byte, error) {
-	q, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	q.Header.Set("Content-Type", "application/vnd.kafka.json.v2+json")
-
-	response, err := client.Do(q)
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-
-	answer, err := io.ReadAll(response.Body)
-	if err == nil && response.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s %s: %s: %s", method, url, response.Status, answer)
-	}
-	return answer, err
 }

@@ -128,6 +128,14 @@ func (s *Scanner) Text() []byte {
 
 // validQuoted is Quoted for a string that has to be UTF-8.
 func (s *Scanner) validQuoted() (quoted []byte, escaped bool) {
+	if s.Peek() == '"' {
+		if end := PlainEnd(s.Data, s.Pos+1); end >= 0 {
+			quoted = s.Data[s.Pos:end]
+			s.Pos = end
+			return quoted, false
+		}
+	}
+
 	quoted, escaped = s.Quoted()
 	if !utf8.Valid(quoted) {
 		s.Fail(ErrNotUTF8)
@@ -155,26 +163,13 @@ func (s *Scanner) Quoted() (quoted []byte, escaped bool) {
 
 // Literal reads a number, true, false or null, whose first byte Peek has returned.
 func (s *Scanner) Literal() []byte {
-	end := s.Pos
-	onlyDigits := true
-	for ; end < len(s.Data); end++ {
-		c := s.Data[end]
-		if isDigit(c) {
-			continue
-		}
-		if c != '-' && c != '+' && c != '.' && (c|0x20 < 'a' || c|0x20 > 'z') {
-			break
-		}
-		onlyDigits = false
-	}
-
-	text := s.Data[s.Pos:end]
-	whole := onlyDigits && len(text) > 0 && (s.Lenient || len(text) == 1 || text[0] != '0')
-	if !whole && !isLiteral(text) {
+	end := literalEnd(s.Data, s.Pos, s.Lenient)
+	if end < 0 {
 		s.malformed()
 		return nil
 	}
 
+	text := s.Data[s.Pos:end]
 	s.Pos = end
 	return text
 }

@@ -1,6 +1,7 @@
 package jsonscan_test
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"strings"
@@ -33,6 +34,30 @@ func FuzzScannerAgreesWithTheStandardLibrary(f *testing.F) {
 		s := jsonscan.Scanner{Data: []byte(text)}
 		if valid && s.Peek() == '"' && json.Unmarshal(s.Data, &want) == nil && string(s.Text()) != want {
 			t.Fatalf("%q is not read as %q", text, want)
+		}
+	})
+}
+
+func FuzzSkipCompactAgreesWithSkip(f *testing.F) {
+	const typical = `{"a":[1,-0.5e+3,0,true,false,null,"é",{}],"long name of a member":[[]],"b":{"c":""}}`
+	if s := (jsonscan.Scanner{Data: []byte(typical), MaxDepth: 3}); string(s.SkipCompact()) != typical {
+		f.Fatal("a compact value takes the slow path")
+	}
+
+	mutate.Add(f, 1000, typical)
+	f.Add(`[[[[1]]]]`)
+	f.Fuzz(func(t *testing.T, text string) {
+		fast := jsonscan.Scanner{Data: []byte(text), MaxDepth: 3}
+		slow := fast
+		got := fast.SkipCompact()
+		if got == nil {
+			return
+		}
+
+		var compact bytes.Buffer
+		want := slow.Skip()
+		if slow.Err != nil || json.Compact(&compact, want) != nil || !bytes.Equal(got, compact.Bytes()) || fast.Pos != slow.Pos {
+			t.Fatalf("%q: got %q, but Skip gives %q and %v", text, got, want, slow.Err)
 		}
 	})
 }

@@ -143,6 +143,29 @@ func escapeSize(b []byte) int {
 	return 0
 }
 
+// literalEnd returns the position after the number, true, false or null at pos, or -1 if it is malformed.
+func literalEnd(data []byte, pos int, lenient bool) int {
+	end := pos
+	onlyDigits := true
+	for ; end < len(data); end++ {
+		c := data[end]
+		if isDigit(c) {
+			continue
+		}
+		if c != '-' && c != '+' && c != '.' && (c|0x20 < 'a' || c|0x20 > 'z') {
+			break
+		}
+		onlyDigits = false
+	}
+
+	text := data[pos:end]
+	whole := onlyDigits && len(text) > 0 && (lenient || len(text) == 1 || text[0] != '0')
+	if !whole && !isLiteral(text) {
+		return -1
+	}
+	return end
+}
+
 // isLiteral reports whether text is a number, true, false or null.
 func isLiteral(text []byte) bool {
 	switch string(text) {

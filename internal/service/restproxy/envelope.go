@@ -38,14 +38,14 @@ type envelope struct {
 // envelopeParser reads an envelope in one pass. Its records refer to the body.
 type envelopeParser struct {
 	jsonscan.Scanner
-	ctx    context.Context
-	format format
+	account *budget.Account
+	format  format
 }
 
 // parseEnvelope reads and may overwrite a body. The keys and values of a format with a schema are still JSON. It charges the
 // account of ctx for the records.
 func parseEnvelope(ctx context.Context, body []byte, f format) (envelope, error) {
-	p := envelopeParser{ctx: ctx, format: f}
+	p := envelopeParser{account: budget.FromContext(ctx), format: f}
 	p.Scanner = jsonscan.Scanner{Data: bytes.TrimPrefix(body, []byte(byteOrderMark)), MaxDepth: maxDepth}
 
 	var e envelope
@@ -124,7 +124,9 @@ func (p *envelopeParser) record() *kgo.Record {
 	if !hasContent {
 		p.Fail(errors.New("it has neither a key nor a value"))
 	}
-	if err := charge(p.ctx, "the records", int64(recordBytes+headerBytes*len(r.Headers)+len(r.Key)+len(r.Value))); err != nil {
+
+	size := recordBytes + headerBytes*len(r.Headers) + len(r.Key) + len(r.Value)
+	if err := p.account.Charge("the records", int64(size)); err != nil {
 		p.Fail(err)
 	}
 	return r
@@ -179,6 +181,12 @@ func (p *envelopeParser) next(index int, opening byte, what string) bool {
 
 // content reads a key or a value.
 func (p *envelopeParser) content(name []byte, f format) []byte {
+	if f == formatJSON && p.Peek() != 'n' {
+		if value := p.SkipCompact(); value != nil {
+			return value
+		}
+	}
+
 	value := p.Skip()
 	if p.Err != nil {
 		return nil
@@ -225,7 +233,7 @@ func (p *envelopeParser) skipNull() bool {
 	return true
 }
 
-// looksLikeEnvelope reports whether a body begins as that of v2 does.
+// looksLikeEnvelope reports whether a body begins like an envelope of v2.
 func looksLikeEnvelope(body []byte) bool {
 	s := jsonscan.Scanner{Data: body, MaxDepth: maxDepth}
 	if s.Peek() != '{' || !s.More(0, '}') {
