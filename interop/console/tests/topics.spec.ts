@@ -192,3 +192,18 @@ test('records with a schema are written, shown and searched as JSON', async ({ p
   await expect(page.getByRole('main')).toContainText('"Order"');
   await inspect(page, 'topic-schema');
 });
+
+test('a delay topic shows what is pending', async ({ page, klamm }) => {
+  klamm.run(['topic', 'create', 'emails']);
+  klamm.run(['topic', 'create', 'emails.later', '-c', 'klamm.delay.target=emails']);
+  await page.goto(`${klamm.url}/topics/emails.later/pending`);
+  await expect(page.getByRole('heading', { name: 'No record is waiting' })).toBeVisible();
+
+  klamm.run(['produce', 'emails.later', '--delay', '3d'], 'survey\n');
+  klamm.run(['produce', 'emails.later', '--delay', '1d'], `${markup}\n`);
+  await page.reload();
+
+  const pending = page.getByLabel('Records that are due first').locator('tbody tr');
+  await expect(pending).toContainText([markup, 'survey']);
+  await inspect(page, 'topic-pending');
+});
