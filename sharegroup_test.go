@@ -196,7 +196,8 @@ func TestWorkersGetTheRecordsOfAKeyInOrder(t *testing.T) {
 	}
 }
 
-// One job fails and waits for an hour. The jobs behind it are more than the group may lock, and those of other keys are all done.
+// One job fails and waits for an hour. The jobs behind it are more than the group may lock, and all jobs with other
+// keys get done.
 func TestOtherJobsAreDoneWhileOneWaitsForItsRetry(t *testing.T) {
 	for _, ordering := range []string{"none", "key_strict"} {
 		t.Run(ordering, func(t *testing.T) {
@@ -207,7 +208,8 @@ func TestOtherJobsAreDoneWhileOneWaitsForItsRetry(t *testing.T) {
 			}
 			records = slices.Insert(records, 1, &kgo.Record{Topic: "jobs", Key: []byte("bad"), Value: []byte("second")})
 			client := share(t, "workers", map[string]string{
-				"share.auto.offset.reset": "earliest", "klamm.share.ordering": ordering, "klamm.share.redelivery.delay.ms": "3600000",
+				"share.auto.offset.reset": "earliest", "klamm.share.ordering": ordering,
+				"klamm.share.redelivery.delay.ms": "3600000",
 			}, records)
 
 			ctx, cancel := context.WithTimeout(t.Context(), patience)

@@ -227,7 +227,8 @@ func (c *cluster) checkNoElection(ctx context.Context, client *kgo.Client) error
 	for _, t := range metadata.Topics {
 		for _, p := range t.Partitions {
 			if p.LeaderEpoch != 0 || len(p.ISR) < len(p.Replicas) {
-				return fmt.Errorf("%s-%d has leader epoch %d, and %v of %v in sync", *t.Topic, p.Partition, p.LeaderEpoch, p.ISR, p.Replicas)
+				return fmt.Errorf("%s-%d has leader epoch %d, and %v of %v in sync", *t.Topic, p.Partition, p.LeaderEpoch,
+					p.ISR, p.Replicas)
 			}
 		}
 	}

@@ -131,7 +131,8 @@ func printRows(rows []row) {
 
 	fmt.Fprintln(table, "binary\tnodes\trole\tCPU-µs/s\twake-ups/s\tresident MiB\tanonymous MiB\tCPU ratio\tresident ratio\t")
 	for i, r := range rows {
-		fmt.Fprintf(table, "%s\t%d\t%s\t%.0f\t%.1f\t%.1f\t%.1f\t", r.binary, r.size, r.role, r.cpu, r.wakeUps, r.resident, r.anonymous)
+		fmt.Fprintf(table, "%s\t%d\t%s\t%.0f\t%.1f\t%.1f\t%.1f\t", r.binary, r.size, r.role, r.cpu, r.wakeUps, r.resident,
+			r.anonymous)
 
 		base := slices.IndexFunc(rows, func(o row) bool {
 			return o.role == r.role && (*against == "" || o.binary == *against && o.size == r.size)

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// serveFloor answers requests with the least work that a server can do: it reads each one, and writes a prepared response. It checks
-// nothing and stores nothing, so nearly all its CPU time is the kernel's.
+// serveFloor answers requests with the least work that a server can do: it reads each one, and writes a prepared
+// response. It checks nothing and stores nothing, so nearly all its CPU time is the kernel's.
 func serveFloor(addr string) error {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {

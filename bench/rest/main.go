@@ -1,4 +1,4 @@
-// Command rest compares the CPU time that Klamm's REST proxy spends on producing with that of a Java server. Strimzi's bridge is
+// Command rest compares the CPU time that Klamm's REST proxy and a Java server spend on producing. Strimzi's bridge is
 // not on Maven Central, so that server is VertxBridge.java, which uses the same libraries and does less. It needs Linux, java and
 // mvn, and uses only 127.0.0.1. Run it in the repository's root.
 //

@@ -52,7 +52,8 @@ func (n *Node) build(ctx context.Context) (err error) {
 
 	authorizer, observers := newAuthorizer(e.cfg)
 	observers = append(observers,
-		data.schemas, data.delays, data.replicas, data.groups, data.transactions, data.shares, data.delivery, data.telemetry, data.teams,
+		data.schemas, data.delays, data.replicas, data.groups, data.transactions, data.shares, data.delivery,
+		data.telemetry, data.teams,
 		&reconfigurer{keys: e.cfg.Keys, dynamic: data.dynamic, server: net.server, cleaner: data.cleaner, broker: n.broker, log: e.log},
 		n.quotas, observer(data.noticeRestoredTopics), e.cluster, n.broker, data.brokers.fences)
 	if n.control, err = openControlPlane(ctx, e, net, addresses, &n.dirs, observers); err != nil {

@@ -55,7 +55,8 @@ func (d dialed) transfer(op string, whenReady func(func(fd uintptr) bool) error,
 	case err != nil:
 		return 0, err
 	case result.errno != 0:
-		return 0, &net.OpError{Op: op, Net: "tcp", Source: d.LocalAddr(), Addr: d.RemoteAddr(), Err: os.NewSyscallError(op, result.errno)}
+		return 0, &net.OpError{Op: op, Net: "tcp", Source: d.LocalAddr(), Addr: d.RemoteAddr(),
+			Err: os.NewSyscallError(op, result.errno)}
 	}
 	return int(result.n), nil
 }

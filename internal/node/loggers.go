@@ -10,7 +10,8 @@ import (
 // newLoggers returns the loggers of a node's components.
 func newLoggers(h slog.Handler) *logging.Loggers {
 	return logging.New(h,
-		"api", "audit", "balancer", "commitlog", "coordinator", "delivery", "detector", "node", "quorum", "replica", "server", "telemetry")
+		"api", "audit", "balancer", "commitlog", "coordinator", "delivery", "detector", "node", "quorum", "replica",
+		"server", "telemetry")
 }
 
 // apiLoggers adapts loggers to api.Loggers.

@@ -107,7 +107,8 @@ func busy(t *testing.T) (all exposed, pages map[string]exposed) {
 	}
 	team := kadm.AlterClientQuotaEntry{
 		Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("payments")}},
-		Ops:    []kadm.AlterClientQuotaOp{{Key: "klamm.team.version", Value: 1}, {Key: "klamm.team.producer_byte_rate", Value: 1e9}},
+		Ops: []kadm.AlterClientQuotaOp{{Key: "klamm.team.version", Value: 1},
+			{Key: "klamm.team.producer_byte_rate", Value: 1e9}},
 	}
 	if _, err := kadm.NewClient(w.cl).AlterClientQuotas(context.Background(), []kadm.AlterClientQuotaEntry{team}); err != nil {
 		t.Fatal(err)

@@ -61,7 +61,8 @@ func Scheduling(pid int) (ran time.Duration, wakeUps int64, err error) {
 	return ran, wakeUps, nil
 }
 
-// Memory returns the resident memory of a process in bytes, and the part of it that is no file's, such as the heap and the stacks.
+// Memory returns the resident memory of a process in bytes, and the part of it that is no file's, such as the heap and
+// the stacks.
 func Memory(pid int) (resident, anonymous int64, err error) {
 	statm, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
 	if err != nil {

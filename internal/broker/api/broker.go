@@ -154,8 +154,9 @@ func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 			sessions: newSessions(s.int("max.incremental.fetch.session.cache.slots"), d.Registerer), maxBytes: int(s.int("fetch.max.bytes")), nearest: s.string("replica.selector.class") == replica.RackAware},
 		partitions: &partitionAPIs{permissions: p, failures: f, replicas: d.Replicas},
 		metadata:   &metadataAPI{permissions: p, failures: f, endpoints: e, settings: s, controller: cc, clusterID: d.ClusterID},
-		topics:     &topicAPIs{permissions: p, failures: f, endpoints: e, settings: s, feed: d.Feed, controller: cc, balancer: d.Balancer},
-		configs:    &configAPIs{permissions: p, failures: f, endpoints: e, settings: s, controller: cc, loggers: d.Loggers},
+		topics: &topicAPIs{permissions: p, failures: f, endpoints: e, settings: s, feed: d.Feed, controller: cc,
+			balancer: d.Balancer},
+		configs: &configAPIs{permissions: p, failures: f, endpoints: e, settings: s, controller: cc, loggers: d.Loggers},
 		groups: &groupAPIs{permissions: p, failures: f, endpoints: e, settings: s, controller: cc, groups: d.Groups, transactions: d.Transactions, shares: d.Shares, router: d.Router, delivery: d.Delivery, errors: errors,
 			protocols: strings.FieldsFunc(s.string(keyGroupProtocols), func(c rune) bool { return c == ',' || c == ' ' })},
 		shares: &shareAPIs{throttles: t, permissions: p, failures: f, endpoints: e, shares: d.Delivery, errors: errors, maxBytes: int(s.int("fetch.max.bytes")),
@@ -171,7 +172,8 @@ func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 		users:      &userAPIs{permissions: p, failures: f, feed: d.Feed, controller: cc},
 		telemetry:  &telemetryAPIs{log: d.Logger, clients: d.Telemetry, codecs: d.Codecs},
 	}
-	all.quotas.teams = &teamAPI{permissions: p, failures: f, endpoints: e, settings: s, controller: cc, listeners: d.TeamListeners}
+	all.quotas.teams = &teamAPI{permissions: p, failures: f, endpoints: e, settings: s, controller: cc,
+		listeners: d.TeamListeners}
 	all.transactions = &transactionAPIs{groupAPIs: all.groups, producers: all.producers}
 	all.shareGroups = &shareGroupAPIs{groupAPIs: all.groups, replicas: d.Replicas, send: d.Send}
 	all.producers.transactions, all.produce.transactions = all.transactions, all.transactions

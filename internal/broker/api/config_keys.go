@@ -9,6 +9,6 @@ import (
 
 // ConfigKeys returns the configuration keys of this package.
 func ConfigKeys() []config.Key {
-	return slices.Concat(configKeysOfFetch(), configKeysOfQuotas(), configKeysOfSchemas(), configKeysOfShareSessions(), configKeysOfTopics(),
-		delay.ConfigKeys())
+	return slices.Concat(configKeysOfFetch(), configKeysOfQuotas(), configKeysOfSchemas(), configKeysOfShareSessions(),
+		configKeysOfTopics(), delay.ConfigKeys())
 }

@@ -116,7 +116,8 @@ func askedTopics(topics []wire.MetadataRequestMetadataRequestTopic) []wire.Metad
 }
 
 // metadataOf describes one requested topic, by name or id. refused says why topics were not created.
-func (api *metadataAPI) metadataOf(leaders *leaderView, c *rpc.Call, q *wire.MetadataRequest, asked *wire.MetadataRequestMetadataRequestTopic, refused map[string]code.Error) wire.MetadataResponseMetadataResponseTopic {
+func (api *metadataAPI) metadataOf(leaders *leaderView, c *rpc.Call, q *wire.MetadataRequest,
+	asked *wire.MetadataRequestMetadataRequestTopic, refused map[string]code.Error) wire.MetadataResponseMetadataResponseTopic {
 	fail := func(e code.Error) wire.MetadataResponseMetadataResponseTopic {
 		t := wire.MetadataResponseMetadataResponseTopic{}
 		t.Default()

@@ -87,7 +87,8 @@ const (
 )
 
 // describeClientQuotas lists the quotas of the entities that match a filter, or describes teams.
-func (api *quotaAPIs) describeClientQuotas(ctx context.Context, c *rpc.Call, q *wire.DescribeClientQuotasRequest, _ *rpc.Reply) wire.Message {
+func (api *quotaAPIs) describeClientQuotas(ctx context.Context, c *rpc.Call, q *wire.DescribeClientQuotasRequest,
+	_ *rpc.Reply) wire.Message {
 	if name, ok := q.Tags.Field(team.StatusTag); ok {
 		return api.teams.describe(ctx, c, string(name))
 	}

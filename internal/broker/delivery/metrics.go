@@ -35,7 +35,8 @@ func newMetrics(s *Set, r prometheus.Registerer) *metrics {
 			Name: "klamm_share_records_waiting", Help: "Records that wait for their delay, their key's turn or a member.",
 		}, func() float64 { records, _ := s.waiting(); return float64(records) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "klamm_share_partitions_blocked", Help: "Partitions that deliver no later records because too many wait, counted for each group.",
+			Name: "klamm_share_partitions_blocked",
+			Help: "Partitions that deliver no later records because too many wait, counted for each group.",
 		}, func() float64 { _, blocked := s.waiting(); return float64(blocked) }))
 	return m
 }

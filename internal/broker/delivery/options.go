@@ -130,17 +130,23 @@ func ConfigKeys() []config.Key {
 			Doc: "Whether the group reads records of open and aborted transactions (read_uncommitted) or not (read_committed)."},
 		{Name: "share.renew.acknowledge.enable", Scope: config.Group, Kind: config.Boolean, Default: "true",
 			Doc: "Whether members can extend the lock on a record."},
-		{Name: "klamm.share.ordering", Scope: config.Group, Kind: config.String, Default: "none", Check: config.OneOf("none", "key", "key_strict"),
-			Doc: "With key, a share group gets the records of each key in order, and no two members have records of the same key at the same time. " +
-				"With key_strict, a member also gets only one record of a key at a time. With none, as in Apache Kafka, records are delivered in any order."},
+		{Name: "klamm.share.ordering", Scope: config.Group, Kind: config.String, Default: "none",
+			Check: config.OneOf("none", "key", "key_strict"),
+			Doc: "With key, a share group gets the records of each key in order, " +
+				"and no two members have records of the same key at the same time. " +
+				"With key_strict, a member also gets only one record of a key at a time. With none, " +
+				"as in Apache Kafka, records are delivered in any order."},
 		{Name: "klamm.share.redelivery.delay.ms", Scope: config.Group, Kind: config.Int, Default: "0", Check: config.Range(0, 3_600_000),
 			Doc: "How long a share group's record is held back after it was released or its lock ran out, in milliseconds. " +
 				"The time doubles with each delivery, and up to a fifth is added at random."},
-		{Name: "klamm.share.redelivery.delay.max.ms", Scope: config.Group, Kind: config.Int, Default: "3600000", Check: config.Positive(),
-			Doc: "The longest that klamm.share.redelivery.delay.ms holds a record back, in milliseconds."},
+		{Name: "klamm.share.redelivery.delay.max.ms", Scope: config.Group, Kind: config.Int, Default: "3600000",
+			Check: config.Positive(),
+			Doc:   "The longest that klamm.share.redelivery.delay.ms holds a record back, in milliseconds."},
 		// At the most, the coordinator's snapshot of the partition still fits into one record.
-		{Name: "klamm.share.max.waiting.records", Scope: config.Group, Kind: config.Int, Default: "10000", Check: config.Range(1, 15_000),
-			Doc: "How many records of a partition may wait for their delay or their turn before a share group gets no later ones."},
+		{Name: "klamm.share.max.waiting.records", Scope: config.Group, Kind: config.Int, Default: "10000",
+			Check: config.Range(1, 15_000),
+			Doc: "How many records of a partition may wait for their delay or their turn before a share group gets " +
+				"no later ones."},
 	}
 	for _, k := range []struct{ name, min, value, max, doc string }{
 		{"delivery.count.limit", "2", "5", "10", "How often a record is delivered to a share group before the broker gives up on it."},

@@ -26,7 +26,8 @@ func ConfigKeys() []config.Key {
 			Doc: "How many bytes a leader waits for before it responds to a follower, for at most replica.fetch.wait.max.ms."},
 		{Name: "replica.fetch.wait.max.ms", Scope: config.Broker, Kind: config.Int, Default: "500",
 			Doc: "How long a leader waits for new records before it responds to a follower, in milliseconds. " +
-				"A follower that stays idle waits longer, for up to a third of replica.lag.time.max.ms, and still gets new records at once."},
+				"A follower that stays idle waits longer, for up to a third of replica.lag.time.max.ms, " +
+				"and still gets new records at once."},
 		{Name: "replica.fetch.backoff.ms", Scope: config.Broker, Kind: config.Int, Default: "1000", Check: config.AtLeast(0),
 			Doc: "How long a follower waits before it retries a partition after an error, in milliseconds."},
 		{Name: "replica.socket.timeout.ms", Scope: config.Broker, Kind: config.Int, Default: "30000",

@@ -8,8 +8,8 @@ import (
 	"github.com/klamm/klamm/internal/process/cadence"
 )
 
-// heldFetches are the fetches of idle followers that this broker holds back for longer than they have asked for. An empty response
-// tells a follower nothing, and a broker in a large cluster would exchange hundreds of them in a second.
+// heldFetches are the fetches of idle followers that this broker holds back for longer than they have asked for. An
+// empty response tells a follower nothing, and a broker in a large cluster would exchange hundreds of them in a second.
 type heldFetches struct {
 	count atomic.Int32 // of waiters
 

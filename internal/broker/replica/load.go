@@ -46,7 +46,7 @@ type loadReporter struct {
 func (r *loadReporter) observe(delta *metadata.Delta) {
 	ofBrokers := func(c metadata.ConfigResource) bool { return c.Type == metadata.BrokerResource && c.Name == "" }
 	if delta.Features || slices.ContainsFunc(delta.Configs, ofBrokers) || slices.Contains(delta.Brokers, r.s.cfg.NodeID) {
-		notify(r.wake)
+		cadence.Wake(r.wake)
 	}
 }
 

@@ -131,7 +131,8 @@ func TestOnlyTheBalancersNewReplicasAreThrottled(t *testing.T) {
 	}{"sender": {slow, fast, false}, "receiver": {fast, slow, false}, "client": {slow, slow, true}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				took := moveTwentyMegabytes(t, wire.ReportLoadResponse{IntervalMs: 1000, SendRate: c.send, ReceiveRate: c.receive}, c.byClient)
+				took := moveTwentyMegabytes(t,
+					wire.ReportLoadResponse{IntervalMs: 1000, SendRate: c.send, ReceiveRate: c.receive}, c.byClient)
 				if c.byClient && took > time.Second || !c.byClient && (took < 17*time.Second || took > 25*time.Second) {
 					t.Errorf("the move took %s of virtual time", took)
 				}
@@ -195,7 +196,8 @@ func TestTheBalancerMovesAReplicaToAnotherDirectoryAtItsPace(t *testing.T) {
 		broker.fill("t", 10)
 
 		move := wire.ReportLoadResponseMove{TopicId: id(1), Path: broker.path(1)}
-		b := c.reportTo(wire.ReportLoadResponse{IntervalMs: 1000, SendRate: 1, ReceiveRate: 1_000_000, Moves: []wire.ReportLoadResponseMove{move}})
+		b := c.reportTo(wire.ReportLoadResponse{IntervalMs: 1000, SendRate: 1, ReceiveRate: 1_000_000,
+			Moves: []wire.ReportLoadResponseMove{move}})
 		time.Sleep(4 * time.Second)
 		if r := b.latest(1); r.Directory != 0 || r.FutureDirectory != 1 || r.FutureBytes == 0 || r.FutureBytes > 7_000_000 {
 			t.Errorf("after four seconds, the broker reports %+v", r)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -68,7 +69,7 @@ func (s *Set) move(p *Partition, path string, pace *throttle) error {
 	m.mu.Lock()
 	m.wanted[p] = d
 	m.mu.Unlock()
-	notify(m.wake)
+	cadence.Wake(m.wake)
 	return nil
 }
 
@@ -125,14 +126,6 @@ func (s *Set) Moving(p *Partition) (dir *commitlog.Dir, lag, size int64, ok bool
 	return dir, max(lag, 0), size, true
 }
 
-// notify signals c, unless it has a signal already.
-func notify(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 // placed tells the controller where a partition is, or that its log has failed, if the metadata says something else.
 func (m *mover) placed(p *Partition, d *metadata.Partition) {
 	if p.LogFailed() {
@@ -165,7 +158,7 @@ func (m *mover) note(p *Partition, id commitlog.ID, now wire.UUID, d *metadata.P
 		return
 	}
 	m.untold[id] = now
-	notify(m.news)
+	cadence.Wake(m.news)
 }
 
 // run moves partitions, one at a time, and keeps the controller up to date, until ctx ends. A slow move must not delay
@@ -199,7 +192,7 @@ func (m *mover) repeat(ctx context.Context, wake chan struct{}, step func(contex
 		case <-ctx.Done():
 			return
 		case <-time.After(m.s.replicator.delay(failures)):
-			notify(wake)
+			cadence.Wake(wake)
 		}
 	}
 }
@@ -280,7 +273,7 @@ func (m *mover) next(ctx context.Context) error {
 	left := len(m.wanted)
 	m.mu.Unlock()
 	if err == nil && left > 0 {
-		notify(m.wake)
+		cadence.Wake(m.wake)
 	}
 	if err != nil {
 		return fmt.Errorf("move %s-%d to %s: %w", p.topic, p.index, to.Path(), err)
@@ -334,7 +327,7 @@ func (m *mover) move(ctx context.Context, p *Partition, to *commitlog.Dir) error
 		m.mu.Lock()
 		m.untold[id] = from.dir.Meta().DirectoryID // the controller has noted a directory that does not have everything
 		m.mu.Unlock()
-		notify(m.news)
+		cadence.Wake(m.news)
 	}
 	return errors.Join(err, to.Delete(id))
 }

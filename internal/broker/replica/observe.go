@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/isr"
+	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
@@ -164,7 +165,7 @@ func (s *Set) assign(m *metadata.Topic, changed []int32, image *metadata.Image) 
 			if t.offline[i] = err != nil; err != nil {
 				if !retried {
 					s.log.Error("partition is offline because its log cannot be opened", "event", "partition_offline", "topic", m.Name, "partition", i, "error", err)
-					notify(s.wentOffline)
+					cadence.Wake(s.wentOffline)
 				}
 				if homes[k].Err() == nil { // else the heartbeat tells it
 					s.mover.lost(commitlog.ID{Topic: m.Name, TopicID: m.ID, Partition: i}, d)

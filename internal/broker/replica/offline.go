@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/kafka/backoff"
+	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 )
 
@@ -65,7 +66,7 @@ func (s *Set) reportFailed() {
 		if p.LogFailed() {
 			s.report(p)
 			p.wakeAll(false)
-			notify(s.wentOffline)
+			cadence.Wake(s.wentOffline)
 		}
 	}
 }

@@ -92,7 +92,8 @@ type replicator struct {
 }
 
 func newReplicator(s *Set) *replicator {
-	r := &replicator{self: s.cfg.NodeID, log: s.log, opt: s.cfg.Fetch, throttle: s.receiving, epoch: s.cfg.Epoch, address: s.address}
+	r := &replicator{self: s.cfg.NodeID, log: s.log, opt: s.cfg.Fetch, throttle: s.receiving, epoch: s.cfg.Epoch,
+		address: s.address}
 	r.opt.defaults()
 	r.longestHold = cadence.Round(max(min(s.cfg.MaxLag, r.opt.Timeout)/3, time.Millisecond))
 	if c := s.cfg.Peers; c != nil {

@@ -16,7 +16,8 @@ type group struct {
 }
 
 func newGroup(t *testing.T) *group {
-	return &group{New(0), t, Options{MaxDeliveries: 5, Lock: 30 * time.Second, MaxLocks: 2000, MaxWaiting: 10_000, MaxDelay: time.Hour}, time.Unix(1_800_000_000, 0), 100}
+	return &group{New(0), t, Options{MaxDeliveries: 5, Lock: 30 * time.Second, MaxLocks: 2000, MaxWaiting: 10_000,
+		MaxDelay: time.Hour}, time.Unix(1_800_000_000, 0), 100}
 }
 
 // get acquires records, and returns them as first-last(deliveries).

@@ -50,7 +50,8 @@ func (p *Partition) Waiting(now time.Time, o *Options) (records int, full bool) 
 	return records, o.waits() && fresh <= 0 && !flows
 }
 
-// Resume makes the records that a new leader has loaded wait as if their last delivery had just ended. Their times are not stored.
+// Resume makes the records that a new leader has loaded wait as if their last delivery had just ended. Their times are
+// not stored.
 func (p *Partition) Resume(now time.Time, o *Options) {
 	for i := range p.runs {
 		p.holdBack(&p.runs[i], now, o)

@@ -104,7 +104,8 @@ func awaitsReports(status *balancer.Status) bool {
 
 // fillByBalancer leaves a new node to the balancer, and watches it with --wait. It returns false if the balancer has come to
 // rest without filling the node.
-func fillByBalancer(ctx context.Context, a *app.App, cl *client.Client, flags *planning.Flags, s *reassign.State, id int32) (bool, error) {
+func fillByBalancer(ctx context.Context, a *app.App, cl *client.Client, flags *planning.Flags, s *reassign.State,
+	id int32) (bool, error) {
 	plan := s.Plan()
 	plan.Fill(id, tolerance)
 	expected := plan.Moves()
@@ -165,7 +166,8 @@ func atRest(earlier, later *balancer.Status, id int32) bool {
 }
 
 // watchBalancer shows the balancer's progress and its stalls until done returns true. unfinished describes a timeout.
-func watchBalancer(ctx context.Context, a *app.App, cl *client.Client, unfinished string, done func(*balancer.Status) bool) error {
+func watchBalancer(ctx context.Context, a *app.App, cl *client.Client, unfinished string,
+	done func(*balancer.Status) bool) error {
 	line := a.Progress("", 0)
 	defer line.Done()
 
@@ -231,7 +233,9 @@ func showEstimate(a *app.App, flags *planning.Flags, moves []placement.Move) err
 // movesSince returns the partitions that have left or joined a node since an earlier state.
 func movesSince(before *reassign.State, after kadm.TopicDetails, id int32) (moves []placement.Move) {
 	for _, p := range before.Partitions {
-		from := slices.DeleteFunc(slices.Concat(p.Replicas, p.Removing), func(b int32) bool { return slices.Contains(p.Adding, b) })
+		from := slices.DeleteFunc(slices.Concat(p.Replicas, p.Removing), func(b int32) bool {
+			return slices.Contains(p.Adding, b)
+		})
 		now, exists := after[p.Topic].Partitions[p.ID]
 		if exists && slices.Contains(from, id) != slices.Contains(now.Replicas, id) {
 			moves = append(moves, placement.Move{Topic: p.Topic, ID: p.ID, From: from, To: now.Replicas, Bytes: p.Bytes})

@@ -109,7 +109,8 @@ func undrain(a *app.App) *cobra.Command {
 				if s.Balancer.On() {
 					filler = "the balancer"
 				}
-				a.Say("node %d %s new partitions again; %s gives it its share of the others", id, app.Verb(*dry, "takes", "would take"), filler)
+				a.Say("node %d %s new partitions again; %s gives it its share of the others", id,
+					app.Verb(*dry, "takes", "would take"), filler)
 				return nil
 			}
 			return app.PrintList(a, form, app.List[nodeID]{Items: []nodeID{{id}}, Columns: []app.Column[nodeID]{{Name: "node_id"}}})

@@ -42,7 +42,8 @@ func rebalance(a *app.App) *cobra.Command {
 			}
 			sayGaps(a, s, unmet)
 			if len(moves) > 0 && s.Balancer.On() {
-				a.Say("note: the balancer is on, and evens out the load by itself; it leaves what this command moves in place for a day")
+				a.Say("note: the balancer is on, and evens out the load by itself; " +
+					"it leaves what this command moves in place for a day")
 			}
 
 			if err := flags.CarryOut(ctx, a, c, cl, moves, nil); err != nil {

@@ -88,7 +88,8 @@ func downgrade(a *app.App) *cobra.Command {
 }
 
 // changeLevels makes the changes, or only validates them in a dry run, and prints them.
-func changeLevels(ctx context.Context, a *app.App, cl *client.Client, form *app.Form, changes []features.Change, dry *bool) error {
+func changeLevels(ctx context.Context, a *app.App, cl *client.Client, form *app.Form, changes []features.Change,
+	dry *bool) error {
 	change := features.Apply
 	if *dry {
 		change = features.Validate
@@ -117,7 +118,8 @@ func sayConsequences(a *app.App, changes []features.Change) {
 
 	for _, c := range changes {
 		if !c.Own {
-			a.Say("to go back, if the cluster allows it: klamm kafka-features --bootstrap-server HOST:PORT downgrade --feature %s=%d",
+			a.Say("to go back, if the cluster allows it: klamm kafka-features --bootstrap-server HOST:PORT downgrade "+
+				"--feature %s=%d",
 				c.Feature, c.From)
 		}
 	}

@@ -298,8 +298,10 @@ func verify(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "verify [TOPIC[:PARTITIONS]...]", Short: "Check that all moves have ended, and remove their limits",
 		Example: "  klamm partition verify\n  klamm partition verify orders && echo done",
-		Long: "Check that no partition is moving or has replicas that are not in sync. Then remove the limits\nthat --throttle has left behind. The exit code is 6 if a partition is not done yet.\n" +
-			"The balancer's moves count only if they drain a node or replace a replica that is out of sync. " + topics.SelectionHelp,
+		Long: "Check that no partition is moving or has replicas that are not in sync. " +
+			"Then remove the limits\nthat --throttle has left behind. The exit code is 6 if a partition is not done yet.\n" +
+			"The balancer's moves count only if they drain a node or replace a replica that is out of sync. " +
+			topics.SelectionHelp,
 	}
 	form := app.OutputFlag(c)
 	dry := app.DryRunFlag(c)

@@ -75,8 +75,8 @@ func completeConsole(a *app.App, c *cobra.Command, properties map[string]string)
 	return nil
 }
 
-// addRegistry adds the properties of a known registry to those of a service, unless they say anything about a registry. A login
-// for one is not for another.
+// addRegistry adds the properties of a known registry to a service's properties, unless they say anything about a
+// registry. A login for one is not for another.
 func addRegistry(properties, known map[string]string) {
 	for key := range properties {
 		if _, ok := client.RegistryProperty(key); ok {

@@ -8,7 +8,7 @@ type Node struct {
 	FromMean Distances `json:"from_mean"`
 }
 
-// Distances say how far a node's loads are from their means: 0.2 is a fifth more, and -1 is no load at all. The means are those of
+// Distances say how far a node's loads are from their means: 0.2 is a fifth more, and -1 is no load at all. The means cover
 // the nodes that take replicas. A distance is null for the other nodes, and if the load is unknown or its mean is zero.
 type Distances struct {
 	Replicas *float64 `json:"replicas"`

@@ -39,7 +39,8 @@ func TestTheSummaryNamesDrainsAndRebuilds(t *testing.T) {
 			State: balancing.Moving, Moves: moves, Nodes: []balancing.Node{{ID: 1, Draining: true, Replicas: 7}},
 		},
 		"ready: the replicas of node 2 will be rebuilt in 5 s": {
-			State: balancing.Ready, Nodes: []balancing.Node{{ID: 2, Down: true, Replicas: 7, RebuildAt: now.Add(5 * time.Second)}},
+			State: balancing.Ready, Nodes: []balancing.Node{{ID: 2, Down: true, Replicas: 7,
+				RebuildAt: now.Add(5 * time.Second)}},
 		},
 		"moving: rebuilding the replicas of node 2 (7 left)": {
 			State: balancing.Moving, Nodes: []balancing.Node{{ID: 2, Down: true, Replicas: 7, RebuildAt: now}},

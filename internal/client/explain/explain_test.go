@@ -129,11 +129,17 @@ func TestAShareGroupSaysWhoHasItsRecords(t *testing.T) {
 		"a record is held back":    {shares.Description{Members: workers, Offsets: at(0)}, shares.Deliveries{Known: true, Records: []shares.Unfinished{{Topic: "t", Deliveries: 1, Until: 1_003_000}}}, nil, false, Waiting, "1 record was released, and the last one is delivered again in 3 s", ""},
 		"dead letters are written": {shares.Description{Members: workers, Offsets: at(0)}, shares.Deliveries{Known: true, Records: []shares.Unfinished{{Topic: "t", Last: 1, Deliveries: 5, GivenUp: true}}}, nil, false, Waiting, "gives up on 2 records, which are being written to its dead letter topic", ""},
 		"dead letters are lost":    {shares.Description{Members: workers}, shares.Deliveries{Known: true, LetterTopic: "dlq.t", LetterProblem: "the topic does not exist"}, nil, false, Stuck, "dead letter topic dlq.t cannot be used: the topic does not exist", "klamm config explain"},
-		"too many wait": {shares.Description{Members: workers}, shares.Deliveries{Known: true, Blocked: []shares.Blocked{{Topic: "t", Waiting: 9}}},
+		"too many wait": {shares.Description{Members: workers},
+			shares.Deliveries{Known: true, Blocked: []shares.Blocked{{Topic: "t", Waiting: 9}}},
 			nil, false, Stuck, "In t/0, 9 records wait", "klamm.share.max.waiting.records"},
-		"nobody polls":          {shares.Description{Group: "g", Members: workers, Offsets: at(0)}, shares.Deliveries{Known: true}, nil, false, Waiting, "No member has asked for the 5 records in t/0", "klamm share describe g"},
-		"Apache Kafka":          {shares.Description{Group: "g", Members: workers, Offsets: at(0)}, shares.Deliveries{}, nil, false, Waiting, "has not finished 5 records in t/0", ""},
-		"a transaction is open": {shares.Description{Members: workers, Offsets: at(40)}, shares.Deliveries{Known: true}, []*facts{{PartitionDetail: kadm.PartitionDetail{Topic: "t", Leader: 1}, stable: 40, end: 45}}, true, Waiting, "everything that is committed, up to offset 40", ""},
+		"nobody polls": {shares.Description{Group: "g", Members: workers, Offsets: at(0)},
+			shares.Deliveries{Known: true}, nil, false, Waiting, "No member has asked for the 5 records in t/0",
+			"klamm share describe g"},
+		"Apache Kafka": {shares.Description{Group: "g", Members: workers, Offsets: at(0)}, shares.Deliveries{},
+			nil, false, Waiting, "has not finished 5 records in t/0", ""},
+		"a transaction is open": {shares.Description{Members: workers, Offsets: at(40)}, shares.Deliveries{Known: true},
+			[]*facts{{PartitionDetail: kadm.PartitionDetail{Topic: "t", Leader: 1}, stable: 40, end: 45}}, true, Waiting,
+			"everything that is committed, up to offset 40", ""},
 	} {
 		found, _ := shareCauses(c.g, c.d, c.facts, c.committed, now)
 		if len(found) != 1 {

@@ -21,7 +21,8 @@ func TestAnUpgradeStopsAtWhatTheOldestBrokerSupports(t *testing.T) {
 		return response
 	}
 	all := merge(map[int32]*kmsg.ApiVersionsResponse{
-		1: answer(9, 20, map[string]int16{"metadata.version": 32, "kraft.version": 1, "klamm.a.version": 2, "klamm.b.version": 1}),
+		1: answer(9, 20, map[string]int16{"metadata.version": 32, "kraft.version": 1, "klamm.a.version": 2,
+			"klamm.b.version": 1}),
 		2: answer(8, 19, map[string]int16{"metadata.version": 30, "kraft.version": 1, "klamm.a.version": 2}),
 	})
 

@@ -58,7 +58,8 @@ func Check(ctx context.Context, cl *client.Client, o Options) (Report, error) {
 	report := s.checks(Versions(ctx, cl, s.Active()), minISRs(ctx, cl, s.Topics), LogDirs(ctx, cl), o.MinFree)
 	return slices.Concat(
 		report, s.checkBalancer(cl.Now()), checkFeatures(ctx, cl),
-		s.checkCompaction(ctx, cl), s.checkCertificates(ctx, cl), s.checkDelayTopics(ctx, cl), s.checkServices(ctx, cl, o.Services),
+		s.checkCompaction(ctx, cl), s.checkCertificates(ctx, cl), s.checkDelayTopics(ctx, cl),
+		s.checkServices(ctx, cl, o.Services),
 	), nil
 }
 
@@ -83,7 +84,9 @@ func (checks Report) Err() error {
 // OfNodes returns the checks without those for services, delay topics and the balancer. Only these decide whether a node may
 // stop, because the others may need that restart, or an operator.
 func (checks Report) OfNodes() Report {
-	return slices.DeleteFunc(slices.Clone(checks), func(k Result) bool { return k.Check == Services || k.Check == DelayTopics || k.Check == Balancer })
+	return slices.DeleteFunc(slices.Clone(checks), func(k Result) bool {
+		return k.Check == Services || k.Check == DelayTopics || k.Check == Balancer
+	})
 }
 
 // checkCompaction looks for partitions that a broker cannot compact. It returns nothing if there are none.
@@ -194,7 +197,8 @@ func (s *Cluster) checkBrokers(versions map[int32]Version) Result {
 			wrong = append(wrong, fmt.Sprintf("broker %d is fenced", m.ID))
 			try = fmt.Sprintf("%s; if it never comes back, klamm node drain %d", s.quorum.StartAdvice(m.ID, fmt.Sprintf("start node %d again", m.ID)), m.ID)
 			if s.balancer != nil && s.balancer.Emptied(m.ID) {
-				try = fmt.Sprintf("start node %d again; it holds no partitions, so if it is gone for good, klamm node remove %[1]d", m.ID)
+				try = fmt.Sprintf("start node %d again; it holds no partitions, so if it is gone for good, "+
+					"klamm node remove %[1]d", m.ID)
 			}
 		case err != nil:
 			wrong = append(wrong, fmt.Sprintf("broker %d at %s does not answer: %s", m.ID, m.Addr(), ErrorText(err)))

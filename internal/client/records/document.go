@@ -126,7 +126,8 @@ func (s *Source) readRestOfArray(first []byte, lines *text.Lines) (iter.Seq[plac
 
 	return func(yield func(placed) bool) {
 		for element, line := range elements(array) {
-			s.noteOnce("the elements have only fields such as key and value, so they are whole records; -f array makes them values")
+			s.noteOnce("the elements have only fields such as key and value, so they are whole records; " +
+				"-f array makes them values")
 			r, _ := s.parseJSON(element) // it has succeeded above
 			if !yield(placed{r, line}) {
 				return

@@ -113,7 +113,7 @@ func SetPassword(ctx context.Context, cl *client.Client, name string, l team.Lis
 	return users.SetPassword(ctx, cl, users.User{Name: name, Mechanisms: mechanisms, Iterations: scram.LeastIterations}, password)
 }
 
-// Rights returns the ACLs of a team. Subjects need none, because the registry applies those of topics.
+// Rights returns the ACLs of a team. Subjects need none, because the registry applies the ACLs of topics.
 func Rights(name string) (entries []acl.Entry) {
 	for _, resource := range []auth.ResourceType{auth.Topic, auth.Group, auth.TransactionalID} {
 		entries = append(entries, acl.Entry{

@@ -25,7 +25,8 @@ import (
 const (
 	// minPause is the least time between two rounds, in which more moves can end.
 	minPause = 250 * time.Millisecond
-	// pauseFactor is how many times longer than a round the pause after it is at least. So planning takes at most a fifth of a core.
+	// pauseFactor is how many times longer than a round the pause after it is at least. So planning takes at most a
+	// fifth of a core.
 	pauseFactor = 4
 	// describeTimeout is how long a client waits for the status.
 	describeTimeout = 5 * time.Second

@@ -56,7 +56,8 @@ func (j *journal) publish(status *balancing.Status, took time.Duration) {
 	stalled := func(s *balancing.Status) bool { return s != nil && s.State == balancing.Stalled }
 	switch {
 	case stalled(status) && !stalled(j.status):
-		j.log.Warn("the balancer cannot meet a goal; klamm cluster balancer says more", "event", "balancer_stalled", "reason", status.Reason)
+		j.log.Warn("the balancer cannot meet a goal; klamm cluster balancer says more", "event", "balancer_stalled",
+			"reason", status.Reason)
 	case stalled(j.status) && status != nil && !stalled(status):
 		j.log.Info("the balancer is no longer stalled", "event", "balancer_recovered", "state", status.State)
 	}
@@ -76,7 +77,8 @@ func (j *journal) Collect(out chan<- prometheus.Metric) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 
-	started := metric("klamm_balancer_moves_started_total", "Moves that the balancer started on this node, by their goal.", "goal")
+	started := metric("klamm_balancer_moves_started_total", "Moves that the balancer started on this node, by their goal.",
+		"goal")
 	for _, goal := range placement.Goals() {
 		out <- prometheus.MustNewConstMetric(started, prometheus.CounterValue, float64(j.started[goal]), string(goal))
 	}

@@ -29,7 +29,8 @@ const (
 func ConfigKeys() []config.Key {
 	policy := placement.DefaultPolicy()
 	key := func(name string, kind config.Kind, value string, check func(string) error, doc string) config.Key {
-		return config.Key{Name: name, Scope: config.Broker, Update: config.ClusterWide, Kind: kind, Default: value, Check: check, Doc: doc}
+		return config.Key{Name: name, Scope: config.Broker, Update: config.ClusterWide, Kind: kind, Default: value,
+			Check: check, Doc: doc}
 	}
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
 
@@ -45,7 +46,8 @@ func ConfigKeys() []config.Key {
 			"How many bytes per second each broker may send, and receive, for the balancer's moves. "+
 				"What producers write to the moving partitions comes on top."),
 		key(balancing.KeyMaxDiskLoad, config.Double, config.FormatDouble(policy.MaxDiskLoad, 64), config.RangeFloat(0.1, 1),
-			"The used part of a disk above which the balancer relieves it. Only a rebuild fills a disk to more than 0.05 below that."),
+			"The used part of a disk above which the balancer relieves it. "+
+				"Only a rebuild fills a disk to more than 0.05 below that."),
 		key(balancing.KeyExcludeNames, config.List, "", nil,
 			"Topics that the balancer does not move to even out the load."),
 		key(balancing.KeyExcludePrefixes, config.List, "", nil,

@@ -131,7 +131,8 @@ func (m *Machine) Plan(now time.Time, s *controller.Survey) *Round {
 	r.Round = m.planner.Plan(now, m.policy(now, s), r.view.brokers, r.view.parts)
 	if now.Before(m.warmAt) && !m.settings.policy.EmptyBrokersOnly && len(r.view.brokers) > 1 {
 		left := m.warmAt.Sub(now).Round(time.Second)
-		r.hold(fmt.Sprintf("the controller is new, and watches the traffic for another %s; until then it fills only empty nodes", left))
+		r.hold(fmt.Sprintf("the controller is new, and watches the traffic for another %s; "+
+			"until then it fills only empty nodes", left))
 	}
 	r.writeOrders()
 	return r
@@ -155,7 +156,8 @@ func (r *Round) writeOrders() {
 	order := func(topic string, partition int32, replicas []int32) {
 		t := r.survey.Image.Topic(topic)
 		epoch := t.Partitions[partition].PartitionEpoch
-		r.Orders = append(r.Orders, controller.Order{Topic: t.ID, Partition: partition, PartitionEpoch: epoch, Replicas: replicas})
+		r.Orders = append(r.Orders, controller.Order{Topic: t.ID, Partition: partition, PartitionEpoch: epoch,
+			Replicas: replicas})
 	}
 
 	for _, c := range r.Cancellations {

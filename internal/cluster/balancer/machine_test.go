@@ -27,7 +27,8 @@ func balanced(t *testing.T, seed uint64) *world {
 // move has a client move a partition, or cancel its move if to is nil, and returns the error's message.
 func (w *world) move(topic string, partition int32, to []int32) string {
 	a := w.ask(&wire.AlterPartitionReassignmentsRequest{Topics: []wire.AlterPartitionReassignmentsRequestReassignableTopic{{
-		Name: topic, Partitions: []wire.AlterPartitionReassignmentsRequestReassignablePartition{{PartitionIndex: partition, Replicas: to}},
+		Name: topic, Partitions: []wire.AlterPartitionReassignmentsRequestReassignablePartition{{PartitionIndex: partition,
+			Replicas: to}},
 	}}}).(*wire.AlterPartitionReassignmentsResponse).Responses[0].Partitions[0]
 	if a.ErrorCode == 0 {
 		return ""
@@ -195,7 +196,8 @@ func TestAnOutdatedOrderDoesNotUndoAClientsMove(t *testing.T) {
 
 	w.decide(controller.Balance(r.Orders))
 	w.machine.Finish(r)
-	if p := w.img.Topic(first.Topic).Partitions[first.ID]; !slices.Equal(p.Replicas, chosen) || p.PlacedBy != metadata.PlacedByClient {
+	if p := w.img.Topic(first.Topic).Partitions[first.ID]; !slices.Equal(p.Replicas, chosen) ||
+		p.PlacedBy != metadata.PlacedByClient {
 		t.Errorf("the client chose %v, and the partition is %+v", chosen, p)
 	}
 }
@@ -260,7 +262,8 @@ func TestAFullDiskIsRelieved(t *testing.T) {
 	w := balanced(t, 14)
 	w.brokers[0].other = w.brokers[0].capacity * 6 / 10
 	w.step()
-	if load := w.status.Nodes[0].DiskLoad; load < 0.85 || w.status.State != balancing.Moving || w.status.Moves[0].Goal != "disks" {
+	if load := w.status.Nodes[0].DiskLoad; load < 0.85 || w.status.State != balancing.Moving ||
+		w.status.Moves[0].Goal != "disks" {
 		t.Fatalf("the status is %+v", w.status)
 	}
 
@@ -298,13 +301,16 @@ func TestAFullDirectoryIsRelievedIntoAnotherOneOfItsBroker(t *testing.T) {
 	w.kill(0)
 	w.brokers[0].spare = true
 	w.start(0)
-	w.ask(&wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestCreatableTopic{{Name: "t", NumPartitions: 9, ReplicationFactor: 1}}})
+	w.ask(&wire.CreateTopicsRequest{Topics: []wire.CreateTopicsRequestCreatableTopic{{Name: "t", NumPartitions: 9,
+		ReplicationFactor: 1}}})
 
 	q := &wire.ReportLoadRequest{BrokerEpoch: w.img.Broker(0).Epoch, Directories: []wire.ReportLoadRequestDirectory{
-		{Id: dirOf(0), Path: "/full", Capacity: 100 * gib, Free: 10 * gib}, {Id: spareDir, Path: "/spare", Capacity: 100 * gib, Free: 100 * gib},
+		{Id: dirOf(0), Path: "/full", Capacity: 100 * gib, Free: 10 * gib},
+		{Id: spareDir, Path: "/spare", Capacity: 100 * gib, Free: 100 * gib},
 	}}
 	for i := range int32(9) {
-		held := wire.ReportLoadRequestReplica{TopicId: w.img.Topic("t").ID, PartitionIndex: i, FutureDirectory: -1, Bytes: 10 * gib}
+		held := wire.ReportLoadRequestReplica{TopicId: w.img.Topic("t").ID, PartitionIndex: i, FutureDirectory: -1,
+			Bytes: 10 * gib}
 		q.Replicas = append(q.Replicas, held)
 	}
 	w.machine.Report(w.env.Now, w.img, q)
@@ -314,7 +320,8 @@ func TestAFullDirectoryIsRelievedIntoAnotherOneOfItsBroker(t *testing.T) {
 	round()
 	round()
 	told := w.machine.Report(w.env.Now, w.img, q).Moves
-	if status := round(); len(told) != 1 || told[0].Path != "/spare" || len(status.Moves) != 1 || status.Moves[0].Goal != "disks" {
+	if status := round(); len(told) != 1 || told[0].Path != "/spare" || len(status.Moves) != 1 ||
+		status.Moves[0].Goal != "disks" {
 		t.Fatalf("the broker is told %+v, and the status is %+v", told, status)
 	}
 

@@ -14,7 +14,7 @@ const stuckMoves placement.Goal = "moves"
 
 // moves follows the balancer's running moves from round to round.
 type moves struct {
-	running []*move // in the order of the partitions, and then those of the latest round
+	running []*move // in the order of the partitions, followed by the latest round's
 	// sending and receiving are the bytes that producers write in a second to the partitions that each broker is copying.
 	sending, receiving map[int32]int64
 }
@@ -146,7 +146,8 @@ func (ms *moves) stuck(now time.Time, after time.Duration) []balancing.Unmet {
 	}
 
 	first := stuck[0]
-	reason := fmt.Sprintf("the move of %s/%d has not advanced for %s", first.Topic, first.Partition, now.Sub(first.advancedAt).Round(time.Second))
+	reason := fmt.Sprintf("the move of %s/%d has not advanced for %s", first.Topic, first.Partition,
+		now.Sub(first.advancedAt).Round(time.Second))
 	if len(stuck) > 1 {
 		reason += fmt.Sprintf(", like %d more", len(stuck)-1)
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/klamm/klamm/internal/protocol/balancing"
 )
 
-var defaultLimits = flag.Bool("default-limits", false, "model 300 brokers with the default limits on moves, which takes more rounds")
+var defaultLimits = flag.Bool("default-limits", false,
+	"model 300 brokers with the default limits on moves, which takes more rounds")
 
 // grownCluster returns 300 brokers in three racks with 100,000 skewed partitions. 30 of the brokers are new.
 func grownCluster(t testing.TB) *world {

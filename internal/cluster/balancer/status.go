@@ -11,7 +11,8 @@ import (
 
 // withoutFeature returns the status of a cluster that has no balancer.
 func withoutFeature() *balancing.Status {
-	reason := fmt.Sprintf("the feature level %s is 0; once all nodes run this release, klamm cluster upgrade raises it", balancing.Feature)
+	reason := fmt.Sprintf("the feature level %s is 0; once all nodes run this release, klamm cluster upgrade raises it",
+		balancing.Feature)
 	return newStatus(balancing.Off, reason)
 }
 
@@ -109,7 +110,8 @@ func (m *Machine) nodes(v *view) []balancing.Node {
 }
 
 func (m *Machine) node(b placement.Broker) balancing.Node {
-	n := balancing.Node{ID: b.ID, Rack: b.Rack, Draining: b.Draining, Cordoned: b.Cordoned, Down: b.Fenced, Stale: b.Stale && !b.Fenced}
+	n := balancing.Node{ID: b.ID, Rack: b.Rack, Draining: b.Draining, Cordoned: b.Cordoned, Down: b.Fenced,
+		Stale: b.Stale && !b.Fenced}
 	if after := m.settings.policy.RebuildAfter; b.Fenced && after >= 0 && m.settings.enabled {
 		n.RebuildAt = b.FencedAt.Add(after)
 	}

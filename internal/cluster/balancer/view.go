@@ -96,7 +96,8 @@ func (m *Machine) failed(now time.Time, s *controller.Survey, p *metadata.Partit
 }
 
 // describeBroker converts a broker. total is the size of one copy of all partitions.
-func (m *Machine) describeBroker(now time.Time, s *controller.Survey, b *metadata.Broker, seen presence, total int64) placement.Broker {
+func (m *Machine) describeBroker(now time.Time, s *controller.Survey, b *metadata.Broker, seen presence,
+	total int64) placement.Broker {
 	out := placement.Broker{ID: b.ID, Cordoned: s.Cordoned(b), Draining: s.Draining(b.ID), Fenced: !seen.up, Stale: true}
 	if b.Rack != nil {
 		out.Rack = *b.Rack

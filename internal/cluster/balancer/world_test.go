@@ -190,7 +190,8 @@ func (w *world) addBroker(rack string) int32 {
 func (w *world) start(id int32) {
 	w.t.Helper()
 	b := w.brokers[id]
-	b.down, b.limits = false, &wire.ReportLoadResponse{SendRate: balancing.DefaultThrottle, ReceiveRate: balancing.DefaultThrottle}
+	b.down, b.limits = false, &wire.ReportLoadResponse{SendRate: balancing.DefaultThrottle,
+		ReceiveRate: balancing.DefaultThrottle}
 	b.starts++
 
 	q := &wire.BrokerRegistrationRequest{
@@ -230,7 +231,8 @@ func (w *world) addTopics(partitions int) {
 		count := min(left, 1+w.rand.IntN(40))
 		left -= count
 		name := fmt.Sprint("t", len(w.data)+len(q.Topics))
-		q.Topics = append(q.Topics, wire.CreateTopicsRequestCreatableTopic{Name: name, NumPartitions: int32(count), ReplicationFactor: 3})
+		q.Topics = append(q.Topics, wire.CreateTopicsRequestCreatableTopic{Name: name, NumPartitions: int32(count),
+			ReplicationFactor: 3})
 	}
 
 	for _, t := range w.ask(q).(*wire.CreateTopicsResponse).Topics {
@@ -243,7 +245,8 @@ func (w *world) addTopics(partitions int) {
 		readers := float64(1 + w.rand.IntN(4))
 		for range t.NumPartitions {
 			skew := math.Exp(0.5 * w.rand.NormFloat64())
-			w.data[t.TopicId] = append(w.data[t.TopicId], modelPartition{int64(size * skew), int64(rate * skew), int64(rate * skew * readers)})
+			w.data[t.TopicId] = append(w.data[t.TopicId],
+				modelPartition{int64(size * skew), int64(rate * skew), int64(rate * skew * readers)})
 		}
 	}
 }
@@ -560,7 +563,7 @@ func (w *world) replicasOn(id int32) int {
 	return int(all[id][loadReplicas])
 }
 
-// giveDisks gives each broker a disk of which the mean load takes a part.
+// giveDisks gives each broker a disk that the mean load fills in part.
 func (w *world) giveDisks(part float64) {
 	_, mean := w.totals()
 	for _, b := range w.brokers {

@@ -175,7 +175,8 @@ func checkBalancerKey(env *Env, key, broker string) error {
 		return code.Errorf(code.InvalidConfig, "%s", env.Keys.Validate(config.Broker, key, ""))
 	}
 	if broker != "" {
-		return code.Errorf(code.InvalidConfig, "%s applies to the whole cluster; set it for all brokers, not for broker %s.", key, broker)
+		return code.Errorf(code.InvalidConfig,
+			"%s applies to the whole cluster; set it for all brokers, not for broker %s.", key, broker)
 	}
 	return nil
 }

@@ -24,7 +24,8 @@ func queueSetting(values map[string]string) string {
 // checkQueueFeature refuses configs that a node of an older release would ignore.
 func checkQueueFeature(img *metadata.Image, values map[string]string) error {
 	if setting := queueSetting(values); setting != "" && img.Feature(metadata.QueueFeature) == 0 {
-		return code.Errorf(code.InvalidConfig, "%s needs the feature level %s=1. Once all nodes run this release, run klamm cluster upgrade.",
+		return code.Errorf(code.InvalidConfig,
+			"%s needs the feature level %s=1. Once all nodes run this release, run klamm cluster upgrade.",
 			setting, metadata.QueueFeature)
 	}
 	return nil

@@ -110,7 +110,8 @@ func checkQuota(img *metadata.Image, entity []wire.ClientQuotaRecordEntityData, 
 
 	kind, known := quota.KindOf(key)
 	if ofAddress := entity[0].EntityType == quota.IP; !known || ofAddress != (kind == quota.Connections) {
-		return code.Errorf(code.InvalidRequest, "%s has no quota %s; addresses have %s, and users and client ids %s, %s, %s and %s.", entityText(entity), key,
+		return code.Errorf(code.InvalidRequest,
+			"%s has no quota %s; addresses have %s, and users and client ids %s, %s, %s and %s.", entityText(entity), key,
 			quota.Connections, quota.Produced, quota.Fetched, quota.RequestTime, quota.Mutations)
 	}
 	if err := kind.Check(value); err != nil {

@@ -97,7 +97,8 @@ func checkTarget(img *metadata.Image, p metadata.Partition, topic string, n int3
 			return code.Errorf(code.InvalidReplicaAssignment, "The new replicas of %s-%d include broker %d, whose log directories are all cordoned; open one, or choose another broker.", topic, n, id)
 		case draining(img, id) && !slices.Contains(p.Replicas, id):
 			return code.Errorf(code.InvalidReplicaAssignment,
-				"The new replicas of %s-%d include broker %d, which has klamm.drain=true; delete that config, or choose another broker.",
+				"The new replicas of %s-%d include broker %d, which has klamm.drain=true; delete that config, "+
+					"or choose another broker.",
 				topic, n, id)
 		}
 	}

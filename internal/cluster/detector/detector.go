@@ -40,7 +40,8 @@ const (
 	probeAfter = time.Second
 	// overdueAfter is how long a probe may take before others follow.
 	overdueAfter = 500 * time.Millisecond
-	// firstRetry is the pause after a probe that has failed. A process that is dying may reset a connection, and refuses the next.
+	// firstRetry is the pause after a probe that has failed. A process that is dying may reset a connection, and
+	// refuses the next.
 	firstRetry = 10 * time.Millisecond
 	// retryAfter is the time between two further probes of a node that does not answer.
 	retryAfter = 250 * time.Millisecond

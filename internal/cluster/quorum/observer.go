@@ -81,7 +81,7 @@ func (o *observer) accept(f *fetched) bool {
 	return true
 }
 
-// wantsVote reports whether there is a vote that this node could get: that of its own lost disk, or a further one.
+// wantsVote reports whether this node could get a vote: the one that its lost disk had, or a further one.
 func (o *observer) wantsVote() bool {
 	return o.membership.awaitsVote() || !o.removed && len(o.membership.members.voters) < mostVoters
 }

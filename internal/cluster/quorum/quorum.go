@@ -194,7 +194,7 @@ func (q *Quorum) Observe(ctx context.Context, found []controller.Health) {
 }
 
 // Decide has the controller, which this node must be, make a decision of the caller's. It returns once that is committed. The
-// errors are those of Ask.
+// errors are the same as Ask's.
 func (q *Quorum) Decide(ctx context.Context, decide controller.Decision) error {
 	ask := &question{ctx: ctx, api: -1, decide: decide, done: make(chan answer, 1)}
 	return q.submit(ask).err

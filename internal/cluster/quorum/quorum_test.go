@@ -177,7 +177,8 @@ func register(id int32) *wire.BrokerRegistrationRequest {
 		Listeners: []wire.BrokerRegistrationRequestListener{{Name: "PLAINTEXT", Host: "localhost", Port: 9092}},
 	}
 	for _, f := range metadata.SupportedFeatures() {
-		q.Features = append(q.Features, wire.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
+		q.Features = append(q.Features, wire.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min,
+			MaxSupportedVersion: f.Max})
 	}
 	controller.Serving(q)
 	return q

@@ -206,7 +206,8 @@ func (t *sourceTask) appendLines(chunk *tail.Chunk, batchSize int) error {
 		}
 
 		used = chunk.Offset()
-		t.records = append(t.records, connect.Record{Topic: topic, ValueSchema: t.schema, Value: line, SourcePartition: t.partition})
+		t.records = append(t.records, connect.Record{Topic: topic, ValueSchema: t.schema, Value: line,
+			SourcePartition: t.partition})
 	}
 
 	t.reader.Advance(chunk.Data[:used])
@@ -226,7 +227,8 @@ func (t *sourceTask) explain(err error) error {
 	if !errors.Is(err, tail.ErrChanged) {
 		return err
 	}
-	return fmt.Errorf("%s no longer continues at byte %d: it was truncated or replaced, or the offset is not at the start of a line; "+
+	return fmt.Errorf("%s no longer continues at byte %d: it was truncated or replaced, "+
+		"or the offset is not at the start of a line; "+
 		"stop the connector, and reset or change its offsets; to follow rotation, use LogSource", t.path, t.offset.position)
 }
 

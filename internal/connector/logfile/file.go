@@ -39,7 +39,7 @@ type file struct {
 
 	// The following fields are reset when the file changes.
 	sample   *sample
-	original *file // a compressed file of which this one is a copy
+	original *file // the compressed file that this one was copied from
 	err      error // why it cannot be read
 	warned   bool
 }

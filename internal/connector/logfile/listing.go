@@ -87,7 +87,7 @@ func (t *tracker) names() (names []name) {
 	return names
 }
 
-// readDir returns the paths in a directory, except those of directories.
+// readDir returns the paths in a directory, without its subdirectories.
 func (t *tracker) readDir(dir string) (paths []string) {
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
 		return nil

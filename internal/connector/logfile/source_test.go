@@ -85,7 +85,8 @@ func TestEventsLargerThanAChunkLoseNothing(t *testing.T) {
 func TestRotatedNamesBelongToTheirLog(t *testing.T) {
 	for base, log := range map[string]string{
 		"app.log": "app.log", "app.log.1": "app.log", "app.log.12.gz": "app.log", "app.log-20260131.zst": "app.log",
-		"app.log.2026-01-31_12": "app.log", "app.1.log": "app.log", "app-2026-01-31.0.log.gz": "app.log", "app.log.old": "app.log",
+		"app.log.2026-01-31_12": "app.log", "app.1.log": "app.log", "app-2026-01-31.0.log.gz": "app.log",
+		"app.log.old":  "app.log",
 		"worker-1.log": "worker-1.log", "10.0.0.1.log": "10.0.0.1.log", "app.log.lock": "", ".app.log": "", "app.txt.1": "",
 	} {
 		if got := parseName(base, "*.log").log; got != log {

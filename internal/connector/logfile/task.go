@@ -102,7 +102,7 @@ func (t *task) readLog(ctx context.Context, log []*cursor) *file {
 			continue
 		}
 
-		// The last event of a file must not be overtaken by those of the next.
+		// The next file's events must not overtake the last event of this one.
 		least := nothingEnded
 		if slices.ContainsFunc(log[i+1:], func(newer *cursor) bool { return newer.state == behind }) {
 			least = eventEnded

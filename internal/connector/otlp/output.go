@@ -7,7 +7,7 @@ import (
 	"github.com/klamm/klamm/internal/connector/intake"
 )
 
-// maxOutputBytes limits the records of a request, each of which repeats its resource and its scope.
+// maxOutputBytes limits the records of a request. Each record repeats its resource and its scope.
 const maxOutputBytes = 32 << 20
 
 // output collects the records of a request.

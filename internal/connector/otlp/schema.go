@@ -34,7 +34,7 @@ const (
 	shapeValue        // its field "value", as AnyValue does
 	shapeArray        // its list "values"
 	shapeMap          // its pairs "values"
-	shapePair         // a KeyValue, a list of which becomes an object
+	shapePair         // a KeyValue; a list of them becomes an object
 )
 
 // message describes a message of opentelemetry-proto.

@@ -21,6 +21,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/process/cadence"
 )
 
 const (
@@ -126,7 +128,7 @@ func (f *Fetcher) Open(topic Topic, partition int32, offset int64, ready chan<- 
 	defer f.mu.Unlock()
 
 	f.cursors = append(f.cursors, c)
-	Signal(f.lookup)
+	cadence.Wake(f.lookup)
 	return c
 }
 
@@ -143,7 +145,7 @@ func (c *Cursor) Take(limit int) (batch Batch) {
 		if c.decoding == 0 {
 			c.decoder.start(c.waiting)
 			c.decoding, c.waiting = len(c.waiting.RecordBatches), nil
-			Signal(f.brokers[c.at.broker()])
+			cadence.Wake(f.brokers[c.at.broker()])
 		}
 		f.mu.Unlock()
 		records, err := c.decoder.decode(limit)
@@ -197,7 +199,7 @@ func (f *Fetcher) release(bytes int) {
 
 func (f *Fetcher) signalBrokers() {
 	for _, changed := range f.brokers {
-		Signal(changed)
+		cadence.Wake(changed)
 	}
 }
 
@@ -213,14 +215,6 @@ func (c *Cursor) hasRoom() bool {
 	return f.held < f.o.MemoryBytes || f.starving
 }
 
-// Signal sends on a channel unless it has a signal already.
-func Signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 // delay notes a failure that is retried, of an attempt that began at a time.
 func (c *Cursor) delay(err error, began time.Time) {
 	if c.delayed == nil {
@@ -232,7 +226,7 @@ func (c *Cursor) delay(err error, began time.Time) {
 
 func (c *Cursor) fail(err error) {
 	c.status.Err = c.describe(err)
-	Signal(c.ready)
+	cadence.Wake(c.ready)
 }
 
 func (c *Cursor) describe(err error) error {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/process/cadence"
 )
 
 const (
@@ -84,12 +86,12 @@ func (f *Fetcher) findLeaders(ctx context.Context) (started map[int32]chan struc
 		case c.status.Err != nil:
 		case leader == noLeader:
 			c.delay(reason, began)
-			Signal(f.lookup)
+			cadence.Wake(f.lookup)
 		case f.brokers[leader] == nil:
 			f.brokers[leader] = make(chan struct{}, 1)
 			started[leader] = f.brokers[leader]
 		default:
-			Signal(f.brokers[leader])
+			cadence.Wake(f.brokers[leader])
 		}
 	}
 
@@ -134,7 +136,7 @@ func (f *Fetcher) markStalls() (first error) {
 		isNew := c.status.Stall == nil
 		c.status.Stall = c.describe(c.delayed)
 		if isNew {
-			Signal(c.ready)
+			cadence.Wake(c.ready)
 		}
 		if isNew && first == nil {
 			first = c.status.Stall

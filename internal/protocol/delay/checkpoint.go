@@ -48,7 +48,8 @@ func ParseCheckpoint(offset int64, metadata string) (Checkpoint, error) {
 		return c, nil
 	}
 	if fields[0] != checkpointVersion {
-		return Checkpoint{}, fmt.Errorf("the checkpoint %.80q is not in the format %s; if a newer release wrote it, use that release",
+		return Checkpoint{}, fmt.Errorf("the checkpoint %.80q is not in the format %s; if a newer release wrote it, "+
+			"use that release",
 			metadata, checkpointVersion)
 	}
 
@@ -75,7 +76,9 @@ func (c Checkpoint) Metadata() string {
 
 // Covers reports whether a record is no longer pending.
 func (c Checkpoint) Covers(p Position) bool {
-	return p.Offset < c.Start || slices.ContainsFunc(c.Marks, func(m Mark) bool { return p.Offset < m.End && p.Compare(m.Next) < 0 })
+	return p.Offset < c.Start || slices.ContainsFunc(c.Marks, func(m Mark) bool {
+		return p.Offset < m.End && p.Compare(m.Next) < 0
+	})
 }
 
 // Advance returns a checkpoint that covers what c and mark cover, and all offsets below start.

@@ -128,7 +128,8 @@ func (p *Plan) relieveDir(b *broker, d *dir) obstacle {
 
 	// When all disks fill up together, looking at each replica would take long and find nothing.
 	hasRoom := func(r *rack) bool { return r.room > 0 }
-	if target := p.rules.diskTarget(); d.used > d.Other && b.roomiest(target).room(target) <= 0 && !slices.ContainsFunc(p.racks, hasRoom) {
+	if target := p.rules.diskTarget(); d.used > d.Other && b.roomiest(target).room(target) <= 0 &&
+		!slices.ContainsFunc(p.racks, hasRoom) {
 		return noRoom
 	}
 

@@ -43,9 +43,11 @@ var privateVectors = []privateVector{
 	{1, 1002, &FindTransactionsResponse{ErrorCode: 16, Known: []int32{1}}, "0010 02 00000001 00"},
 	{0, 1003, &ReportLoadRequest{BrokerId: 2, BrokerEpoch: 7,
 		Directories: []ReportLoadRequestDirectory{{Id: directory, Path: "d", Capacity: 9, Free: 8}},
-		Replicas:    []ReportLoadRequestReplica{{TopicId: directory, PartitionIndex: 1, FutureDirectory: -1, Bytes: 3, BytesIn: 4, BytesOut: 5}}},
+		Replicas: []ReportLoadRequestReplica{{TopicId: directory, PartitionIndex: 1, FutureDirectory: -1, Bytes: 3,
+			BytesIn: 4, BytesOut: 5}}},
 		"00000002 0000000000000007 02 " + directoryHex + " 0264 0000000000000009 0000000000000008 00 " +
-			"02 " + directoryHex + " 00000001 0000 ffff 0000000000000003 0000000000000000 0000000000000004 0000000000000005 00 00"},
+			"02 " + directoryHex + " 00000001 0000 ffff 0000000000000003 0000000000000000 0000000000000004 " +
+			"0000000000000005 00 00"},
 	{1, 1003, &ReportLoadResponse{IntervalMs: 3, SendRate: 1, ReceiveRate: 2,
 		Moves: []ReportLoadResponseMove{{TopicId: directory, Path: "d"}}},
 		"0000 00000003 0000000000000001 0000000000000002 02 " + directoryHex + " 00000000 0264 00 00"},

@@ -146,7 +146,7 @@ func (c *groupConsumer) subscribe(ctx context.Context, s subscription) error {
 	return nil
 }
 
-// existingTopics returns those of the subscription that exist. It fails for a topic that the user may not describe.
+// existingTopics returns the subscribed topics that exist. It fails for a topic that the user may not describe.
 func (s subscription) existingTopics(ctx context.Context, cl *client.Client) (names []string, err error) {
 	topics, err := cl.Admin.ListTopicsWithInternal(ctx, s.topics...)
 	if err != nil {

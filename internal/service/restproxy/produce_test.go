@@ -137,9 +137,11 @@ func TestARefusedRecordFailsNoOtherRequest(t *testing.T) {
 	for writer := range writers {
 		writing.Go(func() {
 			for _, value := range numbers(fmt.Sprint(writer, "-"), rounds) {
-				query, status, reason := "?key="+value, 200, ""
+				query := "?key=" + value
+				status, reason := 200, ""
 				if writer == 0 {
-					query, status, reason = "", 422, "has no key"
+					query = ""
+					status, reason = 422, "has no key"
 				}
 				if response, text := p.call("POST /topics/compacted"+query, value); response.StatusCode != status ||
 					!strings.Contains(text, reason) {

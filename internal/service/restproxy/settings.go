@@ -30,7 +30,7 @@ type consumerSettings struct {
 	// The rest is for consumer groups.
 	earliest, readCommitted, autoCommit bool
 	// commitsNext says that the client commits the offset of the next record, as with Strimzi's bridge. With Confluent's proxy,
-	// it commits that of the last one.
+	// it commits the last one's.
 	commitsNext bool
 }
 

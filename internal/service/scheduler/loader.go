@@ -82,7 +82,8 @@ func (l *loader) leader(ctx context.Context, partition int32) (*kgo.Broker, erro
 }
 
 // readSome fetches once, and returns the records of one or more of the first entries.
-func (l *loader) readSome(ctx context.Context, leader *kgo.Broker, partition int32, entries []entry) (found []message, err error) {
+func (l *loader) readSome(ctx context.Context, leader *kgo.Broker, partition int32, entries []entry) (found []message,
+	err error) {
 	l.turns <- struct{}{}
 	defer func() { <-l.turns }()
 

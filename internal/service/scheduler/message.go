@@ -20,7 +20,7 @@ const (
 type message struct {
 	entry
 	recordKey, value []byte
-	headers          []kgo.RecordHeader // without those of the schedule
+	headers          []kgo.RecordHeader // without the schedule's headers
 }
 
 // entryOf returns the entry of a record in a delay topic. Brokers refuse malformed headers, so an error means that the topic is

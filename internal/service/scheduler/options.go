@@ -41,7 +41,8 @@ func Keys() []service.Key {
 	return append([]service.Key{
 		{
 			Name: keyMaxPending, Kind: config.Long, Default: strconv.Itoa(defaultMaxPending),
-			Doc: "How many pending records the scheduler tracks, at 16 bytes each. At the limit it reads no newer ones, and is unhealthy.",
+			Doc: "How many pending records the scheduler tracks, at 16 bytes each. " +
+				"At the limit it reads no newer ones, and is unhealthy.",
 		},
 		{Name: "listeners", Kind: config.List,
 			Doc: "The URLs of /healthz and /metrics, with http or https. By default there are none."},

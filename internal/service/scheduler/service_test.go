@@ -267,7 +267,8 @@ func TestRecordsArriveOnTimeAsTheyWereSent(t *testing.T) {
 		f.send(first, absolute, plain, f.record(0), f.record(time.Second))
 
 		f.await(3)
-		if p := f.pending(); p.Records != 2 || !p.Scheduler || !p.Complete || p.Overdue != 0 || *p.Next[0].Value != "1" || *p.Next[1].Key != "key" {
+		if p := f.pending(); p.Records != 2 || !p.Scheduler || !p.Complete || p.Overdue != 0 || *p.Next[0].Value != "1" ||
+			*p.Next[1].Key != "key" {
 			t.Errorf("pending: %+v", p)
 		}
 
@@ -275,7 +276,8 @@ func TestRecordsArriveOnTimeAsTheyWereSent(t *testing.T) {
 			t.Errorf("a record was %s late", latest)
 		}
 		got := f.arrived["0"][0]
-		if got.Partition != first.Partition || string(got.Key) != "key" || fmt.Sprint(got.Headers) != fmt.Sprint(first.Headers[1:]) {
+		if got.Partition != first.Partition || string(got.Key) != "key" ||
+			fmt.Sprint(got.Headers) != fmt.Sprint(first.Headers[1:]) {
 			t.Errorf("got %+v", got)
 		}
 

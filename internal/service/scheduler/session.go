@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/process/cadence"
 )
 
 const (
@@ -172,7 +173,7 @@ func (s *session) scan() error {
 		p.stall = batch.Stall
 
 		if len(batch.Records) > 0 {
-			fetch.Signal(s.news) // there may be more
+			cadence.Wake(s.news) // there may be more
 		}
 	}
 
@@ -217,7 +218,7 @@ func (s *session) round(ctx context.Context) error {
 		wasBehind := p.behind
 		due := p.take(began.UnixMilli(), max(roundRecords/len(s.partitions), minRoundRecords))
 		if wasBehind && !p.behind {
-			fetch.Signal(s.news) // its cursor was left alone
+			cadence.Wake(s.news) // its cursor was left alone
 		}
 		if len(due) == 0 {
 			continue
@@ -237,7 +238,7 @@ func (s *session) round(ctx context.Context) error {
 		return err
 	}
 	s.metrics.delivered(len(records), time.Since(time.UnixMilli(firstDue)))
-	fetch.Signal(s.news) // the scheduler may have room again
+	cadence.Wake(s.news) // the scheduler may have room again
 
 	s.nextRound = began.Add(roundInterval)
 	for _, p := range changed {

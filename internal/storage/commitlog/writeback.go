@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -78,12 +79,7 @@ func (sw *segmentWriter) throttle() {
 	w.signal() // for the next one that waits
 }
 
-func (w *writeback) signal() {
-	select {
-	case w.drained <- struct{}{}:
-	default:
-	}
-}
+func (w *writeback) signal() { cadence.Wake(w.drained) }
 
 // queueDirty queues a segment up to position to, if that has at least that many dirty bytes. st is held.
 func (sw *segmentWriter) queueDirty(s *segment, to, atLeast int64) {

@@ -103,7 +103,9 @@ func (r *run) balancerStatus() (*balancing.Status, error) {
 
 	status := new(balancing.Status)
 	err = errors.New("the response has no status")
-	a.(*kmsg.ListPartitionReassignmentsResponse).UnknownTags.Each(func(_ uint32, text []byte) { err = json.Unmarshal(text, status) })
+	a.(*kmsg.ListPartitionReassignmentsResponse).UnknownTags.Each(func(_ uint32, text []byte) {
+		err = json.Unmarshal(text, status)
+	})
 	return status, err
 }
 

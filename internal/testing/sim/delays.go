@@ -120,7 +120,8 @@ func (d *delayed) newProducer() *transact.Producer {
 }
 
 // transact writes a record for each delay in one transaction.
-func (d *delayed) transact(ctx context.Context, p *transact.Producer, waits []time.Duration, commit bool) ([]*delayedRecord, error) {
+func (d *delayed) transact(ctx context.Context, p *transact.Producer, waits []time.Duration, commit bool) ([]*delayedRecord,
+	error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	defer context.AfterFunc(ctx, p.Close)()

@@ -30,7 +30,7 @@ func (l *load) fromTheStart(ctx context.Context) error {
 	return l.configureGroup(ctx, sharers, configs...)
 }
 
-// configureGroup sets a group's configs, each of which is key=value.
+// configureGroup sets a group's configs, given as key=value.
 func (l *load) configureGroup(ctx context.Context, group string, configs ...string) error {
 	cl := l.client("admin")
 	defer cl.Close()

@@ -79,7 +79,8 @@ func simulate(t *testing.T, seed uint64) {
 		t.Errorf("seed %d: %s", seed, p)
 	}
 	if len(problems) > 0 {
-		t.Logf("the same faults again: make sim SIMTIME=%s SEED=%d SIMFLAGS='-plain=%t -limits=%t -balanced=%t -queues=%t -faults=%s'",
+		t.Logf("the same faults again: make sim SIMTIME=%s SEED=%d SIMFLAGS='-plain=%t -limits=%t -balanced=%t "+
+			"-queues=%t -faults=%s'",
 			*eachTime, seed, *plain, *limits, *balanced, *queued, *only)
 	}
 	if len(problems) > 0 || *keep {

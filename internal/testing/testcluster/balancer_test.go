@@ -55,7 +55,8 @@ func TestTheBalancerFillsANewNodeAndRebuildsALostOne(t *testing.T) {
 	c.CreateTopic(t, "t", 12, 3)
 	producer := c.Client(t, kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for i := range int32(120) {
-		if err := producer.ProduceSync(t.Context(), &kgo.Record{Partition: i % 12, Value: fmt.Append(nil, i)}).FirstErr(); err != nil {
+		if err := producer.ProduceSync(t.Context(),
+			&kgo.Record{Partition: i % 12, Value: fmt.Append(nil, i)}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -63,7 +64,9 @@ func TestTheBalancerFillsANewNodeAndRebuildsALostOne(t *testing.T) {
 	c.Add(4, "controller.quorum.bootstrap.servers=node1:9093,node2:9093,node3:9093", balancing.KeyInterval+"=100")
 	c.Start(4)
 	balancerStatus(t, c, "the new node is filled", holding(9, 9, 9, 9))
-	balancerStatus(t, c, "no move is left", func(s *balancing.Status) bool { return s.State == balancing.Ready && len(s.Unmet) == 0 })
+	balancerStatus(t, c, "no move is left", func(s *balancing.Status) bool {
+		return s.State == balancing.Ready && len(s.Unmet) == 0
+	})
 
 	moves := balancerMoves(c)
 	for id := range int32(4) {

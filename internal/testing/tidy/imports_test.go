@@ -198,7 +198,8 @@ var allowed = map[string][]string{
 		"service", "spec", "sqlclient", "syntax", "types", "version",
 	},
 	"service/restproxy": {"access", "client", "config", "delay", "jsonscan", "registryclient", "schema", "service", "version"},
-	"service/services":  {"connect", "console", "herder", "registry", "registryclient", "restproxy", "scheduler", "service", "sql"},
+	"service/services": {"connect", "console", "herder", "registry", "registryclient", "restproxy", "scheduler", "service",
+		"sql"},
 
 	"connector": {
 		"file", "httpsink", "jdbc", "logfile", "mqtt", "mysql", "otlp", "postgres", "rabbitmq", "search", "storage", "syslog",
@@ -236,7 +237,8 @@ var allowed = map[string][]string{
 }
 
 // basic lists the packages that every other may import.
-var basic = []string{"kafka/backoff", "process/budget", "process/cadence", "protocol/balancing", "protocol/code", "protocol/delay", "protocol/text"}
+var basic = []string{"kafka/backoff", "process/budget", "process/cadence", "protocol/balancing", "protocol/code",
+	"protocol/delay", "protocol/text"}
 
 // embedding lists the packages under internal that the module's root package may import.
 var embedding = []string{"config", "disk", "faults", "memnet", "node", "nodeconfig"}

@@ -84,7 +84,7 @@ func (c *cluster) createTopic(ctx context.Context, name string) error {
 	})
 }
 
-// fill writes records with keys like those of a load.
+// fill writes records with the same kind of keys as a load.
 func (c *cluster) fill(ctx context.Context, topic string, count, bytes int) error {
 	value := make([]byte, bytes)
 	promise := kgo.AbortingFirstErrPromise(c.client)
@@ -174,7 +174,8 @@ func (c *cluster) verify(ctx context.Context, topic string, count int) error {
 
 		for r := range fetches.RecordsAll() {
 			if want := fmt.Sprint(r.Offset*partitions + int64(r.Partition)); string(r.Key) != want {
-				return fmt.Errorf("%s/%d has the key %s at offset %d, where %s belongs", topic, r.Partition, r.Key, r.Offset, want)
+				return fmt.Errorf("%s/%d has the key %s at offset %d, where %s belongs", topic, r.Partition, r.Key,
+					r.Offset, want)
 			}
 			read++
 		}

@@ -222,7 +222,7 @@ func verifyAll(ctx context.Context, c *cluster, loads []*load, archived int) err
 	return nil
 }
 
-// checkLatency compares the p99 of the first step with that of all others together.
+// checkLatency compares the p99 of the first step with the p99 of all other steps together.
 func checkLatency(l *load, steps []step, marks []int, slowdown float64) error {
 	var each []string
 	for i, s := range steps {
@@ -231,7 +231,8 @@ func checkLatency(l *load, steps []step, marks []int, slowdown float64) error {
 
 	moving := l.p99(marks[1], marks[len(steps)])
 	ratio := float64(moving) / float64(l.p99(marks[0], marks[1]))
-	figures := fmt.Sprintf("p99 %v, %.2f times that at rest (%s)", moving.Round(100*time.Microsecond), ratio, strings.Join(each, ", "))
+	figures := fmt.Sprintf("p99 %v, %.2f times that at rest (%s)", moving.Round(100*time.Microsecond), ratio,
+		strings.Join(each, ", "))
 	if slowdown > 0 && ratio > slowdown {
 		return fmt.Errorf("%s has %s", l.name, figures)
 	}

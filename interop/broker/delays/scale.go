@@ -34,7 +34,9 @@ func (c *cluster) checkScale(ctx context.Context) error {
 		costs = append(costs, measured)
 	}
 
-	base, many, tenfold := costs[0], costs[1], costs[2]
+	base := costs[0]
+	many := costs[1]
+	tenfold := costs[2]
 	manyBytes, tenfoldBytes := many.memory-base.memory, tenfold.memory-base.memory
 	report("memory", manyBytes <= maxBytesPerMillion*int64(max(c.records/1_000_000, 1)),
 		fmt.Sprintf("%d records add %d MiB to the scheduler's %d MiB", c.records, manyBytes>>20, base.memory>>20))

@@ -65,7 +65,8 @@ func main() {
 	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().UnixNano()), "seed of the pairs")
 	flag.BoolVar(&o.loopback, "loopback", false, "use no network namespaces and mount no disks, even with the rights to do so")
 	flag.BoolVar(&o.secure, "secure", false, "all nodes and half of the clients log in over TLS, and users get and lose permissions and passwords during each fault; Klamm only")
-	flag.BoolVar(&o.balancer, "balancer", false, "the balancer rebuilds nodes within a second, and drains are among the faults; needs -nodes 4 or more")
+	flag.BoolVar(&o.balancer, "balancer", false,
+		"the balancer rebuilds nodes within a second, and drains are among the faults; needs -nodes 4 or more")
 	flag.StringVar(&o.command, "command", "", "instead of our own load, run this shell command, with BOOTSTRAP, NODES and RF set; the faults happen in turn while it runs")
 	flag.StringVar(&o.clients, "clients", "", "instead of our own load, these clients produce, consume and run transactions during the faults: java,librdkafka,franz-go")
 	flag.DurationVar(&o.deadline, "deadline", 2*time.Hour, "time that all may take")

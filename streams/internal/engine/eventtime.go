@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -93,7 +93,7 @@ func (s *session) pollBounds() {
 	s.running.Go(func() {
 		next.bounds, next.err = s.in.readBounds(s.ctx, s.currentWriters())
 		p.results <- next
-		fetch.Signal(s.wake)
+		cadence.Wake(s.wake)
 	})
 }
 

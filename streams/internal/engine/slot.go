@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/klamm/klamm/internal/kafka/fetch"
+	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -114,7 +115,7 @@ func (s *session) restore(ctx context.Context, sl *slot) (err error) {
 	}
 
 	sl.restored.Store(true)
-	fetch.Signal(s.wake)
+	cadence.Wake(s.wake)
 	return nil
 }
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/internal/kafka/member"
+	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -126,7 +126,7 @@ func (m *Member) Applied(a Assignment) {
 	defer m.mu.Unlock()
 	if a.Version == m.assignment.Version && len(m.claimed) > len(a.Active) {
 		m.claimed = a.Active
-		fetch.Signal(m.released)
+		cadence.Wake(m.released)
 	}
 }
 
@@ -146,7 +146,7 @@ func (m *Member) assign(a Assignment) {
 			m.claimed = append(m.claimed, id)
 		}
 	}
-	fetch.Signal(m.o.Changed)
+	cadence.Wake(m.o.Changed)
 }
 
 func (m *Member) claims() []task.ID {

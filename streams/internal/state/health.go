@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/klamm/klamm/internal/process/cadence"
 )
 
 // ErrDamaged says that the files of a database are damaged or missing. After [SetAside], the directory can be used again.
@@ -70,8 +72,8 @@ func (h *health) listener() *pebble.EventListener {
 				_ = h.check(err)
 			}
 		},
-		FlushEnd:      func(pebble.FlushInfo) { signal(h.flushed) },
-		CompactionEnd: func(pebble.CompactionInfo) { signal(h.compacted) },
+		FlushEnd:      func(pebble.FlushInfo) { cadence.Wake(h.flushed) },
+		CompactionEnd: func(pebble.CompactionInfo) { cadence.Wake(h.compacted) },
 	}
 }
 
@@ -99,11 +101,4 @@ func classify(err error) error {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

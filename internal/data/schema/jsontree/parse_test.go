@@ -53,7 +53,8 @@ func FuzzParseAgreesWithEncodingJSON(f *testing.F) {
 }
 
 func TestAPlainStringIsReadAsTheParserReadsIt(t *testing.T) {
-	for _, text := range []string{`""`, `"`, `"a"`, `"Zoë"`, `"a\n"`, `"a" `, `"a"b"`, "\"\xff\"", "\"\t\"", `"more than sixteen bytes of text"`} {
+	for _, text := range []string{`""`, `"`, `"a"`, `"Zoë"`, `"a\n"`, `"a" `, `"a"b"`, "\"\xff\"", "\"\t\"",
+		`"more than sixteen bytes of text"`} {
 		got, err := jsontree.ReadPayload([]byte(text))
 		want, wantErr := jsontree.ReadPayload([]byte(" " + text)) // which only the parser reads
 		if got.Kind != want.Kind || got.Text != want.Text || (err == nil) != (wantErr == nil) {

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/internal/service/sql/catalog"
 	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/format"
@@ -87,7 +88,7 @@ func (s *Supervisor) Run(ctx context.Context, e *engine.Engine) {
 				wanted[q.Application] = q
 			}
 			if s.reconcile(ctx, wanted, &running, ended) || known == nil || hasLost(known, wanted) {
-				signal(s.sweeps)
+				cadence.Wake(s.sweeps)
 			}
 			known = wanted
 		} else {
@@ -109,13 +110,6 @@ func hasLost(before, now map[string]*catalog.Query) bool {
 		}
 	}
 	return false
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }
 
 // reconcile stops the jobs that are outdated, and starts the missing ones. It waits for neither: a job signals ended when it has
@@ -142,7 +136,7 @@ func (s *Supervisor) reconcile(ctx context.Context, wanted map[string]*catalog.Q
 		running.Go(func() {
 			j.run(jobCtx)
 			j.ended.Store(true)
-			signal(ended)
+			cadence.Wake(ended)
 		})
 	}
 	return gone
