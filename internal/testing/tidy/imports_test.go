@@ -162,6 +162,7 @@ var allowed = map[string][]string{
 	"service/sql/plan":     {"check", "eval", "format", "settings", "syntax", "timeformat", "types"},
 	"service/sql/spill":    {"client", "types"},
 	"service/sql/bounded":  {"check", "eval", "function", "plan", "spill", "syntax", "types"},
+	"service/sql/optimize": {"check", "eval", "function", "meter", "plan", "syntax", "types"},
 	"service/sql/exec": {
 		"bounded", "spill",
 		"check", "client", "eval", "format", "function", "meter", "plan", "schema", "settings", "syntax", "timeformat",
@@ -169,9 +170,8 @@ var allowed = map[string][]string{
 	},
 	"service/sql/catalog": {"client", "plan", "settings", "statelog", "types"},
 	"service/sql/engine": {
-		"spill",
-		"catalog", "check", "client", "eval", "exec", "format", "function", "meter", "plan", "schema", "settings",
-		"statelog", "syntax", "types",
+		"catalog", "check", "client", "eval", "exec", "format", "function", "meter", "optimize", "plan", "schema",
+		"settings", "spill", "statelog", "syntax", "types",
 	},
 	"service/sql/supervisor": {
 		"backoff", "catalog", "client", "engine", "exec", "format", "meter", "settings", "syntax",

@@ -268,6 +268,12 @@ var suites = []suite{
 		long:  []string{"QUERIES=10000"},
 	},
 	{
+		name: "sql-tpch", folder: "sql/tpc", seconds: 15, broker: givenBroker, klammOnly: true,
+		needs: []*need{clientsOf("sql/tpc", venv)},
+		short: []string{"SCALE=0.01"},
+		long:  []string{"SCALE=0.1"},
+	},
+	{
 		name: "sql-postgres", folder: "sql/postgres", seconds: 15, broker: givenBroker, klammOnly: true,
 		needs: []*need{psql, clientsOf("sql/postgres", venv, maven)},
 	},

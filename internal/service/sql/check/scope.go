@@ -17,6 +17,10 @@ type Column struct {
 	IsRowTime bool
 	// Placeholder marks a stand-in for the unknown columns of an empty topic.
 	Placeholder bool
+	// IsStored marks a column of a stream, a table or a topic, as opposed to the result of an inner query.
+	IsStored bool
+	// Merged marks a column that USING has merged with another, so that only its qualified name means it.
+	Merged bool
 }
 
 // Scope lists the columns of a row, in order.
@@ -29,14 +33,32 @@ func (s Scope) Expr(index int) *Expr {
 	return e
 }
 
-// Qualifier returns the qualifier that a name refers to.
-func (s Scope) Qualifier(name syntax.Name) (string, error) {
-	var known []string
+// IsRowTime reports whether an expression is a column with Column.IsRowTime.
+func (e *Expr) IsRowTime() bool { return e.isRowTime }
+
+func (s Scope) qualifiers() (known []string) {
 	for _, c := range s {
 		if c.Qualifier != "" && !slices.Contains(known, c.Qualifier) {
 			known = append(known, c.Qualifier)
 		}
 	}
+	return known
+}
+
+// Has reports whether a column belongs to this scope rather than to an outer query's: it has the column's qualifier, or
+// without one, its name.
+func (s Scope) Has(c *syntax.Column) bool {
+	if c.Qualifier.Value == "" {
+		return c.Name.Find(len(s), func(i int) string { return s[i].Name }) != nil
+	}
+
+	known := s.qualifiers()
+	return c.Qualifier.Find(len(known), func(i int) string { return known[i] }) != nil
+}
+
+// Qualifier returns the qualifier that a name refers to.
+func (s Scope) Qualifier(name syntax.Name) (string, error) {
+	known := s.qualifiers()
 	if found := name.Find(len(known), func(i int) string { return known[i] }); len(found) > 0 {
 		return known[found[0]], nil
 	}
@@ -54,13 +76,16 @@ func (s Scope) Resolve(c *syntax.Column) (_ int, err error) {
 	}
 	names, isEmptyTopic := make([]string, len(s)), false
 	for i, column := range s {
-		if qualifier == "" || column.Qualifier == qualifier {
+		if qualifier == "" && !column.Merged || qualifier != "" && column.Qualifier == qualifier {
 			names[i], isEmptyTopic = column.Name, isEmptyTopic || column.Placeholder
 		}
 	}
 	found := c.Name.Find(len(s), func(i int) string { return names[i] })
 	if len(found) == 1 {
 		return found[0], nil
+	}
+	if len(found) > 1 && s[found[0]].Name == s[found[1]].Name && s[found[0]].Qualifier == s[found[1]].Qualifier {
+		return 0, c.Pos.Errorf("the column %s is ambiguous, because its source has two; give one another name with AS", c.Text)
 	}
 	if len(found) > 1 {
 		choices := make([]string, len(found))

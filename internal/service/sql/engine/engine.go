@@ -245,6 +245,8 @@ type execution struct {
 	sql     string
 	// topicIDs has the topics whose rights were checked.
 	topicIDs map[string][16]byte
+	// inferred has the topics whose columns were inferred, so that each use in a query sees the same.
+	inferred map[string]*plan.Source
 }
 
 func (x *execution) execute(statement syntax.Statement) (Result, error) {

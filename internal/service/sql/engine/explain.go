@@ -41,7 +41,7 @@ func (x *execution) explained(s *syntax.Explain) (_ object, err error) {
 		}
 		return x.queryEntity(c.Queries[ids[found[0]]]), nil
 	case *syntax.Select:
-		p, err = x.planner.Query(statement)
+		p, err = x.plan(statement)
 	case *syntax.CreateSource:
 		if statement.As != nil {
 			p, _, err = x.planner.CreateAs(statement)

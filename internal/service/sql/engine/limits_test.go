@@ -65,7 +65,7 @@ func TestARowOrAValueBeyondItsLimitIsNamed(t *testing.T) {
 	for sql, want := range map[string]string{
 		"SELECT " + numbered("s AS c%d", 100) + " FROM big":                                              rowLimit,
 		"SELECT " + numbered("s AS c%d", 100) + " FROM big EMIT CHANGES":                                 rowLimit,
-		"SELECT COUNT(*) FROM big GROUP BY " + strings.Repeat("s,", 100) + "s":                           rowLimit,
+		"SELECT COUNT(*) FROM big GROUP BY " + numbered("IFNULL(s, '%d')", 101):                          rowLimit,
 		"SELECT LPAD('', 16000000, CHR(1))":                                                              rowLimit,
 		"SELECT " + structs:                                                                              rowLimit,
 		"SELECT LEN(TO_JSON_STRING(" + structs + "))":                                                    valueLimit,

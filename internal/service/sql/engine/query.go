@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/exec"
 	"github.com/klamm/klamm/internal/service/sql/meter"
+	"github.com/klamm/klamm/internal/service/sql/optimize"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/spill"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
@@ -42,8 +43,28 @@ type Query struct {
 
 func (*Query) isResult() {}
 
-func (x *execution) query(s *syntax.Select) (Result, error) {
+// plan plans a query, and optimizes it if it is a pull query.
+func (x *execution) plan(s *syntax.Select) (*plan.Plan, error) {
 	p, err := x.planner.Query(s)
+	if err != nil || p.Mode != plan.Pull {
+		return p, err
+	}
+
+	return p, optimize.Plan(p, optimize.Options{Functions: x.Functions, Meter: x.meter, Records: x.countRecords})
+}
+
+// countRecords returns the number of offsets in a topic, which is the most records that it can have.
+func (x *execution) countRecords(topic string) (count int64, err error) {
+	spans, err := x.Cluster.Spans(x.ctx, topic, exec.Everything())
+	for _, span := range spans {
+		count += span.End - span.Start
+	}
+
+	return count, err
+}
+
+func (x *execution) query(s *syntax.Select) (Result, error) {
+	p, err := x.plan(s)
 	if err != nil {
 		return nil, err
 	}

@@ -79,9 +79,12 @@ func (x *execution) resolve(name syntax.Name) (*plan.Source, int32, error) {
 		sources := x.sourcesOf(topics)
 		all := slices.Concat(sources, topics)
 		found := name.Find(len(all), func(i int) string { return all[i] })
+		local, hasSchema := name.CutSchema("public")
 		switch {
 		case listErr != nil:
 			return nil, 0, listErr
+		case len(found) == 0 && hasSchema:
+			return x.resolve(local)
 		case len(found) == 0 && errors.Is(err, ErrNoTopic):
 			advice := syntax.Suggest(name.Value, all, "SHOW TOPICS, SHOW STREAMS and SHOW TABLES list them")
 			return nil, 0, name.Pos.Errorf("there is no stream, table or topic %s; %s", syntax.Shorten(name.Spelling), advice)
@@ -96,8 +99,19 @@ func (x *execution) resolve(name syntax.Name) (*plan.Source, int32, error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	source, err := x.infer(topic)
-	return source, t.Partitions, err
+
+	if x.inferred[topic] == nil {
+		source, err := x.infer(topic)
+		if err != nil {
+			return nil, 0, err
+		}
+		if x.inferred == nil {
+			x.inferred = map[string]*plan.Source{}
+		}
+		x.inferred[topic] = source
+	}
+
+	return x.inferred[topic], t.Partitions, nil
 }
 
 // infer returns the stream for a topic, from its first and last records. If it has none, its subject in the registry decides.

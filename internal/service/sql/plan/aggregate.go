@@ -11,13 +11,16 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 )
 
+// windowBounds is the number of columns that an Aggregate has for the bounds of a window.
+const windowBounds = 2
+
 // explode adds the step that computes the table functions of a selection, if it has any.
 func (p *Planner) explode(r relation, l *selection) (_ relation, err error) {
 	call := l.find(check.OpExplode)
 	switch {
 	case call == nil:
 		return r, nil
-	case l.find(check.OpAggregate) != nil || l.having != nil:
+	case p.mode != Pull && (l.find(check.OpAggregate) != nil || l.having != nil):
 		return r, call.Errorf("%s cannot be in a query with aggregates; create a stream with it, and aggregate that", call.Name)
 	case r.Table && p.mode != Pull:
 		return r, call.Errorf("%s would give a table several rows for a key; declare the topic as a stream", call.Name)
@@ -28,8 +31,10 @@ func (p *Planner) explode(r relation, l *selection) (_ relation, err error) {
 		if e.Op != check.OpExplode {
 			return nil
 		}
-		if inner := e.Args[0].Find(check.OpExplode); inner != nil {
-			err = inner.Errorf("table functions cannot be nested; create a stream with the inner one")
+		for _, arg := range e.Args {
+			if inner := arg.Find(check.OpExplode); inner != nil {
+				err = inner.Errorf("table functions cannot be nested; create a stream with the inner one")
+			}
 		}
 		explode.Exprs, r.Width = append(explode.Exprs, e), r.Width+1
 		return at(e, r.Width-1)
@@ -47,10 +52,15 @@ func at(e *check.Expr, index int) *check.Expr {
 // aggregate adds the step for GROUP BY and the aggregate functions of a selection, if it has any.
 func (p *Planner) aggregate(r relation, s *syntax.Select, l *selection) (_ relation, err error) {
 	call := l.find(check.OpAggregate)
-	switch {
-	case call == nil && s.GroupBy == nil && (l.having != nil || s.Window != nil):
+	isGrouped := s.GroupBy != nil || s.GroupingSets != nil || p.Standard && p.mode == Pull && l.having != nil
+	switch grouping := l.find(check.OpGrouping); {
+	case grouping != nil && !isGrouped:
+		return r, grouping.Errorf("GROUPING needs GROUP BY; add one")
+	case s.Window != nil && s.GroupingSets != nil:
+		return r, s.Window.Pos.Errorf("WINDOW with ROLLUP, CUBE or GROUPING SETS is not supported; group by DATE_BIN instead")
+	case call == nil && !isGrouped && (l.having != nil || s.Window != nil):
 		return r, s.Pos.Errorf("HAVING and WINDOW need GROUP BY; add one, or use WHERE")
-	case call == nil && s.GroupBy == nil:
+	case call == nil && !isGrouped:
 		return r, nil
 	case call == nil && p.mode != Pull:
 		return r, s.Pos.Errorf("GROUP BY needs an aggregate function in SELECT or HAVING; to change the key, use PARTITION BY")
@@ -58,12 +68,12 @@ func (p *Planner) aggregate(r relation, s *syntax.Select, l *selection) (_ relat
 		return r, call.Errorf("a table needs a key, so %s needs GROUP BY; for one total, select a constant and group by it", call)
 	case s.Window != nil && r.Table && p.mode != Pull:
 		return r, s.Window.Pos.Errorf("a table cannot be divided into windows; declare the topic as a stream")
-	case Is[*Explode](r.Step):
+	case p.mode != Pull && Is[*Explode](r.Step):
 		return r, s.Pos.Errorf("a table function cannot be in a query with GROUP BY; create a stream with it, and group that")
 	}
 	op := &Aggregate{Final: s.Emit == syntax.EmitFinal}
 	step := &Step{Op: op, Inputs: []*Step{r.Step}, Table: true, Name: p.name("aggregate")}
-	if op.GroupBy, err = p.groupKeys(r, s, l); err != nil {
+	if op.GroupBy, op.Sets, err = p.groupKeys(r, s, l); err != nil {
 		return r, err
 	}
 	op.Repartition = p.mode != Pull && (!r.hasKey(op.GroupBy) || r.window != nil || r.Table || !r.placement.isRegular())
@@ -73,40 +83,33 @@ func (p *Planner) aggregate(r relation, s *syntax.Select, l *selection) (_ relat
 	if i := slices.IndexFunc(op.Functions(), func(e *check.Expr) bool { return e.Distinct }); i >= 0 && s.Window != nil && s.Window.Kind == syntax.Session {
 		return r, op.Calls[i].Expr.Errorf("DISTINCT does not work in sessions; use COUNT_DISTINCT or COLLECT_SET")
 	}
-	op.Having, step.Width = l.having, len(op.GroupBy)+len(op.Calls)+2
-	out := relation{Step: step, bounds: step.Width - 2}
+
+	out := relation{Step: step, bounds: len(op.GroupBy) + len(op.Calls)}
+	step.Width = out.bounds + windowBounds
+	if op.Sets != nil {
+		step.Width++
+	}
 	for i, e := range op.GroupBy {
 		out.keys = append(out.keys, keyOf(at(e, i)))
 	}
 	if s.Window != nil {
 		err = out.setWindow(*s.Window)
 	}
-	return out, err
-}
+	if err != nil || p.mode != Pull {
+		op.Having = l.having
+		return out, err
+	}
 
-// groupKeys checks GROUP BY. In a pull query it may refer to the columns of the result, as in standard SQL.
-func (p *Planner) groupKeys(r relation, s *syntax.Select, l *selection) (keys []*check.Expr, err error) {
-	if p.mode != Pull {
-		return p.keyExprs(s.GroupBy, r.scope, "GROUP BY")
+	input := &attacher{Planner: p, relation: r}
+	step.ReplaceExprs(input.attach)
+	step.Inputs[0] = input.Step
+	if input.err != nil || l.having == nil {
+		return out, input.err
 	}
-	for _, by := range s.GroupBy {
-		exprs, err := p.keyExprs([]syntax.Expr{by}, r.scope, "GROUP BY")
-		if _, isLiteral := by.(*syntax.Literal); err != nil || isLiteral {
-			index, referenceErr := l.reference(by)
-			if err = cmp.Or(referenceErr, err); referenceErr == nil && index >= 0 {
-				e := l.items[index].Expr
-				p.Meter.Hold(e.TreeSize())
-				if exprs, err = []*check.Expr{e}, checkKeyType(e); e.Find(check.OpAggregate) != nil || usesBeyond(e, r.Width) {
-					err = by.Source().Pos.Errorf("GROUP BY cannot use %s, which is computed from a group", e)
-				}
-			}
-		}
-		if err != nil {
-			return nil, err
-		}
-		keys = append(keys, exprs...)
-	}
-	return keys, nil
+
+	having := &Filter{Condition: l.having}
+	l.having = nil
+	return p.apply(out, having)
 }
 
 func usesBeyond(e *check.Expr, width int) bool {
@@ -126,7 +129,7 @@ func (p *Planner) collectAggregates(step *Step, l *selection, width int) (err er
 		p.Meter.Check()
 		if e.Op == check.OpAggregate && computed.Index(e) < 0 {
 			computed.Add(e)
-			op.Calls = append(op.Calls, AggregateCall{Expr: e})
+			op.Calls = append(op.Calls, aggregateCall(e))
 			err = cmp.Or(err, p.checkAggregate(e, step.Inputs[0], width))
 		}
 		return nil
@@ -138,6 +141,13 @@ func (p *Planner) collectAggregates(step *Step, l *selection, width int) (err er
 			return at(e, i)
 		}
 		switch {
+		case e.Op == check.OpBound && len(e.Args) > 0 && e.Args[0].Op == check.OpConstant:
+			return e // even if it is a key too
+		case e.Op == check.OpGrouping:
+			bits, groupingErr := grouping(e, op)
+			p.Meter.Hold(bits.TreeSize())
+			err = cmp.Or(err, groupingErr)
+			return bits
 		case e.Op != check.OpColumn:
 			return nil
 		case e.Index < width:
@@ -152,6 +162,11 @@ func (p *Planner) checkAggregate(e *check.Expr, input *Step, width int) error {
 	for _, arg := range e.Args {
 		if inner := arg.Find(check.OpAggregate); inner != nil {
 			return inner.Errorf("aggregate functions cannot be nested; create a table with the inner one")
+		}
+	}
+	for _, op := range []syntax.Operator{check.OpWindow, check.OpGrouping, check.OpExplode} {
+		if inner := e.Find(op); inner != nil {
+			return inner.Errorf("an aggregate function cannot use %s; compute it in a subquery", inner)
 		}
 	}
 	switch {

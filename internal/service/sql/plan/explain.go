@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,52 +20,91 @@ func (p *Plan) Explain() string {
 	if p.Sink != nil {
 		head = fmt.Sprintf("WRITE %s to topic %s: %s", p.Sink.Noun(), p.Sink.Topic, Describe(p.Sink.Columns))
 	}
-	lines, _ := explainStep(p.Root, len(p.Sources()) > 1)
+
+	x := &explainer{qualify: len(p.Sources()) > 1, shared: map[int]labels{}, outer: map[int]string{}}
+	lines, _ := x.step(p.Root)
 	return head + "\n  " + strings.Join(lines, "\n  ") + "\n"
+}
+
+// explainer describes the steps of one plan.
+type explainer struct {
+	// qualify says that the name of a column needs the name of its source.
+	qualify bool
+	// shared has the columns of each Shared that was described, and outer the value of each slot.
+	shared map[int]labels
+	outer  map[int]string
 }
 
 // labels says what each column of a row holds. A stored plan has no names for them.
 type labels []string
 
 func (l labels) at(index int) string {
-	if index < len(l) {
+	if index < len(l) && l[index] != "" {
 		return l[index]
 	}
 	return fmt.Sprint("#", index)
 }
 
-func explainStep(s *Step, qualify bool) (lines []string, out labels) {
+func (x *explainer) step(s *Step) (lines []string, out labels) {
+	if shared, ok := s.Op.(*Shared); ok && x.shared[shared.ID] != nil {
+		return []string{fmt.Sprintf("SHARED %d, as above", shared.ID)}, x.shared[shared.ID]
+	}
+
 	var in, right labels
 	for i, input := range s.Inputs {
-		below, columns := explainStep(input, qualify)
+		if join, ok := s.Op.(*DependentJoin); ok && i == 1 {
+			for _, b := range join.Bindings {
+				x.outer[b.Slot] = x.expr(in, b.Expr)
+			}
+		}
+
+		below, columns := x.step(input)
 		for _, line := range below {
 			lines = append(lines, "  "+line)
 		}
-		columns = append(columns, make(labels, max(input.Width-len(columns), 0))...)[:input.Width]
-		if in = append(in, columns...); i == 1 {
+
+		in = append(in, columns...)
+		if i == 1 {
 			right = columns
 		}
 	}
-	text, out := explainOperator(s, in, right, qualify)
-	return append([]string{strings.TrimSpace(text)}, lines...), out
+
+	text, out := x.operator(s, in, right)
+	if s.Estimate > 0 && (Is[*Read](s) || len(s.Inputs) > 1) {
+		text += fmt.Sprintf(" (estimated rows: %.0f)", s.Estimate)
+	}
+
+	return append([]string{strings.TrimSpace(text)}, lines...), out.fitted(s.Width)
 }
 
-func explainOperator(s *Step, in, right labels, qualify bool) (text string, out labels) {
+// fitted returns exactly width labels. It shortens long ones, which could otherwise double with each step.
+func (l labels) fitted(width int) labels {
+	const longest = 1000
+
+	out := make(labels, width)
+	for i := range min(width, len(l)) {
+		if out[i] = l[i]; len(l[i]) > longest {
+			out[i] = syntax.Shorten(l[i])
+		}
+	}
+
+	return out
+}
+
+func (x *explainer) operator(s *Step, in, right labels) (text string, out labels) {
 	switch op := s.Op.(type) {
 	case *Read:
-		return explainRead(op, qualify)
-	case *Values:
-		return "SINGLE", nil
+		return explainRead(op, x.qualify)
 	case *Filter:
-		return "FILTER " + in.expr(op.Condition), in
+		return "FILTER " + x.expr(in, op.Condition), in
 	case *Project:
-		out = in.all(op.Exprs)
+		out = x.all(in, op.Exprs)
 		return "PROJECT " + out.String(), out
 	case *Explode:
-		exprs := in.all(op.Exprs)
-		return "EXPLODE " + exprs.String(), slices.Concat(in, exprs)
+		exprs := x.all(in, op.Exprs)
+		return "EXPLODE " + exprs.String(), slices.Concat(in, exprs, labels{"ORDINALITY"})
 	case *Rekey:
-		text = "REKEY " + in.all(op.Exprs).String()
+		text = "REKEY " + x.all(in, op.Exprs).String()
 		if op.Repartition {
 			text += ", through an internal topic"
 		}
@@ -74,14 +112,10 @@ func explainOperator(s *Step, in, right labels, qualify bool) (text string, out 
 			text += " with the partitioner " + string(s.Keys.Partitioner)
 		}
 	case *KeyJoin:
-		return explainKeyJoin(op, in), slices.Concat(in, labels{"ROWKEY"})
-	case *Join:
-		text = explainJoin(op, in, right)
+		return x.keyJoin(op, in), slices.Concat(in, labels{"ROWKEY"})
 	case *Aggregate:
-		out = slices.Concat(in.all(op.GroupBy), in.all(op.Functions()), labels{"WINDOWSTART", "WINDOWEND"})
-		return "AGGREGATE " + explainAggregate(op, in, out), out
-	case *Distinct:
-		text = "DISTINCT"
+		out = slices.Concat(x.all(in, op.GroupBy), x.calls(in, op.Calls), labels{"WINDOWSTART", "WINDOWEND", "SET"})
+		return "AGGREGATE " + x.aggregate(op, in, out), out
 	case *Sort:
 		var keys labels
 		for _, o := range op.Order {
@@ -99,6 +133,8 @@ func explainOperator(s *Step, in, right labels, qualify bool) (text string, out 
 		}
 	case *Unknown:
 		text = op.Name
+	default:
+		return x.bounded(s, in, right)
 	}
 	return text, in
 }
@@ -116,10 +152,10 @@ func explainRead(s *Read, qualify bool) (text string, out labels) {
 	return fmt.Sprintf("READ %s as %s", text, s.Source.Value.Format), out
 }
 
-func explainKeyJoin(j *KeyJoin, in labels) string {
+func (x *explainer) keyJoin(j *KeyJoin, in labels) string {
 	text := fmt.Sprintf("JOIN %s on the keys", j.Kind)
 	if j.ForeignKey != nil {
-		text = fmt.Sprintf("JOIN %s on %s = the key", j.Kind, in.all(j.ForeignKey))
+		text = fmt.Sprintf("JOIN %s on %s = the key", j.Kind, x.all(in, j.ForeignKey))
 	}
 	if j.Within != nil {
 		text += fmt.Sprintf(" within %s before and %s after", j.Within.Before, j.Within.After)
@@ -127,25 +163,13 @@ func explainKeyJoin(j *KeyJoin, in labels) string {
 	return text
 }
 
-func explainJoin(j *Join, in, right labels) string {
-	var leftKeys, rightKeys, conditions labels
-	for _, k := range j.Keys {
-		leftKeys = append(leftKeys, in.expr(k.Left))
-		rightKeys = append(rightKeys, right.expr(k.Right))
-	}
-	if j.Keys != nil {
-		conditions = append(conditions, fmt.Sprintf("%s = %s", leftKeys, rightKeys))
-	}
-	if j.Condition != nil {
-		conditions = append(conditions, in.expr(j.Condition))
-	}
-	return fmt.Sprintf("JOIN %s on %s", j.Kind, cmp.Or(strings.Join(conditions, " and "), "TRUE"))
-}
-
-func explainAggregate(s *Aggregate, in, out labels) string {
-	text := in.all(s.Functions()).String()
+func (x *explainer) aggregate(s *Aggregate, in, out labels) string {
+	text := x.calls(in, s.Calls).String()
 	if len(s.GroupBy) > 0 {
-		text += " by " + in.all(s.GroupBy).String()
+		text += " by " + x.all(in, s.GroupBy).String()
+	}
+	if s.Sets != nil {
+		text += fmt.Sprintf(" in %d grouping sets", len(s.Sets))
 	}
 	if w := s.Window; w != nil && w.Kind == syntax.Counting {
 		text += fmt.Sprintf(" in windows of %d rows", w.Rows)
@@ -159,7 +183,7 @@ func explainAggregate(s *Aggregate, in, out labels) string {
 		}
 	}
 	if s.Having != nil {
-		text += " having " + out.expr(s.Having)
+		text += " having " + x.expr(out, s.Having)
 	}
 	if s.Final {
 		text += ", only final results"
@@ -170,18 +194,20 @@ func explainAggregate(s *Aggregate, in, out labels) string {
 // String returns the labels as a list.
 func (l labels) String() string { return strings.Join(l, ", ") }
 
-func (l labels) all(exprs []*check.Expr) (texts labels) {
+func (x *explainer) all(l labels, exprs []*check.Expr) (texts labels) {
 	for _, e := range exprs {
-		texts = append(texts, l.expr(e))
+		texts = append(texts, x.expr(l, e))
 	}
 	return texts
 }
 
-func (l labels) expr(e *check.Expr) string {
-	args := l.all(e.Args)
+func (x *explainer) expr(l labels, e *check.Expr) string {
+	args := x.all(l, e.Args)
 	switch e.Op {
 	case check.OpColumn:
 		return l.at(e.Index)
+	case check.OpOuter:
+		return "outer " + x.outer[e.Index]
 	case check.OpConstant:
 		if text, ok := e.Value.V.(string); ok {
 			return "'" + syntax.Shorten(text) + "'"

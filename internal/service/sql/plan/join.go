@@ -2,73 +2,13 @@ package plan
 
 import (
 	"fmt"
-	"maps"
 	"slices"
-	"time"
 
 	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/format"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
-
-func (p *Planner) from(s *syntax.Select) (r relation, err error) {
-	if s.From == nil {
-		return relation{Step: &Step{Op: &Values{Rows: [][]*check.Expr{nil}}}}, nil
-	}
-	r, err = p.read(*s.From, 0, s)
-	if err == nil && r.Table && len(s.Joins) == 0 && !r.placement.isRegular() {
-		r = p.gather(r)
-	}
-	for i := 0; err == nil && i < len(s.Joins); i++ {
-		var right relation
-		if right, err = p.read(s.Joins[i].Relation, r.Width, s); err == nil {
-			r, err = p.join(r, right, &s.Joins[i], len(s.Joins) == 1)
-		}
-	}
-	return r, err
-}
-
-// read returns the relation of a source whose columns will start at an offset.
-func (p *Planner) read(from syntax.Relation, offset int, s *syntax.Select) (relation, error) {
-	source, partitions, err := p.Resolve(from.Name)
-	if err != nil {
-		return relation{}, err
-	}
-	alias := from.Name
-	if from.Alias.Value != "" {
-		alias = from.Alias
-	}
-	for _, other := range p.sources {
-		if other.alias == alias.Value {
-			return relation{}, alias.Pos.Errorf("two sources have the name %s; give one another with AS", syntax.Spell(alias.Value))
-		}
-		if other.Topic == source.Topic && p.mode != Pull {
-			return relation{}, from.Name.Pos.Errorf("only a pull query can join topic %s with itself; join a copy from CREATE %s … AS SELECT *",
-				source.Topic, source.Kind)
-		}
-	}
-	r := relation{scope: source.Scope(alias.Value), window: source.Window, bounds: WindowStart, partitions: partitions, what: source.Noun()}
-	read := &Read{Source: source, IdleAfter: s.IdleAfter}
-	r.Step = &Step{Op: read, Width: len(r.scope), Table: source.Kind == syntax.Table}
-	r.Name = p.name("source")
-	p.sources = append(p.sources, placed{source, alias.Value, offset, read})
-	columns, indexes := source.Part(KeyRole)
-	for _, i := range indexes {
-		r.keys = append(r.keys, keyOf(r.scope.Expr(i)))
-	}
-	if r.Keys = (Partitioning{Spec: source.Key, Columns: columns}); source.Key.Format.UsesRegistry() || len(columns) == 0 {
-		r.Keys = Partitioning{Unknown: true}
-	}
-	r.Keys.Window = source.Window
-
-	reliesOnKeys := r.Table || len(s.Joins) > 0 || s.GroupBy != nil
-	if p.mode != Pull && p.Place != nil && reliesOnKeys && len(columns) > 0 && source.Window == nil {
-		r.placement, err = p.Place(source)
-		read.Placement = r.placement
-	}
-	return r, err
-}
 
 // equality is a pair of expressions in ON, each for the rows of its own side.
 type equality struct{ left, right *check.Expr }
@@ -99,7 +39,7 @@ func (p *Planner) splitCondition(on *check.Expr, width int) (pairs []equality, r
 			aLeft, aRight := sideOf(a, width)
 			bLeft, bRight := sideOf(b, width)
 			if aLeft && !aRight && bRight && !bLeft {
-				if !a.Type.Equal(b.Type) && p.mode != Pull {
+				if !a.Type.Equal(b.Type) {
 					return nil, nil, e.Errorf("the keys of a join need the same type, but %s is %s and %s is %s; add a CAST", a, a.Type, b, b.Type)
 				}
 				if a, b, ok := check.Widen(a, b); ok {
@@ -139,15 +79,6 @@ func (p *Planner) join(left, right relation, j *syntax.Join, isOnly bool) (out r
 		return out, err
 	}
 	out.Step = &Step{Op: &KeyJoin{Kind: j.Kind, Within: j.Within}, Name: p.name("join"), Table: left.Table && right.Table}
-	if p.mode == Pull {
-		join := &Join{Kind: JoinKind(j.Kind), Condition: p.within(rest, j.Within, left.Width)}
-		for _, pair := range pairs {
-			join.Keys = append(join.Keys, JoinKey{Left: pair.left, Right: pair.right})
-		}
-		out.Op = join
-		out.Inputs, out.Width = []*Step{left.Step, right.Step}, len(out.scope)
-		return out, nil
-	}
 	if err := checkJoin(left, right, j, pairs, rest); err != nil {
 		return out, err
 	}
@@ -166,21 +97,6 @@ func (p *Planner) join(left, right relation, j *syntax.Join, isOnly bool) (out r
 		out = out.then(&Filter{Condition: rest})
 	}
 	return out, err
-}
-
-// within adds WITHIN to the condition of a pull query's join.
-func (p *Planner) within(condition *check.Expr, w *syntax.Within, width int) *check.Expr {
-	if w == nil {
-		return condition
-	}
-	long := types.Of(types.KindBigInt)
-	millis := func(d time.Duration) *check.Expr {
-		return &check.Expr{Op: check.OpConstant, Type: long, Value: check.Constant{V: d.Milliseconds()}}
-	}
-	distance := &check.Expr{Op: syntax.Subtract, Type: long, Args: []*check.Expr{check.ColumnAt(width+RowTime, long), check.ColumnAt(RowTime, long)}}
-	return and(condition, &check.Expr{
-		Op: syntax.Between, Type: types.Of(types.KindBoolean), Args: []*check.Expr{distance, millis(-w.Before), millis(w.After)},
-	})
 }
 
 func checkJoin(left, right relation, j *syntax.Join, pairs []equality, rest *check.Expr) error {
@@ -365,37 +281,4 @@ func (p *Planner) joinKey(scope *check.Scope, left relation, pair equality, kind
 
 func hasColumn(scope check.Scope, name string) bool {
 	return slices.ContainsFunc(scope, func(c check.Column) bool { return c.Name == name })
-}
-
-// pushDown copies the parts of a pull query's WHERE that concern one side of a join to that side, where they limit what is read.
-func pushDown(join *Step, condition *check.Expr) {
-	width, kind := join.Inputs[0].Width, join.Op.(*Join).Kind
-	for _, e := range condition.Conjuncts() {
-		used := slices.Collect(maps.Keys(columnsOf(e)))
-		side := 0
-		switch {
-		case len(used) == 0 || isVolatile(e):
-			continue
-		case slices.Max(used) < width && (kind == InnerJoin || kind == LeftJoin):
-		case slices.Min(used) >= width && (kind == InnerJoin || kind == RightJoin):
-			side, e = 1, Shift(e, width)
-		default:
-			continue
-		}
-		in := join.Inputs[side]
-		switch op := in.Op.(type) {
-		case *Join:
-			pushDown(in, e)
-		case *Filter:
-			op.Condition = and(op.Condition, e)
-		default:
-			join.Inputs[side] = relation{Step: in}.then(&Filter{Condition: e}).Step
-		}
-	}
-}
-
-// isVolatile reports whether an expression can be true once and false the next time. A clock only moves on.
-func isVolatile(e *check.Expr) (volatile bool) {
-	e.Walk(func(e *check.Expr) { volatile = volatile || e.Name == "RANDOM" || e.Name == "UUID" })
-	return volatile
 }

@@ -3,6 +3,7 @@
 package plan
 
 import (
+	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/format"
 	"github.com/klamm/klamm/internal/service/sql/settings"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
@@ -11,7 +12,7 @@ import (
 
 // Version is the latest version of plans. A plan has the lowest one that knows its steps, so that an older server runs it if it
 // can.
-const Version = 2
+const Version = 3
 
 // Mode is how a query runs.
 type Mode string
@@ -65,14 +66,26 @@ type Partitioning struct {
 	Window *KeyWindow `json:"window,omitempty"`
 }
 
-// setVersion marks a plan that version 1 would run with another meaning.
+// setVersion marks a plan that an earlier version would run with another meaning.
 func (p *Plan) setVersion() {
 	p.Version = 1
 	p.Root.Walk(func(s *Step) {
 		if needsVersion2(s.Op) || s.Keys.Partitioner != "" {
-			p.Version = 2
+			p.Version = max(p.Version, 2)
+		}
+
+		for _, e := range s.Exprs() {
+			e.Walk(func(e *check.Expr) {
+				if e.Standard {
+					p.Version = 3
+				}
+			})
 		}
 	})
+
+	if p.Settings.IsStandard() {
+		p.Version = 3
+	}
 }
 
 func needsVersion2(op Operator) bool {

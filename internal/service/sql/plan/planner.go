@@ -20,17 +20,25 @@ type Planner struct {
 	// Place says where a source has its keys. It may be nil.
 	Place func(*Source) (Placement, error)
 
-	mode    Mode
-	sources []placed
-	counts  map[string]int
+	// Builtin returns the built-in relation with a name, or nil. The schema is empty if the query names none. The
+	// function may be nil.
+	Builtin func(schema, name syntax.Name) *Builtin
+
+	state
 }
 
-// placed is a source, with the place of its columns in the rows of FROM.
-type placed struct {
-	*Source
-	alias  string
-	offset int
-	read   *Read
+// state is what a Planner keeps while it plans one query.
+type state struct {
+	mode   Mode
+	counts map[string]int
+	// sources are the relations in FROM of the current query, and tables the queries of WITH that it can read.
+	sources    []placed
+	tables     []*commonTable
+	subqueries *subqueries
+	depth      int // of the current query; the outermost has 0
+	barriers   int // subqueries and definitions around it, through which a recursive query cannot read itself
+	relations  int // see syntax.MaxRelations
+	ids        int
 }
 
 // relation is a step, with what the planner knows about its rows.
@@ -43,6 +51,8 @@ type relation struct {
 	partitions int32 // or 0 if a repartition topic can have any number
 	placement  Placement
 	what       string
+	// star has the columns that * selects in a pull query.
+	star []int
 }
 
 // key is a column of the key of a relation.
@@ -76,30 +86,15 @@ func (p *Planner) Query(s *syntax.Select) (*Plan, error) {
 }
 
 func (p *Planner) plan(s *syntax.Select, mode Mode) (*Plan, error) {
-	p.mode, p.sources, p.counts = mode, nil, map[string]int{}
-	if err := p.checkClauses(s); err != nil {
-		return nil, err
-	}
-	r, err := p.from(s)
-	if err == nil && s.Where != nil {
-		r, err = p.where(r, s.Where)
-	}
-	if err == nil && s.PartitionBy != nil {
-		r, err = p.partitionBy(r, s.PartitionBy)
-	}
+	p.state = state{mode: mode, counts: map[string]int{}, subqueries: &subqueries{Planner: p}}
+	p.Queries = p.subqueries
+	p.Bounded = mode == Pull
+
+	r, list, err := p.rows(s)
 	if err != nil {
 		return nil, err
 	}
-	list, err := p.selectList(r, s)
-	if err == nil {
-		r, err = p.explode(r, list)
-	}
-	if err == nil {
-		r, err = p.aggregate(r, s, list)
-	}
-	if err != nil {
-		return nil, err
-	}
+
 	plan := &Plan{Mode: mode, Window: r.window, Settings: p.Settings}
 	if r, err = p.project(r, list, plan); err == nil {
 		r, err = p.finish(r, s, list)
@@ -109,9 +104,77 @@ func (p *Planner) plan(s *syntax.Select, mode Mode) (*Plan, error) {
 	}
 	plan.Root = r.Step
 	plan.setVersion()
-	p.markUsed(plan.Root, nil)
-	p.warnAbout(plan)
+	if mode != Pull {
+		p.markUsed(plan.Root, nil)
+		p.warnAbout(plan)
+	}
 	return plan, nil
+}
+
+// rows plans a query up to the step that computes its columns. The selection has their expressions.
+func (p *Planner) rows(s *syntax.Select) (r relation, l *selection, err error) {
+	tables := len(p.tables)
+	defer func() { p.tables = p.tables[:tables] }()
+
+	err = p.checkClauses(s)
+	if err == nil {
+		err = p.define(s)
+	}
+	if err == nil {
+		r, err = p.from(s)
+	}
+
+	p.Windows = s.Windows
+	if err == nil && s.Where != nil {
+		r, err = p.where(r, s.Where)
+	}
+	if err == nil && s.PartitionBy != nil {
+		r, err = p.partitionBy(r, s.PartitionBy)
+	}
+	if err == nil {
+		l, err = p.selectList(r, s)
+	}
+
+	switch {
+	case err != nil:
+	case p.mode == Pull:
+		r, err = p.pullResults(r, s, l)
+	default:
+		r, err = p.runningResults(r, s, l)
+	}
+
+	return r, l, err
+}
+
+// pullResults adds the steps that a pull query's selection needs, in the order of standard SQL.
+func (p *Planner) pullResults(r relation, s *syntax.Select, l *selection) (_ relation, err error) {
+	if r, err = p.aggregate(r, s, l); err != nil {
+		return r, err
+	}
+	if r, err = p.over(r, l); err != nil {
+		return r, err
+	}
+
+	a := &attacher{Planner: p, relation: r}
+	for i := range l.items {
+		l.items[i].Expr = a.attach(l.items[i].Expr)
+	}
+	if a.err != nil {
+		return r, a.err
+	}
+
+	return p.explode(a.relation, l)
+}
+
+func (p *Planner) runningResults(r relation, s *syntax.Select, l *selection) (_ relation, err error) {
+	if err := checkRunningCalls(l); err != nil {
+		return r, err
+	}
+	if r, err = p.explode(r, l); err != nil {
+		return r, err
+	}
+
+	return p.aggregate(r, s, l)
 }
 
 func (p *Planner) warnf(format string, args ...any) {
@@ -122,10 +185,6 @@ func (p *Planner) warnf(format string, args ...any) {
 
 // warnAbout warns about what can make the results of a plan wrong later.
 func (p *Planner) warnAbout(plan *Plan) {
-	if plan.Mode == Pull {
-		return
-	}
-
 	plan.Root.Walk(func(s *Step) {
 		if read, ok := s.Op.(*Read); ok && read.Source.Inferred && plan.Mode == Persistent {
 			p.warnf("the columns of %s come from a sample, and the query keeps them; it reports later records that do "+
@@ -142,7 +201,7 @@ func (p *Planner) warnAbout(plan *Plan) {
 // dependsOnMoment reports whether a step can compute different values for the same row.
 func (s *Step) dependsOnMoment() (depends bool) {
 	for _, e := range s.Exprs() {
-		depends = depends || isVolatile(e)
+		depends = depends || e.IsVolatile()
 		e.Walk(func(e *check.Expr) {
 			depends = depends || len(e.Args) == 0 && (e.Name == "UNIX_TIMESTAMP" || e.Name == "UNIX_DATE")
 		})
@@ -153,7 +212,7 @@ func (s *Step) dependsOnMoment() (depends bool) {
 func (p *Planner) checkClauses(s *syntax.Select) error {
 	var problem string
 	switch running := p.mode != Pull; {
-	case max(len(s.GroupBy), len(s.PartitionBy), len(s.OrderBy)) > maxColumns:
+	case max(len(s.GroupBy), len(s.PartitionBy), len(s.OrderBy), len(s.DistinctOn)) > maxColumns:
 		problem = fmt.Sprintf("the limit for GROUP BY, PARTITION BY and ORDER BY is %d expressions each; use fewer", maxColumns)
 	case running && s.From == nil:
 		problem = "a query that keeps running needs FROM"
@@ -167,6 +226,8 @@ func (p *Planner) checkClauses(s *syntax.Select) error {
 		problem = "GROUP BY sets the key already; remove PARTITION BY"
 	case s.Emit == syntax.EmitFinal && s.Window == nil:
 		problem = "EMIT FINAL needs a WINDOW, because nothing else ever closes; use EMIT CHANGES"
+	case running:
+		return checkRunning(s)
 	default:
 		return nil
 	}
@@ -186,10 +247,12 @@ func (p *Planner) where(r relation, e syntax.Expr) (relation, error) {
 	if err != nil {
 		return r, err
 	}
-	if p.mode == Pull && Is[*Join](r.Step) {
-		pushDown(r.Step, condition)
+	if p.mode != Pull {
+		return r.then(&Filter{Condition: condition}), nil
 	}
-	return r.then(&Filter{Condition: condition}), nil
+
+	r, err = p.apply(r, &Filter{Condition: condition})
+	return r.trimmed(), err
 }
 
 // keyExprs checks the expressions of a new key.
@@ -236,7 +299,7 @@ func (p *Planner) partitionBy(r relation, by []syntax.Expr) (relation, error) {
 	case len(exprs) == 1 && exprs[0].Type.Kind == types.KindNull:
 		exprs = nil
 	}
-	if !r.hasKey(exprs) {
+	if !r.hasKey(exprs) && p.mode != Pull {
 		r = r.rekey(exprs)
 	}
 	r.keys = nil
@@ -293,7 +356,8 @@ func Shift(e *check.Expr, n int) *check.Expr {
 	})
 }
 
-// markUsed tells each Read which columns the steps after it use, so that it decodes no others.
+// markUsed tells each Read which columns the steps after it use, so that it decodes no others. For a pull query,
+// package optimize does that.
 func (p *Planner) markUsed(s *Step, used map[int]bool) {
 	switch op := s.Op.(type) {
 	case *Read:
@@ -306,20 +370,9 @@ func (p *Planner) markUsed(s *Step, used map[int]bool) {
 	case *Project:
 		p.markUsed(s.Inputs[0], columnsOf(op.Exprs...))
 	case *Aggregate:
-		input := columnsOf(slices.Concat(op.GroupBy, op.Functions())...)
-		if op.Window != nil && p.mode == Pull {
-			input[RowTime] = true
-		}
-		p.markUsed(s.Inputs[0], input)
+		p.markUsed(s.Inputs[0], columnsOf(slices.Concat(op.GroupBy, op.Functions())...))
 	case *KeyJoin:
 		own := columnsOf(op.ForeignKey...)
-		maps.Copy(own, used)
-		p.markSides(s, own)
-	case *Join:
-		own := columnsOf(op.Condition)
-		for _, k := range op.Keys {
-			maps.Copy(own, columnsOf(k.Left, Shift(k.Right, -s.Inputs[0].Width)))
-		}
 		maps.Copy(own, used)
 		p.markSides(s, own)
 	default:

@@ -11,6 +11,9 @@ import (
 // descriptionCopies is how often the names and types of a result are in memory while a client is told about them.
 const descriptionCopies = 4
 
+// maxCount stands for any larger number of rows, so that sums of such numbers fit.
+const maxCount = 1 << 60
+
 // project adds the step that computes the columns, and describes them in the plan.
 func (p *Planner) project(r relation, l *selection, plan *Plan) (relation, error) {
 	positions := make([]int, l.visible) // as Output.Key
@@ -77,11 +80,16 @@ func (k key) selectedBy(items []item) (selected []int) {
 }
 
 func (p *Planner) checkOutput(it item, keyPosition int, before []item) error {
+	if err := it.Type.CheckStorable(); err != nil && p.mode == Persistent {
+		return it.Errorf("%s cannot be a column of a topic: %v", it.Expr, err)
+	}
+
 	switch {
 	case p.mode == Persistent && IsPseudocolumn(it.name) && keyPosition == 0:
 		return it.Errorf("every source has a column %s already; give this one another name with AS", it.name)
 	case it.Type.Has(types.KindNull) && (p.mode == Persistent || it.Type.Kind != types.KindNull):
 		return it.Errorf("NULL has no type, so %s cannot be a column; write CAST(NULL AS type)", it.Expr)
+	case p.Standard && p.mode == Pull:
 	case slices.ContainsFunc(before, func(other item) bool { return other.name == it.name }):
 		return it.Errorf("two columns have the name %s; give one another with AS", syntax.Spell(it.name))
 	}
@@ -100,10 +108,13 @@ func (p *Planner) finish(r relation, s *syntax.Select, l *selection) (_ relation
 	if l.order != nil {
 		// Sort gets the limit too, so that it keeps no more rows than it needs.
 		sort := &Sort{Order: l.order}
-		if limit.Count >= 0 {
+		if limit.Count >= 0 && l.distinctOn == nil {
 			sort.Top = limit.Count + limit.Offset
 		}
 		r = r.then(sort)
+	}
+	if l.distinctOn != nil {
+		r = r.then(&Distinct{On: l.distinctOn})
 	}
 	if limit.Count >= 0 || limit.Offset > 0 {
 		r = r.then(limit)
@@ -129,5 +140,5 @@ func (p *Planner) count(e syntax.Expr, clause string, otherwise int64) (int64, e
 	if !ok || n < 0 {
 		return 0, checked.Errorf("%s needs a whole number that is not negative", clause)
 	}
-	return min(n, 1<<60), nil // so that their sum fits
+	return min(n, maxCount), nil
 }

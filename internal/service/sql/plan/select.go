@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -18,16 +19,19 @@ const maxColumns = 10_000
 type selection struct {
 	scope check.Scope // the row, and then the bounds of the query's WINDOW
 	// items has the columns of the result, and then what only ORDER BY needs.
-	items   []item
-	visible int
-	having  *check.Expr
-	order   []Order
-	names   namer
+	items      []item
+	visible    int
+	having     *check.Expr
+	order      []Order
+	distinctOn []int
+	names      namer
 }
 
 type item struct {
 	*check.Expr
 	name string
+	// plain is the name of a column without the prefix that name may have. It is empty for other items.
+	plain string
 }
 
 // rewrite replaces expressions in the items and in HAVING.
@@ -51,17 +55,24 @@ func (l *selection) find(op syntax.Operator) (found *check.Expr) {
 	return found
 }
 
+// exprs returns the expressions of the items.
+func (l *selection) exprs() []*check.Expr {
+	exprs := make([]*check.Expr, len(l.items))
+	for i, it := range l.items {
+		exprs[i] = it.Expr
+	}
+
+	return exprs
+}
+
 func (p *Planner) selectList(r relation, s *syntax.Select) (_ *selection, err error) {
 	l := &selection{scope: r.scope, names: newNamer(r.scope)}
-	if s.Window != nil && len(p.sources) > 0 {
-		l.scope = slices.Clone(r.scope)
-		for _, source := range p.sources {
-			l.scope[source.offset+WindowStart].Name, l.scope[source.offset+WindowEnd].Name = "", ""
-		}
-		if s.Window.Kind != syntax.Counting || p.mode == Pull {
-			l.scope = append(l.scope, pseudocolumns(p.sources[0].alias)[WindowStart:]...)
+	if s.Window != nil {
+		if l.scope, err = p.windowScope(r.scope, s.Window); err != nil {
+			return nil, err
 		}
 	}
+
 	for _, it := range s.Items {
 		if star, ok := it.Expr.(*syntax.Star); ok {
 			err = p.expandStar(l, r, star, s.PartitionBy != nil)
@@ -75,115 +86,158 @@ func (p *Planner) selectList(r relation, s *syntax.Select) (_ *selection, err er
 			return nil, err
 		}
 	}
-	if l.visible = len(l.items); s.Having != nil {
-		if l.having, err = p.Expr(s.Having, l.scope); err == nil {
-			l.having, err = p.Condition(l.having, "HAVING")
-		}
+
+	l.visible = len(l.items)
+	if p.depth > 0 {
+		l.dropPrefixes()
+	}
+
+	if s.Having != nil {
+		l.having, err = p.having(s.Having, l.scope)
 	}
 	for i := 0; err == nil && i < len(s.OrderBy); i++ {
 		err = p.addOrder(l, s.OrderBy[i], s.Distinct)
 	}
+	for i := 0; err == nil && i < len(s.DistinctOn); i++ {
+		var index int
+		index, err = p.itemFor(l, s.DistinctOn[i], false)
+		l.distinctOn = append(l.distinctOn, index)
+	}
+
 	return l, err
 }
 
-func (p *Planner) addItem(l *selection, it syntax.Item) error {
-	e, err := p.Expr(it.Expr, l.scope)
+// windowScope replaces the bounds of the sources' windows with the bounds of the query's WINDOW.
+func (p *Planner) windowScope(scope check.Scope, w *syntax.Window) (check.Scope, error) {
+	if len(p.sources) == 0 || p.sources[0].read == nil {
+		return nil, w.Pos.Errorf("WINDOW needs the times of records, so FROM must begin with a stream, a table or a " +
+			"topic; otherwise group by DATE_BIN")
+	}
+
+	scope = slices.Clone(scope)
+	for _, source := range p.sources {
+		if source.read != nil {
+			scope[source.offset+WindowStart].Name, scope[source.offset+WindowEnd].Name = "", ""
+		}
+	}
+	if w.Kind == syntax.Counting && p.mode != Pull {
+		return scope, nil
+	}
+
+	for _, bound := range pseudocolumns(p.sources[0].alias.Label())[WindowStart:] {
+		bound.IsStored = true
+		scope = append(scope, bound)
+	}
+
+	return scope, nil
+}
+
+func (p *Planner) having(written syntax.Expr, scope check.Scope) (*check.Expr, error) {
+	e, err := p.Expr(written, scope)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, op := range []syntax.Operator{check.OpWindow, check.OpExplode} {
+		if call := e.Find(op); call != nil {
+			return nil, call.Errorf("HAVING cannot use %s; select it in a subquery, and filter that", call)
+		}
+	}
+
+	return p.Condition(e, "HAVING")
+}
+
+func (p *Planner) addItem(l *selection, written syntax.Item) error {
+	e, err := p.Expr(written.Expr, l.scope)
 	if err != nil {
 		return err
 	}
-	name := it.Alias.Value
-	if _, isColumn := it.Expr.(*syntax.Column); name == "" && isColumn {
-		name = p.columnName(l.scope, e.Index)
-	} else if _, isField := it.Expr.(*syntax.Field); name == "" {
-		name = l.names.next(e, isField)
+
+	it := item{Expr: e}
+	_, isColumn := written.Expr.(*syntax.Column)
+	_, isField := written.Expr.(*syntax.Field)
+
+	switch {
+	case written.Alias.Value != "":
+		it.name = written.Alias.Label()
+	case isColumn && e.Op == check.OpColumn:
+		it.name = p.columnName(l.scope, e.Index)
+		it.plain = p.label(l.scope[e.Index])
+	case p.Standard && e.Op == check.OpSubquery:
+		it.name = p.subqueryLabel(e)
+	case p.Standard || isColumn:
+		it.name = syntax.LabelOf(written.Expr)
+	default:
+		it.name = l.names.next(e, isField && e.Op == check.OpField)
 	}
-	l.items = append(l.items, item{e, name})
+
+	l.items = append(l.items, it)
 	return nil
 }
 
-// columnName returns the name of a column in a result. A name that several sources have gets the alias of its own before it.
+// subqueryLabel returns the name that Postgres gives to the result of a subquery.
+func (p *Planner) subqueryLabel(e *check.Expr) string {
+	switch syntax.SubqueryKind(e.Name) {
+	case syntax.ScalarQuery:
+		return p.subqueries.planned[e.Index].scope[0].Name
+	case syntax.AnyQuery:
+		return "?column?"
+	}
+
+	return strings.ToLower(e.Name)
+}
+
+// columnName returns the name of a column in a result. A name that several sources have gets a prefix.
 func (p *Planner) columnName(scope check.Scope, index int) string {
 	c := scope[index]
 	if slices.ContainsFunc(scope, func(other check.Column) bool { return other.Name == c.Name && other.Qualifier != c.Qualifier }) {
-		return c.Qualifier + "_" + c.Name
+		return p.prefixed(c)
 	}
+
+	return p.label(c)
+}
+
+// prefixed returns the name of a column after the alias of its source, as in ksqlDB. The standard dialect has no
+// prefixes.
+func (p *Planner) prefixed(c check.Column) string {
+	if p.Standard || c.Qualifier == "" {
+		return p.label(c)
+	}
+
+	return c.Qualifier + "_" + c.Name
+}
+
+// label returns the name of a column as the dialect shows it.
+func (p *Planner) label(c check.Column) string {
+	if c.IsStored {
+		return p.ownName(c.Name)
+	}
+
 	return c.Name
 }
 
-func (p *Planner) expandStar(l *selection, r relation, star *syntax.Star, partitioned bool) (err error) {
-	add := func(e *check.Expr, name string) {
-		p.Meter.Hold(e.TreeSize()) // each field of a struct repeats the whole expression
-		p.Meter.Check()
+// ownName returns a name that the statement has not chosen as the dialect shows it.
+func (p *Planner) ownName(name string) string {
+	if p.Standard {
+		return syntax.Lowered(name)
+	}
 
-		e.Source.Pos = star.Pos
-		l.items = append(l.items, item{Expr: e, name: name})
-	}
-	if star.Struct != nil {
-		s, err := p.Expr(star.Struct, l.scope)
-		if err == nil && s.Type.Kind != types.KindStruct {
-			err = s.Errorf("->* needs a STRUCT, and %s is of type %s", s, s.Type)
-		}
-		for i := 0; err == nil && i < len(s.Type.Fields); i++ {
-			add(check.FieldAt(s, i), s.Type.Fields[i].Name)
-		}
-		return err
-	}
-	if len(p.sources) == 0 {
-		return star.Pos.Errorf("* needs FROM")
-	}
-	var only string
-	if star.Qualifier.Value != "" {
-		if only, err = l.scope.Qualifier(star.Qualifier); err != nil {
-			return err
-		}
-	}
-	for _, k := range r.keys {
-		switch e := k.selectable[0]; {
-		case k.generated != "" && only == "":
-			add(e, k.generated)
-		case partitioned && e.Op != check.OpColumn && (only == "" || len(p.sources) == 1):
-			add(e, l.names.next(e, e.Op == check.OpField))
-		}
-	}
-	for _, source := range p.sources {
-		if only != "" && only != source.alias {
-			continue
-		}
-		source.read.Star = source.Inferred
-		for _, index := range p.starOrder(source, r, partitioned) {
-			if c := l.scope[index]; c.Name != "" && len(p.sources) > 1 {
-				add(l.scope.Expr(index), c.Qualifier+"_"+c.Name)
-			} else if c.Name != "" {
-				add(l.scope.Expr(index), c.Name)
-			}
-		}
-	}
-	return nil
+	return name
 }
 
-// starOrder returns the columns of a source that * selects: its key, the bounds of its window, and its values. After PARTITION BY,
-// the new key comes first and the old one last.
-func (p *Planner) starOrder(source placed, r relation, partitioned bool) (indexes []int) {
-	var keys, bounds, values []int
-	for i, c := range source.Columns {
-		if index := source.offset + FirstColumn + i; c.Role == KeyRole {
-			keys = append(keys, index)
-		} else {
-			values = append(values, index)
+// dropPrefixes gives the columns of an inner query the names that they have in standard SQL, unless two would then
+// have the same.
+func (l *selection) dropPrefixes() {
+	uses := map[string]int{}
+	for _, it := range l.items {
+		uses[cmp.Or(it.plain, it.name)]++
+	}
+
+	for i, it := range l.items {
+		if it.plain != "" && uses[it.plain] == 1 {
+			l.items[i].name = it.plain
 		}
 	}
-	if source.Window != nil && (p.mode != Persistent || len(p.sources) > 1) {
-		bounds = []int{source.offset + WindowStart, source.offset + WindowEnd}
-	}
-	if !partitioned || len(p.sources) > 1 {
-		return slices.Concat(keys, bounds, values)
-	}
-	for _, k := range r.keys {
-		if e := k.selectable[0]; e.Op == check.OpColumn {
-			indexes = append(indexes, e.Index)
-		}
-	}
-	return append(indexes, slices.DeleteFunc(slices.Concat(values, keys, bounds), func(i int) bool { return slices.Contains(indexes, i) })...)
 }
 
 // reference returns the index of the item that a position or the name of a result's column refers to, or -1.
@@ -196,28 +250,49 @@ func (l *selection) reference(e syntax.Expr) (int, error) {
 			return int(n) - 1, nil
 		}
 	case *syntax.Column:
-		if found := e.Name.Find(l.visible, func(i int) string { return l.items[i].name }); len(found) > 0 && e.Qualifier.Value == "" {
-			return found[0], nil
+		found := e.Name.Find(l.visible, func(i int) string { return l.items[i].name })
+		if len(found) == 0 || e.Qualifier.Value != "" {
+			break
 		}
+
+		first := l.items[found[0]]
+		if slices.ContainsFunc(found, func(i int) bool { return l.items[i].name == first.name && !l.items[i].Equal(first.Expr) }) {
+			return 0, e.Pos.Errorf("the result has several columns named %s; use a position or an alias", e.Text)
+		}
+		return found[0], nil
 	}
 	return -1, nil
 }
 
+// itemFor returns the index of the item that an expression of ORDER BY or DISTINCT ON means. It adds a hidden one if
+// there is none.
+func (p *Planner) itemFor(l *selection, written syntax.Expr, distinct bool) (int, error) {
+	index, err := l.reference(written)
+	if err != nil || index >= 0 {
+		return index, err
+	}
+
+	e, err := p.Expr(written, l.scope)
+	if err != nil {
+		return 0, err
+	}
+
+	index = slices.IndexFunc(l.items, func(it item) bool { return it.Equal(e) })
+	switch {
+	case index >= 0:
+		return index, nil
+	case distinct:
+		return 0, e.Errorf("with DISTINCT, ORDER BY can only use what is selected; select %s too", e)
+	}
+
+	l.items = append(l.items, item{Expr: e})
+	return len(l.items) - 1, nil
+}
+
 func (p *Planner) addOrder(l *selection, o syntax.Order, distinct bool) error {
-	index, err := l.reference(o.Expr)
+	index, err := p.itemFor(l, o.Expr, distinct)
 	if err != nil {
 		return err
-	}
-	if index < 0 {
-		e, err := p.Expr(o.Expr, l.scope)
-		if err != nil {
-			return err
-		}
-		if index = slices.IndexFunc(l.items, func(it item) bool { return it.Equal(e) }); index < 0 && distinct {
-			return e.Errorf("with DISTINCT, ORDER BY can only use what is selected; select %s too", e)
-		} else if index < 0 {
-			index, l.items = len(l.items), append(l.items, item{Expr: e})
-		}
 	}
 	if e := l.items[index]; e.Type.Has(types.KindMap) {
 		return o.Expr.Source().Pos.Errorf("maps have no order, so ORDER BY cannot use %s; use one of its values", e.Expr)

@@ -24,7 +24,7 @@ func (p *Planner) CreateAs(s *syntax.CreateSource) (*Plan, TopicSpec, error) {
 	if kind := plan.Kind(); kind != s.Kind {
 		return nil, TopicSpec{}, s.Name.Pos.Errorf("the result of this query is a %s; use CREATE %s", strings.ToLower(string(kind)), kind)
 	}
-	w, first := ReadWith(s.With, sourceProperties()...), p.sources[0]
+	w, first := ReadWith(s.With, sourceProperties()...), p.sources[0].read.Source
 	sink := &Source{Name: s.Name.Value, Kind: s.Kind, Window: plan.Window, Derived: true, Columns: plan.sinkColumns()}
 	sink.Topic = cmp.Or(w.String("KAFKA_TOPIC"), p.Settings.String(settings.TopicPrefix)+sink.Name)
 	inherited := first.Key

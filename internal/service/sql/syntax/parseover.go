@@ -41,7 +41,7 @@ func (p *parser) callClauses(e *Call) {
 	case next.upper == "(":
 		p.next()
 		e.Over = p.over()
-	case next.isName() && !beginsClause(next.upper):
+	case p.hasAliasAt(1):
 		p.next()
 		e.Over = &Over{Pos: next.pos, Base: p.name("the name of a window")}
 	}
@@ -117,12 +117,9 @@ func (p *parser) bound() Bound {
 	return b
 }
 
-// beginsClause reports whether a word that is not reserved is never taken for an alias without AS.
-func beginsClause(word string) bool {
-	switch word {
-	case "WINDOW", "WITHIN", "PARTITION", "EMIT", "LIMIT", "OFFSET", "UNION", "CROSS":
-		return true
-	}
+func (p *parser) namedWindow() NamedWindow {
+	name := p.name("the name of a window")
+	p.expect("AS")
 
-	return false
+	return NamedWindow{Name: name, Over: p.over()}
 }

@@ -17,8 +17,11 @@ import (
 // Limits on a statement.
 const (
 	MaxStatementBytes = 1 << 20
-	MaxDepth          = 500 // levels of expressions or of types; each operator in a chain such as a + b + c is one
-	MaxJoins          = 32
+	MaxDepth          = 500  // levels of expressions or of types; each operator in a chain such as a + b + c is one
+	MaxJoins          = 32   // in one FROM
+	MaxQueryDepth     = 64   // levels of queries inside each other
+	MaxRelations      = 1000 // sources and queries in a statement, once each use of a WITH query is written out
+	MaxGroupingSets   = 4096
 	MaxTypeNodes      = 10_000 // types in a type, once named types are written out
 	// MaxTypeBytes limits all types in a statement together, once named types are written out.
 	MaxTypeBytes = 16 << 20
@@ -108,15 +111,16 @@ func Keywords() []string {
 // parser reports a mistake by panicking with an *Error, which run recovers.
 type parser struct {
 	Options
-	text      string
-	tokens    []token
-	at        int
-	expected  []string // what was tried at the current token
-	depth     int
-	params    int
-	typeBytes int
-	closers   []int32 // for each opening parenthesis, the index of the closing one; see closing
-	queries   int     // how many queries enclose the current token
+	text       string
+	tokens     []token
+	at         int
+	expected   []string // what was tried at the current token
+	depth      int
+	params     int
+	typeBytes  int
+	closers    []int32 // for each opening parenthesis, the index of the closing one; see closing
+	queries    int     // how many queries enclose the current token
+	setEntries int     // how many grouping sets were written out
 }
 
 func run(text Text, o Options, parse func(*parser)) (err error) {

@@ -1,10 +1,6 @@
 package syntax
 
-import (
-	"time"
-
-	"github.com/klamm/klamm/internal/service/sql/types"
-)
+import "time"
 
 // Limits on windows.
 const (
@@ -12,26 +8,27 @@ const (
 	MaxOpenWindows = 100_000   // windows that one row belongs to
 )
 
-func (p *parser) query() *Select {
+// selectClauses reads a SELECT up to the clauses that can also follow a UNION.
+func (p *parser) selectClauses() *Select {
 	s := &Select{Pos: p.peek().pos}
 	p.expect("SELECT")
-	s.Distinct = p.accept("DISTINCT")
+	p.quantifier(s)
 	if t := p.peek(); t.upper == "TOP" && p.ahead(1).kind == numberToken {
 		p.fail(t.pos, "there is no TOP; put LIMIT %s at the end of the query", Shorten(p.ahead(1).text))
 	}
+
 	s.Items = list(p, p.item)
 	if p.accept("FROM") {
-		s.From = new(p.relation())
-		s.Joins = p.joins()
+		s.From, s.Joins = p.from()
 	}
-	if p.accept("WINDOW") {
+	if p.ahead(2).upper != "AS" && p.accept("WINDOW") {
 		s.Window = p.window()
 	}
 	if p.accept("WHERE") {
 		s.Where = p.expr()
 	}
 	if p.acceptClause("GROUP", "BY") {
-		s.GroupBy = p.keys()
+		p.groupBy(s)
 	}
 	if p.acceptClause("PARTITION", "BY") {
 		s.PartitionBy = p.keys()
@@ -39,24 +36,25 @@ func (p *parser) query() *Select {
 	if p.accept("HAVING") {
 		s.Having = p.expr()
 	}
-	if p.acceptClause("ORDER", "BY") {
-		s.OrderBy = list(p, p.order)
+	if p.ahead(2).upper == "AS" && p.accept("WINDOW") {
+		s.Windows = list(p, p.namedWindow)
 	}
-	if p.accept("EMIT") {
-		if s.Emit = Emit(p.expectOne("CHANGES", "FINAL")); s.Emit == EmitFinal && p.acceptClause("IDLE", "AFTER") {
-			s.IdleAfter = p.positiveDuration()
-		}
-	}
-	if p.accept("LIMIT") {
-		s.Limit = p.primary()
-	}
-	if p.accept("OFFSET") {
-		s.Offset = p.primary()
-	}
-	if t := p.peek(); t.upper == "EMIT" && s.Emit == "" {
-		p.fail(t.pos, "EMIT is in the wrong place; put it before LIMIT")
-	}
+
 	return s
+}
+
+// quantifier reads DISTINCT, DISTINCT ON or ALL.
+func (p *parser) quantifier(s *Select) {
+	switch {
+	case p.accept("DISTINCT", "ON"):
+		p.expect("(")
+		s.DistinctOn = list(p, p.expr)
+		p.expect(")")
+	case p.accept("DISTINCT"):
+		s.Distinct = true
+	case p.Standard: // in ksqlDB's dialect, ALL can be a column
+		p.accept("ALL")
+	}
 }
 
 func (p *parser) item() Item {
@@ -71,52 +69,39 @@ func (p *parser) item() Item {
 }
 
 func (p *parser) alias() Name {
-	if p.accept("AS") {
+	if p.accept("AS") || p.hasAliasAt(0) {
 		return p.name("an alias")
 	}
-	switch t := p.peek(); t.upper {
-	case "WINDOW", "WITHIN", "PARTITION", "EMIT", "LIMIT", "OFFSET", "UNION", "CROSS":
-	default:
-		if t.isName() {
-			return p.name("an alias")
-		}
-	}
+
 	return Name{}
 }
 
-func (p *parser) relation() Relation {
-	if p.peek().upper == "(" {
-		p.refuseSubquery()
+// hasAliasAt reports whether the token n ahead is a name, and not the start of a clause.
+func (p *parser) hasAliasAt(n int) bool {
+	next := p.ahead(n + 1).upper
+
+	switch p.ahead(n).upper {
+	case "INTERSECT", "EXCEPT":
+		return next != "SELECT" && next != "VALUES" && next != "ALL" && next != "DISTINCT" && next != "("
+	case "FETCH":
+		return next != "FIRST" && next != "NEXT"
+	case "USING":
+		return next != "("
+	case "NATURAL":
+		return !p.hasNaturalJoinAt(n)
 	}
-	if t := p.peek(); t.kind == stringToken {
-		p.fail(t.pos, "single quotes are for text, not for names; write %s", types.Quote(Shorten(t.text)))
-	}
-	return Relation{Name: p.topicName("a stream, a table or a topic"), Alias: p.alias()}
+
+	return p.ahead(n).isName() && !beginsClause(p.ahead(n).upper)
 }
 
-func (p *parser) refuseSubquery() {
-	p.fail(p.peek().pos, "subqueries are not supported; create a stream or a table from the inner query")
-}
-
-func (p *parser) joins() (joins []Join) {
-	for {
-		j := Join{Pos: p.peek().pos, Kind: JoinKind(p.acceptOne("INNER", "LEFT", "RIGHT", "FULL"))}
-		if j.Kind != "" {
-			p.accept("OUTER")
-			p.expect("JOIN")
-		} else if j.Kind = InnerJoin; !p.accept("JOIN") {
-			return joins
-		}
-		if len(joins) == MaxJoins {
-			p.fail(j.Pos, "a query can have at most %d joins; split it", MaxJoins)
-		}
-		if j.Relation = p.relation(); p.accept("WITHIN") {
-			j.Within = p.within()
-		}
-		p.expect("ON")
-		j.On = p.expr()
-		joins = append(joins, j)
+// beginsClause reports whether a word that is not reserved is never taken for an alias without AS.
+func beginsClause(word string) bool {
+	switch word {
+	case "WINDOW", "WITHIN", "PARTITION", "EMIT", "LIMIT", "OFFSET", "UNION", "CROSS":
+		return true
 	}
+
+	return false
 }
 
 func (p *parser) within() *Within {
@@ -224,37 +209,24 @@ func (p *parser) positiveDuration() time.Duration {
 	return d
 }
 
-// keys reads the expressions of GROUP BY or PARTITION BY, which may be in parentheses.
+// keys reads the expressions of PARTITION BY, which may be in parentheses.
 func (p *parser) keys() []Expr {
-	if p.peek().upper == "(" && p.hasCommaInParentheses() {
-		p.next()
-		return listUntil(p, ")", p.expr)
+	keys := list(p, p.expr)
+	if row, isRow := keys[0].(*Row); isRow && len(keys) == 1 {
+		return row.Values
 	}
-	return list(p, p.expr)
-}
 
-func (p *parser) hasCommaInParentheses() bool {
-	depth := 0
-	for _, t := range p.tokens[p.at:] {
-		switch t.upper {
-		case "(", "[":
-			depth++
-		case ")", "]":
-			if depth--; depth == 0 {
-				return false
-			}
-		case ",":
-			if depth == 1 {
-				return true
-			}
-		}
-	}
-	return false
+	return keys
 }
 
 func (p *parser) order() Order {
 	o := Order{Expr: p.expr()}
 	o.Descending = p.acceptOne("ASC", "DESC") == "DESC"
-	o.NullsFirst = p.accept("NULLS") && p.expectOne("FIRST", "LAST") == "FIRST"
+
+	o.NullsFirst = p.Standard && o.Descending
+	if p.accept("NULLS") {
+		o.NullsFirst = p.expectOne("FIRST", "LAST") == "FIRST"
+	}
+
 	return o
 }

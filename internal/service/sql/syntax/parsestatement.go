@@ -8,7 +8,7 @@ import (
 func (p *parser) statement() Statement {
 	defer p.nested()()
 	first := p.peek()
-	if first.upper == "SELECT" {
+	if first.upper == "SELECT" || first.upper == "WITH" || first.upper == "VALUES" || first.upper == "(" {
 		return p.query()
 	}
 	verb := p.acceptOne("SELECT", "CREATE", "INSERT", "DROP", "ALTER", "SHOW", "LIST", "DESCRIBE", "EXPLAIN", "PRINT", "PAUSE", "RESUME",
@@ -134,7 +134,7 @@ func (p *parser) insert() Statement {
 		s.Columns = listUntil(p, ")", func() Name { return p.name("the name of a column") })
 		p.expect("VALUES")
 	} else if !p.accept("VALUES") {
-		if p.accept("WITH") {
+		if p.ahead(1).upper == "(" && p.accept("WITH") {
 			s.With = p.properties()
 		}
 		s.Select = p.query()

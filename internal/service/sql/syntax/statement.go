@@ -23,56 +23,6 @@ const (
 	EmitFinal   Emit = "FINAL"
 )
 
-// Select is a query.
-type Select struct {
-	isStatement
-	Pos         Pos
-	Distinct    bool
-	Items       []Item
-	From        *Relation // nil if there is no FROM
-	Joins       []Join
-	Window      *Window
-	Where       Expr
-	GroupBy     []Expr
-	PartitionBy []Expr
-	Having      Expr
-	Emit        Emit
-	// IdleAfter is the duration of EMIT FINAL IDLE AFTER, or 0.
-	IdleAfter time.Duration
-	OrderBy   []Order
-	// Limit and Offset are literals or parameters, or nil.
-	Limit, Offset Expr
-}
-
-// Item is an item of SELECT.
-type Item struct {
-	Expr  Expr
-	Alias Name
-}
-
-// Relation is a stream, a table or a topic in FROM or JOIN.
-type Relation struct{ Name, Alias Name }
-
-// JoinKind says which rows without a match a join keeps.
-type JoinKind string
-
-// The kinds of joins. Stored plans contain these names.
-const (
-	InnerJoin JoinKind = "INNER"
-	LeftJoin  JoinKind = "LEFT"
-	RightJoin JoinKind = "RIGHT"
-	FullJoin  JoinKind = "FULL"
-)
-
-// Join is a JOIN clause.
-type Join struct {
-	Pos      Pos
-	Kind     JoinKind
-	Relation Relation
-	Within   *Within
-	On       Expr
-}
-
 // Within limits how far apart the rows of a join may be.
 type Within struct {
 	// Before and After are how much earlier and later than the left row the right one may be.

@@ -1,0 +1,76 @@
+package plan
+
+import (
+	"github.com/klamm/klamm/internal/service/sql/check"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+)
+
+// onlyInPull returns the error for a construct in a query that keeps running.
+func onlyInPull(pos syntax.Pos, construct string) error {
+	return pos.Errorf("%s is not supported in a query that keeps running; use a pull query, without EMIT, or create "+
+		"a stream or a table for each step", construct)
+}
+
+// checkRunning refuses the clauses and relations that only a pull query can have.
+func checkRunning(s *syntax.Select) error {
+	switch {
+	case s.With != nil:
+		return onlyInPull(s.Pos, "WITH")
+	case s.DistinctOn != nil:
+		return onlyInPull(s.Pos, "DISTINCT ON")
+	case s.GroupingSets != nil:
+		return onlyInPull(s.Pos, "GROUP BY with ROLLUP, CUBE or GROUPING SETS")
+	}
+
+	if err := checkRunningRelation(s.From); err != nil {
+		return err
+	}
+
+	for i, j := range s.Joins {
+		if j.On == nil {
+			return onlyInPull(j.Pos, "a join without ON")
+		}
+		if err := checkRunningRelation(&s.Joins[i].Relation); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+func checkRunningRelation(r *syntax.Relation) error {
+	switch {
+	case r.Query != nil:
+		return onlyInPull(r.Pos, "a subquery")
+	case r.Set != nil:
+		return onlyInPull(r.Pos, string(r.Set.Op))
+	case r.Values != nil:
+		return onlyInPull(r.Pos, "VALUES")
+	case r.Functions != nil:
+		return onlyInPull(r.Pos, "a function in FROM")
+	case r.First != nil:
+		return onlyInPull(r.Pos, "a join in parentheses")
+	case r.Columns != nil:
+		return onlyInPull(r.Pos, "an alias with a list of columns")
+	}
+
+	return nil
+}
+
+// checkRunningCalls refuses the calls that only a pull query can have.
+func checkRunningCalls(l *selection) error {
+	if call := l.find(check.OpWindow); call != nil {
+		return onlyInPull(call.Source.Pos, "the window function "+call.Name)
+	}
+	if call := l.find(check.OpGrouping); call != nil {
+		return onlyInPull(call.Source.Pos, "GROUPING")
+	}
+
+	for _, op := range []syntax.Operator{check.OpFilter, check.OpSortKey} {
+		if clause := l.find(op); clause != nil {
+			return onlyInPull(clause.Args[0].Source.Pos, "an aggregate function with FILTER or ORDER BY")
+		}
+	}
+
+	return nil
+}

@@ -1,0 +1,200 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/klamm/klamm/internal/service/sql/check"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
+
+// inner plans a query inside another one.
+func (p *Planner) inner(s *syntax.Select) (relation, error) {
+	sources, windows := p.sources, p.Windows
+	p.sources = nil
+	p.depth++
+	defer func() {
+		p.sources, p.Windows = sources, windows
+		p.depth--
+	}()
+
+	r, list, err := p.rows(s)
+	if err == nil {
+		r, err = p.finish(r.compute(list.exprs()), s, list)
+	}
+	if err != nil {
+		return r, err
+	}
+
+	columns := make([]types.Field, list.visible)
+	visible := make([]*check.Expr, list.visible)
+	for i, it := range list.items[:list.visible] {
+		p.Meter.Hold(descriptionCopies * (len(it.name) + it.Type.Size()))
+		columns[i] = types.Field{Name: it.name, Type: it.Type}
+		visible[i] = at(it.Expr, i)
+	}
+	if r.Width > list.visible {
+		r = r.compute(visible)
+	}
+
+	r = derived(r.Step, columns)
+	for i, it := range list.items[:list.visible] {
+		r.scope[i].IsRowTime = it.IsRowTime()
+	}
+
+	return r, nil
+}
+
+// subqueries implements check.Queries.
+type subqueries struct {
+	*Planner
+	planned []relation
+}
+
+// Subquery implements check.Queries.
+func (q *subqueries) Subquery(s *syntax.Select) (id int, columns []types.Type, err error) {
+	if q.mode != Pull {
+		return 0, nil, onlyInPull(s.Pos, "a subquery")
+	}
+	if err := q.countRelations(s.Pos, 1); err != nil {
+		return 0, nil, err
+	}
+
+	q.barriers++
+	r, err := q.inner(s)
+	q.barriers--
+	if err != nil {
+		return 0, nil, err
+	}
+
+	for _, column := range r.scope {
+		columns = append(columns, column.Type)
+	}
+
+	q.planned = append(q.planned, r)
+	return len(q.planned) - 1, columns, nil
+}
+
+// apply adds a step whose expressions may have subqueries. Their results come between the columns of r and any that
+// the operator appends.
+func (p *Planner) apply(r relation, op Operator) (relation, error) {
+	a := &attacher{Planner: p, relation: r}
+	(&Step{Op: op}).ReplaceExprs(a.attach)
+
+	return a.then(op), a.err
+}
+
+// attacher joins a relation with subqueries, each of which adds a column.
+type attacher struct {
+	*Planner
+	relation
+	err error
+}
+
+// attach returns an expression in which a new column stands for each subquery.
+func (a *attacher) attach(e *check.Expr) *check.Expr {
+	if e.Find(check.OpSubquery) == nil {
+		return e
+	}
+
+	return a.guarded(e, nil)
+}
+
+// guarded is attach for an expression that only counts where a guard is true. A subquery in a branch of CASE that is
+// not taken must not fail for having several rows.
+func (a *attacher) guarded(e, guard *check.Expr) *check.Expr {
+	return e.Rewrite(func(e *check.Expr) *check.Expr {
+		switch e.Op {
+		case check.OpSubquery:
+			return a.subquery(e, guard)
+		case check.OpCase:
+			return a.branches(e, guard)
+		}
+		return nil
+	})
+}
+
+func (a *attacher) branches(e, guard *check.Expr) *check.Expr {
+	const maxGuarded = 32 // each guard repeats the conditions before it
+
+	out := *e
+	out.Args = slices.Clone(e.Args)
+
+	last := len(e.Args) - 1
+	for i := 0; i < last; i += 2 {
+		out.Args[i] = a.guarded(e.Args[i], guard)
+
+		condition := out.Args[i]
+		if i/2 >= maxGuarded || condition.IsVolatile() || condition.Find(check.OpVariable) != nil {
+			out.Args[i+1] = a.guarded(e.Args[i+1], guard)
+			continue
+		}
+
+		out.Args[i+1] = a.guarded(e.Args[i+1], check.If(guard, condition, check.Bool(false)))
+		guard = check.If(guard, check.If(condition, check.Bool(false), check.Bool(true)), check.Bool(false))
+	}
+	out.Args[last] = a.guarded(e.Args[last], guard)
+
+	return &out
+}
+
+func (a *attacher) subquery(e, guard *check.Expr) *check.Expr {
+	a.Meter.Check()
+
+	right := a.subqueries.planned[e.Index]
+	switch kind := syntax.SubqueryKind(e.Name); kind {
+	case syntax.ScalarQuery:
+		if guard != nil {
+			a.Meter.Hold(guard.TreeSize())
+		}
+		a.Step = joinStep(SingleJoin, a.Step, right.Step, guard, e.Args)
+	case syntax.ArrayQuery:
+		a.Step = joinStep(SingleJoin, a.Step, a.collect(right, e), nil, e.Args)
+	case syntax.ExistsQuery:
+		a.mark(right.Step, nil, e.Args)
+	default:
+		a.mark(right.Step, a.guarded(e.Args[0], guard), e.Args[1:])
+	}
+
+	return at(e, a.Width-1)
+}
+
+// mark adds a MarkJoin. Its test may be nil.
+func (a *attacher) mark(right *Step, test *check.Expr, bindings []*check.Expr) {
+	width := a.Width
+	if test != nil {
+		test = test.Rewrite(func(e *check.Expr) *check.Expr {
+			if e.Op == check.OpResult {
+				return at(e, width+e.Index)
+			}
+			return nil
+		})
+	}
+
+	a.Step = joinStep(MarkJoin, a.Step, right, nil, bindings)
+	a.Width = width + 1
+
+	switch join := a.Op.(type) {
+	case *Join:
+		join.Test = test
+	case *DependentJoin:
+		join.Test = test
+	}
+}
+
+// collect returns a step with one row, which has the values of a relation as an array.
+func (a *attacher) collect(r relation, e *check.Expr) *Step {
+	call, err := a.Call("ARRAY_AGG", e.Source, r.scope.Expr(0))
+	if err != nil {
+		a.err = cmp.Or(a.err, err)
+		return r.Step
+	}
+
+	r = r.then(&Aggregate{Calls: []AggregateCall{{Expr: call}}})
+	r.Width = 1 + windowBounds
+
+	array := at(call, 0)
+	empty := check.Literal([]any{}, call.Type)
+	return r.compute([]*check.Expr{check.If(check.Predicate(syntax.IsNull, array), empty, array)}).Step
+}
