@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/protocol/text"
 	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/service/sql/settings"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sqlclient"
 )
@@ -41,10 +42,24 @@ func readScript(path string) (script, error) {
 
 // runner runs scripts, and prints their results and errors.
 type runner struct {
-	app     *app.App
-	form    *app.Form
-	backend backend
+	app      *app.App
+	form     *app.Form
+	backend  backend
+	standard bool // the flag has chosen the standard dialect
 }
+
+// useStandardDialect sets the dialect for the statements that follow.
+func (r *runner) useStandardDialect(ctx context.Context) error {
+	r.standard = true
+	set := fmt.Sprintf("SET '%s' = '%s'", settings.Dialect, settings.Standard)
+
+	return r.backend.Execute(ctx, syntax.Text{SQL: set}, silentPrinter{newPrinter(r)})
+}
+
+// silentPrinter prints no status messages.
+type silentPrinter struct{ *printer }
+
+func (silentPrinter) Say(string) {}
 
 // run runs statements until one fails. It has printed its error.
 func (r *runner) run(ctx context.Context, s script) error {

@@ -63,6 +63,9 @@ func runShell(ctx context.Context, r *runner) error {
 	defer signal.Stop(ignored)
 
 	r.app.Say("klamm %s. A statement ends with a semicolon. Type help for help, and exit to leave.", app.Version)
+	if !r.standard {
+		r.app.Say("The dialect is ksqlDB's. For Postgres's, start with --standard, or SET 'klamm.dialect' = 'standard';")
+	}
 	for {
 		input, err := s.read(ctx)
 		if errors.Is(err, io.EOF) {

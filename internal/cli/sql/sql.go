@@ -30,9 +30,12 @@ func Noun(a *app.App) *cobra.Command {
 At a terminal and without statements, it opens a shell.
 
 Queries run in this process, so they work on every Kafka cluster. Only persistent queries need a SQL server.
-With --server, a server runs everything, and you need no rights on its command topic.`,
+With --server, a server runs everything, and you need no rights on its command topic.
+
+The dialect is ksqlDB's. If you know Postgres, add --standard.`,
 		Example: `  klamm sql "SELECT region, count(*) FROM orders GROUP BY region ORDER BY 2 DESC"
   klamm sql "SELECT * FROM orders EMIT CHANGES" -o jsonl
+  klamm sql --standard "SELECT round(100.0 * count(paid) / count(*), 1) FROM orders"
   klamm sql -f pipeline.sql
   klamm sql                                    # a shell`,
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -47,6 +50,7 @@ With --server, a server runs everything, and you need no rights on its command t
 	file := c.Flags().StringP("file", "f", "", "file with statements, or - for standard input")
 	serviceID := c.Flags().String("service-id", engine.DefaultServiceID, "ksql.service.id of the servers whose streams and tables to use")
 	server := c.Flags().String("server", "", "URL of a SQL server that runs the statements (env KLAMM_SQL_SERVER)")
+	standard := c.Flags().Bool("standard", false, "use the standard dialect, in which SQL means what it does in Postgres")
 	a.RegistryFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) > 0 && *file != "" {
@@ -70,6 +74,11 @@ With --server, a server runs everything, and you need no rights on its command t
 			return err
 		}
 		defer r.backend.Close()
+		if *standard {
+			if err := r.useStandardDialect(c.Context()); err != nil {
+				return err
+			}
+		}
 		if interactive {
 			return runShell(c.Context(), r)
 		}

@@ -43,7 +43,7 @@ func (q *request) ask(statement string) (*listing, error) {
 
 func ask(ctx context.Context, server *sqlclient.Client, statement string) (*listing, error) {
 	text := syntax.Split(statement)[0]
-	l := &listing{onlyColumns: sqlclient.FirstWord(text) == "SELECT", rows: []map[string]string{}}
+	l := &listing{onlyColumns: sqlclient.IsQuery(text), rows: []map[string]string{}}
 	return l, server.Execute(ctx, text, l)
 }
 

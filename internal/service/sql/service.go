@@ -114,7 +114,9 @@ func (s *Service) Health(ctx context.Context) *service.Problem {
 
 // OtherEndpoints returns the address of the Postgres protocol.
 func (s *Service) OtherEndpoints() []service.Endpoint {
-	return []service.Endpoint{{Name: "postgres", Label: "psql", URL: s.PostgresURL()}}
+	const hint = `the database "standard" speaks Postgres's SQL`
+
+	return []service.Endpoint{{Name: "postgres", Label: "psql", URL: s.PostgresURL(), Hint: hint}}
 }
 
 // Run serves and runs persistent queries until ctx ends, and then stops them.

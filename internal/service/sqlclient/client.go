@@ -52,14 +52,14 @@ func (c *Client) Variables() map[string]string { return c.settings.Variables }
 // Execute carries out a statement. A mistake in it is a *syntax.Error, with its position in the script. A push query runs
 // until ctx ends or to fails.
 func (c *Client) Execute(ctx context.Context, statement syntax.Text, to Receiver) (err error) {
-	switch FirstWord(statement) {
-	case "SET", "UNSET", "DEFINE", "UNDEFINE":
+	switch word := FirstWord(statement); {
+	case word == "SET", word == "UNSET", word == "DEFINE", word == "UNDEFINE":
 		result, err := c.settings.Run(ctx, statement)
 		if status, ok := result.(*engine.Status); ok && err == nil {
 			Report(status, to)
 		}
 		return err
-	case "SELECT", "PRINT":
+	case IsQuery(statement), word == "PRINT":
 		err = c.query(ctx, statement, to)
 	default:
 		err = c.change(ctx, statement, to)

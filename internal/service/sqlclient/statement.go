@@ -16,6 +16,12 @@ func FirstWord(statement syntax.Text) string {
 	return strings.ToUpper(statement.SQL[:len(statement.SQL)-len(rest)])
 }
 
+// IsQuery reports whether a statement begins as a query does.
+func IsQuery(statement syntax.Text) bool {
+	word := FirstWord(statement)
+	return word == "SELECT" || word == "WITH" || word == "VALUES" || strings.HasPrefix(statement.SQL, "(")
+}
+
 // Limit limits the time of a statement, unless it has a timeout of its own.
 func Limit(ctx context.Context, statement syntax.Text, timeout time.Duration) (context.Context, context.CancelFunc) {
 	if FirstWord(statement) == "ASSERT" {

@@ -181,7 +181,7 @@ var allowed = map[string][]string{
 		"syntax", "types", "version",
 	},
 	"service/sql/pgwire": {
-		"access", "check", "client", "engine", "eval", "exec", "plan", "syntax", "types", "version",
+		"access", "check", "client", "engine", "eval", "exec", "plan", "settings", "syntax", "types", "version",
 	},
 	"service/sql": {
 		"access", "auth", "catalog", "client", "config", "engine", "exec", "format", "pgwire", "plan", "registry",
@@ -231,7 +231,7 @@ var allowed = map[string][]string{
 		"acl", "admin", "auth", "backoff", "balancing", "catalog", "client", "config", "connect", "connect/rest", "connectclient",
 		"connector", "console", "disk", "engine", "exec", "format", "herder", "jaas", "keystore", "logging", "node",
 		"nodeconfig", "placement", "plan", "properties", "record", "registry", "registryclient", "registryconfig", "sasl", "schema",
-		"scram", "service", "services", "spec", "sql", "sqlclient", "sqltest", "store", "syntax", "task", "timeformat",
+		"scram", "service", "services", "settings", "spec", "sql", "sqlclient", "sqltest", "store", "syntax", "task", "timeformat",
 		"security/team", "transact", "types", "validation", "version",
 	},
 }

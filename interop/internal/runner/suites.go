@@ -274,6 +274,12 @@ var suites = []suite{
 		long:  []string{"SCALE=0.1"},
 	},
 	{
+		name: "sql-standard", folder: "sql/standard", seconds: 15, klammOnly: true,
+		needs: []*need{postgres},
+		short: []string{"QUERIES=500"},
+		long:  []string{"QUERIES=10000"},
+	},
+	{
 		name: "sql-postgres", folder: "sql/postgres", seconds: 15, broker: givenBroker, klammOnly: true,
 		needs: []*need{psql, clientsOf("sql/postgres", venv, maven)},
 	},

@@ -123,6 +123,8 @@ type Statement struct {
 	// SQL is its text with a semicolon. Params is the highest number of a parameter in it.
 	SQL    string
 	Params int
+
+	dialect string // in which it was parsed, which a later SET does not change
 }
 
 // ChangesNothing reports whether a statement is of a kind that changes nothing beyond its session.
@@ -166,15 +168,16 @@ func (s *Session) Parse(ctx context.Context, text syntax.Text) (*Statement, erro
 	if err != nil {
 		c = catalog.New() // Execute reports the error if the statement needs the catalog
 	}
+	current := s.Settings.With(c.Settings, s.Overrides)
 	parsed, params, err := syntax.Parse(text, syntax.Options{
 		Variables: s.Variables,
 		Types:     c.Types,
-		Standard:  s.Settings.With(c.Settings, s.Overrides).IsStandard(),
+		Standard:  current.IsStandard(),
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &Statement{parsed, text.SQL + ";", params}, nil
+	return &Statement{Statement: parsed, SQL: text.SQL + ";", Params: params, dialect: current.String(settings.Dialect)}, nil
 }
 
 // Run parses and executes a statement without parameters.
@@ -211,6 +214,9 @@ func (s *Session) Execute(ctx context.Context, statement *Statement, params []ch
 			Resolve:  x.resolve,
 			Place:    x.place,
 			Settings: s.Settings.With(c.Settings, s.Overrides),
+		}
+		if parsedIn := statement.dialect; parsedIn != "" && parsedIn != x.planner.Settings.String(settings.Dialect) {
+			x.planner.Settings[settings.Dialect] = parsedIn
 		}
 		x.planner.Standard = x.planner.Settings.IsStandard()
 		if result, err = x.execute(statement.Statement); err == nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/exec"
 	"github.com/klamm/klamm/internal/service/sql/function"
+	"github.com/klamm/klamm/internal/service/sql/settings"
 	"github.com/klamm/klamm/internal/service/sql/sqltest"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
@@ -141,6 +142,8 @@ func TestNoArgumentsBreakAFunction(t *testing.T) {
 		"DECIMAL": {"-9.5"}, "BOOLEAN": {"TRUE"}, "BYTES": {"TO_BYTES('a', 'utf8')"}, "ARRAY": {"ARRAY[1, NULL]", "SLICE(ARRAY['a'], 1, 0)"},
 		"MAP": {"MAP('a' := 1, NULL := NULL)"}, "DATE": {"DATE '1969-01-01'"}, "TIME": {"TIME '00:00'"}, "TIMESTAMP": {"TIMESTAMP '1969-01-01'"},
 		"UNIT": {"DAYS"}, "": {"1", "1.5", "'a'", "ARRAY[1]"},
+		"NUMERIC": {"0", "1.0 / 3"}, "JSON": {`'[{"a": 1}]'`}, "DATETIME": {"DATE '0001-01-01'"},
+		"INTERVAL": {"INTERVAL '-2147483648 months'", "INTERVAL '0'"},
 	}
 	var try func(name string, args []string, params []function.Param)
 	try = func(name string, args []string, params []function.Param) {
@@ -159,7 +162,18 @@ func TestNoArgumentsBreakAFunction(t *testing.T) {
 		}
 	}
 	for _, name := range s.Functions.Names() {
-		for _, v := range s.Functions.Lookup(name).Variants {
+		if f := s.Functions.Lookup(name); !f.Standard {
+			for _, v := range f.Variants {
+				try(name, nil, v.Params)
+			}
+		}
+	}
+
+	s.Overrides[settings.Dialect] = settings.Standard
+	awkward["DOUBLE"] = []string{"'NaN'::float8"}
+	awkward["BYTES"] = []string{"'a'::bytea"}
+	for _, name := range s.Functions.StandardNames() {
+		for _, v := range s.Functions.LookupStandard(name).Variants {
 			try(name, nil, v.Params)
 		}
 	}

@@ -2,7 +2,6 @@ package exec
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/eval"
@@ -121,11 +120,11 @@ func (a *aggregates) update(state, input types.Row, remove bool) (_ types.Row, e
 // merge adds the state of a later session to that of an earlier one, which may be nil.
 func (a *aggregates) merge(state, later types.Row) (_ types.Row, err error) {
 	if state == nil {
-		return slices.Clone(later), nil
+		state = make(types.Row, len(later))
 	}
 	for i, f := range a.functions {
 		if state[i] == nil {
-			state[i] = later[i]
+			state[i] = function.CopyState(later[i]) // one partial state can go into several windows
 		} else if later[i] != nil {
 			if state[i], err = f.Merge(state[i], later[i]); err != nil {
 				return nil, aggregateError(err)

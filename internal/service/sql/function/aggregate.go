@@ -2,6 +2,7 @@ package function
 
 import (
 	"math"
+	"slices"
 
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
@@ -24,6 +25,20 @@ type Aggregator struct {
 	Grows bool
 	// Commutative says that Merge gives exactly the result of Add, however the rows were divided and ordered.
 	Commutative bool
+}
+
+// CopyState returns a state that the functions of an Aggregator can change without changing the original.
+func CopyState(state any) any {
+	switch state := state.(type) {
+	case []byte:
+		return slices.Clone(state)
+	case []any:
+		return slices.Clone(state)
+	case types.Map:
+		return slices.Clone(state)
+	}
+
+	return state
 }
 
 func aggregate(signature string, bind func(*Call) (*Aggregator, error)) *Variant {

@@ -121,6 +121,9 @@ func selecting(returns string, result func(*jsontree.Value) any) []*Variant {
 			return result(v.Get(others[0].(string))), nil
 		})),
 		variant("json JSON, index BIGINT -> "+returns, ofTree(func(v *jsontree.Value, others []any) (any, error) {
+			if v.Kind != jsontree.Array && v.Kind != jsontree.Object { // jsonb keeps a scalar as an array of one
+				v = &jsontree.Value{Kind: jsontree.Array, Items: []jsontree.Value{*v}}
+			}
 			return result(elementAt(v, others[0].(int64))), nil
 		})),
 	}

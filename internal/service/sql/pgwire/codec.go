@@ -13,6 +13,9 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
+// jsonbVersion precedes the text of jsonb in the binary format.
+const jsonbVersion = 1
+
 // pgType is a type of Postgres.
 type pgType struct {
 	name          string
@@ -32,6 +35,8 @@ var scalarTypes = map[types.Kind]pgType{
 	types.KindDate:      {"date", pgtype.DateOID, pgtype.DateArrayOID, 4, -1},
 	types.KindTime:      {"time without time zone", pgtype.TimeOID, pgtype.TimeArrayOID, 8, -1},
 	types.KindTimestamp: {"timestamp with time zone", pgtype.TimestamptzOID, pgtype.TimestamptzArrayOID, 8, -1},
+	types.KindInterval:  {"interval", pgtype.IntervalOID, pgtype.IntervalArrayOID, 16, -1},
+	types.KindJSON:      {"jsonb", pgtype.JSONBOID, pgtype.JSONBArrayOID, -1, -1},
 }
 
 // relatives maps the other types that parameters may have to one of scalarTypes.
@@ -41,12 +46,15 @@ var relatives = map[uint32]uint32{
 	pgtype.TimestampOID: pgtype.TimestamptzOID, pgtype.TimestampArrayOID: pgtype.TimestamptzArrayOID,
 	pgtype.VarcharOID: pgtype.TextOID, pgtype.VarcharArrayOID: pgtype.TextArrayOID,
 	pgtype.BPCharOID: pgtype.TextOID, pgtype.NameOID: pgtype.TextOID, pgtype.UUIDOID: pgtype.TextOID,
+	pgtype.JSONOID: pgtype.JSONBOID,
 }
 
 // postgresType returns the type that clients see. Maps, structs and the arrays that hold nested values are JSON.
 func postgresType(t types.Type) pgType {
 	switch scalar, ok := scalarTypes[t.Kind]; {
-	case t.Kind == types.KindDecimal:
+	case t.Local:
+		return pgType{"timestamp without time zone", pgtype.TimestampOID, pgtype.TimestampArrayOID, 8, -1}
+	case t.Kind == types.KindDecimal && !t.IsUnconstrained():
 		scalar.name, scalar.modifier = fmt.Sprintf("numeric(%d,%d)", t.Precision, t.Scale), int32(t.Precision<<16|t.Scale)+4
 		return scalar
 	case ok:
@@ -74,7 +82,9 @@ func typeOf(oid uint32) types.Type {
 		case known.oid:
 			return t
 		case known.arrayOID:
-			return types.ArrayOf(t)
+			if kind != types.KindJSON { // pgtype would decode its elements
+				return types.ArrayOf(t)
+			}
 		}
 	}
 	return types.Type{}
@@ -119,7 +129,7 @@ func (c codec) encodeRow(values [][]byte, row types.Row, columns []types.Field, 
 		case oid == pgtype.JSONOID: // the same in both formats
 			values[i] = types.TimesAsText.Append(buffer[:0], row[i], t)
 		default:
-			if values[i], err = c.m.Encode(oid, formats.of(i), toPostgres(row[i], formats.of(i)), buffer[:0]); err != nil {
+			if values[i], err = c.m.Encode(oid, formats.of(i), toPostgres(row[i], t, formats.of(i)), buffer[:0]); err != nil {
 				return nil, fmt.Errorf("encode the column %s: %w", columns[i].Name, err)
 			}
 		}
@@ -129,14 +139,14 @@ func (c codec) encodeRow(values [][]byte, row types.Row, columns []types.Field, 
 
 // oidOf is a short cut for the OID of postgresType.
 func oidOf(t *types.Type) uint32 {
-	if scalar, ok := scalarTypes[t.Kind]; ok {
+	if scalar, ok := scalarTypes[t.Kind]; ok && !t.Local {
 		return scalar.oid
 	}
 	return postgresType(*t).oid
 }
 
 // toPostgres returns a value that pgtype can encode. It takes a string for the text of any type.
-func toPostgres(v any, format int16) any {
+func toPostgres(v any, t *types.Type, format int16) any {
 	isText := format == pgtype.TextFormatCode
 	switch v := v.(type) {
 	case string:
@@ -154,18 +164,27 @@ func toPostgres(v any, format int16) any {
 		return pgtype.Date{Time: types.GoTime(v), Valid: true}
 	case types.Time:
 		if isText {
-			return types.GoTime(v).Format("15:04:05.999")
+			return types.StandardText(v, t)
 		}
 		return pgtype.Time{Microseconds: int64(v) * 1000, Valid: true}
 	case types.Timestamp:
 		if isText { // pgtype writes Z for the zone, which not all clients read
-			return types.GoTime(v).Format("2006-01-02 15:04:05.999-07")
+			return types.StandardText(v, t)
 		}
 		return types.GoTime(v)
+	case types.Interval:
+		if isText {
+			return v.String()
+		}
+		return pgtype.Interval{Months: v.Months, Days: v.Days, Microseconds: v.Micros, Valid: true}
 	case []any:
+		if len(v) == 0 && !isText { // Postgres gives it no dimension
+			return pgtype.Array[any]{Dims: []pgtype.ArrayDimension{}, Valid: true}
+		}
+
 		elements := make([]any, len(v))
 		for i := range v {
-			elements[i] = toPostgres(v[i], format)
+			elements[i] = toPostgres(v[i], t.Elem, format)
 		}
 		return elements
 	}
@@ -180,6 +199,12 @@ func (c codec) decode(oid uint32, format int16, data []byte) (p check.Param, err
 		return p, nil
 	case !ok || p.Type.Kind == "":
 		return p, fmt.Errorf("SQL has no values of the type with OID %d; send it as text", oid)
+	case p.Type.Kind == types.KindJSON, p.Type.Kind == types.KindInterval && format == pgtype.TextFormatCode:
+		if oid == pgtype.JSONBOID && format == pgtype.BinaryFormatCode {
+			data = bytes.TrimPrefix(data, []byte{jsonbVersion})
+		}
+		p.Value, err = types.StandardCast(types.Of(types.KindString), p.Type)(string(data))
+		return p, err
 	case format == pgtype.TextFormatCode && p.Type.IsTemporal():
 		if p.Value, err = parseTemporal(string(data), p.Type.Kind); err == nil {
 			return p, nil
@@ -232,6 +257,8 @@ func fromPostgres(v any, t *types.Type) (any, error) {
 		return float64(v), nil
 	case [16]byte:
 		return pgtype.UUID{Bytes: v, Valid: true}.String(), nil
+	case pgtype.Interval:
+		return types.Interval{Months: v.Months, Days: v.Days, Micros: v.Microseconds}, nil
 	case pgtype.Time:
 		if v.Microseconds >= 0 && v.Microseconds < types.DayMillis*1000 {
 			return types.Time(v.Microseconds / 1000), nil

@@ -79,7 +79,8 @@ func (c *conn) discard(verb string, what syntax.Token) (tag string) {
 func (c *conn) prepareInner(ctx context.Context, text syntax.Text, from, to int) (*statement, error) {
 	text.SQL = blank(text.SQL[:from]) + text.SQL[from:to]
 	// Checking the first word also keeps such statements from nesting.
-	if tokens := syntax.Tokens(text.SQL); len(tokens) == 0 || !slices.Contains([]string{"SELECT", "PRINT", "SHOW", "LIST"}, tokens[0].Word) {
+	verbs := []string{"SELECT", "WITH", "VALUES", "(", "PRINT", "SHOW", "LIST"}
+	if tokens := syntax.Tokens(text.SQL); len(tokens) == 0 || !slices.Contains(verbs, tokens[0].Word) {
 		return nil, errorf(syntaxError, "COPY and DECLARE need a SELECT, PRINT or SHOW")
 	}
 	return c.prepare(ctx, text)

@@ -44,6 +44,7 @@ type conn struct {
 	memory  budget.Reservation                      // covers sessionSize
 
 	user, database string
+	dialect        string // what the startup message has chosen, if anything
 	// parameters are by their names in lower case. initial has the values that RESET restores.
 	parameters, initial map[string]string
 
@@ -344,7 +345,7 @@ func (c *conn) describeRows(columns []types.Field, formats formats) {
 	for i, column := range columns {
 		t := postgresType(column.Type)
 		fields[i] = pgproto3.FieldDescription{
-			Name: []byte(cString(shown(column.Name))), DataTypeOID: t.oid, DataTypeSize: t.size, TypeModifier: t.modifier, Format: formats.of(i),
+			Name: []byte(cString(column.Name)), DataTypeOID: t.oid, DataTypeSize: t.size, TypeModifier: t.modifier, Format: formats.of(i),
 		}
 	}
 	c.send(&pgproto3.RowDescription{Fields: fields})

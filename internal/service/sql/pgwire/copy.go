@@ -47,7 +47,7 @@ func (c *conn) copyOut(ctx context.Context, from *cursor, format copyFormat) (ta
 	if format.header {
 		var names [][]byte
 		for _, column := range from.columns {
-			names = append(names, []byte(shown(column.Name)))
+			names = append(names, []byte(column.Name))
 		}
 		c.send(format.line(names))
 	}

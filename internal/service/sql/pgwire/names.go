@@ -7,18 +7,27 @@ import (
 	"unicode/utf8"
 
 	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
 // schemaName is the one schema that clients see.
 const schemaName = "public"
 
-// shown returns a name as clients see it. Postgres folds names to lower case, and the dialect to upper case.
-func shown(name string) string {
-	if name == strings.ToUpper(name) {
-		return strings.ToLower(name)
+// shown returns a name as clients see it. Postgres folds names to lower case, and ksqlDB to upper case.
+func shown(name string) string { return syntax.Lowered(name) }
+
+// shownColumns returns the columns of a query as clients see them. The standard dialect has named them so already.
+func shownColumns(p *plan.Plan) []types.Field {
+	columns := p.Fields()
+	if !p.Settings.IsStandard() {
+		for i := range columns {
+			columns[i].Name = shown(columns[i].Name)
+		}
 	}
-	return name
+
+	return columns
 }
 
 // foldNames undoes shown for clients that quote every name: in a query or in INSERT, "id" means the same as id. Backticks stay exact.

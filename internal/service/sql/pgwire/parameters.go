@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/process/version"
 	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/service/sql/settings"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
@@ -160,6 +161,24 @@ func (c *conn) setStartupParameters(startup map[string]string) error {
 	}
 
 	c.initial = maps.Clone(c.parameters)
+
+	c.dialect = given[settings.Dialect]
+	if c.dialect == "" && startup["database"] == settings.Standard {
+		c.dialect = settings.Standard
+	}
+	return c.resetDialect()
+}
+
+// resetDialect returns to the dialect that the client has connected with.
+func (c *conn) resetDialect() error {
+	delete(c.session.Overrides, settings.Dialect)
+	if c.dialect == "" {
+		return nil
+	}
+
+	if _, err := c.session.Overrides.Set(settings.Dialect, c.dialect); err != nil {
+		return errorf(invalidParameterValue, "%v", err)
+	}
 	return nil
 }
 
@@ -184,6 +203,8 @@ func (c *conn) set(name, value string) error {
 		c.parameters[name] = strconv.FormatInt((timeout+time.Millisecond-1).Milliseconds(), 10) + "ms"
 	case name == readOnly || name == defaultReadOnly:
 		return c.setReadOnly(name, cmp.Or(value, c.parameters[defaultReadOnly]))
+	case name == settings.Dialect && value == "":
+		return c.resetDialect()
 	case strings.Contains(name, "."):
 		set := &syntax.Set{Verb: "SET", Name: syntax.Name{Spelling: name}, Value: value}
 		if value == "" {
@@ -253,4 +274,5 @@ func (c *conn) resetAll() {
 	clear(c.transaction.restore)
 	clear(c.session.Overrides)
 	clear(c.session.Variables)
+	_ = c.resetDialect() // it has succeeded at the start
 }

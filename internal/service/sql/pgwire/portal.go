@@ -54,7 +54,7 @@ func textResult(names []string, rows []types.Row) *result {
 		return nil
 	}}
 	for _, name := range names {
-		r.columns = append(r.columns, types.Field{Name: name, Type: types.Of(types.KindString)})
+		r.columns = append(r.columns, types.Field{Name: shown(name), Type: types.Of(types.KindString)})
 	}
 	return r
 }

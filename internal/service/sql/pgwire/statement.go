@@ -136,8 +136,11 @@ func (s *statement) decodeParams(ctx context.Context, codec codec, formats forma
 func paramBytes(oid uint32, data []byte) int64 {
 	const elementByteCost = 32
 
-	if typeOf(oid).Kind == types.KindArray {
+	switch typeOf(oid).Kind {
+	case types.KindArray:
 		return elementByteCost * int64(len(data))
+	case types.KindJSON:
+		return budget.JSONBytes(string(data))
 	}
 
 	return int64(len(data))
@@ -203,7 +206,8 @@ func (c *conn) open(ctx context.Context, parsed *engine.Statement, params []chec
 	switch outcome := outcome.(type) {
 	case *engine.Query:
 		return &result{
-			columns: outcome.Plan.Fields(), live: outcome.Plan.Mode == plan.Push, warnings: outcome.Warnings, faults: outcome.Faults,
+			columns: shownColumns(outcome.Plan), live: outcome.Plan.Mode == plan.Push,
+			warnings: outcome.Warnings, faults: outcome.Faults,
 			produce: func(ctx context.Context, each func(types.Row) error) error {
 				_, err := outcome.Run(ctx, func(change exec.Change) error { return each(change.Row) }, nil)
 				return err

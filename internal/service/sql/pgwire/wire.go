@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/exec"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
 const writeBufferBytes = 32 << 10
@@ -79,6 +80,10 @@ func cString(s string) string {
 const (
 	protocolViolation          = "08P01"
 	featureNotSupported        = "0A000"
+	dataException              = "22000"
+	numericValueOutOfRange     = "22003"
+	divisionByZero             = "22012"
+	invalidTextRepresentation  = "22P02"
 	invalidParameterValue      = "22023"
 	readOnlySQLTransaction     = "25006"
 	invalidSQLStatementName    = "26000"
@@ -129,6 +134,14 @@ func response(severity string, err error, script string) *pgproto3.ErrorResponse
 		r.Code = outOfMemory
 	case errors.Is(err, eval.ErrRowTooLarge):
 		r.Code = programLimitExceeded
+	case errors.Is(err, types.ErrDivisionByZero):
+		r.Code = divisionByZero
+	case errors.Is(err, types.ErrOutOfRange):
+		r.Code = numericValueOutOfRange
+	case errors.Is(err, types.ErrInvalidText):
+		r.Code = invalidTextRepresentation
+	case errors.As(err, new(*eval.Failure)):
+		r.Code = dataException
 	case errors.Is(err, engine.ErrBug):
 		r.Code = internalError
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
@@ -113,6 +114,8 @@ func (p *parser) standardPrimary() Expr {
 	switch {
 	case first.upper == "INTERVAL" && (second.kind == stringToken || second.kind == numberToken):
 		return p.interval()
+	case first.upper == "E" && second.kind == stringToken && second.start == first.end:
+		return p.escapedText()
 	case p.hasTypedLiteral():
 		t := p.castType()
 		text := p.primary()
@@ -146,6 +149,34 @@ func (p *parser) standardPrimary() Expr {
 	}
 
 	return nil
+}
+
+// escapedText reads a literal such as E'a\tb'.
+func (p *parser) escapedText() Expr {
+	first := p.next()
+	rest := p.next().text
+
+	var text strings.Builder
+	for {
+		plain, escape, found := strings.Cut(rest, `\`)
+		text.WriteString(plain)
+		if !found {
+			return p.literal(first, text.String(), types.KindString)
+		}
+
+		if escape != "" && !strings.Contains("bfnrtuUx01234567'", escape[:1]) { // it stands for itself
+			text.WriteString(escape[:1])
+			rest = escape[1:]
+			continue
+		}
+
+		r, isWide, tail, err := strconv.UnquoteChar(rest[len(plain):], 0)
+		if err != nil || r >= utf8.RuneSelf && !isWide {
+			p.fail(first.pos, `an escape in the text is not supported; write '' for a quote, and \uXXXX for a character`)
+		}
+		text.WriteRune(r)
+		rest = tail
+	}
 }
 
 func (p *parser) hasTypedLiteral() bool {

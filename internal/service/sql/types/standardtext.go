@@ -152,6 +152,7 @@ func parseStandardTime(text string, to Type) (any, error) {
 		text = "1970-01-01 " + text
 	}
 
+	text = withTwoDigits(text)
 	t, err := ParseTimestamp(text)
 	if err != nil || len(text) < dateSize {
 		return nil, fmt.Errorf("%w a date or a time such as 2026-12-31 23:59:01", ErrInvalidText)
@@ -164,6 +165,18 @@ func parseStandardTime(text string, to Type) (any, error) {
 		t, _ = ParseTimestamp(text[:dateSize+zone]) // the whole text was valid
 	}
 	return Cast(Of(KindTimestamp), to)(t)
+}
+
+// withTwoDigits turns a date such as 2026-1-5 at the start of a text into 2026-01-05.
+func withTwoDigits(text string) string {
+	isDigit := func(i int) bool { return i < len(text) && text[i] >= '0' && text[i] <= '9' }
+
+	for _, dash := range []int{len("2026"), len("2026-01")} {
+		if isDigit(dash+1) && !isDigit(dash+2) && text[dash] == '-' {
+			text = text[:dash+1] + "0" + text[dash+1:]
+		}
+	}
+	return text
 }
 
 // parseArray reads an array of one dimension, such as {1,NULL,"a b"}.
