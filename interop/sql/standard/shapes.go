@@ -85,7 +85,7 @@ func (g *generator) sorts() query {
 
 // equality returns a condition that compares a column of one table with one of another.
 func (g *generator) equality(left, right string) string {
-	pair := strings.Fields(g.pick("i i | i b | s s | n i | day day | id i | n n | d i | day at"))
+	pair := strings.Fields(g.pick("i i | i b | s s | n i | day day | id i | n n | d i | at at"))
 	return fmt.Sprintf("%s.%s = %s.%s", left, pair[0], right, pair[1])
 }
 

@@ -125,6 +125,8 @@ type Cast struct {
 	Node
 	Value Expr
 	Type  types.Type
+
+	isCall bool // it is written as a function with the name of its type
 }
 
 // Field reads a field of a struct.

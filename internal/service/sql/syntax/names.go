@@ -65,6 +65,9 @@ func ownLabel(e Expr) string {
 	case *Call:
 		return strings.ToLower(e.Name.Spelling) // an operator has none
 	case *Cast:
+		if e.isCall {
+			return e.Type.CatalogName()
+		}
 		return ownLabel(e.Value)
 	case *Case:
 		return ownLabel(e.Else)

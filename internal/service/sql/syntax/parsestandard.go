@@ -133,7 +133,7 @@ func (p *parser) standardPrimary() Expr {
 		return p.keywordCall(first.upper, func() []Expr { return list(p, p.expr) })
 	case "DATE":
 		value := p.keywordCall("", func() []Expr { return []Expr{p.expr()} }).Args[0]
-		return &Cast{Node: p.node(first, value), Value: value, Type: types.Of(types.KindDate)}
+		return &Cast{Node: p.node(first, value), Value: value, Type: types.Of(types.KindDate), isCall: true}
 	case "EXTRACT":
 		return p.keywordCall("EXTRACT", p.extractArguments)
 	case "POSITION":
