@@ -91,6 +91,23 @@ sql: # port 8088, and 5433 for the Postgres protocol
   resources:
     requests: {cpu: 250m, memory: 512Mi}
     limits: {memory: 2Gi}
+rest: # port 8082; a client stays with one pod, which has its consumer instances
+  enabled: false
+  replicas: 1
+  config: {}
+  env: []
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+    limits: {memory: 1Gi}
+scheduler: # delivers delayed records; port 9030 has its health and metrics
+  enabled: false
+  replicas: 1
+  config: {}
+  env: []
+  sasl: {}
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+    limits: {memory: 1Gi}
 console: # port 9021; one pod, as it keeps its users' sessions in memory
   enabled: false
   config: {}

@@ -1,11 +1,11 @@
-{{- /* The registry, Connect, SQL and the console. They are clients of the nodes, and restart without them. */}}
+{{- /* The services. They are clients of the nodes, and restart without them. */}}
 {{- $ports := include "klamm.services" . | fromYaml }}
 {{- $tls := ne .Values.tls.secret "" }}
 {{- $logins := ne .Values.sasl.secret "" }}
 {{- $scheme := ternary "https" "http" $tls }}
 {{- if and $ports $tls }}
 {{- if or (not .Values.tls.servicesSecret) (eq (toString .Values.tls.servicesSecret) .Values.tls.secret) }}
-{{- fail "the services need a certificate of their own, because that of tls.secret would make them nodes; set tls.servicesSecret" }}
+{{- fail "the services need a certificate of their own, because the one in tls.secret would make them nodes; set tls.servicesSecret" }}
 {{- end }}
 {{- if and (not $logins) (not (include "klamm.open" .)) }}
 {{- fail "the services cannot check client certificates, so they would open the cluster to anybody; set sasl.secret" }}
@@ -18,6 +18,7 @@
 {{- end }}
 {{- $links := dict
   "sql" (dict "registry" "ksql.schema.registry.url" "connect" "ksql.connect.url")
+  "rest" (dict "registry" "schema.registry.url")
   "console" (dict "registry" "schema.registry.url" "connect" "connect.url" "sql" "sql.url") }}
 {{- $keystore := printf "/etc/klamm/tls/%s" .Values.tls.keystore }}
 {{- $protocol := printf "%s%s" (ternary "SASL_" "" $logins) (ternary "SSL" "PLAINTEXT" $tls) }}
@@ -34,8 +35,8 @@
 {{- $fullName := printf "%s-%s" $.Release.Name $name }}
 {{- $selector := printf "app.kubernetes.io/name: klamm-%s\n%s" $name (include "klamm.anyService" $) }}
 {{- $labels := mergeOverwrite (include "klamm.labels" $ | fromYaml) (fromYaml $selector) | toYaml }}
-{{- /* The console only ever acts as the user who has logged in. */}}
-{{- $ownUser := and $logins (ne $name "console") }}
+{{- /* The console and the REST proxy only ever act as the user who has logged in. */}}
+{{- $ownUser := and $logins (not (has $name (list "console" "rest"))) }}
 {{- $sasl := $values.sasl | default $.Values.sasl }}
 {{- $c := dict "listeners" (printf "%s://0.0.0.0:%d" $scheme (int $port)) }}
 {{- if $tls }}
@@ -69,6 +70,9 @@ metadata:
   labels: {{- $labels | nindent 4 }}
 spec:
   selector: {{- $selector | nindent 4 }}
+  {{- if eq $name "rest" }}
+  sessionAffinity: ClientIP
+  {{- end }}
   ports:
     - {name: {{ $scheme }}, port: {{ $port }}, targetPort: api}
     {{- if eq $name "sql" }}
