@@ -269,3 +269,8 @@ func Listens(addr string, within time.Duration) bool {
 	}
 	return err == nil
 }
+
+// CurrentMetadata returns the metadata of all topics as of now. Admin.Metadata may answer from a cache.
+func (c *Client) CurrentMetadata(ctx context.Context) (kadm.Metadata, error) {
+	return c.Admin.Metadata(kadm.WithAuthorizedOps(ctx)) // the library's only way past its cache
+}

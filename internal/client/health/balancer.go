@@ -35,7 +35,7 @@ func (s *Cluster) askBalancer(ctx context.Context, cl *client.Client) {
 
 	// A short move may have ended between the metadata and the status.
 	if status.On() && slices.ContainsFunc(s.Topics.Sorted(), s.hasUnderReplicated) {
-		if later, err := cl.Admin.Metadata(ctx); err == nil {
+		if later, err := cl.CurrentMetadata(ctx); err == nil {
 			s.laterTopics = later.Topics
 		}
 	}

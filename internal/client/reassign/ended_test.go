@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func TestAMoveBetweenTwoLooksAddsNoReplica(t *testing.T) {
@@ -14,13 +13,13 @@ func TestAMoveBetweenTwoLooksAddsNoReplica(t *testing.T) {
 		0: {Partition: 0, Replicas: moving},
 		1: {Partition: 1, Replicas: settled},
 	}}}}
-	later := &kmsg.MetadataResponse{Topics: []kmsg.MetadataResponseTopic{
-		{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{
-			{Partition: 0, Replicas: settled},
-			{Partition: 1, Replicas: moving},
+	later := kadm.TopicDetails{
+		"t": {Partitions: kadm.PartitionDetails{
+			0: {Partition: 0, Replicas: settled},
+			1: {Partition: 1, Replicas: moving},
 		}},
-		{Topic: new("created"), Partitions: []kmsg.MetadataResponseTopicPartition{{Replicas: settled}}},
-	}}
+		"created": {Partitions: kadm.PartitionDetails{0: {Replicas: settled}}},
+	}
 
 	s.forgetEndedMoves(later, nil)
 	s.addPartitions(nil)

@@ -54,11 +54,11 @@ func Look(ctx context.Context, cl *client.Client) (*State, error) {
 	s.addFenced(ctx, cl)
 	dirs := logDirs(ctx, cl)
 
-	later, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, cl) // not the admin client, which has a cache
+	later, err := cl.CurrentMetadata(ctx)
 	if err != nil {
 		return nil, failure.Wrap(err, "could not describe the cluster")
 	}
-	s.forgetEndedMoves(later, moving)
+	s.forgetEndedMoves(later.Topics, moving)
 
 	s.addPartitions(moving)
 	s.addSizes(dirs)
@@ -107,9 +107,8 @@ func (s *State) addFenced(ctx context.Context, cl *client.Client) {
 
 // forgetEndedMoves corrects the partitions whose move ended between the first metadata and the list of moves. They would seem to
 // need both their old and their new replicas.
-func (s *State) forgetEndedMoves(later *kmsg.MetadataResponse, moving kadm.ListPartitionReassignmentsResponses) {
-	for _, t := range later.Topics {
-		name := client.Deref(t.Topic)
+func (s *State) forgetEndedMoves(later kadm.TopicDetails, moving kadm.ListPartitionReassignmentsResponses) {
+	for name, t := range later {
 		for _, now := range t.Partitions {
 			p := s.Topics[name].Partitions[now.Partition]
 			_, moves := moving[name][now.Partition]
