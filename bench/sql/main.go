@@ -2,6 +2,7 @@
 // the same JSON and exactly-once processing in one thread. It needs Linux, java and mvn. Run it in the root of the repository.
 //
 //	go run ./bench/sql
+//	go run ./bench/sql -rows orders -flink=false
 //
 // It prints Markdown tables, and each single pass on standard error. docs/performance.md describes the method.
 package main
@@ -23,11 +24,12 @@ import (
 
 var (
 	scale     = flag.Float64("scale", 1, "factor for the number of events of each query")
-	rows      = flag.String("rows", "q1,q2,q3,q5,q7,q8,q11,memory", "what to measure")
+	rows      = flag.String("rows", "q1,q2,q3,q5,q7,q8,q11,memory", "what to measure; orders compares pull queries with DuckDB")
 	warm      = flag.Duration("warm", 70*time.Second, "how much CPU time Flink spends on repeating each row; its best pass counts")
 	passes    = flag.Int("passes", 1, "how often each side runs a row at least")
 	withFlink = flag.Bool("flink", true, "also measure Flink SQL")
 	jvm       = flag.String("jvm", "-Xmx512m", "options for the JVM; -Dflink.KEY=VALUE changes a setting of Flink")
+	python    = flag.String("python", "python3", "an interpreter with the package duckdb, for the row orders")
 	against   = flag.String("against", "", "another checkout of Klamm, with which to compare the queries instead")
 	profile   = flag.String("cpuprofile", "", "prefix of the files for the profiles of Klamm's two sides, one for each row")
 )

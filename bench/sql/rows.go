@@ -20,7 +20,7 @@ const memoryHeader = `
 // events has the number of events of all kinds for each row, chosen so that a pass takes Flink a few seconds.
 var events = map[string]int{
 	"q1": 1_000_000, "q2": 2_000_000, "q3": 4_000_000, "q5": 1_000_000, "q7": 2_000_000, "q8": 2_000_000, "q11": 500_000,
-	"memory": 500_000,
+	"memory": 500_000, "orders": 2_000_000,
 }
 
 // fewEvents is the input of the passes that show what it costs to plan, start and end a query.
@@ -35,6 +35,9 @@ func scaled(row string) int { return int(float64(events[row]) * *scale) }
 func (b *bench) measure(ctx context.Context, name string) error {
 	if q, ok := contest.Queries[name]; ok {
 		return b.measureQuery(ctx, name, q)
+	}
+	if name == "orders" {
+		return b.measureOrders(ctx)
 	}
 	if name == "memory" {
 		return b.measureMemory(ctx)

@@ -4,9 +4,12 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"log"
+	"os"
+	"path/filepath"
 
 	"github.com/klamm/klamm/bench/internal/nexmark"
 	"github.com/klamm/klamm/internal/client"
@@ -73,8 +76,7 @@ func runScript(ctx context.Context, script, id string, input []string) error {
 // runQuery runs the query that a statement has prepared, if any.
 func runQuery(ctx context.Context, s *engine.Session, result engine.Result, id string) error {
 	if q, ok := result.(*engine.Query); ok {
-		_, err := q.Run(ctx, func(exec.Change) error { return nil }, nil)
-		return err
+		return pull(ctx, q, s.Variables["results"])
 	}
 	current, _ := s.Store.Current()
 	q := current.Queries[result.(*engine.Status).QueryID]
@@ -86,4 +88,22 @@ func runQuery(ctx context.Context, s *engine.Session, result engine.Result, id s
 		return err
 	}
 	return runToEnd(ctx, b, id, q.Plan.Settings)
+}
+
+// pull runs a pull query, and writes its rows to a file in the state directory.
+func pull(ctx context.Context, q *engine.Query, name string) error {
+	var rows [][]any
+	_, err := q.Run(ctx, func(c exec.Change) error {
+		rows = append(rows, c.Row)
+		return nil
+	}, nil)
+	if err != nil {
+		return err
+	}
+
+	text, err := json.Marshal(rows)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(flag.Arg(1), name+".json"), text, 0o600)
 }

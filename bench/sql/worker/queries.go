@@ -39,4 +39,8 @@ var scripts = map[string]string{
 		SELECT "Person", COUNT(*) FROM bids WINDOW SESSION (10 SECONDS, GRACE PERIOD 1 HOUR) GROUP BY "Person";`,
 	"persistent": bids + `CREATE TABLE results ` + toEvents + ` AS ` + byPrice,
 	"pull":       bids + byPrice,
+
+	// As in DuckDB, the columns of the orders come from a sample.
+	"group": `SELECT region, status, COUNT(*), SUM(quantity), AVG(price) FROM ${first} GROUP BY region, status ORDER BY 1, 2;`,
+	"top":   `SELECT id, customer, price FROM ${first} ORDER BY price DESC, id LIMIT 10;`,
 }
