@@ -109,7 +109,12 @@ func Scan(ctx context.Context, cl *client.Client, q Query, each func(*kgo.Record
 // topic is deleted in the meantime, Read returns an error after reading the others. Records belong to each. If ctx has a memory
 // budget, Read charges it for the records until each has returned, and fails with a *budget.ExceededError if it has no room.
 func Read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, each func(*kgo.Record) error) error {
-	r := &reader{o: o, each: each, open: map[kadm.Partition]*cursor{}, known: map[kadm.Partition]bool{}, gaps: map[string]bool{}, seeks: map[string]map[int32]kgo.EpochOffset{}, left: o.Limit}
+	return read(ctx, cl, spans, o, nil, each)
+}
+
+// read is Read with a batcher, which may be nil.
+func read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, b *batcher, each func(*kgo.Record) error) error {
+	r := &reader{o: o, each: each, batcher: b, open: map[kadm.Partition]*cursor{}, known: map[kadm.Partition]bool{}, gaps: map[string]bool{}, seeks: map[string]map[int32]kgo.EpochOffset{}, left: o.Limit}
 	from := r.add(spans)
 	if len(r.open) == 0 && o.Grow == nil {
 		return nil
@@ -132,6 +137,10 @@ func Read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, e
 	)
 	if o.Committed {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	}
+	if b != nil {
+		opts = append(opts, kgo.WithPools(b))
+		r.memory.outputs = &b.bytes
 	}
 	consumer, err := kgo.NewClient(append(opts, r.memory.options(cl)...)...)
 	if err != nil {
@@ -166,7 +175,8 @@ type reader struct {
 	gaps  map[string]bool         // topics that may have gaps between offsets
 	seeks map[string]map[int32]kgo.EpochOffset
 
-	memory *fetchMemory // nil in a GapCheck
+	memory  *fetchMemory // nil in a GapCheck
+	batcher *batcher     // nil except in ReadBatches
 }
 
 // cursor is what is left to read of a partition. The first span starts at the next offset.
@@ -224,7 +234,8 @@ func (r *reader) run(ctx context.Context) error {
 		var fail error
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 			if fail == nil {
-				fail = r.take(ctx, p)
+				err := r.take(ctx, p)
+				fail = cmp.Or(r.batcher.flush(p.Records), err)
 			}
 		})
 		release()

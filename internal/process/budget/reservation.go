@@ -35,6 +35,12 @@ func (r *Reservation) Grow(what string, size int) error {
 	return r.resize(what, int64(size))
 }
 
+// Release gives back all that the reservation holds.
+func (r *Reservation) Release() {
+	r.account.Release(r.held)
+	r.held = 0
+}
+
 func (r *Reservation) resize(what string, size int64) error {
 	size = (size + reservationStep - 1) / reservationStep * reservationStep
 	if err := r.account.Charge(what, size-r.held); err != nil {

@@ -50,6 +50,8 @@ type Cluster interface {
 	Spans(ctx context.Context, topic string, b exec.Bounds) ([]records.Span, error)
 	// Read passes the committed records of spans to each, until that returns an error, which Read returns.
 	Read(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error
+	// ReadBatches is Read as exec.Topics describes it.
+	ReadBatches(ctx context.Context, spans []records.Span, each func([]*kgo.Record) error) error
 	// Produce writes records, and waits until they are acknowledged.
 	Produce(ctx context.Context, rs ...*kgo.Record) error
 	// ProduceToPartitions is Produce for records that name their partitions. Those with a negative one go to any.
@@ -192,12 +194,24 @@ func (r remote) hasBrokerTimes(ctx context.Context, topic string) bool {
 
 // Read implements Cluster.
 func (r remote) Read(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error {
+	return readWith(ctx, records.Read, r.client, spans, each)
+}
+
+// ReadBatches implements Cluster.
+func (r remote) ReadBatches(ctx context.Context, spans []records.Span, each func([]*kgo.Record) error) error {
+	return readWith(ctx, records.ReadBatches, r.client, spans, each)
+}
+
+// readFunc is records.Read or records.ReadBatches.
+type readFunc[T any] = func(context.Context, *client.Client, []records.Span, records.ReadOptions, func(T) error) error
+
+func readWith[T any](ctx context.Context, read readFunc[T], cl *client.Client, spans []records.Span, each func(T) error) error {
 	if spans = slices.DeleteFunc(slices.Clone(spans), func(s records.Span) bool { return s.Start == s.End }); len(spans) == 0 {
 		return nil
 	}
 	var stopped error
-	err := records.Read(ctx, r.client, spans, records.ReadOptions{Committed: true}, func(record *kgo.Record) error {
-		stopped = each(record)
+	err := read(ctx, cl, spans, records.ReadOptions{Committed: true}, func(arrived T) error {
+		stopped = each(arrived)
 		return stopped
 	})
 	if stopped != nil || ctx.Err() != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/function"
 	"github.com/klamm/klamm/internal/service/sql/meter"
+	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/settings"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
@@ -57,6 +58,9 @@ func (q *query) aggregatorOf(e *check.Expr) *function.Aggregator {
 	}
 
 	f, _ := call.Aggregator() // Resolve has tried it
+	if f.InPlace != nil && q.plan.Mode == plan.Pull {
+		f = f.InPlace
+	}
 	if f.Check == nil {
 		return f
 	}

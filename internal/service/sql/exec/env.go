@@ -45,6 +45,8 @@ type query struct {
 	current *kgo.Record
 	// queuedBytes is what a push query has passed to its repartition topics for the current record.
 	queuedBytes int
+	// bulk is the format.Options.Bulk of its readers.
+	bulk bool
 }
 
 func newQuery(p *plan.Plan, env Env) (*query, error) {

@@ -34,8 +34,9 @@ type Topics interface {
 	ID(topic string) [16]byte
 	// Spans returns the committed records within some bounds, for each partition that the bounds include.
 	Spans(ctx context.Context, topic string, b Bounds) ([]records.Span, error)
-	// Read passes the records of spans to each, in order within each partition, until each returns an error.
-	Read(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error
+	// ReadBatches passes the records of spans to each, in order within each partition, until each returns an error. A
+	// batch has records of one partition. They and their bytes are valid until each returns nil.
+	ReadBatches(ctx context.Context, spans []records.Span, each func([]*kgo.Record) error) error
 }
 
 // consumer takes a row, and may keep only its values.
@@ -103,43 +104,48 @@ type decoded struct {
 
 // decodeQuietly reports nothing. Its error is an outage.
 func (p *puller) decodeQuietly(r *reader, record *kgo.Record) (d decoded, err error) {
-	p.position = Position{record.Topic, record.Partition, record.Offset}
 	d.key.Values = make(types.Row, len(r.keyIndexes))
-	row := make(types.Row, r.width)
+	err = p.decodeInto(r, record, make(types.Row, r.width), &d)
+	return d, err
+}
+
+// decodeInto is decodeQuietly for a row and a key whose values are all NULL.
+func (p *puller) decodeInto(r *reader, record *kgo.Record, row types.Row, d *decoded) error {
+	p.position = Position{record.Topic, record.Partition, record.Offset}
 
 	var present bool
 	present, d.fault = r.decode(p.ctx, record, &d.key, row)
 	if d.fault != nil && format.IsOutage(d.fault) {
-		return d, Fault{p.position, Unreadable, d.fault}
+		return Fault{p.position, Unreadable, d.fault}
 	}
 	if d.fault != nil || !present {
-		return d, nil
+		return nil
 	}
 
 	ms := record.Timestamp.UnixMilli()
 	if r.timeOf != nil {
 		if ms, d.fault = r.timeOf(row); d.fault != nil {
 			d.isAboutTime = true
-			return d, nil
+			return nil
 		}
 	}
-	r.setMetadata(row, ms, p.position, record.Headers)
+
+	if r.usesMetadata {
+		r.setMetadata(row, ms, p.position, record.Headers)
+	}
 	d.row = row
-	return d, nil
+	return nil
 }
 
-// decode returns the key and the row of a record. ok is false for one that is skipped, and the row is nil for a null value.
-func (p *puller) decode(r *reader, record *kgo.Record) (k Key, row types.Row, ok bool, err error) {
-	d, err := p.decodeQuietly(r, record)
-	switch {
-	case err != nil:
-		return d.key, nil, false, err
-	case d.fault != nil:
-		return d.key, nil, false, p.skip(d.fault, d.isAboutTime)
-	case d.row != nil && r.mismatch != nil:
+// report tells the user what is wrong with the last record, if anything. It returns an error if the query must end.
+func (p *puller) report(r *reader, d *decoded) error {
+	if d.fault != nil {
+		return p.skip(d.fault, d.isAboutTime)
+	}
+	if d.row != nil && r.mismatch != nil {
 		p.warn(r.mismatch)
 	}
-	return d.key, d.row, true, nil
+	return nil
 }
 
 // read implements bounded.Env.Read.
@@ -167,23 +173,6 @@ func (p *puller) read(op *plan.Read, condition *check.Expr, space *spill.Space, 
 		}
 	}
 	return p.readTable(p.newReader(op), bounds, condition, space, next)
-}
-
-func (p *puller) readStream(op *plan.Read, bounds Bounds, condition *check.Expr, next consumer) error {
-	spans, err := p.topics.Spans(p.ctx, op.Source.Topic, bounds)
-	if err != nil {
-		return err
-	}
-
-	r := p.newReader(op)
-	next = p.filter(condition, next)
-	return p.topics.Read(p.ctx, spans, func(record *kgo.Record) error {
-		_, row, _, err := p.decode(r, record)
-		if row == nil {
-			return err
-		}
-		return next(row)
-	})
 }
 
 // entrySize is what a map and a slice need for an entry, besides its key and value.

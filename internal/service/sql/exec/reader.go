@@ -81,6 +81,7 @@ func (q *query) newReader(s *plan.Read) *reader {
 	r.expansion = format.ExpansionOf(r.Value.Format, decoded)
 	r.memory = q.meter.NewReservation()
 	r.usesMetadata = r.used[plan.RowTime] || r.used[plan.RowPartition] || r.used[plan.RowOffset] || len(r.headerIndexes) > 0
+	o.Bulk = q.bulk
 	if r.Inferred {
 		o.Guess = r.watchGuess(s, q.plan.Mode, registry)
 	}
@@ -89,6 +90,17 @@ func (q *query) newReader(s *plan.Read) *reader {
 	}
 	r.applyTimeUnit()
 	return r
+}
+
+// skipUnusedKey makes the reader ignore keys that the query does not use, if no key can be unreadable.
+func (r *reader) skipUnusedKey() {
+	if r.Key.Format != format.Kafka || r.Window != nil || len(r.keyIndexes) != 1 || r.used[r.keyIndexes[0]] {
+		return
+	}
+
+	if kind := r.Columns[r.keyIndexes[0]-plan.FirstColumn].Type.Kind; kind == types.KindString || kind == types.KindBytes {
+		r.keyIndexes, r.keys.width = nil, 0
+	}
 }
 
 // watchGuess makes the reader note records that differ from the sample. It returns the option for the codec of the values.

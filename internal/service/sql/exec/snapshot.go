@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/klamm/klamm/internal/client/records"
 )
 
@@ -46,4 +48,16 @@ func (s *snapshot) Spans(ctx context.Context, topic string, b Bounds) (spans []r
 		spans = append(spans, span)
 	}
 	return spans, err
+}
+
+// Read is ReadBatches for one record at a time.
+func (s *snapshot) Read(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error {
+	return s.ReadBatches(ctx, spans, func(batch []*kgo.Record) error {
+		for _, record := range batch {
+			if err := each(record); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }

@@ -79,10 +79,15 @@ func (t *tableScan) collect(spans []records.Span, l *locator, condition *check.E
 	sizeOf := func(s scannedRow) int { return entrySize + len(t.id) + len(s.key) + types.RowSize(s.row) }
 
 	return t.topics.Read(t.ctx, spans, func(record *kgo.Record) error {
-		k, row, ok, err := t.decode(t.reader, record)
-		if !ok || record.Key == nil {
+		d, err := t.decodeQuietly(t.reader, record)
+		if err == nil {
+			err = t.report(t.reader, &d)
+		}
+		if err != nil || d.fault != nil || record.Key == nil {
 			return err
 		}
+
+		k, row := d.key, d.row
 		t.candidates = l.narrow(t.ctx, t.candidates, record, &k)
 		t.setID(k, record.Partition)
 

@@ -39,6 +39,8 @@ type Options struct {
 	PreferLatest bool
 	// Guess is nil unless the columns come from a sample.
 	Guess *Guess
+	// Bulk spends up to BulkBytes on decoding many records faster.
+	Bulk bool
 }
 
 // New returns a codec. It does no I/O.
@@ -86,6 +88,15 @@ func (o Options) rowValue(row types.Row) any {
 		return row[0]
 	}
 	return types.Struct(row)
+}
+
+func (o Options) usedColumns() (n int) {
+	for _, position := range o.Positions {
+		if position >= 0 {
+			n++
+		}
+	}
+	return n
 }
 
 func (o *Options) set(into types.Row, column int, v any) {

@@ -27,6 +27,11 @@ type jsonCodec struct {
 func newJSONCodec(o Options) *jsonCodec {
 	t := o.rowType()
 	c := &jsonCodec{Options: o, written: t, read: newJSONReader(&t)}
+	caches := o.Bulk && o.usedColumns() <= mostCachedColumns
+	for _, field := range c.read.fields {
+		field.cache.mayGrow = caches
+	}
+
 	before := "{"
 	for _, f := range t.Fields {
 		c.names, before = append(c.names, string(jsontree.AppendString([]byte(before), f.Name))+":"), ","
@@ -107,14 +112,20 @@ type jsonReader struct {
 	byUpperName map[string]int
 	// recent has the members of the last object, in order. The next one probably has the same.
 	recent []jsonMember
+
+	// These make values without allocating for each.
+	cache   valueCache
+	ints    slab[int32]
+	bigInts slab[int64]
+	doubles slab[float64]
 }
 
 type jsonMember struct {
 	source string // its name with the quotes and the colon, as it was written
 	field  int    // or -1
-	kind   types.Kind
 	exact  bool
-	last   any // its latest value
+	// words has the first 16 bytes of source, and masks says which of them it has.
+	words, masks [2]uint64
 }
 
 // target returns where the member's value belongs in a row, or -1.
@@ -309,11 +320,8 @@ func (r *jsonReader) member(position int, s *jsonScanner) (m jsonMember) {
 			m.field = -1
 		}
 	}
-	if m.field >= 0 {
-		m.kind = r.t.Fields[m.field].Type.Kind
-	}
 	if s.Err == nil && position <= len(r.recent) && position < remembered && s.Pos-start <= longestRemembered {
-		m.source = string(s.Data[start:s.Pos])
+		m.setSource(s.Data[start:s.Pos])
 		r.recent = append(r.recent[:position], m)
 	}
 	return m

@@ -1,50 +1,45 @@
 package format
 
 import (
+	"encoding/binary"
+	"math"
+	"math/big"
+
 	"github.com/klamm/klamm/internal/data/jsonscan"
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
-// expectedMembers is a shortcut for members. It reads them from an index on, as long as they have the names that the last object had,
-// and whole numbers or simple strings as values. It returns the index of the first member that it has not read.
+// expectedMembers is a shortcut for members. It reads them from an index on, as long as they have the names that the last
+// object had, and simple values that fit their fields. It returns the index of the first member that it has not read.
 func (r *jsonReader) expectedMembers(s *jsonScanner, first int, into types.Row, positions []int) int {
 	if s.Depth >= schema.MaxPayloadDepth {
 		return first
 	}
+
 	data, at, i := s.Data, s.Pos, first
 	for ; i < len(r.recent); i++ {
 		m := &r.recent[i]
 		start := at + 1 + len(m.source) // after the brace or the comma
-		if start+1 >= len(data) || i > 0 && data[at] != ',' || string(data[at+1:start]) != m.source {
+		if start+1 >= len(data) || i > 0 && data[at] != ',' || !m.isAt(data[at+1:]) {
 			break
 		}
 		if data[start] == ' ' {
 			start++
 		}
-		target, end := m.target(into, positions), 0
-		if data[start] == '"' {
-			if end = jsonscan.PlainEnd(data, start+1); end < 0 || target >= 0 && m.kind != types.KindString {
-				break
-			}
-			if target >= 0 {
-				into[target] = m.boxText(data[start+1 : end-1])
-			}
+
+		var end int
+		if target := m.target(into, positions); target < 0 {
+			end = simpleEnd(data, start)
 		} else {
-			var n int64
-			if n, end = jsonscan.WholeNumber(data, start); end < 0 {
-				break
-			}
-			if target >= 0 && m.kind == types.KindBigInt {
-				into[target] = boxNumber(m, n)
-			} else if target >= 0 && m.kind == types.KindInt && n == int64(int32(n)) {
-				into[target] = boxNumber(m, int32(n))
-			} else if target >= 0 {
-				break
-			}
+			end = r.fields[m.field].simpleValue(data, start, &into[target])
+		}
+		if end < 0 {
+			break
 		}
 		at = end
 	}
+
 	s.Pos = at
 	if first == 0 && i > 0 {
 		s.Depth++
@@ -52,23 +47,182 @@ func (r *jsonReader) expectedMembers(s *jsonScanner, first int, into types.Row, 
 	return i
 }
 
-// boxNumber returns a member's value as an interface. Values often repeat, and then cost no allocation.
-func boxNumber[T int32 | int64](m *jsonMember, n T) any {
-	if last, ok := m.last.(T); !ok || last != n {
-		m.last = n
+// setSource prepares isAt.
+func (m *jsonMember) setSource(source []byte) {
+	m.source = string(source)
+
+	var padded, mask [16]byte
+	for i := range copy(padded[:], source) {
+		mask[i] = 0xff
 	}
-	return m.last
+	m.words = [2]uint64{binary.LittleEndian.Uint64(padded[:]), binary.LittleEndian.Uint64(padded[8:])}
+	m.masks = [2]uint64{binary.LittleEndian.Uint64(mask[:]), binary.LittleEndian.Uint64(mask[8:])}
 }
 
-// boxText is boxNumber for a string. It does not keep a long one alive.
-func (m *jsonMember) boxText(text []byte) any {
-	const longestKept = 64
-	if len(text) > longestKept {
+// isAt reports whether data, which is long enough, begins with the member's source.
+func (m *jsonMember) isAt(data []byte) bool {
+	if len(m.source) > 16 || len(data) < 16 {
+		return string(data[:len(m.source)]) == m.source
+	}
+	return binary.LittleEndian.Uint64(data)&m.masks[0] == m.words[0] &&
+		binary.LittleEndian.Uint64(data[8:])&m.masks[1] == m.words[1]
+}
+
+// simpleEnd returns the position after a string without escapes, a short number or a literal. It is -1 for other values.
+func simpleEnd(data []byte, start int) int {
+	switch data[start] {
+	case '"':
+		return jsonscan.PlainEnd(data, start+1)
+	case 't':
+		return wordEnd(data, start, "true")
+	case 'f':
+		return wordEnd(data, start, "false")
+	case 'n':
+		return wordEnd(data, start, "null")
+	}
+
+	_, _, end := shortNumber(data, start)
+	return end
+}
+
+func wordEnd(data []byte, start int, word string) int {
+	end := start + len(word)
+	if end >= len(data) || string(data[start:end]) != word || !endsMember(data[end]) {
+		return -1
+	}
+	return end
+}
+
+func endsMember(c byte) bool { return c == ',' || c == '}' }
+
+// shortNumber reads a number of up to 18 digits without an exponent, which is n × 10^-scale. end is -1 for anything else.
+func shortNumber(data []byte, start int) (n int64, scale, end int) {
+	const maxDigits = 18
+
+	first := start
+	if data[start] == '-' {
+		first++
+	}
+
+	point := -1
+	for end = first; end < len(data); end++ {
+		if digit := data[end] - '0'; digit <= 9 {
+			n = 10*n + int64(digit)
+		} else if data[end] == '.' && point < 0 {
+			point = end
+		} else {
+			break
+		}
+	}
+	if end == len(data) || end == first || end-first > maxDigits || !endsMember(data[end]) {
+		return 0, 0, -1
+	}
+
+	whole := end - first
+	if point >= 0 {
+		whole, scale = point-first, end-point-1
+	}
+	if whole == 0 || point >= 0 && scale == 0 || whole > 1 && data[first] == '0' || first > start && n == 0 {
+		return 0, 0, -1
+	}
+
+	if first > start {
+		n = -n
+	}
+	return n, scale, end
+}
+
+// simpleValue is simpleEnd that also reads the value. It returns -1, and leaves the value to the general code, if that
+// might report something.
+func (r *jsonReader) simpleValue(data []byte, start int, into *any) (end int) {
+	var v any
+	switch first := data[start]; first {
+	case '"':
+		if end = jsonscan.PlainEnd(data, start+1); end >= 0 {
+			v = r.simpleText(data[start+1 : end-1])
+		}
+	case 'n':
+		if end = simpleEnd(data, start); end >= 0 {
+			*into = nil
+		}
+		return end
+	case 't', 'f':
+		if end = simpleEnd(data, start); end >= 0 && r.t.Kind == types.KindBoolean {
+			v = first == 't'
+		}
+	default:
+		var n int64
+		var scale int
+		if n, scale, end = shortNumber(data, start); end >= 0 {
+			v = r.simpleNumber(n, scale, data[start:end])
+		}
+	}
+
+	if v == nil {
+		return -1
+	}
+	*into = v
+	return end
+}
+
+// simpleText returns the value of a string, or nil.
+func (r *jsonReader) simpleText(text []byte) any {
+	switch {
+	case r.t.Kind != types.KindString && (!r.t.IsTemporal() || len(text) > longestCached):
+		return nil
+	case len(text) > longestCached:
 		return string(text)
 	}
 
-	if last, ok := m.last.(string); !ok || last != string(text) {
-		m.last = string(text)
+	entry := r.cache.find(text)
+	if entry.value != nil {
+		return entry.value
 	}
-	return m.last
+
+	boxed := boxString(text)
+	entry.text = boxed.(string)
+	if r.t.Kind == types.KindString {
+		entry.value = boxed
+	} else if v, err := parseScalar(entry.text, r.t); err == nil {
+		entry.value = v
+	}
+	return entry.value
+}
+
+// simpleNumber returns the value of what shortNumber has read, or nil.
+func (r *jsonReader) simpleNumber(n int64, scale int, text []byte) any {
+	const (
+		// small numbers go into an interface without an allocation.
+		small = 255
+		// exact has exactDigits. Dividing such a number by an exact power of ten rounds correctly.
+		exact = 999_999_999_999_999
+	)
+
+	switch {
+	case r.t.Kind == types.KindDouble && n >= -exact && n <= exact:
+		return r.doubles.box(float64(n) / math.Pow10(scale))
+	case r.t.Kind == types.KindDecimal:
+		return r.simpleDecimal(n, scale, text)
+	case scale > 0 || !r.integer:
+		return nil
+	case r.t.Kind == types.KindBigInt && (n < 0 || n > small):
+		return r.bigInts.box(n)
+	case r.t.Kind == types.KindInt && (n < 0 || n > small) && n == int64(int32(n)):
+		return r.ints.box(int32(n))
+	}
+
+	v, _ := fromInteger(n, r.t)
+	return v
+}
+
+func (r *jsonReader) simpleDecimal(n int64, scale int, text []byte) any {
+	entry := r.cache.find(text)
+	if entry.value != nil {
+		return entry.value
+	}
+
+	if d, err := (types.Decimal{Unscaled: big.NewInt(n), Scale: scale}).FitExactly(*r.t); err == nil {
+		entry.text, entry.value = string(text), d
+	}
+	return entry.value
 }

@@ -25,6 +25,8 @@ type Aggregator struct {
 	Grows bool
 	// Commutative says that Merge gives exactly the result of Add, however the rows were divided and ordered.
 	Commutative bool
+	// InPlace may be nil. It gives the same results without allocating for each row, but cannot store or remove anything.
+	InPlace *Aggregator
 }
 
 // CopyState returns a state that the functions of an Aggregator can change without changing the original.
@@ -79,7 +81,7 @@ func count(*Call) (*Aggregator, error) {
 		}
 	}
 	return &Aggregator{
-		Add: step(1), Remove: step(-1), Result: orElse(int64(0)), Commutative: true,
+		Add: step(1), Remove: step(-1), Result: orElse(int64(0)), Commutative: true, InPlace: countInPlace(),
 		Merge: func(a, b any) (any, error) { return a.(int64) + b.(int64), nil },
 	}, nil
 }
@@ -123,6 +125,7 @@ func sum(c *Call) (*Aggregator, error) {
 	}
 
 	a := &Aggregator{Add: step(func(v any) any { return v }), Remove: step(Negate), Merge: add, Result: total}
+	a.InPlace = sumInPlace(c.Args[0])
 	a.Commutative = c.Result.Kind == types.KindInt || c.Result.Kind == types.KindBigInt
 	if c.Result.Kind == types.KindDecimal {
 		a.Check = func(state any) error {
@@ -159,17 +162,25 @@ func sumsOf(state any) *sums {
 	return &sums{v[0].(float64), v[1].(float64), v[2].(float64), v[3].(float64), v[4].(float64), v[5].(float64)}
 }
 
-// merge adds other pairs, or takes them back if their numbers are negative.
+// merge returns the state after add.
 func (s *sums) merge(o *sums) any {
-	n := s.n + o.n
-	if n == 0 {
+	s.add(o)
+	if s.n == 0 {
 		return nil
 	}
+	return []any{s.n, s.x, s.y, s.xx, s.yy, s.xy}
+}
+
+// add adds other pairs, or takes them back if their numbers are negative.
+func (s *sums) add(o *sums) {
 	if s.n == 0 {
-		return []any{o.n, o.x, o.y, o.xx, o.yy, o.xy}
+		*s = *o
+		return
 	}
+
+	n := s.n + o.n
 	dx, dy, divisor := o.x*s.n-s.x*o.n, o.y*s.n-s.y*o.n, s.n*o.n*n
-	return []any{n, s.x + o.x, s.y + o.y, s.xx + o.xx + dx*dx/divisor, s.yy + o.yy + dy*dy/divisor, s.xy + o.xy + dx*dy/divisor}
+	*s = sums{n, s.x + o.x, s.y + o.y, s.xx + o.xx + dx*dx/divisor, s.yy + o.yy + dy*dy/divisor, s.xy + o.xy + dx*dy/divisor}
 }
 
 func moments(arity int, result func(*sums) float64) func(*Call) (*Aggregator, error) {
@@ -183,7 +194,7 @@ func moments(arity int, result func(*sums) float64) func(*Call) (*Aggregator, er
 	}
 	return func(*Call) (*Aggregator, error) {
 		return &Aggregator{
-			Add: step(1), Remove: step(-1),
+			Add: step(1), Remove: step(-1), InPlace: momentsInPlace(result),
 			Merge:  func(a, b any) (any, error) { return sumsOf(a).merge(sumsOf(b)), nil },
 			Result: func(state any) any { return result(sumsOf(state)) },
 		}, nil

@@ -63,6 +63,12 @@ func (m *Meter) Hold(bytes int) {
 // Release gives back bytes that Hold has charged.
 func (m *Meter) Release(bytes int) { m.Hold(-bytes) }
 
+// Close gives back all that the meter holds.
+func (m *Meter) Close() {
+	m.memory.Release()
+	m.held = 0
+}
+
 // NewReservation returns an empty reservation in the same account, for a caller that can return an error.
 func (m *Meter) NewReservation() budget.Reservation {
 	return budget.NewReservation(budget.FromContext(m.ctx))

@@ -1,6 +1,7 @@
 package sqltest
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -113,6 +114,20 @@ func (c *Cluster) Read(ctx context.Context, spans []records.Span, each func(*kgo
 		}
 		for _, r := range all[s.Start:] {
 			if err := each(r); err != nil {
+				return err
+			}
+		}
+	}
+	return ctx.Err()
+}
+
+// ReadBatches implements engine.Cluster.
+func (c *Cluster) ReadBatches(ctx context.Context, spans []records.Span, each func([]*kgo.Record) error) error {
+	const batchSize = 4096
+
+	for _, s := range spans {
+		for batch := range slices.Chunk(c.Records(s.Topic)[s.Start:s.End], batchSize) {
+			if err := cmp.Or(ctx.Err(), each(batch)); err != nil {
 				return err
 			}
 		}
