@@ -209,8 +209,16 @@ func readWith[T any](ctx context.Context, read readFunc[T], cl *client.Client, s
 	if spans = slices.DeleteFunc(slices.Clone(spans), func(s records.Span) bool { return s.Start == s.End }); len(spans) == 0 {
 		return nil
 	}
+
+	// Decoding a full response would cost a sample more than its own records do.
+	const fewRecords, fewBytes = 1000, 128 << 10
+	o := records.ReadOptions{Committed: true}
+	if !slices.ContainsFunc(spans, func(s records.Span) bool { return s.End == records.Open || s.End-s.Start > fewRecords }) {
+		o.PartitionBytes = fewBytes
+	}
+
 	var stopped error
-	err := read(ctx, cl, spans, records.ReadOptions{Committed: true}, func(arrived T) error {
+	err := read(ctx, cl, spans, o, func(arrived T) error {
 		stopped = each(arrived)
 		return stopped
 	})

@@ -22,8 +22,11 @@ type countingCluster struct {
 	read int
 }
 
-func (c *countingCluster) Read(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error {
-	return c.Cluster.Read(ctx, spans, func(r *kgo.Record) error { c.read++; return each(r) })
+func (c *countingCluster) ReadBatches(ctx context.Context, spans []records.Span, each func([]*kgo.Record) error) error {
+	return c.Cluster.ReadBatches(ctx, spans, func(batch []*kgo.Record) error {
+		c.read += len(batch)
+		return each(batch)
+	})
 }
 
 func TestCachedLookupsEqualScansAndReadEachRecordOnce(t *testing.T) {

@@ -1,7 +1,12 @@
 package format_test
 
 import (
+	"fmt"
+	"math"
+	"math/rand/v2"
 	"reflect"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/klamm/klamm/internal/service/sql/format"
@@ -43,6 +48,47 @@ func TestJSONIsReadTheSameAfterAnyRecord(t *testing.T) {
 			}
 			if !reflect.DeepEqual(got, want) {
 				t.Errorf("%s after %s gave %v, want %v", record, before, got, want)
+			}
+		}
+	}
+}
+
+// The shortcut for expected members must be invisible, also after its caches have grown.
+func TestAnExperiencedJSONCodecAgreesWithANewOne(t *testing.T) {
+	const seed = 1
+	rng := rand.New(rand.NewPCG(seed, 0))
+	fixed := strings.Fields(`true false null nul truex 0 -0 -0.0 0.0 01 -01 01.5 1. .5 - 1.2.3 1e3 2147483648 -2147483648
+		9007199254740993 0.1234567890123456 1.50 "" "a" "12" "2026-01-02" "2026-13-02" "10:00:00" "a\n" [] {}`)
+	value := func() string {
+		switch rng.IntN(4) {
+		case 0:
+			return fixed[rng.IntN(len(fixed))]
+		case 1:
+			return strconv.Quote(strings.Repeat("é", rng.IntN(40)) + fmt.Sprint(rng.IntN(1000)))
+		}
+		return strconv.FormatFloat(rng.NormFloat64()*math.Pow10(rng.IntN(12)), 'f', rng.IntN(3)*rng.IntN(5), 64)
+	}
+
+	decode := func(codec format.Codec, record string) string {
+		row := make(types.Row, 1)
+		if _, err := codec.Decode(t.Context(), nil, []byte(record), row); err != nil {
+			return err.Error()
+		}
+		return fmt.Sprintf("%T %[1]v", row[0])
+	}
+
+	for _, columnType := range []types.Type{
+		types.Of(types.KindInt), types.Of(types.KindBigInt), types.Of(types.KindDouble), types.DecimalOf(8, 2),
+		types.Of(types.KindString), types.Of(types.KindBoolean), types.Of(types.KindDate), types.Of(types.KindTime),
+	} {
+		columns := []types.Field{{Name: "V", Type: columnType}}
+		o := format.Options{Spec: format.Spec{Format: format.JSON}, Columns: columns, Bulk: true}
+		experienced := format.New(o)
+
+		for range 6000 {
+			record := fmt.Sprintf(`{"V":%s,"a member with a long name":%s}`, value(), value())
+			if got, want := decode(experienced, record), decode(format.New(o), record); got != want {
+				t.Fatalf("seed %d: %s as %s gave %s, want %s", seed, record, columnType, got, want)
 			}
 		}
 	}

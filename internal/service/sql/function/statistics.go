@@ -93,6 +93,7 @@ func (s spread) ofDecimals(c *Call) (*Aggregator, error) {
 func ofMoments(arity int, result func(*sums) (v float64, defined bool)) func(*Call) (*Aggregator, error) {
 	return func(c *Call) (*Aggregator, error) {
 		a, err := moments(arity, nil)(c)
+		a.InPlace = nil // it has a Result of its own
 		a.Result = func(state any) any {
 			if v, defined := result(sumsOf(state)); defined && state != nil {
 				return v
