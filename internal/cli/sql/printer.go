@@ -196,13 +196,14 @@ func (p *printer) lines(show func(cell json.RawMessage, deleted bool) string) (l
 // objects returns the batch as JSON objects.
 func (p *printer) objects() []json.RawMessage {
 	objects, name := make([]json.RawMessage, len(p.batch)), types.Of(types.KindString)
+	keys := p.keys()
 	for n, r := range p.batch {
 		object := []byte{'{'}
 		for i, cell := range r.Cells {
 			if i > 0 {
 				object = append(object, ',')
 			}
-			object = types.TimesAsText.Append(object, p.columns[i].Name, &name)
+			object = types.TimesAsText.Append(object, keys[i], &name)
 			object = append(append(object, ':'), cell...)
 		}
 		if r.Deleted {
@@ -211,6 +212,27 @@ func (p *printer) objects() []json.RawMessage {
 		objects[n] = append(object, '}')
 	}
 	return objects
+}
+
+// keys returns the names of the columns. One that repeats gets a number, because readers of JSON would drop a member.
+func (p *printer) keys() []string {
+	taken := map[string]bool{}
+	for _, c := range p.columns {
+		taken[c.Name] = true
+	}
+
+	keys := make([]string, len(p.columns))
+	uses := map[string]int{}
+	for i, c := range p.columns {
+		keys[i] = c.Name
+		uses[c.Name]++
+		for n := uses[c.Name]; n > 1 && taken[keys[i]]; n++ {
+			keys[i] = fmt.Sprint(c.Name, "_", n)
+		}
+		taken[keys[i]] = true
+	}
+
+	return keys
 }
 
 func tableCell(cell json.RawMessage, deleted bool) string {

@@ -145,6 +145,10 @@ func (c *Checker) readAsTime(e *Expr, other types.Type) (*Expr, error) {
 	if e.Type.Kind != types.KindString || !other.IsTemporal() {
 		return e, nil
 	}
+	if c.Standard && e.Op != OpConstant && other.Kind == types.KindDate {
+		other = types.Of(types.KindTimestamp) // a column of text may have times of day too
+	}
+
 	e, err := c.adopt(e, other)
 	if err != nil {
 		return nil, err

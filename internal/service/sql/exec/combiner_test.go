@@ -75,3 +75,17 @@ func TestMergedUpdatesEndWithTheSameTable(t *testing.T) {
 		}
 	}
 }
+
+// The standard sums change their states in place, and one partial state goes into several hopping windows.
+func TestMergedStandardSumsEndWithTheSameTable(t *testing.T) {
+	const statement = `SET 'klamm.dialect' = 'standard';
+		CREATE TABLE results WITH (KEY_FORMAT = 'JSON') AS
+		SELECT k, sum(price), round(avg(price * 1.5), 2) AS mean, bool_or(price > 990) FROM bids
+		WINDOW HOPPING (SIZE 60 MILLISECONDS, ADVANCE BY 20 MILLISECONDS) GROUP BY k`
+
+	want, every := runOnBids(t, "SET 'klamm.merge.updates' = 'false';"+statement, 1)
+	got, merged := runOnBids(t, statement, 1)
+	if !maps.Equal(got, want) || merged >= every {
+		t.Errorf("%d of %d updates\n got %q\nwant %q", merged, every, got, want)
+	}
+}

@@ -46,6 +46,10 @@ func LabelOf(e Expr) string {
 		return e.Type.CatalogName()
 	case *Case:
 		return "case"
+	case *Operation:
+		if e.Op == Index {
+			return LabelOf(e.Args[0])
+		}
 	case *Literal:
 		if e.Type.Kind == types.KindInterval {
 			return "interval"

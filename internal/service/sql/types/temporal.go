@@ -49,6 +49,14 @@ func (t Timestamp) String() string { return GoTime(t).Format("2006-01-02T15:04:0
 
 // ParseTimestamp reads ISO 8601, with a T or a space before the time. Any parts at the end may be missing. The default zone is UTC.
 func ParseTimestamp(text string) (Timestamp, error) {
+	usual := time.RFC3339 // most text has one of two layouts, which need no allocation
+	if len(text) == len(time.DateOnly) {
+		usual = time.DateOnly
+	}
+	if t, err := time.Parse(usual, text); err == nil {
+		return Timestamp(t.UnixMilli()), nil
+	}
+
 	date, clock, _ := strings.Cut(strings.Replace(strings.TrimSpace(text), " ", "T", 1), "T")
 	zone := "Z"
 	if i := strings.IndexAny(clock, "Z+-"); i >= 0 {
