@@ -26,7 +26,7 @@ func (c *Checker) callWithClauses(e *syntax.Call) (*Expr, error) {
 	switch {
 	case e.Over != nil:
 		return c.window(e)
-	case windowFunctions(e.Name.Value) != nil:
+	case windowFunctions(e.Name.Value) != nil && !e.WithinGroup:
 		return nil, e.Pos.Errorf("%s is a window function; add OVER (ORDER BY …)", e.Name.Value)
 	case e.Name.Value == "GROUPING":
 		return c.grouping(e)
@@ -82,8 +82,8 @@ func (c *Checker) filteredCall(e *syntax.Call) (*Expr, error) {
 func (c *Checker) withinGroup(e *syntax.Call) (*Expr, error) {
 	switch name := e.Name.Value; {
 	case name != "PERCENTILE_CONT" && name != "PERCENTILE_DISC" && name != "MODE":
-		return nil, e.Pos.Errorf("WITHIN GROUP is only for PERCENTILE_CONT, PERCENTILE_DISC and MODE; "+
-			"write %s(… ORDER BY …)", syntax.Shorten(name))
+		return nil, e.Pos.Errorf("WITHIN GROUP is not supported for %s, only for PERCENTILE_CONT, PERCENTILE_DISC and "+
+			"MODE; put ORDER BY after the arguments, or in OVER", syntax.Shorten(name))
 	case len(e.OrderBy) != 1:
 		return nil, e.Pos.Errorf("WITHIN GROUP of %s sorts by one expression; remove the others", name)
 	}

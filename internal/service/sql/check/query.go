@@ -31,6 +31,13 @@ type queries struct {
 
 	enclosing []*enclosingQuery // the innermost is last
 	slots     int
+	// written has the first subquery with each text in each scope.
+	written map[writtenQuery]*Expr
+}
+
+type writtenQuery struct {
+	text  string
+	scope *Column
 }
 
 // enclosingQuery has the columns that an inner query may use, and a binding for each one that it does use.
@@ -172,6 +179,8 @@ func (c *Checker) subquery(e *syntax.Subquery) (_ *Expr, err error) {
 		return nil, err
 	}
 
+	c.matchEarlier(out)
+
 	if want := max(len(e.Operands), 1); e.Kind != syntax.ExistsQuery && len(columns) != want {
 		return nil, e.Query.Pos.Errorf("the subquery has %d columns, and its place needs %d; change what it selects",
 			len(columns), want)
@@ -187,6 +196,24 @@ func (c *Checker) subquery(e *syntax.Subquery) (_ *Expr, err error) {
 	}
 
 	return out, nil
+}
+
+// matchEarlier makes a subquery Equal to an earlier one with the same text, so that GROUP BY and ORDER BY can repeat it.
+func (c *Checker) matchEarlier(e *Expr) {
+	if len(c.scope) == 0 {
+		return
+	}
+
+	key := writtenQuery{e.Source.Text, &c.scope[0]}
+	if first := c.written[key]; first != nil {
+		e.Index, e.Args = first.Index, slices.Clone(first.Args)
+		return
+	}
+
+	if c.written == nil {
+		c.written = map[writtenQuery]*Expr{}
+	}
+	c.written[key] = &Expr{Index: e.Index, Args: slices.Clone(e.Args)}
 }
 
 // quantified adds the comparison to a subquery. ALL becomes "no row fails the comparison".

@@ -31,15 +31,21 @@ func (p *Planner) explode(r relation, l *selection) (_ relation, err error) {
 		if e.Op != check.OpExplode {
 			return nil
 		}
-		for _, arg := range e.Args {
-			if inner := arg.Find(check.OpExplode); inner != nil {
-				err = inner.Errorf("table functions cannot be nested; create a stream with the inner one")
-			}
-		}
+		err = cmp.Or(err, checkNesting(e))
 		explode.Exprs, r.Width = append(explode.Exprs, e), r.Width+1
 		return at(e, r.Width-1)
 	})
 	return r, err
+}
+
+func checkNesting(call *check.Expr) error {
+	for _, arg := range call.Args {
+		if inner := arg.Find(check.OpExplode); inner != nil {
+			return inner.Errorf("table functions cannot be nested; compute the inner one in a query of its own")
+		}
+	}
+
+	return nil
 }
 
 // at returns the expression for a column that has the value of e.
@@ -72,10 +78,14 @@ func (p *Planner) aggregate(r relation, s *syntax.Select, l *selection) (_ relat
 		return r, s.Pos.Errorf("a table function cannot be in a query with GROUP BY; create a stream with it, and group that")
 	}
 	op := &Aggregate{Final: s.Emit == syntax.EmitFinal}
-	step := &Step{Op: op, Inputs: []*Step{r.Step}, Table: true, Name: p.name("aggregate")}
 	if op.GroupBy, op.Sets, err = p.groupKeys(r, s, l); err != nil {
 		return r, err
 	}
+	if r, err = p.explodeKeys(r, op.GroupBy, s, l); err != nil {
+		return r, err
+	}
+
+	step := &Step{Op: op, Inputs: []*Step{r.Step}, Table: true, Name: p.name("aggregate")}
 	op.Repartition = p.mode != Pull && (!r.hasKey(op.GroupBy) || r.window != nil || r.Table || !r.placement.isRegular())
 	if err := p.collectAggregates(step, l, r.Width); err != nil {
 		return r, err

@@ -45,30 +45,63 @@ func (p *Planner) groupKeys(r relation, s *syntax.Select, l *selection) (_ []*ch
 
 // groupKey checks a key of a pull query. It may refer to a column of the result, as in standard SQL.
 func (p *Planner) groupKey(r relation, written syntax.Expr, l *selection) (*check.Expr, error) {
-	key, err := p.Scalar(written, r.scope, "GROUP BY")
+	key, err := p.Expr(written, r.scope)
 
 	_, isLiteral := written.(*syntax.Literal)
-	if err == nil && !isLiteral && key.Op != check.OpOuter {
-		return key, checkKeyType(key)
+	if err != nil || isLiteral || key.Op == check.OpOuter {
+		index, referenceErr := l.reference(written)
+		if referenceErr != nil || index < 0 {
+			return key, cmp.Or(referenceErr, err)
+		}
+
+		key = l.items[index].Expr
+		p.Meter.Hold(key.TreeSize())
 	}
 
-	index, referenceErr := l.reference(written)
-	if referenceErr != nil || index < 0 {
-		return key, cmp.Or(referenceErr, err)
-	}
-
-	key = l.items[index].Expr
-	p.Meter.Hold(key.TreeSize())
-
-	pos := written.Source().Pos
-	if key.Find(check.OpExplode) != nil {
-		return nil, pos.Errorf("GROUP BY cannot use the table function in %s; put it in FROM", key)
-	}
-	if check.RequireScalar(key, "GROUP BY") != nil || usesBeyond(key, r.Width) {
-		return nil, pos.Errorf("GROUP BY cannot use %s, which is computed from a group", key)
+	usesGroup := func(op syntax.Operator) bool { return key.Find(op) != nil }
+	if slices.ContainsFunc([]syntax.Operator{check.OpAggregate, check.OpWindow, check.OpGrouping}, usesGroup) || usesBeyond(key, r.Width) {
+		return nil, written.Source().Pos.Errorf("GROUP BY cannot use %s, which is computed from a group", key)
 	}
 
 	return key, checkKeyType(key)
+}
+
+// explodeKeys computes the table functions in the keys of a pull query before the rows are grouped.
+func (p *Planner) explodeKeys(r relation, keys []*check.Expr, s *syntax.Select, l *selection) (_ relation, err error) {
+	var calls check.List
+	for _, key := range keys {
+		key.Walk(func(e *check.Expr) {
+			if e.Op == check.OpExplode && calls.Index(e) < 0 {
+				calls.Add(e)
+				err = cmp.Or(err, checkNesting(e))
+			}
+		})
+	}
+
+	switch {
+	case err != nil || calls.Exprs == nil:
+		return r, err
+	case s.Window != nil:
+		return r, calls.Exprs[0].Errorf("with WINDOW, GROUP BY cannot use a table function; put it in FROM")
+	}
+
+	r, err = p.apply(r, &Explode{Exprs: slices.Clone(calls.Exprs)})
+	first := r.Width
+	r.Width += len(calls.Exprs)
+
+	replace := func(e *check.Expr) *check.Expr {
+		if e.Op != check.OpExplode || calls.Index(e) < 0 {
+			return nil
+		}
+		return at(e, first+calls.Index(e))
+	}
+
+	l.rewrite(replace)
+	for i, key := range keys {
+		keys[i] = key.Rewrite(replace)
+	}
+
+	return r, err
 }
 
 // grouping returns the value of a call of GROUPING for the rows of an Aggregate: a bit for each argument, which is set

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/klamm/klamm/internal/service/sql/check"
+	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
@@ -133,10 +134,17 @@ func (p *Planner) count(e syntax.Expr, clause string, otherwise int64) (int64, e
 	if err != nil {
 		return 0, err
 	}
-	n, ok := types.Int(checked.Value.V)
-	if checked.Op == check.OpConstant && checked.Value.V == nil {
-		return otherwise, nil
+	if checked.Find(check.OpSubquery) != nil || checked.Find(check.OpOuter) != nil {
+		return 0, checked.Errorf("%s with a subquery or a column is not supported; filter by ROW_NUMBER() instead", clause)
 	}
+
+	compiler := &eval.Compiler{Functions: p.Functions, Meter: p.Meter, OnError: func(failure error) { err = failure }}
+	value := compiler.Compile(checked)(nil)
+	if value == nil {
+		return otherwise, err
+	}
+
+	n, ok := types.Int(value)
 	if !ok || n < 0 {
 		return 0, checked.Errorf("%s needs a whole number that is not negative", clause)
 	}

@@ -49,7 +49,14 @@ func (p *Planner) inner(s *syntax.Select) (relation, error) {
 // subqueries implements check.Queries.
 type subqueries struct {
 	*Planner
-	planned []relation
+	planned []plannedSubquery
+}
+
+type plannedSubquery struct {
+	relation
+	// relations is what it has added to Planner.relations.
+	relations  int
+	isAttached bool
 }
 
 // Subquery implements check.Queries.
@@ -57,6 +64,8 @@ func (q *subqueries) Subquery(s *syntax.Select) (id int, columns []types.Type, e
 	if q.mode != Pull {
 		return 0, nil, onlyInPull(s.Pos, "a subquery")
 	}
+
+	before := q.relations
 	if err := q.countRelations(s.Pos, 1); err != nil {
 		return 0, nil, err
 	}
@@ -72,7 +81,7 @@ func (q *subqueries) Subquery(s *syntax.Select) (id int, columns []types.Type, e
 		columns = append(columns, column.Type)
 	}
 
-	q.planned = append(q.planned, r)
+	q.planned = append(q.planned, plannedSubquery{relation: r, relations: q.relations - before})
 	return len(q.planned) - 1, columns, nil
 }
 
@@ -101,48 +110,86 @@ func (a *attacher) attach(e *check.Expr) *check.Expr {
 	return a.guarded(e, nil)
 }
 
-// guarded is attach for an expression that only counts where a guard is true. A subquery in a branch of CASE that is
-// not taken must not fail for having several rows.
+// guarded is attach for an expression that only counts where a guard, which may be nil, is true. A subquery in a branch
+// that is not taken must not fail for having several rows.
 func (a *attacher) guarded(e, guard *check.Expr) *check.Expr {
 	return e.Rewrite(func(e *check.Expr) *check.Expr {
-		switch e.Op {
-		case check.OpSubquery:
+		switch {
+		case e.Op == check.OpSubquery:
 			return a.subquery(e, guard)
-		case check.OpCase:
+		case e.Op == check.OpCase, e.Op == check.OpSwitch:
 			return a.branches(e, guard)
+		case e.Op == check.OpCall && (e.Name == "COALESCE" || e.Name == "IFNULL"):
+			return a.fallbacks(e, guard)
 		}
 		return nil
 	})
 }
 
+// branches attaches the subqueries of a CASE.
 func (a *attacher) branches(e, guard *check.Expr) *check.Expr {
-	const maxGuarded = 32 // each guard repeats the conditions before it
-
 	out := *e
 	out.Args = slices.Clone(e.Args)
 
-	last := len(e.Args) - 1
-	for i := 0; i < last; i += 2 {
+	first, last := 0, len(e.Args)-1
+	if e.Op == check.OpSwitch {
+		out.Args[0] = a.guarded(e.Args[0], guard)
+		first = 1
+	}
+
+	for i := first; i < last; i += 2 {
 		out.Args[i] = a.guarded(e.Args[i], guard)
 
-		condition := out.Args[i]
-		if i/2 >= maxGuarded || condition.IsVolatile() || condition.Find(check.OpVariable) != nil {
-			out.Args[i+1] = a.guarded(e.Args[i+1], guard)
-			continue
+		isTaken := out.Args[i]
+		if e.Op == check.OpSwitch {
+			isSame := check.Not(check.Predicate(syntax.IsDistinct, out.Args[0], out.Args[i]))
+			isTaken = check.And(check.Not(check.Predicate(syntax.IsNull, out.Args[0])), isSame)
 		}
 
-		out.Args[i+1] = a.guarded(e.Args[i+1], check.If(guard, condition, check.Bool(false)))
-		guard = check.If(guard, check.If(condition, check.Bool(false), check.Bool(true)), check.Bool(false))
+		out.Args[i+1] = a.guarded(e.Args[i+1], narrow(guard, isTaken))
+		guard = narrow(guard, check.If(isTaken, check.Bool(false), check.Bool(true)))
 	}
 	out.Args[last] = a.guarded(e.Args[last], guard)
 
 	return &out
 }
 
+// fallbacks attaches the subqueries of a function that returns its first argument that is not NULL.
+func (a *attacher) fallbacks(e, guard *check.Expr) *check.Expr {
+	out := *e
+	out.Args = slices.Clone(e.Args)
+
+	for i, arg := range e.Args {
+		out.Args[i] = a.guarded(arg, guard)
+		guard = narrow(guard, check.Predicate(syntax.IsNull, out.Args[i]))
+	}
+
+	return &out
+}
+
+// narrow adds a condition to a guard, unless it could give another result there or makes the guard large.
+func narrow(guard, condition *check.Expr) *check.Expr {
+	const maxBytes = 100 << 10
+
+	narrowed := check.If(guard, condition, check.Bool(false))
+	if condition.IsVolatile() || condition.Find(check.OpVariable) != nil || narrowed.TreeSize() > maxBytes {
+		return guard
+	}
+
+	return narrowed
+}
+
 func (a *attacher) subquery(e, guard *check.Expr) *check.Expr {
 	a.Meter.Check()
 
-	right := a.subqueries.planned[e.Index]
+	// Checking repeats the operands of some expressions, and that multiplies in nested subqueries.
+	planned := &a.subqueries.planned[e.Index]
+	if planned.isAttached {
+		a.err = cmp.Or(a.err, a.countRelations(e.Source.Pos, planned.relations))
+	}
+	planned.isAttached = true
+
+	right := planned.relation
 	switch kind := syntax.SubqueryKind(e.Name); kind {
 	case syntax.ScalarQuery:
 		if guard != nil {

@@ -50,6 +50,10 @@ func (p *parser) joins() (joins []Join) {
 			j.Within = p.within()
 		}
 
+		if !isCross && !j.Natural && p.peek().upper != "ON" && p.peek().upper != "USING" {
+			j.Relation = p.innerJoins(j.Relation) // a JOIN b JOIN c ON … ON …
+		}
+
 		switch {
 		case isCross || j.Natural:
 		case p.peek().upper == "USING" && p.ahead(1).upper == "(":
@@ -139,6 +143,13 @@ func (p *parser) joinInParentheses() Relation {
 	p.expect(")")
 
 	return r
+}
+
+// innerJoins is joined for the right side of a join whose condition comes later.
+func (p *parser) innerJoins(first Relation) Relation {
+	defer p.nestedQuery()()
+
+	return p.joined(first)
 }
 
 // hasFunctionAt reports whether a call, perhaps with a schema, begins n tokens ahead.

@@ -123,7 +123,7 @@ func (p *parser) resultClauses(s *Select) {
 
 	hasLimit := p.limit(s)
 	if p.accept("OFFSET") {
-		s.Offset = p.postfix()
+		s.Offset = p.concatenation()
 		p.acceptOne("ROWS", "ROW")
 	}
 	if !hasLimit {
@@ -146,7 +146,7 @@ func (p *parser) limit(s *Select) bool {
 	case p.accept("LIMIT", "ALL"):
 		return true
 	case p.accept("LIMIT"):
-		s.Limit = p.postfix()
+		s.Limit = p.concatenation()
 		return true
 	case !p.accept("FETCH"):
 		return false
@@ -156,7 +156,7 @@ func (p *parser) limit(s *Select) bool {
 	if p.acceptOne("ROWS", "ROW") != "" {
 		s.Limit = &Literal{Node: p.node(first), Value: int32(1), Type: types.Of(types.KindInt)}
 	} else {
-		s.Limit = p.postfix()
+		s.Limit = p.concatenation()
 		p.expectOne("ROWS", "ROW")
 	}
 

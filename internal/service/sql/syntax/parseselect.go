@@ -69,6 +69,9 @@ func (p *parser) item() Item {
 }
 
 func (p *parser) alias() Name {
+	if p.Standard && p.ahead(1).kind == wordToken && p.accept("AS") {
+		return p.next().name() // even a keyword
+	}
 	if p.accept("AS") || p.hasAliasAt(0) {
 		return p.name("an alias")
 	}

@@ -56,9 +56,20 @@ func (p *parser) innerQuery() *Select {
 	return s
 }
 
-// subquery reads a query that is a value, or returns nil if none follows.
+// subquery reads a query that is a value, or a row that begins with ROW. It returns nil if neither follows, after
+// passing the schema in a name such as public.orders.id.
 func (p *parser) subquery() Expr {
 	first := p.peek()
+	if p.Standard && p.accept("ROW", "(") {
+		values := list(p, p.expr)
+		p.expect(")")
+		return &Row{Node: p.node(first, values...), Values: values}
+	}
+	if p.ahead(1).upper == "." && p.ahead(3).upper == "." && p.ahead(2).isName() && isSchema(first) {
+		p.next()
+		p.next()
+		return nil
+	}
 
 	kind := ScalarQuery
 	switch {
@@ -72,6 +83,11 @@ func (p *parser) subquery() Expr {
 
 	query := p.innerQuery()
 	return &Subquery{Node: p.node(first), Kind: kind, Query: query}
+}
+
+func isSchema(t *token) bool {
+	name := strings.ToLower(t.text)
+	return t.isName() && (name == "public" || name == "pg_catalog" || name == "information_schema")
 }
 
 // parenthesized reads what follows an opening parenthesis: an expression, or a row.

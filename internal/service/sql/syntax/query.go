@@ -29,7 +29,7 @@ type Select struct {
 	// IdleAfter is the duration of EMIT FINAL IDLE AFTER, or 0.
 	IdleAfter time.Duration
 	OrderBy   []Order
-	// Limit and Offset are literals or parameters, or nil.
+	// Limit and Offset use no columns. Each may be nil.
 	Limit, Offset Expr
 }
 
