@@ -75,7 +75,17 @@ func (c *Checker) resolveColumn(e *syntax.Column) (*Expr, error) {
 		return nil, err
 	}
 
-	return c.scope.Expr(index), nil
+	column := c.scope.Expr(index)
+	if len(c.variables) > 0 && column.Find(OpLambda) != nil {
+		return nil, e.Pos.Errorf("%s is computed with a lambda, so another lambda cannot use it in a query that keeps "+
+			"running; create a stream from the inner query", syntax.Shorten(e.Text))
+	}
+
+	for _, arg := range column.Args {
+		c.Meter.Hold(arg.TreeSize())
+	}
+
+	return column, nil
 }
 
 func (c *Checker) outerColumn(query *enclosingQuery, e *syntax.Column) (*Expr, error) {

@@ -21,6 +21,22 @@ type Column struct {
 	IsStored bool
 	// Merged marks a column that USING has merged with another, so that only its qualified name means it.
 	Merged bool
+
+	// value is nil unless the column is not in the row, but computed from it.
+	value *Expr
+}
+
+// ComputedColumn returns a column that stands for an expression.
+func ComputedColumn(name string, value *Expr) Column {
+	return Column{Field: types.Field{Name: name, Type: value.Type}, value: value}
+}
+
+// At returns a column that stands for the one at another index of the row.
+func (c Column) At(index int) Column {
+	c.value = Scope{c}.Expr(0)
+	c.value.Index = index
+
+	return c
 }
 
 // Scope lists the columns of a row, in order.
@@ -28,6 +44,12 @@ type Scope []Column
 
 // Expr returns the expression for a column.
 func (s Scope) Expr(index int) *Expr {
+	if value := s[index].value; value != nil {
+		e := *value
+		e.untyped = false // the column has the type that it shows
+		return &e
+	}
+
 	e := ColumnAt(index, s[index].Type)
 	e.isRowTime, e.Source.Text = s[index].IsRowTime, syntax.Spell(s[index].Name)
 	return e

@@ -95,9 +95,11 @@ func expandWindow(over *syntax.Over, defined []syntax.NamedWindow) (*syntax.Over
 
 	name := syntax.Shorten(over.Base.Spelling)
 	found := over.Base.Find(len(defined), func(i int) string { return defined[i].Name.Label() })
-	if len(found) != 1 {
-		return nil, over.Base.Pos.Errorf("the query defines the window %s %d times; define it once, with WINDOW %[1]s AS (…)",
-			name, len(found))
+	switch {
+	case len(found) == 0:
+		return nil, over.Base.Pos.Errorf("there is no window %s; define it first, with WINDOW %[1]s AS (…)", name)
+	case len(found) > 1:
+		return nil, over.Base.Pos.Errorf("WINDOW defines %s twice; rename one", name)
 	}
 
 	base, err := expandWindow(defined[found[0]].Over, defined[:found[0]])

@@ -11,6 +11,8 @@ type commonTable struct {
 	name syntax.Name
 	rows relation
 	id   int
+	// view replaces the other fields in a query that keeps running.
+	view *view
 	// relations is what one use adds to Planner.relations.
 	relations int
 
@@ -33,6 +35,14 @@ func (p *Planner) define(s *syntax.Select) error {
 			return name.Pos.Errorf("WITH defines %s twice; rename one", syntax.Shorten(name.Spelling))
 		}
 
+		if err := p.countRelations(name.Pos, 1); err != nil {
+			return err
+		}
+		if p.mode != Pull {
+			p.tables = append(p.tables, &commonTable{name: name, view: &view{definition, slices.Clip(p.tables)}})
+			continue
+		}
+
 		before := p.relations
 		rows, err := p.definition(definition, s.Recursive)
 		if err != nil {
@@ -40,9 +50,6 @@ func (p *Planner) define(s *syntax.Select) error {
 		}
 
 		p.tables = append(p.tables, &commonTable{name: name, rows: rows, id: p.newID(), relations: p.relations - before})
-		if err := p.countRelations(name.Pos, 1); err != nil {
-			return err
-		}
 	}
 
 	return nil

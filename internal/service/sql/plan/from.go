@@ -38,6 +38,10 @@ func (p *Planner) from(s *syntax.Select) (r relation, err error) {
 		return r, cmp.Or(err, p.checkAliases())
 	}
 
+	if inner := p.innerQuery(s.From); inner != nil {
+		return p.mergeInner(s, inner)
+	}
+
 	r, err = p.readRunning(s.From, 0, s)
 	if err == nil && r.Table && len(s.Joins) == 0 && !r.placement.isRegular() {
 		r = p.gather(r)
@@ -132,6 +136,13 @@ func IsPublic(schema syntax.Name) bool {
 
 // readRunning is read for a query that keeps running.
 func (p *Planner) readRunning(from *syntax.Relation, offset int, s *syntax.Select) (relation, error) {
+	switch {
+	case p.innerQuery(from) != nil:
+		return relation{}, errJoinOfQuery(from.Pos)
+	case from.Columns != nil:
+		return relation{}, onlyInPull(from.Pos, "a list of columns after the alias of a source")
+	}
+
 	r, err := p.read(from, offset)
 	if err == nil {
 		err = p.checkAliases()
@@ -150,7 +161,7 @@ func (p *Planner) readRunning(from *syntax.Relation, offset int, s *syntax.Selec
 		}
 	}
 
-	reliesOnKeys := r.Table || len(s.Joins) > 0 || s.GroupBy != nil
+	reliesOnKeys := r.Table || len(s.Joins) > 0 || s.GroupBy != nil || p.groupsLater
 	if p.Place != nil && reliesOnKeys && len(r.keys) > 0 && source.Window == nil {
 		r.placement, err = p.Place(source)
 		read.Placement = r.placement

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -39,6 +40,11 @@ type state struct {
 	barriers   int // subqueries and definitions around it, through which a recursive query cannot read itself
 	relations  int // see syntax.MaxRelations
 	ids        int
+
+	// These are about all the queries that were merged into one that keeps running.
+	groupsLater   bool // one around the current query has GROUP BY
+	isPartitioned bool // one has PARTITION BY
+	window        *syntax.Window
 }
 
 // relation is a step, with what the planner knows about its rows.
@@ -116,9 +122,9 @@ func (p *Planner) rows(s *syntax.Select) (r relation, l *selection, err error) {
 	tables := len(p.tables)
 	defer func() { p.tables = p.tables[:tables] }()
 
-	err = p.checkClauses(s)
+	err = p.define(s)
 	if err == nil {
-		err = p.define(s)
+		err = p.checkClauses(s)
 	}
 	if err == nil {
 		r, err = p.from(s)
@@ -167,9 +173,13 @@ func (p *Planner) pullResults(r relation, s *syntax.Select, l *selection) (_ rel
 }
 
 func (p *Planner) runningResults(r relation, s *syntax.Select, l *selection) (_ relation, err error) {
-	if err := checkRunningCalls(l); err != nil {
+	if err := cmp.Or(checkRunningCalls(l), p.checkAfterInner(r, s, l)); err != nil {
 		return r, err
 	}
+
+	p.isPartitioned = p.isPartitioned || s.PartitionBy != nil
+	p.window = cmp.Or(s.Window, p.window)
+
 	if r, err = p.explode(r, l); err != nil {
 		return r, err
 	}
@@ -191,21 +201,20 @@ func (p *Planner) warnAbout(plan *Plan) {
 				"not fit in its status and in the processing log; to choose the columns, declare them with "+
 				"CREATE STREAM", read.Source.Noun())
 		}
-		if takesRowsBack := (Is[*Filter](s) || Is[*Aggregate](s)) && s.Inputs[0].Table; takesRowsBack && s.dependsOnMoment() {
+		if takesRowsBack := (Is[*Filter](s) || Is[*Aggregate](s)) && s.Inputs[0].Table; takesRowsBack && slices.ContainsFunc(s.Exprs(), dependsOnMoment) {
 			p.warnf("a function such as RANDOM or UNIX_TIMESTAMP gives another value when a row of the table changes, " +
 				"so the old row cannot be taken back; compute the value in a table of its own first")
 		}
 	})
 }
 
-// dependsOnMoment reports whether a step can compute different values for the same row.
-func (s *Step) dependsOnMoment() (depends bool) {
-	for _, e := range s.Exprs() {
-		depends = depends || e.IsVolatile()
-		e.Walk(func(e *check.Expr) {
-			depends = depends || len(e.Args) == 0 && (e.Name == "UNIX_TIMESTAMP" || e.Name == "UNIX_DATE")
-		})
-	}
+// dependsOnMoment reports whether an expression can give different values for the same row.
+func dependsOnMoment(e *check.Expr) bool {
+	depends := e.IsVolatile()
+	e.Walk(func(e *check.Expr) {
+		depends = depends || len(e.Args) == 0 && (e.Name == "UNIX_TIMESTAMP" || e.Name == "UNIX_DATE")
+	})
+
 	return depends
 }
 
@@ -224,7 +233,7 @@ func (p *Planner) checkClauses(s *syntax.Select) error {
 		problem = "WINDOW needs GROUP BY; add one"
 	case s.GroupBy != nil && s.PartitionBy != nil:
 		problem = "GROUP BY sets the key already; remove PARTITION BY"
-	case s.Emit == syntax.EmitFinal && s.Window == nil:
+	case s.Emit == syntax.EmitFinal && s.Window == nil && p.innerQuery(s.From) == nil:
 		problem = "EMIT FINAL needs a WINDOW, because nothing else ever closes; use EMIT CHANGES"
 	case running:
 		return checkRunning(s)
@@ -248,7 +257,7 @@ func (p *Planner) where(r relation, e syntax.Expr) (relation, error) {
 		return r, err
 	}
 	if p.mode != Pull {
-		return r.then(&Filter{Condition: condition}), nil
+		return p.filterRunning(r, condition), nil
 	}
 
 	r, err = p.apply(r, &Filter{Condition: condition})

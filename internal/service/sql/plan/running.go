@@ -14,8 +14,8 @@ func onlyInPull(pos syntax.Pos, construct string) error {
 // checkRunning refuses the clauses and relations that only a pull query can have.
 func checkRunning(s *syntax.Select) error {
 	switch {
-	case s.With != nil:
-		return onlyInPull(s.Pos, "WITH")
+	case s.Recursive:
+		return onlyInPull(s.Pos, "WITH RECURSIVE")
 	case s.DistinctOn != nil:
 		return onlyInPull(s.Pos, "DISTINCT ON")
 	case s.GroupingSets != nil:
@@ -40,8 +40,6 @@ func checkRunning(s *syntax.Select) error {
 
 func checkRunningRelation(r *syntax.Relation) error {
 	switch {
-	case r.Query != nil:
-		return onlyInPull(r.Pos, "a subquery")
 	case r.Set != nil:
 		return onlyInPull(r.Pos, string(r.Set.Op))
 	case r.Values != nil:
@@ -50,8 +48,6 @@ func checkRunningRelation(r *syntax.Relation) error {
 		return onlyInPull(r.Pos, "a function in FROM")
 	case r.First != nil:
 		return onlyInPull(r.Pos, "a join in parentheses")
-	case r.Columns != nil:
-		return onlyInPull(r.Pos, "an alias with a list of columns")
 	}
 
 	return nil

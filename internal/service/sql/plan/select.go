@@ -68,7 +68,7 @@ func (l *selection) exprs() []*check.Expr {
 func (p *Planner) selectList(r relation, s *syntax.Select) (_ *selection, err error) {
 	l := &selection{scope: r.scope, names: newNamer(r.scope)}
 	if s.Window != nil {
-		if l.scope, err = p.windowScope(r.scope, s.Window); err != nil {
+		if l.scope, err = p.windowScope(r, s.Window); err != nil {
 			return nil, err
 		}
 	}
@@ -108,13 +108,13 @@ func (p *Planner) selectList(r relation, s *syntax.Select) (_ *selection, err er
 }
 
 // windowScope replaces the bounds of the sources' windows with the bounds of the query's WINDOW.
-func (p *Planner) windowScope(scope check.Scope, w *syntax.Window) (check.Scope, error) {
-	if len(p.sources) == 0 || p.sources[0].read == nil {
+func (p *Planner) windowScope(r relation, w *syntax.Window) (check.Scope, error) {
+	if p.mode == Pull && (len(p.sources) == 0 || p.sources[0].read == nil) {
 		return nil, w.Pos.Errorf("WINDOW needs the times of records, so FROM must begin with a stream, a table or a " +
 			"topic; otherwise group by DATE_BIN")
 	}
 
-	scope = slices.Clone(scope)
+	scope := slices.Clone(r.scope)
 	for _, source := range p.sources {
 		if source.read != nil {
 			scope[source.offset+WindowStart].Name, scope[source.offset+WindowEnd].Name = "", ""
@@ -124,9 +124,9 @@ func (p *Planner) windowScope(scope check.Scope, w *syntax.Window) (check.Scope,
 		return scope, nil
 	}
 
-	for _, bound := range pseudocolumns(p.sources[0].alias.Label())[WindowStart:] {
+	for i, bound := range pseudocolumns(p.sources[0].alias.Label())[WindowStart:] {
 		bound.IsStored = true
-		scope = append(scope, bound)
+		scope = append(scope, bound.At(r.Width+i))
 	}
 
 	return scope, nil
@@ -154,15 +154,16 @@ func (p *Planner) addItem(l *selection, written syntax.Item) error {
 	}
 
 	it := item{Expr: e}
+	index := columnIndex(l.scope, written.Expr)
 	_, isColumn := written.Expr.(*syntax.Column)
 	_, isField := written.Expr.(*syntax.Field)
 
 	switch {
 	case written.Alias.Value != "":
 		it.name = written.Alias.Label()
-	case isColumn && e.Op == check.OpColumn:
-		it.name = p.columnName(l.scope, e.Index)
-		it.plain = p.label(l.scope[e.Index])
+	case index >= 0:
+		it.name = p.columnName(l.scope, index)
+		it.plain = p.label(l.scope[index])
 	case p.Standard && e.Op == check.OpSubquery:
 		it.name = p.subqueryLabel(e)
 	case p.Standard || isColumn:
@@ -173,6 +174,17 @@ func (p *Planner) addItem(l *selection, written syntax.Item) error {
 
 	l.items = append(l.items, it)
 	return nil
+}
+
+// columnIndex returns the index of the column that an expression is, or -1.
+func columnIndex(scope check.Scope, e syntax.Expr) int {
+	if column, ok := e.(*syntax.Column); ok && scope.Has(column) {
+		if index, err := scope.Resolve(column); err == nil {
+			return index
+		}
+	}
+
+	return -1
 }
 
 // subqueryLabel returns the name that Postgres gives to the result of a subquery.

@@ -24,11 +24,11 @@ func (p *Planner) CreateAs(s *syntax.CreateSource) (*Plan, TopicSpec, error) {
 	if kind := plan.Kind(); kind != s.Kind {
 		return nil, TopicSpec{}, s.Name.Pos.Errorf("the result of this query is a %s; use CREATE %s", strings.ToLower(string(kind)), kind)
 	}
-	w, first := ReadWith(s.With, sourceProperties()...), p.sources[0].read.Source
+	w, first := ReadWith(s.With, sourceProperties()...), plan.Sources()[0]
 	sink := &Source{Name: s.Name.Value, Kind: s.Kind, Window: plan.Window, Derived: true, Columns: plan.sinkColumns()}
 	sink.Topic = cmp.Or(w.String("KAFKA_TOPIC"), p.Settings.String(settings.TopicPrefix)+sink.Name)
 	inherited := first.Key
-	if inherited.FullName = ""; len(plan.keys) == 0 && s.As.PartitionBy != nil {
+	if inherited.FullName = ""; len(plan.keys) == 0 && p.isPartitioned {
 		inherited = format.Spec{Format: format.None}
 	} else if len(plan.keys) > 0 && inherited.Format == format.None {
 		inherited.Format = format.Format(p.Settings.String(settings.KeyFormat))
@@ -40,11 +40,11 @@ func (p *Planner) CreateAs(s *syntax.CreateSource) (*Plan, TopicSpec, error) {
 	if sink.Value.Format == format.Kafka && first.Inferred && !w.has("VALUE_FORMAT") && !w.has("FORMAT") {
 		sink.Value.Format = format.JSON
 	}
-	if len(plan.keys) == 0 && s.As.PartitionBy != nil && sink.Key.Format != format.None && w.has("KEY_FORMAT") {
+	if len(plan.keys) == 0 && p.isPartitioned && sink.Key.Format != format.None && w.has("KEY_FORMAT") {
 		w.fail("KEY_FORMAT", "after PARTITION BY NULL there is no key; remove the property")
 	}
 	topic := w.topic(sink)
-	if window := s.As.Window; window != nil && window.Kind != syntax.Counting && topic.Configs["retention.ms"] == "" {
+	if window := p.window; window != nil && window.Kind != syntax.Counting && topic.Configs["retention.ms"] == "" {
 		if window.Retention > 0 || window.Size > 24*time.Hour {
 			topic.Configs["retention.ms"] = strconv.FormatInt(max(window.Retention, 2*window.Size).Milliseconds(), 10)
 		}

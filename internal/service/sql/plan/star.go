@@ -41,11 +41,14 @@ func (p *Planner) expandStar(l *selection, r relation, star *syntax.Star, partit
 	}
 	p.markStar(sources)
 
+	isSelected := func(e *check.Expr) bool {
+		return slices.ContainsFunc(r.star, func(index int) bool { return l.scope.Expr(index).Equal(e) })
+	}
 	for _, k := range r.keys {
 		switch e := k.selectable[0]; {
 		case k.generated != "" && only == "":
 			add(e, p.ownName(k.generated), "")
-		case partitioned && e.Op != check.OpColumn && (only == "" || len(p.sources) == 1):
+		case partitioned && e.Op != check.OpColumn && !isSelected(e) && (only == "" || len(p.sources) == 1):
 			add(e, l.names.next(e, e.Op == check.OpField), "")
 		}
 	}

@@ -62,7 +62,7 @@ type plannedSubquery struct {
 // Subquery implements check.Queries.
 func (q *subqueries) Subquery(s *syntax.Select) (id int, columns []types.Type, err error) {
 	if q.mode != Pull {
-		return 0, nil, onlyInPull(s.Pos, "a subquery")
+		return 0, nil, onlyInPull(s.Pos, "a subquery in an expression")
 	}
 
 	before := q.relations

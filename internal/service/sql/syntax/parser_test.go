@@ -42,6 +42,14 @@ func TestStatementsBeyondALimitAreRefused(t *testing.T) {
 		strings.Repeat("EXPLAIN ", n):                                    "levels deep",
 		"SELECT 1::MAP<WIDE, WIDE>":                                      "parts",
 		"SELECT 1 FROM a" + strings.Repeat(" JOIN a ON b", 100):          "joins",
+		strings.Repeat("SELECT (", n):                                    "levels deep",
+		strings.Repeat("(", n):                                           "levels deep",
+		"SELECT 1 FROM " + strings.Repeat("(", n):                        "levels deep",
+		"SELECT 1 FROM a" + strings.Repeat(" JOIN a", n):                 "levels deep",
+		"SELECT 1 FROM a" + strings.Repeat(", a", 100):                   "joins",
+		"SELECT 1" + strings.Repeat(" EXCEPT SELECT 1", 2000):            "at most 1000",
+		"SELECT 1 GROUP BY a" + strings.Repeat(", ROLLUP (a)", 20):       "grouping sets",
+		"SELECT 1 GROUP BY " + strings.Repeat("GROUPING SETS (", 1000):   "levels deep",
 		"SELECT 1." + strings.Repeat("0", 5000):                          "too large",
 		"SELECT '\xff'":                                                  "UTF-8",
 	} {
@@ -56,6 +64,9 @@ func FuzzParse(f *testing.F) {
 		"CREATE OR REPLACE TABLE t (k INT PRIMARY KEY, m MAP<STRING, STRUCT<a DECIMAL(4, 2)>>, h BYTES HEADER('h')) WITH (A='${v}', b=-1)",
 		"SELECT DISTINCT s->*, f(x => x[1] || 'a''b') y, CASE a WHEN $1 THEN -1.5e3 END FROM a.b-c d LEFT JOIN e WITHIN (1 DAY, 2 DAYS) " +
 			"GRACE PERIOD 1 HOUR ON a NOT BETWEEN 1 AND 2 WINDOW HOPPING (SIZE 2 ROWS, ADVANCE BY 1 ROW) GROUP BY (a, b) ORDER BY 1 DESC LIMIT 3",
+		"WITH RECURSIVE r (n) AS (VALUES (1) UNION ALL (SELECT n FROM r)) SELECT DISTINCT ON (a) f(a ORDER BY b) FILTER (WHERE (a, b) IN " +
+			"(SELECT 1, 2)) OVER (w ROWS BETWEEN 1 PRECEDING AND CURRENT ROW EXCLUDE TIES) FROM public.r, (a NATURAL JOIN b) JOIN c USING (d), " +
+			"UNNEST(x) WITH ORDINALITY u (v) WHERE a > ALL (SELECT 1) GROUP BY CUBE (a, (b, c)), () WINDOW w AS () FETCH FIRST ROW ONLY",
 		"INSERT INTO `s` (a) VALUES (MAP('a' := ARRAY[${v}])); PRINT 't' FROM BEGINNING LIMIT 1; ASSERT NOT EXISTS SCHEMA ID 1 TIMEOUT 1 SECOND",
 		"CREATE SINK CONNECTOR c WITH (\"a.b\"='c'); DESCRIBE x EXTENDED; ALTER STREAM s ADD COLUMN c TIME; SET 'a'='b' /* c */; SHOW ALL TOPICS",
 	} {
