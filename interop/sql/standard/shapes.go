@@ -5,6 +5,8 @@ import (
 	"log"
 	"slices"
 	"strings"
+
+	"github.com/klamm/klamm/internal/service/sql/sqltest"
 )
 
 // shape is a kind of query. Its weight says how often it is chosen.
@@ -26,6 +28,18 @@ var allShapes = []shape{
 	{"sets", 1, (*generator).sets},
 	{"windows", 2, (*generator).windows},
 	{"grouping-sets", 1, (*generator).groupingSets},
+	{"nested", 3, (*generator).nested},
+}
+
+// nested combines all kinds of queries to several levels.
+func (g *generator) nested() query {
+	relations := []string{
+		"(SELECT i % 4 AS a, id % 3 AS b, b % 3 AS c FROM few)",
+		"(SELECT i % 3 AS a, NULLIF(id % 4, 2) AS b, b % 4 AS c FROM many WHERE id < 6)",
+		"(SELECT id % 2 AS a, i % 3 AS b, b % 4 AS c FROM many WHERE id > 18)",
+	}
+
+	return query{sql: (&sqltest.NestedQueries{Rand: g.Rand, Relations: relations}).Next()}
 }
 
 // shapesNamed returns each shape as often as its weight says. Without names, it returns all.
