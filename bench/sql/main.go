@@ -76,7 +76,7 @@ func compare() error {
 	}
 	if *against != "" {
 		fmt.Println(contest.AgainstHeader)
-	} else {
+	} else if *rows != "orders" {
 		fmt.Println(queryHeader)
 	}
 	for name := range strings.SplitSeq(*rows, ",") {

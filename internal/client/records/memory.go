@@ -37,8 +37,6 @@ type fetchMemory struct {
 	refuse  context.CancelCauseFunc
 	codecs  *record.Codecs
 	turns   turns
-	// outputs has the memory for decompressed batches, or is nil.
-	outputs *freeList[byte]
 	// unpolled is the bytes charged for records that have not been polled yet.
 	unpolled atomic.Int64
 }
@@ -136,12 +134,7 @@ func (m *fetchMemory) keep(output *record.Buffer) ([]byte, error) {
 		return nil, err
 	}
 
-	if m.outputs == nil {
-		return slices.Clone(output.Bytes()), nil
-	}
-
-	size := len(output.Bytes())
-	return append(m.outputs.get(size, 2*size), output.Bytes()...), nil
+	return slices.Clone(output.Bytes()), nil
 }
 
 // decodedBytes returns what the consumer allocates for the records of a batch. It stops at the first malformed one.

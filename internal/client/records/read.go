@@ -138,10 +138,6 @@ func read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, b
 	if o.Committed {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
-	if b != nil {
-		opts = append(opts, kgo.WithPools(b))
-		r.memory.outputs = &b.bytes
-	}
 	consumer, err := kgo.NewClient(append(opts, r.memory.options(cl)...)...)
 	if err != nil {
 		return err
@@ -235,7 +231,7 @@ func (r *reader) run(ctx context.Context) error {
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 			if fail == nil {
 				err := r.take(ctx, p)
-				fail = cmp.Or(r.batcher.flush(p.Records), err)
+				fail = cmp.Or(r.batcher.flush(), err)
 			}
 		})
 		release()

@@ -181,13 +181,14 @@ func (d *decoder) readBatch(limit int) error {
 		out := d.nextRecord()
 		out.Offset, out.Timestamp = r.Offset, time.UnixMilli(r.Timestamp)
 		if out.Key, out.Value = r.Key, r.Value; r.Headers != nil || out.Headers != nil {
-			out.Headers = decodeHeaders(r.Headers)
+			out.Headers = DecodeHeaders(r.Headers)
 		}
 	}
 	return nil
 }
 
-func decodeHeaders(encoded record.Headers) []kgo.RecordHeader {
+// DecodeHeaders returns headers whose values refer to the encoded ones, or nil if there are none.
+func DecodeHeaders(encoded record.Headers) []kgo.RecordHeader {
 	if encoded.Len() == 0 {
 		return nil
 	}

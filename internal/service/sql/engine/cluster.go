@@ -194,21 +194,7 @@ func (r remote) hasBrokerTimes(ctx context.Context, topic string) bool {
 
 // Read implements Cluster.
 func (r remote) Read(ctx context.Context, spans []records.Span, each func(*kgo.Record) error) error {
-	return readWith(ctx, records.Read, r.client, spans, each)
-}
-
-// ReadBatches implements Cluster.
-func (r remote) ReadBatches(ctx context.Context, spans []records.Span, each func([]*kgo.Record) error) error {
-	return readWith(ctx, records.ReadBatches, r.client, spans, each)
-}
-
-// readFunc is records.Read or records.ReadBatches.
-type readFunc[T any] = func(context.Context, *client.Client, []records.Span, records.ReadOptions, func(T) error) error
-
-func readWith[T any](ctx context.Context, read readFunc[T], cl *client.Client, spans []records.Span, each func(T) error) error {
-	if spans = slices.DeleteFunc(slices.Clone(spans), func(s records.Span) bool { return s.Start == s.End }); len(spans) == 0 {
-		return nil
-	}
+	spans = slices.DeleteFunc(slices.Clone(spans), func(s records.Span) bool { return s.Start == s.End })
 
 	// Decoding a full response would cost a sample more than its own records do.
 	const fewRecords, fewBytes = 1000, 128 << 10
@@ -218,14 +204,32 @@ func readWith[T any](ctx context.Context, read readFunc[T], cl *client.Client, s
 	}
 
 	var stopped error
-	err := read(ctx, cl, spans, o, func(arrived T) error {
-		stopped = each(arrived)
+	err := records.Read(ctx, r.client, spans, o, func(record *kgo.Record) error {
+		stopped = each(record)
 		return stopped
 	})
-	if stopped != nil || ctx.Err() != nil {
+	return readError(ctx, spans, stopped, err)
+}
+
+// ReadBatches implements Cluster.
+func (r remote) ReadBatches(ctx context.Context, spans []records.Span, each func([]*kgo.Record) error) error {
+	var stopped error
+	err := records.ReadBatches(ctx, r.client, spans, func(batch []*kgo.Record) error {
+		stopped = each(batch)
+		return stopped
+	})
+	return readError(ctx, spans, stopped, err)
+}
+
+// readError returns the error with which the caller has stopped a read as it is, and explains any other.
+func readError(ctx context.Context, spans []records.Span, stopped, err error) error {
+	switch {
+	case stopped != nil || ctx.Err() != nil:
 		return errors.Join(stopped, ctx.Err())
+	case err != nil:
+		return explain(err, "read", spans[0].Topic)
 	}
-	return explain(err, "read", spans[0].Topic)
+	return nil
 }
 
 // Produce implements Cluster.
