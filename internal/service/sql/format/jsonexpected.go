@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 	"math/big"
+	"math/bits"
 
 	"github.com/klamm/klamm/internal/data/jsonscan"
 	"github.com/klamm/klamm/internal/data/schema"
@@ -104,25 +105,19 @@ func shortNumber(data []byte, start int) (n int64, scale, end int) {
 		first++
 	}
 
-	point := -1
-	for end = first; end < len(data); end++ {
-		if digit := data[end] - '0'; digit <= 9 {
-			n = 10*n + int64(digit)
-		} else if data[end] == '.' && point < 0 {
-			point = end
-		} else {
-			break
+	n, whole := appendDigits(0, data, first)
+	end = first + whole
+	if end < len(data) && data[end] == '.' {
+		if n, scale = appendDigits(n, data, end+1); scale == 0 {
+			return 0, 0, -1
 		}
-	}
-	if end == len(data) || end == first || end-first > maxDigits || !endsMember(data[end]) {
-		return 0, 0, -1
+		end += 1 + scale
 	}
 
-	whole := end - first
-	if point >= 0 {
-		whole, scale = point-first, end-point-1
+	if whole == 0 || whole+scale > maxDigits || end == len(data) || !endsMember(data[end]) {
+		return 0, 0, -1
 	}
-	if whole == 0 || point >= 0 && scale == 0 || whole > 1 && data[first] == '0' || first > start && n == 0 {
+	if whole > 1 && data[first] == '0' || first > start && n == 0 {
 		return 0, 0, -1
 	}
 
@@ -130,6 +125,46 @@ func shortNumber(data []byte, start int) (n int64, scale, end int) {
 		n = -n
 	}
 	return n, scale, end
+}
+
+var powersOfTen = [...]int64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8}
+
+// appendDigits returns n followed by the digits at a position, and their count. It reads eight at a time, because the
+// processor cannot predict where a loop over single digits ends.
+func appendDigits(n int64, data []byte, at int) (_ int64, count int) {
+	const ones = 0x0101010101010101
+
+	for {
+		// A byte is a digit if it is below 10 after this. A carry only disturbs the bytes after one that is not.
+		word := wordAt(data, at+count) ^ '0'*ones
+		digits := bits.TrailingZeros64((word|(word+(0x80-10)*ones))&(0x80*ones)) / 8
+
+		// Zeros fill the front, and each step then joins neighbors: to 2, 4 and 8 digits.
+		word <<= uint(64 - 8*digits)
+		word = (word*10 + word>>8) & 0x00ff00ff00ff00ff
+		word = (word*100 + word>>16) & 0x0000ffff0000ffff
+		word = (word*10000 + word>>32) & 0xffffffff
+
+		n = n*powersOfTen[digits] + int64(word)
+		count += digits
+		if digits < 8 {
+			return n, count
+		}
+	}
+}
+
+// wordAt returns the 8 bytes at a position, the first one lowest. Bytes beyond the end are 0.
+func wordAt(data []byte, at int) uint64 {
+	if at+8 <= len(data) {
+		return binary.LittleEndian.Uint64(data[at:])
+	}
+	if last := len(data) - 8; last >= 0 {
+		return binary.LittleEndian.Uint64(data[last:]) >> uint(8*(at-last))
+	}
+
+	var padded [8]byte
+	copy(padded[:], data[at:])
+	return binary.LittleEndian.Uint64(padded[:])
 }
 
 // simpleValue is simpleEnd that also reads the value. It returns -1, and leaves the value to the general code, if that

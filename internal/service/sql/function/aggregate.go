@@ -57,7 +57,7 @@ func defineAggregates(s section) {
 		"is NULL, which the query reports, so cast the values to a wider type if needed.",
 		aggregate("value NUMBER -> NUMBER", sum))
 	s.add("SUM_LIST", "Adds the elements of all arrays, as SUM does.", aggregate("values ARRAY<NUMBER> -> NUMBER", sum))
-	s.add("AVG", "Returns the mean, or 0 if all values are NULL.", aggregate("value DOUBLE -> DOUBLE", moments(1, mean)))
+	s.add("AVG", "Returns the mean, or 0 if all values are NULL.", aggregate("value DOUBLE -> DOUBLE", meanOf))
 	s.add("MIN", "Returns the lowest value.", aggregate("value ORDERED -> ORDERED", extreme(-1)))
 	s.add("MAX", "Returns the highest value.", aggregate("value ORDERED -> ORDERED", extreme(1)))
 	s.add("STDDEV_SAMPLE", "Returns the standard deviation of a sample, or 0 for fewer than two values.",

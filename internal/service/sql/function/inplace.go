@@ -60,3 +60,13 @@ func momentsInPlace(result func(*sums) float64) *Aggregator {
 	add := func(s *sums, args []any) { s.add(&sums{n: 1, x: args[0].(float64), y: optional(args, 1, 0.0)}) }
 	return inPlace(add, (*sums).add, func(s *sums) any { return result(s) })
 }
+
+// meanOf is moments for AVG, which needs no products in place.
+func meanOf(c *Call) (*Aggregator, error) {
+	add := func(s *sums, args []any) { s.n, s.x = s.n+1, s.x+args[0].(float64) }
+	merge := func(a, b *sums) { a.n, a.x = a.n+b.n, a.x+b.x }
+
+	a, err := moments(1, mean)(c)
+	a.InPlace = inPlace(add, merge, func(s *sums) any { return mean(s) })
+	return a, err
+}
