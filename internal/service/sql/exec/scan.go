@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"context"
 	"runtime"
 	"slices"
 	"sync"
@@ -40,6 +41,10 @@ type streamScan struct {
 	seen   int // records
 	isBulk bool
 
+	// decoding ends with the scan, so that a LIMIT does not wait for slow conditions.
+	decoding context.Context
+	stop     context.CancelFunc
+
 	// ring has the chunks, which are used in turn. It has only one until helpers are running.
 	ring    []*chunk
 	jobs    chan *chunk
@@ -73,6 +78,7 @@ func (p *puller) readStream(op *plan.Read, bounds Bounds, condition *check.Expr,
 
 	s := &streamScan{puller: p, read: op, condition: condition, next: next, ring: []*chunk{{}}}
 	s.memory = p.meter.NewReservation()
+	s.decoding, s.stop = context.WithCancel(p.ctx)
 	s.own = s.newDecoder()
 	defer s.close()
 
@@ -219,6 +225,7 @@ func (s *streamScan) deliver(c *chunk) error {
 }
 
 func (s *streamScan) close() {
+	s.stop()
 	if s.jobs != nil {
 		close(s.jobs)
 		for range s.jobs { // nobody needs these any more
@@ -243,13 +250,13 @@ func (s *streamScan) newDecoder() *chunkDecoder {
 	d := &chunkDecoder{}
 
 	env := s.Env
-	env.Meter = meter.New(s.ctx, "a row of the query")
+	env.Meter = meter.New(s.decoding, "a row of the query")
 	env.OnFault = func(f Fault) { d.current.faults = append(d.current.faults, placedFault{f, len(d.current.offsets)}) }
 	q, _ := newQuery(s.plan, env) // it has worked for the scan's own query
 	q.Outer = s.Outer
 	q.bulk = s.isBulk
 
-	d.puller = &puller{query: q, ctx: s.ctx}
+	d.puller = &puller{query: q, ctx: s.decoding}
 	d.reader = q.newReader(s.read)
 	d.reader.skipUnusedKey()
 	d.key = make(types.Row, len(d.reader.keyIndexes))

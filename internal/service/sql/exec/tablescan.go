@@ -22,7 +22,9 @@ const partitionBytes = 4
 type tableScan struct {
 	*puller
 	reader *reader
+	space  *spill.Space
 	memory spill.Holder
+	large  *largeTable           // replaces rows, unless it is nil
 	rows   map[string]scannedRow // by id
 	id     []byte                // the key, the window and the partition of the current record
 
@@ -46,12 +48,15 @@ func (p *puller) readTable(r *reader, bounds Bounds, condition *check.Expr, spac
 		return err
 	}
 
-	t := &tableScan{puller: p, reader: r, rows: map[string]scannedRow{}, candidates: allPartitioners}
+	t := &tableScan{puller: p, space: space, reader: r, rows: map[string]scannedRow{}, candidates: allPartitioners}
 	t.memory = space.NewHolder()
-	defer t.memory.Release()
+	defer t.close()
 
 	wanted := slices.DeleteFunc(slices.Clone(spans), func(s records.Span) bool { return !bounds.Partitions(s.Partition) })
 	err = t.collect(wanted, newLocator(r.Source, len(spans)), condition)
+	if err == nil && t.large != nil {
+		return t.finishLarge(spans, next)
+	}
 	if err == nil && t.candidates == 0 {
 		err = t.dropOvertaken(spans)
 	}
@@ -69,6 +74,13 @@ func (p *puller) readTable(r *reader, bounds Bounds, condition *check.Expr, spac
 		result[i] = scanned.row
 	}
 	return p.each(result, next)
+}
+
+func (t *tableScan) close() {
+	t.memory.Release()
+	if t.large != nil {
+		t.large.versions.Close()
+	}
 }
 
 func (t *tableScan) collect(spans []records.Span, l *locator, condition *check.Expr) error {
@@ -91,24 +103,32 @@ func (t *tableScan) collect(spans []records.Span, l *locator, condition *check.E
 		t.candidates = l.narrow(t.ctx, t.candidates, record, &k)
 		t.setID(k, record.Partition)
 
+		if row == nil || holds(row) != true {
+			row, t.hasDropped = nil, true
+		}
+		if t.large != nil {
+			return t.large.add(string(t.id), originOf(record), string(record.Key), row)
+		}
+
 		grown := 0
 		if old, found := t.rows[string(t.id)]; found {
 			delete(t.rows, string(t.id))
 			grown -= sizeOf(old)
 		}
 
-		if row != nil && holds(row) == true {
+		if row != nil {
 			scanned := scannedRow{originOf(record), row, string(record.Key)}
 			t.rows[string(t.id)] = scanned
 			grown += sizeOf(scanned)
-		} else {
-			t.hasDropped = true
 		}
 
 		if grown == 0 {
 			return nil
 		}
-		return t.memory.Add(grown)
+		if err := t.memory.Add(grown); err != nil || !t.memory.IsFull() {
+			return err
+		}
+		return t.moveToDisk()
 	})
 }
 
@@ -136,13 +156,7 @@ func (t *tableScan) dropOvertaken(spans []records.Span) error {
 
 	// The first pass has forgotten the records that gave no row.
 	if t.hasDropped && len(t.rows) > 0 {
-		err := t.topics.Read(t.ctx, spans, func(record *kgo.Record) error {
-			d, err := t.decodeQuietly(t.reader, record)
-			if err != nil || d.fault != nil || record.Key == nil {
-				return err
-			}
-
-			t.setID(d.key, record.Partition)
+		err := t.eachOrigin(spans, func(record *kgo.Record) error {
 			if _, hasRow := latest[string(withoutPartition(t.id))]; hasRow {
 				last[string(t.id)] = originOf(record)
 			}
@@ -160,4 +174,17 @@ func (t *tableScan) dropOvertaken(spans []records.Span) error {
 	}
 	maps.DeleteFunc(t.rows, func(id string, scanned scannedRow) bool { return scanned.origin != latest[withoutPartition(id)] })
 	return nil
+}
+
+// eachOrigin reads the records again, and passes each readable one with a key after setting its id.
+func (t *tableScan) eachOrigin(spans []records.Span, each func(*kgo.Record) error) error {
+	return t.topics.Read(t.ctx, spans, func(record *kgo.Record) error {
+		d, err := t.decodeQuietly(t.reader, record)
+		if err != nil || d.fault != nil || record.Key == nil {
+			return err
+		}
+
+		t.setID(d.key, record.Partition)
+		return each(record)
+	})
 }

@@ -125,7 +125,7 @@ func (s *Sorter) Sorted() (Cursor, error) {
 	return newMerger(s.runs, s.compare, s.top), nil
 }
 
-// Each passes the rows to each in order, and closes the sorter.
+// Each passes the rows in order to each, which may keep them, and closes the sorter.
 func (s *Sorter) Each(each func(types.Row) error) error {
 	defer s.Close()
 
