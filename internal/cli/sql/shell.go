@@ -64,7 +64,7 @@ func runShell(ctx context.Context, r *runner) error {
 
 	r.app.Say("klamm %s. A statement ends with a semicolon. Type help for help, and exit to leave.", app.Version)
 	if !r.standard {
-		r.app.Say("The dialect is ksqlDB's. For Postgres's, start with --standard, or SET 'klamm.dialect' = 'standard';")
+		r.app.Say("The dialect is ksqlDB's. If you know Postgres, start with --standard.")
 	}
 	for {
 		input, err := s.read(ctx)

@@ -50,7 +50,7 @@ The dialect is ksqlDB's. If you know Postgres, add --standard.`,
 	file := c.Flags().StringP("file", "f", "", "file with statements, or - for standard input")
 	serviceID := c.Flags().String("service-id", engine.DefaultServiceID, "ksql.service.id of the servers whose streams and tables to use")
 	server := c.Flags().String("server", "", "URL of a SQL server that runs the statements (env KLAMM_SQL_SERVER)")
-	standard := c.Flags().Bool("standard", false, "use the standard dialect, in which SQL means what it does in Postgres")
+	standard := c.Flags().Bool("standard", false, "use the standard dialect, which follows Postgres")
 	a.RegistryFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) > 0 && *file != "" {

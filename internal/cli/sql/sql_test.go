@@ -143,14 +143,17 @@ func TestShellCompletesAndRemembers(t *testing.T) {
 func TestTheStandardDialectWorksHereAndOnAServer(t *testing.T) {
 	c := newCluster(t)
 
-	const query = `(SELECT count(price), count(*), interval '1 day' * 1.5, '{"a":[1]}'::jsonb -> 'a', 2 / 3.0 FROM orders)`
-	const want = `{"count":2,"count_2":3,"?column?":"1 day 12:00:00","?column?_2":[1],"?column?_3":0.66666666666666666667}` + "\n"
+	const query = `(SELECT count(price), count(*), interval '1 day' * 1.5,
+		'{"a":[1]}'::jsonb -> 'a', 2 / 3.0 FROM orders)`
+	const want = `{"count":2,"count_2":3,"?column?":"1 day 12:00:00","?column?_2":[1],` +
+		`"?column?_3":0.66666666666666666667}` + "\n"
 	for _, where := range []string{"--server=", "--server=" + c.server} {
-		if r := c.run(false, "", where, "--standard", "-o", "jsonl", query); r.Exit != 0 || r.Out != want || r.Err != "" {
+		r := c.run(false, "", where, "--standard", "-o", "jsonl", query)
+		if r.Exit != 0 || r.Out != want || r.Err != "" {
 			t.Errorf("%s: %+v", where, r)
 		}
 
-		r := c.run(false, "", where, "--standard", "SELECT 1 / (id - 1) FROM orders")
+		r = c.run(false, "", where, "--standard", "SELECT 1 / (id - 1) FROM orders")
 		if r.Exit == 0 || !strings.Contains(r.Err, "division by zero") {
 			t.Errorf("%s: %+v", where, r)
 		}

@@ -231,7 +231,8 @@ var allowed = map[string][]string{
 		"acl", "admin", "auth", "backoff", "balancing", "catalog", "client", "config", "connect", "connect/rest", "connectclient",
 		"connector", "console", "disk", "engine", "exec", "format", "herder", "jaas", "keystore", "logging", "node",
 		"nodeconfig", "placement", "plan", "properties", "record", "registry", "registryclient", "registryconfig", "sasl", "schema",
-		"scram", "service", "services", "settings", "spec", "sql", "sqlclient", "sqltest", "store", "syntax", "task", "timeformat",
+		"scram", "service", "services", "settings", "spec", "sql", "sqlclient", "sqltest", "store",
+		"syntax", "task", "timeformat",
 		"security/team", "transact", "types", "validation", "version",
 	},
 }

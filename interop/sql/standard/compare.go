@@ -21,7 +21,8 @@ type comparison struct {
 	queries, different, rows, errors int
 }
 
-// answer is the result of a query. A cell is a float64 for a number with a fraction, and otherwise its bytes as a string.
+// answer is the result of a query. A cell is a float64 for a number with a fraction, and otherwise its bytes as a
+// string.
 type answer struct {
 	columns []string
 	oids    []uint32
@@ -119,15 +120,16 @@ func differenceOf(got, want answer, mayFail bool) string {
 	for i, row := range got.rows {
 		for j := range row {
 			if !sameCell(row[j], want.rows[i][j], got.oids[j]) {
-				return fmt.Sprintf("row %d, column %d: Klamm has %#v, and Postgres %#v", i+1, j+1, row[j], want.rows[i][j])
+				return fmt.Sprintf("row %d, column %d: Klamm has %#v, and Postgres %#v",
+					i+1, j+1, row[j], want.rows[i][j])
 			}
 		}
 	}
 	return ""
 }
 
-// sameError demands the same code for a division by zero and an overflow. Otherwise both servers have to refuse the query,
-// and not because of a bug.
+// sameError demands the same code for a division by zero and an overflow. Otherwise both servers have to refuse the
+// query, and not because of a bug.
 func sameError(ours, theirs error) bool {
 	got, isRefusal := errors.AsType[*pgconn.PgError](ours)
 	want, isTheirRefusal := errors.AsType[*pgconn.PgError](theirs)

@@ -2,17 +2,19 @@ package main
 
 import "strings"
 
-// forms has the ways to write each kind of expression, with | between them. A kind in braces stands for an expression of that
-// kind. None of these can fail, because the servers may compute the parts of a query in another order.
+// forms has the ways to write each kind of expression, with | between them. A kind in braces stands for an expression
+// of that kind. None of these can fail, because the servers may compute the parts of a query in another order.
 var forms = map[string]string{
-	"int": `({int} + {int}) | ({int} - {int}) | ({int} * {digit}) | ({int} / {divisor}) | ({int} % {divisor}) | (- {int})
+	"int": `({int} + {int}) | ({int} - {int}) | ({int} * {digit}) | ({int} / {divisor}) | ({int} % {divisor})
+		| (- {int})
 		| ({int} / nullif({int}, 0)) | abs({int}) | mod({int}, {divisor}) | length({text}) | char_length({text})
 		| octet_length({text}) | position({text} in {text}) | strpos({text}, {text}) | ascii({text}) | ({date} - {date})
 		| CAST({numeric} AS int) | {double}::integer | {bool}::int | cardinality({array}) | array_length({array}, 1)
 		| ({array})[{digit}] | array_position({array}, {int}) | ({json} ->> 'n')::int | {int}::text::int4`,
 	"bigint": `({bigint} + {int}) | ({int} - {bigint}) | ({bigint} * {digit}) | ({bigint} / {divisor}) | {int}::bigint
 		| ({bigint} % {divisor}) | abs({bigint}) | {numeric}::int8`,
-	"numeric": `({numeric} + {numeric}) | ({numeric} - {int}) | ({numeric} * 1.5) | ({numeric} * {digit}) | abs({numeric})
+	"numeric": `({numeric} + {numeric}) | ({numeric} - {int}) | ({numeric} * 1.5) | ({numeric} * {digit})
+		| abs({numeric})
 		| ({numeric} % {divisor}) | round({numeric}) | round({numeric}, {digit}) | trunc({numeric}, 1) | ceil({numeric})
 		| floor({numeric}) | {int}::numeric | {double}::numeric | {numeric}::numeric(20, 1) | sign({numeric})
 		| round({numeric} / nullif({numeric}, 0), 3) | div({numeric}, {divisor}) | extract({datepart} from {date})
@@ -21,15 +23,18 @@ var forms = map[string]string{
 	"double": `({double} + {double}) | ({double} - {int}) | ({double} * {digit}) | ({double} / 4) | ({double} + 0.5)
 		| abs({double}) | round({double}) | ceiling({double}) | floor({double}) | trunc({double}) | sign({double})
 		| {int}::float8 | CAST({int} AS double precision) | round({int}) | date_part('{datepart}', {instant})`,
-	"text": `({text} || {text}) | ({text} || {int}) | ({bool} || {text}) | upper({text}) | lower({text}) | initcap({text})
+	"text": `({text} || {text}) | ({text} || {int}) | ({bool} || {text}) | upper({text}) | lower({text})
+		| initcap({text})
 		| concat({text}, {int}, {bool}, {date}) | concat_ws({text}, {text}, {bigint}) | substring({text} from {int})
 		| substring({text} from {digit} for abs({int})) | substr({text}, {int}, 2) | substring({text} for 2)
 		| substring({text} from '{regexp}') | left({text}, {int}) | right({text}, {int}) | trim({text}) | rtrim({text})
-		| trim(both 'a' from {text}) | trim(leading from {text}) | trim(trailing 'bc' from {text}) | ltrim({text}, {text})
+		| trim(both 'a' from {text}) | trim(leading from {text}) | trim(trailing 'bc' from {text})
+		| ltrim({text}, {text})
 		| lpad({text}, {digit}) | rpad({text}, {digit}, {text}) | replace({text}, {text}, {text}) | reverse({text})
 		| translate({text}, 'abc', 'x€') | repeat({text}, {digit}) | split_part({text}, {text}, {divisor}) | md5({text})
 		| regexp_replace({text}, '{regexp}', '<\&\1>') | regexp_replace({text}, '{regexp}', '-', 'gi') | {int}::text
-		| {date}::text | {instant}::text | {clock}::text | {interval}::text | {bool}::text | {array}::text | {json}::text
+		| {date}::text | {instant}::text | {clock}::text | {interval}::text | {bool}::text | {array}::text
+		| {json}::text
 		| {text}::varchar(2)::text | array_to_string({array}, ',') | array_to_string(string_to_array({text}, 'a'), '/')
 		| string_to_array({text}, 'b')::text | ({json} ->> '{key}') | ({json} ->> {digit}) | ({json} #>> '{list,1}')
 		| jsonb_typeof({json}) | to_char({instant}, '{template}') | to_char({date}, '{template}')
@@ -40,8 +45,10 @@ var forms = map[string]string{
 		| ({date} < '2024-02-29') | ({int} {compare} NULL) | ({bool} AND {bool}) | ({bool} OR {bool}) | (NOT {bool})
 		| ({bool} AND NOT {bool} OR {bool}) | ({any} IS {not} NULL) | ({bool} IS {not} {truth})
 		| ({int} < {int} IS {not} {truth}) | ({int} IS {not} DISTINCT FROM {int}) | ({text} IS DISTINCT FROM {text})
-		| ({int} {not} BETWEEN {int} AND {numeric}) | ({date} BETWEEN {date} AND {date}) | ({int} {not} IN ({int}, {int}))
-		| ({int} {not} IN (0, 1, 2, 3, 5, NULL)) | ({text} {not} IN ('a', 'ab', 'abc', '', 'B')) | ({numeric} IN (1, 2.5))
+		| ({int} {not} BETWEEN {int} AND {numeric}) | ({date} BETWEEN {date} AND {date})
+		| ({int} {not} IN ({int}, {int}))
+		| ({int} {not} IN (0, 1, 2, 3, 5, NULL)) | ({text} {not} IN ('a', 'ab', 'abc', '', 'B'))
+		| ({numeric} IN (1, 2.5))
 		| ({text} {not} LIKE '{like}') | ({text} {not} ILIKE '{like}') | ({text} LIKE 'a!%%' ESCAPE '!')
 		| ({text} {match} '{regexp}') | starts_with({text}, {text}) | ({int} {compare} ANY ({array}))
 		| ({int} {compare} ALL ({array})) | ({int} = ANY ('{1,2,3}')) | {int}::boolean`,
@@ -78,7 +85,8 @@ const outerForms = `{int} / {int} | {bigint} % {int} | {numeric} / {numeric} | {
 	| {interval} * ({double} / 3) | extract(epoch from {instant}) | extract(epoch from {interval})
 	| date_part('{timepart}', {interval}) | extract({datepart} from {interval}) | substring({text} from 2 for {int})
 	| greatest({int}, {numeric}) | least({text}, {text}) | greatest({date}, {instant}) | jsonb_array_length({json})
-	| width_bucket({double}, -4, 4, 4) | regexp_match({text}, '{regexp}') | encode(decode(md5({text}), 'hex'), 'base64') | {instant}::time`
+	| width_bucket({double}, -4, 4, 4) | regexp_match({text}, '{regexp}')
+	| encode(decode(md5({text}), 'hex'), 'base64') | {instant}::time`
 
 // aggregateForms are the aggregates that also work over a window.
 const aggregateForms = `count(*) | count({any}) | sum({int}) | sum({bigint}) | sum({numeric}) | sum({double})
@@ -88,7 +96,8 @@ const aggregateForms = `count(*) | count({any}) | sum({int}) | sum({bigint}) | s
 	| covar_pop({double}, {double})`
 
 // groupForms are the other aggregates.
-const groupForms = `count(DISTINCT {sortable}) | count(DISTINCT {numeric}) | sum(DISTINCT {int}) | avg(DISTINCT {numeric})
+const groupForms = `count(DISTINCT {sortable}) | count(DISTINCT {numeric}) | sum(DISTINCT {int})
+	| avg(DISTINCT {numeric})
 	| round(avg({numeric}), 2) | round(100.0 * count({any}) / nullif(count(*), 0), 1) | avg({interval})
 	| sum({bigint}) / nullif(count(*), 0) | coalesce(sum({int}), 0) | stddev_samp({double})`
 
@@ -117,7 +126,8 @@ var literals = map[string]string{
 	"clock": `timestamp '2024-03-31 02:30' | timestamp '2024-10-27T02:30:00' | timestamp '2000-01-31 13:04:05.5'`,
 	"interval": `interval '1 day' | interval '90 days' | interval '3' month | interval '1' year | interval '-36 hours'
 		| interval '1 year 2 mons -3 days 04:05:06.5' | interval '1-6' year to month | interval '1.5 weeks'
-		| interval '2 3:04' day to minute | interval 'P1DT2H' | '15m'::interval | interval '2 hours ago' | interval '0'`,
+		| interval '2 3:04' day to minute | interval 'P1DT2H' | '15m'::interval | interval '2 hours ago'
+		| interval '0'`,
 	"array": `ARRAY[1, 2, 3] | ARRAY[5] | ARRAY[2, NULL] | ARRAY[]::int[] | '{0, -1}'::int[]`,
 	"json": `'{"n": 1, "a": "x", "list": [1, "two", {"n": 3}]}'::jsonb | '[1.50, null, [2]]'::jsonb
 		| '{"list":{"a":null},"a":true}'::jsonb | jsonb '"a\"b"'`,
@@ -144,7 +154,8 @@ var literals = map[string]string{
 	"join":   `JOIN | LEFT JOIN | RIGHT JOIN | FULL JOIN`,
 	"setop":  `UNION | UNION ALL | INTERSECT | INTERSECT ALL | EXCEPT | EXCEPT ALL`,
 	"frame": ` | ROWS 2 PRECEDING | ROWS BETWEEN 1 PRECEDING AND 1 FOLLOWING | ROWS BETWEEN 3 PRECEDING AND 1 PRECEDING
-		| ROWS BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING | ROWS BETWEEN 1 PRECEDING AND 2 FOLLOWING EXCLUDE CURRENT ROW`,
+		| ROWS BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING
+		| ROWS BETWEEN 1 PRECEDING AND 2 FOLLOWING EXCLUDE CURRENT ROW`,
 	"peerframe": ` | RANGE BETWEEN 2 PRECEDING AND 1 FOLLOWING | GROUPS BETWEEN 1 PRECEDING AND CURRENT ROW
 		| RANGE BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING | GROUPS 1 PRECEDING EXCLUDE TIES
 		| RANGE UNBOUNDED PRECEDING EXCLUDE GROUP`,

@@ -68,7 +68,9 @@ func (g *generator) insert(table string, id int) string {
 
 // fill replaces the placeholders of a form with expressions that nest up to a depth.
 func (g *generator) fill(form string, depth int) string {
-	return placeholder.ReplaceAllStringFunc(form, func(name string) string { return g.expr(strings.Trim(name, "{}"), depth) })
+	return placeholder.ReplaceAllStringFunc(form, func(name string) string {
+		return g.expr(strings.Trim(name, "{}"), depth)
+	})
 }
 
 func (g *generator) expr(kind string, depth int) string {

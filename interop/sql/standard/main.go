@@ -1,5 +1,6 @@
-// Sql-standard runs seeded queries in the standard dialect and on PostgreSQL, both over the Postgres protocol. It compares
-// the names and types of their columns, their rows in text or binary, and the codes of their errors. The topics are in memory.
+// Sql-standard runs seeded queries in the standard dialect and on PostgreSQL, both over the Postgres protocol. It
+// compares the names and types of their columns, their rows in text or binary, and the codes of their errors. The
+// topics are in memory.
 //
 //	go run ./interop/sql/standard -postgres URL [-queries 10000] [-seed 1] [-only SHAPE,…] [-f FILE]
 package main
@@ -96,7 +97,8 @@ func (c *comparison) setUp(g *generator) {
 	execute(c.postgres, "SET TIME ZONE 'UTC'; SET jit = off")
 	for _, t := range tables {
 		execute(c.postgres, fmt.Sprintf("CREATE TEMPORARY TABLE %s (%s)", t.name, columnDefinitions))
-		execute(c.klamm, fmt.Sprintf("CREATE STREAM %s (%s) WITH (kafka_topic='%[1]s', value_format='JSON', partitions=2)",
+		execute(c.klamm, fmt.Sprintf("CREATE STREAM %s (%s) "+
+			"WITH (kafka_topic='%[1]s', value_format='JSON', partitions=2)",
 			t.name, columnDefinitions))
 
 		for id := range t.rows {

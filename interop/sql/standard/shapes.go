@@ -89,7 +89,8 @@ func (g *generator) sorts() query {
 	order := g.expr("order", 0)
 	limit := g.pick(" | LIMIT 5 | LIMIT 3 OFFSET 2 | OFFSET 4 | FETCH FIRST 2 ROWS ONLY")
 
-	sql := g.pick(`SELECT t.id, KEY AS "Key" FROM ORDER BY 2 DIRECTION, t.id | SELECT t.ID FROM ORDER BY KEY DIRECTION, id DESC
+	sql := g.pick(`SELECT t.id, KEY AS "Key" FROM ORDER BY 2 DIRECTION, t.id
+		| SELECT t.ID FROM ORDER BY KEY DIRECTION, id DESC
 		| SELECT DISTINCT KEY AS Mixed FROM ORDER BY "mixed" DIRECTION
 		| SELECT DISTINCT ON (KEY) t.id FROM ORDER BY KEY DIRECTION, t.id DESC`)
 	sql = strings.NewReplacer("KEY", key, " FROM", g.from("t"), "DIRECTION", order).Replace(sql)
@@ -151,15 +152,19 @@ func (g *generator) subqueries() query {
 	case 1, 2:
 		condition = fmt.Sprintf("%s %s IN (SELECT %s%s)", outer, g.expr("not", 0), inner, g.inner())
 	case 3:
-		condition = fmt.Sprintf("%s %s %s (SELECT %s%s)", outer, g.expr("compare", 0), g.pick("ANY | ALL"), inner, g.inner())
+		condition = fmt.Sprintf("%s %s %s (SELECT %s%s)",
+			outer, g.expr("compare", 0), g.pick("ANY | ALL"), inner, g.inner())
 	case 4:
 		condition = fmt.Sprintf("%s %s (SELECT max(%s)%s)", outer, g.expr("compare", 0), inner, g.inner())
 	default:
-		value := g.pick("count(*)INNER | sum(u.i)INNER | avg(u.n)INNER | count(u.s) + t.iINNER | u.sINNER ORDER BY u.id LIMIT 1")
-		return query{sql: "SELECT t.id, (SELECT " + strings.Replace(value, "INNER", g.inner(), 1) + ") AS x" + g.from("t")}
+		value := g.pick("count(*)INNER | sum(u.i)INNER | avg(u.n)INNER | " +
+			"count(u.s) + t.iINNER | u.sINNER ORDER BY u.id LIMIT 1")
+		value = strings.Replace(value, "INNER", g.inner(), 1)
+		return query{sql: "SELECT t.id, (SELECT " + value + ") AS x" + g.from("t")}
 	}
 
-	sql := g.pick("SELECT t.id FROM many t WHERE # | SELECT t.id, # AS x FROM many t | SELECT t.id FROM many t WHERE t.f OR #")
+	sql := g.pick("SELECT t.id FROM many t WHERE # | SELECT t.id, # AS x FROM many t | " +
+		"SELECT t.id FROM many t WHERE t.f OR #")
 	return query{sql: strings.Replace(sql, "#", condition, 1)}
 }
 
@@ -218,7 +223,8 @@ func (g *generator) windows() query {
 
 func (g *generator) groupingSets() query {
 	keys := strings.Fields(g.pick("t.f t.i | t.s t.day | t.n t.f"))
-	sets := g.pick("ROLLUP (A, B) | CUBE (A, B) | GROUPING SETS ((A), (B), ()) | A, ROLLUP (B) | GROUPING SETS ((A, B), (A), (A))")
+	sets := g.pick("ROLLUP (A, B) | CUBE (A, B) | GROUPING SETS ((A), (B), ()) | A, ROLLUP (B) | " +
+		"GROUPING SETS ((A, B), (A), (A))")
 	sets = strings.NewReplacer("(A", "("+keys[0], "A,", keys[0]+",", "B)", keys[1]+")").Replace(sets)
 
 	return query{sql: fmt.Sprintf("SELECT %s, %s, grouping(%[1]s, %[2]s), %s%s GROUP BY %s",

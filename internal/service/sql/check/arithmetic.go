@@ -1,6 +1,8 @@
 package check
 
 import (
+	"slices"
+
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
@@ -85,7 +87,8 @@ func (c *Checker) timeArithmetic(e *Expr) error {
 	}
 
 	rank := func(t types.Type) int {
-		return map[types.Kind]int{types.KindTimestamp: 4, types.KindDate: 3, types.KindTime: 2, types.KindInterval: 1}[t.Kind]
+		order := []types.Kind{types.KindInterval, types.KindTime, types.KindDate, types.KindTimestamp}
+		return slices.Index(order, t.Kind)
 	}
 	if (e.Op == syntax.Add || e.Op == syntax.Multiply) && rank(e.Args[0].Type) < rank(e.Args[1].Type) {
 		e.Args[0], e.Args[1] = e.Args[1], e.Args[0]

@@ -283,8 +283,10 @@ func (c *Checker) bind(out *Expr, f *function.Function, args []function.Arg) (*E
 	out.Standard = c.Standard || f.Standard
 
 	call, err := c.resolve(f, args, out.Args)
-	if err != nil && f.Standard && !slices.Contains(out.Args, nil) {
-		call, err = c.resolveWithTimes(f, args, out.Args, err)
+	if err != nil && f.Standard && f.Category == function.TimesCategory && !slices.Contains(out.Args, nil) {
+		if call = c.resolveWithTimes(f, args, out.Args); call != nil {
+			err = nil
+		}
 	}
 	if _, located := err.(*syntax.Error); err != nil && !located {
 		err = out.Errorf("%v", err)
@@ -305,17 +307,18 @@ func (c *Checker) bind(out *Expr, f *function.Function, args []function.Arg) (*E
 	return out, nil
 }
 
-// resolveWithTimes tries a call again with ROWTIME and text as timestamps. If that fails too, it returns the first error.
-func (c *Checker) resolveWithTimes(f *function.Function, args []function.Arg, checked []*Expr, first error) (*function.Call, error) {
+// resolveWithTimes tries a call again with ROWTIME and text as timestamps. It returns nil if that fails too.
+func (c *Checker) resolveWithTimes(f *function.Function, args []function.Arg, checked []*Expr) *function.Call {
 	for i, e := range checked {
 		checked[i] = asTimestamp(e)
 		args[i] = checked[i].Arg()
 	}
 
-	if call, err := c.resolve(f, args, checked); err == nil && f.Category == "Dates and times" {
-		return call, nil
+	call, err := c.resolve(f, args, checked)
+	if err != nil {
+		return nil
 	}
-	return nil, first
+	return call
 }
 
 // resolve lets parameters without a type fit any variant, and otherwise takes them as text. A literal may be a date or a time too.

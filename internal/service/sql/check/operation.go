@@ -75,8 +75,8 @@ func (c *Checker) convertRowTimes(args []*Expr) error {
 			args[i] = constant(types.Millis(v), types.Of(types.KindBigInt))
 		default:
 			if e.Type.Kind == types.KindTimestamp || e.Type.Kind == types.KindDate {
-				instant := cast(e, types.Of(types.KindTimestamp))
-				args[i] = &Expr{Op: OpCall, Name: "UNIX_TIMESTAMP", Args: []*Expr{instant}, Type: types.Of(types.KindBigInt)}
+				instant := []*Expr{cast(e, types.Of(types.KindTimestamp))}
+				args[i] = &Expr{Op: OpCall, Name: "UNIX_TIMESTAMP", Args: instant, Type: types.Of(types.KindBigInt)}
 			}
 		}
 		args[i].Source = e.Source

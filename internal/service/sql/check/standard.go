@@ -68,7 +68,8 @@ func (c *Checker) currentTime(e *syntax.Column) *Expr {
 }
 
 func fromMillis(e *Expr) *Expr {
-	return &Expr{Op: OpCall, Name: "FROM_UNIXTIME", Args: []*Expr{e}, Type: types.Of(types.KindTimestamp), Source: e.Source}
+	t := types.Of(types.KindTimestamp)
+	return &Expr{Op: OpCall, Name: "FROM_UNIXTIME", Args: []*Expr{e}, Type: t, Source: e.Source}
 }
 
 // asTimestamp converts ROWTIME and the bounds of windows, which are milliseconds, and text, which is how JSON holds
@@ -134,7 +135,8 @@ func (c *Checker) concatenate(e *Expr) (*Expr, error) {
 	case a.Type.Kind == types.KindBytes || b.Type.Kind == types.KindBytes:
 		return c.apply("TEXTCAT", e.Source, a, b)
 	case !isText(a) && !isText(b), a.Type.Kind == types.KindJSON || b.Type.Kind == types.KindJSON:
-		return nil, e.Errorf("|| joins text, arrays or bytes, and %s has the types %s and %s; add a CAST", e, a.Type, b.Type)
+		return nil, e.Errorf("|| joins text, arrays or bytes, and %s has the types %s and %s; add a CAST",
+			e, a.Type, b.Type)
 	}
 
 	a, _ = c.standardCast(a, types.Of(types.KindString), e.Source.Pos) // everything can become text
@@ -191,7 +193,8 @@ func (c *Checker) anyElement(e *Expr) error {
 	}
 	common, ok := types.Common(value.Type, *array.Type.Elem)
 	if !ok {
-		return e.Errorf("%s of type %s cannot be compared with the elements of %s; add a CAST", value, value.Type, array.Type)
+		return e.Errorf("%s of type %s cannot be compared with the elements of %s; add a CAST",
+			value, value.Type, array.Type)
 	}
 
 	e.Args = []*Expr{cast(value, common), cast(array, types.ArrayOf(common))}

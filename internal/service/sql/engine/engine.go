@@ -177,7 +177,9 @@ func (s *Session) Parse(ctx context.Context, text syntax.Text) (*Statement, erro
 	if err != nil {
 		return nil, err
 	}
-	return &Statement{Statement: parsed, SQL: text.SQL + ";", Params: params, dialect: current.String(settings.Dialect)}, nil
+
+	dialect := current.String(settings.Dialect)
+	return &Statement{Statement: parsed, SQL: text.SQL + ";", Params: params, dialect: dialect}, nil
 }
 
 // Run parses and executes a statement without parameters.

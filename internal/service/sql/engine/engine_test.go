@@ -79,6 +79,9 @@ func FuzzQuery(f *testing.F) {
 		"SELECT region, SUM(amount * 2), TOPK(id, 2) FROM orders o LEFT JOIN customers c ON customer = name GROUP BY 1 HAVING COUNT(*) > 0 ORDER BY 2",
 		"SELECT id, EXPLODE(items)->sku, TRANSFORM(items, i => LEN(i->sku) + id), CASE id WHEN 1 THEN amount / 4 END FROM orders EMIT CHANGES",
 		"SELECT customer, WINDOWEND, MAX(CAST(id AS STRING) || 'x') FROM orders WINDOW SESSION (1 DAY) WHERE ROWTIME > 1 GROUP BY customer",
+		`SET 'klamm.dialect' = 'standard'; SELECT amount / id, -id % 2, trim(both 'a' from customer) || id, items->0->>'sku',
+			extract(dow from now() - interval '1-2' year to month * 1.5), id = ANY ('{1}'), customer ~* E'\\w' IS TRUE,
+			to_char(rowtime AT TIME ZONE 'CET', 'FMDay'), date '2024-1-5' + id, round(amount::numeric, -1) FROM orders`,
 		"CREATE TABLE t AS SELECT region, COUNT(*), HISTOGRAM(name) FROM customers WHERE name LIKE 'a%' OR region IN ('a', NULL) GROUP BY region",
 	} {
 		mutate.Add(f, 100, seed)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/function"
 	"github.com/klamm/klamm/internal/service/sql/meter"
@@ -230,12 +231,28 @@ func (c *Compiler) cast(e *check.Expr, operand Func) Func {
 			defer c.Meter.Release(encodedCopies * size)
 		}
 
+		if from.Kind == types.KindString && to.IsNested() || to.Kind == types.KindJSON {
+			size := parsedSize(v, &from)
+			c.Meter.Hold(size)
+			defer c.Meter.Release(size)
+		}
+
 		v, err := convert(v)
 		if err != nil {
 			return c.Fail(what, err)
 		}
 		return v
 	})
+}
+
+// parsedSize returns the memory that the text of a value takes once it is parsed as JSON or as an array.
+func parsedSize(v any, t *types.Type) int {
+	const byteCost = 16
+
+	if text, ok := v.(string); ok {
+		return int(budget.JSONBytes(text))
+	}
+	return byteCost * types.TextSize(v, t)
 }
 
 // interruptible makes the operands of a potentially slow operator end the query if it was canceled.

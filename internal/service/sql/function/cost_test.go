@@ -323,14 +323,23 @@ func TestEveryFunctionChargesWhatItAllocates(t *testing.T) {
 		sizes = append(sizes, argumentsOf(16))
 	}
 
-	ksql, standard := functionsOf(function.NewLibrary())
+	ksql, _ := functionsOf(function.NewLibrary())
 	for _, f := range ksql {
 		checkFunction(t, f, sizes)
 	}
+}
 
-	if !*allLargest {
-		sizes = []arguments{argumentsOf(32)}
+func TestEveryFunctionFromPostgresChargesWhatItAllocates(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it has no goroutines, and is slow under the race detector")
 	}
+
+	sizes := []arguments{argumentsOf(64)}
+	if *allLargest {
+		sizes = []arguments{argumentsOf(1)}
+	}
+
+	_, standard := functionsOf(function.NewLibrary())
 	for _, f := range standard {
 		if *allLargest || !strings.HasPrefix(f.Doc, "Another name") {
 			checkFunction(t, f, sizes)

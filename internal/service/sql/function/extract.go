@@ -99,7 +99,9 @@ func epochOf(v any) types.Decimal {
 	}
 
 	quarterDays := 1461*int64(i.Months/12) + 120*int64(i.Months%12) + 4*int64(i.Days)
-	return types.DecimalFromInt(quarterDays * quarterDaySeconds).Add(types.Decimal{Unscaled: big.NewInt(i.Micros), Scale: 6})
+	days := types.DecimalFromInt(quarterDays * quarterDaySeconds)
+
+	return days.Add(types.Decimal{Unscaled: big.NewInt(i.Micros), Scale: 6})
 }
 
 func clockField(field string, micros int64) (d types.Decimal, known bool) {

@@ -51,7 +51,8 @@ func tablesOf(l *function.Library, functions []*function.Function, heading strin
 
 	for _, category := range l.Categories() {
 		if rows[category] != "" {
-			tables += fmt.Sprintf("\n%s %s\n\n| function | what it does |\n|---|---|\n%s", heading, category, rows[category])
+			tables += fmt.Sprintf("\n%s %s\n\n| function | what it does |\n|---|---|\n%s",
+				heading, category, rows[category])
 		}
 	}
 	return tables

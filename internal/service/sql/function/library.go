@@ -16,6 +16,9 @@ const MaxResultBytes = 16 << 20
 
 var errTooLarge = fmt.Errorf("the result would have more than %d MiB", MaxResultBytes>>20)
 
+// TimesCategory is the category of the functions for dates and times.
+const TimesCategory = "Dates and times"
+
 // Kind says how many rows a function reads and returns.
 type Kind string
 
@@ -101,7 +104,7 @@ func NewLibrary() *Library {
 		{"Bytes", KindScalar, defineBytes},
 		{"Collections", KindScalar, defineCollections},
 		{"Lambdas", KindScalar, defineLambdas},
-		{"Dates and times", KindScalar, defineTimes},
+		{TimesCategory, KindScalar, defineTimes},
 		{"JSON", KindScalar, defineJSON},
 		{"URLs", KindScalar, defineURLs},
 		{"NULL and keys", KindScalar, defineNulls},

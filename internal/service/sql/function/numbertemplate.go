@@ -32,7 +32,8 @@ func formatNumber(x any, template string) (any, error) {
 		return nil, err
 	}
 
-	digits, isNegative := strings.CutPrefix(converted.(types.Decimal).Round(len(fractionPlaces), types.HalfUp).String(), "-")
+	rounded := converted.(types.Decimal).Round(len(fractionPlaces), types.HalfUp)
+	digits, isNegative := strings.CutPrefix(rounded.String(), "-")
 	text := placeDigits(digits, wholePlaces, fractionPlaces, compact)
 	if isNegative {
 		text = "-" + text

@@ -22,8 +22,8 @@ func newStandardFunctions() map[string]*Function {
 		{"Text", KindScalar, defineStandardText},
 		{"Regular expressions", KindScalar, defineStandardRegexps},
 		{"Collections", KindScalar, defineStandardArrays},
-		{"Dates and times", KindScalar, defineStandardTimes},
-		{"Dates and times", KindScalar, defineTemplates},
+		{TimesCategory, KindScalar, defineStandardTimes},
+		{TimesCategory, KindScalar, defineTemplates},
 		{"JSON", KindScalar, defineStandardJSON},
 	} {
 		s.define(section{functions: functions, category: s.category, kind: s.kind})

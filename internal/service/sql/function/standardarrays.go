@@ -13,8 +13,9 @@ var errZeroStep = errors.New("the step is 0")
 func defineStandardArrays(s section) {
 	s.add("CARDINALITY", "Counts the elements.",
 		variant("array ARRAY<T> -> INTEGER", withOne(func(a []any) int32 { return int32(len(a)) }))).inConstantTime()
-	s.addNames("ARRAY_LENGTH ARRAY_UPPER", "Counts the elements in the dimension 1, and returns NULL if there are none.",
-		cost{constant: true}, variant("array ARRAY<T>, dimension INTEGER? -> INTEGER", body(func(args []any) (any, error) {
+	s.addNames("ARRAY_LENGTH ARRAY_UPPER", "Counts the elements, and returns NULL for none. The dimension is 1.",
+		cost{constant: true},
+		variant("array ARRAY<T>, dimension INTEGER? -> INTEGER", body(func(args []any) (any, error) {
 			if len(asList(args[0])) == 0 || optional(args, 1, int32(1)) != 1 {
 				return nil, nil
 			}
@@ -49,7 +50,9 @@ func defineStandardArrays(s section) {
 	).expanding(joinedSize)
 	s.add("STRING_TO_ARRAY", "Splits a text at each delimiter, or into characters if that is NULL.",
 		variant("text STRING, delimiter STRING -> ARRAY<STRING>", body(stringToArray)).withNulls(),
-	).expanding(func(c *Call, args []any) int { return asParts(c, []any{optional(args, 0, ""), optional(args, 1, "")}) })
+	).expanding(func(c *Call, args []any) int {
+		return asParts(c, []any{optional(args, 0, ""), optional(args, 1, "")})
+	})
 }
 
 func defineStandardTableFunctions(s section) {

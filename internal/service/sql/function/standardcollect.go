@@ -1,6 +1,7 @@
 package function
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/klamm/klamm/internal/service/sql/types"
@@ -20,13 +21,24 @@ func defineStandardCollectors(s section) {
 		aggregate("value STRING, delimiter STRING -> STRING", stringAgg))
 
 	s.addNames("BOOL_AND EVERY", "Reports whether all values are true.", cost{},
-		aggregate("value BOOLEAN -> BOOLEAN", countingTruths(func(count, truths int64) bool { return truths == count })))
+		aggregate("value BOOLEAN -> BOOLEAN", countingTruths(func(n, truths int64) bool { return truths == n })))
 	s.add("BOOL_OR", "Reports whether any value is true.",
 		aggregate("value BOOLEAN -> BOOLEAN", countingTruths(func(_, truths int64) bool { return truths > 0 })))
 	s.add("ANY_VALUE", "Returns one of the values.", aggregate("value T -> T", byOffset(false, false)))
 
-	s.add("MIN", "Returns the lowest value.", aggregate("value T -> T", extreme(-1)))
-	s.add("MAX", "Returns the highest value.", aggregate("value T -> T", extreme(1)))
+	s.add("MIN", "Returns the lowest value.", aggregate("value T -> T", orderedExtreme(-1)))
+	s.add("MAX", "Returns the highest value.", aggregate("value T -> T", orderedExtreme(1)))
+}
+
+// orderedExtreme is extreme for any type that has an order, which includes arrays.
+func orderedExtreme(sign int) func(*Call) (*Aggregator, error) {
+	return func(c *Call) (*Aggregator, error) {
+		if c.Result.Has(types.KindMap) || c.Result.Has(types.KindJSON) {
+			return nil, fmt.Errorf("%s has no order, so %s cannot use it; use one of its values", c.Result, c.Name)
+		}
+
+		return extreme(sign)(c)
+	}
 }
 
 // allValues returns an aggregate whose state is an array of all values.
@@ -51,7 +63,7 @@ func stringAgg(*Call) (*Aggregator, error) {
 func countingTruths(holds func(count, truths int64) bool) func(*Call) (*Aggregator, error) {
 	t := integerTotals()
 	addNumber := t.add
-	t.add = func(state, v any, sign int64) (any, error) {
+	t.add = func(state, v any, sign int64) any {
 		if v.(bool) {
 			return addNumber(state, int64(1), sign)
 		}

@@ -31,7 +31,8 @@ func defineStandardJSON(s section) {
 			return int32(len(v.Items)), needKind(v, jsontree.Array)
 		})))
 
-	s.addNames("TO_JSONB TO_JSON", "Returns any value as JSON. A text becomes a JSON string; a cast parses it.", building,
+	s.addNames("TO_JSONB TO_JSON", "Returns any value as JSON. A text becomes a JSON string; a cast parses it.",
+		building,
 		variant("value ANY -> JSON", withCall(func(c *Call, args []any) (any, error) {
 			return c.canonical(types.TimesAsText.Append(nil, args[0], &c.Args[0]))
 		})))

@@ -16,10 +16,12 @@ func defineStandardRegexps(s section) {
 		variant("text STRING, pattern STRING, flags STRING? -> ARRAY<STRING>", matching(2, groupsOfMatch)))
 	s.add("REGEXP_REPLACE", `Replaces the first match, or with the flag 'g' all. In the replacement, \1 is the first `+
 		`group, and \& the match.`,
-		variant("text STRING, pattern STRING, replacement STRING, flags STRING? -> STRING", matching(3, replaceMatches)))
+		variant("text STRING, pattern STRING, replacement STRING, flags STRING? -> STRING",
+			matching(3, replaceMatches)))
 }
 
-// matching is searching for Postgres's patterns, which are the second argument. flagsAt is the index of the flags, or -1.
+// matching is searching for Postgres's patterns, which are the second argument. flagsAt is the index of the flags, or
+// -1.
 func matching(flagsAt int, result func(c *Call, find finder, args []any) (any, error)) binder {
 	return func(c *Call) Body {
 		// In Postgres, \y is the edge of a word and \b a backspace, and a dot matches a line feed too.

@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/big"
 	"math/bits"
+	"slices"
 
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
@@ -25,39 +26,44 @@ func defineStandardSums(s section) {
 	s.add("SUM", "Adds the values exactly, unless they are of the type DOUBLE. The sum of no values is NULL.",
 		aggregate("value INTEGER -> BIGINT", summing(integerTotals(), total)),
 		aggregate("value BIGINT -> NUMERIC", summing(integerTotals(), total)).returning(sumType),
-		aggregate("value NUMERIC -> NUMERIC", summing(decimalTotals(), total)).returning(sumType),
+		aggregate("value NUMERIC -> NUMERIC", summingDecimals(total)).returning(sumType),
 		aggregate("value DOUBLE -> DOUBLE", summing(doubleTotals(), total)),
-		aggregate("value INTERVAL -> INTERVAL", summing(intervalTotals(), total)))
+		aggregate("value INTERVAL -> INTERVAL", summingIntervals(total)))
 
 	s.add("AVG", "Returns the mean, or NULL for no values.",
 		aggregate("value BIGINT -> NUMERIC", summing(integerTotals(), average)),
-		aggregate("value NUMERIC -> NUMERIC", summing(decimalTotals(), average)),
+		aggregate("value NUMERIC -> NUMERIC", summingDecimals(average)),
 		aggregate("value DOUBLE -> DOUBLE", summing(doubleTotals(), average)),
-		aggregate("value INTERVAL -> INTERVAL", summing(intervalTotals(), average)))
+		aggregate("value INTERVAL -> INTERVAL", summingIntervals(average)))
 }
 
-// totals keeps the count and the sum of some values in a state.
+// totals keeps the count and the sum of some values in a state. It never fails, because no value may stop a
+// persistent query, and later rows can bring a sum back into its range.
 type totals struct {
 	// add adds a value with the sign 1, and takes it back with -1. The state may be nil.
-	add   func(state, v any, sign int64) (any, error)
-	merge func(a, b any) (any, error)
+	add   func(state, v any, sign int64) any
+	merge func(a, b any) any
 	read  func(state any) (count int64, sum any)
 	exact bool
 }
 
-// summing returns an aggregate whose result follows from a count that is not 0, and a sum.
-func summing(t totals, finish func(count int64, sum any) (any, error)) func(*Call) (*Aggregator, error) {
+// finisher returns the result for a count that is not 0, and a sum.
+type finisher func(count int64, sum any) (any, error)
+
+// summing returns an aggregate whose result follows from its totals.
+func summing(t totals, finish finisher) func(*Call) (*Aggregator, error) {
 	step := func(sign int64) func(any, []any) (any, error) {
 		return func(state any, args []any) (any, error) {
 			if args[0] == nil {
 				return state, nil
 			}
-			return t.add(state, args[0], sign)
+			return t.add(state, args[0], sign), nil
 		}
 	}
 
 	return func(c *Call) (*Aggregator, error) {
-		a := &Aggregator{Add: step(1), Remove: step(-1), Merge: t.merge, Commutative: t.exact}
+		merge := func(a, b any) (any, error) { return t.merge(a, b), nil }
+		a := &Aggregator{Add: step(1), Remove: step(-1), Merge: merge, Commutative: t.exact}
 
 		return a.finishing(func(state any) (any, error) {
 			count, sum := t.read(state)
@@ -118,7 +124,7 @@ func (w words) set(i int, n uint64) { binary.LittleEndian.PutUint64(w[8*i:], n) 
 
 // integerTotals has the words count, low half and high half of the sum.
 func integerTotals() totals {
-	add := func(state any, count, low, high uint64) (any, error) {
+	add := func(state any, count, low, high uint64) any {
 		if state == nil {
 			state = make([]byte, 24)
 		}
@@ -128,12 +134,12 @@ func integerTotals() totals {
 		w.set(0, w.at(0)+count)
 		w.set(1, low)
 		w.set(2, w.at(2)+high+carry)
-		return state, nil
+		return state
 	}
 
 	return totals{
 		exact: true,
-		add: func(state, v any, sign int64) (any, error) {
+		add: func(state, v any, sign int64) any {
 			n, _ := types.Int(v)
 			low, high := uint64(n), uint64(n>>63)
 			if sign < 0 {
@@ -143,7 +149,7 @@ func integerTotals() totals {
 			}
 			return add(state, uint64(sign), low, high)
 		},
-		merge: func(a, b any) (any, error) {
+		merge: func(a, b any) any {
 			w := words(b.([]byte))
 			return add(a, w.at(0), w.at(1), w.at(2))
 		},
@@ -163,7 +169,7 @@ func doubleTotals() totals {
 		return int64(w.at(0)), math.Float64frombits(w.at(1))
 	}
 
-	add := func(state any, count int64, f float64) (any, error) {
+	add := func(state any, count int64, f float64) any {
 		if state == nil {
 			state = make([]byte, 16)
 		}
@@ -177,12 +183,12 @@ func doubleTotals() totals {
 		w := words(state.([]byte))
 		w.set(0, uint64(before+count))
 		w.set(1, math.Float64bits(sum))
-		return state, nil
+		return state
 	}
 
 	return totals{
-		add: func(state, v any, sign int64) (any, error) { return add(state, sign, float64(sign)*v.(float64)) },
-		merge: func(a, b any) (any, error) {
+		add: func(state, v any, sign int64) any { return add(state, sign, float64(sign)*v.(float64)) },
+		merge: func(a, b any) any {
 			count, sum := read(b)
 			return add(a, count, sum)
 		},
@@ -190,45 +196,64 @@ func doubleTotals() totals {
 	}
 }
 
-// valueTotals has an array of the count and the sum.
-func valueTotals[T any](plus func(a, b T) (T, error), negate func(T) (T, error)) totals {
-	add := func(state any, count int64, v T) (any, error) {
+// partTotals adds each of the n parts of the values by itself. Its state is an array of the count and the sums, and its
+// sum is an array too.
+func partTotals(n int, part func(v any, i int) types.Decimal) totals {
+	add := func(state any, count int64, amount func(i int) types.Decimal) any {
 		if state == nil {
-			return []any{count, v}, nil
+			state = append([]any{int64(0)}, slices.Repeat([]any{types.DecimalFromInt(0)}, n)...)
 		}
 
-		pair := state.([]any)
-		sum, err := plus(pair[1].(T), v)
-		if err != nil {
-			return nil, err
+		fields := state.([]any)
+		fields[0] = fields[0].(int64) + count
+		for i, sum := range fields[1:] {
+			fields[1+i] = sum.(types.Decimal).Add(amount(i))
 		}
-
-		pair[0], pair[1] = pair[0].(int64)+count, sum
-		return state, nil
+		return state
 	}
 
 	return totals{
 		exact: true,
-		add: func(state, v any, sign int64) (any, error) {
-			if sign > 0 {
-				return add(state, sign, v.(T))
-			}
-
-			negative, err := negate(v.(T))
-			if err != nil {
-				return nil, err
-			}
-			return add(state, sign, negative)
+		add: func(state, v any, sign int64) any {
+			return add(state, sign, func(i int) types.Decimal {
+				if sign < 0 {
+					return part(v, i).Neg()
+				}
+				return part(v, i)
+			})
 		},
-		merge: func(a, b any) (any, error) { return add(a, asList(b)[0].(int64), asList(b)[1].(T)) },
-		read:  func(state any) (int64, any) { return asList(state)[0].(int64), asList(state)[1] },
+		merge: func(a, b any) any {
+			return add(a, asList(b)[0].(int64), func(i int) types.Decimal { return asList(b)[1+i].(types.Decimal) })
+		},
+		read: func(state any) (int64, any) { return asList(state)[0].(int64), asList(state)[1:] },
 	}
 }
 
-func decimalTotals() totals {
-	return valueTotals(
-		func(a, b types.Decimal) (types.Decimal, error) { return a.Add(b), nil },
-		func(d types.Decimal) (types.Decimal, error) { return d.Neg(), nil })
+func summingDecimals(finish finisher) func(*Call) (*Aggregator, error) {
+	t := partTotals(1, func(v any, _ int) types.Decimal { return v.(types.Decimal) })
+	return summing(t, func(count int64, sums any) (any, error) { return finish(count, asList(sums)[0]) })
 }
 
-func intervalTotals() totals { return valueTotals(types.Interval.Add, types.Interval.Neg) }
+func summingIntervals(finish finisher) func(*Call) (*Aggregator, error) {
+	t := partTotals(3, func(v any, i int) types.Decimal {
+		span := v.(types.Interval)
+		return types.DecimalFromInt([]int64{int64(span.Months), int64(span.Days), span.Micros}[i])
+	})
+
+	return summing(t, func(count int64, sums any) (any, error) {
+		var parts [3]int64
+		for i, sum := range asList(sums) {
+			n := sum.(types.Decimal).Unscaled
+			if !n.IsInt64() {
+				return nil, types.RangeError(types.Of(types.KindInterval))
+			}
+			parts[i] = n.Int64()
+		}
+
+		span, err := types.IntervalOf(parts[0], parts[1], parts[2])
+		if err != nil {
+			return nil, err
+		}
+		return finish(count, span)
+	})
+}

@@ -23,7 +23,9 @@ func defineStandardText(s section) {
 				return nil, nil
 			}
 			return join(args[0].(string), outputTexts(args[1:], c.Args[1:]))
-		})).withNulls()).expanding(func(c *Call, args []any) int { return allAsText(c, args) + separatorsSize(c, args) })
+		})).withNulls()).expanding(func(c *Call, args []any) int {
+		return allAsText(c, args) + separatorsSize(c, args)
+	})
 	s.add("TEXTCAT", "Joins two values, as || does.",
 		textOrBytes("a _, b _ -> _", func(args []any, _ units) (any, error) { return join("", args) }, false)...)
 
@@ -66,7 +68,9 @@ func defineParts(s section) {
 			variant("text STRING, pattern STRING -> STRING", matching(-1, firstGroup)))...)
 
 	s.add("LEFT", "Returns the first n characters, or all except the last -n.",
-		variant(ofText, withTwo(func(text string, n int64) string { return text[:cutAt(text, clamped(n))] }))).readOnly()
+		variant(ofText, withTwo(func(text string, n int64) string {
+			return text[:cutAt(text, clamped(n))]
+		}))).readOnly()
 	s.add("RIGHT", "Returns the last n characters, or all except the first -n.",
 		variant(ofText, withTwo(func(text string, n int64) string {
 			if n == 0 {

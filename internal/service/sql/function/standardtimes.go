@@ -124,7 +124,7 @@ func dateBin(args []any) (any, error) {
 	width := args[0].(types.Interval)
 	millis := int64(width.Days)*types.DayMillis + width.Micros/1000
 	if width.Months != 0 || millis <= 0 || width.Micros%1000 != 0 {
-		return nil, errors.New("the width must be at least a millisecond, and have no months; for those, use DATE_TRUNC")
+		return nil, errors.New("the width must be whole milliseconds above 0; for months or years, use DATE_TRUNC")
 	}
 
 	t, origin := args[1].(types.Timestamp), args[2].(types.Timestamp)

@@ -61,18 +61,15 @@ func (s spread) ofDoubles(m *sums) (float64, bool) {
 	return v, m.n > float64(s.lost)
 }
 
-// ofDecimals is exact until its last step. Its state counts the values, and has an array of two sums: of the values
-// and of their squares.
+// ofDecimals is exact until its last step. It adds the values and their squares.
 func (s spread) ofDecimals(c *Call) (*Aggregator, error) {
 	at := func(pair []any, i int) types.Decimal { return pair[i].(types.Decimal) }
-	t := valueTotals(
-		func(a, b []any) ([]any, error) { return []any{at(a, 0).Add(at(b, 0)), at(a, 1).Add(at(b, 1))}, nil },
-		func(a []any) ([]any, error) { return []any{at(a, 0).Neg(), at(a, 1).Neg()}, nil })
-
-	addPair := t.add
-	t.add = func(state, v any, sign int64) (any, error) {
-		return addPair(state, []any{v, v.(types.Decimal).Mul(v.(types.Decimal))}, sign)
-	}
+	t := partTotals(2, func(v any, i int) types.Decimal {
+		if i == 0 {
+			return v.(types.Decimal)
+		}
+		return v.(types.Decimal).Mul(v.(types.Decimal))
+	})
 
 	return summing(t, func(count int64, pair any) (any, error) {
 		if count <= s.lost {

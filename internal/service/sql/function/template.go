@@ -18,9 +18,8 @@ func defineTemplates(s section) {
 		variant("time DATETIME, template STRING -> STRING", withTemplate(formatTime)),
 		variant("x NUMBER, template STRING -> STRING", tryTwo(formatNumber)))
 	s.add("TO_TIMESTAMP", "Reads a time in a template, or returns the timestamp for seconds since 1970.",
-		variant("text STRING, template STRING -> TIMESTAMP", withTemplate(func(_ *Call, text any, t template) (any, error) {
-			return t.parse(text.(string))
-		})),
+		variant("text STRING, template STRING -> TIMESTAMP",
+			withTemplate(func(_ *Call, text any, t template) (any, error) { return t.parse(text.(string)) })),
 		variant("seconds DOUBLE -> TIMESTAMP", tryOne(fromSeconds)))
 	s.add("TO_DATE", "Reads a date in a template.",
 		variant("text STRING, template STRING -> DATE", withTemplate(func(_ *Call, text any, t template) (any, error) {
@@ -326,7 +325,7 @@ func (p templatePart) read(text string, fields map[string]int) (rest string, err
 	case "YYYY", "YY", "MM", "DD", "HH24", "HH12", "HH", "MI", "SS", "MS", "US":
 		return p.readNumber(text, fields)
 	default:
-		return "", errors.New("the template has a field that can only be written; use YYYY, MM, MON, DD, HH24, MI, SS or MS")
+		return "", errors.New("a field of the template cannot be read; use YYYY, MM, MON, DD, HH24, MI, SS or MS")
 	}
 
 	return "", errTemplateMismatch

@@ -129,7 +129,8 @@ func (c codec) encodeRow(values [][]byte, row types.Row, columns []types.Field, 
 		case oid == pgtype.JSONOID: // the same in both formats
 			values[i] = types.TimesAsText.Append(buffer[:0], row[i], t)
 		default:
-			if values[i], err = c.m.Encode(oid, formats.of(i), toPostgres(row[i], t, formats.of(i)), buffer[:0]); err != nil {
+			values[i], err = c.m.Encode(oid, formats.of(i), toPostgres(row[i], t, formats.of(i)), buffer[:0])
+			if err != nil {
 				return nil, fmt.Errorf("encode the column %s: %w", columns[i].Name, err)
 			}
 		}

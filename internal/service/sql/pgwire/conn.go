@@ -345,7 +345,11 @@ func (c *conn) describeRows(columns []types.Field, formats formats) {
 	for i, column := range columns {
 		t := postgresType(column.Type)
 		fields[i] = pgproto3.FieldDescription{
-			Name: []byte(cString(column.Name)), DataTypeOID: t.oid, DataTypeSize: t.size, TypeModifier: t.modifier, Format: formats.of(i),
+			Name:         []byte(cString(column.Name)),
+			DataTypeOID:  t.oid,
+			DataTypeSize: t.size,
+			TypeModifier: t.modifier,
+			Format:       formats.of(i),
 		}
 	}
 	c.send(&pgproto3.RowDescription{Fields: fields})

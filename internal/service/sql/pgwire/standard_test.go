@@ -27,7 +27,8 @@ func TestTheDatabaseChoosesTheDialectThatResetRestores(t *testing.T) {
 	standard := connectStandard(t, ksql)
 
 	isStandard := func(c *pgx.Conn) (is bool) {
-		if err := c.QueryRow(t.Context(), "SELECT 'a' || NULL IS NULL", pgx.QueryExecModeSimpleProtocol).Scan(&is); err != nil {
+		row := c.QueryRow(t.Context(), "SELECT 'a' || NULL IS NULL", pgx.QueryExecModeSimpleProtocol)
+		if err := row.Scan(&is); err != nil {
 			t.Fatal(err)
 		}
 		return is
@@ -57,13 +58,14 @@ func TestIntervalsJSONAndArraysAreParameters(t *testing.T) {
 	var twice pgtype.Interval
 	var member []int
 	var found bool
-	err := c.QueryRow(t.Context(), sql, span, map[string]any{"a": []int{7}}, []int32{1, 2}).Scan(&later, &twice, &member, &found)
-	if err != nil {
+	row := c.QueryRow(t.Context(), sql, span, map[string]any{"a": []int{7}}, []int32{1, 2})
+	if err := row.Scan(&later, &twice, &member, &found); err != nil {
 		t.Fatal(err)
 	}
 
 	want := time.Date(2026, 2, 28, 0, 0, 0, 1e6, time.UTC)
-	if !later.Equal(want) || twice.Months != 2 || twice.Microseconds != 2000 || len(member) != 1 || member[0] != 7 || !found {
+	if !later.Equal(want) || twice.Months != 2 || twice.Microseconds != 2000 ||
+		len(member) != 1 || member[0] != 7 || !found {
 		t.Errorf("got %v, %v, %v and %v", later, twice, member, found)
 	}
 }

@@ -16,7 +16,8 @@ func (p *parser) foldNames() {
 	}
 }
 
-// Label returns the name that an alias gives: its Value, or in the standard dialect its lower case unless it has quotes.
+// Label returns the name that an alias gives: its Value, or in the standard dialect its lower case unless it has
+// quotes.
 func (n Name) Label() string {
 	if n.folded {
 		return strings.ToLower(n.Spelling)

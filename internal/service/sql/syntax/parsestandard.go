@@ -172,7 +172,7 @@ func (p *parser) escapedText() Expr {
 
 		r, isWide, tail, err := strconv.UnquoteChar(rest[len(plain):], 0)
 		if err != nil || r >= utf8.RuneSelf && !isWide {
-			p.fail(first.pos, `an escape in the text is not supported; write '' for a quote, and \uXXXX for a character`)
+			p.fail(first.pos, `the escape is not supported; write '' for a quote, and \uXXXX for a character`)
 		}
 		text.WriteRune(r)
 		rest = tail

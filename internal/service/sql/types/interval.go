@@ -36,8 +36,8 @@ type Interval struct {
 	Micros       int64
 }
 
-// intervalOf returns an interval if its parts fit.
-func intervalOf(months, days, micros int64) (Interval, error) {
+// IntervalOf returns an interval if its parts fit.
+func IntervalOf(months, days, micros int64) (Interval, error) {
 	if months != int64(int32(months)) || days != int64(int32(days)) {
 		return Interval{}, errIntervalRange
 	}
@@ -52,7 +52,7 @@ func (i Interval) Add(other Interval) (Interval, error) {
 		return Interval{}, errIntervalRange
 	}
 
-	return intervalOf(int64(i.Months)+int64(other.Months), int64(i.Days)+int64(other.Days), micros)
+	return IntervalOf(int64(i.Months)+int64(other.Months), int64(i.Days)+int64(other.Days), micros)
 }
 
 // Neg returns the interval with the other sign.
@@ -61,7 +61,7 @@ func (i Interval) Neg() (Interval, error) {
 		return Interval{}, errIntervalRange
 	}
 
-	return intervalOf(-int64(i.Months), -int64(i.Days), -i.Micros)
+	return IntervalOf(-int64(i.Months), -int64(i.Days), -i.Micros)
 }
 
 // Scale returns the interval times a factor, divided by a divisor. A fraction of a month becomes days, and a fraction
@@ -87,7 +87,7 @@ func (i Interval) Scale(factor, divisor float64) (Interval, error) {
 		return Interval{}, errIntervalRange
 	}
 
-	return intervalOf(int64(months), int64(days), int64(micros))
+	return IntervalOf(int64(months), int64(days), int64(micros))
 }
 
 // Compare orders intervals by their length, with 30 days in a month.
@@ -167,7 +167,7 @@ func (t Timestamp) Sub(earlier Timestamp) (Interval, error) {
 	}
 
 	millis := int64(t - earlier)
-	return intervalOf(0, millis/DayMillis, millis%DayMillis*1000)
+	return IntervalOf(0, millis/DayMillis, millis%DayMillis*1000)
 }
 
 // Checked returns the timestamp, or an error if its year is not from 1 to 9999.

@@ -20,7 +20,8 @@ func FuzzStandardText(f *testing.F) {
 	text := types.Of(types.KindString)
 	targets := []types.Type{
 		types.Of(types.KindInterval), types.Of(types.KindJSON), types.Of(types.KindDate), types.Of(types.KindTime),
-		types.Of(types.KindBytes), types.Of(types.KindDouble), types.LocalTimestamp(), types.Numeric(), types.ArrayOf(text),
+		types.Of(types.KindBytes), types.Of(types.KindDouble), types.LocalTimestamp(), types.Numeric(),
+		types.ArrayOf(text),
 	}
 
 	f.Fuzz(func(t *testing.T, input string) {

@@ -43,7 +43,8 @@ type Type struct {
 	// Precision and Scale are the digits of a DECIMAL: all of them, and the ones after the point.
 	Precision int `json:"precision,omitempty"`
 	Scale     int `json:"scale,omitempty"`
-	// Local marks a TIMESTAMP that shows a wall clock, as Postgres's timestamp without time zone does. Others are instants.
+	// Local marks a TIMESTAMP that shows a wall clock, as Postgres's timestamp without time zone does. Others are
+	// instants.
 	Local bool `json:"local,omitempty"`
 	// Key is the type of a map's keys. Elem is the type of its values, or of an array's elements.
 	Key  *Type `json:"key,omitempty"`
@@ -142,7 +143,7 @@ func (t Type) IsUnconstrained() bool { return t.Kind == KindDecimal && t.Precisi
 func (t Type) CheckStorable() error {
 	switch {
 	case t.Has(KindInterval):
-		return errors.New("a topic cannot hold an INTERVAL; store its seconds, as in EXTRACT(EPOCH FROM value), or text")
+		return errors.New("a topic cannot hold an INTERVAL; store its text, or EXTRACT(EPOCH FROM value)")
 	case t.Has(KindJSON):
 		return errors.New("a topic cannot hold the type JSON; store it as TEXT, on which -> and ->> work too")
 	case t.Contains(Type.IsUnconstrained):
