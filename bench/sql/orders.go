@@ -53,7 +53,8 @@ func newOrder(id int, rng *rand.Rand) order {
 
 // writeOrders writes the same JSON to a topic, with the client's default compression, and to a file with its name.
 func (b *bench) writeOrders(ctx context.Context, topic string, n int) (err error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Broker), kgo.AllowAutoTopicCreation(), kgo.MetadataMinAge(10*time.Millisecond))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Broker), kgo.AllowAutoTopicCreation(),
+		kgo.MetadataMinAge(10*time.Millisecond))
 	if err != nil {
 		return err
 	}
@@ -70,7 +71,8 @@ func (b *bench) writeOrders(ctx context.Context, topic string, n int) (err error
 	for id := range n {
 		value, _ := json.Marshal(newOrder(id, rng)) // it has nothing that JSON cannot hold
 		fmt.Fprintf(lines, "%s\n", value)
-		cl.Produce(ctx, &kgo.Record{Topic: topic, Key: strconv.AppendInt(nil, int64(id), 10), Value: value}, failure.Promise())
+		cl.Produce(ctx, &kgo.Record{Topic: topic, Key: strconv.AppendInt(nil, int64(id), 10), Value: value},
+			failure.Promise())
 	}
 	return errors.Join(failure.Err(), lines.Flush(), file.Close())
 }
@@ -98,14 +100,17 @@ func (b *bench) measureOrders(ctx context.Context) error {
 		}
 
 		fmt.Printf("| %s | %s | %.2f | %.2f | %.2f | %.1f | %d | %d |\n", query, contest.Grouped(scaled("orders")),
-			sql.CPU.Seconds(), duck.CPU.Seconds(), float64(sql.CPU)/float64(duck.CPU), float64(sql.CPU)/float64(sql.Wall),
+			sql.CPU.Seconds(), duck.CPU.Seconds(), float64(sql.CPU)/float64(duck.CPU),
+			float64(sql.CPU)/float64(sql.Wall),
 			sql.LeastMemory>>20, duck.LeastMemory>>20)
 	}
 	return nil
 }
 
 // pull returns the best pass of a pull query, and its rows.
-func (b *bench) pull(ctx context.Context, side string, command []string, query, topic string) (contest.Outcome, [][]any, error) {
+func (b *bench) pull(
+	ctx context.Context, side string, command []string, query, topic string,
+) (contest.Outcome, [][]any, error) {
 	w, err := b.StartWorker(ctx, command...)
 	if err != nil {
 		return contest.Outcome{}, nil, err

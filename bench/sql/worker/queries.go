@@ -41,6 +41,7 @@ var scripts = map[string]string{
 	"pull":       bids + byPrice,
 
 	// As in DuckDB, the columns of the orders come from a sample.
-	"group": `SELECT region, status, COUNT(*), SUM(quantity), AVG(price) FROM ${first} GROUP BY region, status ORDER BY 1, 2;`,
-	"top":   `SELECT id, customer, price FROM ${first} ORDER BY price DESC, id LIMIT 10;`,
+	"group": `SELECT region, status, COUNT(*), SUM(quantity), AVG(price)
+		FROM ${first} GROUP BY region, status ORDER BY 1, 2;`,
+	"top": `SELECT id, customer, price FROM ${first} ORDER BY price DESC, id LIMIT 10;`,
 }

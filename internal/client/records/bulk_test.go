@@ -20,16 +20,19 @@ import (
 // writeMixed writes transactions with each codec. Some are aborted, and one has a batch that only the consumer takes.
 func writeMixed(t *testing.T, addr, topic string) {
 	codecs := []kgo.CompressionCodec{
-		kgo.NoCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.GzipCompression(), kgo.ZstdCompression(),
+		kgo.NoCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.GzipCompression(),
+		kgo.ZstdCompression(),
 	}
 
 	for round := range 7 {
 		cl := testclient.Connect(t, addr, kgo.ProducerBatchCompression(codecs[round%len(codecs)]),
-			kgo.TransactionalID(fmt.Sprint("writer-", round)), kgo.ProducerBatchMaxBytes(8<<20), kgo.MaxBufferedRecords(4000))
+			kgo.TransactionalID(fmt.Sprint("writer-", round)), kgo.ProducerBatchMaxBytes(8<<20),
+			kgo.MaxBufferedRecords(4000))
 
 		written := make([]*kgo.Record, 3000)
 		for i := range written {
-			written[i] = &kgo.Record{Topic: topic, Value: fmt.Appendf(nil, "%d %0200d", round, i), Timestamp: time.UnixMilli(int64(i + 1))}
+			written[i] = &kgo.Record{Topic: topic, Value: fmt.Appendf(nil, "%d %0200d", round, i),
+				Timestamp: time.UnixMilli(int64(i + 1))}
 			if i%3 == 0 {
 				written[i].Key = fmt.Append(nil, i)
 				written[i].Headers = []kgo.RecordHeader{{Key: "h", Value: written[i].Key}}
@@ -47,14 +50,16 @@ func writeMixed(t *testing.T, addr, topic string) {
 }
 
 func describe(r *kgo.Record) string {
-	return fmt.Sprintf("%s %d %d %v %#v %d %.220s %v", r.Topic, r.Partition, r.Offset, r.Timestamp.UnixMilli(), r.Key, len(r.Value), r.Value, r.Headers)
+	return fmt.Sprintf("%s %d %d %v %#v %d %.220s %v", r.Topic, r.Partition, r.Offset, r.Timestamp.UnixMilli(), r.Key,
+		len(r.Value), r.Value, r.Headers)
 }
 
 func TestReadBatchesGivesWhatReadGives(t *testing.T) {
 	const topic, end = "mixed", 7 * 3001
 	addr := apptest.Broker(t)
 	cl := testclient.Connect(t, addr)
-	if _, err := cl.Admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"max.message.bytes": new("9000000")}, topic); err != nil {
+	configs := map[string]*string{"max.message.bytes": new("9000000")}
+	if _, err := cl.Admin.CreateTopic(t.Context(), 1, 1, configs, topic); err != nil {
 		t.Fatal(err)
 	}
 	writeMixed(t, addr, topic)

@@ -13,7 +13,8 @@ import (
 // randomCall returns a call on the last column.
 func (t *trial) randomCall() plan.AggregateCall {
 	name := []string{"COUNT", "SUM", "MIN", "MAX", "COLLECT_LIST"}[t.IntN(5)]
-	e := &check.Expr{Op: check.OpAggregate, Name: name, Type: bigInt, Args: []*check.Expr{column(2)}, Distinct: t.IntN(4) == 0}
+	e := &check.Expr{Op: check.OpAggregate, Name: name, Type: bigInt, Args: []*check.Expr{column(2)},
+		Distinct: t.IntN(4) == 0}
 	if name == "COLLECT_LIST" {
 		e.Type = types.ArrayOf(bigInt)
 	}

@@ -62,7 +62,8 @@ func TestSetOperationsEqualTheirDefinitions(t *testing.T) {
 
 			var common, rest []types.Row
 			for _, row := range first {
-				if i := slices.IndexFunc(unused, func(other types.Row) bool { return slices.Equal(other, row) }); i >= 0 {
+				i := slices.IndexFunc(unused, func(other types.Row) bool { return slices.Equal(other, row) })
+				if i >= 0 {
 					common, unused = append(common, row), slices.Delete(unused, i, i+1)
 				} else {
 					rest = append(rest, row)
@@ -104,7 +105,8 @@ func TestARecursionEndsWhenARoundGivesNothingNew(t *testing.T) {
 		edges := t.randomRows(40)
 		start := &plan.Values{Rows: [][]*check.Expr{{constant(0)}, {constant(1)}}}
 		join := &plan.Join{Kind: plan.InnerJoin, Keys: []plan.JoinKey{{Left: column(0), Right: column(0)}}}
-		targets := step(&plan.Project{Exprs: []*check.Expr{column(2)}}, 1, step(join, 4, step(&plan.Previous{}, 1), rowsStep(edges)))
+		targets := step(&plan.Project{Exprs: []*check.Expr{column(2)}}, 1,
+			step(join, 4, step(&plan.Previous{}, 1), rowsStep(edges)))
 
 		want := []types.Row{{int64(0)}, {int64(1)}}
 		for i := 0; i < len(want); i++ {
@@ -153,7 +155,8 @@ func manyRows() *plan.Step {
 func TestRowsBeyondTheMemoryStayWithinIt(t *testing.T) {
 	const memory = 2 << 20
 	text := check.ColumnAt(2, types.Of(types.KindString))
-	list := &check.Expr{Op: check.OpAggregate, Name: "COLLECT_LIST", Type: types.ArrayOf(text.Type), Args: []*check.Expr{text}}
+	list := &check.Expr{Op: check.OpAggregate, Name: "COLLECT_LIST", Type: types.ArrayOf(text.Type),
+		Args: []*check.Expr{text}}
 	lists := []plan.AggregateCall{{Expr: list}}
 	rows := manyRows()
 
@@ -164,9 +167,11 @@ func TestRowsBeyondTheMemoryStayWithinIt(t *testing.T) {
 			step(&plan.Intersect{}, 3, rows, rows),
 			step(&plan.Aggregate{GroupBy: []*check.Expr{column(0)}, Calls: lists}, 4, rows),
 			step(&plan.Aggregate{GroupBy: []*check.Expr{column(1)}, Calls: lists}, 4, rows),
-			step(&plan.Join{Kind: plan.FullJoin, Keys: []plan.JoinKey{{Left: column(0), Right: column(0)}}}, 6, rows, rows),
+			step(&plan.Join{Kind: plan.FullJoin, Keys: []plan.JoinKey{{Left: column(0), Right: column(0)}}}, 6, rows,
+				rows),
 			step(&plan.Join{Kind: plan.SemiJoin}, 3, rows, rows),
-			step(&plan.Over{OrderBy: []plan.SortKey{{Expr: column(0)}}, Calls: []plan.WindowCall{{Function: plan.Rank}}}, 4, rows),
+			step(&plan.Over{OrderBy: []plan.SortKey{{Expr: column(0)}},
+				Calls: []plan.WindowCall{{Function: plan.Rank}}}, 4, rows),
 		} {
 			reserved, peak := 0, 0
 			reserve := func(bytes int) error {
@@ -195,7 +200,8 @@ func TestAQueryWithoutRoomOnDiskFailsAndLeavesNothing(t *testing.T) {
 			disk := spill.NewDisk(dir, 1<<20)
 			o := spill.Options{Reserve: func(int) error { return nil }, MemoryBytes: 1 << 20, Disk: disk}
 
-			err := t.run(step(&plan.Sort{Order: []plan.Order{{}}}, 3, manyRows()), o, func(types.Row) error { return nil })
+			err := t.run(step(&plan.Sort{Order: []plan.Order{{}}}, 3, manyRows()), o,
+				func(types.Row) error { return nil })
 			if !errors.Is(err, spill.ErrDisk) || !strings.Contains(err.Error(), key) || disk.Used() != 0 {
 				t.Errorf("got %v, and %d bytes are left", err, disk.Used())
 			}

@@ -54,7 +54,8 @@ func (a *aggregation) newGrouper() *grouper {
 		}
 		if call.distinct {
 			keyOf := func(row types.Row) types.Row { return row[:1+call.lastArg-call.first] }
-			g.backlogs[i].distinct = newDeduplicator(g.keyTable.space, keyOf, func(row types.Row) error { return g.queue(i, row) })
+			queue := func(row types.Row) error { return g.queue(i, row) }
+			g.backlogs[i].distinct = newDeduplicator(g.keyTable.space, keyOf, queue)
 		}
 	}
 	return g

@@ -84,7 +84,8 @@ func (t *trial) run(root *plan.Step, o spill.Options, each bounded.Consumer) err
 func (t *trial) results(root *plan.Step, verify func(rows []types.Row, err error)) {
 	keepsRows := false
 	root.Walk(func(s *plan.Step) {
-		keepsRows = keepsRows || plan.Is[*plan.Shared](s) || plan.Is[*plan.DependentJoin](s) || plan.Is[*plan.Recursive](s)
+		keepsRows = keepsRows || plan.Is[*plan.Shared](s) || plan.Is[*plan.DependentJoin](s) ||
+			plan.Is[*plan.Recursive](s)
 	})
 
 	for _, memory := range []int{1 << 30, 4000, 0} {

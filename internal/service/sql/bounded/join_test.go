@@ -12,7 +12,8 @@ import (
 )
 
 var joinKinds = []plan.JoinKind{
-	plan.RightJoin, plan.FullJoin, plan.InnerJoin, plan.LeftJoin, plan.SemiJoin, plan.AntiJoin, plan.MarkJoin, plan.SingleJoin,
+	plan.RightJoin, plan.FullJoin, plan.InnerJoin, plan.LeftJoin, plan.SemiJoin, plan.AntiJoin, plan.MarkJoin,
+	plan.SingleJoin,
 }
 
 func joinWidth(kind plan.JoinKind) int {

@@ -16,7 +16,8 @@ type variable struct {
 	id      int
 }
 
-// walkOnce is Step.Walk, except that it visits the input of a Shared only once. Nested ones would take exponential time.
+// walkOnce is Step.Walk, except that it visits the input of a Shared only once. Nested ones would take
+// exponential time.
 func walkOnce(root *plan.Step, visit func(*plan.Step)) {
 	seen := map[int]bool{}
 

@@ -45,7 +45,8 @@ func (q *query) aggregatesOf(exprs []*check.Expr) *aggregates {
 	return a
 }
 
-// aggregatorOf returns the function of a call, or nil if the plan cannot be compiled. Its Result reports a failed Check.
+// aggregatorOf returns the function of a call, or nil if the plan cannot be compiled. Its Result reports a
+// failed Check.
 func (q *query) aggregatorOf(e *check.Expr) *function.Aggregator {
 	call := q.Resolve(e)
 	if call == nil {

@@ -65,7 +65,9 @@ func (t *tableScan) moveToDisk() error {
 func (t *tableScan) finishLarge(spans []records.Span, next consumer) error {
 	// Before it moved to disk, the scan forgot the records that gave no row. They can overtake another partition's.
 	if t.candidates == 0 && t.hasDropped {
-		err := t.eachOrigin(spans, func(record *kgo.Record) error { return t.large.add(string(t.id), originOf(record), nil, nil) })
+		err := t.eachOrigin(spans, func(record *kgo.Record) error {
+			return t.large.add(string(t.id), originOf(record), nil, nil)
+		})
 		if err != nil {
 			return err
 		}

@@ -83,7 +83,8 @@ func TestATableBeyondTheMemoryHasTheSameRowsInTheSameOrder(t *testing.T) {
 			}
 
 			o := spill.Options{Reserve: reserve, MemoryBytes: memory, Disk: disk}
-			err := exec.Pull(t.Context(), result.(*engine.Query).Plan, exec.Env{Functions: s.Functions}, topic, o, func(row types.Row) error {
+			p, env := result.(*engine.Query).Plan, exec.Env{Functions: s.Functions}
+			err := exec.Pull(t.Context(), p, env, topic, o, func(row types.Row) error {
 				rows = append(rows, fmt.Sprint(row))
 				return nil
 			})

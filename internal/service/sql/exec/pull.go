@@ -51,7 +51,9 @@ type puller struct {
 
 // Pull runs a pull query, and passes its rows to each, which may keep them. It returns ErrLimit if LIMIT has ended it.
 // The error of o.Reserve must wrap ErrMemory. The caller gives back what is still reserved afterwards.
-func Pull(ctx context.Context, p *plan.Plan, env Env, topics Topics, o spill.Options, each func(types.Row) error) error {
+func Pull(
+	ctx context.Context, p *plan.Plan, env Env, topics Topics, o spill.Options, each func(types.Row) error,
+) error {
 	q, err := newQuery(p, env)
 	if err != nil {
 		return err
@@ -65,7 +67,9 @@ func Pull(ctx context.Context, p *plan.Plan, env Env, topics Topics, o spill.Opt
 		Windows:    hoppingWindows,
 		Spill:      o,
 	}
-	return bounded.Run(ctx, p.Root, operators, func(row types.Row) error { return each(slices.Clone(row[:len(p.Columns)])) })
+	return bounded.Run(ctx, p.Root, operators, func(row types.Row) error {
+		return each(slices.Clone(row[:len(p.Columns)]))
+	})
 }
 
 // filter passes the rows for which a condition holds. The condition may be nil.

@@ -98,7 +98,8 @@ func (r *reader) skipUnusedKey() {
 		return
 	}
 
-	if kind := r.Columns[r.keyIndexes[0]-plan.FirstColumn].Type.Kind; kind == types.KindString || kind == types.KindBytes {
+	kind := r.Columns[r.keyIndexes[0]-plan.FirstColumn].Type.Kind
+	if kind == types.KindString || kind == types.KindBytes {
 		r.keyIndexes, r.keys.width = nil, 0
 	}
 }

@@ -116,7 +116,10 @@ func (s *streamScan) startHelpers() {
 
 	// The helpers only save time, so they must not take memory that the query or others need.
 	pool := budget.FromContext(s.ctx).Pool()
-	if pool != nil && int64(bytes) > (pool.Limit()-pool.Used())/4 || s.memory.Resize("the rows of a scan", bytes) != nil {
+	if pool != nil && int64(bytes) > (pool.Limit()-pool.Used())/4 {
+		return
+	}
+	if s.memory.Resize("the rows of a scan", bytes) != nil {
 		return
 	}
 

@@ -24,13 +24,15 @@ func pullEvents(t *testing.T, cluster engine.Cluster, values []string, script st
 	s := engine.New(engine.Options{Store: catalog.InMemory(), OnFault: onFault}).NewSession(cluster)
 
 	var result engine.Result
-	const create = `CREATE STREAM s (k STRING KEY, n BIGINT, text STRING) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);`
+	const create = `CREATE STREAM s (k STRING KEY, n BIGINT, text STRING)
+		WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);`
 	for i, text := range syntax.Split(create + script) {
 		if result, err = s.Run(t.Context(), text); err != nil {
 			t.Fatal(err)
 		}
 		for j := 0; i == 0 && j < len(values); j++ {
-			if err := cluster.Produce(t.Context(), &kgo.Record{Topic: "s", Key: []byte("k"), Value: []byte(values[j])}); err != nil {
+			record := &kgo.Record{Topic: "s", Key: []byte("k"), Value: []byte(values[j])}
+			if err := cluster.Produce(t.Context(), record); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -11,8 +11,9 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
-// expectedMembers is a shortcut for members. It reads them from an index on, as long as they have the names that the last
-// object had, and simple values that fit their fields. It returns the index of the first member that it has not read.
+// expectedMembers is a shortcut for members. It reads them from an index on, as long as they have the names that the
+// last object had, and simple values that fit their fields. It returns the index of the first member that it has not
+// read.
 func (r *jsonReader) expectedMembers(s *jsonScanner, first int, into types.Row, positions []int) int {
 	if s.Depth >= schema.MaxPayloadDepth {
 		return first
@@ -69,7 +70,7 @@ func (m *jsonMember) isAt(data []byte) bool {
 		binary.LittleEndian.Uint64(data[8:])&m.masks[1] == m.words[1]
 }
 
-// simpleEnd returns the position after a string without escapes, a short number or a literal. It is -1 for other values.
+// simpleEnd returns the position after a string without escapes, a short number or a literal. Otherwise it is -1.
 func simpleEnd(data []byte, start int) int {
 	switch data[start] {
 	case '"':
@@ -96,7 +97,7 @@ func wordEnd(data []byte, start int, word string) int {
 
 func endsMember(c byte) bool { return c == ',' || c == '}' }
 
-// shortNumber reads a number of up to 18 digits without an exponent, which is n × 10^-scale. end is -1 for anything else.
+// shortNumber reads a number of up to 18 digits without an exponent, which is n × 10^-scale. Otherwise end is -1.
 func shortNumber(data []byte, start int) (n int64, scale, end int) {
 	const maxDigits = 18
 

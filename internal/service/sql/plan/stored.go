@@ -39,7 +39,7 @@ type storedStep struct {
 	Replaced    []*check.Expr   `json:"replaced,omitempty"`
 }
 
-// Unknown is an operator that a later version has stored. The catalog can hold its plan, but this version cannot run it.
+// Unknown is an operator that a later version has stored. The catalog can hold its plan, but nothing can run it.
 type Unknown struct{ Name string }
 
 func (*Unknown) exprs() []**check.Expr { return nil }
@@ -104,7 +104,13 @@ func storeOperator(op Operator) (storedStep, bool) {
 	case *Explode:
 		return storedStep{Op: "EXPLODE", Exprs: op.Exprs}, !op.Ordinality
 	case *Rekey:
-		return storedStep{Op: "REKEY", Exprs: op.Exprs, OfKey: op.OfKey, Repartition: op.Repartition, Ordered: op.Ordered}, true
+		return storedStep{
+			Op:          "REKEY",
+			Exprs:       op.Exprs,
+			OfKey:       op.OfKey,
+			Repartition: op.Repartition,
+			Ordered:     op.Ordered,
+		}, true
 	case *KeyJoin:
 		return storedStep{Op: "JOIN", Kind: op.Kind, Exprs: op.ForeignKey, Within: op.Within, AsOf: op.AsOf}, true
 	case *Aggregate:
