@@ -67,6 +67,7 @@ func New(o Options, env service.Env) (s *Service, err error) {
 	s.o, s.engine = o, sync.OnceValue(func() *engine.Engine {
 		o.Engine.OnFault, o.Engine.StateOf = s.faults.add, s.supervisor.StateOf
 		o.Engine.SpillDir = cmp.Or(o.Engine.SpillDir, s.stateDir())
+		o.Engine.ProcessingLog = o.ProcessingLog
 		return engine.New(o.Engine)
 	})
 	if s.postgres, err = s.listenPostgres(); err != nil {

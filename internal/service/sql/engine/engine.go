@@ -34,6 +34,8 @@ type Options struct {
 	Store *catalog.Store
 	// ServiceID separates the servers that share a cluster. It is part of the names of internal topics and groups.
 	ServiceID string
+	// ProcessingLog is the topic that queries can read as the stream KSQL_PROCESSING_LOG, or empty.
+	ProcessingLog string
 	// Settings are the server's. ALTER SYSTEM and SET override them.
 	Settings settings.Settings
 	// QueryMemoryBytes limits the rows that one pull query holds. TotalMemoryBytes limits all pull and push queries together; 0 means

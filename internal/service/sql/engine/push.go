@@ -82,7 +82,7 @@ func (q *Query) push(ctx context.Context, env exec.Env, each func(exec.Change) e
 func (q *Query) reserveForPush() error {
 	hasState := false
 	q.Plan.Root.Walk(func(s *plan.Step) {
-		hasState = hasState || s.Table || plan.Is[*plan.KeyJoin](s) || plan.Is[*plan.Aggregate](s)
+		hasState = hasState || s.Table || plan.Is[*plan.KeyJoin](s) || plan.Is[*plan.Aggregate](s) || plan.Is[*plan.Top](s)
 	})
 
 	if hasState {

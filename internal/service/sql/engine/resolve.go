@@ -83,6 +83,8 @@ func (x *execution) resolve(name syntax.Name) (*plan.Source, int32, error) {
 		switch {
 		case listErr != nil:
 			return nil, 0, listErr
+		case len(found) == 0 && x.isProcessingLog(name):
+			return x.resolveProcessingLog()
 		case len(found) == 0 && hasSchema:
 			return x.resolve(local)
 		case len(found) == 0 && errors.Is(err, ErrNoTopic):

@@ -164,6 +164,10 @@ func (b *builder) flow(s *plan.Step) (out flow, err error) {
 		out = b.join(s, op, inputs[0], inputs[1])
 	case *plan.Aggregate:
 		out.changes = b.aggregate(s, op, inputs[0])
+	case *plan.Top:
+		out.changes = b.top(s, op, inputs[0].pipeline())
+	case *plan.Union:
+		out.changes = union(inputs)
 	case *plan.Limit:
 		out = inputs[0]
 	case *plan.Unknown:
@@ -173,6 +177,16 @@ func (b *builder) flow(s *plan.Step) (out flow, err error) {
 	}
 	out.step = s
 	return out, nil
+}
+
+// union merges streams. A record without a value is no row of a stream.
+func union(inputs []flow) pipeline {
+	var all []stream
+	for _, in := range inputs {
+		all = append(all, in.changes.apply(func(r *record) bool { return !r.NullValue }).stream())
+	}
+
+	return pipelineOf(all[0].Merge(all[1:]...))
 }
 
 // storesInput reports whether a step writes the rows of an input to a changelog as they are.

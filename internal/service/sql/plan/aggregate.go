@@ -64,7 +64,7 @@ func (p *Planner) aggregate(r relation, s *syntax.Select, l *selection) (_ relat
 		return r, grouping.Errorf("GROUPING needs GROUP BY; add one")
 	case s.Window != nil && s.GroupingSets != nil:
 		return r, s.Window.Pos.Errorf("WINDOW with ROLLUP, CUBE or GROUPING SETS is not supported; group by DATE_BIN instead")
-	case call == nil && !isGrouped && (l.having != nil || s.Window != nil):
+	case call == nil && !isGrouped && (l.having != nil || s.Window != nil && l.bounds == nil):
 		return r, s.Pos.Errorf("HAVING and WINDOW need GROUP BY; add one, or use WHERE")
 	case call == nil && !isGrouped:
 		return r, nil

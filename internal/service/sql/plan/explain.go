@@ -131,6 +131,11 @@ func (x *explainer) operator(s *Step, in, right labels) (text string, out labels
 		if op.Offset > 0 {
 			text += fmt.Sprint(" OFFSET ", op.Offset)
 		}
+	case *Top:
+		text = fmt.Sprint("TOP ", op.Count, suffix(op.Ties, " with ties"))
+		text += suffix(op.PartitionBy != nil, " by "+x.all(in, op.PartitionBy).String()) + x.sortKeys(in, op.OrderBy)
+		text += ", through an internal topic" + suffix(op.Window != nil, ", only final results")
+		return text, slices.Concat(in, labels{"ROW_NUMBER", "RANK"})
 	case *Unknown:
 		text = op.Name
 	default:

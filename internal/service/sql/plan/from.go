@@ -38,6 +38,9 @@ func (p *Planner) from(s *syntax.Select) (r relation, err error) {
 		return r, cmp.Or(err, p.checkAliases())
 	}
 
+	if s.From.Set != nil {
+		return p.union(s)
+	}
 	if inner := p.innerQuery(s.From); inner != nil {
 		return p.mergeInner(s, inner)
 	}

@@ -74,6 +74,9 @@ func (p *Plan) setVersion() {
 			p.Version = max(p.Version, 2)
 		}
 
+		if Is[*Top](s) || Is[*Union](s) {
+			p.Version = 3
+		}
 		for _, e := range s.Exprs() {
 			e.Walk(func(e *check.Expr) {
 				if e.Standard {
@@ -127,7 +130,7 @@ func (p *Plan) StartsAtEnd(s *Source) bool {
 func (p *Plan) DependsOnTime() (depends bool) {
 	p.Root.Walk(func(s *Step) {
 		a, isAggregate := s.Op.(*Aggregate)
-		depends = depends || Is[*KeyJoin](s) || isAggregate && a.Window != nil
+		depends = depends || Is[*KeyJoin](s) || Is[*Top](s) || isAggregate && a.Window != nil
 	})
 	return depends
 }

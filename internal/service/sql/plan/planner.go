@@ -45,6 +45,7 @@ type state struct {
 	groupsLater   bool // one around the current query has GROUP BY
 	isPartitioned bool // one has PARTITION BY
 	window        *syntax.Window
+	unbounded     *check.Expr // the window function of a Top that no WHERE has completed yet
 }
 
 // relation is a step, with what the planner knows about its rows.
@@ -100,6 +101,9 @@ func (p *Planner) plan(s *syntax.Select, mode Mode) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if p.unbounded != nil {
+		return nil, p.errUnbounded()
+	}
 
 	plan := &Plan{Mode: mode, Window: r.window, Settings: p.Settings}
 	if r, err = p.project(r, list, plan); err == nil {
@@ -134,11 +138,17 @@ func (p *Planner) rows(s *syntax.Select) (r relation, l *selection, err error) {
 	if err == nil && s.Where != nil {
 		r, err = p.where(r, s.Where)
 	}
+	if err == nil && s.PartitionBy != nil && p.unbounded != nil {
+		err = p.errUnbounded()
+	}
 	if err == nil && s.PartitionBy != nil {
 		r, err = p.partitionBy(r, s.PartitionBy)
 	}
 	if err == nil {
 		l, err = p.selectList(r, s)
+	}
+	if err == nil {
+		err = p.tumbleRows(r, s, l)
 	}
 
 	switch {
@@ -177,14 +187,21 @@ func (p *Planner) runningResults(r relation, s *syntax.Select, l *selection) (_ 
 		return r, err
 	}
 
+	if s.Window != nil && s.GroupBy == nil && p.mode == Persistent && l.bounds == nil {
+		return r, s.Pos.Errorf("WINDOW needs GROUP BY; add one")
+	}
+
 	p.isPartitioned = p.isPartitioned || s.PartitionBy != nil
 	p.window = cmp.Or(s.Window, p.window)
 
 	if r, err = p.explode(r, l); err != nil {
 		return r, err
 	}
+	if r, err = p.aggregate(r, s, l); err != nil {
+		return r, err
+	}
 
-	return p.aggregate(r, s, l)
+	return p.top(r, s, l)
 }
 
 func (p *Planner) warnf(format string, args ...any) {
@@ -229,8 +246,6 @@ func (p *Planner) checkClauses(s *syntax.Select) error {
 		problem = "ORDER BY, DISTINCT and OFFSET need all rows, so they only work in a pull query; remove EMIT"
 	case p.mode == Persistent && s.Limit != nil:
 		problem = "a persistent query never ends, so it cannot have LIMIT; remove it"
-	case s.Window != nil && s.GroupBy == nil && p.mode == Persistent:
-		problem = "WINDOW needs GROUP BY; add one"
 	case s.GroupBy != nil && s.PartitionBy != nil:
 		problem = "GROUP BY sets the key already; remove PARTITION BY"
 	case s.Emit == syntax.EmitFinal && s.Window == nil && p.innerQuery(s.From) == nil:
@@ -257,7 +272,7 @@ func (p *Planner) where(r relation, e syntax.Expr) (relation, error) {
 		return r, err
 	}
 	if p.mode != Pull {
-		return p.filterRunning(r, condition), nil
+		return p.filterRunning(r, condition)
 	}
 
 	r, err = p.apply(r, &Filter{Condition: condition})
@@ -380,6 +395,14 @@ func (p *Planner) markUsed(s *Step, used map[int]bool) {
 		p.markUsed(s.Inputs[0], columnsOf(op.Exprs...))
 	case *Aggregate:
 		p.markUsed(s.Inputs[0], columnsOf(slices.Concat(op.GroupBy, op.Functions())...))
+	case *Top:
+		own := columnsOf(s.Exprs()...)
+		for i := range s.Inputs[0].Width {
+			if used[i] {
+				op.Kept, own[i] = append(op.Kept, i), true
+			}
+		}
+		p.markUsed(s.Inputs[0], own)
 	case *KeyJoin:
 		own := columnsOf(op.ForeignKey...)
 		maps.Copy(own, used)

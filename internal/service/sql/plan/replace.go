@@ -14,6 +14,7 @@ var (
 		"or whether it filters a table")
 	errOtherFilter = errors.New("it changes the condition on a table that it joins or aggregates, so rows would be " +
 		"taken back by another condition than the one that added them")
+	errOtherInner   = errors.New("it changes the rows that it ranks, or a query of UNION ALL")
 	errOtherColumns = errors.New("its source has other columns or formats than the rows in that state")
 )
 
@@ -24,6 +25,9 @@ func (p *Plan) Replace(old *Plan) (warning string, err error) {
 	p.inheritJoins(old)
 	if !slices.Equal(stateOf(p.Root), stateOf(old.Root)) {
 		return "", errOtherState
+	}
+	if rankedRows(p.Root) != rankedRows(old.Root) {
+		return "", errOtherInner
 	}
 	if !sameRows(p, old) {
 		return "", errOtherColumns
@@ -71,7 +75,7 @@ func stateOf(root *Step) (state []string) {
 		part.Inputs = nil
 		switch op := s.Op.(type) {
 		case *Filter:
-			if !s.Table || !Is[*Read](s.Inputs[0]) && !Is[*Rekey](s.Inputs[0]) {
+			if in := s.Inputs[0]; !s.Table || !Is[*Read](in) && !Is[*Rekey](in) && !Is[*Top](in) {
 				return
 			}
 			part.Op, part.Width = &Filter{}, 0 // it stores the table, to know what it has to delete
@@ -94,6 +98,16 @@ func stateOf(root *Step) (state []string) {
 		state = append(state, jsonOf(&part))
 	})
 	return state
+}
+
+// rankedRows describes the steps up to each Top or Union, whose columns later state refers to by their positions.
+func rankedRows(root *Step) (description string) {
+	root.Walk(func(s *Step) {
+		if Is[*Top](s) || Is[*Union](s) {
+			description += jsonOf(s)
+		}
+	})
+	return description
 }
 
 func jsonOf(v any) string {

@@ -40,8 +40,6 @@ func checkRunning(s *syntax.Select) error {
 
 func checkRunningRelation(r *syntax.Relation) error {
 	switch {
-	case r.Set != nil:
-		return onlyInPull(r.Pos, string(r.Set.Op))
 	case r.Values != nil:
 		return onlyInPull(r.Pos, "VALUES")
 	case r.Functions != nil:
@@ -54,19 +52,20 @@ func checkRunningRelation(r *syntax.Relation) error {
 }
 
 // checkRunningCalls refuses the calls that only a pull query can have.
-func checkRunningCalls(l *selection) error {
-	if call := l.find(check.OpWindow); call != nil {
-		return onlyInPull(call.Source.Pos, "the window function "+call.Name)
+func checkRunningCalls(l *selection) (err error) {
+	if call := l.find(check.OpExplode); call != nil && l.find(check.OpWindow) != nil {
+		return onlyInPull(call.Source.Pos, "a table function beside a window function")
 	}
 	if call := l.find(check.OpGrouping); call != nil {
 		return onlyInPull(call.Source.Pos, "GROUPING")
 	}
 
-	for _, op := range []syntax.Operator{check.OpFilter, check.OpSortKey} {
-		if clause := l.find(op); clause != nil {
-			return onlyInPull(clause.Args[0].Source.Pos, "an aggregate function with FILTER or ORDER BY")
+	l.rewrite(func(e *check.Expr) *check.Expr {
+		if e.Op == check.OpAggregate && (e.Find(check.OpFilter) != nil || e.Find(check.OpSortKey) != nil) {
+			err = onlyInPull(e.Source.Pos, "an aggregate function with FILTER or ORDER BY")
 		}
-	}
+		return nil
+	})
 
-	return nil
+	return err
 }

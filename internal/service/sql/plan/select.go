@@ -24,7 +24,9 @@ type selection struct {
 	having     *check.Expr
 	order      []Order
 	distinctOn []int
-	names      namer
+	// bounds computes the start and the end of each row's window, in a query with WINDOW and without groups.
+	bounds []*check.Expr
+	names  namer
 }
 
 type item struct {
@@ -63,6 +65,16 @@ func (l *selection) exprs() []*check.Expr {
 	}
 
 	return exprs
+}
+
+// fields returns the names and types of the visible items.
+func (l *selection) fields() []types.Field {
+	fields := make([]types.Field, l.visible)
+	for i, it := range l.items[:l.visible] {
+		fields[i] = types.Field{Name: it.name, Type: it.Type}
+	}
+
+	return fields
 }
 
 func (p *Planner) selectList(r relation, s *syntax.Select) (_ *selection, err error) {

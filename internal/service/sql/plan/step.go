@@ -196,8 +196,9 @@ func (c *AggregateCall) exprs() []**check.Expr {
 
 // SortKey sorts by an expression.
 type SortKey struct {
-	Expr                   *check.Expr
-	Descending, NullsFirst bool
+	Expr       *check.Expr `json:"expr"`
+	Descending bool        `json:"descending,omitempty"`
+	NullsFirst bool        `json:"nullsFirst,omitempty"`
 }
 
 func placesOfKeys(keys []SortKey) (places []**check.Expr) {

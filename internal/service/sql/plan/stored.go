@@ -37,6 +37,7 @@ type storedStep struct {
 	AsOf        bool            `json:"asOf,omitempty"`
 	Star        bool            `json:"star,omitempty"`
 	Replaced    []*check.Expr   `json:"replaced,omitempty"`
+	Top         *Top            `json:"top,omitempty"`
 }
 
 // Unknown is an operator that a later version has stored. The catalog can hold its plan, but nothing can run it.
@@ -125,6 +126,10 @@ func storeOperator(op Operator) (storedStep, bool) {
 			Final:       op.Final,
 			Repartition: op.Repartition,
 		}, op.Sets == nil && !slices.ContainsFunc(op.Calls, needsAllRows)
+	case *Top:
+		return storedStep{Op: "TOP", Top: op}, true
+	case *Union:
+		return storedStep{Op: "UNION"}, true
 	case *Unknown:
 		return storedStep{Op: op.Name}, true
 	}
@@ -157,6 +162,10 @@ func (s *storedStep) operator() Operator {
 		return &Rekey{Exprs: s.Exprs, OfKey: s.OfKey, Repartition: s.Repartition, Ordered: s.Ordered}
 	case s.Op == "JOIN":
 		return &KeyJoin{Kind: s.Kind, ForeignKey: s.Exprs, Within: s.Within, AsOf: s.AsOf}
+	case s.Op == "TOP" && s.Top != nil:
+		return s.Top
+	case s.Op == "UNION":
+		return &Union{}
 	case s.Op == "AGGREGATE":
 		a := &Aggregate{
 			GroupBy:     s.Exprs,

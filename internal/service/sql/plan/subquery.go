@@ -11,6 +11,10 @@ import (
 
 // inner plans a query inside another one.
 func (p *Planner) inner(s *syntax.Select) (relation, error) {
+	if s.Emit != "" {
+		return relation{}, s.Pos.Errorf("an inner query has EMIT, and the statement does not keep running; add EMIT CHANGES at its end")
+	}
+
 	sources, windows := p.sources, p.Windows
 	p.sources = nil
 	p.depth++
@@ -27,18 +31,16 @@ func (p *Planner) inner(s *syntax.Select) (relation, error) {
 		return r, err
 	}
 
-	columns := make([]types.Field, list.visible)
 	visible := make([]*check.Expr, list.visible)
 	for i, it := range list.items[:list.visible] {
 		p.Meter.Hold(descriptionCopies * (len(it.name) + it.Type.Size()))
-		columns[i] = types.Field{Name: it.name, Type: it.Type}
 		visible[i] = at(it.Expr, i)
 	}
 	if r.Width > list.visible {
 		r = r.compute(visible)
 	}
 
-	r = derived(r.Step, columns)
+	r = derived(r.Step, list.fields())
 	for i, it := range list.items[:list.visible] {
 		r.scope[i].IsRowTime = it.IsRowTime()
 	}

@@ -38,12 +38,12 @@ func (p *Planner) mergeInner(s *syntax.Select, v *view) (relation, error) {
 		return relation{}, errJoinOfQuery(s.From.Pos)
 	case inner.Limit != nil:
 		return relation{}, onlyInPull(inner.Pos, "LIMIT in an inner query")
-	case p.depth == syntax.MaxQueryDepth:
-		return relation{}, inner.Pos.Errorf("the statement nests queries more than %d levels deep; use fewer", p.depth)
+	case p.depth >= syntax.MaxQueryDepth:
+		return relation{}, inner.Pos.Errorf("the statement nests queries more than %d levels deep; use fewer", syntax.MaxQueryDepth)
 	}
 
-	inner.IdleAfter = s.IdleAfter
-	if s.Window == nil {
+	inner.IdleAfter = max(inner.IdleAfter, s.IdleAfter)
+	if s.Window == nil && inner.Emit == "" {
 		inner.Emit = s.Emit
 	}
 
@@ -117,9 +117,15 @@ func selectedKeys(keys []key, items []item) []key {
 func (p *Planner) readsInner() bool { return p.sources[0].read == nil }
 
 // filterRunning adds a condition to a query that keeps running. After an inner query, it joins that one's condition.
-func (p *Planner) filterRunning(r relation, condition *check.Expr) relation {
+func (p *Planner) filterRunning(r relation, condition *check.Expr) (_ relation, err error) {
 	if !p.readsInner() {
-		return r.then(&Filter{Condition: condition})
+		return r.then(&Filter{Condition: condition}), nil
+	}
+
+	if p.unbounded != nil {
+		if r, condition, err = p.boundTop(r, condition); condition == nil {
+			return r, err
+		}
 	}
 
 	switch op := r.Op.(type) {
@@ -128,10 +134,10 @@ func (p *Planner) filterRunning(r relation, condition *check.Expr) relation {
 	case *Filter:
 		op.Condition = check.And(op.Condition, condition)
 	default:
-		return r.then(&Filter{Condition: condition})
+		r = r.then(&Filter{Condition: condition})
 	}
 
-	return r
+	return r, nil
 }
 
 // checkAfterInner refuses the clauses of an outer query that would need steps in an order that no single query has.
@@ -147,7 +153,10 @@ func (p *Planner) checkAfterInner(r relation, s *syntax.Select, l *selection) er
 	})
 
 	isGrouped := s.GroupBy != nil || l.find(check.OpAggregate) != nil
+	addsStep := isGrouped || l.find(check.OpExplode) != nil || l.find(check.OpWindow) != nil
 	switch {
+	case p.unbounded != nil && addsStep:
+		return p.errUnbounded()
 	case groups && (isGrouped || s.PartitionBy != nil || l.find(check.OpExplode) != nil):
 		return onlyInPull(s.Pos, "GROUP BY, PARTITION BY or a table function over an inner query with groups")
 	case isGrouped && (explodes || p.isPartitioned):

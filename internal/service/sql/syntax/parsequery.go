@@ -111,8 +111,8 @@ func (p *parser) resultClauses(s *Select) {
 	}
 
 	if pos := p.peek().pos; p.accept("EMIT") {
-		if p.queries > 1 {
-			p.fail(pos, "EMIT applies to the whole statement; move it to the end")
+		if p.queries > 1 && p.peek().upper != "FINAL" {
+			p.fail(pos, "EMIT CHANGES applies to the whole statement; move it to the end")
 		}
 
 		s.Emit = Emit(p.expectOne("CHANGES", "FINAL"))

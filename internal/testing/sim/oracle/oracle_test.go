@@ -86,6 +86,8 @@ func TestFixedScenarios(t *testing.T) {
 		"lostChangelog":        named("deleteChangelog"),
 		"fullDisk":             named("fillState"),
 		"query":                withShape(statelessQuery),
+		"topRows":              withShape(topQuery),
+		"topOfWindows":         withShape(topOfWindowQuery),
 		"globalTable":          named("addGlobalPartitions"),
 		"lostInput":            named("deleteInput"),
 	} {

@@ -54,9 +54,13 @@ type deployment struct {
 }
 
 // newScenario returns the scenario of a seed. Consecutive seeds take the hazards in turn, and every other one has none.
+// Every tenth has a query with inner queries.
 func newScenario(seed uint64) *scenario {
 	if all := hazards(); seed%2 == 0 {
 		return all[seed/2%uint64(len(all))].newScenario(seed)
+	}
+	if seed%10 == 9 {
+		return hazard{name: "none", shapes: nestedQueries()}.newScenario(seed)
 	}
 	return hazard{name: "none"}.newScenario(seed)
 }
