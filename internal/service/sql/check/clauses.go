@@ -146,7 +146,8 @@ func RequireScalar(e *Expr, clause string) error {
 // refuseWindows returns an error if an expression has a function that only SELECT and ORDER BY can have.
 func refuseWindows(e *Expr, clause string) error {
 	if call := e.Find(OpWindow); call != nil {
-		return call.Errorf("%s cannot use the window function %s; select it in a subquery, and use that column", clause, call.Name)
+		return call.Errorf("%s cannot use the window function %s; select it in a subquery, and use that column",
+			clause, call.Name)
 	}
 	if call := e.Find(OpGrouping); call != nil {
 		return call.Errorf("%s cannot use GROUPING; it belongs in SELECT and HAVING", clause)

@@ -9,7 +9,7 @@ import (
 )
 
 // The operators in this file need all rows of their inputs, so only a pull query can use them, and they have no stored
-// form. Wherever they match values with each other, the values must have the same type, apart from the precision and
+// form. Union is the exception. Wherever they match values with each other, the values must have the same type, apart from the precision and
 // the scale of a DECIMAL.
 
 // Values has no input. It gives a row for each list of expressions, which use no columns. A query without FROM reads

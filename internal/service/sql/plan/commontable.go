@@ -93,7 +93,9 @@ func (p *Planner) renamedQuery(s *syntax.Select, definition *syntax.CommonTable)
 }
 
 // recursive plans a UNION whose last query may read the rows of the round before.
-func (p *Planner) recursive(self *commonTable, definition *syntax.CommonTable, union *syntax.SetOperation) (relation, error) {
+func (p *Planner) recursive(
+	self *commonTable, definition *syntax.CommonTable, union *syntax.SetOperation,
+) (relation, error) {
 	last := len(union.Queries) - 1
 	start, err := p.setOperation(&syntax.SetOperation{Op: syntax.Union, All: true, Queries: union.Queries[:last]})
 	if err == nil {

@@ -58,8 +58,8 @@ func (p *Planner) groupKey(r relation, written syntax.Expr, l *selection) (*chec
 		p.Meter.Hold(key.TreeSize())
 	}
 
-	usesGroup := func(op syntax.Operator) bool { return key.Find(op) != nil }
-	if slices.ContainsFunc([]syntax.Operator{check.OpAggregate, check.OpWindow, check.OpGrouping}, usesGroup) || usesBeyond(key, r.Width) {
+	call := cmp.Or(key.Find(check.OpAggregate), key.Find(check.OpWindow), key.Find(check.OpGrouping))
+	if call != nil || usesBeyond(key, r.Width) {
 		return nil, written.Source().Pos.Errorf("GROUP BY cannot use %s, which is computed from a group", key)
 	}
 

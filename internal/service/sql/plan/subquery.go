@@ -12,7 +12,8 @@ import (
 // inner plans a query inside another one.
 func (p *Planner) inner(s *syntax.Select) (relation, error) {
 	if s.Emit != "" {
-		return relation{}, s.Pos.Errorf("an inner query has EMIT, and the statement does not keep running; add EMIT CHANGES at its end")
+		return relation{}, s.Pos.Errorf("an inner query has EMIT, and the statement does not keep running; " +
+			"add EMIT CHANGES at its end")
 	}
 
 	sources, windows := p.sources, p.Windows

@@ -123,7 +123,10 @@ func (t *Top) setWindow(s *syntax.Select, l *selection) error {
 // tumbleRows computes the bounds of each row's window, for a query with WINDOW and window functions but no groups.
 func (p *Planner) tumbleRows(r relation, s *syntax.Select, l *selection) error {
 	w := s.Window
-	if w == nil || s.GroupBy != nil || s.GroupingSets != nil || l.find(check.OpAggregate) != nil || l.find(check.OpWindow) == nil {
+	if w == nil || s.GroupBy != nil || s.GroupingSets != nil {
+		return nil
+	}
+	if l.find(check.OpAggregate) != nil || l.find(check.OpWindow) == nil {
 		return nil
 	}
 

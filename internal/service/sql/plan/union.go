@@ -11,11 +11,8 @@ import (
 // columns.
 func (p *Planner) union(s *syntax.Select) (relation, error) {
 	set := s.From.Set
-	switch {
-	case set.Op != syntax.Union || !set.All:
+	if set.Op != syntax.Union || !set.All {
 		return relation{}, onlyInPull(s.From.Pos, string(set.Op)+suffix(set.Op == syntax.Union, " without ALL"))
-	case s.Emit == syntax.EmitFinal:
-		return relation{}, s.From.Pos.Errorf("EMIT FINAL needs a WINDOW; put the UNION ALL into an inner query of one")
 	}
 
 	var inputs []relation

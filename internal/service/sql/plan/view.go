@@ -39,7 +39,8 @@ func (p *Planner) mergeInner(s *syntax.Select, v *view) (relation, error) {
 	case inner.Limit != nil:
 		return relation{}, onlyInPull(inner.Pos, "LIMIT in an inner query")
 	case p.depth >= syntax.MaxQueryDepth:
-		return relation{}, inner.Pos.Errorf("the statement nests queries more than %d levels deep; use fewer", syntax.MaxQueryDepth)
+		return relation{}, inner.Pos.Errorf("the statement nests queries more than %d levels deep; use fewer",
+			syntax.MaxQueryDepth)
 	}
 
 	inner.IdleAfter = max(inner.IdleAfter, s.IdleAfter)

@@ -234,7 +234,8 @@ func (g *NestedQueries) value(own, outer []string) string {
 	case 0:
 		return fmt.Sprintf("(SELECT %s %s ORDER BY 1%s LIMIT 1)", g.operand(inner, outer), from, g.direction())
 	case 1:
-		return fmt.Sprintf("(SELECT %s + %s %s HAVING COUNT(*) %s 1)", g.aggregate(inner), g.operand(nil, outer), from, g.comparison())
+		return fmt.Sprintf("(SELECT %s + %s %s HAVING COUNT(*) %s 1)",
+			g.aggregate(inner), g.operand(nil, outer), from, g.comparison())
 	}
 
 	return fmt.Sprintf("(SELECT %s %s)", g.aggregate(inner), from)
@@ -253,7 +254,8 @@ func (g *NestedQueries) test(own, outer []string) string {
 		return fmt.Sprintf("%s%s IN (1, %s)", left, g.oneOf("", " NOT"), right)
 	case 3:
 		common := g.oneOf(g.column(own)+" = "+right, left+" > 0")
-		return fmt.Sprintf("(%s AND %s OR %s AND %s)", common, g.test(own, outer), g.test(own, outer), g.oneOf(common, left+" = 1"))
+		return fmt.Sprintf("(%s AND %s OR %s AND %s)",
+			common, g.test(own, outer), g.test(own, outer), g.oneOf(common, left+" = 1"))
 	}
 
 	return left + " " + g.comparison() + " " + right
