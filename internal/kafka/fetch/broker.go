@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/klamm/klamm/internal/process/cadence"
 )
 
 // fetchFrom fetches for the cursors that read from a broker, until ctx ends.
@@ -89,7 +87,7 @@ func (f *Fetcher) exchange(ctx context.Context, l *link, cursors []*Cursor, posi
 		case err != nil, kerr.IsRetriable(r.err) && !errors.Is(r.err, kerr.CorruptMessage):
 			c.at.advance(r)
 			c.delay(r.err, began)
-			cadence.Wake(f.lookup)
+			signal(f.lookup)
 		default:
 			c.fail(r.err)
 		}
@@ -102,7 +100,7 @@ func (f *Fetcher) exchange(ctx context.Context, l *link, cursors []*Cursor, posi
 func (c *Cursor) readFrom(replica int32) {
 	c.at.replica = replica
 	c.replicaSince = time.Now()
-	cadence.Wake(c.fetcher.lookup)
+	signal(c.fetcher.lookup)
 }
 
 // deliver takes the answer to a request that was sent at a time. It reports whether the cursor has moved.
@@ -116,7 +114,7 @@ func (c *Cursor) deliver(r result, at time.Time) bool {
 	}
 
 	if moved || c.status.At.IsZero() || c.status.Stall != nil || r.data.LastStableOffset != c.status.End {
-		cadence.Wake(c.ready)
+		signal(c.ready)
 	}
 
 	c.status = Batch{End: r.data.LastStableOffset, HighWatermark: r.data.HighWatermark, At: at}

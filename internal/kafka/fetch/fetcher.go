@@ -21,8 +21,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/klamm/klamm/internal/process/cadence"
 )
 
 const (
@@ -128,7 +126,7 @@ func (f *Fetcher) Open(topic Topic, partition int32, offset int64, ready chan<- 
 	defer f.mu.Unlock()
 
 	f.cursors = append(f.cursors, c)
-	cadence.Wake(f.lookup)
+	signal(f.lookup)
 	return c
 }
 
@@ -145,7 +143,7 @@ func (c *Cursor) Take(limit int) (batch Batch) {
 		if c.decoding == 0 {
 			c.decoder.start(c.waiting)
 			c.decoding, c.waiting = len(c.waiting.RecordBatches), nil
-			cadence.Wake(f.brokers[c.at.broker()])
+			signal(f.brokers[c.at.broker()])
 		}
 		f.mu.Unlock()
 		records, err := c.decoder.decode(limit)
@@ -199,7 +197,7 @@ func (f *Fetcher) release(bytes int) {
 
 func (f *Fetcher) signalBrokers() {
 	for _, changed := range f.brokers {
-		cadence.Wake(changed)
+		signal(changed)
 	}
 }
 
@@ -215,6 +213,14 @@ func (c *Cursor) hasRoom() bool {
 	return f.held < f.o.MemoryBytes || f.starving
 }
 
+// signal is cadence.Wake, which this layer may not import.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
 // delay notes a failure that is retried, of an attempt that began at a time.
 func (c *Cursor) delay(err error, began time.Time) {
 	if c.delayed == nil {
@@ -226,7 +232,7 @@ func (c *Cursor) delay(err error, began time.Time) {
 
 func (c *Cursor) fail(err error) {
 	c.status.Err = c.describe(err)
-	cadence.Wake(c.ready)
+	signal(c.ready)
 }
 
 func (c *Cursor) describe(err error) error {

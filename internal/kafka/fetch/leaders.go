@@ -9,8 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/klamm/klamm/internal/process/cadence"
 )
 
 const (
@@ -86,12 +84,12 @@ func (f *Fetcher) findLeaders(ctx context.Context) (started map[int32]chan struc
 		case c.status.Err != nil:
 		case leader == noLeader:
 			c.delay(reason, began)
-			cadence.Wake(f.lookup)
+			signal(f.lookup)
 		case f.brokers[leader] == nil:
 			f.brokers[leader] = make(chan struct{}, 1)
 			started[leader] = f.brokers[leader]
 		default:
-			cadence.Wake(f.brokers[leader])
+			signal(f.brokers[leader])
 		}
 	}
 
@@ -136,7 +134,7 @@ func (f *Fetcher) markStalls() (first error) {
 		isNew := c.status.Stall == nil
 		c.status.Stall = c.describe(c.delayed)
 		if isNew {
-			cadence.Wake(c.ready)
+			signal(c.ready)
 		}
 		if isNew && first == nil {
 			first = c.status.Stall

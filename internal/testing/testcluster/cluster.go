@@ -338,7 +338,9 @@ func (c *Cluster) InSync(tb testing.TB, topic string) {
 }
 
 func inSync(topic kmsg.MetadataResponseTopic) bool {
-	lags := func(p kmsg.MetadataResponseTopicPartition) bool { return p.ErrorCode != 0 || len(p.ISR) < len(p.Replicas) }
+	lags := func(p kmsg.MetadataResponseTopicPartition) bool {
+		return p.ErrorCode != 0 || len(p.ISR) < len(p.Replicas)
+	}
 	return len(topic.Partitions) > 0 && !slices.ContainsFunc(topic.Partitions, lags)
 }
 
