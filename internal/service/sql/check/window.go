@@ -213,13 +213,22 @@ func (c *Checker) frame(over *syntax.Over, order []*Expr) (*Expr, error) {
 // frameOffset returns the argument of an OpBound.
 func (c *Checker) frameOffset(b syntax.Bound, unit string, order []*Expr) (*Expr, error) {
 	offset, err := c.check(b.Offset)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
+	}
+
+	// The rows must be sorted by the same type that their bounds have.
+	if unit == "RANGE" && len(order) == 1 && offset.Type.Kind == types.KindInterval {
+		order[0].Args[0] = asTimestamp(order[0].Args[0])
+	}
+
+	switch {
 	case unit != "RANGE":
 		offset, err = c.wholeNumber(offset, unit)
 	case len(order) != 1:
 		err = offset.Errorf("a RANGE with a distance needs ORDER BY with one expression; use ROWS or GROUPS instead")
+	case order[0].Args[0].Type.Kind == types.KindString:
+		err = offset.Errorf("a RANGE with a distance needs numbers or times, and %s is text; add a CAST", order[0].Args[0])
 	case !order[0].Args[0].Type.IsTemporal():
 		offset, err = c.typeParam(offset, order[0].Args[0].Type)
 	case offset.Type.Kind == types.KindString:

@@ -125,7 +125,7 @@ func (p *printer) text(ctx context.Context, r *kgo.Record, data []byte, notes *[
 }
 
 func (p *printer) guess(ctx context.Context, s format.Sample) (name, text string) {
-	spec, t, err := format.Infer(ctx, p.registry, []format.Sample{s})
+	spec, t, err := format.Inference{Registry: p.registry}.Infer(ctx, []format.Sample{s})
 	if err == nil && spec.Format.UsesRegistry() {
 		columns := t.Fields
 		if spec.Unwrapped {

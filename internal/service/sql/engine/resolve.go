@@ -137,12 +137,14 @@ func (x *execution) infer(topic string) (*plan.Source, error) {
 			values = []format.Sample{{Data: format.HeaderOf(id).Append(nil)}}
 		}
 	}
-	value, valueType, err := format.Infer(x.ctx, registry, values)
+
+	// As text, times with different offsets or spellings would compare and sort wrongly.
+	value, valueType, err := format.Inference{Registry: registry, Times: x.planner.Standard}.Infer(x.ctx, values)
 	var key *format.Spec
 	var keyType types.Type
 	if err == nil && len(keys) > 0 {
 		key = new(format.Spec)
-		*key, keyType, err = format.Infer(x.ctx, registry, keys)
+		*key, keyType, err = format.Inference{Registry: registry}.Infer(x.ctx, keys)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("find the columns of topic %s: %w", topic, err)

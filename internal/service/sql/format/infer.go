@@ -77,10 +77,17 @@ func typeOf(s *connect.Schema, spell func(string) string) (types.Type, error) {
 // Sample is a key or a value that is not null, with the record header that names its schema, if any.
 type Sample struct{ Header, Data []byte }
 
+// Inference guesses how a topic's keys or values are written.
+type Inference struct {
+	// Registry may be nil.
+	Registry Registry
+	// Times makes a TIMESTAMP of a member of JSON that has a date and a time of day in ISO 8601 in all samples.
+	Times bool
+}
+
 // Infer finds the format and the type of a topic's keys or values from some of them, the latest last. It goes by what at least half
 // of them are: records of a registered schema, JSON objects, text, or else bytes. The type is a struct unless Spec.Unwrapped is set.
-// r may be nil.
-func Infer(ctx context.Context, r Registry, samples []Sample) (Spec, types.Type, error) {
+func (in Inference) Infer(ctx context.Context, samples []Sample) (Spec, types.Type, error) {
 	var named []schema.Header
 	var objects []*jsontree.Value
 	texts := 0
@@ -96,13 +103,13 @@ func Infer(ctx context.Context, r Registry, samples []Sample) (Spec, types.Type,
 		}
 	}
 	isMost := func(n int) bool { return n > 0 && 2*n >= len(samples) }
-	if r != nil && isMost(len(named)) {
-		spec, t, err := inferRegistered(ctx, r, named[len(named)-1])
+	if in.Registry != nil && isMost(len(named)) {
+		spec, t, err := inferRegistered(ctx, in.Registry, named[len(named)-1])
 		if err == nil || IsOutage(err) && !isMost(len(objects)) {
 			return spec, t, err
 		}
 	}
-	if t := inferObjects(objects, true); isMost(len(objects)) && len(t.Fields) > 0 {
+	if t := in.inferObjects(objects, true); isMost(len(objects)) && len(t.Fields) > 0 {
 		return Spec{Format: JSON, Strict: true}, t, nil
 	}
 	if isMost(texts) || len(samples) == 0 {
@@ -131,7 +138,7 @@ func inferRegistered(ctx context.Context, r Registry, h schema.Header) (Spec, ty
 }
 
 // inferJSON returns the type that reads all of some values. STRING reads any mixture.
-func inferJSON(found []*jsontree.Value) types.Type {
+func (in Inference) inferJSON(found []*jsontree.Value) types.Type {
 	found = slices.DeleteFunc(found, func(v *jsontree.Value) bool { return v.Kind == jsontree.Null })
 	if len(found) == 0 || slices.ContainsFunc(found, func(v *jsontree.Value) bool { return v.Kind != found[0].Kind }) {
 		return types.Of(types.KindString)
@@ -142,11 +149,25 @@ func inferJSON(found []*jsontree.Value) types.Type {
 	case jsontree.Number:
 		return inferNumbers(found)
 	case jsontree.Array:
-		return types.ArrayOf(inferJSON(itemsOf(found)))
+		return types.ArrayOf(in.inferJSON(itemsOf(found)))
 	case jsontree.Object:
-		return inferObjects(found, false)
+		return in.inferObjects(found, false)
+	}
+
+	if in.Times && !slices.ContainsFunc(found, isNoTimestamp) {
+		return types.Of(types.KindTimestamp)
 	}
 	return types.Of(types.KindString)
+}
+
+// isNoTimestamp is also true for a year or a date alone, which sort correctly as text.
+func isNoTimestamp(v *jsontree.Value) bool {
+	if len(v.Text) < len("2026-12-31T23:59") || v.Text[len("2026-12-31T23")] != ':' {
+		return true
+	}
+
+	_, err := types.ParseTimestamp(v.Text)
+	return err != nil
 }
 
 func inferNumbers(found []*jsontree.Value) types.Type {
@@ -162,7 +183,7 @@ func inferNumbers(found []*jsontree.Value) types.Type {
 	return t
 }
 
-func inferObjects(found []*jsontree.Value, isRow bool) types.Type {
+func (in Inference) inferObjects(found []*jsontree.Value, isRow bool) types.Type {
 	var names []string
 	members := map[string][]*jsontree.Value{}
 	fieldNames := fieldNamesOf(found)
@@ -174,11 +195,11 @@ func inferObjects(found []*jsontree.Value, isRow bool) types.Type {
 		members[name] = append(members[name], member)
 	}
 	if !isRow && (len(names) == 0 || len(names) > maxInferredFields) {
-		return types.MapOf(types.Of(types.KindString), inferJSON(itemsOf(found)))
+		return types.MapOf(types.Of(types.KindString), in.inferJSON(itemsOf(found)))
 	}
 	t := types.StructOf()
 	for _, name := range names[:min(len(names), maxInferredFields)] {
-		t.Fields = append(t.Fields, types.Field{Name: name, Type: inferJSON(members[name])})
+		t.Fields = append(t.Fields, types.Field{Name: name, Type: in.inferJSON(members[name])})
 	}
 	return t
 }

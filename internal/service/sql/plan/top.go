@@ -108,6 +108,8 @@ func (t *Top) setWindow(s *syntax.Select, l *selection) error {
 	switch {
 	case s.Emit != syntax.EmitFinal && (w.Grace != nil || w.Retention > 0):
 		return w.Pos.Errorf("without EMIT FINAL these windows never close; add it, or remove GRACE and RETENTION")
+	case s.Emit != syntax.EmitFinal && len(bounds) == 0:
+		return w.Pos.Errorf("this ranking would span all windows; add WINDOWSTART to PARTITION BY, or remove WINDOW")
 	case s.Emit != syntax.EmitFinal:
 		return nil
 	case t.OrderBy == nil || len(bounds) == 0:
