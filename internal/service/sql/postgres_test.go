@@ -35,6 +35,9 @@ func TestPostgresUsersHaveOnlyTheirOwnRights(t *testing.T) {
 	s.want(ask("alice:alice-secret", tables), "[alice-pay pay] <nil>")
 	s.want(ask("bob:bob-secret", "SELECT n FROM pay"), "SQLSTATE 42501")
 	s.want(ask("bob:bob-secret", tables), "[] <nil>")
+	s.want(ask("alice:alice-secret", "SELECT attname FROM pg_attribute WHERE attrelid = 'pay'::regclass"), "[n] <nil>")
+	s.want(ask("bob:bob-secret", "SELECT attname FROM pg_attribute"), "[] <nil>")
+	s.want(ask("bob:bob-secret", "SELECT to_regclass('pay')"), "[<nil>] <nil>")
 	s.want(ask("alice:bob-secret", "SELECT 1"), "SQLSTATE 28P01")
 	s.want(ask("alice", "SELECT 1"), "SQLSTATE 28P01")
 }

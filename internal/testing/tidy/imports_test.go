@@ -180,8 +180,10 @@ var allowed = map[string][]string{
 		"access", "check", "client", "engine", "eval", "exec", "format", "plan", "service", "settings", "statelog",
 		"syntax", "types", "version",
 	},
+	"service/sql/pgcatalog": {"check", "engine", "eval", "exec", "function", "meter", "plan", "syntax", "types"},
 	"service/sql/pgwire": {
-		"access", "check", "client", "engine", "eval", "exec", "plan", "settings", "syntax", "types", "version",
+		"access", "bounded", "check", "client", "engine", "eval", "exec", "pgcatalog", "plan", "settings", "syntax",
+		"types", "version",
 	},
 	"service/sql": {
 		"access", "auth", "catalog", "client", "config", "engine", "exec", "format", "pgwire", "plan", "registry",

@@ -282,6 +282,8 @@ var suites = []suite{
 	{
 		name: "sql-postgres", folder: "sql/postgres", seconds: 15, broker: givenBroker, klammOnly: true,
 		needs: []*need{psql, clientsOf("sql/postgres", venv, maven)},
+		short: []string{"TOOLS=false"},
+		long:  []string{"TOOLS=true"},
 	},
 
 	{

@@ -84,6 +84,13 @@ public class Jdbc {
     same(column(m.getSchemas(), "TABLE_SCHEM"), "[public]");
     same(column(m.getCatalogs(), "TABLE_CAT"), "[shop]");
     same(column(m.getPrimaryKeys(null, null, "pgorders"), "COLUMN_NAME"), "[]");
+    same(column(m.getImportedKeys(null, null, "pgorders"), "FK_NAME"), "[]");
+    same(column(m.getExportedKeys(null, null, "pgorders"), "FK_NAME"), "[]");
+    same(column(m.getIndexInfo(null, null, "pgorders", false, true), "INDEX_NAME"), "[]");
+    same(column(m.getBestRowIdentifier(null, null, "pgorders", 0, true), "COLUMN_NAME"), "[]");
+    same(column(m.getFunctions(null, null, null), "FUNCTION_NAME"), "[]");
+    same(column(m.getProcedures(null, null, null), "PROCEDURE_NAME"), "[]");
+    same(column(m.getTypeInfo(), "TYPE_NAME").contains("int8"), true);
   }
 
   static void cancel(Connection c) throws Exception {

@@ -9,6 +9,7 @@ import threading
 from collections.abc import Callable
 
 import psycopg
+import psycopg2
 import sqlalchemy
 
 EARLIEST = "SET 'auto.offset.reset'='earliest'"
@@ -19,7 +20,7 @@ def check(test: Callable[[], None]) -> None:
     try:
         test()
         print("ok", test.__name__, flush=True)
-    except (AssertionError, OSError, psycopg.Error, sqlalchemy.exc.SQLAlchemyError, subprocess.SubprocessError) as e:
+    except (AssertionError, OSError, psycopg.Error, psycopg2.Error, sqlalchemy.exc.SQLAlchemyError, subprocess.SubprocessError) as e:
         print(f"FAIL {test.__name__}: {e!r}", flush=True)
 
 
@@ -56,6 +57,15 @@ def psql_catalog() -> None:
     assert "Did not find" in psql("-c", r"\d nothing")
     same(psql("-c", r"\dn"), "public|ann\n")
     assert psql("-c", r"\l").startswith("shop|ann|UTF8")
+
+
+@check
+def psql_lists_what_does_not_exist() -> None:
+    for command in ("di", "dv", "dm", "ds", "df", "dx", "dD"):
+        same((command, psql("-c", "\\" + command).replace("Did not find any relations.\n", "")), (command, ""))
+    for command in ("dn+", "l+", "du", "dp", "dT", "d+"):
+        out = psql("-c", "\\" + command)
+        assert "ERROR" not in out, (command, out)
 
 
 @check
@@ -124,3 +134,33 @@ def sqlalchemy_query() -> None:
     orders = sqlalchemy.table("pgorders", sqlalchemy.column("id"))
     with sqlalchemy.create_engine("postgresql+psycopg://").connect() as c:
         same(c.execute(sqlalchemy.select(orders).where(orders.c.id > 999)).all(), [(1000,)])
+
+
+@check
+def sqlalchemy_reflection() -> None:
+    for driver in ("psycopg", "psycopg2"):
+        with sqlalchemy.create_engine(f"postgresql+{driver}:///standard").connect() as c:
+            inspector = sqlalchemy.inspect(c)
+            assert {"pgorders", "pgvalues"} <= set(inspector.get_table_names())
+            same((inspector.get_schema_names(), inspector.get_view_names(), inspector.has_table("nothing")), (["public"], [], False))
+            same([str(column["type"]) for column in inspector.get_columns("pgvalues")][3:6], ["BIGINT", "DOUBLE PRECISION", "NUMERIC(30, 2)"])
+            orders = sqlalchemy.Table("pgorders", sqlalchemy.MetaData(), autoload_with=c)
+            same(c.execute(sqlalchemy.select(orders).where(orders.c.id > 999)).all(), [(1000, "eu")])
+
+
+@check
+def query_builder_of_a_dashboard() -> None:
+    """Uses the constructs with which Grafana's data source finds tables and columns."""
+    on_path = """quote_ident(table_schema) IN (
+        SELECT CASE WHEN trim(s[i]) = '"$user"' THEN user ELSE trim(s[i]) END
+        FROM generate_series(array_lower(string_to_array(current_setting('search_path'), ','), 1),
+                             array_upper(string_to_array(current_setting('search_path'), ','), 1)) AS i,
+             string_to_array(current_setting('search_path'), ',') s)"""
+    same(psql("-c", "SELECT current_setting('server_version_num')::int / 100 AS version"), "1500\n")
+    same(psql("-c", "SELECT extversion FROM pg_extension WHERE extname = 'timescaledb'"), "")
+    assert "pgorders\n" in psql("-c", f'SELECT quote_ident(table_name) AS "table" FROM information_schema.tables WHERE {on_path}')
+    columns = f"""SELECT quote_ident(column_name) AS "column", data_type AS "type" FROM information_schema.columns
+        WHERE CASE WHEN array_length(parse_ident('pgorders'), 1) = 2
+            THEN quote_ident(table_schema) = (parse_ident('pgorders'))[1] AND quote_ident(table_name) = (parse_ident('pgorders'))[2]
+            ELSE quote_ident(table_name) = 'pgorders' AND {on_path} END"""
+    same(psql("-c", columns), "id|bigint\nregion|text\n")

@@ -146,12 +146,18 @@ func (c *Checker) column(e *syntax.Column) (*Expr, error) {
 		if now := c.currentTime(e); now != nil {
 			return now, nil
 		}
+		if c.isSessionKeyword(e) {
+			return c.apply(e.Name.Value, e.Node)
+		}
 	}
 	return out, err
 }
 
 func (c *Checker) explicitCast(e *syntax.Cast) (*Expr, error) {
 	value, err := c.check(e.Value)
+	if err == nil && (e.Type.Identifies() != types.NoObject || value.Type.Identifies() != types.NoObject) {
+		return c.objectCast(value, e)
+	}
 	if err == nil && value.param > 0 {
 		value, err = c.typeParam(value, e.Type)
 	}

@@ -126,7 +126,8 @@ type Statement struct {
 	SQL    string
 	Params int
 
-	dialect string // in which it was parsed, which a later SET does not change
+	dialect   string // in which it was parsed, which a later SET does not change
+	extension Extension
 }
 
 // ChangesNothing reports whether a statement is of a kind that changes nothing beyond its session.
@@ -213,8 +214,10 @@ func (s *Session) Execute(ctx context.Context, statement *Statement, params []ch
 			return nil, fmt.Errorf("read the command topic %s: %w", catalog.Topic(s.ServiceID), err)
 		}
 		x := &execution{Session: s, ctx: ctx, catalog: c, sql: statement.SQL, meter: meter.New(ctx, "the statement")}
+		x.Functions = cmp.Or(statement.extension.Functions, s.Functions)
 		x.planner = &plan.Planner{
-			Checker:  &check.Checker{Functions: s.Functions, Params: params, Meter: x.meter},
+			Builtin:  statement.extension.Builtin,
+			Checker:  &check.Checker{Functions: x.Functions, Params: params, Meter: x.meter},
 			Resolve:  x.resolve,
 			Place:    x.place,
 			Settings: s.Settings.With(c.Settings, s.Overrides),
@@ -248,6 +251,9 @@ func recoverAsError(err *error) {
 // execution is one attempt to carry out a statement on a catalog.
 type execution struct {
 	*Session
+	// Functions are the engine's, or the ones of the statement's extension.
+	Functions *function.Library
+
 	ctx     context.Context
 	catalog *catalog.Catalog
 	planner *plan.Planner

@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/exec"
+	"github.com/klamm/klamm/internal/service/sql/function"
 	"github.com/klamm/klamm/internal/service/sql/meter"
 	"github.com/klamm/klamm/internal/service/sql/optimize"
 	"github.com/klamm/klamm/internal/service/sql/plan"
@@ -30,10 +31,11 @@ type Query struct {
 	Plan     *plan.Plan
 	Warnings []string
 
-	engine   *Engine
-	cluster  Cluster
-	topicIDs map[string][16]byte
-	spans    map[string][]records.Span // for a push query: what each topic had at the start
+	engine    *Engine
+	functions *function.Library
+	cluster   Cluster
+	topicIDs  map[string][16]byte
+	spans     map[string][]records.Span // for a push query: what each topic had at the start
 
 	faults   exec.Faults
 	first    atomic.Pointer[exec.Fault]
@@ -69,7 +71,7 @@ func (x *execution) query(s *syntax.Select) (Result, error) {
 		return nil, err
 	}
 	q := &Query{ID: "query_" + rand.Text()[:12], Plan: p, Warnings: x.planner.Warnings, engine: x.Engine, cluster: x.Cluster}
-	q.topicIDs = x.topicIDs
+	q.topicIDs, q.functions = x.topicIDs, x.Functions
 	if p.Mode == plan.Pull {
 		return q, nil
 	}
@@ -93,7 +95,7 @@ func (q *Query) Run(ctx context.Context, each func(exec.Change) error, idle func
 	q.memory = budget.NewReservation(account)
 
 	env := exec.Env{
-		Functions: q.engine.Functions,
+		Functions: q.functions,
 		Registry:  q.cluster.Registry(),
 		Tables:    q.engine.tables,
 		OnFault:   q.onFault,

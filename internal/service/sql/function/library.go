@@ -85,6 +85,7 @@ type Library struct {
 	functions  map[string]*Function
 	categories []string
 	standard   func() map[string]*Function // built on first use
+	added      map[string]*Function        // see With
 }
 
 // NewLibrary returns the built-in functions.

@@ -37,6 +37,9 @@ func newStandardFunctions() map[string]*Function {
 
 // LookupStandard is Lookup for the standard dialect, which prefers Postgres's meaning of a name.
 func (l *Library) LookupStandard(name string) *Function {
+	if f := l.added[name]; f != nil {
+		return f
+	}
 	if f := l.standard()[name]; f != nil {
 		return f
 	}

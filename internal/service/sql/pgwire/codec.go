@@ -18,25 +18,24 @@ const jsonbVersion = 1
 
 // pgType is a type of Postgres.
 type pgType struct {
-	name          string
 	oid, arrayOID uint32
 	size          int16 // or -1 if it varies
 	modifier      int32 // or -1
 }
 
 var scalarTypes = map[types.Kind]pgType{
-	types.KindBoolean:   {"boolean", pgtype.BoolOID, pgtype.BoolArrayOID, 1, -1},
-	types.KindInt:       {"integer", pgtype.Int4OID, pgtype.Int4ArrayOID, 4, -1},
-	types.KindBigInt:    {"bigint", pgtype.Int8OID, pgtype.Int8ArrayOID, 8, -1},
-	types.KindDouble:    {"double precision", pgtype.Float8OID, pgtype.Float8ArrayOID, 8, -1},
-	types.KindDecimal:   {"numeric", pgtype.NumericOID, pgtype.NumericArrayOID, -1, -1},
-	types.KindString:    {"text", pgtype.TextOID, pgtype.TextArrayOID, -1, -1},
-	types.KindBytes:     {"bytea", pgtype.ByteaOID, pgtype.ByteaArrayOID, -1, -1},
-	types.KindDate:      {"date", pgtype.DateOID, pgtype.DateArrayOID, 4, -1},
-	types.KindTime:      {"time without time zone", pgtype.TimeOID, pgtype.TimeArrayOID, 8, -1},
-	types.KindTimestamp: {"timestamp with time zone", pgtype.TimestamptzOID, pgtype.TimestamptzArrayOID, 8, -1},
-	types.KindInterval:  {"interval", pgtype.IntervalOID, pgtype.IntervalArrayOID, 16, -1},
-	types.KindJSON:      {"jsonb", pgtype.JSONBOID, pgtype.JSONBArrayOID, -1, -1},
+	types.KindBoolean:   {pgtype.BoolOID, pgtype.BoolArrayOID, 1, -1},
+	types.KindInt:       {pgtype.Int4OID, pgtype.Int4ArrayOID, 4, -1},
+	types.KindBigInt:    {pgtype.Int8OID, pgtype.Int8ArrayOID, 8, -1},
+	types.KindDouble:    {pgtype.Float8OID, pgtype.Float8ArrayOID, 8, -1},
+	types.KindDecimal:   {pgtype.NumericOID, pgtype.NumericArrayOID, -1, -1},
+	types.KindString:    {pgtype.TextOID, pgtype.TextArrayOID, -1, -1},
+	types.KindBytes:     {pgtype.ByteaOID, pgtype.ByteaArrayOID, -1, -1},
+	types.KindDate:      {pgtype.DateOID, pgtype.DateArrayOID, 4, -1},
+	types.KindTime:      {pgtype.TimeOID, pgtype.TimeArrayOID, 8, -1},
+	types.KindTimestamp: {pgtype.TimestamptzOID, pgtype.TimestamptzArrayOID, 8, -1},
+	types.KindInterval:  {pgtype.IntervalOID, pgtype.IntervalArrayOID, 16, -1},
+	types.KindJSON:      {pgtype.JSONBOID, pgtype.JSONBArrayOID, -1, -1},
 }
 
 // relatives maps the other types that parameters may have to one of scalarTypes.
@@ -47,23 +46,24 @@ var relatives = map[uint32]uint32{
 	pgtype.VarcharOID: pgtype.TextOID, pgtype.VarcharArrayOID: pgtype.TextArrayOID,
 	pgtype.BPCharOID: pgtype.TextOID, pgtype.NameOID: pgtype.TextOID, pgtype.UUIDOID: pgtype.TextOID,
 	pgtype.JSONOID: pgtype.JSONBOID,
+	pgtype.OIDOID:  pgtype.Int8OID, pgtype.OIDArrayOID: pgtype.Int8ArrayOID,
 }
 
 // postgresType returns the type that clients see. Maps, structs and the arrays that hold nested values are JSON.
 func postgresType(t types.Type) pgType {
 	switch scalar, ok := scalarTypes[t.Kind]; {
 	case t.Local:
-		return pgType{"timestamp without time zone", pgtype.TimestampOID, pgtype.TimestampArrayOID, 8, -1}
+		return pgType{pgtype.TimestampOID, pgtype.TimestampArrayOID, 8, -1}
 	case t.Kind == types.KindDecimal && !t.IsUnconstrained():
-		scalar.name, scalar.modifier = fmt.Sprintf("numeric(%d,%d)", t.Precision, t.Scale), int32(t.Precision<<16|t.Scale)+4
+		scalar.modifier = int32(t.Precision<<16|t.Scale) + 4
 		return scalar
 	case ok:
 		return scalar
 	case t.Kind == types.KindArray && !t.Elem.IsNested():
 		elem := postgresType(*t.Elem)
-		return pgType{name: elem.name + "[]", oid: elem.arrayOID, size: -1, modifier: elem.modifier}
+		return pgType{oid: elem.arrayOID, size: -1, modifier: elem.modifier}
 	case t.IsNested():
-		return pgType{name: "json", oid: pgtype.JSONOID, size: -1, modifier: -1}
+		return pgType{oid: pgtype.JSONOID, size: -1, modifier: -1}
 	}
 	return scalarTypes[types.KindString]
 }
@@ -254,6 +254,8 @@ func fromPostgres(v any, t *types.Type) (any, error) {
 		return v, nil
 	case int16:
 		return int32(v), nil
+	case uint32:
+		return int64(v), nil
 	case float32:
 		return float64(v), nil
 	case [16]byte:

@@ -2,9 +2,11 @@ package pgwire
 
 import (
 	"context"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
@@ -150,4 +152,9 @@ func (c *conn) prepareFetch(tokens []syntax.Token) (*statement, error) {
 			},
 		}, nil
 	}}, nil
+}
+
+// lazyRegexp compiles a pattern when it is first used, so that other commands do not pay for it at startup.
+func lazyRegexp(pattern string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
 }

@@ -2,22 +2,32 @@ package pgwire
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
+	"math"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgproto3"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
 var (
-	copyOptions = lazyRegexp(`^( ?(WITH|\(|\)|,|FORMAT|TEXT|CSV|HEADER( TRUE| ON)?))*$`)
+	copyOptions = lazyRegexp(`^( ?(WITH|\(|\)|,|FORMAT|TEXT|CSV|BINARY|"binary"|HEADER( TRUE| ON)?))*$`)
 	copyEscapes = strings.NewReplacer(`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`)
 )
 
 // copyFormat is the options of COPY.
-type copyFormat struct{ csv, header bool }
+type copyFormat struct{ csv, header, binary bool }
+
+// The binary format begins with a signature, no flags and no extension, and ends with a row of -1 values.
+const (
+	binaryCopyHeader  = "PGCOPY\n\xff\r\n\x00" + "\x00\x00\x00\x00" + "\x00\x00\x00\x00"
+	binaryCopyTrailer = "\xff\xff"
+)
 
 func (c *conn) prepareCopy(ctx context.Context, sql syntax.Text, tokens []syntax.Token) (inner *statement, err error) {
 	to := len(tokens) - 2
@@ -36,8 +46,16 @@ func (c *conn) prepareCopy(ctx context.Context, sql syntax.Text, tokens []syntax
 		return nil, err
 	}
 	format := copyFormat{csv: indexOf(tokens[to:], "CSV") >= 0, header: indexOf(tokens[to:], "HEADER") >= 0}
+	format.binary = slices.ContainsFunc(tokens[to:], func(t syntax.Token) bool { return nameOf(t) == "binary" })
+	if format.binary && (format.csv || format.header) {
+		return nil, errorf(syntaxError, "the binary format of COPY has neither CSV nor HEADER; remove them")
+	}
+
 	return c.around(inner, func(ctx context.Context, p *portal) (string, error) {
 		defer p.close()
+		if format.binary {
+			return c.copyOutBinary(ctx, p.cursor)
+		}
 		return c.copyOut(ctx, p.cursor, format)
 	}), nil
 }
@@ -62,6 +80,45 @@ func (c *conn) copyOut(ctx context.Context, from *cursor, format copyFormat) (ta
 	}
 	c.send(&pgproto3.CopyDone{})
 	return fmt.Sprint("COPY ", count), nil
+}
+
+func (c *conn) copyOutBinary(ctx context.Context, from *cursor) (tag string, err error) {
+	codes := slices.Repeat([]uint16{pgtype.BinaryFormatCode}, len(from.columns))
+	c.send(&pgproto3.CopyOutResponse{OverallFormat: pgtype.BinaryFormatCode, ColumnFormatCodes: codes})
+
+	// Clients expect the header in one message with what follows it.
+	pending := []byte(binaryCopyHeader)
+	var buffers [][]byte
+	count, _, err := c.sendRows(ctx, from, 0, func(row types.Row) (pgproto3.BackendMessage, error) {
+		values, err := c.codec.encodeRow(buffers, row, from.columns, formats{pgtype.BinaryFormatCode})
+		buffers = reusable(values)
+
+		data := appendBinaryRow(pending, values)
+		pending = nil
+		return &pgproto3.CopyData{Data: data}, err
+	})
+	if err != nil {
+		return "", err
+	}
+
+	c.send(&pgproto3.CopyData{Data: append(pending, binaryCopyTrailer...)})
+	c.send(&pgproto3.CopyDone{})
+	return fmt.Sprint("COPY ", count), nil
+}
+
+func appendBinaryRow(data []byte, values [][]byte) []byte {
+	const nullLength = math.MaxUint32
+
+	data = binary.BigEndian.AppendUint16(data, uint16(len(values)))
+	for _, value := range values {
+		length := uint32(len(value))
+		if value == nil {
+			length = nullLength
+		}
+		data = append(binary.BigEndian.AppendUint32(data, length), value...)
+	}
+
+	return data
 }
 
 func (f copyFormat) line(values [][]byte) *pgproto3.CopyData {

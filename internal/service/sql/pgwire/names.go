@@ -7,13 +7,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/klamm/klamm/internal/service/sql/engine"
+	"github.com/klamm/klamm/internal/service/sql/pgcatalog"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
 // schemaName is the one schema that clients see.
-const schemaName = "public"
+const schemaName = pgcatalog.Schema
 
 // shown returns a name as clients see it. Postgres folds names to lower case, and ksqlDB to upper case.
 func shown(name string) string { return syntax.Lowered(name) }
@@ -83,6 +84,28 @@ func withoutSchema(sql string, tokens []syntax.Token) string {
 			out.WriteString(blank(sql[tokens[i].Offset:done]))
 		}
 	}
+	return out.String() + sql[done:]
+}
+
+// withoutDatabase blanks the connection's database in "shop"."public"."orders". Without any quotes, such a name is a
+// topic's.
+func (c *conn) withoutDatabase(sql string, tokens []syntax.Token) string {
+	schemas := []string{schemaName, "pg_catalog", "information_schema"}
+
+	var out strings.Builder
+	done := 0
+	for i := 0; i+4 < len(tokens); i++ {
+		database, schema := tokens[i], tokens[i+2]
+		hasThreeParts := tokens[i+1].Word == "." && tokens[i+3].Word == "."
+		hasQuotes := database.Raw[0] == '"' || schema.Raw[0] == '"'
+
+		if hasThreeParts && hasQuotes && nameOf(database) == c.database && slices.Contains(schemas, nameOf(schema)) {
+			out.WriteString(sql[done:database.Offset])
+			out.WriteString(blank(sql[database.Offset:schema.Offset]))
+			done = schema.Offset
+		}
+	}
+
 	return out.String() + sql[done:]
 }
 

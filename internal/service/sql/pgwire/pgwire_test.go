@@ -294,12 +294,6 @@ func TestCatalogHasTopicsAndSources(t *testing.T) {
 		`SELECT c.relname AS "Name" FROM pg_catalog.pg_class c LEFT JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
 			WHERE c.relkind IN ('r', '') AND c.relname OPERATOR(pg_catalog.~) '^(o.*)$' COLLATE pg_catalog.default`: "Name [orders] SELECT",
 		"SELECT a.attname FROM pg_catalog.pg_attribute a WHERE a.attname OPERATOR(pg_catalog.~~) 'N%'": "attname [Note] SELECT",
-		// What is not understood gets no wrong answer.
-		"SELECT count(*) FROM information_schema.tables":                                              "0A000",
-		"SELECT table_name FROM information_schema.tables WHERE table_name = 's' OR table_name = 'x'": "0A000",
-		"SELECT table_name FROM information_schema.tables ORDER BY 1 DESC":                            "0A000",
-		"SELECT a.attname FROM pg_catalog.pg_attribute a WHERE a.attname ILIKE 'N%'":                  "0A000",
-		"SELECT proname FROM pg_catalog.pg_proc":                                                      "0A000",
 	} {
 		f.want(ask(c, sql), want)
 	}

@@ -191,6 +191,6 @@ func TestParametersAndCatalogQueriesAreChargedToo(t *testing.T) {
 	claim := []byte{0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 23, 0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 1}
 	f.wantPart(bind(pgtype.BinaryFormatCode, claim), "the parameter $1 is invalid")
 
-	pattern := strings.Repeat("(a|b){1000}", 100)
+	pattern := strings.Repeat("(a|b){1000}", 9)
 	f.wantPart(ask(c, "SELECT table_name FROM information_schema.tables WHERE table_name ~ '"+pattern+"'"), refusal)
 }

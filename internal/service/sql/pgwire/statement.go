@@ -172,7 +172,10 @@ func (c *conn) recognize(ctx context.Context, text syntax.Text) (*statement, err
 	if s, err := c.prepareCommand(ctx, text, tokens); s != nil || err != nil {
 		return s, err
 	}
-	if s, err := c.prepareCatalogQuery(tokens); s != nil || err != nil {
+	if local := c.withoutDatabase(text.SQL, tokens); local != text.SQL {
+		text.SQL, tokens = local, syntax.Tokens(local)
+	}
+	if s, err := c.prepareCatalogQuery(ctx, text, tokens); s != nil || err != nil {
 		return s, err
 	}
 	text.SQL = withoutSchema(text.SQL, tokens)

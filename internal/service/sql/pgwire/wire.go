@@ -12,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/service/access"
+	"github.com/klamm/klamm/internal/service/sql/bounded"
 	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/exec"
@@ -80,6 +81,7 @@ func cString(s string) string {
 const (
 	protocolViolation          = "08P01"
 	featureNotSupported        = "0A000"
+	cardinalityViolation       = "21000"
 	dataException              = "22000"
 	numericValueOutOfRange     = "22003"
 	divisionByZero             = "22012"
@@ -122,6 +124,8 @@ func response(severity string, err error, script string) *pgproto3.ErrorResponse
 		r.Code, r.Message, r.Position = syntaxError, cString(mistake.Message), position(script, mistake.Pos)
 	}
 	switch {
+	case errors.Is(err, bounded.ErrSeveralRows):
+		r.Code = cardinalityViolation
 	case errors.Is(err, ErrLogin):
 		r.Code = invalidPassword
 	case errors.Is(err, engine.ErrForbidden):

@@ -44,6 +44,9 @@ func LabelOf(e Expr) string {
 
 	switch e := e.(type) {
 	case *Cast:
+		if e.Type.Object != types.NoObject {
+			return strings.ToLower(e.Type.Object.String())
+		}
 		return e.Type.CatalogName()
 	case *Case:
 		return "case"

@@ -101,6 +101,11 @@ func (p *parser) postfix() Expr {
 			e = &Field{Node: p.node(first, e), Struct: e, Name: name}
 		case p.accept("::"):
 			e = p.castTo(first, e)
+		case p.Standard && p.accept("COLLATE"):
+			p.collation()
+		case p.Standard && p.tokens[p.at-1].upper == ")" && p.accept("."):
+			name := p.memberName("the name of a field")
+			e = &Field{Node: p.node(first, e), Struct: e, Name: name}
 		default:
 			return e
 		}

@@ -35,6 +35,8 @@ type Options struct {
 	Types map[string]types.Type
 	// Standard chooses the standard dialect.
 	Standard bool
+	// Catalog adds the types and operators that only queries on Postgres's catalog have. It needs Standard.
+	Catalog bool
 }
 
 // Parse parses one statement. The error is an *Error. It also returns the highest number of a parameter such as $1.

@@ -43,6 +43,10 @@ func (p *parser) concatenation() Expr {
 			left = p.match(first, left)
 		case p.accept("!", "~"):
 			left = p.operation(first, Not, p.match(first, left))
+		case p.Standard && p.accept("OPERATOR", "("):
+			left = p.namedOperator(first, left)
+		case p.Catalog && p.accept("&"):
+			left = p.operator(first, "INT8AND", left, p.sum())
 		default:
 			return left
 		}
@@ -51,6 +55,9 @@ func (p *parser) concatenation() Expr {
 
 // match reads what follows ~.
 func (p *parser) match(first *token, text Expr) Expr {
+	if p.accept("~") {
+		return p.operation(first, Like, text, p.sum())
+	}
 	if p.accept("*") {
 		return p.operator(first, "REGEXP_LIKE", text, p.sum(), p.literal(first, "i", types.KindString))
 	}
@@ -124,6 +131,9 @@ func (p *parser) standardPrimary() Expr {
 		defer p.nested()()
 		p.expect("PG_CATALOG", ".")
 		return p.primary()
+	case p.Catalog && first.upper == "INFORMATION_SCHEMA" && second.upper == "." && p.ahead(3).upper == "(":
+		p.expect("INFORMATION_SCHEMA", ".")
+		return p.call()
 	case second.upper != "(":
 		return nil
 	}

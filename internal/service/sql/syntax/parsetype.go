@@ -128,6 +128,10 @@ func (p *parser) namedType(use typeUse) types.Type {
 		return t
 	}
 	word := strings.ToUpper(name.Value)
+	if t := catalogType(word); p.Catalog && t.Kind != "" {
+		return t
+	}
+
 	kind := cmp.Or(kindOf(word), standardType(word).Kind)
 	switch kind {
 	case "":

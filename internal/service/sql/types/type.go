@@ -46,6 +46,9 @@ type Type struct {
 	// Local marks a TIMESTAMP that shows a wall clock, as Postgres's timestamp without time zone does. Others are
 	// instants.
 	Local bool `json:"local,omitempty"`
+	// Object marks a BIGINT that identifies something in Postgres's catalog, and is shown as its name. It is not
+	// stored, and Equal ignores it.
+	Object Object `json:"-"`
 	// Key is the type of a map's keys. Elem is the type of its values, or of an array's elements.
 	Key  *Type `json:"key,omitempty"`
 	Elem *Type `json:"elem,omitempty"`
