@@ -727,7 +727,10 @@ func (f *fetch) fail(d *wire.FetchResponsePartitionData, p *fetchPart, endpoints
 
 // rest ends the request. A session is kept for the next one; anything else returns to the pool.
 func (f *fetch) rest() {
-	f.busy, f.conn, f.bytes, f.time = false, nil, account{}, account{}
+	f.busy = false
+	f.conn = nil
+	f.bytes = account{}
+	f.time = account{}
 	if f.onHold {
 		f.onHold = false
 		f.api.replicas.Release(f.waiter)

@@ -184,7 +184,10 @@ func (f *fetcher) assist(ctx context.Context) {
 		case <-f.stirred:
 		}
 		f.mu.Lock()
-		asking, since, session, epoch := f.asking && f.due, f.since, f.session, f.epoch
+		asking := f.asking && f.due
+		since := f.since
+		session := f.session
+		epoch := f.epoch
 		f.mu.Unlock()
 		if !asking {
 			select {

@@ -63,7 +63,8 @@ func (p *Partition) finishedAround(i int) wire.WriteShareGroupStateRequestStateB
 			return false
 		}
 		r := p.runs[at]
-		if r.state, r.deliveries = r.durable(); !r.done() {
+		r.state, r.deliveries = r.durable()
+		if !r.done() {
 			return false
 		}
 		all.absorb(&r)

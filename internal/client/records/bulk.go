@@ -209,7 +209,9 @@ func (l *load) fill(response bulkResponse, codecs *record.Codecs) (more bool, er
 	clear(l.iterators)
 
 	l.span, l.bytes = response.span, 0
-	l.records, l.pointers, l.iterators = l.records[:0], l.pointers[:0], l.iterators[:0]
+	l.records = l.records[:0]
+	l.pointers = l.pointers[:0]
+	l.iterators = l.iterators[:0]
 
 	for more = true; more && l.bytes < loadBytes && len(l.iterators) < loadBatches; {
 		batch, err := response.Take()

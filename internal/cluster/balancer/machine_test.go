@@ -408,7 +408,8 @@ func TestAfterRandomFaultsAllGoalsAreMetAndNothingMoves(t *testing.T) {
 			}
 
 			for id, b := range w.brokers {
-				if b.mute = false; b.down {
+				b.mute = false
+				if b.down {
 					w.start(int32(id))
 				}
 				w.drain(int32(id), id == 0)

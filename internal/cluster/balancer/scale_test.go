@@ -77,7 +77,9 @@ func TestThreeHundredBrokersSettleWithLittleCopyingAndStayStill(t *testing.T) {
 	}
 
 	w.set(balancing.KeyInterval, time.Hour)
-	w.noise, w.moves, w.copied = 0.3, 0, 0
+	w.noise = 0.3
+	w.moves = 0
+	w.copied = 0
 	for range 8 {
 		w.env.Now = w.env.Now.Add(8 * time.Hour)
 		w.step()

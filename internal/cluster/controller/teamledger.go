@@ -112,7 +112,9 @@ func (l *teamLedger) of(t team.Team, img *metadata.Image) *teamUse {
 		return use
 	}
 
-	use.offset, use.stored, use.unknown = l.offset, 0, 0
+	use.offset = l.offset
+	use.stored = 0
+	use.unknown = 0
 	for topic := range t.Topics(img) {
 		for n, p := range topic.Partitions {
 			size, known := l.sizes[partitionID{topic.ID, int32(n)}]

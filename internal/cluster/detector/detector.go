@@ -357,7 +357,9 @@ func (d *Detector) run(ctx context.Context, w *watch) {
 			return
 		case <-w.hurry:
 			if latest := w.registration(); latest != registration { // another process, whose silence begins now
-				registration, asking, heard = latest, false, time.Now()
+				registration = latest
+				asking = false
+				heard = time.Now()
 			}
 		case <-lost:
 			lost = nil

@@ -116,7 +116,11 @@ func (w *watch) answered(registration int, incarnation wire.UUID) (news bool) {
 		return false
 	}
 	news = !w.met || w.refused || w.overdue || w.incarnation != incarnation
-	w.quiet, w.overdue, w.refused, w.met, w.incarnation = 0, false, false, true, incarnation
+	w.quiet = 0
+	w.overdue = false
+	w.refused = false
+	w.met = true
+	w.incarnation = incarnation
 	if w.first.IsZero() {
 		w.first = incarnation
 	}
@@ -143,7 +147,11 @@ func (w *watch) refuse(registration int) (news bool) {
 func (w *watch) renew() {
 	w.mu.Lock()
 	w.renewed++
-	w.quiet, w.overdue, w.refused, w.met, w.first = 0, false, false, false, wire.UUID{}
+	w.quiet = 0
+	w.overdue = false
+	w.refused = false
+	w.met = false
+	w.first = wire.UUID{}
 	w.mu.Unlock()
 	w.condemned = false
 	w.probe()

@@ -113,7 +113,9 @@ func (b *Bucket) Measure(now time.Time) Demand {
 	waits := b.waited.Load()
 	d := Demand{Rate: (paid - b.paid) / max(elapsed, ReportInterval).Seconds(), Throttled: debt > 0 || waits != b.waits}
 
-	b.measured, b.paid, b.waits = at, paid, waits
+	b.measured = at
+	b.paid = paid
+	b.waits = waits
 	return d
 }
 

@@ -96,7 +96,8 @@ func memoryKeys() []service.Key {
 			Allowed: "0 or more",
 			Doc:     "The disk space for the rows of all pull queries that exceed their memory. With 0, such queries fail.",
 		},
-		{Name: "klamm.spill.dir", Doc: "The directory for the files within klamm.spill.bytes. By default, ksql.streams.state.dir."},
+		{Name: "klamm.spill.dir", Doc: "The directory for the files within klamm.spill.bytes. By default, " +
+			"ksql.streams.state.dir."},
 		{
 			Name: "klamm.table.cache.bytes", Kind: config.Long, Default: usual, Allowed: "0 or more",
 			Doc: "The copies of tables that answer lookups by key, up to a quarter of the memory budget. 0 turns them off.",

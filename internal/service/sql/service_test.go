@@ -82,7 +82,8 @@ func TestBadRecordsReachTheCallerAndTheProcessingLog(t *testing.T) {
 	printed := s.do("/query", script("PRINT default_ksql_processing_log FROM BEGINNING LIMIT 1;"))
 	s.want(printed, "Value format: JSON", `"deserializationError"`, `"offset":0`, "!confidential")
 
-	const first = "SELECT level, message->deserializationError->topic, message->deserializationError->offset FROM ksql_processing_log LIMIT 1;"
+	const first = "SELECT level, message->deserializationError->topic, " +
+		"message->deserializationError->offset FROM ksql_processing_log LIMIT 1;"
 	s.want(s.do("/query", script(first)), `"columns":["ERROR","orders",0]`)
 
 	c.eventually("the strict query fails", func() bool { return strings.Contains(s.do("/ksql", script("SHOW QUERIES;")), `"ERROR":1`) })

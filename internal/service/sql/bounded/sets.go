@@ -43,7 +43,7 @@ func (c *compiler) setOperation(rule setRule, first, second *plan.Step) source {
 	return func(next Consumer) error { return c.setPass(rule, both, next) }
 }
 
-// setPass reads the rows of the second input and then those of the first. Their last column is true for the first.
+// setPass reads the second input's rows and then the first's. Their last column is true for the first.
 func (c *compiler) setPass(rule setRule, in source, next Consumer) error {
 	const countBytes = 16
 

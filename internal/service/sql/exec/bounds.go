@@ -35,7 +35,8 @@ func (q *query) boundsOf(s *plan.Source, condition *check.Expr) Bounds {
 		return b
 	}
 	if s.Kind == syntax.Stream {
-		if b.Offsets = q.intervalOf(condition, plan.RowOffset); s.TimeColumn == "" {
+		b.Offsets = q.intervalOf(condition, plan.RowOffset)
+		if s.TimeColumn == "" {
 			b.Times = q.intervalOf(condition, plan.RowTime)
 		}
 	}

@@ -134,7 +134,8 @@ func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline 
 		if r.NullValue {
 			return false
 		}
-		if r.Key, r.NullKey = (Key{Values: groupOf(r.Value)}), false; isNullGroup(r.Key) {
+		r.Key, r.NullKey = Key{Values: groupOf(r.Value)}, false
+		if isNullGroup(r.Key) {
 			b.dropNullGroup()
 			return false
 		}
@@ -177,16 +178,19 @@ func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline 
 	if merges {
 		options = append(options, streams.Cached(a.stateBytes))
 	}
-	if windows = windows.Grace(*op.Window.Grace); op.Final {
+	windows = windows.Grace(*op.Window.Grace)
+	if op.Final {
 		windows = windows.Final()
 	}
-	return results(b, op, a, streams.AggregateWindows(streams.Window(groups, windows), add, options...), func(k streams.Windowed[Key]) Key {
-		return Key{Values: k.Key.Values, Start: k.Start.UnixMilli(), End: k.End.UnixMilli()}
-	})
+	return results(b, op, a, streams.AggregateWindows(streams.Window(groups, windows), add, options...),
+		func(k streams.Windowed[Key]) Key {
+			return Key{Values: k.Key.Values, Start: k.Start.UnixMilli(), End: k.End.UnixMilli()}
+		})
 }
 
 // results turns the states of an aggregation into rows, and applies HAVING.
-func results[K any](b *builder, op *plan.Aggregate, a *aggregates, states streams.Table[K, types.Row], keyOf func(K) Key) pipeline {
+func results[K any](b *builder, op *plan.Aggregate, a *aggregates, states streams.Table[K, types.Row],
+	keyOf func(K) Key) pipeline {
 	var condition eval.Func
 	if op.Having != nil {
 		condition = b.Compile(op.Having)

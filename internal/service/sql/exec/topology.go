@@ -290,7 +290,8 @@ func (b *builder) rekey(s *plan.Step, op *plan.Rekey, in pipeline) pipeline {
 	if !s.Table { // of a table, only the partition changes, and a deletion may have no row
 		in = b.droppingLarge(in, op.Exprs).apply(func(r *record) bool {
 			for i, column := range columns {
-				if key[i] = nil; !r.NullValue || op.OfKey[i] && r.Value != nil {
+				key[i] = nil
+				if !r.NullValue || op.OfKey[i] && r.Value != nil {
 					key[i] = column(r.Value)
 				}
 			}

@@ -197,7 +197,8 @@ func (l *lowerer) lowerUnary(n *node, wanted []int) lowered {
 		op = sortAt(numbered, position)
 	case *plan.Distinct:
 		on := extended(nil, numbered.On)
-		if op = (&plan.Distinct{}); len(on) < len(needed) {
+		op = &plan.Distinct{}
+		if len(on) < len(needed) {
 			op = &plan.Distinct{On: mapped(on, position)}
 		}
 	}

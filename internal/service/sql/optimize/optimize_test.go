@@ -21,7 +21,7 @@ import (
 
 var queries = flag.Int("queries", 150, "how many random queries to run in each dialect")
 
-// fixture is a session with the streams T0 to T3, of which the last is empty.
+// fixture is a session with the streams T0 to T3. The last one is empty.
 type fixture struct {
 	*testing.T
 	session *engine.Session
@@ -66,7 +66,8 @@ func (f *fixture) plan(sql string) *plan.Plan {
 	current, _ := f.session.Store.Current()
 	settings := f.session.Settings.With(f.session.Overrides)
 	planner := &plan.Planner{
-		Checker:  &check.Checker{Functions: f.session.Functions, Meter: meter.New(f.Context(), ""), Standard: settings.IsStandard()},
+		Checker: &check.Checker{Functions: f.session.Functions, Meter: meter.New(f.Context(), ""),
+			Standard: settings.IsStandard()},
 		Resolve:  func(name syntax.Name) (*plan.Source, int32, error) { return current.Sources[name.Value], 1, nil },
 		Settings: settings,
 	}
@@ -136,14 +137,15 @@ func TestCommonSubqueriesRunOnce(t *testing.T) {
 	f := newFixture(t, "standard", rand.New(rand.NewPCG(1, 0)))
 
 	for subquery, want := range map[string]string{
-		"WHERE EXISTS (SELECT 1 FROM t1 WHERE t1.a = t0.a AND t1.b <> t0.b)":              "JOIN SEMI on T0.A = T1.A",
-		"WHERE NOT EXISTS (SELECT * FROM t1, t2 WHERE t1.a = t2.a AND t2.b = t0.b)":       "JOIN ANTI on T0.B = T2.B",
-		"WHERE a NOT IN (SELECT a FROM t1 WHERE t1.b = t0.b)":                             "JOIN MARK on T0.B, T0.A = T1.B, T1.A",
-		"WHERE a > (SELECT 2 * AVG(a) FROM t1 WHERE t1.b = t0.b)":                         "JOIN INNER on T0.B = T1.B",
-		"WHERE 0 = (SELECT COUNT(*) FROM t1 WHERE t1.b = t0.b)":                           "JOIN LEFT on T0.B = T1.B",
-		"WHERE a = (SELECT a + t0.c FROM t1 WHERE t1.b = t0.b)":                           "JOIN SINGLE on T0.B = T1.B",
-		", LATERAL (SELECT a FROM t1 WHERE t1.b = t0.b ORDER BY c LIMIT 2) top":           "OVER ROW_NUMBER() by T1.B ORDER BY T1.C",
-		", UNNEST(ARRAY[a, b]) n":                                                         "EXPLODE",
+		"WHERE EXISTS (SELECT 1 FROM t1 WHERE t1.a = t0.a AND t1.b <> t0.b)":        "JOIN SEMI on T0.A = T1.A",
+		"WHERE NOT EXISTS (SELECT * FROM t1, t2 WHERE t1.a = t2.a AND t2.b = t0.b)": "JOIN ANTI on T0.B = T2.B",
+		"WHERE a NOT IN (SELECT a FROM t1 WHERE t1.b = t0.b)":                       "JOIN MARK on T0.B, T0.A = T1.B, T1.A",
+		"WHERE a > (SELECT 2 * AVG(a) FROM t1 WHERE t1.b = t0.b)":                   "JOIN INNER on T0.B = T1.B",
+		"WHERE 0 = (SELECT COUNT(*) FROM t1 WHERE t1.b = t0.b)":                     "JOIN LEFT on T0.B = T1.B",
+		"WHERE a = (SELECT a + t0.c FROM t1 WHERE t1.b = t0.b)":                     "JOIN SINGLE on T0.B = T1.B",
+		", LATERAL (SELECT a FROM t1 WHERE t1.b = t0.b ORDER BY c LIMIT 2) top": "OVER ROW_NUMBER() by " +
+			"T1.B ORDER BY T1.C",
+		", UNNEST(ARRAY[a, b]) n": "EXPLODE",
 		", t1 WHERE t0.a = t1.a AND t0.b = 1 AND t1.b = 2 OR t0.a = t1.a AND t0.b = t1.c": "JOIN INNER on T0.A = T1.A",
 		"LEFT JOIN t1 ON t0.a = t1.a WHERE t1.b > 0":                                      "JOIN INNER on T0.A = T1.A",
 		"JOIN (SELECT a, COUNT(*) FROM t1 GROUP BY a) counts USING (a) WHERE t0.a = 1":    "FILTER (T1.A = 1)",

@@ -90,7 +90,8 @@ func (p *Planner) aggregate(r relation, s *syntax.Select, l *selection) (_ relat
 	if err := p.collectAggregates(step, l, r.Width); err != nil {
 		return r, err
 	}
-	if i := slices.IndexFunc(op.Functions(), func(e *check.Expr) bool { return e.Distinct }); i >= 0 && s.Window != nil && s.Window.Kind == syntax.Session {
+	i := slices.IndexFunc(op.Functions(), func(e *check.Expr) bool { return e.Distinct })
+	if i >= 0 && s.Window != nil && s.Window.Kind == syntax.Session {
 		return r, op.Calls[i].Expr.Errorf("DISTINCT does not work in sessions; use COUNT_DISTINCT or COLLECT_SET")
 	}
 
@@ -202,7 +203,8 @@ func (r *relation) setWindow(w syntax.Window) error {
 		return nil
 	}
 	if w.Grace == nil {
-		if w.Grace = new(max(24*time.Hour-w.Size, 0)); op.Final {
+		w.Grace = new(max(24*time.Hour-w.Size, 0))
+		if op.Final {
 			w.Grace = new(time.Duration)
 		} else if w.Retention > 0 {
 			*w.Grace = min(*w.Grace, max(w.Retention-w.Size, 0))

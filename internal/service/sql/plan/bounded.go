@@ -9,8 +9,8 @@ import (
 )
 
 // The operators in this file need all rows of their inputs, so only a pull query can use them, and they have no stored
-// form. Union is the exception. Wherever they match values with each other, the values must have the same type, apart from the precision and
-// the scale of a DECIMAL.
+// form. Union is the exception. Wherever they match values with each other, the values must have the same type, apart
+// from the precision and the scale of a DECIMAL.
 
 // Values has no input. It gives a row for each list of expressions, which use no columns. A query without FROM reads
 // one empty row.

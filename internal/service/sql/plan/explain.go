@@ -83,7 +83,8 @@ func (l labels) fitted(width int) labels {
 
 	out := make(labels, width)
 	for i := range min(width, len(l)) {
-		if out[i] = l[i]; len(l[i]) > longest {
+		out[i] = l[i]
+		if len(l[i]) > longest {
 			out[i] = syntax.Shorten(l[i])
 		}
 	}
@@ -125,7 +126,8 @@ func (x *explainer) operator(s *Step, in, right labels) (text string, out labels
 		}
 		text = "SORT " + keys.String()
 	case *Limit:
-		if text = "LIMIT ALL"; op.Count >= 0 {
+		text = "LIMIT ALL"
+		if op.Count >= 0 {
 			text = fmt.Sprint("LIMIT ", op.Count)
 		}
 		if op.Offset > 0 {

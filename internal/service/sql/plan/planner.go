@@ -218,7 +218,8 @@ func (p *Planner) warnAbout(plan *Plan) {
 				"not fit in its status and in the processing log; to choose the columns, declare them with "+
 				"CREATE STREAM", read.Source.Noun())
 		}
-		if takesRowsBack := (Is[*Filter](s) || Is[*Aggregate](s)) && s.Inputs[0].Table; takesRowsBack && slices.ContainsFunc(s.Exprs(), dependsOnMoment) {
+		takesRowsBack := (Is[*Filter](s) || Is[*Aggregate](s)) && s.Inputs[0].Table
+		if takesRowsBack && slices.ContainsFunc(s.Exprs(), dependsOnMoment) {
 			p.warnf("a function such as RANDOM or UNIX_TIMESTAMP gives another value when a row of the table changes, " +
 				"so the old row cannot be taken back; compute the value in a table of its own first")
 		}

@@ -214,7 +214,9 @@ func (p *Planner) subqueryLabel(e *check.Expr) string {
 // columnName returns the name of a column in a result. A name that several sources have gets a prefix.
 func (p *Planner) columnName(scope check.Scope, index int) string {
 	c := scope[index]
-	if slices.ContainsFunc(scope, func(other check.Column) bool { return other.Name == c.Name && other.Qualifier != c.Qualifier }) {
+	if slices.ContainsFunc(scope, func(other check.Column) bool {
+		return other.Name == c.Name && other.Qualifier != c.Qualifier
+	}) {
 		return p.prefixed(c)
 	}
 
@@ -280,7 +282,9 @@ func (l *selection) reference(e syntax.Expr) (int, error) {
 		}
 
 		first := l.items[found[0]]
-		if slices.ContainsFunc(found, func(i int) bool { return l.items[i].name == first.name && !l.items[i].Equal(first.Expr) }) {
+		if slices.ContainsFunc(found, func(i int) bool {
+			return l.items[i].name == first.name && !l.items[i].Equal(first.Expr)
+		}) {
 			return 0, e.Pos.Errorf("the result has several columns named %s; use a position or an alias", e.Text)
 		}
 		return found[0], nil

@@ -28,7 +28,8 @@ func (p *Planner) CreateAs(s *syntax.CreateSource) (*Plan, TopicSpec, error) {
 	sink := &Source{Name: s.Name.Value, Kind: s.Kind, Window: plan.Window, Derived: true, Columns: plan.sinkColumns()}
 	sink.Topic = cmp.Or(w.String("KAFKA_TOPIC"), p.Settings.String(settings.TopicPrefix)+sink.Name)
 	inherited := first.Key
-	if inherited.FullName = ""; len(plan.keys) == 0 && p.isPartitioned {
+	inherited.FullName = ""
+	if len(plan.keys) == 0 && p.isPartitioned {
 		inherited = format.Spec{Format: format.None}
 	} else if len(plan.keys) > 0 && inherited.Format == format.None {
 		inherited.Format = format.Format(p.Settings.String(settings.KeyFormat))

@@ -97,7 +97,7 @@ func (p *Planner) apply(r relation, op Operator) (relation, error) {
 	return a.then(op), a.err
 }
 
-// attacher joins a relation with subqueries, each of which adds a column.
+// attacher joins a relation with subqueries. Each adds a column.
 type attacher struct {
 	*Planner
 	relation

@@ -80,7 +80,8 @@ func (g *NestedQueries) block(outer []string) string {
 		if g.oneIn(2) {
 			key, other := g.column(own), g.column(own)
 			items[0], items[1] = key, g.oneOf(other, fmt.Sprintf("GROUPING(%s, %s)", key, other))
-			from += " GROUP BY " + fmt.Sprintf(g.oneOf("ROLLUP (%s, %s)", "CUBE (%s, %s)", "GROUPING SETS (%s, %s, ())"), key, other)
+			from += " GROUP BY " + fmt.Sprintf(g.oneOf("ROLLUP (%s, %s)", "CUBE (%s, %s)", "GROUPING SETS (%s, %s, ())"),
+				key, other)
 		}
 	case 3:
 		items = [3]string{g.column(own), g.value(own, outer), g.window(own)}
