@@ -91,6 +91,7 @@ public class Jdbc {
     same(column(m.getFunctions(null, null, null), "FUNCTION_NAME"), "[]");
     same(column(m.getProcedures(null, null, null), "PROCEDURE_NAME"), "[]");
     same(column(m.getTypeInfo(), "TYPE_NAME").contains("int8"), true);
+    same(m.getDefaultTransactionIsolation(), Connection.TRANSACTION_READ_COMMITTED);
   }
 
   static void cancel(Connection c) throws Exception {

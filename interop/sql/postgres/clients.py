@@ -61,7 +61,7 @@ def psql_catalog() -> None:
 
 @check
 def psql_lists_what_does_not_exist() -> None:
-    for command in ("di", "dv", "dm", "ds", "df", "dx", "dD"):
+    for command in ("di", "dv", "dm", "ds", "df", "dx", "dX", "dD"):
         same((command, psql("-c", "\\" + command).replace("Did not find any relations.\n", "")), (command, ""))
     for command in ("dn+", "l+", "du", "dp", "dT", "d+"):
         out = psql("-c", "\\" + command)

@@ -46,6 +46,7 @@ func defaultParameters(user, application string) map[string]string {
 		"application_name": application, "session_authorization": user, "is_superuser": "off", "search_path": schemaName,
 		"transaction_isolation": "read committed", readOnly: "off", defaultReadOnly: "off", statementTimeout: "0",
 		"extra_float_digits": "3", "max_identifier_length": "249", "max_index_keys": "32",
+		"default_transaction_isolation": "read committed",
 	}
 }
 
