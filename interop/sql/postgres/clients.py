@@ -151,16 +151,17 @@ def sqlalchemy_reflection() -> None:
 @check
 def query_builder_of_a_dashboard() -> None:
     """Uses the constructs with which Grafana's data source finds tables and columns."""
-    on_path = """quote_ident(table_schema) IN (
-        SELECT CASE WHEN trim(s[i]) = '"$user"' THEN user ELSE trim(s[i]) END
-        FROM generate_series(array_lower(string_to_array(current_setting('search_path'), ','), 1),
-                             array_upper(string_to_array(current_setting('search_path'), ','), 1)) AS i,
-             string_to_array(current_setting('search_path'), ',') s)"""
-    same(psql("-c", "SELECT current_setting('server_version_num')::int / 100 AS version"), "1500\n")
-    same(psql("-c", "SELECT extversion FROM pg_extension WHERE extname = 'timescaledb'"), "")
-    assert "pgorders\n" in psql("-c", f'SELECT quote_ident(table_name) AS "table" FROM information_schema.tables WHERE {on_path}')
+    path = "string_to_array(current_setting('search_path'), ',')"
+    on_path = f"""quote_ident(table_schema) IN (SELECT CASE WHEN trim(names[n]) = 'me' THEN user ELSE trim(names[n]) END
+        FROM generate_series(array_lower({path}, 1), array_upper({path}, 1)) AS n, {path} names)"""
+    same(psql("-c", "SELECT current_setting('server_version_num')::int / 10000"), "15\n")
+    same(psql("-c", "SELECT extversion FROM pg_extension WHERE extname = 'nothing'"), "")
+
+    tables = f"""SELECT CASE WHEN {on_path} THEN quote_ident(table_name) END AS "table" FROM information_schema.tables
+        ORDER BY CASE WHEN {on_path} THEN 0 ELSE 1 END, 1"""
+    assert "pgorders\npgvalues\n" in psql("-c", tables), psql("-c", tables)
+
+    parts = "parse_ident('public.pgorders')"
     columns = f"""SELECT quote_ident(column_name) AS "column", data_type AS "type" FROM information_schema.columns
-        WHERE CASE WHEN array_length(parse_ident('pgorders'), 1) = 2
-            THEN quote_ident(table_schema) = (parse_ident('pgorders'))[1] AND quote_ident(table_name) = (parse_ident('pgorders'))[2]
-            ELSE quote_ident(table_name) = 'pgorders' AND {on_path} END"""
+        WHERE CASE WHEN array_length({parts}, 1) = 2 THEN table_name = ({parts})[2] ELSE {on_path} END"""
     same(psql("-c", columns), "id|bigint\nregion|text\n")

@@ -1,6 +1,9 @@
 package check
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
@@ -43,4 +46,19 @@ func (c *Checker) objectCast(value *Expr, e *syntax.Cast) (*Expr, error) {
 		return nil, err
 	}
 	return c.standardCast(plain, e.Type, e.Pos)
+}
+
+// shown returns the name for a value of a type such as regclass, and any other expression as it is.
+func (c *Checker) shown(e *Expr) (*Expr, error) {
+	if object := e.Type.Identifies(); object != types.NoObject {
+		return c.apply(object.String()+"OUT", e.Source, e)
+	}
+
+	return e, nil
+}
+
+// writesText reports whether a function writes arguments of any type as text or as JSON.
+func writesText(function string) bool {
+	names := []string{"CONCAT", "CONCAT_WS", "FORMAT", "ARRAY_TO_STRING", "ARRAY_JOIN"}
+	return slices.Contains(names, function) || strings.Contains(function, "JSON")
 }

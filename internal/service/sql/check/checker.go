@@ -279,6 +279,11 @@ func (c *Checker) call(e *syntax.Call) (*Expr, error) {
 		if out.Args[i], err = c.check(arg); err != nil {
 			return nil, err
 		}
+		if writesText(f.Name) {
+			if out.Args[i], err = c.shown(out.Args[i]); err != nil {
+				return nil, err
+			}
+		}
 		args[i] = out.Args[i].Arg()
 	}
 	return c.bind(out, f, args)

@@ -139,6 +139,8 @@ func (c *Checker) concatenate(e *Expr) (*Expr, error) {
 			e, a.Type, b.Type)
 	}
 
+	a, _ = c.shown(a) // every number of an object has a name
+	b, _ = c.shown(b)
 	a, _ = c.standardCast(a, types.Of(types.KindString), e.Source.Pos) // everything can become text
 	b, _ = c.standardCast(b, types.Of(types.KindString), e.Source.Pos)
 	return c.apply("TEXTCAT", e.Source, a, b)

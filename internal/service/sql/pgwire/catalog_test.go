@@ -31,6 +31,8 @@ func TestCatalogIsQueriedLikeAnyRelation(t *testing.T) {
 		{"SELECT attname FROM pg_attribute WHERE attname ILIKE 'n%' OR attname = 'x'", "attname [x] [Note] SELECT"},
 		{"SELECT proname FROM pg_catalog.pg_proc", "proname SELECT 0"},
 		{"SELECT 1 FROM pg_catalog.pg_nothing", "42601"},
+		{"SELECT 'orders'::regclass || '!' AS a, concat(20::regtype) AS b", "a,b [orders! bigint]"},
+		{"SELECT format('%s %I %L %L%%', 20::regtype, 'A', 'b', NULL) AS a", `a [bigint "A" 'b' NULL%]`},
 		{"SELECT (SELECT relname FROM pg_class)", "21000"},
 		{`SELECT count(*) AS n FROM "shop".information_schema.tables`, "n [2] SELECT"},
 		{`SELECT count(*) AS n FROM "shop"."public"."orders"`, "n [3] SELECT"},
