@@ -18,7 +18,13 @@ var obsolete = map[string]string{
 	"event group_log_transactions":         "the log of groups is compacted, also with open transactions",
 	"event groups_snapshot":                "the log of groups is compacted, and needs no snapshots",
 	"event transactional_producer_refused": "transactions are supported",
+
+	"json column":     pullPlansOnly,
+	"json limit":      pullPlansOnly,
+	"json rightExprs": pullPlansOnly,
 }
+
+const pullPlansOnly = "only the plans of pull and push queries had this field, and no release stored or printed them"
 
 // entries are interfaces, each a line that begins with its kind.
 type entries map[string]bool

@@ -146,7 +146,7 @@ func compare(s *engine.Session, want query, explain bool) error {
 	case q.Faults() != "":
 		return errors.New(q.Faults())
 	case len(rows) != len(want.Rows):
-		return fmt.Errorf("Klamm has %d rows, and DuckDB has %d", len(rows), len(want.Rows))
+		return fmt.Errorf("the result has %d rows, and DuckDB's has %d", len(rows), len(want.Rows))
 	}
 
 	for i, row := range rows {
