@@ -218,6 +218,13 @@ func (f *fetch) name(c *rpc.Call, q *wire.FetchPartition) {
 		slot = f.add(key)
 	}
 	p := f.parts[slot]
+
+	// A follower that asks from the same offset again may have discarded the last response, as it does when the leader
+	// epoch changes. If the partition then stays idle, nothing else would tell it the high watermark.
+	if f.follower && q.FetchOffset == p.offset {
+		p.toldHigh = -1
+	}
+
 	p.offset, p.maxBytes, p.leaderEpoch, p.fetchedEpoch, p.start = q.FetchOffset, q.MaxBytes, q.CurrentLeaderEpoch, q.LastFetchedEpoch, q.LogStartOffset
 	p.accepted = false
 	p.denied = f.permission(p)

@@ -138,6 +138,35 @@ func (b *bench) fetched(body []byte) (a *wire.FetchResponse, errors map[part]cod
 	return a, errors
 }
 
+// A follower discards a response if the leader epoch has changed meanwhile, and then names the partition again.
+func TestAFollowerThatRepeatsItsOffsetIsToldTheHighWatermarkAgain(t *testing.T) {
+	b := newBench(t, nil)
+	b.conn.Listener = "BROKERS"
+	b.apply(
+		&wire.RegisterBrokerRecord{BrokerId: 2},
+		&wire.TopicRecord{Name: "copied", TopicId: wire.UUID{2}},
+		&wire.PartitionRecord{
+			TopicId: wire.UUID{2}, Replicas: []int32{1, 2}, Isr: []int32{1, 2}, Leader: 1, Directories: make([]wire.UUID, 2),
+		},
+	)
+
+	q := wire.NewFetchRequest()
+	q.ReplicaState = wire.FetchRequestReplicaState{ReplicaId: 2}
+	q.SessionEpoch = initialFetchEpoch
+	q.Topics = []wire.FetchRequestFetchTopic{{
+		TopicId:    wire.UUID{2},
+		Partitions: []wire.FetchRequestFetchPartition{{LastFetchedEpoch: -1, PartitionMaxBytes: 1 << 20}},
+	}}
+
+	for ; q.SessionEpoch < 2; q.SessionEpoch++ {
+		a, errors := b.fetched(q.Append(nil, 17))
+		if e, told := errors[part{topic: 2}]; !told || e != code.None || a.SessionId == 0 {
+			t.Fatalf("request %d of the session gets %+v", q.SessionEpoch, a)
+		}
+		q.SessionId = a.SessionId
+	}
+}
+
 func TestAFetchWaitsForWhatMayCome(t *testing.T) {
 	here, elsewhere, unknown := part{1, 0}, part{1, 1}, part{9, 0}
 	for _, c := range []struct {
