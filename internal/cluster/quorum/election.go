@@ -81,6 +81,9 @@ func (v *voter) campaign(now time.Time) error {
 	if v.rn.BasicStatus().RaftState == raft.StateCandidate {
 		// The others may be busy making their votes durable.
 		wait = max(5*e.step, 4*e.vote) - now.Sub(e.stood)
+		if wait > 0 {
+			wait += e.again() // or two candidates that have tied would stand at the same instant again
+		}
 	}
 	if wait > 0 {
 		e.stand(wait)
