@@ -85,6 +85,9 @@ func (c Cluster) connect(ctx context.Context, opts ...kgo.Opt) (client, error) {
 	cl := client{connected, abort}
 	if err := cl.Ping(ctx); err != nil {
 		cl.Close()
+		if ctx.Err() != nil { // the ping may have noticed the abort first
+			return client{}, context.Cause(ctx)
+		}
 		return client{}, fmt.Errorf("cannot reach the brokers %v: %w; check their addresses, TLS and SASL", c.Brokers, err)
 	}
 	return cl, nil
