@@ -74,7 +74,11 @@ func Plan(p *plan.Plan, options Options) error {
 		root = orderer.order(root)
 	}
 
+	// The REST API marks the key columns of a result only if it is a table.
+	isTable := p.Root.Table
 	p.Root = newLowerer(o, sizes).root(root, columns)
+	p.Root.Table = p.Root.Table || isTable
+
 	return nil
 }
 
