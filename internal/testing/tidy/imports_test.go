@@ -77,6 +77,8 @@ var allowed = map[string][]string{
 	"storage/offheap":   {},
 	"storage/commitlog": {"config", "disk", "offheap", "record", "wal"},
 
+	"storage/objectstore": {"config", "disk"},
+
 	"cluster/controller": {"backoff", "config", "metadata", "quota", "scram", "security/team", "wire"},
 	"cluster/quorum":     {"commitlog", "config", "controller", "disk", "feed", "metadata", "record", "wire"},
 	"cluster/balancer":   {"config", "controller", "metadata", "placement", "wire"},

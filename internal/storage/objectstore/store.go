@@ -1,0 +1,41 @@
+// Package objectstore keeps the immutable objects of tiered storage: in a bucket of S3, in a directory, or in memory.
+//
+// Each call makes one attempt. Callers give it a deadline, and decide whether to try again.
+package objectstore
+
+import (
+	"context"
+	"io"
+	"time"
+)
+
+// Store is a set of objects, each with a key. Its methods may run concurrently, and fail with an [*Error].
+//
+// A key is a path with slashes, such as a/b/c. No element is empty or begins with a period.
+type Store interface {
+	// Put writes an object whole or not at all, and replaces one with the same key. The object is durable when Put
+	// returns nil. After an error it may exist or not, and may even appear later. Put may read body more than once,
+	// but not after it has returned.
+	Put(ctx context.Context, key string, body io.ReaderAt, size int64) error
+	// GetRange fills into with the object's bytes from offset on. It fails with [ErrNotFound], or with [ErrTooShort]
+	// if the object ends earlier.
+	GetRange(ctx context.Context, key string, offset int64, into []byte) error
+	// Get returns a whole object. It fails with [ErrNotFound], or with [ErrTooLarge] if the object has more than limit
+	// bytes.
+	Get(ctx context.Context, key string, limit int64) ([]byte, error)
+	// List visits all objects whose keys begin with prefix, sorted by key. It stops at the first error of visit, and
+	// returns it unchanged. visit may call the store.
+	List(ctx context.Context, prefix string, visit func(Object) error) error
+	// Delete removes an object. A missing object is no error.
+	Delete(ctx context.Context, key string) error
+}
+
+// Object describes an object in a list.
+type Object struct {
+	// Key is the object's key.
+	Key string
+	// Size is its size in bytes.
+	Size int64
+	// Modified is when it was written, by the store's clock.
+	Modified time.Time
+}
