@@ -39,6 +39,7 @@ var allowed = map[string][]string{
 	"protocol/placement":  {},
 	"protocol/balancing":  {},
 	"protocol/delay":      {"config"},
+	"protocol/tiering":    {"wire"},
 
 	"kafka/backoff":  {},
 	"kafka/errclass": {},
@@ -243,7 +244,7 @@ var allowed = map[string][]string{
 
 // basic lists the packages that every other may import.
 var basic = []string{"kafka/backoff", "process/budget", "process/cadence", "protocol/balancing", "protocol/code",
-	"protocol/delay", "protocol/text"}
+	"protocol/delay", "protocol/text", "protocol/tiering"}
 
 // embedding lists the packages under internal that the module's root package may import.
 var embedding = []string{"config", "disk", "faults", "memnet", "node", "nodeconfig"}

@@ -1,0 +1,57 @@
+package tiering
+
+import "time"
+
+// Status is what one broker says about tiered storage.
+type Status struct {
+	// Partitions are the tiered partitions that the broker leads, sorted by topic and number.
+	Partitions []PartitionStatus `json:"partitions"`
+	// Disks are its log directories that hold tiered replicas.
+	Disks []DiskStatus `json:"disks"`
+	// Cleanup says why the broker cannot delete the objects of deleted topics, or is nil.
+	Cleanup *Failure `json:"cleanup_failure,omitempty"`
+}
+
+// PartitionStatus describes a tiered partition, as its leader sees it.
+type PartitionStatus struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+
+	// The store has the offsets from Start up to TieredEnd, and the leader's disk those from LocalStart up to End.
+	Start      int64 `json:"start"`
+	TieredEnd  int64 `json:"tiered_end"`
+	LocalStart int64 `json:"local_start"`
+	End        int64 `json:"end"`
+
+	// LocalBytes are on the leader's disk, and RemoteBytes in the store. Some records are in both.
+	LocalBytes  int64 `json:"local_bytes"`
+	RemoteBytes int64 `json:"remote_bytes"`
+	// PendingBytes are not uploaded yet, and the oldest of them have waited since PendingSince.
+	PendingBytes int64     `json:"pending_bytes"`
+	PendingSince time.Time `json:"pending_since,omitzero"`
+
+	// Restoring says that the partition serves nobody until its leader has found out from the store where it ends.
+	Restoring bool `json:"restoring,omitempty"`
+	// Paused says that remote.log.copy.disable is set.
+	Paused bool `json:"paused,omitempty"`
+
+	// Upload says why the leader cannot upload, restore or delete, and Read why consumers get no uploaded records.
+	Upload *Failure `json:"upload_failure,omitempty"`
+	Read   *Failure `json:"read_failure,omitempty"`
+}
+
+// Failure is an error that has not passed yet.
+type Failure struct {
+	Since time.Time `json:"since"`
+	// Error is the latest one. It names the object.
+	Error string `json:"error"`
+}
+
+// DiskStatus says how long a log directory lasts.
+type DiskStatus struct {
+	Path string `json:"path"`
+	// RoomBytes is the free space, and what the replicas can delete because the store has it.
+	RoomBytes int64 `json:"room_bytes"`
+	// FullInMs is when that room is used up at the rate of the last minutes, or -1 if it does not shrink.
+	FullInMs int64 `json:"full_in_ms"`
+}
