@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 
 // ServiceHealth is the health of a service beside the node.
@@ -27,6 +28,8 @@ type Host struct {
 	Disk disk.FS
 	// Descriptors are the file descriptors that connections share with Disk's files; nil means no limit.
 	Descriptors *disk.Descriptors
+	// Store replaces the store that the configuration describes, if tiered storage is enabled. It may be nil.
+	Store objectstore.Store
 	// Now is the machine's clock; nil means time.Now. Tests of several nodes in one process set it to let their clocks differ.
 	Now func() time.Time
 	// Interceptor is called for each request before it is handled. It may be nil, which costs nothing.

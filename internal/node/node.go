@@ -16,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/process/logging"
 	"github.com/klamm/klamm/internal/process/stages"
+	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 
 // stopTimeout is how long a stopping node waits until the controller has moved its leaderships away.
@@ -30,6 +31,7 @@ type environment struct {
 	reg      prometheus.Registerer
 	identity *membership.Identity
 	cluster  *membership.Cluster
+	store    objectstore.Store // nil without tiered storage
 }
 
 // Node is a broker and a controller.
@@ -82,10 +84,14 @@ func New(cfg nodeconfig.Config, h Host, log *slog.Logger, reg prometheus.Registe
 	if err != nil {
 		return nil, err
 	}
+	store, err := openStore(&cfg, h)
+	if err != nil {
+		return nil, err
+	}
 	loggers := newLoggers(log.Handler())
 	e := environment{
 		cfg: &cfg, host: h, loggers: loggers, log: loggers.Logger("node"), reg: reg,
-		identity: identity, cluster: membership.NewCluster(&cfg),
+		identity: identity, cluster: membership.NewCluster(&cfg), store: store,
 	}
 	return &Node{environment: e, started: started, ready: make(chan struct{})}, nil
 }

@@ -20,6 +20,7 @@ func (n *Node) start(ctx context.Context) error {
 		n.openNetwork,
 		n.joinCluster,
 		n.build,
+		n.checkStore,
 		n.startMetadata,
 		n.startCoordinators,
 		n.listenForClients,

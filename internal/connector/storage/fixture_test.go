@@ -17,7 +17,7 @@ import (
 	"testing"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/connector/storage/s3"
+	"github.com/klamm/klamm/internal/storage/s3"
 )
 
 var orders = connect.TopicPartition{Topic: "orders"}

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/connector/storage/s3"
+	"github.com/klamm/klamm/internal/storage/s3"
 )
 
 const (
@@ -21,19 +21,6 @@ const (
 
 	roleProvider = "AwsAssumeRoleCredentialsProvider"
 )
-
-// providerSources has the classes of Java that are supported, with the only source of credentials that each reads, if it has one.
-var providerSources = map[string]s3.Source{
-	roleProvider:                              "",
-	"DefaultAWSCredentialsProviderChain":      "",
-	"DefaultCredentialsProvider":              "",
-	"EnvironmentVariableCredentialsProvider":  s3.Variables,
-	"WebIdentityTokenCredentialsProvider":     s3.WebIdentity,
-	"WebIdentityTokenFileCredentialsProvider": s3.WebIdentity,
-	"ProfileCredentialsProvider":              s3.Profile,
-	"ContainerCredentialsProvider":            s3.Container,
-	"InstanceProfileCredentialsProvider":      s3.Instance,
-}
 
 func credentialKeys() []connect.Key {
 	return []connect.Key{
@@ -51,7 +38,7 @@ func credentialKeys() []connect.Key {
 func providerName(class string) string { return class[strings.LastIndexByte(class, '.')+1:] }
 
 func checkProvider(class string) error {
-	if _, known := providerSources[providerName(class)]; !known {
+	if _, known := s3.SourceOf(class); !known && providerName(class) != roleProvider {
 		return errors.New("not supported: use " + roleProvider + ", set " + keyAccessKey + ", or give the worker credentials")
 	}
 	return nil
@@ -78,13 +65,8 @@ func validateCredentials(config connect.Config) error {
 func s3Credentials(
 	config connect.Config, getenv func(string) string, client *http.Client,
 ) func(context.Context) (s3.Credentials, error) {
-	chain := &s3.Chain{
-		Getenv: getenv,
-		Remote: newClient(&http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}),
-		Local:  newClient(&http.Transport{DisableKeepAlives: true}),
-		Region: config.String("s3.region"),
-		Only:   providerSources[providerName(config.String(keyProvider))],
-	}
+	chain := s3.NewChain(getenv, config.String("s3.region"))
+	chain.Only, _ = s3.SourceOf(config.String(keyProvider))
 
 	base := chain.Credentials
 	static := s3.Credentials{AccessKeyID: config.String(keyAccessKey), SecretAccessKey: config.String(keySecretKey)}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/connect/connecttls"
-	"github.com/klamm/klamm/internal/connector/storage/s3"
+	"github.com/klamm/klamm/internal/storage/s3"
 )
 
 // maxParts is S3's limit on the parts of an upload.
@@ -22,8 +22,8 @@ const maxParts = 10_000
 
 func s3Keys() []connect.Key {
 	return slices.Concat([]connect.Key{
-		{Name: "s3.bucket.name", Required: true, Importance: connect.High, Validate: checkHostPart, Doc: "The bucket."},
-		{Name: "s3.region", Default: "us-west-2", Required: true, Importance: connect.High, Validate: checkHostPart,
+		{Name: "s3.bucket.name", Required: true, Importance: connect.High, Validate: s3.CheckHostPart, Doc: "The bucket."},
+		{Name: "s3.region", Default: "us-west-2", Required: true, Importance: connect.High, Validate: s3.CheckHostPart,
 			Doc: "The bucket's region."},
 		{Name: keyStoreURL, Importance: connect.High, Validate: checkEndpoint, Doc: "The URL of a store other than AWS."},
 		formatKey(""),
@@ -48,15 +48,6 @@ func s3Keys() []connect.Key {
 		"s3.part.retries", "s3.retry.backoff.ms", "s3.wan.mode", "s3.http.send.expect.continue",
 		"s3.elastic.buffer.enable", "s3.elastic.buffer.init.capacity",
 	))
-}
-
-// checkHostPart checks a name that may become part of a host name.
-func checkHostPart(name string) error {
-	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
-	if strings.Trim(name, allowed) != "" || strings.HasPrefix(name, ".") {
-		return errors.New("expected only letters, digits, dots, hyphens and underscores")
-	}
-	return nil
 }
 
 func checkEndpoint(text string) error {

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/klamm/klamm/connect"
-	"github.com/klamm/klamm/internal/connector/storage/s3"
+	"github.com/klamm/klamm/internal/storage/s3"
 )
 
 func TestKeysThatWouldChangeTheDataAreRefusedByName(t *testing.T) {

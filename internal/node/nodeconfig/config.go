@@ -9,6 +9,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/sasl"
+	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 
 // The defaults of a node.
@@ -54,6 +55,8 @@ type Config struct {
 	LogDirs []string
 	// MetadataDir is the directory of the metadata log, which may be one of LogDirs.
 	MetadataDir string
+	// Store describes the store of tiered storage. It is nil if tiered storage is off, or no store is configured.
+	Store *objectstore.Options
 	// AdminListener is the address (host:port) of the admin listener, or empty for none.
 	AdminListener string
 	// AdminProtocol is its security protocol, empty for PLAINTEXT. With a SASL protocol, clients log in with HTTP's own means.

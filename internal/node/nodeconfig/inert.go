@@ -177,8 +177,6 @@ func inertKeys() []config.Key {
 			Doc: "The class path of remote.log.storage.manager.class.name.", NoEffect: noTiers},
 		{Name: "remote.log.storage.manager.impl.prefix", Scope: config.Broker, Kind: config.String, Default: "rsm.config.",
 			Doc: "The prefix of keys that are passed to remote.log.storage.manager.class.name.", NoEffect: noTiers},
-		{Name: "remote.log.storage.system.enable", Scope: config.Broker, Kind: config.Boolean, Default: "false",
-			Doc: "Whether tiered storage is enabled.", NoEffect: noTiers},
 		{Name: "sasl.client.callback.handler.class", Scope: config.Broker, Kind: config.Class, Null: true,
 			Doc: "A Java class that supplies the credentials of SASL clients.", NoEffect: noJava},
 		{Name: "sasl.kerberos.kinit.cmd", Scope: config.Broker, Kind: config.String, Default: "/usr/bin/kinit", Update: config.PerBroker,

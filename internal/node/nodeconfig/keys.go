@@ -19,6 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/security/sasl"
 	"github.com/klamm/klamm/internal/storage/commitlog"
+	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 
 // Keys returns all configuration keys: those that a package of Klamm obeys, and all others that Apache Kafka
@@ -41,6 +42,7 @@ func declaredKeys() [][]config.Key {
 		coordinator.ConfigKeys(),
 		delivery.ConfigKeys(),
 		group.ConfigKeys(),
+		objectstore.ConfigKeys(),
 		quorum.ConfigKeys(),
 		replica.ConfigKeys(),
 		sasl.ConfigKeys(),

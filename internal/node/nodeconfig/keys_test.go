@@ -112,6 +112,9 @@ func TestKeysAreThoseOfKafka(t *testing.T) {
 			if strings.HasPrefix(k.Name, "confluent.") || strings.HasPrefix(k.Name, "klamm.balancer.") { // Kafka has no balancer
 				continue
 			}
+			if strings.HasPrefix(k.Name, "rsm.config.") { // Kafka leaves these to a plugin
+				continue
+			}
 			if id := text + " " + k.Name; !seen[id] && differences()[id] == "" {
 				t.Errorf("%s is not Kafka's; list it with its reason", id)
 			}

@@ -63,6 +63,7 @@ func Read(s Source) (Config, error) {
 	r.logins(&cfg)
 	r.trust(&cfg)
 	r.directories(&cfg)
+	r.store(&cfg)
 	r.authorizer(&cfg)
 	r.ignoredSecurityKeys(&cfg)
 	if len(r.errs) > 0 {

@@ -17,6 +17,7 @@ import (
 func forEachStore(t *testing.T, test func(*testing.T, Store)) {
 	t.Run("memory", func(t *testing.T) { test(t, NewMemory()) })
 	t.Run("directory", func(t *testing.T) { test(t, NewDirectory(t.TempDir(), "")) })
+	t.Run("bucket", func(t *testing.T) { test(t, new(fakeS3).open(t)) })
 	t.Run("directory with prefix", func(t *testing.T) {
 		root := t.TempDir()
 		put(t, NewDirectory(root, ""), "tiers/other", "not ours")

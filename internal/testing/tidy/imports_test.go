@@ -78,7 +78,8 @@ var allowed = map[string][]string{
 	"storage/offheap":   {},
 	"storage/commitlog": {"config", "disk", "offheap", "record", "wal"},
 
-	"storage/objectstore": {"config", "disk"},
+	"storage/s3":          {},
+	"storage/objectstore": {"config", "disk", "s3"},
 
 	"cluster/controller": {"backoff", "config", "metadata", "quota", "scram", "security/team", "wire"},
 	"cluster/quorum":     {"commitlog", "config", "controller", "disk", "feed", "metadata", "record", "wire"},
@@ -112,7 +113,7 @@ var allowed = map[string][]string{
 
 	"node/nodeconfig": {
 		"acl", "api", "auth", "balancer", "bootstrap", "broker/group", "commitlog", "config", "controller", "coordinator",
-		"delivery", "jaas", "keystore", "metadata", "properties", "quorum", "replica", "sasl", "scram", "server",
+		"delivery", "jaas", "keystore", "metadata", "objectstore", "properties", "quorum", "replica", "sasl", "scram", "server",
 		"sharestate", "telemetry", "txn",
 	},
 	"node/membership": {
@@ -125,7 +126,7 @@ var allowed = map[string][]string{
 	},
 	"node": {
 		"acl", "admin", "api", "auth", "balancer", "broker/group", "commitlog", "config", "controller", "coordinator", "delivery",
-		"disk", "feed", "logging", "membership", "metadata", "nodeconfig", "peer", "quorum", "quota", "record",
+		"disk", "feed", "logging", "membership", "metadata", "nodeconfig", "objectstore", "peer", "quorum", "quota", "record",
 		"replica", "rpc", "sasl", "scram", "security/team", "server", "sharestate", "stages", "telemetry", "txn", "wire",
 	},
 
@@ -228,7 +229,7 @@ var allowed = map[string][]string{
 	"connector/httpclient":  {},
 	"connector/httpsink":    {"httpclient", "ledger", "unavailable"},
 	"connector/search":      {"httpclient", "ledger", "unavailable"},
-	"connector/storage":     {"unavailable"},
+	"connector/storage":     {"s3", "unavailable"},
 	"connector/mqtt":        {"ledger", "unavailable"},
 	"connector/rabbitmq":    {"ledger", "unavailable"},
 

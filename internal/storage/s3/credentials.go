@@ -66,6 +66,36 @@ const (
 	Instance    Source = "the instance's role"
 )
 
+// SourceOf returns the only source that a provider of AWS's SDK for Java reads, or "" if it reads all. The name of the
+// class may have its package.
+func SourceOf(class string) (only Source, known bool) {
+	switch class[strings.LastIndexByte(class, '.')+1:] {
+	case "DefaultAWSCredentialsProviderChain", "DefaultCredentialsProvider":
+		return "", true
+	case "EnvironmentVariableCredentialsProvider":
+		return Variables, true
+	case "WebIdentityTokenCredentialsProvider", "WebIdentityTokenFileCredentialsProvider":
+		return WebIdentity, true
+	case "ProfileCredentialsProvider":
+		return Profile, true
+	case "ContainerCredentialsProvider":
+		return Container, true
+	case "InstanceProfileCredentialsProvider":
+		return Instance, true
+	}
+	return "", false
+}
+
+// NewChain returns a chain of all sources, which keeps no connection open.
+func NewChain(getenv func(string) string, region string) *Chain {
+	return &Chain{
+		Getenv: getenv,
+		Remote: NewHTTPClient(&http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}),
+		Local:  NewHTTPClient(&http.Transport{DisableKeepAlives: true}),
+		Region: region,
+	}
+}
+
 // Credentials returns current credentials. It may be called concurrently.
 func (c *Chain) Credentials(ctx context.Context) (Credentials, error) {
 	found, err := c.cache.get(ctx, c.lookUp)

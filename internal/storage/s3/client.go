@@ -14,13 +14,14 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
-// Options says which bucket a client uses, and how. Only the last three fields are optional.
+// Options says which bucket a client uses, and how. The fields from ACL on are optional.
 type Options struct {
 	// Endpoint has the scheme and the host of the store.
 	Endpoint url.URL
@@ -38,6 +39,10 @@ type Options struct {
 	ACL string
 	// Encryption is AES256 or aws:kms, and KMSKeyID the key for the latter.
 	Encryption, KMSKeyID string
+	// StorageClass is the storage class of new objects, such as STANDARD_IA.
+	StorageClass string
+	// OnlyMD5 keeps [Client.Put] from trying a cheaper checksum.
+	OnlyMD5 bool
 }
 
 // Endpoint returns the URL of an AWS service, such as s3, in a region.
@@ -48,11 +53,21 @@ func Endpoint(service, region string) string {
 	return "https://" + service + "." + region + ".amazonaws.com"
 }
 
+// CheckHostPart checks a name that may become part of a host name.
+func CheckHostPart(name string) error {
+	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
+	if strings.Trim(name, allowed) != "" || strings.HasPrefix(name, ".") {
+		return errors.New("expected only letters, digits, dots, hyphens and underscores")
+	}
+	return nil
+}
+
 // Client works on one bucket. Its methods may run concurrently. ETags have their quotes, as in HTTP.
 type Client struct {
 	core          *minio.Core
 	bucket        string
 	objectHeaders map[string]string
+	onlyMD5       atomic.Bool // the store refuses or ignores CRC32C
 }
 
 // New returns a client. It sends no request.
@@ -84,9 +99,12 @@ func New(o Options) (*Client, error) {
 		"X-Amz-Acl":                                   o.ACL,
 		"X-Amz-Server-Side-Encryption":                o.Encryption,
 		"X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id": o.KMSKeyID,
+		"X-Amz-Storage-Class":                         o.StorageClass,
 	}
 	maps.DeleteFunc(headers, func(_, value string) bool { return value == "" })
-	return &Client{core: core, bucket: o.Bucket, objectHeaders: headers}, nil
+	c := &Client{core: core, bucket: o.Bucket, objectHeaders: headers}
+	c.onlyMD5.Store(o.OnlyMD5)
+	return c, nil
 }
 
 // Get returns an object and its ETag.

@@ -12,6 +12,14 @@ import (
 // maxResponseBytes limits a response, and so an object that is read.
 const maxResponseBytes = 256 << 20
 
+// NewHTTPClient returns a client that follows no redirect. Only a request's context limits its time.
+func NewHTTPClient(transport http.RoundTripper) *http.Client {
+	return &http.Client{
+		Transport:     transport,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+}
+
 // transport addresses and signs the requests of minio-go. Left to itself, the library replaces a host of AWS with one from its
 // table, which is us-east-1 for every region that is newer than the table. A signature covers the host, so it has to come second.
 type transport struct {
@@ -38,7 +46,7 @@ func (t transport) RoundTrip(q *http.Request) (*http.Response, error) {
 	q = q.Clone(q.Context())
 	q.URL.Host = t.host
 	q.Host = t.host
-	q.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD") // the signature covers Content-MD5 instead
+	q.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD") // the signature covers the checksum instead
 	response, err := t.http.Do(signer.SignV4(*q, key.AccessKeyID, key.SecretAccessKey, key.SessionToken, t.region))
 	if err != nil {
 		return nil, sendError{outage{err}}

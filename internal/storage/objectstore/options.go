@@ -1,0 +1,236 @@
+package objectstore
+
+import (
+	"errors"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/klamm/klamm/internal/storage/s3"
+)
+
+const (
+	// DefaultCacheBytes is the size of a broker's cache if the configuration gives none that applies.
+	DefaultCacheBytes = 128 << 20
+	// maxPrefixBytes and maxKeyBytes add up to S3's limit.
+	maxPrefixBytes = 256
+)
+
+// Options describes a store: a directory if Root is set, and otherwise a bucket.
+type Options struct {
+	// Prefix is put before every key as it is. It usually ends with a slash.
+	Prefix string
+	// CacheBytes is for the store's readers: how much they may keep in memory.
+	CacheBytes int64
+	// Root is the directory.
+	Root string
+
+	// Bucket and Region are required for S3.
+	Bucket, Region string
+	// Endpoint is the URL of a store other than AWS.
+	Endpoint string
+	// PathStyle names the bucket in the path, and not in the host.
+	PathStyle bool
+	// StorageClass is the class of new objects; empty means the bucket's.
+	StorageClass string
+	// OnlyMD5 keeps uploads from trying CRC32C.
+	OnlyMD5 bool
+	// SkipCertificateCheck accepts any certificate.
+	SkipCertificateCheck bool
+	// Credentials sign requests. If they are empty, the process's own are looked up.
+	Credentials s3.Credentials
+	// CredentialSource limits that lookup to one source, unless it is empty.
+	CredentialSource s3.Source
+}
+
+// Open returns the store that o describes. It touches neither the network nor a disk.
+func Open(o Options) (Store, error) {
+	if o.Root != "" {
+		return NewDirectory(o.Root, o.Prefix), nil
+	}
+	b, err := openBucket(o)
+	if err != nil {
+		return nil, err
+	}
+	return b, nil
+}
+
+// Objection says what is wrong with the value of a key.
+type Objection struct {
+	// Key is the key's name.
+	Key string
+	// Reason and Remedy are lower-case phrases.
+	Reason, Remedy string
+	// Severity says what follows.
+	Severity Severity
+}
+
+// Severity says what follows from an [Objection].
+type Severity int
+
+// The severities.
+const (
+	Invalid Severity = iota // the configuration is refused
+	NoStore                 // the keys describe no store that Klamm supports
+	Warning                 // the store works
+)
+
+// ReadOptions returns the options in a configuration, or nil if tiered storage is off or an objection is more than a
+// warning. value returns the value of a key, or its default.
+func ReadOptions(value func(key string) string) (*Options, []Objection) {
+	r := optionReader{value: value}
+	if !r.isTrue(KeyEnable) {
+		return nil, nil
+	}
+
+	o := &Options{Prefix: value(keyPrefix), CacheBytes: r.cacheBytes()}
+	r.checkObjects(o.Prefix)
+	switch backend := r.backend(); backend {
+	case "FileSystemStorage":
+		o.Root = r.required(KeyRoot, "name a directory")
+	case "S3Storage":
+		r.readBucket(o)
+		r.readCredentials(o)
+	case "":
+		r.object(NoStore, KeyEnable, "no store is configured", "set "+keyBucket+" or "+KeyRoot)
+	default:
+		r.object(NoStore, keyBackend, backend+" is not supported", "use a store that speaks S3, or a directory")
+	}
+
+	for _, objection := range r.objections {
+		if objection.Severity != Warning {
+			return nil, r.objections
+		}
+	}
+	return o, r.objections
+}
+
+type optionReader struct {
+	value      func(string) string
+	objections []Objection
+}
+
+func (r *optionReader) object(severity Severity, key, reason, remedy string) {
+	r.objections = append(r.objections, Objection{Key: key, Reason: reason, Remedy: remedy, Severity: severity})
+}
+
+func (r *optionReader) isTrue(key string) bool { return strings.EqualFold(r.value(key), "true") }
+
+func (r *optionReader) required(key, remedy string) string {
+	if r.value(key) == "" {
+		r.object(Invalid, key, "the store needs it", remedy)
+	}
+	return r.value(key)
+}
+
+// backend returns the name of Aiven's class for the store, without its package, or "" if there is none.
+func (r *optionReader) backend() string {
+	class := r.value(keyBackend)
+	switch {
+	case class != "":
+		return class[strings.LastIndexByte(class, '.')+1:]
+	case r.value(keyBucket) != "" && r.value(KeyRoot) != "":
+		r.object(Invalid, KeyRoot, keyBucket+" is set too", "remove one of the two")
+		return "S3Storage"
+	case r.value(KeyRoot) != "":
+		return "FileSystemStorage"
+	case r.value(keyBucket) != "":
+		return "S3Storage"
+	}
+	return ""
+}
+
+func (r *optionReader) cacheBytes() int64 {
+	size, err := strconv.ParseInt(r.value(keyCacheSize), 10, 64)
+	switch {
+	case err != nil: // the key's type refuses it
+	case strings.HasSuffix(r.value(keyCacheClass), "DiskChunkCache"):
+		r.object(Warning, keyCacheClass, "the cache is in memory, so it has 128 MiB whatever "+keyCacheSize+" says",
+			"remove this key to choose its size")
+	case size <= 0:
+		r.object(Warning, keyCacheSize, "the cache needs a limit, so it has 128 MiB", "write a number of bytes")
+	default:
+		return size
+	}
+	return DefaultCacheBytes
+}
+
+// checkObjects checks the keys that say how objects are named and written.
+func (r *optionReader) checkObjects(prefix string) {
+	if r.isTrue(keyEncryption) {
+		r.object(Invalid, keyEncryption, "Klamm does not encrypt objects",
+			"turn on the bucket's own encryption, and remove this key")
+	}
+	if !strings.EqualFold(r.value(keyFormat), "kafka") {
+		r.object(Invalid, keyFormat, "objects hold record batches only", "remove this key")
+	}
+
+	err := checkPrefix(prefix)
+	if len(prefix) > maxPrefixBytes {
+		err = errors.New("it is longer than 256 bytes")
+	}
+	if err != nil {
+		r.object(Invalid, keyPrefix, err.Error(), "write a path such as klamm/prod/")
+	}
+}
+
+func (r *optionReader) readBucket(o *Options) {
+	o.Bucket = r.required(keyBucket, "name the bucket")
+	o.Region = r.required(keyRegion, "name the bucket's region, or us-east-1 for a store without regions")
+	for _, key := range []string{keyBucket, keyRegion} {
+		if err := s3.CheckHostPart(r.value(key)); err != nil {
+			r.object(Invalid, key, err.Error(), "write the name alone")
+		}
+	}
+
+	o.Endpoint = r.value(keyEndpoint)
+	if o.Endpoint != "" && !isEndpoint(o.Endpoint) {
+		r.object(Invalid, keyEndpoint, "it is not the URL of a host", "write https://HOST:PORT, and nothing else")
+	}
+	o.PathStyle = r.isTrue(keyPathStyle)
+	if r.value(keyPathStyle) == "" { // AWS's certificate does not cover a name with a period
+		o.PathStyle = o.Endpoint != "" || strings.Contains(o.Bucket, ".")
+	}
+
+	o.StorageClass = r.value(keyStorageClass)
+	if o.StorageClass == "GLACIER" || o.StorageClass == "DEEP_ARCHIVE" {
+		r.object(Invalid, keyStorageClass, "consumers could not read such objects", "use STANDARD_IA or GLACIER_IR")
+	}
+	o.OnlyMD5 = r.isTrue(keyOnlyMD5)
+	o.SkipCertificateCheck = !r.isTrue(keyCertificate)
+	if o.SkipCertificateCheck {
+		r.object(Warning, keyCertificate, "anyone on the network can pose as the store",
+			"name its authority's certificate in the variable SSL_CERT_FILE instead")
+	}
+}
+
+func (r *optionReader) readCredentials(o *Options) {
+	o.Credentials = s3.Credentials{
+		AccessKeyID:     r.value(keyAccessKey),
+		SecretAccessKey: r.value(keySecretKey),
+		SessionToken:    r.value(keySessionToken),
+	}
+	if (o.Credentials.AccessKeyID == "") != (o.Credentials.SecretAccessKey == "") {
+		r.object(Invalid, keySecretKey, "it belongs with "+keyAccessKey, "set both or neither")
+	}
+	if r.value(keyFile) != "" {
+		r.object(Invalid, keyFile, "it is not supported",
+			"set "+keyAccessKey+" and "+keySecretKey+" with a config provider, or give the server a role")
+	}
+
+	class := r.value(keyProvider)
+	source, known := s3.SourceOf(class)
+	if class != "" && !known {
+		r.object(Invalid, keyProvider, "this provider is not supported",
+			"set "+keyAccessKey+" and "+keySecretKey+", or give the server a role")
+	}
+	o.CredentialSource = source
+}
+
+func isEndpoint(text string) bool {
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
+		return false
+	}
+	return u.Host != "" && u.User == nil && strings.Trim(u.Path, "/") == "" && u.RawQuery == ""
+}
