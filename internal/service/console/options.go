@@ -3,13 +3,11 @@ package console
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/service"
 )
 
@@ -44,49 +42,38 @@ type Options struct {
 
 // ParseOptions reads the properties of a console. Errors put prefix before a key.
 func ParseOptions(properties map[string]string, prefix string) (Options, error) {
-	o := Options{Client: map[string]string{}, Registry: map[string]string{}}
-	o.HTTP = service.HTTPOptions{HTTP2: true, SSL: map[string]string{}, Login: map[string]string{}}
+	o := Options{HTTP: service.HTTPOptions{HTTP2: true}}
 	o.HTTP.Listeners, _ = service.ParseListeners(DefaultURL)
-	var errs []error
-	for _, key := range slices.Sorted(maps.Keys(properties)) {
-		if err := o.set(key, strings.TrimSpace(properties[key])); err != nil {
-			errs = append(errs, fmt.Errorf("%s%s: %w", prefix, key, err))
-		}
+
+	shared := service.SharedOptions{
+		Command:  "console",
+		Title:    "the console",
+		HTTP:     &o.HTTP,
+		Client:   &o.Client,
+		Registry: &o.Registry,
 	}
-	return o, errors.Join(errs...)
+	err := shared.Parse(properties, prefix, o.set)
+	return o, err
 }
 
 func (o *Options) set(key, value string) (err error) {
-	registryKey, isRegistry := client.RegistryProperty(key)
-	switch {
-	case key == "listeners":
-		o.HTTP.Listeners, err = service.ParseListeners(value)
-	case key == KeyConnectURL:
+	switch key {
+	case KeyConnectURL:
 		o.ConnectURL, err = parseServiceURL(value)
-	case key == KeySQLURL:
+	case KeySQLURL:
 		o.SQLURL, err = parseServiceURL(value)
-	case key == KeyName:
+	case KeyName:
 		o.Name = value
-	case key == KeyColour:
+	case KeyColour:
 		if o.Colour = value; !slices.Contains([]string{"", "red", "yellow", "green", "blue"}, value) {
 			return fmt.Errorf("%q is not red, yellow, green or blue", value)
 		}
-	case key == KeyReadOnly:
+	case KeyReadOnly:
 		if o.ReadOnly, err = strconv.ParseBool(value); err != nil {
 			return fmt.Errorf("%q is not true or false", value)
 		}
-	case isRegistry:
-		o.Registry[registryKey] = value
-	case strings.HasPrefix(key, "listeners.https."):
-		o.HTTP.SSL[strings.TrimPrefix(key, "listeners.https.")] = value
-	case strings.HasPrefix(key, "login."):
-		o.HTTP.Login[strings.TrimPrefix(key, "login.")] = value
-		return client.CheckProperty(strings.TrimPrefix(key, "login."))
-	case client.KnownProperty(key):
-		o.Client[key] = value
 	default:
-		// A misspelled read.only must not leave the console writable.
-		return errors.New("the console has no such key; klamm console serve --help lists them")
+		return service.ErrNotOwnKey
 	}
 	return err
 }

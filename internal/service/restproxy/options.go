@@ -3,7 +3,6 @@ package restproxy
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"net/url"
 	"slices"
 	"strconv"
@@ -45,49 +44,34 @@ type Options struct {
 
 // ParseOptions reads the properties of a REST proxy. Errors put prefix before a key.
 func ParseOptions(properties map[string]string, prefix string) (Options, error) {
-	o := Options{
-		HTTP:            service.HTTPOptions{SSL: map[string]string{}, Login: map[string]string{}},
-		Client:          map[string]string{},
-		Registry:        map[string]string{},
-		InstanceTimeout: defaultInstanceTimeout,
-	}
+	o := Options{InstanceTimeout: defaultInstanceTimeout}
 	o.HTTP.Listeners, _ = service.ParseListeners(DefaultURL)
 
-	var errs []error
-	for _, key := range slices.Sorted(maps.Keys(properties)) {
-		if err := o.set(key, strings.TrimSpace(properties[key])); err != nil {
-			errs = append(errs, fmt.Errorf("%s%s: %w", prefix, key, err))
-		}
+	shared := service.SharedOptions{
+		Command:  "rest",
+		Title:    "the REST proxy",
+		HTTP:     &o.HTTP,
+		Client:   &o.Client,
+		Registry: &o.Registry,
 	}
-	return o, errors.Join(errs...)
+	err := shared.Parse(properties, prefix, o.set)
+	return o, err
 }
 
 func (o *Options) set(key, value string) (err error) {
-	registryKey, isRegistry := client.RegistryProperty(key)
-	switch {
-	case key == "listeners":
-		o.HTTP.Listeners, err = service.ParseListeners(value)
-	case key == keyOrigins:
+	switch key {
+	case keyOrigins:
 		o.Origins, err = parseOrigins(value)
-	case key == keyAdvertised:
+	case keyAdvertised:
 		o.AdvertisedURL, err = parseAdvertisedURL(value)
-	case key == keyInstanceTimeout:
+	case keyInstanceTimeout:
 		ms, err := strconv.ParseInt(value, 10, 32)
 		if err != nil || ms < 1 {
 			return fmt.Errorf("%q is not a number of milliseconds; write 300000", value)
 		}
 		o.InstanceTimeout = time.Duration(ms) * time.Millisecond
-	case isRegistry:
-		o.Registry[registryKey] = value
-	case strings.HasPrefix(key, "listeners.https."):
-		o.HTTP.SSL[strings.TrimPrefix(key, "listeners.https.")] = value
-	case strings.HasPrefix(key, "login."):
-		o.HTTP.Login[strings.TrimPrefix(key, "login.")] = value
-		return client.CheckProperty(strings.TrimPrefix(key, "login."))
-	case client.KnownProperty(key):
-		o.Client[key] = value
 	default:
-		return errors.New("the REST proxy has no such key; klamm rest serve --help lists them")
+		return service.ErrNotOwnKey
 	}
 	return err
 }

@@ -2,12 +2,8 @@ package scheduler
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/protocol/config"
@@ -53,42 +49,22 @@ func Keys() []service.Key {
 
 // ParseOptions reads the properties of a scheduler. Errors put prefix before a key.
 func ParseOptions(properties map[string]string, prefix string) (Options, error) {
-	o := Options{
-		HTTP:       service.HTTPOptions{SSL: map[string]string{}, Login: map[string]string{}},
-		Client:     map[string]string{},
-		MaxPending: defaultMaxPending,
-	}
-
-	var errs []error
-	for _, key := range slices.Sorted(maps.Keys(properties)) {
-		if err := o.set(key, strings.TrimSpace(properties[key])); err != nil {
-			errs = append(errs, fmt.Errorf("%s%s: %w", prefix, key, err))
-		}
-	}
-
-	return o, errors.Join(errs...)
+	o := Options{MaxPending: defaultMaxPending}
+	shared := service.SharedOptions{Command: "scheduler", Title: "the scheduler", HTTP: &o.HTTP, Client: &o.Client}
+	err := shared.Parse(properties, prefix, o.set)
+	return o, err
 }
 
 func (o *Options) set(key, value string) (err error) {
 	switch {
 	case key == keyMaxPending:
-		if o.MaxPending, err = strconv.ParseInt(value, 10, 64); err != nil || o.MaxPending < 1 {
+		o.MaxPending, err = strconv.ParseInt(value, 10, 64)
+		if err != nil || o.MaxPending < 1 {
 			return fmt.Errorf("%q is not a positive number", value)
 		}
-	case key == "listeners":
-		if value != "" {
-			o.HTTP.Listeners, err = service.ParseListeners(value)
-		}
-	case strings.HasPrefix(key, "listeners.https."):
-		o.HTTP.SSL[strings.TrimPrefix(key, "listeners.https.")] = value
-	case strings.HasPrefix(key, "login."):
-		o.HTTP.Login[strings.TrimPrefix(key, "login.")] = value
-		return client.CheckProperty(strings.TrimPrefix(key, "login."))
-	case client.KnownProperty(key):
-		o.Client[key] = value
+	case key == "listeners" && value == "": // a scheduler needs none
 	default:
-		return errors.New("the scheduler has no such key; klamm scheduler serve --help lists them")
+		return service.ErrNotOwnKey
 	}
-
-	return err
+	return nil
 }
