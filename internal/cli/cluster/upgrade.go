@@ -26,29 +26,16 @@ func upgrade(a *app.App) *cobra.Command {
 			"klamm cluster downgrade has lowered the levels again. The command fails if some nodes run an older\n" +
 			"release than others. It installs nothing, and leaves kraft.version as it is.",
 	}
-	form := app.OutputFlag(c)
-	dry := app.DryRunFlag(c)
-	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, _ []string) error {
-		all, err := features.Describe(ctx, cl)
-		if err != nil {
-			return err
-		}
-
-		changes := features.Upgrade(all)
-		if err := changeLevels(ctx, a, cl, form, changes, dry); err != nil {
-			return err
-		}
-
+	return changingLevels(a, c, features.Upgrade, func(all []features.Feature, changes []features.Change, dry bool) error {
 		tooOld := checkReleases(all)
 		if len(changes) > 0 {
-			a.Say("%s %s", app.Verb(*dry, "raised", "would raise"), humanize.Count(len(changes), "feature level"))
+			a.Say("%s %s", app.Verb(dry, "raised", "would raise"), humanize.Count(len(changes), "feature level"))
 			sayConsequences(a, changes)
 		} else if tooOld == nil {
 			a.Say("nothing to raise: the feature levels are the highest that the nodes support")
 		}
 		return tooOld
 	})
-	return c
 }
 
 // downgrade returns klamm cluster downgrade.
@@ -60,6 +47,27 @@ func downgrade(a *app.App) *cobra.Command {
 			"cluster again. What depends on them stops, such as the balancer. Partitions stay where they are,\n" +
 			"and running moves finish. klamm cluster upgrade raises the levels again.",
 	}
+	return changingLevels(a, c, features.Downgrade, func(_ []features.Feature, changes []features.Change, dry bool) error {
+		levels := humanize.Count(len(changes), "feature level")
+		switch {
+		case len(changes) == 0:
+			a.Say("nothing to lower: none of Klamm's own features is on")
+		case dry:
+			a.Say("would lower %s", levels)
+		default:
+			a.Say("lowered %s; you can now install release 0.4, on one node at a time", levels)
+		}
+		return nil
+	})
+}
+
+// changingLevels lets c make the changes that plan returns, or only validate them in a dry run. It prints them, and
+// then calls conclude.
+func changingLevels(
+	a *app.App, c *cobra.Command,
+	plan func([]features.Feature) []features.Change,
+	conclude func(all []features.Feature, changes []features.Change, dry bool) error,
+) *cobra.Command {
 	form := app.OutputFlag(c)
 	dry := app.DryRunFlag(c)
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, _ []string) error {
@@ -68,36 +76,24 @@ func downgrade(a *app.App) *cobra.Command {
 			return err
 		}
 
-		changes := features.Downgrade(all)
-		if err := changeLevels(ctx, a, cl, form, changes, dry); err != nil {
+		changes := plan(all)
+		change := features.Apply
+		if *dry {
+			change = features.Validate
+		}
+		if err := change(ctx, cl, changes); err != nil {
 			return err
 		}
 
-		levels := humanize.Count(len(changes), "feature level")
-		switch {
-		case len(changes) == 0:
-			a.Say("nothing to lower: none of Klamm's own features is on")
-		case *dry:
-			a.Say("would lower %s", levels)
-		default:
-			a.Say("lowered %s; you can now install release 0.4, on one node at a time", levels)
+		if err := printChanges(a, form, changes); err != nil {
+			return err
 		}
-		return nil
+		return conclude(all, changes, *dry)
 	})
 	return c
 }
 
-// changeLevels makes the changes, or only validates them in a dry run, and prints them.
-func changeLevels(ctx context.Context, a *app.App, cl *client.Client, form *app.Form, changes []features.Change,
-	dry *bool) error {
-	change := features.Apply
-	if *dry {
-		change = features.Validate
-	}
-	if err := change(ctx, cl, changes); err != nil {
-		return err
-	}
-
+func printChanges(a *app.App, form *app.Form, changes []features.Change) error {
 	if len(changes) == 0 && form.Human() {
 		return nil
 	}
