@@ -149,13 +149,16 @@ func moveTwentyMegabytes(t *testing.T, answer wire.ReportLoadResponse, byClient 
 
 	began := time.Now()
 	if byClient {
-		_, err := c.ask(1, &wire.AlterPartitionReassignmentsRequest{Topics: []wire.AlterPartitionReassignmentsRequestReassignableTopic{{
-			Name: "t", Partitions: []wire.AlterPartitionReassignmentsRequestReassignablePartition{{Replicas: []int32{1, 3}}},
-		}}})
+		topics := []wire.AlterPartitionReassignmentsRequestReassignableTopic{{
+			Name:       "t",
+			Partitions: []wire.AlterPartitionReassignmentsRequestReassignablePartition{{Replicas: []int32{1, 3}}},
+		}}
+		_, err := c.ask(1, &wire.AlterPartitionReassignmentsRequest{Topics: topics})
 		must(t, err)
 	} else {
 		epoch := c.Image().Topic("t").Partitions[0].PartitionEpoch
-		must(t, c.decide(controller.Balance([]controller.Order{{Topic: id(1), PartitionEpoch: epoch, Replicas: []int32{1, 3}}})))
+		order := controller.Order{Topic: id(1), PartitionEpoch: epoch, Replicas: []int32{1, 3}}
+		must(t, c.decide(controller.Balance([]controller.Order{order})))
 	}
 
 	for synctest.Wait(); c.Image().Topic("t").Partitions[0].Moving() && time.Since(began) < time.Minute; {
@@ -173,7 +176,8 @@ func TestAThrottledReplicaIsFetchedApartUntilItIsInSync(t *testing.T) {
 		c.reportTo(wire.ReportLoadResponse{IntervalMs: 1000, SendRate: 1_000_000, ReceiveRate: 1_000_000})
 
 		epoch := c.Image().Topic("moved").Partitions[0].PartitionEpoch
-		must(t, c.decide(controller.Balance([]controller.Order{{Topic: id(1), PartitionEpoch: epoch, Replicas: []int32{1, 3}}})))
+		order := controller.Order{Topic: id(1), PartitionEpoch: epoch, Replicas: []int32{1, 3}}
+		must(t, c.decide(controller.Balance([]controller.Order{order})))
 		synctest.Wait()
 
 		target := c.brokers[3]
@@ -199,7 +203,8 @@ func TestTheBalancerMovesAReplicaToAnotherDirectoryAtItsPace(t *testing.T) {
 		b := c.reportTo(wire.ReportLoadResponse{IntervalMs: 1000, SendRate: 1, ReceiveRate: 1_000_000,
 			Moves: []wire.ReportLoadResponseMove{move}})
 		time.Sleep(4 * time.Second)
-		if r := b.latest(1); r.Directory != 0 || r.FutureDirectory != 1 || r.FutureBytes == 0 || r.FutureBytes > 7_000_000 {
+		r := b.latest(1)
+		if r.Directory != 0 || r.FutureDirectory != 1 || r.FutureBytes == 0 || r.FutureBytes > 7_000_000 {
 			t.Errorf("after four seconds, the broker reports %+v", r)
 		}
 

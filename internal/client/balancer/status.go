@@ -32,6 +32,20 @@ type Status struct {
 
 // Describe returns the balancer's status. A cluster without a balancer is no error.
 func Describe(ctx context.Context, cl *client.Client) (*Status, error) {
+	reported, err := Report(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	if reported == nil {
+		status := NewStatus(balancing.Status{State: balancing.Off, Reason: Unsupported().Why, Controller: -1})
+		status.Supported = false
+		return status, nil
+	}
+	return NewStatus(*reported), nil
+}
+
+// Report returns the status as the controller reports it, or nil if the cluster has no balancer.
+func Report(ctx context.Context, cl kmsg.Requestor) (*balancing.Status, error) {
 	request := kmsg.NewPtrListPartitionReassignmentsRequest()
 	request.Topics = []kmsg.ListPartitionReassignmentsRequestTopic{} // not nil, which would ask for all
 	request.UnknownTags.Set(balancing.StatusTag, nil)
@@ -47,16 +61,14 @@ func Describe(ctx context.Context, cl *client.Client) (*Status, error) {
 		}
 	})
 	if encoded == nil {
-		status := NewStatus(balancing.Status{State: balancing.Off, Reason: Unsupported().Why, Controller: -1})
-		status.Supported = false
-		return status, nil
+		return nil, nil
 	}
 
-	var reported balancing.Status
-	if err := json.Unmarshal(encoded, &reported); err != nil {
+	reported := new(balancing.Status)
+	if err := json.Unmarshal(encoded, reported); err != nil {
 		return nil, failure.Wrap(err, "could not read the balancer's status")
 	}
-	return NewStatus(reported), nil
+	return reported, nil
 }
 
 // NewStatus completes what a controller has reported.

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -12,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/client/balancer"
 	"github.com/klamm/klamm/internal/protocol/balancing"
 )
 
@@ -93,19 +93,18 @@ func (r *run) askAnyNode(q kmsg.Request) (kmsg.Response, error) {
 	return brokers[rand.IntN(len(brokers))].Request(ctx, q)
 }
 
-func (r *run) balancerStatus() (*balancing.Status, error) {
-	q := kmsg.NewPtrListPartitionReassignmentsRequest()
-	q.UnknownTags.Set(balancing.StatusTag, nil)
-	a, err := r.askAnyNode(q)
-	if err != nil {
-		return nil, err
-	}
+// anyNode sends each request with askAnyNode, which has its own deadline.
+type anyNode struct{ *run }
 
-	status := new(balancing.Status)
-	err = errors.New("the response has no status")
-	a.(*kmsg.ListPartitionReassignmentsResponse).UnknownTags.Each(func(_ uint32, text []byte) {
-		err = json.Unmarshal(text, status)
-	})
+func (a anyNode) Request(_ context.Context, q kmsg.Request) (kmsg.Response, error) {
+	return a.askAnyNode(q)
+}
+
+func (r *run) balancerStatus() (*balancing.Status, error) {
+	status, err := balancer.Report(context.Background(), anyNode{r})
+	if status == nil && err == nil {
+		return nil, errors.New("the response has no status")
+	}
 	return status, err
 }
 

@@ -78,7 +78,9 @@ func TestNobodyWaitsForAFetchThatIsHeld(t *testing.T) {
 			return deleted.Error()
 		},
 	} {
-		idleCluster(t, 3, func(t *testing.T, r *run, _ *meter) { within(t, limit, what, func() error { return do(r) }) })
+		idleCluster(t, 3, func(t *testing.T, r *run, _ *meter) {
+			within(t, limit, what, func() error { return do(r) })
+		})
 	}
 }
 
@@ -90,7 +92,8 @@ func TestAnIdleLeaderSaysThatAnOffsetIsOutOfRange(t *testing.T) {
 			asked := kmsg.NewFetchRequestTopicPartition()
 			asked.Partition, asked.FetchOffset = p.Partition, 99
 			q := kmsg.NewPtrFetchRequest()
-			q.Topics = []kmsg.FetchRequestTopic{{TopicID: r.load.id, Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
+			partitions := []kmsg.FetchRequestTopicPartition{asked}
+			q.Topics = []kmsg.FetchRequestTopic{{TopicID: r.load.id, Partitions: partitions}}
 
 			a, err := q.RequestWith(t.Context(), cl.Broker(int(p.Leader)))
 			if err == nil {
@@ -169,7 +172,8 @@ func TestAnIdleControllerMayStallForAlmostAnElectionTimeout(t *testing.T) {
 	idleCluster(t, 3, func(t *testing.T, r *run, _ *meter) {
 		m := r.controller()
 		for range 20 {
-			time.Sleep(3*time.Second + time.Until(time.Now().Truncate(time.Second).Add(490*time.Millisecond))) // a heartbeat is due
+			heartbeatDue := time.Now().Truncate(time.Second).Add(490 * time.Millisecond)
+			time.Sleep(3*time.Second + time.Until(heartbeatDue))
 			r.c.Net.Pause(m.Name, true)
 			time.Sleep(850 * time.Millisecond)
 			r.c.Net.Pause(m.Name, false)

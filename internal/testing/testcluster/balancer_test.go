@@ -2,7 +2,6 @@ package testcluster_test
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/klamm/klamm/internal/client/balancer"
 	"github.com/klamm/klamm/internal/protocol/balancing"
 	"github.com/klamm/klamm/internal/testing/testcluster"
 )
@@ -21,16 +21,8 @@ func balancerStatus(t *testing.T, c *testcluster.Cluster, what string, holds fun
 	t.Helper()
 	cl := c.Client(t)
 	c.Until(t, what, func(ctx context.Context) bool {
-		q := kmsg.NewPtrListPartitionReassignmentsRequest()
-		q.UnknownTags.Set(balancing.StatusTag, nil)
-		a, err := q.RequestWith(ctx, cl)
-		if err != nil {
-			return false
-		}
-
-		var status balancing.Status
-		a.UnknownTags.Each(func(_ uint32, text []byte) { err = json.Unmarshal(text, &status) })
-		return err == nil && holds(&status)
+		status, err := balancer.Report(ctx, cl)
+		return err == nil && status != nil && holds(status)
 	})
 }
 
