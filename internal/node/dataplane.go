@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/klamm/klamm/internal/broker/api"
+	"github.com/klamm/klamm/internal/broker/backup"
 	"github.com/klamm/klamm/internal/broker/coordinator"
 	"github.com/klamm/klamm/internal/broker/delivery"
 	"github.com/klamm/klamm/internal/broker/group"
@@ -39,6 +40,7 @@ type dataPlane struct {
 	delivery     *delivery.Set
 	telemetry    *telemetry.Manager
 	teams        *teams
+	backup       *backup.Engine // nil without a store
 }
 
 // newDataPlane creates the engines. epoch returns the epoch of the broker's registration.
@@ -72,6 +74,7 @@ func newDataPlane(e environment, dirs []*commitlog.Dir, peers *peer.Client, epoc
 		MaxBytes: int(cfg.Int("telemetry.max.bytes")), Always: cfg.Value(telemetry.KeyOffer) == telemetry.OfferAlways,
 		Logger: e.loggers.Logger("telemetry"), Registerer: e.reg,
 	})
+	p.backup = newBackup(e, p)
 	p.teams = newTeams(cfg.NodeID, p.replicas, e.log)
 	e.reg.MustRegister(newTeamMetrics(p.teams))
 	return p, nil

@@ -20,12 +20,12 @@ func (n *Node) start(ctx context.Context) error {
 		n.openNetwork,
 		n.joinCluster,
 		n.build,
-		n.checkStore,
 		n.startMetadata,
 		n.startCoordinators,
 		n.listenForClients,
 		n.registerBroker,
 		n.registerController,
+		n.startBackup,
 		n.serveClients,
 	} {
 		if err := step(ctx); err != nil {

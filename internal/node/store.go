@@ -3,14 +3,13 @@ package node
 import (
 	"context"
 	"fmt"
-	"time"
 
+	"github.com/klamm/klamm/internal/broker/api"
+	"github.com/klamm/klamm/internal/broker/backup"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
+	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
-
-// storeCheckTimeout limits a check of the store, which is four small requests.
-const storeCheckTimeout = 15 * time.Second
 
 // openStore returns the store of tiered storage, or nil if the node has none. It does not contact the store.
 func openStore(cfg *nodeconfig.Config, h Host) (objectstore.Store, error) {
@@ -28,26 +27,48 @@ func openStore(cfg *nodeconfig.Config, h Host) (objectstore.Store, error) {
 	return store, nil
 }
 
-// checkStore logs whether the store works. The start does not wait for that, because local records do not need it.
-func (n *Node) checkStore(context.Context) error {
-	if n.store == nil {
+// newBackup returns the engine that checks the store and uploads snapshots, or nil if the node needs none.
+func newBackup(e environment, data *dataPlane) *backup.Engine {
+	if e.store == nil || !e.cfg.Broker {
 		return nil
 	}
-	n.stages.Start("check of the store", func(ctx context.Context) error {
-		limited, cancel := context.WithTimeout(ctx, storeCheckTimeout)
-		failures := objectstore.Check(limited, n.store, fmt.Sprintf("checks/%s/%d", n.identity.ClusterID, n.cfg.NodeID))
-		cancel()
-
-		switch {
-		case ctx.Err() != nil:
-		case failures == nil:
-			n.log.Info("the store of tiered storage works", "event", "store_checked", "store", objectstore.Name(n.store))
-		default:
-			for _, err := range failures {
-				n.log.Error("the store of tiered storage does not work", "event", "store_check_failed", "error", err)
-			}
-		}
-		return nil
+	return backup.New(backup.Config{
+		NodeID:       e.cfg.NodeID,
+		ClusterID:    e.identity.ClusterID,
+		Store:        e.store,
+		Interval:     e.cfg.Duration(tiering.KeySnapshotInterval),
+		Image:        e.cluster.Image,
+		InTouch:      e.cluster.InTouch,
+		Keys:         e.cfg.Keys,
+		Layers:       data.dynamic.Layers,
+		Coordinators: []backup.Coordinator{backup.Groups(data.groups), backup.ShareGroups(data.shares)},
+		Status:       func() tiering.Status { return tiering.Status{} },
+		Logger:       e.log,
 	})
+}
+
+// storeAPI returns what answers clients' questions about the store, or nil.
+func (p *dataPlane) storeAPI() api.Store {
+	if p.backup == nil {
+		return nil
+	}
+	return p.backup
+}
+
+// startBackup does not wait for the check of the store, because local records do not need it.
+func (n *Node) startBackup(context.Context) error {
+	if n.data.backup != nil {
+		n.stages.Start("snapshots in the store", n.data.backup.Run)
+	}
 	return nil
+}
+
+// StoredUsers returns what the store of a configuration says about a cluster's users, with their salted keys. It needs
+// no running node.
+func StoredUsers(ctx context.Context, o objectstore.Options, cluster string) (*tiering.Catalog, error) {
+	store, err := objectstore.Open(o)
+	if err != nil {
+		return nil, err
+	}
+	return backup.Users(ctx, store, cluster)
 }

@@ -39,6 +39,8 @@ type Deps struct {
 	Dirs     []*commitlog.Dir
 	// Services returns the health of the services in this process, without waiting. It may be nil.
 	Services func() []ServiceHealth
+	// Store describes the store of tiered storage. It is nil if the broker has none.
+	Store Store
 	// Balancer returns the balancer's status. It may be nil.
 	Balancer     func(context.Context) *balancing.Status
 	Controller   Controller
@@ -174,6 +176,8 @@ func newDomains(d *Deps, table rpc.Table, errors *errorCounts) *domains {
 	}
 	all.quotas.teams = &teamAPI{permissions: p, failures: f, endpoints: e, settings: s, controller: cc,
 		listeners: d.TeamListeners}
+	store := &storeAPI{permissions: p, failures: f, store: d.Store, nodeID: d.NodeID}
+	all.topics.store, all.operations.store = store, store
 	all.transactions = &transactionAPIs{groupAPIs: all.groups, producers: all.producers}
 	all.shareGroups = &shareGroupAPIs{groupAPIs: all.groups, replicas: d.Replicas, send: d.Send}
 	all.producers.transactions, all.produce.transactions = all.transactions, all.transactions

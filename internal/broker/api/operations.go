@@ -5,6 +5,7 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -15,6 +16,7 @@ type operationAPIs struct {
 	permissions
 	failures
 	controller *controllerClient
+	store      *storeAPI
 }
 
 // decide asks the controller, if the client may alter the cluster, and returns its response. failed makes one of an error.
@@ -33,6 +35,9 @@ func (api *operationAPIs) decide(ctx context.Context, c *rpc.Call, q wire.Messag
 func (api *operationAPIs) alterPartitionReassignments(ctx context.Context, c *rpc.Call, q *wire.AlterPartitionReassignmentsRequest, r *rpc.Reply) wire.Message {
 	if tooMany(r, len(q.Topics)) {
 		return nil
+	}
+	if query, asked := q.Tags.Field(tiering.Tag); asked {
+		return api.store.catalog(ctx, c, query, q.TimeoutMs)
 	}
 	return api.decide(ctx, c, q, func(e int16, message *string) wire.Message {
 		a := &wire.AlterPartitionReassignmentsResponse{AllowReplicationFactorChange: q.AllowReplicationFactorChange, ErrorCode: e, ErrorMessage: message}

@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -40,6 +41,7 @@ type topicAPIs struct {
 	feed       Feed
 	controller *controllerClient
 	balancer   func(context.Context) *balancing.Status
+	store      *storeAPI
 }
 
 // createTopics creates topics.
@@ -241,8 +243,8 @@ func (api *topicAPIs) electLeaders(ctx context.Context, c *rpc.Call, q *wire.Ele
 	return response.(*wire.ElectLeadersResponse)
 }
 
-// listPartitionReassignments lists partitions whose replicas are being reassigned (KIP-455), and describes the balancer if
-// the request asks for that.
+// listPartitionReassignments lists partitions whose replicas are being reassigned (KIP-455), and describes the balancer or
+// tiered storage if the request asks for that.
 func (api *topicAPIs) listPartitionReassignments(
 	ctx context.Context, c *rpc.Call, q *wire.ListPartitionReassignmentsRequest, _ *rpc.Reply,
 ) wire.Message {
@@ -250,6 +252,9 @@ func (api *topicAPIs) listPartitionReassignments(
 	if !api.allowed(c, auth.Describe, auth.Cluster, auth.ClusterName) {
 		a.ErrorCode = int16(code.ClusterAuthorizationFailed)
 		return a
+	}
+	if query, asked := q.Tags.Field(tiering.Tag); asked {
+		return api.store.report(ctx, query)
 	}
 	if _, asked := q.Tags.Field(balancing.StatusTag); asked && api.balancer != nil {
 		a.Tags = ownTag(balancing.StatusTag, api.balancer(ctx))

@@ -23,10 +23,12 @@ type CommittedOffset struct {
 	TopicID wire.UUID
 	// Offset is the offset of the next record to read.
 	Offset int64
+	// Metadata is what the client has committed with it.
+	Metadata string
 }
 
 // Summarize returns the decision to summarize all groups of the shard. The reply is a
-// []Summary in no particular order. It copies about 50 bytes for each offset.
+// []Summary in no particular order. It copies about 64 bytes for each offset.
 func Summarize() Decision {
 	return read(func(r *run) {
 		list := make([]Summary, 0, len(r.m.groups))
@@ -49,7 +51,9 @@ func (g *groupOffsets) summary() []CommittedOffset {
 	list := make([]CommittedOffset, 0, n)
 	for topic, parts := range g.committed {
 		for index, o := range parts {
-			list = append(list, CommittedOffset{Topic: topic, Partition: index, TopicID: o.topicID, Offset: o.offset})
+			list = append(list, CommittedOffset{
+				Topic: topic, Partition: index, TopicID: o.topicID, Offset: o.offset, Metadata: o.metadata,
+			})
 		}
 	}
 	return list

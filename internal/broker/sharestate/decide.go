@@ -131,6 +131,21 @@ func Summarize(k Key) Decision {
 	return d
 }
 
+// Starts returns the decision to list where the groups of the shard are. The reply is a map[Key]int64 with the first
+// offset that each is not done with.
+func Starts() Decision {
+	return Decision{ReadOnly: true, Decide: func(m *Machine, env machine.Env) (out machine.Output) {
+		starts := make(map[Key]int64, len(m.partitions))
+		for k, p := range m.partitions {
+			if p.start != NoOffset {
+				starts[k] = p.start
+			}
+		}
+		out.Reply(env.Ticket, starts)
+		return out
+	}}
+}
+
 // DeletedTopicsChanged returns the decision to forget the state of deleted topics that can no longer be restored. Nobody gets
 // a reply.
 func DeletedTopicsChanged() Decision {

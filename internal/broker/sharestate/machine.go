@@ -19,7 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
-// Decision is one call on a shard. The reply is always a Result.
+// Decision is one call on a shard. The reply is a Result, unless its constructor names another.
 type Decision = machine.Decision[*Machine]
 
 // Key identifies a partition that a group shares.

@@ -34,6 +34,9 @@ func (d *doctor) checkConfig(c *cobra.Command, file string) error {
 	} else {
 		d.say(check{"config", ok, file + " is valid", ""})
 	}
+	if cfg.Store != nil {
+		d.say(checkConfiguredStore(c.Context(), *cfg.Store, file))
+	}
 	if len(cfg.Voters) == 0 {
 		return nil
 	}

@@ -32,7 +32,8 @@ func Doctor(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "doctor", Short: "Check this machine and its connection to a cluster", Args: app.Exactly(),
 		Long: "Check this machine (disk, limits, ports) and its connection to a cluster (versions, advertised\naddresses, clock, and the time to produce and consume a record). The exit code is 6 if a check\n" +
-			"fails. The checks write up to 16 MiB to the data directory and create a topic named\nklamm-doctor-..., and delete both at the end.",
+			"fails. The checks write up to 16 MiB to the data directory and create a topic named\nklamm-doctor-..., and delete both at the end. With tiered storage, each broker writes, reads, lists\n" +
+			"and deletes an object in its store; with --config, this machine does so too.",
 		Example: "  klamm doctor\n  klamm doctor -b broker.example:9092          # can clients on this machine use the cluster?\n  klamm doctor --data-dir /var/lib/klamm\n  klamm doctor --config server.properties      # why does this node not join its cluster?\n  klamm doctor --no-round-trip -o json",
 	}
 	form := app.OutputFlag(c)
@@ -161,6 +162,7 @@ func (d *doctor) examine(c *cobra.Command, trip bool) error {
 	if trip {
 		d.say(roundTrip(ctx, d.a, c)...)
 	}
+	d.say(checkStore(ctx, cl)...)
 	return nil
 }
 

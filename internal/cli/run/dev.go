@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -33,6 +34,7 @@ func Dev(a *app.App) *cobra.Command {
 		Example: `  klamm dev
   klamm dev --ephemeral                          # keep everything in memory
   klamm dev --secure                             # with TLS, logins and ACLs, and files for clients
+  klamm dev --tier ./klamm-tier                  # with tiered storage in a directory
   klamm dev --listen localhost:19092 --data-dir /tmp/try
   klamm dev --override num.partitions=6`,
 		Long: "Run a broker for development. Only this machine can connect to it. It keeps its data in\n" +
@@ -49,6 +51,7 @@ func Dev(a *app.App) *cobra.Command {
 	f.StringVar(&d.listen, "listen", app.DefaultBroker, "host:port to listen on; the host must be a loopback address")
 	f.StringVar(&d.secure, "secure", "", "use TLS, logins and ACLs, with the files of klamm init --secure in `DIR`, which is created if it does not exist")
 	f.Lookup("secure").NoOptDefVal = secure.DefaultDir
+	f.StringVar(&d.tier, "tier", "", "keep the records of topics with remote.storage.enable=true in `DIR`, as in a bucket")
 	overrides := f.StringArray("override", nil, "broker property as key=value (repeatable)")
 	level := levelFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -70,6 +73,9 @@ func Dev(a *app.App) *cobra.Command {
 		}
 		lvl, err := parseLevel(c, *level)
 		if err != nil {
+			return err
+		}
+		if err := d.createTier(); err != nil {
 			return err
 		}
 		if d.secure != "" {
@@ -125,6 +131,7 @@ type dev struct {
 	app         *app.App
 	dir, listen string
 	admin       string // the configured address of the admin listener, or ""
+	tier        string // the directory for --tier, or ""
 	ephemeral   bool
 	interactive bool        // standard error is a terminal
 	secure      string      // the directory for --secure, or ""
@@ -134,7 +141,7 @@ type dev struct {
 // config returns the configuration of the node.
 func (d *dev) config(listen string, overrides []string) (nodeconfig.Config, error) {
 	all := nodeconfig.KeyServices + "=" + strings.Join(services.Names(), ",")
-	cfg, err := nodeconfig.Dev(d.dir, listen, append([]string{all}, overrides...))
+	cfg, err := nodeconfig.Dev(d.dir, listen, slices.Concat([]string{all}, d.tierSettings(), overrides))
 	if err == nil {
 		err = checkServices(cfg, d.app.Environ)
 	}
@@ -190,6 +197,9 @@ func (d *dev) elsewhere(said bool) string {
 		line += " --ephemeral"
 	case said:
 		line += " --data-dir " + d.dir
+	}
+	if d.tier != "" {
+		line += " --tier " + d.tier
 	}
 	return line + " --listen " + app.OtherPort(d.listen)
 }
@@ -251,6 +261,9 @@ func (d *dev) readyBlock(w io.Writer, i node.Info, addr string, endpoints []serv
 	free := ""
 	if i.Free >= 0 { // some file systems do not say
 		free = "; " + humanize.Bytes(i.Free) + " free"
+	}
+	if d.tier != "" {
+		fmt.Fprintf(w, "  Store       %s  (for topics with remote.storage.enable=true)\n", d.tier)
 	}
 	if d.ephemeral {
 		fmt.Fprintf(w, "  Data        in memory  (gone after Ctrl-C%s)\n\n", free)

@@ -79,6 +79,7 @@ func printPage(p topics.Description, w io.Writer, now time.Time, wide bool) {
 	}
 	fmt.Fprintln(w)
 	printPartitions(p, w, wide)
+	printTiers(p.Tiers, w, now)
 	if p.Configs != nil {
 		printConfigs(p, w)
 	}

@@ -28,8 +28,8 @@ const (
 // Result is the result of one check.
 type Result struct {
 	// Check is brokers, controller, quorum, offline_partitions, under_replicated_partitions, under_min_isr_partitions,
-	// single_copies, leaders, topics, log_dirs, disk_space, balancer, feature_levels, compaction, certificates, delay_topics
-	// or services.
+	// single_copies, leaders, topics, log_dirs, disk_space, balancer, feature_levels, compaction, certificates, delay_topics,
+	// tiered_storage or services.
 	// Clusters of one broker have no quorum, single_copies and leaders.
 	Check  string `json:"check"`
 	Status string `json:"status"` // ok, bad, warning or unknown
@@ -59,7 +59,7 @@ func Check(ctx context.Context, cl *client.Client, o Options) (Report, error) {
 	return slices.Concat(
 		report, s.checkBalancer(cl.Now()), checkFeatures(ctx, cl),
 		s.checkCompaction(ctx, cl), s.checkCertificates(ctx, cl), s.checkDelayTopics(ctx, cl),
-		s.checkServices(ctx, cl, o.Services),
+		checkTiers(ctx, cl), s.checkServices(ctx, cl, o.Services),
 	), nil
 }
 
@@ -81,11 +81,11 @@ func (checks Report) Err() error {
 	}
 }
 
-// OfNodes returns the checks without those for services, delay topics and the balancer. Only these decide whether a node may
-// stop, because the others may need that restart, or an operator.
+// OfNodes returns the checks without those for services, delay topics, the balancer and tiered storage. Only these
+// decide whether a node may stop, because the others may need that restart, or an operator.
 func (checks Report) OfNodes() Report {
 	return slices.DeleteFunc(slices.Clone(checks), func(k Result) bool {
-		return k.Check == Services || k.Check == DelayTopics || k.Check == Balancer
+		return k.Check == Services || k.Check == DelayTopics || k.Check == Balancer || k.Check == TieredStorage
 	})
 }
 

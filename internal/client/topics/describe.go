@@ -20,6 +20,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/tiers"
 )
 
 // Description describes a topic in detail.
@@ -38,6 +39,8 @@ type Description struct {
 	LastRecord *string     `json:"last_record_time"` // the greatest timestamp; null if unknown
 	Partitions []Partition `json:"partitions"`
 	Configs    []Setting   `json:"configs"` // keys that differ from the default
+	// Tiers is null if the topic is not tiered. Bytes counts only the leaders' disks.
+	Tiers *tiers.Topic `json:"tiered"`
 	// Compaction is null if the topic is not compacted.
 	Compaction    *Compaction `json:"compaction"`
 	Groups        []GroupLag  `json:"groups"` // groups with committed offsets in the topic; null with --no-groups
@@ -161,6 +164,7 @@ func Describe(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail,
 		}
 		pages = append(pages, p)
 	}
+	addTiers(ctx, cl, pages, configs)
 	return pages
 }
 

@@ -2,6 +2,7 @@ package nodeconfig
 
 import (
 	"github.com/klamm/klamm/internal/broker/api"
+	"github.com/klamm/klamm/internal/broker/backup"
 	"github.com/klamm/klamm/internal/broker/coordinator"
 	"github.com/klamm/klamm/internal/broker/delivery"
 	"github.com/klamm/klamm/internal/broker/group"
@@ -35,6 +36,7 @@ func declaredKeys() [][]config.Key {
 		acl.ConfigKeys(),
 		api.ConfigKeys(),
 		auth.ConfigKeys(),
+		backup.ConfigKeys(),
 		balancer.ConfigKeys(),
 		commitlog.BrokerConfigKeys(),
 		commitlog.TopicConfigKeys(),

@@ -19,6 +19,7 @@ func differences() map[string]string {
 		"topic klamm.delay.max.ms":                     "ours alone",
 		"topic klamm.delay.target":                     "ours alone",
 		"broker klamm.drain":                           "ours alone",
+		"broker klamm.remote.snapshot.interval.ms":     "ours alone",
 		"broker klamm.services":                        "ours alone",
 		"topic klamm.key.payload.validation":           "ours alone",
 		"topic klamm.value.payload.validation":         "ours alone",

@@ -106,7 +106,7 @@ type Aborted struct {
 
 // Document is an object that describes others.
 type Document interface {
-	*Manifest | *Page | *Meta
+	*Manifest | *Page | *Meta | *ClusterSnapshot | *OffsetsSnapshot
 	check() error
 }
 

@@ -43,9 +43,9 @@ func ConfigKeys() []config.Key {
 
 	return []config.Key{
 		preset(KeyEnable, config.Boolean, "false",
-			"Whether topics may use tiered storage. All nodes need it, and the same store."),
+			"Whether topics may use tiered storage. All brokers need it, and the same store."),
 		optional(KeyRoot, config.String,
-			"The directory that tiered storage uses instead of a bucket. It must exist, and all nodes must share it."),
+			"The directory that tiered storage uses instead of a bucket. It must exist, and all brokers must share it."),
 		preset(keyPrefix, config.String, "", "What the keys of all objects in the store begin with, such as klamm/."),
 		preset(keyEncryption, config.Boolean, "false",
 			"Must be false, as Klamm does not encrypt objects. Turn on the bucket's own encryption instead."),

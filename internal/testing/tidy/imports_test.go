@@ -100,6 +100,7 @@ var allowed = map[string][]string{
 	},
 	"broker/share":     {"wire"},
 	"broker/delivery":  {"backoff", "commitlog", "config", "metadata", "record", "replica", "share", "wire"},
+	"broker/backup":    {"broker/group", "config", "coordinator", "metadata", "objectstore", "scram", "security/team", "sharestate", "wire"},
 	"broker/telemetry": {"config", "metadata", "wire"},
 	"broker/rpc":       {"auth", "disk", "sasl", "wire"}, // disk: the handle of a file range
 	"broker/server":    {"auth", "backoff", "config", "disk", "quota", "rpc", "sasl", "wire"},
@@ -112,7 +113,7 @@ var allowed = map[string][]string{
 	"node/memnet": {},
 
 	"node/nodeconfig": {
-		"acl", "api", "auth", "balancer", "bootstrap", "broker/group", "commitlog", "config", "controller", "coordinator",
+		"acl", "api", "auth", "backup", "balancer", "bootstrap", "broker/group", "commitlog", "config", "controller", "coordinator",
 		"delivery", "jaas", "keystore", "metadata", "objectstore", "properties", "quorum", "replica", "sasl", "scram", "server",
 		"sharestate", "telemetry", "txn",
 	},
@@ -125,7 +126,7 @@ var allowed = map[string][]string{
 		"nodeconfig", "quorum", "replica", "rpc", "sasl", "scram", "server", "telemetry", "version", "wire",
 	},
 	"node": {
-		"acl", "admin", "api", "auth", "balancer", "broker/group", "commitlog", "config", "controller", "coordinator", "delivery",
+		"acl", "admin", "api", "auth", "backup", "balancer", "broker/group", "commitlog", "config", "controller", "coordinator", "delivery",
 		"disk", "feed", "logging", "membership", "metadata", "nodeconfig", "objectstore", "peer", "quorum", "quota", "record",
 		"replica", "rpc", "sasl", "scram", "security/team", "server", "sharestate", "stages", "telemetry", "txn", "wire",
 	},
@@ -236,7 +237,7 @@ var allowed = map[string][]string{
 	"cli": {
 		"acl", "admin", "auth", "backoff", "balancing", "catalog", "client", "config", "connect", "connect/rest", "connectclient",
 		"connector", "console", "disk", "engine", "exec", "format", "herder", "jaas", "keystore", "logging", "node",
-		"nodeconfig", "placement", "plan", "properties", "record", "registry", "registryclient", "registryconfig", "sasl", "schema",
+		"nodeconfig", "objectstore", "placement", "plan", "properties", "record", "registry", "registryclient", "registryconfig", "sasl", "schema",
 		"scram", "service", "services", "settings", "spec", "sql", "sqlclient", "sqltest", "store",
 		"syntax", "task", "timeformat",
 		"security/team", "transact", "types", "validation", "version",

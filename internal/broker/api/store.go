@@ -1,0 +1,94 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/klamm/klamm/internal/broker/rpc"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/security/auth"
+)
+
+const (
+	// maxStoreQueryBytes limits a query in tiering.Tag.
+	maxStoreQueryBytes = 1 << 20
+	// maxCatalogTime limits a query about the store's contents, whatever its request allows.
+	maxCatalogTime = 10 * time.Minute
+)
+
+// Store answers questions about the store of tiered storage.
+type Store interface {
+	// Report describes the store and this broker's tiered partitions.
+	Report(context.Context, tiering.ReportQuery) *tiering.Report
+	// Catalog says what clusters have in the store.
+	Catalog(context.Context, tiering.CatalogQuery) (*tiering.Catalog, error)
+}
+
+// storeAPI serves the queries that travel in tiering.Tag.
+type storeAPI struct {
+	permissions
+	failures
+	store  Store // nil without tiered storage
+	nodeID int32
+}
+
+// report answers a tiering.ReportQuery. Without a store, the response has no tag. The caller has checked the rights.
+func (api *storeAPI) report(ctx context.Context, text []byte) wire.Message {
+	a := &wire.ListPartitionReassignmentsResponse{}
+	var q tiering.ReportQuery
+	if err := decodeStoreQuery(text, &q); err != nil {
+		a.ErrorCode, a.ErrorMessage = api.failure(err)
+	} else if api.store != nil {
+		a.Tags = ownTag(tiering.Tag, api.store.Report(ctx, q))
+	}
+	return a
+}
+
+// catalog answers a tiering.CatalogQuery. It shows other clusters' topics, ACLs and offsets, so it needs the same right
+// as a restore.
+func (api *storeAPI) catalog(ctx context.Context, c *rpc.Call, text []byte, timeoutMs int32) wire.Message {
+	a := &wire.AlterPartitionReassignmentsResponse{}
+	if !api.allowed(c, auth.Alter, auth.Cluster, auth.ClusterName) {
+		a.ErrorCode = int16(code.ClusterAuthorizationFailed)
+		return a
+	}
+
+	catalog, err := api.readCatalog(ctx, text, min(time.Duration(timeoutMs)*time.Millisecond, maxCatalogTime))
+	if err != nil {
+		a.ErrorCode, a.ErrorMessage = api.failure(err)
+		return a
+	}
+	a.Tags = ownTag(tiering.Tag, catalog)
+	return a
+}
+
+func (api *storeAPI) readCatalog(ctx context.Context, text []byte, timeout time.Duration) (*tiering.Catalog, error) {
+	var q tiering.CatalogQuery
+	if err := decodeStoreQuery(text, &q); err != nil {
+		return nil, err
+	}
+	if api.store == nil {
+		return nil, code.Errorf(code.InvalidConfig, "broker %d has no store", api.nodeID)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	catalog, err := api.store.Catalog(ctx, q)
+	switch {
+	case err == nil:
+		return catalog, nil
+	case ctx.Err() != nil:
+		return nil, code.Errorf(code.RequestTimedOut, "%v", err)
+	}
+	return nil, code.Errorf(code.KafkaStorageError, "%v", err)
+}
+
+func decodeStoreQuery(text []byte, q any) error {
+	if len(text) > maxStoreQueryBytes || json.Unmarshal(text, q) != nil {
+		return code.Errorf(code.InvalidRequest, "a query about the store must be JSON of at most 1 MiB")
+	}
+	return nil
+}

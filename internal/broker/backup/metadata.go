@@ -1,0 +1,158 @@
+package backup
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+	"github.com/klamm/klamm/internal/security/scram"
+	"github.com/klamm/klamm/internal/security/team"
+)
+
+// snapshotOf returns what a restore needs of the metadata. layers are the broker's.
+func snapshotOf(image *metadata.Image, keys *config.Set, layers config.Layers) *tiering.ClusterSnapshot {
+	s := &tiering.ClusterSnapshot{
+		Version:   tiering.Version,
+		Deleted:   deletedIDs(image),
+		Retention: retentionOf(keys, layers),
+		Settings:  settingsOf(image, keys),
+		Quotas:    quotasOf(image),
+		Users:     usersOf(image),
+	}
+
+	for t := range image.Topics() {
+		s.Topics = append(s.Topics, tiering.Topic{
+			Name:              t.Name,
+			ID:                t.ID.String(),
+			Partitions:        int32(len(t.Partitions)),
+			ReplicationFactor: int16(team.Copies(t.Partitions[0])),
+			Configs:           portable(image.Config(metadata.TopicResource, t.Name)),
+		})
+	}
+	for a := range image.ACLs() {
+		s.ACLs = append(s.ACLs, tiering.ACL{
+			ResourceType: a.ResourceType,
+			ResourceName: a.ResourceName,
+			PatternType:  a.PatternType,
+			Principal:    a.Principal,
+			Host:         a.Host,
+			Operation:    a.Operation,
+			Permission:   a.PermissionType,
+		})
+	}
+	return s
+}
+
+// portable returns a topic's configuration without the keys that have a meaning only in its own cluster.
+func portable(configs map[string]string) map[string]string {
+	configs = maps.Clone(configs)
+	maps.DeleteFunc(configs, func(key, _ string) bool {
+		ofRestore := key == tiering.KeyRestoreFrom || key == tiering.KeyTakeOver
+		return ofRestore || strings.HasSuffix(key, ".replication.throttled.replicas")
+	})
+	return configs
+}
+
+func deletedIDs(image *metadata.Image) (ids []string) {
+	for id := range image.Heirs() {
+		ids = append(ids, id.String())
+	}
+	for d := range image.DeletedTopics() {
+		ids = append(ids, d.ID.String())
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+func retentionOf(keys *config.Set, layers config.Layers) tiering.Retention {
+	return tiering.Retention{
+		Ms:    keys.Int64(config.Topic, "retention.ms", layers),
+		Bytes: keys.Int64(config.Topic, "retention.bytes", layers),
+	}
+}
+
+func settingsOf(image *metadata.Image, keys *config.Set) (all []tiering.Settings) {
+	scopes := map[int8]config.Scope{
+		metadata.BrokerResource:        config.Broker,
+		metadata.GroupResource:         config.Group,
+		metadata.ClientMetricsResource: config.ClientMetrics,
+	}
+
+	for resource, values := range image.ConfigResources() {
+		scope, ok := scopes[resource.Type]
+		if !ok {
+			continue
+		}
+
+		s := tiering.Settings{Type: resource.Type, Name: resource.Name, Values: map[string]string{}}
+		for _, name := range slices.Sorted(maps.Keys(values)) {
+			key, known := keys.Lookup(scope, name)
+			if scope == config.Broker {
+				key, known = keys.LookupListener(name)
+			}
+			if known && !key.Secret() { // an unknown key may be a plugin's password
+				s.Values[name] = values[name]
+			} else {
+				s.Secrets = append(s.Secrets, name)
+			}
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+func quotasOf(image *metadata.Image) (all []tiering.Quota) {
+	for entity, values := range image.Quotas() {
+		q := tiering.Quota{Entity: map[string]*string{}, Values: maps.Clone(values)}
+		for _, part := range entity {
+			q.Entity[part.EntityType] = part.EntityName
+		}
+		delete(q.Values, team.KeyFull) // the controller sets it
+		all = append(all, q)
+	}
+	return all
+}
+
+func usersOf(image *metadata.Image) (all []tiering.User) {
+	for r := range image.SCRAM() {
+		if len(all) == 0 || all[len(all)-1].Name != r.Name {
+			all = append(all, tiering.User{Name: r.Name})
+		}
+
+		credential := scram.Credential{
+			Salt:       r.Salt,
+			StoredKey:  r.StoredKey,
+			ServerKey:  r.ServerKey,
+			Iterations: int(r.Iterations),
+		}
+		user := &all[len(all)-1]
+		user.Keys = append(user.Keys, scram.Mechanism(r.Mechanism).Text(credential))
+	}
+	return all
+}
+
+// topicIDs returns the ids of all topics in a snapshot, including the deleted ones.
+func topicIDs(s *tiering.ClusterSnapshot) map[string]bool {
+	ids := make(map[string]bool, len(s.Topics)+len(s.Deleted))
+	for _, t := range s.Topics {
+		ids[t.ID] = true
+	}
+	for _, id := range s.Deleted {
+		ids[id] = true
+	}
+	return ids
+}
+
+// sameCluster reports whether two snapshots share a topic. Topic ids are random, whereas operators reuse cluster ids.
+func sameCluster(a, b *tiering.ClusterSnapshot) bool {
+	ids := topicIDs(a)
+	for id := range topicIDs(b) {
+		if ids[id] {
+			return true
+		}
+	}
+	return false
+}

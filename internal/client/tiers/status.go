@@ -1,0 +1,190 @@
+// Package tiers asks brokers about tiered storage: the state of partitions and of the store, and what clusters have
+// there. Package restore brings that back.
+package tiers
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+)
+
+const (
+	// patience keeps a broker that does not answer from delaying the others.
+	patience = 5 * time.Second
+	// checkPatience is longer than a broker waits for its store in a check.
+	checkPatience = 15 * time.Second
+	// maxNamed is how many topics a query names. For more, it asks for all.
+	maxNamed = 1000
+)
+
+// Status is the tiered storage of a cluster. Its lists are never nil.
+type Status struct {
+	// Brokers are sorted by id.
+	Brokers []Broker `json:"brokers"`
+	// Topics are the tiered topics whose leaders have answered, sorted by name.
+	Topics []Topic `json:"topics"`
+}
+
+// Broker is what a broker says about its store.
+type Broker struct {
+	ID int32 `json:"broker"`
+	// Store names its store. It is empty if the broker has none, or has not answered.
+	Store string `json:"store"`
+	// Unknown says why the broker has not answered, and Err is that error.
+	Unknown string `json:"unknown,omitempty"`
+	Err     error  `json:"-"`
+
+	// Disks are its log directories that hold tiered replicas.
+	Disks []tiering.DiskStatus `json:"disks"`
+	// Checks say what is wrong with the credentials, the bucket or the rights.
+	Checks []tiering.Failure `json:"check_failures,omitempty"`
+	// Snapshots says why it cannot upload snapshots, and Cleanup why it cannot delete the objects of deleted topics.
+	Snapshots *tiering.Failure `json:"snapshot_failure,omitempty"`
+	Cleanup   *tiering.Failure `json:"cleanup_failure,omitempty"`
+}
+
+// Options configure [Describe].
+type Options struct {
+	// Topics limits the status to these topics, unless it is empty.
+	Topics []string
+	// Check makes each broker write, read, list and delete an object first.
+	Check bool
+}
+
+// Describe asks all brokers, which needs describe on the cluster. A cluster without tiered storage is no error, and
+// neither is a broker that does not answer or refuses.
+func Describe(ctx context.Context, cl *client.Client, o Options) (*Status, error) {
+	cluster, err := cl.Admin.BrokerMetadata(ctx)
+	if err != nil {
+		return nil, failure.Wrap(err, "could not list the brokers")
+	}
+
+	q := tiering.ReportQuery{Check: o.Check}
+	if len(o.Topics) <= maxNamed {
+		q.Topics = o.Topics
+	}
+	ids := cluster.Brokers.NodeIDs()
+	s := &Status{Brokers: make([]Broker, len(ids))}
+	led := make([][]Partition, len(ids))
+	var wg sync.WaitGroup
+	for i, id := range ids {
+		wg.Go(func() { s.Brokers[i], led[i] = askBroker(ctx, cl, id, q) })
+	}
+	wg.Wait()
+
+	s.Topics = sumUp(slices.Concat(led...))
+	if len(o.Topics) > maxNamed {
+		wanted := slices.Sorted(slices.Values(o.Topics))
+		s.Topics = slices.DeleteFunc(s.Topics, func(t Topic) bool {
+			_, ok := slices.BinarySearch(wanted, t.Name)
+			return !ok
+		})
+	}
+	return s, nil
+}
+
+// Enabled reports whether any broker has said that it has a store.
+func (s *Status) Enabled() bool {
+	return slices.ContainsFunc(s.Brokers, func(b Broker) bool { return b.Store != "" })
+}
+
+// Topic returns a topic, or nil if it is not tiered or no leader has answered. s may be nil.
+func (s *Status) Topic(name string) *Topic {
+	if s == nil {
+		return nil
+	}
+	i, ok := slices.BinarySearchFunc(s.Topics, name, func(t Topic, name string) int { return strings.Compare(t.Name, name) })
+	if !ok {
+		return nil
+	}
+	return &s.Topics[i]
+}
+
+// Total sums up all topics.
+func (s *Status) Total() (total Usage) {
+	for _, t := range s.Topics {
+		total.add(t.Usage)
+	}
+	return total
+}
+
+// FirstFull returns the disk that fills up first at the current rate, and its broker. ok is false if none fills up.
+func (s *Status) FirstFull() (broker int32, disk tiering.DiskStatus, ok bool) {
+	for _, b := range s.Brokers {
+		for _, d := range b.Disks {
+			if d.FullInMs >= 0 && (!ok || d.FullInMs < disk.FullInMs) {
+				broker = b.ID
+				disk = d
+				ok = true
+			}
+		}
+	}
+	return broker, disk, ok
+}
+
+func askBroker(ctx context.Context, cl *client.Client, id int32, q tiering.ReportQuery) (Broker, []Partition) {
+	b := Broker{ID: id, Disks: []tiering.DiskStatus{}}
+	report, err := askReport(ctx, cl.Broker(int(id)), q)
+	if err != nil {
+		b.Unknown = err.Error()
+		b.Err = err
+		return b, nil
+	}
+
+	b.Store = report.Store
+	b.Disks = append(b.Disks, report.Disks...)
+	b.Checks = report.Checks
+	b.Snapshots = report.Snapshots
+	b.Cleanup = report.Cleanup
+
+	now := cl.Now()
+	return b, client.Map(report.Partitions, func(p tiering.PartitionStatus) Partition { return newPartition(p, id, now) })
+}
+
+// askReport returns an empty report for a broker without a store.
+func askReport(ctx context.Context, broker kmsg.Requestor, q tiering.ReportQuery) (*tiering.Report, error) {
+	timeout := patience
+	if q.Check {
+		timeout = checkPatience
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	request := kmsg.NewPtrListPartitionReassignmentsRequest()
+	request.TimeoutMillis = int32(timeout.Milliseconds())
+	request.Topics = []kmsg.ListPartitionReassignmentsRequestTopic{} // not nil, which would ask for all
+	setQuery(&request.UnknownTags, q)
+	response, err := request.RequestWith(ctx, broker)
+	if err != nil {
+		return nil, err
+	}
+
+	report := new(tiering.Report)
+	_, err = readAnswer(&response.UnknownTags, report)
+	return report, cmp.Or(failure.OfCode(response.ErrorCode, response.ErrorMessage), err)
+}
+
+func setQuery(tags *kmsg.Tags, q any) {
+	text, _ := json.Marshal(q) // it has only strings and booleans
+	tags.Set(tiering.Tag, text)
+}
+
+func readAnswer(tags *kmsg.Tags, answer any) (found bool, err error) {
+	tags.Each(func(tag uint32, text []byte) {
+		if tag == tiering.Tag {
+			found = true
+			err = json.Unmarshal(text, answer)
+		}
+	})
+	return found, err
+}

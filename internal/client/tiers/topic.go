@@ -1,0 +1,180 @@
+package tiers
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+)
+
+// Topic is a tiered topic.
+type Topic struct {
+	Name string `json:"name"`
+	Usage
+	// Partitions are those whose leaders have answered, in order.
+	Partitions []Partition `json:"partitions"`
+}
+
+// Partition is a tiered partition, as its leader sees it.
+type Partition struct {
+	tiering.PartitionStatus
+	Leader int32 `json:"leader"`
+	// LagSeconds is how long the oldest record that is not uploaded has waited.
+	LagSeconds float64 `json:"upload_lag_seconds"`
+}
+
+// Usage sums up partitions.
+type Usage struct {
+	// LocalBytes are on the leaders' disks, and RemoteBytes in the store. Some records are in both.
+	LocalBytes  int64 `json:"local_bytes"`
+	RemoteBytes int64 `json:"remote_bytes"`
+	// PendingBytes are not uploaded yet, and the oldest of them have waited for LagSeconds.
+	PendingBytes int64   `json:"pending_bytes"`
+	LagSeconds   float64 `json:"upload_lag_seconds"`
+
+	// Restoring counts the partitions that serve nobody until their leaders have read the store.
+	Restoring int `json:"restoring_partitions"`
+	// Paused counts those with remote.log.copy.disable.
+	Paused int `json:"paused_partitions"`
+	// Upload and Read are null while all works.
+	Upload *Outage `json:"upload_failure"`
+	Read   *Outage `json:"read_failure"`
+}
+
+// Outage is a failure in some partitions, described by the one in which it began first.
+type Outage struct {
+	tiering.Failure
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	// Partitions is how many are affected.
+	Partitions int `json:"partitions"`
+}
+
+// Summary describes the bytes and the lag for people.
+func (u Usage) Summary() string {
+	text := fmt.Sprintf("%s in the store, %s on the leaders' disks, ",
+		humanize.Bytes(u.RemoteBytes), humanize.Bytes(u.LocalBytes))
+	if u.PendingBytes == 0 {
+		return text + "nothing to upload"
+	}
+	return text + fmt.Sprintf("%s to upload (lag %s)", humanize.Bytes(u.PendingBytes), humanize.Seconds(u.LagSeconds))
+}
+
+// Problems describes for people what does not work, the worst first.
+func (u Usage) Problems(now time.Time) (lines []string) {
+	if u.Upload != nil {
+		lines = append(lines, u.Upload.Text("uploads", now))
+	}
+	if u.Read != nil {
+		lines = append(lines, u.Read.Text("reads from the store", now))
+	}
+	if u.Restoring > 0 {
+		lines = append(lines, humanize.Count(u.Restoring, "partition")+" still being restored from the store")
+	}
+	if u.Paused > 0 {
+		lines = append(lines, fmt.Sprintf("%s=true stops the uploads of %s",
+			tiering.KeyCopyDisable, humanize.Count(u.Paused, "partition")))
+	}
+	return lines
+}
+
+// Text describes the outage for people. what is what fails, in the plural.
+func (o *Outage) Text(what string, now time.Time) string {
+	where := fmt.Sprintf("%s:%d", o.Topic, o.Partition)
+	if o.Partitions > 1 {
+		where += " and " + humanize.Count(o.Partitions-1, "other partition")
+	}
+	return fmt.Sprintf("%s have failed in %s %s: %s", what, where, Since(o.Failure, now), o.Error)
+}
+
+// Since says for people when a failure began.
+func Since(f tiering.Failure, now time.Time) string {
+	return fmt.Sprintf("since %s (%s)", humanize.Time(f.Since.UnixMilli()), humanize.Ago(now.Sub(f.Since)))
+}
+
+func newPartition(status tiering.PartitionStatus, leader int32, now time.Time) Partition {
+	p := Partition{PartitionStatus: status, Leader: leader}
+	if !status.PendingSince.IsZero() {
+		p.LagSeconds = max(0, now.Sub(status.PendingSince).Round(time.Millisecond).Seconds())
+	}
+	return p
+}
+
+func (p Partition) usage() Usage {
+	outage := func(f *tiering.Failure) *Outage {
+		if f == nil {
+			return nil
+		}
+		return &Outage{Failure: *f, Topic: p.Topic, Partition: p.Partition, Partitions: 1}
+	}
+
+	u := Usage{
+		LocalBytes:   p.LocalBytes,
+		RemoteBytes:  p.RemoteBytes,
+		PendingBytes: p.PendingBytes,
+		LagSeconds:   p.LagSeconds,
+		Upload:       outage(p.Upload),
+		Read:         outage(p.Read),
+	}
+	if p.Restoring {
+		u.Restoring = 1
+	}
+	if p.Paused {
+		u.Paused = 1
+	}
+	return u
+}
+
+func (u *Usage) add(more Usage) {
+	u.LocalBytes += more.LocalBytes
+	u.RemoteBytes += more.RemoteBytes
+	u.PendingBytes += more.PendingBytes
+	u.LagSeconds = max(u.LagSeconds, more.LagSeconds)
+	u.Restoring += more.Restoring
+	u.Paused += more.Paused
+	u.Upload = joinOutages(u.Upload, more.Upload)
+	u.Read = joinOutages(u.Read, more.Read)
+}
+
+func joinOutages(a, b *Outage) *Outage {
+	if a == nil || b == nil {
+		return cmp.Or(a, b)
+	}
+
+	first := *a
+	if b.Since.Before(a.Since) {
+		first = *b
+	}
+	first.Partitions = a.Partitions + b.Partitions
+	return &first
+}
+
+// sumUp groups partitions by topic. While a leader changes, two brokers may report one; the one that is further counts.
+func sumUp(partitions []Partition) []Topic {
+	slices.SortFunc(partitions, func(a, b Partition) int {
+		return cmp.Or(
+			strings.Compare(a.Topic, b.Topic),
+			cmp.Compare(a.Partition, b.Partition),
+			cmp.Compare(b.TieredEnd, a.TieredEnd),
+			cmp.Compare(b.End, a.End),
+		)
+	})
+	partitions = slices.CompactFunc(partitions, func(a, b Partition) bool {
+		return a.Topic == b.Topic && a.Partition == b.Partition
+	})
+
+	topics := []Topic{}
+	for _, p := range partitions {
+		if len(topics) == 0 || topics[len(topics)-1].Name != p.Topic {
+			topics = append(topics, Topic{Name: p.Topic})
+		}
+		t := &topics[len(topics)-1]
+		t.Partitions = append(t.Partitions, p)
+		t.add(p.usage())
+	}
+	return topics
+}

@@ -1,0 +1,33 @@
+package topics
+
+import (
+	"context"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/tiers"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+)
+
+// addTiers says where the tiered topics have their records. It asks nothing if there are none.
+func addTiers(ctx context.Context, cl *client.Client, pages []Description, configs map[string]*settings.Resource) {
+	var names []string
+	for _, p := range pages {
+		if tiering.IsTrue(configs[p.Name].Value(tiering.KeyEnable)) {
+			names = append(names, p.Name)
+		}
+	}
+	if names == nil {
+		return
+	}
+
+	status, _ := tiers.Describe(ctx, cl, tiers.Options{Topics: names}) // what the brokers do not report is left out
+	for i := range pages {
+		p := &pages[i]
+		p.Tiers = status.Topic(p.Name)
+		if p.Healthy && p.Tiers != nil && (p.Tiers.Upload != nil || p.Tiers.Read != nil) {
+			p.Healthy = false
+			p.Health = "degraded: all replicas are in sync, but tiered storage fails"
+		}
+	}
+}

@@ -1,0 +1,107 @@
+package tiering
+
+import "time"
+
+// Tag is a tagged field of our own, with JSON. In ListPartitionReassignments, a [ReportQuery] in it asks for a
+// [Report]. In AlterPartitionReassignments, a [CatalogQuery] asks for a [Catalog]. These requests were chosen
+// because they need describe and alter on the cluster, may take long, and do nothing elsewhere if they name no topic.
+const Tag = 0x6b78
+
+// KeySnapshotInterval is the broker key for the time between two snapshots.
+const KeySnapshotInterval = "klamm.remote.snapshot.interval.ms"
+
+// ReportQuery asks a broker about its tiered storage.
+type ReportQuery struct {
+	// Topics limits the partitions to these topics, unless it is empty.
+	Topics []string `json:"topics,omitempty"`
+	// Check makes the broker try its store first.
+	Check bool `json:"check,omitempty"`
+}
+
+// Report is what a broker with a store says about it.
+type Report struct {
+	// Store names the store.
+	Store string `json:"store"`
+	Status
+	// Checks are what failed in the latest check of the credentials, the bucket and the rights.
+	Checks []Failure `json:"check_failures,omitempty"`
+	// Snapshots says why the broker cannot upload snapshots, or is nil.
+	Snapshots *Failure `json:"snapshot_failure,omitempty"`
+}
+
+// CatalogQuery asks a broker what its store has. The empty query asks for the clusters.
+type CatalogQuery struct {
+	// Cluster is the id of a cluster, or ID/GENERATION. It asks for that cluster's contents.
+	Cluster string `json:"cluster,omitempty"`
+	// Topic limits the contents to the topics with this name.
+	Topic string `json:"topic,omitempty"`
+	// Shard is one of Contents.Shards, and asks for its offsets instead.
+	Shard string `json:"shard,omitempty"`
+}
+
+// Catalog is the answer to a [CatalogQuery].
+type Catalog struct {
+	// Store names the store.
+	Store    string          `json:"store"`
+	Clusters []StoredCluster `json:"clusters,omitempty"`
+	// Contents is nil if the store has no such cluster. Then Clusters says which it has.
+	Contents *Contents        `json:"contents,omitempty"`
+	Offsets  *OffsetsSnapshot `json:"offsets,omitempty"`
+	// Damage names the objects that could not be read, so that older ones, or none, were used.
+	Damage []string `json:"damage,omitempty"`
+}
+
+// StoredCluster is a generation of a cluster that has snapshots in the store.
+type StoredCluster struct {
+	ID string `json:"id"`
+	// Generation tells apart the clusters that have had the same id. It is the time of the first snapshot.
+	Generation string `json:"generation"`
+	// Current says that this is the cluster that was asked.
+	Current bool `json:"current"`
+	// ChangedAt is when the latest snapshot of the metadata was written.
+	ChangedAt time.Time `json:"changed_at"`
+	// Topics counts all but the coordinators' topics, and Tiered has the names of the tiered ones.
+	Topics int      `json:"topics"`
+	Tiered []string `json:"tiered_topics"`
+}
+
+// Contents is what a cluster has in the store.
+type Contents struct {
+	// Cluster has no generation if there is no snapshot. Then only the tiered topics are known.
+	Cluster StoredCluster `json:"cluster"`
+	// Others are the other generations with the same id.
+	Others []string `json:"others,omitempty"`
+
+	// Topics are sorted by name.
+	Topics []StoredTopic `json:"topics"`
+	// Retention is the default that the cluster had, or nil if it is unknown. RetentionHere is the asked broker's.
+	Retention     *Retention `json:"retention"`
+	RetentionHere Retention  `json:"retention_here"`
+
+	Settings []Settings `json:"settings,omitempty"`
+	ACLs     []ACL      `json:"acls,omitempty"`
+	Quotas   []Quota    `json:"quotas,omitempty"`
+	Users    []User     `json:"users,omitempty"`
+	// Shards name the snapshots of offsets.
+	Shards []string `json:"shards,omitempty"`
+}
+
+// StoredTopic is a topic in the store.
+type StoredTopic struct {
+	Topic
+	// Deleted says that the topic had been deleted, or that a later one has its name.
+	Deleted bool `json:"deleted"`
+	// Stored are its partitions that have a manifest, in order.
+	Stored []StoredPartition `json:"stored,omitempty"`
+}
+
+// StoredPartition sums up the newest manifest of a partition. Times are in ms since 1970, or -1 without records.
+type StoredPartition struct {
+	Partition      int32 `json:"partition"`
+	Start          int64 `json:"start"`
+	End            int64 `json:"end"`
+	Bytes          int64 `json:"bytes"`
+	FirstTimestamp int64 `json:"first_timestamp"`
+	MaxTimestamp   int64 `json:"max_timestamp"`
+	WrittenAt      int64 `json:"written_at"`
+}
