@@ -46,6 +46,8 @@ func Decide(q wire.Message, by Asker) (Decision, error) {
 			return reportReplicas(q, reports), nil
 		}
 		return alterPartition(q, by.Version), nil
+	case *wire.AlterTierRequest:
+		return alterTier(q), nil
 	case *wire.AlterUserScramCredentialsRequest:
 		return alterUserScramCredentials(q), nil
 	case *wire.AssignReplicasToDirsRequest:

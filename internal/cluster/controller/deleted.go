@@ -137,6 +137,7 @@ func (c *creation) restore(t *wire.CreateTopicsRequestCreatableTopic, from strin
 		p.TopicId, p.PartitionId, p.LeaderEpoch = id, int32(n), epoch
 		recs = append(recs, p)
 	}
+	recs = append(recs, inheritTiers(c.img, old, id)...)
 	if err := c.teams.restore(t.Name, id, old, c.quota.take); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -159,6 +160,8 @@ func needed(img *metadata.Image, name string, level int16) string {
 		return queuesNeeded(img)
 	case metadata.TeamsFeature:
 		return teamsNeeded(img)
+	case tiering.Feature:
+		return tiersNeeded(img)
 	case metadata.VersionFeature:
 	default:
 		return ""

@@ -22,7 +22,7 @@ type teamUse struct {
 
 	// These follow from the sizes and the image at offset.
 	offset  int64
-	stored  int64 // with all replicas
+	stored  int64 // with all replicas, and what is uploaded
 	unknown int   // partitions with a leader that has not reported their size
 }
 
@@ -119,6 +119,9 @@ func (l *teamLedger) of(t team.Team, img *metadata.Image) *teamUse {
 		for n, p := range topic.Partitions {
 			size, known := l.sizes[partitionID{topic.ID, int32(n)}]
 			use.stored += size * team.Copies(p)
+			if tier := img.Tier(metadata.PartitionID{Topic: topic.ID, Index: int32(n)}); tier != nil {
+				use.stored += tier.Bytes
+			}
 			if !known && p.Leader != metadata.NoLeader {
 				use.unknown++
 			}

@@ -121,6 +121,9 @@ func (c *creation) create(t *wire.CreateTopicsRequestCreatableTopic, result *wir
 	if err := limitTeamTopic(c.img, c.env, t.Name, nil, values); err != nil {
 		return err
 	}
+	if err := checkNewTieredTopic(c.img, c.env, t.Name, values); err != nil {
+		return err
+	}
 	if err := validateTogether(values); err != nil {
 		return err
 	}

@@ -201,6 +201,7 @@ func (b *builder) apply(rec Record) error {
 	case *wire.NoOpRecord:
 		ids, _ := r.Tags.Field(forgottenTag)
 		b.forget(ids)
+		return b.changeTier(r.Tags)
 	default:
 		return corrupt("metadata record %T of type %d cannot be applied by this build; a newer release wrote it", rec, rec.Key())
 	}

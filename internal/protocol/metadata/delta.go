@@ -22,6 +22,7 @@ type Delta struct {
 	Configs     []ConfigResource // whose configs changed; sorted
 	Brokers     []int32          // registered, changed or unregistered; sorted
 	ACLs        []wire.UUID      // created or deleted; sorted
+	Tiers       []PartitionID    // whose entries changed; sorted
 	Features    bool
 	Controllers bool
 	ProducerIDs bool
@@ -43,7 +44,7 @@ type TopicChange struct {
 
 // Empty reports whether the delta has no changes.
 func (d *Delta) Empty() bool {
-	return len(d.Created)+len(d.Deleted)+len(d.Changed)+len(d.Configs)+len(d.Brokers)+len(d.ACLs) == 0 &&
+	return len(d.Created)+len(d.Deleted)+len(d.Changed)+len(d.Configs)+len(d.Brokers)+len(d.ACLs)+len(d.Tiers) == 0 &&
 		!(d.Features || d.Controllers || d.ProducerIDs || d.Quotas || d.SCRAM || d.Tokens || d.Kept)
 }
 
@@ -100,6 +101,7 @@ func Diff(before, after *Image) *Delta {
 	d.Controllers = !same(&before.controllers, &after.controllers)
 	d.ProducerIDs = before.nextProducerID != after.nextProducerID
 	d.ACLs = compareACLs(before, after)
+	d.Tiers = compareTiers(before, after)
 	d.Quotas = !same(&before.quotas, &after.quotas)
 	d.SCRAM = !same(&before.scrams, &after.scrams)
 	d.Tokens = !same(&before.tokens, &after.tokens)
@@ -117,6 +119,8 @@ func (d *Delta) sort() {
 	slices.Sort(d.Brokers)
 	slices.SortFunc(d.ACLs, func(a, b wire.UUID) int { return bytes.Compare(a[:], b[:]) })
 	d.ACLs = slices.Compact(d.ACLs)
+	slices.SortFunc(d.Tiers, PartitionID.compare)
+	d.Tiers = slices.Compact(d.Tiers)
 }
 
 // same reports whether two indexes have equal items.
@@ -160,6 +164,9 @@ func (i *Image) Snapshot(emit func(Record)) {
 	}
 	for r, values := range i.ConfigResources() {
 		emitAll(ConfigRecords(r, values), emit)
+	}
+	for t := range i.Tiers() {
+		emit(t.Record())
 	}
 	for q := range i.quotas.all() {
 		for _, name := range slices.Sorted(maps.Keys(q.values)) {

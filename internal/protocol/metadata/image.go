@@ -24,6 +24,7 @@ type Image struct {
 	topics         index[string, byName]
 	ids            index[wire.UUID, byID]
 	deleted        index[wire.UUID, deletedItem] // topics that can be restored
+	tiers          index[PartitionID, tierItem]
 	brokers        index[int32, brokerItem]
 	controllers    index[int32, controllerItem]
 	features       index[string, feature]

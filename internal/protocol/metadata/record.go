@@ -12,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/balancing"
 	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -69,6 +70,7 @@ func SupportedFeatures() []FeatureRange {
 		{balancing.Feature, 0, MaxBalancer},
 		{QueueFeature, 0, MaxQueue},
 		{TeamsFeature, 0, MaxTeams},
+		{tiering.Feature, 0, tiering.MaxFeature},
 		{KRaftFeature, 0, MaxKRaft},
 		{VersionFeature, MinVersion, MaxVersion},
 		{ShareFeature, 0, MaxShare},

@@ -60,6 +60,10 @@ var privateVectors = []privateVector{
 	{1, 1005, &ReportTeamsResponse{Teams: []ReportTeamsResponseTeam{{Name: "t", Stored: 3, Complete: true,
 		Grants: []ReportTeamsResponseGrant{{Share: 2, Fallback: 1, Used: 4}}}}},
 		"02 0274 0000000000000003 01 02 4000000000000000 3ff0000000000000 4010000000000000 00 00 00"},
+	{0, 1006, &AlterTierRequest{BrokerId: 2, BrokerEpoch: 7, LeaderEpoch: 3, Action: 1, Previous: 4, Entry: []byte{9},
+		NextProducerId: 5, AboveEpoch: 6},
+		"00000002 0000000000000007 00000003 01 0000000000000004 0209 0000000000000005 00000006 00"},
+	{1, 1006, &AlterTierResponse{}, "00"},
 }
 
 // Nodes of different versions must understand each other, so the bytes of a version never change.

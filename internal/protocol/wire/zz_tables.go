@@ -105,6 +105,7 @@ var privateAPIs = [...]API{
 	3: {1003, "ReportLoad", 0, 0, 0, ListenerController | ListenerBroker},
 	4: {1004, "DescribeBalancer", 0, 0, 0, ListenerController | ListenerBroker},
 	5: {1005, "ReportTeams", 0, 0, 0, ListenerController | ListenerBroker},
+	6: {1006, "AlterTier", 0, 0, 0, ListenerController | ListenerBroker},
 }
 
 // NewRequest returns the request of an API with its defaults, or nil if there is none.
@@ -304,6 +305,8 @@ func NewRequest(key int16) Message {
 		return NewDescribeBalancerRequest()
 	case 1005:
 		return NewReportTeamsRequest()
+	case 1006:
+		return NewAlterTierRequest()
 	}
 	return nil
 }
@@ -505,6 +508,8 @@ func NewResponse(key int16) Message {
 		return NewDescribeBalancerResponse()
 	case 1005:
 		return NewReportTeamsResponse()
+	case 1006:
+		return NewAlterTierResponse()
 	}
 	return nil
 }

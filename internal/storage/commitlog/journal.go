@@ -421,19 +421,7 @@ func appendUnit(b []byte, u *unit) []byte {
 		b = binary.AppendUvarint(b, uint64(e.epoch))
 		b = binary.AppendUvarint(b, uint64(e.start))
 	}
-	b = binary.AppendUvarint(b, uint64(len(u.prod)))
-	for i := range u.prod {
-		p := &u.prod[i]
-		for _, v := range [...]int64{p.id, int64(p.epoch), p.first, p.lastTime, p.appended, p.txnStart, p.lastMarker, int64(p.coordinator)} {
-			b = binary.AppendVarint(b, v)
-		}
-		b = append(b, p.n)
-		for _, s := range p.batches[:p.n] {
-			b = binary.AppendUvarint(b, uint64(s.offset))
-			b = binary.AppendUvarint(b, uint64(s.delta))
-			b = binary.AppendUvarint(b, uint64(s.seq))
-		}
-	}
+	b = appendProducers(b, u.prod)
 	b = binary.AppendUvarint(b, uint64(len(u.ended)))
 	for _, t := range u.ended {
 		b = binary.AppendUvarint(b, uint64(t.start))
@@ -471,6 +459,23 @@ func appendUnit(b []byte, u *unit) []byte {
 	}
 	b = binary.AppendUvarint(b, uint64(u.cleaned))
 	return binary.AppendUvarint(b, uint64(u.cleanedAt))
+}
+
+func appendProducers(b []byte, list []producer) []byte {
+	b = binary.AppendUvarint(b, uint64(len(list)))
+	for i := range list {
+		p := &list[i]
+		for _, v := range [...]int64{p.id, int64(p.epoch), p.first, p.lastTime, p.appended, p.txnStart, p.lastMarker, int64(p.coordinator)} {
+			b = binary.AppendVarint(b, v)
+		}
+		b = append(b, p.n)
+		for _, s := range p.batches[:p.n] {
+			b = binary.AppendUvarint(b, uint64(s.offset))
+			b = binary.AppendUvarint(b, uint64(s.delta))
+			b = binary.AppendUvarint(b, uint64(s.seq))
+		}
+	}
+	return b
 }
 
 // unitReader reads what appendUnit has written. bad is set if the bytes end too early.
@@ -539,6 +544,25 @@ func (r *unitReader) count(size int64) int64 {
 	return n
 }
 
+// producers reads what appendProducers has written.
+func (r *unitReader) producers() (list []producer) {
+	for range r.count(9) {
+		p := producer{id: r.int(), epoch: int16(r.within(math.MinInt16, math.MaxInt16)), first: r.int(), lastTime: r.int(), appended: r.int(),
+			txnStart: r.int(), lastMarker: r.int(), coordinator: int32(r.within(math.MinInt32, math.MaxInt32))}
+		n := r.bytes(1)
+		if r.bad || n[0] > rememberedBatches {
+			r.bad, r.b = true, nil
+			return nil
+		}
+		p.n = n[0]
+		for i := range p.batches[:p.n] {
+			p.batches[i] = sent{offset: r.uint(), delta: r.uint31(), seq: r.uint31()}
+		}
+		list = append(list, p)
+	}
+	return list
+}
+
 func parseUnitID(b []byte) (ID, []byte, bool) {
 	r := unitReader{b: b}
 	id := ID{Topic: string(r.bytes(r.uint())), Partition: r.uint31()}
@@ -565,19 +589,7 @@ func parseUnit(b []byte) (*unit, error) {
 	for range r.count(2) {
 		u.eps = append(u.eps, epochStart{r.uint31(), r.uint()})
 	}
-	for range r.count(9) {
-		p := producer{id: r.int(), epoch: int16(r.within(math.MinInt16, math.MaxInt16)), first: r.int(), lastTime: r.int(), appended: r.int(),
-			txnStart: r.int(), lastMarker: r.int(), coordinator: int32(r.within(math.MinInt32, math.MaxInt32))}
-		n := r.bytes(1)
-		if r.bad || n[0] > rememberedBatches {
-			return nil, errUnit
-		}
-		p.n = n[0]
-		for i := range p.batches[:p.n] {
-			p.batches[i] = sent{offset: r.uint(), delta: r.uint31(), seq: r.uint31()}
-		}
-		u.prod = append(u.prod, p)
-	}
+	u.prod = r.producers()
 	for range r.count(2) {
 		u.ended = append(u.ended, endedTxn{r.uint(), r.uint()})
 	}

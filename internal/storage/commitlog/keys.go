@@ -9,19 +9,19 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/tiering"
 )
 
 // The reasons why keys have no effect.
 const (
-	noTieredStorage = "tiered storage is not supported yet"
-	ownIndex        = "Klamm keeps indexes in memory, where they grow with the log"
+	uploadsRanges = "records are uploaded by size and by klamm.remote.upload.interval.ms, not by segment"
+	ownIndex      = "Klamm keeps indexes in memory, where they grow with the log"
 )
 
 // TopicConfigKeys returns the keys of topics. Most of them are options of a log.
 // The few that other packages obey are here to keep the list complete.
 func TopicConfigKeys() []config.Key {
 	codecs, policies, timestampTypes, gzipLevel := checks()
-	noTiers := config.OneOf("false")
 	return []config.Key{
 		{Name: "cleanup.policy", Scope: config.Topic, Kind: config.List, Default: "delete", Synonyms: []string{"log.cleanup.policy"}, Check: policies,
 			Doc: "What happens to old records: delete removes them by age and size, compact keeps the last record of each key. Both can be set; an empty list keeps everything."},
@@ -49,12 +49,22 @@ func TopicConfigKeys() []config.Key {
 			Doc: "How many bytes of the log each entry of the offset index covers; at least 16 KiB."},
 		{Name: "klamm.check.compressed.batches", Scope: config.Topic, Kind: config.Boolean, Default: "true", Synonyms: []string{"klamm.check.compressed.batches"},
 			Doc: "Whether the broker decompresses batches when they arrive, to refuse those that consumers could not read. With false it saves processor time and trusts the producers."},
+		{Name: tiering.KeyRestoreFrom, Scope: config.Topic, Kind: config.String, Default: "", Check: restoreSource,
+			Doc: "The topic in the store, as CLUSTER-ID/TOPIC-ID, whose records a new tiered topic begins with. " +
+				"klamm topic restore --from-store sets it."},
+		{Name: tiering.KeyTakeOver, Scope: config.Topic, Kind: config.Boolean, Default: "false",
+			Doc: "Whether a topic that was restored from the store deletes the original's objects once it no longer " +
+				"needs them. Set it only if the original cluster is gone."},
+		{Name: tiering.KeyUploadInterval, Scope: config.Topic, Kind: config.Long, Default: "900000",
+			Synonyms: []string{tiering.KeyUploadInterval}, Check: config.Positive(),
+			Doc: "The longest time between two uploads of a tiered partition that has new records, in milliseconds. " +
+				"It bounds what a restore loses."},
 		{Name: "leader.replication.throttled.replicas", Scope: config.Topic, Kind: config.List, Default: "", Check: throttled,
 			Doc: "The replicas, as partition:broker pairs or * for all, that leaders serve at leader.replication.throttled.rate while they are not in sync."},
 		{Name: "local.retention.bytes", Scope: config.Topic, Kind: config.Long, Default: "-2", Synonyms: []string{"log.local.retention.bytes"}, Check: config.AtLeast(-2),
-			Doc: "How many bytes of a partition with tiered storage stay on the local disk; -2 means as many as retention.bytes says.", NoEffect: noTieredStorage},
+			Doc: "How many bytes of a partition with tiered storage stay on the local disk; -2 means as many as retention.bytes says."},
 		{Name: "local.retention.ms", Scope: config.Topic, Kind: config.Long, Default: "-2", Synonyms: []string{"log.local.retention.ms"}, Check: config.AtLeast(-2),
-			Doc: "How long records of a topic with tiered storage stay on the local disk, in milliseconds; -2 means as long as retention.ms says.", NoEffect: noTieredStorage},
+			Doc: "How long records of a topic with tiered storage stay on the local disk, in milliseconds; -2 means as long as retention.ms says."},
 		{Name: "max.compaction.lag.ms", Scope: config.Topic, Kind: config.Long, Default: "9223372036854775807", Synonyms: []string{"log.cleaner.max.compaction.lag.ms"}, Check: config.Positive(),
 			Doc: "The longest time that a record may stay uncompacted, in milliseconds."},
 		{Name: "max.decompressed.message.bytes", Scope: config.Topic, Kind: config.Int, Default: "2147483639", Synonyms: []string{"max.decompressed.message.bytes"}, Check: config.Positive(),
@@ -76,15 +86,15 @@ func TopicConfigKeys() []config.Key {
 		{Name: "preallocate", Scope: config.Topic, Kind: config.Boolean, Default: "false", Synonyms: []string{"log.preallocate"},
 			Doc: "Whether a new segment reserves its full size on disk."},
 		{Name: "remote.copy.lag.bytes", Scope: config.Topic, Kind: config.Long, Default: "-1", Synonyms: []string{"log.remote.copy.lag.bytes"}, Check: config.AtLeast(-1),
-			Doc: "How many bytes of closed segments stay on the local disk alone before they are copied to remote storage.", NoEffect: noTieredStorage},
+			Doc: "How many bytes of closed segments stay on the local disk alone before they are copied to remote storage.", NoEffect: uploadsRanges},
 		{Name: "remote.copy.lag.ms", Scope: config.Topic, Kind: config.Long, Default: "0", Synonyms: []string{"log.remote.copy.lag.ms"}, Check: config.AtLeast(-1),
-			Doc: "How long closed segments wait before they are copied to remote storage, in milliseconds.", NoEffect: noTieredStorage},
+			Doc: "How long closed segments wait before they are copied to remote storage, in milliseconds.", NoEffect: uploadsRanges},
 		{Name: "remote.log.copy.disable", Scope: config.Topic, Kind: config.Boolean, Default: "false",
-			Doc: "Whether a topic with tiered storage stops copying new segments.", NoEffect: noTieredStorage},
+			Doc: "Whether a topic with tiered storage stops uploading. What it has uploaded stays readable."},
 		{Name: "remote.log.delete.on.disable", Scope: config.Topic, Kind: config.Boolean, Default: "false",
-			Doc: "Whether remote segments are deleted when tiered storage is turned off.", NoEffect: noTieredStorage},
-		{Name: "remote.storage.enable", Scope: config.Topic, Kind: config.Boolean, Default: "false", Check: noTiers,
-			Doc: "Whether old segments are kept in tiered storage.", NoEffect: noTieredStorage},
+			Doc: "Whether tiered storage can be turned off, which deletes the uploaded records."},
+		{Name: "remote.storage.enable", Scope: config.Topic, Kind: config.Boolean, Default: "false",
+			Doc: "Whether records are uploaded to tiered storage, so that only the newest ones have to stay on the disks."},
 		{Name: "retention.bytes", Scope: config.Topic, Kind: config.Long, Default: "-1", Synonyms: []string{"log.retention.bytes"}, Check: config.AtLeast(-1),
 			Doc: "The size of a partition above which its oldest segments are deleted, in bytes; -1 means no limit."},
 		{Name: "retention.ms", Scope: config.Topic, Kind: config.Long, Default: "604800000", Synonyms: []string{"log.retention.ms", "log.retention.minutes", "log.retention.hours"}, Check: config.AtLeast(-1),
@@ -118,6 +128,10 @@ func BrokerConfigKeys() []config.Key {
 			Doc: "The zstd compression level for topics that do not set their own, up to 22."},
 		{Name: "klamm.check.compressed.batches", Scope: config.Broker, Kind: config.Boolean, Default: "true", Update: config.ClusterWide,
 			Doc: "Whether the broker decompresses batches when they arrive, to refuse those that consumers could not read, for topics that do not set their own."},
+		{Name: tiering.KeyUploadInterval, Scope: config.Broker, Kind: config.Long, Default: "900000",
+			Update: config.ClusterWide, Check: config.Positive(),
+			Doc: "The longest time between two uploads of a tiered partition, in milliseconds, " +
+				"for topics that do not set their own."},
 		{Name: "log.cleaner.backoff.ms", Scope: config.Broker, Kind: config.Long, Default: "15000", Update: config.ClusterWide,
 			Doc: "How long the log cleaner sleeps when there is nothing to clean, in milliseconds."},
 		{Name: "log.cleaner.dedupe.buffer.size", Scope: config.Broker, Kind: config.Long, Default: "134217728", Update: config.ClusterWide,
@@ -230,6 +244,23 @@ func throttled(value string) error {
 	return nil
 }
 
+// restoreSource accepts a home in the store, or nothing.
+func restoreSource(value string) error {
+	if value == "" {
+		return nil
+	}
+	_, err := tiering.ParseHome(value)
+	return err
+}
+
+// localLimit returns a limit of local retention, where -2 stands for the total one.
+func localLimit(local, total int64) int64 {
+	if local == -2 {
+		return total
+	}
+	return local
+}
+
 // OptionsFrom makes a log's options of a topic's effective values, which get
 // returns by the topic's keys in their plain form, and by the broker's key
 // producer.id.expiration.ms, which may be the empty text.
@@ -255,6 +286,12 @@ func OptionsFrom(get func(name string) string) (Options, error) {
 	o.SegmentBytes, o.SegmentMs, o.SegmentJitterMs = number("segment.bytes"), number("segment.ms"), number("segment.jitter.ms")
 	o.IndexIntervalBytes = number("index.interval.bytes")
 	o.RetentionMs, o.RetentionBytes = number("retention.ms"), number("retention.bytes")
+	if tiering.IsTrue(get(tiering.KeyEnable)) {
+		o.Tiered = true
+		o.Compact = false // even if the brokers' default says so
+		o.LocalRetentionMs = localLimit(number("local.retention.ms"), o.RetentionMs)
+		o.LocalRetentionBytes = localLimit(number("local.retention.bytes"), o.RetentionBytes)
+	}
 	o.FileDeleteDelayMs = number("file.delete.delay.ms")
 	o.FlushBeforeAck, o.Preallocate = get("flush.before.ack") == "true", get("preallocate") == "true"
 	o.FlushMessages, o.FlushMs = number("flush.messages"), number("flush.ms")

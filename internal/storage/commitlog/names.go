@@ -97,6 +97,7 @@ type contents struct {
 	rubbish  []string      // files that were being written or removed
 	mark     startMark
 	marked   bool // mark exists
+	seeded   bool // there is a Seed
 }
 
 func findMark(list []fs.DirEntry) (m startMark, ok bool) {

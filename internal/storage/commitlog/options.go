@@ -49,6 +49,11 @@ type Options struct {
 	// RetentionMs and RetentionBytes limit the age and the size of the log if Delete is
 	// set; negative means no limit (retention.ms, retention.bytes).
 	RetentionMs, RetentionBytes int64
+	// Tiered turns retention and compaction off, because the log is only the tail of its partition
+	// (remote.storage.enable). Its owner deletes segments by LocalRetentionMs and LocalRetentionBytes; negative
+	// means no limit (local.retention.ms, local.retention.bytes).
+	Tiered                                bool
+	LocalRetentionMs, LocalRetentionBytes int64
 	// DeletedAt is when the topic was deleted, in ms since 1970, and AwayMs for how long, if it was restored. Older records do not age
 	// in that time, or RetentionMs could delete them as soon as they are back.
 	DeletedAt, AwayMs int64

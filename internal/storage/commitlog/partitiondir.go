@@ -35,6 +35,7 @@ func (p partitionDir) contents() (c contents, err error) {
 	var all, newer []segmentFile
 	for _, e := range list {
 		name := e.Name()
+		c.seeded = c.seeded || strings.HasSuffix(name, seedExtension)
 		if strings.HasSuffix(name, ".deleted") || strings.HasSuffix(name, ".tmp") {
 			c.rubbish = append(c.rubbish, name)
 		} else if id, ok := parseSegment(name); ok {

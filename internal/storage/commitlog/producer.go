@@ -395,9 +395,15 @@ func (s *producers) restore(list []producer) {
 	}
 }
 
-// rebuild builds the state from the batches below offset to.
+// rebuild builds the state from the seed and the batches below offset to. The log has a segment.
 func (s *producers) rebuild(store *segmentStore, to int64) error {
+	seed, err := store.dir().loadSeed(store.segs[0].base)
+	if err != nil {
+		return store.readError(err)
+	}
+
 	*s = producers{}
+	s.restore(seed)
 	now := store.Now().UnixMilli()
 	for _, seg := range store.segs {
 		if seg.base >= to {

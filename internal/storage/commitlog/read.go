@@ -44,6 +44,8 @@ type Slice struct {
 	h     *handle
 	ch    *chunk
 	buf   *buffer
+
+	lender Lender
 }
 
 // Len returns the number of bytes.
@@ -80,6 +82,9 @@ func (s *Slice) Release() {
 	}
 	if s.buf != nil {
 		s.pool.put(s.buf)
+	}
+	if s.lender != nil {
+		s.lender.Release()
 	}
 	*s = Slice{}
 }

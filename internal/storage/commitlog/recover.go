@@ -112,6 +112,15 @@ func (r *recovery) run(u, recent *unit) error {
 			u.point = min(start, have.segments[0].base)
 		}
 	}
+	if have.seeded && len(u.segs) == 0 {
+		first := start
+		if len(have.segments) > 0 {
+			first = have.segments[0].base
+		}
+		if u.prod, err = r.dir.loadSeed(first); err != nil {
+			return err
+		}
+	}
 	u.start = min(start, u.point)
 	r.state.restore(u, &r.prod, r.dir)
 	r.state.made = !absent

@@ -117,7 +117,15 @@ func (l *Log) endAt(at int64) {
 // ResetTo empties the log, which continues at offset. A follower that has fallen behind its
 // leader's start needs this, and a log that begins with a snapshot. Leader epochs and producers are
 // forgotten.
-func (l *Log) ResetTo(offset int64) error {
+func (l *Log) ResetTo(offset int64) error { return l.ResetWith(offset, nil) }
+
+// ResetWith is ResetTo for a log that continues with the producers in a seed.
+func (l *Log) ResetWith(offset int64, seed Seed) error {
+	known, err := seed.producers()
+	if err != nil {
+		return err
+	}
+
 	l.change.Lock()
 	defer l.change.Unlock()
 	l.mu.Lock()
@@ -130,6 +138,9 @@ func (l *Log) ResetTo(offset int64) error {
 	if err := l.writer.makeDir(); err != nil {
 		return l.wrote(err)
 	}
+	if err := l.plant(offset, seed); err != nil {
+		return err
+	}
 	l.tail.drop(false)
 	gen := l.store.gen
 	if len(l.store.segs) > 0 {
@@ -137,6 +148,8 @@ func (l *Log) ResetTo(offset int64) error {
 	}
 	return l.store.replace(l.store.segs, nil, offset, gen, func() {
 		l.prod = producers{}
+		l.prod.restore(known)
+		l.dropSeeds(offset, seed)
 		l.store.st.Lock()
 		defer l.store.st.Unlock()
 		l.store.segs, l.store.eps = nil, nil
@@ -166,7 +179,19 @@ func (l *Log) AdvanceStart(offset int64) error {
 		return code.Errorf(code.OffsetOutOfRange, "cannot move the start of %s to %d, which is after its high watermark %d", l.name(), offset, hw)
 	}
 	old := segs.before(offset)
+
+	var seed Seed
+	var first int64
+	if len(old) > 0 && l.opts.Load().Tiered {
+		first = segs[len(old)].base
+		seed = l.SeedAt(first)
+	}
+	if err := l.plant(first, seed); err != nil {
+		return err
+	}
+
 	return l.store.replace(old, nil, offset, 0, func() {
+		l.dropSeeds(first, seed)
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.store.st.Lock()
@@ -185,7 +210,7 @@ func (l *Log) AdvanceStart(offset int64) error {
 // is too old. now is the broker's time.
 func (l *Log) retain(now time.Time) error {
 	o := l.opts.Load()
-	if !o.Delete || o.RetentionMs < 0 && o.RetentionBytes < 0 || l.Failed() != nil {
+	if o.Tiered || !o.Delete || o.RetentionMs < 0 && o.RetentionBytes < 0 || l.Failed() != nil {
 		return nil
 	}
 	ms := now.UnixMilli()

@@ -3,11 +3,14 @@ package commitlog
 // Retained returns about how many bytes the records from the log's start on take. Unlike Size, it leaves out deleted records
 // whose segment is still needed. It may count too much, by an interval of the index and a batch, but never too little. After
 // the start has moved, it may read an index from the disk.
-func (l *Log) Retained() int64 {
+func (l *Log) Retained() int64 { return l.SizeFrom(0) }
+
+// SizeFrom is Retained for the records from an offset on.
+func (l *Log) SizeFrom(offset int64) int64 {
 	ss := &l.store
 	ss.st.Lock()
-	size, start := ss.segs.size(), ss.start
-	if start == ss.end || len(ss.segs) == 0 {
+	size, start := ss.segs.size(), max(offset, ss.start)
+	if start >= ss.end || len(ss.segs) == 0 {
 		ss.st.Unlock()
 		return 0
 	}
@@ -24,7 +27,7 @@ func (l *Log) Retained() int64 {
 	return max(0, size-trimmed)
 }
 
-// locateStart returns how many bytes of a segment are before the log's start, or 0 if the segment cannot be read.
+// locateStart returns how many bytes of a segment are before an offset, or 0 if the segment cannot be read.
 func (ss *segmentStore) locateStart(s *segment, start int64) int64 {
 	h, err := ss.acquire(s)
 	if err != nil {

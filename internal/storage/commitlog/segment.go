@@ -25,7 +25,7 @@ type segment struct {
 	firstTime int64
 	// appended is the broker's time of the last append, in ms.
 	appended int64
-	// trimmed is how many bytes are before the offset trimmedTo, which was the log's start when Retained last looked.
+	// trimmed is how many bytes are before the offset trimmedTo, which SizeFrom was asked for last.
 	trimmed, trimmedTo int64
 
 	index     []indexEntry

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"iter"
 	"slices"
 	"sort"
 )
@@ -35,16 +36,22 @@ func (x *txnIndex) firstUnstable() int64 {
 
 // abortedIn implements Log.Aborted.
 func (x *txnIndex) abortedIn(from, to int64) (list []AbortedTxn) {
-	i := sort.Search(len(x.aborted), func(i int) bool { return x.aborted[i].marker >= from })
-	for _, t := range x.aborted[i:] {
-		if t.start < to {
-			list = append(list, AbortedTxn{t.producer, t.start})
-		}
-		if t.stable >= to {
-			break
-		}
+	for t := range x.overlapping(from, to) {
+		list = append(list, AbortedTxn{t.producer, t.start})
 	}
 	return list
+}
+
+// overlapping yields the aborted transactions that begin before offset to, and end at offset from or later.
+func (x *txnIndex) overlapping(from, to int64) iter.Seq[abortedTxn] {
+	return func(yield func(abortedTxn) bool) {
+		i := sort.Search(len(x.aborted), func(i int) bool { return x.aborted[i].marker >= from })
+		for _, t := range x.aborted[i:] {
+			if t.start < to && !yield(t) || t.stable >= to {
+				return
+			}
+		}
+	}
 }
 
 // abortedByProducer returns a copy of the aborted transactions, by producer id.

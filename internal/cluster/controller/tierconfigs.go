@@ -1,0 +1,158 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/config"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+)
+
+// checkNewTieredTopic checks the configs of any new topic that concern tiered storage.
+func checkNewTieredTopic(img *metadata.Image, env *Env, name string, values map[string]string) error {
+	if from := values[tiering.KeyRestoreFrom]; from != "" {
+		if err := checkRestoreSource(img, from, values); err != nil {
+			return err
+		}
+	}
+	if !tiering.Enabled(values) {
+		return nil
+	}
+
+	if err := checkTierSupport(img); err != nil {
+		return err
+	}
+	return checkTieredConfigs(img, env, name, values)
+}
+
+// alterTieredTopic checks a change of any topic's configs, and keeps the keys of a restore as they have to be.
+func alterTieredTopic(img *metadata.Image, env *Env, name string, old, next map[string]string) error {
+	from := old[tiering.KeyRestoreFrom]
+	if asked := next[tiering.KeyRestoreFrom]; asked != "" && asked != from {
+		return code.Errorf(code.InvalidConfig,
+			"Topic '%s' exists, and only a new topic can get %s; restore it under another name.", name, tiering.KeyRestoreFrom)
+	}
+
+	switch {
+	case tiering.Enabled(old) && !tiering.Enabled(next):
+		if !tiering.IsTrue(next[tiering.KeyDeleteOnDisable]) {
+			return code.Errorf(code.InvalidConfig,
+				"Turning %s off deletes the records of '%s' that only the store has. To do that, set %s=true too. "+
+					"To keep them and stop uploading, set %s=true instead.",
+				tiering.KeyEnable, name, tiering.KeyDeleteOnDisable, tiering.KeyCopyDisable)
+		}
+
+		// Otherwise the topic would be restored again when it is tiered the next time.
+		delete(next, tiering.KeyRestoreFrom)
+		delete(next, tiering.KeyTakeOver)
+		return nil
+	case !tiering.Enabled(next):
+		return nil
+	case !tiering.Enabled(old):
+		if err := checkTierSupport(img); err != nil {
+			return err
+		}
+		if hasTiers(img, img.Topic(name)) {
+			return code.Errorf(code.InvalidConfig,
+				"The uploaded records of '%s' are still being deleted; set %s again in a few minutes.", name, tiering.KeyEnable)
+		}
+	}
+
+	if from != "" {
+		next[tiering.KeyRestoreFrom] = from
+	}
+	return checkTieredConfigs(img, env, name, next)
+}
+
+// checkTierSupport returns an error unless every broker can serve tiered topics.
+func checkTierSupport(img *metadata.Image) error {
+	if img.Feature(tiering.Feature) == 0 {
+		return code.Errorf(code.InvalidConfig,
+			"%s=true needs the feature level %s=1. Once all nodes run this release, run klamm cluster upgrade.",
+			tiering.KeyEnable, tiering.Feature)
+	}
+
+	for _, b := range img.Brokers() {
+		if rangeOf(b.Features, tiering.StoreFeature).Max == 0 {
+			return code.Errorf(code.InvalidConfig,
+				"%s=true needs a store, and broker %d has none. Set remote.log.storage.system.enable=true and the "+
+					"rsm.config. keys in its file, and restart it.", tiering.KeyEnable, b.ID)
+		}
+	}
+	return nil
+}
+
+// checkTieredConfigs checks the configs of a tiered topic against each other, by Kafka's rules.
+func checkTieredConfigs(img *metadata.Image, env *Env, name string, values map[string]string) error {
+	layers := env.layers(img, values)
+	policy := env.Keys.String(config.Topic, "cleanup.policy", layers)
+	switch {
+	case isGrowing(name):
+		return code.Errorf(code.InvalidConfig, "The internal topic '%s' cannot be tiered; leave %s out.", name, tiering.KeyEnable)
+	case slices.Contains(config.SplitList(policy), "compact"):
+		return code.Errorf(code.InvalidConfig,
+			"Topic '%s' cannot be both compacted and tiered; set cleanup.policy=delete, or leave %s out.", name, tiering.KeyEnable)
+	}
+
+	const sameAsTotal = -2
+	for _, key := range []string{"retention.bytes", "retention.ms"} {
+		total, local := env.Keys.Int64(config.Topic, key, layers), env.Keys.Int64(config.Topic, "local."+key, layers)
+		switch {
+		case local == sameAsTotal || local == total:
+		case total >= 0 && (local < 0 || local > total):
+			return code.Errorf(code.InvalidConfig, "local.%s=%d keeps more than %[1]s=%[3]d; make it at most that.",
+				key, local, total)
+		case tiering.IsTrue(values[tiering.KeyCopyDisable]):
+			return code.Errorf(code.InvalidConfig,
+				"With %s=true, new records stay on the disks as long as %s says; set local.%[2]s=-2.", tiering.KeyCopyDisable, key)
+		}
+	}
+	return nil
+}
+
+func checkRestoreSource(img *metadata.Image, from string, values map[string]string) error {
+	if !tiering.Enabled(values) {
+		return code.Errorf(code.InvalidConfig, "%s needs %s=true; set that too.", tiering.KeyRestoreFrom, tiering.KeyEnable)
+	}
+
+	// A cluster may have the id of a lost one. But it deletes the objects of the topics that it knows.
+	home, _ := tiering.ParseHome(from) // the key's check has passed
+	id := home.Topic()
+	known := img.TopicByID(id) != nil || img.DeletedTopic(id) != nil || img.Tier(metadata.PartitionID{Topic: id}) != nil
+	if known && home.Cluster() == img.ClusterID() {
+		return code.Errorf(code.InvalidConfig,
+			"%s=%s names a topic of this cluster. If it was deleted, run klamm topic restore without --from-store.",
+			tiering.KeyRestoreFrom, from)
+	}
+	return nil
+}
+
+// hasTiers reports whether a partition of the topic has an entry.
+func hasTiers(img *metadata.Image, t *metadata.Topic) bool {
+	for n := range t.Partitions {
+		if img.Tier(metadata.PartitionID{Topic: t.ID, Index: int32(n)}) != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// tiersNeeded returns what keeps tiering.Feature from being lowered, or "".
+func tiersNeeded(img *metadata.Image) string {
+	for resource, values := range img.ConfigResources() {
+		if resource.Type == metadata.TopicResource && tiering.Enabled(values) {
+			return fmt.Sprintf("topic %s has %s=true; turn that off, or delete the topic", resource.Name, tiering.KeyEnable)
+		}
+	}
+	for d := range img.DeletedTopics() {
+		if tiering.Enabled(d.Configs) {
+			return fmt.Sprintf("the deleted topic %s is tiered, and can be restored; delete it for good", d.Name)
+		}
+	}
+	for range img.Tiers() {
+		return "uploaded records are still being deleted; try again in a few minutes"
+	}
+	return ""
+}

@@ -1,0 +1,65 @@
+package commitlog
+
+import "time"
+
+// A tiered log is the local tail of a partition. It deletes nothing by itself, because only its owner knows what is uploaded.
+
+// Expired returns the offset below which segments are older than ms or beyond the size of bytes; a negative limit is
+// none. Like retention, it seals an active segment that is too old.
+func (l *Log) Expired(now time.Time, ms, bytes int64) (int64, error) {
+	if err := l.Failed(); err != nil {
+		return 0, err
+	}
+
+	o := *l.opts.Load()
+	o.RetentionMs, o.RetentionBytes = ms, bytes
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.expired(&o, now.UnixMilli())
+}
+
+// SegmentStart returns where the segment begins that has offset, or the log's start if that is later.
+func (l *Log) SegmentStart(offset int64) int64 {
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
+
+	i := l.store.segs.search(offset)
+	if i < 0 {
+		return l.store.start
+	}
+	return max(l.store.segs[i].base, l.store.start)
+}
+
+// AbortedSpan is an aborted transaction, with the offset of its marker.
+type AbortedSpan struct {
+	AbortedTxn
+	Marker int64
+}
+
+// AbortedSpans is Aborted with the markers.
+func (l *Log) AbortedSpans(from, to int64) (list []AbortedSpan) {
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
+
+	for t := range l.txns.overlapping(from, to) {
+		list = append(list, AbortedSpan{AbortedTxn{t.producer, t.start}, t.marker})
+	}
+	return list
+}
+
+// Lender owns the memory of a Slice that does not come from a log.
+type Lender interface {
+	// Release says that the slice no longer needs the memory.
+	Release()
+}
+
+// Borrow fills an empty slice from batches in memory, as Log.Read does from a log. The slice releases lender.
+func (s *Slice) Borrow(lender Lender, batches []byte, offset, limit int64, max int, minOne bool) {
+	s.lender = lender
+	s.b, s.first, s.next = cut(batches, offset, limit, max, minOne)
+	s.n = len(s.b)
+	if s.n == 0 {
+		s.first = offset
+	}
+}
