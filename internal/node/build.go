@@ -45,7 +45,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 		membership.Member{Config: e.cfg, Identity: e.identity, Cluster: e.cluster, Discovery: net.discovery, Addresses: addresses, Logger: e.log},
 		membership.BrokerOptions{
 			Disk: e.host.Disk, Dirs: n.dirs.data, MetadataDir: n.dirs.metadata, Replicas: data.replicas,
-			Epoch: epoch, PreviousEpoch: previousEpoch,
+			Epoch: epoch, PreviousEpoch: previousEpoch, HasStore: e.store != nil,
 		})
 	limiter := newClientLimiter(e.cfg, net.server)
 	n.quotas = newQuotas(e.log, limiter.apply)
@@ -53,7 +53,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 	authorizer, observers := newAuthorizer(e.cfg)
 	observers = append(observers,
 		data.schemas, data.delays, data.replicas, data.groups, data.transactions, data.shares, data.delivery,
-		data.telemetry, data.teams,
+		data.tiers, data.telemetry, data.teams,
 		&reconfigurer{keys: e.cfg.Keys, dynamic: data.dynamic, server: net.server, cleaner: data.cleaner, broker: n.broker, log: e.log},
 		n.quotas, observer(data.noticeRestoredTopics), e.cluster, n.broker, data.brokers.fences)
 	if n.control, err = openControlPlane(ctx, e, net, addresses, &n.dirs, observers); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/replica"
 	"github.com/klamm/klamm/internal/broker/sharestate"
 	"github.com/klamm/klamm/internal/broker/telemetry"
+	"github.com/klamm/klamm/internal/broker/tier"
 	"github.com/klamm/klamm/internal/broker/txn"
 	"github.com/klamm/klamm/internal/cluster/peer"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
@@ -21,6 +22,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 
 // dataPlane holds the engines that serve clients: partitions, coordinators and share groups.
@@ -32,6 +34,7 @@ type dataPlane struct {
 	brokers      *brokerClient
 	replicas     *replica.Set
 	cleaner      *commitlog.Cleaner
+	tiers        *tier.Engine
 	router       *coordinator.Router
 	groups       *coordinator.Groups
 	transactions *coordinator.Transactions
@@ -59,6 +62,15 @@ func newDataPlane(e environment, dirs []*commitlog.Dir, peers *peer.Client, epoc
 		Limits: p.dynamic.ReplicationLimits, TopicOptions: p.dynamic.TopicOptions, Fetch: replica.FetchOptionsFrom(cfg.Value),
 		Peers: peers, Address: cfg.BrokerAddress, Ask: e.cluster.Ask, InTouch: e.cluster.InTouch,
 		Logger: e.loggers.Logger("replica"), Registerer: e.reg,
+	})
+	cacheBytes := int64(objectstore.DefaultCacheBytes)
+	if cfg.Store != nil {
+		cacheBytes = cfg.Store.CacheBytes
+	}
+	p.tiers = tier.New(tier.Config{
+		NodeID: cfg.NodeID, Epoch: epoch, Store: e.store, CacheBytes: cacheBytes, Replicas: p.replicas, Dirs: dirs,
+		Codecs: p.codecs, Keys: cfg.Keys, Layers: p.dynamic.Layers, Ask: e.cluster.Ask,
+		Logger: e.loggers.Logger("tier"), Registerer: e.reg,
 	})
 	if p.cleaner, err = commitlog.NewCleaner(dirs, commitlog.CleanerOptionsFrom(cfg.Value), e.reg); err != nil {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 func newLoggers(h slog.Handler) *logging.Loggers {
 	return logging.New(h,
 		"api", "audit", "balancer", "commitlog", "coordinator", "delivery", "detector", "node", "quorum", "replica",
-		"server", "telemetry")
+		"server", "telemetry", "tier")
 }
 
 // apiLoggers adapts loggers to api.Loggers.

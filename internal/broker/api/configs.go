@@ -11,6 +11,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
 )
@@ -254,6 +255,11 @@ func (api *configAPIs) alterConfigs(ctx context.Context, c *rpc.Call, q *wire.Al
 		d := &a.Responses[i]
 		d.ResourceType, d.ResourceName = r.ResourceType, r.ResourceName
 		err := api.alterable(c, r.ResourceType, r.ResourceName, named)
+		for _, k := range r.Configs {
+			if err == nil && k.Name == tiering.KeyTakeOver {
+				err = api.mayRestoreFromStore(c, k.Name, k.Value)
+			}
+		}
 		if err == nil && r.ResourceType == metadata.BrokerLoggerResource {
 			err = code.Errorf(code.InvalidRequest, "Unknown resource type %d", r.ResourceType)
 		}
@@ -291,6 +297,11 @@ func (api *configAPIs) incrementalAlterConfigs(ctx context.Context, c *rpc.Call,
 		d.ResourceType, d.ResourceName = r.ResourceType, r.ResourceName
 		isLogger := r.ResourceType == metadata.BrokerLoggerResource
 		err := api.alterable(c, r.ResourceType, r.ResourceName, named)
+		for _, k := range r.Configs {
+			if err == nil && k.Name == tiering.KeyTakeOver {
+				err = api.mayRestoreFromStore(c, k.Name, k.Value)
+			}
+		}
 		if err == nil && isLogger {
 			if err = checkLoggerKeys(r.Configs); err == nil {
 				err = api.alterLoggers(r.ResourceName, r.Configs, q.ValidateOnly)

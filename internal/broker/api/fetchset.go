@@ -366,7 +366,7 @@ func (f *fetch) poll() {
 		}
 		f.read(slot, p)
 		f.given = append(f.given, slot)
-		if p.throttled {
+		if p.throttled || p.result != nil && p.result.Loading {
 			f.later = append(f.later, slot)
 		} else if f.cut(p) {
 			break // the next request begins with it
@@ -459,7 +459,8 @@ func (f *fetch) read(slot int32, p *fetchPart) {
 	p.result, p.size = r, size
 	f.total += size
 	f.held += r.held()
-	f.failed = f.failed || err != nil || r.Diverging
+	// Reading again at once would not mend the store. And no event would bring the records that follow those from there.
+	f.failed = f.failed || err != nil && !r.Loading || r.Diverging || r.Remote && size > 0
 	if f.follower && f.api.nearest && p.toldHigh >= 0 && r.HighWatermark > p.toldHigh {
 		f.failed = true // consumers of the follower wait for this
 	}
@@ -642,11 +643,14 @@ func (f *fetch) write(r *rpc.Reply, p *fetchPart, endpoints []wire.FetchResponse
 	if res != nil {
 		d.HighWatermark, d.LastStableOffset, d.LogStartOffset = res.HighWatermark, res.LastStable, res.LogStart
 		p.toldHigh, p.toldStart = res.HighWatermark, res.LogStart
+		if res.Seed != nil {
+			d.Records = res.Seed
+		}
 		if res.Diverging {
 			d.DivergingEpoch.Epoch, d.DivergingEpoch.EndOffset = res.DivergingEpoch, res.DivergingEnd
 		}
 	} else if p.err == nil && p.partition != nil { // not read by this request
-		d.HighWatermark, d.LastStableOffset, d.LogStartOffset = p.partition.HighWatermark(), p.partition.LastStable(), p.partition.Log().Bounds().Start
+		d.HighWatermark, d.LastStableOffset, d.LogStartOffset = p.partition.HighWatermark(), p.partition.LastStable(), p.partition.Start()
 	}
 	d.PreferredReadReplica = p.nearest
 	switch {
@@ -655,7 +659,7 @@ func (f *fetch) write(r *rpc.Reply, p *fetchPart, endpoints []wire.FetchResponse
 	case !f.committed && p.partition != nil:
 		d.AbortedTransactions = nil // null, as in Kafka
 	case res != nil && p.size > 0:
-		d.AbortedTransactions = aborted(p.partition, res)
+		d.AbortedTransactions = aborted(res.Aborted)
 	default:
 		d.AbortedTransactions = noAborted
 	}
@@ -694,13 +698,8 @@ func (f *fetch) write(r *rpc.Reply, p *fetchPart, endpoints []wire.FetchResponse
 	return endpoints
 }
 
-// aborted returns the aborted transactions whose records a reader of committed ones has to leave out.
-func aborted(p *replica.Partition, res *readResult) []wire.FetchResponseAbortedTransaction {
-	from, to := res.Data.FirstOffset(), res.Data.NextOffset()
-	if to <= from { // a range of a file, whose last offset nobody has looked up
-		to = res.LastStable
-	}
-	list := p.Log().Aborted(from, to)
+// aborted returns aborted transactions as a response lists them.
+func aborted(list []commitlog.AbortedTxn) []wire.FetchResponseAbortedTransaction {
 	if list == nil {
 		return noAborted
 	}

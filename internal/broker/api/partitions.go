@@ -36,13 +36,17 @@ const flushPatience = 5 * time.Second
 // followerPatience is how long a reader waits for the followers of new leaders. They fetch within moments, unless they hang.
 const followerPatience = time.Second
 
+// tierPatience is how long a request waits for tiered storage. Clients give up after 30 seconds.
+const tierPatience = 25 * time.Second
+
 // waits limits how long all partitions of a request wait together.
-type waits struct{ followers, flush context.Context }
+type waits struct{ followers, flush, store context.Context }
 
 func newWaits(ctx context.Context) (waits, context.CancelFunc) {
 	flush, cancel := context.WithTimeout(ctx, flushPatience)
 	followers, end := context.WithTimeout(flush, followerPatience)
-	return waits{followers, flush}, func() { end(); cancel() }
+	store, stop := context.WithTimeout(ctx, tierPatience)
+	return waits{followers, flush, store}, func() { stop(); end(); cancel() }
 }
 
 // listOffsets returns the start and end of logs, and offsets by timestamp.
@@ -147,10 +151,10 @@ func (api *partitionAPIs) listOffset(w waits, c *rpc.Call, q *wire.ListOffsetsRe
 		d.OldStyleOffsets = segmentOffsets(p, asked.Timestamp, limit, int(asked.MaxNumOffsets))
 		return nil
 	case !behind:
-		return place(p, epoch, asked.Timestamp, limit, d)
+		return place(w.store, p, epoch, asked.Timestamp, limit, d)
 	}
 	// The last leader may have told clients of a later end (KIP-207). Only what lies below the high watermark is certain.
-	err = place(p, epoch, asked.Timestamp, p.Log().Bounds().End, d)
+	err = place(w.store, p, epoch, asked.Timestamp, p.Log().Bounds().End, d)
 	if err == nil && (d.Offset < 0 || d.Offset >= limit) {
 		err = unknown
 	}
@@ -185,23 +189,41 @@ func tooNew(timestamp int64, version int16) bool {
 }
 
 // place fills in the offset for a timestamp. Offset and timestamp remain -1 if there is none.
-func place(p *replica.Partition, epoch int32, timestamp, limit int64, d *wire.ListOffsetsResponseListOffsetsPartitionResponse) (err error) {
-	l := p.Log()
-	start := l.Bounds().Start
+func place(ctx context.Context, p *replica.Partition, epoch int32, timestamp, limit int64,
+	d *wire.ListOffsetsResponseListOffsetsPartitionResponse) (err error) {
+	at := func(offset int64) replica.Found {
+		if offset >= p.Log().Bounds().End { // use the epoch of the next record
+			return replica.Found{Offset: offset, Timestamp: -1, Epoch: epoch}
+		}
+		return replica.Found{Offset: offset, Timestamp: -1, Epoch: p.EpochAt(offset)}
+	}
+
+	found := replica.NotFound
 	switch timestamp {
 	case latestTimestamp:
-		d.Offset, d.LeaderEpoch = limit, epoch
-	case earliestTimestamp, earliestLocalTimestamp:
-		d.Offset, d.LeaderEpoch = start, l.EpochAt(start)
-		if start >= l.Bounds().End { // the log is empty: use the epoch of the next record
-			d.LeaderEpoch = epoch
+		found.Offset, found.Epoch = limit, epoch
+	case earliestTimestamp:
+		found = at(p.Start())
+	case earliestLocalTimestamp:
+		found = at(max(p.Start(), p.Log().Bounds().Start))
+	case latestTieredTimestamp:
+		if tier := p.Tier(); tier != nil && tier.End > tier.Start {
+			found.Offset, found.Epoch = tier.End-1, tier.EndEpoch
 		}
-	case latestTieredTimestamp, earliestPendingUploadTs: // there is no tiered storage
+	case earliestPendingUploadTs:
+		if tier := p.Tier(); tier != nil {
+			found = at(tier.End)
+		} else if p.Log().Options().Tiered {
+			found = at(p.Start())
+		}
 	case maxTimestamp:
-		d.Offset, d.Timestamp, d.LeaderEpoch, err = l.MaxTimestamp(limit)
+		found, err = p.MaxTimestamp(ctx, limit)
 	default:
-		d.Offset, d.Timestamp, d.LeaderEpoch, err = l.OffsetForTime(timestamp, limit)
+		found, err = p.OffsetForTime(ctx, timestamp, limit)
 	}
+
+	d.Offset, d.Timestamp = found.Offset, found.Timestamp
+	d.LeaderEpoch = found.Epoch
 	return err
 }
 
@@ -210,8 +232,11 @@ type segmentStart struct{ offset, lastWritten int64 }
 
 // segmentOffsets returns the result of ListOffsets v0 for a partition.
 func segmentOffsets(p *replica.Partition, timestamp, limit int64, most int) []int64 {
-	start, now := p.Log().Bounds().Start, time.Now().UnixMilli()
+	start, now := p.Start(), time.Now().UnixMilli()
 	var segments []segmentStart
+	if tier := p.Tier(); tier != nil && start < p.Log().Bounds().Start { // the store counts as one segment
+		segments = append(segments, segmentStart{start, tier.MaxTimestamp})
+	}
 	for _, s := range p.Log().Segments() {
 		segments = append(segments, segmentStart{max(s.Base, start), s.MaxTimestamp})
 	}
@@ -290,10 +315,10 @@ func (api *partitionAPIs) endOfEpoch(c *rpc.Call, topic string, asked *wire.Offs
 		return nil
 	}
 	if asked.LeaderEpoch < -1 { // before all epochs
-		d.LeaderEpoch, d.EndOffset = asked.LeaderEpoch, p.Log().Bounds().Start
+		d.LeaderEpoch, d.EndOffset = asked.LeaderEpoch, p.Start()
 		return nil
 	}
-	d.LeaderEpoch, d.EndOffset = p.Log().EndOffsetFor(asked.LeaderEpoch)
+	d.LeaderEpoch, d.EndOffset = p.EndOffsetFor(asked.LeaderEpoch)
 	return nil
 }
 
@@ -355,7 +380,7 @@ func (api *partitionAPIs) deleteRecordsOf(w waits, c *rpc.Call, topic string, in
 	}
 	p.CatchUp(w.followers)
 	p.AwaitFlush(w.flush)
-	return p.DeleteRecords(offset)
+	return p.DeleteRecords(w.store, offset)
 }
 
 // describeProducers lists the active producers of partitions (KIP-664).

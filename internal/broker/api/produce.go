@@ -305,7 +305,7 @@ func (api *produceAPI) answerProduce(s *scratch, h *produceHead, slots []slot, c
 		a.Index = l.index
 		e := &l.produced.Entry
 		if l.err == nil {
-			a.BaseOffset, a.LogAppendTimeMs, a.LogStartOffset = e.BaseOffset, e.AppendTime, l.partition.Log().Bounds().Start
+			a.BaseOffset, a.LogAppendTimeMs, a.LogStartOffset = e.BaseOffset, e.AppendTime, l.partition.Start()
 			if !committed(l.partition, h.acks, e.LastOffset, l.produced.Cuts) {
 				if park == nil {
 					park = api.newParked()
@@ -335,7 +335,7 @@ func (api *produceAPI) failProduce(a *wire.ProduceResponsePartitionProduceRespon
 	a.BaseOffset = -1
 	switch code.Error(a.ErrorCode) { // Kafka includes the log start offset if the log refused the records
 	case code.OutOfOrderSequenceNumber, code.InvalidProducerEpoch, code.InvalidTimestamp:
-		a.LogStartOffset = l.partition.Log().Bounds().Start
+		a.LogStartOffset = l.partition.Start()
 	}
 	for _, e := range l.produced.RecordErrors {
 		m := strings.Clone(e.Message)

@@ -106,9 +106,26 @@ func (api *topicAPIs) mayWriteToTarget(c *rpc.Call, t *wire.CreateTopicsRequestC
 	return nil
 }
 
+// mayRestoreFromStore returns an error if a topic's key reads or deletes the objects of another cluster, and the client is
+// no administrator. The rights to that cluster's topics are unknown here.
+func (p permissions) mayRestoreFromStore(c *rpc.Call, key string, value *string) error {
+	restores := key == tiering.KeyRestoreFrom && value != nil && *value != ""
+	takesOver := key == tiering.KeyTakeOver && value != nil && tiering.IsTrue(*value)
+	if (restores || takesOver) && !p.allowed(c, auth.Alter, auth.Cluster, auth.ClusterName) {
+		return code.Errorf(code.ClusterAuthorizationFailed, "not allowed to alter the cluster, and so not to set %s", key)
+	}
+	return nil
+}
+
 // restorable returns an error if the client asks for a deleted topic that it may not restore: only those may who could have deleted it. Under
 // another name, other permissions apply to its records, so the client must be allowed to read them already.
 func (api *topicAPIs) restorable(c *rpc.Call, t *wire.CreateTopicsRequestCreatableTopic) error {
+	for _, k := range t.Configs {
+		if err := api.mayRestoreFromStore(c, k.Name, k.Value); err != nil {
+			return err
+		}
+	}
+
 	from, ok := controller.Restores(t)
 	name, _, _ := strings.Cut(from, "/")
 	switch {

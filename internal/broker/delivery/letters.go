@@ -136,7 +136,7 @@ func (p *Partition) produce(ctx context.Context, topic *metadata.Topic, s *Setti
 	b := record.NewBuilder(p.set.cfg.Codecs, record.BuilderOptions{LeaderEpoch: record.NoLeaderEpoch})
 	next = l.First
 	if s.CopyLetters {
-		err = p.copies(l, func(r *record.Record) bool {
+		err = p.copies(ctx, l, func(r *record.Record) bool {
 			for ; next < r.Offset; next++ {
 				p.letter(b, l, next, nil)
 			}
@@ -179,11 +179,11 @@ func (p *Partition) produce(ctx context.Context, topic *metadata.Topic, s *Setti
 }
 
 // copies calls f for the records that the log still has, until f returns false.
-func (p *Partition) copies(l share.Letter, f func(*record.Record) bool) error {
+func (p *Partition) copies(ctx context.Context, l share.Letter, f func(*record.Record) bool) error {
 	var read replica.ReadResult
 	defer read.Data.Release()
 	q := replica.ReadQuery{Offset: l.First, MaxBytes: 1 << 20, MinOne: true, LeaderEpoch: -1, FetchedEpoch: -1}
-	if err := p.replica.Read(&q, &read); errors.Is(err, code.OffsetOutOfRange) {
+	if err := p.replica.ReadWhenLoaded(ctx, &q, &read); errors.Is(err, code.OffsetOutOfRange) {
 		return nil // deleted in the meantime
 	} else if err != nil {
 		return err

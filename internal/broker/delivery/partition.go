@@ -137,7 +137,7 @@ func (p *Partition) release(now time.Time, member string) {
 // refresh brings the state up to date before it is used. mu is held.
 func (p *Partition) refresh(now time.Time) {
 	p.settings = p.set.Settings(p.key.Group)
-	p.state.StartMoved(p.replica.Log().Bounds().Start)
+	p.state.StartMoved(p.replica.Start())
 	if p.state.Expire(now, &p.settings.Options) {
 		p.wake(OnRecords)
 	}

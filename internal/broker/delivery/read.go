@@ -54,6 +54,8 @@ func (p *Partition) Read(now time.Time, max int, out *Records) error {
 	q := replica.ReadQuery{Offset: offset, MaxBytes: max, MinOne: true, Committed: settings.Committed, LeaderEpoch: p.epoch, FetchedEpoch: -1}
 	if err := p.replica.Read(&q, &out.read); errors.Is(err, code.OffsetOutOfRange) {
 		return nil // deleted in the meantime, or the log has lost its end; both are noticed by the next read
+	} else if out.read.Loading {
+		return nil // the partition wakes the member when the store has answered
 	} else if err != nil {
 		return err
 	}
@@ -64,10 +66,7 @@ func (p *Partition) Read(now time.Time, max int, out *Records) error {
 func (r *Records) index(l *commitlog.Log, offset int64, s *Settings, codecs *record.Codecs) error {
 	data := r.read.Data.Bytes()
 	r.span.First, r.span.Last = offset, offset-1
-	var aborted []commitlog.AbortedTxn
-	if s.Committed && len(data) > 0 {
-		aborted = l.Aborted(r.read.Data.FirstOffset(), r.read.Data.NextOffset())
-	}
+	aborted := r.read.Aborted
 	for rest := data; len(rest) > 0; {
 		b, next, err := record.Next(rest)
 		if err != nil {
@@ -158,9 +157,8 @@ func (p *Partition) Acquire(now time.Time, w *share.Want, r *Records) ([]share.A
 // reset returns where a group begins in a partition that it has never read.
 func (p *Partition) reset(ctx context.Context) (int64, error) {
 	s := p.set.Settings(p.key.Group)
-	l := p.replica.Log()
 	if s.Reset == Earliest {
-		return l.Bounds().Start, nil
+		return p.replica.Start(), nil
 	}
 	life, drop := context.WithCancel(ctx)
 	defer drop()
@@ -179,9 +177,9 @@ func (p *Partition) reset(ctx context.Context) (int64, error) {
 	if s.Reset == Latest {
 		return end, nil
 	}
-	offset, _, _, err := l.OffsetForTime(time.Now().Add(-s.Back).UnixMilli(), end)
-	if err != nil || offset < 0 {
+	found, err := p.replica.OffsetForTime(life, time.Now().Add(-s.Back).UnixMilli(), end)
+	if err != nil || found == replica.NotFound {
 		return end, err
 	}
-	return offset, nil
+	return found.Offset, nil
 }

@@ -150,7 +150,7 @@ func TestCase6FollowerBehindItsLeadersStartBeginsAnew(t *testing.T) {
 		last := c.brokers[1].produce("t", "c", "d", "e")
 		leader := c.brokers[1].partition("t")
 		until(t, leader, "the high watermark", func() bool { return leader.HighWatermark() > last })
-		_, err := leader.DeleteRecords(4)
+		_, err := leader.DeleteRecords(t.Context(), 4)
 		must(t, err)
 		synctest.Wait() // until a response that was on its way has met the cut link
 		c.sever(1, false, 3)
@@ -428,7 +428,7 @@ func TestPartitionsMoveBetweenLogDirectoriesWhileTheyAreUsed(t *testing.T) {
 		for range 20 {
 			produce()
 		}
-		_, err := c.brokers[1].partition("t").DeleteRecords(5)
+		_, err := c.brokers[1].partition("t").DeleteRecords(t.Context(), 5)
 		must(t, err)
 		for _, b := range c.brokers {
 			p := b.partition("t")

@@ -6,7 +6,7 @@ import "github.com/klamm/klamm/internal/protocol/config"
 const (
 	samples = "throttled rates hold on average, without samples"
 	journal = "the journal of the log directory stores high watermarks"
-	noTiers = "tiered storage is not supported yet"
+	skips   = "a new follower always skips it"
 
 	unlimited = "9223372036854775807"
 )
@@ -45,7 +45,7 @@ func ConfigKeys() []config.Key {
 		{Name: "replica.selector.class", Scope: config.Broker, Kind: config.String, Null: true, Check: config.OneOf("", RackAware),
 			Doc: "How the replica is chosen that a consumer reads from: " + RackAware + " chooses one in the consumer's rack (client.rack). If not set, consumers read from the leader."},
 		{Name: "follower.fetch.last.tiered.offset.enable", Scope: config.Broker, Kind: config.Boolean, Default: "false", Update: config.ClusterWide,
-			Doc: "Whether a new follower skips what is already in tiered storage.", NoEffect: noTiers},
+			Doc: "Whether a new follower skips what is already in tiered storage.", NoEffect: skips},
 		{Name: "replication.quota.window.num", Scope: config.Broker, Kind: config.Int, Default: "11", Check: config.Positive(),
 			Doc: "How many samples the replication quota is measured over.", NoEffect: samples},
 		{Name: "replication.quota.window.size.seconds", Scope: config.Broker, Kind: config.Int, Default: "1", Check: config.Positive(),

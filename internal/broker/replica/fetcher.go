@@ -554,6 +554,11 @@ func (f *fetcher) apply(c *copied, d *wire.FetchResponsePartitionData) {
 	case e == code.OffsetOutOfRange && d.LogStartOffset >= 0:
 		f.log.Info("the log is behind its leader's start, and begins anew there", "event", "replica_restarted", "topic", c.partition.topic, "partition", c.partition.index, "start", d.LogStartOffset)
 		err = c.partition.restart(c.at, d.LogStartOffset)
+	case e == code.OffsetMovedToTieredStorage:
+		if err = c.partition.resetToTier(c.at, d.LogStartOffset, d.Records); err == nil {
+			f.log.Info("the earlier records are in the store, so the log begins anew after them", "event", "replica_skipped_tier",
+				"topic", c.partition.topic, "partition", c.partition.index, "start", d.LogStartOffset)
+		}
 	case e != code.None:
 		err = e
 	case d.DivergingEpoch.EndOffset >= 0:

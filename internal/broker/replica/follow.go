@@ -141,7 +141,8 @@ func (p *Partition) makeStart(at position, first record.Batch) (position, error)
 	if b.Start < b.End || first.BaseOffset() >= b.End || first.LastOffset() < b.End {
 		return at, nil
 	}
-	if err := p.shorten(at, func(l *commitlog.Log) error { return l.ResetTo(first.BaseOffset()) }); err != nil {
+	seed := p.Log().SeedAt(first.BaseOffset())
+	if err := p.shorten(at, func(l *commitlog.Log) error { return l.ResetWith(first.BaseOffset(), seed) }); err != nil {
 		return at, err
 	}
 	return p.position(at.leaderEpoch)
@@ -190,6 +191,11 @@ func (p *Partition) shorten(at position, f func(l *commitlog.Log) error) error {
 		p.mu.Unlock()
 		return errMoved
 	}
+	return p.shortenAndUnlock(f)
+}
+
+// shortenAndUnlock implements shorten. mu is held, and released.
+func (p *Partition) shortenAndUnlock(f func(l *commitlog.Log) error) error {
 	p.shortening = true
 	mirror := p.mirror
 	p.mu.Unlock()

@@ -22,6 +22,12 @@ func (p *Partition) lead(d isr.Partition, now time.Time) (err error) {
 		p.mu.Unlock()
 		return nil
 	}
+	if p.behindTier() {
+		p.unsettle(d)
+		p.mu.Unlock()
+		p.wakeAll(false)
+		return nil
+	}
 	if p.become(d, now) {
 		if err = p.Log().StartEpoch(d.LeaderEpoch); err != nil {
 			err = fmt.Errorf("note the start of leader epoch %d: %w", d.LeaderEpoch, err)
@@ -30,6 +36,10 @@ func (p *Partition) lead(d isr.Partition, now time.Time) (err error) {
 	}
 	p.setLeader(p.state.Leader(), p.state.LeaderEpoch())
 	p.followed.Store(p.state.Replicas() > 1)
+	if tier := p.tier.Load(); tier != nil { // only committed records are uploaded
+		p.state.Raise(tier.End)
+		p.setHighWatermark()
+	}
 	p.advance()
 	if p.Log().Options().FlushBeforeAck { // what this broker got as a follower may not be on disk yet
 		p.Log().RequestFlush()
@@ -316,7 +326,7 @@ func (p *Partition) Followed(q *ReadQuery, now time.Time) error {
 //	code.PolicyViolation      cleanup.policy is compact without delete
 //	code.OffsetOutOfRange     offset is beyond the high watermark
 //	code.KafkaStorageError    the log directory has failed
-func (p *Partition) DeleteRecords(offset int64) (start int64, err error) {
+func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (start int64, err error) {
 	if !p.leads() {
 		return -1, code.NotLeaderOrFollower
 	}
@@ -330,11 +340,16 @@ func (p *Partition) DeleteRecords(offset int64) (start int64, err error) {
 	if offset < 0 || offset > hw {
 		return -1, code.Errorf(code.OffsetOutOfRange, "cannot delete records of %s-%d before offset %d: the high watermark is %d; use a smaller offset, or -1 to delete everything up to it", p.topic, p.index, offset, hw)
 	}
+	if p.Log().Options().Tiered && offset > p.Start() {
+		if err := p.remote().Trim(ctx, p, offset); err != nil {
+			return -1, err
+		}
+	}
 	if err := p.Log().AdvanceStart(offset); err != nil {
 		return -1, p.unlessGone(err)
 	}
 	p.wake(OnEnd|OnWatermark, nil)
-	return p.Log().Bounds().Start, nil
+	return p.Start(), nil
 }
 
 // AwaitStart waits until the logs of all in-sync replicas start at offset or later.

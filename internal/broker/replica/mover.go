@@ -336,7 +336,7 @@ func (m *mover) move(ctx context.Context, p *Partition, to *commitlog.Dir) error
 func (m *mover) copy(ctx context.Context, p *Partition, from, c *place) error {
 	start, cuts := from.log.Bounds().Start, p.Cuts()
 	if b := c.log.Bounds(); b.Start != start || b.End != start { // it may be what an interrupted move has left
-		if err := c.log.ResetTo(start); err != nil {
+		if err := c.log.ResetWith(start, p.seedAt(from.log, start)); err != nil {
 			return err
 		}
 	}
@@ -424,7 +424,7 @@ func transfer(from, to *commitlog.Log) (int, error) {
 		return 0, errors.New("the log was truncated during the move, or compacted as it began")
 	}
 	if first := s.FirstOffset(); first < at { // the log starts within a batch, and so will the copy
-		if err := to.ResetTo(first); err != nil {
+		if err := to.ResetWith(first, to.SeedAt(first)); err != nil {
 			return 0, err
 		}
 	}

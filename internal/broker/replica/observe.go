@@ -40,6 +40,7 @@ func (s *Set) Observe(delta *metadata.Delta, image *metadata.Image) {
 	if len(delta.Configs) > 0 {
 		s.configure(delta.Configs, image)
 	}
+	s.observeTiers(delta, image)
 	if first {
 		s.findRestored()
 	}
@@ -176,6 +177,7 @@ func (s *Set) assign(m *metadata.Topic, changed []int32, image *metadata.Image) 
 				s.logOnline(m.Name, i)
 			}
 		}
+		t.partitions[i].setTier(image)
 		t.partitions[i].throttled.place(d)
 		decision := decisionOf(d)
 		switch {
@@ -444,7 +446,9 @@ func (s *Set) configure(changed []metadata.ConfigResource, image *metadata.Image
 		var here []*Partition
 		for _, p := range t.partitions {
 			if p != nil {
+				p.setTier(image)
 				p.configure(opts)
+				s.leadIfUntiered(p, image)
 				here = append(here, p)
 			}
 		}

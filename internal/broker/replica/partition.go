@@ -44,6 +44,9 @@ type Partition struct {
 	// were appended before the last time may have lost them.
 	cuts atomic.Uint32
 
+	tier      atomic.Pointer[metadata.Tier] // nil unless the partition is tiered
+	restoring atomic.Bool
+
 	traffic   traffic
 	throttled throttled
 	contact   *contact              // of the Set; nil in some tests, like proposer
@@ -57,6 +60,7 @@ type Partition struct {
 	mirror     *place         // a copy in another log directory, which the partition is moving to; see mover
 	rolled     func()         // see OnRoll
 	postponed  *isr.Partition // the latest decision of the controller since then
+	unsettled  *isr.Partition // a decision that has to wait for Settle
 	refused    time.Time      // when the controller last refused a change of the ISR
 	// keepsCommitted says that checkTruncation has refused a truncation in this leader epoch.
 	keepsCommitted bool
@@ -143,6 +147,7 @@ func (p *Partition) become(d isr.Partition, now time.Time) (newLeadership bool) 
 	if d.LeaderEpoch > p.state.LeaderEpoch() {
 		p.keepsCommitted, p.handover = false, handover{}
 	}
+	p.unsettled = nil
 	newLeadership = p.state.Become(d, p.Log().Bounds().End, now)
 	p.noteInSync()
 	p.updateHandover()
@@ -251,6 +256,7 @@ func (p *Partition) unlessGone(err error) error {
 // all waiters wake up.
 func (p *Partition) close() {
 	p.mu.Lock()
+	p.unsettled = nil
 	p.setLeader(-1, p.state.LeaderEpoch())
 	p.state = isr.New(-2, p.state.Watermark(), 0) // no broker has id -2, so this state never leads
 	p.mu.Unlock()

@@ -332,7 +332,7 @@ func TestDivergenceIsFoundByEpochs(t *testing.T) {
 		for _, id := range []int32{2, 3} {
 			must(t, p.Followed(&ReadQuery{FollowerID: id, FollowerEpoch: 9, LeaderEpoch: 5, Offset: 7}, now))
 		}
-		start, err := p.DeleteRecords(3)
+		start, err := p.DeleteRecords(t.Context(), 3)
 		must(t, err)
 		equal(t, start, 3)
 		holds(t, p.Read(&ReadQuery{Offset: 1, MaxBytes: 1, LeaderEpoch: 5, FetchedEpoch: 0, Follower: true, FollowerID: 2}, new(ReadResult)), code.OffsetOutOfRange)
@@ -384,7 +384,7 @@ func TestReadRefusesWhatIsOutside(t *testing.T) {
 	p := b.get("t", 0)
 	mustAppend(t, p, "a")
 	mustAppend(t, p, "b")
-	_, err := p.DeleteRecords(1)
+	_, err := p.DeleteRecords(t.Context(), 1)
 	must(t, err)
 	var r ReadResult
 	q := ReadQuery{MaxBytes: 1 << 20, LeaderEpoch: -1, FetchedEpoch: -1}
@@ -503,7 +503,7 @@ func TestRecordsAreDeletedOnceInSyncReplicasHaveDeletedThem(t *testing.T) {
 	mustAppend(t, p, "a", "b", "c")
 	follower := ReadQuery{FollowerID: 2, LeaderEpoch: 0, Offset: 3}
 	must(t, p.Followed(&follower, now))
-	_, err := p.DeleteRecords(2)
+	_, err := p.DeleteRecords(t.Context(), 2)
 	must(t, err)
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -526,22 +526,22 @@ func TestDeleteRecordsStaysBelowTheWatermark(t *testing.T) {
 	mustAppend(t, p, "b")
 	mustAppend(t, p, "c")
 	must(t, p.Followed(&ReadQuery{FollowerID: 2, LeaderEpoch: 0, Offset: 2}, now))
-	_, err := p.DeleteRecords(3)
+	_, err := p.DeleteRecords(t.Context(), 3)
 	holds(t, err, code.OffsetOutOfRange)
-	_, err = p.DeleteRecords(-2)
+	_, err = p.DeleteRecords(t.Context(), -2)
 	holds(t, err, code.OffsetOutOfRange)
-	start, err := p.DeleteRecords(-1)
+	start, err := p.DeleteRecords(t.Context(), -1)
 	must(t, err)
 	equal(t, start, 2)
-	start, err = p.DeleteRecords(1)
+	start, err = p.DeleteRecords(t.Context(), 1)
 	must(t, err)
 	equal(t, start, 2)
-	_, err = b.get("c", 0).DeleteRecords(0)
+	_, err = b.get("c", 0).DeleteRecords(t.Context(), 0)
 	holds(t, err, code.PolicyViolation)
-	_, err = b.get("cd", 0).DeleteRecords(0)
+	_, err = b.get("cd", 0).DeleteRecords(t.Context(), 0)
 	must(t, err)
 	b.lead(1, 2, nil)
-	_, err = p.DeleteRecords(-1)
+	_, err = p.DeleteRecords(t.Context(), -1)
 	holds(t, err, code.NotLeaderOrFollower)
 }
 
@@ -567,7 +567,7 @@ func TestAWatermarkThatWasLostIsTheLogsStart(t *testing.T) {
 		last := mustAppend(t, p, "x")
 		until(t, p, OnWatermark, "flushed", func() bool { return p.Committed(-1, last) })
 	}
-	_, err := p.DeleteRecords(3)
+	_, err := p.DeleteRecords(t.Context(), 3)
 	must(t, err)
 	must(t, b.stop())
 	b = startBrokerOn(t, d, 1)
@@ -594,7 +594,7 @@ func TestAFollowerWithoutAJournalBeginsAtItsStart(t *testing.T) {
 	for range 4 {
 		mustAppend(t, p, strings.Repeat("x", 20)) // each fills a segment
 	}
-	_, err := p.DeleteRecords(2)
+	_, err := p.DeleteRecords(t.Context(), 2)
 	must(t, err)
 	must(t, b.stop())
 	must(t, d.Remove("/data0/klamm.journal"))

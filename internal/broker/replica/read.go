@@ -1,9 +1,11 @@
 package replica
 
 import (
+	"errors"
 	"time"
 
 	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 )
 
@@ -27,6 +29,12 @@ type ReadQuery struct {
 type ReadResult struct {
 	HighWatermark, LastStable, LogStart int64
 	Data                                commitlog.Slice
+	// Aborted are the transactions in Data that a reader of committed records has to leave out.
+	Aborted []commitlog.AbortedTxn
+	// Remote says that the records are in the store, and Loading that they have yet to arrive. Readers are woken then.
+	Remote, Loading bool
+	// Seed comes with code.OffsetMovedToTieredStorage.
+	Seed commitlog.Seed
 	// Diverging reports that the reader's log is not a prefix of this one. It must
 	// truncate to DivergingEnd, where DivergingEpoch ends here.
 	Diverging      bool
@@ -42,9 +50,12 @@ type ReadResult struct {
 //	code.NotLeaderOrFollower, code.FencedLeaderEpoch, code.UnknownLeaderEpoch
 //	code.OffsetOutOfRange    before the log's start, beyond its end, FetchedEpoch is unknown here, or the follower has to resync
 //	code.ReplicaNotAvailable the follower has to resync, but is still in the ISR
-//	code.KafkaStorageError   the log directory has failed
+//	code.KafkaStorageError   the log directory has failed, or the store
+//	code.OffsetMovedToTieredStorage  the follower has to continue at out.LogStart, with out.Seed
 func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
-	out.Diverging = false
+	out.Diverging, out.Remote = false, false
+	out.Loading = false
+	out.Aborted, out.Seed = nil, nil
 	out.HighWatermark, out.LastStable, out.LogStart = -1, -1, -1
 	leader, epoch := p.Leader()
 	switch {
@@ -57,13 +68,24 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 	}
 	l := p.Log()
 	b := l.Bounds()
-	if q.Offset < b.Start {
-		out.tellStart(q, b)
+	tier := p.tier.Load() // after the bounds, so that it covers what the log has deleted
+	switch {
+	case q.Follower && (q.Offset < b.Start || tier != nil && q.empty() && q.Offset < tier.End):
+		return orderRestart(l, b, tier, out)
+	case q.Follower:
+	case q.Offset < startOf(b, tier):
 		return code.OffsetOutOfRange
+	case q.Offset < b.Start:
+		return p.readRemote(q, b, tier, out)
+	case p.restoring.Load() || tier != nil && b.End < tier.End: // a follower that has yet to catch up
+		return code.NotLeaderOrFollower
 	}
 	if q.FetchedEpoch >= 0 {
 		epoch, end := l.EndOffsetFor(q.FetchedEpoch)
 		if epoch < 0 || end < 0 {
+			if tier != nil && leader != p.self { // a follower without records knows no epochs
+				return code.NotLeaderOrFollower
+			}
 			return p.beyondEnd(q)
 		}
 		diverging := epoch < q.FetchedEpoch || end < q.Offset
@@ -71,69 +93,116 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 		case !q.Follower:
 		case b.Start > 0 && end <= b.Start && q.FetchedEpoch < l.EpochAt(b.Start) && !p.inSync(q.FollowerID):
 			// Its log may diverge before the start of this one. Truncating would leave the transactions there open.
-			out.tellStart(q, b)
-			return code.OffsetOutOfRange
+			return orderRestart(l, b, tier, out)
 		case diverging && end < l.Purged() && !p.inSync(q.FollowerID): // compaction may have removed whole epochs
 			return orderResync(l, out)
 		}
 		if diverging {
 			out.Diverging, out.DivergingEpoch, out.DivergingEnd = true, epoch, end
-			out.setOffsets(b)
+			out.setOffsets(b, tier)
 			return nil
 		}
 	}
 	if q.Offset > b.End {
-		out.tellStart(q, b)
+		if q.Follower {
+			return orderRestart(l, b, tier, out)
+		}
 		return p.beyondEnd(q)
 	}
-	limit := b.HighWatermark
-	switch {
-	case q.Follower:
-		limit = b.End
+	if q.Follower {
 		if q.empty() {
 			l.PinEmpty(q.copy(), q.Offset, p.pinTTL())
 		} else if err := p.pin(l, q, out); err != nil {
 			return err
 		}
-	case q.Committed:
-		limit = lastStable(b)
 	}
-	if q.Offset < limit {
-		mode := commitlog.ReadBytes
-		if q.FileRanges {
-			mode = commitlog.ReadRanges
-			if q.SmallRanges {
-				mode = commitlog.ReadSmallRanges
-			}
-		}
-		if err := l.Read(&out.Data, q.Offset, limit, q.MaxBytes, q.MinOne, mode); err != nil {
-			if p.Log() != l { // it has just moved to another log directory
-				return p.Read(q, out)
-			}
+	return p.readLog(l, q, b, tier, out)
+}
+
+// readLog reads the records for a query that the log, with the bounds b, can answer.
+func (p *Partition) readLog(l *commitlog.Log, q *ReadQuery, b commitlog.Bounds, tier *metadata.Tier, out *ReadResult) error {
+	limit := q.limit(b)
+	if q.Offset >= limit {
+		if err := l.Failed(); err != nil {
 			return p.unlessGone(err)
 		}
-		if q.Follower {
-			if err := p.pin(l, q, out); err != nil {
-				out.Data.Release()
-				return err
-			}
-		}
-	} else if err := l.Failed(); err != nil {
+		out.setOffsets(b, tier)
+		return nil
+	}
+
+	err := l.Read(&out.Data, q.Offset, limit, q.MaxBytes, q.MinOne, q.mode())
+	switch {
+	case err == nil:
+	case p.Log() != l: // it has just moved to another log directory
+		return p.Read(q, out)
+	case errors.Is(err, code.OffsetOutOfRange) && l.Bounds().Start > q.Offset: // the store may have it now
+		return p.Read(q, out)
+	case errors.Is(err, code.CorruptMessage) && !q.Follower && tier != nil && q.Offset < tier.End:
+		return p.readRemote(q, b, tier, out)
+	default:
 		return p.unlessGone(err)
 	}
-	out.setOffsets(b)
+
+	if q.Follower {
+		if err := p.pin(l, q, out); err != nil {
+			out.Data.Release()
+			return err
+		}
+	}
+
+	if q.Committed && out.Data.Len() > 0 {
+		from, to := out.Data.FirstOffset(), out.Data.NextOffset()
+		if to <= from { // a range of a file, whose last offset nobody has looked up
+			to = limit
+		}
+		out.Aborted = l.Aborted(from, to)
+
+		// The log forgets aborted transactions when it deletes their segments.
+		if l.Bounds().Start > q.Offset {
+			out.Data.Release()
+			return p.Read(q, out)
+		}
+	}
+
+	out.setOffsets(b, tier)
 	return nil
 }
 
-// tellStart tells a follower whose offset this log does not have where it starts, which saves it a request.
-func (r *ReadResult) tellStart(q *ReadQuery, b commitlog.Bounds) {
-	if q.Follower {
-		r.LogStart = b.Start
+// limit returns the offset below which the reader may read.
+func (q *ReadQuery) limit(b commitlog.Bounds) int64 {
+	switch {
+	case q.Follower:
+		return b.End
+	case q.Committed:
+		return lastStable(b)
 	}
+	return b.HighWatermark
 }
 
-func (r *ReadResult) setOffsets(b commitlog.Bounds) {
-	r.HighWatermark, r.LastStable, r.LogStart = b.HighWatermark, lastStable(b), b.Start
+func (q *ReadQuery) mode() commitlog.ReadMode {
+	switch {
+	case !q.FileRanges:
+		return commitlog.ReadBytes
+	case q.SmallRanges:
+		return commitlog.ReadSmallRanges
+	}
+	return commitlog.ReadRanges
+}
+
+// orderRestart tells a follower whose offset this log does not have where to start, which saves it a request.
+func orderRestart(l *commitlog.Log, b commitlog.Bounds, tier *metadata.Tier, out *ReadResult) error {
+	if tier != nil && tier.End >= b.Start {
+		return orderReset(l, tier, out)
+	}
+
+	out.LogStart = b.Start
+	return code.OffsetOutOfRange
+}
+
+func (r *ReadResult) setOffsets(b commitlog.Bounds, tier *metadata.Tier) {
+	r.HighWatermark = b.HighWatermark
+	r.LastStable = lastStable(b)
+	r.LogStart = startOf(b, tier)
 }
 
 // beyondEnd returns the error for a reader that is ahead of this log. A consumer resets its position after OFFSET_OUT_OF_RANGE, and

@@ -241,7 +241,7 @@ func TestReplicaThatDivergesBeforeTheLeadersStartLeavesNoTransactionOpen(t *test
 			c.brokers[id].put(plain, key, "v")
 		}
 		until(t, leader, "the high watermark", func() bool { return leader.HighWatermark() == 4 })
-		_, err := leader.DeleteRecords(3)
+		_, err := leader.DeleteRecords(t.Context(), 3)
 		must(t, err)
 		must(t, leader.AwaitStart(t.Context(), 3))
 		c.brokers[1].start()

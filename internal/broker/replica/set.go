@@ -63,8 +63,9 @@ type Config struct {
 // Set is all partitions of this broker. It observes the metadata log, and only
 // records in it make partitions appear, change leaders and disappear.
 type Set struct {
-	cfg Config
-	log *slog.Logger
+	cfg    Config
+	log    *slog.Logger
+	remote Remote // nil in tests without tiered topics
 
 	// observing is held by Observe, and while logs are opened again. It guards the next three fields.
 	observing sync.Mutex

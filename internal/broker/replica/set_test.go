@@ -77,7 +77,7 @@ func TestANameThatComesBackIsAnotherTopic(t *testing.T) {
 	_, err = appendTo(old, plain(), batch(record.BuilderOptions{}, "x"))
 	holds(t, err, code.NotLeaderOrFollower)
 	holds(t, old.Read(&ReadQuery{MaxBytes: 1, LeaderEpoch: -1, FetchedEpoch: -1}, new(ReadResult)), code.NotLeaderOrFollower)
-	_, err = old.DeleteRecords(-1)
+	_, err = old.DeleteRecords(t.Context(), -1)
 	holds(t, err, code.NotLeaderOrFollower)
 	mustAppend(t, p, "c")
 	same(t, values(t, p, ReadQuery{}), []string{"c"})

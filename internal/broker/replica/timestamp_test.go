@@ -38,7 +38,7 @@ func TestTheTimestampOfAnOffsetIsThatOfTheFirstRecordFromThereOn(t *testing.T) {
 	ms, err := p.TimestampAt(7)
 	must(t, err)
 	equal(t, ms, -1)
-	_, err = p.DeleteRecords(5)
+	_, err = p.DeleteRecords(t.Context(), 5)
 	must(t, err)
 	ms, err = p.TimestampAt(0)
 	must(t, err)

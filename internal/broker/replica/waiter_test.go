@@ -213,7 +213,7 @@ func TestWatchesAreWokenByWhatTheyWaitFor(t *testing.T) {
 	<-waiters[2].Ready() // the last one to be woken
 	waiters[2].Wake()
 	equal(t, woken(), "watermark flush ")
-	_, err := p.DeleteRecords(-1)
+	_, err := p.DeleteRecords(t.Context(), -1)
 	must(t, err)
 	equal(t, woken(), "watermark end ") // followers delete them too
 	for what, f := range map[string]func(){

@@ -178,7 +178,7 @@ func (l *groupLag) look(o *groupOffsets, topic string) (*replica.Partition, int6
 		return nil, 0
 	}
 	b := p.Log().Bounds()
-	from := max(o.offset, b.Start)
+	from := max(o.offset, p.Start())
 	o.known = true
 	if o.records = b.HighWatermark - from; o.records > 0 {
 		return p, from

@@ -17,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -36,6 +37,8 @@ type BrokerOptions struct {
 	Epoch *atomic.Int64
 	// PreviousEpoch is the epoch that a clean stop left, or -1.
 	PreviousEpoch int64
+	// HasStore says that the broker can serve tiered topics.
+	HasStore bool
 }
 
 // Broker keeps a broker registered with the controller, and reports the state of its log directories.
@@ -134,6 +137,10 @@ func (b *Broker) tryRegister(ctx context.Context) error {
 	}
 	req.Features = append(req.Features, wire.BrokerRegistrationRequestFeature{Name: metadata.DeletedFeature, MaxSupportedVersion: 1})
 	req.Features = append(req.Features, wire.BrokerRegistrationRequestFeature{Name: metadata.ReportsFeature, MaxSupportedVersion: 1})
+	if b.HasStore {
+		store := wire.BrokerRegistrationRequestFeature{Name: tiering.StoreFeature, MaxSupportedVersion: 1}
+		req.Features = append(req.Features, store)
+	}
 	req.Rack = nil // if broker.rack is not set; the message's default is an empty name
 	if rack := b.Config.Static["broker.rack"]; rack != "" {
 		req.Rack = &rack

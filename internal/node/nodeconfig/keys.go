@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/broker/server"
 	"github.com/klamm/klamm/internal/broker/sharestate"
 	"github.com/klamm/klamm/internal/broker/telemetry"
+	"github.com/klamm/klamm/internal/broker/tier"
 	"github.com/klamm/klamm/internal/broker/txn"
 	"github.com/klamm/klamm/internal/cluster/balancer"
 	"github.com/klamm/klamm/internal/cluster/controller"
@@ -51,6 +52,7 @@ func declaredKeys() [][]config.Key {
 		server.ConfigKeys(),
 		sharestate.ConfigKeys(),
 		telemetry.ConfigKeys(),
+		tier.ConfigKeys(),
 		txn.ConfigKeys(),
 	}
 }

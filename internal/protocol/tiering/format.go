@@ -82,6 +82,8 @@ type Meta struct {
 	Chunks  []Chunk `json:"chunks"`
 	// Aborted are the aborted transactions that overlap the extent, in the order of their markers.
 	Aborted []Aborted `json:"aborted,omitempty"`
+	// Sealed says that the extent must not be replaced by a longer one.
+	Sealed bool `json:"sealed,omitempty"`
 	// Producers is the state of the idempotent producers at the extent's end, as in a log's .producers file.
 	Producers []byte `json:"producers,omitempty"`
 }

@@ -36,6 +36,9 @@ func Summarize(extents []Extent) Extent {
 	return sum
 }
 
+// IsPage reports whether the extent sums up a page.
+func (e Extent) IsPage() bool { return e.Meta == "" }
+
 // Search returns the index of the first extent that ends after offset, or len(extents).
 func Search(extents []Extent, offset int64) int {
 	return sort.Search(len(extents), func(i int) bool { return extents[i].End > offset })
@@ -48,6 +51,19 @@ func (m *Manifest) EpochAt(offset int64) int32 {
 		return -1
 	}
 	return m.Epochs[i-1].Epoch
+}
+
+// TimestampAt estimates the timestamp of the record at offset, as if those of its extent grew evenly. It is -1 for none.
+func (m *Manifest) TimestampAt(offset int64) int64 {
+	all := m.All()
+	i := Search(all, offset)
+	if i == len(all) || all[i].FirstTimestamp < 0 {
+		return -1
+	}
+
+	e := all[i]
+	fraction := float64(max(0, offset-e.Base)) / float64(max(1, e.End-1-e.Base))
+	return e.FirstTimestamp + int64(fraction*float64(e.MaxTimestamp-e.FirstTimestamp))
 }
 
 // EndOfEpoch returns the greatest epoch that is at most epoch, and the offset after its last record (KIP-279). It reports

@@ -44,6 +44,11 @@ func (h Home) Manifests(partition int32) string {
 	return fmt.Sprintf("%s%d/", h.AllManifests(), partition)
 }
 
+// Has reports whether an object belongs to a partition in this home.
+func (h Home) Has(partition int32, key string) bool {
+	return strings.HasPrefix(key, h.Objects(partition)) || strings.HasPrefix(key, h.Manifests(partition))
+}
+
 // AllManifests returns the prefix of the manifests of all partitions.
 func (h Home) AllManifests() string { return ManifestsOf(h.Cluster()) + path.Base(string(h)) + "/" }
 

@@ -63,3 +63,20 @@ func (s *Slice) Borrow(lender Lender, batches []byte, offset, limit int64, max i
 		s.first = offset
 	}
 }
+
+// Continues reports whether the log is a continuation of records that end at offset end, the last of them in that leader
+// epoch. An epoch of -1 is unknown.
+func (l *Log) Continues(end int64, epoch int32) bool {
+	l.store.st.Lock()
+	defer l.store.st.Unlock()
+
+	switch {
+	case l.store.end < end:
+		return false
+	case epoch < 0 || l.store.start == l.store.end:
+		return true
+	case l.store.start < end:
+		return l.store.eps.at(end-1) == epoch
+	}
+	return l.store.eps.at(l.store.start) >= epoch
+}

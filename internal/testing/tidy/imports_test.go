@@ -102,8 +102,11 @@ var allowed = map[string][]string{
 	"broker/delivery":  {"backoff", "commitlog", "config", "metadata", "record", "replica", "share", "wire"},
 	"broker/backup":    {"broker/group", "config", "coordinator", "metadata", "objectstore", "scram", "security/team", "sharestate", "wire"},
 	"broker/telemetry": {"config", "metadata", "wire"},
-	"broker/rpc":       {"auth", "disk", "sasl", "wire"}, // disk: the handle of a file range
-	"broker/server":    {"auth", "backoff", "config", "disk", "quota", "rpc", "sasl", "wire"},
+	"broker/tier": {
+		"commitlog", "config", "controller", "metadata", "objectstore", "offheap", "record", "replica", "wire",
+	},
+	"broker/rpc":    {"auth", "disk", "sasl", "wire"}, // disk: the handle of a file range
+	"broker/server": {"auth", "backoff", "config", "disk", "quota", "rpc", "sasl", "wire"},
 	"broker/api": {
 		"acl", "auth", "broker/group", "commitlog", "config", "controller", "coordinator", "delivery", "machine", "metadata",
 		"quota", "record", "replica", "rpc", "schema", "security/team", "share", "sharestate", "telemetry", "txn", "wire",
@@ -115,7 +118,7 @@ var allowed = map[string][]string{
 	"node/nodeconfig": {
 		"acl", "api", "auth", "backup", "balancer", "bootstrap", "broker/group", "commitlog", "config", "controller", "coordinator",
 		"delivery", "jaas", "keystore", "metadata", "objectstore", "properties", "quorum", "replica", "sasl", "scram", "server",
-		"sharestate", "telemetry", "txn",
+		"sharestate", "telemetry", "tier", "txn",
 	},
 	"node/membership": {
 		"api", "backoff", "bootstrap", "commitlog", "config", "controller", "detector", "disk", "feed", "metadata",
@@ -128,7 +131,7 @@ var allowed = map[string][]string{
 	"node": {
 		"acl", "admin", "api", "auth", "backup", "balancer", "broker/group", "commitlog", "config", "controller", "coordinator", "delivery",
 		"disk", "feed", "logging", "membership", "metadata", "nodeconfig", "objectstore", "peer", "quorum", "quota", "record",
-		"replica", "rpc", "sasl", "scram", "security/team", "server", "sharestate", "stages", "telemetry", "txn", "wire",
+		"replica", "rpc", "sasl", "scram", "security/team", "server", "sharestate", "stages", "telemetry", "tier", "txn", "wire",
 	},
 
 	"client": {

@@ -1,0 +1,191 @@
+package tier
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/kafka/backoff"
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+// leader does a partition's work in the store for one leader epoch. It has a goroutine only while something is due.
+type leader struct {
+	*partition
+	epoch  int32
+	home   tiering.Home
+	ctx    context.Context // ends with the epoch
+	cancel context.CancelFunc
+
+	committed    atomic.Pointer[committed] // the last manifest that was loaded or written
+	pendingSince atomic.Int64              // ms since 1970; 0 while everything is uploaded
+	failure      failure
+
+	// The goroutine owns the rest while busy is set, and the engine's tick otherwise.
+	busy     atomic.Bool
+	opened   bool  // the store was searched for manifests that the metadata does not know
+	floor    int64 // the greatest sequence that was seen in the store; the next manifest has to be above it
+	failures int   // in a row
+	retryAt  time.Time
+	expireAt time.Time
+	garbage  garbage
+}
+
+// committed is a manifest that the controller has accepted.
+type committed struct {
+	key      string
+	manifest *tiering.Manifest
+	topic    wire.UUID // zero unless this leader has written it, or it is in the topic's home
+}
+
+// errResigned ends the work of a leader whose epoch is over.
+var errResigned = code.Errorf(code.NotLeaderOrFollower, "the partition has another leader epoch")
+
+// firstRetry is the delay after the first failure. It doubles up to the task interval.
+const firstRetry = 250 * time.Millisecond
+
+func newLeader(p *partition, epoch int32, now time.Time) *leader {
+	v := p.engine.view.Load()
+	l := &leader{partition: p, epoch: epoch, home: tiering.HomeOf(v.image.ClusterID(), p.replica.TopicID())}
+	l.ctx, l.cancel = context.WithCancel(p.engine.tasks.ctx)
+	l.garbage.sweepSoon(now, v.options)
+
+	if tier := p.replica.Tier(); tier != nil && p.replica.HighWatermark() > tier.End {
+		l.pendingSince.Store(tier.UploadedAt)
+	}
+	return l
+}
+
+// poll starts the goroutine if something is due.
+func (l *leader) poll(now time.Time) {
+	if tier := l.replica.Tier(); tier == nil || l.replica.HighWatermark() > tier.End {
+		l.pendingSince.CompareAndSwap(0, now.UnixMilli())
+	} else {
+		l.pendingSince.Store(0)
+	}
+
+	if l.busy.Load() || now.Before(l.retryAt) || l.next(now) == nil {
+		return
+	}
+	l.busy.Store(true)
+	l.engine.tasks.start(func(context.Context) { l.work() })
+}
+
+// next returns the most urgent step, or nil if nothing is due.
+func (l *leader) next(now time.Time) func(ctx context.Context) error {
+	limited := func(step func(ctx context.Context) error) func(ctx context.Context) error {
+		return func(ctx context.Context) error { return withSlot(ctx, l.engine.steps, step) }
+	}
+
+	_, unsettled := l.replica.Unsettled()
+	tier := l.replica.Tier()
+	switch {
+	case l.replica.Restoring():
+		return limited(l.restore)
+	case unsettled:
+		return l.settle // producers are waiting, so it takes no turns with the others
+	case !l.opened || tier == nil || l.replica.Log().Bounds().Start > tier.End:
+		return limited(l.open)
+	case !now.Before(l.expireAt):
+		return limited(l.expire)
+	case l.garbage.due(now) && l.failures == 0:
+		return limited(l.collect) // before uploads, or a busy partition would never get to it
+	case l.uploadDue(now, tier):
+		return l.upload
+	case l.outdated(tier):
+		return limited(l.rewrite)
+	case l.garbage.due(now):
+		return limited(l.collect)
+	}
+	return nil
+}
+
+// work takes steps until nothing is due, or one fails.
+func (l *leader) work() {
+	defer l.busy.Store(false)
+
+	for l.leads() {
+		step := l.next(time.Now())
+		if step == nil {
+			l.recovered()
+			return
+		}
+		if err := step(l.ctx); err != nil {
+			l.failed(err)
+			return
+		}
+	}
+}
+
+func (l *leader) leads() bool {
+	epoch, leads := l.leadership()
+	_, tiered := l.engine.view.Load().topics[l.replica.Topic()]
+	return leads && tiered && epoch == l.epoch && l.ctx.Err() == nil
+}
+
+func (l *leader) failed(err error) {
+	now := time.Now()
+	l.failures++
+	l.retryAt = now.Add(backoff.Nth(l.failures, firstRetry, max(l.engine.options().taskInterval, firstRetry)))
+
+	if !l.leads() || code.Of(err) == code.NotLeaderOrFollower {
+		return
+	}
+	if l.failure.note(now, err) {
+		l.log.Error("tiered storage fails, so the partition's records stay on the disks; trying again",
+			"event", "tier_upload_failed", "error", err)
+	}
+}
+
+func (l *leader) recovered() {
+	l.failures = 0
+	if l.failure.succeeded() {
+		l.log.Info("tiered storage works again", "event", "tier_upload_resumed")
+	}
+}
+
+// current returns the partition's entry and its manifest. The manifest must not be changed.
+func (l *leader) current(ctx context.Context) (*metadata.Tier, *tiering.Manifest, error) {
+	tier := l.replica.Tier()
+	if tier == nil {
+		return nil, nil, errResigned
+	}
+	if c := l.committed.Load(); c != nil && c.key == tier.Manifest {
+		return tier, c.manifest, nil
+	}
+
+	c := &committed{key: tier.Manifest, manifest: emptyManifest(tier.Start)}
+	if tier.Manifest != "" {
+		m, err := l.engine.store.manifest(ctx, tier.Manifest)
+		switch {
+		case err == nil:
+			key, _ := tiering.ParseManifestKey(tier.Manifest)
+			c.manifest, c.topic = m, key.Home.Topic()
+		case !isLost(err) || tier.Start < tier.End: // after a trim to the end, it lists nothing that is needed
+			return nil, nil, err
+		}
+	}
+
+	l.committed.Store(c)
+	return tier, c.manifest, nil
+}
+
+// trim moves the partition's start in the metadata, and creates its entry if there is none.
+func (l *leader) trim(ctx context.Context, start int64) error {
+	if err := l.engine.trim(ctx, l.replica.TopicID(), l.replica.Index(), l.epoch, start); err != nil {
+		return fmt.Errorf("tell the controller where the partition starts: %w", err)
+	}
+	return nil
+}
+
+func (e *Engine) trim(ctx context.Context, topic wire.UUID, partition, epoch int32, start int64) error {
+	q := &wire.AlterTierRequest{Action: controller.TierTrim, LeaderEpoch: epoch}
+	return e.alter(ctx, q, &metadata.Tier{TopicId: topic, PartitionIndex: partition, Start: start})
+}
+
+func (l *leader) topicOptions() topicOptions { return l.engine.view.Load().topics[l.replica.Topic()] }

@@ -1,0 +1,104 @@
+package tier
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+)
+
+// restore gives a new partition the uploaded records of another cluster's. It only reads that cluster's objects.
+func (l *leader) restore(ctx context.Context) error {
+	// The metadata may have lost a restore that is long past.
+	if adopted, err := l.adoptNewer(ctx, func(*tiering.Manifest) bool { return true }); adopted || err != nil {
+		return err
+	}
+
+	source := l.topicOptions().restoreFrom
+	found, err := l.findSource(ctx, source)
+	if err != nil {
+		return fmt.Errorf("restore from %s: %w", source, err)
+	}
+
+	d := l.newDraft(found.manifest, -1)
+	d.Sources = append([]tiering.Home{source}, found.manifest.Inherited...)
+	d.Inherited = nil
+	d.aboveEpoch = found.key.LeaderEpoch
+	if err := l.copyLastExtent(ctx, d); err != nil {
+		return fmt.Errorf("restore from %s: %w", source, err)
+	}
+	if err := d.commit(ctx, controller.TierAdopt); err != nil {
+		return err
+	}
+
+	l.log.Info("restored a partition from the store", "event", "tier_restored", "source", source,
+		"start", d.Start, "end", d.End)
+	return nil
+}
+
+// findSource returns the manifest to restore the partition from. It is empty for a partition that the source lacks.
+func (l *leader) findSource(ctx context.Context, source tiering.Home) (*candidate, error) {
+	keys, err := l.manifestKeys(ctx, source)
+	if err != nil {
+		return nil, err
+	}
+	if len(keys) == 0 {
+		return &candidate{manifest: emptyManifest(0)}, l.checkSourceExists(ctx, source)
+	}
+
+	found, incomplete, err := l.newestComplete(ctx, source, keys)
+	switch {
+	case err != nil || found != nil:
+		return found, err
+	case incomplete != nil: // one lost object must not keep all others from coming back; reading it is an error
+		return incomplete, nil
+	}
+	return nil, fmt.Errorf("the manifest %s is damaged, and so are the older ones; put it back from a backup", keys[0])
+}
+
+// checkSourceExists tells a partition that was added later from a wrong bucket or id, which would restore nothing.
+func (l *leader) checkSourceExists(ctx context.Context, source tiering.Home) error {
+	image := l.engine.view.Load().image
+	if l.replica.Index() > 0 && image.Tier(metadata.PartitionID{Topic: l.replica.TopicID()}) != nil {
+		return nil
+	}
+
+	keys, err := l.engine.store.list(ctx, source.AllManifests())
+	if err == nil && len(keys) == 0 {
+		return fmt.Errorf("the store has nothing below %s; check the bucket, rsm.config.key.prefix and %s, "+
+			"or delete the topic", source.AllManifests(), tiering.KeyRestoreFrom)
+	}
+	return err
+}
+
+// copyLastExtent copies a small last extent into the partition's home. If the source is still running, as in a drill,
+// its next upload replaces that object.
+func (l *leader) copyLastExtent(ctx context.Context, d *draft) error {
+	n := len(d.Extents)
+	if n == 0 || d.Extents[n-1].Bytes >= max(l.engine.options().objectBytes, defaultObjectBytes)/smallFraction {
+		return nil
+	}
+
+	last := d.Extents[n-1]
+	b, err := l.loadExtent(ctx, last, nil)
+	if isLost(err) {
+		keys, listErr := l.manifestKeys(ctx, d.Sources[0])
+		if listErr == nil && !slices.ContainsFunc(keys, func(k tiering.ManifestKey) bool { return k.End > last.End }) {
+			return nil // it is lost, and was not just replaced
+		}
+	}
+	if err != nil {
+		return err
+	}
+
+	b.meta.Sealed = true // this cluster may have given out the same producer ids already
+	d.Extents = d.Extents[:n-1]
+	if err := d.putExtent(ctx, b); err != nil {
+		return err
+	}
+	d.Extents[n-1].LastUpload = last.LastUpload
+	return nil
+}

@@ -1,0 +1,195 @@
+package tier
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+	"github.com/klamm/klamm/internal/storage/commitlog"
+)
+
+const (
+	// readBytes is how much of the log an upload reads at a time.
+	readBytes = 1 << 20
+	// smallFraction is the part of a full object below which the next upload replaces it by a longer one.
+	smallFraction = 8
+)
+
+// objectBytes returns the size of the partition's objects. Retention deletes whole ones, as it does segments.
+func (l *leader) objectBytes() int64 {
+	return min(l.engine.options().objectBytes, l.replica.Log().Options().SegmentBytes)
+}
+
+// uploadDue reports whether stable records have piled up or waited long enough.
+func (l *leader) uploadDue(now time.Time, tier *metadata.Tier) bool {
+	o, stable := l.topicOptions(), l.replica.LastStable()
+	if stable <= tier.End || o.paused {
+		return false
+	}
+
+	waited := now.Sub(time.UnixMilli(tier.UploadedAt))
+	if waited >= o.uploadInterval || l.overdue.Load() && waited >= l.engine.options().taskInterval {
+		return true
+	}
+
+	log, full := l.replica.Log(), l.objectBytes()
+	pending := log.SizeFrom(tier.End)
+	return pending >= full && pending-log.SizeFrom(stable) >= full
+}
+
+// upload writes one object with stable records, and commits it.
+func (l *leader) upload(ctx context.Context) error {
+	buffer, err := l.engine.buffers.take(ctx, l.objectBytes())
+	if err != nil {
+		return err
+	}
+	defer l.engine.buffers.give(buffer)
+
+	d, err := l.beginDraft(ctx)
+	if err != nil {
+		return err
+	}
+	began, stable := time.Now(), l.replica.LastStable()
+
+	b, err := l.beginExtent(ctx, d, buffer.bytes()[:0], stable)
+	if err != nil {
+		return err
+	}
+	if stable > d.End { // or a trim has passed these records
+		if err := l.fill(b, d.End, stable); err != nil {
+			return err
+		}
+		if err := d.putExtent(ctx, b); err != nil {
+			return err
+		}
+	}
+	if err := d.commit(ctx, controller.TierCommit); err != nil {
+		return err
+	}
+
+	if d.End >= stable {
+		l.pendingSince.Store(began.UnixMilli())
+	}
+	l.recovered()
+	return nil
+}
+
+// beginExtent returns a builder for the next extent. A small last one is removed from the draft and continued, so a slow
+// partition does not end up with many small objects.
+func (l *leader) beginExtent(ctx context.Context, d *draft, buffer []byte, stable int64) (*builder, error) {
+	b := newBuilder(buffer, l.engine.options().chunkBytes(), d.End)
+	if len(d.Extents) == 0 {
+		return b, nil
+	}
+
+	// Its oldest record must still expire in time.
+	last, o := d.Extents[len(d.Extents)-1], l.replica.Log().Options()
+	age := time.Now().UnixMilli() - last.FirstUpload
+	old := age >= o.SegmentMs || o.RetentionMs >= 0 && age >= o.RetentionMs/4
+	if old || !l.isSmall(last) || stable <= d.End || !l.wrote(last) {
+		return b, nil
+	}
+
+	continued, err := l.loadExtent(ctx, last, buffer)
+	switch {
+	case isLost(err):
+		l.log.Error("an uploaded object is missing or damaged", "event", "tier_object_lost", "error", err)
+		return b, nil
+	case err != nil:
+		return nil, err
+	case continued.meta.Sealed:
+		return b, nil
+	}
+
+	d.Extents = d.Extents[:len(d.Extents)-1]
+	d.obsolete = append(d.obsolete, last.Meta, last.Object)
+	return continued, nil
+}
+
+func (l *leader) isSmall(e tiering.Extent) bool { return e.Bytes < l.objectBytes()/smallFraction }
+
+// wrote reports whether an extent is in the partition's home. The producer ids in others may be in use again.
+func (l *leader) wrote(e tiering.Extent) bool { return l.home.Has(l.replica.Index(), e.Object) }
+
+// loadExtent returns a builder that has an extent from the store.
+func (l *leader) loadExtent(ctx context.Context, e tiering.Extent, buffer []byte) (*builder, error) {
+	meta, err := l.engine.store.meta(ctx, e)
+	if err != nil {
+		return nil, err
+	}
+
+	b := newBuilder(buffer, l.engine.options().chunkBytes(), e.Base)
+	b.extent.FirstUpload = e.FirstUpload
+	b.meta.Aborted, b.meta.Sealed = meta.Aborted, meta.Sealed
+	for _, c := range meta.Chunks {
+		data := make([]byte, c.Bytes)
+		if err := l.engine.store.getChunk(ctx, e, c, data); err != nil {
+			return nil, err
+		}
+		if err := b.add(data); err != nil {
+			return nil, err
+		}
+	}
+	return b, nil
+}
+
+// fill adds batches of the log between two offsets to an extent, until it is full. The log checks their CRCs.
+func (l *leader) fill(b *builder, from, limit int64) error {
+	var s commitlog.Slice
+	defer s.Release()
+
+	log := l.replica.Log()
+	for next := from; next < limit; next = s.NextOffset() {
+		room := int(l.objectBytes()) - len(b.data)
+		if err := log.Read(&s, next, limit, min(max(room, 0), readBytes), next == from, commitlog.ReadBytes); err != nil {
+			return fmt.Errorf("read offset %d for an upload: %w", next, err)
+		}
+		if s.Len() == 0 {
+			break
+		}
+		if err := b.add(s.Bytes()); err != nil {
+			return err
+		}
+	}
+	if b.extent.End <= from {
+		return fmt.Errorf("the log has no batch from offset %d to %d", from, limit)
+	}
+
+	for _, t := range log.AbortedSpans(from, b.extent.End) {
+		b.meta.Aborted = append(b.meta.Aborted, tiering.Aborted{Producer: t.Producer, First: t.First, Marker: t.Marker})
+
+		// If the marker is lost with the log's end, the transaction must not hide its producer's later records.
+		b.meta.Sealed = b.meta.Sealed || t.Marker >= b.extent.End
+	}
+	b.meta.Producers = log.SeedAt(b.extent.End)
+	return nil
+}
+
+// putExtent uploads an extent with its index, and adds it to the draft.
+func (d *draft) putExtent(ctx context.Context, b *builder) error {
+	store := d.leader.engine.store
+	if err := store.uploads.wait(ctx, int64(len(b.data)), d.leader.engine.options().copyRate); err != nil {
+		return err
+	}
+
+	extent, meta := b.finish(d.newKey(b.extent.End), time.Now())
+	if err := d.put(ctx, extent.Object, b.data); err != nil {
+		return err
+	}
+	if err := d.put(ctx, extent.Meta, tiering.Encode(meta)); err != nil {
+		return err
+	}
+
+	d.Extents = append(d.Extents, extent)
+	d.End = extent.End
+	d.MaxProducerID = max(d.MaxProducerID, b.maxProducerID)
+	for _, e := range b.epochs {
+		if n := len(d.Epochs); n == 0 || d.Epochs[n-1].Epoch < e.Epoch {
+			d.Epochs = append(d.Epochs, e)
+		}
+	}
+	return nil
+}
