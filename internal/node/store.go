@@ -42,7 +42,7 @@ func newBackup(e environment, data *dataPlane) *backup.Engine {
 		Keys:         e.cfg.Keys,
 		Layers:       data.dynamic.Layers,
 		Coordinators: []backup.Coordinator{backup.Groups(data.groups), backup.ShareGroups(data.shares)},
-		Status:       func() tiering.Status { return tiering.Status{} },
+		Status:       data.tiers.Status,
 		Logger:       e.log,
 	})
 }

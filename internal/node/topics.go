@@ -9,6 +9,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/delay"
+	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -73,6 +74,9 @@ func (n *Node) AwaitTopic(ctx context.Context, name string) error {
 func (n *Node) AwaitDelayTopics(ctx context.Context, known []delay.Topic) ([]delay.Topic, error) {
 	return n.data.delays.Await(ctx, known)
 }
+
+// Metadata returns the metadata as the node knows it. The node must be ready.
+func (n *Node) Metadata() *metadata.Image { return n.control.feed.Image() }
 
 // HasTopic reports whether a topic exists, or was deleted and can be restored. The node must be ready.
 func (n *Node) HasTopic(name string) bool {

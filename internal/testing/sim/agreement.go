@@ -134,6 +134,7 @@ func readReplica(ctx context.Context, cl *kgo.Client, t kadm.TopicDetail, partit
 		asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = partition, at, 1<<20
 		q := kmsg.NewPtrFetchRequest()
 		q.IsolationLevel, q.MaxBytes = 1, 1<<20
+		q.MinBytes, q.MaxWaitMillis = 1, 500 // uploaded records have to be loaded first
 		q.Topics = []kmsg.FetchRequestTopic{{Topic: t.Topic, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
 		a, err := q.RequestWith(ctx, cl.Broker(int(broker)))
 		if err != nil {

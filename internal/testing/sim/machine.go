@@ -80,6 +80,9 @@ func (m *Machine) Start() error {
 		m.device.FS = m.c.Beneath(m.disk)
 	}
 	h := node.Host{Interceptor: m.c.Between, Listen: m.c.Net.listen(m.Name, life), Dial: m.c.Net.dialer(m.Name, life), Disk: m.device}
+	if m.c.Store != nil {
+		h.Store = storeClient{m.c.Store, m.Name}
+	}
 	n, err := node.New(cfg, h, slog.New(m.said), prometheus.NewRegistry())
 	if err != nil {
 		return err
@@ -181,6 +184,8 @@ type Cluster struct {
 	Logins, NodesLogIn bool
 	// LogDirs are the log directories of each node. Set them before the nodes start.
 	LogDirs []string
+	// Store is their object store, if tiered storage is enabled. Set it before they start.
+	Store *Store
 
 	seed    uint64
 	keys    []string
@@ -251,6 +256,9 @@ func (c *Cluster) Close() {
 		}
 	}
 	c.running.Wait()
+	if c.Store != nil {
+		c.Store.late.Wait()
+	}
 	for _, m := range c.Machines {
 		c.Net.boot(m.Name)
 	}

@@ -43,6 +43,7 @@ type run struct {
 	revived  *restoration // a topic that is deleted and restored; nil in runs without it
 	queues   *queues      // nil in runs without delayed records and retries
 	accounts *accounts    // nil in runs without an operator
+	tiers    *tiers       // nil in runs without a store
 	thin     *thin        // nil in runs without an operator
 	// degraded says that a copy of the data or a vote was lost, and that the cluster has not been seen in sync since.
 	degraded bool
@@ -220,11 +221,15 @@ func (r *run) run(length time.Duration) []string {
 				r.spread()
 			}
 		}
+		r.checkManifests()
 		if len(r.problems) == 0 {
 			r.disturb()
 		}
 	}
 	cancel()
+	if r.tiers != nil {
+		r.c.Store.setTrouble(storeTrouble{})
+	}
 	if r.recover(); len(r.problems) == 0 {
 		sending.Wait()
 		if r.rights != nil {
@@ -280,6 +285,11 @@ func (r *run) run(length time.Duration) []string {
 	if len(r.problems) == 0 {
 		r.checkAgreement()
 	}
+	if r.tiers != nil && len(r.problems) == 0 {
+		r.checkManifests()
+		r.checkSwept()
+		r.checkRestore()
+	}
 	r.c.Close()
 	r.check()
 	return r.problems
@@ -310,6 +320,7 @@ func (r *run) disturb() {
 		}
 		time.Sleep(r.upTo(10 * time.Second / time.Duration(count)))
 	}
+	r.keepForRestore()
 	r.calm()
 	r.say("healed")
 }
@@ -364,7 +375,7 @@ func (r *run) create(topic string, partitions int32, more ...string) error {
 	for {
 		atLeast, durable, roll := "2", fmt.Sprint(r.durable), "10000"
 		keys := map[string]*string{"min.insync.replicas": &atLeast, "flush.before.ack": &durable, "segment.ms": &roll}
-		for _, kv := range more {
+		for _, kv := range append(r.tierConfig(more), more...) {
 			key, value, _ := strings.Cut(kv, "=")
 			keys[key] = &value
 		}

@@ -26,6 +26,7 @@ var (
 	limits    = flag.Bool("limits", false, "start offsets, sequence numbers and producer epochs near their limits in all runs")
 	balanced  = flag.Bool("balanced", false, "hasten the balancer and drain nodes in all runs")
 	queued    = flag.Bool("queues", false, "run delayed records and share groups with retries in all runs")
+	tiered    = flag.Bool("tiered", false, "keep the topics in a store that fails, in all runs")
 	keep      = flag.Bool("keep", false, "save histories and logs also when nothing fails")
 )
 
@@ -64,6 +65,9 @@ func simulate(t *testing.T, seed uint64) {
 	if *balanced || *only == "" && seed%11 < 4 {
 		r.hastenBalancer()
 	}
+	if *tiered || *only == "" && seed%13%3 == 2 {
+		r.tier()
+	}
 	r.limits = *limits || seed%7%3 == 1
 	if *queued || !*plain && seed%5 == 2 {
 		r.queues = newQueues(r.load)
@@ -80,8 +84,8 @@ func simulate(t *testing.T, seed uint64) {
 	}
 	if len(problems) > 0 {
 		t.Logf("the same faults again: make sim SIMTIME=%s SEED=%d SIMFLAGS='-plain=%t -limits=%t -balanced=%t "+
-			"-queues=%t -faults=%s'",
-			*eachTime, seed, *plain, *limits, *balanced, *queued, *only)
+			"-queues=%t -tiered=%t -faults=%s'",
+			*eachTime, seed, *plain, *limits, *balanced, *queued, *tiered, *only)
 	}
 	if len(problems) > 0 || *keep {
 		dir, err := r.save()
