@@ -138,6 +138,16 @@ groups:
           summary: "{{ $value }} partitions in {{ $labels.logDirectory }} of {{ $labels.instance }} cannot be compacted."
           description: "They keep every record, and grow until the disk is full. Other partitions are compacted."
           runbook: "`klamm topic describe TOPIC` names the partition and the reason. After removing the cause, restart the broker."
+      - alert: KlammTieredStorageFails
+        expr: >-
+          sum by (topic) (klamm_tier_failing_partitions) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Uploads or reads of tiered storage fail in {{ $value }} partitions of {{ $labels.topic }}."
+          description: "While uploads fail, the disks fill, and a restore would lose more. While reads fail, consumers of old records wait."
+          runbook: "`klamm cluster health` names the reason, and says how long the disks last; `klamm doctor` checks the credentials and the rights."
       - alert: KlammSlowDisk
         expr: >-
           histogram_quantile(0.99, sum by (instance, directory, le) (rate(klamm_log_fsync_seconds_bucket[10m]))) > 0.5
