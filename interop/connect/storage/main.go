@@ -72,7 +72,7 @@ func report(name string, err error) {
 func (s *store) start(ctx context.Context, p *pipeline) error {
 	for _, role := range s.roles {
 		process := &procs.Process{
-			Args: []string{"interop/connect/storage/stores", "run", role, filepath.Join(p.dir, s.name), strconv.Itoa(s.port)},
+			Args: []string{"interop/internal/stores", "run", role, filepath.Join(p.dir, s.name), strconv.Itoa(s.port)},
 			Log:  filepath.Join(p.dir, role+".log"),
 		}
 		if err := process.Start(); err != nil {

@@ -84,8 +84,8 @@ var (
 	postgres18 = &need{
 		name: "PostgreSQL 18", requires: []*need{micromamba}, download: "interop/internal/databases install postgres18",
 	}
-	minIO  = &need{name: "MinIO", requires: []*need{micromamba}, download: "interop/connect/storage/stores install minio"}
-	hadoop = &need{name: "Hadoop", requires: []*need{maven}, download: "interop/connect/storage/stores install hdfs"}
+	minIO  = &need{name: "MinIO", requires: []*need{micromamba}, download: "interop/internal/stores install minio"}
+	hadoop = &need{name: "Hadoop", requires: []*need{maven}, download: "interop/internal/stores install hdfs"}
 )
 
 // checkNeeds are what the other steps of CI need, by the names that interop/install takes.

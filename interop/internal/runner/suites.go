@@ -135,6 +135,12 @@ var suites = []suite{
 		long:  []string{"MEGABYTES=500", "THROTTLE=10", "REST=30s", "SLOWDOWN=2"},
 	},
 	{
+		name: "tiers", folder: "broker/tiers", seconds: 35, klammOnly: true,
+		needs: []*need{newClients, brokerJars},
+		wants: []*need{minIO},
+		long:  []string{"STORES=minio seaweedfs", "ROUNDS=4", "OUTAGE=8s", "OBJECTS=2100"},
+	},
+	{
 		name: "delays", folder: "broker/delays", seconds: 25, klammOnly: true, aloneWhenLong: true,
 		needs: []*need{newClients, brokerJars},
 		long:  []string{"RECORDS=1000000", "SPREAD=120s", "KILLS=3", "SCALE=true"},
