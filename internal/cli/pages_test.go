@@ -32,9 +32,11 @@ type page struct {
 	addr string // of the broker, for localhost:9092
 	node string // of its admin listener, for localhost:9644
 	rest string // of its REST proxy, for localhost:8082; empty unless the page uses it
+	twin string // of a second broker with the same store, for localhost:19092; empty unless the page uses it
 	ran  int
 
-	again int // how often commands with --timeout were repeated
+	again       int // how often commands with --timeout were repeated
+	uploadWaits int // how often commands that look at the store were
 
 	ports []string // of the cluster that the page runs with klamm local, for 9092, 9093 and 9094
 	local bool     // it runs now, and the commands use it
@@ -94,6 +96,12 @@ func TestPagesAreTrue(t *testing.T) {
 				p.rest = net.JoinHostPort("127.0.0.1", p.ports[0])
 				p.addr = runDev(t, env, "--data-dir", filepath.Join(p.dir, "klamm-data"), "--override", "admin.listener="+p.node,
 					"--override", "klamm.rest.listeners=http://"+p.rest)
+			} else if filepath.Base(path) == "tiered-storage.md" {
+				tiered := func(data string) string {
+					return runDev(t, env, "--data-dir", filepath.Join(p.dir, data), "--tier", filepath.Join(p.dir, "klamm-tier"),
+						"--override", "admin.listener=", "--override", "klamm.services=")
+				}
+				p.twin, p.addr = tiered("drill"), tiered("klamm-data")
 			} else if filepath.Base(path) == "secure.md" {
 				p.addr = runDev(t, env, "--data-dir", filepath.Join(p.dir, "klamm-data"), "--secure="+filepath.Join(p.dir, "klamm-secure"), "--override", "admin.listener="+p.node)
 			} else {
@@ -214,6 +222,9 @@ func (p *page) here(text string) string {
 	if p.rest != "" {
 		text = strings.ReplaceAll(text, "localhost:8082", p.rest)
 	}
+	if p.twin != "" {
+		text = strings.ReplaceAll(text, "localhost:19092", p.twin)
+	}
 	return strings.NewReplacer("localhost:9092", p.addr, "localhost:9644", p.node).Replace(text)
 }
 
@@ -278,6 +289,9 @@ func (p *page) console(line int, c transcript.Command, fails bool) string {
 	if transcript.Match(want, got) && !failed {
 		return c.Want
 	}
+	if p.awaitsUpload(c.Line) {
+		return p.console(line, c, fails)
+	}
 	if *updatePages && !failed {
 		if interrupt {
 			return printed + got
@@ -290,6 +304,16 @@ func (p *page) console(line int, c transcript.Command, fails bool) string {
 	}
 	p.t.Errorf("%s:%d\n$ %s\nended with %v and prints:\n%s\nand the page says:\n%s", p.path, line, c.Line, err, got, c.Want)
 	return c.Want
+}
+
+// awaitsUpload reports whether to repeat a command that only looks at the store, because brokers upload in the background.
+func (p *page) awaitsUpload(command string) bool {
+	if p.twin == "" || !regexp.MustCompile(`topic describe|cluster stored|--dry-run`).MatchString(command) {
+		return false
+	}
+	p.uploadWaits++
+	time.Sleep(200 * time.Millisecond)
+	return p.uploadWaits < 300
 }
 
 // growing is the output of a running command so far.

@@ -14,7 +14,7 @@ func Noun(a *app.App) *cobra.Command {
   klamm cluster balancer
   klamm cluster config --all`,
 		info(a), healthCommand(a), balancerCommand(a), rebalance(a), config(a), id(a), upgrade(a), downgrade(a),
-		copyCluster(a), compare(a), recoverCluster(a))
+		copyCluster(a), compare(a), recoverCluster(a), stored(a), restoreCluster(a))
 }
 
 // Nodes returns klamm node.

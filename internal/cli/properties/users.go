@@ -30,18 +30,31 @@ import (
 
 // users returns klamm config users.
 func users(a *app.App) *cobra.Command {
-	return &cobra.Command{
+	var cluster string
+	c := &cobra.Command{
 		Use: "users PATH", Short: "Bring the users of a Kafka cluster and their passwords to a new cluster", Args: app.Exactly("PATH"),
 		Example: `  klamm config users /var/lib/kafka/__cluster_metadata-0 >> server.properties
-  klamm config users users.txt >> server.properties                             # with ZooKeeper`,
+  klamm config users users.txt >> server.properties                             # with ZooKeeper
+  klamm config users server.properties --from-store 4L6g3nShT-eMCtK--X86sw >> server.properties`,
 		Long: `Print the users who log in with SCRAM as a line for the server.properties of a new cluster, which creates
 them when it starts for the first time. They keep their passwords: the line has the salted keys by which a
 broker checks them.
 
 PATH is the directory of the metadata log on a controller, which may be running. With ZooKeeper, it is a
-file with what kafka-configs.sh --zookeeper zk1:2181 --describe --entity-type users prints.`,
+file with what kafka-configs.sh --zookeeper zk1:2181 --describe --entity-type users prints.
+With --from-store, it is the new server.properties, and the users are read from its store of tiered storage.`,
 		RunE: func(c *cobra.Command, args []string) error {
-			all, err := readUsers(c.Context(), args[0])
+			read := func() ([]node.StoredUser, error) { return readUsers(c.Context(), args[0]) }
+			if c.Flags().Changed("from-store") {
+				read = func() ([]node.StoredUser, error) { return storedUsers(a, c, args[0], cluster) }
+			}
+			all, err := read()
+			if err == nil {
+				all, err = currentUsers(all)
+			}
+			if f, ok := errors.AsType[*failure.Error](err); ok {
+				return f
+			}
 			switch {
 			case errors.Is(err, fs.ErrNotExist):
 				return failure.NotFound("file", args[0], "")
@@ -61,9 +74,11 @@ file with what kafka-configs.sh --zookeeper zk1:2181 --describe --entity-type us
 			return nil
 		},
 	}
+	c.Flags().StringVar(&cluster, "from-store", "", "read the users of the lost `CLUSTER` from the store")
+	return c
 }
 
-// readUsers returns the users in a metadata log or in the output of kafka-configs, sorted.
+// readUsers returns what a metadata log or the output of kafka-configs says about users.
 func readUsers(ctx context.Context, path string) ([]node.StoredUser, error) {
 	changes, err := []node.StoredUser(nil), error(nil)
 	if st, e := os.Stat(path); e == nil && st.IsDir() {
@@ -76,9 +91,11 @@ func readUsers(ctx context.Context, path string) ([]node.StoredUser, error) {
 	} else {
 		changes, err = describedUsers(path)
 	}
-	if err != nil {
-		return nil, err
-	}
+	return changes, err
+}
+
+// currentUsers returns the users that are left after some changes, sorted.
+func currentUsers(changes []node.StoredUser) ([]node.StoredUser, error) {
 	type key struct {
 		name string
 		m    scram.Mechanism

@@ -18,6 +18,7 @@ func (d *dev) tierSettings() []string {
 		objectstore.KeyRoot + "=" + d.tier,
 		tiering.KeySnapshotInterval + "=1000",
 		"remote.log.manager.task.interval.ms=1000",
+		"log.retention.check.interval.ms=1000",
 	}
 }
 

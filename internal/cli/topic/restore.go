@@ -52,7 +52,7 @@ Of several deleted topics with the same name, this is the one that was deleted l
 		}
 		return nil
 	})
-	return c
+	return orFromStore(a, c, form, as, dry)
 }
 
 // restoreOne restores a topic, which is NAME or NAME/ID.

@@ -1,12 +1,18 @@
 package topic
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/planning"
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/humanize"
+	fromstore "github.com/klamm/klamm/internal/client/restore"
 	"github.com/klamm/klamm/internal/client/tiers"
 )
 
@@ -29,4 +35,23 @@ func printTiers(t *tiers.Topic, w io.Writer, now time.Time) {
 		{Name: "to_upload", Text: func(p tiers.Partition) string { return humanize.Bytes(p.PendingBytes) }},
 		{Name: "upload_lag", Text: func(p tiers.Partition) string { return humanize.Seconds(p.LagSeconds) }},
 	})
+}
+
+// orFromStore lets klamm topic restore bring a topic back from the store if the command line asks for that.
+func orFromStore(a *app.App, c *cobra.Command, form *app.Form, as *string, dry *bool) *cobra.Command {
+	c.Long += "\n\nWith --from-store, it brings back a tiered topic of another cluster instead, from the store that both use."
+	c.Example += "\n  klamm topic restore orders --from-store 4L6g3nShT-eMCtK--X86sw --dry-run"
+	store := planning.AddStoreFlags(a, c)
+
+	undelete := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if !store.Used(c) {
+			return undelete(c, args)
+		}
+		return store.Restore(a, c, form, *dry,
+			func(ctx context.Context, cl *client.Client, o fromstore.Options) (*fromstore.Result, error) {
+				return fromstore.Topic(ctx, cl, args[0], *as, o)
+			})
+	}
+	return c
 }

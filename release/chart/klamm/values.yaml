@@ -6,6 +6,7 @@ image:
   tag: "" # the version of the chart
 
 # Keys of server.properties, such as num.partitions: 6. They override what the chart sets.
+# For tiered storage, set remote.log.storage.system.enable and the rsm.config keys here, and the credentials in env.
 config: {}
 
 # Further variables of the container, as in a pod. KAFKA_* sets keys of server.properties, also from secrets.

@@ -1,0 +1,131 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/planning"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/restore"
+	"github.com/klamm/klamm/internal/client/tiers"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+)
+
+// restoreCluster returns klamm cluster restore.
+func restoreCluster(a *app.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "restore", Short: "Bring a lost cluster back from the store of tiered storage", Args: app.Exactly(),
+		Example: `  klamm cluster stored                                              # which clusters the store has
+  klamm cluster restore --from-store 4L6g3nShT-eMCtK--X86sw --dry-run
+  klamm cluster restore --from-store 4L6g3nShT-eMCtK--X86sw         # also safe as a drill
+  klamm cluster restore --from-store 4L6g3nShT-eMCtK--X86sw --take-over`,
+		Long: `Give this cluster the topics, settings, group offsets, quotas and ACLs that another one has left in the
+store of tiered storage. Both need the same rsm.config keys. Tiered topics come back with the records that
+were uploaded, and the others come back empty. Keep clients away until the command has finished.
+
+The command adds what the cluster lacks and never moves a group that has offsets, so you can run it again.
+It copies no records: the topics read the old objects, and delete them only with --take-over.`,
+	}
+	form := app.OutputFlag(c)
+	store := planning.AddStoreFlags(a, c)
+	dry := app.DryRunFlag(c)
+	c.RunE = func(c *cobra.Command, _ []string) error { return store.Restore(a, c, form, *dry, restore.Cluster) }
+	return c
+}
+
+// stored returns klamm cluster stored.
+func stored(a *app.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "stored [CLUSTER]", Short: "List the clusters in the store of tiered storage, or the topics of one",
+		Args:    app.AtMostOne,
+		Example: "  klamm cluster stored\n  klamm cluster stored 4L6g3nShT-eMCtK--X86sw",
+		Long: `List the clusters that have snapshots in this cluster's store, or the topics of one of them. It needs
+alter on the cluster. If several clusters have had the same id, ID/GENERATION names one of them.`,
+		ValidArgsFunction: app.CompleteOnce(planning.CompleteStored(a)),
+	}
+	form := app.OutputFlag(c)
+	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
+		var q tiering.CatalogQuery
+		if len(args) > 0 {
+			q.Cluster = args[0]
+		}
+		catalog, err := tiers.Catalog(ctx, cl, q)
+		if err != nil {
+			return err
+		}
+
+		damage := client.Map(catalog.Damage, func(text string) *failure.Error {
+			return &failure.Error{Code: failure.CodeUnhealthy, What: "an object in the store cannot be read", Why: text}
+		})
+		if catalog.Contents != nil {
+			return app.PrintFound(a, form, storedTopics(catalog.Contents.Topics), damage, "the cluster had no topics")
+		}
+		return app.PrintFound(a, form, storedClusters(catalog.Clusters), damage, "no cluster has snapshots in "+catalog.Store)
+	})
+	return c
+}
+
+func storedClusters(all []tiering.StoredCluster) app.List[tiering.StoredCluster] {
+	type row = tiering.StoredCluster
+	name := func(c row) string { return tiers.Name(c, all) }
+	return app.List[row]{
+		Items: all,
+		ID:    name,
+		Columns: []app.Column[row]{
+			{Name: "cluster", JSON: "id", Text: name},
+			{Name: "current", Text: func(c row) string { return humanize.Yes(c.Current) }},
+			{Name: "last_change", JSON: "changed_at", Text: func(c row) string { return humanize.Time(c.ChangedAt.UnixMilli()) }},
+			{Name: "topics"},
+			{Name: "tiered", JSON: "tiered_topics", Text: func(c row) string {
+				return humanize.OrDash(humanize.Some(c.Tiered, 3, fmt.Sprintf(" and %d more", len(c.Tiered)-3)))
+			}},
+		},
+	}
+}
+
+// storedTopic is a row of klamm cluster stored CLUSTER.
+type storedTopic struct {
+	Name       string  `json:"name"`
+	ID         string  `json:"topic_id"`
+	Partitions int32   `json:"partitions"`
+	Tiered     bool    `json:"tiered"`
+	Deleted    bool    `json:"deleted"`
+	Records    int64   `json:"records"` // upper bound: the offsets between start and end
+	Bytes      int64   `json:"bytes"`
+	UpTo       *string `json:"up_to"` // the newest timestamp
+}
+
+func storedTopics(all []tiering.StoredTopic) app.List[storedTopic] {
+	rows := client.Map(all, func(t tiering.StoredTopic) storedTopic {
+		extent := tiers.Span(t)
+		return storedTopic{
+			Name:       t.Name,
+			ID:         t.ID,
+			Partitions: t.Partitions,
+			Tiered:     tiering.Enabled(t.Configs),
+			Deleted:    t.Deleted,
+			Records:    extent.Records,
+			Bytes:      extent.Bytes,
+			UpTo:       extent.UpTo(),
+		}
+	})
+
+	return app.List[storedTopic]{
+		Items: rows,
+		Columns: []app.Column[storedTopic]{
+			{Name: "name"},
+			{Name: "partitions"},
+			{Name: "tiered", Text: func(t storedTopic) string { return humanize.Yes(t.Tiered) }},
+			{Name: "records"},
+			{Name: "size", JSON: "bytes", Text: func(t storedTopic) string { return humanize.Bytes(t.Bytes) }},
+			{Name: "up_to"},
+			{Name: "deleted", Text: func(t storedTopic) string { return humanize.Yes(t.Deleted) }},
+			{Name: "topic_id", Wide: true},
+		},
+	}
+}

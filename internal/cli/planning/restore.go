@@ -1,0 +1,121 @@
+package planning
+
+import (
+	"context"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/restore"
+	"github.com/klamm/klamm/internal/client/tiers"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+)
+
+// StoreFlags are the flags of a command that restores from the store of tiered storage.
+type StoreFlags struct {
+	// From is the value of --from-store.
+	From     string
+	takeOver bool
+	settings []string
+}
+
+// AddStoreFlags adds --from-store, --take-over and --set to a command.
+func AddStoreFlags(a *app.App, c *cobra.Command) *StoreFlags {
+	f := new(StoreFlags)
+	flags := c.Flags()
+	flags.StringVar(&f.From, "from-store", "", "restore what `CLUSTER` has in the store; klamm cluster stored lists the ids")
+	flags.BoolVar(&f.takeOver, "take-over", false, "let retention delete the old cluster's objects; never for a drill")
+	flags.StringArrayVar(&f.settings, "set", nil, "configuration of the tiered topics as key=value (repeatable)")
+	_ = c.RegisterFlagCompletionFunc("from-store", CompleteStored(a))
+	_ = c.RegisterFlagCompletionFunc("set", a.CompleteTopicConfigs(false))
+	return f
+}
+
+// CompleteStored completes the clusters in the store.
+func CompleteStored(a *app.App) app.Completion {
+	return a.Complete(func(ctx context.Context, cl *client.Client) []string {
+		catalog, err := tiers.Catalog(ctx, cl, tiering.CatalogQuery{})
+		if err != nil {
+			return nil
+		}
+		return client.Map(catalog.Clusters, func(c tiering.StoredCluster) string { return tiers.Name(c, catalog.Clusters) })
+	})
+}
+
+// Used reports whether the command line has any of the flags.
+func (f *StoreFlags) Used(c *cobra.Command) bool {
+	return c.Flags().Changed("from-store") || f.takeOver || f.settings != nil
+}
+
+// Restore runs a restore with the flags' options, and prints its result.
+func (f *StoreFlags) Restore(
+	a *app.App, c *cobra.Command, form *app.Form, dry bool,
+	run func(context.Context, *client.Client, restore.Options) (*restore.Result, error),
+) error {
+	o, err := f.options(c)
+	if err != nil {
+		return err
+	}
+	o.DryRun = dry
+
+	return a.RunLong(c, func(ctx context.Context, cl *client.Client) error {
+		progress := a.Progress("", 0)
+		o.Progress = progress.Show
+		result, err := run(ctx, cl, o)
+		progress.Done()
+		if result == nil {
+			return err
+		}
+
+		if err := printRestored(a, form, result, dry); err != nil {
+			return err
+		}
+		if err != nil {
+			a.Say("the restore is incomplete; run the same command again to continue")
+			return err
+		}
+		return app.Partly(a, len(result.Items), result.Failures)
+	})
+}
+
+func (f *StoreFlags) options(c *cobra.Command) (restore.Options, error) {
+	o := restore.Options{From: f.From, TakeOver: f.takeOver, Configs: map[string]string{}}
+	if f.From == "" {
+		return o, app.Usage(c, "name the old cluster with --from-store CLUSTER; klamm cluster stored lists the ids")
+	}
+
+	for _, setting := range f.settings {
+		key, value, ok := strings.Cut(setting, "=")
+		if !ok || key == "" {
+			return o, app.Usage(c, "--set %s: write key=value, such as retention.ms=-1", setting)
+		}
+		if key == tiering.KeyEnable || key == tiering.KeyRestoreFrom || key == tiering.KeyTakeOver {
+			return o, app.Usage(c, "--set %s: the restore sets this key itself", key)
+		}
+		o.Configs[key] = value
+	}
+	return o, nil
+}
+
+func printRestored(a *app.App, form *app.Form, result *restore.Result, dry bool) error {
+	if len(result.Items) > 0 {
+		a.Say("%s from cluster %s in %s", app.Verb(dry, "restored", "would restore"), result.Cluster.ID, result.Store)
+	}
+	if len(result.Items) > 0 || !form.Human() {
+		err := app.PrintList(a, form, app.List[restore.Item]{
+			Items:   result.Items,
+			ID:      func(i restore.Item) string { return i.Name },
+			Columns: []app.Column[restore.Item]{{Name: "kind"}, {Name: "name"}, {Name: "result"}, {Name: "detail"}},
+		})
+		if err != nil {
+			return err
+		}
+	}
+
+	for _, note := range result.Notes {
+		a.Say("%s", note)
+	}
+	return nil
+}

@@ -1,0 +1,42 @@
+package health
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/klamm/klamm/internal/client/tiers"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+)
+
+func TestHealthSaysSinceWhenUploadsFailAndHowLongTheDisksLast(t *testing.T) {
+	now := time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
+	failure := tiering.Failure{Since: now.Add(-10 * time.Minute), Error: "connection refused"}
+	outage := &tiers.Outage{Failure: failure, Topic: "orders", Partition: 2, Partitions: 3}
+	disks := []tiering.DiskStatus{{Path: "/a", FullInMs: -1}, {Path: "/b", FullInMs: 9 * 3600_000},
+		{Path: "/c", FullInMs: 7200_000}}
+
+	for _, c := range []struct {
+		usage  tiers.Usage
+		broker tiers.Broker
+		status string
+		want   []string
+	}{
+		{tiers.Usage{RemoteBytes: 5e9}, tiers.Broker{Store: "s3"}, statusOK, []string{"in the store", "nothing to upload"}},
+		{tiers.Usage{Upload: outage}, tiers.Broker{ID: 1, Store: "s3", Disks: disks}, statusBad, []string{
+			"uploads have failed in orders:2 and 2 other partitions since 2026-01-31T11:50:00",
+			"connection refused", "/c on broker 1 is full in 2 h",
+		}},
+		{tiers.Usage{Read: outage}, tiers.Broker{Store: "s3"}, statusBad, []string{"reads from the store have failed"}},
+		{tiers.Usage{}, tiers.Broker{Store: "s3", Snapshots: &failure}, StatusWarning, []string{"upload snapshots since"}},
+		{tiers.Usage{}, tiers.Broker{ID: 4}, StatusWarning, []string{"broker 4 has no store"}},
+		{tiers.Usage{Restoring: 2}, tiers.Broker{Store: "s3"}, StatusWarning, []string{"2 partitions still being restored"}},
+	} {
+		got := JudgeTiers(&tiers.Status{Brokers: []tiers.Broker{c.broker}, Topics: []tiers.Topic{{Usage: c.usage}}}, now)
+		for _, want := range c.want {
+			if got.Status != c.status || !strings.Contains(got.Detail, want) {
+				t.Errorf("got %+v, want %s with %q", got, c.status, want)
+			}
+		}
+	}
+}

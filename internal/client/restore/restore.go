@@ -1,0 +1,209 @@
+// Package restore brings topics and whole clusters back from the store of tiered storage, with Kafka's ordinary
+// requests. It only adds what the cluster lacks, so it can be repeated after an interruption.
+package restore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/tiers"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+)
+
+// The results of an [Item]. In a dry run, they say what would happen.
+const (
+	Restored = "restored"
+	Empty    = "empty"   // the topic is created without records
+	Exists   = "exists"  // the cluster has it already, and it stays as it is
+	Missing  = "missing" // it cannot be restored
+)
+
+// Options say what to restore from, and how.
+type Options struct {
+	// From is the id of a cluster in the store, or ID/GENERATION.
+	From string
+	// Configs override the configuration of the tiered topics.
+	Configs map[string]string
+	// TakeOver lets the restored topics delete the old cluster's objects. Otherwise they only read them.
+	TakeOver bool
+	// DryRun changes nothing.
+	DryRun bool
+	// Progress is told what takes time. It may be nil.
+	Progress func(text string)
+}
+
+// Item is one thing that the old cluster had, and what became of it.
+type Item struct {
+	Kind   string `json:"kind"` // setting, topic, group, share group, quota, acl or user
+	Name   string `json:"name"`
+	Result string `json:"result"`
+	Detail string `json:"detail"`
+	// UpTo is the timestamp of a topic's newest record, or the time of the snapshot with a group's offsets.
+	UpTo *string `json:"up_to"`
+	// Partitions are what the store has of a tiered topic.
+	Partitions []tiering.StoredPartition `json:"partitions,omitempty"`
+}
+
+// Result is what a restore has done.
+type Result struct {
+	// Cluster is the old cluster, and Store the name of the store.
+	Cluster tiering.StoredCluster
+	Store   string
+	Items   []Item
+	// Notes are what the user may not expect.
+	Notes []string
+	// Failures have not held up the rest, except for taking over.
+	Failures []*failure.Error
+}
+
+// restoration is one run.
+type restoration struct {
+	Options
+	Result
+	cl       *client.Client
+	contents *tiering.Contents
+	// brokers and existing describe the new cluster before the run.
+	brokers  int
+	existing kadm.TopicDetails
+	// targets are the topics that the new cluster has now, by their old ids.
+	targets map[string]*target
+}
+
+// Cluster restores the topics, settings, offsets, quotas and ACLs of a cluster.
+func Cluster(ctx context.Context, cl *client.Client, o Options) (*Result, error) {
+	r, err := begin(ctx, cl, o, "")
+	if err != nil {
+		return nil, err
+	}
+	if r.Cluster.Current {
+		return nil, &failure.Error{
+			Code: failure.CodeUsage,
+			What: o.From + " is this cluster",
+			Try:  "the id of the lost cluster; klamm cluster stored lists them",
+		}
+	}
+	r.noteSnapshot()
+
+	// The brokers' defaults come first, as they decide how long the topics keep their records. ACLs come last, as they
+	// may take rights away from this client.
+	r.restoreSettings(ctx, isForBrokers)
+	if r.keepsRetention() {
+		r.restoreTopics(ctx, slices.DeleteFunc(r.contents.Topics, func(t tiering.StoredTopic) bool { return t.Deleted }))
+	}
+	r.restoreSettings(ctx, func(s tiering.Settings) bool { return !isForBrokers(s) })
+	r.restoreOffsets(ctx)
+	r.restoreQuotas(ctx)
+	r.takeOver(ctx)
+	r.nameMissingUsers(ctx)
+	r.restoreACLs(ctx)
+	return &r.Result, ctx.Err()
+}
+
+// Topic restores one topic, without the groups' offsets. from is NAME or NAME/ID, and as is the new name, or empty.
+func Topic(ctx context.Context, cl *client.Client, from, as string, o Options) (*Result, error) {
+	name, id, _ := strings.Cut(from, "/")
+	r, err := begin(ctx, cl, o, name)
+	if err != nil {
+		return nil, err
+	}
+
+	candidates := slices.DeleteFunc(r.contents.Topics, func(t tiering.StoredTopic) bool { return id != "" && t.ID != id })
+	if len(candidates) == 0 {
+		f := failure.Missing("topic", from, "klamm cluster stored "+humanize.Quote(o.From), r.Cluster.Tiered)
+		f.What = fmt.Sprintf("cluster %s has no topic %s in the store", o.From, from)
+		f.Why = strings.Join(client.Map(r.Failures, func(f *failure.Error) string { return f.Why }), "\n")
+		return nil, f
+	}
+	topic := candidates[max(0, slices.IndexFunc(candidates, func(t tiering.StoredTopic) bool { return !t.Deleted }))]
+	if !tiering.Enabled(topic.Configs) {
+		return nil, &failure.Error{
+			Code: failure.CodeNotFound,
+			What: fmt.Sprintf("the store has no records of topic %s", from),
+			Why:  "it did not have " + tiering.KeyEnable + "=true",
+			Try:  "klamm cluster restore, which creates it empty",
+		}
+	}
+	if topic.Deleted {
+		r.note("topic %s had been deleted; this is the one with the id %s", name, topic.ID)
+	}
+
+	topic.Name = cmp.Or(as, name)
+	r.contents.Settings = nil
+	r.restoreTopics(ctx, []tiering.StoredTopic{topic})
+	r.takeOver(ctx)
+	return &r.Result, ctx.Err()
+}
+
+// begin reads what the store has, of one topic or of all, and what the cluster has.
+func begin(ctx context.Context, cl *client.Client, o Options, topic string) (*restoration, error) {
+	catalog, err := tiers.Catalog(ctx, cl, tiering.CatalogQuery{Cluster: o.From, Topic: topic})
+	if err != nil {
+		return nil, err
+	}
+	cluster, err := cl.CurrentMetadata(ctx)
+	if err != nil {
+		return nil, failure.Wrap(err, "could not describe the cluster")
+	}
+
+	r := &restoration{
+		Options:  o,
+		Result:   Result{Cluster: catalog.Contents.Cluster, Store: catalog.Store, Items: []Item{}},
+		cl:       cl,
+		contents: catalog.Contents,
+		brokers:  len(cluster.Brokers),
+		existing: cluster.Topics,
+		targets:  map[string]*target{},
+	}
+	r.failForDamage(catalog)
+	return r, nil
+}
+
+func (r *restoration) noteSnapshot() {
+	if r.Cluster.Generation == "" {
+		r.note("the store has no snapshot of cluster %s, so only its tiered topics come back", r.Cluster.ID)
+		return
+	}
+	r.note("settings, ACLs and quotas are from %s, when they were last uploaded",
+		humanize.Time(r.Cluster.ChangedAt.UnixMilli()))
+	if len(r.contents.Others) > 1 {
+		r.note("several clusters have had this id, and this is %s/%s; klamm cluster stored lists them",
+			r.Cluster.ID, r.Cluster.Generation)
+	}
+}
+
+func (r *restoration) failForDamage(catalog *tiering.Catalog) {
+	for _, damage := range catalog.Damage {
+		r.Failures = append(r.Failures, &failure.Error{
+			Code: failure.CodeUnhealthy,
+			What: "an object in the store cannot be read, so what only it describes does not come back",
+			Why:  damage,
+			Try:  "put it back from a backup or an earlier version, or delete it to accept the loss",
+		})
+	}
+}
+
+func (r *restoration) add(kind, name, result string, details ...string) *Item {
+	details = slices.DeleteFunc(details, func(s string) bool { return s == "" })
+	r.Items = append(r.Items, Item{Kind: kind, Name: name, Result: result, Detail: strings.Join(details, "; ")})
+	return &r.Items[len(r.Items)-1]
+}
+
+func (r *restoration) note(format string, args ...any) {
+	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
+}
+
+func (r *restoration) fail(f ...*failure.Error) { r.Failures = append(r.Failures, f...) }
+
+func (r *restoration) progress(format string, args ...any) {
+	if r.Progress != nil {
+		r.Progress(fmt.Sprintf(format, args...))
+	}
+}
