@@ -37,6 +37,11 @@ func other(keys *config.Set, k *config.Key) string {
 	return ""
 }
 
+// isTierKey reports whether a key only counts in a tiered topic. The tests of package tier change those.
+func isTierKey(name string) bool {
+	return strings.Contains(name, "remote.") || strings.Contains(name, "local.retention.")
+}
+
 // Every key that may be changed while a broker runs is changed, and something in the running broker has to
 // change with it. There is no list of keys here: one that says it is dynamic and is not obeyed fails.
 func TestEveryKeyThatMayChangeWhileANodeRunsIsObeyed(t *testing.T) {
@@ -68,14 +73,14 @@ func TestEveryKeyThatMayChangeWhileANodeRunsIsObeyed(t *testing.T) {
 	}
 	tried := 0
 	for _, k := range keys.Keys(config.Broker) {
-		if k.NoEffect != "" || k.Update == config.ReadOnly {
+		if k.NoEffect != "" || k.Update == config.ReadOnly || isTierKey(k.Name) {
 			continue
 		}
 		tried++
 		change(metadata.BrokerResource, map[bool]string{true: "1"}[k.Update == config.PerBroker], k)
 	}
 	for _, k := range keys.Keys(config.Topic) {
-		if k.NoEffect == "" &&
+		if k.NoEffect == "" && !isTierKey(k.Name) &&
 			!strings.HasPrefix(k.Name, "klamm.delay.") { // these need a delay topic, as in the scheduler's tests
 			tried++
 			part, isStrategy := strings.CutSuffix(k.Name, ".subject.name.strategy")

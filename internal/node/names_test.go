@@ -83,6 +83,10 @@ func notAlways() map[string]string {
 		"klamm_client_*":                "no client pushes its metrics",
 		"klamm_telemetry_refused_total": "no push is refused",
 	}
+	for _, name := range []string{"local_bytes", "remote_bytes", "pending_bytes", "upload_lag_seconds", "cache_bytes",
+		"failing_partitions", "uploaded_bytes_total", "downloaded_bytes_total", "errors_total"} {
+		m["klamm_tier_"+name] = "the node has no store; the tests of package tier read them"
+	}
 	if _, err := os.ReadFile("/proc/self/io"); err != nil {
 		m["kafka_server_kafkaserver_linux_disk_read_bytes"] = "the system does not tell"
 		m["kafka_server_kafkaserver_linux_disk_write_bytes"] = "the system does not tell"

@@ -96,6 +96,7 @@ func (p *Partition) receive(at position, d *wire.FetchResponsePartitionData) (ch
 		p.mu.Unlock()
 		return false, err
 	}
+	p.current.Store(true)
 	p.mirrored(func(l *commitlog.Log) error { return l.AppendAsFollower(batches) })
 	moved := p.state.Follow(d.HighWatermark, p.Log().Bounds().End)
 	if moved {

@@ -22,12 +22,13 @@ func (p *Partition) lead(d isr.Partition, now time.Time) (err error) {
 		p.mu.Unlock()
 		return nil
 	}
-	if p.behindTier() {
+	if p.mustSettle() {
 		p.unsettle(d)
 		p.mu.Unlock()
 		p.wakeAll(false)
 		return nil
 	}
+	p.current.Store(true)
 	if p.become(d, now) {
 		if err = p.Log().StartEpoch(d.LeaderEpoch); err != nil {
 			err = fmt.Errorf("note the start of leader epoch %d: %w", d.LeaderEpoch, err)

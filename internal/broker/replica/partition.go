@@ -46,6 +46,8 @@ type Partition struct {
 
 	tier      atomic.Pointer[metadata.Tier] // nil unless the partition is tiered
 	restoring atomic.Bool
+	// current says that the replica has led or followed since it was opened, so it is no old copy with old metadata.
+	current atomic.Bool
 
 	traffic   traffic
 	throttled throttled

@@ -10,7 +10,8 @@ import (
 
 // The uploaded records are the truth about their offsets. A leader whose log does not continue them, because it was
 // elected uncleanly or has lost its disk, would use these offsets again. So it is unsettled: it acts as if the
-// partition had no leader, until its log begins where they end.
+// partition had no leader, until its log begins where they end. So is a leader that has just started, until the store was
+// asked for later records than the metadata knows.
 
 // Unsettled reports whether the controller has made this broker the leader, in which epoch, and it waits for Settle.
 func (p *Partition) Unsettled() (epoch int32, ok bool) {
@@ -26,18 +27,30 @@ func (p *Partition) Unsettled() (epoch int32, ok bool) {
 // Restoring reports whether the partition is to be restored from the store, and nobody knows yet where it ends.
 func (p *Partition) Restoring() bool { return p.restoring.Load() }
 
-// Settle empties the log of an unsettled leader, which then leads from offset end on. seed may be nil.
-func (p *Partition) Settle(end int64, seed commitlog.Seed) error {
+// Settle lets an unsettled leader lead. If its log does not continue the records up to the end of tier, it is emptied and
+// begins there, with the producers that seed returns.
+func (p *Partition) Settle(tier *metadata.Tier, seed func() commitlog.Seed) error {
+	reset := func(*commitlog.Log) error { return nil }
+	if !p.Log().Continues(tier.End, tier.EndEpoch) {
+		producers := seed()
+		reset = func(l *commitlog.Log) error { return l.ResetWith(tier.End, producers) }
+	}
+
 	p.mu.Lock()
-	if p.unsettled == nil || p.shortening {
+	if p.unsettled == nil || p.shortening || p.tier.Load() != tier {
 		p.mu.Unlock()
 		return nil
 	}
+	p.current.Store(true)
 	p.postponed, p.unsettled = p.unsettled, nil
 
-	err := p.shortenAndUnlock(func(l *commitlog.Log) error { return l.ResetWith(end, seed) })
+	err := p.shortenAndUnlock(reset)
 	p.proposer.s.replicator.assign(p)
 	return err
+}
+
+func (p *Partition) mustSettle() bool {
+	return p.behindTier() || p.tier.Load() != nil && !p.current.Load()
 }
 
 // behindTier reports whether the log does not continue the uploaded records.
@@ -56,7 +69,7 @@ func (p *Partition) unsettle(d isr.Partition) {
 
 // leadIfUntiered ends the wait of an unsettled leader whose topic is no longer tiered.
 func (s *Set) leadIfUntiered(p *Partition, image *metadata.Image) {
-	if _, waits := p.Unsettled(); !waits || p.behindTier() {
+	if _, waits := p.Unsettled(); !waits || p.mustSettle() {
 		return
 	}
 	if m, ok := p.in(image); ok && m.Leader == p.self {

@@ -17,7 +17,7 @@ import (
 // in time, or in a topic that is restored from the store. A leader then adopts a manifest from the store.
 
 // settleTimeout is how long an unsettled leader keeps producers waiting for the store.
-const settleTimeout = 5 * time.Second
+const settleTimeout = 3 * time.Second
 
 // candidate is a manifest in the store.
 type candidate struct {
@@ -49,23 +49,28 @@ func (l *leader) open(ctx context.Context) error {
 	return nil
 }
 
-// settle lets a leader whose log does not continue the uploaded records begin where they end. It goes on without the
-// store, because producers must not wait for that.
+// settle ends the wait of an unsettled leader. It goes on without the store, because producers must not wait for that.
 func (l *leader) settle(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 
-	adopted, _ := l.adoptNewer(limited, func(*tiering.Manifest) bool { return true })
+	// After an error, open looks again.
+	_ = withSlot(limited, l.engine.settling, func(ctx context.Context) error {
+		_, err := l.adoptNewer(ctx, func(*tiering.Manifest) bool { return true })
+		return err
+	})
 	tier := l.replica.Tier()
-	if adopted || tier == nil || !l.leads() {
+	if tier == nil || !l.leads() {
 		return nil
 	}
 
-	if b := l.replica.Log().Bounds(); b.End > 0 || l.topicOptions().restoreFrom == "" {
-		l.log.Warn("the leader's log does not continue the uploaded records, and begins anew after them",
-			"event", "tier_log_reset", "log_start", b.Start, "log_end", b.End, "tiered_end", tier.End)
-	}
-	return l.replica.Settle(tier.End, l.lastSeed(limited))
+	return l.replica.Settle(tier, func() commitlog.Seed {
+		if b := l.replica.Log().Bounds(); b.End > 0 || l.topicOptions().restoreFrom == "" {
+			l.log.Warn("the leader's log does not continue the uploaded records, and begins anew after them",
+				"event", "tier_log_reset", "log_start", b.Start, "log_end", b.End, "tiered_end", tier.End)
+		}
+		return l.lastSeed(limited)
+	})
 }
 
 // lastSeed returns the state of the producers where the uploaded records end, or nil if that is not available.
@@ -110,6 +115,10 @@ func (l *leader) adoptNewer(ctx context.Context, fits func(*tiering.Manifest) bo
 		return false, err
 	}
 	if found == nil || !fits(found.manifest) {
+		if found != nil {
+			l.log.Error("the store has records that the metadata has lost, and the log has gone on without them",
+				"event", "tier_manifest_discarded", "manifest", found.key.String(), "tiered_end", found.manifest.End)
+		}
 		l.floor = max(l.floor, newest)
 		return false, nil
 	}

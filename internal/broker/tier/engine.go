@@ -55,10 +55,12 @@ type Engine struct {
 	cleaner *cleaner
 	disks   disks
 
-	// steps limits how many leaders use the store at a time for anything except records.
-	steps chan struct{}
-	wake  chan struct{}
-	view  atomic.Pointer[view]
+	// steps limits how many leaders use the store at a time for anything except records. Those that producers are
+	// waiting for take their turns in settling.
+	steps, settling chan struct{}
+
+	wake chan struct{}
+	view atomic.Pointer[view]
 
 	mu         sync.RWMutex
 	partitions map[*replica.Partition]*partition
@@ -71,8 +73,11 @@ type view struct {
 	topics  map[string]topicOptions // the tiered ones
 }
 
-// concurrentSteps is the capacity of Engine.steps.
-const concurrentSteps = 16
+// The capacities of Engine.steps and Engine.settling.
+const (
+	concurrentSteps    = 16
+	concurrentSettling = 64
+)
 
 // New returns an engine, and makes it the Remote of the replicas.
 func New(cfg Config) *Engine {
@@ -83,6 +88,7 @@ func New(cfg Config) *Engine {
 		tasks:      newTasks(),
 		buffers:    newBuffers(),
 		steps:      make(chan struct{}, concurrentSteps),
+		settling:   make(chan struct{}, concurrentSettling),
 		wake:       make(chan struct{}, 1),
 		partitions: map[*replica.Partition]*partition{},
 	}

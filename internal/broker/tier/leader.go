@@ -88,7 +88,7 @@ func (l *leader) next(now time.Time) func(ctx context.Context) error {
 	case l.replica.Restoring():
 		return limited(l.restore)
 	case unsettled:
-		return l.settle // producers are waiting, so it takes no turns with the others
+		return l.settle
 	case !l.opened || tier == nil || l.replica.Log().Bounds().Start > tier.End:
 		return limited(l.open)
 	case !now.Before(l.expireAt):

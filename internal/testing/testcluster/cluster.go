@@ -28,6 +28,7 @@ import (
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 
 // Patience is how long tests wait for what must happen. Only a test that fails takes that long.
@@ -37,6 +38,8 @@ const Patience = 2 * time.Minute
 type Cluster struct {
 	// Nodes are the nodes by id, from 1 on.
 	Nodes map[int32]*Node
+	// Store is the object store of the nodes that enable tiered storage, from their next start on. It may be nil.
+	Store objectstore.Store
 
 	tb      testing.TB
 	net     *network
@@ -57,6 +60,8 @@ type Node struct {
 	Dial func(ctx context.Context, addr string, connect func() (net.Conn, error)) (net.Conn, error)
 	// Log has everything that the node has logged, over all of its lives.
 	Log *Log
+	// Metrics are those of its current life.
+	Metrics *prometheus.Registry
 
 	c       *Cluster
 	machine *machine
@@ -145,14 +150,14 @@ func (n *Node) Start() error {
 	if err != nil {
 		return err
 	}
-	n.machine = n.c.net.machine()
-	host := node.Host{Listen: n.machine.listen, Dial: n.machine.dial, Disk: n.Disk, Now: n.clock.now}
+	n.machine, n.Metrics = n.c.net.machine(), prometheus.NewRegistry()
+	host := node.Host{Listen: n.machine.listen, Dial: n.machine.dial, Disk: n.Disk, Now: n.clock.now, Store: n.c.Store}
 	if dial, machine := n.Dial, n.machine; dial != nil {
 		host.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			return dial(ctx, addr, func() (net.Conn, error) { return machine.dial(ctx, network, addr) })
 		}
 	}
-	if n.node, err = node.New(cfg, host, slog.New(n.Log), prometheus.NewRegistry()); err != nil {
+	if n.node, err = node.New(cfg, host, slog.New(n.Log), n.Metrics); err != nil {
 		n.node = nil
 		return err
 	}
