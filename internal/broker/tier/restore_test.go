@@ -16,6 +16,7 @@ func TestARestoredTopicLeavesItsSourceAloneUntilItTakesOver(t *testing.T) {
 	lost := start(t, 1)
 	lost.create(2, 1)
 	lost.send(4321, 0)
+	lost.evict(0)
 	lost.trim(1)
 	want := [][]*kgo.Record{lost.transactions(0), lost.transactions(1)}
 	lost.evict(0)

@@ -35,11 +35,14 @@ func (l *leader) retainFrom(ctx context.Context, tier *metadata.Tier, m *tiering
 	log := l.replica.Log()
 	now := log.Now()
 
-	// What is both uploaded and on the disk counts once.
-	r := retention{options: log.Options(), now: now.UnixMilli(), start: tier.Start}
-	r.size = m.Summary().Bytes + log.SizeFrom(tier.End)
+	r := retention{options: log.Options(), now: now.UnixMilli(), start: tier.Start, size: m.Summary().Bytes}
 	if !r.options.Delete {
 		return tier.Start, nil
+	}
+
+	// What is both uploaded and on the disk counts once. Counting too much would delete records that should stay.
+	if pending, exact := log.ExactSizeFrom(tier.End); exact {
+		r.size += pending
 	}
 
 	for _, e := range m.All() {

@@ -1,0 +1,81 @@
+package commitlog
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/klamm/klamm/internal/storage/disk"
+)
+
+// A producer writes once, and a busy one fills the later segments. Whichever way the state is built again after the
+// first segments are gone, the retry is recognized.
+func TestATieredLogRecognizesARetryOfABatchThatItHasDeleted(t *testing.T) {
+	o := Options{Tiered: true, SegmentBytes: 1000}
+	id := ID{Topic: "t", TopicID: [16]byte{1}}
+	reopen := func(t *testing.T, f *disk.Mem) *Log {
+		f = f.Clone(1)
+		if err := f.Remove("data/" + journalFile); err != nil {
+			t.Fatal(err)
+		}
+		_ = f.Remove("data/" + recentFile)
+		l, err := openTestDir(t, f, "data", DirOptions{}).Open(id, o, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return l
+	}
+
+	for name, rebuild := range map[string]func(*testing.T, *disk.Mem, *Log) (*Log, error){
+		"recovery":   func(t *testing.T, f *disk.Mem, _ *Log) (*Log, error) { return reopen(t, f), nil },
+		"truncation": func(_ *testing.T, _ *disk.Mem, l *Log) (*Log, error) { return l, l.Truncate(14) },
+		"reset and recovery": func(t *testing.T, f *disk.Mem, l *Log) (*Log, error) {
+			err := l.ResetWith(15, l.SeedAt(15))
+			return reopen(t, f), err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := disk.NewMem(1)
+			initDir(t, f, "data")
+			l, err := openTestDir(t, f, "data", DirOptions{}).Open(id, o, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			now := time.Now().UnixMilli()
+			appendOne(t, l, batch(t, idempotent(1, 0, 0), now, 1, 200), true)
+			for sequence := range int32(20) {
+				appendOne(t, l, batch(t, idempotent(2, 0, sequence), now, 1, 200), true)
+			}
+			l.SetHighWatermark(10)
+			if err := errors.Join(l.AdvanceStart(l.SegmentStart(5)), l.AdvanceStart(l.SegmentStart(10))); err != nil {
+				t.Fatal(err)
+			}
+
+			if l, err = rebuild(t, f, l); err != nil {
+				t.Fatal(err)
+			}
+			if e := appendOne(t, l, batch(t, idempotent(1, 0, 0), now, 1, 200), true); !e.Duplicate || e.BaseOffset != 0 {
+				t.Errorf("the retry got offset %d: %v", e.BaseOffset, e.Err)
+			}
+		})
+	}
+}
+
+func TestSizeFromCountsExactlyTheBatchesFromAnOffsetOn(t *testing.T) {
+	_, _, l := memLog(t, Options{SegmentBytes: 40 << 10})
+	var sizes []int64
+	for i := range 100 {
+		b := batch(t, plain(), 1, 2, 10*i)
+		appendOne(t, l, b, true)
+		sizes = append(sizes, int64(len(b)))
+	}
+
+	want := l.Size()
+	for offset := range int64(200) {
+		if got, exact := l.ExactSizeFrom(offset); got != want || !exact {
+			t.Fatalf("from offset %d on, it counts %d bytes of %d", offset, got, want)
+		}
+		want -= offset % 2 * sizes[offset/2]
+	}
+}
