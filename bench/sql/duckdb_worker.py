@@ -1,21 +1,21 @@
-"""DuckDB's side of bench/sql. It takes the same lines as the other workers, and reads the file with the topic's name."""
+"""DuckDB's side of bench/sql. It takes the same lines as the other workers, and runs the script that each names."""
 import json
 import sys
+from decimal import Decimal
+from pathlib import Path
 
 import duckdb
 
-QUERIES = {
-    "group": "SELECT region, status, count(*), sum(quantity), avg(price) FROM orders GROUP BY region, status ORDER BY 1, 2",
-    "top": "SELECT id, customer, price FROM orders ORDER BY price DESC, id LIMIT 10",
-}
 
-directory = sys.argv[1]
+def plain(value: object) -> float | str:
+    return float(value) if isinstance(value, Decimal) else str(value)
+
+
+directory = Path(sys.argv[1])
 for line in sys.stdin:
-    query, run, topic = line.split()
+    _, run, script = line.split()
     with duckdb.connect() as db:
-        db.execute(f"CREATE VIEW orders AS FROM read_ndjson('{directory}/{topic}')")
-        rows = db.execute(QUERIES[query]).fetchall()
+        rows = db.execute(Path(script).read_text()).fetchall()
 
-    with open(f"{directory}/{run}.json", "w") as out:
-        json.dump(rows, out)
+    (directory / f"{run}.json").write_text(json.dumps(rows, default=plain))
     print(0, flush=True)

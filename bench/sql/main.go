@@ -2,7 +2,7 @@
 // the same JSON and exactly-once processing in one thread. It needs Linux, java and mvn. Run it in the root of the repository.
 //
 //	go run ./bench/sql
-//	go run ./bench/sql -rows orders -flink=false
+//	go run ./bench/sql -rows orders,tpch,budget -flink=false -python PYTHON
 //
 // It prints Markdown tables, and each single pass on standard error. docs/performance.md describes the method.
 package main
@@ -24,12 +24,12 @@ import (
 
 var (
 	scale     = flag.Float64("scale", 1, "factor for the number of events of each query")
-	rows      = flag.String("rows", "q1,q2,q3,q5,q7,q8,q11,memory", "what to measure; orders compares pull queries with DuckDB")
+	rows      = flag.String("rows", "q1,q2,q3,q5,q7,q8,q11,memory", "what to measure; also orders, tpch and budget")
 	warm      = flag.Duration("warm", 70*time.Second, "how much CPU time Flink spends on repeating each row; its best pass counts")
 	passes    = flag.Int("passes", 1, "how often each side runs a row at least")
 	withFlink = flag.Bool("flink", true, "also measure Flink SQL")
 	jvm       = flag.String("jvm", "-Xmx512m", "options for the JVM; -Dflink.KEY=VALUE changes a setting of Flink")
-	python    = flag.String("python", "python3", "an interpreter with the package duckdb, for the row orders")
+	python    = flag.String("python", "python3", "an interpreter with the package duckdb, for orders and tpch")
 	against   = flag.String("against", "", "another checkout of Klamm, with which to compare the queries instead")
 	profile   = flag.String("cpuprofile", "", "prefix of the files for the profiles of Klamm's two sides, one for each row")
 )
@@ -44,7 +44,8 @@ func main() {
 // bench is one run of the comparison.
 type bench struct {
 	*contest.Contest
-	flink []string // the command of its worker
+	flink  []string // the command of its worker
+	header string   // of the last table that was printed
 }
 
 // command returns the command of the worker for the side "sql" or "go".
@@ -73,11 +74,6 @@ func compare() error {
 		if b.flink, err = c.JavaWorker("bench/sql/FlinkNexmark.java", jars, *jvm); err != nil {
 			return err
 		}
-	}
-	if *against != "" {
-		fmt.Println(contest.AgainstHeader)
-	} else if *rows != "orders" {
-		fmt.Println(queryHeader)
 	}
 	for name := range strings.SplitSeq(*rows, ",") {
 		if err := b.measure(ctx, name); err != nil {

@@ -13,8 +13,7 @@ const queryHeader = "| workload | input records | SQL, records/CPU-s | Flink | S
 	`| SQL, MiB | Flink, MiB | SQL/Flink | Go, MiB | equal results |
 |---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|`
 
-const memoryHeader = `
-| aggregate | input records | MiB | ten times the records, MiB | ratio |
+const memoryHeader = `| aggregate | input records | MiB | ten times the records, MiB | ratio |
 |---|--:|--:|--:|--:|`
 
 // events has the number of events of all kinds for each row, chosen so that a pass takes Flink a few seconds.
@@ -36,13 +35,30 @@ func (b *bench) measure(ctx context.Context, name string) error {
 	if q, ok := contest.Queries[name]; ok {
 		return b.measureQuery(ctx, name, q)
 	}
-	if name == "orders" {
+
+	switch name {
+	case "orders":
+		b.startTable(duelHeader)
 		return b.measureOrders(ctx)
-	}
-	if name == "memory" {
+	case "tpch":
+		b.startTable(duelHeader)
+		return b.measureTPCH(ctx)
+	case "budget":
+		b.startTable(budgetHeader)
+		return b.measureBudget(ctx)
+	case "memory":
+		b.startTable(memoryHeader)
 		return b.measureMemory(ctx)
 	}
 	return errors.New("no such row; -help lists them")
+}
+
+// startTable prints the header of a table, unless the last row was in that table.
+func (b *bench) startTable(header string) {
+	if b.header != header {
+		fmt.Printf("\n%s\n", header)
+	}
+	b.header = header
 }
 
 // rowOf returns the row in which a worker runs a query to the end of its input.
@@ -65,9 +81,11 @@ func (b *bench) measureQuery(ctx context.Context, name string, q contest.Query) 
 		return err
 	}
 	if *against != "" {
+		b.startTable(contest.AgainstHeader)
 		return b.Against(ctx, *against, rowOf(ctx, name, input), max(*passes, 1))
 	}
 
+	b.startTable(queryHeader)
 	few, _, err := b.Input(ctx, q, fewEvents)
 	if err != nil {
 		return err
@@ -132,7 +150,6 @@ func (b *bench) measureMemory(ctx context.Context) error {
 		o, err := w.Best(ctx, fmt.Sprint("sql-", events), rowOf(ctx, query, input), 1, 0)
 		return records, o.Memory, err
 	}
-	fmt.Println(memoryHeader)
 	for _, query := range []string{"persistent", "pull"} {
 		records, small, err := peak(query, scaled("memory"))
 		if err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/exec"
 	"github.com/klamm/klamm/internal/service/sql/settings"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
 	"github.com/klamm/klamm/streams"
 )
 
@@ -28,7 +29,15 @@ func main() {
 		if *side == "go" {
 			return runToEnd(context.Background(), nexmark.Topology(query, id, input, true), id, nil)
 		}
-		return runScript(context.Background(), scripts[query], id, input)
+		if query != "file" {
+			return runScript(context.Background(), scripts[query], id, input)
+		}
+
+		script, err := os.ReadFile(input[0])
+		if err != nil {
+			return err
+		}
+		return runScript(context.Background(), string(script), id, input)
 	})
 }
 
@@ -92,9 +101,10 @@ func runQuery(ctx context.Context, s *engine.Session, result engine.Result, id s
 
 // pull runs a pull query, and writes its rows to a file in the state directory.
 func pull(ctx context.Context, q *engine.Query, name string) error {
-	var rows [][]any
+	var rows []json.RawMessage
+	fields := q.Plan.Fields()
 	_, err := q.Run(ctx, func(c exec.Change) error {
-		rows = append(rows, c.Row)
+		rows = append(rows, types.TimesAsText.AppendArray(nil, c.Row, fields))
 		return nil
 	}, nil)
 	if err != nil {

@@ -14,10 +14,9 @@ const (
 		SELECT p.k, a.ID AS ID, p.ID AS "Person", a."Price" AS "Price", p."Kind" AS "Kind", p."Text" AS "Text"
 		FROM auctions a JOIN persons p `
 
-	// A table has no MAX, so this reads the topic of one as a stream.
-	highest = `
-		CREATE STREAM closed (k BIGINT KEY, n BIGINT) WITH (KAFKA_TOPIC = '${results}-windows', WINDOW_TYPE = 'HOPPING', WINDOW_SIZE = '10 SECONDS');
-		CREATE TABLE results ` + toNumbers + ` AS SELECT WINDOWSTART AS w, MAX(n) FROM closed GROUP BY WINDOWSTART;`
+	// highest follows a query of WITH that has a number n for each auction and window w.
+	highest = ` SELECT w, n FROM (SELECT *, ROW_NUMBER() OVER (PARTITION BY w ORDER BY n DESC) AS place FROM auctions)
+		WHERE place = 1;`
 
 	byPrice = `SELECT "Price" % 1000 AS price, COUNT(*), SUM("Person") FROM bids GROUP BY "Price" % 1000;`
 )
@@ -29,19 +28,16 @@ var scripts = map[string]string{
 	"q2": bids + `CREATE STREAM results ` + toNumbers + ` AS SELECT k, "Price" FROM bids WHERE ID % 123 = 0;`,
 	"q3": auctions + `CREATE TABLE persons (k BIGINT PRIMARY KEY, ` + columns + `) WITH (KAFKA_TOPIC = '${last}');` +
 		sellers + `ON a."Person" = p.k WHERE a."Kind" = 0 AND p."Kind" < 3;`,
-	"q5": bids + `CREATE TABLE counts WITH (KAFKA_TOPIC = '${results}-windows') AS
-		SELECT k, COUNT(*) AS n FROM bids WINDOW HOPPING (SIZE 10 SECONDS, ADVANCE BY 2 SECONDS) GROUP BY k EMIT FINAL;` + highest,
-	"q7": bids + `CREATE TABLE prices WITH (KAFKA_TOPIC = '${results}-windows') AS
-		SELECT k, MAX("Price") AS n FROM bids WINDOW TUMBLING (SIZE 10 SECONDS) GROUP BY k EMIT FINAL;` + highest,
+	"q5": bids + `CREATE TABLE results ` + toNumbers + ` AS WITH auctions AS (
+		SELECT WINDOWSTART AS w, COUNT(*) AS n FROM bids WINDOW HOPPING (SIZE 10 SECONDS, ADVANCE BY 2 SECONDS)
+		GROUP BY k EMIT FINAL)` + highest,
+	"q7": bids + `CREATE TABLE results ` + toNumbers + ` AS WITH auctions AS (
+		SELECT WINDOWSTART AS w, MAX("Price") AS n FROM bids WINDOW TUMBLING (SIZE 10 SECONDS)
+		GROUP BY k EMIT FINAL)` + highest,
 	"q8": auctions + `CREATE STREAM persons (k BIGINT KEY, ` + columns + `) WITH (KAFKA_TOPIC = '${last}');` +
 		sellers + `WITHIN 10 SECONDS GRACE PERIOD 1 HOUR ON a."Person" = p.k;`,
 	"q11": bids + `CREATE TABLE results ` + toNumbers + ` AS
 		SELECT "Person", COUNT(*) FROM bids WINDOW SESSION (10 SECONDS, GRACE PERIOD 1 HOUR) GROUP BY "Person";`,
 	"persistent": bids + `CREATE TABLE results ` + toEvents + ` AS ` + byPrice,
 	"pull":       bids + byPrice,
-
-	// As in DuckDB, the columns of the orders come from a sample.
-	"group": `SELECT region, status, COUNT(*), SUM(quantity), AVG(price)
-		FROM ${first} GROUP BY region, status ORDER BY 1, 2;`,
-	"top": `SELECT id, customer, price FROM ${first} ORDER BY price DESC, id LIMIT 10;`,
 }
