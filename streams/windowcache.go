@@ -36,6 +36,9 @@ type windowCache[K, A any] struct {
 
 	// For hopping windows: the store has no open window from completeFrom on that the cache lacks. It is NoTime until the first record.
 	completeFrom int64
+	// Between restoredUntil and completeFrom, the store has such windows only for the evicted keys.
+	restoredUntil int64
+	evicted       evictedKeys
 	// For final windows: the keys that have each start, by start.
 	starts []cachedStart[K, A]
 }
@@ -57,6 +60,8 @@ type cachedKey[K, A any] struct {
 	windows []cachedWindow[A] // by id.time; of sessions, only the key's last one
 	headers []Header          // of the last record
 	dirty   bool
+	// For hopping windows: it may have been evicted before.
+	wasEvicted bool
 
 	// For sessions: no earlier one is within the gap of a time from this on.
 	aloneFrom int64
@@ -110,7 +115,17 @@ func headerBytes(headers []Header) (n int) {
 }
 
 func (a *windowAggregator[K, V, A]) evict() {
+	const filterShare = 32
+
 	a.flush()
+	if a.windows.kind == hoppingWindows {
+		evicted := &a.cache.evicted
+		evicted.startEviction(a.windows.openFrom(a.clock.Now), *a.store.newest+1, a.store.CacheShare()/filterShare)
+		for key := range a.cache.keys {
+			evicted.add(key)
+		}
+	}
+
 	clear(a.cache.keys)
 	a.cache.bytes, a.cache.starts, a.cache.completeFrom = 0, nil, max(a.cache.completeFrom, *a.store.newest+1)
 }
@@ -189,10 +204,12 @@ func (a *windowAggregator[K, V, A]) addToCachedHopping(key []byte, r *record[K, 
 			c.completeFrom = a.store.layout.id(e.Key).time + 1
 			break
 		}
+		c.restoredUntil = c.completeFrom
 	}
 	k := c.keys[string(key)]
 	if k == nil {
 		k = a.addCachedKey(key)
+		k.wasEvicted = c.evicted.mayHave(key)
 		k.windows = make([]cachedWindow[A], 0, (r.time-start)/a.windows.advance+1)
 	}
 	defer a.markDirty(k) // also if add fails for a later window
@@ -203,7 +220,7 @@ func (a *windowAggregator[K, V, A]) addToCachedHopping(key []byte, r *record[K, 
 			continue
 		}
 		var before timestamped[A]
-		if start < c.completeFrom {
+		if start < c.restoredUntil || start < c.completeFrom && k.wasEvicted {
 			before = a.store.get(a.store.localKey(key, windowID{time: start}))
 		}
 		w := cachedWindow[A]{windowID{time: start}, a.add(r.key, r.value, before.value, !before.found), max(before.time, r.time), true}
