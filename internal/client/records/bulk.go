@@ -208,6 +208,7 @@ func (l *load) fill(response bulkResponse, codecs *record.Codecs) (more bool, er
 	}
 	clear(l.iterators)
 
+	before := len(l.records)
 	l.span, l.bytes = response.span, 0
 	l.records = l.records[:0]
 	l.pointers = l.pointers[:0]
@@ -227,7 +228,7 @@ func (l *load) fill(response bulkResponse, codecs *record.Codecs) (more bool, er
 	}
 
 	// The spare records must not keep earlier responses in memory.
-	clear(l.records[len(l.records):cap(l.records)])
+	clear(l.records[len(l.records):max(len(l.records), before)])
 	for i := range l.records {
 		l.pointers = append(l.pointers, &l.records[i])
 	}

@@ -60,6 +60,10 @@ func borrows(word uint64) uint64 {
 	return (word - ' '*ones) | ((word ^ '"'*ones) - ones) | ((word ^ '\\'*ones) - ones)
 }
 
+// Stops returns 0 if the bytes of a word, the first one lowest, are ASCII and need no escape in a string. Otherwise its
+// lowest bit is in the first byte that is not.
+func Stops(word uint64) uint64 { return (borrows(word) | word) & highBits }
+
 // firstMarked returns the index of the lowest byte whose high bit is set.
 func firstMarked(word uint64) int { return bits.TrailingZeros64(word&highBits) / 8 }
 

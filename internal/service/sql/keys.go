@@ -71,6 +71,14 @@ func serverKeys() []service.Key {
 			Doc:  "The topic of the processing log. By default, the service id followed by ksql_processing_log.",
 		},
 		{
+			Name: "ksql.logging.processing.stream.auto.create", Kind: config.Boolean, Default: "true",
+			Doc: "Whether the server declares a stream for the processing log.",
+		},
+		{
+			Name: "ksql.logging.processing.stream.name", Default: "KSQL_PROCESSING_LOG",
+			Doc: "The name of that stream.",
+		},
+		{
 			Name: "authentication.method", Default: "NONE",
 			Doc: "With any value other than NONE, the server refuses to start unless the brokers can check logins.",
 		},

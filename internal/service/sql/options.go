@@ -54,6 +54,8 @@ type Options struct {
 	ReplicationFactor int16
 	// ProcessingLog is the topic of the processing log.
 	ProcessingLog string
+	// HidesProcessingLog says that the server declares no stream for it.
+	HidesProcessingLog bool
 	// AwaitTopic returns nil once a topic exists. With it, the service stays unconnected until somebody uses SQL. It may be nil.
 	AwaitTopic func(ctx context.Context, name string) error
 	// Warnings are about keys that were ignored.
@@ -64,6 +66,7 @@ type Options struct {
 func ParseOptions(properties map[string]string, prefix string) (Options, error) {
 	o := Options{Client: map[string]string{}, Registry: map[string]string{}}
 	o.Engine = engine.Options{ServiceID: engine.DefaultServiceID, TableCacheBytes: engine.DefaultQueryMemoryBytes, Settings: settings.Settings{}}
+	o.Engine.ProcessingLog.Stream = engine.DefaultProcessingLogStream
 	o.HTTP = service.HTTPOptions{HTTP2: true, SSL: map[string]string{}, Login: map[string]string{}}
 	o.HTTP.Listeners, _ = service.ParseListeners(DefaultURL)
 	o.Postgres = PostgresOptions{Addr: defaultPostgresListener, AnyPort: true} // several servers may share a machine
@@ -140,6 +143,13 @@ func (o *Options) set(key, value string) (err error) {
 		return err
 	case "ksql.logging.processing.topic.name":
 		o.ProcessingLog = value
+	case "ksql.logging.processing.stream.name":
+		o.Engine.ProcessingLog.Stream = strings.ToUpper(value)
+	case "ksql.logging.processing.stream.auto.create":
+		o.HidesProcessingLog = strings.EqualFold(value, "false")
+		if !o.HidesProcessingLog && !strings.EqualFold(value, "true") {
+			return fmt.Errorf("%w; it must be true or false", errNoEffect)
+		}
 	case "klamm.query.memory.bytes":
 		o.Engine.QueryMemoryBytes, err = number(value, minMemoryBytes, 1<<50)
 	case "klamm.spill.bytes":

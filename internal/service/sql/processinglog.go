@@ -127,15 +127,30 @@ func (l *processingLog) flush(ctx context.Context, first loggedFault) bool {
 }
 
 func (l *processingLog) write(ctx context.Context, cluster engine.Cluster, batch []*kgo.Record) error {
+	if err := l.ensureTopic(ctx, cluster); err != nil {
+		return err
+	}
+	return cluster.Produce(ctx, batch...)
+}
+
+// createTopic is for a query that waits for the first fault. Any goroutine may call it.
+func (l *processingLog) createTopic(ctx context.Context) error {
+	cl, err := l.config.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+
+	return l.ensureTopic(ctx, engine.NewCluster(cl, nil))
+}
+
+func (l *processingLog) ensureTopic(ctx context.Context, cluster engine.Cluster) error {
 	_, err := cluster.Topic(ctx, l.topic)
 	if errors.Is(err, engine.ErrNoTopic) {
 		configs := map[string]string{"retention.bytes": "67108864", "segment.bytes": "16777216"}
 		err = cluster.CreateTopic(ctx, l.topic, plan.TopicSpec{Partitions: 1, Replicas: l.replicas, Configs: configs})
 	}
-	if err != nil {
-		return err
-	}
-	return cluster.Produce(ctx, batch...)
+	return err
 }
 
 // record returns a fault in the layout of ksqlDB's processing log, with the position of the record in place of its contents.

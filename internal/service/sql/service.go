@@ -67,7 +67,10 @@ func New(o Options, env service.Env) (s *Service, err error) {
 	s.o, s.engine = o, sync.OnceValue(func() *engine.Engine {
 		o.Engine.OnFault, o.Engine.StateOf = s.faults.add, s.supervisor.StateOf
 		o.Engine.SpillDir = cmp.Or(o.Engine.SpillDir, s.stateDir())
-		o.Engine.ProcessingLog = o.ProcessingLog
+		o.Engine.ProcessingLog.Topic, o.Engine.ProcessingLog.CreateTopic = o.ProcessingLog, s.faults.createTopic
+		if o.HidesProcessingLog {
+			o.Engine.ProcessingLog.Stream = ""
+		}
 		return engine.New(o.Engine)
 	})
 	if s.postgres, err = s.listenPostgres(); err != nil {

@@ -14,7 +14,7 @@ const orders = "CREATE STREAM orders (id STRING KEY, amount INT) WITH (kafka_top
 func TestAnUnusedServerCreatesNoTopics(t *testing.T) {
 	c := newCluster(t)
 	s := c.start()
-	s.run("SHOW STREAMS; SHOW QUERIES; SHOW ALL TOPICS;", `"streams":[]`, `"queries":[]`, `"topics":[]`)
+	s.run("SHOW TABLES; SHOW STREAMS; SHOW QUERIES; SHOW ALL TOPICS;", `"tables":[]`, `"queries":[]`, `"topics":[]`)
 	s.want(s.do("/healthcheck", nil), `200 `, `"isHealthy":true`)
 	s.want(s.do("/info", nil), `"ksqlServiceId":"default_"`)
 	if got := s.rows("SELECT 1 + 1"); got != "[2]" || c.topics() != "" {
@@ -88,6 +88,27 @@ func TestBadRecordsReachTheCallerAndTheProcessingLog(t *testing.T) {
 
 	c.eventually("the strict query fails", func() bool { return strings.Contains(s.do("/ksql", script("SHOW QUERIES;")), `"ERROR":1`) })
 	s.run("EXPLAIN CSAS_STRICT_1;", "topic orders, partition 0, offset 0", "!confidential")
+}
+
+func TestTheProcessingLogIsAStreamBeforeItsFirstEntry(t *testing.T) {
+	c := newCluster(t)
+	s := c.start()
+
+	s.run("SHOW STREAMS;", `"name":"KSQL_PROCESSING_LOG"`, `"topic":"default_ksql_processing_log"`)
+	s.run("DESCRIBE ksql_processing_log;", `"name":"DESERIALIZATIONERROR"`)
+	s.run("DROP STREAM ksql_processing_log;", "the server declares")
+	s.want(s.do("/ksql", script("INSERT INTO ksql_processing_log (level) VALUES ('x');")), "read-only")
+
+	const count = "SELECT COUNT(*) FROM ksql_processing_log a JOIN ksql_processing_log b USING (level);"
+	s.want(s.do("/query", script(count)), `"columns":[0]`)
+	s.want(c.topics(), "!processing_log")
+
+	s.run("CREATE STREAM errors AS SELECT logger FROM ksql_processing_log WHERE level = 'ERROR';")
+	s.want(c.topics(), "default_ksql_processing_log")
+
+	// Users of earlier releases had to declare it themselves.
+	s.run("CREATE STREAM ksql_processing_log (own STRING) WITH (kafka_topic='ERRORS', value_format='JSON');")
+	s.run("DESCRIBE ksql_processing_log;", `"name":"OWN"`, "!DESERIALIZATIONERROR")
 }
 
 func TestAServerWritesItsLastFaultsBeforeItStops(t *testing.T) {

@@ -81,7 +81,7 @@ public class Jdbc {
     same(column(m.getColumns("shop", null, "pgorders", "%"), "COLUMN_NAME", "TYPE_NAME", "ORDINAL_POSITION"), "[id, int8, 1, region, text, 2]");
     same(column(m.getColumns(null, null, "pgvalues", "n"), "COLUMN_SIZE", "DECIMAL_DIGITS"), "[30, 2]");
     same(column(m.getColumns(null, null, "pgvalues", null), "DATA_TYPE").size(), 12);
-    same(column(m.getSchemas(), "TABLE_SCHEM"), "[public]");
+    same(column(m.getSchemas(), "TABLE_SCHEM"), "[pg_catalog, public]");
     same(column(m.getCatalogs(), "TABLE_CAT"), "[shop]");
     same(column(m.getPrimaryKeys(null, null, "pgorders"), "COLUMN_NAME"), "[]");
     same(column(m.getImportedKeys(null, null, "pgorders"), "FK_NAME"), "[]");
@@ -91,6 +91,8 @@ public class Jdbc {
     same(column(m.getFunctions(null, null, null), "FUNCTION_NAME"), "[]");
     same(column(m.getProcedures(null, null, null), "PROCEDURE_NAME"), "[]");
     same(column(m.getTypeInfo(), "TYPE_NAME").contains("int8"), true);
+    same(List.of(m.getMaxColumnNameLength(), m.getMaxTableNameLength(), m.getMaxColumnsInIndex()), "[63, 63, 32]");
+    same(List.of(m.getSQLKeywords().split(",")).contains("emit"), true);
     same(m.getDefaultTransactionIsolation(), Connection.TRANSACTION_READ_COMMITTED);
   }
 

@@ -1,6 +1,7 @@
 """Checks psql, psycopg and SQLAlchemy. The PG variables of the environment name the server."""
 import datetime
 import decimal
+import itertools
 import os
 import pty
 import signal
@@ -14,13 +15,16 @@ import sqlalchemy
 
 EARLIEST = "SET 'auto.offset.reset'='earliest'"
 PUSH = "SELECT id FROM pgorders WHERE id > 998 EMIT CHANGES"
+FAILURES = (
+    AssertionError, OSError, psycopg.Error, psycopg2.Error, sqlalchemy.exc.SQLAlchemyError, subprocess.SubprocessError,
+)
 
 
 def check(test: Callable[[], None]) -> None:
     try:
         test()
         print("ok", test.__name__, flush=True)
-    except (AssertionError, OSError, psycopg.Error, psycopg2.Error, sqlalchemy.exc.SQLAlchemyError, subprocess.SubprocessError) as e:
+    except FAILURES as e:
         print(f"FAIL {test.__name__}: {e!r}", flush=True)
 
 
@@ -72,7 +76,7 @@ def psql_lists_what_does_not_exist() -> None:
 def psql_push_query_and_ctrl_c() -> None:
     screen, terminal = pty.openpty()  # psql prints to a pipe only when its buffer is full
     command = ["psql", "-Xq", "-c", EARLIEST, "-c", f"COPY ({PUSH}) TO STDOUT"]
-    with subprocess.Popen(command, stdout=terminal, stderr=subprocess.PIPE, text=True) as p, os.fdopen(screen) as lines:
+    with subprocess.Popen(command, stdout=terminal, stderr=subprocess.PIPE, text=True) as p, open(screen) as lines:
         os.close(terminal)
         got = [lines.readline(), lines.readline()]
         p.send_signal(signal.SIGINT)
@@ -83,19 +87,23 @@ def psql_push_query_and_ctrl_c() -> None:
 @check
 def psycopg_values() -> None:
     at = datetime.datetime(2026, 12, 31, 23, 59, 1, 500000, datetime.UTC)
-    row = ("py'", True, -1, 2**53 + 1, 0.25, decimal.Decimal("1234567890123456789012.50"), b"\0\xff", at.date(), at.time(), at, [1, None])
+    number = decimal.Decimal("1234567890123456789012.50")
+    row = ("py'", True, -1, 2**53 + 1, 0.25, number, b"\0\xff", at.date(), at.time(), at, [1, None])
     with psycopg.connect() as c:
         for style in ("%s", "%t", "%b"):
-            same(c.execute(f"INSERT INTO pgvalues VALUES ({', '.join([style] * len(row))}, MAP('x' := 1))", row).rowcount, 1)
+            parameters = ", ".join([style] * len(row))
+            same(c.execute(f"INSERT INTO pgvalues VALUES ({parameters}, MAP('x' := 1))", row).rowcount, 1)
         for binary in (False, True):
-            same(c.execute("SELECT * FROM pgvalues WHERE k = %s AND ts = %s", [row[0], at], binary=binary).fetchall(), [(*row, {"x": 1})] * 3)
+            found = c.execute("SELECT * FROM pgvalues WHERE k = %s AND ts = %s", [row[0], at], binary=binary)
+            same(found.fetchall(), [(*row, {"x": 1})] * 3)
 
 
 @check
 def psycopg_prepares_and_recovers() -> None:
     with psycopg.connect() as c:
         for i in range(1, 9):
-            same(c.execute("SELECT id FROM pgorders WHERE id >= %s AND region = %s LIMIT %s", [i, "eu", 1]).fetchall(), [(i,)])
+            found = c.execute("SELECT id FROM pgorders WHERE id >= %s AND region = %s LIMIT %s", [i, "eu", 1])
+            same(found.fetchall(), [(i,)])
         try:
             c.execute("SELECT nothing FROM pgorders")
             raise AssertionError("no error")
@@ -142,8 +150,12 @@ def sqlalchemy_reflection() -> None:
         with sqlalchemy.create_engine(f"postgresql+{driver}:///standard").connect() as c:
             inspector = sqlalchemy.inspect(c)
             assert {"pgorders", "pgvalues"} <= set(inspector.get_table_names())
-            same((inspector.get_schema_names(), inspector.get_view_names(), inspector.has_table("nothing")), (["public"], [], False))
-            same([str(column["type"]) for column in inspector.get_columns("pgvalues")][3:6], ["BIGINT", "DOUBLE PRECISION", "NUMERIC(30, 2)"])
+            same((inspector.get_schema_names(), inspector.get_view_names()), (["public"], []))
+            assert not inspector.has_table("nothing")
+
+            types = [str(column["type"]) for column in inspector.get_columns("pgvalues")]
+            same(types[3:6], ["BIGINT", "DOUBLE PRECISION", "NUMERIC(30, 2)"])
+
             orders = sqlalchemy.Table("pgorders", sqlalchemy.MetaData(), autoload_with=c)
             same(c.execute(sqlalchemy.select(orders).where(orders.c.id > 999)).all(), [(1000, "eu")])
 
@@ -152,16 +164,60 @@ def sqlalchemy_reflection() -> None:
 def query_builder_of_a_dashboard() -> None:
     """Uses the constructs with which Grafana's data source finds tables and columns."""
     path = "string_to_array(current_setting('search_path'), ',')"
-    on_path = f"""quote_ident(table_schema) IN (SELECT CASE WHEN trim(names[n]) = 'me' THEN user ELSE trim(names[n]) END
+    on_path = f"""quote_ident(table_schema) IN (
+        SELECT CASE WHEN trim(names[n]) = 'me' THEN user ELSE trim(names[n]) END
         FROM generate_series(array_lower({path}, 1), array_upper({path}, 1)) AS n, {path} names)"""
     same(psql("-c", "SELECT current_setting('server_version_num')::int / 10000"), "15\n")
     same(psql("-c", "SELECT extversion FROM pg_extension WHERE extname = 'nothing'"), "")
 
-    tables = f"""SELECT CASE WHEN {on_path} THEN quote_ident(table_name) END AS "table" FROM information_schema.tables
+    schemas = "SELECT schema_name FROM information_schema.schemata WHERE schema_name NOT IN ('pg_catalog') ORDER BY 1"
+    same(psql("-c", schemas), "public\n")
+
+    qualified = "quote_ident(table_schema) || '.' || quote_ident(table_name)"
+    tables = f"""SELECT CASE WHEN {on_path} THEN quote_ident(table_name) ELSE {qualified} END AS "table"
+        FROM information_schema.tables WHERE quote_ident(table_schema) NOT IN ('pg_catalog', 'information_schema')
         ORDER BY CASE WHEN {on_path} THEN 0 ELSE 1 END, 1"""
     assert "pgorders\npgvalues\n" in psql("-c", tables), psql("-c", tables)
 
-    parts = "parse_ident('public.pgorders')"
-    columns = f"""SELECT quote_ident(column_name) AS "column", data_type AS "type" FROM information_schema.columns
-        WHERE CASE WHEN array_length({parts}, 1) = 2 THEN table_name = ({parts})[2] ELSE {on_path} END"""
-    same(psql("-c", columns), "id|bigint\nregion|text\n")
+    for table in ("public.pgorders", "pgorders"):
+        parts = f"parse_ident('{table}')"
+        columns = f"""SELECT quote_ident(column_name) AS "column", data_type AS "type" FROM information_schema.columns
+            WHERE CASE WHEN array_length({parts}, 1) = 2
+                THEN quote_ident(table_schema) = ({parts})[1] AND quote_ident(table_name) = ({parts})[2]
+                ELSE quote_ident(table_name) = '{table}' AND {on_path} END"""
+        same(psql("-c", columns), "id|bigint\nregion|text\n")
+
+
+@check
+def time_series_of_a_dashboard() -> None:
+    """Uses the expressions to which Grafana's macros expand, for a column of a topic and for the time of a record."""
+    start = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
+    first = int(start.timestamp())
+    in_range = "BETWEEN '2026-01-01T00:00:00Z' AND '2026-01-01T00:01:30.123456789Z'"
+
+    with psycopg.connect(dbname="standard", autocommit=True) as c:
+        c.execute("CREATE STREAM series (at TIMESTAMP, seconds BIGINT, host STRING, load DOUBLE) "
+                  "WITH (kafka_topic='pgseries', partitions=1, value_format='JSON', timestamp='at')")
+        for offset, load in ((0, 1), (30, 2), (61, 4), (100, 8)):
+            at = start + datetime.timedelta(seconds=offset)
+            c.execute("INSERT INTO series VALUES (%s, %s, 'a', %s)", [at, first + offset, load])
+
+    for database, time in itertools.product(("standard", "shop"), ("at", '"at"', "rowtime")):
+        with psycopg.connect(dbname=database) as c:
+            def rows(sql: str) -> list[tuple]:
+                return c.execute(sql).fetchall()
+
+            grouped = f"""SELECT floor(extract(epoch from {time})/%s)*%s AS "time", host AS metric, avg(load)
+                FROM series WHERE {time} {in_range} GROUP BY 1, 2 ORDER BY 1"""
+            same(rows(grouped % ("60", "60")), [(first, "a", 1.5), (first + 60, "a", 4)])
+            same([row[0] for row in rows(grouped % ("0.5", "0.5"))], [first, first + 30, first + 61])
+            same([row[0] for row in rows(grouped % ("2.592e+06", "2.592e+06"))], [first // 2592000 * 2592000])
+
+            epochs = f"""SELECT extract(epoch from {time}) as "time" FROM series
+                WHERE {time} > '2026-01-01T00:01:30Z'"""
+            same(rows(epochs), [(first + 100,)])
+            same(rows('SELECT at AS "time", load FROM series ORDER BY "time" LIMIT 1'), [(start, 1)])
+
+            by_seconds = f"""SELECT floor((seconds)/60)*60 AS "time", count(*) FROM series
+                WHERE seconds >= {first} AND seconds <= {first + 90} GROUP BY "time" ORDER BY "time" """
+            same(rows(by_seconds), [(first, 2), (first + 60, 1)])

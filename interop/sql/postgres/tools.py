@@ -26,7 +26,9 @@ def same(got: object, want: object) -> None:
 
 def run(folder: str, *command: str) -> str:
     environment = {**os.environ, "XDG_CONFIG_HOME": folder, "DO_NOT_TRACK": "1"}
-    done = subprocess.run(command, cwd=folder, env=environment, check=False, capture_output=True, text=True, timeout=300)
+    done = subprocess.run(
+        command, cwd=folder, env=environment, check=False, capture_output=True, text=True, timeout=300,
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 
@@ -40,7 +42,8 @@ def pandas_reads_a_table() -> None:
 @check
 def pgcli_completes_and_queries() -> None:
     session = PGExecute("standard", os.environ["PGUSER"], "", os.environ["PGHOST"], os.environ["PGPORT"])
-    same((session.search_path(), session.schemata(), session.databases()), (["public"], ["public"], ["standard"]))
+    same((session.search_path(), session.schemata()), (["pg_catalog", "public"], ["pg_catalog", "public"]))
+    same(session.databases(), ["standard"])
     assert ("public", "pgorders") in list(session.tables())
     assert ("public", "pgorders", "id", "bigint", False, None) in list(session.table_columns())
     for listing in (session.views, session.view_columns, session.foreignkeys, session.functions):
@@ -61,7 +64,8 @@ def duckdb_attaches() -> None:
         c.execute(f"LOAD '{extension}'")
         c.execute("ATTACH 'dbname=standard' AS klamm (TYPE postgres, READ_ONLY)")
         assert ("pgorders",) in c.execute("SELECT table_name FROM duckdb_tables()").fetchall()
-        same([row[:2] for row in c.execute("DESCRIBE klamm.pgorders").fetchall()], [("id", "BIGINT"), ("region", "VARCHAR")])
+        columns = [row[:2] for row in c.execute("DESCRIBE klamm.pgorders").fetchall()]
+        same(columns, [("id", "BIGINT"), ("region", "VARCHAR")])
         same(c.execute("SELECT count(*) FROM klamm.pgorders").fetchall(), [(1000,)])
         same(c.execute("SELECT * FROM klamm.pgorders WHERE id > 999 AND region = 'eu'").fetchall(), [(1000, "eu")])
         same(c.execute("SELECT * FROM klamm.pgorders WHERE id < 0").fetchall(), [])
@@ -75,9 +79,11 @@ def dbt_debugs_and_shows() -> None:
         project = pathlib.Path(folder)
         (project / "dbt_project.yml").write_text("{name: shop, profile: shop, config-version: 2}")
         target = f"type: postgres, host: {os.environ['PGHOST']}, port: {os.environ['PGPORT']}, user: ann, password: ''"
-        (project / "profiles.yml").write_text(f"shop: {{target: dev, outputs: {{dev: {{{target}, dbname: standard, schema: public}}}}}}")
+        output = f"{{{target}, dbname: standard, schema: public}}"
+        (project / "profiles.yml").write_text(f"shop: {{target: dev, outputs: {{dev: {output}}}}}")
         (project / "models").mkdir()
-        (project / "models/sources.yml").write_text("{version: 2, sources: [{name: public, tables: [{name: pgorders}]}]}")
+        sources = "{version: 2, sources: [{name: public, tables: [{name: pgorders}]}]}"
+        (project / "models/sources.yml").write_text(sources)
         (project / "models/total.sql").write_text("select sum(id) as total from {{ source('public', 'pgorders') }}")
 
         assert "All checks passed" in run(folder, os.environ["DBT"], "debug")

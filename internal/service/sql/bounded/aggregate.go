@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/klamm/klamm/internal/service/sql/check"
-	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/function"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
@@ -22,7 +21,9 @@ type aggregation struct {
 	keys int
 	// hasFixedSize says that no state grows.
 	hasFixedSize bool
-	out          types.Row
+	// isPlain also says that no call has FILTER, DISTINCT or ORDER BY.
+	isPlain bool
+	out     types.Row
 }
 
 // aggregateCall is a compiled call. Its columns in an input are its filter if it has one, its arguments, and the values
@@ -75,27 +76,27 @@ func (c *compiler) addCall(x *inputColumns, call plan.AggregateCall) aggregateCa
 }
 
 // compileColumns does not compute the arguments for a row that a filter rejects, because they might fail.
-func (c *compiler) compileColumns(x *inputColumns) []eval.Func {
-	columns := c.Compiler.CompileAll(x.exprs)
+func (c *compiler) compileColumns(x *inputColumns) []column {
+	columns := c.columns(x.exprs)
 
 	passed := map[int]*bool{}
 	for i, filter := range x.filters {
 		if passed[filter] == nil {
-			holds, last := columns[filter], new(bool)
+			holds, last := columns[filter].value, new(bool)
 			passed[filter] = last
-			columns[filter] = func(row types.Row) any {
+			columns[filter] = column{index: -1, value: func(row types.Row) any {
 				*last = isTrue(holds(row))
 				return *last
-			}
+			}}
 		}
 
-		value, last := columns[i], passed[filter]
-		columns[i] = func(row types.Row) any {
+		value, last := columns[i].value, passed[filter]
+		columns[i] = column{index: -1, value: func(row types.Row) any {
 			if !*last {
 				return nil
 			}
 			return value(row)
-		}
+		}}
 	}
 	return columns
 }
@@ -118,7 +119,7 @@ func (c *compiler) add(a *aggregateCall, state *any, args types.Row) (err error)
 func aggregateError(err error) error { return fmt.Errorf("an aggregate has failed: %w", err) }
 
 func (c *compiler) aggregate(op *plan.Aggregate, in source) source {
-	a := &aggregation{compiler: c, op: op, keys: len(op.GroupBy), hasFixedSize: true}
+	a := &aggregation{compiler: c, op: op, keys: len(op.GroupBy), hasFixedSize: true, isPlain: true}
 
 	var columns inputColumns
 	columns.add(op.GroupBy...)
@@ -134,6 +135,8 @@ func (c *compiler) aggregate(op *plan.Aggregate, in source) source {
 		compiled := c.addCall(&columns, call)
 		a.calls = append(a.calls, compiled)
 		a.hasFixedSize = a.hasFixedSize && compiled.hasFixedSize
+		hasClauses := compiled.filter >= 0 || compiled.distinct || compiled.order != nil
+		a.isPlain = a.isPlain && compiled.hasFixedSize && !hasClauses
 
 		if op.Window != nil && op.Window.Kind == syntax.Session && (compiled.distinct || compiled.order != nil) {
 			c.err = errors.New("an aggregate with DISTINCT or ORDER BY does not work in sessions; remove that")

@@ -23,12 +23,21 @@ var ErrLimit = errors.New("the query has reached its limit")
 // Consumer takes a row. It must not change the row, and may keep only its values, because the caller reuses its memory.
 type Consumer = func(types.Row) error
 
+// Scan says which rows of a source a query needs.
+type Scan struct {
+	*plan.Read
+	// Condition, unless it is nil, must hold for them.
+	Condition *check.Expr
+	// Cutoff may be nil. A scan may ignore it.
+	Cutoff *Cutoff
+}
+
 // Env is what the operators get from their caller.
 type Env struct {
 	// Compiler compiles all expressions.
 	Compiler *eval.Compiler
-	// Read passes the rows of a source to next, if the condition is nil or holds for them.
-	Read func(read *plan.Read, condition *check.Expr, space *spill.Space, next Consumer) error
+	// Read passes the rows of a source to next.
+	Read func(scan Scan, space *spill.Space, next Consumer) error
 	// Aggregator returns the function of a call, or nil after an error of the Compiler. Its Result includes its Check.
 	Aggregator func(*check.Expr) *function.Aggregator
 	// Windows returns the tumbling or hopping windows of a WINDOW clause.
@@ -51,7 +60,9 @@ type compiler struct {
 
 	// repeats says that the step that is being compiled runs many times.
 	repeats bool
-	shared  map[int]source
+	// cutoff is for the source of the sort that is being compiled, or nil.
+	cutoff *Cutoff
+	shared map[int]source
 	// versions counts how often each variable has changed.
 	versions map[variable]*int
 	// previous has the last round of each running Recursive.
@@ -131,7 +142,7 @@ func (c *compiler) compile(s *plan.Step) source {
 	case *plan.Limit:
 		return c.limit(op, c.compile(s.Inputs[0]))
 	case *plan.Sort:
-		return c.sort(op, c.compile(s.Inputs[0]))
+		return c.sortStep(op, s.Inputs[0])
 	case *plan.Distinct:
 		return c.distinct(op, c.compile(s.Inputs[0]))
 	case *plan.Aggregate:

@@ -96,6 +96,16 @@ func (g *grouper) newGroup(input types.Row) *group {
 
 func (g *grouper) addTo(to *group, input types.Row) (err error) {
 	states := to.values[g.keys:]
+	if g.isPlain && to.size > 0 {
+		for i := range states {
+			call := &g.calls[i]
+			if states[i], err = call.Add(states[i], input[call.first:call.lastArg]); err != nil {
+				return aggregateError(err)
+			}
+		}
+		return nil
+	}
+
 	for i := range g.calls {
 		call, b := &g.calls[i], &g.backlogs[i]
 		switch {

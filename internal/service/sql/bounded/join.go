@@ -43,8 +43,8 @@ func (c *compiler) join(op *plan.Join, left, right *plan.Step) source {
 		}
 	}
 
-	probe := compute(left.Width, c.Compiler.CompileAll(leftKeys), c.compile(left))
-	build := compute(right.Width, c.Compiler.CompileAll(rightKeys), c.compile(right))
+	probe := compute(left.Width, c.columns(leftKeys), c.compile(left))
+	build := compute(right.Width, c.columns(rightKeys), c.compile(right))
 	if op.BuildLeft {
 		probe, build = build, probe
 	}

@@ -20,9 +20,18 @@ func appendKey(dst []byte, values types.Row) []byte {
 
 func appendKeyValue(dst []byte, value any) []byte {
 	// These begin no value of types.AppendValue.
-	const tagInteger, tagDecimal, tagNested = 0xff, 0xfe, 0xfd
+	const (
+		tagInteger = 0xff - iota
+		tagDecimal
+		tagNested
+		tagShortText
+	)
 
 	switch v := value.(type) {
+	case string:
+		if len(v) <= math.MaxUint8 {
+			return append(append(dst, tagShortText, byte(len(v))), v...)
+		}
 	case int64:
 		return binary.LittleEndian.AppendUint64(append(dst, tagInteger), uint64(v))
 	case int32:

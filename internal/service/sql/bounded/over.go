@@ -49,7 +49,7 @@ func (c *compiler) over(op *plan.Over, input *plan.Step) source {
 
 	rows := compute(input.Width, c.compileColumns(&columns), c.compile(input))
 	if order := slices.Concat(o.partitionBy, o.orderBy); len(order) > 0 {
-		rows = c.sort(&plan.Sort{Order: order}, rows)
+		rows = c.sort(&plan.Sort{Order: order}, nil, rows)
 	}
 
 	if !slices.ContainsFunc(o.calls, windowCall.needsPartition) {

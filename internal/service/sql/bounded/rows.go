@@ -12,7 +12,8 @@ import (
 // This file has the operators that keep no rows.
 
 func (c *compiler) read(op *plan.Read, condition *check.Expr) source {
-	return func(next Consumer) error { return c.Read(op, condition, c.space, next) }
+	scan := Scan{Read: op, Condition: condition, Cutoff: c.cutoff}
+	return func(next Consumer) error { return c.Read(scan, c.space, next) }
 }
 
 func (c *compiler) values(op *plan.Values) source {
@@ -78,11 +79,27 @@ func isTrue(v any) bool {
 }
 
 func (c *compiler) project(exprs []*check.Expr, in source) source {
-	return compute(0, c.Compiler.CompileAll(exprs), in)
+	return compute(0, c.columns(exprs), in)
 }
 
-// compute gives the first columns of each row, followed by the results of some functions of the whole row.
-func compute(kept int, columns []eval.Func, in source) source {
+// column is a compiled expression. Most are columns of the input, which need no call.
+type column struct {
+	value eval.Func
+	index int // in the input, or -1
+}
+
+func (c *compiler) columns(exprs []*check.Expr) []column {
+	indexes := eval.CopiedColumns(exprs)
+
+	columns := make([]column, len(exprs))
+	for i, value := range c.Compiler.CompileAll(exprs) {
+		columns[i] = column{value, indexes[i]}
+	}
+	return columns
+}
+
+// compute gives the first columns of each row, followed by some that it computes from the whole row.
+func compute(kept int, columns []column, in source) source {
 	out := make(types.Row, kept+len(columns))
 	computed := out[kept:]
 
@@ -92,7 +109,11 @@ func compute(kept int, columns []eval.Func, in source) source {
 				copy(out[:kept], row)
 			}
 			for i, column := range columns {
-				computed[i] = column(row)
+				if column.index >= 0 {
+					computed[i] = row[column.index]
+				} else {
+					computed[i] = column.value(row)
+				}
 			}
 			return next(out)
 		})
@@ -100,7 +121,7 @@ func compute(kept int, columns []eval.Func, in source) source {
 }
 
 func (c *compiler) explode(op *plan.Explode, input *plan.Step) source {
-	in := compute(input.Width, c.Compiler.CompileAll(op.Exprs), c.compile(input))
+	in := compute(input.Width, c.columns(op.Exprs), c.compile(input))
 
 	out := make(types.Row, input.Width+len(op.Exprs))
 	if op.Ordinality {

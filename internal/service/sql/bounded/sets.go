@@ -1,7 +1,6 @@
 package bounded
 
 import (
-	"github.com/klamm/klamm/internal/service/sql/eval"
 	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
@@ -30,7 +29,7 @@ func except(all bool) setRule {
 
 func (c *compiler) setOperation(rule setRule, first, second *plan.Step) source {
 	tagged := func(input *plan.Step, isFirst any) source {
-		return compute(input.Width, []eval.Func{func(types.Row) any { return isFirst }}, c.compile(input))
+		return compute(input.Width, []column{{func(types.Row) any { return isFirst }, -1}}, c.compile(input))
 	}
 	firstRows, secondRows := tagged(first, true), tagged(second, false)
 

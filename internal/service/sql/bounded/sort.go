@@ -8,10 +8,27 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
-func (c *compiler) sort(op *plan.Sort, in source) source {
+func (c *compiler) sortStep(op *plan.Sort, input *plan.Step) source {
+	var cutoff *Cutoff
+	if !c.repeats { // otherwise the rows of the source are kept for the next time
+		cutoff = cutoffOf(op, input)
+	}
+
+	c.cutoff = cutoff
+	in := c.compile(input)
+	c.cutoff = nil
+
+	return c.sort(op, cutoff, in)
+}
+
+// sort keeps a cutoff up to date, unless that is nil.
+func (c *compiler) sort(op *plan.Sort, cutoff *Cutoff, in source) source {
 	return func(next Consumer) error {
 		sorter := c.space.NewSorter(ordering(op.Order).compare, int(min(op.Top, math.MaxInt)))
 		defer sorter.Close()
+		if cutoff != nil {
+			cutoff.sorter = sorter
+		}
 
 		if err := in(sorter.Add); err != nil {
 			return err

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/klamm/klamm/internal/service/sql/function"
@@ -149,6 +150,10 @@ func (c *Checker) column(e *syntax.Column) (*Expr, error) {
 		if c.isSessionKeyword(e) {
 			return c.apply(e.Name.Value, e.Node)
 		}
+		if e.Qualifier.Value == "" && !c.scope.Has(e) && c.scope.Has(&syntax.Column{Qualifier: e.Name}) {
+			return nil, e.Pos.Errorf("%s is a source, and a whole row as a value is not supported; name a column, as in "+
+				"%[1]s.name, or build a STRUCT", syntax.Shorten(e.Text))
+		}
 	}
 	return out, err
 }
@@ -275,9 +280,16 @@ func (c *Checker) call(e *syntax.Call) (*Expr, error) {
 			args[i] = c.lambda(lambda, &out.Args[i])
 			continue
 		}
+		if row, ok := arg.(*syntax.Row); ok && f.Name == "COUNT" {
+			arg = asStruct(row)
+		}
+
 		var err error
 		if out.Args[i], err = c.check(arg); err != nil {
 			return nil, err
+		}
+		if f.Name == "TO_CHAR" && out.Args[i].isRowTime { // it takes numbers too
+			out.Args[i] = fromMillis(out.Args[i])
 		}
 		if writesText(f.Name) {
 			if out.Args[i], err = c.shown(out.Args[i]); err != nil {
@@ -287,6 +299,16 @@ func (c *Checker) call(e *syntax.Call) (*Expr, error) {
 		args[i] = out.Args[i].Arg()
 	}
 	return c.bind(out, f, args)
+}
+
+// asStruct names the values of a row as Postgres does.
+func asStruct(row *syntax.Row) *syntax.Struct {
+	s := &syntax.Struct{Node: row.Node, Values: row.Values}
+	for i := range row.Values {
+		s.Names = append(s.Names, syntax.Name{Pos: row.Pos, Value: fmt.Sprint("f", i+1)})
+	}
+
+	return s
 }
 
 // bind chooses the variant of a call, and converts its arguments.
@@ -315,6 +337,7 @@ func (c *Checker) bind(out *Expr, f *function.Function, args []function.Arg) (*E
 		return nil, err
 	}
 	out.Type = call.Result
+	out.isRowTime = (f.Name == "MIN" || f.Name == "MAX") && out.Args[0].isRowTime
 	return out, nil
 }
 

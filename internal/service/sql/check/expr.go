@@ -45,7 +45,7 @@ type Expr struct {
 	// Source is where the expression was written. It is not stored.
 	Source syntax.Node `json:"-"`
 
-	isRowTime bool // the column is ROWTIME or a bound of a window, which can be compared with text
+	isRowTime bool // it is ROWTIME, a bound of a window, or MIN or MAX of those, and so can be used as a time
 	param     int  // the number of the parameter that gave this constant, or 0
 	untyped   bool // it is the text of a parameter or of a standard literal, which takes the type that its place needs
 }
@@ -86,6 +86,11 @@ func (c Constant) encoded() []byte { return types.AppendRow(nil, types.Row{c.V})
 
 // ColumnAt returns the expression for a column of a row.
 func ColumnAt(index int, t types.Type) *Expr { return &Expr{Op: OpColumn, Index: index, Type: t} }
+
+// At returns the expression for a column that has the value of e.
+func (e *Expr) At(index int) *Expr {
+	return &Expr{Op: OpColumn, Index: index, Type: e.Type, Source: e.Source, isRowTime: e.isRowTime}
+}
 
 // Equal reports whether two expressions are the same, however they were spelled.
 func (e *Expr) Equal(o *Expr) bool {

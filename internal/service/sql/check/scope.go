@@ -17,6 +17,8 @@ type Column struct {
 	IsRowTime bool
 	// Placeholder marks a stand-in for the unknown columns of an empty topic.
 	Placeholder bool
+	// IsSampled marks a column of a topic whose columns come from a sample.
+	IsSampled bool
 	// IsStored marks a column of a stream, a table or a topic, as opposed to the result of an inner query.
 	IsStored bool
 	// Merged marks a column that USING has merged with another, so that only its qualified name means it.
@@ -96,10 +98,13 @@ func (s Scope) Resolve(c *syntax.Column) (_ int, err error) {
 			return 0, err
 		}
 	}
-	names, isEmptyTopic := make([]string, len(s)), false
+	names := make([]string, len(s))
+	var isEmptyTopic, isSampled bool
 	for i, column := range s {
 		if qualifier == "" && !column.Merged || qualifier != "" && column.Qualifier == qualifier {
-			names[i], isEmptyTopic = column.Name, isEmptyTopic || column.Placeholder
+			names[i] = column.Name
+			isEmptyTopic = isEmptyTopic || column.Placeholder
+			isSampled = isSampled || column.IsSampled
 		}
 	}
 	found := c.Name.Find(len(s), func(i int) string { return names[i] })
@@ -120,10 +125,18 @@ func (s Scope) Resolve(c *syntax.Column) (_ int, err error) {
 	switch names = slices.DeleteFunc(names, func(name string) bool { return name == "" }); {
 	case c.Name.Value == "WINDOWSTART" || c.Name.Value == "WINDOWEND":
 		advice = "it exists in windowed sources, and in SELECT and HAVING after a WINDOW of time"
+	case c.Name.Value == "ROWTIME" || c.Name.Value == "ROWPARTITION" || c.Name.Value == "ROWOFFSET":
+		advice = "only the rows of a stream, a table or a topic have it, so an inner query has to select it"
 	case isEmptyTopic:
 		advice = syntax.Suggest(c.Name.Value, names, "the topic has no values to infer columns from; write a record, or declare them with CREATE STREAM")
+	case c.Name.Quoted && isSampled:
+		advice = syntax.Suggest(c.Name.Value, names, "for text, use single quotes; for a member that the topic's "+
+			"sample lacks, declare the columns with CREATE STREAM")
 	case c.Name.Quoted:
 		advice = syntax.Suggest(c.Name.Value, names, "for text, use single quotes")
+	case isSampled:
+		advice = syntax.Suggest(c.Name.Value, names, "no record in the topic's sample has it; for a rare one, declare "+
+			"the columns with CREATE STREAM, or raise klamm.sample.records")
 	default:
 		advice = syntax.Suggest(c.Name.Value, names, advice)
 	}

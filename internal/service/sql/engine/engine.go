@@ -34,8 +34,8 @@ type Options struct {
 	Store *catalog.Store
 	// ServiceID separates the servers that share a cluster. It is part of the names of internal topics and groups.
 	ServiceID string
-	// ProcessingLog is the topic that queries can read as the stream KSQL_PROCESSING_LOG, or empty.
-	ProcessingLog string
+	// ProcessingLog is zero unless this process is a server.
+	ProcessingLog ProcessingLog
 	// Settings are the server's. ALTER SYSTEM and SET override them.
 	Settings settings.Settings
 	// QueryMemoryBytes limits the rows that one pull query holds. TotalMemoryBytes limits all pull and push queries together; 0 means
@@ -214,6 +214,7 @@ func (s *Session) Execute(ctx context.Context, statement *Statement, params []ch
 			return nil, fmt.Errorf("read the command topic %s: %w", catalog.Topic(s.ServiceID), err)
 		}
 		x := &execution{Session: s, ctx: ctx, catalog: c, sql: statement.SQL, meter: meter.New(ctx, "the statement")}
+		x.Cluster, x.keepsRunning = s.Cluster, keepsRunning(statement.Statement)
 		x.Functions = cmp.Or(statement.extension.Functions, s.Functions)
 		x.planner = &plan.Planner{
 			Builtin:  statement.extension.Builtin,
@@ -253,6 +254,10 @@ type execution struct {
 	*Session
 	// Functions are the engine's, or the ones of the statement's extension.
 	Functions *function.Library
+	// Cluster is the session's, with what the statement adds to it.
+	Cluster Cluster
+
+	keepsRunning bool
 
 	ctx     context.Context
 	catalog *catalog.Catalog

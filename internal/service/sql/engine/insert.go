@@ -34,7 +34,7 @@ func (s *Session) NewInserter(ctx context.Context, name syntax.Name) (*Inserter,
 	if err != nil {
 		return nil, err
 	}
-	x := &execution{Session: s, ctx: ctx, catalog: c}
+	x := &execution{Session: s, Cluster: s.Cluster, ctx: ctx, catalog: c}
 	target, err := x.declared(name)
 	if err != nil {
 		return nil, err

@@ -121,6 +121,9 @@ func (x *execution) visible() (*catalog.Catalog, error) {
 		return !known[s.Topic]
 	}
 	c := x.catalog.Clone()
+	if log := &x.ProcessingLog; c.Sources[log.Stream] == nil && log.isListed(topics) {
+		c.Sources[log.Stream] = log.source()
+	}
 	maps.DeleteFunc(c.Sources, func(_ string, s *plan.Source) bool { return isHidden(s) })
 	maps.DeleteFunc(c.Queries, func(_ string, q *catalog.Query) bool {
 		return isHidden(q.Plan.Sink) || slices.ContainsFunc(q.Plan.Sources(), isHidden)

@@ -52,7 +52,11 @@ func (x *execution) plan(s *syntax.Select) (*plan.Plan, error) {
 		return p, err
 	}
 
-	return p, optimize.Plan(p, optimize.Options{Functions: x.Functions, Meter: x.meter, Records: x.countRecords})
+	err = optimize.Plan(p, optimize.Options{Functions: x.Functions, Meter: x.meter, Records: x.countRecords})
+	if err == nil {
+		x.planner.WarnAboutTimes(p)
+	}
+	return p, err
 }
 
 // countRecords returns the number of offsets in a topic, which is the most records that it can have.

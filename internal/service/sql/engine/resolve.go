@@ -49,6 +49,11 @@ func (x *execution) declared(name syntax.Name) (*plan.Source, error) {
 		}
 		return source, nil
 	}
+	if x.ProcessingLog.isNamed(name) {
+		return nil, name.Pos.Errorf("%s is the server's processing log, which is read-only; to change its columns, "+
+			"declare another stream on topic %s", syntax.Spell(name.Value), x.ProcessingLog.Topic)
+	}
+
 	topics, _ := x.Cluster.Topics(x.ctx) // only for the advice
 	advice := syntax.Suggest(name.Value, x.sourcesOf(topics), "SHOW STREAMS and SHOW TABLES list them")
 	if slices.Contains(topics, name.Spelling) {
@@ -83,7 +88,7 @@ func (x *execution) resolve(name syntax.Name) (*plan.Source, int32, error) {
 		switch {
 		case listErr != nil:
 			return nil, 0, listErr
-		case len(found) == 0 && x.isProcessingLog(name):
+		case len(found) == 0 && x.ProcessingLog.isNamed(name):
 			return x.resolveProcessingLog()
 		case len(found) == 0 && hasSchema:
 			return x.resolve(local)

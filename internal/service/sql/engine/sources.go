@@ -204,6 +204,11 @@ func (x *execution) changeable(name syntax.Name, kind syntax.SourceKind) (*plan.
 }
 
 func (x *execution) dropSource(s *syntax.DropSource) (Result, error) {
+	// A program that drops all streams that SHOW lists must not fail for this one.
+	if x.catalog.Sources[s.Name.Value] == nil && x.ProcessingLog.isNamed(s.Name) {
+		return unchanged("the server declares %s; to remove it, set ksql.logging.processing.stream.auto.create=false",
+			syntax.Spell(s.Name.Value))
+	}
 	if s.IfExists && x.catalog.Sources[s.Name.Value] == nil {
 		return unchanged("%s does not exist", syntax.Spell(s.Name.Value))
 	}

@@ -19,7 +19,7 @@ func (s *Session) Statuses(ctx context.Context) (map[string]catalog.Status, erro
 	if err != nil || len(c.Statuses) == 0 {
 		return nil, err
 	}
-	x := &execution{Session: s, ctx: ctx, catalog: c}
+	x := &execution{Session: s, Cluster: s.Cluster, ctx: ctx, catalog: c}
 	if _, err := x.authorize(catalog.Topic(s.ServiceID), kmsg.ACLOperationRead); !errors.Is(err, ErrForbidden) {
 		return c.Statuses, err
 	}

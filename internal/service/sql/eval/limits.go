@@ -66,6 +66,19 @@ func (c *Compiler) CompileAll(exprs []*check.Expr) []Func {
 	return out
 }
 
+// CopiedColumns returns the column that CompileAll's code only copies for each expression, or -1.
+func CopiedColumns(exprs []*check.Expr) []int {
+	indexes, selected := make([]int, len(exprs)), map[int]bool{}
+	for i, e := range exprs {
+		indexes[i] = -1
+		if !mayEnlargeRow(e, selected) && e.Op == check.OpColumn {
+			indexes[i] = e.Index
+		}
+	}
+
+	return indexes
+}
+
 // MayBeTooLarge reports whether the expressions of a row can end with ErrRowTooLarge.
 func MayBeTooLarge(exprs []*check.Expr) bool {
 	selected := map[int]bool{}

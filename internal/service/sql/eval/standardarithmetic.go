@@ -122,7 +122,7 @@ func roundedDecimals(op syntax.Operator, t types.Type) operation {
 		case symbol == '+':
 			result = a.Add(b)
 		case symbol == '-':
-			result = a.Add(b.Neg())
+			result = a.Sub(b)
 		case symbol == '*':
 			result = a.Mul(b)
 		case b.Unscaled.Sign() == 0:

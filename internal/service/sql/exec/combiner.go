@@ -65,7 +65,10 @@ func paneOf(s *plan.Step) (pane int64) {
 	if w.Zone != "" {
 		pane = gcd(pane, zoneStep.Milliseconds())
 	}
-	if op.Repartition && pane > grace/minGracePanes {
+
+	// The windows behind a topic wait for its writers, so holding rows back makes none late. Only plans that an older
+	// server cannot run rely on that.
+	if op.Repartition && op.Route == nil && pane > grace/minGracePanes {
 		return 0
 	}
 	return pane

@@ -156,3 +156,31 @@ func TestAResultGetsTheCurrentTimeIfItsTopicWouldRefuseItsOwn(t *testing.T) {
 		}
 	}
 }
+
+func TestNullIsAGroupInTheStandardDialect(t *testing.T) {
+	const query = `SET 'klamm.dialect' = 'standard';
+		CREATE %s s (k STRING %s, a STRING, b STRING) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);
+		CREATE TABLE counts WITH (KEY_FORMAT='JSON', VALUE_FORMAT='DELIMITED') AS
+		SELECT %s, count(*) FROM s GROUP BY %[3]s`
+
+	for _, c := range []struct {
+		kind, key, groups, want string
+		dropped                 int
+	}{
+		{"STREAM", "KEY", "a, b", `{"a":"x","b":null}=1 {"a":null,"b":null}=2`, 0},
+		{"TABLE", "PRIMARY KEY", "a, b", `{"a":"x","b":null}=1 {"a":null,"b":null}=1`, 0},
+		// A single NULL is a record without a key, which a compacted topic cannot hold.
+		{"STREAM", "KEY", "a", `"x"=1`, 2},
+		{"TABLE", "PRIMARY KEY", "a", `"x"=1`, 3},
+	} {
+		r := run(t, fmt.Sprintf(query, c.kind, c.key, c.groups), exec.TopicLimits{NeedsKey: true}, nil)
+		r.send(1, "1", `{}`)
+		r.send(2, "2", `{}`)
+		r.send(3, "1", `{"a": "x"}`)
+
+		r.wantTable(c.want)
+		if len(r.faults) != c.dropped {
+			t.Errorf("%s by %s: got the faults %v, want %d", c.kind, c.groups, r.faults, c.dropped)
+		}
+	}
+}

@@ -153,10 +153,11 @@ func (p *puller) report(r *reader, d *decoded) error {
 }
 
 // read implements bounded.Env.Read.
-func (p *puller) read(op *plan.Read, condition *check.Expr, space *spill.Space, next consumer) error {
+func (p *puller) read(scan bounded.Scan, space *spill.Space, next consumer) error {
+	op, condition := scan.Read, scan.Condition
 	bounds := p.boundsOf(op.Source, condition)
 	if op.Source.Kind == syntax.Stream {
-		return p.readStream(op, bounds, condition, next)
+		return p.readStream(scan, bounds, next)
 	}
 
 	keys, isLookup := p.keysOf(condition, op.Source)

@@ -51,7 +51,8 @@ type reader struct {
 	memory    budget.Reservation // for the last row
 }
 
-func (q *query) newReader(s *plan.Read) *reader {
+// newReader takes the columns for format.Options.Skimmed, if there are any.
+func (q *query) newReader(s *plan.Read, skimmed ...int) *reader {
 	width := plan.FirstColumn + len(s.Source.Columns)
 	registry := q.Registry
 	r := &reader{Source: s.Source, keys: NewKeyCodec(s.Source, registry), width: width, used: make([]bool, width)}
@@ -81,7 +82,7 @@ func (q *query) newReader(s *plan.Read) *reader {
 	r.expansion = format.ExpansionOf(r.Value.Format, decoded)
 	r.memory = q.meter.NewReservation()
 	r.usesMetadata = r.used[plan.RowTime] || r.used[plan.RowPartition] || r.used[plan.RowOffset] || len(r.headerIndexes) > 0
-	o.Bulk = q.bulk
+	o.Bulk, o.Skimmed = q.bulk, skimmed
 	if r.Inferred {
 		o.Guess = r.watchGuess(s, q.plan.Mode, registry)
 	}
@@ -90,6 +91,12 @@ func (q *query) newReader(s *plan.Read) *reader {
 	}
 	r.applyTimeUnit()
 	return r
+}
+
+// needsOnlyValue reports whether a row depends on nothing but the bytes of its record's value.
+func (r *reader) needsOnlyValue() bool {
+	needsKey := len(r.keyIndexes) > 0 || r.Window != nil || r.wantsKey
+	return !needsKey && !r.usesMetadata && r.timeOf == nil && r.values != nil && !r.Value.Format.UsesRegistry()
 }
 
 // skipUnusedKey makes the reader ignore keys that the query does not use, if no key can be unreadable.

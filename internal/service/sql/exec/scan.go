@@ -3,17 +3,13 @@ package exec
 import (
 	"context"
 	"runtime"
-	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/process/budget"
-	"github.com/klamm/klamm/internal/service/sql/check"
-	"github.com/klamm/klamm/internal/service/sql/eval"
+	"github.com/klamm/klamm/internal/service/sql/bounded"
 	"github.com/klamm/klamm/internal/service/sql/format"
-	"github.com/klamm/klamm/internal/service/sql/meter"
-	"github.com/klamm/klamm/internal/service/sql/plan"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
@@ -33,10 +29,10 @@ const (
 // shows that decoding was ahead.
 type streamScan struct {
 	*puller
-	read      *plan.Read
-	condition *check.Expr // may be nil
-	next      consumer
+	bounded.Scan
+	next consumer
 
+	row    types.Row // for next
 	own    *chunkDecoder
 	seen   int // records
 	isBulk bool
@@ -56,8 +52,11 @@ type streamScan struct {
 type chunk struct {
 	records []*kgo.Record
 	done    chan struct{} // gets a token when a goroutine has decoded them
+	// limit is the one of the scan's cutoff when the chunk was made, if hasLimit.
+	limit    any
+	hasLimit bool
 
-	values  []any   // the rows, one after another
+	values  []any   // the used columns of the rows, one after another
 	offsets []int64 // of the record of each row
 	faults  []placedFault
 	// err or panicked has ended the decoding, unless both are nil.
@@ -70,16 +69,17 @@ type placedFault struct {
 	rows int // before it
 }
 
-func (p *puller) readStream(op *plan.Read, bounds Bounds, condition *check.Expr, next consumer) error {
-	spans, err := p.topics.Spans(p.ctx, op.Source.Topic, bounds)
+func (p *puller) readStream(scan bounded.Scan, bounds Bounds, next consumer) error {
+	spans, err := p.topics.Spans(p.ctx, scan.Source.Topic, bounds)
 	if err != nil {
 		return err
 	}
 
-	s := &streamScan{puller: p, read: op, condition: condition, next: next, ring: []*chunk{{}}}
+	s := &streamScan{puller: p, Scan: scan, next: next, ring: []*chunk{{}}}
 	s.memory = p.meter.NewReservation()
 	s.decoding, s.stop = context.WithCancel(p.ctx)
 	s.own = s.newDecoder()
+	s.row = make(types.Row, s.own.reader.width)
 	defer s.close()
 
 	return p.topics.ReadBatches(p.ctx, spans, s.add)
@@ -148,7 +148,7 @@ func (s *streamScan) startHelpers() {
 // chunkSize returns how many of the first records fit in a chunk.
 func (s *streamScan) chunkSize(records []*kgo.Record) int {
 	r := s.own.reader
-	rowBytes := types.Size(nil)*r.width + types.Size("")*len(r.valueIndexes)
+	rowBytes := types.Size(nil)*len(s.own.used) + types.Size("")*len(r.valueIndexes)
 
 	bytes := 0
 	for i, record := range records {
@@ -174,6 +174,9 @@ func (s *streamScan) divide(records []*kgo.Record) ([]*kgo.Record, error) {
 
 			c := s.ring[started%len(s.ring)]
 			c.records, records = records[:size], records[size:]
+			if s.Cutoff != nil {
+				c.limit, c.hasLimit = s.Cutoff.Limit()
+			}
 			s.jobs <- c
 			started++
 		}
@@ -204,7 +207,7 @@ func (s *streamScan) await(c *chunk) {
 }
 
 func (s *streamScan) deliver(c *chunk) error {
-	width, faults := s.own.reader.width, c.faults
+	used, faults := s.own.used, c.faults
 	s.position = Position{Topic: c.records[0].Topic, Partition: c.records[0].Partition}
 
 	for i := 0; ; i++ {
@@ -215,8 +218,12 @@ func (s *streamScan) deliver(c *chunk) error {
 			break
 		}
 
+		for j, v := range c.values[i*len(used):][:len(used)] {
+			s.row[used[j]] = v
+		}
+
 		s.position.Offset = c.offsets[i]
-		if err := s.next(c.values[i*width : (i+1)*width : (i+1)*width]); err != nil {
+		if err := s.next(s.row); err != nil {
 			return err
 		}
 	}
@@ -238,68 +245,4 @@ func (s *streamScan) close() {
 
 	s.own.close()
 	s.memory.Release()
-}
-
-// chunkDecoder belongs to one goroutine. It has a query of its own, whose faults go to the current chunk.
-type chunkDecoder struct {
-	*puller
-	reader  *reader
-	holds   eval.Func // may be nil
-	key     types.Row
-	current *chunk
-}
-
-func (s *streamScan) newDecoder() *chunkDecoder {
-	d := &chunkDecoder{}
-
-	env := s.Env
-	env.Meter = meter.New(s.decoding, "a row of the query")
-	env.OnFault = func(f Fault) { d.current.faults = append(d.current.faults, placedFault{f, len(d.current.offsets)}) }
-	q, _ := newQuery(s.plan, env) // it has worked for the scan's own query
-	q.Outer = s.Outer
-	q.bulk = s.isBulk
-
-	d.puller = &puller{query: q, ctx: s.decoding}
-	d.reader = q.newReader(s.read)
-	d.reader.skipUnusedKey()
-	d.key = make(types.Row, len(d.reader.keyIndexes))
-	if s.condition != nil {
-		d.holds = q.Compile(s.condition)
-	}
-	return d
-}
-
-func (d *chunkDecoder) decode(c *chunk) {
-	defer func() { c.panicked = recover() }()
-
-	d.current = c
-	c.offsets, c.faults, c.err = c.offsets[:0], c.faults[:0], nil
-
-	width := d.reader.width
-	clear(c.values)
-	c.values = slices.Grow(c.values[:0], len(c.records)*width)[:len(c.records)*width]
-
-	for _, record := range c.records {
-		row := c.values[len(c.offsets)*width:][:width]
-		clear(d.key)
-
-		result := decoded{key: Key{Values: d.key}}
-		if c.err = d.decodeInto(d.reader, record, row, &result); c.err == nil {
-			c.err = d.report(d.reader, &result)
-		}
-		if c.err != nil {
-			return
-		}
-
-		if result.row != nil && (d.holds == nil || d.holds(row) == true) {
-			c.offsets = append(c.offsets, record.Offset)
-		} else {
-			clear(row)
-		}
-	}
-}
-
-func (d *chunkDecoder) close() {
-	d.meter.Close()
-	d.reader.memory.Release()
 }

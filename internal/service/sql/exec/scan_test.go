@@ -99,3 +99,33 @@ func TestAllReadsOfATopicEndAtTheSameOffsets(t *testing.T) {
 		t.Errorf("got %v, %v", got, err)
 	}
 }
+
+func TestAScanThatSkipsRowsForASortStillReportsTheirFaults(t *testing.T) {
+	const records = 20_000
+
+	var values, want []string
+	for i := range records {
+		n := i * 7919 % records / 2 // each number occurs twice
+		values = append(values, fmt.Sprintf(`{"N":%d,"TEXT":"%d-%05d"}`, n, n, i))
+
+		switch i % 4000 {
+		case 3998:
+			values[i] = fmt.Sprintf(`{"N":null,"TEXT":"null-%05d"}`, i)
+		case 3999:
+			values[i] = `{"N":5000,"TEXT":"` + "\xff" + `"}`
+			want = append(want, fmt.Sprint("fault at ", i))
+		}
+	}
+
+	for _, order := range []string{"n", "n DESC", "n DESC, text DESC", "n NULLS FIRST, text DESC", "text DESC"} {
+		for _, where := range []string{"", "WHERE n % 10 = 3"} {
+			query := fmt.Sprintf("SELECT text FROM s %s ORDER BY %s", where, order)
+
+			all, _ := pullEvents(t, &sqltest.Cluster{}, values, query)
+			got, err := pullEvents(t, &sqltest.Cluster{}, values, query+" LIMIT 7")
+			if err != nil || !slices.Equal(got, all[:len(want)+7]) || !slices.Equal(got[:len(want)], want) {
+				t.Errorf("%s gave %v, want %v: %v", query, got, all[:len(want)+7], err)
+			}
+		}
+	}
+}

@@ -151,7 +151,11 @@ func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline 
 	}
 	inputs := grouped.stream()
 	if op.Repartition {
-		inputs = inputs.Repartition(name, keys, streams.Values(rowsOf(0)))
+		options := []streams.Option{name, keys, streams.Values(rowsOf(0))}
+		if op.Route != nil {
+			options = append(options, routeBy(op.Route))
+		}
+		inputs = inputs.Repartition(options...)
 	}
 	groups := inputs.GroupByKey(keys)
 	switch w := op.Window; {

@@ -26,6 +26,10 @@ type ranking struct {
 
 func (b *builder) top(s *plan.Step, op *plan.Top, in pipeline) pipeline {
 	t := &ranking{builder: b, Top: op, width: s.Width}
+	if op.OfClosed {
+		return t.ofClosed(s, in)
+	}
+
 	name, keys, rows := streams.As(s.Name), streams.Keys(keysOf(plan.Partitioning{})), streams.Values(rowsOf(0))
 	entries := b.queued(t.entries(in)).stream().Repartition(name, keys, rows)
 
@@ -72,7 +76,10 @@ func (t *ranking) entries(in pipeline) pipeline {
 		}
 		entry = append(entry, nil) // an empty row could pass for a null value
 
-		r.Key, r.NullKey = Key{Values: keyOf(r.Value)}, false
+		r.Key.Values, r.NullKey = keyOf(r.Value), false
+		if !t.OfClosed { // a windowRanker has to see where a window ends
+			r.Key.Start, r.Key.End = 0, 0
+		}
 		r.Value = entry
 
 		// The windows of a key stay in one task, so that the rows of each close the one before.
@@ -149,6 +156,10 @@ func (t *ranking) whenClosed(groups streams.Grouped[Key, types.Row], options ...
 // state and -1.
 func (t *ranking) insert(k Key, state, entry types.Row) (_ types.Row, index int) {
 	index = sort.Search(len(state), func(i int) bool { return t.compare(state[i], entry) > 0 })
+	if index >= t.Count && (!t.Ties || t.compare(state[index-1], entry) != 0) {
+		return state, -1
+	}
+
 	changed := slices.Insert(slices.Clone(state), index, any(slices.Clone(entry)))
 
 	end := min(t.Count, len(changed))

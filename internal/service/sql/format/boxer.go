@@ -1,12 +1,22 @@
 package format
 
-import (
-	"hash/maphash"
-	"unsafe"
-)
+import "unsafe"
 
 // Putting a number or a string in an interface allocates, which costs more than parsing it. This file avoids most of
-// those allocations.
+// those allocations, and is the only one in SQL that needs package unsafe.
+//
+// An interface that holds a number or a string is two words: its type, and a pointer to a copy of the value. boxAt
+// stores a pointer of its own there. That is sound, because:
+//
+//   - nothing writes through that pointer, and this file writes each value once, before it boxes it;
+//   - the garbage collector keeps a whole object alive for a pointer to any part of it, and the store has the type
+//     unsafe.Pointer, so it has a write barrier;
+//   - package reflect makes the same interfaces for the elements of an array that is itself in an interface.
+//
+// TestBoxedValuesAreOrdinaryOnes fails if a release of Go changes the layout.
+
+// smallInteger is the highest number that Go puts in an interface without an allocation.
+const smallInteger = 255
 
 // slabSize is how many values share an allocation. It is small, because a value that a query keeps holds on to all.
 const slabSize = 8
@@ -28,7 +38,7 @@ func (s *slab[T]) box(v T) any {
 	return boxAt(at)
 }
 
-// boxAt is any(*p) without the copy, so *p must never change again. An interface is a type, and for such a T a pointer.
+// boxAt is any(*p) without the copy, so *p must never change again.
 func boxAt[T int32 | int64 | float64 | string](p *T) any {
 	var zero T
 	var v any = zero // a zero value needs no allocation
@@ -57,73 +67,4 @@ func boxString(text []byte) any {
 		return boxAt(&b.s)
 	}
 	return string(text)
-}
-
-const (
-	// longestCached is the most bytes that a valueCache takes as a text.
-	longestCached = 64
-	// A valueCache decides about its size after every cacheTrial misses.
-	cacheTrial       = 1024
-	mostCachedValues = 4096
-	// mostCachedColumns is how many columns a codec may use and still let their caches grow.
-	mostCachedColumns = 16
-)
-
-// BulkBytes returns about the most memory that Options.Bulk takes for some columns.
-func BulkBytes(columns int) int {
-	const entryBytes = 96
-
-	if columns > mostCachedColumns {
-		return 0
-	}
-	return columns * mostCachedValues * entryBytes
-}
-
-// valueCache remembers the values of recent texts, because most columns have few different ones. It has one entry, and
-// grows while that helps if it is allowed to.
-type valueCache struct {
-	mayGrow bool
-	seed    maphash.Seed
-	only    cachedValue
-	entries []cachedValue // replace only, unless they are nil
-
-	lookups, misses int
-}
-
-type cachedValue struct {
-	text  string
-	value any
-}
-
-// find returns the entry for a text, which has a nil value unless the text is known. The caller may then fill it.
-func (c *valueCache) find(text []byte) *cachedValue {
-	entry := &c.only
-	if c.entries != nil {
-		entry = &c.entries[maphash.Bytes(c.seed, text)&uint64(len(c.entries)-1)]
-	}
-
-	c.lookups++
-	if entry.value != nil && entry.text == string(text) {
-		return entry
-	}
-
-	entry.value = nil
-	c.misses++
-	if c.misses >= max(cacheTrial, 2*len(c.entries)) && c.mayGrow {
-		c.resize()
-	}
-	return entry
-}
-
-func (c *valueCache) resize() {
-	switch {
-	case c.misses < c.lookups/64:
-	case len(c.entries) < mostCachedValues:
-		c.seed = maphash.MakeSeed()
-		c.entries = make([]cachedValue, max(16*len(c.entries), mostCachedValues/16))
-	case c.misses > c.lookups/4*3:
-		c.entries, c.mayGrow = nil, false
-	}
-
-	c.lookups, c.misses = 0, 0
 }

@@ -33,6 +33,8 @@ type Options struct {
 	Columns []types.Field
 	// Positions says where Decode puts each column, or is -1 for one that nobody reads. Nil means in order.
 	Positions []int
+	// Skimmed has the positions that a Skimmer fills.
+	Skimmed []int
 	// Registry may be nil if the format does not use one.
 	Registry Registry
 	// PreferLatest writes with the latest schema of the subject if that has all the columns, instead of registering one.

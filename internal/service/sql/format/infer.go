@@ -83,6 +83,8 @@ type Inference struct {
 	Registry Registry
 	// Times makes a TIMESTAMP of a member of JSON that has a date and a time of day in ISO 8601 in all samples.
 	Times bool
+
+	fineTimes bool // see Spec.FineTimes
 }
 
 // Infer finds the format and the type of a topic's keys or values from some of them, the latest last. It goes by what at least half
@@ -110,7 +112,7 @@ func (in Inference) Infer(ctx context.Context, samples []Sample) (Spec, types.Ty
 		}
 	}
 	if t := in.inferObjects(objects, true); isMost(len(objects)) && len(t.Fields) > 0 {
-		return Spec{Format: JSON, Strict: true}, t, nil
+		return Spec{Format: JSON, Strict: true, FineTimes: in.fineTimes}, t, nil
 	}
 	if isMost(texts) || len(samples) == 0 {
 		return Spec{Format: Kafka, Unwrapped: true}, types.Of(types.KindString), nil
@@ -138,7 +140,7 @@ func inferRegistered(ctx context.Context, r Registry, h schema.Header) (Spec, ty
 }
 
 // inferJSON returns the type that reads all of some values. STRING reads any mixture.
-func (in Inference) inferJSON(found []*jsontree.Value) types.Type {
+func (in *Inference) inferJSON(found []*jsontree.Value) types.Type {
 	found = slices.DeleteFunc(found, func(v *jsontree.Value) bool { return v.Kind == jsontree.Null })
 	if len(found) == 0 || slices.ContainsFunc(found, func(v *jsontree.Value) bool { return v.Kind != found[0].Kind }) {
 		return types.Of(types.KindString)
@@ -155,6 +157,9 @@ func (in Inference) inferJSON(found []*jsontree.Value) types.Type {
 	}
 
 	if in.Times && !slices.ContainsFunc(found, isNoTimestamp) {
+		isFine := func(v *jsontree.Value) bool { return losesFraction(v.Text) }
+		in.fineTimes = in.fineTimes || slices.ContainsFunc(found, isFine)
+
 		return types.Of(types.KindTimestamp)
 	}
 	return types.Of(types.KindString)
@@ -183,7 +188,7 @@ func inferNumbers(found []*jsontree.Value) types.Type {
 	return t
 }
 
-func (in Inference) inferObjects(found []*jsontree.Value, isRow bool) types.Type {
+func (in *Inference) inferObjects(found []*jsontree.Value, isRow bool) types.Type {
 	var names []string
 	members := map[string][]*jsontree.Value{}
 	fieldNames := fieldNamesOf(found)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -26,7 +27,11 @@ type jsonCodec struct {
 
 func newJSONCodec(o Options) *jsonCodec {
 	t := o.rowType()
-	c := &jsonCodec{Options: o, written: t, read: newJSONReader(&t)}
+	c := &jsonCodec{Options: o, written: t, read: newJSONReader(&t, &o)}
+	if !o.Unwrapped {
+		c.read.positions, c.read.skimmed = o.Positions, o.Skimmed
+	}
+
 	caches := o.Bulk && o.usedColumns() <= mostCachedColumns
 	for _, field := range c.read.fields {
 		field.cache.mayGrow = caches
@@ -63,14 +68,26 @@ func (c *jsonCodec) Decode(_ context.Context, _, data []byte, into types.Row) (b
 	if len(data) > 0 && data[0] == jsontree.ByteOrderMark[0] {
 		data = bytes.TrimPrefix(data, []byte(jsontree.ByteOrderMark))
 	}
+
+	// Most records have the members of the last one, and need no scanner.
+	var read, at int
+	if !c.Unwrapped {
+		read, at = c.read.expectedMembers(data, 0, 0, into)
+	}
+	if read > 0 && at == len(data)-1 && data[at] == '}' {
+		return true, nil
+	}
+
 	s := jsonScanner{
 		Scanner: jsonscan.Scanner{Data: data, MaxDepth: schema.MaxPayloadDepth, Lenient: true},
 		strict:  c.Strict || c.Guess != nil,
 		guess:   c.Guess,
 	}
+	s.Pos, s.Depth = at, min(read, 1)
+
 	present := true
-	if s.Peek() == '{' && !c.Unwrapped {
-		c.read.members(&s, into, c.Positions)
+	if read > 0 || s.Peek() == '{' && !c.Unwrapped {
+		c.read.members(&s, read, into)
 	} else if v := c.read.value(&s); v != nil {
 		c.set(into, 0, v)
 	} else {
@@ -103,15 +120,22 @@ func (s *jsonScanner) note(mismatch error) {
 // jsonReader reads the values of one type.
 type jsonReader struct {
 	t      *types.Type
+	class  valueClass
 	elem   *jsonReader
 	fields []*jsonReader
+	// positions and skimmed are as in Options for the members of a record, and otherwise nil.
+	positions, skimmed []int
+	isSkimming         bool
 	// integer says that a whole number in JSON is the value, or its days or milliseconds.
 	integer bool
-	byName  map[string]int
+	// watchesFraction says that a time with digits below a millisecond is a mismatch.
+	watchesFraction bool
+	byName          map[string]int
 	// byUpperName has the fields under their names in upper case.
 	byUpperName map[string]int
 	// recent has the members of the last object, in order. The next one probably has the same.
 	recent []jsonMember
+	end    []byte // see padded
 
 	// These make values without allocating for each.
 	cache   valueCache
@@ -120,34 +144,71 @@ type jsonReader struct {
 	doubles slab[float64]
 }
 
+// valueClass is what expectedMembers needs to know about a type. It compares faster than a types.Kind.
+type valueClass uint8
+
+const (
+	others valueClass = iota
+	booleans
+	ints
+	bigInts
+	doubles
+	decimals
+	texts
+	times
+)
+
+func classOf(t *types.Type) valueClass {
+	switch t.Kind {
+	case types.KindBoolean:
+		return booleans
+	case types.KindInt:
+		return ints
+	case types.KindBigInt:
+		return bigInts
+	case types.KindDouble:
+		return doubles
+	case types.KindDecimal:
+		return decimals
+	case types.KindString:
+		return texts
+	case types.KindDate, types.KindTime, types.KindTimestamp:
+		return times
+	}
+	return others
+}
+
 type jsonMember struct {
-	source string // its name with the quotes and the colon, as it was written
-	field  int    // or -1
+	// source is the brace or the comma before it, and all that follows up to its value.
+	source string
+	// head is the one of source, and mask says which of its bytes source has.
+	head, mask head
+
+	field  int // or -1
+	reader *jsonReader
+	class  valueClass // of reader
+	target int        // where its value belongs in a row, or -1
 	exact  bool
-	// words has the first 16 bytes of source, and masks says which of them it has.
-	words, masks [2]uint64
+	// isLate says that it has a target, which Skim need not fill.
+	isLate bool
 }
 
-// target returns where the member's value belongs in a row, or -1.
-func (m *jsonMember) target(into types.Row, positions []int) int {
-	target := m.field
-	if target >= 0 && positions != nil {
-		target = positions[target]
-	}
-	if !m.exact && target >= 0 && into[target] != nil {
-		return -1
-	}
-	return target
+// isWanted reports whether the member's value belongs in a row.
+func (m *jsonMember) isWanted(into types.Row) bool {
+	return m.target >= 0 && (m.exact || into[m.target] == nil)
 }
 
-func newJSONReader(t *types.Type) *jsonReader {
-	r := &jsonReader{t: t, byName: map[string]int{}, byUpperName: map[string]int{}}
+func newJSONReader(t *types.Type, o *Options) *jsonReader {
+	r := &jsonReader{t: t, class: classOf(t), byName: map[string]int{}, byUpperName: map[string]int{}}
 	r.integer = t.Kind == types.KindInt || t.Kind == types.KindBigInt || t.IsTemporal()
+	r.watchesFraction = r.class == times && o.Guess != nil && !o.FineTimes
+
 	if t.Elem != nil {
-		r.elem = newJSONReader(t.Elem)
+		r.elem = newJSONReader(t.Elem, o)
 	}
 	for i := range t.Fields {
-		r.fields, r.byName[t.Fields[i].Name] = append(r.fields, newJSONReader(&t.Fields[i].Type)), i
+		r.fields = append(r.fields, newJSONReader(&t.Fields[i].Type, o))
+		r.byName[t.Fields[i].Name] = i
 		r.byUpperName[strings.ToUpper(t.Fields[i].Name)] = i
 	}
 	return r
@@ -159,9 +220,14 @@ func (r *jsonReader) value(s *jsonScanner) (v any) {
 	case first == 'n':
 		s.Literal()
 	case first == '"' && !r.t.IsNested():
-		v, err = parseScalar(string(s.Text()), r.t)
-		if s.guess != nil && kind != types.KindString && (r.t.IsNumber() || kind == types.KindBoolean) {
+		text := string(s.Text())
+		v, err = parseScalar(text, r.t)
+		switch {
+		case s.guess == nil:
+		case r.t.IsNumber() || kind == types.KindBoolean:
 			s.note(errConverted("a string", r.t))
+		case r.watchesFraction && losesFraction(text):
+			s.note(errFraction)
 		}
 	case kind == types.KindString:
 		if s.guess != nil {
@@ -190,7 +256,7 @@ func (r *jsonReader) value(s *jsonScanner) (v any) {
 		}
 
 		fields := make(types.Struct, len(r.fields))
-		r.members(s, fields, nil)
+		r.members(s, 0, fields)
 		return fields
 	case (first == 't' || first == 'f') && kind == types.KindBoolean:
 		s.Literal()
@@ -250,27 +316,35 @@ func (r *jsonReader) number(s *jsonScanner) (any, error) {
 	return fromInteger(n, r.t)
 }
 
-// members reads an object into a row. positions is as in Options. A member whose name is a field's in upper case fills that field
-// too, unless another member has exactly its name.
-func (r *jsonReader) members(s *jsonScanner, into types.Row, positions []int) {
-	wantsAll := s.guess != nil && (positions == nil || s.guess.AllMembers)
-	for i := 0; ; i++ {
-		if i = r.expectedMembers(s, i, into, positions); !s.More(i, '}') {
-			return
-		}
-		m := r.member(i, s)
-		if s.guess != nil {
-			r.checkMember(s, i, m, wantsAll, into, positions)
+// members reads the members of an object into a row, from an index on. A member whose name is a field's in upper case
+// fills that field too, unless another member has exactly its name.
+func (r *jsonReader) members(s *jsonScanner, first int, into types.Row) {
+	wantsAll := s.guess != nil && (r.positions == nil || s.guess.AllMembers)
+	for i := first; ; i++ {
+		if before := i; s.Depth < schema.MaxPayloadDepth {
+			i, s.Pos = r.expectedMembers(s.Data, i, s.Pos, into)
+			if before == 0 && i > 0 {
+				s.Depth++
+			}
 		}
 
-		target := m.target(into, positions)
-		if target < 0 {
+		s.Peek()
+		start := s.Pos
+		if !s.More(i, '}') {
+			return
+		}
+
+		m := r.member(s, i, start)
+		if s.guess != nil {
+			r.checkMember(s, i, m, wantsAll, into)
+		}
+		if !m.isWanted(into) {
 			s.Skip()
 			continue
 		}
 
 		fitted := s.mismatch == nil
-		into[target] = r.fields[m.field].value(s)
+		into[m.target] = m.reader.value(s)
 		if s.Err != nil {
 			s.Err = inField(r.t.Fields[m.field].Name, s.Err)
 		} else if fitted && s.mismatch != nil {
@@ -281,7 +355,7 @@ func (r *jsonReader) members(s *jsonScanner, into types.Row, positions []int) {
 
 // checkMember notes a member that guessed columns have no place for. expectedMembers checks nothing, so it has to forget such
 // members.
-func (r *jsonReader) checkMember(s *jsonScanner, position int, m jsonMember, wantsAll bool, into types.Row, positions []int) {
+func (r *jsonReader) checkMember(s *jsonScanner, position int, m jsonMember, wantsAll bool, into types.Row) {
 	if !m.exact && (m.field >= 0 || wantsAll) {
 		r.recent = r.recent[:min(position, len(r.recent))]
 	}
@@ -289,19 +363,18 @@ func (r *jsonReader) checkMember(s *jsonScanner, position int, m jsonMember, wan
 		return
 	}
 
-	m.exact = true // to learn its place, even if that is taken
-	switch target := m.target(into, positions); {
+	switch {
 	case m.field < 0 && wantsAll:
 		s.note(errNewMember)
-	case target >= 0 && into[target] != nil:
+	case m.target >= 0 && into[m.target] != nil:
 		s.note(inField(r.t.Fields[m.field].Name, errSameMember))
 	}
 }
 
-// member reads the name of the member at a position, and its colon.
-func (r *jsonReader) member(position int, s *jsonScanner) (m jsonMember) {
+// member reads the name of the member at a position, and its colon. start is where the brace or the comma before it is.
+func (r *jsonReader) member(s *jsonScanner, position, start int) (m jsonMember) {
 	const remembered, longestRemembered = 1000, 200
-	start := s.Pos
+
 	if position < len(r.recent) {
 		m := r.recent[position]
 		if end := start + len(m.source); end <= len(s.Data) && string(s.Data[start:end]) == m.source {
@@ -310,6 +383,8 @@ func (r *jsonReader) member(position int, s *jsonScanner) (m jsonMember) {
 		}
 	}
 	name := s.Key()
+	s.Peek() // the source includes the space before the value
+
 	if m.field, m.exact = r.byName[string(name)]; !m.exact {
 		others := r.byName
 		if s.strict {
@@ -320,6 +395,17 @@ func (r *jsonReader) member(position int, s *jsonScanner) (m jsonMember) {
 			m.field = -1
 		}
 	}
+
+	m.target = m.field
+	if m.field >= 0 {
+		m.reader = r.fields[m.field]
+		m.class = m.reader.class
+	}
+	if m.field >= 0 && r.positions != nil {
+		m.target = r.positions[m.field]
+		m.isLate = m.target >= 0 && !slices.Contains(r.skimmed, m.target)
+	}
+
 	if s.Err == nil && position <= len(r.recent) && position < remembered && s.Pos-start <= longestRemembered {
 		m.setSource(s.Data[start:s.Pos])
 		r.recent = append(r.recent[:position], m)

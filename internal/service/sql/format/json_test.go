@@ -5,6 +5,8 @@ import (
 	"math"
 	"math/rand/v2"
 	"reflect"
+	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -31,6 +33,9 @@ func TestJSONIsReadTheSameAfterAnyRecord(t *testing.T) {
 		`{"N":1 "S":"a"}`:                        nil,
 		`{"N":1,"S":"a",}`:                       nil,
 		`{"N":1,"S":"a"]`:                        nil,
+		` "n" : 3 , "s" : ""}`:                   nil,
+		`,"S":"a"}`:                              nil,
+		`{"N":1}}`:                               nil,
 		`{"N":1x}`:                               nil,
 		`{"N"1}`:                                 nil,
 		`{"N":1`:                                 nil,
@@ -58,6 +63,7 @@ func TestAnExperiencedJSONCodecAgreesWithANewOne(t *testing.T) {
 	const seed = 1
 	rng := rand.New(rand.NewPCG(seed, 0))
 	fixed := strings.Fields(`true false null nul truex 0 -0 -0.0 0.0 01 -01 01.5 1. .5 - 1.2.3 1e3 2147483648 -2147483648
+		1234567. 1234567.8 123456.7 12345678.9 0.5 00.5 1.e3 falsey
 		9007199254740993 0.1234567890123456 1.50 "" "a" "12" "2026-01-02" "2026-13-02" "10:00:00" "a\n" [] {}`)
 	value := func() string {
 		switch rng.IntN(4) {
@@ -90,6 +96,41 @@ func TestAnExperiencedJSONCodecAgreesWithANewOne(t *testing.T) {
 			if got, want := decode(experienced, record), decode(format.New(o), record); got != want {
 				t.Fatalf("seed %d: %s as %s gave %s, want %s", seed, record, columnType, got, want)
 			}
+
+			row := make(types.Row, 1)
+			if experienced.(format.Skimmer).Skim([]byte(record), row) {
+				if present, err := format.New(o).Decode(t.Context(), nil, []byte(record), row); !present || err != nil {
+					t.Fatalf("seed %d: %s as %s was skimmed, but is no row: %v", seed, record, columnType, err)
+				}
+			}
 		}
+	}
+}
+
+// The codec boxes values in a way of its own, which depends on the layout of interfaces.
+func TestBoxedValuesAreOrdinaryOnes(t *testing.T) {
+	columns := []types.Field{
+		{Name: "I", Type: types.Of(types.KindInt)}, {Name: "L", Type: types.Of(types.KindBigInt)},
+		{Name: "D", Type: types.Of(types.KindDouble)}, {Name: "S", Type: types.Of(types.KindString)},
+	}
+	codec := format.New(format.Options{Spec: format.Spec{Format: format.JSON}, Columns: columns})
+
+	var got, want []types.Row
+	for n := 1000; n < 1100; n++ {
+		text := strings.Repeat("x", n%60)
+		row := make(types.Row, len(columns))
+		record := fmt.Appendf(nil, `{"I":%d,"L":%[1]d,"D":%[1]d.5,"S":%q}`, n, text)
+		if _, err := codec.Decode(t.Context(), nil, record, row); err != nil {
+			t.Fatal(err)
+		}
+
+		clear(record)
+		got = append(got, row)
+		want = append(want, types.Row{int32(n), int64(n), float64(n) + 0.5, text})
+	}
+
+	runtime.GC()
+	if !slices.EqualFunc(got, want, slices.Equal) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

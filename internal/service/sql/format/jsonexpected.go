@@ -3,93 +3,115 @@ package format
 import (
 	"encoding/binary"
 	"math"
-	"math/big"
-	"math/bits"
+	"time"
 
 	"github.com/klamm/klamm/internal/data/jsonscan"
-	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
-// expectedMembers is a shortcut for members. It reads them from an index on, as long as they have the names that the
-// last object had, and simple values that fit their fields. It returns the index of the first member that it has not
-// read.
-func (r *jsonReader) expectedMembers(s *jsonScanner, first int, into types.Row, positions []int) int {
-	if s.Depth >= schema.MaxPayloadDepth {
-		return first
-	}
+// expectedMembers is a shortcut for members. It reads them from an index on, which is at a position of the data, as long
+// as they have the names that the last object had, and simple values that fit their fields. It returns the index and the
+// position of the first member that it has not read. The position of a member is the brace or the comma before it.
+func (r *jsonReader) expectedMembers(data []byte, i, at int, into types.Row) (_, _ int) {
+	// Near the end of the data, rest moves to a copy with room for a window. Position at of the data is its first byte.
+	rest := data[at:]
 
-	data, at, i := s.Data, s.Pos, first
-	for ; i < len(r.recent); i++ {
-		m := &r.recent[i]
-		start := at + 1 + len(m.source) // after the brace or the comma
-		if start+1 >= len(data) || i > 0 && data[at] != ',' || !m.isAt(data[at+1:]) {
+	for recent := r.recent; i < len(recent); i++ {
+		m := &recent[i]
+		start := len(m.source)
+		if len(rest) < start+headBytes+windowBytes {
+			rest = r.padded(data[at:], start)
+		}
+
+		name := (*[headBytes]byte)(rest)
+		differs := (binary.LittleEndian.Uint64(name[:8])^m.head.low)&m.mask.low |
+			(binary.LittleEndian.Uint64(name[8:])^m.head.high)&m.mask.high
+		if differs != 0 || start > headBytes && string(rest[:start]) != m.source {
 			break
 		}
-		if data[start] == ' ' {
-			start++
+
+		size := 0
+		switch w := (*window)(rest[start:]); {
+		case m.target < 0:
+			size = w.skip()
+		case m.isLate && r.isSkimming:
+			size = m.reader.fitting(w)
+		case !m.isWanted(into):
+		case m.class == texts || m.class == times:
+			size = m.reader.knownText(w, &into[m.target])
+		case m.class == bigInts:
+			size = m.reader.shortBigInt(w, &into[m.target])
+		case m.class == doubles:
+			size = m.reader.shortDouble(w, &into[m.target])
 		}
 
-		var end int
-		if target := m.target(into, positions); target < 0 {
-			end = simpleEnd(data, start)
-		} else {
-			end = r.fields[m.field].simpleValue(data, start, &into[target])
+		if size == 0 {
+			if size = r.simpleMember(m, data[at+start:], into); size <= 0 {
+				break
+			}
 		}
-		if end < 0 {
-			break
-		}
-		at = end
+		at += start + size
+		rest = rest[start+size:]
 	}
 
-	s.Pos = at
-	if first == 0 && i > 0 {
-		s.Depth++
-	}
-	return i
+	return i, at
 }
 
-// setSource prepares isAt.
+// padded returns a copy of the end of some data, followed by enough zeros for a member whose source has some length.
+func (r *jsonReader) padded(end []byte, sourceLength int) []byte {
+	// The other members probably fit too.
+	const spare = 2 * (headBytes + windowBytes)
+
+	size := len(end) + sourceLength + spare
+	if cap(r.end) < size {
+		r.end = make([]byte, 2*size)
+	}
+
+	padded := r.end[:size]
+	clear(padded[copy(padded, end):])
+	return padded
+}
+
+// simpleMember reads or passes the value at the start of some data, and returns its size or -1.
+func (r *jsonReader) simpleMember(m *jsonMember, data []byte, into types.Row) int {
+	switch {
+	case len(data) < 2:
+		return -1
+	case m.isLate && r.isSkimming:
+		return m.reader.fittingEnd(data, &into[m.target])
+	case m.isWanted(into):
+		return m.reader.simpleValue(data, &into[m.target])
+	}
+	return simpleEnd(data)
+}
+
+// setSource prepares expectedMembers.
 func (m *jsonMember) setSource(source []byte) {
 	m.source = string(source)
-
-	var padded, mask [16]byte
-	for i := range copy(padded[:], source) {
-		mask[i] = 0xff
-	}
-	m.words = [2]uint64{binary.LittleEndian.Uint64(padded[:]), binary.LittleEndian.Uint64(padded[8:])}
-	m.masks = [2]uint64{binary.LittleEndian.Uint64(mask[:]), binary.LittleEndian.Uint64(mask[8:])}
-}
-
-// isAt reports whether data, which is long enough, begins with the member's source.
-func (m *jsonMember) isAt(data []byte) bool {
-	if len(m.source) > 16 || len(data) < 16 {
-		return string(data[:len(m.source)]) == m.source
-	}
-	return binary.LittleEndian.Uint64(data)&m.masks[0] == m.words[0] &&
-		binary.LittleEndian.Uint64(data[8:])&m.masks[1] == m.words[1]
+	m.head = head{wordAt(source, 0), wordAt(source, 8)}
+	m.mask = head{lowBytes(len(source)), lowBytes(max(len(source)-8, 0))}
 }
 
 // simpleEnd returns the position after a string without escapes, a short number or a literal. Otherwise it is -1.
-func simpleEnd(data []byte, start int) int {
-	switch data[start] {
+func simpleEnd(data []byte) int {
+	switch data[0] {
 	case '"':
-		return jsonscan.PlainEnd(data, start+1)
+		return jsonscan.PlainEnd(data, 1)
 	case 't':
-		return wordEnd(data, start, "true")
+		return wordEnd(data, "true")
 	case 'f':
-		return wordEnd(data, start, "false")
+		return wordEnd(data, "false")
 	case 'n':
-		return wordEnd(data, start, "null")
+		return wordEnd(data, "null")
 	}
 
-	_, _, end := shortNumber(data, start)
+	_, _, end := shortNumber(data)
 	return end
 }
 
-func wordEnd(data []byte, start int, word string) int {
-	end := start + len(word)
-	if end >= len(data) || string(data[start:end]) != word || !endsMember(data[end]) {
+func wordEnd(data []byte, word string) int {
+	end := len(word)
+	if end >= len(data) || string(data[:end]) != word || !endsMember(data[end]) {
 		return -1
 	}
 	return end
@@ -98,11 +120,11 @@ func wordEnd(data []byte, start int, word string) int {
 func endsMember(c byte) bool { return c == ',' || c == '}' }
 
 // shortNumber reads a number of up to 18 digits without an exponent, which is n × 10^-scale. Otherwise end is -1.
-func shortNumber(data []byte, start int) (n int64, scale, end int) {
+func shortNumber(data []byte) (n int64, scale, end int) {
 	const maxDigits = 18
 
-	first := start
-	if data[start] == '-' {
+	first := 0
+	if data[0] == '-' {
 		first++
 	}
 
@@ -118,80 +140,36 @@ func shortNumber(data []byte, start int) (n int64, scale, end int) {
 	if whole == 0 || whole+scale > maxDigits || end == len(data) || !endsMember(data[end]) {
 		return 0, 0, -1
 	}
-	if whole > 1 && data[first] == '0' || first > start && n == 0 {
+	if whole > 1 && data[first] == '0' || first > 0 && n == 0 {
 		return 0, 0, -1
 	}
 
-	if first > start {
+	if first > 0 {
 		n = -n
 	}
 	return n, scale, end
 }
 
-var powersOfTen = [...]int64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8}
-
-// appendDigits returns n followed by the digits at a position, and their count. It reads eight at a time, because the
-// processor cannot predict where a loop over single digits ends.
-func appendDigits(n int64, data []byte, at int) (_ int64, count int) {
-	const ones = 0x0101010101010101
-
-	for {
-		// A byte is a digit if it is below 10 after this. A carry only disturbs the bytes after one that is not.
-		word := wordAt(data, at+count) ^ '0'*ones
-		digits := bits.TrailingZeros64((word|(word+(0x80-10)*ones))&(0x80*ones)) / 8
-
-		// Zeros fill the front, and each step then joins neighbors: to 2, 4 and 8 digits.
-		word <<= uint(64 - 8*digits)
-		word = (word*10 + word>>8) & 0x00ff00ff00ff00ff
-		word = (word*100 + word>>16) & 0x0000ffff0000ffff
-		word = (word*10000 + word>>32) & 0xffffffff
-
-		n = n*powersOfTen[digits] + int64(word)
-		count += digits
-		if digits < 8 {
-			return n, count
-		}
-	}
-}
-
-// wordAt returns the 8 bytes at a position, the first one lowest. Bytes beyond the end are 0.
-func wordAt(data []byte, at int) uint64 {
-	if at+8 <= len(data) {
-		return binary.LittleEndian.Uint64(data[at:])
-	}
-	if last := len(data) - 8; last >= 0 {
-		return binary.LittleEndian.Uint64(data[last:]) >> uint(8*(at-last))
-	}
-
-	var padded [8]byte
-	copy(padded[:], data[at:])
-	return binary.LittleEndian.Uint64(padded[:])
-}
-
-// simpleValue is simpleEnd that also reads the value. It returns -1, and leaves the value to the general code, if that
-// might report something.
-func (r *jsonReader) simpleValue(data []byte, start int, into *any) (end int) {
+// simpleValue reads a string without escapes, a short number or a literal, and returns the position after it. It
+// returns -1, and leaves the value to the general code, if that might report something.
+func (r *jsonReader) simpleValue(data []byte, into *any) (end int) {
 	var v any
-	switch first := data[start]; first {
+	switch first := data[0]; first {
 	case '"':
-		if end = jsonscan.PlainEnd(data, start+1); end >= 0 {
-			v = r.simpleText(data[start+1 : end-1])
+		if end = jsonscan.PlainEnd(data, 1); end >= 0 {
+			v = r.simpleText(data, 1, end-1)
 		}
 	case 'n':
-		if end = simpleEnd(data, start); end >= 0 {
+		if end = simpleEnd(data); end >= 0 {
 			*into = nil
 		}
 		return end
 	case 't', 'f':
-		if end = simpleEnd(data, start); end >= 0 && r.t.Kind == types.KindBoolean {
+		if end = simpleEnd(data); end >= 0 && r.class == booleans {
 			v = first == 't'
 		}
 	default:
-		var n int64
-		var scale int
-		if n, scale, end = shortNumber(data, start); end >= 0 {
-			v = r.simpleNumber(n, scale, data[start:end])
-		}
+		v, end = r.simpleNumber(data)
 	}
 
 	if v == nil {
@@ -201,64 +179,97 @@ func (r *jsonReader) simpleValue(data []byte, start int, into *any) (end int) {
 	return end
 }
 
-// simpleText returns the value of a string, or nil.
-func (r *jsonReader) simpleText(text []byte) any {
+// simpleText returns the value of the string from start to before end, or nil.
+func (r *jsonReader) simpleText(data []byte, start, end int) any {
+	isLong := end-start > longestCached
 	switch {
-	case r.t.Kind != types.KindString && (!r.t.IsTemporal() || len(text) > longestCached):
+	case r.class == texts && (isLong || r.cache.isUseless):
+		return boxString(data[start:end])
+	case r.class != texts && (r.class != times || isLong):
 		return nil
-	case len(text) > longestCached:
-		return string(text)
 	}
 
-	entry := r.cache.find(text)
+	entry := r.cache.find(data, start, end)
 	if entry.value != nil {
 		return entry.value
 	}
 
-	boxed := boxString(text)
-	entry.text = boxed.(string)
-	if r.t.Kind == types.KindString {
-		entry.value = boxed
-	} else if v, err := parseScalar(entry.text, r.t); err == nil {
-		entry.value = v
+	if r.class == texts {
+		entry.value = boxString(data[start:end])
+		entry.text = entry.value.(string)
+	} else {
+		entry.text = string(data[start:end])
+		entry.value = r.simpleTime(entry.text)
 	}
 	return entry.value
 }
 
-// simpleNumber returns the value of what shortNumber has read, or nil.
-func (r *jsonReader) simpleNumber(n int64, scale int, text []byte) any {
-	const (
-		// small numbers go into an interface without an allocation.
-		small = 255
-		// exact has exactDigits. Dividing such a number by an exact power of ten rounds correctly.
-		exact = 999_999_999_999_999
-	)
-
-	switch {
-	case r.t.Kind == types.KindDouble && n >= -exact && n <= exact:
-		return r.doubles.box(float64(n) / math.Pow10(scale))
-	case r.t.Kind == types.KindDecimal:
-		return r.simpleDecimal(n, scale, text)
-	case scale > 0 || !r.integer:
-		return nil
-	case r.t.Kind == types.KindBigInt && (n < 0 || n > small):
-		return r.bigInts.box(n)
-	case r.t.Kind == types.KindInt && (n < 0 || n > small) && n == int64(int32(n)):
-		return r.ints.box(int32(n))
+// simpleTime returns the value of a date or a time in ISO 8601, or nil.
+func (r *jsonReader) simpleTime(text string) (v any) {
+	var err error
+	switch isDated := len(text) >= len(time.DateOnly) && text[4] == '-'; {
+	case r.watchesFraction && losesFraction(text):
+	case isDated && r.t.Kind == types.KindDate:
+		v, err = types.ParseDate(text)
+	case isDated && r.t.Kind == types.KindTimestamp:
+		v, err = types.ParseTimestamp(text)
+	default:
+		v, err = parseScalar(text, r.t)
 	}
 
-	v, _ := fromInteger(n, r.t)
+	if err != nil {
+		return nil
+	}
 	return v
 }
 
-func (r *jsonReader) simpleDecimal(n int64, scale int, text []byte) any {
-	entry := r.cache.find(text)
-	if entry.value != nil {
-		return entry.value
+// simpleNumber returns the value of a short number or nil, and the position after it.
+func (r *jsonReader) simpleNumber(data []byte) (_ any, end int) {
+	// exact has exactDigits. Dividing such a number by an exact power of ten rounds correctly.
+	const exact = 999_999_999_999_999
+
+	n, scale, end := shortNumber(data)
+	if end < 0 {
+		return nil, -1
 	}
 
-	if d, err := (types.Decimal{Unscaled: big.NewInt(n), Scale: scale}).FitExactly(*r.t); err == nil {
-		entry.text, entry.value = string(text), d
+	switch {
+	case r.class == doubles && n >= -exact && n <= exact:
+		return r.doubles.box(float64(n) / math.Pow10(scale)), end
+	case r.class == decimals:
+		return r.simpleDecimal(n, scale, data, end), end
+	case scale > 0 || !r.integer:
+		return nil, -1
+	case r.class == bigInts && n >= 0 && n <= smallInteger:
+		return n, end
+	case r.class == bigInts:
+		return r.bigInts.box(n), end
+	case r.class == ints && (n < 0 || n > smallInteger) && n == int64(int32(n)):
+		return r.ints.box(int32(n)), end
+	}
+
+	v, _ := fromInteger(n, r.t)
+	return v, end
+}
+
+// simpleDecimal returns the value of n × 10^-scale, whose text ends at a position of the data, or nil.
+func (r *jsonReader) simpleDecimal(n int64, scale int, data []byte, end int) any {
+	if r.cache.isUseless || end >= headBytes {
+		return r.fitDecimal(n, scale)
+	}
+
+	// The head of the entry is the whole text.
+	entry := r.cache.find(data, 0, end)
+	if entry.value == nil {
+		entry.value = r.fitDecimal(n, scale)
 	}
 	return entry.value
+}
+
+func (r *jsonReader) fitDecimal(n int64, scale int) any {
+	d, err := types.NewDecimal(n, scale).FitExactly(*r.t)
+	if err != nil {
+		return nil
+	}
+	return d
 }

@@ -24,6 +24,7 @@ var (
 	errNewMember  = errors.New("a member that the sample lacks is left out")
 	errSameMember = errors.New("two members differ only in case, and one is left out")
 	errRounded    = errors.New("a number has more digits than DOUBLE holds, and is rounded")
+	errFraction   = errors.New("a time has digits below a millisecond, which only a STRING keeps")
 	errBinary     = errors.New("bytes that are not UTF-8 are replaced")
 )
 
@@ -36,6 +37,20 @@ func (g *Guess) report(mismatch error) {
 	if g != nil && mismatch != nil {
 		g.OnMismatch(mismatch)
 	}
+}
+
+// losesFraction reports whether the text of a time has digits below a millisecond that are not 0.
+func losesFraction(text string) bool {
+	const milliDigits = 3
+
+	point := strings.IndexAny(text, ".,")
+	if point < 0 {
+		return false
+	}
+
+	fraction := text[point+1:]
+	fraction = fraction[:len(fraction)-len(strings.TrimLeft(fraction, "0123456789"))]
+	return len(strings.TrimRight(fraction, "0")) > milliDigits
 }
 
 // exactDigits is how many digits survive in any DOUBLE.

@@ -79,6 +79,9 @@ type Spec struct {
 	// Strict makes a JSON number with a fraction unreadable as an integer. Inferred types need that, since a sample may have had none.
 	// It also lets a member in any case fill a field, whose name is only the first spelling in the sample.
 	Strict bool `json:"strict,omitempty"`
+	// FineTimes says that the sample had times with digits below a millisecond, which an inferred TIMESTAMP loses. The
+	// planner warns about that once, instead of the codec for each record.
+	FineTimes bool `json:"fineTimes,omitempty"`
 }
 
 // SameBytes reports whether two formats write the same rows alike.

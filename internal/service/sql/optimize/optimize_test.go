@@ -183,3 +183,21 @@ func TestAReadDecodesOnlyTheColumnsThatReachTheResult(t *testing.T) {
 		}
 	})
 }
+
+func TestAResultThatIsATableStaysOne(t *testing.T) {
+	f := newFixture(t, "ksql", rand.New(rand.NewPCG(1, 0)))
+	f.execute("CREATE TABLE latest (k INT PRIMARY KEY, a INT) WITH (KAFKA_TOPIC='latest', FORMAT='JSON', PARTITIONS=1)")
+
+	for sql, want := range map[string]bool{
+		"SELECT k, a FROM latest WHERE a > 1":                true,
+		"SELECT a, COUNT(*) FROM t0 GROUP BY a":              true,
+		"SELECT a, COUNT(*) FROM t0 GROUP BY a ORDER BY a":   true,
+		"SELECT k, a + 1 FROM latest WHERE k = 1 LIMIT 5":    true,
+		"SELECT a FROM t0 WHERE a IN (SELECT k FROM latest)": false,
+	} {
+		before, after := f.plan(sql).Root.Table, f.optimized(sql, func(string) int64 { return 1 }).Root.Table
+		if before != want || after != want {
+			t.Errorf("%s: Table is %t before and %t after, want %t", sql, before, after, want)
+		}
+	}
+}

@@ -3,12 +3,16 @@ package pgcatalog
 import (
 	"maps"
 	"slices"
+	"strings"
+
+	"github.com/klamm/klamm/internal/service/sql/syntax"
 )
 
 // The OIDs of the things that exist once. The definitions of the tables repeat them as defaults.
 const (
-	userOID   int64 = 10
-	schemaOID int64 = 2200
+	userOID    int64 = 10
+	schemaOID  int64 = 2200
+	catalogOID int64 = 11
 )
 
 // catalogTables returns the tables of pg_catalog that have rows.
@@ -34,7 +38,7 @@ func catalogTables() []*table {
 		ofAttribute: attributeRecord,
 	}, {
 		name: "pg_type", oid: 1247, isReserved: true,
-		definition: `oid oid, typname text, typnamespace oid 2200, typowner oid 10, typlen int, typbyval bool,
+		definition: `oid oid, typname text, typnamespace oid 11, typowner oid 10, typlen int, typbyval bool,
 			typtype text 'b', typcategory text, typispreferred bool false, typisdefined bool true, typdelim text,
 			typrelid oid 0, typelem oid 0, typarray oid 0, typinput text, typoutput text, typreceive text,
 			typsend text, typstorage text, typnotnull bool false, typbasetype oid 0, typtypmod int -1,
@@ -43,7 +47,7 @@ func catalogTables() []*table {
 	}, {
 		name: "pg_namespace", oid: 2615, isReserved: true,
 		definition: `oid oid 2200, nspname text 'public', nspowner oid 10, nspacl text[]`,
-		records:    func(*snapshot) []record { return []record{{}} },
+		records:    func(*snapshot) []record { return []record{{"oid": catalogOID, "nspname": catalogSchema}, {}} },
 	}, {
 		name: "pg_database", oid: 1262, isReserved: true,
 		definition: `oid oid 16384, datname text, datdba oid 10, encoding int 6, datlocprovider text 'c',
@@ -74,6 +78,10 @@ func catalogTables() []*table {
 		name:       "pg_settings",
 		definition: `name text, setting text, unit text, category text, short_desc text, context text, vartype text`,
 		records:    settingRecords,
+	}, {
+		name: "pg_get_keywords", isReserved: true, isFunction: true,
+		definition: `word text, catcode text, barelabel bool, catdesc text, baredesc text`,
+		records:    keywordRecords,
 	}}
 }
 
@@ -92,6 +100,19 @@ func attributeRecord(number int32, a attribute) record {
 func settingRecords(s *snapshot) (records []record) {
 	for _, name := range slices.Sorted(maps.Keys(s.Parameters)) {
 		records = append(records, record{"name": name, "setting": s.Parameters[name]})
+	}
+
+	return records
+}
+
+// keywordRecords lists the words of Klamm's own grammar.
+func keywordRecords(*snapshot) (records []record) {
+	for _, word := range syntax.Keywords() {
+		values := record{"word": strings.ToLower(word), "catcode": "U", "catdesc": "unreserved"}
+		if syntax.Spell(word) != word {
+			values["catcode"], values["catdesc"] = "R", "reserved"
+		}
+		records = append(records, values)
 	}
 
 	return records

@@ -51,7 +51,12 @@ func (s *snapshot) sessionFunctions() (list definitions) {
 	list.addConstant("CURRENT_USER SESSION_USER CURRENT_ROLE USER", "-> STRING", s.User)
 	list.addConstant("CURRENT_DATABASE CURRENT_CATALOG", "-> STRING", s.Database)
 	list.addConstant("CURRENT_SCHEMA", "-> STRING", Schema)
-	list.addConstant("CURRENT_SCHEMAS", "implicit BOOLEAN -> ARRAY<STRING>", []any{Schema})
+	list.add("CURRENT_SCHEMAS", "implicit BOOLEAN -> ARRAY<STRING>", func(args []any) (any, error) {
+		if args[0] == true {
+			return []any{catalogSchema, Schema}, nil
+		}
+		return []any{Schema}, nil
+	})
 	list.addConstant("PG_IS_IN_RECOVERY", "-> BOOLEAN", false)
 	list.addConstant("PG_MY_TEMP_SCHEMA", "-> BIGINT", int64(0))
 	list.addConstant("PG_IS_OTHER_TEMP_SCHEMA", "oid BIGINT -> BOOLEAN", false)

@@ -69,6 +69,8 @@ func (s *snapshot) oidOf(object types.Object, written string) (any, error) {
 		return s.classOID(schema, name)
 	case object == types.NamespaceObject && name == Schema:
 		return schemaOID, nil
+	case object == types.NamespaceObject && name == catalogSchema:
+		return catalogOID, nil
 	case object == types.RoleObject && name == s.User:
 		return userOID, nil
 	case object == types.TypeObject && typeByName(name) != nil:
@@ -115,6 +117,8 @@ func (s *snapshot) nameOf(object types.Object, oid int64) (string, error) {
 		return "-", nil
 	case object == types.NamespaceObject && oid == schemaOID:
 		return Schema, nil
+	case object == types.NamespaceObject && oid == catalogOID:
+		return catalogSchema, nil
 	case object == types.RoleObject && oid == userOID:
 		return quoteName(s.User), nil
 	case object == types.TypeObject && typeByOID(oid) != nil:

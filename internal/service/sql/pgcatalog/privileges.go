@@ -62,12 +62,7 @@ func (s *snapshot) hasTablePrivilege(object any, privilege string) (_ bool, err 
 		return false, err
 	}
 
-	name := r.exact
-	if known, _ := s.Session.Store.Current(); r.kind != "topic" && known.Sources[name] != nil {
-		name = known.Sources[name].Topic
-	}
-
-	topic, err := s.Session.Cluster.Topic(s.ctx, name)
+	topic, err := s.Session.Cluster.Topic(s.ctx, r.topic)
 	if errors.Is(err, engine.ErrForbidden) || errors.Is(err, engine.ErrNoTopic) {
 		return false, nil
 	}

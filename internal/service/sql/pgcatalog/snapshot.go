@@ -20,7 +20,7 @@ type relation struct {
 	oid int64
 	// name is what clients see, and exact is what the engine knows it by.
 	name, exact string
-	kind        string
+	kind, topic string
 
 	attributes  []attribute
 	isDescribed bool
@@ -78,7 +78,10 @@ func (s *snapshot) relations() ([]*relation, error) {
 				other.name = other.exact
 				byName[other.name] = other
 			}
-			byName[name] = &relation{name: name, exact: exact, kind: kind}
+			byName[name] = &relation{name: name, exact: exact, kind: kind, topic: exact}
+			if kind != "topic" {
+				byName[name].topic = row[1].(string)
+			}
 		}
 	}
 

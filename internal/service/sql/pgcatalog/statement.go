@@ -33,8 +33,7 @@ type Statement struct {
 // Parse returns nil unless a text is a pull query that reads the catalog or needs its functions. Such a query is in the
 // standard dialect, so in a session with the other one, functions alone count only if it reads no source.
 func Parse(ctx context.Context, session *engine.Session, text syntax.Text, tokens []syntax.Token) (*Statement, error) {
-	isQuery := slices.Contains([]string{"SELECT", "WITH", "VALUES", "("}, tokens[0].Word)
-	if !isQuery || !slices.ContainsFunc(tokens, isCatalogWord) {
+	if !syntax.BeginsQuery(tokens[0].Word) || !slices.ContainsFunc(tokens, isCatalogWord) {
 		return nil, nil
 	}
 	if err := budget.FromContext(ctx).Charge("the statement", syntax.ParseBytes(text)); err != nil {
@@ -93,6 +92,9 @@ func (s *Statement) findTables(known *snapshot, tokens []syntax.Token) (readsSou
 
 	walk(reflect.ValueOf(s.query), func(node any) {
 		from, isRelation := node.(*syntax.Relation)
+		if isRelation {
+			nameTableOfCall(from)
+		}
 		if !isRelation || from.Name.Value == "" || err != nil {
 			return
 		}
@@ -107,6 +109,19 @@ func (s *Statement) findTables(known *snapshot, tokens []syntax.Token) (readsSou
 	})
 
 	return readsSources, err
+}
+
+// nameTableOfCall replaces a call in FROM with the table that has the function's rows, if there is one.
+func nameTableOfCall(from *syntax.Relation) {
+	if len(from.Functions) != 1 || len(from.Functions[0].Args) > 0 || from.Ordinality {
+		return
+	}
+
+	name := from.Functions[0].Name
+	if t := tables()[catalogSchema+"."+name.Label()]; t != nil && t.isFunction {
+		from.Name, from.Functions = name, nil
+		from.Lateral = false
+	}
 }
 
 // tableFor returns the table of the catalog that a name means, or nil. A source hides one that is named without its

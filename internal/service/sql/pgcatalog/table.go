@@ -28,6 +28,8 @@ type table struct {
 	definition string
 	// isReserved says that drivers name it without its schema, so that no source may hide it.
 	isReserved bool
+	// isFunction says that queries call it, without arguments.
+	isFunction bool
 
 	records func(*snapshot) []record
 	// ofRelation gives the row for a relation. With ofAttribute, it gives what the rows for its columns have in common.

@@ -50,7 +50,7 @@ func TestCatalogIsQueriedLikeAnyRelation(t *testing.T) {
 		{"SELECT has_table_privilege('orders', 'select') AS a", "a [true]"},
 		{"SELECT has_table_privilege('orders', 'update') AS a", "a [false]"},
 		{"SELECT count(*) FROM orders, pg_catalog.pg_attribute WHERE attnum = id", "count [3] SELECT"},
-		{"SELECT (NULL::int = 1) IS NULL AS standard FROM pg_namespace", "standard [true] SELECT"},
+		{"SELECT (NULL::int = 1) IS NULL AS standard FROM pg_database", "standard [true] SELECT"},
 		{
 			`SELECT relname, attname FROM pg_attribute LEFT JOIN pg_class ON oid = attrelid AND relname = 'orders'
 				ORDER BY 2`,

@@ -81,8 +81,10 @@ func (c *conn) discard(verb string, what syntax.Token) (tag string) {
 func (c *conn) prepareInner(ctx context.Context, text syntax.Text, from, to int) (*statement, error) {
 	text.SQL = blank(text.SQL[:from]) + text.SQL[from:to]
 	// Checking the first word also keeps such statements from nesting.
-	verbs := []string{"SELECT", "WITH", "VALUES", "(", "PRINT", "SHOW", "LIST"}
-	if tokens := syntax.Tokens(text.SQL); len(tokens) == 0 || !slices.Contains(verbs, tokens[0].Word) {
+	givesRows := func(verb string) bool {
+		return syntax.BeginsQuery(verb) || slices.Contains([]string{"PRINT", "SHOW", "LIST"}, verb)
+	}
+	if tokens := syntax.Tokens(text.SQL); len(tokens) == 0 || !givesRows(tokens[0].Word) {
 		return nil, errorf(syntaxError, "COPY and DECLARE need a SELECT, PRINT or SHOW")
 	}
 	return c.prepare(ctx, text)

@@ -33,7 +33,7 @@ func (p *Planner) explode(r relation, l *selection) (_ relation, err error) {
 		}
 		err = cmp.Or(err, checkNesting(e))
 		explode.Exprs, r.Width = append(explode.Exprs, e), r.Width+1
-		return at(e, r.Width-1)
+		return e.At(r.Width - 1)
 	})
 	return r, err
 }
@@ -46,13 +46,6 @@ func checkNesting(call *check.Expr) error {
 	}
 
 	return nil
-}
-
-// at returns the expression for a column that has the value of e.
-func at(e *check.Expr, index int) *check.Expr {
-	column := check.ColumnAt(index, e.Type)
-	column.Source = e.Source
-	return column
 }
 
 // aggregate adds the step for GROUP BY and the aggregate functions of a selection, if it has any.
@@ -101,7 +94,7 @@ func (p *Planner) aggregate(r relation, s *syntax.Select, l *selection) (_ relat
 		step.Width++
 	}
 	for i, e := range op.GroupBy {
-		out.keys = append(out.keys, keyOf(at(e, i)))
+		out.keys = append(out.keys, keyOf(e.At(i)))
 	}
 	if s.Window != nil {
 		err = out.setWindow(*s.Window)
@@ -149,7 +142,7 @@ func (p *Planner) collectAggregates(step *Step, l *selection, width int) (err er
 	l.rewrite(func(e *check.Expr) *check.Expr {
 		p.Meter.Check()
 		if i := computed.Index(e); i >= 0 {
-			return at(e, i)
+			return e.At(i)
 		}
 		switch {
 		case e.Op == check.OpBound && len(e.Args) > 0 && e.Args[0].Op == check.OpConstant:
@@ -164,7 +157,7 @@ func (p *Planner) collectAggregates(step *Step, l *selection, width int) (err er
 		case e.Index < width:
 			err = cmp.Or(err, e.Errorf("%s has several values in a group; add it to GROUP BY, or use an aggregate such as LATEST_BY_OFFSET", e))
 		}
-		return at(e, len(op.GroupBy)+len(op.Calls)+e.Index-width)
+		return e.At(len(op.GroupBy) + len(op.Calls) + e.Index - width)
 	})
 	return err
 }

@@ -136,7 +136,8 @@ func (x *explainer) operator(s *Step, in, right labels) (text string, out labels
 	case *Top:
 		text = fmt.Sprint("TOP ", op.Count, suffix(op.Ties, " with ties"))
 		text += suffix(op.PartitionBy != nil, " by "+x.all(in, op.PartitionBy).String()) + x.sortKeys(in, op.OrderBy)
-		text += ", through an internal topic" + suffix(op.Window != nil, ", only final results")
+		text += suffix(!op.OfClosed, ", through an internal topic")
+		text += suffix(op.Window != nil || op.OfClosed, ", only final results")
 		return text, slices.Concat(in, labels{"ROW_NUMBER", "RANK"})
 	case *Unknown:
 		text = op.Name
@@ -194,6 +195,9 @@ func (x *explainer) aggregate(s *Aggregate, in, out labels) string {
 	}
 	if s.Final {
 		text += ", only final results"
+	}
+	if s.Route != nil && len(s.Route.Keys) == 0 {
+		text += ", in one task"
 	}
 	return text
 }

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/klamm/klamm/internal/service/sql/check"
@@ -30,6 +31,7 @@ func (p *Planner) groupKeys(r relation, s *syntax.Select, l *selection) (_ []*ch
 		positions[i] = keys.Index(key)
 	}
 
+	seen := map[string]bool{}
 	for _, written := range s.GroupingSets {
 		set := make([]int, len(written))
 		for i, index := range written {
@@ -37,7 +39,11 @@ func (p *Planner) groupKeys(r relation, s *syntax.Select, l *selection) (_ []*ch
 		}
 
 		slices.Sort(set)
-		sets = append(sets, slices.Compact(set))
+		set = slices.Compact(set)
+		if id := fmt.Sprint(set); !s.DistinctSets || !seen[id] {
+			seen[id] = true
+			sets = append(sets, set)
+		}
 	}
 
 	return keys.Exprs, sets, nil
@@ -93,7 +99,7 @@ func (p *Planner) explodeKeys(r relation, keys []*check.Expr, s *syntax.Select, 
 		if e.Op != check.OpExplode || calls.Index(e) < 0 {
 			return nil
 		}
-		return at(e, first+calls.Index(e))
+		return e.At(first + calls.Index(e))
 	}
 
 	l.rewrite(replace)

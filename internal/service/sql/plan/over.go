@@ -56,7 +56,7 @@ func (p *Planner) over(r relation, l *selection) (_ relation, err error) {
 		if e.Op != check.OpWindow {
 			return nil
 		}
-		return at(e, columns[calls.Index(e)])
+		return e.At(columns[calls.Index(e)])
 	})
 
 	return r, nil

@@ -68,6 +68,8 @@ type key struct {
 	equal, selectable []*check.Expr
 	// generated is the name that * gives it if it is no column of a source.
 	generated string
+	// advice says why a persistent query has to select it, or is empty.
+	advice string
 }
 
 func keyOf(e *check.Expr) key { return key{equal: []*check.Expr{e}, selectable: []*check.Expr{e}} }
@@ -212,6 +214,8 @@ func (p *Planner) warnf(format string, args ...any) {
 
 // warnAbout warns about what can make the results of a plan wrong later.
 func (p *Planner) warnAbout(plan *Plan) {
+	p.WarnAboutTimes(plan)
+
 	plan.Root.Walk(func(s *Step) {
 		if read, ok := s.Op.(*Read); ok && read.Source.Inferred && plan.Mode == Persistent {
 			p.warnf("the columns of %s come from a sample, and the query keeps them; it reports later records that do "+
@@ -222,6 +226,17 @@ func (p *Planner) warnAbout(plan *Plan) {
 		if takesRowsBack && slices.ContainsFunc(s.Exprs(), dependsOnMoment) {
 			p.warnf("a function such as RANDOM or UNIX_TIMESTAMP gives another value when a row of the table changes, " +
 				"so the old row cannot be taken back; compute the value in a table of its own first")
+		}
+	})
+}
+
+// WarnAboutTimes warns if a plan uses inferred times that lose digits. Call it for a pull query once that is optimized,
+// because it knows its columns only then.
+func (p *Planner) WarnAboutTimes(plan *Plan) {
+	plan.Root.Walk(func(s *Step) {
+		if read, ok := s.Op.(*Read); ok && read.Source.Value.FineTimes && read.usesTimestamps() {
+			p.warnf("%s has times with digits below a millisecond, which TIMESTAMP drops; to keep them, declare the "+
+				"column as STRING with CREATE STREAM", read.Source.Noun())
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/klamm/klamm/internal/service/sql/check"
@@ -28,7 +29,8 @@ func (p *Planner) project(r relation, l *selection, plan *Plan) (relation, error
 			continue
 		}
 		if len(selected) == 0 {
-			return r, (syntax.Pos{}).Errorf("the query must select its key %s, so that the result has a name for it", k.selectable[0])
+			reason := cmp.Or(k.advice, "so that the result has a name for it")
+			return r, (syntax.Pos{}).Errorf("the query must select its key %s, %s", k.selectable[0], reason)
 		}
 		if len(selected) > 1 {
 			return r, l.items[selected[1]].Errorf("the key %s is selected twice; to copy it into the value, use AS_VALUE", k.selectable[0])

@@ -180,7 +180,7 @@ func (p *Planner) joinWithSubqueries(
 			return leftSide.attach(e)
 		}
 		if e.Op == check.OpColumn && e.Index >= width {
-			return at(e, -1-(e.Index-width)) // until the width of the left side is known
+			return e.At(-1 - (e.Index - width)) // until the width of the left side is known
 		}
 		return nil
 	})
@@ -194,21 +194,21 @@ func (p *Planner) joinWithSubqueries(
 			err = e.Errorf("a subquery that uses both sides of an outer join is not supported in ON; " +
 				"move the condition into a LATERAL subquery")
 		}
-		return at(e, -1-e.Index)
+		return e.At(-1 - e.Index)
 	}
 	on = on.Rewrite(func(e *check.Expr) *check.Expr {
 		switch {
 		case e.Op == check.OpSubquery:
 			return Shift(rightSide.attach(e.Rewrite(toRight)), -leftSide.Width)
 		case e.Op == check.OpColumn && e.Index < 0:
-			return at(e, leftSide.Width-1-e.Index)
+			return e.At(leftSide.Width - 1 - e.Index)
 		}
 		return nil
 	})
 
 	exprs := left.columns()
 	for _, column := range right.columns() {
-		exprs = append(exprs, at(column, leftSide.Width+column.Index))
+		exprs = append(exprs, column.At(leftSide.Width+column.Index))
 	}
 
 	out.Step = joinStep(JoinKind(j.Kind), leftSide.Step, rightSide.Step, on, bindings)

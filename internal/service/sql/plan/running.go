@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"slices"
+
 	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 )
@@ -61,11 +63,33 @@ func checkRunningCalls(l *selection) (err error) {
 	}
 
 	l.rewrite(func(e *check.Expr) *check.Expr {
-		if e.Op == check.OpAggregate && (e.Find(check.OpFilter) != nil || e.Find(check.OpSortKey) != nil) {
-			err = onlyInPull(e.Source.Pos, "an aggregate function with FILTER or ORDER BY")
+		switch {
+		case e.Op != check.OpAggregate:
+		case e.Find(check.OpSortKey) != nil:
+			err = onlyInPull(e.Source.Pos, "an aggregate function with ORDER BY")
+		case e.Find(check.OpFilter) == nil:
+		case slices.Contains([]string{"COUNT", "SUM", "AVG", "MIN", "MAX"}, e.Name):
+			return withoutFilter(e)
+		default:
+			err = e.Errorf("in a query that keeps running, FILTER is only supported for COUNT, SUM, AVG, MIN and MAX; "+
+				"give %s the argument CASE WHEN condition THEN value END, or use WHERE", e.Name)
 		}
 		return nil
 	})
 
 	return err
+}
+
+// withoutFilter returns a call whose argument is NULL for the rows that its FILTER rejects. The function must skip NULL.
+func withoutFilter(e *check.Expr) *check.Expr {
+	call := aggregateCall(e)
+
+	value := check.Bool(true) // for COUNT(*)
+	if len(call.Expr.Args) > 0 {
+		value = call.Expr.Args[0]
+	}
+
+	choices := []*check.Expr{call.Filter, value, check.Literal(nil, value.Type)}
+	call.Expr.Args = []*check.Expr{{Op: check.OpCase, Type: value.Type, Args: choices, Source: value.Source}}
+	return call.Expr
 }

@@ -105,7 +105,9 @@ func (s *Source) Scope(qualifier string) check.Scope {
 		}
 	}
 	for _, c := range s.Columns {
-		scope = append(scope, check.Column{Qualifier: qualifier, Field: c.Field, Placeholder: s.Empty})
+		scope = append(scope, check.Column{
+			Qualifier: qualifier, Field: c.Field, Placeholder: s.Empty, IsSampled: s.Inferred && s.Value.Strict,
+		})
 	}
 	return scope
 }

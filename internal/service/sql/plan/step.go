@@ -6,6 +6,7 @@ import (
 
 	"github.com/klamm/klamm/internal/service/sql/check"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
+	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
 // Step applies an operator to the rows of its inputs.
@@ -86,6 +87,12 @@ type Read struct {
 
 func (*Read) exprs() []**check.Expr { return nil }
 
+func (r *Read) usesTimestamps() bool {
+	return slices.ContainsFunc(r.Used, func(i int) bool {
+		return i >= FirstColumn && r.Source.Columns[i-FirstColumn].Type.Has(types.KindTimestamp)
+	})
+}
+
 // Filter keeps the rows for which Condition is true. In a pull query, a Filter directly above a Read also limits the
 // records that are fetched.
 type Filter struct {
@@ -162,6 +169,14 @@ type Aggregate struct {
 	Final bool
 	// Repartition says that the rows of a group are in several partitions.
 	Repartition bool
+	// Route is nil if the whole key chooses the partition of the repartition topic.
+	Route *Route
+}
+
+// Route brings several groups to one task, so that a Top there sees them all.
+type Route struct {
+	// Keys has the indexes in GroupBy of the values that choose the partition. Without any, all groups have the same.
+	Keys []int `json:"keys,omitempty"`
 }
 
 func (a *Aggregate) exprs() []**check.Expr {

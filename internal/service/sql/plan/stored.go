@@ -38,6 +38,7 @@ type storedStep struct {
 	Star        bool            `json:"star,omitempty"`
 	Replaced    []*check.Expr   `json:"replaced,omitempty"`
 	Top         *Top            `json:"top,omitempty"`
+	Route       *Route          `json:"route,omitempty"`
 }
 
 // Unknown is an operator that a later version has stored. The catalog can hold its plan, but nothing can run it.
@@ -125,6 +126,7 @@ func storeOperator(op Operator) (storedStep, bool) {
 			Window:      op.Window,
 			Final:       op.Final,
 			Repartition: op.Repartition,
+			Route:       op.Route,
 		}, op.Sets == nil && !slices.ContainsFunc(op.Calls, needsAllRows)
 	case *Top:
 		return storedStep{Op: "TOP", Top: op}, true
@@ -174,6 +176,7 @@ func (s *storedStep) operator() Operator {
 			Window:      s.Window,
 			Final:       s.Final,
 			Repartition: s.Repartition,
+			Route:       s.Route,
 		}
 		for _, e := range s.Aggregates {
 			a.Calls = append(a.Calls, AggregateCall{Expr: e})

@@ -35,7 +35,7 @@ func (p *Planner) inner(s *syntax.Select) (relation, error) {
 	visible := make([]*check.Expr, list.visible)
 	for i, it := range list.items[:list.visible] {
 		p.Meter.Hold(descriptionCopies * (len(it.name) + it.Type.Size()))
-		visible[i] = at(it.Expr, i)
+		visible[i] = it.Expr.At(i)
 	}
 	if r.Width > list.visible {
 		r = r.compute(visible)
@@ -207,7 +207,7 @@ func (a *attacher) subquery(e, guard *check.Expr) *check.Expr {
 		a.mark(right.Step, a.guarded(e.Args[0], guard), e.Args[1:])
 	}
 
-	return at(e, a.Width-1)
+	return e.At(a.Width - 1)
 }
 
 // mark adds a MarkJoin. Its test may be nil.
@@ -216,7 +216,7 @@ func (a *attacher) mark(right *Step, test *check.Expr, bindings []*check.Expr) {
 	if test != nil {
 		test = test.Rewrite(func(e *check.Expr) *check.Expr {
 			if e.Op == check.OpResult {
-				return at(e, width+e.Index)
+				return e.At(width + e.Index)
 			}
 			return nil
 		})
@@ -244,7 +244,7 @@ func (a *attacher) collect(r relation, e *check.Expr) *Step {
 	r = r.then(&Aggregate{Calls: []AggregateCall{{Expr: call}}})
 	r.Width = 1 + windowBounds
 
-	array := at(call, 0)
+	array := call.At(0)
 	empty := check.Literal([]any{}, call.Type)
 	return r.compute([]*check.Expr{check.If(check.Predicate(syntax.IsNull, array), empty, array)}).Step
 }

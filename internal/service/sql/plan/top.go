@@ -30,6 +30,9 @@ type Top struct {
 	Window *syntax.Window `json:"window,omitempty"`
 	// Bounds has WindowStartKey or WindowEndKey at the index of each key in PartitionBy that is a bound of the Window.
 	Bounds map[int]int `json:"bounds,omitempty"`
+	// OfClosed says that the input is an Aggregate that gives all rows of a partition at once and in one task, when
+	// their window closes. Each result then comes once.
+	OfClosed bool `json:"ofClosed,omitempty"`
 }
 
 func (t *Top) exprs() []**check.Expr {
@@ -68,11 +71,11 @@ func (p *Planner) top(r relation, s *syntax.Select, l *selection) (_ relation, e
 		case !e.Args[1].Equal(first.Args[1]) || !e.Args[2].Equal(first.Args[2]):
 			err = onlyInPull(e.Source.Pos, "a second window in OVER")
 		case e.Name == string(RowNumber):
-			return at(e, number)
+			return e.At(number)
 		case e.Name != string(Rank) || op.OrderBy == nil:
 			err = onlyInPull(e.Source.Pos, "a window function other than ROW_NUMBER, or RANK with ORDER BY,")
 		}
-		return at(e, number+1)
+		return e.At(number + 1)
 	})
 	if err != nil {
 		return r, err
@@ -84,8 +87,12 @@ func (p *Planner) top(r relation, s *syntax.Select, l *selection) (_ relation, e
 		}
 	}
 
-	if s.Emit == syntax.EmitFinal && op.Window == nil && op.OrderBy != nil {
-		p.warnf("EMIT FINAL makes the groups final, but their ranking changes as they arrive; the last row of each key counts")
+	if groups, ok := r.Op.(*Aggregate); ok && groups.Final && op.OrderBy != nil {
+		op.follow(groups)
+	}
+	if s.Emit == syntax.EmitFinal && op.Window == nil && !op.OfClosed && op.OrderBy != nil {
+		p.warnf("EMIT FINAL makes the groups final, but their ranking changes as they arrive; the last row of each " +
+			"key counts; for a final ranking, add the WINDOWSTART of tumbling or hopping windows to PARTITION BY")
 	}
 
 	p.window = nil
@@ -93,6 +100,29 @@ func (p *Planner) top(r relation, s *syntax.Select, l *selection) (_ relation, e
 	step := &Step{Op: op, Inputs: []*Step{r.Step}, Width: r.Width + 2, Table: op.OrderBy != nil, Name: p.name("top")}
 
 	return relation{Step: step}, nil
+}
+
+// follow sets OfClosed if each partition is within one window of an aggregation, and routes the groups for that. Tasks
+// close their windows at different moments, so a ranking behind a topic could not tell when it is complete.
+func (t *Top) follow(groups *Aggregate) {
+	w := groups.Window
+	if w.Kind != syntax.Tumbling && w.Kind != syntax.Hopping {
+		return
+	}
+
+	isKey := func(column int) bool {
+		isColumn := func(e *check.Expr) bool { return e.Op == check.OpColumn && e.Index == column }
+		return slices.ContainsFunc(t.PartitionBy, isColumn)
+	}
+
+	// When the clocks change, two windows can have the same end.
+	start := len(groups.GroupBy) + len(groups.Calls)
+	t.OfClosed = isKey(start) || isKey(start+1) && w.Zone == ""
+
+	shared := slices.DeleteFunc(indexes(0, len(groups.GroupBy)), func(i int) bool { return !isKey(i) })
+	if t.OfClosed && len(shared) < len(groups.GroupBy) {
+		groups.Repartition, groups.Route = true, &Route{Keys: shared}
+	}
 }
 
 // setWindow sets Window and Bounds for a query with WINDOW and without groups.
@@ -194,9 +224,14 @@ func (p *Planner) boundTop(r relation, condition *check.Expr) (_ relation, rest 
 		r.keys = append(r.keys, keyOf(key))
 	}
 	if op.HasNumberInKey() {
-		key := check.ColumnAt(number, types.Of(types.KindBigInt))
-		key.Source.Text = "ROW_NUMBER() OVER (…)"
-		r.keys = append(r.keys, keyOf(key))
+		place := check.ColumnAt(number, types.Of(types.KindBigInt))
+		place.Source.Text = "ROW_NUMBER() OVER (…)"
+
+		key := keyOf(place)
+		if op.Ties {
+			key.advice = "because rows that tie have the same RANK; select both functions over the same window"
+		}
+		r.keys = append(r.keys, key)
 	}
 
 	return r, rest, nil

@@ -57,6 +57,9 @@ func (s *Sorter) Add(row types.Row) error {
 	return nil
 }
 
+// Cutoff returns nil, or a row after which no row is needed. The row never changes.
+func (s *Sorter) Cutoff() types.Row { return s.cutoff }
+
 // sort sorts the rows in memory, and drops the ones beyond top.
 func (s *Sorter) sort() {
 	slices.SortFunc(s.rows, func(a, b numberedRow) int {

@@ -103,7 +103,9 @@ func (p *parser) postfix() Expr {
 			e = p.castTo(first, e)
 		case p.Standard && p.accept("COLLATE"):
 			p.collation()
-		case p.Standard && p.tokens[p.at-1].upper == ")" && p.accept("."):
+		case p.tokens[p.at-1].upper == ")" && p.accept(".", "*"):
+			e = &Star{Node: p.node(first, e), Struct: e}
+		case p.tokens[p.at-1].upper == ")" && p.accept("."):
 			name := p.memberName("the name of a field")
 			e = &Field{Node: p.node(first, e), Struct: e, Name: name}
 		default:
@@ -276,7 +278,7 @@ func (p *parser) argument() Expr {
 	switch {
 	case p.ahead(1).upper == "=>":
 		params = []Name{variable()}
-	case first.upper == "(" && (p.ahead(2).upper == "," || p.ahead(2).upper == ")" && p.ahead(3).upper == "=>"):
+	case first.upper == "(" && p.ahead(p.closing(0)+1).upper == "=>":
 		p.next()
 		params = listUntil(p, ")", variable)
 	default:

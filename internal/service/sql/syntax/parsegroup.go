@@ -5,6 +5,10 @@ import "slices"
 // groupBy reads the items of GROUP BY, and writes out the grouping sets that they stand for.
 func (p *parser) groupBy(s *Select) {
 	pos := p.peek().pos
+	s.DistinctSets = p.accept("DISTINCT")
+	if p.Standard && !s.DistinctSets && p.accept("ALL") && p.isAtEndOfGroupBy() {
+		p.fail(pos, "GROUP BY ALL without expressions is not supported; list them, or their positions")
+	}
 
 	var plain []int // in every set
 	sets := [][]int{nil}
@@ -19,6 +23,11 @@ func (p *parser) groupBy(s *Select) {
 	if len(sets) > 1 || len(s.GroupBy) == 0 {
 		s.GroupingSets = p.product(pos, [][]int{plain}, sets)
 	}
+}
+
+func (p *parser) isAtEndOfGroupBy() bool {
+	t := p.peek()
+	return t.kind == endToken || t.upper == ")" || t.upper == "HAVING" || t.upper == "ORDER" || beginsClause(t.upper)
 }
 
 // groupingItem returns the sets of one item, whose expressions it adds to s.GroupBy.

@@ -2,6 +2,11 @@ package syntax
 
 import "github.com/klamm/klamm/internal/service/sql/types"
 
+// BeginsQuery reports whether a statement with a first word, in upper case, is a query.
+func BeginsQuery(word string) bool {
+	return word == "SELECT" || word == "WITH" || word == "VALUES" || word == "TABLE" || word == "("
+}
+
 // query reads a whole query: WITH, the SELECTs with their set operators, and the clauses that apply to the result.
 func (p *parser) query() *Select {
 	defer p.nestedQuery()()
@@ -83,7 +88,7 @@ func (p *parser) setOperations(operand func() *Select, operators ...string) *Sel
 	}
 }
 
-// operand reads a SELECT, VALUES or a query in parentheses.
+// operand reads a SELECT, VALUES, TABLE or a query in parentheses.
 func (p *parser) operand() *Select {
 	switch first := p.peek(); {
 	case first.upper == "(":
@@ -91,6 +96,11 @@ func (p *parser) operand() *Select {
 	case first.upper == "VALUES":
 		p.next()
 		return selectAll(Relation{Pos: first.pos, Values: list(p, p.valuesRow)})
+	case first.upper == "TABLE":
+		p.next()
+		r := Relation{Pos: p.peek().pos}
+		p.sourceName(&r)
+		return selectAll(r)
 	}
 
 	return p.selectClauses()
@@ -131,12 +141,21 @@ func (p *parser) resultClauses(s *Select) {
 	}
 
 	switch t := p.peek(); {
+	case p.hasLockAt(0):
+		p.fail(t.pos, "FOR UPDATE and FOR SHARE are not supported, because records never change and have no locks; "+
+			"remove the clause")
 	case t.upper == "EMIT" && s.Emit == "":
 		p.fail(t.pos, "EMIT is in the wrong place; put it before LIMIT")
 	case t.upper == "UNION" || t.upper == "INTERSECT" || t.upper == "EXCEPT":
 		p.fail(t.pos, "ORDER BY, EMIT and LIMIT cannot come before %s; move them to the end, or put their query in "+
 			"parentheses", t.upper)
 	}
+}
+
+// hasLockAt reports whether a clause such as FOR UPDATE begins n tokens ahead.
+func (p *parser) hasLockAt(n int) bool {
+	next := p.ahead(n + 1).upper
+	return p.ahead(n).upper == "FOR" && (next == "UPDATE" || next == "SHARE" || next == "NO" || next == "KEY")
 }
 
 // limit reads LIMIT or FETCH, and reports whether there was one.

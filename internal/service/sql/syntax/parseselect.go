@@ -1,6 +1,10 @@
 package syntax
 
-import "time"
+import (
+	"time"
+
+	"github.com/klamm/klamm/internal/service/sql/types"
+)
 
 // Limits on windows.
 const (
@@ -11,13 +15,23 @@ const (
 // selectClauses reads a SELECT up to the clauses that can also follow a UNION.
 func (p *parser) selectClauses() *Select {
 	s := &Select{Pos: p.peek().pos}
+	isInExists := p.at >= 2 && p.tokens[p.at-2].upper == "EXISTS" && p.tokens[p.at-1].upper == "("
 	p.expect("SELECT")
 	p.quantifier(s)
 	if t := p.peek(); t.upper == "TOP" && p.ahead(1).kind == numberToken {
 		p.fail(t.pos, "there is no TOP; put LIMIT %s at the end of the query", Shorten(p.ahead(1).text))
 	}
 
-	s.Items = list(p, p.item)
+	switch t := p.peek(); {
+	case t.upper != "FROM":
+		s.Items = list(p, p.item)
+	case isInExists:
+		s.Items = []Item{{Expr: p.literal(t, int32(1), types.KindInt)}}
+	default:
+		p.fail(t.pos, "SELECT without columns is only supported in EXISTS; select * or 1, and write a column named "+
+			"FROM in backticks")
+	}
+
 	if p.accept("FROM") {
 		s.From, s.Joins = p.from()
 	}
@@ -85,7 +99,9 @@ func (p *parser) hasAliasAt(n int) bool {
 
 	switch p.ahead(n).upper {
 	case "INTERSECT", "EXCEPT":
-		return next != "SELECT" && next != "VALUES" && next != "ALL" && next != "DISTINCT" && next != "("
+		return (!BeginsQuery(next) || next == "WITH") && next != "ALL" && next != "DISTINCT"
+	case "FOR":
+		return !p.hasLockAt(n)
 	case "FETCH":
 		return next != "FIRST" && next != "NEXT"
 	case "USING":

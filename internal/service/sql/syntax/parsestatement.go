@@ -8,7 +8,7 @@ import (
 func (p *parser) statement() Statement {
 	defer p.nested()()
 	first := p.peek()
-	if first.upper == "SELECT" || first.upper == "WITH" || first.upper == "VALUES" || first.upper == "(" {
+	if BeginsQuery(first.upper) {
 		return p.query()
 	}
 	verb := p.acceptOne("SELECT", "CREATE", "INSERT", "DROP", "ALTER", "SHOW", "LIST", "DESCRIBE", "EXPLAIN", "PRINT", "PAUSE", "RESUME",

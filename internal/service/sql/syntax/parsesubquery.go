@@ -31,6 +31,8 @@ func (p *parser) hasQueryAt(n int) bool {
 			return true
 		case "VALUES":
 			return p.ahead(n+2).upper == "("
+		case "TABLE": // in ksqlDB's dialect, it can be a source with an alias
+			return p.Standard && p.ahead(n+2).isName()
 		case "(":
 		default:
 			return false

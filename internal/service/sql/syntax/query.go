@@ -22,6 +22,8 @@ type Select struct {
 	GroupBy    []Expr
 	// GroupingSets has indexes in GroupBy. It is nil for a plain GROUP BY.
 	GroupingSets [][]int
+	// DistinctSets says that equal grouping sets count once.
+	DistinctSets bool
 	PartitionBy  []Expr
 	Having       Expr
 	Windows      []NamedWindow

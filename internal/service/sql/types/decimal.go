@@ -1,10 +1,12 @@
 package types
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
 	"math/big"
+	"math/bits"
 	"strconv"
 	"strings"
 
@@ -28,8 +30,23 @@ const (
 
 var errNotANumber = errors.New("the text is not a number")
 
+// NewDecimal returns unscaled × 10^-scale.
+func NewDecimal(unscaled int64, scale int) Decimal {
+	if bits.UintSize < 64 || unscaled <= 0 {
+		return Decimal{big.NewInt(unscaled), scale}
+	}
+
+	// big.NewInt allocates the number and its digits separately.
+	n := new(struct {
+		big.Int
+		digits [1]big.Word
+	})
+	n.digits[0] = big.Word(unscaled)
+	return Decimal{n.SetBits(n.digits[:]), scale}
+}
+
 // DecimalFromInt returns n with the scale 0.
-func DecimalFromInt(n int64) Decimal { return Decimal{Unscaled: big.NewInt(n)} }
+func DecimalFromInt(n int64) Decimal { return NewDecimal(n, 0) }
 
 // DecimalFromFloat returns the shortest decimal that reads as f.
 func DecimalFromFloat(f float64) (Decimal, error) {
@@ -86,6 +103,10 @@ func (d Decimal) Int() int64 {
 
 // Compare returns -1, 0 or 1.
 func (d Decimal) Compare(e Decimal) int {
+	if a, b, _, ok := alignSmall(d, e); ok {
+		return cmp.Compare(a, b)
+	}
+
 	a, b, _ := align(d, e)
 	return a.Cmp(b)
 }
@@ -95,12 +116,27 @@ func (d Decimal) Neg() Decimal { return Decimal{new(big.Int).Neg(d.Unscaled), d.
 
 // Add returns the sum, with the larger scale.
 func (d Decimal) Add(e Decimal) Decimal {
+	if a, b, scale, ok := alignSmall(d, e); ok {
+		return NewDecimal(a+b, scale)
+	}
+
 	a, b, scale := align(d, e)
 	return Decimal{new(big.Int).Add(a, b), scale}
 }
 
+// Sub returns the difference, with the larger scale.
+func (d Decimal) Sub(e Decimal) Decimal {
+	if a, b, scale, ok := alignSmall(d, e); ok {
+		return NewDecimal(a-b, scale)
+	}
+	return d.Add(e.Neg())
+}
+
 // Mul returns the product, with the sum of the scales.
 func (d Decimal) Mul(e Decimal) Decimal {
+	if d.Unscaled.BitLen()+e.Unscaled.BitLen() <= smallBits {
+		return NewDecimal(d.Unscaled.Int64()*e.Unscaled.Int64(), d.Scale+e.Scale)
+	}
 	return Decimal{new(big.Int).Mul(d.Unscaled, e.Unscaled), d.Scale + e.Scale}
 }
 
@@ -123,6 +159,9 @@ func (d Decimal) Round(scale int, mode Rounding) Decimal {
 	case scale == d.Scale:
 		return d
 	case scale > d.Scale:
+		if n, ok := d.smallAt(scale); ok {
+			return NewDecimal(n, scale)
+		}
 		return Decimal{new(big.Int).Mul(d.Unscaled, pow10(scale-d.Scale)), scale}
 	}
 	unit := pow10(d.Scale - scale)
@@ -178,6 +217,32 @@ func (d Decimal) digits() int {
 		digits++
 	}
 	return digits
+}
+
+// smallBits limits the numbers that are computed as int64, so that the sum of two fits too.
+const smallBits = 62
+
+// smallAt returns the unscaled number for a scale that is not lower than its own, if that has at most smallBits.
+func (d Decimal) smallAt(scale int) (n int64, ok bool) {
+	const bitsPerDigit = 4
+
+	if d.Unscaled.BitLen()+bitsPerDigit*(scale-d.Scale) > smallBits {
+		return 0, false
+	}
+
+	n = d.Unscaled.Int64()
+	for range scale - d.Scale {
+		n *= 10
+	}
+	return n, true
+}
+
+// alignSmall is align without allocations, for most numbers.
+func alignSmall(d, e Decimal) (a, b int64, scale int, ok bool) {
+	scale = max(d.Scale, e.Scale)
+	a, isSmall := d.smallAt(scale)
+	b, ok = e.smallAt(scale)
+	return a, b, scale, ok && isSmall
 }
 
 func align(d, e Decimal) (a, b *big.Int, scale int) {

@@ -49,11 +49,11 @@ func (t Timestamp) String() string { return GoTime(t).Format("2006-01-02T15:04:0
 
 // ParseTimestamp reads ISO 8601, with a T or a space before the time. Any parts at the end may be missing. The default zone is UTC.
 func ParseTimestamp(text string) (Timestamp, error) {
-	usual := time.RFC3339 // most text has one of two layouts, which need no allocation
+	usual := text // package time has a shortcut for this layout
 	if len(text) == len(time.DateOnly) {
-		usual = time.DateOnly
+		usual += "T00:00:00Z"
 	}
-	if t, err := time.Parse(usual, text); err == nil {
+	if t, err := time.Parse(time.RFC3339, usual); err == nil {
 		return Timestamp(t.UnixMilli()), nil
 	}
 

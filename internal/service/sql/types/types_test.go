@@ -86,3 +86,26 @@ func TestALargeMapKeepsTheLastValueOfEachKey(t *testing.T) {
 		t.Errorf("got %v", m)
 	}
 }
+
+// Small decimals are computed as int64, which must give what big numbers give.
+func TestDecimalsAgreeWithFractions(t *testing.T) {
+	const seed = 1
+	rng := rand.New(rand.NewPCG(seed, 0))
+
+	random := func() types.Decimal { return types.NewDecimal(int64(rng.Uint64())>>rng.IntN(64), rng.IntN(20)) }
+	exact := func(d types.Decimal) *big.Rat {
+		r, _ := new(big.Rat).SetString(d.String())
+		return r
+	}
+
+	for range 5000 {
+		a, b := random(), random()
+		x, y := exact(a), exact(b)
+
+		if exact(a.Add(b)).Cmp(new(big.Rat).Add(x, y)) != 0 || exact(a.Sub(b)).Cmp(new(big.Rat).Sub(x, y)) != 0 ||
+			exact(a.Mul(b)).Cmp(new(big.Rat).Mul(x, y)) != 0 || a.Compare(b) != x.Cmp(y) ||
+			exact(a.Round(a.Scale+b.Scale, types.Down)).Cmp(x) != 0 {
+			t.Fatalf("seed %d: %s and %s", seed, a, b)
+		}
+	}
+}

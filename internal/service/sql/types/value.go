@@ -94,7 +94,12 @@ func Compare(a, b any) int {
 			return cmp.Compare(a, b)
 		}
 		return compareNumbers(a, b)
-	case int32, float64, Decimal:
+	case float64:
+		if b, ok := b.(float64); ok {
+			return cmp.Compare(a, b)
+		}
+		return compareNumbers(a, b)
+	case int32, Decimal:
 		return compareNumbers(a, b)
 	case bool:
 		return compareBools(a, b.(bool))

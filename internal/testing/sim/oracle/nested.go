@@ -12,7 +12,9 @@ const rankSQL = "ORDER BY n DESC, total DESC"
 
 // nestedQueries returns the shapes of programs that are one statement with inner queries.
 func nestedQueries() []func(*generator) {
-	return []func(*generator){unionQuery, distinctQuery, topQuery, topOfWindowQuery, topOfGroupsQuery}
+	return []func(*generator){
+		unionQuery, distinctQuery, topQuery, topOfWindowQuery, topOfGroupsQuery, topOfRoutedGroupsQuery,
+	}
 }
 
 // highest returns the first records of each key.
@@ -118,7 +120,7 @@ func topOfWindowQuery(base *generator) {
 	g.finishWithJSONKeys("topOfWindow;", r, query)
 }
 
-// topOfGroupsQuery keeps the highest sum among the keys of each hopping window.
+// topOfGroupsQuery gives the highest sum among the keys of each hopping window, once the window has closed.
 func topOfGroupsQuery(base *generator) {
 	g, r := rankingGenerator(base)
 	g.timed = true
@@ -132,5 +134,24 @@ func topOfGroupsQuery(base *generator) {
 	r.records = highest(rekeyed(w.sums(r.records), startOf), 1)
 
 	g.finishWithJSONKeys("topOfGroups;", r, query)
-	g.isTable = true
+}
+
+// topOfRoutedGroupsQuery is topOfGroupsQuery with several rankings in each window, which different tasks compute.
+func topOfRoutedGroupsQuery(base *generator) {
+	g, r := rankingGenerator(base)
+	g.timed = true
+	w := window{size: 60_000, advance: 20_000}
+
+	query := fmt.Sprintf("WITH sums AS (SELECT %s AS r, WINDOWSTART AS s, %s FROM %s WINDOW %s GROUP BY k, %[1]s "+
+		"EMIT FINAL) SELECT r, s, n, total FROM (SELECT *, ROW_NUMBER() OVER (PARTITION BY r, s %[5]s) AS place "+
+		"FROM sums) WHERE place = 1", regroupSQL(5), sumsSQL, r.name, w.clause(r.grace), rankSQL)
+
+	withBothKeys := func(key string, value row) string { return regroup(5)(key, value) + " " + key }
+	partitionOf := func(key string, _ row) string {
+		route, rest, _ := strings.Cut(key, " ")
+		return fmt.Sprintf(`{"R":%q,"S":%s}`, route, rest[strings.Index(rest, "@")+1:strings.Index(rest, "/")])
+	}
+	r.records = highest(rekeyed(w.sums(rekeyed(r.records, withBothKeys)), partitionOf), 1)
+
+	g.finishWithJSONKeys("topOfRoutedGroups;", r, query)
 }

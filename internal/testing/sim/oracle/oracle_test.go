@@ -88,6 +88,7 @@ func TestFixedScenarios(t *testing.T) {
 		"query":                withShape(statelessQuery),
 		"topRows":              withShape(topQuery),
 		"topOfWindows":         withShape(topOfWindowQuery),
+		"topOfGroups":          withShape(topOfGroupsQuery),
 		"globalTable":          named("addGlobalPartitions"),
 		"lostInput":            named("deleteInput"),
 	} {
