@@ -40,7 +40,7 @@ func (r *run) remove(m *Machine) error {
 		r.revived.away <- struct{}{}
 		defer func() { <-r.revived.away }()
 	}
-	cl := r.load.client("operator")
+	cl := r.load.client("remover") // setDrain's client would restart the host of one with the same name
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
@@ -55,7 +55,7 @@ func (r *run) remove(m *Machine) error {
 	for {
 		topics, err := adm.ListTopicsWithInternal(ctx)
 		if ctx.Err() != nil {
-			return fmt.Errorf("its partitions stay: %w", ctx.Err())
+			return fmt.Errorf("its partitions stay: %s", r.load.inSync(context.Background(), cl))
 		}
 		var moves kadm.ListPartitionReassignmentsResponses
 		if err == nil {

@@ -43,6 +43,7 @@ func (r *run) tier() {
 func tierKeys(objectBytes int) []string {
 	return []string{
 		"remote.log.storage.system.enable=true",
+		"rsm.config.storage.root=unused", // the machines bring their own store
 		"remote.log.manager.task.interval.ms=1000",
 		"klamm.remote.upload.interval.ms=2000",
 		fmt.Sprint("klamm.remote.object.bytes=", objectBytes),
