@@ -3,6 +3,7 @@ package node
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/security/team"
 )
 
@@ -75,6 +76,9 @@ func (m *teamMetrics) ofTeam(s *teamState) (list []prometheus.Metric) {
 	var stored int64
 	for l, size := range s.sizes {
 		stored += size * l.copies
+		if tier := m.teams.image.Tier(metadata.PartitionID{Topic: l.topic, Index: l.index}); tier != nil {
+			stored += tier.Bytes
+		}
 	}
 	use("storage", float64(stored), float64(s.Storage))
 	use("partitions", float64(len(s.sizes)), float64(s.Partitions))
