@@ -73,6 +73,7 @@ crash:
 # Clusters under random faults in virtual time: `make sim SIMTIME=100h SEED=1`. It ends at the first failure, and says where the history is.
 # SIMFLAGS=-faults=oldCopy,absence chooses among the faults in internal/testing/sim/operator.go.
 # SIMFLAGS=-plain leaves out transactions, share groups and streams groups, and is three times as fast.
+# SIMFLAGS=-tiered gives every cluster a store that fails, instead of about one in three.
 .PHONY: sim
 SIMTIME ?= 10m
 sim:

@@ -650,7 +650,8 @@ func (f *fetch) write(r *rpc.Reply, p *fetchPart, endpoints []wire.FetchResponse
 			d.DivergingEpoch.Epoch, d.DivergingEpoch.EndOffset = res.DivergingEpoch, res.DivergingEnd
 		}
 	} else if p.err == nil && p.partition != nil { // not read by this request
-		d.HighWatermark, d.LastStableOffset, d.LogStartOffset = p.partition.HighWatermark(), p.partition.LastStable(), p.partition.Start()
+		d.HighWatermark, d.LastStableOffset = p.partition.HighWatermark(), p.partition.LastStable()
+		d.LogStartOffset = p.partition.Start()
 	}
 	d.PreferredReadReplica = p.nearest
 	switch {

@@ -100,7 +100,8 @@ func (p *Partition) readRemote(q *ReadQuery, b commitlog.Bounds, tier *metadata.
 
 	if m := p.remote().Manifest(p); m != nil && q.FetchedEpoch >= 0 {
 		if epoch, end, ok := m.EndOfEpoch(q.FetchedEpoch); ok && (epoch < q.FetchedEpoch || end < q.Offset) {
-			out.Diverging, out.DivergingEpoch, out.DivergingEnd = true, epoch, end
+			out.Diverging = true
+			out.DivergingEpoch, out.DivergingEnd = epoch, end
 			out.setOffsets(b, tier)
 			return nil
 		}

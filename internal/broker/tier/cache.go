@@ -219,9 +219,7 @@ func (c *cache) remove(it *item) {
 	}
 
 	c.size -= it.size
-	if !it.finished {
-		c.unread -= it.size
-	}
+	it.finishLocked()
 	it.free()
 }
 

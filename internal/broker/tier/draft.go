@@ -129,6 +129,15 @@ func (d *draft) put(ctx context.Context, key string, data []byte) error {
 	return err
 }
 
+// putDocument is put, and refuses what no reader would accept.
+func (d *draft) putDocument(ctx context.Context, key string, data []byte) error {
+	if len(data) > tiering.MaxDocumentBytes {
+		return fmt.Errorf("%s would have %d bytes, and may have %d; lower %s", key, len(data), tiering.MaxDocumentBytes,
+			keyObjectBytes)
+	}
+	return d.put(ctx, key, data)
+}
+
 // trim removes the extents that end at offset start or earlier.
 func (d *draft) trim(ctx context.Context, start int64) error {
 	if start <= d.Start {
@@ -203,7 +212,8 @@ func (d *draft) spill(ctx context.Context) error {
 func (d *draft) putPage(ctx context.Context, extents []tiering.Extent) (tiering.Extent, error) {
 	page := tiering.Summarize(extents)
 	page.Object = d.newKey(page.End) + tiering.PageExtension
-	return page, d.put(ctx, page.Object, tiering.Encode(&tiering.Page{Version: tiering.Version, Extents: extents}))
+	data := tiering.Encode(&tiering.Page{Version: tiering.Version, Extents: extents})
+	return page, d.putDocument(ctx, page.Object, data)
 }
 
 // commit writes the manifest, and has the controller accept it.
@@ -221,7 +231,7 @@ func (d *draft) commit(ctx context.Context, action controller.TierAction) error 
 		return errResigned
 	}
 	key := tiering.ManifestKey{Home: l.home, Partition: l.replica.Index(), Name: d.newName(d.End)}
-	if err := d.put(ctx, key.String(), tiering.Encode(&d.Manifest)); err != nil {
+	if err := d.putDocument(ctx, key.String(), tiering.Encode(&d.Manifest)); err != nil {
 		return err
 	}
 

@@ -16,6 +16,8 @@ const (
 	readBytes = 1 << 20
 	// smallFraction is the part of a full object below which the next upload replaces it by a longer one.
 	smallFraction = 8
+	// maxSeedBytes limits the producers' state in an index, which every consumer loads: about 15,000 producers.
+	maxSeedBytes = 1 << 20
 )
 
 // objectBytes returns the size of the partition's objects. Retention deletes whole ones, as it does segments.
@@ -164,7 +166,9 @@ func (l *leader) fill(b *builder, from, limit int64) error {
 		// If the marker is lost with the log's end, the transaction must not hide its producer's later records.
 		b.meta.Sealed = b.meta.Sealed || t.Marker >= b.extent.End
 	}
-	b.meta.Producers = log.SeedAt(b.extent.End)
+	if seed := log.SeedAt(b.extent.End); len(seed) <= maxSeedBytes {
+		b.meta.Producers = seed
+	}
 	return nil
 }
 
@@ -179,7 +183,7 @@ func (d *draft) putExtent(ctx context.Context, b *builder) error {
 	if err := d.put(ctx, extent.Object, b.data); err != nil {
 		return err
 	}
-	if err := d.put(ctx, extent.Meta, tiering.Encode(meta)); err != nil {
+	if err := d.putDocument(ctx, extent.Meta, tiering.Encode(meta)); err != nil {
 		return err
 	}
 

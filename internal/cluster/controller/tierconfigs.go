@@ -93,7 +93,8 @@ func checkTieredConfigs(img *metadata.Image, env *Env, name string, values map[s
 		return code.Errorf(code.InvalidConfig, "The internal topic '%s' cannot be tiered; leave %s out.", name, tiering.KeyEnable)
 	case slices.Contains(config.SplitList(policy), "compact"):
 		return code.Errorf(code.InvalidConfig,
-			"Topic '%s' cannot be both compacted and tiered; set cleanup.policy=delete, or leave %s out.", name, tiering.KeyEnable)
+			"Topic '%s' cannot be both compacted and tiered; set cleanup.policy=delete, or leave %s out.", name,
+			tiering.KeyEnable)
 	}
 
 	const sameAsTotal = -2
@@ -106,7 +107,8 @@ func checkTieredConfigs(img *metadata.Image, env *Env, name string, values map[s
 				key, local, total)
 		case tiering.IsTrue(values[tiering.KeyCopyDisable]):
 			return code.Errorf(code.InvalidConfig,
-				"With %s=true, new records stay on the disks as long as %s says; set local.%[2]s=-2.", tiering.KeyCopyDisable, key)
+				"With %s=true, new records stay on the disks as long as %s says; set local.%[2]s=-2.",
+				tiering.KeyCopyDisable, key)
 		}
 	}
 	return nil

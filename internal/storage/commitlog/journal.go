@@ -465,7 +465,8 @@ func appendProducers(b []byte, list []producer) []byte {
 	b = binary.AppendUvarint(b, uint64(len(list)))
 	for i := range list {
 		p := &list[i]
-		for _, v := range [...]int64{p.id, int64(p.epoch), p.first, p.lastTime, p.appended, p.txnStart, p.lastMarker, int64(p.coordinator)} {
+		for _, v := range [...]int64{p.id, int64(p.epoch), p.first, p.lastTime, p.appended, p.txnStart, p.lastMarker,
+			int64(p.coordinator)} {
 			b = binary.AppendVarint(b, v)
 		}
 		b = append(b, p.n)
@@ -547,8 +548,16 @@ func (r *unitReader) count(size int64) int64 {
 // producers reads what appendProducers has written.
 func (r *unitReader) producers() (list []producer) {
 	for range r.count(9) {
-		p := producer{id: r.int(), epoch: int16(r.within(math.MinInt16, math.MaxInt16)), first: r.int(), lastTime: r.int(), appended: r.int(),
-			txnStart: r.int(), lastMarker: r.int(), coordinator: int32(r.within(math.MinInt32, math.MaxInt32))}
+		p := producer{
+			id:          r.int(),
+			epoch:       int16(r.within(math.MinInt16, math.MaxInt16)),
+			first:       r.int(),
+			lastTime:    r.int(),
+			appended:    r.int(),
+			txnStart:    r.int(),
+			lastMarker:  r.int(),
+			coordinator: int32(r.within(math.MinInt32, math.MaxInt32)),
+		}
 		n := r.bytes(1)
 		if r.bad || n[0] > rememberedBatches {
 			r.bad, r.b = true, nil

@@ -56,12 +56,13 @@ type Lender interface {
 
 // Borrow fills an empty slice from batches in memory, as Log.Read does from a log. The slice releases lender.
 func (s *Slice) Borrow(lender Lender, batches []byte, offset, limit int64, max int, minOne bool) {
-	s.lender = lender
-	s.b, s.first, s.next = cut(batches, offset, limit, max, minOne)
-	s.n = len(s.b)
-	if s.n == 0 {
-		s.first = offset
+	b, first, next := cut(batches, offset, limit, max, minOne)
+	if len(b) == 0 {
+		*s = Slice{first: offset, next: next}
+		lender.Release()
+		return
 	}
+	*s = Slice{b: b, n: len(b), first: first, next: next, lender: lender}
 }
 
 // Continues reports whether the log is a continuation of records that end at offset end, the last of them in that leader

@@ -76,14 +76,16 @@ func (s *Store) do(ctx context.Context, machine string, writes bool, request fun
 	}
 
 	s.mu.Lock()
-	t, latency, delay := s.trouble, time.Duration(1+s.dice.IntN(20))*time.Millisecond, s.dice.Int64N(int64(10*time.Second))
+	t := s.trouble
+	latency := time.Duration(1+s.dice.IntN(20)) * time.Millisecond
+	delay := time.Duration(s.dice.Int64N(int64(10 * time.Second)))
 	if t.machine != "" && t.machine != machine || s.dice.Float64() >= t.chance {
 		t.kind = ""
 	}
 	s.mu.Unlock()
 
 	if t.kind == dawdles {
-		latency += time.Duration(delay / 4)
+		latency += delay / 4
 	}
 	if !backoff.Sleep(ctx, latency) {
 		return ctx.Err()
@@ -104,7 +106,7 @@ func (s *Store) do(ctx context.Context, machine string, writes bool, request fun
 
 	if writes {
 		s.late.Go(func() {
-			time.Sleep(time.Duration(delay))
+			time.Sleep(delay)
 			_ = run()
 		})
 	}

@@ -107,3 +107,28 @@ func TestADelayTopicGivesNoRightToItsTarget(t *testing.T) {
 		return result.Topic == "later" && (result.Err == nil || errors.Is(result.Err, kerr.TopicAlreadyExists))
 	})
 }
+
+// The rights to another cluster's topics are unknown here, so only administrators may read or delete its objects.
+func TestRestoringFromTheStoreNeedsTheRightToAlterTheCluster(t *testing.T) {
+	t.Parallel()
+	c, as := mutualTLS(t, "authorizer.class.name="+acl.StandardAuthorizer,
+		"super.users=User:node1;User:node2;User:node3;User:admin")
+	ctx, cancel := context.WithTimeout(t.Context(), testcluster.Patience)
+	defer cancel()
+
+	admin, alice := kadm.NewClient(c.Client(t, as("admin"))), kadm.NewClient(c.Client(t, as("alice")))
+	rule := kadm.NewACLs().Topics("mine").Allow("User:alice").AllowHosts("*").Operations(kadm.OpAll)
+	create(t, ctx, admin, rule.ResourcePatternType(kadm.ACLPatternLiteral))
+
+	from := map[string]*string{"klamm.remote.restore.from": new("c/AQAAAAAAAAAAAAAAAAAAAA")}
+	c.Until(t, "only the right to the cluster is missing for a restore", func(context.Context) bool {
+		result, _ := alice.CreateTopic(ctx, 1, 3, from, "mine")
+		return errors.Is(result.Err, kerr.ClusterAuthorizationFailed)
+	})
+
+	takeOver := []kadm.AlterConfig{{Name: "klamm.remote.restore.take.over", Value: new("TRUE")}}
+	c.Until(t, "only the right to the cluster is missing for taking over", func(context.Context) bool {
+		results, err := alice.AlterTopicConfigs(ctx, takeOver, "mine")
+		return err == nil && errors.Is(results[0].Err, kerr.ClusterAuthorizationFailed)
+	})
+}

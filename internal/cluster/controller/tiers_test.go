@@ -1,0 +1,136 @@
+package controller
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/security/team"
+)
+
+// tieredCluster has the topic pay.events, with one partition that broker 1 leads in epoch 3.
+type tieredCluster struct {
+	*cluster
+	id metadata.PartitionID
+}
+
+func newTieredCluster(t *testing.T) tieredCluster {
+	c := tieredCluster{cluster: newCluster(t, 1), id: metadata.PartitionID{Topic: wire.UUID{7}}}
+	for id := range int32(2) {
+		c.register(id+1, 1, -1, true, "")
+	}
+
+	both := []int32{1, 2}
+	c.apply([]metadata.Record{
+		&wire.TopicRecord{Name: "pay.events", TopicId: c.id.Topic},
+		&wire.PartitionRecord{TopicId: c.id.Topic, Replicas: both, Isr: both, Leader: 1, LeaderEpoch: 3},
+		&wire.ConfigRecord{ResourceType: metadata.TopicResource, ResourceName: "pay.events", Name: tiering.KeyEnable, Value: new("true")},
+	})
+	return c
+}
+
+// alter sends a request of the leader, after change has had its say. The entry's sequence counts from the current one.
+func (c tieredCluster) alter(action TierAction, entry metadata.Tier, change func(*wire.AlterTierRequest)) code.Error {
+	q := &wire.AlterTierRequest{BrokerId: 1, BrokerEpoch: c.img.Broker(1).Epoch, LeaderEpoch: 3, Action: action, Previous: -1}
+	if old := c.img.Tier(c.id); old != nil {
+		q.Previous = old.Sequence
+	}
+	entry.TopicId, entry.Sequence = c.id.Topic, q.Previous+entry.Sequence
+	q.Entry = entry.Encode()
+	if change != nil {
+		change(q)
+	}
+
+	c.step()
+	recs, _, err := alterTier(q)(c.img, c.env)
+	c.apply(recs)
+	return code.Of(err)
+}
+
+func TestOnlyTheCurrentLeaderCommitsOnTopOfTheCurrentManifest(t *testing.T) {
+	c := newTieredCluster(t)
+	c.alter(TierTrim, metadata.Tier{Start: 5}, nil)
+	c.alter(TierCommit, metadata.Tier{Start: 5, End: 50, Sequence: 1, Manifest: "first"}, nil)
+	before := c.img.Tier(c.id)
+
+	next := metadata.Tier{Start: 5, End: 60, Sequence: 1, Manifest: "second"}
+	for what, change := range map[string]func(*wire.AlterTierRequest){
+		"an older leader epoch":   func(q *wire.AlterTierRequest) { q.LeaderEpoch-- },
+		"an older registration":   func(q *wire.AlterTierRequest) { q.BrokerEpoch-- },
+		"an older manifest":       func(q *wire.AlterTierRequest) { q.Previous-- },
+		"a follower":              func(q *wire.AlterTierRequest) { q.BrokerId, q.BrokerEpoch = 2, c.img.Broker(2).Epoch },
+		"an unknown action":       func(q *wire.AlterTierRequest) { q.Action = 9 },
+		"removing a needed entry": func(q *wire.AlterTierRequest) { q.Action = TierRemove },
+		"a malformed entry":       func(q *wire.AlterTierRequest) { q.Entry = q.Entry[:20] },
+	} {
+		if c.alter(TierCommit, next, change) == code.None || c.img.Tier(c.id) != before {
+			t.Errorf("%s is accepted", what)
+		}
+	}
+	if c.alter(TierCommit, metadata.Tier{Start: 5, End: 40, Sequence: 1}, nil) == code.None {
+		t.Error("the end has moved back")
+	}
+
+	// A trim overtakes an upload.
+	c.alter(TierTrim, metadata.Tier{Start: 70}, nil)
+	if err := c.alter(TierCommit, next, nil); err != code.None {
+		t.Fatal(err)
+	}
+	if got := c.img.Tier(c.id); got.Start != 70 || got.End != 70 || got.Manifest != "second" {
+		t.Errorf("the entry is %+v", got)
+	}
+}
+
+func TestAnAdoptionRaisesLeaderEpochsAndProducerIDs(t *testing.T) {
+	c := newTieredCluster(t)
+	c.alter(TierAdopt, metadata.Tier{End: 50, Sequence: 1, Inherited: []string{"c/t"}}, func(q *wire.AlterTierRequest) {
+		q.AboveEpoch, q.NextProducerId = 40, 5001
+	})
+
+	if p := c.img.Topic("pay.events").Partitions[0]; p.Leader != 1 || p.LeaderEpoch != 41 || c.img.NextProducerID() != 5001 {
+		t.Errorf("broker %d leads in epoch %d, and producer ids continue at %d", p.Leader, p.LeaderEpoch, c.img.NextProducerID())
+	}
+
+	var records []metadata.Record
+	c.img.Snapshot(func(r metadata.Record) { records = append(records, metadata.CloneRecord(r)) })
+	loaded, _, err := metadata.New("cluster").Apply(records, 1, 1)
+	if err != nil || loaded.Tier(c.id) == nil || !reflect.DeepEqual(loaded.Tier(c.id), c.img.Tier(c.id)) {
+		t.Errorf("a snapshot brings %+v back as %+v: %v", c.img.Tier(c.id), loaded.Tier(c.id), err)
+	}
+}
+
+func TestTheFeatureStaysUntilTheLastObjectsAreDeleted(t *testing.T) {
+	c := newTieredCluster(t)
+	c.alter(TierTrim, metadata.Tier{}, nil)
+	lower := func() bool {
+		update := wire.UpdateFeaturesRequestFeatureUpdateKey{Feature: tiering.Feature, UpgradeType: safeDowngrade}
+		c.ask(&wire.UpdateFeaturesRequest{FeatureUpdates: []wire.UpdateFeaturesRequestFeatureUpdateKey{update}})
+		return c.img.Feature(tiering.Feature) == 0
+	}
+
+	for _, next := range []metadata.Record{metadata.KeepDeleted(c.id.Topic, metadata.Deletion{}), metadata.ForgetDeleted(c.id.Topic)} {
+		if c.alter(TierRemove, metadata.Tier{}, nil) == code.None || lower() {
+			t.Fatalf("the entry or the feature has gone before %T", next)
+		}
+		c.apply([]metadata.Record{next})
+	}
+	if lower() || c.alter(TierRemove, metadata.Tier{}, nil) != code.None || !lower() {
+		t.Error("the feature has to stay exactly as long as the entry")
+	}
+}
+
+func TestATeamsStorageCountsUploadedBytesOnce(t *testing.T) {
+	c := newTieredCluster(t)
+	c.alter(TierCommit, metadata.Tier{End: 50, Bytes: 1000, Sequence: 1}, nil)
+	c.apply([]metadata.Record{&wire.ClientQuotaRecord{Entity: team.Entity("pay"), KeyField: team.KeyVersion, Value: 1}})
+
+	size := wire.ReportTeamsRequestSize{TopicId: c.id.Topic, Bytes: 30}
+	report := wire.ReportTeamsRequestTeam{Name: "pay", Sizes: []wire.ReportTeamsRequestSize{size}}
+	a := c.ask(&wire.ReportTeamsRequest{BrokerId: 1, Teams: []wire.ReportTeamsRequestTeam{report}}).(*wire.ReportTeamsResponse)
+	if len(a.Teams) != 1 || a.Teams[0].Stored != 1060 {
+		t.Errorf("two replicas of 30 bytes and 1000 in the store count as %+v", a.Teams)
+	}
+}
