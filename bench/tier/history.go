@@ -1,0 +1,208 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/klamm/klamm/bench/internal/usage"
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/tiers"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+	"github.com/klamm/klamm/internal/storage/objectstore"
+)
+
+const (
+	historyTopic = "history"
+	// localBytes is the topic's local retention, and the size of its segments.
+	localBytes = 64 << 20
+	// tailRecords are measured for each p99.
+	tailRecords = 1500
+)
+
+// measureHistory fills one partition, and measures the start of its node, cold reads, and a move.
+func (b *bench) measureHistory(ctx context.Context) error {
+	properties := append(slices.Clone(b.store.properties),
+		"remote.log.manager.task.interval.ms=1000", "log.retention.check.interval.ms=1000",
+		"klamm.balancer.enable=false")
+	n := b.newNode(1, *klamm, properties...)
+	defer n.remove()
+	if err := errors.Join(b.store.clear(ctx), n.start(ctx)); err != nil {
+		return err
+	}
+	err := n.createTopic(ctx, historyTopic, "remote.storage.enable=true",
+		fmt.Sprint("segment.bytes=", localBytes), fmt.Sprint("local.retention.bytes=", localBytes))
+	if err != nil {
+		return err
+	}
+
+	state, err := measureStarts(ctx, n)
+	if err != nil {
+		return err
+	}
+	if err := b.measureColdReads(ctx, n, state); err != nil {
+		return err
+	}
+
+	target := b.newNode(2, *klamm, properties...)
+	defer target.remove()
+	return measureMove(ctx, n, target)
+}
+
+// measureStarts fills the partition to a tenth and then in full, and restarts the node at both sizes.
+func measureStarts(ctx context.Context, n *node) (state tiers.Partition, err error) {
+	var ready, memory [2]samples
+	var remote [2]int64
+	for i, total := range []int64{*history << 20 / 10, *history << 20} {
+		if err := produce(ctx, n, historyTopic, total-state.End*recordBytes, nil); err != nil {
+			return state, err
+		}
+		state, err = n.awaitTier(ctx, historyTopic, func(p tiers.Partition) bool {
+			return p.PendingBytes < objectBytes && p.LocalBytes < 2*localBytes
+		})
+		if err != nil {
+			return state, err
+		}
+		remote[i] = state.RemoteBytes
+
+		for range 2**rounds - 1 {
+			n.stop()
+			syscall.Sync()
+			if err := n.start(ctx); err != nil {
+				return state, err
+			}
+			client.Sleep(ctx, time.Second) // so that what a leader does first is counted
+			_, anonymous, err := usage.Memory(n.pid())
+			if err != nil {
+				return state, err
+			}
+			ready[i].add(n.readyIn.Seconds() * 1000)
+			memory[i].add(float64(anonymous) / 1e6)
+		}
+	}
+
+	little, much := fmt.Sprintf("%d MB", remote[0]/1e6), fmt.Sprintf("%d MB in the store", remote[1]/1e6)
+	row("start with "+much, "%.0f ms", ready[1], little, ready[0], "about 1")
+	row("anonymous memory with "+much, "%.1f MB", memory[1], little, memory[0], "about 1")
+	return state, nil
+}
+
+// measureColdReads reads what only the store has. That is many times the broker's cache, so each pass is cold.
+func (b *bench) measureColdReads(ctx context.Context, n *node, state tiers.Partition) error {
+	reader, err := n.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer reader.Close()
+	if err := n.createTopic(ctx, "tail"); err != nil {
+		return err
+	}
+
+	sides := []func(context.Context) (int64, error){
+		func(ctx context.Context) (int64, error) { return consume(ctx, reader, historyTopic, state.LocalStart) },
+		b.getRanges,
+	}
+	var rates, p99s [2]samples
+	var atRest samples
+	for range *rounds {
+		p99, err := tailLatency(ctx, n, "tail", tailRecords, nil)
+		if err != nil {
+			return err
+		}
+		atRest.add(p99)
+
+		for i, read := range sides {
+			began := time.Now()
+			bytes, err := read(ctx)
+			if err != nil {
+				return err
+			}
+			rates[i].add(rate(bytes, time.Since(began)))
+
+			p99, err := tailLatency(ctx, n, "tail", tailRecords, func(ctx context.Context) error {
+				_, err := read(ctx)
+				return err
+			})
+			if err != nil {
+				return err
+			}
+			p99s[i].add(p99)
+		}
+	}
+
+	const measure = "p99 of a tail consumer during a cold read"
+	row("cold read", "%.0f MB/s", rates[0], "plain ranged GETs", rates[1], "at least 0.8")
+	row(measure, "%.1f ms", p99s[0], "at rest", atRest, "below 2")
+	row(measure, "%.1f ms", p99s[0], "during plain ranged GETs", p99s[1], "")
+	return nil
+}
+
+// getRanges reads all records in the store, one range after the other.
+func (b *bench) getRanges(ctx context.Context) (bytes int64, err error) {
+	buffer := make([]byte, rangeBytes)
+	err = b.store.List(ctx, "", func(o objectstore.Object) error {
+		if !strings.HasSuffix(o.Key, tiering.LogExtension) {
+			return nil
+		}
+		for position := int64(0); position < o.Size; position += rangeBytes {
+			into := buffer[:min(rangeBytes, o.Size-position)]
+			if err := b.store.GetRange(ctx, o.Key, position, into); err != nil {
+				return err
+			}
+			bytes += int64(len(into))
+		}
+		return nil
+	})
+	return bytes, err
+}
+
+// measureMove moves the partition to a new node, and counts all that this node has read meanwhile.
+func measureMove(ctx context.Context, from, to *node) error {
+	state, err := from.awaitTier(ctx, historyTopic, func(tiers.Partition) bool { return true })
+	if err := errors.Join(err, to.start(ctx)); err != nil {
+		return err
+	}
+	before, err := bytesRead(to.pid())
+	if err != nil {
+		return err
+	}
+
+	began := time.Now()
+	var move kadm.AlterPartitionAssignmentsReq
+	move.Assign(historyTopic, 0, []int32{int32(to.id)})
+	answers, err := from.client.Admin.AlterPartitionAssignments(ctx, move)
+	if err := errors.Join(err, answers.Error()); err != nil {
+		return err
+	}
+	_, err = to.awaitTier(ctx, historyTopic, func(p tiers.Partition) bool {
+		return p.Leader == int32(to.id) && p.End == state.End
+	})
+	after, readErr := bytesRead(to.pid())
+	if err := errors.Join(err, readErr); err != nil {
+		return err
+	}
+
+	measure := fmt.Sprintf("bytes copied to move %d MB, in %.1f s", state.End*recordBytes/1e6,
+		time.Since(began).Seconds())
+	copied, local := samples{float64(after-before) / 1e6}, samples{float64(state.LocalBytes) / 1e6}
+	row(measure, "%.1f MB", copied, "its local tail", local, "at most 1.1")
+	return nil
+}
+
+// bytesRead returns what a process has read from sockets and files.
+func bytesRead(pid int) (bytes int64, err error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+	if err == nil {
+		_, err = fmt.Sscanf(string(text), "rchar: %d", &bytes)
+	}
+	return bytes, err
+}
