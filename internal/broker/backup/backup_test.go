@@ -130,7 +130,8 @@ func topic(name string, id byte) []metadata.Record {
 	return []metadata.Record{
 		&wire.TopicRecord{Name: name, TopicId: wire.UUID{id}},
 		&wire.PartitionRecord{TopicId: wire.UUID{id}, Replicas: []int32{1}, Isr: []int32{1}, Leader: 1},
-		&wire.ConfigRecord{ResourceType: metadata.TopicResource, ResourceName: name, Name: tiering.KeyEnable, Value: new("true")},
+		&wire.ConfigRecord{ResourceType: metadata.TopicResource, ResourceName: name, Name: tiering.KeyEnable,
+			Value: new("true")},
 	}
 }
 
@@ -198,13 +199,15 @@ func TestAnOutageIsReportedUntilItEnds(t *testing.T) {
 
 		nextRound()
 		r := b.Report(t.Context(), tiering.ReportQuery{})
-		if r.Snapshots == nil || !r.Snapshots.Since.Equal(began) || len(r.Checks) != 1 || !r.Checks[0].Since.Equal(began) {
+		if r.Snapshots == nil || !r.Snapshots.Since.Equal(began) || len(r.Checks) != 1 ||
+			!r.Checks[0].Since.Equal(began) {
 			t.Errorf("during the outage: %+v", r)
 		}
 
 		store.down.Store(false)
 		nextRound()
-		if r := b.Report(t.Context(), tiering.ReportQuery{}); r.Snapshots != nil || r.Checks != nil || b.topics("c") != "t/1" {
+		if r := b.Report(t.Context(), tiering.ReportQuery{}); r.Snapshots != nil || r.Checks != nil ||
+			b.topics("c") != "t/1" {
 			t.Errorf("after the outage: %+v", r)
 		}
 	})
@@ -307,10 +310,12 @@ func TestSecretsStayOutOfSnapshotsAndSaltedKeysOutOfCatalogs(t *testing.T) {
 		)...)
 
 		stored, err := store.Get(t.Context(), keysBelow(t, store, generationsOf("c"))[0], 1<<20)
-		if err != nil || bytes.Contains(stored, []byte("hunter2")) || !bytes.Contains(stored, []byte(`"log.retention.ms":"-1"`)) {
+		if err != nil || bytes.Contains(stored, []byte("hunter2")) ||
+			!bytes.Contains(stored, []byte(`"log.retention.ms":"-1"`)) {
 			t.Errorf("the store has %s (%v)", stored, err)
 		}
-		if users := b.catalog(tiering.CatalogQuery{Cluster: "c"}).Contents.Users; len(users) != 1 || users[0].Keys != nil {
+		if users := b.catalog(tiering.CatalogQuery{Cluster: "c"}).Contents.Users; len(users) != 1 ||
+			users[0].Keys != nil {
 			t.Errorf("clients learn %+v", users)
 		}
 		if direct, err := Users(t.Context(), store, "c"); err != nil || len(direct.Contents.Users[0].Keys) != 1 {

@@ -251,5 +251,6 @@ func isElement(name string) bool {
 
 // isCoordinators reports whether a topic belongs to a coordinator, which creates it itself.
 func isCoordinators(topic string) bool {
-	return topic == coordinator.OffsetsTopic || topic == coordinator.TransactionsTopic || topic == coordinator.SharesTopic
+	return topic == coordinator.OffsetsTopic || topic == coordinator.TransactionsTopic ||
+		topic == coordinator.SharesTopic
 }

@@ -58,7 +58,8 @@ func ShareGroups(shares *coordinator.Shares) Coordinator {
 			if topic == nil && heirs == nil {
 				heirs = image.Heirs()
 			}
-			found.add(key.Group, cmp.Or(topic, heirs[key.Topic]), tiering.Offset{Partition: key.Partition, Offset: start})
+			found.add(key.Group, cmp.Or(topic, heirs[key.Topic]),
+				tiering.Offset{Partition: key.Partition, Offset: start})
 		}
 
 		list := found.sorted()

@@ -140,7 +140,8 @@ func merge(snapshot *tiering.ClusterSnapshot, homes map[string]*home) []tiering.
 	}
 
 	ordered := slices.SortedFunc(maps.Values(homes), func(a, b *home) int {
-		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(b.writtenAt, a.writtenAt), strings.Compare(a.ID, b.ID))
+		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(b.writtenAt, a.writtenAt),
+			strings.Compare(a.ID, b.ID))
 	})
 	for _, h := range ordered {
 		rival := live[h.Name]
@@ -155,7 +156,9 @@ func merge(snapshot *tiering.ClusterSnapshot, homes map[string]*home) []tiering.
 		if !tiering.Enabled(h.Configs) { // tiering was turned off, and the objects are being deleted
 			h.Stored = nil
 		}
-		slices.SortFunc(h.Stored, func(a, b tiering.StoredPartition) int { return cmp.Compare(a.Partition, b.Partition) })
+		slices.SortFunc(h.Stored, func(a, b tiering.StoredPartition) int {
+			return cmp.Compare(a.Partition, b.Partition)
+		})
 		topics[i] = h.StoredTopic
 	}
 	return topics

@@ -157,7 +157,9 @@ func writeShard(
 	if len(positions) == 0 && len(s.keys) == 0 {
 		return nil
 	}
+	snapshot := &tiering.OffsetsSnapshot{Version: tiering.Version, Positions: positions}
 	return s.write(ctx, int64(term.epoch), func(writtenAt int64) []byte {
-		return tiering.Encode(&tiering.OffsetsSnapshot{Version: tiering.Version, WrittenAt: writtenAt, Positions: positions})
+		snapshot.WrittenAt = writtenAt
+		return tiering.Encode(snapshot)
 	})
 }

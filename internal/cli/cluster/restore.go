@@ -65,7 +65,8 @@ alter on the cluster. If several clusters have had the same id, ID/GENERATION na
 		if catalog.Contents != nil {
 			return app.PrintFound(a, form, storedTopics(catalog.Contents.Topics), damage, "the cluster had no topics")
 		}
-		return app.PrintFound(a, form, storedClusters(catalog.Clusters), damage, "no cluster has snapshots in "+catalog.Store)
+		return app.PrintFound(a, form, storedClusters(catalog.Clusters), damage,
+			"no cluster has snapshots in "+catalog.Store)
 	})
 	return c
 }
@@ -79,7 +80,8 @@ func storedClusters(all []tiering.StoredCluster) app.List[tiering.StoredCluster]
 		Columns: []app.Column[row]{
 			{Name: "cluster", JSON: "id", Text: name},
 			{Name: "current", Text: func(c row) string { return humanize.Yes(c.Current) }},
-			{Name: "last_change", JSON: "changed_at", Text: func(c row) string { return humanize.Time(c.ChangedAt.UnixMilli()) }},
+			{Name: "last_change", JSON: "changed_at",
+				Text: func(c row) string { return humanize.Time(c.ChangedAt.UnixMilli()) }},
 			{Name: "topics"},
 			{Name: "tiered", JSON: "tiered_topics", Text: func(c row) string {
 				return humanize.OrDash(humanize.Some(c.Tiered, 3, fmt.Sprintf(" and %d more", len(c.Tiered)-3)))

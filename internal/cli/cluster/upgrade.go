@@ -26,7 +26,7 @@ func upgrade(a *app.App) *cobra.Command {
 			"klamm cluster downgrade has lowered the levels again. The command fails if some nodes run an older\n" +
 			"release than others. It installs nothing, and leaves kraft.version as it is.",
 	}
-	return changingLevels(a, c, features.Upgrade, func(all []features.Feature, changes []features.Change, dry bool) error {
+	conclude := func(all []features.Feature, changes []features.Change, dry bool) error {
 		tooOld := checkReleases(all)
 		if len(changes) > 0 {
 			a.Say("%s %s", app.Verb(dry, "raised", "would raise"), humanize.Count(len(changes), "feature level"))
@@ -35,7 +35,8 @@ func upgrade(a *app.App) *cobra.Command {
 			a.Say("nothing to raise: the feature levels are the highest that the nodes support")
 		}
 		return tooOld
-	})
+	}
+	return changingLevels(a, c, features.Upgrade, conclude)
 }
 
 // downgrade returns klamm cluster downgrade.
@@ -47,7 +48,7 @@ func downgrade(a *app.App) *cobra.Command {
 			"cluster again. What depends on them stops, such as the balancer. Partitions stay where they are,\n" +
 			"and running moves finish. klamm cluster upgrade raises the levels again.",
 	}
-	return changingLevels(a, c, features.Downgrade, func(_ []features.Feature, changes []features.Change, dry bool) error {
+	conclude := func(_ []features.Feature, changes []features.Change, dry bool) error {
 		levels := humanize.Count(len(changes), "feature level")
 		switch {
 		case len(changes) == 0:
@@ -58,7 +59,8 @@ func downgrade(a *app.App) *cobra.Command {
 			a.Say("lowered %s; you can now install release 0.4, on one node at a time", levels)
 		}
 		return nil
-	})
+	}
+	return changingLevels(a, c, features.Downgrade, conclude)
 }
 
 // changingLevels lets c make the changes that plan returns, or only validate them in a dry run. It prints them, and

@@ -59,7 +59,8 @@ func checkStore(ctx context.Context, cl *client.Client) []check {
 	}
 
 	if failures != nil {
-		return []check{{"store", bad, strings.Join(failures, "\n"), "correct the rsm.config keys, or the store's policy"}}
+		return []check{{"store", bad, strings.Join(failures, "\n"),
+			"correct the rsm.config keys, or the store's policy"}}
 	}
 	if len(stores) > 1 {
 		return []check{{"store", warn, "the brokers name different stores: " + strings.Join(stores, ", "),

@@ -25,7 +25,8 @@ type StoreFlags struct {
 func AddStoreFlags(a *app.App, c *cobra.Command) *StoreFlags {
 	f := new(StoreFlags)
 	flags := c.Flags()
-	flags.StringVar(&f.From, "from-store", "", "restore what `CLUSTER` has in the store; klamm cluster stored lists the ids")
+	flags.StringVar(&f.From, "from-store", "",
+		"restore what `CLUSTER` has in the store; klamm cluster stored lists the ids")
 	flags.BoolVar(&f.takeOver, "take-over", false, "let retention delete the old cluster's objects; never for a drill")
 	flags.StringArrayVar(&f.settings, "set", nil, "configuration of the tiered topics as key=value (repeatable)")
 	_ = c.RegisterFlagCompletionFunc("from-store", CompleteStored(a))
@@ -40,7 +41,9 @@ func CompleteStored(a *app.App) app.Completion {
 		if err != nil {
 			return nil
 		}
-		return client.Map(catalog.Clusters, func(c tiering.StoredCluster) string { return tiers.Name(c, catalog.Clusters) })
+		return client.Map(catalog.Clusters, func(c tiering.StoredCluster) string {
+			return tiers.Name(c, catalog.Clusters)
+		})
 	})
 }
 

@@ -39,7 +39,8 @@ func printTiers(t *tiers.Topic, w io.Writer, now time.Time) {
 
 // orFromStore lets klamm topic restore bring a topic back from the store if the command line asks for that.
 func orFromStore(a *app.App, c *cobra.Command, form *app.Form, as *string, dry *bool) *cobra.Command {
-	c.Long += "\n\nWith --from-store, it brings back a tiered topic of another cluster instead, from the store that both use."
+	c.Long += "\n\nWith --from-store, it brings back a tiered topic of another cluster instead, " +
+		"from the store that both use."
 	c.Example += "\n  klamm topic restore orders --from-store 4L6g3nShT-eMCtK--X86sw --dry-run"
 	store := planning.AddStoreFlags(a, c)
 

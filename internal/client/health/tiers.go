@@ -34,14 +34,16 @@ func JudgeTiers(s *tiers.Status, now time.Time) Result {
 		problems = slices.Insert(problems, 1, disksLast(s))
 		return Result{TieredStorage, statusBad, strings.Join(problems, "; "), "klamm doctor"}
 	case total.Read != nil:
-		return Result{TieredStorage, statusBad, strings.Join(problems, "; "), "klamm topic describe " + total.Read.Topic}
+		return Result{TieredStorage, statusBad, strings.Join(problems, "; "),
+			"klamm topic describe " + total.Read.Topic}
 	}
 
 	if problem := storeProblem(s.Brokers, now); problem != "" {
 		return Result{TieredStorage, StatusWarning, strings.Join(append(problems, problem), "; "), "klamm doctor"}
 	}
 	if i := slices.IndexFunc(s.Topics, func(t tiers.Topic) bool { return t.Restoring > 0 }); i >= 0 {
-		return Result{TieredStorage, StatusWarning, strings.Join(problems, "; "), "klamm topic describe " + s.Topics[i].Name}
+		return Result{TieredStorage, StatusWarning, strings.Join(problems, "; "),
+			"klamm topic describe " + s.Topics[i].Name}
 	}
 	if len(s.Topics) == 0 {
 		return Result{TieredStorage, statusOK, "no topic is tiered", ""}

@@ -22,17 +22,21 @@ func TestHealthSaysSinceWhenUploadsFailAndHowLongTheDisksLast(t *testing.T) {
 		status string
 		want   []string
 	}{
-		{tiers.Usage{RemoteBytes: 5e9}, tiers.Broker{Store: "s3"}, statusOK, []string{"in the store", "nothing to upload"}},
+		{tiers.Usage{RemoteBytes: 5e9}, tiers.Broker{Store: "s3"}, statusOK,
+			[]string{"in the store", "nothing to upload"}},
 		{tiers.Usage{Upload: outage}, tiers.Broker{ID: 1, Store: "s3", Disks: disks}, statusBad, []string{
 			"uploads have failed in orders:2 and 2 other partitions since 2026-01-31T11:50:00",
 			"connection refused", "/c on broker 1 is full in 2 h",
 		}},
 		{tiers.Usage{Read: outage}, tiers.Broker{Store: "s3"}, statusBad, []string{"reads from the store have failed"}},
-		{tiers.Usage{}, tiers.Broker{Store: "s3", Snapshots: &failure}, StatusWarning, []string{"upload snapshots since"}},
+		{tiers.Usage{}, tiers.Broker{Store: "s3", Snapshots: &failure}, StatusWarning,
+			[]string{"upload snapshots since"}},
 		{tiers.Usage{}, tiers.Broker{ID: 4}, StatusWarning, []string{"broker 4 has no store"}},
-		{tiers.Usage{Restoring: 2}, tiers.Broker{Store: "s3"}, StatusWarning, []string{"2 partitions still being restored"}},
+		{tiers.Usage{Restoring: 2}, tiers.Broker{Store: "s3"}, StatusWarning,
+			[]string{"2 partitions still being restored"}},
 	} {
-		got := JudgeTiers(&tiers.Status{Brokers: []tiers.Broker{c.broker}, Topics: []tiers.Topic{{Usage: c.usage}}}, now)
+		got := JudgeTiers(&tiers.Status{Brokers: []tiers.Broker{c.broker}, Topics: []tiers.Topic{{Usage: c.usage}}},
+			now)
 		for _, want := range c.want {
 			if got.Status != c.status || !strings.Contains(got.Detail, want) {
 				t.Errorf("got %+v, want %s with %q", got, c.status, want)

@@ -159,7 +159,8 @@ func (p offsetPlan) result() string {
 
 func (p offsetPlan) details(writtenAt int64) (details []string) {
 	if p.set > 0 {
-		details = append(details, fmt.Sprintf("%s, as of %s", humanize.Count(p.set, "offset"), humanize.Time(writtenAt)))
+		details = append(details, fmt.Sprintf("%s, as of %s", humanize.Count(p.set, "offset"),
+			humanize.Time(writtenAt)))
 	}
 	if p.clamped > 0 {
 		details = append(details, fmt.Sprintf("%d moved back to the restored end", p.clamped))

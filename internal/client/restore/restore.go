@@ -96,7 +96,8 @@ func Cluster(ctx context.Context, cl *client.Client, o Options) (*Result, error)
 	// may take rights away from this client.
 	r.restoreSettings(ctx, isForBrokers)
 	if r.keepsRetention() {
-		r.restoreTopics(ctx, slices.DeleteFunc(r.contents.Topics, func(t tiering.StoredTopic) bool { return t.Deleted }))
+		isDeleted := func(t tiering.StoredTopic) bool { return t.Deleted }
+		r.restoreTopics(ctx, slices.DeleteFunc(r.contents.Topics, isDeleted))
 	}
 	r.restoreSettings(ctx, func(s tiering.Settings) bool { return !isForBrokers(s) })
 	r.restoreOffsets(ctx)
@@ -115,7 +116,9 @@ func Topic(ctx context.Context, cl *client.Client, from, as string, o Options) (
 		return nil, err
 	}
 
-	candidates := slices.DeleteFunc(r.contents.Topics, func(t tiering.StoredTopic) bool { return id != "" && t.ID != id })
+	candidates := slices.DeleteFunc(r.contents.Topics, func(t tiering.StoredTopic) bool {
+		return id != "" && t.ID != id
+	})
 	if len(candidates) == 0 {
 		f := failure.Missing("topic", from, "klamm cluster stored "+humanize.Quote(o.From), r.Cluster.Tiered)
 		f.What = fmt.Sprintf("cluster %s has no topic %s in the store", o.From, from)

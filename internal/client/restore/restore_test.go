@@ -84,7 +84,8 @@ func (c cluster) set(kind kmsg.ConfigResourceType, name, key, value string) {
 }
 
 func (c cluster) value(kind kmsg.ConfigResourceType, name, key string) string {
-	return settings.Describe(c.t.Context(), c.Client, settings.Query{Kind: kind, Names: []string{name}})[name].Value(key)
+	return settings.Describe(c.t.Context(), c.Client,
+		settings.Query{Kind: kind, Names: []string{name}})[name].Value(key)
 }
 
 func (c cluster) commit(group, topic string, offset int64, metadata string) {
@@ -138,7 +139,8 @@ func lose(t *testing.T, store string) (id string) {
 
 		c.set(kmsg.ConfigResourceTypeBroker, "", "message.max.bytes", "2000000")
 		c.set(kmsg.ConfigResourceTypeGroupConfig, "workers", "share.auto.offset.reset", "earliest")
-		entries, _ := acls.Rule{Principal: "bob", Operations: []string{"read"}, Resources: []string{"topic:orders"}}.Entries()
+		entries, _ := acls.Rule{Principal: "bob", Operations: []string{"read"},
+			Resources: []string{"topic:orders"}}.Entries()
 		c.must(acls.Create(ctx, c.Client, entries))
 		c.must(quotas.Apply(ctx, c.Client, quotas.Change{
 			Entity: kadm.ClientQuotaEntity{{Type: "user"}},
@@ -248,7 +250,8 @@ func TestALostClusterComesBack(t *testing.T) {
 		c := start(t, store)
 		c.create("orders", nil)
 		result, got := c.restore(Options{From: id, TakeOver: true})
-		if len(result.Failures) != 1 || result.Failures[0].Code != failure.CodeExists || !strings.Contains(got, "ahead missing") {
+		if len(result.Failures) != 1 || result.Failures[0].Code != failure.CodeExists ||
+			!strings.Contains(got, "ahead missing") {
 			t.Errorf("%s\n%v", got, result.Failures)
 		}
 
@@ -258,7 +261,8 @@ func TestALostClusterComesBack(t *testing.T) {
 		ends, err := topics.ListOffsets(t.Context(), c.Client, []kadm.TopicDetail{{Topic: "again"}}, topics.AtEnd)
 		c.must(err)
 		retention := c.value(kmsg.ConfigResourceTypeTopic, "again", "retention.ms")
-		if end := ends[kadm.Partition{Topic: "again"}].Offset; end != 10 || retention != "-1" || result.Failures != nil {
+		if end := ends[kadm.Partition{Topic: "again"}].Offset; end != 10 || retention != "-1" ||
+			result.Failures != nil {
 			t.Errorf("it ends at %d, with retention.ms=%s: %v", end, retention, result.Failures)
 		}
 
@@ -268,7 +272,8 @@ func TestALostClusterComesBack(t *testing.T) {
 				t.Errorf("%s: %v", from, err)
 			}
 		}
-		if _, err := Cluster(t.Context(), c.Client, Options{From: "typo"}); err == nil || !strings.Contains(err.Error(), id) {
+		if _, err := Cluster(t.Context(), c.Client, Options{From: "typo"}); err == nil ||
+			!strings.Contains(err.Error(), id) {
 			t.Errorf("an unknown cluster: %v", err)
 		}
 	})
@@ -295,7 +300,8 @@ func TestOnlyThoseWhoMayAlterTheClusterSeeTheStore(t *testing.T) {
 	if err == nil || failure.From(err).Code != failure.CodeAuth {
 		t.Errorf("the catalog: %v", err)
 	}
-	if status, err := tiers.Describe(t.Context(), c.Client, tiers.Options{Check: true}); err != nil || status.Enabled() {
+	if status, err := tiers.Describe(t.Context(), c.Client, tiers.Options{Check: true}); err != nil ||
+		status.Enabled() {
 		t.Errorf("the status: %+v, %v", status, err)
 	}
 }
@@ -306,7 +312,8 @@ func TestAMissingStoreIsNotAnEmptyOne(t *testing.T) {
 		"is not a directory": start(t, filepath.Join(store, "unmounted")),
 		"has no store":       start(t, store, "remote.log.storage.system.enable=false"),
 	} {
-		if _, err := Cluster(t.Context(), c.Client, Options{From: "old"}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := Cluster(t.Context(), c.Client, Options{From: "old"}); err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

@@ -45,7 +45,7 @@ func (r *restoration) restoreTopics(ctx context.Context, all []tiering.StoredTop
 		}
 	}
 
-	if slices.ContainsFunc(r.Items, func(i Item) bool { return i.Result == Empty }) {
+	if slices.ContainsFunc(all, func(t tiering.StoredTopic) bool { return !tiering.Enabled(t.Configs) }) {
 		r.note("topics without tiered storage have lost their records, including compacted ones: " +
 			"schemas, connectors, SQL statements and the state of streams")
 	}
@@ -111,11 +111,11 @@ func (r *restoration) recognize(ctx context.Context, t tiering.StoredTopic) {
 		})
 	case partitions != t.Partitions:
 		r.targets[t.ID] = newTarget(t, partitions, false)
-		r.add("topic", t.Name, Exists,
+		r.add("topic", t.Name, Exists, "the store has no records of it",
 			fmt.Sprintf("it has %s instead of %d", humanize.Count(partitions, "partition"), t.Partitions))
 	default:
 		r.targets[t.ID] = newTarget(t, partitions, false)
-		r.add("topic", t.Name, Exists)
+		r.add("topic", t.Name, Exists, "the store has no records of it")
 	}
 }
 
@@ -193,7 +193,8 @@ func (r *restoration) keepsRetention() bool {
 func (r *restoration) describeTopic(t tiering.StoredTopic, spec topics.Spec, retention time.Duration) {
 	shape := humanize.Count(t.Partitions, "partition")
 	if spec.Replicas < t.ReplicationFactor {
-		shape += fmt.Sprintf(" with %s instead of %d", humanize.Count(int(spec.Replicas), "replica"), t.ReplicationFactor)
+		shape += fmt.Sprintf(" with %s instead of %d", humanize.Count(int(spec.Replicas), "replica"),
+			t.ReplicationFactor)
 	}
 	if !tiering.Enabled(t.Configs) {
 		r.add("topic", t.Name, Empty, shape, "it was not tiered")
@@ -210,8 +211,8 @@ func (r *restoration) describeTopic(t tiering.StoredTopic, spec topics.Spec, ret
 		details = append(details, "the store has no manifest of "+humanize.Count(lacking, "partition"))
 	}
 	if cutoff := r.cl.Now().Add(-retention).UnixMilli(); retention >= 0 && extent.Records > 0 && extent.First < cutoff {
-		details = append(details, fmt.Sprintf("records from before %s expire at once (--set retention.ms=-1 keeps them)",
-			humanize.Time(cutoff)))
+		const warning = "records from before %s expire at once (--set retention.ms=-1 keeps them)"
+		details = append(details, fmt.Sprintf(warning, humanize.Time(cutoff)))
 	}
 	for _, key := range slices.Sorted(maps.Keys(r.lostDefaults())) {
 		if t.Configs[key] == "" && r.Configs[key] == "" {
@@ -354,6 +355,7 @@ func (r *restoration) takeOver(ctx context.Context) {
 		}
 	}
 	if r.Failures == nil {
-		r.note("%s took over the old objects, so the old cluster must never run again", humanize.Count(len(names), "topic"))
+		r.note("%s took over the old objects, so the old cluster must never run again",
+			humanize.Count(len(names), "topic"))
 	}
 }

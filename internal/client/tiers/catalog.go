@@ -22,7 +22,8 @@ import (
 func Catalog(ctx context.Context, cl *client.Client, q tiering.CatalogQuery) (*tiering.Catalog, error) {
 	const what = "could not read what the store has"
 	request := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	request.TimeoutMillis = int32(min(cl.Timeout.Milliseconds(), math.MaxInt32) * 9 / 10) // the broker's reason comes first
+	timeout := cl.Timeout / 10 * 9 // so that the broker can still say why
+	request.TimeoutMillis = int32(min(timeout.Milliseconds(), math.MaxInt32))
 	setQuery(&request.UnknownTags, q)
 	response, err := request.RequestWith(ctx, cl)
 	if err != nil {
@@ -38,7 +39,8 @@ func Catalog(ctx context.Context, cl *client.Client, q tiering.CatalogQuery) (*t
 			Code: failure.CodeNotHere,
 			What: "this cluster has no store to restore from",
 			Why:  client.Deref(response.ErrorMessage),
-			Try:  "start Klamm's brokers with remote.log.storage.system.enable=true and the old cluster's rsm.config keys",
+			Try: "start Klamm's brokers with remote.log.storage.system.enable=true and the old cluster's " +
+				"rsm.config keys",
 		}
 	case errors.Is(refusal, kerr.KafkaStorageError):
 		return nil, &failure.Error{
@@ -84,7 +86,8 @@ func MissingCluster(catalog *tiering.Catalog, name string) *failure.Error {
 
 // Name returns what --from-store takes for a cluster: its id, with the generation if others have the same id.
 func Name(c tiering.StoredCluster, all []tiering.StoredCluster) string {
-	if slices.ContainsFunc(all, func(o tiering.StoredCluster) bool { return o.ID == c.ID && o.Generation != c.Generation }) {
+	isNamesake := func(o tiering.StoredCluster) bool { return o.ID == c.ID && o.Generation != c.Generation }
+	if slices.ContainsFunc(all, isNamesake) {
 		return c.ID + "/" + c.Generation
 	}
 	return c.ID

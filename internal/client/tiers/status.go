@@ -103,7 +103,9 @@ func (s *Status) Topic(name string) *Topic {
 	if s == nil {
 		return nil
 	}
-	i, ok := slices.BinarySearchFunc(s.Topics, name, func(t Topic, name string) int { return strings.Compare(t.Name, name) })
+	i, ok := slices.BinarySearchFunc(s.Topics, name, func(t Topic, name string) int {
+		return strings.Compare(t.Name, name)
+	})
 	if !ok {
 		return nil
 	}
@@ -148,7 +150,9 @@ func askBroker(ctx context.Context, cl *client.Client, id int32, q tiering.Repor
 	b.Cleanup = report.Cleanup
 
 	now := cl.Now()
-	return b, client.Map(report.Partitions, func(p tiering.PartitionStatus) Partition { return newPartition(p, id, now) })
+	return b, client.Map(report.Partitions, func(p tiering.PartitionStatus) Partition {
+		return newPartition(p, id, now)
+	})
 }
 
 // askReport returns an empty report for a broker without a store.

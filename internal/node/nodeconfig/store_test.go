@@ -63,7 +63,8 @@ func TestUnusableStoresAreRefusedOnlyIfTieredStorageIsOn(t *testing.T) {
 		"storage.backend.class=a.FileSystemStorage":     "name a directory",
 		"storage.backend.class=a.GcsStorage":            "GcsStorage is not supported",
 	} {
-		source := Source{File: "f", Data: []byte(pluginFile), Strict: true, Overrides: []string{"rsm.config." + override}}
+		source := Source{File: "f", Data: []byte(pluginFile), Strict: true,
+			Overrides: []string{"rsm.config." + override}}
 		_, err := Read(source)
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: got %v, want %q", override, err, want)

@@ -185,7 +185,8 @@ func TestCheckNamesWhatIsWrong(t *testing.T) {
 
 		got := Check(t.Context(), store, "checks/1")
 		names := func(err error, want string) bool {
-			return strings.Contains(err.Error(), want) && strings.Contains(err.Error(), "s3://klamm/tiers/ at 127.0.0.1")
+			return strings.Contains(err.Error(), want) &&
+				strings.Contains(err.Error(), "s3://klamm/tiers/ at 127.0.0.1")
 		}
 		if !slices.EqualFunc(got, c.want, names) {
 			t.Errorf("%s for %s: got %q, want %q", c.code, c.methods, got, c.want)

@@ -45,7 +45,8 @@ func ConfigKeys() []config.Key {
 		preset(KeyEnable, config.Boolean, "false",
 			"Whether topics may use tiered storage. All brokers need it, and the same store."),
 		optional(KeyRoot, config.String,
-			"The directory that tiered storage uses instead of a bucket. It must exist, and all brokers must share it."),
+			"The directory that tiered storage uses instead of a bucket. It must exist, "+
+				"and all brokers must share it."),
 		preset(keyPrefix, config.String, "", "What the keys of all objects in the store begin with, such as klamm/."),
 		preset(keyEncryption, config.Boolean, "false",
 			"Must be false, as Klamm does not encrypt objects. Turn on the bucket's own encryption instead."),
@@ -65,7 +66,8 @@ func ConfigKeys() []config.Key {
 		optional(keyStorageClass, config.String,
 			"The storage class of new objects, such as STANDARD_IA. It must allow immediate reads."),
 		preset(keyOnlyMD5, config.Boolean, "false",
-			"Whether uploads always carry MD5. Otherwise they carry CRC32C, which is cheaper, if the store verifies it."),
+			"Whether uploads always carry MD5. Otherwise they carry CRC32C, which is cheaper, "+
+				"if the store verifies it."),
 		optional(keyAccessKey, config.Password,
 			"The access key. Without it, the server's environment, its AWS credentials file and its role are tried."),
 		optional(keySecretKey, config.Password, "The secret key that belongs to the access key."),

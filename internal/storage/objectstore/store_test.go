@@ -89,7 +89,8 @@ func TestListIsSortedByKeyAndStopsAtAnError(t *testing.T) {
 			put(t, s, key, key)
 		}
 
-		for prefix, want := range map[string][]string{"": all, "a": all[:5], "a/": all[2:4], "a/c": all[3:4], "c/": nil} {
+		for prefix, want := range map[string][]string{"": all, "a": all[:5], "a/": all[2:4], "a/c": all[3:4],
+			"c/": nil} {
 			if got := keys(t, s, prefix); !slices.Equal(got, want) {
 				t.Errorf("prefix %q: got %v, want %v", prefix, got, want)
 			}
@@ -107,7 +108,8 @@ func TestListIsSortedByKeyAndStopsAtAnError(t *testing.T) {
 		}
 
 		for range 2 {
-			if err := s.List(t.Context(), "a/", func(o Object) error { return s.Delete(t.Context(), o.Key) }); err != nil {
+			if err := s.List(t.Context(), "a/",
+				func(o Object) error { return s.Delete(t.Context(), o.Key) }); err != nil {
 				t.Error(err)
 			}
 			if err := s.Delete(t.Context(), "a/b"); err != nil {

@@ -97,7 +97,9 @@ func (c *cluster) createTopic(ctx context.Context, name string) error {
 }
 
 // awaitTiers waits until a condition holds for all partitions of some topics.
-func (c *cluster) awaitTiers(ctx context.Context, topics []string, what string, holds func(tiers.Partition) bool) error {
+func (c *cluster) awaitTiers(
+	ctx context.Context, topics []string, what string, holds func(tiers.Partition) bool,
+) error {
 	return procs.Retry(ctx, func() error {
 		status, err := tiers.Describe(ctx, c.client, tiers.Options{})
 		if err != nil {

@@ -135,7 +135,9 @@ func (t *trial) start(ctx context.Context) (err error) {
 	if err := t.awaitCommits(ctx); err != nil {
 		return err
 	}
-	return t.cluster.awaitTiers(ctx, t.topics, "leave the disk", func(p tiers.Partition) bool { return p.LocalStart > 0 })
+	return t.cluster.awaitTiers(ctx, t.topics, "leave the disk", func(p tiers.Partition) bool {
+		return p.LocalStart > 0
+	})
 }
 
 func (t *trial) awaitCommits(ctx context.Context) error {
@@ -165,7 +167,8 @@ func (t *trial) attack(ctx context.Context) error {
 	}
 
 	for range t.rounds {
-		if err := procs.Attack(rng, duringAny, func() error { return t.awaitCommits(ctx) }, t.cluster.nodes); err != nil {
+		afterNode := func() error { return t.awaitCommits(ctx) }
+		if err := procs.Attack(rng, duringAny, afterNode, t.cluster.nodes); err != nil {
 			return err
 		}
 		afterStore := func() error { return t.store.awaitBucket(ctx) }

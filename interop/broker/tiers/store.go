@@ -106,8 +106,10 @@ func (s *store) checkAnswers(ctx context.Context, objects int) error {
 		{s.GetRange(ctx, keys[0], 9, make([]byte, 1)), objectstore.ErrTooShort},
 		{s.GetRange(ctx, "answers/none", 0, make([]byte, 1)), objectstore.ErrNotFound},
 		{s.Delete(ctx, "answers/none"), nil},
-		{s.checkWith(ctx, func(o *objectstore.Options) { o.Credentials.AccessKeyID = "other" }), objectstore.ErrCredentials},
-		{s.checkWith(ctx, func(o *objectstore.Options) { o.Credentials.SecretAccessKey = "other" }), objectstore.ErrCredentials},
+		{s.checkWith(ctx, func(o *objectstore.Options) { o.Credentials.AccessKeyID = "other" }),
+			objectstore.ErrCredentials},
+		{s.checkWith(ctx, func(o *objectstore.Options) { o.Credentials.SecretAccessKey = "other" }),
+			objectstore.ErrCredentials},
 		{s.checkWith(ctx, func(o *objectstore.Options) { o.Bucket = "other" }), objectstore.ErrNoBucket},
 	} {
 		if !errors.Is(c.got, c.want) {
