@@ -278,6 +278,21 @@ func TestAFullDirectoryIsRelievedWithinItsBrokerIfItCan(t *testing.T) {
 	}
 }
 
+func TestAFullDiskThatWasEnlargedIsLeftAlone(t *testing.T) {
+	m := newModel(t, 1, 2, 1)
+	m.brokers[0].Dirs = []Dir{{Path: "/a", Capacity: 100 * gib}}
+	m.brokers[0].Stale = true
+	m.add(9, Partition{Topic: "t", Replicas: []int32{0}, Dirs: []int{0}, Bytes: 10 * gib, Excluded: true})
+	m.round()
+
+	// The plan does not count the size of a disk that all replicas together would hardly fill.
+	m.brokers[0].Dirs[0].Capacity = 0
+	m.brokers[0].Stale = false
+	if round := m.round(); len(round.Moves)+len(round.DirMoves) > 0 {
+		t.Errorf("%+v", round)
+	}
+}
+
 func TestEveningOutWaitsForReportsClientsAndRests(t *testing.T) {
 	m := evenModel(t, 3)
 	m.grow()

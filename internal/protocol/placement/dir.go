@@ -115,8 +115,11 @@ func (p *Plan) relieve() {
 	}
 }
 
-// surplus returns how many bytes a directory is above the target.
+// surplus returns how many bytes a directory is above the target. One without a capacity always has room.
 func (p *Plan) surplus(d *dir) int64 {
+	if d.Capacity <= 0 {
+		return 0
+	}
 	return d.used - int64(p.rules.diskTarget()*float64(d.Capacity))
 }
 
