@@ -359,6 +359,9 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset int64) (start int6
 //	code.KafkaStorageError    the log directory has failed
 //	code.RequestTimedOut      ctx has ended
 func (p *Partition) AwaitStart(ctx context.Context, offset int64) error {
+	if tier := p.tier.Load(); tier != nil && tier.Start >= offset { // any later leader finds that in the metadata
+		return nil
+	}
 	return p.until(ctx, func() (bool, error) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
