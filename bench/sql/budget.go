@@ -23,19 +23,26 @@ var spillingQueries = []pullQuery{
 // more than the default budget of a query.
 func (b *bench) measureBudget(ctx context.Context) error {
 	middle := scaled("orders")
-	for _, records := range []int{middle / 10, middle, 10 * middle} {
-		if _, err := b.produce(ctx, fmt.Sprint("orders_", records), orderLines(records)); err != nil {
-			return err
-		}
+	if _, err := b.produce(ctx, topicOf(middle/10), orderLines(middle/10)); err != nil {
+		return err
+	}
+	if err := b.measureStep(ctx, spillingQueries, middle/10); err != nil {
+		return err
 	}
 
-	for _, q := range []pullQuery{groupQuery, topQuery} {
-		if err := b.measureGrowth(ctx, q, middle); err != nil {
-			return err
-		}
+	return b.measureStep(ctx, []pullQuery{groupQuery, topQuery}, middle)
+}
+
+func topicOf(orders int) string { return fmt.Sprint("orders_", orders) }
+
+// measureStep needs the topic with some orders, and writes the one with ten times as many.
+func (b *bench) measureStep(ctx context.Context, queries []pullQuery, records int) error {
+	if _, err := b.produce(ctx, topicOf(10*records), orderLines(10*records)); err != nil {
+		return err
 	}
-	for _, q := range spillingQueries {
-		if err := b.measureGrowth(ctx, q, middle/10); err != nil {
+
+	for _, q := range queries {
+		if err := b.measureGrowth(ctx, q, records); err != nil {
 			return err
 		}
 	}
@@ -74,7 +81,7 @@ func (b *bench) growth(ctx context.Context, q pullQuery, records int) (int64, er
 		return 0, err
 	}
 
-	text := strings.NewReplacer("orders", fmt.Sprint("orders_", records), "${last}", fmt.Sprint(records-1))
+	text := strings.NewReplacer("orders", topicOf(records), "${last}", fmt.Sprint(records-1))
 	cost, _, err := b.pull(ctx, w, id, text.Replace(q.text))
 	return cost.Memory - idle.Memory, err
 }

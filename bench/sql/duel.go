@@ -42,7 +42,7 @@ func (c duelCosts) print(title string, records int) {
 }
 
 // duel runs queries in both engines, and compares their rows. The engines take turns, so that noise slows both alike,
-// and the best pass of each query counts.
+// and the mean of a query's passes counts.
 func (b *bench) duel(ctx context.Context, s setup, queries []pullQuery, passes int) (total duelCosts, err error) {
 	sql, err := b.StartWorker(ctx, b.command("sql", queries[0].name)...)
 	if err != nil {
@@ -76,18 +76,20 @@ func (b *bench) duel(ctx context.Context, s setup, queries []pullQuery, passes i
 			}
 		}
 
-		addBest(&total.sql, ours)
-		addBest(&total.duckDB, theirs)
+		addMean(&total.sql, ours)
+		addMean(&total.duckDB, theirs)
 	}
 	return total, nil
 }
 
-func addBest(total *contest.Cost, passes []contest.Cost) {
-	best := slices.MinFunc(passes, func(a, b contest.Cost) int { return int(a.CPU - b.CPU) })
-
-	total.CPU += best.CPU
-	total.Wall += best.Wall
-	total.Memory = max(total.Memory, best.Memory)
+// addMean adds the mean times of some passes to a total. The best pass of each engine could be from a moment at which a
+// shared machine was faster than for any pass of the other.
+func addMean(total *contest.Cost, passes []contest.Cost) {
+	for _, pass := range passes {
+		total.CPU += pass.CPU / time.Duration(len(passes))
+		total.Wall += pass.Wall / time.Duration(len(passes))
+		total.Memory = max(total.Memory, pass.Memory)
+	}
 }
 
 // pull makes a worker run a script that ends with a pull query, and returns its cost and its rows.

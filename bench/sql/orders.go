@@ -13,7 +13,7 @@ import (
 )
 
 // orderPasses is how often each side runs a query of the orders at least.
-const orderPasses = 5
+const orderPasses = 9
 
 // The queries read the topic or the view orders. In both engines, its columns come from a sample.
 var (
