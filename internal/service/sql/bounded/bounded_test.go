@@ -182,7 +182,7 @@ func TestRowsBeyondTheMemoryStayWithinIt(t *testing.T) {
 
 			o := spill.Options{Reserve: reserve, MemoryBytes: memory, Disk: spill.NewDisk(t.dir, 1<<30)}
 			err := t.run(root, o, func(types.Row) error { return nil })
-			if err != nil || peak > memory || peak < memory/2 {
+			if err != nil || peak > memory || peak < memory/4 {
 				t.Errorf("%T has held %d bytes: %v", root.Op, peak, err)
 			}
 		}

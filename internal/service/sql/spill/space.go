@@ -28,12 +28,12 @@ type Space struct {
 
 // NewSpace returns the space for a query in which about so many holders are in use at once. The caller must close it.
 func NewSpace(ctx context.Context, o Options, holders int) *Space {
-	// The remaining quarter is for the buffers of files, and for what cannot spill.
+	// The garbage collector lets the heap grow to twice what is in use, which must still be within the budget.
 	return &Space{
 		ctx:     ctx,
 		reserve: o.Reserve,
 		file:    file{disk: o.Disk},
-		limit:   o.MemoryBytes / 8 * 5,
+		limit:   o.MemoryBytes / 8 * 3,
 		floor:   o.MemoryBytes / 8 / max(holders, 1),
 	}
 }
