@@ -197,7 +197,7 @@ def time_series_of_a_dashboard() -> None:
 
     with psycopg.connect(dbname="standard", autocommit=True) as c:
         c.execute("CREATE STREAM series (at TIMESTAMP, seconds BIGINT, host STRING, load DOUBLE) "
-                  "WITH (kafka_topic='pgseries', partitions=1, value_format='JSON', timestamp='at')")
+                  "WITH (kafka_topic='dashboard', partitions=1, value_format='JSON', timestamp='at')")
         for offset, load in ((0, 1), (30, 2), (61, 4), (100, 8)):
             at = start + datetime.timedelta(seconds=offset)
             c.execute("INSERT INTO series VALUES (%s, %s, 'a', %s)", [at, first + offset, load])

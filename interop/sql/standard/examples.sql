@@ -64,3 +64,10 @@ SELECT '{"b": 1, "aa": 2, "b": 3}'::jsonb, '{"a": {"b": [5]}}'::jsonb #> '{a,b,0
 SELECT '{"a":'::jsonb;
 SELECT * FROM jsonb_array_elements('[1, "a", null]') e(v);
 SELECT jsonb_array_elements_text('[1, "a", null]');
+
+-- Lists, rows and grouping sets
+SELECT x::bigint IN (1, 2, 3, 4, 5), x::float8 IN (1, 2, 3, 4, 5), x::numeric IN (1, 2, 3, 4, 5) FROM (VALUES (3), (9)) t(x) ORDER BY x;
+SELECT count(DISTINCT (a, b)), count((a, b)) FROM (VALUES (1, NULL::int), (1, NULL), (NULL, NULL), (1, 2)) t(a, b);
+SELECT a, b, count(*) FROM (VALUES (1, 2), (1, 3)) t(a, b) GROUP BY DISTINCT ROLLUP (a), ROLLUP (a, b) ORDER BY 1, 2;
+WITH t AS (VALUES (1), (2)) TABLE t EXCEPT VALUES (1);
+SELECT EXISTS (SELECT FROM (VALUES (1)) t), EXISTS (SELECT FROM (VALUES (1)) t WHERE FALSE);

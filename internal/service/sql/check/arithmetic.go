@@ -17,7 +17,7 @@ func (c *Checker) arithmetic(e *Expr) error {
 	}
 
 	a, b := e.Args[0].Type, e.Args[1].Type
-	e.Standard = c.Standard || a.IsUnconstrained() || b.IsUnconstrained()
+	e.Standard = c.Standard || slices.ContainsFunc(e.Args, isStandardDecimal)
 	if e.Op == syntax.Add && a.Kind == types.KindString && b.Kind == types.KindString && !e.Standard {
 		e.Type = a
 		return nil
@@ -46,6 +46,12 @@ func (c *Checker) arithmetic(e *Expr) error {
 		e.Type = types.NumericOf(e.Type.Precision, e.Type.Scale)
 	}
 	return nil
+}
+
+// isStandardDecimal reports whether an expression is a NUMERIC that only Postgres has, such as the result of EXTRACT. In
+// ksqlDB's arithmetic, a quotient of that would be NULL unless it is exact.
+func isStandardDecimal(e *Expr) bool {
+	return e.Type.IsUnconstrained() || e.Standard && e.Type.Kind == types.KindDecimal
 }
 
 // decimalResult returns the type that ksqlDB gives to arithmetic on two decimals.

@@ -377,7 +377,8 @@ func (r *jsonReader) member(s *jsonScanner, position, start int) (m jsonMember) 
 
 	if position < len(r.recent) {
 		m := r.recent[position]
-		if end := start + len(m.source); end <= len(s.Data) && string(s.Data[start:end]) == m.source {
+		end := start + len(m.source)
+		if end < len(s.Data) && string(s.Data[start:end]) == m.source && s.Data[end] > ' ' {
 			s.Pos = end
 			return m
 		}
