@@ -65,6 +65,10 @@ func (m *Member) runStreams(ctx context.Context) error {
 		case err != nil:
 			return fmt.Errorf("%w: %w", ErrFenced, err)
 		}
+		// The operators may have changed since the last run even if the topics have not, and then nobody would ask.
+		if !joined || resp.TopologyDescriptionRequired {
+			m.sendDescription(ctx, id)
+		}
 		if !joined {
 			joined = true
 			m.configureStandbys(ctx)

@@ -46,6 +46,7 @@ func FormatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
 // Late counts and reports a record with a timestamp that an operator cannot process, or not fully, because of its clock.
 func (t *Task) Late(c *Clock, timestamp int64) {
+	c.late++
 	t.Env.OnDrop("late")
 	if t.Env.OnLate == nil {
 		return

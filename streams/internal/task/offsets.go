@@ -2,14 +2,8 @@ package task
 
 import "github.com/klamm/klamm/internal/protocol/taskmeta"
 
-const (
-	// clockPrefix keeps the names of clocks apart from the entries of Java's operators.
-	clockPrefix = "klamm."
-	// seenSuffix names the highest timestamp that has reached a clock, if that is held back.
-	seenSuffix = "/seen"
-	// shiftEntry has Input.shift.
-	shiftEntry = "klamm>shift"
-)
+// shiftEntry has Input.shift.
+const shiftEntry = "klamm>shift"
 
 // Offset is the progress of an input, as the group stores it. The metadata has the task's clocks and the formats of its stores.
 type Offset struct {
@@ -35,9 +29,9 @@ func (t *Task) Offset(in *Input, notes ...taskmeta.Entry) Offset {
 	}
 
 	for _, c := range t.clocks {
-		m.Add(clockPrefix+c.name, c.Now)
+		m.Add(taskmeta.ClockPrefix+c.name, c.Now)
 		if c.seen > c.Now {
-			m.Add(clockPrefix+c.name+seenSuffix, c.seen)
+			m.Add(taskmeta.ClockPrefix+c.name+taskmeta.SeenSuffix, c.seen)
 		}
 	}
 
@@ -46,6 +40,11 @@ func (t *Task) Offset(in *Input, notes ...taskmeta.Entry) Offset {
 	}
 	for _, note := range notes {
 		m.AddIfRoom(note.Name, note.Value)
+	}
+	for _, c := range t.clocks {
+		if c.late > 0 {
+			m.AddIfRoom(taskmeta.LatePrefix+c.name, c.late)
+		}
 	}
 
 	return Offset{in.Position, m.Encode()}
@@ -77,7 +76,10 @@ func (t *Task) Resume(in *Input, o Offset) {
 }
 
 func (c *Clock) resume(m *taskmeta.Metadata) {
-	now, ok := m.Get(clockPrefix + c.name)
+	late, _ := m.Get(taskmeta.LatePrefix + c.name)
+	c.late = max(c.late, late)
+
+	now, ok := m.Get(taskmeta.ClockPrefix + c.name)
 	if !ok && c.kind != EventTime {
 		return
 	}
@@ -92,7 +94,7 @@ func (c *Clock) resume(m *taskmeta.Metadata) {
 	}
 	c.Now = max(c.Now, now)
 
-	if seen, ok := m.Get(clockPrefix + c.name + seenSuffix); ok {
+	if seen, ok := m.Get(taskmeta.ClockPrefix + c.name + taskmeta.SeenSuffix); ok {
 		c.seen = max(c.seen, seen)
 	}
 }

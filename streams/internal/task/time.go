@@ -57,6 +57,7 @@ type Clock struct {
 
 	timeline *timeline
 	seen     int64 // the highest timestamp that was observed; Now stays behind it while the limit does
+	late     int64 // records, also of earlier runs
 	name     string
 	node     *Node
 	kind     TimeKind
