@@ -63,6 +63,7 @@ func count(a *app.App) *cobra.Command {
 	by := f.String("by", "topic", "count by topic, partition, hour or key")
 	top := f.IntP("num", "n", 0, "show only the rows with the most records")
 	s := newScan(a, c, "counted", "range", "range to count", "read_uncommitted")
+	s.partial = true
 	_ = c.RegisterFlagCompletionFunc("by", app.CompleteValues("topic", "partition", "hour", "key"))
 	c.ValidArgsFunction = a.CompleteTopics()
 	c.RunE = func(c *cobra.Command, topics []string) error {
@@ -91,7 +92,7 @@ func count(a *app.App) *cobra.Command {
 		if err := app.PrintList(a, form, tallies(rows, *by)); err != nil {
 			return err
 		}
-		return s.Skips.Failure()
+		return s.incomplete()
 	}
 	return c
 }

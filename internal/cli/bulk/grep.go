@@ -39,6 +39,7 @@ func grep(a *app.App) *cobra.Command {
 	}
 	f := c.Flags()
 	s := newScan(a, c, "searched", "offset", "range to search", "read_uncommitted")
+	s.partial = true
 	count := f.BoolP("count", "c", false, "print only the number of matching records")
 	limit := f.Int64P("num", "n", 0, "stop after this many matching records")
 	var m records.Pattern
@@ -99,7 +100,7 @@ func grep(a *app.App) *cobra.Command {
 		} else {
 			a.Say("found %d in %s", sink.Records, app.Summary(s.read, s.bytes, "", time.Since(began)))
 		}
-		if err := cmp.Or(s.Skips.Failure(), decoding.Failure()); err != nil || sink.Records > 0 {
+		if err := cmp.Or(s.incomplete(), decoding.Failure()); err != nil || sink.Records > 0 {
 			return err
 		}
 		return app.Said(app.ExitFailed)

@@ -29,9 +29,10 @@ func sample(a *app.App) *cobra.Command {
 	}
 	f := c.Flags()
 	s := newScan(a, c, "read", "offset", "range to choose from", "read_uncommitted")
+	s.partial = true
 	n := f.IntP("num", "n", 10, "number of records")
 	seed := f.Uint64("seed", 0, "random seed; the same seed gives the same records while the topic does not change")
-	flags := recordcmd.NewFormFlags(c, placed)
+	flags, decoding := recordcmd.NewFormFlags(c, placed), recordcmd.NewDecoding(a, c)
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteTopics())
 	c.RunE = func(c *cobra.Command, args []string) error {
 		form, err := flags.Form(c, a.Pretty())
@@ -54,16 +55,19 @@ func sample(a *app.App) *cobra.Command {
 			return err
 		}
 		sink := recordcmd.NewSink(a, form)
+		if err := decoding.Start(c.Context(), c, sink); err != nil {
+			return err
+		}
 		for _, r := range got {
-			if err := sink.Print(r); err != nil {
-				break // Flush has the same error
+			if err = sink.Print(r); err != nil {
+				break
 			}
 		}
-		if err := sink.Flush(); err != nil && !app.ClosedPipe(err) {
+		if err := cmp.Or(err, sink.Flush()); err != nil && !app.ClosedPipe(err) {
 			return err
 		}
 		a.Say("%d of up to %s", len(got), humanize.Count(total, "record"))
-		return s.Skips.Failure()
+		return cmp.Or(s.incomplete(), decoding.Failure())
 	}
 	return c
 }

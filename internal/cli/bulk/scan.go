@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -20,6 +21,9 @@ type scan struct {
 	*app.App
 	label  string
 	prints bool // prints records while it reads
+	// partial leaves out partitions without a leader, and names them in offline. A copy must not do that.
+	partial bool
+	offline records.Offline
 
 	flag, text string // the flag of the range, and its value
 	recordcmd.Selection
@@ -56,11 +60,19 @@ func (s *scan) begin(c *cobra.Command, topics []string) error {
 		return err
 	}
 	s.topics = topics
-	if s.spans, err = records.Resolve(c.Context(), s.cl, topics, s.Partitions, span, s.o.Committed); err != nil {
+	if s.partial {
+		s.spans, s.offline, err = records.ResolveOnline(c.Context(), s.cl, topics, s.Partitions, span, s.o.Committed)
+	} else {
+		s.spans, err = records.Resolve(c.Context(), s.cl, topics, s.Partitions, span, s.o.Committed)
+	}
+	if err != nil {
 		s.cl.Close()
 	}
 	return err
 }
+
+// incomplete returns the failure for the records that were left out, or nil. Call it after run.
+func (s *scan) incomplete() error { return cmp.Or(s.offline.Failure(), s.Skips.Failure()) }
 
 // run reads the spans. An interrupt is a failure, because the result is incomplete.
 func (s *scan) run(ctx context.Context, each func(*kgo.Record) error) error {

@@ -131,28 +131,16 @@ func newest(ctx context.Context, a *app.App, cl *client.Client, topics []string)
 		return nil, nil
 	}
 	last := map[kadm.Partition]*kgo.Record{}
-	// The last records may have been compacted, or may only mark the end of a transaction.
-	for back := int64(1); ; back *= 32 {
-		span := records.Last(back)
-		span.To = records.Whole().To
-		spans, err := records.Resolve(ctx, cl, topics, nil, span, true)
-		if err != nil {
-			return nil, err
-		}
-		spans = slices.DeleteFunc(spans, func(s records.Span) bool {
-			return last[kadm.Partition{Topic: s.Topic, Partition: s.Partition}] != nil || s.Len() == 0
-		})
-		err = records.Read(ctx, cl, spans, records.ReadOptions{Committed: true}, func(r *kgo.Record) error {
-			last[kadm.Partition{Topic: r.Topic, Partition: r.Partition}] = r
-			return nil
-		})
-		if err != nil {
-			return nil, err
-		}
-		if !slices.ContainsFunc(spans, func(s records.Span) bool {
-			return last[kadm.Partition{Topic: s.Topic, Partition: s.Partition}] == nil && s.Start > s.First
-		}) {
-			return last, nil
-		}
+	within := records.Last(1)
+	within.To = records.Whole().To
+	spans, err := records.Resolve(ctx, cl, topics, nil, within, true)
+	if err != nil {
+		return nil, err
 	}
+
+	err = records.Read(ctx, cl, spans, records.ReadOptions{Committed: true}, func(r *kgo.Record) error {
+		last[kadm.Partition{Topic: r.Topic, Partition: r.Partition}] = r
+		return nil
+	})
+	return last, err
 }

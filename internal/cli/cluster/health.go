@@ -10,19 +10,24 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/explain"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/kafka/backoff"
 )
 
+// furtherTimeout keeps coordinators that do not answer from holding up the other results.
+const furtherTimeout = 15 * time.Second
+
 // healthCommand returns klamm cluster health.
 func healthCommand(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "health", Short: "Check the health of the cluster", Args: app.Exactly(),
-		Long: "Check the health of the cluster and its services. The exit code is 6 if a check fails. A warning does not fail.\n\n" +
+		Long: "Check the health of the cluster, its services, connectors and queries, and look for stuck groups. " +
+			"The exit\ncode is 6 if a check fails. A warning does not fail.\n\n" +
 			"With --wait, the command ends when the cluster is healthy: all nodes serve clients, all voters vote\nand all replicas are in sync. In a rolling restart, the next node may stop then.\n" +
-			"It does not wait for services or the balancer.",
+			"It does not wait for services, connectors, queries or the balancer.",
 		Example: "  klamm cluster health\n  klamm cluster health --wait --timeout 5m              # then the next node may stop\n  klamm cluster health --exit-when ready --timeout 1m   # the same\n  klamm cluster health --watch",
 	}
 	form := app.OutputFlag(c)
@@ -41,7 +46,7 @@ func healthCommand(a *app.App) *cobra.Command {
 		var err error
 		waits := *when != "" || *wait
 		if !waits {
-			checks, err = examine(a, c, *free)
+			checks, err = examine(a, c, *free, explain.CheckGroups)
 		} else {
 			checks, err = await(a, c, *free)
 		}
@@ -113,7 +118,7 @@ func await(a *app.App, c *cobra.Command, free int) (checks health.Report, err er
 	defer c.SetContext(whole)
 	delays := backoff.New(50*time.Millisecond, time.Second)
 	for {
-		now, err := examine(a, c, free)
+		now, err := examine(a, c, free, nil)
 		if now != nil {
 			checks = now
 		}
@@ -137,8 +142,11 @@ func await(a *app.App, c *cobra.Command, free int) (checks health.Report, err er
 	}
 }
 
-// examine runs all checks.
-func examine(a *app.App, c *cobra.Command, free int) (checks health.Report, err error) {
+// furtherChecks are checks that waiting for the nodes does not need.
+type furtherChecks func(context.Context, *client.Client) health.Report
+
+// examine runs the checks of package health, and then further, which may be nil.
+func examine(a *app.App, c *cobra.Command, free int, further furtherChecks) (checks health.Report, err error) {
 	err = a.Run(c, func(ctx context.Context, cl *client.Client) error {
 		known, err := a.Environment()
 		if err != nil {
@@ -148,6 +156,11 @@ func examine(a *app.App, c *cobra.Command, free int) (checks health.Report, err 
 			MinFree:  free,
 			Services: health.NamedServices{Registry: known.Registry, Connect: known.Connect, SQL: known.SQL},
 		})
+		if err == nil && further != nil {
+			limited, cancel := context.WithTimeout(ctx, furtherTimeout)
+			defer cancel()
+			checks = append(checks, further(limited, cl)...)
+		}
 		return err
 	})
 	return checks, err

@@ -21,6 +21,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/admins"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/health"
@@ -180,20 +181,20 @@ func (b *bundling) fill(admin string) {
 		return append([]groups.Description{}, pages...), err
 	})
 	scrub := newScrubber()
-	for _, at := range admins(b.ctx, b.a.Web(), b.cl, b.md.Brokers, b.md.Cluster, admin) {
-		node := "node-" + strconv.Itoa(int(at.node))
-		if at.node < 0 {
+	for _, at := range admins.Find(b.ctx, b.a.Web(), b.cl, b.md.Brokers, b.md.Cluster, admin) {
+		node := "node-" + strconv.Itoa(int(at.Node))
+		if at.Node < 0 {
 			node = "node"
 		}
 		for _, p := range []struct{ name, path string }{
 			{"logs.jsonl", "/debug/logs"}, {"metrics.txt", "/metrics"}, {"metrics-detail.txt", "/metrics/detail"}, {"goroutines.txt", "/debug/pprof/goroutine?debug=1"}, {"clients.json", "/clients"},
 		} {
 			b.add(node+"/"+p.name, func(ctx context.Context, w io.Writer) error {
-				if at.err != nil {
-					return at.err
+				if at.Err != nil {
+					return at.Err
 				}
 				var text bytes.Buffer
-				if err := at.get(ctx, p.path, partMost, &text); err != nil {
+				if err := at.Get(ctx, p.path, partMost, &text); err != nil {
 					return err
 				}
 				_, err := w.Write(scrub.line(text.Bytes()))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/admins"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/node/admin"
@@ -22,6 +23,11 @@ import (
 // Clients returns klamm client.
 func Clients(a *app.App) *cobra.Command {
 	return app.Noun("client", "clients", "List the clients that are connected", "  klamm client list\n  klamm client list --watch", clientList(a))
+}
+
+// adminFlag adds --admin to a command.
+func adminFlag(c *cobra.Command) *string {
+	return c.Flags().String("admin", "", "host:port of a node's admin listener (default: ask the brokers)")
 }
 
 // clientRow is one connection, with the field names of the admin listener.
@@ -73,9 +79,9 @@ func clientList(a *app.App) *cobra.Command {
 // connections returns the connections of all brokers, or of the one with the admin listener said. done is the number of
 // brokers that answered.
 func connections(a *app.App, c *cobra.Command, said string) (rows []clientRow, done int, fails []*failure.Error, err error) {
-	ask := func(ctx context.Context, all []adminOf) {
+	ask := func(ctx context.Context, all []admins.Listener) {
 		for _, at := range all {
-			page, f := at.clients(ctx)
+			page, f := clientsOf(ctx, at)
 			if f != nil {
 				fails = append(fails, f)
 				continue
@@ -88,14 +94,14 @@ func connections(a *app.App, c *cobra.Command, said string) (rows []clientRow, d
 		// The address is known, so there is no need to ask a broker for it.
 		ctx, cancel := context.WithTimeout(c.Context(), a.Timeout())
 		defer cancel()
-		ask(ctx, []adminOf{named(a.Web(), said)})
+		ask(ctx, []admins.Listener{admins.Named(a.Web(), said)})
 	} else {
 		err = a.Run(c, func(ctx context.Context, cl *client.Client) error {
 			md, err := cl.Admin.BrokerMetadata(ctx)
 			if err != nil {
 				return failure.Wrap(err, "could not list the brokers")
 			}
-			ask(ctx, admins(ctx, a.Web(), cl, md.Brokers, md.Cluster, ""))
+			ask(ctx, admins.Find(ctx, a.Web(), cl, md.Brokers, md.Cluster, ""))
 			return nil
 		})
 	}
@@ -105,18 +111,18 @@ func connections(a *app.App, c *cobra.Command, said string) (rows []clientRow, d
 	return rows, done, fails, err
 }
 
-// clients returns the connections of one broker.
-func (at adminOf) clients(ctx context.Context) ([]clientRow, *failure.Error) {
-	if at.err != nil {
-		return nil, at.err
+// clientsOf returns the connections of one broker.
+func clientsOf(ctx context.Context, at admins.Listener) ([]clientRow, *failure.Error) {
+	if at.Err != nil {
+		return nil, at.Err
 	}
 	var b bytes.Buffer
-	if err := at.get(ctx, "/clients", mostClients, &b); err != nil {
-		return nil, at.unreachable(err)
+	if err := at.Get(ctx, "/clients", mostClients, &b); err != nil {
+		return nil, at.Unreachable(err)
 	}
 	var page admin.Clients
 	if err := json.Unmarshal(b.Bytes(), &page); err != nil {
-		return nil, failure.Input(err, "unexpected response from %s://%s/clients", at.scheme, at.addr)
+		return nil, failure.Input(err, "unexpected response from %s://%s/clients", at.Scheme, at.Addr)
 	}
 	rows := make([]clientRow, len(page.Clients))
 	for i, c := range page.Clients {

@@ -19,6 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
 	"github.com/klamm/klamm/internal/cli/topic"
+	"github.com/klamm/klamm/internal/client/admins"
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/settings"
 )
@@ -317,16 +318,17 @@ func TestAPIsThatAreMissingAreNamed(t *testing.T) {
 }
 
 func TestAnAdminListenerOfAnotherNodeIsNotTakenForTheBrokers(t *testing.T) {
-	at := adminOf{node: 1, scheme: "http", addr: pages(t), web: http.DefaultClient} // broker 7 of cluster c
-	if f := at.identify(t.Context(), "mine"); f == nil || !strings.Contains(f.Why, "on this machine, that is broker 7 of cluster c") {
+	at := admins.Listener{Node: 1, Scheme: "http", Addr: pages(t), Web: http.DefaultClient} // broker 7 of cluster c
+	if f := at.Identify(t.Context(), "mine"); f == nil ||
+		!strings.Contains(f.Why, "on this machine, that is broker 7 of cluster c") {
 		t.Errorf("%+v", f)
 	}
-	at.node = 7
-	if f := at.identify(t.Context(), "c"); f != nil {
+	at.Node = 7
+	if f := at.Identify(t.Context(), "c"); f != nil {
 		t.Errorf("%+v", f)
 	}
 	// On this machine, the port of the node's admin listener belongs to another node. The command does not read its pages.
-	broker := apptest.Broker(t, "admin.listener="+at.addr)
+	broker := apptest.Broker(t, "admin.listener="+at.Addr)
 	if r := apptest.Run(t, nouns, broker, "", "client", "list"); r.Exit != app.ExitFailed || !strings.Contains(r.Err, "is not reachable from this machine") || r.Out != "" {
 		t.Errorf("%+v", r)
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/admins"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
@@ -197,7 +198,7 @@ func (p port) addr() string { return net.JoinHostPort(p.host, strconv.Itoa(p.num
 // serves reports whether a client that connects to addr reaches this port.
 func (p port) serves(addr string) bool {
 	_, number, err := net.SplitHostPort(addr)
-	return addr == p.addr() || err == nil && number == strconv.Itoa(p.number) && loopback(addr)
+	return addr == p.addr() || err == nil && number == strconv.Itoa(p.number) && admins.Loopback(addr)
 }
 
 // check checks whether the port is free. running reports whether the broker that was asked uses it.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/admins"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
@@ -114,7 +115,7 @@ func (w *way) configs(ctx context.Context, brokers []kmsg.MetadataResponseBroker
 
 // software returns the name and version of the broker's software, or "".
 func (w *way) software(ctx context.Context, res *kmsg.ApiVersionsResponse) string {
-	if _, klamm := w.configs(ctx, w.md.Brokers, adminKey)[adminKey]; klamm {
+	if _, klamm := w.configs(ctx, w.md.Brokers, admins.Key)[admins.Key]; klamm {
 		return "Klamm"
 	}
 	guess := kversion.FromApiVersionsResponse(res).VersionGuess()

@@ -61,6 +61,9 @@ func pageList(pages []groups.Description) app.List[groups.Description] {
 // printHeadline prints the first line of a page.
 func printHeadline(p groups.Description, w io.Writer) {
 	fmt.Fprintf(w, "%s   %s, %s, lag %s", p.Group, p.State, humanize.Count(len(p.Members), "member"), humanize.Count(p.Lag, "record"))
+	if len(p.Unknown) > 0 {
+		fmt.Fprintf(w, " outside %s", humanize.List(p.Unknown))
+	}
 	if p.Lag > 0 && p.LagSeconds != nil {
 		fmt.Fprintf(w, ", %s behind", secondsText(p.LagSeconds))
 	}

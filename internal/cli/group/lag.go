@@ -3,7 +3,6 @@ package group
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -11,7 +10,6 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/groups"
-	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 // lag returns klamm group lag.
@@ -63,19 +61,15 @@ func printBehind(a *app.App, items []groups.Lag, wide bool) {
 			rows = append(rows, lagRow{b.Group, b.State, 0, groups.Offset{Partition: -1, Committed: -1, End: -1, Lag: -1}})
 		}
 		for _, t := range b.Topics {
-			strange := 0
 			for _, o := range t.Partitions {
-				if o.Note != "" {
-					strange++
-				}
 				if wide {
 					rows = append(rows, lagRow{b.Group, b.State, 1, o})
 				}
 			}
 			if !wide {
 				sum := groups.Offset{Topic: t.Topic, Lag: t.Lag, LagSeconds: t.LagSeconds}
-				if strange > 0 {
-					sum.Note = fmt.Sprintf("%s out of range or deleted; see -o wide", humanize.Count(strange, "partition"))
+				if note := t.Note(); note != "" {
+					sum.Note = note + "; see -o wide"
 				}
 				rows = append(rows, lagRow{b.Group, b.State, len(t.Partitions), sum})
 			}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/explain"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
@@ -24,11 +25,14 @@ var (
 func list(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "list", Short: "List groups", Args: app.Exactly(),
-		Example: "  klamm group list\n  klamm group list -o wide                     # with members and lag\n  klamm group list --state Stable --type consumer\n  klamm group list -o json",
+		Example: "  klamm group list\n  klamm group list -o wide                     # with members and lag\n  klamm " +
+			"group list --state Stable --type consumer\n  klamm group list --explain                   # whether " +
+			"each moves, and why not\n  klamm group list -o json",
 	}
 	form := app.OutputFlag(c)
 	wantStates := c.Flags().StringSlice("state", nil, "only groups in these states, such as Stable or Empty")
 	wantTypes := c.Flags().StringSlice("type", nil, "only groups of these types: classic, consumer, share, streams")
+	explains := c.Flags().Bool("explain", false, "say whether each group moves; takes seconds if a member seems to hang")
 	_ = c.RegisterFlagCompletionFunc("state", app.CompleteValues(states[:]...))
 	_ = c.RegisterFlagCompletionFunc("type", app.CompleteValues(types[:]...))
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, _ []string) error {
@@ -37,7 +41,7 @@ func list(a *app.App) *cobra.Command {
 			return failure.Wrap(err, "could not list the groups")
 		}
 		if some != nil {
-			a.Say("some groups may be missing, because not all brokers answered: %v", some)
+			a.Say("some groups may be missing: %v", some)
 		}
 		all := len(rows)
 		rows = slices.DeleteFunc(rows, func(r groups.Summary) bool {
@@ -50,14 +54,45 @@ func list(a *app.App) *cobra.Command {
 		if all > 0 {
 			none = fmt.Sprintf("none of %s matches", humanize.Count(all, "group"))
 		}
-		return app.PrintFound(a, form, app.List[groups.Summary]{
-			Items: rows,
-			Columns: []app.Column[groups.Summary]{
-				{Name: "group"}, {Name: "state"}, {Name: "type"}, {Name: "protocol_type"}, {Name: "coordinator"},
-				{Name: "members", Wide: true}, {Name: "lag", Wide: true}, {Name: "lag_seconds", Wide: true},
-			},
-		}, nil, none)
+
+		var verdicts map[string]explain.Cause
+		if *explains && len(rows) > 0 {
+			if verdicts, err = explain.Verdicts(ctx, cl, rows); err != nil {
+				return err
+			}
+		}
+		return app.PrintFound(a, form, listOf(rows, verdicts), nil, none)
 	})
 	a.Watchable(c)
 	return c
+}
+
+// listRow is a group in the list. The last fields are set with --explain.
+type listRow struct {
+	groups.Summary
+	Progress string `json:"progress,omitempty"` // ok, waiting or stuck
+	Why      string `json:"why,omitempty"`
+}
+
+func listOf(rows []groups.Summary, verdicts map[string]explain.Cause) app.List[listRow] {
+	columns := []app.Column[listRow]{
+		{Name: "group"}, {Name: "state"}, {Name: "type"}, {Name: "protocol_type"}, {Name: "coordinator"},
+		{Name: "members", Wide: true}, {Name: "lag", Wide: true}, {Name: "lag_seconds", Wide: true},
+	}
+	if slices.ContainsFunc(rows, func(g groups.Summary) bool { return len(g.Unknown) > 0 }) {
+		columns = append(columns, app.Column[listRow]{
+			Name: "unknown_partitions", Wide: true, Text: func(r listRow) string {
+				return humanize.OrDash(humanize.List(r.Unknown))
+			},
+		})
+	}
+	if verdicts != nil {
+		columns = append(columns, app.Column[listRow]{Name: "progress"}, app.Column[listRow]{Name: "why"})
+	}
+
+	items := make([]listRow, len(rows))
+	for i, g := range rows {
+		items[i] = listRow{g, verdicts[g.Group].State, verdicts[g.Group].Why}
+	}
+	return app.List[listRow]{Items: items, Columns: columns}
 }

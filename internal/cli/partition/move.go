@@ -74,7 +74,7 @@ func move(a *app.App) *cobra.Command {
 			case *factor > 0:
 				stuck = plan.Replicate(*factor, in)
 			case *single:
-				*factor = min(3, open(s))
+				*factor = min(3, s.OpenBrokers())
 				stuck = plan.Replicate(*factor, func(p placement.Partition) bool { return in(p) && len(p.Replicas) == 1 })
 			default:
 				if _, ok := s.Broker(*off); !ok {
@@ -82,17 +82,10 @@ func move(a *app.App) *cobra.Command {
 				}
 				stuck = plan.Empty(*off, in)
 			}
-			if len(stuck) > 0 {
-				return &failure.Error{
-					Code: failure.CodeRefused, Class: failure.CodeInput, What: "there are too few brokers", Why: fmt.Sprintf("%s has no other broker to go to; %s can take replicas", stuck[0], humanize.Count(open(s), "broker")),
-					Try: "fewer replicas with -r, or klamm node list",
-				}
-			}
 			if len(*to) == 0 {
-				if err := reassign.CheckRoom(plan); err != nil {
+				if err := s.Complete(plan, stuck); err != nil {
 					return err
 				}
-				plan.LeadMoved()
 			}
 			ongoing := slices.DeleteFunc(s.Moving, func(mv placement.Move) bool { return !picked.Lookup(mv.Topic, mv.ID) })
 			moves := plan.Moves()
@@ -103,16 +96,6 @@ func move(a *app.App) *cobra.Command {
 		})
 	})
 	return c
-}
-
-// open returns how many brokers take new replicas.
-func open(s *reassign.State) (n int) {
-	for _, b := range s.Brokers {
-		if b.Open() {
-			n++
-		}
-	}
-	return n
 }
 
 // checkBrokers refuses a list of replicas that names a broker twice, or one that does not exist.

@@ -157,8 +157,8 @@ func (o *consuming) run(c *cobra.Command, flags *FormFlags, topics []string) err
 	if err != nil {
 		return err
 	}
-	if o.offsets && flags.layout == records.CSV {
-		return app.Usage(c, "--offsets cannot be combined with -f csv; add %%p and %%o to --columns")
+	if o.offsets && flags.isTable() {
+		return app.Usage(c, "--offsets cannot be combined with -f %s; with csv, add %%p and %%o to --columns", flags.layout)
 	}
 	committed, err := o.Committed(c)
 	if err != nil {
@@ -174,7 +174,7 @@ func (o *consuming) run(c *cobra.Command, flags *FormFlags, topics []string) err
 	if err := o.decoding.Start(ctx, c, sink); err != nil {
 		return err
 	}
-	if !o.decoding.on && a.Pretty() && a.Talking() {
+	if o.decoding.decode == nil && a.Pretty() && a.Talking() {
 		sink.hint = func() { a.Say("these values seem to have a schema; --decode shows them as JSON") }
 	}
 	if o.offsets {
@@ -300,6 +300,16 @@ func (o *consuming) asMember(ctx context.Context, c *cobra.Command, topics []str
 		kgo.ConsumerGroup(o.group), kgo.ConsumeResetOffset(reset), kgo.FetchMaxWait(records.FetchWait), kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll(),
 		// Commit offsets after control records too. Otherwise the group would never reach the end.
 		kgo.KeepControlRecords(),
+	}
+	if o.span.From.CountsRecords() {
+		// The member's own client would read with the options of its group.
+		reader, err := a.Client(ctx, c)
+		if err != nil {
+			return err
+		}
+		defer reader.Close()
+
+		opts = append(opts, o.span.From.AdjustReset(reader, committed))
 	}
 	if o.regex {
 		patterns := client.Map(topics, func(t string) string { return "^(?:" + t + ")$" })

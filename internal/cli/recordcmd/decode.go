@@ -1,29 +1,35 @@
 package recordcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/decode"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/subjects"
+	"github.com/klamm/klamm/internal/data/schema"
 )
 
 // maxUndecodedMessages is how many records that cannot be decoded get a message of their own.
 const maxUndecodedMessages = 100
 
-// Decoding holds --decode, and counts the records that cannot be decoded.
+// Decoding holds the flags that convert records to JSON, and counts the records that cannot be decoded.
 type Decoding struct {
-	app      *app.App
-	on       bool
-	decode   func(*kgo.Record) (records.Decoded, error) // nil without --decode
-	filtered bool                                       // Filter has counted the records that are printed
+	app        *app.App
+	on         bool
+	descriptor string
+	decode     func(*kgo.Record) (records.Decoded, error) // nil if nothing is decoded
+	filtered   bool                                       // Filter has counted the records that are printed
 
 	mu        sync.Mutex // guards the fields below
 	undecoded int64
@@ -31,28 +37,84 @@ type Decoding struct {
 	fatal     error // of the registry
 }
 
-// NewDecoding adds --decode and --registry to a command.
+// NewDecoding adds --decode, --registry and --descriptor to a command that also has FormFlags.
 func NewDecoding(a *app.App, c *cobra.Command) *Decoding {
 	d := &Decoding{app: a}
 	c.Flags().BoolVar(&d.on, "decode", false, "convert Avro, Protobuf and JSON Schema records to JSON, with the schema registry")
+	c.Flags().StringVar(&d.descriptor, "descriptor", "", "file with a Protobuf FileDescriptorSet, for protobuf:MESSAGE")
 	a.RegistryFlag(c)
 	return d
 }
 
-// Start makes sink decode records until ctx ends, if --decode was given. Keys or values that are shown as hex or base64 stay as
-// they are.
+// Start makes sink decode records until ctx ends, if the flags ask for that. --decode leaves keys or values alone that are shown
+// as hex or base64, or have a format of their own.
 func (d *Decoding) Start(ctx context.Context, c *cobra.Command, sink *Sink) error {
-	if !d.on {
-		return nil
-	}
-	registry, err := d.app.Registry(c)
-	if err != nil {
+	formats, err := d.formats(c)
+	if err != nil || !d.on && !formats.Any() {
 		return err
 	}
-	decoder := registry.NewDecoder(sink.form.ShowsText())
-	d.decode = func(r *kgo.Record) (records.Decoded, error) { return decoder.Decode(ctx, r) }
+
+	var bySchema *subjects.Decoder
+	if d.on {
+		registry, err := d.app.Registry(c)
+		if err != nil {
+			return err
+		}
+
+		key, value := sink.form.ShowsText()
+		bySchema = registry.NewDecoder(key && formats.Key == nil, value && formats.Value == nil)
+	}
+
+	d.decode = func(r *kgo.Record) (decoded records.Decoded, err error) {
+		decoded.Record = *r
+		if bySchema != nil {
+			decoded, err = bySchema.Decode(ctx, r)
+		}
+
+		mismatch := formats.Apply(r, &decoded)
+		return decoded, cmp.Or(err, mismatch)
+	}
 	sink.decoding = d
 	return nil
+}
+
+// isFormat reports whether a value of --key or --value names a format of package decode.
+func isFormat(name string) bool {
+	return slices.Contains(decode.Names(), name) || strings.HasPrefix(name, decode.ProtobufPrefix)
+}
+
+// formats returns the formats that --key and --value name.
+func (d *Decoding) formats(c *cobra.Command) (formats decode.Formats, err error) {
+	var descriptors *decode.Descriptors
+	if d.descriptor != "" {
+		if descriptors, err = decode.ReadDescriptors(d.descriptor); err != nil {
+			return formats, err
+		}
+	}
+
+	usesDescriptors := false
+	parse := func(flag string, part schema.Part) (decode.Func, error) {
+		name, _ := c.Flags().GetString(flag)
+		if !isFormat(name) {
+			return nil, nil
+		}
+
+		usesDescriptors = usesDescriptors || strings.HasPrefix(name, decode.ProtobufPrefix)
+		format, err := decode.Parse(name, part, descriptors)
+		if err != nil {
+			return nil, app.Usage(c, "--%s %s: %s", flag, name, err)
+		}
+		return format, nil
+	}
+
+	if formats.Key, err = parse("key", schema.Key); err != nil {
+		return formats, err
+	}
+	formats.Value, err = parse("value", schema.Value)
+	if err == nil && descriptors != nil && !usesDescriptors {
+		err = app.Usage(c, "--descriptor needs a message, as in --value %s%s", decode.ProtobufPrefix, descriptors.Messages()[0])
+	}
+	return formats, err
 }
 
 // convert decodes a record. It fails only for errors of the registry. count says whether to report a record that cannot be decoded.

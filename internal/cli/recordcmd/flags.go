@@ -8,20 +8,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/client/decode"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/subjects"
 )
 
 // RangeHelp is the part of a command's help that explains ranges.
 const RangeHelp = `A range is FROM or FROM:TO, and does not include TO. Both can be start, end, an offset (1000), +N
-after the start (in TO: after FROM), -N before the end, or a time (@2026-01-31T15:04, @-1h, now).
-For example, start:end is everything so far, @-1h:now the last hour, and @2026-01-31:1d one day.`
+after the start (in TO: after FROM), -N records before the end, or a time (2026-01-31T15:04, -1h,
+now). For example, start:end is everything so far, -1h:now the last hour, and 2026-01-31:1d one
+day. A time may begin with @, and must if it is a number since 1970.`
 
 // FormHelp is the part of a command's help that explains -f.
-const FormHelp = `-f is json, for one object per line; csv, for a column for each field of JSON values; or a text in
-the record format of franz-go and rpk:
+const FormHelp = `-f is json, for one object per line; csv, for a column for each field of JSON values; spreadsheet,
+for CSV of whole records that a spreadsheet leaves unchanged; or a text in the record format of
+franz-go and rpk:
   %k key, %v value, %h{%k=%v } headers, %t topic, %p partition, %o offset, %d timestamp,
-  %d{go[2006-01-02 15:04:05]} timestamp as a date, %K %V %H lengths, %% percent sign, \t \n`
+  %d{go[2006-01-02 15:04:05]} timestamp as a date, %K %V %H lengths, %% percent sign, \t \n
+
+--key and --value also decode binary data to JSON: int16, int32, int64, uint32, uint64, float32 and
+float64 in big-endian order, uuid, msgpack, protobuf:MESSAGE with --descriptor, and internal for
+the topics of the coordinators.`
 
 // FormFlags holds the flags of a command that prints records.
 type FormFlags struct {
@@ -34,33 +41,35 @@ type FormFlags struct {
 func NewFormFlags(c *cobra.Command, layout string) *FormFlags {
 	f := &FormFlags{changed: c.Flags().Changed}
 	c.Flags().StringVarP(&f.layout, "format", "f", layout,
-		`output format: json, csv, or a text such as %p %o %k %v\n (default "`+layout+`")`)
+		`output format: json, csv, spreadsheet, or a text such as %p %o %k %v\n (default "`+layout+`")`)
 	c.Flags().Lookup("format").DefValue = "" // pflag would double the backslash
-	c.Flags().StringVar(&f.key, "key", "text", "print keys as text, json, hex or base64")
-	c.Flags().StringVar(&f.value, "value", "text", "print values as text, json, hex or base64")
+	c.Flags().StringVar(&f.key, "key", "text", "print keys as text, json, hex or base64, or decode them as for --value")
+	c.Flags().StringVar(&f.value, "value", "text",
+		"print values as text, json, hex or base64, or decode int64, msgpack, protobuf:MESSAGE and others")
 	c.Flags().StringSliceVar(&f.columns, "columns", nil,
 		"with -f csv: fields, or %k %v %t %p %o %d (default: the first record's fields)")
 	for _, name := range []string{"key", "value"} {
-		_ = c.RegisterFlagCompletionFunc(name, app.CompleteValues(records.ShownAs()...))
+		_ = c.RegisterFlagCompletionFunc(name, app.CompleteValues(append(records.ShownAs(), decode.Names()...)...))
 	}
-	_ = c.RegisterFlagCompletionFunc("format", app.CompleteValues("json", records.CSV, `%k\t%v\n`, `%p %o %k %v\n`))
+	_ = c.RegisterFlagCompletionFunc("format",
+		app.CompleteValues("json", records.CSV, records.Spreadsheet, `%k\t%v\n`, `%p %o %k %v\n`))
 	return f
 }
 
 // Form returns the Form that the flags describe. pretty reports whether the output is a terminal.
 func (f *FormFlags) Form(c *cobra.Command, pretty bool) (*records.Form, error) {
 	form := records.FormOptions{Layout: f.layout, Columns: f.columns, Pretty: pretty, Escape: pretty}
-	if f.layout != "json" && f.layout != records.CSV && !strings.Contains(f.layout, "%") {
+	if f.layout != "json" && !f.isTable() && !strings.Contains(f.layout, "%") {
 		return nil, app.Usage(c, `-f %s: the format has no field; use json, csv, or a text such as '%%k,%%v\n'`, f.layout)
 	}
-	if len(f.columns) > 0 && f.layout != records.CSV {
-		return nil, app.Usage(c, "--columns needs -f csv")
+	if len(f.columns) > 0 && !f.isTable() {
+		return nil, app.Usage(c, "--columns needs -f csv or -f spreadsheet")
 	}
 	var err error
-	if form.Key, err = records.ParseShown(f.key); err != nil {
+	if form.Key, err = shownAs(f.key); err != nil {
 		return nil, app.Usage(c, "--key %s: %s", f.key, err)
 	}
-	if form.Value, err = records.ParseShown(f.value); err != nil {
+	if form.Value, err = shownAs(f.value); err != nil {
 		return nil, app.Usage(c, "--value %s: %s", f.value, err)
 	}
 	if f.layout == "json" && pretty && !f.changed("value") {
@@ -71,6 +80,17 @@ func (f *FormFlags) Form(c *cobra.Command, pretty bool) (*records.Form, error) {
 		return nil, app.Usage(c, "-f %s: %s", f.layout, err)
 	}
 	return made, nil
+}
+
+func (f *FormFlags) isTable() bool { return f.layout == records.CSV || f.layout == records.Spreadsheet }
+
+// shownAs parses --key or --value. What Decoding converts is then shown as text.
+func shownAs(name string) (records.Shown, error) {
+	if isFormat(name) {
+		return records.Text, nil
+	}
+
+	return records.ParseShown(name)
 }
 
 // Selection holds the flags that select which records of a topic a command reads.

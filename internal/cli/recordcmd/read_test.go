@@ -169,8 +169,8 @@ func TestARangeThatEndsInControlRecordsOrAbortedOnesEnds(t *testing.T) {
 	if got := c.read(t, "start:end", records.ReadOptions{Committed: true}, "a"); len(got) != 4 || string(got[3].Value) != "yes" {
 		t.Errorf("committed: %d records", len(got))
 	}
-	if got := c.read(t, "-1:end", records.ReadOptions{}, "a"); len(got) != 0 {
-		t.Errorf("the last offset is a control record, and %d were read", len(got))
+	if got := c.read(t, "-1:end", records.ReadOptions{}, "a"); len(got) != 1 || string(got[0].Value) != "nor this" {
+		t.Errorf("the last record is before a control record, and %d were read", len(got))
 	}
 	// With an open transaction, read_committed ends before it.
 	if err := tx.BeginTransaction(); err != nil {

@@ -25,7 +25,8 @@ func serveConsole(a *app.App) *cobra.Command {
 console, and the cluster's ACLs decide what a user may see and do.
 
 The file of --config takes client properties, and the keys listeners, listeners.https.ssl.*, login.*,
-read.only, cluster.name, cluster.colour, schema.registry.url, schema.registry.ssl.*, connect.url and sql.url.`,
+read.only, cluster.name, cluster.colour, schema.registry.url, schema.registry.ssl.*, connect.url, sql.url,
+path.prefix, history.interval.ms and protobuf.descriptors. With the prefix clusters.ID., a key is about a further cluster.`,
 		Example: `  klamm console serve -b localhost:9092
   klamm console serve --profile prod --read-only
   klamm console serve -b kafka:9092 --registry http://registry:8081 --connect http://connect:8083`,

@@ -29,7 +29,7 @@ func list(a *app.App) *cobra.Command {
 			return failure.Wrap(err, "could not list the share groups")
 		}
 		if some != nil {
-			a.Say("some groups may be missing, because not all brokers answered: %v", some)
+			a.Say("some groups may be missing: %v", some)
 		}
 		var names []string
 		for _, r := range rows {

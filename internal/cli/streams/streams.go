@@ -48,6 +48,7 @@ func listOf(all []applications.Application) app.List[applications.Application] {
 		{Name: "members", Text: func(a applications.Application) string { return fmt.Sprint(len(a.Members)) }},
 		{Name: "internal_topics", Text: func(a applications.Application) string { return fmt.Sprint(len(a.InternalTopics)) }},
 		{Name: "lag"},
+		{Name: "query", Sparse: true, Text: func(a applications.Application) string { return a.Query }},
 	}}
 }
 
@@ -83,6 +84,9 @@ func printPage(w io.Writer, a applications.Application) {
 		{Name: "standby_tasks", Sparse: true, Text: func(m groups.Member) string { return strings.Join(client.Deref(m.Tasks).Standby, " ") }},
 	})
 	printTable(w, groups.LagOf(a.Description).Topics, []app.Column[groups.TopicLag]{{Name: "input", JSON: "topic"}, {Name: "lag"}})
+	printTable(w, a.Clocks, []app.Column[applications.Clock]{
+		{Name: "clock", JSON: "name"}, {Name: "slowest_time"}, {Name: "fastest_time"}, {Name: "late_records"},
+	})
 	printTable(w, a.InternalTopics, []app.Column[applications.Topic]{{Name: "internal_topic", JSON: "topic"}, {Name: "kind"}, {Name: "partitions"}})
 }
 

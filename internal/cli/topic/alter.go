@@ -70,17 +70,18 @@ type alteration struct {
 
 // run changes the topics. For each topic, either all configuration changes are made or none. It returns the changes, the
 // number of topics that were changed, and a failure for each other topic.
-func (j alteration) run(ctx context.Context, a *app.App, cl *client.Client, topics []kadm.TopicDetail) (steps []step, done int, fails []*failure.Error) {
+func (j alteration) run(ctx context.Context, a *app.App, cl *client.Client, found []kadm.TopicDetail) (steps []step,
+	done int, fails []*failure.Error) {
 	var configs map[string]*settings.Resource
 	if len(j.changes) > 0 {
-		configs = settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: client.TopicNames(topics)})
-		settings.LookBehind(ctx, cl, anyLeader(topics...), configs)
+		configs = settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: client.TopicNames(found)})
+		settings.LookBehind(ctx, cl, anyLeader(found...), configs)
 	}
 	planned := map[string][]step{}
 	var able []kadm.TopicDetail
-	for _, t := range topics {
+	for _, t := range found {
 		if j.partitions > 0 && j.partitions < len(t.Partitions) {
-			fails = append(fails, tooFew(t, j.partitions))
+			fails = append(fails, topics.TooFew(t, j.partitions))
 			continue
 		}
 		if len(j.changes) > 0 {
@@ -115,7 +116,7 @@ func (j alteration) run(ctx context.Context, a *app.App, cl *client.Client, topi
 		}
 	}
 	grow := slices.DeleteFunc(slices.Clone(able), func(t kadm.TopicDetail) bool { return failed[t.Topic] || j.partitions <= len(t.Partitions) })
-	for name, f := range raise(ctx, cl, grow, j.partitions, j.dry) {
+	for name, f := range topics.Grow(ctx, cl, grow, j.partitions, j.dry) {
 		refuse(name, f)
 	}
 	for _, t := range able {

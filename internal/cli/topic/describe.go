@@ -57,6 +57,9 @@ func asked(args []string) int {
 // printPage writes the page for people.
 func printPage(p topics.Description, w io.Writer, now time.Time, wide bool) {
 	fmt.Fprintf(w, "%s   %s, about %s", p.Name, humanize.Count(len(p.Partitions), "partition"), humanize.Count(p.Records, "record"))
+	if len(p.Unread) > 0 {
+		fmt.Fprintf(w, " outside %s", humanize.Numbered("partition", p.Unread))
+	}
 	if p.Bytes >= 0 {
 		fmt.Fprintf(w, ", %s", humanize.Bytes(p.Bytes))
 	}

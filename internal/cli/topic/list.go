@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -43,7 +44,7 @@ func list(a *app.App) *cobra.Command {
 		Example: "  klamm topic list\n  klamm topic list 'shop-*' -o wide      # with records, bytes and retention\n  klamm topic list --regex 'shop-[0-9]+'\n  klamm topic list -o name --internal\n  klamm topic list --deleted             # those that klamm topic restore can bring back",
 	}
 	form := app.OutputFlag(c)
-	internal := c.Flags().Bool("internal", false, "include internal topics")
+	internal := c.Flags().Bool("internal", false, "include internal topics, and in a table those of the services")
 	deleted := c.Flags().Bool("deleted", false, "list deleted topics that can be restored instead")
 	regex := c.Flags().Bool("regex", false, "treat the arguments as regular expressions, which must match the whole name")
 	c.ValidArgsFunction = a.CompleteTopics()
@@ -66,7 +67,10 @@ func list(a *app.App) *cobra.Command {
 				if t.Err != nil {
 					continue
 				}
-				wanted := len(args) == 0 && (*internal || !t.IsInternal)
+
+				// Scripts keep getting the topics of the services.
+				shown := *internal || !t.IsInternal && !(form.Human() && topics.OfService(t.Topic))
+				wanted := len(args) == 0 && shown
 				for i, test := range tests {
 					if test(t.Topic) {
 						exact := !*regex && !topics.IsPattern(args[i])
@@ -101,12 +105,24 @@ func list(a *app.App) *cobra.Command {
 
 // listOf returns the list of topics to print.
 func listOf(rows []topics.Summary) app.List[topics.Summary] {
-	return app.List[topics.Summary]{
-		Items: rows,
-		Columns: []app.Column[topics.Summary]{
-			{Name: "name"}, {Name: "partitions"}, {Name: "replicas"}, {Name: "records", Wide: true}, {Name: "bytes", Wide: true},
-			{Name: "retention", JSON: "retention_ms", Wide: true, Text: retentionText},
-			{Name: "topic_id", Wide: true}, {Name: "internal", Wide: true}, {Name: "cleanup_policy", Wide: true},
-		},
+	columns := []app.Column[topics.Summary]{
+		{Name: "name"}, {Name: "partitions"}, {Name: "replicas"}, {Name: "records", Wide: true}, {Name: "bytes", Wide: true},
+		{Name: "retention", JSON: "retention_ms", Wide: true, Text: retentionText},
+		{Name: "topic_id", Wide: true}, {Name: "internal", Wide: true}, {Name: "cleanup_policy", Wide: true},
+		{Name: "rate", JSON: "records_per_second", Wide: true, Text: rateText},
+		{Name: "problem", Sparse: true, Text: problemText},
 	}
+	return app.List[topics.Summary]{Items: rows, Columns: columns}
+}
+
+func rateText(r topics.Summary) string { return humanize.Rate(r.RecordRate) }
+
+// problemText says what is wrong with a topic, and what its numbers leave out.
+func problemText(r topics.Summary) string {
+	if len(r.Unread) == 0 {
+		return cmp.Or(r.Problem, "-")
+	}
+
+	unread := "the numbers leave out " + humanize.Numbered("partition", r.Unread)
+	return strings.TrimPrefix(r.Problem+"; "+unread, "; ")
 }

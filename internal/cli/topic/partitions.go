@@ -2,7 +2,6 @@ package topic
 
 import (
 	"context"
-	"fmt"
 	"strconv"
 	"strings"
 
@@ -11,8 +10,6 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/failure"
-	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/topics"
 )
 
@@ -61,40 +58,4 @@ func addPartitions(a *app.App) *cobra.Command {
 		})
 	}
 	return c
-}
-
-// raise sets the number of partitions of topics. With dry, the broker only checks the request. It returns a failure for
-// each topic that was refused.
-func raise(ctx context.Context, cl *client.Client, details []kadm.TopicDetail, to int, dry bool) map[string]*failure.Error {
-	fails := map[string]*failure.Error{}
-	if len(details) == 0 {
-		return fails
-	}
-	update := cl.Admin.UpdatePartitions
-	if dry {
-		update = cl.Admin.ValidateUpdatePartitions
-	}
-	res, err := update(ctx, to, client.TopicNames(details)...)
-	wanted := map[string]int{}
-	for _, t := range details {
-		r, ok := res[t.Topic]
-		switch {
-		case err != nil:
-			fails[t.Topic] = failure.Wrap(err, "could not add partitions to topic %s", t.Topic)
-		case ok && r.Err != nil:
-			fails[t.Topic] = failure.Refusal(r.Err, r.ErrMessage, "could not add partitions to topic %s", t.Topic)
-		case !dry:
-			wanted[t.Topic] = to
-		}
-	}
-	topics.Settle(ctx, cl, wanted)
-	return fails
-}
-
-// tooFew returns the failure for a number of partitions that is too small.
-func tooFew(t kadm.TopicDetail, want int) *failure.Error {
-	return &failure.Error{
-		Code: failure.CodeBroker, What: fmt.Sprintf("topic %s has %s, which cannot be reduced to %d", t.Topic, humanize.Count(len(t.Partitions), "partition"), want),
-		Why: "removing partitions would delete their records", Try: fmt.Sprintf("klamm topic clone %s NEW -p %d", t.Topic, want),
-	}
 }

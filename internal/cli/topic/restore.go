@@ -1,17 +1,12 @@
 package topic
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
-	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/topics"
 )
@@ -32,7 +27,7 @@ Of several deleted topics with the same name, this is the one that was deleted l
 	_ = c.RegisterFlagCompletionFunc("as", cobra.NoFileCompletions)
 	c.ValidArgsFunction = app.CompleteOnce(completeDeleted(a))
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
-		done, err := restoreOne(ctx, a, cl, args[0], *as, *dry)
+		done, err := topics.Restore(ctx, cl, args[0], topics.RestoreOptions{As: *as, DryRun: *dry})
 		if err != nil {
 			return err
 		}
@@ -55,35 +50,6 @@ Of several deleted topics with the same name, this is the one that was deleted l
 	return orFromStore(a, c, form, as, dry)
 }
 
-// restoreOne restores a topic, which is NAME or NAME/ID.
-func restoreOne(ctx context.Context, a *app.App, cl *client.Client, from, as string, dry bool) (done topics.Summary, err error) {
-	name := cmp.Or(as, nameOf(from))
-	req := topics.Spec{}.Request(name) // without partitions, so that Apache Kafka refuses to create an empty topic
-	req.TimeoutMillis, req.ValidateOnly = int32(min(a.Timeout().Milliseconds(), 15_000)), dry
-	req.Topics[0].UnknownTags.Set(restoreTag, []byte(from))
-	resp, err := req.RequestWith(ctx, cl)
-	if err != nil || len(resp.Topics) != 1 {
-		return done, failure.Wrap(err, "could not restore topic %s", from)
-	}
-	r := resp.Topics[0]
-	err = kerr.ErrorForCode(r.ErrorCode)
-	switch {
-	case err == nil:
-		return topics.Summary{Name: r.Topic, TopicID: topics.IDText(r.TopicID), Partitions: int(r.NumPartitions), Replicas: int(r.ReplicationFactor)}, nil
-	case errors.Is(err, kerr.TopicAlreadyExists):
-		f := failure.Wrap(err, "there is a topic %s", name)
-		f.Why, f.Try = "", fmt.Sprintf("klamm topic restore %s --as %s-restored", from, nameOf(from))
-		return done, f
-	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return done, notDeleted(from)
-	case errors.Is(err, kerr.InvalidPartitions), errors.Is(err, kerr.InvalidReplicationFactor):
-		f := failure.Wrap(err, "could not restore topic %s", from)
-		f.Why = "this cluster does not keep deleted topics; Klamm does from version 0.3 on"
-		return done, f
-	}
-	return done, failure.Refusal(err, client.Deref(r.ErrorMessage), "could not restore topic %s", from)
-}
-
 // purge returns klamm topic purge.
 func purge(a *app.App) *cobra.Command {
 	c := &cobra.Command{
@@ -97,22 +63,23 @@ Of several deleted topics with the same name, this is the one that was deleted l
 	c.ValidArgsFunction = completeDeleted(a)
 	_ = c.RegisterFlagCompletionFunc("confirm", completeDeleted(a))
 	c.RunE = a.Connected(func(ctx context.Context, cl *client.Client, args []string) error {
-		rows, err := deletedTopics(ctx, cl)
+		rows, err := topics.ListDeleted(ctx, cl)
 		if err != nil {
 			return err
 		}
 		found, fails := deletedNamed(rows, args)
 		for _, r := range found {
-			a.Say("%s delete topic %s for good, which was deleted %s: %s, %s", harm.Will(), r.Name, untilText(r.at), humanize.Count(r.Partitions, "partition"), humanize.Bytes(r.Bytes))
+			a.Say("%s delete topic %s for good, which was deleted %s: %s, %s", harm.Will(), r.Name, untilText(r.At),
+				humanize.Count(r.Partitions, "partition"), humanize.Bytes(r.Bytes))
 		}
 		if *harm.DryRun || len(found) == 0 {
 			return app.Partly(a, len(found), fails)
 		}
-		names := client.Map(found, func(r deletedRow) string { return r.Name })
+		names := client.Map(found, func(r topics.Deleted) string { return r.Name })
 		if f := harm.AskAll(a, names, "delete it for good"); f != nil {
 			return f
 		}
-		ids := client.Map(found, func(d deletedRow) [16]byte { return d.id })
+		ids := client.Map(found, func(d topics.Deleted) [16]byte { return d.ID })
 		results, err := topics.Delete(ctx, cl, topics.Doomed{IDs: ids, Now: true})
 		if err != nil {
 			return err

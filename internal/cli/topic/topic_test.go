@@ -64,7 +64,7 @@ func TestMistakesAreRefusedBeforeABrokerIsAsked(t *testing.T) {
 		{"topic add-partitions a 1 --to 2", "unexpected argument"},
 		{"topic trim a", "--before is missing"},
 		{"topic trim a --before soon", "expected"},
-		{"topic trim a --before @soon", "is not a time"},
+		{"topic trim a --before @soon", "expected an offset"},
 		{"topic trim a --partition x --before 1", "expected a partition"},
 		{"topic trim a --partition 1", "add --before"},
 		{"topic empty a*", "is a pattern"},
@@ -95,7 +95,7 @@ func TestDataIsWholeInJSON(t *testing.T) {
 		len(p.Configs) != 1 || p.Groups == nil || p.LastRecord != nil {
 		t.Errorf("%+v", r)
 	}
-	var cuts []cutRow
+	var cuts []topics.Cut
 	if r := run("topic trim orders --before end --dry-run -o json"); r.Exit != 0 || json.Unmarshal([]byte(r.Out), &cuts) != nil || len(cuts) != 2 {
 		t.Errorf("%+v", r)
 	}

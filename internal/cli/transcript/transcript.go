@@ -93,6 +93,9 @@ func Normal(text string) string {
 		{`("?bytes"?: ?)\d+`, "${1}SIZE"},
 		{`\b\d+([ \t]+DURATION[ \t]+ID\b)`, "SIZE$1"},
 		{`,\d+(,\d+,ID,)`, ",SIZE$1"},
+		// The rate of a topic: in JSON and YAML, and CSV.
+		{`(records_per_second"?: ?)[\d.]+`, "${1}RATE"},
+		{`(,ID,\w+,\w+,)[\d.]+,`, "${1}RATE,"},
 		{`(?m)[ \t]+$`, ""},
 		{`[ \t]{2,}`, " "},
 		{`(?m)^ `, ""},

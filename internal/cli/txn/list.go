@@ -42,7 +42,7 @@ func list(a *app.App) *cobra.Command {
 				return failure.Wrap(err, "could not list the transactions")
 			}
 			if some != nil {
-				a.Say("some transactions may be missing, because not all brokers answered: %v", some)
+				a.Say("some transactions may be missing: %v", some)
 			}
 			rows := txns.Summarize(ctx, cl, listed)
 			none := "no transactional ids yet"

@@ -3,6 +3,7 @@
 package applications
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -20,6 +21,11 @@ type Application struct {
 	groups.Description
 	// InternalTopics are its changelogs and repartition topics.
 	InternalTopics []Topic `json:"internal_topics"`
+	// Clocks are those of its operators, as its tasks have last committed them. It needs groups.WithOffsets.
+	Clocks []Clock `json:"clocks,omitempty"`
+
+	// unlisted says why groups may be missing, whose topics could then be taken for this one's.
+	unlisted error
 }
 
 // Topic is an internal topic.
@@ -39,7 +45,7 @@ func List(ctx context.Context, cl *client.Client, depth groups.Depth) ([]Applica
 	}), fails, err
 }
 
-// Describe returns the applications with these ids, and a failure for each that does not exist.
+// Describe returns the applications with these ids or the ids of SQL queries, and a failure for each that does not exist.
 func Describe(ctx context.Context, cl *client.Client, ids []string, depth groups.Depth) ([]Application, []*failure.Error, error) {
 	return describe(ctx, cl, ids, depth)
 }
@@ -47,7 +53,7 @@ func Describe(ctx context.Context, cl *client.Client, ids []string, depth groups
 // describe describes all groups if ids is nil.
 func describe(ctx context.Context, cl *client.Client, ids []string, depth groups.Depth) ([]Application, []*failure.Error, error) {
 	listed, some, err := groups.List(ctx, cl)
-	if err = errors.Join(err, some); err != nil { // a missing group's topics could be taken for another's
+	if err != nil {
 		return nil, nil, failure.Wrap(err, "could not list the groups")
 	}
 	listed = slices.DeleteFunc(listed, func(g groups.Summary) bool { return g.Type == "share" })
@@ -66,13 +72,32 @@ func describe(ctx context.Context, cl *client.Client, ids []string, depth groups
 			owned[id] = append(owned[id], Topic{t.Topic, kind, len(t.Partitions)})
 		}
 	}
-	if ids == nil {
-		ids = names
+
+	wanted := names
+	if ids != nil {
+		wanted = client.Map(ids, func(id string) string { return groupOf(id, listed) })
 	}
-	described, fails := groups.Describe(ctx, cl, ids, depth)
+	described, fails := groups.Describe(ctx, cl, wanted, depth)
+	if some != nil && ids == nil {
+		fails = append(fails, groups.Incomplete(some))
+	}
 	return client.Map(described, func(d groups.Description) Application {
-		return Application{d, append([]Topic{}, owned[d.Group]...)}
+		return Application{
+			Description:    d,
+			InternalTopics: append([]Topic{}, owned[d.Group]...),
+			Clocks:         clocksOf(d.Offsets),
+			unlisted:       some,
+		}
 	}), fails, nil
+}
+
+// groupOf returns the group that a name means: the one with that name, or else the only one of a SQL query with it.
+func groupOf(name string, listed []groups.Summary) string {
+	if slices.ContainsFunc(listed, func(g groups.Summary) bool { return g.Group == name }) {
+		return name
+	}
+
+	return cmp.Or(groups.OfQuery(listed, name), name)
 }
 
 // isJoinTopic reports whether a topic carries the subscriptions or the responses of a foreign-key join.
@@ -96,6 +121,9 @@ func owner(topic string, groups []string) (longest string) {
 func Reset(ctx context.Context, cl *client.Client, a Application) error {
 	if len(a.Members) > 0 {
 		return a.Busy("reset")
+	}
+	if a.unlisted != nil {
+		return failure.Wrap(a.unlisted, "could not list the groups, so it is not certain which topics belong to %s", a.Group)
 	}
 	for _, t := range a.InternalTopics {
 		if _, err := cl.Admin.DeleteTopic(ctx, t.Topic); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {

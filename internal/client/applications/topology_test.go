@@ -11,7 +11,10 @@ import (
 )
 
 func TestATopologyHasAsMuchAsTheBrokerKnows(t *testing.T) {
-	shop := Application{groups.Description{Group: "shop"}, []Topic{{Topic: "shop-totals-changelog", Kind: "changelog"}}}
+	shop := Application{
+		Description:    groups.Description{Group: "shop"},
+		InternalTopics: []Topic{{Topic: "shop-totals-changelog", Kind: "changelog"}},
+	}
 	var group kmsg.StreamsGroupDescribeResponseGroup
 	check := func(want string) {
 		t.Helper()

@@ -2,6 +2,7 @@ package explain
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -14,14 +15,78 @@ const (
 	commitWait = 6 * time.Second
 	// commitPoll is the pause between two looks at its offsets.
 	commitPoll = 250 * time.Millisecond
+	// A member is overdue after missedCommits times its longest step, but within slow and maxPollInterval. That is the
+	// default of max.poll.interval.ms, after which a consumer leaves its group.
+	missedCommits   = 3
+	maxPollInterval = 5 * time.Minute
 )
+
+// advancing has the partitions with old records whose member is working on its backlog.
+type advancing = map[groups.Partition]bool
 
 // isOld reports whether the oldest unread record has waited for long.
 func isOld(o groups.Offset) bool { return o.Lag > 0 && client.Deref(o.LagSeconds) > slow.Seconds() }
 
-// watchCommits tells a slow member from one that hangs. It returns the partitions with old records whose member commits a later
-// offset, in one of them, within commitWait. It returns at once if no member has old records.
-func watchCommits(ctx context.Context, cl *client.Client, g groups.Description) map[groups.Partition]bool {
+// suspect is a group with members that have old records, and that have not been seen to advance yet.
+type suspect struct {
+	old  []groups.Offset
+	seen advancing
+}
+
+// clear notes that a member advances. One with a backlog may read one partition for a long time before it turns to the next.
+func (s *suspect) clear(member string) {
+	s.old = slices.DeleteFunc(s.old, func(o groups.Offset) bool {
+		if o.MemberID == member {
+			s.seen[o.Key()] = true
+		}
+		return o.MemberID == member
+	})
+}
+
+// clearIf clears the members of the partitions that advance, and reports whether none are left.
+func (s *suspect) clearIf(advances func(groups.Offset) bool) bool {
+	for _, o := range slices.Clone(s.old) {
+		if advances(o) {
+			s.clear(o.MemberID)
+		}
+	}
+
+	return len(s.old) == 0
+}
+
+// findAdvancing tells slow members from those that hang, by group. It first asks when they last committed, because a slow
+// member may take minutes for one poll, and then watches the others. It returns at once if no member has old records.
+func findAdvancing(ctx context.Context, cl *client.Client, all []groups.Description) map[string]advancing {
+	found := map[string]advancing{}
+	suspects := map[string]*suspect{}
+	for _, g := range all {
+		old := slices.DeleteFunc(slices.Clone(g.Offsets), func(o groups.Offset) bool { return o.MemberID == "" || !isOld(o) })
+		if len(old) > 0 {
+			found[g.Group] = advancing{}
+			suspects[g.Group] = &suspect{old, found[g.Group]}
+		}
+	}
+	if len(suspects) == 0 {
+		return nil
+	}
+
+	paces := groups.Paces(ctx, cl, slices.Collect(maps.Keys(suspects)))
+	maps.DeleteFunc(suspects, func(name string, s *suspect) bool {
+		return s.clearIf(func(o groups.Offset) bool { return keepsPace(paces[name][o.Key()], cl.Now()) })
+	})
+
+	watchCommits(ctx, cl, suspects)
+	return found
+}
+
+// keepsPace reports whether the next commit of a member is not overdue, by how long its earlier ones took.
+func keepsPace(p groups.Pace, now time.Time) bool {
+	patience := min(max(missedCommits*p.Longest, slow), maxPollInterval)
+	return !p.Last.IsZero() && now.Sub(p.Last) < patience
+}
+
+// watchCommits clears the suspects that commit a later offset within commitWait.
+func watchCommits(ctx context.Context, cl *client.Client, suspects map[string]*suspect) {
 	wait := commitWait
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(deadline)/2)
@@ -29,26 +94,13 @@ func watchCommits(ctx context.Context, cl *client.Client, g groups.Description) 
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 
-	old := slices.DeleteFunc(slices.Clone(g.Offsets), func(o groups.Offset) bool { return o.MemberID == "" || !isOld(o) })
-	advancing := map[groups.Partition]bool{}
-	for len(advancing) < len(old) && client.Sleep(ctx, commitPoll) {
-		committed, err := cl.Admin.FetchOffsets(ctx, g.Group)
-		if err != nil {
-			break
-		}
-
-		// A member with a backlog may read one partition for a long time before it turns to the next.
-		busy := map[string]bool{}
-		for _, o := range g.Offsets {
-			if now, ok := committed.Lookup(o.Topic, o.Partition); ok && now.Err == nil && now.At > o.Committed && isOld(o) {
-				busy[o.MemberID] = true
-			}
-		}
-		for _, o := range old {
-			if busy[o.MemberID] {
-				advancing[o.Key()] = true
-			}
-		}
+	for len(suspects) > 0 && client.Sleep(ctx, commitPoll) {
+		committed := cl.Admin.FetchManyOffsets(ctx, slices.Collect(maps.Keys(suspects))...)
+		maps.DeleteFunc(suspects, func(name string, s *suspect) bool {
+			return s.clearIf(func(o groups.Offset) bool {
+				now, ok := committed[name].Fetched.Lookup(o.Topic, o.Partition)
+				return ok && now.Err == nil && now.At > o.Committed
+			})
+		})
 	}
-	return advancing
 }

@@ -167,22 +167,55 @@ func (e *explainer) group(ctx context.Context, name string) error {
 		}
 		return fails[0]
 	}
-	var behind []kadm.PartitionDetail
-	for _, o := range pages[0].Offsets {
-		if p, ok := topics[o.Topic].Partitions[o.Partition]; ok && (o.Lag != 0 || p.Leader < 0) {
-			behind = append(behind, p)
+
+	causes, err := e.causesOfGroups(ctx, pages, topics)
+	e.causes = append(e.causes, causes[name]...)
+	return err
+}
+
+// causesOfGroups returns at least one cause for each group, followed by those of the partitions that hold it up.
+func (e *explainer) causesOfGroups(
+	ctx context.Context, all []groups.Description, topics kadm.TopicDetails,
+) (map[string][]Cause, error) {
+	behind := map[string]kadm.TopicsSet{}
+	var union kadm.TopicsSet
+	var partitions []kadm.PartitionDetail
+	for _, g := range all {
+		var own kadm.TopicsSet
+		for _, o := range g.Offsets {
+			p, exists := topics[o.Topic].Partitions[o.Partition]
+			if !exists || o.Lag == 0 && p.Leader >= 0 {
+				continue
+			}
+
+			own.Add(o.Topic, o.Partition)
+			if !union.Lookup(o.Topic, o.Partition) {
+				union.Add(o.Topic, o.Partition)
+				partitions = append(partitions, p)
+			}
 		}
+		behind[g.Group] = own
 	}
-	facts, err := e.look(ctx, behind)
+
+	known, err := e.look(ctx, partitions)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	found, held := groupCauses(pages[0], facts, watchCommits(ctx, e.cl, pages[0]))
-	found = append(streamsCauses(pages[0], topics), found...)
-	found = append(found, eventTimeCauses(pages[0])...)
-	e.add("group", name, found, groupFine(pages[0]))
-	e.addPartitions(held)
-	return nil
+	advances := findAdvancing(ctx, e.cl, all)
+
+	causes := map[string][]Cause{}
+	for _, g := range all {
+		own := slices.DeleteFunc(slices.Clone(known), func(p *facts) bool {
+			return !behind[g.Group].Lookup(p.Topic, p.Partition)
+		})
+		found, held := groupCauses(g, own, advances[g.Group])
+
+		var one explainer
+		one.add("group", g.Group, slices.Concat(streamsCauses(g, topics), found, eventTimeCauses(g)), groupFine(g))
+		one.addPartitions(held)
+		causes[g.Group] = one.causes
+	}
+	return causes, nil
 }
 
 // transaction explains a transactional id, and the partitions that its end waits for.

@@ -86,6 +86,7 @@ func groupCauses(g groups.Description, all []*facts, advancing map[groups.Partit
 			k.Why += " It is advancing."
 		} else if isOld(o) {
 			k.State = Stuck
+			k.Why += " Its offset does not advance."
 			k.Try += fmt.Sprintf("; klamm consume %s -o %d -p %d -n 1 shows its next record", o.Topic, max(o.Committed, o.Start), o.Partition)
 		}
 		worst[o.MemberID] = len(list)
@@ -133,6 +134,9 @@ func idle(g groups.Description) []Cause {
 
 // groupFine says that nothing holds up a group.
 func groupFine(g groups.Description) string {
+	if len(g.Unknown) > 0 {
+		return fmt.Sprintf("Its lag in %s is unknown. It has read everything else.", humanize.List(g.Unknown))
+	}
 	if len(g.Members) == 0 {
 		return "It has no members, and has read everything."
 	}

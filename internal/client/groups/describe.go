@@ -33,6 +33,10 @@ type Description struct {
 	LagSeconds   *float64 `json:"lag_seconds"` // age of the oldest unread record; null if unknown
 	Members      []Member `json:"members"`
 	Offsets      []Offset `json:"offsets"`
+	// Unknown names the partitions that have no leader, as orders/3. The lag leaves them out.
+	Unknown []string `json:"unknown_partitions,omitempty"`
+	// Query is the id of the SQL query that runs as this group, if any.
+	Query string `json:"query,omitempty"`
 	// Topology is what the application of a streams group consists of.
 	Topology []Subtopology `json:"topology,omitempty"`
 
@@ -81,6 +85,9 @@ type Offset struct {
 	LeaderEpoch int32 `json:"-"` // of the committed record; -1 if unknown
 }
 
+// NoLeader is the Note of an Offset whose lag is unknown during an outage.
+const NoLeader = "the partition has no leader"
+
 // Key returns the partition.
 func (o Offset) Key() Partition { return Partition{o.Topic, o.Partition} }
 
@@ -118,6 +125,7 @@ func (c *cluster) survey(ctx context.Context, names []string, deep Depth) (pages
 	}
 	for _, n := range there {
 		if p := byName[n]; p != nil {
+			p.Query = QueryOf(n)
 			pages = append(pages, *p)
 		}
 	}
@@ -342,7 +350,7 @@ func (o *Offset) place(start, end int64, known, exists bool) {
 		o.Note = "the partition does not exist any more"
 		return
 	case !known:
-		o.Note = "the partition has no leader"
+		o.Note = NoLeader
 		return
 	}
 	o.Start, o.End = start, end
@@ -374,12 +382,15 @@ func (p *Description) discountMarkers(times func(Partition, int64) (int64, bool)
 
 // sum adds up the lag of all partitions. times returns the timestamps of records.
 func (p *Description) sum(times func(Partition, int64) (int64, bool), deep Depth, now time.Time) {
-	p.Lag = 0
+	p.Lag, p.Unknown = 0, nil
 	all := true
 	var most *float64
 	for i := range p.Offsets {
 		o := &p.Offsets[i]
 		p.Lag += max(o.Lag, 0)
+		if o.Note == NoLeader {
+			p.Unknown = append(p.Unknown, fmt.Sprintf("%s/%d", o.Topic, o.Partition))
+		}
 		if deep < WithTimes || o.Lag < 0 {
 			continue
 		}
@@ -443,7 +454,7 @@ func DescribeAll(ctx context.Context, cl *client.Client, names []string, deep De
 		pages, fails := c.survey(ctx, names, deep)
 		return pages, fails, nil
 	}
-	rows, _, err := List(ctx, c.cl)
+	rows, some, err := List(ctx, c.cl)
 	if err != nil {
 		return nil, nil, failure.Wrap(err, "could not list the groups")
 	}
@@ -453,7 +464,21 @@ func DescribeAll(ctx context.Context, cl *client.Client, names []string, deep De
 		}
 	}
 	pages, fails := c.survey(ctx, names, deep)
-	return pages, slices.DeleteFunc(fails, func(f *failure.Error) bool { return f.Code == failure.CodeNotFound }), nil
+	fails = slices.DeleteFunc(fails, func(f *failure.Error) bool { return f.Code == failure.CodeNotFound })
+	if some != nil {
+		fails = append(fails, Incomplete(some))
+	}
+	return pages, fails, nil
+}
+
+// Incomplete returns the failure for a list that lacks groups. some is what List has returned.
+func Incomplete(some error) *failure.Error {
+	return &failure.Error{
+		Code: failure.CodePartly,
+		What: "some groups may be missing",
+		Why:  some.Error(),
+		Try:  "klamm cluster health",
+	}
 }
 
 // Summary is a group in a list.
@@ -466,9 +491,12 @@ type Summary struct {
 	Members      *int     `json:"members"` // null unless the type is classic or consumer
 	Lag          *int64   `json:"lag"`     // records; null like members
 	LagSeconds   *float64 `json:"lag_seconds"`
+	// Unknown and Query are as in Description.
+	Unknown []string `json:"unknown_partitions,omitempty"`
+	Query   string   `json:"query,omitempty"`
 }
 
-// List asks every broker for its groups. some is the error of one broker if others answered.
+// List asks every broker for its groups. some says why the list is incomplete, if it is.
 func List(ctx context.Context, cl *client.Client) (rows []Summary, some, err error) {
 	answered := false
 	for _, shard := range cl.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
@@ -482,11 +510,17 @@ func List(ctx context.Context, cl *client.Client) (rows []Summary, some, err err
 		}
 		answered = true
 		for _, g := range shard.Resp.(*kmsg.ListGroupsResponse).Groups {
-			rows = append(rows, Summary{Group: g.Group, State: g.GroupState, Type: strings.ToLower(g.GroupType), ProtocolType: g.ProtocolType, Coordinator: shard.Meta.NodeID})
+			rows = append(rows, Summary{
+				Group: g.Group, State: g.GroupState, Type: strings.ToLower(g.GroupType), ProtocolType: g.ProtocolType,
+				Coordinator: shard.Meta.NodeID, Query: QueryOf(g.Group),
+			})
 		}
 	}
 	if !answered && some != nil {
 		return nil, nil, some
+	}
+	if some == nil {
+		some = cl.MissingCoordinators(ctx, offsetsTopic)
 	}
 	slices.SortStableFunc(rows, func(x, y Summary) int { return strings.Compare(x.Group, y.Group) })
 	return slices.CompactFunc(rows, func(x, y Summary) bool { return x.Group == y.Group }), some, nil
@@ -514,6 +548,7 @@ func SetLags(rows []Summary, pages []Description) {
 		if p, ok := by[rows[i].Group]; ok {
 			n := len(p.Members)
 			rows[i].Members, rows[i].Lag, rows[i].LagSeconds = &n, &p.Lag, p.LagSeconds
+			rows[i].Unknown = p.Unknown
 		}
 	}
 }
@@ -526,6 +561,7 @@ type Lag struct {
 	Lag        int64      `json:"lag"`         // records
 	LagSeconds *float64   `json:"lag_seconds"` // age of the oldest unread record; null if unknown
 	Topics     []TopicLag `json:"topics"`
+	Unknown    []string   `json:"unknown_partitions,omitempty"` // as in Description
 }
 
 // TopicLag is the lag of a group in a topic.
@@ -539,6 +575,7 @@ type TopicLag struct {
 // LagOf sums up a description by topic.
 func LagOf(p Description) Lag {
 	b := Lag{Group: p.Group, State: p.State, Members: len(p.Members), Lag: p.Lag, LagSeconds: p.LagSeconds, Topics: []TopicLag{}}
+	b.Unknown = p.Unknown
 	for _, o := range p.Offsets {
 		if n := len(b.Topics); n == 0 || b.Topics[n-1].Topic != o.Topic {
 			b.Topics = append(b.Topics, TopicLag{Topic: o.Topic})
@@ -551,6 +588,30 @@ func LagOf(p Description) Lag {
 		b.Topics[i].seconds()
 	}
 	return b
+}
+
+// Note says which partitions the lag leaves out or counts in a special way, or returns "".
+func (t TopicLag) Note() string {
+	var offline []int32
+	strange := 0
+	for _, o := range t.Partitions {
+		if o.Note == NoLeader {
+			offline = append(offline, o.Partition)
+		} else if o.Note != "" {
+			strange++
+		}
+	}
+
+	var notes []string
+	if len(offline) > 0 {
+		notes = append(notes, fmt.Sprintf("the lag leaves out %s, which %s no leader",
+			humanize.Numbered("partition", offline), humanize.Pick(len(offline), "has", "have")))
+	}
+	if strange > 0 {
+		notes = append(notes, humanize.Count(strange, "partition")+humanize.Pick(strange, " is",
+			" are")+" out of range or deleted")
+	}
+	return strings.Join(notes, "; ")
 }
 
 // seconds sets the greatest lag in time of all partitions, or nil if one of them is unknown.

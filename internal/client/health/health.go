@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,7 +30,7 @@ const (
 type Result struct {
 	// Check is brokers, controller, quorum, offline_partitions, under_replicated_partitions, under_min_isr_partitions,
 	// single_copies, leaders, topics, log_dirs, disk_space, balancer, feature_levels, compaction, certificates, delay_topics,
-	// tiered_storage or services.
+	// tiered_storage, services, connectors, queries or stuck_groups.
 	// Clusters of one broker have no quorum, single_copies and leaders.
 	Check  string `json:"check"`
 	Status string `json:"status"` // ok, bad, warning or unknown
@@ -55,12 +56,21 @@ func Check(ctx context.Context, cl *client.Client, o Options) (Report, error) {
 	}
 	s.askBalancer(ctx, cl)
 
+	// A service that hangs must not add its timeouts to those of the brokers.
+	var connectors, queries []Result
+	var asking sync.WaitGroup
+	asking.Go(func() { connectors = checkConnectors(ctx, cl, o.Services.Connect) })
+	asking.Go(func() { queries = checkQueries(ctx, cl, o.Services.SQL) })
+
 	report := s.checks(Versions(ctx, cl, s.Active()), minISRs(ctx, cl, s.Topics), LogDirs(ctx, cl), o.MinFree)
-	return slices.Concat(
+	report = slices.Concat(
 		report, s.checkBalancer(cl.Now()), checkFeatures(ctx, cl),
 		s.checkCompaction(ctx, cl), s.checkCertificates(ctx, cl), s.checkDelayTopics(ctx, cl),
 		checkTiers(ctx, cl), s.checkServices(ctx, cl, o.Services),
-	), nil
+	)
+
+	asking.Wait()
+	return slices.Concat(report, connectors, queries), nil
 }
 
 // Err returns a failure if a check is bad.
@@ -81,11 +91,11 @@ func (checks Report) Err() error {
 	}
 }
 
-// OfNodes returns the checks without those for services, delay topics, the balancer and tiered storage. Only these
-// decide whether a node may stop, because the others may need that restart, or an operator.
+// OfNodes returns the checks without those for services and their jobs, delay topics, the balancer and tiered storage.
+// Only these decide whether a node may stop, because the others may need that restart, or an operator.
 func (checks Report) OfNodes() Report {
 	return slices.DeleteFunc(slices.Clone(checks), func(k Result) bool {
-		return k.Check == Services || k.Check == DelayTopics || k.Check == Balancer || k.Check == TieredStorage
+		return slices.Contains([]string{Services, Connectors, Queries, DelayTopics, Balancer, TieredStorage}, k.Check)
 	})
 }
 
@@ -147,7 +157,8 @@ func (s *Cluster) checkCopies() Result {
 	if len(single) == 0 {
 		return Result{name, statusOK, "none", ""}
 	}
-	return Result{name, StatusWarning, fmt.Sprintf("%d of %s on one broker only: %s", len(single), humanize.Count(len(all), "partition"), some(single)), "klamm partition move --single-copies"}
+	detail := fmt.Sprintf("%s on one broker only: %s", humanize.Are(len(single), len(all), "partition"), some(single))
+	return Result{name, StatusWarning, detail, "klamm partition move --single-copies"}
 }
 
 // checkLeaders looks for partitions that are not led by their preferred leader although it is in sync, and for brokers that
@@ -166,7 +177,8 @@ func (s *Cluster) checkLeaders() Result {
 		}
 	}
 	if elsewhere > 0 {
-		return Result{name, StatusWarning, fmt.Sprintf("%d of %s not led by the preferred leader, although it is in sync", elsewhere, humanize.Count(len(all), "partition")), "klamm partition elect, if it stays like this"}
+		detail := humanize.Are(elsewhere, len(all), "partition") + " not led by the preferred leader, although it is in sync"
+		return Result{name, StatusWarning, detail, "klamm partition elect, if it stays like this"}
 	}
 	holders := slices.DeleteFunc(s.Active(), func(id int32) bool { return !holds[id] })
 	if len(holders) == 0 {
@@ -194,7 +206,7 @@ func (s *Cluster) checkBrokers(versions map[int32]Version) Result {
 	for _, m := range s.Members {
 		switch err := versions[m.ID].Err; {
 		case m.Fenced:
-			wrong = append(wrong, fmt.Sprintf("broker %d is fenced", m.ID))
+			wrong = append(wrong, fmt.Sprintf("broker %d is down or cut off, so the controller has fenced it", m.ID))
 			try = fmt.Sprintf("%s; if it never comes back, klamm node drain %d", s.quorum.StartAdvice(m.ID, fmt.Sprintf("start node %d again", m.ID)), m.ID)
 			if s.balancer != nil && s.balancer.Emptied(m.ID) {
 				try = fmt.Sprintf("start node %d again; it holds no partitions, so if it is gone for good, "+
@@ -210,10 +222,9 @@ func (s *Cluster) checkBrokers(versions map[int32]Version) Result {
 	}
 	switch {
 	case len(s.Members) == 0:
-		return Result{"brokers", statusBad, "no brokers", try}
+		return Result{"brokers", statusBad, "the cluster has no brokers", try}
 	case len(wrong) > 0:
-		down := fmt.Sprintf("%d of %s %s unavailable",
-			len(wrong), humanize.Count(len(s.Members), "broker"), humanize.Pick(len(wrong), "is", "are"))
+		down := humanize.Are(len(wrong), len(s.Members), "broker") + " unavailable"
 		return Result{"brokers", statusBad, down + ": " + strings.Join(wrong, "; "), try}
 	case len(s.Members) == 1:
 		return Result{"brokers", statusOK, "1 broker answers", ""}
@@ -224,7 +235,8 @@ func (s *Cluster) checkBrokers(versions map[int32]Version) Result {
 // checkController looks for the active controller.
 func (s *Cluster) checkController() Result {
 	if s.Controller < 0 {
-		return Result{"controller", statusBad, "no active controller: topics cannot be changed, and no leader can be elected", startVoters}
+		return Result{"controller", statusBad,
+			"there is no active controller, so topics cannot be changed, and no leader can be elected", startVoters}
 	}
 	return Result{"controller", statusOK, fmt.Sprintf("node %d", s.Controller), ""}
 }
@@ -247,12 +259,13 @@ func (s *Cluster) checkPartitions(minISR map[string]int) []Result {
 		if len(list) == 0 {
 			return Result{name, statusOK, well, ""}
 		}
-		return Result{name, statusBad, fmt.Sprintf("%d of %s %s: %s", len(list), humanize.Count(len(all), "partition"), wrong, some(list)), "klamm topic describe " + list[0].Topic}
+		detail := fmt.Sprintf("%s %s: %s", humanize.Have(len(list), len(all), "partition"), wrong, some(list))
+		return Result{name, statusBad, detail, "klamm topic describe " + list[0].Topic}
 	}
 	list := []Result{
-		one("offline_partitions", fmt.Sprintf("none of %d", len(all)), "without a leader", offline),
-		one("under_replicated_partitions", "none", "with replicas out of sync", thin),
-		one("under_min_isr_partitions", "none", "with fewer replicas in sync than min.insync.replicas, so that acks=all fails", few),
+		one("offline_partitions", fmt.Sprintf("none of %d", len(all)), "no leader", offline),
+		one("under_replicated_partitions", "none", "replicas out of sync", thin),
+		one("under_min_isr_partitions", "none", "fewer replicas in sync than min.insync.replicas, so acks=all fails", few),
 	}
 	if len(offline) > 0 {
 		list[0].Try = fmt.Sprintf("klamm explain %s:%d", offline[0].Topic, offline[0].Partition)

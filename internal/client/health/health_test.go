@@ -45,12 +45,18 @@ func TestHealthNamesWhatIsWrongAndWhereToLook(t *testing.T) {
 	s, told, minISR, dirs := broken()
 	checks := s.checks(told, minISR, dirs, 5)
 	for i, want := range []Result{
-		{"brokers", statusBad, "2 of 3 brokers are unavailable: broker 2 is fenced; broker 3 at c:3 does not answer: it hung up", "start node 3 again, or look at its log"},
-		{"controller", statusBad, "no active controller: topics cannot be changed, and no leader can be elected", startVoters},
+		{"brokers", statusBad, "2 of 3 brokers are unavailable: broker 2 is down or cut off, " +
+			"so the controller has fenced it; broker 3 at c:3 does not answer: it hung up",
+			"start node 3 again, or look at its log"},
+		{"controller", statusBad, "there is no active controller, so topics cannot be changed, " +
+			"and no leader can be elected", startVoters},
 		{"quorum", statusUnknown, "the brokers do not report it", ""},
-		{"offline_partitions", statusBad, "1 of 3 partitions without a leader: gone/0", "klamm explain gone:0"},
-		{"under_replicated_partitions", statusBad, "1 of 3 partitions with replicas out of sync: thin/0", "klamm topic describe thin"},
-		{"under_min_isr_partitions", statusBad, "1 of 3 partitions with fewer replicas in sync than min.insync.replicas, so that acks=all fails: thin/0", "klamm topic describe thin"},
+		{"offline_partitions", statusBad, "1 of 3 partitions has no leader: gone/0", "klamm explain gone:0"},
+		{"under_replicated_partitions", statusBad, "1 of 3 partitions has replicas out of sync: thin/0",
+			"klamm topic describe thin"},
+		{"under_min_isr_partitions", statusBad,
+			"1 of 3 partitions has fewer replicas in sync than min.insync.replicas, so acks=all fails: thin/0",
+			"klamm topic describe thin"},
 		{"single_copies", statusOK, "none", ""},
 		{"leaders", statusOK, "from 0 to 2 on each broker", ""},
 		{"log_dirs", statusBad, "/b on broker 1: KAFKA_STORAGE_ERROR", "klamm node describe 1"},
@@ -96,13 +102,13 @@ func TestHealthSaysHowManyVotersMayStillFail(t *testing.T) {
 		status, want string
 	}{
 		{of(1, 0, 0, s), statusOK, "3 voters, of which 1 may fail"},
-		{of(1, 0, 0, 9*s), statusBad, "1 voter of 3 silent: 3; if another one fails"},
-		{of(1, 0, 0, 0, 0, 9*s), statusBad, "1 voter of 5 silent: 5"},
+		{of(1, 0, 0, 9*s), statusBad, "1 of 3 voters is silent: node 3; if another one fails"},
+		{of(1, 0, 0, 0, 0, 9*s), statusBad, "1 of 5 voters is silent: node 5"},
 		{of(-1, 0, 0, 0), statusBad, "no majority"},
 		{Quorum{lost: true}, statusBad, "no majority"},
 		{of(1, 0, 0), StatusWarning, "2 voters survive no more failures than 1"},
-		{of(1, 0), StatusWarning, "1 voter: while node 1 is down"},
-		{of(1, 0, 2*s, 2*s), statusBad, "1 voter of 3 silent: 2"}, // its broker is down
+		{of(1, 0), StatusWarning, "node 1 is the only voter"},
+		{of(1, 0, 2*s, 2*s), statusBad, "1 of 3 voters is silent: node 2"}, // its broker is down
 	} {
 		if got := c.q.check([]int32{2}); got.Status != c.status || !strings.HasPrefix(got.Detail, c.want) || (got.Try == "") != (c.status == statusOK) {
 			t.Errorf("%+v: %+v", c.q, got)
@@ -130,7 +136,8 @@ func TestHealthWarnsAboutSingleCopiesAndSkewedLeaders(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	s.Topics["a"].Partitions[1] = kadm.PartitionDetail{Topic: "a", Partition: 1, Leader: 1, Replicas: []int32{1}, ISR: []int32{1}}
-	if got := s.checkCopies(); got.Status != StatusWarning || got.Detail != "1 of 12 partitions on one broker only: a/1" || got.Try != "klamm partition move --single-copies" {
+	if got := s.checkCopies(); got.Status != StatusWarning ||
+		got.Detail != "1 of 12 partitions is on one broker only: a/1" || got.Try != "klamm partition move --single-copies" {
 		t.Errorf("%+v", got)
 	}
 	if f := (Report{s.checkCopies()}).Err(); f != nil {

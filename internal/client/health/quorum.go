@@ -151,12 +151,16 @@ func (q Quorum) check(fenced []int32) Result {
 	case len(q.replaced) > 0:
 		return Result{name, statusBad, fmt.Sprintf("node %d has a new disk and does not vote again yet", q.replaced[0]),
 			"klamm cluster health --wait, before you stop another node"}
-	case len(silent) > 0 && may == 0:
-		return Result{name, statusBad, fmt.Sprintf("%s of %d silent: %s; if another one fails, nothing in the cluster can change", humanize.Count(len(silent), "voter"), n, humanize.IDs(silent)), fmt.Sprintf("start node %d again", silent[0])}
 	case len(silent) > 0:
-		return Result{name, statusBad, fmt.Sprintf("%s of %d silent: %s", humanize.Count(len(silent), "voter"), n, humanize.IDs(silent)), fmt.Sprintf("start node %d again", silent[0])}
+		detail := fmt.Sprintf("%s silent: %s", humanize.Are(len(silent), n, "voter"), humanize.Numbered("node", silent))
+		if may == 0 {
+			detail += "; if another one fails, nothing in the cluster can change"
+		}
+		return Result{name, statusBad, detail, fmt.Sprintf("start node %d again", silent[0])}
 	case n == 1:
-		return Result{name, StatusWarning, fmt.Sprintf("1 voter: while node %d is down, nothing in the cluster can change", q.Voters[0].ID), "klamm node add, until three nodes vote"}
+		return Result{name, StatusWarning,
+			fmt.Sprintf("node %d is the only voter; while it is down, nothing in the cluster can change",
+				q.Voters[0].ID), "klamm node add, until three nodes vote"}
 	case n%2 == 0:
 		return Result{name, StatusWarning, fmt.Sprintf("%d voters survive no more failures than %d would", n, n-1), "klamm node add, for another voter"}
 	}

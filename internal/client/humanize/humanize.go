@@ -269,3 +269,32 @@ func CutLast(s, sep string) (before, after string, ok bool) {
 	}
 	return s[:i], s[i+len(sep):], true
 }
+
+// List joins names as a sentence does: a, b and c. After the first five, it counts the rest.
+func List(names []string) string {
+	const most = 5
+
+	switch n := len(names); {
+	case n < 2:
+		return strings.Join(names, "")
+	case n > most+1:
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), n-most)
+	default:
+		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
+	}
+}
+
+// Have returns the subject and the verb of a sentence about a part of some things, as in "1 of 3 partitions has".
+func Have(n, all int, noun string) string {
+	return fmt.Sprintf("%d of %s %s", n, Count(all, noun), Pick(n, "has", "have"))
+}
+
+// Are is like Have, with the verb be.
+func Are(n, all int, noun string) string {
+	return fmt.Sprintf("%d of %s %s", n, Count(all, noun), Pick(n, "is", "are"))
+}
+
+// Numbered names things by their numbers, as in "partition 3" and "partitions 0 and 3".
+func Numbered(noun string, ids []int32) string {
+	return noun + Pick(len(ids), " ", "s ") + List(IDTexts(ids))
+}

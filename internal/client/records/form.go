@@ -16,9 +16,9 @@ import (
 
 // FormOptions say how to format records.
 type FormOptions struct {
-	// Layout is json, for one object per line, CSV, or a text in the record format of franz-go.
+	// Layout is json, for one object per line, CSV, Spreadsheet, or a text in the record format of franz-go.
 	Layout     string
-	Columns    []string // of the layout CSV, as table.NewWriter takes them
+	Columns    []string // of the layout CSV, as table.NewWriter takes them, or further ones of Spreadsheet
 	Key, Value Shown
 	Pretty     bool // indent JSON
 	Escape     bool // show control characters as \xNN
@@ -26,9 +26,10 @@ type FormOptions struct {
 
 // Form formats records. Only one goroutine may use it.
 type Form struct {
-	o    FormOptions
-	text *kgo.RecordFormatter // nil for json and CSV
-	rows *table.Writer        // only for CSV
+	o     FormOptions
+	text  *kgo.RecordFormatter // nil for json, CSV and Spreadsheet
+	rows  *table.Writer        // only for CSV
+	sheet *sheet               // only for Spreadsheet
 }
 
 // NewForm returns a Form. It fails if the layout is invalid.
@@ -38,18 +39,20 @@ func NewForm(o FormOptions) (f *Form, err error) {
 	case "json":
 	case CSV:
 		f.rows, err = table.NewWriter(o.Columns)
+	case Spreadsheet:
+		f.sheet = &sheet{fields: o.Columns}
 	default:
 		f.text, err = kgo.NewRecordFormatter(o.Layout)
 	}
 	return f, err
 }
 
-// Append appends a record to b, in any layout but CSV. It does not change the record.
+// Append appends a record to b, in any layout but CSV and Spreadsheet. It does not change the record.
 func (f *Form) Append(b []byte, r *kgo.Record) []byte { return f.append(b, r, f.o.Key, f.o.Value) }
 
-// Format is AppendDecoded for all layouts, CSV included. It fails if a record does not fit the table.
+// Format is AppendDecoded for all layouts. It fails if a record does not fit the table of the layout CSV.
 func (f *Form) Format(b []byte, r *Decoded) ([]byte, error) {
-	if f.rows == nil {
+	if f.rows == nil && f.sheet == nil {
 		return f.AppendDecoded(b, r), nil
 	}
 
@@ -69,7 +72,13 @@ func (f *Form) appendRow(b []byte, r *kgo.Record) ([]byte, error) {
 		shown.Value = f.show(r.Value, f.o.Value)
 	}
 
-	row, err := f.rows.Append(b, &shown)
+	var row []byte
+	var err error
+	if f.sheet != nil {
+		row = f.sheet.append(b, &shown)
+	} else {
+		row, err = f.rows.Append(b, &shown)
+	}
 	if err != nil || !f.o.Escape {
 		return row, err
 	}

@@ -71,10 +71,11 @@ func (m Pattern) Compile() (*Matcher, error) {
 		if w.find = re.Match; !m.Regex {
 			w.find = foldedFinder(m.Text, re.Match)
 		}
+		w.find = alsoUnescaped(w.find)
 		return w, nil
 	}
 	text := []byte(m.Text)
-	w.find = func(b []byte) bool { return bytes.Contains(b, text) }
+	w.find = alsoUnescaped(func(b []byte) bool { return bytes.Contains(b, text) })
 	return w, nil
 }
 

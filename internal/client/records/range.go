@@ -19,6 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/kafka/backoff"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // kind is what a point is relative to.
@@ -26,7 +27,7 @@ type kind int8
 
 const (
 	fromStart kind = iota // n after the first offset
-	fromEnd               // n before the end
+	fromEnd               // n records before the end
 	absolute              // the offset n
 	atTime                // the first record at or after n milliseconds since 1970
 	fromOther             // n after the start of the range
@@ -54,11 +55,11 @@ func Whole() Range { return Range{To: &Point{kind: fromEnd}} }
 // AtTime returns the first record at or after a time in milliseconds since 1970.
 func AtTime(ms int64) Point { return Point{kind: atTime, n: ms} }
 
-// Last returns the range that starts n offsets before the end and has no end.
+// Last returns the range that starts n records before the end and has no end.
 func Last(n int64) Range { return Range{From: Point{kind: fromEnd, n: n}} }
 
 // errRange is the error for an invalid range.
-var errRange = errors.New("use start, end, N, +N, -N or @TIME, alone or as FROM:TO")
+var errRange = errors.New("use start, end, N, +N, -N or a time, alone or as FROM:TO")
 
 // ParseRange parses a range as RangeHelp describes it. An empty string gives a Range that is Unset.
 func ParseRange(s string, now time.Time) (Range, error) {
@@ -109,13 +110,23 @@ func parsePoint(s string, now time.Time) (Point, error) {
 	n, err := parseOffset(s)
 	switch {
 	case err != nil:
-		return Point{}, errRange
+		return parsePlainTime(s, now)
 	case s[0] == '+':
 		return Point{kind: fromStart, n: n}, nil
 	case s[0] == '-':
 		return Point{kind: fromEnd, n: -n}, nil
 	}
 	return Point{kind: absolute, n: n}, nil
+}
+
+// parsePlainTime parses a time without @. Only a number needs that, to tell it from an offset.
+func parsePlainTime(s string, now time.Time) (Point, error) {
+	t, err := humanize.ParseTime(s, now)
+	if err != nil && !errors.Is(err, text.ErrAmbiguousDate) {
+		err = errRange
+	}
+
+	return AtTime(t.UnixMilli()), err
 }
 
 // parseTo parses the text after the colon. It is like parsePoint, but +N is relative to the start of the range. If that is a
@@ -140,10 +151,13 @@ func parseTo(s string, from Point, now time.Time) (Point, error) {
 	return parsePoint(s, now)
 }
 
-// parseOffset parses an offset or a distance. It limits the result so that two of them can be added.
+// maxOffset limits offsets and distances, so that two of them can be added.
+const maxOffset = 1<<62 - 1
+
+// parseOffset parses an offset or a distance.
 func parseOffset(s string) (int64, error) {
 	n, err := strconv.ParseInt(s, 10, 64)
-	return max(min(n, 1<<62-1), -(1<<62 - 1)), err
+	return max(min(n, maxOffset), -maxOffset), err
 }
 
 // parseTime parses a time like humanize.ParseTime, and ten digits as seconds. It returns milliseconds since 1970.
@@ -168,6 +182,8 @@ type Span struct {
 	// First and Next are the start and end of the partition's log when the span was resolved.
 	First, Next int64
 }
+
+func (s Span) key() kadm.Partition { return kadm.Partition{Topic: s.Topic, Partition: s.Partition} }
 
 // done reports whether the span ends at an offset or before.
 func (s Span) done(offset int64) bool { return s.End != Open && offset >= s.End }
@@ -196,61 +212,110 @@ func Total(spans []Span) (n int64) {
 }
 
 // Resolve returns the span of a range in each partition of topics, in order. If partitions is not empty, it leaves out all
-// others. Spans with an end can be empty. With committed, the log ends before the first open transaction.
+// others. Spans with an end can be empty. With committed, the log ends before the first open transaction. It waits for a
+// partition without a leader, and fails after the client's timeout.
 func Resolve(ctx context.Context, cl *client.Client, topics []string, partitions []int32, r Range, committed bool) ([]Span, error) {
-	ctx, cancel := context.WithTimeout(ctx, cl.Timeout)
-	defer cancel()
-	details, err := LookUp(ctx, cl, topics)
+	spans, _, err := selectSpans(ctx, cl, topics, partitions)
 	if err != nil {
 		return nil, err
 	}
-	var spans []Span
+
+	return resolve(ctx, cl, topics, spans, r, committed)
+}
+
+// ResolveOnline is like Resolve, but leaves out the partitions that have no leader instead of waiting for them.
+func ResolveOnline(
+	ctx context.Context, cl *client.Client, topics []string, partitions []int32, r Range, committed bool,
+) ([]Span, Offline, error) {
+	spans, offline, err := selectSpans(ctx, cl, topics, partitions)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	spans = slices.DeleteFunc(spans, func(s Span) bool { return slices.Contains(offline, s.key()) })
+	spans, err = resolve(ctx, cl, topics, spans, r, committed)
+	return spans, offline, err
+}
+
+// selectSpans returns a span without offsets for each partition, and also names those that have no leader.
+func selectSpans(
+	ctx context.Context, cl *client.Client, topics []string, partitions []int32,
+) (spans []Span, offline Offline, err error) {
+	details, err := LookUp(ctx, cl, topics)
+	if err != nil {
+		return nil, nil, err
+	}
+
 	for _, t := range topics {
 		d := details[t]
 		for _, p := range partitions {
 			if _, ok := d.Partitions[p]; !ok {
-				return nil, failure.NotFound("partition", fmt.Sprintf("%d of topic %s", p, t), "klamm topic describe "+t)
+				return nil, nil, failure.NotFound("partition", fmt.Sprintf("%d of topic %s", p, t), "klamm topic describe "+t)
 			}
 		}
-		for _, p := range d.Partitions.Numbers() {
-			if len(partitions) == 0 || slices.Contains(partitions, p) {
-				spans = append(spans, Span{Topic: t, Partition: p})
+
+		for _, p := range d.Partitions.Sorted() {
+			if len(partitions) > 0 && !slices.Contains(partitions, p.Partition) {
+				continue
+			}
+
+			s := Span{Topic: t, Partition: p.Partition}
+			spans = append(spans, s)
+			if p.Leader < 0 {
+				offline = append(offline, s.key())
 			}
 		}
 	}
+
+	return spans, offline, nil
+}
+
+// resolve gives spans their offsets.
+func resolve(ctx context.Context, cl *client.Client, topics []string, spans []Span, r Range, committed bool) ([]Span, error) {
 	if len(spans) == 0 {
 		return nil, nil
 	}
-	list := cl.Admin.ListEndOffsets
+
+	if err := addBounds(ctx, cl, topics, spans, committed); err != nil {
+		return nil, err
+	}
+	from, err := locate(ctx, cl, topics, spans, &r.From, committed)
+	if err != nil {
+		return nil, err
+	}
+	to, err := locate(ctx, cl, topics, spans, r.To, committed)
+	if err != nil {
+		return nil, err
+	}
+
+	for i := range spans {
+		spans[i].resolve(r, from[i], to[i])
+	}
+	return spans, nil
+}
+
+// addBounds sets First and Next.
+func addBounds(ctx context.Context, cl *client.Client, topics []string, spans []Span, committed bool) error {
+	ctx, cancel := context.WithTimeout(ctx, cl.Timeout)
+	defer cancel()
+
+	listEnds := cl.Admin.ListEndOffsets
 	if committed {
-		list = cl.Admin.ListCommittedOffsets
+		listEnds = cl.Admin.ListCommittedOffsets
 	}
 	firsts, err := everywhere(ctx, topics, spans, cl.Admin.ListStartOffsets, "could not read the start offsets")
 	if err != nil {
-		return nil, err
+		return err
 	}
-	ends, err := everywhere(ctx, topics, spans, list, "could not read the end offsets")
+	ends, err := everywhere(ctx, topics, spans, listEnds, "could not read the end offsets")
 	if err != nil {
-		return nil, err
+		return err
 	}
-	from, err := timed(ctx, cl, topics, spans, &r.From)
-	if err != nil {
-		return nil, err
-	}
-	to, err := timed(ctx, cl, topics, spans, r.To)
-	if err != nil {
-		return nil, err
-	}
+
 	for i := range spans {
-		s := &spans[i]
-		first, _ := firsts.Lookup(s.Topic, s.Partition)
-		end, _ := ends.Lookup(s.Topic, s.Partition)
-		f, _ := from.Lookup(s.Topic, s.Partition)
-		t, _ := to.Lookup(s.Topic, s.Partition)
-		s.First, s.Next = first.Offset, end.Offset
-		s.resolve(r, f.Offset, t.Offset)
+		spans[i].First, spans[i].Next = firsts[i], ends[i]
 	}
-	return spans, nil
+	return nil
 }
 
 // LookUp returns the details of topics. It fails if one of them cannot be read.
@@ -279,8 +344,9 @@ func LookUp(ctx context.Context, cl *client.Client, topics []string) (kadm.Topic
 	return details, nil
 }
 
-// everywhere lists offsets until it has those of every partition in spans. Some are missing while a leader changes.
-func everywhere(ctx context.Context, topics []string, spans []Span, list func(context.Context, ...string) (kadm.ListedOffsets, error), fails string) (kadm.ListedOffsets, error) {
+// everywhere lists offsets until it has one for each span. Some are missing while a leader changes.
+func everywhere(ctx context.Context, topics []string, spans []Span,
+	list func(context.Context, ...string) (kadm.ListedOffsets, error), fails string) ([]int64, error) {
 	delays := backoff.New(50*time.Millisecond, time.Second)
 	for {
 		listed, err := list(ctx, topics...)
@@ -296,7 +362,7 @@ func everywhere(ctx context.Context, topics []string, spans []Span, list func(co
 			}
 		}
 		if missing == nil {
-			return listed, nil
+			return client.Map(spans, func(s Span) int64 { return listed[s.Topic][s.Partition].Offset }), nil
 		}
 		if ctx.Err() != nil || !delays.Wait(ctx) {
 			return nil, failure.Wrap(missing, "%s", fails)
@@ -304,17 +370,23 @@ func everywhere(ctx context.Context, topics []string, spans []Span, list func(co
 	}
 }
 
-// timed returns the offsets of a point that is a time, and nil for any other point.
-func timed(ctx context.Context, cl *client.Client, topics []string, spans []Span, p *Point) (kadm.ListedOffsets, error) {
-	if p == nil || p.kind != atTime {
-		return nil, nil
+// locate returns for each span the offset of a point that depends on the records. For other points, the result has no meaning.
+func locate(ctx context.Context, cl *client.Client, topics []string, spans []Span, p *Point, committed bool) ([]int64, error) {
+	if p.CountsRecords() {
+		return lastOffsets(ctx, cl, spans, p.n, committed)
 	}
+	if p == nil || p.kind != atTime {
+		return make([]int64, len(spans)), nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, cl.Timeout)
+	defer cancel()
 	return everywhere(ctx, topics, spans, func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
 		return cl.Admin.ListOffsetsAfterMilli(ctx, p.n, topics...)
 	}, "could not read the offsets at "+humanize.Time(p.n))
 }
 
-// resolve sets Start and End. from and to are the offsets that timed returned for the ends of r.
+// resolve sets Start and End. from and to are the offsets that locate returned for the ends of r.
 func (s *Span) resolve(r Range, from, to int64) {
 	s.Start = max(r.From.offset(s, 0, from), s.First)
 	if r.From.kind != absolute || r.To != nil { // wait for an offset that does not exist yet
@@ -326,22 +398,26 @@ func (s *Span) resolve(r Range, from, to int64) {
 	}
 }
 
-// offset returns the offset of the point. other is the start of the range, and timed the result of timed.
-func (p Point) offset(s *Span, other, timed int64) int64 {
+// offset returns the offset of the point. other is the start of the range, and located the result of locate.
+func (p Point) offset(s *Span, other, located int64) int64 {
+	if p.CountsRecords() {
+		return located
+	}
+
 	switch p.kind {
 	case fromStart:
 		return s.First + p.n
 	case fromEnd:
-		return s.Next - p.n
+		return s.Next
 	case absolute:
 		return p.n
 	case fromOther:
 		return other + p.n
 	}
-	if timed < 0 {
+	if located < 0 {
 		return s.Next
 	}
-	return timed
+	return located
 }
 
 // ResetOffset returns the point as the start of a group without committed offsets.

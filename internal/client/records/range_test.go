@@ -20,6 +20,12 @@ func at(t *testing.T, text string, from, to int64) Span {
 		t.Fatalf("%s: %v", text, err)
 	}
 	s := Span{First: 100, Next: 200}
+	if r.From.CountsRecords() { // each offset has a record
+		from = s.Next - r.From.n
+	}
+	if r.To.CountsRecords() {
+		to = s.Next - r.To.n
+	}
 	s.resolve(r, from, to)
 	return s
 }
@@ -119,7 +125,7 @@ func TestARangeWaitsUntilEveryPartitionTellsItsOffsets(t *testing.T) {
 		return l, nil
 	}
 	got, err := everywhere(t.Context(), []string{"a"}, spans, list, "no offsets")
-	if o, ok := got.Lookup("a", 1); err != nil || !ok || o.Offset != 7 {
+	if err != nil || got[len(got)-1] != 7 {
 		t.Errorf("%v, %v", got, err)
 	}
 	answers = []kadm.ListedOffsets{{"a": {0: {Offset: 5}}}}

@@ -57,10 +57,13 @@ type ReadOptions struct {
 	// Idle is called after all records that have arrived were passed on, to flush output. It may be nil.
 	Idle func() error
 	// Grow returns the spans of new partitions; known ones are ignored. It is called every few seconds, and may be nil.
-	Grow func(context.Context) ([]Span, error)
+	Grow GrowFunc
 	// Note receives messages, for example about records that were deleted before they could be read. It may be nil.
 	Note func(format string, args ...any)
 }
+
+// GrowFunc is the type of ReadOptions.Grow.
+type GrowFunc = func(context.Context) ([]Span, error)
 
 // Skips counts offsets that were skipped because their records cannot be read.
 type Skips struct {
@@ -93,12 +96,22 @@ type Query struct {
 	ReadOptions
 }
 
-// Scan passes the records that a query selects to each, as Read does.
+// Scan passes the records that a query selects to each, as Read does. It does not wait for partitions without a
+// leader. If the query has Grow, it names them in a note and follows them when they are back. Otherwise it reads the others, and
+// returns Offline.Failure.
 func Scan(ctx context.Context, cl *client.Client, q Query, each func(*kgo.Record) error) error {
-	spans, err := Resolve(ctx, cl, q.Topics, q.Partitions, q.Range, q.Committed)
+	spans, offline, err := ResolveOnline(ctx, cl, q.Topics, q.Partitions, q.Range, q.Committed)
 	if err != nil {
 		return err
 	}
+	if q.Grow == nil || len(offline) == 0 {
+		return cmp.Or(Read(ctx, cl, spans, q.ReadOptions, each), offline.Failure())
+	}
+
+	if q.Note != nil {
+		q.Note("%s; reading there begins a few seconds after it is back", offline)
+	}
+	q.Grow = offline.Grow(cl, q.Range.From, q.Committed, q.Grow)
 	return Read(ctx, cl, spans, q.ReadOptions, each)
 }
 
@@ -144,6 +157,7 @@ func read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, b
 		return err
 	}
 	r.cl = &client.Client{Client: consumer, Admin: cl.Admin, Timeout: cl.Timeout, Now: cl.Now}
+	r.idle = cl
 	defer func() {
 		refuse(nil) // a response may be waiting for its turn
 		r.cl.Close()
@@ -162,7 +176,9 @@ func read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, b
 
 // reader is one call of Read. The consumer does not report some errors of partitions; findOut detects them.
 type reader struct {
-	cl    *client.Client // the consumer
+	cl *client.Client // the consumer
+	// idle examines gaps. On the consumer's connection, each request would wait until a fetch at the end of a log returns.
+	idle  *client.Client
 	o     ReadOptions
 	each  func(*kgo.Record) error
 	open  map[kadm.Partition]*cursor
@@ -429,7 +445,7 @@ func (r *reader) missed(ctx context.Context, c *cursor, to int64) error {
 	}
 	for d := details[c.topic]; c.spans[0].Start < to; {
 		at := c.spans[0].Start
-		got, err := r.fetch(ctx, d.Partitions[c.index].Leader, d.ID, c.topic, c.index, at, 1)
+		got, err := r.fetch(ctx, r.idle.Broker(int(d.Partitions[c.index].Leader)), d.ID, c.topic, c.index, at, 1)
 		switch {
 		case err != nil:
 			return failure.Wrap(err, "could not read partition %d of %s from offset %d", c.index, c.topic, at)
@@ -480,7 +496,7 @@ func (r *reader) readableAfter(ctx context.Context, topic string, partition int3
 	}
 	// fetch returns the batch at an offset, or that the broker knows it to be damaged.
 	fetch := func(offset int64) (batch []byte, damaged bool, err error) {
-		got, err := r.fetch(ctx, d.Partitions[partition].Leader, d.ID, topic, partition, offset, 1)
+		got, err := r.fetch(ctx, r.cl.Broker(int(d.Partitions[partition].Leader)), d.ID, topic, partition, offset, 1)
 		if err != nil {
 			return nil, false, err
 		}
@@ -624,7 +640,7 @@ func (r *reader) probe(ctx context.Context, c *cursor, leader int32, id kadm.Top
 	if r.o.Committed {
 		o.IsolationLevel = kgo.ReadCommitted()
 	}
-	got, err := r.fetch(ctx, leader, id, c.topic, c.index, o.Offset, partitionBytes)
+	got, err := r.fetch(ctx, r.cl.Broker(int(leader)), id, c.topic, c.index, o.Offset, partitionBytes)
 	if err != nil {
 		return nil // the consumer tries again
 	}
@@ -643,7 +659,8 @@ func (r *reader) probe(ctx context.Context, c *cursor, leader int32, id kadm.Top
 }
 
 // fetch reads one partition once, with at least one batch if there is any.
-func (r *reader) fetch(ctx context.Context, leader int32, id kadm.TopicID, name string, index int32, offset int64, bytes int32) (*kmsg.FetchResponseTopicPartition, error) {
+func (r *reader) fetch(ctx context.Context, leader *kgo.Broker, id kadm.TopicID, name string, index int32, offset int64,
+	bytes int32) (*kmsg.FetchResponseTopicPartition, error) {
 	probe := fetch.Probe{
 		Topic:     fetch.Topic{Name: name, ID: id},
 		Partition: index,
@@ -652,7 +669,7 @@ func (r *reader) fetch(ctx context.Context, leader int32, id kadm.TopicID, name 
 		Committed: r.o.Committed,
 	}
 
-	return probe.Send(ctx, r.cl.Broker(int(leader)))
+	return probe.Send(ctx, leader)
 }
 
 // decompressor returns the consumer's, which may charge a budget.
@@ -691,7 +708,7 @@ func (g *GapCheck) Reset() { clear(g.r.open) }
 // Follows returns an error if the consumer cl has left out records before rec because it could not read them.
 func (g *GapCheck) Follows(ctx context.Context, cl *client.Client, rec *kgo.Record) error {
 	r := &g.r
-	r.cl = cl
+	r.cl, r.idle = cl, cl
 	p := kadm.Partition{Topic: rec.Topic, Partition: rec.Partition}
 	c := r.open[p]
 	if c == nil {

@@ -32,7 +32,9 @@ type Description struct {
 	Health   string   `json:"health"`
 	Notes    []string `json:"notes,omitempty"`
 	Records  int64    `json:"records"` // upper bound: the offsets between start and end
-	Bytes    int64    `json:"bytes"`   // -1 if unknown
+	// Unread are the partitions that the counts, sizes and rates leave out, because their offsets are unknown.
+	Unread []int32 `json:"unread_partitions,omitempty"`
+	Bytes  int64   `json:"bytes"` // -1 if unknown
 	// Rates are those of the last minute, from the records' timestamps, or measured with --rate. null if unknown.
 	RecordRate *float64    `json:"records_per_second"`
 	ByteRate   *float64    `json:"bytes_per_second"` // only with --rate
@@ -229,6 +231,8 @@ func lastMinute(first kadm.ListedOffset, i Partition, written time.Duration, now
 func (p *Description) add(i Partition) {
 	if i.Start >= 0 && i.End >= 0 {
 		p.Records += i.End - i.Start
+	} else {
+		p.Unread = append(p.Unread, i.Partition)
 	}
 	if i.Bytes >= 0 {
 		p.Bytes = max(p.Bytes, 0) + i.Bytes
@@ -247,28 +251,43 @@ func (p *Description) add(i Partition) {
 
 // health reports whether all partitions can be written and all replicas are in sync, and describes it in one line.
 func health(partitions []kadm.PartitionDetail, minISR int) (bool, string) {
-	leaderless, thin, few := 0, 0, 0
-	for _, p := range partitions {
-		if p.Leader < 0 {
-			leaderless++
-		}
-		if len(p.ISR) < len(p.Replicas) {
-			thin++
-		}
-		if p.Leader >= 0 && settings.RefusesAcksAll(p, minISR) {
-			few++
-		}
+	switch problem, severe := problemOf(partitions, minISR); {
+	case severe:
+		return false, "unhealthy: " + problem
+	case problem != "":
+		return false, "degraded: " + problem
 	}
+
 	all := humanize.Count(len(partitions), "partition")
-	switch {
-	case leaderless > 0:
-		return false, fmt.Sprintf("unhealthy: %d of %s without a leader, %d with replicas out of sync", leaderless, all, thin)
-	case few > 0:
-		return false, fmt.Sprintf("unhealthy: %d of %s with fewer replicas in sync than min.insync.replicas=%d, so that acks=all fails", few, all, minISR)
-	case thin > 0:
-		return false, fmt.Sprintf("degraded: %d of %s with replicas out of sync", thin, all)
-	}
 	return true, fmt.Sprintf("healthy: %s, each with a leader and all replicas in sync", all)
+}
+
+// problemOf returns the worst problem of some partitions as a sentence, or "". severe says that clients notice it.
+func problemOf(partitions []kadm.PartitionDetail, minISR int) (problem string, severe bool) {
+	var leaderless, few, thin []int32
+	for _, p := range partitions {
+		switch {
+		case p.Leader < 0:
+			leaderless = append(leaderless, p.Partition)
+		case settings.RefusesAcksAll(p, minISR):
+			few = append(few, p.Partition)
+		case len(p.ISR) < len(p.Replicas):
+			thin = append(thin, p.Partition)
+		}
+	}
+
+	have := func(ids []int32) string {
+		return humanize.Numbered("partition", ids) + humanize.Pick(len(ids), " has", " have")
+	}
+	switch {
+	case len(leaderless) > 0:
+		return have(leaderless) + " no leader", true
+	case len(few) > 0:
+		return fmt.Sprintf("%s fewer replicas in sync than min.insync.replicas=%d, so acks=all fails", have(few), minISR), true
+	case len(thin) > 0:
+		return have(thin) + " replicas out of sync", false
+	}
+	return "", false
 }
 
 // configured adds the keys that differ from the default.
@@ -281,53 +300,6 @@ func (p *Description) configured(of *settings.Resource) {
 	}
 }
 
-// Summary is a topic in a list.
-type Summary struct {
-	Name       string `json:"name"`
-	TopicID    string `json:"topic_id"`
-	Partitions int    `json:"partitions"`
-	Replicas   int    `json:"replicas"`
-	Internal   bool   `json:"internal"`
-	// The other fields are null if unknown.
-	Records     *int64  `json:"records"` // upper bound: the offsets between start and end
-	Bytes       *int64  `json:"bytes"`   // on the leaders
-	RetentionMS *int64  `json:"retention_ms"`
-	Policy      *string `json:"cleanup_policy"`
-}
-
-// AddDetails adds records, bytes and retention, with a few requests for all topics. What a broker does not report stays nil.
-func AddDetails(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail, rows []Summary, all bool) {
-	if len(topics) == 0 {
-		return
-	}
-	starts, _ := ListOffsets(ctx, cl, topics, AtStart)
-	ends, _ := ListOffsets(ctx, cl, topics, AtEnd)
-	bytes := sizes(ctx, cl, topics, all)
-	configs := settings.Describe(ctx, cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: client.TopicNames(topics), Keys: []string{"cleanup.policy", "retention.ms"}})
-	for i, t := range topics {
-		r := &rows[i]
-		for _, p := range t.Partitions {
-			key := Key(p)
-			start, ok := starts[key]
-			end, too := ends[key]
-			if ok && too {
-				r.Records = plus(r.Records, end.Offset-start.Offset)
-			}
-			if n, ok := bytes[key]; ok {
-				r.Bytes = plus(r.Bytes, n)
-			}
-		}
-		if of := configs[t.Topic]; of.Err == nil {
-			if ms, ok := of.Int("retention.ms"); ok {
-				r.RetentionMS = &ms
-			}
-			if policy, ok := of.Row("cleanup.policy"); ok {
-				r.Policy = policy.Value
-			}
-		}
-	}
-}
-
 // plus adds to a sum that is nil at first.
 func plus[N int64 | float64](sum *N, n N) *N {
 	n += client.Deref(sum)
@@ -336,15 +308,6 @@ func plus[N int64 | float64](sum *N, n N) *N {
 
 // IDText formats a topic id like Kafka's tools.
 func IDText(id kadm.TopicID) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
-
-// Summarize returns what the metadata says about topics. AddDetails adds the rest.
-func Summarize(found []kadm.TopicDetail) []Summary {
-	rows := make([]Summary, len(found))
-	for i, t := range found {
-		rows[i] = Summary{Name: t.Topic, TopicID: IDText(t.ID), Partitions: len(t.Partitions), Replicas: t.Partitions.NumReplicas(), Internal: t.IsInternal}
-	}
-	return rows
-}
 
 // Spec holds the settings of new topics.
 type Spec struct {

@@ -219,3 +219,16 @@ func All(topics kadm.TopicDetails) (list []kadm.PartitionDetail) {
 	}
 	return list
 }
+
+// SplitOnline separates the partitions that have a leader from those that have none.
+func SplitOnline(all []kadm.PartitionDetail) (online, offline []kadm.PartitionDetail) {
+	for _, p := range all {
+		if p.Leader >= 0 {
+			online = append(online, p)
+		} else {
+			offline = append(offline, p)
+		}
+	}
+
+	return online, offline
+}

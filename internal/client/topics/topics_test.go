@@ -21,10 +21,11 @@ func TestHealthSaysWhatKeepsATopicFromBeingWritten(t *testing.T) {
 		want string
 	}{
 		{[]kadm.PartitionDetail{ok}, 1, true, "healthy: 1 partition,"},
-		{[]kadm.PartitionDetail{ok, thin}, 1, false, "degraded: 1 of 2 partitions"},
+		{[]kadm.PartitionDetail{ok, thin}, 1, false, "degraded: partition 0 has replicas out of sync"},
 		{[]kadm.PartitionDetail{ok}, 2, true, "healthy: 1 partition,"}, // its only replica is in sync
-		{[]kadm.PartitionDetail{ok, thin}, 2, false, "unhealthy: 1 of 2 partitions with fewer replicas in sync than min.insync.replicas=2"},
-		{[]kadm.PartitionDetail{none, thin}, 1, false, "unhealthy: 1 of 2 partitions without a leader, 1 with"},
+		{[]kadm.PartitionDetail{ok, thin}, 2, false,
+			"unhealthy: partition 0 has fewer replicas in sync than min.insync.replicas=2"},
+		{[]kadm.PartitionDetail{none, thin}, 1, false, "unhealthy: partition 0 has no leader"},
 	} {
 		if well, got := health(c.ps, c.min); well != c.well || !strings.HasPrefix(got, c.want) {
 			t.Errorf("%v %s, want %s", well, got, c.want)

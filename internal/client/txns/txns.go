@@ -19,6 +19,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/kafka/backoff"
 )
 
 // The states of a transactional id that this package treats in a special way.
@@ -71,8 +72,8 @@ type Listed struct {
 	Coordinator     int32  `json:"coordinator"`
 }
 
-// List asks every broker for the transactional ids that it coordinates, and returns them sorted. some is the error of one broker
-// if others answered.
+// List asks every broker for the transactional ids that it coordinates, and returns them sorted. some says why the list is
+// incomplete, if it is.
 func List(ctx context.Context, cl *client.Client, f Filter) (ids []Listed, some, err error) {
 	req := kmsg.NewPtrListTransactionsRequest()
 	req.StateFilters, req.ProducerIDFilters = f.States, f.Producers
@@ -105,6 +106,9 @@ func List(ctx context.Context, cl *client.Client, f Filter) (ids []Listed, some,
 	}
 	if !answered && some != nil {
 		return nil, nil, some
+	}
+	if some == nil {
+		some = cl.MissingCoordinators(ctx, "__transaction_state")
 	}
 	slices.SortStableFunc(ids, func(x, y Listed) int { return strings.Compare(x.TransactionalID, y.TransactionalID) })
 	return ids, some, nil
@@ -354,6 +358,20 @@ func Fence(ctx context.Context, cl *client.Client, id string, timeout int32) err
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, timeout
 	_, err := client.Checked(req.RequestWith(ctx, cl))
 	return err
+}
+
+// Abort repeats Fence until the open transaction of an id has ended.
+func Abort(ctx context.Context, cl *client.Client, id string, timeout int32) error {
+	delays := backoff.New(20*time.Millisecond, 500*time.Millisecond)
+	for {
+		err := Fence(ctx, cl, id, timeout)
+		if err == nil {
+			return nil
+		}
+		if !errors.Is(err, kerr.ConcurrentTransactions) || !delays.Wait(ctx) {
+			return failure.Wrap(err, "could not abort transaction %s", id)
+		}
+	}
 }
 
 // Mark commits or aborts a producer's open transaction in one partition, without its coordinator: it has the leader write a marker (KIP-664).

@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/applications"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/shares"
+	"github.com/klamm/klamm/internal/client/topics"
 )
 
 func applicationRoutes() []route {
@@ -21,6 +24,8 @@ func applicationRoutes() []route {
 
 type applicationRow struct {
 	Name           string   `json:"name"`
+	Query          string   `json:"query"`
+	Unknown        []string `json:"unknown_partitions"`
 	State          string   `json:"state"`
 	Type           string   `json:"type"`
 	Members        int      `json:"members"`
@@ -30,7 +35,7 @@ type applicationRow struct {
 }
 
 func listApplications(q *request) (any, error) {
-	all, _, err := applications.List(q.ctx, q.client, groups.WithMembers) // it leaves out what the user may not describe
+	all, fails, err := applications.List(q.ctx, q.client, groups.WithMembers) // it leaves out what the user may not describe
 	if err != nil {
 		return nil, err
 	}
@@ -47,10 +52,17 @@ func listApplications(q *request) (any, error) {
 	for i, a := range page {
 		rows[i] = applicationRow{
 			Name: a.Group, State: a.State, Type: a.Type, Members: len(a.Members), InternalTopics: len(a.InternalTopics),
-			Lag: lags[i].Lag, LagSeconds: lags[i].LagSeconds,
+			Lag: lags[i].Lag, LagSeconds: lags[i].LagSeconds, Unknown: lags[i].Unknown, Query: a.Query,
 		}
 	}
-	return list{rows, len(all)}, nil
+
+	result := partialList{list: list{rows, len(all)}}
+	for _, f := range fails {
+		if f.Code != failure.CodeNotFound && f.Code != failure.CodeAuth {
+			result.Notes = append(result.Notes, f.What+": "+f.Why)
+		}
+	}
+	return result, nil
 }
 
 func findApplication(q *request, name string, depth groups.Depth) (applications.Application, error) {
@@ -67,11 +79,35 @@ func describeApplication(q *request) (any, error) {
 		return nil, err
 	}
 	graph, err := applications.TopologyOf(q.ctx, q.client, a)
+	if err != nil {
+		return nil, err
+	}
+
 	return struct {
 		applications.Application
 		Inputs []groups.TopicLag     `json:"inputs"`
 		Graph  applications.Topology `json:"graph"`
-	}{a, groups.LagOf(a.Description).Topics, graph}, err
+		Topics []topics.Summary      `json:"topics"`
+	}{a, groups.LagOf(a.Description).Topics, graph, topicsOf(q, graph)}, nil
+}
+
+// topicsOf returns the topics in a graph with their rates, as far as the user may describe them.
+func topicsOf(q *request, graph applications.Topology) []topics.Summary {
+	var names []string
+	for _, n := range graph.Nodes {
+		if n.Kind == applications.KindTopic {
+			names = append(names, n.Name)
+		}
+	}
+	if len(names) == 0 {
+		return []topics.Summary{}
+	}
+
+	details, _ := q.client.Admin.ListTopicsWithInternal(q.ctx, names...) // the graph is useful without them
+	found := slices.DeleteFunc(details.Sorted(), func(t kadm.TopicDetail) bool { return t.Err != nil })
+	rows := topics.Summarize(found)
+	topics.AddDetails(q.ctx, q.client, found, rows, false)
+	return rows
 }
 
 func resetApplication(q *request) (any, error) {

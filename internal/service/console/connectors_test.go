@@ -17,7 +17,7 @@ import (
 // serviceRequest returns a request for a handler that needs only the services in o.
 func serviceRequest(t *testing.T, o Options, query, body string) *request {
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/?"+query, strings.NewReader(body))
-	console := &Service{o: o, env: service.Env{Logger: slog.New(slog.DiscardHandler)}}
+	console := &site{o: o, env: service.Env{Logger: slog.New(slog.DiscardHandler)}}
 	return &request{ctx: t.Context(), client: &client.Client{}, console: console, session: &session{}, http: r, query: r.URL.Query()}
 }
 

@@ -1,53 +1,79 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/client/decode"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/subjects"
+	"github.com/klamm/klamm/internal/data/schema"
 )
 
-// recordDecoder converts the keys and values that have a schema id to JSON, and leaves the others alone. It is safe for concurrent use.
+// recordDecoder converts keys and values to JSON: by the formats that the user has chosen, or else by their schema ids. It
+// leaves the others alone. It is safe for concurrent use.
 type recordDecoder struct {
 	ctx       context.Context
+	formats   decode.Formats
 	both, key *subjects.Decoder     // nil without a registry
 	failed    atomic.Pointer[error] // of the registry, which is then not asked for every further record
 }
 
-func (q *request) newRecordDecoder() *recordDecoder {
-	d := &recordDecoder{ctx: q.http.Context()}
-	if registry, err := q.registry(); err == nil {
-		d.both, d.key = registry.NewDecoder(true, true), registry.NewDecoder(true, false)
+// newRecordDecoder reads the parameters key_format and value_format. With the parameter raw, it does not use the registry.
+func (q *request) newRecordDecoder() (d *recordDecoder, err error) {
+	d = &recordDecoder{ctx: q.http.Context()}
+	if d.formats.Key, err = decode.Parse(q.query.Get("key_format"), schema.Key, q.console.descriptors); err != nil {
+		return nil, failure.Input(err, "keys cannot be decoded")
 	}
-	return d
+	if d.formats.Value, err = decode.Parse(q.query.Get("value_format"), schema.Value, q.console.descriptors); err != nil {
+		return nil, failure.Input(err, "values cannot be decoded")
+	}
+
+	if registry, err := q.registry(); err == nil && !q.query.Has("raw") {
+		key, value := d.formats.Key == nil, d.formats.Value == nil
+		d.both, d.key = registry.NewDecoder(key, value), registry.NewDecoder(key, false)
+	}
+	return d, nil
 }
 
 // applies reports whether decode may change a record.
-func (d *recordDecoder) applies(r *kgo.Record) bool {
-	return d.both != nil && (subjects.LooksEncoded(r) || subjects.KeyLooksEncoded(r)) && d.failed.Load() == nil
+func (d *recordDecoder) applies(r *kgo.Record) bool { return d.formats.Any() || d.bySchema(r) != nil }
+
+// bySchema returns the decoder for the parts of a record that seem to have a schema id, or nil.
+func (d *recordDecoder) bySchema(r *kgo.Record) *subjects.Decoder {
+	switch {
+	case d.both == nil || d.failed.Load() != nil:
+		return nil
+	case subjects.LooksEncoded(r):
+		return d.both
+	case subjects.KeyLooksEncoded(r):
+		return d.key
+	}
+
+	return nil
 }
 
 // decode returns the original bytes of what it cannot decode, and the reason.
-func (d *recordDecoder) decode(r *kgo.Record) (records.Decoded, error) {
-	if !d.applies(r) {
-		return records.Decoded{Record: *r}, nil
+func (d *recordDecoder) decode(r *kgo.Record) (decoded records.Decoded, err error) {
+	decoded.Record = *r
+	if decoder := d.bySchema(r); decoder != nil {
+		decoded, err = decoder.Decode(d.ctx, r)
 	}
-	decoder := d.key
-	if subjects.LooksEncoded(r) {
-		decoder = d.both
-	}
-	decoded, err := decoder.Decode(d.ctx, r)
-	if invalid, ok := errors.AsType[*subjects.RecordError](err); ok {
+
+	mismatch := d.formats.Apply(r, &decoded)
+	fault := cmp.Or(err, mismatch)
+	if invalid, ok := errors.AsType[*subjects.RecordError](fault); ok {
 		return decoded, invalid.Err
 	}
-	if err != nil {
-		d.failed.Store(&err)
+	if fault != nil {
+		d.failed.Store(new(fault))
 	}
-	return decoded, err
+	return decoded, fault
 }
 
 // err returns the error of the registry, or nil.
@@ -55,5 +81,6 @@ func (d *recordDecoder) err() error {
 	if failed := d.failed.Load(); failed != nil {
 		return *failed
 	}
+
 	return nil
 }

@@ -36,36 +36,36 @@ func (a attachment) serve(ctx context.Context, out *output) {
 	}
 }
 
-// exportRecords sends the records of a search as JSON Lines, which klamm topic import reads. With the parameter decode, it converts
-// those with a schema.
+// exportRecords sends the committed records of a search as JSON Lines, which klamm topic import reads, or with the parameter csv
+// for a spreadsheet. The name of the file says so if partitions could not be read.
 func exportRecords(q *request) (any, error) {
-	limit, err := q.number("limit", 0)
+	s, err := q.newSearch(true)
 	if err != nil {
 		return nil, err
 	}
-	s, err := q.newSearch()
+
+	layout, suffix := "json", ".jsonl"
+	if q.query.Has("csv") {
+		layout, suffix = records.Spreadsheet, ".csv"
+	}
+	if len(s.offline) > 0 {
+		suffix = ".incomplete" + suffix
+	}
+	form, err := records.NewForm(records.FormOptions{Layout: layout, Columns: s.columns})
 	if err != nil {
 		return nil, err
 	}
-	form, err := records.NewForm(records.FormOptions{Layout: "json"})
-	if err != nil {
-		return nil, err
-	}
-	decode, flat := q.query.Has("decode"), q.query.Has("flat")
-	return attachment{s.topic + ".jsonl", func(ctx context.Context, w io.Writer) error {
+
+	return attachment{s.topic + suffix, func(ctx context.Context, w io.Writer) error {
 		var line []byte
-		return records.Read(ctx, q.client, s.spans, records.ReadOptions{Filter: s.filter(), Limit: limit}, func(r *kgo.Record) error {
-			decoded := records.Decoded{Record: *r}
-			if decode {
-				decoded, _ = s.decoder.decode(r) // what is not decoded keeps its bytes
-			}
-			if flat { // the page makes CSV of it, and would round the numbers of nested JSON
-				decoded.KeyIsJSON, decoded.ValueIsJSON = false, false
-			}
-			line = form.AppendDecoded(line[:0], &decoded)
-			_, err := w.Write(line)
-			return cmp.Or(err, s.decoder.err())
-		})
+		return records.Read(ctx, q.client, s.spans, records.ReadOptions{Filter: s.filter(), Committed: true},
+			func(r *kgo.Record) error {
+				decoded, _ := s.decoder.decode(r) // what is not decoded keeps its bytes
+				if line, err = form.Format(line[:0], &decoded); err == nil {
+					_, err = w.Write(line)
+				}
+				return cmp.Or(err, s.decoder.err())
+			})
 	}}, nil
 }
 

@@ -20,15 +20,16 @@ var dist embed.FS
 // noncePlaceholder is where index.html gets the nonce that the SQL editor needs for its styles.
 const noncePlaceholder = "STYLE-NONCE"
 
-// serveFile serves a built file, or the page itself for every path that the page's router knows better.
-func serveFile(w http.ResponseWriter, r *http.Request) {
+// serveFile serves a built file, or the page itself for every path that the page's router knows better. base is where the
+// browser finds the page, and has no characters that HTML treats specially.
+func serveFile(w http.ResponseWriter, r *http.Request, base string) {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		w.Header().Set("Allow", "GET, HEAD")
 		http.Error(w, "the console's API is under /api/v1", http.StatusMethodNotAllowed)
 		return
 	}
 	if !strings.HasPrefix(r.URL.Path, "/assets/") {
-		serveIndex(w)
+		serveIndex(w, base)
 		return
 	}
 	content, err := dist.ReadFile("dist" + r.URL.Path)
@@ -58,8 +59,9 @@ func serveFile(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(content)
 }
 
-func serveIndex(w http.ResponseWriter) {
+func serveIndex(w http.ResponseWriter, base string) {
 	page, _ := dist.ReadFile("dist/index.html") // a test checks that it is there
+	page = bytes.Replace(page, []byte(`<base href="/"`), []byte(`<base href="`+base+`/"`), 1)
 	nonce := rand.Text()
 	h := w.Header()
 	h.Set("Content-Security-Policy", contentPolicy+"; style-src 'self' 'nonce-"+nonce+"'")

@@ -58,12 +58,12 @@ func TestThePageAndItsFilesAreServedWithAndWithoutGzip(t *testing.T) {
 	get := func(path, encoding string) *httptest.ResponseRecorder {
 		r, w := httptest.NewRequest(http.MethodGet, path, nil), httptest.NewRecorder()
 		r.Header.Set("Accept-Encoding", encoding)
-		serveFile(w, r)
+		serveFile(w, r, "")
 		return w
 	}
 	page := get("/topics/orders", "")
 	nonce := regexp.MustCompile(`'nonce-(\w+)'`).FindStringSubmatch(page.Header().Get("Content-Security-Policy"))
-	script := regexp.MustCompile(`src="(/assets/[^"]+)"`).FindStringSubmatch(page.Body.String())
+	script := regexp.MustCompile(`src="\.(/assets/[^"]+)"`).FindStringSubmatch(page.Body.String())
 	if nonce == nil || script == nil || !strings.Contains(page.Body.String(), nonce[1]) {
 		t.Fatalf("%v\n%s", page.Header(), page.Body)
 	}

@@ -16,6 +16,7 @@ import (
 func groupRoutes() []route {
 	return []route{
 		{"GET /groups", reads, listGroups},
+		{"POST /groups/verdicts", reads, judgeGroups},
 		{"GET /group", reads, describeGroup},
 		{"GET /group/explain", reads, explainGroup},
 		{"GET /group/history", reads, listRebalances},
@@ -30,7 +31,7 @@ func groupRoutes() []route {
 func byLag(x, y groups.Summary) int { return cmp.Compare(client.Deref(x.Lag), client.Deref(y.Lag)) }
 
 func listGroups(q *request) (any, error) {
-	rows, _, err := groups.List(q.ctx, q.client)
+	rows, some, err := groups.List(q.ctx, q.client)
 	if err != nil {
 		return nil, failure.Wrap(err, "could not list the groups")
 	}
@@ -49,7 +50,26 @@ func listGroups(q *request) (any, error) {
 	if !q.query.Has("brief") {
 		shares.AddLags(q.ctx, q.client, page, groups.WithTimes)
 	}
-	return list{page, len(rows)}, err
+	return incomplete(list{page, len(rows)}, "groups", some), err
+}
+
+// judgeGroups says for each group what its own page says first. It is apart from the lists, because it can take seconds.
+func judgeGroups(q *request) (any, error) {
+	var body struct{ Names []string }
+	if err := q.decode(&body); err != nil {
+		return nil, err
+	}
+	if len(body.Names) > maxPageSize {
+		return nil, failure.Invalid("a request may name %d groups", maxPageSize)
+	}
+
+	rows, _, err := groups.List(q.ctx, q.client)
+	if err != nil {
+		return nil, failure.Wrap(err, "could not list the groups")
+	}
+
+	rows = slices.DeleteFunc(rows, func(g groups.Summary) bool { return !slices.Contains(body.Names, g.Group) })
+	return explain.Verdicts(q.ctx, q.client, rows)
 }
 
 // findShareGroup returns nil if there is no share group with that name.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/decode"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/process/version"
@@ -26,12 +27,14 @@ func loginRoutes() []route {
 	}
 }
 
-// sessionInfo is what the page needs before it shows anything. Until the user has logged in, it has only the first four fields.
+// sessionInfo is what the page needs before it shows anything. Until the user has logged in, it has only the first five fields.
 type sessionInfo struct {
 	Cluster       string `json:"cluster"`
 	Colour        string `json:"colour"`
 	RequiresLogin bool   `json:"requires_login"`
 	LoggedIn      bool   `json:"logged_in"`
+	// Clusters are all that the console has, if there are several.
+	Clusters []clusterLink `json:"clusters"`
 
 	User     string `json:"user"`
 	Brokers  string `json:"brokers"`
@@ -41,11 +44,30 @@ type sessionInfo struct {
 	Registry string `json:"registry"`
 	Connect  string `json:"connect"`
 	SQL      string `json:"sql"`
+	// Formats are those of keys and values without a schema id. Descriptors is the file that has those for Protobuf.
+	Formats     []string `json:"formats"`
+	Descriptors string   `json:"descriptors"`
+}
+
+// clusterLink leads to the console of a cluster.
+type clusterLink struct {
+	Name string `json:"name"`
+	Path string `json:"path"`
+}
+
+// clusterLinks has only the names from the configuration, because strangers see it too.
+func (s *Service) clusterLinks() []clusterLink {
+	if len(s.sites) == 1 {
+		return nil
+	}
+
+	return client.Map(s.sites, func(one *site) clusterLink { return clusterLink{cmp.Or(one.o.Name, "default"), one.base()} })
 }
 
 func describeSession(q *request) (any, error) {
 	s := q.console
-	info := sessionInfo{Cluster: cmp.Or(s.o.Name, "the cluster"), Colour: s.o.Colour, RequiresLogin: s.RequiresLogin()}
+	info := sessionInfo{Cluster: cmp.Or(s.o.Name, "the cluster"), Colour: s.o.Colour, RequiresLogin: s.requiresLogin()}
+	info.Clusters = s.service.clusterLinks()
 	found := s.sessions.find(q.http)
 	if found == nil {
 		return info, nil
@@ -58,12 +80,17 @@ func describeSession(q *request) (any, error) {
 	if strings.Contains(info.Registry, "@") { // it has a password
 		info.Registry = "URL"
 	}
+
+	info.Formats, info.Descriptors = decode.Names(), s.o.Descriptors
+	for _, message := range s.descriptors.Messages() {
+		info.Formats = append(info.Formats, decode.ProtobufPrefix+message)
+	}
 	return info, nil
 }
 
 func logIn(q *request) (any, error) {
 	var body struct{ User, Password, Token string }
-	if err := q.decode(&body); err != nil || !q.console.RequiresLogin() {
+	if err := q.decode(&body); err != nil || !q.console.requiresLogin() {
 		return nil, err
 	}
 	authorization := "Basic " + base64.StdEncoding.EncodeToString([]byte(body.User+":"+body.Password))
@@ -86,7 +113,7 @@ func logIn(q *request) (any, error) {
 }
 
 func logOut(q *request) (any, error) {
-	if found := q.console.sessions.find(q.http); found != nil && q.console.RequiresLogin() {
+	if found := q.console.sessions.find(q.http); found != nil && q.console.requiresLogin() {
 		q.console.sessions.end(found)
 	}
 	q.setCookie("", -1)
@@ -95,7 +122,8 @@ func logOut(q *request) (any, error) {
 
 func (q *request) setCookie(id string, seconds int) {
 	cookie := http.Cookie{
-		Name: cookieName(q.http), Value: id, Path: apiPrefix, MaxAge: seconds, HttpOnly: true, SameSite: http.SameSiteStrictMode,
+		Name: cookieName(q.http), Value: id, Path: q.console.base() + apiPrefix,
+		MaxAge: seconds, HttpOnly: true, SameSite: http.SameSiteStrictMode,
 		// The browser names the origin, so this also holds behind a proxy that ends TLS.
 		Secure: q.http.TLS != nil || strings.HasPrefix(q.http.Header.Get("Origin"), "https:"),
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/klamm/klamm/internal/protocol/placement"
 )
 
-// drainResult is the plan of a drain, or what one has begun.
-type drainResult struct {
+// movePlan is the plan of some moves, or what a drain has begun.
+type movePlan struct {
 	list             // of the first moves; only in a plan
 	Bytes   int64    `json:"bytes_to_copy"`
 	Ongoing int      `json:"ongoing"` // moves away from the node that had begun already
@@ -45,7 +45,7 @@ func previewDrain(q *request) (any, error) {
 		return nil, err
 	}
 	page, err := paginate(q, d.Moves)
-	return drainResult{
+	return movePlan{
 		list:     list{reassign.Describe(page), len(d.Moves)},
 		Bytes:    bytesToCopy(d.Moves),
 		Ongoing:  len(d.Ongoing),
@@ -76,7 +76,7 @@ func drainNode(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	result := drainResult{Bytes: bytesToCopy(d.Moves), Ongoing: len(d.Ongoing), Notes: []string{}}
+	result := movePlan{Bytes: bytesToCopy(d.Moves), Ongoing: len(d.Ongoing), Notes: []string{}}
 	if d.Delegable && rate == 0 {
 		result.Balancer = true
 		result.Total = len(d.Moves)

@@ -3,10 +3,12 @@ package console
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/klamm/klamm/internal/service"
 )
@@ -21,6 +23,15 @@ const (
 	KeyName       = "cluster.name"
 	KeyColour     = "cluster.colour"
 	KeyReadOnly   = "read.only"
+)
+
+// The keys that only a file sets.
+const (
+	keyPathPrefix      = "path.prefix"
+	keyDescriptors     = "protobuf.descriptors"
+	keyHistoryInterval = "history.interval.ms"
+	// keyClusters is followed by the id of a further cluster, a dot, and a key.
+	keyClusters = "clusters."
 )
 
 // Options configure a Service.
@@ -38,13 +49,65 @@ type Options struct {
 	Colour string
 	// ReadOnly refuses every change.
 	ReadOnly bool
+	// Descriptors is the path of a Protobuf FileDescriptorSet, or "".
+	Descriptors string
+	// HistoryInterval is the time between the samples that the charts keep. 0 keeps none.
+	HistoryInterval time.Duration
+
+	// PathPrefix is the path under which a proxy serves the console, such as /kafka, or "".
+	PathPrefix string
+	// Clusters are further clusters by their ids. They use the listeners and the prefix of the first.
+	Clusters map[string]*Options
 }
 
 // ParseOptions reads the properties of a console. Errors put prefix before a key.
 func ParseOptions(properties map[string]string, prefix string) (Options, error) {
-	o := Options{HTTP: service.HTTPOptions{HTTP2: true}}
-	o.HTTP.Listeners, _ = service.ParseListeners(DefaultURL)
+	own, others, err := splitClusters(properties, prefix)
+	errs := []error{err}
 
+	o := Options{HTTP: service.HTTPOptions{HTTP2: true}, HistoryInterval: defaultHistoryInterval}
+	o.HTTP.Listeners, _ = service.ParseListeners(DefaultURL)
+	errs = append(errs, o.parse(own, prefix))
+
+	o.Clusters = map[string]*Options{}
+	for _, id := range slices.Sorted(maps.Keys(others)) {
+		other := &Options{Name: id, ReadOnly: o.ReadOnly, HistoryInterval: o.HistoryInterval}
+		otherPrefix := prefix + keyClusters + id + "."
+		errs = append(errs, other.parse(others[id], otherPrefix))
+		if other.Client["bootstrap.servers"] == "" {
+			errs = append(errs, fmt.Errorf("%sbootstrap.servers is missing", otherPrefix))
+		}
+		o.Clusters[id] = other
+	}
+	return o, errors.Join(errs...)
+}
+
+// splitClusters separates the properties of the first cluster from those of each further one.
+func splitClusters(
+	properties map[string]string, prefix string,
+) (own map[string]string, others map[string]map[string]string, err error) {
+	own, others = map[string]string{}, map[string]map[string]string{}
+	for _, key := range slices.Sorted(maps.Keys(properties)) {
+		rest, isOther := strings.CutPrefix(key, keyClusters)
+		id, name, _ := strings.Cut(rest, ".")
+		switch {
+		case !isOther:
+			own[key] = properties[key]
+		case !isPlainName(id):
+			err = fmt.Errorf("%s%s: the id of a cluster may have only letters, digits, dashes and underscores", prefix, key)
+		case strings.HasPrefix(name, "listeners") || name == keyPathPrefix:
+			err = fmt.Errorf("%s%s: all clusters share %s; set it without %s%s", prefix, key, name, keyClusters, id)
+		case others[id] == nil:
+			others[id] = map[string]string{name: properties[key]}
+		default:
+			others[id][name] = properties[key]
+		}
+	}
+
+	return own, others, err
+}
+
+func (o *Options) parse(properties map[string]string, prefix string) error {
 	shared := service.SharedOptions{
 		Command:  "console",
 		Title:    "the console",
@@ -52,8 +115,7 @@ func ParseOptions(properties map[string]string, prefix string) (Options, error) 
 		Client:   &o.Client,
 		Registry: &o.Registry,
 	}
-	err := shared.Parse(properties, prefix, o.set)
-	return o, err
+	return shared.Parse(properties, prefix, o.set)
 }
 
 func (o *Options) set(key, value string) (err error) {
@@ -72,6 +134,12 @@ func (o *Options) set(key, value string) (err error) {
 		if o.ReadOnly, err = strconv.ParseBool(value); err != nil {
 			return fmt.Errorf("%q is not true or false", value)
 		}
+	case keyPathPrefix:
+		o.PathPrefix, err = parsePathPrefix(value)
+	case keyDescriptors:
+		o.Descriptors = value
+	case keyHistoryInterval:
+		o.HistoryInterval, err = parseHistoryInterval(value)
 	default:
 		return service.ErrNotOwnKey
 	}
@@ -84,4 +152,35 @@ func parseServiceURL(text string) (string, error) {
 		return "", errors.New("expected a URL such as http://localhost:8083, without a login; each user's own is sent")
 	}
 	return strings.TrimRight(text, "/"), nil
+}
+
+// isPlainName reports whether a name needs no escapes in a URL, a cookie or HTML.
+func isPlainName(name string) bool {
+	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
+	return name != "" && strings.Trim(name, plain) == ""
+}
+
+func parsePathPrefix(text string) (string, error) {
+	path := strings.Trim(text, "/")
+	if path == "" {
+		return "", nil
+	}
+
+	segments := strings.Split(path, "/")
+	if slices.ContainsFunc(segments, func(segment string) bool { return !isPlainName(segment) }) {
+		return "", fmt.Errorf("%q is not a path such as /kafka, of letters, digits, dashes and underscores", text)
+	}
+	if slices.Contains([]string{"api", "assets", "clusters"}, segments[0]) {
+		return "", fmt.Errorf("the console uses /%s itself; choose another path", segments[0])
+	}
+	return "/" + path, nil
+}
+
+func parseHistoryInterval(text string) (time.Duration, error) {
+	ms, err := strconv.ParseInt(text, 10, 32)
+	if err != nil || ms != 0 && ms < 100 {
+		return 0, fmt.Errorf("%q is not 0, or a number of milliseconds from 100 on", text)
+	}
+
+	return time.Duration(ms) * time.Millisecond, nil
 }

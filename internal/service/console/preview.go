@@ -5,6 +5,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/client/table"
 )
 
 const (
@@ -12,6 +15,8 @@ const (
 	rowBytes    = 300
 	detailBytes = 256 << 10
 	maxHeaders  = 200
+	// maxPaths limits the fields that a search offers as columns.
+	maxPaths = 100
 )
 
 // preview is a record as the page shows it.
@@ -26,6 +31,12 @@ type preview struct {
 	HeaderCount int `json:"header_count"`
 	// Problem says why a record that seems to have a schema is not decoded.
 	Problem string `json:"problem,omitempty"`
+	// Outcome is that of the record's transaction, if it has one.
+	Outcome records.Outcome `json:"outcome,omitempty"`
+	// Fields has the JSON for each column of a search, or null if the value lacks that field.
+	Fields []*excerpt `json:"fields,omitempty"`
+
+	paths []string // of the value's fields
 }
 
 type headerPreview struct {
@@ -38,12 +49,12 @@ type excerpt struct {
 	Text    string `json:"text"`
 	Hex     bool   `json:"hex,omitempty"`     // the bytes are not UTF-8, so Text has their digits
 	Cut     bool   `json:"cut,omitempty"`     // there is more
-	Decoded bool   `json:"decoded,omitempty"` // Text is JSON that was converted with a schema
+	Decoded bool   `json:"decoded,omitempty"` // Text is JSON that was converted from another format
 	Bytes   int    `json:"bytes"`             // as they are stored
 }
 
-// preview returns up to limit bytes of a record's key and value.
-func (d *recordDecoder) preview(r *kgo.Record, limit int) preview {
+// preview returns up to limit bytes of a record's key and value, and of each field that columns name.
+func (d *recordDecoder) preview(r *kgo.Record, limit int, columns ...string) preview {
 	decoded, err := d.decode(r)
 	p := preview{
 		Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), HeaderCount: len(r.Headers),
@@ -57,6 +68,11 @@ func (d *recordDecoder) preview(r *kgo.Record, limit int) preview {
 	}
 	if err != nil {
 		p.Problem = err.Error()
+	}
+
+	p.paths = table.Paths(decoded.Value, maxPaths)
+	for _, path := range columns {
+		p.Fields = append(p.Fields, excerptOf(table.Field(decoded.Value, path), limit))
 	}
 	return p
 }

@@ -90,6 +90,14 @@ func replayRecord(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if outcome := records.OutcomeOf(q.ctx, q.client, r); outcome != records.Committed {
+		return nil, &failure.Error{
+			Code: failure.CodeRefused,
+			What: "the record was not replayed",
+			Why:  "the copy would count as committed, but the record's transaction is " + string(outcome),
+		}
+	}
+
 	both, err := records.LookUp(q.ctx, q.client, []string{r.Topic, body.To})
 	if err != nil {
 		return nil, err

@@ -34,7 +34,7 @@ type request struct {
 	// rule anybody.
 	client *client.Client
 
-	console *Service
+	console *site
 	session *session
 	http    *http.Request
 	query   url.Values
@@ -108,6 +108,25 @@ func (q *request) matches(texts ...string) bool {
 type list struct {
 	Items any `json:"items"`
 	Total int `json:"total"` // on all pages
+}
+
+// partialList is a page of a list that may lack something during an outage.
+type partialList struct {
+	list
+	Notes []string `json:"notes,omitempty"`
+}
+
+// incomplete adds a note to a list of things if there is a reason why some may be missing.
+func incomplete(l list, things string, reason error) partialList {
+	if reason == nil {
+		return partialList{list: l}
+	}
+
+	return partialList{l, []string{missingNote(things, reason)}}
+}
+
+func missingNote(things string, reason error) string {
+	return "some " + things + " may be missing: " + reason.Error()
 }
 
 // paginate returns the items that the parameters offset and limit select. The result is never nil.

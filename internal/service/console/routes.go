@@ -47,12 +47,17 @@ func routes() []route {
 		securityRoutes(),
 		overviewRoutes(),
 		topicRoutes(),
+		topicChangeRoutes(),
 		recordRoutes(),
 		groupRoutes(),
+		transactionRoutes(),
+		clientRoutes(),
+		teamRoutes(),
+		tierRoutes(),
 	)
 }
 
-func (s *Service) newAPI() http.Handler {
+func (s *site) newAPI() http.Handler {
 	mux := http.NewServeMux()
 	for _, rt := range routes() {
 		method, path, _ := strings.Cut(rt.pattern, " ")
@@ -70,7 +75,7 @@ func (s *Service) newAPI() http.Handler {
 	return origins.Handler(mux)
 }
 
-func (s *Service) serve(w http.ResponseWriter, r *http.Request, rt route) error {
+func (s *site) serve(w http.ResponseWriter, r *http.Request, rt route) error {
 	if err := checkSource(r); err != nil {
 		return err
 	}

@@ -13,21 +13,33 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/process/budget"
+	"github.com/klamm/klamm/internal/protocol/config"
 )
 
-// search selects records of one topic, by the parameters topic, partition, range, text, mode and cursor.
+// search selects records of one topic, by the parameters topic, partition, range, text, mode, cursor and columns.
 type search struct {
 	topic      string
 	partitions []int32
 	rng        records.Range
 	matcher    *records.Matcher // nil selects all
 	decoder    *recordDecoder
+	columns    []string // paths of fields in the values
 	spans      []records.Span
+	offline    records.Offline // the partitions that spans lack
 }
 
-// newSearch checks the parameters, and finds the offsets to read.
-func (q *request) newSearch() (s *search, err error) {
-	s = &search{topic: q.query.Get("topic"), decoder: q.newRecordDecoder()}
+// maxColumns limits the fields that a search shows.
+const maxColumns = 20
+
+// newSearch checks the parameters, and finds the offsets to read. With committed, they end before the first open transaction.
+func (q *request) newSearch(committed bool) (s *search, err error) {
+	s = &search{topic: q.query.Get("topic"), columns: config.SplitList(q.query.Get("columns"))}
+	if len(s.columns) > maxColumns {
+		return nil, failure.Invalid("a search may show %d fields as columns", maxColumns)
+	}
+	if s.decoder, err = q.newRecordDecoder(); err != nil {
+		return nil, err
+	}
 	if text := strings.TrimSpace(q.query.Get("partition")); text != "" {
 		index, err := strconv.ParseInt(text, 10, 32)
 		if err != nil {
@@ -44,7 +56,8 @@ func (q *request) newSearch() (s *search, err error) {
 	if s.matcher, err = compile(q.query.Get("mode"), q.query.Get("text")); err != nil {
 		return nil, err
 	}
-	if s.spans, err = records.Resolve(q.ctx, q.client, []string{s.topic}, s.partitions, s.rng, false); err != nil {
+	s.spans, s.offline, err = records.ResolveOnline(q.ctx, q.client, []string{s.topic}, s.partitions, s.rng, committed)
+	if err != nil {
 		return nil, err
 	}
 	if cursor := q.query.Get("cursor"); cursor != "" {
@@ -64,7 +77,7 @@ func parseRange(text string, now time.Time) (records.Range, error) {
 	case err != nil:
 		return r, &failure.Error{
 			Code: failure.CodeUsage, What: "the range " + text + " is invalid", Why: err.Error(),
-			Try: "offsets such as 1000:2000, or times such as @-1h or @2026-01-31T15:04Z",
+			Try: "offsets such as 1000:2000, or times such as -1h or 2026-01-31T15:04Z",
 		}
 	case r.Unset:
 		return records.Whole(), nil
@@ -128,6 +141,9 @@ func (s *search) filter() func(*kgo.Record) bool {
 
 // notes returns what may make the result incomplete. Call it after the last record.
 func (s *search) notes() (notes []string) {
+	if len(s.offline) > 0 {
+		notes = append(notes, s.offline.String()+", so the result lacks the records there")
+	}
 	if s.matcher != nil {
 		if n, first := s.matcher.Failures(); n > 0 {
 			notes = append(notes, fmt.Sprintf("the expression failed for %d of the records: %s", n, first))

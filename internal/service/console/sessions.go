@@ -4,8 +4,10 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"maps"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -44,11 +46,13 @@ func (s *sessions) begin(ctx context.Context, authorization string) (id string, 
 	}
 	id = rand.Text()
 	fresh := &session{user: caller.Name, config: caller.Client, authorization: authorization, began: time.Now(), ended: make(chan struct{})}
+	fresh.history = new(history)
 	var oldest *session
 	count := 0
 	s.mu.Lock()
 	for _, other := range s.open {
 		if other.owner() == fresh.owner() {
+			fresh.history = other.history
 			if count++; oldest == nil || other.began.Before(oldest.began) {
 				oldest = other
 			}
@@ -73,15 +77,41 @@ func (s *sessions) of(ctx context.Context, r *http.Request) (*session, error) {
 	if found == nil {
 		return nil, errNoSession
 	}
-	if found == s.shared {
-		return found, nil
+	return found, s.verify(ctx, found)
+}
+
+// verify ends a session whose credentials the cluster no longer accepts, and then returns errNoSession.
+func (s *sessions) verify(ctx context.Context, which *session) error {
+	if which == s.shared {
+		return nil
 	}
-	_, err := s.check(ctx, found.authorization)
+
+	_, err := s.check(ctx, which.authorization)
 	if errors.Is(err, access.ErrRejected) {
-		s.end(found)
-		return nil, errNoSession
+		s.end(which)
+		return errNoSession
 	}
-	return found, err
+	return err
+}
+
+// withHistory returns the latest session of each user, of as many users as limit says.
+func (s *sessions) withHistory(limit int) (chosen []*session) {
+	if s.shared != nil {
+		return []*session{s.shared}
+	}
+
+	s.mu.Lock()
+	all := slices.Collect(maps.Values(s.open))
+	s.mu.Unlock()
+
+	slices.SortStableFunc(all, func(x, y *session) int { return y.began.Compare(x.began) })
+	for _, one := range all {
+		if len(chosen) < limit && !slices.ContainsFunc(chosen,
+			func(other *session) bool { return other.history == one.history }) {
+			chosen = append(chosen, one)
+		}
+	}
+	return chosen
 }
 
 // find is like of, but does not ask the cluster. It returns nil if there is no session.
@@ -142,6 +172,7 @@ type session struct {
 	began         time.Time
 	expiry        *time.Timer
 	ended         chan struct{} // nil if it never ends
+	history       *history      // is shared by the sessions of one user
 
 	mu       sync.Mutex // guards what follows
 	client   *client.Client

@@ -8,6 +8,8 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/groups"
+	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
 	"github.com/klamm/klamm/internal/service/sqlclient"
@@ -100,7 +102,7 @@ func listSources(q *request) (any, error) {
 	}
 	// SHOW TOPICS would describe the topics one by one.
 	for _, name := range client.AllTopics(q.ctx, q.client) {
-		if !strings.HasPrefix(name, "_") {
+		if !strings.HasPrefix(name, "_") && !topics.OfService(name) {
 			add("topic", name)
 		}
 	}
@@ -142,6 +144,11 @@ func listQueries(q *request) (any, error) {
 	}
 	all := slices.DeleteFunc(l.rows, func(row map[string]string) bool { return !q.matches(row["id"], row["sink"], row["statement"]) })
 	page, err := paginate(q, all)
+
+	running, _, _ := groups.List(q.ctx, q.client) // the queries are shown without their groups too
+	for _, row := range page {
+		row["group"] = groups.OfQuery(running, row["id"])
+	}
 	return list{page, len(all)}, err
 }
 

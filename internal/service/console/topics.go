@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/decode"
 	"github.com/klamm/klamm/internal/client/delays"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
@@ -38,9 +40,21 @@ func listTopics(q *request) (any, error) {
 		return nil, failure.Wrap(err, "could not list the topics")
 	}
 	showsInternal := q.query.Has("internal") || strings.HasPrefix(q.query.Get("filter"), "_")
+	var unread error
 	names := slices.DeleteFunc(all.Names(), func(name string) bool {
-		return all[name].Err != nil || !q.matches(name) || !showsInternal && isHidden(all[name])
+		if !q.matches(name) || !showsInternal && isHidden(all[name]) {
+			return true
+		}
+		if err := all[name].Err; err != nil {
+			unread = fmt.Errorf("%s cannot be described: %w", name, err)
+		}
+		return all[name].Err != nil
 	})
+	if q.query.Has("problems") {
+		names = slices.DeleteFunc(names, func(name string) bool {
+			return topics.Summarize([]kadm.TopicDetail{all[name]})[0].Problem == ""
+		})
+	}
 	summarize := func(names []string) []topics.Summary {
 		details := client.Map(names, func(name string) kadm.TopicDetail { return all[name] })
 		rows := topics.Summarize(details)
@@ -56,6 +70,8 @@ func listTopics(q *request) (any, error) {
 		weight = func(t topics.Summary) int64 { return int64(t.Partitions) }
 	case "records":
 		weight = func(t topics.Summary) int64 { return client.Deref(t.Records) }
+	case "rate":
+		weight = func(t topics.Summary) int64 { return int64(1000 * client.Deref(t.RecordRate)) }
 	case "bytes":
 		weight = func(t topics.Summary) int64 { return client.Deref(t.Bytes) }
 	default:
@@ -63,16 +79,18 @@ func listTopics(q *request) (any, error) {
 			slices.Reverse(names)
 		}
 		page, err := paginate(q, names)
-		return list{summarize(page), len(names)}, err
+		return incomplete(list{summarize(page), len(names)}, "topics", unread), err
 	}
 	rows := summarize(names)
 	slices.SortStableFunc(rows, func(x, y topics.Summary) int { return directed(cmp.Compare(weight(x), weight(y)), descending) })
 	page, err := paginate(q, rows)
-	return list{page, len(rows)}, err
+	return incomplete(list{page, len(rows)}, "topics", unread), err
 }
 
 // isHidden reports whether a topic is internal or belongs to a service. Such topics are listed only on request.
-func isHidden(t kadm.TopicDetail) bool { return t.IsInternal || strings.HasPrefix(t.Topic, "_") }
+func isHidden(t kadm.TopicDetail) bool {
+	return t.IsInternal || strings.HasPrefix(t.Topic, "_") || topics.OfService(t.Topic)
+}
 
 // directed returns the result of a comparison for the direction of a column.
 func directed(order int, descending bool) int {
@@ -91,15 +109,24 @@ func describeTopic(q *request) (any, error) {
 	type page struct {
 		topics.Description
 		IsDelayTopic bool `json:"is_delay_topic"`
+		// Format is what the page decodes keys and values as, unless the user chooses.
+		Format string `json:"format"`
 	}
 	delayed, _ := delays.Among(q.ctx, q.client, kadm.TopicDetails{t.Topic: t}) // the page is useful without it
-	return page{topics.Describe(q.ctx, q.client, []kadm.TopicDetail{t}, q.client.Now(), 0, false)[0], len(delayed) > 0}, nil
+	p := page{
+		Description:  topics.Describe(q.ctx, q.client, []kadm.TopicDetail{t}, q.client.Now(), 0, false)[0],
+		IsDelayTopic: len(delayed) > 0,
+	}
+	if decode.IsInternal(t.Topic) {
+		p.Format = decode.Internal
+	}
+	return p, nil
 }
 
 // listReaders returns the groups of all types that have offsets in a topic, with only those offsets.
 func listReaders(q *request) (any, error) {
 	topic := q.query.Get("name")
-	rows, _, err := groups.List(q.ctx, q.client)
+	rows, some, err := groups.List(q.ctx, q.client)
 	if err != nil {
 		return nil, failure.Wrap(err, "could not list the groups")
 	}
@@ -117,17 +144,19 @@ func listReaders(q *request) (any, error) {
 		Group string `json:"group"`
 		Type  string `json:"type"`
 		State string `json:"state"`
+		Note  string `json:"note"`
+		Query string `json:"query"`
 		groups.TopicLag
 	}
 	readers := []reader{}
 	for _, g := range reading {
 		for _, lag := range groups.LagOf(g).Topics {
 			if lag.Topic == topic {
-				readers = append(readers, reader{g.Group, g.Type, g.State, lag})
+				readers = append(readers, reader{g.Group, g.Type, g.State, lag.Note(), g.Query, lag})
 			}
 		}
 	}
-	return readers, nil
+	return incomplete(list{readers, len(readers)}, "groups", some), nil
 }
 
 // listLetterWriters returns the share groups whose dead letter topic this is.

@@ -135,8 +135,8 @@ var allowed = map[string][]string{
 	},
 
 	"client": {
-		"acl", "auth", "backoff", "balancing", "config", "fetch", "jaas", "keystore", "placement", "properties", "record",
-		"registryclient", "sasl", "schema", "scram", "security/team", "taskmeta",
+		"acl", "auth", "backoff", "balancing", "config", "fetch", "jaas", "jsonscan", "keystore", "placement",
+		"properties", "record", "registryclient", "sasl", "schema", "scram", "security/team", "taskmeta", "wire",
 	},
 
 	"service":            {"access", "auth", "client", "config", "httpserver", "registryclient", "statelog"},

@@ -26,6 +26,7 @@ function compress(): Plugin {
 }
 
 export default defineConfig({
+  base: './', // the server says where the page is, in its element base
   plugins: [react(), compress()],
   build: {
     outDir,

@@ -1,4 +1,5 @@
 import { QueryClient, keepPreviousData, useQuery, type UseQueryResult } from '@tanstack/react-query';
+import { base } from './base';
 
 /** A 64-bit integer. The server sends it as a string if it has more than 15 digits. */
 export type Int64 = number | string;
@@ -7,6 +8,8 @@ export type Int64 = number | string;
 export interface List<T> {
   items: T[];
   total: number;
+  /** What the list may lack during an outage. */
+  notes?: string[];
 }
 
 /** A failure as the server describes it. docs/errors.md has the codes. */
@@ -58,7 +61,7 @@ export function queryString(params: Params = {}): string {
 
 /** Returns the URL of a route. */
 export function apiURL(path: string, params?: Params): string {
-  return `/api/v1${path}${queryString(params)}`;
+  return `${base}/api/v1${path}${queryString(params)}`;
 }
 
 /** The answers of all GET requests. */

@@ -51,3 +51,14 @@ export function time(when: number | string | null | undefined): string {
   const local = new Date(date.getTime() - date.getTimezoneOffset() * 60_000);
   return Number.isNaN(local.getTime()) ? unknown : local.toISOString().replace('T', ' ').replace('Z', '');
 }
+
+/** Joins names as a sentence does: a, b and c. After the first five, it counts the rest. */
+export function listed(names: (string | number)[]): string {
+  const shown = names.length > 6 ? [...names.slice(0, 5), `${count(names.length - 5)} more`] : names;
+  return shown.length < 2 ? shown.join('') : `${shown.slice(0, -1).join(', ')} and ${shown.at(-1)}`;
+}
+
+/** Names things by their numbers, as in "partition 3" and "partitions 0 and 3". */
+export function numbered(noun: string, ids: number[]): string {
+  return `${noun}${ids.length === 1 ? '' : 's'} ${listed(ids)}`;
+}

@@ -1,5 +1,6 @@
 import { useSyncExternalStore, type AnchorHTMLAttributes, type MouseEvent, type ReactNode } from 'react';
 import { queryString, type Params } from './api';
+import { base } from './base';
 
 const changed = 'popstate';
 
@@ -28,14 +29,18 @@ export function segmentsOf(path: string): string[] {
 
 /** Shows another view. With replace, the Back button skips the current one. */
 export function navigate(url: string, replace = false): void {
-  if (replace) history.replaceState(null, '', url);
-  else history.pushState(null, '', url);
+  if (replace) history.replaceState(null, '', base + url);
+  else history.pushState(null, '', base + url);
   dispatchEvent(new PopStateEvent(changed));
+}
+
+function currentPath(): string {
+  return location.pathname.startsWith(base) ? location.pathname.slice(base.length) : location.pathname;
 }
 
 /** Returns the segments of the current path. */
 export function useSegments(): string[] {
-  return segmentsOf(useSyncExternalStore(subscribe, () => location.pathname));
+  return segmentsOf(useSyncExternalStore(subscribe, currentPath));
 }
 
 /** Returns a parameter of the current URL, or '' if it is missing. It is always text, so numbers keep their digits. */
@@ -45,7 +50,7 @@ export function useParam(name: string): string {
 
 /** Changes parameters of the current URL, and removes the empty ones. With push, the Back button undoes that. */
 export function setParams(params: Params, push = false): void {
-  navigate(location.pathname + queryString({ ...Object.fromEntries(new URLSearchParams(location.search)), ...params }), !push);
+  navigate(currentPath() + queryString({ ...Object.fromEntries(new URLSearchParams(location.search)), ...params }), !push);
 }
 
 /** A link to another view. */
@@ -57,7 +62,7 @@ export function Link({ to, children, ...rest }: { to: string } & AnchorHTMLAttri
     navigate(to);
   };
   return (
-    <a {...rest} href={to} onClick={follow}>
+    <a {...rest} href={base + to} onClick={follow}>
       {children}
     </a>
   );

@@ -14,6 +14,11 @@ export interface Session {
   registry: string;
   connect: string;
   sql: string;
+  /** The formats of keys and values without a schema id, and the file that has those for Protobuf. */
+  formats: string[];
+  descriptors: string;
+  /** All clusters of this console, or null if it has only one. */
+  clusters: { name: string; path: string }[] | null;
 }
 
 /** Holds the session for useSession. */

@@ -4,6 +4,7 @@ import { useSession } from '../lib/session';
 import { oneLine } from '../lib/text';
 import { Checkbox, Field } from '../ui/Field';
 import { Failure } from '../ui/States';
+import { Clusters } from './Clusters';
 import logo from './logo.svg';
 
 /** Asks for the credentials of a user of the cluster. The URL stays, so the view that was asked for follows. */
@@ -28,6 +29,7 @@ export function Login(): ReactNode {
       <form className="stack" onSubmit={(event) => void submit(event)}>
         <img src={logo} alt="" width={32} height={32} />
         <h1>Log in to {oneLine(cluster)}</h1>
+        <Clusters />
         {token === undefined ? (
           <>
             <Field label="User" value={user} onChange={setUser} autoComplete="username" required />

@@ -1,5 +1,5 @@
 import { LogOut, Menu, Search, SunMoon } from 'lucide-react';
-import { Fragment, Suspense, useEffect, useState, type ReactNode } from 'react';
+import { Fragment, Suspense, useEffect, useState, type MouseEvent, type ReactNode } from 'react';
 import { post, queries } from '../lib/api';
 import { Link, href, useSegments } from '../lib/router';
 import { useSession } from '../lib/session';
@@ -8,6 +8,7 @@ import { Empty, Skeleton } from '../ui/States';
 import { Text } from '../ui/Text';
 import { Toast } from '../ui/Toast';
 import { Boundary } from './Boundary';
+import { Clusters } from './Clusters';
 import { Outage } from './Outage';
 import { Palette } from './Palette';
 import logo from './logo.svg';
@@ -24,7 +25,7 @@ function Sidebar({ current, open, onLeave }: { current?: Section; open: boolean;
           <Link to={href(i === 0 ? [] : [id])} aria-current={id === current?.id ? 'page' : undefined} onClick={onLeave}><Icon />{title}</Link>
         </Fragment>
       ))}
-      <p className="about muted">{useSession().version} · <a href="/assets/licenses.txt">Licences</a></p>
+      <p className="about muted">{useSession().version} · <a href="assets/licenses.txt">Licences</a></p>
     </nav>
   );
 }
@@ -41,12 +42,18 @@ function Bar(props: { current?: Section; name?: string; menuOpen: boolean; onMen
       </nav>
       <button type="button" className="find" title="Find" onClick={props.onFind}><Search /><span>Find</span><kbd>Ctrl K</kbd></button>
       {session.read_only && <span className="tag">read-only</span>}
-      <span className="cluster" title="Cluster"><Text value={session.cluster} /></span>
+      {session.clusters ? <Clusters /> : <span className="cluster" title="Cluster"><Text value={session.cluster} /></span>}
       {session.user !== '' && <span className="user muted" title="User"><Text value={session.user} /></span>}
       <button type="button" className="icon" aria-label="Change theme" title="Change theme" onClick={toggleTheme}><SunMoon /></button>
       {session.requires_login && <button type="button" className="icon" aria-label="Log out" title="Log out" onClick={logOut}><LogOut /></button>}
     </header>
   );
+}
+
+/** The browser would follow the link to the page's base, and leave the view. */
+function skip(event: MouseEvent): void {
+  event.preventDefault();
+  document.getElementById('content')?.focus();
 }
 
 /** The frame around every page. */
@@ -67,7 +74,7 @@ export function Shell(): ReactNode {
   }, []);
   return (
     <div className="shell" data-colour={useSession().colour}>
-      <a className="skip" href="#content">Skip to the content</a>
+      <a className="skip" href="#content" onClick={skip}>Skip to the content</a>
       <Bar current={current} name={title === '' || title === current?.title ? undefined : title}
         menuOpen={menuOpen} onMenu={() => setMenuOpen(!menuOpen)} onFind={() => setFinding(true)} />
       <Sidebar current={current} open={menuOpen} onLeave={() => setMenuOpen(false)} />

@@ -1,4 +1,7 @@
-import { Activity, Cable, Code, FileJson, Layers, Server, Shield, Users, Workflow, type LucideIcon } from 'lucide-react';
+import {
+  Activity, Archive, ArrowLeftRight, Building2, Cable, Code, FileJson, Layers, Plug, Server, Shield, Users, Workflow,
+  type LucideIcon,
+} from 'lucide-react';
 import { lazy, type ComponentType } from 'react';
 
 /** The properties of a section's page. */
@@ -31,10 +34,16 @@ export const sections: Section[] = [
   section('overview', 'Overview', '', Activity),
   section('topics', 'Topics', 'Data', Layers, { route: '/topics', field: 'name', noun: 'topic' }),
   section('groups', 'Groups', 'Data', Users, { route: '/groups', field: 'group', noun: 'group' }),
+  section('transactions', 'Transactions', 'Data', ArrowLeftRight, {
+    route: '/transactions', field: 'transactional_id', noun: 'transactional id',
+  }),
   section('schemas', 'Schemas', 'Data', FileJson, { route: '/subjects', field: 'name', noun: 'subject' }),
   section('connectors', 'Connectors', 'Processing', Cable, { route: '/connectors', field: 'name', noun: 'connector' }),
   section('streams', 'Streams', 'Processing', Workflow, { route: '/applications', field: 'name', noun: 'application' }),
   section('sql', 'SQL', 'Processing', Code),
   section('nodes', 'Nodes', 'Cluster', Server),
+  section('tiers', 'Tiers', 'Cluster', Archive),
+  section('clients', 'Clients', 'Cluster', Plug),
+  section('teams', 'Teams', 'Cluster', Building2),
   section('security', 'Security', 'Cluster', Shield, { route: '/users', field: 'principal', noun: 'user' }),
 ].flat();

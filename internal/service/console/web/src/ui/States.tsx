@@ -24,6 +24,17 @@ export function Failure({ error }: { error: unknown }): ReactNode {
   );
 }
 
+/** Says what a view leaves out. */
+export function Notes({ notes }: { notes: string[] | null | undefined }): ReactNode {
+  if (!notes?.length) return null;
+
+  return (
+    <div className="notes" role="note">
+      {notes.map((note) => <Status key={note} tone="warning">{sentence(note)}</Status>)}
+    </div>
+  );
+}
+
 /** The place of something that is not there: a sentence, a button (as children) and the command. */
 export function Empty(props: { title: string; text?: string; command?: string; icon?: ReactNode; children?: ReactNode }): ReactNode {
   return (

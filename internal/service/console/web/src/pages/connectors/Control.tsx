@@ -30,7 +30,8 @@ function ControlDialog({ name, verb, task, onClose }: ControlProps & { onClose: 
     return `${done} ${what}.`;
   };
   return (
-    <ActionDialog title={`${label} ${what}`} submit={label} run={run} onClose={onClose} command={command(verb, [name], { failed, task })}
+    <ActionDialog title={`${label} ${what}`} submit={label} run={run} onClose={onClose}
+      command={command(verb, [name], { failed, task, confirm: verb === 'delete' && name })}
       loss={verb === 'delete' ? 'The configuration of the connector is lost, with its secrets. Its offsets and topics stay.' : undefined}>
       {effect !== '' && <p>{effect}</p>}
       {verb === 'restart' && task === undefined && <Checkbox label="Only what has failed" checked={failed} onChange={setFailed} />}

@@ -28,10 +28,18 @@ interface Row {
 
 const columns: Column<Row>[] = [
   { title: 'Connector', cell: (row) => <Link to={href(['connectors', row.name])}><Text value={row.name} /></Link> },
-  { title: 'State', cell: (row) => <State state={row.state} failed={row.failed > 0} retrying={row.retrying > 0} warned={row.warnings > 0} /> },
+  {
+    title: 'State',
+    cell: (row) => (
+      <State state={row.state} failed={row.failed > 0} retrying={row.retrying > 0} warned={row.warnings > 0} />
+    ),
+  },
   { title: 'Type', cell: (row) => row.type },
   { title: 'Class', cell: (row) => <Text value={shortClass(row.class)} /> },
-  { title: 'Running tasks', kind: 'number', cell: (row) => <>{row.running} <span className="muted">of {row.tasks}</span></> },
+  {
+    title: 'Running tasks', kind: 'number',
+    cell: (row) => <>{row.running} <span className="muted">of {row.tasks}</span></>,
+  },
   { title: 'Error', cell: (row) => (row.error === '' ? unknown : <Text value={row.error} />) },
 ];
 
@@ -43,7 +51,8 @@ function Connectors(): ReactNode {
     <ActionButton label="Create connector" kind={kind}>{(close) => <ConfigDialog onClose={close} />}</ActionButton>
   );
   return (
-    <Page title="Connectors" facts={connectors.data && plural(connectors.data.total, 'connector')} actions={connectors.data && create('primary')}>
+    <Page title="Connectors" facts={connectors.data && plural(connectors.data.total, 'connector')}
+      actions={connectors.data && create('primary')}>
       <Loaded query={connectors}>
         {({ items, total }) => (
           <>
@@ -51,7 +60,8 @@ function Connectors(): ReactNode {
             {total > 0 && <Table label="Connectors" columns={columns} rows={items} rowKey={(row) => row.name} />}
             {total === 0 && params.filter !== '' && <Empty title="No connector matches the filter" />}
             {total === 0 && params.filter === '' && (
-              <Empty title="No connectors yet" text="A connector copies data between topics and a database, files or another system."
+              <Empty title="No connectors yet"
+                text="A connector copies data between topics and a database, files or another system."
                 command={command('create', ['lines.properties'])}>
                 {create()}
               </Empty>

@@ -1,50 +1,18 @@
 import { useState, type ReactNode } from 'react';
 import { post, useGet } from '../../lib/api';
 import { klamm } from '../../lib/command';
-import { duration, plural } from '../../lib/format';
+import { duration, listed, plural } from '../../lib/format';
 import { navigate } from '../../lib/router';
-import { sentence } from '../../lib/text';
 import { ActionButton, ActionDialog } from '../../ui/Action';
+import { Explanation } from '../../ui/Explanation';
 import { Page, Tabs } from '../../ui/Page';
-import { Loaded, Remedy } from '../../ui/States';
-import { Status, type Tone } from '../../ui/Text';
+import { Loaded } from '../../ui/States';
 import { GroupState } from './GroupTable';
 import { Members, Offsets, Rebalances } from './GroupTabs';
 import { DeadLetters, RedriveDialog } from './Redrive';
 import { SeekDialog, Undo, type Seeked } from './Seek';
 import { Trend } from './Trend';
 import { commandNoun, type Group } from './group';
-
-interface Cause {
-  kind: string;
-  name: string;
-  state: 'ok' | 'waiting' | 'stuck';
-  why: string;
-  try: string;
-}
-
-const verdicts: Record<Cause['state'], [Tone, string]> = { ok: ['good', 'OK'], waiting: ['warning', 'Waiting'], stuck: ['error', 'Stuck'] };
-const maxCauses = 5;
-
-function Explanation({ name, children }: { name: string; children: ReactNode }): ReactNode {
-  const causes = useGet<Cause[] | null>('/group/explain', { name }, { every: 5000 });
-  return (
-    <Loaded query={causes} rows={2}>
-      {(all) => (
-        <section className="notice" aria-label="Explanation">
-          {all?.slice(0, maxCauses).map((cause) => (
-            <div key={cause.kind + cause.name + cause.why} className="section">
-              <p><strong><Status tone={verdicts[cause.state][0]}>{verdicts[cause.state][1]}:</Status></strong> {sentence(cause.why)}</p>
-              <Remedy text={cause.try} />
-            </div>
-          ))}
-          {all && all.length > maxCauses && <Remedy text={klamm('explain group', [name])} />}
-          {children}
-        </section>
-      )}
-    </Loaded>
-  );
-}
 
 function DeleteDialog({ group, onClose }: { group: Group; onClose: () => void }): ReactNode {
   const run = async (): Promise<string> => {
@@ -62,7 +30,9 @@ function DeleteDialog({ group, onClose }: { group: Group; onClose: () => void })
 function facts(group: Group): ReactNode {
   const behind = Number(group.lag) > 0 && group.lag_seconds !== null ? ` and ${duration(group.lag_seconds)}` : '';
   const kind = ['', 'consumer', group.type].includes(group.protocol_type) ? group.type : `${group.type} (${group.protocol_type})`;
-  return <><GroupState state={group.state} /> · {kind} group · {plural(group.members.length, 'member')} · {plural(group.lag, 'record')}{behind} behind</>;
+  const apart = group.unknown_partitions ? `, not counting ${listed(group.unknown_partitions)}` : '';
+  const lag = `${plural(group.lag, 'record')}${behind} behind${apart}`;
+  return <><GroupState state={group.state} /> · {kind} group · {plural(group.members.length, 'member')} · {lag}</>;
 }
 
 /** A group: why it does or does not move, its offsets and members, and the actions that fix it. */
@@ -78,12 +48,12 @@ export function GroupPage({ name, tab }: { name: string; tab?: string }): ReactN
     </>
   );
   return (
-    <Page title={name} facts={group && facts(group)} actions={actions}>
+    <Page title={group?.query ? `Query ${group.query}` : name} facts={group && facts(group)} actions={actions}>
       <Loaded query={query}>
         {(loaded) => (
           <>
             {seeked && <Undo group={loaded} seeked={seeked} onDone={() => setSeeked(undefined)} />}
-            <Explanation name={name}>
+            <Explanation kind="group" name={name}>
               <Trend group={loaded} at={query.dataUpdatedAt} />
               {loaded.type === 'share' && <DeadLetters name={name} />}
             </Explanation>

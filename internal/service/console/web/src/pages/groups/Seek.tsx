@@ -12,7 +12,6 @@ import { Failure, Skeleton } from '../../ui/States';
 import { Table } from '../../ui/Table';
 import { Status, Text } from '../../ui/Text';
 import { commandNoun, targetOf, type Group, type Move, type SeekPlan } from './group';
-import './seek.css';
 
 /** The result of a seek. failure is about the partitions that did not move. */
 export interface Seeked {
@@ -31,7 +30,7 @@ const inputs: Record<string, { label: string; placeholder: string; hint: string 
 /** Returns the values of --to and --by. */
 function position(mode: string, text: string): { to?: string; by?: string } {
   if (mode === 'by') return { by: text };
-  if (mode === 'time') return { to: text === '' || /^[-@]/.test(text) ? text : `@${text}` };
+  if (mode === 'time') return { to: /^\d+$/.test(text) ? `@${text}` : text };
   return { to: mode === 'offset' ? text : mode };
 }
 

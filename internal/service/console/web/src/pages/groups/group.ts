@@ -8,6 +8,10 @@ export interface GroupSummary {
   members: number | null;
   lag: Int64 | null;
   lag_seconds: number | null;
+  /** The partitions without a leader, which the lag leaves out. */
+  unknown_partitions?: string[];
+  /** The SQL query that runs as this group. */
+  query?: string;
 }
 
 /** Where a group is in a partition. Negative offsets are unknown. */
@@ -41,6 +45,8 @@ export interface Group {
   coordinator: number;
   lag: Int64;
   lag_seconds: number | null;
+  unknown_partitions?: string[];
+  query?: string;
   members: Member[];
   offsets: GroupOffset[];
 }

@@ -5,7 +5,7 @@ import { setParams, useParam } from '../../lib/router';
 import type { PageProps } from '../../shell/sections';
 import { Options } from '../../ui/Field';
 import { Page } from '../../ui/Page';
-import { Empty, Loaded } from '../../ui/States';
+import { Empty, Loaded, Notes } from '../../ui/States';
 import { Filter, Pager, useListParams } from '../../ui/Table';
 import { GroupPage } from './GroupPage';
 import { GroupTable } from './GroupTable';
@@ -19,17 +19,23 @@ function GroupList(): ReactNode {
       <Empty title="No groups yet" text="A group appears when a consumer joins it, if you may describe it."
         command="klamm consume orders -g billing -o start" />
     ) : (
-      <Empty title="No group matches"><button type="button" onClick={() => setParams({ filter: '', type: '' })}>Show all groups</button></Empty>
+      <Empty title="No group matches">
+        <button type="button" onClick={() => setParams({ filter: '', type: '' })}>Show all groups</button>
+      </Empty>
     );
   return (
     <Page title="Groups" facts={groups.data && plural(groups.data.total, 'group')}>
       <div className="row">
         <Filter label="Filter groups" />
-        <select aria-label="Type" value={params.type} onChange={(event) => setParams({ type: event.target.value, page: '' })}>
+        <select aria-label="Type" value={params.type}
+          onChange={(event) => setParams({ type: event.target.value, page: '' })}>
           <Options choices={[['', 'All types'], 'classic', 'consumer', 'share', 'streams']} />
         </select>
       </div>
-      <Loaded query={groups}>{({ items, total }) => (total === 0 ? none : <><GroupTable rows={items} sortable /><Pager total={total} /></>)}</Loaded>
+      <Notes notes={groups.data?.notes} />
+      <Loaded query={groups}>
+        {({ items, total }) => (total === 0 ? none : <><GroupTable rows={items} sortable /><Pager total={total} /></>)}
+      </Loaded>
     </Page>
   );
 }

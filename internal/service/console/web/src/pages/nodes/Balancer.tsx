@@ -54,11 +54,14 @@ interface BalancerStatus {
   unmet: Unmet[];
 }
 
-const tones: Record<BalancerStatus['state'], Tone> = { off: 'warning', ready: 'good', moving: 'good', stalled: 'error', unknown: 'muted' };
+const tones: Record<BalancerStatus['state'], Tone> = {
+  off: 'warning', ready: 'good', moving: 'good', stalled: 'error', unknown: 'muted',
+};
 
 function NodeState({ node }: { node: NodeLoads }): ReactNode {
   if (node.down) return <Status tone="error">{node.draining ? 'Down, draining' : 'Down'}</Status>;
-  if (node.draining) return Number(node.replicas) > 0 ? <Status tone="warning">Draining</Status> : <Status tone="muted">Drained</Status>;
+  if (node.draining && Number(node.replicas) > 0) return <Status tone="warning">Draining</Status>;
+  if (node.draining) return <Status tone="muted">Drained</Status>;
   if (node.stale) return <Status tone="warning">No report</Status>;
   return node.cordoned ? <Status tone="muted">Cordoned</Status> : <Status tone="good">Up</Status>;
 }
@@ -74,7 +77,12 @@ function loadColumn(title: string, load: Load, format: (n: Int64) => string): Co
     title,
     kind: 'number',
     hint: 'With its distance from the mean of the nodes that take replicas',
-    cell: (node) => <><Amount text={format(node[load])} /> <span className="muted distance">{distanceText(node.from_mean[load])}</span></>,
+    cell: (node) => (
+      <>
+        <Amount text={format(node[load])} />{' '}
+        <span className="muted distance">{distanceText(node.from_mean[load])}</span>
+      </>
+    ),
   };
 }
 
@@ -106,7 +114,10 @@ const moveColumns: Column<Move>[] = [
       </Gauge>
     ),
   },
-  { title: 'Why', kind: 'text', cell: (move) => visible(move.goal ? `${move.goal}: ${move.reason}` : 'an earlier controller started it') },
+  {
+    title: 'Why', kind: 'text',
+    cell: (move) => visible(move.goal ? `${move.goal}: ${move.reason}` : 'an earlier controller started it'),
+  },
 ];
 
 function GoalState({ unmet }: { unmet: Unmet }): ReactNode {
@@ -126,7 +137,11 @@ const switches = {
     effect: 'Running moves finish, but nothing is rebuilt, drained or evened out until you resume the balancer.',
     done: 'Paused the balancer.',
   },
-  resume: { label: 'Resume', effect: 'The balancer starts moves again where its goals need them.', done: 'Resumed the balancer.' },
+  resume: {
+    label: 'Resume',
+    effect: 'The balancer starts moves again where its goals need them.',
+    done: 'Resumed the balancer.',
+  },
 };
 
 function SwitchButton({ verb }: { verb: keyof typeof switches }): ReactNode {
@@ -138,7 +153,8 @@ function SwitchButton({ verb }: { verb: keyof typeof switches }): ReactNode {
   return (
     <ActionButton label={label} name={`${label} the balancer`}>
       {(close) => (
-        <ActionDialog title={`${label} the balancer`} submit={label} command={klamm(`cluster balancer ${verb}`)} run={run} onClose={close}>
+        <ActionDialog title={`${label} the balancer`} submit={label}
+          command={klamm(`cluster balancer ${verb}`)} run={run} onClose={close}>
           <p>{effect}</p>
         </ActionDialog>
       )}
@@ -160,7 +176,8 @@ function Details({ status }: { status: BalancerStatus }): ReactNode {
       </section>
       {status.unmet.length > 0 && (
         <Section title="Goals that are not met">
-          <Table label="Goals" columns={unmetColumns} rows={status.unmet} rowKey={(unmet) => unmet.goal + unmet.reason} />
+          <Table label="Goals" columns={unmetColumns} rows={status.unmet}
+            rowKey={(unmet) => unmet.goal + unmet.reason} />
         </Section>
       )}
       {status.nodes.length > 0 && (
@@ -170,7 +187,8 @@ function Details({ status }: { status: BalancerStatus }): ReactNode {
       )}
       {status.moves.length > 0 && (
         <Section title="Moves">
-          <Table label="Moves" columns={moveColumns} rows={status.moves} rowKey={(move) => `${move.topic}/${move.partition}`} />
+          <Table label="Moves" columns={moveColumns} rows={status.moves}
+            rowKey={(move) => `${move.topic}/${move.partition}`} />
         </Section>
       )}
       <Command line={klamm('cluster balancer')} />

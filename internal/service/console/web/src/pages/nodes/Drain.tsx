@@ -1,52 +1,13 @@
 import { useState, type ReactNode } from 'react';
-import { post, useGet, type Int64, type List } from '../../lib/api';
+import { post, useGet } from '../../lib/api';
 import { klamm } from '../../lib/command';
-import { bytes, count, plural } from '../../lib/format';
+import { plural } from '../../lib/format';
 import { sentence } from '../../lib/text';
 import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Checkbox, Field } from '../../ui/Field';
 import { Loaded } from '../../ui/States';
-import { Table, type Column } from '../../ui/Table';
-import { Amount, Text } from '../../ui/Text';
+import { PlanPreview, type Plan } from './Plan';
 import type { Node } from './node';
-
-interface Planned {
-  topic: string;
-  partition: number;
-  from: number[];
-  to: number[];
-  bytes_to_copy: Int64;
-}
-
-interface Plan extends List<Planned> {
-  bytes_to_copy: Int64;
-  ongoing: number;
-  notes: string[] | null;
-  /** The balancer makes the moves, unless there is a limit. */
-  balancer: boolean;
-}
-
-const columns: Column<Planned>[] = [
-  { title: 'Topic', cell: (move) => <Text value={move.topic} /> },
-  { title: 'Partition', kind: 'number', cell: (move) => move.partition },
-  { title: 'Replicas now', kind: 'code', hint: 'The first is the preferred leader', cell: (move) => move.from.join(', ') },
-  { title: 'Afterwards', kind: 'code', cell: (move) => move.to.join(', ') },
-  { title: 'To copy', kind: 'number', cell: (move) => <Amount text={bytes(move.bytes_to_copy)} /> },
-];
-
-function Preview({ plan }: { plan: Plan }): ReactNode {
-  const ongoing = plan.ongoing > 0 ? ` It is already moving ${plural(plan.ongoing, 'partition')}.` : '';
-  if (plan.total === 0) return <p>There is nothing to move.{ongoing}</p>;
-  return (
-    <div className="stack drain-plan">
-      <p>
-        The plan moves {plural(plan.total, 'partition')} and copies {bytes(plan.bytes_to_copy)}.{ongoing}
-        {plan.items.length < plan.total && <span className="muted"> These are the first {count(plan.items.length)}.</span>}
-      </p>
-      <Table label="Plan" columns={columns} rows={plan.items} rowKey={(move) => `${move.topic}/${move.partition}`} />
-    </div>
-  );
-}
 
 function DrainDialog({ id, onClose }: { id: number; onClose: () => void }): ReactNode {
   const [fewer, setFewer] = useState(false);
@@ -54,17 +15,22 @@ function DrainDialog({ id, onClose }: { id: number; onClose: () => void }): Reac
   const plan = useGet<Plan>('/node/drain', { id, fewer_replicas: fewer });
   const run = async (): Promise<string> => {
     const begun = await post<Plan>('/node/drain', { id, fewer_replicas: fewer, throttle });
-    return [`Draining node ${id}: moving ${plural(begun.total, 'partition')}.`, ...(begun.notes ?? []).map(sentence)].join(' ');
+    const done = `Draining node ${id}: moving ${plural(begun.total, 'partition')}.`;
+    return [done, ...(begun.notes ?? []).map(sentence)].join(' ');
   };
   const fewerCopies = fewer ? ' Partitions that have no other node to go to keep fewer copies.' : '';
   return (
-    <ActionDialog wide title={`Drain node ${id}`} submit="Drain" run={run} onClose={onClose} disabled={!plan.isSuccess || plan.isFetching}
+    <ActionDialog wide title={`Drain node ${id}`} submit="Drain" run={run} onClose={onClose}
+      disabled={!plan.isSuccess || plan.isFetching}
       command={klamm('node drain', [String(id)], { 'fewer-replicas': fewer, throttle })}
       loss={plan.isError ? undefined : `Node ${id} gives up all its partitions and takes no new ones.${fewerCopies}`}>
       <Checkbox label="Drop replicas that have no other node to go to" checked={fewer} onChange={setFewer} />
-      <Loaded query={plan} rows={3}>{(data) => <Preview plan={data} />}</Loaded>
-      {plan.data?.balancer && throttle === '' && <p className="muted">The balancer makes the moves, and may choose other nodes.</p>}
-      <Field label="Limit per second" placeholder={plan.data?.balancer ? "The balancer's limit" : 'No limit'} value={throttle} onChange={setThrottle}
+      <Loaded query={plan} rows={3}>{(data) => <PlanPreview plan={data} />}</Loaded>
+      {plan.data?.balancer && throttle === '' && (
+        <p className="muted">The balancer makes the moves, and may choose other nodes.</p>
+      )}
+      <Field label="Limit per second" placeholder={plan.data?.balancer ? "The balancer's limit" : 'No limit'}
+        value={throttle} onChange={setThrottle}
         hint="What each node may copy, such as 50MB. After the moves, klamm partition verify removes the limit." />
     </ActionDialog>
   );
@@ -76,8 +42,12 @@ function UndrainDialog({ id, onClose }: { id: number; onClose: () => void }): Re
     return `Node ${id} takes new partitions again.`;
   };
   return (
-    <ActionDialog title={`Undrain node ${id}`} submit="Undrain" command={klamm('node undrain', [String(id)])} run={run} onClose={onClose}>
-      <p>The node takes new partitions again. The balancer or <code>klamm cluster rebalance</code> gives it its share of the existing ones.</p>
+    <ActionDialog title={`Undrain node ${id}`} submit="Undrain"
+      command={klamm('node undrain', [String(id)])} run={run} onClose={onClose}>
+      <p>
+        The node takes new partitions again. The balancer or <code>klamm cluster rebalance</code> gives it its share of
+        the existing ones.
+      </p>
     </ActionDialog>
   );
 }

@@ -21,14 +21,18 @@ const columns: Column<Node>[] = [
     title: 'Node',
     cell: (node) => (
       <>
-        <Link to={href(['nodes', node.node_id])}>Node {node.node_id}</Link> {node.controller && <span className="tag">controller</span>}
+        <Link to={href(['nodes', node.node_id])}>Node {node.node_id}</Link>{' '}
+        {node.controller && <span className="tag">controller</span>}
       </>
     ),
   },
   { title: 'State', cell: (node) => <NodeStatus node={node} /> },
   { title: 'Address', kind: 'code', cell: (node) => <Text value={address(node)} /> },
   { title: 'Rack', cell: (node) => <span className="rack"><Text value={node.rack || unknown} /></span> },
-  { title: 'Leaders', kind: 'number', hint: 'Partitions that the node leads', cell: (node) => count(node.partitions_led) },
+  {
+    title: 'Leaders', kind: 'number', hint: 'Partitions that the node leads',
+    cell: (node) => count(node.partitions_led),
+  },
   { title: 'Replicas', kind: 'number', cell: (node) => count(node.replicas) },
   { title: 'Out of sync', kind: 'number', cell: (node) => count(node.replicas_out_of_sync) },
   { title: 'Size', kind: 'number', cell: (node) => <Amount text={bytes(node.bytes)} /> },
@@ -40,16 +44,22 @@ function facts(nodes: Node[]): string {
   const down = nodes.filter((node) => node.fenced).length;
   const racks = new Set(nodes.map((node) => node.rack).filter(Boolean)).size;
   const replicas = nodes.reduce((sum, node) => sum + node.replicas, 0);
-  return [plural(nodes.length, 'node'), down > 0 && `${down} down`, racks > 0 && plural(racks, 'rack'), plural(replicas, 'replica')]
-    .filter(Boolean)
-    .join(' · ');
+  const parts = [
+    plural(nodes.length, 'node'), down > 0 && `${down} down`,
+    racks > 0 && plural(racks, 'rack'), plural(replicas, 'replica'),
+  ];
+  return parts.filter(Boolean).join(' · ');
 }
+
+const tabs: [string, string][] = [
+  ['nodes', 'Nodes'], ['placement', 'Placement'], ['moves', 'Moves'], ['balancer', 'Balancer'],
+];
 
 function Cluster({ tab }: { tab: string | undefined }): ReactNode {
   const nodes = useGet<List<Node>>('/nodes', {}, { every });
   return (
     <Page title="Nodes" facts={nodes.data && facts(nodes.data.items)}>
-      <Tabs base={['nodes']} current={tab} tabs={[['nodes', 'Nodes'], ['placement', 'Placement'], ['moves', 'Moves'], ['balancer', 'Balancer']]} />
+      <Tabs base={['nodes']} current={tab} tabs={tabs} />
       {tab === 'placement' && <Placement />}
       {tab === 'moves' && <Moves />}
       {tab === 'balancer' && <Balancer />}
@@ -69,5 +79,6 @@ function Cluster({ tab }: { tab: string | undefined }): ReactNode {
 
 /** The nodes of the cluster, where replicas are, which of them are moving, and why. */
 export default function Nodes({ path: [first, second] }: PageProps): ReactNode {
-  return first === undefined || ['placement', 'moves', 'balancer'].includes(first) ? <Cluster tab={first} /> : <NodePage id={first} tab={second} />;
+  const isTab = first === undefined || tabs.slice(1).some(([id]) => id === first);
+  return isTab ? <Cluster tab={first} /> : <NodePage id={first} tab={second} />;
 }

@@ -83,7 +83,7 @@ export function Chart({ title, times, values, format, steps }: ChartProps): Reac
   }, [format, steps]);
   useEffect(() => plot.current?.setData([times, values]), [times, values]);
   return (
-    <figure className="card chart" aria-label={title}>
+    <figure className="card chart" aria-label={title} data-points={times.length}>
       <figcaption>
         <span className="muted">{title}</span>
         <strong>

@@ -1,6 +1,7 @@
 import type { ReactNode } from 'react';
 import { useGet } from '../../lib/api';
 import { plural } from '../../lib/format';
+import { Link } from '../../lib/router';
 import { sentence, visible } from '../../lib/text';
 import { Command } from '../../ui/Command';
 import { Loaded, Remedy } from '../../ui/States';
@@ -20,40 +21,77 @@ function title(check: Check): string {
   return sentence(check.check.replaceAll('_', ' ').replace('isr', 'ISR')).slice(0, -1);
 }
 
-function Verdict({ checks }: { checks: Check[] }): ReactNode {
+const troubledTopics: [string, string] = ['/topics?problems=true&internal=true', 'Show the topics'];
+const nodes: [string, string] = ['/nodes', 'Show the nodes'];
+
+/** The pages on which the problems of some checks are mended. */
+const pages: Record<string, [url: string, label: string]> = {
+  brokers: nodes,
+  log_dirs: nodes,
+  disk_space: nodes,
+  offline_partitions: troubledTopics,
+  under_replicated_partitions: troubledTopics,
+  under_min_isr_partitions: troubledTopics,
+  balancer: ['/nodes/balancer', 'Show the balancer'],
+  tiered_storage: ['/tiers', 'Show the tiers'],
+  connectors: ['/connectors', 'Show the connectors'],
+  queries: ['/sql/queries', 'Show the queries'],
+  stuck_groups: ['/groups?sort=-lag', 'Show the groups'],
+};
+
+const groupsUnchecked: Check = { check: 'stuck_groups', status: 'unknown', detail: 'the check did not end', try: '' };
+
+function Verdict({ checks, pending }: { checks: Check[]; pending: boolean }): ReactNode {
   const having = (status: Check['status']): number => checks.filter((check) => check.status === status).length;
   if (having('bad') > 0) return <Status tone="error">The cluster has {plural(having('bad'), 'problem')}.</Status>;
-  if (having('warning') > 0) return <Status tone="warning">The cluster works, with {plural(having('warning'), 'warning')}.</Status>;
-  return <Status tone="good">The cluster is healthy{having('unknown') > 0 ? `, but ${plural(having('unknown'), 'check')} could not run` : ''}.</Status>;
+  if (having('warning') > 0) {
+    return <Status tone="warning">The cluster works, with {plural(having('warning'), 'warning')}.</Status>;
+  }
+  if (pending) return <Status tone="muted">The nodes are fine. Checking the groups…</Status>;
+
+  const unchecked = having('unknown') > 0 ? `, but ${plural(having('unknown'), 'check')} could not run` : '';
+  return <Status tone="good">The cluster is healthy{unchecked}.</Status>;
+}
+
+function Problem({ check }: { check: Check }): ReactNode {
+  const page = pages[check.check];
+  return (
+    <div className="problem">
+      <p><strong>{title(check)}:</strong> {visible(check.detail)}. {page && <Link to={page[0]}>{page[1]}</Link>}</p>
+      <Remedy text={check.try} />
+    </div>
+  );
+}
+
+function Checks({ checks, pending }: { checks: Check[]; pending: boolean }): ReactNode {
+  const problems = (['bad', 'warning'] as const).flatMap((status) => checks.filter((check) => check.status === status));
+  return (
+    <section className="card stack health" aria-label="Health">
+      <h2><Verdict checks={checks} pending={pending} /></h2>
+      {problems.map((check) => <Problem key={check.check} check={check} />)}
+      <details>
+        <summary>All {checks.length} checks</summary>
+        <div className="stack">
+          <Table label="Checks" rows={checks} rowKey={({ check }) => check} columns={[
+            { title: 'Check', cell: title },
+            { title: 'Status', cell: ({ status }) => <Status tone={tones[status]}>{status}</Status> },
+            { title: 'Detail', kind: 'text', cell: ({ detail }) => visible(detail) },
+          ]} />
+          <Command line="klamm cluster health" />
+        </div>
+      </details>
+    </section>
+  );
 }
 
 /** One sentence on the cluster's health, its problems with their fixes, and all checks on request. */
 export function Health(): ReactNode {
   const health = useGet<Check[]>('/health', {}, { every: 5000 });
+  const groups = useGet<Check[]>('/health/groups', {}, { every: 5000 });
+  const ofGroups = groups.isError ? [groupsUnchecked] : (groups.data ?? []);
   return (
     <Loaded query={health} rows={2}>
-      {(checks) => (
-        <section className="card stack health" aria-label="Health">
-          <h2><Verdict checks={checks} /></h2>
-          {checks.filter(({ status }) => status === 'bad' || status === 'warning').map((check) => (
-            <div key={check.check} className="problem">
-              <p><strong>{title(check)}:</strong> {visible(check.detail)}</p>
-              <Remedy text={check.try} />
-            </div>
-          ))}
-          <details>
-            <summary>All {checks.length} checks</summary>
-            <div className="stack">
-              <Table label="Checks" rows={checks} rowKey={({ check }) => check} columns={[
-                { title: 'Check', cell: title },
-                { title: 'Status', cell: ({ status }) => <Status tone={tones[status]}>{status}</Status> },
-                { title: 'Detail', kind: 'text', cell: ({ detail }) => visible(detail) },
-              ]} />
-              <Command line="klamm cluster health" />
-            </div>
-          </details>
-        </section>
-      )}
+      {(checks) => <Checks checks={[...checks, ...ofGroups]} pending={groups.isPending} />}
     </Loaded>
   );
 }

@@ -1,17 +1,27 @@
 import type { Int64 } from '../../lib/api';
 import type { GroupSummary } from '../groups/group';
 
-/** The part of the cluster that the user may describe, at one moment. */
-export interface Sample {
+/** What the charts show of one moment. A negative number is unknown. */
+export interface Point {
   time: number;
+  /** The time between the points of the server's history, in ms. It is 0 for the page's own. */
+  interval: number;
+  /** The sum of the end offsets of as many partitions as counted says. */
+  written: Int64;
+  counted: number;
+  bytes: Int64;
+  lag: Int64;
+}
+
+/** The part of the cluster that the user may describe, at one moment. */
+export interface Sample extends Point {
   nodes: number;
+  down: number;
   topics: number;
   partitions: number;
   groups: number;
-  written: Int64 | null;
-  bytes: Int64 | null;
-  lag: Int64 | null;
   behind: GroupSummary[];
+  notes: string[];
 }
 
 /** The lines of the charts. */
@@ -26,29 +36,44 @@ export interface Series {
 export const sampleEveryMs = 2000;
 
 const keptMs = 15 * 60_000;
-const gapMs = 10 * sampleEveryMs;
+const minGapMs = 10 * sampleEveryMs;
 
-/** Returns the samples of the last 15 minutes with another one. */
-export function append(samples: Sample[], next: Sample): Sample[] {
-  return [...samples.filter(({ time }) => time > next.time - keptMs && time < next.time), next];
+/** Returns the page's own points of the last 15 minutes with another one. */
+export function append(points: Point[], next: Point): Point[] {
+  return [...points.filter(({ time }) => time > next.time - keptMs && time < next.time), next];
 }
 
-/** Returns the lines for some samples. A pause between them is a gap, and so is a rate across a topic that has come or gone. */
-export function seriesOf(samples: Sample[]): Series {
+/** Returns the page's own points and, where it has none, the server's. Points that are very close give a noisy rate. */
+export function merge(own: Point[], kept: Point[], since: number): Point[] {
+  const apart = kept.filter(({ time }) => own.every((near) => Math.abs(near.time - time) > sampleEveryMs));
+  return [...apart, ...own].filter(({ time }) => time >= since).toSorted((x, y) => x.time - y.time);
+}
+
+function known(n: Int64): number | null {
+  return Number(n) < 0 ? null : Number(n);
+}
+
+/** Returns the lines for some points. A pause is a gap, and so is a rate across a partition that has come or gone. */
+export function seriesOf(points: Point[]): Series {
   const series: Series = { times: [], rate: [], lag: [], bytes: [] };
-  const add = (ms: number, rate: number | null, lag: Int64 | null, bytes: Int64 | null): void => {
+  const add = (ms: number, rate: number, lag: Int64, bytes: Int64): void => {
     series.times.push(ms / 1000);
-    series.rate.push(rate);
-    series.lag.push(lag === null ? null : Number(lag));
-    series.bytes.push(bytes === null ? null : Number(bytes));
+    series.rate.push(known(rate));
+    series.lag.push(known(lag));
+    series.bytes.push(known(bytes));
   };
-  samples.forEach((sample, i) => {
-    const last = samples[i - 1];
-    const paused = last !== undefined && sample.time - last.time > gapMs;
-    if (paused) add(last.time + sampleEveryMs, null, null, null);
-    const comparable = last && !paused && last.partitions === sample.partitions && last.written !== null && sample.written !== null;
-    const rate = comparable ? ((Number(sample.written) - Number(last.written)) * 1000) / (sample.time - last.time) : -1;
-    add(sample.time, rate < 0 ? null : rate, sample.lag, sample.bytes);
+
+  points.forEach((point, i) => {
+    const last = points[i - 1];
+    if (!last) return add(point.time, -1, point.lag, point.bytes);
+
+    const elapsed = point.time - last.time;
+    const paused = elapsed > Math.max(minGapMs, 2.5 * last.interval, 2.5 * point.interval);
+    if (paused) add(last.time + sampleEveryMs, -1, -1, -1);
+
+    const comparable = !paused && last.counted === point.counted;
+    const written = Number(point.written) - Number(last.written);
+    add(point.time, comparable ? (written * 1000) / elapsed : -1, point.lag, point.bytes);
   });
   return series;
 }

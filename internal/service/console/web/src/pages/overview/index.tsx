@@ -1,14 +1,15 @@
 import { useMemo, type ReactNode } from 'react';
 import { queries, useGet } from '../../lib/api';
 import { bytes, count, plural, rate } from '../../lib/format';
-import { Link } from '../../lib/router';
+import { Link, setParams, useParam } from '../../lib/router';
+import { Options, type Choices } from '../../ui/Field';
 import { Page, Section } from '../../ui/Page';
-import { Empty, Loaded } from '../../ui/States';
+import { Empty, Loaded, Notes } from '../../ui/States';
 import { GroupTable } from '../groups/GroupTable';
 import { NoTopics } from '../topics/CreateTopic';
 import { Chart } from './Chart';
 import { Health } from './Health';
-import { append, sampleEveryMs, seriesOf, type Sample } from './history';
+import { append, merge, sampleEveryMs, seriesOf, type Point, type Sample } from './history';
 import './overview.css';
 
 const binarySteps = Array.from({ length: 55 }, (_, power) => 2 ** power);
@@ -17,8 +18,16 @@ const binarySteps = Array.from({ length: 55 }, (_, power) => 2 ** power);
 const historyKey = ['history'];
 queries.setQueryDefaults(historyKey, { gcTime: Infinity });
 
+const spans: Choices = [['15', 'Last 15 minutes'], ['', 'Last hour'], ['360', 'Last 6 hours']];
+
 function Charts({ latest }: { latest: Sample }): ReactNode {
-  const series = useMemo(() => seriesOf(queries.setQueryData<Sample[]>(historyKey, (samples) => append(samples ?? [], latest)) ?? []), [latest]);
+  const minutes = Number(useParam('minutes')) || 60;
+  const kept = useGet<Point[]>('/history', {}, { every: 30_000 }).data;
+  const series = useMemo(() => {
+    const own = queries.setQueryData<Point[]>(historyKey, (points) => append(points ?? [], latest)) ?? [];
+    return seriesOf(merge(own, kept ?? [], latest.time - minutes * 60_000));
+  }, [latest, kept, minutes]);
+
   return (
     <div className="charts">
       <Chart title="Records written" times={series.times} values={series.rate} format={rate} />
@@ -41,18 +50,31 @@ function Behind({ sample }: { sample: Sample }): ReactNode {
   );
 }
 
-/** The cluster's health, live charts, and the groups that lag most. */
+function facts({ nodes, down, topics, partitions, groups }: Sample): string {
+  const parts = [
+    plural(nodes, 'node'), down > 0 && `${down} down`,
+    plural(topics, 'topic'), plural(partitions, 'partition'), plural(groups, 'group'),
+  ];
+  return parts.filter(Boolean).join(' · ');
+}
+
+/** The cluster's health, charts of the last hours, and the groups that lag most. */
 export default function Overview(): ReactNode {
   const sample = useGet<Sample>('/sample', {}, { every: sampleEveryMs });
-  const s = sample.data;
+  const span = (
+    <select aria-label="Time shown" value={useParam('minutes')}
+      onChange={(event) => setParams({ minutes: event.target.value })}>
+      <Options choices={spans} />
+    </select>
+  );
   return (
-    <Page title="Overview"
-      facts={s && [plural(s.nodes, 'node'), plural(s.topics, 'topic'), plural(s.partitions, 'partition'), plural(s.groups, 'group')].join(' · ')}>
+    <Page title="Overview" facts={sample.data && facts(sample.data)} actions={span}>
       <Health />
       <Loaded query={sample}>
         {(latest) => (
           <>
             <Charts latest={latest} />
+            <Notes notes={latest.notes} />
             <Behind sample={latest} />
           </>
         )}

@@ -18,7 +18,8 @@ export function DeleteDialog(props: { subject: string; version?: number; history
     return `Deleted ${what}.`;
   };
   return (
-    <ActionDialog title={`Delete ${what}`} submit="Delete" run={run} onClose={props.onClose} command={command('delete', [subject], { version, permanent })}
+    <ActionDialog title={`Delete ${what}`} submit="Delete" run={run} onClose={props.onClose}
+      command={command('delete', [subject], { version, permanent, confirm: subject })}
       confirm={permanent ? subject : undefined}
       loss={permanent
         ? 'The schemas are removed. Records that need them can never be decoded again.'

@@ -25,7 +25,12 @@ interface Row {
 const columns: Column<Row>[] = [
   {
     title: 'Subject',
-    cell: (row) => <><Link to={href(['schemas', row.name])}><Text value={row.name} /></Link> {row.deleted && <span className="tag">deleted</span>}</>,
+    cell: (row) => (
+      <>
+        <Link to={href(['schemas', row.name])}><Text value={row.name} /></Link>{' '}
+        {row.deleted && <span className="tag">deleted</span>}
+      </>
+    ),
   },
   { title: 'Format', cell: (row) => formats[row.type] ?? row.type },
   { title: 'Latest version', kind: 'number', cell: (row) => row.version },
@@ -44,10 +49,16 @@ function Subjects(): ReactNode {
   return (
     <Page
       title="Schemas"
-      facts={subjects.data && `${plural(subjects.data.total, 'subject')}${level ? ` · default compatibility ${level.level}` : ''}`}
+      facts={subjects.data && (
+        <>{plural(subjects.data.total, 'subject')}{level && ` · default compatibility ${level.level}`}</>
+      )}
       actions={subjects.data && (
         <>
-          {level && <ActionButton label="Set default compatibility">{(close) => <LevelDialog subject="" current={level} onClose={close} />}</ActionButton>}
+          {level && (
+            <ActionButton label="Set default compatibility">
+              {(close) => <LevelDialog subject="" current={level} onClose={close} />}
+            </ActionButton>
+          )}
           {register('primary')}
         </>
       )}
@@ -57,12 +68,14 @@ function Subjects(): ReactNode {
           <>
             <div className="row">
               <Filter label="Filter subjects" />
-              <Checkbox label="Show deleted" checked={deleted} onChange={(checked) => setParams({ deleted: checked, page: '' })} />
+              <Checkbox label="Show deleted" checked={deleted}
+                onChange={(checked) => setParams({ deleted: checked, page: '' })} />
             </div>
             {total > 0 && <Table label="Subjects" columns={columns} rows={items} rowKey={(row) => row.name} />}
             {total === 0 && params.filter !== '' && <Empty title="No subject matches the filter" />}
             {total === 0 && params.filter === '' && (
-              <Empty title="No schemas yet" text="A subject holds the versions of a schema. The values of a topic usually have the subject TOPIC-value."
+              <Empty title="No schemas yet"
+                text="A subject holds the versions of a schema. A topic's values usually have the subject TOPIC-value."
                 command={command('create', ['orders-value', 'order.avsc'])}>
                 {register()}
               </Empty>

@@ -65,7 +65,8 @@ function UserActions({ user, small }: { user: User; small?: boolean }): ReactNod
       </ActionButton>
       <ActionButton label="Delete" name={`Delete ${name}`} kind={small ? 'small' : 'danger'}>
         {(close) => (
-          <ActionDialog title={`Delete user ${name}`} submit="Delete" command={klamm('user delete', [name])} run={remove} onClose={close} confirm={name}
+          <ActionDialog title={`Delete user ${name}`} submit="Delete" run={remove} onClose={close} confirm={name}
+            command={klamm('user delete', [name], { confirm: name })}
             loss={`${own ? 'You' : name} can no longer log in. Open connections, ACLs and quotas remain.`} />
         )}
       </ActionButton>

@@ -18,15 +18,24 @@ interface View {
 }
 
 const views = new Map<string, View>([
-  ['users', { label: 'Users', facts: 'Who can log in with a password', action: <CreateUserButton />, content: <Users /> }],
+  ['users', {
+    label: 'Users', facts: 'Who can log in with a password',
+    action: <CreateUserButton />, content: <Users />,
+  }],
   ['acls', {
     label: 'ACLs',
     facts: 'Who may do what. A denial wins over a permission.',
     action: <GrantButton kind="primary" />,
     content: <><Filter label="Filter ACLs" /><AclList /></>,
   }],
-  ['quotas', { label: 'Quotas', facts: 'How much a client may use of each node', action: <SetQuotaButton />, content: <Quotas /> }],
-  ['explain', { label: 'Why was access denied?', facts: 'Decides as the brokers do, and gives the reason', content: <Explain /> }],
+  ['quotas', {
+    label: 'Quotas', facts: 'How much a client may use of each node',
+    action: <SetQuotaButton />, content: <Quotas />,
+  }],
+  ['explain', {
+    label: 'Why was access denied?', facts: 'Decides as the brokers do, and gives the reason',
+    content: <Explain />,
+  }],
 ]);
 
 /** Users, ACLs and quotas. A user's own page has the principal in its path. */

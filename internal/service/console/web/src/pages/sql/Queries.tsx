@@ -6,6 +6,8 @@ import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Empty, Loaded } from '../../ui/States';
 import { Filter, Pager, Table, useListParams, type Column } from '../../ui/Table';
 import { Status, Text, type Tone } from '../../ui/Text';
+import { useVerdicts, type Found } from '../groups/Verdict';
+import { Running } from '../streams/State';
 import { useSQLCommand } from './api';
 
 interface Row {
@@ -15,9 +17,11 @@ interface Row {
   topic: string;
   error: string;
   statement: string;
+  /** The group that runs it, or '' if that is not known. */
+  group: string;
 }
 
-const states: Record<string, [Tone, string]> = { RUNNING: ['good', 'Running'], PAUSED: ['muted', 'Paused'], ERROR: ['error', 'Failed'] };
+const states: Record<string, [Tone, string]> = { PAUSED: ['muted', 'Paused'], ERROR: ['error', 'Failed'] };
 
 const effects = {
   Pause: 'The query keeps its state and its offsets, and processes nothing until you resume it.',
@@ -44,15 +48,19 @@ function Control({ row, verb }: { row: Row; verb: keyof typeof effects }): React
   );
 }
 
-const columns: Column<Row>[] = [
+type Judged = Row & { verdict: Found };
+
+function State({ row }: { row: Judged }): ReactNode {
+  if (row.state === 'RUNNING') return <Running verdict={row.verdict} />;
+
+  const [tone, word] = states[row.state] ?? ['muted', 'Unknown'];
+  return <Status tone={tone}>{word}</Status>;
+}
+
+const columns: Column<Judged>[] = [
   { title: 'Query', cell: (row) => <Link to={href(['sql'], { q: `EXPLAIN \`${row.id.replaceAll('`', '``')}\`;` })}><Text value={row.id} /></Link> },
-  {
-    title: 'State',
-    cell: (row) => {
-      const [tone, word] = states[row.state] ?? ['muted', 'Unknown'];
-      return <Status tone={tone}>{word}</Status>;
-    },
-  },
+  { title: 'State', cell: (row) => <State row={row} /> },
+  { title: 'Graph', cell: (row) => row.group !== '' && <Link to={href(['streams', row.group])}>Operators</Link> },
   { title: 'Writes to', cell: (row) => <Link to={href(['topics', row.topic])}><Text value={row.topic} /></Link> },
   {
     title: 'Statement',
@@ -71,6 +79,12 @@ const columns: Column<Row>[] = [
   },
 ];
 
+function QueryTable({ rows }: { rows: Row[] }): ReactNode {
+  const verdictOf = useVerdicts(rows.flatMap((row) => row.group || []));
+  const judged = rows.map((row): Judged => Object.assign({ verdict: verdictOf(row.group) }, row));
+  return <Table label="Queries" columns={columns} rows={judged} rowKey={(row) => row.id} />;
+}
+
 const example = 'CREATE TABLE totals AS SELECT region, count(*) AS orders FROM orders GROUP BY region;';
 
 /** The persistent queries of the SQL server. */
@@ -82,7 +96,7 @@ export function Queries(): ReactNode {
       {({ items, total }) => (
         <>
           <div className="row"><Filter label="Filter queries" /></div>
-          {total > 0 && <Table label="Queries" columns={columns} rows={items} rowKey={(row) => row.id} />}
+          {total > 0 && <QueryTable rows={items} />}
           {total === 0 && params.filter !== '' && <Empty title="No query matches the filter" />}
           {total === 0 && params.filter === '' && (
             <Empty title="No running queries yet" text="A persistent query keeps a stream or a table up to date." command={command(example)}>

@@ -16,8 +16,12 @@ function Off(): ReactNode {
 export default function SQL({ path: [tab] }: PageProps): ReactNode {
   const { sql, read_only: readOnly } = useSession();
   if (sql === '') return <Page title="SQL"><Off /></Page>;
+
+  const facts = readOnly
+    ? 'Only statements that change nothing run here.'
+    : 'Statements run on the SQL server, with your own rights.';
   return (
-    <Page title="SQL" facts={readOnly ? 'Only statements that change nothing run here.' : 'Statements run on the SQL server, with your own rights.'}>
+    <Page title="SQL" facts={facts}>
       <Tabs base={['sql']} current={tab} tabs={[['editor', 'Editor'], ['queries', 'Running queries']]} />
       {tab === 'queries' ? <Queries /> : <Workbench />}
     </Page>

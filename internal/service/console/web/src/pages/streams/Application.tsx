@@ -1,33 +1,73 @@
 import { Suspense, lazy, type ReactNode } from 'react';
 import { post, useGet } from '../../lib/api';
 import { klamm } from '../../lib/command';
-import { count, duration, plural, unknown } from '../../lib/format';
+import { count, duration, plural, rate, time, unknown } from '../../lib/format';
 import { Link, href, navigate } from '../../lib/router';
 import { oneLine } from '../../lib/text';
 import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Command } from '../../ui/Command';
+import { Explanation } from '../../ui/Explanation';
 import { Page, Tabs } from '../../ui/Page';
 import { Empty, Loaded, Skeleton } from '../../ui/States';
 import { Table, type Column } from '../../ui/Table';
-import { Amount, Text } from '../../ui/Text';
+import { Amount, Status, Text } from '../../ui/Text';
+import { useVerdicts } from '../groups/Verdict';
 import { State } from './State';
-import type { Details, Input, Member, TopologyNode } from './api';
+import type { Clock, Details, Input, Member, TopologyNode } from './api';
 
 const Graph = lazy(() => import('./Graph'));
+
+const rateHint = "Of all its writers in the last minute, by the records' timestamps";
 
 function TopicLink({ topic }: { topic: string }): ReactNode {
   return <Link to={href(['topics', topic])}><Text value={topic} /></Link>;
 }
 
-const inputColumns: Column<Input>[] = [
-  { title: 'Input', cell: (input) => <TopicLink topic={input.topic} /> },
-  { title: 'Lag', kind: 'number', cell: (input) => count(input.lag) },
-  { title: 'Lag in time', kind: 'number', cell: (input) => <Amount text={duration(input.lag_seconds)} /> },
+function rateOf({ topics }: Details, topic: string): ReactNode {
+  return <Amount text={rate(topics.find(({ name }) => name === topic)?.records_per_second)} />;
+}
+
+function Inputs({ details }: { details: Details }): ReactNode {
+  const columns: Column<Input>[] = [
+    { title: 'Input', cell: (input) => <TopicLink topic={input.topic} /> },
+    { title: 'Rate', kind: 'number', hint: rateHint, cell: (input) => rateOf(details, input.topic) },
+    { title: 'Lag', kind: 'number', cell: (input) => count(input.lag) },
+    { title: 'Lag in time', kind: 'number', cell: (input) => <Amount text={duration(input.lag_seconds)} /> },
+  ];
+  if (details.inputs.length === 0) return null;
+  return <Table label="Inputs" columns={columns} rows={details.inputs} rowKey={(input) => input.topic} />;
+}
+
+function Outputs({ details }: { details: Details }): ReactNode {
+  const { nodes, edges } = details.graph;
+  const outputs = nodes
+    .filter((node, i) => node.kind === 'topic' && edges.some(({ to }) => to === i))
+    .map((node) => node.name)
+    .filter((name) => !details.internal_topics.some(({ topic }) => topic === name));
+  const columns: Column<string>[] = [
+    { title: 'Output', cell: (topic) => <TopicLink topic={topic} /> },
+    { title: 'Rate', kind: 'number', hint: rateHint, cell: (topic) => rateOf(details, topic) },
+  ];
+  return outputs.length > 0 && <Table label="Outputs" columns={columns} rows={outputs} rowKey={(topic) => topic} />;
+}
+
+const clockColumns: Column<Clock>[] = [
+  { title: 'Clock', hint: 'The event time by which an operator closes windows', cell: (c) => <Text value={c.name} /> },
+  {
+    title: 'Late records', kind: 'number', hint: 'They came after the clock had passed them',
+    cell: ({ late_records: late }) => (Number(late) > 0 ? <Status tone="warning">{count(late)}</Status> : 0),
+  },
+  { title: 'Slowest task', kind: 'code', cell: (c) => time(c.slowest_time) },
+  { title: 'Fastest task', kind: 'code', cell: (c) => time(c.fastest_time) },
 ];
 
-function TopologyView({ details: { graph, inputs, type } }: { details: Details }): ReactNode {
+function TopologyView({ details }: { details: Details }): ReactNode {
+  const { graph, clocks, type } = details;
   return (
     <>
+      <Inputs details={details} />
+      <Outputs details={details} />
+      {clocks && <Table label="Clocks" columns={clockColumns} rows={clocks} rowKey={(clock) => clock.name} />}
       {graph.edges.length === 0 ? (
         <Empty title="The brokers do not know this topology"
           text={type === 'streams'
@@ -35,11 +75,10 @@ function TopologyView({ details: { graph, inputs, type } }: { details: Details }
             : 'Only an application with group.protocol=streams sends it. This one uses a classic group.'} />
       ) : (
         <Suspense fallback={<Skeleton />}>
-          <Graph topology={graph} inputs={inputs} />
+          <Graph details={details} />
           {!graph.described && <small>The application has not described its processors, so the graph lacks them and the output topics.</small>}
         </Suspense>
       )}
-      {inputs.length > 0 && <Table label="Inputs" columns={inputColumns} rows={inputs} rowKey={(input) => input.topic} />}
     </>
   );
 }
@@ -91,7 +130,8 @@ function ResetDialog({ name, details, onClose }: { name: string; details: Detail
     return `Reset ${name}.`;
   };
   return (
-    <ActionDialog title={`Reset ${name}`} submit="Reset" run={run} onClose={onClose} command={klamm('streams reset', [name])} confirm={name}
+    <ActionDialog title={`Reset ${name}`} submit="Reset" run={run} onClose={onClose} confirm={name}
+      command={klamm('streams reset', [name], { confirm: name })}
       loss={`The offsets and ${plural(details.internal_topics.length, 'internal topic')} are deleted, and all state with them. Output topics stay.`}>
       <p>The application must be stopped. At its next start, it processes its input from the beginning.</p>
     </ActionDialog>
@@ -102,18 +142,26 @@ function ResetDialog({ name, details, onClose }: { name: string; details: Detail
 export function Application({ name, tab }: { name: string; tab?: string }): ReactNode {
   const query = useGet<Details>('/application', { name }, { every: 5000 });
   const details = query.data;
+  const group = details?.group ?? name;
+  const verdict = useVerdicts(details ? [group] : [])(group);
   const View = tab === 'stores' ? Stores : tab === 'tasks' ? Tasks : TopologyView;
   return (
     <Page
-      title={name}
-      facts={details && <><State state={details.state} />{` · ${plural(details.members.length, 'member')} · lag ${plural(details.lag, 'record')}`}</>}
+      title={details?.query ? `Query ${details.query}` : name}
+      facts={details && (
+        <>
+          <State state={details.state} verdict={verdict} />
+          {` · ${plural(details.members.length, 'member')} · lag ${plural(details.lag, 'record')}`}
+        </>
+      )}
       actions={details && (
         <>
-          <ActionButton label="Reset" kind="danger">{(close) => <ResetDialog name={name} details={details} onClose={close} />}</ActionButton>
-          <Link className="button" to={href(['groups', name])}>Open group</Link>
+          <ActionButton label="Reset" kind="danger">{(close) => <ResetDialog name={group} details={details} onClose={close} />}</ActionButton>
+          <Link className="button" to={href(['groups', group])}>Open group</Link>
         </>
       )}
     >
+      {details && <Explanation kind="group" name={group} />}
       {query.data && <Tabs base={['streams', name]} current={tab} tabs={[['topology', 'Topology'], ['stores', 'Stores'], ['tasks', 'Tasks']]} />}
       <Loaded query={query}>
         {(data) => (

@@ -1,8 +1,9 @@
 import dagre from '@dagrejs/dagre';
 import { useMemo, type ReactNode } from 'react';
+import { rate, time } from '../../lib/format';
 import { Link, href } from '../../lib/router';
 import { oneLine } from '../../lib/text';
-import type { Input, Topology, TopologyNode } from './api';
+import type { Details, Topology, TopologyNode } from './api';
 import './streams.css';
 
 interface Point {
@@ -23,12 +24,12 @@ function labelOf({ name }: TopologyNode): string {
 }
 
 function widthOf(node: TopologyNode): number {
-  return Math.max(labelOf(node).length * characterWidth + 24, 176);
+  return Math.max(labelOf(node).length * characterWidth + 24, node.kind === 'processor' ? 176 : 248);
 }
 
 function layOut({ nodes, edges }: Topology): { width: number; height: number; centres: Point[]; paths: Point[][] } {
   const graph = new dagre.graphlib.Graph();
-  const size = { rankdir: 'TB', nodesep: 24, ranksep: 32, marginx: 24, marginy: 24, width: 0, height: 0 };
+  const size = { rankdir: 'TB', nodesep: 24, ranksep: 24, marginx: 24, marginy: 24, width: 0, height: 0 };
   graph.setGraph(size);
   nodes.forEach((node, i) => graph.setNode(String(i), { width: widthOf(node), height }));
   for (const { from, to } of edges) graph.setEdge(String(from), String(to), {});
@@ -41,23 +42,38 @@ function layOut({ nodes, edges }: Topology): { width: number; height: number; ce
   };
 }
 
-function Box({ node, centre, input }: { node: TopologyNode; centre: Point; input?: Input }): ReactNode {
+/** Returns what is known of a node: a topic's rate and lag, or a store's clock and late records. */
+function factsOf(node: TopologyNode, { inputs, topics, clocks }: Details): (string | false | undefined)[] {
+  if (node.kind === 'topic') {
+    const perSecond = topics.find(({ name }) => name === node.name)?.records_per_second;
+    const input = inputs.find(({ topic }) => topic === node.name);
+    return [typeof perSecond === 'number' && rate(perSecond), input && `lag ${compact.format(Number(input.lag))}`];
+  }
+  if (node.kind === 'store') {
+    const clock = clocks?.find(({ name }) => name === node.name);
+    const late = Number(clock?.late_records);
+    return [!!clock?.slowest_time && time(clock.slowest_time).slice(0, 19), late > 0 && `${compact.format(late)} late`];
+  }
+  return [node.kind === 'processor' && node.subtopology !== '' && `subtopology ${oneLine(node.subtopology)}`];
+}
+
+function Box({ node, centre, details }: { node: TopologyNode; centre: Point; details: Details }): ReactNode {
   const width = widthOf(node);
-  const inSubtopology = node.kind === 'processor' && node.subtopology !== '';
-  const note = input ? ` · lag ${compact.format(Number(input.lag))}` : inSubtopology ? ` · subtopology ${oneLine(node.subtopology)}` : '';
+  const caption = [node.kind === 'processor' ? 'operator' : node.kind, ...factsOf(node, details)].filter(Boolean);
   const box = (
     <g className={node.kind} transform={`translate(${centre.x - width / 2} ${centre.y - height / 2})`}>
       <title>{oneLine(node.name)}</title>
       <rect width={width} height={height} rx={6} />
-      <text x={12} y={19} className="kind">{node.kind + note}</text>
+      <text x={12} y={19} className="kind">{caption.join(' · ')}</text>
       <text x={12} y={37} className="mono">{labelOf(node)}</text>
     </g>
   );
   return node.kind === 'topic' ? <Link to={href(['topics', node.name])}>{box}</Link> : box;
 }
 
-/** Draws a topology from top to bottom. Topics are links, and show the application's lag. */
-export default function Graph({ topology, inputs }: { topology: Topology; inputs: Input[] }): ReactNode {
+/** Draws a topology from top to bottom. Topics are links. */
+export default function Graph({ details }: { details: Details }): ReactNode {
+  const topology = details.graph;
   const layout = useMemo(() => layOut(topology), [topology]);
   return (
     // oxlint-disable-next-line jsx-a11y/no-noninteractive-tabindex -- the keyboard must be able to scroll it
@@ -72,7 +88,7 @@ export default function Graph({ topology, inputs }: { topology: Topology; inputs
         ))}
         {topology.nodes.map((node, i) => (
           <Box key={`${node.kind} ${node.name}`} node={node} centre={layout.centres[i] ?? { x: 0, y: 0 }}
-            input={node.kind === 'topic' ? inputs.find(({ topic }) => topic === node.name) : undefined} />
+            details={details} />
         ))}
       </svg>
     </figure>

@@ -1,4 +1,5 @@
 import type { Int64 } from '../../lib/api';
+import type { TopicSummary } from '../topics/topic';
 
 /** A node of a topology. */
 export interface TopologyNode {
@@ -31,8 +32,21 @@ export interface Input {
   lag_seconds: number | null;
 }
 
+/** The time by which an operator closes windows, in its slowest and its fastest task. It is named after a store. */
+export interface Clock {
+  name: string;
+  slowest_time: string | null;
+  fastest_time: string | null;
+  late_records: Int64;
+}
+
 /** A stream processing application. */
 export interface Details {
+  group: string;
+  /** The SQL query that it runs. */
+  query?: string;
+  clocks?: Clock[];
+  topics: TopicSummary[];
   state: string;
   type: string;
   lag: Int64;

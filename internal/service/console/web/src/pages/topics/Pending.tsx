@@ -7,6 +7,7 @@ import { Command } from '../../ui/Command';
 import { Empty, Loaded } from '../../ui/States';
 import { Table } from '../../ui/Table';
 import { Facts, Status, Text } from '../../ui/Text';
+import { recordID } from './topic';
 
 interface PendingRecord {
   due_time: string;
@@ -29,10 +30,13 @@ interface Summary {
 
 function Totals({ of }: { of: Summary }): ReactNode {
   const atLeast = of.complete ? '' : 'at least ';
+  const scheduler = of.scheduler
+    ? <Status tone="good">Running</Status>
+    : <Status tone="error">None; nothing is delivered</Status>;
   return (
     <Facts items={[
       ['Target', <Link key="target" to={href(['topics', of.target])}>{of.target}</Link>],
-      ['Scheduler', <Status key="scheduler" tone={of.scheduler ? 'good' : 'error'}>{of.scheduler ? 'Running' : 'None; nothing is delivered'}</Status>],
+      ['Scheduler', scheduler],
       ['Pending', atLeast + count(of.records)],
       ['Overdue', atLeast + count(of.overdue)],
       ['Last due', time(of.last_due_time)],
@@ -53,10 +57,11 @@ export function Pending({ topic }: { topic: string }): ReactNode {
         <>
           <Totals of={pending} />
           {pending.next.length === 0 ? (
-            <Empty title="No record is waiting" text="A record waits here until its time." command={klamm('produce', [topic], { delay: '5m' })} />
+            <Empty title="No record is waiting" text="A record waits here until its time."
+              command={klamm('produce', [topic], { delay: '5m' })} />
           ) : (
             <>
-              <Table label="Records that are due first" rows={pending.next} rowKey={(r) => `${r.partition}:${r.offset}`} columns={[
+              <Table label="Records that are due first" rows={pending.next} rowKey={recordID} columns={[
                 { title: 'Due', kind: 'code', cell: (r) => time(r.due_time) },
                 { title: 'In', kind: 'number', cell: dueIn },
                 { title: 'Partition', kind: 'number', cell: (r) => r.partition },

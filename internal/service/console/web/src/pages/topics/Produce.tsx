@@ -31,6 +31,8 @@ function ProduceDialog({ topic, onClose }: { topic: Topic; onClose: () => void }
     headers: headers.trim() === '' ? undefined : pairsOf(headers).map((pair) => ({ key: pair[0], value: pair[1] })),
     partition: partition === '' ? undefined : Number(partition),
   });
+  const { registry } = useSession();
+  const flags = { f: 'json', encode: encodeValue, 'encode-key': encodeKey, registry: (encodeKey || encodeValue) && registry };
   const run = async (): Promise<string> => {
     const at = await post<{ partition: number; offset: Int64 }>('/records/produce', {
       topic: topic.name, line, encode_key: encodeKey, encode_value: encodeValue,
@@ -40,7 +42,7 @@ function ProduceDialog({ topic, onClose }: { topic: Topic; onClose: () => void }
   };
   return (
     <ActionDialog title={`Produce to ${topic.name}`} submit="Produce" run={run} onClose={onClose}
-      command={`printf '%s\\n' ${quote(line)} | ${klamm('produce', [topic.name], { f: 'json', encode: encodeValue, 'encode-key': encodeKey })}`}
+      command={`printf '%s\\n' ${quote(line)} | ${klamm('produce', [topic.name], flags)}`}
       loss={tombstone ? 'In a compacted topic, a tombstone deletes the earlier records with its key.' : undefined}>
       <div className="row">
         <Field label="Key" placeholder="None" value={key} onChange={setKey} />

@@ -4,14 +4,15 @@ import { apiURL, post, queryString, useGet, type Int64 } from '../../lib/api';
 import { klamm } from '../../lib/command';
 import { bytes, count, time } from '../../lib/format';
 import { setParams } from '../../lib/router';
+import { useSession } from '../../lib/session';
 import { indentJSON, sentence } from '../../lib/text';
 import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Command, CopyButton } from '../../ui/Command';
 import { Field } from '../../ui/Field';
 import { Loaded } from '../../ui/States';
 import { Code, Facts, Status, Text } from '../../ui/Text';
-import { noteWritten } from './search';
-import type { Excerpt, RecordPreview } from './topic';
+import { decodingFlags, hasSchema, noteWritten, type Formats, type Search } from './search';
+import type { Excerpt, Outcome, RecordPreview } from './topic';
 
 type Address = { topic: string; partition: string; offset: string };
 
@@ -20,13 +21,29 @@ export function Brief({ part }: { part: Excerpt | null }): ReactNode {
   return <>{part?.hex && <><span className="tag">hex</span> </>}<Text value={part?.text} />{part?.cut && '…'}</>;
 }
 
-function Part({ title, part, url }: { title: string; part: Excerpt | null; url: string }): ReactNode {
+const outcomes: Record<Outcome, string> = {
+  committed: '',
+  aborted: 'Its transaction was aborted, so readers of committed records never get it.',
+  open: 'Its transaction or an earlier one is still open, so readers of committed records do not get it yet.',
+  unknown: 'It is not known whether its transaction was committed.',
+};
+
+/** Marks a record that readers of committed records have not got. */
+export function OutcomeTag({ outcome }: { outcome?: Outcome }): ReactNode {
+  if (outcome === undefined || outcome === 'committed') return null;
+
+  const word = outcome === 'aborted' ? 'aborted' : outcome === 'open' ? 'not committed' : 'maybe aborted';
+  return <><span className={`tag outcome ${outcome}`} title={outcomes[outcome]}>{word}</span> </>;
+}
+
+function Part(props: { title: string; part: Excerpt | null; format: string; url: string }): ReactNode {
+  const { title, part, url } = props;
   return (
     <section className="section" aria-label={title}>
       <div className="row">
         <h3>{title}</h3>
         {!part?.text && <Text value={part?.text} />}
-        {part?.decoded && <span className="tag">decoded by schema</span>}
+        {part?.decoded && <span className="tag">{props.format || 'decoded by schema'}</span>}
         {part?.hex && <span className="tag">hex</span>}
         <span className="grow muted">{part?.text && bytes(part.bytes)}</span>
         {part?.text && !part.cut && <CopyButton text={part.text} label={`Copy the ${title.toLowerCase()}`} />}
@@ -58,14 +75,17 @@ function ReplayDialog({ at, onClose }: { at: Address; onClose: () => void }): Re
   );
 }
 
-function Detail({ at, record }: { at: Address; record: RecordPreview }): ReactNode {
+function Detail({ at, record, formats }: { at: Address; record: RecordPreview; formats: Formats }): ReactNode {
+  const decoding = decodingFlags(formats, hasSchema(record, formats), useSession());
+  const uncommitted = outcomes[record.outcome ?? 'committed'];
   const headers = record.headers ?? [];
   return (
     <>
       <Facts items={[['Time', time(Number(record.timestamp))], ['Partition', record.partition], ['Offset', record.offset]]} />
+      {uncommitted && <Status tone={record.outcome === 'aborted' ? 'error' : 'warning'}>{uncommitted}</Status>}
       {record.problem && <Status tone="warning">Not decoded. {sentence(record.problem)}</Status>}
-      <Part title="Key" part={record.key} url={apiURL('/record/bytes', { ...at, key: true })} />
-      <Part title="Value" part={record.value} url={apiURL('/record/bytes', at)} />
+      <Part title="Key" part={record.key} format={formats.key_format} url={apiURL('/record/bytes', { ...at, key: true })} />
+      <Part title="Value" part={record.value} format={formats.value_format} url={apiURL('/record/bytes', at)} />
       {headers.length > 0 && (
         <section className="section" aria-label="Headers">
           <h3>Headers{record.header_count > headers.length && `: ${headers.length} of ${count(record.header_count)}`}</h3>
@@ -74,7 +94,7 @@ function Detail({ at, record }: { at: Address; record: RecordPreview }): ReactNo
           </dl>
         </section>
       )}
-      <Command line={klamm('consume', [at.topic], { p: at.partition, o: range(at.offset), f: 'json', decode: record.value?.decoded })} />
+      <Command line={klamm('consume', [at.topic], { p: at.partition, o: range(at.offset), f: 'json', ...decoding })} />
     </>
   );
 }
@@ -85,10 +105,12 @@ function close(): void {
 }
 
 /** One record in full. id is its partition and its offset, with a colon between them. */
-export function RecordPanel({ topic, id }: { topic: string; id: string }): ReactNode {
+export function RecordPanel({ search, id }: { search: Search; id: string }): ReactNode {
   const [partition = '', offset = ''] = id.split(':');
-  const at = { topic, partition, offset };
-  const record = useGet<RecordPreview>('/record', at);
+  const at = { topic: search.topic, partition, offset };
+  const formats = { key_format: search.key_format, value_format: search.value_format };
+  const record = useGet<RecordPreview>('/record', { ...at, ...formats });
+  const committed = record.data && (record.data.outcome ?? 'committed') === 'committed';
   useEffect(() => {
     const onKeyDown = (event: KeyboardEvent): void => {
       if (event.key === 'Escape' && !document.querySelector('dialog[open]')) close();
@@ -100,10 +122,10 @@ export function RecordPanel({ topic, id }: { topic: string; id: string }): React
     <aside className="card stack panel" aria-label="Record">
       <div className="row">
         <h2 className="grow">Record</h2>
-        {record.data && <ActionButton label="Replay">{(onClose) => <ReplayDialog at={at} onClose={onClose} />}</ActionButton>}
+        {committed && <ActionButton label="Replay">{(onClose) => <ReplayDialog at={at} onClose={onClose} />}</ActionButton>}
         <button type="button" className="icon" aria-label="Close the record" onClick={close}><X /></button>
       </div>
-      <Loaded query={record}>{(loaded) => <Detail at={at} record={loaded} />}</Loaded>
+      <Loaded query={record}>{(loaded) => <Detail at={at} record={loaded} formats={formats} />}</Loaded>
     </aside>
   );
 }

@@ -1,23 +1,32 @@
-import { memo, useEffect, useRef, type KeyboardEvent, type ReactNode } from 'react';
+import { memo, useEffect, useRef, type CSSProperties, type KeyboardEvent, type ReactNode } from 'react';
 import { ApiError } from '../../lib/api';
 import { klamm } from '../../lib/command';
 import { count, plural, time } from '../../lib/format';
 import { setParams, useParam } from '../../lib/router';
-import { sentence } from '../../lib/text';
-import { Empty, Failure, Skeleton, Unavailable } from '../../ui/States';
-import { Status } from '../../ui/Text';
+import { Empty, Failure, Notes, Skeleton, Unavailable } from '../../ui/States';
+import { Status, Text } from '../../ui/Text';
 import { Export } from './Export';
 import { Produce } from './Produce';
-import { Brief, RecordPanel } from './RecordPanel';
+import { Brief, OutcomeTag, RecordPanel } from './RecordPanel';
+import { RecordView } from './RecordView';
 import { SearchForm } from './SearchForm';
 import './records.css';
-import { useSearch, type Search } from './search';
-import { recordID, type RecordPreview, type Topic } from './topic';
+import { columnsOf, hasSchema, useSearch, type Search } from './search';
+import { recordID, type Excerpt, type RecordPreview, type Topic } from './topic';
 import { useRecords, type Records as Result } from './useRecords';
 
 /** Shows a record in the side panel. The Back button closes the panel, however many records it has shown. */
 function open(record: string | undefined): void {
   setParams({ record }, !new URLSearchParams(location.search).has('record'));
+}
+
+/** A field of a value. A string is shown without its quotes, and anything else as it is written. */
+function FieldCell({ field }: { field: Excerpt | null }): ReactNode {
+  if (field === null) return null;
+  if (field.text === 'null') return <Text value={null} />;
+
+  const isString = field.text.startsWith('"') && !field.cut;
+  return <Brief part={isString ? { ...field, text: JSON.parse(field.text) as string } : field} />;
 }
 
 const Row = memo(function Row({ record, selected, first }: { record: RecordPreview; selected: boolean; first: boolean }): ReactNode {
@@ -28,13 +37,15 @@ const Row = memo(function Row({ record, selected, first }: { record: RecordPrevi
       <td className="number">{record.partition}</td>
       <td className="number">{record.offset}</td>
       <td><Brief part={record.key} /></td>
-      <td><Brief part={record.value} /></td>
+      {record.fields?.map((field, i) => <td key={i}><FieldCell field={field} /></td>)}
+      <td><OutcomeTag outcome={record.outcome} /><Brief part={record.value} /></td>
     </tr>
   );
 });
 
 /** The rows. Arrow keys move through them, also while the side panel is open. A tail pauses when the user scrolls or opens a record. */
-function RecordTable({ result, selected }: { result: Result; selected: string }): ReactNode {
+function RecordTable(props: { result: Result; selected: string; columns: string[] }): ReactNode {
+  const { result, selected, columns } = props;
   const scroller = useRef<HTMLDivElement>(null);
   const following = result.phase === 'live' && !result.held;
   useEffect(() => {
@@ -52,9 +63,14 @@ function RecordTable({ result, selected }: { result: Result; selected: string })
     <div ref={scroller} className={result.stale ? 'table records stale' : 'table records'}
       onScroll={(event) => event.currentTarget.scrollTop > 0 && result.pause()}>
       {/* oxlint-disable-next-line jsx-a11y/no-noninteractive-element-to-interactive-role -- a table is the element for a grid */}
-      <table role="grid" aria-label="Records" onKeyDown={onKeyDown} onFocus={result.pause} onPointerDown={result.pause}>
+      <table role="grid" aria-label="Records" onKeyDown={onKeyDown} onFocus={result.pause} onPointerDown={result.pause}
+        style={{ '--fields': columns.length } as CSSProperties}>
         <thead>
-          <tr><th>Time</th><th className="number">Partition</th><th className="number">Offset</th><th>Key</th><th>Value</th></tr>
+          <tr>
+            <th>Time</th><th className="number">Partition</th><th className="number">Offset</th><th>Key</th>
+            {columns.map((path) => <th key={path} className="field-column"><Text value={path} /></th>)}
+            <th>Value</th>
+          </tr>
         </thead>
         <tbody>
           {result.rows.map((record, i) => <Row key={recordID(record)} record={record} selected={recordID(record) === selected} first={i === 0} />)}
@@ -94,10 +110,11 @@ function NoRows({ topic, search, result }: { topic: Topic; search: Search; resul
   if (result.phase === 'searching') return <Skeleton />;
   if (result.phase === 'failed') return null;
   if (result.phase === 'live') return <Empty title="Waiting for records" text="New ones appear here at once." />;
-  if (result.phase === 'done' && Number(topic.records) === 0) {
+  if (result.phase === 'done' && Number(topic.records) === 0 && !topic.unread_partitions) {
     return <Empty title="No records yet" command={`echo hello | ${klamm('produce', [topic.name])}`}><Produce topic={topic} /></Empty>;
   }
-  const searched = search.text === '' ? 'The range or the partition is empty.' : `Searched ${plural(result.progress.searched, 'record')}.`;
+  const nothing = topic.unread_partitions ? 'What could be read is empty.' : 'The range or the partition is empty.';
+  const searched = search.text === '' ? nothing : `Searched ${plural(result.progress.searched, 'record')}.`;
   return (
     <Empty title={result.phase === 'stopped' ? 'Stopped before the first match' : 'No record matches'} text={searched}>
       <button type="button" onClick={() => setParams({ text: '', range: '', partition: '', cursor: '' }, true)}>Show all records</button>
@@ -113,27 +130,30 @@ function Trouble({ error }: { error: unknown }): ReactNode {
 
 /** The records of a topic: search, live tail, export, and one record in a side panel. */
 export function Records({ topic }: { topic: Topic }): ReactNode {
-  const search = useSearch(topic.name);
+  const search = useSearch(topic);
   const [order, cursor, selected, live] = [useParam('order'), useParam('cursor'), useParam('record'), useParam('live') !== ''];
-  const result = useRecords(search, order, cursor, live);
+  const result = useRecords(search, { order, cursor, live, unread: topic.unread_partitions?.join() ?? '' });
   const next = result.phase === 'done' ? result.progress.cursor : undefined;
-  const encoded = result.rows.some(({ key, value }) => key?.decoded || value?.decoded);
+  const encoded = result.rows.some((record) => hasSchema(record, search));
   return (
     <>
       <SearchForm topic={topic} search={search} order={order} live={live} onAgain={result.again} />
       {result.phase === 'failed' && <Trouble error={result.error} />}
-      {result.progress.notes?.map((note) => <Status key={note} tone="warning">{sentence(note)}</Status>)}
+      <Notes notes={result.progress.notes} />
       <div className="split">
         <div className="list">
-          {result.rows.length > 0 ? <RecordTable result={result} selected={selected} /> : <NoRows topic={topic} search={search} result={result} />}
+          {result.rows.length > 0
+            ? <RecordTable result={result} selected={selected} columns={columnsOf(search)} />
+            : <NoRows topic={topic} search={search} result={result} />}
           <div className="row">
             <span className="row grow"><Summary result={result} filtered={search.text !== ''} /></span>
             {cursor !== '' && !live && <button type="button" onClick={() => setParams({ cursor: '', record: '' }, true)}>First page</button>}
             {next && <button type="button" onClick={() => setParams({ cursor: next, record: '' }, true)}>Next page</button>}
-            {result.rows.length > 0 && <Export search={search} encoded={encoded} />}
+            <RecordView search={search} paths={result.progress.paths ?? []} />
+            {result.rows.length > 0 && <Export topic={topic} search={search} encoded={encoded} />}
           </div>
         </div>
-        {selected !== '' && <RecordPanel topic={topic.name} id={selected} />}
+        {selected !== '' && <RecordPanel search={search} id={selected} />}
       </div>
     </>
   );

@@ -37,10 +37,10 @@ export function SearchForm(props: { topic: Topic; search: Search; order: string;
         </select>
         <input type="search" className="text" aria-label="Search records" placeholder={placeholders[search.mode]} spellCheck={false}
           value={text} onChange={(event) => setText(event.target.value)} />
-        <input className="range" aria-label="Range" placeholder="Range: @-1h, 100:200" list="ranges" spellCheck={false}
-          title="FROM or FROM:TO. Each is an offset, or a time such as @-1h or @2026-01-31T15:04Z."
+        <input className="range" aria-label="Range" placeholder="Range: -1h, 100:200" list="ranges" spellCheck={false}
+          title="FROM or FROM:TO. Each is an offset, or a time such as -1h or 2026-01-31T15:04Z."
           value={range} onChange={(event) => setRange(event.target.value)} />
-        <datalist id="ranges"><Options choices={[['@-15m', 'The last 15 minutes'], ['@-1h', 'The last hour'], ['@-1d', 'The last day']]} /></datalist>
+        <datalist id="ranges"><Options choices={[['-15m', 'The last 15 minutes'], ['-1h', 'The last hour'], ['-1d', 'The last day']]} /></datalist>
         <select aria-label="Partition" value={search.partition} onChange={(event) => apply({ partition: event.target.value })}>
           <Options choices={[
             ['', 'All partitions'],

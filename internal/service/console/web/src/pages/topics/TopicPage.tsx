@@ -1,8 +1,9 @@
 import { Suspense, lazy, type ReactNode } from 'react';
 import { post, useGet } from '../../lib/api';
 import { klamm } from '../../lib/command';
-import { bytes, plural, rate, time } from '../../lib/format';
+import { bytes, numbered, plural, rate, time } from '../../lib/format';
 import { navigate } from '../../lib/router';
+import { sentence } from '../../lib/text';
 import { ActionButton, ActionDialog } from '../../ui/Action';
 import { Page, Tabs } from '../../ui/Page';
 import { Loaded, Skeleton } from '../../ui/States';
@@ -27,9 +28,10 @@ function DeleteDialog({ topic, onClose }: { topic: Topic; onClose: () => void })
   const run = async (): Promise<string> => {
     const { until } = await post<{ until?: number }>('/topic/delete', { name: topic.name });
     navigate('/topics');
-    return `Deleted topic ${topic.name}.${until ? ` ${klamm('topic restore', [topic.name])} brings it back until ${time(until).slice(0, 16)}.` : ''}`;
+    return `Deleted topic ${topic.name}.${until ? ` You can restore it until ${time(until).slice(0, 16)}.` : ''}`;
   };
-  const contents = `${plural(topic.partitions.length, 'partition')} with up to ${plural(topic.records, 'record')}`;
+  const records = topic.unread_partitions ? 'all their records' : `up to ${plural(topic.records, 'record')}`;
+  const contents = `${plural(topic.partitions.length, 'partition')} with ${records}`;
   return (
     <ActionDialog title={`Delete topic ${topic.name}`} submit="Delete topic" run={run} onClose={onClose} confirm={topic.name}
       command={klamm('topic delete', [topic.name], { confirm: topic.name })}
@@ -38,13 +40,16 @@ function DeleteDialog({ topic, onClose }: { topic: Topic; onClose: () => void })
 }
 
 function facts(topic: Topic): ReactNode {
+  const records = Number(topic.records) > 0 ? `at most ${plural(topic.records, 'record')}` : 'no records';
   const parts = [
     plural(topic.partitions.length, 'partition'),
-    Number(topic.records) > 0 ? `at most ${plural(topic.records, 'record')}` : 'no records',
+    topic.unread_partitions ? `${records} outside ${numbered('partition', topic.unread_partitions)}` : records,
     Number(topic.bytes) > 0 && bytes(topic.bytes),
     (topic.records_per_second ?? 0) >= 0.1 && `${rate(topic.records_per_second)} in the last minute`,
   ];
-  return <><Status tone={topic.healthy ? 'good' : 'error'}>{topic.healthy ? 'Healthy' : topic.health}</Status> · {parts.filter(Boolean).join(' · ')}</>;
+  const tone = topic.healthy ? 'good' : topic.health.startsWith('degraded') ? 'warning' : 'error';
+  const health = topic.healthy ? 'Healthy' : sentence(topic.health.replace(/^\w+: /, '')).slice(0, -1);
+  return <><Status tone={tone}>{health}</Status> · {parts.filter(Boolean).join(' · ')}</>;
 }
 
 function View({ topic, tab }: { topic: Topic; tab?: string }): ReactNode {

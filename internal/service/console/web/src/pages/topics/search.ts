@@ -1,24 +1,62 @@
 import { klamm, type Flags } from '../../lib/command';
 import { useParam } from '../../lib/router';
+import type { Session } from '../../lib/session';
+import type { RecordPreview, Topic } from './topic';
 
-/** The parameters of the URL that select records. The API has the same names. */
-export type Search = {
+/** What keys and values are decoded as. '' means by their schema id, if they have one. */
+export type Formats = { key_format: string; value_format: string };
+
+/** The parameters of the URL that select and decode records. The API has the same names. */
+export type Search = Formats & {
   topic: string;
   text: string;
   /** '' for text in any case, regex or cel. */
   mode: string;
   partition: string;
   range: string;
+  /** The paths of fields, with commas between them. */
+  columns: string;
 };
 
 /** Returns the search in the URL. */
-export function useSearch(topic: string): Search {
-  return { topic, text: useParam('text'), mode: useParam('mode'), partition: useParam('partition'), range: useParam('range') };
+export function useSearch(topic: Topic): Search {
+  return {
+    topic: topic.name,
+    text: useParam('text'),
+    mode: useParam('mode'),
+    partition: useParam('partition'),
+    range: useParam('range'),
+    columns: useParam('columns'),
+    key_format: useParam('key_format') || topic.format,
+    value_format: useParam('value_format') || topic.format,
+  };
 }
 
-/** Returns the command that prints the records of a search as JSON Lines. */
-export function searchCommand({ topic, text, mode, partition, range }: Search, decode: boolean): string {
-  const where: Flags = { p: partition, f: 'json', decode };
+/** Returns the fields that a search shows as columns. */
+export function columnsOf(search: Search): string[] {
+  return search.columns.split(',').map((path) => path.trim()).filter(Boolean);
+}
+
+/** Reports whether a record was decoded by its schema id. */
+export function hasSchema({ key, value }: RecordPreview, formats: Formats): boolean {
+  return Boolean((key?.decoded && formats.key_format === '') || (value?.decoded && formats.value_format === ''));
+}
+
+/** Returns the flags that decode records as the page does. */
+export function decodingFlags({ key_format: key, value_format: value }: Formats, bySchema: boolean, session: Session): Flags {
+  const usesDescriptors = [key, value].some((format) => format.startsWith('protobuf:'));
+  return {
+    key,
+    value,
+    descriptor: usesDescriptors && session.descriptors,
+    decode: bySchema,
+    registry: bySchema && session.registry,
+  };
+}
+
+/** Returns the command that prints the committed records of a search. flags say in which form. */
+export function searchCommand({ topic, text, mode, partition, range }: Search, flags: Flags): string {
+  const where: Flags = { p: partition, isolation: 'read_committed', ...flags };
   const span = range.trim();
   if (text === '') return klamm('consume', [topic], { o: span === '' ? 'start:end' : hasEnd(span) ? span : `${span}:end`, ...where });
   if (mode === 'cel') return klamm('topic grep', [topic], { cel: text, o: span, ...where });

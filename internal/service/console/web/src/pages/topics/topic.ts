@@ -21,7 +21,27 @@ export interface Topic {
   bytes: Int64;
   records_per_second: number | null;
   partitions: Partition[];
+  /** The partitions that the numbers leave out. */
+  unread_partitions?: number[];
   is_delay_topic: boolean;
+  /** What keys and values are decoded as, unless the user chooses. */
+  format: string;
+}
+
+/** A topic in a list. Its numbers are null if they are unknown. */
+export interface TopicSummary {
+  name: string;
+  partitions: number;
+  replicas: number;
+  /** Which partitions have no leader or replicas out of sync. unavailable says that clients notice it. */
+  problem?: string;
+  unavailable?: boolean;
+  unread_partitions?: number[];
+  records: Int64 | null;
+  records_per_second: number | null;
+  bytes: Int64 | null;
+  retention_ms: Int64 | null;
+  cleanup_policy: string | null;
 }
 
 /** The beginning of a key or a value. */
@@ -30,10 +50,13 @@ export interface Excerpt {
   /** The bytes are not UTF-8, so text has their digits. */
   hex?: boolean;
   cut?: boolean;
-  /** The text is JSON that was converted with a schema. */
+  /** The text is JSON that was converted from another format. */
   decoded?: boolean;
   bytes: number;
 }
+
+/** What has become of a record's transaction. */
+export type Outcome = 'committed' | 'aborted' | 'open' | 'unknown';
 
 /** A record. Only the side panel gets its headers. */
 export interface RecordPreview {
@@ -45,9 +68,12 @@ export interface RecordPreview {
   headers?: { key: Excerpt; value: Excerpt | null }[];
   header_count: number;
   problem?: string;
+  outcome?: Outcome;
+  /** The JSON for each column of the search, or null if the value lacks that field. */
+  fields?: (Excerpt | null)[];
 }
 
 /** Returns how the URL names a record. */
-export function recordID(record: RecordPreview): string {
+export function recordID(record: Pick<RecordPreview, 'partition' | 'offset'>): string {
   return `${record.partition}:${record.offset}`;
 }

@@ -2,13 +2,15 @@ import { useEffect, useReducer, useState } from 'react';
 import { ApiError, apiURL, type Int64, type List } from '../../lib/api';
 import { readEvents } from '../../lib/events';
 import { written, type Search } from './search';
-import type { RecordPreview } from './topic';
+import { recordID, type RecordPreview } from './topic';
 
 interface Progress {
   searched: number;
   total: Int64;
   cursor?: string;
   notes?: string[];
+  /** Of the fields that the values have. */
+  paths?: string[];
 }
 
 /** What a search or a tail has found so far. */
@@ -25,11 +27,15 @@ export interface Found {
   arrived: number;
 }
 
+/** The end of a record's transaction. */
+type Decision = Pick<RecordPreview, 'partition' | 'offset' | 'outcome'>;
+
 type Change =
   | { event: 'begin' | 'retry' | 'stop' | 'pause' | 'resume' }
   | { event: 'page'; data: RecordPreview[] }
   | { event: 'progress' | 'done'; data: Progress; live: boolean }
   | { event: 'tail'; data: List<RecordPreview> }
+  | { event: 'outcomes'; data: Decision[] }
   | { event: 'failed'; error: unknown };
 
 /** A tail keeps no more rows, so that its memory stays flat. */
@@ -40,6 +46,11 @@ const initial: Found = { phase: 'searching', rows: [], progress: { searched: 0, 
 /** Puts an update of a tail before older rows. It drops those if records between them were left out, which would hide a gap. */
 function prepend(update: List<RecordPreview>, older: RecordPreview[]): RecordPreview[] {
   return update.total > update.items.length ? update.items : [...update.items, ...older].slice(0, maxLiveRows);
+}
+
+function decide(rows: RecordPreview[], decisions: Decision[]): RecordPreview[] {
+  const outcomes = new Map(decisions.map((decision) => [recordID(decision), decision.outcome]));
+  return rows.map((row) => (outcomes.has(recordID(row)) ? { ...row, outcome: outcomes.get(recordID(row)) } : row));
 }
 
 function reduce(old: Found, change: Change): Found {
@@ -60,6 +71,10 @@ function reduce(old: Found, change: Change): Found {
       if (!found.held) return { ...found, arrived, rows: prepend(change.data, found.rows) };
       return { ...found, arrived, held: { items: prepend(change.data, found.held.items), total: found.held.total + change.data.total } };
     }
+    case 'outcomes': {
+      const held = found.held && { ...found.held, items: decide(found.held.items, change.data) };
+      return { ...found, rows: decide(found.rows, change.data), held };
+    }
     case 'pause':
       return found.held || found.phase !== 'live' ? found : { ...found, held: { items: [], total: 0 } };
     case 'resume':
@@ -79,8 +94,16 @@ export interface Records extends Found {
   resume: () => void;
 }
 
+interface Options {
+  order: string;
+  cursor: string;
+  live: boolean;
+  /** Names the partitions that cannot be read. The search runs again when that changes. */
+  unread: string;
+}
+
 /** Runs a search from a cursor, and with live follows the topic afterwards. After an outage, it starts again by itself. */
-export function useRecords(search: Search, order: string, cursor: string, live: boolean): Records {
+export function useRecords(search: Search, { order, cursor, live, unread }: Options): Records {
   const [found, dispatch] = useReducer(reduce, initial);
   const [run, setRun] = useState({ stopped: '' });
   const url = apiURL('/records', live ? { ...search, live } : { ...search, order, cursor });
@@ -103,7 +126,7 @@ export function useRecords(search: Search, order: string, cursor: string, live: 
       abort.abort();
       clearTimeout(retry);
     };
-  }, [url, live, run]);
+  }, [url, live, run, unread]);
   useEffect(() => {
     if (live) return;
     const again = (): void => setRun({ stopped: '' });

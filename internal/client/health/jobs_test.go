@@ -1,0 +1,42 @@
+package health
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/klamm/klamm/internal/client"
+)
+
+func TestAFailedConnectorOrQueryIsAProblemThatNoRestartWaitsFor(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		answer, known := map[string]string{
+			"/connectors": `{"a":{"status":{"connector":{"state":"RUNNING"},"tasks":[{"state":"FAILED","trace":"secret"}]}},
+				"b":{"status":{"connector":{"state":"PAUSED"}}}}`,
+			"/retrying/connectors": `{"a":{"status":{"tasks":[{"state":"RUNNING","trace":"secret"}]}}}`,
+			"/ksql":                `[{"queries":[{"id":"A","state":"RUNNING"},{"id":"B","state":"ERROR"}]}]`,
+		}[r.URL.Path]
+		if !known {
+			w.WriteHeader(http.StatusForbidden)
+		}
+		_, _ = io.WriteString(w, answer)
+	}))
+	defer server.Close()
+
+	ctx, cl := t.Context(), &client.Client{}
+	for want, got := range map[string]Report{
+		"bad: 1 of 2 connectors has failed: a": checkConnectors(ctx, cl,
+			server.URL),
+		"warning: 1 of 1 connector is retrying after an error: a": checkConnectors(ctx, cl,
+			server.URL+"/retrying"),
+		"bad: query B has failed": checkQueries(ctx, cl,
+			server.URL),
+		"unknown: the SQL server does not list them: it answers with HTTP status 403 Forbidden": checkQueries(ctx, cl,
+			server.URL+"/x"),
+	} {
+		if len(got) != 1 || got[0].Status+": "+got[0].Detail != want || len(got.OfNodes()) > 0 {
+			t.Errorf("%+v is not %q", got, want)
+		}
+	}
+}

@@ -1,0 +1,119 @@
+package records
+
+import (
+	"bytes"
+	"encoding/base64"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client/table"
+	"github.com/klamm/klamm/internal/data/jsonscan"
+)
+
+// Spreadsheet is the layout of CSV that a spreadsheet opens without running or changing anything. Unlike the layout CSV, it
+// takes every record, and cannot be read back.
+const Spreadsheet = "spreadsheet"
+
+// maxExactDigits is how many digits of a number a spreadsheet keeps.
+const maxExactDigits = 15
+
+// unsafeText matches text that a spreadsheet would run, or turn into a number, a date or a truth value.
+var unsafeText = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?i)^(?:` + strings.Join([]string{
+		`[\t\r\n]`,
+		`[\s\pZ]*[=+\-@＝＋－＠]`,
+		`[\s$€£(]*[.,]?\d[\d\s.,:/%)TZeE+-]*$`,
+		`\s*(true|false)\s*$`,
+		`\s*(\d+[ -]?)?(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*[ ,-]*\d[\d ,-]*$`,
+	}, "|") + `)`)
+})
+
+// sheet writes the layout Spreadsheet.
+type sheet struct {
+	fields  []string // paths in the value, which get columns after the others
+	started bool
+}
+
+func (s *sheet) append(b []byte, r *kgo.Record) []byte {
+	if !s.started {
+		s.started = true
+		names := slices.Concat([]string{"timestamp", "partition", "offset", "key", "value", "headers"}, s.fields)
+		for i, name := range names {
+			names[i] = textCell([]byte(name))
+		}
+		b = appendSheetRow(append(b, "\ufeff"...), names)
+	}
+
+	cells := []string{
+		textCell(appendTime(nil, r.Timestamp)),
+		strconv.Itoa(int(r.Partition)),
+		numberCell(strconv.FormatInt(r.Offset, 10)),
+		textCell(r.Key),
+		textCell(r.Value),
+		headersCell(r.Headers),
+	}
+	for _, path := range s.fields {
+		cells = append(cells, fieldCell(table.Field(r.Value, path)))
+	}
+	return appendSheetRow(b, cells)
+}
+
+func appendSheetRow(b []byte, cells []string) []byte {
+	for i, cell := range cells {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = append(b, `"`+strings.ReplaceAll(cell, `"`, `""`)+`"`...)
+	}
+
+	return append(b, "\r\n"...)
+}
+
+func textCell(text []byte) string {
+	switch {
+	case !utf8.Valid(text):
+		return "base64:" + base64.StdEncoding.EncodeToString(text)
+	case unsafeText().Match(text):
+		return "'" + string(text)
+	}
+
+	return string(text)
+}
+
+func numberCell(number string) string {
+	mantissa, _, _ := strings.Cut(strings.ToLower(number), "e")
+	digits := strings.TrimLeft(strings.Replace(mantissa, ".", "", 1), "-0")
+	if len(digits) > maxExactDigits {
+		return "'" + number
+	}
+
+	return number
+}
+
+// fieldCell returns the cell for a value in JSON, which may be missing.
+func fieldCell(field []byte) string {
+	if len(field) == 0 {
+		return ""
+	}
+
+	switch field[0] {
+	case 'n':
+		return ""
+	case '"':
+		return textCell([]byte(jsonscan.Unquote(field)))
+	case '{', '[', 't', 'f':
+		return string(bytes.ToValidUTF8(field, []byte("\ufffd")))
+	}
+	return numberCell(string(field))
+}
+
+// headersCell returns headers as the layout json has them.
+func headersCell(headers []kgo.RecordHeader) string {
+	return string(table.Field(AppendJSON(nil, &kgo.Record{Headers: headers}, Text, Text), "headers"))
+}

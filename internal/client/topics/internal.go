@@ -1,0 +1,13 @@
+package topics
+
+import (
+	"slices"
+	"strings"
+)
+
+// OfService reports whether a topic holds the state of a schema registry, a Connect worker or a SQL server. It knows only their
+// default names.
+func OfService(name string) bool {
+	return strings.HasPrefix(name, "_klamm-") || strings.HasPrefix(name, "_confluent-") ||
+		slices.Contains([]string{"_schemas", "connect-configs", "connect-offsets", "connect-status"}, name)
+}
