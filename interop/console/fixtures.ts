@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
@@ -43,7 +43,10 @@ export const test = base.extend<{ idle: Klamm; klamm: Klamm }>({
 
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 
-/** Checks the current view: axe finds nothing serious, and no markup has become an element. With SCREENSHOTS, it does so in both themes, and saves pictures. */
+/**
+ * Checks the current view: axe finds nothing serious, and no markup has become an element. With SCREENSHOTS, it does so in
+ * both themes, and saves pictures of them and of a narrow window.
+ */
 export async function inspect(page: Page, name: string): Promise<void> {
   await expect(page.getByLabel('Loading')).toHaveCount(0);
   await expect(page.locator('#injected, img[src="x"]')).toHaveCount(0);
@@ -57,11 +60,48 @@ export async function inspect(page: Page, name: string): Promise<void> {
       .map(({ id, nodes }) => id + ': ' + nodes[0].html.slice(0, 200)))`);
     expect(violations, `axe on ${name}`).toEqual([]);
   }
+
+  const size = page.viewportSize();
+  if (!folder || !size) return;
+  await page.setViewportSize({ width: 420, height: size.height });
+  await page.screenshot({ path: join(folder, `${name}-narrow.png`) });
+  await page.setViewportSize(size);
 }
 
 /** Returns the command line that a dialog or a part of the page shows. */
 export async function shownCommand(where: Locator): Promise<string> {
   return (await where.locator('.command code').first().textContent()) ?? '';
+}
+
+/** Exports the records of the page, and returns the file and the command that the dialog showed. */
+export async function exported(page: Page, format: string): Promise<{ name: string; text: string; command: string }> {
+  const dialog = page.getByRole('dialog');
+  await page.getByRole('button', { name: 'Export' }).click();
+  await dialog.getByLabel('Format').selectOption(format);
+  const command = await shownCommand(dialog);
+
+  const [file] = await Promise.all([page.waitForEvent('download'), dialog.getByRole('button', { name: 'Export' }).click()]);
+  return { name: file.suggestedFilename(), text: readFileSync(await file.path(), 'utf8'), command };
+}
+
+function transactionalProducer(klamm: Klamm, topic: string, id: string, value: string): string[] {
+  writeFileSync(join(klamm.dir, id), value);
+  return [
+    'kafka-producer-perf-test', '--topic', topic, '--payload-file', id, '--transactional-id', id,
+    '--transaction-duration-ms', '600000', '--producer-props', `bootstrap.servers=${klamm.brokers}`, 'transaction.timeout.ms=600000',
+  ];
+}
+
+/** Writes a record in a transaction, and commits it. */
+export function writeInTransaction(klamm: Klamm, topic: string, id: string, value: string): void {
+  klamm.run([...transactionalProducer(klamm, topic, id, value), '--num-records', '1', '--throughput', '-1']);
+}
+
+/** Writes some equal records in a transaction, and kills its producer. */
+export async function openTransaction(klamm: Klamm, topic: string, id: string, value: string): Promise<void> {
+  const producer = klamm.background([...transactionalProducer(klamm, topic, id, value), '--num-records', '9999', '--throughput', '5']);
+  await expect.poll(() => klamm.run(['consume', topic, '-o', 'start:end', '--isolation', 'read_uncommitted'])).toContain(value);
+  producer.kill('SIGKILL');
 }
 
 /** Fills in the login form. */

@@ -27,6 +27,7 @@ export class Klamm {
   url = '';
   /** The brokers that commands go to. */
   brokers = '';
+  private hasLocalCluster = false;
   private readonly children: ChildProcess[] = [];
 
   private get options(): { cwd: string; env: NodeJS.ProcessEnv } {
@@ -82,6 +83,14 @@ export class Klamm {
     return server;
   }
 
+  /** Starts three nodes with klamm local up, and returns their addresses. */
+  local(port: number): string {
+    this.hasLocalCluster = true;
+    this.run(['local', 'up', '-n', '3', '--port', `${port}`]);
+    this.brokers = [0, 1, 2].map((i) => `localhost:${port + i}`).join(',');
+    return this.brokers;
+  }
+
   /** Starts a console of its own for some brokers. */
   async serve(brokers: string, ...flags: string[]): Promise<Server> {
     this.brokers = brokers;
@@ -93,6 +102,7 @@ export class Klamm {
   /** Ends all processes, and removes the folder. */
   async close(): Promise<void> {
     await Promise.all(this.children.map((child) => stop(child, 'SIGKILL')));
+    if (this.hasLocalCluster) this.run(['local', 'down']);
     rmSync(this.dir, { recursive: true, force: true });
   }
 }

@@ -4,6 +4,7 @@ import { defineConfig } from '@playwright/test';
 export default defineConfig({
   testDir: process.env.BENCH ? 'bench' : 'tests',
   workers: 1,
+  grepInvert: process.env.LONG === 'true' ? undefined : /@long/,
   // The limits only guard against hangs.
   timeout: 240_000,
   expect: { timeout: 45_000 },

@@ -12,31 +12,6 @@ test('the overview shows health, rates and the groups furthest behind', { tag: '
   await inspect(page, 'overview');
 });
 
-test('a node that dies is reported with its fix, and the pages go on', async ({ page, idle: klamm }) => {
-  const port = await freePort(3);
-  try {
-    klamm.run(['local', 'up', '-n', '3', '--port', `${port}`]);
-    await klamm.serve([0, 1, 2].map((i) => `localhost:${port + i}`).join(','));
-    klamm.run(['topic', 'create', 'orders', '-p', '6', '-r', '3']);
-    await page.goto(`${klamm.url}/topics/orders?live=true`);
-    klamm.run(['produce', 'orders'], 'before\n');
-    await expect(page.getByRole('grid')).toContainText('before');
-    klamm.run(['local', 'kill', '1']);
-    for (let partition = 0; partition < 6; partition++) klamm.run(['produce', 'orders', '-p', `${partition}`], 'after\n');
-    await expect(page.getByRole('gridcell', { name: 'after' })).toHaveCount(6);
-    await page.getByRole('link', { name: 'Partitions' }).click();
-    await expect(page.getByText('1 out of sync')).toHaveCount(6);
-    await inspect(page, 'topic-degraded');
-    await page.getByRole('link', { name: 'Overview' }).click();
-    await expect(page.getByLabel('Health')).toContainText(/The cluster has \d+ problem/);
-    await inspect(page, 'overview-degraded');
-    klamm.run(['local', 'up']);
-    await expect(page.getByLabel('Health')).toContainText(/The cluster (is healthy|works)/);
-  } finally {
-    klamm.run(['local', 'down']);
-  }
-});
-
 test('a lost connection is visible, and the page recovers by itself', async ({ page, idle: klamm }) => {
   await klamm.dev();
   const listen = `--listen=http://localhost:${await freePort()}`;

@@ -8,13 +8,22 @@ test('an application shows its state, its topology, its stores and its tasks', a
 
   klamm.run(['sql', '--server', ready.sql ?? '', `
     CREATE STREAM orders (region STRING) WITH (kafka_topic = 'orders', partitions = 2, value_format = 'JSON');
-    CREATE TABLE totals AS SELECT region, count(*) AS n FROM orders GROUP BY region;
-    INSERT INTO orders VALUES ('north')`]);
+    CREATE TABLE totals AS SELECT region, count(*) AS n FROM orders
+      WINDOW TUMBLING (SIZE 1 MINUTE, GRACE PERIOD 1 SECOND) GROUP BY region`]);
+  const order = (partition: number, age: number): string =>
+    JSON.stringify({ partition, timestamp: Date.now() - age, value: '{"region":"north"}' });
+  klamm.run(['produce', 'orders', '-f', 'json'], `${order(0, 0)}\n${order(1, 0)}`);
   await expect(page.getByRole('row', { name: /TOTALS.*Running/ })).toBeVisible();
   await inspect(page, 'streams');
   await page.getByRole('link', { name: 'TOTALS' }).click();
   const graph = page.getByRole('figure', { name: 'Topology' });
-  await expect(graph.locator('.subtopology')).toHaveCount(2);
+  await expect(graph.locator('.processor').first()).toBeVisible();
+  await expect(graph.getByRole('link', { name: /TOTALS/ }).last()).toBeVisible();
+  await expect(page.getByRole('table', { name: 'Inputs' })).toContainText('/s');
+  await expect(async () => {
+    klamm.run(['produce', 'orders', '-f', 'json'], order(0, 3_600_000));
+    await expect(page.getByRole('table', { name: 'Clocks' }).locator('td').last()).toHaveText(/^[1-9]/, { timeout: 2000 });
+  }).toPass();
   await expect(graph.locator('.store')).toHaveCount(1);
   expect(klamm.shell(await shownCommand(page.getByRole('main')))).toContain('changelog');
   await inspect(page, 'streams-topology');
@@ -47,7 +56,7 @@ test('a stopped application shows its lag, and is reset', async ({ page, klamm }
   expect(klamm.run(['topic', 'list', '-o', 'name']).trim()).toBe('orders');
 });
 
-// Only Java's library describes its processors, so this test supplies the answer.
+// No application here has markup in its names, so this test supplies the answer.
 test('the names in a described topology stay text', async ({ page, klamm }) => {
   const nodes = [['topic', 'orders'], ['processor', 'KSTREAM-SOURCE-0000000000'], ['processor', markup], ['store', markup], ['topic', 'totals']];
   const graph = {
@@ -56,11 +65,12 @@ test('the names in a described topology stay text', async ({ page, klamm }) => {
     edges: [[0, 1], [1, 2], [2, 3], [2, 4]].map(([from, to]) => ({ from, to })),
   };
   const inputs = [{ topic: 'orders', lag: '9007199254740993', lag_seconds: 90 }];
+  const application = { group: markup, state: 'Stable', type: 'streams', lag: 0, members: [], internal_topics: [], topics: [] };
   await page.route('**/api/v1/application?*', (route) =>
-    route.fulfill({ json: { state: 'Stable', type: 'streams', lag: 0, members: [], internal_topics: [], inputs, graph } }));
+    route.fulfill({ json: { ...application, inputs, graph } }));
   await page.goto(`${klamm.url}/streams/${encodeURIComponent(markup)}`);
   await expect(page.getByRole('heading', { name: markup })).toBeVisible();
   await expect(page.locator('.store title')).toHaveText(markup);
-  await expect(page.getByRole('table')).toContainText('9,007,199,254,740,993');
+  await expect(page.getByRole('table', { name: 'Inputs' })).toContainText('9,007,199,254,740,993');
   await inspect(page, 'streams-described');
 });

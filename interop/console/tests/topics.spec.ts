@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Locator, Page } from '@playwright/test';
-import { expect, inspect, markup, shownCommand, test } from '../fixtures';
+import { expect, exported, inspect, markup, shownCommand, test } from '../fixtures';
 
 const exact = '{"id":9007199254740993,"price":1.10}';
 
@@ -11,13 +11,6 @@ function rows(page: Page): Locator {
 
 function lines(records: object[]): string {
   return records.map((record) => `${JSON.stringify(record)}\n`).join('');
-}
-
-async function exported(page: Page, format: string): Promise<string> {
-  await page.getByRole('button', { name: 'Export' }).click();
-  await page.getByLabel('Format').selectOption(format);
-  const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('dialog').getByRole('button', { name: 'Export' }).click()]);
-  return readFileSync(await download.path(), 'utf8');
 }
 
 test('a topic is created, written, configured and deleted', { tag: '@kafka' }, async ({ page, klamm }) => {
@@ -107,8 +100,8 @@ test('a record is found, and its numbers keep their digits', { tag: '@kafka' }, 
   await inspect(page, 'topic-record');
   expect(klamm.shell(await shownCommand(page.getByRole('complementary')))).toContain('order-7');
 
-  expect(await exported(page, 'CSV')).toContain(`"order-7","${exact.replaceAll('"', '""')}"`);
-  const file = await exported(page, 'JSON Lines');
+  expect((await exported(page, 'CSV')).text).toContain(`"order-7","${exact.replaceAll('"', '""')}"`);
+  const file = (await exported(page, 'JSON Lines')).text;
   expect(JSON.parse(file).value).toBe(exact);
   await page.getByRole('button', { name: 'Export' }).click();
   expect(klamm.shell(await shownCommand(page.getByRole('dialog')))).toBe(file);
@@ -129,7 +122,7 @@ test('odd records look like what they are', { tag: '@kafka' }, async ({ page, kl
   const cells = rows(page).locator('td:last-child');
   await expect(cells).toHaveText(['null', 'empty', 'null', 'hex ff0001', 'a\\u202eb\\x1b', `${'é'.repeat(150)}…`]);
   await expect(cells.locator('.tag')).toHaveText(['null', 'empty', 'hex']);
-  expect(await exported(page, 'CSV')).toContain(`"'=1+1","base64:/wAB"`);
+  expect((await exported(page, 'CSV')).text).toContain(`"'=1+1","base64:/wAB"`);
 
   await rows(page).nth(2).focus();
   await page.keyboard.press('Enter');
@@ -187,7 +180,7 @@ test('records with a schema are written, shown and searched as JSON', async ({ p
   await page.getByLabel('Search records').fill('9007199254740993');
   await page.keyboard.press('Enter');
   await expect(rows(page)).toHaveText([/\{"id":9007199254740993,"note":"big"\}/]);
-  expect(await exported(page, 'JSON Lines')).toContain('"value":{"id":9007199254740993,');
+  expect((await exported(page, 'JSON Lines')).text).toContain('"value":{"id":9007199254740993,');
   await page.getByRole('link', { name: 'Schema', exact: true }).click();
   await expect(page.getByRole('main')).toContainText('"Order"');
   await inspect(page, 'topic-schema');

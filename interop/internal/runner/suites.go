@@ -296,7 +296,7 @@ var suites = []suite{
 		name: "console", folder: "console", seconds: 300, klammOnly: true,
 		needs: []*need{chromium, brokerJars, clientsOf("console", npm)},
 		short: []string{"ON_KAFKA=false"},
-		long:  []string{"ON_KAFKA=true"},
+		long:  []string{"ON_KAFKA=true", "LONG=true"},
 	},
 }
 
