@@ -72,7 +72,6 @@ func (t *trial) run(ctx context.Context, dir string) (err error) {
 		do   func(context.Context) error
 	}{
 		{"start", t.start},
-		{"answers", func(ctx context.Context) error { return t.store.checkAnswers(ctx, t.objects) }},
 		{"faults", t.attack},
 		{"records", t.finishWriting},
 		{"health", t.checkHealth},
@@ -82,6 +81,7 @@ func (t *trial) run(ctx context.Context, dir string) (err error) {
 		{"offsets", t.compareOffsets},
 		{"continue", t.writeAgain},
 		{"drill", func(ctx context.Context) error { return t.store.checkUnchanged(ctx, t.oldID+"/", t.oldKeys) }},
+		{"answers", func(ctx context.Context) error { return t.store.checkAnswers(ctx, t.objects) }},
 	} {
 		began := time.Now()
 		if err := step.do(ctx); err != nil {

@@ -110,7 +110,7 @@ func (s *store) checkAnswers(ctx context.Context, objects int) error {
 			objectstore.ErrCredentials},
 		{s.checkWith(ctx, func(o *objectstore.Options) { o.Credentials.SecretAccessKey = "other" }),
 			objectstore.ErrCredentials},
-		{s.checkWith(ctx, func(o *objectstore.Options) { o.Bucket = "other" }), objectstore.ErrNoBucket},
+		{s.readOtherBucket(ctx), objectstore.ErrNoBucket},
 	} {
 		if !errors.Is(c.got, c.want) {
 			return fmt.Errorf("got the error %v instead of %v", c.got, c.want)
@@ -128,6 +128,17 @@ func (s *store) checkWith(ctx context.Context, change func(*objectstore.Options)
 		return err
 	}
 	return errors.Join(objectstore.Check(ctx, other, "checks/suite")...)
+}
+
+// readOtherBucket does not write, because SeaweedFS would create the bucket.
+func (s *store) readOtherBucket(ctx context.Context) error {
+	options := s.options
+	options.Bucket = "other"
+	other, err := objectstore.Open(options)
+	if err == nil {
+		_, err = other.Get(ctx, "answers/none", 1)
+	}
+	return err
 }
 
 func (s *store) list(ctx context.Context, prefix string) (keys []string, err error) {
