@@ -22,7 +22,7 @@ test('an application shows its state, its topology, its stores and its tasks', a
   await expect(page.getByRole('table', { name: 'Inputs' })).toContainText('/s');
   await expect(async () => {
     klamm.run(['produce', 'orders', '-f', 'json'], order(0, 3_600_000));
-    await expect(page.getByRole('table', { name: 'Clocks' }).locator('td').last()).toHaveText(/^[1-9]/, { timeout: 2000 });
+    await expect(page.getByRole('table', { name: 'Clocks' }).locator('td').nth(1)).toHaveText(/^[1-9]\d*$/, { timeout: 2000 });
   }).toPass();
   await expect(graph.locator('.store')).toHaveCount(1);
   expect(klamm.shell(await shownCommand(page.getByRole('main')))).toContain('changelog');
