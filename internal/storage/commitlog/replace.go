@@ -155,7 +155,7 @@ func (l *Log) ResetWith(offset int64, seed Seed) error {
 		l.store.segs, l.store.eps = nil, nil
 		l.store.gen = gen
 		l.store.start = offset
-		l.txns.aborted = nil
+		l.txns.ended, l.txns.aborted = nil, nil
 		l.endAt(offset)
 		l.flusher.flushed, l.store.hw = offset, offset
 	})

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/disk"
 )
 
@@ -77,5 +78,26 @@ func TestSizeFromCountsExactlyTheBatchesFromAnOffsetOn(t *testing.T) {
 			t.Fatalf("from offset %d on, it counts %d bytes of %d", offset, got, want)
 		}
 		want -= offset % 2 * sizes[offset/2]
+	}
+}
+
+// Nothing raises the high watermark of an idle partition again, so the last stable offset would stay behind for good.
+func TestAResetForgetsTransactionsThatEndedAboveTheHighWatermark(t *testing.T) {
+	_, _, l := memLog(t, Options{})
+	o := idempotent(1, 0, 0)
+	o.Transactional = true
+	appendOne(t, l, batch(t, o, 1, 1, 10), true)
+
+	o.Control, o.Producer.Sequence = true, -1
+	b := record.NewBuilder(nil, o)
+	b.AppendEndTxn(1, record.ControlCommit, 0)
+	marker, err := b.Finish()
+	if err != nil {
+		t.Fatal(err)
+	}
+	appendOne(t, l, marker, false)
+
+	if err := l.ResetTo(10); err != nil || l.Bounds().FirstUnstable != -1 {
+		t.Errorf("the log has the bounds %+v: %v", l.Bounds(), err)
 	}
 }
