@@ -305,7 +305,8 @@ func (api *produceAPI) answerProduce(s *scratch, h *produceHead, slots []slot, c
 		a.Index = l.index
 		e := &l.produced.Entry
 		if l.err == nil {
-			a.BaseOffset, a.LogAppendTimeMs, a.LogStartOffset = e.BaseOffset, e.AppendTime, l.partition.Start()
+			a.BaseOffset, a.LogAppendTimeMs = e.BaseOffset, e.AppendTime
+			a.LogStartOffset = l.partition.Start()
 			if !committed(l.partition, h.acks, e.LastOffset, l.produced.Cuts) {
 				if park == nil {
 					park = api.newParked()

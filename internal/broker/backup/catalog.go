@@ -147,8 +147,8 @@ func (r *reader) describe(id, name string, snapshot *tiering.ClusterSnapshot) *g
 	return g
 }
 
-// choose returns the generation with a name, or nil. Without a name it returns the newest one, but prefers those of
-// other clusters to the asking one, and then those with tiered topics to attempts that never got any.
+// choose returns the generation with a name, or nil. Without a name it returns the newest one, but prefers
+// other clusters to the asking one, and then clusters with tiered topics to attempts that never got any.
 func choose(all []*generation, name string) *generation {
 	preferences := []func(*generation) bool{
 		func(g *generation) bool { return !g.Current && len(g.Tiered) > 0 },

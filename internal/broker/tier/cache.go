@@ -19,7 +19,7 @@ type cache struct {
 	tasks *tasks
 	loads chan struct{} // limits concurrent loads
 
-	mu       sync.Mutex // guards the fields below, and those of the items
+	mu       sync.Mutex // guards the fields below, and the items' fields
 	items    map[itemKey]*item
 	order    list.List // of the loaded items, least recently used first
 	size     int64     // of all items, loaded or not

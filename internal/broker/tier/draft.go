@@ -21,7 +21,7 @@ type draft struct {
 	leader   *leader
 	previous int64 // the sequence of the entry that it follows, or -1
 	sequence int64
-	// aboveEpoch is a leader epoch that the partition has to get past, besides those of its records.
+	// aboveEpoch is a leader epoch that the partition has to get past, in addition to its records' epochs.
 	aboveEpoch int32
 	obsolete   []string // the objects that only the previous manifest needs, beginning with that manifest
 }

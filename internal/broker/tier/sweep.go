@@ -9,7 +9,7 @@ import (
 )
 
 // garbage is what a leader has to delete. It knows the objects that its own commits made obsolete. All others, such as
-// those of failed uploads and former leaders, are found by a sweep, which lists the store.
+// what failed uploads and former leaders have left, are found by a sweep, which lists the store.
 type garbage struct {
 	queue   []obsolete // by time
 	sweepAt time.Time
@@ -107,7 +107,8 @@ func (l *leader) sweep(ctx context.Context) error {
 
 	g, now, o := &l.garbage, time.Now(), l.engine.options()
 	g.add(now.Add(o.deleteDelay()), found)
-	if g.pause = min(4*g.pause, longestPause); again {
+	g.pause = min(4*g.pause, longestPause)
+	if again {
 		g.pause = min(g.pause, 4*o.deleteDelay())
 	}
 	g.sweepAt = now.Add(g.pause)

@@ -27,7 +27,9 @@ func newTieredCluster(t *testing.T) tieredCluster {
 	c.apply([]metadata.Record{
 		&wire.TopicRecord{Name: "pay.events", TopicId: c.id.Topic},
 		&wire.PartitionRecord{TopicId: c.id.Topic, Replicas: both, Isr: both, Leader: 1, LeaderEpoch: 3},
-		&wire.ConfigRecord{ResourceType: metadata.TopicResource, ResourceName: "pay.events", Name: tiering.KeyEnable, Value: new("true")},
+		&wire.ConfigRecord{
+			ResourceType: metadata.TopicResource, ResourceName: "pay.events", Name: tiering.KeyEnable, Value: new("true"),
+		},
 	})
 	return c
 }

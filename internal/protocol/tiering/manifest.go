@@ -53,7 +53,7 @@ func (m *Manifest) EpochAt(offset int64) int32 {
 	return m.Epochs[i-1].Epoch
 }
 
-// TimestampAt estimates the timestamp of the record at offset, as if those of its extent grew evenly. It is -1 for none.
+// TimestampAt estimates the timestamp of the record at offset, as if timestamps grew evenly in its extent; -1 for none.
 func (m *Manifest) TimestampAt(offset int64) int64 {
 	all := m.All()
 	i := Search(all, offset)

@@ -65,7 +65,7 @@ const (
 
 // Name is the last part of an object's key, without its extension. The objects of one attempt to commit share it.
 type Name struct {
-	// Sequence is one more than that of the manifest that the attempt began with.
+	// Sequence is above the sequence of the manifest that the attempt began with.
 	Sequence int64
 	// LeaderEpoch is the epoch of the leader that wrote the object.
 	LeaderEpoch int32

@@ -60,7 +60,7 @@ type Node struct {
 	Dial func(ctx context.Context, addr string, connect func() (net.Conn, error)) (net.Conn, error)
 	// Log has everything that the node has logged, over all of its lives.
 	Log *Log
-	// Metrics are those of its current life.
+	// Metrics has the metrics of its current life.
 	Metrics *prometheus.Registry
 
 	c       *Cluster

@@ -98,9 +98,12 @@ var allowed = map[string][]string{
 	"broker/coordinator": {
 		"backoff", "broker/group", "config", "machine", "metadata", "record", "replica", "sharestate", "txn", "wire",
 	},
-	"broker/share":     {"wire"},
-	"broker/delivery":  {"backoff", "commitlog", "config", "metadata", "record", "replica", "share", "wire"},
-	"broker/backup":    {"broker/group", "config", "coordinator", "metadata", "objectstore", "scram", "security/team", "sharestate", "wire"},
+	"broker/share":    {"wire"},
+	"broker/delivery": {"backoff", "commitlog", "config", "metadata", "record", "replica", "share", "wire"},
+	"broker/backup": {
+		"broker/group", "config", "coordinator", "metadata", "objectstore", "scram", "security/team", "sharestate",
+		"wire",
+	},
 	"broker/telemetry": {"config", "metadata", "wire"},
 	"broker/tier": {
 		"commitlog", "config", "controller", "metadata", "objectstore", "offheap", "record", "replica", "wire",
@@ -116,9 +119,9 @@ var allowed = map[string][]string{
 	"node/memnet": {},
 
 	"node/nodeconfig": {
-		"acl", "api", "auth", "backup", "balancer", "bootstrap", "broker/group", "commitlog", "config", "controller", "coordinator",
-		"delivery", "jaas", "keystore", "metadata", "objectstore", "properties", "quorum", "replica", "sasl", "scram", "server",
-		"sharestate", "telemetry", "tier", "txn",
+		"acl", "api", "auth", "backup", "balancer", "bootstrap", "broker/group", "commitlog", "config", "controller",
+		"coordinator", "delivery", "jaas", "keystore", "metadata", "objectstore", "properties", "quorum", "replica",
+		"sasl", "scram", "server", "sharestate", "telemetry", "tier", "txn",
 	},
 	"node/membership": {
 		"api", "backoff", "bootstrap", "commitlog", "config", "controller", "detector", "disk", "feed", "metadata",
@@ -129,9 +132,10 @@ var allowed = map[string][]string{
 		"nodeconfig", "quorum", "replica", "rpc", "sasl", "scram", "server", "telemetry", "version", "wire",
 	},
 	"node": {
-		"acl", "admin", "api", "auth", "backup", "balancer", "broker/group", "commitlog", "config", "controller", "coordinator", "delivery",
-		"disk", "feed", "logging", "membership", "metadata", "nodeconfig", "objectstore", "peer", "quorum", "quota", "record",
-		"replica", "rpc", "sasl", "scram", "security/team", "server", "sharestate", "stages", "telemetry", "tier", "txn", "wire",
+		"acl", "admin", "api", "auth", "backup", "balancer", "broker/group", "commitlog", "config", "controller",
+		"coordinator", "delivery", "disk", "feed", "logging", "membership", "metadata", "nodeconfig", "objectstore",
+		"peer", "quorum", "quota", "record", "replica", "rpc", "sasl", "scram", "security/team", "server", "sharestate",
+		"stages", "telemetry", "tier", "txn", "wire",
 	},
 
 	"client": {
@@ -238,12 +242,12 @@ var allowed = map[string][]string{
 	"connector/rabbitmq":    {"ledger", "unavailable"},
 
 	"cli": {
-		"acl", "admin", "auth", "backoff", "balancing", "catalog", "client", "config", "connect", "connect/rest", "connectclient",
-		"connector", "console", "disk", "engine", "exec", "format", "herder", "jaas", "keystore", "logging", "node",
-		"nodeconfig", "objectstore", "placement", "plan", "properties", "record", "registry", "registryclient", "registryconfig", "sasl", "schema",
-		"scram", "service", "services", "settings", "spec", "sql", "sqlclient", "sqltest", "store",
-		"syntax", "task", "timeformat",
-		"security/team", "transact", "types", "validation", "version",
+		"acl", "admin", "auth", "backoff", "balancing", "catalog", "client", "config", "connect", "connect/rest",
+		"connectclient", "connector", "console", "disk", "engine", "exec", "format", "herder", "jaas", "keystore",
+		"logging", "node", "nodeconfig", "objectstore", "placement", "plan", "properties", "record", "registry",
+		"registryclient", "registryconfig", "sasl", "schema", "scram", "service", "services", "settings", "spec", "sql",
+		"sqlclient", "sqltest", "store", "syntax", "task", "timeformat", "security/team", "transact", "types",
+		"validation", "version",
 	},
 }
 
