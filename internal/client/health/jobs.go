@@ -58,7 +58,7 @@ func checkConnectors(ctx context.Context, cl *client.Client, url string) []Resul
 	slices.Sort(retrying)
 
 	describe := func(name string) string {
-		return fmt.Sprintf("klamm connect describe %s --url %s", humanize.Quote(name), humanize.Quote(url))
+		return fmt.Sprintf("klamm connect status %s --url %s", humanize.Quote(name), humanize.Quote(url))
 	}
 	switch {
 	case len(all) == 0:
