@@ -181,6 +181,8 @@ type Span struct {
 	Most int64
 	// First and Next are the start and end of the partition's log when the span was resolved.
 	First, Next int64
+	// Held is how many offsets of the range the span lacks, because they are in or after an open transaction.
+	Held int64
 }
 
 func (s Span) key() kadm.Partition { return kadm.Partition{Topic: s.Topic, Partition: s.Partition} }
@@ -276,6 +278,12 @@ func resolve(ctx context.Context, cl *client.Client, topics []string, spans []Sp
 		return nil, nil
 	}
 
+	// These come first, so that records that arrive in between do not look as if they were held back.
+	written, err := writtenEnds(ctx, cl, topics, spans, committed && r.To != nil)
+	if err != nil {
+		return nil, err
+	}
+
 	if err := addBounds(ctx, cl, topics, spans, committed); err != nil {
 		return nil, err
 	}
@@ -290,6 +298,9 @@ func resolve(ctx context.Context, cl *client.Client, topics []string, spans []Sp
 
 	for i := range spans {
 		spans[i].resolve(r, from[i], to[i])
+		if written != nil {
+			spans[i].Held = spans[i].held(r, from[i], to[i], written[i])
+		}
 	}
 	return spans, nil
 }

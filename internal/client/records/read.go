@@ -129,6 +129,8 @@ func Read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, e
 func read(ctx context.Context, cl *client.Client, spans []Span, o ReadOptions, b *batcher, each func(*kgo.Record) error) error {
 	r := &reader{o: o, each: each, batcher: b, open: map[kadm.Partition]*cursor{}, known: map[kadm.Partition]bool{},
 		gaps: map[string]bool{}, seeks: map[string]map[int32]kgo.EpochOffset{}, left: o.Limit}
+	noteHeld(spans, o.Note)
+
 	from := r.add(spans)
 	if len(r.open) == 0 && o.Grow == nil {
 		return nil
