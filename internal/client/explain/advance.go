@@ -8,6 +8,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/groups"
+	"github.com/klamm/klamm/internal/client/humanize"
 )
 
 const (
@@ -21,8 +22,28 @@ const (
 	maxPollInterval = 5 * time.Minute
 )
 
-// advancing has the partitions with old records whose member is working on its backlog.
-type advancing = map[groups.Partition]bool
+// advancing has the partitions with old records whose member is not overdue, with how long ago its offsets last rose.
+type advancing = map[groups.Partition]time.Duration
+
+// advanceText describes a member whose offsets last rose some time ago.
+func advanceText(ago time.Duration) string {
+	if ago <= 2*commitWait {
+		return "It is advancing."
+	}
+
+	return "It last advanced " + humanize.Duration(ago.Round(time.Second)) + " ago, so it is slow or has begun to hang."
+}
+
+// lastAdvance returns when the offset of a member last rose in one of its partitions.
+func lastAdvance(member string, offsets []groups.Offset, paces map[groups.Partition]groups.Pace) (last time.Time) {
+	for _, o := range offsets {
+		if at := paces[o.Key()].Last; o.MemberID == member && at.After(last) {
+			last = at
+		}
+	}
+
+	return last
+}
 
 // isOld reports whether the oldest unread record has waited for long.
 func isOld(o groups.Offset) bool { return o.Lag > 0 && client.Deref(o.LagSeconds) > slow.Seconds() }
@@ -37,7 +58,7 @@ type suspect struct {
 func (s *suspect) clear(member string) {
 	s.old = slices.DeleteFunc(s.old, func(o groups.Offset) bool {
 		if o.MemberID == member {
-			s.seen[o.Key()] = true
+			s.seen[o.Key()] = 0
 		}
 		return o.MemberID == member
 	})
@@ -74,6 +95,14 @@ func findAdvancing(ctx context.Context, cl *client.Client, all []groups.Descript
 	maps.DeleteFunc(suspects, func(name string, s *suspect) bool {
 		return s.clearIf(func(o groups.Offset) bool { return keepsPace(paces[name][o.Key()], cl.Now()) })
 	})
+
+	for _, g := range all {
+		for _, o := range g.Offsets {
+			if _, cleared := found[g.Group][o.Key()]; cleared {
+				found[g.Group][o.Key()] = cl.Now().Sub(lastAdvance(o.MemberID, g.Offsets, paces[g.Group]))
+			}
+		}
+	}
 
 	watchCommits(ctx, cl, suspects)
 	return found

@@ -201,6 +201,8 @@ func (e *explainer) causesOfGroups(
 	if err != nil {
 		return nil, err
 	}
+
+	skipAborted(ctx, e.cl, all, known)
 	advances := findAdvancing(ctx, e.cl, all)
 
 	causes := map[string][]Cause{}

@@ -204,10 +204,30 @@ func TestATransactionSaysWhatItWaitsFor(t *testing.T) {
 func TestASlowMemberThatCommitsIsNotStuck(t *testing.T) {
 	behind := groups.Offset{Topic: "t", Committed: 1, End: 9, Lag: 8, LagSeconds: new(3600.0), MemberID: "m"}
 	g := groups.Description{Group: "g", State: "Stable", Lag: 8, LagSeconds: behind.LagSeconds, Offsets: []groups.Offset{behind}}
-	for advances, want := range map[bool]string{true: Waiting, false: Stuck} {
-		found, _ := groupCauses(g, nil, map[groups.Partition]bool{behind.Key(): advances})
-		if len(found) != 1 || found[0].State != want {
-			t.Errorf("advances=%t: %+v", advances, found)
+	for _, c := range []struct {
+		advances   advancing
+		state, why string
+	}{
+		{advancing{behind.Key(): time.Second}, Waiting, "It is advancing."},
+		{advancing{behind.Key(): 35 * time.Second}, Waiting, "It last advanced 35 s ago"},
+		{nil, Stuck, "Its offset does not advance."},
+	} {
+		found, _ := groupCauses(g, nil, c.advances)
+		if len(found) != 1 {
+			t.Fatalf("%+v", found)
 		}
+
+		has(t, c.why, found[0], c.state, c.why, "")
 	}
+}
+
+func TestAMemberThatHasNeverCommittedHasNotReadEverything(t *testing.T) {
+	never := groups.Offset{Topic: "t", Committed: -1, End: 500, Lag: -1, MemberID: "m", Note: groups.NoCommit}
+
+	found, _ := groupCauses(groups.Description{Group: "g", State: "Stable", Offsets: []groups.Offset{never}}, nil, nil)
+	if len(found) != 1 {
+		t.Fatalf("%+v", found)
+	}
+
+	has(t, "never", found[0], Waiting, "in t/0 yet, so up to 500 records may be unread", "klamm group members g")
 }

@@ -20,7 +20,7 @@ const slow = time.Minute
 
 // groupCauses returns what holds up a group, and the partitions that do. facts are about the partitions in which it is behind,
 // and advancing has those in which it was seen to commit a later offset.
-func groupCauses(g groups.Description, all []*facts, advancing map[groups.Partition]bool) (list []Cause, held []*facts) {
+func groupCauses(g groups.Description, all []*facts, advancing advancing) (list []Cause, held []*facts) {
 	describe := "klamm group describe " + humanize.Quote(g.Group)
 	oldest := 0.0
 	if g.LagSeconds != nil {
@@ -47,7 +47,7 @@ func groupCauses(g groups.Description, all []*facts, advancing map[groups.Partit
 			list = append(list, Cause{State: Waiting, Why: fmt.Sprintf("It is rebalancing: member %s has not given up %s.", memberText(m.ClientID, m.Host), kept), Try: "see what that process does; it is removed when its session or rebalance times out"})
 		}
 	}
-	if list = append(list, idle(g)...); g.Lag == 0 && len(held) == 0 {
+	if list = slices.Concat(list, idle(g), uncommitted(g)); g.Lag == 0 && len(held) == 0 {
 		return list, held
 	}
 	worst := map[string]int{} // the position in list of what holds up a member
@@ -56,7 +56,7 @@ func groupCauses(g groups.Description, all []*facts, advancing map[groups.Partit
 		return cmp.Compare(client.Deref(y.LagSeconds), client.Deref(x.LagSeconds))
 	})
 	for _, o := range oldestFirst {
-		if o.Note != "" && o.Lag != 0 {
+		if o.Note != "" && o.Note != groups.NoCommit && o.Lag != 0 {
 			list = append(list, Cause{State: Stuck, Why: fmt.Sprintf("In %s/%d, %s.", o.Topic, o.Partition, o.Note), Try: describe + " --offsets"})
 			continue
 		}
@@ -82,8 +82,8 @@ func groupCauses(g groups.Description, all []*facts, advancing map[groups.Partit
 		}
 		k := Cause{State: Waiting, Why: fmt.Sprintf("Member %s is behind in %s/%d: %s unread, and the oldest has waited for %s.", memberText(o.ClientID, o.Host), o.Topic, o.Partition, areText(int(o.Lag), "record"), age(o.LagSeconds)),
 			Try: "klamm group watch " + humanize.Quote(g.Group) + "   # shows whether it catches up"}
-		if advancing[o.Key()] {
-			k.Why += " It is advancing."
+		if ago, ok := advancing[o.Key()]; ok {
+			k.Why += " " + advanceText(ago)
 		} else if isOld(o) {
 			k.State = Stuck
 			k.Why += " Its offset does not advance."
@@ -130,6 +130,28 @@ func idle(g groups.Description) []Cause {
 	}
 	return []Cause{{State: Waiting, Why: fmt.Sprintf("%d of %s read nothing, because the group has only %s: %s.", len(names), humanize.Count(len(g.Members), "member"), humanize.Count(partitions, "partition"), humanize.Some(names, 3, "and others")),
 		Try: "add partitions, or run fewer members"}}
+}
+
+// uncommitted says where members have records, but have never committed. They may hang, or may have begun at the end.
+func uncommitted(g groups.Description) []Cause {
+	var names []string
+	var unread int64
+	for _, o := range g.Offsets {
+		if o.Note == groups.NoCommit {
+			names = append(names, fmt.Sprintf("%s/%d", o.Topic, o.Partition))
+			unread += o.End - o.Start
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+
+	return []Cause{{
+		State: Waiting,
+		Why: fmt.Sprintf("It has not committed an offset in %s yet, so up to %s may be unread.",
+			humanize.Some(names, 3, "and others"), humanize.Count(unread, "record")),
+		Try: "klamm group members " + humanize.Quote(g.Group) + "   # shows which process to look at",
+	}}
 }
 
 // groupFine says that nothing holds up a group.

@@ -88,6 +88,9 @@ type Offset struct {
 // NoLeader is the Note of an Offset whose lag is unknown during an outage.
 const NoLeader = "the partition has no leader"
 
+// NoCommit is the Note of an Offset whose lag is unknown, because its member has not committed, although there are records.
+const NoCommit = "no offset is committed yet"
+
 // Key returns the partition.
 func (o Offset) Key() Partition { return Partition{o.Topic, o.Partition} }
 
@@ -355,6 +358,8 @@ func (o *Offset) place(start, end int64, known, exists bool) {
 	}
 	o.Start, o.End = start, end
 	switch {
+	case o.Committed < 0 && o.MemberID != "" && end > start:
+		o.Note = NoCommit
 	case o.Committed < 0:
 	case o.Committed > end:
 		o.Lag, o.Note = 0, "out of range: after the end"
@@ -592,12 +597,17 @@ func LagOf(p Description) Lag {
 
 // Note says which partitions the lag leaves out or counts in a special way, or returns "".
 func (t TopicLag) Note() string {
-	var offline []int32
-	strange := 0
+	var offline, uncommitted []int32
+	var strange, unread int64
 	for _, o := range t.Partitions {
-		if o.Note == NoLeader {
+		switch o.Note {
+		case "":
+		case NoLeader:
 			offline = append(offline, o.Partition)
-		} else if o.Note != "" {
+		case NoCommit:
+			uncommitted = append(uncommitted, o.Partition)
+			unread += o.End - o.Start
+		default:
 			strange++
 		}
 	}
@@ -607,8 +617,12 @@ func (t TopicLag) Note() string {
 		notes = append(notes, fmt.Sprintf("the lag leaves out %s, which %s no leader",
 			humanize.Numbered("partition", offline), humanize.Pick(len(offline), "has", "have")))
 	}
+	if len(uncommitted) > 0 {
+		notes = append(notes, fmt.Sprintf("the lag leaves out up to %s in %s, where %s",
+			humanize.Count(unread, "record"), humanize.Numbered("partition", uncommitted), NoCommit))
+	}
 	if strange > 0 {
-		notes = append(notes, humanize.Count(strange, "partition")+humanize.Pick(strange, " is",
+		notes = append(notes, humanize.Count(strange, "partition")+humanize.Pick(int(strange), " is",
 			" are")+" out of range or deleted")
 	}
 	return strings.Join(notes, "; ")

@@ -109,3 +109,17 @@ func TestLagIsCountedFromWhatIsThere(t *testing.T) {
 		}
 	}
 }
+
+func TestTheLagSaysThatAMemberHasNeverCommitted(t *testing.T) {
+	for end, want := range map[int64]string{
+		10:  "",
+		510: "the lag leaves out up to 500 records in partition 0, where no offset is committed yet",
+	} {
+		o := Offset{Committed: -1, Lag: -1, MemberID: "m"}
+		o.place(10, end, true, true)
+
+		if got := (TopicLag{Partitions: []Offset{o}}).Note(); got != want {
+			t.Errorf("end %d: %q", end, got)
+		}
+	}
+}
