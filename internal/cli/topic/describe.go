@@ -88,7 +88,9 @@ func printPage(p topics.Description, w io.Writer, now time.Time, wide bool) {
 	}
 	if len(p.Groups) > 0 {
 		fmt.Fprintln(w)
-		_ = app.PrintTable(w, wide, p.Groups, []app.Column[topics.GroupLag]{{Name: "group"}, {Name: "state"}, {Name: "lag"}})
+		_ = app.PrintTable(w, wide, p.Groups, []app.Column[topics.GroupLag]{
+			{Name: "group"}, {Name: "state"}, {Name: "lag"}, {Name: "note", Sparse: true},
+		})
 	}
 	fmt.Fprintf(w, "\nMore: klamm topic config %s --all", p.Name)
 	if len(p.Groups) > 0 {

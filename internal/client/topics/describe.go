@@ -404,6 +404,24 @@ type GroupLag struct {
 	State      string `json:"state"`      // empty if unknown
 	Partitions int    `json:"partitions"` // with a committed offset
 	Lag        int64  `json:"lag"`        // records between the committed offsets and the ends
+	// Note says which partitions the lag leaves out.
+	Note string `json:"note,omitempty"`
+}
+
+// offlineNote names the partitions of a topic that have a committed offset and no leader, or returns "".
+func offlineNote(t kadm.TopicDetail, committed map[int32]kadm.OffsetResponse) string {
+	var offline []int32
+	for _, p := range t.Partitions.Sorted() {
+		if o, ok := committed[p.Partition]; ok && o.Err == nil && o.At >= 0 && p.Leader < 0 {
+			offline = append(offline, p.Partition)
+		}
+	}
+	if len(offline) == 0 {
+		return ""
+	}
+
+	return fmt.Sprintf("the lag leaves out %s, which %s no leader",
+		humanize.Numbered("partition", offline), humanize.Pick(len(offline), "has", "have"))
 }
 
 // The limits of readers, so that describing a topic does not overload a cluster with very many groups.
@@ -439,7 +457,7 @@ func Readers(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail, 
 				note = untold
 			}
 			for _, t := range topics {
-				l := GroupLag{Group: name, State: listed[name].State}
+				l := GroupLag{Group: name, State: listed[name].State, Note: offlineNote(t, res.Fetched[t.Topic])}
 				for _, p := range res.Fetched[t.Topic] {
 					if p.Err != nil || p.At < 0 {
 						continue
