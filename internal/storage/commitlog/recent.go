@@ -87,7 +87,11 @@ const recentPart = 8
 // ones.
 func (d *Dir) noteRecents() {
 	for l := range d.all() {
-		l.noteRecent(recentPart)
+		// A busy log may be waiting for a slow disk. It must not hold up the others, and has its turn next time.
+		if l.mu.TryLock() {
+			l.mu.Unlock()
+			l.noteRecent(recentPart)
+		}
 	}
 }
 

@@ -149,3 +149,21 @@ func TestWhatIsNotInTheLogIsNotBelieved(t *testing.T) {
 		t.Errorf("%d batches, damage %v", len(got), damage)
 	}
 }
+
+func TestABusyLogDoesNotHoldUpTheNotesOfItsDirectory(t *testing.T) {
+	_, d, l := memLog(t, Options{})
+	appendOne(t, l, batch(t, plain(), 1, 2, 10), true)
+	l.sinceRecent = l.recentStep()
+
+	l.mu.Lock() // as a truncation does while it waits for a flush
+	d.noteRecents()
+	l.mu.Unlock()
+	if l.sinceRecent == 0 {
+		t.Fatal("the log was noted while it was busy")
+	}
+
+	d.noteRecents()
+	if l.sinceRecent != 0 {
+		t.Fatal("the log has not had its turn")
+	}
+}
