@@ -2,10 +2,12 @@ package tier_test
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/protocol/tiering"
@@ -83,4 +85,43 @@ func TestARestoreFromNowhereFailsAndAcceptsNoRecords(t *testing.T) {
 	if err := w.fetch(1, 0); err == nil {
 		t.Error("the partition serves consumers")
 	}
+}
+
+func TestNoTopicTakesOverASourceThatAnotherOneReads(t *testing.T) {
+	lost := start(t, 1)
+	lost.create(1, 1)
+	lost.write(lost.client, 0, 3)
+	lost.evict(0)
+	source := string(lost.home())
+	lost.Stop(1)
+
+	w := startOn(t, lost.store, 1)
+	createCopy := func(takeOver string) error {
+		configs := map[string]*string{
+			tiering.KeyEnable:      new("true"),
+			tiering.KeyRestoreFrom: &source,
+			tiering.KeyTakeOver:    &takeOver,
+		}
+		_, err := w.admin.CreateTopic(w.ctx, 1, 1, configs, "copy")
+		return err
+	}
+	refused := func(what string, err error) {
+		t.Helper()
+		if !errors.Is(err, kerr.InvalidConfig) {
+			t.Fatalf("%s: %v", what, err)
+		}
+	}
+
+	w.create(1, 1, tiering.KeyRestoreFrom+"="+source)
+	w.must(w.alter(tiering.KeyTakeOver + "=true"))
+	refused("a source that is taken over is restored again", createCopy("false"))
+
+	w.must(w.alter(tiering.KeyTakeOver + "=false"))
+	refused("a new topic takes over", createCopy("true"))
+	w.must(createCopy("false"))
+	refused("one of two topics takes over", w.alter(tiering.KeyTakeOver+"=true"))
+
+	_, err := w.admin.DeleteTopic(w.ctx, "copy")
+	w.must(err)
+	refused("the other topic can be undeleted", w.alter(tiering.KeyTakeOver+"=true"))
 }

@@ -16,6 +16,9 @@ func checkNewTieredTopic(img *metadata.Image, env *Env, name string, values map[
 		if err := checkRestoreSource(img, from, values); err != nil {
 			return err
 		}
+		if err := checkSharedSource(img, name, values); err != nil {
+			return err
+		}
 	}
 	if !tiering.Enabled(values) {
 		return nil
@@ -62,6 +65,9 @@ func alterTieredTopic(img *metadata.Image, env *Env, name string, old, next map[
 
 	if from != "" {
 		next[tiering.KeyRestoreFrom] = from
+		if err := checkSharedSource(img, name, next); err != nil {
+			return err
+		}
 	}
 	return checkTieredConfigs(img, env, name, next)
 }
@@ -127,6 +133,31 @@ func checkRestoreSource(img *metadata.Image, from string, values map[string]stri
 		return code.Errorf(code.InvalidConfig,
 			"%s=%s names a topic of this cluster. If it was deleted, run klamm topic restore without --from-store.",
 			tiering.KeyRestoreFrom, from)
+	}
+	return nil
+}
+
+// checkSharedSource refuses to let a restored topic share its source with another one if either takes it over, because that
+// one would delete the other's records.
+func checkSharedSource(img *metadata.Image, name string, values map[string]string) error {
+	from := values[tiering.KeyRestoreFrom]
+	conflicts := func(other map[string]string) bool {
+		takenOver := tiering.IsTrue(values[tiering.KeyTakeOver]) || tiering.IsTrue(other[tiering.KeyTakeOver])
+		return takenOver && other[tiering.KeyRestoreFrom] == from
+	}
+	const reason = "reads the objects of %s too, and a topic that takes them over deletes the other's records. "
+
+	for resource, other := range img.ConfigResources() {
+		if resource.Type == metadata.TopicResource && resource.Name != name && conflicts(other) {
+			return code.Errorf(code.InvalidConfig, "Topic '%s' "+reason+"Keep only one of them, or %s=false on both.",
+				resource.Name, from, tiering.KeyTakeOver)
+		}
+	}
+	for d := range img.DeletedTopics() {
+		if conflicts(d.Configs) {
+			return code.Errorf(code.InvalidConfig, "The deleted topic '%s' "+reason+"Undelete it, and use that one; "+
+				"or purge it, unless it has %s=true.", d.Name, from, tiering.KeyTakeOver)
+		}
 	}
 	return nil
 }
