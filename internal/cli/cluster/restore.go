@@ -84,7 +84,7 @@ func storedClusters(all []tiering.StoredCluster) app.List[tiering.StoredCluster]
 				Text: func(c row) string { return humanize.Time(c.ChangedAt.UnixMilli()) }},
 			{Name: "topics"},
 			{Name: "tiered", JSON: "tiered_topics", Text: func(c row) string {
-				return humanize.OrDash(humanize.Some(c.Tiered, 3, fmt.Sprintf(" and %d more", len(c.Tiered)-3)))
+				return humanize.OrDash(humanize.Some(c.Tiered, 3, fmt.Sprintf("and %d more", len(c.Tiered)-3)))
 			}},
 		},
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/tiers"
 	"github.com/klamm/klamm/internal/client/topics"
 )
 
@@ -91,6 +92,8 @@ func tellLoss(ctx context.Context, a *app.App, cl *client.Client, details []kadm
 	rows := make([]topics.Summary, len(details))
 	topics.AddDetails(ctx, cl, details, rows, false)
 	by, _ := topics.Readers(ctx, cl, details, nil)
+	names := client.Map(details, func(t kadm.TopicDetail) string { return t.Topic })
+	stored, _ := tiers.Describe(ctx, cl, tiers.Options{Topics: names}) // what the brokers do not report is left out
 	for i, t := range details {
 		r := rows[i]
 		text := humanize.Count(len(t.Partitions), "partition")
@@ -99,6 +102,9 @@ func tellLoss(ctx context.Context, a *app.App, cl *client.Client, details []kadm
 		}
 		if r.Bytes != nil {
 			text += ", " + humanize.Bytes(*r.Bytes)
+		}
+		if tiered := stored.Topic(t.Topic); tiered != nil {
+			text += " on disk, " + humanize.Bytes(tiered.RemoteBytes) + " in the store"
 		}
 		if list := by[t.Topic]; len(list) > 0 {
 			names := client.Map(list, func(g topics.GroupLag) string { return g.Group })

@@ -56,6 +56,7 @@ func purge(a *app.App) *cobra.Command {
 		Use: "purge NAME...", Short: "Delete deleted topics for good, to free their space", Args: app.AtLeast("NAME"),
 		Example: "  klamm topic list --deleted                   # what can be restored, and how much space it takes\n  klamm topic purge orders                     # asks for confirmation\n  klamm topic purge orders/tbOl4NQ8RcyKyhCkPp6pXg -y",
 		Long: `Deletes deleted topics for good, to free their space. They can no longer be restored.
+A tiered topic loses its records in the store too; the size that is shown counts only the disks.
 
 Of several deleted topics with the same name, this is the one that was deleted last. NAME/ID chooses another one.`,
 	}

@@ -21,7 +21,7 @@ type Application struct {
 	groups.Description
 	// InternalTopics are its changelogs and repartition topics.
 	InternalTopics []Topic `json:"internal_topics"`
-	// Clocks are those of its operators, as its tasks have last committed them. It needs groups.WithOffsets.
+	// Clocks are its operators' clocks, as its tasks have last committed them. It needs groups.WithOffsets.
 	Clocks []Clock `json:"clocks,omitempty"`
 
 	// unlisted says why groups may be missing, whose topics could then be taken for this one's.

@@ -56,7 +56,7 @@ func Check(ctx context.Context, cl *client.Client, o Options) (Report, error) {
 	}
 	s.askBalancer(ctx, cl)
 
-	// A service that hangs must not add its timeouts to those of the brokers.
+	// A service that hangs must not add its timeouts to the brokers'.
 	var connectors, queries []Result
 	var asking sync.WaitGroup
 	asking.Go(func() { connectors = checkConnectors(ctx, cl, o.Services.Connect) })

@@ -685,7 +685,8 @@ func after(o kgo.ProcessFetchPartitionOpts, raw *kmsg.FetchResponseTopicPartitio
 	got, next := kgo.ProcessFetchPartition(o, raw, d, nil)
 	switch {
 	case raw.ErrorCode == kerr.CorruptMessage.Code: // the consumer tries for ever
-		return 0, errors.New("the records are damaged on the broker's disk")
+		return 0, errors.New("the records are damaged on the broker's disk, " +
+			"or missing from the store if the topic is tiered; klamm topic describe says which")
 	case raw.ErrorCode != 0 || len(got.Records) > 0: // the consumer gets it too
 		return o.Offset, nil
 	case len(raw.RecordBatches) == 0:

@@ -44,7 +44,7 @@ type sessionInfo struct {
 	Registry string `json:"registry"`
 	Connect  string `json:"connect"`
 	SQL      string `json:"sql"`
-	// Formats are those of keys and values without a schema id. Descriptors is the file that has those for Protobuf.
+	// Formats can decode keys and values without a schema id. Descriptors is the file with the Protobuf types.
 	Formats     []string `json:"formats"`
 	Descriptors string   `json:"descriptors"`
 }

@@ -82,7 +82,7 @@ func ParseOptions(properties map[string]string, prefix string) (Options, error) 
 	return o, errors.Join(errs...)
 }
 
-// splitClusters separates the properties of the first cluster from those of each further one.
+// splitClusters separates the properties by cluster: the first one, and each further one.
 func splitClusters(
 	properties map[string]string, prefix string,
 ) (own map[string]string, others map[string]map[string]string, err error) {

@@ -31,7 +31,7 @@ type preview struct {
 	HeaderCount int `json:"header_count"`
 	// Problem says why a record that seems to have a schema is not decoded.
 	Problem string `json:"problem,omitempty"`
-	// Outcome is that of the record's transaction, if it has one.
+	// Outcome says how the record's transaction ended, if it has one.
 	Outcome records.Outcome `json:"outcome,omitempty"`
 	// Fields has the JSON for each column of a search, or null if the value lacks that field.
 	Fields []*excerpt `json:"fields,omitempty"`
