@@ -245,6 +245,25 @@ func (w *world) image() *metadata.Image {
 	return nil
 }
 
+// extents returns the extents of a manifest, oldest first, with its pages unfolded.
+func (w *world) extents(manifestKey string) (all []tiering.Extent) {
+	w.t.Helper()
+	get := func(key string) []byte {
+		data, err := w.store.Get(w.ctx, key, tiering.MaxDocumentBytes)
+		w.must(err)
+		return data
+	}
+
+	var manifest tiering.Manifest
+	w.must(tiering.Decode(get(manifestKey), &manifest))
+	for _, folded := range manifest.Pages {
+		var page tiering.Page
+		w.must(tiering.Decode(get(folded.Object), &page))
+		all = append(all, page.Extents...)
+	}
+	return append(all, manifest.Extents...)
+}
+
 func (w *world) home() tiering.Home {
 	return tiering.HomeOf(w.image().ClusterID(), w.image().Topic(topic).ID)
 }

@@ -23,13 +23,26 @@ func TestRetentionCountsWhatIsInBothTiersOnce(t *testing.T) {
 	w.awaitOffset(0, firstPending, 100)
 
 	// Everything is on the disk too.
-	size := w.image().Tier(metadata.PartitionID{Topic: w.home().Topic()}).Bytes
-	w.must(w.alter(fmt.Sprint("retention.bytes=", size/2)))
+	var tier *metadata.Tier
+	w.Until(t, "the metadata has the last upload", func(context.Context) bool {
+		tier = w.image().Tier(metadata.PartitionID{Topic: w.home().Topic()})
+		return tier != nil && tier.End == 100
+	})
+
+	// Only whole objects go, and where they end depends on when the uploads ran.
+	want, left := int64(0), tier.Bytes
+	for _, e := range w.extents(tier.Manifest) {
+		if left -= e.Bytes; left >= tier.Bytes/2 {
+			want = e.End
+		}
+	}
+
+	w.must(w.alter(fmt.Sprint("retention.bytes=", tier.Bytes/2)))
 	w.Until(t, "retention has moved the start", func(context.Context) bool { return w.offset(0, earliest) > 0 })
 
 	start := w.offset(0, earliest)
-	if start < 35 || start > 50 {
-		t.Fatalf("half of 100 records should stay, and the partition starts at offset %d", start)
+	if start != want {
+		t.Fatalf("half of the bytes should stay, and the partition starts at offset %d instead of %d", start, want)
 	}
 	w.Until(t, "the objects before the start are deleted", func(context.Context) bool {
 		return !slices.ContainsFunc(w.store.keys(tiering.LogExtension), func(key string) bool {
