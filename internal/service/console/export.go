@@ -37,7 +37,7 @@ func (a attachment) serve(ctx context.Context, out *output) {
 }
 
 // exportRecords sends the committed records of a search as JSON Lines, which klamm topic import reads, or with the parameter csv
-// for a spreadsheet. The name of the file says so if partitions could not be read.
+// for a spreadsheet. The name of the file says so if partitions could not be read, or a transaction is open.
 func exportRecords(q *request) (any, error) {
 	s, err := q.newSearch(true)
 	if err != nil {
@@ -48,7 +48,7 @@ func exportRecords(q *request) (any, error) {
 	if q.query.Has("csv") {
 		layout, suffix = records.Spreadsheet, ".csv"
 	}
-	if len(s.offline) > 0 {
+	if len(s.offline) > 0 || records.HeldBack(s.spans) {
 		suffix = ".incomplete" + suffix
 	}
 	form, err := records.NewForm(records.FormOptions{Layout: layout, Columns: s.columns})

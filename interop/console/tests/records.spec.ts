@@ -11,6 +11,7 @@ test('records show what they mean, and those of failed transactions stay behind'
     await page.goto(`${klamm.url}/topics/payments`);
     await expect(rows.first()).toContainText(/not committed.*draft/);
     await expect(rows.last()).not.toContainText('committed');
+    expect((await exported(page, 'JSON Lines')).name).toBe('payments.incomplete.jsonl');
 
     await page.getByRole('link', { name: 'Transactions' }).click();
     await expect(page.getByRole('table', { name: 'Transactions' }).getByRole('link')).toHaveText(['payer', 'teller']);
