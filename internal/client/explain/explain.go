@@ -173,7 +173,7 @@ func (e *explainer) group(ctx context.Context, name string) error {
 	return err
 }
 
-// causesOfGroups returns at least one cause for each group, followed by those of the partitions that hold it up.
+// causesOfGroups returns at least one cause for each group, followed by the causes in the partitions that hold it up.
 func (e *explainer) causesOfGroups(
 	ctx context.Context, all []groups.Description, topics kadm.TopicDetails,
 ) (map[string][]Cause, error) {

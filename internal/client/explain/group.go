@@ -47,7 +47,8 @@ func groupCauses(g groups.Description, all []*facts, advancing advancing) (list 
 			list = append(list, Cause{State: Waiting, Why: fmt.Sprintf("It is rebalancing: member %s has not given up %s.", memberText(m.ClientID, m.Host), kept), Try: "see what that process does; it is removed when its session or rebalance times out"})
 		}
 	}
-	if list = slices.Concat(list, idle(g), uncommitted(g)); g.Lag == 0 && len(held) == 0 {
+	list = slices.Concat(list, idle(g), uncommitted(g))
+	if g.Lag == 0 && len(held) == 0 {
 		return list, held
 	}
 	worst := map[string]int{} // the position in list of what holds up a member

@@ -8,7 +8,7 @@ import (
 	"github.com/klamm/klamm/internal/client/records"
 )
 
-// WithoutCommitted returns those of some spans that have only aborted records and markers. All spans of a partition must have
+// WithoutCommitted returns the spans that have only aborted records and markers. All spans of a partition must have
 // the same end. It returns none if it cannot read them in time.
 func WithoutCommitted(ctx context.Context, cl *client.Client, spans []records.Span) map[records.Span]bool {
 	first, complete := (&cluster{cl: cl}).times(ctx, slices.Clone(spans), records.ReadOptions{Committed: true})

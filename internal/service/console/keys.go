@@ -29,7 +29,7 @@ func Keys() []service.Key {
 		},
 		{
 			Name: keyHistoryInterval, Kind: config.Int, Default: "30000",
-			Doc: "The time between the samples for the charts, of which the console keeps 720. With 0, it takes none.",
+			Doc: "The time between the samples for the charts. The console keeps the last 720. With 0, it takes none.",
 		},
 		{Name: keyDescriptors, Doc: "A file with a Protobuf FileDescriptorSet, for records without a schema id."},
 		{Name: KeyConnectURL, Doc: "The URL of a Connect worker. By default, the one in the same process."},
