@@ -33,8 +33,8 @@ func TestSummariesTellOfAllGroupsWithTheirOffsets(t *testing.T) {
 		c.call("m", join("m", ""))
 		got := summaries(t, c)
 		want := []string{
-			"a Empty 0 members [{t 0 AAAAAAAAAAAAAAAAAAAAAA 5} {u 3 AAAAAAAAAAAAAAAAAAAAAA 7}]",
-			"b Empty 0 members [{t 1 AAAAAAAAAAAAAAAAAAAAAA 1}]",
+			"a Empty 0 members [{t 0 AAAAAAAAAAAAAAAAAAAAAA 5 } {u 3 AAAAAAAAAAAAAAAAAAAAAA 7 }]",
+			"b Empty 0 members [{t 1 AAAAAAAAAAAAAAAAAAAAAA 1 }]",
 			"m CompletingRebalance 1 members []",
 		}
 		if fmt.Sprint(got) != fmt.Sprint(want) {

@@ -71,8 +71,8 @@ func (c *cluster) run(terminal bool, in string, args ...string) apptest.Result {
 func TestServerGivesWhatThisProcessGives(t *testing.T) {
 	c := newCluster(t)
 	for script, want := range map[string]string{
-		"SELECT *, ARRAY[id] AS `a, b` FROM orders":                                                       "1   eu      123456789012345678.50  [1]\n",
-		"SHOW STREAMS; DESCRIBE orders":                                                                   "PRICE   DECIMAL(20, 2)",
+		"SELECT *, ARRAY[id] AS `a, b` FROM orders": "1   eu      123456789012345678.50  [1]\n",
+		"DESCRIBE orders": "PRICE   DECIMAL(20, 2)",
 		"PRINT 'shop.orders' FROM BEGINNING LIMIT 1":                                                      `"REGION":"eu"`,
 		"SET 'auto.offset.reset'='earliest'; DEFINE n='3'; SELECT id FROM orders EMIT CHANGES LIMIT ${n}": "ID\n1\n2\n3\n",
 		"SELECT 1 / (id - 1) AS x FROM orders":                                                            "warning: 1 expression failed",
@@ -83,6 +83,14 @@ func TestServerGivesWhatThisProcessGives(t *testing.T) {
 		if here != there || !strings.Contains(here.Out+here.Err, want) {
 			t.Errorf("%s\nwant %q in both:\n%v\n%v", script, want, here, there)
 		}
+	}
+
+	// Only a server has a processing log.
+	const show, log = "SHOW STREAMS", "KSQL_PROCESSING_LOG,default_ksql_processing_log,KAFKA,JSON,false\n"
+	here, there := c.run(false, "", show, "-o", "csv"), c.run(false, "", show, "-o", "csv", "--server", c.server)
+	before, after, found := strings.Cut(there.Out, log)
+	if !found || here.Out != before+after || !strings.Contains(here.Out, "ORDERS,shop.orders") {
+		t.Errorf("%s:\n%v\n%v", show, here, there)
 	}
 }
 
