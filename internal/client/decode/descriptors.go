@@ -130,7 +130,7 @@ func (d *Descriptors) Messages() []string {
 
 func (d *Descriptors) format(name string) (Func, error) {
 	if d == nil {
-		return nil, errors.New("Protobuf without a registry needs a file with descriptors; " + makeDescriptors)
+		return nil, errors.New("without a registry, Protobuf needs a file with descriptors; " + makeDescriptors)
 	}
 
 	file := d.files[name]
