@@ -6,7 +6,13 @@ import threading
 import zlib
 from collections.abc import Callable
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka import (
+    Consumer,
+    KafkaError,
+    KafkaException,
+    Producer,
+    TopicPartition,
+)
 
 BOOTSTRAP, TOPIC = sys.argv[1:3]
 PARTITIONS, RECORDS = map(int, sys.argv[3:5])

@@ -204,8 +204,8 @@ def time_series_of_a_dashboard() -> None:
 
     for database, time in itertools.product(("standard", "shop"), ("at", '"at"', "rowtime")):
         with psycopg.connect(dbname=database) as c:
-            def rows(sql: str) -> list[tuple]:
-                return c.execute(sql).fetchall()
+            def rows(sql: str) -> list[tuple[object, ...]]:
+                return list(c.execute(sql).fetchall())
 
             grouped = f"""SELECT floor(extract(epoch from {time})/%s)*%s AS "time", host AS metric, avg(load)
                 FROM series WHERE {time} {in_range} GROUP BY 1, 2 ORDER BY 1"""
