@@ -20,6 +20,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/client/tiers"
 )
 
 // rangeFailure returns the failure for an invalid -o, which is the output format in other commands.
@@ -301,7 +302,7 @@ func (o *consuming) asMember(ctx context.Context, c *cobra.Command, topics []str
 		// Commit offsets after control records too. Otherwise the group would never reach the end.
 		kgo.KeepControlRecords(),
 	}
-	if o.span.From.CountsRecords() {
+	if o.span.From.NeedsAdjusting() {
 		// The member's own client would read with the options of its group.
 		reader, err := a.Client(ctx, c)
 		if err != nil {
@@ -331,7 +332,11 @@ func (o *consuming) asMember(ctx context.Context, c *cobra.Command, topics []str
 			return err
 		}
 	}
-	err = o.poll(ctx, cl, seen, sink)
+	store := new(tiers.Watch)
+	if !o.regex {
+		store.Topics = topics
+	}
+	err = o.poll(ctx, cl, seen, store, sink)
 	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	if cerr := cl.CommitMarkedOffsets(end); cerr != nil && err == nil {
@@ -340,10 +345,18 @@ func (o *consuming) asMember(ctx context.Context, c *cobra.Command, topics []str
 	return err
 }
 
+// memberSilence is how long a member of a group gets nothing before it asks whether tiered storage is to blame.
+const memberSilence = 5 * time.Second
+
 // poll prints the records that this member receives, and marks them for the next commit after flushing the output.
-func (o *consuming) poll(ctx context.Context, cl *client.Client, seen *records.GapCheck, sink *Sink) error {
+func (o *consuming) poll(
+	ctx context.Context, cl *client.Client, seen *records.GapCheck, store *tiers.Watch, sink *Sink,
+) error {
 	for ctx.Err() == nil && (o.count == 0 || sink.Records < o.count) {
-		fetches := cl.PollFetches(ctx)
+		limited, cancel := context.WithTimeout(ctx, memberSilence)
+		fetches := cl.PollFetches(limited)
+		cancel()
+
 		var fail error
 		fetches.EachError(func(_ string, _ int32, err error) {
 			if !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded) {
@@ -368,6 +381,12 @@ func (o *consuming) poll(ctx context.Context, cl *client.Client, seen *records.G
 			return fail
 		}
 		cl.AllowRebalance()
+
+		if fetches.NumRecords() == 0 && ctx.Err() == nil {
+			if news := store.News(ctx, cl); news != "" {
+				o.app.Say("still waiting; %s", news)
+			}
+		}
 	}
 	return nil
 }

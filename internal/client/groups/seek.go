@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/client/tiers"
 )
 
 // Target is where to move a group. Exactly one of the fields before Only is set.
@@ -409,6 +410,8 @@ func (c *cluster) wanted(ctx context.Context, g Target, keys []Partition, commit
 	}
 	places, err := c.places(ctx, ask)
 	if err != nil {
+		asked := client.Map(sortedKeys(ask), func(p Partition) string { return p.Topic })
+		err = tiers.ExplainSearch(ctx, c.cl, err, slices.Compact(asked)...)
 		return nil, nil, failure.Wrap(err, "could not read the offsets at that time")
 	}
 	for p := range ask {

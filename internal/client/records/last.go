@@ -92,8 +92,12 @@ func moveBack(searches []lookBack, size int64) (windows []Span) {
 	return windows
 }
 
-// AdjustReset returns an option for a member of a group whose ResetOffset is a point that CountsRecords, because the library
-// can only count offsets. cl must be another client.
+// NeedsAdjusting reports whether the library must not be left to find the point: it counts offsets instead of records,
+// and repeats a search by time for ever if that meets damage.
+func (p *Point) NeedsAdjusting() bool { return p.CountsRecords() || p.kind == atTime }
+
+// AdjustReset returns an option for a member of a group whose ResetOffset is a point that NeedsAdjusting. cl must be
+// another client.
 func (p Point) AdjustReset(cl *client.Client, committed bool) kgo.Opt {
 	type starts = map[string]map[int32]kgo.Offset
 
@@ -101,7 +105,7 @@ func (p Point) AdjustReset(cl *client.Client, committed bool) kgo.Opt {
 		for topic, partitions := range all {
 			var uncommitted []int32
 			for partition, start := range partitions {
-				if start.EpochOffset().Offset < 0 {
+				if start.EpochOffset().Offset < 0 || p.kind == atTime && start == p.ResetOffset() {
 					uncommitted = append(uncommitted, partition)
 				}
 			}

@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/tiers"
 	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/protocol/text"
 )
@@ -392,9 +393,41 @@ func locate(ctx context.Context, cl *client.Client, topics []string, spans []Spa
 
 	ctx, cancel := context.WithTimeout(ctx, cl.Timeout)
 	defer cancel()
-	return everywhere(ctx, topics, spans, func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
-		return cl.Admin.ListOffsetsAfterMilli(ctx, p.n, topics...)
-	}, "could not read the offsets at "+humanize.Time(p.n))
+	return everywhere(ctx, topics, spans, searchByTime(cl, p.n), "could not read the offsets at "+humanize.Time(p.n))
+}
+
+// searchByTime returns a function for everywhere. It makes the errors final for which waiting does not help: damage at
+// once, and an outage of the store after storeTimeout.
+func searchByTime(cl *client.Client, ms int64) func(context.Context, ...string) (kadm.ListedOffsets, error) {
+	began := time.Now()
+	return func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
+		listed, err := cl.Admin.ListOffsetsAfterMilli(ctx, ms, topics...)
+		if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			if f, ok := errors.AsType[*failure.Error](tiers.ExplainSearch(ctx, cl, ctx.Err(), topics...)); ok {
+				return listed, f
+			}
+		}
+
+		isLate := time.Since(began) >= storeTimeout(cl)
+
+		explained := map[error]error{} // one question to the brokers serves all partitions
+		listed.Each(func(o kadm.ListedOffset) {
+			isDamaged := errors.Is(o.Err, kerr.CorruptMessage)
+			if !isDamaged && (!isLate || o.Err == nil) {
+				return
+			}
+
+			if explained[o.Err] == nil {
+				explained[o.Err] = tiers.ExplainSearch(ctx, cl, o.Err, topics...)
+			}
+			o.Err = explained[o.Err]
+			if errors.Is(o.Err, kerr.CorruptMessage) {
+				o.Err = errDamaged
+			}
+			listed[o.Topic][o.Partition] = o
+		})
+		return listed, err
+	}
 }
 
 // resolve sets Start and End. from and to are the offsets that locate returned for the ends of r.

@@ -83,6 +83,9 @@ func (s *Skips) Failure() error {
 // Needed reports whether Read stopped because skipping was not Allowed.
 func (s *Skips) Needed() bool { return s.stopped }
 
+// errDamaged is the broker's CORRUPT_MESSAGE in a fetch.
+var errDamaged = errors.New("the records are damaged on the broker's disk")
+
 // ErrStop ends Read without an error if each returns it.
 var ErrStop = errors.New("stop")
 
@@ -199,6 +202,8 @@ type cursor struct {
 	topic string
 	index int32
 	spans []Span
+	// awaited is the offset after the one for which a note has said that the store does not deliver it, or 0.
+	awaited int64
 }
 
 // add adds spans and returns where their partitions start.
@@ -214,7 +219,7 @@ func (r *reader) add(spans []Span) map[string]map[int32]kgo.Offset {
 			c.spans = append(c.spans, s)
 			continue
 		}
-		r.open[p] = &cursor{s.Topic, s.Partition, []Span{s}}
+		r.open[p] = &cursor{topic: s.Topic, index: s.Partition, spans: []Span{s}}
 		if from[s.Topic] == nil {
 			from[s.Topic] = map[int32]kgo.Offset{}
 		}
@@ -411,6 +416,10 @@ func (r *reader) deleted(c *cursor) {
 // unreadable stops at records that cannot be read, at the next offset of a partition, or sets that to the one after them.
 func (r *reader) unreadable(ctx context.Context, c *cursor, why error) error {
 	at := c.spans[0].Start
+	if errors.Is(why, errDamaged) {
+		why = r.explainDamage(ctx, c)
+	}
+
 	if r.o.Skips == nil || !r.o.Skips.Allowed {
 		f := &failure.Error{Code: failure.CodeInput, What: fmt.Sprintf("could not read partition %d of %s from offset %d", c.index, c.topic, at), Why: why.Error()}
 		if f.Try = "the same command with --skip-unreadable"; r.o.Skips == nil {
@@ -628,7 +637,7 @@ func (r *reader) findOut(ctx context.Context, quiet time.Duration) error {
 		case c.spans[0].End != Open && quiet > r.cl.Timeout:
 			return failure.Wrap(cmp.Or(why, error(kerr.LeaderNotAvailable)), "could not read partition %d of %s from offset %d for %s", c.index, c.topic, next, humanize.Duration(r.cl.Timeout))
 		case why == nil && known && end.Err == nil && next < end.Offset:
-			if err := r.probe(ctx, c, partition.Leader, topic.ID, end.Offset); err != nil {
+			if err := r.probe(ctx, c, partition.Leader, topic.ID, end.Offset, quiet); err != nil {
 				return err
 			}
 		}
@@ -637,7 +646,8 @@ func (r *reader) findOut(ctx context.Context, quiet time.Duration) error {
 }
 
 // probe fetches what comes next in a partition that has more than the consumer passes on.
-func (r *reader) probe(ctx context.Context, c *cursor, leader int32, id kadm.TopicID, end int64) error {
+func (r *reader) probe(ctx context.Context, c *cursor, leader int32, id kadm.TopicID, end int64,
+	quiet time.Duration) error {
 	o := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: c.spans[0].Start, Topic: c.topic, Partition: c.index}
 	if r.o.Committed {
 		o.IsolationLevel = kgo.ReadCommitted()
@@ -646,6 +656,10 @@ func (r *reader) probe(ctx context.Context, c *cursor, leader int32, id kadm.Top
 	if err != nil {
 		return nil // the consumer tries again
 	}
+	if r.waitsForStore(ctx, c, leader, got) {
+		return r.awaitStore(ctx, c, leader, kerr.ErrorForCode(got.ErrorCode), quiet)
+	}
+
 	next, err := after(o, got, end, r.decompressor())
 	if err != nil {
 		if err := r.unreadable(ctx, c, err); err != nil {
@@ -685,8 +699,7 @@ func after(o kgo.ProcessFetchPartitionOpts, raw *kmsg.FetchResponseTopicPartitio
 	got, next := kgo.ProcessFetchPartition(o, raw, d, nil)
 	switch {
 	case raw.ErrorCode == kerr.CorruptMessage.Code: // the consumer tries for ever
-		return 0, errors.New("the records are damaged on the broker's disk, " +
-			"or missing from the store if the topic is tiered; klamm topic describe says which")
+		return 0, errDamaged
 	case raw.ErrorCode != 0 || len(got.Records) > 0: // the consumer gets it too
 		return o.Offset, nil
 	case len(raw.RecordBatches) == 0:
@@ -719,7 +732,7 @@ func (g *GapCheck) Follows(ctx context.Context, cl *client.Client, rec *kgo.Reco
 		if at, ok := r.cl.CommittedOffsets()[rec.Topic][rec.Partition]; ok && at.Offset >= 0 {
 			start = at.Offset
 		}
-		c = &cursor{rec.Topic, rec.Partition, []Span{{Start: start, End: Open}}}
+		c = &cursor{topic: rec.Topic, index: rec.Partition, spans: []Span{{Start: start, End: Open}}}
 		r.open[p] = c
 	}
 	if rec.Offset > c.spans[0].Start {

@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/tiers"
 	"github.com/klamm/klamm/internal/protocol/text"
 )
 
@@ -71,6 +72,7 @@ func (to Trim) Plan(ctx context.Context, cl *client.Client, t kadm.TopicDetail) 
 	var times map[kadm.Partition]kadm.ListedOffset
 	if to.Time != nil {
 		if times, err = ListOffsets(ctx, cl, one, to.Time.UnixMilli()); err != nil {
+			err = tiers.ExplainSearch(ctx, cl, err, t.Topic)
 			return nil, failure.Wrap(err, "could not read the offsets of topic %s at %s", t.Topic,
 				humanize.Time(to.Time.UnixMilli()))
 		}

@@ -11,6 +11,7 @@
 //	*TrimmedError    records were deleted before they were read
 //	*TruncatedError  records that were read are lost
 //	ErrSlow          a response took too long; reading continues
+//	*StoreError      the store of tiered storage does not answer; reading continues
 package fetch
 
 import (

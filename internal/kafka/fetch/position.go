@@ -51,6 +51,8 @@ type position struct {
 	next      int64
 	lastEpoch int32 // of the batch before next, or noEpoch
 	seenEpoch int32 // of the last leader that has accepted next, or noEpoch
+
+	outage *StoreError // why the fetches have failed since the last answer, if the store is to blame
 }
 
 // result is a broker's answer for a position.
@@ -118,9 +120,13 @@ func (p *position) locate(topic *kmsg.MetadataResponseTopic) error {
 func (p *position) advance(r result) (moved bool) {
 	if r.err != nil {
 		p.leader = noLeader
+		if outage, ok := errors.AsType[*StoreError](r.err); ok {
+			p.outage = outage
+		}
 		return false
 	}
 
+	p.outage = nil
 	moved = r.next > p.next
 	p.next = r.next
 	p.lastEpoch = r.lastEpoch
@@ -138,6 +144,8 @@ func (p *position) resultIn(ctx context.Context, broker kmsg.Requestor, resp *km
 	switch err := kerr.ErrorForCode(data.ErrorCode); {
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		return result{err: p.outOfRange(ctx, broker)}
+	case errors.Is(err, kerr.KafkaStorageError):
+		return result{err: p.storageError(ctx, broker)}
 	case err != nil:
 		return result{err: err}
 	case data.PreferredReadReplica >= 0 && data.PreferredReadReplica != p.broker():
@@ -182,7 +190,7 @@ func (p *position) partitionIn(resp *kmsg.FetchResponse) *kmsg.FetchResponseTopi
 
 // outOfRange finds out on which side of the log the next offset is.
 func (p *position) outOfRange(ctx context.Context, broker kmsg.Requestor) error {
-	switch start, err := p.logStart(ctx, broker); {
+	switch start, err := p.listOffset(ctx, broker, earliest); {
 	case err != nil:
 		return fmt.Errorf("offset %d is out of range; find the start of the partition: %w", p.next, err)
 	case start > p.next:
@@ -194,11 +202,11 @@ func (p *position) outOfRange(ctx context.Context, broker kmsg.Requestor) error 
 	return &TruncatedError{Offset: p.next, Lost: -1}
 }
 
-func (p *position) logStart(ctx context.Context, broker kmsg.Requestor) (int64, error) {
+func (p *position) listOffset(ctx context.Context, broker kmsg.Requestor, timestamp int64) (int64, error) {
 	partition := kmsg.NewListOffsetsRequestTopicPartition()
 	partition.Partition = p.partition
 	partition.CurrentLeaderEpoch = p.leaderEpoch
-	partition.Timestamp = earliest
+	partition.Timestamp = timestamp
 
 	topic := kmsg.ListOffsetsRequestTopic{Topic: p.topic.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{partition}}
 	q := kmsg.NewPtrListOffsetsRequest()

@@ -69,6 +69,7 @@ func (r *Reader) Offset(partition int32) int64 { return r.positions[partition].n
 func (r *Reader) Seek(partition int32, offset int64) {
 	p := &r.positions[partition]
 	p.next = offset
+	p.outage = nil
 	p.forgetEpochs()
 }
 
