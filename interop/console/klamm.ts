@@ -7,6 +7,9 @@ import { createInterface } from 'node:readline';
 
 const binary = resolve(process.env.KLAMM ?? '../../klamm');
 
+/** A command that runs to its end blocks the test's own time limit, so it needs one of its own. SIGQUIT prints where it hangs. */
+const guarded = { encoding: 'utf8', stdio: 'pipe', timeout: 120_000, killSignal: 'SIGQUIT' } as const;
+
 /** A server that runs, with the fields of its event ready, such as console, registry, connect and sql. */
 export interface Server {
   ready: Record<string, string>;
@@ -37,7 +40,7 @@ export class Klamm {
 
   /** Runs a command to its end, and returns its output. It throws if the command fails. */
   run(args: string[], input?: string | Buffer): string {
-    return execFileSync(binary, args, { ...this.options, input, encoding: 'utf8', stdio: 'pipe', maxBuffer: 1 << 28 });
+    return execFileSync(binary, args, { ...this.options, ...guarded, input, maxBuffer: 1 << 28 });
   }
 
   /** Runs a command with -o json, and returns the result. */
@@ -48,7 +51,7 @@ export class Klamm {
   /** Runs a command line that the console shows, as a user would paste it. */
   shell(line: string): string {
     const script = `set -o pipefail; klamm() { "$0" "$@"; }; ${line}`;
-    return execFileSync('bash', ['-c', script, binary], { ...this.options, encoding: 'utf8', stdio: 'pipe' });
+    return execFileSync('bash', ['-c', script, binary], { ...this.options, ...guarded });
   }
 
   /** Starts a command that runs until close. */
