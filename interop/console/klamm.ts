@@ -7,8 +7,8 @@ import { createInterface } from 'node:readline';
 
 const binary = resolve(process.env.KLAMM ?? '../../klamm');
 
-/** A command that runs to its end blocks the test's own time limit, so it needs one of its own. SIGQUIT prints where it hangs. */
-const guarded = { encoding: 'utf8', stdio: 'pipe', timeout: 120_000, killSignal: 'SIGQUIT' } as const;
+/** A command that runs to its end blocks the test's own time limit, so it needs one of its own. */
+const guarded = { encoding: 'utf8', stdio: 'pipe', timeout: 120_000, killSignal: 'SIGKILL' } as const;
 
 /** A server that runs, with the fields of its event ready, such as console, registry, connect and sql. */
 export interface Server {

@@ -25,7 +25,9 @@ test('an application shows its state, its topology, its stores and its tasks', a
     await expect(page.getByRole('table', { name: 'Clocks' }).locator('td').nth(1)).toHaveText(/^[1-9]\d*$/, { timeout: 2000 });
   }).toPass();
   await expect(graph.locator('.store')).toHaveCount(1);
-  expect(klamm.shell(await shownCommand(page.getByRole('main')))).toContain('changelog');
+  // While the query lags, its explanation shows a command too, which never ends.
+  const describe = await page.locator('.command code', { hasText: 'streams describe' }).innerText();
+  expect(klamm.shell(describe)).toContain('changelog');
   await inspect(page, 'streams-topology');
   await page.getByRole('link', { name: 'Stores' }).click();
   await expect(page.getByRole('table', { name: 'Stores' })).toContainText('-changelog');

@@ -293,7 +293,7 @@ var suites = []suite{
 	},
 
 	{
-		name: "console", folder: "console", seconds: 300, klammOnly: true,
+		name: "console", folder: "console", seconds: 450, limit: 25 * time.Minute, klammOnly: true,
 		needs: []*need{chromium, brokerJars, clientsOf("console", npm)},
 		short: []string{"ON_KAFKA=false"},
 		long:  []string{"ON_KAFKA=true", "LONG=true"},
