@@ -35,8 +35,7 @@ type page struct {
 	twin string // of a second broker with the same store, for localhost:19092; empty unless the page uses it
 	ran  int
 
-	again       int // how often commands with --timeout were repeated
-	uploadWaits int // how often commands that look at the store were
+	again int // how often commands with --timeout were repeated
 
 	ports []string // of the cluster that the page runs with klamm local, for 9092, 9093 and 9094
 	local bool     // it runs now, and the commands use it
@@ -196,6 +195,9 @@ func (p *page) run(text string, blocks []transcript.Block) {
 			cs := transcript.Commands(b.Text)
 			var now strings.Builder
 			for i := range cs {
+				if p.twin != "" {
+					awaitUploads(p.t, p.addr)
+				}
 				cs[i].Want = p.console(b.Line, cs[i], third == "fails")
 				now.WriteString(cs[i].String())
 			}
@@ -289,9 +291,6 @@ func (p *page) console(line int, c transcript.Command, fails bool) string {
 	if transcript.Match(want, got) && !failed {
 		return c.Want
 	}
-	if p.awaitsUpload(c.Line) {
-		return p.console(line, c, fails)
-	}
 	if *updatePages && !failed {
 		if interrupt {
 			return printed + got
@@ -304,16 +303,6 @@ func (p *page) console(line int, c transcript.Command, fails bool) string {
 	}
 	p.t.Errorf("%s:%d\n$ %s\nended with %v and prints:\n%s\nand the page says:\n%s", p.path, line, c.Line, err, got, c.Want)
 	return c.Want
-}
-
-// awaitsUpload reports whether to repeat a command that only looks at the store, because brokers upload in the background.
-func (p *page) awaitsUpload(command string) bool {
-	if p.twin == "" || !regexp.MustCompile(`topic describe|cluster stored|--dry-run`).MatchString(command) {
-		return false
-	}
-	p.uploadWaits++
-	time.Sleep(200 * time.Millisecond)
-	return p.uploadWaits < 300
 }
 
 // growing is the output of a running command so far.

@@ -113,7 +113,10 @@ func TestTheFeatureStaysUntilTheLastObjectsAreDeleted(t *testing.T) {
 		return c.img.Feature(tiering.Feature) == 0
 	}
 
-	for _, next := range []metadata.Record{metadata.KeepDeleted(c.id.Topic, metadata.Deletion{}), metadata.ForgetDeleted(c.id.Topic)} {
+	for _, next := range []metadata.Record{
+		metadata.KeepDeleted(c.id.Topic, metadata.Deletion{}),
+		metadata.ForgetDeleted(c.id.Topic),
+	} {
 		if c.alter(TierRemove, metadata.Tier{}, nil) == code.None || lower() {
 			t.Fatalf("the entry or the feature has gone before %T", next)
 		}

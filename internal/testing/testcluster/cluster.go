@@ -352,6 +352,12 @@ func inSync(topic kmsg.MetadataResponseTopic) bool {
 // Until waits for a condition.
 func (c *Cluster) Until(tb testing.TB, what string, holds func(ctx context.Context) bool) {
 	tb.Helper()
+	Until(tb, what, holds)
+}
+
+// Until waits for a condition in any cluster.
+func Until(tb testing.TB, what string, holds func(ctx context.Context) bool) {
+	tb.Helper()
 	ctx, cancel := context.WithTimeout(tb.Context(), Patience)
 	defer cancel()
 	tick := time.NewTicker(10 * time.Millisecond)
