@@ -186,13 +186,20 @@ func (api *clusterAPIs) deletedIn(dir *commitlog.Dir) *wire.Tags {
 		At, Until            int64 // ms since 1970
 		By                   string
 		Bytes                int64
+		RemoteBytes          int64 `json:",omitempty"` // in the store; every log directory says the same
 	}
 	list := []topic{}
 	bytes := dir.Kept()
-	for d := range api.feed.Image().DeletedTopics() {
+	image := api.feed.Image()
+	for d := range image.DeletedTopics() {
 		t := topic{Name: d.Name, ID: d.ID.String(), Partitions: len(d.Partitions), At: d.At, Until: d.Until, By: d.By, Bytes: bytes[d.ID]}
 		if len(d.Partitions) > 0 {
 			t.Replicas = len(d.Partitions[0].Replicas)
+		}
+		for i := range d.Partitions {
+			if tier := image.Tier(metadata.PartitionID{Topic: d.ID, Index: int32(i)}); tier != nil {
+				t.RemoteBytes += tier.Bytes
+			}
 		}
 		list = append(list, t)
 	}

@@ -54,6 +54,9 @@ func Users(ctx context.Context, store objectstore.Store, cluster string) (*tieri
 func (r *reader) answer(ctx context.Context, q tiering.CatalogQuery) (catalog *tiering.Catalog, err error) {
 	catalog = &tiering.Catalog{Store: objectstore.Name(r.store)}
 	switch {
+	case q.Verify != "":
+		catalog.Losses, err = r.verify(ctx, q.Verify)
+		return catalog, err
 	case q.Shard != "":
 		catalog.Offsets, err = r.offsets(ctx, q)
 	case q.Cluster != "":
@@ -134,6 +137,7 @@ func (r *reader) describe(id, name string, snapshot *tiering.ClusterSnapshot) *g
 		Current:    id == r.ownID && sameCluster(snapshot, r.own),
 		ChangedAt:  time.UnixMilli(snapshot.WrittenAt).UTC(),
 		Tiered:     []string{},
+		DrillOf:    append([]string{}, snapshot.DrillOf...),
 	}
 
 	for _, t := range snapshot.Topics {

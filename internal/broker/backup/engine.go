@@ -5,6 +5,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -164,7 +165,7 @@ func (e *Engine) check(ctx context.Context) {
 	e.checked = true
 	e.checks = nil
 	for _, err := range errs {
-		e.checks = append(e.checks, tiering.Failure{Since: began, Error: err.Error()})
+		e.checks = append(e.checks, tiering.Failure{Since: began, Error: err.Error(), Remedy: remedyOf(err)})
 		if changed {
 			e.cfg.Logger.Error("the store of tiered storage does not work", "event", "store_check_failed", "error", err)
 		}
@@ -173,6 +174,13 @@ func (e *Engine) check(ctx context.Context) {
 		e.cfg.Logger.Info("the store of tiered storage works", "event", "store_checked",
 			"store", objectstore.Name(e.cfg.Store))
 	}
+}
+
+func remedyOf(err error) string {
+	if failed, ok := errors.AsType[*objectstore.Error](err); ok {
+		return failed.Remedy
+	}
+	return ""
 }
 
 // noteRound keeps the result of a round for reports, and logs the beginning and the end of a failure.

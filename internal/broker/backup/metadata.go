@@ -17,6 +17,7 @@ func snapshotOf(image *metadata.Image, keys *config.Set, layers config.Layers) *
 	s := &tiering.ClusterSnapshot{
 		Version:   tiering.Version,
 		Deleted:   deletedIDs(image),
+		DrillOf:   drillOf(image),
 		Retention: retentionOf(keys, layers),
 		Settings:  settingsOf(image, keys),
 		Quotas:    quotasOf(image),
@@ -65,6 +66,18 @@ func deletedIDs(image *metadata.Image) (ids []string) {
 	}
 	slices.Sort(ids)
 	return slices.Compact(ids)
+}
+
+func drillOf(image *metadata.Image) (clusters []string) {
+	for t := range image.Topics() {
+		configs := image.Config(metadata.TopicResource, t.Name)
+		source, err := tiering.ParseHome(configs[tiering.KeyRestoreFrom])
+		if err == nil && !tiering.IsTrue(configs[tiering.KeyTakeOver]) {
+			clusters = append(clusters, source.Cluster())
+		}
+	}
+	slices.Sort(clusters)
+	return slices.Compact(clusters)
 }
 
 func retentionOf(keys *config.Set, layers config.Layers) tiering.Retention {

@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -21,8 +22,9 @@ type disks struct {
 type disk struct {
 	path    string
 	crowded bool
-	// The rate is measured from the older sample to the current one, so over one or two sample intervals.
-	older, newer, current sample
+	room    int64
+	// samples are one sampleInterval apart and span rateWindow, the oldest first. The list is replaced, never changed.
+	samples []sample
 }
 
 type sample struct {
@@ -33,7 +35,9 @@ type sample struct {
 const (
 	// crowdedPercent is how full a disk may get before uploaded segments are deleted early.
 	crowdedPercent = 85
-	sampleInterval = 2 * time.Minute
+	// The rate changes only with a new sample, and then by little, so that two estimates in a row agree.
+	sampleInterval = 20 * time.Second
+	rateWindow     = 4 * time.Minute
 )
 
 func (d *disks) measure(now time.Time, dirs []*commitlog.Dir, partitions map[*replica.Partition]*partition) {
@@ -88,28 +92,36 @@ func (d *disks) status() []tiering.DiskStatus {
 
 	all := []tiering.DiskStatus{}
 	for _, k := range d.list {
-		all = append(all, tiering.DiskStatus{Path: k.path, RoomBytes: k.current.room, FullInMs: k.fullInMs()})
+		all = append(all, tiering.DiskStatus{
+			Path:      k.path,
+			RoomBytes: k.room,
+			FullInMs:  k.fullInMs(),
+			Measuring: len(k.samples) < 2,
+		})
 	}
 	return all
 }
 
 func (k *disk) add(s sample) {
-	k.current = s
-	switch {
-	case k.older.at.IsZero():
-		k.older, k.newer = s, s
-	case s.at.Sub(k.newer.at) >= sampleInterval:
-		k.older, k.newer = k.newer, s
+	k.room = s.room
+	if n := len(k.samples); n > 0 && s.at.Sub(k.samples[n-1].at) < sampleInterval {
+		return
+	}
+
+	k.samples = append(slices.Clone(k.samples), s)
+	for len(k.samples) > 2 && s.at.Sub(k.samples[0].at) > rateWindow {
+		k.samples = k.samples[1:]
 	}
 }
 
 func (k *disk) fullInMs() int64 {
-	lost := k.older.room - k.current.room
+	first, last := k.samples[0], k.samples[len(k.samples)-1]
+	lost := first.room - last.room
 	if lost <= 0 {
 		return -1
 	}
 
 	const century = 100 * 365 * 24 * time.Hour
-	ms := float64(k.current.at.Sub(k.older.at).Milliseconds()) * float64(k.current.room) / float64(lost)
+	ms := float64(last.at.Sub(first.at).Milliseconds()) * float64(k.room) / float64(lost)
 	return int64(min(ms, float64(century.Milliseconds())))
 }

@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -15,6 +17,7 @@ import (
 	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/kafka/backoff"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // furtherTimeout keeps coordinators that do not answer from holding up the other results.
@@ -77,10 +80,20 @@ func healthCommand(a *app.App) *cobra.Command {
 					}
 					return r.Check
 				}},
-				{Name: "status"}, {Name: "detail"}, {Name: "try"},
+				{Name: "status"},
+				{Name: "detail", Text: func(r health.Result) string {
+					if form.Human() {
+						return r.Headline()
+					}
+					return r.Detail
+				}},
+				{Name: "try"},
 			},
 		}); err != nil {
 			return err
+		}
+		if form.Human() {
+			printRest(a.Out, checks)
 		}
 		if err == nil && !waits {
 			err = checks.Err()
@@ -99,11 +112,24 @@ func healthCommand(a *app.App) *cobra.Command {
 	return c
 }
 
+// printRest prints the lines of the details that the table has left out, because they would make every row as wide.
+func printRest(w io.Writer, checks health.Report) {
+	for _, k := range checks {
+		lines := strings.Split(k.Detail, "\n")[1:]
+		if len(lines) > 0 {
+			fmt.Fprintf(w, "\n%s:\n", strings.ReplaceAll(k.Check, "_", " "))
+		}
+		for _, line := range lines {
+			fmt.Fprintf(w, "  %s\n", text.Visible(line))
+		}
+	}
+}
+
 // sum says in a sentence what a healthy cluster still lacks.
 func sum(a *app.App, checks health.Report) {
 	for _, k := range checks {
 		if k.Status == health.StatusWarning {
-			a.Say("healthy, with a warning: %s; try: %s", k.Detail, k.Try)
+			a.Say("healthy, with a warning: %s; try: %s", k.Headline(), k.Try)
 			return
 		}
 	}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -29,7 +30,8 @@ store of tiered storage. Both need the same rsm.config keys. Tiered topics come 
 were uploaded, and the others come back empty. Keep clients away until the command has finished.
 
 The command adds what the cluster lacks and never moves a group that has offsets, so you can run it again.
-It copies no records: the topics read the old objects, and delete them only with --take-over.`,
+It checks that the objects exist, and copies only the last one of each partition, if that is small. The topics
+read the others where they are, and delete them only with --take-over.`,
 	}
 	form := app.OutputFlag(c)
 	store := planning.AddStoreFlags(a, c)
@@ -45,7 +47,8 @@ func stored(a *app.App) *cobra.Command {
 		Args:    app.AtMostOne,
 		Example: "  klamm cluster stored\n  klamm cluster stored 4L6g3nShT-eMCtK--X86sw",
 		Long: `List the clusters that have snapshots in this cluster's store, or the topics of one of them. It needs
-alter on the cluster. If several clusters have had the same id, ID/GENERATION names one of them.`,
+alter on the cluster. If several clusters have had the same id, ID/GENERATION names one of them.
+DRILL OF marks a cluster that was restored from another one and has not taken over its objects.`,
 		ValidArgsFunction: app.CompleteOnce(planning.CompleteStored(a)),
 	}
 	form := app.OutputFlag(c)
@@ -85,6 +88,9 @@ func storedClusters(all []tiering.StoredCluster) app.List[tiering.StoredCluster]
 			{Name: "topics"},
 			{Name: "tiered", JSON: "tiered_topics", Text: func(c row) string {
 				return humanize.OrDash(humanize.Some(c.Tiered, 3, fmt.Sprintf("and %d more", len(c.Tiered)-3)))
+			}},
+			{Name: "drill_of", Sparse: true, Text: func(c row) string {
+				return humanize.OrDash(strings.Join(c.DrillOf, ", "))
 			}},
 		},
 	}

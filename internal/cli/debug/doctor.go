@@ -31,10 +31,16 @@ type check health.Result
 func Doctor(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "doctor", Short: "Check this machine and its connection to a cluster", Args: app.Exactly(),
-		Long: "Check this machine (disk, limits, ports) and its connection to a cluster (versions, advertised\naddresses, clock, and the time to produce and consume a record). The exit code is 6 if a check\n" +
-			"fails. The checks write up to 16 MiB to the data directory and create a topic named\nklamm-doctor-..., and delete both at the end. With tiered storage, each broker writes, reads, lists\n" +
-			"and deletes an object in its store; with --config, this machine does so too.",
-		Example: "  klamm doctor\n  klamm doctor -b broker.example:9092          # can clients on this machine use the cluster?\n  klamm doctor --data-dir /var/lib/klamm\n  klamm doctor --config server.properties      # why does this node not join its cluster?\n  klamm doctor --no-round-trip -o json",
+		Long: `Check this machine (disk, limits, ports) and its connection to a cluster (versions, advertised
+addresses, clock, and the time to produce and consume a record). The exit code is 6 if a check
+fails. The checks write up to 16 MiB to the data directory and create a topic named
+klamm-doctor-..., and delete both at the end. With tiered storage, each broker writes, reads, lists
+and deletes an object in its store; with --config, this machine does so too.`,
+		Example: `  klamm doctor
+  klamm doctor -b broker.example:9092          # can clients on this machine use the cluster?
+  klamm doctor --data-dir /var/lib/klamm
+  klamm doctor --config server.properties      # why does this node not join its cluster?
+  klamm doctor --no-round-trip -o json`,
 	}
 	form := app.OutputFlag(c)
 	dir := c.Flags().String("data-dir", "./klamm-data", "directory whose disk to check; it need not exist yet")
@@ -51,7 +57,8 @@ func Doctor(a *app.App) *cobra.Command {
 			return err
 		}
 		if !form.Human() {
-			if err := app.PrintList(a, form, app.List[check]{Items: d.checks, Columns: []app.Column[check]{{Name: "check"}, {Name: "status"}, {Name: "detail"}, {Name: "try"}}}); err != nil {
+			columns := []app.Column[check]{{Name: "check"}, {Name: "status"}, {Name: "detail"}, {Name: "try"}}
+			if err := app.PrintList(a, form, app.List[check]{Items: d.checks, Columns: columns}); err != nil {
 				return err
 			}
 		}
@@ -95,7 +102,8 @@ func (d *doctor) say(checks ...check) {
 // print prints a check for people, with the remedy on the next line.
 func (d *doctor) print(w io.Writer, k check) {
 	colour := map[string]string{ok: "green", warn: "yellow", bad: "red"}[k.Status]
-	fmt.Fprintf(w, "%s  %-12s  %s\n", d.a.Paint(w, colour, fmt.Sprintf("%-4s", k.Status)), strings.ReplaceAll(k.Check, "_", " "), strings.ReplaceAll(k.Detail, "\n", "\n                    "))
+	fmt.Fprintf(w, "%s  %-12s  %s\n", d.a.Paint(w, colour, fmt.Sprintf("%-4s", k.Status)),
+		strings.ReplaceAll(k.Check, "_", " "), strings.ReplaceAll(k.Detail, "\n", "\n                    "))
 	if k.Try != "" {
 		fmt.Fprintf(w, "                    try: %s\n", strings.ReplaceAll(k.Try, "\n", "\n                    "))
 	}
@@ -107,7 +115,9 @@ func (d *doctor) examine(c *cobra.Command, trip bool) error {
 	if err != nil {
 		return err
 	}
-	d.say(check{"version", ok, fmt.Sprintf("klamm %s, %s, %s/%s, %d CPUs", app.Version, runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU()), ""})
+	version := fmt.Sprintf("klamm %s, %s, %s/%s, %d CPUs",
+		app.Version, runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
+	d.say(check{"version", ok, version, ""})
 	checked := map[string]bool{}
 	for _, dir := range d.dirs {
 		if at := existing(dir); !checked[at] {

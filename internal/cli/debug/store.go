@@ -1,7 +1,9 @@
 package debug
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,19 +21,40 @@ const (
 	storeWorks    = "writing, reading, listing and deleting work in "
 )
 
+// storeFindings collects what is wrong with a store, and the remedies for just that.
+type storeFindings struct{ problems, remedies []string }
+
+func (f *storeFindings) add(problem, remedy string) {
+	f.problems = append(f.problems, strings.TrimSuffix(problem, "; "+remedy))
+	if !slices.Contains(f.remedies, remedy) {
+		f.remedies = append(f.remedies, remedy)
+	}
+}
+
+func (f *storeFindings) check(name string) check {
+	return check{name, bad, strings.Join(f.problems, "\n"), strings.Join(f.remedies, "\n")}
+}
+
 // checkConfiguredStore tries the store of a configuration from this machine, so that no node has to run.
 func checkConfiguredStore(ctx context.Context, o objectstore.Options, file string) check {
-	try := "correct the rsm.config keys in " + file + ", or the store's policy"
 	store, err := objectstore.Open(o)
 	if err != nil {
-		return check{"config_store", bad, err.Error(), try}
+		return check{"config_store", bad, err.Error(), "correct the rsm.config keys in " + file}
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, storePatience)
 	defer cancel()
-	failures := objectstore.Check(ctx, store, fmt.Sprintf("checks/doctor-%d", time.Now().UnixNano()))
-	if failures != nil {
-		return check{"config_store", bad, strings.Join(client.Map(failures, error.Error), "\n"), try}
+
+	var found storeFindings
+	for _, err := range objectstore.Check(ctx, store, fmt.Sprintf("checks/doctor-%d", time.Now().UnixNano())) {
+		var remedy string
+		if failed, ok := errors.AsType[*objectstore.Error](err); ok {
+			remedy = failed.Remedy
+		}
+		found.add(err.Error(), cmp.Or(remedy, "check the store, and the rsm.config keys in "+file))
+	}
+	if found.problems != nil {
+		return found.check("config_store")
 	}
 	return check{"config_store", ok, storeWorks + objectstore.Name(store), ""}
 }
@@ -43,24 +66,26 @@ func checkStore(ctx context.Context, cl *client.Client) []check {
 		return nil
 	}
 
-	var failures, stores []string
+	var found storeFindings
+	var stores []string
 	for _, b := range status.Brokers {
 		for _, f := range b.Checks {
-			failures = append(failures, fmt.Sprintf("broker %d: %s", b.ID, f.Error))
+			found.add(fmt.Sprintf("broker %d: %s", b.ID, f.Error),
+				cmp.Or(f.Remedy, "check the store, and the rsm.config keys"))
 		}
 		switch {
 		case b.Err != nil:
-			failures = append(failures, fmt.Sprintf("broker %d does not say: %s", b.ID, b.Unknown))
+			found.add(fmt.Sprintf("broker %d does not say: %s", b.ID, b.Unknown), "klamm cluster health")
 		case b.Store == "":
-			failures = append(failures, fmt.Sprintf("broker %d has no store, although others have one", b.ID))
+			found.add(fmt.Sprintf("broker %d has no store, although others have one", b.ID),
+				"give all brokers "+objectstore.KeyEnable+"=true and the same rsm.config keys")
 		case !slices.Contains(stores, b.Store):
 			stores = append(stores, b.Store)
 		}
 	}
 
-	if failures != nil {
-		return []check{{"store", bad, strings.Join(failures, "\n"),
-			"correct the rsm.config keys, or the store's policy"}}
+	if found.problems != nil {
+		return []check{found.check("store")}
 	}
 	if len(stores) > 1 {
 		return []check{{"store", warn, "the brokers name different stores: " + strings.Join(stores, ", "),

@@ -8,6 +8,8 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/restore"
 	"github.com/klamm/klamm/internal/client/tiers"
 	"github.com/klamm/klamm/internal/protocol/tiering"
@@ -79,8 +81,24 @@ func (f *StoreFlags) Restore(
 			a.Say("the restore is incomplete; run the same command again to continue")
 			return err
 		}
-		return app.Partly(a, len(result.Items), result.Failures)
+		return reportFailures(a, result, dry)
 	})
+}
+
+// reportFailures keeps the code of each failure, so that a cause has the same one whatever else was restored.
+func reportFailures(a *app.App, result *restore.Result, dry bool) error {
+	if len(result.Items) == 0 || len(result.Failures) == 0 {
+		return app.Partly(a, 0, result.Failures)
+	}
+
+	for _, f := range result.Failures {
+		app.PrintFailure(f, a.Err)
+	}
+	return &failure.Error{
+		Code: failure.CodePartly,
+		What: "the restore " + app.Verb(dry, "is", "would be") + " incomplete: " +
+			humanize.Count(len(result.Failures), "failure"),
+	}
 }
 
 func (f *StoreFlags) options(c *cobra.Command) (restore.Options, error) {

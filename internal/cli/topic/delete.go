@@ -100,11 +100,10 @@ func tellLoss(ctx context.Context, a *app.App, cl *client.Client, details []kadm
 		if r.Records != nil {
 			text += ", about " + humanize.Count(*r.Records, "record")
 		}
-		if r.Bytes != nil {
-			text += ", " + humanize.Bytes(*r.Bytes)
-		}
 		if tiered := stored.Topic(t.Topic); tiered != nil {
-			text += " on disk, " + humanize.Bytes(tiered.RemoteBytes) + " in the store"
+			text += ", " + bothTiers(tiered.LocalBytes, tiered.RemoteBytes)
+		} else if r.Bytes != nil {
+			text += ", " + humanize.Bytes(*r.Bytes)
 		}
 		if list := by[t.Topic]; len(list) > 0 {
 			names := client.Map(list, func(g topics.GroupLag) string { return g.Group })

@@ -60,7 +60,9 @@ func printPage(p topics.Description, w io.Writer, now time.Time, wide bool) {
 	if len(p.Unread) > 0 {
 		fmt.Fprintf(w, " outside %s", humanize.Numbered("partition", p.Unread))
 	}
-	if p.Bytes >= 0 {
+	if p.Tiers != nil {
+		fmt.Fprintf(w, ", %s", bothTiers(p.Tiers.LocalBytes, p.Tiers.RemoteBytes))
+	} else if p.Bytes >= 0 {
 		fmt.Fprintf(w, ", %s", humanize.Bytes(p.Bytes))
 	}
 	if p.RecordRate != nil {

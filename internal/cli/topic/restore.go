@@ -56,7 +56,7 @@ func purge(a *app.App) *cobra.Command {
 		Use: "purge NAME...", Short: "Delete deleted topics for good, to free their space", Args: app.AtLeast("NAME"),
 		Example: "  klamm topic list --deleted                   # what can be restored, and how much space it takes\n  klamm topic purge orders                     # asks for confirmation\n  klamm topic purge orders/tbOl4NQ8RcyKyhCkPp6pXg -y",
 		Long: `Deletes deleted topics for good, to free their space. They can no longer be restored.
-A tiered topic loses its records in the store too; the size that is shown counts only the disks.
+A tiered topic loses its records in the store too.
 
 Of several deleted topics with the same name, this is the one that was deleted last. NAME/ID chooses another one.`,
 	}
@@ -70,8 +70,12 @@ Of several deleted topics with the same name, this is the one that was deleted l
 		}
 		found, fails := deletedNamed(rows, args)
 		for _, r := range found {
+			size := humanize.Bytes(r.Bytes)
+			if r.RemoteBytes > 0 {
+				size = bothTiers(r.Bytes, r.RemoteBytes)
+			}
 			a.Say("%s delete topic %s for good, which was deleted %s: %s, %s", harm.Will(), r.Name, untilText(r.At),
-				humanize.Count(r.Partitions, "partition"), humanize.Bytes(r.Bytes))
+				humanize.Count(r.Partitions, "partition"), size)
 		}
 		if *harm.DryRun || len(found) == 0 {
 			return app.Partly(a, len(found), fails)

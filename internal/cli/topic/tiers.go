@@ -16,6 +16,11 @@ import (
 	"github.com/klamm/klamm/internal/client/tiers"
 )
 
+// bothTiers describes the size of a tiered topic. It gives no sum, because some records are in both tiers.
+func bothTiers(local, remote int64) string {
+	return humanize.Bytes(local) + " on disk, " + humanize.Bytes(remote) + " in the store"
+}
+
 // printTiers says where a topic has its records, with a row for each partition. It prints nothing for nil.
 func printTiers(t *tiers.Topic, w io.Writer, now time.Time) {
 	if t == nil {

@@ -87,8 +87,14 @@ func (checks Report) Err() error {
 	}
 	return &failure.Error{
 		Code: failure.CodeUnhealthy, What: fmt.Sprintf("the cluster is unhealthy: %d of %s failed", len(failed), humanize.Count(len(checks), "check")),
-		Why: failed[0].Detail, Try: failed[0].Try,
+		Why: failed[0].Headline(), Try: failed[0].Try,
 	}
+}
+
+// Headline returns the first line of the detail.
+func (r Result) Headline() string {
+	line, _, _ := strings.Cut(r.Detail, "\n")
+	return line
 }
 
 // OfNodes returns the checks without those for services and their jobs, delay topics, the balancer and tiered storage.

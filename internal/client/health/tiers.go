@@ -25,47 +25,67 @@ func checkTiers(ctx context.Context, cl *client.Client) []Result {
 	return []Result{JudgeTiers(status, cl.Now())}
 }
 
-// JudgeTiers returns the result of the check [TieredStorage] for a cluster that has a store.
+// JudgeTiers returns the result of the check [TieredStorage] for a cluster that has a store. The first line of the
+// detail is short enough for a table, and the store's errors follow it.
 func JudgeTiers(s *tiers.Status, now time.Time) Result {
 	total := s.Total()
 	problems := total.Problems(now)
+	result := func(status, try string, first ...string) Result {
+		return Result{TieredStorage, status, strings.Join(append(first, problems...), "\n"), try}
+	}
+
 	switch {
 	case total.Upload != nil:
-		problems = slices.Insert(problems, 1, disksLast(s))
-		return Result{TieredStorage, statusBad, strings.Join(problems, "; "), "klamm doctor"}
+		problems = problems[1:]
+		return result(statusBad, "klamm doctor", total.Upload.Headline("uploads", now), disksLast(s), total.Upload.Error)
 	case total.Read != nil:
-		return Result{TieredStorage, statusBad, strings.Join(problems, "; "),
-			"klamm topic describe " + total.Read.Topic}
+		problems = problems[1:]
+		return result(statusBad, "klamm topic describe "+total.Read.Topic,
+			total.Read.Headline("reads from the store", now), total.Read.Error)
 	}
 
 	if problem := storeProblem(s.Brokers, now); problem != "" {
-		return Result{TieredStorage, StatusWarning, strings.Join(append(problems, problem), "; "), "klamm doctor"}
+		return result(StatusWarning, "klamm doctor", problem)
 	}
 	if i := slices.IndexFunc(s.Topics, func(t tiers.Topic) bool { return t.Restoring > 0 }); i >= 0 {
-		return Result{TieredStorage, StatusWarning, strings.Join(problems, "; "),
-			"klamm topic describe " + s.Topics[i].Name}
+		return result(StatusWarning, "klamm topic describe "+s.Topics[i].Name)
 	}
 	if len(s.Topics) == 0 {
 		return Result{TieredStorage, statusOK, "no topic is tiered", ""}
 	}
 	detail := humanize.Count(len(s.Topics), "topic") + ": " + total.Summary()
-	return Result{TieredStorage, statusOK, strings.Join(slices.Insert(problems, 0, detail), "; "), ""}
+	return result(statusOK, "", detail)
 }
 
 func disksLast(s *tiers.Status) string {
-	broker, disk, fills := s.FirstFull()
-	if !fills {
-		return "the disks do not fill up at the current rate"
+	if broker, disk, fills := s.FirstFull(); fills {
+		return fmt.Sprintf("at the current rate, %s on broker %d is full in about %s (%s left)", disk.Path, broker,
+			roughly(time.Duration(disk.FullInMs)*time.Millisecond), humanize.Bytes(disk.RoomBytes))
 	}
-	return fmt.Sprintf("at the current rate, %s on broker %d is full in %s (%s left)", disk.Path, broker,
-		humanize.Duration(time.Duration(disk.FullInMs)*time.Millisecond), humanize.Bytes(disk.RoomBytes))
+
+	for _, b := range s.Brokers {
+		if slices.ContainsFunc(b.Disks, func(d tiering.DiskStatus) bool { return d.Measuring }) {
+			return "it is too early to say how long the disks last"
+		}
+	}
+	return "the disks do not fill up at the current rate"
+}
+
+// roughly formats an estimate in one unit, and rounds it down.
+func roughly(d time.Duration) string {
+	for _, unit := range []time.Duration{24 * time.Hour, time.Hour, time.Minute} {
+		if d >= 2*unit {
+			return humanize.Duration(d.Truncate(unit))
+		}
+	}
+	return humanize.Duration(d.Truncate(time.Second))
 }
 
 // storeProblem describes the first thing that a broker cannot do in the store, or returns "".
 func storeProblem(brokers []tiers.Broker, now time.Time) string {
 	for _, b := range brokers {
 		text := func(what string, f tiering.Failure) string {
-			return fmt.Sprintf("broker %d has not been able to %s %s: %s", b.ID, what, tiers.Since(f, now), f.Error)
+			return fmt.Sprintf("broker %d has not been able to %s %s\n%s", b.ID, what, tiers.Since(f, now), f.Error)
 		}
 
 		switch {

@@ -14,7 +14,7 @@ func TestHealthSaysSinceWhenUploadsFailAndHowLongTheDisksLast(t *testing.T) {
 	failure := tiering.Failure{Since: now.Add(-10 * time.Minute), Error: "connection refused"}
 	outage := &tiers.Outage{Failure: failure, Topic: "orders", Partition: 2, Partitions: 3}
 	disks := []tiering.DiskStatus{{Path: "/a", FullInMs: -1}, {Path: "/b", FullInMs: 9 * 3600_000},
-		{Path: "/c", FullInMs: 7200_000}}
+		{Path: "/c", FullInMs: 7290_000}}
 
 	for _, c := range []struct {
 		usage  tiers.Usage
@@ -26,8 +26,10 @@ func TestHealthSaysSinceWhenUploadsFailAndHowLongTheDisksLast(t *testing.T) {
 			[]string{"in the store", "nothing to upload"}},
 		{tiers.Usage{Upload: outage}, tiers.Broker{ID: 1, Store: "s3", Disks: disks}, statusBad, []string{
 			"uploads have failed in orders:2 and 2 other partitions since 2026-01-31T11:50:00",
-			"connection refused", "/c on broker 1 is full in 2 h",
+			"connection refused", "/c on broker 1 is full in about 2 h",
 		}},
+		{tiers.Usage{Upload: outage}, tiers.Broker{Disks: []tiering.DiskStatus{{FullInMs: -1, Measuring: true}}},
+			statusBad, []string{"too early to say"}},
 		{tiers.Usage{Read: outage}, tiers.Broker{Store: "s3"}, statusBad, []string{"reads from the store have failed"}},
 		{tiers.Usage{}, tiers.Broker{Store: "s3", Snapshots: &failure}, StatusWarning,
 			[]string{"upload snapshots since"}},
@@ -37,6 +39,9 @@ func TestHealthSaysSinceWhenUploadsFailAndHowLongTheDisksLast(t *testing.T) {
 	} {
 		got := JudgeTiers(&tiers.Status{Brokers: []tiers.Broker{c.broker}, Topics: []tiers.Topic{{Usage: c.usage}}},
 			now)
+		if strings.Contains(got.Headline(), failure.Error) || len(got.Headline()) > 120 {
+			t.Errorf("too much for a table: %s", got.Headline())
+		}
 		for _, want := range c.want {
 			if got.Status != c.status || !strings.Contains(got.Detail, want) {
 				t.Errorf("got %+v, want %s with %q", got, c.status, want)

@@ -60,7 +60,9 @@ func withFaultyStore(t *testing.T, f fault, test func(*testing.T, *client.Client
 		c.CreateTopic(t, "t", 1, 1, tiering.KeyEnable+"=true", "local.retention.ms=1")
 
 		connection := c.Client(t)
-		cl := &client.Client{Client: connection, Admin: kadm.NewClient(connection), Timeout: 30 * time.Second, Now: time.Now}
+		cl := &client.Client{
+			Client: connection, Admin: kadm.NewClient(connection), Timeout: 30 * time.Second, Now: time.Now,
+		}
 		if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}

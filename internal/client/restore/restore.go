@@ -22,6 +22,7 @@ import (
 const (
 	Restored = "restored"
 	Empty    = "empty"   // the topic is created without records
+	Damaged  = "damaged" // the topic is created, but objects with some or all of its records are missing
 	Exists   = "exists"  // the cluster has it already, and it stays as it is
 	Missing  = "missing" // it cannot be restored
 )
@@ -50,6 +51,8 @@ type Item struct {
 	UpTo *string `json:"up_to"`
 	// Partitions are what the store has of a tiered topic.
 	Partitions []tiering.StoredPartition `json:"partitions,omitempty"`
+	// Losses are the partitions whose objects are missing.
+	Losses []tiering.Loss `json:"losses,omitempty"`
 }
 
 // Result is what a restore has done.

@@ -61,6 +61,7 @@ func (r *restoration) restoreTopic(ctx context.Context, t tiering.StoredTopic) {
 		return
 	}
 
+	losses := r.findLosses(ctx, t)
 	configs, retention := r.configsOf(t)
 	spec := topics.Spec{
 		Partitions: t.Partitions,
@@ -83,7 +84,7 @@ func (r *restoration) restoreTopic(ctx context.Context, t tiering.StoredTopic) {
 	}
 
 	r.targets[t.ID] = newTarget(t, t.Partitions, len(t.Stored) > 0)
-	r.describeTopic(t, spec, retention)
+	r.describeTopic(t, spec, retention, losses)
 }
 
 // recognize deals with a topic whose name is taken, be it by an earlier attempt or by a client.
@@ -190,7 +191,9 @@ func (r *restoration) keepsRetention() bool {
 	return false
 }
 
-func (r *restoration) describeTopic(t tiering.StoredTopic, spec topics.Spec, retention time.Duration) {
+func (r *restoration) describeTopic(
+	t tiering.StoredTopic, spec topics.Spec, retention time.Duration, losses []tiering.Loss,
+) {
 	shape := humanize.Count(t.Partitions, "partition")
 	if spec.Replicas < t.ReplicationFactor {
 		shape += fmt.Sprintf(" with %s instead of %d", humanize.Count(int(spec.Replicas), "replica"),
@@ -206,7 +209,15 @@ func (r *restoration) describeTopic(t tiering.StoredTopic, spec topics.Spec, ret
 	}
 
 	extent := tiers.Span(t)
-	details := []string{shape + ", " + extent.String()}
+	result, details := Restored, []string{shape + ", " + extent.String()}
+	switch {
+	case len(losses) > 0:
+		result = Damaged
+		details = append(details, describeLosses(losses, extent.Records))
+	case extent.Records == 0:
+		result, details = Empty, []string{shape, whyEmpty(t)}
+	}
+
 	if lacking := int(t.Partitions) - len(t.Stored); lacking > 0 {
 		details = append(details, "the store has no manifest of "+humanize.Count(lacking, "partition"))
 	}
@@ -220,7 +231,8 @@ func (r *restoration) describeTopic(t tiering.StoredTopic, spec topics.Spec, ret
 		}
 	}
 
-	item := r.add("topic", t.Name, Restored, details...)
+	item := r.add("topic", t.Name, result, details...)
+	item.Losses = losses
 	item.Partitions = t.Stored
 	item.UpTo = extent.UpTo()
 }

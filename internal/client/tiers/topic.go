@@ -84,11 +84,16 @@ func (u Usage) Problems(now time.Time) (lines []string) {
 
 // Text describes the outage for people. what is what fails, in the plural.
 func (o *Outage) Text(what string, now time.Time) string {
+	return o.Headline(what, now) + ": " + o.Error
+}
+
+// Headline is Text without the error, which is long.
+func (o *Outage) Headline(what string, now time.Time) string {
 	where := fmt.Sprintf("%s:%d", o.Topic, o.Partition)
 	if o.Partitions > 1 {
 		where += " and " + humanize.Count(o.Partitions-1, "other partition")
 	}
-	return fmt.Sprintf("%s have failed in %s %s: %s", what, where, Since(o.Failure, now), o.Error)
+	return fmt.Sprintf("%s have failed in %s %s", what, where, Since(o.Failure, now))
 }
 
 // Since says for people when a failure began.

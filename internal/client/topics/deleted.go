@@ -38,6 +38,8 @@ type Deleted struct {
 	Deleted    string `json:"deleted_time"`
 	By         string `json:"deleted_by"`
 	Until      string `json:"until_time"`
+	// RemoteBytes are in the store of tiered storage.
+	RemoteBytes int64 `json:"remote_bytes,omitempty"`
 
 	// At and UntilMS are in ms since 1970.
 	At      int64    `json:"-"`
@@ -89,6 +91,7 @@ func addDeleted(found map[string]*Deleted, text []byte) {
 		Name, ID             string
 		Partitions, Replicas int
 		At, Until, Bytes     int64
+		RemoteBytes          int64
 		By                   string
 	}
 	if json.Unmarshal(text, &list) != nil {
@@ -106,6 +109,7 @@ func addDeleted(found map[string]*Deleted, text []byte) {
 			found[d.ID] = r
 		}
 		r.Bytes += d.Bytes
+		r.RemoteBytes = max(r.RemoteBytes, d.RemoteBytes)
 	}
 }
 

@@ -37,6 +37,8 @@ type CatalogQuery struct {
 	Topic string `json:"topic,omitempty"`
 	// Shard is one of Contents.Shards, and asks for its offsets instead.
 	Shard string `json:"shard,omitempty"`
+	// Verify is the home of a topic, and asks for its losses instead. It needs no other field.
+	Verify string `json:"verify,omitempty"`
 }
 
 // Catalog is the answer to a [CatalogQuery].
@@ -47,8 +49,21 @@ type Catalog struct {
 	// Contents is nil if the store has no such cluster. Then Clusters says which it has.
 	Contents *Contents        `json:"contents,omitempty"`
 	Offsets  *OffsetsSnapshot `json:"offsets,omitempty"`
+	Losses   []Loss           `json:"losses,omitempty"`
 	// Damage names the objects that could not be read, so that older ones, or none, were used.
 	Damage []string `json:"damage,omitempty"`
+}
+
+// Loss is what the newest manifest of a partition names and the store lacks.
+type Loss struct {
+	Partition int32 `json:"partition"`
+	// Objects counts those that are missing or too short, and Keys has the first few.
+	Objects int      `json:"objects"`
+	Keys    []string `json:"keys"`
+	// Records is an upper bound: the offsets that a restored partition lacks or cannot serve.
+	Records int64 `json:"records"`
+	// OlderEnd is where the partition ends if an older manifest is complete, which a restore then uses.
+	OlderEnd *int64 `json:"older_end,omitempty"`
 }
 
 // StoredCluster is a generation of a cluster that has snapshots in the store.
@@ -63,6 +78,8 @@ type StoredCluster struct {
 	// Topics counts all but the coordinators' topics, and Tiered has the names of the tiered ones.
 	Topics int      `json:"topics"`
 	Tiered []string `json:"tiered_topics"`
+	// DrillOf are the clusters whose objects its topics read without having taken them over.
+	DrillOf []string `json:"drill_of"`
 }
 
 // Contents is what a cluster has in the store.

@@ -18,6 +18,8 @@ type ClusterSnapshot struct {
 	Topics []Topic `json:"topics"`
 	// Deleted are the ids of the deleted topics that could be restored, and the earlier ids of those that were.
 	Deleted []string `json:"deleted,omitempty"`
+	// DrillOf are the ids of the clusters that topics were restored from without taking over, sorted.
+	DrillOf []string `json:"drill_of,omitempty"`
 	// Retention applies to the topics that do not set their own.
 	Retention Retention `json:"retention"`
 

@@ -45,6 +45,8 @@ type Failure struct {
 	Since time.Time `json:"since"`
 	// Error is the latest one. It names the object.
 	Error string `json:"error"`
+	// Remedy is the end of Error that says what to do. Only checks of the store set it.
+	Remedy string `json:"remedy,omitempty"`
 }
 
 // DiskStatus says how long a log directory lasts.
@@ -54,4 +56,6 @@ type DiskStatus struct {
 	RoomBytes int64 `json:"room_bytes"`
 	// FullInMs is when that room is used up at the rate of the last minutes, or -1 if it does not shrink.
 	FullInMs int64 `json:"full_in_ms"`
+	// Measuring says that the broker has not watched the directory long enough to know a rate. FullInMs is -1 then.
+	Measuring bool `json:"measuring,omitempty"`
 }
