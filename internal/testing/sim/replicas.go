@@ -51,6 +51,9 @@ func eachLogIn(d disk.FS, path string, topics []string, visit func(*commitlog.Lo
 func replicas(m *Machine, topics ...string) (all []history.Replica, err error) {
 	err = eachLog(m, topics, func(l *commitlog.Log) error {
 		r := history.Replica{Key: keyOf(l.ID().Topic, l.ID().Partition), Broker: m.ID, High: l.Bounds().HighWatermark, Sums: map[int64]uint64{}}
+		if m.c.Store != nil {
+			r.Stored = l.Bounds().Start
+		}
 		if err := sum(l, &r); err != nil {
 			return err
 		}

@@ -287,6 +287,7 @@ func (r *run) run(length time.Duration) []string {
 	}
 	if r.tiers != nil && len(r.problems) == 0 {
 		r.checkManifests()
+		r.checkUploaded()
 		r.checkSwept()
 		r.checkRestore()
 	}

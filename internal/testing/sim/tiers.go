@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -180,6 +181,51 @@ func neededObjects(image *metadata.Image, objects map[string][]byte) (map[string
 		}
 	}
 	return needed, nil
+}
+
+// checkUploaded waits until the store has all stable records of the tiered topics.
+func (r *run) checkUploaded() {
+	cl := r.load.client("admin")
+	defer cl.Close()
+
+	for began := time.Now(); len(r.problems) == 0; time.Sleep(time.Second) {
+		err := r.uploaded(kadm.NewClient(cl))
+		if err == nil {
+			return
+		}
+		if time.Since(began) > patience {
+			r.problem("tier-stalled: %s after the last record, %v", patience, err)
+		}
+	}
+}
+
+// uploaded returns an error that names a partition with stable records that are not uploaded.
+func (r *run) uploaded(admin *kadm.Client) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+
+	stable, err := admin.ListCommittedOffsets(ctx)
+	if err := errors.Join(err, stable.Error()); err != nil {
+		return err
+	}
+	image := r.newestImage()
+	if image == nil {
+		return errors.New("no node is ready")
+	}
+
+	for name, partitions := range stable {
+		topic := image.Topic(name)
+		if topic == nil || !tiering.Enabled(image.Config(metadata.TopicResource, name)) {
+			continue
+		}
+		for index, end := range partitions {
+			tier := image.Tier(metadata.PartitionID{Topic: topic.ID, Index: index})
+			if end.Offset > 0 && (tier == nil || tier.End < end.Offset) {
+				return fmt.Errorf("%s is not uploaded up to offset %d", keyOf(name, index), end.Offset)
+			}
+		}
+	}
+	return nil
 }
 
 // checkSwept waits until the store has no object of a partition that no committed manifest needs.

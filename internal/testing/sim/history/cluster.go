@@ -218,7 +218,7 @@ func (c *checker) contents() {
 	}
 }
 
-// same compares two replicas below both high watermarks.
+// same compares what two replicas have below both high watermarks, except for what one has left to tiered storage.
 func (c *checker) same(a, b Replica) {
 	high := min(a.High, b.High)
 	offsets := maps.Clone(a.Sums)
@@ -226,6 +226,9 @@ func (c *checker) same(a, b Replica) {
 	for _, offset := range slices.Sorted(maps.Keys(offsets)) {
 		if offset >= high {
 			return
+		}
+		if offset < max(a.Stored, b.Stored) {
+			continue
 		}
 		x, ok := a.Sums[offset]
 		y, too := b.Sums[offset]

@@ -140,6 +140,8 @@ type Replica struct {
 	Key    string `json:"key"`
 	Broker int32  `json:"broker"`
 	High   int64  `json:"high"` // high watermark
+	// Stored is the offset below which the log has left its records to tiered storage. Each replica has its own.
+	Stored int64 `json:"stored,omitempty"`
 	// Sums has a checksum for each batch, by its base offset.
 	Sums map[int64]uint64 `json:"sums"`
 }
