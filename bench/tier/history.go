@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -17,16 +16,12 @@ import (
 	"github.com/klamm/klamm/bench/internal/usage"
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/tiers"
-	"github.com/klamm/klamm/internal/protocol/tiering"
-	"github.com/klamm/klamm/internal/storage/objectstore"
 )
 
 const (
 	historyTopic = "history"
 	// localBytes is the topic's local retention, and the size of its segments.
 	localBytes = 64 << 20
-	// tailRecords are measured for each p99.
-	tailRecords = 1500
 )
 
 // measureHistory fills one partition, and measures the start of its node, cold reads, and a move.
@@ -49,7 +44,10 @@ func (b *bench) measureHistory(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := b.measureColdReads(ctx, n, state); err != nil {
+	if err := b.measureColdReads(ctx, n, state.LocalStart); err != nil {
+		return err
+	}
+	if err := b.measureTail(ctx, n, state.LocalStart); err != nil {
 		return err
 	}
 
@@ -94,75 +92,6 @@ func measureStarts(ctx context.Context, n *node) (state tiers.Partition, err err
 	row("start with "+much, "%.0f ms", ready[1], little, ready[0], "about 1")
 	row("anonymous memory with "+much, "%.1f MB", memory[1], little, memory[0], "about 1")
 	return state, nil
-}
-
-// measureColdReads reads what only the store has. That is many times the broker's cache, so each pass is cold.
-func (b *bench) measureColdReads(ctx context.Context, n *node, state tiers.Partition) error {
-	reader, err := n.connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer reader.Close()
-	if err := n.createTopic(ctx, "tail"); err != nil {
-		return err
-	}
-
-	sides := []func(context.Context) (int64, error){
-		func(ctx context.Context) (int64, error) { return consume(ctx, reader, historyTopic, state.LocalStart) },
-		b.getRanges,
-	}
-	var rates, p99s [2]samples
-	var atRest samples
-	for range *rounds {
-		p99, err := tailLatency(ctx, n, "tail", tailRecords, nil)
-		if err != nil {
-			return err
-		}
-		atRest.add(p99)
-
-		for i, read := range sides {
-			began := time.Now()
-			bytes, err := read(ctx)
-			if err != nil {
-				return err
-			}
-			rates[i].add(rate(bytes, time.Since(began)))
-
-			p99, err := tailLatency(ctx, n, "tail", tailRecords, func(ctx context.Context) error {
-				_, err := read(ctx)
-				return err
-			})
-			if err != nil {
-				return err
-			}
-			p99s[i].add(p99)
-		}
-	}
-
-	const measure = "p99 of a tail consumer during a cold read"
-	row("cold read", "%.0f MB/s", rates[0], "plain ranged GETs", rates[1], "at least 0.8")
-	row(measure, "%.1f ms", p99s[0], "at rest", atRest, "below 2")
-	row(measure, "%.1f ms", p99s[0], "during plain ranged GETs", p99s[1], "")
-	return nil
-}
-
-// getRanges reads all records in the store, one range after the other.
-func (b *bench) getRanges(ctx context.Context) (bytes int64, err error) {
-	buffer := make([]byte, rangeBytes)
-	err = b.store.List(ctx, "", func(o objectstore.Object) error {
-		if !strings.HasSuffix(o.Key, tiering.LogExtension) {
-			return nil
-		}
-		for position := int64(0); position < o.Size; position += rangeBytes {
-			into := buffer[:min(rangeBytes, o.Size-position)]
-			if err := b.store.GetRange(ctx, o.Key, position, into); err != nil {
-				return err
-			}
-			bytes += int64(len(into))
-		}
-		return nil
-	})
-	return bytes, err
 }
 
 // measureMove moves the partition to a new node, and counts all that this node has read meanwhile.

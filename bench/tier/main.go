@@ -30,6 +30,7 @@ var (
 	durable   = flag.Bool("durable", true, "the topics' flush.before.ack")
 	port      = flag.Int("port", 24500, "the first of seven ports")
 	scratch   = flag.String("dir", "", "where to put the temporary directory")
+	readUpTo  = flag.Int64("read", 0, "only read the history up to this offset; the benchmark starts itself with it")
 )
 
 // bench is one run.
@@ -51,6 +52,10 @@ func run() (err error) {
 	defer stop()
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Minute)
 	defer cancel()
+
+	if *readUpTo > 0 {
+		return readCold(ctx, *readUpTo)
+	}
 
 	b := new(bench)
 	if b.dir, err = os.MkdirTemp(*scratch, "klamm-tier-"); err != nil {

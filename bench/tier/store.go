@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"syscall"
 
 	"github.com/klamm/klamm/internal/storage/objectstore"
 	"github.com/klamm/klamm/internal/storage/s3"
@@ -66,6 +67,7 @@ func (s *store) startMinIO(ctx context.Context, root string) (err error) {
 		return fmt.Errorf("install MinIO: %w: %s; -store directory needs none", err, out)
 	}
 	s.server = exec.Command(storesScript, "run", "minio", root, strconv.Itoa(*port))
+	s.server.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := s.server.Start(); err != nil {
 		return err
 	}
@@ -76,6 +78,14 @@ func (s *store) startMinIO(ctx context.Context, root string) (err error) {
 		return err
 	}
 	return nil
+}
+
+// yield gives all threads of the server the lowest priority.
+func (s *store) yield() error {
+	if s.server == nil {
+		return nil
+	}
+	return syscall.Setpriority(syscall.PRIO_PGRP, s.server.Process.Pid, lowestPriority)
 }
 
 func (s *store) stop() {
