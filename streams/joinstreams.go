@@ -58,7 +58,7 @@ type streamJoin[K, V any] struct {
 
 // joinInput is one side of a join in a task.
 type joinInput[K, V any] struct {
-	*openWindows[K, V]
+	*joinStore[K, V]
 	side     byte
 	keep     bool // records without a match have a result
 	sequence *int64
@@ -87,7 +87,7 @@ func joinStreams[K, L, R, V any](
 		outerJoin: {"-outer-this-join-store", "-outer-other-join-store", "-outer-shared-join-store"},
 	}[kind]
 	retention := before + after + grace
-	layout := windowLayout{idSize: windowIDSize, segment: expiryInterval(retention), retention: retention}
+	layout := windowLayout{idSize: windowIDSize, segment: expiryInterval(retention), retention: retention, runs: true}
 	lefts := addWindowStore(b, name+names[0], layout, left.keys, left.values)
 	rights := addWindowStore(b, name+names[1], layout, right.keys, right.values)
 	lefts.Format, rights.Format = "records of a join", "records of a join"
@@ -113,9 +113,10 @@ func joinStreams[K, L, R, V any](
 				l.expire()
 				r.expire()
 			})
-			l = joinInput[K, L]{lefts.openFor(t, out.node, j.clock), leftSide, kind.keepLeft, t.NewRegister(out.node, name+"/left")}
-			r = joinInput[K, R]{rights.openFor(t, out.node, j.clock), rightSide, kind.keepRight, t.NewRegister(out.node, name+"/right")}
-			l.hinted, r.hinted = true, true
+			leftStore := newJoinStore(lefts.openFor(t, out.node, j.clock), before+after)
+			l = joinInput[K, L]{leftStore, leftSide, kind.keepLeft, t.NewRegister(out.node, name+"/left")}
+			rightStore := newJoinStore(rights.openFor(t, out.node, j.clock), before+after)
+			r = joinInput[K, R]{rightStore, rightSide, kind.keepRight, t.NewRegister(out.node, name+"/right")}
 			if unmatched != nil {
 				keys := lefts.open(t).keys
 				j.clock.Hold = max(before, after) + grace
@@ -160,7 +161,7 @@ func joinRecords[K, A, B, V any](
 			j.closeWindows(this.side)
 		}
 		matched, last := false, max(r.time+j.reach[this.side], 0)
-		for e := range other.scan(key, r.time-j.reach[other.side], last, false) {
+		for e := range other.matches(key, r.time-j.reach[other.side], last) {
 			if matched = true; other.keep && j.unmatched != nil {
 				j.unmatched.remove(other.side, key, e.id.time, r.time)
 			}
@@ -196,7 +197,7 @@ func joinRecords[K, A, B, V any](
 			j.task.Late(j.clock, r.time)
 		}
 		match(key, r)
-		this.write(key, id, this.values.encode(r.value), r.time)
+		this.add(key, id, this.values.encode(r.value))
 	}
 }
 

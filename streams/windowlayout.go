@@ -30,6 +30,10 @@ const (
 // session, or the time of a record in a join and a sequence number.
 type windowID struct{ time, suffix int64 }
 
+func (id windowID) isAfter(other windowID) bool {
+	return id.time > other.time || id.time == other.time && id.suffix > other.suffix
+}
+
 // append writes the id in 8, 12 or 16 bytes.
 func (id windowID) append(dst []byte, size int) []byte {
 	dst = appendInt64(dst, id.time)
@@ -61,6 +65,7 @@ type windowLayout struct {
 	idSize             int
 	segment, retention int64 // in ms
 	indexed            bool
+	runs               bool // see joinStore
 }
 
 // expiryInterval returns the steps in which a store with a retention deletes its data.
@@ -68,7 +73,8 @@ func expiryInterval(retention int64) int64 { return max(retention/2, minSegment)
 
 func (l windowLayout) layout() state.Layout {
 	layout := state.Layout{
-		ID: fmt.Sprintf("windows-%d-%d-%t", l.idSize, l.segment, l.indexed),
+		ID:   fmt.Sprintf("windows-%d-%d-%t", l.idSize, l.segment, l.indexed),
+		Runs: l.runs,
 		ToLocal: func(e state.Entry) (state.Entry, bool) {
 			n := len(e.Key) - l.idSize
 			if n < 0 {

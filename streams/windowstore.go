@@ -32,9 +32,6 @@ type openWindows[K, V any] struct {
 	lastSegment int64 // the highest one with entries, or NoTime if that is not known yet
 	nextExpiry  int64
 	buf         []byte
-
-	hinted bool   // entries are only added, and scanned forward; see hintedEntries
-	hint   []byte // reused
 }
 
 // windowEntry is an entry of a key in a window store.
@@ -70,12 +67,7 @@ func (s *openWindows[K, V]) write(key []byte, id windowID, value []byte, timesta
 		}
 		return
 	}
-	if s.hinted {
-		s.addToHint(key, windowEntry{id, value, timestamp})
-		s.Append(s.localKey(key, id), value, timestamp)
-	} else {
-		s.Put(s.localKey(key, id), value, timestamp)
-	}
+	s.Put(s.localKey(key, id), value, timestamp)
 	if s.layout.indexed {
 		s.Put(s.layout.appendIndexKey(s.buf[:0], key, id), nil, timestamp)
 	}
@@ -111,6 +103,9 @@ func (s *openWindows[K, V]) expire() {
 		interval := expiryInterval(s.layout.retention)
 		s.nextExpiry = (from/interval + 1) * interval
 		s.Expire(from + s.layout.retention)
+		if s.Runs != nil {
+			s.Runs.Expire(s.nextExpiry - interval)
+		}
 	}
 }
 
@@ -139,7 +134,7 @@ func (s *openWindows[K, V]) visit(key []byte, first, last int64, backward bool, 
 	}
 
 	for segment := range segmentsBetween(s.Store, from, to) {
-		if !s.visitSegment(segment, key, first, last, yield) {
+		if !s.visitStored(s.Scan, segment, key, first, last, yield) {
 			return
 		}
 	}
@@ -152,27 +147,7 @@ func (s *openWindows[K, V]) findLastSegment() int64 {
 	return 0
 }
 
-// visitSegment visits the entries of a key in a segment in ascending order, and reports whether yield wants more.
-func (s *openWindows[K, V]) visitSegment(segment int64, key []byte, first, last int64, yield func(windowEntry) bool) bool {
-	if !s.hinted {
-		return s.visitStored(s.Scan, segment, key, first, last, yield)
-	}
-
-	s.buf = appendKeyPrefix(s.buf[:0], segment, key)
-	entries, ok := s.hintedEntries(s.buf)
-	if !ok {
-		return s.visitStored(s.Scan, segment, key, first, last, yield)
-	}
-
-	for e := (windowEntry{}); len(entries) > 0; {
-		if e, entries = s.cutHinted(entries); e.id.time >= first && e.id.time <= last && !yield(e) {
-			return false
-		}
-	}
-	return true
-}
-
-// visitStored is visitSegment without hints, in the order of a scan.
+// visitStored visits the entries of a key in a segment in the order of a scan, and reports whether yield wants more.
 func (s *openWindows[K, V]) visitStored(
 	scan func(from, to []byte) iter.Seq[state.Entry], segment int64, key []byte, first, last int64, yield func(windowEntry) bool,
 ) bool {

@@ -22,7 +22,11 @@ import (
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
-const defaultMemoryBytes = 16 << 20
+const (
+	defaultMemoryBytes = 16 << 20
+	// commitsPerCheckpoint says how often the files with a join's expired records are removed.
+	commitsPerCheckpoint = 16
+)
 
 // Options configure a Runner. The zero value is usable.
 type Options struct {
@@ -50,6 +54,7 @@ type Runner struct {
 	tasks    []*task.Task // from upstream to downstream
 	inputs   map[partition]input
 	pending  []*kgo.Record // for internal topics
+	commits  int
 }
 
 type partition struct {
@@ -206,5 +211,13 @@ func (r *Runner) drain() error {
 		return nil
 	}
 	r.env.Txn.Changes(func(*state.Store, state.Entry) {})
-	return r.env.Txn.Commit(func(*state.Store) state.Position { return state.Position{} })
+	if err := r.env.Txn.Commit(func(*state.Store) state.Position { return state.Position{} }); err != nil {
+		return err
+	}
+
+	r.commits++
+	if r.commits%commitsPerCheckpoint != 0 {
+		return nil
+	}
+	return r.env.DB.Checkpoint()
 }

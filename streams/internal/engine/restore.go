@@ -20,10 +20,10 @@ const (
 	restoreBytes = 1 << 20 // from one partition at a time
 	// restoreRecords is how many records are decoded at a time.
 	restoreRecords = 512
-	// entryBytes is about what a record takes besides its key and value while it waits to be written.
-	entryBytes = 40
-	// bulkOffsets is the backlog from which a partition is restored alone. Pebble then rewrites the data far less often.
+	// bulkOffsets is the backlog from which a partition is restored with a state.Loader.
 	bulkOffsets = 100_000
+	// maxLoaders is how many of those the active tasks have at a time. Others have as many.
+	maxLoaders = 2
 	// maxCatchingUp is how many partitions of active tasks are restored at a time, which limits the memory. Others have as many.
 	maxCatchingUp = 4
 	// tombstoneLife is how long a changelog is trusted to keep tombstones: half of the default of delete.retention.ms.
@@ -40,7 +40,7 @@ type restorer struct {
 
 func newRestorer(in *Instance, cl *kgo.Client) *restorer {
 	slots := map[Role]chan struct{}{Active: make(chan struct{}, maxCatchingUp), Standby: make(chan struct{}, maxCatchingUp)}
-	bulk := map[Role]chan struct{}{Active: make(chan struct{}, 1), Standby: make(chan struct{}, 1)}
+	bulk := map[Role]chan struct{}{Active: make(chan struct{}, maxLoaders), Standby: make(chan struct{}, maxLoaders)}
 	return &restorer{in, in.newFetcher(cl, restoreBytes, in.budget.restoring), slots, bulk}
 }
 
@@ -140,27 +140,32 @@ func (r *restorer) catchUp(ctx context.Context, c *changelog, role Role) error {
 	}
 	defer r.in.board.setRestoring(c, 0)
 	r.in.board.setRestoring(c, c.end-c.position.Offset)
-	turns, runBytes := r.slots[role], 0
+
+	turns := r.slots[role]
+	var loader *state.Loader
 	if c.end-c.position.Offset >= bulkOffsets {
-		turns, runBytes = r.bulk[role], r.in.budget.database/3
+		turns = r.bulk[role]
+		loader = r.in.db.NewLoader(&c.store.Spec, c.partition, r.in.budget.database/3/maxLoaders)
+		defer loader.Close()
 	}
+
 	select {
 	case turns <- struct{}{}:
 		defer func() { <-turns }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	return r.follow(ctx, c, c.end, runBytes)
+	return r.follow(ctx, c, c.end, loader)
 }
 
-// follow applies a changelog until an offset, which may be math.MaxInt64. It collects up to runBytes for each write.
-func (r *restorer) follow(ctx context.Context, c *changelog, until int64, runBytes int) error {
+// follow applies a changelog until an offset, which may be math.MaxInt64. Without a loader, it writes each batch at once.
+func (r *restorer) follow(ctx context.Context, c *changelog, until int64, loader *state.Loader) error {
 	ready := make(chan struct{}, 1)
 	topic := fetch.Topic{Name: c.topic, ID: c.position.TopicID, Partitions: c.size}
 	cursor := r.fetcher.Open(topic, c.partition, c.position.Offset, ready)
 	defer cursor.Close()
-	var run []state.Entry
-	for size := 0; c.position.Offset < until; {
+	var entries []state.Entry
+	for c.position.Offset < until {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -178,26 +183,40 @@ func (r *restorer) follow(ctx context.Context, c *changelog, until int64, runByt
 			}
 			continue
 		}
-		c.position.Offset, run = batch.Next, task.AppendChangelog(run, batch.Records)
-		for _, record := range batch.Records {
-			size += len(record.Key) + len(record.Value) + entryBytes
-			c.restored++
-			c.afterLast = record.Offset + 1
+
+		c.position.Offset = batch.Next
+		if n := len(batch.Records); n > 0 {
+			c.restored += n
+			c.afterLast = batch.Records[n-1].Offset + 1
 		}
-		if size < runBytes && batch.Next < until {
-			continue
-		}
-		if err := r.in.db.RestoreAt(&c.store.Spec, c.partition, run, c.position, c.clock.Load()); err != nil {
+
+		entries = task.AppendChangelog(entries[:0], batch.Records)
+		if err := r.apply(ctx, c, entries, until, loader); err != nil {
 			return fmt.Errorf("restore store %s from topic %s: %w", c.store.Name, c.topic, err)
 		}
-		r.in.metrics.restored.Add(float64(len(run)))
-		clear(run)
-		run, size = run[:0], 0
+		r.in.metrics.restored.Add(float64(len(entries)))
+		clear(entries)
+
 		if until != math.MaxInt64 {
 			r.in.board.setRestoring(c, until-c.position.Offset)
 		}
 	}
 	return nil
+}
+
+// apply writes the entries that lead up to a changelog's position. A loader may keep them back until the position has reached until.
+func (r *restorer) apply(ctx context.Context, c *changelog, entries []state.Entry, until int64, loader *state.Loader) error {
+	if loader == nil {
+		return r.in.db.RestoreAt(&c.store.Spec, c.partition, entries, c.position, c.clock.Load())
+	}
+
+	if err := loader.Add(entries, c.position.Offset); err != nil {
+		return err
+	}
+	if !loader.Full() && c.position.Offset < until {
+		return nil
+	}
+	return loader.Commit(ctx, c.position, c.clock.Load())
 }
 
 // startGlobals restores the global stores, and keeps them up to date in goroutines that start runs.
@@ -225,7 +244,7 @@ func (r *restorer) startGlobals(ctx context.Context, known *topics, start func(f
 			if err := r.catchUp(ctx, c, Active); err != nil {
 				return err
 			}
-			start(func(ctx context.Context) error { return r.follow(ctx, c, math.MaxInt64, 0) })
+			start(func(ctx context.Context) error { return r.follow(ctx, c, math.MaxInt64, nil) })
 		}
 	}
 	r.in.board.open(r.in.db)

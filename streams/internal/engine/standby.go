@@ -29,7 +29,7 @@ func (s *session) runStandby(ctx context.Context, id task.ID) error {
 			if err := r.catchUp(ctx, c, Standby); err != nil {
 				return err
 			}
-			return r.follow(ctx, c, math.MaxInt64, 0)
+			return r.follow(ctx, c, math.MaxInt64, nil)
 		})
 	}
 

@@ -42,13 +42,11 @@ func (c *cached) unlink() {
 	}
 }
 
-// add returns a new entry, which may be evicted. It is in a map unless that is nil.
+// add returns a new entry of a map, which may be evicted.
 func (t *Txn) add(owner map[string]*cached, key, stored []byte) *cached {
 	t.evict()
 	c := &cached{key: string(key), stored: stored, owner: owner}
-	if owner != nil {
-		owner[c.key] = c
-	}
+	owner[c.key] = c
 	c.moveToEnd(t.evictable)
 	t.cacheBytes += c.size()
 	return c

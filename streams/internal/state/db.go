@@ -7,8 +7,7 @@
 // For the same reason, damaged files are not repaired. The first error fails the whole database, and its owner starts
 // over with an empty one.
 //
-// A key is the store's name, a zero byte, the partition (4 bytes), and then either 'd' and the store's own key, or 'p' and the
-// changelog's partition. A value of data begins with its timestamp (8 bytes). position.go has the other kind.
+// docs/format/streams-state.md describes the keys and the files.
 package state
 
 import (
@@ -20,6 +19,7 @@ import (
 	"log/slog"
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -49,6 +49,16 @@ type DB struct {
 	pebble *pebble.DB
 	health *health
 	turn   chan struct{} // held by the writer that checks level 0, while the others wait
+
+	fs           guardedFS
+	dir          string
+	tableOptions sstable.WriterOptions // for a Loader
+	loadFiles    atomic.Int64          // counts the files of all Loaders
+
+	runFiles *runFiles
+	// garbage has the run files that the last checkpoint has found. They can be removed once checkpointed is closed.
+	garbage      []uint64
+	checkpointed <-chan struct{}
 }
 
 // Open opens or creates a database. The error wraps ErrDamaged if that is the reason.
@@ -62,6 +72,8 @@ func Open(o Options) (*DB, error) {
 func open(o Options, fs vfs.FS) (*DB, error) {
 	h := newHealth(o.Logger)
 	names, _ := fs.List(o.Dir) // Pebble reports the errors that matter
+	guarded := guardedFS{fs, h}
+	files := newRunFiles(guarded, o.Dir)
 	options := &pebble.Options{
 		DisableWAL: true,
 		// Pebble charges its memtables to the cache.
@@ -73,7 +85,7 @@ func open(o Options, fs vfs.FS) (*DB, error) {
 		FormatMajorVersion:          formatVersion,
 		// Otherwise Pebble would silently delete tables without a manifest.
 		ErrorIfNotExists: slices.ContainsFunc(names, isTable),
-		FS:               guardedFS{fs, h},
+		FS:               runSyncingFS{guarded, files},
 		EventListener:    h.listener(),
 		Logger:           h,
 	}
@@ -82,15 +94,31 @@ func open(o Options, fs vfs.FS) (*DB, error) {
 	// The first level is small and short-lived, so compressing it would gain little.
 	options.Levels[0].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
 	options.Levels[1].Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }
+	options.Experimental.DisableIngestAsFlushable = func() bool { return true } // that needs a write-ahead log
+	options.EnsureDefaults()
 
 	db, err := pebble.Open(o.Dir, options)
+	if err == nil {
+		_ = h.check(cmp.Or(files.recover(db, names), removeLoadFiles(guarded, o.Dir, names)))
+	}
 	if h.check(err) != nil {
 		if err == nil {
 			_ = db.Close()
 		}
 		return nil, fmt.Errorf("open the state in %s: %w", o.Dir, h.failure.Err)
 	}
-	return &DB{pebble: db, health: h, turn: make(chan struct{}, 1)}, nil
+
+	// These are not the options of the lowest level, whose tables hide their deletions.
+	tableOptions := options.MakeWriterOptions(1, db.TableFormat())
+	return &DB{
+		pebble:       db,
+		health:       h,
+		turn:         make(chan struct{}, 1),
+		fs:           guarded,
+		dir:          o.Dir,
+		tableOptions: tableOptions,
+		runFiles:     files,
+	}, nil
 }
 
 // Failed returns a channel that is closed when the database fails, in a call or in the background.
@@ -100,15 +128,31 @@ func (db *DB) Failed() <-chan struct{} { return db.health.failed }
 // refused, and nothing that was read may be relied on.
 func (db *DB) Err() error { return db.health.check(nil) }
 
-// Checkpoint starts writing all commits to disk, which shortens the restoration after a crash.
-func (db *DB) Checkpoint() error {
-	_, err := db.pebble.AsyncFlush()
+// Checkpoint starts writing all commits to disk, which shortens the restoration after a crash. It also removes the run files that
+// were no longer needed at the last checkpoint. Only one goroutine may call it.
+func (db *DB) Checkpoint() (err error) {
+	select {
+	case <-db.checkpointed:
+		if err := db.runFiles.remove(db.garbage); err != nil {
+			return db.health.check(err)
+		}
+	default:
+	}
+
+	if db.garbage, err = db.runFiles.garbage(db.pebble); err == nil {
+		db.checkpointed, err = db.pebble.AsyncFlush()
+	}
 	return db.health.check(err)
 }
 
 // Close writes all commits to disk unless the database has failed, and closes it. It returns the first failure.
 func (db *DB) Close() error {
 	db.health.unlessFailed(db.pebble.Flush)
+	db.health.unlessFailed(func() error {
+		garbage, err := db.runFiles.garbage(db.pebble)
+		return cmp.Or(err, db.runFiles.remove(garbage))
+	})
+
 	err := db.pebble.Close()
 	return cmp.Or(db.Err(), err)
 }

@@ -73,6 +73,7 @@ func (h *health) listener() *pebble.EventListener {
 			}
 		},
 		FlushEnd:      func(pebble.FlushInfo) { cadence.Wake(h.flushed) },
+		TableIngested: func(pebble.TableIngestInfo) { cadence.Wake(h.flushed) },
 		CompactionEnd: func(pebble.CompactionInfo) { cadence.Wake(h.compacted) },
 	}
 }

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -12,9 +11,12 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// positionFormat is the first byte of a stored position. The topic id (16 bytes), the offset (8), the time in ms (8) and the
-// layout's ID follow.
-const positionFormat = 1
+// The first byte of a stored position. The topic id (16 bytes), the offset (8), the time in ms (8) and the layout's ID follow.
+const (
+	positionOfEntries = 1
+	// positionWithRuns makes a release that knows no runs restore the store from the start, rather than miss their records.
+	positionWithRuns = 2
+)
 
 // restoreSlack is how much longer than their retention restored entries are kept. A timestamp in the changelog may be ahead
 // of the operator's clock.
@@ -44,9 +46,13 @@ func (db *DB) Position(spec *Spec, partition int32) (p Position, ok bool, err er
 		return p, false, db.health.check(err)
 	}
 	defer closer.Close()
-	if len(stored) < 33 || stored[0] != positionFormat || string(stored[33:]) != spec.Layout.ID {
+	if len(stored) < 33 || string(stored[33:]) != spec.Layout.ID {
 		return p, false, nil
 	}
+	if stored[0] != positionOfEntries && stored[0] != positionFormat(spec) {
+		return p, false, nil
+	}
+
 	offset, at := binary.BigEndian.Uint64(stored[17:]), binary.BigEndian.Uint64(stored[25:])
 	return Position{[16]byte(stored[1:]), int64(offset), time.UnixMilli(int64(at))}, true, nil
 }
@@ -66,8 +72,8 @@ func (db *DB) Clear(spec *Spec, partition int32) error {
 	return db.health.check(db.pebble.DeleteRange(prefix, end, pebble.NoSync))
 }
 
-// Restore applies records of a changelog, and stores the position after them. It overwrites records. If they take a
-// sixth of Options.MemoryBytes or more, Pebble writes them straight to a table, which is much faster.
+// Restore applies records of a changelog, and stores the position after them. It overwrites records. A [Loader] is
+// faster for many.
 func (db *DB) Restore(spec *Spec, partition int32, records []Entry, after Position) error {
 	return db.RestoreAt(spec, partition, records, after, math.MaxInt64)
 }
@@ -75,28 +81,46 @@ func (db *DB) Restore(spec *Spec, partition int32, records []Entry, after Positi
 // RestoreAt is Restore for a store whose operator's clock may be far behind the records. It keeps what has not expired by
 // that clock.
 func (db *DB) RestoreAt(spec *Spec, partition int32, records []Entry, after Position, clock int64) error {
-	v := view{prefix: spec.dataPrefix(partition)}
-	var newest int64
-	size := 1 << 10 // for the position
+	newest, err := toLocal(spec, records, after.Offset)
+	if err != nil {
+		return err
+	}
+
+	batch := db.newSortedBatch(spec, partition, records)
+	defer batch.Close()
+	db.expireRestored(batch, spec, partition, min(newest, clock))
+	_ = batch.Set(spec.positionKey(partition), encodePosition(spec, after), nil)
+	return db.write(batch)
+}
+
+// toLocal replaces records from before an offset with their entries, and returns the highest timestamp.
+func toLocal(spec *Spec, records []Entry, before int64) (newest int64, err error) {
 	for i, e := range records {
 		newest = max(newest, e.Timestamp)
-		if toLocal := spec.Layout.ToLocal; toLocal != nil {
-			var ok bool
-			if records[i], ok = toLocal(e); !ok {
-				return fmt.Errorf("a record before offset %d does not have the format of this kind of store", after.Offset)
-			}
-		}
-		size += len(v.prefix) + len(records[i].Key) + len(e.Value) + batchEntryOverhead
-	}
-	batch := db.pebble.NewBatchWithSize(size)
-	defer batch.Close()
-	// Pebble inserts sorted keys much faster, and only the last record of a key counts.
-	order := sortByKey(records)
-	for i, at := range order {
-		e := records[at.index]
-		if i+1 < len(order) && at.head == order[i+1].head && bytes.Equal(e.Key, records[order[i+1].index].Key) {
+		if spec.Layout.ToLocal == nil {
 			continue
 		}
+
+		var ok bool
+		if records[i], ok = spec.Layout.ToLocal(e); !ok {
+			return 0, fmt.Errorf("a record before offset %d does not have the format of this kind of store", before)
+		}
+	}
+	return newest, nil
+}
+
+// newSortedBatch returns a batch that sets or deletes local entries.
+func (db *DB) newSortedBatch(spec *Spec, partition int32, records []Entry) *pebble.Batch {
+	v := view{prefix: spec.dataPrefix(partition)}
+	size := 1 << 10 // for what the caller adds
+	for _, e := range records {
+		size += len(v.prefix) + len(e.Key) + len(e.Value) + batchEntryOverhead
+	}
+	batch := db.pebble.NewBatchWithSize(size)
+
+	// Pebble inserts sorted keys much faster, and only the last record of a key counts.
+	for _, at := range new(sorter).sort(len(records), func(i int) []byte { return records[i].Key }) {
+		e := records[at.index]
 		// A batch without an index cannot fail.
 		if indexKey := spec.Layout.IndexKey; indexKey != nil && e.Value == nil {
 			_ = batch.Delete(v.fullKey(indexKey(e.Key)), nil)
@@ -110,18 +134,30 @@ func (db *DB) RestoreAt(spec *Spec, partition int32, records []Entry, after Posi
 		v.value = appendStored(v.value[:0], e.Value, e.Timestamp)
 		_ = batch.Set(v.fullKey(e.Key), v.value, nil)
 	}
-	if expiredBefore := spec.Layout.ExpiredBefore; expiredBefore != nil {
-		now := min(newest, clock) - restoreSlack.Milliseconds()
-		if bound := expiredBefore(now); bound != nil && db.hasBefore(spec, partition, bound) {
-			_ = batch.DeleteRange(v.prefix, upperBound(v.prefix, bound), nil)
-		}
-	}
-	_ = batch.Set(spec.positionKey(partition), encodePosition(spec, after), nil)
-	return db.write(batch)
+	return batch
 }
 
-// IsEmpty reports whether a partition of a store has no entries.
-func (db *DB) IsEmpty(spec *Spec, partition int32) bool { return !db.hasBefore(spec, partition, nil) }
+// expireRestored makes a batch delete the entries that have long expired at a time.
+func (db *DB) expireRestored(batch *pebble.Batch, spec *Spec, partition int32, now int64) {
+	if spec.Layout.ExpiredBefore == nil {
+		return
+	}
+
+	bound := spec.Layout.ExpiredBefore(now - restoreSlack.Milliseconds())
+	if bound != nil && db.hasBefore(spec, partition, bound) {
+		prefix := spec.dataPrefix(partition)
+		_ = batch.DeleteRange(prefix, upperBound(prefix, bound), nil)
+	}
+}
+
+// IsEmpty reports whether a partition of a store has neither entries nor runs.
+func (db *DB) IsEmpty(spec *Spec, partition int32) bool {
+	runs := view{source: db.pebble, health: db.health, prefix: spec.runPrefix(partition)}
+	for range runs.Scan(nil, nil) {
+		return false
+	}
+	return !db.hasBefore(spec, partition, nil)
+}
 
 // hasBefore reports whether a store has a key before bound. Range deletions slow down reads, so none is written in vain.
 func (db *DB) hasBefore(spec *Spec, partition int32, bound []byte) bool {
@@ -131,7 +167,14 @@ func (db *DB) hasBefore(spec *Spec, partition int32, bound []byte) bool {
 	return false
 }
 
+func positionFormat(spec *Spec) byte {
+	if spec.Layout.Runs {
+		return positionWithRuns
+	}
+	return positionOfEntries
+}
+
 func encodePosition(spec *Spec, p Position) []byte {
-	stored := binary.BigEndian.AppendUint64(append([]byte{positionFormat}, p.TopicID[:]...), uint64(p.Offset))
+	stored := binary.BigEndian.AppendUint64(append([]byte{positionFormat(spec)}, p.TopicID[:]...), uint64(p.Offset))
 	return append(binary.BigEndian.AppendUint64(stored, uint64(time.Now().UnixMilli())), spec.Layout.ID...)
 }

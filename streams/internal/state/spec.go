@@ -30,7 +30,12 @@ type Layout struct {
 	// ExpiredBefore returns a local key. All entries before it have expired at a time, in ms since 1970. If the function or its
 	// result is nil, nothing has expired.
 	ExpiredBefore func(now int64) []byte
+	// Runs says that the store belongs to a join, and has [Runs] besides its entries. It needs ToLocal.
+	Runs bool
 }
+
+// runKind follows the prefix in the keys of the descriptions of runs.
+const runKind = 'r'
 
 func (s *Spec) prefix(partition int32) []byte {
 	if s.Global {
@@ -40,6 +45,8 @@ func (s *Spec) prefix(partition int32) []byte {
 }
 
 func (s *Spec) dataPrefix(partition int32) []byte { return append(s.prefix(partition), 'd') }
+
+func (s *Spec) runPrefix(partition int32) []byte { return append(s.prefix(partition), runKind) }
 
 func (s *Spec) positionKey(partition int32) []byte {
 	return binary.BigEndian.AppendUint32(append(s.prefix(partition), 'p'), uint32(partition))

@@ -15,6 +15,7 @@ const maxHeldBack = 512
 type Store struct {
 	Spec      *Spec
 	Partition int32
+	Runs      *Runs // nil unless the layout has them
 
 	txn       *Txn
 	committed view // enough for single keys, because the cache has all changes
@@ -66,12 +67,6 @@ func (s *Store) put(key, value []byte, timestamp int64) *cached {
 	c.stored = appendStored(c.stored[:0], value, timestamp)
 	s.account(cap(c.stored) - before)
 	return c
-}
-
-// Append is a cheaper Put for a new key that is only read by scans, and never changed or deleted.
-func (s *Store) Append(key, value []byte, timestamp int64) {
-	stored := appendStored(make([]byte, 0, 8+len(value)), value, timestamp)
-	s.change(s.txn.add(nil, key, stored), timestamp)
 }
 
 // Delete deletes a key. The timestamp is for the tombstone in the changelog. A key that was created since the last commit may

@@ -17,9 +17,11 @@ type Txn struct {
 	stores     []*Store
 	evictable  *cached // the list of clean entries, from the oldest on
 	sorted     []*cached
+	indexes    indexCache
+	pages      []page
 	cacheLimit int
 	cacheBytes int
-	dirtyBytes int // the part of cacheBytes that cannot be evicted
+	dirtyBytes int // the part of cacheBytes that cannot be evicted, and the uncommitted records of runs
 }
 
 // Begin returns a transaction. It limits its caches and its changes to about memoryBytes, provided that it is committed when Full.
@@ -43,6 +45,9 @@ func (t *Txn) Open(spec *Spec, partition int32) *Store {
 		s.highestCommitted, s.highest = string(e.Key), string(e.Key)
 		break
 	}
+	if spec.Layout.Runs {
+		s.Runs = openRuns(s)
+	}
 	t.stores = append(t.stores, s)
 	return s
 }
@@ -50,6 +55,9 @@ func (t *Txn) Open(spec *Spec, partition int32) *Store {
 // Release removes a store that has no uncommitted changes.
 func (t *Txn) Release(s *Store) {
 	s.staged.closeIdle()
+	if s.Runs != nil {
+		s.Runs.close()
+	}
 	for _, entries := range []map[string]*cached{s.cache, s.hints} {
 		for _, c := range entries {
 			t.drop(c)
@@ -72,6 +80,9 @@ func (t *Txn) EndScans() {
 // during the call.
 func (t *Txn) Changes(log func(s *Store, record Entry)) {
 	for _, s := range t.stores {
+		if s.Runs != nil {
+			s.Runs.log.uncommitted(func(r encodedRecord) { log(s, r.changelogEntry()) })
+		}
 		for c := s.changes.next; c != s.changes; c = c.next {
 			e := Entry{Key: []byte(c.key), Timestamp: c.timestamp}
 			if c.stored != nil {
@@ -92,13 +103,16 @@ func (t *Txn) Changes(log func(s *Store, record Entry)) {
 func (t *Txn) Commit(position func(*Store) Position) error {
 	t.EndScans()
 	for _, s := range t.stores {
-		if s.changes.next != s.changes {
+		if s.changes.next != s.changes || s.Runs != nil && len(s.Runs.changed) > 0 {
 			t.writeChanges(s)
 			_ = t.commit.Set(s.Spec.positionKey(s.Partition), encodePosition(s.Spec, position(s)), nil) // only a corrupt batch fails
 		}
 		if bytes.Compare(s.expiredBefore, s.deletedBefore) > 0 {
 			_ = t.commit.DeleteRange(s.staged.prefix, upperBound(s.staged.prefix, s.expiredBefore), nil)
 			s.deletedBefore = s.expiredBefore
+		}
+		if s.Runs != nil {
+			s.Runs.prepareCommit(t.commit)
 		}
 	}
 	t.dirtyBytes = 0
@@ -107,8 +121,14 @@ func (t *Txn) Commit(position func(*Store) Position) error {
 	}
 	t.commit.Reset()
 	t.staged.Reset()
+
+	for _, s := range t.stores {
+		if s.Runs != nil {
+			t.db.health.unlessFailed(s.Runs.finishCommit)
+		}
+	}
 	t.evict()
-	return nil
+	return t.db.Err()
 }
 
 // writeChanges adds a store's changes to the commit, and marks them as clean. It sorts them, because Pebble inserts sorted keys
@@ -137,6 +157,12 @@ func (t *Txn) writeChanges(s *Store) {
 // Close drops the uncommitted changes. The stores cannot be used afterwards.
 func (t *Txn) Close() {
 	t.EndScans()
+	for _, s := range t.stores {
+		if s.Runs != nil {
+			s.Runs.close()
+		}
+	}
+
 	_ = t.staged.Close()
 	_ = t.commit.Close()
 }
