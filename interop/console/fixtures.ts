@@ -12,8 +12,9 @@ export { expect };
 export const markup = `<img src=x onerror="alert(1)"><b id='injected'>&amp;</b>`;
 
 /**
- * The test function. klamm is a fresh klamm dev, or a console for KAFKA_BROKERS, whose tests must have names of their own. idle runs
- * nothing yet. Every page fails its test if a script throws, opens an alert, breaks the content policy, or turns markup into elements.
+ * The test function. klamm is a fresh klamm dev, or a console for KAFKA_BROKERS, whose tests must have names of their own.
+ * idle runs nothing yet. Every page fails its test if a script throws, opens an alert, breaks the content policy, or turns
+ * markup into elements.
  */
 export const test = base.extend<{ idle: Klamm; klamm: Klamm }>({
   // oxlint-disable-next-line no-empty-pattern -- Playwright reads the pattern
@@ -88,7 +89,8 @@ function transactionalProducer(klamm: Klamm, topic: string, id: string, value: s
   writeFileSync(join(klamm.dir, id), value);
   return [
     'kafka-producer-perf-test', '--topic', topic, '--payload-file', id, '--transactional-id', id,
-    '--transaction-duration-ms', '600000', '--producer-props', `bootstrap.servers=${klamm.brokers}`, 'transaction.timeout.ms=600000',
+    '--transaction-duration-ms', '600000',
+    '--producer-props', `bootstrap.servers=${klamm.brokers}`, 'transaction.timeout.ms=600000',
   ];
 }
 
@@ -99,7 +101,8 @@ export function writeInTransaction(klamm: Klamm, topic: string, id: string, valu
 
 /** Writes some equal records in a transaction, and kills its producer. */
 export async function openTransaction(klamm: Klamm, topic: string, id: string, value: string): Promise<void> {
-  const producer = klamm.background([...transactionalProducer(klamm, topic, id, value), '--num-records', '9999', '--throughput', '5']);
+  const slowly = ['--num-records', '9999', '--throughput', '5'];
+  const producer = klamm.background([...transactionalProducer(klamm, topic, id, value), ...slowly]);
   await expect.poll(() => klamm.run(['consume', topic, '-o', 'start:end', '--isolation', 'read_uncommitted'])).toContain(value);
   producer.kill('SIGKILL');
 }
@@ -111,7 +114,10 @@ export async function logIn(page: Page, user: string, password: string): Promise
   await page.getByRole('button', { name: 'Log in' }).click();
 }
 
-/** Returns the first of some free ports in a row. They are below those that the system hands out, so they stay free while a server restarts. */
+/**
+ * Returns the first of some free ports in a row. They are below those that the system hands out, so they stay free while a
+ * server restarts.
+ */
 export async function freePort(count = 1): Promise<number> {
   const isFree = async (port: number): Promise<boolean> => {
     const server = createServer().listen(port, 'localhost');

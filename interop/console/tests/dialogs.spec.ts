@@ -197,7 +197,10 @@ const ofSecurity: Use[] = [
     source: 'security/Users', path: '/security', button: 'Change password of bob', answer: "--password 'cmd:echo second'",
     fill: { Password: 'second', 'Repeat it': 'second' }, state: passwords('bob'),
   },
-  { source: 'security/Users', path: '/security', button: 'Delete bob', fill: { 'Type bob to confirm': 'bob' }, state: passwords('bob') },
+  {
+    source: 'security/Users', path: '/security', button: 'Delete bob', fill: { 'Type bob to confirm': 'bob' },
+    state: passwords('bob'),
+  },
   {
     source: 'security/Grant', path: '/security/acls', button: 'Add ACL', state: acls,
     fill: { Principal: 'bob', Name: 'shop*', From: '10.1.2.3', write: true },
@@ -220,7 +223,8 @@ const ofNodes: Use[] = [
     button: 'Change replicas', fill: { 'Replicas of each partition': '3' }, state: fields('topic list', 'name', 'replicas'),
   },
   {
-    source: 'nodes/Drain', path: '/nodes/3', button: 'Drain node 3', fill: { 'Drop replicas that have no other node to go to': true },
+    source: 'nodes/Drain', path: '/nodes/3', button: 'Drain node 3',
+    fill: { 'Drop replicas that have no other node to go to': true },
     state: output('klamm partition list --on 3 -o name | grep -v ^_ || true'),
   },
   { source: 'nodes/Drain', path: '/nodes/3', button: 'Undrain node 3', state: isDrained },

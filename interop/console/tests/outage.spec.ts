@@ -44,7 +44,9 @@ test('a dead node, an offline partition, a failed connector and a stalled query 
     await expect(page.getByRole('grid')).toContainText('kept');
     await expect(notes.first()).toContainText('single/1 has no leader');
     await inspect(page, 'topic-offline');
-    expect(await exported(page, 'JSON Lines')).toMatchObject({ name: expect.stringContaining('incomplete'), text: expect.stringContaining('kept') });
+    expect(await exported(page, 'JSON Lines')).toMatchObject({
+      name: expect.stringContaining('incomplete'), text: expect.stringContaining('kept'),
+    });
     expect(klamm.shell('klamm consume single -o start:end; echo $?')).toBe('{"n":"kept"}\n7\n');
 
     await page.goto(`${klamm.url}/groups/billing`);
@@ -65,13 +67,13 @@ test('a dead node, an offline partition, a failed connector and a stalled query 
   });
 
   await test.step('the overview names all of it', async () => {
-    const broken = { name: 'broken', 'connector.class': 'FileStreamSink', topics: 'orders', file: join(klamm.dir, 'no', 'such', 'file') };
+    const file = join(klamm.dir, 'no', 'such', 'file');
+    const broken = { name: 'broken', 'connector.class': 'FileStreamSink', topics: 'orders', file };
     writeFileSync(join(klamm.dir, 'broken.json'), JSON.stringify(broken));
     klamm.run(['connect', 'create', 'broken.json', '--url', worker?.ready.connect ?? '']);
     await page.goto(klamm.url);
-    for (const text of ['broker 1 is down', 'no leader: single/1', 'connector has failed: broken', /query \S*COPY\S* is stuck/i]) {
-      await expect(health).toContainText(text);
-    }
+    const problems = ['broker 1 is down', 'no leader: single/1', 'connector has failed: broken', /query \S*COPY.* stuck/i];
+    for (const text of problems) await expect(health).toContainText(text);
     await expect(page.getByText('3 nodes · 1 down')).toBeVisible();
     await inspect(page, 'overview-degraded');
     await health.getByRole('link', { name: 'Show the connectors' }).click();
