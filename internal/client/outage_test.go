@@ -15,6 +15,7 @@ import (
 	"github.com/klamm/klamm/internal/client/explain"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
+	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/testing/testcluster"
@@ -139,5 +140,38 @@ func TestAGroupIsStuckOnlyOnceItsNextCommitIsOverdue(t *testing.T) {
 			}
 			time.Sleep(2*step + time.Second)
 		}
+	})
+}
+
+func TestAWatchAnswersAtOnceAndDecidesByItsNextCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := testcluster.Start(t, 1, "offsets.topic.num.partitions=1")
+		c.CreateTopic(t, "t", 1, 1)
+		cl, ctx := connectTo(t, c), t.Context()
+		fill(t, cl, 1, 10)
+
+		member := c.Client(t, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+		advance := func() {
+			if err := member.CommitRecords(ctx, member.PollRecords(ctx, 1).Records()...); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		var watch explain.Watch
+		check := func(want ...string) {
+			t.Helper()
+			began := time.Now()
+			got := client.Map(watch.CheckGroups(ctx, cl), func(r health.Result) string { return r.Detail })
+			if took := time.Since(began); !slices.Equal(got, want) || took > time.Second {
+				t.Errorf("after %s, the check says %q, not %q", took, got, want)
+			}
+			time.Sleep(10 * time.Second)
+		}
+
+		advance()
+		check("group g may be stuck")
+		check("group g is stuck")
+		advance()
+		check()
 	})
 }

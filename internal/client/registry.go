@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -92,4 +93,22 @@ func (t noRedirectLogin) RoundTrip(r *http.Request) (*http.Response, error) {
 		return t.plain.RoundTrip(r)
 	}
 	return t.web.RoundTrip(r)
+}
+
+// WithoutPasswords returns a list of URLs without the logins in them.
+func WithoutPasswords(urls string) string {
+	if !strings.Contains(urls, "@") {
+		return urls
+	}
+	var clean []string
+	for text := range strings.SplitSeq(urls, ",") {
+		if u, err := url.Parse(strings.TrimSpace(text)); err == nil && u.Host != "" &&
+			!strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
+			u.User = nil
+			clean = append(clean, u.String())
+		} else {
+			return "(hidden)"
+		}
+	}
+	return strings.Join(clean, ",")
 }

@@ -3,8 +3,10 @@
 package app
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"strings"
 	"time"
@@ -46,6 +48,8 @@ type App struct {
 	Terminal func() bool
 	// Listens reports whether something accepts connections at an address. Tests set it; nil means that App connects.
 	Listens func(addr string) bool
+	// Dial replaces the network for connections to brokers. Tests set it.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Connectors are the connectors that a custom binary adds to the built-in ones.
 	Connectors []connect.Connector
 

@@ -214,6 +214,9 @@ func (a *App) Client(ctx context.Context, c *cobra.Command, opts ...kgo.Opt) (*c
 	}
 	conn := *t.conn
 	conn.Timeout = a.Timeout()
+	if a.Dial != nil {
+		conn.UseDialer(a.Dial)
+	}
 	cl, err := conn.Connect(ctx, opts...)
 	if err != nil {
 		f := failure.Wrap(err, "no broker answers at %s", t)

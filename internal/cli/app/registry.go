@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -51,7 +50,7 @@ func (a *App) Registry(c *cobra.Command) (*subjects.Registry, error) {
 	if err != nil {
 		return nil, &failure.Error{Code: failure.CodeUsage, What: "invalid property of the schema registry", Why: err.Error()}
 	}
-	name := fmt.Sprintf("%s (%s)", WithoutPasswords(choice.properties[registryclient.KeyURL]), choice.from)
+	name := fmt.Sprintf("%s (%s)", client.WithoutPasswords(choice.properties[registryclient.KeyURL]), choice.from)
 	if t.protect && Destroys(c) {
 		a.Say("%s", a.Paint(a.Err, cmp.Or(t.colour, "red"), "profile "+t.profile+" (protected)"))
 	}
@@ -161,23 +160,6 @@ func (a *App) checkRegistryArguments() error {
 		}
 	}
 	return nil
-}
-
-// WithoutPasswords returns a list of URLs without the logins in them.
-func WithoutPasswords(urls string) string {
-	if !strings.Contains(urls, "@") {
-		return urls
-	}
-	var clean []string
-	for text := range strings.SplitSeq(urls, ",") {
-		if u, err := url.Parse(strings.TrimSpace(text)); err == nil && u.Host != "" && !strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
-			u.User = nil
-			clean = append(clean, u.String())
-		} else {
-			return "(hidden)"
-		}
-	}
-	return strings.Join(clean, ",")
 }
 
 // CompleteSubjects completes the subjects of the schema registry. Errors give no words.

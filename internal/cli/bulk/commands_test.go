@@ -466,3 +466,18 @@ func TestAPipeIsImportedAndAnInterruptionEndsIt(t *testing.T) {
 		t.Errorf("%d bytes, %v", n, err)
 	}
 }
+
+func TestGrepNamesRecordsWithASchemaThatItSearchesAsBytes(t *testing.T) {
+	b := newBroker(t)
+	b.topic(t, "t", 1, 1)
+	if err := b.cl.ProduceSync(t.Context(),
+		&kgo.Record{Topic: "t", Value: []byte("\x00\x00\x00\x00\x07a")}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+
+	r := apptest.Run(t, build, b.addr, "", "topic", "grep", "t", "needle")
+	if !strings.Contains(r.Err, "1 record was searched as bytes, without decoding (0@1)") ||
+		!strings.Contains(r.Err, "--decode") {
+		t.Errorf("got %+v", r)
+	}
+}

@@ -31,10 +31,13 @@ func export(a *app.App) *cobra.Command {
   klamm topic export orders --file orders.klamm --binary --resume    # continue an interrupted export
   klamm topic export orders -o @-1d:now | gzip > yesterday.jsonl.gz`,
 		Long: "Export the records of a topic for klamm topic import: as JSON lines, or with --binary in\ncompressed blocks with checksums. Both formats keep partition, offset, timestamp, key, value and\nheaders.\n\n" +
-			"With --file, the export is named FILE.part until it is complete. --resume continues such a file,\nor adds new records to a complete one.\n\n" + recordcmd.RangeHelp,
+			"With --file, the export is named FILE.part until it is complete. " +
+			"--resume continues such a file,\nor adds new records to a complete one.\n\n" +
+			"If a partition has no leader, the others are exported, and the exit code is 7.\n\n" + recordcmd.RangeHelp,
 	}
 	f := c.Flags()
 	e := exporting{scan: newScan(a, c, "exported", "offset", "range to export", "read_committed")}
+	e.partial = true
 	f.BoolVar(&e.binary, "binary", false, "use the binary format")
 	f.StringVar(&e.file, "file", "", "output file (default: standard output)")
 	f.BoolVar(&e.resume, "resume", false, "continue the export in --file")
@@ -101,7 +104,7 @@ func (e *exporting) run(c *cobra.Command, topic string) error {
 	if err == nil {
 		err = e.scan.run(ctx, e.record)
 	}
-	whole := err == nil
+	whole := err == nil && len(e.offline) == 0
 	if e.blocks != nil && whole {
 		err = e.blocks.end()
 	} else if e.blocks != nil {
@@ -117,24 +120,36 @@ func (e *exporting) run(c *cobra.Command, topic string) error {
 		err = e.close(out.(*os.File), path, whole && err == nil, err)
 	}
 	if err != nil {
-		failure := failure.Wrap(err, "the export of topic %s is incomplete", topic)
-		if path != "" {
-			failure.Try = c.CommandPath() + " " + topic + " --file " + e.file + " --resume"
-			if e.Skips.Needed() {
-				failure.Try += " --skip-unreadable"
-			}
-			if e.binary {
-				failure.Try += " --binary"
-			}
-		}
-		return failure
+		return e.resumable(c, failure.Wrap(err, "the export of topic %s is incomplete", topic))
 	}
+
 	to := ""
-	if e.file != "" {
+	if whole && e.file != "" {
 		to = " to " + e.file
+	} else if path != "" {
+		to = " to " + path
 	}
 	e.Say("exported %s%s: %s", topic, to, app.Summary(e.n, e.bytes, "", time.Since(began)))
+	if lacking := e.offline.Failure(); lacking != nil {
+		return e.resumable(c, failure.Wrap(lacking, "the export of topic %s is incomplete", topic))
+	}
 	return e.Skips.Failure()
+}
+
+// resumable gives a failure the command that continues the file, if there is one.
+func (e *exporting) resumable(c *cobra.Command, f *failure.Error) error {
+	if e.file == "" {
+		return f
+	}
+
+	f.Try = c.CommandPath() + " " + e.of.topic + " --file " + e.file + " --resume"
+	if e.Skips.Needed() {
+		f.Try += " --skip-unreadable"
+	}
+	if e.binary {
+		f.Try += " --binary"
+	}
+	return f
 }
 
 // look looks up the topic.

@@ -95,6 +95,7 @@ func grep(a *app.App) *cobra.Command {
 			fmt.Fprintln(a.Out, sink.Records)
 		}
 		sayFailures(a, w)
+		decoding.SayEncoded()
 		if *limit > 0 && sink.Records >= *limit {
 			a.Say("found %d, and stopped there", sink.Records) // records that were fetched but not searched do not count
 		} else {

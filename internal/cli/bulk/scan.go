@@ -21,7 +21,8 @@ type scan struct {
 	*app.App
 	label  string
 	prints bool // prints records while it reads
-	// partial leaves out partitions without a leader, and names them in offline. A copy must not do that.
+	// partial leaves out partitions without a leader, and names them in offline. A replay must not do that, because it
+	// cannot be resumed.
 	partial bool
 	offline records.Offline
 

@@ -21,14 +21,24 @@ import (
 func bytesOrDash(n *int64) string { return humanize.Or(n, "-", humanize.Bytes) }
 
 // nodeColumns returns the columns for a list of brokers.
-func nodeColumns() []app.Column[health.Node] {
-	return []app.Column[health.Node]{
+func nodeColumns(rows []health.Node) []app.Column[health.Node] {
+	columns := []app.Column[health.Node]{
 		{Name: "node_id"}, {Name: "host"}, {Name: "port"}, {Name: "rack"},
 		{Name: "controller", Text: func(r health.Node) string { return humanize.Yes(r.Controller) }},
 		{Name: "fenced", Text: func(r health.Node) string { return humanize.Yes(r.Fenced) }},
 		{Name: "partitions_led"}, {Name: "replicas", Wide: true}, {Name: "replicas_out_of_sync", Wide: true},
 		{Name: "bytes", Text: func(r health.Node) string { return bytesOrDash(r.Bytes) }},
 	}
+	if !slices.ContainsFunc(rows, func(r health.Node) bool { return r.Silent }) {
+		return columns
+	}
+
+	return append(columns, app.Column[health.Node]{Name: "note", Text: func(r health.Node) string {
+		if r.Silent {
+			return "does not answer"
+		}
+		return "-"
+	}})
 }
 
 // nodeList returns klamm node list.
@@ -40,8 +50,13 @@ func nodeList(a *app.App) *cobra.Command {
 	form := app.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return app.RunWith(a, c, health.Describe, true, func(ctx context.Context, cl *client.Client, s *health.Cluster) error {
+			if s.Controller < 0 {
+				a.Say("there is no active controller, so no node can be fenced or elected; see klamm cluster health")
+			}
+
+			rows := s.Nodes(health.LogDirs(ctx, cl))
 			return app.PrintList(a, form, app.List[health.Node]{
-				Items: s.Nodes(health.LogDirs(ctx, cl)), Columns: nodeColumns(), ID: func(r health.Node) string { return fmt.Sprint(r.ID) },
+				Items: rows, Columns: nodeColumns(rows), ID: func(r health.Node) string { return fmt.Sprint(r.ID) },
 			})
 		})
 	}

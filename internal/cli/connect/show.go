@@ -26,6 +26,8 @@ func list(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "list", Short: "List the connectors and their states", Args: app.Exactly(),
 		Example: "  klamm connect list\n  klamm connect list --url http://connect:8083 -o json",
+		Long: "List the connectors and their states. The table shows a connector as FAILED if all of its tasks have\n" +
+			"failed, and as DEGRADED if some have. JSON has that in overall_state, and the connector's own state\nin state.",
 	}
 	form := app.OutputFlag(c)
 	withWorker(a, c, func(ctx context.Context, w *connectclient.Client, _ []string) error {
@@ -34,8 +36,9 @@ func list(a *app.App) *cobra.Command {
 			return err
 		}
 		l := app.List[connectclient.Summary]{Columns: []app.Column[connectclient.Summary]{
-			{Name: "name"}, {Name: "type"}, {Name: "state"}, {Name: "tasks"}, {Name: "running"}, {Name: "failed"},
-			{Name: "retrying"}, {Name: "class", Wide: true},
+			{Name: "name"}, {Name: "type"},
+			{Name: "state", Text: func(r connectclient.Summary) string { return humanize.OrDash(r.Overall) }},
+			{Name: "tasks"}, {Name: "running"}, {Name: "failed"}, {Name: "retrying"}, {Name: "class", Wide: true},
 			{Name: "warnings", Sparse: true, Text: describeWarnings},
 			{Name: "error", Sparse: true, Text: func(r connectclient.Summary) string { return firstLine(r.Error) }},
 		}}

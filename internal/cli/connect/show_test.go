@@ -47,3 +47,26 @@ func TestListAndStatusShowWarnings(t *testing.T) {
 		t.Errorf("status: got %+v", result)
 	}
 }
+
+func TestListDoesNotCallAConnectorWithFailedTasksRunning(t *testing.T) {
+	worker := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{
+			"all":{"status":{"type":"sink","connector":{"state":"RUNNING"},"tasks":[{"state":"FAILED"}]}},
+			"some":{"status":{"type":"sink","connector":{"state":"RUNNING"},"tasks":[{"state":"FAILED"},{"state":"RUNNING"}]}}}`)
+	}))
+	defer worker.Close()
+	build := func(a *app.App) []*cobra.Command { return []*cobra.Command{list(a)} }
+
+	for form, parts := range map[string][]string{
+		"table": {"all sink FAILED", "some sink DEGRADED"},
+		"jsonl": {`"state":"RUNNING"`, `"overall_state":"FAILED"`},
+		"csv":   {"all,sink,RUNNING"},
+	} {
+		result := apptest.Run(t, build, "", "", "list", "--url", worker.URL, "-o", form)
+		for _, part := range parts {
+			if !strings.Contains(strings.Join(strings.Fields(result.Out), " "), part) {
+				t.Errorf("-o %s lacks %s: %+v", form, part, result)
+			}
+		}
+	}
+}

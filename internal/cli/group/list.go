@@ -53,6 +53,8 @@ func list(a *app.App) *cobra.Command {
 		none := "no groups yet; create one with klamm consume TOPIC -g NAME"
 		if all > 0 {
 			none = fmt.Sprintf("none of %s matches", humanize.Count(all, "group"))
+		} else if some != nil {
+			none = groups.NoneListed
 		}
 
 		var verdicts map[string]explain.Cause

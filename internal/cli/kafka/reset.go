@@ -66,6 +66,7 @@ func (g groupsRun) reset(names []string) error {
 				return err
 			}
 		}
+		goal.Literal = true
 		plan, err := groups.PlanSeek(g.ctx, g.cl, name, goal)
 		if err != nil {
 			return err

@@ -374,6 +374,7 @@ func (g groupsRun) shareMoves(name string) ([]groups.Move, error) {
 	if err != nil {
 		return nil, err
 	}
+	goal.Literal = true
 	moves, err := groups.Route(g.ctx, g.cl, name, nil, goal)
 	for i, m := range moves {
 		if o, ok := current[name].Offsets[m.Topic][m.Partition]; ok && o.StartOffset >= 0 && g.has("to-current") {

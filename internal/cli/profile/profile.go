@@ -46,10 +46,10 @@ type row struct {
 func newRow(name string, all *app.Profiles) row {
 	p := all.All[name]
 	r := row{Name: name, Current: name == all.Current, Brokers: p.Brokers, Protect: p.Protect, Colour: p.Colour, Properties: map[string]string{}}
-	r.Registry = app.WithoutPasswords(p.Registry)
+	r.Registry = client.WithoutPasswords(p.Registry)
 	for k, v := range p.Properties {
 		if k == registryclient.KeyURL {
-			v = app.WithoutPasswords(v)
+			v = client.WithoutPasswords(v)
 		}
 		for _, secret := range []string{"password", "token", "jaas", "key.pem", "keystore.key", "secret", "user.info"} {
 			if strings.Contains(k, secret) && !app.IsReference(v) {

@@ -288,6 +288,26 @@ func (o *consuming) grown(ctx context.Context, cl *client.Client, topics []strin
 	return spans, nil
 }
 
+// checkReset refuses a time that was written as the offset at which a new group starts.
+func (o *consuming) checkReset(ctx context.Context, c *cobra.Command, topics []string) error {
+	if !o.span.From.IsOffset() || o.regex {
+		return nil
+	}
+
+	cl, err := o.app.Client(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+
+	// The member deals with all other errors, such as a topic that does not exist yet.
+	_, _, err = records.ResolveOnline(ctx, cl, topics, nil, o.span, false)
+	if err != nil && failure.From(err).Code == failure.CodeUsage {
+		return err
+	}
+	return nil
+}
+
 // asMember consumes as a member of the group, and commits the offsets of printed records.
 func (o *consuming) asMember(ctx context.Context, c *cobra.Command, topics []string, committed bool, sink *Sink) error {
 	a := o.app
@@ -295,6 +315,10 @@ func (o *consuming) asMember(ctx context.Context, c *cobra.Command, topics []str
 	if !o.span.Unset {
 		reset = o.span.From.ResetOffset()
 	}
+	if err := o.checkReset(ctx, c, topics); err != nil {
+		return err
+	}
+
 	seen := records.NewGapCheck(committed)
 	opts := []kgo.Opt{
 		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { seen.Reset() }), // another member may have read on

@@ -23,6 +23,9 @@ import (
 // maxUndecodedMessages is how many records that cannot be decoded get a message of their own.
 const maxUndecodedMessages = 100
 
+// errNotAsked is why a record with a schema is not decoded without --decode.
+var errNotAsked = errors.New("a value that begins with a schema id needs --decode")
+
 // Decoding holds the flags that convert records to JSON, and counts the records that cannot be decoded.
 type Decoding struct {
 	app        *app.App
@@ -30,6 +33,7 @@ type Decoding struct {
 	descriptor string
 	decode     func(*kgo.Record) (records.Decoded, error) // nil if nothing is decoded
 	filtered   bool                                       // Filter has counted the records that are printed
+	encoded    subjects.Undecoded                         // what Filter has seen with a schema id, without --decode
 
 	mu        sync.Mutex // guards the fields below
 	undecoded int64
@@ -148,12 +152,25 @@ func (d *Decoding) convert(r *kgo.Record, count bool) (records.Decoded, error) {
 // the caller sees Err.
 func (d *Decoding) Filter(match func(*kgo.Record) bool) func(*kgo.Record) bool {
 	if d.decode == nil {
-		return match
+		return func(r *kgo.Record) bool {
+			if subjects.LooksEncoded(r) {
+				d.encoded.Add(r, errNotAsked)
+			}
+			return match(r)
+		}
 	}
+
 	d.filtered = true
 	return func(r *kgo.Record) bool {
 		decoded, err := d.convert(r, !r.Attrs.IsControl())
 		return err != nil || match(&decoded.Record)
+	}
+}
+
+// SayEncoded reports the records that Filter has searched as bytes, although they seem to have a schema.
+func (d *Decoding) SayEncoded() {
+	if note := d.encoded.Note("searched"); note != "" {
+		d.app.Say("%s", note)
 	}
 }
 

@@ -37,8 +37,13 @@ func list(a *app.App) *cobra.Command {
 				names = append(names, r.Group)
 			}
 		}
+		none := "no share groups yet; a consumer creates one when it joins"
+		if some != nil {
+			none = groups.NoneListed
+		}
+
 		pages, fails := shares.Describe(ctx, cl, names)
-		return app.PrintFound(a, form, pageList(pages), fails, "no share groups yet; a consumer creates one when it joins")
+		return app.PrintFound(a, form, pageList(pages), fails, none)
 	})
 	a.Watchable(c)
 	return c

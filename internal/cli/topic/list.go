@@ -44,7 +44,7 @@ func list(a *app.App) *cobra.Command {
 		Example: "  klamm topic list\n  klamm topic list 'shop-*' -o wide      # with records, bytes and retention\n  klamm topic list --regex 'shop-[0-9]+'\n  klamm topic list -o name --internal\n  klamm topic list --deleted             # those that klamm topic restore can bring back",
 	}
 	form := app.OutputFlag(c)
-	internal := c.Flags().Bool("internal", false, "include internal topics, and in a table those of the services")
+	internal := c.Flags().Bool("internal", false, "also list internal topics, and the services' topics that a table hides")
 	deleted := c.Flags().Bool("deleted", false, "list deleted topics that can be restored instead")
 	regex := c.Flags().Bool("regex", false, "treat the arguments as regular expressions, which must match the whole name")
 	c.ValidArgsFunction = a.CompleteTopics()
@@ -88,6 +88,10 @@ func list(a *app.App) *cobra.Command {
 					fails = append(fails, client.MissingTopic(ctx, cl, arg))
 				}
 			}
+			if form.Human() && !form.Wide() { // AddDetails finds dead leaders by itself
+				client.DropLeaders(cl.Stranded(ctx), found...)
+			}
+
 			rows := topics.Summarize(found)
 			if form.Wide() || !form.Human() && form.String() != "name" && form.String() != "schema" {
 				topics.AddDetails(ctx, cl, found, rows, len(args) == 0)

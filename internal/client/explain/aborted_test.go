@@ -11,6 +11,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/apptest"
 	"github.com/klamm/klamm/internal/client/explain"
+	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/records"
 	"github.com/klamm/klamm/internal/testing/testclient"
 )
@@ -35,6 +36,14 @@ func TestAbortedRecordsDoNotCountAgainstAGroup(t *testing.T) {
 		}
 	}
 
+	lags := func(group string, want int64) {
+		t.Helper()
+		described, fails := groups.Describe(ctx, cl, []string{group}, groups.WithTimes)
+		if len(fails) > 0 || described[0].Lag != want {
+			t.Errorf("the lag of %s is not %d: %+v, %v", group, want, described, fails)
+		}
+	}
+
 	_, err := cl.Admin.CreateTopic(ctx, 1, 1, nil, "t")
 	check(err,
 		cl.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr(),
@@ -53,6 +62,11 @@ func TestAbortedRecordsDoNotCountAgainstAGroup(t *testing.T) {
 
 	explained("done", "has read everything")
 	explained("behind", explain.Stuck)
+	lags("done", 0)
+	lags("behind", 3)
+	if got := explain.CheckGroups(ctx, cl); len(got) != 1 || got[0].Detail != "group behind (no members) is stuck" {
+		t.Errorf("the check says %+v", got)
+	}
 
 	member := testclient.Connect(t, broker, kgo.ConsumerGroup("behind"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()))
@@ -61,4 +75,5 @@ func TestAbortedRecordsDoNotCountAgainstAGroup(t *testing.T) {
 
 	check(producer.BeginTransaction(), producer.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr())
 	explained("behind", "because transaction pay")
+	lags("behind", 1)
 }

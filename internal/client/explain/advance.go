@@ -77,7 +77,8 @@ func (s *suspect) clearIf(advances func(groups.Offset) bool) bool {
 
 // findAdvancing tells slow members from those that hang, by group. It first asks when they last committed, because a slow
 // member may take minutes for one poll, and then watches the others. It returns at once if no member has old records.
-func findAdvancing(ctx context.Context, cl *client.Client, all []groups.Description) map[string]advancing {
+func (e *explainer) findAdvancing(ctx context.Context, all []groups.Description) map[string]advancing {
+	cl := e.cl
 	found := map[string]advancing{}
 	suspects := map[string]*suspect{}
 	for _, g := range all {
@@ -104,7 +105,11 @@ func findAdvancing(ctx context.Context, cl *client.Client, all []groups.Descript
 		}
 	}
 
-	watchCommits(ctx, cl, suspects)
+	if e.watch != nil {
+		e.watch.compare(suspects, cl.Now())
+	} else {
+		watchCommits(ctx, cl, suspects)
+	}
 	return found
 }
 

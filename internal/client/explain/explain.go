@@ -45,6 +45,7 @@ type explainer struct {
 	cl     *client.Client
 	causes []Cause
 	down   map[int32]string // brokers that do not answer; nil unless there is no controller, which leaves the metadata stale
+	watch  *Watch           // nil if it may wait for commits
 }
 
 // Group explains a group of any type, and the partitions that hold it up.
@@ -202,8 +203,7 @@ func (e *explainer) causesOfGroups(
 		return nil, err
 	}
 
-	skipAborted(ctx, e.cl, all, known)
-	advances := findAdvancing(ctx, e.cl, all)
+	advances := e.findAdvancing(ctx, all)
 
 	causes := map[string][]Cause{}
 	for _, g := range all {

@@ -65,8 +65,10 @@ func groupCauses(g groups.Description, all []*facts, advancing advancing) (list 
 			continue
 		}
 		at := slices.IndexFunc(all, func(p *facts) bool { return p.Topic == o.Topic && p.Partition == o.Partition })
-		if at >= 0 && all[at].stable >= 0 && all[at].stable < all[at].end && o.Committed == all[at].stable {
-			list = append(list, Cause{State: Waiting, Why: fmt.Sprintf("In %s/%d, it has read everything that is committed, up to offset %d.", o.Topic, o.Partition, o.Committed)})
+		if at >= 0 && all[at].stable >= 0 && all[at].stable < all[at].end && o.Next() == all[at].stable {
+			list = append(list, Cause{State: Waiting,
+				Why: fmt.Sprintf("In %s/%d, it has read everything that is committed, up to offset %d.", o.Topic,
+					o.Partition, o.Next())})
 			held = append(held, all[at])
 			continue
 		}

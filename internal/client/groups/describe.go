@@ -83,6 +83,8 @@ type Offset struct {
 	Note       string   `json:"note,omitempty"`
 
 	LeaderEpoch int32 `json:"-"` // of the committed record; -1 if unknown
+
+	skipTo int64 // if it is not 0, there are only aborted records and markers from Committed up to it
 }
 
 // NoLeader is the Note of an Offset whose lag is unknown during an outage.
@@ -328,22 +330,30 @@ func AddTimes(ctx context.Context, cl *client.Client, described []Description) {
 }
 
 func (c *cluster) addTimes(ctx context.Context, pages []Description) {
-	var unread []records.Span
+	first, complete := c.firstRecords(ctx, unreadSpans(pages), records.ReadOptions{})
+	if complete && c.discountAborted(ctx, pages, first) {
+		first, complete = c.firstRecords(ctx, unreadSpans(pages), records.ReadOptions{})
+	}
+
+	for i := range pages {
+		if complete {
+			pages[i].discountMarkers(first.time)
+		}
+		pages[i].sum(first.time, WithTimes, c.cl.Now())
+	}
+}
+
+// unreadSpans returns what each group has not read of each partition.
+func unreadSpans(pages []Description) (unread []records.Span) {
 	for _, p := range pages {
 		for _, o := range p.Offsets {
 			if o.Lag > 0 && o.End >= 0 {
-				unread = append(unread, records.Span{Topic: o.Topic, Partition: o.Partition, Start: o.next(), End: o.End})
+				unread = append(unread, o.spanTo(o.End))
 			}
 		}
 	}
 
-	times, complete := c.times(ctx, unread, records.ReadOptions{})
-	for i := range pages {
-		if complete {
-			pages[i].discountMarkers(times)
-		}
-		pages[i].sum(times, WithTimes, c.cl.Now())
-	}
+	return unread
 }
 
 // place adds the range of the partition's log, and the lag.
@@ -370,15 +380,20 @@ func (o *Offset) place(start, end int64, known, exists bool) {
 	}
 }
 
-// next returns the offset of the oldest unread record.
-func (o *Offset) next() int64 { return max(o.Committed, o.Start) }
+// Next returns the offset of the oldest unread record. With WithTimes, it is after aborted records that no committed one follows.
+func (o *Offset) Next() int64 { return max(o.Committed, o.Start, o.skipTo) }
+
+// spanTo returns the unread records before end.
+func (o *Offset) spanTo(end int64) records.Span {
+	return records.Span{Topic: o.Topic, Partition: o.Partition, Start: o.Next(), End: end}
+}
 
 // discountMarkers sets the lag to 0 where no record is left. A consumer commits the offset after its last record, so the marker that
 // ends a transaction would count as lag forever.
 func (p *Description) discountMarkers(times func(Partition, int64) (int64, bool)) {
 	for i := range p.Offsets {
 		if o := &p.Offsets[i]; o.Lag > 0 && o.End >= 0 {
-			if _, found := times(o.Key(), o.next()); !found {
+			if _, found := times(o.Key(), o.Next()); !found {
 				o.Lag = 0
 			}
 		}
@@ -401,7 +416,7 @@ func (p *Description) sum(times func(Partition, int64) (int64, bool), deep Depth
 		}
 		seconds := 0.0
 		if o.Lag > 0 {
-			ms, ok := times(o.Key(), o.next())
+			ms, ok := times(o.Key(), o.Next())
 			if !ok {
 				all = false
 				continue
@@ -503,6 +518,7 @@ type Summary struct {
 
 // List asks every broker for its groups. some says why the list is incomplete, if it is.
 func List(ctx context.Context, cl *client.Client) (rows []Summary, some, err error) {
+	var first error
 	answered := false
 	for _, shard := range cl.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
 		err := shard.Err
@@ -510,7 +526,8 @@ func List(ctx context.Context, cl *client.Client) (rows []Summary, some, err err
 			err = kerr.ErrorForCode(shard.Resp.(*kmsg.ListGroupsResponse).ErrorCode)
 		}
 		if err != nil {
-			some = cmp.Or(some, err)
+			first = cmp.Or(first, err)
+			some = cmp.Or(some, fmt.Errorf("broker %d does not list its groups: %w", shard.Meta.NodeID, err))
 			continue
 		}
 		answered = true
@@ -521,14 +538,32 @@ func List(ctx context.Context, cl *client.Client) (rows []Summary, some, err err
 			})
 		}
 	}
-	if !answered && some != nil {
-		return nil, nil, some
+	if !answered && first != nil {
+		return nil, nil, first
 	}
 	if some == nil {
 		some = cl.MissingCoordinators(ctx, offsetsTopic)
 	}
 	slices.SortStableFunc(rows, func(x, y Summary) int { return strings.Compare(x.Group, y.Group) })
 	return slices.CompactFunc(rows, func(x, y Summary) bool { return x.Group == y.Group }), some, nil
+}
+
+// NoneListed is what a list without groups says if List has found that it is incomplete.
+const NoneListed = "no groups could be listed; see klamm cluster health"
+
+// Undescribed returns a sentence that names the groups whose lag is unknown after SetLags, or "".
+func Undescribed(rows []Summary) string {
+	var names []string
+	for _, g := range rows {
+		if g.Lag == nil {
+			names = append(names, g.Group)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+
+	return fmt.Sprintf("the lag of %s is unknown: %s", humanize.Count(len(names), "group"), humanize.Some(names, 3, "and others"))
 }
 
 // AddLags adds members and lag, which only some formats show.

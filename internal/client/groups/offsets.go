@@ -26,6 +26,12 @@ const (
 	atStart = -2
 )
 
+// The isolation levels of ListOffsets.
+const (
+	readUncommitted = 0
+	readCommitted   = 1
+)
+
 // Partition identifies a partition.
 type Partition struct {
 	Topic string
@@ -103,7 +109,7 @@ func (c *cluster) bounds(ctx context.Context, keys []Partition) (starts, ends ma
 		for _, p := range keys {
 			m[p] = timestamp
 		}
-		got, _ := c.places(ctx, m)
+		got, _ := c.places(ctx, m, readUncommitted)
 		return got
 	}
 	var wg sync.WaitGroup
@@ -115,9 +121,9 @@ func (c *cluster) bounds(ctx context.Context, keys []Partition) (starts, ends ma
 
 // places returns the offsets at timestamps, for partitions that are known and have a leader. It leaves out partitions with
 // an error, and returns the first of the errors. The offset for a time after the last record is -1.
-func (c *cluster) places(ctx context.Context, ask map[Partition]int64) (map[Partition]place, error) {
+func (c *cluster) places(ctx context.Context, ask map[Partition]int64, isolation int8) (map[Partition]place, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = -1
+	req.ReplicaID, req.IsolationLevel = -1, isolation
 	for _, p := range sortedKeys(ask) {
 		if node, _ := c.leader(p); node < 0 {
 			continue
@@ -158,27 +164,49 @@ func (c *cluster) places(ctx context.Context, ask map[Partition]int64) (map[Part
 // TimesWithin limits the time for reading timestamps. Those that are not read by then stay unknown.
 const TimesWithin = 5 * time.Second
 
-// times reads the first record of each span. It returns a function that returns the timestamp of the first of these
-// records at or after an offset. complete is false if some spans could not be read in time.
-func (c *cluster) times(ctx context.Context, spans []records.Span, o records.ReadOptions) (first func(p Partition, offset int64) (ms int64, ok bool), complete bool) {
+// firstRecord is what is kept of the first record of a span.
+type firstRecord struct {
+	place
+	transactional bool
+}
+
+// firstRecords has the first records of spans, in order within a partition.
+type firstRecords map[Partition][]firstRecord
+
+// from returns the first of the records at or after an offset.
+func (f firstRecords) from(p Partition, offset int64) (firstRecord, bool) {
+	i := slices.IndexFunc(f[p], func(r firstRecord) bool { return r.offset >= offset })
+	if i < 0 {
+		return firstRecord{}, false
+	}
+
+	return f[p][i], true
+}
+
+// time is like from, and returns the record's timestamp.
+func (f firstRecords) time(p Partition, offset int64) (ms int64, ok bool) {
+	r, ok := f.from(p, offset)
+	return r.timestamp, ok
+}
+
+// firstRecords reads the first record of each span. All spans of a partition must have the same end. complete is false if some
+// could not be read in time.
+func (c *cluster) firstRecords(ctx context.Context, spans []records.Span, o records.ReadOptions) (found firstRecords,
+	complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, TimesWithin)
 	defer cancel()
+
 	for i := range spans {
 		spans[i].Most = 1
 	}
 	slices.SortStableFunc(spans, func(x, y records.Span) int { return cmp.Compare(x.Start, y.Start) })
-	found := map[Partition][]place{}
+
+	found = firstRecords{}
 	o.PartitionBytes = 32 << 10
 	err := records.Read(ctx, c.cl, slices.Compact(spans), o, func(r *kgo.Record) error {
 		p := Partition{r.Topic, r.Partition}
-		found[p] = append(found[p], place{r.Offset, r.Timestamp.UnixMilli()})
+		found[p] = append(found[p], firstRecord{place{r.Offset, r.Timestamp.UnixMilli()}, r.Attrs.IsTransactional()})
 		return nil
 	})
-	return func(p Partition, offset int64) (int64, bool) {
-		i := slices.IndexFunc(found[p], func(at place) bool { return at.offset >= offset })
-		if i < 0 {
-			return 0, false
-		}
-		return found[p][i].timestamp, true
-	}, err == nil
+	return found, err == nil
 }

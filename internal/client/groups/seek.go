@@ -31,6 +31,8 @@ type Target struct {
 	Records    *int64         // relative to the current offset
 	Shift      *time.Duration // relative to the time of the current record
 	Only       []Selection    // topics and partitions; nil for all of the group
+	// Literal takes numbers as Kafka's tools do, even if they look like a mistake.
+	Literal bool
 }
 
 // NoOffset stands for a partition without a committed offset.
@@ -234,6 +236,10 @@ func (c *cluster) route(ctx context.Context, name string, g Target, committed ma
 		return nil, err
 	}
 	starts, ends := c.bounds(ctx, keys)
+	if err := g.checkNumbers(ends, c.cl.Now()); err != nil {
+		return nil, err
+	}
+
 	want, notes, err := c.wanted(ctx, g, keys, committed, theirs, starts, ends)
 	if err != nil {
 		return nil, err
@@ -264,6 +270,24 @@ func (c *cluster) route(ctx context.Context, name string, g Target, committed ma
 		moves = append(moves, m)
 	}
 	return moves, nil
+}
+
+// checkNumbers refuses a time that was written as an offset, which would skip all records.
+func (g Target) checkNumbers(ends map[Partition]place, now time.Time) error {
+	switch {
+	case g.Literal:
+		return nil
+	case g.Time != nil:
+		return failure.SecondsAsMillis(*g.Time, now)
+	case g.Offset == nil || len(ends) == 0:
+		return nil
+	}
+
+	var last int64
+	for _, end := range ends {
+		last = max(last, end.offset)
+	}
+	return failure.TimeAsOffset(*g.Offset, last, now)
 }
 
 // committed returns the committed offsets of the group.
@@ -367,7 +391,7 @@ func (c *cluster) wanted(ctx context.Context, g Target, keys []Partition, commit
 			current = append(current, records.Span{Topic: p.Topic, Partition: p.Index, Start: max(from, starts[p].offset), End: ends[p].offset})
 		}
 	}
-	times, _ := c.times(ctx, current, records.ReadOptions{Control: true})
+	first, _ := c.firstRecords(ctx, current, records.ReadOptions{Control: true})
 	for _, p := range keys {
 		from, has := committed[p]
 		switch {
@@ -394,7 +418,7 @@ func (c *cluster) wanted(ctx context.Context, g Target, keys []Partition, commit
 		case from >= ends[p].offset:
 			ask[p] = c.cl.Now().Add(*g.Shift).UnixMilli() // the group has read everything, so its time is now
 		default:
-			ms, ok := times(p, from)
+			ms, ok := first.time(p, from)
 			if !ok {
 				return nil, nil, &failure.Error{
 					Code: failure.CodeTimeout, What: fmt.Sprintf("could not read the timestamp at offset %d of partition %d of topic %s", from, p.Index, p.Topic),
@@ -408,7 +432,7 @@ func (c *cluster) wanted(ctx context.Context, g Target, keys []Partition, commit
 	for p, ms := range ask {
 		ask[p] = max(ms, 0)
 	}
-	places, err := c.places(ctx, ask)
+	places, err := c.places(ctx, ask, readUncommitted)
 	if err != nil {
 		asked := client.Map(sortedKeys(ask), func(p Partition) string { return p.Topic })
 		err = tiers.ExplainSearch(ctx, c.cl, err, slices.Compact(asked)...)

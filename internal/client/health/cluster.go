@@ -33,6 +33,8 @@ type Member struct {
 	Port   int32
 	Rack   string
 	Fenced bool // registered, but not serving clients
+	// Silent says that it does not answer, and that there is no controller to fence it.
+	Silent bool
 }
 
 // Addr returns the address that clients use.
@@ -62,7 +64,7 @@ func Describe(ctx context.Context, cl *client.Client, topics bool) (*Cluster, er
 	if topics {
 		ask = func(ctx context.Context) (kadm.Metadata, error) { return cl.Admin.Metadata(ctx) }
 	}
-	meta, err := ask(ctx)
+	meta, err := client.Persist(ctx, cl, func() (kadm.Metadata, error) { return ask(ctx) })
 	if err != nil {
 		return nil, failure.Wrap(err, "could not describe the cluster")
 	}
@@ -72,14 +74,27 @@ func Describe(ctx context.Context, cl *client.Client, topics bool) (*Cluster, er
 	}
 	s.addFenced(ctx, cl)
 	s.findController(ctx, cl)
+	if s.Controller < 0 {
+		s.markSilent(ctx, cl, meta.Brokers)
+	}
 	return s, nil
+}
+
+// markSilent corrects the metadata, which cannot change without a controller: a broker that does not answer leads nothing.
+func (s *Cluster) markSilent(ctx context.Context, cl *client.Client, listed kadm.BrokerDetails) {
+	_, silent := cl.Probe(ctx, listed)
+	for i, m := range s.Members {
+		s.Members[i].Silent = !m.Fenced && slices.Contains(silent, m.ID)
+	}
+
+	client.DropLeaders(silent, s.Topics.Sorted()...)
 }
 
 // addFenced adds the fenced brokers, which metadata leaves out. Kafka reports them since version 4.0.
 func (s *Cluster) addFenced(ctx context.Context, cl *client.Client) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
-	resp, err := req.RequestWith(ctx, cl)
+	resp, err := client.Persist(ctx, cl, func() (*kmsg.DescribeClusterResponse, error) { return req.RequestWith(ctx, cl) })
 	if err != nil || resp.ErrorCode != 0 {
 		return
 	}
@@ -88,7 +103,9 @@ func (s *Cluster) addFenced(ctx context.Context, cl *client.Client) {
 			s.Members[i].Fenced = b.IsFenced
 			continue
 		}
-		s.Members = append(s.Members, Member{b.NodeID, b.Host, b.Port, client.Deref(b.Rack), b.IsFenced})
+		s.Members = append(s.Members, Member{
+			ID: b.NodeID, Host: b.Host, Port: b.Port, Rack: client.Deref(b.Rack), Fenced: b.IsFenced,
+		})
 	}
 	slices.SortStableFunc(s.Members, func(x, y Member) int { return int(x.ID) - int(y.ID) })
 }
@@ -117,7 +134,23 @@ func (s *Cluster) Active() (ids []int32) {
 	return ids
 }
 
-// Fenced returns the ids of the other brokers.
+// Answering is like Active, without the brokers that are known to be silent.
+func (s *Cluster) Answering() []int32 {
+	down := s.Down()
+	return slices.DeleteFunc(s.Active(), func(id int32) bool { return slices.Contains(down, id) })
+}
+
+// Down returns the ids of the brokers that are fenced or silent.
+func (s *Cluster) Down() (ids []int32) {
+	for _, m := range s.Members {
+		if m.Fenced || m.Silent {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+// Fenced returns the ids of the brokers that the controller has fenced.
 func (s *Cluster) Fenced() (ids []int32) {
 	for _, m := range s.Members {
 		if m.Fenced {
@@ -236,6 +269,8 @@ type Node struct {
 	Replicas   int    `json:"replicas"`
 	OutOfSync  int    `json:"replicas_out_of_sync"`
 	Bytes      *int64 `json:"bytes"` // null if unknown
+	// Silent is as in Member.
+	Silent bool `json:"silent,omitempty"`
 }
 
 // Nodes returns the brokers, with the partitions and bytes on each.
@@ -244,6 +279,7 @@ func (s *Cluster) Nodes(dirs kadm.DescribedAllLogDirs) []Node {
 	at := map[int32]*Node{}
 	for i, m := range s.Members {
 		rows[i] = Node{ID: m.ID, Host: m.Host, Port: m.Port, Rack: m.Rack, Controller: m.ID == s.Controller, Fenced: m.Fenced}
+		rows[i].Silent = m.Silent
 		at[m.ID] = &rows[i]
 		if on, told := dirs[m.ID]; told {
 			n := on.Size()

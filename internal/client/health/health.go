@@ -62,7 +62,7 @@ func Check(ctx context.Context, cl *client.Client, o Options) (Report, error) {
 	asking.Go(func() { connectors = checkConnectors(ctx, cl, o.Services.Connect) })
 	asking.Go(func() { queries = checkQueries(ctx, cl, o.Services.SQL) })
 
-	report := s.checks(Versions(ctx, cl, s.Active()), minISRs(ctx, cl, s.Topics), LogDirs(ctx, cl), o.MinFree)
+	report := s.checks(Versions(ctx, cl, s.Answering()), minISRs(ctx, cl, s.Topics), LogDirs(ctx, cl), o.MinFree)
 	report = slices.Concat(
 		report, s.checkBalancer(cl.Now()), checkFeatures(ctx, cl),
 		s.checkCompaction(ctx, cl), s.checkCertificates(ctx, cl), s.checkDelayTopics(ctx, cl),
@@ -109,7 +109,7 @@ func (checks Report) OfNodes() Report {
 func (s *Cluster) checkCompaction(ctx context.Context, cl *client.Client) []Result {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
-	for _, id := range s.Active() {
+	for _, id := range s.Answering() {
 		if names := topics.Uncompacted(ctx, cl, id); len(names) > 0 {
 			name, _, _ := strings.Cut(names[0], "/")
 			// A restart tries again, so this must not keep a rolling restart waiting.
@@ -186,7 +186,7 @@ func (s *Cluster) checkLeaders() Result {
 		detail := humanize.Are(elsewhere, len(all), "partition") + " not led by the preferred leader, although it is in sync"
 		return Result{name, StatusWarning, detail, "klamm partition elect, if it stays like this"}
 	}
-	holders := slices.DeleteFunc(s.Active(), func(id int32) bool { return !holds[id] })
+	holders := slices.DeleteFunc(s.Answering(), func(id int32) bool { return !holds[id] })
 	if len(holders) == 0 {
 		return Result{name, statusOK, "none", ""}
 	}
@@ -218,6 +218,9 @@ func (s *Cluster) checkBrokers(versions map[int32]Version) Result {
 				try = fmt.Sprintf("start node %d again; it holds no partitions, so if it is gone for good, "+
 					"klamm node remove %[1]d", m.ID)
 			}
+		case m.Silent:
+			wrong = append(wrong, fmt.Sprintf("broker %d at %s does not answer", m.ID, m.Addr()))
+			try = fmt.Sprintf("start node %d again, or look at its log", m.ID)
 		case err != nil:
 			wrong = append(wrong, fmt.Sprintf("broker %d at %s does not answer: %s", m.ID, m.Addr(), ErrorText(err)))
 			try = fmt.Sprintf("start node %d again, or look at its log", m.ID)

@@ -40,7 +40,7 @@ func checkConnectors(ctx context.Context, cl *client.Client, url string) []Resul
 			Tasks     []jobState
 		}
 	}
-	if err := askService(ctx, cl, url+"/connectors?expand=status", "", &all); err != nil {
+	if err := askService(ctx, cl.Config.HTTPClient(), url+"/connectors?expand=status", "", &all); err != nil {
 		return []Result{{Connectors, statusUnknown, "the worker does not list them: " + ErrorText(err), ""}}
 	}
 
@@ -74,40 +74,8 @@ func checkConnectors(ctx context.Context, cl *client.Client, url string) []Resul
 	return []Result{{Connectors, statusOK, fmt.Sprintf("none of %d has failed", len(all)), ""}}
 }
 
-// checkQueries looks for persistent queries that have failed. It returns nothing if there are no queries.
-func checkQueries(ctx context.Context, cl *client.Client, url string) []Result {
-	if url == "" {
-		return nil
-	}
-
-	var answers []struct {
-		Queries []struct{ ID, State string }
-	}
-	if err := askService(ctx, cl, url+"/ksql", `{"ksql":"SHOW QUERIES;"}`, &answers); err != nil {
-		return []Result{{Queries, statusUnknown, "the SQL server does not list them: " + ErrorText(err), ""}}
-	}
-	if len(answers) == 0 || len(answers[0].Queries) == 0 {
-		return nil
-	}
-
-	all := answers[0].Queries
-	var failed []string
-	for _, q := range all {
-		if q.State == "ERROR" {
-			failed = append(failed, q.ID)
-		}
-	}
-	if len(failed) == 0 {
-		return []Result{{Queries, statusOK, fmt.Sprintf("none of %d has failed", len(all)), ""}}
-	}
-
-	detail := fmt.Sprintf("%s %s %s failed", humanize.Pick(len(failed), "query", "queries"), humanize.List(failed),
-		humanize.Pick(len(failed), "has", "have"))
-	return []Result{{Queries, statusBad, detail, "klamm sql 'SHOW QUERIES' --server " + humanize.Quote(url)}}
-}
-
-// askService parses the answer to a GET, or to a POST if there is a body. It sends the client's login.
-func askService(ctx context.Context, cl *client.Client, url, body string, answer any) error {
+// askService parses the answer to a GET, or to a POST if there is a body.
+func askService(ctx context.Context, web *http.Client, url, body string, answer any) error {
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
 
@@ -121,7 +89,7 @@ func askService(ctx context.Context, cl *client.Client, url, body string, answer
 	}
 	request.Header.Set("Content-Type", "application/json")
 
-	response, err := cl.Config.HTTPClient().Do(request)
+	response, err := web.Do(request)
 	if err != nil {
 		return err
 	}

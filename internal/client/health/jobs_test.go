@@ -16,6 +16,8 @@ func TestAFailedConnectorOrQueryIsAProblemThatNoRestartWaitsFor(t *testing.T) {
 				"b":{"status":{"connector":{"state":"PAUSED"}}}}`,
 			"/retrying/connectors": `{"a":{"status":{"tasks":[{"state":"RUNNING","trace":"secret"}]}}}`,
 			"/ksql":                `[{"queries":[{"id":"A","state":"RUNNING"},{"id":"B","state":"ERROR"}]}]`,
+			"/losing/ksql": `[{"queries":[{"id":"A","state":"RUNNING","queryFaults":{"unreadableRecords":1,"lateRows":2}},
+				{"id":"B","state":"RUNNING","queryWarnings":["w"]},{"id":"C","state":"RUNNING"}]}]`,
 		}[r.URL.Path]
 		if !known {
 			w.WriteHeader(http.StatusForbidden)
@@ -32,6 +34,8 @@ func TestAFailedConnectorOrQueryIsAProblemThatNoRestartWaitsFor(t *testing.T) {
 			server.URL+"/retrying"),
 		"bad: query B has failed": checkQueries(ctx, cl,
 			server.URL),
+		"warning: query A has skipped 1 unreadable record and dropped 2 late rows; query B has 1 warning": checkQueries(ctx, cl,
+			server.URL+"/losing"),
 		"unknown: the SQL server does not list them: it answers with HTTP status 403 Forbidden": checkQueries(ctx, cl,
 			server.URL+"/x"),
 	} {

@@ -87,7 +87,7 @@ func (s *Cluster) servicesBesideBrokers(ctx context.Context, cl *client.Client) 
 	ctx, cancel := context.WithTimeout(ctx, Patience)
 	defer cancel()
 
-	brokers := s.Active()
+	brokers := s.Answering()
 	found := make([][]serviceHealth, len(brokers))
 	var requests sync.WaitGroup
 	for i, id := range brokers {

@@ -3,6 +3,7 @@ package nodes
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 
@@ -53,7 +54,7 @@ func Missing(id int32) *failure.Error {
 func Describe(ctx context.Context, cl *client.Client, s *health.Cluster, ids []int32) (pages []Details, fails []*failure.Error) {
 	dirs := health.LogDirs(ctx, cl)
 	rows := s.Nodes(dirs)
-	active := slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return !slices.Contains(s.Active(), id) })
+	active := slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return !slices.Contains(s.Answering(), id) })
 	told := health.Versions(ctx, cl, active)
 	ctx, cancel := context.WithTimeout(ctx, health.Patience)
 	defer cancel()
@@ -65,6 +66,9 @@ func Describe(ctx context.Context, cl *client.Client, s *health.Cluster, ids []i
 			continue
 		}
 		p := Details{Node: rows[i], Version: told[id].Software, Unanswered: told[id].Err, Dirs: LogDirs(dirs[id]), Configs: []Setting{}}
+		if p.Silent {
+			p.Unanswered = errors.New("there is no controller that could fence it")
+		}
 		if of := configs[strconv.Itoa(int(id))]; of != nil {
 			if of.Err != nil && p.Unanswered == nil {
 				p.Notes = append(p.Notes, "could not read the configuration: "+health.ErrorText(of.Err))

@@ -14,7 +14,7 @@ func HeldBack(spans []Span) bool {
 }
 
 // writtenEnds returns where the log of each span ends, open transactions included. It returns nil unless they are needed.
-func writtenEnds(ctx context.Context, cl *client.Client, topics []string, spans []Span, needed bool) ([]int64, error) {
+func writtenEnds(ctx context.Context, cl *client.Client, spans []Span, needed bool) ([]int64, error) {
 	if !needed {
 		return nil, nil
 	}
@@ -22,7 +22,7 @@ func writtenEnds(ctx context.Context, cl *client.Client, topics []string, spans 
 	ctx, cancel := context.WithTimeout(ctx, cl.Timeout)
 	defer cancel()
 
-	return everywhere(ctx, topics, spans, cl.Admin.ListEndOffsets, "could not read the end offsets")
+	return everywhere(ctx, spans, offsetQuery{timestamp: atEnd}.lister(cl), "could not read the end offsets")
 }
 
 // held returns how many more offsets the span would have if its log ended at written.

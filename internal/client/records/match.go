@@ -209,10 +209,13 @@ func validText(b []byte) string {
 	return strings.ToValidUTF8(string(b), "\ufffd")
 }
 
-// Failures returns for how many records the expression has failed, and the first error. Call it after the last Match.
+// Failures returns for how many records the expression has failed, and the first error.
 func (w *Matcher) Failures() (count int64, first error) {
 	if w.expr == nil {
 		return 0, nil
 	}
+
+	w.expr.mu.Lock()
+	defer w.expr.mu.Unlock()
 	return w.expr.failed, w.expr.first
 }

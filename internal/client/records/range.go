@@ -2,7 +2,6 @@
 package records
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,14 +11,11 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
-	"github.com/klamm/klamm/internal/client/tiers"
-	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/protocol/text"
 )
 
@@ -218,37 +214,21 @@ func Total(spans []Span) (n int64) {
 // others. Spans with an end can be empty. With committed, the log ends before the first open transaction. It waits for a
 // partition without a leader, and fails after the client's timeout.
 func Resolve(ctx context.Context, cl *client.Client, topics []string, partitions []int32, r Range, committed bool) ([]Span, error) {
-	spans, _, err := selectSpans(ctx, cl, topics, partitions)
+	details, err := LookUp(ctx, cl, topics)
 	if err != nil {
 		return nil, err
 	}
 
-	return resolve(ctx, cl, topics, spans, r, committed)
-}
-
-// ResolveOnline is like Resolve, but leaves out the partitions that have no leader instead of waiting for them.
-func ResolveOnline(
-	ctx context.Context, cl *client.Client, topics []string, partitions []int32, r Range, committed bool,
-) ([]Span, Offline, error) {
-	spans, offline, err := selectSpans(ctx, cl, topics, partitions)
+	spans, _, err := selectSpans(details, topics, partitions)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 
-	spans = slices.DeleteFunc(spans, func(s Span) bool { return slices.Contains(offline, s.key()) })
-	spans, err = resolve(ctx, cl, topics, spans, r, committed)
-	return spans, offline, err
+	return resolve(ctx, cl, spans, r, committed)
 }
 
 // selectSpans returns a span without offsets for each partition, and also names those that have no leader.
-func selectSpans(
-	ctx context.Context, cl *client.Client, topics []string, partitions []int32,
-) (spans []Span, offline Offline, err error) {
-	details, err := LookUp(ctx, cl, topics)
-	if err != nil {
-		return nil, nil, err
-	}
-
+func selectSpans(details kadm.TopicDetails, topics []string, partitions []int32) (spans []Span, offline Offline, err error) {
 	for _, t := range topics {
 		d := details[t]
 		for _, p := range partitions {
@@ -274,25 +254,29 @@ func selectSpans(
 }
 
 // resolve gives spans their offsets.
-func resolve(ctx context.Context, cl *client.Client, topics []string, spans []Span, r Range, committed bool) ([]Span, error) {
+func resolve(ctx context.Context, cl *client.Client, spans []Span, r Range, committed bool) ([]Span, error) {
 	if len(spans) == 0 {
 		return nil, nil
 	}
 
 	// These come first, so that records that arrive in between do not look as if they were held back.
-	written, err := writtenEnds(ctx, cl, topics, spans, committed && r.To != nil)
+	written, err := writtenEnds(ctx, cl, spans, committed && r.To != nil)
 	if err != nil {
 		return nil, err
 	}
 
-	if err := addBounds(ctx, cl, topics, spans, committed); err != nil {
+	if err := addBounds(ctx, cl, spans, committed); err != nil {
 		return nil, err
 	}
-	from, err := locate(ctx, cl, topics, spans, &r.From, committed)
+	if err := r.checkOffsets(spans, cl.Now); err != nil {
+		return nil, err
+	}
+
+	from, err := locate(ctx, cl, spans, &r.From, committed)
 	if err != nil {
 		return nil, err
 	}
-	to, err := locate(ctx, cl, topics, spans, r.To, committed)
+	to, err := locate(ctx, cl, spans, r.To, committed)
 	if err != nil {
 		return nil, err
 	}
@@ -306,20 +290,34 @@ func resolve(ctx context.Context, cl *client.Client, topics []string, spans []Sp
 	return spans, nil
 }
 
+// checkOffsets refuses a time that was written as an offset, which would select nothing or everything.
+func (r Range) checkOffsets(spans []Span, now func() time.Time) error {
+	var last int64
+	for _, s := range spans {
+		last = max(last, s.Next)
+	}
+
+	for _, p := range []*Point{&r.From, r.To} {
+		if p == nil || p.kind != absolute {
+			continue
+		}
+		if err := failure.TimeAsOffset(p.n, last, now()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // addBounds sets First and Next.
-func addBounds(ctx context.Context, cl *client.Client, topics []string, spans []Span, committed bool) error {
+func addBounds(ctx context.Context, cl *client.Client, spans []Span, committed bool) error {
 	ctx, cancel := context.WithTimeout(ctx, cl.Timeout)
 	defer cancel()
 
-	listEnds := cl.Admin.ListEndOffsets
-	if committed {
-		listEnds = cl.Admin.ListCommittedOffsets
-	}
-	firsts, err := everywhere(ctx, topics, spans, cl.Admin.ListStartOffsets, "could not read the start offsets")
+	firsts, err := everywhere(ctx, spans, offsetQuery{timestamp: atStart}.lister(cl), "could not read the start offsets")
 	if err != nil {
 		return err
 	}
-	ends, err := everywhere(ctx, topics, spans, listEnds, "could not read the end offsets")
+	ends, err := everywhere(ctx, spans, offsetQuery{atEnd, committed}.lister(cl), "could not read the end offsets")
 	if err != nil {
 		return err
 	}
@@ -356,34 +354,8 @@ func LookUp(ctx context.Context, cl *client.Client, topics []string) (kadm.Topic
 	return details, nil
 }
 
-// everywhere lists offsets until it has one for each span. Some are missing while a leader changes.
-func everywhere(ctx context.Context, topics []string, spans []Span,
-	list func(context.Context, ...string) (kadm.ListedOffsets, error), fails string) ([]int64, error) {
-	delays := backoff.New(50*time.Millisecond, time.Second)
-	for {
-		listed, err := list(ctx, topics...)
-		var missing error
-		for _, s := range spans {
-			switch o, ok := listed.Lookup(s.Topic, s.Partition); {
-			case !ok:
-				missing = cmp.Or(missing, err, error(kerr.LeaderNotAvailable))
-			case o.Err != nil && !kerr.IsRetriable(o.Err):
-				return nil, failure.Wrap(o.Err, "could not read the offsets of partition %d of %s", s.Partition, s.Topic)
-			case o.Err != nil:
-				missing = cmp.Or(missing, o.Err)
-			}
-		}
-		if missing == nil {
-			return client.Map(spans, func(s Span) int64 { return listed[s.Topic][s.Partition].Offset }), nil
-		}
-		if ctx.Err() != nil || !delays.Wait(ctx) {
-			return nil, failure.Wrap(missing, "%s", fails)
-		}
-	}
-}
-
 // locate returns for each span the offset of a point that depends on the records. For other points, the result has no meaning.
-func locate(ctx context.Context, cl *client.Client, topics []string, spans []Span, p *Point, committed bool) ([]int64, error) {
+func locate(ctx context.Context, cl *client.Client, spans []Span, p *Point, committed bool) ([]int64, error) {
 	if p.CountsRecords() {
 		return lastOffsets(ctx, cl, spans, p.n, committed)
 	}
@@ -393,41 +365,7 @@ func locate(ctx context.Context, cl *client.Client, topics []string, spans []Spa
 
 	ctx, cancel := context.WithTimeout(ctx, cl.Timeout)
 	defer cancel()
-	return everywhere(ctx, topics, spans, searchByTime(cl, p.n), "could not read the offsets at "+humanize.Time(p.n))
-}
-
-// searchByTime returns a function for everywhere. It makes the errors final for which waiting does not help: damage at
-// once, and an outage of the store after storeTimeout.
-func searchByTime(cl *client.Client, ms int64) func(context.Context, ...string) (kadm.ListedOffsets, error) {
-	began := time.Now()
-	return func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
-		listed, err := cl.Admin.ListOffsetsAfterMilli(ctx, ms, topics...)
-		if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			if f, ok := errors.AsType[*failure.Error](tiers.ExplainSearch(ctx, cl, ctx.Err(), topics...)); ok {
-				return listed, f
-			}
-		}
-
-		isLate := time.Since(began) >= storeTimeout(cl)
-
-		explained := map[error]error{} // one question to the brokers serves all partitions
-		listed.Each(func(o kadm.ListedOffset) {
-			isDamaged := errors.Is(o.Err, kerr.CorruptMessage)
-			if !isDamaged && (!isLate || o.Err == nil) {
-				return
-			}
-
-			if explained[o.Err] == nil {
-				explained[o.Err] = tiers.ExplainSearch(ctx, cl, o.Err, topics...)
-			}
-			o.Err = explained[o.Err]
-			if errors.Is(o.Err, kerr.CorruptMessage) {
-				o.Err = errDamaged
-			}
-			listed[o.Topic][o.Partition] = o
-		})
-		return listed, err
-	}
+	return everywhere(ctx, spans, searchByTime(cl, p.n), "could not read the offsets at "+humanize.Time(p.n))
 }
 
 // resolve sets Start and End. from and to are the offsets that locate returned for the ends of r.
@@ -463,6 +401,9 @@ func (p Point) offset(s *Span, other, located int64) int64 {
 	}
 	return located
 }
+
+// IsOffset reports whether the point is the same offset in every partition.
+func (p Point) IsOffset() bool { return p.kind == absolute }
 
 // ResetOffset returns the point as the start of a group without committed offsets.
 func (p Point) ResetOffset() kgo.Offset {

@@ -117,25 +117,28 @@ func TestARangeWaitsUntilEveryPartitionTellsItsOffsets(t *testing.T) {
 		{"a": {0: {Offset: 5}, 1: {Err: kerr.NotLeaderForPartition}}},
 		{"a": {0: {Offset: 6}, 1: {Offset: 7}}},
 	}
-	list := func(context.Context, ...string) (kadm.ListedOffsets, error) {
-		l := answers[0]
+	list := func(context.Context, []kadm.Partition) (map[kadm.Partition]kadm.ListedOffset, error) {
+		l := map[kadm.Partition]kadm.ListedOffset{}
+		for index, o := range answers[0]["a"] {
+			l[kadm.Partition{Topic: "a", Partition: index}] = o
+		}
 		if len(answers) > 1 {
 			answers = answers[1:]
 		}
 		return l, nil
 	}
-	got, err := everywhere(t.Context(), []string{"a"}, spans, list, "no offsets")
+	got, err := everywhere(t.Context(), spans, list, "no offsets")
 	if err != nil || got[len(got)-1] != 7 {
 		t.Errorf("%v, %v", got, err)
 	}
 	answers = []kadm.ListedOffsets{{"a": {0: {Offset: 5}}}}
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if got, err = everywhere(ctx, []string{"a"}, spans, list, "no offsets"); err == nil {
+	if got, err = everywhere(ctx, spans, list, "no offsets"); err == nil {
 		t.Errorf("a partition is missing: %v", got)
 	}
 	answers = []kadm.ListedOffsets{{"a": {0: {Offset: 5}, 1: {Err: kerr.TopicAuthorizationFailed}}}}
-	if _, err = everywhere(t.Context(), []string{"a"}, spans, list, "no offsets"); err == nil || failure.From(err).Code != failure.CodeAuth {
+	if _, err = everywhere(t.Context(), spans, list, "no offsets"); err == nil || failure.From(err).Code != failure.CodeAuth {
 		t.Errorf("%v", err)
 	}
 }

@@ -616,19 +616,15 @@ func (r *reader) findOut(ctx context.Context, quiet time.Duration) error {
 		return nil
 	}
 	topics := slices.Collect(maps.Keys(names))
-	list := r.cl.Admin.ListEndOffsets
-	if r.o.Committed {
-		list = r.cl.Admin.ListCommittedOffsets
-	}
 	details, err := r.cl.Admin.ListTopicsWithInternal(ctx, topics...)
-	ends, _ := list(ctx, topics...) // details say what is wrong
+	ends, _ := offsetQuery{atEnd, r.o.Committed}.send(ctx, r.idle, slices.Collect(maps.Keys(r.open))) // details say what is wrong
 	for p, c := range maps.Clone(r.open) {
 		if r.cl.BufferedFetchRecords() > 0 { // it was only slow
 			return nil
 		}
 		topic := details[p.Topic]
 		partition := topic.Partitions[p.Partition]
-		end, known := ends.Lookup(p.Topic, p.Partition)
+		end, known := ends[p]
 		why := cmp.Or(err, topic.Err, partition.Err)
 		next := c.spans[0].Start
 		switch {

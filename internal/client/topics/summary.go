@@ -2,6 +2,7 @@ package topics
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -71,8 +72,14 @@ func AddDetails(ctx context.Context, cl *client.Client, topics []kadm.TopicDetai
 	})
 	asking.Wait()
 
+	isUnread := func(t kadm.TopicDetail) bool { return lacksLedPartition(t, ends) }
+	if slices.ContainsFunc(topics, isUnread) {
+		client.DropLeaders(cl.Stranded(ctx), topics...)
+	}
+
 	for i, t := range topics {
 		r := &rows[i]
+		r.Problem, r.Unavailable = problemOf(t.Partitions.Sorted(), 1)
 		written := writtenFor(t, recent, ends, now)
 		timely := true
 		for _, p := range t.Partitions.Sorted() {
@@ -100,6 +107,17 @@ func AddDetails(ctx context.Context, cl *client.Client, topics []kadm.TopicDetai
 
 		r.addConfig(t, configs[t.Topic])
 	}
+}
+
+// lacksLedPartition reports whether a partition has no offset although it has a leader.
+func lacksLedPartition(t kadm.TopicDetail, listed map[kadm.Partition]kadm.ListedOffset) bool {
+	for _, p := range t.Partitions {
+		if _, ok := listed[Key(p)]; !ok && p.Leader >= 0 {
+			return true
+		}
+	}
+
+	return false
 }
 
 func (r *Summary) addConfig(t kadm.TopicDetail, of *settings.Resource) {

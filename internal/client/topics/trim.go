@@ -69,6 +69,10 @@ func (to Trim) Plan(ctx context.Context, cl *client.Client, t kadm.TopicDetail) 
 	if err != nil {
 		return nil, failure.Wrap(err, "could not read the end offsets of topic %s", t.Topic)
 	}
+	if err := to.checkNumbers(ends, cl.Now()); err != nil {
+		return nil, err
+	}
+
 	var times map[kadm.Partition]kadm.ListedOffset
 	if to.Time != nil {
 		if times, err = ListOffsets(ctx, cl, one, to.Time.UnixMilli()); err != nil {
@@ -109,6 +113,24 @@ func (to Trim) Plan(ctx context.Context, cl *client.Client, t kadm.TopicDetail) 
 		cuts = append(cuts, Cut{t.Topic, d.Partition, start.Offset, at, end.Offset, at - start.Offset})
 	}
 	return cuts, nil
+}
+
+// checkNumbers refuses a time that was written as an offset, which would delete everything.
+func (to Trim) checkNumbers(ends map[kadm.Partition]kadm.ListedOffset, now time.Time) error {
+	var last int64
+	for p, end := range ends {
+		if own, isNamed := to.Only[p.Partition]; isNamed {
+			if err := failure.TimeAsOffset(own, end.Offset, now); err != nil {
+				return err
+			}
+		}
+		last = max(last, end.Offset)
+	}
+
+	if to.Time != nil {
+		return failure.SecondsAsMillis(*to.Time, now)
+	}
+	return failure.TimeAsOffset(to.Offset, last, now)
 }
 
 // Undeletable returns the failure for a topic whose cleanup.policy does not allow deleting records.

@@ -38,6 +38,8 @@ type Summary struct {
 	Warnings int `json:"warnings"`
 	// Error is the first error of the connector or a task.
 	Error string `json:"error"`
+	// Overall is State, except for a running connector with failed tasks: FAILED if all have failed, and otherwise DEGRADED.
+	Overall string `json:"overall_state"`
 }
 
 // Summary counts the tasks of a connector by their states.
@@ -56,6 +58,15 @@ func (c Connector) Summary() Summary {
 				row.Retrying++
 			}
 		}
+	}
+
+	switch {
+	case row.State != store.StateRunning || row.Failed == 0:
+		row.Overall = string(row.State)
+	case row.Failed == row.Tasks:
+		row.Overall = string(store.StateFailed)
+	default:
+		row.Overall = "DEGRADED"
 	}
 	return row
 }

@@ -74,7 +74,7 @@ func listClients(q *request) (any, error) {
 	for _, f := range fails {
 		result.Notes = append(result.Notes, f.What+", so its clients are missing")
 	}
-	if down := cluster.Fenced(); len(down) > 0 {
+	if down := cluster.Down(); len(down) > 0 {
 		result.Notes = append(result.Notes, humanize.Numbered("node", down)+humanize.Pick(len(down), " is", " are")+" down")
 	}
 	return result, err

@@ -20,8 +20,8 @@ import (
 type recordDecoder struct {
 	ctx       context.Context
 	formats   decode.Formats
-	both, key *subjects.Decoder     // nil without a registry
-	failed    atomic.Pointer[error] // of the registry, which is then not asked for every further record
+	both, key *subjects.Decoder             // nil without a registry
+	failed    atomic.Pointer[failure.Error] // of the registry, which is then not asked for every further record
 }
 
 // newRecordDecoder reads the parameters key_format and value_format. With the parameter raw, it does not use the registry.
@@ -41,28 +41,39 @@ func (q *request) newRecordDecoder() (d *recordDecoder, err error) {
 	return d, nil
 }
 
-// applies reports whether decode may change a record.
+// errRaw is why a record with a schema id is not decoded without a registry, or with the parameter raw.
+var errRaw = errors.New("decoding by schema is off, or this console has no schema registry")
+
+// applies reports whether decode may change a record, or fail.
 func (d *recordDecoder) applies(r *kgo.Record) bool { return d.formats.Any() || d.bySchema(r) != nil }
 
 // bySchema returns the decoder for the parts of a record that seem to have a schema id, or nil.
 func (d *recordDecoder) bySchema(r *kgo.Record) *subjects.Decoder {
 	switch {
-	case d.both == nil || d.failed.Load() != nil:
+	case d.both == nil:
 		return nil
-	case subjects.LooksEncoded(r):
+	case d.formats.Value == nil && subjects.LooksEncoded(r):
 		return d.both
-	case subjects.KeyLooksEncoded(r):
+	case d.formats.Key == nil && subjects.KeyLooksEncoded(r):
 		return d.key
 	}
 
 	return nil
 }
 
+// ignoresSchema reports whether a value seems to have a schema id that decode does not look up.
+func (d *recordDecoder) ignoresSchema(r *kgo.Record) bool {
+	return d.both == nil && d.formats.Value == nil && subjects.LooksEncoded(r)
+}
+
 // decode returns the original bytes of what it cannot decode, and the reason.
 func (d *recordDecoder) decode(r *kgo.Record) (decoded records.Decoded, err error) {
 	decoded.Record = *r
 	if decoder := d.bySchema(r); decoder != nil {
-		decoded, err = decoder.Decode(d.ctx, r)
+		err = d.err()
+		if err == nil {
+			decoded, err = decoder.Decode(d.ctx, r)
+		}
 	}
 
 	mismatch := d.formats.Apply(r, &decoded)
@@ -71,15 +82,18 @@ func (d *recordDecoder) decode(r *kgo.Record) (decoded records.Decoded, err erro
 		return decoded, invalid.Err
 	}
 	if fault != nil {
-		d.failed.Store(new(fault))
+		// The failure names one record, but the reason applies to all.
+		reason := failure.Wrap(fault, "the schema could not be looked up")
+		d.failed.CompareAndSwap(nil, reason)
+		return decoded, reason
 	}
-	return decoded, fault
+	return decoded, nil
 }
 
 // err returns the error of the registry, or nil.
 func (d *recordDecoder) err() error {
 	if failed := d.failed.Load(); failed != nil {
-		return *failed
+		return failed
 	}
 
 	return nil

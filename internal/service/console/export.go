@@ -2,15 +2,18 @@ package console
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"mime"
 	"net/http"
+	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/records"
 )
 
@@ -37,10 +40,13 @@ func (a attachment) serve(ctx context.Context, out *output) {
 }
 
 // exportRecords sends the committed records of a search as JSON Lines, which klamm topic import reads, or with the parameter csv
-// for a spreadsheet. The name of the file says so if partitions could not be read, or a transaction is open.
+// for a spreadsheet. The name of the file says so if partitions could not be read, or a transaction is open. What turns
+// up later is in the report for the parameter id.
 func exportRecords(q *request) (any, error) {
+	id := q.query.Get("id")
 	s, err := q.newSearch(true)
 	if err != nil {
+		q.session.exports.add(id, nil, err)
 		return nil, err
 	}
 
@@ -57,17 +63,82 @@ func exportRecords(q *request) (any, error) {
 	}
 
 	return attachment{s.topic + suffix, func(ctx context.Context, w io.Writer) error {
-		var line []byte
-		return records.Read(ctx, q.client, s.spans, records.ReadOptions{Filter: s.filter(), Committed: true},
-			func(r *kgo.Record) error {
-				decoded, _ := s.decoder.decode(r) // what is not decoded keeps its bytes
-				if line, err = form.Format(line[:0], &decoded); err == nil {
-					_, err = w.Write(line)
-				}
-				return cmp.Or(err, s.decoder.err())
-			})
+		var notes []string
+		o := records.ReadOptions{Committed: true}
+		o.Note = func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
+
+		err := s.export(ctx, q.client, o, form, w)
+		q.session.exports.add(id, append(notes, s.notes("exported")...), err)
+		return err
 	}}, nil
 }
+
+// export writes the records of the search. It fails if the registry does, because a filter would miss every record from then on.
+func (s *search) export(ctx context.Context, cl *client.Client, o records.ReadOptions, form *records.Form, w io.Writer) error {
+	if matches := s.filter(); matches != nil {
+		o.Filter = func(r *kgo.Record) bool { return matches(r) || s.decoder.err() != nil }
+	}
+
+	var line []byte
+	return records.Read(ctx, cl, s.spans, o, func(r *kgo.Record) (err error) {
+		decoded, fault := s.decoder.decode(r) // what is not decoded keeps its bytes
+		s.countUndecoded(r, fault)
+		if err := s.decoder.err(); err != nil {
+			return err
+		}
+
+		if line, err = form.Format(line[:0], &decoded); err != nil {
+			return err
+		}
+		_, err = w.Write(line)
+		return err
+	})
+}
+
+// A session keeps maxReports reports, whose ids have at most maxReportID bytes.
+const maxReports, maxReportID = 16, 64
+
+// exportReport says what an export has left out. The page asks for it, because it cannot look into a download.
+type exportReport struct {
+	Ended bool     `json:"ended"`
+	Notes []string `json:"notes"`
+
+	id string
+}
+
+// exportReports are the reports of a session's latest exports.
+type exportReports struct {
+	mu     sync.Mutex // guards latest
+	latest []exportReport
+}
+
+// add keeps the report of an export that has ended, perhaps with an error.
+func (e *exportReports) add(id string, notes []string, err error) {
+	if id == "" || len(id) > maxReportID {
+		return
+	}
+	if err != nil {
+		notes = slices.Insert(notes, 0, "the export failed: "+failure.From(err).Error())
+	}
+
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	e.latest = slices.Insert(e.latest, 0, exportReport{Ended: true, Notes: notes, id: id})
+	e.latest = e.latest[:min(len(e.latest), maxReports)]
+}
+
+func (e *exportReports) find(id string) exportReport {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	if i := slices.IndexFunc(e.latest, func(r exportReport) bool { return r.id == id }); i >= 0 {
+		return e.latest[i]
+	}
+	return exportReport{}
+}
+
+func reportExport(q *request) (any, error) { return q.session.exports.find(q.query.Get("id")), nil }
 
 // downloadRecord sends a record's raw value, or its raw key if the parameter key is set.
 func downloadRecord(q *request) (any, error) {

@@ -47,10 +47,14 @@ func listGroups(q *request) (any, error) {
 	}
 	slices.SortStableFunc(rows, func(x, y groups.Summary) int { return directed(compare(x, y), descending) })
 	page, err := paginate(q, rows)
+	result := incomplete(list{page, len(rows)}, "groups", some)
 	if !q.query.Has("brief") {
 		shares.AddLags(q.ctx, q.client, page, groups.WithTimes)
+		if note := groups.Undescribed(page); note != "" {
+			result.Notes = append(result.Notes, note)
+		}
 	}
-	return incomplete(list{page, len(rows)}, "groups", some), err
+	return result, err
 }
 
 // judgeGroups says for each group what its own page says first. It is apart from the lists, because it can take seconds.

@@ -49,7 +49,7 @@ func listNodes(q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	dirs, cordoned := health.LogDirs(q.ctx, q.client), closedNodes(q, cluster.Active())
+	dirs, cordoned := health.LogDirs(q.ctx, q.client), closedNodes(q, cluster.Answering())
 	rows := []row{}
 	for _, n := range cluster.Nodes(dirs) {
 		rows = append(rows, row{n, nodes.LogDirs(dirs[n.ID]), cordoned[n.ID]})

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"github.com/klamm/klamm/internal/client/explain"
 	"github.com/klamm/klamm/internal/client/health"
 )
 
@@ -25,7 +24,7 @@ func checkHealth(q *request) (any, error) {
 	})
 }
 
-// checkGroups is apart from the other checks, because it can take seconds.
+// checkGroups is apart from the other checks, because it reads records of every group that is behind.
 func checkGroups(q *request) (any, error) {
-	return append(health.Report{}, explain.CheckGroups(q.ctx, q.client)...), q.ctx.Err()
+	return append(health.Report{}, q.session.groups.CheckGroups(q.ctx, q.client)...), q.ctx.Err()
 }

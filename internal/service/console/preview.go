@@ -37,6 +37,7 @@ type preview struct {
 	Fields []*excerpt `json:"fields,omitempty"`
 
 	paths []string // of the value's fields
+	fault error    // behind Problem
 }
 
 type headerPreview struct {
@@ -67,7 +68,7 @@ func (d *recordDecoder) preview(r *kgo.Record, limit int, columns ...string) pre
 		p.Value.Decoded, p.Value.Bytes = decoded.ValueIsJSON, len(r.Value)
 	}
 	if err != nil {
-		p.Problem = err.Error()
+		p.Problem, p.fault = err.Error(), err
 	}
 
 	p.paths = table.Paths(decoded.Value, maxPaths)

@@ -17,6 +17,7 @@ func recordRoutes() []route {
 	return []route{
 		{"GET /records", reads, searchRecords},
 		{"GET /records/export", reads, exportRecords},
+		{"GET /records/export/report", reads, reportExport},
 		{"GET /record", reads, describeRecord},
 		{"GET /record/bytes", reads, downloadRecord},
 		{"POST /records/produce", changes, produceRecord},
@@ -25,7 +26,7 @@ func recordRoutes() []route {
 }
 
 // searchRecords streams a page of records as events "page" and "progress", and then "done". With the parameter live,
-// "tail" events follow, and "outcomes" when the transactions of their records end.
+// "tail" events follow, "outcomes" when the transactions of their records end, and "notes".
 func searchRecords(q *request) (any, error) {
 	order, ok := map[string]records.Order{"": records.Newest, "oldest": records.Oldest, "offset": records.ByOffset}[q.query.Get("order")]
 	if !ok {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 )
 
@@ -96,7 +97,7 @@ func (s *site) serve(w http.ResponseWriter, r *http.Request, rt route) error {
 			return err
 		}
 	}
-	result, err := rt.handle(q)
+	result, err := q.run(rt)
 	if err != nil {
 		return err
 	}
@@ -108,6 +109,15 @@ func (s *site) serve(w http.ResponseWriter, r *http.Request, rt route) error {
 		return nil
 	}
 	return writeJSON(w, r, http.StatusOK, result)
+}
+
+// run calls the handler of a route. A GET changes nothing, so it is repeated if it has only drawn a dead broker.
+func (q *request) run(rt route) (any, error) {
+	if q.http.Method != http.MethodGet || q.client == nil {
+		return rt.handle(q)
+	}
+
+	return client.Persist(q.ctx, q.client, func() (any, error) { return rt.handle(q) })
 }
 
 // logChange records who has changed something. The rule changes includes it.

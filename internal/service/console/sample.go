@@ -37,8 +37,11 @@ type sample struct {
 	Down       int              `json:"down"`
 	Topics     int              `json:"topics"`
 	Partitions int              `json:"partitions"`
+	Internal   int              `json:"internal_partitions"` // of the topics that Topics leaves out
 	Groups     int              `json:"groups"`
 	Behind     []groups.Summary `json:"behind"`
+	// GroupsUnknown says that groups or their lags are missing.
+	GroupsUnknown bool `json:"groups_unknown"`
 	// Notes say what the numbers leave out.
 	Notes []string `json:"notes"`
 }
@@ -49,7 +52,7 @@ func takeSample(ctx context.Context, cl *client.Client) (sample, error) {
 		return sample{}, err
 	}
 
-	s := sample{Nodes: len(cluster.Members), Down: len(cluster.Fenced()), Behind: []groups.Summary{}}
+	s := sample{Nodes: len(cluster.Members), Down: len(cluster.Down()), Behind: []groups.Summary{}}
 	notes := make([]string, 3)
 	var asking sync.WaitGroup
 	asking.Go(func() { notes[0] = s.addOffsets(ctx, cl, cluster) })
@@ -66,6 +69,7 @@ func (s *sample) addOffsets(ctx context.Context, cl *client.Client, cluster *hea
 	for _, t := range details {
 		s.Partitions += len(t.Partitions)
 	}
+	s.Internal = len(topics.All(cluster.Topics)) - s.Partitions
 
 	if len(details) > 0 { // no topics would mean all
 		ends, _ := topics.ListOffsets(ctx, cl, details, topics.AtEnd)
@@ -105,7 +109,7 @@ func (s *sample) addBytes(ctx context.Context, cl *client.Client, cluster *healt
 func (s *sample) addGroups(ctx context.Context, cl *client.Client) (note string) {
 	rows, some, err := groups.List(ctx, cl)
 	if err != nil {
-		s.Lag = -1
+		s.Lag, s.GroupsUnknown = -1, true
 		return "the groups could not be listed: " + err.Error()
 	}
 
@@ -128,8 +132,14 @@ func (s *sample) addGroups(ctx context.Context, cl *client.Client) (note string)
 		}
 	}
 
+	if unknown := groups.Undescribed(rows); unknown != "" {
+		note, s.GroupsUnknown = unknown, true
+	}
 	if some != nil {
-		return missingNote("groups", some)
+		note, s.GroupsUnknown = missingNote("groups", some), true
+	}
+	if s.GroupsUnknown && s.Lag == 0 { // that would look as if all were well
+		s.Lag = -1
 	}
 	return note
 }

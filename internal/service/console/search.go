@@ -12,6 +12,7 @@ import (
 
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/records"
+	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/process/budget"
 	"github.com/klamm/klamm/internal/protocol/config"
 )
@@ -26,6 +27,8 @@ type search struct {
 	columns    []string // paths of fields in the values
 	spans      []records.Span
 	offline    records.Offline // the partitions that spans lack
+	// undecoded counts the records that filter has seen, or without a filter those that were shown or exported.
+	undecoded subjects.Undecoded
 }
 
 // maxColumns limits the fields that a search shows.
@@ -131,26 +134,41 @@ func (s *search) filter() func(*kgo.Record) bool {
 		return nil
 	}
 	return func(r *kgo.Record) bool {
+		if s.decoder.ignoresSchema(r) {
+			s.undecoded.Add(r, errRaw)
+		}
 		if !s.decoder.applies(r) {
 			return s.matcher.Match(r)
 		}
-		decoded, _ := s.decoder.decode(r)
+
+		decoded, err := s.decoder.decode(r)
+		if err != nil {
+			s.undecoded.Add(r, err)
+		}
 		return s.matcher.Match(&decoded.Record)
 	}
 }
 
-// notes returns what may make the result incomplete. Call it after the last record.
-func (s *search) notes() (notes []string) {
+// countUndecoded counts a record of the result that could not be decoded, unless filter has. reason may be nil.
+func (s *search) countUndecoded(r *kgo.Record, reason error) {
+	if reason != nil && s.matcher == nil {
+		s.undecoded.Add(r, reason)
+	}
+}
+
+// notes returns what may make the result incomplete so far. verb says what is done with the records of the result.
+func (s *search) notes(verb string) (notes []string) {
 	if len(s.offline) > 0 {
 		notes = append(notes, s.offline.String()+", so the result lacks the records there")
 	}
 	if s.matcher != nil {
+		verb = "searched"
 		if n, first := s.matcher.Failures(); n > 0 {
 			notes = append(notes, fmt.Sprintf("the expression failed for %d of the records: %s", n, first))
 		}
 	}
-	if err := s.decoder.err(); err != nil {
-		notes = append(notes, "records were not decoded: "+err.Error())
+	if note := s.undecoded.Note(verb); note != "" {
+		notes = append(notes, note)
 	}
 	return notes
 }

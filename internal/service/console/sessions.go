@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/explain"
 	"github.com/klamm/klamm/internal/client/subjects"
+	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/service/access"
 )
 
@@ -173,6 +175,8 @@ type session struct {
 	expiry        *time.Timer
 	ended         chan struct{} // nil if it never ends
 	history       *history      // is shared by the sessions of one user
+	groups        explain.Watch
+	exports       exportReports
 
 	mu       sync.Mutex // guards what follows
 	client   *client.Client
@@ -223,7 +227,7 @@ func (s *session) openRegistry(properties map[string]string) (*subjects.Registry
 	}
 	o, err := s.config.Registry(properties, true)
 	if err == nil {
-		s.registry, err = subjects.New(o, "of this console")
+		s.registry, err = subjects.New(o, client.WithoutPasswords(properties[registryclient.KeyURL]))
 	}
 	return s.registry, err
 }

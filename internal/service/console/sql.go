@@ -9,6 +9,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
+	"github.com/klamm/klamm/internal/client/health"
 	"github.com/klamm/klamm/internal/client/topics"
 	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/internal/service/sql/types"
@@ -146,10 +147,32 @@ func listQueries(q *request) (any, error) {
 	page, err := paginate(q, all)
 
 	running, _, _ := groups.List(q.ctx, q.client) // the queries are shown without their groups too
+	troubles, unknown := queryTroubles(q)
 	for _, row := range page {
 		row["group"] = groups.OfQuery(running, row["id"])
+		row["trouble"] = troubles[row["id"]]
 	}
-	return list{page, len(all)}, err
+
+	result := partialList{list: list{page, len(all)}}
+	if unknown != nil {
+		result.Notes = []string{"it is unknown whether queries drop rows: " + health.ErrorText(unknown)}
+	}
+	return result, err
+}
+
+// queryTroubles returns what the health check says about each query, by id. The rows of SHOW QUERIES lack that.
+func queryTroubles(q *request) (map[string]string, error) {
+	url, web, err := q.sqlServer()
+	if err != nil {
+		return nil, err
+	}
+
+	all, err := health.ListQueries(q.ctx, web, url)
+	troubles := map[string]string{}
+	for _, query := range all {
+		troubles[query.ID] = query.Trouble()
+	}
+	return troubles, err
 }
 
 func controlQuery(q *request) (any, error) {

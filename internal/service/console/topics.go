@@ -51,6 +51,7 @@ func listTopics(q *request) (any, error) {
 		return all[name].Err != nil
 	})
 	if q.query.Has("problems") {
+		client.DropLeaders(q.client.Stranded(q.ctx), all.Sorted()...)
 		names = slices.DeleteFunc(names, func(name string) bool {
 			return topics.Summarize([]kadm.TopicDetail{all[name]})[0].Problem == ""
 		})
@@ -113,10 +114,17 @@ func describeTopic(q *request) (any, error) {
 		Format string `json:"format"`
 	}
 	delayed, _ := delays.Among(q.ctx, q.client, kadm.TopicDetails{t.Topic: t}) // the page is useful without it
-	p := page{
-		Description:  topics.Describe(q.ctx, q.client, []kadm.TopicDetail{t}, q.client.Now(), 0, false)[0],
-		IsDelayTopic: len(delayed) > 0,
+	describe := func() topics.Description {
+		return topics.Describe(q.ctx, q.client, []kadm.TopicDetail{t}, q.client.Now(), 0, false)[0]
 	}
+	p := page{Description: describe(), IsDelayTopic: len(delayed) > 0}
+
+	hasLeader := func(index int32) bool { return t.Partitions[index].Leader >= 0 }
+	if slices.ContainsFunc(p.Unread, hasLeader) {
+		client.DropLeaders(q.client.Stranded(q.ctx), t)
+		p.Description = describe()
+	}
+
 	if decode.IsInternal(t.Topic) {
 		p.Format = decode.Internal
 	}

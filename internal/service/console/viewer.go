@@ -43,6 +43,7 @@ type viewer struct {
 	send   sender
 
 	paths []string // of the fields that the values have had
+	noted []string // the notes of the search that the page has
 	// undecided are the latest records that the page shows without knowing whether their transaction commits.
 	undecided []records.Position
 }
@@ -52,6 +53,7 @@ func (v *viewer) show(ctx context.Context, found []*kgo.Record) []preview {
 	outcomes := records.Outcomes(ctx, v.client, v.topic, records.Transactional(found))
 	return client.Map(found, func(r *kgo.Record) preview {
 		p := v.decoder.preview(r, rowBytes, v.columns...)
+		v.countUndecoded(r, p.fault)
 		for _, path := range p.paths {
 			if len(v.paths) < maxPaths && len(path) <= rowBytes && !slices.Contains(v.paths, path) {
 				v.paths = append(v.paths, path)
@@ -101,7 +103,8 @@ func (v *viewer) sendPage(ctx context.Context, order records.Order) error {
 	o.Limit, o.Filter = recordsPerPage, v.filter()
 	o.Note = func(format string, args ...any) { state.Notes = append(state.Notes, fmt.Sprintf(format, args...)) }
 	o.Progress = func(n, _ int64) {
-		if state.Searched += n; time.Since(reported) >= updateInterval {
+		state.Searched += n
+		if time.Since(reported) >= updateInterval {
 			reported = time.Now()
 			_ = v.send("progress", state) // ctx ends if the browser has gone
 		}
@@ -131,8 +134,10 @@ func (v *viewer) sendPage(ctx context.Context, order records.Order) error {
 	if flushErr := o.Idle(); err != nil || flushErr != nil {
 		return cmp.Or(err, flushErr)
 	}
-	state.Cursor, state.Notes = cursorOf(rest), append(state.Notes, v.notes()...)
-	state.Paths = v.paths
+
+	v.noted = v.notes("shown")
+	state.Notes = append(state.Notes, v.noted...)
+	state.Cursor, state.Paths = cursorOf(rest), v.paths
 	return v.send("done", state)
 }
 
@@ -203,6 +208,15 @@ func (v *viewer) sendTail(ctx context.Context) error {
 				}
 				_ = v.send("tail", list{shown, arrived}) // ctx ends if the browser has gone
 			}
+			v.sendNotes()
 		}
+	}
+}
+
+// sendNotes tells the page if a tail has met more records that it cannot decode or match.
+func (v *viewer) sendNotes() {
+	if notes := v.notes("shown"); !slices.Equal(notes, v.noted) {
+		v.noted = notes
+		_ = v.send("notes", notes) // the tail ends if the browser has gone
 	}
 }

@@ -46,7 +46,7 @@ func TestLateRowsAreCountedAndReported(t *testing.T) {
 		s.run(statement, "RUNNING", "late rows 2", first)
 	}
 
-	s.run("SHOW QUERIES;", "the query CTAS_H_1 has warnings")
+	s.run("SHOW QUERIES;", "the query CTAS_H_1 has warnings", `"lateRows":2`)
 
 	c.eventually("the processing log exists", func() bool { return strings.Contains(c.topics(), "default_ksql_processing_log") })
 	s.want(s.do("/query", script("PRINT default_ksql_processing_log FROM BEGINNING LIMIT 1;")),

@@ -171,6 +171,10 @@ func (x *execution) runningQuery(q *catalog.Query) object {
 		"id": q.ID, "queryString": q.Statement, "sinks": []string{q.Plan.Sink.Name}, "sinkKafkaTopics": []string{q.Plan.Sink.Topic},
 		"queryType": "PERSISTENT", "state": state.State, "statusCount": object{state.State: 1},
 		"queryWarnings": append([]string{}, state.Warnings...),
+		"queryFaults": object{
+			"unreadableRecords": state.Skipped, "failedExpressions": state.Failed,
+			"lateRows": state.Late, "droppedRows": state.Dropped,
+		},
 	}
 }
 

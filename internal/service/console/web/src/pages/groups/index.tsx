@@ -14,6 +14,7 @@ import type { GroupSummary } from './group';
 function GroupList(): ReactNode {
   const params = { ...useListParams(), type: useParam('type') };
   const groups = useGet<List<GroupSummary>>('/groups', params, { every: 5000, keep: true });
+  const notes = groups.data?.notes;
   const none =
     params.filter === '' && params.type === '' ? (
       <Empty title="No groups yet" text="A group appears when a consumer joins it, if you may describe it."
@@ -23,6 +24,7 @@ function GroupList(): ReactNode {
         <button type="button" onClick={() => setParams({ filter: '', type: '' })}>Show all groups</button>
       </Empty>
     );
+  const empty = notes?.length ? <Empty title="No groups could be listed" command="klamm cluster health" /> : none;
   return (
     <Page title="Groups" facts={groups.data && plural(groups.data.total, 'group')}>
       <div className="row">
@@ -32,9 +34,9 @@ function GroupList(): ReactNode {
           <Options choices={[['', 'All types'], 'classic', 'consumer', 'share', 'streams']} />
         </select>
       </div>
-      <Notes notes={groups.data?.notes} />
+      <Notes notes={notes} />
       <Loaded query={groups}>
-        {({ items, total }) => (total === 0 ? none : <><GroupTable rows={items} sortable /><Pager total={total} /></>)}
+        {({ items, total }) => (total === 0 ? empty : <><GroupTable rows={items} sortable /><Pager total={total} /></>)}
       </Loaded>
     </Page>
   );

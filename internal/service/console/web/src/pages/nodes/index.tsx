@@ -41,7 +41,7 @@ const columns: Column<Node>[] = [
 ];
 
 function facts(nodes: Node[]): string {
-  const down = nodes.filter((node) => node.fenced).length;
+  const down = nodes.filter((node) => node.fenced || node.silent).length;
   const racks = new Set(nodes.map((node) => node.rack).filter(Boolean)).size;
   const replicas = nodes.reduce((sum, node) => sum + node.replicas, 0);
   const parts = [

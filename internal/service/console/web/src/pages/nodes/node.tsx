@@ -16,6 +16,8 @@ export interface NodeCounts {
   rack: string;
   controller: boolean;
   fenced: boolean;
+  /** It does not answer, and there is no controller to fence it. */
+  silent?: boolean;
   partitions_led: number;
   replicas: number;
   replicas_out_of_sync: number;
@@ -46,7 +48,7 @@ export function address(node: NodeCounts): string {
 
 /** The state of a node. */
 export function NodeStatus({ node }: { node: Node }): ReactNode {
-  if (node.fenced) return <Status tone="error">Down</Status>;
+  if (node.fenced || node.silent) return <Status tone="error">Down</Status>;
   if (node.log_dirs.some((dir) => dir.error !== '')) return <Status tone="error">Disk failed</Status>;
   if (node.cordoned) return node.replicas > 0 ? <Status tone="warning">Draining</Status> : <Status tone="muted">Drained</Status>;
   return node.replicas_out_of_sync > 0 ? <Status tone="warning">Out of sync</Status> : <Status tone="good">Up</Status>;

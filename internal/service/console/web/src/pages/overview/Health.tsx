@@ -43,10 +43,11 @@ const groupsUnchecked: Check = { check: 'stuck_groups', status: 'unknown', detai
 
 function Verdict({ checks, pending }: { checks: Check[]; pending: boolean }): ReactNode {
   const having = (status: Check['status']): number => checks.filter((check) => check.status === status).length;
-  if (having('bad') > 0) return <Status tone="error">The cluster has {plural(having('bad'), 'problem')}.</Status>;
-  if (having('warning') > 0) {
-    return <Status tone="warning">The cluster works, with {plural(having('warning'), 'warning')}.</Status>;
+  const warnings = having('warning') > 0 && plural(having('warning'), 'warning');
+  if (having('bad') > 0) {
+    return <Status tone="error">The cluster has {plural(having('bad'), 'problem')}{warnings && ` and ${warnings}`}.</Status>;
   }
+  if (warnings) return <Status tone="warning">The cluster works, with {warnings}.</Status>;
   if (pending) return <Status tone="muted">The nodes are fine. Checking the groups…</Status>;
 
   const unchecked = having('unknown') > 0 ? `, but ${plural(having('unknown'), 'check')} could not run` : '';
@@ -57,7 +58,10 @@ function Problem({ check }: { check: Check }): ReactNode {
   const page = pages[check.check];
   return (
     <div className="problem">
-      <p><strong>{title(check)}:</strong> {visible(check.detail)}. {page && <Link to={page[0]}>{page[1]}</Link>}</p>
+      <p>
+        <strong>{title(check)}{check.status === 'warning' && ' (warning)'}:</strong> {visible(check.detail)}.{' '}
+        {page && <Link to={page[0]}>{page[1]}</Link>}
+      </p>
       <Remedy text={check.try} />
     </div>
   );

@@ -19,7 +19,10 @@ export interface Sample extends Point {
   down: number;
   topics: number;
   partitions: number;
+  internal_partitions: number;
   groups: number;
+  /** Groups or their lags are missing. */
+  groups_unknown: boolean;
   behind: GroupSummary[];
   notes: string[];
 }

@@ -37,6 +37,11 @@ function Charts({ latest }: { latest: Sample }): ReactNode {
   );
 }
 
+function nobodyBehind({ groups, groups_unknown }: Sample): string {
+  if (groups_unknown) return 'It is unknown whether groups are behind';
+  return groups > 0 ? 'No group is behind' : 'No groups yet';
+}
+
 function Behind({ sample }: { sample: Sample }): ReactNode {
   if (sample.topics === 0) return <NoTopics />;
   return (
@@ -44,16 +49,18 @@ function Behind({ sample }: { sample: Sample }): ReactNode {
       {sample.behind.length > 0 ? (
         <GroupTable rows={sample.behind} />
       ) : (
-        <Empty title={sample.groups > 0 ? 'No group is behind' : 'No groups yet'} command="klamm group lag" />
+        <Empty title={nobodyBehind(sample)} command="klamm group lag" />
       )}
     </Section>
   );
 }
 
-function facts({ nodes, down, topics, partitions, groups }: Sample): string {
+function facts({ nodes, down, topics, partitions, internal_partitions: internal, groups }: Sample): string {
+  // The health checks count the internal partitions too.
+  const all = internal > 0 ? ` (${count(partitions + internal)} with internal topics)` : '';
   const parts = [
     plural(nodes, 'node'), down > 0 && `${down} down`,
-    plural(topics, 'topic'), plural(partitions, 'partition'), plural(groups, 'group'),
+    plural(topics, 'topic'), plural(partitions, 'partition') + all, plural(groups, 'group'),
   ];
   return parts.filter(Boolean).join(' · ');
 }

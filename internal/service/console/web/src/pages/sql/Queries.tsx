@@ -3,7 +3,7 @@ import { post, useGet, type List } from '../../lib/api';
 import { Link, href } from '../../lib/router';
 import { oneLine } from '../../lib/text';
 import { ActionButton, ActionDialog } from '../../ui/Action';
-import { Empty, Loaded } from '../../ui/States';
+import { Empty, Loaded, Notes } from '../../ui/States';
 import { Filter, Pager, Table, useListParams, type Column } from '../../ui/Table';
 import { Status, Text, type Tone } from '../../ui/Text';
 import { useVerdicts, type Found } from '../groups/Verdict';
@@ -16,6 +16,8 @@ interface Row {
   sink: string;
   topic: string;
   error: string;
+  /** Why the results may be incomplete, as in 'has dropped 2 rows', or ''. */
+  trouble: string;
   statement: string;
   /** The group that runs it, or '' if that is not known. */
   group: string;
@@ -51,6 +53,7 @@ function Control({ row, verb }: { row: Row; verb: keyof typeof effects }): React
 type Judged = Row & { verdict: Found };
 
 function State({ row }: { row: Judged }): ReactNode {
+  if (row.trouble !== '' && row.verdict?.state !== 'stuck') return <Status tone="warning">Running with warnings</Status>;
   if (row.state === 'RUNNING') return <Running verdict={row.verdict} />;
 
   const [tone, word] = states[row.state] ?? ['muted', 'Unknown'];
@@ -69,6 +72,7 @@ const columns: Column<Judged>[] = [
       <>
         <p className="mono"><Text value={row.statement.replace(/\s*\n\s*/g, ' ')} /></p>
         {row.error !== '' && <Status tone="error">{oneLine(row.error)}</Status>}
+        {row.trouble !== '' && <Status tone="warning">It {row.trouble} since it started.</Status>}
       </>
     ),
   },
@@ -93,9 +97,10 @@ export function Queries(): ReactNode {
   const command = useSQLCommand();
   return (
     <Loaded query={useGet<List<Row>>('/sql/queries', params, { keep: true, every: 3000 })}>
-      {({ items, total }) => (
+      {({ items, total, notes }) => (
         <>
           <div className="row"><Filter label="Filter queries" /></div>
+          <Notes notes={notes} />
           {total > 0 && <QueryTable rows={items} />}
           {total === 0 && params.filter !== '' && <Empty title="No query matches the filter" />}
           {total === 0 && params.filter === '' && (

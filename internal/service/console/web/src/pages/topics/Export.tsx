@@ -1,5 +1,6 @@
+import { useQuery } from '@tanstack/react-query';
 import { useState, type ReactNode } from 'react';
-import { apiURL } from '../../lib/api';
+import { apiURL, get } from '../../lib/api';
 import { csvNote } from '../../lib/csv';
 import { numbered } from '../../lib/format';
 import { useSession } from '../../lib/session';
@@ -14,17 +15,22 @@ interface ExportProps {
   search: Search;
   /** Some records have a schema. */
   encoded: boolean;
+  /** Gets the id of an export that has begun, for ExportReport. */
+  onBegin: (id: string) => void;
 }
 
-function ExportDialog({ topic, search, encoded, onClose }: ExportProps & { onClose: () => void }): ReactNode {
+function ExportDialog(props: ExportProps & { onClose: () => void }): ReactNode {
+  const { topic, search, encoded, onBegin, onClose } = props;
   const session = useSession();
   const [format, setFormat] = useState('jsonl');
   const [bySchema, setBySchema] = useState(encoded);
   const csv = format === 'csv';
   const run = async (): Promise<string> => {
+    const id = crypto.getRandomValues(new Uint32Array(2)).join('-');
     // The browser streams it to the disk, however large it is.
-    const url = apiURL('/records/export', { ...search, raw: !bySchema, csv });
+    const url = apiURL('/records/export', { ...search, raw: !bySchema, csv, id });
     Object.assign(document.createElement('a'), { href: url, download: '' }).click();
+    onBegin(id);
     return 'The download has begun.';
   };
 
@@ -49,6 +55,19 @@ function ExportDialog({ topic, search, encoded, onClose }: ExportProps & { onClo
       {encoded && <Checkbox label="Decode by schema" checked={bySchema} onChange={setBySchema} />}
     </ActionDialog>
   );
+}
+
+const reportEveryMs = 1000;
+
+/** What an export has left out, once it has ended. */
+export function ExportReport({ id }: { id: string }): ReactNode {
+  const { data } = useQuery({
+    queryKey: ['export', id],
+    queryFn: ({ signal }) => get<{ ended: boolean; notes: string[] | null }>('/records/export/report', { id }, signal),
+    refetchInterval: ({ state }) => !state.data?.ended && reportEveryMs,
+  });
+
+  return <Notes notes={data?.notes?.map((note) => (note.startsWith('the export') ? note : `in the export, ${note}`))} />;
 }
 
 /** The button that saves the records of a search. */

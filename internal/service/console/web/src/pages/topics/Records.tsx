@@ -1,11 +1,11 @@
-import { memo, useEffect, useRef, type CSSProperties, type KeyboardEvent, type ReactNode } from 'react';
+import { memo, useEffect, useRef, useState, type CSSProperties, type KeyboardEvent, type ReactNode } from 'react';
 import { ApiError } from '../../lib/api';
 import { klamm } from '../../lib/command';
 import { count, plural, time } from '../../lib/format';
 import { setParams, useParam } from '../../lib/router';
 import { Empty, Failure, Notes, Skeleton, Unavailable } from '../../ui/States';
 import { Status, Text } from '../../ui/Text';
-import { Export } from './Export';
+import { Export, ExportReport } from './Export';
 import { Produce } from './Produce';
 import { Brief, OutcomeTag, RecordPanel } from './RecordPanel';
 import { RecordView } from './RecordView';
@@ -133,6 +133,7 @@ export function Records({ topic }: { topic: Topic }): ReactNode {
   const search = useSearch(topic);
   const [order, cursor, selected, live] = [useParam('order'), useParam('cursor'), useParam('record'), useParam('live') !== ''];
   const result = useRecords(search, { order, cursor, live, unread: topic.unread_partitions?.join() ?? '' });
+  const [exportID, setExportID] = useState('');
   const next = result.phase === 'done' ? result.progress.cursor : undefined;
   const encoded = result.rows.some((record) => hasSchema(record, search));
   return (
@@ -140,6 +141,7 @@ export function Records({ topic }: { topic: Topic }): ReactNode {
       <SearchForm topic={topic} search={search} order={order} live={live} onAgain={result.again} />
       {result.phase === 'failed' && <Trouble error={result.error} />}
       <Notes notes={result.progress.notes} />
+      {exportID !== '' && <ExportReport id={exportID} />}
       <div className="split">
         <div className="list">
           {result.rows.length > 0
@@ -150,7 +152,7 @@ export function Records({ topic }: { topic: Topic }): ReactNode {
             {cursor !== '' && !live && <button type="button" onClick={() => setParams({ cursor: '', record: '' }, true)}>First page</button>}
             {next && <button type="button" onClick={() => setParams({ cursor: next, record: '' }, true)}>Next page</button>}
             <RecordView search={search} paths={result.progress.paths ?? []} />
-            {result.rows.length > 0 && <Export topic={topic} search={search} encoded={encoded} />}
+            {result.rows.length > 0 && <Export topic={topic} search={search} encoded={encoded} onBegin={setExportID} />}
           </div>
         </div>
         {selected !== '' && <RecordPanel search={search} id={selected} />}

@@ -36,6 +36,7 @@ type Change =
   | { event: 'progress' | 'done'; data: Progress; live: boolean }
   | { event: 'tail'; data: List<RecordPreview> }
   | { event: 'outcomes'; data: Decision[] }
+  | { event: 'notes'; data: string[] }
   | { event: 'failed'; error: unknown };
 
 /** A tail keeps no more rows, so that its memory stays flat. */
@@ -75,6 +76,8 @@ function reduce(old: Found, change: Change): Found {
       const held = found.held && { ...found.held, items: decide(found.held.items, change.data) };
       return { ...found, rows: decide(found.rows, change.data), held };
     }
+    case 'notes':
+      return { ...found, progress: { ...found.progress, notes: change.data } };
     case 'pause':
       return found.held || found.phase !== 'live' ? found : { ...found, held: { items: [], total: 0 } };
     case 'resume':
