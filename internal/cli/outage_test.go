@@ -25,12 +25,13 @@ type virtual struct {
 
 // startVirtual returns three nodes, and a topic t whose partition P has only one replica, with the record "in P".
 func startVirtual(t *testing.T) virtual {
-	v := virtual{testcluster.Start(t, 3, "offsets.topic.num.partitions=3"), t}
+	v := virtual{testcluster.StartWithOneVoter(t, 3), t}
 	v.CreateTopic(t, "t", 3, 1)
 	for p := range 3 {
 		v.expect(fmt.Sprintf("produce t -p %d", p), fmt.Sprintf("in %d\n", p), app.ExitOK)
 	}
 
+	time.Sleep(time.Second) // every node learns of the topic
 	return v
 }
 
@@ -66,19 +67,28 @@ func (v virtual) expect(line, in string, exit int, patterns ...string) {
 func TestCommandsNameTheDeadNodesThatNoControllerCanFence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := startVirtual(t)
-		first, second := v.Leader(t, "t", 1), v.Leader(t, "t", 2)
-		v.Kill(first)
-		v.Kill(second)
-		time.Sleep(time.Minute)
+		var kept int32
+		var lost []any
+		for p := range int32(3) {
+			if v.Leader(t, "t", p) == 3 {
+				kept = p
+			} else {
+				lost = append(lost, p)
+			}
+		}
+		v.Stop(1)
+		v.Kill(2)
 
-		const lacking = "partitions t/1 and t/2 have no leader"
-		v.expect("node list", "", app.ExitOK, "no active controller", `^\d +node\d +9092( +-){3} +0 +- +does not answer$`)
+		problem := fmt.Sprintf("partitions %d and %d have no leader", lost...)
+		v.expect("node list", "", app.ExitOK, "no active controller", `^2 +node2 +9092( +-){3} +0 +- +does not answer$`)
 		v.expect("group list", "", app.ExitOK, `broker \d does not list its groups`, "no groups could be listed")
-		v.expect("topic list", "", app.ExitOK, "partitions 1 and 2 have no leader")
-		v.expect("topic list -o wide", "", app.ExitOK, "partitions 1 and 2 have no leader")
+		v.expect("topic list", "", app.ExitOK, problem)
+		v.expect("topic list -o wide", "", app.ExitOK, problem)
 		v.expect("cluster health", "", app.ExitUnhealthy, "2 of 3 brokers are unavailable", "2 of 3 partitions have no leader")
-		v.expect("topic grep t in", "", app.ExitPartly, "in 0$", lacking)
-		v.expect("consume t -o -1:end", "", app.ExitPartly, "in 0$", lacking)
+
+		found, lacking := fmt.Sprintf("in %d$", kept), fmt.Sprintf("partitions t/%d and t/%d have no leader", lost...)
+		v.expect("topic grep t in", "", app.ExitPartly, found, lacking)
+		v.expect("consume t -o -1:end", "", app.ExitPartly, found, lacking)
 	})
 }
 

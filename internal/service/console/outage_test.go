@@ -31,7 +31,7 @@ func contains(t *testing.T, what, got string, parts ...string) {
 
 func TestTheOverviewCountsLikeItsChecksWithoutAController(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := testcluster.Start(t, 3)
+		c := testcluster.StartWithOneVoter(t, 3)
 		c.CreateTopic(t, "t", 3, 1)
 		c.CreateTopic(t, "_schemas", 1, 3)
 
@@ -43,9 +43,9 @@ func TestTheOverviewCountsLikeItsChecksWithoutAController(t *testing.T) {
 		}
 		defer cl.Close()
 
-		c.Kill(1)
+		time.Sleep(time.Second) // virtual; every node learns of the topics
+		c.Stop(1)
 		c.Kill(2)
-		time.Sleep(time.Minute)
 
 		s, err := takeSample(t.Context(), cl)
 		if err != nil || s.Down != 2 || !s.GroupsUnknown || s.Lag >= 0 {

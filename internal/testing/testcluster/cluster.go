@@ -107,6 +107,22 @@ func Start(tb testing.TB, n int, config ...string) *Cluster {
 	return c
 }
 
+// StartWithOneVoter is like Start, but only node 1 is a controller. Once it has stopped, nobody can fence the others.
+func StartWithOneVoter(tb testing.TB, n int, config ...string) *Cluster {
+	tb.Helper()
+	c := New(tb, 1, config...)
+	for id := int32(2); id <= int32(n); id++ {
+		c.Add(id, append([]string{
+			"process.roles=broker",
+			fmt.Sprintf("listeners=PLAINTEXT://node%d:9092,REPLICATION://node%[1]d:9094", id),
+			"controller.quorum.bootstrap.servers=node1:9093",
+		}, config...)...)
+	}
+
+	c.Start()
+	return c
+}
+
 // Add adds a node with an empty disk, which is not running yet. Clients reach it at nodeID:9092, and other nodes at nodeID:9093.
 func (c *Cluster) Add(id int32, config ...string) *Node {
 	n := &Node{ID: id, Addr: fmt.Sprintf("node%d:9092", id), Disk: disk.NewMem(uint64(id)), Log: new(Log), c: c}
