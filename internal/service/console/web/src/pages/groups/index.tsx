@@ -26,7 +26,7 @@ function GroupList(): ReactNode {
     );
   const empty = notes?.length ? <Empty title="No groups could be listed" command="klamm cluster health" /> : none;
   return (
-    <Page title="Groups" facts={groups.data && plural(groups.data.total, 'group')}>
+    <Page title="Groups" facts={groups.data && plural(groups.data.total, 'group') + (notes?.length ? ' listed' : '')}>
       <div className="row">
         <Filter label="Filter groups" />
         <select aria-label="Type" value={params.type}

@@ -58,7 +58,7 @@ function Problem({ check }: { check: Check }): ReactNode {
   const page = pages[check.check];
   return (
     <div className="problem">
-      <p>
+      <p className="lines">
         <strong>{title(check)}{check.status === 'warning' && ' (warning)'}:</strong> {visible(check.detail)}.{' '}
         {page && <Link to={page[0]}>{page[1]}</Link>}
       </p>
@@ -79,7 +79,7 @@ function Checks({ checks, pending }: { checks: Check[]; pending: boolean }): Rea
           <Table label="Checks" rows={checks} rowKey={({ check }) => check} columns={[
             { title: 'Check', cell: title },
             { title: 'Status', cell: ({ status }) => <Status tone={tones[status]}>{status}</Status> },
-            { title: 'Detail', kind: 'text', cell: ({ detail }) => visible(detail) },
+            { title: 'Detail', kind: 'text', cell: ({ detail }) => <span className="lines">{visible(detail)}</span> },
           ]} />
           <Command line="klamm cluster health" />
         </div>

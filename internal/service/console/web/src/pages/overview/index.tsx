@@ -55,12 +55,14 @@ function Behind({ sample }: { sample: Sample }): ReactNode {
   );
 }
 
-function facts({ nodes, down, topics, partitions, internal_partitions: internal, groups }: Sample): string {
+function facts(sample: Sample): string {
+  const { nodes, down, topics, partitions, internal_partitions: internal, groups } = sample;
   // The health checks count the internal partitions too.
   const all = internal > 0 ? ` (${count(partitions + internal)} with internal topics)` : '';
   const parts = [
     plural(nodes, 'node'), down > 0 && `${down} down`,
-    plural(topics, 'topic'), plural(partitions, 'partition') + all, plural(groups, 'group'),
+    plural(topics, 'topic'), plural(partitions, 'partition') + all,
+    plural(groups, 'group') + (sample.groups_unknown ? ' listed' : ''),
   ];
   return parts.filter(Boolean).join(' · ');
 }

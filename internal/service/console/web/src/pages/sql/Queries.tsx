@@ -1,8 +1,9 @@
 import type { ReactNode } from 'react';
 import { post, useGet, type List } from '../../lib/api';
 import { Link, href } from '../../lib/router';
-import { oneLine } from '../../lib/text';
+import { oneLine, sentence } from '../../lib/text';
 import { ActionButton, ActionDialog } from '../../ui/Action';
+import type { Cause } from '../../ui/Explanation';
 import { Empty, Loaded, Notes } from '../../ui/States';
 import { Filter, Pager, Table, useListParams, type Column } from '../../ui/Table';
 import { Status, Text, type Tone } from '../../ui/Text';
@@ -52,6 +53,10 @@ function Control({ row, verb }: { row: Row; verb: keyof typeof effects }): React
 
 type Judged = Row & { verdict: Found };
 
+function stallReason({ kind, name, why }: Cause): string {
+  return kind === 'partition' ? `Partition ${oneLine(name)}: ${sentence(why)}` : sentence(why);
+}
+
 function State({ row }: { row: Judged }): ReactNode {
   if (row.trouble !== '' && row.verdict?.state !== 'stuck') return <Status tone="warning">Running with warnings</Status>;
   if (row.state === 'RUNNING') return <Running verdict={row.verdict} />;
@@ -72,6 +77,9 @@ const columns: Column<Judged>[] = [
       <>
         <p className="mono"><Text value={row.statement.replace(/\s*\n\s*/g, ' ')} /></p>
         {row.error !== '' && <Status tone="error">{oneLine(row.error)}</Status>}
+        {row.state === 'RUNNING' && row.verdict?.state === 'stuck' && (
+          <p><Status tone="error">{stallReason(row.verdict)}</Status></p>
+        )}
         {row.trouble !== '' && <Status tone="warning">It {row.trouble} since it started.</Status>}
       </>
     ),

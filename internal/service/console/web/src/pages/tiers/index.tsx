@@ -77,7 +77,7 @@ function Details({ tiers: { check, usage, items, total, notes, brokers } }: { ti
     <>
       {check.status !== 'ok' && (
         <section className={`notice ${tone}`} aria-label="Problem">
-          <Status tone={tone}>{sentence(check.detail)}</Status>
+          <Status tone={tone}><span className="lines">{sentence(check.detail)}</span></Status>
           <Remedy text={check.try} />
         </section>
       )}
