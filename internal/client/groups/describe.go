@@ -518,6 +518,14 @@ type Summary struct {
 
 // List asks every broker for its groups. some says why the list is incomplete, if it is.
 func List(ctx context.Context, cl *client.Client) (rows []Summary, some, err error) {
+	rows, err = client.Persist(ctx, cl, func() (rows []Summary, err error) {
+		rows, some, err = listOnce(ctx, cl)
+		return rows, err
+	})
+	return rows, some, err
+}
+
+func listOnce(ctx context.Context, cl *client.Client) (rows []Summary, some, err error) {
 	var first error
 	answered := false
 	for _, shard := range cl.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {

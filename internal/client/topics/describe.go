@@ -352,7 +352,15 @@ const (
 // ListOffsets returns the offsets at a timestamp, of all partitions that have a leader. It leaves out partitions with an error,
 // and returns the first of the errors.
 func ListOffsets(ctx context.Context, cl *client.Client, topics []kadm.TopicDetail, timestamp int64) (map[kadm.Partition]kadm.ListedOffset, error) {
-	listed, err := cl.Admin.ListOffsetsAfterMilli(ctx, timestamp, client.TopicNames(topics)...)
+	var ofLeader error // asking again does not help with it
+	listed, err := client.Persist(ctx, cl, func() (kadm.ListedOffsets, error) {
+		listed, err := cl.Admin.ListOffsetsAfterMilli(ctx, timestamp, client.TopicNames(topics)...)
+		if len(listed) > 0 {
+			ofLeader, err = err, nil
+		}
+		return listed, err
+	})
+	err = cmp.Or(err, ofLeader)
 	if errors.Is(err, kerr.LeaderNotAvailable) {
 		err = nil
 	}
