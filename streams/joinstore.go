@@ -1,7 +1,6 @@
 package streams
 
 import (
-	"iter"
 	"math"
 
 	"github.com/klamm/klamm/streams/internal/state"
@@ -41,69 +40,68 @@ func (s *joinStore[K, V]) add(key []byte, id windowID, value []byte) {
 	s.expire()
 }
 
-// matches iterates over the unexpired records of a key with a time from first to last, in the order of their ids. A value is valid
-// until the next step.
-func (s *joinStore[K, V]) matches(key []byte, first, last int64) iter.Seq[windowEntry] {
-	return func(yield func(windowEntry) bool) {
-		first := max(first, s.retainedFrom(), 0)
-		if first > last {
-			return
-		}
+// visitMatches visits the unexpired records of a key with a time from first to last, in the order of their ids. A value is only
+// valid during the call.
+func (s *joinStore[K, V]) visitMatches(key []byte, first, last int64, visit func(windowEntry)) {
+	first = max(first, s.retainedFrom(), 0)
+	if first > last {
+		return
+	}
 
-		s.Runs.Seek(key, first, last)
-		if first <= s.newestEntry {
-			s.visitMerged(key, first, last, yield)
-			return
-		}
-		for r, ok := s.Runs.Next(); ok && yield(entryOf(r)); {
-			r, ok = s.Runs.Next()
-		}
+	s.Runs.Seek(key, first, last)
+	if first <= s.newestEntry {
+		s.visitMerged(key, first, last, visit)
+		return
+	}
+	for r, ok := s.Runs.Next(); ok; r, ok = s.Runs.Next() {
+		visit(entryOf(r))
 	}
 }
 
 // visitMerged visits the entries of a key together with the records that the runs have found. If input was processed or restored
 // twice, an id may be in both, or twice in a hint. It is visited once.
-func (s *joinStore[K, V]) visitMerged(key []byte, first, last int64, yield func(windowEntry) bool) {
+func (s *joinStore[K, V]) visitMerged(key []byte, first, last int64, visit func(windowEntry)) {
 	visited := windowID{time: -1}
-	visit := func(e windowEntry) bool {
-		repeated := e.id == visited
-		visited = e.id
-		return repeated || yield(e)
+	visitOnce := func(e windowEntry) {
+		if e.id != visited {
+			visited = e.id
+			visit(e)
+		}
 	}
 
 	record, more := s.Runs.Next()
-	visitRecords := func(through windowID) bool {
+	visitRecords := func(through windowID) {
 		for ; more && !entryOf(record).id.isAfter(through); record, more = s.Runs.Next() {
-			if !visit(entryOf(record)) {
-				return false
-			}
+			visitOnce(entryOf(record))
 		}
-		return true
 	}
 
-	visitEntry := func(e windowEntry) bool { return visitRecords(e.id) && visit(e) }
 	for segment := range segmentsBetween(s.Store, first/s.layout.segment, min(last, s.newestEntry)/s.layout.segment) {
-		if !s.visitSegment(segment, key, first, last, visitEntry) {
-			return
-		}
+		s.visitSegment(segment, key, first, last, func(e windowEntry) {
+			visitRecords(e.id)
+			visitOnce(e)
+		})
 	}
 	visitRecords(windowID{time: math.MaxInt64})
 }
 
-// visitSegment visits the entries of a key in a segment in ascending order, and reports whether yield wants more.
-func (s *joinStore[K, V]) visitSegment(segment int64, key []byte, first, last int64, yield func(windowEntry) bool) bool {
+// visitSegment visits the entries of a key in a segment in ascending order.
+func (s *joinStore[K, V]) visitSegment(segment int64, key []byte, first, last int64, visit func(windowEntry)) {
 	s.buf = appendKeyPrefix(s.buf[:0], segment, key)
 	entries, ok := s.hintedEntries(s.buf)
 	if !ok {
-		return s.visitStored(s.Scan, segment, key, first, last, yield)
+		s.visitStored(s.Scan, segment, key, first, last, func(e windowEntry) bool {
+			visit(e)
+			return true
+		})
+		return
 	}
 
 	for len(entries) > 0 {
 		var e windowEntry
 		e, entries = s.cutHinted(entries)
-		if e.id.time >= first && e.id.time <= last && !yield(e) {
-			return false
+		if e.id.time >= first && e.id.time <= last {
+			visit(e)
 		}
 	}
-	return true
 }

@@ -30,14 +30,23 @@ func JoinStreams[K, L, R, V any](left Stream[K, L], right Stream[K, R], w JoinWi
 func LeftJoinStreams[K, L, R, V any](
 	left Stream[K, L], right Stream[K, R], w JoinWindow, join func(K, L, *R) V, opts ...Option,
 ) Stream[K, V] {
-	return joinStreams(left, right, w, "LeftJoinStreams", leftJoin, func(key K, l *L, r *R) V { return join(key, *l, r) }, opts)
+	return joinStreams(left, right, w, "LeftJoinStreams", leftJoin, func(key K, l *L, r *R) V { return join(key, *l, copyOf(r)) }, opts)
 }
 
 // OuterJoinStreams is LeftJoinStreams for the records of both streams.
 func OuterJoinStreams[K, L, R, V any](
 	left Stream[K, L], right Stream[K, R], w JoinWindow, join func(K, *L, *R) V, opts ...Option,
 ) Stream[K, V] {
-	return joinStreams(left, right, w, "OuterJoinStreams", outerJoin, join, opts)
+	withCopies := func(key K, l *L, r *R) V { return join(key, copyOf(l), copyOf(r)) }
+	return joinStreams(left, right, w, "OuterJoinStreams", outerJoin, withCopies, opts)
+}
+
+// copyOf returns a pointer that a function of the user may keep. The join reuses what its own pointers refer to.
+func copyOf[T any](p *T) *T {
+	if p == nil {
+		return nil
+	}
+	return new(*p)
 }
 
 // The sides of a join, as Java's store of unmatched records writes them.
@@ -156,21 +165,35 @@ func (s Stream[K, V]) forJoin(name string, keepNullKeys bool) Stream[K, V] {
 func joinRecords[K, A, B, V any](
 	j *streamJoin[K, V], this joinInput[K, A], other joinInput[K, B], join func(K, *A, *B) V,
 ) func(record[K, A]) {
+	// These outlive a record, so that a match allocates nothing.
+	var current record[K, A]
+	var currentKey []byte
+	var matched bool
+	var found B
+	emit := func(e windowEntry) {
+		matched = true
+		if other.keep && j.unmatched != nil {
+			j.unmatched.remove(other.side, currentKey, e.id.time, current.time)
+		}
+
+		found = other.values.decode(e.value)
+		j.next(record[K, V]{key: current.key, value: join(current.key, &current.value, &found), time: max(current.time, e.id.time)})
+	}
+
 	match := func(key []byte, r record[K, A]) {
 		if j.clock.IsStreamTime() && r.time == j.clock.Now {
 			j.closeWindows(this.side)
 		}
-		matched, last := false, max(r.time+j.reach[this.side], 0)
-		for e := range other.matches(key, r.time-j.reach[other.side], last) {
-			if matched = true; other.keep && j.unmatched != nil {
-				j.unmatched.remove(other.side, key, e.id.time, r.time)
-			}
-			j.next(record[K, V]{key: r.key, value: join(r.key, &r.value, new(other.values.decode(e.value))), time: max(r.time, e.id.time)})
-		}
+
+		current, currentKey = r, key
+		matched = false
+		last := max(r.time+j.reach[this.side], 0)
+		other.visitMatches(key, r.time-j.reach[other.side], last, emit)
+
 		switch {
 		case matched || !this.keep:
 		case last < j.clock.Now || j.unmatched == nil:
-			j.next(record[K, V]{key: r.key, value: join(r.key, &r.value, nil), time: r.time})
+			j.next(record[K, V]{key: r.key, value: join(r.key, &current.value, nil), time: r.time})
 		default:
 			j.unmatched.add(this.side, key, this.values.encode(r.value), r.time)
 		}
@@ -178,7 +201,7 @@ func joinRecords[K, A, B, V any](
 	return func(r record[K, A]) {
 		j.clock.Observe(r.time)
 		if r.noKey && !r.noValue && this.keep {
-			j.next(record[K, V]{value: join(r.key, &r.value, nil), time: r.time, noKey: true})
+			j.next(record[K, V]{value: join(r.key, new(r.value), nil), time: r.time, noKey: true})
 			return
 		}
 		if r.noKey || r.noValue {
