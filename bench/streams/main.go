@@ -22,7 +22,7 @@ import (
 var (
 	scale    = flag.Float64("scale", 1, "factor for the number of events of each query")
 	keys     = flag.Int("keys", 1_600_000, "how many keys of about 100 bytes the large table has")
-	rows     = flag.String("rows", "q1,q2,q3,q5,q7,q8,q11,restore,budget", "what to measure")
+	rows     = flag.String("rows", "q1,q2,q3,q5,q7,q8,q11,restore,budget,join-budget", "what to measure")
 	warm     = flag.Duration("warm", 35*time.Second, "how much CPU time Java spends on repeating each row; its best pass counts")
 	passes   = flag.Int("passes", 3, "how often each side runs a row at least")
 	withJava = flag.Bool("java", true, "also measure Kafka Streams")

@@ -11,8 +11,14 @@ import (
 	"github.com/klamm/klamm/bench/internal/contest"
 )
 
-// smallBudget is the memory budget for the row that has ten times as much state.
-const smallBudget = 16 << 20
+const (
+	// smallBudget is the memory budget for the row that has ten times as much state.
+	smallBudget = 16 << 20
+	// joinBudget is the default budget. Each input of each task holds a batch, so a join needs more than a table.
+	joinBudget = 64 << 20
+	// fewEvents leave a join with almost no state.
+	fewEvents = 1000
+)
 
 const tableHeader = `| workload | input records | unit | Klamm | Kafka Streams | ratio | Klamm, MiB | Kafka Streams, MiB | ratio | equal results |
 |---|--:|---|--:|--:|--:|--:|--:|--:|--:|`
@@ -31,6 +37,8 @@ func (b *bench) measure(ctx context.Context, name string) error {
 		return b.measureRestore(ctx)
 	case name == "budget":
 		return b.measureBudget(ctx)
+	case name == "join-budget":
+		return errors.Join(b.measureJoinBudget(ctx, "q3"), b.measureJoinBudget(ctx, "q8"))
 	}
 	return errors.New("no such row; -help lists them")
 }
@@ -119,6 +127,38 @@ func (b *bench) measureBudget(ctx context.Context) error {
 		large.CPU.Seconds(), large.Wall.Seconds(), large.Memory>>20, small.Memory>>20)
 	fmt.Printf("| %d MiB of state with a budget of %d MiB | %s | MiB more than without | %.1f | | | %d | | | |\n",
 		*keys*(8+100)>>20, smallBudget>>20, contest.Grouped(*keys), float64(large.Memory-small.Memory)/(1<<20), large.Memory>>20)
+	return nil
+}
+
+// measureJoinBudget prints how much more memory a join takes for all its input than for a few records.
+func (b *bench) measureJoinBudget(ctx context.Context, name string) error {
+	peak := func(size int) (records int, memory int64, err error) {
+		input, records, err := b.Input(ctx, contest.Queries[name], size)
+		if err != nil {
+			return 0, 0, err
+		}
+
+		w, err := b.StartWorker(ctx, b.goCommand("budget-"+name, joinBudget)...)
+		if err != nil {
+			return 0, 0, err
+		}
+		defer w.Close()
+
+		cost, err := b.run(ctx, w, name, fmt.Sprint("budget-", name, "-", size), input...)
+		return records, cost.Memory, err
+	}
+
+	_, small, err := peak(fewEvents)
+	if err != nil {
+		return err
+	}
+	records, large, err := peak(int(float64(events[name]) * *scale))
+	if err != nil {
+		return err
+	}
+
+	fmt.Printf("| %s with a budget of %d MiB | %s | MiB more than without state | %.1f | | | %d | | | |\n",
+		name, joinBudget>>20, contest.Grouped(records), float64(large-small)/(1<<20), large>>20)
 	return nil
 }
 
