@@ -25,6 +25,9 @@ const restoreSlack = 24 * time.Hour
 // batchEntryOverhead is about what a batch needs for an entry besides its key and value.
 const batchEntryOverhead = 13
 
+// positionBytes is room in a batch for a position, and for the few other keys that go with it.
+const positionBytes = 1 << 10
+
 // Position says how much of a changelog a local store has.
 type Position struct {
 	// TopicID tells the changelog from an earlier one with the same name.
@@ -112,7 +115,7 @@ func toLocal(spec *Spec, records []Entry, before int64) (newest int64, err error
 // newSortedBatch returns a batch that sets or deletes local entries.
 func (db *DB) newSortedBatch(spec *Spec, partition int32, records []Entry) *pebble.Batch {
 	v := view{prefix: spec.dataPrefix(partition)}
-	size := 1 << 10 // for what the caller adds
+	size := positionBytes
 	for _, e := range records {
 		size += len(v.prefix) + len(e.Key) + len(e.Value) + batchEntryOverhead
 	}

@@ -13,7 +13,6 @@ import (
 type Txn struct {
 	db         *DB
 	staged     *pebble.Batch // indexed, so that scans see it; it is never committed
-	commit     *pebble.Batch
 	stores     []*Store
 	evictable  *cached // the list of clean entries, from the oldest on
 	sorted     []*cached
@@ -26,10 +25,7 @@ type Txn struct {
 
 // Begin returns a transaction. It limits its caches and its changes to about memoryBytes, provided that it is committed when Full.
 func (db *DB) Begin(memoryBytes int) *Txn {
-	return &Txn{
-		db: db, staged: db.pebble.NewIndexedBatch(), commit: db.pebble.NewBatch(pebble.WithMaxRetainedSizeBytes(memoryBytes / 2)),
-		evictable: newList(), cacheLimit: memoryBytes / 2,
-	}
+	return &Txn{db: db, staged: db.pebble.NewIndexedBatch(), evictable: newList(), cacheLimit: memoryBytes / 2}
 }
 
 // Open adds a partition of a store. Only this transaction may change it from then on.
@@ -102,24 +98,28 @@ func (t *Txn) Changes(log func(s *Store, record Entry)) {
 // Commit writes the changes to the database. position returns how much of its changelog a store has with them.
 func (t *Txn) Commit(position func(*Store) Position) error {
 	t.EndScans()
+
+	// A batch that is kept would count twice against the budget, because the heap grows to twice its live data.
+	batch := t.db.pebble.NewBatchWithSize(t.batchBytes())
+	defer batch.Close()
+
 	for _, s := range t.stores {
 		if s.changes.next != s.changes || s.Runs != nil && len(s.Runs.changed) > 0 {
-			t.writeChanges(s)
-			_ = t.commit.Set(s.Spec.positionKey(s.Partition), encodePosition(s.Spec, position(s)), nil) // only a corrupt batch fails
+			t.writeChanges(batch, s)
+			_ = batch.Set(s.Spec.positionKey(s.Partition), encodePosition(s.Spec, position(s)), nil) // only a corrupt batch fails
 		}
 		if bytes.Compare(s.expiredBefore, s.deletedBefore) > 0 {
-			_ = t.commit.DeleteRange(s.staged.prefix, upperBound(s.staged.prefix, s.expiredBefore), nil)
+			_ = batch.DeleteRange(s.staged.prefix, upperBound(s.staged.prefix, s.expiredBefore), nil)
 			s.deletedBefore = s.expiredBefore
 		}
 		if s.Runs != nil {
-			s.Runs.prepareCommit(t.commit)
+			s.Runs.prepareCommit(batch)
 		}
 	}
 	t.dirtyBytes = 0
-	if err := t.db.write(t.commit); err != nil {
+	if err := t.db.write(batch); err != nil {
 		return err
 	}
-	t.commit.Reset()
 	t.staged.Reset()
 
 	for _, s := range t.stores {
@@ -131,9 +131,20 @@ func (t *Txn) Commit(position func(*Store) Position) error {
 	return t.db.Err()
 }
 
+// batchBytes returns about how large the next commit is.
+func (t *Txn) batchBytes() (size int) {
+	for _, s := range t.stores {
+		size += positionBytes
+		for c := s.changes.next; c != s.changes; c = c.next {
+			size += len(s.staged.prefix) + len(c.key) + len(c.stored) + batchEntryOverhead
+		}
+	}
+	return size
+}
+
 // writeChanges adds a store's changes to the commit, and marks them as clean. It sorts them, because Pebble inserts sorted keys
 // much faster.
-func (t *Txn) writeChanges(s *Store) {
+func (t *Txn) writeChanges(batch *pebble.Batch, s *Store) {
 	for c := s.changes.next; c != s.changes; c = s.changes.next {
 		if !c.logOnly || c.key <= s.highestCommitted {
 			t.sorted = append(t.sorted, c)
@@ -146,7 +157,7 @@ func (t *Txn) writeChanges(s *Store) {
 	}
 	slices.SortFunc(t.sorted, func(a, b *cached) int { return strings.Compare(a.key, b.key) })
 	for _, c := range t.sorted {
-		s.write(t.commit, c)
+		s.write(batch, c)
 	}
 	s.highestCommitted = s.highest
 	clear(t.sorted)
@@ -164,5 +175,4 @@ func (t *Txn) Close() {
 	}
 
 	_ = t.staged.Close()
-	_ = t.commit.Close()
 }
