@@ -1,8 +1,18 @@
 package engine
 
+import (
+	"slices"
+
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
 // minReserve is the least part of the memory budget for what no setting limits: Pebble's compactions, the client's requests,
 // batches that are larger than a fetch asks for, and the runtime's bookkeeping.
 const minReserve = 8 << 20
+
+// joinBatchBytes is about how far a thread with joins exceeds its share for fetching. A task cannot go on until each of
+// its inputs has a batch, however large that is.
+const joinBatchBytes = 8 << 20
 
 // budget says how many bytes each part of an instance may keep.
 type budget struct {
@@ -13,14 +23,34 @@ type budget struct {
 }
 
 // divideBudget hands out only half of the memory, because by default Go's heap grows to twice its live data.
-func divideBudget(total int64, threads int, hasStores bool) budget {
-	reserve := min(max(total/4, minReserve), total/2)
-	live := int((total - reserve) / 2)
-	perThread := live / 2 / threads
+func divideBudget(o Options) budget {
+	reserve := min(max(o.MemoryBytes/4, minReserve), o.MemoryBytes/2)
+	live := int((o.MemoryBytes - reserve) / 2)
+	perThread := live / 2 / o.Threads
+
 	// Restoring is not counted, because a task does not process records meanwhile.
-	b := budget{database: live / 2, restoring: live / 8, transaction: perThread * 5 / 8, fetched: perThread / 4, produced: perThread / 8}
-	if b.ballast, b.heapFloor = live*2/3, live; !hasStores {
-		b.fetched, b.produced, b.heapFloor = perThread/2, perThread/4, 0
+	b := budget{
+		database:    live / 2,
+		restoring:   live / 8,
+		transaction: perThread * 5 / 8,
+		fetched:     perThread / 4,
+		produced:    perThread / 8,
+		ballast:     live * 2 / 3,
+		heapFloor:   live,
+	}
+
+	switch {
+	case len(o.Topology.Stores()) == 0:
+		b.fetched, b.produced = perThread/2, perThread/4
+		b.heapFloor = 0
+	case slices.ContainsFunc(o.Topology.Subtopologies, hasSeveralInputs):
+		// Each MiB less for the database costs a join with a table about 2 % of its speed, so the reserve covers the
+		// rest.
+		batches := min(joinBatchBytes*o.Threads, live/3)
+		b.database -= batches / 4
+		b.ballast -= batches
 	}
 	return b
 }
+
+func hasSeveralInputs(s *task.Subtopology) bool { return len(s.Sources) > 1 }

@@ -93,7 +93,7 @@ type Instance struct {
 
 // New returns an instance that is not running yet.
 func New(o Options) *Instance {
-	in := &Instance{o: o, budget: divideBudget(o.MemoryBytes, o.Threads, len(o.Topology.Stores()) > 0), board: newBoard()}
+	in := &Instance{o: o, budget: divideBudget(o), board: newBoard()}
 	in.declared = o.Topology
 	in.identity.dir = o.Dir
 	in.metrics = newMetrics(o.Topology.ApplicationID, in.board)
