@@ -6,8 +6,8 @@ import (
 	"github.com/klamm/klamm/streams/internal/state"
 )
 
-// joinStore is a task's partition of the store for one side of a join. New records go to its runs. The entries of the window store
-// have the records that were restored, moved out of runs, or written by an earlier release.
+// joinStore is a task's partition of the store for one side of a join. New records go to its runs. The entries of the
+// window store have the records that were restored, moved out of runs, or written by an earlier release.
 type joinStore[K, V any] struct {
 	*openWindows[K, V]
 	newestEntry int64  // no entry has a higher time
@@ -40,8 +40,8 @@ func (s *joinStore[K, V]) add(key []byte, id windowID, value []byte) {
 	s.expire()
 }
 
-// visitMatches visits the unexpired records of a key with a time from first to last, in the order of their ids. A value is only
-// valid during the call.
+// visitMatches visits the unexpired records of a key with a time from first to last, in the order of their ids. A value
+// is only valid during the call.
 func (s *joinStore[K, V]) visitMatches(key []byte, first, last int64, visit func(windowEntry)) {
 	first = max(first, s.retainedFrom(), 0)
 	if first > last {
@@ -58,8 +58,8 @@ func (s *joinStore[K, V]) visitMatches(key []byte, first, last int64, visit func
 	}
 }
 
-// visitMerged visits the entries of a key together with the records that the runs have found. If input was processed or restored
-// twice, an id may be in both, or twice in a hint. It is visited once.
+// visitMerged visits the entries of a key together with the records that the runs have found. If input was processed or
+// restored twice, an id may be in both, or twice in a hint. It is visited once.
 func (s *joinStore[K, V]) visitMerged(key []byte, first, last int64, visit func(windowEntry)) {
 	visited := windowID{time: -1}
 	visitOnce := func(e windowEntry) {

@@ -30,7 +30,8 @@ func JoinStreams[K, L, R, V any](left Stream[K, L], right Stream[K, R], w JoinWi
 func LeftJoinStreams[K, L, R, V any](
 	left Stream[K, L], right Stream[K, R], w JoinWindow, join func(K, L, *R) V, opts ...Option,
 ) Stream[K, V] {
-	return joinStreams(left, right, w, "LeftJoinStreams", leftJoin, func(key K, l *L, r *R) V { return join(key, *l, copyOf(r)) }, opts)
+	return joinStreams(left, right, w, "LeftJoinStreams", leftJoin,
+		func(key K, l *L, r *R) V { return join(key, *l, copyOf(r)) }, opts)
 }
 
 // OuterJoinStreams is LeftJoinStreams for the records of both streams.
@@ -177,7 +178,8 @@ func joinRecords[K, A, B, V any](
 		}
 
 		found = other.values.decode(e.value)
-		j.next(record[K, V]{key: current.key, value: join(current.key, &current.value, &found), time: max(current.time, e.id.time)})
+		j.next(record[K, V]{key: current.key, value: join(current.key, &current.value, &found),
+			time: max(current.time, e.id.time)})
 	}
 
 	match := func(key []byte, r record[K, A]) {

@@ -14,7 +14,8 @@ import (
 	"github.com/klamm/klamm/streams/local"
 )
 
-// With so little memory, the narrow window has late records that move runs, and the wide one spans too many runs from the start.
+// With so little memory, the narrow window has late records that move runs, and the wide one spans too many runs from
+// the start.
 func TestAJoinThatOutgrowsItsBudgetMatchesAModel(t *testing.T) {
 	const grace = 100 * time.Second
 	type event struct {

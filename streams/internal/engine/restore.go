@@ -158,7 +158,8 @@ func (r *restorer) catchUp(ctx context.Context, c *changelog, role Role) error {
 	return r.follow(ctx, c, c.end, loader)
 }
 
-// follow applies a changelog until an offset, which may be math.MaxInt64. Without a loader, it writes each batch at once.
+// follow applies a changelog until an offset, which may be math.MaxInt64. Without a loader, it writes each batch at
+// once.
 func (r *restorer) follow(ctx context.Context, c *changelog, until int64, loader *state.Loader) error {
 	ready := make(chan struct{}, 1)
 	topic := fetch.Topic{Name: c.topic, ID: c.position.TopicID, Partitions: c.size}
@@ -204,7 +205,8 @@ func (r *restorer) follow(ctx context.Context, c *changelog, until int64, loader
 	return nil
 }
 
-// apply writes the entries that lead up to a changelog's position. A loader may keep them back until the position has reached until.
+// apply writes the entries that lead up to a changelog's position. A loader may keep them back until the position has
+// reached until.
 func (r *restorer) apply(ctx context.Context, c *changelog, entries []state.Entry, until int64, loader *state.Loader) error {
 	if loader == nil {
 		return r.in.db.RestoreAt(&c.store.Spec, c.partition, entries, c.position, c.clock.Load())

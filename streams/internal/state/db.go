@@ -128,8 +128,8 @@ func (db *DB) Failed() <-chan struct{} { return db.health.failed }
 // refused, and nothing that was read may be relied on.
 func (db *DB) Err() error { return db.health.check(nil) }
 
-// Checkpoint starts writing all commits to disk, which shortens the restoration after a crash. It also removes the run files that
-// were no longer needed at the last checkpoint. Only one goroutine may call it.
+// Checkpoint starts writing all commits to disk, which shortens the restoration after a crash. It also removes the run
+// files that were no longer needed at the last checkpoint. Only one goroutine may call it.
 func (db *DB) Checkpoint() (err error) {
 	select {
 	case <-db.checkpointed:

@@ -18,8 +18,9 @@ const (
 	sortedEntryBytes = 36
 )
 
-// Loader restores a large part of a changelog with an external sort, and hands Pebble finished tables. With Restore, Pebble would write
-// each record several times. One goroutine may use a Loader, and nothing else may change its store meanwhile.
+// Loader restores a large part of a changelog with an external sort, and hands Pebble finished tables. With Restore,
+// Pebble would write each record several times. One goroutine may use a Loader, and nothing else may change its store
+// meanwhile.
 type Loader struct {
 	db          *DB
 	spec        *Spec
@@ -60,8 +61,8 @@ func (l *Loader) Add(records []Entry, before int64) error {
 // Full reports whether the records should be committed now.
 func (l *Loader) Full() bool { return l.parts != nil && len(l.parts.parts) >= maxParts }
 
-// Commit applies the records that were added, and stores the position after them. Both take effect together, even in a crash.
-// clock is as in RestoreAt. If ctx ends, nothing is applied. After an error, only Close may be called.
+// Commit applies the records that were added, and stores the position after them. Both take effect together, even in a
+// crash. clock is as in RestoreAt. If ctx ends, nothing is applied. After an error, only Close may be called.
 func (l *Loader) Commit(ctx context.Context, after Position, clock int64) error {
 	defer l.Close()
 

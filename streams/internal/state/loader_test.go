@@ -101,7 +101,8 @@ func TestALoadedStoreMatchesItsPositionAfterACrash(t *testing.T) {
 		isStep := op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData || op.Kind == errorfs.OpLink
 		if n := uint64(syncs.Load()); isStep && syncs.Add(1) > 12 {
 			select {
-			case clones <- mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: int(n % 2 * 50), RNG: rand.New(rand.NewPCG(n, 3))}):
+			case clones <- mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: int(n % 2 * 50),
+				RNG: rand.New(rand.NewPCG(n, 3))}):
 			default:
 			}
 		}

@@ -11,10 +11,12 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// The first byte of a stored position. The topic id (16 bytes), the offset (8), the time in ms (8) and the layout's ID follow.
+// The first byte of a stored position. The topic id (16 bytes), the offset (8), the time in ms (8) and the layout's ID
+// follow.
 const (
 	positionOfEntries = 1
-	// positionWithRuns makes a release that knows no runs restore the store from the start, rather than miss their records.
+	// positionWithRuns makes a release that knows no runs restore the store from the start, rather than miss their
+	// records.
 	positionWithRuns = 2
 )
 

@@ -58,8 +58,8 @@ type page struct {
 	data   []byte
 }
 
-// page returns the cache's slot for the page at an offset. It is empty unless it had that page already. The pages take up to a
-// quarter of the caches.
+// page returns the cache's slot for the page at an offset. It is empty unless it had that page already. The pages take
+// up to a quarter of the caches.
 func (t *Txn) page(file uint64, offset int64) *page {
 	if t.pages == nil {
 		t.pages = make([]page, min(max(t.cacheLimit/4/pageBytes, 1), maxPages))

@@ -17,9 +17,9 @@ import (
 
 const runFileSuffix = ".run"
 
-// runFiles keeps the run files of all stores consistent with the database, across a crash at any point. A file is synced before
-// a description of its runs can become durable, and is removed only after the deletion of the last one is durable. It is safe for
-// concurrent use.
+// runFiles keeps the run files of all stores consistent with the database, across a crash at any point. A file is
+// synced before a description of its runs can become durable, and is removed only after the deletion of the last one is
+// durable. It is safe for concurrent use.
 type runFiles struct {
 	fs  guardedFS
 	dir string
@@ -29,7 +29,8 @@ type runFiles struct {
 	writing  map[uint64]bool // false once only descriptions keep a file
 	unsynced map[uint64]bool
 
-	// syncing is held while files are synced or removed. Each sync has to wait for the one that has taken over its files.
+	// syncing is held while files are synced or removed. Each sync has to wait for the one that has taken over its
+	// files.
 	syncing sync.Mutex
 }
 
@@ -105,7 +106,8 @@ func (f *runFiles) release(file uint64) {
 	}
 }
 
-// sync makes what was written durable. Pebble syncs the directory when it has written a table. An error fails the database.
+// sync makes what was written durable. Pebble syncs the directory when it has written a table. An error fails the
+// database.
 func (f *runFiles) sync() {
 	f.syncing.Lock()
 	defer f.syncing.Unlock()

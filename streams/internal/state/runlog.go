@@ -14,8 +14,8 @@ const (
 	keptBufferBytes = 4 << 10
 )
 
-// runLog writes and reads the run files of a partition of a store. It never appends to a file from before it was opened, because that
-// may end with records whose commit has failed.
+// runLog writes and reads the run files of a partition of a store. It never appends to a file from before it was
+// opened, because that may end with records whose commit has failed.
 type runLog struct {
 	txn   *Txn
 	files *runFiles

@@ -20,12 +20,13 @@ const (
 	maxLoads = 4
 )
 
-// Runs holds the records that a join has appended to a partition of its store. They are in files, in the order of their arrival,
-// and the database only describes each run of a few thousand. A lookup probes the hash indexes of the runs that overlap its times.
-// Most runs soon get no more lookups, lose their index, and expire without having been read or written again.
+// Runs holds the records that a join has appended to a partition of its store. They are in files, in the order of their
+// arrival, and the database only describes each run of a few thousand. A lookup probes the hash indexes of the runs
+// that overlap its times. Most runs soon get no more lookups, lose their index, and expire without having been read or
+// written again.
 //
-// If a window spans too many runs, or their indexes do not fit into memory, runs are moved: their records become ordinary entries of
-// the store. Restoration writes such entries too, so a join has to look in both places.
+// If a window spans too many runs, or their indexes do not fit into memory, runs are moved: their records become
+// ordinary entries of the store. Restoration writes such entries too, so a join has to look in both places.
 type Runs struct {
 	// Span is the longest time between the bounds of a lookup, in ms.
 	Span int64
@@ -108,8 +109,8 @@ func (r *Runs) Append(record JoinRecord) {
 	}
 }
 
-// Seek starts a lookup of a key's records with a time from first to last. It may move runs, so the store's entries must be read
-// afterwards. The key must not change until the lookup has ended.
+// Seek starts a lookup of a key's records with a time from first to last. It may move runs, so the store's entries must
+// be read afterwards. The key must not change until the lookup has ended.
 func (r *Runs) Seek(key []byte, first, last int64) {
 	r.key = key
 	r.matches, r.next = r.matches[:0], 0
@@ -145,8 +146,8 @@ func compareMatches(a, b match) int {
 	return cmp.Or(cmp.Compare(a.sequence, b.sequence), cmp.Compare(b.file, a.file), cmp.Compare(b.offset, a.offset))
 }
 
-// Next returns the lookup's next record by time and sequence number, and whether there is one. The record is valid until the next
-// call of any method.
+// Next returns the lookup's next record by time and sequence number, and whether there is one. The record is valid
+// until the next call of any method.
 func (r *Runs) Next() (JoinRecord, bool) {
 	for r.next < len(r.matches) {
 		m := r.matches[r.next]
@@ -241,8 +242,8 @@ func (r *Runs) loadIndex(of *run) error {
 	return nil
 }
 
-// move turns the records of a committed run into entries. The store has the same content afterwards, so this is written at once,
-// and the transaction may still be aborted.
+// move turns the records of a committed run into entries. The store has the same content afterwards, so this is written
+// at once, and the transaction may still be aborted.
 func (r *Runs) move(moved *run) error {
 	s := r.store
 	entries := make([]Entry, 0, moved.records)

@@ -18,7 +18,8 @@ type sortKey struct {
 // sorter orders keys, and reuses its memory. The zero value is ready for use.
 type sorter struct{ order, spare []sortKey }
 
-// sort returns the order of n keys. If a key is repeated, only the last one is left. The result is valid until the next call.
+// sort returns the order of n keys. If a key is repeated, only the last one is left. The result is valid until the next
+// call.
 func (s *sorter) sort(n int, key func(int) []byte) []sortKey {
 	if n == 0 {
 		return nil

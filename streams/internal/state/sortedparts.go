@@ -50,8 +50,8 @@ func (s *sortedParts) endPart() {
 	s.current = part{start: s.current.end, end: s.current.end}
 }
 
-// merge passes the entries of all parts to f in ascending order. If parts share a key, the last one wins. The entries can only be
-// trusted once merge has returned nil. It reads into memory.
+// merge passes the entries of all parts to f in ascending order. If parts share a key, the last one wins. The entries
+// can only be trusted once merge has returned nil. It reads into memory.
 func (s *sortedParts) merge(memory []byte, f func(loadedEntry) error) error {
 	var heap partHeap
 	share := len(memory) / len(s.parts)
@@ -162,7 +162,8 @@ func (r *partReader) isBefore(other *partReader) bool {
 	return r.number > other.number
 }
 
-// partHeap has the reader with the next entry first. container/heap would call through an interface for each comparison.
+// partHeap has the reader with the next entry first. container/heap would call through an interface for each
+// comparison.
 type partHeap []*partReader
 
 func (h partHeap) down(i int) {

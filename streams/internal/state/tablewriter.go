@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// tableBytes is how much of the keys and values goes into a table. Its filter has to fit easily into the block cache.
+	// tableBytes is how much of the keys and values goes into a table. Its filter has to fit easily into the block
+	// cache.
 	tableBytes = 16 << 20
 	// tableKeys limits the filter if they are small.
 	tableKeys = 128 << 10
