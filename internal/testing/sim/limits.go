@@ -125,6 +125,8 @@ type claimer struct {
 	sequence  int32 // of the next record
 	end       int64 // offset of the next record
 	last      kmsg.RecordBatch
+	// leaderEpoch is the latest that it has seen.
+	leaderEpoch int32
 }
 
 func (l *load) newClaimer(ctx context.Context, name, topic string, partition int32) (*claimer, error) {
@@ -198,6 +200,13 @@ func (c *claimer) produce(ctx context.Context) (int64, error) {
 		return 0, kerr.LeaderNotAvailable
 	}
 
+	// Like real clients, it never returns to a former leader (KIP-320), which would compare the batch with an outdated state.
+	leaderEpoch := topic.Partitions[c.partition].LeaderEpoch
+	if leaderEpoch < c.leaderEpoch {
+		return 0, kerr.NotLeaderForPartition
+	}
+	c.leaderEpoch = leaderEpoch
+
 	q := kmsg.NewPtrProduceRequest()
 	q.Acks = -1
 	q.TimeoutMillis = 5000
@@ -209,6 +218,9 @@ func (c *claimer) produce(ctx context.Context) (int64, error) {
 	}
 
 	result := a.Topics[0].Partitions[0]
+	if err := kerr.ErrorForCode(result.ErrorCode); err != nil && result.ErrorMessage != nil {
+		return 0, fmt.Errorf("%w Broker %d says: %s", err, topic.Partitions[c.partition].Leader, *result.ErrorMessage)
+	}
 	return result.BaseOffset, kerr.ErrorForCode(result.ErrorCode)
 }
 
