@@ -74,8 +74,8 @@ type verifier struct {
 // finding is what one manifest lacks.
 type finding struct {
 	tiering.Loss
-	end int64
-	// incomplete says that a leader prefers an older manifest that is complete.
+	manifest *tiering.Manifest
+	// incomplete says that a leader may prefer an older manifest that is complete.
 	incomplete bool
 }
 
@@ -95,8 +95,8 @@ func (v *verifier) run(ctx context.Context, manifests []string) (tiering.Loss, e
 	}
 }
 
-// predict returns what a restore loses. It chooses a manifest as a leader does: the newest complete one, or else the
-// newest.
+// predict returns what a restore loses. It chooses a manifest as a leader does: the newest, unless that lacks
+// objects and yields to a complete one.
 func (v *verifier) predict(ctx context.Context, manifests []string) (tiering.Loss, error) {
 	v.sizes = map[string]map[string]int64{}
 
@@ -110,7 +110,7 @@ func (v *verifier) predict(ctx context.Context, manifests []string) (tiering.Los
 			continue
 		}
 
-		f := &finding{Loss: tiering.Loss{Partition: v.partition}, end: m.End}
+		f := &finding{Loss: tiering.Loss{Partition: v.partition}, manifest: m}
 		if err := v.check(ctx, f, m.Start, m.All()); err != nil {
 			return tiering.Loss{}, err
 		}
@@ -120,9 +120,11 @@ func (v *verifier) predict(ctx context.Context, manifests []string) (tiering.Los
 			return f.Loss, nil
 		case newest == nil:
 			newest = f
+		case !newest.manifest.YieldsTo(m):
+			return newest.Loss, nil
 		case !f.incomplete:
-			newest.OlderEnd = &f.end
-			newest.Records = f.Records + max(0, newest.end-f.end)
+			newest.OlderEnd = &m.End
+			newest.Records = f.Records + max(0, newest.manifest.End-m.End)
 			return newest.Loss, nil
 		}
 	}

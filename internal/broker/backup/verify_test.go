@@ -26,8 +26,9 @@ func TestVerifyingSaysWhatARestoreLoses(t *testing.T) {
 	}
 	older := tiering.ManifestKey{Home: home, Name: tiering.Name{Sequence: 1}}.String()
 	objects := map[string][]byte{
-		page.Object: tiering.Encode(&tiering.Page{Version: tiering.Version, Extents: []tiering.Extent{a, b}}),
-		older:       manifest(20),
+		page.Object:                              tiering.Encode(&tiering.Page{Version: tiering.Version, Extents: []tiering.Extent{a, b}}),
+		older:                                    manifest(20),
+		tiering.ManifestKey{Home: home}.String(): tiering.Encode(&tiering.Manifest{Version: tiering.Version}),
 		tiering.ManifestKey{Home: home, Name: tiering.Name{Sequence: 2}}.String(): manifest(30, c),
 	}
 	for _, e := range []tiering.Extent{a, b, c} {

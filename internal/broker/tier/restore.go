@@ -51,8 +51,10 @@ func (l *leader) findSource(ctx context.Context, source tiering.Home) (*candidat
 
 	found, incomplete, err := l.newestComplete(ctx, source, keys)
 	switch {
-	case err != nil || found != nil:
-		return found, err
+	case err != nil:
+		return nil, err
+	case found != nil && (incomplete == nil || incomplete.manifest.YieldsTo(found.manifest)):
+		return found, nil
 	case incomplete != nil: // one lost object must not keep all others from coming back; reading it is an error
 		return incomplete, nil
 	}

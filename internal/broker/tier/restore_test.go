@@ -1,6 +1,7 @@
 package tier_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -75,6 +77,39 @@ func TestARestoredTopicLeavesItsSourceAloneUntilItTakesOver(t *testing.T) {
 	_, err = w.admin.DeleteTopic(w.ctx, topic)
 	w.must(err)
 	w.awaitEmptyStore()
+}
+
+func TestOneLostObjectDoesNotKeepLaterOnesFromBeingRestored(t *testing.T) {
+	lost := start(t, 1)
+	lost.create(1, 1)
+	var all []*kgo.Record
+	for range 3 {
+		all = append(all, lost.write(lost.client, 0, 20)...)
+		lost.evict(0)
+	}
+	source := lost.home()
+	manifest := lost.image().Tier(metadata.PartitionID{Topic: lost.image().Topic(topic).ID}).Manifest
+	lost.Stop(1)
+
+	// Until it is swept, the store also has a manifest from before the lost object.
+	empty := tiering.Encode(&tiering.Manifest{Version: tiering.Version})
+	lost.must(lost.store.Put(lost.ctx, tiering.ManifestKey{Home: source}.String(), bytes.NewReader(empty), int64(len(empty))))
+
+	var newest tiering.Manifest
+	data, err := lost.store.Get(lost.ctx, manifest, tiering.MaxDocumentBytes)
+	lost.must(errors.Join(err, tiering.Decode(data, &newest)))
+	hole := newest.All()[0]
+	lost.must(lost.store.Delete(lost.ctx, hole.Object))
+
+	w := startOn(t, lost.store, 1)
+	w.create(1, 1, tiering.KeyRestoreFrom+"="+string(source))
+	w.awaitLog("tier_restored")
+	if end := w.offset(0, latest); end != 60 {
+		t.Fatalf("without the objects below offset %d, the partition ends at offset %d", hole.End, end)
+	}
+
+	w.trim(hole.End)
+	w.expect(0, all[hole.End:])
 }
 
 func TestARestoreFromNowhereFailsAndAcceptsNoRecords(t *testing.T) {

@@ -11,6 +11,13 @@ import (
 // All returns the pages, and then the extents that are in no page.
 func (m *Manifest) All() []Extent { return slices.Concat(m.Pages, m.Extents) }
 
+// YieldsTo reports whether a restore takes an older manifest that is complete, when this one lacks objects. It does if that
+// gives up only the last extent, which may come from an upload that was never committed.
+func (m *Manifest) YieldsTo(older *Manifest) bool {
+	all := m.All()
+	return len(all) == 0 || older.End >= all[len(all)-1].Base
+}
+
 // Summary sums up all extents.
 func (m *Manifest) Summary() Extent { return Summarize(m.All()) }
 
