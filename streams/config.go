@@ -44,6 +44,8 @@ type Config struct {
 	SASL sasl.Mechanism
 	// Dial replaces the network, and TLS with it. It may be nil.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// AdminClient is shared with other applications of the process. It may be nil.
+	AdminClient *AdminClient
 
 	// Rack is where the instance runs. Brokers with a replica selector then let it read from a replica in the same rack.
 	Rack string
@@ -192,11 +194,27 @@ func (c Config) upstream() (all []*task.Topology) {
 	return all
 }
 
+// clientOptions returns what a client needs to reach the cluster.
+func (c Config) clientOptions() []kgo.Opt {
+	options := []kgo.Opt{kgo.SeedBrokers(c.Brokers...)}
+	if c.TLS != nil {
+		options = append(options, kgo.DialTLSConfig(c.TLS))
+	}
+	if c.SASL != nil {
+		options = append(options, kgo.SASL(c.SASL))
+	}
+	if c.Dial != nil {
+		options = append(options, kgo.Dialer(c.Dial))
+	}
+
+	return options
+}
+
 // engineOptions returns the options of a configuration that was checked.
 func (c Config) engineOptions(topology *task.Topology, endpoint *url.URL) engine.Options {
 	o := engine.Options{
 		Topology:          topology,
-		Client:            []kgo.Opt{kgo.SeedBrokers(c.Brokers...)},
+		Client:            c.clientOptions(),
 		MemoryBytes:       cmp.Or(c.MemoryBytes, defaultMemoryBytes),
 		Threads:           max(c.Threads, 1),
 		AtLeastOnce:       c.AtLeastOnce,
@@ -223,14 +241,8 @@ func (c Config) engineOptions(topology *task.Topology, endpoint *url.URL) engine
 		o.Upstream = c.upstream
 	}
 	o.BacklogCommitInterval = max(c.BacklogCommitInterval, o.CommitInterval)
-	if c.TLS != nil {
-		o.Client = append(o.Client, kgo.DialTLSConfig(c.TLS))
-	}
-	if c.SASL != nil {
-		o.Client = append(o.Client, kgo.SASL(c.SASL))
-	}
-	if c.Dial != nil {
-		o.Client = append(o.Client, kgo.Dialer(c.Dial))
+	if c.AdminClient != nil {
+		o.Admin = c.AdminClient.client
 	}
 	if !c.InMemory {
 		cache, err := os.UserCacheDir()

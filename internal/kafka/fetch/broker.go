@@ -12,10 +12,18 @@ import (
 // fetchFrom fetches for the cursors that read from a broker, until ctx ends.
 func (f *Fetcher) fetchFrom(ctx context.Context, broker int32, changed <-chan struct{}) {
 	l := &link{broker: broker, timeout: requestTimeout}
+	lastBusy := time.Now()
 	for round := 0; ctx.Err() == nil; round++ {
 		cursors, positions, lim := f.nextRequest(broker, round)
-		if len(cursors) > 0 && (f.exchange(ctx, l, cursors, positions, lim) || lim.wait > 0) {
-			continue
+		if len(cursors) > 0 {
+			resting := f.o.MayRest && lim.wait > 0 && time.Since(lastBusy) > restAfter
+			moved, answered := f.request(ctx, l, cursors, positions, lim, resting)
+			if moved || !answered {
+				lastBusy = time.Now()
+			}
+			if moved || lim.wait > 0 {
+				continue
+			}
 		}
 
 		var again <-chan time.Time
@@ -61,10 +69,23 @@ func (f *Fetcher) nextRequest(broker int32, round int) (cursors []*Cursor, posit
 	return cursors, positions, lim
 }
 
-// exchange fetches for some cursors and hands out the results. It reports whether any cursor has moved.
-func (f *Fetcher) exchange(ctx context.Context, l *link, cursors []*Cursor, positions []position, lim limits) (moved bool) {
+// request fetches for some cursors and hands out the results. It reports whether any cursor has moved, and whether the broker
+// has answered.
+func (f *Fetcher) request(
+	ctx context.Context, l *link, cursors []*Cursor, positions []position, lim limits, resting bool,
+) (moved, answered bool) {
+	if resting {
+		var end func()
+		ctx, end = f.beginRest(ctx, l.broker, cursors)
+		defer end()
+		lim.wait = restingWait
+	}
+
 	began := time.Now()
 	results, err := l.fetch(ctx, f.cl, positions, lim)
+	if ctx.Err() != nil {
+		return false, false
+	}
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -93,7 +114,7 @@ func (f *Fetcher) exchange(ctx context.Context, l *link, cursors []*Cursor, posi
 		}
 	}
 
-	return moved
+	return moved, err == nil
 }
 
 // readFrom sends the cursor to a replica, or back to its leader.

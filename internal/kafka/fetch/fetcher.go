@@ -48,6 +48,11 @@ type Options struct {
 	MemoryBytes int
 	// MaxWait replaces maxWait for a caller that is mostly idle. It must be well below five seconds.
 	MaxWait time.Duration
+	// MayRest saves requests while there are no records. Batch.At can then be several seconds old.
+	MayRest bool
+	// Observer describes the topics while nothing fails, so that the fetcher's own client needs no connection for that. It may
+	// be nil.
+	Observer *kgo.Client
 	// Rack lets a leader send the fetcher to a replica in that rack (KIP-392). It may be empty.
 	Rack string
 	// OnStall gets the Batch.Stall of a cursor that has begun to stall, or of one among several. Run calls it. It may be nil.
@@ -64,6 +69,7 @@ type Fetcher struct {
 	mu       sync.Mutex // guards what follows, and the cursors
 	cursors  []*Cursor
 	brokers  map[int32]chan struct{} // signals that a broker's cursors have changed
+	rests    map[int32]rest          // by broker
 	held     int                     // the bytes that the cursors have fetched and not yet decoded
 	starving bool                    // nothing can be processed until another response arrives
 
@@ -111,6 +117,7 @@ func New(cl *kgo.Client, o Options) *Fetcher {
 		decompressor: kgo.DefaultDecompressor(),
 		lookup:       make(chan struct{}, 1),
 		brokers:      map[int32]chan struct{}{},
+		rests:        map[int32]rest{},
 	}
 }
 

@@ -1,6 +1,7 @@
 package fetch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -24,14 +26,16 @@ func (f *Fetcher) Run(ctx context.Context) {
 	defer wg.Wait()
 
 	for {
+		asking := f.cl // which has to learn the addresses of new leaders
 		select {
 		case <-f.lookup:
 		case <-time.After(refreshInterval):
+			asking = cmp.Or(f.o.Observer, f.cl)
 		case <-ctx.Done():
 			return
 		}
 
-		for broker, changed := range f.findLeaders(ctx) {
+		for broker, changed := range f.findLeaders(ctx, asking) {
 			wg.Go(func() { f.fetchFrom(ctx, broker, changed) })
 		}
 
@@ -44,7 +48,7 @@ func (f *Fetcher) Run(ctx context.Context) {
 }
 
 // findLeaders compares the cursors with their topics and gives them their leaders. It returns the brokers that need a goroutine.
-func (f *Fetcher) findLeaders(ctx context.Context) (started map[int32]chan struct{}) {
+func (f *Fetcher) findLeaders(ctx context.Context, asking *kgo.Client) (started map[int32]chan struct{}) {
 	f.mu.Lock()
 	cursors := slices.DeleteFunc(slices.Clone(f.cursors), func(c *Cursor) bool { return c.status.Err != nil })
 	q := kmsg.NewPtrMetadataRequest()
@@ -64,7 +68,7 @@ func (f *Fetcher) findLeaders(ctx context.Context) (started map[int32]chan struc
 	defer cancel()
 
 	began := time.Now()
-	resp, err := q.RequestWith(ctx, f.cl)
+	resp, err := q.RequestWith(ctx, asking)
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -90,6 +94,7 @@ func (f *Fetcher) findLeaders(ctx context.Context) (started map[int32]chan struc
 			started[leader] = f.brokers[leader]
 		default:
 			signal(f.brokers[leader])
+			f.admit(c)
 		}
 	}
 

@@ -10,16 +10,37 @@ const ballastChunkBytes = 1 << 20
 // ballast is memory that is allocated and never touched. With a small heap the collector would run all the time, and a library must
 // not change the process's GOGC. It is safe for concurrent use.
 type ballast struct {
-	mu     sync.Mutex // guards chunks
+	mu     sync.Mutex // guards what follows
+	users  int
+	size   int // the most that a user has asked for
 	chunks [][]byte
-	floor  int    // the live heap that it fills up to
+	floor  int    // the live heap that it fills up to, or 0 if it does not shrink
 	cycle  uint64 // the collection after which it was last shrunk
 }
 
-func (b *ballast) fill(bytes, floor int) {
-	b.floor = floor
-	for range bytes / ballastChunkBytes {
+// processBallast serves all instances, because they share the heap.
+var processBallast ballast
+
+// acquire lets the ballast grow to a size, unless it has been as large before. Call release afterwards.
+func (b *ballast) acquire(bytes, floor int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	b.users++
+	b.floor = max(b.floor, floor)
+	for ; b.size+ballastChunkBytes <= bytes; b.size += ballastChunkBytes {
 		b.chunks = append(b.chunks, make([]byte, ballastChunkBytes))
+	}
+}
+
+func (b *ballast) release() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	b.users--
+	if b.users == 0 {
+		b.chunks = nil
+		b.size, b.floor = 0, 0
 	}
 }
 

@@ -41,6 +41,8 @@ type Options struct {
 	Topology *task.Topology
 	// Client has the options that every client needs to reach the cluster.
 	Client []kgo.Opt
+	// Admin is from NewClient, and shared with other instances. If it is nil, the instance has its own.
+	Admin *kgo.Client
 	// Dir holds the local state. If it is empty, the state is in memory.
 	Dir         string
 	MemoryBytes int64
@@ -76,7 +78,6 @@ type Instance struct {
 	// declared is o.Topology without the topics that match its patterns. It never changes, so any goroutine may use it.
 	declared *task.Topology
 	budget   budget
-	ballast  ballast
 	metrics  *metrics
 	board    *board
 	// diverged has the changelogs, as topicPartition, that have lost records which the local copy has.
@@ -109,8 +110,8 @@ func (in *Instance) Run(ctx context.Context) error {
 		}
 		defer in.o.Registerer.Unregister(in.metrics)
 	}
-	in.ballast.fill(in.budget.ballast, in.budget.heapFloor)
-	defer func() { in.ballast.chunks = nil }()
+	processBallast.acquire(in.budget.ballast, in.budget.heapFloor)
+	defer processBallast.release()
 
 	for _, warning := range in.declared.Warnings {
 		in.warnings.warn(in.o.Logger, "streams_topology_warning", warning)
@@ -187,10 +188,13 @@ func (in *Instance) runOnState(ctx context.Context) (err error) {
 	if err := in.identity.load(); err != nil {
 		return err
 	}
-	if in.admin, err = in.connect("admin"); err != nil {
-		return err
+	in.admin = in.o.Admin
+	if in.admin == nil {
+		if in.admin, err = in.connect("admin"); err != nil {
+			return err
+		}
+		defer in.admin.Close()
 	}
-	defer in.admin.Close()
 
 	// Pebble repeats a read of a damaged file without a pause, so a failure also ends the waits for the brokers.
 	runCtx, stop := context.WithCancel(ctx)
@@ -255,7 +259,9 @@ func (in *Instance) run(ctx context.Context) error {
 		})
 	}
 	start(func(ctx context.Context) error { in.restorer.fetcher.Run(ctx); return nil })
-	start(in.maintain)
+	if len(in.o.Topology.Stores()) > 0 {
+		start(in.maintain)
+	}
 	err = in.restorer.startGlobals(threadsCtx, first, start)
 	if err == nil {
 		err = in.runThreads(threadsCtx)
@@ -325,13 +331,18 @@ func (in *Instance) clearTask(ctx context.Context, id task.ID) error {
 
 // connect returns a client, which connects on its first request.
 func (in *Instance) connect(clientID string, opts ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(slices.Concat([]kgo.Opt{
-		kgo.ClientID(in.o.Topology.ApplicationID + "-" + clientID),
+	return NewClient(in.o.Topology.ApplicationID+"-"+clientID, slices.Concat(in.o.Client, opts))
+}
+
+// NewClient returns a client with the timeouts that instances expect.
+func NewClient(id string, opts []kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(append([]kgo.Opt{
+		kgo.ClientID(id),
 		kgo.RequestTimeoutOverhead(requestTimeout),
 		kgo.DialTimeout(requestTimeout),
 		kgo.MetadataMinAge(retryDelay),
 		kgo.DisableClientMetrics(),
-	}, in.o.Client, opts)...)
+	}, opts...)...)
 }
 
 // newFetcher returns a fetcher that reports its stalls.
@@ -339,6 +350,8 @@ func (in *Instance) newFetcher(cl *kgo.Client, partitionBytes int32, memoryBytes
 	return fetch.New(cl, fetch.Options{
 		PartitionBytes: partitionBytes,
 		MemoryBytes:    memoryBytes,
+		MayRest:        !in.o.Topology.WatchesIdleInputs(),
+		Observer:       in.admin,
 		Rack:           in.o.Rack,
 		OnStall: func(err error) {
 			in.metrics.stalls.Inc()

@@ -19,8 +19,6 @@ import (
 )
 
 const (
-	// tickInterval is how often the wall clock acts on tasks.
-	tickInterval = 50 * time.Millisecond
 	// choreInterval is how often repartition topics are trimmed, and the sizes of the sources checked.
 	choreInterval = 30 * time.Second
 	// stopTimeout is how long a thread that is stopped tries to commit.
@@ -145,7 +143,7 @@ func (s *session) close() {
 
 // loop processes records until ctx ends.
 func (s *session) loop(ctx context.Context) error {
-	ticks, chores := time.NewTicker(tickInterval), time.NewTicker(choreInterval)
+	ticks, chores := newPace(), time.NewTicker(choreInterval)
 	defer ticks.Stop()
 	defer chores.Stop()
 	busy := make(chan struct{})
@@ -154,8 +152,10 @@ func (s *session) loop(ctx context.Context) error {
 		var err error
 		select {
 		case <-ready:
+			ticks.hurry()
 		case <-ticks.C:
 			err = s.tick()
+			ticks.note(s.isResting())
 		case <-chores.C:
 			s.doChores()
 		case <-ctx.Done():
@@ -253,7 +253,7 @@ func (s *session) commitIsDue() bool {
 
 func (s *session) tick() error {
 	s.ticks++
-	s.in.ballast.shrink()
+	processBallast.shrink()
 	for _, sl := range s.active {
 		// The end of bounded input closes the windows, whatever the wall clock says.
 		s.watchdog.begin(sl.id)

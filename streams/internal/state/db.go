@@ -97,6 +97,9 @@ func open(o Options, fs vfs.FS) (*DB, error) {
 	options.Experimental.DisableIngestAsFlushable = func() bool { return true } // that needs a write-ahead log
 	options.EnsureDefaults()
 
+	// The default scheduler wakes every 100 ms to see whether more compactions are allowed, and that number never changes here.
+	options.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
+
 	db, err := pebble.Open(o.Dir, options)
 	if err == nil {
 		_ = h.check(cmp.Or(files.recover(db, names), removeLoadFiles(guarded, o.Dir, names)))

@@ -185,6 +185,13 @@ func (t *Task) Tick(caughtUp func(*Input) bool) error {
 	})
 }
 
+// UsesWallClock reports whether Tick can have an effect.
+func (t *Task) UsesWallClock() bool {
+	return slices.ContainsFunc(t.Inputs, func(in *Input) bool { return in.watermarks().IdleAfter > 0 }) ||
+		slices.ContainsFunc(t.clocks, func(c *Clock) bool { return c.kind == WallTime }) ||
+		slices.ContainsFunc(t.timers, func(timer *Timer) bool { return timer.kind == WallTime && !timer.stopped })
+}
+
 // Finish closes all windows, because the input has ended.
 func (t *Task) Finish() error {
 	if err := t.Flush(); err != nil {

@@ -212,6 +212,9 @@ func (j *job) newThread(rows context.Context, number int, limits exec.TopicLimit
 	if c.Dial, c.SASL, err = j.o.Client.Transport(); err != nil {
 		return nil, err
 	}
+	if c.AdminClient, err = j.admin(); err != nil {
+		return nil, err
+	}
 	return streams.New(b, c)
 }
 

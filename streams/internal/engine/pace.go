@@ -1,0 +1,51 @@
+package engine
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// tickInterval is how often the wall clock acts on tasks.
+	tickInterval = 50 * time.Millisecond
+	// After restTicks ticks at which a session had nothing to do, they come only every restInterval.
+	restTicks    = 40
+	restInterval = maxPollDelay
+)
+
+// pace is a session's ticker. It slows down while the session rests, so that a process can have many idle ones.
+type pace struct {
+	*time.Ticker
+	rested int // ticks in a row, up to restTicks
+}
+
+func newPace() *pace { return &pace{Ticker: time.NewTicker(tickInterval)} }
+
+// note counts a tick.
+func (p *pace) note(resting bool) {
+	switch {
+	case !resting:
+		p.hurry()
+	case p.rested < restTicks:
+		p.rested++
+		if p.rested == restTicks {
+			p.Reset(restInterval)
+		}
+	}
+}
+
+// hurry returns to the full pace.
+func (p *pace) hurry() {
+	if p.rested == restTicks {
+		p.Reset(tickInterval)
+	}
+	p.rested = 0
+}
+
+// isResting reports whether only new records or a new assignment can give the session work.
+func (s *session) isResting() bool {
+	return !s.in.o.Bounded && !slices.ContainsFunc(s.active, func(sl *slot) bool {
+		waitsForWriters := sl.task.NeedsBounds() && s.pollDelay() < maxPollDelay || sl.lead.pausedBy != ""
+		return sl.task.Changed() || sl.task.UsesWallClock() || waitsForWriters
+	})
+}
