@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
@@ -88,28 +87,28 @@ func TestOneLostObjectDoesNotKeepLaterOnesFromBeingRestored(t *testing.T) {
 		lost.evict(0)
 	}
 	source := lost.home()
-	manifest := lost.image().Tier(metadata.PartitionID{Topic: lost.image().Topic(topic).ID}).Manifest
 	lost.Stop(1)
 
 	// Until it is swept, the store also has a manifest from before the lost object.
 	empty := tiering.Encode(&tiering.Manifest{Version: tiering.Version})
 	lost.must(lost.store.Put(lost.ctx, tiering.ManifestKey{Home: source}.String(), bytes.NewReader(empty), int64(len(empty))))
 
-	var newest tiering.Manifest
-	data, err := lost.store.Get(lost.ctx, manifest, tiering.MaxDocumentBytes)
-	lost.must(errors.Join(err, tiering.Decode(data, &newest)))
-	hole := newest.All()[0]
-	lost.must(lost.store.Delete(lost.ctx, hole.Object))
+	// The first object is one of these, because the first 20 records were uploaded before the others.
+	for _, key := range lost.store.keys(tiering.LogExtension) {
+		if name, _ := tiering.ParseName(key); name.End < 40 {
+			lost.must(lost.store.Delete(lost.ctx, key))
+		}
+	}
 
 	w := startOn(t, lost.store, 1)
 	w.create(1, 1, tiering.KeyRestoreFrom+"="+string(source))
 	w.awaitLog("tier_restored")
 	if end := w.offset(0, latest); end != 60 {
-		t.Fatalf("without the objects below offset %d, the partition ends at offset %d", hole.End, end)
+		t.Fatalf("the partition ends at offset %d", end)
 	}
 
-	w.trim(hole.End)
-	w.expect(0, all[hole.End:])
+	w.trim(40)
+	w.expect(0, all[40:])
 }
 
 func TestARestoreFromNowhereFailsAndAcceptsNoRecords(t *testing.T) {
