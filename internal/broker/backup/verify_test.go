@@ -24,11 +24,12 @@ func TestVerifyingSaysWhatARestoreLoses(t *testing.T) {
 			Version: tiering.Version, Start: 5, End: end, Pages: []tiering.Extent{page}, Extents: extents,
 		})
 	}
+	first := tiering.ManifestKey{Home: home}.String()
 	older := tiering.ManifestKey{Home: home, Name: tiering.Name{Sequence: 1}}.String()
 	objects := map[string][]byte{
-		page.Object:                              tiering.Encode(&tiering.Page{Version: tiering.Version, Extents: []tiering.Extent{a, b}}),
-		older:                                    manifest(20),
-		tiering.ManifestKey{Home: home}.String(): tiering.Encode(&tiering.Manifest{Version: tiering.Version}),
+		page.Object: tiering.Encode(&tiering.Page{Version: tiering.Version, Extents: []tiering.Extent{a, b}}),
+		older:       manifest(20),
+		first:       tiering.Encode(&tiering.Manifest{Version: tiering.Version}),
 		tiering.ManifestKey{Home: home, Name: tiering.Name{Sequence: 2}}.String(): manifest(30, c),
 	}
 	for _, e := range []tiering.Extent{a, b, c} {
