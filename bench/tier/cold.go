@@ -8,9 +8,11 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
-	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/storage/objectstore"
@@ -20,8 +22,6 @@ const (
 	tailTopic = "tail"
 	// tailRecords are measured for each p99.
 	tailRecords = 1500
-	// lowestPriority is the greatest nice value.
-	lowestPriority = 19
 )
 
 // measureColdReads reads the offsets below end, which only the store has. That is many times the broker's cache, so
@@ -109,12 +109,23 @@ func runColdReader(ctx context.Context, end int64) error {
 
 	cmd := exec.CommandContext(ctx, self, fmt.Sprint("-port=", *port), fmt.Sprint("-read=", end))
 	cmd.Stderr = os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		return err
 	}
 
-	return errors.Join(syscall.Setpriority(syscall.PRIO_PGRP, cmd.Process.Pid, lowestPriority), cmd.Wait())
+	return errors.Join(yield(cmd.Process.Pid), cmd.Wait())
+}
+
+// yield lets a process run only on processors that would otherwise be idle. Its later threads inherit that.
+func yield(pid int) error {
+	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
+	for _, thread := range threads {
+		id, _ := strconv.Atoi(thread.Name())
+		if failed := unix.SchedSetAttr(id, &unix.SchedAttr{Policy: unix.SCHED_IDLE}, 0); !errors.Is(failed, unix.ESRCH) {
+			err = errors.Join(err, failed)
+		}
+	}
+	return err
 }
 
 // readCold is the process that runColdReader starts.

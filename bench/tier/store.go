@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"syscall"
 
 	"github.com/klamm/klamm/internal/storage/objectstore"
 	"github.com/klamm/klamm/internal/storage/s3"
@@ -67,7 +66,6 @@ func (s *store) startMinIO(ctx context.Context, root string) (err error) {
 		return fmt.Errorf("install MinIO: %w: %s; -store directory needs none", err, out)
 	}
 	s.server = exec.Command(storesScript, "run", "minio", root, strconv.Itoa(*port))
-	s.server.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := s.server.Start(); err != nil {
 		return err
 	}
@@ -85,7 +83,7 @@ func (s *store) yield() error {
 	if s.server == nil {
 		return nil
 	}
-	return syscall.Setpriority(syscall.PRIO_PGRP, s.server.Process.Pid, lowestPriority)
+	return yield(s.server.Process.Pid)
 }
 
 func (s *store) stop() {
