@@ -8,7 +8,7 @@ import (
 	"log/slog"
 	"math"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"testing"
 	"time"
 	"unsafe"
@@ -142,11 +142,17 @@ func TestAppendReadRollReopen(t *testing.T) {
 			initDir(t, f, dir)
 			d := openTestDir(t, f, dir, DirOptions{})
 			stop := run(t, d)
-			var flushed atomic.Int64
+			var mu sync.Mutex
+			var flushed int64
+			onFlush := func(end int64) {
+				mu.Lock()
+				defer mu.Unlock()
+				flushed = max(flushed, end) // calls overlap, so an older end may arrive last
+			}
 			o := DefaultOptions()
 			o.SegmentBytes = 64 << 10
 			id := ID{Topic: "t", Partition: 3, TopicID: [16]byte{1}}
-			l, err := d.Open(id, o, func(end int64) { flushed.Store(end) })
+			l, err := d.Open(id, o, onFlush)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -178,8 +184,8 @@ func TestAppendReadRollReopen(t *testing.T) {
 			if err := stop(); err != nil {
 				t.Fatal(err)
 			}
-			if flushed.Load() != 900 {
-				t.Fatalf("flushed %d", flushed.Load())
+			if flushed != 900 {
+				t.Fatalf("flushed %d", flushed)
 			}
 			d = openTestDir(t, f, dir, DirOptions{})
 			if !d.clean {
