@@ -212,7 +212,7 @@ func (j *job) newThread(rows context.Context, number int, limits exec.TopicLimit
 	if c.Dial, c.SASL, err = j.o.Client.Transport(); err != nil {
 		return nil, err
 	}
-	if c.AdminClient, err = j.admin(); err != nil {
+	if c.AdminClient, err = j.admin.get(); err != nil {
 		return nil, err
 	}
 	return streams.New(b, c)

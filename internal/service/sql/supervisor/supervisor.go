@@ -17,7 +17,6 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/catalog"
 	"github.com/klamm/klamm/internal/service/sql/engine"
 	"github.com/klamm/klamm/internal/service/sql/format"
-	"github.com/klamm/klamm/streams"
 )
 
 // recheckInterval is how soon the catalog is read again if it has not changed or was unavailable.
@@ -44,8 +43,7 @@ type Supervisor struct {
 	// sweeps asks for a look for leftovers.
 	sweeps  chan struct{}
 	writers atomic.Pointer[writers]
-	// admin returns the client that all queries share.
-	admin func() (*streams.AdminClient, error)
+	admin   sharedAdmin
 
 	mu   sync.Mutex      // guards jobs, which only Run changes
 	jobs map[string]*job // by application, until a job has stopped
@@ -55,24 +53,9 @@ type Supervisor struct {
 func New(o Options) *Supervisor {
 	s := &Supervisor{o: o, sweeps: make(chan struct{}, 1), jobs: map[string]*job{}}
 	s.writers.Store(&writers{})
-	s.admin = sync.OnceValues(s.newAdminClient)
+	s.admin.config = o.Client
 	o.Metrics.MustRegister(newCollector(s))
 	return s
-}
-
-func (s *Supervisor) newAdminClient() (_ *streams.AdminClient, err error) {
-	c := streams.Config{ApplicationID: "klamm-sql", Brokers: s.o.Client.Brokers}
-	if c.Dial, c.SASL, err = s.o.Client.Transport(); err != nil {
-		return nil, err
-	}
-
-	return streams.NewAdminClient(c)
-}
-
-func (s *Supervisor) closeAdminClient() {
-	if admin, err := s.admin(); err == nil {
-		admin.Close()
-	}
 }
 
 // StateOf returns how a query is doing. One that is about to start counts as running.
@@ -92,7 +75,7 @@ func (s *Supervisor) snapshot() map[string]*job {
 // Run follows the catalog of an engine until ctx ends, and returns when all queries have committed and stopped.
 func (s *Supervisor) Run(ctx context.Context, e *engine.Engine) {
 	s.engine = e
-	defer s.closeAdminClient()
+	defer s.admin.close()
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { s.sweepOnRequest(ctx) })
