@@ -187,7 +187,7 @@ func (t *Task) Tick(caughtUp func(*Input) bool) error {
 
 // UsesWallClock reports whether Tick can have an effect.
 func (t *Task) UsesWallClock() bool {
-	return slices.ContainsFunc(t.Inputs, func(in *Input) bool { return in.watermarks().IdleAfter > 0 }) ||
+	return slices.ContainsFunc(t.Inputs, func(in *Input) bool { return in.Source.canIdle() }) ||
 		slices.ContainsFunc(t.clocks, func(c *Clock) bool { return c.kind == WallTime }) ||
 		slices.ContainsFunc(t.timers, func(timer *Timer) bool { return timer.kind == WallTime && !timer.stopped })
 }
@@ -231,7 +231,7 @@ func (t *Task) idleWatermark(now int64, caughtUp func(*Input) bool) int64 {
 	allIdle, lastSeen, lead := true, int64(0), int64(NoTime)
 	for _, in := range t.Inputs {
 		w := in.watermarks()
-		quiet := w.IdleAfter > 0 && in.Empty() && now-in.lastSeen >= w.IdleAfter
+		quiet := in.Source.canIdle() && in.Empty() && now-in.lastSeen >= w.IdleAfter
 		idle := quiet && (in.upstream == nil || in.upstream.idle) && caughtUp(in)
 		t.changed = t.changed || idle != in.idle // the readers of the output have to know
 		in.idle = idle

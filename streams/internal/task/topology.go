@@ -164,9 +164,13 @@ func (t *Topology) Stores() []*Store {
 
 // WatchesIdleInputs reports whether the watermarks of a source move on when it has no records.
 func (t *Topology) WatchesIdleInputs() bool {
-	watches := func(s *Source) bool { return s.Watermarks != nil && s.Watermarks.IdleAfter > 0 }
-	return slices.ContainsFunc(t.Subtopologies, func(sub *Subtopology) bool { return slices.ContainsFunc(sub.Sources, watches) })
+	return slices.ContainsFunc(t.Subtopologies, func(sub *Subtopology) bool {
+		return slices.ContainsFunc(sub.Sources, (*Source).canIdle)
+	})
 }
+
+// canIdle reports whether the source stops holding back the watermark after a time without records.
+func (s *Source) canIdle() bool { return s.Watermarks != nil && s.Watermarks.IdleAfter > 0 }
 
 // Sizes has the number of partitions of each topic, by its name in the cluster.
 type Sizes map[string]int32
