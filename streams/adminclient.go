@@ -7,7 +7,8 @@ import (
 )
 
 // AdminClient looks up topics and offsets for several applications, and creates their internal topics. A process with many
-// applications on one cluster saves connections and memory by giving all the same [Config.AdminClient].
+// applications on one cluster saves connections and memory by giving all the same [Config.AdminClient]. Such
+// applications also close their own connections sooner while they have no input.
 type AdminClient struct{ client *kgo.Client }
 
 // NewAdminClient returns a client that connects on its first request. It uses the Brokers, TLS, SASL and Dial of a configuration,

@@ -78,7 +78,7 @@ func (f *Fetcher) request(
 		var end func()
 		ctx, end = f.beginRest(ctx, l.broker, cursors)
 		defer end()
-		lim.wait = restingWait
+		lim.wait = untilAbout(restingWait)
 	}
 
 	began := time.Now()

@@ -29,7 +29,7 @@ func (f *Fetcher) Run(ctx context.Context) {
 		asking := f.cl // which has to learn the addresses of new leaders
 		select {
 		case <-f.lookup:
-		case <-time.After(refreshInterval):
+		case <-time.After(untilAbout(refreshInterval)):
 			asking = cmp.Or(f.o.Observer, f.cl)
 		case <-ctx.Done():
 			return

@@ -12,7 +12,7 @@ import (
 const (
 	// restAfter is how long a link must have found nothing before it rests.
 	restAfter = 2 * time.Second
-	// restingWait is how long a broker then waits for records.
+	// restingWait is about how long a broker then waits for records.
 	restingWait = 2 * time.Second
 )
 
@@ -48,4 +48,10 @@ func (f *Fetcher) admit(c *Cursor) {
 	if r, resting := f.rests[c.at.broker()]; resting && c.status.Err == nil && !slices.Contains(r.cursors, c) {
 		r.interrupt()
 	}
+}
+
+// untilAbout returns about d, so that the wait ends on a multiple of restingWait. Fetchers that rest then wake their process
+// together, which costs little more than waking it for one.
+func untilAbout(d time.Duration) time.Duration {
+	return time.Until(time.Now().Add(d).Round(restingWait))
 }

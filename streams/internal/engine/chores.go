@@ -18,13 +18,20 @@ func (s *session) doChores() {
 			}
 		}
 	}
+
+	// Other topics are left out, because their number grows with the number of applications.
+	names := s.in.o.Topology.SourceTopics()
+	for _, sub := range s.in.o.Topology.Subtopologies {
+		names = append(names, s.writtenTopics(sub)...)
+	}
+
 	s.running.Go(func() {
 		ctx, cancel := context.WithTimeout(s.ctx, choreInterval)
 		defer cancel()
 		if len(processed) > 0 {
 			_, _ = kadm.NewClient(s.in.admin).DeleteRecords(ctx, processed)
 		}
-		now, err := s.in.listTopics(ctx)
+		now, err := s.in.listTopics(ctx, names...)
 		if err != nil {
 			return
 		}

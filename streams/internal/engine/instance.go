@@ -30,6 +30,9 @@ import (
 const (
 	requestTimeout = 5 * time.Second
 	retryDelay     = 100 * time.Millisecond
+	// sharedIdleTimeout closes the unused connections of an instance that shares its process with many others. It is longer
+	// than the default interval of heartbeats.
+	sharedIdleTimeout = 7 * time.Second
 	// checkpointInterval limits how much has to be restored after a crash.
 	checkpointInterval = 30 * time.Second
 	// cleanupInterval is about how long the state of a task that has moved away is kept.
@@ -168,7 +171,12 @@ func (in *Instance) setStateAside(damage error) error {
 
 // runOnState opens the local state, and processes records until ctx ends or something fails.
 func (in *Instance) runOnState(ctx context.Context) (err error) {
-	in.db, err = state.Open(state.Options{Dir: in.o.Dir, MemoryBytes: int64(in.budget.database), Logger: in.o.Logger})
+	in.db, err = state.Open(state.Options{
+		Dir:         in.o.Dir,
+		MemoryBytes: int64(in.budget.database),
+		Logger:      in.o.Logger,
+		NoStores:    len(in.declared.Stores()) == 0,
+	})
 	switch {
 	case errors.Is(err, state.ErrDamaged):
 		return err
@@ -233,6 +241,16 @@ func (in *Instance) run(ctx context.Context) error {
 	if err := errors.Join(in.checkOutputs(ctx, first), in.checkFormats(ctx), in.checkOffsetsExist(ctx)); err != nil {
 		return err
 	}
+
+	if len(in.o.Topology.Stores()) == 0 {
+		in.board.open(in.db)
+		return in.runThreads(ctx)
+	}
+	return in.runWithStores(ctx, first)
+}
+
+// runWithStores runs the threads beside the goroutines that restore and maintain their state.
+func (in *Instance) runWithStores(ctx context.Context, first *topics) error {
 	cl, err := in.connect("restore")
 	if err != nil {
 		return err
@@ -259,9 +277,7 @@ func (in *Instance) run(ctx context.Context) error {
 		})
 	}
 	start(func(ctx context.Context) error { in.restorer.fetcher.Run(ctx); return nil })
-	if len(in.o.Topology.Stores()) > 0 {
-		start(in.maintain)
-	}
+	start(in.maintain)
 	err = in.restorer.startGlobals(threadsCtx, first, start)
 	if err == nil {
 		err = in.runThreads(threadsCtx)
@@ -331,6 +347,10 @@ func (in *Instance) clearTask(ctx context.Context, id task.ID) error {
 
 // connect returns a client, which connects on its first request.
 func (in *Instance) connect(clientID string, opts ...kgo.Opt) (*kgo.Client, error) {
+	if in.o.Admin != nil {
+		opts = append(opts, kgo.ConnIdleTimeout(sharedIdleTimeout))
+	}
+
 	return NewClient(in.o.Topology.ApplicationID+"-"+clientID, slices.Concat(in.o.Client, opts))
 }
 

@@ -3,6 +3,8 @@ package engine
 import (
 	"slices"
 	"time"
+
+	"github.com/klamm/klamm/internal/process/cadence"
 )
 
 const (
@@ -23,14 +25,15 @@ func newPace() *pace { return &pace{Ticker: time.NewTicker(tickInterval)} }
 
 // note counts a tick.
 func (p *pace) note(resting bool) {
-	switch {
-	case !resting:
+	if !resting {
 		p.hurry()
-	case p.rested < restTicks:
-		p.rested++
-		if p.rested == restTicks {
-			p.Reset(restInterval)
-		}
+		return
+	}
+
+	p.rested = min(p.rested+1, restTicks)
+	if p.rested == restTicks {
+		// All resting sessions tick at the same instants, and so wake the process only once.
+		p.Reset(cadence.Until(restInterval))
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/klamm/klamm/internal/process/cadence"
 )
 
 // The times are the bubble's.
@@ -25,6 +27,7 @@ func TestTicksSlowDownOnlyWhileASessionRests(t *testing.T) {
 			for range restTicks {
 				expect(tickInterval, true)
 			}
+			expect(cadence.Until(restInterval), true)
 			expect(restInterval, true)
 
 			wake()

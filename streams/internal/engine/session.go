@@ -38,7 +38,7 @@ type session struct {
 	fetcher  *fetch.Fetcher
 	poller   boundPoller
 	watchdog *watchdog
-	// latestTopics is topics as the last chore has seen them.
+	// latestTopics has the sources and the written topics as the last chore has seen them.
 	latestTopics atomic.Pointer[topics]
 
 	// ctx outlives the application's context by the last commit. fail ends it.

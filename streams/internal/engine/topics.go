@@ -128,16 +128,22 @@ func (t *topics) firstMissing(names []string) string {
 	return ""
 }
 
-// listTopics returns all topics that the user may describe.
-func (in *Instance) listTopics(ctx context.Context) (*topics, error) {
+// listTopics returns the topics that exist and that the user may describe: all of them, or those with some names.
+func (in *Instance) listTopics(ctx context.Context, names ...string) (*topics, error) {
+	q := kmsg.NewPtrMetadataRequest()
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		q.Topics = append(q.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+
+	absent := []int16{kerr.UnknownTopicOrPartition.Code, kerr.TopicAuthorizationFailed.Code, kerr.InvalidTopicException.Code}
 	all := &topics{sizes: task.Sizes{}, ids: map[string][16]byte{}}
 	return all, in.retry(ctx, "list the topics", func(ctx context.Context) error {
-		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, in.admin)
+		resp, err := q.RequestWith(ctx, in.admin)
 		if err != nil {
 			return err
 		}
 		for _, t := range resp.Topics {
-			if t.Topic != nil {
+			if t.Topic != nil && !slices.Contains(absent, t.ErrorCode) {
 				all.sizes[*t.Topic], all.ids[*t.Topic] = int32(len(t.Partitions)), t.TopicID
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/kafka/errclass"
+	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -86,6 +87,9 @@ func (m *Member) runStreams(ctx context.Context) error {
 		}
 		if time.Since(changedAt) < eagerTime {
 			interval = min(interval, eagerInterval)
+		}
+		if interval >= cadence.Idle { // on a full second, together with the other members in the process
+			interval = time.Until(time.Now().Add(interval).Truncate(time.Second))
 		}
 		m.pause(ctx, max(interval, time.Millisecond))
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -18,10 +19,20 @@ type bufferedFS struct{ vfs.FS }
 // Create implements vfs.FS.
 func (fs bufferedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := fs.FS.Create(name, category)
-	if err != nil || !isTable(name) {
-		return f, err
+	switch {
+	case err != nil:
+		return nil, err
+	case isTable(name):
+		return &bufferedFile{f, bufio.NewWriterSize(f, writeBufferBytes)}, nil
+	case strings.HasSuffix(name, ".log"):
+		// Pebble keeps a write-ahead log open although it is turned off. It stays empty, so it needs no descriptor.
+		if err := f.Close(); err != nil {
+			return nil, err
+		}
+		return vfs.NewMem().Create("discarded", category)
 	}
-	return &bufferedFile{f, bufio.NewWriterSize(f, writeBufferBytes)}, nil
+
+	return f, nil
 }
 
 // ErrLocked says that the directory of a database is in use.

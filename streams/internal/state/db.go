@@ -15,6 +15,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"log/slog"
 	"math"
@@ -35,6 +36,8 @@ type Options struct {
 	MemoryBytes int64
 	// Logger receives Pebble's errors.
 	Logger *slog.Logger
+	// NoStores only locks the directory, which saves Pebble's memory and files. No store may be opened, read or restored.
+	NoStores bool
 }
 
 const (
@@ -46,7 +49,8 @@ const (
 
 // DB holds all stores of a process. It is safe for concurrent use.
 type DB struct {
-	pebble *pebble.DB
+	pebble *pebble.DB // nil with NoStores
+	lock   io.Closer  // of the directory, if there is no Pebble to hold it
 	health *health
 	turn   chan struct{} // held by the writer that checks level 0, while the others wait
 
@@ -59,14 +63,35 @@ type DB struct {
 	// garbage has the run files that the last checkpoint has found. They can be removed once checkpointed is closed.
 	garbage      []uint64
 	checkpointed <-chan struct{}
+	written      atomic.Bool // since the last checkpoint
 }
 
 // Open opens or creates a database. The error wraps ErrDamaged if that is the reason.
 func Open(o Options) (*DB, error) {
+	var fs vfs.FS = bufferedFS{vfs.Default}
 	if o.Dir == "" {
-		return open(o, vfs.NewMem())
+		fs = vfs.NewMem()
 	}
-	return open(o, bufferedFS{vfs.Default})
+
+	if o.NoStores {
+		return openWithoutStores(o, fs)
+	}
+	return open(o, fs)
+}
+
+// openWithoutStores takes Pebble's lock, so that it also keeps out an instance that has stores.
+func openWithoutStores(o Options, fs vfs.FS) (*DB, error) {
+	db := &DB{health: newHealth(o.Logger)}
+
+	err := fs.MkdirAll(o.Dir, 0o755)
+	if err == nil {
+		db.lock, err = pebble.LockDirectory(o.Dir, fs)
+	}
+	if db.health.check(err) != nil {
+		return nil, fmt.Errorf("open the state in %s: %w", o.Dir, db.health.failure.Err)
+	}
+
+	return db, nil
 }
 
 func open(o Options, fs vfs.FS) (*DB, error) {
@@ -142,7 +167,10 @@ func (db *DB) Checkpoint() (err error) {
 	default:
 	}
 
-	if db.garbage, err = db.runFiles.garbage(db.pebble); err == nil {
+	// A flush takes a second memtable, even if the first is empty.
+	written := db.written.Swap(false)
+	db.garbage, err = db.runFiles.garbage(db.pebble)
+	if err == nil && (written || len(db.garbage) > 0) {
 		db.checkpointed, err = db.pebble.AsyncFlush()
 	}
 	return db.health.check(err)
@@ -150,6 +178,10 @@ func (db *DB) Checkpoint() (err error) {
 
 // Close writes all commits to disk unless the database has failed, and closes it. It returns the first failure.
 func (db *DB) Close() error {
+	if db.pebble == nil {
+		return db.lock.Close()
+	}
+
 	db.health.unlessFailed(db.pebble.Flush)
 	db.health.unlessFailed(func() error {
 		garbage, err := db.runFiles.garbage(db.pebble)
@@ -164,6 +196,7 @@ func (db *DB) Close() error {
 func (db *DB) write(batch *pebble.Batch) error {
 	db.awaitCompaction()
 	db.health.unlessFailed(func() error { return batch.Commit(pebble.NoSync) })
+	db.written.Store(true)
 	return db.Err()
 }
 

@@ -25,7 +25,12 @@ type Txn struct {
 
 // Begin returns a transaction. It limits its caches and its changes to about memoryBytes, provided that it is committed when Full.
 func (db *DB) Begin(memoryBytes int) *Txn {
-	return &Txn{db: db, staged: db.pebble.NewIndexedBatch(), evictable: newList(), cacheLimit: memoryBytes / 2}
+	staged := new(pebble.Batch)
+	if db.pebble != nil {
+		staged = db.pebble.NewIndexedBatch()
+	}
+
+	return &Txn{db: db, staged: staged, evictable: newList(), cacheLimit: memoryBytes / 2}
 }
 
 // Open adds a partition of a store. Only this transaction may change it from then on.
@@ -97,6 +102,9 @@ func (t *Txn) Changes(log func(s *Store, record Entry)) {
 
 // Commit writes the changes to the database. position returns how much of its changelog a store has with them.
 func (t *Txn) Commit(position func(*Store) Position) error {
+	if t.db.pebble == nil {
+		return nil
+	}
 	t.EndScans()
 
 	// A batch that is kept would count twice against the budget, because the heap grows to twice its live data.
