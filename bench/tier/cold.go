@@ -74,30 +74,51 @@ func (b *bench) measureTail(ctx context.Context, n *node, end int64) error {
 		return err
 	}
 
-	backgrounds := []func(context.Context) error{
-		nil,
-		func(ctx context.Context) error { return runColdReader(ctx, end) },
-		func(ctx context.Context) error {
-			_, err := b.getRanges(ctx)
-			return err
-		},
+	coldRead := func(ctx context.Context) error { return runColdReader(ctx, end) }
+	plainGets := func(ctx context.Context) error {
+		_, err := b.getRanges(ctx)
+		return err
 	}
-
-	var p99s [3]samples
-	for range *rounds {
-		for i, background := range backgrounds {
-			p99, err := tailLatency(ctx, n, tailTopic, tailRecords, background)
-			if err != nil {
-				return err
-			}
-			p99s[i].add(p99)
-		}
+	p99s, err := tailLatencies(ctx, n, nil, coldRead, plainGets)
+	if err != nil {
+		return err
 	}
 
 	const measure = "p99 of a tail consumer during a cold read"
 	row(measure, "%.1f ms", p99s[1], "at rest", p99s[0], "below 2")
 	row(measure, "%.1f ms", p99s[1], "during plain ranged GETs", p99s[2], "")
 	return nil
+}
+
+// measureTailApart measures the machine's limit for measureTail. The cold read goes to another node, which also gets
+// the lowest priority, so the tail consumer's node has nothing to do with it.
+func measureTailApart(ctx context.Context, tail, cold *node, end int64) error {
+	if err := yield(cold.pid()); err != nil {
+		return err
+	}
+
+	p99s, err := tailLatencies(ctx, tail, nil, func(ctx context.Context) error { return runColdReader(ctx, end) })
+	if err != nil {
+		return err
+	}
+
+	row("p99 of a tail consumer during a cold read from another node", "%.1f ms", p99s[1], "at rest", p99s[0], "")
+	return nil
+}
+
+// tailLatencies returns the p99s of a tail consumer with each of the backgrounds, which take turns.
+func tailLatencies(ctx context.Context, n *node, backgrounds ...func(context.Context) error) ([]samples, error) {
+	p99s := make([]samples, len(backgrounds))
+	for range *rounds {
+		for i, background := range backgrounds {
+			p99, err := tailLatency(ctx, n, tailTopic, tailRecords, background)
+			if err != nil {
+				return nil, err
+			}
+			p99s[i].add(p99)
+		}
+	}
+	return p99s, nil
 }
 
 // runColdReader reads the offsets below end in another process, so that its garbage does not delay the tail consumer.

@@ -53,7 +53,10 @@ func (b *bench) measureHistory(ctx context.Context) error {
 
 	target := b.newNode(2, *klamm, properties...)
 	defer target.remove()
-	return measureMove(ctx, n, target)
+	if err := measureMove(ctx, n, target); err != nil {
+		return err
+	}
+	return measureTailApart(ctx, n, target, state.LocalStart)
 }
 
 // measureStarts fills the partition to a tenth and then in full, and restarts the node at both sizes.

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -66,7 +67,7 @@ func consume(ctx context.Context, cl *client.Client, topic string, end int64) (b
 	}
 
 	for offset := int64(0); offset < end; {
-		batches, err := fetch(ctx, cl, topic, details[topic].ID, offset)
+		batches, err := fetch(ctx, cl, details[topic], offset)
 		if err != nil {
 			return 0, fmt.Errorf("fetch %s at offset %d: %w", topic, offset, err)
 		}
@@ -86,7 +87,7 @@ func consume(ctx context.Context, cl *client.Client, topic string, end int64) (b
 	return bytes, nil
 }
 
-func fetch(ctx context.Context, cl *client.Client, topic string, id [16]byte, offset int64) ([]byte, error) {
+func fetch(ctx context.Context, cl *client.Client, topic kadm.TopicDetail, offset int64) ([]byte, error) {
 	partition := kmsg.NewFetchRequestTopicPartition()
 	partition.FetchOffset = offset
 	partition.PartitionMaxBytes = rangeBytes
@@ -95,9 +96,9 @@ func fetch(ctx context.Context, cl *client.Client, topic string, id [16]byte, of
 	q.MaxWaitMillis = 500
 	q.MinBytes = 1
 	q.MaxBytes = rangeBytes
-	q.Topics = []kmsg.FetchRequestTopic{{Topic: topic, TopicID: id,
+	q.Topics = []kmsg.FetchRequestTopic{{Topic: topic.Topic, TopicID: topic.ID,
 		Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
-	a, err := q.RequestWith(ctx, cl.Broker(1))
+	a, err := q.RequestWith(ctx, cl.Broker(int(topic.Partitions[0].Leader)))
 	if err != nil || len(a.Topics) == 0 {
 		return nil, err
 	}
