@@ -3,8 +3,6 @@ package disk
 import (
 	"errors"
 	"os"
-	"sync"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -14,17 +12,6 @@ type directState struct {
 	on      *os.File // the descriptor that has O_DIRECT; a file that was opened again has another
 	refused bool     // the file system or the disk does not take it
 }
-
-// directStep is the most that one direct write takes.
-const directStep = 256 << 10
-
-// alignedBuffers hold directStep bytes at an address that every disk accepts.
-var alignedBuffers = sync.Pool{New: func() any {
-	page := os.Getpagesize()
-	b := make([]byte, directStep+page)
-	b = b[-int(uintptr(unsafe.Pointer(&b[0])))&(page-1):][:directStep]
-	return &b
-}}
 
 // WriteDirect implements Direct.
 func (f *osFile) WriteDirect(p []byte, off int64) error {
@@ -36,11 +23,11 @@ func (f *osFile) WriteDirect(p []byte, off int64) error {
 	if !f.direct.refused && f.direct.on != f.f {
 		f.direct.on, f.direct.refused = f.f, f.setFlags(unix.O_DIRECT) != nil
 	}
-	buf := alignedBuffers.Get().(*[]byte)
-	defer alignedBuffers.Put(buf)
+	buf := takeAligned(len(p))
+	defer buf.release()
 	for len(p) > 0 && !f.direct.refused {
-		n := copy(*buf, p)
-		_, err := f.f.WriteAt((*buf)[:n], off)
+		n := copy(buf.bytes, p)
+		_, err := f.f.WriteAt(buf.bytes[:n], off)
 		if errors.Is(err, unix.EINVAL) { // the disk has larger sectors
 			f.direct.refused, err, n = true, f.setFlags(0), 0
 		}

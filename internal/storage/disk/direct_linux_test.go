@@ -10,7 +10,7 @@ import (
 
 func TestDirectWritesArriveAlsoIfTheSystemRefusesThem(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
-	want := make([]byte, 3*directStep)
+	want := make([]byte, 3*hugePageBytes)
 	if err := os.WriteFile(path, want, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -22,7 +22,7 @@ func TestDirectWritesArriveAlsoIfTheSystemRefusesThem(t *testing.T) {
 	random := rand.NewChaCha8([32]byte{1})
 	// No disk takes the third directly, just as one with larger sectors does not take the first.
 	for _, write := range []struct{ off, n int }{
-		{MinSectorSize, MinSectorSize}, {4096, 2*directStep + MinSectorSize}, {1, 100}, {0, 4096},
+		{MinSectorSize, MinSectorSize}, {4096, 2*hugePageBytes + MinSectorSize}, {1, 100}, {0, 4096},
 	} {
 		data := want[write.off:][:write.n]
 		_, _ = random.Read(data)

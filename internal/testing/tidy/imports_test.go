@@ -73,7 +73,7 @@ var allowed = map[string][]string{
 	"data/values":         {"schema"},
 	"data/convert":        {"apicurio", "registryclient", "registryconfig", "schema", "values"},
 
-	"storage/disk":      {"backoff"},
+	"storage/disk":      {"backoff", "offheap"},
 	"storage/wal":       {"disk", "record"},
 	"storage/offheap":   {},
 	"storage/commitlog": {"config", "disk", "offheap", "record", "wal"},
