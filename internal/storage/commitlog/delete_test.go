@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"sync"
 	"testing"
 	"time"
@@ -47,5 +48,53 @@ func TestDeletingWhileFlushingStopsNothing(t *testing.T) {
 	}
 	if err := stop(); err != nil {
 		t.Errorf("the directory ended with %v", err)
+	}
+}
+
+func TestATornJournalDoesNotBringADeletedLogBack(t *testing.T) {
+	m := disk.NewMem(1)
+	m.SetSectors(4096, notSegment)
+	initDir(t, m, "data")
+	d := openTestDir(t, m, "data", DirOptions{BallastBytes: -1})
+	defer d.Close()
+
+	deletedID := ID{Topic: "deleted"}
+	var logs []*Log
+	for _, id := range []ID{deletedID, {Topic: "other"}} {
+		l, err := d.Open(id, DefaultOptions(), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		appendOne(t, l, batch(t, plain(), 1, 1, 100), true)
+		logs = append(logs, l)
+	}
+
+	// The deletion has to be in a later sector than the unit that it ends.
+	err := d.checkpointNow(logs)
+	for start := d.journal.end; err == nil && d.journal.end < start+4096; {
+		err = d.checkpointNow(logs[1:])
+	}
+	if err := errors.Join(err, d.Delete(deletedID)); err != nil {
+		t.Fatal(err)
+	}
+
+	m.OnChange(func(clone func(uint64) *disk.Mem) {
+		for seed := range uint64(200) {
+			crashed := clone(seed)
+			crashed.Crash()
+			after := openTestDir(t, crashed, "data", DirOptions{BallastBytes: -1})
+			l, err := after.Open(deletedID, DefaultOptions(), nil)
+			if err != nil {
+				t.Fatalf("seed %d: %v", seed, err)
+			}
+			if l.Bounds().End != 0 || len(l.Damage()) > 0 {
+				t.Errorf("seed %d: the deleted log ends at %d, with damage %v", seed, l.Bounds().End, l.Damage())
+			}
+			after.Close()
+		}
+	})
+	defer m.OnChange(nil)
+	if err := d.checkpointNow(logs[1:]); err != nil {
+		t.Fatal(err)
 	}
 }

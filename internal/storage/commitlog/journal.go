@@ -303,6 +303,20 @@ func (j *journal) note(frames []byte, units map[string]unitRef) error {
 	return nil
 }
 
+// goneFrames returns the frames of the next group, which says that a partition's directory was deleted. It ends with
+// its sector, so that no torn write can destroy it: the last unit would count again, and its segments as lost. mu is held.
+func (j *journal) goneFrames(name string) []byte {
+	const head = frameHead + 1 // with the kind
+	frames := appendFrame(nil, frameGone, func(b []byte) []byte { return append(b, name...) })
+
+	sector := int64(j.sector)
+	unpadded := j.end + head + int64(len(frames)) + head
+	padding := make([]byte, (sector-unpadded%sector)%sector)
+
+	// Every release reads this as the deletion of a directory that it does not have.
+	return appendFrame(frames, frameGone, func(b []byte) []byte { return append(b, padding...) })
+}
+
 // append writes and syncs a frame. If the write fails, nothing of it is left.
 func (j *journal) append(b []byte) error {
 	if _, err := j.f.WriteAt(b, j.end); err != nil {

@@ -226,15 +226,35 @@ func (d *Dir) write(units []captured) error {
 		}
 		d.metrics.checkpoints.Add(float64(len(refs)))
 	}
-	if j.bloated() {
-		if err := j.compact(); err != nil {
-			if errors.Is(err, disk.ErrFull) || errors.Is(err, disk.ErrNoDescriptor) {
-				return nil // later
-			}
-			return d.fail(fmt.Errorf("rewrite the journal: %w", err))
-		}
+	return d.compactJournal()
+}
+
+// noteGone makes it durable that the journal's unit of a log, if it has one, no longer counts.
+func (d *Dir) noteGone(name string) error {
+	j := d.journal
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if _, known := j.units[name]; !known {
+		return nil
 	}
-	return nil
+
+	if err := d.noteJournal(j.goneFrames(name), map[string]unitRef{name: {}}); err != nil {
+		return err
+	}
+	return d.compactJournal()
+}
+
+// compactJournal rewrites the journal if most of it is old. Its mu is held.
+func (d *Dir) compactJournal() error {
+	if !d.journal.bloated() {
+		return nil
+	}
+
+	err := d.journal.compact()
+	if err == nil || errors.Is(err, disk.ErrFull) || errors.Is(err, disk.ErrNoDescriptor) {
+		return nil // the next call tries again
+	}
+	return d.fail(fmt.Errorf("rewrite the journal: %w", err))
 }
 
 // noteJournal writes a group to the journal. On a full disk it uses the space of the ballast.
@@ -275,14 +295,7 @@ func (d *Dir) moveAside(l *Log, why string) error {
 		_, err := d.fs.Stat(path.Join(d.path, name))
 		made = err == nil
 	}
-	d.journal.mu.Lock()
-	_, known := d.journal.units[name]
-	var err error
-	if known {
-		gone := appendFrame(nil, frameGone, func(b []byte) []byte { return append(b, name...) })
-		err = d.noteJournal(gone, map[string]unitRef{name: {}})
-	}
-	d.journal.mu.Unlock()
+	err := d.noteGone(name)
 	d.forgetRecent(name)
 	if err != nil || !made {
 		return err
