@@ -103,6 +103,9 @@ func newCrasher(seed uint64, h hooks) (*crasher, error) {
 	c := &crasher{rng: rand.New(rand.NewPCG(seed, 1)), mem: disk.NewMem(seed), seq: map[int64]int32{}, draws: 6}
 	c.m.cut, c.m.reset, c.m.from, c.near.cut = -1, -1, -1, -1
 	c.opt = DirOptions{Logger: quiet, BallastBytes: -1, MinFree: -1, ReserveBytes: -1, hooks: h, hot: 700, wal: 12 << 10, small: 800, recent: 400}
+	if seed%5 < 2 {
+		c.opt.prefill = prefillPolicy{block: 512, largest: 512}
+	}
 	c.o = Options{SegmentBytes: 1500, Delete: true, RetentionMs: -1, RetentionBytes: -1, FlushBeforeAck: true}
 	if seed%3 == 1 {
 		c.o.FlushBeforeAck = false // other preallocation

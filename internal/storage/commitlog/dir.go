@@ -70,6 +70,8 @@ type DirOptions struct {
 	// recent is how many bytes are appended to a log between two of its units in klamm.recent; 0
 	// means 1 MiB.
 	recent int64
+
+	prefill prefillPolicy // the zero value means defaultPrefill
 }
 
 // hooks are bugs that tests switch on, to check that the crash suite finds them.
@@ -226,6 +228,9 @@ func (o DirOptions) normal() DirOptions {
 		o.small = maxSmall
 	}
 	def(&o.recent, 1<<20)
+	if o.prefill.block == 0 {
+		o.prefill = defaultPrefill
+	}
 	if o.RetentionCheckInterval <= 0 {
 		o.RetentionCheckInterval = 5 * time.Minute
 	}

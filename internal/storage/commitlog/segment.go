@@ -16,6 +16,7 @@ type segment struct {
 	synced int64 // bytes that are durable
 	queued int64 // bytes that were queued for writeback
 	alloc  int64 // length of the file; guarded by the log's mu
+	filled int64 // end of the zeros that were written ahead of appends; guarded by the log's mu
 
 	// greatest is the greatest timestamp, with the base offset of its batch. They are one
 	// value because they must never disagree (KAFKA-12981).

@@ -45,6 +45,7 @@ func (sw *segmentWriter) lastSegment() *segment {
 func (sw *segmentWriter) put(s *segment, pieces [][]byte, n int, o *Options, buf *[]byte) error {
 	f := s.h.f
 	sw.makeRoom(s, n, o)
+	sw.prefill(s, n, o)
 	var done int
 	var err error
 	switch {
