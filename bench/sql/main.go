@@ -4,7 +4,7 @@
 //	go run ./bench/sql
 //	go run ./bench/sql -rows orders,tpch,budget -flink=false -python PYTHON
 //
-// It prints Markdown tables, and each single pass on standard error. docs/performance.md describes the method.
+// It prints Markdown tables, and each single pass on standard error. bench/README.md describes the method.
 package main
 
 import (

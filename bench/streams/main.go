@@ -3,7 +3,7 @@
 //
 //	go run ./bench/streams
 //
-// It prints a Markdown table, and each single pass on standard error. docs/performance.md describes the method.
+// It prints a Markdown table, and each single pass on standard error. bench/README.md describes the method.
 package main
 
 import (
