@@ -18,6 +18,8 @@ const joinBatchBytes = 8 << 20
 type budget struct {
 	database, restoring            int // for the process
 	transaction, fetched, produced int // for each thread
+	// changes is the most of a transaction that may be uncommitted.
+	changes int
 	// ballast is the first size of the ballast. It shrinks when the live heap exceeds heapFloor, unless that is 0.
 	ballast, heapFloor int
 }
@@ -38,15 +40,22 @@ func divideBudget(o Options) budget {
 		ballast:     live * 2 / 3,
 		heapFloor:   live,
 	}
+	b.changes = b.transaction
 
+	batches := min(joinBatchBytes*o.Threads, live/3)
 	switch {
 	case len(o.Topology.Stores()) == 0:
 		b.fetched, b.produced = perThread/2, perThread/4
 		b.heapFloor = 0
+	case slices.ContainsFunc(o.Topology.Subtopologies, joinsTable):
+		// Lookups keep the caches full. The peak comes with a commit, which copies the changes for the producer
+		// and for the database.
+		b.database -= batches / 2
+		b.changes = b.transaction / 8
+		b.transaction -= batches / 4 / o.Threads
+		b.ballast -= batches * 3 / 2
+		b.heapFloor -= batches * 3 / 8
 	case slices.ContainsFunc(o.Topology.Subtopologies, hasSeveralInputs):
-		// Each MiB less for the database costs a join with a table about 2 % of its speed, so the reserve covers the
-		// rest.
-		batches := min(joinBatchBytes*o.Threads, live/3)
 		b.database -= batches / 4
 		b.ballast -= batches
 	}
@@ -54,3 +63,9 @@ func divideBudget(o Options) budget {
 }
 
 func hasSeveralInputs(s *task.Subtopology) bool { return len(s.Sources) > 1 }
+
+// joinsTable reports whether a subtopology with several inputs keeps its state in the database rather than in runs.
+func joinsTable(s *task.Subtopology) bool {
+	hasRuns := func(store *task.Store) bool { return store.Layout.Runs }
+	return hasSeveralInputs(s) && len(s.Stores) > 0 && !slices.ContainsFunc(s.Stores, hasRuns)
+}

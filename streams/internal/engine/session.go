@@ -106,9 +106,12 @@ func (t *thread) runSession(ctx context.Context) (err error) {
 func (s *session) newEnv(ctx context.Context) *task.Env {
 	in := s.in
 	handle := in.o.BadRecords.Handler(s.producer.send)
+	txn := in.db.Begin(in.budget.transaction)
+	txn.LimitChanges(in.budget.changes)
+
 	return &task.Env{
 		Context: ctx, Topology: in.o.Topology, Sizes: s.topics.sizes, DB: in.db,
-		Txn:        in.db.Begin(in.budget.transaction),
+		Txn:        txn,
 		Send:       s.producer.send,
 		Partitions: s.producer.partitions,
 		Now:        func() int64 { return time.Now().UnixMilli() },

@@ -253,6 +253,7 @@ func (db *DB) Committed(spec *Spec, partition int32) Reader {
 // view reads one partition of a store from the database or a batch.
 type view struct {
 	source     pebble.Reader
+	finder     *finder // replaces the source for Get, unless it is nil
 	health     *health
 	prefix     []byte
 	key, value []byte // reused
@@ -270,7 +271,7 @@ func (v *view) fullKey(key []byte) []byte {
 
 // Get implements Reader.
 func (v *view) Get(key []byte) (Entry, bool) {
-	stored, closer, err := v.source.Get(v.fullKey(key))
+	stored, closer, err := v.lookUp(v.fullKey(key))
 	if errors.Is(err, pebble.ErrNotFound) {
 		return Entry{}, false
 	}
@@ -278,6 +279,13 @@ func (v *view) Get(key []byte) (Entry, bool) {
 	v.value = append(v.value[:0], stored...)
 	v.health.must(closer.Close())
 	return decodeEntry(key, v.value), true
+}
+
+func (v *view) lookUp(key []byte) ([]byte, io.Closer, error) {
+	if v.finder != nil {
+		return v.finder.Get(key)
+	}
+	return v.source.Get(key)
 }
 
 // Scan implements Reader.

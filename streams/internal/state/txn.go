@@ -13,6 +13,7 @@ import (
 type Txn struct {
 	db         *DB
 	staged     *pebble.Batch // indexed, so that scans see it; it is never committed
+	finder     finder
 	stores     []*Store
 	evictable  *cached // the list of clean entries, from the oldest on
 	sorted     []*cached
@@ -20,6 +21,7 @@ type Txn struct {
 	pages      []page
 	cacheLimit int
 	cacheBytes int
+	dirtyLimit int
 	dirtyBytes int // the part of cacheBytes that cannot be evicted, and the uncommitted records of runs
 }
 
@@ -30,8 +32,18 @@ func (db *DB) Begin(memoryBytes int) *Txn {
 		staged = db.pebble.NewIndexedBatch()
 	}
 
-	return &Txn{db: db, staged: staged, evictable: newList(), cacheLimit: memoryBytes / 2}
+	return &Txn{
+		db:         db,
+		staged:     staged,
+		finder:     finder{db: db.pebble},
+		evictable:  newList(),
+		cacheLimit: memoryBytes / 2,
+		dirtyLimit: memoryBytes / 4,
+	}
 }
+
+// LimitChanges makes the transaction Full once its changes take some bytes, unless it would be before.
+func (t *Txn) LimitChanges(bytes int) { t.dirtyLimit = min(t.dirtyLimit, bytes) }
 
 // Open adds a partition of a store. Only this transaction may change it from then on.
 func (t *Txn) Open(spec *Spec, partition int32) *Store {
@@ -42,6 +54,13 @@ func (t *Txn) Open(spec *Spec, partition int32) *Store {
 		staged:    view{source: t.staged, health: t.db.health, prefix: prefix, keepIterator: true},
 		cache:     map[string]*cached{}, hints: map[string]*cached{}, changes: newList(),
 	}
+
+	// Windows are mostly found in a memtable, where Pebble's Get stops and an iterator does not.
+	if spec.Layout.ExpiredBefore == nil && !spec.Layout.Runs {
+		t.finder.reset() // the store may just have been restored
+		s.committed.finder = &t.finder
+	}
+
 	for e := range s.committed.ScanBackward(nil, nil) {
 		s.highestCommitted, s.highest = string(e.Key), string(e.Key)
 		break
@@ -68,10 +87,11 @@ func (t *Txn) Release(s *Store) {
 }
 
 // Full reports whether the changes take so much memory that they should be committed now.
-func (t *Txn) Full() bool { return t.dirtyBytes+t.staged.Len()/2 > t.cacheLimit/2 }
+func (t *Txn) Full() bool { return t.dirtyBytes+t.staged.Len()/2 > t.dirtyLimit }
 
-// EndScans lets the database free the memory and the files that earlier scans have used. Commit does that too.
+// EndScans lets the database free the memory and the files that earlier scans and lookups have used. Commit does that too.
 func (t *Txn) EndScans() {
+	t.finder.reset()
 	for _, s := range t.stores {
 		s.staged.closeIdle()
 	}
