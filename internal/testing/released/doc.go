@@ -4,4 +4,8 @@
 // enter its commit in data_test.go, build it and run:
 //
 //	go test ./internal/testing/released -record VERSION -klamm BINARY -source CHECKOUT
+//
+// The way back needs the last release's binary:
+//
+//	go test ./internal/testing/released -run Rollbacks -last BINARY
 package released

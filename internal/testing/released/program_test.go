@@ -36,15 +36,16 @@ func TestMain(m *testing.M) {
 // program runs klamm as a process, so that the same code can examine this version and an older one.
 type program struct {
 	t      *testing.T
+	path   string   // the binary, or "" for this version
 	dir    string   // working and home directory
 	broker string   // address of the node that start has started
 	urls   []string // environment variables with the URLs of its services
 }
 
-func newProgram(t *testing.T) *program { return &program{t: t, dir: t.TempDir()} }
+func newProgram(t *testing.T) *program { return &program{t: t, path: *binary, dir: t.TempDir()} }
 
 func (p *program) command(ctx context.Context, args ...string) *exec.Cmd {
-	path := *binary
+	path := p.path
 	if path == "" {
 		var err error
 		if path, err = os.Executable(); err != nil {

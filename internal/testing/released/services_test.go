@@ -36,7 +36,7 @@ var totals = map[string]string{
 func TestTheServicesOfEachReleaseResume(t *testing.T) {
 	t.Parallel()
 	for release, commit := range releases {
-		if release == "0.2" || release == "0.3" { // they had no services
+		if !hasServices(release) {
 			continue
 		}
 		archive := fmt.Sprintf("testdata/data/%s-%s-services.zip", release, commit)
@@ -53,6 +53,8 @@ func TestTheServicesOfEachReleaseResume(t *testing.T) {
 		}
 	}
 }
+
+func hasServices(release string) bool { return release != "0.2" && release != "0.3" }
 
 // writeServiceFiles writes schemas, and a connector with its input.
 func (p *program) writeServiceFiles() {
