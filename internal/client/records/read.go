@@ -204,6 +204,10 @@ type cursor struct {
 	spans []Span
 	// awaited is the offset after the one for which a note has said that the store does not deliver it, or 0.
 	awaited int64
+	// loading is the offset after the one that findStalled has seen waiting for the store, or 0.
+	loading int64
+	arrived time.Time // when records last did, or the read began
+	probed  time.Time // when findStalled last fetched from the partition
 }
 
 // add adds spans and returns where their partitions start.
@@ -219,7 +223,7 @@ func (r *reader) add(spans []Span) map[string]map[int32]kgo.Offset {
 			c.spans = append(c.spans, s)
 			continue
 		}
-		r.open[p] = &cursor{topic: s.Topic, index: s.Partition, spans: []Span{s}}
+		r.open[p] = &cursor{topic: s.Topic, index: s.Partition, spans: []Span{s}, arrived: time.Now()}
 		if from[s.Topic] == nil {
 			from[s.Topic] = map[int32]kgo.Offset{}
 		}
@@ -279,6 +283,12 @@ func (r *reader) run(ctx context.Context) error {
 			}
 			looked = time.Now()
 		}
+		if fetches.NumRecords() > 0 && time.Since(looked) >= stalledAfter {
+			if err := r.findStalled(ctx); err != nil {
+				return err
+			}
+			looked = time.Now()
+		}
 	}
 	return r.gone
 }
@@ -288,6 +298,9 @@ func (r *reader) take(ctx context.Context, got kgo.FetchTopicPartition) error {
 	c := r.open[kadm.Partition{Topic: got.Topic, Partition: got.Partition}]
 	if c == nil {
 		return nil
+	}
+	if len(got.Records) > 0 {
+		c.arrived = time.Now()
 	}
 	selected := r.filter(ctx, got.Records, c.spans)
 	if err := ctx.Err(); err != nil { // the filter may have stopped early
