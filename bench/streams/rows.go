@@ -83,7 +83,7 @@ func (b *bench) measureQuery(ctx context.Context, name string, q contest.Query) 
 }
 
 // measureRestore starts an application without local state, which restores its changelog before it processes a few records.
-// The changelog is made up and has no offsets to go with it, so the application rightly warns of streams_state_without_offsets.
+// The changelog is made up and has no offsets, so the application rightly warns of streams_state_without_offsets.
 func (b *bench) measureRestore(ctx context.Context) error {
 	if err := b.WriteKeys(ctx, "few", 100); err != nil {
 		return err

@@ -50,8 +50,8 @@ func (f *Fetcher) admit(c *Cursor) {
 	}
 }
 
-// untilAbout returns about d, so that the wait ends on a multiple of restingWait. Fetchers that rest then wake their process
-// together, which costs little more than waking it for one.
+// untilAbout returns about d, so that the wait ends on a multiple of restingWait. Fetchers that rest then wake their
+// process together, which costs little more than waking it for one.
 func untilAbout(d time.Duration) time.Duration {
 	return time.Until(time.Now().Add(d).Round(restingWait))
 }

@@ -83,7 +83,8 @@ type offer struct {
 func offersOf(round int) (offers []offer) {
 	const start = 1798000000000
 
-	// Some times come again in the next round, so only sequence numbers tell the records apart. Others are too far apart.
+	// Some times come again in the next round, so only sequence numbers tell their records apart. Others are outside
+	// each other's windows.
 	for i := range 12 {
 		offers = append(offers, offer{
 			Item: fmt.Sprint("item", i%3),

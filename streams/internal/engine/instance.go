@@ -30,8 +30,8 @@ import (
 const (
 	requestTimeout = 5 * time.Second
 	retryDelay     = 100 * time.Millisecond
-	// sharedIdleTimeout closes the unused connections of an instance that shares its process with many others. It is longer
-	// than the default interval of heartbeats.
+	// sharedIdleTimeout closes the unused connections of an instance that shares its process with many others.
+	// It is longer than the default interval of heartbeats.
 	sharedIdleTimeout = 7 * time.Second
 	// checkpointInterval limits how much has to be restored after a crash.
 	checkpointInterval = 30 * time.Second

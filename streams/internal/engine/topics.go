@@ -135,7 +135,11 @@ func (in *Instance) listTopics(ctx context.Context, names ...string) (*topics, e
 		q.Topics = append(q.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
 
-	absent := []int16{kerr.UnknownTopicOrPartition.Code, kerr.TopicAuthorizationFailed.Code, kerr.InvalidTopicException.Code}
+	absent := []int16{
+		kerr.UnknownTopicOrPartition.Code,
+		kerr.TopicAuthorizationFailed.Code,
+		kerr.InvalidTopicException.Code,
+	}
 	all := &topics{sizes: task.Sizes{}, ids: map[string][16]byte{}}
 	return all, in.retry(ctx, "list the topics", func(ctx context.Context) error {
 		resp, err := q.RequestWith(ctx, in.admin)

@@ -36,7 +36,7 @@ type Options struct {
 	MemoryBytes int64
 	// Logger receives Pebble's errors.
 	Logger *slog.Logger
-	// NoStores only locks the directory, which saves Pebble's memory and files. No store may be opened, read or restored.
+	// NoStores only locks the directory, which saves Pebble's memory and files. No store may then be used.
 	NoStores bool
 }
 

@@ -10,8 +10,8 @@ import (
 // minLookups is how many lookups between two commits are worth an iterator.
 const minLookups = 16
 
-// finder looks up committed keys for a transaction. Pebble's Get opens each table anew, so many lookups share an iterator
-// instead. That sees the database as it was when it was opened, and must be reset before a store changes there.
+// finder looks up committed keys for a transaction. Pebble's Get opens each table anew, so many lookups share an
+// iterator. That sees the database as it was when it was opened, and must be reset when a store changes there.
 type finder struct {
 	db      *pebble.DB
 	it      *pebble.Iterator // may be nil

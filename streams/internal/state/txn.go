@@ -89,7 +89,7 @@ func (t *Txn) Release(s *Store) {
 // Full reports whether the changes take so much memory that they should be committed now.
 func (t *Txn) Full() bool { return t.dirtyBytes+t.staged.Len()/2 > t.dirtyLimit }
 
-// EndScans lets the database free the memory and the files that earlier scans and lookups have used. Commit does that too.
+// EndScans lets the database free the memory and the files that scans and lookups have used. Commit does that too.
 func (t *Txn) EndScans() {
 	t.finder.reset()
 	for _, s := range t.stores {
