@@ -84,3 +84,24 @@ func TestFaultsAreNamed(t *testing.T) {
 		t.Errorf("a bad literal: %v", syntax)
 	}
 }
+
+func TestPlainEndSeesEachByteOfALongString(t *testing.T) {
+	for length := range 200 {
+		for at := range length + 1 {
+			for odd, isPlain := range map[string]bool{"\x7f": true, " ": true, "é": true, "\x1f": false, "\\": false, "\xa0": false} {
+				text := `"` + strings.Repeat("a", at) + odd + strings.Repeat("b", length-at) + `"`
+				want := -1
+				if isPlain {
+					want = len(text)
+				}
+
+				if got := jsonscan.PlainEnd([]byte(text+`,"x"`), 1); got != want {
+					t.Fatalf("%q ends at %d; want %d", text, got, want)
+				}
+				if got := jsonscan.PlainEnd([]byte(text[:len(text)-1]), 1); got != -1 {
+					t.Fatalf("%q ends at %d without its last quote", text, got)
+				}
+			}
+		}
+	}
+}

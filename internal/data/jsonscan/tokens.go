@@ -20,7 +20,10 @@ func Unquote(quoted []byte) string {
 // has neither escapes nor control characters. Otherwise it returns -1.
 func PlainEnd(data []byte, start int) int {
 	// Most strings are ASCII, and need no second pass.
-	end := start + asciiPrefix(data[start:])
+	end := start + asciiPrefix(data[start:min(start+longBytes, len(data))])
+	if end == start+longBytes {
+		end += longASCIIPrefix(data[end:])
+	}
 	if end < len(data) && data[end] == '"' {
 		return end + 1
 	}
@@ -33,22 +36,61 @@ func PlainEnd(data []byte, start int) int {
 	return end + 1
 }
 
-// asciiPrefix is PlainPrefix that also stops at a byte beyond ASCII. It may stop up to 15 bytes before the end of the data.
-func asciiPrefix(data []byte) int {
-	n := 0
-	for ; len(data) >= 16; data, n = data[16:], n+16 {
-		low, high := binary.LittleEndian.Uint64(data), binary.LittleEndian.Uint64(data[8:])
-		lowMarks, highMarks := borrows(low)|low, borrows(high)|high
-		if (lowMarks|highMarks)&highBits == 0 {
-			continue
-		}
+const (
+	// longBytes is the length after which a string counts as long.
+	longBytes  = 96
+	blockBytes = 32
+)
 
-		if lowMarks&highBits != 0 {
-			return n + firstMarked(lowMarks)
-		}
-		return n + 8 + firstMarked(highMarks)
+// longASCIIPrefix is asciiPrefix for the rest of a long string. The library finds single bytes with vector instructions,
+// which leaves less to do for each word.
+func longASCIIPrefix(data []byte) int {
+	quote := bytes.IndexByte(data, '"')
+	if quote < blockBytes || bytes.IndexByte(data[:quote], '\\') >= 0 {
+		return asciiPrefix(data)
 	}
-	return n
+
+	marks := unprintable((*[blockBytes]byte)(data[quote-blockBytes:]))
+	for rest := data[:quote]; len(rest) > blockBytes; rest = rest[blockBytes:] {
+		marks |= unprintable((*[blockBytes]byte)(rest))
+	}
+	if marks&highBits != 0 {
+		return asciiPrefix(data)
+	}
+	return quote
+}
+
+// unprintable sets the high bit of some byte if a block has a control character or a byte beyond ASCII.
+func unprintable(block *[blockBytes]byte) uint64 {
+	a, b := binary.LittleEndian.Uint64(block[:]), binary.LittleEndian.Uint64(block[8:])
+	c, d := binary.LittleEndian.Uint64(block[16:]), binary.LittleEndian.Uint64(block[24:])
+	return a | b | c | d | (a - ' '*ones) | (b - ' '*ones) | (c - ' '*ones) | (d - ' '*ones)
+}
+
+// asciiPrefix is PlainPrefix that also stops at a byte beyond ASCII. It returns 0 for fewer than 16 bytes.
+func asciiPrefix(data []byte) int {
+	last := len(data) - 16
+	if last < 0 {
+		return 0
+	}
+
+	// The last step overlaps the one before.
+	for n := 0; ; n = min(n+16, last) {
+		words := (*[16]byte)(data[n:])
+		low, high := binary.LittleEndian.Uint64(words[:]), binary.LittleEndian.Uint64(words[8:])
+		lowMarks, highMarks := borrows(low)|low, borrows(high)|high
+
+		switch {
+		case (lowMarks|highMarks)&highBits == 0:
+			if n == last {
+				return len(data)
+			}
+		case lowMarks&highBits != 0:
+			return n + firstMarked(lowMarks)
+		default:
+			return n + 8 + firstMarked(highMarks)
+		}
+	}
 }
 
 // These have a bit in each byte of a word.
