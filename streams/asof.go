@@ -46,6 +46,7 @@ func addReplacedValues[K, V any](
 			r.clock = t.NewClock(node, name, task.EventTime, func(int64) { r.expire() })
 			r.first = t.NewRegister(node, name+"/first")
 			r.last = t.NewRegister(node, name+"/last")
+			t.PaceTable(node, r.first)
 			return r
 		})
 	}

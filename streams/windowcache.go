@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/klamm/klamm/streams/internal/state"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -44,14 +45,27 @@ type windowCache[K, A any] struct {
 }
 
 type cachedStart[K, A any] struct {
-	start int64
-	keys  []sortedKey[K, A]
+	start  int64
+	keys   []sortedKey[K, A]
+	sorted int // how many keys it had when it was last sorted
 }
 
 // sortedKey has the first bytes of a key next to it, which decide most comparisons.
 type sortedKey[K, A any] struct {
 	head uint64
 	*cachedKey[K, A]
+}
+
+// sort brings the keys into the order of the store.
+func (s *cachedStart[K, A]) sort() {
+	if s.sorted == len(s.keys) {
+		return
+	}
+
+	s.sorted = len(s.keys)
+	state.SortByHead(s.keys, func(k sortedKey[K, A]) uint64 { return k.head }, func(x, y sortedKey[K, A]) int {
+		return strings.Compare(x.encoded, y.encoded)
+	})
 }
 
 type cachedKey[K, A any] struct {
@@ -133,7 +147,13 @@ func (a *windowAggregator[K, V, A]) evict() {
 // flush stores and emits the changed windows.
 func (a *windowAggregator[K, V, A]) flush() {
 	c := a.cache
-	for _, s := range c.starts { // in the store's order, which is the cheapest
+	for i := range c.starts {
+		// The store's order is the cheapest, but a few new keys are not worth sorting all again.
+		s := &c.starts[i]
+		if len(s.keys) > 2*s.sorted {
+			s.sort()
+		}
+
 		for _, k := range s.keys {
 			i, _ := k.find(s.start)
 			a.flushWindow(k.cachedKey, &k.windows[i])
@@ -237,6 +257,7 @@ func (c *windowCache[K, A]) addStart(start int64, k *cachedKey[K, A]) {
 	if !found {
 		c.starts = slices.Insert(c.starts, i, cachedStart[K, A]{start: start})
 	}
+
 	var head [8]byte
 	copy(head[:], k.encoded)
 	c.starts[i].keys = append(c.starts[i].keys, sortedKey[K, A]{binary.BigEndian.Uint64(head[:]), k})
@@ -247,7 +268,11 @@ func (a *windowAggregator[K, V, A]) closeCached(first, open int64) {
 	c := a.cache
 	if a.clock.Ending || c.completeFrom == task.NoTime { // at the end, windows keep their state
 		a.flush()
-		a.emitClosed(first, open)
+		if c.completeFrom == task.NoTime || first < c.completeFrom {
+			a.emitClosed(first, open)
+		} else {
+			a.emitAllCached()
+		}
 		return
 	}
 	if first < c.completeFrom {
@@ -256,34 +281,58 @@ func (a *windowAggregator[K, V, A]) closeCached(first, open int64) {
 	} else {
 		a.due = task.EndOfTime
 	}
-	a.takeClosed(open, func(k *cachedKey[K, A], w *cachedWindow[A]) {
-		a.next(change[Windowed[K], A]{key: windowed(&a.windows, k.key, w.id), value: w.value, time: w.timestamp, noOld: true})
-	})
+	a.takeClosed(open, a.emitCached)
 	if len(c.starts) > 0 {
 		a.due = min(a.due, c.starts[0].start)
 	}
 }
 
+func (a *windowAggregator[K, V, A]) emitCached(k *cachedKey[K, A], w *cachedWindow[A]) {
+	a.next(change[Windowed[K], A]{key: windowed(&a.windows, k.key, w.id), value: w.value, time: w.timestamp, noOld: true})
+}
+
+// emitAllCached emits the open windows, and keeps them.
+func (a *windowAggregator[K, V, A]) emitAllCached() {
+	for i := range a.cache.starts {
+		s := &a.cache.starts[i]
+		s.sort()
+		for _, k := range s.keys {
+			i, _ := k.find(s.start)
+			a.emitCached(k.cachedKey, &k.windows[i])
+		}
+	}
+}
+
 // takeClosed removes the windows that start before a time from the cache, and passes them to f in the order of the store.
 func (a *windowAggregator[K, V, A]) takeClosed(open int64, f func(*cachedKey[K, A], *cachedWindow[A])) {
+	const chunkKeys = 32
+
 	c := a.cache
 	for len(c.starts) > 0 && c.starts[0].start < open {
-		keys := c.starts[0].keys
+		closed := c.starts[0]
 		c.starts[0], c.starts = cachedStart[K, A]{}, c.starts[1:]
-		slices.SortFunc(keys, func(x, y sortedKey[K, A]) int {
-			if x.head != y.head {
-				return cmp.Compare(x.head, y.head)
+		closed.sort()
+
+		taken := make([]cachedWindow[A], min(len(closed.keys), chunkKeys))
+		for keys := range slices.Chunk(closed.keys, chunkKeys) {
+			// The windows are scattered in memory, and in a loop this short, the processor loads many at once.
+			for i, k := range keys {
+				taken[i] = k.windows[0]
 			}
-			return strings.Compare(x.encoded, y.encoded)
-		})
-		for _, sorted := range keys {
-			k := sorted.cachedKey
-			f(k, &k.windows[0])
-			k.windows[0], k.windows = cachedWindow[A]{}, k.windows[1:]
-			if c.bytes -= c.windowBytes; len(k.windows) == 0 {
-				c.remove(k)
+
+			for i, k := range keys {
+				f(k.cachedKey, &taken[i])
+				c.dropFirstWindow(k.cachedKey)
 			}
 		}
+	}
+}
+
+func (c *windowCache[K, A]) dropFirstWindow(k *cachedKey[K, A]) {
+	k.windows[0], k.windows = cachedWindow[A]{}, k.windows[1:]
+	c.bytes -= c.windowBytes
+	if len(k.windows) == 0 {
+		c.remove(k)
 	}
 }
 

@@ -33,6 +33,18 @@ func (s *session) slowestFirst() {
 	})
 }
 
+// hasMore reports whether a task that has just processed n records is about to process more. One that waits for a fetch
+// counts while its broker answers. Otherwise the others would get ahead by a whole response each time.
+func (sl *slot) hasMore(n int) bool {
+	if n > 0 {
+		return sl.lag() > 0
+	}
+
+	return slices.ContainsFunc(sl.inputs, func(in *input) bool {
+		return in.Empty() && in.last.Next < min(in.last.End, in.limit) && time.Since(in.last.At) < freshness
+	})
+}
+
 // isAhead reports whether a task should leave its turn to slower, which may be nil, or to a writer in another thread. It
 // waits for one in its own thread only until the next tick.
 func (s *session) isAhead(sl, slower *slot) bool {

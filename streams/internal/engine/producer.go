@@ -35,6 +35,7 @@ type producer struct {
 	records recordPool
 	sizes   map[string]outputSize // of the topics with a partitioner of the user
 	outputs *outputs
+	sent    []*sentTimes
 }
 
 // newProducer returns a producer that has aborted the open transaction of its predecessor.
@@ -57,12 +58,8 @@ func newProducer(ctx context.Context, s *session) (*producer, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &producer{s: s, cl: cl, txn: transact.NewProducer(cl), outputs: outputs}
-	p.records.finished = func(r *kgo.Record, err error) {
-		if err != nil {
-			p.txn.Done(r, outputs.explain(r, err))
-		}
-	}
+	p := &producer{s: s, cl: cl, txn: transact.NewProducer(cl), outputs: outputs, sent: s.newSentTimes()}
+	p.records.finished = p.finished
 
 	if err := p.txn.Fence(ctx); err != nil {
 		p.txn.Close()
@@ -80,6 +77,20 @@ func (p *producer) send(r *kgo.Record) {
 
 	r, promise := p.records.copy(r)
 	p.txn.SendThen(p.s.ctx, r, promise)
+}
+
+// finished takes the outcome of a record, in a goroutine of the client.
+func (p *producer) finished(r *kgo.Record, err error) {
+	if err != nil {
+		p.txn.Done(r, p.outputs.explain(r, err))
+		return
+	}
+
+	for _, sent := range p.sent {
+		if sent.topic == r.Topic {
+			sent.note(r)
+		}
+	}
 }
 
 // makeRoom ends the session if a record is larger than the client's buffer, and enlarges the next one's. A buffer for the

@@ -211,7 +211,7 @@ func (s *session) step(ctx context.Context) (total int, err error) {
 		}
 		total += n
 
-		if n > 0 && sl.lag() > 0 && (slower == nil || slower.id.Subtopology != sl.id.Subtopology) {
+		if aligns && sl.hasMore(n) && (slower == nil || slower.id.Subtopology != sl.id.Subtopology) {
 			slower = sl
 		}
 		if s.env.Txn.Full() || s.commitIsDue() {
@@ -230,6 +230,8 @@ func (s *session) turn(sl *slot) (int, error) {
 	if err := s.feed(sl); err != nil {
 		return 0, err
 	}
+
+	s.noteBacklog(sl)
 
 	s.watchdog.begin(sl.id)
 	defer s.watchdog.end()
@@ -342,6 +344,7 @@ func (s *session) commit() error {
 		}
 	}
 	if len(changed) == 0 {
+		s.shareCommit()
 		return nil
 	}
 	if err := s.producer.commit(changed, last); err != nil {
@@ -356,6 +359,7 @@ func (s *session) commit() error {
 			}
 		}
 	}
+	s.shareCommit()
 	s.in.metrics.commits.Inc()
 	return s.commitState(last)
 }

@@ -39,7 +39,8 @@ type slot struct {
 	lead   lead
 	// boundedSinks caches the session's method.
 	boundedSinks []string
-	lastTurn     int // the session's ticks at the task's last turn
+	lastTurn     int  // the session's ticks at the task's last turn
+	hasBacklog   bool // its readers know that it has one
 }
 
 // input feeds a partition to a task.
@@ -151,6 +152,9 @@ func (s *session) startRestoredTasks() (err error) {
 		if sl.task != nil || !sl.restored.Load() {
 			continue
 		}
+		if err := s.prepareStart(sl); err != nil {
+			return err
+		}
 		if sl.task, err = task.New(s.env, sl.id); err != nil {
 			return err
 		}
@@ -228,6 +232,7 @@ func (s *session) rewind(sl *slot, in *input, truncated *fetch.TruncatedError) e
 	in.last = fetch.Batch{Next: offset}
 	in.limit = limit
 	in.Position = offset
+	in.DropSteps()
 	in.Add(nil, offset, math.MaxInt64) // until the first fetch tells the end
 
 	sl.task.Touch()

@@ -2,8 +2,10 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"slices"
+	"sync"
 )
 
 // minRadixSort is the number of keys from which counting is faster than comparing.
@@ -59,6 +61,50 @@ func (s *sorter) sort(n int, key func(int) []byte) []sortKey {
 	return slices.CompactFunc(s.order, func(a, b sortKey) bool {
 		return a.head == b.head && bytes.Equal(key(a.index), key(b.index))
 	})
+}
+
+// SortByHead sorts items by the first eight bytes of their keys, and with compare where those are equal. For many items, it
+// is several times as fast as slices.SortFunc.
+func SortByHead[T any](items []T, head func(T) uint64, compare func(a, b T) int) {
+	byHead := func(a, b T) int {
+		if x, y := head(a), head(b); x != y {
+			return cmp.Compare(x, y)
+		}
+		return compare(a, b)
+	}
+	if len(items) < minRadixSort {
+		slices.SortFunc(items, byHead)
+		return
+	}
+
+	s := sorters.Get().(*sorter)
+	defer sorters.Put(s)
+
+	s.order = slices.Grow(s.order[:0], len(items))
+	for i, item := range items {
+		s.order = append(s.order, sortKey{head(item), i})
+	}
+	s.sortByHead()
+	s.sortTies(func(a, b sortKey) int { return compare(items[a.index], items[b.index]) })
+	permute(items, s.order)
+}
+
+var sorters = sync.Pool{New: func() any { return new(sorter) }}
+
+// permute brings items into an order, and destroys that.
+func permute[T any](items []T, order []sortKey) {
+	for start := range order {
+		first, to := items[start], start
+		for order[to].index != start {
+			from := order[to].index
+			items[to] = items[from]
+			order[to].index = to
+			to = from
+		}
+
+		items[to] = first
+		order[to].index = to
+	}
 }
 
 // sortByHead is a radix sort, from the lowest byte on.

@@ -25,10 +25,14 @@ type Store struct {
 	changes   *cached   // the list of entries that have changed since the last commit, in the order of their first change
 	unstaged  []*cached // changed since they were last written to the batch
 
+	// How many keys were changed since the last commit, and how many of those were first read afterwards.
+	changed, readBack int
+
 	// No key is higher than these. They save most lookups of new keys if keys grow, as times and serial numbers do.
 	highestCommitted, highest string
 
 	expiredBefore, deletedBefore []byte
+	hasOwnCache                  bool // see CacheShare
 }
 
 // Get implements Reader. The value is also invalid after the next Put of the key.
@@ -43,6 +47,9 @@ func (s *Store) Get(key []byte) (Entry, bool) {
 		}
 		c = s.txn.add(s.cache, key, stored)
 		c.fresh = stored == nil
+	}
+	if c.dirty && !c.read {
+		s.readBack++
 	}
 	if c.recent, c.read = c.read, true; c.stored == nil || c.logOnly {
 		return Entry{}, false
@@ -111,9 +118,18 @@ func (s *Store) SetHint(key, hint []byte) {
 	s.txn.cacheBytes += cap(c.stored)
 }
 
-// CacheShare returns how many bytes an operator may use for a cache of its own in front of the store. Such a cache leaves the
-// transaction's caches mostly empty.
-func (s *Store) CacheShare() int { return s.txn.cacheLimit * 3 / 2 / len(s.txn.stores) }
+// CacheShare returns how many bytes an operator may use at the moment for a cache of its own in front of the store. Such a
+// cache leaves the transaction's caches mostly empty, and also gets what the other stores leave unused.
+func (s *Store) CacheShare() int {
+	t := s.txn
+	if !s.hasOwnCache {
+		s.hasOwnCache = true
+		t.ownCaches++
+	}
+
+	total := t.cacheLimit * 3 / 2
+	return max(total/len(t.stores), (total-t.cacheBytes)/t.ownCaches)
+}
 
 // IsAboveAll reports whether a key is known to be higher than all keys of the store.
 func (s *Store) IsAboveAll(key []byte) bool { return string(key) > s.highest }
@@ -154,6 +170,7 @@ func (s *Store) entry(key []byte) *cached {
 func (s *Store) change(c *cached, timestamp int64) *cached {
 	if !c.dirty {
 		c.moveToEnd(s.changes)
+		s.changed++
 		s.txn.dirtyBytes += c.size()
 		s.highest = max(s.highest, c.key)
 	}
@@ -163,6 +180,12 @@ func (s *Store) change(c *cached, timestamp int64) *cached {
 	}
 	c.dirty, c.logOnly, c.timestamp = true, false, timestamp
 	return c
+}
+
+// isLookedUp reports whether new entries are often read by someone else, as a join does with a table's latest rows.
+func (s *Store) isLookedUp() bool {
+	const share = 4
+	return s.Spec.Layout.IndexKey == nil && s.readBack*share >= s.changed
 }
 
 // forget undoes the creation of a key that was never staged.

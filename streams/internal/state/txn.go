@@ -19,6 +19,7 @@ type Txn struct {
 	sorted     []*cached
 	indexes    indexCache
 	pages      []page
+	ownCaches  int // the stores that have one
 	cacheLimit int
 	cacheBytes int
 	dirtyLimit int
@@ -82,6 +83,9 @@ func (t *Txn) Release(s *Store) {
 		for _, c := range entries {
 			t.drop(c)
 		}
+	}
+	if s.hasOwnCache {
+		t.ownCaches--
 	}
 	t.stores = slices.DeleteFunc(t.stores, func(other *Store) bool { return other == s })
 }
@@ -173,13 +177,23 @@ func (t *Txn) batchBytes() (size int) {
 // writeChanges adds a store's changes to the commit, and marks them as clean. It sorts them, because Pebble inserts sorted keys
 // much faster.
 func (t *Txn) writeChanges(batch *pebble.Batch, s *Store) {
+	keepsAll := s.isLookedUp()
+	s.changed, s.readBack = 0, 0
+
 	for c := s.changes.next; c != s.changes; c = s.changes.next {
 		if !c.logOnly || c.key <= s.highestCommitted {
 			t.sorted = append(t.sorted, c)
 		}
-		if c.dirty = false; c.read && c.stored != nil && !c.logOnly {
+
+		c.dirty = false
+		switch {
+		case keepsAll && c.logOnly: // it now says that the key does not exist
+			t.cacheBytes -= cap(c.stored)
+			c.stored, c.unstagedAt = nil, 0
 			c.moveToEnd(t.evictable)
-		} else {
+		case (keepsAll || c.read) && c.stored != nil && !c.logOnly:
+			c.moveToEnd(t.evictable)
+		default:
 			t.drop(c)
 		}
 	}

@@ -7,8 +7,11 @@ import (
 	"github.com/klamm/klamm/internal/protocol/taskmeta"
 )
 
-// maxPendingBounds limits the bounds that wait for an input with a backlog.
-const maxPendingBounds = 256
+// These limit the bounds and the steps that wait for an input with a backlog.
+const (
+	maxPendingBounds = 256
+	maxPendingSteps  = 4096
+)
 
 // Mark is where a task stood before its writers' progress was read.
 type Mark struct {
@@ -26,12 +29,18 @@ type Bound struct {
 	Mark Mark
 }
 
+// Step is a bound within a commit: no record from an offset on is older than a time.
+type Step struct{ Offset, Time int64 }
+
 // upstream is what a task knows about the writers of an input. Their records are mixed, so the time of one says nothing about
 // those that follow.
 type upstream struct {
 	ordered bool    // there is only one writer, so it does
 	bound   int64   // no record that is still to be processed is older
 	pending []Bound // apply when the input reaches their End
+	steps   []Step  // apply when it reaches their Offset
+
+	expected bool // see Expect
 
 	// The writers were drained when the task's inputs ended at these offsets, and all that they had written is processed.
 	drainedAt []int64
@@ -77,6 +86,8 @@ func (t *Task) connectWriters(sub *Subtopology) {
 			}
 		}
 	}
+
+	t.connectPaced(streamSides)
 }
 
 // inputsOf returns the inputs whose records reach a node.
@@ -138,6 +149,12 @@ func (t *Task) progress(in *Input) taskmeta.Progress {
 	return p
 }
 
+// Reached returns the bound that an input gives the application's own readers of the task's output, once it is committed.
+func (t *Task) Reached(in *Input) int64 {
+	p := t.progress(in)
+	return max(p.Time-p.InnerDelay, NoTime)
+}
+
 // NeedsBounds reports whether the task has something to learn from the writers of its inputs.
 func (t *Task) NeedsBounds() bool {
 	unsettled := func(in *Input) bool { return in.upstream != nil && (!in.upstream.settled() || t.usesWatermarks) }
@@ -195,6 +212,21 @@ func (in *Input) SetBound(b Bound) {
 	u.pending = append(u.pending, b)
 }
 
+// AddSteps gives an input with writers the steps within records that are committed, in the order of their offsets. Like
+// SetBound, it may leave some out.
+func (in *Input) AddSteps(steps []Step) {
+	if u := in.upstream; len(u.steps) < maxPendingSteps {
+		u.steps = append(u.steps, steps...)
+	}
+}
+
+// DropSteps forgets the steps of an input whose partition has lost records.
+func (in *Input) DropSteps() {
+	if in.upstream != nil {
+		in.upstream.steps = nil
+	}
+}
+
 // EndInput says that an input has no more records in this run.
 func (t *Task) EndInput(in *Input) {
 	if u := in.upstream; u != nil && u.drainedAt[0] != math.MaxInt64 {
@@ -209,6 +241,14 @@ func (t *Task) applyBounds() (applied bool) {
 		for u := in.upstream; u != nil && len(u.pending) > 0 && u.pending[0].End <= in.Position; u.pending = u.pending[1:] {
 			t.applyBound(in, u.pending[0])
 			applied = true
+		}
+
+		for u := in.upstream; u != nil && len(u.steps) > 0 && u.steps[0].Offset <= in.Position; u.steps = u.steps[1:] {
+			if u.steps[0].Time > u.bound {
+				u.bound = u.steps[0].Time
+				t.changed = true
+				applied = true
+			}
 		}
 	}
 

@@ -71,8 +71,9 @@ type Task struct {
 	changed     bool // since the last commit
 	finished    bool
 	sawLaterRow bool
-	hasWriters  bool   // an input has an upstream
-	awaited     *Input // the table that the next record waits for, or nil
+	hasWriters  bool        // an input has an upstream
+	awaited     *Input      // the table that the next record waits for, or nil
+	paced       *pacedTable // may be nil
 	timeline
 }
 
@@ -223,6 +224,9 @@ func (t *Task) next(chosen **Input) bool {
 
 	if best != nil && len(best.tables) > 0 {
 		best = t.preferTable(best)
+	}
+	if best != nil && t.paced != nil {
+		best = t.paced.choose(best)
 	}
 
 	*chosen = best

@@ -1,0 +1,108 @@
+package streams_test
+
+import (
+	"fmt"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/streams"
+)
+
+// longBacklog is a number of events for which a thread tells its readers more than the bound of each commit.
+const longBacklog = 6000
+
+func TestWindowsCloseWithinACommitOfTheirOwnThread(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		// The event at 3000 s in partition 1 comes 1500 s too late for its own partition.
+		b.writeEvents("in", 0, 0, longBacklog+60, page)
+		b.writeEvents("in", 1, 0, 3000, page)
+		b.writeEvents("in", 1, 3001, 4500, page)
+		b.writeEvents("in", 1, 3000, 3001, page)
+		b.writeEvents("in", 1, 4500, longBacklog+60, page)
+
+		var read, readAtFirstResult atomic.Int64
+		builder := streams.NewBuilder()
+		all := streams.SelectKey(streams.From[string, string](builder, "in"), func(_, _ string) string { return "all" })
+		counted := all.Repartition().Peek(func(_, _ string) { read.Add(1) })
+		counts := streams.Window(counted.GroupByKey(), streams.Tumbling(time.Minute).Final()).Count().ToStream()
+		writeCounts(counts.Peek(func(streams.Windowed[string], int64) { readAtFirstResult.CompareAndSwap(0, read.Load()) }))
+		b.start(builder)
+
+		var want []string
+		for start := 0; start < longBacklog; start += 60 {
+			want = append(want, fmt.Sprint("all ", start, " 120"))
+		}
+		b.expect(want...)
+		b.expectNoWarnings()
+
+		// At the start, one task may read its whole partition before the other has any records.
+		if n := readAtFirstResult.Load(); n > longBacklog*3/2 {
+			b.Errorf("the first window has closed after %d records", n)
+		}
+	})
+}
+
+// writePrices writes a price for each of some seconds. All have the same key.
+func (b *bubble) writePrices(from, to int) {
+	b.Helper()
+	b.cluster.CreateTopic(b, "prices", 1, 1)
+
+	var prices []*kgo.Record
+	for s := from; s < to; s++ {
+		at := second(s).Add(-time.Millisecond)
+		prices = append(prices, &kgo.Record{Topic: "prices", Key: []byte("all"), Value: fmt.Append(nil, s), Timestamp: at})
+	}
+	b.must(b.cluster.Client(b).ProduceSync(b.Context(), prices...).FirstErr())
+}
+
+// joinPrices joins the events with the prices. It returns how many prices were read when the first event was joined.
+func (b *bubble) joinPrices() *atomic.Int64 {
+	read, readAtFirstResult := new(atomic.Int64), new(atomic.Int64)
+	builder := streams.NewBuilder()
+	orders := streams.SelectKey(streams.From[string, string](builder, "in"), func(_, _ string) string { return "all" })
+	prices := streams.From[string, string](builder, "prices").Peek(func(_, _ string) { read.Add(1) }).ToTable(streams.AsOf())
+	streams.JoinTable(orders, prices, func(_, order, price string) string {
+		readAtFirstResult.CompareAndSwap(0, read.Load())
+		return order + " " + price
+	}).To("out")
+
+	b.start(builder)
+	return readAtFirstResult
+}
+
+func TestATableWaitsForTheBacklogOfItsStream(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		b.writeEvents("in", 0, 0, longBacklog, strconv.Itoa)
+		b.writePrices(0, longBacklog)
+		readAtFirstResult := b.joinPrices()
+
+		var want []string
+		for s := range longBacklog {
+			want = append(want, fmt.Sprint(s, " ", s))
+		}
+		b.expect(want...)
+		b.expectNoWarnings()
+
+		if readAtFirstResult.Load() == longBacklog {
+			b.Error("the whole table was read ahead of the stream")
+		}
+	})
+}
+
+func TestABacklogFromBeforeATableMeetsItsCurrentRows(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		b.writeEvents("in", 0, 0, longBacklog, strconv.Itoa)
+		b.writePrices(2*longBacklog, 3*longBacklog)
+		b.joinPrices()
+
+		var want []string
+		for s := range longBacklog {
+			want = append(want, fmt.Sprint(s, " ", 3*longBacklog-1))
+		}
+		b.expect(want...)
+	})
+}

@@ -1,0 +1,69 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/streams/internal/task"
+)
+
+// spanRecords is how many offsets share a span.
+const spanRecords = 256
+
+// sentTimes notes the times of the records that a transaction has written to a repartition topic. The client's promises
+// change it one after another, so the session may only use it while no record is in flight.
+type sentTimes struct {
+	topic      string
+	partitions []sentSpans
+}
+
+// sentSpans are the spans of a partition, which follow each other without gaps.
+type sentSpans struct {
+	spans []span
+	end   int64 // the offset after the last one
+}
+
+// span has the lowest timestamp of the records from an offset up to the next span.
+type span struct{ offset, oldest int64 }
+
+// note adds a record that the broker has acknowledged.
+func (t *sentTimes) note(r *kgo.Record) {
+	if int(r.Partition) >= len(t.partitions) {
+		return
+	}
+
+	p := &t.partitions[r.Partition]
+	if r.Offset != p.end { // somebody else has written in between, or the broker has not said the offset
+		p.spans = p.spans[:0]
+	}
+	if r.Offset < 0 {
+		return
+	}
+	p.end = r.Offset + 1
+
+	timestamp := r.Timestamp.UnixMilli()
+	if last := len(p.spans) - 1; last >= 0 && r.Offset < p.spans[last].offset+spanRecords {
+		p.spans[last].oldest = min(p.spans[last].oldest, timestamp)
+	} else {
+		p.spans = append(p.spans, span{r.Offset, timestamp})
+	}
+}
+
+// steps returns the bounds within the records of a partition, if no record after them is older than reached. It returns nil
+// if they are too few to need any.
+func (t *sentTimes) steps(partition int32, reached int64) []task.Step {
+	p := &t.partitions[partition]
+	if len(p.spans) < 2 {
+		return nil
+	}
+
+	steps := make([]task.Step, len(p.spans)+1)
+	steps[len(p.spans)] = task.Step{Offset: p.end, Time: reached}
+	for i, s := range slices.Backward(p.spans) {
+		steps[i] = task.Step{Offset: s.offset, Time: min(s.oldest, steps[i+1].Time)}
+	}
+	return steps
+}
+
+func (t *sentTimes) forget() { clear(t.partitions) }

@@ -1,0 +1,41 @@
+package engine
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func TestAStepHasTheLowestTimeOfAllLaterRecords(t *testing.T) {
+	for seed := range uint64(20) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		sent := &sentTimes{partitions: make([]sentSpans, 1)}
+
+		// The record at the offset foreign is somebody else's.
+		times, foreign := make([]int64, 3000), rng.IntN(2000)
+		for offset := range times {
+			times[offset] = int64(1000 + offset - rng.IntN(1000))
+			if offset != foreign {
+				sent.note(&kgo.Record{Offset: int64(offset), Timestamp: time.UnixMilli(times[offset])})
+			}
+		}
+
+		reached := int64(2000 + rng.IntN(3000))
+		steps := sent.steps(0, reached)
+		if len(steps) < 4 || steps[0].Offset != int64(foreign+1) || steps[len(steps)-1].Offset != int64(len(times)) {
+			t.Fatalf("seed %d: the steps %v do not cover the records after offset %d", seed, steps, foreign)
+		}
+
+		for _, step := range steps {
+			want := reached
+			for _, later := range times[step.Offset:] {
+				want = min(want, later)
+			}
+			if step.Time != want {
+				t.Fatalf("seed %d: the step at offset %d has the time %d; want %d", seed, step.Offset, step.Time, want)
+			}
+		}
+	}
+}
