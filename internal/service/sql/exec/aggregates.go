@@ -22,6 +22,10 @@ type aggregates struct {
 	stateBytes  int
 	commutative bool
 	meter       *meter.Meter
+
+	// statesAtOnce is how many new states share an allocation, if it is more than one. spare has the unused ones.
+	statesAtOnce int
+	spare        types.Row
 }
 
 func (q *query) aggregatesOf(exprs []*check.Expr) *aggregates {
@@ -101,10 +105,23 @@ func (a *aggregates) argsOf(i int, input types.Row) []any {
 	return input[a.ends[i-1]:a.ends[i]]
 }
 
+func (a *aggregates) newState(width int) types.Row {
+	if a.statesAtOnce <= 1 || width == 0 {
+		return make(types.Row, width)
+	}
+	if len(a.spare) < width {
+		a.spare = make(types.Row, a.statesAtOnce*width)
+	}
+
+	state := a.spare[:width:width]
+	a.spare = a.spare[width:]
+	return state
+}
+
 // update adds an input to a state, which may be nil, or takes it back.
 func (a *aggregates) update(state, input types.Row, remove bool) (_ types.Row, err error) {
 	if state == nil {
-		state = make(types.Row, len(a.functions))
+		state = a.newState(len(a.functions))
 	}
 	for i, f := range a.functions {
 		if f.Grows { // it may search its state
@@ -125,7 +142,7 @@ func (a *aggregates) update(state, input types.Row, remove bool) (_ types.Row, e
 // merge adds the state of a later session to that of an earlier one, which may be nil.
 func (a *aggregates) merge(state, later types.Row) (_ types.Row, err error) {
 	if state == nil {
-		state = make(types.Row, len(later))
+		state = a.newState(len(later))
 	}
 	for i, f := range a.functions {
 		if state[i] == nil {

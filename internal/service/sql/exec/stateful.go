@@ -12,6 +12,9 @@ import (
 	"github.com/klamm/klamm/streams"
 )
 
+// maxStatesAtOnce limits the states that one open window keeps in memory.
+const maxStatesAtOnce = 8
+
 func orNil(row *types.Row) types.Row {
 	if row == nil {
 		return nil
@@ -181,6 +184,7 @@ func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline 
 	}
 	if merges {
 		options = append(options, streams.Cached(a.stateBytes))
+		a.statesAtOnce = min(windowsPerRow(op.Window), maxStatesAtOnce) // they begin together, and end soon after each other
 	}
 	windows = windows.Grace(*op.Window.Grace)
 	if op.Final {

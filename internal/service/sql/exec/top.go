@@ -155,15 +155,15 @@ func (t *ranking) whenClosed(groups streams.Grouped[Key, types.Row], options ...
 // insert returns a state with another entry, and its index. If the entry is not among the first, it returns the old
 // state and -1.
 func (t *ranking) insert(k Key, state, entry types.Row) (_ types.Row, index int) {
-	index = sort.Search(len(state), func(i int) bool { return t.compare(state[i], entry) > 0 })
-	if index >= t.Count && (!t.Ties || t.compare(state[index-1], entry) != 0) {
+	index = sort.Search(len(state), func(i int) bool { return t.compare(state[i].(types.Row), entry) > 0 })
+	if index >= t.Count && (!t.Ties || t.compare(state[index-1].(types.Row), entry) != 0) {
 		return state, -1
 	}
 
 	changed := slices.Insert(slices.Clone(state), index, any(slices.Clone(entry)))
 
 	end := min(t.Count, len(changed))
-	for t.Ties && end < len(changed) && t.compare(changed[end], changed[end-1]) == 0 {
+	for t.Ties && end < len(changed) && t.compare(changed[end].(types.Row), changed[end-1].(types.Row)) == 0 {
 		end++
 	}
 
@@ -194,9 +194,9 @@ func (t *ranking) hasRoom(k Key, state types.Row) bool {
 }
 
 // compare orders two entries.
-func (t *ranking) compare(a, b any) int {
+func (t *ranking) compare(a, b types.Row) int {
 	for i, key := range t.OrderBy {
-		x, y := a.(types.Row)[i], b.(types.Row)[i]
+		x, y := a[i], b[i]
 
 		order := types.Compare(x, y)
 		if hasNull := x == nil || y == nil; hasNull && key.NullsFirst || !hasNull && key.Descending {
@@ -214,7 +214,7 @@ func (t *ranking) compare(a, b any) int {
 func (t *ranking) forward(c *taskContext, cause record, state types.Row, first int) {
 	rank := int64(1)
 	for i, entry := range state {
-		if i > 0 && t.compare(state[i-1], entry) != 0 {
+		if i > 0 && t.compare(state[i-1].(types.Row), entry.(types.Row)) != 0 {
 			rank = int64(i + 1)
 		}
 		if i >= first {

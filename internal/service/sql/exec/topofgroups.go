@@ -32,8 +32,9 @@ type windowRanker struct {
 }
 
 type rankedPartition struct {
-	key   Key
-	state types.Row // nil once it has moved to the store
+	key     Key
+	encoded string
+	state   types.Row // nil once it has moved to the store
 }
 
 // ofClosed ranks the groups of each window in the task that has closed it.
@@ -63,10 +64,7 @@ func (w *windowRanker) add(r record) error {
 
 	key := Key{Values: r.Key.Values}
 	w.encoded = types.AppendRow(w.encoded[:0], key.Values)
-	p := w.byKey[string(w.encoded)]
-	if p == nil && !w.usesStore {
-		p = w.newPartition(key)
-	}
+	p := w.partitionOf(key)
 
 	if p != nil && p.state != nil {
 		w.addInMemory(p, r.Value)
@@ -80,11 +78,18 @@ func (w *windowRanker) add(r record) error {
 	return nil
 }
 
-func (w *windowRanker) newPartition(key Key) *rankedPartition {
-	p := &rankedPartition{key: Key{Values: slices.Clone(key.Values)}, state: types.Row{}}
+// partitionOf returns the partition with the encoded key, or nil if only the store may have it.
+func (w *windowRanker) partitionOf(key Key) *rankedPartition {
+	if n := len(w.partitions); n > 0 && w.partitions[n-1].encoded == string(w.encoded) {
+		return w.partitions[n-1]
+	}
+	if p := w.byKey[string(w.encoded)]; p != nil || w.usesStore {
+		return p
+	}
 
+	p := &rankedPartition{key: Key{Values: slices.Clone(key.Values)}, encoded: string(w.encoded), state: types.Row{}}
 	w.partitions = append(w.partitions, p)
-	w.byKey[string(w.encoded)] = p
+	w.byKey[p.encoded] = p
 	w.bytes += entrySize + len(w.encoded) + types.RowSize(key.Values)
 	return p
 }
