@@ -29,7 +29,8 @@ func TestWindowsCloseWithinACommitOfTheirOwnThread(t *testing.T) {
 		all := streams.SelectKey(streams.From[string, string](builder, "in"), func(_, _ string) string { return "all" })
 		counted := all.Repartition().Peek(func(_, _ string) { read.Add(1) })
 		counts := streams.Window(counted.GroupByKey(), streams.Tumbling(time.Minute).Final()).Count().ToStream()
-		writeCounts(counts.Peek(func(streams.Windowed[string], int64) { readAtFirstResult.CompareAndSwap(0, read.Load()) }))
+		note := func(streams.Windowed[string], int64) { readAtFirstResult.CompareAndSwap(0, read.Load()) }
+		writeCounts(counts.Peek(note))
 		b.start(builder)
 
 		var want []string
@@ -53,8 +54,9 @@ func (b *bubble) writePrices(from, to int) {
 
 	var prices []*kgo.Record
 	for s := from; s < to; s++ {
-		at := second(s).Add(-time.Millisecond)
-		prices = append(prices, &kgo.Record{Topic: "prices", Key: []byte("all"), Value: fmt.Append(nil, s), Timestamp: at})
+		price := &kgo.Record{Topic: "prices", Key: []byte("all"), Value: fmt.Append(nil, s)}
+		price.Timestamp = second(s).Add(-time.Millisecond)
+		prices = append(prices, price)
 	}
 	b.must(b.cluster.Client(b).ProduceSync(b.Context(), prices...).FirstErr())
 }
@@ -64,8 +66,8 @@ func (b *bubble) joinPrices() *atomic.Int64 {
 	read, readAtFirstResult := new(atomic.Int64), new(atomic.Int64)
 	builder := streams.NewBuilder()
 	orders := streams.SelectKey(streams.From[string, string](builder, "in"), func(_, _ string) string { return "all" })
-	prices := streams.From[string, string](builder, "prices").Peek(func(_, _ string) { read.Add(1) }).ToTable(streams.AsOf())
-	streams.JoinTable(orders, prices, func(_, order, price string) string {
+	prices := streams.From[string, string](builder, "prices").Peek(func(_, _ string) { read.Add(1) })
+	streams.JoinTable(orders, prices.ToTable(streams.AsOf()), func(_, order, price string) string {
 		readAtFirstResult.CompareAndSwap(0, read.Load())
 		return order + " " + price
 	}).To("out")

@@ -288,7 +288,8 @@ func (a *windowAggregator[K, V, A]) closeCached(first, open int64) {
 }
 
 func (a *windowAggregator[K, V, A]) emitCached(k *cachedKey[K, A], w *cachedWindow[A]) {
-	a.next(change[Windowed[K], A]{key: windowed(&a.windows, k.key, w.id), value: w.value, time: w.timestamp, noOld: true})
+	key := windowed(&a.windows, k.key, w.id)
+	a.next(change[Windowed[K], A]{key: key, value: w.value, time: w.timestamp, noOld: true})
 }
 
 // emitAllCached emits the open windows, and keeps them.

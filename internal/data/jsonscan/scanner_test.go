@@ -86,9 +86,10 @@ func TestFaultsAreNamed(t *testing.T) {
 }
 
 func TestPlainEndSeesEachByteOfALongString(t *testing.T) {
+	plain := map[string]bool{"\x7f": true, " ": true, "é": true, "\x1f": false, "\\": false, "\xa0": false}
 	for length := range 200 {
 		for at := range length + 1 {
-			for odd, isPlain := range map[string]bool{"\x7f": true, " ": true, "é": true, "\x1f": false, "\\": false, "\xa0": false} {
+			for odd, isPlain := range plain {
 				text := `"` + strings.Repeat("a", at) + odd + strings.Repeat("b", length-at) + `"`
 				want := -1
 				if isPlain {

@@ -184,7 +184,9 @@ func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline 
 	}
 	if merges {
 		options = append(options, streams.Cached(a.stateBytes))
-		a.statesAtOnce = min(windowsPerRow(op.Window), maxStatesAtOnce) // they begin together, and end soon after each other
+
+		// The windows of a row begin together, and end soon after each other.
+		a.statesAtOnce = min(windowsPerRow(op.Window), maxStatesAtOnce)
 	}
 	windows = windows.Grace(*op.Window.Grace)
 	if op.Final {
