@@ -11,7 +11,7 @@ type prefillPolicy struct {
 const maxPrefill = 64 << 10
 
 var (
-	defaultPrefill = prefillPolicy{block: maxPrefill, after: 256 << 10, largest: 16 << 10}
+	defaultPrefill = prefillPolicy{block: maxPrefill, after: 256 << 10, largest: 8 << 10}
 	prefillZeros   [2 * maxPrefill]byte
 )
 
