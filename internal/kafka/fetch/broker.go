@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/klamm/klamm/internal/kafka/grid"
 )
 
 // fetchFrom fetches for the cursors that read from a broker, until ctx ends.
@@ -78,7 +80,7 @@ func (f *Fetcher) request(
 		var end func()
 		ctx, end = f.beginRest(ctx, l.broker, cursors)
 		defer end()
-		lim.wait = untilAbout(restingWait)
+		lim.wait = grid.Round(restingWait, restingWait)
 	}
 
 	began := time.Now()

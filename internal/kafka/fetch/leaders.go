@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/kafka/grid"
 )
 
 const (
@@ -29,7 +31,7 @@ func (f *Fetcher) Run(ctx context.Context) {
 		asking := f.cl // which has to learn the addresses of new leaders
 		select {
 		case <-f.lookup:
-		case <-time.After(untilAbout(refreshInterval)):
+		case <-time.After(grid.Round(refreshInterval, restingWait)):
 			asking = cmp.Or(f.o.Observer, f.cl)
 		case <-ctx.Done():
 			return

@@ -49,9 +49,3 @@ func (f *Fetcher) admit(c *Cursor) {
 		r.interrupt()
 	}
 }
-
-// untilAbout returns about d, so that the wait ends on a multiple of restingWait. Fetchers that rest then wake their
-// process together, which costs little more than waking it for one.
-func untilAbout(d time.Duration) time.Duration {
-	return time.Until(time.Now().Add(d).Round(restingWait))
-}

@@ -43,7 +43,8 @@ var allowed = map[string][]string{
 
 	"kafka/backoff":  {},
 	"kafka/errclass": {},
-	"kafka/fetch":    {"record"},
+	"kafka/fetch":    {"grid", "record"},
+	"kafka/grid":     {},
 	"kafka/member":   {},
 	"kafka/transact": {},
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/klamm/klamm/internal/process/cadence"
+	"github.com/klamm/klamm/internal/kafka/grid"
 )
 
 const (
@@ -33,7 +33,7 @@ func (p *pace) note(resting bool) {
 	p.rested = min(p.rested+1, restTicks)
 	if p.rested == restTicks {
 		// All resting sessions tick at the same instants, and so wake the process only once.
-		p.Reset(cadence.Until(restInterval))
+		p.Reset(grid.Round(restInterval, restInterval))
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/klamm/klamm/internal/process/cadence"
+	"github.com/klamm/klamm/internal/kafka/grid"
 )
 
 // The times are the bubble's.
@@ -27,7 +27,7 @@ func TestTicksSlowDownOnlyWhileASessionRests(t *testing.T) {
 			for range restTicks {
 				expect(tickInterval, true)
 			}
-			expect(cadence.Until(restInterval), true)
+			expect(grid.Round(restInterval, restInterval), true)
 			expect(restInterval, true)
 
 			wake()

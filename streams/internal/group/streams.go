@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/kafka/errclass"
-	"github.com/klamm/klamm/internal/process/cadence"
+	"github.com/klamm/klamm/internal/kafka/grid"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -24,6 +24,9 @@ const eagerInterval = 200 * time.Millisecond
 
 // eagerTime is how long a member expects more changes after one.
 const eagerTime = 10 * time.Second
+
+// gridStep is how much earlier a heartbeat may be sent.
+const gridStep = time.Second
 
 // runStreams is Run for a streams group. It returns errNoStreamsGroup if the member cannot join one.
 func (m *Member) runStreams(ctx context.Context) error {
@@ -88,8 +91,8 @@ func (m *Member) runStreams(ctx context.Context) error {
 		if time.Since(changedAt) < eagerTime {
 			interval = min(interval, eagerInterval)
 		}
-		if interval >= cadence.Idle { // on a full second, together with the other members in the process
-			interval = time.Until(time.Now().Add(interval).Truncate(time.Second))
+		if interval >= 2*gridStep { // together with the other members in the process, and never late
+			interval = grid.Round(interval-gridStep/2, gridStep)
 		}
 		m.pause(ctx, max(interval, time.Millisecond))
 	}
