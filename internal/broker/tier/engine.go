@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/klamm/klamm/internal/broker/replica"
+	"github.com/klamm/klamm/internal/cluster/controller"
 	"github.com/klamm/klamm/internal/process/cadence"
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
@@ -216,6 +217,14 @@ const controllerTimeout = 30 * time.Second
 func (e *Engine) alter(ctx context.Context, q *wire.AlterTierRequest, entry *metadata.Tier) error {
 	q.BrokerId, q.BrokerEpoch = e.cfg.NodeID, e.cfg.Epoch()
 	q.Entry = entry.Encode()
+
+	// An adoption ends the leader's epoch, which can cancel ctx just before the answer arrives. The leader would take
+	// that for a failure, and nobody would report the adoption.
+	if q.Action == controller.TierAdopt {
+		var cancel context.CancelFunc
+		ctx, cancel = e.tasks.detach(ctx)
+		defer cancel()
+	}
 
 	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
 	defer cancel()

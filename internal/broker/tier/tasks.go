@@ -38,6 +38,14 @@ func (t *tasks) stop() {
 	t.running.Wait()
 }
 
+// detach returns a context with the deadline of ctx, which otherwise ends only when the engine stops.
+func (t *tasks) detach(ctx context.Context) (context.Context, context.CancelFunc) {
+	if deadline, ok := ctx.Deadline(); ok {
+		return context.WithDeadline(t.ctx, deadline)
+	}
+	return context.WithCancel(t.ctx)
+}
+
 // withSlot runs f while it holds one of the slots.
 func withSlot(ctx context.Context, slots chan struct{}, f func(ctx context.Context) error) error {
 	select {
