@@ -657,10 +657,7 @@ func (r *reader) findOut(ctx context.Context, quiet time.Duration) error {
 // probe fetches what comes next in a partition that has more than the consumer passes on.
 func (r *reader) probe(ctx context.Context, c *cursor, leader int32, id kadm.TopicID, end int64,
 	quiet time.Duration) error {
-	o := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: c.spans[0].Start, Topic: c.topic, Partition: c.index}
-	if r.o.Committed {
-		o.IsolationLevel = kgo.ReadCommitted()
-	}
+	o := r.decodeOptions(c)
 	got, err := r.fetch(ctx, r.cl.Broker(int(leader)), id, c.topic, c.index, o.Offset, partitionBytes)
 	if err != nil {
 		return nil // the consumer tries again
@@ -671,15 +668,31 @@ func (r *reader) probe(ctx context.Context, c *cursor, leader int32, id kadm.Top
 
 	next, err := after(o, got, end, r.decompressor())
 	if err != nil {
-		if err := r.unreadable(ctx, c, err); err != nil {
-			return err
-		}
-		r.moveOn(c)
-		return nil
+		return r.passUnreadable(ctx, c, err)
 	}
 	if c.spans[0].Start = max(c.spans[0].Start, next); !c.advance(next) {
 		r.end(c)
 	}
+	return nil
+}
+
+// decodeOptions returns how the consumer decodes the next batches of a partition.
+func (r *reader) decodeOptions(c *cursor) kgo.ProcessFetchPartitionOpts {
+	o := kgo.ProcessFetchPartitionOpts{Topic: c.topic, Partition: c.index, Offset: c.spans[0].Start}
+	o.KeepControlRecords = true
+	if r.o.Committed {
+		o.IsolationLevel = kgo.ReadCommitted()
+	}
+	return o
+}
+
+// passUnreadable is unreadable, and then sends the consumer past the records that were skipped.
+func (r *reader) passUnreadable(ctx context.Context, c *cursor, why error) error {
+	if err := r.unreadable(ctx, c, why); err != nil {
+		return err
+	}
+
+	r.moveOn(c)
 	return nil
 }
 

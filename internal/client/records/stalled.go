@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/klamm/klamm/internal/client"
@@ -23,8 +24,29 @@ const (
 	stalledPatience = time.Second
 )
 
+// stalled is a partition that has records which have not arrived.
+type stalled struct {
+	*cursor
+	id     kadm.TopicID
+	leader int32
+}
+
 // findStalled looks for partitions that have records and deliver none, because they are damaged or the store is down.
 func (r *reader) findStalled(ctx context.Context) error {
+	behind := r.behind(ctx)
+	slices.SortFunc(behind, func(a, b stalled) int { return a.probed.Compare(b.probed) })
+
+	for _, s := range behind[:min(len(behind), stalledProbes)] {
+		if err := r.probeStalled(ctx, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// behind returns the partitions without an end that have been quiet for a while, although they have more records. It
+// leaves out those that it cannot ask about, since the next look tries again.
+func (r *reader) behind(ctx context.Context) []stalled {
 	quiet := slices.DeleteFunc(slices.Collect(maps.Values(r.open)), func(c *cursor) bool {
 		return c.spans[0].End != Open || time.Since(c.arrived) < stalledAfter
 	})
@@ -35,51 +57,53 @@ func (r *reader) findStalled(ctx context.Context) error {
 	look, cancel := context.WithTimeout(ctx, stalledPatience)
 	defer cancel()
 
-	// After an error, the next look tries again.
-	ends, _ := offsetQuery{atEnd, r.o.Committed}.send(look, r.idle, client.Map(quiet, (*cursor).key))
-	behind := slices.DeleteFunc(quiet, func(c *cursor) bool {
-		end, known := ends[c.key()]
-		return !known || end.Err != nil || end.Offset <= c.spans[0].Start
-	})
+	topics := client.Map(quiet, func(c *cursor) string { return c.topic })
+	slices.Sort(topics)
+	details, _ := r.idle.Admin.ListTopicsWithInternal(look, slices.Compact(topics)...)
 
-	slices.SortFunc(behind, func(a, b *cursor) int { return a.probed.Compare(b.probed) })
-	for _, c := range behind[:min(len(behind), stalledProbes)] {
-		if err := r.probeStalled(ctx, c); err != nil {
-			return err
+	// Asking about a partition without a leader would use up the patience in every look.
+	var led []stalled
+	for _, c := range quiet {
+		topic := details[c.topic]
+		if partition, found := topic.Partitions[c.index]; found && partition.Err == nil && partition.Leader >= 0 {
+			led = append(led, stalled{cursor: c, id: topic.ID, leader: partition.Leader})
 		}
 	}
-	return nil
+	if len(led) == 0 {
+		return nil
+	}
+
+	ends, _ := offsetQuery{atEnd, r.o.Committed}.send(look, r.idle, client.Map(led, stalled.key))
+	return slices.DeleteFunc(led, func(s stalled) bool {
+		end, known := ends[s.key()]
+		return !known || end.Err != nil || end.Offset <= s.spans[0].Start
+	})
 }
 
-// probeStalled fetches the next batch of a partition, and acts if the broker cannot deliver it.
-func (r *reader) probeStalled(ctx context.Context, c *cursor) error {
+// probeStalled fetches the next batch of a partition, and acts if it cannot be delivered or read.
+func (r *reader) probeStalled(ctx context.Context, s stalled) error {
 	look, cancel := context.WithTimeout(ctx, stalledPatience)
 	defer cancel()
 
-	details, _ := r.idle.Admin.ListTopicsWithInternal(look, c.topic)
-	topic := details[c.topic]
-	partition, found := topic.Partitions[c.index]
-	if !found {
+	next := s.spans[0].Start
+	got, err := r.fetch(look, r.idle.Broker(int(s.leader)), s.id, s.topic, s.index, next, 1)
+	waits := err == nil && r.waitsForStore(look, s.cursor, s.leader, got)
+	if waits && s.loading != next+1 {
+		s.loading = next + 1 // the probe may only have begun the load, so the next look decides
 		return nil
 	}
 
-	next := c.spans[0].Start
-	got, err := r.fetch(look, r.idle.Broker(int(partition.Leader)), topic.ID, c.topic, c.index, next, 1)
-	waits := err == nil && r.waitsForStore(look, c, partition.Leader, got)
-	if waits && c.loading != next+1 {
-		c.loading = next + 1 // the probe may only have begun the load, so the next look decides
-		return nil
-	}
-
-	c.probed = time.Now()
+	s.probed = time.Now()
 	switch {
+	case err != nil:
+		return nil
 	case waits:
-		return r.awaitStore(ctx, c, partition.Leader, kerr.ErrorForCode(got.ErrorCode), time.Since(c.arrived))
-	case err == nil && got.ErrorCode == kerr.CorruptMessage.Code:
-		if err := r.unreadable(ctx, c, errDamaged); err != nil {
-			return err
-		}
-		r.moveOn(c)
+		return r.awaitStore(ctx, s.cursor, s.leader, kerr.ErrorForCode(got.ErrorCode), time.Since(s.arrived))
+	}
+
+	// Unlike probe, this leaves readable batches to the consumer, which may have them in its buffer.
+	if _, why := after(r.decodeOptions(s.cursor), got, next, r.decompressor()); why != nil {
+		return r.passUnreadable(ctx, s.cursor, why)
 	}
 	return nil
 }
