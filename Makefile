@@ -54,16 +54,11 @@ cross:
 release: # binaries, packages, an image, a Helm chart, an SBOM and checksums, in dist/
 	GO="$(GO)" release/build
 
-# Tests that take too long for .ci/run, over two hours on two cores. Run them before a release and after changes to how data is stored.
+# Tests that take too long for .ci/run. Run them before a release and after changes to how data is stored.
+# STEPS='race crash' chooses among the steps in .ci/long.
 .PHONY: long crash
-long: build crash scale race cross
-	interop/install
-	interop/run -long
-	$(GO) test ./internal/service/sql/function -run EveryFunction -largest
-	BROKER=kafka interop/run connect
-	$(MAKE) fuzz FUZZTIME=40s
-	for seed in $$(seq 1000 200 5800); do $(MAKE) oracle SEED=$$seed SEEDS=200 || exit 1; done
-	KLAMM=$(abspath $(OUT)) bench/soak
+long:
+	.ci/long $(STEPS)
 
 # The full crash test of the log: a million crash points, and bugs that are put in on purpose; about nine minutes on two idle cores.
 # SEED=N continues where another run ended.
@@ -89,9 +84,12 @@ scale:
 
 # Stream applications and SQL queries against a batch, in virtual time: `make oracle SEED=1 SEEDS=500`.
 # ORACLEFLAGS='-only=REGEXP' chooses scenarios by their description, -say prints what happens, and -for=1m runs for that long.
-# The memory grows by about 25 MB with each scenario, so run many seeds in batches, as `make long` does.
-.PHONY: oracle
+# The memory grows by about 25 MB with each scenario, so oracle-batches runs its 5,000 seeds in 25 processes.
+.PHONY: oracle oracle-batches
 SEEDS ?= 200
 oracle:
 	CGO_ENABLED=0 $(GO) test -vet=off -tags synctests ./internal/testing/sim/oracle -run TestSeeds -v -count=1 -timeout 0 \
 		-seed $(SEED) -seeds $(SEEDS) $(ORACLEFLAGS)
+
+oracle-batches:
+	for seed in $$(seq 1000 200 5800); do $(MAKE) oracle SEED=$$seed SEEDS=200 || exit 1; done
