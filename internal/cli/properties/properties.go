@@ -269,12 +269,21 @@ func ours(name string) string {
 	switch {
 	case name == "klamm.slow.request.ms":
 		return "Klamm 0.2"
+	case isKeyOf05(name):
+		return "Klamm 0.5"
 	case name == nodeconfig.KeyServices, strings.HasPrefix(name, "confluent."), strings.HasSuffix(name, ".payload.validation"):
 		return "Klamm 0.4"
 	case strings.HasPrefix(name, "klamm."):
 		return "Klamm 0.3"
 	}
 	return "Klamm 0.1"
+}
+
+// isKeyOf05 reports whether release 0.5 added a key of brokers, topics or groups.
+func isKeyOf05(name string) bool {
+	prefixes := []string{"klamm.balancer.", "klamm.delay.", "klamm.drain", "klamm.remote.", "rsm.config.",
+		"klamm.share.max.waiting.records", "klamm.share.redelivery.delay.max.ms"}
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // typeText describes the values of a type.

@@ -204,3 +204,20 @@ func TestTheFilesToBeginWithAreOnesThatWork(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+func TestAKeyNamesTheReleaseThatAddedIt(t *testing.T) {
+	for name, want := range map[string]string{
+		"klamm.share.redelivery.delay.ms":     "Klamm 0.3",
+		"klamm.share.redelivery.delay.max.ms": "Klamm 0.5",
+		"klamm.balancer.enable":               "Klamm 0.5",
+		"rsm.config.storage.root":             "Klamm 0.5",
+		"klamm.sql.klamm.postgres.listener":   "Klamm 0.4",
+		"klamm.sql.klamm.dialect":             "Klamm 0.5",
+		"klamm.rest.listeners":                "Klamm 0.5",
+		"klamm.scheduler.listeners":           "Klamm 0.5",
+	} {
+		if got := explanations(keys(), name); len(got) != 1 || got[0].Since != want {
+			t.Errorf("%s should be from %s: %+v", name, want, got)
+		}
+	}
+}
