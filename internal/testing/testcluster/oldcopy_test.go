@@ -26,6 +26,19 @@ func putTen(t *testing.T, c *testcluster.Cluster, prefix string) (values []strin
 	return values
 }
 
+// awaitRegistration waits until all nodes have the current registration of a running one.
+func awaitRegistration(t *testing.T, c *testcluster.Cluster, id int32) {
+	t.Helper()
+	epoch := c.Nodes[id].Run().Metadata().Broker(id).Epoch
+
+	for _, n := range c.Nodes {
+		c.Until(t, fmt.Sprintf("node %d has the registration of node %d", n.ID, id), func(context.Context) bool {
+			b := n.Run().Metadata().Broker(id)
+			return b != nil && b.Epoch >= epoch
+		})
+	}
+}
+
 func awaitLogged(t *testing.T, c *testcluster.Cluster, id int32, event string) {
 	t.Helper()
 	c.Until(t, fmt.Sprintf("node %d logs %s", id, event), func(context.Context) bool {
@@ -51,6 +64,7 @@ func TestAnOldCopyLosesNothingAfterAllCrash(t *testing.T) {
 			c.Start()
 			c.InSync(t, "t")
 			acked = append(acked, putTen(t, c, "late")...)
+			awaitRegistration(t, c, victim) // only one other voter comes back, and it alone can tell that the copy is old
 			c.KillAll()
 			c.Nodes[victim].Disk = old
 			c.Start(victim, victim%3+1)
