@@ -20,7 +20,7 @@ import (
 )
 
 // releases maps each release to its commit.
-var releases = map[string]string{"0.2": "74a86f7", "0.3": "75e7403", "0.4": "b132ff9"}
+var releases = map[string]string{"0.2": "74a86f7", "0.3": "75e7403", "0.4": "b132ff9", "0.5": "f490200"}
 
 // endings are the ways in which a recorded node was stopped.
 var endings = map[string]os.Signal{"stopped": syscall.SIGTERM, "killed": os.Kill}
@@ -64,6 +64,9 @@ func openData(t *testing.T, archive string) {
 		stop := p.start()
 		got := p.contents()
 		for line := range strings.Lines(string(want)) {
+			if strings.HasPrefix(line, "txn ") {
+				continue // a node forgets a transactional id after a week, and no setting keeps it for years
+			}
 			if i := slices.Index(got, strings.TrimSuffix(line, "\n")); i >= 0 {
 				got = slices.Delete(got, i, i+1)
 			} else {
@@ -76,10 +79,15 @@ func openData(t *testing.T, archive string) {
 		stop(os.Kill)
 	}
 	p.start()
-	written, err := p.client().ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("new")}).First()
+
+	// The coordinator has to load the recorded transactions before it can serve their id again.
+	cl := p.client(kgo.TransactionalID("payer"))
+	must(t, cl.BeginTransaction())
+	written, err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("new")}).First()
 	if err != nil || written.Offset != ordersPerPartition {
 		t.Errorf("the next record has offset %d: %v", written.Offset, err)
 	}
+	must(t, transact.End(t.Context(), cl, true))
 }
 
 func recordData(t *testing.T, archive string, signal os.Signal) {
@@ -217,7 +225,6 @@ func (p *program) contents() (lines []string) {
 		"acl list -o template={{.principal}},{{.operation}},{{.permission}},{{.resource}}",
 		"quota list -o name",
 		"user list -o name",
-		"txn list -o name",
 		"share list -o name",
 	} {
 		for item := range strings.Lines(p.output(strings.Fields(line)...)) {

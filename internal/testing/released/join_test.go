@@ -43,6 +43,9 @@ func TestAJoinOfEachReleaseResumes(t *testing.T) {
 		case release:
 			p := newProgram(t)
 			p.runJoin(0, syscall.SIGTERM)
+			if release != "0.4" && !p.hasRunFiles() {
+				t.Fatal("the join has no run files, so the recording would not cover them")
+			}
 			p.pack(archive)
 		}
 	}
@@ -62,14 +65,19 @@ func TestAJoinSurvivesUpgradesAndRollbacks(t *testing.T) {
 				p.path = path
 				p.runJoin(round, signal)
 
-				runs, err := filepath.Glob(filepath.Join(p.dir, stateDir, "*", "*", "*", "*.run"))
-				must(t, err)
-				if path == "" && len(runs) == 0 {
+				if path == "" && !p.hasRunFiles() {
 					t.Fatal("the join has no run files, so the rollback would prove nothing")
 				}
 			}
 		})
 	}
+}
+
+func (p *program) hasRunFiles() bool {
+	runs, err := filepath.Glob(filepath.Join(p.dir, stateDir, "*", "*", "*", "*.run"))
+	must(p.t, err)
+
+	return len(runs) > 0
 }
 
 // offer is a bid or an ask.
@@ -81,20 +89,18 @@ type offer struct {
 
 // offersOf returns the records that each side of the join gets in a round. The last one has an item of its own.
 func offersOf(round int) (offers []offer) {
-	const start = 1798000000000
-
 	// Some times come again in the next round, so only sequence numbers tell their records apart. Others are outside
 	// each other's windows.
 	for i := range 12 {
 		offers = append(offers, offer{
 			Item: fmt.Sprint("item", i%3),
 			ID:   fmt.Sprint(round, ".", i),
-			Made: start + int64(round+i/3)*joinWindowMillis/2,
+			Made: recordedAt + int64(round+i/3)*joinWindowMillis/2,
 		})
 	}
 
 	last := fmt.Sprint("last", round)
-	return append(offers, offer{Item: last, ID: last, Made: start})
+	return append(offers, offer{Item: last, ID: last, Made: recordedAt})
 }
 
 // dealsUpTo returns the sorted results of all rounds up to one.

@@ -14,6 +14,7 @@ import (
 
 // services are the properties that run the registry, Connect and SQL beside a node.
 const services = `klamm.services=registry,connect,sql
+group.streams.initial.rebalance.delay.ms=0
 klamm.registry.listeners=http://127.0.0.1:0
 klamm.connect.listeners=http://127.0.0.1:0
 klamm.connect.allowed.paths=.

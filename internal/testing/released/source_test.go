@@ -8,15 +8,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"reflect"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 )
-
-var route = regexp.MustCompile(`^(GET|POST|PUT|PATCH|DELETE) /\S*$`)
 
 // addSource adds what only the source shows: the exported API of public packages, HTTP routes, and the names of JSON fields, which
 // cover the outputs that addFields cannot reach.
@@ -27,7 +23,7 @@ func addSource(t *testing.T, to entries) {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && slices.Contains(leftOut, d.Name()):
+		case d.IsDir() && slices.Contains(leftOut, d.Name()) && path != filepath.Join(*source, "flow", "kafka"):
 			return fs.SkipDir
 		case !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
 			return nil
@@ -40,17 +36,7 @@ func addSource(t *testing.T, to entries) {
 		if file.Name.Name != "main" && !slices.Contains(strings.Split(filepath.ToSlash(inTree), "/"), "internal") {
 			addExported(file, to)
 		}
-		for node := range ast.Preorder(file) {
-			if literal, ok := node.(*ast.BasicLit); ok && literal.Kind == token.STRING {
-				text, _ := strconv.Unquote(literal.Value)
-				if route.MatchString(text) {
-					to.add("route", text)
-				}
-				if name, _, _ := strings.Cut(reflect.StructTag(text).Get("json"), ","); name != "" && name != "-" {
-					to.add("json", name)
-				}
-			}
-		}
+		addStrings(file, filepath.ToSlash(inTree), to)
 		return err
 	})
 	if err != nil {
@@ -98,8 +84,24 @@ func addExported(file *ast.File, to entries) {
 	}
 }
 
-// typeOf returns a type without the names of parameters, which may change.
+// typeOf returns a type without what may change: the names of parameters, and what only its own package can see.
 func typeOf(e ast.Expr) string {
+	switch e := e.(type) {
+	case *ast.Ellipsis:
+		if _, ok := e.Elt.(*ast.InterfaceType); ok {
+			return "..." + typeOf(e.Elt)
+		}
+	case *ast.InterfaceType:
+		isExported := func(m *ast.Field) bool { return len(m.Names) == 0 || m.Names[0].IsExported() }
+		if len(e.Methods.List) > 0 && !slices.ContainsFunc(e.Methods.List, isExported) {
+			return "sealed interface"
+		}
+	case *ast.SelectorExpr:
+		if types.ExprString(e.X) == "task" { // an internal package of streams
+			return "opaque"
+		}
+	}
+
 	f, ok := e.(*ast.FuncType)
 	if !ok {
 		return types.ExprString(e)
@@ -115,19 +117,21 @@ func typeOf(e ast.Expr) string {
 }
 
 var (
-	tableRow = regexp.MustCompile("(?m)^\\| `(\\w+)` \\|([^|]*)\\|([^|]*)\\|")
-	quoted   = regexp.MustCompile("`(\\w+)`")
+	tableRow  = regexp.MustCompile("(?m)^\\| `(\\w+)` \\|([^|]*)\\|([^|]*)\\|")
+	firstCell = regexp.MustCompile("(?m)^\\| `[^|]*")
+	quoted    = regexp.MustCompile("`(\\w+)`")
 )
 
 // addDocumented adds metrics and log events from their pages, which tests of the node compare with the code.
 func addDocumented(t *testing.T, to entries) {
-	rows := func(page string) [][]string {
+	read := func(page string) string {
 		text, err := os.ReadFile(filepath.Join(*source, "docs", page))
 		if err != nil {
 			t.Fatal(err)
 		}
-		return tableRow.FindAllStringSubmatch(string(text), -1)
+		return string(text)
 	}
+	rows := func(page string) [][]string { return tableRow.FindAllStringSubmatch(read(page), -1) }
 	for _, row := range rows("metrics.md") {
 		to.add("metric", row[1], strings.TrimSpace(row[2]))
 		for _, label := range quoted.FindAllStringSubmatch(row[3], -1) {
@@ -136,5 +140,13 @@ func addDocumented(t *testing.T, to entries) {
 	}
 	for _, row := range rows("events.md") {
 		to.add("event", row[1])
+	}
+
+	_, table, _ := strings.Cut(read("streams.md"), "| metric, after `klamm_streams_`")
+	table, _, _ = strings.Cut(table, "\n\n")
+	for _, cell := range firstCell.FindAllString(table, -1) {
+		for _, name := range quoted.FindAllStringSubmatch(cell, -1) {
+			to.add("metric", "klamm_streams_"+name[1])
+		}
 	}
 }

@@ -1,0 +1,135 @@
+package released
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/testing/testcluster"
+)
+
+// Recorded data must neither expire nor fall due, so all its times are fixed or distant.
+const (
+	// recordedAt is the timestamp of records, in milliseconds since 1970.
+	recordedAt = 1798000000000
+	// decades is a retention or a delay that outlasts the recordings, in milliseconds.
+	decades = 18000 * 24 * 3600 * 1000
+)
+
+// recording is a kind of data that a release writes, and that all later ones must open.
+type recording struct {
+	// name is part of the names of the archives.
+	name string
+	// since is the first release that has this kind.
+	since string
+	// write starts a node, gives it the data, and ends it with a signal.
+	write func(p *program, ending os.Signal)
+}
+
+// each calls check with what each release has left after each ending. With -record, it writes the archives instead.
+func (r recording) each(t *testing.T, check func(*program)) {
+	for release, commit := range releases {
+		if slices.Compare(numbersOf(t, release), numbersOf(t, r.since)) < 0 {
+			continue
+		}
+
+		for ending, signal := range endings {
+			archive := fmt.Sprintf("testdata/data/%s-%s-%s-%s.zip", release, commit, r.name, ending)
+			t.Run(release+"-"+ending, func(t *testing.T) {
+				switch *record {
+				case "":
+					check(unpack(t, archive))
+				case release:
+					p := newProgram(t)
+					r.write(p, signal)
+					p.pack(archive)
+				}
+			})
+		}
+	}
+}
+
+func numbersOf(t *testing.T, release string) []int {
+	var major, minor int
+	_, err := fmt.Sscanf(release, "%d.%d", &major, &minor)
+	must(t, err)
+
+	return []int{major, minor}
+}
+
+// do runs command lines that have to succeed. Their arguments have no spaces.
+func (p *program) do(lines ...string) {
+	p.t.Helper()
+	for _, line := range lines {
+		p.output(strings.Fields(line)...)
+	}
+}
+
+// read returns the text of a file in the program's directory.
+func (p *program) read(name string) string {
+	text, err := os.ReadFile(filepath.Join(p.dir, name))
+	must(p.t, err)
+
+	return string(text)
+}
+
+// produce writes records, each in a batch of its own.
+func (p *program) produce(records ...*kgo.Record) {
+	p.t.Helper()
+	cl := p.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	defer cl.Close()
+
+	for _, r := range records {
+		must(p.t, cl.ProduceSync(p.t.Context(), r).FirstErr())
+	}
+}
+
+// values returns the values of a topic's committed records, without their padding.
+func (p *program) values(topic string) (values []string) {
+	cl := p.client()
+	defer cl.Close()
+
+	for _, r := range p.records(kadm.NewClient(cl), topic) {
+		values = append(values, strings.TrimSpace(string(r.Value)))
+	}
+
+	return values
+}
+
+// awaitValue waits for a committed record whose value contains a text.
+func (p *program) awaitValue(topic, text string) {
+	p.t.Helper()
+	ctx, cancel := context.WithTimeout(p.t.Context(), testcluster.Patience)
+	defer cancel()
+
+	cl := p.client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	defer cl.Close()
+
+	for {
+		fetches := cl.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			p.t.Fatalf("%s has no record with %s: %v", topic, text, err)
+		}
+
+		for r := range fetches.RecordsAll() {
+			if strings.Contains(string(r.Value), text) {
+				return
+			}
+		}
+	}
+}
+
+// expect reports a difference between two lists.
+func (p *program) expect(what string, got, want []string) {
+	p.t.Helper()
+	if !slices.Equal(got, want) {
+		p.t.Errorf("%s:\n got %q\nwant %q", what, got, want)
+	}
+}

@@ -1,0 +1,89 @@
+package released
+
+import (
+	"go/ast"
+	"go/token"
+	"reflect"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+var (
+	route = regexp.MustCompile(`^(GET|POST|PUT|PATCH|DELETE) /\S*$`)
+	// The pages of metrics and events have those of a node. Services and libraries have more.
+	serviceMetric = regexp.MustCompile(`^klamm_(connect|registry|rest|scheduler|service|sql)_[a-z_]*[a-z]$`)
+	libraryEvent  = regexp.MustCompile(`^(streams|flow)_[a-z_]+$`)
+)
+
+// addStrings adds the routes, JSON fields, metrics and events that a file's strings name. path is relative to the tree.
+func addStrings(file *ast.File, path string, to entries) {
+	isLibrary := strings.HasPrefix(path, "streams/") || strings.HasPrefix(path, "flow/")
+	names := stringNames{}
+	ast.Inspect(file, func(node ast.Node) bool {
+		switch n := node.(type) {
+		case *ast.ValueSpec:
+			for i, value := range n.Values {
+				names.bind(n.Names[i], value)
+			}
+		case *ast.AssignStmt:
+			if n.Tok == token.DEFINE {
+				names.bind(n.Lhs[0], n.Rhs[0])
+			}
+		case *ast.BinaryExpr:
+			if text, ok := names.evaluate(n); ok && route.MatchString(text) {
+				to.add("route", text)
+				return false // its parts are no routes
+			}
+		case *ast.BasicLit:
+			text, _ := names.evaluate(n)
+			field, _, _ := strings.Cut(reflect.StructTag(text).Get("json"), ",")
+			switch {
+			case route.MatchString(text):
+				to.add("route", text)
+			case field != "" && field != "-":
+				to.add("json", field)
+			case serviceMetric.MatchString(text):
+				to.add("metric", text)
+			case isLibrary && libraryEvent.MatchString(text):
+				to.add("event", text)
+			}
+		}
+
+		return true
+	})
+}
+
+// stringNames has the constants and variables of a file, so far, whose values are known strings.
+type stringNames map[string]string
+
+func (s stringNames) bind(name, value ast.Expr) {
+	ident, ok := name.(*ast.Ident)
+	if !ok {
+		return
+	}
+
+	if text, ok := s.evaluate(value); ok {
+		s[ident.Name] = text
+	} else {
+		delete(s, ident.Name)
+	}
+}
+
+// evaluate returns the value of a string literal, a known name, or a sum of those.
+func (s stringNames) evaluate(e ast.Expr) (text string, ok bool) {
+	switch e := e.(type) {
+	case *ast.BasicLit:
+		text, err := strconv.Unquote(e.Value)
+		return text, err == nil && e.Kind == token.STRING
+	case *ast.Ident:
+		text, ok = s[e.Name]
+		return text, ok
+	case *ast.BinaryExpr:
+		left, leftKnown := s.evaluate(e.X)
+		right, rightKnown := s.evaluate(e.Y)
+		return left + right, leftKnown && rightKnown && e.Op == token.ADD
+	}
+
+	return "", false
+}
