@@ -9,7 +9,6 @@ type pacedTable struct {
 	first *int64 // the time of its first record, or NoTime
 
 	table, stream *Input
-	hasWaited     bool
 	// isSnapshot says that the stream has had a record from before first. Such records meet the current rows, so the table
 	// no longer waits, and is first read up to catchUpTo.
 	isSnapshot bool
@@ -60,17 +59,19 @@ func (p *pacedTable) choose(next *Input) *Input {
 		u := p.stream.upstream
 		isOnItsWay := p.stream.Empty() && (u.expected || len(u.steps) > 0)
 		if isOnItsWay && !p.isSnapshot && *p.first != NoTime && next.headTime > max(p.stream.time, u.bound) {
-			p.hasWaited = true
 			return nil
 		}
 		return next
 	}
 
+	// Whether the table was read before the stream's first commit is a matter of chance, and must not decide the results.
+	if *p.first == NoTime && !p.table.Empty() {
+		return p.table
+	}
+
 	if next.headTime < *p.first && !p.isSnapshot {
 		p.isSnapshot = true
-		if p.hasWaited {
-			p.catchUpTo = p.table.end
-		}
+		p.catchUpTo = p.table.end
 	}
 	if p.table.Position < p.catchUpTo && !p.table.Empty() {
 		return p.table
