@@ -1,10 +1,13 @@
 package streams_test
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -50,8 +53,6 @@ func TestWindowsCloseWithinACommitOfTheirOwnThread(t *testing.T) {
 // writePrices writes a price for each of some seconds. All have the same key.
 func (b *bubble) writePrices(from, to int) {
 	b.Helper()
-	b.cluster.CreateTopic(b, "prices", 1, 1)
-
 	var prices []*kgo.Record
 	for s := from; s < to; s++ {
 		price := &kgo.Record{Topic: "prices", Key: []byte("all"), Value: fmt.Append(nil, s)}
@@ -61,11 +62,13 @@ func (b *bubble) writePrices(from, to int) {
 	b.must(b.cluster.Client(b).ProduceSync(b.Context(), prices...).FirstErr())
 }
 
-// joinPrices joins the events with the prices. It returns how many prices were read when the first event was joined.
-func (b *bubble) joinPrices() *atomic.Int64 {
+// joinPrices joins the events with the prices, and calls onEvent before each is repartitioned. It returns how many prices
+// were read when the first event was joined.
+func (b *bubble) joinPrices(onEvent func()) *atomic.Int64 {
 	read, readAtFirstResult := new(atomic.Int64), new(atomic.Int64)
 	builder := streams.NewBuilder()
-	orders := streams.SelectKey(streams.From[string, string](builder, "in"), func(_, _ string) string { return "all" })
+	events := streams.From[string, string](builder, "in").Peek(func(_, _ string) { onEvent() })
+	orders := streams.SelectKey(events, func(_, _ string) string { return "all" })
 	prices := streams.From[string, string](builder, "prices").Peek(func(_, _ string) { read.Add(1) })
 	streams.JoinTable(orders, prices.ToTable(streams.AsOf()), func(_, order, price string) string {
 		readAtFirstResult.CompareAndSwap(0, read.Load())
@@ -78,9 +81,20 @@ func (b *bubble) joinPrices() *atomic.Int64 {
 
 func TestATableWaitsForTheBacklogOfItsStream(t *testing.T) {
 	inBubble(t, func(b *bubble) {
+		b.cluster.CreateTopic(b, "prices", 1, 1)
+		resume := make(chan struct{})
+		readAtFirstResult := b.joinPrices(func() { <-resume })
+		b.cluster.Until(b, "all tasks run", func(context.Context) bool {
+			tasks := b.app.Tasks()
+			return len(tasks) == 3 && !slices.ContainsFunc(tasks, func(s streams.TaskStatus) bool { return s.State != "running" })
+		})
+
+		// The table only waits for a backlog that its thread has seen, so the prices arrive during the first event.
 		b.writeEvents("in", 0, 0, longBacklog, strconv.Itoa)
+		synctest.Wait()
 		b.writePrices(0, longBacklog)
-		readAtFirstResult := b.joinPrices()
+		synctest.Wait()
+		close(resume)
 
 		var want []string
 		for s := range longBacklog {
@@ -97,9 +111,10 @@ func TestATableWaitsForTheBacklogOfItsStream(t *testing.T) {
 
 func TestABacklogFromBeforeATableMeetsItsCurrentRows(t *testing.T) {
 	inBubble(t, func(b *bubble) {
+		b.cluster.CreateTopic(b, "prices", 1, 1)
 		b.writeEvents("in", 0, 0, longBacklog, strconv.Itoa)
 		b.writePrices(2*longBacklog, 3*longBacklog)
-		b.joinPrices()
+		b.joinPrices(func() {})
 
 		var want []string
 		for s := range longBacklog {
