@@ -41,6 +41,7 @@ var allowed = map[string][]string{
 	"protocol/delay":      {"config"},
 	"protocol/tiering":    {"wire"},
 
+	"kafka/backlog":  {},
 	"kafka/backoff":  {},
 	"kafka/errclass": {},
 	"kafka/fetch":    {"grid", "record"},

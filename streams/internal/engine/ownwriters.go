@@ -12,9 +12,6 @@ import (
 // all writers of a repartition topic knows more, and tells the readers that it runs too. They can then close their windows
 // as they go, and keep a table level with the stream.
 
-// backlogRecords is the lag from which a writer counts as working on a backlog.
-const backlogRecords = 2000
-
 // newSentTimes returns a sentTimes for each repartition topic. Without transactions, readers get records before their
 // commit, so there is none.
 func (s *session) newSentTimes() (all []*sentTimes) {
@@ -26,7 +23,8 @@ func (s *session) newSentTimes() (all []*sentTimes) {
 	for _, sub := range t.Subtopologies {
 		for _, source := range sub.Sources {
 			if name := t.TopicName(source.Topic); source.Topic.Internal {
-				all = append(all, &sentTimes{topic: name, partitions: make([]sentSpans, s.topics.sizes[name])})
+				partitions := make([]sentSpans, s.topics.sizes[name])
+				all = append(all, &sentTimes{topic: name, spanRecords: s.backlog.Span, partitions: partitions})
 			}
 		}
 	}
@@ -59,7 +57,7 @@ func (s *session) prepareStart(sl *slot) error {
 
 // noteBacklog tells the readers of a task's sinks if it has a backlog.
 func (s *session) noteBacklog(writer *slot) {
-	if writer.hasBacklog || len(s.producer.sent) == 0 || writer.lag() < backlogRecords {
+	if writer.hasBacklog || len(s.producer.sent) == 0 || writer.lag() < s.backlog.Lag {
 		return
 	}
 

@@ -8,14 +8,12 @@ import (
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
-// spanRecords is how many offsets share a span.
-const spanRecords = 256
-
 // sentTimes notes the times of the records that a transaction has written to a repartition topic. The client's promises
 // change it one after another, so the session may only use it while no record is in flight.
 type sentTimes struct {
-	topic      string
-	partitions []sentSpans
+	topic       string
+	spanRecords int64 // how many offsets share a span
+	partitions  []sentSpans
 }
 
 // sentSpans are the spans of a partition, which follow each other without gaps.
@@ -43,7 +41,7 @@ func (t *sentTimes) note(r *kgo.Record) {
 	p.end = r.Offset + 1
 
 	timestamp := r.Timestamp.UnixMilli()
-	if last := len(p.spans) - 1; last >= 0 && r.Offset < p.spans[last].offset+spanRecords {
+	if last := len(p.spans) - 1; last >= 0 && r.Offset < p.spans[last].offset+t.spanRecords {
 		p.spans[last].oldest = min(p.spans[last].oldest, timestamp)
 	} else {
 		p.spans = append(p.spans, span{r.Offset, timestamp})

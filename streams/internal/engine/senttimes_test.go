@@ -9,9 +9,11 @@ import (
 )
 
 func TestAStepHasTheLowestTimeOfAllLaterRecords(t *testing.T) {
+	const spanRecords = 256
+
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		sent := &sentTimes{partitions: make([]sentSpans, 1)}
+		sent := &sentTimes{spanRecords: spanRecords, partitions: make([]sentSpans, 1)}
 
 		// The record at the offset foreign is somebody else's.
 		times, foreign := make([]int64, 3000), rng.IntN(2000)

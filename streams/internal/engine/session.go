@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/kafka/backlog"
 	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/kafka/fetch"
 	"github.com/klamm/klamm/streams/internal/group"
@@ -38,6 +39,7 @@ type session struct {
 	fetcher  *fetch.Fetcher
 	poller   boundPoller
 	watchdog *watchdog
+	backlog  backlog.Thresholds
 	// latestTopics has the sources and the written topics as the last chore has seen them.
 	latestTopics atomic.Pointer[topics]
 
@@ -62,6 +64,7 @@ func (t *thread) runSession(ctx context.Context) (err error) {
 		return err
 	}
 	s.latestTopics.Store(s.topics)
+	s.backlog = backlog.FromContext(ctx)
 	s.poller.results = make(chan *poll, 1)
 	s.ctx, s.fail = context.WithCancelCause(context.WithoutCancel(ctx))
 	defer s.fail(nil)

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/klamm/klamm/internal/kafka/backlog"
 	"github.com/klamm/klamm/internal/testing/sim"
 	"github.com/klamm/klamm/streams"
 )
@@ -68,6 +69,10 @@ func (in *instance) start() {
 	r := in.r
 	r.journal.say("start %s", in.name)
 	ctx, cancel := context.WithCancel(context.Background())
+	if r.smallBacklogs {
+		ctx = backlog.NewContext(ctx, backlog.Thresholds{Lag: 4, Span: 2})
+	}
+
 	p := &process{Process: r.cluster.Net.Spawn(in.name), cancel: cancel, ended: make(chan struct{})}
 	p.logger = slog.New(processLog{journal: r.journal, name: in.name, killed: &p.killed})
 	in.process = p

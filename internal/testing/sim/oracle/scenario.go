@@ -51,6 +51,8 @@ type deployment struct {
 	standbys       int
 	classicGroup   bool
 	commitInterval time.Duration
+	// smallBacklogs says that a few records count as a backlog. No input is large enough for the engine's defaults.
+	smallBacklogs bool
 }
 
 // newScenario returns the scenario of a seed. Consecutive seeds take the hazards in turn, and every other one has none.
@@ -80,6 +82,7 @@ func (h hazard) newScenario(seed uint64) *scenario {
 		classicGroup:   !s.isSQL() && dice.oneIn(3),
 		commitInterval: oneOf(dice, 100*time.Millisecond, 100*time.Millisecond, 500*time.Millisecond),
 	}
+	s.smallBacklogs = seed%3 != 0 // not by the dice, which would change the scenarios of known seeds
 	s.instant = s.brokers == 1 && dice.oneIn(3)
 	s.instances = max(s.instances, s.hazard.instances)
 	s.arrival = oneOf(dice, s.arrivals()...)
@@ -142,8 +145,8 @@ func (s *scenario) String() string {
 }
 
 func (d deployment) String() string {
-	return fmt.Sprintf("brokers=%d instant=%t instances=%d threads=%d standbys=%d classic=%t commit=%s",
-		d.brokers, d.instant, d.instances, d.threads, d.standbys, d.classicGroup, d.commitInterval)
+	return fmt.Sprintf("brokers=%d instant=%t instances=%d threads=%d standbys=%d classic=%t commit=%s smallBacklogs=%t",
+		d.brokers, d.instant, d.instances, d.threads, d.standbys, d.classicGroup, d.commitInterval, d.smallBacklogs)
 }
 
 // program is a topology or some persistent queries, with the input and the result of a batch.
