@@ -23,6 +23,7 @@ var replacedLayout = windowLayout{idSize: 8, segment: math.MaxInt64, indexed: tr
 type replacedValues[K, V any] struct {
 	task           *task.Task
 	table, history *openStore[K, V]
+	found *codec[V] // decodes what at returns
 	clock          *task.Clock // no record of the stream that is still to come is older
 
 	first, last *int64 // the times of the table's first record, and of the latest replacement
@@ -43,6 +44,7 @@ func addReplacedValues[K, V any](
 	return history.Store, func(t *task.Task) *replacedValues[K, V] {
 		return task.Operator(t, history, func() *replacedValues[K, V] {
 			r := &replacedValues[K, V]{task: t, table: table.open(t), history: history.open(t)}
+			r.found = r.table.values.lending()
 			r.clock = t.NewClock(node, name, task.EventTime, func(int64) { r.expire() })
 			r.first = t.NewRegister(node, name+"/first")
 			r.last = t.NewRegister(node, name+"/last")
@@ -76,7 +78,7 @@ func (r *replacedValues[K, V]) keep(key []byte, time int64) {
 	*r.last = max(*r.last, time)
 }
 
-// at returns the value of a key as of a time, or as of the clock if that is later.
+// at returns the value of a key as of a time, or as of the clock if that is later. It may be lent until the next call.
 func (r *replacedValues[K, V]) at(key K, time int64) timestamped[V] {
 	encoded := r.table.keys.encode(key)
 	e, exists := r.table.Get(encoded)
@@ -93,7 +95,7 @@ func (r *replacedValues[K, V]) at(key K, time int64) timestamped[V] {
 	if !exists {
 		return timestamped[V]{}
 	}
-	return timestamped[V]{r.table.values.decode(e.Value), e.Timestamp, true}
+	return timestamped[V]{r.found.decode(e.Value), e.Timestamp, true}
 }
 
 // replacedAfter returns the first value of an encoded key that was replaced after a time.

@@ -26,10 +26,26 @@ type codec[T any] struct {
 	serde serde.Serde[T]
 	field serde.Field
 	buf   []byte
+	read  func(context.Context, serde.Field, []byte) (T, error)
+}
+
+// lender is a serde whose values are only used until the operator that gets them returns, as SQL's rows are.
+type lender[T any] interface {
+	// NewLendingDecoder returns a Decode for one goroutine, whose result is only valid until its next call.
+	NewLendingDecoder() func(context.Context, serde.Field, []byte) (T, error)
 }
 
 func newCodec[T any](t *task.Task, s serde.Serde[T], field serde.Field) *codec[T] {
-	return &codec[T]{ctx: t.Env.Context, serde: s, field: field, buf: []byte{}}
+	return &codec[T]{ctx: t.Env.Context, serde: s, field: field, buf: []byte{}, read: s.Decode}
+}
+
+// lending returns a codec for a caller that has finished with each decoded value before it decodes the next.
+func (c *codec[T]) lending() *codec[T] {
+	l, ok := c.serde.(lender[T])
+	if !ok {
+		return c
+	}
+	return &codec[T]{ctx: c.ctx, serde: c.serde, field: c.field, buf: []byte{}, read: l.NewLendingDecoder()}
 }
 
 // encode returns bytes that are not nil, and valid until the next call.
@@ -58,14 +74,14 @@ func (c *codec[T]) decodeInput(data []byte, v *T) {
 	if data == nil {
 		var zero T
 		*v = zero
-	} else if *v, err = c.serde.Decode(c.ctx, c.field, data); err != nil {
+	} else if *v, err = c.read(c.ctx, c.field, data); err != nil {
 		task.Fail(fmt.Errorf("decode the %s: %w", c.part(), err))
 	}
 }
 
 // decode decodes what the application has stored. If that fails, every later record would fail too, so none is skipped.
 func (c *codec[T]) decode(data []byte) T {
-	v, err := c.serde.Decode(c.ctx, c.field, data)
+	v, err := c.read(c.ctx, c.field, data)
 	if err != nil {
 		task.Stop(fmt.Errorf("a %s in %s cannot be decoded as %s: %w; use the serde that wrote it, or reset the application",
 			c.part(), c.field.Topic, reflect.TypeFor[T](), err))

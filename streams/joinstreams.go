@@ -171,13 +171,14 @@ func joinRecords[K, A, B, V any](
 	var currentKey []byte
 	var matched bool
 	var found B
+	otherValues := other.values.lending()
 	emit := func(e windowEntry) {
 		matched = true
 		if other.keep && j.unmatched != nil {
 			j.unmatched.remove(other.side, currentKey, e.id.time, current.time)
 		}
 
-		found = other.values.decode(e.value)
+		found = otherValues.decode(e.value)
 		j.next(record[K, V]{key: current.key, value: join(current.key, &current.value, &found),
 			time: max(current.time, e.id.time)})
 	}

@@ -132,7 +132,8 @@ func addSource[K, V any](b *Builder, source *task.Source, keys serde.Serde[K], v
 
 	open := func(t *task.Task, topic string) task.Decoder {
 		next := out.open(t)
-		keyCodec, valueCodec := newCodec(t, keys, serde.Key(topic)), newCodec(t, values, serde.Value(topic))
+		keyCodec := newCodec(t, keys, serde.Key(topic)).lending()
+		valueCodec := newCodec(t, values, serde.Value(topic)).lending()
 		check := newPartitionCheck(t, source.Topic)
 		window, _ := keys.(partitionKeyer)
 		var head record[K, V]

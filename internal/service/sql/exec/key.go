@@ -75,6 +75,27 @@ func (c *KeyCodec) Decode(ctx context.Context, f serde.Field, data []byte) (k Ke
 	return k, err
 }
 
+// NewLendingDecoder returns a Decode that uses the same row for all results. Package streams looks for this method.
+func (c *KeyCodec) NewLendingDecoder() func(context.Context, serde.Field, []byte) (Key, error) {
+	switch {
+	case c.codec == nil && c.window == nil:
+		var rows types.RowDecoder
+		return func(_ context.Context, _ serde.Field, data []byte) (k Key, err error) {
+			k.Values, err = rows.Decode(data, 0)
+			return k, err
+		}
+	case c.width > 0:
+		values := make(types.Row, c.width)
+		return func(ctx context.Context, f serde.Field, data []byte) (Key, error) {
+			clear(values)
+			k := Key{Values: values}
+			err := c.decodeInto(ctx, f.SchemaHeader, data, &k)
+			return k, err
+		}
+	}
+	return c.Decode
+}
+
 // decodeInto needs a key with a NULL for each column, unless the format is the internal one.
 func (c *KeyCodec) decodeInto(ctx context.Context, header, data []byte, k *Key) (err error) {
 	if c.window != nil {
@@ -93,8 +114,24 @@ func (c *KeyCodec) decodeInto(ctx context.Context, header, data []byte, k *Key) 
 }
 
 // rowsOf returns the serde for rows in stores and internal topics. A row from before a column was added gets NULL for it.
-func rowsOf(width int) serde.Serde[types.Row] {
-	return serde.New(
-		func(dst []byte, row types.Row) ([]byte, error) { return types.AppendRow(dst, row), nil },
-		func(data []byte) (types.Row, error) { return types.DecodeRow(data, width) })
+func rowsOf(width int) serde.Serde[types.Row] { return rowCodec{width} }
+
+type rowCodec struct{ width int }
+
+// Append implements serde.Serde.
+func (rowCodec) Append(_ context.Context, dst []byte, _ serde.Field, row types.Row) ([]byte, error) {
+	return types.AppendRow(dst, row), nil
+}
+
+// Decode implements serde.Serde.
+func (c rowCodec) Decode(_ context.Context, _ serde.Field, data []byte) (types.Row, error) {
+	return types.DecodeRow(data, c.width)
+}
+
+// NewLendingDecoder returns a Decode that uses the same row for all results. Package streams looks for this method.
+func (c rowCodec) NewLendingDecoder() func(context.Context, serde.Field, []byte) (types.Row, error) {
+	var rows types.RowDecoder
+	return func(_ context.Context, _ serde.Field, data []byte) (types.Row, error) {
+		return rows.Decode(data, c.width)
+	}
 }

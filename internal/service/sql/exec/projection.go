@@ -6,7 +6,8 @@ import (
 )
 
 // The operators of a topology keep no row after they have returned: they copy or encode it. So a row's memory can serve
-// the next record, which saves most allocations. The values in a row are never reused.
+// the next record, which saves most allocations. The values in a row are never reused. The same goes for the rows that
+// are read from a repartition topic or found by a join (NewLendingDecoder).
 
 // projection returns a function that computes columns. Its result is valid until its next call.
 func projection(columns []eval.Func) func(types.Row) types.Row {

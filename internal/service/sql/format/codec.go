@@ -114,8 +114,8 @@ var errNotUTF8 = errors.New("the text is not valid UTF-8; declare the column as 
 // kafkaCodec has the encodings of Kafka's own serializers.
 type kafkaCodec struct {
 	Options
-	ints    slab[int32]
-	bigInts slab[int64]
+	ints    types.Slab[int32]
+	bigInts types.Slab[int64]
 }
 
 // Append implements Codec.
@@ -137,16 +137,16 @@ func (*kafkaCodec) Append(_ context.Context, dst []byte, row types.Row) ([]byte,
 func (c *kafkaCodec) Decode(_ context.Context, _, data []byte, into types.Row) (bool, error) {
 	switch kind := c.Columns[0].Type.Kind; {
 	case kind == types.KindString && utf8.Valid(data):
-		c.set(into, 0, boxString(data))
+		c.set(into, 0, types.BoxString(data))
 	case kind == types.KindString:
 		c.set(into, 0, string([]rune(string(data)))) // as in Java, so that a binary key does not cost the record
 		c.Guess.report(errBinary)
 	case kind == types.KindBytes:
 		c.set(into, 0, bytes.Clone(data))
 	case kind == types.KindInt && len(data) == 4:
-		c.set(into, 0, c.ints.box(int32(binary.BigEndian.Uint32(data))))
+		c.set(into, 0, c.ints.Box(int32(binary.BigEndian.Uint32(data))))
 	case kind == types.KindBigInt && len(data) == 8:
-		c.set(into, 0, c.bigInts.box(int64(binary.BigEndian.Uint64(data))))
+		c.set(into, 0, c.bigInts.Box(int64(binary.BigEndian.Uint64(data))))
 	case kind == types.KindDouble && len(data) == 8:
 		c.set(into, 0, math.Float64frombits(binary.BigEndian.Uint64(data)))
 	default:

@@ -139,9 +139,9 @@ type jsonReader struct {
 
 	// These make values without allocating for each.
 	cache   valueCache
-	ints    slab[int32]
-	bigInts slab[int64]
-	doubles slab[float64]
+	ints    types.Slab[int32]
+	bigInts types.Slab[int64]
+	doubles types.Slab[float64]
 }
 
 // valueClass is what expectedMembers needs to know about a type. It compares faster than a types.Kind.

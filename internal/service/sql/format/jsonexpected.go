@@ -184,7 +184,7 @@ func (r *jsonReader) simpleText(data []byte, start, end int) any {
 	isLong := end-start > longestCached
 	switch {
 	case r.class == texts && (isLong || r.cache.isUseless):
-		return boxString(data[start:end])
+		return types.BoxString(data[start:end])
 	case r.class != texts && (r.class != times || isLong):
 		return nil
 	}
@@ -195,7 +195,7 @@ func (r *jsonReader) simpleText(data []byte, start, end int) any {
 	}
 
 	if r.class == texts {
-		entry.value = boxString(data[start:end])
+		entry.value = types.BoxString(data[start:end])
 		entry.text = entry.value.(string)
 	} else {
 		entry.text = string(data[start:end])
@@ -235,17 +235,17 @@ func (r *jsonReader) simpleNumber(data []byte) (_ any, end int) {
 
 	switch {
 	case r.class == doubles && n >= -exact && n <= exact:
-		return r.doubles.box(float64(n) / math.Pow10(scale)), end
+		return r.doubles.Box(float64(n) / math.Pow10(scale)), end
 	case r.class == decimals:
 		return r.simpleDecimal(n, scale, data, end), end
 	case scale > 0 || !r.integer:
 		return nil, -1
-	case r.class == bigInts && n >= 0 && n <= smallInteger:
+	case r.class == bigInts && n >= 0 && n <= types.SmallInteger:
 		return n, end
 	case r.class == bigInts:
-		return r.bigInts.box(n), end
-	case r.class == ints && (n < 0 || n > smallInteger) && n == int64(int32(n)):
-		return r.ints.box(int32(n)), end
+		return r.bigInts.Box(n), end
+	case r.class == ints && (n < 0 || n > types.SmallInteger) && n == int64(int32(n)):
+		return r.ints.Box(int32(n)), end
 	}
 
 	v, _ := fromInteger(n, r.t)

@@ -5,6 +5,7 @@ import (
 	"math/bits"
 
 	"github.com/klamm/klamm/internal/data/jsonscan"
+	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
 // This file reads the values that are most of all JSON: short strings in ASCII, and short numbers. Its functions see a
@@ -112,10 +113,10 @@ func (r *jsonReader) shortBigInt(w *window, into *any) int {
 	switch {
 	case size == 0 || scale > 0:
 		return 0
-	case n <= smallInteger:
+	case n <= types.SmallInteger:
 		*into = n
 	default:
-		*into = r.bigInts.box(n)
+		*into = r.bigInts.Box(n)
 	}
 	return size
 }
@@ -123,7 +124,7 @@ func (r *jsonReader) shortBigInt(w *window, into *any) int {
 func (r *jsonReader) shortDouble(w *window, into *any) int {
 	n, scale, size := w.number()
 	if size > 0 {
-		*into = r.doubles.box(float64(n) / float64(powersOfTen[scale]))
+		*into = r.doubles.Box(float64(n) / float64(powersOfTen[scale]))
 	}
 	return size
 }

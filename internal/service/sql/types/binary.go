@@ -39,6 +39,10 @@ var errBadEncoding = errors.New("the bytes are not a row in SQL's internal forma
 func AppendRow(dst []byte, row Row) []byte {
 	dst = binary.AppendVarint(dst, int64(len(row)))
 	for _, v := range row {
+		if v == nil { // the most common value saves the call
+			dst = append(dst, tagNull)
+			continue
+		}
 		dst = AppendValue(dst, v)
 	}
 	return dst
@@ -104,7 +108,7 @@ func appendTagged(dst []byte, tag byte, n int64) []byte {
 func DecodeRow(data []byte, width int) (Row, error) {
 	d := decoder{data: data}
 	row := d.row(width, 0)
-	if d.bad || len(d.data) > 0 {
+	if d.bad || d.left() > 0 {
 		return nil, errBadEncoding
 	}
 	return row, nil
@@ -113,25 +117,37 @@ func DecodeRow(data []byte, width int) (Row, error) {
 // decoder returns zeros once it has found a fault.
 type decoder struct {
 	data []byte
+	at   int // a position instead of a shorter slice, whose store would need a write barrier
 	bad  bool
 }
 
-func (d *decoder) fail() { d.data, d.bad = nil, true }
+func (d *decoder) fail() { d.at, d.bad = len(d.data), true }
+
+// left returns how many bytes are unread.
+func (d *decoder) left() int { return len(d.data) - d.at }
+
+// peek returns the next tag, or one that no value has.
+func (d *decoder) peek() byte {
+	if d.at >= len(d.data) {
+		return math.MaxUint8
+	}
+	return d.data[d.at]
+}
 
 func (d *decoder) int() int64 {
-	n, size := binary.Varint(d.data)
+	n, size := binary.Varint(d.data[d.at:])
 	if size <= 0 {
 		d.fail()
 		return 0
 	}
-	d.data = d.data[size:]
+	d.at += size
 	return n
 }
 
 // count reads the number of things that take at least a byte each.
 func (d *decoder) count() int {
 	n := d.int()
-	if n < 0 || n > int64(len(d.data)) {
+	if n < 0 || n > int64(d.left()) {
 		d.fail()
 		return 0
 	}
@@ -140,9 +156,8 @@ func (d *decoder) count() int {
 
 func (d *decoder) bytes() []byte {
 	n := d.count()
-	b := d.data[:n]
-	d.data = d.data[n:]
-	return b
+	d.at += n
+	return d.data[d.at-n : d.at]
 }
 
 func (d *decoder) row(width, depth int) Row {
@@ -155,12 +170,12 @@ func (d *decoder) row(width, depth int) Row {
 }
 
 func (d *decoder) value(depth int) any {
-	if len(d.data) == 0 || depth > maxEncodedDepth {
+	if d.left() == 0 || depth > maxEncodedDepth {
 		d.fail()
 		return nil
 	}
-	tag := d.data[0]
-	d.data = d.data[1:]
+	tag := d.data[d.at]
+	d.at++
 	switch tag {
 	case tagNull:
 		return nil
@@ -171,9 +186,9 @@ func (d *decoder) value(depth int) any {
 	case tagBigInt:
 		return d.int()
 	case tagDouble:
-		if len(d.data) >= 8 {
-			bits := binary.BigEndian.Uint64(d.data)
-			d.data = d.data[8:]
+		if d.left() >= 8 {
+			bits := binary.BigEndian.Uint64(d.data[d.at:])
+			d.at += 8
 			return math.Float64frombits(bits)
 		}
 	case tagString:

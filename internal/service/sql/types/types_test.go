@@ -2,8 +2,10 @@ package types_test
 
 import (
 	"bytes"
+	"errors"
 	"math/big"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/klamm/klamm/internal/service/sql/types"
@@ -36,6 +38,7 @@ func FuzzDecodeRow(f *testing.F) {
 	mutate.Add(f, 300, []byte(storedRow))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		row, err := types.DecodeRow(data, 0)
+		checkRowDecoder(t, data, row, err)
 		if err != nil {
 			return
 		}
@@ -44,6 +47,30 @@ func FuzzDecodeRow(f *testing.F) {
 			t.Fatalf("%q does not survive: %v", data, err)
 		}
 	})
+}
+
+// checkRowDecoder compares a RowDecoder that has been used before with the results of DecodeRow.
+func checkRowDecoder(t *testing.T, data []byte, want types.Row, wantErr error) {
+	for width := len(want); width <= len(want)+1; width++ {
+		var decoder types.RowDecoder
+		earlier := slices.Repeat(types.Row{int64(1000)}, width)
+		lent, _ := decoder.Decode(types.AppendRow(nil, earlier), 0)
+		kept := slices.Clone(lent)
+
+		got, err := decoder.Decode(data, width)
+		if !errors.Is(err, wantErr) {
+			t.Fatalf("%q: got the error %v, want %v", data, err, wantErr)
+		}
+		if !slices.Equal(kept, earlier) {
+			t.Fatalf("%q has changed the values of the row before it to %v", data, kept)
+		}
+
+		padded := make(types.Row, width)
+		copy(padded, want)
+		if err == nil && !bytes.Equal(types.AppendRow(nil, got), types.AppendRow(nil, padded)) {
+			t.Fatalf("%q: got %v, want %v", data, got, padded)
+		}
+	}
 }
 
 func TestDecimalsRoundAsFractionsDo(t *testing.T) {

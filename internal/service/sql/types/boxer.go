@@ -1,4 +1,4 @@
-package format
+package types
 
 import "unsafe"
 
@@ -13,21 +13,22 @@ import "unsafe"
 //     unsafe.Pointer, so it has a write barrier;
 //   - package reflect makes the same interfaces for the elements of an array that is itself in an interface.
 //
-// TestBoxedValuesAreOrdinaryOnes fails if a release of Go changes the layout.
+// TestBoxedValuesAreOrdinaryOnes in package format fails if a release of Go changes the layout.
 
-// smallInteger is the highest number that Go puts in an interface without an allocation.
-const smallInteger = 255
+// SmallInteger is the highest number that Go puts in an interface without an allocation.
+const SmallInteger = 255
 
 // slabSize is how many values share an allocation. It is small, because a value that a query keeps holds on to all.
 const slabSize = 8
 
-// slab boxes values several at a time.
-type slab[T int32 | int64 | float64] struct {
+// Slab boxes values several at a time.
+type Slab[T int32 | int64 | float64] struct {
 	values *[slabSize]T
 	used   int
 }
 
-func (s *slab[T]) box(v T) any {
+// Box is any(v).
+func (s *Slab[T]) Box(v T) any {
 	if s.values == nil || s.used == slabSize {
 		s.values, s.used = new([slabSize]T), 0
 	}
@@ -46,8 +47,8 @@ func boxAt[T int32 | int64 | float64 | string](p *T) any {
 	return v
 }
 
-// boxString is any(string(text)), with one allocation instead of two if the text is short.
-func boxString(text []byte) any {
+// BoxString is any(string(text)), with one allocation instead of two if the text is short.
+func BoxString(text []byte) any {
 	switch {
 	case len(text) == 0:
 		return ""
