@@ -112,6 +112,12 @@ func newRunIndex(records int) *runIndex {
 	return &runIndex{heads: make([]uint16, 1<<bits.Len(uint(records-1)))}
 }
 
+// reserve gives an empty index room for some records.
+func (x *runIndex) reserve(records int) {
+	x.links = make([]indexLink, 0, records)
+	x.entries = make([]indexEntry, 0, records)
+}
+
 func (x *runIndex) add(hash uint64, r JoinRecord, offset int64) {
 	head := &x.heads[x.bucket(hash)]
 	x.links = append(x.links, indexLink{tagOf(hash), *head})

@@ -189,6 +189,7 @@ func (r *Runs) startRun(time int64) {
 	}
 	if n := len(r.runs); n > 0 {
 		r.active.newestSoFar = r.runs[n-1].newestSoFar
+		r.active.index.reserve(min(r.runs[n-1].records, r.room)) // it probably gets as many
 	}
 	r.runs = append(r.runs, r.active)
 }
@@ -227,7 +228,7 @@ func (r *Runs) overlapping(first, last int64) iter.Seq[*run] {
 
 func (r *Runs) loadIndex(of *run) error {
 	index := newRunIndex(of.records)
-	index.links, index.entries = make([]indexLink, 0, of.records), make([]indexEntry, 0, of.records)
+	index.reserve(of.records)
 	err := r.log.readRun(of, func(encoded encodedRecord, offset int64) {
 		record := encoded.decode()
 		index.add(maphash.Bytes(r.seed, record.Key), record, offset-of.start)
