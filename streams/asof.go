@@ -23,7 +23,7 @@ var replacedLayout = windowLayout{idSize: 8, segment: math.MaxInt64, indexed: tr
 type replacedValues[K, V any] struct {
 	task           *task.Task
 	table, history *openStore[K, V]
-	found *codec[V] // decodes what at returns
+	found          *codec[V]   // decodes what at returns
 	clock          *task.Clock // no record of the stream that is still to come is older
 
 	first, last *int64 // the times of the table's first record, and of the latest replacement

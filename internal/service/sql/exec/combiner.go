@@ -20,6 +20,8 @@ const (
 	minGracePanes = 100
 	// zoneStep divides the distance from UTC of every time zone since 1970.
 	zoneStep = 30 * time.Second
+	// recentNumbers is how many keys a combiner finds without a map.
+	recentNumbers = 256
 )
 
 // combiner aggregates a task's inputs in advance, so that a group crosses the repartition topic and changes its state once for many
@@ -39,12 +41,21 @@ type combiner struct {
 	byNumber map[int64]int32
 	byBytes  map[string]int32
 	encoded  []byte
+	// recent has copies of some entries of byNumber, at the places that their lowest bits choose.
+	recent *[recentNumbers]numberedGroup
 	// values has the key and the state of each group.
 	values []any
 }
 
 // combinedGroup has the lowest and the highest time of its rows.
 type combinedGroup struct{ first, last int64 }
+
+// numberedGroup is an entry of byNumber, unless it is the zero value.
+type numberedGroup struct {
+	number int64
+	index  int32
+	isSet  bool
+}
 
 // paneOf returns the length of the panes of an aggregation in ms, or 0 if its rows cannot be held back.
 func paneOf(s *plan.Step) (pane int64) {
@@ -90,7 +101,9 @@ func (a *aggregates) combine(s *plan.Step) operator {
 		task.BeforeCommit(func() error {
 			err := c.flush()
 			*held = 0 // all tasks commit together; this forgets those that were dropped
-			c.groups, c.values, c.byNumber, c.byBytes = nil, nil, nil, nil
+			c.groups, c.values = nil, nil
+			c.byNumber, c.byBytes = nil, nil
+			c.recent = nil
 			return err
 		})
 		return c.add
@@ -133,15 +146,12 @@ func (c *combiner) hold(r *record, ms int64) error {
 func (c *combiner) indexOf(key types.Row) int {
 	if c.byNumber == nil {
 		c.byNumber, c.byBytes = map[int64]int32{}, map[string]int32{}
+		c.recent = new([recentNumbers]numberedGroup)
 	}
 	next := int32(len(c.groups))
 	if len(key) == 1 {
 		if n, ok := types.Int(key[0]); ok {
-			if i, ok := c.byNumber[n]; ok {
-				return int(i)
-			}
-			c.byNumber[n] = next
-			return int(next)
+			return c.indexOfNumber(n)
 		}
 	}
 	c.encoded = types.AppendRow(c.encoded[:0], key)
@@ -150,6 +160,22 @@ func (c *combiner) indexOf(key types.Row) int {
 	}
 	c.byBytes[string(c.encoded)] = next
 	return int(next)
+}
+
+func (c *combiner) indexOfNumber(n int64) int {
+	recent := &c.recent[uint64(n)%recentNumbers]
+	if recent.isSet && recent.number == n {
+		return int(recent.index)
+	}
+
+	index, ok := c.byNumber[n]
+	if !ok {
+		index = int32(len(c.groups))
+		c.byNumber[n] = index
+	}
+
+	*recent = numberedGroup{number: n, index: index, isSet: true}
+	return int(index)
 }
 
 func (c *combiner) flush() error {
@@ -179,6 +205,7 @@ func (c *combiner) flush() error {
 	clear(c.values)
 	clear(c.byNumber)
 	clear(c.byBytes)
+	clear(c.recent[:])
 	c.groups, c.values, c.bytes, *c.held = c.groups[:0], c.values[:0], 0, *c.held-c.bytes
 	return nil
 }

@@ -114,10 +114,8 @@ func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline 
 		evaluated = append(evaluated, e.Args...)
 	}
 	identity := func(k Key) Key { return k }
-	isNullGroup := Key.hasNull
-	if b.plan.Settings.IsStandard() {
-		isNullGroup = func(Key) bool { return false }
-	}
+	keepsNull := b.plan.Settings.IsStandard()
+	isNullGroup := func(k Key) bool { return !keepsNull && k.hasNull() }
 	if in.step.Table {
 		fits := b.fitsChange(evaluated)
 		all := in.table()
@@ -137,8 +135,9 @@ func (b *builder) aggregate(s *plan.Step, op *plan.Aggregate, in flow) pipeline 
 		if r.NullValue {
 			return false
 		}
-		r.Key, r.NullKey = Key{Values: groupOf(r.Value)}, false
-		if isNullGroup(r.Key) {
+		key := Key{Values: groupOf(r.Value)}
+		r.Key, r.NullKey = key, false
+		if isNullGroup(key) {
 			b.dropNullGroup()
 			return false
 		}
