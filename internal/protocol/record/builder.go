@@ -77,6 +77,9 @@ func (b *Builder) Reset(codecs *Codecs, o BuilderOptions) {
 	b.buf = b.buf[:HeaderSize]
 }
 
+// MoveTo copies the unfinished batch into memory, and continues it there. The builder no longer uses its previous memory.
+func (b *Builder) MoveTo(memory []byte) { b.buf = append(memory[:0], b.buf...) }
+
 // Append adds a record at the next offset. nil key and value are null.
 func (b *Builder) Append(timestamp int64, key, value []byte, headers ...Header) {
 	var raw int
@@ -117,12 +120,12 @@ func (b *Builder) begin(delta int32, timestamp int64, key, value []byte, headerS
 	}
 	dt := timestamp - int64(binary.BigEndian.Uint64(b.buf[offBaseTimestamp:]))
 	size := 1 + sizeVarlong(dt) + sizeVarlong(int64(delta)) + sizeNullable(key) + sizeNullable(value) + headerSize
-	b.buf = appendVarint(b.buf, int32(size))
-	b.buf = append(b.buf, 0)
-	b.buf = appendVarlong(b.buf, dt)
-	b.buf = appendVarint(b.buf, delta)
-	b.buf = appendNullable(b.buf, key)
-	b.buf = appendNullable(b.buf, value)
+	buf := appendVarint(b.buf, int32(size))
+	buf = append(buf, 0)
+	buf = appendVarlong(buf, dt)
+	buf = appendVarint(buf, delta)
+	buf = appendNullable(buf, key)
+	b.buf = appendNullable(buf, value)
 	b.count++
 	b.last = delta
 	b.maxTime = max(b.maxTime, timestamp)

@@ -9,6 +9,11 @@ func varint(b []byte) (v int32, n int) {
 		u := uint32(b[0])
 		return int32(u>>1) ^ -int32(u&1), 1
 	}
+	if len(b) > 1 && b[1] < 0x80 {
+		u := uint32(b[0]&0x7f) | uint32(b[1])<<7
+		return int32(u>>1) ^ -int32(u&1), 2
+	}
+
 	var u uint64
 	for i := 0; i < len(b) && i < 5; i++ {
 		c := b[i]
