@@ -31,12 +31,12 @@ func Options(id string, timeout time.Duration) []kgo.Opt {
 // Producer writes records, and never commits a transaction that has lost one. If its client has no transactional id, it writes
 // at least once: Commit only waits for the records, and Abort does nothing.
 //
-// One goroutine may use it. Close and Done are safe for concurrent use.
+// One goroutine may use it. Close is safe for concurrent use.
 type Producer struct {
 	cl      *kgo.Client
 	id      string // the transactional id, or ""
 	close   func()
-	done    func(*kgo.Record, error) // Done, allocated once
+	done    func(*kgo.Record, error) // noteResult, allocated once
 	failure atomic.Pointer[WriteError]
 
 	open  bool   // a transaction has begun
@@ -60,7 +60,7 @@ func (e *WriteError) Unwrap() error { return e.Err }
 // NewProducer returns a producer that owns cl. The caller may still send other requests with cl.
 func NewProducer(cl *kgo.Client) *Producer {
 	p := &Producer{cl: cl, close: sync.OnceFunc(cl.Close)}
-	p.done = p.Done
+	p.done = p.noteResult
 	p.id, _ = cl.OptValue(kgo.TransactionalID).(string)
 
 	return p
@@ -76,20 +76,16 @@ func (p *Producer) Fence(ctx context.Context) error {
 }
 
 // Send writes a record in the background, and begins a transaction if none is open. A failure shows in Flush and Commit.
-func (p *Producer) Send(ctx context.Context, r *kgo.Record) { p.SendThen(ctx, r, p.done) }
-
-// SendThen is Send for a caller that reuses its records. promise gets the result, and must pass it on to Done.
-func (p *Producer) SendThen(ctx context.Context, r *kgo.Record, promise func(*kgo.Record, error)) {
+func (p *Producer) Send(ctx context.Context, r *kgo.Record) {
 	if p.id != "" && !p.open {
 		p.open = true
-		p.Done(r, p.cl.BeginTransaction())
+		p.noteResult(r, p.cl.BeginTransaction())
 	}
 
-	p.cl.Produce(ctx, r, promise)
+	p.cl.Produce(ctx, r, p.done)
 }
 
-// Done notes the result of a record.
-func (p *Producer) Done(r *kgo.Record, err error) {
+func (p *Producer) noteResult(r *kgo.Record, err error) {
 	if err != nil {
 		p.failure.CompareAndSwap(nil, &WriteError{Topic: r.Topic, Err: err})
 	}

@@ -297,7 +297,6 @@ func (in *Instance) runThreads(ctx context.Context) error {
 	threads, ctx := errgroup.WithContext(ctx)
 	for i := range in.o.Threads {
 		t := &thread{in: in, name: fmt.Sprintf("%s-%s-%d", in.o.Topology.ApplicationID, in.identity.id, i+1)}
-		t.bufferBytes = max(in.budget.produced, minBufferBytes, in.o.MaxRecordBytes)
 		t.log = in.o.Logger.With("thread", i+1)
 		threads.Go(func() error { return t.run(ctx) })
 	}

@@ -50,7 +50,7 @@ func (p *producer) commitOffsets(ctx context.Context, slots []*slot) error {
 	}
 	return retryCommit(ctx, func() error {
 		q.MemberID, q.Generation = p.s.member.Identity()
-		resp, err := q.RequestWith(ctx, p.cl)
+		resp, err := q.RequestWith(ctx, p.writer.Client())
 		if err != nil {
 			return err
 		}
@@ -78,7 +78,7 @@ func (p *producer) addOffsets(ctx context.Context, slots []*slot) error {
 
 	return retryCommit(ctx, func() error {
 		all.MemberID, all.Generation = p.s.member.Identity()
-		return p.txn.AddOffsets(ctx, all)
+		return p.writer.AddOffsets(ctx, all)
 	})
 }
 

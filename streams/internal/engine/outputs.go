@@ -8,13 +8,14 @@ import (
 	"math"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/klamm/klamm/internal/kafka/produce"
+	"github.com/klamm/klamm/internal/kafka/transact"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -23,14 +24,13 @@ const (
 	defaultBatchBytes = 1<<20 + 12
 	// MaxBatchBytes is what fits in the largest request that brokers take by default.
 	MaxBatchBytes = 96 << 20
-	// MinBatchBytes is the lowest limit that the client takes.
+	// MinBatchBytes is the lowest limit of a batch.
 	MinBatchBytes = 512
 )
 
 // outputs prepares the topics that a session writes.
 type outputs struct {
-	s      *session
-	limits sync.Map // the size of each prepared topic's batches, as int32
+	s *session
 
 	prepared map[string]*output
 	last     *output // of the previous record
@@ -41,7 +41,9 @@ const noRecords = math.MaxInt64
 
 // output is a topic that a session has written.
 type output struct {
-	topic string
+	topic  string
+	target *produce.Topic
+	limit  int // of a batch, in bytes
 	// retention is 0 unless the brokers delete results by their timestamps.
 	retention time.Duration
 	described time.Time // when retention was read
@@ -63,8 +65,8 @@ func (o *outputs) prepare(topic string) *output {
 // note takes the timestamp of a record that is sent.
 func (out *output) note(timestamp int64) { out.oldest = min(out.oldest, timestamp) }
 
-// open creates a topic if it is new, and reads its limits. The client could create topics itself, but would then also replace one
-// that was deleted, and keep it from being restored.
+// open creates a topic if it is new, and reads its limits. It does not replace one that was deleted, which could then not
+// be restored.
 func (o *outputs) open(topic string) *output {
 	in := o.s.in
 	if _, exists := o.s.topics.ids[topic]; !exists {
@@ -79,13 +81,17 @@ func (o *outputs) open(topic string) *output {
 	case configured > 0:
 		limit = min(limit, configured)
 	}
-	o.limits.Store(topic, int32(min(max(limit, MinBatchBytes), MaxBatchBytes)))
+	limit = min(max(limit, MinBatchBytes), MaxBatchBytes)
+
+	p := o.s.producer
+	out := &output{topic: topic, target: p.writer.NewTopic(topic, limit, p.onWritten(topic)), limit: limit, oldest: noRecords}
 
 	// A changelog that has lost its start is noticed when it is needed.
-	if _, isInternal := internalTopicConfigs(in.o.Topology)[topic]; isInternal {
-		return &output{topic: topic, oldest: noRecords}
+	if _, isInternal := internalTopicConfigs(in.o.Topology)[topic]; !isInternal {
+		out.retention = retentionOf(configs)
+		out.described = time.Now()
 	}
-	return &output{topic: topic, retention: retentionOf(configs), described: time.Now(), oldest: noRecords}
+	return out
 }
 
 // retentionOf returns how old a record's own timestamp may get before the brokers delete it, or 0 if there is no such limit.
@@ -131,28 +137,28 @@ func (o *outputs) checkRetention() {
 	}
 }
 
-// limit returns the size of a topic's batches. It is safe for concurrent use.
-func (o *outputs) limit(topic string) int32 {
-	if limit, ok := o.limits.Load(topic); ok {
-		return limit.(int32)
+// explain adds the remedy to the error of a record.
+func (o *outputs) explain(err error) error {
+	failed, ok := errors.AsType[*transact.WriteError](err)
+	if !ok {
+		return err
 	}
 
-	return defaultBatchBytes
+	return &transact.WriteError{Topic: failed.Topic, Err: o.withRemedy(failed.Topic, failed.Err)}
 }
 
-// explain adds the remedy to the error of a record. It is safe for concurrent use.
-func (o *outputs) explain(r *kgo.Record, err error) error {
-	_, existed := o.s.topics.ids[r.Topic]
+func (o *outputs) withRemedy(topic string, err error) error {
+	_, existed := o.s.topics.ids[topic]
 	missing := errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID)
 	switch {
 	case missing && existed:
 		return fmt.Errorf("it may have been deleted: %v", err) // not wrapped, so that a new session finds out
 	case missing:
-		return fmt.Errorf("%w If it is missing, create it with: klamm topic create %s", err, r.Topic)
+		return fmt.Errorf("%w If it is missing, create it with: klamm topic create %s", err, topic)
 	case errors.Is(err, kerr.MessageTooLarge):
-		return fmt.Errorf("%w; a record has %d bytes, and the limit is %d; raise the topic's max.message.bytes, and "+
+		return fmt.Errorf("%w, and the limit is %d; raise the topic's max.message.bytes, and "+
 			"Config.MaxRecordBytes if it is set or this user may not read the topic's configuration",
-			err, len(r.Key)+len(r.Value), o.limit(r.Topic))
+			err, o.prepared[topic].limit)
 	case errors.Is(err, kerr.InvalidTimestamp):
 		return fmt.Errorf("%w; raise the topic's message.timestamp.after.max.ms or message.timestamp.before.max.ms", err)
 	}

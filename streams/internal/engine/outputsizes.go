@@ -35,11 +35,6 @@ func (p *producer) partitions(topic string) (int32, error) {
 		return 0, missingTopic(topic, "write")
 	}
 
-	if known.partitions != 0 && known.partitions != partitions {
-		// The client refuses a record for a partition that it does not know yet. That would only cost a new session.
-		p.cl.ForceMetadataRefresh()
-	}
-
 	if p.sizes == nil {
 		p.sizes = map[string]outputSize{}
 	}

@@ -39,14 +39,14 @@ func (s *session) prepareStart(sl *slot) error {
 	}
 
 	p := s.producer
-	if len(p.sent) == 0 || !p.txn.InTransaction() || len(s.boundedSinks(sl)) == 0 {
+	if len(p.sent) == 0 || !p.writer.InTransaction() || len(s.boundedSinks(sl)) == 0 {
 		return nil
 	}
 
 	ctx, cancel := context.WithTimeout(s.ctx, max(transactionSlack, s.in.o.TransactionTimeout))
 	defer cancel()
-	if err := p.txn.Flush(ctx); err != nil {
-		return classify(err)
+	if err := p.flush(ctx); err != nil {
+		return err
 	}
 
 	for _, sent := range p.sent {

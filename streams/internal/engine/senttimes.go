@@ -3,13 +3,11 @@ package engine
 import (
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
-// sentTimes notes the times of the records that a transaction has written to a repartition topic. The client's promises
-// change it one after another, so the session may only use it while no record is in flight.
+// sentTimes notes the times of the records that a transaction has written to a repartition topic. The writer's goroutine
+// changes it, so the session may only use it while no record is in flight.
 type sentTimes struct {
 	topic       string
 	spanRecords int64 // how many offsets share a span
@@ -25,26 +23,29 @@ type sentSpans struct {
 // span has the lowest timestamp of the records from an offset up to the next span.
 type span struct{ offset, oldest int64 }
 
+// noteBatch implements produce.OnWritten.
+func (t *sentTimes) noteBatch(partition int32, offset int64, timestamps []int64) {
+	for i, timestamp := range timestamps {
+		t.note(partition, offset+int64(i), timestamp)
+	}
+}
+
 // note adds a record that the broker has acknowledged.
-func (t *sentTimes) note(r *kgo.Record) {
-	if int(r.Partition) >= len(t.partitions) {
+func (t *sentTimes) note(partition int32, offset, timestamp int64) {
+	if int(partition) >= len(t.partitions) {
 		return
 	}
 
-	p := &t.partitions[r.Partition]
-	if r.Offset != p.end { // somebody else has written in between, or the broker has not said the offset
+	p := &t.partitions[partition]
+	if offset != p.end { // somebody else has written in between
 		p.spans = p.spans[:0]
 	}
-	if r.Offset < 0 {
-		return
-	}
-	p.end = r.Offset + 1
+	p.end = offset + 1
 
-	timestamp := r.Timestamp.UnixMilli()
-	if last := len(p.spans) - 1; last >= 0 && r.Offset < p.spans[last].offset+t.spanRecords {
+	if last := len(p.spans) - 1; last >= 0 && offset < p.spans[last].offset+t.spanRecords {
 		p.spans[last].oldest = min(p.spans[last].oldest, timestamp)
 	} else {
-		p.spans = append(p.spans, span{r.Offset, timestamp})
+		p.spans = append(p.spans, span{offset, timestamp})
 	}
 }
 

@@ -3,9 +3,6 @@ package engine
 import (
 	"math/rand/v2"
 	"testing"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func TestAStepHasTheLowestTimeOfAllLaterRecords(t *testing.T) {
@@ -20,7 +17,7 @@ func TestAStepHasTheLowestTimeOfAllLaterRecords(t *testing.T) {
 		for offset := range times {
 			times[offset] = int64(1000 + offset - rng.IntN(1000))
 			if offset != foreign {
-				sent.note(&kgo.Record{Offset: int64(offset), Timestamp: time.UnixMilli(times[offset])})
+				sent.note(0, int64(offset), times[offset])
 			}
 		}
 

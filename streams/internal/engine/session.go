@@ -86,7 +86,7 @@ func (t *thread) runSession(ctx context.Context) (err error) {
 	if s.producer, err = newProducer(ctx, s); err != nil {
 		return err
 	}
-	s.fetcher = in.newFetcher(s.producer.cl, inputBytes, in.budget.fetched)
+	s.fetcher = in.newFetcher(s.producer.writer.Client(), inputBytes, in.budget.fetched)
 	s.env = s.newEnv(ctx)
 	s.watchdog = newWatchdog(s)
 
@@ -339,10 +339,10 @@ func (s *session) commit() error {
 	}
 	s.env.Txn.EndScans() // even if nothing has changed
 	var changed []*slot
-	last := s.producer.sendChanges(s.env)
+	written := s.producer.sendChanges(s.env)
 	for _, sl := range s.active {
 		// Changes of state need an offset in their transaction, because that is what the group fences.
-		if sl.task.Changed() || len(last) > 0 && len(s.subtopology(sl.id).Stores) > 0 {
+		if sl.task.Changed() || len(written) > 0 && len(s.subtopology(sl.id).Stores) > 0 {
 			changed = append(changed, sl)
 		}
 	}
@@ -350,7 +350,7 @@ func (s *session) commit() error {
 		s.shareCommit()
 		return nil
 	}
-	if err := s.producer.commit(changed, last); err != nil {
+	if err := s.producer.commit(changed, written); err != nil {
 		return err
 	}
 	for _, sl := range changed {
@@ -364,7 +364,7 @@ func (s *session) commit() error {
 	}
 	s.shareCommit()
 	s.in.metrics.commits.Inc()
-	return s.commitState(last)
+	return s.commitState(written)
 }
 
 func taskNames(ids []task.ID) (names []string) {

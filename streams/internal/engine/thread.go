@@ -35,9 +35,7 @@ type thread struct {
 	log  *slog.Logger
 	// finished is how many subtopologies have closed their windows at the end of bounded input.
 	finished int
-
-	// What earlier sessions have learned.
-	bufferBytes int // of the producer
+	// longestTurn is what earlier sessions have learned about the user's functions.
 	longestTurn time.Duration
 }
 

@@ -6,10 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/klamm/klamm/internal/protocol/taskmeta"
-	"github.com/klamm/klamm/streams/internal/state"
 	"github.com/klamm/klamm/streams/internal/task"
 )
 
@@ -85,19 +82,20 @@ func (s *session) writtenTopics(sub *task.Subtopology) (names []string) {
 
 // noteChangelogEnds takes the offsets of the last changelog records, which the brokers have acknowledged. It refuses one
 // before an earlier record, because the changelog has then lost the state that it builds on.
-func (s *session) noteChangelogEnds(last map[*state.Store]*kgo.Record) error {
-	for _, r := range last {
+func (s *session) noteChangelogEnds(written changelogs) error {
+	for store, out := range written {
 		for _, sl := range s.active {
-			end, owns := sl.changelogEnds[r.Topic]
-			if !owns || sl.id.Partition != r.Partition {
+			previous, owns := sl.changelogEnds[out.topic]
+			if !owns || sl.id.Partition != store.Partition {
 				continue
 			}
 
-			if r.Offset < end {
-				s.in.diverged.Store(topicPartition{r.Topic, r.Partition}, true)
-				return restartError{fmt.Errorf("partition %d of changelog %s has lost records", r.Partition, r.Topic)}
+			end := out.target.End(store.Partition)
+			if end <= previous {
+				s.in.diverged.Store(topicPartition{out.topic, store.Partition}, true)
+				return restartError{fmt.Errorf("partition %d of changelog %s has lost records", store.Partition, out.topic)}
 			}
-			sl.changelogEnds[r.Topic] = r.Offset + 1
+			sl.changelogEnds[out.topic] = end
 		}
 	}
 

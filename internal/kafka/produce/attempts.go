@@ -1,0 +1,64 @@
+package produce
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/klamm/klamm/internal/kafka/backoff"
+	"github.com/klamm/klamm/internal/kafka/errclass"
+)
+
+const (
+	// The first delay is short, because the usual cause is a coordinator that is still ending the previous transaction.
+	firstRetryDelay = 2 * time.Millisecond
+	maxRetryDelay   = 250 * time.Millisecond
+	// missingTopicTimeout is how long brokers may take to learn of a new topic or partition.
+	missingTopicTimeout = 5 * time.Second
+)
+
+var errIncomplete = errors.New("the broker's response is incomplete")
+
+// attempts decides whether and when a request is repeated.
+type attempts struct {
+	deadline     time.Time
+	missingSince time.Time // when a topic was first reported missing
+	delays       backoff.Backoff
+}
+
+func newAttempts(timeout time.Duration) *attempts {
+	return &attempts{deadline: time.Now().Add(timeout), delays: backoff.New(firstRetryDelay, maxRetryDelay)}
+}
+
+// allow reports whether to try again after an error.
+func (a *attempts) allow(err error) bool {
+	switch {
+	case errors.Is(err, errRecreated):
+		return false
+	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.UnknownTopicID):
+		if a.missingSince.IsZero() {
+			a.missingSince = time.Now()
+		}
+		return time.Since(a.missingSince) < missingTopicTimeout
+	case time.Now().After(a.deadline):
+		return false
+	}
+
+	return errclass.IsTransient(err) || errors.Is(err, kerr.ConcurrentTransactions) || errors.Is(err, kerr.OperationNotAttempted)
+}
+
+// wait sleeps until the next attempt. It returns false if ctx has ended.
+func (a *attempts) wait(ctx context.Context) bool { return a.delays.Wait(ctx) }
+
+// retry repeats a request while its error may pass, and returns the last one.
+func (w *Writer) retry(ctx context.Context, request func() error) error {
+	attempts := newAttempts(w.o.Timeout)
+	for {
+		err := request()
+		if err == nil || !attempts.allow(err) || !attempts.wait(ctx) {
+			return err
+		}
+	}
+}

@@ -1,0 +1,98 @@
+package produce
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// replicationTimeout is how long a leader waits for its followers.
+	replicationTimeout = 5 * time.Second
+
+	acksAll = -1
+	// firstVersionWithTopicIDs is the version of Produce from which topics have no names.
+	firstVersionWithTopicIDs = 13
+)
+
+// request is a Produce request to one leader.
+type request struct {
+	message *kmsg.ProduceRequest
+	batches map[topicPartition]*batch
+	names   map[[16]byte]string // of the topics, by id
+}
+
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+func newRequest(transactionalID string) *request {
+	message := kmsg.NewPtrProduceRequest()
+	message.Acks = acksAll
+	message.TimeoutMillis = int32(replicationTimeout.Milliseconds())
+	if transactionalID != "" {
+		message.TransactionID = &transactionalID
+	}
+
+	return &request{message: message, batches: map[topicPartition]*batch{}, names: map[[16]byte]string{}}
+}
+
+// add is called with the writer's mu held.
+func (q *request) add(b *batch) {
+	p, t := b.partition, b.partition.topic
+	q.batches[topicPartition{t.name, p.index}] = b
+
+	i := slices.IndexFunc(q.message.Topics, func(added kmsg.ProduceRequestTopic) bool { return added.Topic == t.name })
+	if i < 0 {
+		i = len(q.message.Topics)
+		q.message.Topics = append(q.message.Topics, kmsg.ProduceRequestTopic{Topic: t.name, TopicID: t.id})
+		q.names[t.id] = t.name
+	}
+
+	topic := &q.message.Topics[i]
+	topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p.index, Records: b.encoded})
+}
+
+// send sets the result of each batch.
+func (q *request) send(ctx context.Context, leader *kgo.Broker) {
+	resp, err := q.message.RequestWith(ctx, leader)
+	for _, b := range q.batches {
+		b.err = cmp.Or(err, errIncomplete)
+	}
+	if err != nil {
+		return
+	}
+
+	for _, topic := range resp.Topics {
+		name := topic.Topic
+		if resp.Version >= firstVersionWithTopicIDs {
+			name = q.names[topic.TopicID]
+		}
+
+		for _, result := range topic.Partitions {
+			if b := q.batches[topicPartition{name, result.Partition}]; b != nil {
+				b.offset = result.BaseOffset
+				b.err = errorOf(&result)
+			}
+		}
+	}
+}
+
+func errorOf(result *kmsg.ProduceResponseTopicPartition) error {
+	err := kerr.ErrorForCode(result.ErrorCode)
+	if err == nil && result.BaseOffset < 0 {
+		return errIncomplete
+	}
+	if err == nil || result.ErrorMessage == nil || *result.ErrorMessage == "" {
+		return err
+	}
+
+	return fmt.Errorf("%w (%s)", err, *result.ErrorMessage)
+}
