@@ -24,29 +24,38 @@ var errIncomplete = errors.New("the broker's response is incomplete")
 // attempts decides whether and when a request is repeated.
 type attempts struct {
 	deadline     time.Time
-	missingSince time.Time // when a topic was first reported missing
+	missingSince map[*Topic]time.Time
 	delays       backoff.Backoff
 }
 
 func newAttempts(timeout time.Duration) *attempts {
-	return &attempts{deadline: time.Now().Add(timeout), delays: backoff.New(firstRetryDelay, maxRetryDelay)}
+	return &attempts{
+		deadline:     time.Now().Add(timeout),
+		missingSince: map[*Topic]time.Time{},
+		delays:       backoff.New(firstRetryDelay, maxRetryDelay),
+	}
 }
 
 // allow reports whether to try again after an error.
 func (a *attempts) allow(err error) bool {
-	switch {
-	case errors.Is(err, errRecreated):
-		return false
-	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.UnknownTopicID):
-		if a.missingSince.IsZero() {
-			a.missingSince = time.Now()
-		}
-		return time.Since(a.missingSince) < missingTopicTimeout
-	case time.Now().After(a.deadline):
+	if errors.Is(err, errRecreated) || time.Now().After(a.deadline) {
 		return false
 	}
 
 	return errclass.IsTransient(err) || errors.Is(err, kerr.ConcurrentTransactions) || errors.Is(err, kerr.OperationNotAttempted)
+}
+
+// staysMissing takes the result of describing a topic, and reports whether the brokers have not known it for too long.
+func (a *attempts) staysMissing(t *Topic, err error) bool {
+	if !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		delete(a.missingSince, t)
+		return false
+	}
+
+	if a.missingSince[t].IsZero() {
+		a.missingSince[t] = time.Now()
+	}
+	return time.Since(a.missingSince[t]) > missingTopicTimeout
 }
 
 // wait sleeps until the next attempt. It returns false if ctx has ended.

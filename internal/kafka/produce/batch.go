@@ -16,8 +16,9 @@ import (
 const (
 	// headerOverhead is the most that the two lengths of a header take.
 	headerOverhead = 2 * binary.MaxVarintLen32
-	// timestampBytes is what a batch may keep for each record besides its encoding.
-	timestampBytes = 8
+	// minRecordBytes is the least that a record takes of the buffer. Small records would otherwise fill it faster than a slow
+	// link or a quota lets a commit empty it.
+	minRecordBytes = 400
 )
 
 // batch has consecutive records of a partition. It takes more until the sender removes it from the partition's queue.
@@ -29,9 +30,10 @@ type batch struct {
 	buffer     *[]byte // the builder's memory
 
 	// The sender sets these.
-	encoded []byte
-	offset  int64
-	err     error // of the last attempt
+	encoded    []byte
+	offset     int64
+	err        error // of the last attempt
+	unanswered bool  // an attempt may still be on its way
 }
 
 func newBatch(p *partition, id transact.Identity) *batch {
@@ -57,7 +59,7 @@ func (b *batch) reserve(size int, buffers *bufferPool) {
 	b.buffer = larger
 }
 
-// add appends a record, and returns by how many bytes the batch has grown.
+// add appends a record, and returns how much more of the buffer the batch takes.
 func (b *batch) add(r *kgo.Record) int {
 	timestamp := r.Timestamp.UnixMilli()
 	if r.Timestamp.IsZero() {
@@ -70,7 +72,7 @@ func (b *batch) add(r *kgo.Record) int {
 	}
 
 	before := b.bytes
-	b.bytes = b.builder.Size() + timestampBytes*len(b.timestamps)
+	b.bytes = max(b.builder.Size(), minRecordBytes*b.builder.Count())
 	return b.bytes - before
 }
 

@@ -65,6 +65,7 @@ func (q *request) send(ctx context.Context, leader *kgo.Broker) {
 	resp, err := q.message.RequestWith(ctx, leader)
 	for _, b := range q.batches {
 		b.err = cmp.Or(err, errIncomplete)
+		b.unanswered = b.unanswered || err != nil
 	}
 	if err != nil {
 		return

@@ -132,7 +132,8 @@ func (w *Writer) prepareRetry(ctx context.Context, failed []*batch, attempts *at
 	}
 
 	for t := range outdated {
-		if _, err := w.describe(ctx, t); err != nil && !attempts.allow(err) {
+		_, err := w.describe(ctx, t)
+		if attempts.staysMissing(t, err) || err != nil && !attempts.allow(err) {
 			return t.writeError(err)
 		}
 	}
@@ -156,6 +157,7 @@ func (w *Writer) endRound(round []*batch, err error) {
 
 	if err != nil {
 		w.fail(err)
+		w.hasStrayBatch = slices.ContainsFunc(round, func(b *batch) bool { return b.err != nil && b.unanswered })
 	}
 	w.inFlightBytes = 0
 	w.delay = nil

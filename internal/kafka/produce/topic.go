@@ -95,13 +95,17 @@ func (w *Writer) partitionOf(ctx context.Context, t *Topic, r *kgo.Record) (*par
 
 // awaitPartition describes a topic until it has a partition.
 func (w *Writer) awaitPartition(ctx context.Context, t *Topic, index int) error {
-	return w.retry(ctx, func() error {
+	attempts := newAttempts(w.o.Timeout)
+	for {
 		partitions, err := w.describe(ctx, t)
 		if err == nil && index >= partitions {
-			return fmt.Errorf("partition %d: %w", index, kerr.UnknownTopicOrPartition)
+			err = fmt.Errorf("partition %d: %w", index, kerr.UnknownTopicOrPartition)
 		}
-		return err
-	})
+
+		if err == nil || attempts.staysMissing(t, err) || !attempts.allow(err) || !attempts.wait(ctx) {
+			return err
+		}
+	}
 }
 
 // describe updates the partitions of a topic and their leaders, and returns how many it has.

@@ -57,13 +57,18 @@ func (w *Writer) Abort(ctx context.Context) error {
 		return nil
 	}
 
-	// On older brokers, a batch that arrived after the marker would begin a transaction that nobody ends.
 	w.mu.Lock()
 	w.fail(errAborted)
 	err := w.drainTo(ctx, 0)
 	w.mu.Unlock()
 	if err != nil {
 		return err
+	}
+
+	// Without a new epoch, a batch that arrives after the marker becomes part of the next transaction. The next writer and the
+	// timeout both abort with a new one.
+	if w.hasStrayBatch && !w.txn.isVersion2 {
+		return errors.New("the transaction stays open, because a batch may still arrive")
 	}
 
 	return w.endTransaction(ctx, kgo.TryAbort)

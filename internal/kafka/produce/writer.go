@@ -8,6 +8,7 @@
 package produce
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -36,7 +37,7 @@ type Options struct {
 	Partitioner func(r *kgo.Record, partitions int32) int32
 }
 
-// Writer writes records in the background, and never commits a transaction that has lost one. One goroutine may use it.
+// Writer writes records in the background, and never commits after one has failed. One goroutine may use it.
 type Writer struct {
 	cl         *kgo.Client
 	o          Options
@@ -57,6 +58,7 @@ type Writer struct {
 	inFlightBytes int
 	delay         error // why the current round is being repeated, or nil
 	failure       error // the first one; later records are dropped
+	hasStrayBatch bool  // one that was given up may still reach its leader
 }
 
 // Open returns a writer that has fenced all earlier ones with its transactional id, and ended their open transactions.
@@ -102,10 +104,8 @@ func (w *Writer) Flush(ctx context.Context) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	if err := w.drainTo(ctx, 0); err != nil {
-		return err
-	}
-	return w.failure
+	err := w.drainTo(ctx, 0)
+	return cmp.Or(w.failure, err)
 }
 
 // Close gives up the records in flight, and closes the client.
@@ -166,7 +166,7 @@ func (w *Writer) drainTo(ctx context.Context, bytes int) error {
 			return fmt.Errorf("%w; the last attempt failed: %v", ctx.Err(), w.delay)
 		}
 		if ctx.Err() != nil {
-			return ctx.Err()
+			return fmt.Errorf("%w before all records were written; check the brokers, the link and the quotas", ctx.Err())
 		}
 
 		if w.queuedBytes > 0 {

@@ -213,3 +213,46 @@ func TestOffsetsCountOnlyWithTheirTransaction(t *testing.T) {
 		}
 	})
 }
+
+func TestNoAbortKeepsTheEpochOfABatchThatMayStillArrive(t *testing.T) {
+	withBroker(t, []protocol{1}, func(c *cluster) {
+		c.inject(klamm.Fault{API: "Produce", DropAnswer: true, Times: 1})
+		c.inject(klamm.Fault{API: "Produce", Error: "POLICY_VIOLATION", Times: 1})
+
+		w := c.open()
+		w.send("a", "stray")
+		c.expectFailure(w.Flush(c.Context()), "a", kerr.PolicyViolation)
+		if err := w.Abort(c.Context()); err == nil {
+			c.Error("the writer has ended the transaction itself")
+		}
+
+		w = c.open()
+		w.send("a", "next")
+		c.must(w.Commit(c.Context()))
+		c.expect("next")
+	})
+}
+
+func TestSmallRecordsDoNotPileUpBeforeASlowBroker(t *testing.T) {
+	withBroker(t, []protocol{idempotent}, func(c *cluster) {
+		c.inject(klamm.Fault{API: "Produce", Delay: time.Second})
+		w := c.open()
+		for range 3000 {
+			w.send("a", "small")
+		}
+
+		ctx, cancel := context.WithTimeout(c.Context(), 3*time.Second)
+		defer cancel()
+		c.must(w.Flush(ctx))
+	})
+}
+
+func TestATopicThatOnlyItsLeaderLacksIsNotMissing(t *testing.T) {
+	withBroker(t, []protocol{2}, func(c *cluster) {
+		c.inject(klamm.Fault{API: "Produce", Error: "UNKNOWN_TOPIC_OR_PARTITION", Times: 50})
+		w := c.open()
+		w.send("a", "late")
+		c.must(w.Commit(c.Context()))
+		c.expect("late")
+	})
+}
