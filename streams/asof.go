@@ -22,6 +22,7 @@ var replacedLayout = windowLayout{idSize: 8, segment: math.MaxInt64, indexed: tr
 // replacedValues is a task's partition of the values that a table has replaced, and that a stream may still need.
 type replacedValues[K, V any] struct {
 	task           *task.Task
+	asOf           *task.AsOfTable
 	table, history *openStore[K, V]
 	found          *codec[V]   // decodes what at returns
 	clock          *task.Clock // no record of the stream that is still to come is older
@@ -48,7 +49,7 @@ func addReplacedValues[K, V any](
 			r.clock = t.NewClock(node, name, task.EventTime, func(int64) { r.expire() })
 			r.first = t.NewRegister(node, name+"/first")
 			r.last = t.NewRegister(node, name+"/last")
-			t.PaceTable(node, r.first)
+			r.asOf = t.NewAsOfTable(node, r.first)
 			return r
 		})
 	}
@@ -56,10 +57,7 @@ func addReplacedValues[K, V any](
 
 // keep must be called before an encoded key changes at a time.
 func (r *replacedValues[K, V]) keep(key []byte, time int64) {
-	if *r.first == task.NoTime {
-		*r.first = time
-	}
-
+	r.asOf.NoteRow(time)
 	r.clock.Observe(time)
 	r.expire()
 	if time <= r.clock.Now || r.table.IsAboveAll(key) {

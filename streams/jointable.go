@@ -47,6 +47,7 @@ func joinTable[K, V, T, R any](
 	}
 	out := newJoinEdge[record[K, R]](s.b, "table-join", s.node, tb.b, tb.node)
 	out.node.Stores, out.node.Lookup = tb.stores, true
+	out.node.AsOf = tb.asOf
 	connect(s.edge, out, func(t *task.Task, next func(record[K, R])) func(record[K, V]) {
 		lookup := tb.lookupForStream(t)
 		return func(r record[K, V]) {
@@ -55,7 +56,7 @@ func joinTable[K, V, T, R any](
 				found = lookup(r.key, r.time)
 			}
 			if found.found && found.time > r.time {
-				t.NoteLaterRow(r.time, found.time)
+				t.NoteLaterRow(out.node, r.time, found.time)
 			}
 			if found.found || keepLeft {
 				next(record[K, R]{key: r.key, value: join(r.key, r.value, found), time: r.time, noKey: r.noKey})

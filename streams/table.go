@@ -19,7 +19,8 @@ type Table[K, V any] struct {
 	keyValues *typedStore[K, V]
 	// lookupAt is lookup as of a time. It is nil unless the table has the option Versioned or AsOf.
 	lookupAt func(*task.Task) func(K, int64) timestamped[V]
-	history  *int64 // how long a versioned table keeps old versions, in ms; nil for any other
+	history  *int64     // how long a versioned table keeps old versions, in ms; nil for any other
+	asOf     *task.Node // the table with the option AsOf that lookupAt reads, or nil
 	// needOld makes the table's changes carry their old values, which costs a read. Otherwise noOld is always set.
 	needOld func()
 }
@@ -51,6 +52,7 @@ func (s Stream[K, V]) toTable(o *options) Table[K, V] {
 		var replaced *task.Store
 		replaced, openReplaced = addReplacedValues(s.b, store, out.node)
 		tb.stores = append(tb.stores, replaced)
+		tb.asOf = out.node
 		tb.lookupAt = func(t *task.Task) func(K, int64) timestamped[V] { return openReplaced(t).at }
 	}
 
@@ -153,6 +155,7 @@ func transformTable[K, V, V2 any](tb Table[K, V], kind string, f func(K, V) (V2,
 		return func(key K) timestamped[V2] { return view(key, lookup(key)) }
 	}
 	if tb.lookupAt != nil {
+		out.asOf = tb.asOf
 		out.lookupAt = func(t *task.Task) func(K, int64) timestamped[V2] {
 			lookup := tb.lookupAt(t)
 			return func(key K, time int64) timestamped[V2] { return view(key, lookup(key, time)) }

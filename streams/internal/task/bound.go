@@ -60,10 +60,10 @@ func (t *Task) connectWriters(sub *Subtopology) {
 		}
 	}
 
-	var streamSides []*Source
+	var streams []*Input
 	for _, node := range sub.Nodes {
 		if node.Lookup {
-			streamSides = append(streamSides, sub.sourcesOf(node.Parents[0])...)
+			streams = append(streams, t.streamsOf(node)...)
 		}
 	}
 
@@ -77,23 +77,42 @@ func (t *Task) connectWriters(sub *Subtopology) {
 
 		for _, table := range t.inputsOf(node) {
 			// An input that may have to wait itself is not waited for, so no two inputs wait for each other.
-			if table.upstream == nil || !t.Env.Writers[table.Topic].Independent || slices.Contains(streamSides, table.Source) {
+			if table.upstream == nil || !t.Env.Writers[table.Topic].Independent || slices.Contains(streams, table) {
 				continue
 			}
 
-			for _, stream := range t.inputsOf(node.Parents[0]) {
+			for _, stream := range t.streamsOf(node) {
 				stream.tables = appendNew(stream.tables, table)
 			}
 		}
 	}
 
-	t.connectPaced(streamSides)
+	t.connectAsOf(sub)
+	t.connectPaced()
 }
 
 // inputsOf returns the inputs whose records reach a node.
 func (t *Task) inputsOf(node *Node) []*Input {
 	sources := t.Env.Topology.Subtopologies[t.ID.Subtopology].sourcesOf(node)
 	return slices.DeleteFunc(slices.Clone(t.Inputs), func(in *Input) bool { return !slices.Contains(sources, in.Source) })
+}
+
+// streamsOf returns the inputs whose records a node looks up. The tables of earlier lookups are not among them, because a change
+// of such a table has no result.
+func (t *Task) streamsOf(lookup *Node) (streams []*Input) {
+	path := []*Node{lookup}
+	for i := 0; i < len(path); i++ {
+		switch node := path[i]; {
+		case node.Source != nil:
+			streams = appendNew(streams, t.inputsOf(node)...)
+		case node.Lookup:
+			path = appendNew(path, node.Parents[0])
+		default:
+			path = appendNew(path, node.Parents...)
+		}
+	}
+
+	return streams
 }
 
 // noteDelay tells the inputs of a sink how long the operators in between hold results back.
@@ -310,6 +329,17 @@ func (t *Task) updateLimit() {
 			t.limit = min(t.limit, in.time)
 		}
 	}
+
+	if t.isAhead {
+		t.limitToBacklogs()
+	}
+}
+
+// followLimit updates the limit between two records, and moves the clocks up to it.
+func (t *Task) followLimit() {
+	t.current = nil
+	t.updateLimit()
+	t.advanceEventTime(math.MinInt64)
 }
 
 // awaitedTable returns a table that may still get rows from before the next record of a stream, or nil.

@@ -38,6 +38,8 @@ type Node struct {
 	Copartitioned bool
 	// Lookup says that the node looks up the records of its first parent in the tables of the others.
 	Lookup bool
+	// AsOf is the node of the AsOfTable that a lookup reads, or nil.
+	AsOf *Node
 
 	index int // nodes come after their parents
 }

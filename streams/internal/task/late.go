@@ -59,18 +59,29 @@ func (t *Task) Late(c *Clock, timestamp int64) {
 	t.Env.OnLate(late)
 }
 
-// NoteLaterRow warns, once, that a record was joined with a row from after its time, if other tasks write one of the inputs. The
-// order of the two is then a matter of chance.
-func (t *Task) NoteLaterRow(recordTime, rowTime int64) {
-	if !t.hasWriters || t.sawLaterRow || t.Env.OnWarning == nil {
+const adviceForLaterRows = "to join as of each record's time, " +
+	"give the table's rows earlier timestamps than the records that need them"
+
+// NoteLaterRow warns, once, that a lookup has joined a record with a row from after its time. It does so if other tasks write one
+// of the inputs, which makes the order of the two a matter of chance, or if the record is older than a whole AsOfTable.
+func (t *Task) NoteLaterRow(lookup *Node, recordTime, rowTime int64) {
+	if t.sawLaterRow || t.Env.OnWarning == nil {
+		return
+	}
+
+	var message string
+	switch {
+	case t.hasWriters:
+		message = "records were joined with later rows of a table, because one side comes through a repartition or another query; " +
+			adviceForLaterRows + ", and in Go give the table the option AsOf"
+	case lookup.AsOf != nil && recordTime < *t.asOf[lookup.AsOf].first:
+		message = "records were joined with later rows of a table, because they are older than all its rows; " + adviceForLaterRows
+	default:
 		return
 	}
 
 	t.sawLaterRow = true
-	t.Env.OnWarning("streams_table_ahead",
-		"records were joined with later rows of a table, because one side comes through a repartition or another query; "+
-			"to join as of each record's time, give the table's rows earlier timestamps than the records that need them, "+
-			"and in Go give the table the option AsOf",
+	t.Env.OnWarning("streams_table_ahead", message,
 		fmt.Sprintf("in task %s, a record from %s has met a row from %s",
 			t.ID, FormatTime(time.UnixMilli(recordTime)), FormatTime(time.UnixMilli(rowTime))))
 }

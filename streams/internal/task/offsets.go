@@ -66,9 +66,14 @@ func (t *Task) Resume(in *Input, o Offset) {
 		in.upstream.bound = progress.Time
 	}
 
+	// The last run may have read a table ahead.
+	if len(in.asOf) > 0 {
+		t.noteReadAhead()
+	}
+
 	for _, c := range t.clocks {
 		c.resume(&m)
-		t.resumedHeld = t.resumedHeld || c.IsHeld()
+		t.mayBeHeld = t.mayBeHeld || c.IsHeld()
 		if c.kind == EventTime && t.usesWatermarks && !c.beforeLoop {
 			t.watermark = max(t.watermark, c.Now)
 		}

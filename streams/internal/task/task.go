@@ -67,11 +67,13 @@ type Task struct {
 	shift       int64 // see Input.shift; -1 until the current record has a result
 	stores      map[*Store]*state.Store
 	operators   map[any]any
+	asOf        map[*Node]*AsOfTable
 	flushers    []flusher
 	changed     bool // since the last commit
 	finished    bool
 	sawLaterRow bool
 	hasWriters  bool        // an input has an upstream
+	isAhead     bool        // a table may have been read ahead of another input
 	awaited     *Input      // the table that the next record waits for, or nil
 	paced       *pacedTable // may be nil
 	timeline
@@ -96,10 +98,11 @@ type Input struct {
 	lastSeen     int64 // the wall clock when a record was last processed
 	idle         bool
 
-	index    int       // in Task.Inputs
-	upstream *upstream // nil unless known applications write the topic
-	looped   bool      // the task's own results lead to its records
-	tables   []*Input  // inputs with an upstream, in whose tables this one's records are looked up
+	index    int          // in Task.Inputs
+	upstream *upstream    // nil unless known applications write the topic
+	looped   bool         // the task's own results lead to its records
+	tables   []*Input     // inputs with an upstream, in whose tables this one's records are looked up
+	asOf     []*asOfInput // are read first if this one's next record is older than their whole table
 	// The task's results can be older than the input's time: by the delays if operators hold them back, and by shift if user code
 	// has given the latest result an earlier time than its record.
 	innerDelay, outputDelay, shift int64
@@ -195,9 +198,7 @@ func (t *Task) next(chosen **Input) bool {
 	}
 
 	if t.hasWriters && t.applyBounds() {
-		t.current = nil
-		t.updateLimit()
-		t.advanceEventTime(math.MinInt64)
+		t.followLimit()
 	}
 
 	t.awaited = nil
@@ -222,11 +223,16 @@ func (t *Task) next(chosen **Input) bool {
 		}
 	}
 
+	if best == nil && t.isAhead {
+		t.followLimit()
+	}
 	if best != nil && len(best.tables) > 0 {
 		best = t.preferTable(best)
 	}
-	if best != nil && t.paced != nil {
-		best = t.paced.choose(best)
+	if best != nil && len(best.asOf) > 0 {
+		best = t.preferCurrentRows(best)
+	} else if t.paced != nil && best == t.paced.table && t.paced.waits() {
+		best = nil
 	}
 
 	*chosen = best
@@ -259,7 +265,7 @@ func (t *Task) processHead(in *Input, now int64) {
 		t.noteArrival(in)
 	}
 	t.observe(in)
-	if t.hasWriters {
+	if t.hasWriters || t.isAhead {
 		t.updateLimit()
 	}
 

@@ -34,8 +34,8 @@ type timeline struct {
 	// leaping is set while the clocks take a large step, one after another. The results of one operator must not move the next
 	// clock meanwhile, or the results of another operator, or of a join's other side, would be late.
 	leaping bool
-	// resumedHeld says that a clock was committed while it was held back, perhaps by writers that no longer exist.
-	resumedHeld bool
+	// mayBeHeld says that a clock may be held back even without writers: it was committed that way, or a table was read ahead.
+	mayBeHeld bool
 
 	// The record that has set streamTime, if it was processed since the task's start.
 	latest       *Input
@@ -205,9 +205,8 @@ func (t *Task) Finish() error {
 		for _, in := range t.Inputs {
 			t.EndInput(in)
 		}
-		if t.applyBounds() {
-			t.updateLimit()
-			t.advanceEventTime(math.MinInt64)
+		if t.applyBounds() || t.isAhead {
+			t.followLimit()
 		}
 
 		t.leaping = true
@@ -260,7 +259,7 @@ func (t *Task) advanceEventTime(floor int64) {
 				c.advance(t.watermark)
 			}
 		}
-	} else if t.hasWriters || t.resumedHeld {
+	} else if t.hasWriters || t.mayBeHeld {
 		t.releaseClocks()
 	}
 
@@ -314,7 +313,7 @@ func (t *Task) findLoops(sub *Subtopology) {
 // releaseClocks moves the clocks in stream time that were held back, as far as the limit allows.
 func (t *Task) releaseClocks() {
 	t.watermark = t.EventTime()
-	t.resumedHeld = false
+	t.mayBeHeld = false
 	t.leaping = true
 	for _, c := range t.clocks {
 		t.release(c)
