@@ -202,10 +202,16 @@ func (g *generator) changingInput(topic string) *input {
 }
 
 // staticInput returns a table whose last update precedes all events.
-func (g *generator) staticInput(topic string) *input {
+func (g *generator) staticInput(topic string) *input { return g.shiftedInput(topic, -hour) }
+
+// snapshotInput returns a table whose first update follows all events.
+func (g *generator) snapshotInput(topic string) *input { return g.shiftedInput(topic, phaseGap+hour) }
+
+// shiftedInput returns a table whose updates are all in the first phase, with times that are later by some ms.
+func (g *generator) shiftedInput(topic string, shift int64) *input {
 	in := g.tableInput(topic)
 	for i := range in.phases[0] {
-		in.phases[0][i].time -= hour
+		in.phases[0][i].time += shift
 	}
 
 	in.phases[1] = nil

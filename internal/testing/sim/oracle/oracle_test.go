@@ -90,6 +90,7 @@ func TestFixedScenarios(t *testing.T) {
 		"topOfWindows":         withShape(topOfWindowQuery),
 		"topOfGroups":          withShape(topOfGroupsQuery),
 		"globalTable":          named("addGlobalPartitions"),
+		"snapshot":             withShape(snapshotTopology),
 		"lostInput":            named("deleteInput"),
 	} {
 		t.Run(name, func(t *testing.T) {

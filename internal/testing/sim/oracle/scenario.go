@@ -56,13 +56,16 @@ type deployment struct {
 }
 
 // newScenario returns the scenario of a seed. Consecutive seeds take the hazards in turn, and every other one has none.
-// Every tenth has a query with inner queries.
+// Every tenth has a query with inner queries, and every twentieth has events that are older than their tables.
 func newScenario(seed uint64) *scenario {
 	if all := hazards(); seed%2 == 0 {
 		return all[seed/2%uint64(len(all))].newScenario(seed)
 	}
 	if seed%10 == 9 {
 		return hazard{name: "none", shapes: nestedQueries()}.newScenario(seed)
+	}
+	if seed%20 == 7 {
+		return hazard{name: "none", shapes: []func(*generator){snapshotTopology}}.newScenario(seed)
 	}
 	return hazard{name: "none"}.newScenario(seed)
 }

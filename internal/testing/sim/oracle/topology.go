@@ -124,6 +124,29 @@ func globalTopology(base *generator) {
 	g.toStream(g.joinGlobal(g.events()))
 }
 
+// snapshotTopology joins events with tables that were written after all of them, so they meet the current rows.
+func snapshotTopology(base *generator) {
+	g := newTopologyGenerator(base)
+	f := g.events()
+	if g.oneIn(2) {
+		f = g.rekey(f)
+	}
+	if g.oneIn(3) {
+		f = g.merge(f)
+	}
+
+	f = g.joinSnapshot(f, users)
+	if g.oneIn(2) {
+		f = g.joinSnapshot(f, owners)
+	}
+
+	if g.oneIn(2) {
+		g.toStream(f)
+	} else {
+		g.toWindows(f, g.anyWindow())
+	}
+}
+
 // unexportedTopology has an aggregate that JSON cannot hold.
 func unexportedTopology(base *generator) {
 	type hidden struct{ sum row }
@@ -192,11 +215,11 @@ func (g *topologyGenerator) table(in *input, options ...streams.Option) flow[tab
 }
 
 // repartitionedTable reads a table from a topic whose partitions are not those of the other inputs.
-func (g *topologyGenerator) repartitionedTable(in *input) flow[table] {
+func (g *topologyGenerator) repartitionedTable(in *input, options ...streams.Option) flow[table] {
 	in.partitions = oneOf[int32](g.dice, 2, 3, 6)
 	f := g.repartitionTo(g.stream(in), g.partitions)
-	name := streams.As(g.step("toTable"))
-	return then(f, latest(f.records), func(_ *streams.Builder, s stream) table { return s.ToTable(name) })
+	options = append(options, streams.As(g.step("toTable")))
+	return then(f, latest(f.records), func(_ *streams.Builder, s stream) table { return s.ToTable(options...) })
 }
 
 // merge adds the records of another topic.
@@ -332,6 +355,25 @@ func (g *topologyGenerator) joinTable(f flow[stream]) flow[stream] {
 		if kind == innerJoin {
 			return streams.JoinTable(s, right.build(b), combineInner, name)
 		}
+		return streams.LeftJoinTable(s, right.build(b), combineLeft, name)
+	})
+}
+
+// joinSnapshot joins each event with the last row of its key, in a table with AsOf that begins after all events.
+func (g *topologyGenerator) joinSnapshot(f flow[stream], topic string) flow[stream] {
+	newTable := oneOf(g.dice, g.table, g.repartitionedTable)
+	right := newTable(g.snapshotInput(topic), streams.AsOf())
+	name := streams.As(g.step("joinSnapshot"))
+	g.dependOnTime(f)
+	g.oneBacklog = true // between the phases, the table would move the clocks past the second one
+
+	// The rows count as older than all events, whose times the results keep.
+	rows := slices.Clone(right.records)
+	for i := range rows {
+		rows[i].time = 0
+	}
+
+	return then(f, joinedAsOf(f.records, rows, leftJoin), func(b *streams.Builder, s stream) stream {
 		return streams.LeftJoinTable(s, right.build(b), combineLeft, name)
 	})
 }
