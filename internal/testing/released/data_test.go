@@ -31,19 +31,7 @@ const contentsFile = "contents.txt"
 // TestTheDataOfEachReleaseOpensWhole starts a node on what each release left, and expects to be served what that release served.
 func TestTheDataOfEachReleaseOpensWhole(t *testing.T) {
 	t.Parallel()
-	for release, commit := range releases {
-		for ending, signal := range endings {
-			archive := fmt.Sprintf("testdata/data/%s-%s-%s.zip", release, commit, ending)
-			t.Run(release+"-"+ending, func(t *testing.T) {
-				switch *record {
-				case "":
-					openData(t, archive)
-				case release:
-					recordData(t, archive, signal)
-				}
-			})
-		}
-	}
+	recording{since: "0.2", write: (*program).writeData}.each(t, (*program).openData)
 }
 
 // unpack returns a program whose directory has the files of an archive.
@@ -56,14 +44,13 @@ func unpack(t *testing.T, archive string) *program {
 	return p
 }
 
-func openData(t *testing.T, archive string) {
-	p := unpack(t, archive)
-	want, err := os.ReadFile(filepath.Join(p.dir, contentsFile))
-	must(t, err)
+func (p *program) openData() {
+	t := p.t
+	want := p.read(contentsFile)
 	for _, when := range []string{"at the first start", "after this version was killed"} {
 		stop := p.start()
 		got := p.contents()
-		for line := range strings.Lines(string(want)) {
+		for line := range strings.Lines(want) {
 			if strings.HasPrefix(line, "txn ") {
 				continue // a node forgets a transactional id after a week, and no setting keeps it for years
 			}
@@ -90,14 +77,12 @@ func openData(t *testing.T, archive string) {
 	must(t, transact.End(t.Context(), cl, true))
 }
 
-func recordData(t *testing.T, archive string, signal os.Signal) {
-	p := newProgram(t)
+func (p *program) writeData(ending os.Signal) {
 	stop := p.start()
 	p.fill()
 	contents := p.contents()
-	stop(signal)
+	stop(ending)
 	p.write(contentsFile, strings.Join(contents, "\n")+"\n")
-	p.pack(archive)
 }
 
 // pack writes the program's directory to an archive.

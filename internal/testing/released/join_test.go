@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -31,23 +30,15 @@ CREATE STREAM DEALS AS SELECT B.ITEM, B.ID AS BID, A.ID AS ASK
 // TestAJoinOfEachReleaseResumes gives a join of streams more records, which must meet those that a release has stored.
 func TestAJoinOfEachReleaseResumes(t *testing.T) {
 	t.Parallel()
-	for release, commit := range releases {
-		if !hasServices(release) {
-			continue
-		}
+	recording{name: "join", since: "0.4", stoppedOnly: true, write: (*program).writeJoin}.each(t, func(p *program) {
+		p.runJoin(1, os.Kill)
+	})
+}
 
-		archive := fmt.Sprintf("testdata/data/%s-%s-join.zip", release, commit)
-		switch *record {
-		case "":
-			t.Run(release, func(t *testing.T) { unpack(t, archive).runJoin(1, os.Kill) })
-		case release:
-			p := newProgram(t)
-			p.runJoin(0, syscall.SIGTERM)
-			if release != "0.4" && !p.hasRunFiles() {
-				t.Fatal("the join has no run files, so the recording would not cover them")
-			}
-			p.pack(archive)
-		}
+func (p *program) writeJoin(ending os.Signal) {
+	p.runJoin(0, ending)
+	if *record != "0.4" && !p.hasRunFiles() {
+		p.t.Fatal("the join has no run files, so the recording would not cover them")
 	}
 }
 

@@ -25,23 +25,29 @@ const (
 
 // recording is a kind of data that a release writes, and that all later ones must open.
 type recording struct {
-	// name is part of the names of the archives.
+	// name is part of the names of the archives. It is empty for the data of a plain node.
 	name string
 	// since is the first release that has this kind.
 	since string
+	// stoppedOnly says that no killed node is recorded. The names of the archives then have no ending.
+	stoppedOnly bool
 	// write starts a node, gives it the data, and ends it with a signal.
 	write func(p *program, ending os.Signal)
 }
 
 // each calls check with what each release has left after each ending. With -record, it writes the archives instead.
 func (r recording) each(t *testing.T, check func(*program)) {
-	for release, commit := range releases {
+	for release := range releases {
 		if slices.Compare(numbersOf(t, release), numbersOf(t, r.since)) < 0 {
 			continue
 		}
 
 		for ending, signal := range endings {
-			archive := fmt.Sprintf("testdata/data/%s-%s-%s-%s.zip", release, commit, r.name, ending)
+			if r.stoppedOnly && signal == os.Kill {
+				continue
+			}
+
+			archive := r.archive(release, ending)
 			t.Run(release+"-"+ending, func(t *testing.T) {
 				switch *record {
 				case "":
@@ -54,6 +60,19 @@ func (r recording) each(t *testing.T, check func(*program)) {
 			})
 		}
 	}
+}
+
+// archive returns the path of what a release has left after an ending.
+func (r recording) archive(release, ending string) string {
+	parts := []string{release, releases[release]}
+	if r.name != "" {
+		parts = append(parts, r.name)
+	}
+	if !r.stoppedOnly {
+		parts = append(parts, ending)
+	}
+
+	return "testdata/data/" + strings.Join(parts, "-") + ".zip"
 }
 
 func numbersOf(t *testing.T, release string) []int {

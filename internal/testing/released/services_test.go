@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -36,26 +35,19 @@ var totals = map[string]string{
 // file, and persistent queries add them up. After one more sale, the sums are only right if offsets and stores were read correctly.
 func TestTheServicesOfEachReleaseResume(t *testing.T) {
 	t.Parallel()
-	for release, commit := range releases {
-		if !hasServices(release) {
-			continue
-		}
-		archive := fmt.Sprintf("testdata/data/%s-%s-services.zip", release, commit)
-		switch *record {
-		case "":
-			t.Run(release+"-local stores", func(t *testing.T) { unpack(t, archive).resumeServices() })
-			t.Run(release+"-changelogs", func(t *testing.T) {
-				p := unpack(t, archive)
-				must(t, os.RemoveAll(filepath.Join(p.dir, stateDir)))
-				p.resumeServices()
-			})
-		case release:
-			recordServices(t, archive)
-		}
+	r := recording{name: "services", since: "0.4", stoppedOnly: true, write: (*program).writeServices}
+	t.Run("local stores", func(t *testing.T) { r.each(t, (*program).resumeServices) })
+	if *record != "" {
+		return // both use the same archive
 	}
-}
 
-func hasServices(release string) bool { return release != "0.2" && release != "0.3" }
+	t.Run("changelogs", func(t *testing.T) {
+		r.each(t, func(p *program) {
+			must(p.t, os.RemoveAll(filepath.Join(p.dir, stateDir)))
+			p.resumeServices()
+		})
+	})
+}
 
 // writeServiceFiles writes schemas, and a connector with its input.
 func (p *program) writeServiceFiles() {
@@ -67,8 +59,7 @@ func (p *program) writeServiceFiles() {
 	p.write("sales.jsonl", sales(1, 2, 3))
 }
 
-func recordServices(t *testing.T, archive string) {
-	p := newProgram(t)
+func (p *program) writeServices(ending os.Signal) {
 	stop := p.start(services)
 	p.writeServiceFiles()
 	for _, line := range []string{
@@ -89,8 +80,7 @@ func recordServices(t *testing.T, archive string) {
 		p.awaitSum(table, 1+2+3)
 	}
 	p.write(contentsFile, p.definitions())
-	stop(syscall.SIGTERM)
-	p.pack(archive)
+	stop(ending)
 }
 
 func (p *program) resumeServices() {
