@@ -49,6 +49,11 @@ func (s *faultyStore) GetRange(ctx context.Context, key string, offset int64, in
 	return s.Store.GetRange(ctx, key, offset, into)
 }
 
+func clientOf(t *testing.T, c *testcluster.Cluster, opts ...kgo.Opt) *client.Client {
+	connection := c.Client(t, opts...)
+	return &client.Client{Client: connection, Admin: kadm.NewClient(connection), Timeout: 30 * time.Second, Now: time.Now}
+}
+
 // withFaultyStore runs a test in a bubble, on a topic t whose only record is in the store.
 func withFaultyStore(t *testing.T, f fault, test func(*testing.T, *client.Client, *faultyStore)) {
 	synctest.Test(t, func(t *testing.T) {
@@ -59,10 +64,7 @@ func withFaultyStore(t *testing.T, f fault, test func(*testing.T, *client.Client
 		c.Start()
 		c.CreateTopic(t, "t", 1, 1, tiering.KeyEnable+"=true", "local.retention.ms=1")
 
-		connection := c.Client(t)
-		cl := &client.Client{
-			Client: connection, Admin: kadm.NewClient(connection), Timeout: 30 * time.Second, Now: time.Now,
-		}
+		cl := clientOf(t, c)
 		if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
