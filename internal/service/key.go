@@ -22,6 +22,8 @@ type Key struct {
 	Doc string
 	// NoEffect says why a key of the Java product is accepted but changes nothing.
 	NoEffect string
+	// Since is the release that added the key, such as "0.5". It is empty if the key is as old as its service.
+	Since string
 	// Includes reports whether a family has a key, given the part that "*" stands for. Nil includes all.
 	Includes func(rest string) bool
 }

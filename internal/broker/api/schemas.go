@@ -182,17 +182,18 @@ func configKeysOfSchemas() []config.Key {
 	for _, part := range []schema.Part{schema.Key, schema.Value} {
 		keys := validationKeysOf(part)
 		all = append(all,
-			config.Key{Name: keys.id, Scope: config.Topic, Kind: config.Boolean, Default: "false",
+			config.Key{Name: keys.id, Scope: config.Topic, Kind: config.Boolean, Default: "false", Since: "0.4",
 				Doc: fmt.Sprintf("Whether each %s must have the id of a schema that is registered under the topic's subject.", part)},
-			config.Key{Name: keys.payload, Scope: config.Topic, Kind: config.Boolean, Default: "false",
+			config.Key{Name: keys.payload, Scope: config.Topic, Kind: config.Boolean, Default: "false", Since: "0.4",
 				Doc: fmt.Sprintf("Whether each %s must also conform to its schema. It implies %s.", part, keys.id)},
 			config.Key{Name: keys.strategy, Scope: config.Topic, Kind: config.String, Default: string(schema.TopicNameStrategy),
+				Since: "0.4",
 				Check: func(value string) error { _, err := schema.ParseStrategy(value); return err },
 				Doc:   fmt.Sprintf("How validation derives the subject of a %s: TopicNameStrategy, RecordNameStrategy or TopicRecordNameStrategy.", part)},
 		)
 	}
 	broker := func(name string, kind config.Kind, doc string) {
-		all = append(all, config.Key{Name: name, Scope: config.Broker, Kind: kind, Null: true, Doc: doc})
+		all = append(all, config.Key{Name: name, Scope: config.Broker, Kind: kind, Null: true, Since: "0.4", Doc: doc})
 	}
 	// A URL may hold a password.
 	broker(KeyRegistryURL, config.Password, "The URLs of the schema registry that validates records. By default, the registry in this process.")

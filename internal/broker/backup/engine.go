@@ -25,7 +25,7 @@ const checkTimeout = 10 * time.Second
 // ConfigKeys returns the keys of snapshots.
 func ConfigKeys() []config.Key {
 	return []config.Key{{
-		Name: tiering.KeySnapshotInterval, Scope: config.Broker, Kind: config.Int, Default: "60000",
+		Name: tiering.KeySnapshotInterval, Scope: config.Broker, Kind: config.Int, Default: "60000", Since: "0.5",
 		Check: config.AtLeast(100),
 		Doc: "How often brokers upload the metadata and the groups' offsets to the store of tiered storage " +
 			"if they have changed, in milliseconds.",

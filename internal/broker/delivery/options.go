@@ -139,11 +139,11 @@ func ConfigKeys() []config.Key {
 		{Name: "klamm.share.redelivery.delay.ms", Scope: config.Group, Kind: config.Int, Default: "0", Check: config.Range(0, 3_600_000),
 			Doc: "How long a share group's record is held back after it was released or its lock ran out, in milliseconds. " +
 				"The time doubles with each delivery, and up to a fifth is added at random."},
-		{Name: "klamm.share.redelivery.delay.max.ms", Scope: config.Group, Kind: config.Int, Default: "3600000",
+		{Name: "klamm.share.redelivery.delay.max.ms", Scope: config.Group, Kind: config.Int, Default: "3600000", Since: "0.5",
 			Check: config.Positive(),
 			Doc:   "The longest that klamm.share.redelivery.delay.ms holds a record back, in milliseconds."},
 		// At the most, the coordinator's snapshot of the partition still fits into one record.
-		{Name: "klamm.share.max.waiting.records", Scope: config.Group, Kind: config.Int, Default: "10000",
+		{Name: "klamm.share.max.waiting.records", Scope: config.Group, Kind: config.Int, Default: "10000", Since: "0.5",
 			Check: config.Range(1, 15_000),
 			Doc: "How many records of a partition may wait for their delay or their turn before a share group gets " +
 				"no later ones."},

@@ -45,7 +45,8 @@ func ConfigKeys() []config.Key {
 		{Name: keyCreationRate, Scope: config.Broker, Kind: config.Int, Default: "2147483647", Check: config.Range(1, math.MaxInt32), Update: config.ClusterWide,
 			Doc: "The maximum number of new client connections per second. Further clients wait."},
 		{Name: keySlow, Scope: config.Broker, Kind: config.Long, Default: "1000", Check: config.AtLeast(-1), Update: config.ClusterWide,
-			Doc: "The time after which a request is logged as slow, with what it waited for, in milliseconds; -1 means never. Time that the client asked to wait does not count."},
+			Since: "0.2",
+			Doc:   "The time after which a request is logged as slow, with what it waited for, in milliseconds; -1 means never. Time that the client asked to wait does not count."},
 	}
 }
 

@@ -22,7 +22,7 @@ const defaultObjectBytes = 64 << 20
 func ConfigKeys() []config.Key {
 	const unlimited = "9223372036854775807"
 	return []config.Key{
-		{Name: keyObjectBytes, Scope: config.Broker, Kind: config.Int, Default: strconv.Itoa(defaultObjectBytes),
+		{Name: keyObjectBytes, Scope: config.Broker, Kind: config.Int, Default: strconv.Itoa(defaultObjectBytes), Since: "0.5",
 			Update: config.ClusterWide, Check: config.Range(1024, 1<<30),
 			Doc: "The size at which a tiered partition's new records are uploaded as one object, in bytes; at most the " +
 				"topic's segment.bytes. Consumers load a sixteenth of it at a time."},

@@ -232,7 +232,16 @@ func explanations(set *config.Set, name string) (all []explanation) {
 		if !ok {
 			continue
 		}
-		e := explanation{Key: name, Scope: scope.String(), Doc: k.Doc, Type: k.Kind.String(), Allowed: k.Allowed(), Synonyms: k.Synonyms, NoEffect: k.NoEffect, Since: ours(name)}
+		e := explanation{
+			Key:      name,
+			Scope:    scope.String(),
+			Doc:      k.Doc,
+			Type:     k.Kind.String(),
+			Allowed:  k.Allowed(),
+			Synonyms: k.Synonyms,
+			NoEffect: k.NoEffect,
+			Since:    "Klamm " + releaseOf(k),
+		}
 		if !k.Null {
 			e.Default = &k.Default
 		}
@@ -264,26 +273,17 @@ func explanations(set *config.Set, name string) (all []explanation) {
 	return all
 }
 
-// ours returns the first version of Klamm that has one of Klamm's own keys.
-func ours(name string) string {
+// releaseOf returns the first release of Klamm that has one of Klamm's own keys.
+func releaseOf(k *config.Key) string {
 	switch {
-	case name == "klamm.slow.request.ms":
-		return "Klamm 0.2"
-	case isKeyOf05(name):
-		return "Klamm 0.5"
-	case name == nodeconfig.KeyServices, strings.HasPrefix(name, "confluent."), strings.HasSuffix(name, ".payload.validation"):
-		return "Klamm 0.4"
-	case strings.HasPrefix(name, "klamm."):
-		return "Klamm 0.3"
+	case k.Since != "":
+		return k.Since
+	case strings.HasPrefix(k.Name, "klamm.remote."): // those of package commitlog name no release
+		return "0.5"
+	case strings.HasPrefix(k.Name, "klamm."):
+		return "0.3"
 	}
-	return "Klamm 0.1"
-}
-
-// isKeyOf05 reports whether release 0.5 added a key of brokers, topics or groups.
-func isKeyOf05(name string) bool {
-	prefixes := []string{"klamm.balancer.", "klamm.delay.", "klamm.drain", "klamm.remote.", "rsm.config.",
-		"klamm.share.max.waiting.records", "klamm.share.redelivery.delay.max.ms"}
-	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+	return "0.1"
 }
 
 // typeText describes the values of a type.

@@ -213,6 +213,9 @@ func TestAKeyNamesTheReleaseThatAddedIt(t *testing.T) {
 		"rsm.config.storage.root":             "Klamm 0.5",
 		"klamm.sql.klamm.postgres.listener":   "Klamm 0.4",
 		"klamm.sql.klamm.dialect":             "Klamm 0.5",
+		"klamm.slow.request.ms":               "Klamm 0.2",
+		"klamm.remote.restore.from":           "Klamm 0.5",
+		"klamm.connect.max.tasks":             "Klamm 0.5",
 		"klamm.rest.listeners":                "Klamm 0.5",
 		"klamm.scheduler.listeners":           "Klamm 0.5",
 	} {

@@ -76,24 +76,11 @@ func explainServiceKey(kind services.Kind, key service.Key, name string) explana
 		Type:     valueKind.String(),
 		Allowed:  cmp.Or(key.Allowed, typeText(valueKind)),
 		Changes:  "with a restart: " + kind.Prefix() + short + " in server.properties, or " + short + " for klamm " + kind.Name + " serve",
-		Since:    "Klamm 0.4",
+		Since:    "Klamm " + cmp.Or(key.Since, kind.Since),
 		NoEffect: key.NoEffect,
 	}
 	if key.Default != "" {
 		e.Default = &key.Default
 	}
-	if isServiceKeyOf05(kind, key) {
-		e.Since = "Klamm 0.5"
-	}
 	return e
-}
-
-// isServiceKeyOf05 reports whether release 0.5 added a key, or its whole service.
-func isServiceKeyOf05(kind services.Kind, key service.Key) bool {
-	added := strings.Fields(`allowed.listeners max.tasks max.tasks.per.connector
-		klamm.dialect klamm.max.time.ahead.ms klamm.repartition klamm.spill.bytes klamm.spill.dir
-		ksql.fail.on.production.error ksql.query.persistent.active.limit
-		ksql.logging.processing.stream.auto.create ksql.logging.processing.stream.name
-		history.interval.ms path.prefix protobuf.descriptors`)
-	return kind.Name == "rest" || kind.Name == "scheduler" || slices.Contains(added, key.Name)
 }

@@ -30,7 +30,7 @@ func ConfigKeys() []config.Key {
 	policy := placement.DefaultPolicy()
 	key := func(name string, kind config.Kind, value string, check func(string) error, doc string) config.Key {
 		return config.Key{Name: name, Scope: config.Broker, Update: config.ClusterWide, Kind: kind, Default: value,
-			Check: check, Doc: doc}
+			Check: check, Since: "0.5", Doc: doc}
 	}
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
 
@@ -61,6 +61,7 @@ func ConfigKeys() []config.Key {
 			"How often brokers report their load, and the balancer looks at it, in milliseconds."),
 		{
 			Name: balancing.KeyDrain, Scope: config.Broker, Update: config.PerBroker, Kind: config.Boolean, Default: "false",
+			Since: "0.5",
 			Doc: "Whether the broker takes no new replicas, and the balancer moves its replicas to others. " +
 				"klamm node drain sets it; it cannot be set in the file.",
 		},

@@ -20,7 +20,8 @@ func ServicePrefix(service string) string { return "klamm." + service + "." }
 func servicesKey() config.Key {
 	return config.Key{
 		Name: KeyServices, Scope: config.Broker, Kind: config.List, Default: "", Check: config.ListOf(ServiceNames()...),
-		Doc: "The services that run beside this node. The keys of each begin with klamm. and its name, as in klamm.connect.listeners.",
+		Since: "0.4",
+		Doc:   "The services that run beside this node. The keys of each begin with klamm. and its name, as in klamm.connect.listeners.",
 	}
 }
 

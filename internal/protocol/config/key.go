@@ -106,6 +106,8 @@ type Key struct {
 	Check func(value string) error
 	// NoEffect explains why the key is accepted but changes nothing. It is empty if the key is obeyed.
 	NoEffect string
+	// Since is the release of Klamm that added a key which Kafka lacks, such as "0.5". The oldest keys leave it empty.
+	Since string
 }
 
 // Secret reports whether the key's value must not be shown.

@@ -54,11 +54,11 @@ func Target(configs map[string]string) string { return strings.TrimSpace(configs
 func ConfigKeys() []config.Key {
 	return []config.Key{
 		{
-			Name: KeyTarget, Scope: config.Topic, Kind: config.String, Default: "",
+			Name: KeyTarget, Scope: config.Topic, Kind: config.String, Default: "", Since: "0.5",
 			Doc: "Makes a new topic a delay topic: the scheduler copies each record to this topic when the record is due.",
 		},
 		{
-			Name: KeyMaxDelay, Scope: config.Topic, Kind: config.Long, Default: strconv.Itoa(DefaultMaxDelay),
+			Name: KeyMaxDelay, Scope: config.Topic, Kind: config.Long, Default: strconv.Itoa(DefaultMaxDelay), Since: "0.5",
 			Check: config.Range(0, longestDelay),
 			Doc:   "The longest delay that a delay topic accepts.",
 		},

@@ -13,7 +13,15 @@ import (
 
 // Keys explains the keys that ParseOptions reads.
 func Keys() []service.Key {
-	keys := client.Map(spec.WorkerKeys(), explain)
+	var keys []service.Key
+	for _, group := range spec.WorkerKeyGroups() {
+		for _, k := range group.Keys {
+			key := explain(k)
+			key.Since = group.Since
+			keys = append(keys, key)
+		}
+	}
+
 	for _, kind := range []string{"producer", "consumer", "admin"} {
 		keys = append(keys, service.Key{
 			Name:     kind + ".*",

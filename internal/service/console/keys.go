@@ -21,17 +21,17 @@ func Keys() []service.Key {
 		},
 		{Name: KeyName, Doc: "The name in the top bar and in confirmations. By default, the profile or the first broker."},
 		{Name: KeyColour, Allowed: "red, yellow, green or blue", Doc: "The color of the strip above the page. By default, the profile's."},
-		{Name: keyPathPrefix, Doc: "The path under which a proxy serves the console, such as /kafka."},
+		{Name: keyPathPrefix, Since: "0.5", Doc: "The path under which a proxy serves the console, such as /kafka."},
 		{
 			Name: keyClusters + "*",
 			Doc: "The id of a further cluster, a dot, and any key except listeners and path.prefix. " +
 				"Each needs bootstrap.servers.",
 		},
 		{
-			Name: keyHistoryInterval, Kind: config.Int, Default: "30000",
+			Name: keyHistoryInterval, Kind: config.Int, Default: "30000", Since: "0.5",
 			Doc: "The time between the samples for the charts. The console keeps the last 720. With 0, it takes none.",
 		},
-		{Name: keyDescriptors, Doc: "A file with a Protobuf FileDescriptorSet, for records without a schema id."},
+		{Name: keyDescriptors, Since: "0.5", Doc: "A file with a Protobuf FileDescriptorSet, for records without a schema id."},
 		{Name: KeyConnectURL, Doc: "The URL of a Connect worker. By default, the one in the same process."},
 		{Name: KeySQLURL, Doc: "The URL of a SQL server. By default, the one in the same process."},
 		{

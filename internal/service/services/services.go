@@ -40,6 +40,8 @@ type Kind struct {
 	Name string
 	// Title is what messages call it, and Label what klamm dev prints before its URL.
 	Title, Label string
+	// Since is the release that added it.
+	Since string
 	// DefaultURL is where it listens by default, or "".
 	DefaultURL string
 	// ClientPrefix comes before the client properties of its own connection, and TLSPrefix before the ssl keys of its listeners.
@@ -63,6 +65,7 @@ func All() []Kind {
 			Name:         Registry,
 			Title:        "the schema registry",
 			Label:        "Schemas",
+			Since:        "0.4",
 			DefaultURL:   registry.DefaultURL,
 			ClientPrefix: "kafkastore.",
 			Keys:         registry.Keys,
@@ -72,6 +75,7 @@ func All() []Kind {
 			Name:             Connect,
 			Title:            "the Connect worker",
 			Label:            "Connect",
+			Since:            "0.4",
 			DefaultURL:       connect.DefaultURL,
 			TLSPrefix:        httpsKeys,
 			ProcessesRecords: true,
@@ -83,6 +87,7 @@ func All() []Kind {
 			Name:             SQL,
 			Title:            "the SQL server",
 			Label:            "SQL",
+			Since:            "0.4",
 			DefaultURL:       sql.DefaultURL,
 			TLSPrefix:        httpsKeys,
 			ProcessesRecords: true,
@@ -94,6 +99,7 @@ func All() []Kind {
 			Name:      Scheduler,
 			Title:     "the scheduler",
 			Label:     "Scheduler",
+			Since:     "0.5",
 			TLSPrefix: httpsKeys,
 			Keys:      scheduler.Keys,
 			parse:     parseScheduler,
@@ -102,6 +108,7 @@ func All() []Kind {
 			Name:       Console,
 			Title:      "the console",
 			Label:      "Console",
+			Since:      "0.4",
 			DefaultURL: console.DefaultURL,
 			TLSPrefix:  httpsKeys,
 			UsersOnly:  true,
@@ -114,6 +121,7 @@ func All() []Kind {
 			Name:             REST,
 			Title:            "the REST proxy",
 			Label:            "REST",
+			Since:            "0.5",
 			DefaultURL:       restproxy.DefaultURL,
 			TLSPrefix:        httpsKeys,
 			UsersOnly:        true,

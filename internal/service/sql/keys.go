@@ -71,11 +71,11 @@ func serverKeys() []service.Key {
 			Doc:  "The topic of the processing log. By default, the service id followed by ksql_processing_log.",
 		},
 		{
-			Name: "ksql.logging.processing.stream.auto.create", Kind: config.Boolean, Default: "true",
+			Name: "ksql.logging.processing.stream.auto.create", Kind: config.Boolean, Default: "true", Since: "0.5",
 			Doc: "Whether the server declares a stream for the processing log.",
 		},
 		{
-			Name: "ksql.logging.processing.stream.name", Default: "KSQL_PROCESSING_LOG",
+			Name: "ksql.logging.processing.stream.name", Default: "KSQL_PROCESSING_LOG", Since: "0.5",
 			Doc: "The name of that stream.",
 		},
 		{
@@ -100,11 +100,11 @@ func memoryKeys() []service.Key {
 			Doc: "The memory for all pull and push queries together. By default, four times klamm.query.memory.bytes.",
 		},
 		{
-			Name: "klamm.spill.bytes", Kind: config.Long, Default: strconv.FormatInt(engine.DefaultSpillBytes, 10),
+			Name: "klamm.spill.bytes", Kind: config.Long, Default: strconv.FormatInt(engine.DefaultSpillBytes, 10), Since: "0.5",
 			Allowed: "0 or more",
 			Doc:     "The disk space for the rows of all pull queries that exceed their memory. With 0, such queries fail.",
 		},
-		{Name: "klamm.spill.dir", Doc: "The directory for the files within klamm.spill.bytes. By default, " +
+		{Name: "klamm.spill.dir", Since: "0.5", Doc: "The directory for the files within klamm.spill.bytes. By default, " +
 			"ksql.streams.state.dir."},
 		{
 			Name: "klamm.table.cache.bytes", Kind: config.Long, Default: usual, Allowed: "0 or more",
@@ -115,7 +115,7 @@ func memoryKeys() []service.Key {
 			Doc: "The memory of each thread of a persistent query. By default, a 64th of the memory budget, from 8 to 64 MiB.",
 		},
 		{
-			Name: "ksql.query.persistent.active.limit", Kind: config.Int, Allowed: "1 or more",
+			Name: "ksql.query.persistent.active.limit", Kind: config.Int, Allowed: "1 or more", Since: "0.5",
 			Doc: "The most threads of persistent queries in the service. By default, one for each 8 MiB of the memory budget.",
 		},
 	}
@@ -123,7 +123,13 @@ func memoryKeys() []service.Key {
 
 // settingKey explains a setting as the server's default for statements.
 func settingKey(s settings.Key) service.Key {
-	key := service.Key{Name: s.Name, Default: s.Default, Allowed: strings.Join(s.Values, ", "), Doc: s.Doc + " SET overrides it."}
+	key := service.Key{
+		Name:    s.Name,
+		Default: s.Default,
+		Allowed: strings.Join(s.Values, ", "),
+		Since:   s.Since,
+		Doc:     s.Doc + " SET overrides it.",
+	}
 	if slices.Equal(s.Values, []string{"true", "false"}) {
 		key.Kind = config.Boolean
 	}

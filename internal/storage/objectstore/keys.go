@@ -35,10 +35,10 @@ const (
 // while tiered storage is off.
 func ConfigKeys() []config.Key {
 	optional := func(name string, kind config.Kind, doc string) config.Key {
-		return config.Key{Name: name, Scope: config.Broker, Kind: kind, Null: true, Doc: doc}
+		return config.Key{Name: name, Scope: config.Broker, Kind: kind, Null: true, Since: "0.5", Doc: doc}
 	}
 	preset := func(name string, kind config.Kind, value, doc string) config.Key {
-		return config.Key{Name: name, Scope: config.Broker, Kind: kind, Default: value, Doc: doc}
+		return config.Key{Name: name, Scope: config.Broker, Kind: kind, Default: value, Since: "0.5", Doc: doc}
 	}
 
 	return []config.Key{

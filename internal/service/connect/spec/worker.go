@@ -41,7 +41,7 @@ var clientKinds = []string{"producer", "consumer", "admin"}
 // ParseWorker reads properties with the names of Java's worker file. Errors put prefix before a key. environ is for the config
 // providers, as NAME=value.
 func ParseWorker(values map[string]string, prefix string, environ []string) (*Worker, error) {
-	definition := connect.Definition{Keys: WorkerKeys()}
+	definition := connect.Definition{Keys: workerKeys()}
 	config, err := definition.Parse(values)
 	w := &Worker{Config: config, Client: map[string]string{}, environ: environ}
 	w.reserveOwn()

@@ -1,10 +1,6 @@
 package spec
 
-import (
-	"slices"
-
-	"github.com/klamm/klamm/connect"
-)
+import "github.com/klamm/klamm/connect"
 
 // WorkerKeysWithoutEffect are keys of Java's worker about its class loaders and the requests between workers, which this one
 // does not need.
@@ -12,9 +8,31 @@ const WorkerKeysWithoutEffect = `plugin.discovery connect.protocol worker.sync.t
 rest.advertised.listener inter.worker.key.generation.algorithm inter.worker.key.size inter.worker.key.ttl.ms
 inter.worker.signature.algorithm inter.worker.verification.algorithms offset.flush.timeout.ms`
 
-// WorkerKeys returns the keys of a worker, except client properties.
-func WorkerKeys() []connect.Key {
-	return slices.Concat(listenerKeys(), connectorDefaultKeys(), policyKeys(), groupKeys(), storageKeys())
+// KeyGroup is some keys of a worker that one release has added.
+type KeyGroup struct {
+	// Since is that release, or empty if the keys are as old as the worker.
+	Since string
+	// Keys are their definitions.
+	Keys []connect.Key
+}
+
+// WorkerKeyGroups returns the keys of a worker, except client properties.
+func WorkerKeyGroups() []KeyGroup {
+	return []KeyGroup{
+		{Keys: listenerKeys()},
+		{Keys: connectorDefaultKeys()},
+		{Keys: policyKeys()},
+		{Keys: limitKeys(), Since: "0.5"},
+		{Keys: groupKeys()},
+		{Keys: storageKeys()},
+	}
+}
+
+func workerKeys() (keys []connect.Key) {
+	for _, group := range WorkerKeyGroups() {
+		keys = append(keys, group.Keys...)
+	}
+	return keys
 }
 
 func listenerKeys() []connect.Key {
@@ -83,6 +101,11 @@ func policyKeys() []connect.Key {
 			Name: "allowed.paths", Type: connect.KeyList,
 			Doc: "The directories whose files connectors may use. By default none, and the current directory in klamm dev.",
 		},
+	}
+}
+
+func limitKeys() []connect.Key {
+	return []connect.Key{
 		{
 			Name: keyAllowedListeners, Type: connect.KeyList, Validate: checkAddresses,
 			Doc: "The addresses beyond loopback on which connectors may listen, such as 0.0.0.0:514. By default none.",

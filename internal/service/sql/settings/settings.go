@@ -49,6 +49,8 @@ type Key struct {
 	// Values lists what it may be, in any case. Otherwise it is a number from Lowest to Highest, or any text if these are 0.
 	Values          []string
 	Lowest, Highest int64
+	// Since is the release that added it, or empty if it is as old as the SQL server.
+	Since string
 }
 
 // Keys returns all settings.
@@ -73,18 +75,18 @@ func Keys() []Key {
 		{Name: FailOnBadRecord, Default: "false", Values: flag, Doc: "Whether an unreadable record fails the query, instead of being skipped."},
 		{Name: FailOnBadTimestamp, Default: "false", Values: flag,
 			Doc: "Whether a record without a valid time in its TIMESTAMP column fails the query, instead of being skipped."},
-		{Name: FailOnBadResult, Default: "false", Values: flag,
+		{Name: FailOnBadResult, Default: "false", Values: flag, Since: "0.5",
 			Doc: "Whether a row that cannot be written or stored fails a persistent query, instead of being dropped."},
-		{Name: MaxTimeAhead, Default: "3600000", Highest: 1 << 42,
+		{Name: MaxTimeAhead, Default: "3600000", Highest: 1 << 42, Since: "0.5",
 			Doc: "How far ahead of the wall clock a row may move a query's time. 0 means no limit, as in a push query " +
 				"that does not set it."},
-		{Name: Repartition, Default: "auto", Values: []string{"auto", "always"},
+		{Name: Repartition, Default: "auto", Values: []string{"auto", "always"}, Since: "0.5",
 			Doc: "Whether a new query repartitions its sources by their keys even if a sample finds every key in its place."},
 		{Name: TableScans, Default: "true", Values: flag, Doc: "Whether a pull query may read a table without naming keys."},
 		{Name: RangeScans, Default: "true", Values: flag,
 			Doc: "Whether a pull query with one bound on a STRING key may run although table scans are off."},
 		{Name: SampleRecords, Default: "1000", Lowest: 1, Highest: 100_000, Doc: "How many records decide the columns of an undeclared topic."},
-		{Name: Dialect, Default: "ksql", Values: []string{"ksql", Standard},
+		{Name: Dialect, Default: "ksql", Values: []string{"ksql", Standard}, Since: "0.5",
 			Doc: "Whether NULL, arithmetic, casts, functions and names follow ksqlDB or Postgres."},
 	}
 }
