@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -66,7 +68,7 @@ func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 
 // Run is like Main, for an App that the caller created.
 func Run(ctx context.Context, a *app.App, args []string) int {
-	root := Root(a)
+	root := rootFor(a, args)
 	if len(args) > 0 {
 		program := args[0]
 		args = args[1:]
@@ -95,8 +97,27 @@ const (
 	compat = "compat" // Kafka's own tools
 )
 
-// Root returns the root command with all others below it.
-func Root(a *app.App) *cobra.Command {
+// toolPrefix begins the names of all of Kafka's own tools.
+const toolPrefix = "kafka-"
+
+// rootFor returns a root command that can run args. A broker gets no other commands, because they would delay its start
+// and stay in its memory.
+func rootFor(a *app.App, args []string) *cobra.Command {
+	if len(args) < 2 || strings.HasPrefix(filepath.Base(args[0]), toolPrefix) {
+		return Root(a)
+	}
+
+	switch args[1] {
+	case "server":
+		return newRoot(a, run.Server(a))
+	case "dev":
+		return newRoot(a, run.Dev(a))
+	}
+	return Root(a)
+}
+
+// newRoot returns the root command with the commands top below it. The help keeps their order; cobra sorts its own list.
+func newRoot(a *app.App, top ...*cobra.Command) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "klamm",
 		Short: "A broker that every Kafka client can use, in one binary",
@@ -114,18 +135,23 @@ func Root(a *app.App) *cobra.Command {
 	}
 	a.Flags(root)
 	root.Flags().Bool("version", false, "show the version")
-	var top []*cobra.Command // in the order of the help; cobra sorts its own list
 	root.SetHelpFunc(func(c *cobra.Command, _ []string) { help(c, top) })
 	root.SetUsageFunc(func(c *cobra.Command) error { help(c, top); return nil })
 	root.SetHelpCommand(helpCommand())
 	root.SetFlagErrorFunc(flagError)
 	root.AddGroup(&cobra.Group{ID: "run", Title: "Run a broker"}, &cobra.Group{ID: "data", Title: "Work with data"}, &cobra.Group{ID: "operate", Title: "Operate a cluster"},
 		&cobra.Group{ID: other, Title: "Other commands"}, &cobra.Group{ID: compat, Title: "Kafka's own tools"})
+	root.AddCommand(top...)
+	return root
+}
+
+// Root returns the root command with all others below it.
+func Root(a *app.App) *cobra.Command {
+	var top []*cobra.Command
 	add := func(group string, cmds ...*cobra.Command) {
 		for _, c := range cmds {
 			c.GroupID = group
 		}
-		root.AddCommand(cmds...)
 		top = append(top, cmds...)
 	}
 	add("run", run.Dev(a), demo.Command(a, Run), local.Noun(a), run.Server(a), run.Registry(a), run.Console(a), run.REST(a),
@@ -138,5 +164,5 @@ func Root(a *app.App) *cobra.Command {
 		generate.Noun(a), dump.Noun(a), debug.Noun(a), profile.Noun(a))
 	add(other, completion(a), man(a), version(a))
 	add(compat, kafka.Commands(a)...)
-	return root
+	return newRoot(a, top...)
 }

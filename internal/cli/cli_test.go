@@ -35,6 +35,28 @@ func walk(c *cobra.Command, f func(*cobra.Command)) {
 	}
 }
 
+func TestABrokerBuildsOnlyItsOwnCommand(t *testing.T) {
+	count := func(args ...string) int { return len(rootFor(apptest.Discard(), args).Commands()) }
+	for _, name := range []string{"server", "dev"} {
+		if n := count("klamm", name); n != 1 {
+			t.Errorf("klamm %s builds %d commands", name, n)
+		}
+
+		_, alone, _ := klamm(t, "", name, "--help")
+		_, withOthers, _ := klamm(t, "", "--quiet", name, "--help")
+		if alone != withOthers {
+			t.Errorf("the help of %s is\n%s\nwant\n%s", name, alone, withOthers)
+		}
+	}
+
+	all := Root(apptest.Discard()).Commands()
+	for _, c := range all {
+		if c.GroupID == compat && count(filepath.Join("bin", c.Name()+".sh"), "server") != len(all) {
+			t.Errorf("%s takes its argument for a command", c.Name())
+		}
+	}
+}
+
 func TestEveryCommandHasAnExampleAShortTextAndHelpThatBeginsWithThem(t *testing.T) {
 	walk(Root(apptest.Discard()), func(c *cobra.Command) {
 		if c.Short == "" || c.Example == "" {
