@@ -55,6 +55,8 @@ func Dev(a *app.App) *cobra.Command {
 	overrides := f.StringArray("override", nil, "broker property as key=value (repeatable)")
 	level := levelFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
+		postponeFirstCollection()
+
 		if d.ephemeral {
 			if f.Changed("data-dir") {
 				return app.Usage(c, "--ephemeral and --data-dir cannot be combined")

@@ -23,6 +23,25 @@ func limitMemory() {
 	}
 }
 
+// postponeFirstCollection doubles the size of the heap at which the collector first runs, to 8 MiB. A start allocates about half
+// of that and keeps most of it, so a collection would delay it, and take more memory for its own use than it frees. Later
+// collections are paced as usual. GOGC in the environment wins.
+func postponeFirstCollection() {
+	if os.Getenv("GOGC") != "" {
+		return
+	}
+
+	const raised = 200
+	usual := debug.SetGCPercent(raised)
+	if usual == raised {
+		return // an earlier call is going to restore it
+	}
+
+	// Tiny objects without pointers share their memory, and may never be freed.
+	garbage := new(*byte)
+	runtime.AddCleanup(garbage, func(percent int) { debug.SetGCPercent(percent) }, usual)
+}
+
 // newBudget returns the memory budget of the services in this process, and registers its metrics. Call limitMemory first.
 func newBudget(metrics prometheus.Registerer) *budget.Pool {
 	pool := budget.ForProcess()

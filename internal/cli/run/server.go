@@ -36,6 +36,8 @@ func Server(a *app.App) *cobra.Command {
 	readyText := f.String("ready-text", "", "text to print once clients can connect, for programs that wait for what another broker says")
 	_ = f.MarkHidden("ready-text")
 	c.RunE = func(c *cobra.Command, _ []string) error {
+		postponeFirstCollection()
+
 		cfg, err := ReadConfig(c, nodeconfig.Source{File: *file, Environment: a.Environ, Overrides: *overrides, InsecureListen: *insecure})
 		if err != nil {
 			return err
@@ -120,6 +122,10 @@ func ReadConfig(c *cobra.Command, s nodeconfig.Source) (nodeconfig.Config, error
 
 // RefuseSecrets returns an error that advises to try something else if an override sets a key whose value must stay secret.
 func RefuseSecrets(c *cobra.Command, overrides []string, try string) error {
+	if len(overrides) == 0 {
+		return nil // collecting the keys would delay the start
+	}
+
 	keys, err := nodeconfig.Keys()
 	if err != nil {
 		return err
