@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"math"
 	"path"
+	"slices"
 	"sync"
 
 	"github.com/klamm/klamm/internal/storage/disk"
@@ -243,6 +244,10 @@ func openJournal(f disk.FS, dir string) (j *journal, clean bool, err error) {
 		if j.lost = missing; j.lost == nil {
 			j.lost = fmt.Errorf("%s is damaged", j.name)
 		}
+		// Without logs there is nothing to recover, so recovered need not write the journal a second time.
+		if holdsOnlyFiles(f, dir) {
+			j.boot = f.CacheID(dir)
+		}
 		if err := replaceFile(f, j.name, j.appendHead(nil)); err != nil {
 			return nil, false, err
 		}
@@ -263,6 +268,12 @@ func openJournal(f disk.FS, dir string) (j *journal, clean bool, err error) {
 		err = j.append(j.appendOpen(nil))
 	}
 	return j, l.clean, err
+}
+
+// holdsOnlyFiles reports whether dir is known to have no directories, and thus no logs.
+func holdsOnlyFiles(f disk.FS, dir string) bool {
+	list, err := f.List(dir)
+	return err == nil && !slices.ContainsFunc(list, fs.DirEntry.IsDir)
 }
 
 // rebooted reports whether the machine went down after the logs were written, or their file system may have been
