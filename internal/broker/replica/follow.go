@@ -18,7 +18,7 @@ import (
 func (p *Partition) follow(d isr.Partition, now time.Time) {
 	p.mu.Lock()
 	if p.shortening {
-		p.postponed = &d
+		p.postponed = new(d) // with &d, every call would allocate
 		p.mu.Unlock()
 		return
 	}

@@ -18,7 +18,7 @@ import (
 func (p *Partition) lead(d isr.Partition, now time.Time) (err error) {
 	p.mu.Lock()
 	if p.shortening {
-		p.postponed = &d
+		p.postponed = new(d) // with &d, every call would allocate
 		p.mu.Unlock()
 		return nil
 	}

@@ -432,7 +432,7 @@ func (d *Dir) intern(o Options) *Options {
 	if o.FlushMs != math.MaxInt64 {
 		d.timed.Store(true)
 	}
-	p := &o
+	p := new(o) // with &o, every call would allocate
 	d.options[o] = p
 	return p
 }
@@ -547,10 +547,10 @@ func (d *Dir) Open(id ID, o Options, onFlush func(flushedEnd int64)) (*Log, erro
 	if err := d.Err(); err != nil {
 		return nil, storageError(err)
 	}
-	if p, ok := parseDir(id.dir()); !ok || p.Topic != id.Topic {
+	name := id.dir()
+	if p, ok := parseDir(name); !ok || p.Topic != id.Topic {
 		return nil, fmt.Errorf("open log: %q is not the name of a topic with a partition %d", id.Topic, id.Partition)
 	}
-	name := id.dir()
 	opts := d.intern(o)
 	d.mu.Lock()
 	if d.logs[name] != nil {
