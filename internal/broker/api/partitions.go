@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/replica"
@@ -21,6 +22,9 @@ const (
 	latestTieredTimestamp   = -5 // the last offset in tiered storage (KIP-1005)
 	earliestPendingUploadTs = -6 // the first offset that is not in tiered storage yet (KIP-1023)
 )
+
+// presizedPartitions limits the room that is made in advance for the partitions of a request, which may all be the same.
+const presizedPartitions = 1 << 14
 
 // partitionAPIs serves the APIs about partition logs: offsets, epochs, producers and the deletion of records.
 type partitionAPIs struct {
@@ -54,16 +58,23 @@ func (api *partitionAPIs) listOffsets(ctx context.Context, c *rpc.Call, q *wire.
 	w, cancel := newWaits(ctx)
 	defer cancel()
 	a := &wire.ListOffsetsResponse{}
-	asked := make(map[tp]int)
+
+	total := 0
+	for i := range q.Topics {
+		total += len(q.Topics[i].Partitions)
+	}
+	asked := make(map[tp]int, min(total, presizedPartitions))
 	for i := range q.Topics {
 		for k := range q.Topics[i].Partitions {
 			asked[tp{q.Topics[i].Name, q.Topics[i].Partitions[k].PartitionIndex}]++
 		}
 	}
-	answered := make(map[tp]bool)
+
+	answered := make(map[tp]bool) // only those that were asked for twice
 	for i := range q.Topics {
 		t := &q.Topics[i]
 		r := wire.ListOffsetsResponseListOffsetsTopicResponse{Name: t.Name}
+		r.Partitions = slices.Grow(r.Partitions, min(len(t.Partitions), len(asked)))
 		for k := range t.Partitions {
 			p := &t.Partitions[k]
 			key := tp{t.Name, p.PartitionIndex}
@@ -71,7 +82,10 @@ func (api *partitionAPIs) listOffsets(ctx context.Context, c *rpc.Call, q *wire.
 			if twice && answered[key] {
 				continue
 			}
-			answered[key] = true
+			if twice {
+				answered[key] = true
+			}
+
 			d := wire.ListOffsetsResponseListOffsetsPartitionResponse{}
 			d.Default()
 			d.PartitionIndex = p.PartitionIndex

@@ -138,7 +138,7 @@ func (c *creation) create(t *wire.CreateTopicsRequestCreatableTopic, result *wir
 	if _, set := values[minInsyncReplicas]; !set && len(parts[0].Replicas) >= safeReplicas && !c.env.choseMinISR(c.img) {
 		values[minInsyncReplicas] = safeInsync
 	}
-	var recs []metadata.Record
+	recs := make([]metadata.Record, 0, 1+len(values)+len(parts))
 	recs = append(recs, &wire.TopicRecord{Name: t.Name, TopicId: id})
 	recs = append(recs, metadata.ConfigRecords(metadata.ConfigResource{Type: metadata.TopicResource, Name: t.Name}, values)...)
 	for i := range parts {

@@ -14,6 +14,9 @@ import (
 // tailEntries is how many applied entries stay in memory for followers.
 const tailEntries = 1024
 
+// keptBufferBytes is the size up to which the buffer of a write is kept for the next one.
+const keptBufferBytes = 1 << 20
+
 // raftLog is raft's storage: a snapshot and a partition log that continues it. Offsets are raft's indexes. It
 // belongs to the quorum's loop.
 type raftLog struct {
@@ -245,7 +248,13 @@ func (l *raftLog) write(entries []*raftpb.Entry) error {
 	if len(entries) == 0 {
 		return nil
 	}
-	l.buf = l.buf[:0]
+
+	size := 0
+	for _, e := range entries {
+		size += len(e.GetData())
+	}
+	l.buf = slices.Grow(l.buf[:0], size)
+
 	for _, e := range entries {
 		data, err := batchOf(e)
 		if err != nil {
@@ -261,7 +270,7 @@ func (l *raftLog) write(entries []*raftpb.Entry) error {
 	if err := l.log.Append(l.buf); err != nil {
 		return fmt.Errorf("quorum: append to the metadata log at %d: %w", l.written+1, err)
 	}
-	if cap(l.buf) > 4<<20 {
+	if cap(l.buf) > keptBufferBytes {
 		l.buf = nil
 	}
 	l.unsynced = true
