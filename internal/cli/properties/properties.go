@@ -278,8 +278,6 @@ func releaseOf(k *config.Key) string {
 	switch {
 	case k.Since != "":
 		return k.Since
-	case strings.HasPrefix(k.Name, "klamm.remote."): // those of package commitlog name no release
-		return "0.5"
 	case strings.HasPrefix(k.Name, "klamm."):
 		return "0.3"
 	}

@@ -49,13 +49,13 @@ func TopicConfigKeys() []config.Key {
 			Doc: "How many bytes of the log each entry of the offset index covers; at least 16 KiB."},
 		{Name: "klamm.check.compressed.batches", Scope: config.Topic, Kind: config.Boolean, Default: "true", Synonyms: []string{"klamm.check.compressed.batches"},
 			Doc: "Whether the broker decompresses batches when they arrive, to refuse those that consumers could not read. With false it saves processor time and trusts the producers."},
-		{Name: tiering.KeyRestoreFrom, Scope: config.Topic, Kind: config.String, Default: "", Check: restoreSource,
+		{Name: tiering.KeyRestoreFrom, Scope: config.Topic, Kind: config.String, Default: "", Check: restoreSource, Since: "0.5",
 			Doc: "The topic in the store, as CLUSTER-ID/TOPIC-ID, whose records a new tiered topic begins with. " +
 				"klamm topic restore --from-store sets it."},
-		{Name: tiering.KeyTakeOver, Scope: config.Topic, Kind: config.Boolean, Default: "false",
+		{Name: tiering.KeyTakeOver, Scope: config.Topic, Kind: config.Boolean, Default: "false", Since: "0.5",
 			Doc: "Whether a topic that was restored from the store deletes the original's objects once it no longer " +
 				"needs them. Set it only if the original cluster is gone."},
-		{Name: tiering.KeyUploadInterval, Scope: config.Topic, Kind: config.Long, Default: "900000",
+		{Name: tiering.KeyUploadInterval, Scope: config.Topic, Kind: config.Long, Default: "900000", Since: "0.5",
 			Synonyms: []string{tiering.KeyUploadInterval}, Check: config.Positive(),
 			Doc: "The longest time between two uploads of a tiered partition that has new records, in milliseconds. " +
 				"It bounds what a restore loses."},
@@ -132,7 +132,7 @@ func BrokerConfigKeys() []config.Key {
 			Doc: "The zstd compression level for topics that do not set their own, up to 22."},
 		{Name: "klamm.check.compressed.batches", Scope: config.Broker, Kind: config.Boolean, Default: "true", Update: config.ClusterWide,
 			Doc: "Whether the broker decompresses batches when they arrive, to refuse those that consumers could not read, for topics that do not set their own."},
-		{Name: tiering.KeyUploadInterval, Scope: config.Broker, Kind: config.Long, Default: "900000",
+		{Name: tiering.KeyUploadInterval, Scope: config.Broker, Kind: config.Long, Default: "900000", Since: "0.5",
 			Update: config.ClusterWide, Check: config.Positive(),
 			Doc: "The longest time between two uploads of a tiered partition, in milliseconds, " +
 				"for topics that do not set their own."},
