@@ -82,9 +82,9 @@ func quietReader(cl *client.Client, partitions int32) *reader {
 // truncatingCompressor keeps only the first byte of a batch's records. The batch still has a valid checksum.
 type truncatingCompressor struct{}
 
-func (truncatingCompressor) Compress(_ *bytes.Buffer, records []byte, _ ...kgo.CompressFlag) ([]byte, kgo.CompressionCodecType) {
+func (truncatingCompressor) Compress(_ *bytes.Buffer, src []byte, _ ...kgo.CompressFlag) ([]byte, kgo.CompressionCodecType) {
 	const length, literalTag = 1, 0
-	return []byte{length, literalTag, records[0]}, kgo.CodecSnappy
+	return []byte{length, literalTag, src[0]}, kgo.CodecSnappy
 }
 
 func TestALookForStalledPartitionsFindsABatchThatOnlyTheClientCannotRead(t *testing.T) {

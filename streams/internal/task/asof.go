@@ -25,8 +25,8 @@ type asOfInput struct {
 	waitingSince  int64 // by the wall clock, or NoTime
 }
 
-// NewAsOfTable adds the table of a node. first is a register, in which it keeps the time at which it begins. It may only be called
-// while the task is created.
+// NewAsOfTable adds the table of a node. first is a register, in which it keeps the time at which it begins. It may only
+// be called while the task is created.
 func (t *Task) NewAsOfTable(node *Node, first *int64) *AsOfTable {
 	if t.asOf == nil {
 		t.asOf = map[*Node]*AsOfTable{}
@@ -151,8 +151,8 @@ func (t *Task) warnOfPartialTable(table *Input) {
 	}
 
 	t.Env.OnWarning("streams_table_ahead",
-		"records that are older than a whole table meet only the rows that have arrived, because its writers have not caught up; "+
-			adviceForLaterRows,
+		"records that are older than a whole table meet only the rows that have arrived, "+
+			"because its writers have not caught up; "+adviceForLaterRows,
 		fmt.Sprintf("task %s has stopped waiting for topic %s", t.ID, table.Topic))
 }
 

@@ -97,8 +97,8 @@ func (t *Task) inputsOf(node *Node) []*Input {
 	return slices.DeleteFunc(slices.Clone(t.Inputs), func(in *Input) bool { return !slices.Contains(sources, in.Source) })
 }
 
-// streamsOf returns the inputs whose records a node looks up. The tables of earlier lookups are not among them, because a change
-// of such a table has no result.
+// streamsOf returns the inputs whose records a node looks up. The tables of earlier lookups are not among them, because
+// a change of such a table has no result.
 func (t *Task) streamsOf(lookup *Node) (streams []*Input) {
 	path := []*Node{lookup}
 	for i := 0; i < len(path); i++ {

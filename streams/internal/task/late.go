@@ -62,8 +62,8 @@ func (t *Task) Late(c *Clock, timestamp int64) {
 const adviceForLaterRows = "to join as of each record's time, " +
 	"give the table's rows earlier timestamps than the records that need them"
 
-// NoteLaterRow warns, once, that a lookup has joined a record with a row from after its time. It does so if other tasks write one
-// of the inputs, which makes the order of the two a matter of chance, or if the record is older than a whole AsOfTable.
+// NoteLaterRow warns, once, that a lookup has joined a record with a row from after its time. It does so if other tasks
+// write one of the inputs, which makes their order a matter of chance, or if the record is older than a whole AsOfTable.
 func (t *Task) NoteLaterRow(lookup *Node, recordTime, rowTime int64) {
 	if t.sawLaterRow || t.Env.OnWarning == nil {
 		return
@@ -72,10 +72,12 @@ func (t *Task) NoteLaterRow(lookup *Node, recordTime, rowTime int64) {
 	var message string
 	switch {
 	case t.hasWriters:
-		message = "records were joined with later rows of a table, because one side comes through a repartition or another query; " +
+		message = "records were joined with later rows of a table, " +
+			"because one side comes through a repartition or another query; " +
 			adviceForLaterRows + ", and in Go give the table the option AsOf"
 	case lookup.AsOf != nil && recordTime < *t.asOf[lookup.AsOf].first:
-		message = "records were joined with later rows of a table, because they are older than all its rows; " + adviceForLaterRows
+		message = "records were joined with later rows of a table, because they are older than all its rows; " +
+			adviceForLaterRows
 	default:
 		return
 	}
