@@ -26,7 +26,7 @@ var (
 	scale = flag.Float64("scale", 1, "factor for the number of events of each query")
 	rows  = flag.String("rows", "q1,q2,q3,q5,q7,q8,q11,memory", "what to measure; also orders, tpch and budget")
 	warm  = flag.Duration("warm", 110*time.Second,
-		"how much CPU time Flink spends on repeating each row; its best pass counts")
+		"how much CPU time Flink spends on warming up for each row")
 	passes    = flag.Int("passes", 1, "how often each side runs a row at least")
 	withFlink = flag.Bool("flink", true, "also measure Flink SQL")
 	jvm       = flag.String("jvm", "-Xmx512m", "options for the JVM; -Dflink.KEY=VALUE changes a setting of Flink")

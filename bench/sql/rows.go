@@ -25,8 +25,8 @@ var events = map[string]int{
 // fewEvents is the input of the passes that show what it costs to plan, start and end a query.
 const fewEvents = 1000
 
-// klammWarm is how much CPU time SQL and Go each spend on repeating a row. They need no warm-up, but a single short pass is noisy.
-const klammWarm = 2500 * time.Millisecond
+// minRounds is how often SQL and Flink at least take turns at a query.
+const minRounds = 3
 
 func scaled(row string) int { return int(float64(events[row]) * *scale) }
 
@@ -90,38 +90,30 @@ func (b *bench) measureQuery(ctx context.Context, name string, q contest.Query) 
 	if err != nil {
 		return err
 	}
-	best := func(side string, command []string, warm time.Duration) (o contest.Outcome, err error) {
-		w, err := b.StartWorker(ctx, command...)
-		if err != nil {
-			return o, err
-		}
-		defer w.Close()
-		if o, err = w.Best(ctx, side, rowOf(ctx, name, input), *passes, warm); err != nil {
-			return o, err
-		}
-		overhead, err := w.Best(ctx, side+"-few", rowOf(ctx, name, few), 1, 0)
-		if o.CPU -= overhead.CPU; err == nil && o.CPU <= 0 {
-			err = fmt.Errorf("the input is too small to measure %s; raise -scale", side)
-		}
-		return o, err
+	row := rowOf(ctx, name, input)
+	row.Overhead = new(rowOf(ctx, name, few))
+
+	rounds := max(*passes, minRounds)
+	sides := []contest.Side{
+		{Name: "sql", Command: b.command("sql", name), Rounds: rounds},
+		{Name: "go", Command: b.command("go", name), Rounds: *passes}, // it takes up to ten times as long
 	}
-	sql, err := best("sql", b.command("sql", name), klammWarm)
+	if *withFlink {
+		sides = append(sides, contest.Side{Name: "flink", Command: b.flink, WarmUp: *warm, Rounds: rounds})
+	}
+
+	outcomes, err := b.Compare(ctx, row, sides...)
 	if err != nil {
 		return err
 	}
-	byHand, err := best("go", b.command("go", name), klammWarm)
-	if err != nil {
-		return err
-	}
+
+	sql, byHand := outcomes[0], outcomes[1]
 	if sql.Results != byHand.Results || sql.Results.Count == 0 {
 		return fmt.Errorf("the results differ or are empty: SQL has %v, and Go %v", sql.Results, byHand.Results)
 	}
 	flinkSpeed, flinkMemory := "|", "|"
 	if *withFlink {
-		flink, err := best("flink", b.flink, *warm)
-		if err != nil {
-			return err
-		}
+		flink := outcomes[2]
 		if sql.Results != flink.Results {
 			return fmt.Errorf("the results differ: SQL has %v, and Flink %v", sql.Results, flink.Results)
 		}
@@ -142,13 +134,13 @@ func (b *bench) measureMemory(ctx context.Context) error {
 		if err != nil {
 			return 0, 0, err
 		}
-		w, err := b.StartWorker(ctx, b.command("sql", query)...)
+
+		side := contest.Side{Name: fmt.Sprint("sql-", events), Command: b.command("sql", query)}
+		outcomes, err := b.Compare(ctx, rowOf(ctx, query, input), side)
 		if err != nil {
 			return 0, 0, err
 		}
-		defer w.Close()
-		o, err := w.Best(ctx, fmt.Sprint("sql-", events), rowOf(ctx, query, input), 1, 0)
-		return records, o.Memory, err
+		return records, outcomes[0].Memory, nil
 	}
 	for _, query := range []string{"persistent", "pull"} {
 		records, small, err := peak(query, scaled("memory"))

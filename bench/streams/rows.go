@@ -43,20 +43,22 @@ func (b *bench) measure(ctx context.Context, name string) error {
 	return errors.New("no such row; -help lists them")
 }
 
-// bothSides runs the passes of a row in a new process for each side, and returns the pass of each that took the least time.
+// bothSides returns the outcome of a row on each side.
 func (b *bench) bothSides(ctx context.Context, row contest.Row) (ours, java contest.Outcome, err error) {
-	best := func(side string, command []string, warm time.Duration) (contest.Outcome, error) {
-		w, err := b.StartWorker(ctx, command...)
-		if err != nil {
-			return contest.Outcome{}, err
-		}
-		defer w.Close()
-		return w.Best(ctx, side, row, *passes, warm)
+	sides := []contest.Side{{Name: "go", Command: b.goCommand(row.Name, 0), Rounds: *passes}}
+	if *withJava {
+		sides = append(sides, contest.Side{Name: "java", Command: b.java, WarmUp: *warm, Rounds: *passes})
 	}
-	if ours, err = best("go", b.goCommand(row.Name, 0), 0); err == nil && *withJava {
-		java, err = best("java", b.java, *warm)
+
+	outcomes, err := b.Compare(ctx, row, sides...)
+	if err != nil {
+		return ours, java, err
 	}
-	return ours, java, err
+
+	if *withJava {
+		java = outcomes[1]
+	}
+	return outcomes[0], java, nil
 }
 
 func (b *bench) measureQuery(ctx context.Context, name string, q contest.Query) error {

@@ -32,11 +32,11 @@ func (c *Contest) Against(ctx context.Context, checkout string, row Row, passes 
 
 	var ratios []float64
 	for pass := range passes {
-		outcomes := make([]Outcome, len(workers))
+		costs := make([]Cost, len(workers))
 		var running errgroup.Group
 		for i, w := range workers {
 			running.Go(func() (err error) {
-				outcomes[i], err = w.Best(ctx, fmt.Sprintf("tree%d-pass%d", i, pass), row, 1, 0)
+				costs[i], err = w.pass(ctx, row, fmt.Sprintf("tree%d-%s-%d", i, row.Name, pass), nil)
 				return err
 			})
 		}
@@ -44,7 +44,7 @@ func (c *Contest) Against(ctx context.Context, checkout string, row Row, passes 
 			return err
 		}
 
-		ratios = append(ratios, float64(row.Took(outcomes[1].Cost))/float64(row.Took(outcomes[0].Cost)))
+		ratios = append(ratios, float64(row.Took(costs[1]))/float64(row.Took(costs[0])))
 	}
 
 	slices.Sort(ratios)

@@ -49,6 +49,7 @@ func Start(ctx context.Context, worker string, encode func(nexmark.Event) ([]byt
 	}
 	c.broker, err = klamm.Start(ctx, klamm.Options{Dir: filepath.Join(c.Dir, "broker"), Config: map[string]string{
 		"num.partitions": fmt.Sprint(Partitions), "group.streams.initial.rebalance.delay.ms": "0", "group.initial.rebalance.delay.ms": "0",
+		"klamm.delete.retention.ms": "0",
 	}})
 	if err != nil {
 		return nil, err

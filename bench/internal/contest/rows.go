@@ -33,43 +33,26 @@ type Row struct {
 	Pass func(w *Worker, id string) (Cost, error)
 	// Took returns the time that counts.
 	Took func(Cost) time.Duration
+	// Overhead is the same row with almost no input, whose CPU time is subtracted. It may be nil.
+	Overhead *Row
 }
 
-// Outcome is the best pass of one side, with the results of its last.
-type Outcome struct {
-	Cost
-	// LeastMemory is the lowest peak of any pass.
-	LeastMemory int64
-	Results     Digest
-}
+// pass runs a row once as the application id, and deletes its topics. It first sums up its output, unless results is nil.
+func (w *Worker) pass(ctx context.Context, row Row, id string, results *Digest) (Cost, error) {
+	c, err := row.Pass(w, id)
+	if err != nil {
+		return c, err
+	}
+	log.Printf("%s: %.2f CPU-s and %.2f for compiling, %.2f s, %d MiB",
+		id, c.CPU.Seconds(), c.Compiling.Seconds(), c.Wall.Seconds(), c.Memory>>20)
 
-// Best repeats a row for at least some passes and some CPU time, and returns the pass that took the least time.
-func (w *Worker) Best(ctx context.Context, side string, row Row, passes int, warm time.Duration) (o Outcome, err error) {
-	for i, last := 1, false; !last; i++ {
-		id := fmt.Sprintf("%s-%s-%d", side, row.Name, i)
-		c, err := row.Pass(w, id)
-		if err != nil {
-			return o, err
-		}
-		log.Printf("%s: %.2f CPU-s and %.2f for compiling, %.2f s, %d MiB",
-			id, c.CPU.Seconds(), c.Compiling.Seconds(), c.Wall.Seconds(), c.Memory>>20)
-		if i == 1 || row.Took(c) < row.Took(o.Cost) {
-			o.Cost = c
-		}
-		if i == 1 || c.Memory < o.LeastMemory {
-			o.LeastMemory = c.Memory
-		}
-		warm -= c.CPU + c.Compiling
-		if last = i >= passes && warm <= 0; last {
-			if o.Results, err = w.contest.digestOf(ctx, id, Queries[row.Name].Table); err != nil {
-				return o, err
-			}
-		}
-		if err := w.contest.deleteTopicsOf(ctx, id); err != nil {
-			return o, err
+	if results != nil {
+		if *results, err = w.contest.digestOf(ctx, id, Queries[row.Name].Table); err != nil {
+			return c, err
 		}
 	}
-	return o, nil
+
+	return c, w.contest.deleteTopicsOf(ctx, id)
 }
 
 // deleteTopicsOf frees the disk from what an application has written.
