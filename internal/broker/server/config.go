@@ -46,7 +46,8 @@ func ConfigKeys() []config.Key {
 			Doc: "The maximum number of new client connections per second. Further clients wait."},
 		{Name: keySlow, Scope: config.Broker, Kind: config.Long, Default: "1000", Check: config.AtLeast(-1), Update: config.ClusterWide,
 			Since: "0.2",
-			Doc:   "The time after which a request is logged as slow, with what it waited for, in milliseconds; -1 means never. Time that the client asked to wait does not count."},
+			Doc: "The time after which a request is logged as slow, with what it waited for, in milliseconds; " +
+				"-1 means never. Time that the client asked to wait does not count."},
 	}
 }
 

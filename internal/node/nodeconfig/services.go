@@ -21,7 +21,8 @@ func servicesKey() config.Key {
 	return config.Key{
 		Name: KeyServices, Scope: config.Broker, Kind: config.List, Default: "", Check: config.ListOf(ServiceNames()...),
 		Since: "0.4",
-		Doc:   "The services that run beside this node. The keys of each begin with klamm. and its name, as in klamm.connect.listeners.",
+		Doc: "The services that run beside this node. The keys of each begin with klamm. and its name, " +
+			"as in klamm.connect.listeners.",
 	}
 }
 
