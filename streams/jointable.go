@@ -58,6 +58,9 @@ func joinTable[K, V, T, R any](
 			if found.found && found.time > r.time {
 				t.NoteLaterRow(out.node, r.time, found.time)
 			}
+			if !found.found && !r.noKey {
+				t.NoteMiss(out.node, r.time)
+			}
 			if found.found || keepLeft {
 				next(record[K, R]{key: r.key, value: join(r.key, r.value, found), time: r.time, noKey: r.noKey})
 			}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 )
 
 // maxCatchUpMillis limits the wait for the current rows of a table. Its writers may never run out of input with old timestamps.
@@ -12,8 +13,12 @@ const maxCatchUpMillis = 5 * 60_000
 // AsOfTable is a table that is looked up as of each record's time, so it may be read ahead of its streams. A record from before
 // the whole table meets the current rows, which the task therefore reads first.
 type AsOfTable struct {
+	task    *Task
 	first   *int64 // the time at which it begins, or NoTime
 	isMixed bool   // several tasks write it, so any of their rows may arrive first
+
+	isPartial  bool  // a stream cannot wait for all its current rows
+	oldestMiss int64 // the time of the oldest record that has met none of them, or math.MaxInt64
 }
 
 // asOfInput is an input of an AsOfTable, as one stream sees it.
@@ -32,7 +37,7 @@ func (t *Task) NewAsOfTable(node *Node, first *int64) *AsOfTable {
 		t.asOf = map[*Node]*AsOfTable{}
 	}
 
-	t.asOf[node] = &AsOfTable{first: first}
+	t.asOf[node] = &AsOfTable{task: t, first: first, oldestMiss: math.MaxInt64}
 	return t.asOf[node]
 }
 
@@ -40,7 +45,34 @@ func (t *Task) NewAsOfTable(node *Node, first *int64) *AsOfTable {
 func (a *AsOfTable) NoteRow(time int64) {
 	if *a.first == NoTime || a.isMixed && time < *a.first {
 		*a.first = time
+		a.warnOfMiss()
 	}
+}
+
+// NoteMiss must be called with the time of each record for which a lookup finds no row.
+func (t *Task) NoteMiss(lookup *Node, time int64) {
+	table := t.asOf[lookup.AsOf]
+	if table == nil || !table.isPartial {
+		return
+	}
+
+	table.oldestMiss = min(table.oldestMiss, time)
+	table.warnOfMiss()
+}
+
+// warnOfMiss warns, once, if a record from before the whole table may have missed one of its current rows.
+func (a *AsOfTable) warnOfMiss() {
+	t := a.task
+	if *a.first == NoTime || a.oldestMiss >= *a.first || t.sawEarlyMiss || t.Env.OnWarning == nil {
+		return
+	}
+
+	t.sawEarlyMiss = true
+	t.Env.OnWarning("streams_table_ahead",
+		"records that are older than a whole table have met no row, and the topology does not let them wait for the rest; "+
+			adviceForLaterRows,
+		fmt.Sprintf("in task %s, a record is from %s, and the table begins at %s",
+			t.ID, FormatTime(time.UnixMilli(a.oldestMiss)), FormatTime(time.UnixMilli(*a.first))))
 }
 
 // connectAsOf gives each stream the inputs that it may read ahead. The streams must have their tables.
@@ -55,14 +87,18 @@ func (t *Task) connectAsOf(sub *Subtopology) {
 		for _, in := range t.inputsOf(node.AsOf) {
 			table.isMixed = table.isMixed || in.upstream != nil && !in.upstream.ordered
 			if slices.Contains(inOrder, in) {
+				table.isPartial = true
 				continue
 			}
 
 			for _, stream := range t.streamsOf(node) {
+				awaitsWriters := slices.Contains(stream.tables, in)
+				table.isPartial = table.isPartial || in.upstream != nil && !awaitsWriters
+
 				stream.asOf = append(stream.asOf, &asOfInput{
 					Input:         in,
 					first:         table.first,
-					awaitsWriters: slices.Contains(stream.tables, in),
+					awaitsWriters: awaitsWriters,
 					waitingSince:  NoTime,
 				})
 			}

@@ -29,6 +29,15 @@ type fixture struct {
 
 // start creates the task of a topology. Several other tasks write the repartitioned topics.
 func start(t *testing.T, build func(*streams.Builder) stream, repartitioned ...string) *fixture {
+	writers := map[string]task.Writers{}
+	for _, topic := range repartitioned {
+		writers[topic] = task.Writers{Independent: true}
+	}
+
+	return startWithWriters(t, build, writers)
+}
+
+func startWithWriters(t *testing.T, build func(*streams.Builder) stream, writers map[string]task.Writers) *fixture {
 	const memoryBytes = 8 << 20
 
 	f := &fixture{T: t, now: 1_000_000, written: map[string][]*kgo.Record{}}
@@ -49,7 +58,7 @@ func start(t *testing.T, build func(*streams.Builder) stream, repartitioned ...s
 		Now:       func() int64 { return f.now },
 		OnDrop:    func(reason string) { t.Errorf("a record was dropped: %s", reason) },
 		OnWarning: func(_, message, _ string) { f.warnings = append(f.warnings, message) },
-		Writers:   map[string]task.Writers{},
+		Writers:   writers,
 	}
 	t.Cleanup(func() {
 		env.Txn.Close()
@@ -58,9 +67,6 @@ func start(t *testing.T, build func(*streams.Builder) stream, repartitioned ...s
 
 	for _, topic := range topology.SourceTopics() {
 		env.Sizes[topic] = 1
-	}
-	for _, topic := range repartitioned {
-		env.Writers[topic] = task.Writers{Independent: true}
 	}
 
 	f.task, err = task.New(env, task.ID{})
@@ -277,6 +283,44 @@ func TestAnInputThatAlsoFillsATableWithoutAsOfIsNotReadAhead(t *testing.T) {
 	f.add("prices", 100, 200)
 	f.add("orders", 1, 150)
 	f.expect("1+none+none", "150+100+100")
+	f.expectWarning("met no row")
+}
+
+func TestAnOldRecordThatCannotWaitForItsTableIsReported(t *testing.T) {
+	dependent := map[string]task.Writers{"prices": {}}
+	withoutCheapPrices := func(b *streams.Builder) stream {
+		return join(from(b, "orders"), asOf(b, "prices").Filter(func(_, price string) bool { return price != "100" }))
+	}
+
+	t.Run("before the first row", func(t *testing.T) {
+		f := startWithWriters(t, ordersWithPrices, dependent)
+		f.add("orders", 1)
+		f.expect("1+none")
+
+		f.add("prices", 100)
+		f.expect()
+		f.expectWarning("met no row")
+	})
+
+	t.Run("after it", func(t *testing.T) {
+		f := startWithWriters(t, withoutCheapPrices, dependent)
+		f.add("prices", 100)
+		f.add("orders", 1)
+		f.expect("1+none")
+		f.expectWarning("met no row")
+	})
+
+	t.Run("unless it is as old as the table", func(t *testing.T) {
+		f := startWithWriters(t, ordersWithPrices, dependent)
+		f.add("orders", 100)
+		f.expect("100+none")
+
+		f.add("prices", 100)
+		f.expect()
+		if len(f.warnings) > 0 {
+			t.Errorf("warnings: %q", f.warnings)
+		}
+	})
 }
 
 func TestAnOldRecordWaitsForTheWritersOfItsTable(t *testing.T) {

@@ -62,20 +62,21 @@ type Task struct {
 	// Headers are the current record's headers. The records that it causes inherit them.
 	Headers []kgo.RecordHeader
 
-	current     *kgo.Record // nil in a timer
-	currentTime int64
-	shift       int64 // see Input.shift; -1 until the current record has a result
-	stores      map[*Store]*state.Store
-	operators   map[any]any
-	asOf        map[*Node]*AsOfTable
-	flushers    []flusher
-	changed     bool // since the last commit
-	finished    bool
-	sawLaterRow bool
-	hasWriters  bool        // an input has an upstream
-	isAhead     bool        // a table may have been read ahead of another input
-	awaited     *Input      // the table that the next record waits for, or nil
-	paced       *pacedTable // may be nil
+	current      *kgo.Record // nil in a timer
+	currentTime  int64
+	shift        int64 // see Input.shift; -1 until the current record has a result
+	stores       map[*Store]*state.Store
+	operators    map[any]any
+	asOf         map[*Node]*AsOfTable
+	flushers     []flusher
+	changed      bool // since the last commit
+	finished     bool
+	sawLaterRow  bool
+	sawEarlyMiss bool
+	hasWriters   bool        // an input has an upstream
+	isAhead      bool        // a table may have been read ahead of another input
+	awaited      *Input      // the table that the next record waits for, or nil
+	paced        *pacedTable // may be nil
 	timeline
 }
 
