@@ -8,12 +8,13 @@ BENCHTIME ?= 1s
 ROUNDS ?= 1
 SEED ?= 1
 PAIRS ?= 10
+export CGO_ENABLED = 0
 
 .PHONY: build test race interop nemesis bench fuzz lint cross release
 
 OUT ?= klamm
 build:
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o $(OUT) ./cmd/klamm
+	$(GO) build -trimpath -ldflags '-s -w' -o $(OUT) ./cmd/klamm
 
 # The web console's files are committed, so only a change to them needs this, and Node.
 .PHONY: console
@@ -22,7 +23,7 @@ console:
 	$(GO) test ./internal/service/console -run TestBuiltFilesAreCurrent -record
 
 test:
-	CGO_ENABLED=0 $(GO) test -p $(PARALLEL) $(TESTFLAGS) ./...
+	$(GO) test -p $(PARALLEL) $(TESTFLAGS) ./...
 
 RACE ?= ./...
 race: # the race detector needs cgo and a C compiler
@@ -39,7 +40,7 @@ nemesis: build # a cluster of three processes under every fault, then random pai
 	$(GO) run ./interop/broker/nemesis -klamm ./$(OUT) -pairs $(PAIRS) -nodes 5 -balancer
 
 bench:
-	CGO_ENABLED=0 $(GO) test -p 1 -run '^$$' -bench . -benchmem -benchtime $(BENCHTIME) ./internal/...
+	$(GO) test -p 1 -run '^$$' -bench . -benchmem -benchtime $(BENCHTIME) ./internal/...
 	bench/run $(ROUNDS)
 
 fuzz:
@@ -72,14 +73,14 @@ crash:
 .PHONY: sim
 SIMTIME ?= 10m
 sim:
-	CGO_ENABLED=0 $(GO) test -vet=off -tags synctests ./internal/testing/sim -v -count=1 -timeout 0 -simtime $(SIMTIME) -seed $(SEED) $(SIMFLAGS)
+	$(GO) test -vet=off -tags synctests ./internal/testing/sim -v -count=1 -timeout 0 -simtime $(SIMTIME) -seed $(SEED) $(SIMFLAGS)
 
 # Clusters of up to 300 nodes in virtual time: the traffic of an idle broker, and then each fault once. The tests collect garbage
 # rarely, so this one gets a limit on its memory.
 .PHONY: scale
 NODES ?= 3,30,300
 scale:
-	CGO_ENABLED=0 GOMEMLIMIT=12GiB $(GO) test -vet=off -tags synctests ./internal/testing/sim -run LargeClusters -v -count=1 -timeout 0 \
+	GOMEMLIMIT=12GiB $(GO) test -vet=off -tags synctests ./internal/testing/sim -run LargeClusters -v -count=1 -timeout 0 \
 		-nodes $(NODES) -seed $(SEED) $(SIMFLAGS)
 
 # Stream applications and SQL queries against a batch, in virtual time: `make oracle SEED=1 SEEDS=500`.
@@ -88,7 +89,7 @@ scale:
 .PHONY: oracle oracle-batches
 SEEDS ?= 200
 oracle:
-	CGO_ENABLED=0 $(GO) test -vet=off -tags synctests ./internal/testing/sim/oracle -run TestSeeds -v -count=1 -timeout 0 \
+	$(GO) test -vet=off -tags synctests ./internal/testing/sim/oracle -run TestSeeds -v -count=1 -timeout 0 \
 		-seed $(SEED) -seeds $(SEEDS) $(ORACLEFLAGS)
 
 oracle-batches:
