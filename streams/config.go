@@ -54,6 +54,8 @@ type Config struct {
 	// MaxRecordBytes limits the records that it writes, and is the max.message.bytes of new internal topics. With 0, each topic's
 	// own limit counts, and internal topics take the highest limit of the inputs.
 	MaxRecordBytes int
+	// RequireOutputs makes a missing output topic an error, even if the brokers would create it with their defaults.
+	RequireOutputs bool
 
 	// StateDir holds the local copy of the state, in a directory named after the application. Each instance needs its own. The
 	// default is klamm-streams in the user's cache directory. Losing it only costs a restoration from the changelogs.
@@ -229,6 +231,7 @@ func (c Config) engineOptions(topology *task.Topology, endpoint *url.URL) engine
 		Registerer: c.Registerer,
 
 		MaxRecordBytes:     c.MaxRecordBytes,
+		RequireOutputs:     c.RequireOutputs,
 		TransactionTimeout: c.TransactionTimeout,
 		Rack:               c.Rack,
 		MaxTimeAhead:       c.MaxTimeAhead,

@@ -293,7 +293,7 @@ func (d *Driver) run() {
 
 func (d *Driver) commit(t *task.Task) {
 	d.check(t.Flush())
-	d.env.SendChanges(func(*state.Store) {})
+	d.env.SendChanges(func(*state.Store, string) {})
 	d.check(d.env.Txn.Commit(func(*state.Store) state.Position { return state.Position{} }))
 	for _, in := range t.Inputs {
 		d.offsets[partition{in.Topic, t.ID.Partition}] = t.Offset(in)

@@ -110,7 +110,7 @@ func (f *Fetcher) request(
 		case err != nil, kerr.IsRetriable(r.err) && !errors.Is(r.err, kerr.CorruptMessage):
 			c.at.advance(r)
 			c.delay(r.err, began)
-			signal(f.lookup)
+			grid.Wake(f.lookup)
 		default:
 			c.fail(r.err)
 		}
@@ -123,7 +123,7 @@ func (f *Fetcher) request(
 func (c *Cursor) readFrom(replica int32) {
 	c.at.replica = replica
 	c.replicaSince = time.Now()
-	signal(c.fetcher.lookup)
+	grid.Wake(c.fetcher.lookup)
 }
 
 // deliver takes the answer to a request that was sent at a time. It reports whether the cursor has moved.
@@ -137,7 +137,7 @@ func (c *Cursor) deliver(r result, at time.Time) bool {
 	}
 
 	if moved || c.status.At.IsZero() || c.status.Stall != nil || r.data.LastStableOffset != c.status.End {
-		signal(c.ready)
+		grid.Wake(c.ready)
 	}
 
 	c.status = Batch{End: r.data.LastStableOffset, HighWatermark: r.data.HighWatermark, At: at}

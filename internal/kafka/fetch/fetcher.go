@@ -22,6 +22,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/kafka/grid"
 )
 
 const (
@@ -134,7 +136,7 @@ func (f *Fetcher) Open(topic Topic, partition int32, offset int64, ready chan<- 
 	defer f.mu.Unlock()
 
 	f.cursors = append(f.cursors, c)
-	signal(f.lookup)
+	grid.Wake(f.lookup)
 	return c
 }
 
@@ -151,7 +153,7 @@ func (c *Cursor) Take(limit int) (batch Batch) {
 		if c.decoding == 0 {
 			c.decoder.start(c.waiting)
 			c.decoding, c.waiting = len(c.waiting.RecordBatches), nil
-			signal(f.brokers[c.at.broker()])
+			grid.Wake(f.brokers[c.at.broker()])
 		}
 		f.mu.Unlock()
 		records, err := c.decoder.decode(limit)
@@ -205,7 +207,7 @@ func (f *Fetcher) release(bytes int) {
 
 func (f *Fetcher) signalBrokers() {
 	for _, changed := range f.brokers {
-		signal(changed)
+		grid.Wake(changed)
 	}
 }
 
@@ -221,14 +223,6 @@ func (c *Cursor) hasRoom() bool {
 	return f.held < f.o.MemoryBytes || f.starving
 }
 
-// signal is cadence.Wake, which this layer may not import.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 // delay notes a failure that is retried, of an attempt that began at a time.
 func (c *Cursor) delay(err error, began time.Time) {
 	if c.delayed == nil {
@@ -240,7 +234,7 @@ func (c *Cursor) delay(err error, began time.Time) {
 
 func (c *Cursor) fail(err error) {
 	c.status.Err = c.describe(err)
-	signal(c.ready)
+	grid.Wake(c.ready)
 }
 
 func (c *Cursor) describe(err error) error {

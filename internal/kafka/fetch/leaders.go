@@ -90,12 +90,12 @@ func (f *Fetcher) findLeaders(ctx context.Context, asking *kgo.Client) (started 
 		case c.status.Err != nil:
 		case leader == noLeader:
 			c.delay(reason, began)
-			signal(f.lookup)
+			grid.Wake(f.lookup)
 		case f.brokers[leader] == nil:
 			f.brokers[leader] = make(chan struct{}, 1)
 			started[leader] = f.brokers[leader]
 		default:
-			signal(f.brokers[leader])
+			grid.Wake(f.brokers[leader])
 			f.admit(c)
 		}
 	}
@@ -141,7 +141,7 @@ func (f *Fetcher) markStalls() (first error) {
 		isNew := c.status.Stall == nil
 		c.status.Stall = c.describe(c.delayed)
 		if isNew {
-			signal(c.ready)
+			grid.Wake(c.ready)
 		}
 		if isNew && first == nil {
 			first = c.status.Stall

@@ -15,3 +15,11 @@ func Round(d, step time.Duration) time.Duration {
 	end := time.Now().Add(d + phase)
 	return d + end.Round(step).Sub(end)
 }
+
+// Wake ends the wait of the goroutine that receives from c, which must have room for one token. It never blocks.
+func Wake(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/klamm/klamm/internal/kafka/grid"
 )
 
 // linger is how long a batch waits for more records, unless the caller waits for it.
@@ -49,13 +51,13 @@ func (w *Writer) beginRound() (round []*batch) {
 	}
 
 	// The signals so far were about these batches.
-	unsignal(w.queued)
-	unsignal(w.hurry)
+	dropWake(w.queued)
+	dropWake(w.hurry)
 
 	w.pending = slices.DeleteFunc(w.pending, func(p *partition) bool { return len(p.batches) == 0 })
 	if len(w.pending) > 0 {
-		signal(w.queued)
-		signal(w.hurry)
+		grid.Wake(w.queued)
+		grid.Wake(w.hurry)
 	}
 	return round
 }
@@ -161,17 +163,10 @@ func (w *Writer) endRound(round []*batch, err error) {
 	}
 	w.inFlightBytes = 0
 	w.delay = nil
-	signal(w.progress)
+	grid.Wake(w.progress)
 }
 
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
-func unsignal(c <-chan struct{}) {
+func dropWake(c <-chan struct{}) {
 	select {
 	case <-c:
 	default:

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// metadataMaxAge is how long added partitions may go unnoticed. Java's producer has the same default.
-	metadataMaxAge = 5 * time.Minute
+	// metadataMaxAge is how long added partitions may go unnoticed.
+	metadataMaxAge = 30 * time.Second
 
 	noLeader = -1
 )
@@ -66,18 +66,39 @@ func (w *Writer) NewTopic(name string, maxBatchBytes int, onWritten OnWritten) *
 // End returns the offset after the writer's last record in a partition. A Flush must have succeeded since that record.
 func (t *Topic) End(partition int32) int64 { return t.partitions[partition].end }
 
+// Partitions returns the size of a topic, for callers that choose partitions themselves. An error is a *transact.WriteError.
+func (w *Writer) Partitions(ctx context.Context, t *Topic) (int32, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	// The caller may write nothing until the topic has grown, so no round would reset this.
+	t.ageChecked = false
+	if err := w.refresh(ctx, t, 0); err != nil {
+		return 0, t.writeError(err)
+	}
+
+	return int32(len(t.partitions)), nil
+}
+
+// refresh describes a topic if it lacks a partition, or if its metadata is old. mu is held, but not while it asks the brokers.
+func (w *Writer) refresh(ctx context.Context, t *Topic, needed int) error {
+	isOld := !t.ageChecked && time.Since(t.described) > metadataMaxAge
+	t.ageChecked = true
+	if needed < len(t.partitions) && !isOld {
+		return nil
+	}
+
+	w.mu.Unlock()
+	defer w.mu.Lock()
+
+	return w.awaitPartition(ctx, t, needed)
+}
+
 // partitionOf chooses the partition of a record. mu is held, but not while it asks the brokers.
 func (w *Writer) partitionOf(ctx context.Context, t *Topic, r *kgo.Record) (*partition, error) {
-	needed := max(int(r.Partition), 0)
-	if needed >= len(t.partitions) || !t.ageChecked && time.Since(t.described) > metadataMaxAge {
-		w.mu.Unlock()
-		err := w.awaitPartition(ctx, t, needed)
-		w.mu.Lock()
-		if err != nil {
-			return nil, err
-		}
+	if err := w.refresh(ctx, t, max(int(r.Partition), 0)); err != nil {
+		return nil, err
 	}
-	t.ageChecked = true
 
 	index := r.Partition
 	if index < 0 {

@@ -47,7 +47,7 @@ var allowed = map[string][]string{
 	"kafka/fetch":    {"grid", "record"},
 	"kafka/grid":     {},
 	"kafka/member":   {},
-	"kafka/produce":  {"backoff", "errclass", "record", "transact"},
+	"kafka/produce":  {"backoff", "errclass", "grid", "record", "transact"},
 	"kafka/transact": {},
 
 	"security/auth":  {"config", "keystore"},

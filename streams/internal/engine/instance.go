@@ -60,6 +60,8 @@ type Options struct {
 	// ReplicationFactor is for internal topics; -1 is the brokers' default.
 	ReplicationFactor int16
 	BadRecords        task.BadRecordPolicy
+	// RequireOutputs keeps the brokers from creating a missing output topic.
+	RequireOutputs bool
 	// MaxRecordBytes and TransactionTimeout are 0 to derive them. Rack may be empty.
 	MaxRecordBytes     int
 	TransactionTimeout time.Duration

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/kafka/produce"
 	"github.com/klamm/klamm/internal/kafka/transact"
@@ -65,12 +66,12 @@ func (o *outputs) prepare(topic string) *output {
 // note takes the timestamp of a record that is sent.
 func (out *output) note(timestamp int64) { out.oldest = min(out.oldest, timestamp) }
 
-// open creates a topic if it is new, and reads its limits. It does not replace one that was deleted, which could then not
-// be restored.
+// open creates a topic if it is new, and reads its limits. If one is deleted during the session, the write fails instead, so that
+// the next session reports that.
 func (o *outputs) open(topic string) *output {
 	in := o.s.in
-	if _, exists := o.s.topics.ids[topic]; !exists {
-		_, _ = in.outputPartitions(o.s.ctx, topic) // if the brokers do not create it, the record fails
+	if _, exists := o.s.topics.ids[topic]; !exists && !in.o.RequireOutputs {
+		in.autoCreate(o.s.ctx, topic) // if the brokers do not create it, the record fails
 	}
 
 	configs := in.topicConfigs(o.s.ctx, topic)
@@ -92,6 +93,27 @@ func (o *outputs) open(topic string) *output {
 		out.described = time.Now()
 	}
 	return out
+}
+
+// autoCreate asks for a topic, so that brokers with auto.create.topics.enable create it, and waits a while for that.
+func (in *Instance) autoCreate(ctx context.Context, topic string) {
+	q := kmsg.NewPtrMetadataRequest()
+	q.AllowAutoTopicCreation = true
+	q.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+
+	began := time.Now()
+	_ = in.retry(ctx, "find the partitions of topic "+topic, func(ctx context.Context) error {
+		resp, err := q.RequestWith(ctx, in.admin)
+		if err != nil || len(resp.Topics) == 0 {
+			return err
+		}
+
+		err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+		if errors.Is(err, kerr.UnknownTopicOrPartition) && time.Since(began) > requestTimeout {
+			return nil
+		}
+		return err
+	})
 }
 
 // retentionOf returns how old a record's own timestamp may get before the brokers delete it, or 0 if there is no such limit.

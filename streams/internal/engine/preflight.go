@@ -19,7 +19,7 @@ func (in *Instance) checkOutputs(ctx context.Context, known *topics) error {
 			outputs = append(outputs, in.o.Topology.TopicName(sink))
 		}
 	}
-	if known.firstMissing(outputs) == "" || in.mayCreateTopics(ctx) {
+	if known.firstMissing(outputs) == "" || !in.o.RequireOutputs && in.mayCreateTopics(ctx) {
 		return nil
 	}
 	known, err := in.awaitTopics(ctx, outputs)

@@ -29,7 +29,6 @@ const (
 type producer struct {
 	s       *session
 	writer  *produce.Writer
-	sizes   map[string]outputSize // of the topics with a partitioner of the user
 	outputs *outputs
 	sent    []*sentTimes
 }
@@ -66,6 +65,12 @@ func (p *producer) send(r *kgo.Record) {
 	p.writer.Append(p.s.ctx, out.target, r)
 }
 
+// partitions implements task.Env.Partitions.
+func (p *producer) partitions(topic string) (int32, error) {
+	partitions, err := p.writer.Partitions(p.s.ctx, p.outputs.prepare(topic).target)
+	return partitions, classify(p.outputs.explain(err))
+}
+
 // onWritten returns the function that notes the times of a topic's records, or nil if nobody needs them.
 func (p *producer) onWritten(topic string) produce.OnWritten {
 	for _, sent := range p.sent {
@@ -80,7 +85,7 @@ func (p *producer) onWritten(topic string) produce.OnWritten {
 // sendChanges sends the changes of all stores.
 func (p *producer) sendChanges(env *task.Env) changelogs {
 	written := changelogs{}
-	env.SendChanges(func(s *state.Store) { written[s] = p.outputs.last })
+	env.SendChanges(func(s *state.Store, changelog string) { written[s] = p.outputs.prepare(changelog) })
 	return written
 }
 

@@ -6,23 +6,17 @@ import (
 	"github.com/klamm/klamm/streams/internal/state"
 )
 
-// SendChanges produces the uncommitted changes of all stores to their changelogs. It calls sent right after the last record of each
-// store.
-func (e *Env) SendChanges(sent func(*state.Store)) {
+// SendChanges produces the uncommitted changes of all stores to their changelogs. It calls sent for each store that has some.
+func (e *Env) SendChanges(sent func(store *state.Store, changelog string)) {
 	var store *state.Store
 	var topic string
 	e.Txn.Changes(func(s *state.Store, change state.Entry) {
 		if s != store {
-			if store != nil {
-				sent(store)
-			}
 			store, topic = s, e.Topology.changelogOf(s.Spec.Name)
+			sent(store, topic)
 		}
 		e.send(&Output{Topic: topic, Partition: s.Partition, Key: change.Key, Value: change.Value, Timestamp: change.Timestamp})
 	})
-	if store != nil {
-		sent(store)
-	}
 }
 
 // AppendChangelog appends the records of a changelog for state.DB.Restore. It leaves out null keys.

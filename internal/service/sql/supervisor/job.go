@@ -204,6 +204,7 @@ func (j *job) newThread(rows context.Context, number int, limits exec.TopicLimit
 		Logger:            j.logger, Registerer: prometheus.WrapRegistererWith(prometheus.Labels{"thread": name}, j.o.Metrics),
 	}
 	c.Upstream = j.upstream
+	c.RequireOutputs = true // the brokers' defaults lack the partitions and the compaction that the plan relies on
 	c.OnLate = func(r streams.LateRecord) { j.onFault(exec.LateFault(r)) }
 	exec.Configure(&c, j.query.Plan.Settings)
 	if !c.InMemory {

@@ -1,0 +1,22 @@
+package sql_test
+
+import (
+	"testing"
+
+	"github.com/klamm/klamm/streams"
+)
+
+func TestAQueryWhoseResultTopicIsDeletedFailsAndNamesIt(t *testing.T) {
+	c := newCluster(t)
+	s := c.start()
+	c.createTopics(3, "e", "u")
+	s.run(sources + earliest + "CREATE TABLE counts WITH (kafka_topic='counts') AS SELECT k, COUNT(*) AS n FROM e GROUP BY k;")
+
+	if _, err := c.cl.Admin.DeleteTopic(t.Context(), "counts"); err != nil {
+		t.Fatal(err)
+	}
+	c.fill("e", streams.Murmur2, 1000)
+
+	c.awaitStatus(s, `"state":"ERROR"`)
+	c.awaitStatus(s, "klamm topic create counts")
+}
