@@ -1,6 +1,7 @@
 package streams_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,10 +24,7 @@ func TestBrokersCreateAMissingOutput(t *testing.T) {
 				builder := streams.NewBuilder()
 				write(streams.From[string, string](builder, "in"))
 				b.start(builder)
-
-				b.write("in", 0, "a")
-				b.output = b.cluster.Client(b, kgo.ConsumeTopics("new"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-				b.expect("a")
+				b.expectCopyInNewTopic("a")
 			})
 		})
 	}
@@ -45,4 +43,30 @@ func TestARequiredOutputIsNotCreated(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestACreatedOutputThatIsDeletedIsReportedAndCreatedAgain(t *testing.T) {
+	for name, write := range writersOfANewTopic {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(b *bubble) {
+				builder := streams.NewBuilder()
+				write(streams.From[string, string](builder, "in"))
+				b.start(builder)
+				b.expectCopyInNewTopic("a")
+
+				b.deleteTopic("new")
+				b.expectCopyInNewTopic("b")
+				if !strings.Contains(b.log.String(), "deleted") {
+					b.Errorf("the deletion was not logged:\n%s", b.log)
+				}
+			})
+		})
+	}
+}
+
+func (b *bubble) expectCopyInNewTopic(value string) {
+	b.Helper()
+	b.write("in", 0, value)
+	b.output = b.cluster.Client(b, kgo.ConsumeTopics("new"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	b.expect(value)
 }

@@ -18,5 +18,8 @@ func TestAQueryWhoseResultTopicIsDeletedFailsAndNamesIt(t *testing.T) {
 	c.fill("e", streams.Murmur2, 1000)
 
 	c.awaitStatus(s, `"state":"ERROR"`)
-	c.awaitStatus(s, "klamm topic create counts")
+	c.awaitStatus(s, "klamm topic restore counts")
+
+	c.createTopics(3, "counts")
+	c.awaitStatus(s, "topic counts is not compacted")
 }

@@ -42,9 +42,10 @@ const noRecords = math.MaxInt64
 
 // output is a topic that a session has written.
 type output struct {
-	topic  string
-	target *produce.Topic
-	limit  int // of a batch, in bytes
+	topic   string
+	target  *produce.Topic
+	limit   int  // of a batch, in bytes
+	existed bool // when it was first written
 	// retention is 0 unless the brokers delete results by their timestamps.
 	retention time.Duration
 	described time.Time // when retention was read
@@ -70,8 +71,9 @@ func (out *output) note(timestamp int64) { out.oldest = min(out.oldest, timestam
 // the next session reports that.
 func (o *outputs) open(topic string) *output {
 	in := o.s.in
-	if _, exists := o.s.topics.ids[topic]; !exists && !in.o.RequireOutputs {
-		in.autoCreate(o.s.ctx, topic) // if the brokers do not create it, the record fails
+	_, exists := o.s.topics.ids[topic]
+	if !exists {
+		exists = in.awaitOutput(o.s.ctx, topic) // if it stays missing, the record fails
 	}
 
 	configs := in.topicConfigs(o.s.ctx, topic)
@@ -86,6 +88,7 @@ func (o *outputs) open(topic string) *output {
 
 	p := o.s.producer
 	out := &output{topic: topic, target: p.writer.NewTopic(topic, limit, p.onWritten(topic)), limit: limit, oldest: noRecords}
+	out.existed = exists
 
 	// A changelog that has lost its start is noticed when it is needed.
 	if _, isInternal := internalTopicConfigs(in.o.Topology)[topic]; !isInternal {
@@ -95,10 +98,10 @@ func (o *outputs) open(topic string) *output {
 	return out
 }
 
-// autoCreate asks for a topic, so that brokers with auto.create.topics.enable create it, and waits a while for that.
-func (in *Instance) autoCreate(ctx context.Context, topic string) {
+// awaitOutput asks for a topic, which the brokers may then create. It reports false if the topic stays missing for a while.
+func (in *Instance) awaitOutput(ctx context.Context, topic string) (exists bool) {
 	q := kmsg.NewPtrMetadataRequest()
-	q.AllowAutoTopicCreation = true
+	q.AllowAutoTopicCreation = !in.o.RequireOutputs
 	q.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
 
 	began := time.Now()
@@ -109,11 +112,14 @@ func (in *Instance) autoCreate(ctx context.Context, topic string) {
 		}
 
 		err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+		exists = err == nil
 		if errors.Is(err, kerr.UnknownTopicOrPartition) && time.Since(began) > requestTimeout {
 			return nil
 		}
 		return err
 	})
+
+	return exists
 }
 
 // retentionOf returns how old a record's own timestamp may get before the brokers delete it, or 0 if there is no such limit.
@@ -170,13 +176,12 @@ func (o *outputs) explain(err error) error {
 }
 
 func (o *outputs) withRemedy(topic string, err error) error {
-	_, existed := o.s.topics.ids[topic]
 	missing := errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID)
 	switch {
-	case missing && existed:
+	case missing && o.prepared[topic].existed:
 		return fmt.Errorf("it may have been deleted: %v", err) // not wrapped, so that a new session finds out
 	case missing:
-		return fmt.Errorf("%w If it is missing, create it with: klamm topic create %s", err, topic)
+		return fmt.Errorf("%w To go on, %s", err, adviceForMissing(topic))
 	case errors.Is(err, kerr.MessageTooLarge):
 		return fmt.Errorf("%w, and the limit is %d; raise the topic's max.message.bytes, and "+
 			"Config.MaxRecordBytes if it is set or this user may not read the topic's configuration",

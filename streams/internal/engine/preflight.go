@@ -48,7 +48,12 @@ func (in *Instance) mayCreateTopics(ctx context.Context) bool {
 }
 
 func missingTopic(name, use string) error {
-	return fmt.Errorf("topic %s does not exist, or this user may not %s it; create it with: klamm topic create %s", name, use, name)
+	return fmt.Errorf("topic %s does not exist, or this user may not %s it; %s", name, use, adviceForMissing(name))
+}
+
+// adviceForMissing names the restore first, because a new topic would take its name.
+func adviceForMissing(topic string) string {
+	return fmt.Sprintf("restore it if it was deleted (klamm topic restore %s), or create it with: klamm topic create %[1]s", topic)
 }
 
 // checkFormats refuses a store whose changelog was written by another kind of operator, which would misread or ignore it. It checks

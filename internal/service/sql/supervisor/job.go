@@ -27,6 +27,7 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/exec"
 	"github.com/klamm/klamm/internal/service/sql/meter"
 	"github.com/klamm/klamm/internal/service/sql/settings"
+	"github.com/klamm/klamm/internal/service/sql/syntax"
 	"github.com/klamm/klamm/streams"
 )
 
@@ -58,6 +59,8 @@ type job struct {
 	attempt  atomic.Pointer[attempt]           // nil while it does not run
 	failure  atomic.Pointer[failure]           // the latest, or nil
 	earlier  atomic.Pointer[[]streams.Warning] // of the attempts that have ended
+
+	uncompacted atomic.Bool // the result is a table whose topic lacked compaction at the last start
 }
 
 type attempt struct {
@@ -78,6 +81,10 @@ func (j *job) state() engine.QueryState {
 		Late:    j.faults.Count(exec.Late),
 		Dropped: j.faults.Count(exec.Dropped),
 		Warned:  j.faults.Count(exec.Warning),
+	}
+	if j.uncompacted.Load() {
+		s.Warnings = append(s.Warnings, fmt.Sprintf("topic %s is not compacted, so its retention may delete rows of the table; "+
+			"set its cleanup.policy=compact, then pause and resume the query", j.query.Plan.Sink.Topic))
 	}
 	for _, kind := range []exec.FaultKind{exec.Late, exec.Dropped, exec.Warning} {
 		if first := j.faults.First(kind); first != nil {
@@ -252,6 +259,10 @@ func (j *job) prepare(ctx context.Context) (_ exec.TopicLimits, err error) {
 	if err != nil {
 		return limits, err
 	}
+
+	sink := j.query.Plan.Sink
+	j.uncompacted.Store(sink.Kind == syntax.Table && sink.Window == nil && !limits.NeedsKey)
+
 	return limits, j.checkTables(ctx, engine.NewCluster(cl, nil))
 }
 
