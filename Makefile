@@ -61,7 +61,7 @@ release: # binaries, packages, an image, a Helm chart, an SBOM and checksums, in
 long:
 	.ci/long $(STEPS)
 
-# The full crash test of the log: a million crash points, and bugs that are put in on purpose; about nine minutes on two idle cores.
+# The full crash test of the log: a million crash points, and bugs that are put in on purpose; 10 to 30 minutes on two cores.
 # SEED=N continues where another run ended.
 crash:
 	$(GO) test -v ./internal/storage/commitlog -run 'CrashPoints|CatchesMutants' -crash.mutants -crash.points=1000000 -crash.seed=$(SEED) -timeout 0
