@@ -71,8 +71,9 @@ func (out *output) note(timestamp int64) { out.oldest = min(out.oldest, timestam
 // the next session reports that.
 func (o *outputs) open(topic string) *output {
 	in := o.s.in
+	_, isInternal := internalTopicConfigs(in.o.Topology)[topic]
 	_, exists := o.s.topics.ids[topic]
-	if !exists {
+	if !exists && !isInternal { // an internal topic must not get the brokers' defaults
 		exists = in.awaitOutput(o.s.ctx, topic) // if it stays missing, the record fails
 	}
 
@@ -91,7 +92,7 @@ func (o *outputs) open(topic string) *output {
 	out.existed = exists
 
 	// A changelog that has lost its start is noticed when it is needed.
-	if _, isInternal := internalTopicConfigs(in.o.Topology)[topic]; !isInternal {
+	if !isInternal {
 		out.retention = retentionOf(configs)
 		out.described = time.Now()
 	}
