@@ -53,7 +53,8 @@ func missingTopic(name, use string) error {
 
 // adviceForMissing names the restore first, because a new topic would take its name.
 func adviceForMissing(topic string) string {
-	return fmt.Sprintf("restore it if it was deleted (klamm topic restore %s), or create it with: klamm topic create %[1]s", topic)
+	return fmt.Sprintf("restore it if it was deleted (klamm topic restore %s), "+
+		"or create it with: klamm topic create %[1]s", topic)
 }
 
 // checkFormats refuses a store whose changelog was written by another kind of operator, which would misread or ignore it. It checks
