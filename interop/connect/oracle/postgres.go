@@ -4,6 +4,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -211,7 +212,11 @@ func detachPartitionViaRoot(r *round) {
 	r.insertRow(r.tables[1], partitionSize-1, r.value)
 	r.mayStop("partition")
 	r.exec("ALTER TABLE parts DETACH PARTITION parts_0")
-	r.tables[1].deleted = nil
+
+	// No partition takes the detached keys any more, so the workload must not use them again.
+	parts := r.tables[1]
+	parts.ids = slices.DeleteFunc(parts.ids, func(id int) bool { return id < partitionSize })
+	parts.deleted = nil
 }
 
 func attachPartitionViaRoot(r *round) {
