@@ -89,7 +89,7 @@ func (r *round) readTable(db *session, t *table) (rows, error) {
 }
 
 func (r *round) readIndex(t *table) (rows, error) {
-	documents, err := r.documents(r.ctx, r.id+"-"+t.name)
+	documents, err := r.documents(r.ctx, r.indexOf(t))
 	if err != nil {
 		return nil, err
 	}

@@ -74,6 +74,8 @@ func newRound(r *rig, kind string, s scenario, seed uint64) *round {
 
 func (r *round) name() string { return r.kind + "/" + r.scenario.name }
 
+func (r *round) indexOf(t *table) string { return r.id + "-" + t.name }
+
 // run returns nil if the targets equal the source, and stoppedWithCause for the other result that keeps the invariant.
 func (r *round) run(ctx context.Context, shared *server, workerPort int) (err error) {
 	r.ctx = ctx
@@ -157,9 +159,16 @@ func (r *round) reconnect() {
 	})
 }
 
-// release frees the slot, of which the shared server has few.
+// release deletes the round's indices and its slot, because the shared servers limit the number of both.
 func (r *round) release() {
 	r.pipeline.worker.Kill()
+
+	for _, t := range r.tables {
+		if err := r.deleteIndex(r.ctx, r.indexOf(t)); err != nil {
+			fmt.Fprintf(os.Stderr, "%s leaves an index behind: %v\n", r.name(), err)
+		}
+	}
+
 	if isPostgres(r.kind) && !r.ownServer {
 		_, _ = r.source.ExecContext(r.ctx, `SELECT pg_terminate_backend(active_pid, 10000) FROM pg_replication_slots
 			WHERE database = current_database() AND active`)

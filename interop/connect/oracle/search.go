@@ -69,10 +69,19 @@ func (r *rig) documents(ctx context.Context, index string) (map[string]document,
 	return documents, nil
 }
 
+// deleteIndex deletes an index, if it exists.
+func (r *rig) deleteIndex(ctx context.Context, index string) error {
+	return requestJSON(ctx, http.MethodDelete, r.searchURL+"/"+index+"?ignore_unavailable=true", new(any))
+}
+
 var errNotFound = errors.New("not found")
 
 func getJSON(ctx context.Context, url string, into any) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	return requestJSON(ctx, http.MethodGet, url, into)
+}
+
+func requestJSON(ctx context.Context, method, url string, into any) error {
+	request, err := http.NewRequestWithContext(ctx, method, url, nil)
 	if err != nil {
 		return err
 	}
