@@ -14,7 +14,6 @@ import (
 	"log/slog"
 	"net"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -23,7 +22,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/klamm/klamm/internal/node"
 	"github.com/klamm/klamm/internal/node/nodeconfig"
@@ -335,34 +333,6 @@ func (c *Cluster) Leader(tb testing.TB, topic string, partition int32) (id int32
 		return ok && p.Err == nil && id >= 0 && c.Nodes[id].node != nil
 	})
 	return id
-}
-
-// InSync waits until all replicas of a topic are in sync, and every broker says so.
-func (c *Cluster) InSync(tb testing.TB, topic string) {
-	tb.Helper()
-	cl := c.Client(tb)
-	q := kmsg.NewPtrMetadataRequest()
-	q.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
-
-	c.Until(tb, "all replicas of "+topic+" are in sync", func(ctx context.Context) bool {
-		first, err := q.RequestWith(ctx, cl)
-		if err != nil || !inSync(first.Topics[0]) {
-			return false
-		}
-
-		// Each broker learns of a change at its own time, and the test's next request may reach any of them.
-		return !slices.ContainsFunc(first.Brokers, func(b kmsg.MetadataResponseBroker) bool {
-			m, err := q.RequestWith(ctx, cl.Broker(int(b.NodeID)))
-			return err != nil || !inSync(m.Topics[0])
-		})
-	})
-}
-
-func inSync(topic kmsg.MetadataResponseTopic) bool {
-	lags := func(p kmsg.MetadataResponseTopicPartition) bool {
-		return p.ErrorCode != 0 || len(p.ISR) < len(p.Replicas)
-	}
-	return len(topic.Partitions) > 0 && !slices.ContainsFunc(topic.Partitions, lags)
 }
 
 // Until waits for a condition.
