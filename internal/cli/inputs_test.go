@@ -18,6 +18,7 @@ import (
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
 	"github.com/klamm/klamm/internal/protocol/text"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 // shellUser runs command lines against one broker.
@@ -119,7 +120,7 @@ func (zeros) Read(p []byte) (int, error) {
 }
 
 func TestALineThatNeverEndsIsRefused(t *testing.T) {
-	if raceEnabled {
+	if race.Enabled {
 		t.Skip("the race detector needs several GiB for lines of this size")
 	}
 	broker := apptest.Broker(t)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/transcript"
 	"github.com/klamm/klamm/internal/security/acl"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 // updatePages makes TestPagesAreTrue write the output of the commands into the pages instead of comparing it.
@@ -52,7 +53,7 @@ type page struct {
 // Times, ids, rates and the like may differ. An exit code other than 0 is an error unless the
 // console shows an error, or the block's last word is "fails".
 func TestPagesAreTrue(t *testing.T) {
-	if raceEnabled {
+	if race.Enabled {
 		t.Skip("a process for each command, which the race detector slows tenfold; each noun's own tests run in this one")
 	}
 	if _, err := exec.LookPath("sh"); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/klamm/klamm/internal/cli/apptest"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 // otherBroker is the environment variable for another broker to run the scripts against, with its kind:
@@ -24,7 +25,7 @@ const otherBroker = "KLAMM_TEST_BROKER"
 // difference between the two and has a comment that explains it. With Klamm, each script has its own broker.
 // Otherwise all scripts share one (use -parallel 1), so each script deletes what it creates.
 func TestScripts(t *testing.T) {
-	if raceEnabled {
+	if race.Enabled {
 		t.Skip("a process for each command, which the race detector slows tenfold; each noun's own tests run in this one")
 	}
 	kind, addr, other := strings.Cut(os.Getenv(otherBroker), "=")

@@ -17,6 +17,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/protocol/wire/hostile"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 // healthy produces and fetches on one connection until its context ends, and fails
@@ -233,7 +234,7 @@ func allZero(b []byte) bool {
 // may cost something for each of them.
 // This is case 45 of the failure catalogue (CVE-2022-34917, KAFKA-14063).
 func TestHostileFramesCostLittleMemory(t *testing.T) {
-	if testing.Short() {
+	if race.Enabled {
 		t.Skip("the race detector's memory counts too")
 	}
 	n := boot(t, plan{dir: t.TempDir(), overrides: []string{"auto.create.topics.enable=false"}})

@@ -23,6 +23,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/protocol/wire/hostile"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 // guarded is a node where clients have to log in. admin may do everything, and mallory nothing.
@@ -200,7 +201,7 @@ func TestCrowdsThatNeverLogInCostNobodyElse(t *testing.T) {
 	until(t, "those without room are gone", func() bool { return gone.Load() >= crowd-room })
 	runtime.GC()
 	runtime.ReadMemStats(&is)
-	if held := int64(is.HeapInuse) - int64(was.HeapInuse); held > crowd*16<<10 && !testing.Short() { // the race detector's memory counts too
+	if held := int64(is.HeapInuse) - int64(was.HeapInuse); held > crowd*16<<10 && !race.Enabled { // the race detector's memory counts too
 		t.Errorf("%d connections hold %d bytes", crowd, held)
 	}
 	g.as(t, "admin", "a").put("healthy", 1, plain(t, "a new client"))

@@ -8,13 +8,14 @@ import (
 	"testing"
 
 	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 // TestWarmProduceAndFetchAllocateNothing sends the same frames over and over to a
 // node in this process and counts every allocation of the process: of the server,
 // the APIs, the partition and the log. Few per thousand are left to its timers.
 func TestWarmProduceAndFetchAllocateNothing(t *testing.T) {
-	if raceEnabled {
+	if race.Enabled {
 		t.Skip("the race detector makes pools forget")
 	}
 	addr, _ := start(t, t.TempDir(), "log.flush.before.ack=false")

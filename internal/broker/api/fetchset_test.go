@@ -22,6 +22,7 @@ import (
 	"github.com/klamm/klamm/internal/security/auth"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 // bench is a broker's Produce and Fetch over partitions on real files, and one connection.
@@ -249,7 +250,7 @@ func TestAConnectionHasProducedWhatTheLogTook(t *testing.T) {
 }
 
 func TestHotRequestsAllocateNothing(t *testing.T) {
-	if raceEnabled {
+	if race.Enabled {
 		t.Skip("the race detector allocates")
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection empties the pools

@@ -17,11 +17,12 @@ import (
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 // After the first few, heartbeats and commits allocate nothing, from reading the request to writing the response.
 func TestHeartbeatsAndCommitsDoNotAllocate(t *testing.T) {
-	sendMemberCalls(t, coordinator.OffsetsTopic, !raceEnabled)
+	sendMemberCalls(t, coordinator.OffsetsTopic, !race.Enabled)
 }
 
 // Calls that wait for the disk use the same memory, and must get the same responses.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/klamm/klamm/internal/broker/machine"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 // bugs are mistakes that tests switch on, to check that the drivers find them. A machine's mistake is made by changing what goes
@@ -53,7 +54,7 @@ func failure(t testing.TB, f func(testing.TB)) string {
 }
 
 func TestDriversCatchMutants(t *testing.T) {
-	if testing.Short() {
+	if testing.Short() || race.Enabled {
 		t.Skip("machines have no goroutines to race")
 	}
 	consumers := func(b bugs) func(testing.TB, uint64) {

@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 // hotPartition returns a partition on real files whose tail is in the cache.
@@ -33,7 +34,7 @@ func pageCache() commitlog.Options {
 }
 
 func TestAppendAndReadAllocateNothing(t *testing.T) {
-	if raceEnabled {
+	if race.Enabled {
 		t.Skip("the race detector allocates")
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a garbage collection would empty the pools

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/rpc"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 // shrink makes the run toy answer as Produce does: by a few bytes.
@@ -42,7 +43,7 @@ func exchange(tb testing.TB, c net.Conn, b, in []byte) {
 }
 
 func TestWarmRequestsAllocateNothing(t *testing.T) {
-	if raceEnabled {
+	if race.Enabled {
 		t.Skip("the race detector makes pools forget")
 	}
 	r := start(t, nil)

@@ -29,6 +29,7 @@ import (
 	"github.com/klamm/klamm/internal/security/quota"
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/testing/mutate"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 func TestRepliesLeaveInOrderOfPipelinedCallsParkedOrNot(t *testing.T) {
@@ -663,7 +664,7 @@ func TestScratchWandersAndIsNotHeldByIdleConnections(t *testing.T) {
 		c.send(frame(toyEcho, 3, 1, nil))
 		c.reply()
 	}
-	if n := made.Load(); n > 10 && !raceEnabled {
+	if n := made.Load(); n > 10 && !race.Enabled {
 		t.Errorf("%d scratches for 50 connections one after another", n)
 	}
 	eventually(t, "nobody holds one", func() bool {

@@ -1,6 +1,10 @@
 package share
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/klamm/klamm/internal/testing/race"
+)
 
 // bugs are mistakes that tests switch on, to check that the driver finds them. They change what goes into a share partition, or
 // when it is told that something has happened.
@@ -16,7 +20,7 @@ type bugs struct {
 }
 
 func TestTheDriverCatchesMutants(t *testing.T) {
-	if testing.Short() {
+	if testing.Short() || race.Enabled {
 		t.Skip("machines have no goroutines to race")
 	}
 	for name, b := range map[string]bugs{

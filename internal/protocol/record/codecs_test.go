@@ -17,6 +17,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/testing/mutate"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 // samples are payloads of every kind a codec treats apart.
@@ -262,7 +263,7 @@ func bombs(t testing.TB) map[string]struct {
 }
 
 func TestBombsStopAtTheLimit(t *testing.T) {
-	if testing.Short() {
+	if race.Enabled {
 		t.Skip("the race detector's memory counts too")
 	}
 	for name, bomb := range bombs(t) {

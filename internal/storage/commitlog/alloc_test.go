@@ -7,10 +7,11 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/record"
 	"github.com/klamm/klamm/internal/storage/disk"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 func TestWarmAppendAndReadAllocateNothing(t *testing.T) {
-	if raceEnabled {
+	if race.Enabled {
 		t.Skip("the race detector makes pools forget")
 	}
 	for _, durable := range []bool{false, true} {

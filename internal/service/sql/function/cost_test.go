@@ -13,6 +13,7 @@ import (
 	"github.com/klamm/klamm/internal/service/sql/function"
 	"github.com/klamm/klamm/internal/service/sql/meter"
 	"github.com/klamm/klamm/internal/service/sql/types"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 var allLargest = flag.Bool("largest", false, "use the largest size for every combination of arguments; takes two minutes")
@@ -312,8 +313,8 @@ func checkCharge(t *testing.T, f *function.Function, params []function.Param, ch
 // Each variant gets the largest argument that the limits allow in each place, and in all at once. Charges are in
 // proportion to the size, so the many combinations of awkward arguments are smaller, unless -largest is set.
 func TestEveryFunctionChargesWhatItAllocates(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it has no goroutines, and is slow under the race detector")
+	if testing.Short() || race.Enabled {
+		t.Skip("it is slow, and the race detector makes package regexp's pools forget")
 	}
 
 	largest := argumentsOf(1)
@@ -330,8 +331,8 @@ func TestEveryFunctionChargesWhatItAllocates(t *testing.T) {
 }
 
 func TestEveryFunctionFromPostgresChargesWhatItAllocates(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it has no goroutines, and is slow under the race detector")
+	if testing.Short() || race.Enabled {
+		t.Skip("it is slow, and the race detector makes package regexp's pools forget")
 	}
 
 	sizes := []arguments{argumentsOf(64)}

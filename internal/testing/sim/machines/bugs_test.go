@@ -6,6 +6,7 @@ import (
 
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/wire"
+	"github.com/klamm/klamm/internal/testing/race"
 )
 
 // bugs are mistakes that tests switch on, to check that the drivers find them. A machine's
@@ -61,7 +62,7 @@ func (b *bugs) records(recs []metadata.Record, before metadata.Partition, alive 
 }
 
 func TestDriversCatchMutants(t *testing.T) {
-	if testing.Short() {
+	if testing.Short() || race.Enabled {
 		t.Skip("takes minutes under the race detector")
 	}
 	set := keys(t)
