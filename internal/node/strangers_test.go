@@ -201,7 +201,8 @@ func TestCrowdsThatNeverLogInCostNobodyElse(t *testing.T) {
 	until(t, "those without room are gone", func() bool { return gone.Load() >= crowd-room })
 	runtime.GC()
 	runtime.ReadMemStats(&is)
-	if held := int64(is.HeapInuse) - int64(was.HeapInuse); held > crowd*16<<10 && !race.Enabled { // the race detector's memory counts too
+	// The race detector's memory counts too.
+	if held := int64(is.HeapInuse) - int64(was.HeapInuse); held > crowd*16<<10 && !race.Enabled {
 		t.Errorf("%d connections hold %d bytes", crowd, held)
 	}
 	g.as(t, "admin", "a").put("healthy", 1, plain(t, "a new client"))

@@ -37,7 +37,8 @@ func inSync(topic kmsg.MetadataResponseTopic) bool {
 	return len(topic.Partitions) > 0 && !slices.ContainsFunc(topic.Partitions, lags)
 }
 
-// serves reports whether a broker answers for the partitions that it leads. Its metadata names it as their leader a moment earlier.
+// serves reports whether a broker answers for the partitions that it leads.
+// Its metadata names it as their leader a moment earlier.
 func serves(ctx context.Context, client *kgo.Client, broker int32, topic kmsg.MetadataResponseTopic) bool {
 	const earliest = -2
 
