@@ -413,7 +413,7 @@ func (a *appending) follow(batches []byte) error {
 		switch {
 		case b.BaseOffset() < next:
 			return code.Errorf(code.CorruptMessage, "the batch at offset %d overlaps %s, which ends at %d", b.BaseOffset(), l.name(), next)
-		case b.LastOffset()-next > math.MaxInt32:
+		case tooFar(b, next):
 			return code.Errorf(code.CorruptMessage, "the batch at offset %d is too far from the end of %s at %d", b.BaseOffset(), l.name(), next)
 		case b.LastOffsetDelta() < 0:
 			return code.Errorf(code.CorruptMessage, "the batch at offset %d has the last offset delta %d", b.BaseOffset(), b.LastOffsetDelta())

@@ -162,6 +162,48 @@ func TestAChangedBaseOffsetIsNoGap(t *testing.T) {
 	}
 }
 
+// No batch follows the last one to contradict its offset, but nothing leaves a gap this wide.
+func TestRecoveryTakesAnImpossibleGapForDamage(t *testing.T) {
+	const batches = 3
+	intact, size := written(t, batches, DefaultOptions())
+
+	for bit := 31; bit < 64; bit++ {
+		m := intact.Clone(1)
+		change(t, m, firstSegment, (batches-1)*size+7-int64(bit/8), flip(bit%8))
+
+		d := openTestDir(t, m, "data", DirOptions{BallastBytes: -1})
+		l, err := d.Open(ID{Topic: "t"}, DefaultOptions(), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		read, damage := readAround(t, l)
+		if len(read) != batches-1 || len(damage) != 1 || l.Bounds().End != 2*batches {
+			t.Errorf("bit %d: read %d, damage %v, %+v", bit, read, damage, l.Bounds())
+		}
+		_ = d.Close()
+	}
+}
+
+func TestRecoveryKeepsTheWidestGapThatAFollowerTakes(t *testing.T) {
+	m, _, l := memLog(t, DefaultOptions())
+	b := batch(t, plain(), 1, 1, 10)
+	b.SetBaseOffset(math.MaxInt32)
+	if err := errors.Join(l.AppendAsFollower(b), l.Sync()); err != nil {
+		t.Fatal(err)
+	}
+
+	m.Crash()
+	l, err := openTestDir(t, m, "data", DirOptions{}).Open(ID{Topic: "t"}, DefaultOptions(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if !bytes.Equal(readAll(t, l), b) {
+		t.Errorf("the batch has changed; damage %v, %+v", l.Damage(), l.Bounds())
+	}
+}
+
 // The cleaner has removed what was before the start, so truncation to the start removes nothing
 // before it, and offsets before it are not given out again.
 func TestTruncationToAStartInAGapKeepsTheStart(t *testing.T) {

@@ -466,6 +466,12 @@ func (r *recovery) fits(b record.Batch, epoch int32, w *walker, ends int64) erro
 	if !ok {
 		return fmt.Errorf("%w: leader epoch %d between batches of epoch %d", errBad, e, epoch)
 	}
+
+	// The log's last batch has no neighbor that could contradict its offset.
+	if tooFar(b, w.off) {
+		return outOfOrder(b, w.off)
+	}
+
 	return w.follows(b, ends)
 }
 

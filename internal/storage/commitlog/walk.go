@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"math/bits"
 	"sync"
 
@@ -212,6 +213,12 @@ func (w *walker) behind(b record.Batch) walker {
 		v.here = w.buf.b[off:w.n]
 	}
 	return v
+}
+
+// tooFar reports whether b ends further from the offset next than a segment can span. Neither a cleaner nor a follower
+// leaves such a gap.
+func tooFar(b record.Batch, next int64) bool {
+	return b.LastOffset()-next > math.MaxInt32
 }
 
 func outOfOrder(b record.Batch, next int64) error {
