@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -82,8 +83,11 @@ func (b *bubble) joinPrices(onEvent func()) *atomic.Int64 {
 func TestATableWaitsForTheBacklogOfItsStream(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		b.cluster.CreateTopic(b, "prices", 1, 1)
-		resume := make(chan struct{})
-		readAtFirstResult := b.joinPrices(func() { <-resume })
+		began, resume := make(chan struct{}), make(chan struct{})
+		readAtFirstResult := b.joinPrices(sync.OnceFunc(func() {
+			close(began)
+			<-resume
+		}))
 		b.cluster.Until(b, "all tasks run", func(context.Context) bool {
 			tasks := b.app.Tasks()
 			return len(tasks) == 3 && !slices.ContainsFunc(tasks, func(s streams.TaskStatus) bool { return s.State != "running" })
@@ -91,7 +95,7 @@ func TestATableWaitsForTheBacklogOfItsStream(t *testing.T) {
 
 		// The table only waits for a backlog that its thread has seen, so the prices arrive during the first event.
 		b.writeEvents("in", 0, 0, longBacklog, strconv.Itoa)
-		synctest.Wait()
+		<-began
 		b.writePrices(0, longBacklog)
 		synctest.Wait()
 		close(resume)
