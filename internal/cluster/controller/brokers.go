@@ -174,7 +174,7 @@ func restart(img *metadata.Image, env *Env, old *metadata.Broker, clean, pageCac
 				continue
 			}
 			sole, gone := len(p.Replicas) == 1, missing(b, p.Placement)
-			if sole && !gone && b.Active() && p.Leader == old.ID && len(p.ISR) == 1 {
+			if sole && !gone && b.Active() && p.Leader == old.ID && len(p.ISR) == 1 && !lacksStore(img, t.Name, b.ID) {
 				if !clean {
 					r := wire.NewPartitionChangeRecord()
 					r.TopicId, r.PartitionId, r.Leader = t.ID, int32(n), old.ID
@@ -284,7 +284,11 @@ func withoutDirectories(img *metadata.Image, env *Env, broker int32) []metadata.
 	}
 	return everyPartition(img, env, func(p metadata.Partition) bool {
 		return slices.Contains(p.ISR, broker) && (missing(b, p.Placement) || env.outdone(img, b, p.Placement))
-	}, func(c *change) { c.without(broker) })
+	}, func(c *change) {
+		if missing(b, &c.Placement) || c.outdone(broker) {
+			c.without(broker)
+		}
+	})
 }
 
 // Idle reports whether a heartbeat in the broker's current epoch only renews its session, so that there is nothing

@@ -34,6 +34,7 @@ type change struct {
 	partition int32
 	old       metadata.Partition
 	minISR    int
+	tiered    bool // only brokers with a store can lead
 	election  election
 
 	metadata.Placement       // the next one
@@ -49,8 +50,10 @@ type change struct {
 }
 
 func newChange(img *metadata.Image, env *Env, topic wire.UUID, n int32, p metadata.Partition, minISR int) *change {
+	t := img.TopicByID(topic)
 	return &change{img: img, env: env, topic: topic, partition: n, old: p, minISR: minISR, Placement: *p.Placement,
-		lost: -1, restarted: -1, leader: p.Leader, recover: -1, handover: p.Handover}
+		lost: -1, restarted: -1, leader: p.Leader, recover: -1, handover: p.Handover,
+		tiered: t != nil && img.NeedsStore(t.Name)}
 }
 
 // without removes brokers from the ISR. As members of the ISR they had everything that was committed.
@@ -70,6 +73,9 @@ func (c *change) without(brokers ...int32) {
 // record returns the change, or nil when there is none.
 func (c *change) record() *wire.PartitionChangeRecord {
 	c.finishReassignment()
+	if c.allLackStore(c.ISR) {
+		c.ISR = nil // so that the last leader stays eligible, and can lead when it returns
+	}
 	c.settleELR()
 	c.elect()
 	if c.old.Leader == metadata.NoLeader && c.finishReassignment() { // the new leader may be all that it waited for
@@ -157,8 +163,9 @@ func (c *change) noteLastKnown(id int32) {
 	}
 }
 
-// alive reports whether a replica can lead: its broker is active, and the log directory that has it is online.
-func (c *change) alive(id int32) bool { return alive(c.img, &c.Placement, id) }
+// alive reports whether a replica can lead: its broker is active, the log directory that has it is online, and it has a
+// store if it needs one.
+func (c *change) alive(id int32) bool { return alive(c.img, &c.Placement, id) && !c.lacksStore(id) }
 
 func alive(img *metadata.Image, p *metadata.Placement, id int32) bool {
 	b := img.Broker(id)
@@ -197,7 +204,7 @@ func (c *change) elect() {
 	}
 	switch {
 	case c.election != preferred:
-		if c.fit(c.leader) && !c.env.outdone(c.img, c.img.Broker(c.leader), &c.Placement) {
+		if c.fit(c.leader) && !c.outdone(c.leader) {
 			c.lead(c.leader)
 			return
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -114,7 +115,7 @@ func alter(img *metadata.Image, env *Env, all []alteration, receiver int32) (rec
 		}
 		for _, c := range changes {
 			recs = append(recs, c)
-			if c.Name == minInsyncReplicas || c.Name == uncleanLeaderElection {
+			if c.Name == minInsyncReplicas || c.Name == uncleanLeaderElection || c.Name == tiering.KeyEnable {
 				settle[metadata.ConfigResource{Type: a.kind, Name: a.name}] = true
 			}
 		}
@@ -379,7 +380,7 @@ func validateTogether(values map[string]string) error {
 	return nil
 }
 
-// settleAfter returns the changes of partitions that follow when recs change min.insync.replicas or
+// settleAfter returns the changes of partitions that follow when recs change min.insync.replicas, tiering or
 // unclean.leader.election.enable of the resources. A partition without a leader may get one. A partition whose
 // ISR is large enough now gets an empty ELR, because the high watermark may pass what the members of the ELR
 // have.

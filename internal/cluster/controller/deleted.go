@@ -10,6 +10,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -179,6 +180,9 @@ func (c *creation) restorePartition(old *metadata.DeletedTopic, n int) (*wire.Pa
 		k := keptReplica{id: id, added: slices.Contains(was.Adding, id)}
 		if b == nil || k.added && !slices.Contains(was.ISR, id) {
 			continue
+		}
+		if b.Active() && !b.HasStore() && tiering.Enabled(old.Configs) {
+			return nil, errNoStore(code.ReplicaNotAvailable, old.Name, id)
 		}
 		lost := missing(b, was.Placement)
 		if i < len(was.Directories) && !lost {

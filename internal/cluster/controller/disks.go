@@ -119,3 +119,12 @@ func (e *Env) outdone(img *metadata.Image, b *metadata.Broker, p *metadata.Place
 		return other == diskHealthy || other == diskSlow && own == diskUnwritable
 	})
 }
+
+// outdone is like Env.outdone, and compares only with the replicas that could take over.
+func (c *change) outdone(id int32) bool {
+	p := c.Placement
+	if c.tiered {
+		p.ISR = slices.DeleteFunc(slices.Clone(p.ISR), c.lacksStore)
+	}
+	return c.env.outdone(c.img, c.img.Broker(id), &p)
+}

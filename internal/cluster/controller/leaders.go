@@ -85,10 +85,16 @@ func electOne(img *metadata.Image, env *Env, name string, n int32, kind int8) (*
 		c.election = forced
 	}
 	r := c.record()
+	if kind == ElectPreferred && c.lacksStore(p.Replicas[0]) {
+		return r, errNoStore(code.PreferredLeaderNotAvailable, name, p.Replicas[0])
+	}
 	if kind == ElectPreferred && (c.leader != p.Replicas[0] && !(c.handover && c.preferredCanLead())) {
 		return r, code.Errorf(code.PreferredLeaderNotAvailable, "Broker %d, the preferred leader of %s-%d, is not alive or not in sync.", p.Replicas[0], name, n)
 	}
 	if c.leader == metadata.NoLeader {
+		if i := slices.IndexFunc(p.Replicas, c.lacksStore); i >= 0 {
+			return r, errNoStore(code.EligibleLeadersNotAvailable, name, p.Replicas[i])
+		}
 		return r, code.Errorf(code.EligibleLeadersNotAvailable, "No replica of %s-%d is alive.", name, n)
 	}
 	return r, nil

@@ -49,6 +49,8 @@ func (c *change) reason() string {
 		return "reassignment"
 	case missing(b, &c.Placement):
 		return "the log or its directory has failed"
+	case c.lacksStore(b.ID):
+		return "the broker has no store"
 	case c.election == preferred:
 		return "preferred leader election"
 	case c.env.diskHealth(b, &c.Placement) == diskStalled:

@@ -12,6 +12,7 @@ import (
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/config"
 	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 )
 
@@ -60,6 +61,7 @@ type cluster struct {
 	offline, full []wire.UUID // that heartbeats report
 	cordoned      []wire.UUID
 	reporting     bool // brokers register with metadata.ReportsFeature
+	storeless     bool // and without tiering.StoreFeature
 }
 
 func newCluster(t testing.TB, seed uint64) *cluster {
@@ -140,6 +142,10 @@ func (c *cluster) register(id int32, incarnation byte, previous int64, serving b
 	}
 	if c.reporting {
 		req.Features = append(req.Features, wire.BrokerRegistrationRequestFeature{Name: metadata.ReportsFeature, MaxSupportedVersion: 1})
+	}
+	if !c.storeless {
+		store := wire.BrokerRegistrationRequestFeature{Name: tiering.StoreFeature, MaxSupportedVersion: 1}
+		req.Features = append(req.Features, store)
 	}
 	if serving {
 		Serving(req)

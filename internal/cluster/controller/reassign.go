@@ -102,7 +102,7 @@ func checkTarget(img *metadata.Image, p metadata.Partition, topic string, n int3
 				topic, n, id)
 		}
 	}
-	return nil
+	return checkStores(img, topic, without(p.Replicas, p.Adding), target)
 }
 
 // cordonedLogDirs is the broker's config that closes its log directories for new replicas.
@@ -179,6 +179,9 @@ func (c *change) finishReassignment() bool {
 	replicas, isr := without(c.Replicas, c.Removing), without(c.ISR, c.Removing)
 	if len(isr) < min(c.minISR, len(replicas)) {
 		return false
+	}
+	if slices.ContainsFunc(c.Adding, c.lacksStore) || c.allLackStore(isr) {
+		return false // a broker has restarted without its store during the move
 	}
 	if slices.Contains(c.Removing, c.leader) && c.mustDrain() {
 		c.handover = true

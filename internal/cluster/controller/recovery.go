@@ -138,11 +138,13 @@ func (c *change) awaited(id int32) bool { return c.isCandidate(id) && c.alive(id
 func (c *change) electEmpty() {
 	for i, id := range c.Replicas {
 		b := c.img.Broker(id)
-		if b == nil || !b.Active() || !missing(b, &c.Placement) || c.Directories[i] == metadata.LostDirectory {
+		if b == nil || !b.Active() || c.lacksStore(id) {
 			continue
 		}
-		c.leadUnclean(id)
-		return
+		if missing(b, &c.Placement) && c.Directories[i] != metadata.LostDirectory {
+			c.leadUnclean(id)
+			return
+		}
 	}
 }
 

@@ -521,11 +521,18 @@ func morePartitions(img *metadata.Image, env *Env, p *placer, t *wire.CreatePart
 	}
 	factor := len(topic.Partitions[0].Replicas)
 	if t.Assignments == nil {
+		p, err := p.forTopic(img, t.Name, factor)
+		if err != nil {
+			return nil, err
+		}
 		return place(img, p, topic.ID, have, want-have, int16(factor))
 	}
 	parts := make([]wire.PartitionRecord, len(t.Assignments))
 	for i, a := range t.Assignments {
-		var err error
+		err := checkStores(img, t.Name, nil, a.BrokerIds)
+		if err != nil {
+			return nil, err
+		}
 		if parts[i], err = manual(img, env, topic.ID, int32(have+i), a.BrokerIds, factor); err != nil {
 			return nil, err
 		}

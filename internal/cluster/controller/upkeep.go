@@ -93,7 +93,7 @@ func returnLeaders(img *metadata.Image, env *Env, ready map[int32]bool) (recs []
 			if p.Leader == p.Replicas[0] || p.Leader == metadata.NoLeader || !ready[p.Replicas[0]] || !slices.Contains(p.ISR, p.Replicas[0]) {
 				continue
 			}
-			if p.Handover {
+			if p.Handover || lacksStore(img, t.Name, p.Replicas[0]) {
 				continue
 			}
 			if minISR == 0 {

@@ -1,0 +1,71 @@
+package controller
+
+import (
+	"slices"
+
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+)
+
+// A broker without a store gets no replica of a tiered topic, and leads none. If it has restarted with such replicas,
+// they keep following, which needs no store and protects the records that are not uploaded yet.
+
+// storeRemedy is what to do about such a broker.
+const storeRemedy = "Set remote.log.storage.system.enable=true and the rsm.config. keys in its file, and restart it."
+
+// lacksStore reports whether a topic needs a store that a registered broker does not have.
+func lacksStore(img *metadata.Image, topic string, broker int32) bool {
+	b := img.Broker(broker)
+	return b != nil && !b.HasStore() && img.NeedsStore(topic)
+}
+
+// checkStores returns an error if the replicas of a partition cannot change from old to next for lack of a store.
+func checkStores(img *metadata.Image, topic string, old, next []int32) error {
+	canLead := slices.ContainsFunc(next, func(id int32) bool { return !lacksStore(img, topic, id) })
+	for _, id := range next {
+		if lacksStore(img, topic, id) && !(canLead && slices.Contains(old, id)) {
+			return errNoStore(code.InvalidReplicaAssignment, topic, id)
+		}
+	}
+	return nil
+}
+
+func errNoStore(c code.Error, topic string, broker int32) error {
+	return code.Errorf(c, "Topic '%s' is tiered, and broker %d has no store. %s", topic, broker, storeRemedy)
+}
+
+func (c *change) lacksStore(id int32) bool {
+	if !c.tiered {
+		return false
+	}
+	b := c.img.Broker(id)
+	return b != nil && !b.HasStore()
+}
+
+// allLackStore reports whether there are replicas, and none of them can lead for lack of a store.
+func (c *change) allLackStore(ids []int32) bool {
+	return len(ids) > 0 && !slices.ContainsFunc(ids, func(id int32) bool { return !c.lacksStore(id) })
+}
+
+// forTopic returns a placer for more partitions of a topic, without the brokers that lack its store.
+func (p *placer) forTopic(img *metadata.Image, topic string, factor int) (*placer, error) {
+	lacks := func(t taker) bool { return lacksStore(img, topic, t.id) }
+	first := slices.IndexFunc(p.takers, lacks)
+	if first < 0 {
+		return p, nil
+	}
+
+	rest := &placer{takers: slices.DeleteFunc(slices.Clone(p.takers), lacks)}
+	rest.brokers = len(rest.takers)
+	for i := range rest.takers {
+		rest.takers[i].heir = 0
+		if !rest.takers[i].fenced {
+			rest.unfenced++
+		}
+	}
+
+	if rest.brokers < factor || rest.unfenced == 0 {
+		return nil, errNoStore(code.InvalidReplicationFactor, topic, p.takers[first].id)
+	}
+	return rest, nil
+}
