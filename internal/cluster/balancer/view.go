@@ -48,6 +48,7 @@ func (m *Machine) look(now time.Time, s *controller.Survey) *view {
 	unreported := new(partitionLoad)
 	for t := range img.Topics() {
 		minISR, excluded, reported := s.MinISR(t.Name), m.settings.excludes(t.Name), m.loads.topics[t.ID]
+		tiered := img.NeedsStore(t.Name)
 		for i := range t.Partitions {
 			p, load := &t.Partitions[i], unreported
 			if i < len(reported) {
@@ -57,6 +58,7 @@ func (m *Machine) look(now time.Time, s *controller.Survey) *view {
 
 			part := describePartition(p, load)
 			part.Topic, part.ID, part.MinISR, part.Excluded = t.Name, int32(i), minISR, excluded
+			part.Tiered = tiered
 			v.dirs = locate(&part, load, v.dirs)
 
 			for _, id := range part.OutOfSync {
@@ -99,6 +101,7 @@ func (m *Machine) failed(now time.Time, s *controller.Survey, p *metadata.Partit
 func (m *Machine) describeBroker(now time.Time, s *controller.Survey, b *metadata.Broker, seen presence,
 	total int64) placement.Broker {
 	out := placement.Broker{ID: b.ID, Cordoned: s.Cordoned(b), Draining: s.Draining(b.ID), Fenced: !seen.up, Stale: true}
+	out.NoStore = !b.HasStore()
 	if b.Rack != nil {
 		out.Rack = *b.Rack
 	}

@@ -137,8 +137,7 @@ func (p *Plan) unsettled() string {
 func (p *Plan) cancellations() (all []Cancellation) {
 	for i := range p.parts {
 		part := &p.parts[i]
-		// Canceling drops the new replicas, so it would shrink the ISR if one of them is in it.
-		if len(part.Adding) == 0 || part.ByClient || len(without(part.Adding, part.OutOfSync)) > 0 {
+		if part.ByClient || !part.mayCancel() {
 			continue
 		}
 
@@ -162,6 +161,8 @@ func (p *Plan) hopeless(part *partition) string {
 		case !slices.Contains(part.Adding, r.broker.ID):
 		case r.broker.Fenced:
 			return fmt.Sprintf("node %d is down", r.broker.ID)
+		case part.lacksStore(r.broker):
+			return fmt.Sprintf("node %d has no store", r.broker.ID)
 		case r.broker.Draining:
 			return fmt.Sprintf("node %d is being drained", r.broker.ID)
 		case slices.Contains(part.Failed, r.broker.ID):

@@ -26,6 +26,7 @@ type Broker struct {
 
 	Cordoned bool // it takes no new replicas, and keeps those that it has
 	Draining bool // it takes no new replicas, and gives up those that it has
+	NoStore  bool // it takes no replicas of tiered partitions, and leads none
 	Fenced   bool // it is down
 	// FencedAt is since when the caller has seen the broker fenced, so a new controller counts from its own start. If it is
 	// zero, the broker's replicas are not rebuilt.
@@ -81,6 +82,7 @@ type Partition struct {
 	OutOfSync []int32 // replicas outside the ISR; all of them if there is no leader
 	Failed    []int32 // the replicas in OutOfSync whose directory has failed
 	MinISR    int     // min.insync.replicas
+	Tiered    bool    // its older records are in the store
 
 	Bytes    int64 // of one replica
 	BytesIn  int64 // that each replica receives in a second

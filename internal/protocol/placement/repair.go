@@ -15,7 +15,7 @@ func (p *Plan) rebuild() {
 	var damaged []*partition
 	for i := range p.parts {
 		part := &p.parts[i]
-		if len(part.OutOfSync) > 0 && slices.ContainsFunc(part.current, func(r replica) bool { return part.lostOn(r.broker) }) {
+		if p.damaged(part) {
 			damaged = append(damaged, part)
 		}
 	}
@@ -32,6 +32,23 @@ func (p *Plan) rebuild() {
 		}
 	}
 	p.reportStalls("be rebuilt")
+}
+
+// damaged reports whether a partition has a replica to replace, or a lost one that its running move cannot replace for
+// lack of a leader.
+func (p *Plan) damaged(part *partition) bool {
+	if len(part.OutOfSync)+len(part.Adding) == 0 {
+		return false
+	}
+
+	lost := func(id int32) bool { return part.lostOn(p.broker(id)) }
+	return slices.ContainsFunc(part.current, part.mustReplace) ||
+		part.inSync() <= 0 && slices.ContainsFunc(part.Removing, lost)
+}
+
+// mustReplace reports whether a replica is lost, or is being added to a broker that has restarted without its store.
+func (part *partition) mustReplace(r replica) bool {
+	return part.lostOn(r.broker) || part.lacksStore(r.broker) && slices.Contains(part.Adding, r.broker.ID)
 }
 
 // widespreadOutage reports whether so many brokers are down that they will probably return together, and that their replicas
@@ -55,7 +72,7 @@ func (p *Plan) rebuildPartition(part *partition) obstacle {
 	}
 
 	for _, r := range part.current {
-		if !part.lostOn(r.broker) {
+		if !part.mustReplace(r) {
 			continue
 		}
 
@@ -67,6 +84,8 @@ func (p *Plan) rebuildPartition(part *partition) obstacle {
 		reason := fmt.Sprintf("its log directory on node %d has failed", r.broker.ID)
 		if r.broker.lost {
 			reason = fmt.Sprintf("node %d is down", r.broker.ID)
+		} else if part.lacksStore(r.broker) {
+			reason = fmt.Sprintf("node %d has no store", r.broker.ID)
 		}
 		p.replace(part, r.broker, to, &cause{Rebuild, reason})
 	}
@@ -121,7 +140,8 @@ func (p *Plan) drainReplica(part *partition, from *broker, why *cause) obstacle 
 	// The partition gives up a rack only if there is no other, not because that rack is full or restarting.
 	n := need{part: part, leaving: from, maxMates: len(part.current), maxDisk: p.rules.diskTarget()}
 	inOtherRack := func(b *broker) bool {
-		return !b.Cordoned && !b.Draining && !b.lost && part.mates(b.rack, from) == 0 && !part.holds(b)
+		usable := !b.Cordoned && !b.Draining && !b.lost && !part.lacksStore(b)
+		return usable && part.mates(b.rack, from) == 0 && !part.holds(b)
 	}
 	if slices.ContainsFunc(p.brokers, inOtherRack) {
 		n.maxMates = part.mates(from.rack, from)

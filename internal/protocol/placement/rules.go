@@ -35,17 +35,53 @@ func (p *Plan) hasSlot(b *broker) bool {
 }
 
 // mayChange returns what keeps a partition from getting any move. A move of the balancer's that has copied everything does not:
-// it may be waiting for the very replica that has to be replaced.
+// it may be waiting for the very replica that has to be replaced. Neither does one that can neither end nor be canceled.
 func (p *Plan) mayChange(part *partition) obstacle {
 	switch {
 	case part.inSync() <= 0:
 		return noLeader
 	case part.moving() && (part.ByClient || !p.rules.round):
+		if part.moveBlocker() != nil {
+			return deadMove
+		}
 		return clientMove
-	case part.copying(), p.rules.round && part.touched, p.full():
+	case p.rules.round && part.touched, p.full():
+		return busy
+	case part.copying() && (part.mayCancel() || part.moveBlocker() == nil):
 		return busy
 	}
 	return none
+}
+
+// mayCancel reports whether the running move can be canceled without harm. That drops the new replicas, so it would
+// shrink the ISR if one of them is in it.
+func (part *partition) mayCancel() bool {
+	return len(part.Adding) > 0 && len(without(part.Adding, part.OutOfSync)) == 0
+}
+
+// moveBlocker returns a broker that keeps the partition's running move from ever ending, or nil. A move needs all the
+// replicas that it adds, and min.insync.replicas of those that remain.
+func (part *partition) moveBlocker() (blocker *broker) {
+	if len(part.Adding)+len(part.Removing) == 0 {
+		return nil
+	}
+
+	left := len(part.original)
+	for _, r := range part.original {
+		gone := part.goneFrom(r.broker)
+		if slices.Contains(part.Adding, r.broker.ID) && (gone || part.lacksStore(r.broker)) {
+			return r.broker
+		}
+		if gone {
+			blocker = r.broker
+			left--
+		}
+	}
+
+	if left >= min(max(part.MinISR, 1), len(part.original)) {
+		return nil
+	}
+	return blocker
 }
 
 // mayCopy returns what keeps a partition from being copied to another broker.
@@ -97,5 +133,5 @@ func (p *Plan) mayEven(part *partition) obstacle {
 
 // canLead reports whether the partition's replica on a broker can be its preferred leader: now, or when it has been copied.
 func (part *partition) canLead(b *broker) bool {
-	return b.Open() && (!part.outOfSync(b.ID) || slices.Contains(part.Adding, b.ID))
+	return b.Open() && !part.lacksStore(b) && (!part.outOfSync(b.ID) || slices.Contains(part.Adding, b.ID))
 }

@@ -193,6 +193,9 @@ func (p *Plan) fills(c change) bool {
 
 // allows returns what rules out a change. It names lasting obstacles first, so that nothing waits for a change in vain.
 func (p *Plan) allows(c change) obstacle {
+	if c.to != nil && c.part.lacksStore(c.to) || c.leader != c.part.preferred() && c.part.lacksStore(c.leader) {
+		return noStore
+	}
 	if c.to != nil && c.part.mates(c.to.rack, c.from) > c.part.mates(c.from.rack, c.from) {
 		return fewerRacks
 	}

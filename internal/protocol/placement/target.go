@@ -63,11 +63,25 @@ func (p *Plan) target(n need) (*broker, obstacle) {
 		}
 		return free.broker, none
 	}
+
+	if why == noBroker && p.storelessTarget(n.part) != nil {
+		why = noStore
+	}
 	return nil, why
 }
 
+// storelessTarget returns a broker that could take a replica of the partition if it had a store, or nil.
+func (p *Plan) storelessTarget(part *partition) *broker {
+	for _, b := range p.open {
+		if part.lacksStore(b) && !part.holds(b) {
+			return b
+		}
+	}
+	return nil
+}
+
 func (n *need) accepts(b *broker) bool {
-	return !n.part.holds(b) && !n.part.lostOn(b) && !(n.fresh && b.Stale)
+	return !n.part.holds(b) && !n.part.lostOn(b) && !n.part.lacksStore(b) && !(n.fresh && b.Stale)
 }
 
 func (p *Plan) candidate(n *need, b *broker) (candidate, bool) {
@@ -114,3 +128,9 @@ func (part *partition) mates(r *rack, except *broker) (n int) {
 
 // lostOn reports whether the partition's replica on a broker has to be rebuilt.
 func (part *partition) lostOn(b *broker) bool { return b.lost || slices.Contains(part.Failed, b.ID) }
+
+// goneFrom is like lostOn, and includes a broker that is down and that the operator has given up by draining it.
+func (part *partition) goneFrom(b *broker) bool { return part.lostOn(b) || b.Fenced && b.Draining }
+
+// lacksStore reports whether the partition needs a store that a broker does not have.
+func (part *partition) lacksStore(b *broker) bool { return part.Tiered && b.NoStore }

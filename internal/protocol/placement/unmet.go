@@ -19,7 +19,9 @@ const (
 	resting    obstacle = "the partitions that would help have moved recently"
 	excluded   obstacle = "the topics that would help are excluded"
 	clientMove obstacle = "a client's move is running"
-	noLeader   obstacle = "there is no leader to copy from; start a node that has the records, or delete the topic"
+	noLeader   obstacle = "there is no leader to copy from"
+	deadMove   obstacle = "a client's move cannot end"
+	noStore    obstacle = "a node without a store cannot take tiered partitions"
 	fewInSync  obstacle = "too few replicas are in sync"
 	noBroker   obstacle = "no other node can take a replica"
 	noRoom     obstacle = "no suitable node has enough disk space"
@@ -62,6 +64,10 @@ func (p *Plan) reportStalls(verb string) {
 			names += fmt.Sprintf(" and %d more", s.count-1)
 		}
 		p.report(s.goal, s.obstacle, names+" cannot "+verb)
+
+		if remedy := p.remedy(s.first, s.obstacle); remedy != "" {
+			p.unmet[len(p.unmet)-1].Reason += "; " + remedy
+		}
 	}
 	p.stalls = nil
 }
