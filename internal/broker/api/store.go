@@ -7,6 +7,7 @@ import (
 
 	"github.com/klamm/klamm/internal/broker/rpc"
 	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/protocol/wire"
 	"github.com/klamm/klamm/internal/security/auth"
@@ -35,14 +36,22 @@ type storeAPI struct {
 	nodeID int32
 }
 
-// report answers a tiering.ReportQuery. Without a store, the response has no tag. The caller has checked the rights.
-func (api *storeAPI) report(ctx context.Context, text []byte) wire.Message {
+// report answers a tiering.ReportQuery. The caller has checked the rights.
+func (api *storeAPI) report(ctx context.Context, image *metadata.Image, text []byte) wire.Message {
 	a := &wire.ListPartitionReassignmentsResponse{}
 	var q tiering.ReportQuery
 	if err := decodeStoreQuery(text, &q); err != nil {
 		a.ErrorCode, a.ErrorMessage = api.failure(err)
-	} else if api.store != nil {
-		a.Tags = ownTag(tiering.Tag, api.store.Report(ctx, q))
+		return a
+	}
+
+	report := new(tiering.Report)
+	if api.store != nil {
+		report = api.store.Report(ctx, q)
+	}
+	report.Unserved = api.unserved(image, q.Topics)
+	if api.store != nil || len(report.Unserved) > 0 {
+		a.Tags = ownTag(tiering.Tag, report)
 	}
 	return a
 }

@@ -271,7 +271,7 @@ func (api *topicAPIs) listPartitionReassignments(
 		return a
 	}
 	if query, asked := q.Tags.Field(tiering.Tag); asked {
-		return api.store.report(ctx, query)
+		return api.store.report(ctx, api.feed.Image(), query)
 	}
 	if _, asked := q.Tags.Field(balancing.StatusTag); asked && api.balancer != nil {
 		a.Tags = ownTag(balancing.StatusTag, api.balancer(ctx))

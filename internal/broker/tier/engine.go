@@ -27,7 +27,7 @@ import (
 // Config is what an Engine needs.
 type Config struct {
 	NodeID int32
-	// Store is nil if the broker has none. Its tiered partitions then fail as in an outage, and say why.
+	// Store is nil if the broker has none. Its replicas of tiered topics then only follow.
 	Store objectstore.Store
 	// CacheBytes limits the records that are kept in memory for consumers.
 	CacheBytes int64
@@ -193,6 +193,12 @@ func (e *Engine) track(v *view) map[*replica.Partition]*partition {
 		if current[r] == nil {
 			p.resign()
 		}
+	}
+
+	if e.cfg.Store == nil && len(e.partitions) == 0 && len(current) > 0 {
+		e.log.Error("this broker has no store, so its replicas of tiered topics cannot lead; set "+
+			objectstore.KeyEnable+"=true and the rsm.config keys, and restart it",
+			"event", "tier_store_missing", "replicas", len(current))
 	}
 
 	e.mu.Lock()

@@ -77,7 +77,7 @@ func checkStore(ctx context.Context, cl *client.Client) []check {
 		case b.Err != nil:
 			found.add(fmt.Sprintf("broker %d does not say: %s", b.ID, b.Unknown), "klamm cluster health")
 		case b.Store == "":
-			found.add(fmt.Sprintf("broker %d has no store, although others have one", b.ID),
+			found.add(fmt.Sprintf("broker %d has no store, although the cluster uses tiered storage", b.ID),
 				"give all brokers "+objectstore.KeyEnable+"=true and the same rsm.config keys")
 		case !slices.Contains(stores, b.Store):
 			stores = append(stores, b.Store)

@@ -43,6 +43,10 @@ func TestAPartitionSaysWhatHoldsItUp(t *testing.T) {
 		"a transaction is late": {func(p *facts) {
 			p.stable, p.open = 40, []txns.Open{{TransactionalID: "pay", State: "PrepareCommit", Finding: txns.Late, OpenSeconds: seconds(900)}}
 		}, Stuck, "pay has been open for 15 min", "klamm explain txn pay"},
+		"a broker without a store": {func(p *facts) { p.Leader, p.tiered, p.storeless = -1, true, []int32{1} }, Stuck,
+			"broker 1 has no store", "restart node 1"},
+		"only the store is left": {func(p *facts) { p.Leader, p.tiered, p.up = -1, true, nil }, Stuck,
+			"The store has", "continues from the store"},
 		"the last disk is new":           {func(p *facts) { p.Leader, p.ISR = -1, nil }, Stuck, "has lost its data", "klamm partition elect t:0 --unclean"},
 		"the only disk is new":           {func(p *facts) { p.Leader, p.Replicas, p.ISR = -1, []int32{1}, nil }, Stuck, "its only replica has lost", "starts again empty"},
 		"the only replica is down":       {func(p *facts) { p.Leader, p.Replicas, p.ISR, p.up = -1, []int32{1}, nil, nil }, Stuck, "has its only replica", "start again empty"},

@@ -29,6 +29,9 @@ type facts struct {
 	sizes  map[int32]int64
 	open   []txns.Open
 	voters health.Quorum // known only if replicas are out of sync or without a leader
+
+	tiered    bool    // known only without a leader
+	storeless []int32 // replicas of a tiered partition whose brokers have no store
 }
 
 func (p *facts) name() string { return fmt.Sprintf("%s/%d", p.Topic, p.Partition) }
@@ -112,6 +115,7 @@ func (e *explainer) look(ctx context.Context, list []kadm.PartitionDetail) ([]*f
 			})
 		}
 	}
+	e.addTiers(ctx, names, all)
 	return all, nil
 }
 
@@ -158,6 +162,10 @@ func (p *facts) down(ids []int32) []int32 {
 
 // headless says why there is no leader.
 func (p *facts) headless() Cause {
+	if k, ok := p.headlessTiered(); ok && p.tiered {
+		return k
+	}
+
 	down, back := p.down(p.Replicas), p.down(p.ISR)
 	k := Cause{State: Stuck}
 	switch {

@@ -16,7 +16,7 @@ import (
 // TieredStorage is the name of the check for the store, and for uploads to it and reads from it.
 const TieredStorage = "tiered_storage"
 
-// checkTiers returns nothing if no broker has a store, or if the brokers do not say; other checks report that.
+// checkTiers returns nothing if the cluster has no tiered storage, or if the brokers do not say; other checks report that.
 func checkTiers(ctx context.Context, cl *client.Client) []Result {
 	status, err := tiers.Describe(ctx, cl, tiers.Options{})
 	if err != nil || !status.Enabled() {
@@ -42,6 +42,16 @@ func JudgeTiers(s *tiers.Status, now time.Time) Result {
 		problems = problems[1:]
 		return result(statusBad, "klamm topic describe "+total.Read.Topic,
 			total.Read.Headline("reads from the store", now), total.Read.Error)
+	}
+
+	if i := slices.IndexFunc(s.Brokers, func(b tiers.Broker) bool { return b.Storeless > 0 }); i >= 0 {
+		id := s.Brokers[i].ID
+		return result(statusBad,
+			fmt.Sprintf("restart node %d with remote.log.storage.system.enable=true and the rsm.config keys", id),
+			fmt.Sprintf("broker %d has replicas of tiered topics, but no store", id))
+	}
+	if i := slices.IndexFunc(s.Topics, func(t tiers.Topic) bool { return t.Offline > 0 }); i >= 0 {
+		return result(statusBad, "klamm explain "+s.Topics[i].Name)
 	}
 
 	if problem := storeProblem(s.Brokers, now); problem != "" {
@@ -95,8 +105,8 @@ func storeProblem(brokers []tiers.Broker, now time.Time) string {
 			return text("upload snapshots", *b.Snapshots)
 		case b.Cleanup != nil:
 			return text("delete the objects of deleted topics", *b.Cleanup)
-		case b.Store == "" && b.Err == nil:
-			return fmt.Sprintf("broker %d has no store, although others have one", b.ID)
+		case b.LacksStore():
+			return fmt.Sprintf("broker %d has no store, although others have one, so it gets no tiered partitions", b.ID)
 		}
 	}
 	return ""

@@ -34,6 +34,9 @@ func TestHealthSaysSinceWhenUploadsFailAndHowLongTheDisksLast(t *testing.T) {
 		{tiers.Usage{}, tiers.Broker{Store: "s3", Snapshots: &failure}, StatusWarning,
 			[]string{"upload snapshots since"}},
 		{tiers.Usage{}, tiers.Broker{ID: 4}, StatusWarning, []string{"broker 4 has no store"}},
+		{tiers.Usage{Storeless: 2}, tiers.Broker{ID: 4, Storeless: 2}, statusBad,
+			[]string{"broker 4 has replicas of tiered topics, but no store", "2 replicas cannot lead"}},
+		{tiers.Usage{Offline: 1}, tiers.Broker{Store: "s3"}, statusBad, []string{"1 tiered partition without a leader"}},
 		{tiers.Usage{Restoring: 2}, tiers.Broker{Store: "s3"}, StatusWarning,
 			[]string{"2 partitions still being restored"}},
 	} {

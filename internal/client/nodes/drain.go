@@ -1,6 +1,7 @@
 package nodes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,7 +63,7 @@ func PlanDrain(s *reassign.State, id int32, o DrainOptions) (*Drain, error) {
 
 	stuck := plan.Empty(id, func(placement.Partition) bool { return true })
 	if err := relieve(plan, stuck, id, o.FewerReplicas); err != nil && !begun {
-		return nil, err
+		return nil, cmp.Or(s.CheckStores(stuck), err)
 	}
 	if err := reassign.CheckRoom(plan); err != nil {
 		return nil, err

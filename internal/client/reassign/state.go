@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/balancer"
 	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/tiers"
 	"github.com/klamm/klamm/internal/protocol/placement"
 )
 
@@ -52,7 +54,15 @@ func Look(ctx context.Context, cl *client.Client) (*State, error) {
 		s.Addrs[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 	}
 	s.addFenced(ctx, cl)
+
+	// Both wait for brokers that do not answer.
+	var stores *tiers.Status
+	var wg sync.WaitGroup
+	if status.Supported {
+		wg.Go(func() { stores, _ = tiers.Describe(ctx, cl, tiers.Options{}) }) // the controller checks each move too
+	}
 	dirs := logDirs(ctx, cl)
+	wg.Wait()
 
 	later, err := cl.CurrentMetadata(ctx)
 	if err != nil {
@@ -62,6 +72,7 @@ func Look(ctx context.Context, cl *client.Client) (*State, error) {
 
 	s.addPartitions(moving)
 	s.addSizes(dirs)
+	s.addStores(stores)
 	return s, nil
 }
 
@@ -150,6 +161,21 @@ func (s *State) addPartitions(moving kadm.ListPartitionReassignmentsResponses) {
 			}
 			s.Partitions = append(s.Partitions, part)
 		}
+	}
+}
+
+// addStores marks the tiered partitions, and the brokers that cannot take them. stores may be nil.
+func (s *State) addStores(stores *tiers.Status) {
+	if stores == nil {
+		return
+	}
+
+	for i := range s.Partitions {
+		s.Partitions[i].Tiered = stores.Topic(s.Partitions[i].Topic) != nil
+	}
+	for i := range s.Brokers {
+		lacks := func(b tiers.Broker) bool { return b.ID == s.Brokers[i].ID && b.LacksStore() }
+		s.Brokers[i].NoStore = slices.ContainsFunc(stores.Brokers, lacks)
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -31,7 +30,7 @@ const (
 type Status struct {
 	// Brokers are sorted by id.
 	Brokers []Broker `json:"brokers"`
-	// Topics are the tiered topics whose leaders have answered, sorted by name.
+	// Topics are the tiered topics, sorted by name. One whose leaders do not answer may be missing.
 	Topics []Topic `json:"topics"`
 }
 
@@ -44,6 +43,10 @@ type Broker struct {
 	Unknown string `json:"unknown,omitempty"`
 	Err     error  `json:"-"`
 
+	// Storeless counts its replicas of tiered topics if it has no store. They cannot lead.
+	Storeless int `json:"storeless_replicas,omitempty"`
+	unserved  []tiering.Unserved
+
 	// Disks are its log directories that hold tiered replicas.
 	Disks []tiering.DiskStatus `json:"disks"`
 	// Checks say what is wrong with the credentials, the bucket or the rights.
@@ -52,6 +55,9 @@ type Broker struct {
 	Snapshots *tiering.Failure `json:"snapshot_failure,omitempty"`
 	Cleanup   *tiering.Failure `json:"cleanup_failure,omitempty"`
 }
+
+// LacksStore reports whether the broker has answered, and has no store.
+func (b Broker) LacksStore() bool { return b.Store == "" && b.Err == nil }
 
 // Options configure [Describe].
 type Options struct {
@@ -82,7 +88,7 @@ func Describe(ctx context.Context, cl *client.Client, o Options) (*Status, error
 	}
 	wg.Wait()
 
-	s.Topics = sumUp(slices.Concat(led...))
+	s.Topics = addUnserved(sumUp(slices.Concat(led...)), s.Brokers)
 	if len(o.Topics) > maxNamed {
 		wanted := slices.Sorted(slices.Values(o.Topics))
 		s.Topics = slices.DeleteFunc(s.Topics, func(t Topic) bool {
@@ -93,9 +99,9 @@ func Describe(ctx context.Context, cl *client.Client, o Options) (*Status, error
 	return s, nil
 }
 
-// Enabled reports whether any broker has said that it has a store.
+// Enabled reports whether any broker has said that it has a store, or that a topic needs one.
 func (s *Status) Enabled() bool {
-	return slices.ContainsFunc(s.Brokers, func(b Broker) bool { return b.Store != "" })
+	return len(s.Topics) > 0 || slices.ContainsFunc(s.Brokers, func(b Broker) bool { return b.Store != "" })
 }
 
 // Topic returns a topic, or nil if it is not tiered or no leader has answered. s may be nil.
@@ -103,9 +109,7 @@ func (s *Status) Topic(name string) *Topic {
 	if s == nil {
 		return nil
 	}
-	i, ok := slices.BinarySearchFunc(s.Topics, name, func(t Topic, name string) int {
-		return strings.Compare(t.Name, name)
-	})
+	i, ok := findTopic(s.Topics, name)
 	if !ok {
 		return nil
 	}
@@ -149,13 +153,18 @@ func askBroker(ctx context.Context, cl *client.Client, id int32, q tiering.Repor
 	b.Snapshots = report.Snapshots
 	b.Cleanup = report.Cleanup
 
+	b.unserved = report.Unserved
+	for _, u := range report.Unserved {
+		b.Storeless += u.Storeless
+	}
+
 	now := cl.Now()
 	return b, client.Map(report.Partitions, func(p tiering.PartitionStatus) Partition {
 		return newPartition(p, id, now)
 	})
 }
 
-// askReport returns an empty report for a broker without a store.
+// askReport returns an empty report for a broker that has nothing to do with tiered storage.
 func askReport(ctx context.Context, broker kmsg.Requestor, q tiering.ReportQuery) (*tiering.Report, error) {
 	timeout := patience
 	if q.Check {

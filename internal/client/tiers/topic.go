@@ -36,6 +36,10 @@ type Usage struct {
 	PendingBytes int64   `json:"pending_bytes"`
 	LagSeconds   float64 `json:"upload_lag_seconds"`
 
+	// Offline counts the partitions without a leader. Only their RemoteBytes are known.
+	Offline int `json:"offline_partitions,omitempty"`
+	// Storeless counts the replicas that cannot lead, because their brokers have no store.
+	Storeless int `json:"storeless_replicas,omitempty"`
 	// Restoring counts the partitions that serve nobody until their leaders have read the store.
 	Restoring int `json:"restoring_partitions"`
 	// Paused counts those with remote.log.copy.disable.
@@ -71,6 +75,13 @@ func (u Usage) Problems(now time.Time) (lines []string) {
 	}
 	if u.Read != nil {
 		lines = append(lines, u.Read.Text("reads from the store", now))
+	}
+	if u.Storeless > 0 {
+		lines = append(lines, humanize.Count(u.Storeless, "replica")+" cannot lead, for lack of a store on the broker")
+	}
+	if u.Offline > 0 {
+		lines = append(lines, humanize.Count(u.Offline, "tiered partition")+
+			" without a leader; the store keeps the uploaded records")
 	}
 	if u.Restoring > 0 {
 		lines = append(lines, humanize.Count(u.Restoring, "partition")+" still being restored from the store")
@@ -139,6 +150,8 @@ func (u *Usage) add(more Usage) {
 	u.RemoteBytes += more.RemoteBytes
 	u.PendingBytes += more.PendingBytes
 	u.LagSeconds = max(u.LagSeconds, more.LagSeconds)
+	u.Offline += more.Offline
+	u.Storeless += more.Storeless
 	u.Restoring += more.Restoring
 	u.Paused += more.Paused
 	u.Upload = joinOutages(u.Upload, more.Upload)
@@ -182,4 +195,27 @@ func sumUp(partitions []Partition) []Topic {
 		t.add(p.usage())
 	}
 	return topics
+}
+
+// addUnserved adds what no leader reports to sorted topics.
+func addUnserved(topics []Topic, brokers []Broker) []Topic {
+	for _, b := range brokers {
+		for _, u := range b.unserved {
+			i, found := findTopic(topics, u.Topic)
+			if !found {
+				topics = slices.Insert(topics, i, Topic{Name: u.Topic, Partitions: []Partition{}})
+			}
+
+			t := &topics[i]
+			t.Storeless += u.Storeless
+			if t.Offline == 0 { // all brokers report the same partitions
+				t.add(Usage{Offline: u.Offline, RemoteBytes: u.OfflineBytes})
+			}
+		}
+	}
+	return topics
+}
+
+func findTopic(sorted []Topic, name string) (index int, found bool) {
+	return slices.BinarySearchFunc(sorted, name, func(t Topic, name string) int { return strings.Compare(t.Name, name) })
 }

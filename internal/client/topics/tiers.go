@@ -25,7 +25,7 @@ func addTiers(ctx context.Context, cl *client.Client, pages []Description, confi
 	for i := range pages {
 		p := &pages[i]
 		p.Tiers = status.Topic(p.Name)
-		if p.Healthy && p.Tiers != nil && (p.Tiers.Upload != nil || p.Tiers.Read != nil) {
+		if p.Healthy && p.Tiers != nil && (p.Tiers.Upload != nil || p.Tiers.Read != nil || p.Tiers.Storeless > 0) {
 			p.Healthy = false
 			p.Health = "degraded: all replicas are in sync, but tiered storage fails"
 		}

@@ -18,8 +18,10 @@ type ReportQuery struct {
 	Check bool `json:"check,omitempty"`
 }
 
-// Report is what a broker with a store says about it.
+// Report is what a broker says about its store.
 type Report struct {
+	// Unserved is sorted by topic. A broker without a store reports nothing else.
+	Unserved []Unserved `json:"unserved,omitempty"`
 	// Store names the store.
 	Store string `json:"store"`
 	Status
