@@ -197,10 +197,10 @@ func (d *draft) dropBeforeStart(extents []tiering.Extent) []tiering.Extent {
 	return extents[n:]
 }
 
-// spill moves the oldest extents into a page once there are enough. The last one stays, because it may be replaced.
+// spill moves the oldest extents into a page once there are enough. The tail stays, because it may be replaced.
 func (d *draft) spill(ctx context.Context) error {
 	n := d.leader.engine.options().pageExtents()
-	if len(d.Extents) <= n {
+	if len(d.Extents) < n+max(1, len(d.tail(time.Now().UnixMilli()))) {
 		return nil
 	}
 

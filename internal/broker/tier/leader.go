@@ -34,6 +34,8 @@ type leader struct {
 	retryAt  time.Time
 	expireAt time.Time
 	garbage  garbage
+
+	mergeFrom int64 // the end of the last extent that was found to be sealed or lost
 }
 
 // committed is a manifest that the controller has accepted.

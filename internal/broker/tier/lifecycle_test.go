@@ -59,24 +59,6 @@ func TestRetentionCountsWhatIsInBothTiersOnce(t *testing.T) {
 	w.expect(0, w.write(w.client, 0, 3))
 }
 
-func TestASlowPartitionKeepsOneObject(t *testing.T) {
-	w := start(t, 1)
-	configs := changes([]string{"klamm.remote.object.bytes=1048576", "log.local.retention.ms=1"})
-	_, err := w.admin.AlterBrokerConfigs(w.ctx, configs)
-	w.must(err)
-	w.CreateTopic(t, topic, 1, 1, "remote.storage.enable=true")
-
-	var all []*kgo.Record
-	for range 5 {
-		all = append(all, w.write(w.client, 0, 4)...)
-		w.evict(0)
-	}
-	w.Until(t, "one object is left, with its index and a manifest", func(context.Context) bool {
-		return len(w.store.keys("")) == 3
-	})
-	w.expect(0, all)
-}
-
 func TestADeletedTopicKeepsItsObjectsWhileItCanBeRestored(t *testing.T) {
 	w := start(t, 1)
 	w.create(1, 1)

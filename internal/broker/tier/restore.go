@@ -27,7 +27,7 @@ func (l *leader) restore(ctx context.Context) error {
 	d.Sources = append([]tiering.Home{source}, found.manifest.Inherited...)
 	d.Inherited = nil
 	d.aboveEpoch = found.key.LeaderEpoch
-	if err := l.copyLastExtent(ctx, d); err != nil {
+	if err := l.copyTail(ctx, d); err != nil {
 		return fmt.Errorf("restore from %s: %w", source, err)
 	}
 	if err := d.commit(ctx, controller.TierAdopt); err != nil {
@@ -76,31 +76,37 @@ func (l *leader) checkSourceExists(ctx context.Context, source tiering.Home) err
 	return err
 }
 
-// copyLastExtent copies a small last extent into the partition's home. If the source is still running, as in a drill,
-// its next upload replaces that object.
-func (l *leader) copyLastExtent(ctx context.Context, d *draft) error {
-	n := len(d.Extents)
-	if n == 0 || d.Extents[n-1].Bytes >= max(l.engine.options().objectBytes, defaultObjectBytes)/smallFraction {
-		return nil
-	}
+// copyTail copies the small extents at the end into the partition's home. If the source is still running, as in a
+// drill, its next uploads replace those objects.
+func (l *leader) copyTail(ctx context.Context, d *draft) error {
+	tail, end := slices.Clone(d.replaceable()), d.End
+	d.Extents = d.Extents[:len(d.Extents)-len(tail)]
 
-	last := d.Extents[n-1]
-	b, err := l.loadExtent(ctx, last, nil)
-	if isLost(err) {
-		keys, listErr := l.manifestKeys(ctx, d.Sources[0])
-		if listErr == nil && !slices.ContainsFunc(keys, func(k tiering.ManifestKey) bool { return k.End > last.End }) {
-			return nil // it is lost, and was not just replaced
+	for _, e := range tail {
+		b := newBuilder(nil, l.engine.options().chunkBytes(), e.Base)
+		err := l.loadExtent(ctx, b, e)
+		if isLost(err) && l.sourceEndsAt(ctx, d.Sources[0], end) {
+			d.Extents = append(d.Extents, e)
+			continue
 		}
-	}
-	if err != nil {
-		return err
+		if err != nil {
+			return err
+		}
+
+		b.meta.Sealed = true // this cluster may have given out the same producer ids already
+		if err := d.putExtent(ctx, b); err != nil {
+			return err
+		}
+		d.Extents[len(d.Extents)-1].LastUpload = e.LastUpload
 	}
 
-	b.meta.Sealed = true // this cluster may have given out the same producer ids already
-	d.Extents = d.Extents[:n-1]
-	if err := d.putExtent(ctx, b); err != nil {
-		return err
-	}
-	d.Extents[n-1].LastUpload = last.LastUpload
+	d.End = end
 	return nil
+}
+
+// sourceEndsAt reports whether the source has uploaded nothing after an offset. Then an object that is missing is lost,
+// and was not just replaced.
+func (l *leader) sourceEndsAt(ctx context.Context, source tiering.Home, end int64) bool {
+	keys, err := l.manifestKeys(ctx, source)
+	return err == nil && !slices.ContainsFunc(keys, func(k tiering.ManifestKey) bool { return k.End > end })
 }

@@ -14,8 +14,6 @@ import (
 const (
 	// readBytes is how much of the log an upload reads at a time.
 	readBytes = 1 << 20
-	// smallFraction is the part of a full object below which the next upload replaces it by a longer one.
-	smallFraction = 8
 	// maxSeedBytes limits the producers' state in an index, which every consumer loads: about 15,000 producers.
 	maxSeedBytes = 1 << 20
 )
@@ -79,64 +77,8 @@ func (l *leader) upload(ctx context.Context) error {
 	return nil
 }
 
-// beginExtent returns a builder for the next extent. A small last one is removed from the draft and continued, so a slow
-// partition does not end up with many small objects.
-func (l *leader) beginExtent(ctx context.Context, d *draft, buffer []byte, stable int64) (*builder, error) {
-	b := newBuilder(buffer, l.engine.options().chunkBytes(), d.End)
-	if len(d.Extents) == 0 {
-		return b, nil
-	}
-
-	// Its oldest record must still expire in time.
-	last, o := d.Extents[len(d.Extents)-1], l.replica.Log().Options()
-	age := time.Now().UnixMilli() - last.FirstUpload
-	old := age >= o.SegmentMs || o.RetentionMs >= 0 && age >= o.RetentionMs/4
-	if old || !l.isSmall(last) || stable <= d.End || !l.wrote(last) {
-		return b, nil
-	}
-
-	continued, err := l.loadExtent(ctx, last, buffer)
-	switch {
-	case isLost(err):
-		l.log.Error("an uploaded object is missing or damaged", "event", "tier_object_lost", "error", err)
-		return b, nil
-	case err != nil:
-		return nil, err
-	case continued.meta.Sealed:
-		return b, nil
-	}
-
-	d.Extents = d.Extents[:len(d.Extents)-1]
-	d.obsolete = append(d.obsolete, last.Meta, last.Object)
-	return continued, nil
-}
-
-func (l *leader) isSmall(e tiering.Extent) bool { return e.Bytes < l.objectBytes()/smallFraction }
-
 // wrote reports whether an extent is in the partition's home. The producer ids in others may be in use again.
 func (l *leader) wrote(e tiering.Extent) bool { return l.home.Has(l.replica.Index(), e.Object) }
-
-// loadExtent returns a builder that has an extent from the store.
-func (l *leader) loadExtent(ctx context.Context, e tiering.Extent, buffer []byte) (*builder, error) {
-	meta, err := l.engine.store.meta(ctx, e)
-	if err != nil {
-		return nil, err
-	}
-
-	b := newBuilder(buffer, l.engine.options().chunkBytes(), e.Base)
-	b.extent.FirstUpload = e.FirstUpload
-	b.meta.Aborted, b.meta.Sealed = meta.Aborted, meta.Sealed
-	for _, c := range meta.Chunks {
-		data := make([]byte, c.Bytes)
-		if err := l.engine.store.getChunk(ctx, e, c, data); err != nil {
-			return nil, err
-		}
-		if err := b.add(data); err != nil {
-			return nil, err
-		}
-	}
-	return b, nil
-}
 
 // fill adds batches of the log between two offsets to an extent, until it is full. The log checks their CRCs.
 func (l *leader) fill(b *builder, from, limit int64) error {
