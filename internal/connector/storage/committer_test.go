@@ -1,14 +1,17 @@
 package storage
 
 import (
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/klamm/klamm/connect"
 	"github.com/klamm/klamm/connect/connecttest"
@@ -46,8 +49,11 @@ func TestACrashOfTheWorkerLeavesEachRecordOnce(t *testing.T) {
 	})
 }
 
-// fault fails one request, or that one and all later ones.
-type fault struct{ afterEffect, crashes bool }
+// fault fails one request, or that one and all later ones. The client of S3 retries only a brief one itself.
+type fault struct{ afterEffect, crashes, brief bool }
+
+// errOutage is a failure of the network that reaches the task at once, without the pauses of retries.
+var errOutage = &tls.CertificateVerificationError{Err: errors.New("another server has answered")}
 
 // network returns a network with the fault at a request, counted from 1, and its count of requests.
 func (c fault) network(f *fixture, at int64) (roundTripper, *atomic.Int64) {
@@ -62,7 +68,10 @@ func (c fault) network(f *fixture, at int64) (roundTripper, *atomic.Int64) {
 				response.Body.Close()
 			}
 		}
-		return nil, errors.New("the connection broke")
+		if c.brief {
+			return nil, io.ErrUnexpectedEOF
+		}
+		return nil, errOutage
 	}, &sent
 }
 
@@ -87,6 +96,14 @@ func (f *fixture) copyRecords(end int) error {
 	return nil
 }
 
+// withoutPauses runs a test of the fake S3 in virtual time, so that the pauses after failed requests cost nothing.
+func withoutPauses(address string, test func(*testing.T)) func(*testing.T) {
+	if address != fakeS3URL {
+		return test
+	}
+	return func(t *testing.T) { synctest.Test(t, test) }
+}
+
 // The task after a crash closes its files at other offsets, as it does if they are closed by the clock.
 func TestAFaultAtAnyRequestLeavesEachRecordOnce(t *testing.T) {
 	onEachStore(t, func(t *testing.T, address string) {
@@ -96,10 +113,12 @@ func TestAFaultAtAnyRequestLeavesEachRecordOnce(t *testing.T) {
 			stride = 12
 		}
 
-		for i, c := range []fault{{}, {afterEffect: true}, {crashes: true}, {afterEffect: true, crashes: true}} {
-			for at, reached := 1+int64(i)*stride/4, true; reached; at += stride {
+		for i, c := range []fault{
+			{}, {afterEffect: true}, {crashes: true}, {afterEffect: true, crashes: true}, {afterEffect: true, brief: true},
+		} {
+			for at, reached := 1+int64(i)*stride/5, true; reached; at += stride {
 				reached = false
-				t.Run(fmt.Sprintf("%+v at %d", c, at), func(t *testing.T) {
+				t.Run(fmt.Sprintf("%+v at %d", c, at), withoutPauses(address, func(t *testing.T) {
 					f := newFixture(t, address, keyPartitioner, "FieldPartitioner", "partition.field.name", "odd")
 					network, sent := c.network(f, at)
 					f.use(network)
@@ -116,7 +135,7 @@ func TestAFaultAtAnyRequestLeavesEachRecordOnce(t *testing.T) {
 					}
 					f.wantRecords(7)
 					reached = sent.Load() >= at
-				})
+				}))
 			}
 		}
 	})
@@ -147,7 +166,7 @@ func TestWhatACrashHasStagedIsRemoved(t *testing.T) {
 		f := newFixture(t, address)
 		f.use(func(q *http.Request) (*http.Response, error) {
 			if q.Header.Get("If-None-Match") != "" || q.URL.Query().Has("destination") {
-				return nil, errors.New("the connection broke")
+				return nil, errOutage
 			}
 			return f.send(q)
 		})

@@ -1,8 +1,6 @@
 package storage
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"net/http"
 	"strings"
@@ -62,28 +60,32 @@ func validateCredentials(config connect.Config) error {
 
 // s3Credentials returns the source of a sink's credentials. The store's client also asks for a role, so that its trust store
 // applies.
-func s3Credentials(
-	config connect.Config, getenv func(string) string, client *http.Client,
-) func(context.Context) (s3.Credentials, error) {
-	chain := s3.NewChain(getenv, config.String("s3.region"))
-	chain.Only, _ = s3.SourceOf(config.String(keyProvider))
-
-	base := chain.Credentials
-	static := s3.Credentials{AccessKeyID: config.String(keyAccessKey), SecretAccessKey: config.String(keySecretKey)}
-	if static.AccessKeyID != "" {
-		base = func(context.Context) (s3.Credentials, error) { return static, nil }
-	}
-	if config.String(keyRole) == "" {
-		return base
+func s3Credentials(config connect.Config, env s3.Environment, client *http.Client) (s3.Provider, error) {
+	base, err := ownCredentials(config, env)
+	if err != nil || config.String(keyRole) == "" {
+		return base, err
 	}
 
-	role := &s3.Role{
+	role := s3.Role{
 		ARN:         config.String(keyRole),
-		SessionName: cmp.Or(config.String(keySession), "klamm"),
+		SessionName: config.String(keySession),
 		ExternalID:  config.String(keyExternal),
-		HTTP:        client,
-		Base:        base,
 	}
-	role.Address, role.Region = chain.TokenService()
-	return role.Credentials
+	viaStoreClient := &s3.Chain{Getenv: env, Remote: client, Region: config.String("s3.region")}
+	return viaStoreClient.Assume(role, base), nil
+}
+
+// ownCredentials returns the connector's key, or else the worker's credentials.
+func ownCredentials(config connect.Config, env s3.Environment) (s3.Provider, error) {
+	if id := config.String(keyAccessKey); id != "" {
+		return s3.Static(s3.Credentials{AccessKeyID: id, SecretAccessKey: config.String(keySecretKey)}), nil
+	}
+
+	roots, err := env.Roots()
+	if err != nil {
+		return nil, err
+	}
+	chain := s3.NewChain(env, config.String("s3.region"), roots)
+	chain.Only, _ = s3.SourceOf(config.String(keyProvider))
+	return chain.Credentials, nil
 }

@@ -79,21 +79,35 @@ type s3Store struct {
 	partSize int
 }
 
+// newS3Transport trusts AWS_CA_BUNDLE, unless the connector has a trust store of its own.
+func newS3Transport(env connect.Env) (http.RoundTripper, error) {
+	tlsConfig, err := tlsNames().Config(env)
+	if err == nil && tlsConfig.RootCAs == nil {
+		tlsConfig.RootCAs, err = s3.Environment(os.Getenv).Roots()
+	}
+	return transportWith(tlsConfig), err
+}
+
 func openS3(env connect.Env, httpClient *http.Client) (store, error) {
 	config := env.Config
 	bucket, region := config.String("s3.bucket.name"), config.String("s3.region")
-	endpoint, err := url.Parse(cmp.Or(config.String(keyStoreURL), s3.Endpoint("s3", region)))
+	configured, _, _ := strings.Cut(config.String(keyStoreURL), "?") // checkEndpoint allows a query without effect
+	endpoint, _, err := s3.Environment(os.Getenv).StoreEndpoint(configured, region)
+	if err != nil {
+		return nil, err
+	}
+	credentials, err := s3Credentials(config, os.Getenv, httpClient)
 	if err != nil {
 		return nil, err
 	}
 
 	client, err := s3.New(s3.Options{
-		Endpoint:    url.URL{Scheme: endpoint.Scheme, Host: endpoint.Host},
+		Endpoint:    endpoint,
 		Bucket:      bucket,
 		Region:      region,
 		VirtualHost: !config.Bool("s3.path.style.access.enabled"),
 		HTTP:        httpClient,
-		Credentials: s3Credentials(config, os.Getenv, httpClient),
+		Credentials: credentials,
 		ACL:         config.String("s3.acl.canned"),
 		Encryption:  config.String("s3.ssea.name"),
 		KMSKeyID:    config.String("s3.sse.kms.key.id"),

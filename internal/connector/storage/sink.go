@@ -8,6 +8,7 @@ package storage
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net/http"
 	"slices"
@@ -69,7 +70,7 @@ type Sink struct {
 }
 
 // S3 returns the sink for S3.
-func S3() Sink { return Sink{s3Class, s3Keys, validateS3, openS3, newTransport} }
+func S3() Sink { return Sink{s3Class, s3Keys, validateS3, openS3, newS3Transport} }
 
 // HDFS returns the sink for HDFS, under the class of Confluent's connector for Hadoop 2.
 func HDFS() Sink { return Sink{hdfsClass, hdfsKeys, validateHDFS, openHDFS, newTransport} }
@@ -112,6 +113,10 @@ func tlsNames() connecttls.Names { return connecttls.Names{Prefix: "klamm."} }
 
 func newTransport(env connect.Env) (http.RoundTripper, error) {
 	tlsConfig, err := tlsNames().Config(env)
+	return transportWith(tlsConfig), err
+}
+
+func transportWith(tlsConfig *tls.Config) *http.Transport {
 	return &http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,
 		TLSClientConfig:       tlsConfig,
@@ -119,7 +124,7 @@ func newTransport(env connect.Env) (http.RoundTripper, error) {
 		IdleConnTimeout:       responseTimeout,
 		MaxIdleConnsPerHost:   parallelism * parallelism,
 		DisableCompression:    true,
-	}, err
+	}
 }
 
 // newClient returns a client that follows no redirect, so that credentials reach no other host.

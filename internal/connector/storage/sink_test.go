@@ -54,7 +54,7 @@ func TestConfluentsAddressesAreUnderstood(t *testing.T) {
 		var got string
 		f.use(func(q *http.Request) (*http.Response, error) {
 			got, _, _ = strings.Cut(q.URL.String(), "?")
-			return nil, io.EOF
+			return nil, errOutage
 		})
 		if _ = f.copyRecords(1); got != c.want {
 			t.Errorf("%s: asked %s, want %s", c.keys, got, c.want)

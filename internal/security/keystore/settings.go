@@ -81,10 +81,9 @@ func (get Settings) Base() (conf *tls.Config, warnings []string, err error) {
 
 // SkipHostCheck makes a client check who signed the server's certificate, and not its host name. Set conf.RootCAs first.
 func SkipHostCheck(conf *tls.Config) {
-	roots := conf.RootCAs
 	conf.InsecureSkipVerify = true
 	conf.VerifyConnection = func(s tls.ConnectionState) error {
-		o := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
+		o := x509.VerifyOptions{Roots: conf.RootCAs, Intermediates: x509.NewCertPool()}
 		for _, c := range s.PeerCertificates[1:] {
 			o.Intermediates.AddCert(c)
 		}

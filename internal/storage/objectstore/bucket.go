@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
 	"math"
 	"net"
 	"net/http"
-	"net/url"
-	"os"
 	"strings"
 	"time"
 
@@ -34,19 +33,25 @@ type bucket struct {
 	prefix string
 }
 
-func openBucket(o Options) (*bucket, error) {
-	endpoint, err := url.Parse(cmp.Or(o.Endpoint, s3.Endpoint("s3", o.Region)))
+func openBucket(o Options, env s3.Environment) (*bucket, error) {
+	endpoint, custom, err := env.StoreEndpoint(o.Endpoint, o.Region)
+	if err != nil {
+		return nil, err
+	}
+	roots, err := env.Roots()
 	if err != nil {
 		return nil, err
 	}
 
 	client, err := s3.New(s3.Options{
-		Endpoint:     url.URL{Scheme: endpoint.Scheme, Host: endpoint.Host},
+		Endpoint:     endpoint,
 		Bucket:       o.Bucket,
 		Region:       o.Region,
-		VirtualHost:  !o.PathStyle,
-		HTTP:         s3.NewHTTPClient(newTransport(o)),
-		Credentials:  credentials(o),
+		VirtualHost:  o.HostStyle || !o.PathStyle && !custom,
+		HTTP:         s3.NewHTTPClient(newTransport(o, roots)),
+		Credentials:  credentials(o, s3.NewChain(env, o.Region, roots)),
+		Encryption:   o.Encryption,
+		KMSKeyID:     o.KMSKeyID,
 		StorageClass: o.StorageClass,
 		OnlyMD5:      o.OnlyMD5,
 	})
@@ -57,11 +62,11 @@ func openBucket(o Options) (*bucket, error) {
 	return &bucket{client: client, name: name, prefix: o.Prefix}, nil
 }
 
-func newTransport(o Options) *http.Transport {
+func newTransport(o Options, roots *x509.CertPool) *http.Transport {
 	return &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
 		DialContext:         (&net.Dialer{Timeout: connectTimeout}).DialContext,
-		TLSClientConfig:     &tls.Config{InsecureSkipVerify: o.SkipCertificateCheck},
+		TLSClientConfig:     &tls.Config{RootCAs: roots, InsecureSkipVerify: o.SkipCertificateCheck},
 		TLSHandshakeTimeout: connectTimeout,
 		IdleConnTimeout:     idleTimeout,
 		MaxIdleConnsPerHost: maxIdleConnections,
@@ -69,13 +74,18 @@ func newTransport(o Options) *http.Transport {
 	}
 }
 
-func credentials(o Options) func(context.Context) (s3.Credentials, error) {
-	if o.Credentials.AccessKeyID != "" {
-		return func(context.Context) (s3.Credentials, error) { return o.Credentials, nil }
-	}
-	chain := s3.NewChain(os.Getenv, o.Region)
+func credentials(o Options, chain *s3.Chain) s3.Provider {
 	chain.Only = o.CredentialSource
-	return chain.Credentials
+	chain.TokenService = o.TokenService
+
+	own := chain.Credentials
+	if o.Credentials.AccessKeyID != "" {
+		own = s3.Static(o.Credentials)
+	}
+	if o.Role.ARN == "" {
+		return own
+	}
+	return chain.Assume(o.Role, own)
 }
 
 // String names the store.
@@ -145,6 +155,7 @@ func (b *bucket) fail(ctx context.Context, op Operation, key string, err error) 
 	}
 
 	response, _ := errors.AsType[*s3.Error](err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	switch {
 	case s3.HasCode(err, "NoSuchKey"): // a bare 404 may be a proxy's
 		e.Reason = ErrNotFound
@@ -154,6 +165,12 @@ func (b *bucket) fail(ctx context.Context, op Operation, key string, err error) 
 		e.Remedy = "create it, or correct " + keyBucket
 	case errors.Is(err, s3.ErrNoCredentials):
 		because(ErrCredentials, "set "+keyAccessKey+" and "+keySecretKey+", or give the server a role")
+	case errors.Is(err, s3.ErrRole):
+		because(ErrCredentials, "check "+keyRole+", and that the role's trust policy allows sts:AssumeRole")
+	case untrusted:
+		e.Remedy = "if a private authority has signed the certificate, name its file in the variable AWS_CA_BUNDLE"
+	case response != nil && strings.HasPrefix(response.Code, "KMS.") && !s3.IsTransient(err):
+		e.Remedy = "check " + keyKMSKey + ", and that the server may use that key"
 	case s3.HasCode(err, "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "ExpiredToken"):
 		because(ErrCredentials, "check "+keyAccessKey+" and "+keySecretKey)
 	case s3.HasCode(err, "RequestTimeTooSkewed"):

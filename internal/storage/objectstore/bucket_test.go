@@ -174,7 +174,7 @@ func TestCheckNamesWhatIsWrong(t *testing.T) {
 		{"PUT GET DELETE", 403, "SignatureDoesNotMatch", []string{keySecretKey}},
 		{"PUT GET DELETE", 404, "NoSuchBucket", []string{"the bucket does not exist; create it"}},
 		{"PUT GET DELETE", 400, "AuthorizationHeaderMalformed", []string{keyRegion}},
-		{"PUT GET DELETE", 503, "SlowDown", []string{"check that the store runs"}},
+		{"PUT GET DELETE", 307, "TemporaryRedirect", []string{"check that the store runs"}},
 		{"PUT DELETE", 403, "AccessDenied", []string{"s3:PutObject", "s3:DeleteObject"}},
 		{"GET", 403, "AccessDenied", []string{"s3:GetObject", "s3:ListBucket"}},
 	} {

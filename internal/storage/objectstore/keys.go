@@ -31,6 +31,16 @@ const (
 	keyCertificate  = "rsm.config.storage.aws.certificate.check.enabled"
 )
 
+// The keys for what Aiven's plugin lacks.
+const (
+	keyRole         = "klamm.remote.s3.role.arn"
+	keySession      = "klamm.remote.s3.role.session.name"
+	keyExternalID   = "klamm.remote.s3.role.external.id"
+	keyTokenService = "klamm.remote.s3.sts.endpoint.url"
+	keySSE          = "klamm.remote.s3.sse"
+	keyKMSKey       = "klamm.remote.s3.sse.kms.key.id"
+)
+
 // ConfigKeys returns the broker keys that describe the store. [ReadOptions] checks their values, so that they are free
 // while tiered storage is off.
 func ConfigKeys() []config.Key {
@@ -39,6 +49,11 @@ func ConfigKeys() []config.Key {
 	}
 	preset := func(name string, kind config.Kind, value, doc string) config.Key {
 		return config.Key{Name: name, Scope: config.Broker, Kind: kind, Default: value, Since: "0.5", Doc: doc}
+	}
+	own := func(name string, kind config.Kind, doc string) config.Key {
+		key := optional(name, kind, doc)
+		key.Since = "0.6"
+		return key
 	}
 
 	return []config.Key{
@@ -49,7 +64,7 @@ func ConfigKeys() []config.Key {
 				"and all brokers must share it."),
 		preset(keyPrefix, config.String, "", "What the keys of all objects in the store begin with, such as klamm/."),
 		preset(keyEncryption, config.Boolean, "false",
-			"Must be false, as Klamm does not encrypt objects. Turn on the bucket's own encryption instead."),
+			"Must be false, as Klamm does not encrypt objects. With "+keySSE+", the store does."),
 		preset(keyFormat, config.String, "kafka", "Must be kafka: objects hold record batches."),
 		preset(keyCacheSize, config.Long, "134217728",
 			"How much memory a broker uses at most for records that it reads from the store, in bytes."),
@@ -76,6 +91,13 @@ func ConfigKeys() []config.Key {
 			"A credentials provider of AWS's SDK that needs no settings. Only its source is tried."),
 		optional(keyFile, config.String, "Not supported: refer to the file with a config provider, or use a role."),
 		preset(keyCertificate, config.Boolean, "true",
-			"Whether the store's certificate is verified. For a private authority, set SSL_CERT_FILE instead."),
+			"Whether the store's certificate is verified. For a private authority, set AWS_CA_BUNDLE instead."),
+		own(keyRole, config.String, "The role that a broker assumes for tiered storage, with its own credentials."),
+		own(keySession, config.String, "The name of the role's session in AWS's logs. If not set, it is klamm."),
+		own(keyExternalID, config.Password, "The external id that the role's trust policy asks for."),
+		own(keyTokenService, config.String, "The URL of a token service other than AWS's, for roles and web identities."),
+		own(keySSE, config.String,
+			"How the store encrypts new objects: AES256, aws:kms or aws:kms:dsse. If not set, the bucket decides."),
+		own(keyKMSKey, config.String, "The id, alias or ARN of the key for aws:kms and aws:kms:dsse."),
 	}
 }

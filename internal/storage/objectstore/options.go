@@ -2,7 +2,7 @@ package objectstore
 
 import (
 	"errors"
-	"net/url"
+	"os"
 	"strconv"
 	"strings"
 
@@ -27,10 +27,12 @@ type Options struct {
 
 	// Bucket and Region are required for S3.
 	Bucket, Region string
-	// Endpoint is the URL of a store other than AWS.
+	// Endpoint is the URL of a store other than AWS. If it is empty, the environment may name one.
 	Endpoint string
-	// PathStyle names the bucket in the path, and not in the host.
-	PathStyle bool
+	// PathStyle names the bucket in the path, and HostStyle in the host. Without either, only AWS has it in the host.
+	PathStyle, HostStyle bool
+	// Encryption asks the store to encrypt new objects, with the key KMSKeyID if that is set.
+	Encryption, KMSKeyID string
 	// StorageClass is the class of new objects; empty means the bucket's.
 	StorageClass string
 	// OnlyMD5 keeps uploads from trying CRC32C.
@@ -41,14 +43,18 @@ type Options struct {
 	Credentials s3.Credentials
 	// CredentialSource limits that lookup to one source, unless it is empty.
 	CredentialSource s3.Source
+	// Role is assumed with those credentials, unless it is empty.
+	Role s3.Role
+	// TokenService is the URL of a token service other than AWS's or the environment's.
+	TokenService string
 }
 
-// Open returns the store that o describes. It touches neither the network nor a disk.
+// Open returns the store that o describes. It reads AWS's settings, and does not contact the store.
 func Open(o Options) (Store, error) {
 	if o.Root != "" {
 		return NewDirectory(o.Root, o.Prefix), nil
 	}
-	b, err := openBucket(o)
+	b, err := openBucket(o, os.Getenv)
 	if err != nil {
 		return nil, err
 	}
@@ -88,9 +94,12 @@ func ReadOptions(value func(key string) string) (*Options, []Objection) {
 	switch backend := r.backend(); backend {
 	case "FileSystemStorage":
 		o.Root = r.required(KeyRoot, "name a directory")
+		r.refuse("it needs "+keyBucket+" instead of a directory", keySSE, keyKMSKey, keyRole)
 	case "S3Storage":
 		r.readBucket(o)
 		r.readCredentials(o)
+		r.readRole(o)
+		r.readEncryption(o)
 	case "":
 		r.object(NoStore, KeyEnable, "no store is configured", "set "+keyBucket+" or "+KeyRoot)
 	default:
@@ -159,7 +168,7 @@ func (r *optionReader) cacheBytes() int64 {
 func (r *optionReader) checkObjects(prefix string) {
 	if r.isTrue(keyEncryption) {
 		r.object(Invalid, keyEncryption, "Klamm does not encrypt objects",
-			"turn on the bucket's own encryption, and remove this key")
+			"have the store encrypt them with "+keySSE+", and remove this key")
 	}
 	if !strings.EqualFold(r.value(keyFormat), "kafka") {
 		r.object(Invalid, keyFormat, "objects hold record batches only", "remove this key")
@@ -183,11 +192,9 @@ func (r *optionReader) readBucket(o *Options) {
 		}
 	}
 
-	o.Endpoint = r.value(keyEndpoint)
-	if o.Endpoint != "" && !isEndpoint(o.Endpoint) {
-		r.object(Invalid, keyEndpoint, "it is not the URL of a host", "write https://HOST:PORT, and nothing else")
-	}
+	o.Endpoint = r.endpoint(keyEndpoint)
 	o.PathStyle = r.isTrue(keyPathStyle)
+	o.HostStyle = !o.PathStyle && r.value(keyPathStyle) != ""
 	if r.value(keyPathStyle) == "" { // AWS's certificate does not cover a name with a period
 		o.PathStyle = o.Endpoint != "" || strings.Contains(o.Bucket, ".")
 	}
@@ -200,7 +207,7 @@ func (r *optionReader) readBucket(o *Options) {
 	o.SkipCertificateCheck = !r.isTrue(keyCertificate)
 	if o.SkipCertificateCheck {
 		r.object(Warning, keyCertificate, "anyone on the network can pose as the store",
-			"name its authority's certificate in the variable SSL_CERT_FILE instead")
+			"name its authority's certificate in the variable AWS_CA_BUNDLE instead")
 	}
 }
 
@@ -227,10 +234,38 @@ func (r *optionReader) readCredentials(o *Options) {
 	o.CredentialSource = source
 }
 
-func isEndpoint(text string) bool {
-	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
-		return false
+// endpoint returns the value of a key that may have the URL of a host.
+func (r *optionReader) endpoint(key string) string {
+	if _, ok := s3.ParseEndpoint(r.value(key)); !ok && r.value(key) != "" {
+		r.object(Invalid, key, "it is not the URL of a host", "write https://HOST:PORT, and nothing else")
 	}
-	return u.Host != "" && u.User == nil && strings.Trim(u.Path, "/") == "" && u.RawQuery == ""
+	return r.value(key)
+}
+
+func (r *optionReader) readRole(o *Options) {
+	o.Role = s3.Role{ARN: r.value(keyRole), SessionName: r.value(keySession), ExternalID: r.value(keyExternalID)}
+	o.TokenService = r.endpoint(keyTokenService)
+	if o.Role.ARN == "" {
+		r.refuse("it needs "+keyRole, keySession, keyExternalID)
+	}
+}
+
+func (r *optionReader) readEncryption(o *Options) {
+	o.Encryption, o.KMSKeyID = r.value(keySSE), r.value(keyKMSKey)
+	switch o.Encryption {
+	case "aws:kms", "aws:kms:dsse":
+	case "", "AES256":
+		r.refuse("it needs "+keySSE+"=aws:kms", keyKMSKey)
+	default:
+		r.object(Invalid, keySSE, "S3 has no such encryption", "write AES256, aws:kms or aws:kms:dsse")
+	}
+}
+
+// refuse objects to each of the keys that is set.
+func (r *optionReader) refuse(reason string, keys ...string) {
+	for _, key := range keys {
+		if r.value(key) != "" {
+			r.object(Invalid, key, reason, "set that, or remove this key")
+		}
+	}
 }

@@ -1,6 +1,7 @@
 // Package objectstore keeps the immutable objects of tiered storage: in a bucket of S3, in a directory, or in memory.
 //
-// Each call makes one attempt. Callers give it a deadline, and decide whether to try again.
+// A bucket retries each request for a few seconds. Callers give each call a deadline, and decide whether to try again
+// later.
 package objectstore
 
 import (

@@ -1,5 +1,8 @@
-// Package s3 works on one bucket through minio-go. It sends each request once, and only to the configured endpoint. Callers decide
-// with [IsTransient] whether to send it again.
+// Package s3 works on one bucket through minio-go. It sends requests only to the configured endpoint, and retries each
+// for a few seconds. After that, callers decide with [IsTransient] whether to try again later.
+//
+// A retry may follow an attempt that has succeeded unnoticed. [Client.Replace] then fails its condition, and
+// [Client.CompleteUpload] may find no upload.
 package s3
 
 import (
@@ -34,7 +37,7 @@ type Options struct {
 	// HTTP sends the requests. It must follow no redirect.
 	HTTP *http.Client
 	// Credentials is called for each request.
-	Credentials func(context.Context) (Credentials, error)
+	Credentials Provider
 	// ACL is the canned ACL of new objects.
 	ACL string
 	// Encryption is AES256 or aws:kms, and KMSKeyID the key for the latter.
@@ -43,14 +46,6 @@ type Options struct {
 	StorageClass string
 	// OnlyMD5 keeps [Client.Put] from trying a cheaper checksum.
 	OnlyMD5 bool
-}
-
-// Endpoint returns the URL of an AWS service, such as s3, in a region.
-func Endpoint(service, region string) string {
-	if strings.HasPrefix(region, "cn-") {
-		return "https://" + service + "." + region + ".amazonaws.com.cn"
-	}
-	return "https://" + service + "." + region + ".amazonaws.com"
 }
 
 // CheckHostPart checks a name that may become part of a host name.
@@ -89,7 +84,7 @@ func New(o Options) (*Client, error) {
 		Transport:    newTransport(o),
 		Region:       o.Region,
 		BucketLookup: lookup,
-		MaxRetries:   1, // counts the first attempt
+		MaxRetries:   1, // counts the first attempt; retry.go has the policy
 	})
 	if err != nil {
 		return nil, err
@@ -112,14 +107,16 @@ func (c *Client) Get(ctx context.Context, key string) (data []byte, etag string,
 	if err := checkKey(key); err != nil {
 		return nil, "", err
 	}
-	body, info, _, err := c.core.GetObject(ctx, c.bucket, key, minio.GetObjectOptions{})
-	if err != nil {
-		return nil, "", translate(err)
-	}
-	defer body.Close()
+	etag, err = retry(ctx, func(ctx context.Context) (string, error) {
+		body, info, _, err := c.core.GetObject(ctx, c.bucket, key, minio.GetObjectOptions{})
+		if err != nil {
+			return "", translate(err)
+		}
+		defer body.Close()
 
-	data, err = io.ReadAll(body)
-	etag, err = quoteETag(info.ETag, err)
+		data, err = io.ReadAll(body)
+		return quoteETag(info.ETag, err)
+	})
 	return data, etag, err
 }
 
@@ -128,14 +125,16 @@ func (c *Client) Size(ctx context.Context, key string) (int64, error) {
 	if err := checkKey(key); err != nil {
 		return 0, err
 	}
-	info, err := c.core.StatObject(ctx, c.bucket, key, minio.StatObjectOptions{})
-	if minio.ToErrorResponse(err).StatusCode == http.StatusNotFound {
-		return -1, nil
-	}
-	if err == nil && info.Size < 0 {
-		return 0, ErrNotS3
-	}
-	return info.Size, translate(err)
+	return retry(ctx, func(ctx context.Context) (int64, error) {
+		info, err := c.core.StatObject(ctx, c.bucket, key, minio.StatObjectOptions{})
+		if minio.ToErrorResponse(err).StatusCode == http.StatusNotFound {
+			return -1, nil
+		}
+		if err == nil && info.Size < 0 {
+			return 0, ErrNotS3
+		}
+		return info.Size, translate(err)
+	})
 }
 
 // Replace writes an object if it has the ETag, or if it does not exist and the ETag is empty. It returns the new ETag.
@@ -150,8 +149,10 @@ func (c *Client) Replace(ctx context.Context, key, etag string, data []byte) (st
 		options.SetMatchETag(strings.Trim(etag, `"`))
 	}
 
-	info, err := c.core.PutObject(ctx, c.bucket, key, bytes.NewReader(data), int64(len(data)), checksum(data), "", options)
-	return quoteETag(info.ETag, err)
+	return retry(ctx, func(ctx context.Context) (string, error) {
+		info, err := c.core.PutObject(ctx, c.bucket, key, bytes.NewReader(data), int64(len(data)), checksum(data), "", options)
+		return quoteETag(info.ETag, err)
+	})
 }
 
 // CreateUpload begins a multipart upload, and returns its id.
@@ -159,11 +160,13 @@ func (c *Client) CreateUpload(ctx context.Context, key string) (string, error) {
 	if err := checkKey(key); err != nil {
 		return "", err
 	}
-	id, err := c.core.NewMultipartUpload(ctx, c.bucket, key, minio.PutObjectOptions{UserMetadata: c.objectHeaders})
-	if err == nil && id == "" {
-		return "", &Error{Status: http.StatusOK}
-	}
-	return id, translate(err)
+	return retry(ctx, func(ctx context.Context) (string, error) {
+		id, err := c.core.NewMultipartUpload(ctx, c.bucket, key, minio.PutObjectOptions{UserMetadata: c.objectHeaders})
+		if err == nil && id == "" {
+			return "", &Error{Status: http.StatusOK}
+		}
+		return id, translate(err)
+	})
 }
 
 // UploadPart stores a part, whose numbers begin at 1, and returns its ETag.
@@ -172,8 +175,10 @@ func (c *Client) UploadPart(ctx context.Context, key, upload string, number int,
 		return "", err
 	}
 	options := minio.PutObjectPartOptions{Md5Base64: checksum(data)}
-	part, err := c.core.PutObjectPart(ctx, c.bucket, key, upload, number, bytes.NewReader(data), int64(len(data)), options)
-	return quoteETag(part.ETag, err)
+	return retry(ctx, func(ctx context.Context) (string, error) {
+		part, err := c.core.PutObjectPart(ctx, c.bucket, key, upload, number, bytes.NewReader(data), int64(len(data)), options)
+		return quoteETag(part.ETag, err)
+	})
 }
 
 // CompleteUpload turns the parts with these ETags into the object.
@@ -182,24 +187,32 @@ func (c *Client) CompleteUpload(ctx context.Context, key, upload string, etags [
 	for i, etag := range etags {
 		parts[i] = minio.CompletePart{PartNumber: i + 1, ETag: etag}
 	}
-	_, err := c.core.CompleteMultipartUpload(ctx, c.bucket, key, upload, parts, minio.PutObjectOptions{})
-	return translate(err)
+	return retryCall(ctx, func(ctx context.Context) error {
+		_, err := c.core.CompleteMultipartUpload(ctx, c.bucket, key, upload, parts, minio.PutObjectOptions{})
+		return translate(err)
+	})
 }
 
 // AbortUpload removes an upload and its parts.
 func (c *Client) AbortUpload(ctx context.Context, key, upload string) error {
-	return translate(c.core.AbortMultipartUpload(ctx, c.bucket, key, upload))
+	return retryCall(ctx, func(ctx context.Context) error {
+		return translate(c.core.AbortMultipartUpload(ctx, c.bucket, key, upload))
+	})
 }
 
 // Uploads returns the ids of the first thousand unfinished uploads of an object.
-func (c *Client) Uploads(ctx context.Context, key string) (ids []string, err error) {
-	result, err := c.core.ListMultipartUploads(ctx, c.bucket, key, "", "", "", 0)
-	for _, upload := range result.Uploads {
-		if upload.Key == key {
-			ids = append(ids, upload.UploadID)
+func (c *Client) Uploads(ctx context.Context, key string) ([]string, error) {
+	return retry(ctx, func(ctx context.Context) ([]string, error) {
+		result, err := c.core.ListMultipartUploads(ctx, c.bucket, key, "", "", "", 0)
+
+		var ids []string
+		for _, upload := range result.Uploads {
+			if upload.Key == key {
+				ids = append(ids, upload.UploadID)
+			}
 		}
-	}
-	return ids, translate(err)
+		return ids, translate(err)
+	})
 }
 
 // checkKey refuses what minio-go refuses, whose error would look like an outage.

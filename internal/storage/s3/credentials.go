@@ -3,16 +3,14 @@ package s3
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
-	"encoding/xml"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"net/http"
 	"net/url"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 )
@@ -25,6 +23,9 @@ const (
 // ErrNoCredentials marks the errors of a [Chain].
 var ErrNoCredentials = errors.New("find the AWS credentials of this process")
 
+// ErrRole marks the errors of [Chain.Assume].
+var ErrRole = errors.New("assume the role")
+
 // Credentials sign requests.
 type Credentials struct {
 	// AccessKeyID names the key.
@@ -36,18 +37,28 @@ type Credentials struct {
 	Expiration   time.Time
 }
 
-// Chain finds the credentials of the process where AWS's SDK for Java does, in this order: variables, a web identity, the file of
-// credentials, the container's role and the instance's role.
+// Provider returns current credentials. It may be called concurrently.
+type Provider func(context.Context) (Credentials, error)
+
+// Static returns the provider of credentials that never change.
+func Static(c Credentials) Provider {
+	return func(context.Context) (Credentials, error) { return c, nil }
+}
+
+// Chain finds the credentials of the process where AWS's SDK for Java does, in this order: variables, a web identity, the
+// profile, the container's role and the instance's role.
 //
 // The providers of minio-go are not used: they run a profile's credential_process, ignore AWS_EC2_METADATA_DISABLED, and fall
 // back to version 1 of the instance metadata service.
 type Chain struct {
 	// Getenv reads a variable of the environment.
-	Getenv func(string) string
+	Getenv Environment
 	// Remote sends requests to AWS, and Local to this machine's services, which no proxy can reach.
 	Remote, Local *http.Client
 	// Region chooses the token service, unless the environment does.
 	Region string
+	// TokenService is the URL of the token service. If it is empty, the environment's or AWS's applies.
+	TokenService string
 	// Only leaves out the other sources, unless it is empty.
 	Only Source
 
@@ -86,36 +97,36 @@ func SourceOf(class string) (only Source, known bool) {
 	return "", false
 }
 
-// NewChain returns a chain of all sources, which keeps no connection open.
-func NewChain(getenv func(string) string, region string) *Chain {
-	return &Chain{
-		Getenv: getenv,
-		Remote: NewHTTPClient(&http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}),
-		Local:  NewHTTPClient(&http.Transport{DisableKeepAlives: true}),
-		Region: region,
-	}
+// NewChain returns a chain of all sources, which keeps no connection open. roots are the authorities to trust, or nil
+// for the system's.
+func NewChain(env Environment, region string, roots *x509.CertPool) *Chain {
+	local := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}
+	remote := local.Clone()
+	remote.Proxy = http.ProxyFromEnvironment
+	return &Chain{Getenv: env, Remote: NewHTTPClient(remote), Local: NewHTTPClient(local), Region: region}
 }
 
 // Credentials returns current credentials. It may be called concurrently.
 func (c *Chain) Credentials(ctx context.Context) (Credentials, error) {
-	found, err := c.cache.get(ctx, c.lookUp)
+	found, err := c.cache.get(ctx, func(ctx context.Context) (Credentials, error) { return c.lookUp(ctx, c.Only) })
 	if err != nil {
 		return found, fmt.Errorf("%w: %w", ErrNoCredentials, err)
 	}
 	return found, nil
 }
 
-func (c *Chain) lookUp(ctx context.Context) (Credentials, error) {
-	uses := func(s Source) bool { return c.Only == "" || c.Only == s }
+func (c *Chain) lookUp(ctx context.Context, only Source) (Credentials, error) {
+	uses := func(s Source) bool { return only == "" || only == s }
 
 	if id := c.Getenv("AWS_ACCESS_KEY_ID"); id != "" && uses(Variables) {
 		return Credentials{AccessKeyID: id, SecretAccessKey: c.Getenv("AWS_SECRET_ACCESS_KEY"), SessionToken: c.Getenv("AWS_SESSION_TOKEN")}, nil
 	}
 	if file := c.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"); file != "" && uses(WebIdentity) {
-		return c.fromWebIdentity(ctx, file)
+		role := Role{ARN: c.Getenv("AWS_ROLE_ARN"), SessionName: c.Getenv("AWS_ROLE_SESSION_NAME")}
+		return c.fromWebIdentity(ctx, role, file)
 	}
 	if uses(Profile) {
-		if found, err := c.fromProfile(); err != nil || found.AccessKeyID != "" {
+		if found, err := c.fromProfile(ctx); err != nil || found.AccessKeyID != "" {
 			return found, err
 		}
 	}
@@ -127,77 +138,12 @@ func (c *Chain) lookUp(ctx context.Context) (Credentials, error) {
 	}
 
 	if !uses(Instance) {
-		return Credentials{}, fmt.Errorf("there are none from %s", c.Only)
+		return Credentials{}, fmt.Errorf("there are none from %s", only)
 	}
 	if strings.EqualFold(c.Getenv("AWS_EC2_METADATA_DISABLED"), "true") {
 		return Credentials{}, errors.New("there are none")
 	}
 	return c.fromInstance(ctx)
-}
-
-// TokenService returns the URL of AWS's token service, and its region.
-func (c *Chain) TokenService() (address, region string) {
-	region = cmp.Or(c.Getenv("AWS_REGION"), c.Region)
-	return cmp.Or(c.Getenv("AWS_ENDPOINT_URL_STS"), Endpoint("sts", region)), region
-}
-
-func (c *Chain) fromWebIdentity(ctx context.Context, file string) (Credentials, error) {
-	token, err := os.ReadFile(file)
-	if err != nil {
-		return Credentials{}, err
-	}
-	form := url.Values{
-		"Action":           {"AssumeRoleWithWebIdentity"},
-		"Version":          {"2011-06-15"},
-		"RoleArn":          {c.Getenv("AWS_ROLE_ARN")},
-		"RoleSessionName":  {cmp.Or(c.Getenv("AWS_ROLE_SESSION_NAME"), "klamm")},
-		"WebIdentityToken": {strings.TrimSpace(string(token))},
-	}
-	address, _ := c.TokenService()
-	header := http.Header{"Content-Type": {"application/x-www-form-urlencoded"}}
-	body, err := fetch(ctx, c.Remote, http.MethodPost, address, header, form.Encode())
-	if err != nil {
-		return Credentials{}, err
-	}
-	var response struct {
-		Credentials Credentials `xml:"AssumeRoleWithWebIdentityResult>Credentials"`
-	}
-	err = xml.Unmarshal(body, &response)
-	return response.Credentials, err
-}
-
-// fromProfile returns no credentials if the default profile has none.
-func (c *Chain) fromProfile() (Credentials, error) {
-	home := cmp.Or(c.Getenv("HOME"), c.Getenv("USERPROFILE"), "/")
-	file := cmp.Or(c.Getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(home, ".aws", "credentials"))
-	text, err := os.ReadFile(file)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return Credentials{}, err
-	}
-	named := c.Getenv("AWS_PROFILE")
-	keys := readProfile(string(text), cmp.Or(named, "default"))
-	if named != "" && keys["aws_access_key_id"] == "" {
-		return Credentials{}, fmt.Errorf("profile %s has no aws_access_key_id in %s, and other kinds of profiles are not supported", named, file)
-	}
-	return Credentials{
-		AccessKeyID:     keys["aws_access_key_id"],
-		SecretAccessKey: keys["aws_secret_access_key"],
-		SessionToken:    keys["aws_session_token"],
-	}, nil
-}
-
-// readProfile returns the keys in one section of an INI file. No value that matters has a space, so a comment may follow it.
-func readProfile(text, profile string) map[string]string {
-	keys, inProfile := map[string]string{}, false
-	for line := range strings.Lines(strings.TrimPrefix(text, "\uFEFF")) {
-		if header, ok := strings.CutPrefix(strings.TrimSpace(line), "["); ok {
-			name, _, _ := strings.Cut(header, "]")
-			inProfile = strings.TrimSpace(name) == profile
-		} else if key, value, _ := strings.Cut(line, "="); inProfile && strings.TrimSpace(value) != "" {
-			keys[strings.ToLower(strings.TrimSpace(key))] = strings.Fields(value)[0]
-		}
-	}
-	return keys
 }
 
 func (c *Chain) fromContainer(ctx context.Context, address string) (Credentials, error) {
@@ -239,13 +185,28 @@ func (c *Chain) fetchRole(ctx context.Context, address string, header http.Heade
 	return found, err
 }
 
-func fetch(ctx context.Context, client *http.Client, method, address string, header http.Header, body string) ([]byte, error) {
-	q, err := http.NewRequestWithContext(ctx, method, address, strings.NewReader(body))
+// fetch asks a service for credentials. Even a refusal is an outage, because policies and tokens change without a
+// restart.
+func fetch(
+	ctx context.Context, client *http.Client, method, address string, header http.Header, body string,
+) ([]byte, error) {
+	service, err := url.Parse(address)
 	if err != nil {
 		return nil, err
 	}
-	q.Header = header
-	return send(client, q)
+
+	data, err := retry(ctx, func(ctx context.Context) ([]byte, error) {
+		q, err := http.NewRequestWithContext(ctx, method, address, strings.NewReader(body))
+		if err != nil {
+			return nil, err
+		}
+		q.Header = header
+		return send(client, q)
+	})
+	if refusal, ok := errors.AsType[*Error](err); ok { // not wrapped, or it would pass for the store's
+		return nil, outage{fmt.Errorf("ask %s: %v", service.Host, refusal)}
+	}
+	return data, err
 }
 
 func send(client *http.Client, q *http.Request) ([]byte, error) {
@@ -253,16 +214,5 @@ func send(client *http.Client, q *http.Request) ([]byte, error) {
 	if err != nil {
 		return nil, outage{err}
 	}
-	defer response.Body.Close()
-	data, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
-	if err != nil {
-		return nil, outage{err}
-	}
-
-	if response.StatusCode == http.StatusOK {
-		return data, nil
-	}
-	refusal := struct{ Error Error }{Error{Status: response.StatusCode}}
-	_ = xml.Unmarshal(data, &refusal) // only the token service gives a reason
-	return nil, outage{fmt.Errorf("ask %s: %v", q.Host, &refusal.Error)}
+	return readResponse(response)
 }

@@ -2,10 +2,13 @@ package s3
 
 import (
 	"cmp"
+	"encoding/xml"
 	"errors"
+	"io"
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/minio/minio-go/v7"
 )
@@ -49,10 +52,49 @@ func IsTransient(err error) bool {
 		return false
 	case http.StatusOK: // S3 may send this status before it has done the work, and then an error or nothing
 		return true
-	case http.StatusTemporaryRedirect, http.StatusRequestTimeout, http.StatusConflict, http.StatusTooManyRequests:
+	case http.StatusRequestTimeout, http.StatusConflict, http.StatusTooManyRequests:
 		return true
 	}
-	return e.Status >= 500 || HasCode(e, "RequestTimeout", "BadDigest", "ExpiredToken")
+	return e.Status >= 500 || e.lingers() || isTransientCode(e.Code)
+}
+
+// isTransientCode reports whether a code asks for a retry whatever its status, which is often 400. These are the codes
+// that AWS's SDKs retry, and those of a body that was damaged on its way.
+func isTransientCode(code string) bool {
+	switch strings.TrimPrefix(code, "KMS.") { // S3 passes on the errors of the key service
+	case "SlowDown", "Throttling", "ThrottlingException", "ThrottledException", "EC2ThrottledException",
+		"RequestThrottled", "RequestThrottledException", "TooManyRequestsException", "RequestLimitExceeded",
+		"LimitExceededException", "BandwidthLimitExceeded", "ProvisionedThroughputExceededException",
+		"PriorRequestNotComplete", "TransactionInProgressException",
+		"RequestTimeout", "RequestTimeoutException", "InternalError", "IDPCommunicationError", "InvalidIdentityToken",
+		"BadDigest", "IncompleteBody":
+		return true
+	}
+	return false
+}
+
+// lingers reports whether the error passes, but takes longer than a request's retries: it waits for DNS, for new
+// credentials or for the clock.
+func (e *Error) lingers() bool {
+	return e.Status == http.StatusTemporaryRedirect || HasCode(e, "ExpiredToken", "RequestTimeTooSkewed")
+}
+
+// readResponse reads and closes the body of a response. It returns an [*Error] unless the status is 200.
+func readResponse(response *http.Response) ([]byte, error) {
+	defer response.Body.Close()
+	data, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
+	if err != nil {
+		return nil, outage{err}
+	}
+	if response.StatusCode == http.StatusOK {
+		return data, nil
+	}
+
+	// S3's error is the whole document, the token service's is one level down, and other services give no reason.
+	e := &Error{Status: response.StatusCode, Region: response.Header.Get("X-Amz-Bucket-Region")}
+	_ = xml.Unmarshal(data, e)
+	_ = xml.Unmarshal(data, &struct{ Error *Error }{e})
+	return nil, e
 }
 
 // outage is a failure to get a whole response.

@@ -38,6 +38,11 @@ func (c *Client) Put(ctx context.Context, key string, body io.ReaderAt, size int
 		if verified || err != nil && !mayRefuseCRC(err) {
 			return err
 		}
+
+		// A refusal may have another cause, so it counts only once MD5 has worked.
+		if err == nil {
+			c.onlyMD5.Store(true)
+		}
 	}
 
 	sum, err := digest(md5.New(), body, size)
@@ -56,6 +61,10 @@ func (c *Client) GetRange(ctx context.Context, key string, offset int64, into []
 	if err := checkKey(key); err != nil || len(into) == 0 {
 		return err
 	}
+	return retryCall(ctx, func(ctx context.Context) error { return c.getRange(ctx, key, offset, into) })
+}
+
+func (c *Client) getRange(ctx context.Context, key string, offset int64, into []byte) error {
 	var options minio.GetObjectOptions
 	options.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+int64(len(into))-1))
 
@@ -86,6 +95,10 @@ func (c *Client) GetStart(ctx context.Context, key string, limit int64) ([]byte,
 	if err := checkKey(key); err != nil {
 		return nil, err
 	}
+	return retry(ctx, func(ctx context.Context) ([]byte, error) { return c.getStart(ctx, key, limit) })
+}
+
+func (c *Client) getStart(ctx context.Context, key string, limit int64) ([]byte, error) {
 	body, info, _, err := c.core.GetObject(ctx, c.bucket, key, minio.GetObjectOptions{})
 	if err != nil {
 		return nil, translate(err)
@@ -121,7 +134,9 @@ func (c *Client) Delete(ctx context.Context, key string) error {
 	if err := checkKey(key); err != nil {
 		return err
 	}
-	err := translate(c.core.RemoveObject(ctx, c.bucket, key, minio.RemoveObjectOptions{}))
+	err := retryCall(ctx, func(ctx context.Context) error {
+		return translate(c.core.RemoveObject(ctx, c.bucket, key, minio.RemoveObjectOptions{}))
+	})
 	if HasCode(err, "NoSuchKey") { // Google's answer
 		return nil
 	}
@@ -144,15 +159,17 @@ func (c *Client) putWithCRC(ctx context.Context, key string, body io.ReaderAt, s
 func (c *Client) put(
 	ctx context.Context, key string, body io.ReaderAt, size int64, md5Sum string, headers map[string]string,
 ) (minio.UploadInfo, error) {
-	content := &requestBody{reader: io.NewSectionReader(body, 0, size)}
-	options := minio.PutObjectOptions{UserMetadata: headers}
-	info, err := c.core.PutObject(ctx, c.bucket, key, content, size, md5Sum, "", options)
-	if err := content.end(); err != nil {
-		return info, fmt.Errorf("read its content: %w", err)
-	}
+	return retry(ctx, func(ctx context.Context) (minio.UploadInfo, error) {
+		content := &requestBody{reader: io.NewSectionReader(body, 0, size)}
+		options := minio.PutObjectOptions{UserMetadata: headers}
+		info, err := c.core.PutObject(ctx, c.bucket, key, content, size, md5Sum, "", options)
+		if err := content.end(); err != nil {
+			return info, fmt.Errorf("read its content: %w", err)
+		}
 
-	_, err = quoteETag(info.ETag, err)
-	return info, err
+		_, err = quoteETag(info.ETag, err)
+		return info, err
+	})
 }
 
 // mayRefuseCRC reports whether an error is one with which some store refuses a checksum that it does not know.

@@ -31,9 +31,9 @@ func newClient(t *testing.T, o Options, store responder) *Client {
 	o.Endpoint.Host = cmp.Or(o.Endpoint.Host, "127.0.0.1:1")
 	o.Bucket = "klamm"
 	o.Region = cmp.Or(o.Region, "us-east-1")
-	o.HTTP = &http.Client{Transport: store}
-	o.Credentials = func(context.Context) (Credentials, error) {
-		return Credentials{AccessKeyID: "a", SecretAccessKey: "b", SessionToken: "session"}, nil
+	o.HTTP = cmp.Or(o.HTTP, &http.Client{Transport: store})
+	if o.Credentials == nil {
+		o.Credentials = Static(Credentials{AccessKeyID: "a", SecretAccessKey: "b", SessionToken: "session"})
 	}
 	client, err := New(o)
 	if err != nil {
@@ -66,7 +66,7 @@ func TestRequestsGoToTheConfiguredHost(t *testing.T) {
 	}
 }
 
-func TestARequestIsSignedAndSentOnce(t *testing.T) {
+func TestARequestIsSignedAndRetriedAFewTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var sent []string
 		client := newClient(t, Options{Region: "xx-new-1"}, func(q *http.Request) (int, string) {
@@ -78,7 +78,7 @@ func TestARequestIsSignedAndSentOnce(t *testing.T) {
 		_, err := client.Replace(t.Context(), "a+b c", "", []byte("x"))
 		want := "http://127.0.0.1:1/klamm/a%2Bb%20c AWS4-HMAC-SHA256 Credential=a/20000101/xx-new-1/s3/aws4_request session " +
 			"ndTkYSaMgDT1yFZOFVxnpg=="
-		if len(sent) != 1 || sent[0] != want || !IsTransient(err) || strings.Contains(err.Error(), "session") {
+		if len(sent) != maxAttempts || sent[1] != want || !IsTransient(err) || strings.Contains(err.Error(), "session") {
 			t.Errorf("sent %q, and got %v", sent, err)
 		}
 	})

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"net/http"
@@ -24,7 +25,7 @@ func NewHTTPClient(transport http.RoundTripper) *http.Client {
 // table, which is us-east-1 for every region that is newer than the table. A signature covers the host, so it has to come second.
 type transport struct {
 	host, region string
-	credentials  func(context.Context) (Credentials, error)
+	credentials  Provider
 	http         *http.Client
 }
 
@@ -38,18 +39,46 @@ func newTransport(o Options) transport {
 }
 
 func (t transport) RoundTrip(q *http.Request) (*http.Response, error) {
-	key, err := t.credentials(q.Context())
+	send := t.send
+	if q.URL.Query().Has("list-type") {
+		send = t.sendPage
+	}
+
+	response, err := send(q)
 	if err != nil {
 		return nil, sendError{err}
+	}
+	return response, nil
+}
+
+// sendPage retries the request for one page of a list. Above minio-go, a retry would have to start the list again.
+func (t transport) sendPage(q *http.Request) (*http.Response, error) {
+	return retry(q.Context(), func(ctx context.Context) (*http.Response, error) {
+		response, err := t.send(q.WithContext(ctx))
+		if err != nil {
+			return nil, err
+		}
+
+		page, err := readResponse(response)
+		response.Body = io.NopCloser(bytes.NewReader(page))
+		return response, err
+	})
+}
+
+func (t transport) send(q *http.Request) (*http.Response, error) {
+	key, err := t.credentials(q.Context())
+	if err != nil {
+		return nil, retried{err}
 	}
 
 	q = q.Clone(q.Context())
 	q.URL.Host = t.host
 	q.Host = t.host
 	q.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD") // the signature covers the checksum instead
-	response, err := t.http.Do(signer.SignV4(*q, key.AccessKeyID, key.SecretAccessKey, key.SessionToken, t.region))
+	q = signer.SignV4(*q, key.AccessKeyID, key.SecretAccessKey, key.SessionToken, t.region)
+	response, err := doOrAbandon(t.http, q)
 	if err != nil {
-		return nil, sendError{outage{err}}
+		return nil, outage{err}
 	}
 
 	response.Body = struct {

@@ -81,7 +81,7 @@ var allowed = map[string][]string{
 	"storage/offheap":   {},
 	"storage/commitlog": {"config", "disk", "offheap", "record", "wal"},
 
-	"storage/s3":          {},
+	"storage/s3":          {"backoff"},
 	"storage/objectstore": {"config", "disk", "s3"},
 
 	"cluster/controller": {"backoff", "config", "metadata", "quota", "scram", "security/team", "wire"},
