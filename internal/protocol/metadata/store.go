@@ -1,14 +1,18 @@
 package metadata
 
-import (
-	"slices"
-
-	"github.com/klamm/klamm/internal/protocol/tiering"
-)
+import "github.com/klamm/klamm/internal/protocol/tiering"
 
 // HasStore reports whether the broker has registered with a store for tiered storage.
-func (b *Broker) HasStore() bool {
-	return slices.ContainsFunc(b.Features, func(f FeatureRange) bool { return f.Name == tiering.StoreFeature })
+func (b *Broker) HasStore() bool { return b.StoreLevel() > 0 }
+
+// StoreLevel returns the level of tiering.StoreFeature in the broker's registration, or 0 if it has no store.
+func (b *Broker) StoreLevel() int16 {
+	for _, f := range b.Features {
+		if f.Name == tiering.StoreFeature {
+			return f.Max
+		}
+	}
+	return 0
 }
 
 // NeedsStore reports whether only brokers with a store can serve a topic.

@@ -29,7 +29,21 @@ const (
 //   - Manifest is the key of the manifest, or "" before the first. It may begin before Start and end before End.
 //   - Sequence grows with each manifest. An object with at most this sequence can no longer be committed.
 //   - Inherited are the other homes whose objects belong to the partition, because it was restored from them.
+//   - Phase is zero, except while tiering is being turned off.
+//   - Successors have all records from Start on, so a leader that lacks some hands over to them in TierCopying.
 type Tier wire.TierEntry
+
+// The phases of a partition whose tiering is being turned off. Its logs may begin at different offsets, so it keeps its
+// objects until that no longer matters.
+const (
+	// TierStopping lasts until the leader has chosen the start. No replica drops uploaded records any more.
+	TierStopping int8 = iota + 1
+	// TierCopying lasts until every replica has the records from that start on.
+	TierCopying
+)
+
+// Disabling reports whether tiering is being turned off. t may be nil.
+func (t *Tier) Disabling() bool { return t != nil && t.Phase != 0 }
 
 // PartitionID identifies a partition.
 type PartitionID struct {
@@ -88,10 +102,10 @@ func (i *Image) Tiers() iter.Seq[*Tier] {
 // Abandoned reports whether nothing needs the objects of an entry: its topic is gone for good, or no longer tiered.
 func (i *Image) Abandoned(t *Tier) bool {
 	if topic := i.TopicByID(t.TopicId); topic != nil {
-		return !tiering.Enabled(i.Config(TopicResource, topic.Name))
+		return !t.Disabling() && !tiering.Enabled(i.Config(TopicResource, topic.Name))
 	}
 	if deleted := i.DeletedTopic(t.TopicId); deleted != nil {
-		return !tiering.Enabled(deleted.Configs)
+		return !t.Disabling() && !tiering.Enabled(deleted.Configs)
 	}
 	return true
 }

@@ -43,6 +43,8 @@ type Manifest struct {
 	Inherited []Home `json:"inherited,omitempty"`
 	// Sources are the homes that it inherits if it takes over the topic that it was restored from.
 	Sources []Home `json:"sources,omitempty"`
+	// RestoredEnd is the offset after the last record that it has adopted from there. Release 0.5 leaves it out.
+	RestoredEnd *int64 `json:"restored_end,omitempty"`
 }
 
 // Epoch says at which offset the records of a leader epoch begin.
@@ -108,7 +110,7 @@ type Aborted struct {
 
 // Document is an object that describes others.
 type Document interface {
-	*Manifest | *Page | *Meta | *ClusterSnapshot | *OffsetsSnapshot
+	*Manifest | *Page | *Meta | *ClusterSnapshot | *OffsetsSnapshot | *RestoreRecord
 	check() error
 }
 

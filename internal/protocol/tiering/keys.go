@@ -13,6 +13,10 @@ const MaxFeature int16 = 1
 // StoreFeature is the name by which a broker says in its registration that it has a store. It is never finalized.
 const StoreFeature = "klamm.tier.store"
 
+// StoreLevel is this release's level of StoreFeature. Brokers of release 0.5 have level 1: they write no marks, and
+// delete a topic's objects as soon as its tiering is turned off.
+const StoreLevel int16 = 2
+
 // Keys of topics.
 const (
 	// KeyEnable turns tiered storage on.

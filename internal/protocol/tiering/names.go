@@ -55,6 +55,9 @@ func (h Home) AllManifests() string { return ManifestsOf(h.Cluster()) + path.Bas
 // ManifestsOf returns the prefix of all manifests of a cluster. They are apart from the records, so listing them is cheap.
 func ManifestsOf(cluster string) string { return cluster + "/manifests/" }
 
+// SnapshotsOf returns the prefix of all snapshots of a cluster.
+func SnapshotsOf(cluster string) string { return cluster + "/snapshots/" }
+
 // The extensions of the objects.
 const (
 	LogExtension      = ".log"

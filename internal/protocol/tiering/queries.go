@@ -16,6 +16,8 @@ type ReportQuery struct {
 	Topics []string `json:"topics,omitempty"`
 	// Check makes the broker try its store first.
 	Check bool `json:"check,omitempty"`
+	// Marks makes it look for the other brokers' marks first.
+	Marks bool `json:"marks,omitempty"`
 }
 
 // Report is what a broker says about its store.
@@ -41,6 +43,24 @@ type CatalogQuery struct {
 	Shard string `json:"shard,omitempty"`
 	// Verify is the home of a topic, and asks for its losses instead. It needs no other field.
 	Verify string `json:"verify,omitempty"`
+	// Watch asks whether Cluster still writes to the store instead.
+	Watch *WatchQuery `json:"watch,omitempty"`
+	// Record has the broker add these steps to Contents.Restored instead.
+	Record []string `json:"record,omitempty"`
+}
+
+// WatchQuery has what a broker needs to judge a cluster that writes no marks.
+type WatchQuery struct {
+	// UploadIntervalMs is the cluster's upload interval, or 0 for the broker's default.
+	UploadIntervalMs int64 `json:"upload_interval_ms"`
+}
+
+// Activity is the latest sign in the store that a cluster runs.
+type Activity struct {
+	// Latest changes whenever the cluster renews a mark, or uploads if it has none.
+	Latest string `json:"latest"`
+	// WaitMs is how much longer Latest has to stay the same until the cluster counts as gone.
+	WaitMs int64 `json:"wait_ms"`
 }
 
 // Catalog is the answer to a [CatalogQuery].
@@ -52,6 +72,7 @@ type Catalog struct {
 	Contents *Contents        `json:"contents,omitempty"`
 	Offsets  *OffsetsSnapshot `json:"offsets,omitempty"`
 	Losses   []Loss           `json:"losses,omitempty"`
+	Activity *Activity        `json:"activity,omitempty"`
 	// Damage names the objects that could not be read, so that older ones, or none, were used.
 	Damage []string `json:"damage,omitempty"`
 }
@@ -103,6 +124,8 @@ type Contents struct {
 	Users    []User     `json:"users,omitempty"`
 	// Shards name the snapshots of offsets.
 	Shards []string `json:"shards,omitempty"`
+	// Restored are the steps of a restore from this cluster that the asked one has recorded as done.
+	Restored []string `json:"restored,omitempty"`
 }
 
 // StoredTopic is a topic in the store.
@@ -112,6 +135,8 @@ type StoredTopic struct {
 	Deleted bool `json:"deleted"`
 	// Stored are its partitions that have a manifest, in order.
 	Stored []StoredPartition `json:"stored,omitempty"`
+	// Owner is the topic that has taken over its objects, unless that is in the asked cluster.
+	Owner Home `json:"owner,omitempty"`
 }
 
 // StoredPartition sums up the newest manifest of a partition. Times are in ms since 1970, or -1 without records.

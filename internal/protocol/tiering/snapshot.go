@@ -104,6 +104,16 @@ type Offset struct {
 	Metadata []byte `json:"metadata,omitempty"`
 }
 
+// RestoreRecord lists steps of a restore that a cluster has done, so that it never repeats them.
+type RestoreRecord struct {
+	Version int `json:"version"`
+	// Witnesses are ids of that cluster's topics and log directories. They tell it from others that have had its id.
+	Witnesses []string `json:"witnesses"`
+	Steps     []string `json:"steps"`
+}
+
+func (*RestoreRecord) check() error { return nil }
+
 // Check refuses a topic that no cluster can have had.
 func (t Topic) Check() error {
 	if t.Name == "" || t.Partitions < 1 || t.Partitions > maxPartitions {

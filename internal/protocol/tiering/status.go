@@ -10,7 +10,39 @@ type Status struct {
 	Disks []DiskStatus `json:"disks"`
 	// Cleanup says why the broker cannot delete the objects of deleted topics, or is nil.
 	Cleanup *Failure `json:"cleanup_failure,omitempty"`
+	// Problems has at most one entry for each topic and kind.
+	Problems []Problem `json:"problems,omitempty"`
+
+	// Marker is the broker's process once it has written a mark. Markers are all whose marks it has found in its store.
+	Marker  string   `json:"marker,omitempty"`
+	Markers []string `json:"markers,omitempty"`
+	// Marking says why it cannot renew its mark, or is nil.
+	Marking *Failure `json:"mark_failure,omitempty"`
 }
+
+// Problem is something about a replica that needs an operator.
+type Problem struct {
+	Kind      ProblemKind `json:"kind"`
+	Topic     string      `json:"topic"`
+	Partition int32       `json:"partition"`
+	// Error has the reason and the remedy.
+	Error string `json:"error"`
+}
+
+// ProblemKind says what a [Problem] holds up.
+type ProblemKind string
+
+// The kinds of problems.
+const (
+	// OtherOwner means that another cluster has taken over the partition's objects, so this one deletes nothing.
+	OtherOwner ProblemKind = "other_owner"
+	// NotInStore means that a replica keeps uploaded records, because it cannot confirm that the store has them.
+	NotInStore ProblemKind = "not_in_store"
+	// TakeOverRefused means that the topic has KeyTakeOver, and taking over would destroy records.
+	TakeOverRefused ProblemKind = "take_over_refused"
+	// DisablingStalled means that tiering was turned off, and a replica cannot get the records that it lacks.
+	DisablingStalled ProblemKind = "disabling_stalled"
+)
 
 // PartitionStatus describes a tiered partition, as its leader sees it.
 type PartitionStatus struct {
@@ -34,6 +66,13 @@ type PartitionStatus struct {
 	Restoring bool `json:"restoring,omitempty"`
 	// Paused says that remote.log.copy.disable is set.
 	Paused bool `json:"paused,omitempty"`
+	// Disabling says that tiering was turned off, and that some replicas still need the store.
+	Disabling bool `json:"disabling,omitempty"`
+	// RestoredEnd is the offset after the last record that a restore has adopted, if the leader knows one.
+	RestoredEnd *int64 `json:"restored_end,omitempty"`
+	// TakenOver says that the partition owns the objects that it was restored from, and TakingOver that it waits to.
+	TakenOver  bool `json:"taken_over,omitempty"`
+	TakingOver bool `json:"taking_over,omitempty"`
 
 	// Upload says why the leader cannot upload, restore or delete, and Read why consumers get no uploaded records.
 	Upload *Failure `json:"upload_failure,omitempty"`

@@ -15,6 +15,8 @@ type TierEntry struct {
 	Sequence       int64
 	Manifest       string
 	Inherited      []string
+	Phase          int8
+	Successors     []int32
 	Tags           *Tags // unknown tagged fields
 }
 
@@ -70,7 +72,18 @@ func (m *TierEntry) decode(d *Decoder, v int16) {
 	m.Manifest = d.Str()
 	d.field = 11
 	m.Inherited = d.strings(false)
-	m.Tags = d.unknownTags(0)
+	for t := d.openTags(0); d.nextTag(&t, 0); {
+		switch {
+		case t.id == 0:
+			d.field = 12
+			m.Phase = d.Int8()
+		case t.id == 1:
+			d.field = 13
+			m.Successors = d.int32s(false)
+		default:
+			m.Tags = d.keep(m.Tags, &t)
+		}
+	}
 }
 
 func (m *TierEntry) encode(b []byte, v int16) []byte {
@@ -85,8 +98,32 @@ func (m *TierEntry) encode(b []byte, v int16) []byte {
 	b = appendInt64(b, m.Sequence)
 	b = appendString(b, m.Manifest, true)
 	b = appendStrings(b, m.Inherited, true, false)
-	b = m.Tags.encode(b)
+	n, i := m.Tags.len(), 0
+	has0 := m.Phase != 0
+	if has0 {
+		n++
+	}
+	has1 := len(m.Successors) != 0
+	if has1 {
+		n++
+	}
+	b = appendUvarint(b, uint32(n))
+	if has0 {
+		b, i = m.Tags.before(b, i, 0)
+		var s int
+		b, s = beginTag(b, 0)
+		b = appendInt8(b, m.Phase)
+		b = endTag(b, s)
+	}
+	if has1 {
+		b, i = m.Tags.before(b, i, 1)
+		var s int
+		b, s = beginTag(b, 1)
+		b = appendInt32s(b, m.Successors, true, false)
+		b = endTag(b, s)
+	}
+	b = m.Tags.rest(b, i)
 	return b
 }
 
-const namesTierEntry = "TierEntry\nTopicId\nPartitionIndex\nStart\nEnd\nEndEpoch\nBytes\nMaxTimestamp\nUploadedAt\nSequence\nManifest\nInherited"
+const namesTierEntry = "TierEntry\nTopicId\nPartitionIndex\nStart\nEnd\nEndEpoch\nBytes\nMaxTimestamp\nUploadedAt\nSequence\nManifest\nInherited\nPhase\nSuccessors"
