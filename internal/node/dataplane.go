@@ -20,6 +20,7 @@ import (
 	"github.com/klamm/klamm/internal/node/nodeconfig"
 	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/record"
+	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/storage/commitlog"
 	"github.com/klamm/klamm/internal/storage/disk"
 	"github.com/klamm/klamm/internal/storage/objectstore"
@@ -70,6 +71,7 @@ func newDataPlane(e environment, dirs []*commitlog.Dir, peers *peer.Client, epoc
 	p.tiers = tier.New(tier.Config{
 		NodeID: cfg.NodeID, Epoch: epoch, Store: e.store, CacheBytes: cacheBytes, Replicas: p.replicas, Dirs: dirs,
 		Codecs: p.codecs, Keys: cfg.Keys, Layers: p.dynamic.Layers, Ask: e.cluster.Ask,
+		Incarnation: e.identity.Incarnation, MarkInterval: cfg.Duration(tiering.KeySnapshotInterval),
 		Logger: e.loggers.Logger("tier"), Registerer: e.reg,
 	})
 	if p.cleaner, err = commitlog.NewCleaner(dirs, commitlog.CleanerOptionsFrom(cfg.Value), e.reg); err != nil {

@@ -43,6 +43,8 @@ func newBackup(e environment, data *dataPlane) *backup.Engine {
 		Layers:       data.dynamic.Layers,
 		Coordinators: []backup.Coordinator{backup.Groups(data.groups), backup.ShareGroups(data.shares)},
 		Status:       data.tiers.Status,
+		Markers:      data.tiers.Markers,
+		Activity:     data.tiers.Activity,
 		Logger:       e.log,
 	})
 }

@@ -203,6 +203,9 @@ func (r *reader) contents(ctx context.Context, q tiering.CatalogQuery) (*tiering
 	if err != nil || chosen.Generation == "" && len(c.Topics) == 0 {
 		return nil, err
 	}
+	if err := r.addOwners(ctx, id, c.Topics); err != nil {
+		return nil, err
+	}
 	c.Shards, err = r.shards(ctx, chosen)
 	return c, err
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -22,13 +23,16 @@ import (
 // checkTimeout limits a check of the store, which is four small requests.
 const checkTimeout = 10 * time.Second
 
+// marksTimeout limits a list of the marks for a client.
+const marksTimeout = 3 * time.Second
+
 // ConfigKeys returns the keys of snapshots.
 func ConfigKeys() []config.Key {
 	return []config.Key{{
 		Name: tiering.KeySnapshotInterval, Scope: config.Broker, Kind: config.Int, Default: "60000", Since: "0.5",
 		Check: config.AtLeast(100),
 		Doc: "How often brokers upload the metadata and the groups' offsets to the store of tiered storage " +
-			"if they have changed, in milliseconds.",
+			"if they have changed, and renew their marks there, in milliseconds.",
 	}}
 }
 
@@ -49,7 +53,10 @@ type Config struct {
 	Coordinators []Coordinator
 	// Status describes the broker's tiered partitions.
 	Status func() tiering.Status
-	Logger *slog.Logger
+	// Markers and Activity look at this cluster's marks, and at those of another one.
+	Markers  func(context.Context) ([]string, error)
+	Activity func(ctx context.Context, cluster string, q tiering.WatchQuery) (*tiering.Activity, error)
+	Logger   *slog.Logger
 }
 
 // Engine runs on each broker that has a store.
@@ -96,7 +103,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	}
 }
 
-// Report describes the store and the partitions that this broker leads. It waits only if q asks for a check.
+// Report describes the store and the partitions that this broker leads. It waits only if q asks for a check, or for marks.
 func (e *Engine) Report(ctx context.Context, q tiering.ReportQuery) *tiering.Report {
 	if q.Check {
 		e.check(ctx)
@@ -105,10 +112,24 @@ func (e *Engine) Report(ctx context.Context, q tiering.ReportQuery) *tiering.Rep
 	r := &tiering.Report{Store: objectstore.Name(e.cfg.Store), Status: e.cfg.Status()}
 	if len(q.Topics) > 0 {
 		slices.Sort(q.Topics)
-		r.Partitions = slices.DeleteFunc(slices.Clone(r.Partitions), func(p tiering.PartitionStatus) bool {
-			_, asked := slices.BinarySearch(q.Topics, p.Topic)
+		unasked := func(topic string) bool {
+			_, asked := slices.BinarySearch(q.Topics, topic)
 			return !asked
+		}
+		r.Partitions = slices.DeleteFunc(slices.Clone(r.Partitions), func(p tiering.PartitionStatus) bool {
+			return unasked(p.Topic)
 		})
+		r.Problems = slices.DeleteFunc(r.Problems, func(p tiering.Problem) bool { return unasked(p.Topic) })
+	}
+
+	if q.Marks {
+		limited, cancel := context.WithTimeout(ctx, marksTimeout)
+		defer cancel()
+
+		var err error
+		if r.Markers, err = e.cfg.Markers(limited); err != nil {
+			r.Marking = &tiering.Failure{Since: time.Now(), Error: err.Error()}
+		}
 	}
 
 	e.mu.Lock()
@@ -119,7 +140,7 @@ func (e *Engine) Report(ctx context.Context, q tiering.ReportQuery) *tiering.Rep
 }
 
 // Catalog answers a query about what the store has. Queries run one at a time, which bounds their memory.
-func (e *Engine) Catalog(ctx context.Context, q tiering.CatalogQuery) (*tiering.Catalog, error) {
+func (e *Engine) Catalog(ctx context.Context, q tiering.CatalogQuery) (catalog *tiering.Catalog, err error) {
 	select {
 	case e.cataloging <- struct{}{}:
 		defer func() { <-e.cataloging }()
@@ -128,9 +149,23 @@ func (e *Engine) Catalog(ctx context.Context, q tiering.CatalogQuery) (*tiering.
 	}
 
 	image := e.cfg.Image()
+	restores := restores{store: e.cfg.Store, image: image}
+	catalog = &tiering.Catalog{Store: objectstore.Name(e.cfg.Store)}
+	switch id, _, _ := strings.Cut(q.Cluster, "/"); {
+	case q.Watch != nil:
+		catalog.Activity, err = e.cfg.Activity(ctx, id, *q.Watch)
+		return catalog, err
+	case q.Record != nil:
+		return catalog, restores.add(ctx, q.Cluster, q.Record)
+	}
+
 	own := snapshotOf(image, e.cfg.Keys, e.cfg.Layers(image))
 	r := &reader{store: e.cfg.Store, ownID: e.cfg.ClusterID, own: own}
-	return r.answer(ctx, q)
+	catalog, err = r.answer(ctx, q)
+	if err == nil && catalog.Contents != nil {
+		catalog.Contents.Restored, err = restores.read(ctx, catalog.Contents.Cluster)
+	}
+	return catalog, err
 }
 
 func (e *Engine) needsCheck() bool {

@@ -27,10 +27,10 @@ const (
 const indexPrefix = "clusters/"
 
 // generationsOf returns the prefix of a cluster's snapshots of metadata, which have a folder for each generation.
-func generationsOf(cluster string) string { return cluster + "/snapshots/cluster/" }
+func generationsOf(cluster string) string { return tiering.SnapshotsOf(cluster) + "cluster/" }
 
 // shardsOf returns the prefix of a cluster's snapshots of offsets, which have the folders TOPIC-ID/PARTITION.
-func shardsOf(cluster string) string { return cluster + "/snapshots/offsets/" }
+func shardsOf(cluster string) string { return tiering.SnapshotsOf(cluster) + "offsets/" }
 
 // series writes the snapshots of one thing, each under a higher number than all before it.
 type series struct {

@@ -47,6 +47,23 @@ func (r *reader) topics(
 	}), nil
 }
 
+// addOwners says which topics of a cluster were taken over by others than the asking one.
+func (r *reader) addOwners(ctx context.Context, cluster string, topics []tiering.StoredTopic) error {
+	own := topicIDs(r.own)
+	owners := map[string]tiering.Home{}
+	err := r.store.List(ctx, tiering.ClaimsOf(cluster), func(o objectstore.Object) error {
+		if c, ok := tiering.ParseClaim(o.Key); ok && !own[c.Owner.Topic().String()] {
+			owners[c.Source.Topic().String()] = c.Owner
+		}
+		return nil
+	})
+
+	for i := range topics {
+		topics[i].Owner = owners[topics[i].ID]
+	}
+	return err
+}
+
 // readHomes reads the newest manifest of each partition, and returns the topics by id.
 func (r *reader) readHomes(ctx context.Context, cluster string, skip map[string]bool) (map[string]*home, error) {
 	type partition struct {

@@ -68,6 +68,7 @@ type follower struct {
 	lastEnd   int64
 	lastFetch time.Time
 	barred    bool // the controller would refuse it now, see Admit
+	recopying bool // it was told to empty its log, and has not done so yet; see Recopies
 }
 
 // State is the replication state of one partition on one broker.
@@ -83,6 +84,9 @@ type State struct {
 	refusals   int       // in a row
 	maxLag     time.Duration
 	minISR     int
+	// required is the offset from which followers must have the records, if requires is set; see Require.
+	required int64
+	requires bool
 }
 
 // RefusalPause is how long a leader waits after it proposed a change that was refused. A replica that
@@ -370,12 +374,12 @@ func (s *State) Pending() *Change { return s.pending }
 
 // reached reports whether a follower outside the ISR has all that a member needs.
 func (s *State) reached(f *follower) bool {
-	return f.end >= 0 && f.end >= s.watermark && f.end >= s.epochStart
+	return f.end >= 0 && f.end >= s.watermark && f.end >= s.epochStart && !s.mustRecopy(f)
 }
 
 // belongs reports whether a follower should be in the ISR.
 func (s *State) belongs(f *follower, now time.Time) bool {
-	if now.Sub(f.caughtUp) > s.maxLag {
+	if now.Sub(f.caughtUp) > s.maxLag || f == s.nextToRecopy() {
 		return false
 	}
 	return slices.Contains(s.part.ISR, f.id) || !f.barred && s.reached(f)

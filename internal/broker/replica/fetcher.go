@@ -548,7 +548,7 @@ func (f *fetcher) apply(c *copied, d *wire.FetchResponsePartitionData) {
 	changed := true
 	switch e := code.Error(d.ErrorCode); {
 	case e == code.OffsetOutOfRange && d.LogStartOffset >= 0 && d.HighWatermark > c.at.watermark:
-		f.log.Info("the leader has compacted records that this replica needs; copying its log again", "event", "replica_resync",
+		f.log.Info("this replica lacks records that it cannot append; copying the leader's log again", "event", "replica_resync",
 			"topic", c.partition.topic, "partition", c.partition.index, "end", c.at.end, "compacted_to", d.HighWatermark)
 		err = c.partition.resync(c.at, d.LogStartOffset)
 	case e == code.OffsetOutOfRange && d.LogStartOffset >= 0:

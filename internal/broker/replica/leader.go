@@ -304,6 +304,7 @@ func (p *Partition) Followed(q *ReadQuery, now time.Time) error {
 		p.flushDeferred = false
 		p.Log().RequestFlush()
 	}
+	p.requireStart(b)
 	err := p.state.Fetched(f, b.End, now)
 	moved := err == nil && p.advance()
 	moved = err == nil && p.state.Starts(q.FollowerID, q.FollowerStart) || moved

@@ -254,6 +254,9 @@ func inParallel(n int, f func(i int)) {
 func (s *Set) open(m *metadata.Topic, index int32, home *commitlog.Dir, opts commitlog.Options, stats *TopicStats) (*Partition, error) {
 	p := &Partition{topic: m.Name, id: m.ID, index: index, self: s.cfg.NodeID, codecs: s.cfg.Codecs, stats: stats, contact: &s.contact, proposer: s.proposer}
 	p.setLeader(-1, -1)
+	if image := s.latestImage(); image != nil { // the log's options depend on the entry
+		p.setTier(image)
+	}
 	for _, id := range m.Origin.IDs() {
 		if !home.HasAside(id, index) {
 			continue

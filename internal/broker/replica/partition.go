@@ -46,6 +46,8 @@ type Partition struct {
 
 	tier      atomic.Pointer[metadata.Tier] // nil unless the partition is tiered
 	restoring atomic.Bool
+	untiered  atomic.Bool // its tiering was turned off, or is being
+	evicting  sync.Mutex  // held across the fsync of Evict; only the end of tiering waits for it
 	// current says that the replica has led or followed since it was opened, so it is no old copy with old metadata.
 	current atomic.Bool
 
@@ -215,6 +217,11 @@ func (p *Partition) options(o commitlog.Options) commitlog.Options {
 	o.FlushBeforeAck = o.FlushBeforeAck || every == 1 // flush.messages=1 holds back acks=1 too, so the topic is durable
 	o.FlushByCaller = true                            // Append may flush by itself
 	p.throttled.set(&o, p.index, p.self)
+
+	// Retention and compaction would work on a part of the partition.
+	if p.tier.Load().Disabling() {
+		o.Tiered, o.Compact = true, false
+	}
 	return o
 }
 

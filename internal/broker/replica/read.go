@@ -70,7 +70,7 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 	b := l.Bounds()
 	tier := p.tier.Load() // after the bounds, so that it covers what the log has deleted
 	switch {
-	case q.Follower && (q.Offset < b.Start || tier != nil && q.empty() && q.Offset < tier.End):
+	case q.Follower && (q.Offset < b.Start || skipsUploaded(tier) && q.empty() && q.Offset < tier.End):
 		return orderRestart(l, b, tier, out)
 	case q.Follower:
 	case q.Offset < startOf(b, tier):
@@ -110,6 +110,10 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 		return p.beyondEnd(q)
 	}
 	if q.Follower {
+		// This comes after the checks for divergence, so the follower has no record that this log lacks.
+		if p.untiered.Load() && p.recopies(q) {
+			return orderRecopy(q, b, out)
+		}
 		if q.empty() {
 			l.PinEmpty(q.copy(), q.Offset, p.pinTTL())
 		} else if err := p.pin(l, q, out); err != nil {
@@ -191,7 +195,7 @@ func (q *ReadQuery) mode() commitlog.ReadMode {
 
 // orderRestart tells a follower whose offset this log does not have where to start, which saves it a request.
 func orderRestart(l *commitlog.Log, b commitlog.Bounds, tier *metadata.Tier, out *ReadResult) error {
-	if tier != nil && tier.End >= b.Start {
+	if skipsUploaded(tier) && tier.End >= b.Start {
 		return orderReset(l, tier, out)
 	}
 

@@ -49,35 +49,70 @@ func (p *Partition) remote() Remote { return p.proposer.s.remote }
 
 // observeTiers passes changed entries on to the partitions. It comes before their roles, which depend on them.
 func (s *Set) observeTiers(delta *metadata.Delta, image *metadata.Image) {
+	var reconfigured []metadata.ConfigResource
 	for _, id := range delta.Tiers {
 		p, err := s.PartitionByID(id.Topic, id.Index)
 		if err != nil {
 			continue
 		}
 
+		wasDisabling := p.Tier().Disabling()
 		p.setTier(image)
 		p.Wake()
+		if wasDisabling != p.Tier().Disabling() {
+			reconfigured = append(reconfigured, metadata.ConfigResource{Type: metadata.TopicResource, Name: p.topic})
+		}
 
 		// The last request of an earlier process on this broker may have been decided late.
 		if m, ok := p.in(image); ok && m.Leader == p.self && p.leads() && p.behindTier() {
 			s.lead(p, decisionOf(&m), time.Now())
 		}
 	}
+
+	if reconfigured != nil {
+		s.configure(reconfigured, image)
+	}
 }
 
 // setTier takes over what the image says about the partition's uploaded records.
 func (p *Partition) setTier(image *metadata.Image) {
 	configs := image.Config(metadata.TopicResource, p.topic)
+	tier := image.Tier(metadata.PartitionID{Topic: p.id, Index: p.index})
+	p.untiered.Store(!tiering.Enabled(configs) && (tier.Disabling() || tiering.IsTrue(configs[tiering.KeyDeleteOnDisable])))
 	if !tiering.Enabled(configs) {
-		p.tier.Store(nil)
+		// The next leader epoch comes after this, so the start that a follower reports in it is final.
+		p.evicting.Lock()
+		defer p.evicting.Unlock()
+
+		if !tier.Disabling() {
+			tier = nil
+		}
+		p.tier.Store(tier)
 		p.restoring.Store(false)
 		return
 	}
 
-	tier := image.Tier(metadata.PartitionID{Topic: p.id, Index: p.index})
 	p.tier.Store(tier)
 	p.restoring.Store(tier == nil && configs[tiering.KeyRestoreFrom] != "")
 }
+
+// Evict deletes the log's records before an offset, which the store has. Once tiering is turned off, it deletes only those
+// before the partition's start.
+func (p *Partition) Evict(offset int64) error {
+	p.evicting.Lock()
+	defer p.evicting.Unlock()
+
+	switch tier := p.tier.Load(); {
+	case tier == nil:
+		return nil
+	case tier.Disabling():
+		offset = min(offset, tier.Start)
+	}
+	return p.Log().AdvanceStart(offset)
+}
+
+// skipsUploaded reports whether a follower that starts anew copies only the records after the uploaded ones.
+func skipsUploaded(tier *metadata.Tier) bool { return tier != nil && !tier.Disabling() }
 
 // ReadWhenLoaded is Read for the leader, and waits for records that have to be loaded from the store.
 func (p *Partition) ReadWhenLoaded(ctx context.Context, q *ReadQuery, out *ReadResult) error {

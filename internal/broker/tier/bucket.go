@@ -142,8 +142,18 @@ func (b *bucket) keysOf(ctx context.Context, m *tiering.Manifest) (map[string]bo
 
 // list returns the keys below a prefix that Klamm has made, oldest first within a partition.
 func (b *bucket) list(ctx context.Context, prefix string) (keys []string, err error) {
+	err = b.visit(ctx, prefix, func(o objectstore.Object) {
+		if _, ours := tiering.ParseName(o.Key); ours {
+			keys = append(keys, o.Key)
+		}
+	})
+	return keys, err
+}
+
+// visit calls f for all objects below a prefix, sorted by key.
+func (b *bucket) visit(ctx context.Context, prefix string, f func(objectstore.Object)) error {
 	if b.store == nil {
-		return nil, errNoStore
+		return errNoStore
 	}
 
 	// A long list is slow without hanging.
@@ -152,17 +162,15 @@ func (b *bucket) list(ctx context.Context, prefix string) (keys []string, err er
 	hanging := time.AfterFunc(callTimeout, cancel)
 	defer hanging.Stop()
 
-	err = b.store.List(limited, prefix, func(o objectstore.Object) error {
+	err := b.store.List(limited, prefix, func(o objectstore.Object) error {
 		hanging.Reset(callTimeout)
-		if _, ours := tiering.ParseName(o.Key); ours {
-			keys = append(keys, o.Key)
-		}
+		f(o)
 		return nil
 	})
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
 		err = fmt.Errorf("the store has not answered for %s: %w", callTimeout, err)
 	}
-	return keys, b.count(ctx, err)
+	return b.count(ctx, err)
 }
 
 // listPartition returns the keys of a partition in a home. The manifests come first, because they have to be deleted

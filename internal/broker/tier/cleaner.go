@@ -3,6 +3,7 @@ package tier
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -33,13 +34,21 @@ func newCleaner(e *Engine) *cleaner {
 }
 
 func (c *cleaner) observe(delta *metadata.Delta, image *metadata.Image) {
-	if !delta.Kept && len(delta.Deleted)+len(delta.Configs)+len(delta.Brokers) == 0 {
+	if !delta.Kept && len(delta.Deleted)+len(delta.Configs)+len(delta.Brokers) == 0 && !abandons(delta, image) {
 		return
 	}
 	for range image.Tiers() {
 		cadence.Wake(c.wake)
 		return
 	}
+}
+
+// abandons reports whether a change of an entry leaves it abandoned, or has removed it.
+func abandons(delta *metadata.Delta, image *metadata.Image) bool {
+	return slices.ContainsFunc(delta.Tiers, func(id metadata.PartitionID) bool {
+		tier := image.Tier(id)
+		return tier == nil || image.Abandoned(tier)
+	})
 }
 
 func (c *cleaner) run(ctx context.Context) {
@@ -110,6 +119,14 @@ func (c *cleaner) clean(ctx context.Context, image *metadata.Image, tier *metada
 }
 
 func (c *cleaner) deleteObjects(ctx context.Context, image *metadata.Image, tier *metadata.Tier) error {
+	owned, err := c.engine.owners.check(ctx, tier)
+	if _, ok := errors.AsType[*otherOwnerError](err); ok {
+		return nil // the topic can go, and its objects stay
+	}
+	if err != nil {
+		return err
+	}
+
 	own := tiering.HomeOf(image.ClusterID(), tier.TopicId)
 
 	// This image may be old, and the topic tiered again. Its new sequences then begin above the image's offset.
@@ -119,14 +136,14 @@ func (c *cleaner) deleteObjects(ctx context.Context, image *metadata.Image, tier
 		newest = max(offset, tier.Sequence) + 1
 	}
 
-	for _, home := range append(homes(tier.Inherited), own) {
+	for _, home := range c.engine.homesOf(tier) {
 		keys, err := c.engine.store.listPartition(ctx, home, tier.PartitionIndex)
 		if err != nil {
 			return err
 		}
 
 		for _, key := range keys {
-			if name, _ := tiering.ParseName(key); home == own && name.Sequence > newest {
+			if name, _ := tiering.ParseName(key); home == own && name.Sequence > newest || !owned.covers(key) {
 				continue
 			}
 			if err := c.engine.store.delete(ctx, key); err != nil {

@@ -42,10 +42,10 @@ const (
 
 func (d *disks) measure(now time.Time, dirs []*commitlog.Dir, partitions map[*replica.Partition]*partition) {
 	uploaded := map[wire.UUID]int64{}
-	for r := range partitions {
+	for r, p := range partitions {
 		size := int64(0)
 		if tier, log := r.Tier(), r.Log(); tier != nil {
-			size = log.Size() - log.SizeFrom(log.SegmentStart(tier.End))
+			size = log.Size() - log.SizeFrom(log.SegmentStart(min(tier.End, p.confirmed.end.Load())))
 		}
 		uploaded[r.Directory()] += size
 	}

@@ -71,8 +71,7 @@ func (l *leader) outdated(tier *metadata.Tier) bool {
 	m, wanted := c.manifest, *c.manifest
 	l.describeTopic(&wanted)
 	return m.Start != tier.Start || m.Topic != wanted.Topic || m.Partitions != wanted.Partitions ||
-		m.ReplicationFactor != wanted.ReplicationFactor || !maps.Equal(m.Configs, wanted.Configs) ||
-		len(m.Inherited) != len(wanted.Inherited)
+		m.ReplicationFactor != wanted.ReplicationFactor || !maps.Equal(m.Configs, wanted.Configs)
 }
 
 // rewrite commits a manifest without new records.
@@ -84,7 +83,7 @@ func (l *leader) rewrite(ctx context.Context) error {
 	return d.commit(ctx, controller.TierCommit)
 }
 
-// describeTopic fills in what a restore needs to create the topic, and the homes that the topic has taken over.
+// describeTopic fills in what a restore needs to create the topic.
 func (l *leader) describeTopic(m *tiering.Manifest) {
 	image := l.engine.view.Load().image
 	topic := image.TopicByID(l.replica.TopicID())
@@ -100,14 +99,6 @@ func (l *leader) describeTopic(m *tiering.Manifest) {
 	m.Configs = maps.Clone(image.Config(metadata.TopicResource, topic.Name))
 	delete(m.Configs, tiering.KeyRestoreFrom)
 	delete(m.Configs, tiering.KeyTakeOver)
-
-	if l.topicOptions().takeOver {
-		for _, home := range m.Sources {
-			if !slices.Contains(m.Inherited, home) {
-				m.Inherited = append(slices.Clip(m.Inherited), home)
-			}
-		}
-	}
 }
 
 // newName returns a name that no object has had.
@@ -243,7 +234,7 @@ func (d *draft) commit(ctx context.Context, action controller.TierAction) error 
 	}
 
 	l.committed.Store(&committed{key: key.String(), manifest: &manifest, topic: l.replica.TopicID()})
-	l.garbage.add(time.Now().Add(l.engine.options().deleteDelay()), l.owned(&manifest, d.obsolete))
+	l.garbage.add(time.Now().Add(l.engine.options().deleteDelay()), l.deletable(&manifest, d.obsolete))
 	l.failures = 0
 	return nil
 }

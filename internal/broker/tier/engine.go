@@ -27,6 +27,9 @@ import (
 // Config is what an Engine needs.
 type Config struct {
 	NodeID int32
+	// Incarnation identifies the broker's process, and MarkInterval is how often that renews its mark in the store.
+	Incarnation  wire.UUID
+	MarkInterval time.Duration
 	// Store is nil if the broker has none. Its replicas of tiered topics then only follow.
 	Store objectstore.Store
 	// CacheBytes limits the records that are kept in memory for consumers.
@@ -45,7 +48,7 @@ type Config struct {
 	Registerer prometheus.Registerer
 }
 
-// Engine does all that this broker does with the store. It is idle while no topic is tiered.
+// Engine does all that this broker does with the store. It only renews its mark while no topic is tiered.
 type Engine struct {
 	cfg     Config
 	log     *slog.Logger
@@ -55,9 +58,12 @@ type Engine struct {
 	buffers *buffers
 	cleaner *cleaner
 	disks   disks
+	marker  *marker
+	owners  *owners
+	watches watches
 
-	// steps limits how many leaders use the store at a time for anything except records. Those that producers are
-	// waiting for take their turns in settling.
+	// steps limits how many leaders use the store at a time for anything except records. Those that must not wait
+	// for it take their turns in settling.
 	steps, settling chan struct{}
 
 	wake chan struct{}
@@ -71,7 +77,13 @@ type Engine struct {
 type view struct {
 	image   *metadata.Image
 	options options
-	topics  map[string]topicOptions // the tiered ones
+	topics  map[string]topicOptions // the tiered ones, and those whose tiering is being turned off
+}
+
+// tiers reports whether the engine looks after a replica.
+func (v *view) tiers(r *replica.Partition) bool {
+	o, ok := v.topics[r.Topic()]
+	return ok && (!o.disabling || r.Tier() != nil)
 }
 
 // The capacities of Engine.steps and Engine.settling.
@@ -95,6 +107,9 @@ func New(cfg Config) *Engine {
 	}
 	e.reader = newReader(e)
 	e.cleaner = newCleaner(e)
+	e.marker = &marker{engine: e}
+	e.owners = &owners{engine: e}
+	e.watches = watches{turn: make(chan struct{}, 1), all: map[watchKey]*watch{}}
 
 	cfg.Replicas.UseRemote(e.reader)
 	if cfg.Registerer != nil && cfg.Store != nil {
@@ -107,7 +122,7 @@ func New(cfg Config) *Engine {
 func (e *Engine) Observe(delta *metadata.Delta, image *metadata.Image) {
 	next := view{image: image}
 	last := e.view.Load()
-	if last == nil || len(delta.Configs) > 0 {
+	if last == nil || len(delta.Configs) > 0 || abandons(delta, image) {
 		e.configure(&next)
 	} else {
 		next.options, next.topics = last.options, last.topics
@@ -131,12 +146,24 @@ func (e *Engine) configure(v *view) {
 			v.topics[resource.Name] = readTopicOptions(e.cfg.Keys, layers)
 		}
 	}
+
+	for tier := range v.image.Tiers() {
+		if !tier.Disabling() {
+			continue
+		}
+		if topic := v.image.TopicByID(tier.TopicId); topic != nil {
+			v.topics[topic.Name] = topicOptions{disabling: true}
+		}
+	}
 }
 
 // Run works until ctx ends. The broker must be registered.
 func (e *Engine) Run(ctx context.Context) error {
 	defer e.tasks.stop()
 	e.tasks.start(e.cleaner.run)
+	if e.cfg.Store != nil {
+		e.tasks.start(e.marker.run)
+	}
 
 	for {
 		var due <-chan time.Time
@@ -180,7 +207,7 @@ func (e *Engine) track(v *view) map[*replica.Partition]*partition {
 
 		for n := range topic.Partitions {
 			r, err := e.cfg.Replicas.PartitionByID(topic.ID, int32(n))
-			if err != nil {
+			if err != nil || !v.tiers(r) {
 				continue
 			}
 			if current[r] = e.partitions[r]; current[r] == nil {
@@ -215,6 +242,8 @@ func (e *Engine) find(r *replica.Partition) *partition {
 }
 
 func (e *Engine) options() options { return e.view.Load().options }
+
+func (e *Engine) clusterID() string { return e.view.Load().image.ClusterID() }
 
 // controllerTimeout limits a request to the controller.
 const controllerTimeout = 30 * time.Second

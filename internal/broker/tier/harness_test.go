@@ -101,7 +101,8 @@ func start(t *testing.T, nodes int) *world {
 func startOn(t *testing.T, store *flakyStore, nodes int) *world {
 	c := testcluster.New(t, nodes, "remote.log.storage.system.enable=true", "remote.log.manager.task.interval.ms=20",
 		"klamm.remote.object.bytes=2048", "klamm.remote.upload.interval.ms=20", "offsets.topic.num.partitions=1",
-		"transaction.state.log.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")
+		"transaction.state.log.num.partitions=1", "share.coordinator.state.topic.num.partitions=1",
+		tiering.KeySnapshotInterval+"=100", "log.retention.check.interval.ms=100")
 	c.Store = store
 	c.Start()
 
@@ -281,6 +282,14 @@ func (w *world) awaitLog(parts ...string) {
 		}
 		return false
 	})
+}
+
+// logs returns what all nodes have logged.
+func (w *world) logs() (text string) {
+	for _, n := range w.Nodes {
+		text += n.Log.String()
+	}
+	return text
 }
 
 // awaitEmptyStore waits until no partition has an object or an entry.

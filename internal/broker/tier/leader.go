@@ -25,15 +25,19 @@ type leader struct {
 	committed    atomic.Pointer[committed] // the last manifest that was loaded or written
 	pendingSince atomic.Int64              // ms since 1970; 0 while everything is uploaded
 	failure      failure
+	refused      failure // why the partition does not take over
+	stalled      failure // why its tiering cannot be turned off
 
 	// The goroutine owns the rest while busy is set, and the engine's tick otherwise.
-	busy     atomic.Bool
-	opened   bool  // the store was searched for manifests that the metadata does not know
-	floor    int64 // the greatest sequence that was seen in the store; the next manifest has to be above it
-	failures int   // in a row
-	retryAt  time.Time
-	expireAt time.Time
-	garbage  garbage
+	busy       atomic.Bool
+	opened     bool  // the store was searched for manifests that the metadata does not know
+	floor      int64 // the greatest sequence that was seen in the store; the next manifest has to be above it
+	failures   int   // in a row
+	retryAt    time.Time
+	expireAt   time.Time
+	takeOverAt time.Time
+	disableAt  time.Time
+	garbage    garbage
 
 	mergeFrom int64 // the end of the last extent that was found to be sealed or lost
 }
@@ -71,7 +75,15 @@ func (l *leader) poll(now time.Time) {
 		l.pendingSince.Store(0)
 	}
 
-	if l.busy.Load() || now.Before(l.retryAt) || l.next(now) == nil {
+	if l.busy.Load() {
+		return
+	}
+	if !l.topicOptions().takeOver { // the next request gets a verdict of its own
+		l.takeOverAt = time.Time{}
+		l.refused.succeeded()
+	}
+
+	if now.Before(l.retryAt) || l.next(now) == nil {
 		return
 	}
 	l.busy.Store(true)
@@ -86,22 +98,31 @@ func (l *leader) next(now time.Time) func(ctx context.Context) error {
 
 	_, unsettled := l.replica.Unsettled()
 	tier := l.replica.Tier()
+	deletes := l.engine.owners.checkKnown(tier) == nil
 	switch {
 	case l.replica.Restoring():
 		return limited(l.restore)
 	case unsettled:
 		return l.settle
+	case tier.Disabling() && !now.Before(l.disableAt):
+		return func(ctx context.Context) error { return withSlot(ctx, l.engine.settling, l.disable) }
+	case tier.Disabling() && (tier.Phase == metadata.TierStopping || now.Before(l.expireAt) || !deletes):
+		return nil // the cleaner deletes all objects in the end, and the store may be gone already
+	case tier.Disabling():
+		return limited(l.expire)
 	case !l.opened || tier == nil || l.replica.Log().Bounds().Start > tier.End:
 		return limited(l.open)
-	case !now.Before(l.expireAt):
+	case deletes && !now.Before(l.expireAt):
 		return limited(l.expire)
-	case l.garbage.due(now) && l.failures == 0:
+	case l.wantsTakeOver(tier) && !now.Before(l.takeOverAt):
+		return limited(l.takeOver)
+	case deletes && l.garbage.due(now) && l.failures == 0:
 		return limited(l.collect) // before uploads, or a busy partition would never get to it
 	case l.uploadDue(now, tier):
 		return l.upload
 	case l.outdated(tier):
 		return limited(l.rewrite)
-	case l.garbage.due(now):
+	case deletes && l.garbage.due(now):
 		return limited(l.collect)
 	}
 	return nil
@@ -126,14 +147,13 @@ func (l *leader) work() {
 
 func (l *leader) leads() bool {
 	epoch, leads := l.leadership()
-	_, tiered := l.engine.view.Load().topics[l.replica.Topic()]
-	return leads && tiered && epoch == l.epoch && l.ctx.Err() == nil
+	return leads && l.engine.view.Load().tiers(l.replica) && epoch == l.epoch && l.ctx.Err() == nil
 }
 
 func (l *leader) failed(err error) {
 	now := time.Now()
 	l.failures++
-	l.retryAt = now.Add(backoff.Nth(l.failures, firstRetry, max(l.engine.options().taskInterval, firstRetry)))
+	l.retryAt = now.Add(backoff.Nth(l.failures, firstRetry, l.engine.options().longestRetry()))
 
 	if !l.leads() || code.Of(err) == code.NotLeaderOrFollower {
 		return

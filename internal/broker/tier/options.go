@@ -50,15 +50,17 @@ func ConfigKeys() []config.Key {
 type options struct {
 	objectBytes         int64
 	taskInterval        time.Duration
+	uploadInterval      time.Duration // of topics that set none
 	copyRate, fetchRate int64
 }
 
 func readOptions(keys *config.Set, layers config.Layers) options {
 	return options{
-		objectBytes:  keys.Int64(config.Broker, keyObjectBytes, layers),
-		taskInterval: millis(keys.Int64(config.Broker, keyTaskInterval, layers)),
-		copyRate:     keys.Int64(config.Broker, keyCopyRate, layers),
-		fetchRate:    keys.Int64(config.Broker, keyFetchRate, layers),
+		objectBytes:    keys.Int64(config.Broker, keyObjectBytes, layers),
+		taskInterval:   millis(keys.Int64(config.Broker, keyTaskInterval, layers)),
+		uploadInterval: millis(keys.Int64(config.Broker, tiering.KeyUploadInterval, layers)),
+		copyRate:       keys.Int64(config.Broker, keyCopyRate, layers),
+		fetchRate:      keys.Int64(config.Broker, keyFetchRate, layers),
 	}
 }
 
@@ -71,9 +73,13 @@ func (o options) pageExtents() int { return int(min(max(o.objectBytes>>18, 4), 2
 // deleteDelay is how long an object stays after it was last needed. Other brokers may still read an older manifest.
 func (o options) deleteDelay() time.Duration { return 2 * o.taskInterval }
 
+// longestRetry is the longest delay after a failure.
+func (o options) longestRetry() time.Duration { return max(o.taskInterval, firstRetry) }
+
 // topicOptions are those keys of a tiered topic that its log does not know.
 type topicOptions struct {
 	uploadInterval time.Duration
+	disabling      bool // only the partitions that still have an entry are tiered
 	paused         bool
 	takeOver       bool
 	restoreFrom    tiering.Home

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/klamm/klamm/internal/broker/replica"
+	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
 
@@ -20,34 +21,27 @@ type partition struct {
 	// overdue says that local retention would delete records that are not uploaded.
 	overdue atomic.Bool
 	reads   failure
+	// disowned says which other cluster has taken over the objects.
+	disowned  failure
+	confirmed confirmation
 }
 
 func newPartition(e *Engine, r *replica.Partition) *partition {
 	return &partition{engine: e, replica: r, log: e.log.With("topic", r.Topic(), "partition", r.Index())}
 }
 
-// evict deletes the segments that are uploaded and beyond local retention; on a crowded disk, all that are uploaded.
-func (p *partition) evict(now time.Time, crowded bool) {
-	log, tier := p.replica.Log(), p.replica.Tier()
-	if tier == nil || log.Failed() != nil {
-		return
+// owned reports whether no other cluster is known to have taken over the partition's objects.
+func (p *partition) owned(now time.Time, tier *metadata.Tier) bool {
+	err := p.engine.owners.checkKnown(tier)
+	if err == nil {
+		p.disowned.succeeded()
+		return true
 	}
 
-	o := log.Options()
-	if crowded {
-		o.LocalRetentionBytes = 0
+	if p.disowned.note(now, err) {
+		p.log.Error("the partition's objects have another owner", "event", "tier_other_owner", "error", err)
 	}
-	expired, err := log.Expired(log.Now(), o.LocalRetentionMs, o.LocalRetentionBytes)
-	p.overdue.Store(expired > tier.End)
-
-	b := log.Bounds()
-	to := max(log.SegmentStart(min(expired, tier.End)), min(tier.Start, b.HighWatermark))
-	if err == nil && to > b.Start {
-		err = log.AdvanceStart(to)
-	}
-	if err != nil && log.Failed() == nil {
-		p.log.Warn("uploaded segments could not be deleted from the disk", "event", "tier_eviction_failed", "error", err)
-	}
+	return false
 }
 
 // lead starts and ends the partition's leader with the leader epochs, and lets it work if anything is due.

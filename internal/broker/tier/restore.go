@@ -26,6 +26,7 @@ func (l *leader) restore(ctx context.Context) error {
 	d := l.newDraft(found.manifest, -1)
 	d.Sources = append([]tiering.Home{source}, found.manifest.Inherited...)
 	d.Inherited = nil
+	d.RestoredEnd = new(d.End)
 	d.aboveEpoch = found.key.LeaderEpoch
 	if err := l.copyTail(ctx, d); err != nil {
 		return fmt.Errorf("restore from %s: %w", source, err)
@@ -48,7 +49,11 @@ func (l *leader) findSource(ctx context.Context, source tiering.Home) (*candidat
 	if len(keys) == 0 {
 		return &candidate{manifest: emptyManifest(0)}, l.checkSourceExists(ctx, source)
 	}
+	return l.chooseSource(ctx, source, keys)
+}
 
+// chooseSource returns the one of the source's manifests that a restore uses. There is at least one.
+func (l *leader) chooseSource(ctx context.Context, source tiering.Home, keys []tiering.ManifestKey) (*candidate, error) {
 	found, incomplete, err := l.newestComplete(ctx, source, keys)
 	switch {
 	case err != nil:

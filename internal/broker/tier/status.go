@@ -24,12 +24,44 @@ func (e *Engine) Status() tiering.Status {
 		if l := p.leader.Load(); l != nil {
 			s.Partitions = append(s.Partitions, l.status())
 		}
+		s.Problems = append(s.Problems, p.problems()...)
 	}
+	e.marker.describe(&s)
+
+	slices.SortFunc(s.Problems, func(a, b tiering.Problem) int {
+		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Partition, b.Partition))
+	})
+	s.Problems = slices.CompactFunc(s.Problems, func(a, b tiering.Problem) bool {
+		return a.Topic == b.Topic && a.Kind == b.Kind
+	})
 
 	slices.SortFunc(s.Partitions, func(a, b tiering.PartitionStatus) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return s
+}
+
+func (p *partition) problems() (all []tiering.Problem) {
+	add := func(kind tiering.ProblemKind, f *failure, after time.Duration) {
+		if s := f.status(); s != nil && time.Since(s.Since) >= after {
+			all = append(all, tiering.Problem{
+				Kind:      kind,
+				Topic:     p.replica.Topic(),
+				Partition: p.replica.Index(),
+				Error:     s.Error,
+			})
+		}
+	}
+
+	add(tiering.OtherOwner, &p.disowned, 0)
+	add(tiering.NotInStore, &p.confirmed.failure, confirmPatience)
+	if l := p.leader.Load(); l != nil {
+		add(tiering.DisablingStalled, &l.stalled, 0)
+		if l.topicOptions().takeOver {
+			add(tiering.TakeOverRefused, &l.refused, 0)
+		}
+	}
+	return all
 }
 
 func (l *leader) status() tiering.PartitionStatus {
@@ -54,9 +86,15 @@ func (l *leader) status() tiering.PartitionStatus {
 	if tier := l.replica.Tier(); tier != nil {
 		s.Start, s.TieredEnd = tier.Start, tier.End
 		s.RemoteBytes = tier.Bytes
+		s.Disabling = tier.Disabling()
+		s.TakenOver = l.takenOver(tier)
+		s.TakingOver = l.wantsTakeOver(tier)
+	}
+	if c := l.committed.Load(); c != nil {
+		s.RestoredEnd = c.manifest.RestoredEnd
 	}
 
-	if s.End > s.TieredEnd {
+	if s.End > s.TieredEnd && !s.Disabling {
 		s.PendingBytes = log.SizeFrom(s.TieredEnd)
 		s.PendingSince = time.UnixMilli(cmp.Or(l.pendingSince.Load(), time.Now().UnixMilli()))
 	}

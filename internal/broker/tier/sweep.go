@@ -50,9 +50,18 @@ func (g *garbage) deleteDue(now time.Time) bool {
 
 // collect deletes some of the garbage that is due, or else looks for more.
 func (l *leader) collect(ctx context.Context) error {
+	tier := l.replica.Tier()
+	if tier == nil {
+		return errResigned
+	}
+	owned, err := l.engine.owners.check(ctx, tier)
+	if err != nil {
+		return err
+	}
+
 	g, now := &l.garbage, time.Now()
 	if !g.deleteDue(now) {
-		return l.sweep(ctx)
+		return l.sweep(ctx, l.engine.homesOf(tier), owned)
 	}
 
 	for n := 0; n < deletesPerStep && g.deleteDue(now); n++ {
@@ -68,7 +77,7 @@ func (l *leader) collect(ctx context.Context) error {
 //
 // A manifest only refers to the objects of its predecessor and to new ones, which have a greater sequence. So the rule
 // holds even if this leader was replaced long ago, and needs no lock in the store.
-func (l *leader) sweep(ctx context.Context) error {
+func (l *leader) sweep(ctx context.Context, homes []tiering.Home, owned ownership) error {
 	tier, m, err := l.current(ctx)
 	if err != nil {
 		return err
@@ -85,7 +94,7 @@ func (l *leader) sweep(ctx context.Context) error {
 
 	var found []string
 	again := false
-	for _, home := range append(homes(tier.Inherited), l.home) {
+	for _, home := range homes {
 		keys, err := l.engine.store.listPartition(ctx, home, l.replica.Index())
 		if err != nil {
 			return err
@@ -94,7 +103,7 @@ func (l *leader) sweep(ctx context.Context) error {
 		for _, key := range keys {
 			name, _ := tiering.ParseName(key)
 			switch {
-			case needed[key]:
+			case needed[key] || !owned.covers(key):
 			case home == l.home && name.Sequence > tier.Sequence: // the next commit makes it garbage
 				l.floor, again = max(l.floor, name.Sequence), true
 			case home == l.home && name.End > tier.End && l.replica.LastStable() > tier.End:
@@ -115,8 +124,8 @@ func (l *leader) sweep(ctx context.Context) error {
 	return nil
 }
 
-// owned returns those keys that the partition may delete. A restored one shares the others with its source.
-func (l *leader) owned(m *tiering.Manifest, keys []string) []string {
+// deletable returns those keys that the partition may delete. A restored one shares the others with its source.
+func (l *leader) deletable(m *tiering.Manifest, keys []string) []string {
 	all := append([]tiering.Home{l.home}, m.Inherited...)
 	return slices.DeleteFunc(keys, func(key string) bool {
 		return !slices.ContainsFunc(all, func(home tiering.Home) bool { return home.Has(l.replica.Index(), key) })

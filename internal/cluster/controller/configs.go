@@ -118,6 +118,7 @@ func alter(img *metadata.Image, env *Env, all []alteration, receiver int32) (rec
 			if c.Name == minInsyncReplicas || c.Name == uncleanLeaderElection || c.Name == tiering.KeyEnable {
 				settle[metadata.ConfigResource{Type: a.kind, Name: a.name}] = true
 			}
+			recs = append(recs, switchTiering(img, c)...)
 		}
 	}
 	return append(recs, settleAfter(img, env, recs, settle)...), results

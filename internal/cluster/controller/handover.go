@@ -32,7 +32,9 @@ func (c *change) preferredCanLead() bool { return c.fit(c.Replicas[0]) && !c.ful
 // finishHandover takes the second step. The leader stays if its successor has failed in the meantime.
 func (c *change) finishHandover() {
 	c.drained, c.handover, c.election = true, false, stay
-	if c.preferredCanLead() {
+	if successor, ok := c.tierSuccessor(); ok {
+		c.leader = successor
+	} else if c.preferredCanLead() {
 		c.election = preferred
 	}
 }

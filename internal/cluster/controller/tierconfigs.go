@@ -27,7 +27,13 @@ func checkNewTieredTopic(img *metadata.Image, env *Env, name string, values map[
 	if err := checkTierSupport(img); err != nil {
 		return err
 	}
-	return checkTieredConfigs(img, env, name, values)
+
+	// The brokers' defaults may have come to contradict the old topic. That has not stopped it, and must not stop its
+	// restore.
+	if values[tiering.KeyRestoreFrom] != "" {
+		return checkTieredPolicy(name, values["cleanup.policy"])
+	}
+	return checkTieredConfigs(img, env, name, nil, values)
 }
 
 // alterTieredTopic checks a change of any topic's configs, and keeps the keys of a restore as they have to be.
@@ -50,14 +56,14 @@ func alterTieredTopic(img *metadata.Image, env *Env, name string, old, next map[
 		// Otherwise the topic would be restored again when it is tiered the next time.
 		delete(next, tiering.KeyRestoreFrom)
 		delete(next, tiering.KeyTakeOver)
-		return nil
+		return checkDisabling(img, img.Topic(name))
 	case !tiering.Enabled(next):
 		return nil
 	case !tiering.Enabled(old):
 		if err := checkTierSupport(img); err != nil {
 			return err
 		}
-		if hasTiers(img, img.Topic(name)) {
+		if hasAbandonedTiers(img, img.Topic(name)) {
 			return code.Errorf(code.InvalidConfig,
 				"The uploaded records of '%s' are still being deleted; set %s again in a few minutes.", name, tiering.KeyEnable)
 		}
@@ -69,7 +75,7 @@ func alterTieredTopic(img *metadata.Image, env *Env, name string, old, next map[
 			return err
 		}
 	}
-	return checkTieredConfigs(img, env, name, next)
+	return checkTieredConfigs(img, env, name, old, next)
 }
 
 // checkTierSupport returns an error unless every broker can serve tiered topics.
@@ -90,23 +96,25 @@ func checkTierSupport(img *metadata.Image) error {
 	return nil
 }
 
-// checkTieredConfigs checks the configs of a tiered topic against each other, by Kafka's rules.
-func checkTieredConfigs(img *metadata.Image, env *Env, name string, values map[string]string) error {
+// checkTieredConfigs checks the configs of a tiered topic against each other, by Kafka's rules. It leaves out those that
+// are the same as in old, because a change of the brokers' defaults may have broken the rules since.
+func checkTieredConfigs(img *metadata.Image, env *Env, name string, old, values map[string]string) error {
+	changed := func(keys ...string) bool {
+		return !tiering.Enabled(old) || slices.ContainsFunc(keys, func(key string) bool { return old[key] != values[key] })
+	}
+
 	layers := env.layers(img, values)
-	policy := env.Keys.String(config.Topic, "cleanup.policy", layers)
-	switch {
-	case isGrowing(name):
-		return code.Errorf(code.InvalidConfig, "The internal topic '%s' cannot be tiered; leave %s out.", name, tiering.KeyEnable)
-	case slices.Contains(config.SplitList(policy), "compact"):
-		return code.Errorf(code.InvalidConfig,
-			"Topic '%s' cannot be both compacted and tiered; set cleanup.policy=delete, or leave %s out.", name,
-			tiering.KeyEnable)
+	if changed("cleanup.policy") {
+		if err := checkTieredPolicy(name, env.Keys.String(config.Topic, "cleanup.policy", layers)); err != nil {
+			return err
+		}
 	}
 
 	const sameAsTotal = -2
 	for _, key := range []string{"retention.bytes", "retention.ms"} {
 		total, local := env.Keys.Int64(config.Topic, key, layers), env.Keys.Int64(config.Topic, "local."+key, layers)
 		switch {
+		case !changed(key, "local."+key, tiering.KeyCopyDisable):
 		case local == sameAsTotal || local == total:
 		case total >= 0 && (local < 0 || local > total):
 			return code.Errorf(code.InvalidConfig, "local.%s=%d keeps more than %[1]s=%[3]d; make it at most that.",
@@ -116,6 +124,18 @@ func checkTieredConfigs(img *metadata.Image, env *Env, name string, values map[s
 				"With %s=true, new records stay on the disks as long as %s says; set local.%[2]s=-2.",
 				tiering.KeyCopyDisable, key)
 		}
+	}
+	return nil
+}
+
+func checkTieredPolicy(name, policy string) error {
+	switch {
+	case isGrowing(name):
+		return code.Errorf(code.InvalidConfig, "The internal topic '%s' cannot be tiered; leave %s out.", name, tiering.KeyEnable)
+	case slices.Contains(config.SplitList(policy), "compact"):
+		return code.Errorf(code.InvalidConfig,
+			"Topic '%s' cannot be both compacted and tiered; set cleanup.policy=delete, or leave %s out.", name,
+			tiering.KeyEnable)
 	}
 	return nil
 }
@@ -162,10 +182,10 @@ func checkSharedSource(img *metadata.Image, name string, values map[string]strin
 	return nil
 }
 
-// hasTiers reports whether a partition of the topic has an entry.
-func hasTiers(img *metadata.Image, t *metadata.Topic) bool {
+// hasAbandonedTiers reports whether the objects of a partition of the topic are being deleted.
+func hasAbandonedTiers(img *metadata.Image, t *metadata.Topic) bool {
 	for n := range t.Partitions {
-		if img.Tier(metadata.PartitionID{Topic: t.ID, Index: int32(n)}) != nil {
+		if tier := img.Tier(metadata.PartitionID{Topic: t.ID, Index: int32(n)}); tier != nil && img.Abandoned(tier) {
 			return true
 		}
 	}

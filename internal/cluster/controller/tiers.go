@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/klamm/klamm/internal/protocol/code"
@@ -22,6 +23,12 @@ const (
 	TierAdopt
 	// TierRemove removes an abandoned entry whose objects are deleted. Any broker may ask for that.
 	TierRemove
+	// TierFixStart is TierTrim, and ends the phase metadata.TierStopping.
+	TierFixStart
+	// TierYield has the leader hand over to one of the entry's successors.
+	TierYield
+	// TierRelease abandons the entry, because every replica has the records from its start on.
+	TierRelease
 )
 
 // alterTier changes the entry of a tiered partition. Only the current leader may, and only if it knows the current
@@ -38,8 +45,12 @@ func alterTier(req *wire.AlterTierRequest) Decision {
 		if err := checkTierChange(img, req, asked, old); err != nil {
 			return nil, nil, err
 		}
-		if req.Action == TierRemove {
+		switch req.Action {
+		case TierRemove:
 			return []metadata.Record{old.Removal()}, &wire.AlterTierResponse{}, nil
+		case TierFixStart, TierYield, TierRelease:
+			recs, err := continueDisabling(img, env, req.Action, asked, old)
+			return recs, &wire.AlterTierResponse{}, err
 		}
 
 		recs := []metadata.Record{nextTier(env, req.Action, asked, old).Record()}
@@ -62,7 +73,7 @@ func checkTierChange(img *metadata.Image, req *wire.AlterTierRequest, asked, old
 	topic, index := img.TopicByID(asked.TopicId), int(asked.PartitionIndex)
 
 	switch {
-	case req.Action < TierTrim || req.Action > TierRemove:
+	case req.Action < TierTrim || req.Action > TierRelease:
 		return code.Errorf(code.InvalidRequest, "This controller does not know the action %d of AlterTier.", req.Action)
 	case req.Action != TierTrim && req.Previous != previous:
 		return code.Errorf(code.InvalidUpdateVersion, "The change follows manifest %d, and the partition is at %d.",
@@ -71,11 +82,11 @@ func checkTierChange(img *metadata.Image, req *wire.AlterTierRequest, asked, old
 		return code.Errorf(code.InvalidRequest, "The partition's objects are still needed.")
 	case req.Action == TierRemove:
 		return nil
-	case topic == nil || index < 0 || index >= len(topic.Partitions) || img.Abandoned(asked):
+	case topic == nil || index < 0 || index >= len(topic.Partitions) || img.Abandoned(cmp.Or(old, asked)):
 		return code.Errorf(code.NotLeaderOrFollower, "The topic is deleted, or no longer tiered.")
 	case topic.Partitions[index].Leader != req.BrokerId || topic.Partitions[index].LeaderEpoch != req.LeaderEpoch:
 		return code.Errorf(code.NotLeaderOrFollower, "The partition has another leader epoch.")
-	case req.Action != TierTrim && asked.Sequence <= previous:
+	case (req.Action == TierCommit || req.Action == TierAdopt) && asked.Sequence <= previous:
 		return code.Errorf(code.InvalidRequest, "Manifest %d cannot follow manifest %d.", asked.Sequence, previous)
 	case req.Action == TierCommit && old != nil && max(asked.End, old.Start) < old.End:
 		return code.Errorf(code.InvalidRequest, "The manifest ends at offset %d, and replicas rely on %d.",
@@ -102,6 +113,7 @@ func nextTier(env *Env, action TierAction, asked, old *metadata.Tier) *metadata.
 		next = *old
 	}
 	next.Start = max(asked.Start, old.Start)
+	next.Phase, next.Successors = old.Phase, old.Successors
 
 	next.UploadedAt = old.UploadedAt
 	if next.End > old.End {

@@ -3,6 +3,7 @@ package controller
 import (
 	"reflect"
 	"testing"
+	"time"
 
 	"github.com/klamm/klamm/internal/protocol/code"
 	"github.com/klamm/klamm/internal/protocol/metadata"
@@ -137,5 +138,43 @@ func TestATeamsStorageCountsUploadedBytesOnce(t *testing.T) {
 	a := c.ask(&wire.ReportTeamsRequest{BrokerId: 1, Teams: []wire.ReportTeamsRequestTeam{report}}).(*wire.ReportTeamsResponse)
 	if len(a.Teams) != 1 || a.Teams[0].Stored != 1060 {
 		t.Errorf("two replicas of 30 bytes and 1000 in the store count as %+v", a.Teams)
+	}
+}
+
+// giveStores registers brokers 1 and 2 again, with stores of these levels.
+func (c tieredCluster) giveStores(levels ...int16) {
+	for i, level := range levels {
+		r := wire.NewRegisterBrokerRecord()
+		r.BrokerId, r.BrokerEpoch = int32(i+1), c.img.Broker(int32(i+1)).Epoch
+		r.Features = []wire.RegisterBrokerRecordBrokerFeature{{Name: tiering.StoreFeature, MaxSupportedVersion: level}}
+		c.apply([]metadata.Record{r})
+	}
+}
+
+func TestALaterClusterWithAStoreGivesOutLaterProducerIDs(t *testing.T) {
+	lost, next := newTieredCluster(t), newTieredCluster(t)
+	allocate := func(c tieredCluster) int64 {
+		c.giveStores(tiering.StoreLevel)
+		_, a, _ := allocateProducerIDs(&wire.AllocateProducerIdsRequest{
+			BrokerId:    1,
+			BrokerEpoch: c.img.Broker(1).Epoch,
+		})(c.img, c.env)
+		return a.(*wire.AllocateProducerIdsResponse).ProducerIdStart
+	}
+
+	survivor := allocate(lost) + ProducerIDBlock - 1
+	next.env.Now = lost.env.Now.Add(time.Second)
+	if first := allocate(next); first <= survivor {
+		t.Errorf("its ids begin at %d, and a producer of the lost cluster has %d", first, survivor)
+	}
+}
+
+func TestTieringIsTurnedOffOnlyWhenAllBrokersKnowThePhases(t *testing.T) {
+	c := newTieredCluster(t)
+	for level, want := range map[int16]code.Error{1: code.InvalidConfig, tiering.StoreLevel: code.None} {
+		c.giveStores(tiering.StoreLevel, level)
+		if err := checkDisabling(c.img, c.img.Topic("pay.events")); code.Of(err) != want {
+			t.Errorf("with a broker of level %d: %v", level, err)
+		}
 	}
 }

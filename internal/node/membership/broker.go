@@ -138,8 +138,10 @@ func (b *Broker) tryRegister(ctx context.Context) error {
 	req.Features = append(req.Features, wire.BrokerRegistrationRequestFeature{Name: metadata.DeletedFeature, MaxSupportedVersion: 1})
 	req.Features = append(req.Features, wire.BrokerRegistrationRequestFeature{Name: metadata.ReportsFeature, MaxSupportedVersion: 1})
 	if b.HasStore {
-		store := wire.BrokerRegistrationRequestFeature{Name: tiering.StoreFeature, MaxSupportedVersion: 1}
-		req.Features = append(req.Features, store)
+		req.Features = append(req.Features, wire.BrokerRegistrationRequestFeature{
+			Name:                tiering.StoreFeature,
+			MaxSupportedVersion: tiering.StoreLevel,
+		})
 	}
 	req.Rack = nil // if broker.rack is not set; the message's default is an empty name
 	if rack := b.Config.Static["broker.rack"]; rack != "" {

@@ -293,6 +293,8 @@ func OptionsFrom(get func(name string) string) (Options, error) {
 	if tiering.IsTrue(get(tiering.KeyEnable)) {
 		o.Tiered = true
 		o.Compact = false // even if the brokers' default says so
+	}
+	if o.Tiered || tiering.IsTrue(get(tiering.KeyDeleteOnDisable)) { // they decide what stays when tiering is turned off
 		o.LocalRetentionMs = localLimit(number("local.retention.ms"), o.RetentionMs)
 		o.LocalRetentionBytes = localLimit(number("local.retention.bytes"), o.RetentionBytes)
 	}

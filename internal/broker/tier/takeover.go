@@ -1,0 +1,189 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/klamm/klamm/internal/cluster/controller"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+)
+
+// refusal says why a partition must not take over, and what to do instead.
+type refusal struct{ error }
+
+func refuse(format string, args ...any) error { return refusal{fmt.Errorf(format, args...)} }
+
+// takenOver reports whether the partition owns the home that it was restored from.
+func (l *leader) takenOver(tier *metadata.Tier) bool {
+	return slices.Contains(tier.Inherited, string(l.topicOptions().restoreFrom))
+}
+
+// wantsTakeOver reports whether it has yet to, because its topic says so.
+func (l *leader) wantsTakeOver(tier *metadata.Tier) bool {
+	o := l.topicOptions()
+	return o.takeOver && o.restoreFrom != "" && !l.takenOver(tier)
+}
+
+// takeOver tries to inherit the source's objects. A refusal is no failure of the leader, whose uploads go on.
+func (l *leader) takeOver(ctx context.Context) error {
+	l.takeOverAt = time.Now().Add(l.engine.options().taskInterval)
+
+	err := l.tryTakeOver(ctx, l.topicOptions())
+	if _, refused := errors.AsType[refusal](err); !refused {
+		l.refused.succeeded()
+		return err
+	}
+
+	if l.refused.note(time.Now(), err) {
+		l.log.Error("the partition does not take over the objects that it was restored from",
+			"event", "tier_take_over_refused", "error", err)
+	}
+	return nil
+}
+
+func (l *leader) tryTakeOver(ctx context.Context, o topicOptions) error {
+	source := o.restoreFrom
+	query := tiering.WatchQuery{UploadIntervalMs: o.uploadInterval.Milliseconds()}
+	w, err := l.engine.watch(ctx, watchKey{source.Cluster(), query})
+	switch {
+	case err != nil:
+		return err
+	case w.Running:
+		return refuse("cluster %s still writes to the store; stop it for good first", source.Cluster())
+	case w.wait > 0:
+		l.takeOverAt = time.Now().Add(min(w.wait, l.engine.options().taskInterval))
+		return nil
+	}
+
+	if err := l.claim(ctx, source); err != nil {
+		return err
+	}
+
+	// The claim comes before the commit, so that no sweep finds an inherited home without its limit.
+	d, err := l.beginDraft(ctx)
+	if err != nil {
+		return err
+	}
+	for _, home := range append([]tiering.Home{source}, d.Sources...) {
+		if !slices.Contains(d.Inherited, home) {
+			d.Inherited = append(d.Inherited, home)
+		}
+	}
+	if err := d.commit(ctx, controller.TierCommit); err != nil {
+		return err
+	}
+
+	l.garbage.sweepSoon(time.Now(), l.engine.options())
+	l.log.Info("took over the objects that the partition was restored from", "event", "tier_taken_over", "source", source)
+	return nil
+}
+
+// claim writes the partition's claim to its source, unless that has another owner or records that were not adopted.
+func (l *leader) claim(ctx context.Context, source tiering.Home) error {
+	tier, m, err := l.current(ctx)
+	if err != nil {
+		return err
+	}
+	if err := l.checkRivals(ctx, tier, source); err != nil {
+		return err
+	}
+	end, err := l.checkAdopted(ctx, m, source)
+	if err != nil {
+		return err
+	}
+
+	claim := tiering.Claim{Source: source, Partition: tier.PartitionIndex, Owner: l.home, End: end}
+	if err := l.engine.store.put(ctx, claim.String(), nil); err != nil {
+		return err
+	}
+
+	// Of two partitions that claim at once, at least one finds the other's claim now.
+	return l.checkRivals(ctx, tier, source)
+}
+
+// checkRivals refuses if another partition has a claim to the source, and withdraws this one's.
+func (l *leader) checkRivals(ctx context.Context, tier *metadata.Tier, source tiering.Home) error {
+	claims, err := l.engine.store.claims(ctx, source.Claims(tier.PartitionIndex))
+	if err != nil {
+		return err
+	}
+	rival, ok := findRival(claims, l.engine.homesOf(tier))
+	if !ok {
+		return nil
+	}
+
+	for _, c := range claims {
+		if c.Owner != l.home {
+			continue
+		}
+		if err := l.engine.store.delete(ctx, c.String()); err != nil {
+			return err
+		}
+	}
+	return refuse("cluster %s has taken over these objects already; if it is lost too, restore from that cluster",
+		rival.Owner.Cluster())
+}
+
+// checkAdopted returns where the adopted records end. It refuses unless a new restore would get no later ones.
+func (l *leader) checkAdopted(ctx context.Context, own *tiering.Manifest, source tiering.Home) (int64, error) {
+	keys, err := l.manifestKeys(ctx, source)
+	if err != nil {
+		return 0, err
+	}
+
+	if len(keys) == 0 {
+		if own.RestoredEnd != nil && *own.RestoredEnd > 0 || own.RestoredEnd == nil && !l.wroteAll(own) {
+			return 0, refuse("the manifests below %s are gone, so another topic may own the objects now; "+
+				"look for it with klamm cluster stored", source.Manifests(l.replica.Index()))
+		}
+		return 0, nil // the source did not have this partition
+	}
+
+	found, err := l.chooseSource(ctx, source, keys)
+	if err != nil {
+		return 0, err
+	}
+
+	newest := found.manifest
+	remedy := fmt.Sprintf("get them with klamm topic restore %s --from-store %s --as NAME", newest.Topic, source.Cluster())
+	if own.RestoredEnd != nil {
+		if first := max(*own.RestoredEnd, newest.Start); first < newest.End {
+			return 0, refuse("the old cluster has uploaded the offsets from %d to %d since the restore; %s",
+				first, newest.End-1, remedy)
+		}
+		return *own.RestoredEnd, nil
+	}
+
+	adopted, err := l.hasLastExtent(ctx, own, newest)
+	if err == nil && !adopted {
+		err = refuse("it lacks the old cluster's last records, up to offset %d; %s", newest.End-1, remedy)
+	}
+	return newest.End, err
+}
+
+func (l *leader) wroteAll(m *tiering.Manifest) bool {
+	return !slices.ContainsFunc(m.All(), func(e tiering.Extent) bool { return !l.wrote(e) })
+}
+
+// hasLastExtent reports whether a manifest lists the last extent of its source, or a copy. That is all that tells what
+// release 0.5 has adopted.
+func (l *leader) hasLastExtent(ctx context.Context, own, source *tiering.Manifest) (bool, error) {
+	if source.Start == source.End {
+		return true, nil
+	}
+
+	all := own.All()
+	i := tiering.Search(all, source.End-1)
+	if i == len(all) {
+		return false, nil
+	}
+
+	last := source.Summary()
+	extents, err := l.engine.store.unfold(ctx, all[i])
+	isLast := func(e tiering.Extent) bool { return e.End == last.End && e.LastUpload == last.LastUpload }
+	return slices.ContainsFunc(extents, isLast), err
+}

@@ -1,0 +1,114 @@
+package controller
+
+import (
+	"slices"
+
+	"github.com/klamm/klamm/internal/protocol/code"
+	"github.com/klamm/klamm/internal/protocol/metadata"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+	"github.com/klamm/klamm/internal/protocol/wire"
+)
+
+// The replicas of a tiered partition begin at different offsets, and followers of any other partition delete what their
+// leader lacks. So when tiering is turned off, each entry goes through two phases before it is abandoned.
+
+// olderStoreBroker returns a broker with a store that does not know those phases, or nil.
+func olderStoreBroker(img *metadata.Image) *metadata.Broker {
+	for _, b := range img.Brokers() {
+		if level := b.StoreLevel(); level > 0 && level < tiering.StoreLevel {
+			return b
+		}
+	}
+	return nil
+}
+
+func isReplicated(p metadata.Partition) bool { return len(p.Replicas) > 1 }
+
+// checkDisabling returns an error if a topic could lose records that its disks have when its tiering is turned off.
+func checkDisabling(img *metadata.Image, topic *metadata.Topic) error {
+	if b := olderStoreBroker(img); b != nil && slices.ContainsFunc(topic.Partitions, isReplicated) {
+		return code.Errorf(code.InvalidConfig,
+			"Broker %d runs release 0.5, which can lose records of '%s' after %s is turned off; upgrade it first.",
+			b.ID, topic.Name, tiering.KeyEnable)
+	}
+	return nil
+}
+
+// switchTiering returns the records that follow a change of a config, if it turns a topic's tiering off, or on again before
+// that is complete.
+func switchTiering(img *metadata.Image, c *wire.ConfigRecord) (recs []metadata.Record) {
+	if c.ResourceType != metadata.TopicResource || c.Name != tiering.KeyEnable {
+		return nil
+	}
+	on := c.Value != nil && tiering.IsTrue(*c.Value)
+	if on == tiering.Enabled(img.Config(c.ResourceType, c.ResourceName)) {
+		return nil
+	}
+
+	topic := img.Topic(c.ResourceName)
+	for n, p := range topic.Partitions {
+		old := img.Tier(metadata.PartitionID{Topic: topic.ID, Index: int32(n)})
+		if old == nil || !on && !isReplicated(p) {
+			continue
+		}
+
+		next := *old
+		next.Phase, next.Successors = metadata.TierStopping, nil
+		if on {
+			next.Phase = 0
+		}
+		recs = append(recs, next.Record())
+
+		// A follower that fetches in a later epoch has seen the phase.
+		if p.Leader != metadata.NoLeader {
+			recs = append(recs, topic.WithLeaderEpoch(int32(n), p.LeaderEpoch+1))
+		}
+	}
+	return recs
+}
+
+// continueDisabling returns the records of TierFixStart, TierYield or TierRelease. old may be nil.
+func continueDisabling(
+	img *metadata.Image, env *Env, action TierAction, asked, old *metadata.Tier,
+) ([]metadata.Record, error) {
+	phase := metadata.TierCopying
+	if action == TierFixStart {
+		phase = metadata.TierStopping
+	}
+	if old == nil || old.Phase != phase || action == TierRelease && asked.Start != old.Start {
+		return nil, code.Errorf(code.NotLeaderOrFollower, "The partition's phase or start has changed.")
+	}
+
+	next := nextTier(env, TierTrim, asked, old)
+	next.Phase = metadata.TierCopying
+	next.Successors = asked.Successors
+	if action == TierRelease {
+		next.Phase = 0
+	}
+	recs := []metadata.Record{next.Record()}
+
+	if action == TierYield {
+		topic, n := img.TopicByID(old.TopicId), old.PartitionIndex
+		c := newChange(img, env, topic.ID, n, topic.Partitions[n], env.minISR(img, topic.Name))
+		c.handover = true
+		if r := c.record(); r != nil {
+			recs = append(recs, r)
+		}
+	}
+	return recs, nil
+}
+
+// tierSuccessor returns the replica that leads after TierYield.
+func (c *change) tierSuccessor() (id int32, ok bool) {
+	tier := c.img.Tier(metadata.PartitionID{Topic: c.topic, Index: c.partition})
+	if !tier.Disabling() || slices.Contains(tier.Successors, c.leader) {
+		return 0, false
+	}
+
+	for _, id := range tier.Successors {
+		if c.fit(id) && !c.full(id) {
+			return id, true
+		}
+	}
+	return 0, false
+}
