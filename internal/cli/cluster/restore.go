@@ -29,12 +29,16 @@ func restoreCluster(a *app.App) *cobra.Command {
 store of tiered storage. Both need the same rsm.config keys. Tiered topics come back with the records that
 were uploaded, and the others come back empty. Keep clients away until the command has finished.
 
-The command adds what the cluster lacks and never moves a group that has offsets, so you can run it again.
+The cluster records what it has restored, so another run continues, and undoes no later change.
 It checks that the objects exist, and copies only the last one of each partition, if that is small. The topics
-read the others where they are, and delete them only with --take-over.`,
+read the others where they are, and delete them only with --take-over.
+
+--take-over refuses while the old cluster writes to the store, and leaves out topics that lack newer uploads.
+After a complete restore, it changes only who owns the objects.`,
 	}
 	form := app.OutputFlag(c)
 	store := planning.AddStoreFlags(a, c)
+	c.Flags().BoolVar(&store.Again, "again", false, "also restore what was restored before, and changed or deleted since")
 	dry := app.DryRunFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error { return store.Restore(a, c, form, *dry, restore.Cluster) }
 	return c

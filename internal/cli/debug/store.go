@@ -83,6 +83,9 @@ func checkStore(ctx context.Context, cl *client.Client) []check {
 			stores = append(stores, b.Store)
 		}
 	}
+	if unshared := status.Unshared(); unshared != "" {
+		found.add(unshared, tiers.ShareRemedy)
+	}
 
 	if found.problems != nil {
 		return []check{found.check("store")}

@@ -18,7 +18,9 @@ import (
 // StoreFlags are the flags of a command that restores from the store of tiered storage.
 type StoreFlags struct {
 	// From is the value of --from-store.
-	From     string
+	From string
+	// Again is the value of --again, if the command has that flag.
+	Again    bool
 	takeOver bool
 	settings []string
 }
@@ -102,7 +104,7 @@ func reportFailures(a *app.App, result *restore.Result, dry bool) error {
 }
 
 func (f *StoreFlags) options(c *cobra.Command) (restore.Options, error) {
-	o := restore.Options{From: f.From, TakeOver: f.takeOver, Configs: map[string]string{}}
+	o := restore.Options{From: f.From, TakeOver: f.takeOver, Again: f.Again, Configs: map[string]string{}}
 	if f.From == "" {
 		return o, app.Usage(c, "name the old cluster with --from-store CLUSTER; klamm cluster stored lists the ids")
 	}

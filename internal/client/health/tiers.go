@@ -34,6 +34,18 @@ func JudgeTiers(s *tiers.Status, now time.Time) Result {
 		return Result{TieredStorage, status, strings.Join(append(first, problems...), "\n"), try}
 	}
 
+	failing := func(p *tiers.Problem) Result {
+		return result(statusBad, "klamm topic describe "+p.Topic, p.Headline(), p.Error)
+	}
+
+	// These two make uploads and reads fail as well.
+	if p := s.Find(tiering.OtherOwner); p != nil {
+		return failing(p)
+	}
+	if unshared := s.Unshared(); unshared != "" {
+		return result(statusBad, tiers.ShareRemedy, unshared)
+	}
+
 	switch {
 	case total.Upload != nil:
 		problems = problems[1:]
@@ -52,6 +64,9 @@ func JudgeTiers(s *tiers.Status, now time.Time) Result {
 	}
 	if i := slices.IndexFunc(s.Topics, func(t tiers.Topic) bool { return t.Offline > 0 }); i >= 0 {
 		return result(statusBad, "klamm explain "+s.Topics[i].Name)
+	}
+	if p := s.Find(tiering.NotInStore, tiering.TakeOverRefused, tiering.DisablingStalled); p != nil {
+		return failing(p)
 	}
 
 	if problem := storeProblem(s.Brokers, now); problem != "" {
@@ -103,6 +118,8 @@ func storeProblem(brokers []tiers.Broker, now time.Time) string {
 			return text("use the store", b.Checks[0])
 		case b.Snapshots != nil:
 			return text("upload snapshots", *b.Snapshots)
+		case b.Marking != nil:
+			return text("renew its mark in the store", *b.Marking)
 		case b.Cleanup != nil:
 			return text("delete the objects of deleted topics", *b.Cleanup)
 		case b.LacksStore():

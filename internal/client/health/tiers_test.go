@@ -52,3 +52,23 @@ func TestHealthSaysSinceWhenUploadsFailAndHowLongTheDisksLast(t *testing.T) {
 		}
 	}
 }
+
+func TestHealthFailsWhileRecordsDependOnAnOperator(t *testing.T) {
+	with := func(kind tiering.ProblemKind) *tiers.Status {
+		problem := tiers.Problem{Problem: tiering.Problem{Kind: kind, Topic: "orders"}}
+		return &tiers.Status{Topics: []tiers.Topic{{Replicas: []tiers.Problem{problem}}}}
+	}
+
+	for want, status := range map[string]*tiers.Status{
+		"broker 1 does not find the objects of broker 2": {Brokers: []tiers.Broker{{ID: 1, Unseen: []int32{2}}}},
+
+		"orders:0 has another owner": with(tiering.OtherOwner),
+		"keeps the records":          with(tiering.NotInStore),
+		"refuses to take over":       with(tiering.TakeOverRefused),
+		"cannot be turned off":       with(tiering.DisablingStalled),
+	} {
+		if got := JudgeTiers(status, time.Now()); got.Status != statusBad || !strings.Contains(got.Detail, want) {
+			t.Errorf("got %+v, want %q", got, want)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package restore
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
@@ -30,6 +31,9 @@ type offsetPlan struct {
 	set, clamped int
 	// kept counts the partitions in which the group has an offset already, and lost those that are not restored.
 	kept, lost int
+	// skipped counts the offsets that were restored before, and deleted since.
+	skipped int
+	steps   []string
 }
 
 // restoreOffsets gives groups their offsets in the partitions in which they have none, so that it never moves a group
@@ -43,6 +47,16 @@ func (r *restoration) restoreOffsets(ctx context.Context) {
 	if err != nil {
 		r.fail(failure.Wrap(err, "could not list the groups, so no offsets are restored"))
 		return
+	}
+
+	// A topic that is restored anew has another id, and needs its offsets again.
+	cluster, err := r.cl.CurrentMetadata(ctx)
+	if err != nil {
+		r.fail(failure.Wrap(err, "could not list the topics, so no offsets are restored"))
+		return
+	}
+	for _, t := range r.targets {
+		t.id = cluster.Topics[t.name].ID
 	}
 
 	for i, g := range all {
@@ -102,12 +116,14 @@ func (r *restoration) restoreGroup(ctx context.Context, g *group, exists bool) (
 		}
 	}
 
-	plan := planOffsets(g.positions, r.targets, current)
+	plan := r.planOffsets(g.positions, current)
 	if plan.set > 0 && !r.DryRun {
 		if err := r.commit(ctx, g, plan.commit); err != nil {
 			return err
 		}
 	}
+
+	r.journal.add(plan.steps...)
 
 	kind := "group"
 	if g.share {
@@ -119,16 +135,28 @@ func (r *restoration) restoreGroup(ctx context.Context, g *group, exists bool) (
 }
 
 // planOffsets clamps offsets to the restored ends. Beyond them, a group would skip the next records that are written.
-func planOffsets(positions []tiering.Position, targets map[string]*target, current kadm.Offsets) (plan offsetPlan) {
+func (r *restoration) planOffsets(positions []tiering.Position, current kadm.Offsets) (plan offsetPlan) {
 	for _, p := range positions {
-		t := targets[p.TopicID]
+		t := r.targets[p.TopicID]
+		if t == nil {
+			plan.lost += len(p.Offsets)
+			continue
+		}
+
+		step := stepOf("group", p.Group, p.Share, hex.EncodeToString(t.id[:]))
+		plan.steps = append(plan.steps, step)
+
 		for _, o := range p.Offsets {
-			if t == nil || int(o.Partition) >= len(t.ends) {
+			if !t.has(o.Partition) {
 				plan.lost++
 				continue
 			}
 			if now, ok := current.Lookup(t.name, o.Partition); ok && now.At >= 0 {
 				plan.kept++
+				continue
+			}
+			if r.journal.done[step] {
+				plan.skipped++
 				continue
 			}
 
@@ -151,6 +179,8 @@ func (p offsetPlan) result() string {
 	switch {
 	case p.set > 0:
 		return Restored
+	case p.skipped > 0:
+		return Skipped
 	case p.kept > 0:
 		return Exists
 	}
@@ -167,6 +197,9 @@ func (p offsetPlan) details(writtenAt int64) (details []string) {
 	}
 	if p.kept > 0 {
 		details = append(details, "it keeps its own in "+humanize.Count(p.kept, "partition"))
+	}
+	if p.skipped > 0 {
+		details = append(details, humanize.Count(p.skipped, "offset")+" restored before, and deleted since")
 	}
 	if p.lost > 0 {
 		details = append(details, humanize.Count(p.lost, "offset")+" in topics that are not restored")

@@ -1,5 +1,5 @@
 // Package restore brings topics and whole clusters back from the store of tiered storage, with Kafka's ordinary
-// requests. It only adds what the cluster lacks, so it can be repeated after an interruption.
+// requests. The cluster records each step, so another run continues, and undoes no later change.
 package restore
 
 import (
@@ -25,6 +25,7 @@ const (
 	Damaged  = "damaged" // the topic is created, but objects with some or all of its records are missing
 	Exists   = "exists"  // the cluster has it already, and it stays as it is
 	Missing  = "missing" // it cannot be restored
+	Skipped  = "skipped" // the cluster lacks it, and this run does not bring it back
 )
 
 // Options say what to restore from, and how.
@@ -35,6 +36,8 @@ type Options struct {
 	Configs map[string]string
 	// TakeOver lets the restored topics delete the old cluster's objects. Otherwise they only read them.
 	TakeOver bool
+	// Again also restores what earlier runs have restored.
+	Again bool
 	// DryRun changes nothing.
 	DryRun bool
 	// Progress is told what takes time. It may be nil.
@@ -73,6 +76,9 @@ type restoration struct {
 	Result
 	cl       *client.Client
 	contents *tiering.Contents
+	journal  journal
+	// topic is the old name of the only topic to restore, or empty for a whole cluster.
+	topic string
 	// brokers and existing describe the new cluster before the run.
 	brokers  int
 	existing kadm.TopicDetails
@@ -93,22 +99,52 @@ func Cluster(ctx context.Context, cl *client.Client, o Options) (*Result, error)
 			Try:  "the id of the lost cluster; klamm cluster stored lists them",
 		}
 	}
-	r.noteSnapshot()
 
-	// The brokers' defaults come first, as they decide how long the topics keep their records. ACLs come last, as they
-	// may take rights away from this client.
-	r.restoreSettings(ctx, isForBrokers)
-	if r.keepsRetention() {
-		isDeleted := func(t tiering.StoredTopic) bool { return t.Deleted }
-		r.restoreTopics(ctx, slices.DeleteFunc(r.contents.Topics, isDeleted))
+	topics := slices.DeleteFunc(r.contents.Topics, func(t tiering.StoredTopic) bool { return t.Deleted })
+	if err := r.awaitSilence(ctx, topics); err != nil {
+		return nil, err
 	}
+	restored, err := r.wasRestored(ctx, topics)
+	if err != nil {
+		return nil, err
+	}
+
+	if r.TakeOver && restored {
+		r.changeOwner(ctx, topics)
+	} else {
+		r.restoreAll(ctx, topics)
+	}
+	return &r.Result, ctx.Err()
+}
+
+// restoreAll does the steps that the cluster has not done yet.
+func (r *restoration) restoreAll(ctx context.Context, topics []tiering.StoredTopic) {
+	r.noteSnapshot()
+	r.journal.add(stepBegun)
+
+	// The brokers' defaults come first, as they decide how long the topics keep their records.
+	r.restoreSettings(ctx, isForBrokers)
+	r.saveJournal(ctx)
+	if r.keepsRetention() {
+		r.restoreTopics(ctx, topics)
+		r.saveJournal(ctx)
+	}
+
 	r.restoreSettings(ctx, func(s tiering.Settings) bool { return !isForBrokers(s) })
 	r.restoreOffsets(ctx)
 	r.restoreQuotas(ctx)
+	r.saveJournal(ctx)
+
+	// ACLs come last, as they may take rights away from this client.
 	r.takeOver(ctx)
 	r.nameMissingUsers(ctx)
 	r.restoreACLs(ctx)
-	return &r.Result, ctx.Err()
+
+	if r.Failures == nil && ctx.Err() == nil {
+		r.journal.add(stepComplete)
+	}
+	r.saveJournal(ctx)
+	r.noteSkipped()
 }
 
 // Topic restores one topic, without the groups' offsets. from is NAME or NAME/ID, and as is the new name, or empty.
@@ -141,9 +177,14 @@ func Topic(ctx context.Context, cl *client.Client, from, as string, o Options) (
 		r.note("topic %s had been deleted; this is the one with the id %s", name, topic.ID)
 	}
 
+	if err := r.awaitSilence(ctx, []tiering.StoredTopic{topic}); err != nil {
+		return nil, err
+	}
+
 	topic.Name = cmp.Or(as, name)
 	r.contents.Settings = nil
 	r.restoreTopics(ctx, []tiering.StoredTopic{topic})
+	r.saveJournal(ctx)
 	r.takeOver(ctx)
 	return &r.Result, ctx.Err()
 }
@@ -167,6 +208,10 @@ func begin(ctx context.Context, cl *client.Client, o Options, topic string) (*re
 		brokers:  len(cluster.Brokers),
 		existing: cluster.Topics,
 		targets:  map[string]*target{},
+		topic:    topic,
+	}
+	if !o.Again && topic == "" { // a topic that the user names is always restored
+		r.journal = newJournal(r.contents.Restored)
 	}
 	r.failForDamage(catalog)
 	return r, nil

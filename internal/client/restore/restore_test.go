@@ -124,10 +124,7 @@ func lose(t *testing.T, store string) (id string) {
 		c.create("orders", map[string]*string{tiering.KeyEnable: new("true"), tiering.KeyUploadInterval: new("100")})
 		c.create("plain", map[string]*string{"cleanup.policy": new("delete,compact")})
 		c.produce("orders", 10)
-		c.until("the records are uploaded", func() bool {
-			status, _ := tiers.Describe(ctx, c.Client, tiers.Options{})
-			return status.Topic("orders") != nil && status.Topic("orders").Partitions[0].TieredEnd == 10
-		})
+		c.awaitUpload("orders", 10)
 
 		c.commit("behind", "orders", 4, "note")
 		c.commit("behind", "plain", 7, "")
@@ -148,9 +145,7 @@ func lose(t *testing.T, store string) (id string) {
 		}))
 		c.must(users.SetPassword(ctx, c.Client, users.New("bob"), "secret"))
 
-		cluster, err := c.Admin.BrokerMetadata(ctx)
-		c.must(err)
-		id = cluster.Cluster
+		id = c.id()
 		c.until("the snapshots are uploaded", func() bool { return c.storedOffsets(id) == 4 })
 	})
 	if t.Failed() {
@@ -229,7 +224,8 @@ func TestALostClusterComesBack(t *testing.T) {
 			}
 		}
 
-		// The attempt is interrupted before one group, and clients go on.
+		// The attempt is interrupted before one group and before it has recorded anything, and clients go on.
+		c.must(os.RemoveAll(filepath.Join(store, c.id(), "restores")))
 		_, err = c.Admin.DeleteGroup(t.Context(), "ahead")
 		c.must(err)
 		c.produce("orders", 10)

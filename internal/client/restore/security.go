@@ -2,6 +2,7 @@ package restore
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
@@ -49,27 +50,36 @@ func (r *restoration) restoreQuota(ctx context.Context, q tiering.Quota, current
 	}
 	name := humanize.QuotaEntity(change.Entity)
 
-	said := map[string]string{}
+	var steps []string
+	lacking, skipped := map[string]string{}, map[string]string{}
+	entity, _ := json.Marshal(q.Entity) // it has only strings
 	for _, key := range slices.Sorted(maps.Keys(q.Values)) {
-		if !slices.Contains(current[name], kadm.ClientQuotaValue{Key: key, Value: q.Values[key]}) {
+		value := strconv.FormatFloat(q.Values[key], 'f', -1, 64)
+		step := stepOf("quota", string(entity), key, value)
+		steps = append(steps, step)
+
+		switch {
+		case slices.Contains(current[name], kadm.ClientQuotaValue{Key: key, Value: q.Values[key]}):
+		case r.journal.done[step]:
+			skipped[key] = value
+		default:
+			lacking[key] = value
 			change.Ops = append(change.Ops, kadm.AlterClientQuotaOp{Key: key, Value: q.Values[key]})
-			said[key] = strconv.FormatFloat(q.Values[key], 'f', -1, 64)
 		}
-	}
-	if change.Ops == nil {
-		r.add("quota", name, Exists)
-		return
 	}
 
 	apply := quotas.Apply
 	if r.DryRun {
 		apply = quotas.Validate
 	}
-	if err := apply(ctx, r.cl, change); err != nil {
-		r.fail(failure.From(err))
-		return
+	if change.Ops != nil {
+		if err := apply(ctx, r.cl, change); err != nil {
+			r.fail(failure.From(err))
+			return
+		}
 	}
-	r.add("quota", name, Restored, pairs(said))
+	r.journal.add(steps...)
+	r.addValues("quota", name, lacking, skipped)
 }
 
 func (r *restoration) restoreACLs(ctx context.Context) {
@@ -81,23 +91,16 @@ func (r *restoration) restoreACLs(ctx context.Context) {
 		r.failForACLs(err)
 		return
 	}
-	exists := map[acl.Entry]bool{}
-	for _, e := range current {
-		exists[e] = true
-	}
-
-	var lacking []acl.Entry
-	for _, a := range r.contents.ACLs {
-		if e := entryOf(a); exists[e] {
-			r.add("acl", acls.Sentence(e), Exists)
-		} else {
-			lacking = append(lacking, e)
-		}
-	}
+	lacking := r.lackingACLs(current)
 
 	// Denials come first, so that an interruption allows nobody more than the old cluster did.
 	slices.SortStableFunc(lacking, func(a, b acl.Entry) int { return int(a.PermissionType - b.PermissionType) })
 	for part := range slices.Chunk(lacking, aclsAtOnce) {
+		for _, e := range part {
+			r.journal.add(aclStep("acl sent", e))
+		}
+		r.saveJournal(ctx)
+
 		if !r.DryRun {
 			if err := acls.Create(ctx, r.cl, part); err != nil {
 				r.failForACLs(err)
@@ -106,8 +109,42 @@ func (r *restoration) restoreACLs(ctx context.Context) {
 		}
 		for _, e := range part {
 			r.add("acl", acls.Sentence(e), Restored)
+			r.journal.add(aclStep("acl", e))
 		}
 	}
+}
+
+// lackingACLs returns the entries to create, and adds the items for the others.
+func (r *restoration) lackingACLs(current []acl.Entry) (lacking []acl.Entry) {
+	// A request may take away the right to record that it has succeeded. It has if one of its entries exists.
+	unconfirmed := func(e acl.Entry) bool {
+		return r.journal.done[aclStep("acl sent", e)] && !r.journal.done[aclStep("acl", e)]
+	}
+	arrived := slices.ContainsFunc(current, unconfirmed)
+
+	exists := map[acl.Entry]bool{}
+	for _, e := range current {
+		exists[e] = true
+	}
+
+	for _, a := range r.contents.ACLs {
+		e := entryOf(a)
+		switch {
+		case exists[e]:
+			r.add("acl", acls.Sentence(e), Exists)
+		case r.journal.done[aclStep("acl", e)] || arrived && unconfirmed(e):
+			r.add("acl", acls.Sentence(e), Skipped, changedSince)
+		default:
+			lacking = append(lacking, e)
+			continue
+		}
+		r.journal.add(aclStep("acl", e))
+	}
+	return lacking
+}
+
+func aclStep(kind string, e acl.Entry) string {
+	return stepOf(kind, e.ResourceType, e.ResourceName, e.PatternType, e.Principal, e.Host, e.Operation, e.PermissionType)
 }
 
 func entryOf(a tiering.ACL) acl.Entry {

@@ -54,26 +54,58 @@ func (r *restoration) restoreResource(ctx context.Context, name string, s tierin
 	kind := kmsg.ConfigResourceType(s.Type)
 	current := settings.Describe(ctx, r.cl, settings.Query{Kind: kind, Names: []string{s.Name}})[s.Name]
 
-	values := maps.Clone(s.Values)
-	maps.DeleteFunc(values, func(key, value string) bool {
-		row, ok := current.Row(key) // if that has failed, all keys are set
-		return ok && !row.IsDefault() && current.Value(key) == value
-	})
-	if len(values) == 0 {
-		r.add("setting", name, Exists)
-		return
+	var steps []string
+	lacking, skipped := map[string]string{}, map[string]string{}
+	for key, value := range s.Values {
+		step := stepOf("setting", s.Type, s.Name, key, value)
+		steps = append(steps, step)
+
+		switch row, ok := current.Row(key); { // if that has failed, all keys differ
+		case ok && !row.IsDefault() && current.Value(key) == value:
+		case r.journal.done[step]:
+			skipped[key] = value
+			delete(s.Values, key) // so that brokerDefaults does not promise it to new topics
+		default:
+			lacking[key] = value
+		}
 	}
 
+	if len(lacking) > 0 {
+		s.Values = lacking
+		if isForBrokers(s) && !r.protectOwnTopics(ctx, lacking) || !r.set(ctx, name, s) {
+			return
+		}
+	}
+	r.journal.add(steps...)
+	r.addValues("setting", name, lacking, skipped)
+}
+
+// set sets the keys of a resource, and reports whether that has worked.
+func (r *restoration) set(ctx context.Context, name string, s tiering.Settings) bool {
 	var changes []settings.Change
-	for _, key := range slices.Sorted(maps.Keys(values)) {
-		changes = append(changes, settings.Change{Key: key, Value: new(values[key])})
+	for _, key := range slices.Sorted(maps.Keys(s.Values)) {
+		changes = append(changes, settings.Change{Key: key, Value: new(s.Values[key])})
 	}
-	outcome := settings.Alter(ctx, r.cl, kind, []string{s.Name}, changes, r.DryRun)[0]
-	if f := outcome.Failure("could not restore the settings of %s", name); f != nil {
+
+	outcome := settings.Alter(ctx, r.cl, kmsg.ConfigResourceType(s.Type), []string{s.Name}, changes, r.DryRun)[0]
+	f := outcome.Failure("could not restore the settings of %s", name)
+	if f != nil {
 		r.fail(f)
-		return
 	}
-	r.add("setting", name, Restored, pairs(values))
+	return f == nil
+}
+
+// addValues adds the items for the keys of a resource or an entity.
+func (r *restoration) addValues(kind, name string, restored, skipped map[string]string) {
+	if len(restored) > 0 {
+		r.add(kind, name, Restored, pairs(restored))
+	}
+	if len(skipped) > 0 {
+		r.add(kind, name, Skipped, pairs(skipped), changedSince)
+	}
+	if len(restored)+len(skipped) == 0 {
+		r.add(kind, name, Exists)
+	}
 }
 
 func resourceName(s tiering.Settings) string {

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -8,10 +9,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	"github.com/klamm/klamm/internal/client/settings"
@@ -20,18 +19,6 @@ import (
 	"github.com/klamm/klamm/internal/protocol/delay"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 )
-
-// pollInterval is how often a restore asks whether the leaders have read the store.
-const pollInterval = 100 * time.Millisecond
-
-// target is a topic in the new cluster that stands for one of the old cluster.
-type target struct {
-	name string
-	// adopts says that it has the old topic's records.
-	adopts bool
-	// ends has the offset after the last restored record of each partition.
-	ends []int64
-}
 
 // restoreTopics creates the topics that the cluster lacks, and waits until they have their records.
 func (r *restoration) restoreTopics(ctx context.Context, all []tiering.StoredTopic) {
@@ -49,18 +36,47 @@ func (r *restoration) restoreTopics(ctx context.Context, all []tiering.StoredTop
 		r.note("topics without tiered storage have lost their records, including compacted ones: " +
 			"schemas, connectors, SQL statements and the state of streams")
 	}
-	if !r.DryRun {
-		r.awaitLeaders(ctx)
-		r.readEnds(ctx)
+	r.awaitLeaders(ctx)
+	r.readEnds(ctx)
+
+	// Only a run for the whole cluster vouches for topics that it has found; see wasRestored.
+	for _, t := range r.targets {
+		if !t.damaged && (t.created || r.topic == "") {
+			r.journal.add(topicStep(t.source))
+		}
 	}
 }
 
-func (r *restoration) restoreTopic(ctx context.Context, t tiering.StoredTopic) {
-	if r.existing.Has(t.Name) {
-		r.recognize(ctx, t)
-		return
-	}
+func topicStep(t tiering.StoredTopic) string { return stepOf("topic", t.ID, t.Name) }
 
+func (r *restoration) restoreTopic(ctx context.Context, t tiering.StoredTopic) {
+	source, f := r.sourceOf(ctx, t.Name)
+	exists := r.existing.Has(t.Name)
+	gone := !exists || len(t.Stored) > 0 && source != r.homeOf(t)
+
+	switch {
+	case f != nil:
+		r.fail(f)
+	case gone && r.journal.done[topicStep(t)]:
+		r.add("topic", t.Name, Skipped, changedSince)
+	case exists:
+		r.recognize(t, source)
+	case t.Owner != "" && r.topic != "" && len(t.Stored) > 0: // the store may have records that the owner lacks
+		r.note("cluster %s has taken over topic %s, and deletes the objects that it has adopted", t.Owner.Cluster(), r.topic)
+		r.createTopic(ctx, t)
+	case t.Owner != "":
+		r.fail(&failure.Error{
+			Code: failure.CodeRefused,
+			What: fmt.Sprintf("cluster %s has taken over topic %s", t.Owner.Cluster(), cmp.Or(r.topic, t.Name)),
+			Why:  "that cluster has its records now, and deletes the old objects",
+			Try:  "--from-store=" + humanize.Quote(t.Owner.Cluster()),
+		})
+	default:
+		r.createTopic(ctx, t)
+	}
+}
+
+func (r *restoration) createTopic(ctx context.Context, t tiering.StoredTopic) {
 	losses := r.findLosses(ctx, t)
 	configs, retention := r.configsOf(t)
 	spec := topics.Spec{
@@ -83,22 +99,28 @@ func (r *restoration) restoreTopic(ctx context.Context, t tiering.StoredTopic) {
 		}
 	}
 
-	r.targets[t.ID] = newTarget(t, t.Partitions, len(t.Stored) > 0)
+	created := newTarget(t, t.Partitions, len(t.Stored) > 0)
+	created.created = true
+	created.damaged = len(losses) > 0
+	r.targets[t.ID] = created
 	r.describeTopic(t, spec, retention, losses)
 }
 
-// recognize deals with a topic whose name is taken, be it by an earlier attempt or by a client.
-func (r *restoration) recognize(ctx context.Context, t tiering.StoredTopic) {
-	query := settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{t.Name}}
-	configs := settings.Describe(ctx, r.cl, query)[t.Name]
-	if f := configs.Failure("could not read the configuration of topic %s", t.Name); f != nil {
-		r.fail(f)
-		return
+// sourceOf returns the home that a topic of this cluster was restored from. It is empty for any other name.
+func (r *restoration) sourceOf(ctx context.Context, name string) (string, *failure.Error) {
+	if !r.existing.Has(name) {
+		return "", nil
 	}
 
+	configs := settings.Describe(ctx, r.cl, settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{name}})[name]
+	return configs.Value(tiering.KeyRestoreFrom), configs.Failure("could not read the configuration of topic %s", name)
+}
+
+// recognize deals with a topic whose name is taken, be it by an earlier attempt or by a client.
+func (r *restoration) recognize(t tiering.StoredTopic, source string) {
 	partitions := int32(len(r.existing[t.Name].Partitions))
 	switch {
-	case configs.Value(tiering.KeyRestoreFrom) == r.homeOf(t):
+	case source == r.homeOf(t):
 		r.targets[t.ID] = newTarget(t, partitions, true)
 		r.add("topic", t.Name, Exists, "it was restored before")
 	case len(t.Stored) > 0:
@@ -118,16 +140,6 @@ func (r *restoration) recognize(ctx context.Context, t tiering.StoredTopic) {
 		r.targets[t.ID] = newTarget(t, partitions, false)
 		r.add("topic", t.Name, Exists, "the store has no records of it")
 	}
-}
-
-func newTarget(t tiering.StoredTopic, partitions int32, adopts bool) *target {
-	ends := make([]int64, partitions)
-	for _, p := range t.Stored {
-		if p.Partition >= 0 && p.Partition < partitions {
-			ends[p.Partition] = p.End
-		}
-	}
-	return &target{name: t.Name, adopts: adopts, ends: ends}
 }
 
 func (r *restoration) homeOf(t tiering.StoredTopic) string { return r.Cluster.ID + "/" + t.ID }
@@ -235,139 +247,4 @@ func (r *restoration) describeTopic(
 	item.Losses = losses
 	item.Partitions = t.Stored
 	item.UpTo = extent.UpTo()
-}
-
-// adopting returns the names of the topics that have old records, sorted.
-func (r *restoration) adopting() (names []string) {
-	for _, t := range r.targets {
-		if t.adopts {
-			names = append(names, t.name)
-		}
-	}
-	slices.Sort(names)
-	return names
-}
-
-// awaitLeaders waits until the leaders have adopted the manifests. It gives up on the remaining topics once no
-// partition has become ready within the client's timeout.
-func (r *restoration) awaitLeaders(ctx context.Context) {
-	names := r.adopting()
-	if names == nil {
-		return
-	}
-
-	var status *tiers.Status
-	least, deadline := -1, time.Time{}
-	for {
-		status, _ = tiers.Describe(ctx, r.cl, tiers.Options{Topics: names}) // without it, no partition is ready
-		waiting := 0
-		for _, t := range r.targets {
-			waiting += t.waiting(status)
-		}
-		if waiting == 0 {
-			return
-		}
-
-		if least < 0 || waiting < least {
-			least, deadline = waiting, time.Now().Add(r.cl.Timeout)
-		}
-		r.progress("the leaders of %s are reading the store", humanize.Count(waiting, "partition"))
-		if time.Now().After(deadline) || !client.Sleep(ctx, pollInterval) {
-			break
-		}
-	}
-
-	for _, id := range slices.Sorted(maps.Keys(r.targets)) {
-		if t := r.targets[id]; t.waiting(status) > 0 {
-			r.fail(t.notReady(status))
-			delete(r.targets, id)
-		}
-	}
-}
-
-// waiting returns how many partitions do not serve their old records yet.
-func (t *target) waiting(status *tiers.Status) int {
-	if !t.adopts {
-		return 0
-	}
-	if topic := status.Topic(t.name); topic != nil {
-		return max(0, len(t.ends)-len(topic.Partitions)) + topic.Restoring
-	}
-	return len(t.ends)
-}
-
-func (t *target) notReady(status *tiers.Status) *failure.Error {
-	f := &failure.Error{
-		Code: failure.CodeTimeout,
-		What: fmt.Sprintf("topic %s is not ready in %s", t.name, humanize.Count(t.waiting(status), "partition")),
-		Why:  "the leaders have not read the store yet, and keep trying",
-		Try:  fmt.Sprintf("klamm topic describe %s, and then this command again", t.name),
-	}
-	if topic := status.Topic(t.name); topic != nil && topic.Upload != nil {
-		f.Why = topic.Upload.Error
-	}
-	return f
-}
-
-// readEnds lowers the ends to what the partitions have, because a leader passes over a manifest whose objects are
-// missing. It never raises them: later records may be new ones.
-func (r *restoration) readEnds(ctx context.Context) {
-	names := r.adopting()
-	if names == nil {
-		return
-	}
-	asked := client.Map(names, func(name string) kadm.TopicDetail { return kadm.TopicDetail{Topic: name} })
-	ends, err := topics.ListOffsets(ctx, r.cl, asked, topics.AtEnd)
-
-	for _, id := range slices.Sorted(maps.Keys(r.targets)) {
-		t := r.targets[id]
-		for i := 0; t.adopts && i < len(t.ends); i++ {
-			end, ok := ends[kadm.Partition{Topic: t.name, Partition: int32(i)}]
-			if !ok {
-				r.fail(failure.Wrap(err, "could not find out where partition %d of topic %s ends", i, t.name))
-				delete(r.targets, id)
-				break
-			}
-			if end.Offset < t.ends[i] {
-				r.fail(&failure.Error{
-					Code: failure.CodeUnhealthy,
-					What: fmt.Sprintf("%s:%d ends at offset %d instead of %d", t.name, i, end.Offset, t.ends[i]),
-					Why:  "objects of its newest manifest are missing; the leader's log names them",
-					Try:  "put them back, delete the topic, and run this again",
-				})
-				t.ends[i] = end.Offset
-			}
-		}
-	}
-}
-
-// takeOver lets the topics delete the old objects. It comes late, because it removes what another attempt would read.
-func (r *restoration) takeOver(ctx context.Context) {
-	names := r.adopting()
-	switch {
-	case names == nil:
-		return
-	case !r.TakeOver:
-		r.note("the old cluster's objects are only read, and must stay; with --take-over, retention deletes them")
-		return
-	case r.Failures != nil:
-		r.note("nothing is taken over, because of the failures; run this again once they are fixed, "+
-			"or set %s=true on each topic", tiering.KeyTakeOver)
-		return
-	case r.DryRun:
-		r.note("%s would take over the old objects, so cluster %s must never run again",
-			humanize.Count(len(names), "topic"), r.Cluster.ID)
-		return
-	}
-
-	changes := []settings.Change{{Key: tiering.KeyTakeOver, Value: new("true")}}
-	for _, o := range settings.Alter(ctx, r.cl, kmsg.ConfigResourceTypeTopic, names, changes, false) {
-		if f := o.Failure("could not take over the objects of topic %s", o.Name); f != nil {
-			r.fail(f)
-		}
-	}
-	if r.Failures == nil {
-		r.note("%s took over the old objects, so the old cluster must never run again",
-			humanize.Count(len(names), "topic"))
-	}
 }

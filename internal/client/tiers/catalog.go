@@ -50,7 +50,7 @@ func Catalog(ctx context.Context, cl *client.Client, q tiering.CatalogQuery) (*t
 		return nil, failure.Refusal(refusal, client.Deref(response.ErrorMessage), what)
 	case err != nil:
 		return nil, failure.Wrap(err, what)
-	case q.Cluster != "" && q.Shard == "" && catalog.Contents == nil:
+	case q.Cluster != "" && q.Shard == "" && q.Watch == nil && q.Record == nil && catalog.Contents == nil:
 		return nil, MissingCluster(catalog, q.Cluster)
 	}
 	return catalog, nil

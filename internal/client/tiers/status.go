@@ -54,6 +54,14 @@ type Broker struct {
 	// Snapshots says why it cannot upload snapshots, and Cleanup why it cannot delete the objects of deleted topics.
 	Snapshots *tiering.Failure `json:"snapshot_failure,omitempty"`
 	Cleanup   *tiering.Failure `json:"cleanup_failure,omitempty"`
+	// Marking says why it cannot renew its mark.
+	Marking *tiering.Failure `json:"mark_failure,omitempty"`
+	// Unseen are the brokers whose marks its store lacks. It is filled in only for the status of all topics.
+	Unseen []int32 `json:"unseen_brokers,omitempty"`
+
+	marker   string
+	markers  []string
+	problems []tiering.Problem
 }
 
 // LacksStore reports whether the broker has answered, and has no store.
@@ -89,6 +97,10 @@ func Describe(ctx context.Context, cl *client.Client, o Options) (*Status, error
 	wg.Wait()
 
 	s.Topics = addUnserved(sumUp(slices.Concat(led...)), s.Brokers)
+	s.addProblems()
+	if len(o.Topics) == 0 {
+		s.checkSharing(ctx, cl, o)
+	}
 	if len(o.Topics) > maxNamed {
 		wanted := slices.Sorted(slices.Values(o.Topics))
 		s.Topics = slices.DeleteFunc(s.Topics, func(t Topic) bool {
@@ -152,6 +164,9 @@ func askBroker(ctx context.Context, cl *client.Client, id int32, q tiering.Repor
 	b.Checks = report.Checks
 	b.Snapshots = report.Snapshots
 	b.Cleanup = report.Cleanup
+	b.Marking = report.Marking
+	b.marker, b.markers = report.Marker, report.Markers
+	b.problems = report.Problems
 
 	b.unserved = report.Unserved
 	for _, u := range report.Unserved {
@@ -188,7 +203,7 @@ func askReport(ctx context.Context, broker kmsg.Requestor, q tiering.ReportQuery
 }
 
 func setQuery(tags *kmsg.Tags, q any) {
-	text, _ := json.Marshal(q) // it has only strings and booleans
+	text, _ := json.Marshal(q) // it has only strings, numbers and booleans
 	tags.Set(tiering.Tag, text)
 }
 

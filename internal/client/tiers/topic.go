@@ -17,6 +17,8 @@ type Topic struct {
 	Usage
 	// Partitions are those whose leaders have answered, in order.
 	Partitions []Partition `json:"partitions"`
+	// Replicas has one problem of each kind that its replicas have.
+	Replicas []Problem `json:"replica_problems,omitempty"`
 }
 
 // Partition is a tiered partition, as its leader sees it.
@@ -44,6 +46,9 @@ type Usage struct {
 	Restoring int `json:"restoring_partitions"`
 	// Paused counts those with remote.log.copy.disable.
 	Paused int `json:"paused_partitions"`
+	// Disabling counts those whose tiering is being turned off, and TakingOver those that have yet to take over.
+	Disabling  int `json:"disabling_partitions,omitempty"`
+	TakingOver int `json:"taking_over_partitions,omitempty"`
 	// Upload and Read are null while all works.
 	Upload *Outage `json:"upload_failure"`
 	Read   *Outage `json:"read_failure"`
@@ -85,6 +90,13 @@ func (u Usage) Problems(now time.Time) (lines []string) {
 	}
 	if u.Restoring > 0 {
 		lines = append(lines, humanize.Count(u.Restoring, "partition")+" still being restored from the store")
+	}
+	if u.Disabling > 0 {
+		lines = append(lines, "tiering is being turned off in "+humanize.Count(u.Disabling, "partition")+
+			"; the store keeps the records until all replicas have them")
+	}
+	if u.TakingOver > 0 {
+		lines = append(lines, humanize.Count(u.TakingOver, "partition")+" still to take over the old cluster's objects")
 	}
 	if u.Paused > 0 {
 		lines = append(lines, fmt.Sprintf("%s=true stops the uploads of %s",
@@ -139,6 +151,12 @@ func (p Partition) usage() Usage {
 	if p.Restoring {
 		u.Restoring = 1
 	}
+	if p.Disabling {
+		u.Disabling = 1
+	}
+	if p.TakingOver {
+		u.TakingOver = 1
+	}
 	if p.Paused {
 		u.Paused = 1
 	}
@@ -154,6 +172,8 @@ func (u *Usage) add(more Usage) {
 	u.Storeless += more.Storeless
 	u.Restoring += more.Restoring
 	u.Paused += more.Paused
+	u.Disabling += more.Disabling
+	u.TakingOver += more.TakingOver
 	u.Upload = joinOutages(u.Upload, more.Upload)
 	u.Read = joinOutages(u.Read, more.Read)
 }

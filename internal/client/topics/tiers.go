@@ -13,7 +13,8 @@ import (
 func addTiers(ctx context.Context, cl *client.Client, pages []Description, configs map[string]*settings.Resource) {
 	var names []string
 	for _, p := range pages {
-		if tiering.IsTrue(configs[p.Name].Value(tiering.KeyEnable)) {
+		c := configs[p.Name] // with the second key, tiering may not be completely off yet
+		if tiering.IsTrue(c.Value(tiering.KeyEnable)) || tiering.IsTrue(c.Value(tiering.KeyDeleteOnDisable)) {
 			names = append(names, p.Name)
 		}
 	}
@@ -25,7 +26,7 @@ func addTiers(ctx context.Context, cl *client.Client, pages []Description, confi
 	for i := range pages {
 		p := &pages[i]
 		p.Tiers = status.Topic(p.Name)
-		if p.Healthy && p.Tiers != nil && (p.Tiers.Upload != nil || p.Tiers.Read != nil || p.Tiers.Storeless > 0) {
+		if t := p.Tiers; p.Healthy && t != nil && (t.Upload != nil || t.Read != nil || t.Storeless > 0 || t.Replicas != nil) {
 			p.Healthy = false
 			p.Health = "degraded: all replicas are in sync, but tiered storage fails"
 		}

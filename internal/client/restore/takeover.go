@@ -1,0 +1,257 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/settings"
+	"github.com/klamm/klamm/internal/client/tiers"
+	"github.com/klamm/klamm/internal/protocol/tiering"
+)
+
+// Each leader checks for itself that it may take over. The checks in this file come earlier, so that a refusal changes
+// nothing, and a dry run can foresee it.
+
+// longestWatchPause is the longest time between two looks at the old cluster's activity.
+const longestWatchPause = 5 * time.Second
+
+// awaitSilence waits until the old cluster counts as gone, and fails if it writes meanwhile.
+func (r *restoration) awaitSilence(ctx context.Context, topics []tiering.StoredTopic) error {
+	if !r.TakeOver {
+		return nil
+	}
+
+	for _, interval := range r.uploadIntervals(topics) {
+		wait, err := r.watch(ctx, tiering.WatchQuery{UploadIntervalMs: interval})
+		if err != nil {
+			return err
+		}
+		if wait > 0 {
+			r.note("cluster %s has written to the store lately; --take-over would watch it for %s, and refuse if it "+
+				"writes again", r.Cluster.ID, humanize.Duration(wait.Round(time.Second)))
+			break
+		}
+	}
+	return nil
+}
+
+// uploadIntervals returns the different intervals of the tiered topics in ms, the longest first. 0 is the brokers' default.
+func (r *restoration) uploadIntervals(topics []tiering.StoredTopic) (all []int64) {
+	const key = tiering.KeyUploadInterval
+	for _, t := range topics {
+		if len(t.Stored) > 0 {
+			ms, _ := strconv.ParseInt(cmp.Or(t.Configs[key], r.brokerDefaults()[key]), 10, 64)
+			all = append(all, ms)
+		}
+	}
+
+	slices.Sort(all)
+	slices.Reverse(all)
+	return slices.Compact(all)
+}
+
+// watch returns when the old cluster counts as gone. A dry run returns at once, with the time until then.
+func (r *restoration) watch(ctx context.Context, q tiering.WatchQuery) (time.Duration, error) {
+	var w tiering.Watch
+	for {
+		catalog, err := tiers.Catalog(ctx, r.cl, tiering.CatalogQuery{Cluster: r.Cluster.ID, Watch: &q})
+		if err != nil {
+			return 0, err
+		}
+		if catalog.Activity == nil {
+			return 0, &failure.Error{
+				Code: failure.CodeNotHere,
+				What: "a broker of release 0.5 cannot check that taking over is safe",
+				Try:  "upgrade all nodes first, or restore without --take-over",
+			}
+		}
+
+		wait := w.Observe(*catalog.Activity, time.Now())
+		if w.Running {
+			return 0, &failure.Error{
+				Code: failure.CodeRefused,
+				What: fmt.Sprintf("cluster %s still runs, so nothing is restored or taken over", r.Cluster.ID),
+				Why:  "it has just written to " + r.Store,
+				Try:  "stop all its nodes for good first; for a drill, leave out --take-over",
+			}
+		}
+		if wait == 0 || r.DryRun {
+			return wait, nil
+		}
+
+		r.progress("watching for %s that cluster %s no longer writes", humanize.Duration(wait.Round(time.Second)), r.Cluster.ID)
+		if !client.Sleep(ctx, min(max(wait/10, pollInterval), longestWatchPause)) {
+			return 0, ctx.Err()
+		}
+	}
+}
+
+// wasRestored reports whether an earlier run has restored the whole cluster.
+func (r *restoration) wasRestored(ctx context.Context, topics []tiering.StoredTopic) (bool, error) {
+	if r.Again || r.journal.done[stepBegun] {
+		return r.journal.done[stepComplete], nil
+	}
+
+	// Release 0.5 kept no record, so only its topics tell.
+	for _, t := range topics {
+		if !r.existing.Has(t.Name) || r.journal.done[topicStep(t)] {
+			continue
+		}
+		source, f := r.sourceOf(ctx, t.Name)
+		if f != nil {
+			return false, f
+		}
+		if source == r.homeOf(t) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// changeOwner takes over for a cluster that was restored before, and changes nothing else.
+func (r *restoration) changeOwner(ctx context.Context, topics []tiering.StoredTopic) {
+	r.note("this cluster was restored before, so only the owner of the objects changes")
+
+	for _, t := range topics {
+		if !tiering.Enabled(t.Configs) {
+			continue
+		}
+
+		switch source, f := r.sourceOf(ctx, t.Name); {
+		case f != nil:
+			r.fail(f)
+		case source == r.homeOf(t):
+			r.recognize(t, source)
+		case len(t.Stored) > 0:
+			r.add("topic", t.Name, Skipped, "this cluster does not have its records, so they stay in the store")
+		}
+	}
+
+	r.awaitLeaders(ctx)
+	r.readEnds(ctx)
+	r.takeOver(ctx)
+}
+
+// takeOver lets the topics delete the old objects. It comes late, because it removes what another attempt would read.
+func (r *restoration) takeOver(ctx context.Context) {
+	incomplete := r.Failures != nil
+	names := r.withoutNewerRecords()
+	switch {
+	case names == nil:
+		return
+	case !r.TakeOver:
+		r.note("the old cluster's objects are only read, and must stay; with --take-over, retention deletes them")
+		return
+	case incomplete:
+		r.note("nothing is taken over, because of the failures; run this again once they are fixed, "+
+			"or set %s=true on each topic", tiering.KeyTakeOver)
+		return
+	case r.DryRun:
+		r.note("%s would take over the old objects, so cluster %s must never run again",
+			humanize.Count(len(names), "topic"), r.Cluster.ID)
+		return
+	}
+
+	taken, refused := r.awaitTakeOver(ctx, r.setTakeOver(ctx, names, "true"))
+	if refused != nil { // or they would take over later, when nobody expects it
+		r.setTakeOver(ctx, refused, "false")
+	}
+	if taken > 0 {
+		r.note("%s took over the old objects, so the old cluster must never run again", humanize.Count(taken, "topic"))
+	}
+}
+
+// withoutNewerRecords returns the restored topics that have all the store's records, and reports the others.
+func (r *restoration) withoutNewerRecords() (names []string) {
+	for _, t := range r.adoptingTargets() {
+		if t.newer == 0 {
+			names = append(names, t.name)
+			continue
+		}
+
+		what := fmt.Sprintf("topic %s lacks about %s that the old cluster uploaded after the restore",
+			t.name, humanize.Count(t.newer, "record"))
+		try := fmt.Sprintf("klamm topic restore %s --from-store=%s --as NAME",
+			cmp.Or(r.topic, t.name), humanize.Quote(r.From))
+		if !r.TakeOver {
+			r.note("%s; to read them: %s", what, try)
+			continue
+		}
+
+		r.fail(&failure.Error{
+			Code: failure.CodeRefused,
+			What: what,
+			Why:  "the store may have their only copy, so this topic takes nothing over",
+			Try:  try,
+		})
+	}
+	return names
+}
+
+// setTakeOver sets the key on topics, and returns those that have accepted it.
+func (r *restoration) setTakeOver(ctx context.Context, names []string, value string) (accepted []string) {
+	changes := []settings.Change{{Key: tiering.KeyTakeOver, Value: &value}}
+	for _, o := range settings.Alter(ctx, r.cl, kmsg.ConfigResourceTypeTopic, names, changes, false) {
+		if f := o.Failure("could not set %s=%s on topic %s", tiering.KeyTakeOver, value, o.Name); f != nil {
+			r.fail(f)
+		} else {
+			accepted = append(accepted, o.Name)
+		}
+	}
+	return accepted
+}
+
+// awaitTakeOver waits for the leaders' verdicts. It returns how many topics have taken over, and which have refused.
+func (r *restoration) awaitTakeOver(ctx context.Context, names []string) (taken int, refused []string) {
+	targets := slices.DeleteFunc(r.adoptingTargets(), func(t *target) bool { return !slices.Contains(names, t.name) })
+	status := r.await(ctx, targets, "are taking over", (*target).undecided)
+
+	for _, t := range targets {
+		switch problem := status.Topic(t.name).Find(tiering.TakeOverRefused); {
+		case problem != nil:
+			refused = append(refused, t.name)
+			r.fail(&failure.Error{
+				Code: failure.CodeRefused,
+				What: fmt.Sprintf("%s:%d does not take over the old objects", t.name, problem.Partition),
+				Why:  problem.Error,
+			})
+		case t.undecided(status) > 0:
+			r.fail(&failure.Error{
+				Code: failure.CodeTimeout,
+				What: fmt.Sprintf("topic %s has not taken over yet", t.name),
+				Why:  "its leaders keep trying",
+				Try:  "klamm topic describe " + t.name,
+			})
+		default:
+			taken++
+		}
+	}
+	return taken, refused
+}
+
+// undecided returns how many partitions have yet to take over, or 0 if one has refused.
+func (t *target) undecided(status *tiers.Status) int {
+	topic, left := status.Topic(t.name), len(t.ends)
+	switch {
+	case topic == nil:
+		return left
+	case topic.Find(tiering.TakeOverRefused) != nil:
+		return 0
+	}
+
+	for _, p := range topic.Partitions {
+		if p.TakenOver {
+			left--
+		}
+	}
+	return max(0, left)
+}
