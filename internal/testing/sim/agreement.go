@@ -43,6 +43,8 @@ func (r *run) checkAgreement() {
 			case err != nil:
 			case t.Topic == accountsTopic:
 				err = r.accounts.check(agreed.records)
+			case t.Topic == switchedTopic:
+				err = r.switched.check(agreed)
 			case t.Topic == thinTopic:
 				err = r.thin.check(p.Partition, agreed.records)
 			}

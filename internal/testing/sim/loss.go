@@ -124,6 +124,7 @@ func (r *run) chooseOldCopy() (*Machine, kadm.TopicDetails) {
 		time.Sleep(r.upTo(5 * time.Second))
 		r.recover()
 	}
+	r.switched.restoreOldCopy()
 	return m, r.topics()
 }
 

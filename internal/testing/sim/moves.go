@@ -58,7 +58,15 @@ func (r *run) reassign(topic string, partition int32, to []int32) string {
 	if topic == thinTopic {
 		r.thin.moved(partition)
 	}
-	err := r.administer(func(ctx context.Context, adm *kadm.Client) error {
+	err := r.startMove(topic, partition, to)
+	if to == nil {
+		return fmt.Sprintf("cancel the move of %s: %v", keyOf(topic, partition), err)
+	}
+	return fmt.Sprintf("move %s to %v: %v", keyOf(topic, partition), to, err)
+}
+
+func (r *run) startMove(topic string, partition int32, to []int32) error {
+	return r.administer(func(ctx context.Context, adm *kadm.Client) error {
 		var q kadm.AlterPartitionAssignmentsReq
 		q.Assign(topic, partition, to)
 		all, err := adm.AlterPartitionAssignments(ctx, q)
@@ -67,10 +75,6 @@ func (r *run) reassign(topic string, partition int32, to []int32) string {
 		}
 		return all.Error()
 	})
-	if to == nil {
-		return fmt.Sprintf("cancel the move of %s: %v", keyOf(topic, partition), err)
-	}
-	return fmt.Sprintf("move %s to %v: %v", keyOf(topic, partition), to, err)
 }
 
 // moveBetweenDisks moves a node's replicas of several topics to one of its log directories. The copy is throttled, so that it

@@ -21,12 +21,14 @@ func operatorFaults(durable bool) map[string]fault {
 		"absence":            absence,
 		"cancelMove":         cancelMove,
 		"changeReplicas":     changeReplicas,
+		"changeSettings":     changeSettings,
 		"crashInQuorumWrite": crashInQuorumWrite,
 		"damageSnapshot":     damageSnapshot,
 		"moveBetweenDisks":   moveBetweenDisks,
 		"oldCopy":            oldCopy,
 		"outage":             outage,
 		"replaceDisksInTurn": replaceDisksInTurn,
+		"switchTiering":      switchTiering,
 		"wipe":               wipe,
 	}
 	if durable {
@@ -80,6 +82,9 @@ func (r *run) prepareOperator() error {
 		return err
 	}
 	if err := r.create(thinTopic, thinPartitions, "min.insync.replicas=1", "flush.before.ack=true"); err != nil {
+		return err
+	}
+	if err := r.prepareSwitched(); err != nil {
 		return err
 	}
 	for partition := range int32(thinPartitions) {

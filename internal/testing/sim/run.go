@@ -45,6 +45,7 @@ type run struct {
 	accounts *accounts    // nil in runs without an operator
 	tiers    *tiers       // nil in runs without a store
 	thin     *thin        // nil in runs without an operator
+	switched *switched    // nil unless the run has both an operator and a store
 	// degraded says that a copy of the data or a vote was lost, and that the cluster has not been seen in sync since.
 	degraded bool
 	// cautious says that a partition waits for a second log to compare with, however long that takes.
@@ -174,6 +175,9 @@ func (r *run) run(length time.Duration) []string {
 		sending.Go(func() { r.load.commitAndDelete(ctx) })
 		sending.Go(func() { r.thin.write(ctx, late, r.load) })
 	}
+	if r.switched != nil {
+		sending.Go(func() { r.switched.write(ctx, late, r.load) })
+	}
 	if r.rights != nil {
 		first := root()
 		r.load.change(late, 130, first, r.rand)
@@ -222,6 +226,7 @@ func (r *run) run(length time.Duration) []string {
 			}
 		}
 		r.checkManifests()
+		r.checkSwitchedStart()
 		if len(r.problems) == 0 {
 			r.disturb()
 		}
@@ -282,8 +287,14 @@ func (r *run) run(length time.Duration) []string {
 	if len(r.problems) == 0 {
 		r.stopBalancer()
 	}
+	if r.switched != nil {
+		r.finishSwitched()
+	}
 	if len(r.problems) == 0 {
 		r.checkAgreement()
+	}
+	if r.switched != nil { // so that the checks of the store cover it
+		r.insist("turn tiering on", func() error { return r.configure(switchedTopic, nil, "remote.storage.enable=true") })
 	}
 	if r.tiers != nil && len(r.problems) == 0 {
 		r.checkManifests()

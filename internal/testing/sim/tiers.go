@@ -39,6 +39,9 @@ func (r *run) tier() {
 	for range 1 + len(r.faults)/4 {
 		r.faults = append(r.faults, troubleStore)
 	}
+	if r.operated() {
+		r.faults = append(r.faults, slices.Repeat([]fault{switchTiering}, len(r.faults)/8)...)
+	}
 }
 
 func tierKeys(objectBytes int) []string {
