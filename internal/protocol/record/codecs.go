@@ -77,13 +77,14 @@ func OutputLimit(maxMessageBytes int) int {
 	return max(maxMessageBytes*32, MinOutputLimit)
 }
 
-// keepBuffer is the greatest size of a buffer that is pooled. Larger ones count as big outputs.
+// keepBuffer is the greatest size of a buffer that is kept. Larger ones count as big outputs.
 const keepBuffer = 1 << 20
 
 // Codecs has the compressors and decompressors, and their memory. A node needs one. It is safe for
 // concurrent use.
 type Codecs struct {
 	big         chan struct{}
+	bigMemory   weakPool
 	buffers     sync.Pool                                // *Buffer
 	builders    sync.Pool                                // *Builder
 	gzipReaders sync.Pool                                // *gzipReader
@@ -107,7 +108,8 @@ func NewCodecs(big int) *Codecs {
 type Buffer struct {
 	b      []byte
 	codecs *Codecs
-	big    bool
+	big    *[]byte // from bigMemory, while the Buffer has a place for a big output
+	small  []byte  // its own memory meanwhile
 }
 
 // Bytes returns the output. It is valid until Release.
@@ -116,14 +118,24 @@ func (b *Buffer) Bytes() []byte { return b.b }
 // Release returns the memory to the pool.
 func (b *Buffer) Release() {
 	c := b.codecs
-	if b.big {
-		b.big = false
+	if b.big != nil {
+		*b.big = b.b
+		c.bigMemory.put(b.big)
 		<-c.big
+
+		b.b = b.small
+		b.big, b.small = nil, nil
 	}
-	if cap(b.b) > keepBuffer {
-		b.b = nil
-	}
+
 	c.buffers.Put(b)
+}
+
+// moveToBig continues in the memory of an earlier big output. The caller has taken a place for it.
+func (b *Buffer) moveToBig() {
+	b.big = b.codecs.bigMemory.get()
+	b.small = b.b
+	b.b = append((*b.big)[:0], b.small...)
+	*b.big = nil // so that growing frees it
 }
 
 func (c *Codecs) buffer() *Buffer {
@@ -165,13 +177,14 @@ func (o *output) grow(n int) error {
 		return nil
 	}
 	size := min(max(2*cap(o.b), need, 4096), o.limit)
-	if !o.big {
+	if o.big == nil {
 		if need <= keepBuffer {
 			size = min(size, keepBuffer)
 		} else {
 			select {
 			case o.codecs.big <- struct{}{}:
-				o.big = true
+				o.moveToBig()
+				return o.grow(n)
 			default:
 				return errNoPlace
 			}
@@ -195,7 +208,7 @@ func (c *Codecs) Decompress(src []byte, codec Codec, magic int8, limit int) (*Bu
 		// It holds no memory while it waits, and starts again.
 		o.b = nil
 		c.big <- struct{}{}
-		o.big = true
+		o.moveToBig()
 		err = o.decode(src, codec, magic)
 	}
 	if err == nil {

@@ -140,31 +140,34 @@ func unlz4Block(o *output, block []byte, stored bool, maxBlock int, linked bool,
 		o.b = append(o.b, block...)
 		return nil
 	}
+
 	// A byte of input gives at most 255 of output, so the input limits the memory.
-	room := min(maxBlock, 255*len(block)+16)
-	capped := false
-	if left := o.limit - len(o.b); room > left {
-		room, capped = left, true
-	}
-	if room == 0 {
-		return errLimit
-	}
-	if err := o.grow(room); err != nil {
-		return err
-	}
-	var dict []byte
-	if linked {
-		dict = o.b[max(start, len(o.b)-64<<10):]
-	}
-	n, err := lz4.UncompressBlockWithDict(block, o.b[len(o.b):len(o.b)+room], dict)
-	if err != nil {
-		if capped {
-			return errLimit
+	bound := min(maxBlock, 255*len(block)+16)
+
+	// A block does not state its size, and Go's clients declare 4 MiB for the smallest batch. So the memory at hand is
+	// tried first. The library returns the same error for too little room as for a malformed block.
+	for {
+		var dict []byte
+		if linked {
+			dict = o.b[max(start, len(o.b)-64<<10):]
 		}
-		return errLZ4Block
+
+		room := min(bound, min(cap(o.b), o.limit)-len(o.b))
+		if room > 0 {
+			n, err := lz4.UncompressBlockWithDict(block, o.b[len(o.b):len(o.b)+room], dict)
+			if err == nil {
+				o.b = o.b[:len(o.b)+n]
+				return nil
+			}
+		}
+		if room == bound {
+			return errLZ4Block
+		}
+
+		if err := o.grow(room + 1); err != nil {
+			return err
+		}
 	}
-	o.b = o.b[:len(o.b)+n]
-	return nil
 }
 
 // lz4 writes one frame as Kafka does: independent blocks of 64 KiB, and only the header's checksum,

@@ -13,7 +13,7 @@ const (
 	zstdBlock     = 128 << 10  // greatest output of a block
 	zstdWindow    = 128 << 20  // greatest window that Kafka accepts
 	zstdFactor    = 16         // memory for the first try, as a multiple of the input
-	zstdFirst     = 256 << 10  // least memory for the first try
+	zstdFirst     = 16 << 20   // memory for the first try that any input may ask for
 )
 
 var errZstdFrame = errors.New("a frame is incomplete or has a wrong header")
