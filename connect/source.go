@@ -60,6 +60,15 @@ type Acknowledger interface {
 	Acknowledge(ctx context.Context) error
 }
 
+// Holder is a source task that can lose messages by giving them back, as to a queue with a delivery limit. If the worker
+// cannot copy a result of Poll, it reports the error, but keeps the task open and tries the same records again. It closes
+// the task only to stop, restart or move it. Holder has no effect on a [Signaler], or on a source that writes exactly once.
+type Holder interface {
+	// Hold is called at least once when the last result of Poll could not be copied. It may return records that have only
+	// offsets, for a later task to read. The worker stores them if it can.
+	Hold() []Record
+}
+
 // OffsetChecker is a source that checks offsets before a user stores them.
 type OffsetChecker interface {
 	// CheckOffset returns an error if a task could not continue from offset. A nil offset removes the stored one.

@@ -146,3 +146,29 @@ func TestAnUnavailableValueIsABadRecord(t *testing.T) {
 		t.Errorf("got %v, and rejected %v", err, task.Rejected)
 	}
 }
+
+func TestMessagesThatWillNotComeAgainAreReportedWhenTheTaskStops(t *testing.T) {
+	for qos := range byte(2) {
+		b := newBroker(t, 1, "a")
+		b.mu.Lock()
+		b.queue[0].Qos = qos
+		b.mu.Unlock()
+
+		env := connecttest.SourceEnv(t, Source{}, connecttest.Config(b.uri, "mqtt.topics=#"))
+		warned := false
+		env.ShowWarning = func(string) { warned = true }
+
+		task, err := Source{}.OpenSource(t.Context(), env)
+		for records := []connect.Record{{}}; err == nil && records[0].Topic == ""; {
+			records, err = task.Poll(t.Context())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		task.(connect.Holder).Hold()
+		if err := task.Close(); err != nil || warned != (qos == 0) {
+			t.Errorf("QoS %d: warned is %v, %v", qos, warned, err)
+		}
+	}
+}

@@ -59,6 +59,7 @@ func (Source) OpenSource(ctx context.Context, env connect.SourceEnv) (_ connect.
 	}
 	t := &sourceTask{
 		env:       env,
+		clean:     s.clean,
 		qos:       byte(c.Int("mqtt.qos")),
 		topic:     c.String("kafka.topic"),
 		filters:   c.List("mqtt.topics"),
@@ -136,6 +137,7 @@ func checkFilters(list string) error {
 type sourceTask struct {
 	env       connect.SourceEnv
 	conn      *connection
+	clean     bool // the session ends with the connection
 	qos       byte
 	offset    map[string]any // is committed once the broker has confirmed the subscription
 	topic     string
@@ -239,9 +241,21 @@ func (t *sourceTask) Acknowledge(context.Context) error {
 	return nil
 }
 
+// Hold implements connect.Holder. A broker sends no message again that has QoS 0 or belongs to a clean session.
+func (t *sourceTask) Hold() []connect.Record { return nil }
+
 // Close implements connect.SourceTask.
 func (t *sourceTask) Close() error {
 	close(t.closed)
 	t.conn.close()
+
+	for range len(t.messages) {
+		t.polled = append(t.polled, <-t.messages)
+	}
+	lost := slices.DeleteFunc(t.polled, func(m paho.Message) bool { return m.Qos() > 0 && !t.clean })
+	if len(lost) > 0 && !t.env.DryRun {
+		t.env.Warn("the task has stopped with messages that the MQTT broker will not send again; "+
+			"use QoS 1 without a clean session", "event", "connect_messages_dropped", "count", len(lost))
+	}
 	return nil
 }

@@ -52,7 +52,7 @@ func TestADeletedQueueIsAnOutage(t *testing.T) {
 }
 
 func TestPropertiesAndHeadersBecomeHeaders(t *testing.T) {
-	r := record("t", delivery{Delivery: &amqp.Delivery{MessageId: "7", RoutingKey: "k", Headers: amqp.Table{
+	r := record("t", delivery{from: &subscription{}, Delivery: &amqp.Delivery{MessageId: "7", RoutingKey: "k", Headers: amqp.Table{
 		"x": []any{uint8(1), uint16(2), uint32(3), amqp.Table{"price": amqp.Decimal{Scale: 2, Value: 150}}},
 	}}})
 	headers := map[string]string{}

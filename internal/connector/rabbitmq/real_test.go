@@ -120,3 +120,29 @@ func TestARealServerRefusesAWrongPassword(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestARealServerKeepsDeliveringWhenThePrefetchWidens(t *testing.T) {
+	for _, kind := range []string{"classic", "quorum"} {
+		t.Run(kind, func(t *testing.T) {
+			s := newRealServer(t, "batch.size=1")
+			s.declare(amqp.Table{"x-queue-type": kind, "x-single-active-consumer": true})
+			sent := []string{"a", "b", "c"}
+			if err := connecttest.OpenSink(t, Sink{}, s.config).Put(bodies(sent...)...); err != nil {
+				t.Fatal(err)
+			}
+
+			source, err := s.openSource()
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			w, task := worker{T: t}, source.(*sourceTask)
+			for _, want := range sent {
+				if got := w.poll(task).Value.([]byte); string(got) != want {
+					t.Fatalf("got %s, want %s", got, want)
+				}
+				w.acknowledge(task)
+			}
+		})
+	}
+}

@@ -54,7 +54,7 @@ func record(topic string, d delivery) connect.Record {
 		ValueSchema:     valueSchema,
 		Value:           body,
 		Headers:         headers,
-		SourcePartition: d.partition,
+		SourcePartition: d.from.partition,
 	}
 }
 

@@ -2,6 +2,7 @@ package rabbitmq
 
 import (
 	"encoding/binary"
+	"fmt"
 	"io"
 	"net"
 	"slices"
@@ -20,13 +21,14 @@ const (
 // method is the class and the id of a method of AMQP 0-9-1.
 type method [2]uint16
 
-// server is a fake with one queue. The first time that it gets one of the bodies "return", "nack" or "hang up", it does that.
+// server is a fake with one quorum queue. The first time that it gets one of the bodies "return", "nack" or "hang up", it does that.
 type server struct {
 	address []string // the lines of the configuration
 
-	mu    sync.Mutex
-	queue []string
-	seen  map[string]bool
+	mu         sync.Mutex
+	queue      []string
+	seen       map[string]bool
+	deliveries map[string]int // by body
 }
 
 // client is the server's side of a connection.
@@ -35,6 +37,9 @@ type client struct {
 	conn       net.Conn
 	channel    uint16
 	delivered  []string // by their tags, from 1
+	prefetch   int
+	consumer   string   // the tag of the latest one, until it is canceled
+	pending    []string // what that consumer has not acknowledged
 	published  uint64
 	properties []byte // the header frame of the message that is arriving
 	closing    bool
@@ -47,6 +52,7 @@ func newServer(t testing.TB, queued ...string) *server {
 	}
 	host, port, _ := net.SplitHostPort(listener.Addr().String())
 	s := &server{address: []string{"rabbitmq.host=" + host, "rabbitmq.port=" + port}, queue: queued, seen: map[string]bool{}}
+	s.deliveries = map[string]int{}
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
@@ -64,6 +70,12 @@ func (s *server) messages() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.queue)
+}
+
+func (s *server) deliveryCounts() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return fmt.Sprint(s.deliveries)
 }
 
 func (c *client) serve() {
@@ -105,24 +117,67 @@ func (c *client) answer(m method, args []byte) {
 		c.call(ok, "")
 	case method{20, 10}: // channel.open
 		c.call(ok, uint32(0))
-	case method{10, 50}, method{20, 40}, method{60, 10}, method{85, 10}: // the two closes, basic.qos and confirm.select
+	case method{10, 50}, method{20, 40}, method{85, 10}: // the two closes and confirm.select
 		c.call(ok)
+	case method{60, 10}: // basic.qos
+		c.prefetch = int(binary.BigEndian.Uint16(args[4:]))
+		c.call(ok)
+	case method{60, 30}: // basic.cancel
+		tag := string(args[1 : 1+args[0]])
+		if tag == c.consumer {
+			c.consumer = ""
+		}
+		c.call(ok, tag)
 	case method{60, 20}: // basic.consume
 		queue, rest := args[3:3+args[2]], args[3+args[2]:]
 		tag := string(rest[1 : 1+rest[0]])
 		c.call(ok, tag)
-		for _, body := range c.queue {
-			c.delivered = append(c.delivered, body)
-			c.call(method{60, 60}, tag, uint64(len(c.delivered)), false, "", string(queue))
-			c.write(headerFrame, uint16(60), uint16(0), uint64(len(body)), uint16(0))
-			c.write(bodyFrame, []byte(body))
+		if strings.Contains(string(rest), "x-priority") {
+			return
 		}
+		c.consumer = tag
+		c.pending = nil
+		c.deliver()
 		if string(queue) == "deleted" {
 			c.call(method{60, 30}, tag, true)
 		}
 	case method{60, 80}: // basic.ack
-		acknowledged := c.delivered[binary.BigEndian.Uint64(args)-1]
-		c.queue = slices.DeleteFunc(c.queue, func(body string) bool { return body == acknowledged })
+		c.remove(binary.BigEndian.Uint64(args))
+		c.deliver()
+	case method{60, 120}: // basic.nack
+		body := c.remove(binary.BigEndian.Uint64(args))
+		c.queue = slices.Insert(c.queue, 0, body)
+	}
+}
+
+// remove takes a delivered message out of the queue, and returns it.
+func (c *client) remove(tag uint64) string {
+	body := c.delivered[tag-1]
+	same := func(other string) bool { return other == body }
+	c.queue = slices.DeleteFunc(c.queue, same)
+	c.pending = slices.DeleteFunc(c.pending, same)
+
+	return body
+}
+
+// deliver sends as many messages as the prefetch count allows.
+func (c *client) deliver() {
+	const hasHeaders, countHeader = 0x2000, "x-delivery-count"
+
+	for _, body := range c.queue {
+		if c.consumer == "" || len(c.pending) == c.prefetch || slices.Contains(c.delivered, body) {
+			continue
+		}
+
+		count := c.deliveries[body]
+		c.deliveries[body]++
+		c.delivered = append(c.delivered, body)
+		c.pending = append(c.pending, body)
+
+		c.call(method{60, 60}, c.consumer, uint64(len(c.delivered)), count > 0, "", "q")
+		c.write(headerFrame, uint16(60), uint16(0), uint64(len(body)), uint16(hasHeaders),
+			uint32(1+len(countHeader)+1+8), countHeader, byte('l'), int64(count))
+		c.write(bodyFrame, []byte(body))
 	}
 }
 

@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"strconv"
 	"strings"
 	"sync"
-
-	amqp "github.com/rabbitmq/amqp091-go"
+	"time"
 
 	"github.com/klamm/klamm/connect"
 )
@@ -56,14 +54,27 @@ func (Source) Check(ctx context.Context, env connect.Env) error {
 func (Source) OpenSource(ctx context.Context, env connect.SourceEnv) (_ connect.SourceTask, err error) {
 	c := env.Config
 	prefetch := min(cmp.Or(int(c.Int("rabbitmq.prefetch.count")), defaultPrefetch), math.MaxUint16)
-	t := &sourceTask{topic: c.String("kafka.topic"), deliveries: make(chan delivery, min(int(c.Int("batch.size")), prefetch))}
+	t := &sourceTask{
+		topic:      c.String("kafka.topic"),
+		prefetch:   prefetch,
+		deliveries: make(chan delivery, min(int(c.Int("batch.size")), prefetch)),
+		watchlist:  newWatchlist(env),
+	}
 	t.alive, t.end = context.WithCancelCause(context.Background())
-	t.conn, err = dial(ctx, env.Env, func(conn *connection) error {
+	_, err = dial(ctx, env.Env, func(conn *connection) error {
+		t.conn = conn
+
 		// Even a message that is given back has changed: it is marked as redelivered, and nearer to its delivery limit.
 		if env.DryRun {
 			return nil
 		}
-		return t.consume(conn, c.List("rabbitmq.queue"), prefetch)
+
+		for _, queue := range c.List("rabbitmq.queue") {
+			if _, err := t.subscribe(queue, 1, nil); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 	if err != nil {
 		t.end(err)
@@ -86,55 +97,37 @@ func checkQueues(list string) error {
 }
 
 type sourceTask struct {
-	conn       *connection
-	topic      string
-	deliveries chan delivery
-	forwarders sync.WaitGroup
-	alive      context.Context // ends when a subscription does
-	end        context.CancelCauseFunc
-	polled     []uint64 // the tags to acknowledge
-}
-
-// delivery is a message and the source partition of its queue.
-type delivery struct {
-	*amqp.Delivery
-	partition map[string]any
-}
-
-func (t *sourceTask) consume(conn *connection, queues []string, prefetch int) error {
-	if err := conn.Qos(prefetch, 0, false); err != nil {
-		return serverError("set the prefetch count", err)
-	}
-	for _, queue := range queues {
-		messages, err := conn.Consume(queue, "", false, false, false, false, nil)
-		if err != nil {
-			return serverError("read the queue "+queue, err)
-		}
-		t.forwarders.Go(func() { t.forward(queue, messages) })
-	}
-	return nil
-}
-
-func (t *sourceTask) forward(queue string, messages <-chan amqp.Delivery) {
-	partition := map[string]any{"queue": queue}
-	for m := range messages {
-		select {
-		case t.deliveries <- delivery{&m, partition}:
-		case <-t.alive.Done():
-		}
-	}
-	t.end(fmt.Errorf("the server ended the subscription to the queue %s, which may have been deleted", queue))
+	conn          *connection
+	topic         string
+	prefetch      int
+	subscriptions []*subscription
+	deliveries    chan delivery
+	forwarders    sync.WaitGroup
+	alive         context.Context // ends when a subscription does
+	end           context.CancelCauseFunc
+	polled        []delivery // not acknowledged yet
+	watchlist     *watchlist
+	nudgeDue      <-chan time.Time
 }
 
 // Poll implements connect.SourceTask.
-func (t *sourceTask) Poll(ctx context.Context) (records []connect.Record, _ error) {
-	t.polled = t.polled[:0]
-	add := func(d delivery) {
-		t.polled, records = append(t.polled, d.DeliveryTag), append(records, record(t.topic, d))
+func (t *sourceTask) Poll(ctx context.Context) ([]connect.Record, error) {
+	t.polled = nil
+	if t.watchlist.changed() {
+		return t.watchlist.offset(), nil
 	}
+
 	select {
 	case d := <-t.deliveries:
-		add(d)
+		t.polled = append(t.polled, d)
+	case <-t.nudgeDue:
+		if err := t.nudge(ctx); err != nil {
+			return nil, err
+		}
+		return t.Poll(ctx)
+	case <-t.watchlist.overdue():
+		t.watchlist.reportMissing()
+		return t.watchlist.offset(), nil
 	case <-t.alive.Done():
 		cause := context.Cause(t.alive)
 		if t.conn.IsClosed() {
@@ -144,26 +137,69 @@ func (t *sourceTask) Poll(ctx context.Context) (records []connect.Record, _ erro
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	for range min(len(t.deliveries), cap(t.deliveries)-1) {
-		add(<-t.deliveries)
+
+	// A message at risk ends its batch, so that it does not fail together with another one.
+	for len(t.deliveries) > 0 && len(t.polled) < cap(t.deliveries) && !t.endsAtRisk() {
+		t.polled = append(t.polled, <-t.deliveries)
+	}
+
+	records := make([]connect.Record, len(t.polled))
+	for i, d := range t.polled {
+		records[i] = record(t.topic, d)
 	}
 	return records, nil
+}
+
+// endsAtRisk reports whether the last polled message is at risk, and not acknowledged.
+func (t *sourceTask) endsAtRisk() bool {
+	return len(t.polled) > 0 && t.polled[len(t.polled)-1].atRisk()
+}
+
+// Hold implements connect.Holder.
+func (t *sourceTask) Hold() []connect.Record {
+	if !t.endsAtRisk() {
+		return nil
+	}
+
+	t.watchlist.add(t.polled[len(t.polled)-1])
+	return t.watchlist.offset()
 }
 
 // Acknowledge implements connect.Acknowledger. It names each tag, because a lower one of another queue may still be on its way.
 func (t *sourceTask) Acknowledge(ctx context.Context) error {
 	defer t.conn.abortAfter(ctx)()
-	for _, tag := range t.polled {
-		if err := t.conn.Ack(tag, false); err != nil {
+
+	for _, d := range t.polled {
+		if d.atRisk() {
+			t.watchlist.remove(d)
+		} else if d.from.prefetch < t.prefetch && !d.from.canceled.Load() {
+			if err := t.widen(d.from); err != nil {
+				return err
+			}
+		}
+
+		if err := t.conn.Ack(d.DeliveryTag, false); err != nil {
 			return serverError("acknowledge to RabbitMQ", err)
 		}
 	}
+
+	t.polled = nil
 	return nil
 }
 
 // Close implements connect.SourceTask.
 func (t *sourceTask) Close() error {
 	t.end(nil)
+
+	// Tasks with a wide prefetch would otherwise pass a bad message to each other together with all those behind it.
+	if t.endsAtRisk() {
+		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+		defer cancel()
+		defer t.conn.abortAfter(ctx)()
+
+		t.requeueUnread()
+	}
+
 	t.conn.close()
 	t.forwarders.Wait()
 	return nil

@@ -45,6 +45,7 @@ type runner struct {
 	// ownOffsets outlasts the attempts, so that none creates a deleted topic again. It is nil until a source with such a topic
 	// runs.
 	ownOffsets *statelog.Guard
+	session    task.Session // outlasts the attempts too
 
 	// The herder's lock guards these.
 	restarts  store.Restarts
@@ -145,6 +146,7 @@ func (r *runner) runWithinLimits(ctx context.Context, config map[string]string, 
 
 	r.set("", nil) // waiting for room is not an error that the job must recover from
 	r.supervise(ctx, attempt)
+	_ = r.session.Close() // the job has ended, so no status would show the error
 }
 
 // supervise repeats attempt until ctx ends, or an operator is needed.
@@ -203,6 +205,7 @@ func (r *runner) runTask(ctx context.Context) (err error) {
 		Spec:       r.spec,
 		Offsets:    r.h.offsets,
 		OwnOffsets: r.ownOffsets,
+		Session:    &r.session,
 		FetchBytes: r.h.capacity.fetchBytes,
 		Verify:     r.verify,
 		Observer:   r,

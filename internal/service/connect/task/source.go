@@ -16,21 +16,21 @@ import (
 // source copies each result of Poll to Kafka as a whole, before the next.
 type source struct {
 	*Task
-	stop, work context.Context
-	producer   *producer
-	offsets    *SourceOffsets
-	positions  *store.Positions
-	signals    *signals
-	batch      []kgo.Record // for reuse; the task ends if the producer may still have one of them
+	stop, work    context.Context
+	producer      *producer
+	closeProducer func()
+	offsets       *SourceOffsets
+	positions     *store.Positions
+	signals       *signals
+	batch         []kgo.Record // for reuse; the task ends if the producer may still have one of them
 }
 
 func (t *Task) runSource(stop, work context.Context, plugin connect.Source) (err error) {
-	s := &source{Task: t, stop: stop, work: work}
-	if s.producer, err = openProducer(stop, t); err != nil {
+	s := &source{Task: t, stop: stop, work: work, closeProducer: func() {}}
+	if err := s.replaceProducer(); err != nil {
 		return err
 	}
-	defer s.producer.txn.Close()
-	defer context.AfterFunc(work, s.producer.txn.Close)() // the library does not give up a record in flight otherwise
+	defer func() { s.closeProducer() }()
 	// An outdated task that took its transactional id after the fencing round must not write.
 	if err := t.Verify(stop); err != nil {
 		return err
@@ -46,45 +46,73 @@ func (t *Task) runSource(stop, work context.Context, plugin connect.Source) (err
 		return err
 	}
 	defer s.signals.close()
-	ctx, cancel := context.WithCancel(stop)
-	defer cancel()
+
+	defer func() {
+		if len(t.Session.held) == 0 {
+			err = errors.Join(err, t.Session.Close())
+		}
+	}()
 	env := connect.SourceEnv{Env: t.env(), Offset: s.positions.Get, Progress: t.Observer.Progress, Signals: s.signals.take}
-	task, err := plugin.OpenSource(ctx, env)
+	if err := t.Session.open(stop, plugin, env); err != nil {
+		return err
+	}
+
+	t.Observer.Started()
+	for err == nil && stop.Err() == nil {
+		err = s.step()
+	}
+	return err
+}
+
+// replaceProducer opens a new producer. One that has failed a record is of no further use.
+func (s *source) replaceProducer() error {
+	p, err := openProducer(s.stop, s.Task)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, task.Close()) }()
-	t.Observer.Started()
-	for stop.Err() == nil {
-		records, err := task.Poll(ctx)
-		if err != nil {
-			return err
-		}
-		if len(records) == 0 {
-			continue
-		}
-		if err := s.copy(records); err != nil {
-			return err
-		}
-		if acknowledger, ok := task.(connect.Acknowledger); ok {
-			if err := acknowledger.Acknowledge(work); err != nil {
-				return err
-			}
-		}
+	s.closeProducer()
+
+	stop := context.AfterFunc(s.work, p.txn.Close) // the library does not give up a record in flight otherwise
+	s.producer = p
+	s.batch = nil
+	s.closeProducer = func() {
+		stop()
+		p.txn.Close()
 	}
 	return nil
+}
+
+// step copies and acknowledges one result of Poll, or what an earlier attempt has left of one.
+func (s *source) step() (err error) {
+	task, records := s.Session.task, s.Session.held
+	if len(records) == 0 {
+		records, err = task.Poll(s.Session.ctx)
+	}
+	if err != nil || len(records) == 0 {
+		return err
+	}
+
+	holder, holds := task.(connect.Holder)
+	_, takesSignals := s.Spec.Plugin.(connect.Signaler)
+	if holds && !takesSignals && !s.Spec.ExactlyOnce {
+		s.Session.held = records
+		err = s.copyHeld(holder)
+	} else {
+		err = s.copy(records)
+	}
+
+	if acknowledger, ok := task.(connect.Acknowledger); ok && err == nil {
+		return acknowledger.Acknowledge(s.work)
+	}
+	return err
 }
 
 // copy converts all records first, so that a bad one or an outage of the registry leaves no transaction open.
 func (s *source) copy(records []connect.Record) error {
 	s.batch = slices.Grow(s.batch[:0], len(records))
 	batch := s.batch
-	var offsets []store.Offset
 	for i := range records {
 		r := &records[i]
-		if r.SourceOffset != nil {
-			offsets = appendOffset(offsets, store.Offset{Partition: r.SourcePartition, Offset: r.SourceOffset})
-		}
 		if r.Topic == "" {
 			continue
 		}
@@ -102,7 +130,7 @@ func (s *source) copy(records []connect.Record) error {
 			return err
 		}
 	}
-	commits, err := s.positions.Records(s.signals.markHandled(offsets))
+	commits, err := s.positions.Records(s.signals.markHandled(offsetsOf(records)))
 	if err != nil {
 		return err
 	}
@@ -129,6 +157,15 @@ func (s *source) convert(r connect.Record, out *kgo.Record) (kept bool, err erro
 		return false, err
 	}
 	return true, s.producer.checkSize(out)
+}
+
+func offsetsOf(records []connect.Record) (offsets []store.Offset) {
+	for i := range records {
+		if r := &records[i]; r.SourceOffset != nil {
+			offsets = appendOffset(offsets, store.Offset{Partition: r.SourcePartition, Offset: r.SourceOffset})
+		}
+	}
+	return offsets
 }
 
 // appendOffset replaces the last offset if it has the same partition, which saves encoding each one.

@@ -52,6 +52,8 @@ type Task struct {
 	Offsets *store.Offsets
 	// OwnOffsets guards the topic of OwnOffsetsTopic across attempts. It may be nil.
 	OwnOffsets *statelog.Guard
+	// Session keeps a source open across attempts. The caller closes it after the last.
+	Session *Session
 	// FetchBytes returns a sink's share of the worker's memory for one fetch. It may be nil.
 	FetchBytes func() int64
 	// Verify returns an error if the task's configuration is no longer the latest.
