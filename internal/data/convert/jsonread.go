@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/klamm/klamm/connect"
+	"github.com/klamm/klamm/internal/data/convert/internal/mapping"
 	"github.com/klamm/klamm/internal/data/schema/jsontree"
 	"github.com/klamm/klamm/internal/data/values"
 )
@@ -38,7 +39,26 @@ func (c jsonCodec) readField(name string, s *connect.Schema, tree *jsontree.Valu
 	if err != nil {
 		return nil, err
 	}
-	return values.Logical(s, v)
+
+	v, err = values.Logical(s, v)
+	if d, ok := v.(connect.Decimal); ok && c.isMisread(s, tree.Text, d) {
+		return nil, errors.New("a decimal in quotes is base64; write it as a number, without quotes")
+	}
+	return v, err
+}
+
+// isMisread reports whether a decimal came from text that is base64 only by chance. "1250" and "null" are also the
+// proper forms of two numbers, so they need more evidence.
+func (c jsonCodec) isMisread(s *connect.Schema, text string, d connect.Decimal) bool {
+	if text == "" {
+		return true
+	}
+	if strings.Trim(text, "0123456789") != "" && !strings.EqualFold(text, "null") && !strings.EqualFold(text, "none") {
+		return false
+	}
+
+	precision, err := strconv.Atoi(s.Parameters[mapping.PrecisionKey])
+	return c.NumericDecimals || err == nil && len(strings.TrimPrefix(d.Unscaled.String(), "-")) > precision
 }
 
 func (c jsonCodec) readPhysical(s *connect.Schema, tree *jsontree.Value) (any, error) {
@@ -54,7 +74,11 @@ func (c jsonCodec) readPhysical(s *connect.Schema, tree *jsontree.Value) (any, e
 		}
 		return data, nil
 	case t == connect.TypeFloat32 || t == connect.TypeFloat64:
-		if f, ok := readFloat(tree); ok && t == connect.TypeFloat32 {
+		f, ok := readFloat(tree)
+		if ok && !values.FitsFloat(t, f) {
+			return nil, fmt.Errorf("the number does not fit the type %s", t)
+		}
+		if ok && t == connect.TypeFloat32 {
 			return float32(f), nil
 		} else if ok {
 			return f, nil

@@ -8,6 +8,9 @@ import (
 	"unicode"
 )
 
+// ErrRange is the error for a time such as January 32.
+var ErrRange = errors.New("a field of the time is out of range")
+
 var errMismatch = errors.New("the text does not match the pattern")
 
 // reader holds the rest of a text, and the fields that it has read.
@@ -15,6 +18,7 @@ type reader struct {
 	text    string
 	simple  bool // the dialect is SimpleDateFormat
 	lenient bool // see ParseStart
+	inRange bool // see ParseInRange
 
 	year, month, day, yearDay   int
 	hour, minute, second, nanos int
@@ -35,6 +39,11 @@ func (p *Pattern) ParseStart(text string, zone *time.Location) (time.Time, error
 	return p.parse(reader{text: text, zone: zone, lenient: true})
 }
 
+// ParseInRange is Parse that returns ErrRange instead of carrying a field over.
+func (p *Pattern) ParseInRange(text string, zone *time.Location) (time.Time, error) {
+	return p.parse(reader{text: text, zone: zone, inRange: true})
+}
+
 func (p *Pattern) parse(r reader) (time.Time, error) {
 	r.simple = p.dialect == SimpleDateFormat
 	r.year = 1970
@@ -51,10 +60,23 @@ func (p *Pattern) parse(r reader) (time.Time, error) {
 		return time.Time{}, err
 	}
 
+	if r.inRange && r.carriesOver() {
+		return time.Time{}, ErrRange
+	}
+
 	if r.yearDay > 0 {
 		r.month, r.day = 1, r.yearDay
 	}
 	return time.Date(r.year, time.Month(r.month), r.day, r.hour, r.minute, r.second, r.nanos, r.zone), nil
+}
+
+// carriesOver reports whether a field is too large or too small. 24:00 and leap seconds are not.
+func (r *reader) carriesOver() bool {
+	date := time.Date(r.year, time.Month(r.month), r.day, 0, 0, 0, 0, time.UTC)
+	badDate := int(date.Month()) != r.month || date.Day() != r.day || r.yearDay > 366
+	midnight := r.hour == 24 && r.minute+r.second+r.nanos == 0
+
+	return badDate || r.hour > 23 && !midnight || r.minute > 59 || r.second > 60 || r.nanos >= 1e9
 }
 
 // resolveStrictly applies DateTimeFormatter's rules to the fields.
@@ -66,7 +88,7 @@ func (r *reader) resolveStrictly() error {
 	midnight := r.hour == 24 && r.minute+r.second+r.nanos == 0
 	badDate := r.month < 1 || r.month > 12 || r.day < 1 || r.day > 31 || r.yearDay > 366
 	if badDate || r.hour > 23 && !midnight || max(r.minute, r.second) > 59 {
-		return errors.New("a field of the time is out of range")
+		return ErrRange
 	}
 
 	// As in Java, a day that its month lacks becomes the last one.

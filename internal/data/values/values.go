@@ -5,6 +5,7 @@ package values
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -91,6 +92,11 @@ func Logical(s *connect.Schema, v any) (any, error) {
 		return time.UnixMilli(int64(v.(int32))).UTC(), nil
 	}
 	return time.UnixMilli(v.(int64)).UTC(), nil
+}
+
+// FitsFloat reports whether a type of floats can hold f without making it infinite.
+func FitsFloat(t connect.Type, f float64) bool {
+	return t != connect.TypeFloat32 || math.IsInf(float64(float32(f)), 0) == math.IsInf(f, 0)
 }
 
 // TypeOf returns the type of a value, or "" for null, for logical types and for Go types that Connect does not have.

@@ -1,6 +1,7 @@
 package transform
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"math/big"
@@ -152,9 +153,10 @@ func parse(text string, t connect.Type) (any, error) {
 	case t == connect.TypeString:
 		return text, nil
 	case t == connect.TypeBoolean:
-		return strings.EqualFold(text, "true"), nil
+		return parseBoolean(text)
 	case isFloat(t):
-		if f, err := strconv.ParseFloat(strings.TrimSpace(text), 64); err == nil {
+		f, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
+		if err == nil && values.FitsFloat(t, f) {
 			return castNumber(f, t), nil
 		}
 	default:
@@ -164,4 +166,19 @@ func parse(text string, t connect.Type) (any, error) {
 		}
 	}
 	return nil, fmt.Errorf("the string is no number of type %s", t)
+}
+
+// parseBoolean differs from Java, which makes false of every text except "true", and so of "yes" and "1".
+func parseBoolean(text string) (any, error) {
+	switch strings.ToLower(strings.TrimSpace(text)) {
+	case "true", "t", "yes", "y", "on", "1":
+		return true, nil
+	case "false", "f", "no", "n", "off", "0", "":
+		return false, nil
+	}
+
+	if _, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return false, nil // other codes keep Java's result
+	}
+	return nil, errors.New("the string is no boolean such as true, no or 1")
 }

@@ -98,7 +98,10 @@ func (t timestampConverter) read(v any) (time.Time, error) {
 		if t.pattern == nil {
 			return time.Time{}, errors.New("the value is a string; set the key format")
 		}
-		at, err := t.pattern.Parse(v, time.UTC)
+		at, err := t.pattern.ParseInRange(v, time.UTC)
+		if errors.Is(err, timeformat.ErrRange) {
+			return at, fmt.Errorf("the text does not match the format %q: %w", t.pattern, err)
+		}
 		if err != nil {
 			return at, fmt.Errorf("the text does not match the format %q", t.pattern)
 		}
