@@ -62,7 +62,11 @@ func (e documentError) Unwrap() error { return e.error }
 
 // readTable returns the rows of CSV.
 func (s *Source) readTable(in io.Reader) (iter.Seq[placed], error) {
-	content, err := text.ReadAll(in, MaxLine)
+	saved, err := text.ReadAllBytes(in, MaxLine)
+	if err != nil {
+		return nil, err
+	}
+	content, err := text.DecodeCSV(saved)
 	if err != nil {
 		return nil, err
 	}

@@ -54,6 +54,7 @@ type column struct {
 	unnamed   bool         // its cell in the header is empty
 	accepts   schema.Kinds // 0 without a schema
 	keepsText bool
+	times     *times // nil unless the field is a date or a time
 
 	filled, booleans int // how many cells are not empty, and true or false
 	point, comma     reading
@@ -71,6 +72,12 @@ func (c *column) observe(at cell) {
 	}
 
 	c.filled++
+	if c.times != nil {
+		c.times.observe(at.content)
+		return
+	}
+
+	at.content = c.normalize(at.content)
 	if isBoolean(at.content) {
 		c.booleans++
 	}
@@ -88,6 +95,29 @@ func (c *column) observe(at cell) {
 			c.ambiguousDate = at
 		}
 	}
+}
+
+// needsNumber reports whether the field takes numbers and no text, so that no cell is an identifier.
+func (c *column) needsNumber() bool {
+	return c.accepts.Has(schema.Number) && !c.accepts.Has(schema.String)
+}
+
+func (c *column) normalize(content string) string {
+	if c.needsNumber() {
+		return normalizeNumber(content)
+	}
+	return content
+}
+
+// number returns a cell as a JSON number.
+func (c *column) number(content string) (string, bool) {
+	content = c.normalize(content)
+	if number, ok := c.decimal.parse(content); ok {
+		return number, true
+	}
+
+	isLong := isDigits(strings.TrimPrefix(content, "-"))
+	return content, isLong && c.needsNumber()
 }
 
 func (c *column) reading() *reading {
@@ -183,6 +213,9 @@ func (c *column) explain(note func(format string, args ...any)) {
 		note("column %s stays text, because %.50q in line %d is not a number", c.name, r.misfit.content, r.misfit.line)
 	}
 
+	if c.times != nil && c.times.zoneless.line > 0 {
+		note("column %s has times without a zone, first in line %d; they are read as local time", c.name, c.times.zoneless.line)
+	}
 	if at := c.ambiguousDate; at.line > 0 {
 		note("column %s stays as it is: %.50s in line %d can begin with the day or with the month", c.name, at.content, at.line)
 	}
@@ -199,21 +232,37 @@ func (c *column) omitsEmpty() bool {
 	return !c.accepts.Has(schema.Null) && !c.accepts.Has(schema.EmptyString)
 }
 
+// canRefuse reports whether appendValue can fail. In other columns, the schema refuses what does not fit.
+func (c *column) canRefuse() bool {
+	return c.times != nil || c.accepts&^schema.Null == schema.Number|schema.Decimal
+}
+
 // appendValue appends a cell as JSON.
-func (c *column) appendValue(b []byte, content string) []byte {
+func (c *column) appendValue(b []byte, at cell) ([]byte, error) {
+	content := at.content
 	switch {
 	case content == "" && (c.accepts == 0 || c.accepts.Has(schema.Null)):
-		return append(b, "null"...)
+		return append(b, "null"...), nil
+	case c.times != nil:
+		return c.times.appendValue(b, at)
 	case c.makes(schema.Boolean) && isBoolean(content):
-		return append(b, strings.ToLower(content)...)
-	case c.makes(schema.Structure) && strings.IndexAny(content, "{[") == 0 && json.Valid([]byte(content)):
-		return append(b, content...)
+		return append(b, strings.ToLower(content)...), nil
+	case c.makes(schema.Structure) && isStructure(content):
+		return append(b, content...), nil
 	case c.makes(schema.Number):
-		if number, ok := c.decimal.parse(content); ok {
-			return append(b, number...)
+		if number, ok := c.number(content); ok {
+			return append(b, number...), nil
 		}
 	}
-	return quote(b, text.UnescapeFormula(content))
+
+	if c.canRefuse() {
+		return b, fmt.Errorf("%.100q is not a number; write one such as -1234%s50, or leave the cell empty", content, c.decimal)
+	}
+	return quote(b, text.UnescapeFormula(content)), nil
+}
+
+func isStructure(cell string) bool {
+	return strings.IndexAny(cell, "{[") == 0 && json.Valid([]byte(cell))
 }
 
 func isBoolean(cell string) bool {

@@ -3,6 +3,7 @@ package table
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/klamm/klamm/internal/protocol/text"
 )
@@ -87,6 +88,34 @@ func usualWidth(rows []text.Row) int {
 		return 1
 	}
 	return usual
+}
+
+// fieldName returns the name of the schema's field that a column stands for, or else the column's own. They may differ
+// in letter case, and in what separates their words.
+func (r *reader) fieldName(column string) (string, error) {
+	if _, exact := r.Fields[column]; exact {
+		return column, nil
+	}
+
+	words := strings.FieldsFunc(column, func(c rune) bool { return c == ' ' || c == '-' || c == '_' })
+	for _, spelling := range []string{column, strings.Join(words, "_"), strings.Join(words, "")} {
+		var found []string
+		for field := range r.Fields {
+			if strings.EqualFold(field, spelling) && !slices.Contains(r.header.Cells, field) {
+				found = append(found, field)
+			}
+		}
+
+		slices.Sort(found)
+		if len(found) > 1 {
+			return "", fmt.Errorf("column %s can be the field %s; spell it as the schema does", column, strings.Join(found, " or "))
+		}
+		if len(found) == 1 {
+			return found[0], nil
+		}
+	}
+
+	return column, nil
 }
 
 func looksLikeData(cell string) bool {

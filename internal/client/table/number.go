@@ -62,6 +62,31 @@ func (d Decimal) parse(cell string) (number string, ok bool) {
 	return sign + whole + exponent, true
 }
 
+// normalizeNumber respells what parse would take for an identifier or for text: +7, 007, .5, 1e5 and the minus sign of
+// typography.
+func normalizeNumber(cell string) string {
+	sign, unsigned := "", strings.TrimSpace(cell)
+	switch first, size := utf8.DecodeRuneInString(unsigned); first {
+	case '-', '−':
+		sign, unsigned = "-", unsigned[size:]
+	case '+':
+		unsigned = unsigned[size:]
+	}
+	if strings.IndexAny(unsigned, "0123456789.,") != 0 {
+		return cell
+	}
+
+	unsigned = strings.TrimLeft(unsigned, "0")
+	if unsigned == "" || !isDigits(unsigned[:1]) {
+		unsigned = "0" + unsigned
+	}
+	if i := strings.IndexAny(unsigned, "eE") + 1; i > 0 && isDigits(unsigned[i:]) {
+		unsigned = unsigned[:i] + "+" + unsigned[i:]
+	}
+
+	return sign + unsigned
+}
+
 // ungroup removes the separators between thousands, if they are all in their places.
 func (d Decimal) ungroup(whole string) string {
 	i := strings.IndexAny(whole, ".,"+spacers)

@@ -4,15 +4,20 @@ package table
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"iter"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/protocol/text"
 )
+
+// maxNamedRows is how many short rows get a message of their own.
+const maxNamedRows = 10
 
 // ReadOptions say how to read a table. With the zero value, everything is found out from the text.
 type ReadOptions struct {
@@ -28,6 +33,8 @@ type ReadOptions struct {
 	Key string
 	// Fields has the kinds of values that a schema accepts, by column.
 	Fields map[string]schema.Kinds
+	// Zone is for the timestamps of a schema whose cells name no zone. nil means local time.
+	Zone *time.Location
 	// Note receives messages about what was skipped, changed, or may be misread. It may be nil.
 	Note func(format string, args ...any)
 }
@@ -48,7 +55,7 @@ type reader struct {
 	key     int // the index of the key's column, or -1
 }
 
-// Read returns the records of a text that text.Decode returned. It checks the whole table first, so that an error leaves nothing
+// Read returns the records of a text that text.DecodeCSV returned. It checks the whole table first, so that an error leaves nothing
 // half done.
 func Read(content string, o ReadOptions) (iter.Seq[Record], error) {
 	if o.Note == nil {
@@ -56,10 +63,14 @@ func Read(content string, o ReadOptions) (iter.Seq[Record], error) {
 	}
 	r := &reader{ReadOptions: o, content: content, key: -1}
 
-	for _, step := range []func() error{r.findHeader, r.nameColumns, r.survey, r.chooseTypes} {
+	for _, step := range []func() error{r.findHeader, r.nameColumns, r.survey, r.chooseTypes, r.checkCells} {
 		if err := step(); err != nil {
 			return nil, err
 		}
+	}
+
+	for _, c := range r.columns {
+		c.explain(r.Note)
 	}
 	return r.records, nil
 }
@@ -76,13 +87,21 @@ func (r *reader) nameColumns() error {
 		if c.name == "" {
 			c.name, c.unnamed = fmt.Sprintf("column%d", i+1), true
 		}
-		if _, taken := positions[c.name]; taken {
-			return fmt.Errorf("two columns have the name %.100q; rename one", c.name)
+
+		field, err := r.fieldName(c.name)
+		if err != nil {
+			return err
+		}
+		if _, taken := positions[field]; taken {
+			return fmt.Errorf("two columns have the name %.100q; rename one", field)
 		}
 
-		positions[c.name] = i
-		c.member = append(quote(nil, c.name), ':')
-		c.accepts = r.Fields[c.name]
+		positions[c.name] = i // the options may use either name
+		positions[field] = i
+		c.name = field
+		c.member = append(quote(nil, field), ':')
+		c.accepts = r.Fields[field].Basic()
+		c.times = newTimes(r.Fields[field], cmp.Or(r.Zone, time.Local))
 		r.columns = append(r.columns, c)
 	}
 
@@ -92,6 +111,7 @@ func (r *reader) nameColumns() error {
 			return r.noColumn("--text-columns", name)
 		}
 		r.columns[i].keepsText = true
+		r.columns[i].times = nil
 	}
 
 	if r.Key == "" {
@@ -116,7 +136,7 @@ func (r *reader) repeatsHeader(row text.Row) bool {
 
 // survey checks the rows, and shows each column its cells.
 func (r *reader) survey() error {
-	repeated := 0
+	var repeated, short int
 	for row, err := range text.Rows(r.content) {
 		switch {
 		case err != nil:
@@ -131,11 +151,22 @@ func (r *reader) survey() error {
 		if err := r.checkRow(row); err != nil {
 			return &text.LineError{Line: row.Line, Err: err}
 		}
+		if row.Width < len(r.columns) {
+			short++
+			if short <= maxNamedRows {
+				r.Note("line %d has only %d of %d cells; the columns from %s on are read as empty",
+					row.Line, row.Width, len(r.columns), r.columns[row.Width].name)
+			}
+		}
+
 		for i, content := range row.Cells {
 			r.columns[i].observe(cell{row.Line, content})
 		}
 	}
 
+	if short > maxNamedRows {
+		r.Note("%d rows have too few cells; --dry-run checks a file and writes nothing", short)
+	}
 	if repeated > 0 {
 		r.Note("lines that repeat the header are skipped: %d", repeated)
 	}
@@ -165,18 +196,41 @@ func (r *reader) chooseTypes() error {
 		if err := c.chooseType(r.Decimal, usual, hasCommas); err != nil {
 			return err
 		}
-		c.explain(r.Note)
 	}
 	return nil
 }
 
-// records yields the rows below the header.
-func (r *reader) records(yield func(Record) bool) {
-	for row := range text.Rows(r.content) { // survey has seen no error
-		if row.Line <= r.header.Line || r.repeatsHeader(row) {
-			continue
-		}
+// checkCells refuses the first cell that is no value of its field.
+func (r *reader) checkCells() error {
+	if !slices.ContainsFunc(r.columns, (*column).canRefuse) {
+		return nil
+	}
 
+	for row := range r.rows {
+		for i, content := range row.Cells {
+			c := r.columns[i]
+			if content == "" || !c.canRefuse() {
+				continue
+			}
+			if _, err := c.appendValue(nil, cell{row.Line, content}); err != nil {
+				return &text.LineError{Line: row.Line, Err: &schema.FieldError{Path: c.name, Err: err}}
+			}
+		}
+	}
+	return nil
+}
+
+// rows yields the rows below the header.
+func (r *reader) rows(yield func(text.Row) bool) {
+	for row := range text.Rows(r.content) { // survey has seen no error
+		if row.Line > r.header.Line && !r.repeatsHeader(row) && !yield(row) {
+			return
+		}
+	}
+}
+
+func (r *reader) records(yield func(Record) bool) {
+	for row := range r.rows {
 		record := Record{Line: row.Line, Value: r.object(row)}
 		if r.key >= 0 {
 			record.Key = []byte(text.UnescapeFormula(row.Cells[r.key]))
@@ -198,7 +252,7 @@ func (r *reader) object(row text.Row) []byte {
 		if len(b) > 1 {
 			b = append(b, ',')
 		}
-		b = c.appendValue(append(b, c.member...), content)
+		b, _ = c.appendValue(append(b, c.member...), cell{row.Line, content}) // checkCells has seen no error
 	}
 	return append(b, '}')
 }

@@ -18,7 +18,7 @@ import (
 // read returns a table's values and notes, one in each line.
 func read(content string, o ReadOptions) (values, notes string, err error) {
 	o.Note = func(format string, args ...any) { notes += fmt.Sprintf(format+"\n", args...) }
-	if content, err = text.Decode([]byte(content)); err != nil {
+	if content, err = text.DecodeCSV([]byte(content)); err != nil {
 		return "", "", err
 	}
 
@@ -39,7 +39,7 @@ func TestSavedFilesGiveTheCleanResult(t *testing.T) {
 `
 	for name, c := range map[string]struct{ content, note string }{
 		"clean":   {clean, ""},
-		"windows": {"\ufeff" + strings.ReplaceAll(clean, "\n", "\r\n"), ""},
+		"windows": {"\ufeff" + strings.NewReplacer("Bob\n", "Bob\n", "\n", "\r\n").Replace(clean), ""},
 		"tabs":    {"id\tname\tzip\tprice\tpaid\n1\tLee, Ann\t01067\t1234.50\tTRUE\n2\t\"Bob\nRay\"\t10115\t3\t", ""},
 		"german": {"id;name;zip;price;paid\n1;Lee, Ann;01067;1.234,50;true\n2;\"Bob\nRay\";10115;3;\n",
 			"1.234,50 in line 2 is 1234.50"},
@@ -75,7 +75,8 @@ func TestColumnsGetOneType(t *testing.T) {
 		{"1,x\n", ReadOptions{Columns: []string{"a", "b"}}, `{"a":1,"b":"x"}`, ""},
 		{"a,b\n1,x\n", ReadOptions{Columns: []string{"c", "d"}, HeaderLine: 1}, `{"c":1,"d":"x"}`, ""},
 		{"land,2026\nx,1\n", ReadOptions{HeaderLine: 1}, `{"land":"x","2026":1}`, ""},
-		{"a,b\nx\ny\n", ReadOptions{}, `{"a":"x","b":null}` + "\n" + `{"a":"y","b":null}`, ""},
+		{"a,b\nx\ny\n", ReadOptions{}, `{"a":"x","b":null}` + "\n" + `{"a":"y","b":null}`, "line 3 has only 1 of 2"},
+		{"a,b\r\n\" x\r\ny\rz\n\",\"\"\"\r\r\n\"\r\n", ReadOptions{}, `{"a":" x\r\ny\rz\n","b":"\"\r\r\n"}`, ""},
 		{"a,b\n", ReadOptions{}, "", ""},
 		{"", ReadOptions{Key: "a"}, "", ""},
 	} {
@@ -178,7 +179,7 @@ func TestWriter(t *testing.T) {
 }
 
 func TestWrittenTablesReadBack(t *testing.T) {
-	pieces := []string{"x", ",", ";", "\t", "|", `"`, "\n", " ", "=", "'", "-", "ü", "0"}
+	pieces := []string{"x", ",", ";", "\t", "|", `"`, "\n", "\r", "\r\n", " ", "=", "'", "-", "ü", "0"}
 	for seed := range uint64(300) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		var values []string

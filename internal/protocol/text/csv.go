@@ -1,6 +1,7 @@
 package text
 
 import (
+	"bytes"
 	"encoding/csv"
 	"errors"
 	"fmt"
@@ -20,9 +21,19 @@ const delimiters = ",;\t|"
 type Row struct {
 	Line  int      // where the row starts, counted from 1
 	Cells []string // at least one
+	Width int      // the number of cells, including the empty ones at the end
 }
 
-// Rows returns the rows of CSV in a text that Decode returned. The delimiter is a comma, a semicolon, a tab or a bar,
+// DecodeCSV is Decode that keeps the line endings within quotes, which are part of a cell.
+func DecodeCSV(b []byte) (string, error) {
+	quoted := false
+	return decode(b, func(line []byte) bool {
+		quoted = quoted != (bytes.Count(line, []byte{'"'})%2 == 1)
+		return quoted
+	})
+}
+
+// Rows returns the rows of CSV in a text that DecodeCSV or Decode returned. The delimiter is a comma, a semicolon, a tab or a bar,
 // whichever Excel's line "sep=" names or most lines have. Rows removes spaces around unquoted cells, empty cells at the end
 // of a row, and empty rows. Titles and headers are rows like any other. A *LineError ends the sequence.
 func Rows(s string) iter.Seq2[Row, error] {
@@ -32,6 +43,7 @@ func Rows(s string) iter.Seq2[Row, error] {
 			return
 		}
 		delimiter, body := findDelimiter(s)
+		body = strings.ReplaceAll(body, "\r\n", "\r\r\n") // the reader drops one CR, even within quotes
 		r := csv.NewReader(strings.NewReader(body))
 		r.Comma, r.FieldsPerRecord, r.TrimLeadingSpace = delimiter, -1, delimiter != '\t'
 		for {
@@ -45,7 +57,9 @@ func Rows(s string) iter.Seq2[Row, error] {
 				return
 			}
 			line, _ := r.FieldPos(0)
-			if cells = trimCells(cells, body[start:r.InputOffset()]); len(cells) > 0 && !yield(Row{line, cells}, nil) {
+			source := strings.ReplaceAll(body[start:r.InputOffset()], "\r\n", "\n")
+			row := Row{Line: line, Cells: trimCells(cells, source), Width: len(cells)}
+			if len(row.Cells) > 0 && !yield(row, nil) {
 				return
 			}
 		}

@@ -69,6 +69,17 @@ func (l *Lines) Number() int { return l.number }
 // Terminated reports whether the line that Next returned last had an ending.
 func (l *Lines) Terminated() bool { return l.terminated }
 
+// ending returns the ending of the last line, which must have one. It reads ahead, and so invalidates the line.
+func (l *Lines) ending() string {
+	if !l.afterCR {
+		return "\n"
+	}
+	if next, _ := l.in.Peek(1); string(next) == "\n" {
+		return "\r\n"
+	}
+	return "\r"
+}
+
 // read returns the bytes of the next line.
 func (l *Lines) read() ([]byte, error) {
 	var parts [][]byte // a growing slice would need several times the limit before it is refused

@@ -104,6 +104,11 @@ func ReadAllBytes(r io.Reader, limit int64) ([]byte, error) {
 
 // Decode returns b as UTF-8 with LF line endings and without byte order marks. Bytes that are not text cause a *LineError.
 func Decode(b []byte) (string, error) {
+	return decode(b, func([]byte) bool { return false })
+}
+
+// decode is Decode that asks for each line whether its ending stays as it is.
+func decode(b []byte, keepsEnding func(line []byte) bool) (string, error) {
 	var s strings.Builder
 	s.Grow(len(b))
 	lines := NewLines(bytes.NewReader(b), 2*len(b))
@@ -116,7 +121,11 @@ func Decode(b []byte) (string, error) {
 			return "", err
 		}
 		s.Write(line)
-		if lines.Terminated() {
+		switch {
+		case !lines.Terminated():
+		case keepsEnding(line):
+			s.WriteString(lines.ending())
+		default:
 			s.WriteByte('\n')
 		}
 	}

@@ -210,6 +210,7 @@ func (q *request) encodeEnvelope(ctx context.Context, session *session, e envelo
 		keyID, err = schemas.encodeAll(ctx, e.records, schema.Key, kind, e.key)
 	}
 	if err == nil {
+		e.value.plain = e.plainKeys
 		valueID, err = schemas.encodeAll(ctx, e.records, schema.Value, kind, e.value)
 	}
 	return keyID, valueID, err

@@ -14,6 +14,7 @@ import (
 	"github.com/klamm/klamm/internal/client/subjects"
 	"github.com/klamm/klamm/internal/data/registryclient"
 	"github.com/klamm/klamm/internal/data/schema"
+	"github.com/klamm/klamm/internal/data/schema/avro"
 	"github.com/klamm/klamm/internal/data/schema/formats"
 	"github.com/klamm/klamm/internal/process/budget"
 )
@@ -26,6 +27,7 @@ type schemas struct {
 
 // schemaChoice is how a request names a schema. The zero value is the latest version of the topic's subject.
 type schemaChoice struct {
+	plain   bool // the JSON is a request's whole body, and not part of Confluent's API
 	subject string
 	version int
 	id      int
@@ -35,6 +37,7 @@ type schemaChoice struct {
 
 // encoder converts JSON to Confluent's wire format.
 type encoder struct {
+	plain  bool // see schemaChoice
 	id     int
 	schema schema.Schema
 }
@@ -91,7 +94,7 @@ func (s *schemas) encoder(ctx context.Context, topic string, part schema.Part, k
 		return encoder{}, refuse(codeInvalidSchema, "the %s's schema, id %d, is %s, but the request says %s", part, id,
 			parsed.Type(), kind)
 	}
-	return encoder{id: id, schema: parsed}, nil
+	return encoder{id: id, schema: parsed, plain: c.plain}, nil
 }
 
 func (s *schemas) findID(ctx context.Context, subject string, kind schema.Type, c schemaChoice) (int, error) {
@@ -129,11 +132,18 @@ func (e encoder) encode(ctx context.Context, json []byte) ([]byte, error) {
 		return nil, err
 	}
 
-	encoded, err := e.schema.AppendPayload(schema.Header{ID: int32(e.id)}.Append(nil), json, "")
+	encoded, err := e.appendPayload(schema.Header{ID: int32(e.id)}.Append(nil), json)
 	if err != nil {
 		return nil, refuse(codeSchemaMismatch, "it does not match schema id %d: %v", e.id, err)
 	}
 	return encoded, charge(ctx, "the records", int64(len(encoded)))
+}
+
+func (e encoder) appendPayload(dst, json []byte) ([]byte, error) {
+	if s, ok := e.schema.(*avro.Schema); ok && !e.plain {
+		return s.AppendStandardPayload(dst, json)
+	}
+	return e.schema.AppendPayload(dst, json, "")
 }
 
 // encodeAll replaces one part of records. It returns the id of the schema, or 0 if that part is null in all of them.

@@ -67,7 +67,7 @@ var allowed = map[string][]string{
 	"process/httpserver": {"auth", "sasl"},
 	"process/version":    {},
 
-	"data/schema":         {"jsonscan"},
+	"data/schema":         {"jsonscan", "text"},
 	"data/registryclient": {"schema"},
 	"data/registryconfig": {"auth", "config", "registryclient"},
 	"data/jsonscan":       {},

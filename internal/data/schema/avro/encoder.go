@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"math"
 	"strconv"
-	"strings"
+	"time"
 
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/internal/walk"
 	"github.com/klamm/klamm/internal/data/schema/jsontree"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // encoder writes a JSON value in Avro's binary encoding.
@@ -19,6 +20,7 @@ type encoder struct {
 	start     int // where the payload begins in out
 	budget    walk.Budget
 	inDefault bool // the value is a default in the schema: it has no wrapped unions, and may have unknown fields
+	standard  bool // the value's writer is known to use Avro's JSON encoding
 }
 
 // bytesPerStep is the length of text that costs one step, so that large defaults cannot multiply without limit.
@@ -49,6 +51,11 @@ func (e *encoder) value(n *node, v *jsontree.Value, depth int) error {
 	case kindFloat, kindDouble:
 		return e.float(n, v)
 	case kindString:
+		if n.logical.name == "uuid" && !e.inDefault && !e.standard {
+			if _, err := parseUUID(v.Text); err != nil {
+				return err
+			}
+		}
 		e.string(v.Text)
 	case kindBytes, kindFixed:
 		return e.bytes(n, v)
@@ -107,6 +114,8 @@ func (e *encoder) integer(n *node, v *jsontree.Value) error {
 		}
 	} else if !ok || n.kind == kindInt && i != int64(int32(i)) {
 		return fmt.Errorf("expected a whole number in the range of the type %s", n)
+	} else if n.logical.name == "date" && !e.inDefault && text.SpellsDate(i) {
+		return fmt.Errorf("the number %d would count days since 1970; write a date as a string", i)
 	}
 	e.long(i)
 	return nil
@@ -134,11 +143,11 @@ func (e *encoder) bytes(n *node, v *jsontree.Value) (err error) {
 	switch {
 	case v.Kind == jsontree.Number:
 		b, err = n.logical.decimalBytes(v, n.size)
-	case n.logical.precision > 0 && !e.inDefault && looksNumeric(v.Text):
-		// As bytes, which is what a string means here, it would silently become another number.
-		err = errors.New("write a decimal as a number, without quotes")
 	case n.logical.name == "uuid" && len(v.Text) == 36:
 		b, err = parseUUID(v.Text)
+	case n.logical.name != "" && e.isText(v.Text):
+		// As bytes, which is what a string means here, it would silently become another value.
+		err = textError(n.logical, v.Text)
 	default:
 		b, err = latin1(v.Text)
 	}
@@ -154,9 +163,25 @@ func (e *encoder) bytes(n *node, v *jsontree.Value) (err error) {
 	return nil
 }
 
-func looksNumeric(s string) bool {
-	digits := strings.Replace(strings.TrimPrefix(s, "-"), ".", "", 1)
-	return digits != "" && strings.Trim(digits, "0123456789") == ""
+// isText reports whether a string is a person's text, and not the bytes of a logical type.
+func (e *encoder) isText(s string) bool {
+	switch {
+	case e.inDefault:
+		return false
+	case e.standard:
+		return isSurelyText(s)
+	}
+	return mayBeText(s)
+}
+
+func textError(l logical, s string) error {
+	switch {
+	case l.precision > 0:
+		return fmt.Errorf("write a decimal as a number such as 12.50, without quotes; found the text %q", walk.Clip(s))
+	case l.name == "uuid":
+		return fmt.Errorf("expected a UUID, found %q", walk.Clip(s))
+	}
+	return fmt.Errorf("this %s can only be written as its bytes, and %q is text", l.name, walk.Clip(s))
 }
 
 func latin1(s string) ([]byte, error) {
@@ -233,7 +258,7 @@ func (e *encoder) block(n *node, v *jsontree.Value, depth int) error {
 }
 
 // union writes the branch that an object with one member names, or else the first branch that can hold the value. A branch
-// that would round the value comes last.
+// that would round or respell the value comes last.
 func (e *encoder) union(n *node, v *jsontree.Value, depth int) error {
 	start := len(e.out)
 	var failure error
@@ -248,7 +273,12 @@ func (e *encoder) union(n *node, v *jsontree.Value, depth int) error {
 		return done
 	}
 	if v.Kind == jsontree.Object && len(v.Items) == 1 && !e.inDefault {
-		if i, ok := n.index[v.Items[0].Key]; ok && try(i, &v.Items[0]) {
+		outer := e.standard
+		e.standard = true
+		i, named := n.index[v.Items[0].Key]
+		done := named && try(i, &v.Items[0])
+		e.standard = outer
+		if done {
 			return failure
 		}
 	}
@@ -257,7 +287,7 @@ func (e *encoder) union(n *node, v *jsontree.Value, depth int) error {
 	}
 	for _, last := range [...]bool{false, true} {
 		for i, b := range n.branches {
-			if accepts(b, v) && last == (!e.inDefault && rounds(b, v)) && try(i, v) {
+			if accepts(b, v) && last == (!e.inDefault && (rounds(b, v) || respells(b, v))) && try(i, v) {
 				return failure
 			}
 		}
@@ -266,6 +296,16 @@ func (e *encoder) union(n *node, v *jsontree.Value, depth int) error {
 		return mismatch(n, v)
 	}
 	return failure
+}
+
+// respells reports whether the string v is not in the layout of a date or time.
+func respells(n *node, v *jsontree.Value) bool {
+	if v.Kind != jsontree.String || n.logical.layout == "" {
+		return false
+	}
+
+	_, err := time.Parse(n.logical.layout, v.Text)
+	return err != nil
 }
 
 // rounds reports whether a float or double would print differently from the number v.

@@ -1,6 +1,10 @@
 package avro
 
-import "github.com/klamm/klamm/internal/data/schema"
+import (
+	"time"
+
+	"github.com/klamm/klamm/internal/data/schema"
+)
 
 // FieldKinds implements schema.Schema.
 func (s *Schema) FieldKinds(string) map[string]schema.Kinds {
@@ -19,13 +23,14 @@ func kindsOf(n *node) schema.Kinds {
 		return schema.Boolean
 	case kindInt, kindLong, kindFloat, kindDouble:
 		return numberKinds(n.logical)
-	case kindString:
-		return schema.String | schema.EmptyString
 	case kindEnum:
 		return schema.String
-	case kindBytes, kindFixed:
+	case kindString, kindBytes, kindFixed:
 		if n.logical.precision > 0 {
-			return schema.Number
+			return schema.Number | schema.Decimal
+		}
+		if n.logical.name != "" {
+			return schema.String
 		}
 		return schema.String | schema.EmptyString
 	case kindUnion:
@@ -39,11 +44,17 @@ func kindsOf(n *node) schema.Kinds {
 }
 
 func numberKinds(l logical) schema.Kinds {
-	switch {
-	case l.name == "date": // as a number, 20260131 would count days
-		return schema.String
-	case l.layout != "":
-		return schema.String | schema.Number
+	unit := map[int64]schema.Kinds{1e3: schema.Millis, 1e6: schema.Micros, 1e9: schema.Nanos}[l.perSecond]
+
+	switch l.layout {
+	case "":
+		return schema.Number
+	case time.DateOnly: // as a number, 20260131 would count days
+		return schema.Date
+	case timeOfDay:
+		return schema.TimeOfDay | unit
+	case time.RFC3339Nano:
+		return schema.Timestamp | unit
 	}
-	return schema.Number
+	return schema.LocalTimestamp | unit
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/data/schema"
 	"github.com/klamm/klamm/internal/data/schema/jsontree"
+	"github.com/klamm/klamm/internal/protocol/text"
 )
 
 // maxPrecision is the precision up to which a decimal appears as a number. A larger one appears as bytes.
@@ -17,7 +18,7 @@ const maxPrecision = 900
 
 const secondsPerDay = 24 * 60 * 60
 
-// logical is a logical type that has its own form in JSON. The zero value is none.
+// logical is a logical type that has its own form in JSON, or that not every string fits. The zero value is none.
 type logical struct {
 	name             string
 	precision, scale int    // of a decimal
@@ -25,7 +26,8 @@ type logical struct {
 	perSecond        int64  // units of a time; 0 for a date
 }
 
-// parseLogical ignores a logical type that is unknown or invalid, as the specification requires.
+// parseLogical ignores a logical type that is unknown or invalid, as the specification requires. An invalid decimal keeps
+// its name, because its bytes are still no text.
 func parseLogical(n *node, v *jsontree.Value) logical {
 	l := logical{name: v.Get("logicalType").Str()}
 	i := strings.LastIndexByte(l.name, '-')
@@ -43,10 +45,11 @@ func parseLogical(n *node, v *jsontree.Value) logical {
 		precision, _ := v.Get("precision").Int()
 		scale, _ := v.Get("scale").Int()
 		if precision < 1 || precision > maxPrecision || scale < 0 || scale > precision {
-			return logical{}
+			return l
 		}
 		l.precision, l.scale = int(precision), int(scale)
-	case l.name == "uuid" && n.kind == kindFixed && n.size == 16:
+	case l.name == "uuid" && (n.kind == kindString || n.kind == kindFixed && n.size == 16):
+	case l.name == "duration" && n.kind == kindFixed && n.size == 12, l.name == "big-decimal" && n.kind == kindBytes:
 	case l.name == "date" && n.kind == kindInt:
 		l.layout = time.DateOnly
 	case l.name == "time-millis" && n.kind == kindInt, l.name == "time-micros" && n.kind == kindLong:
@@ -76,16 +79,37 @@ func (l *logical) appendTime(dst []byte, n int64) ([]byte, bool) {
 	return append(t.AppendFormat(append(dst, '"'), l.layout), '"'), true
 }
 
-func (l *logical) parseTime(text string) (int64, error) {
-	t, err := time.Parse(l.layout, text)
+// readTime reads any common spelling of a date or time. It neither assumes a zone nor drops one.
+func (l *logical) readTime(s string) (time.Time, error) {
+	switch l.layout {
+	case time.DateOnly:
+		return text.ParseDate(s)
+	case timeOfDay:
+		return text.ParseClock(s)
+	}
+
+	t, strictErr := time.Parse(l.layout, s)
+	if strictErr == nil {
+		return t, nil
+	}
+
+	t, hasZone, err := text.ParseWallTime(s)
+	if err == nil && hasZone != (l.layout == time.RFC3339Nano) {
+		return t, strictErr
+	}
+	return t, err
+}
+
+func (l *logical) parseTime(s string) (int64, error) {
+	t, err := l.readTime(s)
+	if errors.Is(err, text.ErrAmbiguousDate) {
+		return 0, err
+	}
 	if err != nil {
 		return 0, fmt.Errorf("expected a %s such as %s", l.name, time.Date(2030, 12, 31, 23, 59, 0, 0, time.UTC).Format(l.layout))
 	}
 	if l.perSecond == 0 {
 		return t.Unix() / secondsPerDay, nil
-	}
-	if l.layout == timeOfDay {
-		t = t.AddDate(1970, 0, 0)
 	}
 	unit := 1e9 / l.perSecond
 	n := big.NewInt(t.Unix())
@@ -138,8 +162,8 @@ func (l *logical) decimalBytes(v *jsontree.Value, size int) ([]byte, error) {
 	return b, nil
 }
 
-func parseUUID(text string) ([]byte, error) {
-	b, err := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
+func parseUUID(s string) ([]byte, error) {
+	b, err := hex.DecodeString(strings.ReplaceAll(s, "-", ""))
 	if err != nil || len(b) != 16 {
 		return nil, errors.New("expected a UUID")
 	}

@@ -135,11 +135,24 @@ func (s *Schema) AppendPayload(dst, json []byte, message string) ([]byte, error)
 	if message != "" {
 		return dst, errors.New("only Protobuf schemas have messages; omit the message name")
 	}
+	return s.encode(encoder{out: dst}, json)
+}
+
+// AppendStandardPayload is AppendPayload for an API that prescribes Avro's JSON encoding. Where a short string can be a
+// decimal's bytes or a person's text, it takes it for the bytes.
+func (s *Schema) AppendStandardPayload(dst, json []byte) ([]byte, error) {
+	return s.encode(encoder{out: dst, standard: true}, json)
+}
+
+func (s *Schema) encode(e encoder, json []byte) ([]byte, error) {
+	dst := e.out
 	v, err := jsontree.ParsePayload(json)
 	if err != nil {
 		return dst, err
 	}
-	e := encoder{out: dst, start: len(dst), budget: walk.NewBudget(len(json))}
+
+	e.start = len(dst)
+	e.budget = walk.NewBudget(len(json))
 	if err := e.value(s.root, v, 0); err != nil {
 		return dst, err
 	}

@@ -115,7 +115,7 @@ func TestInvalidJSONIsRefusedByField(t *testing.T) {
 			"{" + avroRequired + `,"flags":{"a.b":1}}`:     `field flags["a.b"]: expected boolean`,
 		},
 		schema.Protobuf: {
-			`{"order_id":"x"}`: "orderId",
+			`{"order_id":"x"}`: "field order_id: expected a number",
 			`{"idd":1}`:        `unknown field "idd"`,
 			"{\n  \"at\" 1}":   "line 2, column 8",
 		},

@@ -36,7 +36,7 @@ func alternatives(root *node) []*node {
 	return found
 }
 
-// ownKinds returns the kinds that the keywords type and enum allow.
+// ownKinds returns the kinds that the keywords type, format and enum allow.
 func ownKinds(n *node) schema.Kinds {
 	var kinds schema.Kinds
 	if values := n.source.Get("enum"); values.Is(jsontree.Array) {
@@ -48,6 +48,19 @@ func ownKinds(n *node) schema.Kinds {
 
 	for _, name := range n.types {
 		kinds |= kindsNamed(name)
+	}
+
+	// With a pattern, the schema has its own spelling of a time.
+	if !kinds.Has(schema.String) || n.source.Get("pattern") != nil {
+		return kinds
+	}
+
+	others := kinds &^ (schema.String | schema.EmptyString)
+	switch n.source.Get("format").Str() {
+	case "date":
+		return others | schema.Date
+	case "date-time":
+		return others | schema.Timestamp
 	}
 	return kinds
 }

@@ -26,7 +26,10 @@ func kindsOf(f protoreflect.FieldDescriptor) schema.Kinds {
 	if f.IsList() || f.IsMap() {
 		return schema.Structure
 	}
+	return elementKinds(f)
+}
 
+func elementKinds(f protoreflect.FieldDescriptor) schema.Kinds {
 	switch f.Kind() {
 	case protoreflect.BoolKind:
 		return schema.Boolean
@@ -40,11 +43,22 @@ func kindsOf(f protoreflect.FieldDescriptor) schema.Kinds {
 	return schema.Number
 }
 
-// messageKinds knows the wrappers, such as BoolValue, which JSON writes as what they wrap. Other well-known types are strings,
-// and a cell that is no structure becomes a string anyway.
+// messageKinds knows the wrappers and the times. Other well-known types are strings, and a cell that is no structure
+// becomes a string anyway.
 func messageKinds(d protoreflect.MessageDescriptor) schema.Kinds {
-	if d.ParentFile().Path() == "google/protobuf/wrappers.proto" && d.Fields().Len() == 1 {
+	switch {
+	case isWrapper(d):
 		return kindsOf(d.Fields().Get(0))
+	case d.FullName() == "google.protobuf.Timestamp":
+		return schema.Timestamp
+	case d.FullName() == "google.type.Date":
+		return schema.DateParts
 	}
 	return schema.Structure
+}
+
+// isWrapper reports whether JSON writes a message as the scalar that it wraps, as it does for BoolValue.
+func isWrapper(d protoreflect.MessageDescriptor) bool {
+	fields := d.Fields()
+	return d.ParentFile().Path() == "google/protobuf/wrappers.proto" && fields.Len() == 1 && fields.Get(0).Message() == nil
 }

@@ -47,7 +47,11 @@ func (s *Schema) AppendPayload(dst, json []byte, message string) (out []byte, er
 	if err != nil {
 		return dst, err
 	}
-	if _, err := jsontree.ParsePayload(json); err != nil {
+	tree, err := jsontree.ParsePayload(json)
+	if err != nil {
+		return dst, err
+	}
+	if err := s.checkStrings(d, tree); err != nil {
 		return dst, err
 	}
 	m := dynamicpb.NewMessage(d)
