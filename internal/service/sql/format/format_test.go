@@ -118,3 +118,15 @@ func FuzzJSON(f *testing.F) {
 		}
 	})
 }
+
+func TestTextThatWouldBecomeAnotherValueIsRefused(t *testing.T) {
+	for text, kind := range map[string]types.Kind{"n/a": types.KindBytes, "20260131": types.KindDate} {
+		columns := []types.Field{{Name: "V", Type: types.Of(kind)}}
+		codec := format.New(format.Options{Spec: format.Spec{Format: format.Delimited}, Columns: columns})
+
+		row := make(types.Row, 1)
+		if _, err := codec.Decode(t.Context(), nil, []byte(text), row); err == nil {
+			t.Errorf("%s became the %s %v", text, kind, row[0])
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	saved "github.com/klamm/klamm/internal/protocol/text"
 	"github.com/klamm/klamm/internal/service/sql/types"
 )
 
@@ -31,13 +32,16 @@ func parseScalar(text string, t *types.Type) (any, error) {
 		}
 		return d.FitExactly(*t)
 	case types.KindBytes:
-		data, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(text, "="))
+		data, err := base64.RawStdEncoding.Strict().DecodeString(strings.TrimRight(text, "="))
 		if err != nil {
 			return nil, errors.New("the text is not base64")
 		}
 		return data, nil
 	}
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+		if t.Kind == types.KindDate && saved.SpellsDate(n) {
+			return nil, errors.New("the number would count days since 1970; write a date such as 2026-12-31")
+		}
 		return fromInteger(n, t)
 	}
 	return types.Cast(types.Of(types.KindString), *t)(text)
