@@ -358,6 +358,10 @@ func (p *producing) eachOf(ctx context.Context, name string, write func(*kgo.Rec
 	}
 	defer src.Close()
 
+	hasJSONLines := p.layout == `%v\n` && (encodes || isJSONLines(name) && !p.binary)
+	checker := lineChecker{note: note}
+	defer checker.finish()
+
 	for err == nil {
 		var read *records.JSONRecord
 		if read, err = src.Next(); err != nil {
@@ -366,8 +370,11 @@ func (p *producing) eachOf(ctx context.Context, name string, write func(*kgo.Rec
 			}
 			return fmt.Errorf("%s, %w", where, err)
 		}
-		if encodes && p.layout == `%v\n` && !p.tombstone && len(bytes.TrimSpace(read.Value)) == 0 {
+		if hasJSONLines && !p.tombstone && len(bytes.TrimSpace(read.Value)) == 0 {
 			continue // a blank line between lines of JSON
+		}
+		if hasJSONLines && !encodes && len(read.Value) > 0 {
+			checker.check(read.Value, src.Position)
 		}
 		p.read++
 		var r *kgo.Record
