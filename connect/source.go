@@ -62,7 +62,9 @@ type Acknowledger interface {
 
 // Holder is a source task that can lose messages by giving them back, as to a queue with a delivery limit. If the worker
 // cannot copy a result of Poll, it reports the error, but keeps the task open and tries the same records again. It closes
-// the task only to stop, restart or move it. Holder has no effect on a [Signaler], or on a source that writes exactly once.
+// the task only to stop, restart or move it.
+//
+// Holder has no effect on a [Signaler], or on a source that writes exactly once.
 type Holder interface {
 	// Hold is called at least once when the last result of Poll could not be copied. It may return records that have only
 	// offsets, for a later task to read. The worker stores them if it can.

@@ -214,7 +214,8 @@ func (c *column) explain(note func(format string, args ...any)) {
 	}
 
 	if c.times != nil && c.times.zoneless.line > 0 {
-		note("column %s has times without a zone, first in line %d; they are read as local time", c.name, c.times.zoneless.line)
+		note("column %s has times without a zone, first in line %d; they are read as local time",
+			c.name, c.times.zoneless.line)
 	}
 	if at := c.ambiguousDate; at.line > 0 {
 		note("column %s stays as it is: %.50s in line %d can begin with the day or with the month", c.name, at.content, at.line)
@@ -256,7 +257,8 @@ func (c *column) appendValue(b []byte, at cell) ([]byte, error) {
 	}
 
 	if c.canRefuse() {
-		return b, fmt.Errorf("%.100q is not a number; write one such as -1234%s50, or leave the cell empty", content, c.decimal)
+		return b, fmt.Errorf("%.100q is not a number; write one such as -1234%s50, or leave the cell empty",
+			content, c.decimal)
 	}
 	return quote(b, text.UnescapeFormula(content)), nil
 }

@@ -108,7 +108,8 @@ func (r *reader) fieldName(column string) (string, error) {
 
 		slices.Sort(found)
 		if len(found) > 1 {
-			return "", fmt.Errorf("column %s can be the field %s; spell it as the schema does", column, strings.Join(found, " or "))
+			return "", fmt.Errorf("column %s can be the field %s; spell it as the schema does",
+				column, strings.Join(found, " or "))
 		}
 		if len(found) == 1 {
 			return found[0], nil

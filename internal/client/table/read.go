@@ -55,8 +55,8 @@ type reader struct {
 	key     int // the index of the key's column, or -1
 }
 
-// Read returns the records of a text that text.DecodeCSV returned. It checks the whole table first, so that an error leaves nothing
-// half done.
+// Read returns the records of a text that text.DecodeCSV returned. It checks the whole table first, so that
+// an error leaves nothing half done.
 func Read(content string, o ReadOptions) (iter.Seq[Record], error) {
 	if o.Note == nil {
 		o.Note = func(string, ...any) {}
