@@ -68,16 +68,18 @@ func deletedIDs(image *metadata.Image) (ids []string) {
 	return slices.Compact(ids)
 }
 
-func drillOf(image *metadata.Image) (clusters []string) {
+// drillOf returns the clusters that topics were restored from, unless any topic has taken over from them.
+func drillOf(image *metadata.Image) []string {
+	takenOver := map[string]bool{}
 	for t := range image.Topics() {
 		configs := image.Config(metadata.TopicResource, t.Name)
-		source, err := tiering.ParseHome(configs[tiering.KeyRestoreFrom])
-		if err == nil && !tiering.IsTrue(configs[tiering.KeyTakeOver]) {
-			clusters = append(clusters, source.Cluster())
+		if source, err := tiering.ParseHome(configs[tiering.KeyRestoreFrom]); err == nil {
+			takenOver[source.Cluster()] = takenOver[source.Cluster()] || tiering.IsTrue(configs[tiering.KeyTakeOver])
 		}
 	}
-	slices.Sort(clusters)
-	return slices.Compact(clusters)
+
+	maps.DeleteFunc(takenOver, func(_ string, taken bool) bool { return taken })
+	return slices.Sorted(maps.Keys(takenOver))
 }
 
 func retentionOf(keys *config.Set, layers config.Layers) tiering.Retention {

@@ -70,8 +70,8 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 	b := l.Bounds()
 	tier := p.tier.Load() // after the bounds, so that it covers what the log has deleted
 	switch {
-	case q.Follower && (q.Offset < b.Start || skipsUploaded(tier) && q.empty() && q.Offset < tier.End):
-		return orderRestart(l, b, tier, out)
+	case q.Follower && (q.Offset < b.Start || tier != nil && q.empty() && q.Offset < tier.End && p.skipsUploaded(q, tier)):
+		return p.orderRestart(l, q, b, tier, out)
 	case q.Follower:
 	case q.Offset < startOf(b, tier):
 		return code.OffsetOutOfRange
@@ -88,12 +88,22 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 			}
 			return p.beyondEnd(q)
 		}
+
+		// The store can vouch for a log that ends where this one begins. Starting anew would cost it all its records.
+		verifiable := false
+		if q.Follower && q.FollowerStart < b.Start && q.Offset == b.Start && q.FetchedEpoch < l.EpochAt(b.Start) {
+			if before := p.uploadedEpochAt(tier, b.Start-1); before >= 0 && before <= q.FetchedEpoch {
+				epoch, end = before, b.Start
+				verifiable = true
+			}
+		}
+
 		diverging := epoch < q.FetchedEpoch || end < q.Offset
 		switch {
-		case !q.Follower:
+		case !q.Follower || verifiable:
 		case b.Start > 0 && end <= b.Start && q.FetchedEpoch < l.EpochAt(b.Start) && !p.inSync(q.FollowerID):
 			// Its log may diverge before the start of this one. Truncating would leave the transactions there open.
-			return orderRestart(l, b, tier, out)
+			return p.orderRestart(l, q, b, tier, out)
 		case diverging && end < l.Purged() && !p.inSync(q.FollowerID): // compaction may have removed whole epochs
 			return orderResync(l, out)
 		}
@@ -105,7 +115,7 @@ func (p *Partition) Read(q *ReadQuery, out *ReadResult) error {
 	}
 	if q.Offset > b.End {
 		if q.Follower {
-			return orderRestart(l, b, tier, out)
+			return p.orderRestart(l, q, b, tier, out)
 		}
 		return p.beyondEnd(q)
 	}
@@ -194,8 +204,10 @@ func (q *ReadQuery) mode() commitlog.ReadMode {
 }
 
 // orderRestart tells a follower whose offset this log does not have where to start, which saves it a request.
-func orderRestart(l *commitlog.Log, b commitlog.Bounds, tier *metadata.Tier, out *ReadResult) error {
-	if skipsUploaded(tier) && tier.End >= b.Start {
+func (p *Partition) orderRestart(
+	l *commitlog.Log, q *ReadQuery, b commitlog.Bounds, tier *metadata.Tier, out *ReadResult,
+) error {
+	if p.skipsUploaded(q, tier) && tier.End >= b.Start {
 		return orderReset(l, tier, out)
 	}
 

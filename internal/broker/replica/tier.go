@@ -22,6 +22,8 @@ type Remote interface {
 	MaxTimestamp(ctx context.Context, p *Partition, tier *metadata.Tier, ms, limit int64) (int64, error)
 	// Manifest returns the latest manifest that the leader has loaded, or nil.
 	Manifest(p *Partition) *tiering.Manifest
+	// SharedWith reports false if a broker is known to have another store.
+	SharedWith(broker int32) bool
 	// Trim moves the partition's start in the metadata.
 	Trim(ctx context.Context, p *Partition, start int64) error
 }
@@ -112,7 +114,24 @@ func (p *Partition) Evict(offset int64) error {
 }
 
 // skipsUploaded reports whether a follower that starts anew copies only the records after the uploaded ones.
-func skipsUploaded(tier *metadata.Tier) bool { return tier != nil && !tier.Disabling() }
+func (p *Partition) skipsUploaded(q *ReadQuery, tier *metadata.Tier) bool {
+	return tier != nil && !tier.Disabling() && p.remote().SharedWith(q.FollowerID)
+}
+
+// uploadedEpochAt returns the leader epoch of an uploaded record, or -1 if it is unknown. tier may be nil.
+func (p *Partition) uploadedEpochAt(tier *metadata.Tier, offset int64) int32 {
+	switch {
+	case tier == nil || offset < tier.Start:
+		return -1
+	case offset == tier.End-1:
+		return tier.EndEpoch
+	}
+
+	if m := p.remote().Manifest(p); m != nil {
+		return m.EpochAt(offset)
+	}
+	return -1
+}
 
 // ReadWhenLoaded is Read for the leader, and waits for records that have to be loaded from the store.
 func (p *Partition) ReadWhenLoaded(ctx context.Context, q *ReadQuery, out *ReadResult) error {

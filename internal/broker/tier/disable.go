@@ -24,8 +24,11 @@ func (l *leader) disable(ctx context.Context) error {
 	defer func() { l.disableAt = time.Now().Add(disablePause) }()
 
 	tier, starts := l.replica.Tier(), l.replica.LogStarts()
+	r, leads := l.replica.Replication()
 	switch {
-	case !tier.Disabling() || starts == nil:
+	case !tier.Disabling() || !leads || r.ISR < r.Replicas || len(starts) < r.Replicas:
+		// A replica is copying or down, which health shows anyway. It may have records that no other disk has.
+		l.stalled.succeeded()
 		return nil
 	case tier.Phase == metadata.TierStopping:
 		return l.fixStart(ctx, tier, slices.Collect(maps.Values(starts)))
@@ -42,11 +45,7 @@ func (l *leader) disable(ctx context.Context) error {
 		latest = max(latest, starts[id])
 	}
 
-	r, leads := l.replica.Replication()
 	switch {
-	case !leads || r.ISR < r.Replicas || len(starts) < r.Replicas: // one is copying or down, which health shows anyway
-		l.stalled.succeeded()
-		return nil
 	case complete == nil:
 		l.stall(tier, latest, "no replica has", "set "+tiering.KeyEnable+"=true again")
 		return nil
@@ -69,7 +68,7 @@ func (l *leader) disable(ctx context.Context) error {
 	return l.release(ctx, tier)
 }
 
-// fixStart commits the start that the partition has without the store. starts are those of the in-sync logs.
+// fixStart commits the start that the partition has without the store. starts has an offset for each log.
 func (l *leader) fixStart(ctx context.Context, tier *metadata.Tier, starts []int64) error {
 	// Replicas roll their segments at different offsets. What some have kept only for that reason is not worth a copy.
 	start := slices.Min(starts)
@@ -83,7 +82,6 @@ func (l *leader) fixStart(ctx context.Context, tier *metadata.Tier, starts []int
 		return err
 	}
 
-	l.expireAt = time.Now().Add(l.engine.options().taskInterval) // it needs the store, and the end is usually near
 	l.log.Info("tiering is turned off, and the partition starts with the records on its disks",
 		"event", "tier_disabling", "from", tier.Start, "to", next.Start)
 	return nil

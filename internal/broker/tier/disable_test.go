@@ -33,6 +33,13 @@ func (w *world) move(replicas ...int32) {
 	})
 }
 
+// addBroker starts node 2, which is no controller.
+func (w *world) addBroker() {
+	w.Add(2, append(slices.Clone(w.Nodes[1].Config), "node.id=2", "process.roles=broker",
+		"listeners=PLAINTEXT://node2:9092,REPLICATION://node2:9094")...)
+	w.Start(2)
+}
+
 // spread creates the topic on broker 1, and then adds replicas, which get only the last of the returned records.
 func (w *world) spread(replicas ...int32) []*kgo.Record {
 	w.create(1, 1, "retention.ms=-1", "local.retention.ms=-1", "min.insync.replicas=1")
@@ -124,9 +131,7 @@ func TestNoReplicaCopiesWhatLocalRetentionGivesUp(t *testing.T) {
 
 func TestAnOldCopyFromTheTimeOfTieringCopiesTheLogAgain(t *testing.T) {
 	w := start(t, 1)
-	w.Add(2, append(slices.Clone(w.Nodes[1].Config), "node.id=2", "process.roles=broker",
-		"listeners=PLAINTEXT://node2:9092,REPLICATION://node2:9094")...)
-	w.Start(2)
+	w.addBroker()
 	all := w.spread(1, 2)
 
 	w.Stop(2)
@@ -139,5 +144,23 @@ func TestAnOldCopyFromTheTimeOfTieringCopiesTheLogAgain(t *testing.T) {
 	w.Nodes[2].Disk = old
 	w.Start(2)
 	w.move(2, 1)
+	w.expect(0, all)
+}
+
+func TestTheOnlyCompleteLogCountsAlthoughItsBrokerIsDown(t *testing.T) {
+	w := start(t, 3)
+	w.create(1, 1, "retention.ms=-1", "local.retention.ms=-1", "min.insync.replicas=1")
+	w.move(3)
+	all := w.write(w.client, 0, 20)
+	w.awaitOffset(0, firstPending, 20)
+	w.move(3, 2)
+
+	w.Stop(3)
+	w.turnOff()
+	w.expect(0, all)
+
+	w.Start(3)
+	w.awaitEmptyStore()
+	w.move(2, 3)
 	w.expect(0, all)
 }

@@ -64,6 +64,9 @@ func newLeader(p *partition, epoch int32, now time.Time) *leader {
 	if tier := p.replica.Tier(); tier != nil && p.replica.HighWatermark() > tier.End {
 		l.pendingSince.Store(tier.UploadedAt)
 	}
+	if p.replica.Tier().Disabling() { // retention needs the store, and the end is usually near
+		l.expireAt = now.Add(v.options.taskInterval)
+	}
 	return l
 }
 
@@ -106,7 +109,7 @@ func (l *leader) next(now time.Time) func(ctx context.Context) error {
 		return l.settle
 	case tier.Disabling() && !now.Before(l.disableAt):
 		return func(ctx context.Context) error { return withSlot(ctx, l.engine.settling, l.disable) }
-	case tier.Disabling() && (tier.Phase == metadata.TierStopping || now.Before(l.expireAt) || !deletes):
+	case tier.Disabling() && (now.Before(l.expireAt) || !deletes):
 		return nil // the cleaner deletes all objects in the end, and the store may be gone already
 	case tier.Disabling():
 		return limited(l.expire)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/klamm/klamm/internal/kafka/backoff"
 	"github.com/klamm/klamm/internal/process/cadence"
+	"github.com/klamm/klamm/internal/protocol/metadata"
 	"github.com/klamm/klamm/internal/protocol/tiering"
 	"github.com/klamm/klamm/internal/storage/objectstore"
 )
@@ -23,6 +24,8 @@ type marker struct {
 	mu      sync.Mutex
 	written bool
 	found   []storedMark // with this cluster's id
+	// missed counts the renewals in a row at which a broker had no mark.
+	missed map[int32]int
 	// The store's clock had passed storeTime at localTime. Both are zero before the first renewal.
 	storeTime, localTime time.Time
 }
@@ -89,6 +92,7 @@ func (m *marker) renew(ctx context.Context, mark tiering.Mark) error {
 	m.mu.Lock()
 	m.written = true
 	m.storeTime, m.localTime = found[i].modified, writtenAt
+	m.countMissed(found)
 	m.mu.Unlock()
 
 	for _, old := range found {
@@ -124,11 +128,7 @@ func (m *marker) checkShared(ctx context.Context, brokers []int32) (err error) {
 	m.mu.Unlock()
 
 	image := m.engine.view.Load().image
-	unseen := func(id int32) bool {
-		b := image.Broker(id)
-		marks := id != m.engine.cfg.NodeID && b != nil && b.StoreLevel() >= tiering.StoreLevel
-		return marks && !slices.ContainsFunc(found, func(s storedMark) bool { return s.Broker == id })
-	}
+	unseen := func(id int32) bool { return id != m.engine.cfg.NodeID && lacksMark(found, image.Broker(id)) }
 	if !slices.ContainsFunc(brokers, unseen) {
 		return nil
 	}
@@ -143,6 +143,30 @@ func (m *marker) checkShared(ctx context.Context, brokers []int32) (err error) {
 	return nil
 }
 
+// lacksMark reports whether a broker writes marks, and none was found. b may be nil.
+func lacksMark(found []storedMark, b *metadata.Broker) bool {
+	isOwn := func(s storedMark) bool { return s.Broker == b.ID }
+	return b != nil && b.StoreLevel() >= tiering.StoreLevel && !slices.ContainsFunc(found, isOwn)
+}
+
+// countMissed notes the brokers without a mark at a renewal. mu is held.
+func (m *marker) countMissed(found []storedMark) {
+	missed := map[int32]int{}
+	for _, b := range m.engine.view.Load().image.Brokers() {
+		if b.Active() && lacksMark(found, b) {
+			missed[b.ID] = m.missed[b.ID] + 1
+		}
+	}
+	m.missed = missed
+}
+
+// sharedWith reports false if a broker has had no mark for a whole interval. One that has just started may have none yet.
+func (m *marker) sharedWith(broker int32) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.missed[broker] < 2
+}
+
 // age returns at least how long ago an object was written. Only the store's clock counts, since others may be wrong.
 func (m *marker) age(modified time.Time) time.Duration {
 	m.mu.Lock()
@@ -155,6 +179,7 @@ func (m *marker) age(modified time.Time) time.Duration {
 }
 
 func (m *marker) describe(s *tiering.Status) {
+	s.Level = tiering.StoreLevel
 	s.Marking = m.failure.status()
 
 	m.mu.Lock()

@@ -208,13 +208,12 @@ func TestAClusterThatFindsAnotherOwnerKeepsItsRecords(t *testing.T) {
 }
 
 func TestReplicasKeepTheirRecordsWhileTheStoreIsNotShared(t *testing.T) {
-	w := start(t, 3)
-	w.Stop(2)
-	w.Store = objectstore.NewMemory()
-	w.Start(2)
-
+	w := start(t, 1)
 	w.create(1, 1)
+	w.Store = objectstore.NewMemory()
+	w.addBroker()
 	w.move(1, 2)
+
 	all := w.write(w.client, 0, 20)
 	w.Until(t, "the follower says why it keeps them", func(context.Context) bool {
 		return w.hasProblem(2, tiering.NotInStore, "has no mark of broker 1")
@@ -222,4 +221,22 @@ func TestReplicasKeepTheirRecordsWhileTheStoreIsNotShared(t *testing.T) {
 
 	w.move(2, 1)
 	w.expect(0, all)
+
+	// A new replica does not skip what its store lacks.
+	w.must(w.alter("local.retention.ms=-2"))
+	w.move(1)
+	w.move(2)
+	w.expect(0, all)
+}
+
+func TestTakingOverIncludesWhatTheSourceHadOnlyBorrowed(t *testing.T) {
+	first, second, _ := drill(t)
+	w := first.standby(second.home())
+	first.Stop(1)
+	second.Stop(1)
+
+	w.must(w.alter(tiering.KeyTakeOver + "=true"))
+	w.awaitLog("tier_taken_over")
+	first.Start(1)
+	first.awaitProblem(tiering.OtherOwner, w.home().Cluster())
 }

@@ -233,6 +233,9 @@ func (r *reader) committed(p *replica.Partition) *committed {
 	return nil
 }
 
+// SharedWith implements replica.Remote.
+func (r *reader) SharedWith(broker int32) bool { return r.engine.marker.sharedWith(broker) }
+
 // Trim implements replica.Remote.
 func (r *reader) Trim(ctx context.Context, p *replica.Partition, start int64) error {
 	_, epoch := p.Leader()

@@ -27,6 +27,7 @@ func (l *leader) restore(ctx context.Context) error {
 	d.Sources = append([]tiering.Home{source}, found.manifest.Inherited...)
 	d.Inherited = nil
 	d.RestoredEnd = new(d.End)
+	d.Ancestors = found.manifest.Borrowed()
 	d.aboveEpoch = found.key.LeaderEpoch
 	if err := l.copyTail(ctx, d); err != nil {
 		return fmt.Errorf("restore from %s: %w", source, err)

@@ -46,63 +46,81 @@ func (l *leader) takeOver(ctx context.Context) error {
 }
 
 func (l *leader) tryTakeOver(ctx context.Context, o topicOptions) error {
-	source := o.restoreFrom
-	query := tiering.WatchQuery{UploadIntervalMs: o.uploadInterval.Milliseconds()}
-	w, err := l.engine.watch(ctx, watchKey{source.Cluster(), query})
-	switch {
-	case err != nil:
-		return err
-	case w.Running:
-		return refuse("cluster %s still writes to the store; stop it for good first", source.Cluster())
-	case w.wait > 0:
-		l.takeOverAt = time.Now().Add(min(w.wait, l.engine.options().taskInterval))
-		return nil
-	}
-
-	if err := l.claim(ctx, source); err != nil {
-		return err
-	}
-
-	// The claim comes before the commit, so that no sweep finds an inherited home without its limit.
-	d, err := l.beginDraft(ctx)
-	if err != nil {
-		return err
-	}
-	for _, home := range append([]tiering.Home{source}, d.Sources...) {
-		if !slices.Contains(d.Inherited, home) {
-			d.Inherited = append(d.Inherited, home)
-		}
-	}
-	if err := d.commit(ctx, controller.TierCommit); err != nil {
-		return err
-	}
-
-	l.garbage.sweepSoon(time.Now(), l.engine.options())
-	l.log.Info("took over the objects that the partition was restored from", "event", "tier_taken_over", "source", source)
-	return nil
-}
-
-// claim writes the partition's claim to its source, unless that has another owner or records that were not adopted.
-func (l *leader) claim(ctx context.Context, source tiering.Home) error {
 	tier, m, err := l.current(ctx)
 	if err != nil {
 		return err
 	}
-	if err := l.checkRivals(ctx, tier, source); err != nil {
+	origins := append([]tiering.Origin{{Home: o.restoreFrom, End: m.RestoredEnd}}, m.Ancestors...)
+
+	query := tiering.WatchQuery{UploadIntervalMs: o.uploadInterval.Milliseconds()}
+	for _, origin := range origins {
+		switch w, err := l.engine.watch(ctx, watchKey{origin.Home.Cluster(), query}); {
+		case err != nil:
+			return err
+		case w.Running:
+			return refuse("cluster %s still writes to the store; stop it for good first", origin.Home.Cluster())
+		case w.wait > 0:
+			l.takeOverAt = time.Now().Add(min(w.wait, l.engine.options().taskInterval))
+			return nil
+		}
+	}
+
+	// The claims come before the commit, so that no sweep finds an inherited home without its limit.
+	if err := l.claim(ctx, tier, m, origins); err != nil {
 		return err
 	}
-	end, err := l.checkAdopted(ctx, m, source)
+	if err := l.inherit(ctx, origins); err != nil {
+		return err
+	}
+
+	l.garbage.sweepSoon(time.Now(), l.engine.options())
+	l.log.Info("took over the objects that the partition was restored from",
+		"event", "tier_taken_over", "source", o.restoreFrom)
+	return nil
+}
+
+// inherit commits a manifest that owns the origins, and all that the source owned.
+func (l *leader) inherit(ctx context.Context, origins []tiering.Origin) error {
+	d, err := l.beginDraft(ctx)
 	if err != nil {
 		return err
 	}
 
-	claim := tiering.Claim{Source: source, Partition: tier.PartitionIndex, Owner: l.home, End: end}
-	if err := l.engine.store.put(ctx, claim.String(), nil); err != nil {
-		return err
+	d.Inherited = append(d.Inherited, d.Sources...)
+	for _, origin := range origins {
+		d.Inherited = append(d.Inherited, origin.Home)
+	}
+	slices.Sort(d.Inherited)
+	d.Inherited = slices.Compact(d.Inherited)
+
+	return d.commit(ctx, controller.TierCommit)
+}
+
+// claim writes the partition's claims, unless an origin has another owner or records that were not adopted.
+func (l *leader) claim(ctx context.Context, tier *metadata.Tier, m *tiering.Manifest, origins []tiering.Origin) error {
+	var claims []tiering.Claim
+	for _, origin := range origins {
+		if err := l.checkRivals(ctx, tier, origin.Home); err != nil {
+			return err
+		}
+		end, err := l.checkAdopted(ctx, m, origin)
+		if err != nil {
+			return err
+		}
+		claims = append(claims, tiering.Claim{Source: origin.Home, Partition: tier.PartitionIndex, Owner: l.home, End: end})
 	}
 
-	// Of two partitions that claim at once, at least one finds the other's claim now.
-	return l.checkRivals(ctx, tier, source)
+	for _, c := range claims {
+		if err := l.engine.store.put(ctx, c.String(), nil); err != nil {
+			return err
+		}
+
+		// Of two partitions that claim at once, at least one finds the other's claim now.
+		if err := l.checkRivals(ctx, tier, c.Source); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkRivals refuses if another partition has a claim to the source, and withdraws this one's.
@@ -129,14 +147,15 @@ func (l *leader) checkRivals(ctx context.Context, tier *metadata.Tier, source ti
 }
 
 // checkAdopted returns where the adopted records end. It refuses unless a new restore would get no later ones.
-func (l *leader) checkAdopted(ctx context.Context, own *tiering.Manifest, source tiering.Home) (int64, error) {
+func (l *leader) checkAdopted(ctx context.Context, own *tiering.Manifest, origin tiering.Origin) (int64, error) {
+	source := origin.Home
 	keys, err := l.manifestKeys(ctx, source)
 	if err != nil {
 		return 0, err
 	}
 
 	if len(keys) == 0 {
-		if own.RestoredEnd != nil && *own.RestoredEnd > 0 || own.RestoredEnd == nil && !l.wroteAll(own) {
+		if origin.End != nil && *origin.End > 0 || origin.End == nil && !l.wroteAll(own) {
 			return 0, refuse("the manifests below %s are gone, so another topic may own the objects now; "+
 				"look for it with klamm cluster stored", source.Manifests(l.replica.Index()))
 		}
@@ -149,13 +168,13 @@ func (l *leader) checkAdopted(ctx context.Context, own *tiering.Manifest, source
 	}
 
 	newest := found.manifest
-	remedy := fmt.Sprintf("get them with klamm topic restore %s --from-store %s --as NAME", newest.Topic, source.Cluster())
-	if own.RestoredEnd != nil {
-		if first := max(*own.RestoredEnd, newest.Start); first < newest.End {
+	remedy := fmt.Sprintf("get them with klamm topic restore %s --from-store=%s --as NAME", newest.Topic, source.Cluster())
+	if origin.End != nil {
+		if first := max(*origin.End, newest.Start); first < newest.End {
 			return 0, refuse("the old cluster has uploaded the offsets from %d to %d since the restore; %s",
 				first, newest.End-1, remedy)
 		}
-		return *own.RestoredEnd, nil
+		return *origin.End, nil
 	}
 
 	adopted, err := l.hasLastExtent(ctx, own, newest)

@@ -95,6 +95,10 @@ func (j alteration) run(ctx context.Context, a *app.App, cl *client.Client, foun
 				fails = append(fails, refused...)
 				continue
 			}
+			if f := noteDisabling(ctx, cl, t, plan); f != nil {
+				fails = append(fails, f)
+				continue
+			}
 			for _, s := range plan {
 				planned[t.Topic] = append(planned[t.Topic], step{t.Topic, s})
 			}

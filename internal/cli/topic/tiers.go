@@ -4,16 +4,21 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/planning"
 	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
 	fromstore "github.com/klamm/klamm/internal/client/restore"
+	"github.com/klamm/klamm/internal/client/settings"
 	"github.com/klamm/klamm/internal/client/tiers"
+	"github.com/klamm/klamm/internal/protocol/tiering"
 )
 
 // bothTiers describes the size of a tiered topic. It gives no sum, because some records are in both tiers.
@@ -40,6 +45,24 @@ func printTiers(t *tiers.Topic, w io.Writer, now time.Time) {
 		{Name: "to_upload", Text: func(p tiers.Partition) string { return humanize.Bytes(p.PendingBytes) }},
 		{Name: "upload_lag", Text: func(p tiers.Partition) string { return humanize.Seconds(p.LagSeconds) }},
 	})
+}
+
+// noteDisabling adds the records that are lost to a step that turns a topic's tiering off. It fails if that is unsafe.
+func noteDisabling(ctx context.Context, cl *client.Client, t kadm.TopicDetail, plan []settings.Step) *failure.Error {
+	i := slices.IndexFunc(plan, func(s settings.Step) bool {
+		return s.Key == tiering.KeyEnable && tiering.IsTrue(client.Deref(s.Old)) && !tiering.IsTrue(client.Deref(s.New))
+	})
+	if i < 0 {
+		return nil
+	}
+
+	status, _ := tiers.Describe(ctx, cl, tiers.Options{Topics: []string{t.Topic}}) // a topic's owner may not be allowed to
+	offsets, f := status.CheckDisabling(t)
+	if offsets > 0 {
+		plan[i].Note = fmt.Sprintf("deletes about %s from the store, unless a follower's disk has them",
+			humanize.Count(offsets, "record"))
+	}
+	return f
 }
 
 // orFromStore lets klamm topic restore bring a topic back from the store if the command line asks for that.

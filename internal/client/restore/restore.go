@@ -195,6 +195,9 @@ func begin(ctx context.Context, cl *client.Client, o Options, topic string) (*re
 	if err != nil {
 		return nil, err
 	}
+	if err := checkGeneration(catalog.Contents.Cluster, o.From); err != nil {
+		return nil, err
+	}
 	cluster, err := cl.CurrentMetadata(ctx)
 	if err != nil {
 		return nil, failure.Wrap(err, "could not describe the cluster")
@@ -217,7 +220,25 @@ func begin(ctx context.Context, cl *client.Client, o Options, topic string) (*re
 	return r, nil
 }
 
+// checkGeneration refuses an id alone if its newest cluster was restored from another one with that id. Only the operator
+// knows whether that was a drill or the successor.
+func checkGeneration(c tiering.StoredCluster, asked string) error {
+	if strings.Contains(asked, "/") || !slices.Contains(c.DrillOf, c.ID) {
+		return nil
+	}
+
+	return &failure.Error{
+		Code: failure.CodeUsage,
+		What: "several clusters have had the id " + c.ID,
+		Why:  fmt.Sprintf("the newest, %s/%s, may be a drill of an earlier one", c.ID, c.Generation),
+		Try:  "klamm cluster stored, and then --from-store=ID/GENERATION",
+	}
+}
+
 func (r *restoration) noteSnapshot() {
+	for _, id := range r.Cluster.DrillOf {
+		r.note("cluster %s had not taken over from %s, so the topics also depend on that one's objects", r.Cluster.ID, id)
+	}
 	if r.Cluster.Generation == "" {
 		r.note("the store has no snapshot of cluster %s, so only its tiered topics come back", r.Cluster.ID)
 		return

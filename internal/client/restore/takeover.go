@@ -132,7 +132,8 @@ func (r *restoration) changeOwner(ctx context.Context, topics []tiering.StoredTo
 		case source == r.homeOf(t):
 			r.recognize(t, source)
 		case len(t.Stored) > 0:
-			r.add("topic", t.Name, Skipped, "this cluster does not have its records, so they stay in the store")
+			r.add("topic", t.Name, Skipped, "this cluster does not have its records, so they stay in the store",
+				"klamm topic restore --from-store brings them back")
 		}
 	}
 
@@ -180,8 +181,7 @@ func (r *restoration) withoutNewerRecords() (names []string) {
 
 		what := fmt.Sprintf("topic %s lacks about %s that the old cluster uploaded after the restore",
 			t.name, humanize.Count(t.newer, "record"))
-		try := fmt.Sprintf("klamm topic restore %s --from-store=%s --as NAME",
-			cmp.Or(r.topic, t.name), humanize.Quote(r.From))
+		try := r.restoreAs(t.name)
 		if !r.TakeOver {
 			r.note("%s; to read them: %s", what, try)
 			continue

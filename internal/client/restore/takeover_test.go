@@ -215,3 +215,10 @@ func TestTheOldBrokersDefaultsHarmNoTopic(t *testing.T) {
 		}
 	}
 }
+
+func TestAnIDAloneNeverChoosesADrillWithThatID(t *testing.T) {
+	drill := tiering.StoredCluster{ID: "c", Generation: "2", DrillOf: []string{"c"}}
+	if checkGeneration(drill, "c") == nil || checkGeneration(drill, "c/2") != nil {
+		t.Error("it has to be refused exactly without its generation")
+	}
+}

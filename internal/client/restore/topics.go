@@ -123,14 +123,18 @@ func (r *restoration) recognize(t tiering.StoredTopic, source string) {
 	case source == r.homeOf(t):
 		r.targets[t.ID] = newTarget(t, partitions, true)
 		r.add("topic", t.Name, Exists, "it was restored before")
+	case len(t.Stored) > 0 && source != "":
+		r.fail(&failure.Error{
+			Code: failure.CodeExists,
+			What: fmt.Sprintf("topic %s exists already, and was restored from %s", t.Name, source),
+			Try:  r.restoreAs(t.Name),
+		})
 	case len(t.Stored) > 0:
 		r.fail(&failure.Error{
 			Code: failure.CodeExists,
 			What: fmt.Sprintf("topic %s exists already, without the records in the store", t.Name),
 			Why:  "a client may have created it by using it",
-			Try: fmt.Sprintf("stop its clients, delete it and run this again; "+
-				"or klamm topic restore %s --from-store %s --as NAME",
-				t.Name, humanize.Quote(r.From)),
+			Try:  "stop its clients, delete it and run this again; or " + r.restoreAs(t.Name),
 		})
 	case partitions != t.Partitions:
 		r.targets[t.ID] = newTarget(t, partitions, false)
@@ -140,6 +144,11 @@ func (r *restoration) recognize(t tiering.StoredTopic, source string) {
 		r.targets[t.ID] = newTarget(t, partitions, false)
 		r.add("topic", t.Name, Exists, "the store has no records of it")
 	}
+}
+
+// restoreAs returns the command that restores a topic of this run under another name.
+func (r *restoration) restoreAs(name string) string {
+	return fmt.Sprintf("klamm topic restore %s --from-store %s --as NAME", cmp.Or(r.topic, name), humanize.Quote(r.From))
 }
 
 func (r *restoration) homeOf(t tiering.StoredTopic) string { return r.Cluster.ID + "/" + t.ID }

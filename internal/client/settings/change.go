@@ -32,7 +32,7 @@ type Step struct {
 	// Old and New are the values before and after. They are nil for no value and for secrets.
 	Old *string `json:"old"`
 	New *string `json:"new"`
-	// Note says where New comes from if the key was reset.
+	// Note says where New comes from if the key was reset, or what else the step does.
 	Note string `json:"note,omitempty"`
 
 	sensitive bool

@@ -11,8 +11,8 @@ import (
 )
 
 // ShareRemedy is what to do about brokers that do not see each other's objects.
-const ShareRemedy = "give all brokers the same bucket and prefix, or mount one directory on all; " +
-	"first copy each broker's objects into it"
+const ShareRemedy = "stop the brokers, copy the objects of each into one bucket or shared directory, " +
+	"and start all with that store"
 
 // Unshared describes a broker that does not see another one's objects, or returns "".
 func (s *Status) Unshared() string {

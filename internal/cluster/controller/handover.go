@@ -27,7 +27,10 @@ func (c *change) mustDrain() bool {
 }
 
 // preferredCanLead reports whether the first replica is in sync and can be written to.
-func (c *change) preferredCanLead() bool { return c.fit(c.Replicas[0]) && !c.full(c.Replicas[0]) }
+func (c *change) preferredCanLead() bool {
+	id := c.Replicas[0]
+	return c.fit(id) && !c.full(id) && !c.yields(id)
+}
 
 // finishHandover takes the second step. The leader stays if its successor has failed in the meantime.
 func (c *change) finishHandover() {

@@ -51,6 +51,8 @@ func (c *change) reason() string {
 		return "the log or its directory has failed"
 	case c.lacksStore(b.ID):
 		return "the broker has no store"
+	case c.yields(b.ID):
+		return "tiering is being turned off, and the broker lacks older records"
 	case c.election == preferred:
 		return "preferred leader election"
 	case c.env.diskHealth(b, &c.Placement) == diskStalled:

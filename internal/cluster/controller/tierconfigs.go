@@ -169,7 +169,7 @@ func checkSharedSource(img *metadata.Image, name string, values map[string]strin
 
 	for resource, other := range img.ConfigResources() {
 		if resource.Type == metadata.TopicResource && resource.Name != name && conflicts(other) {
-			return code.Errorf(code.InvalidConfig, "Topic '%s' "+reason+"Keep only one of them, or %s=false on both.",
+			return code.Errorf(code.InvalidConfig, "Topic '%s' "+reason+"Leave %s=false while you need both.",
 				resource.Name, from, tiering.KeyTakeOver)
 		}
 	}

@@ -87,25 +87,43 @@ func continueDisabling(
 	}
 	recs := []metadata.Record{next.Record()}
 
-	if action == TierYield {
-		topic, n := img.TopicByID(old.TopicId), old.PartitionIndex
-		c := newChange(img, env, topic.ID, n, topic.Partitions[n], env.minISR(img, topic.Name))
-		c.handover = true
-		if r := c.record(); r != nil {
-			recs = append(recs, r)
-		}
+	// The same change also finishes a move that has waited for the start.
+	after, _, err := img.Apply(recs, env.NextOffset, 0)
+	if err != nil {
+		return nil, err
 	}
-	return recs, nil
+	topic, n := after.TopicByID(old.TopicId), old.PartitionIndex
+	c := newChange(after, env, topic.ID, n, topic.Partitions[n], env.minISR(after, topic.Name))
+	c.handover = c.handover || action == TierYield
+	if r := c.record(); r != nil {
+		recs = append(recs, r)
+	}
+	return append(recs, protectMoved(img, env, recs)...), nil
+}
+
+func (c *change) tier() *metadata.Tier {
+	return c.img.Tier(metadata.PartitionID{Topic: c.topic, Index: c.partition})
+}
+
+// choosesStart reports whether the leader is about to choose the start. No replica may leave before its log has counted.
+func (c *change) choosesStart() bool {
+	tier := c.tier()
+	return tier != nil && tier.Phase == metadata.TierStopping && len(c.ISR) == len(c.Replicas)
+}
+
+// yields reports whether a replica lacked records at the last TierYield, so that it would only hand over again.
+func (c *change) yields(id int32) bool {
+	tier := c.tier()
+	return tier.Disabling() && len(tier.Successors) > 0 && !slices.Contains(tier.Successors, id)
 }
 
 // tierSuccessor returns the replica that leads after TierYield.
 func (c *change) tierSuccessor() (id int32, ok bool) {
-	tier := c.img.Tier(metadata.PartitionID{Topic: c.topic, Index: c.partition})
-	if !tier.Disabling() || slices.Contains(tier.Successors, c.leader) {
+	if !c.yields(c.leader) {
 		return 0, false
 	}
 
-	for _, id := range tier.Successors {
+	for _, id := range c.tier().Successors {
 		if c.fit(id) && !c.full(id) {
 			return id, true
 		}

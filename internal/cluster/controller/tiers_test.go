@@ -178,3 +178,28 @@ func TestTieringIsTurnedOffOnlyWhenAllBrokersKnowThePhases(t *testing.T) {
 		}
 	}
 }
+
+func TestNeitherAMoveNorAnElectionDisturbsTheEndOfTiering(t *testing.T) {
+	c := newTieredCluster(t)
+	for id := range int32(2) {
+		c.apply([]metadata.Record{&wire.UnfenceBrokerRecord{Id: id + 1, Epoch: c.img.Broker(id + 1).Epoch}})
+	}
+	in := func(tier metadata.Tier) *change {
+		tier.TopicId = c.id.Topic
+		c.apply([]metadata.Record{tier.Record()})
+
+		next := newChange(c.img, c.env, c.id.Topic, 0, c.img.Topic("pay.events").Partitions[0], 1)
+		next.Removing = []int32{2}
+		return next
+	}
+
+	stopping, copying := metadata.Tier{Phase: metadata.TierStopping}, metadata.Tier{Phase: metadata.TierCopying}
+	if in(stopping).finishReassignment() || !in(copying).finishReassignment() {
+		t.Error("a move has to wait exactly until the start is chosen")
+	}
+
+	yielded := metadata.Tier{Phase: metadata.TierCopying, Successors: []int32{2}}
+	if in(yielded).preferredCanLead() || !in(copying).preferredCanLead() {
+		t.Error("the preferred replica has to wait exactly if it has yielded")
+	}
+}

@@ -45,6 +45,15 @@ type Manifest struct {
 	Sources []Home `json:"sources,omitempty"`
 	// RestoredEnd is the offset after the last record that it has adopted from there. Release 0.5 leaves it out.
 	RestoredEnd *int64 `json:"restored_end,omitempty"`
+	// Ancestors are the homes that the source was restored from in turn, and had not taken over.
+	Ancestors []Origin `json:"ancestors,omitempty"`
+}
+
+// Origin is a home that a partition has records from.
+type Origin struct {
+	Home Home `json:"home"`
+	// End is the offset after the last of them, or nil if release 0.5 has restored them.
+	End *int64 `json:"end,omitempty"`
 }
 
 // Epoch says at which offset the records of a leader epoch begin.

@@ -18,6 +18,16 @@ func (m *Manifest) YieldsTo(older *Manifest) bool {
 	return len(all) == 0 || older.End >= all[len(all)-1].Base
 }
 
+// Borrowed returns the origins of a restored partition that it has not taken over, the latest first.
+func (m *Manifest) Borrowed() []Origin {
+	if len(m.Sources) == 0 {
+		return nil
+	}
+
+	all := append([]Origin{{Home: m.Sources[0], End: m.RestoredEnd}}, m.Ancestors...)
+	return slices.DeleteFunc(all, func(o Origin) bool { return slices.Contains(m.Inherited, o.Home) })
+}
+
 // Summary sums up all extents.
 func (m *Manifest) Summary() Extent { return Summarize(m.All()) }
 

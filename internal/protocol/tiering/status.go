@@ -13,6 +13,8 @@ type Status struct {
 	// Problems has at most one entry for each topic and kind.
 	Problems []Problem `json:"problems,omitempty"`
 
+	// Level is the broker's StoreLevel. Release 0.5 leaves it out.
+	Level int16 `json:"level,omitempty"`
 	// Marker is the broker's process once it has written a mark. Markers are all whose marks it has found in its store.
 	Marker  string   `json:"marker,omitempty"`
 	Markers []string `json:"markers,omitempty"`
