@@ -4,15 +4,19 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client/offsetmap"
 )
 
 // The binary format of exports. docs/format/export.md describes it.
@@ -27,6 +31,9 @@ const (
 	blockBytes = 1 << 20
 	// openBytes limits the total size of the blocks that are not full yet.
 	openBytes = 64 << 20
+	// minCompressed is the size from which the encoder puts the content size into a frame. Releases up to 0.5 wrote
+	// smaller frames too, but cannot read them.
+	minCompressed = 256
 )
 
 // The kinds of blocks.
@@ -49,8 +56,15 @@ type source struct {
 	partitions int32
 }
 
+func (s source) describe() description {
+	return description{Topic: s.topic, TopicID: offsetmap.ID(s.id), Partitions: s.partitions}
+}
+
 // errTorn means that a file ends in the middle of a block.
 var errTorn = errors.New("the file ends in the middle of a block")
+
+// errDamaged means that a block is not as it was written.
+var errDamaged = errors.New("the file is damaged")
 
 // binaryWriter writes the binary format. Only one goroutine may use it.
 type binaryWriter struct {
@@ -157,11 +171,16 @@ func (w *binaryWriter) flush() error {
 }
 
 // end writes all open blocks and the last one, which marks the export as complete.
-func (w *binaryWriter) end() error {
+func (w *binaryWriter) end(d description) error {
 	if err := w.flush(); err != nil {
 		return err
 	}
-	return w.block(kindEnd, nil)
+
+	b, err := json.Marshal(d)
+	if err != nil {
+		return err
+	}
+	return w.block(kindEnd, b)
 }
 
 // block writes one block.
@@ -172,7 +191,7 @@ func (w *binaryWriter) block(kind byte, b []byte) error {
 	out := append(w.out[:0], make([]byte, blockHeader)...)
 	out[8], out[9] = kind, codecZstd
 	out = w.pack.EncodeAll(b, out)
-	if len(out)-blockHeader >= len(b) {
+	if len(out)-blockHeader >= len(b) || len(b) < minCompressed {
 		out[9] = codecNone
 		out = append(out[:blockHeader], b...)
 	}
@@ -193,6 +212,9 @@ type binaryReader struct {
 	whole int64
 	// ended reports whether the last block marked the export as complete.
 	ended bool
+	// description is that of the last complete run. Without one, it has only what the first block says.
+	description description
+
 	buf   bytes.Buffer
 	plain []byte
 }
@@ -229,6 +251,7 @@ func newBinaryReader(r *bufio.Reader) (*binaryReader, error) {
 	br.of.topic = string(d.take(d.uvarint(maxName)))
 	copy(br.of.id[:], d.take(16))
 	br.of.partitions = int32(d.uvarint(math.MaxInt32))
+	br.description = br.of.describe()
 	return br, d.done()
 }
 
@@ -245,7 +268,8 @@ func (r *binaryReader) block() (kind byte, b []byte, err error) {
 	}
 	size, plain := binary.BigEndian.Uint32(head[:]), binary.BigEndian.Uint32(head[10:])
 	if size > maxBlock || plain > maxBlock {
-		return 0, nil, fmt.Errorf("the file is damaged: the block at byte %d has an impossible size of %d bytes", r.whole, max(size, plain))
+		return 0, nil, fmt.Errorf("%w: the block at byte %d has an impossible size of %d bytes",
+			errDamaged, r.whole, max(size, plain))
 	}
 	// The buffer grows with the data, because a damaged length could be huge.
 	r.buf.Reset()
@@ -256,16 +280,16 @@ func (r *binaryReader) block() (kind byte, b []byte, err error) {
 		return 0, nil, err
 	}
 	b = r.buf.Bytes()
-	table := crc32.MakeTable(crc32.Castagnoli)
-	if crc32.Update(crc32.Checksum(head[8:], table), table, b) != binary.BigEndian.Uint32(head[4:]) {
-		return 0, nil, fmt.Errorf("the file is damaged: the block at byte %d has a wrong checksum", r.whole)
+	if !checksumMatches(head[:], b) {
+		return 0, nil, fmt.Errorf("%w: the block at byte %d has a wrong checksum", errDamaged, r.whole)
 	}
 	switch head[9] {
 	case codecNone:
 	case codecZstd:
 		var h zstd.Header
-		if h.Decode(b) != nil || !h.HasFCS || h.FrameContentSize != uint64(plain) {
-			return 0, nil, fmt.Errorf("the file is damaged: the block at byte %d does not decompress to %d bytes", r.whole, plain)
+		if h.Decode(b) != nil || h.HasFCS && h.FrameContentSize != uint64(plain) {
+			return 0, nil, fmt.Errorf("%w: the block at byte %d does not decompress to %d bytes",
+				errDamaged, r.whole, plain)
 		}
 		r.plain, err = r.unpack.DecodeAll(b, r.plain[:0])
 		if err != nil {
@@ -276,7 +300,8 @@ func (r *binaryReader) block() (kind byte, b []byte, err error) {
 		return 0, nil, fmt.Errorf("the block at byte %d has the unknown codec %d", r.whole, head[9])
 	}
 	if len(b) != int(plain) {
-		return 0, nil, fmt.Errorf("the file is damaged: the block at byte %d decompresses to %d bytes instead of %d", r.whole, len(b), plain)
+		return 0, nil, fmt.Errorf("%w: the block at byte %d decompresses to %d bytes instead of %d",
+			errDamaged, r.whole, len(b), plain)
 	}
 	r.whole += blockHeader + int64(size)
 	return head[8], b, nil
@@ -293,7 +318,14 @@ func (r *binaryReader) records(each func(*kgo.Record) error) error {
 		switch kind {
 		case kindEnd:
 			r.ended = true
-			continue
+			if len(b) == 0 {
+				continue
+			}
+
+			r.description = description{}
+			if err := json.Unmarshal(b, &r.description); err != nil {
+				return fmt.Errorf("the block before byte %d: %w", r.whole, err)
+			}
 		case kindRecords:
 			r.ended = false
 			if err := r.split(bytes.Clone(b), each); err != nil {
@@ -404,8 +436,35 @@ func (d *fields) done() error {
 	return d.err
 }
 
-// atEnd reports whether the file has no more data.
-func (r *binaryReader) atEnd() bool {
-	_, err := r.r.Peek(1)
-	return errors.Is(err, io.EOF)
+// isBinary reports whether an input begins like a binary export of any version.
+func isBinary(r *bufio.Reader) bool {
+	head, _ := r.Peek(len(magic) - 1)
+	return len(head) > 0 && strings.HasPrefix(magic, string(head))
+}
+
+func checksumMatches(head, content []byte) bool {
+	table := crc32.MakeTable(crc32.Castagnoli)
+	return crc32.Update(crc32.Checksum(head[8:], table), table, content) == binary.BigEndian.Uint32(head[4:])
+}
+
+// hasEndBlock reports whether an intact end block begins at any byte of an input.
+func hasEndBlock(in io.Reader) (bool, error) {
+	r := bufio.NewReaderSize(in, blockHeader+blockBytes)
+	for {
+		head, err := r.Peek(blockHeader)
+		if errors.Is(err, io.EOF) {
+			return false, nil
+		}
+		if err != nil {
+			return false, err
+		}
+
+		if size := binary.BigEndian.Uint32(head); head[8] == kindEnd && head[9] <= codecZstd && size <= blockBytes {
+			block, err := r.Peek(blockHeader + int(size))
+			if err == nil && checksumMatches(block[:blockHeader], block[blockHeader:]) {
+				return true, nil
+			}
+		}
+		_, _ = r.Discard(1) // it is in the buffer
+	}
 }

@@ -51,7 +51,7 @@ func packed(t testing.TB, all []*kgo.Record) []byte {
 			t.Fatal(err)
 		}
 	}
-	if err := w.end(); err != nil {
+	if err := w.end(description{Topic: "t", Partitions: 3}); err != nil {
 		t.Fatal(err)
 	}
 	return b.Bytes()

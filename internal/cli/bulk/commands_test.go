@@ -20,13 +20,14 @@ import (
 
 	"github.com/klamm/klamm/internal/cli/app"
 	"github.com/klamm/klamm/internal/cli/apptest"
+	"github.com/klamm/klamm/internal/cli/group"
 	"github.com/klamm/klamm/internal/cli/recordcmd"
 	"github.com/klamm/klamm/internal/testing/testclient"
 )
 
-// build is the commands of this package below topic.
+// build is the commands of this package below topic, and those for groups.
 func build(a *app.App) []*cobra.Command {
-	return []*cobra.Command{app.Noun("topic", "", "topics", "  klamm topic", Commands(a)...)}
+	return []*cobra.Command{app.Noun("topic", "", "topics", "  klamm topic", Commands(a)...), group.Noun(a)}
 }
 
 // broker is a broker with a client.
@@ -37,9 +38,9 @@ type broker struct {
 }
 
 // newBroker runs a broker until the test ends.
-func newBroker(t *testing.T) *broker {
+func newBroker(t *testing.T, overrides ...string) *broker {
 	t.Helper()
-	b := &broker{addr: apptest.Broker(t)}
+	b := &broker{addr: apptest.Broker(t, overrides...)}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.addr), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		t.Fatal(err)
@@ -250,8 +251,9 @@ func TestAnExportOfEitherFormIsImportedAsItWas(t *testing.T) {
 	b.fails(t, app.ExitFailed, "record 2", "{\"value\":\"1\"}\n{\"valeu\":1}\n", "import", "bad")
 	b.fails(t, app.ExitNotFound, "topic bad not found", "", "count", "bad")
 	torn := packed(t, someRecords(5))
+	endBlock := bytes.LastIndex(torn, []byte(`{"topic"`)) - blockHeader
 	b.fails(t, app.ExitFailed, "the file ends in the middle of a block", string(torn[:100]), "import", "torn", "-p", "3")
-	b.fails(t, app.ExitFailed, "the export is incomplete", string(torn[:len(torn)-blockHeader]), "import", "torn", "-p", "3")
+	b.fails(t, app.ExitFailed, "the export is incomplete", string(torn[:endBlock]), "import", "torn", "-p", "3")
 }
 
 func TestAnExportGoesOnWhereItWasInterrupted(t *testing.T) {
@@ -314,8 +316,8 @@ func TestAnImportThatWasStoppedAnywhereEndsWithEachRecordOnce(t *testing.T) {
 	if there, err := i.look(t.Context()); err != nil || !there {
 		t.Fatal(there, err)
 	}
-	if over, err := i.begin(t.Context(), true); err != nil || over {
-		t.Fatal(over, err)
+	if err := i.begin(t.Context()); err != nil {
+		t.Fatal(err)
 	}
 	var some []*kgo.Record
 	for p, n := range []int{0, 1, 77} {

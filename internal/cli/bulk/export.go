@@ -6,12 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/klamm/klamm/internal/cli/app"
@@ -31,8 +32,11 @@ func export(a *app.App) *cobra.Command {
   klamm topic export orders --file orders.klamm --binary --resume    # continue an interrupted export
   klamm topic export orders -o @-1d:now | gzip > yesterday.jsonl.gz`,
 		Long: "Export the records of a topic for klamm topic import: as JSON lines, or with --binary in\ncompressed blocks with checksums. Both formats keep partition, offset, timestamp, key, value and\nheaders.\n\n" +
+			"A binary export also has the topic's settings. " +
+			"With JSON lines, --file saves them in\nFILE.klamm-topic.\n\n" +
 			"With --file, the export is named FILE.part until it is complete. " +
-			"--resume continues such a file,\nor adds new records to a complete one.\n\n" +
+			"--resume continues such a file,\nor adds new records to a complete one. " +
+			"If records were deleted before it could add them, the exit\ncode is 7.\n\n" +
 			"If a partition has no leader, the others are exported, and the exit code is 7.\n\n" + recordcmd.RangeHelp,
 	}
 	f := c.Flags()
@@ -59,6 +63,7 @@ func export(a *app.App) *cobra.Command {
 		case e.binary && e.file == "" && a.Pretty():
 			return app.Usage(c, "--binary does not write to a terminal; use --file FILE")
 		}
+		e.described = e.binary || e.file != "" && layout == "json"
 		return e.run(c, args[0])
 	}
 	return c
@@ -71,9 +76,16 @@ type exporting struct {
 	binary bool
 	file   string
 	resume bool
+	// described says that the output has a place for the description.
+	described bool
 
-	of     source
-	done   map[int32]int64 // by partition: the offset after the last one in the file
+	of          source
+	description description
+	losses      []string // those that this run has found
+	deleted     map[int32]*deletedKeys
+	tombstones  int // how many were added for those keys
+
+	out    *exportFile // nil for standard output
 	w      *bufio.Writer
 	blocks *binaryWriter // with --binary
 	line   []byte
@@ -91,22 +103,15 @@ func (e *exporting) run(c *cobra.Command, topic string) error {
 	if err := e.look(ctx, topic); err != nil {
 		return err
 	}
-	out, path, err := e.open()
-	if err != nil {
+	if err := e.open(ctx); err != nil {
 		return err
 	}
-	for i := range e.spans {
-		span := &e.spans[i]
-		span.Start = min(max(span.Start, e.done[span.Partition]), span.End)
-	}
+
 	began := time.Now()
-	err = e.write(out)
-	if err == nil {
-		err = e.scan.run(ctx, e.record)
-	}
+	err := e.copy(ctx)
 	whole := err == nil && len(e.offline) == 0
 	if e.blocks != nil && whole {
-		err = e.blocks.end()
+		err = e.blocks.end(e.description)
 	} else if e.blocks != nil {
 		err = errors.Join(err, e.blocks.flush())
 	}
@@ -116,8 +121,8 @@ func (e *exporting) run(c *cobra.Command, topic string) error {
 	if app.ClosedPipe(err) {
 		return nil
 	}
-	if path != "" {
-		err = e.close(out.(*os.File), path, whole && err == nil, err)
+	if e.out != nil {
+		err = e.close(whole && err == nil, err)
 	}
 	if err != nil {
 		return e.resumable(c, failure.Wrap(err, "the export of topic %s is incomplete", topic))
@@ -126,12 +131,20 @@ func (e *exporting) run(c *cobra.Command, topic string) error {
 	to := ""
 	if whole && e.file != "" {
 		to = " to " + e.file
-	} else if path != "" {
-		to = " to " + path
+	} else if e.out != nil {
+		to = " to " + e.out.Name()
 	}
 	e.Say("exported %s%s: %s", topic, to, app.Summary(e.n, e.bytes, "", time.Since(began)))
 	if lacking := e.offline.Failure(); lacking != nil {
 		return e.resumable(c, failure.Wrap(lacking, "the export of topic %s is incomplete", topic))
+	}
+	if len(e.losses) > 0 {
+		return &failure.Error{
+			Code: failure.CodePartly,
+			What: fmt.Sprintf("%s is up to date, but has missed changes of topic %s", e.file, topic),
+			Why:  humanize.Some(e.losses, 3, "and more"),
+			Try:  "export more often, or let the topic keep records for longer",
+		}
 	}
 	return e.Skips.Failure()
 }
@@ -162,148 +175,76 @@ func (e *exporting) look(ctx context.Context, topic string) error {
 		return failure.Wrap(err, "could not look up topic %s", topic)
 	}
 	e.of = source{topic: d.Topic, id: d.ID, partitions: int32(len(d.Partitions))}
+
+	e.description = e.of.describe()
+	e.description.Ends = map[int32]int64{}
+	e.description.Replicas = math.MaxInt16
+	for _, p := range d.Partitions { // one that is being moved has more
+		e.description.Replicas = min(e.description.Replicas, int16(len(p.Replicas)))
+	}
+	if !e.described {
+		return nil
+	}
+
+	own, all, err := describeConfigs(ctx, e.cl, topic)
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		e.Say("warning: the settings of topic %s are not exported, because that needs the right DescribeConfigs", topic)
+	} else if err != nil {
+		return failure.Wrap(err, "could not read the settings of topic %s", topic)
+	}
+	e.description.Configs = own
+	e.description.Inherited = all.differing(own)
 	return nil
 }
 
-// open opens the output. path is the name of the incomplete file, or "" for standard output.
-func (e *exporting) open() (w io.Writer, path string, err error) {
+// open opens the output.
+func (e *exporting) open(ctx context.Context) (err error) {
 	if e.file == "" {
 		e.HearClosedPipe()
-		return e.Out, "", nil
-	}
-	path = e.file + ".part"
-	exists := func(name string) bool { _, err := os.Stat(name); return err == nil }
-	if !e.resume {
-		for _, name := range []string{e.file, path} {
-			if exists(name) {
-				return nil, "", &failure.Error{Code: failure.CodeExists, What: fmt.Sprintf("file %s exists already", name), Try: "--resume, which continues it, or another --file"}
-			}
-		}
-	} else if !exists(path) && exists(e.file) {
-		path = e.file
-	}
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o666)
-	if err != nil {
-		return nil, "", failure.Input(err, "could not write %s", path)
-	}
-	if err := e.goOn(f); err != nil {
-		_ = f.Close()
-		return nil, "", failure.Input(err, "could not continue the export in %s", path)
-	}
-	return f, path, nil
-}
-
-// goOn finds out which records a file has, and removes an incomplete record or block from its end.
-func (e *exporting) goOn(f *os.File) error {
-	st, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	e.done = map[int32]int64{}
-	have := func(r *kgo.Record) error {
-		e.done[r.Partition] = max(e.done[r.Partition], r.Offset+1)
+		e.w = bufio.NewWriterSize(e.Out, 1<<20)
 		return nil
 	}
-	whole := int64(0)
-	switch {
-	case st.Size() == 0:
-	case e.binary:
-		whole, err = e.readBinary(f, have)
-	default:
-		whole, err = e.readLines(f, st.Size(), have)
-	}
-	if err != nil {
+
+	if e.out, err = e.openExportFile(); err != nil {
 		return err
 	}
-	if torn := st.Size() - whole; torn > 0 {
-		e.Say("removed %s of incomplete data from the end of %s", humanize.Count(torn, "byte"), f.Name())
-		if err := f.Truncate(whole); err != nil {
+	if err := e.continueFile(ctx, e.out); err != nil {
+		_ = e.out.Close()
+		return failure.Wrap(err, "could not continue the export in %s", e.out.Name())
+	}
+
+	e.w = bufio.NewWriterSize(e.out, 1<<20)
+	return nil
+}
+
+// copy writes the records of the spans, and completes the description.
+func (e *exporting) copy(ctx context.Context) (err error) {
+	if e.binary {
+		continues := e.out != nil && e.out.whole > 0
+		if e.blocks, err = newBinaryWriter(e.w, e.of, continues); err != nil {
 			return err
 		}
 	}
-	_, err = f.Seek(whole, io.SeekStart)
-	return err
-}
 
-// readBinary reads a binary export, and returns the position after its last complete block.
-func (e *exporting) readBinary(f *os.File, have func(*kgo.Record) error) (int64, error) {
-	r, err := newBinaryReader(bufio.NewReaderSize(f, 1<<20))
-	if errors.Is(err, errTorn) {
-		return 0, nil
-	}
-	if err != nil {
-		return 0, err
-	}
-	switch {
-	case r.of.topic != e.of.topic:
-		return 0, fmt.Errorf("the file has records of topic %s", r.of.topic)
-	case r.of.id != e.of.id && r.of.id != [16]byte{} && e.of.id != [16]byte{}:
-		return 0, fmt.Errorf("the file has records of an older topic %s, which was deleted", e.of.topic)
-	}
-	for {
-		err := r.records(have)
-		switch {
-		case err == nil:
-		case errors.Is(err, io.EOF), errors.Is(err, errTorn):
-			return r.whole, nil
-		case r.atEnd():
-			return r.whole, nil // the last block is incomplete
-		default:
-			return 0, err
-		}
-	}
-}
-
-// readLines reads a JSON export, and returns the position after its last complete line.
-func (e *exporting) readLines(f *os.File, size int64, have func(*kgo.Record) error) (int64, error) {
-	lines := text.NewByteLines(f, records.MaxLine)
-	for whole, next := int64(0), int64(0); ; whole = next {
-		line, err := lines.Next()
-		if errors.Is(err, io.EOF) {
-			return whole, nil
-		}
-		if err != nil {
-			return 0, err
-		}
-		next = whole + int64(len(line)) + 1
-		r, err := records.ParseJSON(line)
-		switch {
-		case !lines.Terminated(), err != nil && next == size:
-			return whole, nil
-		case err != nil:
-			return 0, fmt.Errorf("byte %d: %w", whole, err)
-		case !r.HasOffset || !r.HasPartition:
-			return 0, fmt.Errorf("byte %d: the record has no partition or offset", whole)
-		case r.Topic != e.of.topic:
-			return 0, fmt.Errorf("the file has records of topic %s", r.Topic)
-		}
-		if err := have(&r.Record); err != nil {
-			return 0, err
-		}
-	}
-}
-
-// write creates the writers for the format.
-func (e *exporting) write(w io.Writer) error {
-	e.w = bufio.NewWriterSize(w, 1<<20)
-	if !e.binary {
-		return nil
-	}
-	more := false
-	if f, ok := w.(*os.File); ok && e.file != "" {
-		at, err := f.Seek(0, io.SeekCurrent)
-		if err != nil {
+	err = e.scan.run(ctx, func(r *kgo.Record) error {
+		if err := e.addTombstones(r.Partition, r.Offset); err != nil {
 			return err
 		}
-		more = at > 0
+		return e.write(r)
+	})
+	if err != nil {
+		return err
 	}
-	var err error
-	e.blocks, err = newBinaryWriter(e.w, e.of, more)
-	return err
+
+	for _, span := range e.spans {
+		e.description.Ends[span.Partition] = max(e.description.Ends[span.Partition], span.End)
+	}
+	return e.finishTombstones()
 }
 
-// record writes one record.
-func (e *exporting) record(r *kgo.Record) error {
+// write writes one record.
+func (e *exporting) write(r *kgo.Record) error {
+	e.description.Records++
 	e.n++
 	if e.blocks != nil {
 		return e.blocks.record(r)
@@ -320,12 +261,17 @@ func (e *exporting) record(r *kgo.Record) error {
 }
 
 // close closes the file, and gives it its final name if it is complete. err is the error that stopped the export.
-func (e *exporting) close(f *os.File, path string, whole bool, err error) error {
-	err = errors.Join(err, f.Sync(), f.Close())
-	if err != nil || !whole || path == e.file {
+func (e *exporting) close(whole bool, err error) error {
+	err = errors.Join(err, e.out.Sync())
+	if err == nil && whole && e.described && !e.binary { // after the sync, so that it is never ahead of the records
+		err = writeNote(e.file+descriptionSuffix, e.description)
+	}
+
+	err = errors.Join(err, e.out.Close())
+	if err != nil || !whole || e.out.Name() == e.file {
 		return err
 	}
-	if err := os.Rename(path, e.file); err != nil {
+	if err := os.Rename(e.out.Name(), e.file); err != nil {
 		return err
 	}
 	return syncDir(filepath.Dir(e.file))

@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -24,8 +25,8 @@ import (
 	"github.com/klamm/klamm/internal/client"
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/offsetmap"
 	"github.com/klamm/klamm/internal/client/records"
-	"github.com/klamm/klamm/internal/kafka/backoff"
 )
 
 // importCommand returns klamm topic import.
@@ -35,16 +36,20 @@ func importCommand(a *app.App) *cobra.Command {
 		Example: `  klamm topic import copy < orders.jsonl
   klamm topic import orders --file orders.klamm
   klamm topic import orders --file orders.klamm --resume    # continue an interrupted import
+  klamm topic import orders --file orders.klamm -c retention.ms=-1
   klamm topic import orders -p 12 --repartition < orders.jsonl
   klamm topic import orders --file orders.klamm --dry-run`,
 		Long: `Import records that klamm topic export wrote, in either format. Partitions, timestamps, keys,
 values and headers stay the same; offsets are new. If the topic does not exist, the command
-creates it with the partitions of the export.
+creates it with the partitions and settings of the export. A topic that exists keeps its settings.
+
+The command saves the old and new offsets in topic _klamm-imports, so that klamm group import can
+move groups to the right records.
 
 With --file, the command saves its starting point in FILE.klamm-import. After an interruption or a
 crash, --resume imports the rest, so that each record is in the topic exactly once. This works as
 long as nothing else writes to the topic in the meantime. If you always use --resume, a repeated
-import of the same file writes nothing.`,
+import of the same file writes only the records that were added to it.`,
 	}
 	f := c.Flags()
 	i := importing{app: a}
@@ -53,6 +58,9 @@ import of the same file writes nothing.`,
 	f.BoolVar(&i.repartition, "repartition", false, "choose partitions by key instead of keeping those of the export")
 	f.BoolVar(&i.resume, "resume", false, "continue an interrupted import of the same input")
 	f.StringVar(&i.state, "state", "", "file for the starting point (default: FILE.klamm-import)")
+	f.BoolVar(&i.allowExpiry, "allow-expiry", false, "import even if the topic's retention will delete records")
+	pairs := f.StringArrayP("config", "c", nil, "setting as key=value if the topic is created (repeatable)")
+	_ = c.RegisterFlagCompletionFunc("config", a.CompleteTopicConfigs(false))
 	i.dry = app.DryRunFlag(c)
 	c.ValidArgsFunction = app.CompleteOnce(a.CompleteTopics())
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -65,6 +73,15 @@ import of the same file writes nothing.`,
 			return app.Usage(c, "--resume with standard input needs --state FILE")
 		case f.Changed("partitions") && i.partitions < 1:
 			return app.Usage(c, "-p %d: a topic needs at least one partition", i.partitions)
+		}
+
+		i.configs = configs{}
+		for _, pair := range *pairs {
+			key, value, ok := strings.Cut(pair, "=")
+			if !ok || key == "" {
+				return app.Usage(c, "-c %s: expected key=value", pair)
+			}
+			i.configs[key] = value
 		}
 		return i.run(c)
 	}
@@ -79,28 +96,27 @@ type importing struct {
 	partitions  int32
 	repartition bool
 	resume      bool
+	allowExpiry bool
+	configs     configs // from -c
 	dry         *bool
 
-	cl     *client.Client
-	detail kadm.TopicDetail
-	size   int32 // partitions of the topic
-	total  int64 // records of the input, 0 if unknown
-	route  router
-	begun  began
-	skip   map[int32]int64       // number of records that each partition already has
-	last   map[int32]*kgo.Record // the last of them in the topic
-}
+	// surveyed says that the input was read before the import. Otherwise these fields are set after it.
+	surveyed    bool
+	description description
+	summary     summary
+	// sameStart says that the input begins with the records of the completed import in begun.
+	sameStart bool
 
-// began is the saved starting point of an import. Its JSON names must not change, because a newer klamm can continue the
-// import.
-type began struct {
-	Version     int             `json:"version"`
-	Topic       string          `json:"topic"`
-	TopicID     string          `json:"topic_id"`
-	Repartition bool            `json:"repartition"`
-	Partitions  int32           `json:"partitions"`
-	Ends        map[int32]int64 `json:"ends"` // end offsets before the import
-	Done        bool            `json:"done"`
+	cl      *client.Client
+	detail  kadm.TopicDetail
+	size    int32 // partitions of the topic
+	offsets offsetmap.Builder
+	route   router
+	begun   began
+	resumed bool                  // begun is from an earlier run
+	next    map[int32]int64       // the offset of the next record that is skipped
+	skip    map[int32]int64       // number of records that each partition already has
+	last    map[int32]*kgo.Record // the last of them in the topic
 }
 
 // router chooses partitions. The choice depends only on the records and their order, so that a continued import makes the
@@ -153,34 +169,41 @@ func (i *importing) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if !there && i.partitions == 0 || *i.dry {
+	if err := i.loadState(there); err != nil {
+		return err
+	}
+
+	// A pipe is only copied to a file if necessary, because it may be large or endless.
+	i.surveyed = canSeek(in) || *i.dry || i.begun.Done
+	if !i.surveyed && !there {
+		buffered := bufio.NewReader(in)
+		in = buffered
+		i.surveyed = i.partitions == 0 || isBinary(buffered)
+	}
+	if i.surveyed {
 		twice, remove, err := seekable(in)
 		if err != nil {
 			return failure.Input(err, "could not read %s", where)
 		}
 		defer remove()
-		from, err := twice.Seek(0, io.SeekCurrent)
-		if err != nil {
-			return failure.Input(err, "could not read %s", where)
-		}
-		if err := i.survey(ctx, twice, where, there); err != nil || *i.dry {
+
+		if err := i.survey(ctx, twice, where, there); err != nil {
 			return err
-		}
-		if _, err := twice.Seek(from, io.SeekStart); err != nil {
-			return failure.Input(err, "could not read %s again", where)
 		}
 		in = twice
 	}
-	if !there {
-		if err := i.create(ctx); err != nil {
-			return err
-		}
-	}
-	i.route = router{keep: !i.repartition, size: i.size, byKey: kgo.StickyKeyPartitioner(nil).ForTopic("")}
-	over, err := i.begin(ctx, there)
-	if err != nil || over {
+
+	if over, err := i.isComplete(ctx); err != nil || over {
 		return err
 	}
+	if err := i.prepareTopic(ctx, there); err != nil || *i.dry {
+		return err
+	}
+	if err := i.begin(ctx); err != nil {
+		return err
+	}
+
+	i.route = router{keep: !i.repartition, size: i.size, byKey: kgo.StickyKeyPartitioner(nil).ForTopic("")}
 	return i.write(ctx, in, where)
 }
 
@@ -203,46 +226,103 @@ func (i *importing) look(ctx context.Context) (there bool, err error) {
 	return true, nil
 }
 
-// survey finds out how many partitions the input has. For a dry run, it also prints what would be written.
-func (i *importing) survey(ctx context.Context, r io.Reader, where string, there bool) error {
+// survey reads the input without importing it, and rewinds it.
+func (i *importing) survey(ctx context.Context, r io.ReadSeeker, where string, there bool) error {
+	from, err := r.Seek(0, io.SeekCurrent)
+	if err != nil {
+		return failure.Input(err, "could not read %s", where)
+	}
 	in, err := newInput(r, nil)
 	if err != nil {
 		return failure.Input(err, "%s is not an export", where)
 	}
-	size, bytes := in.of.partitions, int64(0)
-	if size > 0 && !*i.dry {
-		i.size = size
-		return nil
-	}
-	counts := map[int32]int64{}
-	for ctx.Err() == nil {
-		rec, err := in.next()
-		if errors.Is(err, io.EOF) {
-			break
+
+	bar := i.app.Progress("checked", 0)
+	for err == nil && ctx.Err() == nil {
+		if in.records == i.begun.Records {
+			i.sameStart = in.checksum == i.begun.Checksum
 		}
-		if err != nil {
-			return failure.Input(err, "could not import %s; nothing was written", where)
-		}
-		if rec.HasPartition {
-			size = max(size, rec.Partition+1)
-			counts[rec.Partition]++
-		}
-		bytes += int64(len(rec.Key) + len(rec.Value))
+		_, err = in.next()
+		bar.Add(1, 0)
 	}
-	if ctx.Err() != nil {
-		return failure.From(ctx.Err())
-	}
+	bar.Done()
+
+	// If the number of partitions is known, the records before an error are imported. They may be all that is left.
+	salvages := !*i.dry && (there || i.partitions > 0 || in.blocks != nil)
 	switch {
-	case i.partitions > 0:
-		size = i.partitions
-	case there:
-		size = i.size
+	case ctx.Err() != nil:
+		return failure.From(ctx.Err())
+	case !errors.Is(err, io.EOF) && !salvages:
+		return failure.Input(err, "could not import %s; nothing was written", where)
 	}
-	i.total = in.read
-	if i.size = size; !*i.dry {
+
+	if _, err := r.Seek(from, io.SeekStart); err != nil {
+		return failure.Input(err, "could not read %s again", where)
+	}
+	return i.describeInput(in)
+}
+
+// describeInput takes the summary and the description from an input that has been read.
+func (i *importing) describeInput(in *input) (err error) {
+	i.summary = in.summary
+	if i.description, err = in.describe(i.file); err != nil {
+		return err
+	}
+
+	for _, loss := range i.description.Losses {
+		i.app.Say("warning: %s", loss)
+	}
+	if in.records < i.description.Records {
+		i.app.Say("warning: the input has only %d of the %d records that were exported",
+			in.records, i.description.Records)
+	}
+	return nil
+}
+
+// prepareTopic checks the topic, or creates it. A dry run prints what would be written instead.
+func (i *importing) prepareTopic(ctx context.Context, there bool) (err error) {
+	if !there {
+		i.size = cmp.Or(i.partitions, max(i.description.Partitions, i.summary.partitions()))
+	}
+	if needed := i.summary.partitions(); needed > i.size && !i.repartition {
+		return i.noPartition(needed - 1)
+	}
+	if *i.dry {
+		i.printDryRun(there)
+	}
+
+	switch {
+	case there && i.surveyed:
+		return i.checkExisting(ctx)
+	case there:
 		return nil
 	}
-	what := fmt.Sprintf("would write %s (%s) to topic %s", humanize.Count(in.read, "record"), humanize.Bytes(bytes), i.topic)
+
+	plan, err := i.planTopic(ctx)
+	if err != nil && *i.dry { // a user who may not create the topic can still check a file
+		i.app.Say("warning: %v", err)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	if *i.dry && len(plan.configs) > 0 {
+		i.app.Say("it would have the settings %s", plan.configs)
+	}
+	if err := i.checkRetention(plan.effective()); err != nil || *i.dry {
+		return err
+	}
+
+	i.begun.Pending = plan.pending()
+	return i.create(ctx, plan)
+}
+
+// printDryRun prints what would be written.
+func (i *importing) printDryRun(there bool) {
+	size, counts := i.size, i.summary.counts
+	what := fmt.Sprintf("would write %s (%s) to topic %s",
+		humanize.Count(i.summary.records, "record"), humanize.Bytes(i.summary.bytes), i.topic)
 	switch {
 	case there:
 		what += fmt.Sprintf(", which has %s", humanize.Count(size, "partition"))
@@ -253,16 +333,14 @@ func (i *importing) survey(ctx context.Context, r io.Reader, where string, there
 	}
 	var parts []string
 	for _, p := range slices.Sorted(maps.Keys(counts)) {
-		if p >= size && size > 0 && !i.repartition {
-			return i.noPartition(p)
+		if p >= 0 {
+			parts = append(parts, fmt.Sprintf("%d: %d", p, counts[p]))
 		}
-		parts = append(parts, fmt.Sprintf("%d: %d", p, counts[p]))
 	}
 	if len(parts) > 0 && !i.repartition {
 		what += " (" + strings.Join(parts, ", ") + ")"
 	}
 	i.app.Say("%s", what)
-	return nil
 }
 
 // noPartition returns the failure for a partition that the topic does not have.
@@ -272,161 +350,6 @@ func (i *importing) noPartition(p int32) *failure.Error {
 	return f
 }
 
-// create creates the topic, and waits until the brokers know it.
-func (i *importing) create(ctx context.Context) error {
-	size := cmp.Or(i.partitions, i.size, -1)
-	ctx, cancel := context.WithTimeout(ctx, i.app.Timeout())
-	defer cancel()
-	res, err := i.cl.Admin.CreateTopic(ctx, size, -1, nil, i.topic)
-	if err != nil {
-		return failure.Refusal(err, res.ErrMessage, "could not create topic %s", i.topic)
-	}
-	err = i.app.Wait(ctx, "the new topic "+i.topic+" has not reached every broker", func(ctx context.Context) (bool, error) {
-		there, err := i.look(ctx)
-		return there && i.size > 0 && !slices.ContainsFunc(i.detail.Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return p.Leader < 0 }), err
-	})
-	if err != nil {
-		return err
-	}
-	i.app.Say("created topic %s with %s", i.topic, humanize.Count(i.size, "partition"))
-	return nil
-}
-
-// begin saves the starting point of the import, or continues an interrupted one. over reports whether the import is already
-// complete.
-func (i *importing) begin(ctx context.Context, there bool) (over bool, err error) {
-	if i.state == "" {
-		return false, nil
-	}
-	noted, err := readNote(i.state, &i.begun)
-	if err != nil {
-		return false, err
-	}
-	if noted && !i.resume && !i.begun.Done {
-		return false, &failure.Error{
-			Code: failure.CodeExists, What: fmt.Sprintf("an import of this file into topic %s was interrupted", i.begun.Topic),
-			Why: i.state + " has its starting point", Try: "--resume, which continues it, or remove that file to start again",
-		}
-	}
-	if noted && i.resume {
-		return i.goOn(ctx, there)
-	}
-	ends, err := i.ends(ctx)
-	if err != nil {
-		return false, err
-	}
-	if i.resume {
-		if err := i.mustBeEmpty(ctx, ends); err != nil {
-			return false, err
-		}
-	}
-	i.begun = began{Version: 1, Topic: i.topic, TopicID: i.detail.ID.String(), Repartition: i.repartition, Partitions: i.size, Ends: ends}
-	return false, writeNote(i.state, i.begun)
-}
-
-// mustBeEmpty refuses --resume without a saved starting point if the topic has records, because they may be from the input.
-func (i *importing) mustBeEmpty(ctx context.Context, ends map[int32]int64) error {
-	firsts, err := i.offsets(ctx, i.cl.Admin.ListStartOffsets)
-	if err != nil {
-		return failure.Wrap(err, "could not read the start offsets of topic %s", i.topic)
-	}
-	for p, end := range ends {
-		if first, ok := firsts[p]; ok && first < end {
-			return &failure.Error{
-				Code: failure.CodeRefused, What: fmt.Sprintf("cannot tell which records of the input topic %s already has", i.topic),
-				Why: fmt.Sprintf("the topic has records, and %s does not exist", i.state), Try: "the command without --resume, which imports everything",
-			}
-		}
-	}
-	return nil
-}
-
-// ends returns the end offsets of the topic's partitions.
-func (i *importing) ends(ctx context.Context) (map[int32]int64, error) {
-	ends, err := i.offsets(ctx, i.cl.Admin.ListEndOffsets)
-	if err != nil {
-		return nil, failure.Wrap(err, "could not read the end offsets of topic %s", i.topic)
-	}
-	return ends, nil
-}
-
-// offsets lists an offset of each of the topic's partitions. The leaders of a new topic may need a moment until they know
-// that they lead, although the brokers name them already.
-func (i *importing) offsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error)) (map[int32]int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, i.app.Timeout())
-	defer cancel()
-	delays := backoff.New(20*time.Millisecond, time.Second)
-	for {
-		listed, err := list(ctx, i.topic)
-		if err = cmp.Or(err, listed.Error()); err == nil {
-			all := map[int32]int64{}
-			listed.Each(func(o kadm.ListedOffset) { all[o.Partition] = o.Offset })
-			return all, nil
-		}
-		if !kerr.IsRetriable(err) || !delays.Wait(ctx) {
-			return nil, err
-		}
-	}
-}
-
-// goOn finds out which records an interrupted import has written.
-func (i *importing) goOn(ctx context.Context, there bool) (over bool, err error) {
-	n := i.begun
-	refuse := func(format string, args ...any) (bool, error) {
-		return false, &failure.Error{Code: failure.CodeExists, What: fmt.Sprintf("cannot continue the import in %s", i.state), Why: fmt.Sprintf(format, args...), Try: "remove that file to start again"}
-	}
-	switch {
-	case n.Version != 1:
-		return refuse("the file has the unknown version %d", n.Version)
-	case n.Topic != i.topic:
-		return refuse("it was an import into topic %s", n.Topic)
-	case !there || n.TopicID != i.detail.ID.String():
-		return refuse("topic %s was deleted in the meantime", i.topic)
-	case n.Repartition != i.repartition:
-		return refuse("it was started with another --repartition")
-	case n.Partitions != i.size:
-		return refuse("topic %s had %s, and now has %d", i.topic, humanize.Count(n.Partitions, "partition"), i.size)
-	case n.Done:
-		i.app.Say("this file was already imported into %s; nothing to do", i.topic)
-		return true, nil
-	}
-	// Records from the interrupted run can still arrive.
-	ends, err := i.ends(ctx)
-	for err == nil && client.Sleep(ctx, time.Second) {
-		var again map[int32]int64
-		if again, err = i.ends(ctx); err == nil && maps.Equal(ends, again) {
-			break
-		}
-		ends = again
-	}
-	if err != nil {
-		return false, err
-	}
-	i.skip, i.last = map[int32]int64{}, map[int32]*kgo.Record{}
-	var spans []records.Span
-	total := int64(0)
-	for p, end := range ends {
-		begun := n.Ends[p]
-		if end < begun {
-			return refuse("partition %d now ends before the starting point", p)
-		}
-		if end > begun {
-			i.skip[p] = end - begun
-			total += end - begun
-			spans = append(spans, records.Span{Topic: i.topic, Partition: p, Start: end - 1, End: end, Next: end})
-		}
-	}
-	err = records.Read(ctx, i.cl, spans, records.ReadOptions{PartitionBytes: 1}, func(r *kgo.Record) error {
-		i.last[r.Partition] = r
-		return nil
-	})
-	if err != nil {
-		return false, failure.Wrap(err, "could not read the last records of topic %s", i.topic)
-	}
-	i.app.Say("continuing after %s", humanize.Count(total, "record"))
-	return false, nil
-}
-
 // write imports the records that are not in the topic yet.
 func (i *importing) write(ctx context.Context, r io.Reader, where string) error {
 	a := i.app
@@ -434,21 +357,23 @@ func (i *importing) write(ctx context.Context, r io.Reader, where string) error 
 	if err != nil {
 		return failure.Input(err, "%s is not an export", where)
 	}
-	bar := a.Progress("imported", i.total)
+	bar := a.Progress("imported", max(i.summary.records-i.begun.Records, 0))
 	start := time.Now()
 	w := records.NewWriter(ctx, i.cl, bar.Add, a.Say)
 	w.FitBatchesTo(ctx, i.topic)
-	var fail error
+	var fail, unreadable error
 	for fail == nil && w.Err() == nil && ctx.Err() == nil {
 		rec, err := in.next()
 		if errors.Is(err, io.EOF) {
 			break
 		}
 		if err != nil {
-			fail = failure.Input(err, "could not read the rest of %s", where)
+			unreadable = failure.Input(err, "could not read the rest of %s", where)
 			break
 		}
-		fail = i.one(w, rec)
+		if in.records > i.begun.Records {
+			fail = i.one(w, rec)
+		}
 	}
 	w.Flush()
 	w.Close()
@@ -461,29 +386,53 @@ func (i *importing) write(ctx context.Context, r io.Reader, where string) error 
 		fail = failure.Wrap(ctx.Err(), "stopped after %s", humanize.Count(n, "record"))
 	}
 	for p, left := range i.skip {
-		if fail == nil && left > 0 {
+		if fail == nil && unreadable == nil && left > 0 {
 			fail = i.other(p)
 		}
 	}
-	if fail != nil {
-		f := failure.From(fail)
-		if f.Try == "" && i.state != "" {
-			f.Try = "--resume, which imports the rest"
-		}
+
+	if fail == nil && !i.surveyed {
+		fail = i.describeInput(in)
+	}
+	if fail == nil { // the groups of a damaged export can be restored too
+		i.saveOffsets(ctx)
+	}
+	if err := cmp.Or(fail, unreadable); err != nil {
+		return i.incomplete(err, n)
+	}
+
+	// A crash between these two steps must leave the import unfinished, so that --resume applies the settings.
+	pendingErr := i.applyPending(ctx)
+	if err := i.finishState(in.summary); err != nil {
+		return err
+	}
+
+	a.Say("imported into %s: %s", i.topic, app.Summary(n, bytes, "", time.Since(start)))
+	if pendingErr != nil || i.surveyed {
+		return pendingErr
+	}
+	if err := i.checkExisting(ctx); err != nil {
+		f := failure.Wrap(err, "the records were imported, but topic %s will delete some of them", i.topic)
+		f.Code = failure.CodePartly
 		return f
 	}
-	if i.state != "" {
-		if i.begun.Done = true; i.resume {
-			err = writeNote(i.state, i.begun)
-		} else {
-			err = os.Remove(i.state)
-		}
-		if err != nil {
-			return failure.Input(err, "the import is complete, but %s could not be updated", i.state)
-		}
-	}
-	a.Say("imported into %s: %s", i.topic, app.Summary(n, bytes, "", time.Since(start)))
 	return nil
+}
+
+// incomplete returns the failure of an import that has stopped after some records.
+func (i *importing) incomplete(err error, written int64) error {
+	if written > 0 {
+		i.app.Say("imported %s into %s before the error", humanize.Count(written, "record"), i.topic)
+	}
+	if len(i.begun.Pending) > 0 {
+		i.app.Say("warning: the topic has temporary settings; unless you resume the import, run: %s", i.pendingCommand())
+	}
+
+	f := failure.From(err)
+	if f.Try == "" && i.state != "" {
+		f.Try = "--resume, which imports the rest"
+	}
+	return f
 }
 
 // one writes a record unless the topic already has it.
@@ -494,15 +443,20 @@ func (i *importing) one(w *records.Writer, rec *records.JSONRecord) error {
 		return i.noPartition(named)
 	}
 	rec.Partition = p
+	written := i.noteOffset(rec)
 	if left := i.skip[p]; left > 0 {
 		i.skip[p]--
 		if last := i.last[p]; left == 1 && last != nil && !sameRecord(last, &rec.Record, rec.HasTime) {
 			return i.other(p)
 		}
+		if written != nil {
+			written(&kgo.Record{Partition: p, Offset: i.next[p]})
+		}
+		i.next[p]++
 		return nil
 	}
 	rec.Topic = i.topic
-	w.Write(&rec.Record, nil)
+	w.Write(&rec.Record, written)
 	return nil
 }
 

@@ -2,6 +2,7 @@ package bulk
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"io"
 	"os"
@@ -13,9 +14,9 @@ import (
 
 // input reads an export in either format.
 type input struct {
-	of source // empty for JSON
-	// read is the number of records that next has returned.
-	read int64
+	// summary describes the records that next has returned.
+	summary
+	topic string // of the first one that names it
 
 	lines   *records.Source
 	blocks  *binaryReader
@@ -25,12 +26,12 @@ type input struct {
 // newInput detects the format of an export. note receives warnings, and may be nil.
 func newInput(r io.Reader, note func(format string, args ...any)) (*input, error) {
 	b := bufio.NewReaderSize(r, 1<<20)
-	if head, _ := b.Peek(len(magic)); len(head) > 0 && string(head[:min(len(head), 7)]) == magic[:min(len(head), 7)] {
+	if isBinary(b) {
 		blocks, err := newBinaryReader(b)
 		if err != nil {
 			return nil, err
 		}
-		return &input{blocks: blocks, of: blocks.of}, nil
+		return &input{blocks: blocks}, nil
 	}
 	lines, err := records.NewSource(b, records.SourceOptions{Layout: "json", Note: note})
 	return &input{lines: lines}, err
@@ -38,12 +39,32 @@ func newInput(r io.Reader, note func(format string, args ...any)) (*input, error
 
 // next returns the next record, or io.EOF. It fails at the end of an incomplete binary export.
 func (i *input) next() (*records.JSONRecord, error) {
+	r, err := i.read()
+	if err == nil {
+		i.add(r)
+		i.topic = cmp.Or(i.topic, r.Topic)
+	}
+	return r, err
+}
+
+// describe returns what is known about the exported topic, once the records are read. file is "" for standard input.
+func (i *input) describe(file string) (d description, err error) {
+	if i.blocks != nil {
+		return i.blocks.description, nil
+	}
+
+	if file != "" {
+		_, err = readNote(file+descriptionSuffix, &d)
+	}
+	if i.topic != "" && i.topic != d.Topic {
+		d = description{Topic: i.topic}
+	}
+	return d, err
+}
+
+func (i *input) read() (*records.JSONRecord, error) {
 	if i.lines != nil {
-		r, err := i.lines.Next()
-		if err == nil {
-			i.read++
-		}
-		return r, err
+		return i.lines.Next()
 	}
 	for len(i.waiting) == 0 {
 		err := i.blocks.records(func(r *kgo.Record) error {
@@ -59,7 +80,6 @@ func (i *input) next() (*records.JSONRecord, error) {
 	}
 	r := i.waiting[0]
 	i.waiting = i.waiting[1:]
-	i.read++
 	return r, nil
 }
 

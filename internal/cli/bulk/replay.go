@@ -192,8 +192,15 @@ func (r *replaying) create(ctx context.Context, a *app.App, cl *client.Client) e
 	if r.there {
 		return nil
 	}
+
+	_, original, err := describeConfigs(ctx, r.cl, r.from)
+	if err != nil {
+		r.Say("warning: topic %s gets the default retention, because that of %s could not be read: %v",
+			r.to, r.from, err)
+	}
+
 	i := importing{app: a, cl: cl, topic: r.to, size: int32(len(r.source.Partitions))}
-	if err := i.create(ctx); err != nil {
+	if err := i.createCopy(ctx, original); err != nil {
 		return err
 	}
 	r.target = i.detail

@@ -3,9 +3,11 @@ package group
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/klamm/klamm/internal/client/failure"
 	"github.com/klamm/klamm/internal/client/groups"
 	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/offsetmap"
 	"github.com/klamm/klamm/internal/protocol/text"
 )
 
@@ -43,33 +46,34 @@ func export(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
+			offsets := groups.CommittedOffsets(pages)
+			if *layout == formJSON {
+				if err := groups.Identify(ctx, cl, offsets); err != nil {
+					return err
+				}
+			}
+
 			w := bufio.NewWriter(a.Out)
-			enc, n := app.Encoder(w), 0
-			for _, p := range pages {
-				for _, o := range p.Offsets {
-					if o.Committed < 0 {
-						continue
+			enc := app.Encoder(w)
+			for _, o := range offsets {
+				if *layout == formJSON {
+					err = enc.Encode(o)
+				} else {
+					cells := []string{text.EscapeFormula(o.Group), o.Topic, fmt.Sprint(o.Partition), fmt.Sprint(o.Offset)}
+					if len(names) == 1 {
+						cells = cells[1:]
 					}
-					n++
-					var err error
-					if *layout == formJSON {
-						err = enc.Encode(groups.Committed{Group: p.Group, Topic: o.Topic, Partition: o.Partition, Offset: o.Committed})
-					} else {
-						cells := []string{text.EscapeFormula(p.Group), o.Topic, fmt.Sprint(o.Partition), fmt.Sprint(o.Committed)}
-						if len(names) == 1 {
-							cells = cells[1:]
-						}
-						_, err = w.WriteString(text.FormatRow(cells...))
-					}
-					if err != nil {
-						return err
-					}
+					_, err = w.WriteString(text.FormatRow(cells...))
+				}
+				if err != nil {
+					return err
 				}
 			}
 			if err := w.Flush(); err != nil {
 				return err
 			}
-			a.Say("exported %s of %s", humanize.Count(n, "offset"), humanize.Count(len(pages), "group"))
+			a.Say("exported %s of %s", humanize.Count(len(offsets), "offset"), humanize.Count(len(pages), "group"))
 			return app.Partly(a, len(pages), fails)
 		})
 	}
@@ -81,15 +85,35 @@ func load(a *app.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "import [FILE]", Short: "Move groups to exported offsets", Args: cobra.MaximumNArgs(1),
 		Long: "Move groups to the offsets in a file or on standard input, which klamm group export or\n" +
-			"kafka-consumer-groups --export wrote. Without --apply, the command only shows the plan.",
+			"kafka-consumer-groups --export wrote. Without --apply, the command only shows the plan.\n\n" +
+			"If klamm topic import has given a topic's records new offsets, the groups follow their records.\n" +
+			"A file without topic ids, such as CSV, then needs --offsets original or --offsets current.",
 		Example: "  klamm group import billing.jsonl             # shows the plan\n  klamm group import billing.jsonl --apply\n  klamm group export billing | klamm group import --group shadow --apply\n  klamm group import offsets.csv --group billing",
 	}
 	form := app.OutputFlag(c)
 	into := c.Flags().String("group", "", "group to move, instead of those in the file")
 	apply := c.Flags().Bool("apply", false, "carry out the plan")
+	numberings := []string{string(groups.Detect), string(groups.Original), string(groups.Current)}
+	numbering := c.Flags().String("offsets", string(groups.Detect),
+		"which offsets of an imported topic the file has: auto, original or current")
+	_ = c.RegisterFlagCompletionFunc("offsets", app.CompleteValues(numberings...))
+	mapFiles := c.Flags().StringArray("offset-map", nil, "file in which klamm topic import saved offsets (repeatable)")
 	dry := app.DryRunFlag(c)
 	_ = c.RegisterFlagCompletionFunc("group", a.CompleteGroups())
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if !slices.Contains(numberings, *numbering) {
+			return app.Usage(c, "--offsets %s: expected auto, original or current", *numbering)
+		}
+
+		o := groups.ImportOptions{Numbering: groups.Numbering(*numbering), Note: a.Say}
+		for _, name := range *mapFiles {
+			m, err := readOffsetMap(name)
+			if err != nil {
+				return failure.Input(err, "could not read the offset map %s", name)
+			}
+			o.Map = append(o.Map, m...)
+		}
+
 		in, name := a.In, "standard input"
 		if len(args) > 0 && args[0] != "-" {
 			file, err := os.Open(args[0])
@@ -104,25 +128,42 @@ func load(a *app.App) *cobra.Command {
 		} else if app.IsTerminal(a.In) {
 			a.Say("reading offsets from the terminal; press Ctrl-D at the end")
 		}
-		goals, names, err := groups.ReadOffsets(in, *into, "")
+		offsets, err := groups.ReadCommitted(in, *into, "")
 		if err != nil {
 			return failure.Input(err, "could not read offsets from %s", name)
 		}
-		if len(names) == 0 {
+		if len(offsets) == 0 {
 			a.Say("%s has no offsets", name)
 			return nil
 		}
 		return a.Run(c, func(ctx context.Context, cl *client.Client) error {
-			var plans []groups.Plan
-			for _, g := range names {
-				p, err := groups.PlanSeek(ctx, cl, g, groups.Target{Offsets: goals[g]})
-				if err != nil {
-					return err
-				}
-				plans = append(plans, p)
+			plans, missing, err := groups.PlanImport(ctx, cl, offsets, o)
+			if err != nil {
+				return err
 			}
-			return carryOut(ctx, a, cl, c, form, plans, *apply && !*dry)
+			if len(missing) > 0 {
+				a.Say("warning: leaving out the topics that do not exist: %s", humanize.List(missing))
+			}
+
+			if err := carryOut(ctx, a, cl, c, form, plans, *apply && !*dry); err != nil || len(missing) == 0 {
+				return err
+			}
+			return &failure.Error{
+				Code: failure.CodePartly,
+				What: "the offsets of " + humanize.Count(len(missing), "missing topic") + " were left out",
+				Try:  "klamm topic import " + missing[0] + " --file FILE, and then this command again",
+			}
 		})
 	}
 	return c
+}
+
+func readOffsetMap(name string) (m offsetmap.Map, err error) {
+	content, err := text.ReadFile(name, text.MaxDocument)
+	if err != nil {
+		return nil, err
+	}
+
+	err = json.Unmarshal([]byte(content), &m)
+	return m, err
 }

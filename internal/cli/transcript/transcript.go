@@ -83,6 +83,7 @@ func Normal(text string) string {
 		{`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`, "UUID"},
 		{`(^|[^A-Za-z0-9_-])[A-Za-z0-9_-]{22}($|[^A-Za-z0-9_-])`, "${1}ID$2"},
 		{`\b\d{13}\b`, "TIME"},
+		{`"checksum":"[0-9a-f]{8}"`, "CHECKSUM"},
 		{`\bprocess \d+`, "process PID"},
 		{`\b\d+ ?%`, "PERCENT"},
 		{`127\.0\.0\.1|\[::1\]`, "localhost"},

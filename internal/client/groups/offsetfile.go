@@ -21,17 +21,30 @@ type Committed struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Offset    int64  `json:"offset"`
+	// TopicID tells the topic from a restored one with its name. It may be empty.
+	TopicID string `json:"topic_id,omitempty"`
+	// Checksum is the hexadecimal records.Checksum of the record before Offset. It may be empty.
+	Checksum string `json:"checksum,omitempty"`
 }
+
+func (o Committed) key() Partition { return Partition{o.Topic, o.Partition} }
 
 // ReadOffsets reads JSON lines or CSV. groups are in the order of the file. If into is not empty, all lines are for that
 // group. Otherwise fallback is the group of the lines that name none.
 func ReadOffsets(r io.Reader, into, fallback string) (goals map[string]map[Partition]int64, groups []string, err error) {
+	offsets, err := ReadCommitted(r, into, fallback)
+	goals, groups = byGroup(offsets)
+	return goals, groups, err
+}
+
+// ReadCommitted is like ReadOffsets, and returns the lines of the file.
+func ReadCommitted(r io.Reader, into, fallback string) ([]Committed, error) {
 	content, err := text.ReadAll(r, text.MaxDocument)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if strings.Count(content, "\n") > mostOffsets {
-		return nil, nil, fmt.Errorf("more than the limit of %d lines", mostOffsets)
+		return nil, fmt.Errorf("more than the limit of %d lines", mostOffsets)
 	}
 	f := offsetFile{into: into, fallback: fallback, goals: map[string]map[Partition]int64{}}
 	rest, err := f.readJSON(content)
@@ -39,16 +52,30 @@ func ReadOffsets(r io.Reader, into, fallback string) (goals map[string]map[Parti
 		err = f.readCSV(rest)
 	}
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	return f.goals, f.groups, nil
+	return f.offsets, nil
+}
+
+// byGroup returns the offsets of each group, and the groups in their order.
+func byGroup(offsets []Committed) (goals map[string]map[Partition]int64, groups []string) {
+	goals = map[string]map[Partition]int64{}
+	for _, o := range offsets {
+		if goals[o.Group] == nil {
+			goals[o.Group] = map[Partition]int64{}
+			groups = append(groups, o.Group)
+		}
+		goals[o.Group][o.key()] = o.Offset
+	}
+
+	return goals, groups
 }
 
 // offsetFile collects the offsets of a file.
 type offsetFile struct {
 	into, fallback string
 	goals          map[string]map[Partition]int64
-	groups         []string
+	offsets        []Committed
 }
 
 // add adds the offset of a line.
@@ -64,9 +91,10 @@ func (f *offsetFile) add(line int, c Committed) error {
 	}
 	if f.goals[group] == nil {
 		f.goals[group] = map[Partition]int64{}
-		f.groups = append(f.groups, group)
 	}
 	f.goals[group][key] = c.Offset
+	c.Group = group
+	f.offsets = append(f.offsets, c)
 	return nil
 }
 
@@ -81,8 +109,7 @@ func (f *offsetFile) readJSON(content string) (rest string, err error) {
 		}
 		others.WriteByte('\n')
 		var v struct {
-			Group     string `json:"group"`
-			Topic     string `json:"topic"`
+			Committed
 			Partition *int32 `json:"partition"`
 			Offset    *int64 `json:"offset"`
 		}
@@ -94,7 +121,10 @@ func (f *offsetFile) readJSON(content string) (rest string, err error) {
 		if err != nil {
 			return "", &text.LineError{Line: number, Err: err}
 		}
-		if err := f.add(number, Committed{v.Group, v.Topic, *v.Partition, *v.Offset}); err != nil {
+		c := v.Committed
+		c.Partition = *v.Partition
+		c.Offset = *v.Offset
+		if err := f.add(number, c); err != nil {
 			return "", err
 		}
 	}
@@ -132,7 +162,7 @@ func (f *offsetFile) readCSV(content string) error {
 			return cmp.Or(titleErr, error(&text.LineError{Line: row.Line, Err: err}))
 		}
 	}
-	if titleErr == nil && titles > 0 && columns == nil && len(f.groups) == 0 {
+	if titleErr == nil && titles > 0 && columns == nil && len(f.offsets) == 0 {
 		return fmt.Errorf("no line has an offset; %w", errColumns)
 	}
 	return titleErr

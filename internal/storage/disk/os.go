@@ -89,6 +89,10 @@ func (osFS) Lock(dir string) (Unlocker, error) {
 	return osLock{d, f}, nil
 }
 
+// TryLock locks a file until it is closed. It returns false only if the file is locked already, and so true on a file
+// system without locks.
+func TryLock(f *os.File) bool { return !errors.Is(tryLock(f), errLocked) }
+
 // lockPID locks the lock file and writes the id of this process into it.
 func lockPID(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_RDWR|os.O_CREATE, 0o600)

@@ -1,0 +1,141 @@
+package bulk
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/klamm/klamm/internal/client"
+	"github.com/klamm/klamm/internal/client/settings"
+)
+
+// descriptionSuffix follows the name of a JSON export in the name of its description. Programs expect nothing except
+// records in the export itself.
+const descriptionSuffix = ".klamm-topic"
+
+// description is what a complete export knows besides its records. docs/format/export.md describes its JSON.
+type description struct {
+	Topic      string `json:"topic"`
+	TopicID    string `json:"topic_id,omitempty"`
+	Partitions int32  `json:"partitions"`
+	Replicas   int16  `json:"replicas"`
+	// Configs are the topic's own settings, and Inherited the other retainingKeys. Both are empty if they are unknown.
+	Configs   configs `json:"configs,omitempty"`
+	Inherited configs `json:"inherited,omitempty"`
+	// Records is the number of records in the export.
+	Records int64 `json:"records"`
+	// Ends has the offset up to which each partition was read.
+	Ends map[int32]int64 `json:"ends"`
+	// Losses say in sentences what the export has missed.
+	Losses []string `json:"losses,omitempty"`
+}
+
+// effective returns all known settings of the topic.
+func (d description) effective() configs { return d.Inherited.with(d.Configs) }
+
+// configs are settings of a topic by key.
+type configs map[string]string
+
+// The keys that exports and imports interpret.
+const (
+	keyPolicy          = "cleanup.policy"
+	keyRetentionMs     = "retention.ms"
+	keyRetentionBytes  = "retention.bytes"
+	keyMaxMessageBytes = "max.message.bytes"
+	keyTimestampType   = "message.timestamp.type"
+	keyMaxBehind       = "message.timestamp.before.max.ms"
+	keyMaxAhead        = "message.timestamp.after.max.ms"
+)
+
+// retainingKeys returns the keys that decide which records a topic accepts and keeps. A restored topic needs their
+// values even if they were the defaults of the original's brokers.
+func retainingKeys() []string {
+	return []string{
+		keyPolicy, keyRetentionMs, keyRetentionBytes, keyMaxMessageBytes, keyTimestampType, keyMaxBehind, keyMaxAhead,
+		"delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms", "max.decompressed.message.bytes",
+		"compression.type",
+	}
+}
+
+// describeConfigs returns the settings that a topic sets itself, and all that apply to it.
+func describeConfigs(ctx context.Context, cl *client.Client, topic string) (own, all configs, err error) {
+	ctx, cancel := context.WithTimeout(ctx, cl.Timeout)
+	defer cancel()
+
+	q := settings.Query{Kind: kmsg.ConfigResourceTypeTopic, Names: []string{topic}}
+	described := settings.Describe(ctx, cl, q)[topic]
+
+	own, all = configs{}, configs{}
+	for _, row := range described.Rows {
+		if row.Value == nil {
+			continue
+		}
+
+		all[row.Key] = *row.Value
+		if row.From() == kmsg.ConfigSourceDynamicTopicConfig {
+			own[row.Key] = *row.Value
+		}
+	}
+	return own, all, described.Err
+}
+
+// with returns a copy in which the values of other take precedence.
+func (c configs) with(other configs) configs {
+	merged := configs{}
+	maps.Copy(merged, c)
+	maps.Copy(merged, other)
+	return merged
+}
+
+// differing returns those of the retainingKeys that other lacks or sets to another value.
+func (c configs) differing(other configs) configs {
+	found := configs{}
+	for _, key := range retainingKeys() {
+		value, ok := c[key]
+		if theirs, set := other[key]; ok && (!set || value != theirs) {
+			found[key] = value
+		}
+	}
+
+	return found
+}
+
+func (c configs) compacts() bool { return strings.Contains(c[keyPolicy], "compact") }
+
+// limit returns the number that a key has, or math.MaxInt64 if it is unknown or limits nothing.
+func (c configs) limit(key string) int64 {
+	n, err := strconv.ParseInt(c[key], 10, 64)
+	unused := strings.HasPrefix(key, "retention.") && !strings.Contains(c[keyPolicy], "delete")
+	if err != nil || n < 0 || unused {
+		return math.MaxInt64
+	}
+
+	return n
+}
+
+// pairs returns the settings as key=value, sorted.
+func (c configs) pairs() []string {
+	return client.Map(slices.Sorted(maps.Keys(c)), func(key string) string { return key + "=" + c[key] })
+}
+
+func (c configs) String() string { return strings.Join(c.pairs(), ", ") }
+
+// alterCommand returns the command that gives a topic the settings.
+func (c configs) alterCommand(topic string) string {
+	return "klamm topic alter " + topic + " --set " + strings.Join(c.pairs(), " --set ")
+}
+
+// pointers returns the settings as requests take them.
+func (c configs) pointers() map[string]*string {
+	all := map[string]*string{}
+	for key, value := range c {
+		all[key] = &value
+	}
+
+	return all
+}

@@ -1,0 +1,63 @@
+package bulk
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/klamm/klamm/internal/client/humanize"
+	"github.com/klamm/klamm/internal/client/offsetmap"
+	"github.com/klamm/klamm/internal/client/records"
+)
+
+// noteOffset returns the function that notes the new offset of a record, or nil if it had none before.
+func (i *importing) noteOffset(rec *records.JSONRecord) func(*kgo.Record) {
+	if !rec.HasOffset || !rec.HasPartition || i.repartition {
+		return nil
+	}
+
+	topic, offset := rec.Topic, rec.Offset
+	return func(written *kgo.Record) { i.offsets.Add(topic, written.Partition, offset, written.Offset) }
+}
+
+// saveOffsets stores the old and new offsets for klamm group import: in the cluster, or else in a file.
+func (i *importing) saveOffsets(ctx context.Context) {
+	from, id := i.description, offsetmap.ID(i.detail.ID)
+	m := i.offsets.Finish()
+	if len(m) == 0 && from.Topic != "" {
+		m = offsetmap.Map{{Source: from.Topic, Repartitioned: i.repartition}}
+	}
+	if len(m) == 0 || id != "" && id == from.TopicID {
+		return
+	}
+
+	for n := range m {
+		m[n].TopicID = id
+		if m[n].Source == from.Topic {
+			m[n].SourceID = from.TopicID
+		}
+	}
+
+	refusal := errors.New("the cluster has no topic ids")
+	if id != "" {
+		refusal = offsetmap.Save(ctx, i.cl, m)
+	}
+	if refusal == nil || !m.Moved() {
+		return
+	}
+
+	i.app.Say("warning: could not save the records' new offsets in topic %s: %v", offsetmap.Topic, refusal)
+	name := cmp.Or(i.file, i.topic) + ".klamm-offsets"
+	var earlier offsetmap.Map
+	_, err := readNote(name, &earlier)
+	if err == nil {
+		err = writeNote(name, append(earlier, m...))
+	}
+	if err != nil {
+		i.app.Say("warning: %v; restore the topic's groups by time, with klamm group seek", err)
+		return
+	}
+	i.app.Say("to restore the topic's groups, run klamm group import with --offset-map %s", humanize.Quote(name))
+}

@@ -1,0 +1,200 @@
+package bulk
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/klamm/klamm/internal/cli/app"
+	"github.com/klamm/klamm/internal/cli/apptest"
+	"github.com/klamm/klamm/internal/cli/transcript"
+	"github.com/klamm/klamm/internal/client/offsetmap"
+	"github.com/klamm/klamm/internal/testing/testclient"
+)
+
+const oldRecord = `{"topic":"t","partition":0,"offset":0,"key":"k","value":"v","timestamp":"2020-01-01T00:00:00Z"}` +
+	"\n"
+
+func (b *broker) expectConfigs(t *testing.T, topic string, want configs) {
+	t.Helper()
+	own, _, err := describeConfigs(t.Context(), testclient.Connect(t, b.addr), topic)
+	if err != nil || !maps.Equal(own, want) {
+		t.Errorf("topic %s has %s, want %s: %v", topic, own, want, err)
+	}
+}
+
+func TestTheBackupOfTheManualIsRestored(t *testing.T) {
+	_, section, _ := strings.Cut(string(readFile(t, "../../../docs/durability.md")), "## Back up topics and groups")
+	blocks := transcript.Blocks(section)
+	t.Chdir(t.TempDir())
+
+	from, to := newBroker(t), newBroker(t)
+	from.topic(t, "orders", 1, 9)
+	from.trim(t, "orders", 4)
+	from.commit(t, "billing", "orders", 6)
+
+	for i, b := range []*broker{from, to} {
+		for line := range strings.Lines(blocks[i].Text) {
+			line, _, _ = strings.Cut(strings.TrimPrefix(line, "klamm "), "#")
+			line, file, redirected := strings.Cut(line, ">")
+			if r := b.expect(t, app.ExitOK, "", "", line); redirected {
+				must(t, os.WriteFile(strings.TrimSpace(file), []byte(r.Out), 0o600))
+			}
+		}
+	}
+	to.expectOffset(t, "billing", "orders", 2)
+}
+
+func TestATopicIsRestoredWithItsOwnAndItsInheritedSettings(t *testing.T) {
+	t.Parallel()
+	from, to := newBroker(t, "log.retention.hours=-1"), newBroker(t, "log.retention.bytes=1")
+	own := configs{keyTimestampType: "LogAppendTime", keyMaxBehind: "1", "segment.ms": "5000"}
+	throttled := own.with(configs{"leader.replication.throttled.replicas": "0:7"})
+
+	inEachFormat(t, from, throttled, func(t *testing.T, topic, file, _ string) {
+		to.expect(t, app.ExitOK, "", "", "topic import "+topic+" -c segment.ms=6000 --file "+file)
+		to.expectConfigs(t, topic,
+			own.with(configs{keyRetentionMs: "-1", keyRetentionBytes: "-1", "segment.ms": "6000"}))
+		if from.content(t, topic) != to.content(t, topic) {
+			t.Error("the records have changed")
+		}
+	})
+}
+
+func TestSettingsDoNotKeepRecordsOut(t *testing.T) {
+	t.Parallel()
+	b := newBroker(t)
+	file := filepath.Join(t.TempDir(), "export")
+	keyless := fmt.Sprintf(`{"value":"%x"}`, rand.New(rand.NewPCG(1, 1)).Perm(2000))
+	strict := configs{keyPolicy: "compact", keyMaxMessageBytes: "1000"}
+	all := strict.with(configs{"vendor.key": "1", "klamm.delay.target": "x"})
+	d := description{Topic: "t", Replicas: 3, Configs: all}
+	must(t, os.WriteFile(file, []byte(oldRecord+keyless), 0o600), writeNote(file+descriptionSuffix, d))
+
+	said := b.expect(t, app.ExitOK, ": 2 records", "", "topic import t --file "+file).Err
+	for _, want := range []string{"cannot have vendor.key=1", "not be a delay topic", "1 replica instead"} {
+		if !strings.Contains(said, want) {
+			t.Errorf("%q is not in %s", want, said)
+		}
+	}
+	b.expectConfigs(t, "t", strict)
+}
+
+func TestOldRecordsDoNotExpireUnnoticed(t *testing.T) {
+	t.Parallel()
+	b := newBroker(t)
+	b.expect(t, app.ExitOK, "no topic settings", oldRecord, "topic import t")
+	b.expectConfigs(t, "t", configs{keyRetentionMs: "-1"})
+
+	b.expect(t, app.ExitOK, "", "", "topic replay t replayed")
+	b.expectConfigs(t, "replayed", configs{keyRetentionMs: "-1"})
+
+	export := b.expect(t, app.ExitOK, "", "", "topic export t --binary").Out
+	b.create(t, "week", 1, configs{"segment.bytes": "1048576"})
+	large := strings.Replace(oldRecord, `"v"`, `"`+strings.Repeat("v", 600_000)+`"`, 1)
+	for _, in := range []string{export, large + large} {
+		b.expect(t, app.ExitRefused, "would delete records", in, "topic import week")
+	}
+	if len(b.read(t, "week")) > 0 {
+		t.Error("a refused import has written records")
+	}
+
+	b.expect(t, app.ExitOK, "may be deleted soon", export, "topic import week --allow-expiry")
+	b.expect(t, app.ExitOK, "may be deleted soon", oldRecord, "topic import week")
+
+	pipe := apptest.Discard()
+	pipe.In = io.MultiReader(strings.NewReader(export))
+	if exit := apptest.RunApp(t, pipe, build, b.addr, "topic", "import", "week"); exit != app.ExitPartly {
+		t.Errorf("exit %d from a pipe", exit)
+	}
+}
+
+// trimmedTopic creates a topic with the offsets 2 to 9 and a group with its name at 5. It returns their exports.
+func (b *broker) trimmedTopic(t *testing.T, name string) (topic, offsets string) {
+	b.topic(t, name, 1, 10)
+	b.trim(t, name, 2)
+	b.commit(t, name, name, 5)
+	return b.ok(t, "", "export", name).Out, b.expect(t, app.ExitOK, "", "", "group export "+name).Out
+}
+
+func TestGroupOffsetsAreTranslatedOrRefused(t *testing.T) {
+	t.Parallel()
+	const apply = "group import --apply"
+	from, to := newBroker(t), newBroker(t)
+
+	t.Run("the topic has other records", func(t *testing.T) {
+		topic, offsets := from.trimmedTopic(t, "a")
+		to.topic(t, "a", 1, 20)
+		to.ok(t, topic, "import", "a")
+		to.expect(t, app.ExitOK, "also skips 20 offsets", offsets, apply)
+		to.expectOffset(t, "a", "a", 23)
+
+		to.expect(t, app.ExitOK, "already there", to.expect(t, app.ExitOK, "", "", "group export a").Out, apply)
+	})
+
+	t.Run("the file has no ids", func(t *testing.T) {
+		topic, _ := from.trimmedTopic(t, "b")
+		to.ok(t, topic, "import", "renamed")
+		to.expect(t, app.ExitRefused, "--offsets original", "b,renamed,0,5", apply)
+		for numbering, want := range map[string]int64{"original": 3, "current": 5} {
+			to.expect(t, app.ExitOK, "", "b,renamed,0,5", apply+" --offsets "+numbering)
+			to.expectOffset(t, "b", "renamed", want)
+		}
+	})
+
+	t.Run("the records have other partitions", func(t *testing.T) {
+		topic, offsets := from.trimmedTopic(t, "c")
+		to.ok(t, topic, "import", "c", "-p", "3", "--repartition")
+		to.expect(t, app.ExitRefused, "--repartition", offsets, apply)
+	})
+
+	t.Run("a copy has other offsets", func(t *testing.T) {
+		_, offsets := from.trimmedTopic(t, "d")
+		from.ok(t, "", "replay", "d", "d", "--to-brokers", to.addr)
+		to.expect(t, app.ExitRefused, "not the one that the group read", offsets, apply)
+	})
+
+	t.Run("a copy has the same offsets, and another topic is missing", func(t *testing.T) {
+		_, offsets := from.trimmedTopic(t, "e")
+		_, others := from.trimmedTopic(t, "f")
+		to.topic(t, "e", 1, 10)
+		to.expect(t, app.ExitPartly, "do not exist: f", offsets+others, apply)
+		to.expectOffset(t, "e", "e", 5)
+	})
+
+	t.Run("the import was interrupted", func(t *testing.T) {
+		topic, offsets := from.trimmedTopic(t, "g")
+		load := "topic import g -p 1 --resume --state " + filepath.Join(t.TempDir(), "state")
+		to.expect(t, app.ExitFailed, "before the error", topic[:len(topic)-10], load)
+		to.trim(t, offsetmap.Topic, -1) // a crash would have saved nothing
+
+		to.expect(t, app.ExitOK, "continuing after 7", topic, load)
+		to.expect(t, app.ExitOK, "", offsets, apply)
+		to.expectOffset(t, "g", "g", 3)
+	})
+}
+
+func TestAUserWhoMayNotSaveOffsetsInTheClusterGetsAFile(t *testing.T) {
+	t.Parallel()
+	topic, offsets := newBroker(t).trimmedTopic(t, "t")
+	to := newBroker(t, "allow.everyone.if.no.acl.found=true",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+	acl := kadm.NewACLs().Topics(offsetmap.Topic).ResourcePatternType(kadm.ACLPatternLiteral)
+	_, err := to.adm.CreateACLs(t.Context(), acl.Allow("User:admin").Operations(kadm.OpAll))
+
+	file := filepath.Join(t.TempDir(), "export")
+	must(t, err, os.WriteFile(file, []byte(topic), 0o600))
+	flag := "--offset-map " + file + ".klamm-offsets"
+
+	to.expect(t, app.ExitOK, "--offset-map", "", "topic import t --file "+file)
+	to.expect(t, app.ExitRefused, "--offset-map", offsets, "group import --apply")
+	to.expect(t, app.ExitOK, "", offsets, "group import --apply "+flag)
+	to.expectOffset(t, "t", "t", 3)
+}
